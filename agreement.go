@@ -15,14 +15,17 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// Condition is a test that the cluster makes at the moment when it would publish a message. It is a value of the user property foxmq-if.
+// Condition is a test that the cluster makes at the moment when it would publish a message. It is a
+// value of the user property foxmq-if.
 type Condition string
 
-// IfAbsent holds if nothing is retained on the topic. An empty topic means the message's own, and then the message must have Retain.
+// IfAbsent holds if nothing is retained on the topic. An empty topic means the message's own, and
+// then the message must have Retain.
 func IfAbsent(topic string) Condition { return IfUnchanged(topic, Place{}) }
 
-// IfUnchanged holds if the message that is retained on the topic has this position, which is its version. With the zero Place it is
-// IfAbsent. An empty topic means the message's own, and then the message must have Retain.
+// IfUnchanged holds if the message that is retained on the topic has this position, which is its
+// version. With the zero Place it is IfAbsent. An empty topic means the message's own, and then the
+// message must have Retain.
 func IfUnchanged(topic string, version Place) Condition {
 	text := "absent"
 	if version.Index > 0 {
@@ -34,7 +37,8 @@ func IfUnchanged(topic string, version Place) Condition {
 	return Condition(text)
 }
 
-// ConflictError says that a message was not published, because one of its conditions did not hold. Find it with errors.As.
+// ConflictError says that a message was not published, because one of its conditions did not hold.
+// Find it with errors.As.
 type ConflictError struct {
 	Condition Condition // the first one that did not hold
 	Found     Place     // the version that is retained on the condition's topic; zero if there is none
@@ -63,10 +67,11 @@ type Retained struct {
 	Sender *Sender // nil if the message was stored below machine level 7
 }
 
-// Get returns the message that is retained on a topic. It sees every message whose publisher got its answer before the call, on any node.
-// So it waits while the cluster cannot order messages.
+// Get returns the message that is retained on a topic. It sees every message whose publisher got
+// its answer before the call, on any node. So it waits while the cluster cannot order messages.
 func (c *Client) Get(ctx context.Context, name string) (Retained, error) {
-	if !topic.ValidName(name) || topic.IsForm(name) { // a form stands for another topic, so Update would never see its own writes
+	// A form stands for another topic, so Update would never see its own writes.
+	if !topic.ValidName(name) || topic.IsForm(name) {
 		return Retained{}, &ReasonError{Code: byte(mqtt.TopicNameInvalid)}
 	}
 	var found []*client.Received
@@ -85,7 +90,8 @@ func (c *Client) Get(ctx context.Context, name string) (Retained, error) {
 	return r, nil
 }
 
-// withAgreement calls Server.awaitAgreement and then f, with a context that also ends when the client is closed.
+// withAgreement calls Server.awaitAgreement and then f, with a context that also ends when the
+// client is closed.
 func (c *Client) withAgreement(ctx context.Context, f func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -100,12 +106,15 @@ func (c *Client) withAgreement(ctx context.Context, f func(context.Context) erro
 	return publicError(err)
 }
 
-// Update changes the message that is retained on a topic, without losing anybody else's change. It gets the message, lets the function
-// change edit it, and publishes it at QoS 1 if the topic is still unchanged. Otherwise it begins again, so change may be called many times.
-// The payload is empty if nothing is retained, and an empty payload deletes the message. The function may add conditions of its own.
+// Update changes the message that is retained on a topic, without losing anybody else's change. It
+// gets the message, lets the function change edit it, and publishes it at QoS 1 if the topic is
+// still unchanged. Otherwise it begins again, so change may be called many times. The payload is
+// empty if nothing is retained, and an empty payload deletes the message. The function may add
+// conditions of its own.
 //
-// Update returns the new version, or the error of change, or a *ConflictError for an added condition. The change takes effect at most once.
-// ErrUncertain means that ctx ended, or 100 seconds passed, before it was known whether it did.
+// Update returns the new version, or the error of change, or a *ConflictError for an added
+// condition. The change takes effect at most once. ErrUncertain means that ctx ended, or 100
+// seconds passed, before it was known whether it did.
 func (c *Client) Update(ctx context.Context, name string, change func(*Message) error) (Place, error) {
 	for {
 		r, err := c.Get(ctx, name)
@@ -113,7 +122,8 @@ func (c *Client) Update(ctx context.Context, name string, change func(*Message) 
 			return Place{}, err
 		}
 		m, unchanged := r.Message, IfUnchanged("", r.Place)
-		// Earlier releases stored properties such as foxmq-delay like any others. The cluster would follow them if they were published again.
+		// Earlier releases stored properties such as foxmq-delay like any others. The cluster would
+		// follow them if they were published again.
 		m.Properties = slices.DeleteFunc(m.Properties, func(p Property) bool { return replica.IsInstruction(p.Name) })
 		if err := change(&m); err != nil {
 			return Place{}, err
@@ -131,7 +141,8 @@ func (c *Client) Update(ctx context.Context, name string, change func(*Message) 
 	}
 }
 
-// Claim is a name that this program holds, such as a lock, a task or the role of leader. A name has at most one holder in the cluster.
+// Claim is a name that this program holds, such as a lock, a task or the role of leader. A name has
+// at most one holder in the cluster.
 type Claim struct {
 	name    string
 	held    *client.Claim
@@ -139,11 +150,12 @@ type Claim struct {
 	release func()
 }
 
-// Claim waits in line for a name until the program holds it. The context limits only the wait. The caller must call Claim.Release, also
-// after the claim was lost.
+// Claim waits in line for a name until the program holds it. The context limits only the wait. The
+// caller must call Claim.Release, also after the claim was lost.
 //
-// The claim is lost if the node stops, restarts or loses contact with the cluster. Then the name stays vacant for a while, so the program
-// has at least 5 seconds after the end of the claim's context to stop its work. Claim.Release and Client.Close pass the name on at once.
+// The claim is lost if the node stops, restarts or loses contact with the cluster. Then the name
+// stays vacant for a while, so the program has at least 5 seconds after the end of the claim's
+// context to stop its work. Claim.Release and Client.Close pass the name on at once.
 func (c *Client) Claim(ctx context.Context, name string) (*Claim, error) {
 	link := c.link(c.id + "/" + rand.Text())
 	link.Options.KeepAlive = client.ClaimKeepAlive
@@ -157,7 +169,9 @@ func (c *Client) Claim(ctx context.Context, name string) (*Claim, error) {
 	}
 	var cancel context.CancelFunc
 	claim.ctx, cancel = context.WithCancel(claim.held.Context)
-	stop := context.AfterFunc(c.ctx, cancel) // Close waits for handlers before it releases claims, and a handler may work under this one
+
+	// Close waits for handlers before it releases claims, and a handler may work under this one.
+	stop := context.AfterFunc(c.ctx, cancel)
 	claim.release = sync.OnceFunc(func() {
 		stop()
 		claim.held.Release()
@@ -171,11 +185,12 @@ func (c *Client) Claim(ctx context.Context, name string) (*Claim, error) {
 	return claim, nil
 }
 
-// Context returns a context that ends when the claim is lost or released, or the client is closed. Do the claimed work under it.
+// Context returns a context that ends when the claim is lost or released, or the client is closed.
+// Do the claimed work under it.
 func (c *Claim) Context() context.Context { return c.ctx }
 
-// Token returns a number that is greater than that of every earlier holder. Pass it to other systems, so that they can refuse a holder who
-// was frozen and has not noticed the loss yet.
+// Token returns a number that is greater than that of every earlier holder. Pass it to other
+// systems, so that they can refuse a holder who was frozen and has not noticed the loss yet.
 func (c *Claim) Token() uint64 { return c.held.Token }
 
 // IfHeld returns a condition that holds as long as this claim does.
@@ -183,5 +198,6 @@ func (c *Claim) IfHeld() Condition {
 	return Condition(fmt.Sprintf("claim %d %s", c.held.Token, c.name))
 }
 
-// Release ends the claim's context, and passes the name to the next in line. It may be called more than once.
+// Release ends the claim's context, and passes the name to the next in line. It may be called more
+// than once.
 func (c *Claim) Release() { c.release() }

@@ -19,8 +19,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Client publishes and subscribes for the program that embeds the server. It needs no login and no socket, and has all permissions. It
-// works until Close is called or Server.Run has returned. While the server restarts within the process, calls wait for it.
+// Client publishes and subscribes for the program that embeds the server. It needs no login and no
+// socket, and has all permissions. It works until Close is called or Server.Run has returned. While
+// the server restarts within the process, calls wait for it.
 //
 // Its methods may be called from any goroutine, and from handlers.
 type Client struct {
@@ -47,8 +48,9 @@ type Client struct {
 // programIDs is the prefix of the client ids that are reserved for embedding programs.
 const programIDs = "$foxmq/"
 
-// newClient returns a client with a name, which need not be unique. The function dial connects to the server within the process. It waits
-// while the server starts, and returns an error that wraps net.ErrClosed once Run has returned. The logger may be nil.
+// newClient returns a client with a name, which need not be unique. The function dial connects to
+// the server within the process. It waits while the server starts, and returns an error that wraps
+// net.ErrClosed once Run has returned. The logger may be nil.
 func newClient(name string, dial func(ctx context.Context) (net.Conn, error), log *slog.Logger) (*Client, error) {
 	if err := checkName("client name", name); err != nil {
 		return nil, err
@@ -84,9 +86,9 @@ type Pending struct {
 	sent   *client.Sent
 }
 
-// Send returns as soon as the message is accepted, so that many can be in flight at once. Pending.Wait returns the result. Send waits
-// while its buffer is full; if ctx ends meanwhile, it fails and the message was not sent. Messages are ordered in the order of the
-// calls.
+// Send returns as soon as the message is accepted, so that many can be in flight at once.
+// Pending.Wait returns the result. Send waits while its buffer is full; if ctx ends meanwhile, it
+// fails and the message was not sent. Messages are ordered in the order of the calls.
 //
 // The program may reuse the payload when Send returns.
 func (c *Client) Send(ctx context.Context, m Message) (*Pending, error) {
@@ -121,19 +123,22 @@ func (c *Client) getPublisher() (*client.Publisher, error) {
 	return c.publisher, nil
 }
 
-// Wait waits until the message is ordered, and returns its position. The position is final even if nodes fail, and is the same for every
-// subscriber on every node. A *ReasonError means that the message was refused. ErrUncertain means that ctx or the server ended before the
-// result was known. Wait can be called again.
+// Wait waits until the message is ordered, and returns its position. The position is final even if
+// nodes fail, and is the same for every subscriber on every node. A *ReasonError means that the
+// message was refused. ErrUncertain means that ctx or the server ended before the result was known.
+// Wait can be called again.
 //
-// If the server loses its connections meanwhile, as in a restart, a message at QoS 1 is sent again until it is ordered, and may be
-// ordered twice. A message at QoS 0 or 2 is never ordered twice, and may fail with ErrUncertain.
+// If the server loses its connections meanwhile, as in a restart, a message at QoS 1 is sent again
+// until it is ordered, and may be ordered twice. A message at QoS 0 or 2 is never ordered twice,
+// and may fail with ErrUncertain.
 func (p *Pending) Wait(ctx context.Context) (Place, error) {
 	at, err := p.sent.Wait(ctx)
 	if err != nil && errors.Is(err, ctx.Err()) {
 		return Place{}, fmt.Errorf("%w: %w", ErrUncertain, err)
 	}
 	if gone := p.client.gone.Load(); gone != nil && gone.cause != nil && errors.Is(err, client.ErrUncertain) {
-		// Do not return ErrStopped: a program could wrongly conclude from that error that its message was not sent.
+		// Do not return ErrStopped: a program could wrongly conclude from that error that its
+		// message was not sent.
 		return Place{}, fmt.Errorf("%w: the server has failed: %w", ErrUncertain, gone.cause)
 	}
 	if err != nil {
@@ -142,8 +147,9 @@ func (p *Pending) Wait(ctx context.Context) (Place, error) {
 	return Place(at), nil
 }
 
-// NoRecipient reports, after Wait has succeeded, whether the message was published to $to/<client id> while the client with that id was not
-// connected and had no session. Such a message is ordered, but nobody gets it.
+// NoRecipient reports, after Wait has succeeded, whether the message was published to $to/<client
+// id> while the client with that id was not connected and had no session. Such a message is
+// ordered, but nobody gets it.
 func (p *Pending) NoRecipient() bool { return p.sent.NoRecipient() }
 
 // Publish sends a message and waits until it is ordered. It calls Send and then Pending.Wait.
@@ -155,8 +161,8 @@ func (c *Client) Publish(ctx context.Context, m Message) (Place, error) {
 	return p.Wait(ctx)
 }
 
-// Forget deletes a durable subscription on all nodes, with the messages that wait for it. First close the subscription in all programs that
-// use it; otherwise they create it again.
+// Forget deletes a durable subscription on all nodes, with the messages that wait for it. First
+// close the subscription in all programs that use it; otherwise they create it again.
 func (c *Client) Forget(ctx context.Context, name string) error {
 	if err := checkName("durable subscription", name); err != nil {
 		return err
@@ -168,8 +174,9 @@ func (c *Client) Forget(ctx context.Context, name string) error {
 	return nil
 }
 
-// Close ends the subscriptions and the claims' contexts, and waits for the handlers to return. Then it waits, for a few seconds at most,
-// until the sent messages are ordered. Finally it releases the claims, so stop other work under them first. A handler must not call Close.
+// Close ends the subscriptions and the claims' contexts, and waits for the handlers to return. Then
+// it waits, for a few seconds at most, until the sent messages are ordered. Finally it releases the
+// claims, so stop other work under them first. A handler must not call Close.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	if c.closed {
@@ -194,8 +201,9 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// Request publishes a message and waits for the first reply, until ctx ends or the server stops. It cannot tell whether anybody will
-// reply. Any subscriber of the topic may reply, with Delivery.Reply or as an MQTT 5 client.
+// Request publishes a message and waits for the first reply, until ctx ends or the server stops. It
+// cannot tell whether anybody will reply. Any subscriber of the topic may reply, with
+// Delivery.Reply or as an MQTT 5 client.
 func (c *Client) Request(ctx context.Context, m Message) (*Message, error) {
 	listening, err := c.replies.listen(ctx, c)
 	if err != nil {
@@ -227,13 +235,16 @@ func (c *Client) Request(ctx context.Context, m Message) (*Message, error) {
 	}
 }
 
-// Reply answers a Request, or a message with a response topic from another MQTT 5 client, and waits until the reply is ordered. It sets the
-// reply's Topic and CorrelationData from the request. It refuses a response topic below $foxmq/first/, delay/ or durable/.
+// Reply answers a Request, or a message with a response topic from another MQTT 5 client, and waits
+// until the reply is ordered. It sets the reply's Topic and CorrelationData from the request. It
+// refuses a response topic below $foxmq/first/, delay/ or durable/.
 func (m *Delivery) Reply(ctx context.Context, reply Message) error {
 	if m.ResponseTopic == "" {
 		return errors.New("foxmq: the message asks for no reply")
 	}
-	if topic.IsForm(m.ResponseTopic) || strings.HasPrefix(m.ResponseTopic, durableID("")) { // the requester would use this program's rights
+
+	// The requester would use this program's rights.
+	if topic.IsForm(m.ResponseTopic) || strings.HasPrefix(m.ResponseTopic, durableID("")) {
 		return fmt.Errorf("foxmq: %.100s is not a topic for replies", m.ResponseTopic)
 	}
 	reply.Topic, reply.CorrelationData = m.ResponseTopic, m.CorrelationData
@@ -265,7 +276,8 @@ func (r *replies) listen(ctx context.Context, c *Client) (*Subscription, error) 
 	return r.active, err
 }
 
-// take handles a message on the reply topic: it passes the message to the request with the same correlation data, if one waits.
+// take handles a message on the reply topic: it passes the message to the request with the same
+// correlation data, if one waits.
 func (r *replies) take(_ context.Context, m *Delivery) error {
 	if answer, ok := r.waiting.LoadAndDelete(string(m.CorrelationData)); ok {
 		answer.(chan *Message) <- &m.Message

@@ -328,8 +328,8 @@ func TestADurableSubscriptionGoesOn(t *testing.T) {
 	got.expect(t, "5")
 }
 
-// TestOneOfSeveralIsServed: the others stand by, and one takes over when the first leaves. During the handover a message may reach
-// more than one of them, but none is missed.
+// TestOneOfSeveralIsServed: the others stand by, and one takes over when the first leaves. During
+// the handover a message may reach more than one of them, but none is missed.
 func TestOneOfSeveralIsServed(t *testing.T) {
 	n := lone.StartRisen(t)
 	type receipt struct {
@@ -377,7 +377,8 @@ func TestOneOfSeveralIsServed(t *testing.T) {
 	}
 }
 
-// TestSubscriptionsSurviveARestart: a durable subscription misses nothing, and any other reports a possible gap.
+// TestSubscriptionsSurviveARestart: a durable subscription misses nothing, and any other reports a
+// possible gap.
 func TestSubscriptionsSurviveARestart(t *testing.T) {
 	n := lone.Start(t)
 	c, plain, durable := join(t, n, "p"), make(inbox, 9), make(inbox, 9)
@@ -482,8 +483,8 @@ func TestTheEndOfTheServer(t *testing.T) {
 	}
 }
 
-// progressConn shows how far a client has been told that it has read. It passes on one packet at a time, so a client that reads again
-// has dealt with the last one.
+// progressConn shows how far a client has been told that it has read. It passes on one packet at a
+// time, so a client that reads again has dealt with the last one.
 type progressConn struct {
 	net.Conn
 	packets *mqtt.Reader

@@ -22,14 +22,15 @@ var manyToOne = bench.Workload{
 	Publishers: 100, Subscribers: 1, QoS: 1, Size: 256, Window: 10_000, Inflight: 100,
 }
 
-// keepsNothing names the target whose nodes have a disk that keeps nothing; the others' names are settings of
-// --durability.
+// keepsNothing names the target whose nodes have a disk that keeps nothing; the others' names are
+// settings of --durability.
 const keepsNothing = "none"
 
-// BenchmarkDurabilityOfBrokers compares what clients get of brokers that write, or sync, what they must not lose, with
-// what they get of brokers that keep nothing: 100 publishers at QoS 1 and a subscriber on loopback, in one process with
-// all nodes. The brokers take turns; what is reported are the medians of the ratios within a turn, and those of the rates.
-// -benchtime 7x is seven turns.
+// BenchmarkDurabilityOfBrokers compares what clients get of brokers that write, or sync, what
+// they must not lose, with what they get of brokers that keep nothing: 100 publishers at QoS 1
+// and a subscriber on loopback, in one process with all nodes. The brokers take turns; what is
+// reported are the medians of the ratios within a turn, and those of the rates. -benchtime 7x is
+// seven turns.
 func BenchmarkDurabilityOfBrokers(b *testing.B) {
 	for _, nodes := range []int{1, 4} {
 		b.Run(fmt.Sprintf("nodes=%d", nodes), func(b *testing.B) {
@@ -57,8 +58,8 @@ func BenchmarkDurabilityOfBrokers(b *testing.B) {
 	}
 }
 
-// compare reports how many more messages per second one target delivers than the other, how much more processor time
-// each of them takes, clients included, and how many the first one delivers.
+// compare reports how many more messages per second one target delivers than the other, how much
+// more processor time each of them takes, clients included, and how many the first one delivers.
 func compare(b *testing.B, turns []*bench.Report, one, other string) {
 	var rates, ratios, costs []float64
 	for _, turn := range turns {
@@ -78,7 +79,8 @@ func compare(b *testing.B, turns []*bench.Report, one, other string) {
 	}
 }
 
-// BenchmarkHook compares a node with an empty hook, which sees every message before it is ordered, with one that has none.
+// BenchmarkHook compares a node with an empty hook, which sees every message before it is ordered,
+// with one that has none.
 func BenchmarkHook(b *testing.B) {
 	config := bench.Config{
 		Workloads: []bench.Workload{manyToOne}, Rounds: 1, Warmup: time.Second, Duration: 2 * time.Second,

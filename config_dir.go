@@ -24,8 +24,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
-// Load returns the Options that foxmq run would use with a configuration directory: its foxmq.toml, variables of the environment,
-// and defaults.
+// Load returns the Options that foxmq run would use with a configuration directory: its foxmq.toml,
+// variables of the environment, and defaults.
 func Load(dir string) (Options, error) {
 	o := Options{Dir: dir, SourcesFile: filepath.Join(dir, config.SettingsFile)}
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
@@ -37,8 +37,9 @@ func Load(dir string) (Options, error) {
 	return o, nil
 }
 
-// LocalCluster returns the Options of n nodes that form a cluster on this machine's loopback. Run each with its own Server. The
-// cluster is stored in dir, so another call with the same directory returns the same cluster with its data.
+// LocalCluster returns the Options of n nodes that form a cluster on this machine's loopback. Run
+// each with its own Server. The cluster is stored in dir, so another call with the same directory
+// returns the same cluster with its data.
 func LocalCluster(dir string, n int) ([]Options, error) {
 	if n < 1 {
 		return nil, fmt.Errorf("foxmq: a cluster needs at least 1 node, not %d", n)
@@ -78,8 +79,9 @@ func createLocalBook(dir string, n int) (*addressbook.Book, error) {
 	return book, addressbook.Write(dir, book, keys, false)
 }
 
-// Check reads the files that a Server with these options, which must be valid, would read. It returns all mistakes in the files, and logs a
-// warning for anything that is only suspicious. It opens no port and writes no file. The context limits the DNS lookups.
+// Check reads the files that a Server with these options, which must be valid, would read. It
+// returns all mistakes in the files, and logs a warning for anything that is only suspicious. It
+// opens no port and writes no file. The context limits the DNS lookups.
 func (o *Options) Check(ctx context.Context) error {
 	i := &instance{options: o, log: logging.Zap(o.Logger)}
 	var dirErr error
@@ -106,7 +108,8 @@ func (i *instance) checkDir(ctx context.Context) error {
 	return errors.Join(err, usersErr, tokensErr, i.checkBridges())
 }
 
-// warnUnreachable warns of addresses in the address book that other nodes cannot reach, or that changed since the cluster was founded.
+// warnUnreachable warns of addresses in the address book that other nodes cannot reach, or that
+// changed since the cluster was founded.
 func (i *instance) warnUnreachable(ctx context.Context) {
 	path := filepath.Join(i.options.Dir, config.AddressBookFile)
 	lookup := func(host string) error {

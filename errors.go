@@ -12,26 +12,32 @@ import (
 
 // Errors that callers can test for with errors.Is.
 var (
-	// ErrStopped means that the server has stopped. If Run has failed, the error also wraps Run's error.
+	// ErrStopped means that the server has stopped. If Run has failed, the error also wraps
+	// Run's error.
 	ErrStopped = errors.New("foxmq: the server has stopped")
-	// ErrRemoved is returned by Run on a node that was removed from the cluster. The node cannot run again with the same key.
+	// ErrRemoved is returned by Run on a node that was removed from the cluster. The node cannot
+	// run again with the same key.
 	ErrRemoved = membership.ErrRemoved
 	// ErrClosed means that the client or the subscription was closed.
 	ErrClosed = errors.New("foxmq: closed")
-	// ErrUncertain means that the context or the server ended after a message was accepted. The message may or may not be ordered.
+	// ErrUncertain means that the context or the server ended after a message was accepted. The
+	// message may or may not be ordered.
 	ErrUncertain = errors.New("foxmq: the message may or may not be ordered")
-	// ErrPass is returned by Hooks.Authenticate and Hooks.Auth to leave the decision to the next hook, or else to the configured users.
+	// ErrPass is returned by Hooks.Authenticate and Hooks.Auth to leave the decision to the next
+	// hook, or else to the configured users.
 	ErrPass = errors.New("foxmq: the hook leaves this login to the next hook or the configured users")
 	// ErrNotFound means that there is no such user or queue.
 	ErrNotFound = errors.New("foxmq: there is no such user or queue")
-	// ErrContinue is returned by Hooks.Auth to send Exchange.Reply to the client, and be called again with the client's answer.
+	// ErrContinue is returned by Hooks.Auth to send Exchange.Reply to the client, and be called
+	// again with the client's answer.
 	ErrContinue = errors.New("foxmq: the login needs another step")
-	// ErrNotConnected is returned by Server.Disconnect if no node has a client with the given id, and by Server.PublishAs if this node has none.
+	// ErrNotConnected is returned by Server.Disconnect if no node has a client with the given id,
+	// and by Server.PublishAs if this node has none.
 	ErrNotConnected = errors.New("foxmq: the client is not connected")
 )
 
-// ReasonError is a refusal with its MQTT 5 reason code, such as 0x87 (not authorized) or 0x97 (quota exceeded). The refused operation
-// has had no effect. Find it with errors.As.
+// ReasonError is a refusal with its MQTT 5 reason code, such as 0x87 (not authorized) or 0x97
+// (quota exceeded). The refused operation has had no effect. Find it with errors.As.
 type ReasonError struct {
 	Code byte
 }
@@ -41,7 +47,8 @@ func (e *ReasonError) Error() string {
 	return fmt.Sprintf("foxmq: refused: %s (0x%02X)", mqtt.ReasonCode(e.Code), e.Code)
 }
 
-// stoppedError returns the error for calls to a server whose Run has returned cause, which is nil after a clean stop.
+// stoppedError returns the error for calls to a server whose Run has returned cause, which is nil
+// after a clean stop.
 func stoppedError(cause error) error {
 	if cause == nil {
 		return ErrStopped
@@ -49,7 +56,8 @@ func stoppedError(cause error) error {
 	return fmt.Errorf("%w: %w", ErrStopped, cause)
 }
 
-// dialError is the error of dialing a server that has stopped. It wraps net.ErrClosed, which tells MQTT clients not to retry.
+// dialError is the error of dialing a server that has stopped. It wraps net.ErrClosed, which tells
+// MQTT clients not to retry.
 type dialError struct {
 	cause error // the error that Run has returned; nil after a clean stop
 }

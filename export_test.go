@@ -21,7 +21,8 @@ func (s *Server) HoldApplier(release <-chan struct{}) {
 // DialAs connects a client from NewClient with a server.
 var DialAs = (*Server).dial
 
-// PublishUnchecked publishes a message without the broker's checks, so that it can have what only an earlier release would store.
+// PublishUnchecked publishes a message without the broker's checks, so that it can have what only
+// an earlier release would store.
 func (s *Server) PublishUnchecked(ctx context.Context, m replica.Message) error {
 	const connection = 1 << 40 // a number that the broker does not reach
 	i, _, _ := s.instance()

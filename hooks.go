@@ -15,49 +15,58 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// Hooks are functions of the program that accept or refuse logins, messages and subscriptions, and observe events. Each may be nil.
-// Most run on the client's own node, before ordering; an ordered message cannot be changed. So give the same Hooks to all nodes that
-// clients may use.
+// Hooks are functions of the program that accept or refuse logins, messages and subscriptions, and
+// observe events. Each may be nil. Most run on the client's own node, before ordering; an ordered
+// message cannot be changed. So give the same Hooks to all nodes that clients may use.
 //
-// Calls for one client never overlap, but calls for different clients do. A call's context ends after HookTimeout. If a call does not
-// return, or panics, the server closes only that client's connection. Hooks about a client skip the program's own Clients.
+// Calls for one client never overlap, but calls for different clients do. A call's context ends
+// after HookTimeout. If a call does not return, or panics, the server closes only that client's
+// connection. Hooks about a client skip the program's own Clients.
 type Hooks struct {
-	// Authenticate decides whether a client may log in, and what it may do from then on. A nil Grant and a nil error accept the client with
-	// the configured permissions of Login.User. ErrPass leaves the decision to the next element of Options.Hooks, and finally to the
+	// Authenticate decides whether a client may log in, and what it may do from then on. A nil
+	// Grant and a nil error accept the client with the configured permissions of Login.User.
+	// ErrPass leaves the decision to the next element of Options.Hooks, and finally to the
 	// configured users. Any other error refuses the client; a *ReasonError sets the reason code.
 	Authenticate func(ctx context.Context, l *Login) (*Grant, error)
 
-	// Auth implements authentication methods of MQTT 5. It is called for a CONNECT that names a method, and for each AUTH packet. It returns
-	// ErrContinue, or decides in place of Authenticate. For other methods than its own it must return ErrPass and leave x unchanged.
+	// Auth implements authentication methods of MQTT 5. It is called for a CONNECT that names a
+	// method, and for each AUTH packet. It returns ErrContinue, or decides in place of
+	// Authenticate. For other methods than its own it must return ErrPass and leave x unchanged.
 	Auth func(ctx context.Context, x *Exchange) (*Grant, error)
 
-	// Publish is called for each message before it is ordered, and for a client's will when the client connects. It may change every field
-	// but QoS. To change a slice, it must assign a new one and not write into the old one. An error refuses the message; a *ReasonError sets
-	// the reason code. The message and its payload are valid only until the function returns.
+	// Publish is called for each message before it is ordered, and for a client's will when the
+	// client connects. It may change every field but QoS. To change a slice, it must assign a new
+	// one and not write into the old one. An error refuses the message; a *ReasonError sets the
+	// reason code. The message and its payload are valid only until the function returns.
 	Publish func(ctx context.Context, from *ClientInfo, m *Message) error
 
-	// Subscribe is called for each subscription before it begins. It may refuse the subscription with an error, or change the request. Equal
-	// requests must always be changed in the same way.
+	// Subscribe is called for each subscription before it begins. It may refuse the subscription
+	// with an error, or change the request. Equal requests must always be changed in the same way.
 	Subscribe func(ctx context.Context, from *ClientInfo, s *SubscribeRequest) error
 
-	// Connected, Disconnected and Delivered only observe, and are called some time after the event. The argument why of Disconnected is the
-	// reason that the connection ended, or nil if the client sent DISCONNECT.
+	// Connected, Disconnected and Delivered only observe, and are called some time after the event.
+	// The argument why of Disconnected is the reason that the connection ended, or nil if the
+	// client sent DISCONNECT.
 	Connected    func(ctx context.Context, c *ClientInfo)
 	Disconnected func(ctx context.Context, c *ClientInfo, why error)
 	Delivered    func(ctx context.Context, to *ClientInfo, m *Message)
 
-	// Subscribed and Unsubscribed observe, in the same way, each filter that a SUBSCRIBE has added or an UNSUBSCRIBE has removed. They are
-	// not called for subscriptions that resume or end with their session.
+	// Subscribed and Unsubscribed observe, in the same way, each filter that a SUBSCRIBE has added
+	// or an UNSUBSCRIBE has removed. They are not called for subscriptions that resume or end with
+	// their session.
 	Subscribed   func(ctx context.Context, c *ClientInfo, s SubscribeRequest)
 	Unsubscribed func(ctx context.Context, c *ClientInfo, filter string)
 
-	// The remaining hooks observe the whole cluster, including the programs' own Clients: every running node calls them, one at a time and
-	// in the same order. Only messages that are dropped on a connection are reported by that connection's node alone. A node never waits
-	// for these hooks, and may miss events if they are slow or it restarts.
+	// The remaining hooks observe the whole cluster, including the programs' own Clients: every
+	// running node calls them, one at a time and in the same order. Only messages that are dropped
+	// on a connection are reported by that connection's node alone. A node never waits for these
+	// hooks, and may miss events if they are slow or it restarts.
 	Dropped        func(ctx context.Context, d Drop)
 	WillSent       func(ctx context.Context, clientID string, will *Message)
 	SessionExpired func(ctx context.Context, clientID string)
-	Retained       func(ctx context.Context, m *Message) // without a payload, the topic's retained message was removed or has expired
+
+	// Without a payload, the topic's retained message was removed or has expired.
+	Retained func(ctx context.Context, m *Message)
 }
 
 // HookTimeout is how long a call of a hook may take.
@@ -76,13 +85,13 @@ type Login struct {
 	ClientInfo      // User is the name that the client claims
 	Certified  bool // the client has proven its user name with a certificate
 	Password   []byte
-	// Method is "" for an ordinary login. With "OAUTH2-JWT", Password is the token, which is not verified yet. With "SCRAM-SHA-256", the
-	// client has proven that it knows the password of User.
+	// Method is "" for an ordinary login. With "OAUTH2-JWT", Password is the token, which is not
+	// verified yet. With "SCRAM-SHA-256", the client has proven that it knows the password of User.
 	Method string
 }
 
-// Exchange is a step of a login with an authentication method. A connected client may log in again, as the same user; the new Grant then
-// replaces its rules and its expiry.
+// Exchange is a step of a login with an authentication method. A connected client may log in again,
+// as the same user; the new Grant then replaces its rules and its expiry.
 type Exchange struct {
 	ClientInfo // User is the name in CONNECT, or the user of a connected client
 	Method     string
@@ -91,22 +100,25 @@ type Exchange struct {
 	State      any    // nil in the first step of a login; then whatever the hook has stored here
 }
 
-// Grant describes what a client may do after its login. The client's node enforces the grant until the connection ends.
+// Grant describes what a client may do after its login. The client's node enforces the grant until
+// the connection ends.
 type Grant struct {
 	User    string    // the client's user name; if empty, Login.User is used
 	Rules   []Rule    // the first matching rule decides; if nil, the configured permissions apply, unless Open is set
 	Open    bool      // allow actions that no rule matches, instead of denying them; with nil Rules, allow everything
 	Expires time.Time // when the node closes the connection; zero: never
 
-	// These limits apply to all of the user's connections to this node together. If a limit is 0, the one in Options applies.
+	// These limits apply to all of the user's connections to this node together. If a limit is 0,
+	// the one in Options applies.
 	MaxConnections int
 	PublishRate    int // publishes a second
 	PublishBytes   int // published bytes a second
 }
 
-// Rule allows or denies publishing or subscribing. A field that is left zero does not narrow the rule, except that an allowing rule must
-// set Publish or Subscribe. Placeholders of other brokers, such as ${username}, are not replaced. In a denying rule, a topic level with
-// such a placeholder matches every level.
+// Rule allows or denies publishing or subscribing. A field that is left zero does not narrow the
+// rule, except that an allowing rule must set Publish or Subscribe. Placeholders of other brokers,
+// such as ${username}, are not replaced. In a denying rule, a topic level with such a placeholder
+// matches every level.
 type Rule struct {
 	Allow      bool
 	Publish    bool    // the rule applies to publishing
@@ -124,7 +136,8 @@ type SubscribeRequest struct {
 	QoS    byte // the highest QoS at which messages are delivered
 }
 
-// brokerHooks combines several Hooks into one broker.Hooks. A function that is nil in all of them stays nil, so the broker skips it.
+// brokerHooks combines several Hooks into one broker.Hooks. A function that is nil in all of them
+// stays nil, so the broker skips it.
 func brokerHooks(sets []Hooks) broker.Hooks {
 	all, to := hookList(slices.Clone(sets)), broker.Hooks{Timeout: HookTimeout}
 	for _, h := range all {
@@ -156,7 +169,8 @@ func brokerHooks(sets []Hooks) broker.Hooks {
 	return to
 }
 
-// hookList holds several sets of hooks, which are called in order. Its methods convert between the broker's types and those of the API.
+// hookList holds several sets of hooks, which are called in order. Its methods convert between the
+// broker's types and those of the API.
 type hookList []Hooks
 
 func (all hookList) authenticate(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {
@@ -204,7 +218,8 @@ func toBrokerGrant(g *Grant, err error) (*broker.Grant, error) {
 	return granted, nil
 }
 
-// messages holds Message values for reuse, so that hookList.publish does not allocate one for each message.
+// messages holds Message values for reuse, so that hookList.publish does not allocate one for
+// each message.
 var messages = sync.Pool{New: func() any { return new(Message) }}
 
 func (all hookList) publish(ctx context.Context, from *broker.ClientInfo, r *replica.Message) error {
@@ -238,7 +253,8 @@ func (all hookList) publish(ctx context.Context, from *broker.ClientInfo, r *rep
 	return nil
 }
 
-// sameProperties reports whether two messages have the same MQTT properties. It compares slices by identity.
+// sameProperties reports whether two messages have the same MQTT properties. It compares slices
+// by identity.
 func (m *Message) sameProperties(other *Message) bool {
 	return m.Text == other.Text && m.ContentType == other.ContentType && m.ResponseTopic == other.ResponseTopic &&
 		sameSlice(m.CorrelationData, other.CorrelationData) && sameSlice(m.Properties, other.Properties)
@@ -305,7 +321,8 @@ func toBrokerError(err error) error {
 	return err
 }
 
-// fromBrokerError converts an error with a reason code to a *ReasonError. Other errors pass unchanged.
+// fromBrokerError converts an error with a reason code to a *ReasonError. Other errors
+// pass unchanged.
 func fromBrokerError(err error) error {
 	if coded, ok := errors.AsType[*mqtt.Error](err); ok {
 		return &ReasonError{Code: byte(coded.Code)}

@@ -26,7 +26,8 @@ type Drop struct {
 // Limits on the events that wait for their hooks.
 const maxEvents, maxEventBytes = 1 << 16, 64 << 20
 
-// events calls the hooks that observe the whole node, on one goroutine. The node never waits for it.
+// events calls the hooks that observe the whole node, on one goroutine. The node never waits
+// for it.
 type events struct {
 	log     *zap.Logger
 	waiting chan func(context.Context) // nil if there is no such hook

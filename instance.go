@@ -35,12 +35,13 @@ import (
 	"github.com/foxmq/foxmq/internal/util/clock"
 )
 
-// drainTimeout limits how long a stopping node waits until it has applied all acknowledged messages and its clients' disconnections are
-// ordered. Waiting lets the other nodes publish those clients' wills now, and not only when this node starts again.
+// drainTimeout limits how long a stopping node waits until it has applied all acknowledged messages
+// and its clients' disconnections are ordered. Waiting lets the other nodes publish those clients'
+// wills now, and not only when this node starts again.
 const drainTimeout = 5 * time.Second
 
-// instance holds the parts of a node, which start and stop together. A Server has a new instance after each internal restart. The
-// files wire_*.go create the parts and connect them.
+// instance holds the parts of a node, which start and stop together. A Server has a new instance
+// after each internal restart. The files wire_*.go create the parts and connect them.
 type instance struct {
 	server  *Server
 	options *Options
@@ -106,7 +107,8 @@ func (i *instance) warnAlone() {
 	}
 }
 
-// connectParts creates the node, the gossip transport, the broker and the parts around them, and connects them to each other.
+// connectParts creates the node, the gossip transport, the broker and the parts around them, and
+// connects them to each other.
 func (i *instance) connectParts() error {
 	id := i.id
 	expected, proposed := id.Expected()
@@ -169,9 +171,11 @@ func (i *instance) listen() error {
 	return err
 }
 
-// run runs the parts until ctx ends or a part fails, and returns when all their goroutines have ended. The broker stops first and
-// disconnects its clients. The other parts stop when the node has applied its pending transactions, or after drainTimeout. If the node is
-// still restoring its state from disk, it has no pending transactions and its clients are blocked on it, so all parts stop at once.
+// run runs the parts until ctx ends or a part fails, and returns when all their goroutines have
+// ended. The broker stops first and disconnects its clients. The other parts stop when the node
+// has applied its pending transactions, or after drainTimeout. If the node is still restoring its
+// state from disk, it has no pending transactions and its clients are blocked on it, so all parts
+// stop at once.
 func (i *instance) run(ctx context.Context, inside *listener.Handoff) error {
 	group, groupCtx := errgroup.WithContext(context.WithoutCancel(ctx))
 	core, stopCore := context.WithCancel(groupCtx)

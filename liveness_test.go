@@ -14,8 +14,9 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// A node whose applier is stuck goes on making events, and its clients go on submitting. It loses its work and closes them, also
-// one whose reader waits for the applier. The program's own client publishes again when the node has recovered.
+// A node whose applier is stuck goes on making events, and its clients go on submitting. It loses
+// its work and closes them, also one whose reader waits for the applier. The program's own client
+// publishes again when the node has recovered.
 func TestStuckApplierHoldsUpNobody(t *testing.T) {
 	const jobs = 20
 	c := foxmqtest.Start(t, 4, func(o *foxmq.Options) { o.NodeTimeout, o.AllowAnonymousLogin = 2*time.Second, true })

@@ -16,16 +16,18 @@ type Message struct {
 	Topic   string // levels separated by slashes, such as "bid/7"; no wildcards
 	Payload []byte
 
-	// QoS is the guarantee for subscribers outside the program: at most once (0), at least once (1) or exactly once (2). At 0 the
-	// message is dropped for subscribers that are too slow or not connected. At any QoS, Publish waits until it is ordered.
+	// QoS is the guarantee for subscribers outside the program: at most once (0), at least once (1)
+	// or exactly once (2). At 0 the message is dropped for subscribers that are too slow or not
+	// connected. At any QoS, Publish waits until it is ordered.
 	QoS byte
 
-	// Retain makes the cluster keep the message for later subscribers, replacing the topic's previous retained message. An empty payload only
-	// removes the previous one. In a Delivery, Retain means that the message was retained before the subscription began.
+	// Retain makes the cluster keep the message for later subscribers, replacing the topic's
+	// previous retained message. An empty payload only removes the previous one. In a Delivery,
+	// Retain means that the message was retained before the subscription began.
 	Retain bool
 
-	// Expiry is how long the message may wait for its subscribers, rounded up to whole seconds; 0 means no limit. In a Delivery it is the
-	// remaining time.
+	// Expiry is how long the message may wait for its subscribers, rounded up to whole seconds; 0
+	// means no limit. In a Delivery it is the remaining time.
 	Expiry time.Duration
 
 	Text            bool       // the payload is UTF-8
@@ -34,11 +36,14 @@ type Message struct {
 	CorrelationData []byte     // copied into the reply, to match it with its request; Request sets it
 	Properties      []Property // MQTT user properties, in this order
 
-	// The other fields are instructions to the cluster. They need machine level 7, and subscribers and hooks do not see them.
+	// The other fields are instructions to the cluster. They need machine level 7, and subscribers
+	// and hooks do not see them.
 
-	// If has up to 16 conditions. Unless all hold, nobody gets the message, and Publish returns a *ConflictError.
+	// If has up to 16 conditions. Unless all hold, nobody gets the message, and Publish returns
+	// a *ConflictError.
 	If []Condition
-	// Once is an ID of up to 64 bytes. Another message with it within two minutes has no effect, and gets the position of the first.
+	// Once is an ID of up to 64 bytes. Another message with it within two minutes has no effect,
+	// and gets the position of the first.
 	Once string
 
 	Delay  time.Duration // the cluster keeps the message and publishes it this much later; conditions are tested now
@@ -58,18 +63,22 @@ func (m *Message) instructions() client.Instructions {
 	return in
 }
 
-// Property is an MQTT user property: a name and a value that are sent with a Message. Names may repeat.
+// Property is an MQTT user property: a name and a value that are sent with a Message. Names
+// may repeat.
 type Property struct{ Name, Value string }
 
-// Place is the position of a message in the order, which is the same on all nodes. A message with a higher Index comes later.
+// Place is the position of a message in the order, which is the same on all nodes. A message with a
+// higher Index comes later.
 type Place struct {
 	Index uint64
 	Time  time.Time // when the cluster ordered the message; strictly increases with Index
-	// Number tells apart messages with the same Index, counting from 0. Wills that are published together share an Index.
+	// Number tells apart messages with the same Index, counting from 0. Wills that are published
+	// together share an Index.
 	Number uint32
 }
 
-// packet converts the message to a PUBLISH. It refuses a message that is not valid MQTT, for which the server would close the connection.
+// packet converts the message to a PUBLISH. It refuses a message that is not valid MQTT, for which
+// the server would close the connection.
 func (m *Message) packet() (p mqtt.Publish, err error) {
 	switch {
 	case !topic.ValidName(m.Topic), m.ResponseTopic != "" && !topic.ValidName(m.ResponseTopic):
@@ -101,7 +110,8 @@ func (m *Message) packet() (p mqtt.Publish, err error) {
 	}, nil
 }
 
-// messageOf returns a copy of the message in a packet, and its position if the server has included it.
+// messageOf returns a copy of the message in a packet, and its position if the server has
+// included it.
 func messageOf(p *mqtt.Publish) (m Message, at Place) {
 	m = Message{Topic: p.Topic, QoS: p.QoS, Retain: p.Retain}
 	if len(p.Payload) > 0 {

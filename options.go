@@ -12,22 +12,26 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// Off switches off a limit or a timer in Options. Use it where a setting's description says 0, since a zero field selects the default.
+// Off switches off a limit or a timer in Options. Use it where a setting's description says 0,
+// since a zero field selects the default.
 const Off = config.Off
 
-// Options are the settings of a node. The zero value describes a single node that listens on a free loopback port and keeps no data
-// after it stops.
+// Options are the settings of a node. The zero value describes a single node that listens on a free
+// loopback port and keeps no data after it stops.
 //
-// Each field with a struct tag is also a flag of foxmq run, an environment variable and a key of foxmq.toml, such as --max-inflight,
-// FOXMQ_MAX_INFLIGHT and max-inflight. A field that is left zero gets the value of its tag "zero" or, without that tag, of its tag
-// "default". Load returns the Options that foxmq run would use.
+// Each field with a struct tag is also a flag of foxmq run, an environment variable and a key of
+// foxmq.toml, such as --max-inflight, FOXMQ_MAX_INFLIGHT and max-inflight. A field that is left
+// zero gets the value of its tag "zero" or, without that tag, of its tag "default". Load returns
+// the Options that foxmq run would use.
 type Options struct {
-	// Dir is the configuration directory. The files address-book.toml, key_N.pem, users.toml and permissions.toml in it are read again
-	// when they change. It need not exist. If Dir is empty, the node uses a temporary directory and removes it when it stops.
+	// Dir is the configuration directory. The files address-book.toml, key_N.pem, users.toml and
+	// permissions.toml in it are read again when they change. It need not exist. If Dir is empty,
+	// the node uses a temporary directory and removes it when it stops.
 	Dir string
 
-	// SourcesFile is a TOML file that configures external user sources (docs/users.md). They are consulted after Hooks and users.toml. The
-	// file need not exist, and is read again when it changes. Load and foxmq run use foxmq.toml in Dir.
+	// SourcesFile is a TOML file that configures external user sources (docs/users.md). They are
+	// consulted after Hooks and users.toml. The file need not exist, and is read again when it
+	// changes. Load and foxmq run use foxmq.toml in Dir.
 	SourcesFile string
 
 	// Hooks let the program decide who may connect and what may be published, and observe events.
@@ -36,45 +40,54 @@ type Options struct {
 	// Logger receives the node's log. If it is nil, the node logs nothing.
 	Logger *slog.Logger
 
-	// The PEM file with this node's private key. Default: the only key_*.pem in the configuration directory or, if there are several, the
-	// only one whose key is in the address book.
+	// The PEM file with this node's private key. Default: the only key_*.pem in the configuration
+	// directory or, if there are several, the only one whose key is in the address book.
 	SecretKeyFile string `flag:"secret-key-file" short:"f" is:"file" like:"foxmq.d/key_0.pem" help:"PEM file with this node's P-256 key (default: the only key_N.pem in CONFIG_DIR)"`
 
-	// This node's private key as hex-encoded DER, instead of a file. Prefer the variable SECRET_KEY: other users can see a command line.
+	// This node's private key as hex-encoded DER, instead of a file. Prefer the variable
+	// SECRET_KEY: other users can see a command line.
 	SecretKey string `flag:"secret-key" short:"k" is:"hex" help:"this node's private key as hex DER; prefer the variable SECRET_KEY, since other users can see a command line"`
 
 	// The TCP address on which the node listens for MQTT clients.
 	MQTTAddr string `flag:"mqtt-addr" short:"L" is:"host:port" default:"0.0.0.0:1883" zero:"127.0.0.1:0" help:"TCP address to listen on for MQTT clients"`
 
-	// The UDP address on which the node listens for other nodes. Behind NAT or in a container it may differ from the address book's.
+	// The UDP address on which the node listens for other nodes. Behind NAT or in a container it
+	// may differ from the address book's.
 	ClusterAddr string `flag:"cluster-addr" short:"C" is:"host:port" default:"0.0.0.0:19793" zero:"" help:"UDP address to listen on for other nodes; may differ from the one in the address book"`
 
-	// The HTTP address for health checks, metrics, the admin API and the web pages. Unless it is a loopback address, set an admin token.
+	// The HTTP address for health checks, metrics, the admin API and the web pages. Unless it is a
+	// loopback address, set an admin token.
 	AdminAddr string `flag:"admin-addr" is:"host:port" default:"127.0.0.1:9883" zero:"" help:"HTTP address for health checks, metrics, the API and the web pages; needs an admin token unless it is loopback"`
 
-	// AdminFallback lets the node take a free port, and log it, if AdminAddr is 127.0.0.1:9883 and that port is in use. Load and foxmq run
-	// set it unless a flag, a variable or foxmq.toml names the address.
+	// AdminFallback lets the node take a free port, and log it, if AdminAddr is 127.0.0.1:9883 and
+	// that port is in use. Load and foxmq run set it unless a flag, a variable or foxmq.toml names
+	// the address.
 	AdminFallback bool
 
-	// Use TLS on the admin listener, with the certificate of the MQTT listeners: tls-cert-file, or else the one that the node creates.
+	// Use TLS on the admin listener, with the certificate of the MQTT listeners: tls-cert-file, or
+	// else the one that the node creates.
 	AdminTLS bool `flag:"admin-tls" help:"use TLS on the admin listener, with the certificate of the MQTT listeners"`
 
-	// PEM files with a separate certificate and key for the admin listener. Setting them turns TLS on. They are read again on change.
+	// PEM files with a separate certificate and key for the admin listener. Setting them turns TLS
+	// on. They are read again on change.
 	AdminTLSCertFile string `flag:"admin-tls-cert-file" is:"file" like:"admin.pem" help:"PEM file with a separate certificate for the admin listener; turns TLS on"`
 	AdminTLSKeyFile  string `flag:"admin-tls-key-file" is:"file" like:"admin-key.pem" help:"PEM file with the key for --admin-tls-cert-file"`
 
-	// A file with the token that requests to the admin listener must carry: one line of 16 to 1,024 characters. Default: the node writes a
-	// new token to the file admin-token in its data directory, and requires no token for status, metrics and bans.
+	// A file with the token that requests to the admin listener must carry: one line of 16 to 1,024
+	// characters. Default: the node writes a new token to the file admin-token in its data
+	// directory, and requires no token for status, metrics and bans.
 	AdminTokenFile string `flag:"admin-token-file" is:"file" like:"/etc/foxmq/admin-token" help:"file with the token that requests to the admin listener must carry"`
 
-	// The admin token itself, instead of a file. Prefer the variable FOXMQ_ADMIN_TOKEN: other users can see a command line.
+	// The admin token itself, instead of a file. Prefer the variable FOXMQ_ADMIN_TOKEN: other users
+	// can see a command line.
 	AdminToken string `flag:"admin-token" is:"token" help:"the admin token itself; prefer the variable FOXMQ_ADMIN_TOKEN, since other users can see a command line"`
 
 	// Whether to listen for MQTT over TLS, and on which TCP address.
 	MQTTS     bool   `flag:"mqtts" help:"listen for MQTT over TLS"`
 	MQTTSAddr string `flag:"mqtts-addr" is:"host:port" default:"0.0.0.0:8883" help:"where to listen for MQTT over TLS (TCP)"`
 
-	// Whether to listen for MQTT over WebSocket, and on which TCP address. Any URL path works. Clients use the subprotocol "mqtt".
+	// Whether to listen for MQTT over WebSocket, and on which TCP address. Any URL path works.
+	// Clients use the subprotocol "mqtt".
 	WebSockets     bool   `flag:"websockets" help:"listen for MQTT over WebSocket"`
 	WebSocketsAddr string `flag:"websockets-addr" is:"host:port" default:"0.0.0.0:8080" help:"where to listen for MQTT over WebSocket (TCP); any URL path is accepted"`
 
@@ -82,173 +95,207 @@ type Options struct {
 	SecureWebSockets     bool   `flag:"secure-websockets" help:"listen for MQTT over WebSocket over TLS"`
 	SecureWebSocketsAddr string `flag:"secure-websockets-addr" is:"host:port" default:"0.0.0.0:8443" help:"where to listen for MQTT over WebSocket over TLS (TCP)"`
 
-	// Whether to listen for MQTT over QUIC, and on which UDP address. The ALPN protocol is "mqtt", and one stream carries all packets.
+	// Whether to listen for MQTT over QUIC, and on which UDP address. The ALPN protocol is "mqtt",
+	// and one stream carries all packets.
 	QUIC     bool   `flag:"quic" help:"listen for MQTT over QUIC"`
 	QUICAddr string `flag:"quic-addr" is:"host:port" default:"0.0.0.0:14567" help:"where to listen for MQTT over QUIC (UDP)"`
 
-	// A Unix socket for MQTT clients on this machine. Only the user and the group that the node runs as can use it. Default: none.
+	// A Unix socket for MQTT clients on this machine. Only the user and the group that the node
+	// runs as can use it. Default: none.
 	UnixSocket string `flag:"unix-socket" is:"path" like:"/run/foxmq/mqtt.sock" help:"path of a Unix socket for MQTT clients"`
 
-	// The origins (web sites) whose scripts may connect over WebSocket, separated by commas. Default: all. Clients other than browsers send
-	// no origin, and are always accepted.
+	// The origins (web sites) whose scripts may connect over WebSocket, separated by commas.
+	// Default: all. Clients other than browsers send no origin, and are always accepted.
 	WebSocketsOrigins []string `flag:"websockets-origins" is:"sites" like:"https://example.org,https://example.net" help:"web sites whose scripts may connect, such as https://example.org,https://example.net (default: all)"`
 
-	// Expect a PROXY protocol header, version 1 or 2, at the start of every MQTT and MQTTS connection.
+	// Expect a PROXY protocol header, version 1 or 2, at the start of every MQTT and
+	// MQTTS connection.
 	ProxyProtocol bool `flag:"proxy-protocol" help:"expect the PROXY protocol, version 1 or 2, from every MQTT and MQTTS client"`
 
-	// The networks of the proxies, separated by commas. X-Forwarded-For and the PROXY protocol are trusted only from these. If the
-	// list is empty, the PROXY protocol is trusted from any address.
+	// The networks of the proxies, separated by commas. X-Forwarded-For and the PROXY
+	// protocol are trusted only from these. If the list is empty, the PROXY protocol is
+	// trusted from any address.
 	TrustedProxies []netip.Prefix `flag:"trusted-proxies" is:"networks" like:"192.0.2.0/24,2001:db8::1" help:"networks, such as 192.0.2.0/24,2001:db8::1, whose PROXY protocol and X-Forwarded-For headers are trusted"`
 
-	// PEM files with the TLS certificate and its key. They are read again when they change. Default: the node creates a certificate. To trust
-	// it, give clients the file key_N.crt. Phones trust only certificate authorities, so give them authority_N.crt.
+	// PEM files with the TLS certificate and its key. They are read again when they change.
+	// Default: the node creates a certificate. To trust it, give clients the file key_N.crt. Phones
+	// trust only certificate authorities, so give them authority_N.crt.
 	TLSCertFile string `flag:"tls-cert-file" is:"file" like:"cert.pem" help:"PEM file with the certificate (default: generated; clients trust key_N.crt)"`
 	TLSKeyFile  string `flag:"tls-key-file" is:"file" like:"cert-key.pem" help:"PEM file with the certificate's key (default: the node's key)"`
 
-	// The host name in the certificate that the node creates. The certificate also names localhost and the listening addresses.
+	// The host name in the certificate that the node creates. The certificate also names localhost
+	// and the listening addresses.
 	ServerName string `flag:"server-name" is:"name" default:"foxmq.local" help:"host name in the generated certificate"`
 
-	// A PEM file with the authorities whose client certificates are accepted. Default: clients are not asked for a certificate.
-	// WebSocket clients are never asked: browsers have no such certificate, and some would close the connection.
+	// A PEM file with the authorities whose client certificates are accepted. Default: clients are
+	// not asked for a certificate. WebSocket clients are never asked: browsers have no such
+	// certificate, and some would close the connection.
 	TLSClientCAFile string `flag:"tls-client-ca-file" is:"file" like:"clients.pem" help:"PEM file with the authorities whose client certificates are accepted; not used for WebSocket clients"`
 
-	// A file with revocation lists (CRL) of these authorities: any number in PEM form, or one in DER. It is read again when it changes, and
-	// connections whose certificate is revoked are then closed.
+	// A file with revocation lists (CRL) of these authorities: any number in PEM form, or one in
+	// DER. It is read again when it changes, and connections whose certificate is revoked are
+	// then closed.
 	TLSClientCRLFile string `flag:"tls-client-crl-file" is:"file" like:"clients.crl" help:"file with revocation lists (CRL) for client certificates, in PEM or DER form"`
 
-	// Use the common name of a client's certificate as its user name. Such a client needs no password.
+	// Use the common name of a client's certificate as its user name. Such a client needs
+	// no password.
 	TLSUsernameFromCert bool `flag:"tls-username-from-cert" help:"use the common name of a client's certificate as its user name; such a client needs no password"`
 
 	// Accept clients that give no user name.
 	AllowAnonymousLogin bool `flag:"allow-anonymous-login" help:"accept clients that give no user name"`
 
-	// Refuse a client whose client id belongs to another user's session, connected or not, so that it can neither take over nor end that
-	// session. Set this on all nodes. It takes effect once the cluster is at machine level 7.
+	// Refuse a client whose client id belongs to another user's session, connected or not, so that
+	// it can neither take over nor end that session. Set this on all nodes. It takes effect once
+	// the cluster is at machine level 7.
 	BindClientIDs bool `flag:"bind-client-ids" help:"refuse a client whose id belongs to another user's session"`
 
-	// Give $delayed/, $exclusive/, $queue/ and $SYS/brokers/ the meanings that they have in EMQX. Network clients then cannot join work
-	// queues. Set this on all nodes.
+	// Give $delayed/, $exclusive/, $queue/ and $SYS/brokers/ the meanings that they have in EMQX.
+	// Network clients then cannot join work queues. Set this on all nodes.
 	EMQXTopics bool `flag:"emqx-topics" help:"give $delayed/, $exclusive/, $queue/ and $SYS/brokers/ the meanings that they have in EMQX"`
 
-	// Retain each birth message of Sparkplug B below $sparkplug/certificates/, as an aware broker does. Set this on all nodes. It takes
-	// effect once the cluster is at machine level 7.
+	// Retain each birth message of Sparkplug B below $sparkplug/certificates/, as an aware broker
+	// does. Set this on all nodes. It takes effect once the cluster is at machine level 7.
 	Sparkplug bool `flag:"sparkplug" help:"retain the birth messages of Sparkplug B below $sparkplug/certificates/"`
 
 	// Close a refused connection without telling the client why.
 	SilentConnectErrors bool `flag:"silent-connect-errors" help:"close a refused connection without saying why"`
 
-	// The format of the log: full, compact, pretty or json. Its variable is FOXMQ_LOG_FORMAT. The variables FOXMQ_LOG and RUST_LOG set the
-	// log level instead: off, error, warn, info, debug, trace, or a list such as info,foxmq::gossip=debug.
+	// The format of the log: full, compact, pretty or json. Its variable is FOXMQ_LOG_FORMAT. The
+	// variables FOXMQ_LOG and RUST_LOG set the log level instead: off, error, warn, info, debug,
+	// trace, or a list such as info,foxmq::gossip=debug.
 	LogFormat string `flag:"log" short:"l" is:"format" default:"full" of:"full,compact,pretty,json" help:"log format: full, compact, pretty or json; the variable FOXMQ_LOG or RUST_LOG sets the log level"`
 
-	// The directory for this node's event log and state. Default: data/<member number> in the configuration directory.
+	// The directory for this node's event log and state. Default: data/<member number> in the
+	// configuration directory.
 	DataDir string `flag:"data-dir" is:"directory" like:"foxmq.d/data/0" help:"directory for this node's event log and state (default: CONFIG_DIR/data/<node>)"`
 
-	// How safely the node stores messages before it sends them to other nodes or acknowledges them. "flush": it writes them to the operating
-	// system. A killed process loses nothing; if all machines lose power at once, the last 100 ms are lost. "sync": it also waits until they
-	// are on the disk. That is slower, but nothing is lost even if all machines lose power.
+	// How safely the node stores messages before it sends them to other nodes or acknowledges them.
+	// "flush": it writes them to the operating system. A killed process loses nothing; if all
+	// machines lose power at once, the last 100 ms are lost. "sync": it also waits until they are
+	// on the disk. That is slower, but nothing is lost even if all machines lose power.
 	Durability string `flag:"durability" is:"when" default:"flush" of:"flush,sync" help:"flush: write messages before acknowledging them, and sync to disk every 100 ms; sync: also sync before acknowledging"`
 
-	// How long another node may be unreachable or lagging before this node votes to end that node's client connections. With enough votes,
-	// those clients' wills are published and their shared messages go to other subscribers. A node that itself lags for this long disconnects
-	// its clients. 0 turns both off; the wills are then published when the failed node starts again.
+	// How long another node may be unreachable or lagging before this node votes to end that node's
+	// client connections. With enough votes, those clients' wills are published and their shared
+	// messages go to other subscribers. A node that itself lags for this long disconnects its
+	// clients. 0 turns both off; the wills are then published when the failed node starts again.
 	NodeTimeout time.Duration `flag:"node-timeout" default:"10s" from:"0" to:"1h" help:"how long another node may be unreachable or lagging before this node votes to end that node's client connections; 0: never"`
 
-	// How long this node may be without a quorum before it disconnects its clients and refuses new ones, so that they try another node. 0:
-	// the clients stay connected, and their messages wait.
+	// How long this node may be without a quorum before it disconnects its clients and refuses new
+	// ones, so that they try another node. 0: the clients stay connected, and their messages wait.
 	QuorumTimeout time.Duration `flag:"quorum-timeout" from:"0" to:"1h" help:"how long this node may be without a quorum before it disconnects its clients and refuses new ones; 0: never"`
 
-	// Keep the cluster at its current machine level (the version of its replicated state), so that nodes can still be downgraded.
+	// Keep the cluster at its current machine level (the version of its replicated state), so that
+	// nodes can still be downgraded.
 	HoldLevel bool `flag:"hold-level" help:"keep the cluster at its current machine level, so that nodes can still be downgraded"`
 
-	// How long the cluster waits after the last node's upgrade before it raises its machine level. Until then, nodes can be downgraded.
+	// How long the cluster waits after the last node's upgrade before it raises its machine level.
+	// Until then, nodes can be downgraded.
 	LevelDelay time.Duration `flag:"level-delay" default:"5m" from:"1s" to:"30d" help:"how long the cluster waits after the last node's upgrade before it raises its machine level"`
 
-	// What happens to messages while there is no quorum. "hold": they wait until they are ordered. "local": this node's own clients
-	// also receive them at once, unordered and at QoS 0.
+	// What happens to messages while there is no quorum. "hold": they wait until they are ordered.
+	// "local": this node's own clients also receive them at once, unordered and at QoS 0.
 	StallDispatch string `flag:"stall-dispatch" is:"what" default:"hold" of:"hold,local" help:"what happens to messages without a quorum: hold (they wait), or local (this node's clients also get them at once, unordered)"`
 
-	// How much message history this node keeps, for subscribers that read the past and for receipts: a time, a size, or both (the limit
-	// reached first applies). "off" deletes the history. Default: the value used at the last start, or else off.
+	// How much message history this node keeps, for subscribers that read the past and for
+	// receipts: a time, a size, or both (the limit reached first applies). "off" deletes the
+	// history. Default: the value used at the last start, or else off.
 	KeepStream string `flag:"keep-stream" is:"time,size" like:"24h,10GiB" help:"how much message history to keep, such as 24h, 10GiB, 24h,10GiB or off"`
 
-	// Topic filters, separated by commas. The history omits the payloads of matching messages. Give all nodes the same filters.
+	// Topic filters, separated by commas. The history omits the payloads of matching messages. Give
+	// all nodes the same filters.
 	KeepStreamExcept []string `flag:"keep-stream-except" is:"filters" like:"camera/#,private/#" help:"topic filters, separated by commas, whose payloads are left out of the history"`
 
 	// How often the node publishes its statistics on the topics below $SYS. 0: never.
 	SysInterval time.Duration `flag:"sys-interval" default:"10s" from:"0" to:"1h" help:"how often to publish statistics on the $SYS topics; 0: never"`
 
-	// The address at which MQTT 5 clients reach this node. Nodes that have this setting redirect clients to each other when they are near
-	// their limits or are being drained (foxmq drain). Default: none.
+	// The address at which MQTT 5 clients reach this node. Nodes that have this setting redirect
+	// clients to each other when they are near their limits or are being drained (foxmq drain).
+	// Default: none.
 	ServerReference string `flag:"server-reference" is:"server" like:"node0.example.org:1883" help:"address at which MQTT 5 clients reach this node; nodes with this setting redirect clients to each other when full or draining"`
 
-	// The limit on open connections, including those that have not sent CONNECT. If the system's limit on open files (ulimit -n) allows
-	// fewer, the node logs that.
+	// The limit on open connections, including those that have not sent CONNECT. If the system's
+	// limit on open files (ulimit -n) allows fewer, the node logs that.
 	MaxConnections int `flag:"max-connections" live:"new" default:"100000" from:"1" to:"1073741824" help:"maximum number of open connections; also limited by ulimit -n"`
 
-	// The limit on open connections from one IP address; 0: no limit. IPv6 addresses count as one if their first 64 bits are the same. Many
-	// clients may share one address behind a router or a proxy.
+	// The limit on open connections from one IP address; 0: no limit. IPv6 addresses count as one
+	// if their first 64 bits are the same. Many clients may share one address behind a router or
+	// a proxy.
 	MaxConnectionsPerAddress int `flag:"max-connections-per-address" from:"0" to:"1073741824" help:"maximum open connections from one IPv4 address or one IPv6 /64; 0: no limit"`
 
-	// How many clients one user may have connected to this node; 0: no limit. A user's limit in users.toml overrides this.
+	// How many clients one user may have connected to this node; 0: no limit. A user's limit in
+	// users.toml overrides this.
 	MaxConnectionsPerUser int `flag:"max-connections-per-user" live:"new" from:"0" to:"1073741824" help:"maximum connected clients of one user, unless users.toml sets the user's limit; 0: no limit"`
 
-	// How many offences within a minute make this node block an IP address (0: never block), and for how long. An IPv6 /64 counts as one
-	// address. Offences are malformed packets, other protocols than MQTT, wrong passwords, and connections that send no CONNECT.
+	// How many offences within a minute make this node block an IP address (0: never block), and
+	// for how long. An IPv6 /64 counts as one address. Offences are malformed packets, other
+	// protocols than MQTT, wrong passwords, and connections that send no CONNECT.
 	BanAfter int           `flag:"ban-after" from:"0" to:"1073741824" help:"block an IP address after this many offences, such as malformed packets or wrong passwords, within a minute; 0: never"`
 	BanTime  time.Duration `flag:"ban-time" default:"10m" from:"1s" to:"365d" help:"how long --ban-after blocks an address"`
 
-	// How long a client has to connect, and how long a publish may wait while buffers are full and nothing is ordered.
-	// Seconds, or with a unit: 10s, 1m30s.
+	// How long a client has to connect, and how long a publish may wait while buffers are full and
+	// nothing is ordered. Seconds, or with a unit: 10s, 1m30s.
 	ConnectTimeout time.Duration `flag:"connect-timeout" default:"10s" from:"1s" to:"1h" help:"how long a client may take to connect, and a publish may wait while buffers are full and nothing is ordered"`
 
-	// The longest keep alive interval for MQTT 5 clients. It also applies to clients that ask for no keep alive. 0: no limit.
+	// The longest keep alive interval for MQTT 5 clients. It also applies to clients that ask for
+	// no keep alive. 0: no limit.
 	MaxKeepAlive time.Duration `flag:"max-keep-alive" live:"new" default:"1h" from:"0" to:"65535s" help:"longest keep alive for MQTT 5 clients, also applied to those that ask for none; 0: no limit"`
 
-	// The longest time that a session is kept after its client disconnects. Seconds, or with a unit: 90m, 12h, 7d.
+	// The longest time that a session is kept after its client disconnects. Seconds, or with a
+	// unit: 90m, 12h, 7d.
 	MaxSessionExpiry time.Duration `flag:"max-session-expiry" live:"new" default:"7d" from:"0" to:"4294967295s" help:"longest time that a session is kept after its client disconnects"`
 
-	// The largest MQTT packet, with topic and properties. The default has room for a payload of 8 MiB. Bytes, or with a unit: KiB, MiB.
+	// The largest MQTT packet, with topic and properties. The default has room for a payload of
+	// 8 MiB. Bytes, or with a unit: KiB, MiB.
 	MaxPacketSize int `flag:"max-packet-size" live:"new" is:"bytes" default:"8320KiB" from:"1KiB" to:"16MiB" help:"largest MQTT packet, including topic and properties"`
 
-	// The longest topic name or filter in bytes, and how many levels it may have. A filter can never have more than 200 levels.
+	// The longest topic name or filter in bytes, and how many levels it may have. A filter can
+	// never have more than 200 levels.
 	MaxTopicLength int `flag:"max-topic-length" live:"all" default:"65535" from:"1" to:"65535" help:"maximum length of a topic name or filter, in bytes"`
 	MaxTopicLevels int `flag:"max-topic-levels" live:"all" default:"65536" from:"1" to:"65536" help:"maximum levels in a topic name or filter; a filter can never have more than 200"`
 
-	// How many subscriptions a client may have if its session ends with its connection. A persistent session may have 10,000.
+	// How many subscriptions a client may have if its session ends with its connection. A
+	// persistent session may have 10,000.
 	MaxSubscriptions int `flag:"max-subscriptions" live:"all" default:"10000" from:"1" to:"1073741824" help:"maximum subscriptions of a client without a persistent session"`
 
-	// The memory for the subscriptions of all clients without a persistent session. Each takes about 1 KiB. One user may use up to 7/8.
+	// The memory for the subscriptions of all clients without a persistent session. Each takes
+	// about 1 KiB. One user may use up to 7/8.
 	MaxSubscriptionBytes int `flag:"max-subscription-bytes" live:"all" is:"bytes" default:"2000MiB" from:"1KiB" to:"1024GiB" help:"memory for the subscriptions of all clients without a persistent session; each takes about 1KiB"`
 
-	// How many messages per second a client may publish, and how many bytes per second of topic, properties and payload. The node slows down
-	// a client that publishes more, and disconnects it if that lasts for a minute. 0: no limit.
+	// How many messages per second a client may publish, and how many bytes per second of topic,
+	// properties and payload. The node slows down a client that publishes more, and disconnects it
+	// if that lasts for a minute. 0: no limit.
 	MaxPublishRate  int `flag:"max-publish-rate" live:"all" from:"0" to:"1073741824" help:"messages per second that a client may publish; a faster client is slowed down; 0: no limit"`
 	MaxPublishBytes int `flag:"max-publish-bytes" live:"all" is:"bytes" from:"0" to:"1024GiB" help:"bytes per second (topic, properties and payload) that a client may publish; 0: no limit"`
 
-	// How many unacknowledged publishes at QoS 1 and 2 one client may have. The node sends this as its Receive Maximum.
+	// How many unacknowledged publishes at QoS 1 and 2 one client may have. The node sends this as
+	// its Receive Maximum.
 	MaxInflight int `flag:"max-inflight" live:"new" default:"1024" from:"1" to:"65535" help:"maximum unacknowledged publishes of one client (Receive Maximum)"`
 
-	// How many topic aliases one client may have in each direction. An alias is a number that replaces the topic in a PUBLISH.
+	// How many topic aliases one client may have in each direction. An alias is a number that
+	// replaces the topic in a PUBLISH.
 	MaxTopicAliases int `flag:"max-topic-aliases" live:"new" default:"32" from:"1" to:"65535" help:"maximum topic aliases of one client in each direction"`
 
-	// How many messages and bytes may be queued for one connected client. When the queue is full, a further message at QoS 0 is dropped,
-	// and one at QoS 1 or 2 closes the connection. The limit for what a persistent session stores is separate, and fixed.
+	// How many messages and bytes may be queued for one connected client. When the queue is full, a
+	// further message at QoS 0 is dropped, and one at QoS 1 or 2 closes the connection. The limit
+	// for what a persistent session stores is separate, and fixed.
 	MaxQueuedMessages int `flag:"max-queued-messages" live:"new" default:"65536" from:"1" to:"1073741824" help:"maximum messages queued for delivery to one client"`
 	MaxQueuedBytes    int `flag:"max-queued-bytes" live:"new" is:"bytes" default:"64MiB" from:"1KiB" to:"1024GiB" help:"maximum bytes queued for one client; when the queue is full, QoS 0 is dropped and QoS 1 or 2 closes the connection"`
 
-	// How many bytes may be queued for all clients together; a message for several clients counts once. Near this limit, a message is
-	// queued only if the client's user has little queued, or if the client's queue is within its fair share or within 64 KiB.
+	// How many bytes may be queued for all clients together; a message for several clients counts
+	// once. Near this limit, a message is queued only if the client's user has little queued, or if
+	// the client's queue is within its fair share or within 64 KiB.
 	MaxQueuedBytesTotal int `flag:"max-queued-bytes-total" is:"bytes" default:"1GiB" from:"1KiB" to:"1024GiB" help:"maximum bytes queued for all clients together; near this limit, only queues within their fair share accept messages"`
 
-	// How many bytes of this node's clients' messages may wait to be ordered. Each message counts as 256 bytes more than its size. At the
-	// limit, publishers have to wait.
+	// How many bytes of this node's clients' messages may wait to be ordered. Each message counts
+	// as 256 bytes more than its size. At the limit, publishers have to wait.
 	MaxPendingBytes int `flag:"max-pending-bytes" is:"bytes" default:"32MiB" from:"1KiB" to:"1024GiB" help:"maximum bytes of messages waiting to be ordered, counting 256 extra for each; at this limit publishers wait"`
 
 	disk func(*store.Store) node.Disk // wraps the store in a benchmark; nil otherwise
 }
 
-// messageOverhead is the largest number of bytes that the limits on queued and pending messages add to the size of each message.
+// messageOverhead is the largest number of bytes that the limits on queued and pending messages add
+// to the size of each message.
 const messageOverhead = 320
 
 // Validate returns an error if the options are invalid. New makes the same checks.
@@ -262,7 +309,9 @@ func (o *Options) resolve() error {
 	if err := config.Resolve(o); err != nil {
 		return err
 	}
-	o.AdminFallback = o.AdminFallback && o.AdminAddr == admin.DefaultAddr // a program may have chosen another after Load
+
+	// A program may have chosen another after Load.
+	o.AdminFallback = o.AdminFallback && o.AdminAddr == admin.DefaultAddr
 	return o.checkConsistency()
 }
 

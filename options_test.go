@@ -269,7 +269,8 @@ func TestExamplesLoad(t *testing.T) {
 	}
 }
 
-// TestEveryOptionIsUsed fails for a field of Options that is declared, and perhaps validated, but passed on to nothing.
+// TestEveryOptionIsUsed fails for a field of Options that is declared, and perhaps validated, but
+// passed on to nothing.
 func TestEveryOptionIsUsed(t *testing.T) {
 	paths, err := filepath.Glob("*.go")
 	if err != nil {
@@ -299,14 +300,17 @@ func TestEveryOptionIsUsed(t *testing.T) {
 	}
 }
 
-// TestSettingsReachTheirFields sets one setting at a time, and expects it in the field of the same name.
+// TestSettingsReachTheirFields sets one setting at a time, and expects it in the field of the
+// same name.
 func TestSettingsReachTheirFields(t *testing.T) {
 	found := 0
 	for f := range reflect.TypeFor[Options]().Fields() {
 		if f.Tag.Get("flag") == "" {
 			continue
 		}
-		o, _ := load(t, source{args: []string{"--" + f.Tag.Get("flag") + "=" + another(f.Tag, f.Type)}}) // it may conflict with a default
+
+		// It may conflict with a default.
+		o, _ := load(t, source{args: []string{"--" + f.Tag.Get("flag") + "=" + another(f.Tag, f.Type)}})
 		var b broker.Config
 		o.configureBroker(&b)
 		want := reflect.ValueOf(o).FieldByIndex(f.Index)

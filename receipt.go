@@ -12,23 +12,30 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Receipt holds the facts that a valid receipt proves: a supermajority of the members signed that this message has this position.
+// Receipt holds the facts that a valid receipt proves: a supermajority of the members signed that
+// this message has this position.
 type Receipt struct {
 	Message
 	Place
 	ClientID string // the publisher's client id, as reported by the member with the number Node
-	User     string // the publisher's user name, reported by the same member; empty for anonymous clients and embedding programs
-	Node     int
-	Signers  []int // the member numbers of the signers
+
+	// The publisher's user name, reported by the same member; empty for anonymous clients and
+	// embedding programs.
+	User string
+
+	Node    int
+	Signers []int // the member numbers of the signers
 }
 
-// Receipt returns a proof that the cluster ordered the message at the given position; VerifyReceipt checks it. The field at.Time is
-// ignored. The node must keep a history (Options.KeepStream). For a recent message, Receipt waits until the members have signed it.
+// Receipt returns a proof that the cluster ordered the message at the given position; VerifyReceipt
+// checks it. The field at.Time is ignored. The node must keep a history (Options.KeepStream). For a
+// recent message, Receipt waits until the members have signed it.
 func (c *Client) Receipt(ctx context.Context, at Place) ([]byte, error) {
 	return c.receipt(ctx, at, false)
 }
 
-// DetachedReceipt returns a receipt without the payload. VerifyReceipt then needs the payload as an argument.
+// DetachedReceipt returns a receipt without the payload. VerifyReceipt then needs the payload as
+// an argument.
 func (c *Client) DetachedReceipt(ctx context.Context, at Place) ([]byte, error) {
 	return c.receipt(ctx, at, true)
 }
@@ -42,8 +49,9 @@ func (c *Client) receipt(ctx context.Context, at Place, detached bool) ([]byte, 
 	return encoded, publicError(err)
 }
 
-// VerifyReceipt checks a receipt without asking any node. The argument addressBook is the text of the cluster's address-book.toml, from a
-// source that the caller trusts. A detached receipt needs the message's payload; for other receipts, payload may be nil.
+// VerifyReceipt checks a receipt without asking any node. The argument addressBook is the text of
+// the cluster's address-book.toml, from a source that the caller trusts. A detached receipt needs
+// the message's payload; for other receipts, payload may be nil.
 func VerifyReceipt(encoded, addressBook, payload []byte) (*Receipt, error) {
 	book, err := addressbook.Parse("address book", addressBook)
 	if err != nil {

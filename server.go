@@ -1,5 +1,5 @@
-// Package foxmq is an MQTT broker to embed in a program. It runs one node, alone or in a cluster whose nodes put all messages into one
-// order.
+// Package foxmq is an MQTT broker to embed in a program. It runs one node, alone or in a cluster
+// whose nodes put all messages into one order.
 //
 // A Server is the node. A Client connects the program to it, without a login or a socket:
 //
@@ -7,7 +7,8 @@
 //	go srv.Run(ctx) // until ctx ends
 //	c, err := srv.Client("pricing")
 //
-// The client publishes and subscribes. Each message has a Place: its position in the order, which is the same on every node.
+// The client publishes and subscribes. Each message has a Place: its position in the order, which
+// is the same on every node.
 //
 //	sub, err := c.Subscribe(ctx, "bid/#", func(ctx context.Context, m *foxmq.Delivery) error {
 //		fmt.Println(m.Index, m.Topic, string(m.Payload))
@@ -15,19 +16,22 @@
 //	})
 //	at, err := c.Publish(ctx, foxmq.Message{Topic: "bid/7", Payload: []byte("100")})
 //
-// Client.Send publishes without waiting. A Durable subscription resumes where it stopped, after any restart and on any node.
-// Client.Request waits for a reply. All of this works with MQTT clients outside the program, too. Hooks let the program decide who may
-// connect and what may be published. Package foxmqtest runs nodes in tests.
+// Client.Send publishes without waiting. A Durable subscription resumes where it stopped, after any
+// restart and on any node. Client.Request waits for a reply. All of this works with MQTT clients
+// outside the program, too. Hooks let the program decide who may connect and what may be published.
+// Package foxmqtest runs nodes in tests.
 //
 // # Agreement
 //
-// Message.If publishes a message only if a condition holds, and Message.Delay publishes it later. Client.Get reads a retained message,
-// and Client.Update changes it without losing another program's change. Client.Claim takes a lock or elects a leader.
+// Message.If publishes a message only if a condition holds, and Message.Delay publishes it later.
+// Client.Get reads a retained message, and Client.Update changes it without losing another
+// program's change. Client.Claim takes a lock or elects a leader.
 //
 // # Stability
 //
-// The exported API is stable: a program that compiles against one version compiles against every later one, and behaves the same.
-// Structs may get more fields, so name the fields in literals. Functions may get more options.
+// The exported API is stable: a program that compiles against one version compiles against every
+// later one, and behaves the same. Structs may get more fields, so name the fields in literals.
+// Functions may get more options.
 package foxmq
 
 import (
@@ -59,8 +63,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Server is one node: an MQTT broker, alone or as a member of a cluster. Create it with New and start it with Run. Its methods may be
-// called from any goroutine.
+// Server is one node: an MQTT broker, alone or as a member of a cluster. Create it with New and
+// start it with Run. Its methods may be called from any goroutine.
 type Server struct {
 	options   Options // with defaults filled in; Run adds the ports that the system has chosen
 	log       *zap.Logger
@@ -71,7 +75,8 @@ type Server struct {
 	createdAt time.Time
 	ran       atomic.Bool // Run has been called
 
-	// These fields are kept when the node restarts within the process (a new instance), so that operators' changes and logins survive.
+	// These fields are kept when the node restarts within the process (a new instance), so that
+	// operators' changes and logins survive.
 	token     string // the admin token that the node has generated; only Run uses it
 	limits    limits
 	offloader drain.Offloader
@@ -101,8 +106,8 @@ func New(o Options) (*Server, error) {
 	return s, nil
 }
 
-// Run runs the node until ctx ends. It returns nil after a clean stop, in which clients are disconnected and the other nodes receive all
-// acknowledged messages. Run can be called only once.
+// Run runs the node until ctx ends. It returns nil after a clean stop, in which clients are
+// disconnected and the other nodes receive all acknowledged messages. Run can be called only once.
 func (s *Server) Run(ctx context.Context) error {
 	if s.ran.Swap(true) {
 		return errors.New("foxmq: Run was called twice")
@@ -136,8 +141,8 @@ func (s *Server) notifyChange() {
 	s.changed = make(chan struct{})
 }
 
-// instance returns the current instance, which may be nil, and a channel that is closed when it changes. It fails after Run has
-// returned.
+// instance returns the current instance, which may be nil, and a channel that is closed when it
+// changes. It fails after Run has returned.
 func (s *Server) instance() (i *instance, changed <-chan struct{}, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -154,13 +159,15 @@ func (s *Server) failure() error {
 	return s.runErr
 }
 
-// Listening waits until the node's listeners are open. The node may not be ready by then, since readiness can depend on other nodes.
+// Listening waits until the node's listeners are open. The node may not be ready by then, since
+// readiness can depend on other nodes.
 func (s *Server) Listening(ctx context.Context) error {
 	_, err := s.nextInstance(ctx, nil)
 	return err
 }
 
-// nextInstance waits for an instance other than old, which may be nil. It fails when ctx ends, or after Run has returned.
+// nextInstance waits for an instance other than old, which may be nil. It fails when ctx ends, or
+// after Run has returned.
 func (s *Server) nextInstance(ctx context.Context, old *instance) (*instance, error) {
 	for {
 		i, changed, err := s.instance()
@@ -175,15 +182,16 @@ func (s *Server) nextInstance(ctx context.Context, old *instance) (*instance, er
 
 const readyPoll = 5 * time.Millisecond
 
-// Ready waits until the node is ready, which means that it can order clients' messages. It fails if Run has returned. If ctx ends first,
-// the error says why the node is not ready.
+// Ready waits until the node is ready, which means that it can order clients' messages. It fails if
+// Run has returned. If ctx ends first, the error says why the node is not ready.
 func (s *Server) Ready(ctx context.Context) error { return s.await(ctx, (*instance).Ready) }
 
-// awaitAgreement waits until the machine level has conditions, claims, senders and timers, or until it is clear that it does not. A new
-// cluster admits clients a moment before it raises its level.
+// awaitAgreement waits until the machine level has conditions, claims, senders and timers, or until
+// it is clear that it does not. A new cluster admits clients a moment before it raises its level.
 func (s *Server) awaitAgreement(ctx context.Context) error {
 	return s.await(ctx, func(i *instance) (bool, string) {
-		if i.node.Restored() && i.node.Node().Level() >= level.Shares { // the level is known before the users are loaded
+		// The level is known before the users are loaded.
+		if i.node.Restored() && i.node.Node().Level() >= level.Shares {
 			return true, ""
 		}
 		return i.Ready()
@@ -211,16 +219,18 @@ func (s *Server) await(ctx context.Context, test func(*instance) (bool, string))
 	}
 }
 
-// Reload reads users, permissions, user sources, certificates and the address book now. It returns when they have been read, but waits at
-// most 5 s for each, and not once the node stops. An invalid file is logged and ignored. Without Reload, changes apply a little later.
+// Reload reads users, permissions, user sources, certificates and the address book now. It returns
+// when they have been read, but waits at most 5 s for each, and not once the node stops. An invalid
+// file is logged and ignored. Without Reload, changes apply a little later.
 func (s *Server) Reload() {
 	if i, _, _ := s.instance(); i != nil {
 		i.reload()
 	}
 }
 
-// Addr returns the address of a listener: "mqtt", "mqtts", "ws", "wss", "quic", "unix" or "admin". It returns nil if that listener is
-// off, or the node does not listen yet; Listening waits for that.
+// Addr returns the address of a listener: "mqtt", "mqtts", "ws", "wss", "quic", "unix" or
+// "admin". It returns nil if that listener is off, or the node does not listen yet; Listening
+// waits for that.
 func (s *Server) Addr(listener string) net.Addr {
 	i, _, _ := s.instance()
 	switch {
@@ -232,10 +242,12 @@ func (s *Server) Addr(listener string) net.Addr {
 	return i.listeners.Addr(listener)
 }
 
-// Dial returns a connection to the node within the process, for any MQTT client library. Such a client must log in like any other.
+// Dial returns a connection to the node within the process, for any MQTT client library. Such a
+// client must log in like any other.
 func (s *Server) Dial(ctx context.Context) (net.Conn, error) { return s.dial(ctx, "") }
 
-// dial connects within the process. The argument program is the name of a trusted Client, which needs no login, or "" for any other.
+// dial connects within the process. The argument program is the name of a trusted Client, which
+// needs no login, or "" for any other.
 func (s *Server) dial(ctx context.Context, program string) (net.Conn, error) {
 	ours, theirs := inproc.New(program)
 	switch err := s.inside.Offer(ctx, theirs); {
@@ -247,8 +259,8 @@ func (s *Server) dial(ctx context.Context, program string) (net.Conn, error) {
 	return ours, nil
 }
 
-// Client returns a client for the program itself, which is trusted and needs no socket. The name appears in the log and in the client id.
-// Client can be called before Run and Ready.
+// Client returns a client for the program itself, which is trusted and needs no socket. The name
+// appears in the log and in the client id. Client can be called before Run and Ready.
 func (s *Server) Client(name string) (*Client, error) {
 	c, err := newClient(name, func(ctx context.Context) (net.Conn, error) { return s.dial(ctx, name) }, s.options.Logger)
 	if err == nil {
@@ -257,8 +269,9 @@ func (s *Server) Client(name string) (*Client, error) {
 	return c, err
 }
 
-// Serve accepts MQTT clients from a listener that the program has opened. It returns when the listener fails, or when the node stops, which
-// closes the listener. It returns nil after a clean stop.
+// Serve accepts MQTT clients from a listener that the program has opened. It returns when the
+// listener fails, or when the node stops, which closes the listener. It returns nil after a
+// clean stop.
 func (s *Server) Serve(l net.Listener) error {
 	if err := s.inside.Serve(l); err != nil || s.failure() == nil {
 		return err
@@ -266,8 +279,8 @@ func (s *Server) Serve(l net.Listener) error {
 	return stoppedError(s.failure())
 }
 
-// Disconnect closes the connection of a client, whichever node of the cluster it is connected to. Its session stays, and it may
-// connect again.
+// Disconnect closes the connection of a client, whichever node of the cluster it is connected to.
+// Its session stays, and it may connect again.
 func (s *Server) Disconnect(ctx context.Context, clientID string) error {
 	var i *instance
 	for {
@@ -278,15 +291,17 @@ func (s *Server) Disconnect(ctx context.Context, clientID string) error {
 		switch err := i.broker.Disconnect(ctx, clientID); {
 		case errors.Is(err, broker.ErrNotConnected):
 			return ErrNotConnected
-		case !errors.Is(err, context.Canceled) || ctx.Err() != nil: // otherwise the instance is stopping, so ask the next one
+		case !errors.Is(err, context.Canceled) || ctx.Err() != nil:
+			// Otherwise the instance is stopping, so ask the next one.
 			return err
 		}
 	}
 }
 
-// runInstances runs one instance after another until ctx ends or an instance fails permanently. A node that has fetched a checkpoint
-// restarts from its disk. A node whose state is wrong moves its data aside, restarts and fetches a checkpoint. A node without data restarts
-// when its peers report that the cluster was founded with another address book.
+// runInstances runs one instance after another until ctx ends or an instance fails permanently. A
+// node that has fetched a checkpoint restarts from its disk. A node whose state is wrong moves its
+// data aside, restarts and fetches a checkpoint. A node without data restarts when its peers report
+// that the cluster was founded with another address book.
 func (s *Server) runInstances(ctx context.Context) (err error) {
 	o := &s.options
 	if o.Dir == "" {
@@ -320,7 +335,8 @@ func (o *Options) identity() *identity.Config {
 	return &identity.Config{Dir: o.Dir, DataDir: o.DataDir, SecretKeyFile: o.SecretKeyFile, SecretKey: o.SecretKey}
 }
 
-// prepareRestart handles the error with which an instance has ended, and reports whether to start another one.
+// prepareRestart handles the error with which an instance has ended, and reports whether to start
+// another one.
 func (s *Server) prepareRestart(id *identity.Identity, err error) (again bool, _ error) {
 	var corrupt *store.CorruptError
 	var founded *gossip.FoundedError
@@ -352,7 +368,8 @@ func (s *Server) prepareRestart(id *identity.Identity, err error) (again bool, _
 	return true, nil
 }
 
-// setAside moves a data directory that the cluster cannot use out of the way, and keeps it for inspection.
+// setAside moves a data directory that the cluster cannot use out of the way, and keeps it
+// for inspection.
 func setAside(dir string, log *zap.Logger, why error) error {
 	aside, err := store.SetAside(dir, time.Now().UTC().Format("20060102T150405.000"))
 	if err != nil {
@@ -367,7 +384,8 @@ func setAside(dir string, log *zap.Logger, why error) error {
 	return nil
 }
 
-// pinPorts writes the ports that the system has chosen into the options, so that later instances listen on the same ones.
+// pinPorts writes the ports that the system has chosen into the options, so that later instances
+// listen on the same ones.
 func (s *Server) pinPorts(i *instance) {
 	o := &s.options
 	for name, addr := range map[string]*string{

@@ -22,7 +22,8 @@ import (
 
 var errRestarted = errors.New("foxmq: the node has restarted during the call, which may or may not have taken effect")
 
-// manage calls f once the node has its state and its machine level. The context of f also ends when the node stops or restarts.
+// manage calls f once the node has its state and its machine level. The context of f also ends when
+// the node stops or restarts.
 func (s *Server) manage(ctx context.Context, f func(context.Context, *instance) error) error {
 	if err := s.awaitAgreement(ctx); err != nil {
 		return err
@@ -38,7 +39,8 @@ func (s *Server) manage(ctx context.Context, f func(context.Context, *instance) 
 		cancel()
 	}()
 	switch err := f(running, i); {
-	case errors.Is(err, node.ErrStopped), errors.Is(err, context.Canceled) && errors.Unwrap(err) == nil: // wrapped, it may be a writer's error
+	case errors.Is(err, node.ErrStopped), errors.Is(err, context.Canceled) && errors.Unwrap(err) == nil:
+		// Wrapped, it may be a writer's error.
 		_, stopped := s.nextInstance(ctx, i)
 		return cmp.Or(stopped, errRestarted)
 	case errors.Is(err, broker.ErrNotConnected):
@@ -59,8 +61,8 @@ type ClientState struct {
 	Queued        int // messages that wait to be sent
 }
 
-// Clients lists the clients and sessions of the whole cluster by id. It reads 10,000 at a time, so a longer list may miss or repeat some
-// while clients come and go. It fails beyond 500,000.
+// Clients lists the clients and sessions of the whole cluster by id. It reads 10,000 at a time, so
+// a longer list may miss or repeat some while clients come and go. It fails beyond 500,000.
 func (s *Server) Clients(ctx context.Context) (all []ClientState, err error) {
 	err = s.manage(ctx, func(ctx context.Context, i *instance) error {
 		for q := (inspect.ClientQuery{Sort: "clientid", Paging: inspect.Paging{Page: 1, Limit: 10_000, Order: "asc"}}); ; q.Page++ {
@@ -113,7 +115,8 @@ func (s *Server) Stats(ctx context.Context) (Stats, error) {
 	}, nil
 }
 
-// User is a user that the cluster stores. A user of the same name in a node's users.toml takes precedence there.
+// User is a user that the cluster stores. A user of the same name in a node's users.toml takes
+// precedence there.
 type User struct {
 	Name      string // the rules of the name * apply to users without rules
 	Password  string // only for SetUser; "" keeps the present one
@@ -139,7 +142,8 @@ func (s *Server) Users(ctx context.Context) (all []User, err error) {
 	return all, err
 }
 
-// SetUser adds or changes a user of the cluster. A password that differs from the present one closes the user's connections.
+// SetUser adds or changes a user of the cluster. A password that differs from the present one
+// closes the user's connections.
 func (s *Server) SetUser(ctx context.Context, u User) error {
 	hash := users.Hash
 	if u.SCRAM {
@@ -173,7 +177,8 @@ func (s *Server) RemoveUser(ctx context.Context, name string) error {
 	return s.manage(ctx, func(ctx context.Context, i *instance) error { return i.clusterUsers.Remove(ctx, name) })
 }
 
-// QueueSettings are the settings of a work queue. In SetQueue, zero keeps the present value, or gives a new queue the default.
+// QueueSettings are the settings of a work queue. In SetQueue, zero keeps the present value, or
+// gives a new queue the default.
 type QueueSettings struct {
 	Filter      string // the topics that the queue collects; cannot be changed
 	MaxMessages uint32
@@ -211,7 +216,8 @@ func (s *Server) SetQueue(ctx context.Context, name string, settings QueueSettin
 	})
 }
 
-// RemoveQueue removes a work queue with its messages, or returns ErrNotFound. A name that ends in .dead removes only the dead letters.
+// RemoveQueue removes a work queue with its messages, or returns ErrNotFound. A name that ends in
+// .dead removes only the dead letters.
 func (s *Server) RemoveQueue(ctx context.Context, name string) error {
 	return s.manage(ctx, func(ctx context.Context, i *instance) error { return i.queues().Remove(ctx, name) })
 }
@@ -223,17 +229,19 @@ type BackupOptions struct {
 	History bool // the node's whole history; needs Options.KeepStream
 }
 
-// Backup writes a backup of the cluster for `foxmq restore`. It has everything that was acknowledged before the call, which may take some
-// seconds. A node takes one backup at a time.
+// Backup writes a backup of the cluster for `foxmq restore`. It has everything that was
+// acknowledged before the call, which may take some seconds. A node takes one backup at a time.
 func (s *Server) Backup(ctx context.Context, to io.Writer, o BackupOptions) error {
 	return s.manage(ctx, func(ctx context.Context, i *instance) error {
 		return i.backend.Backup(ctx, admin.BackupParts{Backlog: true, History: o.History}, to)
 	})
 }
 
-// PublishAs publishes a message in the name of a client that is connected to this node, and waits until it is ordered. The client is the
-// message's sender, and its permissions and quotas apply, but not its rate limits or Hooks.Publish. ErrNotConnected and a *ReasonError
-// mean that nothing was published. If ctx ends or the node stops while the message waits, the error wraps ErrUncertain.
+// PublishAs publishes a message in the name of a client that is connected to this node, and
+// waits until it is ordered. The client is the message's sender, and its permissions and
+// quotas apply, but not its rate limits or Hooks.Publish. ErrNotConnected and a *ReasonError
+// mean that nothing was published. If ctx ends or the node stops while the message waits, the
+// error wraps ErrUncertain.
 func (s *Server) PublishAs(ctx context.Context, clientID string, m Message) (Place, error) {
 	p, err := m.packet()
 	if in := m.instructions(); err != nil || !in.IsZero() || len(replica.WithoutInstructions(p.Forward)) != len(p.Forward) {

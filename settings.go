@@ -12,8 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/listener"
 )
 
-// limits holds the options, including the changes that operators make while the server runs. It is kept when the node restarts within the
-// process.
+// limits holds the options, including the changes that operators make while the server runs. It is
+// kept when the node restarts within the process.
 type limits struct {
 	mu      sync.Mutex
 	started Options        // the options at the server's start; guarded by mu

@@ -17,36 +17,41 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Handler receives the messages of a subscription, one at a time and in order. If it returns an error or panics, that is logged and
-// the same message comes again after a pause, while later ones wait. Its context ends when the subscription does. A failed message
-// from a queue ("$queue/name/filter") returns to the queue after the pause, and becomes a dead letter if it keeps failing.
+// Handler receives the messages of a subscription, one at a time and in order. If it returns an
+// error or panics, that is logged and the same message comes again after a pause, while later ones
+// wait. Its context ends when the subscription does. A failed message from a queue
+// ("$queue/name/filter") returns to the queue after the pause, and becomes a dead letter if it
+// keeps failing.
 type Handler func(ctx context.Context, m *Delivery) error
 
 // Delivery is a message for a Handler, which may keep and change it: it is a copy.
 type Delivery struct {
 	Message
 
-	// Place is the message's position in the order, the same on all nodes. It is zero for messages that no client has published, such as
-	// those below $SYS, and whenever the server sends no position with the message.
+	// Place is the message's position in the order, the same on all nodes. It is zero for messages
+	// that no client has published, such as those below $SYS, and whenever the server sends no
+	// position with the message.
 	Place
 
-	// Gap is true if messages may be missing before this one: the subscription was interrupted, or it is durable and was deleted or has
-	// expired.
+	// Gap is true if messages may be missing before this one: the subscription was interrupted, or
+	// it is durable and was deleted or has expired.
 	Gap bool
 
-	// Again is true if the message may have been handled before, by this program or another one. To handle each message exactly once, store
-	// the Index of the last handled message together with its result, and skip messages up to that Index.
+	// Again is true if the message may have been handled before, by this program or another one. To
+	// handle each message exactly once, store the Index of the last handled message together with
+	// its result, and skip messages up to that Index.
 	Again bool
 
-	// Sender names the publisher, if the subscription has the option WithSender and the cluster has stored the name.
+	// Sender names the publisher, if the subscription has the option WithSender and the cluster has
+	// stored the name.
 	Sender *Sender
 
 	client   *Client
 	received *client.Received
 }
 
-// Ack acknowledges the message, so that it does not come again. Only subscriptions with ManualAck need it. The others acknowledge a
-// message when the handler returns nil.
+// Ack acknowledges the message, so that it does not come again. Only subscriptions with ManualAck
+// need it. The others acknowledge a message when the handler returns nil.
 func (m *Delivery) Ack() { m.received.Ack() }
 
 // Subscription is a subscription of a Client.
@@ -75,41 +80,49 @@ type subscribeOptions struct {
 	from    string
 }
 
-// Durable makes the cluster keep the subscription under a name. While no program has it open, messages at QoS 1 and 2 are queued for it,
-// for up to Options.MaxSessionExpiry. It resumes where it stopped, on any node and after any restart. If several programs open the same
-// name, one gets the messages and the others wait to take over. Use each name with only one filter. Client.Forget deletes it.
+// Durable makes the cluster keep the subscription under a name. While no program has it open,
+// messages at QoS 1 and 2 are queued for it, for up to Options.MaxSessionExpiry. It resumes where
+// it stopped, on any node and after any restart. If several programs open the same name, one gets
+// the messages and the others wait to take over. Use each name with only one filter. Client.Forget
+// deletes it.
 func Durable(name string) SubscribeOption {
 	return func(o *subscribeOptions) { o.durable = name }
 }
 
-// ManualAck leaves it to the program to call Delivery.Ack, at any time after the handler has returned nil. This lets a program store
-// many messages in one batch. Delivery pauses while 1,024 messages are unacknowledged.
+// ManualAck leaves it to the program to call Delivery.Ack, at any time after the handler has
+// returned nil. This lets a program store many messages in one batch. Delivery pauses while 1,024
+// messages are unacknowledged.
 func ManualAck() SubscribeOption { return func(o *subscribeOptions) { o.manual = true } }
 
-// WithSender sets Delivery.Sender. It needs machine level 7. Use it from the first time that a Durable subscription is opened: a message
-// that was queued without it may name a forged sender.
+// WithSender sets Delivery.Sender. It needs machine level 7. Use it from the first time that a
+// Durable subscription is opened: a message that was queued without it may name a forged sender.
 func WithSender() SubscribeOption { return func(o *subscribeOptions) { o.sender = true } }
 
-// MaxQoS limits the QoS at which messages are delivered. The default is 2, so they keep the QoS that they were published with.
+// MaxQoS limits the QoS at which messages are delivered. The default is 2, so they keep the QoS
+// that they were published with.
 func MaxQoS(qos byte) SubscribeOption { return func(o *subscribeOptions) { o.QoS = qos } }
 
 // SkipRetained leaves out the messages that were retained before the subscription.
 func SkipRetained() SubscribeOption { return func(o *subscribeOptions) { o.RetainHandling = 2 } }
 
-// NoLocal leaves out the messages that this Client has published. A client can have only one such subscription per filter, and it cannot be
-// durable or shared. If its handler falls far behind, messages are dropped and Delivery.Gap is set.
+// NoLocal leaves out the messages that this Client has published. A client can have only one such
+// subscription per filter, and it cannot be durable or shared. If its handler falls far behind,
+// messages are dropped and Delivery.Gap is set.
 func NoLocal() SubscribeOption { return func(o *subscribeOptions) { o.NoLocal = true } }
 
-// RetainAsPublished keeps Message.Retain as the publisher has set it, for programs that forward messages to another system.
+// RetainAsPublished keeps Message.Retain as the publisher has set it, for programs that forward
+// messages to another system.
 func RetainAsPublished() SubscribeOption {
 	return func(o *subscribeOptions) { o.RetainAsPublished = true }
 }
 
-// Subscribe calls the handler for every message whose topic matches the filter: "bid/7" matches one topic, "bid/+" one level below bid, and
-// "bid/#" all levels. With a shared filter such as "$share/workers/bid/#", each message goes to only one subscriber in the cluster.
+// Subscribe calls the handler for every message whose topic matches the filter: "bid/7" matches one
+// topic, "bid/+" one level below bid, and "bid/#" all levels. With a shared filter such as
+// "$share/workers/bid/#", each message goes to only one subscriber in the cluster.
 //
-// Subscribe returns when the subscription is active, and the handler may have been called by then. The context limits only this call: the
-// subscription lasts until it or the client is closed, or the server stops. Retained messages come first.
+// Subscribe returns when the subscription is active, and the handler may have been called by then.
+// The context limits only this call: the subscription lasts until it or the client is closed, or
+// the server stops. Retained messages come first.
 func (c *Client) Subscribe(ctx context.Context, filter string, handle Handler, options ...SubscribeOption) (*Subscription, error) {
 	o := subscribeOptions{Subscription: mqtt.Subscription{Filter: filter, QoS: 2}}
 	for _, change := range options {
@@ -149,7 +162,8 @@ func (c *Client) Subscribe(ctx context.Context, filter string, handle Handler, o
 	}
 }
 
-// subscribeOnPublisher subscribes on the connection that the client publishes on, as No Local requires.
+// subscribeOnPublisher subscribes on the connection that the client publishes on, as No
+// Local requires.
 func (c *Client) subscribeOnPublisher(ctx context.Context, feed client.Feed) (*client.Subscriber, error) {
 	publisher, err := c.getPublisher()
 	if err != nil {
@@ -158,7 +172,8 @@ func (c *Client) subscribeOnPublisher(ctx context.Context, feed client.Feed) (*c
 	return publisher.Subscribe(ctx, feed)
 }
 
-// feed checks the options, and returns the connection parameters and the subscription for the MQTT client.
+// feed checks the options, and returns the connection parameters and the subscription for the
+// MQTT client.
 func (c *Client) feed(o *subscribeOptions) (client.Link, client.Feed, error) {
 	group, _, valid := topic.Parse(o.Filter)
 	switch {
@@ -184,15 +199,16 @@ func (c *Client) feed(o *subscribeOptions) (client.Link, client.Feed, error) {
 	return link, feed, nil
 }
 
-// subscriptionID derives an MQTT subscription identifier (1 to 268,435,455) from the filter, so it is the same in every run of the program.
+// subscriptionID derives an MQTT subscription identifier (1 to 268,435,455) from the filter, so it
+// is the same in every run of the program.
 func subscriptionID(filter string) uint32 {
 	h := fnv.New32a()
 	h.Write([]byte(filter))
 	return h.Sum32()%(1<<28-1) + 1
 }
 
-// durableID returns the client id of a durable subscription. The id also serves as a topic: programs that open the same subscription
-// publish on it to decide which of them gets the messages.
+// durableID returns the client id of a durable subscription. The id also serves as a topic:
+// programs that open the same subscription publish on it to decide which of them gets the messages.
 func durableID(name string) string { return programIDs + "durable/" + name }
 
 func checkName(what, name string) error {
@@ -218,15 +234,17 @@ func (c *Client) remove(s *Subscription) {
 	delete(c.subscriptions, s)
 }
 
-// Close ends the subscription: the handler is not called again. Wait for Done to know that a running call has returned. A durable
-// subscription stays in the cluster and can be opened again.
+// Close ends the subscription: the handler is not called again. Wait for Done to know that a
+// running call has returned. A durable subscription stays in the cluster and can be opened again.
 func (s *Subscription) Close() { s.cancel() }
 
-// Done returns a channel that is closed when the subscription has ended and its handler has returned.
+// Done returns a channel that is closed when the subscription has ended and its handler
+// has returned.
 func (s *Subscription) Done() <-chan struct{} { return s.done }
 
-// Err returns nil while the subscription is active. Afterwards it returns why the subscription has ended: ErrClosed after Close, ErrStopped
-// after the server has stopped, a *GapError, or a *ReasonError.
+// Err returns nil while the subscription is active. Afterwards it returns why the
+// subscription has ended: ErrClosed after Close, ErrStopped after the server has stopped, a
+// *GapError, or a *ReasonError.
 func (s *Subscription) Err() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -258,7 +276,8 @@ func (s *Subscription) end(err error) {
 	close(s.done)
 }
 
-// deliver calls the handler with a message until it succeeds, the subscription ends or the message returns to its queue.
+// deliver calls the handler with a message until it succeeds, the subscription ends or the message
+// returns to its queue.
 func (s *Subscription) deliver(r *client.Received) {
 	backoff := pace.Backoff{Min: time.Second, Max: time.Minute}
 	for again := r.Dup; ; again = true {
@@ -279,7 +298,9 @@ func (s *Subscription) deliver(r *client.Received) {
 		if !pace.Sleep(s.ctx, pause) || !r.StillOwned() {
 			return
 		}
-		if r.QoS == 1 && topic.IsQueue(s.filter) && !topic.IsQueue(r.Topic) { // below machine level 6, $queue/ is an ordinary topic
+
+		// Below machine level 6, $queue/ is an ordinary topic.
+		if r.QoS == 1 && topic.IsQueue(s.filter) && !topic.IsQueue(r.Topic) {
 			r.Refuse()
 			return
 		}
@@ -296,28 +317,33 @@ func (s *Subscription) call(m *Delivery) (err error) {
 	return s.handle(s.ctx, m)
 }
 
-// From begins the subscription in the past: it gets every matching message from this index on, in order, and then new messages. Index 0
-// means the oldest message that is kept. The node must keep a history (Options.KeepStream). Retained messages are not sent first.
+// From begins the subscription in the past: it gets every matching message from this index on, in
+// order, and then new messages. Index 0 means the oldest message that is kept. The node must keep a
+// history (Options.KeepStream). Retained messages are not sent first.
 //
-// After a lost connection the subscription resumes at the position that it had reached. If the history no longer has that position,
-// Subscribe fails or the subscription ends, with a *GapError. An existing Durable subscription ignores From and resumes where it stopped.
+// After a lost connection the subscription resumes at the position that it had reached. If the
+// history no longer has that position, Subscribe fails or the subscription ends, with a *GapError.
+// An existing Durable subscription ignores From and resumes where it stopped.
 func From(index uint64) SubscribeOption {
 	return func(o *subscribeOptions) { o.from = client.Position{Index: index}.String() }
 }
 
-// After begins the subscription in the past, with the first message after position p, such as the last position that the program has
-// handled. The zero Place selects the oldest message that is kept. See From for the details.
+// After begins the subscription in the past, with the first message after position p, such as the
+// last position that the program has handled. The zero Place selects the oldest message that is
+// kept. See From for the details.
 func After(p Place) SubscribeOption {
 	p.Number++
 	return func(o *subscribeOptions) { o.from = client.Position(p).String() }
 }
 
-// FromTime begins the subscription with the first message that was ordered at this time or later. See From for the details.
+// FromTime begins the subscription with the first message that was ordered at this time or later.
+// See From for the details.
 func FromTime(t time.Time) SubscribeOption {
 	return func(o *subscribeOptions) { o.from = t.UTC().Format(time.RFC3339Nano) }
 }
 
-// GapError means that a subscription needs messages that are missing from the node's history. Find it with errors.As.
+// GapError means that a subscription needs messages that are missing from the node's history. Find
+// it with errors.As.
 type GapError struct {
 	First uint64 // the first index after the gap
 }

@@ -46,8 +46,8 @@ func (i *instance) openAdmin() (*admin.Server, error) {
 	return i.listenAdmin(cfg)
 }
 
-// listenAdmin opens the admin listener with its tokens and certificate. With AdminFallback it takes a free port if the default port is in
-// use.
+// listenAdmin opens the admin listener with its tokens and certificate. With AdminFallback it takes
+// a free port if the default port is in use.
 func (i *instance) listenAdmin(cfg admin.Config) (*admin.Server, error) {
 	if err := i.openTokens(&cfg); err != nil {
 		return nil, err
@@ -67,7 +67,8 @@ func (i *instance) listenAdmin(cfg admin.Config) (*admin.Server, error) {
 		return nil, listener.ExplainInUse(err, "admin-addr")
 	}
 	if cfg.Open {
-		// The foxmq commands find the generated token in the data directory. A failure, as on a full disk, is only logged.
+		// The foxmq commands find the generated token in the data directory. A failure, as on a
+		// full disk, is only logged.
 		if err := tokens.Save(i.id.DataDir, i.server.token, s.Addr().String()); err != nil {
 			i.log.Error("cannot save the admin token; set one with --admin-token-file", zap.Error(err))
 		}
@@ -78,9 +79,10 @@ func (i *instance) listenAdmin(cfg admin.Config) (*admin.Server, error) {
 	return s, nil
 }
 
-// saveFallbackAddr writes the admin address to a file for the foxmq commands if the listener has fallen back to a free port, and removes
-// the file otherwise. The file stays when the node stops, so that a command meant for this node fails instead of reaching the other node
-// that has the default port.
+// saveFallbackAddr writes the admin address to a file for the foxmq commands if the listener has
+// fallen back to a free port, and removes the file otherwise. The file stays when the node stops,
+// so that a command meant for this node fails instead of reaching the other node that has the
+// default port.
 func (i *instance) saveFallbackAddr(addr string) error {
 	path := filepath.Join(i.id.DataDir, admin.FallbackFile)
 	if i.options.AdminFallback && addr != admin.DefaultAddr {
@@ -89,7 +91,8 @@ func (i *instance) saveFallbackAddr(addr string) error {
 	return files.UnlessMissing(os.Remove(path))
 }
 
-// adminToken returns the token that the operator has set, or "". It fails if there is none and the admin address is not loopback.
+// adminToken returns the token that the operator has set, or "". It fails if there is none and the
+// admin address is not loopback.
 func (o *Options) adminToken() (string, error) {
 	token, err := config.Token(o.AdminToken, o.AdminTokenFile)
 	if err != nil || o.AdminAddr == "" {
@@ -100,7 +103,8 @@ func (o *Options) adminToken() (string, error) {
 		"--admin-token-file FILE or FOXMQ_ADMIN_TOKEN sets a token; --admin-addr 127.0.0.1:9883 is for this machine alone")
 }
 
-// openTokens loads the tokens of the admin listener into cfg. If the operator has set none, the node generates its own.
+// openTokens loads the tokens of the admin listener into cfg. If the operator has set none, the
+// node generates its own.
 func (i *instance) openTokens(cfg *admin.Config) error {
 	token, err := i.options.adminToken()
 	if err != nil {
@@ -120,8 +124,8 @@ func (i *instance) openTokens(cfg *admin.Config) error {
 	return err
 }
 
-// createAdminParts creates the parts that supply the admin API with data. Other members query them, so they exist even without an admin
-// listener.
+// createAdminParts creates the parts that supply the admin API with data. Other members query them,
+// so they exist even without an admin listener.
 func (i *instance) createAdminParts() {
 	i.backend = &backend.Parts{
 		ID: i.id, Node: i.node, Broker: i.broker, History: i.history, HistorySettings: i.historySettings, Log: i.log,
@@ -138,7 +142,8 @@ func (i *instance) createAdminParts() {
 	}
 }
 
-// poolCounts returns how many of this node's transactions wait to be ordered, and how many were applied. It implements trace.Pool.
+// poolCounts returns how many of this node's transactions wait to be ordered, and how many were
+// applied. It implements trace.Pool.
 func (i *instance) poolCounts() (waiting int, applied uint64) {
 	s := i.node.Status()
 	return s.PoolCount, s.OrderLatency.Count()
@@ -155,7 +160,8 @@ func (i *instance) Ready() (ready bool, reason string) {
 // Index implements admin.Node.
 func (i *instance) Index() uint64 { return i.node.Index() }
 
-// readStatus returns the status without the list of problems. The monitor derives the problems from it.
+// readStatus returns the status without the list of problems. The monitor derives the problems
+// from it.
 func (i *instance) readStatus() status.Status {
 	s := status.Status{
 		Version: buildinfo.Version(), Member: i.id.Self, Alone: i.backend.Alone(), Node: i.node.Status(), Broker: i.broker.Stats(),
@@ -192,8 +198,8 @@ func (i *instance) load() drain.Load {
 	ready, _ := i.Ready()
 	return drain.Load{
 		Reference: o.ServerReference, Ready: ready,
-		// Count only clients that have logged in. Otherwise anybody could make the node look full, and send its clients away, by opening
-		// many connections.
+		// Count only clients that have logged in. Otherwise anybody could make the node look full,
+		// and send its clients away, by opening many connections.
 		Connections: s.Clients, MaxConnections: int64(o.MaxConnections),
 		QueuedBytes: s.QueuedBytes, MaxQueuedBytes: int64(o.MaxQueuedBytesTotal),
 	}

@@ -66,12 +66,14 @@ func (i *instance) allowAnonymous() bool {
 	return i.options.AllowAnonymousLogin || i.users.AllowAnonymous()
 }
 
-// ignoresNames reports whether every client counts as anonymous, whatever user name it gives, because no users are configured.
+// ignoresNames reports whether every client counts as anonymous, whatever user name it gives,
+// because no users are configured.
 func (i *instance) ignoresNames() bool {
 	return i.users.Users()+i.clusterUsers.Len() == 0 && i.sources.Len() == 0 && i.allowAnonymous()
 }
 
-// userLimits returns a user's limits, from users.toml or else from the users that the cluster stores.
+// userLimits returns a user's limits, from users.toml or else from the users that the
+// cluster stores.
 func (i *instance) userLimits(user string) broker.UserLimits {
 	if i.users.Knows(user) {
 		return broker.UserLimits(i.users.Limits(user))
@@ -167,10 +169,11 @@ func (i *instance) scramStep(ctx context.Context, a *broker.Attempt) (*broker.Gr
 	return &broker.Grant{Account: account}, err
 }
 
-// askSources authenticates a login with the external user sources and the users that the cluster stores. It returns broker.ErrPass if the
-// user is in users.toml, or is unknown to all sources.
+// askSources authenticates a login with the external user sources and the users that the cluster
+// stores. It returns broker.ErrPass if the user is in users.toml, or is unknown to all sources.
 func (i *instance) askSources(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {
-	if !i.clusterUsers.Knows(a.User) { // no timeout for the cluster's users: their password check may queue behind many others
+	// No timeout for the cluster's users: their password check may queue behind many others.
+	if !i.clusterUsers.Knows(a.User) {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, i.options.ConnectTimeout)
 		defer cancel()
@@ -198,7 +201,8 @@ func (i *instance) askSources(ctx context.Context, a *broker.Attempt) (*broker.G
 	return grant, nil
 }
 
-// newClusterUsers returns the store of the users that are kept in the replicated state. Changes go through the broker.
+// newClusterUsers returns the store of the users that are kept in the replicated state. Changes go
+// through the broker.
 func (i *instance) newClusterUsers() *replicated.Store {
 	return replicated.New(replicated.Config{
 		Passwords: i.users, Open: i.sources.ClusterOpen, Level: func() uint64 { return i.node.Node().Level() }, Log: i.log.Named("users"),
@@ -206,8 +210,9 @@ func (i *instance) newClusterUsers() *replicated.Store {
 	})
 }
 
-// keyValueChanged passes a changed key-value pair of the replicated state to the store of cluster users if the key names a user. It
-// reports whether the rights of connected clients may have changed.
+// keyValueChanged passes a changed key-value pair of the replicated state to the store of
+// cluster users if the key names a user. It reports whether the rights of connected clients may
+// have changed.
 func (i *instance) keyValueChanged(e *replica.KeyValue) (usersChanged bool) {
 	if !strings.HasPrefix(e.Key, replicated.Space) {
 		return false

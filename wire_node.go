@@ -25,7 +25,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// openHistory opens the store of the ordered stream. Its argument is a function that returns the cluster's time.
+// openHistory opens the store of the ordered stream. Its argument is a function that returns the
+// cluster's time.
 func (i *instance) openHistory(now func() int64) *history.Store {
 	dir, log := filepath.Join(i.id.DataDir, store.HistoryDir), i.log.Named("history")
 	i.historySettings = historySettings(i.options, dir, log)
@@ -44,7 +45,8 @@ func (i *instance) openHistory(now func() int64) *history.Store {
 	})
 }
 
-// historySettings returns the settings in the options, or those of the last start if KeepStream is not set.
+// historySettings returns the settings in the options, or those of the last start if KeepStream is
+// not set.
 func historySettings(o *Options, dir string, log *zap.Logger) history.Settings {
 	if o.KeepStream != "" {
 		return history.Settings{Keep: o.KeepStream, Except: o.KeepStreamExcept}
@@ -67,7 +69,8 @@ func historySettings(o *Options, dir string, log *zap.Logger) history.Settings {
 	return last
 }
 
-// runNode runs the node and its history. The history stops after the node, so that it saves every applied transaction.
+// runNode runs the node and its history. The history stops after the node, so that it saves every
+// applied transaction.
 func (i *instance) runNode(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -87,7 +90,8 @@ func (i *instance) openStore() (*store.Store, error) {
 		Dir: id.DataDir, Durability: durability, Logger: log.Named("store"), FS: i.machine.FS, Boot: i.machine.Boot,
 		Replicated: id.Peers(), StopOnDamage: id.Dispensable(), Ours: id.Ours, First: id.First, Level: cmp.Or(i.machine.Level, level.Highest),
 		Used: func() {
-			if err := id.Remember(); err != nil { // the directory may be read-only; then only the peers know that this node had data
+			// The directory may be read-only; then only the peers know that this node had data.
+			if err := id.Remember(); err != nil {
 				log.Info("cannot note beside the key that this node has data", zap.Error(err))
 			}
 		},
@@ -104,8 +108,9 @@ func (i *instance) openStore() (*store.Store, error) {
 	return s, nil
 }
 
-// saveIdentity records in the data directory which node owns it. If members' addresses have changed, it also marks the directory so that
-// FoxMQ's first release refuses to open it: with the new addresses, that release would mistake it for another cluster's.
+// saveIdentity records in the data directory which node owns it. If members' addresses have
+// changed, it also marks the directory so that FoxMQ's first release refuses to open it: with the
+// new addresses, that release would mistake it for another cluster's.
 func saveIdentity(s *store.Store, id *identity.Identity) error {
 	return errors.Join(s.SetMoved(id.Moved()), id.Save())
 }
@@ -118,8 +123,9 @@ func (i *instance) disk() node.Disk {
 	return i.store
 }
 
-// lostDataDir detects that this node has lost its data: the data directory is empty, but an earlier one was moved aside, or a note beside
-// the key file shows that one existed. It returns where the data was, or "" if there is no sign of a loss.
+// lostDataDir detects that this node has lost its data: the data directory is empty, but an earlier
+// one was moved aside, or a note beside the key file shows that one existed. It returns where the
+// data was, or "" if there is no sign of a loss.
 func (i *instance) lostDataDir() string {
 	r := i.store.Recovered()
 	if !r.Empty || i.id.Book() == nil {
@@ -134,7 +140,8 @@ func (i *instance) levelRaised(uint64) { i.gossip.Raise() }
 // keyInUse reports whether another process uses this node's key.
 func (i *instance) keyInUse() bool { return i.gossip.Stats().Doubles > 0 }
 
-// levelDelay returns how long the cluster waits before it rises to a machine level that all members support; 0: it never rises.
+// levelDelay returns how long the cluster waits before it rises to a machine level that all members
+// support; 0: it never rises.
 func (i *instance) levelDelay() time.Duration {
 	if i.options.HoldLevel {
 		return 0
@@ -180,10 +187,12 @@ func (p *peers) SetPeers(r *node.PeerSet) node.Transport {
 // hasPeers reports whether the node has had a peer since its start.
 func (p *peers) hasPeers() bool { return pace.Closed(p.firstPeer) }
 
-// listenRetry is how long a node that was alone waits before it tries again to open its cluster port for new members.
+// listenRetry is how long a node that was alone waits before it tries again to open its cluster
+// port for new members.
 const listenRetry = 5 * time.Second
 
-// run starts gossip as soon as there is a peer. If a node that was alone so far cannot open its cluster port, it keeps running and retries.
+// run starts gossip as soon as there is a peer. If a node that was alone so far cannot open its
+// cluster port, it keeps running and retries.
 func (p *peers) run(ctx context.Context) error {
 	if !pace.Await(ctx, p.firstPeer) {
 		return nil
@@ -200,8 +209,8 @@ func (p *peers) run(ctx context.Context) error {
 	}
 }
 
-// updateBook writes each new member list to the address book. It has its own goroutine, so that the disk does not delay a change of
-// members.
+// updateBook writes each new member list to the address book. It has its own goroutine, so that the
+// disk does not delay a change of members.
 func (p *peers) updateBook(ctx context.Context) error {
 	for {
 		select {

@@ -1,5 +1,5 @@
-// Package foxmqtest runs real FoxMQ nodes inside a test: one, or a cluster. They are ready in well under a second, and stop when the test
-// ends.
+// Package foxmqtest runs real FoxMQ nodes inside a test: one, or a cluster. They are ready in well
+// under a second, and stop when the test ends.
 //
 //	func TestBids(t *testing.T) {
 //		cluster := foxmqtest.Start(t, 4)
@@ -35,8 +35,9 @@ type node struct {
 	stop    func()
 }
 
-// Start starts a cluster of n nodes on the loopback, and waits until all are ready. Anonymous clients may log in. The change functions
-// can edit each node's options before it starts. The nodes' warnings and errors go to the test's log.
+// Start starts a cluster of n nodes on the loopback, and waits until all are ready. Anonymous
+// clients may log in. The change functions can edit each node's options before it starts. The
+// nodes' warnings and errors go to the test's log.
 func Start(t testing.TB, n int, change ...func(*foxmq.Options)) *Cluster {
 	t.Helper()
 	all, err := foxmq.LocalCluster(t.TempDir(), n)
@@ -101,14 +102,15 @@ func (c *Cluster) Server(i int) *foxmq.Server { return c.nodes[i].server }
 // Client returns an in-process client of node i. It works until that node is stopped.
 func (c *Cluster) Client(i int) *foxmq.Client { return c.nodes[i].client }
 
-// Addr returns the host:port on which node i listens for MQTT clients. It stays the same when the node is stopped or restarted.
+// Addr returns the host:port on which node i listens for MQTT clients. It stays the same when the
+// node is stopped or restarted.
 func (c *Cluster) Addr(i int) string { return c.nodes[i].options.MQTTAddr }
 
 // Stop stops node i, if it runs.
 func (c *Cluster) Stop(i int) { c.nodes[i].stop() }
 
-// Restart stops a node if it runs, starts it with its old data, and waits until it is ready. The node then has a new Server and a new
-// Client.
+// Restart stops a node if it runs, starts it with its old data, and waits until it is ready. The
+// node then has a new Server and a new Client.
 func (c *Cluster) Restart(i int) {
 	c.t.Helper()
 	c.Stop(i)

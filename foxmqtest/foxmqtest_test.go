@@ -11,7 +11,8 @@ import (
 	"github.com/foxmq/foxmq/foxmqtest"
 )
 
-// TestARestartedNodeHasItsData retains a message on one node, stops that, and reads it there when it is back.
+// TestARestartedNodeHasItsData retains a message on one node, stops that, and reads it there when
+// it is back.
 func TestARestartedNodeHasItsData(t *testing.T) {
 	c := foxmqtest.Start(t, 4)
 	addr := c.Addr(2)
@@ -50,7 +51,8 @@ func TestARestartedNodeHasItsData(t *testing.T) {
 	}
 }
 
-// TestANewClusterHasAllFeatures uses a command of a higher machine level as soon as the nodes are ready, although one starts late.
+// TestANewClusterHasAllFeatures uses a command of a higher machine level as soon as the nodes are
+// ready, although one starts late.
 func TestANewClusterHasAllFeatures(t *testing.T) {
 	started := 0
 	c := foxmqtest.Start(t, 4, func(*foxmq.Options) {

@@ -24,7 +24,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// apiServer is as much of Kubernetes' API server as Helm needs to install a chart into one namespace. It stores objects and checks none.
+// apiServer is as much of Kubernetes' API server as Helm needs to install a chart into one
+// namespace. It stores objects and checks none.
 type apiServer struct {
 	kubeconfig string
 	jobs       chan *batchv1.Job // each new Job; it is complete when jobDone has a value
@@ -127,7 +128,8 @@ func resourceOf(kind string) string { return strings.ToLower(kind) + "s" }
 
 // serveObject returns nil for what it does not have or understand.
 func (s *apiServer) serveObject(r *http.Request, version, resource, name string) any {
-	if r.Method != http.MethodGet && r.Method != http.MethodDelete { // a patch is a whole object, since Helm applies on the server
+	// A patch is a whole object, since Helm applies on the server.
+	if r.Method != http.MethodGet && r.Method != http.MethodDelete {
 		object, err := decodeBody(r)
 		if err != nil {
 			return nil
@@ -172,7 +174,8 @@ func (s *apiServer) serveObject(r *http.Request, version, resource, name string)
 	return object
 }
 
-// decodeBody reads JSON, or the Protocol Buffers in which Helm sends the Secrets that record its releases.
+// decodeBody reads JSON, or the Protocol Buffers in which Helm sends the Secrets that record
+// its releases.
 func decodeBody(r *http.Request) (object map[string]any, err error) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {

@@ -19,7 +19,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// helm runs Helm against the server, and runs the Jobs that it creates. An error has what Helm printed.
+// helm runs Helm against the server, and runs the Jobs that it creates. An error has what
+// Helm printed.
 func (s *apiServer) helm(t *testing.T, args ...string) error {
 	t.Helper()
 	cmd := helmCommand(t, append(args, "--kubeconfig", s.kubeconfig)...)
@@ -40,7 +41,8 @@ func (s *apiServer) helm(t *testing.T, args ...string) error {
 	}
 }
 
-// runJob runs the job's first container in Docker, and does what kubectl would do in the second, whose image is not at hand.
+// runJob runs the job's first container in Docker, and does what kubectl would do in the second,
+// whose image is not at hand.
 func (s *apiServer) runJob(t *testing.T, job *batchv1.Job) {
 	t.Helper()
 	needImage(t)
@@ -163,7 +165,8 @@ func TestFilesArriveAsSaved(t *testing.T) {
 	}
 }
 
-// TestPodsHaveTLSFilesAndMetrics connects from outside the pods, as a client and as the PodMonitor tells Prometheus to.
+// TestPodsHaveTLSFilesAndMetrics connects from outside the pods, as a client and as the PodMonitor
+// tells Prometheus to.
 func TestPodsHaveTLSFilesAndMetrics(t *testing.T) {
 	needImage(t)
 	const host = "foxmq-0.foxmq-nodes"

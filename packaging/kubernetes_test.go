@@ -47,7 +47,8 @@ func read(t *testing.T) *manifests {
 	return m
 }
 
-// decode decodes objects as the API server does with strict validation: unknown and repeated fields are errors.
+// decode decodes objects as the API server does with strict validation: unknown and repeated fields
+// are errors.
 func decode(t *testing.T, text []byte, objects map[string]any) {
 	t.Helper()
 	documents := yaml.NewYAMLReader(bufio.NewReader(bytes.NewReader(text)))
@@ -77,7 +78,8 @@ func decode(t *testing.T, text []byte, objects map[string]any) {
 	}
 }
 
-// TestTheManifestAppliesOverEarlierOnes: the API server refuses a change of these fields in a StatefulSet that exists.
+// TestTheManifestAppliesOverEarlierOnes: the API server refuses a change of these fields in a
+// StatefulSet that exists.
 func TestTheManifestAppliesOverEarlierOnes(t *testing.T) {
 	var released appsv1.StatefulSetSpec
 	must(t, strict.UnmarshalStrict([]byte(`
@@ -109,7 +111,8 @@ func TestThePartsBelongTogether(t *testing.T) {
 	}
 }
 
-// TestNoNodeWaitsForAnother: a node is ready when it has joined the others, so they must start and find each other before.
+// TestNoNodeWaitsForAnother: a node is ready when it has joined the others, so they must start and
+// find each other before.
 func TestNoNodeWaitsForAnother(t *testing.T) {
 	m := read(t)
 	if m.set.Spec.PodManagementPolicy != appsv1.ParallelPodManagement {

@@ -90,7 +90,9 @@ func (p *pods) start(t *testing.T) {
 		mounted := map[string]string{}
 		for _, mount := range node.VolumeMounts {
 			from := p.volume(t, &spec, mount.Name)
-			if outer := mounted[filepath.Dir(mount.MountPath)]; outer != "" { // the kubelet makes the place for a nested mount
+
+			// The kubelet makes the place for a nested mount.
+			if outer := mounted[filepath.Dir(mount.MountPath)]; outer != "" {
 				must(t, os.Mkdir(filepath.Join(outer, filepath.Base(mount.MountPath)), 0o755))
 			}
 			mounted[mount.MountPath] = from
@@ -114,7 +116,8 @@ func (p *pods) start(t *testing.T) {
 	}
 }
 
-// volume makes the directory that the kubelet would mount: an empty one for data, or for a Secret links to its files in ..data.
+// volume makes the directory that the kubelet would mount: an empty one for data, or for a Secret
+// links to its files in ..data.
 func (p *pods) volume(t *testing.T, spec *corev1.PodSpec, name string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -166,7 +169,8 @@ func (p *pods) project(t *testing.T, dir string, from *corev1.SecretVolumeSource
 
 func TestPodsMakeACluster(t *testing.T) { newPods(t).start(t) }
 
-// TestPodsHaveSecretsAndAuthorities bridges a message to an HTTPS server that has a private authority and wants a secret.
+// TestPodsHaveSecretsAndAuthorities bridges a message to an HTTPS server that has a private
+// authority and wants a secret.
 func TestPodsHaveSecretsAndAuthorities(t *testing.T) {
 	p := newPods(t)
 	gateway := docker(t, "network", "inspect", "-f", "{{(index .IPAM.Config 0).Gateway}}", p.name)

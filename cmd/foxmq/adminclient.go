@@ -35,7 +35,8 @@ type adminClient struct {
 // requestsAtATime limits how many requests a bulk command has in flight.
 const requestsAtATime = 32
 
-// maxAdminAnswer limits the size of an answer, in bytes. The longest possible answer, a full list of bans, fits within it.
+// maxAdminAnswer limits the size of an answer, in bytes. The longest possible answer, a full list
+// of bans, fits within it.
 const maxAdminAnswer = 64 << 20
 
 // ask sends a request and returns the body of the answer. A body that is not nil is sent as JSON.
@@ -62,7 +63,8 @@ func decodeAnswer(answer []byte, into any) error {
 	return nil
 }
 
-// exchange sends a request and reads the answer. It sets no timeout, and its errors do not name the node.
+// exchange sends a request and reads the answer. It sets no timeout, and its errors do not name
+// the node.
 func (c *adminClient) exchange(ctx context.Context, method, path string, body any) ([]byte, error) {
 	answer, err := c.send(ctx, method, path, body)
 	if err != nil {
@@ -76,7 +78,8 @@ func (c *adminClient) exchange(ctx context.Context, method, path string, body an
 	return data, err
 }
 
-// stream sends a GET request and returns the body of the answer. The timeout applies only until the answer begins.
+// stream sends a GET request and returns the body of the answer. The timeout applies only until the
+// answer begins.
 func (c *adminClient) stream(ctx context.Context, path string) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	late := time.AfterFunc(c.timeout, func() { cancel(fmt.Errorf("no answer within %v", c.timeout)) })
@@ -143,8 +146,8 @@ func (c *adminClient) bearer() string {
 	return cmp.Or(c.token, found)
 }
 
-// adminURL returns the URL of an admin listener from what people type: host:port, a host alone, or a URL. A wildcard address such as
-// 0.0.0.0 becomes loopback.
+// adminURL returns the URL of an admin listener from what people type: host:port, a host alone, or
+// a URL. A wildcard address such as 0.0.0.0 becomes loopback.
 func adminURL(addr string) string {
 	scheme, rest, found := strings.Cut(addr, "://")
 	if !found {
@@ -171,10 +174,13 @@ func adminURL(addr string) string {
 // decodeError returns the error that a node answered with.
 func decodeError(resp *http.Response) *admin.Error {
 	said := &admin.Error{Status: resp.StatusCode}
-	_ = json.NewDecoder(io.LimitReader(resp.Body, maxAdminAnswer)).Decode(said) // without JSON, the HTTP status is the message
+
+	// Without JSON, the HTTP status is the message.
+	_ = json.NewDecoder(io.LimitReader(resp.Body, maxAdminAnswer)).Decode(said)
 	said.Message = cmp.Or(said.Message, said.Released, resp.Status)
 	return said
 }
 
-// pathSegment escapes one segment of a URL path. It escapes dots too, because . and .. are special there.
+// pathSegment escapes one segment of a URL path. It escapes dots too, because . and .. are
+// special there.
 func pathSegment(s string) string { return strings.ReplaceAll(url.PathEscape(s), ".", "%2E") }

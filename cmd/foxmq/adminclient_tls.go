@@ -19,8 +19,9 @@ import (
 // plainClient is an HTTP client that ignores HTTP_PROXY, because a proxy could read the token.
 var plainClient = newHTTPClient(nil)
 
-// unverifiedClient does not check certificates. It is used only on loopback, where a node's certificate may not match because it has the
-// names that other machines use. Nobody can intercept loopback, so this is as safe as the default of plain HTTP.
+// unverifiedClient does not check certificates. It is used only on loopback, where a node's
+// certificate may not match because it has the names that other machines use. Nobody can intercept
+// loopback, so this is as safe as the default of plain HTTP.
 var unverifiedClient = newHTTPClient(&tls.Config{InsecureSkipVerify: true})
 
 func newHTTPClient(config *tls.Config) *http.Client {
@@ -46,7 +47,8 @@ func (c *adminClient) route() (string, *http.Client) {
 	return base, cmp.Or(c.secure, plainClient)
 }
 
-// do sends a request, with the token if there is one, and returns the answer whatever its status is.
+// do sends a request, with the token if there is one, and returns the answer whatever its
+// status is.
 func (c *adminClient) do(ctx context.Context, method, path string, body []byte, token string) (*http.Response, error) {
 	base, client := c.route()
 	req, err := http.NewRequestWithContext(ctx, method, base+path, bytes.NewReader(body))
@@ -75,8 +77,9 @@ func (c *adminClient) do(ctx context.Context, method, path string, body []byte, 
 	return c.do(ctx, method, path, body, token)
 }
 
-// warnOfClearText prints a warning, once, before the token leaves this machine in plain HTTP. It first sends a request without the token.
-// If the listener requires TLS, that request fails, so a user who forgot to select TLS does not leak the token to the network.
+// warnOfClearText prints a warning, once, before the token leaves this machine in plain HTTP. It
+// first sends a request without the token. If the listener requires TLS, that request fails, so a
+// user who forgot to select TLS does not leak the token to the network.
 func (c *adminClient) warnOfClearText(ctx context.Context, to *url.URL) error {
 	if to.Scheme != "http" || isLoopback(to) || c.warned.Load() {
 		return nil
@@ -96,12 +99,15 @@ func isLoopback(u *url.URL) bool {
 	return err == nil && ip.IsLoopback() || strings.EqualFold(u.Hostname(), "localhost")
 }
 
-// wantsTLS reports whether resp is the error with which Go's and nginx's TLS listeners answer plain HTTP. The body stays readable.
+// wantsTLS reports whether resp is the error with which Go's and nginx's TLS listeners answer plain
+// HTTP. The body stays readable.
 func wantsTLS(resp *http.Response) bool {
 	if resp.StatusCode != http.StatusBadRequest || resp.Header.Get("Content-Type") == "application/json" {
 		return false
 	}
-	start, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10)) // ignore the error: the server may reset the connection after the text
+
+	// Ignore the error: the server may reset the connection after the text.
+	start, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10))
 	_ = resp.Body.Close()
 	resp.Body = io.NopCloser(bytes.NewReader(start))
 	return bytes.Contains(start, []byte("HTTPS"))

@@ -20,8 +20,8 @@ import (
 	"github.com/foxmq/foxmq/internal/tlsutil"
 )
 
-// adminAccess holds the token and the TLS settings for all requests of a command. The zero value has no token, and trusts the system's
-// certificate authorities.
+// adminAccess holds the token and the TLS settings for all requests of a command. The zero value
+// has no token, and trusts the system's certificate authorities.
 type adminAccess struct {
 	token    string       // from a flag or an environment variable; may be empty
 	secure   *http.Client // trusts the authorities in --admin-ca-file; nil if that flag is not set
@@ -39,7 +39,8 @@ func (a adminAccess) localClient(dir string) *adminClient {
 	return c
 }
 
-// localAdmin returns the address of the admin listener of the node on this machine whose configuration directory is dir.
+// localAdmin returns the address of the admin listener of the node on this machine whose
+// configuration directory is dir.
 func localAdmin(dir string) string {
 	if addr := config.Lookup(os.Getenv, dir, "admin-addr"); addr != "" {
 		return addr
@@ -48,7 +49,9 @@ func localAdmin(dir string) string {
 		return admin.LocalAddr([]string{data})
 	}
 	var dataDirs []string
-	entries, _ := os.ReadDir(filepath.Join(dir, "data")) // if there are no data directories, the default address is used
+
+	// If there are no data directories, the default address is used.
+	entries, _ := os.ReadDir(filepath.Join(dir, "data"))
 	for _, e := range entries {
 		if _, err := parseMember(e.Name()); err == nil {
 			dataDirs = append(dataDirs, filepath.Join(dir, "data", e.Name()))
@@ -60,8 +63,9 @@ func localAdmin(dir string) string {
 // tokenSettings lists the node settings that specify the admin token.
 var tokenSettings = []string{"admin-token-file", "admin-token"}
 
-// bindAccess adds --admin-ca-file to a command, and a flag for each of the named node settings. The returned function reads the token and
-// the TLS settings from these flags. For a flag that is not set it reads the environment.
+// bindAccess adds --admin-ca-file to a command, and a flag for each of the named node settings. The
+// returned function reads the token and the TLS settings from these flags. For a flag that is not
+// set it reads the environment.
 func bindAccess(cmd *cobra.Command, settings ...string) func() (adminAccess, error) {
 	var o foxmq.Options
 	flags := pflag.NewFlagSet("access", pflag.ContinueOnError)
@@ -87,13 +91,15 @@ func bindAccess(cmd *cobra.Command, settings ...string) func() (adminAccess, err
 	}
 }
 
-// adminTimeout is the default of --timeout. It is long enough to receive a node's own error about a change that it could not order.
+// adminTimeout is the default of --timeout. It is long enough to receive a node's own error about a
+// change that it could not order.
 const adminTimeout = 10 * time.Second
 
 // adminFunc is the body of a command that sends requests to a node's admin listener.
 type adminFunc func(cmd *cobra.Command, node *adminClient, args []string) error
 
-// newAdminCommand adds the flags for an admin listener to cmd, and makes it call run with a client for that listener.
+// newAdminCommand adds the flags for an admin listener to cmd, and makes it call run with a client
+// for that listener.
 func newAdminCommand(cmd *cobra.Command, run adminFunc) *cobra.Command {
 	readAccess := bindAccess(cmd, tokenSettings...)
 	addr := cmd.Flags().String("admin-addr", admin.DefaultAddr, "`host:port` of a node's admin listener")
@@ -113,8 +119,9 @@ func newAdminCommand(cmd *cobra.Command, run adminFunc) *cobra.Command {
 	return cmd
 }
 
-// newListCommand completes a command that gets a list from a node. The command prints the list with the function write, or unchanged with
-// --json. If path ends in "NAME=", the command's optional argument becomes the value of that query parameter.
+// newListCommand completes a command that gets a list from a node. The command prints the list with
+// the function write, or unchanged with --json. If path ends in "NAME=", the command's optional
+// argument becomes the value of that query parameter.
 func newListCommand[T any](cmd *cobra.Command, path, jsonHelp string, write func(*cobra.Command, *T) error) *cobra.Command {
 	asJSON := cmd.Flags().Bool("json", false, jsonHelp)
 	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {

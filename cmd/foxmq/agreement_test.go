@@ -45,7 +45,9 @@ func TestAgreementCommands(t *testing.T) {
 	expect(exitUnmet, "nothing is retained", "get", "a")
 	version, _, _ := strings.Cut(expect(exitOK, "", "pub", "a", "one", "--first", "--order", "-i", "x y"), " ")
 	expect(exitUnmet, "version "+version+" is retained", "pub", "a", "two", "--first")
-	expect(exitUnmet, "- -\n", "pub", "a", "two", "--first", "--order") // the winner's version is not the loser's position
+
+	// The winner's version is not the loser's position.
+	expect(exitUnmet, "- -\n", "pub", "a", "two", "--first", "--order")
 	expect(exitOK, version+" ", "get", "a", "--order")
 	expect(exitOK, "one", "get", "a", "-W", "0")
 	expect(exitOK, `- "x y" one`, "get", "a", "--sender")
@@ -102,7 +104,8 @@ func TestALostClaimEndsItsCommand(t *testing.T) {
 	n, file := lone.StartRisen(t), filepath.Join(t.TempDir(), "started")
 	ended := make(chan int)
 	go func() {
-		// The inner shell ignores SIGTERM and holds the output open, so the command returns only if the whole group is killed.
+		// The inner shell ignores SIGTERM and holds the output open, so the command returns only if
+		// the whole group is killed.
 		code, _ := against(kit.Context(t), n, "claim", "lock", "--", "sh", "-c", `(trap "" TERM; touch "$0"; sleep 3600) & wait`, file)
 		ended <- code
 	}()
@@ -171,7 +174,8 @@ func TestWhatACommandLeavesRunningIsStopped(t *testing.T) {
 	}
 }
 
-// The command reads which signals its parent handles. Sending SIGTSTP instead would make a failing test hang.
+// The command reads which signals its parent handles. Sending SIGTSTP instead would make a failing
+// test hang.
 func TestCtrlZDoesNotStopAHolder(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("the test needs /proc")

@@ -29,7 +29,8 @@ Keep the configuration directory of each node as well: its key, users.toml, secr
 
 --admin-addr also reads FOXMQ_ADMIN_ADDR, and the token may be in FOXMQ_ADMIN_TOKEN.`
 
-// backupTimeout is the default of --timeout for a backup. It is long enough to receive a node's own error about a backup that fails.
+// backupTimeout is the default of --timeout for a backup. It is long enough to receive a node's own
+// error about a backup that fails.
 const backupTimeout = 90 * time.Second
 
 func newBackup() *cobra.Command {
@@ -40,7 +41,8 @@ func newBackup() *cobra.Command {
 		out, summary := cmd.OutOrStdout(), cmd.OutOrStdout()
 		write := func(to io.Writer) error { return saveBackup(cmd, node, *history, to, summary) }
 		if args[0] != "-" {
-			if info, err := os.Stat(args[0]); err == nil && !info.Mode().IsRegular() { // never replace a device such as /dev/null
+			// Never replace a device such as /dev/null.
+			if info, err := os.Stat(args[0]); err == nil && !info.Mode().IsRegular() {
 				return usagef("%s is not a regular file; foxmq backup - writes to standard output", args[0])
 			}
 			return files.WriteStream(args[0], 0o600, write)
@@ -57,7 +59,8 @@ func newBackup() *cobra.Command {
 	return cmd
 }
 
-// saveBackup downloads a backup from a node into the writer "to", and prints a one-line description of it to summary.
+// saveBackup downloads a backup from a node into the writer "to", and prints a one-line description
+// of it to summary.
 func saveBackup(cmd *cobra.Command, from *adminClient, history bool, to, summary io.Writer) error {
 	ctx, stop := interruptible(cmd.Context())
 	defer stop()
@@ -102,7 +105,8 @@ func describeBackup(b *backup.File) string {
 	return fmt.Sprintf("%d records, index %d, of %s", b.Records, b.Index, b.Time.UTC().Format(time.RFC3339))
 }
 
-// describeSaved prints which history and bridge backlogs a backup contains, and which data it leaves out.
+// describeSaved prints which history and bridge backlogs a backup contains, and which data it
+// leaves out.
 func describeSaved(w io.Writer, c *history.Contents) {
 	describeBacklogs(w, c, "")
 	if c.Whole {
@@ -133,8 +137,8 @@ func describeHistory(w io.Writer, c *history.Contents) {
 	}
 }
 
-// describeBacklogs prints for each bridge whether the history has the messages that the bridge has yet to send. If some are missing, the
-// text in consequence is appended to the line.
+// describeBacklogs prints for each bridge whether the history has the messages that the bridge has
+// yet to send. If some are missing, the text in consequence is appended to the line.
 func describeBacklogs(w io.Writer, c *history.Contents, consequence string) {
 	for _, b := range c.Bridges.All {
 		if !b.Sends || b.Position > c.Index {

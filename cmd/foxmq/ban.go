@@ -76,7 +76,8 @@ func writeBans(cmd *cobra.Command, list *admin.BanList) error {
 	return t.Flush()
 }
 
-// banEnd returns the time at which a ban ends. For a permanent ban it returns the text in the argument never.
+// banEnd returns the time at which a ban ends. For a permanent ban it returns the text in the
+// argument never.
 func banEnd(b *admin.Ban, never string) string {
 	if b.Until.IsZero() {
 		return never

@@ -105,7 +105,8 @@ func (b *benchmark) chooseWorkloads() ([]bench.Workload, error) {
 	return chosen, nil
 }
 
-// chooseTargets returns the brokers to measure. A missing Mosquitto is an error only if --target names it.
+// chooseTargets returns the brokers to measure. A missing Mosquitto is an error only if --target
+// names it.
 func (b *benchmark) chooseTargets() ([]bench.Target, error) {
 	if len(b.addrs) > 0 {
 		return []bench.Target{runningTarget(b.addrs)}, nil

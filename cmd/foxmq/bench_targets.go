@@ -82,8 +82,8 @@ func planBenchNodes(nodes int) ([]devNode, error) {
 	return planned, nil
 }
 
-// firstPort returns a random port at which the search for free ports starts, so that two benchmarks rarely collide. The range is below
-// the ports that common systems use for outgoing connections.
+// firstPort returns a random port at which the search for free ports starts, so that two benchmarks
+// rarely collide. The range is below the ports that common systems use for outgoing connections.
 func firstPort() int { return 20_000 + rand.IntN(10_000) }
 
 // findMosquitto returns the path of Mosquitto, which some systems keep out of users' PATH.
@@ -98,8 +98,8 @@ func findMosquitto() (string, error) {
 	return path, nil
 }
 
-// mosquittoConfig makes the comparison fair: Mosquitto's queues drop nothing, it allows as many messages in flight as FoxMQ, Nagle's
-// algorithm is off, and it writes nothing to disk.
+// mosquittoConfig makes the comparison fair: Mosquitto's queues drop nothing, it allows as many
+// messages in flight as FoxMQ, Nagle's algorithm is off, and it writes nothing to disk.
 const mosquittoConfig = `listener %d 127.0.0.1
 allow_anonymous true
 persistence false
@@ -145,15 +145,16 @@ func waitListening(ctx context.Context, addr string) error {
 	}
 }
 
-// processGroup holds the temporary directory, the errgroup and the output that the processes of one measured broker share.
+// processGroup holds the temporary directory, the errgroup and the output that the processes of one
+// measured broker share.
 type processGroup struct {
 	dir    string
 	group  *errgroup.Group
 	output outputTail
 }
 
-// groupTarget returns a target whose processes the function start starts. When the run is over or one process ends, all processes are
-// stopped and their directory is removed.
+// groupTarget returns a target whose processes the function start starts. When the run is over or
+// one process ends, all processes are stopped and their directory is removed.
 func groupTarget(name string, start func(context.Context, *processGroup) (bench.Broker, error)) bench.Target {
 	return bench.Target{Name: name, Start: func(ctx context.Context) (bench.Broker, func() error, error) {
 		dir, err := os.MkdirTemp("", "foxmq-bench-")
@@ -180,7 +181,8 @@ func groupTarget(name string, start func(context.Context, *processGroup) (bench.
 	}}
 }
 
-// outputTail keeps the end of the processes' output, which is shown if one ends early. It is not safe for concurrent use.
+// outputTail keeps the end of the processes' output, which is shown if one ends early. It is not
+// safe for concurrent use.
 type outputTail struct{ text []byte }
 
 // maxOutputTail limits the kept output, in bytes.

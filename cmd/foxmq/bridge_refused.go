@@ -33,8 +33,9 @@ func newBridgeRefused() *cobra.Command {
 		}))
 }
 
-// newRefusedChange returns a command that acts on one or all of the refused messages that a bridge has set aside. The function run gets the
-// bridge's path in the API, and the message's id as an escaped path segment with a leading slash. With --all, id is empty.
+// newRefusedChange returns a command that acts on one or all of the refused messages that a bridge
+// has set aside. The function run gets the bridge's path in the API, and the message's id as an
+// escaped path segment with a leading slash. With --all, id is empty.
 func newRefusedChange(verb, short string, run func(cmd *cobra.Command, node *adminClient, path, id string) error) *cobra.Command {
 	cmd := newCommand(verb+" NAME [ID]", short)
 	all := cmd.Flags().Bool("all", false, "all messages that the bridge has set aside")

@@ -56,7 +56,8 @@ The exit code is 1 if the node would not start, and 0 otherwise, even if there a
 	return cmd
 }
 
-// warningHandler is a slog.Handler that prints logged warnings in the format of a command's warnings.
+// warningHandler is a slog.Handler that prints logged warnings in the format of a
+// command's warnings.
 type warningHandler struct{ w io.Writer }
 
 func (w *warningHandler) print(text, remedy string) {
@@ -71,7 +72,8 @@ func (w *warningHandler) Enabled(_ context.Context, level slog.Level) bool {
 	return level >= slog.LevelWarn
 }
 
-// Handle implements slog.Handler. It prints the file first, then the message, the error and the other attributes.
+// Handle implements slog.Handler. It prints the file first, then the message, the error and the
+// other attributes.
 func (w *warningHandler) Handle(_ context.Context, r slog.Record) error {
 	var file, remedy, cause string
 	var details []string
@@ -101,13 +103,15 @@ func (w *warningHandler) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-// WithAttrs implements slog.Handler. It is never called, because package logging passes all attributes with each record.
+// WithAttrs implements slog.Handler. It is never called, because package logging passes all
+// attributes with each record.
 func (w *warningHandler) WithAttrs([]slog.Attr) slog.Handler { return w }
 
 // WithGroup implements slog.Handler.
 func (w *warningHandler) WithGroup(string) slog.Handler { return w }
 
-// checkAccess returns the errors in the node's identity and users. It logs a warning if the configuration lets no client log in.
+// checkAccess returns the errors in the node's identity and users. It logs a warning if the
+// configuration lets no client log in.
 func checkAccess(o *foxmq.Options, log *zap.Logger) error {
 	id, err := loadIdentity(o, true) // errors in the identity are reported first
 	if err != nil {
@@ -136,7 +140,8 @@ func checkAccess(o *foxmq.Options, log *zap.Logger) error {
 	return nil
 }
 
-// loadIdentity loads the identity of the node with these options. With lookOnly it creates no files.
+// loadIdentity loads the identity of the node with these options. With lookOnly it creates
+// no files.
 func loadIdentity(o *foxmq.Options, lookOnly bool) (*identity.Identity, error) {
 	return identity.Load(&identity.Config{
 		Dir: o.Dir, DataDir: o.DataDir, SecretKeyFile: o.SecretKeyFile, SecretKey: o.SecretKey, LookOnly: lookOnly,

@@ -15,8 +15,9 @@ import (
 // stopWithin is how long a child may take to stop before it is killed.
 const stopWithin = 10 * time.Second
 
-// startChild starts a foxmq process that stops when its standard input is closed. The input is closed when ctx ends and also when this
-// process dies, so no child outlives its parent. The variables in env are added to the inherited ones.
+// startChild starts a foxmq process that stops when its standard input is closed. The input is
+// closed when ctx ends and also when this process dies, so no child outlives its parent. The
+// variables in env are added to the inherited ones.
 func startChild(ctx context.Context, output io.Writer, env []string, exe string, args ...string) (*exec.Cmd, error) {
 	cmd := childCommand(ctx, output, exe, args...)
 	cmd.Env = append(cmd.Env, env...)
@@ -28,7 +29,8 @@ func startChild(ctx context.Context, output io.Writer, env []string, exe string,
 	return cmd, cmd.Start()
 }
 
-// childCommand prepares a child process that is killed when ctx ends. On Linux, the child is also killed if this process is killed.
+// childCommand prepares a child process that is killed when ctx ends. On Linux, the child is also
+// killed if this process is killed.
 func childCommand(ctx context.Context, output io.Writer, exe string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, exe, args...)
 	cmd.Env = childEnvironment(os.Environ())
@@ -38,7 +40,8 @@ func childCommand(ctx context.Context, output io.Writer, exe string, args ...str
 	return cmd
 }
 
-// childEnvironment removes the variables that would change a child's settings, except for the log level.
+// childEnvironment removes the variables that would change a child's settings, except for the
+// log level.
 func childEnvironment(env []string) []string {
 	return slices.DeleteFunc(env, func(e string) bool {
 		name, _, _ := strings.Cut(e, "=")
@@ -49,7 +52,8 @@ func childEnvironment(env []string) []string {
 // maxLine limits the line that a prefixer buffers, in bytes. A longer line is split.
 const maxLine = 64 << 10
 
-// prefixer writes each line to out in a single write, with a prefix. It is not safe for concurrent use.
+// prefixer writes each line to out in a single write, with a prefix. It is not safe for
+// concurrent use.
 type prefixer struct {
 	out    io.Writer
 	prefix string

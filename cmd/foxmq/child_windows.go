@@ -5,13 +5,14 @@ import (
 	"syscall"
 )
 
-// childAttributes gives a child a process group of its own, so that Ctrl-C reaches this process alone, which then
-// stops the child.
+// childAttributes gives a child a process group of its own, so that Ctrl-C reaches this process
+// alone, which then stops the child.
 func childAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{CreationFlags: syscall.CREATE_NEW_PROCESS_GROUP}
 }
 
-// signalGroup sends a signal to a child. Windows can only kill it, and leaves the processes that it has started running.
+// signalGroup sends a signal to a child. Windows can only kill it, and leaves the processes that it
+// has started running.
 func signalGroup(leader *os.Process, sig syscall.Signal) error { return leader.Signal(sig) }
 
 // ignoreSuspend does nothing, because Ctrl-Z stops no process on Windows.

@@ -73,7 +73,8 @@ func newClaim() *cobra.Command {
 
 // runClaimed runs a command, and stops it if ctx ends or the claim is lost.
 func runClaimed(ctx context.Context, cmd *cobra.Command, claim *client.Claim, name string, command []string) error {
-	// Unhandled, even the second of these would end foxmq and its claim, and leave the command's processes running.
+	// Unhandled, even the second of these would end foxmq and its claim, and leave the command's
+	// processes running.
 	endings := []os.Signal{os.Interrupt, syscall.SIGTERM, syscall.SIGQUIT}
 	if !signal.Ignored(syscall.SIGHUP) { // as it is under nohup
 		endings = append(endings, syscall.SIGHUP)
@@ -87,10 +88,14 @@ func runClaimed(ctx context.Context, cmd *cobra.Command, claim *client.Claim, na
 	child.Cancel = func() error { return stopGroup(child.Process, claim.Grace) }
 	child.Env = append(os.Environ(), "FOXMQ_CLAIM_NAME="+name, fmt.Sprint("FOXMQ_CLAIM_TOKEN=", claim.Token))
 	child.Stdout, child.Stderr, child.SysProcAttr = cmd.OutOrStdout(), cmd.Root().ErrOrStderr(), childAttributes()
-	if !isTerminal(cmd.InOrStdin()) { // the system stops a process that reads the terminal from outside the foreground process group
+
+	// The system stops a process that reads the terminal from outside the foreground process group.
+	if !isTerminal(cmd.InOrStdin()) {
 		child.Stdin = cmd.InOrStdin()
 	}
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // handle it instead of ignoring it, or the command would ignore it too
+
+	// Handle it instead of ignoring it, or the command would ignore it too.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	ignoreSuspend()
 	err, lost := child.Run(), context.Cause(claim.Context)
 	if child.Process != nil {
@@ -110,8 +115,8 @@ func runClaimed(ctx context.Context, cmd *cobra.Command, claim *client.Claim, na
 	return &exitError{err, exit.ExitCode()}
 }
 
-// stopGroup asks a process and its group to end, and kills what is left after the grace period. It returns os.ErrProcessDone, so
-// that exec.Cmd reports the exit status of the process.
+// stopGroup asks a process and its group to end, and kills what is left after the grace period. It
+// returns os.ErrProcessDone, so that exec.Cmd reports the exit status of the process.
 func stopGroup(leader *os.Process, grace time.Duration) error {
 	deadline := time.Now().Add(grace)
 	for sig := syscall.SIGTERM; signalGroup(leader, sig) == nil && time.Now().Before(deadline); sig = 0 {

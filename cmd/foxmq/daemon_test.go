@@ -28,7 +28,8 @@ type daemonProcess struct {
 	ended chan struct{} // closed when the process has ended
 }
 
-// startDaemon starts `foxmq run` with the arguments. The test reads its log; it is killed when the test ends.
+// startDaemon starts `foxmq run` with the arguments. The test reads its log; it is killed when the
+// test ends.
 func startDaemon(t *testing.T, args ...string) *daemonProcess {
 	t.Helper()
 	if testing.Short() {

@@ -22,7 +22,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// readyWithin is how long the nodes may take to become ready. askEvery is how often they are polled.
+// readyWithin is how long the nodes may take to become ready. askEvery is how often they
+// are polled.
 const (
 	readyWithin = time.Minute
 	askEvery    = 50 * time.Millisecond
@@ -85,7 +86,8 @@ func newDev() *cobra.Command {
 	return cmd
 }
 
-// run runs the cluster until ctx ends, and then returns nil. It returns an error if a node fails to start or stops earlier.
+// run runs the cluster until ctx ends, and then returns nil. It returns an error if a node fails to
+// start or stops earlier.
 func (d *dev) run(ctx context.Context) (err error) {
 	nodes, err := d.plan()
 	if err != nil {
@@ -136,7 +138,8 @@ func (d *dev) start(ctx context.Context, group *errgroup.Group, dir string, node
 		return fmt.Errorf("find own binary: %w", err)
 	}
 	log := zapcore.Lock(zapcore.AddSync(d.err))
-	// Settings are passed as variables, since other users can see a command line. If a name repeats, the last value counts.
+	// Settings are passed as variables, since other users can see a command line. If a name
+	// repeats, the last value counts.
 	env := append([]string{"FOXMQ_ALLOW_ANONYMOUS_LOGIN=true"}, d.settings...)
 	if !d.verbose && os.Getenv("FOXMQ_LOG") == "" && os.Getenv("RUST_LOG") == "" {
 		env = append(env, "FOXMQ_LOG=warn")

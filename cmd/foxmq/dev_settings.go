@@ -20,7 +20,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-// devDefaults holds the defaults of foxmq dev that differ from those of foxmq run. In addition, all addresses default to loopback.
+// devDefaults holds the defaults of foxmq dev that differ from those of foxmq run. In addition, all
+// addresses default to loopback.
 var devDefaults = map[string]string{"allow-anonymous-login": "true", "keep-stream": "24h,256MiB", "log": "compact"}
 
 // notForDev has the settings of foxmq run that foxmq dev cannot take, each with the reason.
@@ -56,7 +57,8 @@ func newDevSettings() *devSettings {
 	return s
 }
 
-// apply completes the settings from the environment and stores them in d. The flag set "typed" has all flags of the command line.
+// apply completes the settings from the environment and stores them in d. The flag set "typed" has
+// all flags of the command line.
 func (s *devSettings) apply(d *dev, typed *pflag.FlagSet) error {
 	ignored, err := s.rejectUnsupported(d, typed)
 	if err != nil {
@@ -98,8 +100,9 @@ func (s *devSettings) apply(d *dev, typed *pflag.FlagSet) error {
 	return nil
 }
 
-// rejectUnsupported returns an error if a flag was given that foxmq dev cannot take. If such a setting comes from an environment variable,
-// it only warns and returns the variable's name, since the variable may be meant for a foxmq run in the same shell.
+// rejectUnsupported returns an error if a flag was given that foxmq dev cannot take. If such a
+// setting comes from an environment variable, it only warns and returns the variable's name, since
+// the variable may be meant for a foxmq run in the same shell.
 func (s *devSettings) rejectUnsupported(d *dev, typed *pflag.FlagSet) (ignored []string, err error) {
 	reasons := maps.Clone(notForDev)
 	for _, flag := range forOneNode {
@@ -124,7 +127,8 @@ func (s *devSettings) rejectUnsupported(d *dev, typed *pflag.FlagSet) (ignored [
 	return ignored, nil
 }
 
-// listener returns the listener with the given name, with the first node's host and port from the setting <name>-addr.
+// listener returns the listener with the given name, with the first node's host and port from the
+// setting <name>-addr.
 func (s *devSettings) listener(name, network string) devListener {
 	l := devListener{name: name, network: network}
 	host, port, _ := net.SplitHostPort(s.flags.Lookup(l.flag()).Value.String()) // the flag has checked both
@@ -148,8 +152,8 @@ type devListener struct {
 
 func (l devListener) flag() string { return l.name + "-addr" }
 
-// plan chooses the nodes' ports. Users expect the MQTT and admin listeners at the given ports, so it is an error if one is in use. For
-// traffic between the nodes, any free ports will do.
+// plan chooses the nodes' ports. Users expect the MQTT and admin listeners at the given ports, so
+// it is an error if one is in use. For traffic between the nodes, any free ports will do.
 func (d *dev) plan() ([]devNode, error) {
 	all := append([]devListener{
 		{"mqtt", "tcp", cmp.Or(d.mqttHost, loopbackHost), d.mqttPort},
@@ -178,7 +182,8 @@ func (d *dev) plan() ([]devNode, error) {
 	return nodes, err
 }
 
-// checkRanges checks that each listener has a port for every node, and shares none with another listener.
+// checkRanges checks that each listener has a port for every node, and shares none with
+// another listener.
 func checkRanges(all []devListener, nodes int) error {
 	for i, l := range all {
 		if last := highestPort + 1 - nodes; l.port < 1 || l.port > last {
@@ -213,7 +218,8 @@ func listen(network, addr string) (io.Closer, error) {
 
 func loopback(port int) string { return net.JoinHostPort(loopbackHost, strconv.Itoa(port)) }
 
-// freePort returns the first free loopback address from port on, and the port at which the next search starts.
+// freePort returns the first free loopback address from port on, and the port at which the next
+// search starts.
 func freePort(network string, port int) (addr string, next int, err error) {
 	for ; port <= highestPort; port++ {
 		if l, err := listen(network, loopback(port)); err == nil {

@@ -17,8 +17,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// play is what a child process of these tests does: it is a node that is ready at once and stops when it is told
-// to; or one that stops by itself.
+// play is what a child process of these tests does: it is a node that is ready at once and stops
+// when it is told to; or one that stops by itself.
 func play(role string) int {
 	args := os.Args[1:]
 	value := func(flag string) string { return args[slices.Index(args, flag)+1] }

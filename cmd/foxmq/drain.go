@@ -45,7 +45,8 @@ func newDrain() *cobra.Command {
 	return cmd
 }
 
-// drainReportTimeout is how long the command waits for a node that has no clients left but cannot report that to the cluster.
+// drainReportTimeout is how long the command waits for a node that has no clients left but cannot
+// report that to the cluster.
 const drainReportTimeout = 5 * time.Second
 
 func awaitDrained(cmd *cobra.Command, node *adminClient) error {

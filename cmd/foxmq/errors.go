@@ -26,7 +26,8 @@ type exitError struct {
 
 func (e *exitError) Unwrap() error { return e.error }
 
-// unchecked wraps an error that prevented a verification from running, so that the program exits with the code exitUnchecked.
+// unchecked wraps an error that prevented a verification from running, so that the program exits
+// with the code exitUnchecked.
 func unchecked(err error) error { return &exitError{err, exitUnchecked} }
 
 // arguments returns a check that a command's number of arguments is in the range [least, most].
@@ -45,7 +46,8 @@ func unknownCommand(group *cobra.Command, name string) error {
 	return hint.OnTypo(usagef("unknown command %q for %q", name, group.CommandPath()), group.CommandPath()+" ", name, names)
 }
 
-// wrongFlag explains an error from parsing flags. In a group of commands, the real cause is usually a mistyped subcommand.
+// wrongFlag explains an error from parsing flags. In a group of commands, the real cause is usually
+// a mistyped subcommand.
 func wrongFlag(cmd *cobra.Command, err error) error {
 	if args := cmd.Flags().Args(); cmd.HasSubCommands() && len(args) > 0 {
 		return unknownCommand(cmd, args[0])
@@ -59,7 +61,8 @@ func wrongFlag(cmd *cobra.Command, err error) error {
 	return hint.OnTypo(err, "--", unknown.GetSpecifiedName(), names)
 }
 
-// printError prints an error line by line, followed by its hint. Joined errors are printed one by one, without duplicates.
+// printError prints an error line by line, followed by its hint. Joined errors are printed one by
+// one, without duplicates.
 func printError(w io.Writer, err error) {
 	said := map[string]bool{}
 	for _, one := range splitErrors(err) {

@@ -25,7 +25,10 @@ version, which foxmq pub --if takes. If nothing is retained, the exit code is 5.
 func newGet() *cobra.Command {
 	connection := cli.Connection{MustFinish: true}
 	var printer cli.Printer
-	var settings struct { // the default is longer than client.ConnectTimeout, so that a frozen server leaves time for the next
+
+	// The default is longer than client.ConnectTimeout, so that a frozen server leaves time for
+	// the next.
+	var settings struct {
 		Timeout time.Duration `flag:"timeout" short:"W" default:"60s" from:"0" to:"3650d" help:"give up after this time, with exit code 27"`
 	}
 	cmd := &cobra.Command{Use: "get TOPIC", Short: "Print what is retained on a topic", Long: getLong}

@@ -60,7 +60,8 @@ func askReady(ctx context.Context, adminAddr string) (string, error) {
 	return (&adminClient{addr: adminAddr, local: true}).probe(ctx, "/readyz")
 }
 
-// probe requests /readyz or /healthz, and returns the first line of the answer. Any status but 200 is an error.
+// probe requests /readyz or /healthz, and returns the first line of the answer. Any status but 200
+// is an error.
 func (c *adminClient) probe(ctx context.Context, path string) (string, error) {
 	resp, err := c.do(ctx, http.MethodGet, path, nil, "")
 	if err != nil {

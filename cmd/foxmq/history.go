@@ -47,7 +47,8 @@ were moved aside, keep their copies. Receipts of other messages stay valid.`
 	})
 }
 
-// parseFrom converts the value of --from to the value of the MQTT user property foxmq-from. A time without a zone is local time.
+// parseFrom converts the value of --from to the value of the MQTT user property foxmq-from. A time
+// without a zone is local time.
 func parseFrom(text string, now time.Time) (string, error) {
 	if _, ok := history.ParseMessageID(text); ok {
 		return text, nil

@@ -40,7 +40,8 @@ func newImportRetained() *cobra.Command {
 		if err = cmp.Or(sourceErr, err, client.CheckReadable(filter)); err != nil {
 			return err
 		}
-		// A broker silently drops what exceeds a client's queue. At QoS 0 that depends on timing, so a second reading can reveal it.
+		// A broker silently drops what exceeds a client's queue. At QoS 0 that depends on timing,
+		// so a second reading can reveal it.
 		var readings [2]map[string]mqtt.Publish
 		for i := range readings {
 			if readings[i], err = readRetained(ctx, cmd, source, filter, *wait); err != nil {
@@ -56,7 +57,8 @@ func newImportRetained() *cobra.Command {
 	})
 }
 
-// readRetained collects the messages in memory, because a broker would drop some while we wait for the cluster.
+// readRetained collects the messages in memory, because a broker would drop some while we wait for
+// the cluster.
 func readRetained(ctx context.Context, cmd *cobra.Command, l client.Link, filter string, wait time.Duration) (map[string]mqtt.Publish, error) {
 	const maxBytes, overhead = 1 << 30, 256
 	found, r := map[string]mqtt.Publish{}, newRates()

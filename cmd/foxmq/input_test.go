@@ -35,7 +35,8 @@ func TestEndlessInputIsRefused(t *testing.T) {
 	}
 }
 
-// TestEveryFileHasALimit has foxmq check read each file of a configuration while that one is too large.
+// TestEveryFileHasALimit has foxmq check read each file of a configuration while that one is
+// too large.
 func TestEveryFileHasALimit(t *testing.T) {
 	for name, c := range map[string]struct {
 		limit string

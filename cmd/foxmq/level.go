@@ -38,7 +38,8 @@ func newLevel() *cobra.Command {
 	})
 }
 
-// describeLevel returns one line with a node's machine level, and what must happen before the cluster moves to the next level.
+// describeLevel returns one line with a node's machine level, and what must happen before the
+// cluster moves to the next level.
 func describeLevel(s *node.LevelStatus) string {
 	text := fmt.Sprintf("machine level %d", s.Level)
 	switch {

@@ -57,7 +57,8 @@ A node with peers needs no repair: it fetches the missing data from them.`
 	return cmd
 }
 
-// writeReport prints the files of a data directory, and the point from which the node will restore its state at its next start.
+// writeReport prints the files of a data directory, and the point from which the node will restore
+// its state at its next start.
 func writeReport(w io.Writer, r *store.Report) error {
 	if r.Pending {
 		fmt.Fprintln(w, "a fetched checkpoint waits for the next start to put it in place; it is what was checked")

@@ -66,8 +66,8 @@ func run(ctx context.Context, args []string, std stdio) int {
 	return exitFailed
 }
 
-// newRoot builds the tree of commands. The result *started becomes true once a command's arguments are accepted, so any earlier error is a
-// usage error.
+// newRoot builds the tree of commands. The result *started becomes true once a command's arguments
+// are accepted, so any earlier error is a usage error.
 func newRoot(std stdio) (root *cobra.Command, started *bool) {
 	started = new(bool)
 	root = newGroup("foxmq", "An MQTT broker that runs as a cluster without a leader",
@@ -90,8 +90,9 @@ func newRoot(std stdio) (root *cobra.Command, started *bool) {
 	return root, started
 }
 
-// newCommand returns a command that takes the arguments which its usage line names, such as "set NAME [FILTER]". Those in brackets are
-// optional. A command that takes a list of arguments sets its own Args.
+// newCommand returns a command that takes the arguments which its usage line names, such as "set
+// NAME [FILTER]". Those in brackets are optional. A command that takes a list of arguments sets its
+// own Args.
 func newCommand(use, short string) *cobra.Command {
 	most := len(strings.Fields(use)) - 1
 	return &cobra.Command{Use: use, Short: short, Args: arguments(most-strings.Count(use, " ["), most)}

@@ -77,7 +77,8 @@ func newMembersWithdraw() *cobra.Command {
 // admins holds the clients for the admin listeners of several members.
 type admins []*adminClient
 
-// newMembersCommand completes a command that sends requests to the nodes in --admin or, without that flag, to one node.
+// newMembersCommand completes a command that sends requests to the nodes in --admin or, without
+// that flag, to one node.
 func newMembersCommand(cmd *cobra.Command, run func(*cobra.Command, admins, []string) error) *cobra.Command {
 	addrs := cmd.Flags().StringSlice("admin", nil, "admin addresses of several members, instead of --admin-addr, as `A,B,C`")
 	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
@@ -99,15 +100,16 @@ func (a admins) each(f func(i int, node *adminClient) error) []error {
 	return errs
 }
 
-// sendApproval asks all nodes to give (PUT) or withdraw (DELETE) their approval of a change of members.
+// sendApproval asks all nodes to give (PUT) or withdraw (DELETE) their approval of a change
+// of members.
 func (a admins) sendApproval(ctx context.Context, method string, body any) error {
 	return errors.Join(a.each(func(_ int, node *adminClient) error {
 		return node.call(ctx, method, "/v1/members/approval", body, nil)
 	})...)
 }
 
-// gather sends a GET request for path to all nodes. For a node that fails, the answer is nil and failures has the reason. It returns an
-// error only if all nodes fail.
+// gather sends a GET request for path to all nodes. For a node that fails, the answer is nil and
+// failures has the reason. It returns an error only if all nodes fail.
 func gather[T any](ctx context.Context, a admins, path string) (answers []*T, failures []error, _ error) {
 	answers = make([]*T, len(a))
 	failures = a.each(func(i int, node *adminClient) error {
@@ -143,7 +145,11 @@ type presentList struct {
 	admin.Book
 	*membership.List
 	founding *addressbook.Book
-	known    admins  // the nodes that report this list; only they are asked to approve, so a lying node cannot get a false list approved
+
+	// The nodes that report this list; only they are asked to approve, so a lying node cannot get a
+	// false list approved.
+	known admins
+
 	failures []error // for each node that was asked, why it gave no answer; nil if it answered
 }
 
@@ -156,7 +162,9 @@ func (a admins) present(ctx context.Context) (*presentList, error) {
 			continue
 		}
 		book, err := addressbook.Parse("the answer of "+a[i].addr, []byte(answer.Text))
-		encoded, _ := base64.StdEncoding.DecodeString(answer.Founding) // if this fails, Decode rejects the partial result
+
+		// If this fails, Decode rejects the partial result.
+		encoded, _ := base64.StdEncoding.DecodeString(answer.Founding)
 		founding, foundingErr := addressbook.Decode(encoded)
 		if err := cmp.Or(err, foundingErr); err != nil {
 			return nil, err
@@ -216,12 +224,14 @@ func writeChanges(w io.Writer, s *membership.Status) {
 			state += "; new and not started or catching up: " + membership.Name(p.CatchingUp)
 		}
 		fmt.Fprintf(w, "list %d (%s) with %s: %s\n", s.Number+1, p.ID, membership.Name(p.Members), state)
-		fmt.Fprintf(w, "list %d waits for %s\n", s.Number+1, s.WaitsFor(&p)) // computed here, since older nodes do not send p.WaitsFor
+
+		// Computed here, since older nodes do not send p.WaitsFor.
+		fmt.Fprintf(w, "list %d waits for %s\n", s.Number+1, s.WaitsFor(&p))
 	}
 }
 
-// writeLists prints the member list and the pending changes that the most up-to-date node reports. It omits the list if the members have
-// never changed.
+// writeLists prints the member list and the pending changes that the most up-to-date node reports.
+// It omits the list if the members have never changed.
 func writeLists(w io.Writer, answers []answer) {
 	s := slices.MaxFunc(answers, func(a, b answer) int { return cmp.Compare(a.status.Node.Index, b.status.Node.Index) }).status.Node.List
 	if s.Number > 1 {

@@ -21,14 +21,16 @@ import (
 )
 
 const (
-	// reconnectWithin is how long a change waits for absent members before it is refused, since one may just have been started.
+	// reconnectWithin is how long a change waits for absent members before it is refused, since one
+	// may just have been started.
 	reconnectWithin = 5 * time.Second
 	// membersEvery is how often a waiting command polls the nodes for the member list.
 	membersEvery = 50 * time.Millisecond
 )
 
-// poll fetches the member list from the nodes until the function pending returns "" or the time is over, and returns the last list. Any
-// other result of pending describes what the command is waiting for, and is shown on a terminal.
+// poll fetches the member list from the nodes until the function pending returns "" or the time is
+// over, and returns the last list. Any other result of pending describes what the command is
+// waiting for, and is shown on a terminal.
 func (a admins) poll(cmd *cobra.Command, within time.Duration, pending func(*admin.MemberList) string) (seen *admin.MemberList, _ error) {
 	var shown atomic.Value
 	shown.Store("")
@@ -51,8 +53,9 @@ func (a admins) poll(cmd *cobra.Command, within time.Duration, pending func(*adm
 	return seen, err
 }
 
-// refreshConnected corrects the list "seen": a member is marked as connected only if it answers one of the nodes right now. Without this, a
-// member that has just crashed or hung would look connected for some seconds. If no node answers, the list stays as it is.
+// refreshConnected corrects the list "seen": a member is marked as connected only if it answers one
+// of the nodes right now. Without this, a member that has just crashed or hung would look connected
+// for some seconds. If no node answers, the list stays as it is.
 func (a admins) refreshConnected(ctx context.Context, seen *admin.MemberList) {
 	type nodes struct{ Data []struct{ Node int } }
 	answers, _, _ := gather[nodes](ctx, a, "/v1/nodes")
@@ -73,7 +76,8 @@ func (a admins) refreshConnected(ctx context.Context, seen *admin.MemberList) {
 	}
 }
 
-// review prints a change of members, and refuses it if it would lose the quorum. On a terminal it asks before members' keys are erased.
+// review prints a change of members, and refuses it if it would lose the quorum. On a terminal it
+// asks before members' keys are erased.
 func (c *change) review(cmd *cobra.Command, present *presentList, next *membership.List) (*quorumForecast, error) {
 	if err := writeChange(cmd.OutOrStdout(), present.List, next); err != nil {
 		return nil, err
@@ -105,7 +109,8 @@ func (c *change) review(cmd *cobra.Command, present *presentList, next *membersh
 	return c.check(cmd, present, next) // checked again, because members may have failed while the user was answering
 }
 
-// check assesses a change. It fails if the change would lose the quorum, except with --force or --dry-run.
+// check assesses a change. It fails if the change would lose the quorum, except with --force
+// or --dry-run.
 func (c *change) check(cmd *cobra.Command, present *presentList, next *membership.List) (o *quorumForecast, _ error) {
 	var refused error
 	_, err := present.known.poll(cmd, min(reconnectWithin, present.known[0].timeout), func(seen *admin.MemberList) string {
@@ -122,8 +127,9 @@ func (c *change) check(cmd *cobra.Command, present *presentList, next *membershi
 	return o, cmp.Or(err, refused)
 }
 
-// approve asks the nodes to approve an address book, and prints the result. Without --wait, it waits for the new list to take effect only
-// if the change is already decided. Otherwise waiting could block a script that starts the new members after this command returns.
+// approve asks the nodes to approve an address book, and prints the result. Without --wait, it
+// waits for the new list to take effect only if the change is already decided. Otherwise waiting
+// could block a script that starts the new members after this command returns.
 func (c *change) approve(cmd *cobra.Command, present *presentList, book *addressbook.Book, path string) error {
 	text, err := book.Text()
 	if err != nil {
@@ -166,7 +172,8 @@ func (c *change) approve(cmd *cobra.Command, present *presentList, book *address
 			"the approvals still hold; foxmq members withdraw takes them back"))
 	case c.wait > 0:
 		return cmp.Or(refused, fmt.Errorf("list %d is not approved: the approvals have lapsed, were withdrawn, or another list won", next.Number))
-	case refused != nil && len(p.Approved) >= seen.Quorum: // enough members approved, so the nodes that refused only cause warnings
+	case refused != nil && len(p.Approved) >= seen.Quorum:
+		// Enough members approved, so the nodes that refused only cause warnings.
 		for _, err := range splitErrors(refused) {
 			warn(cmd.ErrOrStderr(), err.Error())
 		}

@@ -120,8 +120,8 @@ func parseMember(text string) (int, error) {
 	return int(number), nil
 }
 
-// command returns a command that calls the function take with each argument, and then proposes the change. If joins is true, the change
-// adds members, and the command gets the flags for that.
+// command returns a command that calls the function take with each argument, and then proposes the
+// change. If joins is true, the change adds members, and the command gets the flags for that.
 func (c *change) command(use, short string, joins bool, take func(arg string) error) *cobra.Command {
 	cmd := newMembersCommand(&cobra.Command{Use: use, Short: short, Long: short + ".\n\n" + changeLong, Args: arguments(1, event.MaxMembers)},
 		func(cmd *cobra.Command, nodes admins, args []string) error {

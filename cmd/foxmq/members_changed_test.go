@@ -16,7 +16,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// answeringChanged returns a node that gives the answers in turn, and then no longer knows the route.
+// answeringChanged returns a node that gives the answers in turn, and then no longer knows
+// the route.
 func answeringChanged(t *testing.T, answers ...admin.Changed) *adminClient {
 	var asked atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

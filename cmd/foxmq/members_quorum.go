@@ -13,17 +13,24 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-// quorumForecast predicts whether a change of members keeps the quorum, given which members are active now. Its slices hold member numbers.
+// quorumForecast predicts whether a change of members keeps the quorum, given which members are
+// active now. Its slices hold member numbers.
 type quorumForecast struct {
 	next *membership.List
 
 	missing, unresponsive []int // current members that are not active: not connected, or connected but lagging
 	leaving               []int // active members that are not in the next list
 	blocking              []int // leaving members that must stop before a new member can start at the same address
-	spare                 int   // how many more members can stop before the current list loses its quorum; negative if it is lost
 
-	available     int  // how many members of the next list can run without any current member stopping
-	staleApproval bool // a member approved the change and then became inactive; its approval still counts for the next list
+	// How many more members can stop before the current list loses its quorum; negative if it
+	// is lost.
+	spare int
+
+	available int // how many members of the next list can run without any current member stopping
+
+	// A member approved the change and then became inactive; its approval still counts for the
+	// next list.
+	staleApproval bool
 }
 
 // newQuorumForecast assesses a change from one node's view of the members.
@@ -53,7 +60,10 @@ func newQuorumForecast(present, next *membership.List, seen *admin.MemberList) *
 			o.staleApproval = true
 		}
 	}
-	if o.staleApproval { // the next list may take effect before more new members run, so count only those that are ready
+
+	// The next list may take effect before more new members run, so count only those that
+	// are ready.
+	if o.staleApproval {
 		o.available, o.blocking = o.available+len(proposal.Ready), nil
 	} else {
 		o.available += len(newcomers) - len(o.blocking)
@@ -61,10 +71,12 @@ func newQuorumForecast(present, next *membership.List, seen *admin.MemberList) *
 	return o
 }
 
-// mustStop returns how many members must stop and free their addresses for newcomers before the next list has a quorum.
+// mustStop returns how many members must stop and free their addresses for newcomers before the
+// next list has a quorum.
 func (o *quorumForecast) mustStop() int { return max(0, o.next.Size().Quorum()-o.available) }
 
-// absences returns one line for the missing members and one for the unresponsive ones, if there are any.
+// absences returns one line for the missing members and one for the unresponsive ones, if there
+// are any.
 func (o *quorumForecast) absences() (sentences []string) {
 	if len(o.missing) > 0 {
 		sentences = append(sentences, "missing: "+membership.Name(o.missing))
@@ -102,7 +114,8 @@ func (o *quorumForecast) refusal() error {
 	return hint.With(errors.New(strings.Join(why, "\n")), "%s", strings.Join(remedies, "; or "))
 }
 
-// writeCaution prints which old members must keep running or must stop. Call it before printing how to start the new members.
+// writeCaution prints which old members must keep running or must stop. Call it before printing how
+// to start the new members.
 func (o *quorumForecast) writeCaution(w io.Writer) {
 	switch {
 	case o.mustStop() > 0 && o.refusal() == nil:

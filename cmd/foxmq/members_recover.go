@@ -65,7 +65,8 @@ func newMembersRecover() *cobra.Command {
 	return cmd
 }
 
-// salvage reads the data of a stopped node and prints its last stream index. If h is not nil, the replayed transactions are written to h.
+// salvage reads the data of a stopped node and prints its last stream index. If h is not nil, the
+// replayed transactions are written to h.
 func salvage(cmd *cobra.Command, id *identity.Identity, h node.History) (_ *node.Salvage, err error) {
 	disk, err := store.Open(store.Config{Dir: id.DataDir, Level: level.Highest, Replicated: id.Peers(), Ours: id.Ours, First: id.First})
 	if err != nil {
@@ -82,8 +83,8 @@ func salvage(cmd *cobra.Command, id *identity.Identity, h node.History) (_ *node
 	return s, err
 }
 
-// writeRecovered writes the directory of a new single node with the surviving node's state and history. On an error it removes the
-// directory.
+// writeRecovered writes the directory of a new single node with the surviving node's state and
+// history. On an error it removes the directory.
 func writeRecovered(cmd *cobra.Command, survivor *identity.Identity, dir string) (_ *history.Contents, err error) {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return nil, hint.With(err, "--output-dir names a directory that does not exist yet")

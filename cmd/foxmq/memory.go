@@ -17,14 +17,16 @@ import (
 )
 
 const (
-	// runtimeSpace is the address space that Go's runtime and the program take before there is a heap, on 64-bit Linux.
+	// runtimeSpace is the address space that Go's runtime and the program take before there is a
+	// heap, on 64-bit Linux.
 	runtimeSpace = 1200 << 20
-	// enoughSpace is enough address space for the runtime and for full queues at the default settings.
+	// enoughSpace is enough address space for the runtime and for full queues at the
+	// default settings.
 	enoughSpace = 4 << 30
 )
 
-// setMemoryLimit sets Go's memory limit from that of the container or service, so that garbage is collected before the system kills the
-// process. The variable GOMEMLIMIT overrides it.
+// setMemoryLimit sets Go's memory limit from that of the container or service, so that garbage is
+// collected before the system kills the process. The variable GOMEMLIMIT overrides it.
 func setMemoryLimit(log *zap.Logger) {
 	switch limit, err := memlimit.Set(); {
 	case err != nil: // for example, the system has no cgroups
@@ -35,8 +37,9 @@ func setMemoryLimit(log *zap.Logger) {
 	fitAddressLimit(store.AddressSpace(), log)
 }
 
-// fitAddressLimit lowers Go's memory limit to fit a limit on address space. It warns if that limit is small, because a process that reaches
-// it dies with only the message "out of memory", which does not name the cause.
+// fitAddressLimit lowers Go's memory limit to fit a limit on address space. It warns if that limit
+// is small, because a process that reaches it dies with only the message "out of memory", which
+// does not name the cause.
 func fitAddressLimit(space uint64, log *zap.Logger) {
 	if space < enoughSpace {
 		log.Warn("address space is limited; under load the node may end with \"out of memory\"", zap.Uint64("bytes", space),
@@ -48,8 +51,9 @@ func fitAddressLimit(space uint64, log *zap.Logger) {
 	}
 }
 
-// By default Go lets the heap grow to twice the live data, and keeps the garbage of a burst for minutes. Checkpoints add copies of all
-// changed records. Without tuning, a node would use three or four times as much memory as its configured limits suggest.
+// By default Go lets the heap grow to twice the live data, and keeps the garbage of a burst for
+// minutes. Checkpoints add copies of all changed records. Without tuning, a node would use three or
+// four times as much memory as its configured limits suggest.
 const (
 	allowedGarbage  = 384 << 20 // bytes of garbage that are always allowed
 	minGCPercent    = 30        // lowest GOGC; less would make the collector run too often
@@ -57,8 +61,8 @@ const (
 	gcCheckInterval = time.Second
 )
 
-// After a smaller burst, such as many clients connecting, memory is returned once the process has been nearly still for a while. By then
-// the silent connections have given up their goroutines.
+// After a smaller burst, such as many clients connecting, memory is returned once the process has
+// been nearly still for a while. By then the silent connections have given up their goroutines.
 const (
 	smallBurst  = 32 << 20  // bytes allocated
 	stillBytes  = 512 << 10 // bytes allocated between two checks
@@ -72,7 +76,8 @@ type gcTuner struct {
 	still     int    // checks in a row that found fewer than stillBytes allocated
 }
 
-// check returns the value for GOGC, and whether to return memory to the system now, which happens once after each burst of allocation.
+// check returns the value for GOGC, and whether to return memory to the system now, which happens
+// once after each burst of allocation.
 func (w *gcTuner) check(live, allocated uint64) (percent int, release bool) {
 	quiet := allocated-w.allocated < idleBytes
 	if w.still++; allocated-w.allocated >= stillBytes {
@@ -86,7 +91,8 @@ func (w *gcTuner) check(live, allocated uint64) (percent int, release bool) {
 	return int(min(max(100*allowedGarbage/max(live, 1), minGCPercent), 100)), release
 }
 
-// limitGarbage keeps a large heap close to the size of the live data, until ctx ends. It does nothing if GOGC is set.
+// limitGarbage keeps a large heap close to the size of the live data, until ctx ends. It does
+// nothing if GOGC is set.
 func limitGarbage(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return

@@ -16,9 +16,10 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// withConnection adds the connection flags of an MQTT client to cmd, and makes cmd call the function "work". That function gets the
-// positional arguments, without the extra words that -D (--property) takes. An interrupt or a closed output pipe is not an error,
-// unless c.MustFinish is set.
+// withConnection adds the connection flags of an MQTT client to cmd, and makes cmd call the
+// function "work". That function gets the positional arguments, without the extra words that -D
+// (--property) takes. An interrupt or a closed output pipe is not an error, unless c.MustFinish
+// is set.
 func withConnection(cmd *cobra.Command, c *cli.Connection, work func(context.Context, *cobra.Command, []string) error) *cobra.Command {
 	c.Bind(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -51,8 +52,9 @@ func link(cmd *cobra.Command, c *cli.Connection, resume bool) (client.Link, erro
 	return l, err
 }
 
-// cleanLink returns the connection settings for a new session, and rejects -c. It is for commands that wait for a message from the cluster
-// itself, such as the grant of a claim. A resumed session's queued messages would delay that message.
+// cleanLink returns the connection settings for a new session, and rejects -c. It is for commands
+// that wait for a message from the cluster itself, such as the grant of a claim. A resumed
+// session's queued messages would delay that message.
 func cleanLink(cmd *cobra.Command, c *cli.Connection) (client.Link, error) {
 	if !c.Fresh() {
 		return client.Link{}, usagef("%s cannot resume a session; leave out -c, and use another --id", cmd.CommandPath())
@@ -72,7 +74,8 @@ func errFilter(filter string) error {
 	return usagef("topic filter %q: + must be a whole level, and # the last one", filter)
 }
 
-// withTimeout returns a context that times out after d, or never if d is 0 or config.Off. A timeout's cause has the exit code exitTimeout.
+// withTimeout returns a context that times out after d, or never if d is 0 or config.Off. A
+// timeout's cause has the exit code exitTimeout.
 func withTimeout(ctx context.Context, d time.Duration, what string) (context.Context, context.CancelFunc) {
 	if d <= 0 {
 		return context.WithCancel(ctx)

@@ -77,7 +77,8 @@ func yesNo(is bool) string {
 	return "no"
 }
 
-// formatSize formats bytes in the largest unit that gives at least 10. A negative value means unknown, and becomes "-".
+// formatSize formats bytes in the largest unit that gives at least 10. A negative value means
+// unknown, and becomes "-".
 func formatSize(bytes int64) string {
 	if bytes < 0 {
 		return "-"

@@ -13,7 +13,8 @@ import (
 	"strconv"
 )
 
-// The program built by "make bench OF=profile" serves Go's profiles on the Unix socket $PPROF_DIR/PID. Other builds omit this file.
+// The program built by "make bench OF=profile" serves Go's profiles on the Unix socket
+// $PPROF_DIR/PID. Other builds omit this file.
 func init() {
 	dir := os.Getenv("PPROF_DIR")
 	if dir == "" {

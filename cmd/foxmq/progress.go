@@ -23,7 +23,8 @@ func isTerminal(stream any) bool {
 
 const progressEvery = 250 * time.Millisecond
 
-// withProgress calls work(). If w is a terminal, it meanwhile shows the result of text() in one line that it keeps updating.
+// withProgress calls work(). If w is a terminal, it meanwhile shows the result of text() in one
+// line that it keeps updating.
 func withProgress(w io.Writer, text func() string, work func() error) error {
 	if !isTerminal(w) {
 		return work()
@@ -36,7 +37,8 @@ func withProgress(w io.Writer, text func() string, work func() error) error {
 	return work()
 }
 
-// repeat calls f after each interval until the returned function stop is called, which waits for a running call of f.
+// repeat calls f after each interval until the returned function stop is called, which waits for a
+// running call of f.
 func repeat(interval time.Duration, f func()) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -61,7 +63,8 @@ type rates struct {
 	messages, bytes atomic.Int64
 
 	begun time.Time
-	// The time and the counts at the last call of the method line. Only the goroutine that prints uses them.
+	// The time and the counts at the last call of the method line. Only the goroutine that prints
+	// uses them.
 	at                      time.Time
 	lastMessages, lastBytes int64
 }
@@ -88,7 +91,8 @@ func (r *rates) total() string {
 	return r.line()
 }
 
-// showRates runs work and meanwhile prints its rates: on a terminal in one updated line, elsewhere in a new line each second.
+// showRates runs work and meanwhile prints its rates: on a terminal in one updated line, elsewhere
+// in a new line each second.
 func showRates(w io.Writer, work func(*rates) error) error {
 	r := newRates()
 	defer func() { fmt.Fprintln(w, r.total()) }()
@@ -101,7 +105,8 @@ func showRates(w io.Writer, work func(*rates) error) error {
 
 const watchEvery = time.Second
 
-// watch calls show repeatedly until the command is interrupted. On a terminal it clears the screen each time.
+// watch calls show repeatedly until the command is interrupted. On a terminal it clears the screen
+// each time.
 func watch(cmd *cobra.Command, show func(ctx context.Context, w io.Writer) error) error {
 	ctx, stop := interruptible(cmd.Context())
 	defer stop()

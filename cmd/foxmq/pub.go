@@ -90,7 +90,9 @@ func (p *publication) run(ctx context.Context, cmd *cobra.Command, args []string
 	publisher := client.NewPublisher(link)
 	work := func(r *rates) error {
 		done := make(chan error, 1)
-		go func() { done <- p.publish(ctx, cmd, publisher, messages, r) }() // in a goroutine, because Ctrl-C cannot interrupt a read from the terminal
+
+		// In a goroutine, because Ctrl-C cannot interrupt a read from the terminal.
+		go func() { done <- p.publish(ctx, cmd, publisher, messages, r) }()
 		return cmp.Or(pace.Receive(ctx, done, context.Canceled))
 	}
 	switch {
@@ -167,7 +169,8 @@ func (p *publication) await(cmd *cobra.Command, sent <-chan *client.Sent) (first
 	return first
 }
 
-// messages returns the payloads to publish. Except with --stdin-line, it reads them at once, before the client connects.
+// messages returns the payloads to publish. Except with --stdin-line, it reads them at once, before
+// the client connects.
 func (p *publication) messages(cmd *cobra.Command, args []string) (iter.Seq2[[]byte, error], error) {
 	message := cmd.Flags().Changed("message")
 	p.Topic = cmp.Or(p.Topic, p.connection.Topic)
@@ -234,7 +237,8 @@ func (p *publication) repeated(message []byte) iter.Seq2[[]byte, error] {
 // maxMessage is the largest message that MQTT allows.
 const maxMessage = 256 << 20
 
-// lines yields the lines of a text, without a leading byte-order mark. Each line is valid only until the next one is read.
+// lines yields the lines of a text, without a leading byte-order mark. Each line is valid only
+// until the next one is read.
 func lines(in io.Reader) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		scanner := bufio.NewScanner(in)

@@ -22,7 +22,8 @@ func (p *publication) bindInstructions(flags *pflag.FlagSet) {
 	flags.StringVar(&in.Cancel, "cancel", "", "remove the waiting message of this `name`, and publish nothing")
 }
 
-// instruct checks p.instructions and adds --delay and --first. Any instruction raises QoS 0 to 1, since the outcome is in the ack.
+// instruct checks p.instructions and adds --delay and --first. Any instruction raises QoS 0 to 1,
+// since the outcome is in the ack.
 func (p *publication) instruct(flags *pflag.FlagSet) error {
 	for _, name := range []string{"once", "timer", "cancel"} {
 		if flag := flags.Lookup(name); flag.Changed && flag.Value.String() == "" {

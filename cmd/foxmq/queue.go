@@ -24,7 +24,8 @@ func newQueueList() *cobra.Command {
 		"/v1/queues", "show them as JSON, with all settings", writeQueues)
 }
 
-// writeQueues writes a table of queues. It has the column AT LIMIT only if some queue is set to refuse messages when it is full.
+// writeQueues writes a table of queues. It has the column AT LIMIT only if some queue is set to
+// refuse messages when it is full.
 func writeQueues(cmd *cobra.Command, list *admin.QueueList) error {
 	someRefuse := slices.ContainsFunc(list.Queues, func(q admin.Queue) bool { return q.AtLimit == replica.RefuseNew.String() })
 	policyCell := func(atLimit string) string {

@@ -30,7 +30,8 @@ func newQuotaList() *cobra.Command {
 		})
 }
 
-// writeAccounts writes a row for each user and pool (a resource that quotas limit), if the user uses some of it or has a quota for it.
+// writeAccounts writes a row for each user and pool (a resource that quotas limit), if the user
+// uses some of it or has a quota for it.
 func writeAccounts(cmd *cobra.Command, list *admin.AccountList) error {
 	t := newTable(cmd.OutOrStdout(), "USER\tPOOL\tHOLDS\tQUOTA\tPOOL SIZE"+authorCell(cmd, "CHANGED BY"))
 	for _, a := range slices.Concat(list.Accounts, list.NodeAccounts) {
@@ -53,7 +54,8 @@ func writeAccounts(cmd *cobra.Command, list *admin.AccountList) error {
 	return t.Flush()
 }
 
-// quotaHelp holds the flag's help text for each pool, that is, for each resource that a quota can limit.
+// quotaHelp holds the flag's help text for each pool, that is, for each resource that a quota
+// can limit.
 var quotaHelp = map[string]string{
 	"connections":        "connections to all nodes",
 	"sessions":           "persistent sessions",
@@ -90,7 +92,8 @@ func newQuotaRemove() *cobra.Command {
 	return newQuotaChange("remove", "Remove all quotas of a user", func(*cobra.Command, admin.Pool) (string, bool) { return "none", true })
 }
 
-// newQuotaChange returns a command that sets the quota of each pool for which the function "wanted" returns a value.
+// newQuotaChange returns a command that sets the quota of each pool for which the function "wanted"
+// returns a value.
 func newQuotaChange(name, short string, wanted func(*cobra.Command, admin.Pool) (value string, ok bool)) *cobra.Command {
 	change := admin.QuotaChange{Quota: map[string]int64{}}
 	cmd := newCommand(name+" [USER]", short)

@@ -108,7 +108,8 @@ func (o *verifySettings) verify(cmd *cobra.Command, args []string) error {
 	return o.print(cmd.OutOrStdout(), p)
 }
 
-// readReceiptInput reads a receipt or a payload. It stops one byte past the size limit, so that oversized input fails verification.
+// readReceiptInput reads a receipt or a payload. It stops one byte past the size limit, so that
+// oversized input fails verification.
 func readReceiptInput(stdin io.Reader, path string) ([]byte, error) {
 	in, err := openInput(stdin, path)
 	if err != nil {
@@ -121,7 +122,8 @@ func readReceiptInput(stdin io.Reader, path string) ([]byte, error) {
 // timeLayout is the layout of a message's consensus time.
 const timeLayout = "2006-01-02T15:04:05.000000000Z"
 
-// provenText is the output format of receipt verify. It quotes the text that clients control, so that they cannot forge output lines.
+// provenText is the output format of receipt verify. It quotes the text that clients control, so
+// that they cannot forge output lines.
 const provenText = `valid: signed by members %v of the %d in list %d
 index:    %d, number %d
 time:     %s

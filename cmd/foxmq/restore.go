@@ -83,7 +83,10 @@ func checkBackup(cmd *cobra.Command, b *backup.File) error {
 	describeSaved(cmd.ErrOrStderr(), b.History)
 	t := newTable(out, "NODE\tADDRESS\tKEY")
 	list := b.List
-	if list.Number == 1 { // the first member list has no addresses, but the address book that the cluster was founded with has them
+
+	// The first member list has no addresses, but the address book that the cluster was founded
+	// with has them.
+	if list.Number == 1 {
 		list = identity.ListOf(b.Founding)
 	}
 	for _, m := range list.Members {
@@ -125,8 +128,9 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster bo
 	return nil
 }
 
-// startsNewCluster reports whether the backup comes from another cluster, so that this node starts a new cluster from it. That requires
-// --new-cluster (the parameter "asked"), unless this node and the backup's source are both single nodes.
+// startsNewCluster reports whether the backup comes from another cluster, so that this node starts
+// a new cluster from it. That requires --new-cluster (the parameter "asked"), unless this node and
+// the backup's source are both single nodes.
 func startsNewCluster(id *identity.Identity, b *backup.File, asked bool) (bool, error) {
 	same := id.Founding.Hash() == b.Founding.Hash() || !id.Alone && id.Learn(b.Founding) == nil
 	switch present, _ := id.Expected(); {

@@ -85,7 +85,8 @@ func bindSettings(o *foxmq.Options) *pflag.FlagSet {
 	return settings
 }
 
-// configure completes the parsed flags from the environment and foxmq.toml, and validates the options.
+// configure completes the parsed flags from the environment and foxmq.toml, and validates
+// the options.
 func configure(o *foxmq.Options, settings *pflag.FlagSet, args []string) error {
 	o.Dir = append(args, config.DefaultDir)[0]
 	o.SourcesFile = filepath.Join(o.Dir, config.SettingsFile)
@@ -134,16 +135,17 @@ func reloadOnHangup(server *foxmq.Server) (stop func()) {
 	}
 }
 
-// interruptible returns a context that the first SIGINT or SIGTERM cancels. A second signal ends the process at once, since the handler is
-// removed after the first.
+// interruptible returns a context that the first SIGINT or SIGTERM cancels. A second signal ends
+// the process at once, since the handler is removed after the first.
 func interruptible(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop)
 	return ctx, stop
 }
 
-// untilEnd returns a context that is cancelled when r reaches its end. The nodes of foxmq dev stop this way, because their input pipe
-// closes however the parent process ends. The goroutine that reads r runs until then.
+// untilEnd returns a context that is cancelled when r reaches its end. The nodes of foxmq dev stop
+// this way, because their input pipe closes however the parent process ends. The goroutine that
+// reads r runs until then.
 func untilEnd(ctx context.Context, r io.Reader) context.Context {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
@@ -153,8 +155,8 @@ func untilEnd(ctx context.Context, r io.Reader) context.Context {
 	return ctx
 }
 
-// notifySystemd notifies systemd once the node listens, so that `systemctl start` returns. It does not wait until the node is ready,
-// because the other nodes may be started only after this one.
+// notifySystemd notifies systemd once the node listens, so that `systemctl start` returns. It does
+// not wait until the node is ready, because the other nodes may be started only after this one.
 func notifySystemd(ctx context.Context, server *foxmq.Server, log *zap.Logger) {
 	if server.Listening(ctx) != nil {
 		return // Run returns the error

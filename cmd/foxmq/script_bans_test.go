@@ -15,8 +15,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// banList starts the admin listener of a node that keeps two bans at most, and returns its address. It is the year 2026
-// there. Its token, if any, is the argument.
+// banList starts the admin listener of a node that keeps two bans at most, and returns its address.
+// It is the year 2026 there. Its token, if any, is the argument.
 func (s *shell) banList(token ...string) string {
 	known, err := tokens.Open(strings.Join(token, ""), "", zap.NewNop())
 	s.check(err)

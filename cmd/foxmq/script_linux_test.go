@@ -6,7 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// asOwner runs something that may not write where the owner of the files may not, even if this is root.
+// asOwner runs something that may not write where the owner of the files may not, even if this
+// is root.
 func asOwner(run func()) {
 	runtime.LockOSThread() // capabilities are those of a thread
 	defer runtime.UnlockOSThread()

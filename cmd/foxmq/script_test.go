@@ -23,18 +23,21 @@ import (
 	"github.com/foxmq/foxmq/test/lone"
 )
 
-// The scripts in testdata show what a person types and sees, each in an empty directory. A line that begins with $
-// is a command, and one that begins with ## a comment. Behind a command stand its output, its error output with
-// "! ", and its exit code if it is not 0. Besides foxmq there are: ls DIR, cat FILE, write FILE TEXT,
-// env NAME=VALUE, and stdin TEXT, which is for the next command. node NAME FILE starts a node whose status is that
-// file; @NAME stands for its address. bans NAME [TOKEN] starts one that keeps a list of bans, server NAME [hold] a real one in this process,
-// which may hold its machine level, broker NAME one for MQTT clients without
-// a password, and tls NAME a server that speaks TLS and nothing else. take NAME listens on a free port, and port NAME only finds one for
-// UDP. data DIR makes a data directory, flip FILE TEXT damages the first such text in a file, remove FILE removes one, protect DIR lets
-// nobody write there, and pair FILE KEYFILE makes a certificate that ends in a week.
+// The scripts in testdata show what a person types and sees, each in an empty directory. A line
+// that begins with $ is a command, and one that begins with ## a comment. Behind a command stand
+// its output, its error output with "! ", and its exit code if it is not 0. Besides foxmq there
+// are: ls DIR, cat FILE, write FILE TEXT, env NAME=VALUE, and stdin TEXT, which is for the next
+// command. node NAME FILE starts a node whose status is that file; @NAME stands for its address.
+// bans NAME [TOKEN] starts one that keeps a list of bans, server NAME [hold] a real one in this
+// process, which may hold its machine level, broker NAME one for MQTT clients without a password,
+// and tls NAME a server that speaks TLS and nothing else. take NAME listens on a free port, and
+// port NAME only finds one for UDP. data DIR makes a data directory, flip FILE TEXT damages the
+// first such text in a file, remove FILE removes one, protect DIR lets nobody write there, and pair
+// FILE KEYFILE makes a certificate that ends in a week.
 //
-// start NAME ARGS runs foxmq run in a process of its own: @NAME is its admin listener, and @mqtt-NAME for clients. log NAME TEXT waits
-// for a line with the text in its log, and shows that without the time. ready NAME waits until it is ready, and stop NAME kills it.
+// start NAME ARGS runs foxmq run in a process of its own: @NAME is its admin listener, and
+// @mqtt-NAME for clients. log NAME TEXT waits for a line with the text in its log, and shows that
+// without the time. ready NAME waits until it is ready, and stop NAME kills it.
 //
 // `go test -run TestScripts -update` writes what happens into them.
 
@@ -81,7 +84,8 @@ func runScript(t *testing.T, path string) {
 	}
 }
 
-// words splits a line at spaces that are not in single quotes; in quotes there may be \n and the like, as in Go.
+// words splits a line at spaces that are not in single quotes; in quotes there may be \n and the
+// like, as in Go.
 func (s *shell) words(line string) []string {
 	s.t.Helper()
 	for name, addr := range s.nodes {

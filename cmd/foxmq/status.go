@@ -66,13 +66,17 @@ node's estimate of how long a message takes to reach the peer.`,
 
 // answer is one node's response to GET /status. Its exported fields are the output of --json.
 type answer struct {
-	Addr   string          `json:"addr"`
-	Error  string          `json:"error,omitempty"`  // why there is no answer; empty if the node answered
-	Body   json.RawMessage `json:"status,omitempty"` // as the node sent it, including fields that this version does not know
-	status status.Status   // the fields of Body that this version knows
+	Addr  string `json:"addr"`
+	Error string `json:"error,omitempty"` // why there is no answer; empty if the node answered
+
+	// As the node sent it, including fields that this version does not know.
+	Body json.RawMessage `json:"status,omitempty"`
+
+	status status.Status // the fields of Body that this version knows
 }
 
-// askAll asks all nodes at once and returns their answers in the same order. The error names each node that did not answer.
+// askAll asks all nodes at once and returns their answers in the same order. The error names each
+// node that did not answer.
 func askAll(ctx context.Context, nodes admins, timeout time.Duration) ([]answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -87,7 +87,8 @@ func writeNode(w io.Writer, s *status.Status, lag uint64) {
 	fmt.Fprintf(w, "\t%d\n", max(n.Level.Level, 1)) // FoxMQ's first release reports no level, and is at level 1
 }
 
-// writePeers prints a node's view of its peers. The lag of a peer is known only if that peer was queried too.
+// writePeers prints a node's view of its peers. The lag of a peer is known only if that peer was
+// queried too.
 func writePeers(w io.Writer, s *status.Status, highest uint64, indexes map[int]uint64) {
 	for _, p := range s.Peers {
 		lag, rtt, unanswered, delay := "-", "-", "-", "-"
@@ -115,8 +116,9 @@ type seenMember struct {
 	node node.PeerStatus
 }
 
-// unasked returns the reports about the members that were not queried, by member number. Of several reports about a member, it prefers one
-// from a node that is connected to the member, and then the one whose connection state changed most recently.
+// unasked returns the reports about the members that were not queried, by member number. Of several
+// reports about a member, it prefers one from a node that is connected to the member, and then the
+// one whose connection state changed most recently.
 func unasked(answers []answer) map[int]seenMember {
 	all := map[int]seenMember{}
 	for _, a := range answers {

@@ -122,7 +122,8 @@ func (s *subscription) feed(args []string) (client.Feed, error) {
 	return feed, nil
 }
 
-// flushAt is the number of buffered bytes at which output is written, even if more messages are waiting.
+// flushAt is the number of buffered bytes at which output is written, even if more messages
+// are waiting.
 const flushAt = 64 << 10
 
 // output buffers printed messages. It acknowledges them only after they are written.
@@ -143,7 +144,8 @@ func (o *output) flush() error {
 	return nil
 }
 
-// receive prints messages until a flag such as --count ends the command. If r is not nil, it counts them in r instead of printing them.
+// receive prints messages until a flag such as --count ends the command. If r is not nil, it counts
+// them in r instead of printing them.
 func (s *subscription) receive(ctx context.Context, cmd *cobra.Command, from *client.Subscriber, r *rates) (err error) {
 	out := &output{to: cmd.OutOrStdout()}
 	if s.Exit {

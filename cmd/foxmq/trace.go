@@ -83,7 +83,8 @@ type tracing struct {
 	silent        map[int]bool   // the nodes for which a warning about missing steps was already printed
 }
 
-// run starts the trace, follows it and deletes it. Ctrl-C does not cancel requests in progress, so that the trace is always deleted.
+// run starts the trace, follows it and deletes it. Ctrl-C does not cancel requests in progress, so
+// that the trace is always deleted.
 func (t *tracing) run() error {
 	interrupted, stop := interruptible(t.cmd.Context())
 	defer stop()
@@ -100,8 +101,9 @@ func (t *tracing) run() error {
 	return cmp.Or(err, deleteErr)
 }
 
-// show prints the traced messages that got no new steps since the previous call, and so are probably complete. If "last" is true it prints
-// the incomplete ones too. A message that gets more steps later is printed again.
+// show prints the traced messages that got no new steps since the previous call, and so are
+// probably complete. If "last" is true it prints the incomplete ones too. A message that gets more
+// steps later is printed again.
 func (t *tracing) show(ctx context.Context, last bool) (done bool, err error) {
 	var log trace.Log
 	err = t.node.call(ctx, http.MethodGet, "/v1/traces/"+t.spec.Name, nil, &log)
@@ -163,7 +165,8 @@ var phases = map[trace.Kind]string{
 	trace.Decided: "consensus", trace.Applied: "backlog", trace.Written: "delivery",
 }
 
-// timeSpent returns a line that splits a message's time until its last delivery into phases, or that says why it was not delivered.
+// timeSpent returns a line that splits a message's time until its last delivery into phases, or
+// that says why it was not delivered.
 func timeSpent(steps []trace.Step) string {
 	last := len(steps) - 1
 	for last >= 0 && steps[last].Kind != trace.Written {

@@ -98,7 +98,8 @@ func hintOnExisting(err error, path string) error {
 	return hint.On(err, users.ErrExists, "foxmq user passwd -f %s gives a new password", path)
 }
 
-// maxAnswer limits a line of standard input to the longest name or password that MQTT allows, plus the line ending.
+// maxAnswer limits a line of standard input to the longest name or password that MQTT allows, plus
+// the line ending.
 const maxAnswer = 65535 + len("\r\n")
 
 // console prompts on a terminal. Without a terminal it reads lines from standard input.
@@ -129,7 +130,8 @@ func (c *console) name(args []string, check func(name string) error) (name strin
 	return name, nil
 }
 
-// line reads a line of standard input, after a prompt if that is a terminal. The last line needs no newline.
+// line reads a line of standard input, after a prompt if that is a terminal. The last line needs
+// no newline.
 func (c *console) line(what string) (string, error) {
 	if c.secret != nil {
 		fmt.Fprint(c.out, what+": ")
@@ -156,7 +158,8 @@ func (c *console) readError(what string, err error) error {
 		"use a terminal (docker run -it, kubectl exec -it), pipe the %s in (docker run -i), or give it as an argument", what)
 }
 
-// password returns the password from args, or prompts for it twice. After an empty answer it generates a password and prints it.
+// password returns the password from args, or prompts for it twice. After an empty answer it
+// generates a password and prints it.
 func (c *console) password(args []string) (string, error) {
 	if len(args) > 1 {
 		return args[1], nil

@@ -21,8 +21,8 @@ import (
 // clusterFlags lists the flags that are valid only with --cluster.
 var clusterFlags = []string{"admin-addr", "timeout", "admin-token", "admin-token-file", "admin-ca-file", "hash", "authors"}
 
-// orCluster adds --cluster to a command that edits users.toml. With that flag the command calls the function "ask" instead of its own RunE,
-// and rejects the flags named in fileFlags.
+// orCluster adds --cluster to a command that edits users.toml. With that flag the command calls the
+// function "ask" instead of its own RunE, and rejects the flags named in fileFlags.
 func orCluster(cmd *cobra.Command, ask adminFunc, fileFlags ...string) *cobra.Command {
 	edit := cmd.RunE
 	newAdminCommand(cmd, ask)
@@ -58,7 +58,8 @@ const usersPath = "/v1/users"
 
 func userPath(name string) string { return usersPath + "/" + pathSegment(name) }
 
-// sendUser sends a request that adds or changes a user, and prints the user's resulting permissions. The verb in done starts the line.
+// sendUser sends a request that adds or changes a user, and prints the user's resulting
+// permissions. The verb in done starts the line.
 func sendUser(cmd *cobra.Command, node *adminClient, method, path string, body any, done string) error {
 	var u admin.User
 	if err := node.call(cmd.Context(), method, path, body, &u); err != nil {
@@ -174,8 +175,8 @@ func importUsers(cmd *cobra.Command, node *adminClient, args []string) error {
 	return err
 }
 
-// readPasswordFile returns the hashes in a file by user, and how many are weak. If a user has two lines, the last one counts, as in
-// Mosquitto.
+// readPasswordFile returns the hashes in a file by user, and how many are weak. If a user has two
+// lines, the last one counts, as in Mosquitto.
 func readPasswordFile(path string) (hashes map[string]string, weak int, err error) {
 	data, err := files.UsersLimit.Read(path)
 	if err != nil {

@@ -74,7 +74,8 @@ then close those connections at once.`
 	return orCluster(usersFile(cmd, &path), secrets.onCluster(users.CheckName, changeClusterPassword), "file")
 }
 
-// hintOnSpelling adds a hint if err means that a user's record uses a TOML syntax that the command cannot edit.
+// hintOnSpelling adds a hint if err means that a user's record uses a TOML syntax that the command
+// cannot edit.
 func hintOnSpelling(err error, path string) error {
 	return hint.On(err, users.ErrSpelling, "change it in %s by hand; foxmq user generate prints a record", path)
 }

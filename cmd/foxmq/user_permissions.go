@@ -107,7 +107,8 @@ func describePermissions(u *admin.User) (string, error) {
 	return strings.Join(container.Map(rights, aclRule.String), ", "), nil
 }
 
-// errNo makes the command "foxmq user may" exit with 1. It has no text, because the answer has been printed already.
+// errNo makes the command "foxmq user may" exit with 1. It has no text, because the answer has been
+// printed already.
 var errNo = errors.New("")
 
 func newUserMay() *cobra.Command {

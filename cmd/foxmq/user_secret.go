@@ -60,8 +60,8 @@ func (f *secretFlags) check(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// onCluster returns the function that a command runs with --cluster. With --names-file, that function adds many users. Otherwise it calls
-// send with the user's name and hash.
+// onCluster returns the function that a command runs with --cluster. With --names-file, that
+// function adds many users. Otherwise it calls send with the user's name and hash.
 func (f *secretFlags) onCluster(checkName func(string) error, send func(cmd *cobra.Command, node *adminClient, name, hash string) error) adminFunc {
 	return func(cmd *cobra.Command, node *adminClient, args []string) error {
 		if err := f.check(cmd, args); err != nil {
@@ -74,7 +74,8 @@ func (f *secretFlags) onCluster(checkName func(string) error, send func(cmd *cob
 	}
 }
 
-// setPassword calls store with the user's name and the hash of the new password, and then prints the secret if it has generated one.
+// setPassword calls store with the user's name and the hash of the new password, and then prints
+// the secret if it has generated one.
 func (f *secretFlags) setPassword(cmd *cobra.Command, args []string, checkName func(string) error, store func(name, hash string) error) error {
 	console := newConsole(cmd)
 	name, err := console.name(args, checkName)
@@ -91,8 +92,9 @@ func (f *secretFlags) setPassword(cmd *cobra.Command, args []string, checkName f
 	return printSecret(cmd, secret)
 }
 
-// hashFor returns the hash of the user's password, or the value of --hash. With --generate-secret it returns a new secret and its hash
-// instead; the caller prints the secret once the hash is stored.
+// hashFor returns the hash of the user's password, or the value of --hash. With
+// --generate-secret it returns a new secret and its hash instead; the caller prints the secret
+// once the hash is stored.
 func (f *secretFlags) hashFor(c *console, args []string) (secret, hash string, err error) {
 	if f.generate {
 		secret, hash = f.newSecret()
@@ -161,7 +163,8 @@ func readNames(cmd *cobra.Command, path string) (names []string, err error) {
 	return names, nil
 }
 
-// withoutKnown removes the names of existing users, so that a command can be repeated. It prints how many it removed.
+// withoutKnown removes the names of existing users, so that a command can be repeated. It prints
+// how many it removed.
 func withoutKnown[U any](cmd *cobra.Command, names []string, existing []U, nameOf func(U) string) []string {
 	known := map[string]bool{}
 	for _, user := range existing {
@@ -183,8 +186,9 @@ func printSecrets(out io.Writer, rows ...[]string) error {
 	return nil
 }
 
-// addDevicesToFile adds a user with a new secret for each name in namesFile. It prints the secrets before it writes their hashes, so that a
-// failure to print, as with a closed pipe, leaves no users whose secrets nobody knows.
+// addDevicesToFile adds a user with a new secret for each name in namesFile. It prints the secrets
+// before it writes their hashes, so that a failure to print, as with a closed pipe, leaves no users
+// whose secrets nobody knows.
 func (f *secretFlags) addDevicesToFile(cmd *cobra.Command, path string, truncate bool) error {
 	names, err := readNames(cmd, f.namesFile)
 	if err != nil {
@@ -214,8 +218,9 @@ func (f *secretFlags) addDevicesToFile(cmd *cobra.Command, path string, truncate
 	return nil
 }
 
-// addDevicesToCluster adds a user with a new secret for each name, and prints the secret once the cluster has stored the user. After an
-// error it sends no more requests, but waits for those under way, whose secrets would otherwise be lost.
+// addDevicesToCluster adds a user with a new secret for each name, and prints the secret once the
+// cluster has stored the user. After an error it sends no more requests, but waits for those under
+// way, whose secrets would otherwise be lost.
 func (f *secretFlags) addDevicesToCluster(cmd *cobra.Command, node *adminClient) error {
 	names, err := readNames(cmd, f.namesFile)
 	if err != nil {

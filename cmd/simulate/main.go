@@ -1,5 +1,5 @@
-// Command simulate runs simulated clusters: many of them, to search for a violated invariant, or a single one, to watch it
-// step by step. It is not part of the daemon.
+// Command simulate runs simulated clusters: many of them, to search for a violated invariant, or a
+// single one, to watch it step by step. It is not part of the daemon.
 package main
 
 import (
@@ -95,7 +95,8 @@ func (o *options) scenario(seed uint64) (s sim.Scenario, err error) {
 	return s, err
 }
 
-// single runs one scenario. The steps and the picture that the flags ask for are written even if the run fails.
+// single runs one scenario. The steps and the picture that the flags ask for are written even if
+// the run fails.
 func (o *options) single(s sim.Scenario, out io.Writer) error {
 	fmt.Fprintln(out, s)
 	w := sim.New(s)

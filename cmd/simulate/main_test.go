@@ -42,7 +42,8 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// TestFailures lets a planted bug break runs: the soak goes on, and lists them with what repeats them.
+// TestFailures lets a planted bug break runs: the soak goes on, and lists them with what
+// repeats them.
 func TestFailures(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")

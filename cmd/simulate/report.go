@@ -40,7 +40,8 @@ func (r *row) add(sc sim.Scenario, result sim.Result, f *sim.Failure, took time.
 	}
 }
 
-// note adds a run to the table. For the first few failures of each kind and invariant, it also shrinks the scenario to a simpler one.
+// note adds a run to the table. For the first few failures of each kind and invariant, it also
+// shrinks the scenario to a simpler one.
 func (s *soak) note(sc sim.Scenario, r sim.Result, f *sim.Failure, took time.Duration) {
 	s.mu.Lock()
 	s.rows[sc.Kind] = cmp.Or(s.rows[sc.Kind], &row{})

@@ -16,9 +16,11 @@ import (
 )
 
 const (
-	// smallMembers is the largest cluster size that counts as small. With -minutes, nine in ten runs are small.
+	// smallMembers is the largest cluster size that counts as small. With -minutes, nine in ten
+	// runs are small.
 	smallMembers = 7
-	// traceEvery means that one run in this many is repeated, to check that both runs take the same steps.
+	// traceEvery means that one run in this many is repeated, to check that both runs take the
+	// same steps.
 	traceEvery = 50
 	// shrinkEach is how many failures of one kind and invariant are simplified with sim.Shrink.
 	shrinkEach = 2
@@ -103,7 +105,8 @@ func (s *soak) conclude() error {
 	return nil
 }
 
-// write returns the table, and saves it if a file was given. An error in saving does not stop the soak.
+// write returns the table, and saves it if a file was given. An error in saving does not stop
+// the soak.
 func (s *soak) write() string {
 	s.mu.Lock()
 	text := s.table()
@@ -116,7 +119,8 @@ func (s *soak) write() string {
 	return text
 }
 
-// try runs a scenario and notes the result. If twice is set, it also checks that a second run has the same trace hash.
+// try runs a scenario and notes the result. If twice is set, it also checks that a second run has
+// the same trace hash.
 func (s *soak) try(sc sim.Scenario, twice bool) {
 	start := time.Now()
 	r, f := sim.Try(sc)
@@ -130,7 +134,8 @@ func (s *soak) try(sc sim.Scenario, twice bool) {
 	s.note(sc, r, f, took)
 }
 
-// next returns the scenario of the next run, whose number counts from 1. With -minutes, the kinds take turns.
+// next returns the scenario of the next run, whose number counts from 1. With -minutes, the kinds
+// take turns.
 func (s *soak) next(number int) (sim.Scenario, error) {
 	o := s.options
 	if kinds := sim.Kinds(); o.minutes > 0 && o.kind == "" {

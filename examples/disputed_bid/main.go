@@ -1,5 +1,5 @@
-// Two bidders on different nodes both claim to have bid first. After the cluster has stopped, an arbiter decides the dispute from only
-// their receipts and the address book.
+// Two bidders on different nodes both claim to have bid first. After the cluster has stopped, an
+// arbiter decides the dispute from only their receipts and the address book.
 package main
 
 import (
@@ -27,7 +27,8 @@ func main() {
 	findWinner(book, append(receipts, forged))
 }
 
-// auction runs four nodes, publishes the bids at once on different ones, and returns their receipts.
+// auction runs four nodes, publishes the bids at once on different ones, and returns
+// their receipts.
 func auction(dir string, bids ...string) [][]byte {
 	ctx, stop := context.WithCancel(context.Background())
 	var nodes, bidders sync.WaitGroup
@@ -53,7 +54,8 @@ func auction(dir string, bids ...string) [][]byte {
 	return receipts
 }
 
-// awaitReceipts waits until the cluster issues receipts. A new cluster starts to do so shortly after all nodes have connected.
+// awaitReceipts waits until the cluster issues receipts. A new cluster starts to do so shortly
+// after all nodes have connected.
 func awaitReceipts(ctx context.Context, c *foxmq.Client) {
 	for begun := time.Now(); ; time.Sleep(100 * time.Millisecond) {
 		_, err := c.Receipt(ctx, must(c.Publish(ctx, foxmq.Message{Topic: "auction/hello"})))

@@ -1,4 +1,5 @@
-// This example runs four nodes in one process. The clients of all nodes see all bids in the same order.
+// This example runs four nodes in one process. The clients of all nodes see all bids in the
+// same order.
 package main
 
 import (

@@ -1,4 +1,5 @@
-// This example is a broker whose publish hook refuses bids below 10. It listens on 127.0.0.1:1883, or on the address in its argument.
+// This example is a broker whose publish hook refuses bids below 10. It listens on 127.0.0.1:1883,
+// or on the address in its argument.
 package main
 
 import (

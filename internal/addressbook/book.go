@@ -1,5 +1,5 @@
-// Package addressbook reads and writes the list of a cluster's members, address-book.toml, and their private keys,
-// key_N.pem.
+// Package addressbook reads and writes the list of a cluster's members, address-book.toml, and
+// their private keys, key_N.pem.
 package addressbook
 
 import (
@@ -26,17 +26,20 @@ type Member struct {
 	Addr string           // UDP host:port at which peers reach it, in canonical form
 }
 
-// Book is the list of members. The founding book is the one that the cluster was created with; there, a member's index is its member
-// number. A book returned by Load or Generate is valid. It is immutable and safe for concurrent use.
+// Book is the list of members. The founding book is the one that the cluster was created with;
+// there, a member's index is its member number. A book returned by Load or Generate is valid. It is
+// immutable and safe for concurrent use.
 type Book struct {
 	Members []Member
 	Later   *Later // nil unless the members have changed; not part of the canonical encoding
 }
 
-// Hash returns the SHA-256 of the book's canonical encoding. The founding book's hash identifies the cluster.
+// Hash returns the SHA-256 of the book's canonical encoding. The founding book's hash identifies
+// the cluster.
 func (b *Book) Hash() [sha256.Size]byte { return sha256.Sum256(b.Encode()) }
 
-// Domain returns the value that ties the signatures of events to this book's cluster, so that they are invalid in any other.
+// Domain returns the value that ties the signatures of events to this book's cluster, so that they
+// are invalid in any other.
 func (b *Book) Domain() event.Domain { return event.Domain(b.Hash()) }
 
 // Keys returns the members' keys.
@@ -50,7 +53,8 @@ func (b *Book) Find(key *ecdsa.PublicKey) (index int, ok bool) {
 	return max(index, 0), index >= 0
 }
 
-// memberError is an error about one member. Its field names the wrong TOML key: "key", "addr" or "node".
+// memberError is an error about one member. Its field names the wrong TOML key: "key", "addr"
+// or "node".
 type memberError struct {
 	index int
 	field string
@@ -83,7 +87,8 @@ func checkSize(members int) error {
 	return nil
 }
 
-// check validates member i, rejects a key or address that an earlier member has, and makes the address canonical. Errors are *memberError.
+// check validates member i, rejects a key or address that an earlier member has, and makes the
+// address canonical. Errors are *memberError.
 func (b *Book) check(i int) error {
 	m := &b.Members[i]
 	if m.Key == nil || m.Key.Curve != elliptic.P256() {
@@ -105,8 +110,9 @@ func (b *Book) check(i int) error {
 	return nil
 }
 
-// CanonicalAddr checks that addr is a host name, an IPv4 address or an IPv6 address in brackets, followed by a port, and returns its
-// canonical form: addresses are equal if and only if their canonical forms are.
+// CanonicalAddr checks that addr is a host name, an IPv4 address or an IPv6 address in brackets,
+// followed by a port, and returns its canonical form: addresses are equal if and only if their
+// canonical forms are.
 func CanonicalAddr(addr string) (string, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -126,8 +132,8 @@ func CanonicalAddr(addr string) (string, error) {
 	return net.JoinHostPort(host, strconv.FormatUint(p, 10)), nil
 }
 
-// isHostName checks the form of a host name [RFC 1123, section 2.1], but allows underscores, which container engines
-// use. A name whose last label is all digits is a mistyped IPv4 address.
+// isHostName checks the form of a host name [RFC 1123, section 2.1], but allows underscores, which
+// container engines use. A name whose last label is all digits is a mistyped IPv4 address.
 func isHostName(host string) bool {
 	const digits, others = "0123456789", "abcdefghijklmnopqrstuvwxyz-_"
 	labels := strings.Split(host, ".")
@@ -142,8 +148,9 @@ var (
 	errLoopback   = errors.New("this is a loopback address; use the address at which the other nodes reach this node")
 )
 
-// Unreachable returns an error for each member whose address the other members cannot reach. The function lookup must fail for a host
-// name without an address, and is called concurrently. If it is nil, host names are not checked.
+// Unreachable returns an error for each member whose address the other members cannot reach. The
+// function lookup must fail for a host name without an address, and is called concurrently. If it
+// is nil, host names are not checked.
 func (b *Book) Unreachable(lookup func(host string) error) []error {
 	oneMachine := !slices.ContainsFunc(b.Members, func(m Member) bool { return !hostOf(m.Addr).IsLoopback() })
 	problems := make([]error, len(b.Members))

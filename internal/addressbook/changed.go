@@ -9,8 +9,9 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Later holds the extra content that an address book has once the cluster's members have changed. It tells a node that has only the book
-// and its own key which cluster to join, so that the node does not create a new cluster.
+// Later holds the extra content that an address book has once the cluster's members have changed.
+// It tells a node that has only the book and its own key which cluster to join, so that the node
+// does not create a new cluster.
 type Later struct {
 	Founding *Book  // the book that the cluster was created with, which identifies it
 	List     uint64 // sequence number of this list of members
@@ -18,7 +19,8 @@ type Later struct {
 	Numbers  []int  // member numbers, in the order of the book
 }
 
-// Origin returns the book that the cluster was created with (the founding book). If b.Later is nil, that is b itself.
+// Origin returns the book that the cluster was created with (the founding book). If b.Later is nil,
+// that is b itself.
 func (b *Book) Origin() *Book {
 	if b.Later != nil {
 		return b.Later.Founding
@@ -34,20 +36,23 @@ func (b *Book) Number(index int) int {
 	return index
 }
 
-// laterTable is the TOML table that stores a Later. The founding book is stored as base64 of its canonical encoding, so that an operator's
-// search and replace of addresses does not change it.
+// laterTable is the TOML table that stores a Later. The founding book is stored as base64 of its
+// canonical encoding, so that an operator's search and replace of addresses does not change it.
 type laterTable struct {
 	List     uint64 `toml:"list"`
 	Proposed bool   `toml:"proposed"`
 	Founding string `toml:"founding-book"`
 }
 
-// later parses the table [cluster] and the member numbers. Without that table the numbers are ignored.
+// later parses the table [cluster] and the member numbers. Without that table the numbers
+// are ignored.
 func (f *file) later() (*Later, error) {
 	if f.Cluster == nil {
 		return nil, nil
 	}
-	encoded, _ := base64.StdEncoding.DecodeString(f.Cluster.Founding) // after an error the data is incomplete, and Decode refuses it
+
+	// After an error the data is incomplete, and Decode refuses it.
+	encoded, _ := base64.StdEncoding.DecodeString(f.Cluster.Founding)
 	founding, err := Decode(encoded)
 	if err != nil || f.Cluster.List < 2 {
 		return nil, errors.New("[cluster] is not as foxmq wrote it; copy the address book of a member")

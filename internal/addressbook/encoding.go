@@ -17,17 +17,19 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// A cluster is identified by the hash of the book that it was created with (the founding book). Its members are identified by their keys
-// and their indexes in that book. An edited book may list the same keys with other addresses and in another order.
+// A cluster is identified by the hash of the book that it was created with (the founding book). Its
+// members are identified by their keys and their indexes in that book. An edited book may list the
+// same keys with other addresses and in another order.
 
-// hashLabel begins the canonical encoding of a book. It changes whenever the rest of the format does.
+// hashLabel begins the canonical encoding of a book. It changes whenever the rest of the
+// format does.
 const hashLabel = "foxmq address book 1\n"
 
 // pointSize is the length of a P-256 public key as an uncompressed point [SEC 1, section 2.3.3].
 const pointSize = 65
 
-// Encode returns the canonical encoding of the book: the number of members, and each member's key and address, in
-// order. Comments, white space and the spelling of an IP address do not matter.
+// Encode returns the canonical encoding of the book: the number of members, and each member's key
+// and address, in order. Comments, white space and the spelling of an IP address do not matter.
 func (b *Book) Encode() []byte {
 	dst := []byte(hashLabel)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(b.Members)))
@@ -43,7 +45,8 @@ func (b *Book) Encode() []byte {
 // errEncoding is returned for bytes that are not a canonical encoding.
 var errEncoding = errors.New("malformed address book")
 
-// Decode parses a canonical encoding. It accepts only bytes that Encode would return, so the book's Hash is the SHA-256 of b.
+// Decode parses a canonical encoding. It accepts only bytes that Encode would return, so the book's
+// Hash is the SHA-256 of b.
 func Decode(b []byte) (*Book, error) {
 	d := codec.NewDecoder(b, errEncoding)
 	d.Fixed(len(hashLabel)) // skip the label; the comparison with Encode below checks it
@@ -62,7 +65,8 @@ func Decode(b []byte) (*Book, error) {
 	return book, nil
 }
 
-// CompareKeys returns a *KeysError if an edited book has other keys than b. Their order and addresses do not matter.
+// CompareKeys returns a *KeysError if an edited book has other keys than b. Their order and
+// addresses do not matter.
 func (b *Book) CompareKeys(edited *Book) error {
 	differ := &KeysError{Missing: slices.DeleteFunc(b.Keys(), edited.has), Added: slices.DeleteFunc(edited.Keys(), b.has)}
 	if len(differ.Missing)+len(differ.Added) > 0 {
@@ -104,7 +108,8 @@ func fingerprints(keys []*ecdsa.PublicKey) string {
 	return strings.Join(names, ", ")
 }
 
-// Fingerprint identifies a public key in logs and errors by the start of the SHA-256 of its uncompressed point.
+// Fingerprint identifies a public key in logs and errors by the start of the SHA-256 of its
+// uncompressed point.
 func Fingerprint(key *ecdsa.PublicKey) string {
 	point, err := key.Bytes()
 	if err != nil {

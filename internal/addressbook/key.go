@@ -40,7 +40,8 @@ func loadPEM[K any](path, what string, parse func([]byte) (*K, error)) (*K, erro
 	return key, nil
 }
 
-// ParseKeyHex parses a node's private key from the hex form of its SEC 1 or PKCS #8 DER. Errors do not contain the key.
+// ParseKeyHex parses a node's private key from the hex form of its SEC 1 or PKCS #8 DER. Errors do
+// not contain the key.
 func ParseKeyHex(s string) (*ecdsa.PrivateKey, error) {
 	der, err := hex.DecodeString(strings.TrimSpace(s))
 	if err != nil {
@@ -49,7 +50,8 @@ func ParseKeyHex(s string) (*ecdsa.PrivateKey, error) {
 	return parseKeyDER(der)
 }
 
-// parseKeyPEM returns the first private key in data. It skips other blocks, such as the EC PARAMETERS that openssl ecparam writes first.
+// parseKeyPEM returns the first private key in data. It skips other blocks, such as the EC
+// PARAMETERS that openssl ecparam writes first.
 func parseKeyPEM(data []byte) (*ecdsa.PrivateKey, error) {
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == "EC PRIVATE KEY" || block.Type == "PRIVATE KEY" {

@@ -19,7 +19,8 @@ type file struct {
 	} `toml:"addresses"`
 }
 
-// Load reads and checks an address book. Errors about its content, one for each wrong member, name the file and the line.
+// Load reads and checks an address book. Errors about its content, one for each wrong member, name
+// the file and the line.
 func Load(path string) (*Book, error) {
 	data, err := files.ReadText(path)
 	if err != nil {
@@ -61,7 +62,8 @@ func Parse(path string, data []byte) (*Book, error) {
 	return b, nil
 }
 
-// locate adds the file name to an error. For a *memberError it also adds the line of the field, or of the member if the field is missing.
+// locate adds the file name to an error. For a *memberError it also adds the line of the field, or
+// of the member if the field is missing.
 func locate(path string, data []byte, err error) error {
 	line := 0
 	if m, ok := errors.AsType[*memberError](err); ok {

@@ -13,8 +13,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// Write writes address-book.toml and a key_N.pem for each key into dir, which it creates if necessary. It writes all files or none.
-// If replace is false, an existing file is an error that wraps fs.ErrExist.
+// Write writes address-book.toml and a key_N.pem for each key into dir, which it creates if
+// necessary. It writes all files or none. If replace is false, an existing file is an error that
+// wraps fs.ErrExist.
 func Write(dir string, b *Book, keys []*ecdsa.PrivateKey, replace bool) error {
 	written, err := encode(dir, b, keys)
 	if err != nil {
@@ -26,8 +27,9 @@ func Write(dir string, b *Book, keys []*ecdsa.PrivateKey, replace bool) error {
 	return files.WriteAll(written, replace)
 }
 
-// WriteKey writes a private key into dir, which it creates if necessary, and returns the file's path and the public key as PEM. The
-// member has no number yet, so the file is named by the key's fingerprint. It never replaces another key.
+// WriteKey writes a private key into dir, which it creates if necessary, and returns the file's
+// path and the public key as PEM. The member has no number yet, so the file is named by the key's
+// fingerprint. It never replaces another key.
 func WriteKey(dir string, key *ecdsa.PrivateKey) (path string, public []byte, err error) {
 	private, err := encodeKey(key)
 	if err != nil {
@@ -43,7 +45,8 @@ func WriteKey(dir string, key *ecdsa.PrivateKey) (path string, public []byte, er
 	return path, public, files.WriteAll([]files.File{{Path: path, Data: private, Mode: 0o600}}, false)
 }
 
-// encode returns the files to write. The book comes last, so that it never exists on disk without its key files.
+// encode returns the files to write. The book comes last, so that it never exists on disk without
+// its key files.
 func encode(dir string, b *Book, keys []*ecdsa.PrivateKey) (written []files.File, _ error) {
 	for _, key := range keys {
 		private, err := encodeKey(key)
@@ -107,7 +110,8 @@ func Generate(addrs []string) (*Book, []*ecdsa.PrivateKey, error) {
 	return b, keys, nil
 }
 
-// Range returns one host:port address for each port from start to end, inclusive, all with the given IP address.
+// Range returns one host:port address for each port from start to end, inclusive, all with the
+// given IP address.
 func Range(ip netip.Addr, start, end uint16) ([]string, error) {
 	n := int(end) - int(start) + 1
 	if start == 0 || n < 1 || n > event.MaxMembers {

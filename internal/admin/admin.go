@@ -1,13 +1,17 @@
-// Package admin serves the HTTP API for operators (docs/reference/api.md). The web pages use the same API.
+// Package admin serves the HTTP API for operators (docs/reference/api.md). The web pages use the
+// same API.
 //
-// Every request first passes guard.go, which identifies the caller and refuses requests made by other web sites. The request's route
-// (route.go) names the role that the caller needs. Then request.go reads the parameters, and caller.go logs each change with its caller.
-// Each of the other files has the routes of one subject, and Server.mount lists them all. The OpenAPI document is generated from the same
-// routes (openapi.go). Package backend implements the interfaces for bans, users, members and backups.
+// Every request first passes guard.go, which identifies the caller and refuses requests made by
+// other web sites. The request's route (route.go) names the role that the caller needs. Then
+// request.go reads the parameters, and caller.go logs each change with its caller. Each of the
+// other files has the routes of one subject, and Server.mount lists them all. The OpenAPI document
+// is generated from the same routes (openapi.go). Package backend implements the interfaces for
+// bans, users, members and backups.
 //
 // # Concurrency
 //
-// A Server's exported methods may be called from any goroutine. Run ends its goroutines before it returns.
+// A Server's exported methods may be called from any goroutine. Run ends its goroutines before
+// it returns.
 package admin
 
 import (
@@ -61,29 +65,33 @@ const (
 // MaxConnections is how many connections are served at a time. Further ones wait to be accepted.
 const MaxConnections = 256
 
-// Config configures a Server. Node must be set. If another field is nil, the routes that need it are left out.
+// Config configures a Server. Node must be set. If another field is nil, the routes that need it
+// are left out.
 type Config struct {
 	Network platform.Network // nil: platform.System
 	Addr    string           // TCP address; "" means DefaultAddr
 	TLS     *tls.Config      // nil: plain HTTP
 	// Identify returns the holder of a token, and whether the token is known.
 	Identify func(token string) (Caller, bool)
-	// Open means that the operator has set no token. Addr must then be loopback, and the routes that FoxMQ's first release already had need
-	// no token.
+	// Open means that the operator has set no token. Addr must then be loopback, and the routes
+	// that FoxMQ's first release already had need no token.
 	Open      bool
 	TokenFile string // the file that contains the admin token that the node has generated, or ""
 	// Pages returns the handler for all paths outside the API. That handler checks logins itself.
 	Pages func(*Server) http.Handler
 
-	Node       Node                                    // for /readyz
-	Note       func() string                           // returns the second line of the answer to /readyz, or ""
-	Status     func() any                              // value of /status, encoded as JSON
-	Metrics    prometheus.Collector                    // for /metrics, which adds the metrics of the process
-	Host       *node.Host                              // for queues, quotas, timers and the machine level
-	Broker     *broker.Broker                          // must be set if Host, Cluster or History is
-	Bans       Bans                                    // for /v1/bans
-	Bridges    *bridge.Bridges                         // for /v1/bridges
-	Cluster    *inspect.Cluster                        // for lists of clients, subscriptions, retained messages and nodes
+	Node    Node                 // for /readyz
+	Note    func() string        // returns the second line of the answer to /readyz, or ""
+	Status  func() any           // value of /status, encoded as JSON
+	Metrics prometheus.Collector // for /metrics, which adds the metrics of the process
+	Host    *node.Host           // for queues, quotas, timers and the machine level
+	Broker  *broker.Broker       // must be set if Host, Cluster or History is
+	Bans    Bans                 // for /v1/bans
+	Bridges *bridge.Bridges      // for /v1/bridges
+
+	// For lists of clients, subscriptions, retained messages and nodes.
+	Cluster *inspect.Cluster
+
 	Members    func() MemberList                       // must be set if Cluster is
 	Changes    Changes                                 // for changing the members
 	Settings   Settings                                // for /v1/settings
@@ -93,15 +101,21 @@ type Config struct {
 	KeepStream string                                  // the setting keep-stream, for /v1/stream
 	Dial       func(context.Context) (net.Conn, error) // connects as a trusted MQTT client, to publish and subscribe
 	Users      Users                                   // for /v1/users
-	May        May                                     // for /v1/may, which says whether a client may publish or subscribe
-	Found      func() ([]int, error)                   // starts a new cluster without its missing members; safe for concurrent use
-	Backup     Backup                                  // for /v1/backup
-	Tracer     *trace.Tracer                           // for /v1/traces
-	Graph      *graph.Recorder                         // must be set if Tracer is
-	Logger     *zap.Logger                             // nil: nothing is logged
+
+	// For /v1/may, which says whether a client may publish or subscribe.
+	May May
+
+	// Starts a new cluster without its missing members; safe for concurrent use.
+	Found func() ([]int, error)
+
+	Backup Backup          // for /v1/backup
+	Tracer *trace.Tracer   // for /v1/traces
+	Graph  *graph.Recorder // must be set if Tracer is
+	Logger *zap.Logger     // nil: nothing is logged
 }
 
-// Backup writes a backup of the cluster. If it fails before it has written anything, the HTTP client receives the error.
+// Backup writes a backup of the cluster. If it fails before it has written anything, the HTTP
+// client receives the error.
 type Backup func(ctx context.Context, with BackupParts, to io.Writer) error
 
 // Server is an HTTP server for operators. Listen opens it, Run serves it.
@@ -119,8 +133,8 @@ type Server struct {
 	large     chan struct{} // semaphore for requests with a large body
 }
 
-// Listen opens the listener. Requests wait until Run is called; without Run, Close must be called. The error is
-// [ErrPublic] if other machines could connect without a token.
+// Listen opens the listener. Requests wait until Run is called; without Run, Close must be called.
+// The error is [ErrPublic] if other machines could connect without a token.
 func Listen(cfg Config) (*Server, error) {
 	cfg.Addr = cmp.Or(cfg.Addr, DefaultAddr)
 	cfg.Logger = cmp.Or(cfg.Logger, zap.NewNop())
@@ -158,8 +172,8 @@ func Resolve(addr string, open bool) (*net.TCPAddr, error) {
 // Addr returns the listening address.
 func (s *Server) Addr() net.Addr { return s.listener.Addr() }
 
-// Run serves until ctx is done, which is not an error, or the listener fails. It is called once and closes the
-// listener.
+// Run serves until ctx is done, which is not an error, or the listener fails. It is called once and
+// closes the listener.
 func (s *Server) Run(ctx context.Context) error {
 	defer s.publisher.close()
 	server := &http.Server{
@@ -224,11 +238,13 @@ func (s *Server) mount() {
 	}
 }
 
-// FallbackFile is a file in the data directory. If [DefaultAddr] was in use, the node writes there the address that it listens on instead.
+// FallbackFile is a file in the data directory. If [DefaultAddr] was in use, the node writes there
+// the address that it listens on instead.
 const FallbackFile = "admin-fallback"
 
-// LocalAddr returns the admin address for a foxmq command that was not given an address. If every data directory has a FallbackFile, it
-// returns the address in the first of these files. Otherwise it returns [DefaultAddr].
+// LocalAddr returns the admin address for a foxmq command that was not given an address. If every
+// data directory has a FallbackFile, it returns the address in the first of these files. Otherwise
+// it returns [DefaultAddr].
 func LocalAddr(dataDirs []string) string {
 	addr := DefaultAddr
 	for i, dir := range dataDirs {
@@ -243,7 +259,8 @@ func LocalAddr(dataDirs []string) string {
 	return addr
 }
 
-// serverLog passes the log lines of net/http to zap. Anybody can cause a failed TLS handshake, so those lines are rate-limited.
+// serverLog passes the log lines of net/http to zap. Anybody can cause a failed TLS handshake, so
+// those lines are rate-limited.
 type serverLog struct{ all, limited *zap.Logger }
 
 func (l serverLog) Write(b []byte) (int, error) {

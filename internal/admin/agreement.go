@@ -29,7 +29,8 @@ func (s *Server) cancelTimer(ctx context.Context, in *timerID) (none, error) {
 	return none{}, err
 }
 
-// orderAtShares submits a command and returns its outcome. It returns ErrLevel instead if the machine level is below level.Shares (7).
+// orderAtShares submits a command and returns its outcome. It returns ErrLevel instead if the
+// machine level is below level.Shares (7).
 func (s *Server) orderAtShares(ctx context.Context, cmd replica.Command) (replica.Outcome, error) {
 	if s.cfg.Host.Node().Level() < level.Shares {
 		return 0, fmt.Errorf("%w: this needs machine level %d; see `foxmq level`", ErrLevel, level.Shares)

@@ -9,8 +9,9 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/tokens"
 )
 
-// A client must read a backup at an average of at least slowestBackup bytes a second, and may fall behind that pace by at most backupSlack.
-// The limit exists because the node cannot delete the backup's data from its disk until the client has read it.
+// A client must read a backup at an average of at least slowestBackup bytes a second, and may fall
+// behind that pace by at most backupSlack. The limit exists because the node cannot delete the
+// backup's data from its disk until the client has read it.
 const (
 	slowestBackup = 1 << 20
 	backupSlack   = 30 * time.Second
@@ -18,7 +19,8 @@ const (
 
 const backupMedia = "application/octet-stream"
 
-// BackupParts says what a backup includes besides the replicated state. If neither field is set, every release can restore the backup.
+// BackupParts says what a backup includes besides the replicated state. If neither field is set,
+// every release can restore the backup.
 type BackupParts struct {
 	Backlog bool `query:"backlog" jsonschema:"include the messages that bridges have not sent yet, as foxmq backup does"`
 	History bool `query:"history" jsonschema:"include the whole history, which contains the backlog too"`

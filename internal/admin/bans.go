@@ -65,7 +65,8 @@ func (s *Server) banRoutes() []route {
 	)...)
 }
 
-// listBans sends the node's stream index in a header and not in the body, so that scripts can compare bodies between nodes and over time.
+// listBans sends the node's stream index in a header and not in the body, so that scripts can
+// compare bodies between nodes and over time.
 func (s *Server) listBans(w http.ResponseWriter, _ *http.Request, _ *none) error {
 	w.Header().Set("Foxmq-Index", strconv.FormatUint(s.cfg.Node.Index(), 10))
 	return writeJSON(w, http.StatusOK, BanList{s.cfg.Bans.List()})

@@ -13,7 +13,8 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/tokens"
 )
 
-// Caller is the name and role that belong to a request's token. It is zero for a request without a known token.
+// Caller is the name and role that belong to a request's token. It is zero for a request without a
+// known token.
 type Caller = tokens.Caller
 
 // Identify returns the holder of a token, and whether the token is known.
@@ -24,7 +25,8 @@ func (s *Server) Identify(token string) (Caller, bool) {
 	return s.cfg.Identify(token)
 }
 
-// As returns a handler that serves the API with the rights of the caller c. Its requests need no token.
+// As returns a handler that serves the API with the rights of the caller c. Its requests need
+// no token.
 func (s *Server) As(c Caller) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if s.routeOf(r) == nil && isAPI(r.URL.Path) {
@@ -41,7 +43,8 @@ func (s *Server) routeOf(r *http.Request) *route {
 	return m.route
 }
 
-// noRoute returns the error for a request without a route: 404 for an unknown path, 405 for a wrong method.
+// noRoute returns the error for a request without a route: 404 for an unknown path, 405 for a
+// wrong method.
 func (s *Server) noRoute(w http.ResponseWriter, r *http.Request) error {
 	methods := []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete}
 	methods = slices.DeleteFunc(methods, func(method string) bool { return s.routeOf(&http.Request{Method: method, URL: r.URL}) == nil })
@@ -52,7 +55,8 @@ func (s *Server) noRoute(w http.ResponseWriter, r *http.Request) error {
 	return refusal(http.StatusMethodNotAllowed, "METHOD_NOT_ALLOWED", "want %s", strings.Join(methods, " or "))
 }
 
-// routeHandler serves one route: it checks the caller's role, runs the route, and logs the request if the route changes something.
+// routeHandler serves one route: it checks the caller's role, runs the route, and logs the request
+// if the route changes something.
 type routeHandler struct {
 	*route
 	server *Server
@@ -71,7 +75,8 @@ func (m routeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// call holds a request's caller and the fields for its log line. It travels in the request's context.
+// call holds a request's caller and the fields for its log line. It travels in the
+// request's context.
 type call struct {
 	caller Caller
 	notes  []zap.Field
@@ -86,7 +91,8 @@ func callerOf(ctx context.Context) Caller { return callOf(ctx).caller }
 // seesPayloads reports whether the caller may see the payloads and properties of messages.
 func seesPayloads(ctx context.Context) bool { return callerOf(ctx).Role == tokens.Administrator }
 
-// addLogField adds a detail to the log line of a change. Whole bodies are never logged, since they may hold secrets.
+// addLogField adds a detail to the log line of a change. Whole bodies are never logged, since they
+// may hold secrets.
 func addLogField(ctx context.Context, key string, value any) {
 	if c, ok := ctx.Value(callKey{}).(*call); ok { // an embedding program makes no request
 		c.notes = append(c.notes, zap.String(key, fmt.Sprintf("%.300s", fmt.Sprint(value))))

@@ -45,10 +45,12 @@ func (s *Server) nodeRoutes() []route {
 	)
 }
 
-// Changes records the operator's approval of the next list of members. Its methods must be safe for concurrent use.
+// Changes records the operator's approval of the next list of members. Its methods must be safe for
+// concurrent use.
 type Changes interface {
 	Book() (Book, error)
-	// Approve records the approval and Withdraw takes it back. Both return once the cluster has ordered that command.
+	// Approve records the approval and Withdraw takes it back. Both return once the cluster has
+	// ordered that command.
 	Approve(ctx context.Context, book string, lasts time.Duration) error
 	Withdraw(ctx context.Context) error
 }

@@ -13,8 +13,9 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// FuzzRequest checks that an accepted message is valid MQTT: all callers share one connection, which the broker would otherwise close.
-// It also checks that parameters and quotas stay within their bounds.
+// FuzzRequest checks that an accepted message is valid MQTT: all callers share one connection,
+// which the broker would otherwise close. It also checks that parameters and quotas stay within
+// their bounds.
 func FuzzRequest(f *testing.F) {
 	f.Add("limit=9&latest=true", `[{"topic":"a","payload":"/w==","payload_encoding":"base64","qos":2,"if":["absent","4.1 b"],"once":"id"}]`)
 	f.Add("", `[{"topic":"$foxmq/delay/5/a","timer":"n"},{"topic":"a","delay":"90s","at":"2026-01-02T15:04:05Z","cancel":"n"}]`)

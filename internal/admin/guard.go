@@ -64,8 +64,8 @@ func (s *Server) authorize(w http.ResponseWriter, r *http.Request, rt *route) er
 	case !s.cfg.Open || !rt.firstRelease:
 		return s.demandToken(w, r)
 	}
-	// Requiring JSON stops cross-site requests: an HTML form cannot send JSON, and a script needs CORS permission, which is never
-	// given.
+	// Requiring JSON stops cross-site requests: an HTML form cannot send JSON, and a script needs
+	// CORS permission, which is never given.
 	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); rt.changes() && kind != jsonMedia {
 		return refusal(http.StatusUnsupportedMediaType, "BAD_REQUEST", "the Content-Type is not application/json")
 	}
@@ -82,16 +82,18 @@ func (s *Server) demandToken(w http.ResponseWriter, r *http.Request) error {
 
 var sameOrigin = http.NewCrossOriginProtection()
 
-// fromOtherSite reports whether a browser sends the request on behalf of a page of another site. Following a link does not count.
+// fromOtherSite reports whether a browser sends the request on behalf of a page of another site.
+// Following a link does not count.
 func fromOtherSite(r *http.Request) bool {
 	if r.Header.Get("Sec-Fetch-Dest") != "document" {
-		r = &http.Request{Method: http.MethodPost, Host: r.Host, URL: r.URL, Header: r.Header} // as a POST, since Check allows any GET
+		// As a POST, since Check allows any GET.
+		r = &http.Request{Method: http.MethodPost, Host: r.Host, URL: r.URL, Header: r.Header}
 	}
 	return sameOrigin.Check(r) != nil
 }
 
-// isOwnHost reports whether the Host header is an IP address, localhost or the configured name. Refusing other names stops web sites
-// whose own name resolves to this host (DNS rebinding).
+// isOwnHost reports whether the Host header is an IP address, localhost or the configured name.
+// Refusing other names stops web sites whose own name resolves to this host (DNS rebinding).
 func (s *Server) isOwnHost(header string) bool {
 	host := hostOf(header)
 	if _, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil {
@@ -108,7 +110,8 @@ func hostOf(addr string) string {
 	return addr
 }
 
-// deny counts and logs a refused request, and marks its connection to be closed. It returns the error that it was given.
+// deny counts and logs a refused request, and marks its connection to be closed. It returns the
+// error that it was given.
 func (s *Server) deny(w http.ResponseWriter, r *http.Request, why error) error {
 	w.Header().Set("Connection", "close")
 	if s.cfg.TokenFile != "" && r.Header.Get("Authorization") == "" && describe(why).Status == http.StatusUnauthorized {

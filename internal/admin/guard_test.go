@@ -91,7 +91,8 @@ func TestDeniedRequestsAreCounted(t *testing.T) {
 	}
 }
 
-// TestHostMustBeThisOne: DNS rebinding, by which a web site's own name resolves to this host, is refused.
+// TestHostMustBeThisOne: DNS rebinding, by which a web site's own name resolves to this host,
+// is refused.
 func TestHostMustBeThisOne(t *testing.T) {
 	n := &node{}
 	n.reason.Store("")

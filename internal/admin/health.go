@@ -14,9 +14,11 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/tokens"
 )
 
-// Node reports the node's readiness and progress. Its methods must be quick and safe for concurrent use.
+// Node reports the node's readiness and progress. Its methods must be quick and safe for
+// concurrent use.
 type Node interface {
-	// Ready reports whether the node is ready for clients. If it is not, reason says why in one short line.
+	// Ready reports whether the node is ready for clients. If it is not, reason says why in one
+	// short line.
 	Ready() (ready bool, reason string)
 	// Index returns the index of the last transaction that has taken effect on this node.
 	Index() uint64
@@ -55,11 +57,13 @@ func writeLine(w http.ResponseWriter, status int, text string) error {
 	return nil
 }
 
-// maxScrapes is how many requests for /metrics are answered at a time. Prometheus needs one; to protect the node, further ones get 503.
+// maxScrapes is how many requests for /metrics are answered at a time. Prometheus needs one; to
+// protect the node, further ones get 503.
 const maxScrapes = 3
 
-// metricsRoutes serves the metrics of the node, the Go runtime and the process. It has its own registry, to leave out metrics that
-// libraries register globally. The response of about 20 KB is not worth compressing.
+// metricsRoutes serves the metrics of the node, the Go runtime and the process. It has its own
+// registry, to leave out metrics that libraries register globally. The response of about 20 KB is
+// not worth compressing.
 func (s *Server) metricsRoutes() []route {
 	if s.cfg.Metrics == nil {
 		return nil

@@ -10,7 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/config"
 )
 
-// Settings has the limits that can be changed while the node runs. Its methods must be safe for concurrent use.
+// Settings has the limits that can be changed while the node runs. Its methods must be safe for
+// concurrent use.
 type Settings interface {
 	// List returns the settings, keyed by name.
 	List() map[string]config.Live

@@ -114,7 +114,8 @@ func (d *describer) content(media string, t reflect.Type) object {
 	return object{media: object{"schema": d.schema(t)}}
 }
 
-// schemas has the JSON schemas that cannot be derived from the Go type, because the type has a special encoding.
+// schemas has the JSON schemas that cannot be derived from the Go type, because the type has a
+// special encoding.
 var schemas = map[reflect.Type]*jsonschema.Schema{
 	reflect.TypeFor[time.Time]():       {Type: "string", Format: "date-time"},
 	reflect.TypeFor[[]byte]():          {Type: "string", ContentEncoding: "base64"},

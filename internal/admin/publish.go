@@ -76,7 +76,8 @@ func (l *conditions) UnmarshalJSON(text []byte) error {
 	return decodeList(text, json.Unmarshal, (*[]string)(l), replica.MaxConditions, "conditions")
 }
 
-// decodeList counts the elements first, so that a list that is too long is refused before memory is allocated for it.
+// decodeList counts the elements first, so that a list that is too long is refused before memory is
+// allocated for it.
 func decodeList(text []byte, decode func([]byte, any) error, into any, most int, what string) error {
 	var count []struct{}
 	if json.Unmarshal(text, &count); len(count) > most { //nolint:errcheck // decode below reports the error
@@ -144,7 +145,8 @@ func publishError(err error) error {
 	return refusal(status, "REFUSED", "refused: %s (0x%02X)", cmp.Or(refused.Reason, refused.Code.String()), byte(refused.Code))
 }
 
-// packet converts the message to a PUBLISH. It refuses a message that is invalid in MQTT, since the broker would close the connection.
+// packet converts the message to a PUBLISH. It refuses a message that is invalid in MQTT, since the
+// broker would close the connection.
 func (m *Publish) packet() (p mqtt.Publish, err error) {
 	p = mqtt.Publish{
 		Topic: m.Topic, Payload: []byte(m.Payload), QoS: m.QoS, Retain: m.Retain, Expiry: m.Properties.Expiry, HasExpiry: m.Properties.Expiry > 0,
@@ -177,8 +179,9 @@ func (m *Publish) packet() (p mqtt.Publish, err error) {
 	return p, err
 }
 
-// isForPrograms reports whether the message would be published below $foxmq/, which is reserved for programs that embed a node. The API
-// must refuse such a message itself, because the broker trusts the API's connection. $foxmq/first/TOPIC is open to all, and does not count.
+// isForPrograms reports whether the message would be published below $foxmq/, which is reserved for
+// programs that embed a node. The API must refuse such a message itself, because the broker trusts
+// the API's connection. $foxmq/first/TOPIC is open to all, and does not count.
 func (m *Publish) isForPrograms() bool {
 	name := m.Topic
 	if rest, delayed := strings.CutPrefix(name, topic.DelayPrefix); delayed {
@@ -215,10 +218,12 @@ func (s *Server) link() client.Link {
 	return client.Link{Dial: s.cfg.Dial, Options: client.Options{ClientID: inspect.OwnClients + rand.Text(), Inflight: maxBulk}}
 }
 
-// publisherIdle is how long the publisher stays connected after a request has begun. It is longer than a request may take.
+// publisherIdle is how long the publisher stays connected after a request has begun. It is longer
+// than a request may take.
 const publisherIdle = 2 * orderTimeout
 
-// publisher is the MQTT client through which the API publishes, so that its messages are handled like all others.
+// publisher is the MQTT client through which the API publishes, so that its messages are handled
+// like all others.
 type publisher struct {
 	mu     sync.Mutex
 	client *client.Publisher // nil before the first request; guarded by mu

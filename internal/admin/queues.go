@@ -15,7 +15,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// QueueSettings are the settings of a queue. In a request, zero keeps the current value, or gives a new queue the default.
+// QueueSettings are the settings of a queue. In a request, zero keeps the current value, or gives a
+// new queue the default.
 type QueueSettings struct {
 	Filter      string `json:"filter,omitzero" jsonschema:"the topic filter whose messages the queue collects; cannot be changed"`
 	MaxMessages uint32 `json:"max_messages,omitzero" jsonschema:"the most messages that the queue holds; the same limit applies separately to its dead letters"`
@@ -147,7 +148,10 @@ func (q Queues) change(ctx context.Context, cmd replica.Command) (replica.Outcom
 		if set.AtLimit == replica.RefuseNew {
 			return 0, fmt.Errorf("%w: a queue can refuse from machine level %d on; see `foxmq level`", ErrLevel, level.Shares)
 		}
-		set.AtLimit = 0 // below level.Shares every full queue drops messages, and the state machine does not know this setting
+
+		// Below level.Shares every full queue drops messages, and the state machine does not know
+		// this setting.
+		set.AtLimit = 0
 	}
 	return order(ctx, q.Broker, cmd)
 }

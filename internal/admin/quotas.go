@@ -100,7 +100,8 @@ func (s *Server) listAccounts(_ context.Context, in *accountQuery) (AccountList,
 	return list, err
 }
 
-// addNodeAccounts adds this node's local pools to the list, and a user's use of them. An empty user means all users.
+// addNodeAccounts adds this node's local pools to the list, and a user's use of them. An empty user
+// means all users.
 func (s *Server) addNodeAccounts(list *AccountList, user string) error {
 	for p := range quota.Pools {
 		list.NodePools = append(list.NodePools, Pool{p.String(), s.cfg.Broker.PoolSize(p), strings.HasSuffix(p.String(), "_bytes")})
@@ -168,7 +169,8 @@ func (s *Server) setQuota(ctx context.Context, in *quotaChange) (none, error) {
 	return none{}, err
 }
 
-// ParseQuota reads a quota as operators type it: a number, for a pool of bytes also with a unit, or "none".
+// ParseQuota reads a quota as operators type it: a number, for a pool of bytes also with a unit,
+// or "none".
 func (p Pool) ParseQuota(text string) (int64, error) {
 	if text == "none" {
 		return NoQuota, nil

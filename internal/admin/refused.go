@@ -27,7 +27,8 @@ func (q *refusedQuery) Check() error {
 	return checkBridgeName(q.Name)
 }
 
-// checkBridgeName refuses invalid names. The name becomes part of a topic filter, so it must not contain wildcards.
+// checkBridgeName refuses invalid names. The name becomes part of a topic filter, so it must not
+// contain wildcards.
 func checkBridgeName(name string) error {
 	if !replica.ValidBridgeName(name) {
 		return errors.New("name: want a bridge's name, in lower-case letters, digits, - and _")
@@ -96,7 +97,9 @@ func (s *Server) discardRefused(ctx context.Context, in *refusedAll) (none, erro
 	if !errors.Is(err, bridge.ErrUnknown) {
 		return none{}, bridgeError(err)
 	}
-	left, _ := s.cfg.Bridges.Refusals(in.Name, "", math.MaxInt) // a removed bridge may have left messages; fails only if the node stopped
+
+	// A removed bridge may have left messages; fails only if the node stopped.
+	left, _ := s.cfg.Bridges.Refusals(in.Name, "", math.MaxInt)
 	if len(left.Data) == 0 {
 		return none{}, bridgeError(err)
 	}

@@ -18,26 +18,31 @@ import (
 	"unicode/utf8"
 )
 
-// maxBody limits a request body, in bytes, unless the struct tag of the field Body sets another limit.
+// maxBody limits a request body, in bytes, unless the struct tag of the field Body sets
+// another limit.
 const maxBody = "16384"
 
-// A body is large if it has more than largeBody bytes. At most largeBodies such requests are served at a time, and each body
-// must arrive within largeBodyTimeout.
+// A body is large if it has more than largeBody bytes. At most largeBodies such requests are served
+// at a time, and each body must arrive within largeBodyTimeout.
 const (
 	largeBody        = 1 << 20
 	largeBodies      = 4
 	largeBodyTimeout = time.Minute
 )
 
-// limitLargeBodies makes a request with a large body wait until it may be read. Call the returned function when the request is answered.
+// limitLargeBodies makes a request with a large body wait until it may be read. Call the returned
+// function when the request is answered.
 func (s *Server) limitLargeBodies(w http.ResponseWriter, r *http.Request) (done func()) {
-	bodiless := r.Method == http.MethodGet || r.Method == http.MethodHead // these routes read no body, and may last for ever
+	// These routes read no body, and may last for ever.
+	bodiless := r.Method == http.MethodGet || r.Method == http.MethodHead
 	if bodiless || r.ContentLength >= 0 && r.ContentLength <= largeBody {
 		return func() {}
 	}
 	allowTime := func() {
 		control, due := http.NewResponseController(w), time.Now().Add(largeBodyTimeout)
-		_, _ = control.SetReadDeadline(due), control.SetWriteDeadline(due.Add(writeTimeout)) // errors mean an in-process call: no deadline needed
+
+		// Errors mean an in-process call: no deadline needed.
+		_, _ = control.SetReadDeadline(due), control.SetWriteDeadline(due.Add(writeTimeout))
 	}
 	if allowTime(); r.ContentLength < 0 { // only reading shows whether a chunked body is large
 		head, _ := io.ReadAll(io.LimitReader(r.Body, largeBody+1)) // the route gets the error when it reads on
@@ -50,7 +55,8 @@ func (s *Server) limitLargeBodies(w http.ResponseWriter, r *http.Request) (done 
 	return func() { <-s.large }
 }
 
-// readRequest fills a struct with the parameters of a request. The tags of its fields give each parameter's source and valid values:
+// readRequest fills a struct with the parameters of a request. The tags of its fields give each
+// parameter's source and valid values:
 //
 //	path, query  the parameter's name
 //	default      its value if the request has none
@@ -58,7 +64,8 @@ func (s *Server) limitLargeBodies(w http.ResponseWriter, r *http.Request) (done 
 //	of           the allowed values, separated by commas
 //	jsonschema   its description
 //
-// A field named Body gets the JSON body; its tag "to" limits the size. If the struct has a method Check, that is called last.
+// A field named Body gets the JSON body; its tag "to" limits the size. If the struct has a method
+// Check, that is called last.
 func readRequest(w http.ResponseWriter, r *http.Request, into any) error {
 	query, queryErr := url.ParseQuery(r.URL.RawQuery)
 	var known []string

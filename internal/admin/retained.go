@@ -45,7 +45,8 @@ func (s *Server) readRetained(ctx context.Context, in *retainedRead) (inspect.Me
 	if in.Latest && s.cfg.Host != nil {
 		ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 		defer cancel()
-		// A Tick is an empty command. Once this node has applied it, the node has also applied every message that was acknowledged before.
+		// A Tick is an empty command. Once this node has applied it, the node has also applied
+		// every message that was acknowledged before.
 		if _, err := s.orderAtShares(ctx, &replica.Tick{}); err != nil {
 			return inspect.Message{}, notOrdered(err)
 		}
@@ -69,7 +70,8 @@ func (s *Server) deleteRetained(ctx context.Context, in *topicPath) (none, error
 	return none{}, err
 }
 
-// clearRetained publishes empty retained messages. Unlike the routes that publish, it accepts topics below $foxmq/.
+// clearRetained publishes empty retained messages. Unlike the routes that publish, it accepts
+// topics below $foxmq/.
 func (s *Server) clearRetained(ctx context.Context, topics ...string) error {
 	packets := container.Map(topics, func(name string) mqtt.Publish { return mqtt.Publish{Topic: name, QoS: 1, Retain: true} })
 	_, errs := s.publisher.send(ctx, s.link, packets...)

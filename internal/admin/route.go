@@ -21,12 +21,16 @@ import (
 // orderTimeout is how long a request waits for its change to be ordered.
 const orderTimeout = 5 * time.Second
 
-// route is an operation of the API. The HTTP mux, the role check, the audit log and the OpenAPI document are all built from the routes.
+// route is an operation of the API. The HTTP mux, the role check, the audit log and the OpenAPI
+// document are all built from the routes.
 type route struct {
-	pattern      string      // an http.ServeMux pattern that includes the method
-	role         tokens.Role // the role that may use the route; administrators always may
-	summary      string
-	firstRelease bool // the route keeps the first release's rules: no token is needed unless one is set, and errors have the key "error"
+	pattern string      // an http.ServeMux pattern that includes the method
+	role    tokens.Role // the role that may use the route; administrators always may
+	summary string
+
+	// The route keeps the first release's rules: no token is needed unless one is set, and errors
+	// have the key "error".
+	firstRelease bool
 
 	in    reflect.Type // a struct of parameters, see readRequest
 	out   reflect.Type // the response body; the type none means status 204
@@ -34,13 +38,15 @@ type route struct {
 	serve func(w http.ResponseWriter, r *http.Request) error
 }
 
-// Routes use these two values in place of a role. No token has them: each opens a route to more than one role.
+// Routes use these two values in place of a role. No token has them: each opens a route to more
+// than one role.
 const (
 	everybody tokens.Role = "everybody" // even without a token
 	anyRole   tokens.Role = "any"
 )
 
-// none is the parameter type of a route without parameters, and the result type of a route without a response body.
+// none is the parameter type of a route without parameters, and the result type of a route without
+// a response body.
 type none struct{}
 
 // operation returns a route that answers with JSON.
@@ -74,8 +80,9 @@ func raw[In any](pattern string, role tokens.Role, summary, media string, f func
 	}
 }
 
-// ordered wraps a function that waits for a change to be ordered. It limits the wait to orderTimeout, and extends the text of an unexpected
-// error to say that the change may still happen.
+// ordered wraps a function that waits for a change to be ordered. It limits the wait to
+// orderTimeout, and extends the text of an unexpected error to say that the change may
+// still happen.
 func ordered[In, Out any](f func(context.Context, *In) (Out, error)) func(context.Context, *In) (Out, error) {
 	return func(ctx context.Context, in *In) (Out, error) {
 		ctx, cancel := context.WithTimeout(ctx, orderTimeout)
@@ -92,7 +99,8 @@ func notOrdered(err error) error {
 	return fmt.Errorf("not ordered within %v, but it may be later: %w", orderTimeout, err)
 }
 
-// order submits a command to the cluster's consensus, and returns its outcome once this node has applied it.
+// order submits a command to the cluster's consensus, and returns its outcome once this node has
+// applied it.
 func order(ctx context.Context, b *broker.Broker, cmd replica.Command) (replica.Outcome, error) {
 	outcomes, err := b.Order(ctx, fair.Key{}, cmd)
 	if err != nil {
@@ -101,7 +109,8 @@ func order(ctx context.Context, b *broker.Broker, cmd replica.Command) (replica.
 	return outcomes[0], nil
 }
 
-// firstRelease marks routes that FoxMQ's first release already had, so that they keep its rules for tokens and errors.
+// firstRelease marks routes that FoxMQ's first release already had, so that they keep its rules for
+// tokens and errors.
 func firstRelease(routes ...route) []route {
 	for i := range routes {
 		routes[i].firstRelease = true
@@ -109,7 +118,8 @@ func firstRelease(routes ...route) []route {
 	return routes
 }
 
-// routesIf returns the given routes if its first argument is true, and otherwise none. It leaves out the routes of unconfigured parts.
+// routesIf returns the given routes if its first argument is true, and otherwise none. It leaves
+// out the routes of unconfigured parts.
 func routesIf(there bool, routes ...route) []route {
 	if !there {
 		return nil
@@ -132,7 +142,8 @@ func writeHeader(w http.ResponseWriter, status int, media string) {
 	w.WriteHeader(status)
 }
 
-// indentUpTo is the size in bytes up to which JSON responses are indented. Indenting takes longer than encoding.
+// indentUpTo is the size in bytes up to which JSON responses are indented. Indenting takes longer
+// than encoding.
 const indentUpTo = 1 << 20
 
 func writeJSON(w http.ResponseWriter, status int, value any) error {
@@ -148,7 +159,8 @@ func writeJSON(w http.ResponseWriter, status int, value any) error {
 	return nil
 }
 
-// Error is an error response. If a handler's error is or wraps an *Error, its status and code are sent; any other error gives 503.
+// Error is an error response. If a handler's error is or wraps an *Error, its status and code are
+// sent; any other error gives 503.
 type Error struct {
 	Status    int    `json:"-"`
 	Code      string `json:"code" jsonschema:"the kind of error, such as BAD_REQUEST"`
@@ -164,7 +176,8 @@ func (e *Error) Error() string { return e.Message }
 // ErrLevel means that the cluster's machine level is too low for a change.
 var ErrLevel = refusal(http.StatusConflict, "LEVEL_TOO_LOW", "not possible yet")
 
-// LevelError wraps an error in ErrLevel if it says that the cluster's machine level is too low. Other errors pass unchanged.
+// LevelError wraps an error in ErrLevel if it says that the cluster's machine level is too low.
+// Other errors pass unchanged.
 func LevelError(err error) error {
 	if errors.Is(err, broker.ErrLevel) || errors.Is(err, node.ErrLevel) {
 		return fmt.Errorf("%w: %w", ErrLevel, err)
@@ -198,7 +211,8 @@ func describe(err error) *Error {
 	return &answer
 }
 
-// refuse writes an error response. If released is set, it repeats the message under the key "error", as the first release did.
+// refuse writes an error response. If released is set, it repeats the message under the key
+// "error", as the first release did.
 func refuse(w http.ResponseWriter, err error, released bool) {
 	answer := describe(err)
 	if released {

@@ -21,12 +21,13 @@ var (
 
 // Users manages the users of the whole cluster. Its methods must be safe for concurrent use.
 type Users interface {
-	// List returns a page of the users whose names sort after the given one. An empty name asks for the first page.
+	// List returns a page of the users whose names sort after the given one. An empty name asks for
+	// the first page.
 	List(after string) UserList
 	// Add adds a user, and returns it once this node has applied the change.
 	Add(ctx context.Context, u User) (User, error)
-	// Change edits a user with the function change, which it may call several times. It returns the user once this node has applied the
-	// edit.
+	// Change edits a user with the function change, which it may call several times. It returns the
+	// user once this node has applied the edit.
 	Change(ctx context.Context, name string, change func(*User) error) (User, error)
 	// Remove removes a user, and returns once this node has applied the change.
 	Remove(ctx context.Context, name string) error
@@ -57,7 +58,8 @@ type UserList struct {
 	Index uint64 `json:"index" jsonschema:"the list has all changes up to this index of the stream"`
 }
 
-// Parameters of the routes. The size limit of a request body is enough for a user with about a thousand access rules.
+// Parameters of the routes. The size limit of a request body is enough for a user with about a
+// thousand access rules.
 type (
 	usersQuery struct {
 		After string `query:"after" jsonschema:"list only the users whose names sort after this one"`
@@ -112,7 +114,8 @@ func (s *Server) removeUser(ctx context.Context, in *userPath) (none, error) {
 	return none{}, s.cfg.Users.Remove(ctx, in.Name)
 }
 
-// May reports whether a client may publish or subscribe. An error means that this cannot be decided.
+// May reports whether a client may publish or subscribe. An error means that this cannot
+// be decided.
 type May func(ctx context.Context, q *users.Question) (Answer, error)
 
 // Answer is the answer to GET /v1/may.

@@ -30,7 +30,8 @@ type watchQuery struct {
 	inspect.Payloads
 }
 
-// Check refuses shared subscriptions, queues and claims, since watching them would take messages or a name away from clients.
+// Check refuses shared subscriptions, queues and claims, since watching them would take messages or
+// a name away from clients.
 func (q *watchQuery) Check() error {
 	if client.CheckReadable(q.Filter) != nil {
 		return inspect.ErrFilter
@@ -44,7 +45,8 @@ func (s *Server) watchRoutes() []route {
 	return routesIf(s.cfg.Dial != nil, rt)
 }
 
-// watch subscribes, and passes messages on until the request ends or its token is removed or changed.
+// watch subscribes, and passes messages on until the request ends or its token is removed
+// or changed.
 func (s *Server) watch(w http.ResponseWriter, r *http.Request, q *watchQuery) error {
 	if !pace.TrySend(s.watchers, struct{}{}) {
 		return fmt.Errorf("%d requests watch messages at this node already: end one, or use foxmq sub", maxWatchers)
@@ -77,7 +79,8 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request, q *watchQuery) er
 	return nil
 }
 
-// watchSecond sends messages for one second. It first sends a server-sent-events comment, which keeps proxies from closing the connection.
+// watchSecond sends messages for one second. It first sends a server-sent-events comment, which
+// keeps proxies from closing the connection.
 func watchSecond(ctx context.Context, w http.ResponseWriter, feed *client.Subscriber, q *watchQuery) error {
 	control := http.NewResponseController(w)
 	_ = control.SetWriteDeadline(time.Now().Add(writeTimeout)) // fails for the web pages, which set their own deadline

@@ -1,21 +1,26 @@
 // Package bridge runs the cluster's bridges on one node (docs/bridges.md).
 //
-// The replicated state lists the bridges, with each one's owner node and its position in the stream. Every node has a runner for every
-// bridge, which claims the bridge if it has no owner (runner.go) and enforces the backlog limit (limit.go). A successful claim creates an
-// owner, which lives until the node gives the bridge up. It renews its lease, stays connected (owner.go), and moves messages:
+// The replicated state lists the bridges, with each one's owner node and its position in the
+// stream. Every node has a runner for every bridge, which claims the bridge if it has no owner
+// (runner.go) and enforces the backlog limit (limit.go). A successful claim creates an owner, which
+// lives until the node gives the bridge up. It renews its lease, stays connected (owner.go), and
+// moves messages:
 //
 //	out: history → read.go → window.go → send.go → connector
 //	in:  connector → inbox.go, retained.go → the ordered stream
 //
-// A message that cannot be delivered becomes a dead letter, which is retained below $foxmq/refused/ (deadletter.go) until an operator
-// sends it again (resend.go). suspect.go finds messages that break the connection. status.go and problems.go report to
-// operators, and operator.go has their commands.
+// A message that cannot be delivered becomes a dead letter, which is retained below
+// $foxmq/refused/ (deadletter.go) until an operator sends it again (resend.go). suspect.go finds
+// messages that break the connection. status.go and problems.go report to operators, and
+// operator.go has their commands.
 //
-// Package spec reads the configuration, and package connector is the interface to the remote systems.
+// Package spec reads the configuration, and package connector is the interface to the
+// remote systems.
 //
 // # Concurrency
 //
-// The methods of Bridges may be called from any goroutine. Observe is called by the goroutine that applies the stream, so it never waits.
+// The methods of Bridges may be called from any goroutine. Observe is called by the goroutine that
+// applies the stream, so it never waits.
 package bridge
 
 import (
@@ -52,7 +57,8 @@ type Config struct {
 
 // Stream submits commands to the ordered stream.
 type Stream interface {
-	// Order submits commands in the given order, and returns their outcomes when all have been applied on this node.
+	// Order submits commands in the given order, and returns their outcomes when all have been
+	// applied on this node.
 	Order(ctx context.Context, from fair.Key, commands ...replica.Command) ([]replica.Outcome, error)
 	// Check returns an error if the node's limits would refuse the message from a client.
 	Check(*replica.Message) error
@@ -84,7 +90,8 @@ func New(cfg Config) *Bridges {
 	return b
 }
 
-// Observe is called with the state machine after each transaction. It returns the first stream index that a bridge still needs, or 0.
+// Observe is called with the state machine after each transaction. It returns the first stream
+// index that a bridge still needs, or 0.
 func (b *Bridges) Observe(m *replica.Machine) uint64 {
 	view := m.Bridges()
 	if view != b.view.Load() {
@@ -114,7 +121,8 @@ func (b *Bridges) Run(ctx context.Context) {
 	}
 }
 
-// Leave gives up this node's bridges, so that other nodes take over at once and send no duplicates. It waits for Run to return.
+// Leave gives up this node's bridges, so that other nodes take over at once and send no duplicates.
+// It waits for Run to return.
 func (b *Bridges) Leave() {
 	b.leave.Raise()
 	<-b.left
@@ -150,7 +158,8 @@ func (b *Bridges) reconcile(ctx context.Context, running *sync.WaitGroup) {
 	}
 }
 
-// state returns the replicated state of a bridge, or an empty state, whose Name is "", if there is no such bridge.
+// state returns the replicated state of a bridge, or an empty state, whose Name is "", if there is
+// no such bridge.
 func (b *Bridges) state(name string) *replica.Bridge {
 	all := b.view.Load().All
 	if i, ok := slices.BinarySearchFunc(all, name, func(s replica.Bridge, name string) int { return strings.Compare(s.Name, name) }); ok {
@@ -159,7 +168,8 @@ func (b *Bridges) state(name string) *replica.Bridge {
 	return &replica.Bridge{}
 }
 
-// order submits one command and waits until it is applied. The command does not queue behind the messages of clients or bridges.
+// order submits one command and waits until it is applied. The command does not queue behind the
+// messages of clients or bridges.
 func (b *Bridges) order(ctx context.Context, cmd replica.Command) (replica.Outcome, error) {
 	outcomes, err := b.cfg.Stream.Order(ctx, fair.Key{}, cmd)
 	if err != nil {

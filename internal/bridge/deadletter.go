@@ -20,8 +20,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// A dead letter is a refused message, stored as a retained message below $foxmq/refused/. These bounds apply to each bridge, so that a
-// remote system that refuses everything cannot fill the store of retained messages.
+// A dead letter is a refused message, stored as a retained message below $foxmq/refused/. These
+// bounds apply to each bridge, so that a remote system that refuses everything cannot fill the
+// store of retained messages.
 const (
 	maxDeadLetters     = 10_000
 	maxDeadLetterBytes = 64 << 20
@@ -39,7 +40,8 @@ type deadLetterUsage struct {
 
 func messageSize(m *replica.Message) int { return len(m.Topic) + len(m.Properties) + len(m.Payload) }
 
-// reserve adds m to the usage and returns true, or returns false if the bridge has no room for another dead letter.
+// reserve adds m to the usage and returns true, or returns false if the bridge has no room for
+// another dead letter.
 func (a *deadLetterUsage) reserve(m *replica.Message) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -56,7 +58,8 @@ func (a *deadLetterUsage) get() (count int, latest string) {
 	return a.count, a.latest
 }
 
-// watchDeadLetters recounts the dead letters every second, since they expire and operators delete them.
+// watchDeadLetters recounts the dead letters every second, since they expire and operators
+// delete them.
 func (o *owner) watchDeadLetters(ctx context.Context) {
 	for more := true; more; more = pace.Sleep(ctx, time.Second) {
 		count, bytes, newest, latest := 0, 0, replica.Retained{}, ""
@@ -78,7 +81,8 @@ func (o *owner) watchDeadLetters(ctx context.Context) {
 	}
 }
 
-// storeDeadLetters stores batch[i] as a dead letter for each i in refused. If that succeeds, it sets outcomes[i] to nil (finished).
+// storeDeadLetters stores batch[i] as a dead letter for each i in refused. If that succeeds, it
+// sets outcomes[i] to nil (finished).
 func (o *owner) storeDeadLetters(ctx context.Context, batch []*connector.Record, outcomes []error, refused []int) (err error) {
 	var commands []replica.Command
 	for _, at := range refused {
@@ -106,22 +110,25 @@ func (o *owner) storeDeadLetters(ctx context.Context, batch []*connector.Record,
 	return cmp.Or(failed, err)
 }
 
-// refuse returns the command that stores an incoming message as a dead letter. The argument `to` is the message as the bridge's rule would
-// have published it.
+// refuse returns the command that stores an incoming message as a dead letter. The argument `to` is
+// the message as the bridge's rule would have published it.
 func (in *inbox) refuse(m *connector.Incoming, to replica.Message, cause error) (*replica.Import, error) {
 	l := deadLetter{Client: in.client, Reason: fmt.Sprintf("%v, received from %.100q", cause, m.Name)}
 	if m.From >= 0 {
 		l.From, l.Topic, l.Name, l.Key = in.plan.In[m.From].From, []byte(m.Topic), []byte(m.Name), []byte(m.Key)
 	}
 	l.Message, to.Topic = to, "-"
-	if l.Cut = in.cfg.Stream.Check(&to) != nil; l.Cut { // still invalid with a valid topic, so keep only the payload's start
+
+	// Still invalid with a valid topic, so keep only the payload's start.
+	if l.Cut = in.cfg.Stream.Check(&to) != nil; l.Cut {
 		l.Message = replica.Message{Topic: l.Message.Topic, Payload: to.Payload[:min(len(to.Payload), maxInvalid)]}
 	}
 	l.Message.Topic = printable(l.Message.Topic)
 	return in.retain(incomingID+rand.Text(), &l)
 }
 
-// retain returns the command that stores a dead letter as a retained message under the given ID. Repeating the command has no effect.
+// retain returns the command that stores a dead letter as a retained message under the given ID.
+// Repeating the command has no effect.
 func (o *owner) retain(id string, l *deadLetter) (*replica.Import, error) {
 	cmd := &replica.Import{Name: o.spec.Name, Term: o.term, IfAbsent: true, Message: replica.Message{
 		Topic: replica.RefusedTopics(o.spec.Name) + id, Expiry: deadLetterSeconds, HasExpiry: true, QoS: 1, Retain: true,
@@ -155,7 +162,8 @@ type Refusals struct {
 	Cursor string    `json:"cursor,omitzero" jsonschema:"pass this as the parameter cursor to get the next page; absent on the last page"`
 }
 
-// Refusals lists a bridge's dead letters. The name "+" lists those of all bridges, including removed ones.
+// Refusals lists a bridge's dead letters. The name "+" lists those of all bridges, including
+// removed ones.
 func (b *Bridges) Refusals(name, cursor string, limit int) (Refusals, error) {
 	var found []replica.Retained
 	err := b.cfg.Node.Do(func(m *replica.Machine) {
@@ -179,10 +187,12 @@ func (b *Bridges) Refusals(name, cursor string, limit int) (Refusals, error) {
 	return page, err
 }
 
-// incomingID is the prefix of the IDs of incoming dead letters. An outgoing dead letter has its connector.RecordID as its ID.
+// incomingID is the prefix of the IDs of incoming dead letters. An outgoing dead letter has its
+// connector.RecordID as its ID.
 const incomingID = "in-"
 
-// The user properties that precede a dead letter's original ones, in this order. replica.RefusedFrom comes before clientProperty.
+// The user properties that precede a dead letter's original ones, in this order.
+// replica.RefusedFrom comes before clientProperty.
 const (
 	reasonProperty  = "foxmq-reason"
 	detailsProperty = "foxmq-details" // absent in dead letters that were stored at machine level 6
@@ -211,7 +221,8 @@ type details struct {
 	Event  string    `json:"event,omitzero"`
 	Ending string    `json:"ending,omitzero"` // the reason of a disconnection
 
-	// Only for incoming messages: the matching rule, and the values for its topic template's placeholders (bytes: they may not be UTF-8).
+	// Only for incoming messages: the matching rule, and the values for its topic template's
+	// placeholders (bytes: they may not be UTF-8).
 	From  string `json:"from,omitzero"`
 	Topic []byte `json:"topic,omitempty"`
 	Name  []byte `json:"name,omitempty"`
@@ -238,7 +249,8 @@ func (l *deadLetter) encode() (payload, properties []byte) {
 	return payload, append(notes, m.Properties...)
 }
 
-// decodeDeadLetter is the inverse of encode. It relies on the order of the properties, since a publisher may use the same names.
+// decodeDeadLetter is the inverse of encode. It relies on the order of the properties, since a
+// publisher may use the same names.
 func decodeDeadLetter(kept *replica.Message) (l deadLetter) {
 	m := &l.Message
 	m.Payload, m.Properties = kept.Payload, kept.Properties

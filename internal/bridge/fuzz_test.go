@@ -9,7 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// FuzzDeadLetter checks that any header of a remote system gives valid MQTT, and that the message is unchanged after it was a dead letter.
+// FuzzDeadLetter checks that any header of a remote system gives valid MQTT, and that the message
+// is unchanged after it was a dead letter.
 func FuzzDeadLetter(f *testing.F) {
 	f.Add("mqtt-expiry", "60", []byte("x"))
 	f.Add("mqtt-qos", "2", []byte("-"))
@@ -21,7 +22,9 @@ func FuzzDeadLetter(f *testing.F) {
 		m := connector.Message{Topic: "t", Payload: payload}
 		m.SetHeaders(func(yield func(string, string) bool) { yield(name, value) })
 		l := deadLetter{Message: replica.Message(m), Reason: printable(value), Client: "c", details: details{Key: []byte(name[:min(len(name), 1000)])}}
-		if odd := decodeDeadLetter(&l.Message); !mqtt.CheckForward(odd.Message.Properties) { // a program may retain anything below $foxmq/
+
+		// A program may retain anything below $foxmq/.
+		if odd := decodeDeadLetter(&l.Message); !mqtt.CheckForward(odd.Message.Properties) {
 			t.Fatalf("%+v is read as %+v", m, odd)
 		}
 		var kept replica.Message

@@ -24,10 +24,12 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// maxInvalid is how many payload bytes a dead letter keeps of an incoming message that is too large or otherwise invalid.
+// maxInvalid is how many payload bytes a dead letter keeps of an incoming message that is too large
+// or otherwise invalid.
 const maxInvalid = 64 << 10
 
-// programReplies matches the topics on which programs that embed a node receive replies to their requests.
+// programReplies matches the topics on which programs that embed a node receive replies to
+// their requests.
 const programReplies = "$foxmq/+/reply"
 
 var (
@@ -35,7 +37,8 @@ var (
 	errNoRoom    = errors.New("the cluster has no room for another retained message")
 )
 
-// inbox publishes the messages that one connection receives from the remote system. It implements connector.Inbox.
+// inbox publishes the messages that one connection receives from the remote system. It
+// implements connector.Inbox.
 type inbox struct {
 	*owner
 	retainedSync
@@ -44,7 +47,8 @@ type inbox struct {
 	dropped  atomic.Uint64
 }
 
-// close waits for the imports (commands that publish received messages) that are being ordered, and prevents further ones.
+// close waits for the imports (commands that publish received messages) that are being ordered, and
+// prevents further ones.
 func (in *inbox) close() {
 	in.ordering.Lock()
 	defer in.ordering.Unlock()
@@ -55,7 +59,8 @@ func (in *inbox) close() {
 	}
 }
 
-// Take implements connector.Inbox. It waits while one of the messages would go to a full queue, or to a bridge at its backlog limit.
+// Take implements connector.Inbox. It waits while one of the messages would go to a full queue, or
+// to a bridge at its backlog limit.
 func (in *inbox) Take(ctx context.Context, messages []connector.Incoming) error {
 	commands := make([]replica.Command, 0, len(messages))
 	for i := range messages {
@@ -70,7 +75,9 @@ func (in *inbox) Take(ctx context.Context, messages []connector.Incoming) error 
 	}
 	for len(commands) > 0 {
 		n := len(commands)
-		for ; in.queueRefuses(commands[:n]); n = (n + 1) / 2 { // the whole batch may exceed the share even of an empty queue
+
+		// The whole batch may exceed the share even of an empty queue.
+		for ; in.queueRefuses(commands[:n]); n = (n + 1) / 2 {
 			if !pace.Sleep(ctx, tick) {
 				return ctx.Err()
 			}
@@ -83,8 +90,9 @@ func (in *inbox) Take(ctx context.Context, messages []connector.Incoming) error 
 	return nil
 }
 
-// order submits imports and waits until they are applied. If the store of retained messages is full, dead letters and copies of the remote
-// broker's retained messages are dropped without an error.
+// order submits imports and waits until they are applied. If the store of retained messages
+// is full, dead letters and copies of the remote broker's retained messages are dropped
+// without an error.
 func (in *inbox) order(ctx context.Context, imports []replica.Command) error {
 	in.ordering.Lock()
 	defer in.ordering.Unlock()
@@ -117,8 +125,9 @@ func (in *inbox) drop(name string, cause error) {
 	}
 }
 
-// queueRefuses reports whether a work queue is too full for one of the imports. It must be checked before ordering: if the state machine
-// refused an import, a later import would move the stored Kafka or Redis offset past it, and the message would be lost.
+// queueRefuses reports whether a work queue is too full for one of the imports. It must be checked
+// before ordering: if the state machine refused an import, a later import would move the stored
+// Kafka or Redis offset past it, and the message would be lost.
 func (in *inbox) queueRefuses(imports []replica.Command) (refuses bool) {
 	_ = in.cfg.Node.Do(func(m *replica.Machine) { // fails only if the node has stopped
 		refuses = m.RefusesImports(imports)
@@ -126,7 +135,8 @@ func (in *inbox) queueRefuses(imports []replica.Command) (refuses bool) {
 	return refuses
 }
 
-// Offsets implements connector.Inbox. It first orders a Tick command, to wait for imports that an earlier connection has submitted.
+// Offsets implements connector.Inbox. It first orders a Tick command, to wait for imports that an
+// earlier connection has submitted.
 func (in *inbox) Offsets(ctx context.Context) (map[string]connector.Offset, error) {
 	if _, err := in.cfg.Stream.Order(ctx, in.submitter(), &replica.Tick{}); err != nil {
 		return nil, err
@@ -137,8 +147,9 @@ func (in *inbox) Offsets(ctx context.Context) (map[string]connector.Offset, erro
 	})
 }
 
-// command returns the import that publishes a received message. If the message is one that the node would refuse from a client, the import
-// stores it as a dead letter instead. The result is nil if the message is to be ignored.
+// command returns the import that publishes a received message. If the message is one that the node
+// would refuse from a client, the import stores it as a dead letter instead. The result is nil if
+// the message is to be ignored.
 func (in *inbox) command(m *connector.Incoming) *replica.Import {
 	cmd := &replica.Import{Name: in.spec.Name, Term: in.term, Message: replica.Message(m.Message)}
 	to := &cmd.Message
@@ -167,7 +178,10 @@ func (in *inbox) command(m *connector.Incoming) *replica.Import {
 			in.drop(to.Topic, fmt.Errorf("%w; %w", invalid, err))
 			return nil
 		}
-		if m.Stored { // a remote retained message arrives again after every outage, so its dead letter needs a stable ID
+
+		// A remote retained message arrives again after every outage, so its dead letter needs a
+		// stable ID.
+		if m.Stored {
 			sum := sha256.Sum256(append([]byte(m.Topic+"\x00"), m.Payload...))
 			cmd.Message.Topic = fmt.Sprintf("%s%s%x", replica.RefusedTopics(in.spec.Name), incomingID, sum[:13])
 		}
@@ -176,6 +190,7 @@ func (in *inbox) command(m *connector.Incoming) *replica.Import {
 	return cmd
 }
 
-// submitter returns the key under which the fair scheduler queues this owner's imports, as if they came from one client. The key's number
-// counts down from the maximum, so that it differs from the numbers of real clients.
+// submitter returns the key under which the fair scheduler queues this owner's imports, as if they
+// came from one client. The key's number counts down from the maximum, so that it differs from the
+// numbers of real clients.
 func (o *owner) submitter() fair.Key { return fair.Key{Client: math.MaxUint64 - o.term} }

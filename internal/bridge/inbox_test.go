@@ -88,7 +88,8 @@ func TestAMessageWithoutRoomStopsNoOther(t *testing.T) {
 	}
 }
 
-// worked is a cluster whose queue "q" is empty again after each batch, as if a worker took its messages.
+// worked is a cluster whose queue "q" is empty again after each batch, as if a worker took
+// its messages.
 type worked struct {
 	*cramped
 	imported []string
@@ -104,7 +105,8 @@ func (w *worked) Order(ctx context.Context, from fair.Key, commands ...replica.C
 	return outcomes, err
 }
 
-// Redis and Kafka hand over hundreds of messages at once, whatever their size, and the same ones after every reconnect.
+// Redis and Kafka hand over hundreds of messages at once, whatever their size, and the same ones
+// after every reconnect.
 func TestBatchThatExceedsAQueuesShareArrivesInParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limits := replica.DefaultLimits

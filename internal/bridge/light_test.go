@@ -36,7 +36,8 @@ func TestLightBuildLeavesOutTheClients(t *testing.T) {
 		unfit  = `cannot take the bridge.*no `
 		bridge = "[[bridge]]\nname = 'b'\nout = [{ filter = '#', to = 'all' }]\n"
 	)
-	// A bridge is valid on a light node exactly if it is on the others, since every node enforces its limit.
+	// A bridge is valid on a light node exactly if it is on the others, since every node enforces
+	// its limit.
 	for _, c := range []struct {
 		file, text, want string
 		valid            bool

@@ -14,13 +14,15 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Admit reports whether a client's message may be ordered: not if it loops or a backlog is full. code is the client's reason code.
+// Admit reports whether a client's message may be ordered: not if it loops or a backlog is full.
+// code is the client's reason code.
 func (b *Bridges) Admit(m *replica.Message) (code mqtt.ReasonCode, order bool) {
 	if len(*b.runners.Load()) == 0 {
 		return mqtt.Success, true
 	}
 	switch via := connector.Route(m.Properties, connector.ViaMark); {
-	case slices.Contains(via, b.cfg.Cluster): // the message came from this cluster and has looped back: acknowledge and drop it
+	case slices.Contains(via, b.cfg.Cluster):
+		// The message came from this cluster and has looped back: acknowledge and drop it.
 		return mqtt.Success, false
 	case len(via) >= connector.MaxRoute: // too many hops; the sending bridge stores it as a dead letter
 		return mqtt.NotAuthorized, false
@@ -30,8 +32,8 @@ func (b *Bridges) Admit(m *replica.Message) (code mqtt.ReasonCode, order bool) {
 	return mqtt.Success, true
 }
 
-// Greet returns the CONNACK properties that tell another cluster's bridge this cluster's ID. That bridge adds the ID to the messages that
-// it receives from here, to prevent loops.
+// Greet returns the CONNACK properties that tell another cluster's bridge this cluster's ID. That
+// bridge adds the ID to the messages that it receives from here, to prevent loops.
 func (b *Bridges) Greet(clientID string) mqtt.UserProperties {
 	if connector.ClusterOf(clientID) == "" {
 		return nil
@@ -39,7 +41,8 @@ func (b *Bridges) Greet(clientID string) mqtt.UserProperties {
 	return mqtt.UserProperties(nil).Add(connector.ClusterProperty, b.cfg.Cluster)
 }
 
-// refuses reports whether a bridge that sends the topic is refusing publishers because its backlog is at the limit.
+// refuses reports whether a bridge that sends the topic is refusing publishers because its backlog
+// is at the limit.
 func (b *Bridges) refuses(topic string, except *runner) bool {
 	return slices.ContainsFunc(*b.runners.Load(), func(r *runner) bool { return r.refusing.Load() && r != except && r.plan.Match(topic) != nil })
 }
@@ -52,7 +55,8 @@ func (b *Bridges) backlog(s *replica.Bridge) int64 {
 	return b.cfg.History.Bytes(s.Position)
 }
 
-// watchBacklog enforces the backlog limit and logs skipped parts of the stream. It runs on every node, since a bridge may have no owner.
+// watchBacklog enforces the backlog limit and logs skipped parts of the stream. It runs on every
+// node, since a bridge may have no owner.
 func (r *runner) watchBacklog(ctx context.Context) {
 	limit, lost, warned := r.plan.Limit.Bytes(), r.state().Lost, false
 	for r.spec.Sends && pace.Sleep(ctx, tick) {
@@ -77,7 +81,8 @@ func (r *runner) watchBacklog(ctx context.Context) {
 	}
 }
 
-// watchGaps moves the bridge past a part of the stream that no member has, as after a restore. Otherwise no node could run the bridge.
+// watchGaps moves the bridge past a part of the stream that no member has, as after a restore.
+// Otherwise no node could run the bridge.
 func (r *runner) watchGaps(ctx context.Context) {
 	for r.spec.Sends && pace.Sleep(ctx, time.Second) {
 		if s := r.state(); s.Term == 0 {
@@ -88,7 +93,8 @@ func (r *runner) watchGaps(ctx context.Context) {
 	}
 }
 
-// gapEnd returns the first index, at or after from, that some member has or may still get. It returns from unless all members answer.
+// gapEnd returns the first index, at or after from, that some member has or may still get. It
+// returns from unless all members answer.
 func (r *runner) gapEnd(ctx context.Context, from uint64) uint64 {
 	to := r.available(from)
 	if to == from {
@@ -107,8 +113,9 @@ func (r *runner) gapEnd(ctx context.Context, from uint64) uint64 {
 	return to
 }
 
-// available returns the first stream index, at or after position, that this node's history has or that the stream has yet to reach.
-// While this node may still fetch anything from position on, it returns position, so that nothing is skipped.
+// available returns the first stream index, at or after position, that this node's history has or
+// that the stream has yet to reach. While this node may still fetch anything from position on, it
+// returns position, so that nothing is skipped.
 func (r *runner) available(position uint64) uint64 {
 	if r.cfg.History.Fetching(position) {
 		return position

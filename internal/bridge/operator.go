@@ -31,7 +31,8 @@ type Applied struct {
 	Removed   []string `json:"removed"`
 }
 
-// Apply replaces the cluster's bridges with the given ones. It fails if that would remove a bridge, unless remove is set.
+// Apply replaces the cluster's bridges with the given ones. It fails if that would remove a bridge,
+// unless remove is set.
 func (b *Bridges) Apply(ctx context.Context, plans []*spec.Plan, remove bool) (Applied, error) {
 	if err := b.catchUp(ctx); err != nil {
 		return Applied{}, err
@@ -59,7 +60,8 @@ func (b *Bridges) Apply(ctx context.Context, plans []*spec.Plan, remove bool) (A
 	return a, err
 }
 
-// catchUp waits until this node has applied everything ordered before the call. It fails if the machine level is too low for bridges.
+// catchUp waits until this node has applied everything ordered before the call. It fails if the
+// machine level is too low for bridges.
 func (b *Bridges) catchUp(ctx context.Context) error {
 	supported := false
 	_, err := b.order(ctx, &replica.Tick{})

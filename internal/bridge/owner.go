@@ -30,7 +30,8 @@ var (
 	errPaused  = errors.New("the bridge is paused")
 )
 
-// owner runs a bridge for one term: from this node's claim of the bridge until it gives the bridge up or loses it.
+// owner runs a bridge for one term: from this node's claim of the bridge until it gives the bridge
+// up or loses it.
 type owner struct {
 	*runner
 	term        uint64
@@ -61,14 +62,16 @@ func (r *runner) newOwner(s *replica.Bridge, claimed time.Time) *owner {
 	return o
 }
 
-// leased reports whether the lease is valid, so this node may send. It also checks the wall clock: a suspend stops the monotonic one.
+// leased reports whether the lease is valid, so this node may send. It also checks the wall clock:
+// a suspend stops the monotonic one.
 func (o *owner) leased() bool {
 	at := *o.renewed.Load()
 	return time.Since(at) < o.lease && time.Since(at.Round(0)) < o.lease && o.state().Term == o.term
 }
 
-// run runs the bridge until the term is over or ctx ends, and returns why the term is over (nil if ctx has ended). Before it returns, it
-// submits a command that gives the bridge up. That uses the context `alive`, which must therefore outlive ctx.
+// run runs the bridge until the term is over or ctx ends, and returns why the term is over (nil if
+// ctx has ended). Before it returns, it submits a command that gives the bridge up. That uses the
+// context `alive`, which must therefore outlive ctx.
 func (o *owner) run(ctx, alive context.Context) error {
 	group, working := errgroup.WithContext(ctx)
 	group.Go(func() error { return o.renew(working) })
@@ -86,9 +89,11 @@ func (o *owner) run(ctx, alive context.Context) error {
 	return err
 }
 
-// renew submits Advance commands, which store the bridge's position and renew the lease. It does so when records have been finished or the
-// lease is due, not whenever the position moves: each Advance is itself in the stream, and so moves the position again. If renewals keep
-// taking longer than the lease lasts, the node could never send, so renew returns errSlow and the node gives the bridge up.
+// renew submits Advance commands, which store the bridge's position and renew the lease. It does so
+// when records have been finished or the lease is due, not whenever the position moves: each
+// Advance is itself in the stream, and so moves the position again. If renewals keep taking longer
+// than the lease lasts, the node could never send, so renew returns errSlow and the node gives the
+// bridge up.
 func (o *owner) renew(ctx context.Context) error {
 	var reported uint64
 	late := 0 // renewals in a row that were applied only after the lease they granted had expired
@@ -118,13 +123,15 @@ func (o *owner) renew(ctx context.Context) error {
 	return nil
 }
 
-// farApart reports whether the stored position (ordered) is so far behind the real one (reached) that it must be updated although no record
-// was finished. Otherwise messages on other topics would count as backlog, and bring an idle bridge to its limit.
+// farApart reports whether the stored position (ordered) is so far behind the real one (reached)
+// that it must be updated although no record was finished. Otherwise messages on other topics would
+// count as backlog, and bring an idle bridge to its limit.
 func (o *owner) farApart(ordered, reached uint64) bool {
 	return reached-ordered > idleStride || o.cfg.History.Bytes(ordered)-o.cfg.History.Bytes(reached) > o.plan.Limit.Bytes()/16
 }
 
-// connect keeps a connection to the remote system. It returns an error if this node can no longer read a secret.
+// connect keeps a connection to the remote system. It returns an error if this node can no longer
+// read a secret.
 func (o *owner) connect(ctx, alive context.Context) error {
 	for await(ctx, func() bool { return o.leased() && !o.state().Paused && time.Now().After(o.notBefore) }) {
 		current, stop := o.untilSecretsChange(ctx)
@@ -149,8 +156,8 @@ func (o *owner) connect(ctx, alive context.Context) error {
 	return nil
 }
 
-// exchange sends and receives until the connection fails, the bridge is paused or ctx ends. Batches in flight then get a grace period to
-// finish, so that they need not be repeated.
+// exchange sends and receives until the connection fails, the bridge is paused or ctx ends. Batches
+// in flight then get a grace period to finish, so that they need not be repeated.
 func (o *owner) exchange(ctx, alive context.Context, conn connector.Conn) error {
 	var receiving sync.WaitGroup
 	defer receiving.Wait()
@@ -186,8 +193,9 @@ func (o *owner) Set(ctx context.Context, text string) error {
 // errNewSecrets wraps errPaused, so that the reconnection does not count as a failure.
 var errNewSecrets = fmt.Errorf("%w to read its secrets again", errPaused)
 
-// untilSecretsChange returns a context that ends when the bridge's secret or certificate files change. Files that are not usable yet, such
-// as a certificate whose key has not been written, do not end it.
+// untilSecretsChange returns a context that ends when the bridge's secret or certificate files
+// change. Files that are not usable yet, such as a certificate whose key has not been written, do
+// not end it.
 func (o *owner) untilSecretsChange(ctx context.Context) (context.Context, func()) {
 	ctx, end := context.WithCancelCause(ctx)
 	loaded := connector.Fingerprint(o.cfg.SecretsDir, o.plan.Connector)

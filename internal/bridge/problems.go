@@ -27,7 +27,8 @@ func (p *problem) get() string {
 	return text
 }
 
-// set records the error; nil clears it. If the problem has just begun or ended, it logs the message for that.
+// set records the error; nil clears it. If the problem has just begun or ended, it logs the message
+// for that.
 func (p *problem) set(err error, log *zap.Logger, begun, ended string) {
 	text := ""
 	if err != nil {
@@ -40,10 +41,12 @@ func (p *problem) set(err error, log *zap.Logger, begun, ended string) {
 	}
 }
 
-// printable shortens a text from a remote system, and makes it safe for a terminal and for an MQTT property.
+// printable shortens a text from a remote system, and makes it safe for a terminal and for an
+// MQTT property.
 func printable(text string) string { return Printable(text, 400) }
 
-// Printable cuts a text to the given number of characters, and replaces those that are not printable by spaces.
+// Printable cuts a text to the given number of characters, and replaces those that are not
+// printable by spaces.
 func Printable(text string, most int) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
@@ -53,13 +56,15 @@ func Printable(text string, most int) string {
 	}, fmt.Sprintf("%.*s", most, text))
 }
 
-// partialProblems are the ongoing errors of single filters, topics or keys. It is safe for concurrent use.
+// partialProblems are the ongoing errors of single filters, topics or keys. It is safe for
+// concurrent use.
 type partialProblems struct {
 	mu     sync.Mutex
 	causes map[string]string // by subject
 }
 
-// set records the error of a subject (a filter, topic or key); nil clears it. It reports whether the problem has just begun or ended.
+// set records the error of a subject (a filter, topic or key); nil clears it. It reports whether
+// the problem has just begun or ended.
 func (p *partialProblems) set(subject string, cause error) (changed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -72,7 +77,8 @@ func (p *partialProblems) set(subject string, cause error) (changed bool) {
 	return len(p.causes) != before
 }
 
-// summary returns the problem of the whole bridge, if there is one, followed by the first few partial problems.
+// summary returns the problem of the whole bridge, if there is one, followed by the first few
+// partial problems.
 func (p *partialProblems) summary(problem string) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -97,7 +103,8 @@ func (o *owner) ReportProblem(subject string, cause error) {
 	}
 }
 
-// lossShown is how long the status shows that the remote system deleted unread records. Meanwhile repeats for a subject are not logged.
+// lossShown is how long the status shows that the remote system deleted unread records. Meanwhile
+// repeats for a subject are not logged.
 const lossShown = 10 * time.Minute
 
 // ReportLoss implements spec.Owner.
@@ -112,8 +119,9 @@ func (o *owner) ReportLoss(subject string, count uint64) {
 	}
 }
 
-// Redact truncates an error text where a quotation begins. It serves users who may not see payloads, since the remote system may quote a
-// message in its error. A quotation begins with a double quote or, in errors of Redis, with "with args beginning with".
+// Redact truncates an error text where a quotation begins. It serves users who may not see
+// payloads, since the remote system may quote a message in its error. A quotation begins with a
+// double quote or, in errors of Redis, with "with args beginning with".
 func Redact(text string) string {
 	for _, quotation := range []string{`"`, "with args beginning with"} {
 		if before, _, found := strings.Cut(text, quotation); found {

@@ -24,7 +24,8 @@ type cursor struct {
 	reader *history.Reader
 }
 
-// scan waits until the history has the index `from`, calls f with the entries from there on, and returns the next index to read.
+// scan waits until the history has the index `from`, calls f with the entries from there on, and
+// returns the next index to read.
 func (c *cursor) scan(ctx context.Context, from uint64, f func(index uint64, e *leaf.Entry)) (next uint64, err error) {
 	if c.reader == nil || c.reader.Index() != from {
 		c.reader = c.store.Read(from)
@@ -35,8 +36,8 @@ func (c *cursor) scan(ctx context.Context, from uint64, f func(index uint64, e *
 	return c.reader.Index(), err
 }
 
-// read fills the window (the records that wait to be sent) from the history. It runs without a connection too, so the position moves past
-// entries with nothing to send.
+// read fills the window (the records that wait to be sent) from the history. It runs without a
+// connection too, so the position moves past entries with nothing to send.
 func (o *owner) read(ctx context.Context) error {
 	c := cursor{store: o.cfg.History}
 	for ctx.Err() == nil {
@@ -55,7 +56,8 @@ func (o *owner) read(ctx context.Context) error {
 			o.window.add(records, next)
 		case s.Position > from:
 			o.window.skip(connector.RecordID{Index: s.Position})
-		case unfinished < from && o.window.delayed(): // a failing key before a gap must not hold back the other keys after it
+		case unfinished < from && o.window.delayed():
+			// A failing key before a gap must not hold back the other keys after it.
 			o.window.passGap(from, o.gapEnd(ctx, from))
 			pace.Sleep(ctx, time.Second)
 		case unfinished < from: // send all that comes before a gap, so that only the gap is skipped
@@ -67,7 +69,8 @@ func (o *owner) read(ctx context.Context) error {
 	return nil
 }
 
-// count counts the records that do not fit into the window, so that the status can say how far the bridge is behind.
+// count counts the records that do not fit into the window, so that the status can say how far the
+// bridge is behind.
 func (o *owner) count(ctx context.Context) {
 	c := cursor{store: o.cfg.History}
 	var found []uint64
@@ -86,13 +89,16 @@ func (o *owner) count(ctx context.Context) {
 				}
 			}
 		})
-		if o.window.countBeyond(found, next); err != nil || next > o.cfg.History.Last() { // owner.read will report any error
+
+		// owner.read will report any error.
+		if o.window.countBeyond(found, next); err != nil || next > o.cfg.History.Last() {
 			pace.Sleep(ctx, tick)
 		}
 	}
 }
 
-// clientEvents maps the kinds of client events to the event names and disconnect reasons that the EMQX broker uses.
+// clientEvents maps the kinds of client events to the event names and disconnect reasons that the
+// EMQX broker uses.
 var clientEvents = map[leaf.Kind]struct{ name, reason string }{
 	leaf.Connected:  {connector.Connected, ""},
 	leaf.Ended:      {connector.Disconnected, "closed"},
@@ -112,16 +118,20 @@ func (o *owner) wants(item *leaf.Item) (*spec.Out, bool) {
 	return rule, rule != nil && !refusedTwice(item)
 }
 
-// refusedTwice reports whether a message is a dead letter of a dead letter. If bridges sent these, two could create new ones forever.
+// refusedTwice reports whether a message is a dead letter of a dead letter. If bridges sent these,
+// two could create new ones forever.
 func refusedTwice(item *leaf.Item) bool {
 	if !strings.HasPrefix(item.Topic, replica.RefusedPrefix) {
 		return false
 	}
-	from := mqtt.UserProperties(history.Message(item).Properties).Get(replica.RefusedFrom) // the first match is the bridge's
+
+	// The first match is the bridge's.
+	from := mqtt.UserProperties(history.Message(item).Properties).Get(replica.RefusedFrom)
 	return strings.HasPrefix(from, replica.RefusedPrefix)
 }
 
-// appendRecords appends the records that the bridge sends for one entry of the stream, sorted by RecordID.Number.
+// appendRecords appends the records that the bridge sends for one entry of the stream, sorted
+// by RecordID.Number.
 func (o *owner) appendRecords(records []*connector.Record, index uint64, e *leaf.Entry) []*connector.Record {
 	first := len(records)
 	for i := range e.Items {
@@ -136,12 +146,17 @@ func (o *owner) appendRecords(records []*connector.Record, index uint64, e *leaf
 		}
 		if rule == nil {
 			event := clientEvents[item.Kind]
-			r.Event, r.Reason, r.ID.Number = event.name, event.reason, uint32(len(e.Items)+i) // higher than any message's number
+
+			// Higher than any message's number.
+			r.Event, r.Reason, r.ID.Number = event.name, event.reason, uint32(len(e.Items)+i)
 			r.Target = o.plan.EventsTo
 		} else {
 			r.Message = connector.Message(*history.Message(item))
-			r.Properties = replica.WithoutInstructions(r.Properties) // earlier releases stored them, and another cluster would obey them
-			// Another cluster's bridge cannot name its cluster in a property if it uses MQTT 3.1.1, so take the name from its client ID.
+
+			// Earlier releases stored them, and another cluster would obey them.
+			r.Properties = replica.WithoutInstructions(r.Properties)
+			// Another cluster's bridge cannot name its cluster in a property if it uses MQTT 3.1.1,
+			// so take the name from its client ID.
 			r.Properties = connector.Fetched(r.Properties, connector.ClusterOf(item.ClientID))
 			r.QoS, r.Target = rule.QoSOf(item.QoS), rule.Map(spec.Fields{Topic: item.Topic, Client: item.ClientID})
 			r.Retain = rule.RetainOf(r.Retain)

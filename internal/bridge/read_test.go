@@ -12,7 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
-// Earlier releases store instructions as ordinary properties. Another cluster would obey them, or refuse the message again and again.
+// Earlier releases store instructions as ordinary properties. Another cluster would obey them, or
+// refuse the message again and again.
 func TestStoredInstructionsAreNotForwarded(t *testing.T) {
 	const config = `bridge = [{ name = "b", out = [{ filter = "#" }], mqtt.url = "mqtt://localhost" }]`
 	spec := replica.BridgeSpec{Name: "b", Config: config, Sends: true, Filters: []string{"#"}}

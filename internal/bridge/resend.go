@@ -32,8 +32,9 @@ type Resent struct {
 	Reason string `json:"reason,omitzero" jsonschema:"why the first of the kept messages was not sent"`
 }
 
-// Resend sends a dead letter again. The ID "+" selects all dead letters of the bridge, oldest first. Incoming ones are published on the
-// topic `to`; if that is empty, the bridge's present rules choose the topic.
+// Resend sends a dead letter again. The ID "+" selects all dead letters of the bridge, oldest
+// first. Incoming ones are published on the topic `to`; if that is empty, the bridge's present
+// rules choose the topic.
 func (b *Bridges) Resend(ctx context.Context, name, id, to string) (done Resent, err error) {
 	var found []replica.Retained
 	var current uint64
@@ -85,7 +86,8 @@ func (r *Resent) keep(id, reason string) {
 	r.Kept, r.Reason = r.Kept+1, cmp.Or(r.Reason, id+": "+reason)
 }
 
-// checkResend returns an error if the bridge would drop an outgoing dead letter once it is back in the stream.
+// checkResend returns an error if the bridge would drop an outgoing dead letter once it is back in
+// the stream.
 func (b *Bridges) checkResend(p *spec.Plan, l *deadLetter, id string, backlog int64) error {
 	if p == nil {
 		return errors.New("the message's bridge was removed; configure a bridge of the same name")
@@ -119,9 +121,10 @@ func (b *Bridges) republish(p *spec.Plan, l *deadLetter, to string) (m replica.M
 	return m, b.cfg.Stream.Check(&m)
 }
 
-// unwrap undoes the wrapping of Resend, which puts an outgoing dead letter back into the stream under a special topic. If the dead letter is
-// this bridge's, it returns the original message and time. If it is another bridge's, it returns an item marked Erased, which callers skip.
-// It returns other items unchanged.
+// unwrap undoes the wrapping of Resend, which puts an outgoing dead letter back into the stream
+// under a special topic. If the dead letter is this bridge's, it returns the original message and
+// time. If it is another bridge's, it returns an item marked Erased, which callers skip. It returns
+// other items unchanged.
 func (o *owner) unwrap(item *leaf.Item, at int64) (*leaf.Item, int64) {
 	name, resent := strings.CutPrefix(item.Topic, replica.ResendPrefix)
 	if !resent {

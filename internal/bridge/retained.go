@@ -21,13 +21,22 @@ const (
 
 var seed = maphash.MakeSeed()
 
-// retainedSync tracks how a new connection brings our copies of the remote broker's retained messages up to date. inbox.ordering guards it.
+// retainedSync tracks how a new connection brings our copies of the remote broker's retained
+// messages up to date. inbox.ordering guards it.
 type retainedSync struct {
-	began     uint64          // the stream index at the last Begin; 0 while the machine level is below level.Shares
-	inStepAt  uint64          // the last index at which our copies of the remote retained messages were current, as of the first Begin
-	position  uint64          // the bridge's position at the first Begin
-	confirmed map[uint64]bool // hashes of local topics whose remote retained message has arrived; nil after Finish or if too many
-	inStep    bool            // Finish has recorded that both brokers have the same retained messages
+	began uint64 // the stream index at the last Begin; 0 while the machine level is below level.Shares
+
+	// The last index at which our copies of the remote retained messages were current, as of the
+	// first Begin.
+	inStepAt uint64
+
+	position uint64 // the bridge's position at the first Begin
+
+	// Hashes of local topics whose remote retained message has arrived; nil after Finish or if
+	// too many.
+	confirmed map[uint64]bool
+
+	inStep bool // Finish has recorded that both brokers have the same retained messages
 }
 
 // Begin implements connector.Mirror.
@@ -49,8 +58,9 @@ func (in *inbox) Begin() bool {
 // Retains implements connector.Mirror.
 func (in *inbox) Retains(from int) bool { return in.plan.In[from].RetainOf(true) }
 
-// setCondition sets the condition under which cmd, the import of a remote retained message, takes effect. It returns false if the message
-// must be ignored. The argument `returns` says that the message has been in this cluster before.
+// setCondition sets the condition under which cmd, the import of a remote retained message, takes
+// effect. It returns false if the message must be ignored. The argument `returns` says that the
+// message has been in this cluster before.
 func (in *inbox) setCondition(cmd *replica.Import, m *connector.Incoming, returns bool) bool {
 	in.ordering.Lock()
 	defer in.ordering.Unlock()
@@ -65,7 +75,9 @@ func (in *inbox) setCondition(cmd *replica.Import, m *connector.Incoming, return
 	case in.began == 0:
 		cmd.IfAbsent = true
 		return !returns
-	case returns: // the remote value came from us, but we may have imported an older remote value since; replace only such an import
+	case returns:
+		// The remote value came from us, but we may have imported an older remote value since;
+		// replace only such an import.
 		cmd.Refresh, cmd.Since = replica.OwnOnly, math.MaxUint64
 	case out != nil && out.RetainOf(true) && out.Map(spec.Fields{Topic: cmd.Message.Topic}) == m.Topic:
 		cmd.Refresh, cmd.Since = replica.TwoWay, min(in.inStepAt, in.position)
@@ -106,7 +118,8 @@ func (in *inbox) Unconfirmed() (names []string) {
 	return names
 }
 
-// localTopic returns the local topic for a remote topic. It returns "" if no rule matches, or if the rule is a shared subscription.
+// localTopic returns the local topic for a remote topic. It returns "" if no rule matches, or if
+// the rule is a shared subscription.
 func (in *inbox) localTopic(name string) string {
 	for i := range in.plan.In {
 		if group, filter, _ := topic.Parse(in.plan.In[i].From); topic.ValidName(name) && topic.Match(filter, name) {
@@ -119,7 +132,8 @@ func (in *inbox) localTopic(name string) string {
 	return ""
 }
 
-// remoteTopics is the inverse of localTopic, for rules without wildcards and rules that only change a prefix.
+// remoteTopics is the inverse of localTopic, for rules without wildcards and rules that only change
+// a prefix.
 func (in *inbox) remoteTopics(ours string) (names []string) {
 	for i := range in.plan.In {
 		name := in.plan.In[i].From

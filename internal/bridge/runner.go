@@ -16,7 +16,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// runner represents one configuration of a bridge on this node, whether the node owns the bridge or not.
+// runner represents one configuration of a bridge on this node, whether the node owns the bridge
+// or not.
 type runner struct {
 	bridges *Bridges
 	cfg     *Config
@@ -50,8 +51,9 @@ func (r *runner) steer(ctx context.Context, cmd replica.SteerBridge) bool {
 	return outcome == replica.Applied
 }
 
-// run claims the bridge for this node whenever no node owns it, until ctx ends. The context `alive` outlives ctx and ends when the node
-// stops ordering commands, so that an owner can still give the bridge up after ctx has ended.
+// run claims the bridge for this node whenever no node owns it, until ctx ends. The context `alive`
+// outlives ctx and ends when the node stops ordering commands, so that an owner can still give the
+// bridge up after ctx has ended.
 func (r *runner) run(ctx, alive context.Context) {
 	defer close(r.done)
 	if !await(ctx, r.bridges.ready) { // until then the node may be replaying old states from its log
@@ -77,7 +79,8 @@ func (r *runner) run(ctx, alive context.Context) {
 	}
 }
 
-// checkFit returns why this node cannot run the bridge, or nil. A later gap is no reason once this node has given up fetching it.
+// checkFit returns why this node cannot run the bridge, or nil. A later gap is no reason once this
+// node has given up fetching it.
 func (r *runner) checkFit() error {
 	s := r.state()
 	if s.Sends && (r.cfg.History.Fetching(s.Position) || r.available(s.Position) > s.Position) && r.state().Position == s.Position {
@@ -94,14 +97,16 @@ func (r *runner) reportFit(err error) {
 	r.unfit.set(err, r.log, "this node cannot take the bridge", "this node can take the bridge now")
 }
 
-// claimDelay returns how long this node waits before it claims the bridge. It varies by node and bridge, to spread bridges over nodes.
+// claimDelay returns how long this node waits before it claims the bridge. It varies by node and
+// bridge, to spread bridges over nodes.
 func (r *runner) claimDelay() time.Duration {
 	members := r.cfg.Members.Numbers()
 	rank := crc32.ChecksumIEEE([]byte(r.spec.Name)) + uint32(slices.Index(members, r.cfg.Members.Self()))
 	return 2 * tick * time.Duration(rank%uint32(len(members)))
 }
 
-// claim tries to make this node the bridge's owner. If that succeeds, it runs the bridge until the node gives it up or loses it.
+// claim tries to make this node the bridge's owner. If that succeeds, it runs the bridge until the
+// node gives it up or loses it.
 func (r *runner) claim(ctx, alive context.Context) {
 	s, submitted := r.state(), time.Now()
 	if s.Term != 0 || r.checkFit() != nil || !r.steer(ctx, replica.SteerBridge{Action: replica.Claim, Index: s.Position}) {

@@ -14,10 +14,12 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// stableAfter is how long a connection must last before the bridge counts as working. Sending may succeed while receiving fails.
+// stableAfter is how long a connection must last before the bridge counts as working. Sending may
+// succeed while receiving fails.
 const stableAfter = time.Second
 
-// send sends batches until the connection fails, the bridge is paused or ctx ends. A batch in flight goes on until `finishing` ends.
+// send sends batches until the connection fails, the bridge is paused or ctx ends. A batch in
+// flight goes on until `finishing` ends.
 func (o *owner) send(ctx, finishing context.Context, conn connector.Conn) error {
 	o.resume(conn.Committed())
 	o.committed, o.health.healthy = o.loadTargetPositions(conn), false
@@ -51,15 +53,17 @@ func (o *owner) send(ctx, finishing context.Context, conn connector.Conn) error 
 	return ctx.Err()
 }
 
-// delayIfAsked pauses all traffic to the remote system if err is a connector.Wait, by which that system asks for a pause.
+// delayIfAsked pauses all traffic to the remote system if err is a connector.Wait, by which that
+// system asks for a pause.
 func (o *owner) delayIfAsked(err error) {
 	if w, ok := errors.AsType[*connector.Wait](err); ok && w.For > time.Until(o.notBefore) {
 		o.notBefore = time.Now().Add(w.For)
 	}
 }
 
-// resume skips all records up to the last one that the remote system has committed, if that record is in this node's stream. It compares
-// the event ID too, because indexes are reused after a restore, or after all machines have lost power.
+// resume skips all records up to the last one that the remote system has committed, if that record
+// is in this node's stream. It compares the event ID too, because indexes are reused after a
+// restore, or after all machines have lost power.
 func (o *owner) resume(committed connector.RecordID) {
 	if e, err := o.cfg.History.Entry(committed.Index); err == nil && e.Event == committed.Event {
 		committed.Number++
@@ -67,8 +71,8 @@ func (o *owner) resume(committed connector.RecordID) {
 	}
 }
 
-// sendBatch sends a batch, makes dead letters of refused records, and passes the outcomes to the window, which holds the unfinished
-// records. It returns the connection's error.
+// sendBatch sends a batch, makes dead letters of refused records, and passes the outcomes to the
+// window, which holds the unfinished records. It returns the connection's error.
 func (o *owner) sendBatch(ctx context.Context, conn connector.Conn, batch []*connector.Record) error {
 	outcomes := make([]error, len(batch))
 	defer func() { o.window.complete(time.Now(), outcomes) }()
@@ -120,8 +124,9 @@ func (o *owner) sendBatch(ctx context.Context, conn connector.Conn, batch []*con
 	return err
 }
 
-// sendable returns the records to send, with their remaining expiry interval, and their indexes in the batch. It leaves out committed and
-// erased records. Expired messages are left out for MQTT brokers and Redis workers [MQTT-3.3.2-5], but other systems get them.
+// sendable returns the records to send, with their remaining expiry interval, and their indexes in
+// the batch. It leaves out committed and erased records. Expired messages are left out for MQTT
+// brokers and Redis workers [MQTT-3.3.2-5], but other systems get them.
 func (o *owner) sendable(batch []*connector.Record) (records []connector.Record, inBatch []int) {
 	records, inBatch = make([]connector.Record, 0, len(batch)), make([]int, 0, len(batch))
 	for i := range batch {
@@ -143,10 +148,12 @@ func (o *owner) sendable(batch []*connector.Record) (records []connector.Record,
 	return records, inBatch
 }
 
-// targetPositions maps a target (a Kafka topic or Redis stream) to its last committed record, for targets ahead of the bridge's position.
+// targetPositions maps a target (a Kafka topic or Redis stream) to its last committed record, for
+// targets ahead of the bridge's position.
 type targetPositions map[string]connector.RecordID
 
-// loadTargetPositions returns a connection's positions per target, without those that are not in this node's stream.
+// loadTargetPositions returns a connection's positions per target, without those that are not in
+// this node's stream.
 func (o *owner) loadTargetPositions(conn connector.Conn) (positions targetPositions) {
 	if committer, ok := conn.(connector.PartialCommitter); ok {
 		positions = committer.TargetPositions()
@@ -164,7 +171,8 @@ func (a targetPositions) has(r *connector.Record) bool {
 	return ok && !before(last, r.ID)
 }
 
-// commitPosition returns the position to commit with a batch: its last record's ID, or zero if an earlier record or gap remains.
+// commitPosition returns the position to commit with a batch: its last record's ID, or zero if an
+// earlier record or gap remains.
 func (w *window) commitPosition(batch []connector.Record) (last connector.RecordID) {
 	for i := range batch {
 		if before(last, batch[i].ID) {
@@ -180,8 +188,9 @@ func (w *window) commitPosition(batch []connector.Record) (last connector.Record
 	return last
 }
 
-// blocksBridge reports whether a failing record is about to stop the whole bridge. Later records have been delivered, but the bridge's
-// position cannot move past this one, so the window or the backlog is filling up.
+// blocksBridge reports whether a failing record is about to stop the whole bridge. Later records
+// have been delivered, but the bridge's position cannot move past this one, so the window or the
+// backlog is filling up.
 func (o *owner) blocksBridge(r *connector.Record) bool {
 	if last := o.health.last; !o.plan.Traits.Commits || last == nil || !before(r.ID, last.ID) {
 		return false

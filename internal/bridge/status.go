@@ -10,7 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// Status is what one node knows about a bridge. The counters begin with the node's start or the bridge's last change.
+// Status is what one node knows about a bridge. The counters begin with the node's start or the
+// bridge's last change.
 type Status struct {
 	Name      string `json:"name"`
 	Owned     bool   `json:"owned"` // some node owns the bridge
@@ -20,12 +21,14 @@ type Status struct {
 	LostFirst uint64 `json:"skipped_first"` // LostFirst to LostLast is the latest range of skipped indexes
 	LostLast  uint64 `json:"skipped_last"`
 
-	Available uint64 `json:"available"` // the first index at or after Place that this node's history has or may still fetch
-	Bytes     int64  `json:"backlog_bytes"`
-	Limit     int64  `json:"limit_bytes"`
-	Refusing  bool   `json:"refusing"`
-	Unfit     bool   `json:"unfit"`
-	Problem   string `json:"problem,omitempty"` // why this node cannot run the bridge (Unfit), or why it is failing
+	// The first index at or after Place that this node's history has or may still fetch.
+	Available uint64 `json:"available"`
+
+	Bytes    int64  `json:"backlog_bytes"`
+	Limit    int64  `json:"limit_bytes"`
+	Refusing bool   `json:"refusing"`
+	Unfit    bool   `json:"unfit"`
+	Problem  string `json:"problem,omitempty"` // why this node cannot run the bridge (Unfit), or why it is failing
 
 	Sent     uint64 `json:"sent"`
 	Received uint64 `json:"received"`
@@ -43,12 +46,15 @@ type Status struct {
 	LastRefusal string  `json:"last_refusal,omitempty"`
 }
 
-// Status returns what this node knows about each bridge, sorted by name. It does not wait for the state machine.
+// Status returns what this node knows about each bridge, sorted by name. It does not wait for the
+// state machine.
 func (b *Bridges) Status() []Status { return b.statusFrom(0) }
 
 // statusRequest asks a member for the status of its bridges.
 type statusRequest struct {
-	From uint64 `json:"from,omitzero"` // report Place and Available as if each bridge had reached this index; older releases ignore it
+	// Report Place and Available as if each bridge had reached this index; older releases
+	// ignore it.
+	From uint64 `json:"from,omitzero"`
 }
 
 func (b *Bridges) statusFrom(index uint64) []Status {

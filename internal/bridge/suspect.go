@@ -11,13 +11,16 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
-// Some remote systems refuse a message by closing the connection or by never answering, which looks the same as an outage. To tell the two
-// apart, the first unanswered record after such a failure becomes a "suspect", and is sent alone from then on. The suspicion is confirmed
-// if the record fails again right after another one was delivered. If no other record is waiting, the bridge sends the last delivered one
-// again as a "probe". A confirmed suspect becomes a dead letter once it has failed maxFailures times.
+// Some remote systems refuse a message by closing the connection or by never answering, which looks
+// the same as an outage. To tell the two apart, the first unanswered record after such a failure
+// becomes a "suspect", and is sent alone from then on. The suspicion is confirmed if the record
+// fails again right after another one was delivered. If no other record is waiting, the bridge
+// sends the last delivered one again as a "probe". A confirmed suspect becomes a dead letter once
+// it has failed maxFailures times.
 const (
 	maxFailures = 4
-	// largeRecord is the size above which a server may reject a record. No Redis limit can be lower, and Kafka's default is higher.
+	// largeRecord is the size above which a server may reject a record. No Redis limit can be
+	// lower, and Kafka's default is higher.
 	largeRecord = 1 << 20
 	// recentPeriod is how long a connection failure or a delivered record counts as recent.
 	recentPeriod = time.Minute
@@ -25,7 +28,8 @@ const (
 	maxDeliveredKeys = 1 << 16
 )
 
-// suspicion counts the connection failures of one record. It applies only while that record is the first in its lane (see window.go).
+// suspicion counts the connection failures of one record. It applies only while that record is the
+// first in its lane (see window.go).
 type suspicion struct {
 	record    *connector.Record
 	failures  int
@@ -57,7 +61,8 @@ func (h *remoteHealth) delivered(key string, r *connector.Record) {
 
 func (h *remoteHealth) hasDelivered(key string) bool { return h.keys[maphash.String(seed, key)] }
 
-// unanswered reports whether an outcome means that the remote system closed the connection or did not answer.
+// unanswered reports whether an outcome means that the remote system closed the connection or did
+// not answer.
 func unanswered(outcome error) bool {
 	if failed, ok := errors.AsType[*net.OpError](outcome); ok && failed.Op == "dial" { // the message was never sent
 		return false
@@ -66,7 +71,8 @@ func unanswered(outcome error) bool {
 	return network || errors.Is(outcome, io.EOF) || errors.Is(outcome, io.ErrUnexpectedEOF)
 }
 
-// nextBatch returns a suspect that is due for a retry, or else other records. While others wait, suspects get at most half of the time.
+// nextBatch returns a suspect that is due for a retry, or else other records. While others wait,
+// suspects get at most half of the time.
 func (o *owner) nextBatch(now time.Time) []*connector.Record {
 	h := &o.health
 	if h.suspectTime > 0 {
@@ -88,7 +94,8 @@ func (o *owner) nextBatch(now time.Time) []*connector.Record {
 	return o.window.takeSuspect(now)
 }
 
-// sendProbe sends the last delivered record again, if a suspect needs proof that the remote system works and no other record is ready.
+// sendProbe sends the last delivered record again, if a suspect needs proof that the remote system
+// works and no other record is ready.
 func (o *owner) sendProbe(ctx context.Context, conn connector.Conn) error {
 	h := &o.health
 	if !h.needsProbe || h.healthy || h.last == nil || o.window.ready() {
@@ -107,15 +114,18 @@ func (o *owner) sendProbe(ctx context.Context, conn connector.Conn) error {
 	return err
 }
 
-// blameRecord counts a connection failure against a record. It returns a connector.Refusal if the record is proven to cause the failures,
-// and otherwise connErr. The argument `alone` says that the batch had no other record.
+// blameRecord counts a connection failure against a record. It returns a connector.Refusal if the
+// record is proven to cause the failures, and otherwise connErr. The argument `alone` says that the
+// batch had no other record.
 func (o *owner) blameRecord(r *connector.Record, alone bool, took time.Duration, connErr error) error {
 	h, kafka := &o.health, o.plan.Kafka != nil
 	afterDelivery := h.healthy
 	if kafka { // one partition may be down while others work, so only an unusually large record can be blamed
 		afterDelivery = h.largest > 0 && sizeOf(r) > max(h.largest, largeRecord)
 	}
-	noAnswer := unanswered(connErr) || o.plan.MQTT != nil // any MQTT failure counts: a broker may send DISCONNECT before it closes
+
+	// Any MQTT failure counts: a broker may send DISCONNECT before it closes.
+	noAnswer := unanswered(connErr) || o.plan.MQTT != nil
 	s, followed := o.window.markSuspect(r, alone && noAnswer && afterDelivery)
 	if h.unstable, h.lastFailure = time.Since(h.lastFailure) < recentPeriod, time.Now(); h.unstable || s.failures > 1 {
 		h.suspectTime = max(took, o.plan.RetryMin.Duration())
@@ -158,7 +168,8 @@ func (w *window) takeSuspect(now time.Time) []*connector.Record {
 	return w.flight
 }
 
-// markSuspect counts a failure against a record in flight. It returns the suspicion, and whether more records of its key wait.
+// markSuspect counts a failure against a record in flight. It returns the suspicion, and whether
+// more records of its key wait.
 func (w *window) markSuspect(r *connector.Record, afterDelivery bool) (_ suspicion, followed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -173,7 +184,8 @@ func (w *window) markSuspect(r *connector.Record, afterDelivery bool) (_ suspici
 	return s, len(l.records) > 0
 }
 
-// suspectNext makes the next record with r's key a confirmed suspect if it has the same target topic, since that topic may be forbidden.
+// suspectNext makes the next record with r's key a confirmed suspect if it has the same target
+// topic, since that topic may be forbidden.
 func (w *window) suspectNext(r *connector.Record) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

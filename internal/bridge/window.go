@@ -12,28 +12,33 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Sizes in bytes. A window may exceed its bound by the records of one history read, and a batch by one record.
+// Sizes in bytes. A window may exceed its bound by the records of one history read, and a batch by
+// one record.
 const (
 	windowBytes    = 16 << 20
 	batchBytes     = 4 << 20
 	recordOverhead = 256
 )
 
-// window holds the records that were read from the history but are not finished (delivered, refused or skipped), and picks the next batch.
-// Records with one key (topic or client) go out in order. A failing key's records wait in a lane, so others go on. It is goroutine-safe.
+// window holds the records that were read from the history but are not finished (delivered, refused
+// or skipped), and picks the next batch. Records with one key (topic or client) go out in order. A
+// failing key's records wait in a lane, so others go on. It is goroutine-safe.
 type window struct {
 	retry         pace.Backoff
 	byTarget      bool // order records by Record.Target instead of Record.Key
 	filled, freed pace.Signal
 
-	mu       sync.Mutex
-	next     uint64                            // the first index that has not been read
-	floor    connector.RecordID                // records before it are skipped
-	fresh    container.FIFO[*connector.Record] // read, and in no lane or batch yet
-	lanes    map[string]*lane                  // by key; a lane's records are older than those of its key in fresh
-	flight   []*connector.Record               // the batch that is being sent
-	gaps     []history.Range                   // indexes before next that no member has; the position stops at each until it is skipped
-	count    int                               // records in fresh, lanes and flight
+	mu     sync.Mutex
+	next   uint64                            // the first index that has not been read
+	floor  connector.RecordID                // records before it are skipped
+	fresh  container.FIFO[*connector.Record] // read, and in no lane or batch yet
+	lanes  map[string]*lane                  // by key; a lane's records are older than those of its key in fresh
+	flight []*connector.Record               // the batch that is being sent
+
+	// Indexes before next that no member has; the position stops at each until it is skipped.
+	gaps []history.Range
+
+	count    int // records in fresh, lanes and flight
 	bytes    int
 	finished uint64
 	beyond   recordCounter // counts the records at index w.next and later, which are not in the window yet
@@ -75,15 +80,16 @@ func (w *window) unread() (from uint64, full bool) {
 	return w.next, w.bytes >= windowBytes
 }
 
-// stalled reports whether the window is full of records that wait in lanes. A bridge that is catching up is not stalled: its window is full
-// of records that have not been tried yet.
+// stalled reports whether the window is full of records that wait in lanes. A bridge that is
+// catching up is not stalled: its window is full of records that have not been tried yet.
 func (w *window) stalled() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.bytes >= windowBytes && w.fresh.Len() == 0
 }
 
-// add appends newly read records. The argument next is the first stream index that has not been read.
+// add appends newly read records. The argument next is the first stream index that has not
+// been read.
 func (w *window) add(records []*connector.Record, next uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -110,20 +116,22 @@ func (w *window) passGap(from, to uint64) {
 	}
 }
 
-// firstGap returns the oldest gap that reading has passed, if it begins at or before the index. Otherwise it returns zero.
+// firstGap returns the oldest gap that reading has passed, if it begins at or before the index.
+// Otherwise it returns zero.
 func (w *window) firstGap(index uint64) history.Range {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return container.Find(w.gaps, func(g history.Range) bool { return g.First <= index })
 }
 
-// take returns the next batch of at most size records, without those suspected of breaking the connection (suspect.go). Unless the batch is
-// empty, complete must be called before the next take.
+// take returns the next batch of at most size records, without those suspected of breaking the
+// connection (suspect.go). Unless the batch is empty, complete must be called before the next take.
 func (w *window) take(now time.Time, size int) []*connector.Record {
 	return w.takeKeys(now, size, func(string) bool { return true })
 }
 
-// takeKeys is like take, but uses only the keys for which wanted returns true. The records of other keys wait in their lanes.
+// takeKeys is like take, but uses only the keys for which wanted returns true. The records of other
+// keys wait in their lanes.
 func (w *window) takeKeys(now time.Time, size int, wanted func(key string) bool) []*connector.Record {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -154,7 +162,8 @@ func (w *window) takeKeys(now time.Time, size int, wanted func(key string) bool)
 	return w.flight
 }
 
-// quota returns how many records of a lane may go into the next batch. A failing key gets few, so that it does not crowd out the others.
+// quota returns how many records of a lane may go into the next batch. A failing key gets few, so
+// that it does not crowd out the others.
 func (w *window) quota(l *lane, now time.Time) int {
 	switch {
 	case now.Before(l.due) || l.suspected():
@@ -167,8 +176,8 @@ func (w *window) quota(l *lane, now time.Time) int {
 	return 1
 }
 
-// complete applies the outcomes of the batch in flight. A nil outcome finishes its record. connector.ErrUnsent puts the record back, and
-// any other error puts it back and delays its key.
+// complete applies the outcomes of the batch in flight. A nil outcome finishes its record.
+// connector.ErrUnsent puts the record back, and any other error puts it back and delays its key.
 func (w *window) complete(now time.Time, outcomes []error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -284,7 +293,8 @@ func (w *window) anyLane(holds func(*lane) bool) bool {
 	return false
 }
 
-// bucketSpan is how many stream indexes share a recordCounter bucket. After a skip, the reported lag may be too high by up to one bucket.
+// bucketSpan is how many stream indexes share a recordCounter bucket. After a skip, the reported
+// lag may be too high by up to one bucket.
 const bucketSpan = 1024
 
 // recordCounter counts records by their indexes, without keeping them.
@@ -308,7 +318,8 @@ func (t *recordCounter) add(index uint64) {
 	b.last, b.count, t.total = index, b.count+1, t.total+1
 }
 
-// remove takes the oldest record, whose stream index is given, out of the count. It does nothing if that record was never counted.
+// remove takes the oldest record, whose stream index is given, out of the count. It does nothing if
+// that record was never counted.
 func (t *recordCounter) remove(index uint64) {
 	if t.trim(index); t.buckets.Len() > 0 && t.buckets.First().first <= index {
 		t.buckets.First().count--
@@ -323,14 +334,16 @@ func (t *recordCounter) trim(index uint64) {
 	}
 }
 
-// uncounted returns the stream index at which counting continues, and whether the window is so full that records may not fit into it.
+// uncounted returns the stream index at which counting continues, and whether the window is so full
+// that records may not fit into it.
 func (w *window) uncounted() (from uint64, behind bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return max(w.next, w.beyond.next), w.bytes >= windowBytes/2
 }
 
-// countBeyond counts records that do not fit into the window, given by their stream indexes. Counting continues at the index next.
+// countBeyond counts records that do not fit into the window, given by their stream indexes.
+// Counting continues at the index next.
 func (w *window) countBeyond(indexes []uint64, next uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -118,7 +118,8 @@ func TestLeaseEndsWithItsTimeOrItsTerm(t *testing.T) {
 	}
 }
 
-// Neither the bridge's position nor the remote system's moves past a gap before its loss is recorded.
+// Neither the bridge's position nor the remote system's moves past a gap before its loss
+// is recorded.
 func TestPositionStopsAtEachGap(t *testing.T) {
 	w := newWindow(1, testRetry, false)
 	w.passGap(1, 1) // some member has the index

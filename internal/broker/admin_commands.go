@@ -49,8 +49,8 @@ var (
 	ErrLevel        = errors.New("the cluster's machine level is too low for that: some nodes run an older program")
 )
 
-// Disconnect closes a client's connection, on any node, with reason code 0x98. It returns when this node has applied the command.
-// If ctx ends first, the client may still be disconnected.
+// Disconnect closes a client's connection, on any node, with reason code 0x98. It returns when this
+// node has applied the command. If ctx ends first, the client may still be disconnected.
 func (b *Broker) Disconnect(ctx context.Context, clientID string) error {
 	return b.dismiss(ctx, &replica.Disconnect{ClientID: clientID})
 }
@@ -79,8 +79,9 @@ func (b *Broker) EndSession(ctx context.Context, clientID string) error {
 	if err := b.config.State.Do(func(m *replica.Machine) { stored = m.Stored(clientID) }); err != nil || !stored {
 		return cmp.Or(err, absent)
 	}
-	// End the session as its client would: connect with a clean start, then disconnect. Once the Connect command is submitted, the End
-	// command must follow even if ctx ends, or the connection would stay open in the state machine.
+	// End the session as its client would: connect with a clean start, then disconnect. Once the
+	// Connect command is submitted, the End command must follow even if ctx ends, or the connection
+	// would stay open in the state machine.
 	number := b.numbers.Add(1)
 	start := &replica.Connect{Connection: number, ClientID: clientID, Clean: true}
 	err := b.config.Stream.Submit(ctx, fair.Key{}, start, replica.Token{})
@@ -100,7 +101,8 @@ func (b *Broker) EndSession(ctx context.Context, clientID string) error {
 	}
 }
 
-// requireLevel returns ErrLevel if the machine level (the version of the state machine's behaviour) is lower than least.
+// requireLevel returns ErrLevel if the machine level (the version of the state machine's behaviour)
+// is lower than least.
 func (b *Broker) requireLevel(least uint64) error {
 	supported := false
 	err := b.config.State.Do(func(m *replica.Machine) { supported = m.Level() >= least })
@@ -110,8 +112,9 @@ func (b *Broker) requireLevel(least uint64) error {
 	return err
 }
 
-// Put changes a key-value entry in the cluster's state. It returns the outcome once this node has applied the change and
-// passed it to Config.Entries. If ctx ends first, the change may still happen.
+// Put changes a key-value entry in the cluster's state. It returns the outcome once this node
+// has applied the change and passed it to Config.Entries. If ctx ends first, the change may
+// still happen.
 func (b *Broker) Put(ctx context.Context, cmd *replica.Put) (replica.Outcome, error) {
 	if err := b.requireLevel(level.Queues); err != nil {
 		return 0, err
@@ -123,9 +126,10 @@ func (b *Broker) Put(ctx context.Context, cmd *replica.Put) (replica.Outcome, er
 	return d.outcome, nil
 }
 
-// Order submits commands that come from no MQTT connection, and returns their outcomes when all have been applied. The key from identifies
-// the sender, since the stream shares its capacity fairly among senders. After an error, the commands already submitted may still take
-// effect. Order works until the node stops, even after Run has returned.
+// Order submits commands that come from no MQTT connection, and returns their outcomes when all
+// have been applied. The key from identifies the sender, since the stream shares its capacity
+// fairly among senders. After an error, the commands already submitted may still take effect. Order
+// works until the node stops, even after Run has returned.
 func (b *Broker) Order(ctx context.Context, from fair.Key, commands ...replica.Command) ([]replica.Outcome, error) {
 	if len(commands) == 0 {
 		return nil, nil

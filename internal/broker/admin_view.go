@@ -12,8 +12,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// View gives operators read access to a client of this node. Views are made and used on the goroutine that applies ordered commands, in
-// functions given to State.Do. An iteration may be continued in a later call of State.Do.
+// View gives operators read access to a client of this node. Views are made and used on the
+// goroutine that applies ordered commands, in functions given to State.Do. An iteration may be
+// continued in a later call of State.Do.
 type View struct{ c *client }
 
 // Views returns the connected clients, in no order.
@@ -27,7 +28,8 @@ func (b *Broker) Views() iter.Seq[View] {
 	}
 }
 
-// Subscribers returns the client id of each local subscription that matches a topic. An id may appear several times.
+// Subscribers returns the client id of each local subscription that matches a topic. An id may
+// appear several times.
 func (b *Broker) Subscribers(topic string) (ids []string) {
 	b.trie.Match(topic, func(c *client, _ subscription) { ids = append(ids, c.id) })
 	return ids
@@ -78,7 +80,8 @@ func (v View) Sent() Traffic { return v.c.sent.read(v.c.since, v.c.broker.elapse
 // Dropped returns how many messages at QoS 0 were dropped because the client's queue was full.
 func (v View) Dropped() uint64 { return v.c.dropped.Load() }
 
-// Load returns how many messages wait in the client's queue, and how many were sent and are not acknowledged yet.
+// Load returns how many messages wait in the client's queue, and how many were sent and are not
+// acknowledged yet.
 func (v View) Load() (queued, inFlight int) {
 	o := &v.c.outbox
 	o.whileConnected(func() {
@@ -90,7 +93,8 @@ func (v View) Load() (queued, inFlight int) {
 	return queued, inFlight
 }
 
-// Messages returns the first queued messages and the first unacknowledged ones, up to the given number of each.
+// Messages returns the first queued messages and the first unacknowledged ones, up to the given
+// number of each.
 func (v View) Messages(most int) (queued []replica.Delivery, inFlight []session.Flight) {
 	o := &v.c.outbox
 	o.whileConnected(func() {
@@ -130,7 +134,8 @@ func (v View) queued(most int) (queued []replica.Delivery) {
 // SubscriptionCount returns how many subscriptions the method Subscriptions returns.
 func (v View) SubscriptionCount() int { return len(v.c.routes.subscriptions) }
 
-// Subscriptions returns the client's local subscriptions (those that only this node keeps), in no order.
+// Subscriptions returns the client's local subscriptions (those that only this node keeps), in
+// no order.
 func (v View) Subscriptions() iter.Seq[replica.Subscription] {
 	return func(yield func(replica.Subscription) bool) {
 		for filter, s := range v.c.routes.subscriptions {

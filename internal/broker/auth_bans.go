@@ -20,9 +20,9 @@ var (
 	ErrNotBanned   = errors.New("there is no such ban")
 )
 
-// Ban bans a client, a user or an address from the cluster. It returns when the ban is ordered and in force on this node. If ctx ends
-// first, the ban may still come into force. The target must come from replica.NewBanTarget, and the reason must pass
-// replica.CheckBanReason.
+// Ban bans a client, a user or an address from the cluster. It returns when the ban is ordered and
+// in force on this node. If ctx ends first, the ban may still come into force. The target must come
+// from replica.NewBanTarget, and the reason must pass replica.CheckBanReason.
 func (b *Broker) Ban(ctx context.Context, cmd *replica.Ban) (replica.BanEntry, error) {
 	d, err := b.command(ctx, cmd)
 	switch {
@@ -34,7 +34,8 @@ func (b *Broker) Ban(ctx context.Context, cmd *replica.Ban) (replica.BanEntry, e
 	return *d.ban, nil
 }
 
-// Unban lifts a ban, and returns when this node has applied the change. If ctx ends first, the ban may still be lifted.
+// Unban lifts a ban, and returns when this node has applied the change. If ctx ends first, the ban
+// may still be lifted.
 func (b *Broker) Unban(ctx context.Context, target replica.BanTarget) error {
 	d, err := b.command(ctx, &replica.Unban{Target: target})
 	if err == nil && d.outcome != replica.Applied {
@@ -46,8 +47,8 @@ func (b *Broker) Unban(ctx context.Context, target replica.BanTarget) error {
 // Bans returns the bans in force on this node, sorted by kind and value.
 func (b *Broker) Bans() []replica.BanEntry { return b.bans.List() }
 
-// banned puts a ban into force on this node. Banned clients are disconnected at the end of the current batch of applied commands, so that
-// many bans need only one pass over the clients.
+// banned puts a ban into force on this node. Banned clients are disconnected at the end of the
+// current batch of applied commands, so that many bans need only one pass over the clients.
 func (d *dispatcher) banned(e *replica.BanEntry) {
 	d.broker.bans.Put(e)
 	d.newBans = true
@@ -59,7 +60,8 @@ func (d *dispatcher) unbanned(e *replica.BanEntry) {
 	d.broker.config.Log.Info("ban is over", d.broker.describeBan(e)...)
 }
 
-// BanEnds returns when a ban ends, by the system's clock. It returns the zero time for a permanent ban.
+// BanEnds returns when a ban ends, by the system's clock. It returns the zero time for a
+// permanent ban.
 func (b *Broker) BanEnds(e *replica.BanEntry) time.Time {
 	if e.Until == math.MaxInt64 {
 		return time.Time{}
@@ -82,8 +84,8 @@ func (b *Broker) describeBan(e *replica.BanEntry) []zap.Field {
 	}
 }
 
-// closeBanned disconnects clients for which there is a new ban. DISCONNECT has no code for bans (MQTT 5, section 2.4), so the code is 0x98
-// (administrative action). Their wills are sent.
+// closeBanned disconnects clients for which there is a new ban. DISCONNECT has no code for bans
+// (MQTT 5, section 2.4), so the code is 0x98 (administrative action). Their wills are sent.
 func (d *dispatcher) closeBanned() {
 	d.newBans = false
 	closed := 0
@@ -99,7 +101,8 @@ func (d *dispatcher) closeBanned() {
 }
 
 func (b *Broker) isBanned(c *client) bool {
-	// The log shows a pseudonym in place of a user name that may be secret, so an operator may have banned the user by that pseudonym.
+	// The log shows a pseudonym in place of a user name that may be secret, so an operator may have
+	// banned the user by that pseudonym.
 	banned := func(user string) bool {
 		hidden := c.handshake.userSecrecy != public && len(user) >= logging.ShortestToken
 		return b.bans.Matches(c.id, user, c.address) || hidden && b.bans.Matches("", logging.Alias(user), c.address)

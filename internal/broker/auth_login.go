@@ -16,8 +16,9 @@ import (
 
 // Authenticator checks passwords.
 type Authenticator interface {
-	// Authenticate checks the user's password and returns the login. The argument from is the client's address, or zero if that is unknown.
-	// The call may block until ctx ends. ErrBusy means that the password was not checked; any other error means that it is wrong.
+	// Authenticate checks the user's password and returns the login. The argument from is the
+	// client's address, or zero if that is unknown. The call may block until ctx ends. ErrBusy
+	// means that the password was not checked; any other error means that it is wrong.
 	Authenticate(ctx context.Context, from netip.Addr, user string, password []byte) (Login, error)
 }
 
@@ -38,12 +39,14 @@ type anonymous struct{ allowed func() bool }
 func (a anonymous) Stands() bool { return a.allowed() }
 func (anonymous) Leave()         {}
 
-// A login may wait loginTimeouts times Config.ConnectTimeout for its password check, two minutes by default. Refusing the client sooner
-// would not reduce the load, since it would reconnect and the broker would have to repeat the handshake.
+// A login may wait loginTimeouts times Config.ConnectTimeout for its password check, two minutes by
+// default. Refusing the client sooner would not reduce the load, since it would reconnect and the
+// broker would have to repeat the handshake.
 const loginTimeouts = 12
 
-// logIn authenticates the client. A client that names no user, or an empty one, is anonymous, and its password is ignored. A client with a
-// certificate logs in as the user that the certificate names, whatever CONNECT says.
+// logIn authenticates the client. A client that names no user, or an empty one, is anonymous, and
+// its password is ignored. A client with a certificate logs in as the user that the certificate
+// names, whatever CONNECT says.
 func (h *handshake) logIn(p *mqtt.Connect) error {
 	c := h.client
 	if c.program != nil {
@@ -61,7 +64,10 @@ func (h *handshake) logIn(p *mqtt.Connect) error {
 	}
 	stop := c.source.WatchHangUp(func() { c.close(0) })
 	err := h.checkUser(p, proven)
-	stop() // not deferred: if a hook gets stuck, another goroutine cleans up, and this one must not touch c.source again
+
+	// Not deferred: if a hook gets stuck, another goroutine cleans up, and this one must not touch
+	// c.source again.
+	stop()
 	return err
 }
 
@@ -102,7 +108,8 @@ func (b *Broker) checkPassword(ctx context.Context, a *Attempt) (*Grant, error) 
 
 var errBarred = &mqtt.Error{Code: mqtt.NotAuthorized, Detail: "denied by an access rule in users.toml, or by a revocation list"}
 
-// isBarred reports whether Config.Access keeps the client out as this user, or as the one that it claimed to be.
+// isBarred reports whether Config.Access keeps the client out as this user, or as the one that it
+// claimed to be.
 func (c *client) isBarred(user string) bool {
 	denied, trusted := c.broker.config.Access(c.conn, user, c.id, c.address)
 	needsTrust := c.handshake.trusted && (user != "" || !c.broker.config.AllowAnonymous())
@@ -118,7 +125,8 @@ func provenName(conn net.Conn) string {
 	return ""
 }
 
-// ErrPass is returned by Hooks.Authenticate and Config.Accounts to leave the decision to the next source of logins.
+// ErrPass is returned by Hooks.Authenticate and Config.Accounts to leave the decision to the next
+// source of logins.
 var ErrPass = errors.New("the login is left to the next source of users")
 
 // Attempt describes an attempt to log in.
@@ -127,33 +135,39 @@ type Attempt struct {
 	Certified  bool   // User comes from a client certificate
 	Password   []byte // read-only
 
-	// The other fields are for a login with an authentication method, all of whose steps get the same Attempt.
+	// The other fields are for a login with an authentication method, all of whose steps get the
+	// same Attempt.
 	Method string
 	Data   []byte // the client's latest Authentication Data
 	Reply  []byte // set by the method: the Authentication Data of the answer
 	State  any    // the method's own
 }
 
-// Grant describes what a client may do after its login. It applies until the connection ends, or the client authenticates again.
+// Grant describes what a client may do after its login. It applies until the connection ends, or
+// the client authenticates again.
 type Grant struct {
 	User string // replaces Attempt.User; "" keeps it
-	// NameIsToken means that the client sent a secret token as its user name, so the name must not be shown.
+	// NameIsToken means that the client sent a secret token as its user name, so the name must not
+	// be shown.
 	NameIsToken bool
-	// Rules are the client's permissions. If Open is set, any action that no rule matches is allowed; see users.NewRules. If neither field is
-	// set, Config.Permissions decides.
+	// Rules are the client's permissions. If Open is set, any action that no rule matches is
+	// allowed; see users.NewRules. If neither field is set, Config.Permissions decides.
 	Rules []users.Rule
 	Open  bool
-	// Account replaces Rules for a client whose permissions may change while it is connected; nil for others.
+	// Account replaces Rules for a client whose permissions may change while it is connected; nil
+	// for others.
 	Account Account
 	// Login makes a grant without an Account revocable. It may be nil.
 	Login Login
-	// Limits replace the user's limits from this login on. For a field that is zero, the limit in Config applies.
+	// Limits replace the user's limits from this login on. For a field that is zero, the limit in
+	// Config applies.
 	Limits UserLimits
 	// Expires is when the client is disconnected (0xA0); zero means never.
 	Expires time.Time
 }
 
-// Account is a login that may be revoked, and whose permissions may change. Call Broker.UsersChanged after a change.
+// Account is a login that may be revoked, and whose permissions may change. Call
+// Broker.UsersChanged after a change.
 type Account interface {
 	Login
 	Authorizer
@@ -165,7 +179,8 @@ var connectRefusals = map[mqtt.ReasonCode]bool{
 	mqtt.ServerBusy: true, mqtt.Banned: true, mqtt.QuotaExceeded: true, mqtt.ConnectionRateExceeded: true,
 }
 
-// attempt describes a login for the hooks. The argument proven is the name in the client's certificate, or "".
+// attempt describes a login for the hooks. The argument proven is the name in the client's
+// certificate, or "".
 func (c *client) attempt(p *mqtt.Connect, proven string) *Attempt {
 	return &Attempt{
 		ClientInfo: ClientInfo{ID: c.id, User: cmp.Or(proven, p.Username), Address: c.address, Version: byte(c.version)},
@@ -173,8 +188,8 @@ func (c *client) attempt(p *mqtt.Connect, proven string) *Attempt {
 	}
 }
 
-// callLoginHook calls a login hook, and returns its grant with User and Login filled in. The error is ErrPass if the hook is nil or leaves the
-// decision to the next source of logins.
+// callLoginHook calls a login hook, and returns its grant with User and Login filled in. The error
+// is ErrPass if the hook is nil or leaves the decision to the next source of logins.
 func (c *client) callLoginHook(hook func(context.Context, *Attempt) (*Grant, error), timeout time.Duration, a *Attempt) (*Grant, error) {
 	if hook == nil {
 		return nil, ErrPass

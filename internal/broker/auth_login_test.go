@@ -149,7 +149,8 @@ func TestLogin(t *testing.T) {
 }
 
 func TestALoginWaitsForItsTurnWithinTheTimeout(t *testing.T) {
-	for v, want := range map[mqtt.Version]string{mqtt.V311: "CONNACK 88", mqtt.V5: "CONNACK 97"} { // 3.1.1: return code 3
+	// 3.1.1: return code 3.
+	for v, want := range map[mqtt.Version]string{mqtt.V311: "CONNACK 88", mqtt.V5: "CONNACK 97"} {
 		play(t, newTown().config(), func(k *kit) {
 			p := k.dial("client", v)
 			p.connect(as("slow", ""))
@@ -182,7 +183,8 @@ func TestALoginThatWaitedGoesOnAsAnyOther(t *testing.T) {
 	})
 }
 
-// A client gives up on its login and tries again. The first attempt must not come through later and take the session.
+// A client gives up on its login and tries again. The first attempt must not come through later and
+// take the session.
 func TestAnAbandonedLoginTakesNothingOver(t *testing.T) {
 	play(t, newTown("patient", "p", "alice", "a").config(), func(k *kit) {
 		first := k.dial("device", mqtt.V5)
@@ -312,7 +314,8 @@ func TestWhatIsDeniedIsNoLongerSent(t *testing.T) {
 	})
 }
 
-// What a member of a group may no longer have goes to another, at once and when the member comes back.
+// What a member of a group may no longer have goes to another, at once and when the member
+// comes back.
 func TestWhoIsDeniedLeavesTheGroup(t *testing.T) {
 	inTown(t, func(k *kit, town *town, alice, bob, _ *peer) {
 		last := k.begin("lasting", alice.version, as("bob", "b"))
@@ -344,7 +347,8 @@ func TestWhoIsDeniedLeavesTheGroup(t *testing.T) {
 	})
 }
 
-// TestASubscriptionOfAGroupThatComesTooLateIsLeft: it was asked for when the client still might, and is made when it may no more.
+// TestASubscriptionOfAGroupThatComesTooLateIsLeft: it was asked for when the client still might,
+// and is made when it may no more.
 func TestASubscriptionOfAGroupThatComesTooLateIsLeft(t *testing.T) {
 	inTown(t, func(k *kit, town *town, _, bob, _ *peer) {
 		k.stream.stall()

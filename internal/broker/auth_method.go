@@ -14,7 +14,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// The built-in methods of MQTT 5's enhanced authentication. The second name is that of Azure Event Grid.
+// The built-in methods of MQTT 5's enhanced authentication. The second name is that of Azure
+// Event Grid.
 const (
 	methodSCRAM = "SCRAM-SHA-256"
 	methodJWT   = "OAUTH2-JWT"
@@ -23,7 +24,8 @@ const (
 // maxAuthSteps limits the packets that a client may send for one login.
 const maxAuthSteps = 16
 
-// ErrContinue is returned by Hooks.Auth and Config.SCRAM to send Attempt.Reply as a challenge, and be called again with the answer.
+// ErrContinue is returned by Hooks.Auth and Config.SCRAM to send Attempt.Reply as a challenge, and
+// be called again with the answer.
 var ErrContinue = errors.New("the login needs another step")
 
 var (
@@ -32,7 +34,8 @@ var (
 	errOtherUser     = &mqtt.Error{Code: mqtt.NotAuthorized, Detail: "the login names another user than the certificate or the first login"}
 )
 
-// exchange is the state of a client whose CONNECT has named an authentication method. Only the reader uses it, except for renewed.
+// exchange is the state of a client whose CONNECT has named an authentication method. Only the
+// reader uses it, except for renewed.
 type exchange struct {
 	method  string
 	name    string   // the user name in CONNECT, which a token may have replaced
@@ -42,9 +45,11 @@ type exchange struct {
 	renewed atomic.Pointer[standing] // replaces client.first; nil until the client has authenticated again
 }
 
-// logInByMethod exchanges AUTH packets with the client until the login is decided. CONNACK carries the last reply.
+// logInByMethod exchanges AUTH packets with the client until the login is decided. CONNACK carries
+// the last reply.
 func (h *handshake) logInByMethod(p *mqtt.Connect, proven string) error {
-	c, a := h.client, h.client.attempt(&mqtt.Connect{Username: p.Username}, "") // no method checks the password of CONNECT
+	// No method checks the password of CONNECT.
+	c, a := h.client, h.client.attempt(&mqtt.Connect{Username: p.Username}, "")
 	c.exchange = &exchange{method: p.AuthMethod, name: p.Username, attempt: a}
 	for data := p.AuthData; ; {
 		stop := c.source.WatchHangUp(func() { c.close(0) })
@@ -79,7 +84,8 @@ func (h *handshake) logInByMethod(p *mqtt.Connect, proven string) error {
 	}
 }
 
-// authStep passes the client's data to the method. If the error is ErrContinue, it has sent a challenge [MQTT-4.12.0-2].
+// authStep passes the client's data to the method. If the error is ErrContinue, it has sent a
+// challenge [MQTT-4.12.0-2].
 func (c *client) authStep(data []byte) (*Grant, error) {
 	x, a := c.exchange, c.exchange.attempt
 	if x.steps++; x.steps > maxAuthSteps {
@@ -93,7 +99,8 @@ func (c *client) authStep(data []byte) (*Grant, error) {
 	case !errors.Is(err, ErrContinue):
 	case a.User != "" && c.isBarred(a.User): // before the proof is checked, as for a password
 		return nil, errBarred
-	case !c.served && c.input.packet > 0: // a long CONNECT would stay in memory, but no longer count once the next packet is read
+	case !c.served && c.input.packet > 0:
+		// A long CONNECT would stay in memory, but no longer count once the next packet is read.
 		return nil, benignError{&mqtt.Error{Code: mqtt.PacketTooLarge, Detail: "a packet before a challenge may have 64 KiB"}}
 	case !c.outbox.queueControl(&mqtt.Auth{Code: mqtt.ContinueAuthentication, AuthMethod: x.method, AuthData: a.Reply}, true):
 		return nil, benignError{&mqtt.Error{Code: mqtt.PacketTooLarge}}
@@ -101,8 +108,8 @@ func (c *client) authStep(data []byte) (*Grant, error) {
 	return g, err
 }
 
-// callMethod runs a step of the program's method, or of a built-in one. Hooks.Authenticate decides about the latter, too: a program may rely
-// on it to keep clients out.
+// callMethod runs a step of the program's method, or of a built-in one. Hooks.Authenticate decides
+// about the latter, too: a program may rely on it to keep clients out.
 func (c *client) callMethod(a *Attempt) (*Grant, error) {
 	config := &c.broker.config
 	hooks, patience := &config.Hooks, loginTimeouts*config.ConnectTimeout
@@ -116,7 +123,8 @@ func (c *client) callMethod(a *Attempt) (*Grant, error) {
 			g, err = c.callLoginHook(config.Accounts, patience, a)
 		}
 		if errors.Is(err, ErrPass) {
-			return c.callLoginHook(c.broker.checkPassword, patience, a) // so that an unknown user's refusal looks like any other
+			// So that an unknown user's refusal looks like any other.
+			return c.callLoginHook(c.broker.checkPassword, patience, a)
 		}
 		return g, err
 	case a.Method == methodSCRAM && config.SCRAM != nil:
@@ -128,8 +136,8 @@ func (c *client) callMethod(a *Attempt) (*Grant, error) {
 	return nil, errAuthMethod // [MQTT-4.12.0-1]
 }
 
-// confirmProof passes a login that SCRAM has proven to Hooks.Authenticate. The hook relies on the proof, so its grant ends when the user is
-// removed or gets another password.
+// confirmProof passes a login that SCRAM has proven to Hooks.Authenticate. The hook relies on the
+// proof, so its grant ends when the user is removed or gets another password.
 func (c *client) confirmProof(proven *Grant, a *Attempt) (*Grant, error) {
 	hooks := &c.broker.config.Hooks
 	g, err := c.callLoginHook(hooks.Authenticate, hooks.Timeout, a)
@@ -146,7 +154,8 @@ func (c *client) confirmProof(proven *Grant, a *Attempt) (*Grant, error) {
 	return g, nil
 }
 
-// onAuth handles a step of a connected client's new login. The old login applies meanwhile; a failure ends the connection [MQTT-4.12.1-2].
+// onAuth handles a step of a connected client's new login. The old login applies meanwhile; a
+// failure ends the connection [MQTT-4.12.1-2].
 func (c *client) onAuth(p *mqtt.Auth) error {
 	x := c.exchange
 	switch {
@@ -172,7 +181,9 @@ func (c *client) onAuth(p *mqtt.Auth) error {
 	}
 	if err != nil {
 		c.logRefusal("re-authentication refused", zap.Error(err))
-		if refusal, ok := errors.AsType[*mqtt.Error](err); c.isOffence(err) || ok && refusal.Code == mqtt.Banned { // DISCONNECT lacks most of CONNACK's codes
+
+		// DISCONNECT lacks most of CONNACK's codes.
+		if refusal, ok := errors.AsType[*mqtt.Error](err); c.isOffence(err) || ok && refusal.Code == mqtt.Banned {
 			c.expel(mqtt.NotAuthorized)
 		} else {
 			c.expel(mqtt.ServerBusy)

@@ -119,7 +119,8 @@ func TestAllSpellingsOfAUserCountForItsQuota(t *testing.T) {
 	}
 }
 
-// Release 0058777 stored the name as it was sent. Under another name, the client would count as another user of its session.
+// Release 0058777 stored the name as it was sent. Under another name, the client would count as
+// another user of its session.
 func TestAUserWithoutAQuotaKeepsItsSpelling(t *testing.T) {
 	playWithQuotas(t, withUserInFile(t, "p"), func(k *kit) {
 		k.join("c", mqtt.V5, as(decomposed, "p"))

@@ -9,9 +9,11 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Watch blocks IP addresses that commit too many offences, such as invalid packets or wrong passwords. Its methods must not block.
+// Watch blocks IP addresses that commit too many offences, such as invalid packets or wrong
+// passwords. Its methods must not block.
 type Watch interface {
-	// Offend records an offence and reports whether the address is blocked now. The address is zero if it is unknown.
+	// Offend records an offence and reports whether the address is blocked now. The address is zero
+	// if it is unknown.
 	Offend(from netip.Addr) bool
 	// Banned reports whether an address is blocked.
 	Banned(from netip.Addr) bool
@@ -22,8 +24,9 @@ type noWatch struct{}
 func (noWatch) Offend(netip.Addr) bool { return false }
 func (noWatch) Banned(netip.Addr) bool { return false }
 
-// reportOffence tells Config.Watch that the client has misbehaved (see isOffence), if offence is true. If the client's address is blocked
-// as a result, all connections from it that have not logged in are closed.
+// reportOffence tells Config.Watch that the client has misbehaved (see isOffence), if offence is
+// true. If the client's address is blocked as a result, all connections from it that have not
+// logged in are closed.
 func (c *client) reportOffence(offence bool) {
 	if !offence || !c.broker.config.Watch.Offend(c.address) {
 		return
@@ -35,8 +38,9 @@ func (c *client) reportOffence(offence bool) {
 	}
 }
 
-// isOffence reports whether an error shows that the client is not a correct MQTT client: an invalid packet, another protocol, a
-// wrong password, or no CONNECT in time. Exceeding a limit is no offence. Call it before the connection is closed for the error.
+// isOffence reports whether an error shows that the client is not a correct MQTT client: an invalid
+// packet, another protocol, a wrong password, or no CONNECT in time. Exceeding a limit is no
+// offence. Call it before the connection is closed for the error.
 func (c *client) isOffence(err error) bool {
 	var answer *mqtt.Error
 	switch {
@@ -50,8 +54,8 @@ func (c *client) isOffence(err error) bool {
 	return errors.Is(err, errNoConnect) || errors.As(err, new(tls.RecordHeaderError))
 }
 
-// benignError wraps an error that a correct client may cause, so that it does not count as an offence although its reason code is in the
-// map offences.
+// benignError wraps an error that a correct client may cause, so that it does not count as an
+// offence although its reason code is in the map offences.
 type benignError struct{ refusal *mqtt.Error }
 
 func (e benignError) Error() string { return e.refusal.Error() }

@@ -26,7 +26,8 @@ func (everythingAllowed) MayJoin(_, _, _, _ string, _ byte) (bool, bool) { retur
 func (everythingAllowed) MayTake(_, _, _, _ string) bool                 { return true }
 func (everythingAllowed) MayAskReceipt(_, _, _ string, _ byte) bool      { return true }
 
-// decide checks a permission of the client, with the same function that `foxmq user may` uses. It changes q.
+// decide checks a permission of the client, with the same function that `foxmq user may` uses. It
+// changes q.
 func (c *client) decide(q *users.Question) users.Verdict {
 	q.User, q.Client, q.Program = c.user, c.id, c.program != nil
 	v := q.Decide(c.standing().rights)
@@ -38,30 +39,37 @@ func (c *client) decide(q *users.Question) users.Verdict {
 	return v
 }
 
-// mayPublish reports whether the client may publish a message. The argument empty is true if the message has no payload.
+// mayPublish reports whether the client may publish a message. The argument empty is true if the
+// message has no payload.
 func (c *client) mayPublish(name string, qos byte, retain, empty bool) bool {
-	if !strings.HasPrefix(name, "$") { // most publishes; only the rules decide, and a Question would cost more than they do
+	// Most publishes; only the rules decide, and a Question would cost more than they do.
+	if !strings.HasPrefix(name, "$") {
 		return c.standing().rights.MayPublish(c.user, c.id, name, qos, retain)
 	}
 	if empty && c.program != nil && topic.IsNotice(name) && !c.stillRetained(name) {
 		return false
 	}
-	if c.broker.config.Sparkplug && (!empty || !retain) && strings.HasPrefix(name, topic.CertificatePrefix) { // only a birth may set one
+
+	// Only a birth may set one.
+	if c.broker.config.Sparkplug && (!empty || !retain) && strings.HasPrefix(name, topic.CertificatePrefix) {
 		return false
 	}
 	plain := isReserved(name) && !c.broker.hasQueues()
 	return c.decide(&users.Question{Topic: name, QoS: qos, Retain: retain, Empty: empty, Plain: plain}).May
 }
 
-// mayJoin reports whether the client may subscribe to $queue/name/filter. The argument exists is false if the work queue must be created.
+// mayJoin reports whether the client may subscribe to $queue/name/filter. The argument exists is
+// false if the work queue must be created.
 func (c *client) mayJoin(filter string, qos byte, exists bool) bool {
 	return c.decide(&users.Question{Subscribe: true, Topic: filter, QoS: qos, NewQueue: !exists}).May
 }
 
-// mayGet reports whether the client may be sent a message. The argument queue names the message's work queue, or "".
+// mayGet reports whether the client may be sent a message. The argument queue names the message's
+// work queue, or "".
 func (c *client) mayGet(m *replica.Message, queue string) bool {
 	if queue == "" {
-		unchecked := !c.checkDeliveries.Load() && !strings.HasPrefix(m.Topic, "$") // most deliveries; this saves them three calls
+		// Most deliveries; this saves them three calls.
+		unchecked := !c.checkDeliveries.Load() && !strings.HasPrefix(m.Topic, "$")
 		return unchecked || m.Direct || c.mayReceive(m.Topic, m.Properties)
 	}
 	if (!c.checkDeliveries.Load() || c.standing().rights.MayTake(c.user, c.id, queue, m.Topic)) && c.mayReceiveOriginal(m.Topic, m.Properties) {
@@ -71,10 +79,12 @@ func (c *client) mayGet(m *replica.Message, queue string) bool {
 	return false
 }
 
-// UsersChanged applies the current users and permissions to connected clients. Call it after any change to them, or to the results of
-// Config.Access, AllowAnonymous, IgnoreNames and UserLimits. Clients whose login has become invalid are disconnected (0x87). Publishes and
-// new subscriptions are always checked; from now on deliveries for older subscriptions are checked too. It does not block. If it is called
-// on the goroutine that applies ordered commands, it takes effect at the same stream position on all nodes.
+// UsersChanged applies the current users and permissions to connected clients. Call it after any
+// change to them, or to the results of Config.Access, AllowAnonymous, IgnoreNames and UserLimits.
+// Clients whose login has become invalid are disconnected (0x87). Publishes and new subscriptions
+// are always checked; from now on deliveries for older subscriptions are checked too. It does not
+// block. If it is called on the goroutine that applies ordered commands, it takes effect at the
+// same stream position on all nodes.
 func (b *Broker) UsersChanged() {
 	b.userQuotas.Refresh()
 	for _, c := range b.conns.all() {
@@ -86,7 +96,8 @@ func (b *Broker) UsersChanged() {
 	b.usersChanged.Raise()
 }
 
-// followUsers removes clients from the shared subscriptions that they may no longer have, after each UsersChanged, until ctx ends.
+// followUsers removes clients from the shared subscriptions that they may no longer have, after
+// each UsersChanged, until ctx ends.
 func (b *Broker) followUsers(ctx context.Context) {
 	for pace.Await(ctx, b.usersChanged) {
 		for _, c := range b.conns.all() {
@@ -97,16 +108,18 @@ func (b *Broker) followUsers(ctx context.Context) {
 	}
 }
 
-// recheckLogin disconnects a client that could no longer log in, because its user is gone or has a new password, anonymous clients are no
-// longer allowed, or it is barred. Only the last applies to logins by certificate, and to those by hook without an Account.
+// recheckLogin disconnects a client that could no longer log in, because its user is gone or has a
+// new password, anonymous clients are no longer allowed, or it is barred. Only the last applies to
+// logins by certificate, and to those by hook without an Account.
 func (c *client) recheckLogin() {
 	if c.standing().revoked() || c.isBarred(c.user) {
 		c.expel(mqtt.NotAuthorized)
 	}
 }
 
-// leaveGroups removes the client's shared subscriptions that are no longer permitted, so that their messages go to the other subscribers
-// instead of being lost. It disconnects the client if a claim is no longer permitted.
+// leaveGroups removes the client's shared subscriptions that are no longer permitted, so that their
+// messages go to the other subscribers instead of being lost. It disconnects the client if a claim
+// is no longer permitted.
 func (c *client) leaveGroups() {
 	var denied []string
 	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
@@ -118,7 +131,8 @@ func (c *client) leaveGroups() {
 	c.unsubscribe(denied)
 }
 
-// recheck removes the shared subscriptions of a SUBSCRIBE if the client has lost its permission while the request was being ordered.
+// recheck removes the shared subscriptions of a SUBSCRIBE if the client has lost its permission
+// while the request was being ordered.
 func (q *request) recheck() {
 	c := q.client
 	if q.isUnsubscribe || !c.checkDeliveries.Load() {
@@ -128,7 +142,8 @@ func (q *request) recheck() {
 	c.unsubscribe(denied)
 }
 
-// mayShare reports whether the client may join a shared subscription or a work queue at one QoS level at least.
+// mayShare reports whether the client may join a shared subscription or a work queue at one QoS
+// level at least.
 func (c *client) mayShare(filter string) bool {
 	if topic.IsQueue(filter) {
 		return c.mayJoin(filter, 0, true) || c.mayJoin(filter, 1, true) || c.mayJoin(filter, 2, true)
@@ -146,8 +161,9 @@ func (c *client) unsubscribe(filters []string) {
 	})
 }
 
-// mayReceive reports whether the client may be sent a message on the topic. The topic is checked only if checkDeliveries is set: when one
-// of the client's filters also matches topics that the client may not read, or permissions have changed since it subscribed.
+// mayReceive reports whether the client may be sent a message on the topic. The topic is checked
+// only if checkDeliveries is set: when one of the client's filters also matches topics that the
+// client may not read, or permissions have changed since it subscribed.
 func (c *client) mayReceive(name string, properties []byte) bool {
 	if (!c.checkDeliveries.Load() || c.standing().rights.MayReceive(c.user, c.id, name)) && c.mayReceiveOriginal(name, properties) {
 		return true
@@ -156,24 +172,32 @@ func (c *client) mayReceive(name string, properties []byte) bool {
 	return false
 }
 
-// mayReceiveOriginal checks messages that a bridge failed to pass on, and published under replica.RefusedPrefix instead. A client gets such
-// a message only if it may read the original topic. No client gets one that is being sent back to its bridge (replica.ResendPrefix).
+// mayReceiveOriginal checks messages that a bridge failed to pass on, and published under
+// replica.RefusedPrefix instead. A client gets such a message only if it may read the original
+// topic. No client gets one that is being sent back to its bridge (replica.ResendPrefix).
 func (c *client) mayReceiveOriginal(name string, properties []byte) bool {
 	if !strings.HasPrefix(name, topic.ProgramPrefix) {
 		return c.mayReceiveBirth(name)
 	}
-	if topic.IsNotice(name) { // a client's message from before the topic was reserved; the broker's own notices skip this check
+
+	// A client's message from before the topic was reserved; the broker's own notices skip
+	// this check.
+	if topic.IsNotice(name) {
 		return !c.broker.hasShares()
 	}
 	if !strings.HasPrefix(name, replica.RefusedPrefix) {
 		return !strings.HasPrefix(name, replica.ResendPrefix)
 	}
-	for key, original := range mqtt.UserProperties(properties).All() { // the first match was added by the bridge, not the publisher
+
+	// The first match was added by the bridge, not the publisher.
+	for key, original := range mqtt.UserProperties(properties).All() {
 		if key != replica.RefusedFrom {
 			continue
 		}
 		if may := c.standing().rights.MayReceive(c.user, c.id, original) && c.mayReceiveBirth(original); !may || !strings.HasPrefix(original, replica.RefusedPrefix) {
-			return may // otherwise a second bridge has failed to pass on such a message, and the next match is the first bridge's
+			// Otherwise a second bridge has failed to pass on such a message, and the next match is
+			// the first bridge's.
+			return may
 		}
 	}
 	return true

@@ -57,7 +57,8 @@ func (c *changing) MayTake(user, client, queue, topic string) bool {
 	return c.now.Load().MayTake(user, client, queue, topic)
 }
 
-// playWithWorker gives the client "worker" these rules. All others may do everything, and pub has created the queue jobs.
+// playWithWorker gives the client "worker" these rules. All others may do everything, and pub has
+// created the queue jobs.
 func playWithWorker(t *testing.T, rules *users.Rules, script func(k *kit, pub *peer, account *changing)) {
 	t.Helper()
 	account := &changing{Authorizer: rules}
@@ -173,10 +174,13 @@ func (p *peer) tries(q *users.Question, id uint16) (granted bool, answer string)
 		}
 	}
 	code := strings.Fields(cmp.Or(answer, "nothing at all") + " 00")[2]
-	return code < "80" || code == "83" && strings.HasPrefix(q.Topic, topic.ReceiptPrefix), answer // this broker has no history
+
+	// This broker has no history.
+	return code < "80" || code == "83" && strings.HasPrefix(q.Topic, topic.ReceiptPrefix), answer
 }
 
-// TestTheBrokerDoesWhatUserMaySays compares the broker's answers with those of Rules.Explain, for random rules and packets.
+// TestTheBrokerDoesWhatUserMaySays compares the broker's answers with those of Rules.Explain, for
+// random rules and packets.
 func TestTheBrokerDoesWhatUserMaySays(t *testing.T) {
 	for seed := range uint64(150) {
 		random := rand.New(rand.NewPCG(seed, 0))

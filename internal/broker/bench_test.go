@@ -14,8 +14,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// The benchmarks run a broker over the fake stream with clients on loopback TCP. One operation is one message
-// delivered to one subscriber.
+// The benchmarks run a broker over the fake stream with clients on loopback TCP. One operation is
+// one message delivered to one subscriber.
 func BenchmarkOneToOneQoS0(b *testing.B) { workload{1, 1, 64, 0, false, broker.Hooks{}}.run(b) }
 func BenchmarkTenToTenQoS1(b *testing.B) { workload{10, 10, 256, 1, true, broker.Hooks{}}.run(b) }
 func BenchmarkFanOut100(b *testing.B)    { workload{1, 100, 64, 0, false, broker.Hooks{}}.run(b) }
@@ -39,8 +39,8 @@ type workload struct {
 	hooks                         broker.Hooks
 }
 
-// inFlight is how many messages at QoS 1 a publisher sends before it waits for PUBACK; at QoS 0 it sends as many
-// before it waits for what was delivered, so that nothing is dropped.
+// inFlight is how many messages at QoS 1 a publisher sends before it waits for PUBACK; at QoS 0 it
+// sends as many before it waits for what was delivered, so that nothing is dropped.
 const inFlight = 100
 
 func (w workload) run(b *testing.B) {

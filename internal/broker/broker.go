@@ -52,7 +52,10 @@ type Broker struct {
 
 	usersChanged pace.Signal // wakes the goroutine followUsers after users or permissions have changed
 
-	observers atomic.Int64 // the number of goroutines that pass events to observing hooks, not counting those stuck in a hook
+	// The number of goroutines that pass events to observing hooks, not counting those stuck in
+	// a hook.
+	observers atomic.Int64
+
 	dispatcher
 
 	clients     sync.WaitGroup // the open connections of clients
@@ -86,20 +89,22 @@ func New(config Config) (*Broker, error) {
 	return b, nil
 }
 
-// SetLimits changes the Max… fields of the Config, except MaxQueuedBytesTotal. Connected clients keep the limits that were announced in
-// their CONNACK, and the limits of their queues.
+// SetLimits changes the Max… fields of the Config, except MaxQueuedBytesTotal. Connected clients
+// keep the limits that were announced in their CONNACK, and the limits of their queues.
 func (b *Broker) SetLimits(change func(*Config)) {
 	limits := b.config
 	change(&limits)
 	b.limits.Store(&limits)
 }
 
-// Run accepts connections from the listeners and serves them until ctx ends. Then it closes the listeners,
-// disconnects the clients (0x8B) and returns when their goroutines have ended. The Stream and the State must work
-// until then. If a listener fails, Run stops in the same way and returns the error.
+// Run accepts connections from the listeners and serves them until ctx ends. Then it closes the
+// listeners, disconnects the clients (0x8B) and returns when their goroutines have ended. The
+// Stream and the State must work until then. If a listener fails, Run stops in the same way and
+// returns the error.
 func (b *Broker) Run(ctx context.Context, listeners ...net.Listener) error {
 	if b.config.Hooks.Publish != nil || b.config.Hooks.Subscribe != nil {
-		watching, stop := context.WithCancel(context.Background()) // outlives ctx: clients' goroutines may call hooks until they exit
+		// Outlives ctx: clients' goroutines may call hooks until they exit.
+		watching, stop := context.WithCancel(context.Background())
 		var watcher sync.WaitGroup
 		watcher.Go(func() { b.calls.Watch(watching) })
 		defer watcher.Wait()
@@ -127,8 +132,8 @@ func (b *Broker) Run(ctx context.Context, listeners ...net.Listener) error {
 	return err
 }
 
-// accept serves a listener's connections until it is closed. After an error that may be temporary, such as too many
-// open files, it tries again.
+// accept serves a listener's connections until it is closed. After an error that may be temporary,
+// such as too many open files, it tries again.
 func (b *Broker) accept(ctx context.Context, l net.Listener) error {
 	for {
 		conn, err := l.Accept()
@@ -146,8 +151,8 @@ func (b *Broker) accept(ctx context.Context, l net.Listener) error {
 	}
 }
 
-// Handle serves one connection in the background; Run waits for its end. If the broker is full or stopping, or the
-// address is banned, it closes the connection at once.
+// Handle serves one connection in the background; Run waits for its end. If the broker is full or
+// stopping, or the address is banned, it closes the connection at once.
 func (b *Broker) Handle(conn net.Conn) {
 	c := newClient(b, conn)
 	if b.bans.Matches("", "", c.address) {
@@ -162,5 +167,6 @@ func (b *Broker) Handle(conn net.Conn) {
 	go c.serve()
 }
 
-// elapsed reads the broker's clock: nanoseconds since the broker was created. The clock is monotonic and never 0.
+// elapsed reads the broker's clock: nanoseconds since the broker was created. The clock is
+// monotonic and never 0.
 func (b *Broker) elapsed() int64 { return int64(time.Since(b.started)) + 1 }

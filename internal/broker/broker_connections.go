@@ -13,11 +13,14 @@ import (
 
 // connTable tracks the open connections. It is safe for concurrent use.
 type connTable struct {
-	mu        sync.Mutex
-	open      map[*client]struct{} // guarded by mu
-	newest    map[string]*client   // the latest connection of each client id; guarded by mu
-	evictable map[*client]int64    // connections that may be closed to make room, each with the earliest time; guarded by mu
-	stopping  bool                 // guarded by mu
+	mu     sync.Mutex
+	open   map[*client]struct{} // guarded by mu
+	newest map[string]*client   // the latest connection of each client id; guarded by mu
+
+	// Connections that may be closed to make room, each with the earliest time; guarded by mu.
+	evictable map[*client]int64
+
+	stopping bool // guarded by mu
 }
 
 // enter adds a new connection to the table. It returns false if the broker is stopping or full.
@@ -70,7 +73,8 @@ func (t *connTable) all() []*client {
 	return slices.Collect(maps.Keys(t.open))
 }
 
-// replaceNewest records c as the newest connection with its client id, and returns the previous one, if any.
+// replaceNewest records c as the newest connection with its client id, and returns the previous
+// one, if any.
 func (t *connTable) replaceNewest(c *client) (old *client) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -79,7 +83,8 @@ func (t *connTable) replaceNewest(c *client) (old *client) {
 	return old
 }
 
-// replacesOwn reports whether this node already has a connection with the same client id and the same user.
+// replacesOwn reports whether this node already has a connection with the same client id and the
+// same user.
 func (t *connTable) replacesOwn(c *client) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -87,9 +92,10 @@ func (t *connTable) replacesOwn(c *client) bool {
 	return old != nil && old.userQuota == c.userQuota
 }
 
-// Each user may hold only a share of a node's connections, but connections that have not logged in, or are closing, count against no user's
-// share. To keep such connections from filling the node, a full node closes (evicts) one of them when a new connection arrives. It picks a
-// connection that was refused, is closing, or is slow to send CONNECT.
+// Each user may hold only a share of a node's connections, but connections that have not logged in,
+// or are closing, count against no user's share. To keep such connections from filling the node, a
+// full node closes (evicts) one of them when a new connection arrives. It picks a connection that
+// was refused, is closing, or is slow to send CONNECT.
 const (
 	// evictAfter is how long a connection has to send CONNECT before it may be evicted.
 	evictAfter = 2 * time.Second
@@ -97,7 +103,8 @@ const (
 	maxEvictionTries = 64
 )
 
-// markEvictable allows the connection to be evicted from the given time on, which is a value of Broker.elapsed.
+// markEvictable allows the connection to be evicted from the given time on, which is a value
+// of Broker.elapsed.
 func (t *connTable) markEvictable(c *client, from int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -112,7 +119,8 @@ func (t *connTable) unmarkEvictable(c *client) {
 	delete(t.evictable, c)
 }
 
-// evictOne closes one evictable connection, and reports whether there was one. The caller holds conns.mu.
+// evictOne closes one evictable connection, and reports whether there was one. The caller
+// holds conns.mu.
 func (b *Broker) evictOne() bool {
 	now, tried := b.elapsed(), 0
 	for c, from := range b.conns.evictable {

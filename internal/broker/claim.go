@@ -18,11 +18,13 @@ import (
 	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
-// For each claimed name, the state machine keeps a line: the holder, and the connections that wait for it. The broker checks a client's
-// request, tells the client whether it waits or holds (in a notice; see notice.go), and tells the cluster how its connection has ended.
+// For each claimed name, the state machine keeps a line: the holder, and the connections that wait
+// for it. The broker checks a client's request, tells the client whether it waits or holds (in a
+// notice; see notice.go), and tells the cluster how its connection has ended.
 
-// A claim's lease is how long its holder may take to notice that its connection has ended; the name stays vacant meanwhile. programLease is
-// the lease of an embedding program's client that has no keep alive. It is short, because such a client notices at once.
+// A claim's lease is how long its holder may take to notice that its connection has ended; the name
+// stays vacant meanwhile. programLease is the lease of an embedding program's client that has no
+// keep alive. It is short, because such a client notices at once.
 const programLease = 2 * time.Second
 
 // These errors say why a client cannot claim a name.
@@ -71,7 +73,8 @@ func (q *request) claims(filter string) bool {
 	return strings.HasPrefix(filter, topic.ClaimPrefix) && q.client.broker.hasShares()
 }
 
-// wantClaims checks the claims in a SUBSCRIBE, and sets q.lease if any is left. It may refuse subscriptions that were granted so far.
+// wantClaims checks the claims in a SUBSCRIBE, and sets q.lease if any is left. It may refuse
+// subscriptions that were granted so far.
 func (q *request) wantClaims(p *mqtt.Subscribe) {
 	c := q.client
 	if !slices.ContainsFunc(p.Subscriptions, func(s mqtt.Subscription) bool { return q.claims(s.Filter) }) {
@@ -115,8 +118,8 @@ func (c *client) readLease(p *mqtt.Subscribe) (lease replica.Lease, err error) {
 	return lease, err
 }
 
-// forgetLeft forgets the claims that clients have unsubscribed from. It must run before UNSUBACK is queued: UNSUBACK overtakes queued
-// notices, which must not be sent after it.
+// forgetLeft forgets the claims that clients have unsubscribed from. It must run before UNSUBACK is
+// queued: UNSUBACK overtakes queued notices, which must not be sent after it.
 func (d *dispatcher) forgetLeft(r *replica.Result) {
 	for i := range r.Claims {
 		e := &r.Claims[i]
@@ -135,7 +138,8 @@ func (d *dispatcher) forgetClaim(c *client, k *claim) {
 	d.broker.proof.claims.Add(-1)
 }
 
-// tellClaimants tells this node's clients about the claims that a transaction has given them, or put them in line for.
+// tellClaimants tells this node's clients about the claims that a transaction has given them, or
+// put them in line for.
 func (d *dispatcher) tellClaimants(r *replica.Result) {
 	if q, ok := r.Token.Owner.(*request); ok && r.Own && q.lease != nil {
 		d.proved(q.began)
@@ -170,8 +174,9 @@ func (d *dispatcher) joined(c *client, e *replica.ClaimEvent) {
 	}
 }
 
-// tellClaim tells a client that it waits for a name, or holds it. If this node has not proved lately that it is in touch with the cluster
-// (claim_proof.go), the cluster may have ended the connection, so the notice "held" waits for the next proof.
+// tellClaim tells a client that it waits for a name, or holds it. If this node has not proved
+// lately that it is in touch with the cluster (claim_proof.go), the cluster may have ended the
+// connection, so the notice "held" waits for the next proof.
 func (d *dispatcher) tellClaim(c *client, k *claim) {
 	notice := ClaimNotice{State: "waiting", Name: k.name}
 	if k.token != 0 {
@@ -196,7 +201,8 @@ func (o *outgoing) withdrawn() bool {
 	return o.extras != nil && o.extras.claim != nil && o.extras.claim.left.Load()
 }
 
-// recheckClaim reports whether the client still has the right to claim the name, and disconnects it if not.
+// recheckClaim reports whether the client still has the right to claim the name, and disconnects it
+// if not.
 func (c *client) recheckClaim(name string) bool {
 	if !c.checkDeliveries.Load() || c.standing().rights.MayReceive(c.user, c.id, topic.ClaimPrefix+name) {
 		return true
@@ -205,12 +211,13 @@ func (c *client) recheckClaim(name string) bool {
 	return false
 }
 
-// endsByClient lists the errors which show that the client has ended the connection. Unlike hasGone, it leaves out net.ErrClosed, which a
-// QUIC connection also returns after a time-out.
+// endsByClient lists the errors which show that the client has ended the connection. Unlike
+// hasGone, it leaves out net.ErrClosed, which a QUIC connection also returns after a time-out.
 var endsByClient = []error{errDisconnect, errKeepWill, io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe, socket.ErrReset, syscall.EPIPE}
 
-// noteEnd records whether the client has ended the connection. The first error of a read or write decides, unless the socket has failed:
-// it reports a time-out to either the reader or the writer, and the other one, which may be faster, sees a close by the client.
+// noteEnd records whether the client has ended the connection. The first error of a read or write
+// decides, unless the socket has failed: it reports a time-out to either the reader or the writer,
+// and the other one, which may be faster, sees a close by the client.
 func (c *client) noteEnd(err error) {
 	if all := c.claiming.Load(); all != nil {
 		byClient := slices.ContainsFunc(endsByClient, func(end error) bool { return errors.Is(err, end) })
@@ -228,7 +235,8 @@ func (o *outbox) noteActive() {
 	}
 }
 
-// closure returns the report on a closed connection for its End command, or nil if it never had a claim. Call noteEnd first.
+// closure returns the report on a closed connection for its End command, or nil if it never had a
+// claim. Call noteEnd first.
 func (c *client) closure() *replica.Closure {
 	all := c.claiming.Load()
 	if all == nil {

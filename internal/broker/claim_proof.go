@@ -15,16 +15,20 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// A node that is cut off does not learn that the cluster has ended its clients' connections. So while they have claims, it keeps proving
-// that it still belongs to the cluster: a proof is a command that it has submitted and then applied. Without a new proof, it closes the
-// holders' connections before replica.ClaimProofPeriod is over (docs/internals/decisions/0014-claims.md). The age of a proof counts from
-// the submission of its command.
+// A node that is cut off does not learn that the cluster has ended its clients' connections. So
+// while they have claims, it keeps proving that it still belongs to the cluster: a proof is a
+// command that it has submitted and then applied. Without a new proof, it closes the holders'
+// connections before replica.ClaimProofPeriod is over (docs/internals/decisions/0014-claims.md).
+// The age of a proof counts from the submission of its command.
 const (
-	proofEvery    = time.Second
-	proofCheck    = 250 * time.Millisecond                  // how often the age of the proof is checked
-	proofLasts    = replica.ClaimProofPeriod - 2*proofCheck // holders are closed at this age
-	proofForGrant = proofLasts - proofEvery                 // with an older proof, no client is told that it holds a name
-	maxProofs     = int32(proofLasts / proofEvery)          // commands that may be under way at a time
+	proofEvery = time.Second
+	proofCheck = 250 * time.Millisecond                  // how often the age of the proof is checked
+	proofLasts = replica.ClaimProofPeriod - 2*proofCheck // holders are closed at this age
+
+	// With an older proof, no client is told that it holds a name.
+	proofForGrant = proofLasts - proofEvery
+
+	maxProofs = int32(proofLasts / proofEvery) // commands that may be under way at a time
 )
 
 // claimProof is the state of a node's proofs.
@@ -35,15 +39,16 @@ type claimProof struct {
 	untold    map[*claim]*client        // claims whose notice "held" waits for a proof; owned by the apply goroutine
 }
 
-// newerThan reports whether the proof is younger than the given age. It asks the wall clock too, since the monotonic one stops while a
-// machine is suspended.
+// newerThan reports whether the proof is younger than the given age. It asks the wall clock too,
+// since the monotonic one stops while a machine is suspended.
 func (p *claimProof) newerThan(age time.Duration) bool {
 	at := p.submitted.Load()
 	return at != nil && time.Since(*at) < age && time.Since(at.Round(0)) < age
 }
 
-// keepProving submits proofs while clients have claims, and closes the holders when the proof is too old, until ctx ends. It does not wait
-// for the apply goroutine or the stream, since either may be stuck.
+// keepProving submits proofs while clients have claims, and closes the holders when the proof is
+// too old, until ctx ends. It does not wait for the apply goroutine or the stream, since either may
+// be stuck.
 func (b *Broker) keepProving(ctx context.Context) {
 	var provers sync.WaitGroup
 	defer provers.Wait()
@@ -76,7 +81,8 @@ func (p *claimProof) await(ctx context.Context) bool {
 // prove orders one command as a proof. The argument now is a time before its submission.
 func (b *Broker) prove(ctx context.Context, now time.Time) {
 	if _, err := b.Order(ctx, fair.Key{}, &replica.Tick{}); err == nil {
-		_ = b.config.State.Do(func(*replica.Machine) { b.proved(now); b.wakeAll() }) // fails only if the node has stopped
+		// Fails only if the node has stopped.
+		_ = b.config.State.Do(func(*replica.Machine) { b.proved(now); b.wakeAll() })
 	}
 }
 
@@ -104,7 +110,8 @@ func (b *Broker) closeHolders() {
 	}
 }
 
-// closeUnproven closes the connection if the client holds a name and the proof is too old, and reports whether this call has closed it.
+// closeUnproven closes the connection if the client holds a name and the proof is too old, and
+// reports whether this call has closed it.
 func (c *client) closeUnproven() bool {
 	all := c.claiming.Load()
 	if all == nil || all.held.Load() == 0 || c.broker.proof.newerThan(proofLasts) || !c.close(mqtt.ServerBusy) {

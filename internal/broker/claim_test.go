@@ -49,7 +49,8 @@ func aliveFor(seconds uint16) func(*mqtt.Connect) {
 	return func(c *mqtt.Connect) { c.KeepAlive = seconds }
 }
 
-// inLine connects a holder of the name x, with a keep alive of 10 s, and a client that waits for it.
+// inLine connects a holder of the name x, with a keep alive of 10 s, and a client that waits
+// for it.
 func (k *kit) inLine(v mqtt.Version, change ...func(*mqtt.Connect)) (holder, next *peer) {
 	k.t.Helper()
 	holder, next = k.join("holder", v, append(change, aliveFor(10))...), k.join("next", v, aliveFor(3000))
@@ -146,7 +147,8 @@ func TestANameStaysVacantForTheLease(t *testing.T) {
 	}
 }
 
-// unreachable is a socket whose client cannot be reached any more. As on Linux, one call gets the time-out, and then the stream has ended.
+// unreachable is a socket whose client cannot be reached any more. As on Linux, one call gets the
+// time-out, and then the stream has ended.
 type unreachable struct {
 	net.Conn
 	timedOut atomic.Bool
@@ -183,7 +185,8 @@ func TestASocketThatTimesOutIsNotClosedByTheClient(t *testing.T) {
 	})
 }
 
-// slowToFail is a socket whose writes get their time-out only after its reader has seen the end of input.
+// slowToFail is a socket whose writes get their time-out only after its reader has seen the end
+// of input.
 type slowToFail struct{ *unreachable }
 
 func (s slowToFail) Write(p []byte) (int, error) {

@@ -43,7 +43,8 @@ type client struct {
 	served     bool // CONNECT was accepted; only the goroutine that reads the connection (the reader) uses it
 	persistent bool // the session is persistent; constant once the client is connected
 
-	// Taken from CONNECT. The reader sets these before any other goroutine knows the client; then they are constant.
+	// Taken from CONNECT. The reader sets these before any other goroutine knows the client; then
+	// they are constant.
 	version          mqtt.Version
 	bridge           bool   // the client is another broker that uses MQTT 3
 	terse            bool   // the client wants no reason strings or user properties in acknowledgements
@@ -70,10 +71,14 @@ type client struct {
 	info     *ClientInfo // passed to hooks; nil if there are none
 	observer *observer   // nil if no hook observes the client
 
-	announced       atomic.Bool // the CONNECT has been submitted to the cluster for ordering, or will be
-	endSubmitted    atomic.Bool // the command that reports the connection's end is submitted, or is not needed
-	endedInStream   atomic.Bool // the state machine has ended the connection
-	gapless         atomic.Bool // the client reads the history and must miss nothing: a full queue disconnects it, even at QoS 0
+	announced     atomic.Bool // the CONNECT has been submitted to the cluster for ordering, or will be
+	endSubmitted  atomic.Bool // the command that reports the connection's end is submitted, or is not needed
+	endedInStream atomic.Bool // the state machine has ended the connection
+
+	// The client reads the history and must miss nothing: a full queue disconnects it, even at
+	// QoS 0.
+	gapless atomic.Bool
+
 	isWorker        atomic.Bool // the client has received jobs from a work queue
 	checkDeliveries atomic.Bool // a subscription may match forbidden topics, so each delivery is checked
 	wantsSenders    atomic.Bool // the connection or its resumed session has asked who published each message
@@ -140,7 +145,8 @@ func (c *client) Resume() {
 	c.cleanUp(err)
 }
 
-// cleanUp ends the connection and releases its resources. The reader calls it, or another goroutine if the reader is stuck in a hook.
+// cleanUp ends the connection and releases its resources. The reader calls it, or another goroutine
+// if the reader is stuck in a hook.
 func (c *client) cleanUp(err error) {
 	defer c.broker.leave(c)
 	defer c.cancel()
@@ -171,11 +177,18 @@ func (h *handshake) connectToken() replica.Token { return replica.Token{Owner: h
 
 // input is state that only a client's reader goroutine uses.
 type input struct {
-	postponed  bool           // commands may still wait in the client's backlog for room in the stream
-	acked      bool           // acknowledgements have made room for more messages in flight, and the writer was not woken yet
-	replied    bool           // answers are queued, and the writer was not woken yet
-	submitted  bool           // a command other than CONNECT has been submitted
-	packet     int32          // bytes of the current packet that count against the user's memory limit (PoolIncomingBytes)
+	postponed bool // commands may still wait in the client's backlog for room in the stream
+
+	// Acknowledgements have made room for more messages in flight, and the writer was not
+	// woken yet.
+	acked bool
+
+	replied   bool // answers are queued, and the writer was not woken yet
+	submitted bool // a command other than CONNECT has been submitted
+
+	// Bytes of the current packet that count against the user's memory limit (PoolIncomingBytes).
+	packet int32
+
 	call       *hookcall.Call // reused for hook calls; nil before the first call
 	lastExpiry *uint32        // the session expiry interval in DISCONNECT; nil if it had none
 }

@@ -14,8 +14,8 @@ import (
 const (
 	// closeTimeout is how long writing the last packets may take.
 	closeTimeout = 2 * time.Second
-	// linger is how long the broker keeps reading after its last packet. Closing a socket with unread input resets the connection,
-	// and the client might never see that packet.
+	// linger is how long the broker keeps reading after its last packet. Closing a socket with
+	// unread input resets the connection, and the client might never see that packet.
 	linger = time.Second
 	// lingerBytes limits how much the broker reads after its last packet.
 	lingerBytes = 1 << 20
@@ -27,8 +27,9 @@ var (
 	errKeepWill   = errors.New("client disconnected and wants its will published")
 )
 
-// close starts to close the connection and does not block. A connected MQTT 5 client is sent a DISCONNECT with the
-// reason code, unless that is 0. Only the first call has an effect and returns true.
+// close starts to close the connection and does not block. A connected MQTT 5 client is sent a
+// DISCONNECT with the reason code, unless that is 0. Only the first call has an effect and
+// returns true.
 func (c *client) close(reason mqtt.ReasonCode) bool {
 	return c.outbox.disconnect(mqtt.Disconnect{Code: reason})
 }
@@ -46,7 +47,8 @@ func (o *outbox) disconnect(last mqtt.Disconnect) bool {
 	})
 }
 
-// finish starts to close the connection, or returns false if it is closing already. The function last appends the final packet.
+// finish starts to close the connection, or returns false if it is closing already. The function
+// last appends the final packet.
 func (o *outbox) finish(last func(dst []byte, p phase) []byte) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -74,9 +76,11 @@ func (o *outbox) finish(last func(dst []byte, p phase) []byte) bool {
 	return true
 }
 
-// end closes the connection and returns when no other goroutine uses the client. It submits the End command, which tells the cluster
-// that the connection has ended. If a client that reconnects at once got its CONNECT ordered before End, that would count as a takeover and
-// publish its will [MQTT-3.14.4-3]. Another goroutine closes the socket, because submitting blocks while the stream is full.
+// end closes the connection and returns when no other goroutine uses the client. It submits the End
+// command, which tells the cluster that the connection has ended. If a client that reconnects at
+// once got its CONNECT ordered before End, that would count as a takeover and publish its will
+// [MQTT-3.14.4-3]. Another goroutine closes the socket, because submitting blocks while the stream
+// is full.
 func (c *client) end(err error) {
 	c.noteEnd(err)
 	c.close(c.reason(err))
@@ -84,7 +88,9 @@ func (c *client) end(err error) {
 	if all := c.claiming.Load(); all != nil && all.byClient && !sentDisconnect {
 		c.outbox.awaitWriter() // it may have got the socket's time-out; see noteEnd
 	}
-	if c.served && !c.endIsUrgent(sentDisconnect) && !errors.Is(err, errHook) { // a stuck hook still uses the read buffer
+
+	// A stuck hook still uses the read buffer.
+	if c.served && !c.endIsUrgent(sentDisconnect) && !errors.Is(err, errHook) {
 		c.source.ReleaseEmptyBuffer()
 		if all := c.claiming.Load(); all != nil {
 			c.broker.releases.Wait(c.broker.quit, c.streamKey, int(all.held.Load()))
@@ -101,19 +107,23 @@ func (c *client) end(err error) {
 	c.helpers.Wait()
 }
 
-// endIsUrgent reports whether the connection must not wait behind a crowd that leaves, because a lease, a job or a will depends on its end.
+// endIsUrgent reports whether the connection must not wait behind a crowd that leaves, because a
+// lease, a job or a will depends on its end.
 func (c *client) endIsUrgent(sentDisconnect bool) bool {
 	return c.claiming.Load() != nil && !c.closure().ByClient || c.isWorker.Load() || sentDisconnect && c.endMatters
 }
 
-// sendsWill reports whether the will is published after this error: always, except after a normal DISCONNECT or a refused CONNECT.
+// sendsWill reports whether the will is published after this error: always, except after a normal
+// DISCONNECT or a refused CONNECT.
 func sendsWill(err error) bool { return !errors.Is(err, errDisconnect) && !errors.Is(err, errRefused) }
 
-// hangUp closes the socket when the last packets have been sent. If the client has sent DISCONNECT, sentDisconnect is true.
+// hangUp closes the socket when the last packets have been sent. If the client has sent DISCONNECT,
+// sentDisconnect is true.
 func (c *client) hangUp(sentDisconnect bool) {
 	c.outbox.awaitWriter()
-	// Wait until the End command is ordered, if the client has a will or a persistent session. A client that waits for the broker to
-	// close the connection then finds its session up to date on any other node.
+	// Wait until the End command is ordered, if the client has a will or a persistent session. A
+	// client that waits for the broker to close the connection then finds its session up to date on
+	// any other node.
 	if sentDisconnect && c.endMatters {
 		c.endWaiter.ordered.Wait(c.broker.quit, orderTimeout)
 	}
@@ -142,11 +152,14 @@ func (c *client) reason(err error) mqtt.ReasonCode {
 	}
 }
 
-// submitEnd submits the connection's End command after all its other commands, and reports whether it did. If the CONNECT has not been sent
-// to other nodes yet and the client has submitted no other command, the CONNECT is withdrawn instead.
+// submitEnd submits the connection's End command after all its other commands, and reports whether
+// it did. If the CONNECT has not been sent to other nodes yet and the client has submitted no other
+// command, the CONNECT is withdrawn instead.
 func (c *client) submitEnd(publishWill bool) bool {
 	c.awaitBacklog(0)
-	if !c.announced.Load() || c.endedInStream.Load() && c.claiming.Load() == nil { // after a claim, End frees the name sooner
+
+	// After a claim, End frees the name sooner.
+	if !c.announced.Load() || c.endedInStream.Load() && c.claiming.Load() == nil {
 		return false
 	}
 	stream := c.broker.config.Stream
@@ -164,8 +177,8 @@ func (c *client) submitEnd(publishWill bool) bool {
 		from = *c.handshake.connectKey
 	}
 
-	// Submit fails only if the node or the broker stops. In that case the node tells the cluster at its next start that all its earlier
-	// connections have ended.
+	// Submit fails only if the node or the broker stops. In that case the node tells the cluster at
+	// its next start that all its earlier connections have ended.
 	return stream.TrySubmit(from, cmd, token) == nil || stream.Submit(c.broker.quit, from, cmd, token) == nil
 }
 
@@ -189,7 +202,8 @@ func (c *client) drainInput() {
 	_, _ = io.Copy(io.Discard, io.LimitReader(c.conn, lingerBytes))
 }
 
-// orderTimeout is how long the broker waits for a connection's End command to be ordered before it closes the socket anyway.
+// orderTimeout is how long the broker waits for a connection's End command to be ordered before it
+// closes the socket anyway.
 const orderTimeout = 5 * time.Second
 
 // endWaiter receives the result of a connection's End command, and then raises the signal ordered.

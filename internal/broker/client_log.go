@@ -17,8 +17,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
-// secrecy determines where a name is replaced by an alias (a pseudonym), because some clients send their token or password as the user name
-// or in the client id. Permissions and hooks always get the real names. The admin API shows the real client id, which identifies a session.
+// secrecy determines where a name is replaced by an alias (a pseudonym), because some clients send
+// their token or password as the user name or in the client id. Permissions and hooks always get
+// the real names. The admin API shows the real client id, which identifies a session.
 type secrecy uint8
 
 const (
@@ -27,22 +28,25 @@ const (
 	credential         // the name is a credential: operators, receipts and bridges get an alias, too
 )
 
-// noteSecrets finds out whether the user name and the client id contain credentials. The argument admitted is true after a successful
-// login.
+// noteSecrets finds out whether the user name and the client id contain credentials. The argument
+// admitted is true after a successful login.
 func (h *handshake) noteSecrets(p *mqtt.Connect, admitted bool) {
 	c, user, certified := h.client, p.Username, provenName(h.client.conn) != ""
 	if admitted {
 		user = c.user
 	}
-	// A name that has logged in with a long password or a certificate is not a secret. Otherwise it may be the client's only credential.
+	// A name that has logged in with a long password or a certificate is not a secret. Otherwise it
+	// may be the client's only credential.
 	proven := admitted && !h.nameIsToken && (certified || len(p.Password) >= logging.ShortestSecret)
-	// An ignored password is no credential. Otherwise a user could choose to get an alias, for which its quotas do not count.
+	// An ignored password is no credential. Otherwise a user could choose to get an alias, for
+	// which its quotas do not count.
 	ignored := certified || c.exchange != nil && c.exchange.attempt.Password == nil
 	rate := func(name string) secrecy {
 		has := func(secret string, least int) bool {
 			return len(secret) >= least && strings.Contains(users.Normal(name), users.Normal(secret))
 		}
-		// All short secrets get the same alias. If they counted as credentials, different users would look like one user.
+		// All short secrets get the same alias. If they counted as credentials, different users
+		// would look like one user.
 		switch password := string(p.Password); {
 		case logging.HasWebToken(name), !ignored && has(password, logging.ShortestToken), h.nameIsToken && has(user, logging.ShortestToken):
 			return credential
@@ -54,7 +58,8 @@ func (h *handshake) noteSecrets(p *mqtt.Connect, admitted bool) {
 	h.userSecrecy, h.idSecrecy = rate(user), rate(c.id)
 }
 
-// show returns an alias for the name if the secrecy s is least or higher, and otherwise the name itself.
+// show returns an alias for the name if the secrecy s is least or higher, and otherwise the
+// name itself.
 func (s secrecy) show(name string, least secrecy) string {
 	if s >= least {
 		return logging.Alias(name)
@@ -62,7 +67,8 @@ func (s secrecy) show(name string, least secrecy) string {
 	return name
 }
 
-// shownUser returns the name by which the cluster knows the user, or an alias if that is a credential.
+// shownUser returns the name by which the cluster knows the user, or an alias if that is
+// a credential.
 func (c *client) shownUser() string {
 	if c.handshake.normalized {
 		return c.handshake.userSecrecy.show(users.Normal(c.user), credential)
@@ -70,8 +76,8 @@ func (c *client) shownUser() string {
 	return c.handshake.userSecrecy.show(c.user, credential)
 }
 
-// logTo writes a log line about the client, with secret names replaced. All lines about clients must use logTo, since topics and errors may
-// repeat those names.
+// logTo writes a log line about the client, with secret names replaced. All lines about clients
+// must use logTo, since topics and errors may repeat those names.
 func (c *client) logTo(log *zap.Logger, level zapcore.Level, message string, fields ...zap.Field) {
 	entry := log.Check(level, message)
 	if entry == nil {
@@ -100,7 +106,8 @@ func (c *client) logRefusal(what string, why zap.Field) {
 	c.logTo(c.broker.refusals, zap.InfoLevel, what, why)
 }
 
-// hasGone reports whether the client has simply closed the connection, as the health checks of load balancers do.
+// hasGone reports whether the client has simply closed the connection, as the health checks of load
+// balancers do.
 func hasGone(err error) bool {
 	gone := []error{io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, socket.ErrReset, syscall.EPIPE}
 	return slices.ContainsFunc(gone, func(e error) bool { return errors.Is(err, e) })

@@ -77,7 +77,8 @@ func TestACredentialInANameIsNotLogged(t *testing.T) {
 	}
 }
 
-// Programs read names from views, from the state (which receipts and bridges have them from), from holdings and from losses.
+// Programs read names from views, from the state (which receipts and bridges have them from), from
+// holdings and from losses.
 func TestProgramsSeeAnAliasOnlyForACredential(t *testing.T) {
 	const uuid = "3f2b8c1e-9d4a-4e7b-a1c6-5e8f0d2b7a94"
 	for _, test := range []struct {

@@ -15,23 +15,26 @@ import (
 // programIDs is the prefix of client ids that are reserved for programs that embed a node.
 const programIDs = topic.ProgramPrefix
 
-// program represents the program that embeds the broker, as the owner of a client. A client belongs to it if its connection has a
-// method
+// program represents the program that embeds the broker, as the owner of a client. A client belongs
+// to it if its connection has a method
 //
 //	Program() string
 //
-// that returns a name. Such a client needs no login and no permissions; limits on connections, rates and keep alives do not apply
-// to it.
+// that returns a name. Such a client needs no login and no permissions; limits on connections,
+// rates and keep alives do not apply to it.
 //
 // The connection may also have a method
 //
 //	Ordered(code mqtt.ReasonCode, index uint64, number uint32, at time.Time)
 //
-// which is called once for each PUBLISH, in the order of the publishes. It runs on the goroutine that applies ordered commands (the apply
-// goroutine), and must not block. For an ordered message, code is the reason code of its PUBACK, and index and time are the same on all
-// nodes. For a refused message, which will never be ordered, code is 0x80 or above, and index and time are zero. A repeated PUBLISH at QoS
-// 2 gets Success, also with zero index and time. If the node stops first, Ordered is not called. A message that repeats an earlier one's
-// user property foxmq-once gets Success and the position of the earlier one. For a refused message with instructions, the optional method
+// which is called once for each PUBLISH, in the order of the publishes. It runs on the goroutine
+// that applies ordered commands (the apply goroutine), and must not block. For an ordered message,
+// code is the reason code of its PUBACK, and index and time are the same on all nodes. For a
+// refused message, which will never be ordered, code is 0x80 or above, and index and time are zero.
+// A repeated PUBLISH at QoS 2 gets Success, also with zero index and time. If the node stops first,
+// Ordered is not called. A message that repeats an earlier one's user property foxmq-once gets
+// Success and the position of the earlier one. For a refused message with instructions, the
+// optional method
 //
 //	Explained(reason string, properties mqtt.UserProperties)
 //
@@ -65,7 +68,8 @@ func programOf(conn net.Conn) *program {
 	return p
 }
 
-// allowsID reports whether the client may use the client id: programs must use the reserved prefix, and others must not.
+// allowsID reports whether the client may use the client id: programs must use the reserved prefix,
+// and others must not.
 func (p *program) allowsID(id string) bool { return strings.HasPrefix(id, programIDs) == (p != nil) }
 
 type publishResult struct {
@@ -84,8 +88,8 @@ func (p *program) track(c *client) *trackedPublish {
 	return f
 }
 
-// setResult records the result of a publish, unless it already has one. It reports whether f is the oldest publish whose result the program
-// still awaits, so that the result can be reported now.
+// setResult records the result of a publish, unless it already has one. It reports whether f is the
+// oldest publish whose result the program still awaits, so that the result can be reported now.
 func (p *program) setResult(f *trackedPublish, to publishResult) (now bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -96,7 +100,8 @@ func (p *program) setResult(f *trackedPublish, to publishResult) (now bool) {
 	return p.underway[0] == f
 }
 
-// reportResults reports the results of the oldest publishes to the program. It runs on the apply goroutine.
+// reportResults reports the results of the oldest publishes to the program. It runs on the
+// apply goroutine.
 func (p *program) reportResults() {
 	for f := p.next(); f != nil; f = p.next() {
 		if f.instructed != nil && f.result.code.Failed() && p.explained != nil {
@@ -118,7 +123,8 @@ func (p *program) next() (f *trackedPublish) {
 	return f
 }
 
-// trackedBy returns the publish that a token belongs to, and the program that wants its result. Both are nil if no program does.
+// trackedBy returns the publish that a token belongs to, and the program that wants its result.
+// Both are nil if no program does.
 func trackedBy(token replica.Token) (*trackedPublish, *program) {
 	if f, ok := token.Owner.(*trackedPublish); ok && f.client.program != nil && f.client.program.ordered != nil {
 		return f, f.client.program
@@ -155,7 +161,8 @@ func codeOfOutcome(outcome replica.Outcome) mqtt.ReasonCode {
 	}
 }
 
-// orderTime converts a consensus time. The result is the same on all nodes, whatever their clocks show.
+// orderTime converts a consensus time. The result is the same on all nodes, whatever their
+// clocks show.
 func orderTime(at int64) time.Time { return time.Unix(0, at).UTC() }
 
 // notOrdered is reportUnordered for the goroutine that reads the client's connection.
@@ -166,8 +173,9 @@ func (u *publisher) notOrdered(token replica.Token, code mqtt.ReasonCode) mqtt.R
 	return u.reportUnordered(token, code)
 }
 
-// reportUnordered tells the message tracer and the embedding program that a publish was refused, or repeats an earlier one. It returns the
-// code for the acknowledgement. It waits for the apply goroutine, so never call it from there.
+// reportUnordered tells the message tracer and the embedding program that a publish was refused, or
+// repeats an earlier one. It returns the code for the acknowledgement. It waits for the apply
+// goroutine, so never call it from there.
 func (u *publisher) reportUnordered(token replica.Token, code mqtt.ReasonCode) mqtt.ReasonCode {
 	to := publishResult{code: code}
 	if in := instructedBy(token); in != nil {
@@ -177,7 +185,8 @@ func (u *publisher) reportUnordered(token replica.Token, code mqtt.ReasonCode) m
 	}
 	traceRefused(token, to.code)
 	if f, p := trackedBy(token); p != nil && p.setResult(f, to) {
-		_ = u.client.broker.config.State.Do(func(*replica.Machine) { p.reportResults() }) // fails only if the node has stopped
+		// Fails only if the node has stopped.
+		_ = u.client.broker.config.State.Do(func(*replica.Machine) { p.reportResults() })
 	}
 	return to.code
 }

@@ -174,7 +174,8 @@ func TestAProgramIsToldWhatATakeoverLost(t *testing.T) {
 	})
 }
 
-// TestTopicsOfPrograms: only programs publish below $foxmq/, where they settle among themselves who is served.
+// TestTopicsOfPrograms: only programs publish below $foxmq/, where they settle among themselves who
+// is served.
 func TestTopicsOfPrograms(t *testing.T) {
 	play(t, broker.Config{AllowAnonymous: func() bool { return true }}, func(k *kit) {
 		program, conn := k.embed("$foxmq/pub")

@@ -21,25 +21,28 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// Stream accepts commands for the ordered stream; *txpool.Pool implements it. Results come back through Broker.Applied, in the
-// order of submission for each client. The key identifies the client for fair scheduling. A command is encoded before the call
-// returns, so the caller may reuse it.
+// Stream accepts commands for the ordered stream; *txpool.Pool implements it. Results come back
+// through Broker.Applied, in the order of submission for each client. The key identifies the client
+// for fair scheduling. A command is encoded before the call returns, so the caller may reuse it.
 type Stream interface {
-	// Submit adds a command. While too many bytes wait to be ordered, it blocks until there is room or ctx ends.
+	// Submit adds a command. While too many bytes wait to be ordered, it blocks until there is room
+	// or ctx ends.
 	Submit(ctx context.Context, from fair.Key, cmd replica.Command, token replica.Token) error
 	// TrySubmit is like Submit but fails instead of blocking.
 	TrySubmit(from fair.Key, cmd replica.Command, token replica.Token) error
-	// Withdraw removes a CONNECT that has not been sent to other nodes yet, and reports whether it could.
+	// Withdraw removes a CONNECT that has not been sent to other nodes yet, and reports whether
+	// it could.
 	Withdraw(from fair.Key, token replica.Token) bool
 }
 
 // State is the replicated state, up to the last transaction applied on this node.
 type State interface {
-	// Do runs f on the goroutine that applies ordered commands (the apply goroutine), between two calls of Broker.Applied, and returns when f
-	// has run. It fails only if the node has stopped.
+	// Do runs f on the goroutine that applies ordered commands (the apply goroutine), between two
+	// calls of Broker.Applied, and returns when f has run. It fails only if the node has stopped.
 	Do(f func(*replica.Machine)) error
-	// Stalled reports whether nothing can be ordered because too few nodes are connected, and this node has applied every ordered command. A
-	// node that has just started and does not know yet whether there is a quorum is not stalled.
+	// Stalled reports whether nothing can be ordered because too few nodes are connected, and this
+	// node has applied every ordered command. A node that has just started and does not know yet
+	// whether there is a quorum is not stalled.
 	Stalled() bool
 	// Idle reports whether this node has applied all transactions that it knows of.
 	Idle() bool
@@ -50,126 +53,153 @@ type Config struct {
 	Stream Stream        // required
 	State  State         // required
 	Users  Authenticator // required
-	// Accounts decides about a login if Hooks.Authenticate is nil or returns ErrPass. Its results mean the same as that hook's results. It
-	// has the same time limit as Users; see ConnectTimeout. If it is nil, Users checks those logins.
+	// Accounts decides about a login if Hooks.Authenticate is nil or returns ErrPass. Its results
+	// mean the same as that hook's results. It has the same time limit as Users; see
+	// ConnectTimeout. If it is nil, Users checks those logins.
 	Accounts func(ctx context.Context, a *Attempt) (*Grant, error)
-	// SCRAM runs a step of SCRAM-SHA-256, as Hooks.Auth does for other methods. Its grant has a Login or an Account. Nil refuses the method.
+	// SCRAM runs a step of SCRAM-SHA-256, as Hooks.Auth does for other methods. Its grant has a
+	// Login or an Account. Nil refuses the method.
 	SCRAM func(ctx context.Context, a *Attempt) (*Grant, error)
-	// Access reports whether a client is refused whatever its credentials, or needs no password; nil means neither. It must not block.
+	// Access reports whether a client is refused whatever its credentials, or needs no password;
+	// nil means neither. It must not block.
 	Access func(conn net.Conn, user, clientID string, from netip.Addr) (denied, trusted bool)
 	// Permissions decides what a user may do; nil allows everything.
 	Permissions Authorizer
-	// Watch blocks addresses after too many offences, such as invalid packets or wrong passwords; nil blocks none.
+	// Watch blocks addresses after too many offences, such as invalid packets or wrong passwords;
+	// nil blocks none.
 	Watch Watch
-	// Hooks are functions that may accept or refuse clients, messages and subscriptions, and observe them.
+	// Hooks are functions that may accept or refuse clients, messages and subscriptions, and
+	// observe them.
 	Hooks Hooks
-	// Admit is called for each publish after the hooks. If it returns false, the publish is acknowledged with the returned code and is not
-	// submitted to the stream. If Admit is nil, all publishes are submitted.
+	// Admit is called for each publish after the hooks. If it returns false, the publish is
+	// acknowledged with the returned code and is not submitted to the stream. If Admit is nil, all
+	// publishes are submitted.
 	Admit func(*replica.Message) (code mqtt.ReasonCode, order bool)
 	// Greet returns the user properties for a client's CONNACK. It may be nil.
 	Greet func(clientID string) mqtt.UserProperties
-	// Admits reports whether the node accepts a new client; embedded is true for a client of an embedding program. It must not
-	// block. Nil accepts all.
+	// Admits reports whether the node accepts a new client; embedded is true for a client of an
+	// embedding program. It must not block. Nil accepts all.
 	Admits func(embedded bool) bool
 	// Redirect is called for each client that has logged in; nil redirects none.
 	Redirect Redirect
-	// History stores past messages, which subscribers may read. It is nil if the node has no history.
+	// History stores past messages, which subscribers may read. It is nil if the node has
+	// no history.
 	History *history.Store
 	// Tracer follows messages while a trace is on; nil disables tracing.
 	Tracer *trace.Tracer
 	Alone  func() bool // reports whether this is the only node; nil means no
 	Log    *zap.Logger // nil logs nothing
-	// Entries is called on the apply goroutine with every key-value entry of the state at the start, and then with each change. It must not
-	// block. If it returns true, the broker calls Broker.UsersChanged after the current batch of applied commands. It may be nil.
+	// Entries is called on the apply goroutine with every key-value entry of the state at the
+	// start, and then with each change. It must not block. If it returns true, the broker calls
+	// Broker.UsersChanged after the current batch of applied commands. It may be nil.
 	Entries func(*replica.KeyValue) (usersChanged bool)
-	// NamesUsers reports whether the machine level is high enough for Connect commands to carry the user name; nil means no.
+	// NamesUsers reports whether the machine level is high enough for Connect commands to carry the
+	// user name; nil means no.
 	NamesUsers func() bool
-	// Receipts answers requests for receipts, which prove that a message was ordered; nil refuses them.
+	// Receipts answers requests for receipts, which prove that a message was ordered; nil
+	// refuses them.
 	Receipts *receipt.Issuer
 	// Level returns the level of the state machine; nil means level 1.
 	Level func() uint64
-	// SystemTime converts a consensus time to a time on the system's clock; nil leaves it unchanged.
+	// SystemTime converts a consensus time to a time on the system's clock; nil leaves
+	// it unchanged.
 	SystemTime func(int64) time.Time
 
-	// AllowAnonymous reports whether clients without a user name may connect; nil means no. It is called at every CONNECT.
+	// AllowAnonymous reports whether clients without a user name may connect; nil means no. It is
+	// called at every CONNECT.
 	AllowAnonymous func() bool
-	// IgnoreNames reports whether the user name in CONNECT is ignored and the client is treated as anonymous. That is the case when no users
-	// are configured. Nil means no.
+	// IgnoreNames reports whether the user name in CONNECT is ignored and the client is treated as
+	// anonymous. That is the case when no users are configured. Nil means no.
 	IgnoreNames func() bool
-	// BindClientIDs refuses a client whose id belongs to another user's session (0x85), once the state machine's level is level.Shares or
-	// higher.
+	// BindClientIDs refuses a client whose id belongs to another user's session (0x85), once the
+	// state machine's level is level.Shares or higher.
 	BindClientIDs bool
 	// EMQXTopics gives network clients the special topics of EMQX (emqx.go).
 	EMQXTopics bool
-	// Sparkplug retains the birth messages of Sparkplug B below topic.CertificatePrefix, once the level is level.Shares or higher.
+	// Sparkplug retains the birth messages of Sparkplug B below topic.CertificatePrefix, once the
+	// level is level.Shares or higher.
 	Sparkplug bool
 	// Silent reports whether refused connections are closed without a CONNACK; nil means no.
 	Silent func() bool
 
-	// ConnectTimeout limits three waits: for CONNECT to arrive, for CONNECT to be ordered (reason code 0x88), and for a publish to find
-	// room in a stream that does not move (0x97). A login may take loginTimeouts times as long (0x97).
-	// Default 10 s.
+	// ConnectTimeout limits three waits: for CONNECT to arrive, for CONNECT to be ordered (reason
+	// code 0x88), and for a publish to find room in a stream that does not move (0x97). A login may
+	// take loginTimeouts times as long (0x97). Default 10 s.
 	ConnectTimeout time.Duration
-	// MaxKeepAlive is the longest keep alive of MQTT 5 clients, and is also given to clients that ask for no keep alive. 0 means no limit.
-	// New sets no default; the command line's default is 3,600 s.
+	// MaxKeepAlive is the longest keep alive of MQTT 5 clients, and is also given to clients that
+	// ask for no keep alive. 0 means no limit. New sets no default; the command line's default is
+	// 3,600 s.
 	MaxKeepAlive time.Duration
-	// MaxSessionExpiry limits how long a session may outlive its connection. It is also the expiry of MQTT 3 sessions that do not start
-	// clean. With 0, every session ends with its connection. New sets no default; the command line's default is 7 days.
+	// MaxSessionExpiry limits how long a session may outlive its connection. It is also the expiry
+	// of MQTT 3 sessions that do not start clean. With 0, every session ends with its connection.
+	// New sets no default; the command line's default is 7 days.
 	MaxSessionExpiry time.Duration
-	// WriteTimeout disconnects a client when the network accepts no data for this duration. Default 30 s.
+	// WriteTimeout disconnects a client when the network accepts no data for this duration. Default
+	// 30 s.
 	WriteTimeout time.Duration
 
-	// StallDispatchLocal applies while the node has no quorum. Messages are then delivered at once to this node's local (not persistent)
-	// sessions, at QoS 0, and not again when they are ordered.
+	// StallDispatchLocal applies while the node has no quorum. Messages are then delivered at
+	// once to this node's local (not persistent) sessions, at QoS 0, and not again when they
+	// are ordered.
 	StallDispatchLocal bool
 
-	// SysInterval is the time between updates of the $SYS topics; 0 turns them off. The command line's default is 10 s. System, if not nil,
-	// returns further values for these topics. It is called on the apply goroutine and must not block.
+	// SysInterval is the time between updates of the $SYS topics; 0 turns them off. The command
+	// line's default is 10 s. System, if not nil, returns further values for these topics. It is
+	// called on the apply goroutine and must not block.
 	SysInterval time.Duration
 	System      func() []SystemValue
 
-	// Readers limits how many clients' packets are handled at the same time. Default GOMAXPROCS-1, at least 1.
+	// Readers limits how many clients' packets are handled at the same time. Default GOMAXPROCS-1,
+	// at least 1.
 	Readers int
-	// MaxConnections limits open connections, including those without CONNECT. Further ones are closed at once. Default 100,000.
+	// MaxConnections limits open connections, including those without CONNECT. Further ones are
+	// closed at once. Default 100,000.
 	MaxConnections int
 	// UserLimits returns a user's current limits on this node; nil means none.
 	UserLimits func(user string) UserLimits
-	// MaxConnectionsPerUser limits the clients of a user whose UserLimits set no such limit. Further clients are refused (0x97). 0 means no
-	// limit, the default.
+	// MaxConnectionsPerUser limits the clients of a user whose UserLimits set no such limit.
+	// Further clients are refused (0x97). 0 means no limit, the default.
 	MaxConnectionsPerUser int
-	// MaxPublishRate and MaxPublishBytes limit the publishes, and their bytes, that a client may send per second. The broker delays reading
-	// from a faster client, and disconnects it if it stays too fast for a minute (0x96). 0 means no limit, the default.
+	// MaxPublishRate and MaxPublishBytes limit the publishes, and their bytes, that a client may
+	// send per second. The broker delays reading from a faster client, and disconnects it if it
+	// stays too fast for a minute (0x96). 0 means no limit, the default.
 	MaxPublishRate  int
 	MaxPublishBytes int
-	// MaxPacketSize is the longest packet accepted from a client, in bytes, header included (reason code 0x95). Default 8 MiB plus 128 KiB,
-	// so that a payload of 8 MiB fits with any topic.
+	// MaxPacketSize is the longest packet accepted from a client, in bytes, header included (reason
+	// code 0x95). Default 8 MiB plus 128 KiB, so that a payload of 8 MiB fits with any topic.
 	MaxPacketSize int
-	// MaxInflight limits a client's unacknowledged publishes at QoS 1 and 2 (reason code 0x93). Reading from MQTT 3 clients, which are not
-	// told the limit, pauses instead. Default 1,024, at most 65,535.
+	// MaxInflight limits a client's unacknowledged publishes at QoS 1 and 2 (reason code 0x93).
+	// Reading from MQTT 3 clients, which are not told the limit, pauses instead. Default 1,024, at
+	// most 65,535.
 	MaxInflight int
-	// SendMaximum limits the publishes at QoS 1 and 2 that wait for the client's acknowledgement. A client may ask for a lower limit with
-	// its Receive Maximum. Default 1,024, at most 65,535.
+	// SendMaximum limits the publishes at QoS 1 and 2 that wait for the client's acknowledgement. A
+	// client may ask for a lower limit with its Receive Maximum. Default 1,024, at most 65,535.
 	SendMaximum int
-	// MaxTopicAliases limits the topic aliases that a client may define (reason code 0x94), and those that the broker defines for it.
-	// Default 32, at most 65,535.
+	// MaxTopicAliases limits the topic aliases that a client may define (reason code 0x94), and
+	// those that the broker defines for it. Default 32, at most 65,535.
 	MaxTopicAliases int
-	// MaxTopicLength (in bytes) and MaxTopicLevels limit topic names, including those of wills (reason code 0x90), and filters (0x8F).
-	// Filters never have more than topic.MaxLevels. The defaults, 65,535 and 65,536, allow every valid topic.
+	// MaxTopicLength (in bytes) and MaxTopicLevels limit topic names, including those of wills
+	// (reason code 0x90), and filters (0x8F). Filters never have more than topic.MaxLevels. The
+	// defaults, 65,535 and 65,536, allow every valid topic.
 	MaxTopicLength int
 	MaxTopicLevels int
-	// MaxSubscriptions limits the subscriptions of one local (not persistent) session (reason code 0x97). The state machine has its own
-	// limits for persistent sessions and for shared subscriptions. Default 10,000.
+	// MaxSubscriptions limits the subscriptions of one local (not persistent) session (reason code
+	// 0x97). The state machine has its own limits for persistent sessions and for shared
+	// subscriptions. Default 10,000.
 	MaxSubscriptions int
-	// MaxSubscriptionBytes limits the memory for all local sessions' subscriptions (reason code 0x97). Default 2,000 MiB.
+	// MaxSubscriptionBytes limits the memory for all local sessions' subscriptions (reason code
+	// 0x97). Default 2,000 MiB.
 	MaxSubscriptionBytes int
-	// MaxIncomingBytes limits the memory for incoming packets. It must be many times MaxPacketSize. Default 1 GiB.
+	// MaxIncomingBytes limits the memory for incoming packets. It must be many times MaxPacketSize.
+	// Default 1 GiB.
 	MaxIncomingBytes int
-	// MaxQueuedMessages and MaxQueuedBytes limit what is queued for one client. When the queue is full, a message at
-	// QoS 0 is dropped, and one at QoS 1 or 2 disconnects the client (0x97). Default 65,536 and 32 MiB.
+	// MaxQueuedMessages and MaxQueuedBytes limit what is queued for one client. When the queue is
+	// full, a message at QoS 0 is dropped, and one at QoS 1 or 2 disconnects the client (0x97).
+	// Default 65,536 and 32 MiB.
 	MaxQueuedMessages int
 	MaxQueuedBytes    int
-	// MaxQueuedBytesTotal limits what is queued for all clients together. A message for several clients counts once. See
-	// queueTotal for which clients are refused first. Default 1 GiB.
+	// MaxQueuedBytesTotal limits what is queued for all clients together. A message for several
+	// clients counts once. See queueTotal for which clients are refused first. Default 1 GiB.
 	MaxQueuedBytesTotal int
 }
 

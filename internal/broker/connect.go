@@ -18,32 +18,38 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// quorumPoll is how often a client's goroutine, while it waits for the stream, checks whether the node still has a quorum.
+// quorumPoll is how often a client's goroutine, while it waits for the stream, checks whether the
+// node still has a quorum.
 const quorumPoll = 250 * time.Millisecond
 
 // errRefused means that CONNECT was refused and answered.
 var errRefused = errors.New("connect refused")
 
-// handshake handles CONNECT. Until the CONNECT is submitted, its fields belong to the goroutine that reads the connection. From then until
-// the client is admitted (CONNACK is queued), they belong to the goroutine that applies ordered commands.
+// handshake handles CONNECT. Until the CONNECT is submitted, its fields belong to the goroutine
+// that reads the connection. From then until the client is admitted (CONNACK is queued), they
+// belong to the goroutine that applies ordered commands.
 type handshake struct {
 	client     *client
 	*admission // nil once the reader has seen that the client is admitted
 
-	connectKey  *fair.Key // the streamKey of an older connection, so that CONNECT follows its commands; else the client's own
-	claimed     *string   // a network client's user name before a token or hook replaces it; a pointer keeps client small
-	clean       bool      // CONNECT has Clean Start
-	nameIsToken bool      // copied from Grant.NameIsToken
-	trusted     bool      // an access rule has let the client in without a password; constant after handshake.check
-	normalized  bool      // the cluster knows the user by the usual Unicode spelling; constant after handshake.check
-	userSecrecy secrecy   // whether the user name must be hidden; constant after handshake.check
-	idSecrecy   secrecy   // whether the client id must be hidden; constant after handshake.check
+	// The streamKey of an older connection, so that CONNECT follows its commands; else the
+	// client's own.
+	connectKey *fair.Key
+
+	claimed     *string // a network client's user name before a token or hook replaces it; a pointer keeps client small
+	clean       bool    // CONNECT has Clean Start
+	nameIsToken bool    // copied from Grant.NameIsToken
+	trusted     bool    // an access rule has let the client in without a password; constant after handshake.check
+	normalized  bool    // the cluster knows the user by the usual Unicode spelling; constant after handshake.check
+	userSecrecy secrecy // whether the user name must be hidden; constant after handshake.check
+	idSecrecy   secrecy // whether the client id must be hidden; constant after handshake.check
 }
 
 // admission is the part of a handshake that a connected client no longer needs.
 type admission struct {
-	// ctx ends if the connection closes before it is admitted. Waiting on a context allocates memory that stays as long as the context
-	// does, so the handshake waits on this one and not on client.ctx.
+	// ctx ends if the connection closes before it is admitted. Waiting on a context allocates
+	// memory that stays as long as the context does, so the handshake waits on this one and not
+	// on client.ctx.
 	ctx       context.Context
 	cancel    context.CancelFunc
 	admitted  chan struct{} // closed when the client becomes connected
@@ -147,7 +153,8 @@ func (h *handshake) check(p *mqtt.Connect) error {
 	return h.openQuota()
 }
 
-// checkWill checks the will as if it were a PUBLISH. A will that is not permitted is an error, unless dropsWill removes it.
+// checkWill checks the will as if it were a PUBLISH. A will that is not permitted is an error,
+// unless dropsWill removes it.
 func (h *handshake) checkWill(p *mqtt.Connect) error {
 	w := p.Will
 	if w == nil {
@@ -189,8 +196,8 @@ func (h *handshake) checkWill(p *mqtt.Connect) error {
 	return err
 }
 
-// identify assigns a client id where the client left it out [MQTT-3.1.3-6]. MQTT 3.1.1 allows that for clean sessions
-// only [MQTT-3.1.3-8 of 3.1.1], and MQTT 3.1 not at all.
+// identify assigns a client id where the client left it out [MQTT-3.1.3-6]. MQTT 3.1.1 allows that
+// for clean sessions only [MQTT-3.1.3-8 of 3.1.1], and MQTT 3.1 not at all.
 func (h *handshake) identify(p *mqtt.Connect) error {
 	c := h.client
 	c.id = p.ClientID
@@ -216,8 +223,9 @@ var lateRefusals = map[mqtt.ReasonCode]mqtt.ReasonCode{
 	mqtt.NotAuthorized: mqtt.NotAuthorized, mqtt.ClientIdentifierNotValid: mqtt.NotAuthorized,
 }
 
-// refuse answers CONNECT with the error's reason code and starts to close the connection. It sends no answer if Config.Silent is
-// on, the protocol is unknown, the answer exceeds the client's Maximum Packet Size [MQTT-3.1.2-24], or the client has gone.
+// refuse answers CONNECT with the error's reason code and starts to close the connection. It sends
+// no answer if Config.Silent is on, the protocol is unknown, the answer exceeds the client's
+// Maximum Packet Size [MQTT-3.1.2-24], or the client has gone.
 func (c *client) refuse(err error) {
 	c.broker.counters.RefusedConnects.Add(1)
 	c.broker.conns.markEvictable(c, 0)
@@ -225,7 +233,9 @@ func (c *client) refuse(err error) {
 		c.logRefusal("connection refused", zap.Error(err))
 	}
 	var answer *mqtt.Error
-	if errors.As(err, &answer) && c.outbox.isConnected() { // it was admitted without a quorum, and has its CONNACK already
+
+	// It was admitted without a quorum, and has its CONNACK already.
+	if errors.As(err, &answer) && c.outbox.isConnected() {
 		c.close(lateRefusals[answer.Code])
 	}
 	known := answer != nil && c.version != 0 && !c.broker.config.Silent()
@@ -255,8 +265,9 @@ func (h *handshake) prepare(p *mqtt.Connect) {
 	h.connectKey = &c.streamKey
 	config := c.initialLimits
 	keepAlive := p.KeepAlive
-	// Only MQTT 5 clients can be told a different keep alive. An MQTT 3 client with keep alive 0 may be silent for ever; TCP's keep-alive
-	// probes detect when it has gone. An in-process connection needs no keep alive, since the broker always notices its end.
+	// Only MQTT 5 clients can be told a different keep alive. An MQTT 3 client with keep alive 0
+	// may be silent for ever; TCP's keep-alive probes detect when it has gone. An in-process
+	// connection needs no keep alive, since the broker always notices its end.
 	limit := uint16((config.MaxKeepAlive + time.Second - 1) / time.Second)
 	if c.version == mqtt.V5 && c.program == nil && limit > 0 && (keepAlive == 0 || keepAlive > limit) {
 		keepAlive = limit
@@ -284,7 +295,8 @@ func (h *handshake) prepare(p *mqtt.Connect) {
 	h.connack = h.buildConnack(p, keepAlive)
 }
 
-// grantedExpiry returns the session expiry interval. An MQTT 3 client gets 0 with a clean session, and otherwise the maximum.
+// grantedExpiry returns the session expiry interval. An MQTT 3 client gets 0 with a clean session,
+// and otherwise the maximum.
 func (h *handshake) grantedExpiry(p *mqtt.Connect) uint32 {
 	c := h.client
 	if c.version == mqtt.V5 {
@@ -301,8 +313,8 @@ func (b *Broker) limitExpiry(expiry uint32) uint32 {
 	return uint32(min(int64(expiry), int64(b.limits.Load().MaxSessionExpiry/time.Second)))
 }
 
-// buildConnack returns the successful CONNACK. It contains the values that differ from the client's request or from MQTT's defaults. The
-// Session Present flag is set later.
+// buildConnack returns the successful CONNACK. It contains the values that differ from the client's
+// request or from MQTT's defaults. The Session Present flag is set later.
 func (h *handshake) buildConnack(p *mqtt.Connect, keepAlive uint16) *mqtt.Connack {
 	c := h.client
 	config := c.initialLimits
@@ -327,14 +339,16 @@ func (h *handshake) buildConnack(p *mqtt.Connect, keepAlive uint16) *mqtt.Connac
 	return ack
 }
 
-// isBridge reports whether an MQTT 3 client is another broker. Mosquitto's bridges set a flag in CONNECT. If Mosquitto's setting
-// try_private is off, they are recognized by their will's topic instead, which fails if its setting "notifications" is off too.
+// isBridge reports whether an MQTT 3 client is another broker. Mosquitto's bridges set a flag in
+// CONNECT. If Mosquitto's setting try_private is off, they are recognized by their will's topic
+// instead, which fails if its setting "notifications" is off too.
 func (h *handshake) isBridge(p *mqtt.Connect) bool {
 	return p.Bridge || p.Version != mqtt.V5 && p.Will != nil && p.Will.Topic == topic.BridgeState(h.client.id)
 }
 
-// forBridge sets No Local and Retain As Published, which MQTT 3 lacks, for a client that is another broker: a bridge must not get its own
-// messages back, or they would loop, and it must see which messages are retained.
+// forBridge sets No Local and Retain As Published, which MQTT 3 lacks, for a client that is another
+// broker: a bridge must not get its own messages back, or they would loop, and it must see which
+// messages are retained.
 func forBridge(subscriptions []mqtt.Subscription) {
 	for i := range subscriptions {
 		s := &subscriptions[i]
@@ -343,8 +357,9 @@ func forBridge(subscriptions []mqtt.Subscription) {
 	}
 }
 
-// willDropper is implemented by a Login whose client is admitted without its will if the will is not permitted. Other clients are
-// refused in that case, so that they do not rely on a will that is never sent.
+// willDropper is implemented by a Login whose client is admitted without its will if the will is
+// not permitted. Other clients are refused in that case, so that they do not rely on a will that is
+// never sent.
 type willDropper interface{ DropsDeniedWill() bool }
 
 // dropsWill reports whether a will that is not permitted is dropped, and logs it if so.

@@ -11,7 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// orderConnect submits the CONNECT and waits until it is applied. Only then do all nodes count the client as connected.
+// orderConnect submits the CONNECT and waits until it is applied. Only then do all nodes count the
+// client as connected.
 func (h *handshake) orderConnect(p *mqtt.Connect) error {
 	c := h.client
 	h.awaitOldConnection()
@@ -63,8 +64,9 @@ func willMessage(w *mqtt.Will) *replica.Message {
 	}
 }
 
-// awaitAdmission waits until the CONNECT is applied, or until the timeout. Without a quorum, clients with local (not
-// persistent) sessions connect at once (docs/reference/semantics.md, "Losing the quorum").
+// awaitAdmission waits until the CONNECT is applied, or until the timeout. Without a quorum,
+// clients with local (not persistent) sessions connect at once (docs/reference/semantics.md,
+// "Losing the quorum").
 func (h *handshake) awaitAdmission(cmd *replica.Connect, timeout <-chan time.Time) error {
 	c := h.client
 	poll := time.Tick(quorumPoll)
@@ -82,7 +84,10 @@ func (h *handshake) awaitAdmission(cmd *replica.Connect, timeout <-chan time.Tim
 			}
 		}
 	}
-	if !pace.Closed(h.admitted) { // a client whose CONNACK is queued counts as connected even if it is closed at once, or its will would be dropped
+
+	// A client whose CONNACK is queued counts as connected even if it is closed at once, or its
+	// will would be dropped.
+	if !pace.Closed(h.admitted) {
 		return errRefused
 	}
 	return nil
@@ -94,8 +99,9 @@ func (h *handshake) timeOut() {
 	h.client.refuse(&mqtt.Error{Code: mqtt.ServerUnavailable})
 }
 
-// startClean reports whether the CONNECT is a clean start, and changes it into one if no session is stored for the client. Without a
-// quorum, CONNACK says "no session present" before the CONNECT is ordered, and a clean start keeps that answer true.
+// startClean reports whether the CONNECT is a clean start, and changes it into one if no session is
+// stored for the client. Without a quorum, CONNACK says "no session present" before the CONNECT is
+// ordered, and a clean start keeps that answer true.
 func (h *handshake) startClean(cmd *replica.Connect) bool {
 	c := h.client
 	if cmd.Clean {
@@ -111,8 +117,9 @@ func (h *handshake) startClean(cmd *replica.Connect) bool {
 	return true
 }
 
-// admit queues CONNACK and marks the client as connected. It runs on the goroutine that applies ordered commands. The argument stored is
-// the client's persistent session, or nil if it has none; resumed holds the first messages that wait in that session.
+// admit queues CONNACK and marks the client as connected. It runs on the goroutine that applies
+// ordered commands. The argument stored is the client's persistent session, or nil if it has none;
+// resumed holds the first messages that wait in that session.
 func (o *outbox) admit(stored *replica.Session, resumed []session.Entry[outgoing]) bool {
 	c := o.client
 	o.mu.Lock()

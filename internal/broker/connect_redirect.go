@@ -6,8 +6,9 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Redirect decides whether a client should use another server for now (reason code 0x9C), and returns that server's name, or "". The
-// argument v5 is true if the client uses MQTT 5; only then can the name be sent to it. The function must not block.
+// Redirect decides whether a client should use another server for now (reason code 0x9C), and
+// returns that server's name, or "". The argument v5 is true if the client uses MQTT 5; only then
+// can the name be sent to it. The function must not block.
 type Redirect func(v5 bool) (reference string, leave bool)
 
 // redirect returns the error that sends a new client elsewhere, or nil.
@@ -27,8 +28,8 @@ func (h *handshake) redirect() error {
 	return &mqtt.Error{Code: mqtt.UseAnotherServer}
 }
 
-// Shed disconnects the clients that the function redirect picks, up to the given number, and returns how many clients stay. It ignores the
-// clients of an embedding program.
+// Shed disconnects the clients that the function redirect picks, up to the given number, and
+// returns how many clients stay. It ignores the clients of an embedding program.
 func (b *Broker) Shed(most int, redirect Redirect) (stay int) {
 	for _, c := range b.conns.all() {
 		if c.program != nil || !c.outbox.isConnected() {
@@ -47,12 +48,14 @@ func (b *Broker) Shed(most int, redirect Redirect) (stay int) {
 	return stay
 }
 
-// Dismiss disconnects all clients with 0x8B, so that they go to another node. Clients of an embedding program are included only if embedded
-// is true. It does not block, and works even if the goroutine that applies ordered commands hangs.
+// Dismiss disconnects all clients with 0x8B, so that they go to another node. Clients of an
+// embedding program are included only if embedded is true. It does not block, and works even if the
+// goroutine that applies ordered commands hangs.
 func (b *Broker) Dismiss(embedded bool) {
 	for _, c := range b.conns.all() {
 		if (embedded || c.program == nil) && c.close(mqtt.ServerShuttingDown) {
-			// Normally the connection's own goroutine closes the socket, but it may be waiting for the goroutine that hangs.
+			// Normally the connection's own goroutine closes the socket, but it may be waiting for
+			// the goroutine that hangs.
 			time.AfterFunc(closeTimeout+linger, func() { c.conn.Close() })
 		}
 	}

@@ -30,7 +30,8 @@ type resumption struct {
 	paused    []replica.PausedReplay // those that have no placeholder in the queue yet
 }
 
-// resume prepares a client for its persistent session, if it has one, and returns its initial queue.
+// resume prepares a client for its persistent session, if it has one, and returns its
+// initial queue.
 func (d *dispatcher) resume(c *client, stored *replica.Session) []session.Entry[outgoing] {
 	if stored == nil || !stored.Present {
 		return nil
@@ -64,7 +65,8 @@ func (d *dispatcher) resume(c *client, stored *replica.Session) []session.Entry[
 	return r.advance(w)
 }
 
-// window returns the next unread deliveries, or false if the state machine has ended the connection.
+// window returns the next unread deliveries, or false if the state machine has ended
+// the connection.
 func (r *resumption) window(count int) (replica.Window, bool) {
 	c := r.client
 	return c.broker.machine.Window(c.routes.name, r.next, r.end, count)
@@ -118,8 +120,8 @@ func (r *resumption) advance(w replica.Window) []session.Entry[outgoing] {
 		e.Again = u.Number < r.offered
 		e.Received = u.Received
 		if u.Unchecked {
-			// The check has failed. A client that may hold the packet identifier needs a PUBREL, or it
-			// would take a later message for a duplicate.
+			// The check has failed. A client that may hold the packet identifier needs a PUBREL, or
+			// it would take a later message for a duplicate.
 			e.Received = e.Again && e.QoS == 2
 			e.Withheld = !e.Received
 		}

@@ -52,7 +52,8 @@ func (k *kit) leaveBacklog(count int, qos byte) {
 	k.remotePublisher().fill(count, qos)
 }
 
-// filled describes the messages of fill from first to last, if their packet identifiers are their numbers.
+// filled describes the messages of fill from first to last, if their packet identifiers are
+// their numbers.
 func filled(first, last int, qos byte, suffix string) (packets []string) {
 	for i := first; i <= last; i++ {
 		packets = append(packets, fmt.Sprintf(`PUBLISH t "%d" q%d #%d%s`, i, qos, i, suffix))

@@ -10,15 +10,17 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// oldConnectionGrace is how long a CONNECT waits for an older connection of the same client to end by itself. On a busy host, the goroutine
-// that reads the older connection may need this much time to handle its DISCONNECT.
+// oldConnectionGrace is how long a CONNECT waits for an older connection of the same client to end
+// by itself. On a busy host, the goroutine that reads the older connection may need this much time
+// to handle its DISCONNECT.
 const oldConnectionGrace = 250 * time.Millisecond
 
-// awaitOldConnection waits for an older connection with this client id on this node to end. A client that disconnects and
-// reconnects at once has sent DISCONNECT before CONNECT, but different goroutines read them. If CONNECT were ordered first,
-// messages that the client published at QoS 0 would be lost, its will would be sent although it must not be [MQTT-3.14.4-3], and
-// the session expiry in DISCONNECT and the last acknowledgements would be ignored. An older connection without unread input is
-// assumed to be alive, and is taken over at once.
+// awaitOldConnection waits for an older connection with this client id on this node to end. A
+// client that disconnects and reconnects at once has sent DISCONNECT before CONNECT, but different
+// goroutines read them. If CONNECT were ordered first, messages that the client published at QoS 0
+// would be lost, its will would be sent although it must not be [MQTT-3.14.4-3], and the session
+// expiry in DISCONNECT and the last acknowledgements would be ignored. An older connection without
+// unread input is assumed to be alive, and is taken over at once.
 func (h *handshake) awaitOldConnection() {
 	c := h.client
 	old := c.broker.conns.replaceNewest(c)
@@ -34,8 +36,8 @@ func (h *handshake) awaitOldConnection() {
 	}
 }
 
-// streamKey returns the key under which the stream schedules the client's commands. All connections with the same
-// user, client id and address share it, so their commands stay in order.
+// streamKey returns the key under which the stream schedules the client's commands. All connections
+// with the same user, client id and address share it, so their commands stay in order.
 func streamKey(c *client) fair.Key {
 	key := fair.Key{Address: fair.Host(c.address), Client: maphash.String(idSeed, c.id)}
 	if c.user != "" {
@@ -46,12 +48,15 @@ func streamKey(c *client) fair.Key {
 
 var idSeed = maphash.MakeSeed()
 
-// elsewhereGrace is how long a CONNECT waits for the same client's connection to another node to end.
+// elsewhereGrace is how long a CONNECT waits for the same client's connection to another node
+// to end.
 const elsewhereGrace = 500 * time.Millisecond
 
-// awaitElsewhere waits briefly for this client's connection to another node to end. A client may disconnect there and connect here before
-// its last publishes are ordered. If its CONNECT were ordered first, the publishes at QoS 0 would be lost. The old connection's End command
-// is ordered after these publishes. The wait is limited, because no End comes if that connection is alive or its node is down.
+// awaitElsewhere waits briefly for this client's connection to another node to end. A client may
+// disconnect there and connect here before its last publishes are ordered. If its CONNECT were
+// ordered first, the publishes at QoS 0 would be lost. The old connection's End command is ordered
+// after these publishes. The wait is limited, because no End comes if that connection is alive or
+// its node is down.
 func (h *handshake) awaitElsewhere() {
 	c := h.client
 	var ended pace.Signal
@@ -61,8 +66,8 @@ func (h *handshake) awaitElsewhere() {
 	ended.Wait(h.ctx, elsewhereGrace)
 }
 
-// endElsewhere returns a channel that is closed when the client's connection to another node ends, or nil if there is no such
-// connection.
+// endElsewhere returns a channel that is closed when the client's connection to another node ends,
+// or nil if there is no such connection.
 func (d *dispatcher) endElsewhere(m *replica.Machine, client string) chan struct{} {
 	if d.byID[client] != nil || !m.Connected(client) {
 		return nil

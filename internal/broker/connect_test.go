@@ -144,7 +144,8 @@ func TestConnectThatIsNotOrderedInTime(t *testing.T) {
 	})
 }
 
-// A client that was refused has nobody who would want its will, even if its CONNECT is ordered later.
+// A client that was refused has nobody who would want its will, even if its CONNECT is
+// ordered later.
 func TestNoWillOfAClientThatWasRefused(t *testing.T) {
 	inVersions(t, func(k *kit, v mqtt.Version) {
 		sub := k.join("heir", v, silent)
@@ -339,8 +340,8 @@ func TestTheClusterHasNoRoomForAConnection(t *testing.T) {
 	})
 }
 
-// TestASecondConnectIsAProtocolError whatever is in it [MQTT-3.1.0-2], and an AUTH that names no method, too: other reasons
-// there are for CONNACK only [MQTT-3.14.2-1].
+// TestASecondConnectIsAProtocolError whatever is in it [MQTT-3.1.0-2], and an AUTH that names no
+// method, too: other reasons there are for CONNACK only [MQTT-3.14.2-1].
 func TestASecondConnectIsAProtocolError(t *testing.T) {
 	for name, raw := range map[string][]byte{
 		"another version":  {0x10, 13, 0, 4, 'M', 'Q', 'T', 'T', 6, 2, 0, 60, 0, 0, 0},

@@ -11,8 +11,9 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// TestReadersThatNeverReadAreBounded publishes much more than the queues of many readers take who do not read. They hold
-// no more memory than their bounds, who reads is served all the same, and in the end they are gone, with their memory.
+// TestReadersThatNeverReadAreBounded publishes much more than the queues of many readers take who
+// do not read. They hold no more memory than their bounds, who reads is served all the same, and in
+// the end they are gone, with their memory.
 func TestReadersThatNeverReadAreBounded(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")

@@ -61,7 +61,8 @@ func describePublish(p *mqtt.Publish) string {
 	return line + ownProperties(p)
 }
 
-// ownProperties are the user properties in which the broker says something, without the beginning of their names.
+// ownProperties are the user properties in which the broker says something, without the beginning
+// of their names.
 func ownProperties(p *mqtt.Publish) (said string) {
 	f, _ := mqtt.ParseForward(p.Forward)
 	for name, value := range f.UserProperties.All() {

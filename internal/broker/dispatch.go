@@ -10,7 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/trace"
 )
 
-// dispatcher passes results of the stream to clients. Only the apply goroutine, which applies the ordered commands, uses it.
+// dispatcher passes results of the stream to clients. Only the apply goroutine, which applies the
+// ordered commands, uses it.
 type dispatcher struct {
 	broker *Broker
 	trie   topic.Trie[*client, subscription]
@@ -24,19 +25,24 @@ type dispatcher struct {
 	clock    streamClock
 	machine  *replica.Machine // during Applied, it has already applied the whole batch
 
-	now      int64                       // when the current batch of results arrived, as a value of Broker.elapsed
-	serial   uint64                      // counts the messages that were matched; identifies the current one
-	hits     []*client                   // the clients that get the current message
-	from     string                      // the client id of the current message's publisher
-	newBans  bool                        // the batch has added a ban
-	newUsers bool                        // the batch has changed users, so Broker.UsersChanged must be called
-	replay   bool                        // the deliveries being handled are retained or past messages that the client has asked for
-	lazy     *replay                     // if set, retained messages at QoS 0 are not queued; this placeholder fetches them later
-	skipped  bool                        // a retained message was skipped because lazy is set
-	work     int                         // messages queued plus subscriptions matched since the writers were last woken
-	onMatch  func(*client, subscription) // the method match, bound once to avoid allocations
-	woken    []*client                   // the clients whose writers wakeAll will wake
-	run      resultRun                   // results that their publisher has not been told of yet; wakeAll reports them
+	now      int64     // when the current batch of results arrived, as a value of Broker.elapsed
+	serial   uint64    // counts the messages that were matched; identifies the current one
+	hits     []*client // the clients that get the current message
+	from     string    // the client id of the current message's publisher
+	newBans  bool      // the batch has added a ban
+	newUsers bool      // the batch has changed users, so Broker.UsersChanged must be called
+
+	// The deliveries being handled are retained or past messages that the client has asked for.
+	replay bool
+
+	// If set, retained messages at QoS 0 are not queued; this placeholder fetches them later.
+	lazy *replay
+
+	skipped bool                        // a retained message was skipped because lazy is set
+	work    int                         // messages queued plus subscriptions matched since the writers were last woken
+	onMatch func(*client, subscription) // the method match, bound once to avoid allocations
+	woken   []*client                   // the clients whose writers wakeAll will wake
+	run     resultRun                   // results that their publisher has not been told of yet; wakeAll reports them
 
 	published   int64  // the number of messages that were ordered
 	earlyCount  uint64 // the number of messages delivered early: without a quorum, before they were ordered
@@ -49,13 +55,19 @@ type dispatcher struct {
 
 // routes is the part of a client that the apply goroutine owns.
 type routes struct {
-	name          replica.Conn            // the connection's name in the state machine; zero until the CONNECT is applied
+	// The connection's name in the state machine; zero until the CONNECT is applied.
+	name replica.Conn
+
 	subscriptions map[string]subscription // by filter
 	reading       replica.Reading         // local subscriptions that still read the history; not yet in the map above
-	snapshots     int32                   // chunks of snapshots (subscribe_snapshot.go) without a marker yet; meanwhile nothing may be dropped
-	readsHistory  bool                    // a historyReader is running
-	woken         bool                    // the client is in dispatcher.woken
-	hit           hit
+
+	// Chunks of snapshots (subscribe_snapshot.go) without a marker yet; meanwhile nothing may
+	// be dropped.
+	snapshots int32
+
+	readsHistory bool // a historyReader is running
+	woken        bool // the client is in dispatcher.woken
+	hit          hit
 }
 
 // hit collects a client's subscriptions that match the current message.
@@ -69,11 +81,12 @@ type hit struct {
 	ids      []uint32
 }
 
-// The clients' writer goroutines are woken whenever dispatcher.work reaches wakeEvery, so that they keep up with a long batch of results.
+// The clients' writer goroutines are woken whenever dispatcher.work reaches wakeEvery, so that they
+// keep up with a long batch of results.
 const wakeEvery = 8192
 
-// Applied handles results of the stream. The node calls it on its apply goroutine. It never waits for a client, and keeps no
-// reference to the results, except to their messages.
+// Applied handles results of the stream. The node calls it on its apply goroutine. It never waits
+// for a client, and keeps no reference to the results, except to their messages.
 func (d *dispatcher) Applied(results []replica.Result) {
 	d.now = d.broker.elapsed()
 	for i := range results {
@@ -107,8 +120,8 @@ func (d *dispatcher) Applied(results []replica.Result) {
 		}
 		if d.work >= wakeEvery {
 			d.wakeAll()
-			// Let the writers run before their queues grow further. This never waits for a slow client, whose writer is blocked
-			// and cannot be scheduled.
+			// Let the writers run before their queues grow further. This never waits for a slow
+			// client, whose writer is blocked and cannot be scheduled.
 			runtime.Gosched()
 		}
 	}
@@ -175,7 +188,8 @@ func (d *dispatcher) clientNamed(id string, conn replica.Conn) *client {
 	return nil
 }
 
-// closeEnded disconnects the client whose connection the state machine has ended, if it is on this node.
+// closeEnded disconnects the client whose connection the state machine has ended, if it is on
+// this node.
 func (d *dispatcher) closeEnded(e *replica.Effect, reason mqtt.ReasonCode) {
 	d.notifyLeft(e.ClientID)
 	c := d.clientOf(e)
@@ -188,8 +202,8 @@ func (d *dispatcher) closeEnded(e *replica.Effect, reason mqtt.ReasonCode) {
 	}
 }
 
-// admit connects a client, unless it was banned or its login was revoked after its CONNECT arrived. The argument stored is the client's
-// persistent session, or nil if it has none.
+// admit connects a client, unless it was banned or its login was revoked after its CONNECT arrived.
+// The argument stored is the client's persistent session, or nil if it has none.
 func (d *dispatcher) admit(c *client, stored *replica.Session) {
 	switch {
 	case d.broker.isBanned(c):
@@ -212,7 +226,8 @@ func (d *dispatcher) admit(c *client, stored *replica.Session) {
 	}
 }
 
-// admitUnordered connects a client before its CONNECT is ordered, unless its client id is known to belong to another user.
+// admitUnordered connects a client before its CONNECT is ordered, unless its client id is known to
+// belong to another user.
 func (b *Broker) admitUnordered(c *client, cmd *replica.Connect) {
 	_ = b.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
 		if old := b.byID[c.id]; m.Bars(cmd) || old != nil && cmd.BarredBy(old.shownUser()) {
@@ -237,14 +252,16 @@ func (d *dispatcher) refused(c *client, r *replica.Result) {
 	}
 }
 
-// deliver queues a message for every client with a matching subscription. A client gets it once, at the highest QoS
-// of its matching subscriptions and with all their identifiers [MQTT-3.3.4-2] [MQTT-3.3.4-4].
+// deliver queues a message for every client with a matching subscription. A client gets it
+// once, at the highest QoS of its matching subscriptions and with all their identifiers
+// [MQTT-3.3.4-2] [MQTT-3.3.4-4].
 func (d *dispatcher) deliver(m *replica.Message, from string, at position, now int64) {
 	d.matchLocal(m.Topic, from)
 	d.deliverToHits(m, at, now)
 }
 
-// matchLocal collects in d.hits the clients whose local subscriptions match the topic. The argument from is the publisher's client id.
+// matchLocal collects in d.hits the clients whose local subscriptions match the topic. The argument
+// from is the publisher's client id.
 func (d *dispatcher) matchLocal(topic, from string) {
 	d.serial++
 	d.hits = d.hits[:0]
@@ -334,12 +351,13 @@ func (d *dispatcher) wakeAll() {
 	d.traced = trace.Publication{}
 }
 
-// streamClock pairs the latest result's time (consensus time less long outages) with the time on the broker's clock when that result
-// arrived. Consensus time stands still while the cluster is idle, so the broker's clock measures the time since then
-// (docs/reference/semantics.md, "Time").
+// streamClock pairs the latest result's time (consensus time less long outages) with the time on
+// the broker's clock when that result arrived. Consensus time stands still while the cluster is
+// idle, so the broker's clock measures the time since then (docs/reference/semantics.md, "Time").
 type streamClock struct{ time, elapsed int64 }
 
-// expires returns when a message expires on the broker's clock, or 0 for never. The argument ordered is the message's Result.Time.
+// expires returns when a message expires on the broker's clock, or 0 for never. The argument
+// ordered is the message's Result.Time.
 func (s *streamClock) expires(m *replica.Message, ordered, now int64) int64 {
 	if !m.HasExpiry {
 		return 0
@@ -348,7 +366,8 @@ func (s *streamClock) expires(m *replica.Message, ordered, now int64) int64 {
 	return now + int64(m.Expiry)*second - age
 }
 
-// Restored loads the bans and key-value entries of the restored state. The node calls it before Applied.
+// Restored loads the bans and key-value entries of the restored state. The node calls it
+// before Applied.
 func (d *dispatcher) Restored(m *replica.Machine) {
 	m.Bans(d.broker.bans.Put)
 	m.Entries(func(e *replica.KeyValue) { d.broker.config.Entries(e) })

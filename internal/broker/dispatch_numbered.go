@@ -5,7 +5,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// sendTo queues a delivery that the state machine has addressed to one connection, if that is on this node.
+// sendTo queues a delivery that the state machine has addressed to one connection, if that is on
+// this node.
 func (d *dispatcher) sendTo(effect *replica.Effect, now int64) {
 	c := d.clientOf(effect)
 	if c == nil {
@@ -32,15 +33,18 @@ func (d *dispatcher) sendTo(effect *replica.Effect, now int64) {
 func (d *dispatcher) deliveryEntry(c *client, delivery *replica.Delivery, now int64) session.Entry[outgoing] {
 	m := delivery.Message
 	expires := d.clock.expires(m, delivery.Time, now)
-	sender := delivery.Sender || m.Direct && c.wantsSenders.Load() // no subscription can ask for a direct message's sender
+
+	// No subscription can ask for a direct message's sender.
+	sender := delivery.Sender || m.Direct && c.wantsSenders.Load()
 	e := entry(outgoing{message: m, extras: extrasOf(delivery, sender)}, delivery.QoS, expires)
 	e.Retain = delivery.Retain
 	e.Number, e.Numbered = delivery.Number, delivery.QoS > 0
 	return e
 }
 
-// shouldQueue reports whether to queue the entry. The state machine numbers some deliveries and expects a report when each is done, so
-// these are always queued. If the client must not get one, it is marked Withheld, and reported as done when it reaches the queue's head.
+// shouldQueue reports whether to queue the entry. The state machine numbers some deliveries and
+// expects a report when each is done, so these are always queued. If the client must not get one,
+// it is marked Withheld, and reported as done when it reaches the queue's head.
 func (c *client) shouldQueue(e *session.Entry[outgoing], index uint64) bool {
 	if e.Received || c.outbox.accepts(e, index) {
 		return true

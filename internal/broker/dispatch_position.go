@@ -12,19 +12,22 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// A client may ask in SUBSCRIBE for each message's position in the stream, which is the same on all nodes. The messages then have
-// these user properties. The publisher's own properties with these names are removed.
+// A client may ask in SUBSCRIBE for each message's position in the stream, which is the same on all
+// nodes. The messages then have these user properties. The publisher's own properties with these
+// names are removed.
 const (
 	indexProperty  = "foxmq-index"
 	timeProperty   = "foxmq-time"
 	numberProperty = "foxmq-number" // tells apart messages with the same index; left out if it is 0
 )
 
-// timeFormat is RFC 3339 with all nine digits of the nanoseconds, so that times can be sorted as text.
+// timeFormat is RFC 3339 with all nine digits of the nanoseconds, so that times can be sorted
+// as text.
 const timeFormat = "2006-01-02T15:04:05.000000000Z"
 
-// orderWanted is the user property that asks for positions, in wire form. Searching a packet's user properties for these bytes gives no
-// false match, because the length prefixes in them contain zero bytes, which no name or value may contain.
+// orderWanted is the user property that asks for positions, in wire form. Searching a packet's user
+// properties for these bytes gives no false match, because the length prefixes in them contain zero
+// bytes, which no name or value may contain.
 var orderWanted = mqtt.UserProperties(nil).Add("foxmq-order", "1")
 
 func wantsOrder(p *mqtt.Subscribe) bool { return bytes.Contains(p.UserProperties, orderWanted) }
@@ -44,8 +47,8 @@ func positionOfDelivery(d *replica.Delivery) position {
 	return position{d.Position.Index, d.Time + d.Position.Gaps, d.Position.Number}
 }
 
-// positionOfPublish returns the position of the message that an applied Publish command has published. The same result may also hold wills
-// whose delay had run out; they are skipped.
+// positionOfPublish returns the position of the message that an applied Publish command has
+// published. The same result may also hold wills whose delay had run out; they are skipped.
 func positionOfPublish(r *replica.Result) position {
 	if r.Answer != nil {
 		return positionOfAnswer(r.Answer)
@@ -56,7 +59,8 @@ func positionOfPublish(r *replica.Result) position {
 	return positionOf(r, &replica.Effect{})
 }
 
-// properties returns the message's properties with its position, in wire form. The result is never nil.
+// properties returns the message's properties with its position, in wire form. The result is
+// never nil.
 func (p position) properties(m *replica.Message) []byte {
 	all := mqtt.UserProperties(withoutPosition(m.Properties))
 	if p.index == 0 {
@@ -68,7 +72,8 @@ func (p position) properties(m *replica.Message) []byte {
 	return all.Add(indexProperty, strconv.FormatUint(p.index, 10)).Add(timeProperty, orderTime(p.time).Format(timeFormat))
 }
 
-// withoutPosition returns a copy of a message's properties without foxmq-index, foxmq-time and foxmq-number.
+// withoutPosition returns a copy of a message's properties without foxmq-index, foxmq-time
+// and foxmq-number.
 func withoutPosition(properties []byte) []byte {
 	if bytes.Contains(properties, []byte("foxmq-")) {
 		properties = mqtt.CutUserProperties(properties, func(name, _ string) bool {
@@ -79,8 +84,8 @@ func withoutPosition(properties []byte) []byte {
 	return append(make([]byte, 0, len(properties)+more), properties...)
 }
 
-// refuseWithoutPositions refuses the request's persistent and shared subscriptions if the state machine's level is too low to give their
-// messages the positions that foxmq-order asks for.
+// refuseWithoutPositions refuses the request's persistent and shared subscriptions if the state
+// machine's level is too low to give their messages the positions that foxmq-order asks for.
 func (c *client) refuseWithoutPositions(q *request, p *mqtt.Subscribe) error {
 	c.source.Pause()
 	if err := c.broker.requireLevel(level.Queues); !errors.Is(err, ErrLevel) {
@@ -95,8 +100,9 @@ func (c *client) refuseWithoutPositions(q *request, p *mqtt.Subscribe) error {
 	return nil
 }
 
-// wantsOwnPositions reports whether a client asks to be told, in acknowledgements, the positions of the messages it publishes. A publisher
-// that may not subscribe has no other way to learn them, and needs them to request receipts (proofs that messages were ordered).
+// wantsOwnPositions reports whether a client asks to be told, in acknowledgements, the positions of
+// the messages it publishes. A publisher that may not subscribe has no other way to learn them, and
+// needs them to request receipts (proofs that messages were ordered).
 func wantsOwnPositions(p *mqtt.Connect) bool {
 	return !p.NoProblemInfo && bytes.Contains(p.UserProperties, orderWanted) // [MQTT-3.1.2-29]
 }

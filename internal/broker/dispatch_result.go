@@ -8,10 +8,11 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// submitter is the part of the broker that has submitted a command and receives its result. It travels with the command as the
-// Owner of its replica.Token.
+// submitter is the part of the broker that has submitted a command and receives its result. It
+// travels with the command as the Owner of its replica.Token.
 type submitter interface {
-	// applied is called on the goroutine that applies ordered commands, in the order of submission. It must pass all effects to d.effects.
+	// applied is called on the goroutine that applies ordered commands, in the order of submission.
+	// It must pass all effects to d.effects.
 	applied(d *dispatcher, r *replica.Result)
 }
 
@@ -50,14 +51,15 @@ func (u *publisher) done(d *dispatcher, r *replica.Result) {
 	}
 }
 
-// resultRun counts one publisher's consecutive results, to subtract them from publisher.unapplied in one step. The client's reader
-// changes that counter on another core, so each access is slow.
+// resultRun counts one publisher's consecutive results, to subtract them from publisher.unapplied
+// in one step. The client's reader changes that counter on another core, so each access is slow.
 type resultRun struct {
 	of      *publisher // nil between two batches
 	results int32
 }
 
-// moveTo reports the counted results and begins a run for u, unless the current run is already u's. With nil it only reports.
+// moveTo reports the counted results and begins a run for u, unless the current run is already u's.
+// With nil it only reports.
 func (r *resultRun) moveTo(u *publisher) {
 	if r.of != u && r.of != nil {
 		r.of.countResults(r.results)
@@ -94,7 +96,8 @@ func (s *releaser) applied(d *dispatcher, r *replica.Result) {
 		return
 	}
 	o, answer := &s.client.outbox, &mqtt.Pubcomp{PacketID: r.Token.PacketID}
-	// Only the state machine knows a PUBLISH of an earlier connection, and only this connection knows one that was not ordered.
+	// Only the state machine knows a PUBLISH of an earlier connection, and only this connection
+	// knows one that was not ordered.
 	known := r.Outcome != replica.Unknown
 	o.whileConnected(func() { known = o.session.Release(answer.PacketID) == nil || known })
 	if !known {
@@ -104,8 +107,9 @@ func (s *releaser) applied(d *dispatcher, r *replica.Result) {
 	o.sendControl(answer)
 }
 
-// applied handles the result of one chunk of a SUBSCRIBE's or UNSUBSCRIBE's filters (each chunk is one command), and sends SUBACK or
-// UNSUBACK after the last chunk. The effects that follow the Subscribed effect are the retained messages for the chunk's subscriptions.
+// applied handles the result of one chunk of a SUBSCRIBE's or UNSUBSCRIBE's filters (each chunk is
+// one command), and sends SUBACK or UNSUBACK after the last chunk. The effects that follow the
+// Subscribed effect are the retained messages for the chunk's subscriptions.
 func (q *request) applied(d *dispatcher, r *replica.Result) {
 	decided := max(indexOf(r.Effects, replica.Subscribed), indexOf(r.Effects, replica.Unsubscribed))
 	chunk, paused := q.undecided, indexOf(r.Effects, replica.Paused) >= 0
@@ -151,7 +155,8 @@ func (g *endWaiter) applied(d *dispatcher, r *replica.Result) {
 	g.ordered.Raise()
 }
 
-// applied passes the result to the waiting caller. Of the result's effects, the last is the one that the command itself has caused.
+// applied passes the result to the waiting caller. Of the result's effects, the last is the one
+// that the command itself has caused.
 func (o *adminCommand) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects)
 	if o.outcome = r.Outcome; r.Outcome == replica.Applied {
@@ -164,12 +169,14 @@ func indexOf(effects []replica.Effect, kind replica.Kind) int {
 	return slices.IndexFunc(effects, func(e replica.Effect) bool { return e.Kind == kind })
 }
 
-// ownEffect returns the index of the first effect that the publish itself has caused. Earlier effects come from timers, such as
-// those of wills.
+// ownEffect returns the index of the first effect that the publish itself has caused. Earlier
+// effects come from timers, such as those of wills.
 func ownEffect(r *replica.Result) int {
 	for i := len(r.Effects) - 1; i >= 0 && r.Outcome == replica.Applied && r.Timer == 0; i-- {
 		e := &r.Effects[i]
-		if e.Kind == replica.Deliver && r.Answer != nil && e.Number != r.Answer.Number { // the copy of a Sparkplug birth
+
+		// The copy of a Sparkplug birth.
+		if e.Kind == replica.Deliver && r.Answer != nil && e.Number != r.Answer.Number {
 			continue
 		}
 		if kind := e.Kind; kind == replica.Deliver || kind == replica.Direct || kind == replica.Undeliverable {
@@ -187,5 +194,6 @@ func successCode(r *replica.Result) mqtt.ReasonCode {
 	return mqtt.Success
 }
 
-// maxThrottled is how long a client may continuously exceed its publish rate before it is disconnected.
+// maxThrottled is how long a client may continuously exceed its publish rate before it
+// is disconnected.
 const maxThrottled = time.Minute

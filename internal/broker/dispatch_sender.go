@@ -10,17 +10,20 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// If a SUBSCRIBE has the user property senderProperty, its messages name their publisher in senderUserProperty and senderClientProperty.
+// If a SUBSCRIBE has the user property senderProperty, its messages name their publisher in
+// senderUserProperty and senderClientProperty.
 const (
 	senderProperty       = "foxmq-sender"
 	senderUserProperty   = "foxmq-sender-user"
 	senderClientProperty = "foxmq-sender-client"
 )
 
-// withSender returns the properties of a message as the client is to get them. If named is true, they name the message's sender.
+// withSender returns the properties of a message as the client is to get them. If named is true,
+// they name the message's sender.
 //
-// A publisher could forge these two properties, and a client cannot tell which subscription a message came by. So once the client has asked
-// for senders, the publisher's copies are removed from all its messages. Direct messages always lose them: they may precede the SUBSCRIBE.
+// A publisher could forge these two properties, and a client cannot tell which subscription a
+// message came by. So once the client has asked for senders, the publisher's copies are removed
+// from all its messages. Direct messages always lose them: they may precede the SUBSCRIBE.
 func (c *client) withSender(properties []byte, m *replica.Message, named bool) []byte {
 	if (named || m.Direct || c.wantsSenders.Load()) && bytes.Contains(properties, []byte(senderProperty)) && c.broker.hasShares() {
 		properties = mqtt.CutUserProperties(properties, func(name, _ string) bool { return name == senderUserProperty || name == senderClientProperty })

@@ -1,11 +1,13 @@
-// Package broker serves MQTT 3.1, 3.1.1 and 5.0 clients over any net.Listener. It submits clients' requests as commands to the stream,
-// which the cluster puts into one order. Every node applies the stream to its state machine (package replica), and the broker sends the
-// results to its clients.
+// Package broker serves MQTT 3.1, 3.1.1 and 5.0 clients over any net.Listener. It submits clients'
+// requests as commands to the stream, which the cluster puts into one order. Every node applies the
+// stream to its state machine (package replica), and the broker sends the results to its clients.
 //
-// A PUBLISH always goes through the stream, even if the subscriber is on the same node: only when it comes back through Applied is
-// it matched with subscriptions and acknowledged (docs/reference/semantics.md, "Publishing"). Local sessions end with their connection and
-// are kept here. Persistent sessions are part of the state machine, which numbers their deliveries; the broker sends these, and
-// reports which of them the client has acknowledged (docs/reference/semantics.md, "Sessions").
+// A PUBLISH always goes through the stream, even if the subscriber is on the same node: only when
+// it comes back through Applied is it matched with subscriptions and acknowledged
+// (docs/reference/semantics.md, "Publishing"). Local sessions end with their connection and are
+// kept here. Persistent sessions are part of the state machine, which numbers their deliveries; the
+// broker sends these, and reports which of them the client has acknowledged
+// (docs/reference/semantics.md, "Sessions").
 //
 // # Files, by prefix
 //
@@ -28,17 +30,19 @@
 //	admin           commands and views for operators
 //	stats, trace    counters, lost messages, traces
 //
-// The packages below it are netio (reading sockets, scheduling readers), session (QoS state), quota (users' shares and rates),
-// throttle (processor time for history readers), hookcall (slow and stuck hooks), ban and alias (lookup tables).
+// The packages below it are netio (reading sockets, scheduling readers), session (QoS state), quota
+// (users' shares and rates), throttle (processor time for history readers), hookcall (slow and
+// stuck hooks), ban and alias (lookup tables).
 //
 // # Concurrency
 //
-// Each client has a reader goroutine, except while it rests after a silence (netio/rest.go). A writer goroutine runs while there is
-// something to send, and another goroutine submits the commands that had to wait because the stream was full. Only a few readers may handle
-// packets at a time (package netio), so a reader that is doing so must block on nothing but a mutex. The hooks that observe a client
-// run on one more goroutine per client.
+// Each client has a reader goroutine, except while it rests after a silence (netio/rest.go). A
+// writer goroutine runs while there is something to send, and another goroutine submits the
+// commands that had to wait because the stream was full. Only a few readers may handle packets at a
+// time (package netio), so a reader that is doing so must block on nothing but a mutex. The hooks
+// that observe a client run on one more goroutine per client.
 //
-// Applied and the functions given to State.Do run on the node's apply goroutine, which owns the subscriptions and the table of
-// client ids. It holds a client's mutex only briefly and never waits for a socket. No mutex is held during I/O or a call of the
-// Stream.
+// Applied and the functions given to State.Do run on the node's apply goroutine, which owns the
+// subscriptions and the table of client ids. It holds a client's mutex only briefly and never waits
+// for a socket. No mutex is held during I/O or a call of the Stream.
 package broker

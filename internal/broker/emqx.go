@@ -14,19 +14,22 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// With Config.EMQXTopics, the topics that have a special meaning in EMQX are translated into our own (docs/reference/topics.md).
+// With Config.EMQXTopics, the topics that have a special meaning in EMQX are translated into our
+// own (docs/reference/topics.md).
 const (
 	emqxDelayed   = "$delayed/"
 	emqxExclusive = "$exclusive/"
 	emqxEvents    = "$SYS/brokers/"
 
-	// emqxMaxDelay is the longest delay in EMQX. A higher number is a Unix time there, which may be at most this long ago.
+	// emqxMaxDelay is the longest delay in EMQX. A higher number is a Unix time there, which may be
+	// at most this long ago.
 	emqxMaxDelay = 42_949_670
 )
 
 var errExclusiveNoLocal = errors.New("$exclusive/ does not support No Local")
 
-// speaksEMQX reports whether a topic or filter of EMQX's kind is translated. If not, the first use of the prefix is logged.
+// speaksEMQX reports whether a topic or filter of EMQX's kind is translated. If not, the first use
+// of the prefix is logged.
 func (c *client) speaksEMQX(prefix string) bool {
 	b := c.broker
 	if c.program != nil || b.config.EMQXTopics {
@@ -39,7 +42,8 @@ func (c *client) speaksEMQX(prefix string) bool {
 	return false
 }
 
-// fromEMQXTopic turns $delayed/NUMBER/TOPIC into $foxmq/delay/SECONDS/TOPIC. A bad number stays, and is refused there.
+// fromEMQXTopic turns $delayed/NUMBER/TOPIC into $foxmq/delay/SECONDS/TOPIC. A bad number stays,
+// and is refused there.
 func (c *client) fromEMQXTopic(name string) string {
 	rest, ok := strings.CutPrefix(name, emqxDelayed)
 	if !ok || !c.speaksEMQX(emqxDelayed) {
@@ -60,7 +64,9 @@ func (c *client) fromEMQXFilter(filter string) string {
 	case strings.HasPrefix(filter, emqxExclusive) && c.speaksEMQX(emqxExclusive):
 		return topic.ExclusivePrefix + filter[len(emqxExclusive):]
 	case topic.IsQueue(filter) && (c.broker.config.EMQXTopics || queued == "#") && c.speaksEMQX(topic.QueuePrefix):
-		return topic.SharePrefix + filter // without the flag only $queue/NAME/# is logged, which is rarely meant as a queue of all topics
+		// Without the flag only $queue/NAME/# is logged, which is rarely meant as a queue of
+		// all topics.
+		return topic.SharePrefix + filter
 	case strings.HasPrefix(filter, emqxEvents):
 		c.speaksEMQX(emqxEvents)
 	}
@@ -79,7 +85,8 @@ func (c *client) checkExclusive(s *mqtt.Subscription) error {
 	return nil
 }
 
-// emqxEvent is the payload of an event. It has those of EMQX's fields that all nodes know; times are in milliseconds since 1970.
+// emqxEvent is the payload of an event. It has those of EMQX's fields that all nodes know; times
+// are in milliseconds since 1970.
 type emqxEvent struct {
 	ClientID       string `json:"clientid"`
 	User           string `json:"username"`
@@ -92,7 +99,8 @@ type emqxEvent struct {
 
 var emqxReasons = map[replica.Kind]string{replica.Superseded: "takenover", replica.Dismissed: "kicked", replica.Ended: "closed"}
 
-// publishEvents tells this node's subscribers about the connections that a transaction has begun or ended, on any node.
+// publishEvents tells this node's subscribers about the connections that a transaction has begun or
+// ended, on any node.
 func (d *dispatcher) publishEvents(r *replica.Result) {
 	for i := range r.Effects {
 		e := &r.Effects[i]

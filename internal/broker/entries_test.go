@@ -12,8 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// TestAUserWhoIsGoneByAnEntry has the user alice for as long as there is an entry: then her connections end, also one that is
-// only being made.
+// TestAUserWhoIsGoneByAnEntry has the user alice for as long as there is an entry: then her
+// connections end, also one that is only being made.
 func TestAUserWhoIsGoneByAnEntry(t *testing.T) {
 	town := newTown("alice", "a")
 	config := town.config()

@@ -18,10 +18,12 @@ var fuzzed = broker.Config{
 	MaxSessionExpiry: time.Hour,
 }
 
-// FuzzClient throws bytes at a broker, as a connection's first and as those of a client that is connected, with a session
-// that lasts and one that does not, with a quorum and without. The connection may end or go on; another client must be served, and when both have gone nothing may be
-// left behind: neither a connection in the state, nor a goroutine, which the bubble of play would notice.
-// Each input is tried at the first machine level and at level.Highest. The broker must never submit a command that the machine finds invalid.
+// FuzzClient throws bytes at a broker, as a connection's first and as those of a client that is
+// connected, with a session that lasts and one that does not, with a quorum and without. The
+// connection may end or go on; another client must be served, and when both have gone nothing may
+// be left behind: neither a connection in the state, nor a goroutine, which the bubble of play
+// would notice. Each input is tried at the first machine level and at level.Highest. The broker
+// must never submit a command that the machine finds invalid.
 func FuzzClient(f *testing.F) {
 	for _, packets := range append(fuzzSeeds(), agreementSeeds()...) {
 		var b []byte

@@ -22,7 +22,8 @@ import (
 // delivery keeps its number and packet identifier, which keeps QoS 2 exactly once.
 
 const (
-	// checkTurn is how long a check may read the history, or wait for it, before the next check may.
+	// checkTurn is how long a check may read the history, or wait for it, before the next
+	// check may.
 	checkTurn = 20 * time.Millisecond
 	// checkAhead is how many indexes a check scans to reach a message. Beyond that, it opens the
 	// history anew, which reads a segment from the disk.
@@ -197,8 +198,8 @@ func (l *historyLookup) load(ctx context.Context, index uint64) error {
 func (l *historyLookup) scanNext(ctx context.Context, wanted uint64) error {
 	err := l.reader.Wait(ctx)
 	if errors.Is(err, context.DeadlineExceeded) && l.reader.Index() == wanted {
-		// A slow disk may have delivered the segment after the deadline. Without a second look, each
-		// turn would read it in vain.
+		// A slow disk may have delivered the segment after the deadline. Without a second look,
+		// each turn would read it in vain.
 		again, cancel := context.WithTimeout(context.Background(), time.Millisecond)
 		defer cancel()
 		err = l.reader.Wait(again)

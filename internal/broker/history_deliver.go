@@ -14,7 +14,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// A persistent session starts to switch to live messages when it is at most nearIndexes stream indexes behind the newest message.
+// A persistent session starts to switch to live messages when it is at most nearIndexes stream
+// indexes behind the newest message.
 const nearIndexes = 4096
 
 // queue delivers the next messages from the history to a local (not persistent) session.
@@ -33,8 +34,8 @@ func (h *historyReader) queue() {
 	})
 }
 
-// dropPassedTimes clears a subscription's start time once all messages up to that time are delivered. From then on the stream index alone
-// determines where the subscription continues.
+// dropPassedTimes clears a subscription's start time once all messages up to that time are
+// delivered. From then on the stream index alone determines where the subscription continues.
 func (h *historyReader) dropPassedTimes() {
 	for i := range h.reading {
 		if from := &h.reading[i].From; len(h.batch) == 0 && h.failed == nil && from.Time <= h.passed {
@@ -43,7 +44,8 @@ func (h *historyReader) dropPassedTimes() {
 	}
 }
 
-// entries builds the queue entries for messages. Their expiry is set later, on the goroutine that applies ordered commands.
+// entries builds the queue entries for messages. Their expiry is set later, on the goroutine that
+// applies ordered commands.
 func (h *historyReader) entries(messages []replica.Past) []session.Entry[outgoing] {
 	entries := make([]session.Entry[outgoing], len(messages))
 	for i := range messages {
@@ -54,7 +56,8 @@ func (h *historyReader) entries(messages []replica.Past) []session.Entry[outgoin
 	return entries
 }
 
-// push queues the entries that were built for the messages. It runs on the goroutine that applies ordered commands.
+// push queues the entries that were built for the messages. It runs on the goroutine that applies
+// ordered commands.
 func (h *historyReader) push(messages []replica.Past, entries []session.Entry[outgoing]) {
 	c, now := h.client, h.client.broker.elapsed()
 	for i, p := range messages {
@@ -68,8 +71,9 @@ func (h *historyReader) push(messages []replica.Past, entries []session.Entry[ou
 	c.outbox.wake()
 }
 
-// switchToLive switches a local session's subscriptions to live messages if little history is left to read. It runs on the goroutine that
-// applies ordered commands, so no message is missed between the last old one and the first live one.
+// switchToLive switches a local session's subscriptions to live messages if little history is left
+// to read. It runs on the goroutine that applies ordered commands, so no message is missed between
+// the last old one and the first live one.
 func (h *historyReader) switchToLive() {
 	if h.reader == nil || len(h.batch) > 0 || h.failed != nil {
 		return
@@ -94,8 +98,9 @@ func (h *historyReader) switchToLive() {
 	h.reading, c.routes.reading = nil, nil
 }
 
-// recall submits the next messages from the history in a Recall command, which makes the state machine queue them for a persistent session,
-// and waits until it is applied. If no message matched, it submits an empty Recall every idleRecall to advance the stored position.
+// recall submits the next messages from the history in a Recall command, which makes the state
+// machine queue them for a persistent session, and waits until it is applied. If no message
+// matched, it submits an empty Recall every idleRecall to advance the stored position.
 func (h *historyReader) recall() error {
 	c := h.client
 	messages, to := h.nextMessages()
@@ -115,7 +120,8 @@ func (h *historyReader) recall() error {
 	clear(messages)
 	select {
 	case sent := <-h.ordered:
-		if h.reading = h.reading.Moved(to); sent < len(messages) { // the queue is full, or the subscriptions have changed
+		// The queue is full, or the subscriptions have changed.
+		if h.reading = h.reading.Moved(to); sent < len(messages) {
 			pace.Sleep(c.ctx, h.pause)
 			h.pause = min(2*h.pause+reportDelay, unsubscribeGrace)
 		} else {
@@ -126,8 +132,9 @@ func (h *historyReader) recall() error {
 	return nil
 }
 
-// notSubmitted handles a Recall that could not be submitted. Unless the connection or the node is ending, the command was too large for the
-// pool of pending transactions, so its messages are read again and submitted in smaller batches.
+// notSubmitted handles a Recall that could not be submitted. Unless the connection or the node is
+// ending, the command was too large for the pool of pending transactions, so its messages are read
+// again and submitted in smaller batches.
 func (h *historyReader) notSubmitted(messages int) error {
 	h.dropBatch()
 	h.batchLimit /= 2
@@ -155,13 +162,15 @@ func (h *historyReader) applied(d *dispatcher, r *replica.Result) {
 	h.ordered <- len(effects) - own
 }
 
-// repeatErasure makes the nodes purge their disks again if the Recall that was just applied has a copy
-// of an erased message. On a thin link, its fragments may have been sent long after the first purge.
+// repeatErasure makes the nodes purge their disks again if the Recall that was just applied has a
+// copy of an erased message. On a thin link, its fragments may have been sent long after the
+// first purge.
 func (h *historyReader) repeatErasure() {
 	if i := slices.IndexFunc(h.copied, h.store.Erased); i >= 0 {
 		b, erasure := h.client.broker, history.Erasure(h.copied[i])
 
-		// The apply goroutine must not wait for room. Submit fails only if the node or the broker stops.
+		// The apply goroutine must not wait for room. Submit fails only if the node or the
+		// broker stops.
 		go func() { _ = b.config.Stream.Submit(b.quit, fair.Key{}, erasure, replica.Token{}) }()
 	}
 	h.copied = nil

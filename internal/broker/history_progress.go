@@ -14,13 +14,13 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// If a topic has few messages, its subscriber cannot tell from them how far in the stream it has read, so it may ask for progress messages.
-// Their payload is a position. To resume there, the client sends it as the user property foxmq-from in SUBSCRIBE
-// (docs/reference/history.md).
+// If a topic has few messages, its subscriber cannot tell from them how far in the stream it has
+// read, so it may ask for progress messages. Their payload is a position. To resume there, the
+// client sends it as the user property foxmq-from in SUBSCRIBE (docs/reference/history.md).
 const (
 	progressTopic = "$SYS/progress"
-	// progressEvery is how often progress messages are sent while the stream grows. They are sent sooner if the history is about to drop
-	// the position that was sent last.
+	// progressEvery is how often progress messages are sent while the stream grows. They are sent
+	// sooner if the history is about to drop the position that was sent last.
 	progressEvery = time.Second
 	// growthPoll is how often the broker checks whether the history is about to drop that position.
 	growthPoll = 10 * time.Millisecond
@@ -31,11 +31,13 @@ var progressWanted = mqtt.UserProperties(nil).Add("foxmq-progress", "1")
 
 func wantsProgress(p *mqtt.Subscribe) bool { return bytes.Contains(p.UserProperties, progressWanted) }
 
-// progressClients maps the clients that get progress messages to the last position that each was sent. Only the goroutine that applies
-// ordered commands uses it. While it is not empty, Broker.sendProgress runs.
+// progressClients maps the clients that get progress messages to the last position that each was
+// sent. Only the goroutine that applies ordered commands uses it. While it is not empty,
+// Broker.sendProgress runs.
 type progressClients map[*client]history.MessageID
 
-// startProgress enables progress messages if the client has asked for them. Call it after the request's subscriptions have taken effect.
+// startProgress enables progress messages if the client has asked for them. Call it after the
+// request's subscriptions have taken effect.
 func (q *request) startProgress() {
 	if !q.progress || !slices.ContainsFunc(q.codes, func(code mqtt.ReasonCode) bool { return !code.Failed() }) {
 		return
@@ -65,18 +67,21 @@ func (b *Broker) sendProgress(last uint64) {
 	}
 }
 
-// awaitProgress waits for the duration progressEvery, or until the stream has grown so much that the history may soon drop the index.
+// awaitProgress waits for the duration progressEvery, or until the stream has grown so much that
+// the history may soon drop the index.
 func (b *Broker) awaitProgress(index uint64) {
 	ctx, cancel := context.WithTimeout(b.quit, progressEvery)
 	defer cancel()
-	_ = b.config.History.Read(index).Wait(ctx) // blocks while the stream does not grow, so that an idle node does not poll
+
+	// Blocks while the stream does not grow, so that an idle node does not poll.
+	_ = b.config.History.Read(index).Wait(ctx)
 	for pace.Sleep(ctx, growthPoll); ctx.Err() == nil && !b.config.History.Outgrows(index); {
 		pace.Sleep(ctx, growthPoll)
 	}
 }
 
-// send sends a progress message to a client, if the client wants them and its position has changed. A client that has messages queued is
-// skipped, so that progress messages never pile up.
+// send sends a progress message to a client, if the client wants them and its position has changed.
+// A client that has messages queued is skipped, so that progress messages never pile up.
 func (p progressClients) send(c *client, m *replica.Machine) {
 	told, wanted := p[c]
 	if !wanted {
@@ -99,9 +104,10 @@ func (p progressClients) send(c *client, m *replica.Machine) {
 	}
 }
 
-// nextPosition returns the position from which the client could resume: all its earlier messages have been queued. It is unknown until each
-// subscription has reached the position at which the client asked it to start, since resuming before that would deliver messages that the
-// client has not asked for.
+// nextPosition returns the position from which the client could resume: all its earlier messages
+// have been queued. It is unknown until each subscription has reached the position at which the
+// client asked it to start, since resuming before that would deliver messages that the client has
+// not asked for.
 func (c *client) nextPosition(m *replica.Machine) (at history.MessageID, known bool) {
 	reading, _ := c.reading(m)
 	if !reading.Begun(m) || slices.ContainsFunc(reading, func(b replica.Behind) bool { return b.From.Index == 0 || b.From.Time > 0 }) {

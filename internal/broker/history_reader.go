@@ -21,20 +21,23 @@ import (
 )
 
 const (
-	// refreshInterval is how often a waiting historyReader checks whether the subscriptions have changed.
+	// refreshInterval is how often a waiting historyReader checks whether the subscriptions
+	// have changed.
 	refreshInterval = 250 * time.Millisecond
-	// A resumed persistent session may need a part of the history that is gone. Its client then has unsubscribeGrace to unsubscribe, and is
-	// disconnected if it does not.
+	// A resumed persistent session may need a part of the history that is gone. Its client then has
+	// unsubscribeGrace to unsubscribe, and is disconnected if it does not.
 	unsubscribeGrace = 2 * time.Second
-	// scanBytes is how much history one scan reads. joinBytes limits the last scan before the switch to live messages.
+	// scanBytes is how much history one scan reads. joinBytes limits the last scan before the
+	// switch to live messages.
 	scanBytes = 24 << 10
 	joinBytes = 128 << 10
 	// batchBytes is how much of the history is queued at once.
 	batchBytes = 512 << 10
 )
 
-// historyReader is the goroutine that serves a client's subscriptions from the history until they have caught up. It reads a batch
-// whenever the client's queue is empty, so a slow client holds one batch and nothing else.
+// historyReader is the goroutine that serves a client's subscriptions from the history until they
+// have caught up. It reads a batch whenever the client's queue is empty, so a slow client holds one
+// batch and nothing else.
 type historyReader struct {
 	client  *client
 	store   *history.Store
@@ -54,14 +57,18 @@ type historyReader struct {
 	held       int // bytes charged to the node's memory limit for history readers (PoolHistoryBytes)
 	wants      int // bytes of PoolHistoryBytes to wait for before reading again a batch that did not fit
 
-	recalled time.Time     // when the last Recall, the command that queues old messages for a persistent session, was submitted
-	ordered  chan int      // capacity 1: receives the number of messages that an applied Recall has sent
-	pause    time.Duration // the pause after a Recall that did not send all its messages
+	// When the last Recall, the command that queues old messages for a persistent session,
+	// was submitted.
+	recalled time.Time
+
+	ordered chan int      // capacity 1: receives the number of messages that an applied Recall has sent
+	pause   time.Duration // the pause after a Recall that did not send all its messages
 
 	copied []history.MessageID // the messages in the Recall that is being ordered
 }
 
-// startHistoryReader starts the client's history reader unless it is running. Call it on the goroutine that applies ordered commands.
+// startHistoryReader starts the client's history reader unless it is running. Call it on the
+// goroutine that applies ordered commands.
 func (c *client) startHistoryReader() {
 	if !c.routes.readsHistory {
 		c.routes.readsHistory = true
@@ -113,9 +120,11 @@ func (h *historyReader) grace() time.Duration {
 	return unsubscribeGrace
 }
 
-// hold sets how many bytes of the memory pool PoolHistoryBytes this reader is charged for, and reports whether its user's share allows
-// that. A small batch is free and never waits; that memory is bounded, since each reader has one batch and PoolReaders limits the readers.
-// The charge is capped at the largest share that a user can have (7/8 of the pool), so that even a huge batch can be delivered.
+// hold sets how many bytes of the memory pool PoolHistoryBytes this reader is charged for, and
+// reports whether its user's share allows that. A small batch is free and never waits; that memory
+// is bounded, since each reader has one batch and PoolReaders limits the readers. The charge is
+// capped at the largest share that a user can have (7/8 of the pool), so that even a huge batch can
+// be delivered.
 func (h *historyReader) hold(bytes int) bool {
 	c := h.client
 	if bytes <= largeMessage {
@@ -132,8 +141,9 @@ func (h *historyReader) hold(bytes int) bool {
 	return true
 }
 
-// awaitRoom waits until the client's queue is empty and PoolHistoryBytes has room for h.wants bytes. If the last batch was charged to that
-// pool, it also waits until the batch is written to the connection. It returns false if the connection has ended.
+// awaitRoom waits until the client's queue is empty and PoolHistoryBytes has room for h.wants
+// bytes. If the last batch was charged to that pool, it also waits until the batch is written to
+// the connection. It returns false if the connection has ended.
 func (h *historyReader) awaitRoom() bool {
 	c := h.client
 	for c.ctx.Err() == nil {
@@ -154,7 +164,8 @@ func (h *historyReader) dropBatch() {
 	h.reader, h.passed, h.batch, h.bytes, h.failed = nil, 0, nil, 0, nil
 }
 
-// reading returns the client's subscriptions that read the history, and for a persistent session their version.
+// reading returns the client's subscriptions that read the history, and for a persistent session
+// their version.
 func (c *client) reading(m *replica.Machine) (replica.Reading, uint64) {
 	if c.persistent {
 		return m.Reading(c.id)
@@ -162,7 +173,8 @@ func (c *client) reading(m *replica.Machine) (replica.Reading, uint64) {
 	return c.routes.reading, 0
 }
 
-// refresh loads the client's current subscriptions, and reports whether any of them still reads the history.
+// refresh loads the client's current subscriptions, and reports whether any of them still reads
+// the history.
 func (h *historyReader) refresh() bool {
 	c := h.client
 	err := c.broker.config.State.Do(func(m *replica.Machine) {
@@ -204,7 +216,8 @@ func (h *historyReader) step() error {
 	switch {
 	case len(h.batch) == 0 && h.failed != nil:
 		return h.failed
-	case len(h.batch) == 0 && h.reader.Index() == from && from <= h.store.Last(): // the entry is being fetched from a peer
+	case len(h.batch) == 0 && h.reader.Index() == from && from <= h.store.Last():
+		// The entry is being fetched from a peer.
 		return nil
 	}
 	if !h.hold(h.bytes) {
@@ -219,7 +232,8 @@ func (h *historyReader) step() error {
 	return nil
 }
 
-// read fills the batch. A persistent session gets larger batches, since each of its batches must be ordered by the cluster.
+// read fills the batch. A persistent session gets larger batches, since each of its batches must be
+// ordered by the cluster.
 func (h *historyReader) read() {
 	c := h.client
 	ctx, cancel := context.WithTimeout(c.ctx, refreshInterval)
@@ -243,7 +257,8 @@ func (h *historyReader) read() {
 	}
 }
 
-// anchored reports whether every subscription has a start index. One that asks for the oldest available message has none at first.
+// anchored reports whether every subscription has a start index. One that asks for the oldest
+// available message has none at first.
 func (h *historyReader) anchored() bool {
 	return !slices.ContainsFunc(h.reading, func(b replica.Behind) bool { return b.From.Index == 0 })
 }
@@ -279,7 +294,8 @@ func (h *historyReader) scan() {
 					p.Message.Sender = &replica.Sender{User: item.User, ClientID: item.ClientID}
 				}
 				h.batch, h.bytes = append(h.batch, p), h.bytes+pastSize(&p)
-			case !h.store.Erased(history.MessageID{Index: index, Number: item.Number}): // not erased on request: older settings did not store it
+			case !h.store.Erased(history.MessageID{Index: index, Number: item.Number}):
+				// Not erased on request: older settings did not store it.
 				h.failed = &history.GapError{From: index, Next: index + 1}
 			}
 		}
@@ -297,7 +313,8 @@ func pastSize(p *replica.Past) int {
 	return size
 }
 
-// nextMessages removes the first messages from the batch, and returns them with the position that follows them.
+// nextMessages removes the first messages from the batch, and returns them with the position that
+// follows them.
 func (h *historyReader) nextMessages() (messages []replica.Past, to replica.Start) {
 	n, bytes := 0, 0
 	for n < min(len(h.batch), replica.MaxRecall) && (n == 0 || bytes+pastSize(&h.batch[n]) <= h.batchLimit) {
@@ -324,7 +341,8 @@ func (c *client) disconnectReader(err error) {
 	}
 }
 
-// throttledScan scans the history as soon as the limit on history readers' processor time allows it.
+// throttledScan scans the history as soon as the limit on history readers' processor time
+// allows it.
 func (h *historyReader) throttledScan() {
 	c := h.client
 	c.userQuota.Scanning.Lock()

@@ -23,7 +23,8 @@ const (
 	firstProperty = "foxmq-first" // in a refusal: the first index after the gap in the history
 )
 
-// startCheckTimeout is how long SUBACK waits to learn whether other members have the first index that the client wants.
+// startCheckTimeout is how long SUBACK waits to learn whether other members have the first index
+// that the client wants.
 const startCheckTimeout = 2 * time.Second
 
 // These errors say why a client cannot read the history.
@@ -51,10 +52,12 @@ func parseStart(text string) (*replica.Start, error) {
 }
 
 func startAt(at time.Time) replica.Start {
-	return replica.Start{Index: 1, Time: max(0, int64(at.Sub(time.Unix(0, 0))))} // Sub cannot overflow: it returns the largest Duration
+	// Sub cannot overflow: it returns the largest Duration.
+	return replica.Start{Index: 1, Time: max(0, int64(at.Sub(time.Unix(0, 0))))}
 }
 
-// wantHistory handles the user property foxmq-from of a SUBSCRIBE, if it has one. It may refuse subscriptions that passed earlier checks.
+// wantHistory handles the user property foxmq-from of a SUBSCRIBE, if it has one. It may refuse
+// subscriptions that passed earlier checks.
 func (q *request) wantHistory(p *mqtt.Subscribe) {
 	text, seen, found := "", "", false
 	for name, value := range p.UserProperties.All() {
@@ -101,8 +104,8 @@ func (q *request) wantHistory(p *mqtt.Subscribe) {
 	}
 }
 
-// findKnown marks the subscriptions that the session already has. They continue from their current position, whatever foxmq-from
-// says.
+// findKnown marks the subscriptions that the session already has. They continue from their current
+// position, whatever foxmq-from says.
 func (c *client) findKnown(wanted []mqtt.Subscription, known []bool) (failure error) {
 	failure = c.awaitSnapshots(0) // earlier requests may still change the subscriptions
 	for done := 0; done < len(wanted) && failure == nil; done += chunkFilters {
@@ -123,8 +126,9 @@ func (c *client) findKnown(wanted []mqtt.Subscription, known []bool) (failure er
 	return failure
 }
 
-// checkHistoryStart returns an error if the history cannot be read from the given position. If that is still unknown after
-// startCheckTimeout, it returns nil. The argument seen is the user property foxmq-time that the client sent with the position, or "".
+// checkHistoryStart returns an error if the history cannot be read from the given position. If that
+// is still unknown after startCheckTimeout, it returns nil. The argument seen is the user property
+// foxmq-time that the client sent with the position, or "".
 func (c *client) checkHistoryStart(from *replica.Start, seen string) error {
 	store := c.broker.config.History
 	switch {
@@ -149,9 +153,10 @@ func (c *client) checkHistoryStart(from *replica.Start, seen string) error {
 	return nil
 }
 
-// followRestore handles a cluster that was restored from a backup, and so reuses old indexes for new messages. If the restore happened
-// after the client learned its position, the client would miss messages, so *from becomes a start time just after `seen`, the consensus
-// time that the client got with the position.
+// followRestore handles a cluster that was restored from a backup, and so reuses old indexes for
+// new messages. If the restore happened after the client learned its position, the client would
+// miss messages, so *from becomes a start time just after `seen`, the consensus time that the
+// client got with the position.
 func followRestore(store *history.Store, from *replica.Start, seen string) error {
 	at, err := time.Parse(time.RFC3339Nano, seen)
 	if err != nil || from.Index < 2 {
@@ -184,7 +189,8 @@ func explain(err error) explanation {
 	return e
 }
 
-// suback returns the answer to a SUBSCRIBE, with the explanation if the client accepts it [MQTT-3.1.2-29] [MQTT-3.9.2-1].
+// suback returns the answer to a SUBSCRIBE, with the explanation if the client accepts it
+// [MQTT-3.1.2-29] [MQTT-3.9.2-1].
 func (q *request) suback() *mqtt.Suback {
 	p := &mqtt.Suback{PacketID: q.packetID, Codes: q.codes, ReasonString: q.explanation.reason, UserProperties: q.explanation.properties}
 	if c := q.client; c.terse || c.maxPacket > 0 && !c.outbox.fits(len(p.Append(nil, c.version))) {
@@ -193,8 +199,8 @@ func (q *request) suback() *mqtt.Suback {
 	return p
 }
 
-// subscribeHistory makes or replaces a local subscription that reads the history. It returns false, and does nothing, for a
-// subscription to live messages.
+// subscribeHistory makes or replaces a local subscription that reads the history. It returns false,
+// and does nothing, for a subscription to live messages.
 func (d *dispatcher) subscribeHistory(q *request, p *mqtt.Subscribe, index int) bool {
 	c, s := q.client, &p.Subscriptions[index]
 	r, b := &c.routes, replica.Behind{Subscription: q.toReplica(s), ID: p.SubscriptionID}

@@ -19,35 +19,42 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Hooks are functions of the program that embeds the broker. Any of them may be nil. They are not called for the
-// program's own clients (client_program.go).
+// Hooks are functions of the program that embeds the broker. Any of them may be nil. They are not
+// called for the program's own clients (client_program.go).
 //
-// The context ends after Timeout, and when the connection is closed. If a function panics, or does not return within a second
-// after its context has ended, its client is disconnected. Other clients are not affected, and Run does not wait for the function.
+// The context ends after Timeout, and when the connection is closed. If a function panics, or does
+// not return within a second after its context has ended, its client is disconnected. Other clients
+// are not affected, and Run does not wait for the function.
 type Hooks struct {
-	// Authenticate decides about every login that Auth does not, including anonymous clients and those with a certificate. A nil Grant
-	// means the permissions and limits in Config. ErrPass leaves the decision to Config; any other error refuses the
-	// client, with the reason code if it is an *mqtt.Error.
+	// Authenticate decides about every login that Auth does not, including anonymous clients and
+	// those with a certificate. A nil Grant means the permissions and limits in Config. ErrPass
+	// leaves the decision to Config; any other error refuses the client, with the reason code if it
+	// is an *mqtt.Error.
 	Authenticate func(ctx context.Context, a *Attempt) (*Grant, error)
-	// Auth runs a step of an authentication method. It returns ErrContinue, or a result as Authenticate does.
+	// Auth runs a step of an authentication method. It returns ErrContinue, or a result as
+	// Authenticate does.
 	Auth func(ctx context.Context, a *Attempt) (*Grant, error)
-	// Publish is called before a message is submitted, and for a client's will at CONNECT. It may change the message, except for
-	// its QoS, or refuse it with an error; an *mqtt.Error sets the reason code. It must replace byte slices rather than write into
-	// them. Permissions are checked before the call, not after it.
+	// Publish is called before a message is submitted, and for a client's will at CONNECT. It may
+	// change the message, except for its QoS, or refuse it with an error; an *mqtt.Error sets the
+	// reason code. It must replace byte slices rather than write into them. Permissions are checked
+	// before the call, not after it.
 	Publish func(ctx context.Context, from *ClientInfo, m *replica.Message) error
-	// Subscribe is called before a subscription begins. It may change the subscription, or refuse it with an error. It is also
-	// called at UNSUBSCRIBE to translate the filter, so for one client it must always rewrite a filter in the same way.
+	// Subscribe is called before a subscription begins. It may change the subscription, or refuse
+	// it with an error. It is also called at UNSUBSCRIBE to translate the filter, so for one client
+	// it must always rewrite a filter in the same way.
 	Subscribe func(ctx context.Context, from *ClientInfo, s *mqtt.Subscription) error
 
-	// The next four hooks only observe. For each client they are called one at a time, some time after the event. The argument why of
-	// Disconnected is nil if the client sent DISCONNECT, and an *mqtt.Error with the reason code if the broker closed the connection.
+	// The next four hooks only observe. For each client they are called one at a time, some time
+	// after the event. The argument why of Disconnected is nil if the client sent DISCONNECT, and
+	// an *mqtt.Error with the reason code if the broker closed the connection.
 	Connected    func(ctx context.Context, c *ClientInfo)
 	Disconnected func(ctx context.Context, c *ClientInfo, why error)
 	Delivered    func(ctx context.Context, to *ClientInfo, m Delivered)
 	// Subscription reports a filter that SUBACK has granted, or that UNSUBACK has ended.
 	Subscription func(ctx context.Context, c *ClientInfo, filter string, qos byte, ended bool)
 
-	// These observe the whole node, including the program's own clients. They are called at once, and must not block.
+	// These observe the whole node, including the program's own clients. They are called at once,
+	// and must not block.
 	replica.Observer
 	Dropped func(loss.Drop)
 
@@ -90,7 +97,8 @@ func (c *client) prepareHooks() {
 	}
 }
 
-// callPublishHook calls the hook for a message that the client publishes, and checks what the hook has changed.
+// callPublishHook calls the hook for a message that the client publishes, and checks what the hook
+// has changed.
 func (c *client) callPublishHook(m *replica.Message) error {
 	hook := c.broker.config.Hooks.Publish
 	if hook == nil || c.info == nil {
@@ -111,7 +119,9 @@ func (c *client) callPublishHook(m *replica.Message) error {
 	if len(m.Properties) > 0 && !mqtt.CheckForward(m.Properties) || !mqtt.FitsPayload(m.Properties, m.Payload) {
 		return c.invalidHookResult("publish", "properties")
 	}
-	if len(replica.WithoutInstructions(m.Properties)) != len(m.Properties) { // too late: instructions are read before the hook
+
+	// Too late: instructions are read before the hook.
+	if len(replica.WithoutInstructions(m.Properties)) != len(m.Properties) {
 		return c.invalidHookResult("publish", "instructions")
 	}
 	if messageSize(m) > c.initialLimits.MaxPacketSize {
@@ -131,7 +141,8 @@ func (h *handshake) callWillHook(m *replica.Message) error {
 	return nil
 }
 
-// refusedByHook answers a publish that the hook has refused, in the same way as one that is not permitted.
+// refusedByHook answers a publish that the hook has refused, in the same way as one that is
+// not permitted.
 func (u *publisher) refusedByHook(token replica.Token, err error) error {
 	code, err := refusalOf(err, publishRefusals)
 	if err != nil {
@@ -141,7 +152,8 @@ func (u *publisher) refusedByHook(token replica.Token, err error) error {
 	return u.deny(token, code)
 }
 
-// applySubscribeHook calls the hook for a permitted subscription, and returns the reason code for SUBACK.
+// applySubscribeHook calls the hook for a permitted subscription, and returns the reason code
+// for SUBACK.
 func (c *client) applySubscribeHook(s *mqtt.Subscription) (mqtt.ReasonCode, error) {
 	err := c.callSubscribeHook(s)
 	if err == nil {
@@ -182,8 +194,9 @@ func (c *client) callSubscribeHook(s *mqtt.Subscription) error {
 	return nil
 }
 
-// refusalOf returns the reason code for a hook's error: the error's own code if it is among the allowed answers, and otherwise 0x83. If the
-// hook itself has failed (errHook), refusalOf returns that error, which must end the connection.
+// refusalOf returns the reason code for a hook's error: the error's own code if it is among the
+// allowed answers, and otherwise 0x83. If the hook itself has failed (errHook), refusalOf returns
+// that error, which must end the connection.
 func refusalOf(err error, answers []mqtt.ReasonCode) (mqtt.ReasonCode, error) {
 	if errors.Is(err, errHook) {
 		return 0, err
@@ -194,7 +207,8 @@ func refusalOf(err error, answers []mqtt.ReasonCode) (mqtt.ReasonCode, error) {
 	return mqtt.ImplementationSpecificError, nil
 }
 
-// These are the reason codes with which a hook may refuse. The codes for publishes are valid in PUBACK, PUBREC and CONNACK.
+// These are the reason codes with which a hook may refuse. The codes for publishes are valid in
+// PUBACK, PUBREC and CONNACK.
 var (
 	publishRefusals = []mqtt.ReasonCode{
 		mqtt.UnspecifiedError, mqtt.NotAuthorized, mqtt.TopicNameInvalid, mqtt.QuotaExceeded, mqtt.PayloadFormatInvalid,
@@ -205,8 +219,9 @@ var (
 // errHook ends the connection of a client whose hook failed.
 var errHook = hookcall.ErrFailed
 
-// callHook calls a hook on the goroutine that reads the client's packets. Only a few such goroutines may handle packets at a time; if the
-// hook is slow, another one is allowed to run meanwhile. See hookcall.Call.Run.
+// callHook calls a hook on the goroutine that reads the client's packets. Only a few such
+// goroutines may handle packets at a time; if the hook is slow, another one is allowed to run
+// meanwhile. See hookcall.Call.Run.
 func (c *client) callHook(f func(context.Context) error) error {
 	if c.input.call == nil {
 		c.input.call = c.broker.calls.NewCall(c.ctx, c.broker.config.Hooks.Timeout, c, &c.source, c.number)
@@ -228,7 +243,8 @@ func (c *client) HookStuck() {
 	c.logTo(c.broker.config.Log, zap.ErrorLevel, "hook did not return in time; client disconnected")
 }
 
-// EndWithoutReader ends the connection of a client whose reader goroutine is stuck in a hook, or has exited in one.
+// EndWithoutReader ends the connection of a client whose reader goroutine is stuck in a hook, or
+// has exited in one.
 func (c *client) EndWithoutReader() {
 	if c.served {
 		c.cleanUp(errHook)
@@ -238,7 +254,8 @@ func (c *client) EndWithoutReader() {
 	c.cleanUp(errRefused)
 }
 
-// invalidHookResult logs that a hook returned something invalid, and returns the error that ends the connection.
+// invalidHookResult logs that a hook returned something invalid, and returns the error that ends
+// the connection.
 func (c *client) invalidHookResult(hook, what string) error {
 	c.logTo(c.broker.config.Log, zap.ErrorLevel, "hook returned something invalid; client disconnected", zap.String("hook", hook),
 		zap.String("invalid", what))

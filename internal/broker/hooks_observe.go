@@ -11,14 +11,15 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// maxPendingEvents is how many calls of hooks may be pending before deliveries to the client, and its subscribing, pause.
+// maxPendingEvents is how many calls of hooks may be pending before deliveries to the client, and
+// its subscribing, pause.
 const maxPendingEvents = 1024
 
 // event is one pending call of a hook that only observes.
 type event func(ctx context.Context, h *Hooks, c *ClientInfo)
 
-// observer calls the hooks that only observe a client, on a goroutine that runs while there are events. A slow hook delays only the
-// same client. A nil observer does nothing.
+// observer calls the hooks that only observe a client, on a goroutine that runs while there are
+// events. A slow hook delays only the same client. A nil observer does nothing.
 //
 // Concurrency: safe for use by many goroutines.
 type observer struct {
@@ -38,7 +39,8 @@ func (o *observer) connected() {
 	}
 }
 
-// disconnected queues a call of the Disconnected hook, with the reason code if the broker closed the connection, or else the error.
+// disconnected queues a call of the Disconnected hook, with the reason code if the broker closed
+// the connection, or else the error.
 func (o *observer) disconnected(why error, code mqtt.ReasonCode) {
 	if o == nil || o.hooks.Disconnected == nil {
 		return
@@ -52,7 +54,8 @@ func (o *observer) disconnected(why error, code mqtt.ReasonCode) {
 	o.add(func(ctx context.Context, h *Hooks, c *ClientInfo) { h.Disconnected(ctx, c, why) })
 }
 
-// delivered queues a call of the Delivered hook for each sent message. It blocks while too many events are pending, until ctx ends.
+// delivered queues a call of the Delivered hook for each sent message. It blocks while too many
+// events are pending, until ctx ends.
 func (o *observer) delivered(ctx context.Context, out *output) {
 	if o == nil || o.hooks.Delivered == nil {
 		return
@@ -68,7 +71,8 @@ func (o *observer) delivered(ctx context.Context, out *output) {
 	o.awaitRoom(ctx)
 }
 
-// answered queues a call of the Subscription hook for each filter that the request has added or removed.
+// answered queues a call of the Subscription hook for each filter that the request has added
+// or removed.
 func (o *observer) answered(q *request) {
 	for i, filter := range q.observed {
 		if code, ended := q.codes[i], q.isUnsubscribe; code <= 2 { // the granted QoS, or Success
@@ -159,7 +163,8 @@ func (o *observer) giveUp() {
 	}
 }
 
-// awaitObservers waits until the observing hooks have handled all pending events, for hookcall.Grace at most.
+// awaitObservers waits until the observing hooks have handled all pending events, for
+// hookcall.Grace at most.
 func (b *Broker) awaitObservers() {
 	for end := time.Now().Add(hookcall.Grace); b.observers.Load() > 0 && time.Now().Before(end); {
 		time.Sleep(time.Millisecond)

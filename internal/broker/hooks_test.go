@@ -152,7 +152,8 @@ func (s *stuck) play(t *testing.T, config broker.Config, script func(k *kit)) {
 	})
 }
 
-// TestAHookThatNeverReturns holds up nobody but its client, which is disconnected, though there is but one turn.
+// TestAHookThatNeverReturns holds up nobody but its client, which is disconnected, though there is
+// but one turn.
 func TestAHookThatNeverReturns(t *testing.T) {
 	var hook stuck
 	hook.play(t, broker.Config{Readers: 1, Hooks: broker.Hooks{Publish: hook.publish}}, func(k *kit) {
@@ -314,7 +315,8 @@ func TestHooksAreShownWhatHappens(t *testing.T) {
 	})
 }
 
-// TestAClientWhoseDeliveriesAreNotSeen is sent no more than a hook may lag behind, and is disconnected in the end.
+// TestAClientWhoseDeliveriesAreNotSeen is sent no more than a hook may lag behind, and is
+// disconnected in the end.
 func TestAClientWhoseDeliveriesAreNotSeen(t *testing.T) {
 	var hook stuck
 	config := broker.Config{Hooks: broker.Hooks{Delivered: func(ctx context.Context, to *broker.ClientInfo, _ broker.Delivered) {

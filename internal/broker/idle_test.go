@@ -13,7 +13,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// A client that is connected and silent costs little: above all, no buffer to read into, and not its last message.
+// A client that is connected and silent costs little: above all, no buffer to read into, and not
+// its last message.
 func TestIdleClientsAreCheap(t *testing.T) {
 	const clients, most = 500, 11 << 10 // bytes, those of the test's own end of the connection included
 	if build, ok := debug.ReadBuildInfo(); ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {

@@ -16,8 +16,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// kit is a broker over a fakeStream, in a bubble of virtual time. Clients are connected by pipes; a test reads as a
-// script of who sends what and what each has got when nothing moves any more.
+// kit is a broker over a fakeStream, in a bubble of virtual time. Clients are connected by pipes; a
+// test reads as a script of who sends what and what each has got when nothing moves any more.
 type kit struct {
 	t      *testing.T
 	stream *fakeStream
@@ -155,7 +155,8 @@ func (p *peer) read() {
 	}
 }
 
-// hearing reads from the pipe while the peer is not deaf. What a read under way still brings is heard later.
+// hearing reads from the pipe while the peer is not deaf. What a read under way still brings is
+// heard later.
 type hearing struct{ *peer }
 
 func (h hearing) Read(b []byte) (int, error) {

@@ -9,18 +9,21 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// This file counts the memory for incoming data against each user's share of PoolIncomingBytes. That covers long packets that are being
-// received, and commands that wait in a client's backlog because the stream is full.
+// This file counts the memory for incoming data against each user's share of PoolIncomingBytes.
+// That covers long packets that are being received, and commands that wait in a client's backlog
+// because the stream is full.
 
-// incomingWait is how long a packet waits for room in the pool. The wait is limited because the connection is not read meanwhile, so the
-// broker does not notice if the client has gone.
+// incomingWait is how long a packet waits for room in the pool. The wait is limited because the
+// connection is not read meanwhile, so the broker does not notice if the client has gone.
 const incomingWait = 30 * time.Second
 
 var errNoRoomToReceive = benignError{&mqtt.Error{Code: mqtt.QuotaExceeded, Detail: "the user has used up its share of memory for large packets"}}
 
-// CountPacket charges the user for a packet that is being received and has grown to the given size. While less than a quarter of the pool
-// is used, only the size so far is charged, so that a client cannot reserve much memory by sending a few bytes. When the pool is fuller, it
-// waits for room for a packet of the maximum size; otherwise partly received packets could fill the pool and none could be completed.
+// CountPacket charges the user for a packet that is being received and has grown to the given size.
+// While less than a quarter of the pool is used, only the size so far is charged, so that a client
+// cannot reserve much memory by sending a few bytes. When the pool is fuller, it waits for room for
+// a packet of the maximum size; otherwise partly received packets could fill the pool and none
+// could be completed.
 func (c *client) CountPacket(bytes int) error {
 	b, held := c.broker, int(c.input.packet)
 	if bytes = min(bytes, c.initialLimits.MaxPacketSize); bytes <= max(held, netio.FreeBytes) {
@@ -36,7 +39,8 @@ func (c *client) CountPacket(bytes int) error {
 	return nil
 }
 
-// awaitIncoming waits until the user's share has room for the bytes, and takes them. The keep-alive deadline is extended by the wait.
+// awaitIncoming waits until the user's share has room for the bytes, and takes them. The keep-alive
+// deadline is extended by the wait.
 func (c *client) awaitIncoming(bytes int) error {
 	c.source.Pause()
 	began := time.Now()
@@ -52,7 +56,8 @@ func (c *client) awaitIncoming(bytes int) error {
 	return errNoRoomToReceive
 }
 
-// ReleasePacket returns the bytes that CountPacket has charged to the pool, except for the given number of bytes to keep.
+// ReleasePacket returns the bytes that CountPacket has charged to the pool, except for the given
+// number of bytes to keep.
 func (c *client) ReleasePacket(keep int32) {
 	if c.input.packet > keep {
 		c.account().Charge(quota.PoolIncomingBytes, int(keep-c.input.packet))
@@ -60,8 +65,9 @@ func (c *client) ReleasePacket(keep int32) {
 	}
 }
 
-// resize changes the size of the backlog, and charges the user in steps of netio.FreeBytes. The first step is not charged, since
-// backlogLimit always allows a backlog of that size. The caller holds mu.
+// resize changes the size of the backlog, and charges the user in steps of netio.FreeBytes. The
+// first step is not charged, since backlogLimit always allows a backlog of that size. The caller
+// holds mu.
 func (b *backlog) resize(more int) {
 	if steps := max(1, (b.bytes+more)/netio.FreeBytes) - max(1, b.bytes/netio.FreeBytes); steps != 0 {
 		b.client.account().Charge(quota.PoolIncomingBytes, steps*netio.FreeBytes)
@@ -69,7 +75,8 @@ func (b *backlog) resize(more int) {
 	b.bytes += more
 }
 
-// backlogLimit returns the size of the backlog, in bytes, above which the broker stops reading from the client.
+// backlogLimit returns the size of the backlog, in bytes, above which the broker stops reading from
+// the client.
 func (c *client) backlogLimit() int {
 	if c.backlog.exceeds(netio.FreeBytes) && !c.account().HasRoom(quota.PoolIncomingBytes, netio.FreeBytes) {
 		return min(netio.FreeBytes, c.initialLimits.MaxPacketSize)

@@ -73,7 +73,8 @@ func TestAGreedyUserLeavesRoomForLongPackets(t *testing.T) {
 	}
 }
 
-// More long packets than fit are all received, one after the other. Only one that waits too long ends its connection.
+// More long packets than fit are all received, one after the other. Only one that waits too long
+// ends its connection.
 func TestLongPacketsWaitForRoom(t *testing.T) {
 	const clients = 2 * incomingPool / longestPacket
 	long := (&mqtt.Publish{Topic: "eve", Payload: make([]byte, longestPacket-100), QoS: 1, PacketID: 1}).Append(nil, mqtt.V5)

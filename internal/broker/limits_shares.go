@@ -19,7 +19,8 @@ import (
 type UserLimits = quota.Limits
 
 const (
-	// maxHistoryReaders is the size of PoolReaders. One user's share of it is 1,024 clients; the rest is reserved for other users.
+	// maxHistoryReaders is the size of PoolReaders. One user's share of it is 1,024 clients; the
+	// rest is reserved for other users.
 	maxHistoryReaders = 1170
 	// maxReceipts is how many receipts (proofs that a message was ordered) are issued at a time.
 	maxReceipts = 32
@@ -41,7 +42,8 @@ func (c *client) account() *quota.Account {
 	return &c.userQuota.Account
 }
 
-// poolState returns the size of a pool and the part that is reserved for other users, given the pool's current use.
+// poolState returns the size of a pool and the part that is reserved for other users, given the
+// pool's current use.
 func (b *Broker) poolState(p quota.Pool, used int64) share.Pool {
 	state := share.Of(b.PoolSize(p), used)
 	if p == quota.PoolConnections {
@@ -50,16 +52,19 @@ func (b *Broker) poolState(p quota.Pool, used int64) share.Pool {
 	return state
 }
 
-// reservedConnections returns how many connections are kept free for other users when one user takes all that it can. The number is small,
-// because operators plan with the node's connection limit and expect a single user to be able to come close to it.
+// reservedConnections returns how many connections are kept free for other users when one user
+// takes all that it can. The number is small, because operators plan with the node's connection
+// limit and expect a single user to be able to come close to it.
 func (b *Broker) reservedConnections(limit int64) int64 {
-	if limit < 4 || b.config.Hooks.Authenticate == nil && b.config.Hooks.Auth == nil && b.config.IgnoreNames() { // if names are ignored, all clients are one user
+	// If names are ignored, all clients are one user.
+	if limit < 4 || b.config.Hooks.Authenticate == nil && b.config.Hooks.Auth == nil && b.config.IgnoreNames() {
 		return 0
 	}
 	return (limit + 63) / 64
 }
 
-// await takes n units of a pool as soon as the user's share allows it. If ctx ends first, it records a refusal and returns false.
+// await takes n units of a pool as soon as the user's share allows it. If ctx ends first, it
+// records a refusal and returns false.
 func (c *client) await(ctx context.Context, p quota.Pool, n int) bool {
 	ok := c.account().Await(ctx, p, n)
 	if !ok && c.ctx.Err() == nil {
@@ -68,7 +73,8 @@ func (c *client) await(ctx context.Context, p quota.Pool, n int) bool {
 	return ok
 }
 
-// recordShareRefusal records that the client was refused something because its user has used up its share of the pool.
+// recordShareRefusal records that the client was refused something because its user has used up its
+// share of the pool.
 func (c *client) recordShareRefusal(p quota.Pool) {
 	owner := loss.Owner{Kind: loss.Pool, Name: p.String(), User: c.account().Holder.String()}
 	c.broker.Losses().Add(loss.Drop{Reason: loss.ShareRefused, Owner: owner, Count: 1}, time.Now())
@@ -81,7 +87,8 @@ type Holding struct {
 	fullest float64 // the largest fraction of any pool that the user holds
 }
 
-// Holdings returns a Holding for each user that has clients on this node. The users that hold the largest fraction of a pool come first.
+// Holdings returns a Holding for each user that has clients on this node. The users that hold the
+// largest fraction of a pool come first.
 func (b *Broker) Holdings() ([]Holding, error) {
 	accounts := b.userQuotas.All()
 	list := make([]Holding, len(accounts))
@@ -105,8 +112,8 @@ func (b *Broker) Holdings() ([]Holding, error) {
 	return list, nil
 }
 
-// limitsOf returns a user's limits. Limits granted at login override Config.UserLimits, which overrides MaxConnectionsPerUser. Clients
-// without a user have no limits.
+// limitsOf returns a user's limits. Limits granted at login override Config.UserLimits, which
+// overrides MaxConnectionsPerUser. Clients without a user have no limits.
 func (b *Broker) limitsOf(user string, granted UserLimits) *UserLimits {
 	var said UserLimits
 	if user == "" {
@@ -122,8 +129,9 @@ func (b *Broker) limitsOf(user string, granted UserLimits) *UserLimits {
 	}
 }
 
-// spellingEvadesQuota reports whether the user has a quota under the usual Unicode spelling of its name, but logged in with another one.
-// Users without a quota keep their spelling, since stored sessions and receipts have it.
+// spellingEvadesQuota reports whether the user has a quota under the usual Unicode spelling of its
+// name, but logged in with another one. Users without a quota keep their spelling, since stored
+// sessions and receipts have it.
 func (h *handshake) spellingEvadesQuota() (evades bool) {
 	c, usual := h.client, users.Normal(h.client.user)
 	_, inFile := c.first.login.(*users.Login)
@@ -139,8 +147,8 @@ func (h *handshake) spellingEvadesQuota() (evades bool) {
 	return evades
 }
 
-// openQuota counts the client among its user's connections. It fails if these have reached the user's limit or the user's share of
-// the node.
+// openQuota counts the client among its user's connections. It fails if these have reached the
+// user's limit or the user's share of the node.
 func (h *handshake) openQuota() error {
 	c, b := h.client, h.client.broker
 	user := replica.Holder{Kind: replica.UserHolder, Name: users.Normal(c.user)}
@@ -157,8 +165,9 @@ func (h *handshake) openQuota() error {
 		c.account().Charge(quota.PoolConnections, 1)
 		return nil
 	}
-	// A client that reconnects while its old connection is still open counts twice until its CONNECT is ordered. Such clients may use up to
-	// half of the connections that are reserved for other users.
+	// A client that reconnects while its old connection is still open counts twice until its
+	// CONNECT is ordered. Such clients may use up to half of the connections that are reserved for
+	// other users.
 	limit := b.PoolSize(quota.PoolConnections)
 	if c.account().Take(quota.PoolConnections, 1) ||
 		b.conns.replacesOwn(c) && c.account().TakeBelow(quota.PoolConnections, 1, limit-b.reservedConnections(limit)/2) {
@@ -171,7 +180,8 @@ func (h *handshake) openQuota() error {
 	return &mqtt.Error{Code: mqtt.QuotaExceeded, Detail: "the user has used up its share of this node's connections"}
 }
 
-// leaveQuota stops counting a closing connection for its user. Closing may take seconds; meanwhile a full node may evict it.
+// leaveQuota stops counting a closing connection for its user. Closing may take seconds; meanwhile
+// a full node may evict it.
 func (c *client) leaveQuota() {
 	c.ReleasePacket(0)
 	if c.userQuota != nil {

@@ -45,7 +45,8 @@ func (k *kit) expectRefusals(p quota.Pool) {
 	}
 }
 
-// Eve logs in until she is refused, leaves the refused connections open, and fills the rest with connections that say nothing.
+// Eve logs in until she is refused, leaves the refused connections open, and fills the rest with
+// connections that say nothing.
 func TestAGreedyUserLeavesConnections(t *testing.T) {
 	const limit = 256
 	config := eveAndBob()
@@ -234,7 +235,8 @@ func TestAGreedyUserLeavesRoomInTheQueues(t *testing.T) {
 	}
 }
 
-// A large message for many slow clients counts once and is in memory once, in whatever way it comes to them.
+// A large message for many slow clients counts once and is in memory once, in whatever way it comes
+// to them.
 func TestALargeMessageIsNotCopiedForSlowClients(t *testing.T) {
 	const clients, size = 50, 4 << 20
 	for _, way := range []string{"local", "lasting", "retained", "properties"} {
@@ -292,7 +294,8 @@ func TestLargePropertiesArriveWhole(t *testing.T) {
 	})
 }
 
-// slowVotes has a message of Eve's at index 1, whose certificate never comes, and one of Bob's at index 2.
+// slowVotes has a message of Eve's at index 1, whose certificate never comes, and one of Bob's at
+// index 2.
 type slowVotes struct{ receipt.History }
 
 func (slowVotes) Reach(context.Context, uint64) error { return nil }

@@ -282,9 +282,9 @@ func TestTheLongestClientIDs(t *testing.T) {
 	})
 }
 
-// TestNoExplanationsForWhoWantsNone plays what is refused to a client that asked for no problem information: none of
-// the answers may explain itself [MQTT-3.1.2-29]. To one that asked for response information nothing is promised, for
-// there is no part of the topics that is its own.
+// TestNoExplanationsForWhoWantsNone plays what is refused to a client that asked for no problem
+// information: none of the answers may explain itself [MQTT-3.1.2-29]. To one that asked for
+// response information nothing is promised, for there is no part of the topics that is its own.
 func TestNoExplanationsForWhoWantsNone(t *testing.T) {
 	play(t, broker.Config{Permissions: reserved}, func(k *kit) {
 		p := k.dial("terse", mqtt.V5)

@@ -13,8 +13,9 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// A notice is a message from the cluster to one connection, such as the result of a publish. It is sent at QoS 0, so it is never queued for
-// a session. It is never dropped either: if it cannot be delivered, the connection is closed.
+// A notice is a message from the cluster to one connection, such as the result of a publish. It is
+// sent at QoS 0, so it is never queued for a session. It is never dropped either: if it cannot be
+// delivered, the connection is closed.
 
 // levelProperty is the user property of CONNACK that names the state machine's level.
 const levelProperty = "foxmq-level"
@@ -24,7 +25,8 @@ func needsLevel(feature string) error {
 	return fmt.Errorf("%.200s needs machine level %d; upgrade all nodes", feature, level.Shares)
 }
 
-// announceLevel adds the level to a successful CONNACK, unless that would exceed the client's Maximum Packet Size.
+// announceLevel adds the level to a successful CONNACK, unless that would exceed the client's
+// Maximum Packet Size.
 func (c *client) announceLevel(ack *mqtt.Connack) {
 	if c.version != mqtt.V5 || c.broker.config.Level == nil {
 		return
@@ -43,8 +45,8 @@ func (d *dispatcher) tell(c *client, m *replica.Message) {
 	}
 }
 
-// noticeEntry returns the queue entry for a notice with the given subscription identifiers. If the notice exceeds the client's Maximum
-// Packet Size, it closes the connection and returns false.
+// noticeEntry returns the queue entry for a notice with the given subscription identifiers. If the
+// notice exceeds the client's Maximum Packet Size, it closes the connection and returns false.
 func (c *client) noticeEntry(m *replica.Message, ids []uint32) (e session.Entry[outgoing], ok bool) {
 	e = entry(outgoing{message: m, extras: &entryExtras{ids: ids, notice: true}}, 0, 0)
 	if e.Retain = m.Retain; c.outbox.fitsEntry(&e) {
@@ -59,7 +61,8 @@ func (o *outgoing) isNotice() bool { return o.extras != nil && o.extras.notice }
 
 var errSharedNotice = errors.New("this topic is for one connection only; subscribe without $share or $queue")
 
-// checkNotice refuses or grants a subscription to notices where permissions do not matter. Otherwise decided is false.
+// checkNotice refuses or grants a subscription to notices where permissions do not matter.
+// Otherwise decided is false.
 func (q *request) checkNotice(s *mqtt.Subscription) (code mqtt.ReasonCode, decided bool) {
 	_, filter, _ := topic.Parse(s.Filter)
 	if q.joins(s.Filter) {
@@ -73,12 +76,13 @@ func (q *request) checkNotice(s *mqtt.Subscription) (code mqtt.ReasonCode, decid
 	case filter != s.Filter:
 		return q.refusal(mqtt.TopicFilterInvalid, errSharedNotice), true
 	}
-	// Results and snapshot markers are sent without a subscription. Grant one anyway: some libraries drop messages that match none.
+	// Results and snapshot markers are sent without a subscription. Grant one anyway: some
+	// libraries drop messages that match none.
 	return mqtt.ReasonCode(s.QoS), filter == topic.Result || filter == topic.Snapshot
 }
 
-// switchedOn reports whether a SUBSCRIBE has the user property with the value 1. It refuses all subscriptions if the property has another
-// value, or if the level is below level.Shares.
+// switchedOn reports whether a SUBSCRIBE has the user property with the value 1. It refuses all
+// subscriptions if the property has another value, or if the level is below level.Shares.
 func (q *request) switchedOn(p *mqtt.Subscribe, property string) (on bool) {
 	var err error
 	for name, value := range p.UserProperties.All() {
@@ -98,7 +102,8 @@ func (q *request) switchedOn(p *mqtt.Subscribe, property string) (on bool) {
 	return on && err == nil
 }
 
-// refuse refuses the subscription at an index of the packet with 0x83, unless it is refused already.
+// refuse refuses the subscription at an index of the packet with 0x83, unless it is
+// refused already.
 func (q *request) refuse(index int, why error) {
 	if !q.codes[index].Failed() {
 		q.codes[index] = q.refusal(mqtt.ImplementationSpecificError, why)

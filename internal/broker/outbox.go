@@ -10,24 +10,33 @@ import (
 	"github.com/foxmq/foxmq/internal/trace"
 )
 
-// outbox is the sending side of a client: its queue and session state, and the phase of its connection. A writer
-// goroutine runs while there is something to send.
+// outbox is the sending side of a client: its queue and session state, and the phase of its
+// connection. A writer goroutine runs while there is something to send.
 //
 // Concurrency: safe for use by many goroutines.
 type outbox struct {
 	client *client
 
-	mu         sync.Mutex
-	change     sync.Cond                  // uses mu; signals any change that the client's other goroutines may wait for
-	phase      phase                      // guarded by mu
-	closedFor  mqtt.ReasonCode            // the reason code with which the broker closed the connection, if any; guarded by mu
-	slow       bool                       // the connection is closed because the client does not read; guarded by mu
-	writing    bool                       // a writer goroutine runs; guarded by mu
-	delayed    bool                       // a report of acknowledgements is scheduled; guarded by mu
-	session    *session.Session[outgoing] // guarded by mu; set before phase becomes connected
-	unsent     uint64                     // the state machine's number of the first delivery never sent; constant once phase is closing
-	control    []byte                     // packets other than PUBLISH that wait to be sent; guarded by mu
-	leaving    int                        // bytes that the writer has taken from the queue and is writing; guarded by mu
+	mu     sync.Mutex
+	change sync.Cond // uses mu; signals any change that the client's other goroutines may wait for
+	phase  phase     // guarded by mu
+
+	// The reason code with which the broker closed the connection, if any; guarded by mu.
+	closedFor mqtt.ReasonCode
+
+	slow    bool                       // the connection is closed because the client does not read; guarded by mu
+	writing bool                       // a writer goroutine runs; guarded by mu
+	delayed bool                       // a report of acknowledgements is scheduled; guarded by mu
+	session *session.Session[outgoing] // guarded by mu; set before phase becomes connected
+
+	// The state machine's number of the first delivery never sent; constant once phase is closing.
+	unsent uint64
+
+	control []byte // packets other than PUBLISH that wait to be sent; guarded by mu
+
+	// Bytes that the writer has taken from the queue and is writing; guarded by mu.
+	leaving int
+
 	lastReport int64                      // when acknowledgements were last reported to the stream; guarded by mu
 	traced     map[uint16]*trace.Delivery // traced deliveries in flight, by packet identifier; guarded by mu
 
@@ -49,7 +58,8 @@ func (o *outbox) isConnected() bool {
 	return o.phase == connected
 }
 
-// releaseControl shrinks the buffer for control packets to its contents, which frees it if it is empty.
+// releaseControl shrinks the buffer for control packets to its contents, which frees it if it
+// is empty.
 func (o *outbox) releaseControl() {
 	o.whileConnected(func() { o.control = append([]byte(nil), o.control...) })
 }
@@ -63,15 +73,17 @@ func (o *outbox) awaitWriter() {
 	}
 }
 
-// reason returns the reason code with which the broker has closed the connection, 0 if there is none.
+// reason returns the reason code with which the broker has closed the connection, 0 if there
+// is none.
 func (o *outbox) reason() mqtt.ReasonCode {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.closedFor
 }
 
-// awaitChange waits until the outbox changes. Only a few clients' packets are handled at a time, so it first lets another client run. Only
-// the goroutine that reads the client's packets calls it, with mu held.
+// awaitChange waits until the outbox changes. Only a few clients' packets are handled at a time, so
+// it first lets another client run. Only the goroutine that reads the client's packets calls it,
+// with mu held.
 func (o *outbox) awaitChange() {
 	o.wakeWriter()
 	o.client.source.Turn.End()
@@ -81,8 +93,8 @@ func (o *outbox) awaitChange() {
 // sendControl queues a packet other than PUBLISH if the client is connected, and wakes the writer.
 func (o *outbox) sendControl(p mqtt.Packet) { o.sendOrClose(p, true) }
 
-// sendOrClose queues a packet. If it exceeds the client's Maximum Packet Size, the client is disconnected, since it waits for an
-// answer [MQTT-3.1.2-24].
+// sendOrClose queues a packet. If it exceeds the client's Maximum Packet Size, the client is
+// disconnected, since it waits for an answer [MQTT-3.1.2-24].
 func (o *outbox) sendOrClose(p mqtt.Packet, now bool) {
 	if !o.queueControl(p, now) {
 		o.client.broker.counters.Oversized.Add(1)
@@ -90,8 +102,8 @@ func (o *outbox) sendOrClose(p mqtt.Packet, now bool) {
 	}
 }
 
-// queueControl queues a packet and, if the argument now is true, wakes the writer. It reports whether the client accepts packets of this
-// size.
+// queueControl queues a packet and, if the argument now is true, wakes the writer. It reports
+// whether the client accepts packets of this size.
 func (o *outbox) queueControl(p mqtt.Packet, now bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -110,7 +122,8 @@ func (o *outbox) queueControl(p mqtt.Packet, now bool) bool {
 	return true
 }
 
-// awaitControl blocks while too many control packets are queued for the client, so that no more of its requests are read.
+// awaitControl blocks while too many control packets are queued for the client, so that no more of
+// its requests are read.
 func (o *outbox) awaitControl() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -123,8 +136,9 @@ func (o *outbox) awaitControl() error {
 	return nil
 }
 
-// awaitEmpty waits until the writer has taken everything from the queue, and reports whether that happened within the given time. If the
-// argument written is true, the writer must also have finished writing.
+// awaitEmpty waits until the writer has taken everything from the queue, and reports whether that
+// happened within the given time. If the argument written is true, the writer must also have
+// finished writing.
 func (o *outbox) awaitEmpty(within time.Duration, written bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -140,7 +154,8 @@ func (o *outbox) awaitEmpty(within time.Duration, written bool) bool {
 // drained reports whether nothing waits for the writer. The caller holds mu.
 func (o *outbox) drained() bool { return o.session.Empty() && o.unread() == 0 }
 
-// isEmpty reports whether the client is connected and the writer has taken all messages from the queue.
+// isEmpty reports whether the client is connected and the writer has taken all messages from
+// the queue.
 func (o *outbox) isEmpty() (empty bool) {
 	o.whileConnected(func() { empty = o.drained() })
 	return empty

@@ -13,7 +13,10 @@ type outgoing struct {
 	message *replica.Message
 	body    *sharedBody  // counts the message's bytes once for all queues; if nil, they count for this client alone
 	extras  *entryExtras // nil for most entries
-	applied int64        // when the message was applied, on the broker's clock; 0 if that was before the client connected or subscribed
+
+	// When the message was applied, on the broker's clock; 0 if that was before the client
+	// connected or subscribed.
+	applied int64
 }
 
 // entryExtras holds fields that few queue entries need, which keeps the other entries small.
@@ -63,8 +66,8 @@ func extrasOf(d *replica.Delivery, sender bool) *entryExtras {
 // entryOverhead, in bytes, is added to a queued message's size for its bookkeeping.
 const entryOverhead = 128
 
-// push queues a message and does not block. If the queue is full, a message at QoS 0 is dropped, and any other
-// disconnects the client.
+// push queues a message and does not block. If the queue is full, a message at QoS 0 is dropped,
+// and any other disconnects the client.
 func (o *outbox) push(e *session.Entry[outgoing]) {
 	c := o.client
 	o.mu.Lock()
@@ -95,7 +98,8 @@ func entry(o outgoing, qos byte, expires int64) session.Entry[outgoing] {
 	return session.Entry[outgoing]{Message: o, QoS: qos, Size: o.size(), Expires: expires}
 }
 
-// size returns how many bytes the message counts against one client's queue limit. It counts in full even if other queues hold it too.
+// size returns how many bytes the message counts against one client's queue limit. It counts in
+// full even if other queues hold it too.
 func (o *outgoing) size() int {
 	size := messageSize(o.message) + entryOverhead
 	if o.extras != nil {
@@ -106,12 +110,13 @@ func (o *outgoing) size() int {
 
 func messageSize(m *replica.Message) int { return len(m.Topic) + len(m.Properties) + len(m.Payload) }
 
-// accepts reports whether the client may get the message and accepts packets of its size, and records a loss if not. A message that is too
-// large is skipped as if it had been sent [MQTT-3.1.2-25]. The argument index is the message's index in the stream, for traces, or 0.
+// accepts reports whether the client may get the message and accepts packets of its size, and
+// records a loss if not. A message that is too large is skipped as if it had been sent
+// [MQTT-3.1.2-25]. The argument index is the message's index in the stream, for traces, or 0.
 func (o *outbox) accepts(e *session.Entry[outgoing], index uint64) bool {
 	why, withheld := o.withholds(e, index, "")
-	// A subscription may match topics that the client may not read. A message on such a topic counts as lost only if the state machine had
-	// queued it for the client.
+	// A subscription may match topics that the client may not read. A message on such a topic
+	// counts as lost only if the state machine had queued it for the client.
 	if withheld && (why != loss.ReadDenied || e.Numbered) {
 		o.client.recordLostEntry(why, e)
 	}
@@ -121,8 +126,8 @@ func (o *outbox) accepts(e *session.Entry[outgoing], index uint64) bool {
 	return !withheld
 }
 
-// withholds reports whether the message must not be sent to the client, and why. It records no loss. The argument queue is the work queue
-// that the message comes from, or "".
+// withholds reports whether the message must not be sent to the client, and why. It records no
+// loss. The argument queue is the work queue that the message comes from, or "".
 func (o *outbox) withholds(e *session.Entry[outgoing], index uint64, queue string) (why loss.Reason, withheld bool) {
 	c := o.client
 	if c.broker.config.Tracer.On() {

@@ -9,8 +9,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// The state machine keeps some messages, such as those of persistent sessions, until it learns that the client has acknowledged them. The
-// broker reports that in batches: after reportDelay, or when maxUnreported acknowledgements wait (docs/reference/semantics.md, "Sessions").
+// The state machine keeps some messages, such as those of persistent sessions, until it learns that
+// the client has acknowledged them. The broker reports that in batches: after reportDelay, or when
+// maxUnreported acknowledgements wait (docs/reference/semantics.md, "Sessions").
 const reportDelay = 100 * time.Millisecond
 
 var maxUnreported = replica.DefaultLimits.Queue / 4
@@ -21,9 +22,10 @@ type ackReport struct {
 	report session.Report
 }
 
-// reportDue submits a report of the client's acknowledgements, or schedules one for reportDelay after the last report. It submits at once
-// if the session marks the report as urgent, or if so many acknowledgements are unreported that the session's queue in the state machine
-// might overflow. The caller holds mu.
+// reportDue submits a report of the client's acknowledgements, or schedules one for reportDelay
+// after the last report. It submits at once if the session marks the report as urgent, or if so
+// many acknowledgements are unreported that the session's queue in the state machine might
+// overflow. The caller holds mu.
 func (o *outbox) reportDue() {
 	done, urgent := o.session.Unreported()
 	if done == 0 && !urgent {
@@ -49,9 +51,10 @@ func (o *outbox) reportAfter(wait time.Duration) {
 	})
 }
 
-// report submits an Ack command that lists the messages that the client has acknowledged, if any, by their numbers in the state machine.
-// The caller holds mu and must not block, so the command goes into the client's backlog, from which another goroutine submits commands in
-// order. That also keeps the report ahead of the connection's End command.
+// report submits an Ack command that lists the messages that the client has acknowledged, if any,
+// by their numbers in the state machine. The caller holds mu and must not block, so the command
+// goes into the client's backlog, from which another goroutine submits commands in order. That also
+// keeps the report ahead of the connection's End command.
 func (o *outbox) report() {
 	c := o.client
 	if done, urgent := o.session.Unreported(); done == 0 && !urgent || c.endedInStream.Load() {
@@ -65,7 +68,8 @@ func (o *outbox) report() {
 	})
 }
 
-// applied runs when the report has been ordered. It sends PUBREL for the messages whose PUBREC was in the report.
+// applied runs when the report has been ordered. It sends PUBREL for the messages whose PUBREC was
+// in the report.
 func (r *ackReport) applied(d *dispatcher, result *replica.Result) {
 	d.effects(result, result.Effects)
 	if result.Outcome == replica.Stale {

@@ -12,26 +12,33 @@ import (
 )
 
 const (
-	// shortQueue is the size up to which a queue counts as short. A short queue always accepts a message that is not large.
+	// shortQueue is the size up to which a queue counts as short. A short queue always accepts a
+	// message that is not large.
 	shortQueue = 64 << 10
 	// largeMessage is the size in bytes above which a message counts as large.
 	largeMessage = 64 << 10
-	// A message of at least sharedFrom bytes counts once for all clients. Tracking smaller ones would cost more than it saves.
+	// A message of at least sharedFrom bytes counts once for all clients. Tracking smaller ones
+	// would cost more than it saves.
 	sharedFrom = 256
 )
 
-// queueTotal limits the bytes that are queued for all clients together, including the messages that are being written.
+// queueTotal limits the bytes that are queued for all clients together, including the messages that
+// are being written.
 //
-// Package share decides how much of the total each user may hold. Two more rules protect the clients of one user from each other; each rule
-// governs one half of the total. In the first half, a queue may grow only while it is smaller than the room that its user has left in that
-// half. So n clients that never read leave 1/(n+1) of that half to the others (Choudhury and Hahne, "Dynamic queue length thresholds for
-// shared-memory packet switches", 1998). In the second half, a queue may hold an equal share: the half divided by the user's number of
-// connections. So a client that reads still has room, even if clients that stopped reading have filled the first half.
+// Package share decides how much of the total each user may hold. Two more rules protect the
+// clients of one user from each other; each rule governs one half of the total. In the first half,
+// a queue may grow only while it is smaller than the room that its user has left in that half. So n
+// clients that never read leave 1/(n+1) of that half to the others (Choudhury and Hahne, "Dynamic
+// queue length thresholds for shared-memory packet switches", 1998). In the second half, a queue
+// may hold an equal share: the half divided by the user's number of connections. So a client that
+// reads still has room, even if clients that stopped reading have filled the first half.
 //
-// Short queues, and queues within an equal share, accept messages even when their user has used up its share. These bytes are called an
-// overdraft. They are not counted when other users' shares are computed, so they do not shrink those shares.
+// Short queues, and queues within an equal share, accept messages even when their user has used up
+// its share. These bytes are called an overdraft. They are not counted when other users' shares are
+// computed, so they do not shrink those shares.
 //
-// Concurrency: any goroutine may call unref and release; only the goroutine that applies ordered commands calls the other methods.
+// Concurrency: any goroutine may call unref and release; only the goroutine that applies ordered
+// commands calls the other methods.
 type queueTotal struct {
 	limit       int64
 	taken       atomic.Int64
@@ -43,13 +50,14 @@ type queueTotal struct {
 	large map[*replica.Message]*sharedBody // the bodies that shareLarge has returned, by message; guarded by mu
 }
 
-// hasPlenty is a cheap check that saves calling admit: it reports whether the queue is short and, with more bytes, half the total is free.
+// hasPlenty is a cheap check that saves calling admit: it reports whether the queue is short and,
+// with more bytes, half the total is free.
 func (t *queueTotal) hasPlenty(held, more int) bool {
 	return held <= shortQueue && t.seen+t.unpublished+int64(more) <= t.limit/2
 }
 
-// admit reports whether the client's queue, which holds the given number of bytes, may take the entry, and whether that is an
-// overdraft.
+// admit reports whether the client's queue, which holds the given number of bytes, may take the
+// entry, and whether that is an overdraft.
 func (t *queueTotal) admit(c *client, held int, e *session.Entry[outgoing]) (ok, overdraft bool) {
 	half, more, short := t.limit/2, int64(e.Size), held <= shortQueue
 	a, size, taken := &c.userQuota.Account, int64(held)+more, t.taken.Load()+t.unpublished
@@ -74,13 +82,16 @@ func (t *queueTotal) admit(c *client, held int, e *session.Entry[outgoing]) (ok,
 func (t *queueTotal) take(c *client, e *session.Entry[outgoing]) {
 	t.unpublished += ownCost(e)
 	c.userQuota.Enqueued += int64(e.Size)
-	if b := e.Message.body; b != nil && b.holders.Add(1) == 1 { // the count was 0 only for a body made by the function overdrawn
+
+	// The count was 0 only for a body made by the function overdrawn.
+	if b := e.Message.body; b != nil && b.holders.Add(1) == 1 {
 		t.unpublished += b.size
 		t.overdraft.Add(b.size)
 	}
 }
 
-// overdrawn returns a copy of the entry with a sharedBody of its own, which counts the entry's whole size as an overdraft.
+// overdrawn returns a copy of the entry with a sharedBody of its own, which counts the entry's
+// whole size as an overdraft.
 func overdrawn(e session.Entry[outgoing]) *session.Entry[outgoing] {
 	e.Message.body = &sharedBody{size: int64(e.Size), overdraft: true}
 	return &e
@@ -109,8 +120,9 @@ func (o *outbox) enter(e *session.Entry[outgoing]) session.Verdict {
 	return verdict
 }
 
-// countRetained counts a large retained message that is about to be put at the front of the client's queue, and reports whether there is
-// room. It must be counted because a newer retained message may replace it, after which only this queue keeps it in memory.
+// countRetained counts a large retained message that is about to be put at the front of the
+// client's queue, and reports whether there is room. It must be counted because a newer retained
+// message may replace it, after which only this queue keeps it in memory.
 func (t *queueTotal) countRetained(c *client, e *session.Entry[outgoing]) bool {
 	b := t.shareLarge(e.Message.message)
 	if b == nil {
@@ -138,7 +150,8 @@ func (t *queueTotal) flush() {
 	}
 }
 
-// sharedBody counts the bytes of a message once, although it is in several clients' queues, until the last of them releases it.
+// sharedBody counts the bytes of a message once, although it is in several clients' queues, until
+// the last of them releases it.
 type sharedBody struct {
 	size      int64
 	holders   atomic.Int64
@@ -146,8 +159,8 @@ type sharedBody struct {
 	overdraft bool
 }
 
-// share returns the sharedBody of a message for the given number of clients, or nil if it is not worth tracking. The caller must
-// unref it.
+// share returns the sharedBody of a message for the given number of clients, or nil if it is not
+// worth tracking. The caller must unref it.
 func (t *queueTotal) share(m *replica.Message, clients int) *sharedBody {
 	size := messageSize(m)
 	if clients < 2 || size < sharedFrom {
@@ -159,8 +172,9 @@ func (t *queueTotal) share(m *replica.Message, clients int) *sharedBody {
 	return b
 }
 
-// shareLarge is like share for a message that is queued for each client in a separate call: all calls for one message get the same
-// sharedBody. It returns nil if the message is not large. The caller must unref the result.
+// shareLarge is like share for a message that is queued for each client in a separate call: all
+// calls for one message get the same sharedBody. It returns nil if the message is not large. The
+// caller must unref the result.
 func (t *queueTotal) shareLarge(m *replica.Message) *sharedBody {
 	size := messageSize(m)
 	if size <= largeMessage {
@@ -203,7 +217,8 @@ func ownCost(e *session.Entry[outgoing]) int64 {
 	return int64(e.Size)
 }
 
-// queueCost adds up the sizes of entries that have left a queue, so that queueTotal.release can subtract them at once.
+// queueCost adds up the sizes of entries that have left a queue, so that queueTotal.release can
+// subtract them at once.
 type queueCost struct {
 	bytes  int // the entries' size in the client's queue
 	own    int64
@@ -211,7 +226,8 @@ type queueCost struct {
 }
 
 func (c *queueCost) add(e *session.Entry[outgoing]) {
-	if e.Free && e.Message.body == nil { // Free entries are exempt from the limits, unless countRetained gave them a body
+	// Free entries are exempt from the limits, unless countRetained gave them a body.
+	if e.Free && e.Message.body == nil {
 		return
 	}
 	c.bytes += e.Size
@@ -237,8 +253,8 @@ func (t *queueTotal) release(user *quota.User, c *queueCost) {
 	c.bytes, c.own, c.bodies = 0, 0, c.bodies[:0]
 }
 
-// abandon records the loss of a queue that will not be sent, and subtracts its bytes from the total. The caller holds mu. Another goroutine
-// does the work, since the queue may be long.
+// abandon records the loss of a queue that will not be sent, and subtracts its bytes from the
+// total. The caller holds mu. Another goroutine does the work, since the queue may be long.
 func (o *outbox) abandon(s *session.Session[outgoing]) {
 	c, slow := o.client, o.slow
 	if queued, inFlight := s.Load(); queued+inFlight == 0 {

@@ -10,7 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// deafen connects clients that never read what they subscribe to: each the topic of its name, and all "all".
+// deafen connects clients that never read what they subscribe to: each the topic of its name, and
+// all "all".
 func (k *kit) deafen(n int, qos byte) (names []string) {
 	for range n {
 		p := k.join(fmt.Sprint("deaf-", len(k.peers)), mqtt.V5, silent)
@@ -22,8 +23,9 @@ func (k *kit) deafen(n int, qos byte) (names []string) {
 	return names
 }
 
-// TestAllQueuesTogetherAreBounded lets many readers that never read, some of whom come later, be sent messages of their
-// own, several times what all queues together may hold. A client that reads misses nothing, though much comes at once.
+// TestAllQueuesTogetherAreBounded lets many readers that never read, some of whom come later, be
+// sent messages of their own, several times what all queues together may hold. A client that reads
+// misses nothing, though much comes at once.
 func TestAllQueuesTogetherAreBounded(t *testing.T) {
 	const readers, total, size, burst = 30, 16 << 20, 10_000, 8
 	payload := strings.Repeat("x", size)
@@ -69,8 +71,8 @@ func TestAllQueuesTogetherAreBounded(t *testing.T) {
 	}
 }
 
-// TestAMessageForManyCountsOnce lets many readers that do not read be sent the same, much more than would be the total
-// if each of them had a copy.
+// TestAMessageForManyCountsOnce lets many readers that do not read be sent the same, much more than
+// would be the total if each of them had a copy.
 func TestAMessageForManyCountsOnce(t *testing.T) {
 	const readers, total, size, messages = 40, 8 << 20, 10_000, 100
 	play(t, broker.Config{MaxQueuedBytesTotal: total}, func(k *kit) {

@@ -80,7 +80,8 @@ func (o *outbox) write() {
 	}
 }
 
-// gather takes the next packets: control packets first, then messages. If there are none it ends the writer and returns false.
+// gather takes the next packets: control packets first, then messages. If there are none it ends
+// the writer and returns false.
 func (o *outbox) gather(out *output) bool {
 	out.now = o.client.broker.elapsed()
 	o.mu.Lock()
@@ -119,7 +120,10 @@ func (o *outbox) gather(out *output) bool {
 // send writes what was gathered in as few system calls as possible.
 func (o *outbox) send(out *output) error {
 	c := o.client
-	if c.closeUnproven() { // the client may have lost a claim while this node was frozen; even a PINGRESP would tell it that all is well
+
+	// The client may have lost a claim while this node was frozen; even a PINGRESP would tell it
+	// that all is well.
+	if c.closeUnproven() {
 		return nil
 	}
 	sent := uint64(0)
@@ -141,10 +145,12 @@ func (o *outbox) send(out *output) error {
 		}
 		o.packet(&out.packet, s, out.now)
 		o.aliases.Apply(&out.packet, o.fits)
-		// Large properties and payloads are written straight from the message. Otherwise each slow client would hold a copy of a message
-		// that the limit on all queues counts only once.
+		// Large properties and payloads are written straight from the message. Otherwise each slow
+		// client would hold a copy of a message that the limit on all queues counts only once.
 		out.buf = out.packet.AppendHead(out.buf, c.version)
-		if properties := out.packet.Forward; len(properties) > writeBuffer { // the properties are the last bytes that AppendHead added
+
+		// The properties are the last bytes that AppendHead added.
+		if properties := out.packet.Forward; len(properties) > writeBuffer {
 			out.buf = slices.Clone(out.buf[:len(out.buf)-len(properties)])
 			if err := o.flush(out, properties); err != nil {
 				return err
@@ -214,7 +220,8 @@ func (o *outbox) writeAll(rest []byte) error {
 	return nil
 }
 
-// writePiece writes to the connection. A plain socket usually accepts everything at once, and then needs no deadline.
+// writePiece writes to the connection. A plain socket usually accepts everything at once, and then
+// needs no deadline.
 func (o *outbox) writePiece(piece []byte) (int, error) {
 	c := o.client
 	n, err := c.source.WriteNow(piece)
@@ -226,7 +233,8 @@ func (o *outbox) writePiece(piece []byte) (int, error) {
 	return n + more, err
 }
 
-// closeAfterError closes a connection after a failed write. No DISCONNECT is sent: the write may have ended within a packet.
+// closeAfterError closes a connection after a failed write. No DISCONNECT is sent: the write may
+// have ended within a packet.
 func (o *outbox) closeAfterError(err error) {
 	o.client.noteEnd(err)
 	if errors.Is(err, os.ErrDeadlineExceeded) {

@@ -25,7 +25,8 @@ func inVersionsPersistent(t *testing.T, script func(k *kit, v mqtt.Version)) {
 	}
 }
 
-// for1h asks for a session that outlives its connection: by an hour in MQTT 5, and in MQTT 3.1.1 by as long as can be.
+// for1h asks for a session that outlives its connection: by an hour in MQTT 5, and in MQTT 3.1.1 by
+// as long as can be.
 func for1h(c *mqtt.Connect) {
 	c.CleanStart = false
 	if c.Version == mqtt.V5 {
@@ -532,7 +533,8 @@ func TestOneSubscribeForOwnAndSharedFilters(t *testing.T) {
 	})
 }
 
-// While the stream is full, what a client asks for waits behind what it has published, and it is read on.
+// While the stream is full, what a client asks for waits behind what it has published, and it is
+// read on.
 func TestAPersistentSessionWhileTheStreamIsFull(t *testing.T) {
 	play(t, generous, func(k *kit) {
 		p := k.begin("client", mqtt.V5)
@@ -587,8 +589,9 @@ func TestPubrelDoesNotWaitForTheReceiveMaximum(t *testing.T) {
 	})
 }
 
-// TestARepeatedPublishIsNotRefused, whatever has become of permissions since the stream took it: the packet identifier would
-// be free for the client [MQTT-4.3.3-10], and the next message with it would be taken for this one.
+// TestARepeatedPublishIsNotRefused, whatever has become of permissions since the stream took it:
+// the packet identifier would be free for the client [MQTT-4.3.3-10], and the next message with it
+// would be taken for this one.
 func TestARepeatedPublishIsNotRefused(t *testing.T) {
 	permissions := &struct{ broker.Authorizer }{allBut()}
 	config := generous

@@ -25,7 +25,8 @@ type asUser struct {
 
 func (a asUser) MayPublish(user, _, _ string, _ byte, _ bool) bool { *a.user = user; return true }
 
-// A proven name is the user's, whatever CONNECT says, and needs no password; without one the password rules.
+// A proven name is the user's, whatever CONNECT says, and needs no password; without one the
+// password rules.
 func TestProvenName(t *testing.T) {
 	var asked string
 	config := broker.Config{Permissions: asUser{allBut(), &asked}, Users: nobody{}}

@@ -16,12 +16,16 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// publisher submits and answers a client's publishes. Only the client's reader goroutine uses its fields, except the atomic ones and caughtUp.
+// publisher submits and answers a client's publishes. Only the client's reader goroutine uses its
+// fields, except the atomic ones and caughtUp.
 type publisher struct {
 	client    *client
-	unapplied atomic.Int32    // publishes that are submitted or wait to be, and have no result yet
-	snapshots atomic.Int32    // bytes of snapshots and other requests that wait to be ordered, beyond what the stream counts
-	caughtUp  pace.LazySignal // raised when unapplied falls to 0, and when a snapshot is ordered
+	unapplied atomic.Int32 // publishes that are submitted or wait to be, and have no result yet
+
+	// Bytes of snapshots and other requests that wait to be ordered, beyond what the stream counts.
+	snapshots atomic.Int32
+
+	caughtUp pace.LazySignal // raised when unapplied falls to 0, and when a snapshot is ordered
 
 	aliases        []string        // topics by alias minus 1; "" if the alias is not defined
 	publish        replica.Publish // reused for every PUBLISH
@@ -44,7 +48,8 @@ func (u *publisher) receive(p *mqtt.Publish) error {
 	return err
 }
 
-// track returns a trackedPublish if an embedding program or a trace wants the result of the publish, and otherwise nil.
+// track returns a trackedPublish if an embedding program or a trace wants the result of the
+// publish, and otherwise nil.
 func (u *publisher) track(p *mqtt.Publish) (f *trackedPublish) {
 	c := u.client
 	if c.program != nil && c.program.ordered != nil {
@@ -91,7 +96,9 @@ func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
 	switch {
 	case bad != nil:
 		in := instructedBy(token)
-		in.Once, in.verdict.reason = "", bad.Error() // clear Once, so that a bad value is refused even in a repeated publish
+
+		// Clear Once, so that a bad value is refused even in a repeated publish.
+		in.Once, in.verdict.reason = "", bad.Error()
 		return u.refuseInstructed(token, mqtt.ImplementationSpecificError)
 	case !c.checkTopicName(p.Topic, p.Retain && len(p.Payload) == 0):
 		counters.RefusedTopics.Add(1)
@@ -107,9 +114,10 @@ func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
 	return u.submit(p, direct, token)
 }
 
-// isDuplicate reports whether the state machine already has this message at QoS 2, from an earlier connection. The answer is then PUBREC,
-// even if permissions or limits have changed since [MQTT-4.3.3-10]. A refusal would let the client reuse a packet identifier that the state
-// machine still holds, and its next message with that identifier would be dropped as a duplicate.
+// isDuplicate reports whether the state machine already has this message at QoS 2, from an earlier
+// connection. The answer is then PUBREC, even if permissions or limits have changed since
+// [MQTT-4.3.3-10]. A refusal would let the client reuse a packet identifier that the state machine
+// still holds, and its next message with that identifier would be dropped as a duplicate.
 func (u *publisher) isDuplicate(p *mqtt.Publish) bool {
 	return p.QoS == 2 && u.client.resumed != nil && u.client.resumed.unreleased.Has(p.PacketID)
 }
@@ -136,9 +144,10 @@ func (u *publisher) resolveAlias(p *mqtt.Publish) error {
 	return nil
 }
 
-// deny refuses a publish that is not permitted. MQTT 3.1.1 allows two ways: close the connection, or acknowledge the message and drop it
-// [MQTT-3.3.5-2]. An MQTT 3 client is disconnected, unless it is another broker (a bridge). That one gets the acknowledgement, since it
-// would otherwise resend the message on every connection and block all messages behind it.
+// deny refuses a publish that is not permitted. MQTT 3.1.1 allows two ways: close the connection,
+// or acknowledge the message and drop it [MQTT-3.3.5-2]. An MQTT 3 client is disconnected, unless
+// it is another broker (a bridge). That one gets the acknowledgement, since it would otherwise
+// resend the message on every connection and block all messages behind it.
 func (u *publisher) deny(token replica.Token, code mqtt.ReasonCode) error {
 	c := u.client
 	if c.version != mqtt.V5 && !c.bridge {
@@ -152,14 +161,16 @@ func (u *publisher) deny(token replica.Token, code mqtt.ReasonCode) error {
 	return nil
 }
 
-// getsAnswer reports whether a publish is answered: by an acknowledgement, by a result message, or by a call to an embedding program.
+// getsAnswer reports whether a publish is answered: by an acknowledgement, by a result message, or
+// by a call to an embedding program.
 func getsAnswer(token replica.Token) bool {
 	in := instructedBy(token)
 	_, p := trackedBy(token)
 	return token.Kind > 0 || p != nil || in != nil && in.reply
 }
 
-// refuse refuses an invalid publish. Without an answer, and always in MQTT 3, that is only possible by closing the connection.
+// refuse refuses an invalid publish. Without an answer, and always in MQTT 3, that is only possible
+// by closing the connection.
 func (u *publisher) refuse(token replica.Token, code mqtt.ReasonCode) error {
 	if !getsAnswer(token) || u.client.version != mqtt.V5 {
 		return benignError{&mqtt.Error{Code: code}}
@@ -168,8 +179,9 @@ func (u *publisher) refuse(token replica.Token, code mqtt.ReasonCode) error {
 	return nil
 }
 
-// submit submits a publish. While the stream is full, publishes at QoS 1 and 2 of MQTT 5 clients wait in the client's backlog, from which
-// another goroutine submits them; reading from any other client pauses (docs/reference/semantics.md, "Publishing").
+// submit submits a publish. While the stream is full, publishes at QoS 1 and 2 of MQTT 5 clients
+// wait in the client's backlog, from which another goroutine submits them; reading from any other
+// client pauses (docs/reference/semantics.md, "Publishing").
 func (u *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) error {
 	c := u.client
 	in := &c.input
@@ -226,8 +238,9 @@ func (u *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) er
 	return nil
 }
 
-// submitCommand submits a command other than a publish, after everything that the reader has submitted. It blocks only while the backlog is
-// too large. The argument size is the number of bytes that the command counts in the backlog.
+// submitCommand submits a command other than a publish, after everything that the reader has
+// submitted. It blocks only while the backlog is too large. The argument size is the number of
+// bytes that the command counts in the backlog.
 func (c *client) submitCommand(cmd replica.Command, token replica.Token, size int) {
 	in := &c.input
 	in.submitted = true
@@ -240,14 +253,16 @@ func (c *client) submitCommand(cmd replica.Command, token replica.Token, size in
 	c.awaitBacklog(c.backlogLimit())
 }
 
-// countResults records that n publishes have been applied or abandoned, and wakes awaitAll if no other is outstanding.
+// countResults records that n publishes have been applied or abandoned, and wakes awaitAll if no
+// other is outstanding.
 func (u *publisher) countResults(n int32) {
 	if u.unapplied.Add(-n) <= 0 {
 		u.caughtUp.Raise()
 	}
 }
 
-// awaitAll waits until the client's earlier publishes are applied, so that its next request sees them. Without a quorum it stops waiting.
+// awaitAll waits until the client's earlier publishes are applied, so that its next request sees
+// them. Without a quorum it stops waiting.
 func (u *publisher) awaitAll() error {
 	c := u.client
 	if u.unapplied.Load() == 0 {
@@ -279,14 +294,16 @@ func (u *publisher) postpone(token replica.Token) {
 	c.awaitBacklog(c.backlogLimit())
 }
 
-// detach copies a message that may point into the read buffer. A message larger than that buffer needs no copy, unless a hook changed it.
+// detach copies a message that may point into the read buffer. A message larger than that buffer
+// needs no copy, unless a hook changed it.
 func (u *publisher) detach(m *replica.Message) {
 	if u.client.broker.config.Hooks.Publish != nil || len(m.Payload)+len(m.Properties) <= netio.BufferSize {
 		m.Detach()
 	}
 }
 
-// ForgetMessage drops the reference to the client's last published message, so that its memory can be freed.
+// ForgetMessage drops the reference to the client's last published message, so that its memory can
+// be freed.
 func (c *client) ForgetMessage() {
 	c.publisher.publish.Message, c.publisher.publish.Instructions = replica.Message{}, nil
 }

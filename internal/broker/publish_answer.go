@@ -12,11 +12,13 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// failedProperty is the user property in which a refusal names the condition that failed, as the client wrote it.
+// failedProperty is the user property in which a refusal names the condition that failed, as the
+// client wrote it.
 const failedProperty = "foxmq-failed"
 
-// verdict is what a client is told about a publish with instructions. If the publish repeats an earlier one (foxmq-once), the field at is
-// the earlier one's position. If a condition failed, it is the position of the retained message that the condition found.
+// verdict is what a client is told about a publish with instructions. If the publish repeats an
+// earlier one (foxmq-once), the field at is the earlier one's position. If a condition failed, it
+// is the position of the retained message that the condition found.
 type verdict struct {
 	code      mqtt.ReasonCode
 	at        position // normally the message's own
@@ -59,7 +61,8 @@ func (v *verdict) explanation() explanation {
 	return explanation{v.reason, append(properties, v.at.properties(&replica.Message{})...)}
 }
 
-// explainAck returns as much of the verdict as the client accepts in an acknowledgement [MQTT-3.1.2-29] [MQTT-3.4.2-2] [MQTT-3.4.2-3].
+// explainAck returns as much of the verdict as the client accepts in an acknowledgement
+// [MQTT-3.1.2-29] [MQTT-3.4.2-2] [MQTT-3.4.2-3].
 func (c *client) explainAck(v *verdict) explanation {
 	if c.terse || c.version != mqtt.V5 {
 		return explanation{}
@@ -73,7 +76,8 @@ func (c *client) explainAck(v *verdict) explanation {
 	return explanation{}
 }
 
-// answerInstructed answers a publish with instructions that was ordered, unless a newer connection has taken over the client id.
+// answerInstructed answers a publish with instructions that was ordered, unless a newer connection
+// has taken over the client id.
 func (d *dispatcher) answerInstructed(c *client, in *instructed, r *replica.Result) {
 	c.publisher.countResults(1)
 	switch v := &in.verdict; {
@@ -118,9 +122,10 @@ func (in *instructed) result() *replica.Message {
 	return &replica.Message{Topic: topic.Result, Payload: payload, Properties: f.Append(nil)}
 }
 
-// decideUnordered sets the verdict of a publish that will not be ordered, and sends its result if the client wants that. If the state
-// machine knows its foxmq-once ID, it counts as repeated whatever the code, since a refusal would hide that the first try succeeded. The
-// call waits for the apply goroutine, so never call it from there.
+// decideUnordered sets the verdict of a publish that will not be ordered, and sends its result if
+// the client wants that. If the state machine knows its foxmq-once ID, it counts as repeated
+// whatever the code, since a refusal would hide that the first try succeeded. The call waits for
+// the apply goroutine, so never call it from there.
 func (c *client) decideUnordered(in *instructed, code mqtt.ReasonCode) {
 	if in.verdict.code, in.verdict.repeated = code, code == mqtt.Success; in.Once == "" && !in.reply {
 		return
@@ -150,8 +155,8 @@ func (u *publisher) refuseInstructed(token replica.Token, code mqtt.ReasonCode) 
 	return u.refuse(token, code)
 }
 
-// closeExplained closes the connection with a reason string and user properties, as far as the client accepts them [MQTT-3.14.2-3]. It
-// reports whether the connection was still open.
+// closeExplained closes the connection with a reason string and user properties, as far as the
+// client accepts them [MQTT-3.14.2-3]. It reports whether the connection was still open.
 func (c *client) closeExplained(code mqtt.ReasonCode, why explanation) bool {
 	last := mqtt.Disconnect{Code: code, ReasonString: why.reason, UserProperties: why.properties}
 	if !c.outbox.fits(len(last.Append(nil, mqtt.V5))) {

@@ -16,8 +16,9 @@ type Ordered struct {
 	Number uint32
 }
 
-// PublishAs publishes a message on the connection of one of this node's clients, with that client's permissions, and waits until it is
-// ordered. The error is ErrNotConnected if the node has no such client, and an *mqtt.Error for a refusal.
+// PublishAs publishes a message on the connection of one of this node's clients, with that client's
+// permissions, and waits until it is ordered. The error is ErrNotConnected if the node has no such
+// client, and an *mqtt.Error for a refusal.
 func (b *Broker) PublishAs(ctx context.Context, clientID string, m replica.Message) (Ordered, error) {
 	var c *client
 	if err := cmp.Or(b.Check(&m), b.config.State.Do(func(*replica.Machine) { c = b.byID[clientID] })); err != nil || c == nil {

@@ -10,10 +10,12 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// backlog holds a client's commands while the stream has no room for them. A goroutine submits them in order, and runs while the backlog is
-// not empty. The Receive Maximum limits the number of publishes in it, and client.backlogLimit limits the bytes of all its commands.
-// Publishes of MQTT 3 clients and publishes at QoS 0 do not wait here: reading from the client blocks instead. The Ack commands that report
-// a client's acknowledgements go through the backlog even if the stream has room, because the outbox that creates them must not block.
+// backlog holds a client's commands while the stream has no room for them. A goroutine submits them
+// in order, and runs while the backlog is not empty. The Receive Maximum limits the number of
+// publishes in it, and client.backlogLimit limits the bytes of all its commands. Publishes of MQTT
+// 3 clients and publishes at QoS 0 do not wait here: reading from the client blocks instead. The
+// Ack commands that report a client's acknowledgements go through the backlog even if the stream
+// has room, because the outbox that creates them must not block.
 //
 // Concurrency: safe for use by many goroutines.
 type backlog struct {
@@ -65,7 +67,8 @@ func (b *backlog) next() (postponed, bool) {
 	return b.waiting[0], true
 }
 
-// exceeds reports whether more than the given bytes wait. For 0 it reports whether any command waits.
+// exceeds reports whether more than the given bytes wait. For 0 it reports whether any
+// command waits.
 func (b *backlog) exceeds(bytes int) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -83,8 +86,8 @@ func (b *backlog) await(bytes int) {
 	}
 }
 
-// submitOne submits a postponed command. It gives up on a CONNECT when its client has left, and on a
-// publish if nothing is ordered, which is then answered with 0x97 (docs/reference/semantics.md,
+// submitOne submits a postponed command. It gives up on a CONNECT when its client has left, and on
+// a publish if nothing is ordered, which is then answered with 0x97 (docs/reference/semantics.md,
 // "Overload"). It gives up on other commands only when the broker stops.
 func (c *client) submitOne(p postponed) {
 	if !c.announced.Load() {
@@ -104,9 +107,9 @@ func (c *client) submitOne(p postponed) {
 	}
 }
 
-// whileOrdering returns the context in which a publish waits for room. After the deadline, it ends if
-// the client has left, or if no transaction of this node has been applied for Config.ConnectTimeout. So a
-// node that is merely slow refuses nothing.
+// whileOrdering returns the context in which a publish waits for room. After the deadline, it ends
+// if the client has left, or if no transaction of this node has been applied for
+// Config.ConnectTimeout. So a node that is merely slow refuses nothing.
 func (c *client) whileOrdering(deadline time.Time) (context.Context, context.CancelFunc) {
 	b := c.broker
 	ctx, cancel := context.WithCancel(b.quit)
@@ -141,7 +144,8 @@ func (c *client) giveUpOn(p postponed) {
 	}
 }
 
-// awaitBacklog blocks the reader until the backlog holds at most the given bytes. For 0 it waits until the backlog is empty.
+// awaitBacklog blocks the reader until the backlog holds at most the given bytes. For 0 it waits
+// until the backlog is empty.
 func (c *client) awaitBacklog(bytes int) {
 	if c.backlog.exceeds(bytes) {
 		c.outbox.wake()

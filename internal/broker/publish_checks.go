@@ -19,20 +19,23 @@ func (b *Broker) hasQueues() bool {
 	return b.config.Level != nil && b.config.Level() >= level.Queues
 }
 
-// isDirect reports whether a message on the topic goes to one client only ($to/). Call it before mayPublish: if the machine level rises
-// between the two calls, a message that was permitted as an ordinary message must not be delivered as a direct message.
+// isDirect reports whether a message on the topic goes to one client only ($to/). Call it before
+// mayPublish: if the machine level rises between the two calls, a message that was permitted as an
+// ordinary message must not be delivered as a direct message.
 func (b *Broker) isDirect(name string) bool { return topic.IsDirect(name) && b.hasQueues() }
 
 func isReserved(s string) bool { return topic.IsDirect(s) || topic.IsQueue(s) }
 
-// warnReserved logs that the client uses $to/ or $queue/, which get a special meaning at a higher level of the state machine.
+// warnReserved logs that the client uses $to/ or $queue/, which get a special meaning at a higher
+// level of the state machine.
 func (c *client) warnReserved(s string) {
 	c.logTo(c.broker.refusals, zap.WarnLevel, "topics below $to/ and $queue/ change their meaning at machine level 6; see docs/queues.md",
 		zap.String("topic", s))
 }
 
-// checkTopicName reports whether messages may be published to the topic, regardless of permissions. A publish that clears a retained
-// message may use a reserved topic ($to/, $queue/), since the retained message may date from before these prefixes were reserved.
+// checkTopicName reports whether messages may be published to the topic, regardless of permissions.
+// A publish that clears a retained message may use a reserved topic ($to/, $queue/), since the
+// retained message may date from before these prefixes were reserved.
 func (c *client) checkTopicName(name string, clears bool) bool {
 	switch {
 	case !isReserved(name):
@@ -52,8 +55,9 @@ func (c *client) checkTopicName(name string, clears bool) bool {
 // errTooFast disconnects a client that does not slow down.
 var errTooFast = errors.New("the client publishes too fast")
 
-// limitRate delays reading from a client that exceeds its own publish rate or its user's. No message is lost, and the delay does not count
-// against the keep alive. A client that stays above the rate for maxThrottled is disconnected.
+// limitRate delays reading from a client that exceeds its own publish rate or its user's. No
+// message is lost, and the delay does not count against the keep alive. A client that stays above
+// the rate for maxThrottled is disconnected.
 func (u *publisher) limitRate(p *mqtt.Publish) error {
 	c := u.client
 	config := c.broker.limits.Load()

@@ -8,9 +8,10 @@ import (
 	"github.com/foxmq/foxmq/internal/trace"
 )
 
-// trackedPublish receives the result of a publish that is tracked individually: because an embedding program or a trace wants the result,
-// or because the message is delivered early. Early delivery goes to local (not persistent) sessions while the node has no quorum, before
-// the message is ordered (docs/reference/semantics.md, "Losing the quorum").
+// trackedPublish receives the result of a publish that is tracked individually: because an
+// embedding program or a trace wants the result, or because the message is delivered early. Early
+// delivery goes to local (not persistent) sessions while the node has no quorum, before the message
+// is ordered (docs/reference/semantics.md, "Losing the quorum").
 type trackedPublish struct {
 	client *client
 	way    *trace.Timeline // nil if the publish is not traced
@@ -29,8 +30,8 @@ type trackedPublish struct {
 // unorderedProperty marks a message that was delivered before it was ordered.
 var unorderedProperty = mqtt.UserProperties(nil).Add("foxmq-unordered", "1")
 
-// trackEarly returns the trackedPublish for a publish that is to be delivered early, and stores it in t.Owner, so that it receives the
-// result of the publish. It returns nil for other publishes.
+// trackEarly returns the trackedPublish for a publish that is to be delivered early, and stores it
+// in t.Owner, so that it receives the result of the publish. It returns nil for other publishes.
 func (u *publisher) trackEarly(t *replica.Token) *trackedPublish {
 	c := u.client
 	if !c.broker.config.StallDispatchLocal || !c.broker.config.State.Stalled() || u.publish.Message.Direct || u.publish.Instructions != nil {
@@ -49,8 +50,9 @@ func (u *publisher) tracked(t *replica.Token) *trackedPublish {
 	return f
 }
 
-// deliverEarly delivers the submitted publish to this node's local sessions before it is ordered. It does nothing if f is nil.
-// Publishes that found no room in the stream are not delivered early, since they may still be refused.
+// deliverEarly delivers the submitted publish to this node's local sessions before it is ordered.
+// It does nothing if f is nil. Publishes that found no room in the stream are not delivered early,
+// since they may still be refused.
 func (u *publisher) deliverEarly(f *trackedPublish) error {
 	c := u.client
 	if f == nil {
@@ -64,7 +66,8 @@ func (u *publisher) deliverEarly(f *trackedPublish) error {
 	return c.broker.config.State.Do(func(*replica.Machine) { c.broker.deliverUnordered(f, &m) })
 }
 
-// deliverUnordered queues a message that is not ordered yet for local sessions. Persistent sessions get it when it is ordered.
+// deliverUnordered queues a message that is not ordered yet for local sessions. Persistent sessions
+// get it when it is ordered.
 func (d *dispatcher) deliverUnordered(f *trackedPublish, m *replica.Message) {
 	if f.ordered {
 		return
@@ -78,8 +81,9 @@ func (d *dispatcher) deliverUnordered(f *trackedPublish, m *replica.Message) {
 	d.wakeAll()
 }
 
-// gotEarly reports whether a subscription got the current message before it was ordered. Every local subscription that existed at that time
-// got it, so the broker need not remember the receivers.
+// gotEarly reports whether a subscription got the current message before it was ordered.
+// Every local subscription that existed at that time got it, so the broker need not remember
+// the receivers.
 func (d *dispatcher) gotEarly(c *client, s subscription) bool {
 	return s.earlyCount < d.earlySerial && !c.persistent
 }

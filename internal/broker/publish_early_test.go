@@ -136,8 +136,8 @@ func TestWhatFindsNoRoomInTheStreamIsNotDispatched(t *testing.T) {
 	})
 }
 
-// TestEachMessageOfAStallComesOnce lets subscribers come, subscribe again and publish at random during a stall: when it
-// is over, each of them has got each message once.
+// TestEachMessageOfAStallComesOnce lets subscribers come, subscribe again and publish at random
+// during a stall: when it is over, each of them has got each message once.
 func TestEachMessageOfAStallComesOnce(t *testing.T) {
 	for seed := range uint64(30) {
 		play(t, local, func(k *kit) {
@@ -183,7 +183,8 @@ func TestEachMessageOfAStallComesOnce(t *testing.T) {
 	}
 }
 
-// TestWhoHandsOverHasNoTurn: the apply goroutine may be busy then, and nobody else is to wait for it.
+// TestWhoHandsOverHasNoTurn: the apply goroutine may be busy then, and nobody else is to wait
+// for it.
 func TestWhoHandsOverHasNoTurn(t *testing.T) {
 	play(t, broker.Config{StallDispatchLocal: true, Readers: 1}, func(k *kit) {
 		pub, good := k.join("pub", mqtt.V5), k.join("good", mqtt.V5)
@@ -202,7 +203,8 @@ func TestWhoHandsOverHasNoTurn(t *testing.T) {
 	})
 }
 
-// TestAWillThatIsDueWithAHandedOverMessageComes in the result of the first transaction after the stall.
+// TestAWillThatIsDueWithAHandedOverMessageComes in the result of the first transaction after
+// the stall.
 func TestAWillThatIsDueWithAHandedOverMessageComes(t *testing.T) {
 	config := local
 	config.MaxSessionExpiry = time.Hour

@@ -14,9 +14,9 @@ import (
 	"github.com/foxmq/foxmq/internal/users"
 )
 
-// instructed holds the instructions of a PUBLISH or will, which come as user properties or as a topic form: a topic with the prefix
-// $foxmq/first/ or $foxmq/delay/SECONDS/ before the real topic. The reader owns the struct until the publish is submitted, and the apply
-// goroutine from then on.
+// instructed holds the instructions of a PUBLISH or will, which come as user properties or as a
+// topic form: a topic with the prefix $foxmq/first/ or $foxmq/delay/SECONDS/ before the real topic.
+// The reader owns the struct until the publish is submitted, and the apply goroutine from then on.
 type instructed struct {
 	replica.Instructions
 	texts       []string // each condition as the client wrote it
@@ -38,11 +38,15 @@ var (
 	errWill       = fmt.Errorf("a will cannot have %s or %s", replica.OnceProperty, replica.ReplyProperty)
 )
 
-// readInstructions takes the instructions out of a message, and replaces a topic form by the topic that it names. It returns nil if there
-// are none. With an error it still returns what is needed to answer the client.
+// readInstructions takes the instructions out of a message, and replaces a topic form by the topic
+// that it names. It returns nil if there are none. With an error it still returns what is needed to
+// answer the client.
 func (c *client) readInstructions(m *replica.Message) (*instructed, error) {
 	in := &instructed{Instructions: replica.Instructions{Quiet: c.version != mqtt.V5}}
-	var found string // an instruction that was found; the error names it if the machine level is too low for instructions
+
+	// An instruction that was found; the error names it if the machine level is too low
+	// for instructions.
+	var found string
 	var err error
 	sent := m.Topic
 	if topic.IsForm(m.Topic) {
@@ -115,7 +119,8 @@ func (in *instructed) readProperty(name, value string) error {
 	return nil
 }
 
-// parseCondition parses the value of replica.IfProperty. The topic is all that follows the separating space, and may have spaces itself.
+// parseCondition parses the value of replica.IfProperty. The topic is all that follows the
+// separating space, and may have spaces itself.
 func parseCondition(text string) (c replica.Condition, err error) {
 	word, name, named := strings.Cut(text, " ")
 	switch word {
@@ -141,16 +146,18 @@ func parseCondition(text string) (c replica.Condition, err error) {
 	return c, nil
 }
 
-// neverRetained reports whether the cluster retains no message on the topic, although a subscriber may get one with the RETAIN flag.
+// neverRetained reports whether the cluster retains no message on the topic, although a subscriber
+// may get one with the RETAIN flag.
 func neverRetained(name string) bool {
 	return topic.IsSystem(name) || isReserved(name) || topic.IsNotice(name) || topic.IsForm(name)
 }
 
-// check checks the conditions against the message as it will be submitted, after the publish hook. The argument own is the message's topic
-// before that hook. It returns the code that refuses the message or Success, or an error that must end the connection.
+// check checks the conditions against the message as it will be submitted, after the publish hook.
+// The argument own is the message's topic before that hook. It returns the code that refuses the
+// message or Success, or an error that must end the connection.
 //
-// The client must be allowed to subscribe to the topic of each condition, since a failed condition tells what is retained there. The
-// subscribe hook may refuse or rewrite these topics.
+// The client must be allowed to subscribe to the topic of each condition, since a failed condition
+// tells what is retained there. The subscribe hook may refuse or rewrite these topics.
 func (in *instructed) check(c *client, m *replica.Message, own string) (mqtt.ReasonCode, error) {
 	for i := range in.If {
 		cond := &in.If[i]
@@ -213,7 +220,8 @@ func (in *instructed) instructions() *replica.Instructions {
 	return &in.Instructions
 }
 
-// readInstructions takes the instructions out of a PUBLISH. It stores them in token, the handle that comes back with the publish's result.
+// readInstructions takes the instructions out of a PUBLISH. It stores them in token, the handle
+// that comes back with the publish's result.
 func (u *publisher) readInstructions(p *mqtt.Publish, token *replica.Token) error {
 	if c := u.client; c.program != nil && topic.IsForm(p.Topic) && p.Retain && len(p.Payload) == 0 && c.stillRetained(p.Topic) {
 		return nil
@@ -239,7 +247,9 @@ func instructedBy(token replica.Token) *instructed {
 func (h *handshake) readWill(m *replica.Message) (*instructed, error) {
 	delayed, _ := strings.CutPrefix(m.Topic, emqxDelayed)
 	m.Topic = h.client.fromEMQXTopic(m.Topic)
-	atTime := !strings.HasSuffix(m.Topic, delayed) // a Unix time has become a delay, but a will's delay begins only when it is due
+
+	// A Unix time has become a delay, but a will's delay begins only when it is due.
+	atTime := !strings.HasSuffix(m.Topic, delayed)
 	in, err := h.client.readInstructions(m)
 	if in != nil && (in.Once != "" || in.reply) {
 		err = errWill
@@ -252,14 +262,16 @@ func (h *handshake) readWill(m *replica.Message) (*instructed, error) {
 	return in, nil
 }
 
-// willRefusal refuses a CONNECT because of the instructions of its will. CONNACK has the detail as its reason string.
+// willRefusal refuses a CONNECT because of the instructions of its will. CONNACK has the detail as
+// its reason string.
 type willRefusal struct{ refusal *mqtt.Error }
 
 func (e willRefusal) Error() string { return e.refusal.Error() }
 func (e willRefusal) Unwrap() error { return benignError(e) }
 
-// stillRetained reports whether a message is retained on a topic. An embedding program may have retained one below $foxmq/ before that
-// topic was reserved (topic.IsForm, topic.IsNotice), and must be able to delete it.
+// stillRetained reports whether a message is retained on a topic. An embedding program may have
+// retained one below $foxmq/ before that topic was reserved (topic.IsForm, topic.IsNotice), and
+// must be able to delete it.
 func (c *client) stillRetained(name string) (found bool) {
 	c.source.Pause()
 	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped

@@ -43,7 +43,8 @@ func (p *peer) store(topic, payload string, qos byte, properties ...string) {
 
 var timeProperty = regexp.MustCompile(` (foxmq-)?time=\S+`)
 
-// getsUntimed is like gets, but ignores foxmq-time. A text that ends with … need only begin the packet's description.
+// getsUntimed is like gets, but ignores foxmq-time. A text that ends with … need only begin the
+// packet's description.
 func (p *peer) getsUntimed(want ...string) {
 	p.kit.t.Helper()
 	p.compareUntimed(p.take(), want...)
@@ -242,7 +243,8 @@ func TestANodeDoesNotRefuseARepetition(t *testing.T) {
 	})
 }
 
-// The node acknowledges the repetition itself, so the state machine never sees its packet identifier.
+// The node acknowledges the repetition itself, so the state machine never sees its
+// packet identifier.
 func TestAnUnorderedRepetitionIsCompleted(t *testing.T) {
 	rules := only(users.Rule{Allow: true, Publish: true, Filter: "k"})
 	playAgreement(t, broker.Config{Permissions: rules}, func(k *kit) {
@@ -279,7 +281,9 @@ func TestResults(t *testing.T) {
 		p.getsUntimed(result(`{"ok":false,"code":131,"topic":"k","reason":"foxmq-once: want one ID of 1 to 64 bytes"}`, ""))
 		for _, denied := range [][2]string{{"secret", "once=b"}, {"k", "if=absent secret"}, {"blind", "if=absent"}, {"$foxmq/first/blind", "once=b"}} {
 			p.store(denied[0], "1", 1, "reply=1", denied[1])
-			either := slices.Sorted(slices.Values(p.take())) // the result of a refusal by the node may overtake its PUBACK
+
+			// The result of a refusal by the node may overtake its PUBACK.
+			either := slices.Sorted(slices.Values(p.take()))
 			p.compareUntimed(either, "PUBACK #1 87", `PUBLISH $foxmq/result "{\"ok\":false,\"code\":135,…`)
 		}
 	})

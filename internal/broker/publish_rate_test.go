@@ -163,7 +163,8 @@ func TestAPublishThatIsTooLongLocksNoUserOut(t *testing.T) {
 }
 
 func TestAPublishThatEndsItsConnectionCostsItsUserNothing(t *testing.T) {
-	for ownRate, sizes := range map[int][]int{10: {5000}, 0: {3400, 5000}} { // too long for the connection's rate, or for the rest of the minute
+	// Too long for the connection's rate, or for the rest of the minute.
+	for ownRate, sizes := range map[int][]int{10: {5000}, 0: {3400, 5000}} {
 		config := rich(newTown("alice", "a"), &broker.UserLimits{PublishBytes: 100})
 		config.MaxPublishBytes = ownRate
 		play(t, config, func(k *kit) {
@@ -180,7 +181,8 @@ func TestAPublishThatEndsItsConnectionCostsItsUserNothing(t *testing.T) {
 }
 
 func TestAUsersClientsAreLimited(t *testing.T) {
-	for v, refused := range map[mqtt.Version]string{mqtt.V311: "CONNACK 88", mqtt.V5: "CONNACK 97"} { // 3.1.1: return code 3
+	// 3.1.1: return code 3.
+	for v, refused := range map[mqtt.Version]string{mqtt.V311: "CONNACK 88", mqtt.V5: "CONNACK 97"} {
 		town, limits := newTown("alice", "a", "bob", "b"), &broker.UserLimits{Connections: 2}
 		config := rich(town, limits)
 		config.MaxConnectionsPerUser = 1

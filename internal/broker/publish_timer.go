@@ -12,7 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// cancelledProperty is the user property that answers foxmq-cancel: 1 if a timer was waiting, otherwise 0.
+// cancelledProperty is the user property that answers foxmq-cancel: 1 if a timer was waiting,
+// otherwise 0.
 const cancelledProperty = "foxmq-cancelled"
 
 // These errors say why the instructions for a timer are refused.
@@ -29,7 +30,8 @@ var (
 	errWillAt       = errors.New("a will cannot have foxmq-at or another fixed time; use a delay")
 )
 
-// readDelayTopic takes the delay out of a topic $foxmq/delay/SECONDS/TOPIC, and leaves TOPIC as the message's topic.
+// readDelayTopic takes the delay out of a topic $foxmq/delay/SECONDS/TOPIC, and leaves TOPIC as the
+// message's topic.
 func (in *instructed) readDelayTopic(m *replica.Message) error {
 	number, name, _ := strings.Cut(strings.TrimPrefix(m.Topic, topic.DelayPrefix), "/")
 	seconds, err := strconv.ParseUint(number, 10, 32)
@@ -89,8 +91,8 @@ func (in *instructed) setDelay(by string, delay time.Duration) error {
 	return nil
 }
 
-// completeTimer checks that the instructions for a timer fit together, and adds the client's address. The argument sent is the topic as the
-// client sent it.
+// completeTimer checks that the instructions for a timer fit together, and adds the client's
+// address. The argument sent is the topic as the client sent it.
 func (in *instructed) completeTimer(c *client, sent string) error {
 	switch t := in.Timer; {
 	case t == nil:
@@ -106,7 +108,8 @@ func (in *instructed) completeTimer(c *client, sent string) error {
 	return nil
 }
 
-// holdsBackTimer reports whether a publish cancels a timer, or replaces one on the same topic. If a full bridge refused that, it would fire.
+// holdsBackTimer reports whether a publish cancels a timer, or replaces one on the same topic. If a
+// full bridge refused that, it would fire.
 func (c *client) holdsBackTimer(in *instructed, to string) (does bool) {
 	if in != nil && in.Timer != nil && in.Timer.Name != "" && (in.Timer.Cancel || c.publisher.awaitAll() == nil) {
 		c.source.Pause()

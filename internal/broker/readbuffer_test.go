@@ -10,7 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// However the bytes come, one by one or many packets at once, on a socket or on what is more than one, they are read.
+// However the bytes come, one by one or many packets at once, on a socket or on what is more than
+// one, they are read.
 func TestBytesComeInPieces(t *testing.T) {
 	for name, open := range map[string]func(t *testing.T) net.Listener{
 		"tcp":  func(t *testing.T) net.Listener { return opened(t, "tcp", "127.0.0.1:0") },

@@ -6,11 +6,13 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// controlLimit is how many bytes of control packets may be queued before reading from the client pauses.
+// controlLimit is how many bytes of control packets may be queued before reading from the
+// client pauses.
 const controlLimit = 64 << 10
 
-// Before a PUBLISH is handled, input that arrived earlier on other connections is normally handled first. That wait is skipped if the
-// client has this many publishes not applied yet: it sends in bulk, so its publishes are not reactions to other clients' packets.
+// Before a PUBLISH is handled, input that arrived earlier on other connections is normally handled
+// first. That wait is skipped if the client has this many publishes not applied yet: it sends in
+// bulk, so its publishes are not reactions to other clients' packets.
 const streaming = 32
 
 // Errors that end a connection. Only errUnavailable is reported to the client, as Server Busy.
@@ -38,8 +40,9 @@ func (c *client) receive() error {
 	}
 }
 
-// afterConnect replaces reason codes that only CONNACK may carry, because the error will be sent in a DISCONNECT [MQTT-3.14.2-1]. A second
-// CONNECT [MQTT-3.1.0-2] and an AUTH without a method become protocol errors, unless they are malformed.
+// afterConnect replaces reason codes that only CONNACK may carry, because the error will be sent in
+// a DISCONNECT [MQTT-3.14.2-1]. A second CONNECT [MQTT-3.1.0-2] and an AUTH without a method become
+// protocol errors, unless they are malformed.
 func afterConnect(err error) error {
 	if bad, ok := errors.AsType[*mqtt.Error](err); ok && bad.Code != mqtt.MalformedPacket &&
 		(bad.Packet == mqtt.TypeConnect || bad.Code == mqtt.BadAuthenticationMethod) {
@@ -79,8 +82,9 @@ func (c *client) handle(packet mqtt.Packet) error {
 	}
 }
 
-// onDisconnect handles DISCONNECT, whose reason code determines whether the will is published. It may also change the session expiry,
-// except that a client that connected with an expiry of 0 must not set another one [MQTT-3.14.2-2].
+// onDisconnect handles DISCONNECT, whose reason code determines whether the will is published. It
+// may also change the session expiry, except that a client that connected with an expiry of 0 must
+// not set another one [MQTT-3.14.2-2].
 func (c *client) onDisconnect(p *mqtt.Disconnect) error {
 	if p.HasSessionExpiry {
 		if p.SessionExpiry > 0 && !c.mayExtendSession {
@@ -94,7 +98,8 @@ func (c *client) onDisconnect(p *mqtt.Disconnect) error {
 	return errKeepWill // [MQTT-3.14.4-3]
 }
 
-// reply queues the answer to a packet. Answers to packets that were read together are sent together.
+// reply queues the answer to a packet. Answers to packets that were read together are
+// sent together.
 func (c *client) reply(p mqtt.Packet) error {
 	if err := c.outbox.awaitControl(); err != nil {
 		return err

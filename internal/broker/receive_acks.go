@@ -9,8 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
-// acknowledge answers a publish at QoS 1 or 2. The caller wakes the writer. It may be called from any goroutine: MQTT
-// requires no order among a server's acknowledgements.
+// acknowledge answers a publish at QoS 1 or 2. The caller wakes the writer. It may be called from
+// any goroutine: MQTT requires no order among a server's acknowledgements.
 func (o *outbox) acknowledge(token replica.Token, code mqtt.ReasonCode, why explanation) {
 	c := o.client
 	o.mu.Lock()
@@ -28,7 +28,8 @@ func (o *outbox) acknowledge(token replica.Token, code mqtt.ReasonCode, why expl
 	o.change.Broadcast()
 }
 
-// answer acknowledges a publish that does not go through the stream, unless it is at QoS 0, and wakes the writer.
+// answer acknowledges a publish that does not go through the stream, unless it is at QoS 0, and
+// wakes the writer.
 func (o *outbox) answer(token replica.Token, code mqtt.ReasonCode) {
 	if token.Kind > 0 {
 		var why explanation
@@ -40,8 +41,9 @@ func (o *outbox) answer(token replica.Token, code mqtt.ReasonCode) {
 	}
 }
 
-// applyAck passes a client's acknowledgement to the session. An unknown packet identifier is counted and returned as
-// session.ErrUnknownID. An acknowledgement of the wrong type ends the connection.
+// applyAck passes a client's acknowledgement to the session. An unknown packet identifier
+// is counted and returned as session.ErrUnknownID. An acknowledgement of the wrong type
+// ends the connection.
 func (o *outbox) applyAck(take func(*session.Session[outgoing]) error) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -59,8 +61,8 @@ func (o *outbox) applyAck(take func(*session.Session[outgoing]) error) error {
 	return err
 }
 
-// WakeAcked reports the client's acknowledgements to the stream, and wakes the writer, which may now send more messages. It does so
-// once for all acknowledgements that were read together.
+// WakeAcked reports the client's acknowledgements to the stream, and wakes the writer, which may
+// now send more messages. It does so once for all acknowledgements that were read together.
 func (c *client) WakeAcked() {
 	if !c.input.acked {
 		return
@@ -101,8 +103,9 @@ func (c *client) onPubcomp(p *mqtt.Pubcomp) error {
 	}))
 }
 
-// onPubrec answers with PUBREL, unless the client has refused the message [MQTT-4.3.3-4]. In a persistent session, PUBREL is sent later,
-// when the PUBREC has been reported to the stream and ordered.
+// onPubrec answers with PUBREL, unless the client has refused the message [MQTT-4.3.3-4]. In
+// a persistent session, PUBREL is sent later, when the PUBREC has been reported to the stream
+// and ordered.
 func (c *client) onPubrec(p *mqtt.Pubrec) error {
 	if err := c.outbox.awaitControl(); err != nil {
 		return err
@@ -111,14 +114,17 @@ func (c *client) onPubrec(p *mqtt.Pubrec) error {
 		c.outbox.traceAck(p.Type(), p.PacketID, p.Code)
 		next, err := s.PubRec(p.PacketID, p.Code.Failed())
 		if errors.Is(err, session.ErrUnknownID) && c.outbox.resending() {
-			// It may answer a PUBLISH of an earlier connection. After a PUBREL, the client would take
-			// the repeated PUBLISH for a new message.
+			// It may answer a PUBLISH of an earlier connection. After a PUBREL, the client would
+			// take the repeated PUBLISH for a new message.
 			return nil
 		}
 		if err == nil && p.Code.Failed() {
 			c.recordLoss(loss.ClientRefused, 1)
 		}
-		if next == session.Release { // queue PUBREL under this lock, or messages that wait for it (session.Fence) could be sent first
+
+		// Queue PUBREL under this lock, or messages that wait for it (session.Fence) could be
+		// sent first.
+		if next == session.Release {
 			c.outbox.control = (&mqtt.Pubrel{PacketID: p.PacketID}).Append(c.outbox.control, c.version)
 		}
 		return err
@@ -129,8 +135,8 @@ func (c *client) onPubrec(p *mqtt.Pubrec) error {
 	return err
 }
 
-// onPubrel answers with PUBCOMP: at once for a local session, and for a persistent one after the cluster has ordered the PUBREL as a
-// Release command (docs/reference/semantics.md, "Publishing").
+// onPubrel answers with PUBCOMP: at once for a local session, and for a persistent one after the
+// cluster has ordered the PUBREL as a Release command (docs/reference/semantics.md, "Publishing").
 func (c *client) onPubrel(p *mqtt.Pubrel) error {
 	if c.persistent {
 		if c.resumed != nil {
@@ -153,8 +159,8 @@ func (c *client) onPubrel(p *mqtt.Pubrel) error {
 	return c.reply(answer)
 }
 
-// isFresh passes a PUBLISH at QoS 1 or 2 to the session, and reports whether it is a new message. It blocks while too
-// much is unacknowledged or unsent.
+// isFresh passes a PUBLISH at QoS 1 or 2 to the session, and reports whether it is a new message.
+// It blocks while too much is unacknowledged or unsent.
 func (o *outbox) isFresh(p *mqtt.Publish) (fresh bool, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -175,8 +181,8 @@ func (o *outbox) isFresh(p *mqtt.Publish) (fresh bool, err error) {
 	return arrival == session.Fresh, nil
 }
 
-// unannouncedMaximum reports whether an MQTT 3 client has reached the Receive Maximum, which MQTT 3 cannot announce. The caller
-// holds mu.
+// unannouncedMaximum reports whether an MQTT 3 client has reached the Receive Maximum, which MQTT 3
+// cannot announce. The caller holds mu.
 func (o *outbox) unannouncedMaximum() bool {
 	return o.client.version != mqtt.V5 && o.session.Unanswered() >= o.client.initialLimits.MaxInflight
 }

@@ -7,11 +7,12 @@ import (
 	"github.com/foxmq/foxmq/internal/util/histogram"
 )
 
-// Stats holds the broker's counters since its start. Each kind of refusal listed in docs/reference/semantics.md, "Bad input", has a
-// counter.
+// Stats holds the broker's counters since its start. Each kind of refusal listed in
+// docs/reference/semantics.md, "Bad input", has a counter.
 type Stats statsOf[int64, uint64, histogram.Histogram]
 
-// counters holds the live values of Stats, except for QueuedBytes and TurnsAwaited, which are counted elsewhere.
+// counters holds the live values of Stats, except for QueuedBytes and TurnsAwaited, which are
+// counted elsewhere.
 type counters statsOf[atomic.Int64, atomic.Uint64, histogram.Recorder]
 
 type statsOf[Gauge, Counter, Histogram any] struct {
@@ -38,26 +39,34 @@ type statsOf[Gauge, Counter, Histogram any] struct {
 	Protocol           Counter // connections closed for malformed packets and other protocol errors
 	KeepAlive          Counter // connections closed because the client was silent
 	Superseded         Counter // connections closed because the client connected again
-	Unproven           Counter // holders of claims that were closed because this node's commands were not ordered in time
-	SlowReaders        Counter // connections closed because the client did not read: full queue or write time-out
-	TooFast            Counter // connections closed because the client published too fast for a minute
-	Expelled           Counter // clients closed or refused because their login, or their right to a claim, has ended
-	Redirected         Counter // clients that were told to use another server, at CONNECT or later
 
-	TurnsAwaited        Counter // times that a client's packets had to wait because Config.Readers clients were being served
+	// Holders of claims that were closed because this node's commands were not ordered in time.
+	Unproven Counter
+
+	SlowReaders Counter // connections closed because the client did not read: full queue or write time-out
+	TooFast     Counter // connections closed because the client published too fast for a minute
+	Expelled    Counter // clients closed or refused because their login, or their right to a claim, has ended
+	Redirected  Counter // clients that were told to use another server, at CONNECT or later
+
+	// Times that a client's packets had to wait because Config.Readers clients were being served.
+	TurnsAwaited Counter
+
 	HeldUp              Counter // times that reading from a client was delayed because it published too fast
 	DeniedPublishes     Counter // publishes that permissions or a hook denied
 	DeniedSubscriptions Counter // subscriptions that permissions or a hook denied
 	DeniedDeliveries    Counter // messages not delivered because the subscriber may not read their topic
 	RefusedFilters      Counter // filters refused for other reasons: invalid, too long, too many
-	RefusedPublishes    Counter // publishes refused for lack of room in the stream or the state machine, or by Config.Admit
-	RefusedTopics       Counter // publishes and wills whose topic exceeds a limit, or misuses $to/ or $queue/
-	InvalidPayloads     Counter // publishes and wills whose payload is declared as UTF-8, but is not
-	QueueDropped        Counter // messages at QoS 0 for which a client's queue had no room
-	Oversized           Counter // messages and answers larger than a client's Maximum Packet Size
-	QueueTotalFull      Counter // messages refused because of the limit on all queues together
-	Expired             Counter // messages that expired in a client's queue
-	UnknownAcks         Counter // acknowledgements for packet identifiers that are not in use
+
+	// Publishes refused for lack of room in the stream or the state machine, or by Config.Admit.
+	RefusedPublishes Counter
+
+	RefusedTopics   Counter // publishes and wills whose topic exceeds a limit, or misuses $to/ or $queue/
+	InvalidPayloads Counter // publishes and wills whose payload is declared as UTF-8, but is not
+	QueueDropped    Counter // messages at QoS 0 for which a client's queue had no room
+	Oversized       Counter // messages and answers larger than a client's Maximum Packet Size
+	QueueTotalFull  Counter // messages refused because of the limit on all queues together
+	Expired         Counter // messages that expired in a client's queue
+	UnknownAcks     Counter // acknowledgements for packet identifiers that are not in use
 }
 
 // Stats returns the counters. They are read one by one, not at one moment.
@@ -74,14 +83,18 @@ func (b *Broker) Stats() Stats {
 	return s
 }
 
-// rateWindow is the length of a measuring interval (window) in ns: 4.3 s. A rate is the average over the previous and current window.
+// rateWindow is the length of a measuring interval (window) in ns: 4.3 s. A rate is the average
+// over the previous and current window.
 const rateWindow = 1 << 32
 
-// traffic counts the messages and bytes of one client in one direction. One goroutine at a time adds to it, and any may read it.
+// traffic counts the messages and bytes of one client in one direction. One goroutine at a time
+// adds to it, and any may read it.
 type traffic struct {
 	messages, bytes atomic.Uint64
-	window          atomic.Int64  // number of the window with the last message
-	before, earlier atomic.Uint64 // the message count at the start of that window (before) and of the previous one (earlier)
+	window          atomic.Int64 // number of the window with the last message
+
+	// The message count at the start of that window (before) and of the previous one (earlier).
+	before, earlier atomic.Uint64
 }
 
 // add counts messages at a time of the broker's clock.
@@ -94,7 +107,8 @@ func (t *traffic) add(n uint64, now int64) {
 	t.messages.Add(n)
 }
 
-// CountRead counts bytes from the client. It also advances the rate window, so that counting each message needs no clock reading.
+// CountRead counts bytes from the client. It also advances the rate window, so that counting each
+// message needs no clock reading.
 func (c *client) CountRead(bytes int) {
 	c.broker.counters.BytesReceived.Add(uint64(bytes))
 	c.received.bytes.Add(uint64(bytes))

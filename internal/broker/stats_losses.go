@@ -12,8 +12,9 @@ import (
 // Losses returns the node's record of acknowledged messages that were dropped.
 func (b *Broker) Losses() *loss.Ledger { return &b.losses }
 
-// recordDrops records the messages that the state machine has dropped. It uses the time of the transaction, so that a node that catches up
-// does not report old losses as new. It is not called for transactions that a node replays from its own log.
+// recordDrops records the messages that the state machine has dropped. It uses the time of the
+// transaction, so that a node that catches up does not report old losses as new. It is not called
+// for transactions that a node replays from its own log.
 func (b *Broker) recordDrops(r *replica.Result) {
 	at := time.Unix(0, min(r.Time+r.Gaps, time.Now().UnixNano()))
 	for _, d := range r.Drops {
@@ -30,7 +31,8 @@ func (c *client) lossOwner() loss.Owner {
 	return loss.Owner{Kind: loss.Client, Name: c.handshake.idSecrecy.show(c.id, credential), User: c.shownUser()}
 }
 
-// recordLostEntry records the loss of a queue entry, if its message was acknowledged to the publisher. The hook is told in any case.
+// recordLostEntry records the loss of a queue entry, if its message was acknowledged to the
+// publisher. The hook is told in any case.
 func (c *client) recordLostEntry(reason loss.Reason, e *session.Entry[outgoing]) {
 	if acknowledged(e) {
 		c.recordLoss(reason, 1)
@@ -39,11 +41,13 @@ func (c *client) recordLostEntry(reason loss.Reason, e *session.Entry[outgoing])
 	}
 }
 
-// acknowledged reports whether the entry's message was published at QoS 1 or 2. The QoS of the delivery does not matter.
+// acknowledged reports whether the entry's message was published at QoS 1 or 2. The QoS of the
+// delivery does not matter.
 func acknowledged(e *session.Entry[outgoing]) bool { return !e.Mark && e.Message.message.QoS > 0 }
 
-// recordLostSession records the messages that are lost when a connection ends: the unsent ones, and those that the client has not
-// acknowledged. Deliveries that the state machine tracks by number (as for persistent sessions) are not lost, since it still has them.
+// recordLostSession records the messages that are lost when a connection ends: the unsent ones, and
+// those that the client has not acknowledged. Deliveries that the state machine tracks by number
+// (as for persistent sessions) are not lost, since it still has them.
 func (c *client) recordLostSession(s *session.Session[outgoing], slow bool) {
 	count := uint64(s.Unconfirmed())
 	for e := range s.Counted() {

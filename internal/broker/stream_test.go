@@ -21,8 +21,8 @@ var (
 	errStopped = errors.New("stopped")
 )
 
-// fakeStream is a cluster of one without consensus: what is submitted is applied by a real machine, in order, on an
-// apply goroutine. It can be stalled, which is what a lost quorum looks like.
+// fakeStream is a cluster of one without consensus: what is submitted is applied by a real machine,
+// in order, on an apply goroutine. It can be stalled, which is what a lost quorum looks like.
 type fakeStream struct {
 	machine *replica.Machine
 	broker  *broker.Broker

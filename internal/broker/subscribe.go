@@ -17,13 +17,17 @@ type subscription struct {
 	qos               byte
 	noLocal           bool
 	retainAsPublished bool
-	order             bool   // messages come with their position in the stream
-	sender            bool   // messages come with their sender
-	earlyCount        uint64 // how many messages the node had delivered before ordering (for lack of a quorum) when this began
+	order             bool // messages come with their position in the stream
+	sender            bool // messages come with their sender
+
+	// How many messages the node had delivered before ordering (for lack of a quorum) when
+	// this began.
+	earlyCount uint64
 }
 
-// onSubscribe handles SUBSCRIBE. Local subscriptions, which only this node keeps, begin after the client's earlier publishes have been
-// applied, so a message that it has just retained comes as a retained message. SUBACK is sent when all subscriptions have begun.
+// onSubscribe handles SUBSCRIBE. Local subscriptions, which only this node keeps, begin after the
+// client's earlier publishes have been applied, so a message that it has just retained comes as a
+// retained message. SUBACK is sent when all subscriptions have begun.
 func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 	c.source.Turn.Spend(filterWork * len(p.Subscriptions))
 	if wantsReceipt(p) {
@@ -97,8 +101,9 @@ func (q *request) toReplica(s *mqtt.Subscription) replica.Subscription {
 	}
 }
 
-// check checks a subscription and the permission for it. It returns the reason code for SUBACK, which on success is the granted QoS. If the
-// subscription has only a work queue's name, it adds the queue's filter.
+// check checks a subscription and the permission for it. It returns the reason code for SUBACK,
+// which on success is the granted QoS. If the subscription has only a work queue's name, it adds
+// the queue's filter.
 func (q *request) check(p *mqtt.Subscribe, s *mqtt.Subscription) (mqtt.ReasonCode, error) {
 	c := q.client
 	if !q.queues && isReserved(s.Filter) {
@@ -137,9 +142,10 @@ func (q *request) check(p *mqtt.Subscribe, s *mqtt.Subscription) (mqtt.ReasonCod
 	return mqtt.ReasonCode(s.QoS), nil
 }
 
-// maySubscribe reports whether the client may subscribe to a valid filter at the QoS. If it may read only some of the matching topics, the
-// subscription is granted, and only messages on those topics are delivered. Members of a shared subscription must be allowed to read all
-// matching topics, or the group would lose messages.
+// maySubscribe reports whether the client may subscribe to a valid filter at the QoS. If it may
+// read only some of the matching topics, the subscription is granted, and only messages on those
+// topics are delivered. Members of a shared subscription must be allowed to read all matching
+// topics, or the group would lose messages.
 func (c *client) maySubscribe(filter string, qos byte) bool {
 	v := c.decide(&users.Question{Subscribe: true, Topic: filter, QoS: qos, Plain: true})
 	if v.Partly {
@@ -152,8 +158,8 @@ func (q *request) subscription(s *mqtt.Subscription, id uint32) subscription {
 	return subscription{id: id, qos: s.QoS, noLocal: s.NoLocal, retainAsPublished: s.RetainAsPublished, order: q.order, sender: q.sender}
 }
 
-// subscribe makes local subscriptions for the packet's filters at the given indexes. The last argument, index, is the current position in
-// the ordered stream.
+// subscribe makes local subscriptions for the packet's filters at the given indexes. The last
+// argument, index, is the current position in the ordered stream.
 func (d *dispatcher) subscribe(q *request, p *mqtt.Subscribe, indexes []int, index uint64) {
 	c, replay := q.client, &replay{index: index}
 	for _, i := range indexes {
@@ -181,7 +187,8 @@ func (d *dispatcher) subscribe(q *request, p *mqtt.Subscribe, indexes []int, ind
 	}
 }
 
-// add makes or replaces a subscription [MQTT-3.8.4-3]. It fails if the client, or its user, has too many.
+// add makes or replaces a subscription [MQTT-3.8.4-3]. It fails if the client, or its user, has
+// too many.
 func (d *dispatcher) add(c *client, filter string, made subscription) (fresh, ok bool) {
 	old, known := c.routes.subscriptions[filter]
 	if !known && len(c.routes.subscriptions) >= d.broker.limits.Load().MaxSubscriptions {
@@ -201,7 +208,8 @@ func (d *dispatcher) add(c *client, filter string, made subscription) (fresh, ok
 	return d.trieFor(filter).Subscribe(filter, c, made), true
 }
 
-// onUnsubscribe handles UNSUBSCRIBE. After UNSUBACK nothing is queued for the filters any more [MQTT-3.10.4-2].
+// onUnsubscribe handles UNSUBSCRIBE. After UNSUBACK nothing is queued for the filters any
+// more [MQTT-3.10.4-2].
 func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 	c.source.Turn.Spend(filterWork * len(p.Filters))
 	q := &request{client: c, packetID: p.PacketID, codes: make([]mqtt.ReasonCode, len(p.Filters)), isUnsubscribe: true, queues: c.broker.hasQueues()}
@@ -217,7 +225,8 @@ func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 		if p.Filters[i], err = c.rewrittenFilter(filter); err != nil {
 			return err
 		}
-		// A persistent session may have subscribed before the filter was translated or became a watch. Remove that subscription too.
+		// A persistent session may have subscribed before the filter was translated or became a
+		// watch. Remove that subscription too.
 		if ordered := q.classify(i, p.Filters[i]); c.persistent && (filter != sent || !ordered) {
 			if sent, err = c.rewrittenFilter(sent); err != nil {
 				return err
@@ -269,7 +278,8 @@ func (b *Broker) removeClient(c *client) {
 	}
 }
 
-// removeChunk removes the client and one chunk of its subscriptions, and reports whether more subscriptions remain.
+// removeChunk removes the client and one chunk of its subscriptions, and reports whether more
+// subscriptions remain.
 func (d *dispatcher) removeChunk(c *client) (more bool) {
 	if d.byID[c.id] == c {
 		delete(d.byID, c.id)
@@ -287,6 +297,6 @@ func (d *dispatcher) removeChunk(c *client) (more bool) {
 	return false
 }
 
-// filterWork is the cost of handling one topic filter, in the units of netio.TurnWork. When a client has used up that budget, the broker
-// serves other clients first.
+// filterWork is the cost of handling one topic filter, in the units of netio.TurnWork. When a
+// client has used up that budget, the broker serves other clients first.
 const filterWork = 128

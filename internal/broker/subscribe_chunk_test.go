@@ -11,7 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// TestAPacketOfManyFilters is answered when all of it is done, with a code for each filter, also where some are refused.
+// TestAPacketOfManyFilters is answered when all of it is done, with a code for each filter, also
+// where some are refused.
 func TestAPacketOfManyFilters(t *testing.T) {
 	const count = 1000
 	for kind, join := range map[string]func(*kit) *peer{

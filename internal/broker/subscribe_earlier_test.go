@@ -19,7 +19,8 @@ func TestUnsubscribeFromAFilterThatHasGainedAMeaning(t *testing.T) {
 			t.Run(filter+" "+subscribed, func(t *testing.T) {
 				var at atomic.Uint64
 				config := broker.Config{EMQXTopics: true, Level: at.Load, MaxSessionExpiry: time.Hour}
-				// The hook runs after the translation, so the session stores the filter as an earlier release did.
+				// The hook runs after the translation, so the session stores the filter as an
+				// earlier release did.
 				config.Hooks.Subscribe = func(_ context.Context, _ *broker.ClientInfo, s *mqtt.Subscription) error {
 					s.Filter = strings.TrimPrefix(s.Filter, "plain/")
 					return nil

@@ -20,13 +20,15 @@ import (
 
 var errReceiptDenied = errors.New("a receipt is only for the message's publisher and for clients that may subscribe to its topic")
 
-// wantsReceipt reports whether a SUBSCRIBE is a request for a receipt: a proof that a message was ordered.
+// wantsReceipt reports whether a SUBSCRIBE is a request for a receipt: a proof that a message
+// was ordered.
 func wantsReceipt(p *mqtt.Subscribe) bool {
 	return len(p.Subscriptions) == 1 && strings.HasPrefix(p.Subscriptions[0].Filter, receipt.Topics)
 }
 
-// sendReceipt answers a request for a receipt with SUBACK and one message, and makes no subscription. No packets are read from the client
-// meanwhile, so it has only one request in progress.
+// sendReceipt answers a request for a receipt with SUBACK and one message, and makes no
+// subscription. No packets are read from the client meanwhile, so it has only one request
+// in progress.
 func (c *client) sendReceipt(p *mqtt.Subscribe) error {
 	if err := c.outbox.awaitControl(); err != nil {
 		return err
@@ -45,7 +47,8 @@ func (c *client) sendReceipt(p *mqtt.Subscribe) error {
 	q.answer()
 	m := &replica.Message{Topic: message.Topic, Payload: message.Payload}
 	e := entry(outgoing{message: m, extras: extras(message.SubscriptionIDs, nil, false)}, 0, 0)
-	// Only the goroutine that applies ordered commands may add to the count of bytes in all clients' queues (queueTotal).
+	// Only the goroutine that applies ordered commands may add to the count of bytes in all
+	// clients' queues (queueTotal).
 	return c.broker.config.State.Do(func(*replica.Machine) {
 		c.outbox.push(&e)
 		c.broker.queued.flush()
@@ -106,21 +109,25 @@ func (c *client) permitReceipt(m *leaf.Item) error {
 	return err
 }
 
-// published reports whether the client counts as the publisher of a message. The client id alone proves nothing, since anybody can choose
-// it, so the user must be the same. Devices that share a user may have different permissions, so a client whose id differs from the
-// publisher's must also be allowed to publish to the topic.
+// published reports whether the client counts as the publisher of a message. The client id alone
+// proves nothing, since anybody can choose it, so the user must be the same. Devices that share a
+// user may have different permissions, so a client whose id differs from the publisher's must also
+// be allowed to publish to the topic.
 func (c *client) published(m *leaf.Item) bool {
 	if m.User != c.user && m.User != c.shownUser() {
 		return false
 	}
-	if m.User == "" { // the message may also be from a bridge, a program, or a user whose name the stream did not record
+
+	// The message may also be from a bridge, a program, or a user whose name the stream did
+	// not record.
+	if m.User == "" {
 		return m.ClientID == c.id && c.mayPublish(m.Topic, m.QoS, m.Retain, false)
 	}
 	return m.ClientID == c.id || c.mayPublish(m.Topic, m.QoS, m.Retain, false)
 }
 
-// The node issues only a limited number of receipts at a time (PoolReceipts). receiptWait is how long a request waits if its user has used
-// up its share of that number.
+// The node issues only a limited number of receipts at a time (PoolReceipts). receiptWait is how
+// long a request waits if its user has used up its share of that number.
 const receiptWait = 20 * time.Second
 
 // issueWithinShare issues a receipt as soon as the user's share allows it.

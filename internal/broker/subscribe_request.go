@@ -8,7 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// request is a SUBSCRIBE or UNSUBSCRIBE that was not answered yet. The "apply goroutine" below is the one that applies ordered commands.
+// request is a SUBSCRIBE or UNSUBSCRIBE that was not answered yet. The "apply goroutine" below is
+// the one that applies ordered commands.
 type request struct {
 	client        *client
 	packetID      uint16
@@ -26,22 +27,32 @@ type request struct {
 	shared        []string          // the shared subscriptions and work queues in a SUBSCRIBE
 	from          *replica.Start    // the start that the user property foxmq-from asks for; nil if there is none
 	progress      bool              // the user property foxmq-progress asks for progress messages; only with foxmq-from
-	snapshots     []snapshot        // one for each filter if the user property foxmq-snapshot asks for them; otherwise nil
-	observed      []string          // all filters, if Hooks.Subscription wants them
-	explanation   explanation
-	replays       []*replay             // the retained messages to send for the current chunk
-	pending       []pendingSubscription // the subscriptions in q.ordered; owned by the apply goroutine once a chunk is submitted
+
+	// One for each filter if the user property foxmq-snapshot asks for them; otherwise nil.
+	snapshots []snapshot
+
+	observed    []string // all filters, if Hooks.Subscription wants them
+	explanation explanation
+	replays     []*replay // the retained messages to send for the current chunk
+
+	// The subscriptions in q.ordered; owned by the apply goroutine once a chunk is submitted.
+	pending []pendingSubscription
 
 	lease *replica.Lease // the lease for the claims in a SUBSCRIBE (claim.go); nil if it has none
 	began time.Time      // a time before the claims were submitted
 
-	queues   bool                // the state machine's level supports work queues
-	caughtUp bool                // a work queue was not found, and the request has already waited once for this node to catch up
+	queues bool // the state machine's level supports work queues
+
+	// A work queue was not found, and the request has already waited once for this node to
+	// catch up.
+	caughtUp bool
+
 	terms    *replica.QueueTerms // the queue settings in the user properties; nil until readTerms has parsed them
 	badTerms error
 }
 
-// decided stores the reason codes that the state machine has returned for the next chunk of filters.
+// decided stores the reason codes that the state machine has returned for the next chunk
+// of filters.
 func (q *request) decided(codes []mqtt.ReasonCode) {
 	for i, index := range q.undecided[:len(codes)] {
 		if q.codes[index] = codes[i]; codes[i] >= 0x80 {
@@ -72,8 +83,9 @@ func (q *request) answer() {
 	}
 }
 
-// classify adds a filter's index to q.local or q.ordered, and reports whether the subscription is replicated. Shared subscriptions, claims
-// and the subscriptions of persistent sessions are replicated (docs/reference/semantics.md, "Sessions"), except watches (isWatch).
+// classify adds a filter's index to q.local or q.ordered, and reports whether the subscription is
+// replicated. Shared subscriptions, claims and the subscriptions of persistent sessions are
+// replicated (docs/reference/semantics.md, "Sessions"), except watches (isWatch).
 func (q *request) classify(index int, filter string) (ordered bool) {
 	shared := isShared(filter) || q.joins(filter)
 	if shared && !q.isUnsubscribe {
@@ -92,7 +104,8 @@ func isShared(filter string) bool {
 	return valid && group != ""
 }
 
-// requestSteps holds the functions that differ between SUBSCRIBE and UNSUBSCRIBE. They take indexes of filters in the packet.
+// requestSteps holds the functions that differ between SUBSCRIBE and UNSUBSCRIBE. They take indexes
+// of filters in the packet.
 type requestSteps struct {
 	filter     func(index int) string
 	local      func(indexes []int, index uint64)         // changes local subscriptions, on the apply goroutine
@@ -107,7 +120,8 @@ func (w *requestSteps) size(indexes []int) (size int) {
 	return size
 }
 
-// perform changes the local subscriptions, each chunk in one call on the apply goroutine, and submits the replicated ones.
+// perform changes the local subscriptions, each chunk in one call on the apply goroutine, and
+// submits the replicated ones.
 func (c *client) perform(q *request, w requestSteps) error {
 	if err := c.outbox.awaitControl(); err != nil {
 		return err
@@ -144,7 +158,8 @@ func (c *client) perform(q *request, w requestSteps) error {
 func (c *client) submitReplicated(q *request, w requestSteps) {
 	rest := filterChunks(q.ordered, w.filter)
 	q.undecided, q.unapplied = q.ordered, len(rest)
-	// The stream does not count the request's other filters. One byte at least is counted, so that historyReading waits for the request.
+	// The stream does not count the request's other filters. One byte at least is counted, so that
+	// historyReading waits for the request.
 	if len(rest) > 0 && (q.snapshots != nil || c.persistent && (c.gapless.Load() || len(q.ordered) < len(q.codes))) {
 		q.kept = int32(min(max(q.size-w.size(q.ordered), 1), maxUnorderedSnapshots+1))
 		c.publisher.snapshots.Add(q.kept)
@@ -155,8 +170,9 @@ func (c *client) submitReplicated(q *request, w requestSteps) {
 	}
 }
 
-// localDone completes a chunk of local subscriptions. After the last chunk it answers the request, unless some subscriptions are
-// replicated. It queues the chunk's retained messages now, so that they come before newer messages.
+// localDone completes a chunk of local subscriptions. After the last chunk it answers the request,
+// unless some subscriptions are replicated. It queues the chunk's retained messages now, so that
+// they come before newer messages.
 func (d *dispatcher) localDone(q *request, last bool) {
 	if last && len(q.ordered) == 0 {
 		q.answer()
@@ -171,8 +187,9 @@ func (d *dispatcher) localDone(q *request, last bool) {
 	q.client.outbox.wake()
 }
 
-// A packet with many filters is handled in chunks, as if several packets had come [MQTT-3.8.4-5]. Each chunk is one call on the
-// apply goroutine, or one transaction, so other clients wait for one chunk at most.
+// A packet with many filters is handled in chunks, as if several packets had come [MQTT-3.8.4-5].
+// Each chunk is one call on the apply goroutine, or one transaction, so other clients wait for one
+// chunk at most.
 const (
 	chunkFilters = 256
 	chunkBytes   = 64 << 10 // total length of the filters; the last filter may exceed it

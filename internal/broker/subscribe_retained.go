@@ -8,16 +8,19 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// One fetch of retained messages returns at most replayBatch messages and about replayBytes bytes, and visits at most replaySteps topics.
+// One fetch of retained messages returns at most replayBatch messages and about replayBytes bytes,
+// and visits at most replaySteps topics.
 const (
 	replayBatch = 64
 	replayBytes = 128 << 10
 	replaySteps = 1024
 )
 
-// replay is a placeholder in a client's queue for the retained messages of new subscriptions. The goroutine that writes to the client
-// fetches a few messages at a time, so that even a subscription to all topics needs little memory. Retained messages that were published
-// after the subscriptions began (the stream position in the field index) are skipped, because the client gets them as live messages.
+// replay is a placeholder in a client's queue for the retained messages of new subscriptions. The
+// goroutine that writes to the client fetches a few messages at a time, so that even a
+// subscription to all topics needs little memory. Retained messages that were published after the
+// subscriptions began (the stream position in the field index) are skipped, because the client
+// gets them as live messages.
 type replay struct {
 	index uint64
 	rest  []replayed // the subscriptions whose retained messages are not all fetched yet
@@ -28,7 +31,8 @@ type replay struct {
 	resumes    bool // the placeholder stands for the unread deliveries of client.resumed instead
 
 	end *replayEnd // if set, nothing is fetched: the placeholder marks the end of a snapshot's retained messages
-	// feed, if set, returns the next messages instead of the retained ones, and whether there may be more. It runs on the apply goroutine.
+	// feed, if set, returns the next messages instead of the retained ones, and whether there may
+	// be more. It runs on the apply goroutine.
 	feed func(*replica.Machine) (batch []session.Entry[outgoing], more bool)
 }
 
@@ -45,8 +49,8 @@ func (r *replay) mark() session.Entry[outgoing] {
 	return session.Entry[outgoing]{Message: outgoing{extras: &entryExtras{replay: r}}, Size: size, Mark: true}
 }
 
-// continueReplay puts the next retained messages at the front of the queue, followed by the placeholder again if there may be more. It runs
-// on the writer goroutine.
+// continueReplay puts the next retained messages at the front of the queue, followed by the
+// placeholder again if there may be more. It runs on the writer goroutine.
 func (o *outbox) continueReplay(r *replay) error {
 	if r.paused {
 		o.requestReplay(r.index)
@@ -70,8 +74,8 @@ func (o *outbox) continueReplay(r *replay) error {
 	})
 }
 
-// prependRetained puts the batch at the front of the queue. It stops at the first entry for which there is no room, and returns
-// that entry, or nil.
+// prependRetained puts the batch at the front of the queue. It stops at the first entry for which
+// there is no room, and returns that entry, or nil.
 func (o *outbox) prependRetained(batch []session.Entry[outgoing]) (refused *session.Entry[outgoing]) {
 	o.whileConnected(func() {
 		for i := range batch {
@@ -139,15 +143,18 @@ type pendingSubscription struct {
 	always bool // Retain Handling is 0: retained messages are sent even if the subscription already exists
 }
 
-// addPending records the next requested subscription. It must be called before the first chunk of filters is submitted, because from then
-// on the goroutine that applies ordered commands reads the list.
+// addPending records the next requested subscription. It must be called before the first chunk of
+// filters is submitted, because from then on the goroutine that applies ordered commands reads
+// the list.
 func (q *request) addPending(s *mqtt.Subscription, id uint32) {
 	q.pending = append(q.pending, pendingSubscription{filter: s.Filter, always: s.RetainHandling == 0, subscription: q.subscription(s, id)})
 }
 
-// lazyReplay returns a replay for the retained messages at QoS 0 of one chunk of a SUBSCRIBE's filters, applied at the given stream index.
-// The state machine decides which retained messages a persistent session gets, but those at QoS 0 need not wait in the queue: they can be
-// fetched as the client reads. It returns nil if a subscription's Retain Handling is not 0, since it may then get no retained messages.
+// lazyReplay returns a replay for the retained messages at QoS 0 of one chunk of a SUBSCRIBE's
+// filters, applied at the given stream index. The state machine decides which retained messages a
+// persistent session gets, but those at QoS 0 need not wait in the queue: they can be fetched as
+// the client reads. It returns nil if a subscription's Retain Handling is not 0, since it may then
+// get no retained messages.
 func (q *request) lazyReplay(codes []mqtt.ReasonCode, index uint64) *replay {
 	if len(q.pending) == 0 {
 		return nil // the request is an UNSUBSCRIBE
@@ -172,9 +179,10 @@ func (r *replay) wants(s subscription, kept *replica.Retained) bool {
 	return kept.Index <= r.index && (!r.persistent || min(s.qos, kept.Message.QoS) == 0)
 }
 
-// pausedMark returns a placeholder for the remaining retained messages of the SUBSCRIBE that was applied at the index. If many retained
-// messages match a persistent session's subscription, the state machine sends one batch and pauses. When the writer reaches the
-// placeholder, it asks for the next batch, so batches come only as fast as the client reads.
+// pausedMark returns a placeholder for the remaining retained messages of the SUBSCRIBE that was
+// applied at the index. If many retained messages match a persistent session's subscription, the
+// state machine sends one batch and pauses. When the writer reaches the placeholder, it asks for
+// the next batch, so batches come only as fast as the client reads.
 func pausedMark(index uint64) session.Entry[outgoing] {
 	e := (&replay{index: index, paused: true}).mark()
 	e.Free = true
@@ -187,8 +195,9 @@ type replayRequest struct {
 	index  uint64
 }
 
-// requestReplay asks the state machine for the next batch of retained messages, and pauses the queue until it comes. It reports the
-// client's acknowledgements first, so that the replicated session holds few retained messages at a time.
+// requestReplay asks the state machine for the next batch of retained messages, and pauses the
+// queue until it comes. It reports the client's acknowledgements first, so that the replicated
+// session holds few retained messages at a time.
 func (o *outbox) requestReplay(index uint64) {
 	c := o.client
 	o.whileConnected(func() {

@@ -9,7 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// inBatches plays a script with a machine that sends two retained messages at a time. The topics a to f retain one each.
+// inBatches plays a script with a machine that sends two retained messages at a time. The topics a
+// to f retain one each.
 func inBatches(t *testing.T, script func(k *kit, pub *peer)) {
 	play(t, generous, func(k *kit) {
 		limits := replica.DefaultLimits

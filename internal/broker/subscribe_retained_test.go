@@ -187,8 +187,8 @@ func TestWhatExpiresInTheQueueIsNotSent(t *testing.T) {
 	})
 }
 
-// TestRetainedMessagesOfManyFiltersComeBeforeLiveOnes: a SUBSCRIBE with many filters is done in portions. What is published
-// meanwhile is not overtaken by what its topic retained before.
+// TestRetainedMessagesOfManyFiltersComeBeforeLiveOnes: a SUBSCRIBE with many filters is done in
+// portions. What is published meanwhile is not overtaken by what its topic retained before.
 func TestRetainedMessagesOfManyFiltersComeBeforeLiveOnes(t *testing.T) {
 	play(t, generous, func(k *kit) {
 		pub := k.join("pub", mqtt.V5)

@@ -14,13 +14,15 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// A snapshot is a subscription whose client learns when it has all retained messages: a message on topic.Snapshot, the marker, follows. The
-// subscription begins at the index of an ordered command, so the client sees every write that was acknowledged before its SUBSCRIBE.
+// A snapshot is a subscription whose client learns when it has all retained messages: a message on
+// topic.Snapshot, the marker, follows. The subscription begins at the index of an ordered command,
+// so the client sees every write that was acknowledged before its SUBSCRIBE.
 
 // snapshotProperty is the user property of SUBSCRIBE that asks for snapshots.
 const snapshotProperty = "foxmq-snapshot"
 
-// maxUnorderedSnapshots limits publisher.snapshots, the bytes of a client's requests that wait to be ordered. Beyond it, the reader pauses.
+// maxUnorderedSnapshots limits publisher.snapshots, the bytes of a client's requests that wait to
+// be ordered. Beyond it, the reader pauses.
 const maxUnorderedSnapshots = 64 << 10
 
 // These errors say why a subscription cannot be a snapshot.
@@ -35,14 +37,16 @@ type snapshot struct {
 	filter string // the filter after the subscribe hook
 }
 
-// noteFilters remembers the filters of a SUBSCRIBE that may ask for snapshots, before a hook rewrites them.
+// noteFilters remembers the filters of a SUBSCRIBE that may ask for snapshots, before a hook
+// rewrites them.
 func (q *request) noteFilters(p *mqtt.Subscribe) {
 	if bytes.Contains(p.UserProperties, []byte(snapshotProperty)) {
 		q.snapshots = container.Map(p.Subscriptions, func(s mqtt.Subscription) snapshot { return snapshot{asked: s.Filter} })
 	}
 }
 
-// wantSnapshots handles the snapshotProperty of a SUBSCRIBE. It may refuse subscriptions that were granted so far.
+// wantSnapshots handles the snapshotProperty of a SUBSCRIBE. It may refuse subscriptions that were
+// granted so far.
 func (q *request) wantSnapshots(p *mqtt.Subscribe) error {
 	if q.snapshots == nil || !q.switchedOn(p, snapshotProperty) {
 		q.snapshots = nil
@@ -68,13 +72,17 @@ func (c *client) historyReading() (reading replica.Reading, err error) {
 	if !c.gapless.Load() {
 		return nil, nil
 	}
-	_ = c.awaitSnapshots(0) // earlier requests may still change the subscriptions; it fails only if the connection is closing
+
+	// Earlier requests may still change the subscriptions; it fails only if the connection
+	// is closing.
+	_ = c.awaitSnapshots(0)
 	c.source.Pause()
 	err = c.broker.config.State.Do(func(m *replica.Machine) { reading, _ = c.reading(m) })
 	return reading, err
 }
 
-// orderedChunk makes some of a request's local subscriptions when its Tick, an empty command that only takes an index, is applied.
+// orderedChunk makes some of a request's local subscriptions when its Tick, an empty command that
+// only takes an index, is applied.
 type orderedChunk struct {
 	request *request
 	indexes []int
@@ -83,9 +91,11 @@ type orderedChunk struct {
 	last    bool
 }
 
-// orderLocal submits a Tick for each chunk of the request's local subscriptions. The reader does not wait for them.
+// orderLocal submits a Tick for each chunk of the request's local subscriptions. The reader does
+// not wait for them.
 func (c *client) orderLocal(q *request, w requestSteps) error {
-	chunks := filterChunks(q.local, w.filter) // they keep the whole packet in memory, so each counts at least its part of that
+	// They keep the whole packet in memory, so each counts at least its part of that.
+	chunks := filterChunks(q.local, w.filter)
 	for i, indexes := range chunks {
 		if err := c.awaitSnapshots(maxUnorderedSnapshots); err != nil {
 			return err
@@ -111,7 +121,9 @@ func (c *client) awaitSnapshots(bytes int32) error {
 func (o *orderedChunk) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects)
 	c := o.request.client
-	if c.outbox.isConnected() { // otherwise its subscriptions may have been removed already, and these would stay for ever
+
+	// Otherwise its subscriptions may have been removed already, and these would stay for ever.
+	if c.outbox.isConnected() {
 		o.request.beginSnapshots()
 		o.make(o.indexes, r.Index)
 		d.localDone(o.request, o.last)
@@ -121,16 +133,18 @@ func (o *orderedChunk) applied(d *dispatcher, r *replica.Result) {
 	c.publisher.caughtUp.Raise()
 }
 
-// beginSnapshots is called before the retained messages of a chunk of subscriptions are queued. If these are snapshots, from now on a
-// message that does not fit the queue or the client's packet size closes the connection, since the marker promises that none is missing.
+// beginSnapshots is called before the retained messages of a chunk of subscriptions are queued. If
+// these are snapshots, from now on a message that does not fit the queue or the client's packet
+// size closes the connection, since the marker promises that none is missing.
 func (q *request) beginSnapshots() {
 	if q.snapshots != nil {
 		q.client.routes.snapshots++
 	}
 }
 
-// awaitReplay queues a placeholder behind the retained messages of a chunk of subscriptions, if these are snapshots. The argument paused
-// says that the state machine sends the messages in batches.
+// awaitReplay queues a placeholder behind the retained messages of a chunk of subscriptions,
+// if these are snapshots. The argument paused says that the state machine sends the messages
+// in batches.
 func (d *dispatcher) awaitReplay(q *request, indexes []int, paused bool) {
 	if q.snapshots == nil {
 		return
@@ -144,7 +158,8 @@ func (d *dispatcher) awaitReplay(q *request, indexes []int, paused bool) {
 	end.queue(d, q.client)
 }
 
-// replayEnd is a placeholder in a client's queue. When the writer reaches it, the retained messages of its snapshots have been sent.
+// replayEnd is a placeholder in a client's queue. When the writer reaches it, the retained messages
+// of its snapshots have been sent.
 type replayEnd struct {
 	snapshots []snapshot
 	batched   bool
@@ -157,16 +172,20 @@ func (end *replayEnd) queue(d *dispatcher, c *client) {
 	d.wakeLater(c)
 }
 
-// reached queues the markers. Retained messages that were replaced after the subscription began were not sent. Their replacements are
-// queued by now as live messages, so the markers go to the back of the queue and name the present index.
+// reached queues the markers. Retained messages that were replaced after the subscription began
+// were not sent. Their replacements are queued by now as live messages, so the markers go to the
+// back of the queue and name the present index.
 func (end *replayEnd) reached(d *dispatcher, c *client, m *replica.Machine) {
 	defer d.wakeAll()
-	if end.batched && c.outbox.hasReplay() { // a later SUBSCRIBE to the same filter may have taken over the remaining batches
+
+	// A later SUBSCRIBE to the same filter may have taken over the remaining batches.
+	if end.batched && c.outbox.hasReplay() {
 		end.queue(d, c)
 		return
 	}
 	c.routes.snapshots--
-	// The markers wait for all earlier PUBRELs, because many libraries hand a message at QoS 2 to the application only then.
+	// The markers wait for all earlier PUBRELs, because many libraries hand a message at QoS 2 to
+	// the application only then.
 	c.outbox.push(new(session.Fence(outgoing{extras: &entryExtras{}}, entryOverhead)))
 	for _, s := range end.snapshots {
 		name, isClaim := strings.CutPrefix(s.filter, topic.ClaimPrefix)

@@ -24,7 +24,8 @@ func marker(filter string, index int) string {
 	return fmt.Sprintf("PUBLISH $foxmq/snapshot %q index=%d", fmt.Sprintf(`{"filter":%q,"index":%d}`, filter, index), index)
 }
 
-// inBothSessions plays a script for a reader with a local session, and for one with a persistent session.
+// inBothSessions plays a script for a reader with a local session, and for one with a
+// persistent session.
 func inBothSessions(t *testing.T, config broker.Config, change func(*mqtt.Connect), script func(k *kit, pub, reader *peer)) {
 	for name, session := range map[string]func(*mqtt.Connect){"local": func(*mqtt.Connect) {}, "persistent": resuming} {
 		t.Run(name, func(t *testing.T) {
@@ -64,7 +65,8 @@ func TestAnUnsubscribeDoesNotOvertakeASnapshot(t *testing.T) {
 	})
 }
 
-// The reader takes one message at a time, while messages that it has not reached are replaced and deleted.
+// The reader takes one message at a time, while messages that it has not reached are replaced
+// and deleted.
 func TestTheMarkerFollowsReplacements(t *testing.T) {
 	const topics = 1500 // more than one batch of the state machine
 	inBothSessions(t, broker.Config{}, func(c *mqtt.Connect) { c.ReceiveMaximum = 1 }, func(k *kit, pub, reader *peer) {
@@ -146,7 +148,8 @@ func TestASnapshotThatLacksAMessageHasNoMarker(t *testing.T) {
 	})
 }
 
-// The reader unsubscribes while its snapshots wait behind a message, so it gets none of their values.
+// The reader unsubscribes while its snapshots wait behind a message, so it gets none of
+// their values.
 func TestAnUnsubscribedSnapshotHasNoMarker(t *testing.T) {
 	inBothSessions(t, broker.Config{}, func(c *mqtt.Connect) { c.ReceiveMaximum, c.KeepAlive = 1, 3000 }, func(_ *kit, pub, reader *peer) {
 		reader.ask(1, mqtt.Subscription{Filter: "t", QoS: 1})

@@ -20,8 +20,8 @@ type SystemValue struct {
 	Value string
 }
 
-// runSystemTopics sends the $SYS topics to their subscribers at every interval, until ctx ends. They bypass the stream:
-// each node reports its own values, and an idle cluster stays idle.
+// runSystemTopics sends the $SYS topics to their subscribers at every interval, until ctx ends.
+// They bypass the stream: each node reports its own values, and an idle cluster stays idle.
 func (b *Broker) runSystemTopics(ctx context.Context) {
 	if b.config.SysInterval == 0 {
 		return
@@ -34,8 +34,8 @@ func (b *Broker) runSystemTopics(ctx context.Context) {
 	}
 }
 
-// publishSystem delivers the current $SYS values. Persistent sessions get the values of the node that their client is connected to. It runs
-// on the goroutine that applies ordered commands.
+// publishSystem delivers the current $SYS values. Persistent sessions get the values of the node
+// that their client is connected to. It runs on the goroutine that applies ordered commands.
 func (d *dispatcher) publishSystem(m *replica.Machine) {
 	now := d.broker.elapsed()
 	for _, v := range d.systemValues() {
@@ -46,7 +46,8 @@ func (d *dispatcher) publishSystem(m *replica.Machine) {
 	d.wakeAll()
 }
 
-// matchSystem collects in d.hits this node's clients that subscribe to a $SYS topic, and reports whether there are any.
+// matchSystem collects in d.hits this node's clients that subscribe to a $SYS topic, and reports
+// whether there are any.
 func (d *dispatcher) matchSystem(m *replica.Machine, name string) bool {
 	d.matchLocal(name, "")
 	m.Matching(name, func(client string, id uint32, s replica.Subscription) {
@@ -74,7 +75,8 @@ func (d *dispatcher) replaySystem(c *client, filter string, s subscription) {
 	}
 }
 
-// replaySystemAll sends the current $SYS values for those subscriptions of a SUBSCRIBE that the state machine keeps, after SUBACK.
+// replaySystemAll sends the current $SYS values for those subscriptions of a SUBSCRIBE that the
+// state machine keeps, after SUBACK.
 func (d *dispatcher) replaySystemAll(q *request) {
 	for i, s := range q.pending {
 		if topic.IsSystem(s.filter) && s.always && !q.codes[q.ordered[i]].Failed() {
@@ -108,7 +110,8 @@ func (d *dispatcher) systemValues() []SystemValue {
 	return values
 }
 
-// heap returns the size of the heap's objects in bytes. Unlike runtime.ReadMemStats, it does not pause other goroutines.
+// heap returns the size of the heap's objects in bytes. Unlike runtime.ReadMemStats, it does not
+// pause other goroutines.
 func heap() uint64 {
 	sample := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 	metrics.Read(sample)

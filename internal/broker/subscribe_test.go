@@ -162,8 +162,8 @@ func TestSubscriptionsEndWithTheConnection(t *testing.T) {
 	})
 }
 
-// A subscription that is wider than what its client may read is granted, and what is forbidden does not come. A shared one is
-// refused: the group would lose what is given to that member.
+// A subscription that is wider than what its client may read is granted, and what is forbidden does
+// not come. A shared one is refused: the group would lose what is given to that member.
 func TestASubscriptionMayBeWiderThanThePermissions(t *testing.T) {
 	config := generous
 	config.Permissions = allBut(users.Rule{Subscribe: true, Filter: "secret"})

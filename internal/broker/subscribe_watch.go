@@ -9,9 +9,9 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// A watch is a subscription below $foxmq/holder/ or $foxmq/presence/. It gets the present values as if they were retained, and then each
-// change. Its messages are never stored in a session (see notice.go), so a watch ends with the connection even if the session is
-// persistent.
+// A watch is a subscription below $foxmq/holder/ or $foxmq/presence/. It gets the present values as
+// if they were retained, and then each change. Its messages are never stored in a session (see
+// notice.go), so a watch ends with the connection even if the session is persistent.
 
 // updateSize is how many bytes an update counts in a client's queue before its message is made.
 const updateSize = 32
@@ -48,7 +48,8 @@ func isWatch(filter string) bool {
 	return strings.HasPrefix(filter, topic.HolderPrefix) || strings.HasPrefix(filter, topic.PresencePrefix)
 }
 
-// trieFor returns the trie for a local subscription. Watches have their own, so that a wider filter such as $foxmq/# never matches.
+// trieFor returns the trie for a local subscription. Watches have their own, so that a wider filter
+// such as $foxmq/# never matches.
 func (d *dispatcher) trieFor(filter string) *topic.Trie[*client, subscription] {
 	if isWatch(filter) {
 		return &d.watches
@@ -56,8 +57,9 @@ func (d *dispatcher) trieFor(filter string) *topic.Trie[*client, subscription] {
 	return &d.trie
 }
 
-// tellWatchers queues the changes of a transaction for the clients that watch them. It runs after the transaction's messages are queued, so
-// a watcher gets a client's will before it learns that the client has gone.
+// tellWatchers queues the changes of a transaction for the clients that watch them. It runs after
+// the transaction's messages are queued, so a watcher gets a client's will before it learns that
+// the client has gone.
 func (d *dispatcher) tellWatchers(r *replica.Result) {
 	at := position{index: r.Index, time: r.Time + r.Gaps}
 	for i := range r.Effects {
@@ -101,8 +103,8 @@ func (d *dispatcher) matchWatches(w *watched) {
 	clear(d.hits)
 }
 
-// queueUpdates queues the updates of one transaction. If they are many, as after a node's death, it queues a placeholder instead, and the
-// client gets them at its own pace.
+// queueUpdates queues the updates of one transaction. If they are many, as after a node's death, it
+// queues a placeholder instead, and the client gets them at its own pace.
 func (d *dispatcher) queueUpdates(c *client, updates []update) {
 	defer d.wakeLater(c)
 	if len(updates) <= replayBatch {
@@ -142,8 +144,9 @@ func (u update) entry(c *client) (e session.Entry[outgoing], ok bool) {
 	return c.noticeEntry(m, u.ids)
 }
 
-// replayWatch returns the replay of the values that a watch finds when it begins at the index. Like a replay of retained messages, it skips
-// the values that have changed since, because the client gets these as changes.
+// replayWatch returns the replay of the values that a watch finds when it begins at the index. Like
+// a replay of retained messages, it skips the values that have changed since, because the client
+// gets these as changes.
 func (d *dispatcher) replayWatch(c *client, filter string, index uint64) *replay {
 	s, after, began := c.routes.subscriptions[filter], "", d.clock.time
 	u := update{ids: idList(s.id), order: s.order, retain: true}

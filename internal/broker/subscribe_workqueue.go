@@ -15,8 +15,9 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// The state machine keeps the work queues and assigns their messages (jobs) to subscribers (workers). The broker checks which clients may
-// join a queue, sends them their jobs, and reports the jobs that have failed.
+// The state machine keeps the work queues and assigns their messages (jobs) to subscribers
+// (workers). The broker checks which clients may join a queue, sends them their jobs, and reports
+// the jobs that have failed.
 
 // settingPrefix begins the names of the user properties of SUBSCRIBE that configure a new queue.
 const settingPrefix = "foxmq-queue-"
@@ -29,7 +30,8 @@ var (
 	errQueueHistory = errors.New("a SUBSCRIBE with foxmq-from cannot join a queue")
 )
 
-// joins reports whether the filter names a work queue, and the machine level is high enough for work queues.
+// joins reports whether the filter names a work queue, and the machine level is high enough for
+// work queues.
 func (q *request) joins(filter string) bool { return q.queues && topic.IsQueue(filter) }
 
 func (q *request) refuseQueue(s *mqtt.Subscription, code mqtt.ReasonCode, why error) mqtt.ReasonCode {
@@ -39,7 +41,8 @@ func (q *request) refuseQueue(s *mqtt.Subscription, code mqtt.ReasonCode, why er
 	return code
 }
 
-// complete checks a subscription to a work queue, adds the queue's filter if it is missing, and reports whether the queue exists.
+// complete checks a subscription to a work queue, adds the queue's filter if it is missing, and
+// reports whether the queue exists.
 func (q *request) complete(s *mqtt.Subscription) (exists bool, err error) {
 	c := q.client
 	name, filter, ok := topic.ParseQueue(s.Filter)
@@ -52,7 +55,9 @@ func (q *request) complete(s *mqtt.Subscription) (exists bool, err error) {
 		q.caughtUp = true
 		ctx, cancel := context.WithTimeout(c.ctx, c.broker.config.ConnectTimeout)
 		defer cancel()
-		_, _ = c.broker.Order(ctx, c.streamKey, &replica.Tick{}) // waits until this node has caught up; on failure its present state is used
+
+		// Waits until this node has caught up; on failure its present state is used.
+		_, _ = c.broker.Order(ctx, c.streamKey, &replica.Tick{})
 		return c.matchQueue(s, name, filter)
 	}
 	return exists, err
@@ -73,7 +78,8 @@ func (c *client) matchQueue(s *mqtt.Subscription, name, filter string) (exists b
 	return exists, err
 }
 
-// readTerms returns the settings with which the request joins or creates queues, and sets badTerms if a property is not valid.
+// readTerms returns the settings with which the request joins or creates queues, and sets badTerms
+// if a property is not valid.
 func (q *request) readTerms(p *mqtt.Subscribe) *replica.QueueTerms {
 	if q.terms != nil {
 		return q.terms
@@ -89,8 +95,8 @@ func (q *request) readTerms(p *mqtt.Subscribe) *replica.QueueTerms {
 	return q.terms
 }
 
-// setQueue parses one queue setting from a user property. The expiry is limited to the maximum session expiry, or to the default
-// expiry of queues if that is longer.
+// setQueue parses one queue setting from a user property. The expiry is limited to the maximum
+// session expiry, or to the default expiry of queues if that is longer.
 func (c *client) setQueue(s *replica.QueueSettings, key, value string) error {
 	limits := replica.MaxQueueSettings
 	var field *uint32
@@ -119,7 +125,8 @@ func (c *client) setQueue(s *replica.QueueSettings, key, value string) error {
 	return nil
 }
 
-// withoutJobs returns the effects of a result without those of kind Assign, which hand out jobs and always come last.
+// withoutJobs returns the effects of a result without those of kind Assign, which hand out jobs and
+// always come last.
 func withoutJobs(effects []replica.Effect) []replica.Effect {
 	for len(effects) > 0 && effects[len(effects)-1].Kind == replica.Assign {
 		effects = effects[:len(effects)-1]
@@ -127,8 +134,8 @@ func withoutJobs(effects []replica.Effect) []replica.Effect {
 	return effects
 }
 
-// sendJobs queues the jobs for this node's clients. It runs after all other effects of a result, so that jobs follow CONNACK and
-// SUBACK.
+// sendJobs queues the jobs for this node's clients. It runs after all other effects of a result, so
+// that jobs follow CONNACK and SUBACK.
 func (d *dispatcher) sendJobs(assigns []replica.Effect) {
 	for i := range assigns {
 		c, job := d.clientOf(&assigns[i]), assigns[i].Delivery
@@ -141,13 +148,16 @@ func (d *dispatcher) sendJobs(assigns []replica.Effect) {
 		e := d.deliveryEntry(c, job, d.now)
 		e.Numbered, e.Free, e.Message.applied = true, true, d.now
 		if _, e.Withheld = c.outbox.withholds(&e, job.Position.Index, job.Queue); e.Withheld && strings.HasSuffix(job.Queue, topic.DeadSuffix) {
-			continue // a dead letter that the client may not read stays assigned to it; if refused, it would be assigned again at once
+			// A dead letter that the client may not read stays assigned to it; if refused, it would
+			// be assigned again at once.
+			continue
 		}
 		d.push(c, &e)
 	}
 }
 
-// endedByClient reports whether a worker's connection has ended because of the client, and not because of its node or an operator.
+// endedByClient reports whether a worker's connection has ended because of the client, and not
+// because of its node or an operator.
 func (c *client) endedByClient() bool {
 	if !c.isWorker.Load() || c.broker.quit.Err() != nil || c.broker.config.State.Stalled() {
 		return false

@@ -53,7 +53,8 @@ func serveOn(t *testing.T, stream *fakeStream, config broker.Config, listener ne
 	}
 }
 
-// lastWords sends bytes behind a CONNECT and returns what comes back until the broker closes the connection.
+// lastWords sends bytes behind a CONNECT and returns what comes back until the broker closes
+// the connection.
 func lastWords(t *testing.T, address string, b []byte) (words []string) {
 	t.Helper()
 	conn, err := net.Dial("tcp", address)
@@ -78,8 +79,8 @@ func lastWords(t *testing.T, address string, b []byte) (words []string) {
 	}
 }
 
-// TestTheReasonReachesTheClientOverTCP sends much more behind a malformed packet: closing a socket with unread bytes
-// in it resets the connection, and DISCONNECT would be lost.
+// TestTheReasonReachesTheClientOverTCP sends much more behind a malformed packet: closing a socket
+// with unread bytes in it resets the connection, and DISCONNECT would be lost.
 func TestTheReasonReachesTheClientOverTCP(t *testing.T) {
 	address, stop := listen(t, broker.Config{})
 	defer stop()

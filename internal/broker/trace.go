@@ -12,16 +12,18 @@ import (
 	"github.com/foxmq/foxmq/internal/trace"
 )
 
-// This file tells the Tracer what happens to messages. A traced publish carries its trace.Timeline in its trackedPublish, and a traced
-// delivery carries its trace.Delivery in its queue entry, so no table has to be searched to learn whether a message is traced.
+// This file tells the Tracer what happens to messages. A traced publish carries its trace.Timeline
+// in its trackedPublish, and a traced delivery carries its trace.Delivery in its queue entry, so no
+// table has to be searched to learn whether a message is traced.
 
-// droppedAtEnd is the reason that traces show for messages that were still queued when the connection ended.
+// droppedAtEnd is the reason that traces show for messages that were still queued when the
+// connection ended.
 const droppedAtEnd = "the connection has ended"
 
 func (c *client) traced() trace.Client { return trace.Client{ID: c.id, Address: c.address} }
 
-// traceReceived starts to trace a PUBLISH if a trace selects it. It returns f, or a new trackedPublish if f is nil and the PUBLISH
-// is traced.
+// traceReceived starts to trace a PUBLISH if a trace selects it. It returns f, or a new
+// trackedPublish if f is nil and the PUBLISH is traced.
 func (u *publisher) traceReceived(p *mqtt.Publish, f *trackedPublish) *trackedPublish {
 	c := u.client
 	m := replica.Message{Topic: p.Topic, Payload: p.Payload, QoS: p.QoS, Retain: p.Retain}
@@ -35,13 +37,16 @@ func (u *publisher) traceReceived(p *mqtt.Publish, f *trackedPublish) *trackedPu
 	return f
 }
 
-// Pooled implements txpool.Follower: it records that the publish has entered the pool of transactions that wait to be ordered.
+// Pooled implements txpool.Follower: it records that the publish has entered the pool of
+// transactions that wait to be ordered.
 func (f *trackedPublish) Pooled() { f.way.Mark(trace.Pooled, "") }
 
-// Packed implements txpool.Follower: it records that the publish was put into the consensus event with this ID.
+// Packed implements txpool.Follower: it records that the publish was put into the consensus event
+// with this ID.
 func (f *trackedPublish) Packed(id hashgraph.ID) { f.way.Packed(id) }
 
-// traceRefused records that a publish has no effect. The code is Success if the publish is a duplicate of an earlier one.
+// traceRefused records that a publish has no effect. The code is Success if the publish is a
+// duplicate of an earlier one.
 func traceRefused(token replica.Token, code mqtt.ReasonCode) {
 	f, ok := token.Owner.(*trackedPublish)
 	if !ok || f.way == nil {
@@ -96,7 +101,8 @@ func (d *dispatcher) traceDelivery(c *client, o *outgoing, index uint64) {
 	}
 }
 
-// traceOverflow records that the state machine has refused the current message for a client's session.
+// traceOverflow records that the state machine has refused the current message for a
+// client's session.
 func (d *dispatcher) traceOverflow(r *replica.Result, e *replica.Effect) {
 	if c := d.clientOf(e); c != nil && d.traced.Index == r.Index {
 		d.broker.config.Tracer.Delivery(&d.traced, c.traced()).Mark(trace.Dropped, "the session's queue is full")

@@ -15,7 +15,8 @@ import (
 	"github.com/foxmq/foxmq/internal/trace/graph"
 )
 
-// traced plays a script while all topics are traced, and compares the broker's steps, a line for each message in any order.
+// traced plays a script while all topics are traced, and compares the broker's steps, a line for
+// each message in any order.
 func traced(t *testing.T, config broker.Config, script func(k *kit), want ...string) {
 	t.Helper()
 	var g *graph.Recorder

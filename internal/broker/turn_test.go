@@ -11,7 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// whoWaits are the ways in which a reader is held up. Each is done by a client of its own, which was let in.
+// whoWaits are the ways in which a reader is held up. Each is done by a client of its own, which
+// was let in.
 var whoWaits = []struct {
 	name    string
 	version mqtt.Version
@@ -105,7 +106,8 @@ func (slowly) MayPublish(_, _, topic string, _ byte, _ bool) bool {
 	return true
 }
 
-// TestAKeepAliveStandsStillWhileAClientWaitsForItsTurn: it stops in the midst of a packet for less than it may in all.
+// TestAKeepAliveStandsStillWhileAClientWaitsForItsTurn: it stops in the midst of a packet for less
+// than it may in all.
 func TestAKeepAliveStandsStillWhileAClientWaitsForItsTurn(t *testing.T) {
 	config := usual
 	config.Readers, config.Permissions = 1, slowly{allBut()}

@@ -12,9 +12,10 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// TestAWanderingClient lets a client with a persistent session live through whatever chance brings: acknowledgements sooner
-// or later and in any order, lost connections, goodbyes, a takeover by another node, an order that stands still. In the
-// end it must have every message above QoS 0, and all that it has in the order of the stream, at QoS 2 once.
+// TestAWanderingClient lets a client with a persistent session live through whatever chance brings:
+// acknowledgements sooner or later and in any order, lost connections, goodbyes, a takeover by
+// another node, an order that stands still. In the end it must have every message above QoS 0, and
+// all that it has in the order of the stream, at QoS 2 once.
 func TestAWanderingClient(t *testing.T) {
 	for seed := range uint64(150) {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
@@ -152,7 +153,8 @@ func (w *wanderer) leave() {
 	w.p, w.owed = nil, nil
 }
 
-// come connects again, after another node may have had the session for a moment, with whatever connection there was.
+// come connects again, after another node may have had the session for a moment, with whatever
+// connection there was.
 func (w *wanderer) come() {
 	w.listen()
 	w.owed = nil

@@ -57,8 +57,8 @@ func TestWhenTheWillGoes(t *testing.T) {
 	}
 }
 
-// On a busy machine the handshake may wake only when the CONNECT is applied and its time has run out too. Which of the two it sees first
-// is random, so the test is repeated.
+// On a busy machine the handshake may wake only when the CONNECT is applied and its time has run
+// out too. Which of the two it sees first is random, so the test is repeated.
 func TestAClientThatHasItsConnackKeepsItsWill(t *testing.T) {
 	for range 20 {
 		play(t, broker.Config{ConnectTimeout: time.Second}, func(k *kit) {
@@ -100,7 +100,8 @@ func TestTheWillFollowsWhatTheClientPublished(t *testing.T) {
 	})
 }
 
-// The apply goroutine is busy, so that nothing that waits for it can be done between goodbye and the next CONNECT.
+// The apply goroutine is busy, so that nothing that waits for it can be done between goodbye and
+// the next CONNECT.
 func TestNoWillAfterGoodbyeAndBackAtOnce(t *testing.T) {
 	inVersions(t, func(k *kit, v mqtt.Version) {
 		p, sub := k.join("mortal", v, withWill("a")), k.join("heir", v)

@@ -30,7 +30,8 @@ func (l losing) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// A conditional message whose acknowledgement is lost is sent again, and must not be reported as having lost against itself.
+// A conditional message whose acknowledgement is lost is sent again, and must not be reported as
+// having lost against itself.
 func TestAResentConditionIsNoConflict(t *testing.T) {
 	n := lone.StartRisen(t)
 	for _, c := range []struct {
@@ -62,7 +63,8 @@ func TestAResentConditionIsNoConflict(t *testing.T) {
 	}
 }
 
-// scripted links to a server that accepts a connection, and passes each further packet to a function. That gets nil when the connection ends.
+// scripted links to a server that accepts a connection, and passes each further packet to a
+// function. That gets nil when the connection ends.
 func scripted(connack mqtt.UserProperties, serve func(p mqtt.Packet, reply func(mqtt.Packet))) client.Link {
 	return client.Link{Options: client.Options{KeepAlive: client.ClaimKeepAlive}, Dial: func(context.Context) (net.Conn, error) {
 		ours, theirs := inproc.New("")
@@ -85,7 +87,8 @@ func scripted(connack mqtt.UserProperties, serve func(p mqtt.Packet, reply func(
 	}}
 }
 
-// An older program would take $foxmq/claim/ for an ordinary topic, and a condition for an ordinary property.
+// An older program would take $foxmq/claim/ for an ordinary topic, and a condition for an
+// ordinary property.
 func TestAServerWithoutLevelIsRefused(t *testing.T) {
 	link := scripted(nil, func(mqtt.Packet, func(mqtt.Packet)) {})
 	link.Retry = func(error, bool) bool { return false }

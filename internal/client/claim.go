@@ -13,7 +13,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// ClaimKeepAlive is the usual keep alive of a connection that holds a claim, in seconds. By default the lease is twice the keep alive.
+// ClaimKeepAlive is the usual keep alive of a connection that holds a claim, in seconds. By default
+// the lease is twice the keep alive.
 const ClaimKeepAlive = 5
 
 // Claim is a name that a connection holds.
@@ -21,7 +22,8 @@ type Claim struct {
 	Token uint64
 	// Context ends when the claim is lost or released. Its cause says why.
 	Context context.Context
-	// Grace is how long the holder may take to stop its work after Context has ended, if the lease is the default one.
+	// Grace is how long the holder may take to stop its work after Context has ended, if the lease
+	// is the default one.
 	Grace time.Duration
 
 	filter string
@@ -30,9 +32,10 @@ type Claim struct {
 	pings  sync.WaitGroup
 }
 
-// Acquire waits in line until this client holds the name, or ctx ends. If the connection is lost meanwhile, it gets in line again. The
-// properties are those of the SUBSCRIBE. The function onWaiting is called when the client has to wait. The caller must release the claim,
-// also after it was lost.
+// Acquire waits in line until this client holds the name, or ctx ends. If the connection is lost
+// meanwhile, it gets in line again. The properties are those of the SUBSCRIBE. The function
+// onWaiting is called when the client has to wait. The caller must release the claim, also after it
+// was lost.
 func Acquire(ctx context.Context, link Link, name string, properties mqtt.UserProperties, onWaiting func()) (c *Claim, err error) {
 	if name == "" || !topic.ValidName(topic.ClaimPrefix+name) {
 		return nil, fmt.Errorf("claim %.100q: want a name such as leader or task/7, without + and #", name)
@@ -83,9 +86,10 @@ func acquire(ctx context.Context, link *Link, name string, properties mqtt.UserP
 	return c, true, nil
 }
 
-// watch pings the server until the claim can no longer be trusted, and returns the reason. Its deadline is one keep alive after the last
-// answered ping was sent. The default lease is two keep alives, so the holder has time to stop its work. The connection stays open, because
-// closing it would pass the name to the next holder at once.
+// watch pings the server until the claim can no longer be trusted, and returns the reason. Its
+// deadline is one keep alive after the last answered ping was sent. The default lease is two keep
+// alives, so the holder has time to stop its work. The connection stays open, because closing it
+// would pass the name to the next holder at once.
 func (c *Claim) watch() error {
 	interval := c.conn.interval()
 	for confirmed := time.Now(); ; {
@@ -105,7 +109,8 @@ func (c *Claim) watch() error {
 	}
 }
 
-// Release ends the context and gives the name up. If the claim was still held, it waits briefly for the cluster to order the release.
+// Release ends the context and gives the name up. If the claim was still held, it waits briefly for
+// the cluster to order the release.
 func (c *Claim) Release() {
 	held := c.Context.Err() == nil
 	c.end(ErrClosed)

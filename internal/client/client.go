@@ -1,10 +1,11 @@
-// Package client is the project's MQTT client. A Client is one connection: it keeps many publishes in flight at once, and reports when each
-// is acknowledged. A Publisher and a Subscriber reconnect whenever a connection ends, and then continue their work.
+// Package client is the project's MQTT client. A Client is one connection: it keeps many publishes
+// in flight at once, and reports when each is acknowledged. A Publisher and a Subscriber reconnect
+// whenever a connection ends, and then continue their work.
 //
 // # Concurrency
 //
-// All methods may be called from any goroutine. Callbacks run on a connection's reading goroutine, one after the other, and must
-// not call methods that wait (Subscribe, Publish, Flush).
+// All methods may be called from any goroutine. Callbacks run on a connection's reading goroutine,
+// one after the other, and must not call methods that wait (Subscribe, Publish, Flush).
 package client
 
 import (
@@ -21,40 +22,46 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Options describe how to connect. The zero value is a clean MQTT 5 session with a client id that the server assigns.
+// Options describe how to connect. The zero value is a clean MQTT 5 session with a client id that
+// the server assigns.
 type Options struct {
 	Version   mqtt.Version // 0 means V5
 	ClientID  string
 	Username  string // if not empty, sent together with Password
 	Password  string
 	KeepAlive uint16 // seconds
-	// Ping makes the client send PINGREQs, and end the connection if the server is silent for too long. Without Ping, the server closes an
-	// idle connection after the keep alive.
+	// Ping makes the client send PINGREQs, and end the connection if the server is silent for too
+	// long. Without Ping, the server closes an idle connection after the keep alive.
 	Ping bool
 	Will *mqtt.Will
-	// Resume continues the session that the server has for the client id, if there is one. SessionExpiry is how many seconds the
-	// server keeps the session after the connection ends.
+	// Resume continues the session that the server has for the client id, if there is one.
+	// SessionExpiry is how many seconds the server keeps the session after the connection ends.
 	Resume        bool
 	SessionExpiry uint32
-	// ReceiveMaximum limits the unacknowledged messages at QoS 1 and 2 that the server may send; 0 means 65,535.
+	// ReceiveMaximum limits the unacknowledged messages at QoS 1 and 2 that the server may send; 0
+	// means 65,535.
 	ReceiveMaximum uint16
-	// ManualAck makes the caller acknowledge messages with Ack. Otherwise they are acknowledged when OnMessage returns.
+	// ManualAck makes the caller acknowledge messages with Ack. Otherwise they are acknowledged
+	// when OnMessage returns.
 	ManualAck bool
-	// Positions asks the server for the stream position of each publish at QoS 1 or 2. An in-process connection reports it anyway.
+	// Positions asks the server for the stream position of each publish at QoS 1 or 2. An
+	// in-process connection reports it anyway.
 	Positions bool
-	// Agreement makes a Link refuse a server that lacks conditions, claims, senders and timers: one whose CONNACK names no machine level.
-	// Such a server would ignore a message's Instructions, and forward them to subscribers as ordinary user properties.
+	// Agreement makes a Link refuse a server that lacks conditions, claims, senders and timers: one
+	// whose CONNACK names no machine level. Such a server would ignore a message's Instructions,
+	// and forward them to subscribers as ordinary user properties.
 	Agreement bool
-	// OnUnmatched, if set, is called when the server answers a publish with "no matching subscribers" (0x10), before the publish
-	// completes.
+	// OnUnmatched, if set, is called when the server answers a publish with "no matching
+	// subscribers" (0x10), before the publish completes.
 	OnUnmatched func()
-	// Inflight limits the publishes at QoS 1 and 2 that wait for their acknowledgement; 0 means 100. The server's Receive Maximum
-	// applies too.
+	// Inflight limits the publishes at QoS 1 and 2 that wait for their acknowledgement; 0
+	// means 100. The server's Receive Maximum applies too.
 	Inflight int
-	// OnMessage is called for each message that arrives, but not for a duplicate at QoS 2. The packet and its payload are valid until it
-	// returns.
+	// OnMessage is called for each message that arrives, but not for a duplicate at QoS 2. The
+	// packet and its payload are valid until it returns.
 	OnMessage func(*mqtt.Publish)
-	// OnClose is called with the reason when the connection ends, unless Close or Disconnect has ended it.
+	// OnClose is called with the reason when the connection ends, unless Close or Disconnect has
+	// ended it.
 	OnClose func(error)
 
 	// Prepare, if not nil, may change the CONNECT packet before it is sent.
@@ -62,11 +69,14 @@ type Options struct {
 	// Goodbye is the DISCONNECT packet that the method Disconnect sends.
 	Goodbye mqtt.Disconnect
 
-	onMessage        func(*Client, *mqtt.Publish) // replaces OnMessage; takes the Client because it may run before Connect returns
-	beforeDisconnect func(*Client)                // called before a Link disconnects; may be nil
+	// Replaces OnMessage; takes the Client because it may run before Connect returns.
+	onMessage func(*Client, *mqtt.Publish)
+
+	beforeDisconnect func(*Client) // called before a Link disconnects; may be nil
 }
 
-// ErrClosed is returned, and passed to callbacks, for operations that were in progress when the connection ended.
+// ErrClosed is returned, and passed to callbacks, for operations that were in progress when the
+// connection ended.
 var ErrClosed = errors.New("connection closed")
 
 // errUnreleased wraps ErrClosed for a message at QoS 2 that got its PUBREC but not its PUBCOMP.
@@ -76,8 +86,12 @@ var errUnreleased = fmt.Errorf("%w before the message was released", ErrClosed)
 type RefusedError struct {
 	Packet mqtt.Type
 	Code   mqtt.ReasonCode
-	Reason string // the server's reason string; set only for vague codes, such as "unspecified error", and for instructions
-	First  uint64 // if the requested history is gone, the first index that is still kept; otherwise 0
+
+	// The server's reason string; set only for vague codes, such as "unspecified error", and
+	// for instructions.
+	Reason string
+
+	First uint64 // if the requested history is gone, the first index that is still kept; otherwise 0
 
 	Failed string   // the condition of a PUBLISH that did not hold, or ""
 	Found  Position // the version of the retained message that this condition found; zero if there is none
@@ -91,7 +105,8 @@ func (e *RefusedError) Error() string {
 	return fmt.Sprintf("%s: refused: %s", e.Packet, e.Code)
 }
 
-// ForeignError means that the answer to CONNECT is not MQTT: the port may be for another protocol, such as TLS or HTTP.
+// ForeignError means that the answer to CONNECT is not MQTT: the port may be for another protocol,
+// such as TLS or HTTP.
 type ForeignError struct {
 	Answer []byte // the first bytes of the answer
 }
@@ -99,12 +114,17 @@ type ForeignError struct {
 // Error implements error.
 func (e *ForeignError) Error() string { return fmt.Sprintf("the answer is not MQTT: %.20q", e.Answer) }
 
-// Client is one connection. Fields are constant after Connect, unless their comment names a mutex or an owner.
+// Client is one connection. Fields are constant after Connect, unless their comment names a mutex
+// or an owner.
 type Client struct {
-	options  Options
-	conn     net.Conn
-	connack  *mqtt.Connack
-	results  *results // set only for an in-process connection, which reports the result of each publish directly, without packets
+	options Options
+	conn    net.Conn
+	connack *mqtt.Connack
+
+	// Set only for an in-process connection, which reports the result of each publish directly,
+	// without packets.
+	results *results
+
 	liveness liveness
 	out      output
 	ids      chan uint16   // packet ids that are free
@@ -149,8 +169,8 @@ func Dial(ctx context.Context, addr string, o Options) (*Client, error) {
 	return Connect(ctx, conn, o)
 }
 
-// Connect sends CONNECT over an open connection and waits for the CONNACK, until ctx ends. The client takes ownership of the
-// connection.
+// Connect sends CONNECT over an open connection and waits for the CONNACK, until ctx ends. The
+// client takes ownership of the connection.
 func Connect(ctx context.Context, conn net.Conn, o Options) (*Client, error) {
 	o.Version, o.Inflight = cmp.Or(o.Version, mqtt.V5), cmp.Or(o.Inflight, 100)
 	if o.OnMessage == nil {
@@ -196,8 +216,8 @@ func Connect(ctx context.Context, conn net.Conn, o Options) (*Client, error) {
 	return c, nil
 }
 
-// readBuffer is the size of a connection's read buffer. In-process connections use the smaller pipeBuffer: their reads need no system call,
-// and a program may have many of them.
+// readBuffer is the size of a connection's read buffer. In-process connections use the smaller
+// pipeBuffer: their reads need no system call, and a program may have many of them.
 const (
 	readBuffer = 64 << 10
 	pipeBuffer = 4 << 10

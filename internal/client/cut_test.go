@@ -51,8 +51,8 @@ type ordering interface {
 	OnExplained(func(string, mqtt.UserProperties))
 }
 
-// answered is a connection that reports the server's answers. Before the first one it must not be cut: its CONNECT could
-// arrive after that of the next connection, and take the session over.
+// answered is a connection that reports the server's answers. Before the first one it must not be
+// cut: its CONNECT could arrive after that of the next connection, and take the session over.
 type answered struct {
 	net.Conn
 	report func()
@@ -89,8 +89,9 @@ func (c *cutter) harass(times int) (done func()) {
 	return group.Wait
 }
 
-// TestNothingIsLostOrDoubledWhenConnectionsAreCut: neither on the way to the server, but for what may be sent twice at QoS 1 or,
-// without a persistent session, be uncertain at QoS 2, nor on the way from it in a persistent session.
+// TestNothingIsLostOrDoubledWhenConnectionsAreCut: neither on the way to the server, but for what
+// may be sent twice at QoS 1 or, without a persistent session, be uncertain at QoS 2, nor on the
+// way from it in a persistent session.
 func TestNothingIsLostOrDoubledWhenConnectionsAreCut(t *testing.T) {
 	for name, link := range map[string]func(*lone.Node, string) client.Link{"in process": inside, "TCP": overTCP, "lasting": overTCP} {
 		t.Run(name, func(t *testing.T) {

@@ -13,12 +13,14 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Election elects one of several clients that want the same persistent session; the others wait. Plain MQTT gives the session to the client
-// that connects last, so two reconnecting clients would take it from each other forever.
+// Election elects one of several clients that want the same persistent session; the others wait.
+// Plain MQTT gives the session to the client that connects last, so two reconnecting clients would
+// take it from each other forever.
 //
-// A retained message on the election's topic shows whether the session is held or free. A client that wants the session subscribes to the
-// topic and publishes a request there. All clients see the requests in the same order, and the first request after the session has become
-// free wins. If the holder's connection is lost, its will message marks the session as free.
+// A retained message on the election's topic shows whether the session is held or free. A client
+// that wants the session subscribes to the topic and publishes a request there. All clients see the
+// requests in the same order, and the first request after the session has become free wins. If the
+// holder's connection is lost, its will message marks the session as free.
 type Election struct {
 	topic   string
 	holder  string // this client's random id in requests and in the retained message
@@ -36,9 +38,11 @@ const (
 )
 
 const (
-	// willDelay is how many seconds the holder may be disconnected before another client takes over.
+	// willDelay is how many seconds the holder may be disconnected before another client
+	// takes over.
 	willDelay = 1
-	// winnerTimeout is how long the election's winner may take to connect before the other clients request the session again.
+	// winnerTimeout is how long the election's winner may take to connect before the other clients
+	// request the session again.
 	winnerTimeout = 5 * time.Second
 	// takenOverPause is the minimum pause after another client has taken the session over.
 	takenOverPause = time.Second
@@ -47,29 +51,33 @@ const (
 // NewElection returns an Election that is held on the topic.
 func NewElection(topic string) *Election { return &Election{topic: topic, holder: rand.Text()} }
 
-// will returns the will that marks the session as free. The server does not publish it while another connection has the session.
+// will returns the will that marks the session as free. The server does not publish it while
+// another connection has the session.
 func (e *Election) will() *mqtt.Will {
 	return &mqtt.Will{Topic: e.topic, Payload: []byte(sessionFree), QoS: 1, Retain: true, Delay: willDelay}
 }
 
-// hold publishes that this client holds the session. It uses the session's own connection, so the message has no effect if another
-// connection has taken over the session in the meantime.
+// hold publishes that this client holds the session. It uses the session's own connection, so the
+// message has no effect if another connection has taken over the session in the meantime.
 func (e *Election) hold(conn *Client) error {
 	e.known = true
 	return conn.Send(&mqtt.Publish{Topic: e.topic, Payload: []byte(sessionHeld + e.holder), QoS: 1, Retain: true}, nil)
 }
 
-// release publishes that the session is free. It ignores an error, since the will then frees the session.
+// release publishes that the session is free. It ignores an error, since the will then frees
+// the session.
 func (e *Election) release(conn *Client) {
 	_ = conn.Send(&mqtt.Publish{Topic: e.topic, Payload: []byte(sessionFree), QoS: 1, Retain: true}, nil)
 }
 
-// await returns when this client has won the election. The parameter "reached" is true if an earlier connection to the server succeeded.
+// await returns when this client has won the election. The parameter "reached" is true if an
+// earlier connection to the server succeeded.
 func (e *Election) await(ctx context.Context, link *Link, reached bool) error {
 	return link.attempt(ctx, func() (bool, error) { return reached, e.watch(ctx, link) })
 }
 
-// backOff pauses before the next election, and returns false if ctx ends. The argument connected is how long the last connection lasted.
+// backOff pauses before the next election, and returns false if ctx ends. The argument connected is
+// how long the last connection lasted.
 func (e *Election) backOff(ctx context.Context, takenOver bool, connected time.Duration) bool {
 	if connected > e.pause {
 		e.backoff.Reset()
@@ -82,7 +90,8 @@ func (e *Election) backOff(ctx context.Context, takenOver bool, connected time.D
 	return pace.Sleep(ctx, e.pause+mathrand.N(e.pause))
 }
 
-// watch takes part in the election, until this client wins or the connection fails. It uses a separate connection without the session.
+// watch takes part in the election, until this client wins or the connection fails. It uses a
+// separate connection without the session.
 func (e *Election) watch(ctx context.Context, link *Link) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -128,7 +137,8 @@ func (e *Election) watch(ctx context.Context, link *Link) error {
 	return nil
 }
 
-// ballot holds the state that a client that wants the session has learned from the election's topic.
+// ballot holds the state that a client that wants the session has learned from the
+// election's topic.
 type ballot struct {
 	election  *Election
 	request   func() error
@@ -165,7 +175,8 @@ func (b *ballot) handle(message string) error {
 	return nil
 }
 
-// requestAgain repeats the request if the session is still free although the winner has had time to connect.
+// requestAgain repeats the request if the session is still free although the winner has had time
+// to connect.
 func (b *ballot) requestAgain() error {
 	if !b.requested || !b.free() {
 		return nil
@@ -174,7 +185,8 @@ func (b *ballot) requestAgain() error {
 	return b.request()
 }
 
-// Forget deletes a persistent session with its queued messages, and the retained message on its election's topic.
+// Forget deletes a persistent session with its queued messages, and the retained message on its
+// election's topic.
 func Forget(ctx context.Context, link Link, clientID, topic string) error {
 	o := link.Options
 	o.ClientID = clientID

@@ -14,8 +14,9 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// FuzzNotices answers a claim and a read with any message. The client must hold a claim only with a token that the server has sent for it,
-// and must leave neither a sender nor a position among a message's properties. A refusal with the same properties must stay a refusal.
+// FuzzNotices answers a claim and a read with any message. The client must hold a claim only with a
+// token that the server has sent for it, and must leave neither a sender nor a position among a
+// message's properties. A refusal with the same properties must stay a refusal.
 func FuzzNotices(f *testing.F) {
 	none := mqtt.UserProperties(nil)
 	f.Add(topic.ClaimPrefix+"n", []byte(`{"token":7}`), []byte{})
@@ -58,7 +59,8 @@ func FuzzNotices(f *testing.F) {
 	})
 }
 
-// answering links to a server that answers each SUBSCRIBE with a message and the end of a snapshot. It refuses the filter "refused".
+// answering links to a server that answers each SUBSCRIBE with a message and the end of a snapshot.
+// It refuses the filter "refused".
 func answering(message *mqtt.Publish) client.Link {
 	return scripted(mqtt.UserProperties(nil).Add("foxmq-level", "7"), func(p mqtt.Packet, reply func(mqtt.Packet)) {
 		switch p := p.(type) {

@@ -14,14 +14,17 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// ErrNoAgreement means that Options.Agreement is set, and the server's CONNACK names no machine level.
+// ErrNoAgreement means that Options.Agreement is set, and the server's CONNACK names no
+// machine level.
 var ErrNoAgreement = errors.New("the server has no conditions, claims, senders or timers; they take MQTT 5 and FoxMQ at machine level 7")
 
-// ResendWindow is how long a message with a deduplication ID (Instructions.Once) can safely be resent, counted from the first attempt. The
-// cluster remembers the ID for two minutes; the window is shorter to allow for inexact clocks.
+// ResendWindow is how long a message with a deduplication ID (Instructions.Once) can safely be
+// resent, counted from the first attempt. The cluster remembers the ID for two minutes; the window
+// is shorter to allow for inexact clocks.
 const ResendWindow = 100 * time.Second
 
-// Instructions tell the cluster whether and when to publish a message. Each field is a user property, such as foxmq-if.
+// Instructions tell the cluster whether and when to publish a message. Each field is a user
+// property, such as foxmq-if.
 type Instructions struct {
 	If                         []string
 	Once, Delay, Timer, Cancel string
@@ -33,7 +36,8 @@ func (in *Instructions) IsZero() bool {
 	return len(in.If) == 0 && cmp.Or(in.Once, in.Delay, in.Timer, in.Cancel) == "" && in.At.IsZero()
 }
 
-// AddTo adds the instructions to a packet's properties. It checks only that MQTT can express them; the server checks the rest.
+// AddTo adds the instructions to a packet's properties. It checks only that MQTT can express them;
+// the server checks the rest.
 func (in *Instructions) AddTo(p *mqtt.Publish) (err error) {
 	p.Forward = slices.Clip(p.Forward)
 	add := func(name, value string, set bool) {
@@ -54,7 +58,8 @@ func (in *Instructions) AddTo(p *mqtt.Publish) (err error) {
 	return err
 }
 
-// resending decides whether a Publisher may resend a message with a condition or an ID, and what a refusal then means.
+// resending decides whether a Publisher may resend a message with a condition or an ID, and what a
+// refusal then means.
 type resending struct {
 	conditional bool
 	until       time.Time // the end of ResendWindow; zero without an ID
@@ -73,14 +78,16 @@ func resendingOf(p *mqtt.Publish) (r resending) {
 	return r
 }
 
-// expired reports whether the cluster may have forgotten the message's ID, so that another attempt could take effect a second time.
+// expired reports whether the cluster may have forgotten the message's ID, so that another attempt
+// could take effect a second time.
 func (r *resending) expired() bool {
 	return r.unknown && !r.until.IsZero() && time.Now().After(r.until)
 }
 
-// misleads reports whether an earlier attempt may have taken effect although this one was refused. A failed condition rules that out while
-// the cluster remembers the message's ID, since the cluster would have recognized the repeat instead of checking the condition. Without a
-// remembered ID, the earlier attempt itself may have made the condition fail.
+// misleads reports whether an earlier attempt may have taken effect although this one was refused.
+// A failed condition rules that out while the cluster remembers the message's ID, since the cluster
+// would have recognized the repeat instead of checking the condition. Without a remembered ID, the
+// earlier attempt itself may have made the condition fail.
 func (r *resending) misleads(refused *RefusedError) bool {
 	return r.conditional && r.unknown && (refused.Failed == "" || !time.Now().Before(r.until))
 }
@@ -91,8 +98,8 @@ type Sender struct{ User, ClientID string }
 // senderProperty, with the value 1, makes the messages of a SUBSCRIBE name their senders.
 const senderProperty = "foxmq-sender"
 
-// takeSender moves the sender from the user properties to r.Sender. Trust it only if the SUBSCRIBE had senderProperty: otherwise the
-// publisher may have set these user properties itself.
+// takeSender moves the sender from the user properties to r.Sender. Trust it only if the SUBSCRIBE
+// had senderProperty: otherwise the publisher may have set these user properties itself.
 func (r *Received) takeSender() {
 	found := map[string]string{}
 	r.Forward = mqtt.CutUserProperties(r.Forward, func(name, value string) bool {

@@ -26,19 +26,21 @@ const (
 
 // Link describes how to connect and reconnect to a server.
 type Link struct {
-	// Dial opens a connection, possibly to one of several servers. An error that wraps net.ErrClosed means that the server is gone
-	// permanently.
+	// Dial opens a connection, possibly to one of several servers. An error that wraps
+	// net.ErrClosed means that the server is gone permanently.
 	Dial func(ctx context.Context) (net.Conn, error)
-	// Options apply to every connection. The Publisher or Subscriber sets the callbacks and the session options.
+	// Options apply to every connection. The Publisher or Subscriber sets the callbacks and the
+	// session options.
 	Options Options
-	// Retry, if not nil, is called when a connection has ended or could not be made, and decides whether to try again. It is not called for
-	// permanent errors. The parameter "reached" is true if an earlier connection succeeded.
+	// Retry, if not nil, is called when a connection has ended or could not be made, and decides
+	// whether to try again. It is not called for permanent errors. The parameter "reached" is true
+	// if an earlier connection succeeded.
 	Retry func(err error, reached bool) bool
 	Log   *slog.Logger // nil logs nothing
 }
 
-// run connects, and reconnects whenever the connection ends. It returns when ctx ends, after a permanent error, or when Retry returns
-// false. The function begin sets up each new connection.
+// run connects, and reconnects whenever the connection ends. It returns when ctx ends, after a
+// permanent error, or when Retry returns false. The function begin sets up each new connection.
 func (l *Link) run(ctx context.Context, o *Options, begin func(context.Context, *Client) error) error {
 	backoff := pace.Backoff{Min: shortestPause, Max: longestPause}
 	for reached := false; ; {
@@ -106,7 +108,8 @@ func (l *Link) connect(ctx context.Context, o *Options) (*Client, error) {
 	return c, err
 }
 
-// attempt calls try, which uses one connection, until it succeeds, ctx ends, or another attempt is not worthwhile.
+// attempt calls try, which uses one connection, until it succeeds, ctx ends, or another attempt is
+// not worthwhile.
 func (l *Link) attempt(ctx context.Context, try func() (reached bool, err error)) error {
 	backoff := pace.Backoff{Min: shortestPause, Max: longestPause}
 	for reached := false; ; {
@@ -131,9 +134,10 @@ func (c *Client) leave() {
 	c.Disconnect()
 }
 
-// isPermanent reports whether every further attempt to connect would fail in the same way. A client that was accepted earlier ("reached")
-// keeps trying after a refusal, since the operator may fix the cause. But it does not take its session back from another client, because
-// the two would then disconnect each other forever.
+// isPermanent reports whether every further attempt to connect would fail in the same way. A client
+// that was accepted earlier ("reached") keeps trying after a refusal, since the operator may fix
+// the cause. But it does not take its session back from another client, because the two would then
+// disconnect each other forever.
 func isPermanent(err error, reached bool) bool {
 	refused, isRefusal := errors.AsType[*RefusedError](err)
 	switch {
@@ -155,8 +159,8 @@ func isPermanent(err error, reached bool) bool {
 	return !reached
 }
 
-// Fetch connects, subscribes to a topic, and returns the payload of the first message on it. Other messages of a resumed session
-// stay unacknowledged.
+// Fetch connects, subscribes to a topic, and returns the payload of the first message on it. Other
+// messages of a resumed session stay unacknowledged.
 func Fetch(ctx context.Context, link Link, topic string) ([]byte, error) {
 	o, first := link.Options, make(chan []byte, 1)
 	o.ManualAck = true

@@ -25,7 +25,8 @@ func (o *output) init() {
 	o.finished = make(chan struct{})
 }
 
-// append calls f to encode a packet into the buffer, and reports whether it did. It waits while the buffer is full, until ctx ends.
+// append calls f to encode a packet into the buffer, and reports whether it did. It waits while the
+// buffer is full, until ctx ends.
 func (o *output) append(ctx context.Context, f func([]byte) []byte) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -48,15 +49,16 @@ func (o *output) wake() {
 	o.change.Broadcast()
 }
 
-// appendNow adds a packet even if the buffer is full. It is for acknowledgements and pings, which are small and must not block the reading
-// goroutine.
+// appendNow adds a packet even if the buffer is full. It is for acknowledgements and pings, which
+// are small and must not block the reading goroutine.
 func (o *output) appendNow(f func([]byte) []byte) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.add(f)
 }
 
-// add calls f to encode a packet into the buffer, unless the output is finished or closed. The caller holds mu.
+// add calls f to encode a packet into the buffer, unless the output is finished or closed. The
+// caller holds mu.
 func (o *output) add(f func([]byte) []byte) bool {
 	if o.closed || o.last {
 		return false
@@ -68,7 +70,8 @@ func (o *output) add(f func([]byte) []byte) bool {
 	return true
 }
 
-// finish makes the output refuse further packets. The channel o.finished is closed once the earlier packets are written.
+// finish makes the output refuse further packets. The channel o.finished is closed once the earlier
+// packets are written.
 func (o *output) finish() {
 	o.mu.Lock()
 	o.last = true

@@ -12,7 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Publish publishes and waits until the message is fully acknowledged. At QoS 0 it waits until the message is queued for writing.
+// Publish publishes and waits until the message is fully acknowledged. At QoS 0 it waits until the
+// message is queued for writing.
 func (c *Client) Publish(ctx context.Context, topic string, payload []byte, qos byte, retain bool) error {
 	answered := make(chan error, 1)
 	p := &mqtt.Publish{Topic: topic, Payload: payload, QoS: qos, Retain: retain}
@@ -27,14 +28,14 @@ func (c *Client) Publish(ctx context.Context, topic string, payload []byte, qos 
 	}
 }
 
-// PublishAsync publishes and returns when the message is queued for writing, which may block. The callback done, if not nil, is called when
-// the message is fully acknowledged, or at once at QoS 0.
+// PublishAsync publishes and returns when the message is queued for writing, which may block. The
+// callback done, if not nil, is called when the message is fully acknowledged, or at once at QoS 0.
 func (c *Client) PublishAsync(topic string, payload []byte, qos byte, done func(error)) error {
 	return c.Send(&mqtt.Publish{Topic: topic, Payload: payload, QoS: qos}, done)
 }
 
-// Send publishes a packet that the caller has filled in, except for its packet id. It blocks and calls done as PublishAsync does,
-// and does not keep the packet.
+// Send publishes a packet that the caller has filled in, except for its packet id. It blocks and
+// calls done as PublishAsync does, and does not keep the packet.
 func (c *Client) Send(p *mqtt.Publish, done func(error)) error {
 	var told func(Position, error)
 	if done != nil {
@@ -43,15 +44,18 @@ func (c *Client) Send(p *mqtt.Publish, done func(error)) error {
 	return c.Submit(context.Background(), p, told)
 }
 
-// Submit publishes a packet, and blocks until it is queued for writing or ctx ends. If Submit returns nil, the callback done is called
-// exactly once, with the message's stream position if the server reports it. The callback may be nil.
+// Submit publishes a packet, and blocks until it is queued for writing or ctx ends. If Submit
+// returns nil, the callback done is called exactly once, with the message's stream position if the
+// server reports it. The callback may be nil.
 //
-// On an in-process connection, the callback is called when the message is ordered or refused, even at QoS 0 and even after the connection
-// has ended. If no result ever comes, Abandon calls the callback. For a direct message ($to/<client id>) whose recipient does not exist,
-// the callback gets errNoRecipient and the position.
+// On an in-process connection, the callback is called when the message is ordered or refused, even
+// at QoS 0 and even after the connection has ended. If no result ever comes, Abandon calls the
+// callback. For a direct message ($to/<client id>) whose recipient does not exist, the callback
+// gets errNoRecipient and the position.
 func (c *Client) Submit(ctx context.Context, p *mqtt.Publish, done func(Position, error)) error {
 	if most := c.connack.MaximumPacketSize; most > 0 && p.Size(c.options.Version) > int(most) {
-		return &RefusedError{Packet: mqtt.TypePublish, Code: mqtt.PacketTooLarge} // the server would close the connection
+		// The server would close the connection.
+		return &RefusedError{Packet: mqtt.TypePublish, Code: mqtt.PacketTooLarge}
 	}
 	if p.QoS > 0 {
 		select {
@@ -65,7 +69,8 @@ func (c *Client) Submit(ctx context.Context, p *mqtt.Publish, done func(Position
 	return c.submit(ctx, p, false, done)
 }
 
-// submit sends a publish that has its packet id. If "held" is true, the server already has the message, and only PUBREL is sent.
+// submit sends a publish that has its packet id. If "held" is true, the server already has the
+// message, and only PUBREL is sent.
 func (c *Client) submit(ctx context.Context, p *mqtt.Publish, held bool, done func(Position, error)) error {
 	qos, id := p.QoS, p.PacketID // copied, because the caller may reuse p as soon as done is called
 	entered := false
@@ -93,7 +98,8 @@ func (c *Client) submit(ctx context.Context, p *mqtt.Publish, held bool, done fu
 	return nil
 }
 
-// enter registers the callback of a publish that is about to be written. It returns false if the connection has ended.
+// enter registers the callback of a publish that is about to be written. It returns false if the
+// connection has ended.
 func (c *Client) enter(p *mqtt.Publish, held bool, done func(Position, error)) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -145,7 +151,8 @@ func (c *Client) acknowledged(t mqtt.Type, ack *mqtt.Ack) error {
 	return nil
 }
 
-// free makes a packet id available again. It drops an id from an earlier connection that is above this connection's in-flight limit.
+// free makes a packet id available again. It drops an id from an earlier connection that is above
+// this connection's in-flight limit.
 func (c *Client) free(id uint16) {
 	if int(id) <= cap(c.ids) {
 		c.ids <- id
@@ -184,7 +191,8 @@ func (c *Client) Flush(ctx context.Context) error {
 	}
 }
 
-// noteAck calls OnUnmatched if a PUBACK or PUBREC has the code "no matching subscribers", and saves its properties for the position.
+// noteAck calls OnUnmatched if a PUBACK or PUBREC has the code "no matching subscribers", and saves
+// its properties for the position.
 func (c *Client) noteAck(ack *mqtt.Ack) {
 	if ack.Code == mqtt.NoMatchingSubscribers && c.options.OnUnmatched != nil {
 		c.options.OnUnmatched()
@@ -199,13 +207,15 @@ func (c *Client) noteAck(ack *mqtt.Ack) {
 	}
 }
 
-// resultConn is an in-process connection that reports the result of each PUBLISH, in the order in which the packets were written.
+// resultConn is an in-process connection that reports the result of each PUBLISH, in the order in
+// which the packets were written.
 type resultConn interface {
 	OnOrdered(func(code mqtt.ReasonCode, index uint64, number uint32, at time.Time))
 	OnExplained(func(reason string, properties mqtt.UserProperties))
 }
 
-// errNoRecipient is returned, together with a position, for a direct message whose recipient does not exist.
+// errNoRecipient is returned, together with a position, for a direct message whose recipient does
+// not exist.
 var errNoRecipient = errors.New("the recipient is not connected and has no session")
 
 // results holds the callbacks of the publishes on a resultConn that have no result yet.
@@ -214,7 +224,9 @@ type results struct {
 
 	mu    sync.Mutex
 	queue container.FIFO[func(Position, error)] // guarded by mu
-	why   mqtt.Ack                              // the reason string and user properties for the next result; guarded by mu
+
+	// The reason string and user properties for the next result; guarded by mu.
+	why mqtt.Ack
 }
 
 func (o *results) explain(reason string, properties mqtt.UserProperties) {
@@ -252,7 +264,8 @@ func (o *results) next(code mqtt.ReasonCode, index uint64, number uint32, at tim
 	}
 }
 
-// Abandon fails the publishes of an in-process connection that have no result yet with ErrClosed. Call it after the connection has ended.
+// Abandon fails the publishes of an in-process connection that have no result yet with ErrClosed.
+// Call it after the connection has ended.
 func (c *Client) Abandon() {
 	if c.results == nil {
 		return

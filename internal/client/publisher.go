@@ -13,12 +13,14 @@ import (
 // ErrUncertain is the result of a publish that was sent, but may or may not have been ordered.
 var ErrUncertain = errors.New("the connection ended before the message was acknowledged")
 
-// maxTries limits how often a message is sent. If this many connections end while it is in flight, the message may be the cause.
+// maxTries limits how often a message is sent. If this many connections end while it is in flight,
+// the message may be the cause.
 const maxTries = 10
 
-// Publisher publishes messages and reconnects as needed. After a lost connection it resends an unacknowledged message if the message is at
-// QoS 1, or at QoS 2 in a persistent session, or if the server reported that it did not accept the message. Other unacknowledged messages
-// fail with ErrUncertain.
+// Publisher publishes messages and reconnects as needed. After a lost connection it resends an
+// unacknowledged message if the message is at QoS 1, or at QoS 2 in a persistent session, or if
+// the server reported that it did not accept the message. Other unacknowledged messages fail
+// with ErrUncertain.
 type Publisher struct {
 	persistent bool
 	cancel     context.CancelFunc
@@ -73,8 +75,9 @@ func NewPublisher(link Link) *Publisher {
 	return p
 }
 
-// Send waits for a connection and for a free packet id, and returns when the message is queued for writing. Messages go out in the order of
-// the calls. The payload is copied; other data that the packet refers to must not change.
+// Send waits for a connection and for a free packet id, and returns when the message is queued for
+// writing. Messages go out in the order of the calls. The payload is copied; other data that the
+// packet refers to must not change.
 func (p *Publisher) Send(ctx context.Context, packet mqtt.Publish) (*Sent, error) {
 	if !pace.Send(ctx, p.sending, struct{}{}) {
 		return nil, ctx.Err()
@@ -97,8 +100,8 @@ func (p *Publisher) Send(ctx context.Context, packet mqtt.Publish) (*Sent, error
 	}
 }
 
-// Flush waits until all messages so far have their results, and the server has read those at QoS 0. It keeps waiting across
-// reconnects.
+// Flush waits until all messages so far have their results, and the server has read those at QoS 0.
+// It keeps waiting across reconnects.
 func (p *Publisher) Flush(ctx context.Context) error {
 	for {
 		c, err := p.connection(ctx)
@@ -128,11 +131,12 @@ func (p *Publisher) Close() {
 // Done returns a channel that is closed when the message has its result.
 func (s *Sent) Done() <-chan struct{} { return s.done }
 
-// NoRecipient reports whether the message was sent to $to/<client id>, and its result says that no such client exists. Only an in-process
-// connection reports this.
+// NoRecipient reports whether the message was sent to $to/<client id>, and its result says that no
+// such client exists. Only an in-process connection reports this.
 func (s *Sent) NoRecipient() bool { return pace.Closed(s.done) && s.absent }
 
-// Wait waits for the result: the message's position, or a *RefusedError or ErrUncertain. If ctx ends first, it returns its error.
+// Wait waits for the result: the message's position, or a *RefusedError or ErrUncertain. If ctx
+// ends first, it returns its error.
 func (s *Sent) Wait(ctx context.Context) (Position, error) {
 	pace.Await(ctx, s.done)
 	if !pace.Closed(s.done) {
@@ -159,8 +163,9 @@ func (p *Publisher) connection(ctx context.Context) (*Client, error) {
 	}
 }
 
-// begin sets up a new connection, and resends the previous connection's unfinished messages before any new ones. The server has by now
-// ended all earlier connections with this client id, so a message from them that is not ordered yet never will be.
+// begin sets up a new connection, and resends the previous connection's unfinished messages before
+// any new ones. The server has by now ended all earlier connections with this client id, so a
+// message from them that is not ordered yet never will be.
 func (p *Publisher) begin(ctx context.Context, c *Client) error {
 	if p.last != nil {
 		p.last.Abandon()
@@ -236,7 +241,8 @@ func (s *Sent) submit(ctx context.Context, c *Client) (err error) {
 	return err
 }
 
-// ended handles the result of one attempt to send the message: it schedules another attempt or completes the message.
+// ended handles the result of one attempt to send the message: it schedules another attempt or
+// completes the message.
 func (s *Sent) ended(position Position, err error) {
 	var refused *RefusedError
 	untaken := errors.As(err, &refused) && (refused.Code == mqtt.SessionTakenOver || refused.Code == mqtt.ServerUnavailable)
@@ -255,7 +261,8 @@ func (s *Sent) ended(position Position, err error) {
 	}
 }
 
-// keepForResend stores a message for the next connection. It returns false if the Publisher has ended.
+// keepForResend stores a message for the next connection. It returns false if the Publisher
+// has ended.
 func (p *Publisher) keepForResend(s *Sent) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -272,8 +279,9 @@ func (s *Sent) finish(position Position, err error) {
 	close(s.done)
 }
 
-// reserve keeps new publishes from using the packet ids of unfinished messages at QoS 2. If the server has kept the session, such
-// a message must be resent with the same id [MQTT-4.4.0-1], or it could arrive twice.
+// reserve keeps new publishes from using the packet ids of unfinished messages at QoS 2. If the
+// server has kept the session, such a message must be resent with the same id [MQTT-4.4.0-1], or it
+// could arrive twice.
 func (c *Client) reserve(lost []*Sent) {
 	used := map[uint16]bool{}
 	for _, s := range lost {
@@ -288,8 +296,9 @@ func (c *Client) reserve(lost []*Sent) {
 	}
 }
 
-// resume resends an unfinished message at QoS 2, or only its PUBREL. It returns ErrUncertain if the session is gone, or if the new
-// connection cannot use the message's packet id: a connection uses only the ids up to its in-flight limit.
+// resume resends an unfinished message at QoS 2, or only its PUBREL. It returns ErrUncertain if the
+// session is gone, or if the new connection cannot use the message's packet id: a connection uses
+// only the ids up to its in-flight limit.
 func (c *Client) resume(ctx context.Context, s *Sent) error {
 	if !c.connack.SessionPresent || int(s.packet.PacketID) > cap(c.ids) {
 		return ErrUncertain

@@ -11,18 +11,21 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// ErrFilterTaken is returned by Publisher.Subscribe if one of the publisher's subscriptions already has the filter.
+// ErrFilterTaken is returned by Publisher.Subscribe if one of the publisher's subscriptions already
+// has the filter.
 var ErrFilterTaken = errors.New("the client already has a NoLocal subscription to this filter")
 
-// maxLocal and maxLocalBytes limit the queue of a subscription on a Publisher's connection, in messages and in bytes.
+// maxLocal and maxLocalBytes limit the queue of a subscription on a Publisher's connection, in
+// messages and in bytes.
 const (
 	maxLocal      = 1 << 16
 	maxLocalBytes = 32 << 20
 )
 
-// locals holds the subscriptions on a Publisher's connection. They exist for MQTT's No Local option, which only works if one connection
-// both publishes and subscribes. A slow receiver must not block the connection and delay the publisher's acknowledgements, so messages are
-// dropped when a subscription's queue is full, and the next message has Gap set.
+// locals holds the subscriptions on a Publisher's connection. They exist for MQTT's No Local
+// option, which only works if one connection both publishes and subscribes. A slow receiver must
+// not block the connection and delay the publisher's acknowledgements, so messages are dropped when
+// a subscription's queue is full, and the next message has Gap set.
 type locals struct {
 	lock chan struct{} // capacity 1: held while subscribing or unsubscribing
 
@@ -31,7 +34,8 @@ type locals struct {
 	last uint32                 // the identifier that was given out last; guarded by mu
 }
 
-// Subscribe subscribes on the publisher's own connection, and returns when the server has granted the subscription.
+// Subscribe subscribes on the publisher's own connection, and returns when the server has granted
+// the subscription.
 func (p *Publisher) Subscribe(ctx context.Context, feed Feed) (*Subscriber, error) {
 	l := &p.locals
 	if !pace.Send(ctx, l.lock, struct{}{}) {
@@ -45,7 +49,9 @@ func (p *Publisher) Subscribe(ctx context.Context, feed Feed) (*Subscriber, erro
 	s.cancel = sync.OnceFunc(func() { p.unsubscribe(s) })
 	for {
 		c, err := p.connection(ctx)
-		if err == nil && !s.wasGranted() { // otherwise locals.renew has already subscribed, when the connection was made
+
+		// Otherwise locals.renew has already subscribed, when the connection was made.
+		if err == nil && !s.wasGranted() {
 			err = s.subscribe(ctx, c)
 		}
 		switch {

@@ -144,7 +144,8 @@ func TestMessagesArriveInOrderWithTheirPlaces(t *testing.T) {
 	}
 }
 
-// TestPublishesSurviveARestart: whatever is under way at QoS 1 arrives, and what was told to be ordered arrives once at any QoS.
+// TestPublishesSurviveARestart: whatever is under way at QoS 1 arrives, and what was told to be
+// ordered arrives once at any QoS.
 func TestPublishesSurviveARestart(t *testing.T) {
 	n := lone.Start(t)
 	for _, link := range []client.Link{inside(n, "pub"), overTCP(n, "pub")} {

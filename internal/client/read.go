@@ -93,7 +93,8 @@ func (c *Client) deliver(p *mqtt.Publish) {
 	}
 }
 
-// Ack acknowledges a message, by its packet id and its QoS. It does nothing when the connection is over.
+// Ack acknowledges a message, by its packet id and its QoS. It does nothing when the connection
+// is over.
 func (c *Client) Ack(packetID uint16, qos byte) {
 	switch qos {
 	case 1:
@@ -119,7 +120,8 @@ type liveness struct {
 	answers uint64        // the number of PINGRESPs; owned by the reading goroutine
 }
 
-// interval returns the keep-alive interval: the server's if the CONNACK has one, or else the client's. 0 means none.
+// interval returns the keep-alive interval: the server's if the CONNACK has one, or else the
+// client's. 0 means none.
 func (c *Client) interval() time.Duration {
 	seconds := c.options.KeepAlive
 	if c.connack.HasServerKeepAlive {
@@ -128,7 +130,8 @@ func (c *Client) interval() time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
-// keepAlive sends a PINGREQ twice per interval, and ends the connection when nothing has arrived for one and a half intervals.
+// keepAlive sends a PINGREQ twice per interval, and ends the connection when nothing has arrived
+// for one and a half intervals.
 func (c *Client) keepAlive(interval time.Duration) {
 	ticks := time.Tick(interval / 2)
 	for heard, silent := uint64(0), 0; ; {

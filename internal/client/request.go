@@ -10,15 +10,16 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// Requests other than PUBLISH use these fixed packet ids. Publishes use the ids from 1 to Options.Inflight.
+// Requests other than PUBLISH use these fixed packet ids. Publishes use the ids from 1
+// to Options.Inflight.
 const (
 	subscribeID   = 0xFFF0
 	unsubscribeID = 0xFFF1
 	pingID        = 0xFFF2 // PINGREQ has no packet id; this is its key in inflight
 )
 
-// Subscribe subscribes to one filter at a QoS and waits for the SUBACK. Only one subscription request may be in progress at a
-// time.
+// Subscribe subscribes to one filter at a QoS and waits for the SUBACK. Only one subscription
+// request may be in progress at a time.
 func (c *Client) Subscribe(ctx context.Context, filter string, qos byte) error {
 	return c.SubscribeWith(ctx, mqtt.Subscription{Filter: filter, QoS: qos})
 }
@@ -28,8 +29,8 @@ func (c *Client) SubscribeWith(ctx context.Context, s mqtt.Subscription) error {
 	return c.SubscribeTo(ctx, &mqtt.Subscribe{Subscriptions: []mqtt.Subscription{s}})
 }
 
-// SubscribeTo sets the packet's id, sends it and waits for the SUBACK. If a filter is refused, it returns the reason; the other
-// filters may have been granted.
+// SubscribeTo sets the packet's id, sends it and waits for the SUBACK. If a filter is refused, it
+// returns the reason; the other filters may have been granted.
 func (c *Client) SubscribeTo(ctx context.Context, p *mqtt.Subscribe) error {
 	p.PacketID = subscribeID
 	answer, err := c.request(ctx, subscribeID, p)
@@ -46,7 +47,8 @@ func (c *Client) SubscribeTo(ctx context.Context, p *mqtt.Subscribe) error {
 	return nil
 }
 
-// Unsubscribe ends a subscription and waits for the UNSUBACK. Only one call may be in progress at a time.
+// Unsubscribe ends a subscription and waits for the UNSUBACK. Only one call may be in progress at
+// a time.
 func (c *Client) Unsubscribe(ctx context.Context, filter string) error {
 	_, err := c.request(ctx, unsubscribeID, &mqtt.Unsubscribe{PacketID: unsubscribeID, Filters: []string{filter}})
 	return err
@@ -92,7 +94,9 @@ func (c *Client) request(ctx context.Context, id uint16, p mqtt.Packet) (mqtt.Pa
 func (c *Client) answered(id uint16, answer mqtt.Packet) error {
 	c.mu.Lock()
 	p := c.inflight[id]
-	if p != nil && p.ping > c.liveness.answers { // the PINGRESP is for an earlier PINGREQ, such as one for the keep alive
+
+	// The PINGRESP is for an earlier PINGREQ, such as one for the keep alive.
+	if p != nil && p.ping > c.liveness.answers {
 		c.mu.Unlock()
 		return nil
 	}
@@ -105,7 +109,8 @@ func (c *Client) answered(id uint16, answer mqtt.Packet) error {
 	return nil
 }
 
-// refusal returns the error for a reason code. It keeps the reason string if the code is vague, or the string is about an instruction.
+// refusal returns the error for a reason code. It keeps the reason string if the code is vague, or
+// the string is about an instruction.
 func refusal(packet mqtt.Type, code mqtt.ReasonCode, text string, properties mqtt.UserProperties) *RefusedError {
 	e := &RefusedError{Packet: packet, Code: code}
 	vague := code == mqtt.ImplementationSpecificError || code == mqtt.UnspecifiedError || code == mqtt.TopicFilterInvalid

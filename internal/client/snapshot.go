@@ -15,8 +15,8 @@ import (
 // maxIdle is how many connections a Reader keeps for later reads.
 const maxIdle = 8
 
-// Reader reads retained messages linearizably: a read sees every write that was acknowledged before it began, on any node. Concurrent reads
-// use separate connections.
+// Reader reads retained messages linearizably: a read sees every write that was acknowledged before
+// it began, on any node. Concurrent reads use separate connections.
 type Reader struct {
 	Link func() Link // called for each read; concurrent reads need different client ids
 
@@ -30,12 +30,17 @@ type reading struct {
 	conn     *Client
 	complete chan struct{} // capacity 1: the server has sent all retained messages
 
-	mu    sync.Mutex
-	id    uint32               // the subscription identifier, which tells this read's messages from those of earlier reads; guarded by mu
+	mu sync.Mutex
+
+	// The subscription identifier, which tells this read's messages from those of earlier reads;
+	// guarded by mu.
+	id uint32
+
 	found map[string]*Received // by topic; nil outside a read; guarded by mu
 }
 
-// CheckReadable refuses a filter whose subscription would take messages or a claim away from others.
+// CheckReadable refuses a filter whose subscription would take messages or a claim away
+// from others.
 func CheckReadable(filter string) error {
 	if group, _, ok := topic.Parse(filter); !ok || group != "" || topic.IsQueue(filter) || strings.HasPrefix(filter, topic.ClaimPrefix) {
 		return fmt.Errorf("%.100q: want a topic filter, and no shared subscription, queue or claim", filter)
@@ -43,7 +48,8 @@ func CheckReadable(filter string) error {
 	return nil
 }
 
-// Read returns the retained messages that match a filter, sorted by topic, with their positions and senders. They need no Ack.
+// Read returns the retained messages that match a filter, sorted by topic, with their positions and
+// senders. They need no Ack.
 func (r *Reader) Read(ctx context.Context, filter string, qos byte) (found []*Received, err error) {
 	if err := CheckReadable(filter); err != nil {
 		return nil, err
@@ -100,7 +106,8 @@ func (r *Reader) Close() {
 	}
 }
 
-// read subscribes, collects retained messages until the server marks their end with a message on topic.Snapshot, and unsubscribes.
+// read subscribes, collects retained messages until the server marks their end with a message on
+// topic.Snapshot, and unsubscribes.
 func (c *reading) read(ctx context.Context, filter string, qos byte) ([]*Received, error) {
 	const maxID = 1<<28 - 1
 	found := map[string]*Received{}

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// window is a Subscriber's Receive Maximum. Also, a message at QoS 0 pauses reading while this many messages are queued.
+	// window is a Subscriber's Receive Maximum. Also, a message at QoS 0 pauses reading while this
+	// many messages are queued.
 	window = 1024
 	// maxWaiting is how many bytes may be queued in a Subscriber before reading pauses.
 	maxWaiting = 16 << 20
@@ -23,16 +24,16 @@ const (
 // Feed describes the filters and options of a Subscriber's subscription.
 type Feed struct {
 	Filters []mqtt.Subscription
-	// ID is the subscription identifier; 0 means none. In a persistent session, a message without this identifier matched a filter that the
-	// session had earlier, and is dropped.
+	// ID is the subscription identifier; 0 means none. In a persistent session, a message without
+	// this identifier matched a filter that the session had earlier, and is dropped.
 	ID uint32
-	// Positions asks for each message's stream position, in the user properties foxmq-index and foxmq-time. If the server does not support
-	// that, messages come without these properties.
+	// Positions asks for each message's stream position, in the user properties foxmq-index and
+	// foxmq-time. If the server does not support that, messages come without these properties.
 	Positions bool
 	// Senders asks for Received.Sender.
 	Senders bool
-	// From is where in the history to begin, as a value of the user property foxmq-from. It implies Positions. If it is empty, only new
-	// messages are received.
+	// From is where in the history to begin, as a value of the user property foxmq-from. It implies
+	// Positions. If it is empty, only new messages are received.
 	From string
 	// Properties are further user properties of the SUBSCRIBE.
 	Properties mqtt.UserProperties
@@ -40,12 +41,14 @@ type Feed struct {
 	Unsubscribe []string
 	// Fresh starts a persistent session anew, instead of resuming the one that the server has.
 	Fresh bool
-	// Election, if not nil, elects one of several Subscribers to use the session; the others wait until its connection ends.
+	// Election, if not nil, elects one of several Subscribers to use the session; the others wait
+	// until its connection ends.
 	Election *Election
 }
 
-// Subscriber receives messages and reconnects as needed. With a persistent session it misses no message. With a session that ends with its
-// connection, it sets Received.Gap where messages may be missing.
+// Subscriber receives messages and reconnects as needed. With a persistent session it misses no
+// message. With a session that ends with its connection, it sets Received.Gap where messages may
+// be missing.
 type Subscriber struct {
 	link       Link
 	feed       Feed
@@ -66,10 +69,15 @@ type Subscriber struct {
 	next    bookmark    // with Feed.From: the position after the queued messages; guarded by mu
 	current *Client     // the latest connection; guarded by mu
 
-	// For a persistent session: messages that have arrived, but that the server may resend after a reconnect. Guarded by mu.
-	open  map[uint16]*Received // not acknowledged yet, by packet id
-	acked [2 * window]uint64   // ring buffer of the fingerprints of the latest acknowledged messages; 0 marks an unused element
-	acks  int                  // the number of acknowledgements so far
+	// For a persistent session: messages that have arrived, but that the server may resend after a
+	// reconnect. Guarded by mu.
+	open map[uint16]*Received // not acknowledged yet, by packet id
+
+	// Ring buffer of the fingerprints of the latest acknowledged messages; 0 marks an
+	// unused element.
+	acked [2 * window]uint64
+
+	acks int // the number of acknowledgements so far
 }
 
 // Received is a message that a Subscriber has received. The caller of Next owns it.
@@ -100,7 +108,8 @@ func NewSubscriber(link Link, feed Feed) *Subscriber {
 	return s
 }
 
-// run keeps the Subscriber connected. With an Election, it connects only after winning the election.
+// run keeps the Subscriber connected. With an Election, it connects only after winning
+// the election.
 func (s *Subscriber) run(ctx context.Context, o *Options) error {
 	election := s.feed.Election
 	if election == nil {
@@ -168,10 +177,12 @@ func (s *Subscriber) wasGranted() bool {
 	return s.granted
 }
 
-// Ready returns a channel that is closed when the first SUBSCRIBE has been granted, or when another client has won Feed.Election.
+// Ready returns a channel that is closed when the first SUBSCRIBE has been granted, or when another
+// client has won Feed.Election.
 func (s *Subscriber) Ready() <-chan struct{} { return s.ready }
 
-// Done returns a channel that is closed when the Subscriber has ended: by Close, or for a reason that Err returns.
+// Done returns a channel that is closed when the Subscriber has ended: by Close, or for a reason
+// that Err returns.
 func (s *Subscriber) Done() <-chan struct{} { return s.over }
 
 // Err returns why the Subscriber has ended, nil if it has not.
@@ -214,7 +225,8 @@ func (s *Subscriber) TryNext() *Received {
 	return r
 }
 
-// Next waits for the next message. When the Subscriber has ended and its queue is empty, Next returns the error that ended it.
+// Next waits for the next message. When the Subscriber has ended and its queue is empty, Next
+// returns the error that ended it.
 func (s *Subscriber) Next(ctx context.Context) (*Received, error) {
 	for {
 		if r := s.TryNext(); r != nil {
@@ -233,8 +245,9 @@ func (s *Subscriber) Next(ctx context.Context) (*Received, error) {
 	}
 }
 
-// enqueue queues a message. It blocks the reading goroutine while the queue is full. Messages at QoS 1 and 2 block only on the byte limit:
-// the Receive Maximum limits their number, and blocking would delay any answer that the server sent after them.
+// enqueue queues a message. It blocks the reading goroutine while the queue is full. Messages at
+// QoS 1 and 2 block only on the byte limit: the Receive Maximum limits their number, and blocking
+// would delay any answer that the server sent after them.
 func (s *Subscriber) enqueue(ctx context.Context, c *Client, p *mqtt.Publish) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -282,8 +295,9 @@ func (s *Subscriber) push(r *Received) {
 	s.arrived.Raise()
 }
 
-// adopt makes c the current connection. It is called, with mu held, before any packet from c is handled. In a persistent session it drops
-// the queued messages, since the server resends all unacknowledged messages on the new connection.
+// adopt makes c the current connection. It is called, with mu held, before any packet from c is
+// handled. In a persistent session it drops the queued messages, since the server resends all
+// unacknowledged messages on the new connection.
 func (s *Subscriber) adopt(c *Client) {
 	if s.current == c {
 		return
@@ -296,8 +310,9 @@ func (s *Subscriber) adopt(c *Client) {
 	maps.DeleteFunc(s.open, func(_ uint16, r *Received) bool { return !r.taken })
 }
 
-// skipsKnown reports whether a message in a persistent session must not be queued: it comes from a filter that the session had
-// earlier, or it was already delivered on an earlier connection. It acknowledges the message if necessary. The caller holds mu.
+// skipsKnown reports whether a message in a persistent session must not be queued: it comes from a
+// filter that the session had earlier, or it was already delivered on an earlier connection. It
+// acknowledges the message if necessary. The caller holds mu.
 func (s *Subscriber) skipsKnown(c *Client, p *mqtt.Publish) bool {
 	if s.feed.ID != 0 && !slices.Contains(p.SubscriptionIDs, s.feed.ID) {
 		c.Ack(p.PacketID, p.QoS)
@@ -314,20 +329,23 @@ func (s *Subscriber) skipsKnown(c *Client, p *mqtt.Publish) bool {
 	return false
 }
 
-// fingerprint identifies a message that is resent. Its packet id alone does not: another client may have used the session unnoticed.
+// fingerprint identifies a message that is resent. Its packet id alone does not: another client may
+// have used the session unnoticed.
 func fingerprint(p *mqtt.Publish) uint64 {
 	f, _ := mqtt.ParseForward(p.Forward)
 	sum := crc32.ChecksumIEEE([]byte(TakePosition(&f).String() + " " + p.Topic))
 	return uint64(p.PacketID)<<32 | uint64(crc32.Update(sum, crc32.IEEETable, p.Payload))
 }
 
-// standBy is called when another client gets the session. That one uses up packet ids, so old ones may come back with other messages.
+// standBy is called when another client gets the session. That one uses up packet ids, so old ones
+// may come back with other messages.
 func (s *Subscriber) standBy() {
 	s.reset()
 	s.markReady()
 }
 
-// reset forgets all messages after another client has used the session, since it is unknown which of them that client has processed.
+// reset forgets all messages after another client has used the session, since it is unknown which
+// of them that client has processed.
 func (s *Subscriber) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -342,7 +360,8 @@ func (s *Subscriber) dropQueue() {
 	s.queue, s.bytes = nil, 0
 }
 
-// StillOwned reports whether this client should still process the message. It is false once another client has taken the session.
+// StillOwned reports whether this client should still process the message. It is false once another
+// client has taken the session.
 func (r *Received) StillOwned() bool {
 	s := r.subscriber
 	s.mu.Lock()
@@ -350,10 +369,12 @@ func (r *Received) StillOwned() bool {
 	return !s.persistent || r.QoS == 0 || s.open[r.PacketID] == r
 }
 
-// Ack acknowledges the message. Until Ack is called, the server resends the message on each new connection of a persistent session.
+// Ack acknowledges the message. Until Ack is called, the server resends the message on each new
+// connection of a persistent session.
 func (r *Received) Ack() { r.answer(mqtt.Success) }
 
-// Refuse acknowledges a message at QoS 1 with a failure code. A message from a work queue ($queue/...) then returns to that queue.
+// Refuse acknowledges a message at QoS 1 with a failure code. A message from a work queue
+// ($queue/...) then returns to that queue.
 func (r *Received) Refuse() { r.answer(mqtt.UnspecifiedError) }
 
 func (r *Received) answer(code mqtt.ReasonCode) {

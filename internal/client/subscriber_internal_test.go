@@ -6,7 +6,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// TestWhatAnEndedConnectionHasReadChangesNothing: its goroutine may still deliver when the next connection does so, too.
+// TestWhatAnEndedConnectionHasReadChangesNothing: its goroutine may still deliver when the next
+// connection does so, too.
 func TestWhatAnEndedConnectionHasReadChangesNothing(t *testing.T) {
 	s := &Subscriber{persistent: true, arrived: make(chan struct{}, 1), room: make(chan struct{}, 1), open: map[uint16]*Received{}}
 	first, second := &Client{}, &Client{}
@@ -41,7 +42,8 @@ func TestAnOldPacketIDHidesNoNewMessage(t *testing.T) {
 	}
 }
 
-// handle passes a message through the Subscriber on a new connection that sends nothing. It returns nil if the message is skipped.
+// handle passes a message through the Subscriber on a new connection that sends nothing. It returns
+// nil if the message is skipped.
 func handle(t *testing.T, s *Subscriber, p *mqtt.Publish) *Received {
 	c := &Client{err: ErrClosed}
 	s.adopt(c)

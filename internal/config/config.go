@@ -1,4 +1,5 @@
-// Package config reads settings from flags, environment variables and foxmq.toml, in that order of precedence.
+// Package config reads settings from flags, environment variables and foxmq.toml, in that order
+// of precedence.
 //
 // A setting is a struct field with a tag such as `flag:"max-inflight"`. Further tags describe it:
 //
@@ -12,7 +13,8 @@
 //	live     the setting can change while the node runs; the value says whether a change affects "all" connections or "new" ones
 //	help     the flag's help text
 //
-// The zero value of a field means its default. To get the value 0 where the default is not 0, a program sets the field to Off.
+// The zero value of a field means its default. To get the value 0 where the default is not 0, a
+// program sets the field to Off.
 package config
 
 import (
@@ -37,14 +39,16 @@ const (
 	PermissionsFile = "permissions.toml"
 )
 
-// SourcesKey is the key of the tables in SettingsFile that describe user sources. This package skips them; users/sources reads them.
+// SourcesKey is the key of the tables in SettingsFile that describe user sources. This package
+// skips them; users/sources reads them.
 const SourcesKey = "source"
 
-// Off is stored in place of the number, size or time 0 in a field whose default is not 0, because a zero field selects the default.
+// Off is stored in place of the number, size or time 0 in a field whose default is not 0, because a
+// zero field selects the default.
 const Off = -1
 
-// Bind sets all settings of a struct to their defaults; the argument into is a pointer to that struct. Bind adds a flag for each named
-// setting, or for all settings if no names are given.
+// Bind sets all settings of a struct to their defaults; the argument into is a pointer to that
+// struct. Bind adds a flag for each named setting, or for all settings if no names are given.
 func Bind(flags *pflag.FlagSet, into any, names ...string) {
 	flags.SortFlags = false
 	for _, f := range fields(into) {
@@ -59,7 +63,8 @@ func Bind(flags *pflag.FlagSet, into any, names ...string) {
 	}
 }
 
-// Resolve replaces each zero setting by its default, and Off by 0. An error names the field whose value is invalid.
+// Resolve replaces each zero setting by its default, and Off by 0. An error names the field whose
+// value is invalid.
 func Resolve(settings any) error {
 	for _, f := range fields(settings) {
 		if f.value.IsZero() {
@@ -97,8 +102,8 @@ type Live struct {
 	Help            string `json:"help"`
 }
 
-// ListLive returns the live settings by name. Both arguments point to structs that Resolve has completed: the first has the current values,
-// and the second the values at the node's start.
+// ListLive returns the live settings by name. Both arguments point to structs that Resolve has
+// completed: the first has the current values, and the second the values at the node's start.
 func ListLive(settings, started any) map[string]Live {
 	all, before := map[string]Live{}, fields(started)
 	for i, f := range fields(settings) {
@@ -109,8 +114,8 @@ func ListLive(settings, started any) map[string]Live {
 	return all
 }
 
-// ChangeLive changes live settings in a struct that Resolve has completed. It returns an error for every setting that it cannot change.
-// Errors never quote a value, which may be a secret.
+// ChangeLive changes live settings in a struct that Resolve has completed. It returns an error for
+// every setting that it cannot change. Errors never quote a value, which may be a secret.
 func ChangeLive(settings any, values map[string]string) error {
 	var errs []error
 	all := fields(settings)

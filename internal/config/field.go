@@ -27,7 +27,8 @@ func (f *field) Set(s string) error {
 	return nil
 }
 
-// reset sets the field to s, which is the text of a struct tag such as "default". An empty text means the zero value.
+// reset sets the field to s, which is the text of a struct tag such as "default". An empty text
+// means the zero value.
 func (f *field) reset(s string) {
 	f.value.SetZero()
 	if s == "" {
@@ -93,7 +94,8 @@ func (f *field) Type() string {
 	return "text"
 }
 
-// hasOff reports whether the field is a number whose default is not 0. A zero field selects the default, so a user's 0 is stored as Off.
+// hasOff reports whether the field is a number whose default is not 0. A zero field selects the
+// default, so a user's 0 is stored as Off.
 func (f *field) hasOff() bool {
 	def := f.tag.Get("default")
 	return f.value.CanInt() && def != "" && def != "0"

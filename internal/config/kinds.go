@@ -14,7 +14,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// kinds has the parser for each value of a setting's struct tag "is". Kinds without a parser, such as "file", accept any text.
+// kinds has the parser for each value of a setting's struct tag "is". Kinds without a parser, such
+// as "file", accept any text.
 var kinds = map[string]func(string) (any, error){
 	"host:port": parseAddr,
 	"name":      parseName,
@@ -46,7 +47,8 @@ func parseName(s string) (any, error) {
 	return s, nil
 }
 
-// ValidReference reports whether a text can be a Server Reference (MQTT 5, section 4.11): a list of servers separated by spaces.
+// ValidReference reports whether a text can be a Server Reference (MQTT 5, section 4.11): a list of
+// servers separated by spaces.
 func ValidReference(s string) bool {
 	return s != "" && len(s) <= 1024 && !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' })
 }
@@ -85,7 +87,8 @@ func ParseNetwork(s string) (netip.Prefix, error) {
 	return p.Masked(), nil
 }
 
-// parseOrigin reads a web origin [RFC 6454, section 6.2]: only a scheme, a host and an optional port.
+// parseOrigin reads a web origin [RFC 6454, section 6.2]: only a scheme, a host and an
+// optional port.
 func parseOrigin(s string) (string, error) {
 	if u, err := url.Parse(s); err != nil || u.Scheme == "" || u.Host == "" || s != u.Scheme+"://"+u.Host {
 		return "", fmt.Errorf("%q is not an origin such as https://example.org", s)
@@ -93,7 +96,8 @@ func parseOrigin(s string) (string, error) {
 	return s, nil
 }
 
-// ParseRetention reads a retention limit: a time, a size, or both separated by a comma. A part that is not given is 0.
+// ParseRetention reads a retention limit: a time, a size, or both separated by a comma. A part that
+// is not given is 0.
 func ParseRetention(s string) (age time.Duration, size int64, err error) {
 	if s == "0" || s == "off" {
 		return 0, 0, nil

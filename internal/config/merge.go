@@ -17,8 +17,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/tomlfile"
 )
 
-// Variable returns the name of the variable that sets a flag. FOXMQ_LOG is already used for the log level, like RUST_LOG, so the variable
-// for --log, which sets the log format, has another name.
+// Variable returns the name of the variable that sets a flag. FOXMQ_LOG is already used for the log
+// level, like RUST_LOG, so the variable for --log, which sets the log format, has another name.
 func Variable(flag string) string {
 	if flag == "log" {
 		return "FOXMQ_LOG_FORMAT"
@@ -26,7 +26,8 @@ func Variable(flag string) string {
 	return variablePrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// lookupEnv returns the variable that sets a flag, and its value, or "" if it is not set. The key may also be in SECRET_KEY.
+// lookupEnv returns the variable that sets a flag, and its value, or "" if it is not set. The key
+// may also be in SECRET_KEY.
 func lookupEnv(getenv func(string) string, flag string) (name, value string) {
 	if name = Variable(flag); flag == "secret-key" && getenv(name) == "" {
 		name = "SECRET_KEY"
@@ -34,8 +35,9 @@ func lookupEnv(getenv func(string) string, flag string) (name, value string) {
 	return name, getenv(name)
 }
 
-// Merge sets each flag that was not on the command line from the environment, or else from the settings file, which need not exist.
-// The error has a line for each mistake, which names the variable, or the file and the line. Getenv returns "" for an unset variable.
+// Merge sets each flag that was not on the command line from the environment, or else from the
+// settings file, which need not exist. The error has a line for each mistake, which names the
+// variable, or the file and the line. Getenv returns "" for an unset variable.
 func Merge(flags *pflag.FlagSet, getenv func(string) string, settingsFile string) error {
 	return errors.Join(MergeEnv(flags, getenv), mergeFile(flags, settingsFile))
 }
@@ -53,7 +55,8 @@ func MergeEnv(flags *pflag.FlagSet, getenv func(string) string) error {
 	return errors.Join(errs...)
 }
 
-// set sets a flag; its error says what is wrong with the value without repeating it, and without the flag's name.
+// set sets a flag; its error says what is wrong with the value without repeating it, and without
+// the flag's name.
 func set(flags *pflag.FlagSet, name, value string) error {
 	err := flags.Set(name, value)
 	invalid, ok := errors.AsType[*pflag.InvalidValueError](err)
@@ -74,7 +77,8 @@ func mergeFile(flags *pflag.FlagSet, path string) error {
 	return mergeSettings(flags, path, data)
 }
 
-// mergeSettings sets flags from the text of a settings file. It reports errors in the order of the lines.
+// mergeSettings sets flags from the text of a settings file. It reports errors in the order of
+// the lines.
 func mergeSettings(flags *pflag.FlagSet, path string, data []byte) error {
 	var settings map[string]any
 	if err := tomlfile.Decode(path, data, &settings); err != nil {
@@ -111,9 +115,10 @@ func mergeSetting(flags *pflag.FlagSet, key string, v any) error {
 	return nil
 }
 
-// Lookup returns a setting of the node whose configuration directory is dir, for commands that contact the node. It reads the environment,
-// then the settings file, and returns "" if neither has the setting. It ignores an unreadable file, since the node may still be running
-// with an earlier, valid version of the file.
+// Lookup returns a setting of the node whose configuration directory is dir, for commands that
+// contact the node. It reads the environment, then the settings file, and returns "" if neither has
+// the setting. It ignores an unreadable file, since the node may still be running with an earlier,
+// valid version of the file.
 func Lookup(getenv func(string) string, dir, flag string) string {
 	if _, v := lookupEnv(getenv, flag); v != "" {
 		return v
@@ -130,12 +135,13 @@ func Lookup(getenv func(string) string, dir, flag string) string {
 
 const variablePrefix = "FOXMQ_"
 
-// injected matches the variables that Kubernetes derives from the name of a service. For a service called foxmq these include
-// FOXMQ_SERVICE_HOST, FOXMQ_PORT_1883_TCP_ADDR and FOXMQ_PORT=tcp://10.0.0.1:1883.
+// injected matches the variables that Kubernetes derives from the name of a service.
+// For a service called foxmq these include FOXMQ_SERVICE_HOST, FOXMQ_PORT_1883_TCP_ADDR
+// and FOXMQ_PORT=tcp://10.0.0.1:1883.
 var injected = regexp.MustCompile(`^[^=]*_SERVICE_(HOST|PORT)|^[^=]*_PORT_\d+_(TCP|UDP|SCTP)|=(tcp|udp|sctp)://`)
 
-// UnknownVariables returns an error for each environment variable that starts with FOXMQ_ but belongs to no known setting. The known
-// settings are the flags and the flag names in others.
+// UnknownVariables returns an error for each environment variable that starts with FOXMQ_ but
+// belongs to no known setting. The known settings are the flags and the flag names in others.
 func UnknownVariables(flags *pflag.FlagSet, environ []string, others ...string) (errs []error) {
 	read := []string{"LOG"} // package logging reads FOXMQ_LOG
 	for _, flag := range append(names(flags), others...) {

@@ -77,7 +77,8 @@ func formatSize(n int) string {
 
 const day = 24 * time.Hour
 
-// ParseTime reads a duration, plain (seconds) or with units: 90, 90s, 1m30s, 7d. It also checks its bounds.
+// ParseTime reads a duration, plain (seconds) or with units: 90, 90s, 1m30s, 7d. It also checks
+// its bounds.
 func ParseTime(s string, least, most time.Duration) (time.Duration, error) {
 	ns, err := parseDuration(s)
 	d := time.Duration(ns)

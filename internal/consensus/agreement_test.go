@@ -19,8 +19,8 @@ func insertAll(e *consensus.Engine, events []*event.Event) (rounds []consensus.R
 	return rounds
 }
 
-// wantPrefix checks that one log is a prefix of the other. Stale events are not compared, because they depend on what a member
-// has received.
+// wantPrefix checks that one log is a prefix of the other. Stale events are not compared, because
+// they depend on what a member has received.
 func wantPrefix(t *testing.T, a, b []consensus.Round) {
 	t.Helper()
 	for i := range min(len(a), len(b)) {
@@ -32,8 +32,8 @@ func wantPrefix(t *testing.T, a, b []consensus.Round) {
 	}
 }
 
-// shuffle returns the events in a random order in which a driver could insert them: after their parents, and not before their
-// birth round is pending. Events that come too late are dropped.
+// shuffle returns the events in a random order in which a driver could insert them: after their
+// parents, and not before their birth round is pending. Events that come too late are dropped.
 func shuffle(e *consensus.Engine, events []*event.Event, rng *rand.Rand) []consensus.Round {
 	var rounds []consensus.Round
 	inserted := map[event.ID]bool{}
@@ -78,8 +78,8 @@ func TestShuffled(t *testing.T) {
 	}
 }
 
-// TestParentsFirst shows that no event is ordered before one of its parents, or twice, and that every round has a
-// supermajority of judges if nobody forks.
+// TestParentsFirst shows that no event is ordered before one of its parents, or twice, and that
+// every round has a supermajority of judges if nobody forks.
 func TestParentsFirst(t *testing.T) {
 	const n = 5
 	ordered := map[event.ID]bool{}
@@ -119,7 +119,8 @@ func TestAdversarial(t *testing.T) {
 	}
 }
 
-// TestRestored shows that an engine restored after any round decides the same as one that never stopped.
+// TestRestored shows that an engine restored after any round decides the same as one that
+// never stopped.
 func TestRestored(t *testing.T) {
 	for seed := range uint64(60) {
 		g := graphtest.Random(seed, open)

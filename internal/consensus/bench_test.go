@@ -12,9 +12,9 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// BenchmarkInsert inserts the events of a busy cluster, and compares the cost with that of verifying an event's signature.
-// Some cases start after a long history; in some, one member forks with every event. The last metric is the number of events
-// per member and round.
+// BenchmarkInsert inserts the events of a busy cluster, and compares the cost with that of
+// verifying an event's signature. Some cases start after a long history; in some, one member forks
+// with every event. The last metric is the number of events per member and round.
 func BenchmarkInsert(b *testing.B) {
 	for _, n := range []int{4, 7, 13, 31} {
 		b.Run(fmt.Sprintf("n=%d", n), func(b *testing.B) { benchmarkInsert(b, n, 4_000, false) })

@@ -9,9 +9,10 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// crew generates the events of a busy cluster without end. In each layer, each member creates an event on top of the others'
-// latest ones. These are from the previous layer, or in one case of four from this one. So a round takes about two layers. A
-// third of the events carry a transaction. One member may fork with every event.
+// crew generates the events of a busy cluster without end. In each layer, each member creates an
+// event on top of the others' latest ones. These are from the previous layer, or in one case of
+// four from this one. So a round takes about two layers. A third of the events carry a transaction.
+// One member may fork with every event.
 type crew struct {
 	t      testing.TB
 	engine *consensus.Engine
@@ -93,7 +94,8 @@ func (c *crew) create(creator, branch int, before [][]*event.Event) {
 	c.made = append(c.made, ev)
 }
 
-// selfParent returns the self-parent of the next event. The member that forks sometimes abandons a branch to start another.
+// selfParent returns the self-parent of the next event. The member that forks sometimes abandons a
+// branch to start another.
 func (c *crew) selfParent(creator, branch int) *event.Event {
 	tips := c.tips[creator]
 	if len(tips) > 1 && c.rng.IntN(8) == 0 {

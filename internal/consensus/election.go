@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// election decides which witnesses (each member's first event in a round) of the pending round, the first undecided one, are famous: seen
-// early by most members. Witnesses of later rounds vote. docs/internals/consensus.md defines the terms in sections Seeing and Fame.
+// election decides which witnesses (each member's first event in a round) of the pending round, the
+// first undecided one, are famous: seen early by most members. Witnesses of later rounds vote.
+// docs/internals/consensus.md defines the terms in sections Seeing and Fame.
 type election struct {
 	round      int64
 	candidates []candidate
@@ -14,8 +15,10 @@ type election struct {
 	voters     int32 // number of witnesses of later rounds so far
 	highest    int64 // highest round of any witness so far
 
-	first       [][]int32 // by member: its voters in the round after the pending one; their votes are called first votes
-	firstVoters int       // members with at least one first vote
+	// By member: its voters in the round after the pending one; their votes are called first votes.
+	first [][]int32
+
+	firstVoters int // members with at least one first vote
 }
 
 // candidate is a witness of the pending round.
@@ -40,11 +43,13 @@ func (l *election) reset(round uint64) {
 	*l = election{round: int64(round), candidates: l.candidates[:0], highest: NegInf, first: l.first}
 }
 
-// decided reports whether the round is decided: it has candidates, and the fame of all of them is known.
+// decided reports whether the round is decided: it has candidates, and the fame of all of them
+// is known.
 func (l *election) decided() bool { return len(l.candidates) > 0 && l.undecided == 0 }
 
-// addCandidate adds a candidate. A candidate that is inserted after a witness two rounds above it cannot be famous: neither that
-// witness nor the witnesses that it strongly sees descend from the candidate.
+// addCandidate adds a candidate. A candidate that is inserted after a witness two rounds above
+// it cannot be famous: neither that witness nor the witnesses that it strongly sees descend
+// from the candidate.
 func (l *election) addCandidate(h handle) {
 	i := len(l.candidates)
 	l.candidates = slices.Grow(l.candidates, 1)[:i+1] // keeps the bitset of an earlier election for reuse
@@ -65,8 +70,8 @@ func (l *election) setFame(c *candidate, yes bool) {
 	l.undecided--
 }
 
-// addToElection adds a vertex whose round was just computed to the election, as a candidate or as a voter. Vertices that are not
-// witnesses are ignored.
+// addToElection adds a vertex whose round was just computed to the election, as a candidate or as a
+// voter. Vertices that are not witnesses are ignored.
 func (e *Engine) addToElection(h handle) {
 	if !e.witness(h) {
 		return
@@ -102,12 +107,14 @@ func (l *election) addFirstVoter(v *vertex) {
 	l.first[v.creator] = append(l.first[v.creator], v.voter)
 }
 
-// decideUnanimous decides the candidates on which every member's first vote is the same. No later count can differ: most votes that a later
-// voter counts (see findElectors) come from correct members, and each of these has only one first vote, which is already known.
+// decideUnanimous decides the candidates on which every member's first vote is the same. No later
+// count can differ: most votes that a later voter counts (see findElectors) come from correct
+// members, and each of these has only one first vote, which is already known.
 //
-// If a member that forked has voted both ways, either vote counts. Waiting for the next round's count instead could block the cluster: a
-// member that does not know the fork decides the round, so its next events get a higher birth round. A member that knows the fork could not
-// insert those events before it has decided the round too, and so would never get the votes that it waits for.
+// If a member that forked has voted both ways, either vote counts. Waiting for the next round's
+// count instead could block the cluster: a member that does not know the fork decides the round, so
+// its next events get a higher birth round. A member that knows the fork could not insert those
+// events before it has decided the round too, and so would never get the votes that it waits for.
 func (e *Engine) decideUnanimous() {
 	l := &e.election
 	needed := e.members
@@ -137,8 +144,8 @@ func (l *election) countFirstVotes(c *candidate, vote bool) (n int) {
 	return n
 }
 
-// vote records a voter's votes on all undecided candidates. A candidate that is inserted after a voter is not among the
-// voter's ancestors, so the missing vote correctly counts as NO.
+// vote records a voter's votes on all undecided candidates. A candidate that is inserted after a
+// voter is not among the voter's ancestors, so the missing vote correctly counts as NO.
 func (e *Engine) vote(h handle) {
 	l := &e.election
 	v := &e.vertices[h]
@@ -161,8 +168,9 @@ func (e *Engine) vote(h handle) {
 	}
 }
 
-// voteByTally casts v's vote like the majority of its electors (see findElectors). If a supermajority agrees, the candidate is decided. In
-// a coin round (see Config.CoinPeriod) nothing is decided, and without a supermajority the vote is the random bit in v's event.
+// voteByTally casts v's vote like the majority of its electors (see findElectors). If a
+// supermajority agrees, the candidate is decided. In a coin round (see Config.CoinPeriod) nothing
+// is decided, and without a supermajority the vote is the random bit in v's event.
 func (e *Engine) voteByTally(v *vertex, c *candidate, distance int64) {
 	yes := 0
 	for _, voter := range e.scratch.voters {
@@ -191,10 +199,12 @@ func (e *Engine) coin(v *vertex) bool {
 	return v.event.Coin&1 == 1
 }
 
-// findElectors fills scratch.voters with the electors, whose votes the voter counts. They are the witnesses of the previous round that the
-// voter's firstWitness strongly sees. An event is its own firstWitness if its round is higher than those of all its parents. Otherwise it
-// has the firstWitness of its first parent in the same round.
-// With forks the voter itself may strongly see other witnesses; if it counted those, two voters could decide one candidate differently.
+// findElectors fills scratch.voters with the electors, whose votes the voter counts. They are the
+// witnesses of the previous round that the voter's firstWitness strongly sees. An event is its own
+// firstWitness if its round is higher than those of all its parents. Otherwise it has the
+// firstWitness of its first parent in the same round.
+// With forks the voter itself may strongly see other witnesses; if it counted those, two voters
+// could decide one candidate differently.
 func (e *Engine) findElectors(h handle) {
 	opener := e.vertices[h].firstWitness
 	if MutationsBuilt && e.cfg.Mutation == TallyAtVoter {
@@ -209,9 +219,10 @@ func (e *Engine) findElectors(h handle) {
 	e.scratch.voters = voters
 }
 
-// firstVote returns the vote of h, a witness of the round after the candidate's: YES if h sees the candidate. But if the firstWitness of h
-// (see findElectors) strongly sees a witness of the candidate's creator, the vote is YES only if that witness is the candidate, whichever
-// branch h sees. Otherwise a single member that forks could more easily leave a round with few judges.
+// firstVote returns the vote of h, a witness of the round after the candidate's: YES if h sees the
+// candidate. But if the firstWitness of h (see findElectors) strongly sees a witness of the
+// candidate's creator, the vote is YES only if that witness is the candidate, whichever branch h
+// sees. Otherwise a single member that forks could more easily leave a round with few judges.
 func (e *Engine) firstVote(h, candidate handle) bool {
 	opener, m := e.vertices[h].firstWitness, e.vertices[candidate].creator
 	if w := e.row(opener, stronglySee)[m]; w != 0 {
@@ -220,7 +231,8 @@ func (e *Engine) firstVote(h, candidate handle) bool {
 	return e.sees(h, candidate)
 }
 
-// sees reports whether the vertex h sees the candidate. It does not if it sees no witness of that creator and round, or another one.
+// sees reports whether the vertex h sees the candidate. It does not if it sees no witness of that
+// creator and round, or another one.
 func (e *Engine) sees(h, candidate handle) bool {
 	c := &e.vertices[candidate]
 	w := e.row(h, firstSee)[c.creator]
@@ -230,8 +242,9 @@ func (e *Engine) sees(h, candidate handle) bool {
 	return w == candidate
 }
 
-// electJudges returns the judges of the decided round, sorted by creator. They are the round's famous witnesses; of a creator that forked
-// and has several, only the one with the lowest ID is a judge.
+// electJudges returns the judges of the decided round, sorted by creator. They are the round's
+// famous witnesses; of a creator that forked and has several, only the one with the lowest ID is
+// a judge.
 func (e *Engine) electJudges() []handle {
 	var judges []handle
 	for i := range e.election.candidates {

@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// ballotBox returns an engine with one candidate of round 1 and a voter, with index n, that has all n as electors.
-// The first yes of them voted YES.
+// ballotBox returns an engine with one candidate of round 1 and a voter, with index n, that has all
+// n as electors. The first yes of them voted YES.
 func ballotBox(cfg Config, yes int) (e *Engine, voter *vertex, c *candidate) {
 	e = New(cfg)
 	h := e.alloc()
@@ -23,7 +23,8 @@ func ballotBox(cfg Config, yes int) (e *Engine, voter *vertex, c *candidate) {
 	return e, &e.vertices[h], c
 }
 
-// TestTally shows when a voter decides and when it flips its coin: with 4 members, 3 are a supermajority.
+// TestTally shows when a voter decides and when it flips its coin: with 4 members, 3 are
+// a supermajority.
 func TestTally(t *testing.T) {
 	tests := []struct {
 		yes      int

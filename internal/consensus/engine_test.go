@@ -36,9 +36,9 @@ func TestTextbook(t *testing.T) {
 	if g.judges(r) != "a3 b3 c3 d3" || g.ordered(r) != "d1 c1 b1 a1 d2 c2 b2 a2" {
 		t.Errorf("round 2: judges %s, order %s", g.judges(r), g.ordered(r))
 	}
-	// The first events were made at 1 to 4 ms; the others had them with their second events, at 5 to 8 ms. So the
-	// times of d1 are 4 5 6 7 and those of c1 3 5 6 8: the median is the same, and what is next to it decides. Then
-	// come b1 with 2 5 7 8 and a1 with 1 6 7 8.
+	// The first events were made at 1 to 4 ms; the others had them with their second events, at 5
+	// to 8 ms. So the times of d1 are 4 5 6 7 and those of c1 3 5 6 8: the median is the same, and
+	// what is next to it decides. Then come b1 with 2 5 7 8 and a1 with 1 6 7 8.
 	for i, want := range []int64{6_000_000, 6_001_000, 7_000_000, 7_001_000} {
 		if got := r.Events[i].Time; got != want {
 			t.Errorf("time of event %d: got %d ns, want %d", i, got, want)
@@ -143,7 +143,8 @@ func TestFalseClaims(t *testing.T) {
 	}
 }
 
-// TestClockStandsStill shows that an event that is not later than its self-parent is not linked to it, and starts a branch.
+// TestClockStandsStill shows that an event that is not later than its self-parent is not linked to
+// it, and starts a branch.
 func TestClockStandsStill(t *testing.T) {
 	g := newGraph(t, consensus.Config{Members: 4})
 	g.add("a1")
@@ -155,14 +156,16 @@ func TestClockStandsStill(t *testing.T) {
 	}
 }
 
-// TestLateWitness shows that a witness that arrives after one two rounds above it is not famous and delays nothing.
+// TestLateWitness shows that a witness that arrives after one two rounds above it is not famous and
+// delays nothing.
 func TestLateWitness(t *testing.T) {
 	g := newGraph(t, consensus.Config{Members: 4})
 	d1 := g.make("d1")
 	for seq := 1; seq <= 5; seq++ {
 		g.layer("abc", seq)
 	}
-	// Three of four see everything through each other from the third event on, so rounds take two events.
+	// Three of four see everything through each other from the third event on, so rounds take
+	// two events.
 	g.wantRounds("a1 a3 a5", "1* 2* 3*")
 	if len(g.rounds) != 1 || g.judges(g.rounds[0]) != "a1 b1 c1" {
 		t.Fatalf("round 1: got %+v", g.rounds)
@@ -173,8 +176,8 @@ func TestLateWitness(t *testing.T) {
 	g.wantRounds("d2", "3*")
 }
 
-// TestStale shows that events created during a partition are reported as stale once they are ancient, and are never ordered.
-// The event with which their creator returns is ordered.
+// TestStale shows that events created during a partition are reported as stale once they are
+// ancient, and are never ordered. The event with which their creator returns is ordered.
 func TestStale(t *testing.T) {
 	g := newGraph(t, consensus.Config{Members: 4, RoundsKept: 3})
 	g.layer("abc", 1)
@@ -281,7 +284,8 @@ func (c *counter) Vote(_ uint64, _, _ *event.Event, _ bool, _ int64) {}
 func (c *counter) Tally(*event.Event, int)                           {}
 func (c *counter) Fame(uint64, *event.Event, bool, int64)            {}
 
-// TestPreviewIsNotObserved shows that the Observer is not told what a previewed event would strongly see.
+// TestPreviewIsNotObserved shows that the Observer is not told what a previewed event would
+// strongly see.
 func TestPreviewIsNotObserved(t *testing.T) {
 	var c counter
 	g := newGraph(t, consensus.Config{Members: 4, Observer: &c})

@@ -8,7 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Tips returns the creator's events in the window that have no linked self-child, sorted by sequence number, then ID.
+// Tips returns the creator's events in the window that have no linked self-child, sorted by
+// sequence number, then ID.
 func (e *Engine) Tips(creator int) (tips []event.Tip) {
 	for _, ev := range e.window {
 		if ev.Creator != creator {

@@ -6,8 +6,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus"
 )
 
-// TestFork sends one branch to a and the other to b and c. No member sees both, neither is strongly seen, and the election
-// chooses the one that more members have.
+// TestFork sends one branch to a and the other to b and c. No member sees both, neither is strongly
+// seen, and the election chooses the one that more members have.
 func TestFork(t *testing.T) {
 	g := newGraph(t, consensus.Config{Members: 4})
 	g.layer("abcd", 1)

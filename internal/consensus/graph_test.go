@@ -11,8 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// graph makes events by hand and inserts them into an engine. An event is named by its creator's letter and its
-// sequence number, "a1", and a second event of that number "a1'".
+// graph makes events by hand and inserts them into an engine. An event is named by its creator's
+// letter and its sequence number, "a1", and a second event of that number "a1'".
 type graph struct {
 	t      testing.TB
 	engine *consensus.Engine
@@ -32,8 +32,8 @@ func newGraph(t testing.TB, cfg consensus.Config) *graph {
 	return &graph{t: t, engine: consensus.New(cfg), names: map[string]*event.Event{}, birth: 1}
 }
 
-// add makes the named event and inserts it. The parents are the names given; the one of the same letter is the
-// self-parent.
+// add makes the named event and inserts it. The parents are the names given; the one of the same
+// letter is the self-parent.
 func (g *graph) add(name string, parents ...string) *event.Event {
 	g.t.Helper()
 	ev := g.make(name, parents...)
@@ -79,7 +79,8 @@ func claim(ev *event.Event) event.Parent {
 	return event.Parent{Creator: ev.Creator, Seq: ev.Seq, BirthRound: ev.BirthRound, ID: ev.ID()}
 }
 
-// layer adds one event of each letter on top of all events of the layer before: of all letters if seq is 2 or more.
+// layer adds one event of each letter on top of all events of the layer before: of all letters if
+// seq is 2 or more.
 func (g *graph) layer(letters string, seq int) {
 	g.t.Helper()
 	var parents []string
@@ -144,8 +145,8 @@ func (g *graph) wantRounds(names, want string) {
 	}
 }
 
-// gossip makes the events of a cluster whose members, in random order, each build on what they know of the others,
-// which may be up to lag events behind.
+// gossip makes the events of a cluster whose members, in random order, each build on what they know
+// of the others, which may be up to lag events behind.
 func gossip(t testing.TB, members, events, lag int, seed uint64) []*event.Event {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(seed, 1))

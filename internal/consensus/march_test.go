@@ -9,9 +9,10 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// march is a small cluster whose members create events nearly in lockstep, row by row, so that first votes are often
-// unanimous. Faulty members try to overturn the later votes: they hide a second branch with other votes from most members
-// until some have decided. Members start late, stop or are far away, so that some voters do not know all candidates.
+// march is a small cluster whose members create events nearly in lockstep, row by row, so that
+// first votes are often unanimous. Faulty members try to overturn the later votes: they hide a
+// second branch with other votes from most members until some have decided. Members start late,
+// stop or are far away, so that some voters do not know all candidates.
 type march struct {
 	rng     *rand.Rand
 	cfg     consensus.Config
@@ -127,7 +128,8 @@ func (m *march) make(i, row, branch int) {
 	m.steps = append(m.steps, s)
 }
 
-// tip returns the event that a branch goes on from. The second one begins at some event of the first, or at none.
+// tip returns the event that a branch goes on from. The second one begins at some event of the
+// first, or at none.
 func (who *marcher) tip(branch, row int) *step {
 	if b := who.branches[branch]; len(b) > 0 {
 		return b[len(b)-1]
@@ -140,8 +142,8 @@ func (who *marcher) tip(branch, row int) *step {
 	return nil
 }
 
-// parent returns the event of member c that member i refers to, nil for none. On a second branch it often leaves one
-// out, or takes an older one.
+// parent returns the event of member c that member i refers to, nil for none. On a second branch it
+// often leaves one out, or takes an older one.
 func (m *march) parent(i, c, row, branch int) *step {
 	if c == i || branch == 1 && m.rng.IntN(4) == 0 {
 		return nil
@@ -202,8 +204,8 @@ func (s *step) arrive(events []*event.Event) []*event.Event {
 	return append(events, s.event)
 }
 
-// credulous is the order of arrival in which second branches and events from far away come as late as possible, and all else
-// is on time.
+// credulous is the order of arrival in which second branches and events from far away come as late
+// as possible, and all else is on time.
 func (m *march) credulous(s *step) int {
 	who := &m.members[s.event.Creator]
 	rank := s.row

@@ -9,7 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus"
 )
 
-// TestMemory shows that an engine holds only the events of the rounds kept, and no vertices for ordered events.
+// TestMemory shows that an engine holds only the events of the rounds kept, and no vertices for
+// ordered events.
 func TestMemory(t *testing.T) {
 	const n, kept = 4, 6
 	events := gossip(t, n, 6000, 2, 4)
@@ -25,8 +26,8 @@ func TestMemory(t *testing.T) {
 	}
 }
 
-// TestForever inserts many events into one engine, ten million in a long run. A round takes two events of each member, which
-// bounds what the engine may hold. The time per event is only logged.
+// TestForever inserts many events into one engine, ten million in a long run. A round takes two
+// events of each member, which bounds what the engine may hold. The time per event is only logged.
 func TestForever(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")

@@ -2,8 +2,9 @@ package consensus
 
 import "github.com/foxmq/foxmq/internal/consensus/event"
 
-// computeVertex computes a vertex's round and what it sees (its rows; see slab.go) from the results of its parents.
-// docs/internals/consensus.md defines the terms of this file in sections Rounds and Seeing.
+// computeVertex computes a vertex's round and what it sees (its rows; see slab.go) from the
+// results of its parents. docs/internals/consensus.md defines the terms of this file in sections
+// Rounds and Seeing.
 func (e *Engine) computeVertex(h handle) {
 	e.mergeParents(h)
 	strong := 0
@@ -43,8 +44,8 @@ func (e *Engine) clearSeen(h handle) {
 	clear(e.row(h, stronglySee))
 }
 
-// round returns the round of a vertex. The argument strong is the number of members whose witness (first event of a round) the vertex
-// strongly sees. The order of the cases matters.
+// round returns the round of a vertex. The argument strong is the number of members whose witness
+// (first event of a round) the vertex strongly sees. The order of the cases matters.
 func (e *Engine) round(v *vertex, strong int) int64 {
 	switch {
 	case v.judge && v.parentRound == NegInf:
@@ -64,9 +65,10 @@ func (e *Engine) round(v *vertex, strong int) int64 {
 	return v.parentRound
 }
 
-// see computes which event of each member the vertex sees: of the events that its parents see, the one with the highest round. Of two in
-// the same round it takes the one with the higher generation, but only if both are on the same branch. The firstSee entry for the vertex's
-// own creator comes from the self-parent, as the definition of strongly seeing requires.
+// see computes which event of each member the vertex sees: of the events that its parents see, the
+// one with the highest round. Of two in the same round it takes the one with the higher generation,
+// but only if both are on the same branch. The firstSee entry for the vertex's own creator comes
+// from the self-parent, as the definition of strongly seeing requires.
 func (e *Engine) see(h handle) {
 	last := e.row(h, lastSee)
 	clear(last)
@@ -92,10 +94,12 @@ func (e *Engine) later(a, b handle) bool {
 		x.round == y.round && x.generation > y.generation && x.firstSelfWitness == y.firstSelfWitness
 }
 
-// seeStrongly finds the witnesses of the parents' highest round (the parent round) that the vertex strongly sees, and counts them.
+// seeStrongly finds the witnesses of the parents' highest round (the parent round) that the vertex
+// strongly sees, and counts them.
 //
-// The vertex sees a witness through member k if the latest event of k that the vertex sees also sees that witness. If k is the vertex's
-// creator, the vertex's own firstSee row is used, in which the creator's entry still comes from the self-parent.
+// The vertex sees a witness through member k if the latest event of k that the vertex sees also
+// sees that witness. If k is the vertex's creator, the vertex's own firstSee row is used, in which
+// the creator's entry still comes from the self-parent.
 func (e *Engine) seeStrongly(h handle) (strong int) {
 	e.inherit(h)
 	e.countThrough(h)
@@ -114,7 +118,8 @@ func (e *Engine) seeStrongly(h handle) (strong int) {
 	return strong
 }
 
-// inherit marks the witnesses as strongly seen that are strongly seen by a parent with the same parent round as the vertex.
+// inherit marks the witnesses as strongly seen that are strongly seen by a parent with the same
+// parent round as the vertex.
 func (e *Engine) inherit(h handle) {
 	strongly := e.row(h, stronglySee)
 	clear(strongly)
@@ -130,8 +135,9 @@ func (e *Engine) inherit(h handle) {
 	}
 }
 
-// countThrough fills scratch.members with the members whose witness of the parent round the vertex sees but has not inherited
-// as strongly seen, and scratch.through with the number of members through which it sees each of them.
+// countThrough fills scratch.members with the members whose witness of the parent round the vertex
+// sees but has not inherited as strongly seen, and scratch.through with the number of members
+// through which it sees each of them.
 func (e *Engine) countThrough(h handle) {
 	v := &e.vertices[h]
 	first, strongly := e.row(h, firstSee), e.row(h, stronglySee)
@@ -152,9 +158,9 @@ func (e *Engine) countThrough(h handle) {
 	e.scratch.members, e.scratch.through = members, through
 }
 
-// findWitnesses finds the two events with which the vertex's round began. firstSelfWitness is the earliest event of that round on the
-// vertex's own branch. firstWitness, which may have any creator, is found by following the first parent of the same round while there is
-// one.
+// findWitnesses finds the two events with which the vertex's round began. firstSelfWitness is the
+// earliest event of that round on the vertex's own branch. firstWitness, which may have any
+// creator, is found by following the first parent of the same round while there is one.
 func (e *Engine) findWitnesses(h handle) {
 	v := &e.vertices[h]
 	v.firstSelfWitness = h
@@ -173,8 +179,8 @@ func (e *Engine) findWitnesses(h handle) {
 	}
 }
 
-// Preview describes the event that creator would make with the given parents if it were inserted now. Unknown and ancient
-// parents are ignored.
+// Preview describes the event that creator would make with the given parents if it were inserted
+// now. Unknown and ancient parents are ignored.
 func (e *Engine) Preview(creator int, parents []event.ID) Preview {
 	h := e.alloc()
 	defer e.release(h)

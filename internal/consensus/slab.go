@@ -6,12 +6,13 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// handle is the index of a vertex. Handle 0 means none: its vertex sees nothing, is never modified, and has round −∞, the round of events
-// that take no part in elections.
+// handle is the index of a vertex. Handle 0 means none: its vertex sees nothing, is never modified,
+// and has round −∞, the round of events that take no part in elections.
 type handle int32
 
-// vertex is an event that still affects consensus, with values such as its round, which are computed again after each decided round. Further
-// values are in its rows in the slab. docs/internals/consensus.md defines the terms in sections Rounds and Seeing.
+// vertex is an event that still affects consensus, with values such as its round, which are
+// computed again after each decided round. Further values are in its rows in the slab.
+// docs/internals/consensus.md defines the terms in sections Rounds and Seeing.
 type vertex struct {
 	event   *event.Event
 	creator int
@@ -58,7 +59,8 @@ func newSlab(members int) slab {
 	return s
 }
 
-// alloc returns a vertex without parents. The contents of its rows are undefined. Pointers to vertices become invalid.
+// alloc returns a vertex without parents. The contents of its rows are undefined. Pointers to
+// vertices become invalid.
 func (s *slab) alloc() handle {
 	if last := len(s.free) - 1; last >= 0 {
 		h := s.free[last]

@@ -7,15 +7,21 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Snapshot is the state from which another engine can continue. Snapshots after the same round are equal on all members, except for Events;
-// of those, only the subset that [Snapshot.Common] returns is the same everywhere.
+// Snapshot is the state from which another engine can continue. Snapshots after the same round are
+// equal on all members, except for Events; of those, only the subset that [Snapshot.Common] returns
+// is the same everywhere.
 //
-// Round numbers and consensus time continue when a new graph starts. If Judges and Births are empty, no round of the graph
-// is decided yet, and its first round is Round+1. If Events is empty too, the snapshot is the start of a graph.
+// Round numbers and consensus time continue when a new graph starts. If Judges and Births are
+// empty, no round of the graph is decided yet, and its first round is Round+1. If Events is empty
+// too, the snapshot is the start of a graph.
 type Snapshot struct {
-	Round  uint64         // the latest decided round, in this graph or an earlier one; 0 if there is none
-	Judges []event.ID     // the judges of that round
-	Births []uint64       // for each of this graph's last Config.RoundsKept rounds: the lowest event.Event.BirthRound of its judges
+	Round  uint64     // the latest decided round, in this graph or an earlier one; 0 if there is none
+	Judges []event.ID // the judges of that round
+
+	// For each of this graph's last Config.RoundsKept rounds: the lowest event.Event.BirthRound of
+	// its judges.
+	Births []uint64
+
 	Time   int64          // chained time (see Ordered) of the last transaction, ns since 1970
 	Events []*event.Event // all events that are not ancient, parents before children
 }
@@ -31,9 +37,11 @@ func (e *Engine) Snapshot() Snapshot {
 	}
 }
 
-// Common returns the events that every member has when it has decided the round: the judges and their ancestors, in the order of Events.
-// The judges' IDs determine this set, because an ID is a hash that covers the parents. Which other events a member has depends on when they
-// arrived. An engine that is restored without those other events decides the same rounds once they are inserted again.
+// Common returns the events that every member has when it has decided the round: the judges and
+// their ancestors, in the order of Events. The judges' IDs determine this set, because an ID is a
+// hash that covers the parents. Which other events a member has depends on when they arrived. An
+// engine that is restored without those other events decides the same rounds once they are
+// inserted again.
 func (s *Snapshot) Common() []*event.Event {
 	indexOf := make(map[event.ID]int, len(s.Events))
 	for i, ev := range s.Events {
@@ -62,8 +70,8 @@ func (s *Snapshot) Common() []*event.Event {
 	return list
 }
 
-// Restore returns an engine that continues from a snapshot. Resume and Insert decide the same rounds as on the original
-// engine. Restore returns an error if the snapshot is inconsistent.
+// Restore returns an engine that continues from a snapshot. Resume and Insert decide the same
+// rounds as on the original engine. Restore returns an error if the snapshot is inconsistent.
 func Restore(cfg Config, s Snapshot) (*Engine, error) {
 	e := New(cfg)
 	e.pending, e.births, e.last = s.Round+1, slices.Clone(s.Births), s.Time
@@ -102,8 +110,9 @@ func (e *Engine) find(ids []event.ID) ([]handle, error) {
 	return judges, nil
 }
 
-// markOrdered marks the common ancestors of the latest decided round's judges: they were ordered in that round or earlier.
-// This covers all ordered events, because later judges descend from earlier ones.
+// markOrdered marks the common ancestors of the latest decided round's judges: they were ordered
+// in that round or earlier. This covers all ordered events, because later judges descend from
+// earlier ones.
 func (e *Engine) markOrdered(judges []handle) {
 	for _, r := range e.receive(judges) {
 		v := &e.vertices[r.vertex]

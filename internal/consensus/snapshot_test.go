@@ -33,8 +33,9 @@ func (r *recorder) Insert(ev *event.Event) []consensus.Round {
 	return rounds
 }
 
-// TestCaptured shows that the snapshot of a round is that of an engine that had decided no further round, also when one
-// event decided several: an engine restored from it decides the others at once and then what the first one does.
+// TestCaptured shows that the snapshot of a round is that of an engine that had decided no further
+// round, also when one event decided several: an engine restored from it decides the others at once
+// and then what the first one does.
 func TestCaptured(t *testing.T) {
 	several := 0
 	for seed := range uint64(60) {
@@ -85,7 +86,8 @@ func TestCapturedEvery(t *testing.T) {
 	}
 }
 
-// certified returns the part of a snapshot that members must agree on: it has only the common events, sorted by ID.
+// certified returns the part of a snapshot that members must agree on: it has only the common
+// events, sorted by ID.
 func certified(s *consensus.Snapshot) consensus.Snapshot {
 	c := *s
 	c.Events = s.Common()
@@ -96,8 +98,8 @@ func certified(s *consensus.Snapshot) consensus.Snapshot {
 	return c
 }
 
-// TestCertified shows that members to which events come in different orders agree on the snapshot of a round, but for
-// events that are no ancestors of its judges.
+// TestCertified shows that members to which events come in different orders agree on the snapshot
+// of a round, but for events that are no ancestors of its judges.
 func TestCertified(t *testing.T) {
 	rounds := 0
 	for seed := range uint64(150) {
@@ -119,8 +121,8 @@ func TestCertified(t *testing.T) {
 	}
 }
 
-// TestCommonIsEnough shows that an engine that is restored with the common events alone decides the same as all others
-// when the rest comes to it, in whichever order.
+// TestCommonIsEnough shows that an engine that is restored with the common events alone decides the
+// same as all others when the rest comes to it, in whichever order.
 func TestCommonIsEnough(t *testing.T) {
 	compared := 0
 	for seed := range uint64(80) {
@@ -142,7 +144,8 @@ func TestCommonIsEnough(t *testing.T) {
 	}
 }
 
-// goOnFromCommon restores an engine with the common events of a snapshot, and hands it the whole graph again.
+// goOnFromCommon restores an engine with the common events of a snapshot, and hands it the whole
+// graph again.
 func goOnFromCommon(t *testing.T, g *graphtest.Graph, s consensus.Snapshot) []consensus.Round {
 	s.Events = s.Common()
 	twin, err := consensus.Restore(config(g, 1), s)

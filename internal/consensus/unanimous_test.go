@@ -30,7 +30,8 @@ func marches() uint64 {
 	return 20_000
 }
 
-// rivals is two engines over the same events in the same order, one of which decides by tallies only.
+// rivals is two engines over the same events in the same order, one of which decides by
+// tallies only.
 type rivals struct {
 	early, late       *consensus.Engine
 	earlyLog, lateLog []consensus.Round
@@ -71,7 +72,8 @@ func (r *rivals) insert(ev *event.Event) error {
 	return oneLog(r.earlyLog, r.lateLog)
 }
 
-// countTempting counts an event that came between the two decisions, if the election was about it or its vote.
+// countTempting counts an event that came between the two decisions, if the election was about it
+// or its vote.
 func (r *rivals) countTempting(ev *event.Event) {
 	if !r.late.Witness(ev.ID()) {
 		return
@@ -122,8 +124,9 @@ func oneLog(a, b []consensus.Round) error {
 	return nil
 }
 
-// tempt runs a generated graph with both rules, and again with the unanimous rule in another order of arrival. Both orders
-// must decide the same number of rounds, or a member could wait for ever for one that is ahead.
+// tempt runs a generated graph with both rules, and again with the unanimous rule in another order
+// of arrival. Both orders must decide the same number of rounds, or a member could wait for ever
+// for one that is ahead.
 func tempt(seed uint64, mutation consensus.Mutation) (tempted, error) {
 	m := newMarch(seed)
 	m.cfg.Mutation = mutation
@@ -138,8 +141,9 @@ func tempt(seed uint64, mutation consensus.Mutation) (tempted, error) {
 	return r.tempted, oneLog(r.earlyLog, other)
 }
 
-// TestUnanimousEqualsTally shows that deciding on unanimous first votes changes only when a round is decided, even with late
-// candidates and with witnesses that a forking member reveals afterwards.
+// TestUnanimousEqualsTally shows that deciding on unanimous first votes changes only when a
+// round is decided, even with late candidates and with witnesses that a forking member
+// reveals afterwards.
 func TestUnanimousEqualsTally(t *testing.T) {
 	if *seedFlag != 0 {
 		if _, err := tempt(*seedFlag, consensus.NoMutation); err != nil {
@@ -165,7 +169,8 @@ func TestUnanimousEqualsTally(t *testing.T) {
 	}
 }
 
-// TestUnanimousButOneIsFound shows that the generated graphs expose a rule that accepts the votes of all members but one.
+// TestUnanimousButOneIsFound shows that the generated graphs expose a rule that accepts the votes
+// of all members but one.
 func TestUnanimousButOneIsFound(t *testing.T) {
 	if !consensus.MutationsBuilt {
 		t.Skip("needs -tags mutations")
@@ -179,8 +184,8 @@ func TestUnanimousButOneIsFound(t *testing.T) {
 	t.Error("no march finds it")
 }
 
-// TestUnanimousOnHostileGraphs compares the two rules on graphs of more sizes, with Byzantine members. The graphs are
-// generated with either rule.
+// TestUnanimousOnHostileGraphs compares the two rules on graphs of more sizes, with Byzantine
+// members. The graphs are generated with either rule.
 func TestUnanimousOnHostileGraphs(t *testing.T) {
 	early := 0
 	for seed := range marches() / 50 {
@@ -203,7 +208,8 @@ func TestUnanimousOnHostileGraphs(t *testing.T) {
 	}
 }
 
-// TestRestoreMayDecide restores what an engine that only tallies could not decide yet: the next event decides it.
+// TestRestoreMayDecide restores what an engine that only tallies could not decide yet: the next
+// event decides it.
 func TestRestoreMayDecide(t *testing.T) {
 	cfg := consensus.Config{Members: 4, TallyOnly: true}
 	g := newGraph(t, cfg)

@@ -6,7 +6,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// add adds an event to the window (the events that are not too old to be ordered) and creates its vertex, linked to its parents.
+// add adds an event to the window (the events that are not too old to be ordered) and creates its
+// vertex, linked to its parents.
 func (e *Engine) add(ev *event.Event) handle {
 	h := e.alloc()
 	e.vertices[h] = vertex{event: ev, creator: ev.Creator, birth: ev.BirthRound}
@@ -24,7 +25,8 @@ func (e *Engine) add(ev *event.Event) handle {
 	return h
 }
 
-// parent returns the event that claim, an entry of child.Parents, refers to, if the engine holds that event and it matches the claim.
+// parent returns the event that claim, an entry of child.Parents, refers to, if the engine holds
+// that event and it matches the claim.
 func (e *Engine) parent(child *event.Event, claim *event.Parent) heldEvent {
 	if p := e.held[claim.ID]; linked(p.event, child, claim) {
 		return p
@@ -32,7 +34,8 @@ func (e *Engine) parent(child *event.Event, claim *event.Parent) heldEvent {
 	return heldEvent{}
 }
 
-// linked reports whether p matches the child's claim about a parent, and is older than the child if both have one creator. p may be nil.
+// linked reports whether p matches the child's claim about a parent, and is older than the child if
+// both have one creator. p may be nil.
 func linked(p, child *event.Event, claim *event.Parent) bool {
 	if p == nil || p.Creator != claim.Creator || p.Seq != claim.Seq || p.BirthRound != claim.BirthRound {
 		return false
@@ -49,9 +52,10 @@ func (e *Engine) leastBirth(list []handle) uint64 {
 	return least
 }
 
-// expireAncient raises the birth round below which events are ancient to the oldest entry of Engine.births, removes the events below
-// it, and returns those that were not ordered. The threshold never falls, because a judge descends from a judge of the previous round
-// and no event has a lower birth round than its parents.
+// expireAncient raises the birth round below which events are ancient to the oldest entry of
+// Engine.births, removes the events below it, and returns those that were not ordered. The
+// threshold never falls, because a judge descends from a judge of the previous round and no event
+// has a lower birth round than its parents.
 func (e *Engine) expireAncient() (stale []*event.Event) {
 	if extra := len(e.births) - e.cfg.RoundsKept; extra > 0 {
 		e.births = slices.Delete(e.births, 0, extra)

@@ -13,7 +13,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// logKeyRefused logs why an incoming connection ended if the dialling node refused this node's key. Such a connection never reaches accept.
+// logKeyRefused logs why an incoming connection ended if the dialling node refused this node's key.
+// Such a connection never reaches accept.
 func (t *Transport) logKeyRefused(cause error, remote net.Addr) {
 	if transport, ok := errors.AsType[*quic.TransportError](cause); ok && transport.Remote && transport.ErrorCode.IsCryptoError() {
 		t.refused.warn(t.log, "dialling peer refuses this node's key", zap.Error(cause),
@@ -32,8 +33,8 @@ func (t *Transport) accept(ctx context.Context, listener *quic.Listener) error {
 	}
 }
 
-// handleIncoming exchanges hellos on a connection that a peer opened, and passes the resulting link to peer.offer, which keeps or
-// closes it.
+// handleIncoming exchanges hellos on a connection that a peer opened, and passes the resulting link
+// to peer.offer, which keeps or closes it.
 func (t *Transport) handleIncoming(ctx context.Context, conn *quic.Conn) {
 	p := t.identify(conn.ConnectionState().TLS)
 	if p == nil { // the list of allowed peers has changed since the handshake
@@ -48,13 +49,15 @@ func (t *Transport) handleIncoming(ctx context.Context, conn *quic.Conn) {
 	if stray, ok := errors.AsType[*otherBookError](err); ok {
 		err = p.compareBooks(conn, stray)
 	} else if errors.Is(err, errRefused) {
-		// The peer needs this node's hello to see what does not match. A close might overtake the hello, so closing is left to the peer.
+		// The peer needs this node's hello to see what does not match. A close might overtake the
+		// hello, so closing is left to the peer.
 		t.linger(conn)
 	}
 	_ = conn.CloseWithError(p.closeReason(err))
 }
 
-// answerHello reads the peer's hello and sends this node's, on a connection that the peer opened, and offers the resulting link.
+// answerHello reads the peer's hello and sends this node's, on a connection that the peer opened,
+// and offers the resulting link.
 func (p *peer) answerHello(ctx context.Context, conn *quic.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, p.t.exchangeTimeout(conn))
 	defer cancel()
@@ -80,8 +83,8 @@ func (p *peer) answerHello(ctx context.Context, conn *quic.Conn) error {
 // linger waits until the peer closes the connection, but no longer than Config.HandshakeTimeout.
 func (t *Transport) linger(conn *quic.Conn) { pace.Sleep(conn.Context(), t.cfg.HandshakeTimeout) }
 
-// slowHandshake is the factor by which Config.HandshakeTimeout is extended for a member whose packets
-// may wait for seconds in a full buffer.
+// slowHandshake is the factor by which Config.HandshakeTimeout is extended for a member whose
+// packets may wait for seconds in a full buffer.
 const slowHandshake = 3
 
 // exchangeTimeout returns how long to wait for a hello or a request. The peer can influence the

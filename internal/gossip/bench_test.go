@@ -50,7 +50,8 @@ func benchCluster(b *testing.B, n int, arrived chan time.Time) ([]*node, []*sink
 	return nodes, sinks
 }
 
-// BenchmarkThroughput sends messages with one event of 1 KiB from one node to another as fast as they are taken.
+// BenchmarkThroughput sends messages with one event of 1 KiB from one node to another as fast as
+// they are taken.
 func BenchmarkThroughput(b *testing.B) {
 	nodes, sinks := benchCluster(b, 2, nil)
 	e := newEvent(b, nodes[0].cfg.Book, 1<<10)
@@ -67,8 +68,8 @@ func BenchmarkThroughput(b *testing.B) {
 	}
 }
 
-// BenchmarkBroadcastLatency sends 1,000 messages a second from one node to three others and reports how long they
-// take, one way.
+// BenchmarkBroadcastLatency sends 1,000 messages a second from one node to three others and reports
+// how long they take, one way.
 func BenchmarkBroadcastLatency(b *testing.B) {
 	arrived := make(chan time.Time, 3)
 	nodes, _ := benchCluster(b, 4, arrived)

@@ -8,13 +8,14 @@ import (
 	"github.com/quic-go/quic-go"
 )
 
-// QUIC sends until packets are lost, so a long answer would fill the buffer of the slowest hop. That
-// buffer may hold seconds, and the events of all connections wait in it. So long answers are paced
-// by the round-trip time: they take what the link has left, and keep the queue short.
+// QUIC sends until packets are lost, so a long answer would fill the buffer of the slowest hop.
+// That buffer may hold seconds, and the events of all connections wait in it. So long answers are
+// paced by the round-trip time: they take what the link has left, and keep the queue short.
 const (
 	// shortAnswer is how many bytes of each answer are sent at once, with the priority of messages.
 	shortAnswer = 2 << 10
-	// bulkUrgency is the priority of the rest (RFC 9218). Messages have 3, and lower values go first.
+	// bulkUrgency is the priority of the rest (RFC 9218). Messages have 3, and lower values
+	// go first.
 	bulkUrgency = 5
 
 	// bulkQueue is the delay that long answers may add to a round trip. On a long path they may add
@@ -24,19 +25,22 @@ const (
 	leastWindow = 4 << 10
 	// firstRate is the least speed at the start, in bytes per second. Even a thin link carries it.
 	firstRate = 20_000
-	// leastPeriod takes the place of shorter round trips: a thin link needs that long to show a queue.
+	// leastPeriod takes the place of shorter round trips: a thin link needs that long to show
+	// a queue.
 	leastPeriod = 75 * time.Millisecond
 	// mostGrowth limits the factor by which the window grows in one period. Once a queue shows,
-	// lateGrowth does, since the queue is longer by then than the last round trip says. It also does
-	// for bulkIdle after too long a queue, or each empty moment would cause an overshoot.
+	// lateGrowth does, since the queue is longer by then than the last round trip says. It also
+	// does for bulkIdle after too long a queue, or each empty moment would cause an overshoot.
 	mostGrowth, lateGrowth = 4.0, 1.25
-	// Until then it about doubles even on a long path, as QUIC's does, since questions have only seconds.
+	// Until then it about doubles even on a long path, as QUIC's does, since questions have
+	// only seconds.
 	earlyGrowth = 2.0
 	// bulkIdle is after how long a pause the window is outdated.
 	bulkIdle = 5 * time.Second
 
-	// A delay that lasts for foreignAfter at the least window comes from other traffic or a new route.
-	// Up to mostForeign of it then counts as part of the path, so that answers do not starve.
+	// A delay that lasts for foreignAfter at the least window comes from other traffic or a
+	// new route. Up to mostForeign of it then counts as part of the path, so that answers do
+	// not starve.
 	foreignAfter = 5 * time.Second
 	mostForeign  = 300 * time.Millisecond
 )
@@ -109,8 +113,9 @@ func foreignDelay(s quic.ConnectionStats) time.Duration {
 	return min(max(0, s.SmoothedRTT-s.MinRTT), mostForeign)
 }
 
-// headroom returns the foreign delay with which answers begin. A delay near bulkQueue would otherwise
-// hold the window just above its least size, where it neither grows nor is seen to starve.
+// headroom returns the foreign delay with which answers begin. A delay near bulkQueue would
+// otherwise hold the window just above its least size, where it neither grows nor is seen
+// to starve.
 func headroom(s quic.ConnectionStats) time.Duration {
 	if (foreignDelay(s) - bulkQueue).Abs() < bulkQueue/4 {
 		return bulkQueue / 2

@@ -13,7 +13,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// A long answer uses the link, and messages do not wait long behind it, although the buffer is endless.
+// A long answer uses the link, and messages do not wait long behind it, although the buffer
+// is endless.
 func TestLongAnswerKeepsTheQueueShort(t *testing.T) {
 	const seconds = 20
 	for _, bandwidth := range []int{32_000, 125_000} {

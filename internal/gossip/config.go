@@ -16,48 +16,56 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Handler is told what peers do and send. The calls for one peer never overlap and come in the order Connected, any number
-// of Message, Disconnected, and so on; calls for different peers are concurrent.
+// Handler is told what peers do and send. The calls for one peer never overlap and come in the
+// order Connected, any number of Message, Disconnected, and so on; calls for different peers
+// are concurrent.
 type Handler interface {
 	// Connected means that Send reaches the peer from now on.
 	Connected(peer int)
-	// Message delivers a well-formed message, which the handler may keep. The signatures of its events have not been
-	// verified. While it blocks, nothing more is read from that peer; it must return once the context of Run has ended.
-	// An error means that no correct peer sends such a message: the connection is closed, and the peer blocked for a
-	// while.
+	// Message delivers a well-formed message, which the handler may keep. The signatures of its
+	// events have not been verified. While it blocks, nothing more is read from that peer; it must
+	// return once the context of Run has ended. An error means that no correct peer sends such a
+	// message: the connection is closed, and the peer blocked for a while.
 	Message(peer int, m *event.Message) error
 	// Disconnected means that Send no longer reaches the peer. Messages in flight may be lost.
 	Disconnected(peer int)
 }
 
-// Questions answers the requests of package rpc, which are called questions. They are more frequent than other requests, so the transport
-// leaves it to Questions to limit their rate. Only members may send them, and Serve is given the sender's member number.
+// Questions answers the requests of package rpc, which are called questions. They are more frequent
+// than other requests, so the transport leaves it to Questions to limit their rate. Only members
+// may send them, and Serve is given the sender's member number.
 type Questions interface {
 	Server
-	// Takes reports whether a request is a question, and so must be passed to this Serve instead of Roster.Server.
+	// Takes reports whether a request is a question, and so must be passed to this Serve instead
+	// of Roster.Server.
 	Takes(request []byte) bool
 }
 
-// Server answers peers' requests. Calls are concurrent, even for one peer. For a member, each call begins and ends between the
-// handler's Connected and Disconnected for that peer.
+// Server answers peers' requests. Calls are concurrent, even for one peer. For a member, each call
+// begins and ends between the handler's Connected and Disconnected for that peer.
 type Server interface {
-	// Serve writes the answer to a request, whose content the transport has not validated. If Serve fails before anything was sent, the peer
-	// receives the error's text; a later error aborts the answer. Written bytes are sent in chunks, and a write may block because of
-	// Config.ServeRate or a peer that reads slowly. The context ends when the peer cancels or disconnects; then Serve must return.
+	// Serve writes the answer to a request, whose content the transport has not validated. If Serve
+	// fails before anything was sent, the peer receives the error's text; a later error aborts the
+	// answer. Written bytes are sent in chunks, and a write may block because of Config.ServeRate
+	// or a peer that reads slowly. The context ends when the peer cancels or disconnects; then
+	// Serve must return.
 	Serve(ctx context.Context, peer int, request []byte, answer io.Writer) error
 }
 
-// Config configures a Transport. It needs Cluster, Key, Holds and Absent. There are no peers until [Transport.SetRoster] is called.
+// Config configures a Transport. It needs Cluster, Key, Holds and Absent. There are no peers until
+// [Transport.SetRoster] is called.
 type Config struct {
-	// Cluster is the address book that the cluster was founded with. Its hash names the cluster, and a member's index in it is the
-	// member's number.
+	// Cluster is the address book that the cluster was founded with. Its hash names the cluster,
+	// and a member's index in it is the member's number.
 	Cluster *addressbook.Book
 
-	// Empty means that this node's data directory has no event. Cluster is then only a guess: if peers name another founding book, Run asks
-	// them for it and may end with a [FoundedError]. Holds reports whether this node has events by now.
+	// Empty means that this node's data directory has no event. Cluster is then only a guess: if
+	// peers name another founding book, Run asks them for it and may end with a [FoundedError].
+	// Holds reports whether this node has events by now.
 	Empty bool
 	Holds func() bool
-	// Absent returns the members that have not yet reported over this transport that they have no events.
+	// Absent returns the members that have not yet reported over this transport that they have
+	// no events.
 	Absent func() []int
 
 	Key       *ecdsa.PrivateKey // this node's private key
@@ -67,24 +75,25 @@ type Config struct {
 	Listen string         // UDP host:port for listening and dialling; it defaults to this node's address in the roster
 	Conn   net.PacketConn // if set, it is used instead of a socket on Listen; Run closes it
 
-	// QueueMessages and QueueBytes limit the queue of messages for one peer. If either limit is exceeded, the whole queue is dropped. Defaults
-	// 4,096 and 64 MiB.
+	// QueueMessages and QueueBytes limit the queue of messages for one peer. If either limit is
+	// exceeded, the whole queue is dropped. Defaults 4,096 and 64 MiB.
 	QueueMessages, QueueBytes int
-	// MinBackoff and MaxBackoff bound the pause between attempts to reach a peer. It doubles with each attempt, and is
-	// shortened at random by up to half. Defaults 50 ms and 2 s.
+	// MinBackoff and MaxBackoff bound the pause between attempts to reach a peer. It doubles with
+	// each attempt, and is shortened at random by up to half. Defaults 50 ms and 2 s.
 	MinBackoff, MaxBackoff time.Duration
-	// KeepAlive is how long a connection may be silent before it is probed, and IdleTimeout before it is closed.
-	// Defaults 1 s and 5 s.
+	// KeepAlive is how long a connection may be silent before it is probed, and IdleTimeout before
+	// it is closed. Defaults 1 s and 5 s.
 	KeepAlive, IdleTimeout time.Duration
 	// HandshakeTimeout limits the TLS handshake, and then the exchange of hellos. Default 3 s.
 	// A member on a slow link gets up to three times as long.
 	HandshakeTimeout time.Duration
-	// Penalty is how long a peer that misbehaved is blocked. It doubles with each offence, up to MaxPenalty, and is reset when the
-	// peer has behaved for MaxPenalty. Defaults 10 s and 10 min.
+	// Penalty is how long a peer that misbehaved is blocked. It doubles with each offence, up to
+	// MaxPenalty, and is reset when the peer has behaved for MaxPenalty. Defaults 10 s and 10 min.
 	Penalty, MaxPenalty time.Duration
 
-	// ServeRate limits all answers together, in bytes per second, to leave room for messages and other work; default 64
-	// MiB/s. StallTimeout is how long an answer waits for a peer that does not read it; default 10 s.
+	// ServeRate limits all answers together, in bytes per second, to leave room for messages and
+	// other work; default 64 MiB/s. StallTimeout is how long an answer waits for a peer that does
+	// not read it; default 10 s.
 	ServeRate    int
 	StallTimeout time.Duration
 }

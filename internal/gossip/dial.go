@@ -19,8 +19,9 @@ import (
 
 // dial opens a connection to the peer whenever there is none, until the context ends.
 //
-// Both sides dial. This node waits longer if the peer comes first in the order of members (rank < 0), so that they seldom connect at
-// the same time. If they do, link.beats decides which connection is kept.
+// Both sides dial. This node waits longer if the peer comes first in the order of members (rank <
+// 0), so that they seldom connect at the same time. If they do, link.beats decides which connection
+// is kept.
 func (p *peer) dial(ctx context.Context) {
 	b := pace.Backoff{Min: p.t.cfg.MinBackoff, Max: p.t.cfg.MaxBackoff, Jitter: 0.5}
 	pause := time.Duration(0)
@@ -40,8 +41,8 @@ func (p *peer) dial(ctx context.Context) {
 	}
 }
 
-// await waits until the pause is over and there is no link (established connection) to the peer. It returns false if the context ends
-// first. Each time a link ends, a new pause begins.
+// await waits until the pause is over and there is no link (established connection) to the peer. It
+// returns false if the context ends first. Each time a link ends, a new pause begins.
 func (p *peer) await(ctx context.Context, pause time.Duration, b *pace.Backoff) bool {
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
@@ -74,7 +75,8 @@ func (how ending) adjust(b *pace.Backoff) {
 	}
 }
 
-// connect opens a connection and exchanges hellos. It becomes the peer's link, unless an existing link takes precedence.
+// connect opens a connection and exchanges hellos. It becomes the peer's link, unless an existing
+// link takes precedence.
 func (p *peer) connect(ctx context.Context, patient bool) error {
 	config := p.t.quicConfig(peerRequests)
 	if patient {
@@ -110,7 +112,8 @@ func (p *peer) sendHello(conn *quic.Conn) error {
 		return fmt.Errorf("open stream: %w", err)
 	}
 
-	// On a thin link, the handshakes of a starting node fill the buffer before any round trip shows it.
+	// On a thin link, the handshakes of a starting node fill the buffer before any round trip
+	// shows it.
 	_ = stream.SetDeadline(time.Now().Add(slowHandshake * p.t.cfg.HandshakeTimeout))
 	mine := p.t.hello(p.nextGeneration())
 	if err = writeHello(stream, mine); err != nil {
@@ -132,12 +135,13 @@ func (p *peer) sendHello(conn *quic.Conn) error {
 	return nil
 }
 
-// noCommonProtocol is the error code from a listening node that supports none of the offered protocols (ALPN names). It is the TLS alert
-// no_application_protocol (RFC 7301 §3.2) as QUIC reports it.
+// noCommonProtocol is the error code from a listening node that supports none of the offered
+// protocols (ALPN names). It is the TLS alert no_application_protocol (RFC 7301 §3.2) as QUIC
+// reports it.
 const noCommonProtocol quic.TransportErrorCode = 0x100 + 120
 
-// dialFailed logs a failed attempt and adjusts the backoff. A peer that is simply down is only logged once the pauses have reached
-// their maximum.
+// dialFailed logs a failed attempt and adjusts the backoff. A peer that is simply down is only
+// logged once the pauses have reached their maximum.
 func (p *peer) dialFailed(err error, b *pace.Backoff) {
 	transport, ok := errors.AsType[*quic.TransportError](err)
 	switch {
@@ -161,7 +165,8 @@ func (p *peer) dialFailed(err error, b *pace.Backoff) {
 	}
 }
 
-// resolve returns the addresses of a host:port that the local socket can reach; there is at least one.
+// resolve returns the addresses of a host:port that the local socket can reach; there is at
+// least one.
 func resolve(ctx context.Context, addr string, local net.Addr) ([]netip.AddrPort, error) {
 	host, portText, err := net.SplitHostPort(addr)
 	if err != nil {

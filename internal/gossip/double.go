@@ -19,26 +19,29 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Two processes with one key, such as a cloned server or an old one that still runs, look like one misbehaving member. Such a second
-// process is called a double. To find it, each node dials its own address in the address book now and then. If the node itself or
-// nobody answers there, it can still learn of a double from its peers, whose connections alternate between the two processes.
+// Two processes with one key, such as a cloned server or an old one that still runs, look like one
+// misbehaving member. Such a second process is called a double. To find it, each node dials its own
+// address in the address book now and then. If the node itself or nobody answers there, it can
+// still learn of a double from its peers, whose connections alternate between the two processes.
 
-// A node dials its own address every doubleCheck. If it has reached itself there, it waits for the longer homeCheck instead: a double that
-// dials the same address then reaches this node, and is noticed that way.
+// A node dials its own address every doubleCheck. If it has reached itself there, it waits for the
+// longer homeCheck instead: a double that dials the same address then reaches this node, and is
+// noticed that way.
 const (
 	doubleCheck = 30 * time.Second
 	homeCheck   = 5 * time.Minute
 )
 
-// A connection that is replaced by another is a sign of a double. Replacements up to this burst and rate are ignored, because they also
-// happen when a node restarts, or when two nodes dial each other at the same time.
+// A connection that is replaced by another is a sign of a double. Replacements up to this burst and
+// rate are ignored, because they also happen when a node restarts, or when two nodes dial each
+// other at the same time.
 const (
 	chanceBurst     = 2
 	chancePerSecond = 1.0 / 60
 )
 
-// replacedFrom is the prefix of the reason that a node sends when it closes a connection in favour of another process with the same key.
-// That process's address follows the prefix.
+// replacedFrom is the prefix of the reason that a node sends when it closes a connection in favour
+// of another process with the same key. That process's address follows the prefix.
 const replacedFrom = "replaced by another process at "
 
 // doubles tracks other processes with this node's key.
@@ -60,7 +63,8 @@ func (d *doubles) record(addr string) {
 	d.addr, d.seen = addr, time.Now()
 }
 
-// recordReport records that a peer has reported a double, and returns how many peers have done so recently.
+// recordReport records that a peer has reported a double, and returns how many peers have done
+// so recently.
 func (d *doubles) recordReport(member int) (told int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -87,7 +91,8 @@ func (t *Transport) reportDouble(who tlsutil.Peer, remote net.Addr) {
 
 const doubleFound = "another node uses this node's key; stop one of the two"
 
-// checkHome periodically checks which process answers at this node's own address, until the context ends.
+// checkHome periodically checks which process answers at this node's own address, until the
+// context ends.
 func (t *Transport) checkHome(ctx context.Context) {
 	for {
 		pause := doubleCheck
@@ -100,8 +105,8 @@ func (t *Transport) checkHome(ctx context.Context) {
 	}
 }
 
-// visitHome dials this node's own address, and reports whether this process answers. Often nobody does, because not every network
-// routes a host's public address back to it.
+// visitHome dials this node's own address, and reports whether this process answers. Often nobody
+// does, because not every network routes a host's public address back to it.
 func (t *Transport) visitHome(ctx context.Context) (self bool) {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.HandshakeTimeout)
 	defer cancel()
@@ -125,7 +130,8 @@ func (t *Transport) visitHome(ctx context.Context) (self bool) {
 	return self
 }
 
-// recognise reports whether this process itself has answered at this node's address. If another process has, recognise logs that.
+// recognise reports whether this process itself has answered at this node's address. If another
+// process has, recognise logs that.
 func (t *Transport) recognise(who tlsutil.Peer, addr net.Addr) (self bool) {
 	switch {
 	case t.isSelf(who):
@@ -138,8 +144,9 @@ func (t *Transport) recognise(who tlsutil.Peer, addr net.Addr) (self bool) {
 	return false
 }
 
-// checkOwnDouble checks whether the link l to the peer ended because a double of this node connected to that peer. A peer may lie, so the
-// double is only recorded once f+1 members have reported it.
+// checkOwnDouble checks whether the link l to the peer ended because a double of this node
+// connected to that peer. A peer may lie, so the double is only recorded once f+1 members have
+// reported it.
 func (p *peer) checkOwnDouble(l *link, reason error) {
 	closed, ok := errors.AsType[*quic.ApplicationError](reason)
 	if !ok || !closedWith(reason, codeReplaced) || !p.isReplaced(l) {
@@ -155,7 +162,8 @@ func (p *peer) checkOwnDouble(l *link, reason error) {
 		zap.String("peer_key", addressbook.Fingerprint(&t.cfg.Key.PublicKey)), zap.Int("member", t.home.Load().Number))
 }
 
-// doubleAddr returns the double's address from the reason for closing a connection. It returns "" if there is none, as in older releases.
+// doubleAddr returns the double's address from the reason for closing a connection. It returns ""
+// if there is none, as in older releases.
 func doubleAddr(reason string) string {
 	if addr, err := netip.ParseAddrPort(strings.TrimPrefix(reason, replacedFrom)); err == nil {
 		return addr.String()
@@ -163,15 +171,16 @@ func doubleAddr(reason string) string {
 	return ""
 }
 
-// isReplaced reports whether the peer has closed its link to this node in favour of another one more often than restarts explain.
+// isReplaced reports whether the peer has closed its link to this node in favour of another one
+// more often than restarts explain.
 func (p *peer) isReplaced(l *link) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.link == l && !p.replaced.Allow()
 }
 
-// checkPeerDouble checks whether a new link comes from another process than the link that it replaced. If two processes keep
-// alternating, both use the peer's key.
+// checkPeerDouble checks whether a new link comes from another process than the link that it
+// replaced. If two processes keep alternating, both use the peer's key.
 func (p *peer) checkPeerDouble(l, old *link) {
 	if l.instance == old.instance {
 		return

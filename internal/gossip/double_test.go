@@ -22,7 +22,8 @@ func complaints(n *node) (all []string) {
 	return all
 }
 
-// TestANodeIsNotAlarmedByItself: a node reports no double when it reaches itself, or when nobody answers at its address.
+// TestANodeIsNotAlarmedByItself: a node reports no double when it reaches itself, or when nobody
+// answers at its address.
 func TestANodeIsNotAlarmedByItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, members := newWorld(time.Millisecond), simulatedMembers(t, 2)
@@ -59,8 +60,8 @@ func expectDouble(t *testing.T, n *node, addr string) {
 	}
 }
 
-// TestACopiedNodeAndItsOriginalSeeEachOther: the copy finds the original at the address in their common book, without
-// any peer.
+// TestACopiedNodeAndItsOriginalSeeEachOther: the copy finds the original at the address in their
+// common book, without any peer.
 func TestACopiedNodeAndItsOriginalSeeEachOther(t *testing.T) {
 	members, sockets := newMembers(t, 3)
 	sockets[1].Close()
@@ -71,8 +72,8 @@ func TestACopiedNodeAndItsOriginalSeeEachOther(t *testing.T) {
 	expectDouble(t, double, members[0].addr)
 }
 
-// TestAnOldMachineThatWasNotStoppedIsFound: each process finds itself at the address in its own book, so peers must
-// tell them about each other.
+// TestAnOldMachineThatWasNotStoppedIsFound: each process finds itself at the address in its own
+// book, so peers must tell them about each other.
 func TestAnOldMachineThatWasNotStoppedIsFound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, members := newWorld(time.Millisecond), simulatedMembers(t, 4)
@@ -129,7 +130,8 @@ func TestOnePeerAloneCannotInventADouble(t *testing.T) {
 	}
 }
 
-// TestAnOldProgramGivesASignToo: an old program also reports a double, but without the double's address.
+// TestAnOldProgramGivesASignToo: an old program also reports a double, but without the
+// double's address.
 func TestAnOldProgramGivesASignToo(t *testing.T) {
 	n, members := besieged(t, setup{})
 	for i := range uint64(chanceBurst + 1) {

@@ -18,24 +18,27 @@ import (
 // errCrowded refuses a connection before its handshake.
 var errCrowded = errors.New("too many connections")
 
-// The rate at which incoming connections are accepted. Each handshake costs about a millisecond of CPU time before the remote node is
-// authenticated. If this rate is exhausted, this node still reaches its peers by dialling them.
+// The rate at which incoming connections are accepted. Each handshake costs about a millisecond of
+// CPU time before the remote node is authenticated. If this rate is exhausted, this node still
+// reaches its peers by dialling them.
 const (
 	admissionBurst     = 200
 	admissionPerSecond = 100
 )
 
-// Some connections are reserved for each member's address. This reserve is used when unknown hosts have exhausted the general limit. It
-// allows three open connections: the one in use, its replacement, and one that the member has abandoned without this node noticing yet.
+// Some connections are reserved for each member's address. This reserve is used when unknown hosts
+// have exhausted the general limit. It allows three open connections: the one in use, its
+// replacement, and one that the member has abandoned without this node noticing yet.
 const (
 	reservedBurst     = 10
 	reservedPerSecond = 1
 	reservedOpen      = 3
 )
 
-// entrance limits incoming connections. Before the handshake only their address is known. When half of the limit is used, new
-// connections must prove their address (RFC 9000 §8.1.2), so that forged addresses cannot use up the rest. A connection from a
-// member's proven address can also use that member's reserve.
+// entrance limits incoming connections. Before the handshake only their address is known. When half
+// of the limit is used, new connections must prove their address (RFC 9000 §8.1.2), so that forged
+// addresses cannot use up the rest. A connection from a member's proven address can also use that
+// member's reserve.
 type entrance struct {
 	mu       sync.Mutex
 	most     int                        // limit on open connections in the general capacity; guarded by mu
@@ -65,8 +68,8 @@ func (e *entrance) init() {
 	}
 }
 
-// resize sets the limit on open connections outside the reserves: two for each member, since one may be replacing the other, and 64 more
-// for the handshakes of unknown hosts.
+// resize sets the limit on open connections outside the reserves: two for each member, since one
+// may be replacing the other, and 64 more for the handshakes of unknown hosts.
 func (e *entrance) resize(members int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -80,14 +83,16 @@ func (e *entrance) crowded(now time.Time) bool {
 	return e.general.taken > e.most/2 || e.general.rate.TokensAt(now) < admissionBurst/2
 }
 
-// enter counts a new connection in the general capacity and returns that capacity, or nil if it is used up.
+// enter counts a new connection in the general capacity and returns that capacity, or nil if it is
+// used up.
 func (e *entrance) enter(now time.Time) *capacity {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.general.enter(now, e.most)
 }
 
-// enterReserve counts a new connection in a member's reserve and returns that reserve, or nil if it is used up.
+// enterReserve counts a new connection in a member's reserve and returns that reserve, or nil if it
+// is used up.
 func (e *entrance) enterReserve(now time.Time, member int) *capacity {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -135,7 +140,8 @@ func (t *Transport) admit(ctx context.Context, info *quic.ClientInfo) (context.C
 	return ctx, nil
 }
 
-// whoseAddress returns the index in Roster.Peers of the member that is known to be at an address, or -1.
+// whoseAddress returns the index in Roster.Peers of the member that is known to be at an address,
+// or -1.
 func (t *Transport) whoseAddress(from netip.AddrPort) int {
 	if !from.IsValid() {
 		return -1
@@ -143,8 +149,8 @@ func (t *Transport) whoseAddress(from netip.AddrPort) int {
 	return slices.IndexFunc(t.members(), func(p *peer) bool { return p != nil && p.comesFrom(from) })
 }
 
-// comesFrom reports whether the peer is known to be at an address: its host name in the address book resolved to that address, or its last
-// authenticated connection came from there.
+// comesFrom reports whether the peer is known to be at an address: its host name in the address
+// book resolved to that address, or its last authenticated connection came from there.
 func (p *peer) comesFrom(from netip.AddrPort) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

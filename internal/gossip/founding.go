@@ -18,12 +18,14 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// A cluster is identified by the hash of its founding book: the address book that it was founded with. A node without data whose
-// address book was edited cannot know that hash, so its peers take it for a member of another cluster. Before they close the
-// connection, the node asks them for the founding book.
+// A cluster is identified by the hash of its founding book: the address book that it was founded
+// with. A node without data whose address book was edited cannot know that hash, so its peers take
+// it for a member of another cluster. Before they close the connection, the node asks them for the
+// founding book.
 
-// FoundedError ends Run when peers have told a node without data (Config.Empty) which cluster it belongs to. The node must restart as a
-// member of that cluster, possibly with another member number.
+// FoundedError ends Run when peers have told a node without data (Config.Empty) which cluster
+// it belongs to. The node must restart as a member of that cluster, possibly with another
+// member number.
 type FoundedError struct {
 	Book *addressbook.Book // founding book; it has the keys of Config.Cluster
 }
@@ -32,8 +34,8 @@ func (e *FoundedError) Error() string {
 	return fmt.Sprintf("the cluster was founded with another address book, %x: start again with its identity", e.Book.Hash())
 }
 
-// foundingRequest asks a peer for the founding book. The answer is one byte (1 if the peer has events, else 0), followed by the book in its
-// canonical encoding.
+// foundingRequest asks a peer for the founding book. The answer is one byte (1 if the peer has
+// events, else 0), followed by the book in its canonical encoding.
 const foundingRequest = "foxmq founding address book"
 
 // maxFounding limits the answer to foundingRequest, in bytes.
@@ -45,7 +47,8 @@ const (
 	questionPerSecond = 2
 )
 
-// otherBookError refuses a peer whose hello (its first frame) names another founding book, and whose protocol supports foundingRequest.
+// otherBookError refuses a peer whose hello (its first frame) names another founding book, and
+// whose protocol supports foundingRequest.
 type otherBookError struct{ book [sha256.Size]byte }
 
 func (e *otherBookError) Error() string {
@@ -57,8 +60,8 @@ func (e *otherBookError) Unwrap() error { return errRefused }
 // seeksFoundingBook reports whether this node asks its peers for the founding book.
 func (t *Transport) seeksFoundingBook() bool { return t.cfg.Empty && !t.cfg.Holds() }
 
-// compareBooks lets whichever side has no events ask the other one for the founding book. It returns the error with which to
-// end the connection.
+// compareBooks lets whichever side has no events ask the other one for the founding book. It
+// returns the error with which to end the connection.
 func (p *peer) compareBooks(conn *quic.Conn, other *otherBookError) error {
 	p.t.wg.Go(func() { p.serveFoundingBook(conn) })
 	if !p.t.seeksFoundingBook() || !p.mayBeAsked() {
@@ -77,7 +80,8 @@ func (p *peer) compareBooks(conn *quic.Conn, other *otherBookError) error {
 	return other
 }
 
-// mayBeAsked reports whether the rate limit allows asking the peer for its founding book now, and counts the request.
+// mayBeAsked reports whether the rate limit allows asking the peer for its founding book now, and
+// counts the request.
 func (p *peer) mayBeAsked() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -104,8 +108,8 @@ func (p *peer) serveFoundingBook(conn *quic.Conn) {
 	})
 }
 
-// askFoundingBook asks the peer for its founding book and whether it has events. The book must have the hash that the peer's
-// hello named. The error wraps errAnswer if the answer is malformed.
+// askFoundingBook asks the peer for its founding book and whether it has events. The book must have
+// the hash that the peer's hello named. The error wraps errAnswer if the answer is malformed.
 func (p *peer) askFoundingBook(conn *quic.Conn, hash [sha256.Size]byte) (book *addressbook.Book, holds bool, err error) {
 	ctx, cancel := context.WithTimeout(conn.Context(), p.t.exchangeTimeout(conn))
 	defer cancel()
@@ -131,8 +135,8 @@ func decodeFounding(b []byte, hash [sha256.Size]byte) (book *addressbook.Book, h
 	return book, b[0] == 1, nil
 }
 
-// recordFoundingBook records a peer's answer about the founding book, and ends Run if the answers now show which cluster this node
-// belongs to.
+// recordFoundingBook records a peer's answer about the founding book, and ends Run if the answers
+// now show which cluster this node belongs to.
 func (p *peer) recordFoundingBook(book *addressbook.Book, holds bool) {
 	t := p.t
 	if err := book.CompareKeys(t.cfg.Cluster); err != nil {
@@ -152,12 +156,14 @@ func (p *peer) recordFoundingBook(book *addressbook.Book, holds bool) {
 // credible returns f+1, the smallest number of members among which at least one must be correct.
 func (t *Transport) credible() int { return event.Members(len(t.members())).Faulty() + 1 }
 
-// adoptsBook reports whether this node should adopt the founding book with the given hash although fewer than f+1 members with events have
-// named it. Every member must have answered, so that a liar cannot lure nodes away from the members that have events. If some members have
-// events, as after the loss of the other disks, all of those must name this book. If none has events, as in a new cluster, the book that
-// more members use wins; in a tie, the book with the lower hash wins.
+// adoptsBook reports whether this node should adopt the founding book with the given hash although
+// fewer than f+1 members with events have named it. Every member must have answered, so that a liar
+// cannot lure nodes away from the members that have events. If some members have events, as after
+// the loss of the other disks, all of those must name this book. If none has events, as in a new
+// cluster, the book that more members use wins; in a tie, the book with the lower hash wins.
 func (t *Transport) adoptsBook(book [sha256.Size]byte) bool {
-	unconfirmed := t.cfg.Absent() // members not in this list are known to use this node's founding book and to have no events
+	// Members not in this list are known to use this node's founding book and to have no events.
+	unconfirmed := t.cfg.Absent()
 	same, holders, others, complete := t.bookAnswers.count(unconfirmed, book)
 	switch left := len(t.members()) - len(unconfirmed); {
 	case !complete || others > 0:
@@ -193,8 +199,9 @@ func (f *bookAnswers) add(member int, w bookAnswer) (holders int) {
 	return holders
 }
 
-// count returns how many of the members have named the book, how many of those have events, and how many have events under another
-// book. The result complete is true if the slice members is not empty and all in it have answered.
+// count returns how many of the members have named the book, how many of those have events, and how
+// many have events under another book. The result complete is true if the slice members is not
+// empty and all in it have answered.
 func (f *bookAnswers) count(members []int, book [sha256.Size]byte) (same, holders, others int, complete bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -52,7 +52,8 @@ func (s *seeker) awaitFounded(t *testing.T) *addressbook.Book {
 	}
 }
 
-// town is a cluster whose members have changed their addresses since it was founded. All but the last one are running.
+// town is a cluster whose members have changed their addresses since it was founded. All but the
+// last one are running.
 type town struct {
 	members       []member
 	founding, now *addressbook.Book
@@ -75,7 +76,8 @@ func (c *town) config(self int) setup {
 	return setup{Book: c.now, Self: self, Config: Config{Cluster: c.founding, Key: c.members[self].key, Listen: c.members[self].addr}}
 }
 
-// TestANodeWithoutDataLearnsWhatItsClusterIs: enough members send it the founding book, and it restarts with another member number.
+// TestANodeWithoutDataLearnsWhatItsClusterIs: enough members send it the founding book, and it
+// restarts with another member number.
 func TestANodeWithoutDataLearnsWhatItsClusterIs(t *testing.T) {
 	c := newTown(t, 4)
 	m := c.now.Members
@@ -101,7 +103,8 @@ func TestANodeWithoutDataLearnsWhatItsClusterIs(t *testing.T) {
 	}
 }
 
-// TestWhoCannotBeReachedLearnsToo: a node that cannot dial its peers learns the founding book when they dial it.
+// TestWhoCannotBeReachedLearnsToo: a node that cannot dial its peers learns the founding book when
+// they dial it.
 func TestWhoCannotBeReachedLearnsToo(t *testing.T) {
 	c := newTown(t, 2)
 	c.last.Book = at(c.now, 0, deadAddr(t))
@@ -112,7 +115,8 @@ func TestWhoCannotBeReachedLearnsToo(t *testing.T) {
 	}
 }
 
-// TestOneLiarDoesNotMislead: one false answer neither convinces the node nor keeps it from learning the right book.
+// TestOneLiarDoesNotMislead: one false answer neither convinces the node nor keeps it from learning
+// the right book.
 func TestOneLiarDoesNotMislead(t *testing.T) {
 	c := newTown(t, 4)
 	s := seek(t, c.last)
@@ -134,8 +138,8 @@ func TestOneLiarDoesNotMislead(t *testing.T) {
 	}
 }
 
-// TestWhoHoldsNothingCountsForNobody: answers of members without events do not count until these have some. Another
-// member is missing.
+// TestWhoHoldsNothingCountsForNobody: answers of members without events do not count until these
+// have some. Another member is missing.
 func TestWhoHoldsNothingCountsForNobody(t *testing.T) {
 	c := newTown(t, 3)
 	s := seek(t, c.last)
@@ -153,7 +157,8 @@ func TestWhoHoldsNothingCountsForNobody(t *testing.T) {
 	}
 }
 
-// TestBeforeTheFirstEventOneFollowsAllOthers: a node with an edited book restarts in a new cluster without events.
+// TestBeforeTheFirstEventOneFollowsAllOthers: a node with an edited book restarts in a new cluster
+// without events.
 func TestBeforeTheFirstEventOneFollowsAllOthers(t *testing.T) {
 	c := newTown(t, 4)
 	s := seek(t, c.last)
@@ -172,7 +177,8 @@ func TestBeforeTheFirstEventOneFollowsAllOthers(t *testing.T) {
 	}
 }
 
-// TestOfTwoWithoutEventsOneStays: of two nodes without events, only one adopts the other's book; otherwise they would swap clusters.
+// TestOfTwoWithoutEventsOneStays: of two nodes without events, only one adopts the other's book;
+// otherwise they would swap clusters.
 func TestOfTwoWithoutEventsOneStays(t *testing.T) {
 	c := newTown(t, 2)
 	cfg := c.config(0)
@@ -193,8 +199,8 @@ func TestOfTwoWithoutEventsOneStays(t *testing.T) {
 	}
 }
 
-// TestTheLastOneWithEventsIsFollowed: the only member with events is followed once all members are up, and the others have said that
-// they have none.
+// TestTheLastOneWithEventsIsFollowed: the only member with events is followed once all members are
+// up, and the others have said that they have none.
 func TestTheLastOneWithEventsIsFollowed(t *testing.T) {
 	c := newTown(t, 4)
 	c.last.Absent = func() []int { return []int{0, 1} }
@@ -248,7 +254,8 @@ func TestTwoHalvesWithoutEventsAgree(t *testing.T) {
 	}
 }
 
-// TestWhoHoldsEventsIsNotMovedToAnotherCluster: a node with events keeps its founding book, whatever the others say.
+// TestWhoHoldsEventsIsNotMovedToAnotherCluster: a node with events keeps its founding book,
+// whatever the others say.
 func TestWhoHoldsEventsIsNotMovedToAnotherCluster(t *testing.T) {
 	c := newTown(t, 2)
 	c.last.Holds = func() bool { return true }
@@ -301,7 +308,8 @@ func TestAnOldProgramIsNotAsked(t *testing.T) {
 	}
 }
 
-// TestNonsenseAboutTheFoundingBookIsPunished: a malformed answer is treated like any malformed message.
+// TestNonsenseAboutTheFoundingBookIsPunished: a malformed answer is treated like any
+// malformed message.
 func TestNonsenseAboutTheFoundingBookIsPunished(t *testing.T) {
 	members, sockets := newMembers(t, 2)
 	sockets[1].Close()
@@ -332,8 +340,8 @@ func TestNonsenseAboutTheFoundingBookIsPunished(t *testing.T) {
 	}
 }
 
-// TestWaitingForTheFoundingBookCostsNobodyItsPlace: for two minutes of virtual time only one of two required members is
-// up.
+// TestWaitingForTheFoundingBookCostsNobodyItsPlace: for two minutes of virtual time only one of two
+// required members is up.
 func TestWaitingForTheFoundingBookCostsNobodyItsPlace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, members := newWorld(time.Millisecond), simulatedMembers(t, 4)

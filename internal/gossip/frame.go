@@ -9,14 +9,16 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// frameHeader is the size of the big-endian length that precedes each frame. A frame holds a hello (see hello.go), a message or a request.
+// frameHeader is the size of the big-endian length that precedes each frame. A frame holds a hello
+// (see hello.go), a message or a request.
 const frameHeader = 4
 
 // maxHello limits the hello of any version, in bytes.
 const maxHello = 1024
 
-// maxPrealloc is the most memory that is allocated before a frame's body arrives; for a larger frame the buffer grows as data arrives. The
-// size is enough for an event with 1 MiB of payload, the default of driver.Policy.MaxPayload.
+// maxPrealloc is the most memory that is allocated before a frame's body arrives; for a larger
+// frame the buffer grows as data arrives. The size is enough for an event with 1 MiB of payload,
+// the default of driver.Policy.MaxPayload.
 const maxPrealloc = 1<<20 + 64<<10
 
 // frameError reports an invalid frame. Unlike a connection error it is the peer's fault.
@@ -51,8 +53,9 @@ func endFrame(frame []byte) []byte {
 	return frame
 }
 
-// An epoch is one hashgraph; a recovery or a change of members begins the next. After the first epoch, each message is prefixed with
-// epochMark (no message begins with that byte) and the epoch's number, so that events of other epochs are not mistaken for forgeries.
+// An epoch is one hashgraph; a recovery or a change of members begins the next. After the first
+// epoch, each message is prefixed with epochMark (no message begins with that byte) and the epoch's
+// number, so that events of other epochs are not mistaken for forgeries.
 const epochMark = 8
 
 // epochSize is the maximum number of bytes that appendEpoch appends.

@@ -27,7 +27,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience is how long a test waits for an expected event before it fails. No test passes because of it.
+// patience is how long a test waits for an expected event before it fails. No test passes because
+// of it.
 const patience = 30 * time.Second
 
 // call is one call of a handler.
@@ -37,8 +38,8 @@ type call struct {
 	message *event.Message
 }
 
-// recorder is a handler that forwards every call on channels until it is stopped. It treats a message that asks for the event
-// forbidden as a breach.
+// recorder is a handler that forwards every call on channels until it is stopped. It treats a
+// message that asks for the event forbidden as a breach.
 type recorder struct {
 	calls chan call
 	quit  chan struct{}
@@ -177,8 +178,8 @@ func prepare(tb testing.TB, cfg setup) *node {
 	return &node{Transport: t, recorder: r, cfg: cfg, logs: logs}
 }
 
-// newStar starts n nodes of which only member 0 can dial the others. So each pair connects once, and no message is lost
-// because two connections cross.
+// newStar starts n nodes of which only member 0 can dial the others. So each pair connects once,
+// and no message is lost because two connections cross.
 func newStar(tb testing.TB, n int, change func(*setup)) []*node {
 	tb.Helper()
 	members, sockets := newMembers(tb, n)
@@ -293,7 +294,8 @@ func exchange(tb testing.TB, from, to *node, m *event.Message) *event.Message {
 	}
 }
 
-// newEvent returns an event that any node can decode under the book, with a payload of that many bytes.
+// newEvent returns an event that any node can decode under the book, with a payload of that
+// many bytes.
 func newEvent(tb testing.TB, book *addressbook.Book, payload int) *event.Event {
 	tb.Helper()
 	e := &event.Event{Seq: 1, BirthRound: 1, Time: 1}

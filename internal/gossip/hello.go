@@ -12,18 +12,22 @@ import (
 	"go.uber.org/zap"
 )
 
-// Version is the version of the hello and of the messages after it. It changes whenever nodes of two versions would
-// misunderstand each other.
+// Version is the version of the hello and of the messages after it. It changes whenever nodes of
+// two versions would misunderstand each other.
 const Version = 2
 
 // helloSize is the length of a hello's body in bytes.
 const helloSize = 1 + 2 + 32 + 8 + 8
 
-// hello is the first frame that each side sends on a connection. The dialler sends first; the answer repeats the dialler's generation.
-// Its encoding is its fields in this order.
+// hello is the first frame that each side sends on a connection. The dialler sends first; the
+// answer repeats the dialler's generation. Its encoding is its fields in this order.
 type hello struct {
-	Version    byte
-	Member     uint16   // sender's number in the cluster's first address book, or the constant newcomer if the sender joined later
+	Version byte
+
+	// Sender's number in the cluster's first address book, or the constant newcomer if the sender
+	// joined later.
+	Member uint16
+
 	Book       [32]byte // hash of that address book
 	Instance   uint64   // random ID of the sender's process
 	Generation uint64   // counter that the dialler raises for each new connection with this peer
@@ -34,7 +38,8 @@ func (h *hello) append(dst []byte) []byte {
 	return dst
 }
 
-// decodeHello decodes a hello. If the version differs, only the version is set. Errors wrap errHello.
+// decodeHello decodes a hello. If the version differs, only the version is set. Errors
+// wrap errHello.
 func decodeHello(b []byte) (h hello, err error) {
 	switch {
 	case len(b) == 0:
@@ -59,7 +64,8 @@ func (t *Transport) hello(generation uint64) *hello {
 	}
 }
 
-// check returns an error if the peer's hello has another version, another cluster or a wrong member number. It logs the first two cases.
+// check returns an error if the peer's hello has another version, another cluster or a wrong member
+// number. It logs the first two cases.
 func (p *peer) check(theirs hello, conn *quic.Conn) error {
 	remote := conn.RemoteAddr()
 	switch {
@@ -75,8 +81,9 @@ func (p *peer) check(theirs hello, conn *quic.Conn) error {
 	return nil
 }
 
-// refuseBook refuses a peer that seems to be of another cluster. From foxmq-gossip/3 on, a node without data can then ask the
-// other for the cluster's first address book, and adopt it (founding.go).
+// refuseBook refuses a peer that seems to be of another cluster. From foxmq-gossip/3 on, a
+// node without data can then ask the other for the cluster's first address book, and adopt
+// it (founding.go).
 func (p *peer) refuseBook(book [sha256.Size]byte, conn *quic.Conn) error {
 	fields := []zap.Field{
 		zap.Stringer("remote_addr", conn.RemoteAddr()), zap.String("address_book", p.t.bookHex),
@@ -94,8 +101,8 @@ func (p *peer) refuseBook(book [sha256.Size]byte, conn *quic.Conn) error {
 	return &otherBookError{book}
 }
 
-// closeReason returns the code and reason for closing a connection after an error in the hellos. A malformed hello is
-// treated like a malformed message.
+// closeReason returns the code and reason for closing a connection after an error in the hellos. A
+// malformed hello is treated like a malformed message.
 func (p *peer) closeReason(err error) (quic.ApplicationErrorCode, string) {
 	switch {
 	case errors.Is(err, errHello):

@@ -28,8 +28,8 @@ func (mirror) Serve(_ context.Context, _ int, request []byte, answer io.Writer) 
 	return err
 }
 
-// FuzzPeer plays a member that sends anything after its hello, as messages and as a request. The connection must end
-// with the right code, and the member must be admitted again the next time.
+// FuzzPeer plays a member that sends anything after its hello, as messages and as a request. The
+// connection must end with the right code, and the member must be admitted again the next time.
 func FuzzPeer(f *testing.F) {
 	message := frameOf((&event.Message{Boot: true, Want: []event.ID{{1}}}).Append(nil))
 	f.Add([]byte{}, frameOf([]byte("checkpoint")))
@@ -85,8 +85,9 @@ func FuzzPeer(f *testing.F) {
 	})
 }
 
-// closeAttempts is how often to repeat a message until the node's reason for closing is received. If this process is delayed
-// for several of QUIC's timeouts, it may first see the reset of a connection that the node has already forgotten.
+// closeAttempts is how often to repeat a message until the node's reason for closing is received.
+// If this process is delayed for several of QUIC's timeouts, it may first see the reset of a
+// connection that the node has already forgotten.
 const closeAttempts = 10
 
 // forgive resets all limits on connections and requests.

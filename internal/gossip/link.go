@@ -10,8 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 )
 
-// The application error codes with which a connection is closed; docs/internals/wire.md lists them for other
-// implementations.
+// The application error codes with which a connection is closed; docs/internals/wire.md lists them
+// for other implementations.
 const (
 	codeStopping     quic.ApplicationErrorCode = 0 // the node is stopping
 	codeRefused      quic.ApplicationErrorCode = 1 // version, address book or member do not match
@@ -23,7 +23,8 @@ const (
 	codeMisbehaved   quic.ApplicationErrorCode = 7 // the peer sent a well-formed message that no correct node sends
 )
 
-// link is an established connection to a peer: both sides have sent their hello, the first frame on a connection.
+// link is an established connection to a peer: both sides have sent their hello, the first frame on
+// a connection.
 type link struct {
 	conn   *quic.Conn
 	stream *quic.Stream
@@ -38,13 +39,14 @@ type link struct {
 	readingSince atomic.Int64 // when the current message began to arrive, in ns after since; 0: there is none
 }
 
-// beats reports whether l replaces old, another connection with the same peer. Both ends come to the same result, in whatever order they
-// learn of the two connections:
+// beats reports whether l replaces old, another connection with the same peer. Both ends come to
+// the same result, in whatever order they learn of the two connections:
 //
 //   - A peer that has restarted does not know its old connections: its new one wins.
-//   - A dialler dials only when it has no connection or has lost it, and raises the generation: the higher one wins,
-//     even if the other end has not noticed the loss.
-//   - If both dial at the same time, with the same generation, the connection from the node that sorts first (Transport.rank) wins.
+//   - A dialler dials only when it has no connection or has lost it, and raises the generation: the
+//     higher one wins, even if the other end has not noticed the loss.
+//   - If both dial at the same time, with the same generation, the connection from the node that
+//     sorts first (Transport.rank) wins.
 func (l *link) beats(old *link) bool {
 	switch {
 	case l.instance != old.instance:
@@ -55,8 +57,8 @@ func (l *link) beats(old *link) bool {
 	return l.dialler <= old.dialler
 }
 
-// replaces returns the reason for closing old in favour of l. If another process opened l, the reason includes its address, so
-// that the process behind old can log it.
+// replaces returns the reason for closing old in favour of l. If another process opened l, the
+// reason includes its address, so that the process behind old can log it.
 func (l *link) replaces(old *link) string {
 	if l.instance != old.instance && old.protocol >= 3 {
 		return replacedFrom + l.conn.RemoteAddr().String()
@@ -69,7 +71,8 @@ func (l *link) close(code quic.ApplicationErrorCode, reason string) {
 	_ = l.conn.CloseWithError(code, reason)
 }
 
-// blamed reports whether the peer closed the connection because it found that this node broke the protocol, or is blocking this node.
+// blamed reports whether the peer closed the connection because it found that this node broke the
+// protocol, or is blocking this node.
 func blamed(err error) bool {
 	return closedWith(err, codeMalformed) || closedWith(err, codeMisbehaved) || closedWith(err, codePenalty)
 }

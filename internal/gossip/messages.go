@@ -17,12 +17,15 @@ import (
 // Buffer sizes of one link (an established connection to a peer), in bytes.
 const (
 	readBuffer = 32 << 10
-	// batchSize limits the frames that are joined in one write. A larger frame is written alone, without copying.
+	// batchSize limits the frames that are joined in one write. A larger frame is written alone,
+	// without copying.
 	batchSize = 32 << 10
-	// directSize limits the frames that Send writes itself. Larger ones are queued, since encoding them would delay the caller.
+	// directSize limits the frames that Send writes itself. Larger ones are queued, since encoding
+	// them would delay the caller.
 	directSize = 2 << 10
-	// directTotal limits the bytes that Send writes itself in a row. QUIC buffers them up to a window that the peer chooses, whereas
-	// the next queued message waits until that buffer is empty.
+	// directTotal limits the bytes that Send writes itself in a row. QUIC buffers them up to
+	// a window that the peer chooses, whereas the next queued message waits until that buffer
+	// is empty.
 	directTotal = 32 << 10
 )
 
@@ -71,7 +74,8 @@ func (p *peer) useLink() {
 	p.lost <- how
 }
 
-// begin creates the send queue for the current link, and returns both. It returns nil if there is no link.
+// begin creates the send queue for the current link, and returns both. It returns nil if there is
+// no link.
 func (p *peer) begin() (*link, *queue) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -109,7 +113,9 @@ func (p *peer) receive(l *link) error {
 			return err
 		}
 		s := p.announce()
-		if epoch != s.Epoch || !s.member() { // drop it; members learn each other's epoch from an event.RecoveryReport instead
+
+		// Drop it; members learn each other's epoch from an event.RecoveryReport instead.
+		if epoch != s.Epoch || !s.member() {
 			continue
 		}
 		m, err := event.DecodeMessage(message, s.Domain)
@@ -198,8 +204,8 @@ func (p *peer) tryWrite(l *link, o *outgoing) bool {
 	return true
 }
 
-// write writes the messages' frames with one call, joined in the buffer if there are several. Frames that are too large
-// for the peer are dropped.
+// write writes the messages' frames with one call, joined in the buffer if there are several.
+// Frames that are too large for the peer are dropped.
 func (p *peer) write(l *link, messages []*outgoing, buffer *[]byte) error {
 	if o := messages[0]; o.long() {
 		return p.writeLong(l, o)

@@ -22,8 +22,8 @@ func at(book *addressbook.Book, member int, addr string) *addressbook.Book {
 	return moved
 }
 
-// TestAClusterIsKnownByItsFoundingBook: two nodes whose books differ only in addresses accept each other under the
-// founding book's hash, and refuse a node with another one.
+// TestAClusterIsKnownByItsFoundingBook: two nodes whose books differ only in addresses accept each
+// other under the founding book's hash, and refuse a node with another one.
 func TestAClusterIsKnownByItsFoundingBook(t *testing.T) {
 	members, sockets := newMembers(t, 3)
 	book := newBook(members)
@@ -157,8 +157,8 @@ func nameServer(t *testing.T, address func() netip.Addr) *net.Resolver {
 	}}
 }
 
-// TestNamesAreLookedUpAtEachAttempt: a member is found when its name resolves to a new address, without a change of the
-// book.
+// TestNamesAreLookedUpAtEachAttempt: a member is found when its name resolves to a new address,
+// without a change of the book.
 func TestNamesAreLookedUpAtEachAttempt(t *testing.T) {
 	members, sockets := newMembers(t, 2)
 	var there atomic.Bool

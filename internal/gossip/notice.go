@@ -35,7 +35,8 @@ func (n *notice) info(log *zap.Logger, message string, fields ...zap.Field) {
 	n.log(log, zapcore.InfoLevel, message, fields)
 }
 
-// log writes the line if the rate allows, and adds the number of lines that were suppressed since the last one.
+// log writes the line if the rate allows, and adds the number of lines that were suppressed since
+// the last one.
 func (n *notice) log(log *zap.Logger, level zapcore.Level, message string, fields []zap.Field) {
 	n.mu.Lock()
 	suppressed, ok := n.budget.Spend(time.Now(), noticeBurst, noticeEvery)

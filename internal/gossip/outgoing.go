@@ -39,7 +39,9 @@ const (
 	tipSize     = shortVarint + longVarint + idSize
 	parentSize  = 1 + shortVarint + 2*longVarint + idSize
 	voteSize    = shortVarint + longVarint + 32 + 64
-	eventSize   = 1 + shortVarint + 2*longVarint + shortVarint + 8 + 1 + 32 + 64 + 5 // an event without its parents and payload
+
+	// An event without its parents and payload.
+	eventSize = 1 + shortVarint + 2*longVarint + shortVarint + 8 + 1 + 32 + 64 + 5
 )
 
 // frameSize returns an upper bound of the frame's length without encoding the message.
@@ -52,10 +54,12 @@ func frameSize(m *event.Message) int {
 	return size
 }
 
-// long reports whether the message is too large to be batched with others, and is certain to fit into a frame.
+// long reports whether the message is too large to be batched with others, and is certain to fit
+// into a frame.
 func (o *outgoing) long() bool { return o.size > batchSize && o.size <= event.MaxMessage }
 
-// writeLong writes a long message. QUIC reads large payloads directly from their events, so no frame is built.
+// writeLong writes a long message. QUIC reads large payloads directly from their events, so no
+// frame is built.
 func (p *peer) writeLong(l *link, o *outgoing) error {
 	parts := o.message.Parts(appendEpoch(beginFrame(nil), o.epoch), batchSize/2)
 	length := -frameHeader
@@ -73,8 +77,8 @@ func (p *peer) writeLong(l *link, o *outgoing) error {
 	return nil
 }
 
-// longestQueue is how long a message may wait in a queue. A peer that is further behind does better to
-// ask for what it needs, which may be a checkpoint.
+// longestQueue is how long a message may wait in a queue. A peer that is further behind does better
+// to ask for what it needs, which may be a checkpoint.
 const longestQueue = 15 * time.Second
 
 // queue holds the messages to be sent to one peer on one connection.
@@ -83,7 +87,8 @@ type queue struct {
 	protocol              int // version of foxmq-gossip
 
 	ready pace.Signal // raised when there may be messages
-	// direct, if not nil, writes a message without waiting, or returns false. That saves waking the sending goroutine.
+	// direct, if not nil, writes a message without waiting, or returns false. That saves waking the
+	// sending goroutine.
 	direct func(*outgoing) bool
 
 	mu      sync.Mutex
@@ -97,8 +102,9 @@ func newQueue(maxMessages, maxBytes int) *queue {
 	return &queue{maxMessages: maxMessages, maxBytes: maxBytes, ready: pace.NewSignal()}
 }
 
-// push appends a message. If the queue is full, it drops all messages, the new one included, and returns their number. Keeping some
-// would not help: a peer that lacks one event cannot use those that build on it.
+// push appends a message. If the queue is full, it drops all messages, the new one included, and
+// returns their number. Keeping some would not help: a peer that lacks one event cannot use those
+// that build on it.
 func (q *queue) push(o *outgoing) (dropped int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -120,8 +126,8 @@ func (q *queue) push(o *outgoing) (dropped int) {
 	return 0
 }
 
-// take moves messages from the front of the queue to dst: the first, and more while their total size is at most limit bytes.
-// The caller must call take until it returns no message.
+// take moves messages from the front of the queue to dst: the first, and more while their total
+// size is at most limit bytes. The caller must call take until it returns no message.
 func (q *queue) take(dst []*outgoing, limit int) []*outgoing {
 	q.mu.Lock()
 	defer q.mu.Unlock()

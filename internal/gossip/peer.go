@@ -30,9 +30,11 @@ type peer struct {
 	location atomic.Pointer[location]
 	moved    pace.Signal // wakes dial when the location has changed
 
-	wake    pace.Signal   // wakes serve when there is a new link
-	lost    chan ending   // tells dial how the last link ended
-	serving chan struct{} // capacity 1: a token reserved for this peer, so that one of its requests can always be served
+	wake pace.Signal // wakes serve when there is a new link
+	lost chan ending // tells dial how the last link ended
+
+	// Capacity 1: a token reserved for this peer, so that one of its requests can always be served.
+	serving chan struct{}
 
 	mu           sync.Mutex
 	link         *link         // the established connection that is in use, or about to be; guarded by mu
@@ -43,12 +45,19 @@ type peer struct {
 	questions    *rate.Limiter // limits how often the peer is asked for the founding book; guarded by mu
 	blockedUntil time.Time     // the peer is blocked until then; guarded by mu
 	penalty      pace.Backoff  // how long the next offence blocks the peer; guarded by mu
-	replaced     *rate.Limiter // links that the peer replaces; above this rate, another process may have this node's key; guarded by mu
-	returns      *rate.Limiter // returns of the peer's previous process; above this rate, two processes have its key; guarded by mu
-	former       uint64        // random ID of the peer's previous process; guarded by mu
-	stopped      bool          // no more links are accepted; guarded by mu
-	changed      time.Time     // when the peer last connected or disconnected; guarded by mu
-	cancelDial   func()        // aborts the current attempt to reach the peer, or does nothing; guarded by mu
+
+	// Links that the peer replaces; above this rate, another process may have this node's key;
+	// guarded by mu.
+	replaced *rate.Limiter
+
+	// Returns of the peer's previous process; above this rate, two processes have its key; guarded
+	// by mu.
+	returns *rate.Limiter
+
+	former     uint64    // random ID of the peer's previous process; guarded by mu
+	stopped    bool      // no more links are accepted; guarded by mu
+	changed    time.Time // when the peer last connected or disconnected; guarded by mu
+	cancelDial func()    // aborts the current attempt to reach the peer, or does nothing; guarded by mu
 
 	resolved []netip.AddrPort // addresses that the peer's host name last resolved to; guarded by mu
 	seen     netip.AddrPort   // remote address of the peer's last link, or zero; guarded by mu
@@ -86,7 +95,8 @@ func newPeer(t *Transport, m membership.Member) *peer {
 	return p
 }
 
-// offer makes a new link the peer's current one if it takes precedence over the old one, and closes it otherwise.
+// offer makes a new link the peer's current one if it takes precedence over the old one, and closes
+// it otherwise.
 func (p *peer) offer(l *link) {
 	_ = l.stream.SetDeadline(time.Time{}) // the deadline was for the hellos
 	l.since, l.protocol = time.Now(), protocolOf(l.conn)
@@ -146,7 +156,8 @@ func (p *peer) latestLink() *link {
 	return p.link
 }
 
-// currentLink returns the link in use, or the one about to replace it. It returns nil if no link is in use.
+// currentLink returns the link in use, or the one about to replace it. It returns nil if no link is
+// in use.
 func (p *peer) currentLink() *link {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -163,15 +174,16 @@ func (p *peer) sinceChange() time.Duration {
 	return time.Since(p.changed)
 }
 
-// nextGeneration returns the connection counter (hello.Generation) for a connection that this node opens.
+// nextGeneration returns the connection counter (hello.Generation) for a connection that this
+// node opens.
 func (p *peer) nextGeneration() uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.generation + 1
 }
 
-// block blocks the peer and returns for how long. A blocked peer gets no further penalty, since several streams of one
-// connection may fail at once.
+// block blocks the peer and returns for how long. A blocked peer gets no further penalty, since
+// several streams of one connection may fail at once.
 func (p *peer) block() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -208,7 +220,8 @@ func (p *peer) stop() {
 	}
 }
 
-// serve exchanges messages on each link that offer accepts, one after another, until the context ends.
+// serve exchanges messages on each link that offer accepts, one after another, until the
+// context ends.
 func (p *peer) serve(ctx context.Context) {
 	for pace.Await(ctx, p.wake) {
 		p.useLink()

@@ -10,8 +10,9 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// ALPN names of the supported protocols. Programs with protocol 3 support machine levels (versions of the replicated state machine) above
-// the first. Protocol 4 adds outlines of events, and protocol 5 replies of a limited size.
+// ALPN names of the supported protocols. Programs with protocol 3 support machine levels (versions
+// of the replicated state machine) above the first. Protocol 4 adds outlines of events, and
+// protocol 5 replies of a limited size.
 const (
 	protocol2 = "foxmq-gossip/2"
 	protocol3 = "foxmq-gossip/3"
@@ -22,7 +23,8 @@ const (
 // protocols lists the supported ALPN names, the preferred one first.
 var protocols = []string{protocol5, protocol4, protocol3, protocol2}
 
-// tooOld is the log message about a peer whose FoxMQ release does not support the cluster's machine level.
+// tooOld is the log message about a peer whose FoxMQ release does not support the cluster's
+// machine level.
 const tooOld = "peer's program is too old for this cluster; replace it"
 
 // offered returns the ALPN names that this node now accepts in a TLS handshake.
@@ -33,8 +35,9 @@ func (t *Transport) offered() []string {
 	return protocols
 }
 
-// Raise tells the transport that the cluster is above the first machine level. From now on programs that only have foxmq-gossip/2
-// are refused, and their connections end. It may be called before Run, and more than once.
+// Raise tells the transport that the cluster is above the first machine level. From now on programs
+// that only have foxmq-gossip/2 are refused, and their connections end. It may be called before
+// Run, and more than once.
 func (t *Transport) Raise() {
 	t.raised.Store(true)
 	for _, p := range withoutSelf(t.peers()) {
@@ -48,7 +51,8 @@ func (t *Transport) Raise() {
 // outdated is the refusal for a peer whose release does not support the cluster's machine level.
 var outdated = &refusal{codeRefused, "the cluster needs a newer program"}
 
-// isTooOld reports whether the release at the other end of l does not support the cluster's machine level.
+// isTooOld reports whether the release at the other end of l does not support the cluster's
+// machine level.
 func (t *Transport) isTooOld(l *link) bool { return t.raised.Load() && l.protocol < 3 }
 
 func protocolOf(conn *quic.Conn) int {
@@ -68,8 +72,9 @@ func inProtocol(m *event.Message, protocol int) *event.Message {
 	return &older
 }
 
-// noticeOutdated logs that a node is about to be refused because it only has the old protocol. The node has not proved its key yet, so the
-// log line names the member that is known to be at its address.
+// noticeOutdated logs that a node is about to be refused because it only has the old protocol.
+// The node has not proved its key yet, so the log line names the member that is known to be at
+// its address.
 func (t *Transport) noticeOutdated(client *tls.ClientHelloInfo) {
 	offered := client.SupportedProtos
 	if t.raised.Load() && slices.Contains(offered, protocol2) && !slices.Contains(offered, protocol3) {

@@ -14,7 +14,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// The tests in this file play a program that only supports an older protocol, as earlier releases do.
+// The tests in this file play a program that only supports an older protocol, as earlier
+// releases do.
 
 func TestNewProgramsSpeakTheNewProtocol(t *testing.T) {
 	nodes := pair(t, asIs)
@@ -57,7 +58,8 @@ func TestOlderProgramsGetOnlyWhatTheyKnow(t *testing.T) {
 	}
 }
 
-// listenAs simulates a program that supports these protocols, listening at the address with the key.
+// listenAs simulates a program that supports these protocols, listening at the address with
+// the key.
 func listenAs(t *testing.T, addr string, key *ecdsa.PrivateKey, protocols ...string) *quic.Listener {
 	t.Helper()
 	cert, err := tlsutil.Certificate(key, "intruder")
@@ -78,7 +80,8 @@ func listenAs(t *testing.T, addr string, key *ecdsa.PrivateKey, protocols ...str
 	return listener
 }
 
-// enterAs says hello as member 1 with these protocols and returns the connection that the node uses.
+// enterAs says hello as member 1 with these protocols and returns the connection that the
+// node uses.
 func enterAs(t *testing.T, n *node, members []member, instance uint64, protocols ...string) *quic.Conn {
 	t.Helper()
 	conn, err := intrudeAs(t, members[0].addr, members[1].key, protocols...)

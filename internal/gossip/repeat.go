@@ -8,21 +8,24 @@ import (
 	"github.com/quic-go/quic-go"
 )
 
-// QUIC takes every lost packet for congestion, and a stream waits until the packet is sent again. On a radio link, which loses packets at
-// random, that would set the cluster's rate and latency. So a node sends each datagram to a peer twice while that prevents losses. The
-// peer's QUIC drops the second copy (RFC 9000 §12.3). Only Linux's socket asks whether to repeat (socket.Offload).
+// QUIC takes every lost packet for congestion, and a stream waits until the packet is sent again.
+// On a radio link, which loses packets at random, that would set the cluster's rate and latency. So
+// a node sends each datagram to a peer twice while that prevents losses. The peer's QUIC drops the
+// second copy (RFC 9000 §12.3). Only Linux's socket asks whether to repeat (socket.Offload).
 const (
-	// A link is lossy if it has sampleLosses losses within samplePackets packets. Losses within one congestion window count once.
+	// A link is lossy if it has sampleLosses losses within samplePackets packets. Losses within one
+	// congestion window count once.
 	sampleLosses, samplePackets = 3, 2000
-	// repeatPackets is for how many packets a link repeats before it measures anew, and for how many it
-	// rests if repeating did not help. A link with few packets repeats for at most repeatFor.
+	// repeatPackets is for how many packets a link repeats before it measures anew, and for
+	// how many it rests if repeating did not help. A link with few packets repeats for at
+	// most repeatFor.
 	repeatPackets = 20_000
 	repeatFor     = time.Minute
-	// A round trip shows a queue if it exceeds the shortest by queueDelay, plus the shortest itself up
-	// to another queueDelay, since long paths vary more.
+	// A round trip shows a queue if it exceeds the shortest by queueDelay, plus the shortest itself
+	// up to another queueDelay, since long paths vary more.
 	queueDelay = 40 * time.Millisecond
-	// After a sign of congestion, a link does not repeat for fullPackets packets, which is seconds on
-	// a thin link and a moment on a fast one. To the other links it counts as full for fullFor.
+	// After a sign of congestion, a link does not repeat for fullPackets packets, which is seconds
+	// on a thin link and a moment on a fast one. To the other links it counts as full for fullFor.
 	fullPackets = 200
 	fullFor     = time.Second
 )
@@ -38,7 +41,8 @@ func (p *peer) watchLosses(l *link) (stop func()) {
 	return func() { p.t.repeaters.CompareAndDelete(to.AddrPort(), r) }
 }
 
-// sendsTwice reports whether to repeat a write to the socket. quic-go's goroutines call it for each write, so it must not block.
+// sendsTwice reports whether to repeat a write to the socket. quic-go's goroutines call it for each
+// write, so it must not block.
 func (t *Transport) sendsTwice(to *net.UDPAddr, bytes int) bool {
 	found, ok := t.repeaters.Load(to.AddrPort())
 	if !ok {
@@ -91,8 +95,8 @@ func (r *repeater) update(now time.Time, s quic.ConnectionStats) {
 	queueing := s.SmoothedRTT > longest
 	useless := r.on && lossy && sampled/r.losses < r.leastPacketsPerLoss()
 
-	// A small buffer is full too briefly to raise the average, but it is full when it drops a packet.
-	// Chance also gives this sign on a radio link, so it stops the copies only briefly.
+	// A small buffer is full too briefly to raise the average, but it is full when it drops a
+	// packet. Chance also gives this sign on a radio link, so it stops the copies only briefly.
 	overflow := lost && s.LatestRTT > longest
 	if queueing || useless || overflow {
 		r.untilPacket = max(r.untilPacket, sent+fullPackets)

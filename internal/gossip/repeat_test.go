@@ -50,7 +50,8 @@ func TestRepeatsWhereItHelps(t *testing.T) {
 	}
 }
 
-// TestRepeatsWhenLossBegins: the clean time before the losses must not make the copies look useless.
+// TestRepeatsWhenLossBegins: the clean time before the losses must not make the copies
+// look useless.
 func TestRepeatsWhenLossBegins(t *testing.T) {
 	const clean = samplePackets - 100
 	r := repeater{all: &fullLinks{}}
@@ -78,8 +79,8 @@ type thinLink struct {
 	stats quic.ConnectionStats
 }
 
-// send loses one packet in lossEvery (0: none), while the queue has the given length. It returns the
-// number of copies.
+// send loses one packet in lossEvery (0: none), while the queue has the given length. It returns
+// the number of copies.
 func (l *thinLink) send(packets, lossEvery int, queue time.Duration) (copies int) {
 	const rtt = 100 * time.Millisecond
 	s := &l.stats
@@ -143,8 +144,8 @@ func TestRadioLinksKeepTheirCopies(t *testing.T) {
 	}
 }
 
-// repeatedOnRadio returns the share of repeated packets on links that lose 1 %. The arguments are the
-// chances that the copy of a lost packet is lost too, and that a round trip is long.
+// repeatedOnRadio returns the share of repeated packets on links that lose 1 %. The arguments are
+// the chances that the copy of a lost packet is lost too, and that a round trip is long.
 func repeatedOnRadio(bothLost, late float64) float64 {
 	const packets, links = 300_000, 3
 	random, all := rand.New(rand.NewPCG(1, 2)), &fullLinks{}

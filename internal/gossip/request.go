@@ -30,7 +30,8 @@ type RefusedError struct {
 
 func (e *RefusedError) Error() string { return fmt.Sprintf("refused by peer: %q", e.Text) }
 
-// Refusal returns the peer's reason. The method lets package rpc recognise this error without importing this package.
+// Refusal returns the peer's reason. The method lets package rpc recognise this error without
+// importing this package.
 func (e *RefusedError) Refusal() string { return e.Text }
 
 // The first byte of an answer.
@@ -46,11 +47,13 @@ const (
 	streamLate     quic.StreamErrorCode = 2 // no request came in time
 )
 
-// Request sends a peer a request of 1 to [MaxRequest] bytes, and returns the answer as soon as it begins. A complete answer ends
-// with io.EOF; any other error means that it was cut off. The caller must close the answer, and may do so early to cancel the rest.
+// Request sends a peer a request of 1 to [MaxRequest] bytes, and returns the answer as soon as it
+// begins. A complete answer ends with io.EOF; any other error means that it was cut off. The caller
+// must close the answer, and may do so early to cancel the rest.
 //
-// The error is [ErrNotConnected] without a connection, and a [RefusedError] if the peer refuses. If the peer is already handling as
-// many requests as it allows, Request waits until one ends or the context does.
+// The error is [ErrNotConnected] without a connection, and a [RefusedError] if the peer refuses. If
+// the peer is already handling as many requests as it allows, Request waits until one ends or the
+// context does.
 func (v *View) Request(ctx context.Context, peer int, request []byte) (io.ReadCloser, error) {
 	if len(request) == 0 || len(request) > MaxRequest {
 		return nil, fmt.Errorf("request: %w", &frameError{len(request), MaxRequest})
@@ -71,7 +74,8 @@ func (v *View) Request(ctx context.Context, peer int, request []byte) (io.ReadCl
 	return a, err
 }
 
-// sendRequest sends a request on a new stream, and returns the answer, which is cut off when the context ends.
+// sendRequest sends a request on a new stream, and returns the answer, which is cut off when the
+// context ends.
 func sendRequest(ctx context.Context, conn *quic.Conn, request []byte) (io.ReadCloser, error) {
 	stream, err := conn.OpenStreamSync(ctx)
 	if err != nil {
@@ -94,7 +98,8 @@ type answer struct {
 	detach func() bool  // stops watching that context
 }
 
-// ask sends the request and reads the first byte of the answer, which says whether the peer answers or refuses.
+// ask sends the request and reads the first byte of the answer, which says whether the peer answers
+// or refuses.
 func (a *answer) ask(request []byte) error {
 	frame := append(beginFrame(make([]byte, 0, frameHeader+len(request))), request...)
 	if _, err := a.stream.Write(endFrame(frame)); err != nil {
@@ -109,8 +114,8 @@ func (a *answer) ask(request []byte) error {
 	return nil
 }
 
-// readStatus reads the start of an answer. The error is a RefusedError if the peer refuses, and wraps errAnswer if the
-// answer is malformed.
+// readStatus reads the start of an answer. The error is a RefusedError if the peer refuses, and
+// wraps errAnswer if the answer is malformed.
 func readStatus(r io.Reader) error {
 	var status [1]byte
 	if _, err := io.ReadFull(r, status[:]); errors.Is(err, io.EOF) {

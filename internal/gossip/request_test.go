@@ -214,8 +214,8 @@ func TestClosedAnswerEndsItsServer(t *testing.T) {
 	}
 }
 
-// TestStopEndsRequests stops either of two nodes with endless answers in progress: no goroutine remains, and the other
-// node gets an error.
+// TestStopEndsRequests stops either of two nodes with endless answers in progress: no goroutine
+// remains, and the other node gets an error.
 func TestStopEndsRequests(t *testing.T) {
 	for stopped := range 2 {
 		nodes := pair(t, serves(endless))
@@ -285,7 +285,8 @@ func TestFewRequestsAreUnderWayAtATime(t *testing.T) {
 	kit.Await(t, "all that may be are under way", func() bool {
 		return len(nodes[0].serving) == moreRequests && len(nodes[0].peers()[3].serving) == 1
 	})
-	// A peer with two requests in progress must wait for a stream; another peer's second request is refused.
+	// A peer with two requests in progress must wait for a stream; another peer's second request
+	// is refused.
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
 	if _, err := nodes[1].Request(ctx, 0, []byte("?")); !errors.Is(err, context.DeadlineExceeded) {

@@ -15,23 +15,26 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Roster lists the nodes that a transport connects to, and the Handler and Server for their messages and requests.
+// Roster lists the nodes that a transport connects to, and the Handler and Server for their
+// messages and requests.
 type Roster struct {
-	// Epoch is the number of the hashgraph whose messages are exchanged. Domain is signed along with each of its events, so that they
-	// are invalid in any other hashgraph.
+	// Epoch is the number of the hashgraph whose messages are exchanged. Domain is signed along
+	// with each of its events, so that they are invalid in any other hashgraph.
 	Epoch  uint64
 	Domain event.Domain
-	// Peers are the nodes that may connect; those with an address are also dialled. The methods of View, Handler and Server identify a peer by
-	// its index in this slice. The keys are distinct; one of them may be this node's.
+	// Peers are the nodes that may connect; those with an address are also dialled. The methods of
+	// View, Handler and Server identify a peer by its index in this slice. The keys are distinct;
+	// one of them may be this node's.
 	Peers []membership.Member
-	// Members is the number of peers, at the start of Peers, that exchange messages. The remaining peers only send and answer requests, and
-	// the Handler is not told about them.
+	// Members is the number of peers, at the start of Peers, that exchange messages. The remaining
+	// peers only send and answer requests, and the Handler is not told about them.
 	Members int
 	Handler Handler
 	Server  Server // nil: requests are refused
 }
 
-// View is a transport bound to one roster. It keeps using that roster's indexes and epoch after the roster has been replaced.
+// View is a transport bound to one roster. It keeps using that roster's indexes and epoch after the
+// roster has been replaced.
 type View struct {
 	roster Roster
 	peers  []*peer // nil for this node
@@ -45,8 +48,9 @@ type role struct {
 
 func (s *role) member() bool { return s.index < s.Members }
 
-// SetRoster replaces the roster, before or during Run. Connections to peers that are in both rosters stay open. If the handler changes, the
-// new handler's Connected is called for those connections, and the old handler's methods must no longer block.
+// SetRoster replaces the roster, before or during Run. Connections to peers that are in both
+// rosters stay open. If the handler changes, the new handler's Connected is called for those
+// connections, and the old handler's methods must no longer block.
 func (t *Transport) SetRoster(r Roster) *View {
 	t.rosterMu.Lock()
 	defer t.rosterMu.Unlock()
@@ -92,7 +96,8 @@ func (t *Transport) startPeers() {
 	}
 }
 
-// peers returns the peers of the current roster, and members returns those that exchange messages. This node's entry is nil.
+// peers returns the peers of the current roster, and members returns those that exchange messages.
+// This node's entry is nil.
 func (t *Transport) peers() []*peer { return t.view.Load().peers }
 
 func (t *Transport) members() []*peer {
@@ -118,8 +123,8 @@ func (v *View) peer(index int) *peer {
 	return v.peers[index]
 }
 
-// announce returns the peer's role. If the peer is a connected member, it first makes sure that Connected has been called on
-// the role's handler.
+// announce returns the peer's role. If the peer is a connected member, it first makes sure that
+// Connected has been called on the role's handler.
 func (p *peer) announce() *role {
 	p.handlerMu.Lock()
 	defer p.handlerMu.Unlock()
@@ -141,8 +146,9 @@ func (p *peer) announceEnd() {
 	}
 }
 
-// newcomer replaces the member number in the hello of a node that is not in the founding book (the cluster's first address book). Its
-// real number depends on a list of members that the other side may not know yet.
+// newcomer replaces the member number in the hello of a node that is not in the founding book (the
+// cluster's first address book). Its real number depends on a list of members that the other side
+// may not know yet.
 const newcomer = math.MaxUint16
 
 // founder returns the number of the node with the key in the founding book, or newcomer.
@@ -153,8 +159,8 @@ func (t *Transport) founder(key *ecdsa.PublicKey) int {
 	return newcomer
 }
 
-// rank orders a peer and this node by their numbers in the founding book, then by key, so that both get the same order. It is negative
-// if the peer comes first.
+// rank orders a peer and this node by their numbers in the founding book, then by key, so that both
+// get the same order. It is negative if the peer comes first.
 func (t *Transport) rank(key *ecdsa.PublicKey) int {
 	own := &t.cfg.Key.PublicKey
 	theirs, _ := key.Bytes() // fails only for a key that no parser returns
@@ -175,8 +181,9 @@ func (p *peer) addr() string { return p.location.Load().addr }
 
 func (p *peer) log() *zap.Logger { return p.location.Load().log }
 
-// Move updates the members' addresses from the book. Existing connections stay; a member that is not connected is dialled at once.
-// Members are matched by key, so their order does not matter, and one that is not in the book keeps its address.
+// Move updates the members' addresses from the book. Existing connections stay; a member that is
+// not connected is dialled at once. Members are matched by key, so their order does not matter, and
+// one that is not in the book keeps its address.
 func (t *Transport) Move(book *addressbook.Book) {
 	t.rosterMu.Lock()
 	defer t.rosterMu.Unlock()

@@ -7,8 +7,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// TestConnectionsOutliveARoster: the next handler gets a member's connection under its new index, and nothing of a peer that is no
-// member any more.
+// TestConnectionsOutliveARoster: the next handler gets a member's connection under its new index,
+// and nothing of a peer that is no member any more.
 func TestConnectionsOutliveARoster(t *testing.T) {
 	nodes := newStar(t, 4, asIs)
 	n := nodes[0]

@@ -15,14 +15,16 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Limits on concurrent requests. Each peer may have peerRequests open. One request of each peer is always served; in addition, up to
-// moreRequests are served for all peers together. So no peer can keep another's requests from being served.
+// Limits on concurrent requests. Each peer may have peerRequests open. One request of each peer is
+// always served; in addition, up to moreRequests are served for all peers together. So no peer can
+// keep another's requests from being served.
 const (
 	peerRequests = 2
 	moreRequests = 2
 )
 
-// How often a peer may send a request; further ones are delayed. A peer that catches up stays below these limits.
+// How often a peer may send a request; further ones are delayed. A peer that catches up stays below
+// these limits.
 const (
 	requestBurst = 32
 	requestEvery = time.Second / 4
@@ -44,7 +46,8 @@ var (
 func (p *peer) serveRequests(l *link) {
 	var requests sync.WaitGroup
 	defer requests.Wait()
-	// QUIC may admit a new stream before the handler of the last one has returned, so the channel running enforces peerRequests.
+	// QUIC may admit a new stream before the handler of the last one has returned, so the channel
+	// running enforces peerRequests.
 	running := make(chan struct{}, peerRequests)
 	var bulk bulkWindow
 	for pace.Send(l.conn.Context(), running, struct{}{}) {
@@ -61,7 +64,8 @@ func (p *peer) serveRequests(l *link) {
 	}
 }
 
-// mayAsk waits until the rate limit allows another request from the peer. It returns false if the connection ends first.
+// mayAsk waits until the rate limit allows another request from the peer. It returns false if the
+// connection ends first.
 func (p *peer) mayAsk(conn *quic.Conn) bool {
 	for first := true; ; first = false {
 		p.mu.Lock()
@@ -111,7 +115,8 @@ func (p *peer) serveStream(conn *quic.Conn, stream *quic.Stream, bulk *bulkWindo
 	p.requestsServed.Add(1)
 }
 
-// readRequest reads a request, which must be the only data on the stream. If the request is malformed, the error wraps errRequest.
+// readRequest reads a request, which must be the only data on the stream. If the request is
+// malformed, the error wraps errRequest.
 func readRequest(r io.Reader) ([]byte, error) {
 	request, err := readFrame(r, MaxRequest)
 	switch {
@@ -135,7 +140,9 @@ func (p *peer) serveRequest(request []byte, r *reply) error {
 	s := p.announce()
 	if questions := p.t.cfg.Questions; questions != nil && s.member() && questions.Takes(request) {
 		p.mu.Lock()
-		p.asks.Spend(int64(time.Since(p.t.created)), -requestEvery) // not counted against the rate: Config.Questions has its own limit
+
+		// Not counted against the rate: Config.Questions has its own limit.
+		p.asks.Spend(int64(time.Since(p.t.created)), -requestEvery)
 		p.mu.Unlock()
 		return questions.Serve(r.stream.Context(), p.number(), request, r.buffer)
 	}
@@ -150,7 +157,8 @@ func (p *peer) serveRequest(request []byte, r *reply) error {
 	return s.Server.Serve(r.stream.Context(), s.index, request, r.buffer)
 }
 
-// takeServeToken takes a token for serving a request. It returns the channel to release the token from, or nil if none is free.
+// takeServeToken takes a token for serving a request. It returns the channel to release the token
+// from, or nil if none is free.
 func (p *peer) takeServeToken() chan struct{} {
 	for _, tokens := range []chan struct{}{p.serving, p.t.serving} {
 		if pace.TrySend(tokens, struct{}{}) {
@@ -231,7 +239,8 @@ func (r *reply) refuse(reason error) {
 	r.stream.CancelWrite(streamBroken)
 }
 
-// pacerSlack is how far a pacer may fall behind its rate and still catch up, since timers fire late.
+// pacerSlack is how far a pacer may fall behind its rate and still catch up, since timers
+// fire late.
 const pacerSlack = 10 * time.Millisecond
 
 // pacer limits the total rate at which several goroutines write.

@@ -15,8 +15,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// In virtual time: two concurrent answers together have exactly the configured rate, and a message is hardly delayed by
-// them, since the rate leaves half of the bandwidth.
+// In virtual time: two concurrent answers together have exactly the configured rate, and a message
+// is hardly delayed by them, since the rate leaves half of the bandwidth.
 func TestAnswersKeepToTheRateAndMessagesPassThem(t *testing.T) {
 	const rate, size, delay = 1 << 20, 4 << 20, 10 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
@@ -65,8 +65,8 @@ func TestAnswersKeepToTheRateAndMessagesPassThem(t *testing.T) {
 	})
 }
 
-// Two unread answers fill only their own windows: messages still pass in both directions, more than any window holds,
-// at full speed.
+// Two unread answers fill only their own windows: messages still pass in both directions, more than
+// any window holds, at full speed.
 func TestUnreadAnswersDoNotStopMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, members := newWorld(50*time.Millisecond), simulatedMembers(t, 2)
@@ -206,7 +206,8 @@ func TestRequestThatNeverComesIsGivenUp(t *testing.T) {
 	stillHears(t, n, messages)
 }
 
-// A peer that keeps opening and resetting streams occupies at most two servers, and is not penalised.
+// A peer that keeps opening and resetting streams occupies at most two servers, and is
+// not penalised.
 func TestResetRequestsDoNotPileUp(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")

@@ -15,7 +15,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// The tests in this file play strangers without a key who can reach the port, while two nodes are connected.
+// The tests in this file play strangers without a key who can reach the port, while two nodes
+// are connected.
 
 // newSiege starts the two nodes and waits for their connection.
 func newSiege(t *testing.T, cfg setup) []*node {
@@ -111,8 +112,9 @@ func (c *mutedConn) SetReadDeadline(time.Time) error {
 	return nil
 }
 
-// TestHalfOpenHandshakesAreBounded: from half of the limit on, a new connection must prove its address, which a client that receives
-// nothing cannot do. The capacity is free again when the attempts have timed out.
+// TestHalfOpenHandshakesAreBounded: from half of the limit on, a new connection must prove its
+// address, which a client that receives nothing cannot do. The capacity is free again when the
+// attempts have timed out.
 func TestHalfOpenHandshakesAreBounded(t *testing.T) {
 	nodes := newSiege(t, setup{Config: Config{HandshakeTimeout: time.Second}})
 	cert, err := tlsutil.Certificate(newKey(t), "intruder")

@@ -8,9 +8,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// quic-go sends up to ten packets at once, however slow the path. A thin link's buffer may hold only
-// three, so each burst loses packets, and the connection gets a fraction of the link. On a slow
-// connection that loses packets, long messages are therefore spread over the round trip.
+// quic-go sends up to ten packets at once, however slow the path. A thin link's buffer may hold
+// only three, so each burst loses packets, and the connection gets a fraction of the link. On a
+// slow connection that loses packets, long messages are therefore spread over the round trip.
 const (
 	// spreadStep is how many bytes are written at once. They fit into one packet on most paths.
 	spreadStep = 1400

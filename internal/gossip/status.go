@@ -23,11 +23,15 @@ type counters struct {
 type Stats struct {
 	Inbound    int    // incoming connections and handshakes in progress
 	TurnedAway uint64 // connections refused because of the limits on incoming connections; a correct peer tries again
-	Reserved   uint64 // connections from members' addresses that fell back on their reserve, as the general limit was reached
-	Strangers  uint64 // handshakes with a key that is not another member's
 
-	// Doubles counts how often another process with this node's key was seen. While there is one, it is seen about
-	// every half minute.
+	// Connections from members' addresses that fell back on their reserve, as the general limit
+	// was reached.
+	Reserved uint64
+
+	Strangers uint64 // handshakes with a key that is not another member's
+
+	// Doubles counts how often another process with this node's key was seen. While there is one,
+	// it is seen about every half minute.
 	Doubles    uint64
 	DoubleAddr string    // address of the last such process, or "" if unknown
 	DoubleSeen time.Time // when such a process was last seen; zero: never
@@ -106,8 +110,8 @@ func (p *peer) status() PeerStatus {
 	return s
 }
 
-// Wire counts the bytes of all datagrams that were exchanged with a peer. It includes the headers of
-// UDP and IP, except those of copies.
+// Wire counts the bytes of all datagrams that were exchanged with a peer. It includes the headers
+// of UDP and IP, except those of copies.
 type Wire struct {
 	In, Out uint64
 	Lost    uint64 // the part of Out that QUIC has taken for lost
@@ -133,8 +137,8 @@ func (w Wire) plus(l *link) Wire {
 	return w
 }
 
-// wireCounter adds up QUIC's counts over a peer's links. It misses a link that begins and ends between
-// two readings.
+// wireCounter adds up QUIC's counts over a peer's links. It misses a link that begins and ends
+// between two readings.
 type wireCounter struct {
 	mu      sync.Mutex
 	latest  *link // guarded by mu

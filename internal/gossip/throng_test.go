@@ -18,7 +18,8 @@ import (
 
 // The tests in this file have strangers open connections endlessly, while a member reconnects.
 
-// throng starts strangers that keep connecting from several sockets, and returns a function that stops them.
+// throng starts strangers that keep connecting from several sockets, and returns a function that
+// stops them.
 func throng(t *testing.T, n *node) (stop func()) {
 	t.Helper()
 	cert, err := tlsutil.Certificate(newKey(t), "intruder")
@@ -91,8 +92,8 @@ func TestAMemberComesBackThroughAThrong(t *testing.T) {
 	}
 }
 
-// TestRoomIsKeptForMembers: a member can connect from the address in the book though strangers have used up the general
-// allowance.
+// TestRoomIsKeptForMembers: a member can connect from the address in the book though strangers have
+// used up the general allowance.
 func TestRoomIsKeptForMembers(t *testing.T) {
 	nodes, members := newCluster(t, 2)
 	exchange(t, nodes[0], nodes[1], &event.Message{})
@@ -110,7 +111,8 @@ func TestRoomIsKeptForMembers(t *testing.T) {
 	})
 }
 
-// TestRoomIsKeptWhereAMemberWasLast: also from another address, where the member has proved its key before.
+// TestRoomIsKeptWhereAMemberWasLast: also from another address, where the member has proved its
+// key before.
 func TestRoomIsKeptWhereAMemberWasLast(t *testing.T) {
 	nodes := newStar(t, 2, asIs)
 	exchange(t, nodes[0], nodes[1], &event.Message{})
@@ -156,7 +158,8 @@ func TestReservedRoomIsBounded(t *testing.T) {
 	}
 }
 
-// TestARefusedConnectionIsNotCountedAsReserved: once a member's reserve is used up, its connections count only as turned away.
+// TestARefusedConnectionIsNotCountedAsReserved: once a member's reserve is used up, its connections
+// count only as turned away.
 func TestARefusedConnectionIsNotCountedAsReserved(t *testing.T) {
 	from := netip.MustParseAddrPort("127.0.0.1:1")
 	var transport Transport

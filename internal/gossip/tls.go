@@ -12,7 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/tlsutil"
 )
 
-// errRefused is wrapped by the error with which this node refuses a peer, once the reason has been logged.
+// errRefused is wrapped by the error with which this node refuses a peer, once the reason has
+// been logged.
 var errRefused = errors.New("refused")
 
 // clientTLS returns the configuration for dialling the peer.
@@ -56,8 +57,8 @@ func (t *Transport) memberTLS(remote net.Addr) *tls.Config {
 	})
 }
 
-// describe returns log fields about a node with a wrong key. A foxmq node puts the hash of its founding book into its certificate as the
-// name, so that name is logged too; it is not verified.
+// describe returns log fields about a node with a wrong key. A foxmq node puts the hash of its
+// founding book into its certificate as the name, so that name is logged too; it is not verified.
 func (t *Transport) describe(who tlsutil.Peer, remote net.Addr) []zap.Field {
 	return []zap.Field{
 		zap.Stringer("remote_addr", remote),

@@ -1,23 +1,29 @@
-// Package gossip exchanges messages between the members of an address book, over one QUIC connection per pair.
+// Package gossip exchanges messages between the members of an address book, over one QUIC
+// connection per pair.
 //
-// Both ends of a connection prove their P-256 keys with TLS 1.3, and a connection belongs to the member whose key was proved,
-// whatever its address. Both then send a hello with the hash of their founding book (the cluster's first address book), and nodes of
-// different clusters refuse each other. Every node dials every other one, so a pair connects even if only one can be reached; a common
-// rule decides which of two connections is kept. docs/internals/wire.md describes the protocol.
+// Both ends of a connection prove their P-256 keys with TLS 1.3, and a connection belongs to the
+// member whose key was proved, whatever its address. Both then send a hello with the hash of
+// their founding book (the cluster's first address book), and nodes of different clusters refuse
+// each other. Every node dials every other one, so a pair connects even if only one can be
+// reached; a common rule decides which of two connections is kept. docs/internals/wire.md
+// describes the protocol.
 //
-// Peers can also request large data. Each request has its own stream, and its answer comes at a limited rate, so that messages have
-// priority (bulk.go).
+// Peers can also request large data. Each request has its own stream, and its answer comes at a
+// limited rate, so that messages have priority (bulk.go).
 //
-// Nothing is stored for a disconnected peer, and the queue for a slow one is bounded. Consensus recovers lost messages by comparing
-// what the members know. On Linux, datagrams are sent twice while a link loses packets (repeat.go).
+// Nothing is stored for a disconnected peer, and the queue for a slow one is bounded. Consensus
+// recovers lost messages by comparing what the members know. On Linux, datagrams are sent twice
+// while a link loses packets (repeat.go).
 //
 // # Concurrency
 //
-// All methods may be called concurrently. [Transport.Run] owns every goroutine: one accepts connections, one handles each new
-// connection, one looks for other processes with this node's key, and each peer has two: one dials, the other receives and calls the
-// [Handler]. While connected, a peer has one more that sends, one that accepts requests, and one for each request, which calls the
-// [Server]. No lock is held during I/O, encoding or a call of handler or server, with two exceptions: the locks that keep Connected and
-// Disconnected in order while the [Roster] changes, and a queue's lock while [View.Send] writes a small message without waiting.
+// All methods may be called concurrently. [Transport.Run] owns every goroutine: one accepts
+// connections, one handles each new connection, one looks for other processes with this node's key,
+// and each peer has two: one dials, the other receives and calls the [Handler]. While connected, a
+// peer has one more that sends, one that accepts requests, and one for each request, which calls
+// the [Server]. No lock is held during I/O, encoding or a call of handler or server, with two
+// exceptions: the locks that keep Connected and Disconnected in order while the [Roster] changes,
+// and a queue's lock while [View.Send] writes a small message without waiting.
 package gossip
 
 import (
@@ -107,8 +113,9 @@ func New(cfg Config) (*Transport, error) {
 	return t, nil
 }
 
-// Run opens the socket and exchanges messages until the context ends, which is not an error. When it returns, the
-// socket is closed and the handler is not called any more. It can be called again only after [ErrSocket].
+// Run opens the socket and exchanges messages until the context ends, which is not an error. When
+// it returns, the socket is closed and the handler is not called any more. It can be called again
+// only after [ErrSocket].
 func (t *Transport) Run(ctx context.Context) error {
 	socket.SilenceBufferWarning()
 	conn := t.cfg.Conn
@@ -119,8 +126,9 @@ func (t *Transport) Run(ctx context.Context) error {
 		}
 	}
 	defer func() { _ = conn.Close() }()
-	// Stateless resets (RFC 9000 §10.3) let a restarted node tell its peers that their old connections are dead. That needs the same reset
-	// key in every run, so the key is derived from the node's own.
+	// Stateless resets (RFC 9000 §10.3) let a restarted node tell its peers that their old
+	// connections are dead. That needs the same reset key in every run, so the key is derived from
+	// the node's own.
 	resetKey, err := tlsutil.Derive(t.cfg.Key, "foxmq gossip stateless reset")
 	if err != nil {
 		return fmt.Errorf("derive reset key: %w", err)
@@ -180,20 +188,22 @@ func (t *Transport) stop(listener *quic.Listener) {
 	t.wg.Wait()
 }
 
-// QUIC receive windows in bytes. They start large, so that on a long-distance connection a burst of events need not wait for them to grow.
-// They are capped, which bounds the memory for data that this node does not read. A connection's window is that of four streams, so two
-// unread answers leave enough of it for messages and for the peer's own requests.
+// QUIC receive windows in bytes. They start large, so that on a long-distance connection a burst of
+// events need not wait for them to grow. They are capped, which bounds the memory for data that
+// this node does not read. A connection's window is that of four streams, so two unread answers
+// leave enough of it for messages and for the peer's own requests.
 const (
 	initialStreamWindow = 2 << 20
 	maxStreamWindow     = 4 << 20
 	connectionWindow    = 4 * maxStreamWindow
 )
 
-// smallestPacket is the smallest initial packet size of QUIC (RFC 9000 §14.1). quic-go's default of 1,280 exceeds the
-// MTU of some tunnels; larger sizes are discovered later in either case.
+// smallestPacket is the smallest initial packet size of QUIC (RFC 9000 §14.1). quic-go's default of
+// 1,280 exceeds the MTU of some tunnels; larger sizes are discovered later in either case.
 const smallestPacket = 1200
 
-// quicConfig returns the configuration of a connection on which the remote node may open the given number of streams (-1: none).
+// quicConfig returns the configuration of a connection on which the remote node may open the given
+// number of streams (-1: none).
 func (t *Transport) quicConfig(streams int64) *quic.Config {
 	return &quic.Config{
 		InitialPacketSize:              smallestPacket,
@@ -210,11 +220,12 @@ func (t *Transport) quicConfig(streams int64) *quic.Config {
 	}
 }
 
-// Send queues a message for a peer without blocking. The message must not be changed any more. Send returns false if the message is lost,
-// because the peer is not connected or its queue overflowed and was dropped.
+// Send queues a message for a peer without blocking. The message must not be changed any more. Send
+// returns false if the message is lost, because the peer is not connected or its queue overflowed
+// and was dropped.
 //
-// A small message is written at once if the queue is empty; otherwise the goroutine peer.send writes it. At the other end, peer.receive
-// passes it to the Handler. Both are in messages.go.
+// A small message is written at once if the queue is empty; otherwise the goroutine peer.send
+// writes it. At the other end, peer.receive passes it to the Handler. Both are in messages.go.
 func (v *View) Send(to int, m *event.Message) bool {
 	p := v.peer(to)
 	return p != nil && p.push(newOutgoing(m, v.roster.Epoch))

@@ -7,8 +7,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// tunnel is a socket behind a tunnel with an MTU of 1,280 bytes, as many VPNs have. Longer packets are dropped. The IPv4 and UDP
-// headers take 28 bytes.
+// tunnel is a socket behind a tunnel with an MTU of 1,280 bytes, as many VPNs have. Longer packets
+// are dropped. The IPv4 and UDP headers take 28 bytes.
 type tunnel struct{ net.PacketConn }
 
 func (t tunnel) WriteTo(p []byte, addr net.Addr) (int, error) {

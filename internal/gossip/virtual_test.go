@@ -13,7 +13,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// The tests in this file run in virtual time over a simulated network, so their times are exact on any machine.
+// The tests in this file run in virtual time over a simulated network, so their times are exact on
+// any machine.
 
 // world is a network in which each packet has the same delay, and sockets can be cut off.
 type world struct {
@@ -280,7 +281,8 @@ func TestPenaltyEnds(t *testing.T) {
 	})
 }
 
-// A peer that misbehaves again and again is blocked for longer and longer, until it has behaved for long.
+// A peer that misbehaves again and again is blocked for longer and longer, until it has behaved
+// for long.
 func TestPenaltyGrowsAndIsForgotten(t *testing.T) {
 	if c := (Config{}).withDefaults(); c.Penalty != 10*time.Second || c.MaxPenalty != 10*time.Minute {
 		t.Errorf("by default from %v to %v", c.Penalty, c.MaxPenalty)

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// A segment is sealed (closed for appending) when it reaches maxSegment bytes, or the fraction 1/segmentsPerLimit of Config.Size or Age.
+	// A segment is sealed (closed for appending) when it reaches maxSegment bytes, or the fraction
+	// 1/segmentsPerLimit of Config.Size or Age.
 	maxSegment       = 1 << 20
 	segmentsPerLimit = 16
 	// maxUnsaved is how many bytes of sealed segments may wait to be written to the disk.
@@ -26,7 +27,8 @@ func (s *Store) segmentSize() int64 {
 	return min(maxSegment, s.cfg.Size/segmentsPerLimit)
 }
 
-// Resume removes the entries that are newer than the state with which the node starts. It is called once, before Append.
+// Resume removes the entries that are newer than the state with which the node starts. It is called
+// once, before Append.
 func (s *Store) Resume(m *replica.Machine) {
 	s.disk.Lock()
 	defer s.disk.Unlock()
@@ -45,9 +47,10 @@ func (s *Store) Resume(m *replica.Machine) {
 	s.advance(m, s.cfg.Held(m))
 }
 
-// dropIfOtherStream removes all segments before an index if they belong to a different stream. It detects that by hashing them: the result
-// must be the given edge of the Merkle tree (the hashes along its right side). Streams differ when the cluster was restored to an earlier
-// state and has used the same indexes again. The caller holds s.disk.
+// dropIfOtherStream removes all segments before an index if they belong to a different stream. It
+// detects that by hashing them: the result must be the given edge of the Merkle tree (the hashes
+// along its right side). Streams differ when the cluster was restored to an earlier state and has
+// used the same indexes again. The caller holds s.disk.
 func (s *Store) dropIfOtherStream(index uint64, edge merkle.Edge) {
 	s.mu.Lock()
 	i := s.search(index - 1)
@@ -96,7 +99,8 @@ func (s *Store) Append(m *replica.Machine, r *replica.Result) {
 	s.advance(m, held)
 }
 
-// advance records the state machine's index, and opens or seals a segment for the next index if needed. The caller holds mu.
+// advance records the state machine's index, and opens or seals a segment for the next index if
+// needed. The caller holds mu.
 func (s *Store) advance(m *replica.Machine, held uint64) {
 	s.last.Store(m.Index())
 	s.held.Store(held)
@@ -118,14 +122,16 @@ func (s *Store) begin(g *segment) {
 	s.open, s.segments = g, append(s.segments, g)
 }
 
-// rotate seals the open segment and opens a new one, without waiting for a transaction. The caller holds mu.
+// rotate seals the open segment and opens a new one, without waiting for a transaction. The caller
+// holds mu.
 func (s *Store) rotate() {
 	g := s.open
 	edge, _ := g.tree(g.last+1, nil) // cannot fail: the data was built in memory, so it is well-formed
 	s.begin(newSegment(g.last+1, g.until, g.inTree(), &edge))
 }
 
-// seal queues the open segment for Run to write. If maxUnsaved bytes are queued, it discards the segment instead. The caller holds mu.
+// seal queues the open segment for Run to write. If maxUnsaved bytes are queued, it discards the
+// segment instead. The caller holds mu.
 func (s *Store) seal() {
 	g := s.open
 	if g == nil {

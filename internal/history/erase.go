@@ -18,7 +18,8 @@ func Erasure(p MessageID) *replica.Put {
 	return &replica.Put{Key: fmt.Sprintf(replica.ErasureKey, p.Index, p.Number), Value: []byte{1}, If: replica.Always}
 }
 
-// noteErasure checks whether a key-value pair of the state is an erasure. If so, it asks Run to remove the payload from the disk.
+// noteErasure checks whether a key-value pair of the state is an erasure. If so, it asks Run to
+// remove the payload from the disk.
 func (s *Store) noteErasure(e *replica.KeyValue) {
 	if !strings.HasPrefix(e.Key, replica.ErasureSpace) || len(e.Value) == 0 {
 		return
@@ -52,7 +53,8 @@ func (s *Store) Erased(p MessageID) bool {
 	return s.erased[p]
 }
 
-// redact removes the payloads of an entry's erased messages, and reports whether that changed the entry.
+// redact removes the payloads of an entry's erased messages, and reports whether that changed
+// the entry.
 func (s *Store) redact(index uint64, e *leaf.Entry) (changed bool) {
 	for i := range e.Items {
 		if item := &e.Items[i]; item.Kind == leaf.Message && !item.Erased && s.Erased(MessageID{index, item.Number}) {
@@ -63,8 +65,8 @@ func (s *Store) redact(index uint64, e *leaf.Entry) (changed bool) {
 	return changed
 }
 
-// erase removes erased payloads from the disk. It handles one segment per call, so that many erasures do not delay the writing of new
-// segments.
+// erase removes erased payloads from the disk. It handles one segment per call, so that many
+// erasures do not delay the writing of new segments.
 func (s *Store) erase() {
 	s.mu.Lock()
 	if !s.resumed || len(s.erasing) == 0 {
@@ -79,14 +81,16 @@ func (s *Store) erase() {
 		due = slices.DeleteFunc(due, func(index uint64) bool { return index >= done.First && index <= done.Last })
 		s.work.Raise()
 	} else {
-		due = append(due[1:], due[0]) // retry this index last, so that an unreadable file does not block the other erasures
+		// Retry this index last, so that an unreadable file does not block the other erasures.
+		due = append(due[1:], due[0])
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.erasing = append(due, s.erasing...)
 }
 
-// scrub applies the erasures to the segment that contains an index, and returns the range that no longer holds erased payloads.
+// scrub applies the erasures to the segment that contains an index, and returns the range that no
+// longer holds erased payloads.
 func (s *Store) scrub(index uint64) (Range, error) {
 	snapshot, err := s.load(index)
 	if gap, ok := errors.AsType[*GapError](err); ok {
@@ -116,8 +120,9 @@ func (s *Store) scrub(index uint64) (Range, error) {
 	return done, s.rewrite(g, g.last, func(index uint64, e *leaf.Entry) { s.redact(index, e) })
 }
 
-// Withholds reports whether a message must not be given to clients, because it was erased or its topic is excluded (see LeavesOut). The
-// payload of an excluded topic may still be stored, if a bridge needs it or if it was stored before the topic was excluded.
+// Withholds reports whether a message must not be given to clients, because it was erased or its
+// topic is excluded (see LeavesOut). The payload of an excluded topic may still be stored, if a
+// bridge needs it or if it was stored before the topic was excluded.
 func (s *Store) Withholds(index uint64, m *leaf.Item) bool {
 	return m.Erased || s.LeavesOut(m.Topic) || s.Erased(MessageID{index, m.Number})
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// exportWait is the total time that an export waits for indexes that are being fetched from other members.
+// exportWait is the total time that an export waits for indexes that are being fetched from
+// other members.
 const exportWait = 10 * time.Second
 
 // Export is the part of a history that goes into a backup (docs/internals/disk.md).
@@ -21,8 +22,9 @@ type Export struct {
 	all   *Settings // the history's settings if the whole history is exported; nil if only the bridges' backlog is
 }
 
-// Export begins an export of the bridges' backlog (the entries that they have yet to send) or, if the argument all is not nil, of the whole
-// history. The current backlog stays on the disk until Close, even if the bridges send it meanwhile. Only one export may be open at a time.
+// Export begins an export of the bridges' backlog (the entries that they have yet to send) or, if
+// the argument all is not nil, of the whole history. The current backlog stays on the disk until
+// Close, even if the bridges send it meanwhile. Only one export may be open at a time.
 func (s *Store) Export(all *Settings) *Export {
 	s.exported.Store(s.held.Load())
 	return &Export{s, all}
@@ -39,8 +41,9 @@ func (x *Export) Empty() bool {
 // Holds reports whether the store keeps a backlog for bridges.
 func (s *Store) Holds() bool { return s.held.Load() > 0 }
 
-// Write writes the settings, and then the segments up to the state machine's index, from the newest to the oldest. It leaves out entries
-// that this node lacks or cannot verify against the state machine's Merkle tree.
+// Write writes the settings, and then the segments up to the state machine's index, from the newest
+// to the oldest. It leaves out entries that this node lacks or cannot verify against the state
+// machine's Merkle tree.
 func (x *Export) Write(ctx context.Context, w *codec.BlockWriter, m *replica.Machine) error {
 	from := m.Bridges().Held
 	if x.all != nil {
@@ -61,7 +64,8 @@ func (x *Export) Write(ctx context.Context, w *codec.BlockWriter, m *replica.Mac
 			return err
 		}
 		index = g.first - 1
-		// The files may still hold payloads that were erased a moment ago, or whose topics have been excluded since.
+		// The files may still hold payloads that were erased a moment ago, or whose topics have
+		// been excluded since.
 		g = t.prove(g, from, func(p MessageID, item *leaf.Item) {
 			if !item.Erased && (s.Erased(p) || !s.serves(m, p, item.Topic)) {
 				item.Erase()
@@ -74,7 +78,8 @@ func (x *Export) Write(ctx context.Context, w *codec.BlockWriter, m *replica.Mac
 	return w.End()
 }
 
-// serves reports whether a message's payload is kept: for subscribers, or for a bridge that has yet to send it.
+// serves reports whether a message's payload is kept: for subscribers, or for a bridge that has yet
+// to send it.
 func (s *Store) serves(m *replica.Machine, p MessageID, name string) bool {
 	return !s.LeavesOut(name) || p.Index >= m.Bridges().Held && m.Bridged(name)
 }
@@ -89,8 +94,8 @@ func (s *Store) lastBefore(index uint64) uint64 {
 	return 0
 }
 
-// Outline collects the few stored key-value pairs (records) of a replicated state that are needed to export or restore its history. The
-// zero value is ready for use.
+// Outline collects the few stored key-value pairs (records) of a replicated state that are needed
+// to export or restore its history. The zero value is ready for use.
 type Outline struct{ records [][2][]byte }
 
 // Add is called with each record of the state, and keeps the needed ones.
@@ -100,7 +105,8 @@ func (o *Outline) Add(key, value []byte) {
 	}
 }
 
-// Machine returns the state machine for Export.Write and NewRestore. The argument members is the number of the cluster's founding members.
+// Machine returns the state machine for Export.Write and NewRestore. The argument members is the
+// number of the cluster's founding members.
 func (o *Outline) Machine(members int) (*replica.Machine, error) {
 	return replica.Load(members, replica.DefaultLimits, func(yield func(key, value []byte) bool) {
 		for _, r := range o.records {

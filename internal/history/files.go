@@ -18,8 +18,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// A segment's file contains the segment's data and a checksum, and is always written as a whole. The file name contains the segment's range
-// of indexes and times, so that a starting node need not read the file.
+// A segment's file contains the segment's data and a checksum, and is always written as a whole.
+// The file name contains the segment's range of indexes and times, so that a starting node need not
+// read the file.
 const (
 	nameFormat   = "%020d-%020d-%d-%d.seg"
 	checksumSize = 4
@@ -39,7 +40,8 @@ func onDisk(bytes int64) int64 {
 	return (bytes + block - 1) / block * block
 }
 
-// scan lists the segment files. It removes the leftovers of a crash: temporary files, and the shorter of two versions of a segment.
+// scan lists the segment files. It removes the leftovers of a crash: temporary files, and the
+// shorter of two versions of a segment.
 func (s *Store) scan() {
 	entries, err := os.ReadDir(s.cfg.Dir)
 	if files.UnlessMissing(err) != nil {
@@ -47,7 +49,9 @@ func (s *Store) scan() {
 	}
 	for _, f := range slices.Backward(entries) {
 		g := &segment{file: f.Name()}
-		_, _ = fmt.Sscanf(g.file, nameFormat, &g.first, &g.last, &g.after, &g.until) // a malformed name fails the comparison below
+
+		// A malformed name fails the comparison below.
+		_, _ = fmt.Sscanf(g.file, nameFormat, &g.first, &g.last, &g.after, &g.until)
 		info, err := f.Info()
 		switch n := len(s.segments); {
 		case strings.HasPrefix(g.file, ".") && strings.Contains(g.file, ".seg."):
@@ -63,7 +67,8 @@ func (s *Store) scan() {
 	slices.Reverse(s.segments)
 }
 
-// write writes a segment's file, and removes its previous file. No other goroutine may use g. The caller holds the mutex s.disk.
+// write writes a segment's file, and removes its previous file. No other goroutine may use g. The
+// caller holds the mutex s.disk.
 func (s *Store) write(g *segment) error {
 	err := os.MkdirAll(s.cfg.Dir, 0o700)
 	if err == nil {
@@ -91,7 +96,8 @@ func (s *Store) unlink(file string) {
 	}
 }
 
-// read loads a segment's data from its file, if necessary. It modifies g, so g must be a copy of the store's segment.
+// read loads a segment's data from its file, if necessary. It modifies g, so g must be a copy of
+// the store's segment.
 func (s *Store) read(g *segment) error {
 	if g.data != nil {
 		return nil
@@ -121,7 +127,8 @@ func (s *Store) find(index uint64) (*segment, error) {
 	}
 }
 
-// load returns a snapshot of the segment that contains an index, with its data. A damaged segment is removed, which leaves a gap.
+// load returns a snapshot of the segment that contains an index, with its data. A damaged segment
+// is removed, which leaves a gap.
 func (s *Store) load(index uint64) (*segment, error) {
 	for {
 		s.mu.Lock()
@@ -141,7 +148,8 @@ func (s *Store) load(index uint64) (*segment, error) {
 	}
 }
 
-// drop removes a sealed (no longer appended to) segment with its file, and reports whether it was there. The caller holds s.disk.
+// drop removes a sealed (no longer appended to) segment with its file, and reports whether it was
+// there. The caller holds s.disk.
 func (s *Store) drop(g *segment) bool {
 	s.mu.Lock()
 	found := s.remove(g)
@@ -168,7 +176,8 @@ func (s *Store) count(counter *uint64, n uint64) {
 
 const settingsFile = "settings.json"
 
-// Settings are the operator's settings for a history. They are saved, so that starting a node without them does not delete the history.
+// Settings are the operator's settings for a history. They are saved, so that starting a node
+// without them does not delete the history.
 type Settings struct {
 	Keep   string   `json:"keep-stream"` // how much of the stream to keep; empty: nothing
 	Except []string `json:"keep-stream-except"`

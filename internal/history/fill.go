@@ -16,18 +16,22 @@ import (
 )
 
 const (
-	// gapWait is how long readers wait for missing entries while a member that might have them does not answer.
+	// gapWait is how long readers wait for missing entries while a member that might have them does
+	// not answer.
 	gapWait = 20 * time.Second
-	// retryUnavailable is the pause before the members are asked again for entries that none of them could supply.
+	// retryUnavailable is the pause before the members are asked again for entries that none of
+	// them could supply.
 	retryUnavailable = 15 * time.Second
 )
 
-// Filler fetches the segments that a Store lacks from the other members, and answers their requests. It also asks the members that
-// were removed last, since they may be the only ones that have a part.
+// Filler fetches the segments that a Store lacks from the other members, and answers their
+// requests. It also asks the members that were removed last, since they may be the only ones that
+// have a part.
 //
-// A gap, a range of missing indexes, is filled from its newest index backwards. This node already knows the Merkle tree's edge (the hashes
-// along its right side) after the gap. If hashing a fetched segment results in that edge, the segment's entries and the edge before it are
-// correct. That earlier edge is then used to verify the next older segment.
+// A gap, a range of missing indexes, is filled from its newest index backwards. This node already
+// knows the Merkle tree's edge (the hashes along its right side) after the gap. If hashing a
+// fetched segment results in that edge, the segment's entries and the edge before it are correct.
+// That earlier edge is then used to verify the next older segment.
 type Filler struct {
 	store     *Store
 	members   *rpc.Members
@@ -38,8 +42,9 @@ type Filler struct {
 	slowUntil map[int]time.Time // by member: until when the others are asked first
 }
 
-// NewFiller returns the Filler of a store. The argument leavers returns the numbers under which the members that were removed last can be
-// asked. The argument do must run a function on the goroutine that applies transactions.
+// NewFiller returns the Filler of a store. The argument leavers returns the numbers under which the
+// members that were removed last can be asked. The argument do must run a function on the goroutine
+// that applies transactions.
 func NewFiller(s *Store, members *rpc.Members, leavers func() []int, do func(func(*replica.Machine)) error) *Filler {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -56,13 +61,15 @@ func (s *Store) wants(index uint64) bool {
 	return index > s.floor && (s.Keeps() || held > 0 && index >= held)
 }
 
-// fetching reports whether the Filler may still fetch a missing index, so that readers should wait for it. The caller holds mu.
+// fetching reports whether the Filler may still fetch a missing index, so that readers should wait
+// for it. The caller holds mu.
 func (s *Store) fetching(index uint64) bool {
 	i := s.search(index)
 	return s.leavers != nil && s.wants(index) && i < len(s.segments) && !s.segments[i].unavailable
 }
 
-// gaps yields the gaps that the store would keep, newest first, each with the segment after it. The caller holds mu.
+// gaps yields the gaps that the store would keep, newest first, each with the segment after it. The
+// caller holds mu.
 func (s *Store) gaps(yield func(Range, *segment) bool) {
 	for i, g := range slices.Backward(s.segments) {
 		gap := Range{1, g.first - 1}
@@ -75,10 +82,12 @@ func (s *Store) gaps(yield func(Range, *segment) bool) {
 	}
 }
 
-// sources changes when a member is removed, and again when it offers its history. It may have what nobody had so far. The caller holds mu.
+// sources changes when a member is removed, and again when it offers its history. It may have what
+// nobody had so far. The caller holds mu.
 func (s *Store) sources() []int { return slices.Concat(s.leavers(), s.offers) }
 
-// Fetching reports whether this node lacks the index or a later one, and may still get it from another node.
+// Fetching reports whether this node lacks the index or a later one, and may still get it from
+// another node.
 func (s *Store) Fetching(from uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -90,10 +99,12 @@ func (s *Store) Fetching(from uint64) bool {
 	return false
 }
 
-// HandOver makes the segments on disk available without Resume. They may be of another stream, but members verify what they fetch.
+// HandOver makes the segments on disk available without Resume. They may be of another stream, but
+// members verify what they fetch.
 func (s *Store) HandOver() { s.leaving.Store(true) }
 
-// TakeOver records that a removed member waits to hand its history over, and reports whether this node has all that it can get.
+// TakeOver records that a removed member waits to hand its history over, and reports whether this
+// node has all that it can get.
 func (s *Store) TakeOver(leaver int) (done bool) {
 	s.mu.Lock()
 	if !slices.Contains(s.offers, leaver) {
@@ -104,8 +115,9 @@ func (s *Store) TakeOver(leaver int) (done bool) {
 	return resumed && !s.Fetching(1)
 }
 
-// awaits reports whether a gap waits for a removed member that does not answer. Most of them have stopped for good, so it waits only if
-// this one has offered its history since this node started, or if a bridge would lose messages.
+// awaits reports whether a gap waits for a removed member that does not answer. Most of them have
+// stopped for good, so it waits only if this one has offered its history since this node started,
+// or if a bridge would lose messages.
 func (s *Store) awaits(leaver int, gap Range) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,8 +125,8 @@ func (s *Store) awaits(leaver int, gap Range) bool {
 	return held > 0 && held <= gap.Last || slices.Contains(s.offers, leaver)
 }
 
-// nextGap returns the newest gap that is due to be fetched, the segment after the gap, and a snapshot of that segment. The segments are nil
-// if there is no such gap.
+// nextGap returns the newest gap that is due to be fetched, the segment after the gap, and a
+// snapshot of that segment. The segments are nil if there is no such gap.
 func (s *Store) nextGap() (gap Range, above, snapshot *segment) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -149,7 +161,8 @@ func (f *Filler) Run(ctx context.Context) {
 
 var errNobody = errors.New("no member has the entries")
 
-// postpone records a failed attempt to fill the gap before a segment, and sets the time of the next attempt.
+// postpone records a failed attempt to fill the gap before a segment, and sets the time of the
+// next attempt.
 func (s *Store) postpone(gap Range, g *segment, err error) {
 	s.mu.Lock()
 	was, now := g.unavailable, time.Now()

@@ -18,15 +18,16 @@ const (
 	leastPart, mostPart = 64 << 10, 4 * maxSegment
 	// partTime is how long an answer should take at most.
 	partTime = 4 * time.Second
-	// slowPenalty is for how many times its duration a slower answer makes its member the last choice.
+	// slowPenalty is for how many times its duration a slower answer makes its member the
+	// last choice.
 	slowPenalty = 10
 )
 
 // segmentRequest asks for the segment that contains an index. Older programs know only Index.
 type segmentRequest struct {
 	Index uint64 `json:"index"`
-	// A Limit asks for only the entries from From to Index, and of these the newest that fit into so
-	// many bytes, but at least one. They come as an attachment.
+	// A Limit asks for only the entries from From to Index, and of these the newest that fit into
+	// so many bytes, but at least one. They come as an attachment.
 	From  uint64 `json:"from,omitempty"`
 	Limit int    `json:"limit,omitempty"`
 }
@@ -56,7 +57,8 @@ func (s *Store) serve(_ context.Context, r *segmentRequest) (segmentAnswer, erro
 	return segmentAnswer{First: g.first, Attachment: rpc.Attachment{Attached: g.data}}, nil
 }
 
-// newest returns a segment with the last entries of a range that fit into limit bytes, and at least one.
+// newest returns a segment with the last entries of a range that fit into limit bytes, and at
+// least one.
 func (g *segment) newest(r Range, limit int) (*segment, error) {
 	end := g.seek(r.Last + 1).offset
 	c := g.seek(min(r.First, r.Last))

@@ -13,18 +13,23 @@ import (
 
 var errWithheld = errors.New("the segment lacks payloads that this node keeps")
 
-// answers collects the segments that members have sent for the newest part of a gap (a range of missing indexes).
+// answers collects the segments that members have sent for the newest part of a gap (a range of
+// missing indexes).
 type answers struct {
 	gap    Range
 	edge   merkle.Edge // the hashes along the Merkle tree's right side (its edge) after the gap
 	enough int         // f+1: any group of this many members includes at least one correct member
 
-	unproven []*segment // segments from before the stream had a Merkle tree; accepted only if enough members send the same entries
-	partial  []*segment // segments that are verified, but lack some payloads that this node would keep
+	// Segments from before the stream had a Merkle tree; accepted only if enough members send the
+	// same entries.
+	unproven []*segment
+
+	partial []*segment // segments that are verified, but lack some payloads that this node would keep
 }
 
-// check verifies a member's answer, and returns the part that lies in the gap, as this node would have stored it. It returns nil without an
-// error if more members must first send the same entries. To bound memory use, no entry is fully decoded before it is verified.
+// check verifies a member's answer, and returns the part that lies in the gap, as this node would
+// have stored it. It returns nil without an error if more members must first send the same entries.
+// To bound memory use, no entry is fully decoded before it is verified.
 func (f *Filler) check(o *answers, p *segmentAnswer) (*segment, error) {
 	theirs := &segment{first: p.First, last: o.gap.Last, data: p.Data}
 	if theirs.empty() || theirs.inTree() != (o.edge.Size > 0) {
@@ -58,7 +63,8 @@ func (f *Filler) check(o *answers, p *segmentAnswer) (*segment, error) {
 	return g, nil
 }
 
-// prove verifies a member's segment. It returns the first index from which the segment is known to be correct, or 0 if there is none.
+// prove verifies a member's segment. It returns the first index from which the segment is known to
+// be correct, or 0 if there is none.
 func (o *answers) prove(g *segment) (first uint64, err error) {
 	if first = max(o.gap.First, g.first); !g.inTree() {
 		o.unproven = append(o.unproven, g)
@@ -79,8 +85,9 @@ func (o *answers) prove(g *segment) (first uint64, err error) {
 	return first, nil
 }
 
-// recompute computes the Merkle tree's edge after the segment. It starts from the edge before the given index and hashes all later entries,
-// since the later edges stored in the segment are not trusted.
+// recompute computes the Merkle tree's edge after the segment. It starts from the edge before
+// the given index and hashes all later entries, since the later edges stored in the segment are
+// not trusted.
 func (g *segment) recompute(from uint64) (merkle.Edge, error) {
 	edge, err := g.tree(from, nil)
 	if err != nil {
@@ -91,8 +98,9 @@ func (g *segment) recompute(from uint64) (merkle.Edge, error) {
 	return edge, c.err
 }
 
-// bestPartial returns a segment that lacks payloads if enough members lack the same ones, or else nil. Correct members lack a payload if
-// its topic was excluded from the history when it was published, even if a bridge or a changed setting needs the payload now.
+// bestPartial returns a segment that lacks payloads if enough members lack the same ones, or else
+// nil. Correct members lack a payload if its topic was excluded from the history when it was
+// published, even if a bridge or a changed setting needs the payload now.
 func (o *answers) bestPartial() *segment {
 	common := Range{o.common(o.partial), o.gap.Last}
 	for i, g := range o.partial {
@@ -117,7 +125,8 @@ func (o *answers) agree(segments []*segment, same func(*segment) bool) bool {
 	return container.Count(segments, same) >= o.enough
 }
 
-// needed reports for each topic in a segment, starting at the given index, whether this node stores the topic's payloads.
+// needed reports for each topic in a segment, starting at the given index, whether this node stores
+// the topic's payloads.
 func (f *Filler) needed(g *segment, from uint64) (map[string]bool, error) {
 	needed := map[string]bool{}
 	var doubtful []string

@@ -24,7 +24,8 @@ import (
 // fillFrom runs a store, whose other members are these, until the test ends.
 func (s *stream) fillFrom(store *Store, others ...*Store) { s.fillWithLeavers(store, others, nil) }
 
-// fillWithLeavers is fillFrom, where the first stores of others are those of removed members. They answer while they are marked as up.
+// fillWithLeavers is fillFrom, where the first stores of others are those of removed members. They
+// answer while they are marked as up.
 func (s *stream) fillWithLeavers(store *Store, others []*Store, up []atomic.Bool) {
 	var members []*rpc.Members
 	var numbers []int

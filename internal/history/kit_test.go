@@ -32,7 +32,8 @@ type stream struct {
 // plain is the last index before the tree.
 const plain = 6
 
-// newStream returns a stream that has just got its tree, recorded by stores with these configurations.
+// newStream returns a stream that has just got its tree, recorded by stores with these
+// configurations.
 func newStream(t testing.TB, configs ...Config) *stream {
 	s := &stream{t: t, m: replica.New(1, replica.DefaultLimits), leaves: make([]merkle.Hash, 1)}
 	for _, cfg := range configs {
@@ -84,7 +85,8 @@ func (s *stream) until(last uint64) {
 	}
 }
 
-// expect reads everything from an index on, checks it, and returns the number of messages without a payload.
+// expect reads everything from an index on, checks it, and returns the number of messages without
+// a payload.
 func (s *stream) expect(store *Store, from uint64) (erased int) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
@@ -121,7 +123,8 @@ func gapAt(t *testing.T, s *Store, index uint64) uint64 {
 	return gap.Next
 }
 
-// Has reports whether this node has every entry from the given index up to the last applied one (Store.Last).
+// Has reports whether this node has every entry from the given index up to the last applied
+// one (Store.Last).
 func (s *Store) Has(from uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

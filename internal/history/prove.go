@@ -12,7 +12,8 @@ import (
 // ErrNoTree means that an index was ordered before the stream had a Merkle tree.
 var ErrNoTree = errors.New("the index was ordered before the cluster reached machine level 6")
 
-// Prove returns the Merkle inclusion proof (audit path) of an index, in the stream's tree as it was at the index given as last.
+// Prove returns the Merkle inclusion proof (audit path) of an index, in the stream's tree as it was
+// at the index given as last.
 func (s *Store) Prove(index, last uint64) ([]merkle.Hash, error) {
 	g, err := s.load(index)
 	if err != nil {
@@ -28,17 +29,23 @@ func (s *Store) Prove(index, last uint64) ([]merkle.Hash, error) {
 	return proof, cmp.Or(p.err, err)
 }
 
-// prover computes hashes of the Merkle tree. Once err is set, the hashes that it returns are invalid.
+// prover computes hashes of the Merkle tree. Once err is set, the hashes that it returns
+// are invalid.
 type prover struct {
-	store   *Store
-	first   uint64        // the index of the tree's first leaf
-	edges   []merkle.Edge // known edges (hashes along the right side) of the tree; they cover subtrees that are no longer stored
+	store *Store
+	first uint64 // the index of the tree's first leaf
+
+	// Known edges (hashes along the right side) of the tree; they cover subtrees that are no
+	// longer stored.
+	edges []merkle.Edge
+
 	known   map[merkle.Node]merkle.Hash
 	segment *segment // the segment that was loaded last
 	err     error
 }
 
-// edge returns the tree's edge before an index, and caches the tree nodes that it computes on the way.
+// edge returns the tree's edge before an index, and caches the tree nodes that it computes on
+// the way.
 func (p *prover) edge(index uint64) (edge merkle.Edge) {
 	if p.err == nil && (index < p.segment.first || index > p.segment.last+1 || index == p.segment.first && p.edges != nil) {
 		p.segment, p.err = p.store.load(index - 1)
@@ -62,8 +69,9 @@ func (p *prover) node(n merkle.Node) (merkle.Hash, bool) {
 	return p.known[n], true
 }
 
-// verifier checks that segments belong to the stream that produced a state. It must get them from the newest to the oldest. A segment is
-// proven if hashing its entries results in the known edge of the Merkle tree after it. The edge before the segment is then known too.
+// verifier checks that segments belong to the stream that produced a state. It must get them from
+// the newest to the oldest. A segment is proven if hashing its entries results in the known edge of
+// the Merkle tree after it. The edge before the segment is then known too.
 type verifier struct {
 	next uint64      // the lowest proven index; initially the state's index + 1
 	edge merkle.Edge // the Merkle tree's edge before the index in the field next
@@ -76,9 +84,10 @@ func newVerifier(m *replica.Machine) verifier {
 	return verifier{next: 1} // without a tree nothing can be proven
 }
 
-// reach returns the highest index up to limit after which the tree's edge is known, and that edge. The index is 0 if there is none. An edge
-// lists the roots of the tree's full subtrees, so dropping the last roots from t.edge gives earlier edges. If entries are missing between
-// limit and t.next, only those edges are known.
+// reach returns the highest index up to limit after which the tree's edge is known, and that edge.
+// The index is 0 if there is none. An edge lists the roots of the tree's full subtrees, so dropping
+// the last roots from t.edge gives earlier edges. If entries are missing between limit and t.next,
+// only those edges are known.
 func (t *verifier) reach(limit uint64) (uint64, merkle.Edge) {
 	if limit+1 >= t.next {
 		return t.next - 1, t.edge
@@ -90,7 +99,8 @@ func (t *verifier) reach(limit uint64) (uint64, merkle.Edge) {
 	return t.next - 1 - (t.edge.Size - edge.Size), edge
 }
 
-// prove returns a copy of the provable part of a segment from the given index on, or nil. The function edit may erase messages in the copy.
+// prove returns a copy of the provable part of a segment from the given index on, or nil. The
+// function edit may erase messages in the copy.
 func (t *verifier) prove(g *segment, from uint64, edit func(MessageID, *leaf.Item)) *segment {
 	last, edge := t.reach(g.last)
 	if from = max(from, g.first); from > last || g.inTree() != (edge.Size > 0) {
@@ -100,7 +110,8 @@ func (t *verifier) prove(g *segment, from uint64, edit func(MessageID, *leaf.Ite
 	made, err := g.rebuild(Range{from, last}, func(index uint64, e *leaf.Entry) {
 		for i := range e.Items {
 			if item := &e.Items[i]; item.Kind == leaf.Message {
-				// Every cluster orders a few indexes before it has a Merkle tree. These cannot be proven, and are accepted only without messages.
+				// Every cluster orders a few indexes before it has a Merkle tree. These cannot be
+				// proven, and are accepted only without messages.
 				unproven = unproven || !g.inTree()
 				edit(MessageID{index, item.Number}, item)
 			}

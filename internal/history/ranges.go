@@ -43,10 +43,12 @@ func (s *Store) Bytes(from uint64) int64 {
 	return container.Sum(s.segments[s.search(from):], func(g *segment) int64 { return g.size })
 }
 
-// Outgrows reports whether the segment that contains the index and all later segments take more than a quarter of Config.Size.
+// Outgrows reports whether the segment that contains the index and all later segments take more
+// than a quarter of Config.Size.
 func (s *Store) Outgrows(index uint64) bool { return s.cfg.Size > 0 && s.Bytes(index) > s.cfg.Size/4 }
 
-// Within returns the lowest index such that its segment and all later ones together do not exceed the given size.
+// Within returns the lowest index such that its segment and all later ones together do not exceed
+// the given size.
 func (s *Store) Within(bytes int64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -58,7 +60,8 @@ func (s *Store) Within(bytes int64) uint64 {
 	return 1
 }
 
-// Before returns the highest index at a segment boundary such that all earlier entries were ordered before the given consensus time.
+// Before returns the highest index at a segment boundary such that all earlier entries were ordered
+// before the given consensus time.
 func (s *Store) Before(time int64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

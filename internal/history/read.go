@@ -14,7 +14,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Reader reads the entries of consecutive indexes. It need not be closed, and is not safe for concurrent use.
+// Reader reads the entries of consecutive indexes. It need not be closed, and is not safe for
+// concurrent use.
 type Reader struct {
 	Batch int // Scan stops once it has read at least this many bytes
 
@@ -32,8 +33,8 @@ func (s *Store) Read(from uint64) *Reader {
 // Index returns the index that is read next.
 func (r *Reader) Index() uint64 { return r.next }
 
-// Wait returns when Scan has an entry to read. It waits for the next index to be applied, or fetched from another member. The error is a
-// *GapError if the index is not available.
+// Wait returns when Scan has an entry to read. It waits for the next index to be applied, or
+// fetched from another member. The error is a *GapError if the index is not available.
 func (r *Reader) Wait(ctx context.Context) error {
 	for ctx.Err() == nil {
 		if r.at != nil && r.next <= r.at.last {
@@ -53,7 +54,8 @@ func (r *Reader) Wait(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// waitChannel returns a channel to wait on if the index is missing but may still be applied or fetched. Otherwise it returns nil.
+// waitChannel returns a channel to wait on if the index is missing but may still be applied or
+// fetched. Otherwise it returns nil.
 func (s *Store) waitChannel(index uint64) <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -68,15 +70,17 @@ func (s *Store) waitChannel(index uint64) <-chan struct{} {
 
 // enter makes the reader continue in g, a snapshot of the segment that contains the next index.
 func (r *Reader) enter(g *segment) {
-	if r.at != nil && &r.at.data[0] == &g.data[0] { // g is a newer snapshot of the current segment, so keep the position
+	// g is a newer snapshot of the current segment, so keep the position.
+	if r.at != nil && &r.at.data[0] == &g.data[0] {
 		r.at.segment = *g
 	} else {
 		r.at = g.seek(r.next)
 	}
 }
 
-// Scan calls f with the next entries. Wait must have succeeded before. An entry is valid only during the call of f. The caller may keep its
-// payloads, but then the whole segment stays in memory.
+// Scan calls f with the next entries. Wait must have succeeded before. An entry is valid
+// only during the call of f. The caller may keep its payloads, but then the whole segment
+// stays in memory.
 func (r *Reader) Scan(f func(index uint64, e *leaf.Entry)) error {
 	for end := r.at.offset + r.Batch; r.at.offset < end && r.at.next(&r.entry); r.next++ {
 		r.store.redact(r.next, &r.entry)
@@ -85,8 +89,8 @@ func (r *Reader) Scan(f func(index uint64, e *leaf.Entry)) error {
 	return r.at.err
 }
 
-// Near reports whether a single Scan would reach the last applied index. If so, Scan may be called without Wait. Near never waits, not even
-// for the disk.
+// Near reports whether a single Scan would reach the last applied index. If so, Scan may be called
+// without Wait. Near never waits, not even for the disk.
 func (r *Reader) Near() bool {
 	s := r.store
 	s.mu.Lock()
@@ -100,7 +104,8 @@ func (r *Reader) Near() bool {
 	return len(g.data)-r.at.offset <= r.Batch
 }
 
-// Entry returns the entry of an index. The error is ErrNotYet or a *GapError if this node does not have it.
+// Entry returns the entry of an index. The error is ErrNotYet or a *GapError if this node does not
+// have it.
 func (s *Store) Entry(index uint64) (*leaf.Entry, error) {
 	g, err := s.load(index)
 	if err != nil {
@@ -139,7 +144,8 @@ func ParseMessageID(text string) (p MessageID, ok bool) {
 	return MessageID{index, uint32(number)}, err == nil
 }
 
-// MayExist reports whether the message may exist. It returns true if this node lacks the index and so cannot tell.
+// MayExist reports whether the message may exist. It returns true if this node lacks the index and
+// so cannot tell.
 func (s *Store) MayExist(p MessageID) bool {
 	e, err := s.Entry(p.Index)
 	if err != nil {

@@ -21,11 +21,13 @@ import (
 	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
-// Maximum sizes of the settings and of a segment in an export, in bytes. A segment's last entry can make it larger than maxSegment.
+// Maximum sizes of the settings and of a segment in an export, in bytes. A segment's last entry can
+// make it larger than maxSegment.
 const maxSettings, maxExported = 1 << 20, 1 << 30
 
-// Restore builds the history for a state that is restored from a backup. It combines the backup's export with the history that was on the
-// disk, and takes only entries that it can verify against the state's Merkle tree.
+// Restore builds the history for a state that is restored from a backup. It combines the backup's
+// export with the history that was on the disk, and takes only entries that it can verify against
+// the state's Merkle tree.
 type Restore struct {
 	machine  *replica.Machine
 	verifier verifier
@@ -34,8 +36,9 @@ type Restore struct {
 	contents Contents
 }
 
-// NewRestore begins to build the history for a restored state in dir. The argument old is the directory of the previous history, which is
-// not changed. If both are empty strings, the Restore only verifies an export.
+// NewRestore begins to build the history for a restored state in dir. The argument old is the
+// directory of the previous history, which is not changed. If both are empty strings, the Restore
+// only verifies an export.
 func NewRestore(m *replica.Machine, old, dir string) *Restore {
 	r := &Restore{machine: m, verifier: newVerifier(m), new: Open(Config{Dir: dir})}
 	if old != "" {
@@ -47,7 +50,8 @@ func NewRestore(m *replica.Machine, old, dir string) *Restore {
 	return r
 }
 
-// open opens a store without limits on age or size. It excludes the same topics as a node with these settings.
+// open opens a store without limits on age or size. It excludes the same topics as a node with
+// these settings.
 func (s Settings) open(dir string) *Store {
 	cfg := Config{Dir: dir, Except: s.Except, Held: func(m *replica.Machine) uint64 { return m.Bridges().Held }, Bridged: (*replica.Machine).Bridged}
 	if s.Keep != "" {
@@ -56,7 +60,8 @@ func (s Settings) open(dir string) *Store {
 	return Open(cfg)
 }
 
-// Read adds the segments that Export.Write wrote. It fails if one is not part of the state's stream.
+// Read adds the segments that Export.Write wrote. It fails if one is not part of the
+// state's stream.
 func (r *Restore) Read(in *bufio.Reader) error {
 	text, err := codec.ReadBlock(in, maxSettings)
 	if err != nil {
@@ -101,7 +106,8 @@ func readSegment(in *bufio.Reader) (g *segment, err error) {
 	return g, nil
 }
 
-// keep copies a store's segments to the new history, starting at the given index, as far as they can be verified.
+// keep copies a store's segments to the new history, starting at the given index, as far as they
+// can be verified.
 func (r *Restore) keep(s *Store, from uint64) error {
 	for i := min(s.search(r.verifier.next), len(s.segments)-1); i >= 0 && s.segments[i].last >= from; i-- {
 		g := *s.segments[i]
@@ -115,8 +121,9 @@ func (r *Restore) keep(s *Store, from uint64) error {
 	return nil
 }
 
-// take verifies a segment from the given index on, adds the verified part to the new history, and returns that part, or nil. A payload that
-// was erased on the disk stays erased, even if the backup is older than the erasure.
+// take verifies a segment from the given index on, adds the verified part to the new history, and
+// returns that part, or nil. A payload that was erased on the disk stays erased, even if the backup
+// is older than the erasure.
 func (r *Restore) take(g *segment, from uint64) (*segment, error) {
 	gone, erased := r.erasedOnDisk(g), map[uint64]bool{}
 	made := r.verifier.prove(g, from, func(p MessageID, item *leaf.Item) {
@@ -143,8 +150,8 @@ func (r *Restore) take(g *segment, from uint64) (*segment, error) {
 	return made, r.new.write(made)
 }
 
-// erasedOnDisk returns the hashes of the payloads in a segment's range that the old history lacks although its settings say to keep them.
-// An operator must have erased these payloads.
+// erasedOnDisk returns the hashes of the payloads in a segment's range that the old history lacks
+// although its settings say to keep them. An operator must have erased these payloads.
 func (r *Restore) erasedOnDisk(g *segment) map[MessageID]merkle.Hash {
 	gone := map[MessageID]merkle.Hash{}
 	var e leaf.Entry
@@ -168,8 +175,9 @@ func (r *Restore) erasedOnDisk(g *segment) map[MessageID]merkle.Hash {
 	return gone
 }
 
-// link hard-links an unchanged segment's file into the new history, so that a restore needs no room for a second copy. It reports whether
-// that worked. Sharing the file is safe, because segment files are never modified.
+// link hard-links an unchanged segment's file into the new history, so that a restore needs no room
+// for a second copy. It reports whether that worked. Sharing the file is safe, because segment
+// files are never modified.
 func (r *Restore) link(g, made *segment) bool {
 	return g.file == made.name() && bytes.Equal(g.data, made.data) && os.MkdirAll(r.new.cfg.Dir, 0o700) == nil &&
 		os.Link(filepath.Join(r.old.cfg.Dir, g.file), filepath.Join(r.new.cfg.Dir, g.file)) == nil
@@ -193,8 +201,9 @@ func (r *Restore) Finish() (*Contents, error) {
 	return c, err
 }
 
-// Record creates a store in dir with the settings of the history in the directory old, and calls the function replay to fill it. It is used
-// after a node was killed: the newest entries are then missing from the history files, and a replay of the node's log recovers them.
+// Record creates a store in dir with the settings of the history in the directory old, and calls
+// the function replay to fill it. It is used after a node was killed: the newest entries are then
+// missing from the history files, and a replay of the node's log recovers them.
 func Record(old, dir string, replay func(*Store) error) error {
 	settings, _ := LoadSettings(old) // unreadable settings are ignored, as when a node starts
 	s := settings.open(dir)
@@ -213,7 +222,10 @@ type Contents struct {
 	Whole   bool             // the export has the whole history, not only the entries that bridges had yet to send
 	Ranges  []Range          // the ranges of indexes in the history, ascending
 	Dropped []Range          // ranges that were on the disk, but are newer than the state or could not be proven
-	Erased  []uint64         // indexes, ascending, with a payload that was erased on the disk but not yet in the restored state
+
+	// Indexes, ascending, with a payload that was erased on the disk but not yet in the
+	// restored state.
+	Erased []uint64
 }
 
 // Missing returns the parts of a range that the history lacks.

@@ -98,7 +98,9 @@ func TestRestoreKeepsWhatIsProven(t *testing.T) {
 
 	store, c := restored(t, m, nil, intact)
 	expectRanges(t, "intact", c.Ranges, Range{plain + 1, 3000})
-	expectRanges(t, "dropped", c.Dropped, Range{1, plain}, Range{3001, 4000}) // the first ones have messages, and no tree
+
+	// The first ones have messages, and no tree.
+	expectRanges(t, "dropped", c.Dropped, Range{1, plain}, Range{3001, 4000})
 	if settings, _ := LoadSettings(store.cfg.Dir); settings.Keep != "1h" {
 		t.Errorf("the settings are %+v", settings)
 	}
@@ -120,7 +122,8 @@ func TestRestoreKeepsWhatIsProven(t *testing.T) {
 	}
 }
 
-// TestExport: the backlog, or all that is kept, arrives on an empty disk without what is erased or left out.
+// TestExport: the backlog, or all that is kept, arrives on an empty disk without what is erased or
+// left out.
 func TestExport(t *testing.T) {
 	s := newStream(t, holding())
 	from := s.stores[0]
@@ -164,7 +167,8 @@ func TestExport(t *testing.T) {
 	}
 }
 
-// TestLaterErasureOutlivesRestore: a payload does not come back from a backup to a disk that has erased it.
+// TestLaterErasureOutlivesRestore: a payload does not come back from a backup to a disk that has
+// erased it.
 func TestLaterErasureOutlivesRestore(t *testing.T) {
 	s := newStream(t, small)
 	from := s.stores[0]
@@ -181,7 +185,8 @@ func TestLaterErasureOutlivesRestore(t *testing.T) {
 	}
 }
 
-// TestExportHoldsTheBacklog: a bridge that catches up while the state is written does not take its backlog out of the backup.
+// TestExportHoldsTheBacklog: a bridge that catches up while the state is written does not take its
+// backlog out of the backup.
 func TestExportHoldsTheBacklog(t *testing.T) {
 	cfg := holding()
 	cfg.Size = 0

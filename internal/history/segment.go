@@ -11,11 +11,13 @@ import (
 	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
-// stride is the number of entries between two stored edges of the Merkle tree. An edge holds the hashes along the right side of the tree.
-// Any hash of the tree can be computed from one edge and the entries after it, so no other hash is stored.
+// stride is the number of entries between two stored edges of the Merkle tree. An edge holds the
+// hashes along the right side of the tree. Any hash of the tree can be computed from one edge and
+// the entries after it, so no other hash is stored.
 const stride = 256
 
-// A segment's data begins with one of these markers. Length-prefixed frames follow: an edge, a run of entries (see stride), an edge, etc.
+// A segment's data begins with one of these markers. Length-prefixed frames follow: an edge, a run
+// of entries (see stride), an edge, etc.
 const (
 	magicPlain = "FoxMQhis\x01\x00" // the entries are from before the stream had a Merkle tree; the edges are empty
 	magicTree  = "FoxMQhis\x01\x01"
@@ -23,13 +25,18 @@ const (
 
 var errMalformed = errors.New("malformed segment")
 
-// segment holds the entries of consecutive indexes. Its data is append-only, so a copy of the struct is a consistent snapshot.
+// segment holds the entries of consecutive indexes. Its data is append-only, so a copy of the
+// struct is a consistent snapshot.
 type segment struct {
-	first, last  uint64
-	after, until int64  // consensus times: all entries of earlier segments are at or before after, this one's at or before until
-	data         []byte // nil: the data is only in the file
-	size         int64  // bytes on the disk
-	file         string // name of the file that holds the data, or the part that was written so far; "" if there is none
+	first, last uint64
+
+	// Consensus times: all entries of earlier segments are at or before after, this one's at or
+	// before until.
+	after, until int64
+
+	data []byte // nil: the data is only in the file
+	size int64  // bytes on the disk
+	file string // name of the file that holds the data, or the part that was written so far; "" if there is none
 
 	// These fields describe the gap (the missing indexes) before the segment, if there is one.
 	firstFailure, retry time.Time // when fetching the gap's last entries first failed, and when to try again
@@ -109,7 +116,8 @@ func (c *scanner) skip() []byte {
 	return frame
 }
 
-// next decodes the next entry, and reports whether there was one. Its payloads are part of the segment's data.
+// next decodes the next entry, and reports whether there was one. Its payloads are part of the
+// segment's data.
 func (c *scanner) next(e *leaf.Entry) bool {
 	if c.index > c.last {
 		return false
@@ -120,8 +128,8 @@ func (c *scanner) next(e *leaf.Entry) bool {
 	return c.err == nil
 }
 
-// tree returns the Merkle tree's edge before an index, which may be at most last + 1. If the function seen is not nil, it is called with
-// each hash that is computed.
+// tree returns the Merkle tree's edge before an index, which may be at most last + 1. If the
+// function seen is not nil, it is called with each hash that is computed.
 func (g *segment) tree(index uint64, seen func(merkle.Node, merkle.Hash)) (edge merkle.Edge, err error) {
 	c := g.seek(g.first + (max(index-g.first, 1)-1)/stride*stride)
 	if c.err == nil {
@@ -145,8 +153,8 @@ func (c *scanner) extend(edge *merkle.Edge, index uint64, seen func(merkle.Node,
 	}
 }
 
-// rebuild returns a new segment with a range of the entries. It calls the function edit for each entry first. All edges except the first
-// are recomputed.
+// rebuild returns a new segment with a range of the entries. It calls the function edit for each
+// entry first. All edges except the first are recomputed.
 func (g *segment) rebuild(r Range, edit func(index uint64, e *leaf.Entry)) (*segment, error) {
 	edge, err := g.tree(r.First, nil)
 	if err != nil {
@@ -164,7 +172,8 @@ func (g *segment) rebuild(r Range, edit func(index uint64, e *leaf.Entry)) (*seg
 	return made, c.err
 }
 
-// dateByFirst sets g.after to just before the first entry's time. It is used when the previous segment is not known.
+// dateByFirst sets g.after to just before the first entry's time. It is used when the previous
+// segment is not known.
 func (g *segment) dateByFirst() {
 	var first leaf.Entry
 	g.seek(g.first).next(&first)

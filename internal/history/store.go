@@ -1,12 +1,15 @@
-// Package history keeps the ordered stream on a node's disk, for bridges, receipts and subscribers that read it back
-// (docs/history.md). It has one leaf.Entry for each index, in segments of consecutive indexes.
+// Package history keeps the ordered stream on a node's disk, for bridges, receipts and subscribers
+// that read it back (docs/history.md). It has one leaf.Entry for each index, in segments of
+// consecutive indexes.
 //
-// The history is derived from the node's log, and is synced before each checkpoint. At startup, entries after the checkpoint are removed
-// and then appended again by replaying the log. So the history is never ahead of the state. Missing entries are fetched from other members.
+// The history is derived from the node's log, and is synced before each checkpoint. At startup,
+// entries after the checkpoint are removed and then appended again by replaying the log. So the
+// history is never ahead of the state. Missing entries are fetched from other members.
 //
 // # Concurrency
 //
-// Resume and Append run on the goroutine that applies transactions. Append never waits for the disk. All else is safe for concurrent use.
+// Resume and Append run on the goroutine that applies transactions. Append never waits for the
+// disk. All else is safe for concurrent use.
 package history
 
 import (
@@ -29,15 +32,17 @@ import (
 type Config struct {
 	Dir string // created when there is something to write
 
-	// Age and Size limit the history that is kept for subscribers. Zero means no limit, but if both are zero, none is kept for subscribers.
+	// Age and Size limit the history that is kept for subscribers. Zero means no limit, but if both
+	// are zero, none is kept for subscribers.
 	Age    time.Duration
 	Size   int64
 	Except []string // topic filters; the payloads of matching messages are not kept for subscribers
 
-	// Held returns the first index that a bridge still needs, or 0. The history from that index on is kept regardless of Age and Size. Held is
-	// called after every transaction.
+	// Held returns the first index that a bridge still needs, or 0. The history from that index on
+	// is kept regardless of Age and Size. Held is called after every transaction.
 	Held func(*replica.Machine) uint64
-	// Bridged reports whether a bridge needs the payloads of a topic. If it is nil, all payloads are needed whenever Held does not return 0.
+	// Bridged reports whether a bridge needs the payloads of a topic. If it is nil, all payloads
+	// are needed whenever Held does not return 0.
 	Bridged func(m *replica.Machine, topic string) bool
 
 	Now  func() int64 // the cluster's time, ns since 1970
@@ -103,7 +108,8 @@ type Store struct {
 	tried   []int        // the result of sources when the Filler last looked for a gap
 }
 
-// Open opens a history. Files that cannot be used are logged and treated as missing, since a damaged history must not stop a node.
+// Open opens a history. Files that cannot be used are logged and treated as missing, since a
+// damaged history must not stop a node.
 func Open(cfg Config) *Store {
 	cfg.defaults()
 	s := &Store{cfg: cfg, work: pace.NewSignal(), syncs: make(chan chan struct{}), erased: map[MessageID]bool{}}
@@ -130,7 +136,8 @@ func (s *Store) Last() uint64 { return s.last.Load() }
 // ErrNotYet means that this node has not applied an index yet.
 var ErrNotYet = errors.New("this node has not reached that index yet")
 
-// search returns the slice index of the first segment that ends at the stream index or later. The caller holds mu.
+// search returns the slice index of the first segment that ends at the stream index or later. The
+// caller holds mu.
 func (s *Store) search(index uint64) int {
 	i, _ := slices.BinarySearchFunc(s.segments, index, func(g *segment, index uint64) int { return cmp.Compare(g.last, index) })
 	return i
@@ -143,7 +150,8 @@ func (s *Store) insert(g *segment) {
 	s.notify()
 }
 
-// remove removes a sealed segment, but not its file, and reports whether it was there. The caller holds mu.
+// remove removes a sealed segment, but not its file, and reports whether it was there. The caller
+// holds mu.
 func (s *Store) remove(g *segment) bool {
 	i := s.search(g.last)
 	if i == len(s.segments) || s.segments[i] != g {

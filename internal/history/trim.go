@@ -7,17 +7,19 @@ import (
 )
 
 const (
-	// When the disk has less than keepFree bytes free, the oldest history is removed. The backlog that bridges still have to send is
-	// removed only when less than keepFreeHeld bytes are free.
+	// When the disk has less than keepFree bytes free, the oldest history is removed. The backlog
+	// that bridges still have to send is removed only when less than keepFreeHeld bytes are free.
 	keepFree     = 1<<30 + 32<<20
 	keepFreeHeld = 256 << 20
-	// holdTicks is the number of ticks (seconds) for which entries are kept after the bridges have sent them. The entries may be needed again,
-	// because after a power loss the bridges may resume at an earlier position.
+	// holdTicks is the number of ticks (seconds) for which entries are kept after the bridges have
+	// sent them. The entries may be needed again, because after a power loss the bridges may resume
+	// at an earlier position.
 	holdTicks = 5
 )
 
-// onTick adds the first index that the bridges still need to s.holds, which has that index for each of the last holdTicks ticks. It also
-// seals (closes for appending) the open segment once that is older than Config.Age/segmentsPerLimit.
+// onTick adds the first index that the bridges still need to s.holds, which has that index for each
+// of the last holdTicks ticks. It also seals (closes for appending) the open segment once that is
+// older than Config.Age/segmentsPerLimit.
 func (s *Store) onTick() {
 	s.disk.Lock()
 	defer s.disk.Unlock()
@@ -30,7 +32,8 @@ func (s *Store) onTick() {
 	}
 }
 
-// firstHeld returns the first index that is kept for bridges, or for an export of their backlog. The caller holds s.disk.
+// firstHeld returns the first index that is kept for bridges, or for an export of their backlog.
+// The caller holds s.disk.
 func (s *Store) firstHeld() uint64 {
 	first := uint64(math.MaxUint64)
 	for _, held := range append(s.holds[:], s.held.Load(), s.exported.Load()) {
@@ -67,7 +70,8 @@ func (s *Store) trim() {
 	}
 }
 
-// nextToRemove returns the oldest segment if a limit requires its removal, or else nil. The caller holds s.disk.
+// nextToRemove returns the oldest segment if a limit requires its removal, or else nil. The caller
+// holds s.disk.
 func (s *Store) nextToRemove(free int64) *segment {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,7 +80,9 @@ func (s *Store) nextToRemove(free int64) *segment {
 	}
 	g := s.segments[0]
 	old := s.cfg.Age > 0 && s.cfg.Now()-g.until > int64(s.cfg.Age)
-	large := s.cfg.Size > 0 && s.size()+2*s.segmentSize() > s.cfg.Size // leave room for the two versions of a rewritten segment
+
+	// Leave room for the two versions of a rewritten segment.
+	large := s.cfg.Size > 0 && s.size()+2*s.segmentSize() > s.cfg.Size
 	if free < keepFreeHeld || g.last < s.firstHeld() && (old || large || free < keepFree || !s.Keeps()) {
 		s.floor = max(s.floor, g.last)
 		return g

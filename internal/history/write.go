@@ -11,7 +11,8 @@ import (
 const (
 	// tick is the interval at which limits are checked and failed writes are retried.
 	tick = time.Second
-	// syncWithin is the longest time for which Sync, and so a checkpoint, waits for the history to be written.
+	// syncWithin is the longest time for which Sync, and so a checkpoint, waits for the history to
+	// be written.
 	syncWithin = 5 * time.Second
 )
 
@@ -35,7 +36,8 @@ func (s *Store) Run(ctx context.Context) {
 	}
 }
 
-// Sync waits until all appended entries are on the disk. If writing fails or takes too long, a later crash may lose some of them.
+// Sync waits until all appended entries are on the disk. If writing fails or takes too long, a
+// later crash may lose some of them.
 func (s *Store) Sync(ctx context.Context) {
 	if !s.Keeps() && s.held.Load() == 0 {
 		return
@@ -48,7 +50,8 @@ func (s *Store) Sync(ctx context.Context) {
 	}
 }
 
-// flush writes the sealed segments, which are closed for appending. If the argument all is true, it also writes the open one.
+// flush writes the sealed segments, which are closed for appending. If the argument all is true, it
+// also writes the open one.
 func (s *Store) flush(all bool) {
 	s.erase()
 	s.disk.Lock()
@@ -64,8 +67,9 @@ func (s *Store) flush(all bool) {
 	}
 }
 
-// save writes a segment, and returns false if that fails. It skips a segment that was removed, and skips the open one if the disk is nearly
-// full and no bridge needs the history. The caller holds s.disk.
+// save writes a segment, and returns false if that fails. It skips a segment that was removed,
+// and skips the open one if the disk is nearly full and no bridge needs the history. The caller
+// holds s.disk.
 func (s *Store) save(g *segment) bool {
 	s.mu.Lock()
 	snapshot, open := *g, g == s.open
@@ -88,7 +92,8 @@ func (s *Store) save(g *segment) bool {
 	return true
 }
 
-// rewrite replaces a sealed segment by an edited copy that ends at the index given as last. The caller holds s.disk.
+// rewrite replaces a sealed segment by an edited copy that ends at the index given as last. The
+// caller holds s.disk.
 func (s *Store) rewrite(g *segment, last uint64, edit func(uint64, *leaf.Entry)) error {
 	s.mu.Lock()
 	old := *g

@@ -22,12 +22,15 @@ var errNoCertificate = errors.New("no certificate")
 
 // CertificateConfig configures Certificates.
 type CertificateConfig struct {
-	CertFile, KeyFile string      // PEM, both or neither
-	Generated         *Generated  // used if there are no files
-	AuthoritiesFile   string      // PEM with the authorities for clients' certificates; "": clients are not asked for one
-	RevocationsFile   string      // the revocation lists of these authorities; "": none
-	Recheck           func()      // called when RevocationsFile has been reloaded
-	Log               *zap.Logger // nil: silent
+	CertFile, KeyFile string     // PEM, both or neither
+	Generated         *Generated // used if there are no files
+
+	// PEM with the authorities for clients' certificates; "": clients are not asked for one.
+	AuthoritiesFile string
+
+	RevocationsFile string      // the revocation lists of these authorities; "": none
+	Recheck         func()      // called when RevocationsFile has been reloaded
+	Log             *zap.Logger // nil: silent
 }
 
 // Certificates provides the certificates of the TLS listeners. Run reloads them.
@@ -58,21 +61,23 @@ func NewCertificates(config CertificateConfig) (*Certificates, error) {
 	return c, nil
 }
 
-// TLS returns the configuration of a listener, which always uses the files' present content. If AuthoritiesFile is set, clients are asked
-// for certificates. A client that offers ALPN protocols must offer one of the given ones, unless none are given.
+// TLS returns the configuration of a listener, which always uses the files' present content. If
+// AuthoritiesFile is set, clients are asked for certificates. A client that offers ALPN protocols
+// must offer one of the given ones, unless none are given.
 func (c *Certificates) TLS(protocols ...string) *tls.Config {
 	return c.derive(func(config *tls.Config) { config.NextProtos = protocols })
 }
 
-// WebTLS returns the configuration of a listener for browsers. It does not ask for client certificates: Chromium aborts a WebSocket
-// handshake that asks for one.
+// WebTLS returns the configuration of a listener for browsers. It does not ask for client
+// certificates: Chromium aborts a WebSocket handshake that asks for one.
 func (c *Certificates) WebTLS() *tls.Config {
 	return c.derive(func(config *tls.Config) {
 		config.ClientAuth, config.ClientCAs, config.SessionTicketsDisabled = tls.NoClientCert, nil, false
 	})
 }
 
-// derive returns a configuration whose handshakes use a copy of the current configuration, modified by the given function.
+// derive returns a configuration whose handshakes use a copy of the current configuration, modified
+// by the given function.
 func (c *Certificates) derive(change func(*tls.Config)) *tls.Config {
 	type derived struct{ from, config *tls.Config }
 	derive := func(from *tls.Config) *derived {
@@ -112,8 +117,9 @@ func (c *Certificates) poll() (changed bool) {
 	return changed
 }
 
-// refresh reloads the files if one has changed, and renews the generated certificate if that is due. If the files are invalid, the old
-// certificates stay in use. The error is logged once, and the files are read again at their next change.
+// refresh reloads the files if one has changed, and renews the generated certificate if that is
+// due. If the files are invalid, the old certificates stay in use. The error is logged once, and
+// the files are read again at their next change.
 func (c *Certificates) refresh(force bool) {
 	renewed := c.config.Generated != nil && c.config.Generated.renew(time.Now())
 	reload := c.poll() || force && len(c.files) > 0
@@ -183,12 +189,13 @@ func loadPair(certFile, keyFile string, log *zap.Logger) (*tls.Certificate, erro
 	return &pair, nil
 }
 
-// expiryWarning is how long before its expiry a certificate causes a warning. For a certificate that is valid for less than twelve weeks,
-// the warning comes in the last sixth of its lifetime instead.
+// expiryWarning is how long before its expiry a certificate causes a warning. For a
+// certificate that is valid for less than twelve weeks, the warning comes in the last sixth
+// of its lifetime instead.
 const expiryWarning = 14 * 24 * time.Hour
 
-// warnOfDates warns that clients will refuse a certificate, now or soon. It is not an error, since devices without a clock accept such a
-// certificate.
+// warnOfDates warns that clients will refuse a certificate, now or soon. It is not an error, since
+// devices without a clock accept such a certificate.
 func warnOfDates(pair *tls.Certificate, file string, now time.Time, log *zap.Logger) {
 	log = log.With(zap.String("file", file))
 	switch leaf := pair.Leaf; {

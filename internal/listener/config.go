@@ -13,7 +13,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-// Config says which listeners to open. Fields without a comment are settings, which foxmq.Options explains under the same names.
+// Config says which listeners to open. Fields without a comment are settings, which foxmq.Options
+// explains under the same names.
 type Config struct {
 	Key     *ecdsa.PrivateKey // the node's private key
 	KeyDir  string            // directory for generated certificates
@@ -49,7 +50,8 @@ type Config struct {
 	ConnectTimeout      time.Duration
 	MaxKeepAlive        time.Duration
 
-	// This package does not open the admin listener, but provides its certificate through Set.AdminTLS.
+	// This package does not open the admin listener, but provides its certificate
+	// through Set.AdminTLS.
 	AdminAddr        string
 	AdminTLS         bool
 	AdminTLSCertFile string

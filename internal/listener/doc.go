@@ -1,9 +1,11 @@
-// Package listener opens the listeners for MQTT clients: TCP, TLS, WebSockets, QUIC and a Unix socket, also behind a proxy that uses
-// the PROXY protocol. [Open] builds a [Set] of them. Each is a net.Listener and may wrap another one. [Certificates] loads or
-// generates the certificates for TLS, and [ExplainInUse] finds the process that occupies a port.
+// Package listener opens the listeners for MQTT clients: TCP, TLS, WebSockets, QUIC and a Unix
+// socket, also behind a proxy that uses the PROXY protocol. [Open] builds a [Set] of them. Each is
+// a net.Listener and may wrap another one. [Certificates] loads or generates the certificates for
+// TLS, and [ExplainInUse] finds the process that occupies a port.
 //
-// From Accept on, RemoteAddr of a connection is the client's own address (not a proxy's), as far as it is known. Some connections have a
-// method ClientName, which returns the name in the client's verified certificate; its result is valid after the first Read.
+// From Accept on, RemoteAddr of a connection is the client's own address (not a proxy's), as far as
+// it is known. Some connections have a method ClientName, which returns the name in the client's
+// verified certificate; its result is valid after the first Read.
 //
 // The listeners are safe for concurrent use. Goroutines that a listener starts end with its Close.
 package listener

@@ -29,20 +29,30 @@ const renewCheckEvery = time.Minute
 
 // GeneratedConfig configures Generated.
 type GeneratedConfig struct {
-	Dir     string // directory of the certificate files
-	Node    int    // the node's member number
-	Key     *ecdsa.PrivateKey
-	NoFile  bool     // Key is not from a file, so Dir may be temporary: use a self-signed certificate and create no authority
-	Names   []string // host names and IP addresses
-	Machine bool     // add the machine's current IP addresses to the certificate, because a listener is bound to all of them
-	Log     *zap.Logger
+	Dir  string // directory of the certificate files
+	Node int    // the node's member number
+	Key  *ecdsa.PrivateKey
+
+	// Key is not from a file, so Dir may be temporary: use a self-signed certificate and create
+	// no authority.
+	NoFile bool
+
+	Names []string // host names and IP addresses
+
+	// Add the machine's current IP addresses to the certificate, because a listener is bound to all
+	// of them.
+	Machine bool
+
+	Log *zap.Logger
 }
 
-// Generated makes the certificates of a node that was given none. The node's own certificate authority signs them. Its key is in
-// authority_N.pem, where N is the member number, and its certificate is in key_N.crt, the file that clients are given to trust.
+// Generated makes the certificates of a node that was given none. The node's own certificate
+// authority signs them. Its key is in authority_N.pem, where N is the member number, and its
+// certificate is in key_N.crt, the file that clients are given to trust.
 //
-// Earlier releases used a self-signed certificate, and wrote it to key_N.crt. Clients that trust that file accept no other certificate. So
-// a node whose key_N.crt has such a certificate keeps using it, except for clients that ask for a name that the certificate lacks.
+// Earlier releases used a self-signed certificate, and wrote it to key_N.crt. Clients that trust
+// that file accept no other certificate. So a node whose key_N.crt has such a certificate keeps
+// using it, except for clients that ask for a name that the certificate lacks.
 type Generated struct {
 	config     GeneratedConfig
 	authority  *tlsutil.Authority // nil: there is only the self-signed certificate
@@ -79,7 +89,8 @@ func NewGenerated(config GeneratedConfig) (*Generated, error) {
 	return o, nil
 }
 
-// loadAuthority reads the authority's key, or creates it. It returns nil if the key cannot be written.
+// loadAuthority reads the authority's key, or creates it. It returns nil if the key cannot
+// be written.
 func loadAuthority(config GeneratedConfig) (*tlsutil.Authority, error) {
 	path := filepath.Join(config.Dir, fmt.Sprintf("authority_%d.pem", config.Node))
 	data, err := files.ReadPEM(path)
@@ -121,7 +132,8 @@ func makeAuthority(path string, config GeneratedConfig) (*tlsutil.Authority, err
 	return tlsutil.NewAuthority(key)
 }
 
-// publish writes certificates to a file for clients to trust, unless the file already has them. Failure is only logged.
+// publish writes certificates to a file for clients to trust, unless the file already has them.
+// Failure is only logged.
 func publish(path string, certificates [][]byte, log *zap.Logger) {
 	var text []byte
 	for _, der := range certificates {
@@ -148,7 +160,9 @@ func (o *Generated) names() []string {
 
 // machineAddresses returns the IP addresses at which other hosts can reach this one, sorted.
 func machineAddresses() []string {
-	const most = 64                  // a machine with many containers has thousands, and clients read the certificate at each handshake
+	// A machine with many containers has thousands, and clients read the certificate at
+	// each handshake.
+	const most = 64
 	found, _ := net.InterfaceAddrs() // on an error there are none
 	var all []netip.Addr
 	for _, addr := range found {
@@ -160,7 +174,8 @@ func machineAddresses() []string {
 	return container.Map(all[:min(len(all), most)], netip.Addr.String)
 }
 
-// renew issues a new certificate if the old one is due for renewal or the machine's addresses have changed, and reports whether it did.
+// renew issues a new certificate if the old one is due for renewal or the machine's addresses have
+// changed, and reports whether it did.
 func (o *Generated) renew(now time.Time) bool {
 	if since := now.Sub(o.checked); o.authority == nil || since >= 0 && since < renewCheckEvery {
 		return false
@@ -198,8 +213,8 @@ func (o *Generated) tls(authorities *x509.CertPool) *tls.Config {
 	return config
 }
 
-// requestedName returns the server name that a client asks for. A client that connects to an IP address sends none, so the
-// connection's local address is used.
+// requestedName returns the server name that a client asks for. A client that connects to an IP
+// address sends none, so the connection's local address is used.
 func requestedName(hello *tls.ClientHelloInfo) string {
 	if hello.ServerName != "" || hello.Conn == nil {
 		return hello.ServerName
@@ -214,8 +229,9 @@ func requestedName(hello *tls.ClientHelloInfo) string {
 // authorityFile returns the name of the file with the certificate of a node's authority.
 func authorityFile(node int) string { return fmt.Sprintf("authority_%d.crt", node) }
 
-// loadSelfSigned returns a certificate of the node's key for the names, and writes it to the file for clients to trust. An
-// existing file is kept if its key and names match. Failure to write it is only logged.
+// loadSelfSigned returns a certificate of the node's key for the names, and writes it to the file
+// for clients to trust. An existing file is kept if its key and names match. Failure to write it is
+// only logged.
 func loadSelfSigned(path string, key *ecdsa.PrivateKey, names []string, log *zap.Logger) (*tls.Certificate, error) {
 	der := readCertificate(path)
 	if leaf, err := x509.ParseCertificate(der); err == nil && tlsutil.Serves(leaf, key, names) {
@@ -243,7 +259,8 @@ func readCertificate(path string) []byte {
 	return nil
 }
 
-// certificateNames returns the names for a certificate: the server name, the hosts of the listen addresses, and the loopback names.
+// certificateNames returns the names for a certificate: the server name, the hosts of the listen
+// addresses, and the loopback names.
 func certificateNames(serverName string, addresses ...string) []string {
 	names := []string{serverName}
 	for _, address := range addresses {

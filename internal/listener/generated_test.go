@@ -39,7 +39,8 @@ func content(t *testing.T, dir, file string) *x509.CertPool {
 	return pool
 }
 
-// reaches lets a client connect by a name, or by the address that it dials if the name is 127.0.0.1.
+// reaches lets a client connect by a name, or by the address that it dials if the name
+// is 127.0.0.1.
 func reaches(t *testing.T, own *Generated, trusted *x509.CertPool, name string) error {
 	t.Helper()
 	c, err := NewCertificates(CertificateConfig{Generated: own})
@@ -50,7 +51,8 @@ func reaches(t *testing.T, own *Generated, trusted *x509.CertPool, name string) 
 	return shake(t, l, &tls.Config{RootCAs: trusted, ServerName: name})
 }
 
-// Clients trust a new node by either file, also after a restart with other names and after the files are lost.
+// Clients trust a new node by either file, also after a restart with other names and after the
+// files are lost.
 func TestOwnAuthorityStays(t *testing.T) {
 	dir, key := t.TempDir(), newKey(t)
 	own := newOwn(t, dir, key, "old")
@@ -74,8 +76,8 @@ func TestOwnAuthorityStays(t *testing.T) {
 	check("lost files", newOwn(t, t.TempDir(), key, "new"), "new")
 }
 
-// A client that was given the self-signed certificate of an earlier release goes on trusting the node, whatever names are
-// added, and phones reach it by these names.
+// A client that was given the self-signed certificate of an earlier release goes on trusting the
+// node, whatever names are added, and phones reach it by these names.
 func TestSelfSignedCertificateOfEarlierReleaseStays(t *testing.T) {
 	dir, key := t.TempDir(), newKey(t)
 	path := filepath.Join(dir, selfSignedFile(3))
@@ -109,7 +111,8 @@ func TestSelfSignedCertificateOfEarlierReleaseStays(t *testing.T) {
 	}
 }
 
-// If the authority's key cannot be written, the node has only its self-signed certificate, which is always the same.
+// If the authority's key cannot be written, the node has only its self-signed certificate, which is
+// always the same.
 func TestOwnWithoutFiles(t *testing.T) {
 	key := newKey(t)
 	der, err := tlsutil.SelfSigned(key, []string{"a"})

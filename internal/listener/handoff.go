@@ -7,8 +7,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Handoff passes connections that the embedding program makes or accepts to the broker that is currently running. While no broker runs, as
-// during a restart of the node, the connections wait.
+// Handoff passes connections that the embedding program makes or accepts to the broker that is
+// currently running. While no broker runs, as during a restart of the node, the connections wait.
 type Handoff struct {
 	conns chan net.Conn
 	open  context.Context // is cancelled by Close
@@ -24,7 +24,8 @@ func NewHandoff() *Handoff {
 // Close makes waiting and future calls of Offer fail, and ends Serve.
 func (i *Handoff) Close() { i.close() }
 
-// Offer waits until the broker has accepted the connection from a listener that Listen returned. After an error the connection is closed.
+// Offer waits until the broker has accepted the connection from a listener that Listen returned.
+// After an error the connection is closed.
 func (i *Handoff) Offer(ctx context.Context, conn net.Conn) error {
 	var err error
 	select {
@@ -39,8 +40,8 @@ func (i *Handoff) Offer(ctx context.Context, conn net.Conn) error {
 	return err
 }
 
-// Serve passes every connection that l accepts to the broker (see Offer), until l fails or the Handoff is closed. It returns nil if the
-// Handoff was closed, and always closes l.
+// Serve passes every connection that l accepts to the broker (see Offer), until l fails or the
+// Handoff is closed. It returns nil if the Handoff was closed, and always closes l.
 func (i *Handoff) Serve(l net.Listener) error {
 	defer l.Close()
 	defer context.AfterFunc(i.open, func() { l.Close() })()

@@ -18,8 +18,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
-// ExplainInUse adds a hint to an error about a port that is occupied or privileged. The hint names the process that has the port, and
-// the flag that sets another port.
+// ExplainInUse adds a hint to an error about a port that is occupied or privileged. The hint names
+// the process that has the port, and the flag that sets another port.
 func ExplainInUse(err error, flag string) error {
 	switch {
 	case errors.Is(err, socket.ErrInUse):
@@ -30,8 +30,9 @@ func ExplainInUse(err error, flag string) error {
 	return err
 }
 
-// PortHolder takes the error of a failed Listen, and returns the name of the process that uses the port. It can find the process only on
-// Linux, and only if the process belongs to the same user or this program runs as root. Otherwise it returns "the program that uses it".
+// PortHolder takes the error of a failed Listen, and returns the name of the process that uses the
+// port. It can find the process only on Linux, and only if the process belongs to the same user or
+// this program runs as root. Otherwise it returns "the program that uses it".
 func PortHolder(err error) string {
 	if at, ok := errors.AsType[*net.OpError](err); ok && at.Addr != nil {
 		listened := at.Addr.String()
@@ -47,8 +48,9 @@ func PortHolder(err error) string {
 	return "the program that uses it"
 }
 
-// socketLinks finds the sockets that are bound to an address in the tables of /proc/net (see the manual page proc_pid_net(5)). It returns
-// each as "socket:[INODE]", which is the target of the symbolic link in /proc/PID/fd of a process that has the socket open.
+// socketLinks finds the sockets that are bound to an address in the tables of /proc/net (see the
+// manual page proc_pid_net(5)). It returns each as "socket:[INODE]", which is the target of the
+// symbolic link in /proc/PID/fd of a process that has the socket open.
 func socketLinks(network string, wanted netip.AddrPort) (links []string) {
 	network = strings.TrimRight(network, "46")
 	for _, file := range []string{network, network + "6"} {
@@ -67,7 +69,8 @@ func socketLinks(network string, wanted netip.AddrPort) (links []string) {
 	return links
 }
 
-// parseProcAddr parses an address like 0100007F:075B: words of four bytes in the machine's byte order, and the port.
+// parseProcAddr parses an address like 0100007F:075B: words of four bytes in the machine's byte
+// order, and the port.
 func parseProcAddr(s string) (netip.AddrPort, bool) {
 	host, port, _ := strings.Cut(s, ":")
 	words, err := hex.DecodeString(host)
@@ -83,7 +86,8 @@ func parseProcAddr(s string) (netip.AddrPort, bool) {
 	return netip.AddrPortFrom(ip.Unmap(), uint16(number)), ok
 }
 
-// holder returns the name and ID of a process that has one of the sockets open, or "" if none is visible.
+// holder returns the name and ID of a process that has one of the sockets open, or "" if none
+// is visible.
 func holder(links []string) string {
 	if len(links) == 0 {
 		return ""

@@ -12,7 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-// The process that has the port is named for each network, whether or not one side listens on all addresses.
+// The process that has the port is named for each network, whether or not one side listens on
+// all addresses.
 func TestWhoHasThePort(t *testing.T) {
 	want := "stop the program that uses it, or"
 	if runtime.GOOS == "linux" {

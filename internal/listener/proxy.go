@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	// maxHeaders limits the connections that wait for their PROXY protocol header. Further ones are closed.
+	// maxHeaders limits the connections that wait for their PROXY protocol header. Further ones
+	// are closed.
 	maxHeaders = 4096
 	// headerBuffer is the size in bytes of the read buffer, which is enough for most headers.
 	headerBuffer = 256
@@ -27,7 +28,8 @@ const (
 
 // ProxyConfig configures a ProxyListener.
 type ProxyConfig struct {
-	// Trusted has the networks of the proxies. Connections from elsewhere are closed; if it is empty, all are trusted.
+	// Trusted has the networks of the proxies. Connections from elsewhere are closed; if it is
+	// empty, all are trusted.
 	Trusted []netip.Prefix
 	// Timeout is how long to wait for the header.
 	Timeout time.Duration
@@ -35,8 +37,9 @@ type ProxyConfig struct {
 	Refused func(conn net.Conn, why error)
 }
 
-// ProxyListener accepts connections from proxies that send the client's address by the PROXY protocol, version 1 or 2. Connections without
-// a header are refused. A proxy's own connections, such as health checks, keep the proxy's address.
+// ProxyListener accepts connections from proxies that send the client's address by the PROXY
+// protocol, version 1 or 2. Connections without a header are refused. A proxy's own connections,
+// such as health checks, keep the proxy's address.
 type ProxyListener struct {
 	net.Listener
 	config   ProxyConfig
@@ -96,8 +99,8 @@ func (l *ProxyListener) Accept() (net.Conn, error) {
 // Close implements net.Listener.
 func (l *ProxyListener) Close() error { return l.close() }
 
-// run accepts connections until the listener is closed. Errors are passed to the caller of Accept, who should pause
-// before retrying.
+// run accepts connections until the listener is closed. Errors are passed to the caller of Accept,
+// who should pause before retrying.
 func (l *ProxyListener) run() {
 	for {
 		conn, err := l.Listener.Accept()

@@ -20,8 +20,9 @@ const (
 
 var errProxyHeader = errors.New("no header of the PROXY protocol, or a malformed one")
 
-// clientOf reads a header and returns the client's address, or the zero value if the header has no address. It is lenient about the rest of
-// the header, because nginx may mix IPv4 and IPv6 addresses, and sends the command PROXY even if it knows no address.
+// clientOf reads a header and returns the client's address, or the zero value if the header has no
+// address. It is lenient about the rest of the header, because nginx may mix IPv4 and IPv6
+// addresses, and sends the command PROXY even if it knows no address.
 func clientOf(in *bufio.Reader) (netip.AddrPort, error) {
 	first, err := in.Peek(1)
 	if err != nil {
@@ -69,7 +70,8 @@ func clientOfLine(in *bufio.Reader) (netip.AddrPort, error) {
 	return netip.AddrPortFrom(addr.Unmap().WithZone(""), uint16(port)), nil
 }
 
-// clientOfBody reads a version 2 header after its signature: version and command, family and transport, length.
+// clientOfBody reads a version 2 header after its signature: version and command, family and
+// transport, length.
 func clientOfBody(in *bufio.Reader, head [4]byte) (netip.AddrPort, error) {
 	const local, proxy, ipv4, ipv6 = 0x20, 0x21, 1, 2
 	length := binary.BigEndian.Uint16(head[2:])

@@ -182,7 +182,8 @@ func (s *Set) openWeb(what, name, addr string, certificates *Certificates) error
 	if err != nil {
 		return err
 	}
-	// Connections from a trusted proxy are not limited here. Its clients are limited below, once X-Forwarded-For has given their addresses.
+	// Connections from a trusted proxy are not limited here. Its clients are limited below, once
+	// X-Forwarded-For has given their addresses.
 	l = s.cfg.Guard.Listen(l, func(conn net.Conn) bool { return !comesFrom(conn, s.cfg.TrustedProxies) })
 	if certificates != nil {
 		l = s.handshakes.Listen(l, certificates.WebTLS(), false)
@@ -206,8 +207,8 @@ func (s *Set) openUnix() error {
 	return nil
 }
 
-// listenTCP opens a listener and logs its address under the given logger name. Go turns on TCP keep-alive probes, which detect the loss of
-// a client that has no MQTT keep alive.
+// listenTCP opens a listener and logs its address under the given logger name. Go turns on TCP
+// keep-alive probes, which detect the loss of a client that has no MQTT keep alive.
 func (s *Set) listenTCP(what, name, addr string) (net.Listener, error) {
 	l, err := s.cfg.Network.Listen(context.Background(), "tcp", addr)
 	if err != nil {
@@ -241,7 +242,8 @@ func (s *Set) Reload(ctx context.Context) {
 	}
 }
 
-// Revoked reports whether the client certificate of a connection is revoked by now. Call it after the first Read.
+// Revoked reports whether the client certificate of a connection is revoked by now. Call it after
+// the first Read.
 func (s *Set) Revoked(conn net.Conn) bool {
 	secure, ok := iplimit.Unwrap(conn).(interface{ ConnectionState() tls.ConnectionState })
 	return ok && s.cfg.TLSClientCRLFile != "" && s.certificates != nil &&
@@ -252,7 +254,8 @@ func (s *Set) allCertificates() []*Certificates {
 	return slices.DeleteFunc([]*Certificates{s.certificates, s.adminCertificates}, func(c *Certificates) bool { return c == nil })
 }
 
-// Addr returns the address of the listener mqtt, mqtts, ws, wss, quic or unix, or nil if that is not open.
+// Addr returns the address of the listener mqtt, mqtts, ws, wss, quic or unix, or nil if that is
+// not open.
 func (s *Set) Addr(name string) net.Addr { return s.addrs[name] }
 
 // All returns the listeners, for the broker to serve.
@@ -297,7 +300,8 @@ func (s *Set) QUIC() *quic.Stats {
 }
 
 func (s *Set) openQUIC() error {
-	// With the stateless reset key, a restarted node tells clients that their old connections are dead.
+	// With the stateless reset key, a restarted node tells clients that their old connections
+	// are dead.
 	reset, err := tlsutil.Derive(s.cfg.Key, "foxmq mqtt stateless reset")
 	if err != nil {
 		return fmt.Errorf("derive reset key: %w", err)
@@ -317,8 +321,9 @@ func (s *Set) openQUIC() error {
 	return nil
 }
 
-// quicIdleTimeout returns an idle timeout so long that MQTT's keep alive ends a silent connection first. MQTT waits one and a half times
-// the keep alive [MQTT-3.1.2-22], and QUIC waits a minute longer.
+// quicIdleTimeout returns an idle timeout so long that MQTT's keep alive ends a silent
+// connection first. MQTT waits one and a half times the keep alive [MQTT-3.1.2-22], and QUIC
+// waits a minute longer.
 func quicIdleTimeout(maxKeepAlive time.Duration) time.Duration {
 	if maxKeepAlive == 0 { // no cap
 		maxKeepAlive = math.MaxUint16 * time.Second

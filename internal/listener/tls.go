@@ -16,12 +16,13 @@ import (
 	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
-// A TLS handshake needs a permit for each step of its computation (see gatedConn). handshakeCredit is how many permits one address may get
-// in a row before other addresses go first. It is enough for one handshake.
+// A TLS handshake needs a permit for each step of its computation (see gatedConn). handshakeCredit
+// is how many permits one address may get in a row before other addresses go first. It is enough
+// for one handshake.
 const handshakeCredit = 4
 
-// Handshakes schedules the TLS handshakes of a node's listeners. A handshake costs about as much as a thousand messages, so only a
-// few run at a time, and addresses are served fairly.
+// Handshakes schedules the TLS handshakes of a node's listeners. A handshake costs about as much as
+// a thousand messages, so only a few run at a time, and addresses are served fairly.
 type Handshakes struct {
 	permits *fair.Semaphore
 	failed  atomic.Uint64
@@ -43,9 +44,10 @@ func (h *Handshakes) Stats() HandshakeStats {
 	return HandshakeStats{Waiting: h.permits.Waiting(), Failed: h.failed.Load()}
 }
 
-// Listen returns a listener for TLS over the connections of the given listener. Accept does not wait for handshakes: the first Read or
-// Write of a connection performs the handshake, within the read deadline. If the argument names is true, a connection's ClientName returns
-// the name in the client's certificate.
+// Listen returns a listener for TLS over the connections of the given listener. Accept does not
+// wait for handshakes: the first Read or Write of a connection performs the handshake, within the
+// read deadline. If the argument names is true, a connection's ClientName returns the name in the
+// client's certificate.
 func (h *Handshakes) Listen(inner net.Listener, config *tls.Config, names bool) net.Listener {
 	return socket.Wrap(inner, func(conn net.Conn) net.Conn {
 		below := newGatedConn(conn, h.permits)
@@ -88,7 +90,8 @@ func (c *tlsConn) handshake() error {
 	return c.failed
 }
 
-// ClientName returns the name in the client's verified certificate, or "". It is valid after the first Read.
+// ClientName returns the name in the client's verified certificate, or "". It is valid after the
+// first Read.
 func (c *tlsConn) ClientName() string {
 	if !c.names {
 		return ""
@@ -96,8 +99,9 @@ func (c *tlsConn) ClientName() string {
 	return tlsutil.ClientName(c.ConnectionState())
 }
 
-// gatedConn is the connection below TLS. During the handshake, Read returns data only once the connection has a permit, which it
-// holds until the next Read or Write. So TLS computes only with a permit, and a stalled client holds none.
+// gatedConn is the connection below TLS. During the handshake, Read returns data only once the
+// connection has a permit, which it holds until the next Read or Write. So TLS computes only with a
+// permit, and a stalled client holds none.
 type gatedConn struct {
 	net.Conn
 	permit atomic.Pointer[permit] // nil after the handshake
@@ -111,8 +115,10 @@ type permit struct {
 	waited  bool // the handshake had to wait; used by its goroutine only
 
 	mu       sync.Mutex
-	deadline time.Time          // limits each wait for a permit; zero: no limit; guarded by mu
-	giveUp   context.CancelFunc // cancels the last wait; nil: there was none; set by the handshake's goroutine, guarded by mu
+	deadline time.Time // limits each wait for a permit; zero: no limit; guarded by mu
+
+	// Cancels the last wait; nil: there was none; set by the handshake's goroutine, guarded by mu.
+	giveUp context.CancelFunc
 }
 
 // errNoPermit ends a handshake that got no permit in time, which is not the client's fault.
@@ -143,7 +149,8 @@ func (c *gatedConn) Read(p []byte) (int, error) {
 	return n, t.acquire()
 }
 
-// Write implements net.Conn. TLS has finished computing when it writes, so the permit is released before the write can block.
+// Write implements net.Conn. TLS has finished computing when it writes, so the permit is released
+// before the write can block.
 func (c *gatedConn) Write(p []byte) (int, error) {
 	if t := c.permit.Load(); t != nil {
 		t.release()
@@ -202,7 +209,8 @@ func (t *permit) waitContext() (ctx context.Context) {
 	return ctx
 }
 
-// setDeadline sets the deadline. A deadline in the past cancels the current wait; any other deadline applies to the next wait.
+// setDeadline sets the deadline. A deadline in the past cancels the current wait; any other
+// deadline applies to the next wait.
 func (t *permit) setDeadline(d time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

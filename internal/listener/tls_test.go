@@ -92,8 +92,8 @@ func open(t *testing.T, dir, authorities string) *Certificates {
 	return c
 }
 
-// New files apply to the next connection. If they are invalid, the old ones stay in force, and later ones are still
-// loaded. Open connections stay open.
+// New files apply to the next connection. If they are invalid, the old ones stay in force, and
+// later ones are still loaded. Open connections stay open.
 func TestNewCertificate(t *testing.T) {
 	dir := t.TempDir()
 	first := writePair(t, dir)

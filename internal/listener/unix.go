@@ -13,8 +13,8 @@ import (
 // unixMode allows foxmq's user and group to connect.
 const unixMode fs.FileMode = 0o660
 
-// ListenUnix listens on a Unix socket, which Close removes. It replaces a socket left by a killed process. A socket in use, or any
-// other file at the path, is an error.
+// ListenUnix listens on a Unix socket, which Close removes. It replaces a socket left by a killed
+// process. A socket in use, or any other file at the path, is an error.
 func ListenUnix(path string) (net.Listener, error) {
 	if err := removeStale(path); err != nil {
 		return nil, err

@@ -17,7 +17,9 @@ func TestUnixSocket(t *testing.T) {
 		t.Fatal(err)
 	}
 	info, err := os.Stat(path)
-	if err != nil || runtime.GOOS != "windows" && info.Mode() != fs.ModeSocket|unixMode { // Windows has no such permissions
+
+	// Windows has no such permissions.
+	if err != nil || runtime.GOOS != "windows" && info.Mode() != fs.ModeSocket|unixMode {
 		t.Errorf("%v, %v", info.Mode(), err)
 	}
 	client := dial(t, l.Addr())

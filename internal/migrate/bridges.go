@@ -36,12 +36,17 @@ func (t *translation) addBridges() {
 	}
 }
 
-// remote returns the table [bridge.mqtt]. It copies the files and the password, since a bridge reads only the directory of secrets.
+// remote returns the table [bridge.mqtt]. It copies the files and the password, since a bridge
+// reads only the directory of secrets.
 func (t *translation) remote(s *section, name, label string) table {
 	addresses := cmp.Or(s.take("address", "addresses"), option{label: label})
-	first := regexp.MustCompile(`^\[?(\S*?)]?(?::([1-9]\d*))?(?: |$)`).FindStringSubmatch(addresses.value) // the port follows the last colon
+
+	// The port follows the last colon.
+	first := regexp.MustCompile(`^\[?(\S*?)]?(?::([1-9]\d*))?(?: |$)`).FindStringSubmatch(addresses.value)
 	t.want(isHost(first[1]), addresses, "want an address HOST[:PORT]; IPv6 needs the port, as in 2001:db8::1:1883")
-	addr := net.JoinHostPort(strings.Replace(first[1], "%", "%25", 1), cmp.Or(first[2], "1883")) // a URL escapes the % of a zone
+
+	// A URL escapes the % of a zone.
+	addr := net.JoinHostPort(strings.Replace(first[1], "%", "%25", 1), cmp.Or(first[2], "1883"))
 	r := table{
 		"url": "mqtt://" + addr, "keep-alive": cmp.Or(s.take("keepalive_interval").value, "60") + "s",
 		"client-id": s.take("remote_clientid", "clientid").value, "username": s.take("remote_username", "username").value,
@@ -69,12 +74,14 @@ func (t *translation) remote(s *section, name, label string) table {
 	return present(r)
 }
 
-// topicLine matches PATTERN [DIRECTION [QOS [LOCAL_PREFIX [REMOTE_PREFIX]]]]. Braces would be taken for placeholders.
-// "" is the empty text. As in Mosquitto 2.1, a pattern with a space is in quotes. A comment may follow.
+// topicLine matches PATTERN [DIRECTION [QOS [LOCAL_PREFIX [REMOTE_PREFIX]]]]. Braces would be taken
+// for placeholders. "" is the empty text. As in Mosquitto 2.1, a pattern with a space is in quotes.
+// A comment may follow.
 var topicLine = regexp.MustCompile(`(?i)^(?:""|"([^"{}]* [^"{}]*)"|([^\s"{}][^\s{}]*))` +
 	`(?:\s+(in|out|both)(?:\s+([012])(?:\s+(?:""|([^\s{}#+]+))(?:\s+(?:""|([^\s{}#+]+)))?)?)?)?(?:\s+#.*)?$`)
 
-// addTopic adds the rules for a topic line to a bridge, except those that FoxMQ would refuse after the earlier bridges.
+// addTopic adds the rules for a topic line to a bridge, except those that FoxMQ would refuse after
+// the earlier bridges.
 func (t *translation) addTopic(earlier []table, bridge table, o option) {
 	m := topicLine.FindStringSubmatch(o.value)
 	if m == nil {
@@ -101,10 +108,12 @@ func (t *translation) addTopic(earlier []table, bridge table, o option) {
 	}
 }
 
-// refusedRule finds the reason in an error of spec.Parse that is about one rule, not about the whole bridge.
+// refusedRule finds the reason in an error of spec.Parse that is about one rule, not about the
+// whole bridge.
 var refusedRule = regexp.MustCompile(`\b(filter|from|to): .*|\S+ would come back[^;]*`)
 
-// template replaces the wildcards in a pattern by placeholders, which count the levels of prefix+pattern from 1.
+// template replaces the wildcards in a pattern by placeholders, which count the levels of
+// prefix+pattern from 1.
 func template(prefix, pattern string) string {
 	levels := strings.Split(strings.Replace(pattern, "#", "{#}", 1), "/")
 	for i, level := range levels {

@@ -14,8 +14,9 @@ import (
 	"github.com/foxmq/foxmq/internal/config"
 )
 
-// FuzzMosquitto checks that an accepted configuration gives well-formed files inside the directory, that it does not deny both IP
-// versions, and that other machines need a login unless it mentions anonymous clients.
+// FuzzMosquitto checks that an accepted configuration gives well-formed files inside the directory,
+// that it does not deny both IP versions, and that other machines need a login unless it mentions
+// anonymous clients.
 func FuzzMosquitto(f *testing.F) {
 	f.Add("listener 1 0.0.0.0\npassword_file p\nlistener 2 ::1\nprotocol websockets\nlistener 0 s\nmax_packet_size 9")
 	f.Add("per_listener_settings true\nport 1\nallow_anonymous true\nlistener 2\nsocket_domain ipv6\ncertfile c\nacl_file a\nclientid_prefixes a")

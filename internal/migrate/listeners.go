@@ -20,10 +20,13 @@ type login struct {
 	anonymous                   bool
 }
 
-// addListeners translates the listeners that FoxMQ can have together: one of each kind, with the same logins and certificate.
+// addListeners translates the listeners that FoxMQ can have together: one of each kind, with the
+// same logins and certificate.
 func (t *translation) addListeners() {
 	port, bind := t.unnamed.take("port"), t.unnamed.take("bind_address")
-	local := port.value+bind.value == "" && len(t.listeners) == 0 // Mosquitto then serves only its own machine, and needs no login
+
+	// Mosquitto then serves only its own machine, and needs no login.
+	local := port.value+bind.value == "" && len(t.listeners) == 0
 	if local {
 		bind.value = "127.0.0.1"
 		t.note(option{}, "no listener, so only this machine can connect, as in Mosquitto 2; to change that, set mqtt-addr")
@@ -63,7 +66,8 @@ func (t *translation) takeLogin(s *section, local bool) login {
 	return login{passwords: passwords, acl: acl, anonymous: anonymous == "true"}
 }
 
-// takeCertificate returns a listener's certificate file. Mosquitto completes its chain from cafile, which FoxMQ does not.
+// takeCertificate returns a listener's certificate file. Mosquitto completes its chain from cafile,
+// which FoxMQ does not.
 func (t *translation) takeCertificate(s *section) string {
 	cert, chain := abs(s.take("certfile").value), s.take("cafile")
 	full := filepath.Join(filepath.Dir(cert), "fullchain.pem") // as Certbot names it

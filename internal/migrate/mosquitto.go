@@ -1,4 +1,5 @@
-// Package migrate translates Mosquitto's configuration; see docs/reference/import.md. Where FoxMQ cannot do the same, it allows less.
+// Package migrate translates Mosquitto's configuration; see docs/reference/import.md. Where FoxMQ
+// cannot do the same, it allows less.
 package migrate
 
 import (
@@ -35,9 +36,11 @@ type translation struct {
 	err                error
 }
 
-// Mosquitto translates a mosquitto.conf into files for the directory dir, and calls tell for each difference. It writes nothing.
+// Mosquitto translates a mosquitto.conf into files for the directory dir, and calls tell for each
+// difference. It writes nothing.
 func Mosquitto(path, dir string, tell func(string)) ([]files.File, error) {
-	t := &translation{dir: dir, settings: table{"max-session-expiry": int64(math.MaxUint32)}} // Mosquitto keeps sessions for ever
+	// Mosquitto keeps sessions for ever.
+	t := &translation{dir: dir, settings: table{"max-session-expiry": int64(math.MaxUint32)}}
 	t.note = func(o option, difference string) { tell(cmp.Or(o.label, path) + ": " + difference) }
 	if err := t.read(path, false); err != nil {
 		return nil, err
@@ -52,7 +55,9 @@ func Mosquitto(path, dir string, tell func(string)) ([]files.File, error) {
 	for _, s := range slices.Concat([]*section{&t.global, &t.unnamed}, t.listeners, t.bridges) {
 		t.reportRest(s)
 	}
-	t.settings["admin-token-file"] = t.addFile("admin-token", []byte(rand.Text())) // by default, local users need no token for some routes
+
+	// By default, local users need no token for some routes.
+	t.settings["admin-token-file"] = t.addFile("admin-token", []byte(rand.Text()))
 	t.addFile(config.SettingsFile, t.encode(t.settings))
 	t.addFile(config.UsersFile, t.encode(table{"access": t.access}))
 	return t.files, t.err
@@ -75,7 +80,8 @@ func (t *translation) addLimits() {
 	}
 }
 
-// reportRest reports the options that nothing has translated. One that may keep somebody out fails the translation.
+// reportRest reports the options that nothing has translated. One that may keep somebody out fails
+// the translation.
 func (t *translation) reportRest(s *section) {
 	difference, remedy := "no counterpart, so FoxMQ does not apply it", "FoxMQ could allow more without it; if you accept that, import a copy without this line"
 	if s == &t.unnamed {

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// translate returns the text of all differences and files. test/migrate compares their effect with a real Mosquitto.
+// translate returns the text of all differences and files. test/migrate compares their effect with
+// a real Mosquitto.
 func translate(t *testing.T, text string) (written string, err error) {
 	path := filepath.Join(t.TempDir(), "m.conf")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {

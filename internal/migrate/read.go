@@ -12,10 +12,12 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// option is a line of mosquitto.conf. Its label has the file, the line and the name, but not the value, which may be a secret.
+// option is a line of mosquitto.conf. Its label has the file, the line and the name, but not the
+// value, which may be a secret.
 type option struct{ label, name, value string }
 
-// section has the options of a listener, a bridge or the whole broker. Translating an option removes it, so that none is overlooked.
+// section has the options of a listener, a bridge or the whole broker. Translating an option
+// removes it, so that none is overlooked.
 type section []option
 
 // take removes an option under all its names, and returns its last line, or the zero option.
@@ -29,7 +31,8 @@ func (s *section) take(names ...string) (last option) {
 	return last
 }
 
-// read sorts a file's options into sections. As in Mosquitto, each file begins at the default listener, and includes do not nest.
+// read sorts a file's options into sections. As in Mosquitto, each file begins at the default
+// listener, and includes do not nest.
 func (t *translation) read(path string, included bool) error {
 	text, err := files.ReadText(path)
 	listener, bridge := &t.unnamed, &t.global

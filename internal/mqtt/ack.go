@@ -2,7 +2,8 @@ package mqtt
 
 import "encoding/binary"
 
-// Ack is the common form of PUBACK, PUBREC, PUBREL and PUBCOMP. MQTT 3 has the packet identifier only.
+// Ack is the common form of PUBACK, PUBREC, PUBREL and PUBCOMP. MQTT 3 has the packet
+// identifier only.
 type Ack struct {
 	PacketID       uint16
 	Code           ReasonCode
@@ -10,8 +11,8 @@ type Ack struct {
 	UserProperties UserProperties
 }
 
-// ack decodes PUBACK, PUBREC, PUBREL or PUBCOMP. In MQTT 5 the property length may be missing, and also the code if it is Success
-// (section 3.4.2.1).
+// ack decodes PUBACK, PUBREC, PUBREL or PUBCOMP. In MQTT 5 the property length may be missing, and
+// also the code if it is Success (section 3.4.2.1).
 func (d *decoder) ack() *Ack {
 	p := &Ack{PacketID: d.packetID()}
 	if d.version == V5 && len(d.rest) > 0 {

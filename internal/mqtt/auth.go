@@ -12,8 +12,8 @@ type Auth struct {
 // Type implements Packet.
 func (*Auth) Type() Type { return TypeAuth }
 
-// auth decodes an AUTH. It may be empty, which means Success (section 3.15.2.1); otherwise it has a method (section
-// 3.15.2.2.2).
+// auth decodes an AUTH. It may be empty, which means Success (section 3.15.2.1); otherwise it has a
+// method (section 3.15.2.2.2).
 func (d *decoder) auth() *Auth {
 	p := &Auth{}
 	if len(d.rest) == 0 {

@@ -46,7 +46,8 @@ func BenchmarkDecodePublish(b *testing.B) {
 	}
 }
 
-// BenchmarkUserProperties reads the properties of a PUBLISH that has nothing else, and as many as fit into 8 MiB.
+// BenchmarkUserProperties reads the properties of a PUBLISH that has nothing else, and as many as
+// fit into 8 MiB.
 func BenchmarkUserProperties(b *testing.B) {
 	for _, value := range []string{"", "a", "some tens of bytes of a value"} {
 		b.Run(strconv.Itoa(len(value)), func(b *testing.B) {
@@ -63,8 +64,8 @@ func BenchmarkUserProperties(b *testing.B) {
 	}
 }
 
-// BenchmarkAppendPublish measures encoding a message for one more receiver. Copying an encoded packet and patching it
-// is hardly faster, since most of it is the payload.
+// BenchmarkAppendPublish measures encoding a message for one more receiver. Copying an encoded
+// packet and patching it is hardly faster, since most of it is the payload.
 func BenchmarkAppendPublish(b *testing.B) {
 	p := message()
 	var buf []byte
@@ -104,8 +105,8 @@ func (e *endless) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// TestPublishAllocations: decoding allocates the struct and the topic. A Reader reuses the struct, but allocates the
-// body. Encoding allocates nothing.
+// TestPublishAllocations: decoding allocates the struct and the topic. A Reader reuses the struct,
+// but allocates the body. Encoding allocates nothing.
 func TestPublishAllocations(t *testing.T) {
 	wire := message().Append(nil, V5)
 	decode := func() { Decode(wire[0], wire[3:], V5) }

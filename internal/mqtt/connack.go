@@ -12,8 +12,9 @@ type Connack struct {
 	ReceiveMaximum   uint16 // never 0 when decoded; 65,535 if the property is absent
 	HasMaximumQoS    bool
 	MaximumQoS       byte // 0 or 1; without HasMaximumQoS it is 2
-	// RetainUnavailable, WildcardsUnavailable, IDsUnavailable and SharedUnavailable say what the server does not
-	// support: retained messages, wildcards, subscription identifiers, shared subscriptions.
+	// RetainUnavailable, WildcardsUnavailable, IDsUnavailable and SharedUnavailable say what
+	// the server does not support: retained messages, wildcards, subscription identifiers,
+	// shared subscriptions.
 	RetainUnavailable    bool
 	WildcardsUnavailable bool
 	IDsUnavailable       bool
@@ -86,8 +87,8 @@ func (d *decoder) connackProperties(p *Connack) {
 	p.UserProperties = list.user
 }
 
-// Append implements Packet. If version v cannot express the packet's code, it appends nothing: close the connection
-// without a CONNACK [MQTT-3.2.2-6 of 3.1.1].
+// Append implements Packet. If version v cannot express the packet's code, it appends nothing:
+// close the connection without a CONNACK [MQTT-3.2.2-6 of 3.1.1].
 func (p *Connack) Append(dst []byte, v Version) []byte {
 	present := bit(p.SessionPresent && p.Code == Success && v != V31, 1)
 	switch v {

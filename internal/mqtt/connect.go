@@ -56,8 +56,8 @@ const (
 	connectWillQoS = connectWillQoS1 | connectWillQoS2
 )
 
-// bridgeFlag is a bit in the protocol level of an MQTT 3 CONNECT that marks the client as another broker. It is an extension that Mosquitto
-// supports and other brokers have adopted.
+// bridgeFlag is a bit in the protocol level of an MQTT 3 CONNECT that marks the client as another
+// broker. It is an extension that Mosquitto supports and other brokers have adopted.
 const bridgeFlag = 0x80
 
 // defaultReceiveMaximum applies if a packet has no Receive Maximum property.
@@ -66,7 +66,8 @@ const defaultReceiveMaximum = 65535
 // Type implements Packet.
 func (*Connect) Type() Type { return TypeConnect }
 
-// connect decodes a CONNECT. If it fails after reading the protocol level, Error.Version is the MQTT version for the refusing CONNACK.
+// connect decodes a CONNECT. If it fails after reading the protocol level, Error.Version is the
+// MQTT version for the refusing CONNACK.
 func (d *decoder) connect() *Connect {
 	p := &Connect{}
 	p.Version, p.Bridge = d.protocol()
@@ -91,8 +92,9 @@ func (d *decoder) connect() *Connect {
 	return p
 }
 
-// protocol decodes the protocol's name and level. An unknown name means that the peer does not use MQTT, so it gets no answer
-// [MQTT-3.1.2-1]. An unknown level is refused with a CONNACK [MQTT-3.1.2-2].
+// protocol decodes the protocol's name and level. An unknown name means that the peer does
+// not use MQTT, so it gets no answer [MQTT-3.1.2-1]. An unknown level is refused with a
+// CONNACK [MQTT-3.1.2-2].
 func (d *decoder) protocol() (v Version, bridge bool) {
 	name, level := string(d.text()), d.byte()
 	if v = Version(level &^ bridgeFlag); v == V31 || v == V311 {
@@ -166,8 +168,9 @@ func (d *decoder) will(flags byte) *Will {
 	return w
 }
 
-// credentials decodes user name and password. In MQTT 3.1 they may be missing although their flags are set, since its specification says
-// that "the Remaining Length field from the fixed header takes precedence".
+// credentials decodes user name and password. In MQTT 3.1 they may be missing although their flags
+// are set, since its specification says that "the Remaining Length field from the fixed header
+// takes precedence".
 func (d *decoder) credentials(p *Connect, flags byte) {
 	follows := func(flag byte) bool {
 		return flags&flag != 0 && (d.version != V31 || len(d.rest) > 0)

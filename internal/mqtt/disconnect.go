@@ -1,6 +1,7 @@
 package mqtt
 
-// Disconnect is the last packet on a connection. In MQTT 3 it has no fields, and servers do not send it.
+// Disconnect is the last packet on a connection. In MQTT 3 it has no fields, and servers do not
+// send it.
 type Disconnect struct {
 	Code             ReasonCode
 	HasSessionExpiry bool
@@ -13,8 +14,8 @@ type Disconnect struct {
 // Type implements Packet.
 func (*Disconnect) Type() Type { return TypeDisconnect }
 
-// disconnect decodes a DISCONNECT. In MQTT 5 the property length may be missing, and also the code if it is
-// NormalDisconnection (section 3.14.2.1).
+// disconnect decodes a DISCONNECT. In MQTT 5 the property length may be missing, and also the code
+// if it is NormalDisconnection (section 3.14.2.1).
 func (d *decoder) disconnect() *Disconnect {
 	p := &Disconnect{}
 	if d.version == V5 && len(d.rest) > 0 {

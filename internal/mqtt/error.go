@@ -1,12 +1,13 @@
 package mqtt
 
-// Error is a protocol violation, or another reason to refuse a packet or a connection, with its reason code.
+// Error is a protocol violation, or another reason to refuse a packet or a connection, with its
+// reason code.
 type Error struct {
 	Code ReasonCode
 	// Packet is the type of the offending packet, or 0.
 	Packet Type
-	// Version is the MQTT version in which to answer a refused CONNECT. It is 0 if the peer would understand no answer, and for other
-	// packets.
+	// Version is the MQTT version in which to answer a refused CONNECT. It is 0 if the peer would
+	// understand no answer, and for other packets.
 	Version Version
 	// Detail describes the problem. It contains no data that the peer sent.
 	Detail string
@@ -24,7 +25,8 @@ func (e *Error) Error() string {
 	return s
 }
 
-// FromClient checks that a client may send p, which the decoder does not check. The error, if any, is an *Error.
+// FromClient checks that a client may send p, which the decoder does not check. The error, if any,
+// is an *Error.
 func FromClient(p Packet) error {
 	switch p := p.(type) {
 	case *Connack, *Suback, *Unsuback, *Pingresp:

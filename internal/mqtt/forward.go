@@ -2,8 +2,8 @@ package mqtt
 
 import "unicode/utf8"
 
-// Forwarded has the decoded properties of Publish.Forward and Will.Forward, which a server passes on unaltered
-// [MQTT-3.3.2-4] [MQTT-3.3.2-15] [MQTT-3.3.2-16] [MQTT-3.3.2-17] [MQTT-3.3.2-20].
+// Forwarded has the decoded properties of Publish.Forward and Will.Forward, which a server passes
+// on unaltered [MQTT-3.3.2-4] [MQTT-3.3.2-15] [MQTT-3.3.2-16] [MQTT-3.3.2-17] [MQTT-3.3.2-20].
 type Forwarded struct {
 	Text            bool // the payload is UTF-8 text (payload format indicator 1)
 	ContentType     string
@@ -12,8 +12,8 @@ type Forwarded struct {
 	UserProperties  UserProperties
 }
 
-// ParseForward decodes properties in wire form, without a preceding length. It returns an *Error for properties that no
-// PUBLISH can have. Byte slices in the result refer to b.
+// ParseForward decodes properties in wire form, without a preceding length. It returns an *Error
+// for properties that no PUBLISH can have. Byte slices in the result refer to b.
 func ParseForward(b []byte) (Forwarded, error) {
 	var f Forwarded
 	var user collector
@@ -47,8 +47,8 @@ func CheckForward(b []byte) bool {
 	return d.err == nil
 }
 
-// FitsPayload reports whether the payload matches the properties: with payload format indicator 1 it must be valid
-// UTF-8 (section 3.3.2.3.2), which may contain U+0000. It does not allocate.
+// FitsPayload reports whether the payload matches the properties: with payload format indicator 1
+// it must be valid UTF-8 (section 3.3.2.3.2), which may contain U+0000. It does not allocate.
 func FitsPayload(forward, payload []byte) bool {
 	if len(forward) == 0 || len(payload) < len(forward) && utf8.Valid(payload) {
 		return true // no need to decode the properties: there are none, or the payload is valid UTF-8 anyway
@@ -73,8 +73,8 @@ func (f *Forwarded) Append(dst []byte) []byte {
 	return append(dst, f.UserProperties...)
 }
 
-// CutUserProperties returns a copy of valid forwarded properties without the user properties for which cut returns true. The others keep
-// their order.
+// CutUserProperties returns a copy of valid forwarded properties without the user properties for
+// which cut returns true. The others keep their order.
 func CutUserProperties(forward []byte, cut func(name, value string) bool) (rest []byte) {
 	for d := forwardDecoder(forward); d.next(); {
 		if d.prop.id != propUserProperty {

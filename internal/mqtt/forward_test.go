@@ -23,7 +23,8 @@ func TestForward(t *testing.T) {
 	}
 }
 
-// TestForwardRefuses: ParseForward accepts only properties that are valid in a PUBLISH and that a server forwards.
+// TestForwardRefuses: ParseForward accepts only properties that are valid in a PUBLISH and that a
+// server forwards.
 func TestForwardRefuses(t *testing.T) {
 	for text, want := range map[string]ReasonCode{
 		`01`:                    MalformedPacket,

@@ -81,7 +81,8 @@ func seeds(f *testing.F) (all [][]byte) {
 	return all
 }
 
-// FuzzReader reads a stream of packets in pieces of any size, and expects the same result as for the whole.
+// FuzzReader reads a stream of packets in pieces of any size, and expects the same result as for
+// the whole.
 func FuzzReader(f *testing.F) {
 	for _, wire := range seeds(f) {
 		connect := (&Connect{Version: V5, ClientID: "id"}).Append(nil, V5)
@@ -112,8 +113,8 @@ type pieces struct {
 
 func (p pieces) Read(b []byte) (int, error) { return p.Reader.Read(b[:min(len(b), max(p.size, 1))]) }
 
-// FuzzParseForward checks that CheckForward and FitsPayload agree with ParseForward, and that parsed properties survive encoding and
-// parsing.
+// FuzzParseForward checks that CheckForward and FitsPayload agree with ParseForward, and that
+// parsed properties survive encoding and parsing.
 func FuzzParseForward(f *testing.F) {
 	all := Forwarded{
 		Text: true, ContentType: "text", ResponseTopic: "answer", CorrelationData: []byte("c"),

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// crowd returns an MQTT 5 packet of about size bytes: the fixed header, head, the properties, and part repeated. If in is true, the
-// parts are within the properties.
+// crowd returns an MQTT 5 packet of about size bytes: the fixed header, head, the properties, and
+// part repeated. If in is true, the parts are within the properties.
 func crowd(first byte, size int, head, part []byte, in bool, tail []byte) []byte {
 	parts := bytes.Repeat(part, size/len(part))
 	body := append([]byte(nil), head...)
@@ -22,7 +22,8 @@ func crowd(first byte, size int, head, part []byte, in bool, tail []byte) []byte
 	return append(appendVarint([]byte{first}, uint32(len(body))), body...)
 }
 
-// TestDecodingTakesMemoryInProportion: a packet of as many small parts as possible takes only a few times its size.
+// TestDecodingTakesMemoryInProportion: a packet of as many small parts as possible takes only a few
+// times its size.
 func TestDecodingTakesMemoryInProportion(t *testing.T) {
 	const size = 4 << 20
 	user := []byte{0x26, 0, 0, 0, 0}

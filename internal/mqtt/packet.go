@@ -60,20 +60,23 @@ func (t Type) String() string {
 	return typeNames[t]
 }
 
-// Packet is one of the fifteen control packets: *Connect, *Connack, *Publish, *Puback, *Pubrec, *Pubrel, *Pubcomp,
-// *Subscribe, *Suback, *Unsubscribe, *Unsuback, *Pingreq, *Pingresp, *Disconnect or *Auth.
+// Packet is one of the fifteen control packets: *Connect, *Connack, *Publish, *Puback, *Pubrec,
+// *Pubrel, *Pubcomp, *Subscribe, *Suback, *Unsubscribe, *Unsuback, *Pingreq, *Pingresp, *Disconnect
+// or *Auth.
 type Packet interface {
 	// Type returns the packet's type.
 	Type() Type
-	// Append appends the packet in version v, without fields that v does not have. Strings and binary data are cut at
-	// 65,535 bytes, the limit of MQTT.
+	// Append appends the packet in version v, without fields that v does not have. Strings and
+	// binary data are cut at 65,535 bytes, the limit of MQTT.
 	Append(dst []byte, v Version) []byte
 }
 
-// fixedFlags has the lower half of the first byte, which is fixed for every type except PUBLISH [MQTT-2.1.3-1].
+// fixedFlags has the lower half of the first byte, which is fixed for every type except
+// PUBLISH [MQTT-2.1.3-1].
 var fixedFlags = [16]byte{TypePubrel: 2, TypeSubscribe: 2, TypeUnsubscribe: 2}
 
-// dupFlag marks a PUBLISH that may have been sent before; in MQTT 3.1 also a PUBREL, SUBSCRIBE or UNSUBSCRIBE.
+// dupFlag marks a PUBLISH that may have been sent before; in MQTT 3.1 also a PUBREL, SUBSCRIBE
+// or UNSUBSCRIBE.
 const dupFlag = 8
 
 func (d *decoder) checkFirst(first byte) {

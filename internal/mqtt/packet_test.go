@@ -258,9 +258,9 @@ func TestUserPropertiesAll(t *testing.T) {
 	}
 }
 
-// Decode decodes a packet from the first byte of its fixed header and everything after the remaining length. A CONNECT
-// has its own version; all others are decoded as v. The error, if any, is an *Error. A Reader does the same for a
-// stream, and faster.
+// Decode decodes a packet from the first byte of its fixed header and everything after the
+// remaining length. A CONNECT has its own version; all others are decoded as v. The error, if any,
+// is an *Error. A Reader does the same for a stream, and faster.
 //
 // Strings are copied, but byte slices in the packet, Forward and UserProperties refer to body.
 func Decode(first byte, body []byte, v Version) (Packet, error) {

@@ -17,8 +17,8 @@ var pahoLacks = map[string]string{
 	"auth 5.0 success":       "it does not write the short form",
 }
 
-// TestPaho encodes and decodes the examples with the Eclipse Paho codecs, to find mistakes that encoder and decoder
-// share.
+// TestPaho encodes and decodes the examples with the Eclipse Paho codecs, to find mistakes that
+// encoder and decoder share.
 func TestPaho(t *testing.T) {
 	for _, e := range examples() {
 		if pahoLacks[e.String()] != "" {
@@ -61,7 +61,8 @@ func throughPaho5(wire []byte) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// sorted returns p with the forwarded properties in a fixed order, since Paho does not keep the sender's.
+// sorted returns p with the forwarded properties in a fixed order, since Paho does not keep
+// the sender's.
 func sorted(t *testing.T, p Packet) Packet {
 	t.Helper()
 	switch p := p.(type) {

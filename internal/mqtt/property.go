@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// propertyID is the identifier of an MQTT 5 property. It is a variable byte integer on the wire, but all values fit
-// into a byte.
+// propertyID is the identifier of an MQTT 5 property. It is a variable byte integer on the wire,
+// but all values fit into a byte.
 type propertyID byte
 
 const (
@@ -57,11 +57,13 @@ const (
 	kindRepeated = 0x20 // may be repeated
 )
 
-// inMessage is the scope of the properties that a server forwards unaltered to subscribers. A scope lists where a property may occur.
+// inMessage is the scope of the properties that a server forwards unaltered to subscribers. A scope
+// lists where a property may occur.
 var inMessage = in(TypePublish) | inWill | inForward
 
-// properties has the kind and the scope of every property (section 2.2.2.2 of MQTT 5.0). A subscription identifier may be repeated only in
-// PUBLISH, so the decoder of SUBSCRIBE has its own check.
+// properties has the kind and the scope of every property (section 2.2.2.2 of MQTT 5.0). A
+// subscription identifier may be repeated only in PUBLISH, so the decoder of SUBSCRIBE has its
+// own check.
 var properties = [propEnd]struct {
 	kind  propertyKind
 	where scope
@@ -105,7 +107,8 @@ type property struct {
 	raw    []byte // the whole property in wire form
 }
 
-// properties starts to decode a property list in the given scope. MQTT 3 has none. The caller then calls next until it returns false.
+// properties starts to decode a property list in the given scope. MQTT 3 has none. The caller then
+// calls next until it returns false.
 func (d *decoder) properties(where scope) {
 	if d.version == V5 {
 		section := d.bytes(int(d.varint()))
@@ -169,8 +172,8 @@ func (d *decoder) value(kind propertyKind) {
 	}
 }
 
-// pairs decodes a string pair [MQTT-1.5.7-1] and all user properties that directly follow it. One tight loop is faster than a call of next
-// for each, and a packet may have a million of them.
+// pairs decodes a string pair [MQTT-1.5.7-1] and all user properties that directly follow it. One
+// tight loop is faster than a call of next for each, and a packet may have a million of them.
 func (d *decoder) pairs() {
 	b, at := d.rest, 0
 	for {
@@ -209,7 +212,8 @@ func (d *decoder) checkValue(kind propertyKind) {
 	}
 }
 
-// propertyList holds a decoded list of properties by identifier. An absent property has the zero value.
+// propertyList holds a decoded list of properties by identifier. An absent property has the
+// zero value.
 type propertyList struct {
 	number [propEnd]uint32
 	data   [propEnd][]byte
@@ -258,7 +262,8 @@ func (c *collector) add(d *decoder) {
 
 func (c *collector) properties() []byte { return slices.Clip(c.wire) }
 
-// UserProperties has user properties in wire form and in order: each is its identifier 0x26, its name and its value.
+// UserProperties has user properties in wire form and in order: each is its identifier 0x26, its
+// name and its value.
 type UserProperties []byte
 
 // Add returns u with one more property. Name and value must be UTF-8 without U+0000.

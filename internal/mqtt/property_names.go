@@ -30,14 +30,16 @@ var propertyNames = map[string]propertyID{
 	"maximum-packet-size":          propMaximumPacketSize,
 }
 
-// scopeNames has the packets to which AppendProperty can add properties, and the will, whose properties are in CONNECT.
+// scopeNames has the packets to which AppendProperty can add properties, and the will, whose
+// properties are in CONNECT.
 var scopeNames = map[string]scope{
 	"connect": in(TypeConnect), "will": inWill, "publish": in(TypePublish), "subscribe": in(TypeSubscribe),
 	"unsubscribe": in(TypeUnsubscribe), "disconnect": inDisconnect,
 }
 
-// AppendProperty appends a property in wire form, for Publish.Forward or a packet's UserProperties. The words come from a command line: the
-// packet's name or "will", the property's name, and its value. For user-property the value is two words, a name and a value.
+// AppendProperty appends a property in wire form, for Publish.Forward or a packet's UserProperties.
+// The words come from a command line: the packet's name or "will", the property's name, and its
+// value. For user-property the value is two words, a name and a value.
 func AppendProperty(dst []byte, words ...string) ([]byte, error) {
 	if len(words) < 3 {
 		return nil, errors.New("want a packet, a property and its value, such as publish content-type text/plain")

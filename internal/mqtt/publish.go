@@ -18,9 +18,9 @@ type Publish struct {
 	Expiry          uint32   // seconds left for the message; only with HasExpiry
 	TopicAlias      uint16   // 0: none
 	SubscriptionIDs []uint32 // only from a server; each 1 to 268,435,455
-	// Forward has the properties that a server passes on unaltered, in wire form and in the sender's order, without a
-	// length: payload format, content type, response topic, correlation data, user properties. ParseForward decodes
-	// them.
+	// Forward has the properties that a server passes on unaltered, in wire form and in the
+	// sender's order, without a length: payload format, content type, response topic, correlation
+	// data, user properties. ParseForward decodes them.
 	Forward []byte
 }
 
@@ -43,12 +43,13 @@ func (d *decoder) checkPublishFlags(flags byte) {
 	}
 }
 
-// maxSubscriptionIDs limits the subscription identifiers of a PUBLISH, because they are several times larger in memory
-// than on the wire. No real client has that many.
+// maxSubscriptionIDs limits the subscription identifiers of a PUBLISH, because they are several
+// times larger in memory than on the wire. No real client has that many.
 const maxSubscriptionIDs = 1 << 16
 
-// publish decodes a PUBLISH into p. All fields of p must be zero except Topic, which may hold the previous packet's topic to save a
-// check and an allocation. Everything after the other fields is the payload.
+// publish decodes a PUBLISH into p. All fields of p must be zero except Topic, which may hold the
+// previous packet's topic to save a check and an allocation. Everything after the other fields is
+// the payload.
 func (d *decoder) publish(p *Publish, first byte) {
 	p.QoS = first & publishQoS / publishQoS1
 	p.Dup = first&dupFlag != 0

@@ -20,17 +20,18 @@ type Reader struct {
 	topic   string  // topic of the last PUBLISH; the next PUBLISH often has the same topic
 }
 
-// firstPiece is the most memory, in bytes, that is allocated for a packet before its data has arrived.
+// firstPiece is the most memory, in bytes, that is allocated for a packet before its data
+// has arrived.
 const firstPiece = 64 << 10
 
-// NewReader returns a Reader for packets of version v that are no longer than the argument limit, in bytes including the header. On a
-// server v is 0, and the first CONNECT sets it.
+// NewReader returns a Reader for packets of version v that are no longer than the argument limit,
+// in bytes including the header. On a server v is 0, and the first CONNECT sets it.
 func NewReader(src *bufio.Reader, v Version, limit int) *Reader {
 	return &Reader{src: src, version: v, limit: limit}
 }
 
-// Lending makes r decode a PUBLISH without copying it. Its data, except for the topic, is then valid only until the next call of
-// Next. It returns r.
+// Lending makes r decode a PUBLISH without copying it. Its data, except for the topic, is then
+// valid only until the next call of Next. It returns r.
 func (r *Reader) Lending() *Reader {
 	r.lending = true
 	return r
@@ -39,17 +40,19 @@ func (r *Reader) Lending() *Reader {
 // keptTopic is the length of the longest topic that a Reader remembers.
 const keptTopic = 128
 
-// SetSource changes the source; nil means none until the next call. The packet that Next returned last becomes invalid.
+// SetSource changes the source; nil means none until the next call. The packet that Next returned
+// last becomes invalid.
 func (r *Reader) SetSource(src *bufio.Reader) {
 	r.src = src
 	r.publish = Publish{} // releases the last message's memory while the client is silent
 }
 
-// Next returns the next packet. The error is io.EOF if the stream ends between two packets, another error of the
-// source, or an *Error. After any error the Reader is unusable.
+// Next returns the next packet. The error is io.EOF if the stream ends between two packets, another
+// error of the source, or an *Error. After any error the Reader is unusable.
 //
-// The packet is valid until the next call. Data that a *Publish or a *Connect refers to, such as the payload, stays valid longer (for a
-// *Publish, only without Lending). Data of other packets does not.
+// The packet is valid until the next call. Data that a *Publish or a *Connect refers to, such as
+// the payload, stays valid longer (for a *Publish, only without Lending). Data of other packets
+// does not.
 func (r *Reader) Next() (Packet, error) {
 	r.publish = Publish{} // releases the last message's memory while the client is silent
 	first, err := r.src.ReadByte()
@@ -70,8 +73,8 @@ func (r *Reader) Next() (Packet, error) {
 	return r.borrow(&d, first, size)
 }
 
-// header checks the first byte, so that anything but MQTT is refused early, and decodes the remaining length, which
-// must not exceed the limit [MQTT-3.2.2-15].
+// header checks the first byte, so that anything but MQTT is refused early, and decodes the
+// remaining length, which must not exceed the limit [MQTT-3.2.2-15].
 func (r *Reader) header(d *decoder, first byte) (size int, err error) {
 	if r.lenient && d.packet == TypePublish {
 		first &^= dupFlag // some servers leave it set at QoS 0
@@ -150,7 +153,8 @@ func (r *Reader) decode(d *decoder, first byte, body []byte) (Packet, error) {
 	return p, nil
 }
 
-// body reads size bytes. Its memory grows with the data received; otherwise a few bytes from many clients could exhaust the memory.
+// body reads size bytes. Its memory grows with the data received; otherwise a few bytes from many
+// clients could exhaust the memory.
 func (r *Reader) body(size int) ([]byte, error) {
 	steps := 0 // each step quadruples the buffer and the last ends at size, so at most a third of size is copied
 	for size>>(2*steps) > firstPiece {
@@ -180,16 +184,16 @@ func readError(err error) error {
 	return fmt.Errorf("read packet: %w", err)
 }
 
-// Lenient makes r accept as much as it can of a packet that breaks the rules. A client needs that, because a server would send a
-// refused message again after every reconnect. Invalid properties are dropped, and any reason code and topic name are accepted. It
-// returns r.
+// Lenient makes r accept as much as it can of a packet that breaks the rules. A client needs that,
+// because a server would send a refused message again after every reconnect. Invalid properties are
+// dropped, and any reason code and topic name are accepted. It returns r.
 func (r *Reader) Lenient() *Reader {
 	r.lenient = true
 	return r
 }
 
-// validProperties returns a copy of a property list without the properties that are invalid in the scope. The length of an unknown property
-// is unknown too, so the properties after it are dropped.
+// validProperties returns a copy of a property list without the properties that are invalid in the
+// scope. The length of an unknown property is unknown too, so the properties after it are dropped.
 func validProperties(list []byte, where scope) (valid []byte) {
 	var seen uint64
 	for all := (decoder{rest: list}); len(all.rest) > 0; {
@@ -231,5 +235,6 @@ func (d *decoder) skipProperty() bool {
 	return d.err == nil
 }
 
-// Version returns the MQTT version in which the next packets are decoded. It is 0 before the first CONNECT.
+// Version returns the MQTT version in which the next packets are decoded. It is 0 before the
+// first CONNECT.
 func (r *Reader) Version() Version { return r.version }

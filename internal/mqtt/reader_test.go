@@ -106,7 +106,8 @@ func TestReaderLimit(t *testing.T) {
 	}
 }
 
-// TestReaderRefusesEarly: the first byte is enough to refuse a packet that is invalid or not a CONNECT.
+// TestReaderRefusesEarly: the first byte is enough to refuse a packet that is invalid or not
+// a CONNECT.
 func TestReaderRefusesEarly(t *testing.T) {
 	for name, first := range map[string]string{
 		"http":        "G",

@@ -81,8 +81,8 @@ var (
 	fromServer   = in(TypeDisconnect) | byServerOnly
 )
 
-// reasons has the name and the scope of every reason code (sections 2.4, 3.2.2.2, 3.4.2.1, 3.5.2.1, 3.6.2.1, 3.7.2.1, 3.9.3, 3.11.3,
-// 3.14.2.1 and 3.15.2.1 of MQTT 5.0).
+// reasons has the name and the scope of every reason code (sections 2.4, 3.2.2.2, 3.4.2.1, 3.5.2.1,
+// 3.6.2.1, 3.7.2.1, 3.9.3, 3.11.3, 3.14.2.1 and 3.15.2.1 of MQTT 5.0).
 var reasons = [256]struct {
 	name  string
 	where scope
@@ -137,7 +137,8 @@ var reasons = [256]struct {
 	WildcardsNotSupported:       {"wildcard subscriptions not supported", inSuback | fromServer},
 }
 
-// String returns the specification's name for the code, in lower case. 0x00 is "success" everywhere.
+// String returns the specification's name for the code, in lower case. 0x00 is
+// "success" everywhere.
 func (c ReasonCode) String() string {
 	if name := reasons[c].name; name != "" {
 		return name
@@ -151,8 +152,8 @@ func (c ReasonCode) Failed() bool { return c >= 0x80 }
 // validIn reports whether the packet may carry the code.
 func (c ReasonCode) validIn(t Type) bool { return reasons[c].where&(1<<t) != 0 }
 
-// ReturnCode returns the equivalent code for a CONNACK of MQTT 3.1 and 3.1.1. If there is none, the connection must be
-// closed without a CONNACK [MQTT-3.2.2-6 of 3.1.1].
+// ReturnCode returns the equivalent code for a CONNACK of MQTT 3.1 and 3.1.1. If there is none, the
+// connection must be closed without a CONNACK [MQTT-3.2.2-6 of 3.1.1].
 func (c ReasonCode) ReturnCode() (code byte, ok bool) {
 	switch c {
 	case Success:

@@ -55,7 +55,8 @@ func packet(t testing.TB, text string) []byte {
 	return wire
 }
 
-// assemble makes bytes of words up to the end or a closing bracket, and returns the words that are left.
+// assemble makes bytes of words up to the end or a closing bracket, and returns the words that
+// are left.
 func assemble(t testing.TB, words []string) (wire []byte, rest []string) {
 	t.Helper()
 	for len(words) > 0 && words[0] != "]" {

@@ -60,10 +60,12 @@ func (d *decoder) subscribe() *Subscribe {
 	return p
 }
 
-// maxFilters limits the topic filters of a packet, because they are many times larger in memory than on the wire.
+// maxFilters limits the topic filters of a packet, because they are many times larger in memory
+// than on the wire.
 const maxFilters = 1 << 14
 
-// checkFilters records an error if the packet already has n topic filters and may not have another (maxFilters).
+// checkFilters records an error if the packet already has n topic filters and may not have
+// another (maxFilters).
 func (d *decoder) checkFilters(n int) {
 	if n >= maxFilters {
 		d.fail(QuotaExceeded, "too many topic filters")

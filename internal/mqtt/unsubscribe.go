@@ -39,8 +39,8 @@ func (p *Unsubscribe) Append(dst []byte, v Version) []byte {
 	return finish(dst, body)
 }
 
-// Unsuback answers an UNSUBSCRIBE, with a code for each topic filter in the same order [MQTT-3.11.3-1]. MQTT 3 has the packet identifier
-// only.
+// Unsuback answers an UNSUBSCRIBE, with a code for each topic filter in the same order
+// [MQTT-3.11.3-1]. MQTT 3 has the packet identifier only.
 type Unsuback Suback
 
 // Type implements Packet.

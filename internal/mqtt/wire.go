@@ -7,7 +7,8 @@ import (
 	"unicode/utf8"
 )
 
-// decoder decodes fields from the unread bytes of a packet, d.rest. After the first error, which is kept, it returns zero values.
+// decoder decodes fields from the unread bytes of a packet, d.rest. After the first error, which is
+// kept, it returns zero values.
 type decoder struct {
 	rest    []byte
 	err     *Error
@@ -73,7 +74,8 @@ func (d *decoder) uint32() uint32 {
 	return binary.BigEndian.Uint32(b)
 }
 
-// varint decodes a variable byte integer of at most four bytes, which must have its shortest form [MQTT-1.5.5-1].
+// varint decodes a variable byte integer of at most four bytes, which must have its shortest
+// form [MQTT-1.5.5-1].
 func (d *decoder) varint() uint32 {
 	var v uint32
 	for shift := 0; shift < 28; shift += 7 {
@@ -110,8 +112,8 @@ func (d *decoder) checkText(b []byte) []byte {
 
 func (d *decoder) string() string { return string(d.text()) }
 
-// validText reports whether b is a valid string: UTF-8 without surrogates and overlong forms [MQTT-1.5.4-1], and
-// without U+0000 [MQTT-1.5.4-2].
+// validText reports whether b is a valid string: UTF-8 without surrogates and overlong forms
+// [MQTT-1.5.4-1], and without U+0000 [MQTT-1.5.4-2].
 func validText(b []byte) bool {
 	if len(b) <= shortText && plainText(b) {
 		return true
@@ -119,7 +121,8 @@ func validText(b []byte) bool {
 	return utf8.Valid(b) && bytes.IndexByte(b, 0) < 0
 }
 
-// shortText is the length up to which plainText is faster than functions that process many bytes at once.
+// shortText is the length up to which plainText is faster than functions that process many bytes
+// at once.
 const shortText = 16
 
 // plainText reports whether b is ASCII without U+0000.
@@ -141,7 +144,8 @@ func (d *decoder) packetID() uint16 {
 	return id
 }
 
-// topicName decodes a topic name, which must not be empty [MQTT-4.7.3-1] or have wildcards [MQTT-3.3.2-2].
+// topicName decodes a topic name, which must not be empty [MQTT-4.7.3-1] or have
+// wildcards [MQTT-3.3.2-2].
 func (d *decoder) topicName() string {
 	b := d.text()
 	if d.err == nil && !validTopic(b) {
@@ -163,7 +167,8 @@ func (d *decoder) reason() ReasonCode {
 	return c
 }
 
-// orNil turns an empty slice into nil. It is used for fields for which absent and empty mean the same.
+// orNil turns an empty slice into nil. It is used for fields for which absent and empty mean
+// the same.
 func orNil(b []byte) []byte {
 	if len(b) == 0 {
 		return nil
@@ -202,10 +207,12 @@ func bit(set bool, flag byte) byte {
 	return 0
 }
 
-// begin appends the first byte of a packet. Everything appended from then until the call of finish is its body.
+// begin appends the first byte of a packet. Everything appended from then until the call of finish
+// is its body.
 func begin(dst []byte, t Type) []byte { return append(dst, byte(t)<<4|fixedFlags[t]) }
 
-// finish inserts the length of dst[start:] at the offset start: the remaining length of a packet, or a property length.
+// finish inserts the length of dst[start:] at the offset start: the remaining length of a packet,
+// or a property length.
 func finish(dst []byte, start int) []byte {
 	n := len(dst) - start
 	size := varintSize(uint32(n))

@@ -9,8 +9,9 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// Do runs f on the goroutine that owns the state machine, between two transactions: every result up to Machine.Index has been given
-// to the Consumer, and no later one. It waits for f to return. If the node stops before f runs, it returns ErrStopped.
+// Do runs f on the goroutine that owns the state machine, between two transactions: every result up
+// to Machine.Index has been given to the Consumer, and no later one. It waits for f to return. If
+// the node stops before f runs, it returns ErrStopped.
 func (b *shared) Do(f func(*replica.Machine)) error {
 	if !b.calls.Do(context.Background(), b.done, func(a *applier.Applier) { f(a.Machine()) }) {
 		return ErrStopped
@@ -24,7 +25,8 @@ func (b *shared) Queues() (list []replica.QueueView, err error) {
 	return list, err
 }
 
-// applierNode adapts a Node to the interface applier.Node. Its methods run on the applier's goroutine.
+// applierNode adapts a Node to the interface applier.Node. Its methods run on the
+// applier's goroutine.
 type applierNode struct{ *Node }
 
 func (n *Node) newApplier(c Consumer) *applier.Applier {
@@ -37,8 +39,9 @@ func (n *Node) newApplier(c Consumer) *applier.Applier {
 
 func (n applierNode) Ended() bool { return n.ended() }
 
-// Watch copies the values that the consensus loop needs from the state machine into atomic fields. It handles the results of the node's own
-// commands last, because the loop may then submit new commands, and must see the new values when it does.
+// Watch copies the values that the consensus loop needs from the state machine into atomic fields.
+// It handles the results of the node's own commands last, because the loop may then submit new
+// commands, and must see the new values when it does.
 func (n applierNode) Watch(m *replica.Machine, results []replica.Result) {
 	n.levels.setLevel(m.Level())
 	if n.cfg.Clock.Agreed(m.Time()) {
@@ -51,8 +54,9 @@ func (n applierNode) Watch(m *replica.Machine, results []replica.Result) {
 	n.handleOwnResults(results)
 }
 
-// Vote votes on the state after a round with a consensus snapshot. If a new log segment begins after the round, Vote also passes the state
-// to the goroutine that writes checkpoints. If the next list of members is decided, Vote ends the current hashgraph instead.
+// Vote votes on the state after a round with a consensus snapshot. If a new log segment begins
+// after the round, Vote also passes the state to the goroutine that writes checkpoints. If the next
+// list of members is decided, Vote ends the current hashgraph instead.
 func (n applierNode) Vote(a *applier.Applier, s *applier.Stage) {
 	if next := a.Machine().Poll().Decided; next != nil {
 		n.switcher.endGraph(a, next)
@@ -77,8 +81,9 @@ func (n applierNode) Vote(a *applier.Applier, s *applier.Stage) {
 	n.checkpointer.jobs <- j // does not block: a checkpoint only becomes due while the checkpointer is idle
 }
 
-// nextEpochStart returns the position and the consensus snapshot with which the next epoch (a new hashgraph) would begin if it began now.
-// Their round number is rounded up to the next round at which members vote, so that the members can certify the position.
+// nextEpochStart returns the position and the consensus snapshot with which the next epoch (a new
+// hashgraph) would begin if it began now. Their round number is rounded up to the next round at
+// which members vote, so that the members can certify the position.
 func (n *Node) nextEpochStart(a *applier.Applier) (*checkpoint.Position, *driver.Snapshot) {
 	a.Collect()
 	round, time := a.Round()

@@ -41,7 +41,8 @@ func awake(l *loop) bool {
 	}
 }
 
-// While the applier lags, submitted transactions wait in the bounded pool. Afterwards they go into events again.
+// While the applier lags, submitted transactions wait in the bounded pool. Afterwards they go into
+// events again.
 func TestLagHoldsBackPayload(t *testing.T) {
 	l, round := laggard(t, applier.SoftBacklog)
 	s := source{l.node}

@@ -13,13 +13,14 @@ import (
 	"github.com/foxmq/foxmq/internal/node/checkpoint"
 )
 
-// A backup waits up to orderedWithin for the cluster to order a transaction, and then up to checkpointWithin for a checkpoint. Checkpoints
-// can be 10 s apart.
+// A backup waits up to orderedWithin for the cluster to order a transaction, and then up to
+// checkpointWithin for a checkpoint. Checkpoints can be 10 s apart.
 const orderedWithin, checkpointWithin = 10 * time.Second, time.Minute
 
-// Backup writes a backup of the cluster. It uses the first checkpoint that enough members have signed and that contains everything that was
-// acknowledged on any node before the call. If no such checkpoint appears in time, nothing is written. After any other error the backup is
-// incomplete, and package backup refuses to read it.
+// Backup writes a backup of the cluster. It uses the first checkpoint that enough members have
+// signed and that contains everything that was acknowledged on any node before the call. If no such
+// checkpoint appears in time, nothing is written. After any other error the backup is incomplete,
+// and package backup refuses to read it.
 func (n *Node) Backup(ctx context.Context, of backup.Source, to io.Writer) error {
 	if n.cfg.Disk == nil {
 		return errNothing
@@ -33,7 +34,9 @@ func (n *Node) Backup(ctx context.Context, of backup.Source, to io.Writer) error
 	n.cfg.Logger.Info("writing a backup", zap.Uint64("round", c.round), zap.Uint64("records", c.Count),
 		zap.Duration("waited", time.Since(begun)))
 	records := func(f func(key, value []byte) error) error {
-		defer c.Close() // writing the history may take hours, and an open checkpoint blocks log purges and the growth of the state file
+		// Writing the history may take hours, and an open checkpoint blocks log purges and the
+		// growth of the state file.
+		defer c.Close()
 		return c.Records(nil, f)
 	}
 	if err := of.Write(ctx, to, n.notes.Links, c.offer(), records); err != nil {
@@ -43,7 +46,8 @@ func (n *Node) Backup(ctx context.Context, of backup.Source, to io.Writer) error
 	return nil
 }
 
-// awaitFullCheckpoint returns a certified checkpoint with everything that was acknowledged before the call.
+// awaitFullCheckpoint returns a certified checkpoint with everything that was acknowledged before
+// the call.
 func (n *Node) awaitFullCheckpoint(ctx context.Context) (*certified, error) {
 	ordering, cancel := context.WithTimeout(ctx, orderedWithin)
 	defer cancel()

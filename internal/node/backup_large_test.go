@@ -12,8 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// TestBackupOfALargeState measures how long it takes to write a backup of the state of TestLargeState, to check it, and to restore
-// it for a member of the same cluster and of another.
+// TestBackupOfALargeState measures how long it takes to write a backup of the state of
+// TestLargeState, to check it, and to restore it for a member of the same cluster and of another.
 func TestBackupOfALargeState(t *testing.T) {
 	if os.Getenv("FOXMQ_LONG") == "" {
 		t.Skip("takes long; set FOXMQ_LONG")

@@ -66,8 +66,8 @@ func (d *durable) put(file []byte, install func(b *backup.File, s *store.Store) 
 	}
 }
 
-// TestBackup: a backup has everything that any node acknowledged before it was requested. All members can continue from it, and so
-// can the members of another cluster.
+// TestBackup: a backup has everything that any node acknowledged before it was requested. All
+// members can continue from it, and so can the members of another cluster.
 func TestBackup(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
@@ -117,7 +117,8 @@ func TestBackup(t *testing.T) {
 	})
 }
 
-// TestBackupOfASingleNode: a single node continues from its backup at once, since no peer can know more.
+// TestBackupOfASingleNode: a single node continues from its backup at once, since no peer can
+// know more.
 func TestBackupOfASingleNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, book := founded(t, 1)
@@ -147,7 +148,8 @@ func (p *purging) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// TestBackupReleasesTheCheckpoint: the checkpoint is closed before the history is written, which may take long.
+// TestBackupReleasesTheCheckpoint: the checkpoint is closed before the history is written, which
+// may take long.
 func TestBackupReleasesTheCheckpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, book := founded(t, 1)
@@ -164,8 +166,8 @@ func anewFor(size int) func(*backup.File, *store.Store) error {
 	return func(b *backup.File, s *store.Store) error { return b.InstallAnew(s, size) }
 }
 
-// TestRestoredMembersServeOthers: a member that has lost everything is offered the checkpoint that the others were restored from,
-// and the log after it.
+// TestRestoredMembersServeOthers: a member that has lost everything is offered the checkpoint that
+// the others were restored from, and the log after it.
 func TestRestoredMembersServeOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alone, book := founded(t, 1)
@@ -188,7 +190,8 @@ func TestRestoredMembersServeOthers(t *testing.T) {
 	})
 }
 
-// TestOneIsLeftOutOfARestore: a member that was not restored fetches the state that the others begin with.
+// TestOneIsLeftOutOfARestore: a member that was not restored fetches the state that the others
+// begin with.
 func TestOneIsLeftOutOfARestore(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
@@ -207,7 +210,8 @@ func TestOneIsLeftOutOfARestore(t *testing.T) {
 	})
 }
 
-// TestAlteredBackup: a backup is refused if it was changed, or if its content is not what the members signed.
+// TestAlteredBackup: a backup is refused if it was changed, or if its content is not what the
+// members signed.
 func TestAlteredBackup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, book := founded(t, 1)

@@ -9,7 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// barrier is a channel that receives the result of a command once the command has been applied on this node.
+// barrier is a channel that receives the result of a command once the command has been applied on
+// this node.
 type barrier chan commandResult
 
 type commandResult struct {
@@ -17,8 +18,9 @@ type commandResult struct {
 	outcome replica.Outcome
 }
 
-// barrier waits until this node has applied everything that any node acknowledged before the call, and returns the index reached.
-// That works because acknowledged transactions are in decided rounds, and a new event is ordered in a later round.
+// barrier waits until this node has applied everything that any node acknowledged before the call,
+// and returns the index reached. That works because acknowledged transactions are in decided
+// rounds, and a new event is ordered in a later round.
 func (n *Node) barrier(ctx context.Context) (index uint64, err error) {
 	p, err := n.order(ctx, &replica.Tick{})
 	return p.index, err
@@ -42,10 +44,12 @@ func (n *Node) order(ctx context.Context, cmd replica.Command) (p commandResult,
 	}
 }
 
-// Drain waits until this node has applied everything that was submitted here, or acknowledged on any node, before the call. If the node is
-// then stopped, a copy of its data directory contains all of that. Drain returns early if there is no quorum, or when ctx is done.
+// Drain waits until this node has applied everything that was submitted here, or acknowledged on
+// any node, before the call. If the node is then stopped, a copy of its data directory contains all
+// of that. Drain returns early if there is no quorum, or when ctx is done.
 func (h *Host) Drain(ctx context.Context) {
-	_ = h.pool.Submit(ctx, fair.Key{}, &replica.Tick{}, replica.Token{}) // this no-op is ordered after all earlier transactions
+	// This no-op is ordered after all earlier transactions.
+	_ = h.pool.Submit(ctx, fair.Key{}, &replica.Tick{}, replica.Token{})
 	for n, count := h.Node(), 1; count > 0 && n.Quorum(); count, _ = h.pool.Load() {
 		if !pace.Sleep(ctx, time.Millisecond) {
 			return

@@ -27,8 +27,8 @@ func (c *counter) Applied(results []replica.Result) {
 	}
 }
 
-// BenchmarkSubmitToApplied measures transactions from Submit to Applied, on every node of the cluster: a PUBLISH of
-// 64 bytes each, submitted by one goroutine per node.
+// BenchmarkSubmitToApplied measures transactions from Submit to Applied, on every node of the
+// cluster: a PUBLISH of 64 bytes each, submitted by one goroutine per node.
 func BenchmarkSubmitToApplied(b *testing.B) {
 	for _, nodes := range []int{1, 4} {
 		b.Run(fmt.Sprintf("nodes=%d", nodes), func(b *testing.B) { benchmark(b, nodes) })

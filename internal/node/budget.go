@@ -8,19 +8,20 @@ import (
 )
 
 // A node waits for its connected peers to answer a check for patienceFactor times the checked work,
-// but at most longestPatience. So the fastest members do not leave a slower one behind when a member
-// floods them, and a member that never answers delays only heavy loads.
+// but at most longestPatience. So the fastest members do not leave a slower one behind when a
+// member floods them, and a member that never answers delays only heavy loads.
 const (
 	patienceFactor  = 3
 	longestPatience = time.Second
 )
 
-// longestSilence is how long an answer that nobody waits for may wait to be ordered together with other
-// transactions. Rounds of its own would bring the next vote nearer, which hashes all changed records.
+// longestSilence is how long an answer that nobody waits for may wait to be ordered together with
+// other transactions. Rounds of its own would bring the next vote nearer, which hashes all
+// changed records.
 const longestSilence = time.Second
 
-// checkAnswer is this node's answer to the open check of the members' budgets (replica.BudgetCheck).
-// The loop owns it.
+// checkAnswer is this node's answer to the open check of the members' budgets
+// (replica.BudgetCheck). The loop owns it.
 type checkAnswer struct {
 	check  uint64 // 0: no check is open
 	given  replica.CheckAnswer

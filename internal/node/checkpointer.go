@@ -35,12 +35,17 @@ type checkpointer struct {
 	jobs      chan checkpointJob
 	unwritten map[string][]byte // changes of a job that was interrupted
 
-	last        atomic.Pointer[checkpoint.OwnVote] // the vote on the last checkpoint on the disk; nil: none, or not read yet
-	failure     atomic.Pointer[error]              // why the last checkpoint could not be written; nil: no problem
-	busy        atomic.Bool                        // a checkpoint is being made; set by the loop, reset by the checkpointer
-	manyChanges atomic.Bool                        // the changes that wait for a checkpoint have reached maxChangedBytes; set by the applier
-	took        atomic.Int64                       // how long the last checkpoint took to write, in ns
-	purged      atomic.Uint64                      // the driver should drop events up to this round; set by the purger, reset by the loop
+	// The vote on the last checkpoint on the disk; nil: none, or not read yet.
+	last atomic.Pointer[checkpoint.OwnVote]
+
+	failure atomic.Pointer[error] // why the last checkpoint could not be written; nil: no problem
+	busy    atomic.Bool           // a checkpoint is being made; set by the loop, reset by the checkpointer
+
+	// The changes that wait for a checkpoint have reached maxChangedBytes; set by the applier.
+	manyChanges atomic.Bool
+
+	took   atomic.Int64  // how long the last checkpoint took to write, in ns
+	purged atomic.Uint64 // the driver should drop events up to this round; set by the purger, reset by the loop
 }
 
 // run writes checkpoints until ctx is done.
@@ -71,7 +76,8 @@ func (c *checkpointer) run(ctx context.Context) {
 	}
 }
 
-// returnUnwritten adds the changes that were never written to the given map, except for keys already in it. Call it after run returns.
+// returnUnwritten adds the changes that were never written to the given map, except for keys
+// already in it. Call it after run returns.
 func (c *checkpointer) returnUnwritten(later map[string][]byte) {
 	if len(c.jobs) > 0 {
 		c.unwritten = (<-c.jobs).changes
@@ -83,11 +89,13 @@ func (c *checkpointer) returnUnwritten(later map[string][]byte) {
 	}
 }
 
-// checkEvery is how often the checkpointer calls forceIfNeeded and checks for erased messages to purge from the log.
+// checkEvery is how often the checkpointer calls forceIfNeeded and checks for erased messages to
+// purge from the log.
 const checkEvery = time.Second
 
-// forceIfNeeded submits a no-op if the state on disk is damaged or many changes wait in memory. Both need a checkpoint, and an idle cluster
-// decides no rounds and so writes no checkpoints. It returns the time until the next check.
+// forceIfNeeded submits a no-op if the state on disk is damaged or many changes wait in memory.
+// Both need a checkpoint, and an idle cluster decides no rounds and so writes no checkpoints. It
+// returns the time until the next check.
 func (c *checkpointer) forceIfNeeded() time.Duration {
 	if disk := c.node.cfg.Disk; disk == nil || !disk.Damaged() && !c.manyChanges.Load() {
 		return pace.Next(checkEvery)
@@ -96,8 +104,8 @@ func (c *checkpointer) forceIfNeeded() time.Duration {
 	return tickEvery
 }
 
-// write commits a checkpoint, and retries until that succeeds. It reports false if it was interrupted. Meanwhile the log keeps
-// growing, up to maxLogWithoutCheckpoint.
+// write commits a checkpoint, and retries until that succeeds. It reports false if it was
+// interrupted. Meanwhile the log keeps growing, up to maxLogWithoutCheckpoint.
 func (c *checkpointer) write(ctx context.Context, j *checkpointJob) bool {
 	next := store.Checkpoint{
 		Segment: j.segment, Base: j.base.Append(nil), Meta: j.meta, Changes: j.changes, Full: j.full,
@@ -121,8 +129,9 @@ func (c *checkpointer) write(ctx context.Context, j *checkpointJob) bool {
 	}
 }
 
-// failed handles a checkpoint that could not be written. Retrying is useless if the state file is damaged. In that case the node stops,
-// provided that the cluster tolerates a missing member; its data directory is then moved away, and the state is fetched from the peers.
+// failed handles a checkpoint that could not be written. Retrying is useless if the state file is
+// damaged. In that case the node stops, provided that the cluster tolerates a missing member; its
+// data directory is then moved away, and the state is fetched from the peers.
 func (c *checkpointer) failed(err error) {
 	n := c.node
 	if damage := (*store.CorruptError)(nil); errors.As(err, &damage) && n.ballots.Faults > 0 {
@@ -139,7 +148,8 @@ func (c *checkpointer) pause() int64 {
 	return min(max(checkpointShare*c.took.Load(), checkpointInterval), checkpointLongest)
 }
 
-// lastIsCertified reports whether the last checkpoint has enough votes for a peer to accept it. There must be a last checkpoint.
+// lastIsCertified reports whether the last checkpoint has enough votes for a peer to accept it.
+// There must be a last checkpoint.
 func (c *checkpointer) lastIsCertified() bool {
 	kept := c.last.Load()
 	return c.node.ballots.AtLeast(c.node.voter.fallbackVotes(), kept.Round, kept.Digest) != nil

@@ -56,7 +56,8 @@ func (f *flaky) Commit(c store.Checkpoint) error {
 	return f.committing
 }
 
-// look returns how often Commit was called, and the checkpoints that it accepted. From now on Commit fails with the given error.
+// look returns how often Commit was called, and the checkpoints that it accepted. From now on
+// Commit fails with the given error.
 func (f *flaky) look(from error) (commits int, committed []store.Checkpoint) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -84,8 +85,8 @@ func readyWith(t testing.TB, n *Node, round uint64) *driver.Ready {
 	}
 }
 
-// TestSegmentOfACheckpoint: the segment is begun before the snapshot's events are written, only once even if writing fails, and
-// never without events to put into it.
+// TestSegmentOfACheckpoint: the segment is begun before the snapshot's events are written, only
+// once even if writing fails, and never without events to put into it.
 func TestSegmentOfACheckpoint(t *testing.T) {
 	disk := &flaky{appending: errors.New("full")}
 	n := newTestNode(t, 1, func(c *Config) { c.Disk = disk })
@@ -114,7 +115,8 @@ func TestSegmentOfACheckpoint(t *testing.T) {
 	}
 }
 
-// TestCheckpointsTakeAPartOfTheTime: the longer checkpoints take, the rarer they are, within bounds.
+// TestCheckpointsTakeAPartOfTheTime: the longer checkpoints take, the rarer they are,
+// within bounds.
 func TestCheckpointsTakeAPartOfTheTime(t *testing.T) {
 	for _, x := range []struct{ takes, pause time.Duration }{
 		{time.Millisecond, time.Second}, {300 * time.Millisecond, 3 * time.Second}, {time.Minute, 10 * time.Second},
@@ -137,7 +139,8 @@ func TestCheckpointsTakeAPartOfTheTime(t *testing.T) {
 	}
 }
 
-// TestFailingCheckpointIsTriedAgain: no change is lost, no other checkpoint is begun, and the log's growth is bounded.
+// TestFailingCheckpointIsTriedAgain: no change is lost, no other checkpoint is begun, and the log's
+// growth is bounded.
 func TestFailingCheckpointIsTriedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		full := errors.New("full")
@@ -174,8 +177,8 @@ func TestFailingCheckpointIsTriedAgain(t *testing.T) {
 	})
 }
 
-// TestDamagedStateEndsTheNode: a node whose state file is damaged stops, since its peers have the state. It continues if the cluster
-// cannot do without it.
+// TestDamagedStateEndsTheNode: a node whose state file is damaged stops, since its peers have the
+// state. It continues if the cluster cannot do without it.
 func TestDamagedStateEndsTheNode(t *testing.T) {
 	for members, fatal := range map[int]bool{1: false, 3: false, 4: true} {
 		n := newTestNode(t, members, nil)

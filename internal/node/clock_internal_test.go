@@ -9,8 +9,8 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
-// TestCompareClocks: the clock is compared with the median of the known clocks, if enough are known, and a wrong clock is logged
-// once.
+// TestCompareClocks: the clock is compared with the median of the known clocks, if enough are
+// known, and a wrong clock is logged once.
 func TestCompareClocks(t *testing.T) {
 	core, logs := observer.New(zap.InfoLevel)
 	var c clockSkew

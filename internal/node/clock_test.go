@@ -119,8 +119,8 @@ func (d *durable) wait(long time.Duration) {
 	)
 }
 
-// TestWrongClockIsCorrected: timers run for the right duration, although the system clock was far off at one start and right at the
-// next.
+// TestWrongClockIsCorrected: timers run for the right duration, although the system clock was far
+// off at one start and right at the next.
 func TestWrongClockIsCorrected(t *testing.T) {
 	const day = 24 * time.Hour
 	for _, members := range []int{1, 4} {
@@ -146,8 +146,8 @@ func TestWrongClockIsCorrected(t *testing.T) {
 	}
 }
 
-// TestClockIsCorrectedAboveTheFirstLevel: timers also run correctly if the computers reboot in between, so that no node knows
-// how much time has passed.
+// TestClockIsCorrectedAboveTheFirstLevel: timers also run correctly if the computers reboot in
+// between, so that no node knows how much time has passed.
 func TestClockIsCorrectedAboveTheFirstLevel(t *testing.T) {
 	const day = 24 * time.Hour
 	for name, wrong := range map[string]time.Duration{"fast": 30 * day, "slow": -30 * day} {
@@ -172,8 +172,8 @@ func TestClockIsCorrectedAboveTheFirstLevel(t *testing.T) {
 	}
 }
 
-// TestClockIsCorrectedByAReboot: the cluster's time goes on though the system's clock is far behind it, and no file says
-// how much time has passed.
+// TestClockIsCorrectedByAReboot: the cluster's time goes on though the system's clock is far behind
+// it, and no file says how much time has passed.
 func TestClockIsCorrectedByAReboot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDurable(t, 4)

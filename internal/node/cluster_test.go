@@ -22,7 +22,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience is how long a test waits for something that must happen eventually. No test depends on how soon it happens.
+// patience is how long a test waits for something that must happen eventually. No test depends on
+// how soon it happens.
 const patience = time.Minute
 
 // cluster is a number of nodes in this process, with a network of channels between them.
@@ -30,8 +31,9 @@ type cluster struct {
 	t       testing.TB
 	members []*member
 
-	// latency is how long a message travels on average. In a synctest bubble, time passes only while all goroutines wait, so a
-	// cluster that is kept busy needs a latency for its timers to fire.
+	// latency is how long a message travels on average. In a synctest bubble, time passes only
+	// while all goroutines wait, so a cluster that is kept busy needs a latency for its timers
+	// to fire.
 	latency time.Duration
 }
 
@@ -161,7 +163,8 @@ func (c *cluster) kill(i int) {
 	m.stop = nil
 }
 
-// network is one member's side of the network: a queue and a goroutine for each peer that it is connected to.
+// network is one member's side of the network: a queue and a goroutine for each peer that it is
+// connected to.
 type network struct {
 	self    int
 	cluster *cluster
@@ -170,7 +173,8 @@ type network struct {
 	links []*link // guarded by mu; nil where not connected
 }
 
-// link is one direction of a connection. It keeps its two nodes, because a member gets a new node when it restarts.
+// link is one direction of a connection. It keeps its two nodes, because a member gets a new node
+// when it restarts.
 type link struct {
 	from, to *node.Node
 	jitter   *mathrand.Rand // guarded by network.mu
@@ -298,7 +302,8 @@ func (r *record) Applied(results []replica.Result) {
 	r.grown = make(chan struct{})
 }
 
-// await waits until at least that many transactions have been applied, and returns the recorded results.
+// await waits until at least that many transactions have been applied, and returns the
+// recorded results.
 func (r *record) await(t testing.TB, count int) []string {
 	t.Helper()
 	deadline := time.After(patience)
@@ -324,8 +329,8 @@ func (r *record) own() []replica.Token {
 	return r.tokens
 }
 
-// submit connects a client at the member and publishes count messages in its name: count+1 transactions, with the
-// tokens first, first+1, …
+// submit connects a client at the member and publishes count messages in its name: count+1
+// transactions, with the tokens first, first+1, …
 func (c *cluster) submit(i, first, count int) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -345,7 +350,8 @@ func (c *cluster) submit(i, first, count int) {
 	}
 }
 
-// awaitAgreement waits until the members have each seen count transactions, and checks that they saw the same.
+// awaitAgreement waits until the members have each seen count transactions, and checks that they
+// saw the same.
 func (c *cluster) awaitAgreement(count int, members ...int) {
 	c.t.Helper()
 	want := c.members[members[0]].seen.await(c.t, count)
@@ -359,7 +365,8 @@ func (c *cluster) awaitAgreement(count int, members ...int) {
 	}
 }
 
-// expectTokens checks that the member's own transactions have all come back, each once and in order.
+// expectTokens checks that the member's own transactions have all come back, each once and
+// in order.
 func (c *cluster) expectTokens(i, count int) {
 	c.t.Helper()
 	tokens := c.members[i].seen.own()

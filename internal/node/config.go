@@ -20,13 +20,15 @@ import (
 type Config struct {
 	Syncs bool // the node syncs each event that it creates to disk before it continues
 
-	Self   int                // this node's index in Keys; -1: the node looks for its key in the current list of members
+	// This node's index in Keys; -1: the node looks for its key in the current list of members.
+	Self int
+
 	Keys   []*ecdsa.PublicKey // the founding members' keys, in the order of their address book
 	Key    *ecdsa.PrivateKey  // this node's key
 	Domain event.Domain       // identifies the cluster in the signatures of its first hashgraph's events
 
-	// Expected is the latest list of members in the address book; nil means the founding list. Proposed is true if the cluster may
-	// not have decided on that list yet.
+	// Expected is the latest list of members in the address book; nil means the founding list.
+	// Proposed is true if the cluster may not have decided on that list yet.
 	Expected *membership.List
 	Proposed bool
 
@@ -36,28 +38,33 @@ type Config struct {
 	Limits driver.Limits // zero: the driver's defaults
 	// History records the applied transactions; nil: they are not recorded.
 	History History
-	// NodeTimeout is how long a peer with clients may be unreachable before this node reports it as possibly dead; 0: no limit.
+	// NodeTimeout is how long a peer with clients may be unreachable before this node reports it as
+	// possibly dead; 0: no limit.
 	NodeTimeout time.Duration
-	// RiseAfter is how long the cluster waits before it raises the machine level, once all members support a higher one. If it is 0, this
-	// node keeps the level from being raised.
+	// RiseAfter is how long the cluster waits before it raises the machine level, once all members
+	// support a higher one. If it is 0, this node keeps the level from being raised.
 	RiseAfter time.Duration
 	// Highest is the highest machine level that this node supports; 0: level.Highest.
 	Highest uint64
-	// Risen is called with the state machine's level whenever it is raised, and after a start above the first level. It must not
-	// block.
+	// Risen is called with the state machine's level whenever it is raised, and after a start above
+	// the first level. It must not block.
 	Risen func(level uint64)
-	// Prove makes the node submit a no-op (replica.Tick) after the start and whenever a peer connects or disconnects, so that Ready knows
-	// whether the cluster orders this node's transactions. Without it, Ready relies on connections and on the clients' commands.
+	// Prove makes the node submit a no-op (replica.Tick) after the start and whenever a peer
+	// connects or disconnects, so that Ready knows whether the cluster orders this node's
+	// transactions. Without it, Ready relies on connections and on the clients' commands.
 	Prove bool
-	// KeyInUse reports whether another process has authenticated with this node's key since the start; nil: unknown.
+	// KeyInUse reports whether another process has authenticated with this node's key since the
+	// start; nil: unknown.
 	KeyInUse func() bool
-	// PoolBytes limits the transactions that were submitted here and are not applied yet. Each counts as its size plus 256 bytes. The default
-	// is 64 MiB, which is at most 262,144 transactions.
+	// PoolBytes limits the transactions that were submitted here and are not applied yet.
+	// Each counts as its size plus 256 bytes. The default is 64 MiB, which is at most
+	// 262,144 transactions.
 	PoolBytes int
-	// Clock tells the time. If it is nil, the node uses a clock that starts at the system time and stores nothing.
+	// Clock tells the time. If it is nil, the node uses a clock that starts at the system time and
+	// stores nothing.
 	Clock *clock.Clock
-	// Now is overwritten with Clock.Now. If Clock is nil, the caller may set Now, and the new clock uses it as its only time source. It must
-	// return ns since 1970, and must not jump.
+	// Now is overwritten with Clock.Now. If Clock is nil, the caller may set Now, and the new clock
+	// uses it as its only time source. It must return ns since 1970, and must not jump.
 	Now    func() int64
 	Logger *zap.Logger // nil: silent
 }

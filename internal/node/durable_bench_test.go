@@ -35,9 +35,10 @@ const (
 	places
 )
 
-// BenchmarkDurability compares a cluster without a disk, one that writes its log, and one that syncs it. It measures the elapsed
-// time, and the processor time of all nodes, until the messages of 100 publishers are applied. Each iteration runs all kinds; the
-// medians of the ratios within an iteration are reported. -benchtime 7x runs seven iterations.
+// BenchmarkDurability compares a cluster without a disk, one that writes its log, and one that
+// syncs it. It measures the elapsed time, and the processor time of all nodes, until the messages
+// of 100 publishers are applied. Each iteration runs all kinds; the medians of the ratios within an
+// iteration are reported. -benchtime 7x runs seven iterations.
 func BenchmarkDurability(b *testing.B) {
 	for _, nodes := range []int{1, 4} {
 		b.Run(fmt.Sprintf("nodes=%d", nodes), func(b *testing.B) {
@@ -59,7 +60,8 @@ func BenchmarkDurability(b *testing.B) {
 // usage is the time that a run took.
 type usage struct{ wall, cpu time.Duration }
 
-// ratio reports the ratios of throughput, and of processor time per message, between two kinds of storage.
+// ratio reports the ratios of throughput, and of processor time per message, between two kinds
+// of storage.
 func ratio(b *testing.B, turns [][places]usage, name string, one, other int) {
 	var rates, costs []float64
 	for _, turn := range turns {
@@ -86,9 +88,9 @@ func runPublishers(b *testing.B, nodes, place int) usage {
 	return usage{time.Since(wall), processorTime() - cpu}
 }
 
-// warm touches as much memory as the logs will need. A virtual machine may return memory to its host after some seconds, and getting
-// it back takes ten times as long as writing to it. Under lasting load that does not matter, because new segments reuse the memory
-// of deleted ones.
+// warm touches as much memory as the logs will need. A virtual machine may return memory to its
+// host after some seconds, and getting it back takes ten times as long as writing to it. Under
+// lasting load that does not matter, because new segments reuse the memory of deleted ones.
 func warm(b *testing.B, dir string, size int) {
 	name := filepath.Join(dir, "warm")
 	f, err := os.Create(name)

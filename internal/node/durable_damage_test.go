@@ -18,7 +18,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// flip flips a bit in each occurrence of the text in a file that is in use, and returns the number of occurrences.
+// flip flips a bit in each occurrence of the text in a file that is in use, and returns the number
+// of occurrences.
 func flip(t testing.TB, path, text string) int {
 	t.Helper()
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
@@ -41,8 +42,8 @@ func flip(t testing.TB, path, text string) int {
 	return count
 }
 
-// TestDamageOnTheDiskIsRepaired: the scrub finds a flipped bit in a running node's state file, and the node comes back with its
-// peers' state.
+// TestDamageOnTheDiskIsRepaired: the scrub finds a flipped bit in a running node's state file, and
+// the node comes back with its peers' state.
 func TestDamageOnTheDiskIsRepaired(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDurable(t, 4)
@@ -81,7 +82,8 @@ func TestDamageOnTheDiskIsRepaired(t *testing.T) {
 	})
 }
 
-// TestDamageOfALoneNodeIsMended: a node without peers rewrites its state from memory, even if its clients are idle.
+// TestDamageOfALoneNodeIsMended: a node without peers rewrites its state from memory, even if its
+// clients are idle.
 func TestDamageOfALoneNodeIsMended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDurable(t, 1)
@@ -120,7 +122,8 @@ func TestDamageOfALoneNodeIsMended(t *testing.T) {
 	})
 }
 
-// TestCheckpointOfTwoHalves: a checkpoint is refused if its state and its snapshot do not belong together.
+// TestCheckpointOfTwoHalves: a checkpoint is refused if its state and its snapshot do not
+// belong together.
 func TestCheckpointOfTwoHalves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDurable(t, 1)
@@ -176,7 +179,8 @@ func TestPeersAreNotToldOfTheDisk(t *testing.T) {
 	}
 }
 
-// TestPeersComeAndGoWhileTheDiskIsStuck: connection changes wait and none is lost, and the node can still be stopped.
+// TestPeersComeAndGoWhileTheDiskIsStuck: connection changes wait and none is lost, and the node can
+// still be stopped.
 func TestPeersComeAndGoWhileTheDiskIsStuck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := witness(t)

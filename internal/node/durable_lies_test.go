@@ -92,8 +92,8 @@ func (d *durable) forge(votes []byte) []byte {
 	return m.Append(nil)
 }
 
-// TestLiarsAreRefused: a node that has lost its disk accepts nothing that is not certified, and asks one peer after another until
-// one is honest.
+// TestLiarsAreRefused: a node that has lost its disk accepts nothing that is not certified, and
+// asks one peer after another until one is honest.
 func TestLiarsAreRefused(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
@@ -166,8 +166,8 @@ func TestLiarsAreRefused(t *testing.T) {
 	})
 }
 
-// TestOffersOfOthers: a peer gets the records of the checkpoint that it was offered, even if another peer has since been offered a
-// later one.
+// TestOffersOfOthers: a peer gets the records of the checkpoint that it was offered, even if
+// another peer has since been offered a later one.
 func TestOffersOfOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDurable(t, 4)
@@ -205,7 +205,8 @@ func (o offered) askRecords() []byte {
 	return append(append([]byte{1}, o.meta[digest:digest+sha256.Size]...), make([]byte, 8)...)
 }
 
-// archive is a network on which the faulty member 0 offers old checkpoints, all of which were once certified. It serves no log.
+// archive is a network on which the faulty member 0 offers old checkpoints, all of which were once
+// certified. It serves no log.
 type archive struct {
 	*network
 	kept  [][2][]byte // offers and their records, oldest first
@@ -235,8 +236,9 @@ func (a *archive) Request(ctx context.Context, peer int, request []byte) (io.Rea
 	return nil, errors.New("nothing left")
 }
 
-// TestOldCheckpointsDoNotKeepANodeAway: a faulty member offers one old certified checkpoint after another to a node that has lost
-// its disk. The node asks another peer before it has fetched them all.
+// TestOldCheckpointsDoNotKeepANodeAway: a faulty member offers one old certified checkpoint
+// after another to a node that has lost its disk. The node asks another peer before it has
+// fetched them all.
 func TestOldCheckpointsDoNotKeepANodeAway(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
@@ -294,8 +296,8 @@ type looked struct {
 
 func (l *looked) View() (*store.View, error) { l.views.Add(1); return l.Disk.View() }
 
-// TestWaitingForACheckpointReadsNothing: a peer that asks for a checkpoint that never comes does not make this node keep reading its
-// disk.
+// TestWaitingForACheckpointReadsNothing: a peer that asks for a checkpoint that never comes does
+// not make this node keep reading its disk.
 func TestWaitingForACheckpointReadsNothing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")

@@ -53,14 +53,16 @@ func (g *gated) asked() (offers, records, logs int) {
 	return g.offers, g.records, g.logs
 }
 
-// hurry multiplies the speed of a member's clock: with 10 its timeouts pass quickly, with 0.1 they never do.
+// hurry multiplies the speed of a member's clock: with 10 its timeouts pass quickly, with 0.1 they
+// never do.
 func (d *durable) hurry(i int, factor float64) {
 	start := time.Now()
 	d.configs[i].Now = func() int64 { return start.UnixNano() + int64(factor*float64(time.Since(start))) }
 }
 
-// TestLogBehindACheckpoint: while a wiped node fetches a checkpoint, its peers order more than they normally keep in memory or in
-// their logs. The node still comes back, without a second checkpoint and without first becoming lost again.
+// TestLogBehindACheckpoint: while a wiped node fetches a checkpoint, its peers order more than they
+// normally keep in memory or in their logs. The node still comes back, without a second checkpoint
+// and without first becoming lost again.
 func TestLogBehindACheckpoint(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")

@@ -93,7 +93,8 @@ func runStore(s *store.Store) (end context.CancelFunc) {
 	return func() { cancel(); running.Wait() }
 }
 
-// halt stops a member as a kill would: nothing is written at the end. It returns the error with which the node ended.
+// halt stops a member as a kill would: nothing is written at the end. It returns the error with
+// which the node ended.
 func (d *durable) halt(i int) error {
 	if d.stores[i] == nil {
 		return nil
@@ -155,7 +156,8 @@ func (d *durable) load(from, count int, members ...int) {
 	}
 }
 
-// agree waits until the members have the same stream hash, at the index or beyond, and the same retained messages.
+// agree waits until the members have the same stream hash, at the index or beyond, and the same
+// retained messages.
 func (d *durable) agree(index uint64, members ...int) node.Mark {
 	d.t.Helper()
 	mark := func(i int) node.Mark { return d.members[i].node.Status().Stream }
@@ -239,8 +241,8 @@ func TestOneRestartsAlone(t *testing.T) {
 	})
 }
 
-// TestWipedNodeFetches: a node whose disk was lost fetches a checkpoint from the others, who do not hold the events from
-// the beginning any more, and takes part again.
+// TestWipedNodeFetches: a node whose disk was lost fetches a checkpoint from the others, who do not
+// hold the events from the beginning any more, and takes part again.
 func TestWipedNodeFetches(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
@@ -279,8 +281,9 @@ func TestWipedNodeFetches(t *testing.T) {
 	})
 }
 
-// TestOneStateGoesWrong: a node with a flipped byte in memory votes differently from the others as soon as that has an effect. It
-// stops, and comes back with the cluster's state; the others are not disturbed.
+// TestOneStateGoesWrong: a node with a flipped byte in memory votes differently from the others
+// as soon as that has an effect. It stops, and comes back with the cluster's state; the others
+// are not disturbed.
 func TestOneStateGoesWrong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDurable(t, 4)
@@ -311,7 +314,8 @@ func TestOneStateGoesWrong(t *testing.T) {
 	})
 }
 
-// startAfresh starts a halted member with an empty disk, and restarts it once it has fetched a checkpoint.
+// startAfresh starts a halted member with an empty disk, and restarts it once it has fetched
+// a checkpoint.
 func (d *durable) startAfresh(i int) {
 	d.t.Helper()
 	if _, err := store.SetAside(d.path(i), "aside"); err != nil {

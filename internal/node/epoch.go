@@ -25,14 +25,16 @@ import (
 var (
 	// ErrEpoch: the caller must start the node again, in the new epoch.
 	ErrEpoch = recovery.ErrEpoch
-	// ErrPast: the new epoch began with a state that differs from the one on this node's disk. The caller must set the data
-	// directory aside and start the node again without it.
+	// ErrPast: the new epoch began with a state that differs from the one on this node's disk. The
+	// caller must set the data directory aside and start the node again without it.
 	ErrPast = errors.New("the cluster continued without this node, from another state")
-	// ErrHistories: the others started again without data. An operator must decide which data to keep.
+	// ErrHistories: the others started again without data. An operator must decide which data
+	// to keep.
 	ErrHistories = recovery.ErrHistories
 )
 
-// openEpoch determines the node's epoch: the epoch of its checkpoint or, if it has no data, the latest epoch in the epoch.Notes on disk.
+// openEpoch determines the node's epoch: the epoch of its checkpoint or, if it has no data, the
+// latest epoch in the epoch.Notes on disk.
 func (n *Node) openEpoch() (err error) {
 	if n.cfg.Disk == nil {
 		return nil
@@ -61,15 +63,18 @@ func (n *Node) openEpoch() (err error) {
 	return nil
 }
 
-// Epoch returns the number of the current epoch and its domain, the hash that binds the signatures of events to that epoch.
+// Epoch returns the number of the current epoch and its domain, the hash that binds the signatures
+// of events to that epoch.
 func (n *Node) Epoch() (number uint64, domain event.Domain) { return n.epoch, n.domain }
 
-// lacksState reports whether the node lacks the state with which the current epoch began. It must then fetch a checkpoint first.
+// lacksState reports whether the node lacks the state with which the current epoch began. It must
+// then fetch a checkpoint first.
 func (n *Node) lacksState() bool {
 	return n.staleData || n.recovered.Empty && (n.epoch > 0 || n.cfg.Expected != nil && n.cfg.Expected.Number > 1)
 }
 
-// lostDataPath returns the location of the data that this node has lost, or "" if the node is new or has data.
+// lostDataPath returns the location of the data that this node has lost, or "" if the node is new
+// or has data.
 func (n *Node) lostDataPath() string {
 	if !n.recovered.Empty {
 		return ""
@@ -80,8 +85,9 @@ func (n *Node) lostDataPath() string {
 // outdated reports whether the members have begun a later epoch than that of the data on disk.
 func (n *Node) outdated() bool { return n.epoch < n.notes.Number() }
 
-// enterNextEpoch begins the next epoch with the state restored from disk, if that is the state which the members have signed as the
-// epoch's start. It returns ErrEpoch once the first checkpoint of the new epoch is written.
+// enterNextEpoch begins the next epoch with the state restored from disk, if that is the state
+// which the members have signed as the epoch's start. It returns ErrEpoch once the first checkpoint
+// of the new epoch is written.
 func (n *Node) enterNextEpoch(a *applier.Applier) error {
 	p, base := n.nextEpochStart(a)
 	if n.epoch+1 < n.notes.Number() || p.Digest() != n.notes.Links[n.epoch].State() {
@@ -112,8 +118,9 @@ func (n *Node) writeEpochStart(a *applier.Applier, p *checkpoint.Position, base 
 	return nil
 }
 
-// writeNotes stores the epoch notes on disk. It first calls SetEpoch, which keeps releases that do not support epochs from opening the data
-// directory: they would make events in an epoch that has ended.
+// writeNotes stores the epoch notes on disk. It first calls SetEpoch, which keeps releases that
+// do not support epochs from opening the data directory: they would make events in an epoch that
+// has ended.
 func (n *Node) writeNotes(notes *epoch.Notes) error {
 	if err := n.cfg.Disk.SetEpoch(notes.Sealed || notes.Number() > 0); err != nil {
 		return err
@@ -136,8 +143,9 @@ func (n *Node) newRecovery() *recovery.Coordinator {
 // maxEmptySnapshot bounds the encoded size of a consensus snapshot without events, in bytes.
 const maxEmptySnapshot = 4 << 10
 
-// newClusterRound returns the round of the last checkpoint if the command "foxmq restore --new-cluster" wrote it, and 0 otherwise. In the
-// first epoch, such a checkpoint is the only kind whose consensus snapshot has no events.
+// newClusterRound returns the round of the last checkpoint if the command "foxmq restore
+// --new-cluster" wrote it, and 0 otherwise. In the first epoch, such a checkpoint is the only kind
+// whose consensus snapshot has no events.
 func (n *Node) newClusterRound() uint64 {
 	if n.epoch > 0 || len(n.recovered.Base) > maxEmptySnapshot {
 		return 0
@@ -171,14 +179,16 @@ func (n recoveryNode) ExchangeReports(ctx context.Context, peer int, report []by
 	return answer, transfer.Refused(err, codec.ErrMalformed), err
 }
 
-// Found lets the node start the cluster without the members that it waits for, and returns those members. See recovery.Coordinator.Found.
+// Found lets the node start the cluster without the members that it waits for, and returns those
+// members. See recovery.Coordinator.Found.
 func (n *Node) Found() (without []int, err error) { return n.recovery.Found() }
 
-// foundingPatience is how long a node waits before it logs which members are missing. The nodes of a new cluster seldom start
-// together.
+// foundingPatience is how long a node waits before it logs which members are missing. The nodes of
+// a new cluster seldom start together.
 const foundingPatience = int64(5 * time.Second)
 
-// foundingLog logs, once, which members must still connect before this node can start a new cluster.
+// foundingLog logs, once, which members must still connect before this node can start a
+// new cluster.
 type foundingLog struct {
 	due  int64 // when to log; 0: the node does not wait
 	done bool

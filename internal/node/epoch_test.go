@@ -67,8 +67,8 @@ func (d *durable) active(epoch uint64, members ...int) {
 	}
 }
 
-// TestCopiesOfDifferentTimes: all nodes are started from copies that were made one after the other, under load. They go on from
-// the newest, in whatever order they start.
+// TestCopiesOfDifferentTimes: all nodes are started from copies that were made one after the other,
+// under load. They go on from the newest, in whatever order they start.
 func TestCopiesOfDifferentTimes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
@@ -105,8 +105,8 @@ func TestCopiesOfDifferentTimes(t *testing.T) {
 	})
 }
 
-// TestOneOfTheCopiesIsGone: three of four members wait for the fourth, whose copy may be the newest, until each has been told to go
-// on without it.
+// TestOneOfTheCopiesIsGone: three of four members wait for the fourth, whose copy may be the
+// newest, until each has been told to go on without it.
 func TestOneOfTheCopiesIsGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDurable(t, 4)
@@ -145,7 +145,8 @@ func TestOneOfTheCopiesIsGone(t *testing.T) {
 	})
 }
 
-// TestDisksAreLostAfterAnEpochBegan: nobody has voted on a later checkpoint yet, so the epoch's link certifies the first one.
+// TestDisksAreLostAfterAnEpochBegan: nobody has voted on a later checkpoint yet, so the epoch's
+// link certifies the first one.
 func TestDisksAreLostAfterAnEpochBegan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := []int{0, 1, 2, 3}

@@ -22,8 +22,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// fetchLimit is the total time allowed for a transfer from the first peer that is asked. Without a limit, a malicious peer could keep a
-// transfer going for days by sending very slowly.
+// fetchLimit is the total time allowed for a transfer from the first peer that is asked. Without a
+// limit, a malicious peer could keep a transfer going for days by sending very slowly.
 const fetchLimit = 30 * time.Minute
 
 // errTooLong ends a transfer that has exceeded its time limit.
@@ -35,28 +35,34 @@ const fetchPause = time.Second
 // maxResumes is how often one transfer is resumed before the next peer is asked.
 const maxResumes = 8
 
-// fetcher catches up a node that gossip cannot help, because the missing events are too many, or no longer in memory. Such a node
-// is called lost. The fetcher reads a peer's log or, if that is not enough, fetches and installs a peer's checkpoint.
+// fetcher catches up a node that gossip cannot help, because the missing events are too many, or no
+// longer in memory. Such a node is called lost. The fetcher reads a peer's log or, if that is not
+// enough, fetches and installs a peer's checkpoint.
 type fetcher struct {
 	node      *Node
-	wanted    pace.Signal                         // raised when the node lacks events that peers may have on disk
-	installs  chan *installation                  // passes fetched checkpoints to the loop
-	firstPeer int                                 // which peer is asked first; advances after each attempt; used only by run
-	installed atomic.Bool                         // a peer's checkpoint was installed, and the log after it was not read yet
-	progress  atomic.Pointer[checkpoint.Progress] // progress of the checkpoint or log being fetched; nil: nothing is being fetched
-	// fetching is set while a checkpoint is being fetched. The node does not gossip meanwhile: it cannot use its peers' new
-	// events, and asking them for old events that they no longer have would only delay the transfer.
+	wanted    pace.Signal        // raised when the node lacks events that peers may have on disk
+	installs  chan *installation // passes fetched checkpoints to the loop
+	firstPeer int                // which peer is asked first; advances after each attempt; used only by run
+	installed atomic.Bool        // a peer's checkpoint was installed, and the log after it was not read yet
+
+	// Progress of the checkpoint or log being fetched; nil: nothing is being fetched.
+	progress atomic.Pointer[checkpoint.Progress]
+
+	// fetching is set while a checkpoint is being fetched. The node does not gossip meanwhile: it
+	// cannot use its peers' new events, and asking them for old events that they no longer have
+	// would only delay the transfer.
 	fetching   atomic.Bool
 	readingLog atomic.Bool // a peer's log is being read
 
 	rivals transfer.Rivals
 }
 
-// run reads a peer's log whenever the node needs one, and fetches a checkpoint whenever the node is lost. It returns ErrInstalled
-// once a checkpoint is on the disk. Without a disk it does nothing.
+// run reads a peer's log whenever the node needs one, and fetches a checkpoint whenever the node is
+// lost. It returns ErrInstalled once a checkpoint is on the disk. Without a disk it does nothing.
 func (f *fetcher) run(ctx context.Context) error {
 	for pace.Await(ctx, f.wanted) {
-		if f.node.cfg.Disk == nil || f.node.recovery.JustRestored() { // a newly restored backup must not be replaced by a peer's data
+		// A newly restored backup must not be replaced by a peer's data.
+		if f.node.cfg.Disk == nil || f.node.recovery.JustRestored() {
 			continue
 		}
 		if err := f.fetchFromAny(ctx); err != nil {
@@ -66,14 +72,16 @@ func (f *fetcher) run(ctx context.Context) error {
 	return nil
 }
 
-// fetchFromAny asks one peer after the other for the missing log and then, if the node still cannot catch up, for a checkpoint. After a
-// peer has exceeded the time limit, the next one may take twice as long, since the state may be large.
+// fetchFromAny asks one peer after the other for the missing log and then, if the node still cannot
+// catch up, for a checkpoint. After a peer has exceeded the time limit, the next one may take twice
+// as long, since the state may be large.
 func (f *fetcher) fetchFromAny(ctx context.Context) error {
 	defer f.progress.Store(nil)
 	defer func() { f.firstPeer++ }()
 	f.readLogs(ctx)
 	for limit := fetchLimit; f.lost() && ctx.Err() == nil; f.readLogs(ctx) {
-		alone := f.node.whyOutside() != "" && f.node.connected.Load() == 0 // normal for a joining node until a member lets it connect
+		// Normal for a joining node until a member lets it connect.
+		alone := f.node.whyOutside() != "" && f.node.connected.Load() == 0
 		for _, peer := range f.peersToAsk() {
 			if !f.lost() {
 				break
@@ -98,8 +106,9 @@ func (f *fetcher) fetchFromAny(ctx context.Context) error {
 	return nil
 }
 
-// peersToAsk returns the peers to ask, in an order that changes each time. A malicious peer that always came first could keep this
-// node busy with old certified checkpoints, or with logs that help only a little.
+// peersToAsk returns the peers to ask, in an order that changes each time. A malicious peer that
+// always came first could keep this node busy with old certified checkpoints, or with logs that
+// help only a little.
 func (f *fetcher) peersToAsk() (peers []int) {
 	n := f.node
 	all := len(n.peers)
@@ -143,7 +152,8 @@ func (f *fetcher) lost() bool {
 	return p != nil && f.lostInState(p.State, p.Pending)
 }
 
-// lostInState reports whether the node needs a peer's log or checkpoint, given its driver's state and the round being decided.
+// lostInState reports whether the node needs a peer's log or checkpoint, given its driver's state
+// and the round being decided.
 func (f *fetcher) lostInState(s driver.State, pending uint64) bool {
 	n := f.node
 	switch {
@@ -158,13 +168,15 @@ func (f *fetcher) lostInState(s driver.State, pending uint64) bool {
 // graphIsOver reports whether the node has no use for any more of this hashgraph.
 func (f *fetcher) graphIsOver() bool { return f.node.left || f.node.ended() || f.node.listIsOld() }
 
-// active reports whether the node creates events, or has caught up and is only waiting for permission to create them.
+// active reports whether the node creates events, or has caught up and is only waiting for
+// permission to create them.
 func (n *Node) active() bool {
 	p := n.driverStatus.Load()
 	return p != nil && (p.State == driver.Active || p.State == driver.Waiting)
 }
 
-// fetchFrom fetches a checkpoint from a peer and installs it. It resumes an earlier transfer of the same checkpoint.
+// fetchFrom fetches a checkpoint from a peer and installs it. It resumes an earlier transfer of the
+// same checkpoint.
 func (f *fetcher) fetchFrom(ctx context.Context, peer int) error {
 	n := f.node
 	defer f.unmute()
@@ -228,8 +240,8 @@ func (f *fetcher) requestOffer(
 	return o, p, base, nil
 }
 
-// fetchRecords fetches the records that the partly fetched checkpoint i lacks, and verifies all of them. If they do not match the
-// certificate, it deletes them.
+// fetchRecords fetches the records that the partly fetched checkpoint i lacks, and verifies all of
+// them. If they do not match the certificate, it deletes them.
 func (f *fetcher) fetchRecords(ctx context.Context, peer int, i *store.Import, records uint64, p *checkpoint.Position) error {
 	_, have := i.Progress()
 	progress := &checkpoint.Progress{Total: max(1, records)}
@@ -250,8 +262,9 @@ func (f *fetcher) fetchRecords(ctx context.Context, peer int, i *store.Import, r
 	})
 	switch {
 	case unusable(err):
-		// The records may come from a malicious peer and have filled the disk, or leave no room for the real ones. If they were
-		// kept, a transfer of the same checkpoint from another peer would resume after them.
+		// The records may come from a malicious peer and have filled the disk, or leave no room for
+		// the real ones. If they were kept, a transfer of the same checkpoint from another peer
+		// would resume after them.
 		return errors.Join(err, i.Discard())
 	case err != nil:
 		return err
@@ -297,8 +310,9 @@ type installation struct {
 	done     chan error // capacity 1: receives the result of the installation
 }
 
-// installOnLoop passes a checkpoint to the consensus loop for installation. Once the installation has begun, installOnLoop waits for its
-// end even if ctx is done, because the loop is using the fetched files.
+// installOnLoop passes a checkpoint to the consensus loop for installation. Once the installation
+// has begun, installOnLoop waits for its end even if ctx is done, because the loop is using the
+// fetched files.
 func (f *fetcher) installOnLoop(ctx context.Context, i *installation) error {
 	i.done = make(chan error, 1)
 	if !pace.Send(ctx, f.installs, i) {
@@ -314,9 +328,10 @@ var (
 	errOver      = errors.New("the members have changed")
 )
 
-// install replaces this node's state with a checkpoint, which takes effect at the next start, if it is newer. It runs on the
-// consensus loop, so that no event is made meanwhile. Such an event would be lost with the old log, and the node would later sign another
-// event with the same number. The latest own event is stored with the checkpoint, since peers may not have it.
+// install replaces this node's state with a checkpoint, which takes effect at the next start, if it
+// is newer. It runs on the consensus loop, so that no event is made meanwhile. Such an event would
+// be lost with the old log, and the node would later sign another event with the same number. The
+// latest own event is stored with the checkpoint, since peers may not have it.
 func (l *loop) install(i *installation) error {
 	switch pending := l.driver.Engine().Pending(); {
 	case l.node.fetcher.graphIsOver():
@@ -334,13 +349,15 @@ func (l *loop) install(i *installation) error {
 	return i.target.Install(i.base.Append(nil), m.Append(nil), i.proof)
 }
 
-// mute reports whether this node must not send gossip, because the peers' answers would delay the transfer of a checkpoint or log.
+// mute reports whether this node must not send gossip, because the peers' answers would delay the
+// transfer of a checkpoint or log.
 func (l *loop) mute() bool {
 	f := &l.node.fetcher
 	return (f.readingLog.Load() || f.fetching.Load()) && l.driver.State() != driver.Active
 }
 
-// resyncAfterMute tells the driver that messages to all connected peers were lost, once the node may send gossip again (see mute).
+// resyncAfterMute tells the driver that messages to all connected peers were lost, once the node
+// may send gossip again (see mute).
 func (l *loop) resyncAfterMute(now int64) {
 	if !l.silent || l.node.fetcher.fetching.Load() || l.node.fetcher.readingLog.Load() {
 		return
@@ -360,8 +377,9 @@ func (f *fetcher) muteFor(kind *atomic.Bool) {
 	f.node.wake()
 }
 
-// unmute lets this node gossip again after it has fetched records or read a log. Callers stop gossip only once a peer has begun to answer,
-// because it may be that no peer ever answers, and gossip may still bring the missing events.
+// unmute lets this node gossip again after it has fetched records or read a log. Callers stop
+// gossip only once a peer has begun to answer, because it may be that no peer ever answers, and
+// gossip may still bring the missing events.
 func (f *fetcher) unmute() {
 	f.fetching.Store(false)
 	f.readingLog.Store(false)

@@ -94,8 +94,8 @@ func (d *drip) Read(b []byte) (int, error) {
 
 func (d *drip) Close() error { return nil }
 
-// TestPeerThatStalls: the node gives up on a peer that is silent, whose answer does not begin, or that sends a byte now and then,
-// and asks the next.
+// TestPeerThatStalls: the node gives up on a peer that is silent, whose answer does not begin, or
+// that sends a byte now and then, and asks the next.
 func TestPeerThatStalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		peers := &peersOf{}
@@ -127,8 +127,8 @@ func TestPeerThatStalls(t *testing.T) {
 	})
 }
 
-// TestSlowPeerIsWaitedFor: an answer may take long if it keeps the minimum rate. A slower one is given up, however often bytes
-// arrive.
+// TestSlowPeerIsWaitedFor: an answer may take long if it keeps the minimum rate. A slower one is
+// given up, however often bytes arrive.
 func TestSlowPeerIsWaitedFor(t *testing.T) {
 	for _, c := range []struct {
 		every time.Duration
@@ -160,7 +160,8 @@ func TestSlowPeerIsWaitedFor(t *testing.T) {
 	}
 }
 
-// TestPeerWithoutEndIsLeft: a peer whose answer keeps the minimum rate but never ends is given up for the next.
+// TestPeerWithoutEndIsLeft: a peer whose answer keeps the minimum rate but never ends is given up
+// for the next.
 func TestPeerWithoutEndIsLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk, err := store.Open(store.Config{Dir: t.TempDir()})
@@ -197,15 +198,16 @@ func TestPeerWithoutEndIsLeft(t *testing.T) {
 	})
 }
 
-// TestRecordsThatTheDiskRefusesAreThrownAway: the records may come from a faulty peer and fill the disk. Another peer's transfer
-// would resume after them.
+// TestRecordsThatTheDiskRefusesAreThrownAway: the records may come from a faulty peer and fill the
+// disk. Another peer's transfer would resume after them.
 func TestRecordsThatTheDiskRefusesAreThrownAway(t *testing.T) {
 	throwsAway(t, 9, "b", "c", "d", "a") // which should ascend
 }
 
 func TestTooManyRecordsAreThrownAway(t *testing.T) { throwsAway(t, 3, "a", "b", "c", "d") }
 
-// throwsAway checks that nothing stays of a transfer of records with these keys, of which the given number was offered.
+// throwsAway checks that nothing stays of a transfer of records with these keys, of which the given
+// number was offered.
 func throwsAway(t *testing.T, offered uint64, keys ...string) {
 	t.Helper()
 	disk, err := store.Open(store.Config{Dir: filepath.Join(t.TempDir(), "data")})

@@ -20,19 +20,22 @@ import (
 )
 
 const (
-	// idleLog is how many bytes of a peer's log this node reads before it gives up, if no round is decided meanwhile. Each event counts
-	// idleEach extra bytes, for the time that it takes to verify its signature.
+	// idleLog is how many bytes of a peer's log this node reads before it gives up, if no round is
+	// decided meanwhile. Each event counts idleEach extra bytes, for the time that it takes to
+	// verify its signature.
 	idleLog  = 512 << 20
 	idleEach = 4 << 10
-	// farBehind is a number of rounds with three uses. The node stops reading a log whose events are this much older than those it needs, which
-	// happens when gossip has brought newer ones. It also asks for a log again if the last read advanced it by this many rounds.
-	// And it leaves a smaller gap to gossip.
+	// farBehind is a number of rounds with three uses. The node stops reading a log whose events
+	// are this much older than those it needs, which happens when gossip has brought newer ones. It
+	// also asks for a log again if the last read advanced it by this many rounds. And it leaves a
+	// smaller gap to gossip.
 	farBehind = 64
-	// activePatience is how long, in ns, a node must have been active (making events, or only waiting for permission to) before it stops
-	// reading a log. With Config.Prove, a node that makes events waits instead until one of its transactions is ordered.
+	// activePatience is how long, in ns, a node must have been active (making events, or only
+	// waiting for permission to) before it stops reading a log. With Config.Prove, a node that
+	// makes events waits instead until one of its transactions is ordered.
 	activePatience = int64(time.Second)
-	// targetLasts is for how many ns the round that a peer names at the start counts as current. After
-	// a longer read the cluster has moved on, which a muted node does not see.
+	// targetLasts is for how many ns the round that a peer names at the start counts as current.
+	// After a longer read the cluster has moved on, which a muted node does not see.
 	targetLasts = int64(2 * time.Second)
 	// leastGain is by how much a peer's log must reduce this node's lag in each fetchLimit.
 	leastGain = fetchLimit / 10
@@ -47,8 +50,8 @@ var (
 	errPassed = errors.New("this node is already past the peer's log")
 )
 
-// readLogs reads the logs of peers, one after the other, while needsLog is true. The peers need not be trusted:
-// the driver treats the events as if they came by gossip.
+// readLogs reads the logs of peers, one after the other, while needsLog is true. The peers need not
+// be trusted: the driver treats the events as if they came by gossip.
 func (f *fetcher) readLogs(ctx context.Context) {
 	for _, peer := range f.peersToAsk() {
 		if !f.needsLog() || ctx.Err() != nil {
@@ -60,8 +63,9 @@ func (f *fetcher) readLogs(ctx context.Context) {
 	}
 }
 
-// needsLog reports whether this node lacks events that peers may no longer have in memory: gossip cannot catch it up, or it has just
-// installed a checkpoint. In the second case the driver may not notice the gap until a peer's message shows how far behind it is.
+// needsLog reports whether this node lacks events that peers may no longer have in memory: gossip
+// cannot catch it up, or it has just installed a checkpoint. In the second case the driver may not
+// notice the gap until a peer's message shows how far behind it is.
 func (f *fetcher) needsLog() bool {
 	return !f.node.lacksState() && (f.lost() || f.installed.Load())
 }
@@ -79,8 +83,9 @@ func (f *fetcher) readLogWhileGaining(ctx context.Context, peer int) error {
 	}
 }
 
-// readLogUntilCurrent reads a peer's log repeatedly, until this node is active or no longer far behind. Under load the peer writes so
-// much during one long read that gossip alone could not close the gap.
+// readLogUntilCurrent reads a peer's log repeatedly, until this node is active or no longer far
+// behind. Under load the peer writes so much during one long read that gossip alone could not close
+// the gap.
 func (f *fetcher) readLogUntilCurrent(ctx context.Context, peer int) error {
 	for {
 		before := f.node.driverStatus.Load().Pending
@@ -130,7 +135,8 @@ func (f *fetcher) readLog(ctx context.Context, peer int) error {
 		return err
 	}
 	if !needed && target < before.Pending+farBehind {
-		// A log begins with rounds that this node has. On a thin link, the gap would grow again meanwhile.
+		// A log begins with rounds that this node has. On a thin link, the gap would grow
+		// again meanwhile.
 		return errNear
 	}
 
@@ -180,8 +186,9 @@ func (r *logReader) read(ctx context.Context, in *bufio.Reader) error {
 	return ctx.Err()
 }
 
-// caughtUp reports whether this node takes part in consensus again. Node.active alone is unreliable: a node that is far behind looks active
-// until a peer's message arrives, which can take long under load. The reliable sign is that the cluster orders its transactions.
+// caughtUp reports whether this node takes part in consensus again. Node.active alone is
+// unreliable: a node that is far behind looks active until a peer's message arrives, which can take
+// long under load. The reliable sign is that the cluster orders its transactions.
 func (r *logReader) caughtUp() bool {
 	n := r.node
 	if !n.active() {

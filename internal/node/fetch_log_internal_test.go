@@ -51,7 +51,8 @@ func (a *again) Read(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// lostNode returns a lost node whose peers answer as the function says, and a function that returns the events given to its loop.
+// lostNode returns a lost node whose peers answer as the function says, and a function that returns
+// the events given to its loop.
 func lostNode(t *testing.T, answer func(n *Node, peer int) (io.Reader, error)) (n *Node, peers *peersOf, heard func() []*event.Event) {
 	t.Helper()
 	n = newTestNode(t, 5, nil)
@@ -82,7 +83,8 @@ func lostNode(t *testing.T, answer func(n *Node, peer int) (io.Reader, error)) (
 	}
 }
 
-// TestLogsOfLiars: the node stops reading, unharmed, if a peer sends garbage, forged events or old events, or breaks off.
+// TestLogsOfLiars: the node stops reading, unharmed, if a peer sends garbage, forged events or old
+// events, or breaks off.
 func TestLogsOfLiars(t *testing.T) {
 	lies := []struct {
 		answer func(n *Node) io.Reader
@@ -111,7 +113,8 @@ func TestLogsOfLiars(t *testing.T) {
 	}
 }
 
-// TestLogThatLeadsNowhere: the node stops reading a log that repeats for ever, but not while rounds are being decided.
+// TestLogThatLeadsNowhere: the node stops reading a log that repeats for ever, but not while rounds
+// are being decided.
 func TestLogThatLeadsNowhere(t *testing.T) {
 	n, _, heard := lostNode(t, nil)
 	defer heard()
@@ -171,7 +174,8 @@ func followAsksTheNext(t *testing.T) {
 	}
 }
 
-// TestFollowEndsWithTheNode: a stopping node does not wait for room in a mailbox that nobody reads any more.
+// TestFollowEndsWithTheNode: a stopping node does not wait for room in a mailbox that nobody reads
+// any more.
 func TestFollowEndsWithTheNode(t *testing.T) {
 	n := newTestNode(t, 2, nil)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -206,8 +210,9 @@ func followGoesOn(t *testing.T) {
 	}
 }
 
-// TestFollowAfterAnInstall: after installing a checkpoint, a node reads a log without waiting to become lost. It does not stop just
-// because it looks active before any peer's message has arrived. One log is enough.
+// TestFollowAfterAnInstall: after installing a checkpoint, a node reads a log without waiting to
+// become lost. It does not stop just because it looks active before any peer's message has arrived.
+// One log is enough.
 func TestFollowAfterAnInstall(t *testing.T) { synctest.Test(t, followAfterAnInstall) }
 
 func followAfterAnInstall(t *testing.T) {
@@ -236,7 +241,8 @@ func followAfterAnInstall(t *testing.T) {
 	}
 }
 
-// TestFollowUntilItIsProved: a node that looks active keeps reading as long as none of its transactions is ordered.
+// TestFollowUntilItIsProved: a node that looks active keeps reading as long as none of its
+// transactions is ordered.
 func TestFollowUntilItIsProved(t *testing.T) {
 	now := int64(1)
 	n := newTestNode(t, 4, func(cfg *Config) { cfg.Prove, cfg.Now = true, func() int64 { return now } })
@@ -264,7 +270,8 @@ func TestFollowUntilItIsProved(t *testing.T) {
 	}
 }
 
-// TestFollowAfterALiar: a peer that serves an empty log after an installation does not keep this node from asking the next.
+// TestFollowAfterALiar: a peer that serves an empty log after an installation does not keep this
+// node from asking the next.
 func TestFollowAfterALiar(t *testing.T) { synctest.Test(t, followAfterALiar) }
 
 func followAfterALiar(t *testing.T) {
@@ -283,8 +290,8 @@ func followAfterALiar(t *testing.T) {
 	}
 }
 
-// TestAnotherPeerIsAskedFirstNextTime: a peer whose log advances this node by only one round each time does not keep it from asking
-// the others.
+// TestAnotherPeerIsAskedFirstNextTime: a peer whose log advances this node by only one round each
+// time does not keep it from asking the others.
 func TestAnotherPeerIsAskedFirstNextTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, peers, heard := lostNode(t, func(n *Node, _ int) (io.Reader, error) {

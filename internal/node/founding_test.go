@@ -10,8 +10,9 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// TestThreeOfFourDisksAreLost: the ordered data comes back from the fourth member, whether it keeps running or starts last, and
-// whether it has all events or only a checkpoint. The three others do not found a new cluster.
+// TestThreeOfFourDisksAreLost: the ordered data comes back from the fourth member, whether it keeps
+// running or starts last, and whether it has all events or only a checkpoint. The three others do
+// not found a new cluster.
 func TestThreeOfFourDisksAreLost(t *testing.T) {
 	t.Run("the fourth runs on", func(t *testing.T) {
 		t.Parallel()
@@ -76,7 +77,8 @@ func (d *durable) awaitReason(i int, reason string) {
 	})
 }
 
-// found has a member found the cluster without the missing members, as soon as enough are connected.
+// found has a member found the cluster without the missing members, as soon as enough
+// are connected.
 func (d *durable) found(i int) {
 	d.t.Helper()
 	eventually(d.t, "enough are there to found the cluster", func() bool {
@@ -85,8 +87,8 @@ func (d *durable) found(i int) {
 	})
 }
 
-// TestFoundedByTheOperatorsWord: the operator's command is only accepted if enough members are connected, and the node is waiting to
-// found the cluster.
+// TestFoundedByTheOperatorsWord: the operator's command is only accepted if enough members are
+// connected, and the node is waiting to found the cluster.
 func TestFoundedByTheOperatorsWord(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")

@@ -11,7 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// loseAll moves all members' data aside, restarts them empty, and returns the directories with the old data.
+// loseAll moves all members' data aside, restarts them empty, and returns the directories with the
+// old data.
 func (d *durable) loseAll() (aside []string) {
 	d.t.Helper()
 	for i := range d.members {
@@ -31,8 +32,8 @@ func (d *durable) loseAll() (aside []string) {
 // goOn is the end of the reason that such members give for not being ready.
 const goOn = "; restore it or a backup on all nodes, or run foxmq found to start empty"
 
-// TestNobodyHasTheData: the members do not start empty until an operator tells one of them to. A member that then arrives with old
-// data is not made to follow them.
+// TestNobodyHasTheData: the members do not start empty until an operator tells one of them to. A
+// member that then arrives with old data is not made to follow them.
 func TestNobodyHasTheData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, size := range []int{1, 2, 4} {
@@ -101,7 +102,8 @@ func TestDataAreFoundAgain(t *testing.T) {
 	})
 }
 
-// TestOneMemoryIsEnough: if one member knows that there was data, the others wait too, although they do not know it.
+// TestOneMemoryIsEnough: if one member knows that there was data, the others wait too, although
+// they do not know it.
 func TestOneMemoryIsEnough(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDurable(t, 4)

@@ -15,8 +15,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// shared is the state that lasts from the start of a node to its stop. A Node value, in contrast, belongs to one list of members. When the
-// members change, the next Node takes over this state and the state machine, so clients only notice a pause.
+// shared is the state that lasts from the start of a node to its stop. A Node value, in contrast,
+// belongs to one list of members. When the members change, the next Node takes over this state and
+// the state machine, so clients only notice a pause.
 type shared struct {
 	network Network // nil: the Node runs without a Host, and its members cannot change
 	pool    *txpool.Pool
@@ -33,12 +34,18 @@ type shared struct {
 	disputes atomic.Uint64            // how often a vote showed that members' states differ
 	restored atomic.Bool              // the data on disk has been read
 
-	verdict     atomic.Pointer[liveness.Verdict] // which members do not keep up with the stream; never nil
-	relays      atomic.Pointer[liveness.Relays]  // which members are reached through which peers; may be nil
-	staleNumber atomic.Uint64                    // 1 + the sequence number of the pool's oldest transaction when an own event last went stale
-	probeNumber atomic.Uint64                    // 1 + the sequence number of the last no-op that Probe submitted
+	verdict atomic.Pointer[liveness.Verdict] // which members do not keep up with the stream; never nil
+	relays  atomic.Pointer[liveness.Relays]  // which members are reached through which peers; may be nil
 
-	ticking    atomic.Bool  // a no-op (replica.Tick) is submitted and not applied yet; set by the loop, reset by the applier
+	// 1 + the sequence number of the pool's oldest transaction when an own event last went stale.
+	staleNumber atomic.Uint64
+
+	probeNumber atomic.Uint64 // 1 + the sequence number of the last no-op that Probe submitted
+
+	// A no-op (replica.Tick) is submitted and not applied yet; set by the loop, reset by
+	// the applier.
+	ticking atomic.Bool
+
 	suspecting atomic.Int32 // replica.Suspect commands not applied yet; raised by the loop, lowered by the applier
 	barriers   atomic.Int32 // commands that Node.order submitted and that are not applied yet; lowered by the applier
 }
@@ -52,7 +59,8 @@ func newShared(cfg *Config) *shared {
 	return b
 }
 
-// Host runs one Node after another as the members change. Its methods pass calls on to the current Node.
+// Host runs one Node after another as the members change. Its methods pass calls on to the
+// current Node.
 //
 // Concurrency: safe for use by many goroutines.
 type Host struct {
@@ -73,8 +81,8 @@ func NewHost(cfg Config, network Network) (*Host, error) {
 	return h, nil
 }
 
-// Run runs the Node of each list of members in sequence. It returns membership.ErrRemoved when this node has been removed and the
-// cluster no longer needs it.
+// Run runs the Node of each list of members in sequence. It returns membership.ErrRemoved when this
+// node has been removed and the cluster no longer needs it.
 func (h *Host) Run(ctx context.Context, consumer Consumer) error {
 	for n := h.Node(); ; h.present.Store(n) {
 		if err := n.Run(ctx, nil, consumer); n.next == nil {
@@ -87,10 +95,12 @@ func (h *Host) Run(ctx context.Context, consumer Consumer) error {
 // Node returns the Node of the current list of members.
 func (h *Host) Node() *Node { return h.present.Load() }
 
-// Ready reports whether the node can serve clients without restriction. If it cannot, reason says why.
+// Ready reports whether the node can serve clients without restriction. If it cannot, reason
+// says why.
 func (h *Host) Ready() (ready bool, reason string) { return h.Node().Ready() }
 
-// Stalled reports whether ordering has stopped, either because there is no quorum or permanently because of an error.
+// Stalled reports whether ordering has stopped, either because there is no quorum or permanently
+// because of an error.
 func (h *Host) Stalled() bool { return h.Node().Stalled() }
 
 // Idle reports whether the node has applied all transactions that it knows of.
@@ -99,7 +109,8 @@ func (h *Host) Idle() bool { return h.Node().Idle() }
 // Status returns the node's current status.
 func (h *Host) Status() Status { return h.Node().Status() }
 
-// Absent returns the members that the node waits for before it starts a new cluster for the first time ("founds" it).
+// Absent returns the members that the node waits for before it starts a new cluster for the first
+// time ("founds" it).
 func (h *Host) Absent() []int {
 	if p := h.Node().driverStatus.Load(); p != nil {
 		return p.Absent
@@ -107,13 +118,15 @@ func (h *Host) Absent() []int {
 	return nil
 }
 
-// Found lets the node start the cluster without the members that it waits for, and returns those members.
+// Found lets the node start the cluster without the members that it waits for, and returns
+// those members.
 func (h *Host) Found() (without []int, err error) { return h.Node().Found() }
 
 // LeaveOut records that the operator agrees to raise the machine level without these members.
 func (h *Host) LeaveOut(members []int) error { return h.Node().LeaveOut(members) }
 
-// Confirm waits until the cluster has ordered a command of this node. The error says why that did not happen.
+// Confirm waits until the cluster has ordered a command of this node. The error says why that did
+// not happen.
 func (h *Host) Confirm(ctx context.Context) error {
 	if ready, reason := h.Ready(); !ready {
 		return errors.New(reason)
@@ -124,7 +137,8 @@ func (h *Host) Confirm(ctx context.Context) error {
 	return nil
 }
 
-// Backup writes a backup of the cluster. It starts over if the members change while it waits for a checkpoint.
+// Backup writes a backup of the cluster. It starts over if the members change while it waits for
+// a checkpoint.
 func (h *Host) Backup(ctx context.Context, of backup.Source, to io.Writer) error {
 	for {
 		err := h.Node().Backup(ctx, of, to) // ErrStopped is only returned before anything is written

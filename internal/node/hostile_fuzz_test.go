@@ -6,8 +6,9 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// FuzzHostilePeer has one member of four send arbitrary well-formed messages to another. Each is accepted or gives an error, and the
-// node stays within its bounds. If sign is set, events and votes are signed first, as a faulty member could do.
+// FuzzHostilePeer has one member of four send arbitrary well-formed messages to another. Each is
+// accepted or gives an error, and the node stays within its bounds. If sign is set, events and
+// votes are signed first, as a faulty member could do.
 func FuzzHostilePeer(f *testing.F) {
 	p := newPuppet(f)
 	signed := p.event(event.Event{Seq: 1, BirthRound: 1})

@@ -28,7 +28,8 @@ type puppet struct {
 // waitingLimit is how many events of one peer may wait at the others.
 const waitingLimit = 100
 
-// newPuppet starts the three others and connects the puppet with them. What they send to it is lost.
+// newPuppet starts the three others and connects the puppet with them. What they send to it
+// is lost.
 func newPuppet(t testing.TB) *puppet {
 	t.Helper()
 	p := &puppet{}
@@ -110,7 +111,8 @@ func (p *puppet) expectOrder() {
 // status returns member 0's status of the puppet.
 func (p *puppet) status() node.PeerStatus { return p.members[0].node.Status().Peers[2] }
 
-// TestForgeriesAreToldApart: a forged message gives an error, for which the transport disconnects the peer.
+// TestForgeriesAreToldApart: a forged message gives an error, for which the transport disconnects
+// the peer.
 func TestForgeriesAreToldApart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPuppet(t)
@@ -138,7 +140,8 @@ func TestForgeriesAreToldApart(t *testing.T) {
 	})
 }
 
-// TestFarOffVotesHarmNobody: sends votes for a state that nobody has, on rounds that never come, and more of them than are kept.
+// TestFarOffVotesHarmNobody: sends votes for a state that nobody has, on rounds that never come,
+// and more of them than are kept.
 func TestFarOffVotesHarmNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPuppet(t)
@@ -151,8 +154,8 @@ func TestFarOffVotesHarmNobody(t *testing.T) {
 	})
 }
 
-// TestForksAreReported: a member makes hundreds of events with one sequence number. Few are accepted, one line is logged, and the
-// others go on.
+// TestForksAreReported: a member makes hundreds of events with one sequence number. Few are
+// accepted, one line is logged, and the others go on.
 func TestForksAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPuppet(t)
@@ -177,8 +180,8 @@ func id(i int) event.ID {
 	return event.ID(sha256.Sum256(binary.BigEndian.AppendUint64(nil, uint64(i))))
 }
 
-// TestClaimsThatNeverComeAreGivenUp: a peer names thousands of events that do not exist. On one peer's claim, the node asks for no
-// more than fit into a message.
+// TestClaimsThatNeverComeAreGivenUp: a peer names thousands of events that do not exist. On one
+// peer's claim, the node asks for no more than fit into a message.
 func TestClaimsThatNeverComeAreGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const honest = 64 // events that the honest ones may have told of meanwhile
@@ -219,8 +222,9 @@ func TestEventsOfTheFutureDoNotPileUp(t *testing.T) {
 	})
 }
 
-// TestFloodIsReadSlowly: a peer that keeps sending known events or empty messages gets only its share of the node's time. The test
-// uses virtual time, so that the pauses cannot be confused with a busy computer.
+// TestFloodIsReadSlowly: a peer that keeps sending known events or empty messages gets only its
+// share of the node's time. The test uses virtual time, so that the pauses cannot be confused with
+// a busy computer.
 func TestFloodIsReadSlowly(t *testing.T) {
 	for name, flood := range map[string]struct {
 		count int
@@ -261,8 +265,8 @@ func TestFloodIsReadSlowly(t *testing.T) {
 	}
 }
 
-// TestFloodOfQuestionsIsReadSlowly: a peer that asks for the same events over and over is sent a few of them each second,
-// and is told apart from one that asks once.
+// TestFloodOfQuestionsIsReadSlowly: a peer that asks for the same events over and over is sent a
+// few of them each second, and is told apart from one that asks once.
 func TestFloodOfQuestionsIsReadSlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPuppet(t)
@@ -290,8 +294,8 @@ func TestFloodOfQuestionsIsReadSlowly(t *testing.T) {
 	})
 }
 
-// TestFloodOfRefusedEventsIsReadSlowly: the events are always new and correctly signed, but are refused because a member may not
-// make that many.
+// TestFloodOfRefusedEventsIsReadSlowly: the events are always new and correctly signed, but are
+// refused because a member may not make that many.
 func TestFloodOfRefusedEventsIsReadSlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPuppet(t)

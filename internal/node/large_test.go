@@ -21,8 +21,9 @@ const (
 	largeSessions = 100_000
 )
 
-// TestLargeState measures how long a node with a large state takes to restart, and how long a wiped node takes to fetch that state.
-// It reports elapsed and processor time, with three other nodes in the same process.
+// TestLargeState measures how long a node with a large state takes to restart, and how long a wiped
+// node takes to fetch that state. It reports elapsed and processor time, with three other nodes in
+// the same process.
 func TestLargeState(t *testing.T) {
 	if os.Getenv("FOXMQ_LONG") == "" {
 		t.Skip("takes long; set FOXMQ_LONG")
@@ -30,7 +31,8 @@ func TestLargeState(t *testing.T) {
 	d := newDurable(t, 4)
 	d.keep, d.latency = -1, 0
 	for i := range d.configs {
-		d.configs[i].Policy.MaxPayload = 256 << 10 // more rounds, and with them checkpoints, than a few large events make
+		// More rounds, and with them checkpoints, than a few large events make.
+		d.configs[i].Policy.MaxPayload = 256 << 10
 	}
 	for _, m := range d.members {
 		m.consumer = window{}
@@ -70,7 +72,8 @@ func (d *durable) measure(what string, f func()) {
 	d.t.Logf("%s: %.1f s, %.1f s of the processors", what, time.Since(wall).Seconds(), (processorTime() - cpu).Seconds())
 }
 
-// fill makes the members retain that many messages, and hold that many offline sessions, each with a subscription.
+// fill makes the members retain that many messages, and hold that many offline sessions, each with
+// a subscription.
 func (d *durable) fill(retained, sessions int) {
 	d.t.Helper()
 	var all sync.WaitGroup

@@ -20,15 +20,17 @@ import (
 )
 
 const (
-	// askEvery is how often this node asks its peers which levels they support. With a short Config.RiseAfter, it asks as often as
-	// every askSoonest, and in a new cluster every newClusterAskEvery.
+	// askEvery is how often this node asks its peers which levels they support. With a
+	// short Config.RiseAfter, it asks as often as every askSoonest, and in a new cluster
+	// every newClusterAskEvery.
 	askEvery, askSoonest = 5 * time.Second, 500 * time.Millisecond
 	// answerWithin is how long a peer may take to answer.
 	answerWithin = 5 * time.Second
-	// raiseStagger is the delay, in ns, between the turns of two members to propose a higher level. The members take turns in the order of
-	// their positions in the list of members (slots).
+	// raiseStagger is the delay, in ns, between the turns of two members to propose a higher level.
+	// The members take turns in the order of their positions in the list of members (slots).
 	raiseStagger = int64(15 * time.Second)
-	// startupGrace is how long after its start, in ns, a node waits before it logs which members keep the level from being raised.
+	// startupGrace is how long after its start, in ns, a node waits before it logs which members
+	// keep the level from being raised.
 	startupGrace = int64(15 * time.Second)
 )
 
@@ -69,8 +71,9 @@ func newLevels(n *Node) *levels {
 	return v
 }
 
-// run asks the peers which levels they support, raises the level when all are ready, and lets older releases open the data directory
-// again when this node's promise (its signed consent to the next level) has expired.
+// run asks the peers which levels they support, raises the level when all are ready, and lets older
+// releases open the data directory again when this node's promise (its signed consent to the next
+// level) has expired.
 func (v *levels) run(ctx context.Context) error {
 	v.begun, v.promise.since = v.node.cfg.Now(), v.node.applied.Index.Load()
 	every := askEvery
@@ -91,8 +94,9 @@ func (v *levels) run(ctx context.Context) error {
 	return nil
 }
 
-// askAll asks all peers at once for their levels. It returns an error if the cluster is at a level that this program does not support. It
-// believes that only if more peers report it than can be faulty.
+// askAll asks all peers at once for their levels. It returns an error if the cluster is at a
+// level that this program does not support. It believes that only if more peers report it than
+// can be faulty.
 func (v *levels) askAll(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
@@ -108,7 +112,8 @@ func (v *levels) askAll(ctx context.Context) error {
 	return nil
 }
 
-// ask asks a peer for its levels, and reports whether the peer is at a level that this program does not support.
+// ask asks a peer for its levels, and reports whether the peer is at a level that this program does
+// not support.
 func (v *levels) ask(ctx context.Context, peer int) (tooNew bool) {
 	s, err := v.requestLevel(ctx, peer)
 	v.mu.Lock()
@@ -122,8 +127,8 @@ func (v *levels) ask(ctx context.Context, peer int) (tooNew bool) {
 	return s.level > v.node.cfg.Highest
 }
 
-// due returns the level to which this node should raise the cluster now, if any. The member in the first slot tries first; the next
-// one tries a little later if nothing has happened.
+// due returns the level to which this node should raise the cluster now, if any. The member in the
+// first slot tries first; the next one tries a little later if nothing has happened.
 func (v *levels) due() (next uint64, ok bool) {
 	now := v.node.cfg.Now()
 	v.mu.Lock()
@@ -134,7 +139,8 @@ func (v *levels) due() (next uint64, ok bool) {
 	return next, able && next > v.node.Level() && now >= at+int64(v.node.cfg.Self)*raiseStagger
 }
 
-// proposeRise collects the level promises of all members that are not left out, and submits them. If one is missing, run tries again later.
+// proposeRise collects the level promises of all members that are not left out, and submits them.
+// If one is missing, run tries again later.
 func (v *levels) proposeRise(ctx context.Context, next uint64) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
@@ -165,7 +171,8 @@ func (v *levels) proposeRise(ctx context.Context, next uint64) {
 	v.mu.Unlock()
 }
 
-// newRise builds the command that raises the level. The promises must have been verified. It returns nil if there are too few.
+// newRise builds the command that raises the level. The promises must have been verified. It
+// returns nil if there are too few.
 func newRise(next uint64, promises []*event.LevelPromise) *replica.Rise {
 	rise, latest := &replica.Rise{Level: next}, int64(0)
 	for _, w := range promises {
@@ -179,8 +186,8 @@ func newRise(next uint64, promises []*event.LevelPromise) *replica.Rise {
 	return rise
 }
 
-// advanceTime submits no-ops (replica.Tick) until a transaction is applied. Promises need a current consensus time, and that time does not
-// advance in an idle cluster.
+// advanceTime submits no-ops (replica.Tick) until a transaction is applied. Promises need a current
+// consensus time, and that time does not advance in an idle cluster.
 func (v *levels) advanceTime(ctx context.Context) bool {
 	before := v.node.applied.Index.Load()
 	for v.node.applied.Index.Load() == before {
@@ -222,7 +229,9 @@ type LevelStatus struct {
 	Next     uint64        `json:"next,omitempty"`      // the level that all members support, if it is a higher one
 	RisesIn  time.Duration `json:"rises_in,omitempty"`  // ns until the cluster can be raised to Next
 	WaitsFor []int         `json:"waits_for,omitempty"` // the members that are not known to support a higher level
-	Without  []int         `json:"without,omitempty"`   // the members that operators agreed not to wait for; see LeaveOut
+
+	// The members that operators agreed not to wait for; see LeaveOut.
+	Without []int `json:"without,omitempty"`
 }
 
 func (v *levels) status() LevelStatus {
@@ -239,7 +248,8 @@ func (v *levels) status() LevelStatus {
 	return s
 }
 
-// supported returns the highest machine level that a member's program supports, or 0 if that is unknown.
+// supported returns the highest machine level that a member's program supports, or 0 if that
+// is unknown.
 func (v *levels) supported(member int) uint64 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -256,8 +266,8 @@ func (v *levels) clockOffsets() []*time.Duration {
 // Level returns the level of the state machine.
 func (b *shared) Level() uint64 { return b.level.Load() }
 
-// LeaveOut records that the operator agrees to raise the level without these members. The agreement lasts an hour, and takes effect once
-// the operators of a supermajority of nodes have given it.
+// LeaveOut records that the operator agrees to raise the level without these members. The agreement
+// lasts an hour, and takes effect once the operators of a supermajority of nodes have given it.
 func (n *Node) LeaveOut(members []int) error {
 	members = slices.Compact(slices.Sorted(slices.Values(members)))
 	for i, m := range members {

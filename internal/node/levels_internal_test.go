@@ -67,8 +67,8 @@ func TestSlowDiskHidesNoStatus(t *testing.T) {
 	}
 }
 
-// TestNoWordWithoutTheDisk: a node that cannot lock older programs out gives no level promise. It logs that once, and does not pass
-// the disk's error to a peer.
+// TestNoWordWithoutTheDisk: a node that cannot lock older programs out gives no level promise. It
+// logs that once, and does not pass the disk's error to a peer.
 func TestNoWordWithoutTheDisk(t *testing.T) {
 	core, logs := observer.New(zap.WarnLevel)
 	disk := &versionFile{hook: func(uint64) error { return errors.New("/data/VERSION: no space") }}
@@ -87,8 +87,8 @@ func TestNoWordWithoutTheDisk(t *testing.T) {
 	}
 }
 
-// TestRiseWhileTheWayBackOpens: if the level is raised without this member just as its promise expires, older programs are locked
-// out again.
+// TestRiseWhileTheWayBackOpens: if the level is raised without this member just as its promise
+// expires, older programs are locked out again.
 func TestRiseWhileTheWayBackOpens(t *testing.T) {
 	disk := &versionFile{}
 	n := promising(t, disk, nil)
@@ -104,8 +104,8 @@ func TestRiseWhileTheWayBackOpens(t *testing.T) {
 	}
 }
 
-// TestPromiseOfBeforeTheStart: a starting node does not know when it gave its promise. Its applied state may be older than the
-// promise, because the disk may have lost the end of the stream.
+// TestPromiseOfBeforeTheStart: a starting node does not know when it gave its promise. Its applied
+// state may be older than the promise, because the disk may have lost the end of the stream.
 func TestPromiseOfBeforeTheStart(t *testing.T) {
 	disk := &versionFile{}
 	n := promising(t, disk, nil)
@@ -125,7 +125,8 @@ func TestPromiseOfBeforeTheStart(t *testing.T) {
 	}
 }
 
-// TestFewWordsAreVerified: however often this node is asked, it signs few promises, and each is verified once.
+// TestFewWordsAreVerified: however often this node is asked, it signs few promises, and each is
+// verified once.
 func TestFewWordsAreVerified(t *testing.T) {
 	n := promising(t, &versionFile{}, nil)
 	words := map[int64]*event.LevelPromise{}

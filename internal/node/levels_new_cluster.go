@@ -8,14 +8,18 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// A new cluster has no data that an older program might need to read. So its machine level (the version of the state machine) is raised at
-// once to the highest that all members support, and its nodes become ready after that. A node that has lost its disk also believes that the
-// cluster is new. That is harmless: the other members still wait the usual time (Config.RiseAfter) before they raise the level.
+// A new cluster has no data that an older program might need to read. So its machine level (the
+// version of the state machine) is raised at once to the highest that all members support, and its
+// nodes become ready after that. A node that has lost its disk also believes that the cluster is
+// new. That is harmless: the other members still wait the usual time (Config.RiseAfter) before they
+// raise the level.
 
 const (
-	// newClusterWait is how long a node of a newly founded cluster waits for the level to be raised, in ns.
+	// newClusterWait is how long a node of a newly founded cluster waits for the level to be
+	// raised, in ns.
 	newClusterWait = int64(5 * time.Second)
-	// newClusterConnectWait is how much of that time the node waits for members that are not connected yet.
+	// newClusterConnectWait is how much of that time the node waits for members that are not
+	// connected yet.
 	newClusterConnectWait = int64(2 * time.Second)
 	// newClusterAskEvery is how often the node asks its peers for their levels meanwhile.
 	newClusterAskEvery = 100 * time.Millisecond
@@ -28,7 +32,8 @@ type newCluster struct {
 	askedAll     atomic.Bool  // the node has asked its peers while all were connected
 }
 
-// pollPeers asks all peers for their levels. For a new cluster it also records whether all were connected when the asking began.
+// pollPeers asks all peers for their levels. For a new cluster it also records whether all were
+// connected when the asking began.
 func (v *levels) pollPeers(ctx context.Context) error {
 	p := v.node.driverStatus.Load()
 	whole := int(v.node.connected.Load())+1 >= len(v.node.peers)
@@ -57,7 +62,8 @@ func (v *levels) rising() bool {
 	return next > v.node.Level() || awaited
 }
 
-// pause returns the time until the peers are asked again: the usual pause, or less in a new cluster.
+// pause returns the time until the peers are asked again: the usual pause, or less in a
+// new cluster.
 func (v *levels) pause(otherwise time.Duration) time.Duration {
 	if v.rising() {
 		return min(otherwise, newClusterAskEvery)

@@ -13,14 +13,17 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// errNotReady is the answer to a peer that asks too early for this node's promise: its signed consent to raise the machine level.
+// errNotReady is the answer to a peer that asks too early for this node's promise: its signed
+// consent to raise the machine level.
 var errNotReady = errors.New("this node is not ready for that machine level")
 
-// renewEvery is how long, in consensus time, this node reuses a signed promise, so that members have few signatures to verify.
+// renewEvery is how long, in consensus time, this node reuses a signed promise, so that members
+// have few signatures to verify.
 const renewEvery = level.Lifetime / 4
 
-// signPromise returns this node's signed promise to move to a level. It waits until the consensus time has reached the parameter now.
-// Before it signs, it locks older programs out of the data directory; they stay locked out until the promise expires.
+// signPromise returns this node's signed promise to move to a level. It waits until the consensus
+// time has reached the parameter now. Before it signs, it locks older programs out of the data
+// directory; they stay locked out until the promise expires.
 func (v *levels) signPromise(ctx context.Context, next uint64, now int64) (*event.LevelPromise, error) {
 	n := v.node
 	for n.applied.Time.Load() < now {
@@ -50,17 +53,22 @@ func (v *levels) signPromise(ctx context.Context, next uint64, now int64) (*even
 	return w, nil
 }
 
-// promiseState records which level this node has promised. It has its own lock, which is held while the disk is written.
+// promiseState records which level this node has promised. It has its own lock, which is held while
+// the disk is written.
 type promiseState struct {
-	mu       sync.Mutex
-	required uint64              // programs that do not support this level are locked out of the data directory; guarded by mu
-	latest   *event.LevelPromise // the latest promise since the start; guarded by mu
-	given    int64               // consensus time of the latest promise; 0: unknown; guarded by mu
-	failed   bool                // the last write of the level failed, and that was logged; guarded by mu
-	since    uint64              // the applied index at the start; set once, before any other use
+	mu sync.Mutex
+
+	// Programs that do not support this level are locked out of the data directory; guarded by mu.
+	required uint64
+
+	latest *event.LevelPromise // the latest promise since the start; guarded by mu
+	given  int64               // consensus time of the latest promise; 0: unknown; guarded by mu
+	failed bool                // the last write of the level failed, and that was logged; guarded by mu
+	since  uint64              // the applied index at the start; set once, before any other use
 }
 
-// requireLocked locks programs that do not support the level out of the data directory. The caller holds promise.mu.
+// requireLocked locks programs that do not support the level out of the data directory. The caller
+// holds promise.mu.
 func (v *levels) requireLocked(least uint64) error {
 	if v.promise.required >= least {
 		return nil
@@ -68,8 +76,8 @@ func (v *levels) requireLocked(least uint64) error {
 	return v.storeRequired(least)
 }
 
-// storeRequired stores the level that a program must support to open the data directory. It logs only the first of several failures
-// in a row. The caller holds promise.mu.
+// storeRequired stores the level that a program must support to open the data directory. It logs
+// only the first of several failures in a row. The caller holds promise.mu.
 func (v *levels) storeRequired(least uint64) error {
 	p := &v.promise
 	if v.node.cfg.Disk != nil {
@@ -86,9 +94,11 @@ func (v *levels) storeRequired(least uint64) error {
 	return nil
 }
 
-// releaseExpired lets older programs open the data directory again once this node's promise has expired and the level was not raised. After
-// a restart the promise's time is unknown, because the disk may have lost the end of the stream; its lifetime then counts from the first
-// new transaction. Until the promise has expired, no-ops (replica.Tick) are submitted to advance consensus time.
+// releaseExpired lets older programs open the data directory again once this node's promise has
+// expired and the level was not raised. After a restart the promise's time is unknown, because the
+// disk may have lost the end of the stream; its lifetime then counts from the first new
+// transaction. Until the promise has expired, no-ops (replica.Tick) are submitted to advance
+// consensus time.
 func (v *levels) releaseExpired() {
 	n, p := v.node, &v.promise
 	p.mu.Lock()
@@ -122,20 +132,22 @@ func (v *levels) required() uint64 {
 	return v.promise.required
 }
 
-// require locks programs that do not support the level out of the data directory. It must succeed before anything is written that
-// only programs of that level can read.
+// require locks programs that do not support the level out of the data directory. It must succeed
+// before anything is written that only programs of that level can read.
 func (v *levels) require(least uint64) error {
 	v.promise.mu.Lock()
 	defer v.promise.mu.Unlock()
 	return v.requireLocked(least)
 }
 
-// verifyPromise reports whether a level promise is signed by its creator. The state machine calls it.
+// verifyPromise reports whether a level promise is signed by its creator. The state machine
+// calls it.
 func (v *levels) verifyPromise(w *event.LevelPromise) bool {
 	return v.node.verifier.ValidPromise(w, v.node.domain)
 }
 
-// setLevel records the level of the state machine. The applier calls it after a start and after each batch.
+// setLevel records the level of the state machine. The applier calls it after a start and after
+// each batch.
 func (v *levels) setLevel(to uint64) {
 	n := v.node
 	if n.level.Swap(to) == to {

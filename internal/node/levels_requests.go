@@ -14,14 +14,16 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// This file has the requests about machine levels; docs/internals/wire.md describes them. FoxMQ's first release does not know them, so a
-// peer that refuses them as malformed supports only level.First.
+// This file has the requests about machine levels; docs/internals/wire.md describes them.
+// FoxMQ's first release does not know them, so a peer that refuses them as malformed supports
+// only level.First.
 
-// maxLevelAnswer bounds the answer to a request about levels, in bytes. Even a promise (a member's signed consent to a higher level)
-// that lists hundreds of members is shorter.
+// maxLevelAnswer bounds the answer to a request about levels, in bytes. Even a promise (a member's
+// signed consent to a higher level) that lists hundreds of members is shorter.
 const maxLevelAnswer = 4 << 10
 
-// longestDelay limits the delay (level.Report.In) that a peer can announce before it signs its promise.
+// longestDelay limits the delay (level.Report.In) that a peer can announce before it signs
+// its promise.
 const longestDelay = 365 * 24 * time.Hour
 
 // levelAnswer is a peer's answer about its machine levels and its clock.
@@ -48,8 +50,8 @@ func (v *levels) appendAnswer(dst []byte) []byte {
 	return dst
 }
 
-// decodeLevelAnswer decodes the answer to a transfer.AskLevel request, with the peer's clock. It ignores extra bytes,
-// which later programs may append.
+// decodeLevelAnswer decodes the answer to a transfer.AskLevel request, with the peer's clock. It
+// ignores extra bytes, which later programs may append.
 func decodeLevelAnswer(b []byte, members int) (s levelAnswer, clock int64, err error) {
 	d := codec.NewDecoder(b, codec.ErrMalformed)
 	s.level, s.Supports, s.Next = d.Uvarint(), d.Uvarint(), d.Uvarint()
@@ -73,7 +75,8 @@ func (v *levels) requestLevel(ctx context.Context, peer int) (levelAnswer, error
 	return s, err
 }
 
-// requestPromise asks a member, or this node, for its level promise. It answers once its consensus time has reached the parameter now.
+// requestPromise asks a member, or this node, for its level promise. It answers once its consensus
+// time has reached the parameter now.
 func (v *levels) requestPromise(ctx context.Context, peer int, next uint64, now int64) (*event.LevelPromise, error) {
 	if peer == v.node.cfg.Self {
 		return v.signPromise(ctx, next, now)

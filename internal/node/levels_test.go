@@ -34,8 +34,8 @@ const firstVersion = "foxmq data 1\n"
 
 var secondVersion = fmt.Sprintf("foxmq data 2, level %d\n", level.Highest)
 
-// TestClusterRisesWhenAllSpeakTheLevel simulates an upgrade of the last of four members. Then a member that lost its disk fetches a
-// state of the new level.
+// TestClusterRisesWhenAllSpeakTheLevel simulates an upgrade of the last of four members. Then a
+// member that lost its disk fetches a state of the new level.
 func TestClusterRisesWhenAllSpeakTheLevel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDurable(t, 4)
@@ -93,7 +93,8 @@ func (s speechless) Request(ctx context.Context, peer int, request []byte) (io.R
 	return s.network.Request(ctx, peer, request)
 }
 
-// TestWordLapses lets members give promises that raise no level, and checks that older programs are let in again.
+// TestWordLapses lets members give promises that raise no level, and checks that older programs are
+// let in again.
 func TestWordLapses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDurable(t, 2)
@@ -155,7 +156,8 @@ func TestMembersAreLeftOutByASupermajority(t *testing.T) {
 	})
 }
 
-// expiredPromise is a network on which member 3 answers with a promise that is correctly signed, but has expired.
+// expiredPromise is a network on which member 3 answers with a promise that is correctly signed,
+// but has expired.
 type expiredPromise struct {
 	*network
 	key *ecdsa.PrivateKey // of member 3
@@ -170,7 +172,8 @@ func (e expiredPromise) Request(ctx context.Context, peer int, request []byte) (
 	return io.NopCloser(bytes.NewReader(w.Append(nil))), err
 }
 
-// TestLeftOutMemberCannotBlockTheRise: a faulty member keeps the level down until the operators leave it out, and no longer.
+// TestLeftOutMemberCannotBlockTheRise: a faulty member keeps the level down until the operators
+// leave it out, and no longer.
 func TestLeftOutMemberCannotBlockTheRise(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var key *ecdsa.PrivateKey
@@ -195,8 +198,8 @@ func TestLeftOutMemberCannotBlockTheRise(t *testing.T) {
 	})
 }
 
-// TestNoWordsInVain: the level is not raised, because one member must wait longer or gives no promise. The others then neither lock
-// older programs out for long nor keep an idle cluster busy.
+// TestNoWordsInVain: the level is not raised, because one member must wait longer or gives no
+// promise. The others then neither lock older programs out for long nor keep an idle cluster busy.
 func TestNoWordsInVain(t *testing.T) {
 	for name, c := range map[string]struct {
 		delay     time.Duration // of member 3

@@ -9,8 +9,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// Applied implements liveness.Node. The result ok is false if the node's oldest waiting transaction was in an event that went stale (will
-// never be ordered). Such a node follows the stream, but its own events do not reach the others in time.
+// Applied implements liveness.Node. The result ok is false if the node's oldest waiting transaction
+// was in an event that went stale (will never be ordered). Such a node follows the stream, but its
+// own events do not reach the others in time.
 func (h *Host) Applied() (index uint64, ok bool) {
 	p := h.Node().driverStatus.Load()
 	oldest, waits := h.pool.Oldest()
@@ -21,7 +22,9 @@ func (h *Host) Applied() (index uint64, ok bool) {
 func (h *Host) Waits() time.Duration {
 	oldest, _ := h.pool.Oldest()
 	if count, _ := h.pool.Load(); count == 1 && h.probeNumber.Load() == oldest+1 {
-		return 0 // ignore Probe's own no-op: a reported wait makes the peers probe too, so a slow cluster would never stop probing
+		// Ignore Probe's own no-op: a reported wait makes the peers probe too, so a slow cluster
+		// would never stop probing.
+		return 0
 	}
 	return time.Duration(h.Node().oldestWait())
 }
@@ -30,7 +33,9 @@ func (h *Host) Waits() time.Duration {
 func (h *Host) Probe() {
 	if next, waits := h.pool.Oldest(); !waits && h.Quorum() {
 		h.probeNumber.Store(next + 1)
-		_ = h.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{}) // if the pool has filled up, no probe is needed
+
+		// If the pool has filled up, no probe is needed.
+		_ = h.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{})
 	}
 }
 
@@ -44,22 +49,24 @@ func (h *Host) Reaches(member int) bool {
 // Quorum implements liveness.Node.
 func (h *Host) Quorum() bool { return h.Node().Quorum() }
 
-// Judge implements liveness.Node. It stores the verdict, from which the loop reports unresponsive peers to the cluster as possibly dead.
+// Judge implements liveness.Node. It stores the verdict, from which the loop reports unresponsive
+// peers to the cluster as possibly dead.
 func (b *shared) Judge(v *liveness.Verdict) {
 	if last := b.verdict.Swap(v); len(v.Unresponsive)+len(last.Unresponsive) > 0 || v.Behind != last.Behind {
 		b.wake()
 	}
 }
 
-// Admits reports whether a new client may connect. The parameter embedded is true for a client of the program that embeds the node. A
-// member that cannot write its log refuses network clients at once, without waiting for the liveness verdict, so that they try its
-// peers.
+// Admits reports whether a new client may connect. The parameter embedded is true for a client of
+// the program that embeds the node. A member that cannot write its log refuses network clients at
+// once, without waiting for the liveness verdict, so that they try its peers.
 func (h *Host) Admits(embedded bool) bool {
 	n := h.Node()
 	return h.verdict.Load().Serves(embedded) && (embedded || n.diskErr.Load() == nil || len(n.peers) == 1)
 }
 
-// unresponsive reports whether the peer at that position in the list of members does not keep up with the stream.
+// unresponsive reports whether the peer at that position in the list of members does not keep up
+// with the stream.
 func (n *Node) unresponsive(slot int) bool {
 	return slices.Contains(n.verdict.Load().Unresponsive, n.list.Members[slot].Number)
 }

@@ -16,8 +16,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
-// loop is the goroutine that owns the driver. It sleeps until there is input, gives all of it to the driver, and then handles the
-// driver's output: it logs events, sends them, and puts decided rounds into the applier's backlog.
+// loop is the goroutine that owns the driver. It sleeps until there is input, gives all of it to
+// the driver, and then handles the driver's output: it logs events, sends them, and puts decided
+// rounds into the applier's backlog.
 type loop struct {
 	node          *Node
 	transport     Transport
@@ -38,11 +39,14 @@ type loop struct {
 	syncedForSeal bool           // the log was synced after recovery began to sign the next epoch's first state
 	stuck         bool           // the events in the driver's pending output cannot be written to the log
 	silent        bool           // outgoing messages were dropped during a transfer from a peer (see mute)
-	orphans       bool           // the state machine has connections from before this node's restart, or of members that left
-	failed        bool           // it has been logged that ordering has stopped
-	doubled       bool           // it has been logged that another process uses this node's key
-	memory        driver.Memory  // whether this node has lost own events, as of the driver's last published status
-	ready         bool           // the field Ready of the driver's last published status
+
+	// The state machine has connections from before this node's restart, or of members that left.
+	orphans bool
+
+	failed  bool          // it has been logged that ordering has stopped
+	doubled bool          // it has been logged that another process uses this node's key
+	memory  driver.Memory // whether this node has lost own events, as of the driver's last published status
+	ready   bool          // the field Ready of the driver's last published status
 
 	inputsRead    int64  // when readInputs last ran
 	checkpointed  int64  // when the last checkpoint was asked for
@@ -97,7 +101,8 @@ func (n *Node) sign(e *event.Event) error {
 	return e.Sign(n.cfg.Key)
 }
 
-// coin returns the random byte of a new event. Consensus uses it to break ties in an election that stays undecided (a coin round).
+// coin returns the random byte of a new event. Consensus uses it to break ties in an election that
+// stays undecided (a coin round).
 func coin() byte {
 	var b [1]byte
 	rand.Read(b[:]) // never fails
@@ -154,7 +159,8 @@ func (l *loop) readInputs() {
 	}
 }
 
-// updateHold tells the driver whether to stop making events, for example until the node knows which of its own events its disk has lost.
+// updateHold tells the driver whether to stop making events, for example until the node knows which
+// of its own events its disk has lost.
 func (l *loop) updateHold() {
 	if l.node.cfg.Disk != nil {
 		p := l.node.driverStatus.Load()
@@ -162,8 +168,9 @@ func (l *loop) updateHold() {
 	}
 }
 
-// endOrphans submits a no-op (replica.Tick) as soon as the node may make events, if the state machine still has client connections from
-// before the node's restart. The node's first transaction after a restart ends those connections.
+// endOrphans submits a no-op (replica.Tick) as soon as the node may make events, if the state
+// machine still has client connections from before the node's restart. The node's first transaction
+// after a restart ends those connections.
 func (l *loop) endOrphans() {
 	p := l.node.driverStatus.Load()
 	if !l.orphans || p == nil || p.State != driver.Active {
@@ -176,7 +183,8 @@ func (l *loop) handleMail(peer int, m mail, now int64) {
 	switch box := l.node.peers[peer]; {
 	case m.message != nil && l.node.lacksState(): // dropped: the events build on a state that this node does not have
 	case m.message != nil:
-		if !box.gotMessage && l.node.list.Number > 1 && l.node.member() { // the peer ignored our messages until it switched lists
+		// The peer ignored our messages until it switched lists.
+		if !box.gotMessage && l.node.list.Number > 1 && l.node.member() {
 			box.gotMessage = true
 			l.resync(peer, now)
 			l.node.links.asks[peer].Raise()
@@ -199,7 +207,8 @@ func (l *loop) handleMail(peer int, m mail, now int64) {
 	}
 }
 
-// receive gives a message to the driver, and counts the cost of requests and useless events against the peer's share of processor time.
+// receive gives a message to the driver, and counts the cost of requests and useless events against
+// the peer's share of processor time.
 func (l *loop) receive(peer int, m mail, now int64) {
 	start := l.node.cfg.Now()
 	handed, again := l.driver.Handed(peer)
@@ -217,7 +226,8 @@ func (l *loop) receive(peer int, m mail, now int64) {
 	l.node.peers[peer].throttle.asked.Add(cost)
 }
 
-// handleReady carries out the driver's output. Events must be on the disk first: while writing fails, the node does nothing else.
+// handleReady carries out the driver's output. Events must be on the disk first: while writing
+// fails, the node does nothing else.
 func (l *loop) handleReady() {
 	r := l.driver.Ready()
 	l.node.graph.Seen(r.Persist...) // those that came as outlines
@@ -246,16 +256,17 @@ func (l *loop) handleReady() {
 	l.suspect(l.node.cfg.Now())
 }
 
-// reportStarved tells the pool if the applier has nothing to do. This node's transactions that are already in events are then waiting for
-// the peers or for a slow disk, not for the applier, so the pool may put more transactions into events.
+// reportStarved tells the pool if the applier has nothing to do. This node's transactions that are
+// already in events are then waiting for the peers or for a slow disk, not for the applier, so the
+// pool may put more transactions into events.
 func (l *loop) reportStarved() {
 	if l.node.backlog.Bytes() == 0 {
 		l.node.pool.Starved()
 	}
 }
 
-// send gives messages to the transport, and returns the peers to which one was lost. While the node fetches a
-// checkpoint or a log (loop.mute), it sends only reports.
+// send gives messages to the transport, and returns the peers to which one was lost. While the node
+// fetches a checkpoint or a log (loop.mute), it sends only reports.
 func (l *loop) send(messages []driver.Send) (lost []int) {
 	if !l.node.member() {
 		return nil
@@ -272,8 +283,8 @@ func (l *loop) send(messages []driver.Send) (lost []int) {
 	return lost
 }
 
-// mutedReports returns the reports among the messages, changed so that peers push no events. They tell
-// the peers how many rounds this node can take.
+// mutedReports returns the reports among the messages, changed so that peers push no events. They
+// tell the peers how many rounds this node can take.
 func mutedReports(messages []driver.Send) (reports []driver.Send) {
 	for _, s := range messages {
 		if s.Message.IsReport() && !s.Message.Answer {
@@ -294,15 +305,17 @@ func (l *loop) resendDropped(now int64) {
 	}
 }
 
-// resync has the driver catch up a peer that may have missed messages, and sends it this node's votes again.
+// resync has the driver catch up a peer that may have missed messages, and sends it this node's
+// votes again.
 func (l *loop) resync(peer int, now int64) {
 	l.driver.Lost(peer, now)
 	l.node.voter.send(peer)
 }
 
-// resubmitStale handles own events that went stale (will never be ordered). It resubmits their transactions and all later ones, since the
-// state machine ignores the later ones until the stale ones are applied. Stale events from before the last resubmission are skipped,
-// because their transactions are already in newer events.
+// resubmitStale handles own events that went stale (will never be ordered). It resubmits their
+// transactions and all later ones, since the state machine ignores the later ones until the stale
+// ones are applied. Stale events from before the last resubmission are skipped, because their
+// transactions are already in newer events.
 func (l *loop) resubmitStale(stale []*event.Event) {
 	l.node.stale.Add(uint64(len(stale)))
 	if len(stale) == 0 || stale[len(stale)-1].Seq <= l.resubmittedAt {
@@ -315,8 +328,8 @@ func (l *loop) resubmitStale(stale []*event.Event) {
 	l.node.wake()
 }
 
-// sleep waits until something happens or something is due. It reports whether a checkpoint has been installed, which ends the
-// loop.
+// sleep waits until something happens or something is due. It reports whether a checkpoint has been
+// installed, which ends the loop.
 func (l *loop) sleep(ctx context.Context) (installed bool) {
 	l.setTimer()
 	select {
@@ -349,8 +362,8 @@ func (l *loop) setTimer() {
 	l.timer.Reset(time.Duration(max(0, next-l.node.cfg.Now())))
 }
 
-// nextDue returns when the next timed action is due: a tick of the driver or the state machine, a check of absent peers, or a log line. It
-// returns 0 if there is none.
+// nextDue returns when the next timed action is due: a tick of the driver or the state machine, a
+// check of absent peers, or a log line. It returns 0 if there is none.
 func (l *loop) nextDue() (next int64) {
 	if l.stuck {
 		return l.node.cfg.Now() + retryDisk
@@ -363,12 +376,13 @@ func (l *loop) nextDue() (next int64) {
 	return next
 }
 
-// source gives the driver the pool's transactions. It appears empty while the applier lags, and once a change of members ends the graph.
+// source gives the driver the pool's transactions. It appears empty while the applier lags, and
+// once a change of members ends the graph.
 type source struct{ node *Node }
 
-// slowPayload limits an event's payload while many changes wait for a checkpoint. Otherwise clients could change the state faster
-// than the disk can write it, and each checkpoint would be larger than the last. The pool is fair, so clients that send little are
-// not slowed.
+// slowPayload limits an event's payload while many changes wait for a checkpoint. Otherwise clients
+// could change the state faster than the disk can write it, and each checkpoint would be larger
+// than the last. The pool is fair, so clients that send little are not slowed.
 const slowPayload = 2 << 10
 
 // Waiting implements driver.Source.

@@ -11,12 +11,14 @@ import (
 	"github.com/foxmq/foxmq/internal/util/cores"
 )
 
-// extraShare limits the time spent on verifying extra events, which are not needed to decide a round, to 1/extraShare of the computer's
-// processor time. It is small because each node on a computer takes that share, and more extra events would delay the necessary ones.
+// extraShare limits the time spent on verifying extra events, which are not needed to decide a
+// round, to 1/extraShare of the computer's processor time. It is small because each node on a
+// computer takes that share, and more extra events would delay the necessary ones.
 const extraShare = 50
 
-// calibratePace measures how long it takes to verify an event. From that it sets the driver's shortest interval between extra events (see
-// extraShare), assuming that all members make them equally often.
+// calibratePace measures how long it takes to verify an event. From that it sets the driver's
+// shortest interval between extra events (see extraShare), assuming that all members make them
+// equally often.
 func (l *loop) calibratePace() error {
 	e := &event.Event{Seq: 1, BirthRound: 1}
 	if err := cmp.Or(e.Seal(l.node.domain), e.Sign(l.node.cfg.Key)); err != nil {
@@ -34,10 +36,11 @@ func (l *loop) calibratePace() error {
 }
 
 const (
-	// roundRobinWait is how long a member waits for another member's event in round robin, in ns. It is longer than the operating system
-	// usually keeps a process waiting.
+	// roundRobinWait is how long a member waits for another member's event in round robin, in ns.
+	// It is longer than the operating system usually keeps a process waiting.
 	roundRobinWait = int64(8 * time.Millisecond)
-	// longestCycle bounds the time in which all members make one event each in round robin, and with it the latency that this may add.
+	// longestCycle bounds the time in which all members make one event each in round robin, and
+	// with it the latency that this may add.
 	longestCycle = 2 * time.Millisecond
 	// delaysEvery is how often the loop checks the delays to its peers, in ns.
 	delaysEvery = int64(100 * time.Millisecond)
@@ -74,13 +77,16 @@ func (l *loop) watchDelays(now int64) {
 		}
 	}
 	l.driver.SetRoundRobinWait(0)
-	if !l.node.cfg.Syncs && suitsRoundRobin(delays, l.verifyTime, cores.Count()) { // members can wait for their disks in parallel
+
+	// Members can wait for their disks in parallel.
+	if !l.node.cfg.Syncs && suitsRoundRobin(delays, l.verifyTime, cores.Count()) {
 		l.driver.SetRoundRobinWait(roundRobinWait)
 	}
 }
 
-// suitsRoundRobin reports whether a node has no more processors than peers, and these together need longer to verify one event of each
-// peer than any event needs to arrive. Round robin saves half of that work but takes more steps, so they must fit into longestCycle.
+// suitsRoundRobin reports whether a node has no more processors than peers, and these together need
+// longer to verify one event of each peer than any event needs to arrive. Round robin saves half of
+// that work but takes more steps, so they must fit into longestCycle.
 func suitsRoundRobin(delays []time.Duration, verifyTime time.Duration, processors int) bool {
 	peers := time.Duration(len(delays))
 	return len(delays) >= processors && slices.Max(delays) < min(verifyTime*peers/time.Duration(processors), longestCycle/(peers+1)-verifyTime)

@@ -11,7 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// publishStatus makes the driver's status available to other goroutines, and logs the changes that an operator should know.
+// publishStatus makes the driver's status available to other goroutines, and logs the changes that
+// an operator should know.
 func (l *loop) publishStatus() {
 	s := l.driver.Status()
 	if l.node.whyOutside() != "" {
@@ -41,7 +42,8 @@ func (l *loop) publishStatus() {
 	l.quorum = quorum
 }
 
-// notifyRecovery wakes the recovery coordinator and the loop when the driver learns more about whether this node has lost own events.
+// notifyRecovery wakes the recovery coordinator and the loop when the driver learns more about
+// whether this node has lost own events.
 func (l *loop) notifyRecovery(s *driver.Status) {
 	if s.Memory != l.memory || s.Ready != l.ready {
 		l.memory, l.ready = s.Memory, s.Ready
@@ -50,7 +52,8 @@ func (l *loop) notifyRecovery(s *driver.Status) {
 	}
 }
 
-// logLost logs when the node becomes lost (too far behind for gossip to catch it up), and when that ends.
+// logLost logs when the node becomes lost (too far behind for gossip to catch it up), and when
+// that ends.
 func (l *loop) logLost(lost bool) {
 	switch {
 	case lost && !l.lost && l.node.whyOutside() != "":
@@ -64,7 +67,8 @@ func (l *loop) logLost(lost bool) {
 	l.lost = lost
 }
 
-// wakeFetcher wakes the fetcher while gossip cannot catch the node up, and whenever a peer connects after a checkpoint was installed.
+// wakeFetcher wakes the fetcher while gossip cannot catch the node up, and whenever a peer connects
+// after a checkpoint was installed.
 func (l *loop) wakeFetcher(lost bool) {
 	if lost || l.joined && l.node.fetcher.installed.Load() {
 		l.node.fetcher.wanted.Raise()
@@ -121,11 +125,13 @@ func (l *loop) publishDiskError(err error) {
 	}
 }
 
-// keyInUse is the reason that Ready gives when another process has made events with this node's key.
+// keyInUse is the reason that Ready gives when another process has made events with this
+// node's key.
 const keyInUse = "another process signs with this node's key"
 
-// checkKeyInUse tells the driver that another process uses this node's key. It does so only if the transport has seen such a process,
-// and the driver has received an event with this node's signature that it did not make.
+// checkKeyInUse tells the driver that another process uses this node's key. It does so only if the
+// transport has seen such a process, and the driver has received an event with this node's
+// signature that it did not make.
 func (l *loop) checkKeyInUse() {
 	p := l.node.driverStatus.Load()
 	if p != nil && p.Foreign && p.State != driver.Doubled && l.node.cfg.KeyInUse != nil && l.node.cfg.KeyInUse() {

@@ -10,8 +10,8 @@ import (
 // mailboxSize is how many messages of one peer may wait for the loop.
 const mailboxSize = 8
 
-// mailbox queues a peer's verified messages and its connects and disconnects, in order. The peer's goroutines fill it, and the consensus
-// loop empties it.
+// mailbox queues a peer's verified messages and its connects and disconnects, in order. The peer's
+// goroutines fill it, and the consensus loop empties it.
 type mailbox struct {
 	mail       chan mail
 	connected  bool        // the peer is connected; owned by the loop
@@ -21,7 +21,8 @@ type mailbox struct {
 	bad        atomic.Uint64 // count of the peer's events and votes that were refused
 }
 
-// mail is a message from a peer or, if message is nil, a notice that the peer connected or disconnected.
+// mail is a message from a peer or, if message is nil, a notice that the peer connected
+// or disconnected.
 type mail struct {
 	message   *event.Message
 	fresh     int // how many events of the message were neither known nor too old
@@ -30,16 +31,17 @@ type mail struct {
 
 func newMailbox() *mailbox { return &mailbox{mail: make(chan mail, mailboxSize)} }
 
-// Errors for messages that no correct peer sends. A correct peer verifies the events that it passes on, and sends only its own
-// votes.
+// Errors for messages that no correct peer sends. A correct peer verifies the events that it passes
+// on, and sends only its own votes.
 var (
 	errForgedEvent = errors.New("an event with a bad signature")
 	errForgedVote  = errors.New("a vote with a wrong sender, round or signature")
 )
 
-// Message verifies a message from a peer, and puts it into the peer's mailbox for the loop. It blocks while the mailbox is full, and
-// while the peer is throttled. A message with a forged event or vote is dropped with an error. While a checkpoint is being fetched,
-// only votes are used. The node keeps references to the message.
+// Message verifies a message from a peer, and puts it into the peer's mailbox for the loop. It
+// blocks while the mailbox is full, and while the peer is throttled. A message with a forged event
+// or vote is dropped with an error. While a checkpoint is being fetched, only votes are used. The
+// node keeps references to the message.
 func (n *Node) Message(from int, m *event.Message) error {
 	if err := n.voter.receive(from, m.Votes); err != nil {
 		return err
@@ -57,7 +59,8 @@ func (n *Node) Message(from int, m *event.Message) error {
 	return nil
 }
 
-// verify drops the events of a message that their creators did not sign, and reports whether all were valid.
+// verify drops the events of a message that their creators did not sign, and reports whether all
+// were valid.
 func (n *Node) verify(from int, m *event.Message) bool {
 	all := len(m.Events)
 	m.Events = n.verifier.Valid(m.Events)
@@ -71,7 +74,8 @@ func (n *Node) Connected(peer int) { n.deliver(peer, mail{connected: true}, n.st
 // Disconnected tells the node that messages can no longer be sent to the peer.
 func (n *Node) Disconnected(peer int) { n.deliver(peer, mail{}, n.stopped) }
 
-// deliver puts mail into a peer's mailbox. It waits for room, and gives up when the channel gone is closed.
+// deliver puts mail into a peer's mailbox. It waits for room, and gives up when the channel gone
+// is closed.
 func (n *Node) deliver(from int, m mail, gone <-chan struct{}) {
 	select {
 	case n.peers[from].mail <- m:

@@ -8,16 +8,19 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 )
 
-// Lists returns the list of members of each epoch (each hashgraph that the cluster has had), the current one last.
+// Lists returns the list of members of each epoch (each hashgraph that the cluster has had), the
+// current one last.
 func (n *Node) Lists() []*membership.List { return n.lists }
 
 // List returns the current members.
 func (n *Node) List() *membership.List { return n.list }
 
-// member reports whether this node is in the current list of members. Otherwise it is still joining (see learner), or has been removed.
+// member reports whether this node is in the current list of members. Otherwise it is still joining
+// (see learner), or has been removed.
 func (n *Node) member() bool { return n.cfg.Self >= 0 }
 
-// learner reports whether this node is a newcomer: it applies the members' events without making any, and has never been a member.
+// learner reports whether this node is a newcomer: it applies the members' events without making
+// any, and has never been a member.
 func (n *Node) learner() bool { return !n.member() && !n.left }
 
 // number returns this node's member number, or -1 if it is not a member.
@@ -28,7 +31,8 @@ func (n *Node) number() int {
 	return n.list.Members[n.cfg.Self].Number
 }
 
-// listIsOld reports whether the address book says that the cluster has moved on to a later list than this node's.
+// listIsOld reports whether the address book says that the cluster has moved on to a later list
+// than this node's.
 func (n *Node) listIsOld() bool {
 	e := n.cfg.Expected
 	return e != nil && (e.Number > n.list.Number+1 || e.Number > n.list.Number && !n.cfg.Proposed)
@@ -42,7 +46,8 @@ func (n *Node) wasMember(key *ecdsa.PublicKey) bool {
 // clusterTime returns what the consensus time would be if something were ordered now.
 func (n *Node) clusterTime() int64 { return n.cfg.Now() + n.cfg.Clock.Ahead() }
 
-// whyOutside returns why this node cannot take part in consensus because of a change of members, or "" if there is no such reason.
+// whyOutside returns why this node cannot take part in consensus because of a change of members, or
+// "" if there is no such reason.
 func (n *Node) whyOutside() string {
 	switch {
 	case n.left:

@@ -19,14 +19,15 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// currentPoll returns the pending approvals of the next list of members, without those that have expired. It uses this node's clock,
-// because consensus time stands still in an idle cluster.
+// currentPoll returns the pending approvals of the next list of members, without those that have
+// expired. It uses this node's clock, because consensus time stands still in an idle cluster.
 func (s *switcher) currentPoll() *membership.Poll {
 	return s.poll.Load().At(s.node.clusterTime())
 }
 
-// watchPoll copies the state machine's approvals of the next list for other goroutines. Once a list is decided, it submits no-ops
-// (replica.Tick), so that the current hashgraph reaches its last round.
+// watchPoll copies the state machine's approvals of the next list for other goroutines. Once a
+// list is decided, it submits no-ops (replica.Tick), so that the current hashgraph reaches its
+// last round.
 func (s *switcher) watchPoll(m *replica.Machine) {
 	p := m.Poll()
 	if s.poll.Swap(p) != p {
@@ -40,7 +41,8 @@ func (s *switcher) watchPoll(m *replica.Machine) {
 // ErrLevel means that the state machine's level is too low for a change of members.
 var ErrLevel = fmt.Errorf("members can change from machine level %d on; see foxmq level", level.Queues)
 
-// mayApprove returns why this node cannot approve the list, or nil if it can. A nil list stands for withdrawing the approval.
+// mayApprove returns why this node cannot approve the list, or nil if it can. A nil list stands for
+// withdrawing the approval.
 func (s *switcher) mayApprove(l *membership.List) error {
 	n := s.node
 	switch {
@@ -59,8 +61,9 @@ func (s *switcher) mayApprove(l *membership.List) error {
 	return l.Follows(n.list)
 }
 
-// Approve submits the operator's approval of a list, which expires after the given duration, and waits until it is ordered. A nil list
-// withdraws the approval. A list that is already decided counts as approved.
+// Approve submits the operator's approval of a list, which expires after the given duration, and
+// waits until it is ordered. A nil list withdraws the approval. A list that is already decided
+// counts as approved.
 func (h *Host) Approve(ctx context.Context, l *membership.List, lasts time.Duration) error {
 	n := h.Node()
 	if l != nil && n.switcher.decided(l) {
@@ -81,7 +84,8 @@ func (h *Host) Approve(ctx context.Context, l *membership.List, lasts time.Durat
 	return nil
 }
 
-// decided reports whether l is the list that the cluster has decided on last: the next list if one is decided, else the current one.
+// decided reports whether l is the list that the cluster has decided on last: the next list if one
+// is decided, else the current one.
 func (s *switcher) decided(l *membership.List) bool {
 	known := cmp.Or(s.poll.Load().Decided, s.node.list)
 	return known.Digest() == l.Digest()
@@ -92,7 +96,8 @@ func (s *switcher) status() membership.Status {
 	return s.currentPoll().Status(s.node.list, s.node.links.notSwitched())
 }
 
-// serveReady submits a future member's signed report that it has caught up. The state machine verifies the signature.
+// serveReady submits a future member's signed report that it has caught up. The state machine
+// verifies the signature.
 func (s *switcher) serveReady(request []byte) error {
 	cmd, _ := replica.DecodeCommand(request[1:])
 	if _, ok := cmd.(*replica.Confirm); !ok {
@@ -109,7 +114,8 @@ func (s *switcher) logProposals() {
 	n := s.node
 	all := s.status().Proposals
 	for _, p := range all {
-		// Skip lists that may be approved only by faulty members, which could otherwise flood the log with ever new proposals.
+		// Skip lists that may be approved only by faulty members, which could otherwise flood the
+		// log with ever new proposals.
 		if n.member() && !p.Decided && len(p.Approved) <= n.ballots.Faults && !slices.Contains(p.Approved, n.number()) ||
 			slices.ContainsFunc(s.lastLogged, func(logged membership.Proposal) bool { return reflect.DeepEqual(logged, p) }) {
 			continue
@@ -126,7 +132,8 @@ func (s *switcher) logProposals() {
 	s.lastLogged = all
 }
 
-// admitLearners lets the joining nodes of approved lists connect as learners, which read events but make none. It drops other learners.
+// admitLearners lets the joining nodes of approved lists connect as learners, which read events but
+// make none. It drops other learners.
 func (s *switcher) admitLearners() {
 	n := s.node
 	if !n.member() {
@@ -139,8 +146,9 @@ func (s *switcher) admitLearners() {
 	}
 }
 
-// askLearner asks a learner for the signed proof (link) of a change of members, while this node has no quorum and knows no such proof. If
-// this node missed the change and the other old members have left, only the newcomers can tell this node about it.
+// askLearner asks a learner for the signed proof (link) of a change of members, while this node has
+// no quorum and knows no such proof. If this node missed the change and the other old members have
+// left, only the newcomers can tell this node about it.
 func (s *switcher) askLearner(ctx context.Context) {
 	n, r := s.node, s.node.peerSet.Load()
 	cutOff := int(n.connected.Load())+1 < n.quorum && len(n.links.known()) == 0

@@ -16,7 +16,8 @@ import (
 	"github.com/foxmq/foxmq/internal/node/transfer"
 )
 
-// founders returns member 0 of four, and a function that makes a link to a list without one member, with the given number of votes.
+// founders returns member 0 of four, and a function that makes a link to a list without one member,
+// with the given number of votes.
 func founders(t *testing.T) (*Node, func(without, votes int) []epoch.Link) {
 	book, keys, err := addressbook.Generate([]string{"a:1", "b:1", "c:1", "d:1"})
 	if err != nil {
@@ -92,7 +93,8 @@ func TestFormerMembersGetLinksOnly(t *testing.T) {
 	}
 }
 
-// The first checkpoint of the next list includes the changes of a checkpoint that the switch has interrupted.
+// The first checkpoint of the next list includes the changes of a checkpoint that the switch
+// has interrupted.
 func TestInterruptedCheckpointIsNotLost(t *testing.T) {
 	c := &checkpointer{jobs: make(chan checkpointJob, 1)}
 	c.jobs <- checkpointJob{changes: map[string][]byte{"kept": {1}, "changed": {1}, "deleted": {1}}}
@@ -102,7 +104,8 @@ func TestInterruptedCheckpointIsNotLost(t *testing.T) {
 	}
 }
 
-// A removed member asks about the epoch that removed it. A peer that has not begun that epoch does not count, even if it has the link.
+// A removed member asks about the epoch that removed it. A peer that has not begun that epoch does
+// not count, even if it has the link.
 func TestAPeerInTheOldEpochDoesNotReleaseARemovedMember(t *testing.T) {
 	n, link := founders(t)
 	n.links.receive(2, link(1, 3))

@@ -19,26 +19,30 @@ import (
 )
 
 const (
-	// feedLimit is how long a node reads from one peer before it tries the next, in case the first is faulty. Each
-	// peer begins with events that the node has, which takes long on a thin link. So a turn lasts
-	// feedShare times as long as the previous one took to decide a round, up to longestFeed.
+	// feedLimit is how long a node reads from one peer before it tries the next, in case the
+	// first is faulty. Each peer begins with events that the node has, which takes long on a thin
+	// link. So a turn lasts feedShare times as long as the previous one took to decide a round,
+	// up to longestFeed.
 	feedLimit, longestFeed = 30 * time.Second, 5 * time.Minute
 	feedShare              = 8
-	// inFlightWait is how long a node waits for events that are still in transit, once it has learned that its peers have begun a later epoch
-	// (hashgraph).
+	// inFlightWait is how long a node waits for events that are still in transit, once it has
+	// learned that its peers have begun a later epoch (hashgraph).
 	inFlightWait = 30 * time.Millisecond
-	// readyEvery is how many intervals of changeCheckEvery pass before a learner (a future member) reports again that it has caught up.
+	// readyEvery is how many intervals of changeCheckEvery pass before a learner (a future member)
+	// reports again that it has caught up.
 	readyEvery = int(membership.ReadyFor / 4 / int64(changeCheckEvery))
 )
 
-// feedReader gets events from the peers' feeds (streams of their latest events) for a node that cannot get them by gossip.
+// feedReader gets events from the peers' feeds (streams of their latest events) for a node that
+// cannot get them by gossip.
 type feedReader struct {
 	node        *Node
 	lostAtRound atomic.Uint64 // a round for which no peer's feed had the events
 }
 
-// run gets the events that gossip does not bring: all of them for a learner, and the last ones for a member whose peers have
-// switched to the next list. If no peer has the events, the node restarts in the latest epoch and fetches its state.
+// run gets the events that gossip does not bring: all of them for a learner, and the last ones for
+// a member whose peers have switched to the next list. If no peer has the events, the node restarts
+// in the latest epoch and fetches its state.
 func (r *feedReader) run(ctx context.Context) error {
 	n := r.node
 	for n.driverStatus.Load() == nil && pace.Sleep(ctx, tickEvery) {
@@ -59,7 +63,8 @@ func (r *feedReader) run(ctx context.Context) error {
 	return n.switcher.retryWrite(ctx, func() error { return n.recovery.Leave(n.links.known()) })
 }
 
-// reachEnd reads the old hashgraph's last events from peers that have moved on, and reports whether the node has applied its last round.
+// reachEnd reads the old hashgraph's last events from peers that have moved on, and reports whether
+// the node has applied its last round.
 func (r *feedReader) reachEnd(ctx context.Context) bool {
 	n := r.node
 	c := n.links.known()[0].Change
@@ -85,8 +90,9 @@ func (r *feedReader) busy() bool {
 	return r.node.backlog.Bytes() > 0 || slices.ContainsFunc(r.node.peers, func(box *mailbox) bool { return len(box.mail) > 0 })
 }
 
-// followFeeds reads the feed of one member after another until ctx is done. If the members are too far ahead for their feeds to help, it
-// sets lostAtRound, so that the node fetches a peer's log or checkpoint.
+// followFeeds reads the feed of one member after another until ctx is done. If the members are
+// too far ahead for their feeds to help, it sets lostAtRound, so that the node fetches a peer's
+// log or checkpoint.
 func (r *feedReader) followFeeds(ctx context.Context) {
 	limit := feedLimit
 	for pause := time.Duration(0); pace.Sleep(ctx, pause); pause = fetchPause {
@@ -98,7 +104,9 @@ func (r *feedReader) followFeeds(ctx context.Context) {
 				limit = min(max(feedLimit, feedShare*repeated), longestFeed)
 				return nil
 			})
-			r.node.links.asks[peer].Raise() // the feed may have ended because the members changed; ask the peer about that
+
+			// The feed may have ended because the members changed; ask the peer about that.
+			r.node.links.asks[peer].Raise()
 		}
 		if tooFar {
 			r.lostAtRound.Store(pending)
@@ -107,8 +115,9 @@ func (r *feedReader) followFeeds(ctx context.Context) {
 	}
 }
 
-// reportReady tells a member how far this learner has applied the stream, for each proposed list that includes it. In an idle cluster the
-// first report carries a consensus time that is too old to count, but ordering that report advances the time for the next one.
+// reportReady tells a member how far this learner has applied the stream, for each proposed list
+// that includes it. In an idle cluster the first report carries a consensus time that is too old to
+// count, but ordering that report advances the time for the next one.
 func (r *feedReader) reportReady(ctx context.Context) {
 	n := r.node
 	for turn := 0; pace.Sleep(ctx, changeCheckEvery); turn++ {
@@ -123,7 +132,9 @@ func (r *feedReader) reportReady(ctx context.Context) {
 			if slot < 0 || turn%readyEvery > 0 && slices.Contains(t.Ready, t.List.Members[slot].Number) {
 				continue
 			}
-			_ = within(ctx, answerWithin, func(ctx context.Context) error { // on failure, the next attempt picks a member again
+
+			// On failure, the next attempt picks a member again.
+			_ = within(ctx, answerWithin, func(ctx context.Context) error {
 				w, err := membership.SignReady(t.List, n.cfg.Key, n.applied.Time.Load())
 				if err == nil {
 					_, err = transfer.Short(ctx, n.transport, rand.IntN(len(n.peers)),
@@ -135,18 +146,21 @@ func (r *feedReader) reportReady(ctx context.Context) {
 	}
 }
 
-// previousFeedKept is how long the feed of the previous graph is kept after a change of members, in ns.
+// previousFeedKept is how long the feed of the previous graph is kept after a change of members,
+// in ns.
 const previousFeedKept = int64(time.Minute)
 
-// trimFeed limits the feed to the events that the driver keeps in memory anyway, unless learners may be reading it.
+// trimFeed limits the feed to the events that the driver keeps in memory anyway, unless learners
+// may be reading it.
 func (n *Node) trimFeed() {
 	if p := n.driverStatus.Load(); len(n.peerSet.Load().admitted) == 0 {
 		n.feed.Limit(p.Kept, p.KeptBytes)
 	}
 }
 
-// read gives the driver the events of a peer's feed, until the feed ends or stalls. It reports whether the peer seems too far
-// ahead for its feed to help, and for how long events arrived before a round was decided.
+// read gives the driver the events of a peer's feed, until the feed ends or stalls. It reports
+// whether the peer seems too far ahead for its feed to help, and for how long events arrived before
+// a round was decided.
 func (r *feedReader) read(ctx context.Context, peer int) (tooFar bool, repeated time.Duration) {
 	n := r.node
 	p := n.driverStatus.Load()

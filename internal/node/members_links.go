@@ -17,15 +17,16 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// ErrTwoLinks ends Run if an epoch has ended in two different ways. That can only happen if more members are faulty than the cluster
-// tolerates.
+// ErrTwoLinks ends Run if an epoch has ended in two different ways. That can only happen if more
+// members are faulty than the cluster tolerates.
 var ErrTwoLinks = errors.New("peers show two different changes of the same list; this node follows neither")
 
 // maxLinks bounds an answer with links, in bytes.
 const maxLinks = 16 << 20
 
-// links holds the links to later epochs that this node has learned of, and which epoch each peer has reached. A link (epoch.Link) is
-// the signed proof of how one epoch ended and the next began. An epoch is one hashgraph; a recovery or a change of members begins the next.
+// links holds the links to later epochs that this node has learned of, and which epoch each peer
+// has reached. A link (epoch.Link) is the signed proof of how one epoch ended and the next began.
+// An epoch is one hashgraph; a recovery or a change of members begins the next.
 //
 // Concurrency: safe for use by many goroutines.
 type links struct {
@@ -54,14 +55,16 @@ func (l *links) known() []epoch.Link {
 	return l.later
 }
 
-// of reports whether a peer has sent links to later epochs, and whether it has a state of this epoch or a later one.
+// of reports whether a peer has sent links to later epochs, and whether it has a state of this
+// epoch or a later one.
 func (l *links) of(peer int) (ahead, holds bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.ahead[peer], l.hasState[peer]
 }
 
-// notSwitched returns the positions in the list (slots) of the members that are not known to have a state of this epoch.
+// notSwitched returns the positions in the list (slots) of the members that are not known to have a
+// state of this epoch.
 func (l *links) notSwitched() (slots []int) {
 	return container.Indexes(len(l.node.peers), func(slot int) bool {
 		_, holds := l.of(slot)
@@ -69,7 +72,8 @@ func (l *links) notSwitched() (slots []int) {
 	})
 }
 
-// receive verifies the links that a peer has sent, which begin at the current epoch, and records them if they are valid.
+// receive verifies the links that a peer has sent, which begin at the current epoch, and records
+// them if they are valid.
 func (l *links) receive(peer int, shown []epoch.Link) {
 	if _, err := l.node.notes.Follow(shown, l.node.founders, l.node.cfg.Domain); err != nil || len(shown) == 0 {
 		return
@@ -87,7 +91,8 @@ func (l *links) add(shown []epoch.Link) {
 	defer l.mu.Unlock()
 	for i := range min(len(shown), len(l.later)) {
 		if shown[i].Next() != l.later[i].Next() {
-			if shown[i].Change != nil || l.later[i].Change != nil { // if both links come from a recovery, keep the first one
+			// If both links come from a recovery, keep the first one.
+			if shown[i].Change != nil || l.later[i].Change != nil {
 				l.node.fail(ErrTwoLinks)
 			}
 			return
@@ -101,8 +106,8 @@ func (l *links) add(shown []epoch.Link) {
 	}
 }
 
-// watchPeer asks a peer for links until ctx is done. It asks more often while this node waits for a link, or for the peer to switch to
-// this epoch's list of members.
+// watchPeer asks a peer for links until ctx is done. It asks more often while this node waits for a
+// link, or for the peer to switch to this epoch's list of members.
 func (l *links) watchPeer(ctx context.Context, peer int) {
 	n := l.node
 	for pause := time.Duration(0); l.asks[peer].Wait(ctx, pause); {
@@ -135,8 +140,9 @@ func (l *links) ask(ctx context.Context, via Transport, peer int) {
 	}
 }
 
-// serve answers a transfer.AskLinks request: whether this node has a state of the peer's epoch or a later one, and the links from that
-// epoch on. A removed member stops when enough members have the state, so it hears that only once its history is not needed either.
+// serve answers a transfer.AskLinks request: whether this node has a state of the peer's epoch or a
+// later one, and the links from that epoch on. A removed member stops when enough members have the
+// state, so it hears that only once its history is not needed either.
 func (l *links) serve(peer int, request []byte, answer io.Writer) error {
 	at, size := binary.Uvarint(request[1:])
 	if size <= 0 {

@@ -7,7 +7,8 @@ import (
 )
 
 // A learner takes no part in gossip, so the driver does not notice that its rounds outrun one. The
-// members therefore keep the longest pause for a learner that does not catch up although its link is full.
+// members therefore keep the longest pause for a learner that does not catch up although its link
+// is full.
 const (
 	learnerPatience = int64(10 * time.Second)      // how long a learner may catch up without that
 	learnerQueue    = int64(20 * time.Millisecond) // the delay that shows a full link
@@ -46,7 +47,8 @@ func (s *switcher) watchLearners() {
 	p.needed.Store(needed)
 }
 
-// queuesOfUnreadyLearners returns the delay on the link of each connected learner that has not caught up.
+// queuesOfUnreadyLearners returns the delay on the link of each connected learner that has not
+// caught up.
 func (s *switcher) queuesOfUnreadyLearners() (queues []int64) {
 	links, ok := s.learners.(measurer)
 	if !ok {

@@ -21,14 +21,16 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// errSwitch ends the node's goroutines so that it can switch to the next list of members. It is returned once the node has both the
-// members' signed proof of the change (a link; see epoch.Link) and the state with which the next list begins.
+// errSwitch ends the node's goroutines so that it can switch to the next list of members. It is
+// returned once the node has both the members' signed proof of the change (a link; see epoch.Link)
+// and the state with which the next list begins.
 var errSwitch = errors.New("the node is switching to the next list of members")
 
 // changeCheckEvery is how often a node checks a change of members that is under way.
 const changeCheckEvery = 250 * time.Millisecond
 
-// switcher moves a node from its list of members to the next one (docs/internals/decisions/0009-members.md).
+// switcher moves a node from its list of members to the next one
+// (docs/internals/decisions/0009-members.md).
 type switcher struct {
 	node       *Node
 	poll       atomic.Pointer[membership.Poll] // approvals of the next list, as of the applier's last batch
@@ -42,7 +44,8 @@ type switcher struct {
 	learnerPause learnerPause
 }
 
-// graphEnd describes the end of the current list's hashgraph, as computed from this node's own state.
+// graphEnd describes the end of the current list's hashgraph, as computed from this node's
+// own state.
 type graphEnd struct {
 	membership.Change
 	mayVote bool // this node may vote for this end
@@ -59,8 +62,8 @@ func (s *switcher) endGraph(a *applier.Applier, next *membership.List) {
 	s.node.wake()
 }
 
-// syncAndVoteEnd syncs the log of a graph that has ended, and only then votes for that end: after a power loss the node must reach the
-// same end.
+// syncAndVoteEnd syncs the log of a graph that has ended, and only then votes for that end: after a
+// power loss the node must reach the same end.
 func (l *loop) syncAndVoteEnd() error {
 	n := l.node
 	e := n.switcher.graphEnd.Load()
@@ -103,7 +106,8 @@ func (s *switcher) run(ctx context.Context) error {
 	return nil
 }
 
-// due returns errSwitch once the members have signed the same end of the graph that this node has computed.
+// due returns errSwitch once the members have signed the same end of the graph that this node
+// has computed.
 func (s *switcher) due() error {
 	if !s.synced.Load() {
 		return nil
@@ -121,7 +125,8 @@ func (s *switcher) due() error {
 	return errSwitch
 }
 
-// checkRemoved returns membership.ErrRemoved if this node has been removed, and the new members no longer need its state or history.
+// checkRemoved returns membership.ErrRemoved if this node has been removed, and the new members no
+// longer need its state or history.
 func (s *switcher) checkRemoved() error {
 	n := s.node
 	if n.left && (n.recovered.Empty || len(n.links.known()) > 0 || len(n.peers)-len(n.links.notSwitched()) >= n.quorum) {
@@ -130,7 +135,8 @@ func (s *switcher) checkRemoved() error {
 	return nil
 }
 
-// switchOver writes the link and the state to disk, and makes the Node of the next list. All other goroutines of Run have ended.
+// switchOver writes the link and the state to disk, and makes the Node of the next list. All other
+// goroutines of Run have ended.
 func (s *switcher) switchOver(ctx context.Context, a *applier.Applier) error {
 	n := s.node
 	began, link := n.cfg.Now(), n.links.known()[0]
@@ -177,7 +183,8 @@ func (s *switcher) retryWrite(ctx context.Context, write func() error) error {
 	}
 }
 
-// handover is the state that a Node takes over from its predecessor, so that it need not read the disk.
+// handover is the state that a Node takes over from its predecessor, so that it need not read
+// the disk.
 type handover struct {
 	machine *replica.Machine
 	base    *driver.Snapshot
@@ -194,20 +201,22 @@ func (n *Node) takeOver(l *loop, a *applier.Applier) (err error) {
 	return err
 }
 
-// switchPause is how long after a change of members, in ns, a member that was ready before keeps reporting that it is ready. That covers
-// the start of the new graph.
+// switchPause is how long after a change of members, in ns, a member that was ready before keeps
+// reporting that it is ready. That covers the start of the new graph.
 const switchPause = int64(time.Second)
 
 func (n *Node) switching() bool {
 	return n.wasReady && n.member() && n.cfg.Now() < n.switchedAt+switchPause
 }
 
-// lastVoteWithin is how long a change of members waits for the last vote in a cluster of two or three.
+// lastVoteWithin is how long a change of members waits for the last vote in a cluster of two
+// or three.
 const lastVoteWithin = 10 * time.Second
 
-// votesForLink returns how many votes this node waits for before it switches to the next list. In a cluster of two or three, one
-// vote less than a supermajority is enough to switch. But receipts (proofs that a message was ordered) can only be verified if a
-// supermajority has signed each change of members, so the node waits a while for the last vote.
+// votesForLink returns how many votes this node waits for before it switches to the next list. In a
+// cluster of two or three, one vote less than a supermajority is enough to switch. But receipts
+// (proofs that a message was ordered) can only be verified if a supermajority has signed each
+// change of members, so the node waits a while for the last vote.
 func (s *switcher) votesForLink() int {
 	if s.since.IsZero() {
 		s.since = time.Now()

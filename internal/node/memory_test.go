@@ -45,7 +45,8 @@ func (d *durable) counts() (counts replica.Counts) {
 	return counts
 }
 
-// While a checkpoint hangs, changes pile up. Then events become small, and the changes are written although the node is idle by then.
+// While a checkpoint hangs, changes pile up. Then events become small, and the changes are written
+// although the node is idle by then.
 func TestManyChangesAreWrittenSoon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const messages, small = 600, 1000
@@ -114,7 +115,9 @@ func TestWhatTheMachineCountsBoundsTheHeap(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				d := newDurable(t, 1)
-				d.configs[0].Policy.MaxPayload, d.configs[0].Limits.KeptBytes = 8<<10, 1 // the latest events stay in memory
+
+				// The latest events stay in memory.
+				d.configs[0].Policy.MaxPayload, d.configs[0].Limits.KeptBytes = 8<<10, 1
 				d.configs[0].RiseAfter, d.members[0].consumer = 1, window{}
 				d.boot(0)
 				d.atLast("the level has risen", func() (risen bool) {

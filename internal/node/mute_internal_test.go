@@ -22,7 +22,8 @@ func (s *said) take() []*event.Message {
 	return messages
 }
 
-// TestMute: while a log is being read, the node only asks its peers not to push. Afterwards it tells its peers that it only observes.
+// TestMute: while a log is being read, the node only asks its peers not to push. Afterwards it
+// tells its peers that it only observes.
 func TestMute(t *testing.T) {
 	n := newTestNode(t, 4, nil)
 	out := &said{}

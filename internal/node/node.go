@@ -29,50 +29,60 @@ import (
 
 // Transport carries messages to peers.
 type Transport interface {
-	// Send puts a message into the peer's queue and never blocks. It reports false if the message was dropped; others in the queue
-	// may then be lost too.
+	// Send puts a message into the peer's queue and never blocks. It reports false if the message
+	// was dropped; others in the queue may then be lost too.
 	Send(to int, m *event.Message) bool
 	transfer.Requester // the peer's node answers with Serve
 }
 
 // Consumer receives the results of applied transactions.
 type Consumer interface {
-	// Restored is called first, with the state that the node starts with. The Consumer must not keep the state machine.
+	// Restored is called first, with the state that the node starts with. The Consumer must not
+	// keep the state machine.
 	Restored(m *replica.Machine)
 	applier.Consumer
 }
 
 // Errors of Run after which the node can start again.
 var (
-	// ErrInstalled: a peer's checkpoint has replaced the data on disk. The caller must start the node again.
+	// ErrInstalled: a peer's checkpoint has replaced the data on disk. The caller must start the
+	// node again.
 	ErrInstalled = errors.New("a checkpoint of the cluster has been installed")
-	// ErrDiverged: the other members agree on a state that differs from this node's. The caller must set the data directory
-	// aside and start the node again without it.
+	// ErrDiverged: the other members agree on a state that differs from this node's. The caller
+	// must set the data directory aside and start the node again without it.
 	ErrDiverged = errors.New("the state differs from that of the other members")
 )
 
 // ErrStopped is returned by methods of a node that stops or has stopped.
 var ErrStopped = txpool.ErrStopped
 
-// Node is this process's part of the cluster for as long as one list of members is in force. It is either a member, or only follows the
-// members' hashgraph. Fields are immutable unless they are atomic or their comment says otherwise.
+// Node is this process's part of the cluster for as long as one list of members is in force. It is
+// either a member, or only follows the members' hashgraph. Fields are immutable unless they are
+// atomic or their comment says otherwise.
 type Node struct {
 	*shared
-	cfg         Config // Keys holds the current members' keys; Self is this node's index there, or -1 for a non-member
-	founders    []*ecdsa.PublicKey
-	lists       []*membership.List // the list of members of each epoch, up to the current one
-	list        *membership.List   // the current list of members
-	left        bool               // this node was a member of an earlier list, and is not in this one
-	recovered   store.Recovered    // what was found on the disk at the start; zero after a change of members
-	staleData   bool               // the data on disk belongs to an earlier list, and this list's state cannot be rebuilt from it
-	notes       epoch.Notes        // what the disk recorded about past epochs at the start
-	epoch       uint64             // the current epoch
-	domain      event.Domain       // covered by each event's signature, so that events of other epochs are invalid
-	epochDigest [sha256.Size]byte  // digest of the state with which the members agreed to begin the epoch; zero in the first epoch
-	quorum      int                // size of a supermajority
-	backlog     *applier.Backlog
-	peers       []*mailbox    // by position in the list of members (slot); this node's own entry is unused
-	stopped     chan struct{} // closed when Run returns
+	cfg       Config // Keys holds the current members' keys; Self is this node's index there, or -1 for a non-member
+	founders  []*ecdsa.PublicKey
+	lists     []*membership.List // the list of members of each epoch, up to the current one
+	list      *membership.List   // the current list of members
+	left      bool               // this node was a member of an earlier list, and is not in this one
+	recovered store.Recovered    // what was found on the disk at the start; zero after a change of members
+
+	// The data on disk belongs to an earlier list, and this list's state cannot be rebuilt from it.
+	staleData bool
+
+	notes  epoch.Notes  // what the disk recorded about past epochs at the start
+	epoch  uint64       // the current epoch
+	domain event.Domain // covered by each event's signature, so that events of other epochs are invalid
+
+	// Digest of the state with which the members agreed to begin the epoch; zero in the
+	// first epoch.
+	epochDigest [sha256.Size]byte
+
+	quorum  int // size of a supermajority
+	backlog *applier.Backlog
+	peers   []*mailbox    // by position in the list of members (slot); this node's own entry is unused
+	stopped chan struct{} // closed when Run returns
 
 	// The node's components. Each has one job, and owns the state for that job.
 	voter        voter
@@ -86,8 +96,11 @@ type Node struct {
 	levels       *levels
 	recovery     *recovery.Coordinator
 
-	feed         *transfer.Feed
-	previousFeed atomic.Pointer[transfer.Feed] // the previous hashgraph's last events, for late peers; nil once it is dropped
+	feed *transfer.Feed
+
+	// The previous hashgraph's last events, for late peers; nil once it is dropped.
+	previousFeed atomic.Pointer[transfer.Feed]
+
 	peerSet      atomic.Pointer[PeerSet]
 	transportSet chan struct{} // closed when transport is set
 	handover     *handover     // the state taken over from the previous Node; nil: the node starts from the disk
@@ -100,15 +113,22 @@ type Node struct {
 	transport Transport  // set by Run before anything uses it
 	fatal     chan error // capacity 1: the error with which Run ends
 
-	connected    atomic.Int32                        // how many peers are connected
-	driverStatus atomic.Pointer[driver.Status]       // as of the loop's last iteration; nil before the first
-	waiting      atomic.Pointer[oldestTransaction]   // when the pool's oldest transaction began to wait; nil: the pool is empty
-	lagging      atomic.Int64                        // when the node fell behind its peers, or the applier behind the loop; 0: no lag
-	memberStates atomic.Pointer[[]memberState]       // by slot, as of the applier's last batch; nil before the state is restored
-	budgetCheck  atomic.Pointer[replica.BudgetCheck] // as of the applier's last batch; nil: none is open
-	lastOwn      atomic.Pointer[event.Event]         // the newest own event
-	diskErr      atomic.Pointer[string]              // why nothing can be written; nil: no problem
-	replayed     atomic.Uint64                       // last index that was replayed
+	connected    atomic.Int32                  // how many peers are connected
+	driverStatus atomic.Pointer[driver.Status] // as of the loop's last iteration; nil before the first
+
+	// When the pool's oldest transaction began to wait; nil: the pool is empty.
+	waiting atomic.Pointer[oldestTransaction]
+
+	// When the node fell behind its peers, or the applier behind the loop; 0: no lag.
+	lagging atomic.Int64
+
+	// By slot, as of the applier's last batch; nil before the state is restored.
+	memberStates atomic.Pointer[[]memberState]
+
+	budgetCheck atomic.Pointer[replica.BudgetCheck] // as of the applier's last batch; nil: none is open
+	lastOwn     atomic.Pointer[event.Event]         // the newest own event
+	diskErr     atomic.Pointer[string]              // why nothing can be written; nil: no problem
+	replayed    atomic.Uint64                       // last index that was replayed
 }
 
 // New makes a node. It does nothing before Run.
@@ -154,8 +174,9 @@ func (n *Node) init() {
 	n.feed, n.links = &transfer.Feed{}, newLinks(n, len(n.peerSet.Load().Peers))
 }
 
-// Run restores the data on disk, and then runs the node until ctx is done, which is not an error, or until the node cannot continue.
-// It is called once, and returns after all its goroutines have ended. Under a Host, the Network provides the transport.
+// Run restores the data on disk, and then runs the node until ctx is done, which is not an error,
+// or until the node cannot continue. It is called once, and returns after all its goroutines have
+// ended. Under a Host, the Network provides the transport.
 func (n *Node) Run(ctx context.Context, transport Transport, consumer Consumer) error {
 	defer n.stop()
 	if n.transport = transport; n.network != nil {

@@ -42,8 +42,8 @@ func TestOneNode(t *testing.T) {
 	})
 }
 
-// TestFourNodesOneOrder submits on every node at once: all four see the same order, and each sees its own transactions in the order
-// submitted.
+// TestFourNodesOneOrder submits on every node at once: all four see the same order, and each sees
+// its own transactions in the order submitted.
 func TestFourNodesOneOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 4, nil)
@@ -68,8 +68,8 @@ func TestFourNodesOneOrder(t *testing.T) {
 	})
 }
 
-// TestOneOfFourDies: the other three go on. When a second one dies, the quorum is lost, and the log names who is
-// missing.
+// TestOneOfFourDies: the other three go on. When a second one dies, the quorum is lost, and the log
+// names who is missing.
 func TestOneOfFourDies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		logs, entries := observer.New(zap.InfoLevel)
@@ -107,7 +107,8 @@ func TestOneOfFourDies(t *testing.T) {
 	})
 }
 
-// TestWithoutQuorumThePoolFills: what is submitted waits up to the bound and is ordered when the others come.
+// TestWithoutQuorumThePoolFills: what is submitted waits up to the bound and is ordered when the
+// others come.
 func TestWithoutQuorumThePoolFills(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 4, func(_ int, cfg *node.Config) { cfg.PoolBytes = 100 * 512 })
@@ -145,8 +146,8 @@ func TestWithoutQuorumThePoolFills(t *testing.T) {
 	})
 }
 
-// TestStaleEventsAreSubmittedAgain cuts a node off while the others go on until its events are ancient. When it is
-// back, what it had submitted takes effect everywhere, once and in order.
+// TestStaleEventsAreSubmittedAgain cuts a node off while the others go on until its events are
+// ancient. When it is back, what it had submitted takes effect everywhere, once and in order.
 func TestStaleEventsAreSubmittedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 4, nil)
@@ -178,7 +179,8 @@ func TestStaleEventsAreSubmittedAgain(t *testing.T) {
 	})
 }
 
-// TestDoRunsBetweenTransactions: a function given to Do sees the state machine at exactly the index that the consumer has reached.
+// TestDoRunsBetweenTransactions: a function given to Do sees the state machine at exactly the index
+// that the consumer has reached.
 func TestDoRunsBetweenTransactions(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	c.start(0)
@@ -222,7 +224,8 @@ func TestStopped(t *testing.T) {
 	})
 }
 
-// TestForgedEventsAreDropped: a peer that sends events with bad signatures is identified, and harms nobody.
+// TestForgedEventsAreDropped: a peer that sends events with bad signatures is identified, and
+// harms nobody.
 func TestForgedEventsAreDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 4, nil)
@@ -341,8 +344,8 @@ func TestEventsAreInTheLogBeforeTheyLeave(t *testing.T) {
 	})
 }
 
-// TestADiskThatFails: a node that cannot write stops taking part and keeps what is submitted. The others go on, and it rejoins them
-// when its disk works again.
+// TestADiskThatFails: a node that cannot write stops taking part and keeps what is submitted. The
+// others go on, and it rejoins them when its disk works again.
 func TestADiskThatFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := witness(t)

@@ -20,12 +20,14 @@ type Network interface {
 	SetPeers(r *PeerSet) Transport
 }
 
-// PeerSet lists the nodes that a Node communicates with. Transport and Serve identify peers by their index in it. A peer has the same index
-// in all PeerSets of one Node, unless it is a learner (a future member, which reads events but makes none).
+// PeerSet lists the nodes that a Node communicates with. Transport and Serve identify peers by
+// their index in it. A peer has the same index in all PeerSets of one Node, unless it is a learner
+// (a future member, which reads events but makes none).
 type PeerSet struct {
 	Node *Node // receives the members' messages
-	// Peers has, in this order: the current members in list order, former members (latest first), further members of Config.Expected, and
-	// learners. It includes this node. The fields Members and Former are the sizes of the first two groups.
+	// Peers has, in this order: the current members in list order, former members (latest first),
+	// further members of Config.Expected, and learners. It includes this node. The fields Members
+	// and Former are the sizes of the first two groups.
 	Peers   []membership.Member
 	Members int
 	Former  int
@@ -56,7 +58,8 @@ func (n *Node) newPeerSet(admitted []*membership.List) *PeerSet {
 	return r
 }
 
-// Dials reports whether this node should dial the peer. It does not dial former members, or members that a newer address book omits.
+// Dials reports whether this node should dial the peer. It does not dial former members, or members
+// that a newer address book omits.
 func (r *PeerSet) Dials(peer int) bool {
 	if peer < r.Members {
 		return !r.Node.listIsOld() || r.Node.cfg.Expected.Find(r.Peers[peer].Key) >= 0
@@ -67,7 +70,8 @@ func (r *PeerSet) Dials(peer int) bool {
 // errNotAllowed is the answer to a request that the peer is not allowed to send.
 var errNotAllowed = errors.New("the peer is not allowed to send this request")
 
-// learnerRequests are the kinds of requests that a learner may send, besides those that every peer may.
+// learnerRequests are the kinds of requests that a learner may send, besides those that every
+// peer may.
 var learnerRequests = []byte{
 	transfer.AskCheckpoint, transfer.AskLog, transfer.AskFeed, transfer.AskReady, transfer.AskSample,
 }
@@ -95,8 +99,9 @@ func (n *Node) memberField(peer int) zap.Field {
 	return zap.Skip() // a learner that has just been dropped
 }
 
-// Leavers returns numbers for the members that the current list has removed, in the order of PeerSet.Peers. They are above all member
-// numbers, since a newcomer may have taken over the number of the member that it replaces.
+// Leavers returns numbers for the members that the current list has removed, in the order of
+// PeerSet.Peers. They are above all member numbers, since a newcomer may have taken over the number
+// of the member that it replaces.
 func (n *Node) Leavers() (numbers []int) {
 	if len(n.lists) > 1 {
 		for i := range n.lists[len(n.lists)-2].Without(n.list) {
@@ -106,8 +111,8 @@ func (n *Node) Leavers() (numbers []int) {
 	return numbers
 }
 
-// Request sends a request to the member with that number, or to one of Leavers. It gives up an answer
-// that stalls.
+// Request sends a request to the member with that number, or to one of Leavers. It gives up an
+// answer that stalls.
 func (n *Node) Request(ctx context.Context, member int, request []byte) (io.ReadCloser, error) {
 	if !n.member() {
 		return nil, errors.New("this node is not a member; ask a node that is a member")

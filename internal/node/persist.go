@@ -10,8 +10,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// A checkpoint is due at a round with a consensus snapshot if the last checkpoint is old enough, or if enough has been logged since. The
-// interval is a multiple of the time that the last checkpoint took, so that checkpoints use little of the disk and the processor.
+// A checkpoint is due at a round with a consensus snapshot if the last checkpoint is old enough, or
+// if enough has been logged since. The interval is a multiple of the time that the last checkpoint
+// took, so that checkpoints use little of the disk and the processor.
 const (
 	checkpointInterval      = int64(time.Second)      // shortest interval, in ns
 	checkpointLongest       = int64(10 * time.Second) // longest interval, in ns
@@ -20,11 +21,12 @@ const (
 	maxLogWithoutCheckpoint = 4 * checkpointBytes // how much may be logged while checkpoints fail
 )
 
-// maxChangedBytes is the size of the changed records at which a checkpoint is due at once. They are copies of the state in memory,
-// and writing them needs yet more memory.
+// maxChangedBytes is the size of the changed records at which a checkpoint is due at once. They are
+// copies of the state in memory, and writing them needs yet more memory.
 const maxChangedBytes = 32 << 20
 
-// persist writes the events in the driver's output r to the log, in a new segment if a checkpoint is due.
+// persist writes the events in the driver's output r to the log, in a new segment if a checkpoint
+// is due.
 func (l *loop) persist(r *driver.Ready) error {
 	if why := l.node.checkpointer.failure.Load(); why != nil && l.logged >= maxLogWithoutCheckpoint {
 		return fmt.Errorf("log reached its size limit without a checkpoint: %w", *why)
@@ -47,10 +49,11 @@ func (l *loop) persist(r *driver.Ready) error {
 	return nil
 }
 
-// write appends events to the log. Own events must be durable at once, because no other node has them yet. So must all earlier events,
-// since own events refer to them. Events received after the last own one may be lost in a crash, as if they had never arrived: a
-// supermajority has them, and the same rounds are decided again. But while recovery is signing a state as the start of the next epoch, all
-// events that lead to that state must be durable, because no peer will send them again.
+// write appends events to the log. Own events must be durable at once, because no other node has
+// them yet. So must all earlier events, since own events refer to them. Events received after the
+// last own one may be lost in a crash, as if they had never arrived: a supermajority has them, and
+// the same rounds are decided again. But while recovery is signing a state as the start of the next
+// epoch, all events that lead to that state must be durable, because no peer will send them again.
 func (l *loop) write(events []*event.Event) error {
 	sealing := l.node.recovery.Sealing()
 	if l.node.cfg.Disk == nil || len(events) == 0 && sealing == l.syncedForSeal {
@@ -79,8 +82,9 @@ func (l *loop) write(events []*event.Event) error {
 	return nil
 }
 
-// urgent reports whether the events must be durable at once. That is not needed for own events that the disk had lost and a peer has
-// sent back. But before those are written, the epoch.Notes on disk must record that this node had forgotten them.
+// urgent reports whether the events must be durable at once. That is not needed for own events that
+// the disk had lost and a peer has sent back. But before those are written, the epoch.Notes on disk
+// must record that this node had forgotten them.
 func (l *loop) urgent(events []*event.Event) (urgent bool, err error) {
 	own := slices.ContainsFunc(events, func(e *event.Event) bool { return e.Creator == l.node.cfg.Self })
 	if own && !l.driver.Started() && l.driver.Status().Memory == driver.Forgotten {
@@ -89,13 +93,15 @@ func (l *loop) urgent(events []*event.Event) (urgent bool, err error) {
 	return own && l.driver.Started() || l.node.recovery.Sealing(), err
 }
 
-// slowWrite is the duration, in ns, above which a write counts as slow. With a slow disk, putting more transactions into each write raises
-// the throughput.
+// slowWrite is the duration, in ns, above which a write counts as slow. With a slow disk, putting
+// more transactions into each write raises the throughput.
 const slowWrite = int64(5 * time.Millisecond)
 
-// rotate begins a new log segment if a checkpoint is due, and returns its number, or 0. The events in r go into the new segment, although
-// the snapshot already has some of them. The segment must not stay empty, because the next checkpoint would then get the same segment
-// number. Snapshots are stored by that number, so this checkpoint's snapshot would be overwritten before the next checkpoint is complete.
+// rotate begins a new log segment if a checkpoint is due, and returns its number, or 0. The events
+// in r go into the new segment, although the snapshot already has some of them. The segment must
+// not stay empty, because the next checkpoint would then get the same segment number. Snapshots are
+// stored by that number, so this checkpoint's snapshot would be overwritten before the next
+// checkpoint is complete.
 func (l *loop) rotate(r *driver.Ready) (uint64, error) {
 	n := l.node
 	now := n.cfg.Now()
@@ -116,8 +122,9 @@ func (l *loop) rotate(r *driver.Ready) (uint64, error) {
 	return segment, nil
 }
 
-// baseShare spaces out checkpoints with large snapshots: between two of them, the log must grow by this many times the snapshot's
-// payload. A snapshot repeats the events of the latest rounds, so nearly all large messages would otherwise be written twice.
+// baseShare spaces out checkpoints with large snapshots: between two of them, the log must grow by
+// this many times the snapshot's payload. A snapshot repeats the events of the latest rounds, so
+// nearly all large messages would otherwise be written twice.
 const baseShare = 8
 
 // heavyBase returns the bytes of payload in the latest snapshot, rounded down to whole MiB.

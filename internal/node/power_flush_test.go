@@ -20,8 +20,9 @@ func lives(few, many int) int {
 	return few
 }
 
-// TestAllLosePowerUnsynced: all computers lose power at once, and each keeps a different part of what it wrote since the last
-// background sync. What was synced everywhere survives, and all continue with one stream.
+// TestAllLosePowerUnsynced: all computers lose power at once, and each keeps a different part of
+// what it wrote since the last background sync. What was synced everywhere survives, and all
+// continue with one stream.
 func TestAllLosePowerUnsynced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDurable(t, 4)
@@ -48,9 +49,10 @@ func TestAllLosePowerUnsynced(t *testing.T) {
 	})
 }
 
-// TestOneKeepsMore: all computers lose power at once. One loses nothing, but comes back after the others have continued from what
-// they had synced. It gives up its extra events, and all end with one stream. At first it gets the events from the beginning; after
-// some power failures the others have dropped those, and it fetches a checkpoint.
+// TestOneKeepsMore: all computers lose power at once. One loses nothing, but comes back after the
+// others have continued from what they had synced. It gives up its extra events, and all end with
+// one stream. At first it gets the events from the beginning; after some power failures the others
+// have dropped those, and it fetches a checkpoint.
 func TestOneKeepsMore(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
@@ -101,8 +103,8 @@ func TestOneKeepsMore(t *testing.T) {
 	})
 }
 
-// awaitSync waits until everything that the members have written is on their disks. That takes two syncs, because directory entries
-// are synced after their files.
+// awaitSync waits until everything that the members have written is on their disks. That takes two
+// syncs, because directory entries are synced after their files.
 func (d *durable) awaitSync() {
 	d.t.Helper()
 	for range 2 {

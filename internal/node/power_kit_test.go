@@ -21,13 +21,16 @@ import (
 // onFaultyDisks keeps the logs on disks that lose what was not synced when the power goes.
 func (d *durable) onFaultyDisks(durability store.Durability, seed uint64) {
 	d.durability = durability
-	d.latency = 5 * time.Millisecond // ordering must be quicker than the background sync, or all that is applied would be synced
+
+	// Ordering must be quicker than the background sync, or all that is applied would be synced.
+	d.latency = 5 * time.Millisecond
 	for i := range d.members {
 		d.logs = append(d.logs, faultfs.New(seed<<8+uint64(i)))
 	}
 }
 
-// showLog also creates the log's directory in the real file system, where the store checks whether there must be a state.
+// showLog also creates the log's directory in the real file system, where the store checks whether
+// there must be a state.
 func (d *durable) showLog(i int) {
 	d.t.Helper()
 	if err := os.MkdirAll(filepath.Join(d.path(i), "log"), 0o700); err != nil {
@@ -71,7 +74,8 @@ func (d *durable) publishUntil(ctx context.Context, life, i int) {
 
 func topicOf(life, i, k int) string { return fmt.Sprintf("%d/%d/%d", life, i, k) }
 
-// published returns how many of the messages published on this node it has applied. Other nodes' messages have zero tokens.
+// published returns how many of the messages published on this node it has applied. Other nodes'
+// messages have zero tokens.
 func (m *member) published() (count int) {
 	for _, token := range m.seen.own() {
 		count = max(count, int(token.PacketID))
@@ -99,7 +103,8 @@ func (d *durable) awaitMore(count int, members ...int) {
 	}
 }
 
-// assertKept fails unless a member retains the given number of messages from each publishing member.
+// assertKept fails unless a member retains the given number of messages from each
+// publishing member.
 func (d *durable) assertKept(life int, counts []int, member int) {
 	d.t.Helper()
 	retained := map[string]bool{}
@@ -123,8 +128,8 @@ func (d *durable) pullPlugs(members ...int) {
 	}
 }
 
-// switchOff lets the members lose power at once. It returns how many messages each member of the cluster had seen applied
-// until then.
+// switchOff lets the members lose power at once. It returns how many messages each member of the
+// cluster had seen applied until then.
 func (d *durable) switchOff(members ...int) (applied []int) {
 	d.t.Helper()
 	d.pullPlugs(members...)
@@ -143,8 +148,8 @@ func (d *durable) switchOff(members ...int) (applied []int) {
 	return applied
 }
 
-// cutPower lets the members lose power at once, and makes each lose part of what it had not synced. It returns the counts of
-// switchOff.
+// cutPower lets the members lose power at once, and makes each lose part of what it had not synced.
+// It returns the counts of switchOff.
 func (d *durable) cutPower(members ...int) (applied []int) {
 	d.t.Helper()
 	applied = d.switchOff(members...)
@@ -167,8 +172,8 @@ func (d *durable) haltAll() {
 // votingRounds is more than the number of rounds between two votes.
 const votingRounds = 40
 
-// reunite waits until all members take part, have one stream, and have voted on it. It restarts members that stop by themselves, as
-// the daemon does, and returns their errors.
+// reunite waits until all members take part, have one stream, and have voted on it. It restarts
+// members that stop by themselves, as the daemon does, and returns their errors.
 func (d *durable) reunite() (ends []error) {
 	d.t.Helper()
 	from := uint64(0)
@@ -195,7 +200,8 @@ func (d *durable) reunite() (ends []error) {
 func (d *durable) stir() {
 	for _, m := range d.members {
 		if m.node.Status().PoolCount == 0 {
-			_ = m.node.Pool().TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{}) // one that ends meanwhile need not take it
+			// One that ends meanwhile need not take it.
+			_ = m.node.Pool().TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{})
 		}
 	}
 }
@@ -231,7 +237,8 @@ func (d *durable) startAgain(i int) error {
 	return why
 }
 
-// moveLog moves the log of an installed checkpoint into position, which the store does not do on the simulated disk.
+// moveLog moves the log of an installed checkpoint into position, which the store does not do on
+// the simulated disk.
 func (d *durable) moveLog(i int) {
 	d.t.Helper()
 	files := d.logs[i]
@@ -250,7 +257,8 @@ func (d *durable) moveLog(i int) {
 	}
 }
 
-// awaitUnsynced waits until each of the members has written something that a loss of power can take.
+// awaitUnsynced waits until each of the members has written something that a loss of power
+// can take.
 func (d *durable) awaitUnsynced(members ...int) {
 	d.t.Helper()
 	eventually(d.t, "the logs have unsynced bytes", func() bool {

@@ -7,7 +7,8 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// TestAllLosePower: with synced logs, nothing that any node has applied is lost when all lose power at once.
+// TestAllLosePower: with synced logs, nothing that any node has applied is lost when all lose power
+// at once.
 func TestAllLosePower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDurable(t, 4)
@@ -29,9 +30,9 @@ func TestAllLosePower(t *testing.T) {
 	})
 }
 
-// TestSomeLosePower: two machines of seven lose power at once, with logs that are synced in the background, and each
-// loses a part of what it wrote since. Nothing that any node has seen applied is lost, the others go on, and the two
-// come back.
+// TestSomeLosePower: two machines of seven lose power at once, with logs that are synced in the
+// background, and each loses a part of what it wrote since. Nothing that any node has seen applied
+// is lost, the others go on, and the two come back.
 func TestSomeLosePower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDurable(t, 7)

@@ -14,16 +14,18 @@ import (
 )
 
 const (
-	// purgeWithin is the time within which docs/history.md promises that an erased message is gone from the disk. A purge that takes
-	// longer is logged.
+	// purgeWithin is the time within which docs/history.md promises that an erased message is gone
+	// from the disk. A purge that takes longer is logged.
 	purgeWithin = time.Minute
-	// purgeMargin is how many further rounds after an erasure are purged too, since their events may hold a copy of the message: to deliver
-	// history to a persistent session, a node submits the messages again in a transaction.
+	// purgeMargin is how many further rounds after an erasure are purged too, since their events
+	// may hold a copy of the message: to deliver history to a persistent session, a node submits
+	// the messages again in a transaction.
 	purgeMargin = 8
-	// purgeGrace is how long a purge waits so that slow peers can still get the events, and need not fetch a checkpoint instead.
+	// purgeGrace is how long a purge waits so that slow peers can still get the events, and need
+	// not fetch a checkpoint instead.
 	purgeGrace = 5 * time.Second
-	// purgePatience is how long a purge waits for peers that are fetching the log. Frequent erasures would otherwise keep them from
-	// catching up.
+	// purgePatience is how long a purge waits for peers that are fetching the log. Frequent
+	// erasures would otherwise keep them from catching up.
 	purgePatience = 10 * time.Minute
 )
 
@@ -35,9 +37,10 @@ var (
 	errPeerFetching = errors.New("a member is fetching a checkpoint or the log")
 )
 
-// purger removes erased payloads from the log and from memory; the history removes its own copies. Events are signed and cannot be edited,
-// so the purger removes all events up to the erasure. It submits no-ops until the cluster has advanced so far that a checkpoint no longer
-// needs those events, and then drops them. Each node does this by itself, on the checkpointer's goroutine.
+// purger removes erased payloads from the log and from memory; the history removes its own copies.
+// Events are signed and cannot be edited, so the purger removes all events up to the erasure. It
+// submits no-ops until the cluster has advanced so far that a checkpoint no longer needs those
+// events, and then drops them. Each node does this by itself, on the checkpointer's goroutine.
 type purger struct {
 	node *Node
 	done uint64 // index of the last erasure that was purged
@@ -85,14 +88,18 @@ func (p *purger) begin() bool {
 	return true
 }
 
-// committed checks whether the snapshot of a newly written checkpoint is free of the events to purge.
+// committed checks whether the snapshot of a newly written checkpoint is free of the events
+// to purge.
 func (p *purger) committed(base *driver.Snapshot) {
 	old := func(e *event.Event) bool { return e.BirthRound <= p.round }
 	if p.erasure == 0 || !p.clean.IsZero() || base.Round <= p.round || slices.ContainsFunc(base.Events, old) {
 		return
 	}
 	p.clean = time.Now()
-	for _, e := range base.Last { // each member's last event must stay, or after losing its disk it would reuse that event's number
+
+	// Each member's last event must stay, or after losing its disk it would reuse that
+	// event's number.
+	for _, e := range base.Last {
 		if old(e) && e.Transactions() > 0 {
 			p.node.cfg.Logger.Warn("last event of an absent member is kept, and may still contain erased payloads", p.node.memberField(e.Creator))
 		}
@@ -107,7 +114,8 @@ func (p *purger) purge(ctx context.Context) error {
 		return errNoRounds
 	case time.Since(p.clean) < purgeGrace && len(n.peers) > 1:
 		return errGrace
-	case n.member() && !n.checkpointer.lastIsCertified(): // otherwise a lagging member could get neither the events nor the checkpoint
+	case n.member() && !n.checkpointer.lastIsCertified():
+		// Otherwise a lagging member could get neither the events nor the checkpoint.
 		return errNoVotes
 	case (n.server.offered.Holds(0) || n.server.tails.Holds(1)) && time.Since(p.began) < purgePatience:
 		return errPeerFetching

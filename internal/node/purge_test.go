@@ -22,8 +22,9 @@ type purgeable struct {
 func (d *purgeable) Purge(_ context.Context, mark uint64) error { d.mark = mark; return nil }
 func (d *purgeable) Aside() []string                            { return nil }
 
-// TestPurgeWaitsForACertificate: one member is down, and another has helped to decide the rounds but has not voted. If the log were
-// purged now, the first could never come back. Nothing is ordered during the wait.
+// TestPurgeWaitsForACertificate: one member is down, and another has helped to decide the rounds
+// but has not voted. If the log were purged now, the first could never come back. Nothing is
+// ordered during the wait.
 func TestPurgeWaitsForACertificate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := &purgeable{}

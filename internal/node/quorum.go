@@ -28,8 +28,8 @@ func (n *Node) reachesQuorum(p *driver.Status) bool {
 		return false
 	}
 
-	// Reports of peers also hold in an idle cluster. Decided rounds also cover longer paths, and peers
-	// of a release that does not report its connections.
+	// Reports of peers also hold in an idle cluster. Decided rounds also cover longer paths, and
+	// peers of a release that does not report its connections.
 	return connected+n.relayed(p)+1 >= n.quorum || n.decisions.recent(n.cfg.Now)
 }
 
@@ -62,8 +62,8 @@ func (b *shared) SetRelays(relays liveness.Relays) {
 	b.wake()
 }
 
-// lateDecisions is for how long, in ns, after a change of connections rounds may still be decided by
-// earlier events.
+// lateDecisions is for how long, in ns, after a change of connections rounds may still be decided
+// by earlier events.
 const lateDecisions = int64(time.Second)
 
 // decisions records when the node last decided a round.

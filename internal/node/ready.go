@@ -12,12 +12,13 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// readyPatience is how long, in ns, a node may lag or have none of its transactions ordered before it reports that it is not ready. Under
-// full load both happen briefly, on all nodes at once.
+// readyPatience is how long, in ns, a node may lag or have none of its transactions ordered before
+// it reports that it is not ready. Under full load both happen briefly, on all nodes at once.
 const readyPatience = int64(3 * time.Second)
 
-// Ready reports whether the node can serve clients without restriction; if not, reason says why. With Config.Prove, a ready node has
-// applied everything that was ordered before it last joined or rejoined consensus, and the cluster orders the commands that it submits.
+// Ready reports whether the node can serve clients without restriction; if not, reason says why.
+// With Config.Prove, a ready node has applied everything that was ordered before it last joined or
+// rejoined consensus, and the cluster orders the commands that it submits.
 func (n *Node) Ready() (ready bool, reason string) {
 	p := n.driverStatus.Load()
 	switch disk, fetched := n.diskErr.Load(), n.fetcher.progress.Load(); {
@@ -47,7 +48,8 @@ func (n *Node) Ready() (ready bool, reason string) {
 	return n.keepsUp(p.State)
 }
 
-// keepsUp checks the remaining conditions of Ready for a node that takes part in consensus: it keeps up, and its transactions are ordered.
+// keepsUp checks the remaining conditions of Ready for a node that takes part in consensus: it
+// keeps up, and its transactions are ordered.
 func (n *Node) keepsUp(s driver.State) (ready bool, reason string) {
 	proved := n.proof.holds() || !n.cfg.Prove
 	switch waits := n.oldestWait(); {
@@ -63,10 +65,12 @@ func (n *Node) keepsUp(s driver.State) (ready bool, reason string) {
 	return true, ""
 }
 
-// proof records whether the cluster has ordered a transaction of this node since the node last joined. Being connected does not prove that,
-// because peers may lack events, or only observe without making events. So the node submits a tick (the no-op replica.Tick) when it joins,
-// and whenever a peer connects or disconnects. Once the tick is applied, so is everything that was ordered before it. No ticks are
-// submitted while the connections are stable, so an idle cluster stays idle.
+// proof records whether the cluster has ordered a transaction of this node since the node last
+// joined. Being connected does not prove that, because peers may lack events, or only observe
+// without making events. So the node submits a tick (the no-op replica.Tick) when it joins, and
+// whenever a peer connects or disconnects. Once the tick is applied, so is everything that was
+// ordered before it. No ticks are submitted while the connections are stable, so an idle cluster
+// stays idle.
 type proof struct {
 	submitted atomic.Uint32 // count of submitted ticks; at most one of them is not applied yet
 	applied   atomic.Uint32
@@ -94,8 +98,8 @@ func (l *loop) prove() {
 	l.peersChanged = false
 }
 
-// notePause revokes the proof if the loop has stood still for long, because the process was frozen or a write hung. The others may be far
-// ahead by now, although no connection has ended.
+// notePause revokes the proof if the loop has stood still for long, because the process was frozen
+// or a write hung. The others may be far ahead by now, although no connection has ended.
 func (l *loop) notePause(now int64) {
 	if now-l.inputsRead > readyPatience {
 		if due := l.driver.NextTick(); due != 0 && now-due > readyPatience { // otherwise the loop had nothing to do
@@ -111,8 +115,9 @@ type oldestTransaction struct {
 	since  int64
 }
 
-// oldestWait returns how long the oldest transaction in the pool has been the oldest, in ns. The time counts from the first call that
-// sees that transaction, so it does not depend on the loop, which may hang in a write.
+// oldestWait returns how long the oldest transaction in the pool has been the oldest, in ns. The
+// time counts from the first call that sees that transaction, so it does not depend on the loop,
+// which may hang in a write.
 func (n *Node) oldestWait() int64 {
 	w := n.waiting.Load()
 	switch number, ok := n.pool.Oldest(); {
@@ -134,9 +139,10 @@ func (n *Node) lagTime() int64 {
 	return 0
 }
 
-// trackProgress records since when the node has been lagging. It revokes the proof if the node has no quorum, has lagged for long, or if
-// too few members now make events. The last condition revokes the proof only at the moment when it becomes true. Peers are slow to report
-// that they make events again, so a tick that is ordered meanwhile must count as proof.
+// trackProgress records since when the node has been lagging. It revokes the proof if the node has
+// no quorum, has lagged for long, or if too few members now make events. The last condition revokes
+// the proof only at the moment when it becomes true. Peers are slow to report that they make events
+// again, so a tick that is ordered meanwhile must count as proof.
 func (l *loop) trackProgress(s *driver.Status) {
 	n := l.node
 	n.oldestWait()

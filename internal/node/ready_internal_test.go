@@ -11,7 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// TestReasons checks the reasons that docs/reference/status.md lists, because operators' scripts look for them.
+// TestReasons checks the reasons that docs/reference/status.md lists, because operators' scripts
+// look for them.
 func TestReasons(t *testing.T) {
 	now := int64(time.Hour)
 	active := driver.Status{State: driver.Active}

@@ -75,7 +75,8 @@ func (w *watched) silence(on bool, members ...int) {
 	}
 }
 
-// TestReadyShowsThatPeersTakePart: even if nothing is submitted, a node finds out that its peers are connected but order nothing.
+// TestReadyShowsThatPeersTakePart: even if nothing is submitted, a node finds out that its peers
+// are connected but order nothing.
 func TestReadyShowsThatPeersTakePart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatched(t)
@@ -107,7 +108,8 @@ func TestReadyShowsThatPeersTakePart(t *testing.T) {
 	})
 }
 
-// TestNotReadyWhenPeersStartAgain: the peers may restart all at once, and reconnect before their absence is noticed.
+// TestNotReadyWhenPeersStartAgain: the peers may restart all at once, and reconnect before their
+// absence is noticed.
 func TestNotReadyWhenPeersStartAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatched(t)
@@ -126,7 +128,8 @@ func TestNotReadyWhenPeersStartAgain(t *testing.T) {
 	})
 }
 
-// TestNotReadyAfterAPause: a node that stood still may have missed much, so it is ready only when the others have ordered something for it.
+// TestNotReadyAfterAPause: a node that stood still may have missed much, so it is ready only when
+// the others have ordered something for it.
 func TestNotReadyAfterAPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatched(t)
@@ -145,7 +148,8 @@ func TestNotReadyAfterAPause(t *testing.T) {
 	})
 }
 
-// TestReadyIsAboutOwnTransactions: a node whose events do not reach the others is not ready, whatever the others have ordered.
+// TestReadyIsAboutOwnTransactions: a node whose events do not reach the others is not ready,
+// whatever the others have ordered.
 func TestReadyIsAboutOwnTransactions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatched(t)
@@ -206,7 +210,8 @@ func (s *slowConsumer) Applied(results []replica.Result) {
 	<-s.lock
 }
 
-// TestNotReadyWhereTheStateIsOld: a node that applies more slowly than the cluster orders reports that it is behind.
+// TestNotReadyWhereTheStateIsOld: a node that applies more slowly than the cluster orders reports
+// that it is behind.
 func TestNotReadyWhereTheStateIsOld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatched(t)
@@ -248,8 +253,8 @@ func TestReadyLeavesAnIdleClusterAlone(t *testing.T) {
 	})
 }
 
-// TestReadyMeansUpToDate: a node that was away is only ready once it has applied what was ordered meanwhile, even if the others need
-// it for their quorum.
+// TestReadyMeansUpToDate: a node that was away is only ready once it has applied what was ordered
+// meanwhile, even if the others need it for their quorum.
 func TestReadyMeansUpToDate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDurable(t, 4)

@@ -10,7 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// voteCheckEvery is how often a request for a certificate checks the votes, and submits a no-op (replica.Tick) if the node is idle.
+// voteCheckEvery is how often a request for a certificate checks the votes, and submits a no-op
+// (replica.Tick) if the node is idle.
 const voteCheckEvery = 5 * time.Millisecond
 
 // Reach implements receipt.Cluster.
@@ -44,8 +45,8 @@ func (h *Host) Certify(ctx context.Context, index uint64) (*receipt.Certificate,
 	}
 }
 
-// certificateOver returns the oldest certificate whose Merkle tree includes the index, or nil. The oldest is preferred because building a
-// receipt from it needs the least history.
+// certificateOver returns the oldest certificate whose Merkle tree includes the index, or nil. The
+// oldest is preferred because building a receipt from it needs the least history.
 func (v *voter) certificateOver(index uint64) *receipt.Certificate {
 	n := v.node
 	for _, p := range v.positions() {
@@ -61,7 +62,8 @@ func (v *voter) certificateOver(index uint64) *receipt.Certificate {
 	return nil
 }
 
-// changesOfMembers returns the signed changes that lead from the cluster's first list of members to this node's list.
+// changesOfMembers returns the signed changes that lead from the cluster's first list of members to
+// this node's list.
 func (n *Node) changesOfMembers() (links []receipt.Link) {
 	domains := n.notes.Domains(n.cfg.Domain)
 	for i, l := range n.notes.Links {

@@ -48,8 +48,9 @@ func reportOf(t *testing.T, n *Node) event.RecoveryReport {
 	return s
 }
 
-// TestForgottenEventsAreNotedFirst: a node that is killed after storing events that it had forgotten still knows after the restart
-// that it had forgotten them, even before it has read its log.
+// TestForgottenEventsAreNotedFirst: a node that is killed after storing events that it had
+// forgotten still knows after the restart that it had forgotten them, even before it has read
+// its log.
 func TestForgottenEventsAreNotedFirst(t *testing.T) {
 	disk := &notebook{}
 	n := newTestNode(t, 4, func(cfg *Config) { cfg.Disk = disk })
@@ -66,8 +67,8 @@ func TestForgottenEventsAreNotedFirst(t *testing.T) {
 	}
 }
 
-// TestAStateThatIsSealedIsOnTheDisk: the events that lead to a sealed state must not wait in memory for the next own event, which
-// never comes.
+// TestAStateThatIsSealedIsOnTheDisk: the events that lead to a sealed state must not wait in memory
+// for the next own event, which never comes.
 func TestAStateThatIsSealedIsOnTheDisk(t *testing.T) {
 	disk := &notebook{notes: epoch.Notes{Forgotten: true}}
 	n := newTestNode(t, 1, func(cfg *Config) { cfg.Disk = disk })

@@ -18,8 +18,8 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// ErrCorrupt means that the data on disk is unreadable or inconsistent. The caller must set the data directory aside; the node
-// can start without it, and gets the state from its peers.
+// ErrCorrupt means that the data on disk is unreadable or inconsistent. The caller must set the
+// data directory aside; the node can start without it, and gets the state from its peers.
 var ErrCorrupt = errors.New("the data directory is corrupt")
 
 // replayBatch is how many events are replayed at once.
@@ -60,7 +60,9 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier.Applier) error {
 	if n.outdated() {
 		return n.enterNextEpoch(a)
 	}
-	n.fetcher.installed.Store(r.Base != nil && events == 0 && n.member()) // an empty log means that the checkpoint came from a peer
+
+	// An empty log means that the checkpoint came from a peer.
+	n.fetcher.installed.Store(r.Base != nil && events == 0 && n.member())
 	// The driver keeps older events for peers that lag.
 	if err := n.readBatches(ctx, n.cfg.Disk.Old, l.driver.RestoreAncient); err != nil {
 		n.cfg.Logger.Warn("older part of the log cannot be read", zap.Error(err))
@@ -78,7 +80,8 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier.Applier) error {
 	return ctx.Err()
 }
 
-// logDamage logs the damage that was found on the disk. It returns an error if the log is corrupt and the node has no peer to repair it.
+// logDamage logs the damage that was found on the disk. It returns an error if the log is corrupt
+// and the node has no peer to repair it.
 func (n *Node) logDamage(r *store.Recovered) error {
 	if r.CutBytes > 0 {
 		n.cfg.Logger.Warn("log ended in an incomplete record; removed it", zap.Int64("bytes", r.CutBytes))
@@ -96,8 +99,8 @@ func (n *Node) logDamage(r *store.Recovered) error {
 	return nil
 }
 
-// restoreCheckpoint restores the driver and the state machine from the last checkpoint, and checks that its state and its consensus
-// snapshot match.
+// restoreCheckpoint restores the driver and the state machine from the last checkpoint, and checks
+// that its state and its consensus snapshot match.
 func (n *Node) restoreCheckpoint(ctx context.Context, l *loop, a *applier.Applier, r *store.Recovered) error {
 	m, err := checkpoint.DecodeMeta(r.Meta)
 	if err != nil {
@@ -132,8 +135,9 @@ func (n *Node) restoreCheckpoint(ctx context.Context, l *loop, a *applier.Applie
 	return nil
 }
 
-// corrupt wraps an error about invalid data in ErrCorrupt, unless the data merely has an unsupported version. I/O errors must not be passed
-// here: they may be temporary, and the store reports damage itself.
+// corrupt wraps an error about invalid data in ErrCorrupt, unless the data merely has an
+// unsupported version. I/O errors must not be passed here: they may be temporary, and the store
+// reports damage itself.
 func corrupt(err error) error {
 	if errors.Is(err, store.ErrVersion) || errors.Is(err, driver.ErrVersion) {
 		return err
@@ -152,7 +156,8 @@ func (n *Node) load(ctx context.Context) (*replica.Machine, error) {
 	return m, err
 }
 
-// replay replays the log since the checkpoint, and applies the rounds that this decides. It returns the number of events.
+// replay replays the log since the checkpoint, and applies the rounds that this decides. It returns
+// the number of events.
 func (n *Node) replay(ctx context.Context, l *loop, a *applier.Applier) (events int, err error) {
 	err = n.readBatches(ctx, n.cfg.Disk.Replay, func(batch []*event.Event) {
 		events += len(batch)
@@ -164,7 +169,8 @@ func (n *Node) replay(ctx context.Context, l *loop, a *applier.Applier) (events 
 		r := l.driver.Ready()
 		l.logFewJudges(r.Ordered)
 		for _, s := range applier.Stages(&r, 0) {
-			if !n.ended() && (!n.outdated() || s.Number <= n.notes.Links[n.epoch].Round()) { // later rounds are not carried into the next epoch
+			// Later rounds are not carried into the next epoch.
+			if !n.ended() && (!n.outdated() || s.Number <= n.notes.Links[n.epoch].Round()) {
 				a.Replay(&s)
 			}
 		}
@@ -174,8 +180,8 @@ func (n *Node) replay(ctx context.Context, l *loop, a *applier.Applier) (events 
 	return events, err
 }
 
-// readBatches decodes the events that the function read yields and passes them to f in batches, until ctx is done. The last batch may
-// be empty.
+// readBatches decodes the events that the function read yields and passes them to f in batches,
+// until ctx is done. The last batch may be empty.
 func (n *Node) readBatches(ctx context.Context, read func(func(record []byte) error) error, f func([]*event.Event)) error {
 	batch := make([]*event.Event, 0, replayBatch)
 	err := read(func(record []byte) error {
@@ -210,13 +216,16 @@ type Salvage struct {
 	Time     int64               // consensus time of the last transaction, in ns
 }
 
-// ReadSalvage restores the state from the disk as a starting node would, without contacting any peer.
+// ReadSalvage restores the state from the disk as a starting node would, without contacting
+// any peer.
 func ReadSalvage(ctx context.Context, cfg Config) (*Salvage, error) {
 	n, err := New(cfg)
 	if err != nil {
 		return nil, err
 	}
-	if m, err := checkpoint.DecodeMeta(n.recovered.Meta); err == nil { // the data may be of an earlier epoch than the latest in n.notes
+
+	// The data may be of an earlier epoch than the latest in n.notes.
+	if m, err := checkpoint.DecodeMeta(n.recovered.Meta); err == nil {
 		n.epoch = min(n.epoch, m.Epoch)
 	} else {
 		n.epoch = 0

@@ -17,13 +17,16 @@ import (
 )
 
 const (
-	// servedWithin is how long a peer's request waits for a checkpoint that enough members have signed. The peer's own timeout is longer.
+	// servedWithin is how long a peer's request waits for a checkpoint that enough members have
+	// signed. The peer's own timeout is longer.
 	servedWithin = 8 * time.Second
-	// servedFor is how long a checkpoint stays open for the peer to which it was offered. It is short because meanwhile the state file cannot
-	// reuse old pages, and the next checkpoint has to wait if the file outgrows its memory map.
+	// servedFor is how long a checkpoint stays open for the peer to which it was offered. It is
+	// short because meanwhile the state file cannot reuse old pages, and the next checkpoint has to
+	// wait if the file outgrows its memory map.
 	servedFor = 30 * time.Second
-	// tickEvery is how often a node submits a tick (the no-op replica.Tick) to an idle cluster while it waits for votes. The ticks make
-	// rounds advance, and members vote only every snapshotEvery rounds.
+	// tickEvery is how often a node submits a tick (the no-op replica.Tick) to an idle cluster
+	// while it waits for votes. The ticks make rounds advance, and members vote only every
+	// snapshotEvery rounds.
 	tickEvery = 20 * time.Millisecond
 )
 
@@ -128,8 +131,9 @@ func (s *server) serveRecords(peer int, r *transfer.CheckpointRequest, answer io
 	return w.End()
 }
 
-// awaitCertified waits until the last checkpoint is certified and of the given round or later, and returns it. Since votes may have been
-// lost, it resends this node's votes. Since the cluster may be idle, it submits ticks, which lead to a new checkpoint.
+// awaitCertified waits until the last checkpoint is certified and of the given round or later, and
+// returns it. Since votes may have been lost, it resends this node's votes. Since the cluster may
+// be idle, it submits ticks, which lead to a new checkpoint.
 func (s *server) awaitCertified(ctx context.Context, round uint64) (*certified, error) {
 	n := s.node
 	if c, err := s.openCertified(round, n.ballots.Enough); c != nil || err != nil {
@@ -169,11 +173,12 @@ func (c *certified) offer() *checkpoint.Offer {
 	return &checkpoint.Offer{Meta: c.Meta, Records: c.Count, Votes: c.votes, Base: c.Base}
 }
 
-// openCertified returns the last checkpoint if it is of the given round or later and has at least that many votes, and nil otherwise.
+// openCertified returns the last checkpoint if it is of the given round or later and has at least
+// that many votes, and nil otherwise.
 func (s *server) openCertified(round uint64, votes int) (*certified, error) {
 	n := s.node
-	// This runs fifty times a second while a peer waits, possibly for a checkpoint that never comes. So check first without reading
-	// the disk.
+	// This runs fifty times a second while a peer waits, possibly for a checkpoint that never
+	// comes. So check first without reading the disk.
 	if k := n.checkpointer.last.Load(); k != nil && (k.Round < round || k.Digest != n.epochDigest && n.ballots.AtLeast(votes, k.Round, k.Digest) == nil) {
 		return nil, nil
 	}

@@ -19,11 +19,12 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// tailKept is how long the log after an offered checkpoint is kept for the peer, counted from the last read.
+// tailKept is how long the log after an offered checkpoint is kept for the peer, counted from the
+// last read.
 const tailKept = 10 * time.Minute
 
-// tail is the log after a checkpoint that was offered to a peer. The peer needs it because, while it fetches a large state, more events are
-// ordered than this node can keep in memory.
+// tail is the log after a checkpoint that was offered to a peer. The peer needs it because, while
+// it fetches a large state, more events are ordered than this node can keep in memory.
 type tail struct {
 	*store.Tail
 	birth uint64 // the snapshot and the log together have all events created in this round or later
@@ -48,8 +49,8 @@ func (s *server) keepLog(peer int, v *store.View) error {
 }
 
 // logOverState is how many times larger than the state a log may be that is sent instead. With a
-// checkpoint, the peer may also fetch the history, which is about as large as the log. Either way it
-// then fetches at most one and a half times what it has missed.
+// checkpoint, the peer may also fetch the history, which is about as large as the log. Either way
+// it then fetches at most one and a half times what it has missed.
 const logOverState = 2
 
 // errLarger ends the measuring of a state.
@@ -86,8 +87,8 @@ func (s *server) keepOldLog(peer int, birth uint64) *transfer.Loan[*tail] {
 	return s.tails.Put(peer, &tail{Tail: t, birth: birth, bare: true})
 }
 
-// serveLog writes the round that this node is deciding, and then the logged events created in the given round or later, parents first. It
-// includes events that are logged while it writes.
+// serveLog writes the round that this node is deciding, and then the logged events created in the
+// given round or later, parents first. It includes events that are logged while it writes.
 func (s *server) serveLog(peer int, birth uint64, answer io.Writer) error {
 	p := s.node.driverStatus.Load()
 	if p == nil {
@@ -158,10 +159,12 @@ func (s *server) eachRecord(t *tail, f func(record []byte) error) error {
 	return t.Records(f)
 }
 
-// errGone answers a peer that is too far behind for the feed (the recent events in memory), and needs a log or a checkpoint first.
+// errGone answers a peer that is too far behind for the feed (the recent events in memory), and
+// needs a log or a checkpoint first.
 var errGone = errors.New("these events are no longer in memory")
 
-// serveFeed answers a transfer.FeedRequest. It writes the round that this node is deciding, and then events until the graph ends.
+// serveFeed answers a transfer.FeedRequest. It writes the round that this node is deciding, and
+// then events until the graph ends.
 func (s *server) serveFeed(ctx context.Context, request []byte, answer io.Writer) error {
 	n := s.node
 	var r transfer.FeedRequest

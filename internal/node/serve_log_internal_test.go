@@ -8,7 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// TestTailOfARestoringNode: a peer that asks for a log while this node is still restoring leaves no reference to it behind.
+// TestTailOfARestoringNode: a peer that asks for a log while this node is still restoring leaves no
+// reference to it behind.
 func TestTailOfARestoringNode(t *testing.T) {
 	n := newTestNode(t, 4, func(cfg *Config) { cfg.Disk = &flaky{} })
 	n.server.tails.Put(1, &tail{Tail: &store.Tail{}, birth: 10})

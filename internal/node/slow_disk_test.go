@@ -10,8 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/store/faultfs"
 )
 
-// TestHungSyncInTheBackground: while a background sync of one node's log hangs, all nodes keep ordering, including that node's own
-// messages.
+// TestHungSyncInTheBackground: while a background sync of one node's log hangs, all nodes keep
+// ordering, including that node's own messages.
 func TestHungSyncInTheBackground(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDurable(t, 4)
@@ -31,8 +31,8 @@ func TestHungSyncInTheBackground(t *testing.T) {
 	})
 }
 
-// TestHungSyncBeforeAnEvent: while the sync before one node's next event hangs, its own messages wait and the others' do not.
-// Afterwards all are ordered.
+// TestHungSyncBeforeAnEvent: while the sync before one node's next event hangs, its own messages
+// wait and the others' do not. Afterwards all are ordered.
 func TestHungSyncBeforeAnEvent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDurable(t, 4)
@@ -57,8 +57,8 @@ func TestHungSyncBeforeAnEvent(t *testing.T) {
 	})
 }
 
-// holdSyncs makes syncs of the members' logs hang until release is called. They then fail with outcome, or succeed if it is nil.
-// hung is closed when a sync hangs.
+// holdSyncs makes syncs of the members' logs hang until release is called. They then fail with
+// outcome, or succeed if it is nil. hung is closed when a sync hangs.
 func (d *durable) holdSyncs(outcome error, members ...int) (hung <-chan struct{}, release func()) {
 	first, held := make(chan struct{}), make(chan struct{})
 	begin := sync.OnceFunc(func() { close(first) })

@@ -26,8 +26,8 @@ func (g *gate) Applied(results []replica.Result) {
 	g.record.Applied(results)
 }
 
-// TestSlowApplierPushesBack: a node that applies too slowly first slows down its clients. It still receives what the others order,
-// and makes the events that they need.
+// TestSlowApplierPushesBack: a node that applies too slowly first slows down its clients. It still
+// receives what the others order, and makes the events that they need.
 func TestSlowApplierPushesBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 4, func(i int, cfg *node.Config) {

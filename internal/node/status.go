@@ -15,12 +15,17 @@ import (
 	"github.com/foxmq/foxmq/internal/util/histogram"
 )
 
-// Status describes the node. Its parts are read one after the other, not atomically. Counters start at 0 with the node.
+// Status describes the node. Its parts are read one after the other, not atomically. Counters start
+// at 0 with the node.
 type Status struct {
-	Members   int    `json:"members"`   // size of the current list
-	Connected int    `json:"connected"` // peers that messages can be sent to
-	Quorum    bool   `json:"quorum"`    // submitted commands can be ordered soon; see Node.Quorum
-	State     string `json:"state"`     // starting, observing, lost, behind, waiting, active, doubled (key used twice), learning, leaving
+	Members   int  `json:"members"`   // size of the current list
+	Connected int  `json:"connected"` // peers that messages can be sent to
+	Quorum    bool `json:"quorum"`    // submitted commands can be ordered soon; see Node.Quorum
+
+	// Starting, observing, lost, behind, waiting, active, doubled (key used twice),
+	// learning, leaving.
+	State string `json:"state"`
+
 	Round     uint64 `json:"round"`     // the round that is being decided
 	Epoch     uint64 `json:"epoch"`     // how often the cluster has gone through recovery
 	Index     uint64 `json:"index"`     // index of the last applied transaction
@@ -43,25 +48,37 @@ type Status struct {
 
 	OrderLatency histogram.Histogram `json:"order_latency"` // time from submitting a transaction here to applying it
 
-	StaleEvents   uint64         `json:"stale_events"`          // own events that will never be ordered
-	OverBudget    uint64         `json:"over_budget"`           // own events that were skipped, wholly or in part, for too much work
-	BadSignatures uint64         `json:"bad_signatures"`        // events and votes refused for their signature
-	Dropped       uint64         `json:"dropped"`               // events that the driver refused or dropped
-	Disputes      uint64         `json:"disputes"`              // how often a vote showed that members' states differ
-	Double        uint64         `json:"double"`                // number of an event that another process signed with this node's key; 0: none
-	Disk          string         `json:"disk"`                  // why nothing can be written; empty: no problem
-	Withdrawn     string         `json:"withdrawn"`             // why the node has closed its clients and admits none; empty: it serves them
-	Deaths        uint64         `json:"deaths"`                // how often this node was declared dead
-	Catchup       int            `json:"catchup"`               // percentage fetched of a checkpoint or log; 100 if none is being fetched
-	Level         LevelStatus    `json:"level"`                 // the state machine's level, and the progress towards the next
-	ClockAhead    *time.Duration `json:"clock_ahead,omitempty"` // ns that the system clock is ahead of the members' median; nil: unknown
-	Machine       replica.Counts `json:"machine"`
+	StaleEvents   uint64 `json:"stale_events"`   // own events that will never be ordered
+	OverBudget    uint64 `json:"over_budget"`    // own events that were skipped, wholly or in part, for too much work
+	BadSignatures uint64 `json:"bad_signatures"` // events and votes refused for their signature
+	Dropped       uint64 `json:"dropped"`        // events that the driver refused or dropped
+	Disputes      uint64 `json:"disputes"`       // how often a vote showed that members' states differ
+
+	// Number of an event that another process signed with this node's key; 0: none.
+	Double uint64 `json:"double"`
+
+	Disk string `json:"disk"` // why nothing can be written; empty: no problem
+
+	// Why the node has closed its clients and admits none; empty: it serves them.
+	Withdrawn string `json:"withdrawn"`
+
+	Deaths uint64 `json:"deaths"` // how often this node was declared dead
+
+	// Percentage fetched of a checkpoint or log; 100 if none is being fetched.
+	Catchup int `json:"catchup"`
+
+	Level LevelStatus `json:"level"` // the state machine's level, and the progress towards the next
+
+	// ns that the system clock is ahead of the members' median; nil: unknown.
+	ClockAhead *time.Duration `json:"clock_ahead,omitempty"`
+
+	Machine replica.Counts `json:"machine"`
 
 	Peers []PeerStatus `json:"peers"` // all other members, in list order; empty until consensus has started
 }
 
-// Mark identifies a stream up to an index. If two nodes have the same index but different hashes, they have applied different
-// transactions, or got different results.
+// Mark identifies a stream up to an index. If two nodes have the same index but different hashes,
+// they have applied different transactions, or got different results.
 type Mark struct {
 	Index uint64 `json:"index"` // index of the last transaction that Hash covers; 0: there is none
 	Hash  string `json:"hash"`  // hash, in hex, of the events with transactions, their times and their effects
@@ -73,24 +90,34 @@ func markOf(c *checkpoint.Chain) Mark {
 
 // PeerStatus describes another member as this node sees it.
 type PeerStatus struct {
-	Member    int           `json:"member"`
-	Connected bool          `json:"connected"` // messages can be sent to it
-	Lag       uint64        `json:"lag"`       // how many events this node has made since the last one that the peer's events refer to
-	Delay     time.Duration `json:"delay"`     // estimated time that a message takes to it
-	Late      time.Duration `json:"late"`      // how much later it confirms events than Delay explains
-	Deaths    uint64        `json:"deaths"`    // how often it was declared dead
+	Member    int  `json:"member"`
+	Connected bool `json:"connected"` // messages can be sent to it
+
+	// How many events this node has made since the last one that the peer's events refer to.
+	Lag uint64 `json:"lag"`
+
+	Delay  time.Duration `json:"delay"`  // estimated time that a message takes to it
+	Late   time.Duration `json:"late"`   // how much later it confirms events than Delay explains
+	Deaths uint64        `json:"deaths"` // how often it was declared dead
 
 	Unresponsive bool `json:"unresponsive"` // it is connected, but has not kept up for the node timeout
 
-	Speaks     uint64         `json:"speaks"`                // the highest machine level that its program supports; 0: unknown
-	ClockAhead *time.Duration `json:"clock_ahead,omitempty"` // how far its system clock is ahead of this node's, in ns; nil: unknown
+	Speaks uint64 `json:"speaks"` // the highest machine level that its program supports; 0: unknown
 
-	Forks         uint64        `json:"forks"`          // how often it has signed two events with one sequence number; 0 for a correct member
-	BadSignatures uint64        `json:"bad_signatures"` // events and votes from it that were refused for their signature
-	Slowed        time.Duration `json:"slowed"`         // how long it was throttled for sending useless messages or too many requests
-	OverBudget    uint64        `json:"over_budget"`    // its events that were skipped, wholly or in part, for too much work
-	Handed        uint64        `json:"handed"`         // approximate number of bytes that were sent to it at its request
-	Again         uint64        `json:"again"`          // how many of those bytes had been sent to it before
+	// How far its system clock is ahead of this node's, in ns; nil: unknown.
+	ClockAhead *time.Duration `json:"clock_ahead,omitempty"`
+
+	// How often it has signed two events with one sequence number; 0 for a correct member.
+	Forks uint64 `json:"forks"`
+
+	BadSignatures uint64 `json:"bad_signatures"` // events and votes from it that were refused for their signature
+
+	// How long it was throttled for sending useless messages or too many requests.
+	Slowed time.Duration `json:"slowed"`
+
+	OverBudget uint64 `json:"over_budget"` // its events that were skipped, wholly or in part, for too much work
+	Handed     uint64 `json:"handed"`      // approximate number of bytes that were sent to it at its request
+	Again      uint64 `json:"again"`       // how many of those bytes had been sent to it before
 }
 
 // Status returns the current status.
@@ -163,12 +190,14 @@ func (n *Node) peerStatus(of *driver.Status) (peers []PeerStatus) {
 // Index returns the index of the last transaction that the Consumer has seen.
 func (b *shared) Index() uint64 { return b.applied.Index.Load() }
 
-// Restored reports whether the data on disk has been read. Before that, nothing is served and submissions have no effect yet.
+// Restored reports whether the data on disk has been read. Before that, nothing is served and
+// submissions have no effect yet.
 func (b *shared) Restored() bool { return b.restored.Load() }
 
-// Stalled reports whether nothing more is ordered, because too few members are reached, the log cannot be written, or ordering has stopped
-// for good. A starting node that makes no events yet is not stalled: it may still have many ordered transactions to apply. Nor is a node
-// whose key another process uses, because the other members continue.
+// Stalled reports whether nothing more is ordered, because too few members are reached, the log
+// cannot be written, or ordering has stopped for good. A starting node that makes no events yet is
+// not stalled: it may still have many ordered transactions to apply. Nor is a node whose key
+// another process uses, because the other members continue.
 func (n *Node) Stalled() bool {
 	p := n.driverStatus.Load()
 	return p != nil && takesPart(p.State) && !n.Quorum()
@@ -181,7 +210,8 @@ func (n *Node) Idle() bool {
 	return p != nil && p.Unordered == 0 && !own && n.backlog.Bytes() == 0
 }
 
-// takesPart reports whether a node in this state creates events, or will when it has caught up with its peers.
+// takesPart reports whether a node in this state creates events, or will when it has caught up with
+// its peers.
 func takesPart(s driver.State) bool { return s == driver.Active || s == driver.Behind }
 
 var stateNames = [...]string{
@@ -193,22 +223,27 @@ var stateNames = [...]string{
 	driver.Waiting:   "waiting",
 }
 
-// SystemTime converts a time of the state machine (replica.Result.Time) to a time of the system clock.
+// SystemTime converts a time of the state machine (replica.Result.Time) to a time of the
+// system clock.
 func (h *Host) SystemTime(at int64) time.Time {
 	return time.Unix(0, h.Node().cfg.Clock.System(at+h.applied.Gaps.Load())).UTC()
 }
 
-// ClockTolerance is how far the system's clock may differ from those of the other members before a warning is logged.
+// ClockTolerance is how far the system's clock may differ from those of the other members before a
+// warning is logged.
 const ClockTolerance = 10 * time.Second
 
 // clockSkew compares the system's clock with those of the other members.
 type clockSkew struct {
-	ahead atomic.Pointer[time.Duration] // how far this clock is ahead of the members' median; nil: too few clocks are known
-	off   bool                          // the last log line said that the clock is wrong; only compare uses it
+	// How far this clock is ahead of the members' median; nil: too few clocks are known.
+	ahead atomic.Pointer[time.Duration]
+
+	off bool // the last log line said that the clock is wrong; only compare uses it
 }
 
-// compare updates c.ahead. The slice members says how far each member's clock is ahead of this node's, with nil for unknown. For an
-// even count the later of the two middle values is used, as it is for the consensus time.
+// compare updates c.ahead. The slice members says how far each member's clock is ahead of this
+// node's, with nil for unknown. For an even count the later of the two middle values is used, as it
+// is for the consensus time.
 func (c *clockSkew) compare(members []*time.Duration, quorum int, log *zap.Logger) {
 	known := []time.Duration{0} // this node's own clock
 	for _, m := range members {

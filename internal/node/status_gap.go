@@ -24,8 +24,8 @@ type Gap struct {
 	Lag  time.Duration `json:"lag"`            // how long ago the others passed its index, up to about the node timeout
 }
 
-// gap measures in transactions, since rounds differ too much in size to tell the time left. Only a node
-// without reports of its peers, such as a newcomer, counts rounds.
+// gap measures in transactions, since rounds differ too much in size to tell the time left. Only a
+// node without reports of its peers, such as a newcomer, counts rounds.
 func (n *Node) gap(p *driver.Status) Gap {
 	verdict := n.verdict.Load()
 	fetched := n.fetcher.progress.Load()

@@ -18,8 +18,9 @@ type memberState struct {
 	deaths      uint64 // how often it was declared dead
 }
 
-// watchMembers copies the members' states for the consensus loop, and logs which members were declared dead since the last call. The
-// applier calls it before handleOwnResults, so that the loop sees an applied suspicion and does not submit it again.
+// watchMembers copies the members' states for the consensus loop, and logs which members were
+// declared dead since the last call. The applier calls it before handleOwnResults, so that the loop
+// sees an applied suspicion and does not submit it again.
 func (n *Node) watchMembers(m *replica.Machine) {
 	last := n.memberStates.Load()
 	now := make([]memberState, 0, 16) // stays on the stack; it is copied only in the rare case of a change
@@ -57,9 +58,10 @@ func (n *Node) logDeaths(last, next []memberState) {
 	}
 }
 
-// suspect submits a suspicion (replica.Suspect, a vote that the member is dead) of each peer that has client connections and has been
-// absent for the timeout, and of each unresponsive peer. It withdraws the suspicion when the peer is back. Nothing is submitted while
-// earlier suspicions are not applied yet, or the pool is full.
+// suspect submits a suspicion (replica.Suspect, a vote that the member is dead) of each peer that
+// has client connections and has been absent for the timeout, and of each unresponsive peer. It
+// withdraws the suspicion when the peer is back. Nothing is submitted while earlier suspicions are
+// not applied yet, or the pool is full.
 func (l *loop) suspect(now int64) {
 	members := l.node.memberStates.Load()
 	if l.absences.Timeout == 0 || members == nil {
@@ -70,7 +72,9 @@ func (l *loop) suspect(now int64) {
 		return member != l.node.cfg.Self && !l.node.peers[member].connected && s.connections && !s.mine
 	})
 	for member, s := range *members {
-		if !s.connections { // a member admits clients as soon as it has caught up, but this node learns that later: allow time for it
+		// A member admits clients as soon as it has caught up, but this node learns that later:
+		// allow time for it.
+		if !s.connections {
 			l.sparedUntil[member] = now + l.absences.Timeout/2
 		}
 	}
@@ -87,9 +91,11 @@ func (l *loop) suspect(now int64) {
 	}
 }
 
-// submitSuspicion submits a suspicion or its withdrawal. The same member is suspected again only after another timeout, because the other
-// members may have no trouble reaching it. For a connected member the pause is only a fraction of the timeout: each of its transactions
-// clears the suspicions against it, and a lagging member still submits some, so the suspicion must be renewed sooner.
+// submitSuspicion submits a suspicion or its withdrawal. The same member is suspected again only
+// after another timeout, because the other members may have no trouble reaching it. For a
+// connected member the pause is only a fraction of the timeout: each of its transactions clears
+// the suspicions against it, and a lagging member still submits some, so the suspicion must be
+// renewed sooner.
 func (l *loop) submitSuspicion(slot int, now int64, s *replica.Suspect) {
 	l.node.suspecting.Add(1)
 	if l.node.pool.TrySubmit(fair.Key{}, s, replica.Token{Owner: l.node.shared, Kind: tokenSuspect}) != nil {

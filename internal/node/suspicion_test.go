@@ -61,7 +61,8 @@ func (c *cluster) suspected(member, knows int) (by string) {
 	return by
 }
 
-// TestTheDeadLeaveTheirWills: when a node is gone for the time-out, the others end its connections, and nobody else's.
+// TestTheDeadLeaveTheirWills: when a node is gone for the time-out, the others end its connections,
+// and nobody else's.
 func TestTheDeadLeaveTheirWills(t *testing.T) {
 	withNodeTimeout(t, 4, func(t *testing.T, c *cluster) {
 		c.enter(0, 3)
@@ -87,7 +88,8 @@ func TestTheDeadLeaveTheirWills(t *testing.T) {
 	})
 }
 
-// TestTwoOfSevenDie: the remaining members are a supermajority, which is enough to declare the two dead.
+// TestTwoOfSevenDie: the remaining members are a supermajority, which is enough to declare the
+// two dead.
 func TestTwoOfSevenDie(t *testing.T) {
 	withNodeTimeout(t, 7, func(t *testing.T, c *cluster) {
 		c.enter(5, 6)
@@ -102,7 +104,8 @@ func TestTwoOfSevenDie(t *testing.T) {
 	})
 }
 
-// TestAFalseVerdict: a node that was only cut off learns that it was declared dead, and goes on with new connections.
+// TestAFalseVerdict: a node that was only cut off learns that it was declared dead, and goes on
+// with new connections.
 func TestAFalseVerdict(t *testing.T) {
 	withNodeTimeout(t, 4, func(t *testing.T, c *cluster) {
 		c.enter(0, 1, 2, 3)
@@ -138,8 +141,8 @@ func TestAFalseVerdict(t *testing.T) {
 	})
 }
 
-// TestAloneNobodyIsBelieved: a node that only one peer cannot reach stays alive, and that peer does not keep repeating its
-// suspicion.
+// TestAloneNobodyIsBelieved: a node that only one peer cannot reach stays alive, and that peer does
+// not keep repeating its suspicion.
 func TestAloneNobodyIsBelieved(t *testing.T) {
 	withNodeTimeout(t, 4, func(t *testing.T, c *cluster) {
 		c.enter(0, 3)
@@ -155,8 +158,8 @@ func TestAloneNobodyIsBelieved(t *testing.T) {
 	})
 }
 
-// TestBackInTime: a node that was away for less than the timeout is never suspected. A node that too few have suspected is cleared
-// when it is back.
+// TestBackInTime: a node that was away for less than the timeout is never suspected. A node that
+// too few have suspected is cleared when it is back.
 func TestBackInTime(t *testing.T) {
 	withNodeTimeout(t, 4, func(t *testing.T, c *cluster) {
 		c.enter(3)

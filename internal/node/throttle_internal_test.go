@@ -7,8 +7,9 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// TestThrottleChargesWhatIsBeyondTheShare: the first fifth of a second is free. After that, each second used costs a pause of five,
-// and passing time pays off the debt. Five seconds pay for 320 MiB that a peer asked for, or 80 MiB that it had been sent before.
+// TestThrottleChargesWhatIsBeyondTheShare: the first fifth of a second is free. After that, each
+// second used costs a pause of five, and passing time pays off the debt. Five seconds pay for
+// 320 MiB that a peer asked for, or 80 MiB that it had been sent before.
 func TestThrottleChargesWhatIsBeyondTheShare(t *testing.T) {
 	var throttle throttle
 	second := int64(time.Second)
@@ -38,8 +39,8 @@ func TestThrottleChargesWhatIsBeyondTheShare(t *testing.T) {
 	}
 }
 
-// TestQuestionsAreMeasuredWhateverElseIsSaid: the time that the loop takes to answer a peer is charged even if the message also has
-// an event.
+// TestQuestionsAreMeasuredWhateverElseIsSaid: the time that the loop takes to answer a peer is
+// charged even if the message also has an event.
 func TestQuestionsAreMeasuredWhateverElseIsSaid(t *testing.T) {
 	now := int64(0)
 	n := newTestNode(t, 4, func(cfg *Config) {

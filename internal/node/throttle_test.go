@@ -9,7 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// A node that catches up may get this many useless answers from a peer in a row, each with as many events as driver.Limits allows.
+// A node that catches up may get this many useless answers from a peer in a row, each with as many
+// events as driver.Limits allows.
 const answers, answerEvents = 12, 512
 
 // grownOld has the others order until the events of the first round are ancient.
@@ -22,8 +23,9 @@ func (p *puppet) grownOld() {
 	}
 }
 
-// A node that was away for long asks several peers for the missing events, and asks again if that takes long. The duplicates are old
-// when they arrive. The node must not throttle the peers for them, or it would keep asking for events that are on their way.
+// A node that was away for long asks several peers for the missing events, and asks again if that
+// takes long. The duplicates are old when they arrive. The node must not throttle the peers for
+// them, or it would keep asking for events that are on their way.
 func TestAnswersThatComeAgainAreReadOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPuppet(t)
@@ -39,7 +41,8 @@ func TestAnswersThatComeAgainAreReadOn(t *testing.T) {
 	})
 }
 
-// A flood of old events that were never seen before is read slowly: each has to be verified, and is of no use.
+// A flood of old events that were never seen before is read slowly: each has to be verified, and is
+// of no use.
 func TestOldEventsAreReadSlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPuppet(t)
@@ -58,7 +61,8 @@ func TestOldEventsAreReadSlowly(t *testing.T) {
 	})
 }
 
-// deliver delivers a message of the puppet to member 0, which keeps it: a message must not be delivered twice.
+// deliver delivers a message of the puppet to member 0, which keeps it: a message must not be
+// delivered twice.
 func (p *puppet) deliver(m *event.Message) {
 	p.t.Helper()
 	if err := p.members[0].node.Message(3, m); err != nil {
@@ -66,7 +70,8 @@ func (p *puppet) deliver(m *event.Message) {
 	}
 }
 
-// A member sends a chain of large events to a node that cannot decide rounds, so that none gets old.
+// A member sends a chain of large events to a node that cannot decide rounds, so that none
+// gets old.
 func TestLargeEventsOfOneMemberAreAcceptedSlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPuppet(t)

@@ -8,26 +8,30 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// tickInterval is the shortest time between two ticks (no-op commands that advance consensus time) of a node, in ns. It is also how long
-// each node waits for the previous member in the list to submit a tick.
+// tickInterval is the shortest time between two ticks (no-op commands that advance consensus time)
+// of a node, in ns. It is also how long each node waits for the previous member in the list to
+// submit a tick.
 const tickInterval = int64(time.Second)
 
-// The state machine's running clock times delayed messages, claims and the like. It leaves out pauses in which nothing was ordered, so it
-// needs the next transaction within a short time, the beat. While something waits for that clock, these times replace tickInterval.
+// The state machine's running clock times delayed messages, claims and the like. It leaves out
+// pauses in which nothing was ordered, so it needs the next transaction within a short time, the
+// beat. While something waits for that clock, these times replace tickInterval.
 const (
 	beatInterval = int64(20 * time.Millisecond)  // the shortest time between two ticks of a node
 	beatStagger  = int64(200 * time.Millisecond) // how long each node waits for the one before it
 )
 
-// deadline is the consensus time at which the state machine has something to do, and the node that is responsible for it.
+// deadline is the consensus time at which the state machine has something to do, and the node that
+// is responsible for it.
 type deadline struct {
 	at   int64
 	node int
 	beat int64 // the running clock's beat in ns, at least 1; 0 if nothing waits for that clock
 }
 
-// watchDeadline copies the state machine's deadline for the consensus loop. The applier calls it before handleOwnResults, so that the loop
-// does not submit a second tick for a deadline that has already passed.
+// watchDeadline copies the state machine's deadline for the consensus loop. The applier calls it
+// before handleOwnResults, so that the loop does not submit a second tick for a deadline that has
+// already passed.
 func (n *Node) watchDeadline(m *replica.Machine) {
 	var next *deadline
 	if at, node, ok := m.Deadline(); ok {
@@ -84,13 +88,14 @@ func (n *Node) handleOwnResults(results []replica.Result) {
 
 // nextTick returns when this node should submit a tick, on the clock Config.Now, or 0 for never.
 //
-// Without transactions consensus time stands still, and the state machine's deadlines never pass. So a node submits a tick when its own
-// clock passes a deadline: first the responsible node, then the next member in the list, in case the first is down or late. If the tick's
-// consensus time is still before the deadline, another tick follows, but only after the first is applied; otherwise ticks would pile up
-// while there is no quorum.
+// Without transactions consensus time stands still, and the state machine's deadlines never pass.
+// So a node submits a tick when its own clock passes a deadline: first the responsible node, then
+// the next member in the list, in case the first is down or late. If the tick's consensus time is
+// still before the deadline, another tick follows, but only after the first is applied; otherwise
+// ticks would pile up while there is no quorum.
 //
-// A node that is suspected to be dead also submits a tick, to prove that it is alive. A node that does not keep up submits none, so
-// that the others take over its work.
+// A node that is suspected to be dead also submits a tick, to prove that it is alive. A node that
+// does not keep up submits none, so that the others take over its work.
 func (l *loop) nextTick() int64 {
 	d, p := l.node.deadline.Load(), l.node.driverStatus.Load()
 	if p == nil || p.State != driver.Active || l.node.ticking.Load() || l.node.verdict.Load().Behind {
@@ -116,7 +121,8 @@ func (l *loop) nextTick() int64 {
 	return at
 }
 
-// tick submits a tick if one is due. If the pool is full, none is needed, because the waiting transactions advance the time.
+// tick submits a tick if one is due. If the pool is full, none is needed, because the waiting
+// transactions advance the time.
 func (l *loop) tick(now int64) {
 	at := l.nextTick()
 	if at == 0 || at > now {
@@ -129,8 +135,9 @@ func (l *loop) tick(now int64) {
 	}
 }
 
-// submitTick submits a tick if the pool is empty, so that rounds are decided. Since it adds nothing to a pool that is in use, frequent
-// calls, as for a peer that keeps asking for a checkpoint, cause no more load than one client.
+// submitTick submits a tick if the pool is empty, so that rounds are decided. Since it adds nothing
+// to a pool that is in use, frequent calls, as for a peer that keeps asking for a checkpoint, cause
+// no more load than one client.
 func (n *Node) submitTick() {
 	if count, _ := n.pool.Load(); count == 0 {
 		_ = n.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{}) // fails if the pool is full

@@ -42,8 +42,9 @@ func TestNextTick(t *testing.T) {
 	}
 }
 
-// TestSuspicionDelaysNoTick: a faulty member can suspect this node again after each of its ticks. If that postponed the ticks of the
-// running clock, every pause would count as a stall, and delayed messages and claims would be late.
+// TestSuspicionDelaysNoTick: a faulty member can suspect this node again after each of its ticks.
+// If that postponed the ticks of the running clock, every pause would count as a stall, and delayed
+// messages and claims would be late.
 func TestSuspicionDelaysNoTick(t *testing.T) {
 	const ticked = 100 * tickInterval
 	for _, test := range []struct {

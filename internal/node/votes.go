@@ -16,15 +16,20 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// snapshotEvery is the number of rounds between two consensus snapshots. At each snapshot the members compare their states, and a node may
-// write a checkpoint. It must be the same on all members.
+// snapshotEvery is the number of rounds between two consensus snapshots. At each snapshot
+// the members compare their states, and a node may write a checkpoint. It must be the same
+// on all members.
 const snapshotEvery = 32
 
-// voter casts this node's votes on its state, collects those of the peers, and stops the node if it is outvoted.
+// voter casts this node's votes on its state, collects those of the peers, and stops the node if it
+// is outvoted.
 type voter struct {
-	node     *Node
-	voted    atomic.Pointer[[]*checkpoint.Position] // describes the latest states on which this node voted, the oldest first
-	disputed sync.Once                              // logs the first time that members disagree
+	node *Node
+
+	// Describes the latest states on which this node voted, the oldest first.
+	voted atomic.Pointer[[]*checkpoint.Position]
+
+	disputed sync.Once // logs the first time that members disagree
 }
 
 // vote signs this node's vote on its state at a round, and sends it to all peers.
@@ -85,8 +90,8 @@ func (v *voter) receive(from int, votes []event.Vote) error {
 	return nil
 }
 
-// compare checks whether the members agree on a round. A node that is outvoted stops: so many members voted for the other state that
-// at least one of them is correct.
+// compare checks whether the members agree on a round. A node that is outvoted stops: so many
+// members voted for the other state that at least one of them is correct.
 func (v *voter) compare(round uint64) {
 	n := v.node
 	switch n.ballots.Judge(round) {
@@ -98,13 +103,15 @@ func (v *voter) compare(round uint64) {
 				zap.Uint64("index", n.applied.Index.Load()))
 		})
 	case checkpoint.Outvoted:
-		if round == 0 || round != n.newClusterRound() { // a restored backup is not wrong just because others were restored from a different one
+		// A restored backup is not wrong just because others were restored from a different one.
+		if round == 0 || round != n.newClusterRound() {
 			n.fail(v.divergence(round))
 		}
 	}
 }
 
-// divergence returns the error for a node that is outvoted at a round. The index is unknown while the log is being replayed.
+// divergence returns the error for a node that is outvoted at a round. The index is unknown while
+// the log is being replayed.
 func (v *voter) divergence(round uint64) error {
 	err := fmt.Errorf("%w: at round %d", ErrDiverged, round)
 	if index := v.node.applied.Index.Load(); index > 0 {
@@ -113,13 +120,14 @@ func (v *voter) divergence(round uint64) error {
 	return err
 }
 
-// certifiedWithin is how long a checkpoint waits for its certificate (enough members' votes for the same state) before it is written
-// without one.
+// certifiedWithin is how long a checkpoint waits for its certificate (enough members' votes for the
+// same state) before it is written without one.
 const certifiedWithin = time.Second
 
-// awaitCertificate waits for the certificate that is stored with a checkpoint, and returns nil if votes are missing. The stored certificate
-// is needed when all members start from copies of their directories: the copies may be so many rounds apart that the members cannot vote on
-// a common round to make a new one.
+// awaitCertificate waits for the certificate that is stored with a checkpoint, and returns nil if
+// votes are missing. The stored certificate is needed when all members start from copies of their
+// directories: the copies may be so many rounds apart that the members cannot vote on a common
+// round to make a new one.
 func (v *voter) awaitCertificate(ctx context.Context, of checkpoint.OwnVote) []byte {
 	for end := time.Now().Add(certifiedWithin); ; {
 		if votes := v.node.ballots.Certificate(of.Round, of.Digest); votes != nil {
@@ -131,7 +139,8 @@ func (v *voter) awaitCertificate(ctx context.Context, of checkpoint.OwnVote) []b
 	}
 }
 
-// positions returns the descriptions of the latest states on which this node voted, the oldest first.
+// positions returns the descriptions of the latest states on which this node voted, the
+// oldest first.
 func (v *voter) positions() []*checkpoint.Position {
 	if list := v.voted.Load(); list != nil {
 		return *list
@@ -139,15 +148,17 @@ func (v *voter) positions() []*checkpoint.Position {
 	return nil
 }
 
-// keepPosition records the description of a state on which this node votes. Only the applier calls it.
+// keepPosition records the description of a state on which this node votes. Only the applier
+// calls it.
 func (v *voter) keepPosition(p *checkpoint.Position) {
 	list := append(slices.Clone(v.positions()), p)
 	v.voted.Store(new(list[max(0, len(list)-checkpoint.VotesKept):]))
 }
 
-// fallbackVotes returns how many votes a checkpoint needs to be accepted when no full certificate is available. After a change of members,
-// f+1 votes are enough, where f members may be faulty. A new member cannot vote before it has the state, so faulty members could otherwise
-// keep it out by making events but not voting.
+// fallbackVotes returns how many votes a checkpoint needs to be accepted when no full certificate
+// is available. After a change of members, f+1 votes are enough, where f members may be faulty. A
+// new member cannot vote before it has the state, so faulty members could otherwise keep it out by
+// making events but not voting.
 func (v *voter) fallbackVotes() int {
 	if v.node.list.Number > 1 {
 		return v.node.ballots.Faults + 1

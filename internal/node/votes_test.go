@@ -53,7 +53,8 @@ func TestLostVoteIsSaidAgain(t *testing.T) {
 	}
 }
 
-// TestOutvotedNodeSaysWhere: an outvoted node stops, and its error says how far it had applied the stream.
+// TestOutvotedNodeSaysWhere: an outvoted node stops, and its error says how far it had applied
+// the stream.
 func TestOutvotedNodeSaysWhere(t *testing.T) {
 	for index, want := range map[uint64]string{0: "round 32", 7: "round 32, at or before index 7"} {
 		n := &Node{shared: &shared{applied: applier.NewProgress()}, ballots: checkpoint.NewBallots(0, 4), fatal: make(chan error, 1)}

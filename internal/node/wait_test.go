@@ -12,7 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// leave has a client connect to node 0 with a will delayed by that many seconds, and disconnect. That makes two transactions.
+// leave has a client connect to node 0 with a will delayed by that many seconds, and disconnect.
+// That makes two transactions.
 func (c *cluster) leave(delay uint32) {
 	c.t.Helper()
 	for _, cmd := range []replica.Command{
@@ -40,7 +41,8 @@ func (c *cluster) expectWill(members ...int) {
 	}
 }
 
-// TestTimePassesWithoutTheOwner: the client's node is gone too, so another node submits the tick that publishes the will.
+// TestTimePassesWithoutTheOwner: the client's node is gone too, so another node submits the tick
+// that publishes the will.
 func TestTimePassesWithoutTheOwner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 4, nil)
@@ -52,7 +54,8 @@ func TestTimePassesWithoutTheOwner(t *testing.T) {
 	})
 }
 
-// TestIdleUntilItIsTime: a will that is due in an hour causes no events before then, and is published on time.
+// TestIdleUntilItIsTime: a will that is due in an hour causes no events before then, and is
+// published on time.
 func TestIdleUntilItIsTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 4, nil)
@@ -79,8 +82,8 @@ func TestIdleUntilItIsTime(t *testing.T) {
 	})
 }
 
-// TestIdleHoursCount: above the first level, the state machine skips an hour in which nothing was ordered. While a timer is pending,
-// the members keep such gaps from occurring.
+// TestIdleHoursCount: above the first level, the state machine skips an hour in which nothing was
+// ordered. While a timer is pending, the members keep such gaps from occurring.
 func TestIdleHoursCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 4, func(_ int, cfg *node.Config) { cfg.RiseAfter = time.Minute })

@@ -1,7 +1,9 @@
-// Package platform is what a node takes from the machine that it runs on: the network, the file system of its log, and the clocks.
-// The tests in test/lives replace them, and so run whole servers in virtual time.
+// Package platform is what a node takes from the machine that it runs on: the network, the file
+// system of its log, and the clocks. The tests in test/lives replace them, and so run whole servers
+// in virtual time.
 //
-// A Platform travels in the context of Server.Run, so that the public API has no option that only tests could use.
+// A Platform travels in the context of Server.Run, so that the public API has no option that only
+// tests could use.
 package platform
 
 import (
@@ -12,7 +14,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/clock"
 )
 
-// Network opens the sockets of gossip, of the TCP listeners and of bridges. Its methods are those of net.ListenConfig and net.Dialer.
+// Network opens the sockets of gossip, of the TCP listeners and of bridges. Its methods are those
+// of net.ListenConfig and net.Dialer.
 type Network interface {
 	Listen(ctx context.Context, network, addr string) (net.Listener, error)
 	ListenPacket(ctx context.Context, network, addr string) (net.PacketConn, error)
@@ -25,7 +28,10 @@ type Platform struct {
 	FS    vfs.FS              // holds the event log; the rest of the data directory is always in the real file system
 	Boot  string              // identifies the machine's present boot; "": ask the system
 	Clock func() clock.Moment // reads the machine's clocks; nil: the real ones
-	Level uint64              // the highest machine level that the node supports, to act as an older release; 0: level.Highest
+
+	// The highest machine level that the node supports, to act as an older release; 0:
+	// level.Highest.
+	Level uint64
 }
 
 // System is the real network.

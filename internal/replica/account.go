@@ -10,19 +10,24 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// A pool is a limited resource of the state, such as sessions or retained bytes. An account records how much of each pool one holder (a
-// user, bridge or operator) uses. Accounts are not stored: they are computed from the stored state. A holder may use only part of a pool,
-// its share. Shares are not enforced until the cluster is upgraded to level.Shares.
+// A pool is a limited resource of the state, such as sessions or retained bytes. An account records
+// how much of each pool one holder (a user, bridge or operator) uses. Accounts are not stored: they
+// are computed from the stored state. A holder may use only part of a pool, its share. Shares are
+// not enforced until the cluster is upgraded to level.Shares.
 
-// HolderKind is the kind of a Holder. The numeric values are stored on disk, so they must not change.
+// HolderKind is the kind of a Holder. The numeric values are stored on disk, so they must
+// not change.
 type HolderKind uint8
 
 // The kinds of holders.
 const (
-	UnknownHolder  HolderKind = iota // is charged for retained messages and queues that were created below level.Shares
-	UserHolder                       // a user; all anonymous clients together count as one user with an empty name
-	OperatorHolder                   // operators and programs that embed a node; with a Name, one work queue of an operator
-	BridgeHolder                     // a bridge, which is charged for the retained messages that it has imported
+	UnknownHolder HolderKind = iota // is charged for retained messages and queues that were created below level.Shares
+	UserHolder                      // a user; all anonymous clients together count as one user with an empty name
+
+	// Operators and programs that embed a node; with a Name, one work queue of an operator.
+	OperatorHolder
+
+	BridgeHolder // a bridge, which is charged for the retained messages that it has imported
 )
 
 // Holder identifies the user, operator or bridge that is charged for a part of the state.
@@ -31,10 +36,12 @@ type Holder struct {
 	Name string // the name of the user, bridge or queue
 }
 
-// maxHolderName bounds the length of a stored user name, so that it fits in the fixed bytes charged for each message (messageOverhead).
+// maxHolderName bounds the length of a stored user name, so that it fits in the fixed bytes charged
+// for each message (messageOverhead).
 const maxHolderName = 128
 
-// UserNamed returns the holder for a user. A name longer than maxHolderName is shortened, and a hash of the full name is appended.
+// UserNamed returns the holder for a user. A name longer than maxHolderName is shortened, and a
+// hash of the full name is appended.
 func UserNamed(name string) Holder {
 	if len(name) > maxHolderName {
 		sum := sha256.Sum256([]byte(name))
@@ -73,10 +80,16 @@ type Amounts [Pools]int64
 // account records how much of each pool a holder uses.
 type account struct {
 	Holder
-	held   Amounts
-	quota  *quota // nil unless an operator has set a quota
-	parked int    // bytes of new messages buffered while the holder's sessions catch up from the history; see maxParkedTotal
-	pins   int    // number of sessions and running commands that refer to the account; it is not removed while this is above 0
+	held  Amounts
+	quota *quota // nil unless an operator has set a quota
+
+	// Bytes of new messages buffered while the holder's sessions catch up from the history;
+	// see maxParkedTotal.
+	parked int
+
+	// Number of sessions and running commands that refer to the account; it is not removed while
+	// this is above 0.
+	pins int
 }
 
 func (a *account) add(p Pool, n int) { a.held[p] += int64(n) }
@@ -115,8 +128,9 @@ func (all *accounts) removeIfUnused(a *account) {
 	}
 }
 
-// owner returns the account that is charged for a new retained message or queue: normally a. Below level.Shares these are stored without a
-// holder, so owner returns the account of the unknown holder.
+// owner returns the account that is charged for a new retained message or queue: normally a.
+// Below level.Shares these are stored without a holder, so owner returns the account of the
+// unknown holder.
 func (m *Machine) owner(a *account) *account {
 	if m.level < level.Shares {
 		return m.accounts.of(Holder{})
@@ -124,10 +138,12 @@ func (m *Machine) owner(a *account) *account {
 	return a
 }
 
-// holderMark is the prefix of a stored value (record) that names its holder. A record without a holder never begins with these bytes.
+// holderMark is the prefix of a stored value (record) that names its holder. A record without a
+// holder never begins with these bytes.
 var holderMark = []byte{0, 0, 0}
 
-// appendHolder appends the account's holder as the prefix of a record. It appends nothing if the account is nil or its holder unknown.
+// appendHolder appends the account's holder as the prefix of a record. It appends nothing if the
+// account is nil or its holder unknown.
 func appendHolder(dst []byte, a *account) []byte {
 	if a == nil || a.Kind == UnknownHolder {
 		return dst

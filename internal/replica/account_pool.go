@@ -6,7 +6,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/share"
 )
 
-// Pool is a limited resource of the state that clients use up. The numeric values are stored in records.
+// Pool is a limited resource of the state that clients use up. The numeric values are stored
+// in records.
 type Pool uint8
 
 // The pools. Limits describes what counts towards each.
@@ -48,8 +49,9 @@ func (l *Limits) Size(p Pool) int64 {
 	}[p])
 }
 
-// maxCountReserve applies to pools that count items rather than bytes. It bounds the reserve: the part of a pool that its largest user must
-// leave free for others. With this bound, one user can still hold a million items in a pool of 2²⁰ (1,048,576).
+// maxCountReserve applies to pools that count items rather than bytes. It bounds the reserve: the
+// part of a pool that its largest user must leave free for others. With this bound, one user can
+// still hold a million items in a pool of 2²⁰ (1,048,576).
 const maxCountReserve = 1 << 15
 
 func countPool(size, used int) share.Pool {
@@ -60,7 +62,8 @@ func countPool(size, used int) share.Pool {
 
 func bytePool(size, used int) share.Pool { return share.Of(int64(size), int64(used)) }
 
-// excess describes the share or quota that a request would exceed. The zero value means that it exceeds none.
+// excess describes the share or quota that a request would exceed. The zero value means that it
+// exceeds none.
 type excess struct {
 	reason loss.Reason // ShareFull or QuotaFull
 	pool   Pool
@@ -69,9 +72,10 @@ type excess struct {
 
 func (e excess) found() bool { return e.holder != nil }
 
-// exceeds checks a request against the account's share and quota in a pool. The argument more is how much the pool's usage grows, and the
-// argument own how much the account's usage grows. The two differ if an item changes its holder or is shared by several holders. A request
-// that grows neither is always allowed.
+// exceeds checks a request against the account's share and quota in a pool. The argument more is
+// how much the pool's usage grows, and the argument own how much the account's usage grows. The two
+// differ if an item changes its holder or is shared by several holders. A request that grows
+// neither is always allowed.
 func (m *Machine) exceeds(a *account, p Pool, room share.Pool, more, own int) excess {
 	if m.level < level.Shares || more <= 0 && own <= 0 {
 		return excess{}
@@ -90,7 +94,8 @@ func (m *Machine) exceeds(a *account, p Pool, room share.Pool, more, own int) ex
 	return excess{}
 }
 
-// allows reports whether no share or quota is exceeded. Otherwise it counts a refusal, and the caller must send the client an error.
+// allows reports whether no share or quota is exceeded. Otherwise it counts a refusal, and the
+// caller must send the client an error.
 func (m *Machine) allows(e excess) bool {
 	if e.found() {
 		reason := loss.ShareRefused
@@ -102,13 +107,15 @@ func (m *Machine) allows(e excess) bool {
 	return !e.found()
 }
 
-// exceedsSubscriptions checks whether the account's share and quota allow its subscriptions to grow by cost bytes.
+// exceedsSubscriptions checks whether the account's share and quota allow its subscriptions to grow
+// by cost bytes.
 func (m *Machine) exceedsSubscriptions(a *account, cost int) excess {
 	return m.exceeds(a, PoolSubscriptionBytes, bytePool(m.limits.SubscriptionBytes, m.sessions.subscriptionBytes), cost, cost)
 }
 
-// chargeSubscription charges cost bytes to a session's account: for a subscription, for a cursor (a subscription's progress through the
-// retained messages), or for a membership in a work queue. A negative cost releases the charge.
+// chargeSubscription charges cost bytes to a session's account: for a subscription, for a cursor (a
+// subscription's progress through the retained messages), or for a membership in a work queue. A
+// negative cost releases the charge.
 func (m *Machine) chargeSubscription(s *session, cost int) {
 	m.sessions.subscriptionBytes += cost
 	s.subscriptionBytes += cost

@@ -23,9 +23,10 @@ func AllAmounts(n int64) (all Amounts) {
 	return all
 }
 
-// SetQuota limits how much of each pool a user may use in the whole cluster. It is an operator's command. The user's share (the part of a
-// pool that any one user may use) still applies, so a quota can only lower the limit. Nothing is removed if the user already uses more. The
-// outcome is Full if the number of other users with quotas has reached Limits.Entries.
+// SetQuota limits how much of each pool a user may use in the whole cluster. It is an operator's
+// command. The user's share (the part of a pool that any one user may use) still applies, so a
+// quota can only lower the limit. Nothing is removed if the user already uses more. The outcome is
+// Full if the number of other users with quotas has reached Limits.Entries.
 type SetQuota struct {
 	User   string // the name of a Holder; empty for anonymous clients
 	Limits Amounts
@@ -44,7 +45,8 @@ func (c *SetQuota) Append(dst []byte) []byte {
 	return appendQuota(append(dst, kindSetQuota), c.User, &c.Limits, SameQuota)
 }
 
-// appendQuota appends a user name, and then each pool's number and limit. It skips the pools whose limit equals the argument omitted.
+// appendQuota appends a user name, and then each pool's number and limit. It skips the pools whose
+// limit equals the argument omitted.
 func appendQuota(dst []byte, user string, limits *Amounts, omitted int64) []byte {
 	dst = appendString(dst, user)
 	for p, limit := range limits {
@@ -158,8 +160,8 @@ func (m *Machine) ViewAccount(h Holder) AccountView {
 	return m.viewAccount(cmp.Or(m.accounts.byHolder[h], &account{Holder: h}))
 }
 
-// ViewAccounts returns the accounts that are closest to a limit (see AccountView.Fullest), and the total number of accounts. The argument
-// most is the maximum length of the list.
+// ViewAccounts returns the accounts that are closest to a limit (see AccountView.Fullest), and the
+// total number of accounts. The argument most is the maximum length of the list.
 func (m *Machine) ViewAccounts(most int) (list []AccountView, all int) {
 	order := func(a, b AccountView) int {
 		return cmp.Or(cmp.Compare(b.Fullest, a.Fullest), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))

@@ -6,26 +6,30 @@ import (
 	"github.com/foxmq/foxmq/internal/util/share"
 )
 
-// A session is charged to the user who connected to it last. The charge includes its will, subscriptions and queued messages.
+// A session is charged to the user who connected to it last. The charge includes its will,
+// subscriptions and queued messages.
 
-// heldBy reports whether the session, which a new connection is about to replace, counts as belonging to the account. A session without a
-// user that last connected below level.Shares belongs to every account, because an older release may not have recorded its user.
+// heldBy reports whether the session, which a new connection is about to replace, counts as
+// belonging to the account. A session without a user that last connected below level.Shares belongs
+// to every account, because an older release may not have recorded its user.
 func (s *session) heldBy(a *account) bool {
 	return s != nil && (s.account == a || s.user == "" && !s.anonymous)
 }
 
-// BarredBy reports whether the CONNECT must be refused because its client ID is in use by a session of the given user. A session of an
-// anonymous client never reserves its client ID, because then anybody could lock a user out.
+// BarredBy reports whether the CONNECT must be refused because its client ID is in use by a session
+// of the given user. A session of an anonymous client never reserves its client ID, because then
+// anybody could lock a user out.
 func (c *Connect) BarredBy(user string) bool { return c.Bound && user != "" && user != c.User }
 
-// Bars reports whether the CONNECT would be Refused because its client ID is reserved by another user's session (see Connect.Bound).
+// Bars reports whether the CONNECT would be Refused because its client ID is reserved by another
+// user's session (see Connect.Bound).
 func (m *Machine) Bars(c *Connect) bool {
 	old := m.sessions.byClient[c.ClientID]
 	return old != nil && !m.hasEnded(old) && c.BarredBy(old.user)
 }
 
-// exceedsConnect checks whether a CONNECT would exceed the account's share of a limit. The argument old is the session that the CONNECT
-// replaces, or nil.
+// exceedsConnect checks whether a CONNECT would exceed the account's share of a limit. The argument
+// old is the session that the CONNECT replaces, or nil.
 func (m *Machine) exceedsConnect(a *account, c *Connect, node int, old *session, persistent bool) excess {
 	var here, connected, wasPersistent, had int
 	if old != nil {
@@ -42,8 +46,9 @@ func (m *Machine) willPool() share.Pool {
 	return bytePool(m.limits.SessionBytes, m.counts.SessionBytes+m.sessions.pageBytes)
 }
 
-// exceedsResume checks whether the account has room for the contents of another user's session. If not, the client gets a new session.
-// Without this check, two users could pass sessions to each other until the pools are full, or push each other over their quotas.
+// exceedsResume checks whether the account has room for the contents of another user's session. If
+// not, the client gets a new session. Without this check, two users could pass sessions to each
+// other until the pools are full, or push each other over their quotas.
 func (m *Machine) exceedsResume(a *account, s *session) excess {
 	if s.heldBy(a) {
 		return excess{}
@@ -63,7 +68,8 @@ func (m *Machine) exceedsResume(a *account, s *session) excess {
 		m.exceeds(a, PoolSubscriptionBytes, bytePool(m.limits.SubscriptionBytes, m.sessions.subscriptionBytes), 0, s.subscriptionBytes))
 }
 
-// chargeSession adds a session and its contents to its account (sign 1), or subtracts them (sign -1). The connection is counted separately.
+// chargeSession adds a session and its contents to its account (sign 1), or subtracts them (sign
+// -1). The connection is counted separately.
 func (m *Machine) chargeSession(s *session, sign int) {
 	for _, p := range s.queue.from(0) {
 		if p.body.sender == nil {
@@ -93,7 +99,8 @@ func (m *Machine) chargeConnection(s *session, sign int) {
 	s.account.add(PoolConnections, sign)
 }
 
-// changeUser transfers a session to another user. It must be called before the session's new connection is charged.
+// changeUser transfers a session to another user. It must be called before the session's new
+// connection is charged.
 func (m *Machine) changeUser(s *session, user string, a *account) {
 	m.meter.count(s.queue.live, deliveryPrice)
 

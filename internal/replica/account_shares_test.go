@@ -42,7 +42,8 @@ func (w *town) do(cmd replica.Command) *replica.Result {
 	return res
 }
 
-// lost returns how much was dropped or refused for a reason, of owners whose description has the text.
+// lost returns how much was dropped or refused for a reason, of owners whose description has
+// the text.
 func (w *town) lost(reason loss.Reason, owner string) (n uint64) {
 	for _, d := range w.drops {
 		if d.Reason == reason && strings.Contains(d.Owner.String(), owner) {
@@ -116,7 +117,8 @@ func (v visitor) publishOnce(id uint16) bool {
 	return v.do(&replica.Publish{Connection: v.number, PacketID: id, Message: replica.Message{Topic: "once", QoS: 2}}).Outcome == replica.Applied
 }
 
-// flood calls f often enough to fill any pool of a town, with sizes that get smaller so that no room is left over.
+// flood calls f often enough to fill any pool of a town, with sizes that get smaller so that no
+// room is left over.
 func (w *town) flood(f func(i, size int)) {
 	for i := range w.rounds {
 		f(i, []int{4000, 4000, 500, 1}[4*i/w.rounds])
@@ -280,8 +282,8 @@ func byFilters(c replica.Subscribe, format string) way {
 
 var asWorker = replica.Subscribe{Queues: &replica.QueueTerms{Window: 1}}
 
-// waits is the modest use of the pool of deliveries: a message each for a sleeping session, a queue and the operator's queue,
-// and one to $to.
+// waits is the modest use of the pool of deliveries: a message each for a sleeping session, a queue
+// and the operator's queue, and one to $to.
 func waits(w *town) bool {
 	bob := w.guest("bob")
 	sent := bob.publish("bob/1", 1) && bob.publish("$to/sleeper", 1)
@@ -297,8 +299,8 @@ func retains(w *town) bool {
 	return w.guest("bob").retain("bob/1", 1) && w.enter("", replica.Connect{ClientID: "$foxmq/admin"}).retain("notice", 1)
 }
 
-// The anonymous clients fill a pool, and a greedy user after them: in each way alone, and in all together. The first get most of it, and a
-// modest user goes on.
+// The anonymous clients fill a pool, and a greedy user after them: in each way alone, and in all
+// together. The first get most of it, and a modest user goes on.
 func TestAGreedyUserLeavesRoomInEveryPool(t *testing.T) {
 	lasting := func(string, int, int) replica.Connect { return replica.Connect{Expiry: 1000} }
 	for _, c := range []struct {
@@ -390,7 +392,9 @@ func TestAGreedyUserLeavesRoomInEveryPool(t *testing.T) {
 			t.Run(fmt.Sprint(c.pool, " by ", name), func(t *testing.T) {
 				t.Parallel()
 				scale := 1
-				if c.ways[name] == nil { // these fill several accounts, for which the reserve of a small pool is too coarse
+
+				// These fill several accounts, for which the reserve of a small pool is too coarse.
+				if c.ways[name] == nil {
 					scale = 16
 				}
 				w := newTown(t, level.Highest, func(l *replica.Limits) { c.limit(l, scale) })
@@ -411,7 +415,9 @@ func TestAGreedyUserLeavesRoomInEveryPool(t *testing.T) {
 				if after := w.ViewAccount(replica.UserNamed("bob")); after != before {
 					t.Errorf("the modest user held %v, and now %v", before.Held, after.Held)
 				}
-				if w.lost(loss.ShareFull, "")+w.lost(loss.ShareRefused, "") == 0 && name != "the history" { // which only waits
+
+				// Which only waits.
+				if w.lost(loss.ShareFull, "")+w.lost(loss.ShareRefused, "") == 0 && name != "the history" {
 					t.Errorf("nothing says that a share was reached: %v", w.drops)
 				}
 				if w.drops = nil; !c.modest(w) || len(w.drops) > 0 {
@@ -598,7 +604,8 @@ func TestAStoredMessageDoesNotKeepItsConditionsInMemory(t *testing.T) {
 	}
 }
 
-// Only a faulty member names a sender in a Publish. The state machine replaces it, so no limit counts it.
+// Only a faulty member names a sender in a Publish. The state machine replaces it, so no limit
+// counts it.
 func TestAStoredMessageDoesNotKeepAFalseSenderInMemory(t *testing.T) {
 	const messages = 100
 	m := newBencher()
@@ -682,7 +689,8 @@ func TestDirectMessagesTakeNoRoomFromOthers(t *testing.T) {
 		t.Errorf("the recipient has %d messages of its subscription, and the sender holds %d", got, w.holds("eve", replica.PoolDirect))
 	}
 
-	// A client that never reads its replies uses up the sender's quota for those, but not for its sessions.
+	// A client that never reads its replies uses up the sender's quota for those, but not for
+	// its sessions.
 	w.do(quotaOf("eve", replica.PoolWaiting, 1))
 	eve := w.resident("eve")
 	if eve.subscribe("eve"); !eve.publish("eve", 1) || w.holds("eve", replica.PoolWaiting) != 1 {

@@ -7,11 +7,13 @@ import (
 	"github.com/foxmq/foxmq/internal/util/share"
 )
 
-// A delivery (a message queued for a session) is charged to the session's user, a job (a message in a work queue) to the queue's owner, and
-// a direct message ($to/) to its sender. A fixed overhead is charged for every delivery or job. The message itself is charged once per
-// account, however many of its sessions and queues wait for it.
+// A delivery (a message queued for a session) is charged to the session's user, a job (a message in
+// a work queue) to the queue's owner, and a direct message ($to/) to its sender. A fixed overhead
+// is charged for every delivery or job. The message itself is charged once per account, however
+// many of its sessions and queues wait for it.
 
-// claims counts, for each account, the deliveries and jobs of one message. Most messages have only one account, which needs no map.
+// claims counts, for each account, the deliveries and jobs of one message. Most messages have only
+// one account, which needs no map.
 type claims struct {
 	first  *account // nil if count is 0
 	others map[*account]int32
@@ -21,8 +23,8 @@ type claims struct {
 
 func (c *claims) has(a *account) bool { return c.first == a || c.others[a] > 0 }
 
-// add counts one more (sign 1) or one fewer (sign -1) delivery or job for the account. It reports whether it has added the account's first
-// delivery or job of this message, or removed the last.
+// add counts one more (sign 1) or one fewer (sign -1) delivery or job for the account. It reports
+// whether it has added the account's first delivery or job of this message, or removed the last.
 func (c *claims) add(a *account, sign int) (only bool) {
 	if c.first == nil && c.others[a] == 0 {
 		c.first = a
@@ -48,8 +50,8 @@ func (c *claims) add(a *account, sign int) (only bool) {
 	return true
 }
 
-// payer returns the account that is charged for a delivery of the queued message b, and the pool that counts such deliveries. The pool with
-// the next higher number counts their bytes.
+// payer returns the account that is charged for a delivery of the queued message b, and the pool
+// that counts such deliveries. The pool with the next higher number counts their bytes.
 func (b *body) payer(recipient *account) (*account, Pool) {
 	if b.sender != nil {
 		return b.sender, PoolDirect
@@ -57,7 +59,8 @@ func (b *body) payer(recipient *account) (*account, Pool) {
 	return recipient, PoolWaiting
 }
 
-// chargeWaiting counts a delivery or job that is added (sign 1) or removed (sign -1). The argument own is its size without the message.
+// chargeWaiting counts a delivery or job that is added (sign 1) or removed (sign -1). The argument
+// own is its size without the message.
 func (m *Machine) chargeWaiting(recipient *account, b *body, own, sign int) {
 	a, p := b.payer(recipient)
 	if b.claims.add(a, sign) {
@@ -70,14 +73,16 @@ func (m *Machine) chargeWaiting(recipient *account, b *body, own, sign int) {
 	}
 }
 
-// waitingPools returns the size and usage of the pools that Limits.Queued and Limits.QueuedBytes bound.
+// waitingPools returns the size and usage of the pools that Limits.Queued and
+// Limits.QueuedBytes bound.
 func (m *Machine) waitingPools() (count, bytes share.Pool) {
 	bytes = bytePool(m.limits.QueuedBytes, m.counts.QueuedBytes)
 	bytes.Used += int64(m.counts.Queued) * deliveryOverhead
 	return countPool(m.limits.Queued, m.counts.Queued), bytes
 }
 
-// exceedsWaiting checks share and quota for n more deliveries or jobs of a message. Each takes own bytes in addition to the message.
+// exceedsWaiting checks share and quota for n more deliveries or jobs of a message. Each takes own
+// bytes in addition to the message.
 func (m *Machine) exceedsWaiting(recipient *account, b *body, n, own int) excess {
 	a, p := b.payer(recipient)
 	count, bytes := m.waitingPools()
@@ -88,8 +93,8 @@ func (m *Machine) exceedsWaiting(recipient *account, b *body, n, own int) excess
 	return cmp.Or(m.exceeds(a, p, count, n, n), m.exceeds(a, p+1, bytes, own+oneIf(b.uses == 0)*size, own+oneIf(!b.claims.has(a))*size))
 }
 
-// exceedsDelivery checks whether one more delivery to a session would exceed a share or quota. For a direct message it also checks the
-// sender's share of that session's queue.
+// exceedsDelivery checks whether one more delivery to a session would exceed a share or quota. For
+// a direct message it also checks the sender's share of that session's queue.
 func (m *Machine) exceedsDelivery(s *session, b *body, own int) excess {
 	if e := m.exceedsWaiting(s.account, b, 1, own); e.found() || b.sender == nil {
 		return e
@@ -99,8 +104,9 @@ func (m *Machine) exceedsDelivery(s *session, b *body, own int) excess {
 		m.exceeds(b.sender, PoolDirectBytes, bytePool(m.limits.QueueBytes, direct.bytes), size, size))
 }
 
-// exceedsJobs checks whether n more jobs of a message would exceed a share or quota. Work queues may not use the reserve (the part of the
-// pool that heavy users must leave free), so some room always remains for sessions, even if sessions and queues have the same user.
+// exceedsJobs checks whether n more jobs of a message would exceed a share or quota. Work queues
+// may not use the reserve (the part of the pool that heavy users must leave free), so some room
+// always remains for sessions, even if sessions and queues have the same user.
 func (m *Machine) exceedsJobs(a *account, b *body, n, own int) excess {
 	count, bytes := m.waitingPools()
 	count = countPool(int(count.Size-count.Reserve), m.counts.WorkMessages+m.counts.WorkDead)
@@ -120,7 +126,8 @@ func (m *Machine) chargeJob(j *job, sign int) {
 	m.work.bytes += int64(sign * (jobOverhead + deliveryOverhead + oneIf(b.jobs == max(sign, 0))*b.message.size()))
 }
 
-// chargeQueue adds a work queue and its jobs to its owner's account (sign 1), or subtracts them (sign -1).
+// chargeQueue adds a work queue and its jobs to its owner's account (sign 1), or subtracts them
+// (sign -1).
 func (m *Machine) chargeQueue(q *workQueue, sign int) {
 	m.meter.countFilter(q.filter)
 
@@ -138,7 +145,8 @@ func (m *Machine) chargeQueue(q *workQueue, sign int) {
 	m.accounts.removeIfUnused(q.account)
 }
 
-// mayCreateQueue reports whether the account's share and quota allow a new queue and its first member.
+// mayCreateQueue reports whether the account's share and quota allow a new queue and its
+// first member.
 func (m *Machine) mayCreateQueue(a *account, filter string) bool {
 	return m.allows(cmp.Or(m.exceeds(a, PoolQueues, countPool(m.limits.WorkQueues, len(m.work.byName)), 1, 1),
 		m.exceedsSubscriptions(a, SubscriptionCost(filter)+workerCost)))

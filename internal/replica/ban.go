@@ -48,8 +48,8 @@ var (
 	ErrBanReason = errors.New("invalid ban reason")
 )
 
-// NewBanTarget returns a target in the canonical form that Ban and Unban require. For BanAddress, the value may be an
-// address or a prefix.
+// NewBanTarget returns a target in the canonical form that Ban and Unban require. For BanAddress,
+// the value may be an address or a prefix.
 func NewBanTarget(kind BanKind, value string) (BanTarget, error) {
 	switch {
 	case len(value) > MaxBanValue:
@@ -77,7 +77,8 @@ func parsePrefix(s string) (netip.Prefix, error) {
 	return prefix.Masked(), nil
 }
 
-// CheckBanReason returns an error if the text is too long, is not valid UTF-8 or contains control characters.
+// CheckBanReason returns an error if the text is too long, is not valid UTF-8 or contains
+// control characters.
 func CheckBanReason(reason string) error {
 	switch {
 	case len(reason) > MaxBanReason:
@@ -99,8 +100,9 @@ type BanEntry struct {
 	Index  uint64 // index of the transaction that set the ban
 }
 
-// bans holds the active bans. The broker of each node enforces them for connections, because the state machine does not know the addresses
-// of clients. The state machine enforces them for timers (ban_match.go).
+// bans holds the active bans. The broker of each node enforces them for connections, because the
+// state machine does not know the addresses of clients. The state machine enforces them for
+// timers (ban_match.go).
 type bans struct {
 	changes  *changes
 	byTarget map[BanTarget]*ban

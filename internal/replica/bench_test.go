@@ -28,7 +28,8 @@ func (b *bencher) do(cmd replica.Command) {
 	b.header.Number++
 }
 
-// BenchmarkApplyPublishToTen measures a PUBLISH at QoS 1 to ten connected persistent sessions, and their acknowledgements.
+// BenchmarkApplyPublishToTen measures a PUBLISH at QoS 1 to ten connected persistent sessions, and
+// their acknowledgements.
 func BenchmarkApplyPublishToTen(b *testing.B) {
 	m := newBencher()
 	subscription := []replica.Subscription{{Filter: "some/#", QoS: 1}}
@@ -48,7 +49,8 @@ func BenchmarkApplyPublishToTen(b *testing.B) {
 	}
 }
 
-// BenchmarkApplyPublishOnce measures a PUBLISH at QoS 2 of a persistent session to nobody, and its PUBREL.
+// BenchmarkApplyPublishOnce measures a PUBLISH at QoS 2 of a persistent session to nobody, and
+// its PUBREL.
 func BenchmarkApplyPublishOnce(b *testing.B) {
 	m := newBencher()
 	m.do(&replica.Connect{Connection: 1, ClientID: "client", Expiry: 10})
@@ -79,7 +81,8 @@ func BenchmarkApplyRetain(b *testing.B) {
 	}
 }
 
-// BenchmarkFlush measures a Flush after a thousand retained messages have changed, which are of a thousand topics.
+// BenchmarkFlush measures a Flush after a thousand retained messages have changed, which are of a
+// thousand topics.
 func BenchmarkFlush(b *testing.B) {
 	m := newBencher()
 	m.do(&replica.Connect{Connection: 1, ClientID: "client", Expiry: 10})
@@ -97,8 +100,8 @@ func BenchmarkFlush(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/1000, "ns/record")
 }
 
-// BenchmarkLoad measures the Load of a million retained messages, and of a tenth of that of sleeping sessions, each with
-// a subscription; and how much memory a retained message takes then.
+// BenchmarkLoad measures the Load of a million retained messages, and of a tenth of that of
+// sleeping sessions, each with a subscription; and how much memory a retained message takes then.
 func BenchmarkLoad(b *testing.B) {
 	const messages, sessions = 1_000_000, 100_000
 	m := newBencher()

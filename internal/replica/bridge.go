@@ -34,8 +34,9 @@ func (s *BridgeSpec) equal(t *BridgeSpec) bool {
 	return s.Name == t.Name && s.Config == t.Config && s.Sends == t.Sends && slices.Equal(s.Filters, t.Filters)
 }
 
-// Bridge is the replicated state of a connection to a remote system (docs/bridges.md). One node at a time owns the bridge. The owner sends
-// the messages of the stream to the remote system, starting at the bridge's position.
+// Bridge is the replicated state of a connection to a remote system (docs/bridges.md). One node at
+// a time owns the bridge. The owner sends the messages of the stream to the remote system, starting
+// at the bridge's position.
 type Bridge struct {
 	BridgeSpec
 	Paused   bool
@@ -46,7 +47,9 @@ type Bridge struct {
 	Losses   []Loss // the most recently skipped ranges, oldest first
 	Note     string // data that the owner stores for the next owner
 
-	InStepAt uint64 // the last index at which the bridge's copies of the remote retained messages were up to date; 0 if they never were
+	// The last index at which the bridge's copies of the remote retained messages were up to date;
+	// 0 if they never were.
+	InStepAt uint64
 
 	// These are separate, so that pausing a suspicious bridge does not hide who configured it.
 	Author    Author // last changed the BridgeSpec
@@ -76,20 +79,23 @@ type Bridges struct {
 	Held uint64   // the lowest position of any bridge that sends; 0 if there is none
 }
 
-// Offset is a position in a source of the remote system, such as a Kafka partition. Offsets are compared element by element.
+// Offset is a position in a source of the remote system, such as a Kafka partition. Offsets are
+// compared element by element.
 type Offset [2]uint64
 
-// BridgeClient returns the client ID under which a bridge publishes. No client on the network can have it.
+// BridgeClient returns the client ID under which a bridge publishes. No client on the network can
+// have it.
 func BridgeClient(name string) string { return topic.ProgramPrefix + "bridge/" + name }
 
-// A message that a bridge cannot pass on is retained on a topic below RefusedPrefix. Its first user property named RefusedFrom has the
-// original topic.
+// A message that a bridge cannot pass on is retained on a topic below RefusedPrefix. Its first user
+// property named RefusedFrom has the original topic.
 const (
 	RefusedPrefix = "$foxmq/refused/"
 	RefusedFrom   = "foxmq-topic"
 )
 
-// RefusedTopics returns the prefix of the topics that retain the messages that a bridge could not pass on.
+// RefusedTopics returns the prefix of the topics that retain the messages that a bridge could not
+// pass on.
 func RefusedTopics(name string) string { return RefusedPrefix + name + "/" }
 
 type bridges struct {
@@ -102,10 +108,16 @@ type bridges struct {
 type bridge struct {
 	recordState
 	Bridge
-	offsets   map[string]Offset   // the offset of the last imported message, by source
-	inStep    bool                // the local copies of the remote retained messages are up to date; each Advance then updates InStepAt
-	replaced  map[uint64]replaced // remote retained values that differ from the local ones, by the shortHash of the topic
-	publisher session             // a session without a client, used as the publisher of imported messages
+	offsets map[string]Offset // the offset of the last imported message, by source
+
+	// The local copies of the remote retained messages are up to date; each Advance then
+	// updates InStepAt.
+	inStep bool
+
+	// Remote retained values that differ from the local ones, by the shortHash of the topic.
+	replaced map[uint64]replaced
+
+	publisher session // a session without a client, used as the publisher of imported messages
 }
 
 func (s *bridges) add(name string) *bridge {
@@ -129,7 +141,8 @@ func (m *Machine) changedBridge(b *bridge) Outcome {
 	return Applied
 }
 
-// freeBridges takes all bridges away from a member that has restarted, has left the cluster or was declared dead.
+// freeBridges takes all bridges away from a member that has restarted, has left the cluster or was
+// declared dead.
 func (m *Machine) freeBridges(member int) {
 	m.meter.count(len(m.bridges.byName), stepPrice)
 
@@ -144,8 +157,8 @@ func (m *Machine) freeBridges(member int) {
 // OwnedBy reports whether the member owns the bridge.
 func (b *Bridge) OwnedBy(member int) bool { return b.Term != 0 && b.Owner == member }
 
-// Serves reports whether a member has client connections or owns bridges. Only such a member needs to be declared dead when it fails, so
-// that its connections end and its bridges get new owners.
+// Serves reports whether a member has client connections or owns bridges. Only such a member needs
+// to be declared dead when it fails, so that its connections end and its bridges get new owners.
 func (m *Machine) Serves(member int) bool {
 	return m.Connections(member) > 0 || slices.ContainsFunc(m.Bridges().All, func(b Bridge) bool { return b.OwnedBy(member) })
 }
@@ -173,7 +186,8 @@ func (m *Machine) Bridged(name string) (found bool) {
 	return found || strings.HasPrefix(name, ResendPrefix)
 }
 
-// BridgeOffsets calls f for each source of a bridge, in no particular order, with the offset of the last message imported from it.
+// BridgeOffsets calls f for each source of a bridge, in no particular order, with the offset of the
+// last message imported from it.
 func (m *Machine) BridgeOffsets(name string, f func(source string, last Offset)) {
 	if b := m.bridges.byName[name]; b != nil {
 		for source, last := range b.offsets {

@@ -10,8 +10,9 @@ import (
 
 // The outcome of each command in this file is Unknown if it names a bridge that does not exist.
 
-// SetBridges replaces all bridges. It is an operator's command. A bridge whose name is still listed keeps its owner, position and offsets.
-// A new bridge starts to send at the next index of the stream.
+// SetBridges replaces all bridges. It is an operator's command. A bridge whose name is still
+// listed keeps its owner, position and offsets. A new bridge starts to send at the next index of
+// the stream.
 type SetBridges struct {
 	Specs []BridgeSpec // sorted by name
 }
@@ -19,17 +20,20 @@ type SetBridges struct {
 // BridgeAction is the action that a SteerBridge command applies to a bridge.
 type BridgeAction byte
 
-// Actions on a bridge. Index is SteerBridge.Index, and the submitter is the node that sent the command. If the condition of an action is
-// not met, the outcome is Stale.
+// Actions on a bridge. Index is SteerBridge.Index, and the submitter is the node that sent the
+// command. If the condition of an action is not met, the outcome is Stale.
 const (
-	// Claim makes the submitter the owner, if the bridge has none. Index is the oldest index in the submitter's history. It must not be above
-	// the bridge's position, or the submitter would lack messages that the bridge has to send.
+	// Claim makes the submitter the owner, if the bridge has none. Index is the oldest index in the
+	// submitter's history. It must not be above the bridge's position, or the submitter would lack
+	// messages that the bridge has to send.
 	Claim BridgeAction = iota
-	// Advance moves the bridge's position forward to Index, if the submitter owns the bridge. It also renews the owner's lease.
+	// Advance moves the bridge's position forward to Index, if the submitter owns the bridge. It
+	// also renews the owner's lease.
 	Advance
 	// Yield works like Advance, and then leaves the bridge without an owner.
 	Yield
-	// Skip moves the position forward to Index and records the skipped range as a loss. Index must be above the position.
+	// Skip moves the position forward to Index and records the skipped range as a loss. Index must
+	// be above the position.
 	Skip
 	// Pause makes the owner stop sending and receiving.
 	Pause
@@ -39,15 +43,17 @@ const (
 	Discard
 	// Remember is an Advance that also sets Bridge.Note, the data left for the next owner.
 	Remember
-	// InStep is an Advance that also reports that the bridge has copied the remote system's retained messages and now receives every change to
-	// them. It needs level.Shares.
+	// InStep is an Advance that also reports that the bridge has copied the remote system's
+	// retained messages and now receives every change to them. It needs level.Shares.
 	InStep
-	// OutOfStep is an Advance that also reports that those copies are no longer kept up to date. A Claim implies the same.
+	// OutOfStep is an Advance that also reports that those copies are no longer kept up to date. A
+	// Claim implies the same.
 	OutOfStep
 	bridgeActions
 )
 
-// SteerBridge applies an action to one bridge. Index is capped at the stream index that follows this command.
+// SteerBridge applies an action to one bridge. Index is capped at the stream index that follows
+// this command.
 type SteerBridge struct {
 	Name   string
 	Action BridgeAction
@@ -57,19 +63,22 @@ type SteerBridge struct {
 	Note   string    // for Remember
 }
 
-// Import publishes a message that a bridge has received from the remote system. The outcome is Stale unless the submitter owns the bridge
-// in the given Term. The outcome is Repeated if a condition set by Source, IfAbsent or Refresh is not met.
+// Import publishes a message that a bridge has received from the remote system. The outcome is
+// Stale unless the submitter owns the bridge in the given Term. The outcome is Repeated if a
+// condition set by Source, IfAbsent or Refresh is not met.
 type Import struct {
 	Name string
 	Term uint64
-	// If Source is set, the message takes effect only if Offset is above the last offset imported from that source. The outcome is Full if
-	// the bridge has too many sources.
+	// If Source is set, the message takes effect only if Offset is above the last offset imported
+	// from that source. The outcome is Full if the bridge has too many sources.
 	Source string
 	Offset Offset
-	// With IfAbsent, the message takes effect only if its topic has no retained message, and the outcome is Full if it cannot be retained. An
-	// ordinary import that cannot be retained is still delivered, since its remote publisher cannot be sent an error.
+	// With IfAbsent, the message takes effect only if its topic has no retained message, and the
+	// outcome is Full if it cannot be retained. An ordinary import that cannot be retained is still
+	// delivered, since its remote publisher cannot be sent an error.
 	IfAbsent bool
-	// If Refresh is set, the message takes effect only if that condition is met. The outcome is Full if it cannot be retained.
+	// If Refresh is set, the message takes effect only if that condition is met. The outcome is
+	// Full if it cannot be retained.
 	Refresh Refresh
 	Since   uint64 // with Refresh: the index at which the bridge lost contact with the remote system
 	Message Message
@@ -154,13 +163,16 @@ func (c *SteerBridge) apply(m *Machine, res *Result) Outcome {
 	return m.changedBridge(b)
 }
 
-// skip moves the position forward and records the loss. It extends the last loss if that one is adjacent and has the same cause.
+// skip moves the position forward and records the loss. It extends the last loss if that one is
+// adjacent and has the same cause.
 func (b *Bridge) skip(to uint64, cause LossCause) {
 	loss, kept := Loss{b.Position, to - 1, cause}, b.Losses
 	if n := len(kept) - 1; n >= 0 && kept[n].Cause == cause && kept[n].Last+1 == loss.First {
 		loss.First, kept = kept[n].First, kept[:n]
 	}
-	b.Losses = slices.Concat(kept[max(0, len(kept)+1-maxLosses):], []Loss{loss}) // a copy: results of Machine.Bridges share the old list
+
+	// A copy: results of Machine.Bridges share the old list.
+	b.Losses = slices.Concat(kept[max(0, len(kept)+1-maxLosses):], []Loss{loss})
 	b.Lost, b.Position = b.Lost+to-b.Position, to
 }
 

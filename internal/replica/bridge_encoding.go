@@ -9,7 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// ValidBridgeName reports whether a name consists of lower-case letters, digits, "-" and "_", and begins with a letter or digit.
+// ValidBridgeName reports whether a name consists of lower-case letters, digits, "-" and "_", and
+// begins with a letter or digit.
 func ValidBridgeName(name string) bool {
 	return name != "" && len(name) <= MaxBridgeName && name[0] != '-' && name[0] != '_' &&
 		strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789-_") == ""

@@ -12,23 +12,28 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// After an outage a bridge fetches the remote broker's retained messages again. MQTT does not say when they were published. So the state
-// machine compares each one with the last remote value that it knows, and checks whether the local value was published during the outage.
+// After an outage a bridge fetches the remote broker's retained messages again. MQTT does not say
+// when they were published. So the state machine compares each one with the last remote value that
+// it knows, and checks whether the local value was published during the outage.
 
-// MaxBridgeReplaced bounds the number of topics for which a bridge remembers a remote retained message that differs from the local one. The
-// oldest is forgotten first.
+// MaxBridgeReplaced bounds the number of topics for which a bridge remembers a remote retained
+// message that differs from the local one. The oldest is forgotten first.
 const MaxBridgeReplaced = 4096
 
-// Refresh is the condition under which a remote retained message is imported. It is never imported if the local one has the same payload.
+// Refresh is the condition under which a remote retained message is imported. It is never imported
+// if the local one has the same payload.
 type Refresh byte
 
-// The conditions. With OneWay and TwoWay, a local message that was published during the outage (at Import.Since or later) is kept.
+// The conditions. With OneWay and TwoWay, a local message that was published during the outage (at
+// Import.Since or later) is kept.
 const (
 	// OneWay imports the message unless it equals the last known remote value.
 	OneWay Refresh = iota + 1
-	// TwoWay applies to a topic that the bridge also sends. It is like OneWay, but a local publish makes the last known remote value obsolete.
+	// TwoWay applies to a topic that the bridge also sends. It is like OneWay, but a local publish
+	// makes the last known remote value obsolete.
 	TwoWay
-	// OwnOnly only replaces or deletes a retained message that the bridge itself imported before Import.Since.
+	// OwnOnly only replaces or deletes a retained message that the bridge itself imported
+	// before Import.Since.
 	OwnOnly
 )
 
@@ -43,8 +48,8 @@ func shortHash(b []byte) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// noteReplaced remembers the remote value when a client replaces or deletes a retained message that a bridge has imported. The argument old
-// is the previous retained message, or nil.
+// noteReplaced remembers the remote value when a client replaces or deletes a retained message that
+// a bridge has imported. The argument old is the previous retained message, or nil.
 func (m *Machine) noteReplaced(old *retainedEntry, client string) {
 	if old == nil || old.ClientID == client || m.level < level.Shares {
 		return
@@ -83,7 +88,9 @@ func (m *Machine) refreshes(b *bridge, c *Import) bool {
 	ours, retained := m.retained.topics.Get(theirs.Topic)
 	own := retained && ours.ClientID == b.publisher.client
 	if retained && bytes.Equal(ours.Message.Payload, theirs.Payload) {
-		if !own && c.Refresh == OneWay { // remember the remote value now: noteReplaced will not, since the bridge did not import this message
+		// Remember the remote value now: noteReplaced will not, since the bridge did not import
+		// this message.
+		if !own && c.Refresh == OneWay {
 			m.rememberRemote(b, theirs, m.index)
 		}
 		return false
@@ -108,8 +115,8 @@ func (m *Machine) refreshes(b *bridge, c *Import) bool {
 	return !known || last.payload != shortHash(theirs.Payload) || c.Refresh == TwoWay && published >= last.index
 }
 
-// appendRefresh appends the fields that level.Shares adds to a bridge's record. If they are unused it appends nothing, so the record is the
-// same as at lower levels.
+// appendRefresh appends the fields that level.Shares adds to a bridge's record. If they are unused
+// it appends nothing, so the record is the same as at lower levels.
 func (b *bridge) appendRefresh(dst []byte) []byte {
 	if b.InStepAt == 0 && len(b.replaced) == 0 {
 		return dst

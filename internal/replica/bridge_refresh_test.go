@@ -45,7 +45,8 @@ func TestRefreshWithoutRoom(t *testing.T) {
 	b.expect(replica.Applied, 0, b.value(0, "late", "x", replica.OneWay))
 }
 
-// The oracle keeps both sides' values of one topic, and what has happened to them during the outage.
+// The oracle keeps both sides' values of one topic, and what has happened to them during
+// the outage.
 func TestRefreshAgainstOracle(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := refreshed(t, level.Highest)

@@ -7,16 +7,18 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// ResendPrefix and a bridge's name form the topic on which a message that the bridge could not send is published again. Only that
-// bridge reads the topic.
+// ResendPrefix and a bridge's name form the topic on which a message that the bridge could not send
+// is published again. Only that bridge reads the topic.
 const ResendPrefix = topic.ProgramPrefix + "resend/"
 
-// Resend retries a message that a bridge could not pass on: it atomically removes the retained copy at RefusedTopics(Name) + ID and
-// publishes Message. It is an operator's command. The outcome is Repeated if the copy is gone, and Full or Refused as for a Publish.
+// Resend retries a message that a bridge could not pass on: it atomically removes the retained copy
+// at RefusedTopics(Name) + ID and publishes Message. It is an operator's command. The outcome is
+// Repeated if the copy is gone, and Full or Refused as for a Publish.
 type Resend struct {
 	Name, ID string
-	// A message for the remote system has the topic ResendPrefix + Name; the outcome is then Unknown if the bridge does not send messages. The
-	// topic of a message from the remote system must not begin with $.
+	// A message for the remote system has the topic ResendPrefix + Name; the outcome is then
+	// Unknown if the bridge does not send messages. The topic of a message from the remote system
+	// must not begin with $.
 	Message Message
 }
 

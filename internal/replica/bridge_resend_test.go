@@ -41,7 +41,8 @@ func (o *resendOracle) resend(c *replica.Resend) replica.Outcome {
 	return replica.Applied
 }
 
-// A message is either still set aside or published once, and a persistent session only gets one that came in.
+// A message is either still set aside or published once, and a persistent session only gets one
+// that came in.
 func TestResendAgreesWithItsOracle(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b, o := newBridged(t, level.Highest), &resendOracle{retained: map[string]bool{}}

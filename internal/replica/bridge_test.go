@@ -13,7 +13,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// bridged is a machine of four members, and a twin that is loaded from its records after every command.
+// bridged is a machine of four members, and a twin that is loaded from its records after
+// every command.
 type bridged struct {
 	t          rapid.TB
 	live, twin *replica.Machine

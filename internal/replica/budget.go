@@ -15,9 +15,10 @@ import (
 const (
 	// baseBudget is the budget of a member in a cluster without network delays or sessions.
 	baseBudget = 250 * time.Millisecond
-	// After a message to all persistent sessions, the next vote hashes and stores every one of them,
-	// which takes about hashingPerSession each. The rounds of a check bring that vote nearer. So the
-	// budget grows by this time, up to mostHashing, or checks would cost more than the work itself.
+	// After a message to all persistent sessions, the next vote hashes and stores every one of
+	// them, which takes about hashingPerSession each. The rounds of a check bring that vote
+	// nearer. So the budget grows by this time, up to mostHashing, or checks would cost more than
+	// the work itself.
 	hashingPerSession = 2 * recordPrice
 	mostHashing       = 3 * baseBudget
 	// timerBudget is the budget for the timers of one member's sessions. It is smaller, because all
@@ -76,7 +77,8 @@ type CaughtUp struct {
 	Latency time.Duration // the shortest time in which the member has had a transaction ordered
 }
 
-// BudgetCheck asks all members to answer with CaughtUp when they have applied the stream up to Index.
+// BudgetCheck asks all members to answer with CaughtUp when they have applied the stream up
+// to Index.
 type BudgetCheck struct {
 	Index   uint64
 	Work    time.Duration // the price of all work that it covers
@@ -136,7 +138,8 @@ func (m *Machine) BudgetCheck() *BudgetCheck {
 	return check
 }
 
-// bill adds the work that the transaction has done since the last call to one of a member's balances.
+// bill adds the work that the transaction has done since the last call to one of a
+// member's balances.
 func (m *Machine) bill(n *node, b *balance) {
 	price := m.meter.take()
 	if price == 0 || !m.hasBudgets() {

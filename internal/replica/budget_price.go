@@ -7,8 +7,8 @@ import (
 )
 
 // The state machine counts its work at fixed prices, which are roughly the processor time that a
-// step takes on a node. They need not be exact: a price that is too high causes more checks, and one
-// that is too low lets others wait longer (budget.go).
+// step takes on a node. They need not be exact: a price that is too high causes more checks, and
+// one that is too low lets others wait longer (budget.go).
 //
 // The prices are part of the machine level. What a transaction counts must depend only on the
 // replicated state, never on caches, on the order of a map or on the last Flush. Every loop whose

@@ -16,8 +16,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// priced is a machine of four members that is built up for one costly command. Connection 1 of member
-// 0 belongs to the persistent session "own", and member 1 has the crowd.
+// priced is a machine of four members that is built up for one costly command. Connection 1 of
+// member 0 belongs to the persistent session "own", and member 1 has the crowd.
 type priced struct {
 	*replica.Machine
 	t       testing.TB

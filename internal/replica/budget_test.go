@@ -199,8 +199,8 @@ func TestCheckDoesNotWaitForARemovedMember(t *testing.T) {
 	}
 }
 
-// Wills times subscribers is more work than one transaction may do. Every will still comes once, and
-// before its client's next connection.
+// Wills times subscribers is more work than one transaction may do. Every will still comes once,
+// and before its client's next connection.
 func TestManyWillsArePublishedInSlices(t *testing.T) {
 	const wills, subscribers = 3000, 400
 	for name, like := range map[string]replica.Connect{

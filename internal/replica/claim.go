@@ -11,9 +11,11 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// A connection that subscribes to $foxmq/claim/NAME gets a ticket: a place in the waiting line for NAME. The first ticket holds the name.
-// If its connection ends, the ticket lapses: it stays first, so that nobody gets the name until the client must have noticed that it lost
-// the connection (claim_lease.go). That wait is measured on the running clock: consensus time without the cluster's stalls.
+// A connection that subscribes to $foxmq/claim/NAME gets a ticket: a place in the waiting line for
+// NAME. The first ticket holds the name. If its connection ends, the ticket lapses: it stays first,
+// so that nobody gets the name until the client must have noticed that it lost the connection
+// (claim_lease.go). That wait is measured on the running clock: consensus time without the
+// cluster's stalls.
 
 // MaxClaimName is the maximum length of a claim's name in bytes.
 const MaxClaimName = 1024
@@ -21,7 +23,8 @@ const MaxClaimName = 1024
 // ValidClaimName reports whether a claim may have the name.
 func ValidClaimName(name string) bool { return len(name) <= MaxClaimName && topic.ValidName(name) }
 
-// claimTable holds all claims. Only serial and token are stored in its record; tickets and claimants have their own records.
+// claimTable holds all claims. Only serial and token are stored in its record; tickets and
+// claimants have their own records.
 type claimTable struct {
 	recordState
 	serial uint64 // the last number that was given to a ticket or claimant
@@ -63,10 +66,14 @@ type claimant struct {
 	recordState
 	serial       uint64
 	client, user string
-	conn         Conn // zero once its node has reported closing the connection (see Closure), or has died, restarted or left
-	connected    bool
-	peak         int32              // of the map tickets, for container.Delete
-	tickets      map[string]*ticket // by name
+
+	// Zero once its node has reported closing the connection (see Closure), or has died, restarted
+	// or left.
+	conn Conn
+
+	connected bool
+	peak      int32              // of the map tickets, for container.Delete
+	tickets   map[string]*ticket // by name
 }
 
 // ClaimEventKind is the kind of a ClaimEvent.
@@ -78,7 +85,8 @@ const (
 	Joined ClaimEventKind = iota + 1
 	// Left: Conn has unsubscribed from the claim.
 	Left
-	// HolderChanged: Conn holds the name now, or the name is vacant if Token is 0. A transaction has at most one such event for a name.
+	// HolderChanged: Conn holds the name now, or the name is vacant if Token is 0. A transaction
+	// has at most one such event for a name.
 	HolderChanged
 )
 
@@ -106,7 +114,8 @@ func (t *ticket) event(kind ClaimEventKind) ClaimEvent {
 	return ClaimEvent{Kind: kind, Name: t.line.name(), Conn: t.owner.conn, ClientID: t.owner.client, User: t.owner.user, Token: t.token}
 }
 
-// cost returns how much the claimant's client ID and user name count towards Limits.Claims. It is 0 unless they are long.
+// cost returns how much the claimant's client ID and user name count towards Limits.Claims. It is 0
+// unless they are long.
 func (c *claimant) cost() int { return (len(c.client) + len(c.user)) / MaxClaimName }
 
 // sorted returns the claimant's tickets, oldest first.
@@ -138,7 +147,8 @@ func (c *Subscribe) claims(filter string) bool {
 	return c.Lease != nil && strings.HasPrefix(filter, topic.ClaimPrefix)
 }
 
-// claim puts the session's connection in line for a name, unless it is there already, and returns the reason code for SUBACK.
+// claim puts the session's connection in line for a name, unless it is there already, and returns
+// the reason code for SUBACK.
 func (m *Machine) claim(s *session, sub *Subscription, cmd *Subscribe, res *Result) mqtt.ReasonCode {
 	name := strings.TrimPrefix(sub.Filter, topic.ClaimPrefix)
 	if !ValidClaimName(name) {
@@ -163,7 +173,8 @@ func (m *Machine) claim(s *session, sub *Subscription, cmd *Subscribe, res *Resu
 	return mqtt.ReasonCode(sub.QoS)
 }
 
-// newTicket adds a ticket to the end of a line. It returns nil if that would exceed a limit or the account's share.
+// newTicket adds a ticket to the end of a line. It returns nil if that would exceed a limit or the
+// account's share.
 func (m *Machine) newTicket(a *account, c *claimant, name string) *ticket {
 	all, isNew := &m.claims, c.serial == 0
 	cost := 1 + oneIf(isNew)*c.cost()
@@ -198,7 +209,8 @@ func (m *Machine) addClaimant(c *claimant) {
 	m.changes.touch(c)
 }
 
-// disown removes a claimant from its node's table, so that no later command of that node can refer to it.
+// disown removes a claimant from its node's table, so that no later command of that node can refer
+// to it.
 func (m *Machine) disown(c *claimant) {
 	if (c.conn != Conn{}) {
 		delete(m.members.nodes[c.conn.Node].claimants, c.conn.Number)
@@ -263,7 +275,8 @@ func (m *Machine) removeTicket(t *ticket) {
 	}
 }
 
-// unclaim takes the session's connection out of the line that a filter names, and reports whether it was in one.
+// unclaim takes the session's connection out of the line that a filter names, and reports whether
+// it was in one.
 func (m *Machine) unclaim(s *session, filter string, res *Result) bool {
 	name, isClaim := strings.CutPrefix(filter, topic.ClaimPrefix)
 	c := m.claimantOf(s)
@@ -275,7 +288,8 @@ func (m *Machine) unclaim(s *session, filter string, res *Result) bool {
 	return true
 }
 
-// giveToken gives a ticket the next token. It is at least the consensus time in µs, so tokens rise even after an old backup is restored.
+// giveToken gives a ticket the next token. It is at least the consensus time in µs, so tokens rise
+// even after an old backup is restored.
 func (m *Machine) giveToken(t *ticket) {
 	m.meter.count(1, recordPrice)
 
@@ -286,8 +300,9 @@ func (m *Machine) giveToken(t *ticket) {
 	m.changes.touch(t)
 }
 
-// settleClaims passes on the names that the transaction has freed, and reports each new holder. It runs last, so that no name goes to a
-// connection that the same transaction ends, and no name appears vacant while it passes to the next holder.
+// settleClaims passes on the names that the transaction has freed, and reports each new holder. It
+// runs last, so that no name goes to a connection that the same transaction ends, and no name
+// appears vacant while it passes to the next holder.
 func (m *Machine) settleClaims(res *Result) {
 	res.Claims = slices.Grow(res.Claims, len(m.claims.unsettled))
 	for _, l := range m.claims.unsettled {

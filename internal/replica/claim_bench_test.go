@@ -8,7 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// BenchmarkRestartWithClaims measures the transaction that ends a node's connections, with 100,000 claims among them.
+// BenchmarkRestartWithClaims measures the transaction that ends a node's connections, with 100,000
+// claims among them.
 func BenchmarkRestartWithClaims(b *testing.B) {
 	for _, c := range []struct{ connections, each int }{{10, 10_000}, {100_000, 1}, {100_000, 0}} {
 		b.Run(fmt.Sprint(c.connections, "x", c.each), func(b *testing.B) {

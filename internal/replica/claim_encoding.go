@@ -8,7 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// appendPrefix appends the lease as the prefix of a Subscribe. It appends nothing if the lease is nil.
+// appendPrefix appends the lease as the prefix of a Subscribe. It appends nothing if the lease
+// is nil.
 func (l *Lease) appendPrefix(dst []byte) []byte {
 	if l == nil {
 		return dst
@@ -73,7 +74,8 @@ func (l *loader) claims() record {
 	return all
 }
 
-// claimSerial reads the number of a ticket (a place in the waiting line for a claim) or of a claimant (a connection that has tickets).
+// claimSerial reads the number of a ticket (a place in the waiting line for a claim) or of a
+// claimant (a connection that has tickets).
 func (l *loader) claimSerial() uint64 {
 	serial := l.Uvarint()
 	l.check(serial > 0 && serial <= l.machine.claims.serial, "number of a claim")

@@ -2,8 +2,9 @@ package replica
 
 import "time"
 
-// A name stays vacant until its last holder must have noticed the end of its connection (docs/internals/decisions/0014-claims.md).
-// Meanwhile the holder's ticket, its entry in the waiting line for the name, has lapsed: it stays first, so that nobody else gets the name.
+// A name stays vacant until its last holder must have noticed the end of its connection
+// (docs/internals/decisions/0014-claims.md). Meanwhile the holder's ticket, its entry in the
+// waiting line for the name, has lapsed: it stays first, so that nobody else gets the name.
 
 const (
 	// LeaseProperty is the user property of SUBSCRIBE that sets the lease of its claims.
@@ -11,9 +12,10 @@ const (
 	// MaxLease is the longest lease. It exceeds twice the longest keep alive.
 	MaxLease = 48 * time.Hour
 
-	// ClaimProofPeriod bounds how long a node that is cut off keeps serving holders, unaware that the cluster has ended their connections.
-	// A node disconnects its holders unless it has applied a command that it submitted within this period, which proves that it was not cut
-	// off. So a name stays vacant for this period plus the lease.
+	// ClaimProofPeriod bounds how long a node that is cut off keeps serving holders, unaware that
+	// the cluster has ended their connections. A node disconnects its holders unless it has applied
+	// a command that it submitted within this period, which proves that it was not cut off. So a
+	// name stays vacant for this period plus the lease.
 	ClaimProofPeriod = 5 * time.Second
 
 	// expireMost is how many lapsed tickets one transaction removes at most.
@@ -23,12 +25,14 @@ const (
 // Lease says how long a holder may take to notice that its connection has ended.
 type Lease struct {
 	Length time.Duration
-	// Fixed means that the lease counts from the end of the connection. Otherwise it counts from the last packet sent to the client.
+	// Fixed means that the lease counts from the end of the connection. Otherwise it counts from
+	// the last packet sent to the client.
 	Fixed bool
 }
 
-// Closure is a node's report that it has closed a connection that may hold claims. The names then need not stay vacant for
-// ClaimProofPeriod. The report counts even if the state machine had already ended the connection, for example at a takeover.
+// Closure is a node's report that it has closed a connection that may hold claims. The names then
+// need not stay vacant for ClaimProofPeriod. The report counts even if the state machine had
+// already ended the connection, for example at a takeover.
 type Closure struct {
 	ByClient bool          // the client has ended the connection, so it knows that it holds nothing
 	Silence  time.Duration // the client has been sent nothing for at least this long; at most MaxLease
@@ -40,14 +44,16 @@ func (t *ticket) Before(other *ticket) bool {
 	return t.until < other.until || t.until == other.until && t.serial < other.serial
 }
 
-// surelyAfter returns a deadline at least d from now on the running clock, which is consensus time without the periods in which the cluster
-// could not order. A jump of consensus time can put that clock slightly ahead (see Machine.run), so the deadline includes a margin.
+// surelyAfter returns a deadline at least d from now on the running clock, which is consensus time
+// without the periods in which the cluster could not order. A jump of consensus time can put that
+// clock slightly ahead (see Machine.run), so the deadline includes a margin.
 func (m *Machine) surelyAfter(d time.Duration) int64 {
 	wait := int64(d) + beatSlack
 	return m.running.now + wait + min(max(wait/(beatsToDeadline-1), shortestBeat), longestBeat)
 }
 
-// lapseClaims is called when a connection ends. The connection stops waiting for names, and those that it holds become vacant.
+// lapseClaims is called when a connection ends. The connection stops waiting for names, and those
+// that it holds become vacant.
 func (m *Machine) lapseClaims(s *session) {
 	c := m.claimantOf(s)
 	if c == nil {
@@ -77,7 +83,8 @@ func (m *Machine) keepVacant(t *ticket, until int64) {
 	m.changes.touch(t)
 }
 
-// noteClosure uses the Closure in an End command to free the connection's names sooner. It returns false without a Closure or claims.
+// noteClosure uses the Closure in an End command to free the connection's names sooner. It returns
+// false without a Closure or claims.
 func (m *Machine) noteClosure(e *End, res *Result) bool {
 	c := m.members.nodes[res.Node].claimants[e.Connection]
 	if c == nil || e.Closure == nil {
@@ -97,7 +104,8 @@ func (m *Machine) noteClosure(e *End, res *Result) bool {
 	return true
 }
 
-// due returns the earliest time, on the running clock, at which a vacant name is freed, or noDeadline.
+// due returns the earliest time, on the running clock, at which a vacant name is freed,
+// or noDeadline.
 func (all *claimTable) due() int64 {
 	if len(all.lapsed) == 0 {
 		return noDeadline
@@ -105,7 +113,8 @@ func (all *claimTable) due() int64 {
 	return all.lapsed[0].until
 }
 
-// expireClaims frees the names that have been vacant for long enough, by removing their lapsed tickets.
+// expireClaims frees the names that have been vacant for long enough, by removing their
+// lapsed tickets.
 func (m *Machine) expireClaims() {
 	for left := expireMost; left > 0 && m.claims.due() <= m.running.now; left-- {
 		t := m.claims.lapsed[0]

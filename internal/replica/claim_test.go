@@ -126,7 +126,8 @@ func (w *claimModel) check(name string, res *replica.Result) {
 	}
 }
 
-// Connections come and end in every way, while time passes in small steps. The twin checks the records and the accounts.
+// Connections come and end in every way, while time passes in small steps. The twin checks the
+// records and the accounts.
 func TestClaimsFollowTheirModel(t *testing.T) {
 	for seed := range uint64(6) {
 		w := &claimModel{reloaded: newReloaded(t, []int{level.Shares, level.Highest}[seed%2], replica.DefaultLimits), lines: map[string][]*place{}}
@@ -171,7 +172,8 @@ func TestClaimsFollowTheirModel(t *testing.T) {
 	}
 }
 
-// twoInLine returns a machine in which "first" on node 1 holds the name x with a lease of 2 s, and "second" on node 0 waits.
+// twoInLine returns a machine in which "first" on node 1 holds the name x with a lease of 2 s, and
+// "second" on node 0 waits.
 func twoInLine(t *testing.T) (w *reloaded, token uint64) {
 	w = newReloaded(t, level.Highest, replica.DefaultLimits)
 	for i, client := range []string{"first", "second"} {
@@ -247,7 +249,9 @@ func TestARestoreKeepsNamesVacantAndTokensRising(t *testing.T) {
 	w.reload()
 	w.now += int64(24 * time.Hour)
 	w.headers = [4]replica.Header{{Incarnation: 1}, {Incarnation: 1}}
-	w.apply(1, &replica.Connect{Connection: 1, ClientID: "twin"}) // has the name of the holder's connection in the old cluster
+
+	// Has the name of the holder's connection in the old cluster.
+	w.apply(1, &replica.Connect{Connection: 1, ClientID: "twin"})
 	w.apply(1, &replica.End{Connection: 1, Closure: &replica.Closure{ByClient: true}})
 	w.apply(0, &replica.Connect{Connection: 1, ClientID: "new"})
 	w.apply(0, claimOf(1, replica.Lease{}, "x"))

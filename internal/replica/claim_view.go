@@ -29,7 +29,8 @@ func (m *Machine) viewLine(l *line) ClaimView {
 	return v
 }
 
-// ClaimFrom returns the first claim, in the order of names, whose name has the prefix and does not sort before from.
+// ClaimFrom returns the first claim, in the order of names, whose name has the prefix and does not
+// sort before from.
 func (m *Machine) ClaimFrom(prefix, from string) (v ClaimView, ok bool) {
 	if l, found := m.claims.lines.From(topic.HolderPrefix + max(prefix, from)); found && strings.HasPrefix(l.name(), prefix) {
 		return m.viewLine(l), true
@@ -37,8 +38,8 @@ func (m *Machine) ClaimFrom(prefix, from string) (v ClaimView, ok bool) {
 	return v, false
 }
 
-// SomeClaims calls f for the claims whose topics $foxmq/holder/NAME match a filter. SomeRetained explains the arguments after and steps,
-// and the results.
+// SomeClaims calls f for the claims whose topics $foxmq/holder/NAME match a filter. SomeRetained
+// explains the arguments after and steps, and the results.
 func (m *Machine) SomeClaims(filter, after string, steps *int, f func(ClaimView) bool) (last string, more bool) {
 	return m.claims.lines.MatchSome(filter, after, steps, func(_ string, l *line) bool { return f(m.viewLine(l)) })
 }

@@ -7,10 +7,12 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// Consensus time jumps forward after the cluster was down for long, or when clocks that were behind are corrected. Sessions and bans should
-// not expire because of such a gap. So from level.Queues on, the state machine measures durations by its own time, which is consensus time
-// minus all gaps. A gap is a pause between two transactions that is longer than shortestGap. Idle periods are not gaps: while anything can
-// expire, members submit transactions often enough that no gap is detected (see Deadline).
+// Consensus time jumps forward after the cluster was down for long, or when clocks that were behind
+// are corrected. Sessions and bans should not expire because of such a gap. So from level.Queues
+// on, the state machine measures durations by its own time, which is consensus time minus all gaps.
+// A gap is a pause between two transactions that is longer than shortestGap. Idle periods are not
+// gaps: while anything can expire, members submit transactions often enough that no gap is detected
+// (see Deadline).
 const (
 	shortestGap = 3600 * 1_000_000_000 // a pause between two transactions that is longer than this, in ns, is a gap
 	tickEvery   = shortestGap / 2      // leaves another member time to submit the Tick command if the first one fails
@@ -31,17 +33,20 @@ func (m *Machine) advance(now int64) {
 // Time returns the consensus time of the last transaction, ns since 1970.
 func (m *Machine) Time() int64 { return m.time + m.gaps }
 
-// Gaps returns the difference, in ns, between consensus time and the times in Result, Retained, Delivery and BanEntry.
+// Gaps returns the difference, in ns, between consensus time and the times in Result, Retained,
+// Delivery and BanEntry.
 func (m *Machine) Gaps() int64 { return m.gaps }
 
-// nextTick returns when a transaction is needed so that idle time does not count as a gap. Ok is false if nothing can expire. The time is a
-// multiple of tickEvery, so it rarely changes, which saves the caller from resetting its timer.
+// nextTick returns when a transaction is needed so that idle time does not count as a gap. Ok is
+// false if nothing can expire. The time is a multiple of tickEvery, so it rarely changes, which
+// saves the caller from resetting its timer.
 func (m *Machine) nextTick() (at int64, ok bool) {
 	waits := len(m.sessions.urgentTimers) + len(m.sessions.otherTimers) + len(m.bans.ending) + len(m.retained.expiring) + len(m.work.idle) + m.counts.Queued
 	return m.time - m.time%tickEvery + tickEvery, m.level >= level.Queues && waits > 0
 }
 
-// timer triggers a session's will or end; it is unrelated to delayed messages (timer.go). The zero value is a stopped timer.
+// timer triggers a session's will or end; it is unrelated to delayed messages (timer.go). The zero
+// value is a stopped timer.
 type timer struct {
 	in        *schedule // nil: the timer is stopped
 	session   *session
@@ -52,7 +57,8 @@ type timer struct {
 	heapPlace       // in the schedule
 }
 
-// Before orders timers by time, then the older session first, then a session's will before its end. A nil timer comes last.
+// Before orders timers by time, then the older session first, then a session's will before its end.
+// A nil timer comes last.
 func (t *timer) Before(other *timer) bool {
 	switch {
 	case t == nil || other == nil:
@@ -156,10 +162,12 @@ func (m *Machine) runTimer(t *timer, res *Result) {
 	}
 }
 
-// Deadline returns the consensus time, in ns, at which the next transaction is needed. Timers only run when a transaction is applied, and
-// clients may be waiting for one: for a will, for a message of a shared subscription to move to another session, or for a ban or queue to
-// expire. The result node is the member that had the connection or submitted the ban. From level.Queues on, a transaction may also be
-// needed so that idle time does not count as a gap (see shortestGap). Ok is false if no transaction is needed.
+// Deadline returns the consensus time, in ns, at which the next transaction is needed. Timers only
+// run when a transaction is applied, and clients may be waiting for one: for a will, for a message
+// of a shared subscription to move to another session, or for a ban or queue to expire. The result
+// node is the member that had the connection or submitted the ban. From level.Queues on, a
+// transaction may also be needed so that idle time does not count as a gap (see shortestGap). Ok is
+// false if no transaction is needed.
 func (m *Machine) Deadline() (at int64, node int, ok bool) {
 	if len(m.sessions.urgentTimers) > 0 {
 		first := m.sessions.urgentTimers[0]

@@ -7,19 +7,21 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
-// Conn identifies a client connection. It is unique in the cluster for all time: Number counts the connections of one
-// run of a node, from 1, and Incarnation identifies the run. Number 0 means no connection.
+// Conn identifies a client connection. It is unique in the cluster for all time: Number counts
+// the connections of one run of a node, from 1, and Incarnation identifies the run. Number 0
+// means no connection.
 type Conn struct {
 	Node        int
 	Incarnation uint64
 	Number      uint64
 }
 
-// Command is the content of a transaction: a pointer to one of the command types of this package. In the stream it
-// follows a Header.
+// Command is the content of a transaction: a pointer to one of the command types of this package.
+// In the stream it follows a Header.
 //
-// A command refers to its connection by the number that the submitting node assigned. If that connection has ended, or a newer one has
-// taken over its client ID, the command has no effect (outcome Stale). Exceptions: End.Closure, and late QoS 0 messages (publishOvertaken).
+// A command refers to its connection by the number that the submitting node assigned. If that
+// connection has ended, or a newer one has taken over its client ID, the command has no effect
+// (outcome Stale). Exceptions: End.Closure, and late QoS 0 messages (publishOvertaken).
 type Command interface {
 	// Append appends the command's encoding, which starts with its kind.
 	Append(dst []byte) []byte
@@ -28,78 +30,102 @@ type Command interface {
 // connectionCommand is a Command of a client's connection.
 type connectionCommand interface{ connection() uint64 }
 
-// Never is the session expiry interval of a session that does not expire (MQTT 5, section 3.1.2.11.2).
+// Never is the session expiry interval of a session that does not expire (MQTT 5,
+// section 3.1.2.11.2).
 const Never = 1<<32 - 1
 
-// Connect is an accepted CONNECT. It supersedes a connection with the same client ID on any node [MQTT-3.1.4-3].
+// Connect is an accepted CONNECT. It supersedes a connection with the same client ID on any
+// node [MQTT-3.1.4-3].
 //
-// The session is persistent if Expiry is above 0, or if Clean is false and the state has a session of that client ID whose expiry is above
-// 0. Any other session is local: it ends with its connection, and its node keeps its ordinary subscriptions. For MQTT 3, a clean session
+// The session is persistent if Expiry is above 0, or if Clean is false and the state has a session
+// of that client ID whose expiry is above
+//  0. Any other session is local: it ends with its connection, and its node keeps its ordinary
+//     subscriptions. For MQTT 3, a clean session
+//
 // has Clean set and Expiry 0, and any other session has the longest expiry that the broker grants.
 //
-// If the broker has sent CONNACK (without a session present) before the CONNECT is ordered, the Connect has Clean set and Expiry 0.
+// If the broker has sent CONNACK (without a session present) before the CONNECT is ordered, the
+// Connect has Clean set and Expiry 0.
 type Connect struct {
-	Connection uint64   // number of the connection, not used before in this run of the node
-	ClientID   string   // never empty; the broker assigns one if the client did not
-	User       string   // the name with which the client logged in; only from level.Queues on
-	Bound      bool     // the CONNECT is Refused if another user has a session with the client ID; only from level.Shares on
-	Clean      bool     // discard an existing session of the client ID [MQTT-3.1.2-4]
-	Expiry     uint32   // session expiry interval in seconds, as granted
-	Will       *Message // nil without a will; its expiry counts from its publication
-	WillDelay  uint32   // seconds between the end of the connection and the will's publication; 0 without a will
+	Connection uint64 // number of the connection, not used before in this run of the node
+	ClientID   string // never empty; the broker assigns one if the client did not
+	User       string // the name with which the client logged in; only from level.Queues on
+
+	// The CONNECT is Refused if another user has a session with the client ID; only from
+	// level.Shares on.
+	Bound bool
+
+	Clean     bool     // discard an existing session of the client ID [MQTT-3.1.2-4]
+	Expiry    uint32   // session expiry interval in seconds, as granted
+	Will      *Message // nil without a will; its expiry counts from its publication
+	WillDelay uint32   // seconds between the end of the connection and the will's publication; 0 without a will
 
 	WillInstructions *Instructions // followed when the will is published; nil if there are none
 }
 
-// End reports that a connection has ended. If a newer connection has already taken over the client ID, the will was published or discarded
-// at the takeover. The outcome is then Stale, unless Closure applies to claims that the connection held.
+// End reports that a connection has ended. If a newer connection has already taken over the client
+// ID, the will was published or discarded at the takeover. The outcome is then Stale, unless
+// Closure applies to claims that the connection held.
 //
 // The will is published after its delay or when the session ends, whichever is first.
 type End struct {
 	Connection  uint64
-	PublishWill bool   // false after a DISCONNECT with reason code 0x00 [MQTT-3.14.4-3]
-	HasExpiry   bool   // DISCONNECT had a new session expiry interval
-	Expiry      uint32 // the new interval in seconds, as granted; valid only with HasExpiry. A local session stays local
-	HasUnsent   bool   // Unsent is valid; only for a persistent session, or with Failed
-	Unsent      uint64 // the connection has not sent any delivery with this number or a higher one
-	Failed      bool   // the client caused the end, which counts as a failed attempt for its work queue messages (see failOldestJobs)
+	PublishWill bool // false after a DISCONNECT with reason code 0x00 [MQTT-3.14.4-3]
+	HasExpiry   bool // DISCONNECT had a new session expiry interval
+
+	// The new interval in seconds, as granted; valid only with HasExpiry. A local session
+	// stays local.
+	Expiry uint32
+
+	HasUnsent bool   // Unsent is valid; only for a persistent session, or with Failed
+	Unsent    uint64 // the connection has not sent any delivery with this number or a higher one
+
+	// The client caused the end, which counts as a failed attempt for its work queue messages
+	// (see failOldestJobs).
+	Failed bool
 
 	Closure *Closure // nil unless the connection has asked for a claim
 }
 
-// Publish is a client's PUBLISH. With Message.Retain it sets the topic's retained message, or clears it if the
-// payload is empty [MQTT-3.3.1-5] [MQTT-3.3.1-6].
+// Publish is a client's PUBLISH. With Message.Retain it sets the topic's retained message, or
+// clears it if the payload is empty [MQTT-3.3.1-5] [MQTT-3.3.1-6].
 type Publish struct {
 	Connection uint64
-	// PacketID is the packet identifier of a PUBLISH at QoS 2 in a persistent session, otherwise 0. If it is used
-	// again before its Release, the Publish is Repeated: it is acknowledged like the first, but has no effect. For
-	// local sessions, the node detects duplicates itself.
+	// PacketID is the packet identifier of a PUBLISH at QoS 2 in a persistent session, otherwise 0.
+	// If it is used again before its Release, the Publish is Repeated: it is acknowledged like the
+	// first, but has no effect. For local sessions, the node detects duplicates itself.
 	PacketID uint16
 	Message  Message
 
 	Instructions *Instructions // nil for an ordinary message
 }
 
-// Release is a PUBREL in a persistent session. The packet identifier may then be used for another message. The outcome is
-// Unknown if no Publish had used it. PUBCOMP is sent in either case.
+// Release is a PUBREL in a persistent session. The packet identifier may then be used for another
+// message. The outcome is Unknown if no Publish had used it. PUBCOMP is sent in either case.
 type Release struct {
 	Connection uint64
 	PacketID   uint16
 }
 
-// Subscribe creates or replaces subscriptions. For a local session each must be a shared subscription, a work queue or a claim, because the
-// client's node keeps ordinary subscriptions itself. The effects are Subscribed, with a reason code for each subscription, then a Send for
-// each retained message that the client receives, and then Paused if there are too many retained messages for one transaction.
+// Subscribe creates or replaces subscriptions. For a local session each must be a shared
+// subscription, a work queue or a claim, because the client's node keeps ordinary subscriptions
+// itself. The effects are Subscribed, with a reason code for each subscription, then a Send for
+// each retained message that the client receives, and then Paused if there are too many retained
+// messages for one transaction.
 type Subscribe struct {
 	Connection    uint64
 	ID            uint32         // subscription identifier of all the subscriptions; 0: none
 	Subscriptions []Subscription // at least one
 	Queues        *QueueTerms    // if set, filters that begin with $queue/ join work queues; must be nil if From is set
-	From          *Start         // if set, new subscriptions read the history from this position and get no retained messages
-	Lease         *Lease         // if set, filters that begin with $foxmq/claim/ are claims; must be nil if From is set
+
+	// If set, new subscriptions read the history from this position and get no retained messages.
+	From *Start
+
+	Lease *Lease // if set, filters that begin with $foxmq/claim/ are claims; must be nil if From is set
 }
 
-// Subscription is a topic filter with its options. The filter of a shared subscription is $share/group/filter.
+// Subscription is a topic filter with its options. The filter of a shared subscription
+// is $share/group/filter.
 type Subscription struct {
 	Filter            string
 	QoS               byte // maximum QoS
@@ -116,22 +142,25 @@ type Unsubscribe struct {
 	Filters    []string // at least one
 }
 
-// Ack reports a client's acknowledgements by Delivery.Number. It covers deliveries to persistent sessions and from shared subscriptions and
-// work queues. The lists are in ascending order. Numbers that are not in flight are ignored.
+// Ack reports a client's acknowledgements by Delivery.Number. It covers deliveries to persistent
+// sessions and from shared subscriptions and work queues. The lists are in ascending order. Numbers
+// that are not in flight are ignored.
 type Ack struct {
 	Connection uint64
-	// Received lists deliveries at QoS 2 for which PUBREC was received. PUBREL is sent when the Ack is applied.
-	// From then on the message is never sent as a PUBLISH again.
+	// Received lists deliveries at QoS 2 for which PUBREC was received. PUBREL is sent when the Ack
+	// is applied. From then on the message is never sent as a PUBLISH again.
 	Received []uint64
-	// Done lists finished deliveries: acknowledged by PUBACK or PUBCOMP, refused by the client with a reason code
-	// of 0x80 or above, or not sent because they expired or are too large for the client.
+	// Done lists finished deliveries: acknowledged by PUBACK or PUBCOMP, refused by the client
+	// with a reason code of 0x80 or above, or not sent because they expired or are too large for
+	// the client.
 	Done []uint64
-	// Refused lists the deliveries in Done that the client refused or that could not be sent. Work queues take such messages back.
+	// Refused lists the deliveries in Done that the client refused or that could not be sent. Work
+	// queues take such messages back.
 	Refused []uint64
 }
 
-// Ban blocks clients in the whole cluster. It is an operator's command and has no connection. It replaces an older ban
-// of the target.
+// Ban blocks clients in the whole cluster. It is an operator's command and has no connection. It
+// replaces an older ban of the target.
 type Ban struct {
 	Target  BanTarget
 	Seconds uint32 // duration of the ban, counted from the command's consensus time; 0: permanent
@@ -143,22 +172,25 @@ type Unban struct {
 	Target BanTarget
 }
 
-// Suspect reports that the submitter considers another member down, or with Withdraw that it no longer does. A suspicion ends with the next
-// transaction or restart of the suspected member, and when the submitter itself restarts or is declared dead.
+// Suspect reports that the submitter considers another member down, or with Withdraw that it no
+// longer does. A suspicion ends with the next transaction or restart of the suspected member, and
+// when the submitter itself restarts or is declared dead.
 //
-// If a supermajority of other members suspects a member, it is declared dead, and its connections end as if it had
-// restarted. Its later transactions are valid, except those of the ended connections.
+// If a supermajority of other members suspects a member, it is declared dead, and its
+// connections end as if it had restarted. Its later transactions are valid, except those of the
+// ended connections.
 //
-// The outcome is Stale if Incarnation is not the member's latest, and Unknown if the member has neither connections nor bridges, or there
-// is no suspicion to withdraw.
+// The outcome is Stale if Incarnation is not the member's latest, and Unknown if the member has
+// neither connections nor bridges, or there is no suspicion to withdraw.
 type Suspect struct {
 	Member      int
 	Incarnation uint64 // the incarnation of the suspected member, see Header
 	Withdraw    bool
 }
 
-// Tick has no effect of its own, but advances the consensus time. A node submits it when a timer of the state machine is due
-// and no other transaction advances the time; see Machine.Deadline and Machine.Beat.
+// Tick has no effect of its own, but advances the consensus time. A node submits it when a timer
+// of the state machine is due and no other transaction advances the time; see Machine.Deadline
+// and Machine.Beat.
 type Tick struct{}
 
 func (c *Connect) connection() uint64     { return c.Connection }
@@ -169,19 +201,21 @@ func (s *Subscribe) connection() uint64   { return s.Connection }
 func (u *Unsubscribe) connection() uint64 { return u.Connection }
 func (a *Ack) connection() uint64         { return a.Connection }
 
-// Header precedes every command in the stream. Its numbers ensure that a transaction takes effect only once, and that a
-// node's transactions take effect in the order of submission: the state machine accepts a node's transaction only if it is
-// the next one of the node's latest incarnation (docs/reference/semantics.md, "The stream").
+// Header precedes every command in the stream. Its numbers ensure that a transaction takes effect
+// only once, and that a node's transactions take effect in the order of submission: the state
+// machine accepts a node's transaction only if it is the next one of the node's latest incarnation
+// (docs/reference/semantics.md, "The stream").
 type Header struct {
 	Incarnation uint64 // identifies a run of the submitting node; increases with every restart, from 1
 	Number      uint64 // counts the transactions of that run, from 0
 }
 
-// MaxHeader is the maximum size of an encoded Header with the random bytes that may precede it (see AppendSalt), in bytes.
+// MaxHeader is the maximum size of an encoded Header with the random bytes that may precede it (see
+// AppendSalt), in bytes.
 const MaxHeader = 1 + len(leaf.Salt{}) + 2*binary.MaxVarintLen64
 
-// MaxCommand is the maximum size of an encoded command in bytes. It is enough for an MQTT packet of 16 MiB, and for a
-// CONNECT with a client ID and a will of the maximum size.
+// MaxCommand is the maximum size of an encoded command in bytes. It is enough for an MQTT packet of
+// 16 MiB, and for a CONNECT with a client ID and a will of the maximum size.
 const MaxCommand = 16<<20 + 256<<10
 
 // MaxAcks is the maximum length of each list of an Ack. It is the number of packet identifiers.

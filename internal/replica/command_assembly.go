@@ -64,8 +64,8 @@ func (m *Machine) dropAssemblies(n *node) {
 	}
 }
 
-// dropMessageFragments discards the unfinished publishes and Recalls of a member whose connections have
-// ended. If it was only declared dead, it may still complete its other commands and its parts.
+// dropMessageFragments discards the unfinished publishes and Recalls of a member whose connections
+// have ended. If it was only declared dead, it may still complete its other commands and its parts.
 func (m *Machine) dropMessageFragments(n *node) {
 	for lane := range Lanes {
 		if a := &n.assemblies[lane]; a.holdsPublish() || a.holdsRecall() {

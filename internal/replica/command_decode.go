@@ -15,9 +15,10 @@ import (
 // ErrMalformed is wrapped by all errors of DecodeCommand and Load.
 var ErrMalformed = errors.New("malformed")
 
-// DecodeCommand decodes a command that takes up all of b. It only accepts what a correct node could have submitted: the
-// encoding must be canonical, and everything that may be sent to a client must be well-formed MQTT. The command keeps
-// no references into b, so that a queued message does not keep the whole event in memory.
+// DecodeCommand decodes a command that takes up all of b. It only accepts what a correct node could
+// have submitted: the encoding must be canonical, and everything that may be sent to a client must
+// be well-formed MQTT. The command keeps no references into b, so that a queued message does not
+// keep the whole event in memory.
 func DecodeCommand(b []byte) (Command, error) {
 	d := newDecoder(b, level.Highest, nil)
 	cmd := d.command()
@@ -39,7 +40,8 @@ func newDecoder(b []byte, level uint64, topics *interner) decoder {
 	return decoder{Decoder: codec.NewDecoder(b, ErrMalformed), level: level, topics: topics}
 }
 
-// check records a failure if the condition is false. It reports whether there was no failure so far.
+// check records a failure if the condition is false. It reports whether there was no failure
+// so far.
 func (d *decoder) check(holds bool, what string) bool {
 	if !holds {
 		d.Fail(what)
@@ -47,8 +49,8 @@ func (d *decoder) check(holds bool, what string) bool {
 	return d.Err == nil
 }
 
-// require fails if the state machine is below the given level. Older releases of FoxMQ reject such a command as unknown, and all nodes must
-// reach the same result.
+// require fails if the state machine is below the given level. Older releases of FoxMQ reject such
+// a command as unknown, and all nodes must reach the same result.
 func (d *decoder) require(level uint64) { d.check(d.level >= level, "unknown kind") }
 
 func (d *decoder) header() Header {
@@ -360,7 +362,8 @@ func (d *decoder) clientID() []byte {
 	return id
 }
 
-// user reads the user name that appendUser wrote. The argument present comes from a flag that says whether there is a name.
+// user reads the user name that appendUser wrote. The argument present comes from a flag that says
+// whether there is a name.
 func (d *decoder) user(present bool) string {
 	if !present {
 		return ""
@@ -370,5 +373,6 @@ func (d *decoder) user(present bool) string {
 	return string(name)
 }
 
-// validClientID reports whether b is a non-empty UTF-8 string that is valid in MQTT [MQTT-1.5.4-1] [MQTT-1.5.4-2].
+// validClientID reports whether b is a non-empty UTF-8 string that is valid in MQTT
+// [MQTT-1.5.4-1] [MQTT-1.5.4-2].
 func validClientID(b []byte) bool { return len(b) > 0 && bytes.IndexByte(b, 0) < 0 && utf8.Valid(b) }

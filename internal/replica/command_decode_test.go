@@ -58,7 +58,8 @@ var commands = []replica.Command{
 	&replica.Suspect{Incarnation: 1, Withdraw: true},
 }
 
-// sharesSetup gives a machine at level.Highest a record of each feature. Node 0 submits the commands.
+// sharesSetup gives a machine at level.Highest a record of each feature. Node 0 submits
+// the commands.
 var sharesSetup = []replica.Command{
 	&replica.SetBridges{Specs: []replica.BridgeSpec{{Name: "b", Sends: true, Filters: []string{"t"}}}},
 	&replica.SteerBridge{Name: "b", Action: replica.Claim},
@@ -252,7 +253,8 @@ func FuzzApply(f *testing.F) {
 	})
 }
 
-// applyAtShares applies a command after sharesSetup, and lets leases and timers run out. The state must reload to the same hash throughout.
+// applyAtShares applies a command after sharesSetup, and lets leases and timers run out. The state
+// must reload to the same hash throughout.
 func applyAtShares(t *testing.T, node int, cmd replica.Command) {
 	m := newReloaded(t, level.Highest, replica.DefaultLimits)
 	m.every = uint64(len(sharesSetup))
@@ -267,7 +269,8 @@ func applyAtShares(t *testing.T, node int, cmd replica.Command) {
 	}
 }
 
-// newPublisher returns a machine of one node with one connection, and a function that applies a PUBLISH of it.
+// newPublisher returns a machine of one node with one connection, and a function that applies a
+// PUBLISH of it.
 func newPublisher(payload []byte) (publish func() replica.Outcome) {
 	m := replica.New(1, replica.DefaultLimits)
 	var res replica.Result
@@ -284,7 +287,8 @@ func newPublisher(payload []byte) (publish func() replica.Outcome) {
 	}
 }
 
-// TestPublishAllocatesLittle: the command and its bytes, and no more for a topic that was seen before.
+// TestPublishAllocatesLittle: the command and its bytes, and no more for a topic that was
+// seen before.
 func TestPublishAllocatesLittle(t *testing.T) {
 	publish := newPublisher([]byte("payload"))
 	allocs := testing.AllocsPerRun(100, func() {

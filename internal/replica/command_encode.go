@@ -76,7 +76,8 @@ const (
 	suspectEnd
 )
 
-// The options of a subscription's encoding. The two lowest bits are the QoS. The retain handling takes two bits as well.
+// The options of a subscription's encoding. The two lowest bits are the QoS. The retain handling
+// takes two bits as well.
 const (
 	optionNoLocal = 1 << (iota + 2)
 	optionRetainAsPublished
@@ -172,8 +173,8 @@ func (a *Ack) Append(dst []byte) []byte {
 	return dst
 }
 
-// appendAscending appends a strictly ascending list. It writes the length, the first number, and then for each further number the
-// difference number - previous - 1.
+// appendAscending appends a strictly ascending list. It writes the length, the first number, and
+// then for each further number the difference number - previous - 1.
 func appendAscending(dst []byte, list []uint64) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(list)))
 	least := uint64(0)
@@ -207,7 +208,8 @@ func (c *Suspect) Append(dst []byte) []byte {
 // Append implements Command.
 func (*Tick) Append(dst []byte) []byte { return append(dst, kindTick) }
 
-// append appends the message's encoding. The payload comes last and has no length, as it extends to the end of the command.
+// append appends the message's encoding. The payload comes last and has no length, as it extends to
+// the end of the command.
 func (m *Message) append(dst []byte) []byte {
 	flags := m.QoS | bit(m.Retain, flagRetain) | bit(m.HasExpiry, flagExpiry) |
 		bit(len(m.Properties) > 0, flagProperties) | bit(m.Direct, flagDirect) | bit(m.Sender != nil, flagSender)
@@ -242,7 +244,8 @@ func bit(set bool, flag byte) byte {
 	return 0
 }
 
-// appendUser appends a user name, unless it is empty. The caller sets a flag that tells the decoder whether a name follows.
+// appendUser appends a user name, unless it is empty. The caller sets a flag that tells the decoder
+// whether a name follows.
 func appendUser(dst []byte, user string) []byte {
 	if user == "" {
 		return dst

@@ -12,11 +12,11 @@ type Span struct {
 // MaxSpanHead is the most bytes that precede the data of a Piece, a Fragment or a Part.
 const MaxSpanHead = 9
 
-// Fragment is like a Piece, but has any length and belongs to any kind of command. The command takes
-// effect with its last fragment, which gets its outcome.
+// Fragment is like a Piece, but has any length and belongs to any kind of command. The command
+// takes effect with its last fragment, which gets its outcome.
 //
-// A member sends one command at a time in each lane (see LaneOf). A first fragment replaces what its
-// lane has collected. Any other fragment that does not continue its lane has the outcome Stale.
+// A member sends one command at a time in each lane (see LaneOf). A first fragment replaces what
+// its lane has collected. Any other fragment that does not continue its lane has the outcome Stale.
 type Fragment struct{ Span }
 
 // Part carries some bytes of a transaction that has its number already, and has to be sent again in

@@ -9,11 +9,13 @@ import (
 // PieceSize is the length in bytes of every Piece but the last one of its command.
 const PieceSize = 128 << 10
 
-// Piece is a part of an encoded Publish that is longer than PieceSize. Other transactions may come between two pieces, so that they need
-// not wait for the whole message. The Publish takes effect with its last piece, which gets the outcome of the Publish.
+// Piece is a part of an encoded Publish that is longer than PieceSize. Other transactions may come
+// between two pieces, so that they need not wait for the whole message. The Publish takes effect
+// with its last piece, which gets the outcome of the Publish.
 //
-// The state machine collects one command of each member at a time. It discards the collected pieces when a first piece arrives, or when the
-// member restarts, leaves or is declared dead. A piece that does not continue the collected ones has no effect (outcome Stale).
+// The state machine collects one command of each member at a time. It discards the collected pieces
+// when a first piece arrives, or when the member restarts, leaves or is declared dead. A piece that
+// does not continue the collected ones has no effect (outcome Stale).
 type Piece struct {
 	Total  int    // length of the whole encoded Publish in bytes
 	Number int    // number of the piece, from 0
@@ -72,15 +74,16 @@ func (p *Piece) apply(m *Machine, res *Result) Outcome {
 	return m.execute(publish, res)
 }
 
-// detachIfSmall copies a message out of its command if it takes less than half of the command's length.
-// It would otherwise keep the whole command in memory, uncounted.
+// detachIfSmall copies a message out of its command if it takes less than half of the command's
+// length. It would otherwise keep the whole command in memory, uncounted.
 func (m *Message) detachIfSmall(length int) {
 	if len(m.Properties)+len(m.Payload) < length/2 {
 		m.Detach()
 	}
 }
 
-// collect stores a piece. It returns nil if the piece neither starts a command nor follows the last collected piece.
+// collect stores a piece. It returns nil if the piece neither starts a command nor follows the last
+// collected piece.
 func (m *Machine) collect(n *node, p *Piece) *storedPiece {
 	c := &n.partial
 	if p.Number == 0 {
@@ -106,8 +109,8 @@ func (m *Machine) dropPieces(n *node) {
 	n.partial = partial{}
 }
 
-// storedPiece is the record that stores a piece in the state. Each piece has its own record, so that earlier pieces need not be hashed
-// again when the next one arrives.
+// storedPiece is the record that stores a piece in the state. Each piece has its own record, so
+// that earlier pieces need not be hashed again when the next one arrives.
 type storedPiece struct {
 	recordState
 	member int

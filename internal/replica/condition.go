@@ -22,7 +22,8 @@ const (
 	conditionKinds
 )
 
-// Condition must hold for a message to be published. It is tested when the PUBLISH is applied, or when a will is due.
+// Condition must hold for a message to be published. It is tested when the PUBLISH is applied, or
+// when a will is due.
 type Condition struct {
 	Kind   ConditionKind
 	Topic  string // "" stands for the message's own topic

@@ -1,8 +1,10 @@
-// Package replica implements the replicated state machine. Every node applies the same ordered transactions to its own
-// [Machine], so all nodes compute the same state and the same effects (docs/reference/semantics.md).
+// Package replica implements the replicated state machine. Every node applies the same
+// ordered transactions to its own [Machine], so all nodes compute the same state and the same
+// effects (docs/reference/semantics.md).
 //
-// A node's broker creates a [Command], and consensus orders it. On every node, [Machine.Apply] turns it into a [Result], whose
-// Effects tell the broker what to do. The transaction's consensus time is the only clock.
+// A node's broker creates a [Command], and consensus orders it. On every node, [Machine.Apply]
+// turns it into a [Result], whose Effects tell the broker what to do. The transaction's consensus
+// time is the only clock.
 //
 // The files are named for their jobs:
 //
@@ -32,14 +34,17 @@
 //	observe             reports of changes, for the hooks of an embedding program
 //	view                read-only views for operators
 //
-// A session is local (it ends with its connection) or persistent. For a local session, the state machine tracks the connection, the will
-// and the shared subscriptions. The client's node keeps the other subscriptions and matches messages to them itself, so a message produces
-// a single Deliver effect for all local sessions. Every other recipient gets a Send effect of its own.
+// A session is local (it ends with its connection) or persistent. For a local session, the state
+// machine tracks the connection, the will and the shared subscriptions. The client's node keeps the
+// other subscriptions and matches messages to them itself, so a message produces a single Deliver
+// effect for all local sessions. Every other recipient gets a Send effect of its own.
 //
-// Transactions may come from a Byzantine member. A transaction that cannot be decoded or exceeds a limit has no effect on any node. An
-// Effect never contains anything that a correct node could not have sent.
+// Transactions may come from a Byzantine member. A transaction that cannot be decoded or exceeds a
+// limit has no effect on any node. An Effect never contains anything that a correct node could not
+// have sent.
 //
 // # Concurrency
 //
-// A Machine must be used by one goroutine at a time. The Messages that it returns are immutable and may be shared.
+// A Machine must be used by one goroutine at a time. The Messages that it returns are immutable and
+// may be shared.
 package replica

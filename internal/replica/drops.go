@@ -2,9 +2,10 @@ package replica
 
 import "github.com/foxmq/foxmq/internal/replica/loss"
 
-// The state machine reports in Result.Drops the acknowledged messages that it drops. The reports are not part of the state or of any
-// digest, so they are made at every machine level. A refused message does not count as dropped, since its publisher gets an error. Refusals
-// are reported only if a share or quota caused them (see Machine.allows).
+// The state machine reports in Result.Drops the acknowledged messages that it drops. The reports
+// are not part of the state or of any digest, so they are made at every machine level. A refused
+// message does not count as dropped, since its publisher gets an error. Refusals are reported only
+// if a share or quota caused them (see Machine.allows).
 
 // lose adds count dropped messages to the report of the current transaction.
 func (m *Machine) lose(reason loss.Reason, owner loss.Owner, count uint64) {
@@ -21,8 +22,9 @@ func (s *session) owner() loss.Owner {
 func (l *lane) owner() loss.Owner   { return loss.Owner{Kind: loss.Queue, Name: l.name} }
 func (b *bridge) owner() loss.Owner { return loss.Owner{Kind: loss.Bridge, Name: b.Name} }
 
-// loseDelivery reports the loss of a delivery that is removed from a session's queue unfinished. It reports nothing if the client has sent
-// PUBREC, or if the delivery is a copy of a retained message.
+// loseDelivery reports the loss of a delivery that is removed from a session's queue
+// unfinished. It reports nothing if the client has sent PUBREC, or if the delivery is a copy of
+// a retained message.
 func (m *Machine) loseDelivery(reason loss.Reason, s *session, p *pending) {
 	switch {
 	case p.received || p.replayed:
@@ -33,8 +35,8 @@ func (m *Machine) loseDelivery(reason loss.Reason, s *session, p *pending) {
 	}
 }
 
-// loseOverflow reports a message that does not fit into a session's queue. The argument own is the size of the delivery without its
-// message.
+// loseOverflow reports a message that does not fit into a session's queue. The argument own is the
+// size of the delivery without its message.
 func (m *Machine) loseOverflow(s *session, b *body, own int) {
 	reason := loss.SessionFull
 	if m.roomInQueue(&s.queue, b, own) {
@@ -43,7 +45,8 @@ func (m *Machine) loseOverflow(s *session, b *body, own int) {
 	m.lose(reason, s.owner(), 1)
 }
 
-// shortage returns why a delivery is refused although the session's own queue has room: a share, a quota or the cluster's limit.
+// shortage returns why a delivery is refused although the session's own queue has room: a share, a
+// quota or the cluster's limit.
 func (m *Machine) shortage(s *session, b *body, own int) loss.Reason {
 	if e := m.exceedsDelivery(s, b, own); e.found() && m.roomInAll(b, own, m.overhead()) {
 		return e.reason
@@ -51,7 +54,8 @@ func (m *Machine) shortage(s *session, b *body, own int) loss.Reason {
 	return loss.ClusterFull
 }
 
-// loseShared reports a message that no member of a shared subscription can take, if it was to be delivered at QoS 1 or 2.
+// loseShared reports a message that no member of a shared subscription can take, if it was to be
+// delivered at QoS 1 or 2.
 func (m *Machine) loseShared(g *group, b *body) {
 	for _, h := range g.members {
 		if min(h.qos, b.message.QoS) == 0 {
@@ -68,15 +72,16 @@ func (m *Machine) loseShared(g *group, b *body) {
 	}
 }
 
-// loseQueue reports the deliveries left in the queue of an ending session as lost. It is called after reassignShared has moved deliveries
-// of shared subscriptions to other members.
+// loseQueue reports the deliveries left in the queue of an ending session as lost. It is called
+// after reassignShared has moved deliveries of shared subscriptions to other members.
 func (m *Machine) loseQueue(s *session) {
 	reason := loss.SessionEnded
 	if s.endAt.in != nil && s.endAt.at <= m.time {
 		reason = loss.SessionExpired
 	}
 	for _, p := range s.queue.from(0) {
-		if p.qos == 1 && m.groups.byName[p.group()] != nil { // no other member of the shared subscription could take the message
+		// No other member of the shared subscription could take the message.
+		if p.qos == 1 && m.groups.byName[p.group()] != nil {
 			m.loseDelivery(loss.GroupFull, s, p)
 		} else {
 			m.loseDelivery(reason, s, p)
@@ -84,8 +89,9 @@ func (m *Machine) loseQueue(s *session) {
 	}
 }
 
-// loseBacklog reports that a bridge skips the stream indexes from its position up to, but not including, the argument to. It counts
-// indexes, since the state machine does not know how many messages were published at them.
+// loseBacklog reports that a bridge skips the stream indexes from its position up to, but not
+// including, the argument to. It counts indexes, since the state machine does not know how many
+// messages were published at them.
 func (m *Machine) loseBacklog(b *bridge, to uint64, cause LossCause) {
 	reasons := [lossCauses]loss.Reason{ByOperator: loss.BridgeSkipped, AtLimit: loss.BridgeFull, Gone: loss.BridgeGap}
 	if b.Sends && to > b.Position {

@@ -9,7 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
-// test/losses drops messages in every way on a real node. These tests are about what only looks like a loss.
+// test/losses drops messages in every way on a real node. These tests are about what only looks
+// like a loss.
 
 func TestASessionThatGoesBackToTheHistoryLosesNothing(t *testing.T) {
 	for topic, want := range map[string][]loss.Drop{

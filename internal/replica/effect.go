@@ -11,63 +11,75 @@ type Kind uint8
 
 // Kinds of effects.
 const (
-	// Deliver: deliver Message to all matching subscriptions of local sessions, except shared ones, in the order of
-	// the effects.
+	// Deliver: deliver Message to all matching subscriptions of local sessions, except shared ones,
+	// in the order of the effects.
 	Deliver Kind = iota + 1
-	// Connected: Conn is now the connection of ClientID, and its CONNACK may be sent. Session is the state of a
-	// persistent session, or nil for a local one.
+	// Connected: Conn is now the connection of ClientID, and its CONNACK may be sent. Session is
+	// the state of a persistent session, or nil for a local one.
 	Connected
-	// Superseded: a newer connection has taken over Conn's client ID. Conn's node closes it with 0x8E
-	// [MQTT-3.1.4-3]. Its later transactions have no effect.
+	// Superseded: a newer connection has taken over Conn's client ID. Conn's node closes it with
+	// 0x8E [MQTT-3.1.4-3]. Its later transactions have no effect.
 	Superseded
-	// Ended: Conn has ended, and its later transactions have no effect. If its node still has the connection, it
-	// closes it.
+	// Ended: Conn has ended, and its later transactions have no effect. If its node still has the
+	// connection, it closes it.
 	Ended
-	// Send: send Delivery on Conn, in the order of the effects. The client has a persistent session, or was chosen
-	// from a shared subscription.
+	// Send: send Delivery on Conn, in the order of the effects. The client has a persistent
+	// session, or was chosen from a shared subscription.
 	Send
-	// Overflow: a message at QoS 1 or 2 was refused because too many messages wait to be sent on Conn. Conn's node
-	// closes it with 0x97, so that the client notices that messages are missing.
+	// Overflow: a message at QoS 1 or 2 was refused because too many messages wait to be sent on
+	// Conn. Conn's node closes it with 0x97, so that the client notices that messages are missing.
 	Overflow
 	// Subscribed: Codes has a reason code for each subscription of Conn's Subscribe.
 	Subscribed
 	// Unsubscribed: Codes has a reason code for each filter of Conn's Unsubscribe.
 	Unsubscribed
-	// Banned: Ban is active from now on. Connections that it matches are closed with 0x98, and new ones are refused.
+	// Banned: Ban is active from now on. Connections that it matches are closed with 0x98, and new
+	// ones are refused.
 	Banned
 	// Unbanned: Ban has expired or was lifted.
 	Unbanned
-	// Dismissed: an operator has ended Conn. Its node closes it with 0x98. Its later transactions have no effect.
+	// Dismissed: an operator has ended Conn. Its node closes it with 0x98. Its later transactions
+	// have no effect.
 	Dismissed
 	// Changed: KeyValue was set, or removed if its value is empty.
 	Changed
-	// Paused: more retained messages remain to be sent for the Subscribe or Replay. Conn's node holds back later messages until it has
-	// fetched the remaining retained messages with Replay commands.
+	// Paused: more retained messages remain to be sent for the Subscribe or Replay. Conn's node
+	// holds back later messages until it has fetched the remaining retained messages with
+	// Replay commands.
 	Paused
-	// Continued: the Send effects that follow answer a Replay. The node sends them before the messages that it has held back since Paused.
+	// Continued: the Send effects that follow answer a Replay. The node sends them before the
+	// messages that it has held back since Paused.
 	Continued
-	// Direct: Conn has published Message to a single client, on a $to/ topic. A Send follows if that client is connected.
+	// Direct: Conn has published Message to a single client, on a $to/ topic. A Send follows if
+	// that client is connected.
 	Direct
-	// Undeliverable: Conn has published Message to a client that does not exist. The publisher gets reason code 0x10.
+	// Undeliverable: Conn has published Message to a client that does not exist. The publisher gets
+	// reason code 0x10.
 	Undeliverable
-	// Assign: send Delivery, a message from a work queue, on Conn. The delivery has a Number even at QoS 0, where it counts as acknowledged as
-	// soon as it is sent. Assign effects come after all other effects.
+	// Assign: send Delivery, a message from a work queue, on Conn. The delivery has a Number even
+	// at QoS 0, where it counts as acknowledged as soon as it is sent. Assign effects come after
+	// all other effects.
 	Assign
 )
 
-// Effect is one consequence of a transaction. Every node computes the same effects in the same order: first the effects of timers that have
-// expired by the transaction's consensus time, then those of a restart of the submitting node, and last those of the command itself.
-// Effects of timers and restarts can occur whatever the transaction's outcome is.
+// Effect is one consequence of a transaction. Every node computes the same effects in the same
+// order: first the effects of timers that have expired by the transaction's consensus time, then
+// those of a restart of the submitting node, and last those of the command itself. Effects of
+// timers and restarts can occur whatever the transaction's outcome is.
 //
-// When a connection ends, its Superseded, Ended or Dismissed effect precedes the delivery of its will. A Deliver is followed by the Sends
-// of the same message.
+// When a connection ends, its Superseded, Ended or Dismissed effect precedes the delivery of its
+// will. A Deliver is followed by the Sends of the same message.
 type Effect struct {
 	Kind     Kind
-	Number   uint32            // if Message is set, the number of Deliver effects before this one in the Result
-	Conn     Conn              // the connection concerned; for Deliver, the publisher's connection, which may have ended
-	ClientID string            // client ID of Conn; Deliver needs it for the subscription option No Local
-	User     string            // Connect.User of Conn, for Deliver and for the start and end of a connection
-	Message  *Message          // for Deliver, Direct and Undeliverable; in a Deliver it may use borrowed memory (see Machine.Lend)
+	Number   uint32 // if Message is set, the number of Deliver effects before this one in the Result
+	Conn     Conn   // the connection concerned; for Deliver, the publisher's connection, which may have ended
+	ClientID string // client ID of Conn; Deliver needs it for the subscription option No Local
+	User     string // Connect.User of Conn, for Deliver and for the start and end of a connection
+
+	// For Deliver, Direct and Undeliverable; in a Deliver it may use borrowed memory
+	// (see Machine.Lend).
+	Message *Message
+
 	Delivery *Delivery         // for Send and Assign
 	Session  *Session          // for Connected
 	Codes    []mqtt.ReasonCode // for Subscribed and Unsubscribed, in the command's order
@@ -78,16 +90,21 @@ type Effect struct {
 // Delivery is a message to be sent to one client. It is immutable.
 type Delivery struct {
 	Message *Message
-	// Number counts the deliveries at QoS 1 and 2 of a session, from 0. In a persistent session the packet identifier is
-	// 1 + Number mod 65,535, so that it does not depend on which node sends the message. At QoS 0 it is meaningless.
-	Number   uint64
-	Time     int64    // start of the message's expiry interval, on the clock of Result.Time
-	IDs      []uint32 // subscription identifiers, ascending
-	QoS      byte     // QoS to send it with
-	Retain   bool     // RETAIN flag to send it with
-	Order    bool     // the client asked to get each message's position in the stream
-	Sender   bool     // the client asked to get each message's sender
-	Queue    string   // name of the message's work queue, with topic.DeadSuffix for a dead letter; empty if there is none
+	// Number counts the deliveries at QoS 1 and 2 of a session, from 0. In a persistent session the
+	// packet identifier is 1 + Number mod 65,535, so that it does not depend on which node sends
+	// the message. At QoS 0 it is meaningless.
+	Number uint64
+	Time   int64    // start of the message's expiry interval, on the clock of Result.Time
+	IDs    []uint32 // subscription identifiers, ascending
+	QoS    byte     // QoS to send it with
+	Retain bool     // RETAIN flag to send it with
+	Order  bool     // the client asked to get each message's position in the stream
+	Sender bool     // the client asked to get each message's sender
+
+	// Name of the message's work queue, with topic.DeadSuffix for a dead letter; empty if there
+	// is none.
+	Queue string
+
 	Position Position
 }
 
@@ -114,9 +131,9 @@ type Session struct {
 type Unfinished struct {
 	*Delivery
 	Received bool // PUBREC was received, so PUBREL has to be sent instead of PUBLISH
-	// Unchecked says that the member RecalledBy has supplied the message in a Recall, and is another
-	// member or may have been replaced since. The client's node must find the same message in its own
-	// history before it sends it.
+	// Unchecked says that the member RecalledBy has supplied the message in a Recall, and is
+	// another member or may have been replaced since. The client's node must find the same message
+	// in its own history before it sends it.
 	Unchecked  bool
 	RecalledBy int
 }
@@ -128,24 +145,27 @@ type Outcome uint8
 const (
 	// Applied: the transaction took effect.
 	Applied Outcome = iota + 1
-	// Stale: the transaction is out of date. For example, its connection was superseded or has ended, a Suspect names an earlier
-	// incarnation, or the value that a Put expects has changed.
+	// Stale: the transaction is out of date. For example, its connection was superseded or has
+	// ended, a Suspect names an earlier incarnation, or the value that a Put expects has changed.
 	Stale
-	// Full: the transaction would exceed one of Limits, or a share or quota. The client may be answered with 0x97.
+	// Full: the transaction would exceed one of Limits, or a share or quota. The client may be
+	// answered with 0x97.
 	Full
-	// Invalid: the transaction has the expected Header.Number, but cannot be decoded or is inconsistent. A correct node never submits such a
-	// transaction. If it is a node's first transaction after a restart, the node's earlier connections end nevertheless.
+	// Invalid: the transaction has the expected Header.Number, but cannot be decoded or is
+	// inconsistent. A correct node never submits such a transaction. If it is a node's first
+	// transaction after a restart, the node's earlier connections end nevertheless.
 	Invalid
-	// Ignored: Header.Number is not the next number expected from the node. The expected number does not change, so the node can submit the
-	// transaction again.
+	// Ignored: Header.Number is not the next number expected from the node. The expected number
+	// does not change, so the node can submit the transaction again.
 	Ignored
-	// Repeated: the command is a duplicate, such as a QoS 2 Publish whose packet identifier still waits for its Release (PUBREL). Such a
-	// Publish is acknowledged as if it had been applied.
+	// Repeated: the command is a duplicate, such as a QoS 2 Publish whose packet identifier still
+	// waits for its Release (PUBREL). Such a Publish is acknowledged as if it had been applied.
 	Repeated
-	// Unknown: the target of a Release, Unban, Disconnect, Put or Suspect does not exist. PUBREL is answered with PUBCOMP and 0x92.
+	// Unknown: the target of a Release, Unban, Disconnect, Put or Suspect does not exist. PUBREL is
+	// answered with PUBCOMP and 0x92.
 	Unknown
-	// Refused: a full work queue with the policy RefuseNew matches a Publish (work_refuse.go), or the client ID of a Connect is bound to
-	// another user.
+	// Refused: a full work queue with the policy RefuseNew matches a Publish (work_refuse.go), or
+	// the client ID of a Connect is bound to another user.
 	Refused
 	// Unmet: a condition of a Publish does not hold.
 	Unmet
@@ -167,16 +187,30 @@ type Result struct {
 	Node    int    // the member that submitted the transaction
 	Header  Header // zero if it cannot be decoded, and for a CaughtUp
 	Outcome Outcome
-	Timer   TimerChange // whether a Publish has set or cancelled a delayed message; if not 0, its own message is not delivered now
+
+	// Whether a Publish has set or cancelled a delayed message; if not 0, its own message is not
+	// delivered now.
+	Timer TimerChange
+
 	Effects []Effect
-	Drops   []loss.Drop  // acknowledged messages that the transaction or its timers have dropped, in no particular order
-	Claims  []ClaimEvent // changes of claims, which take effect after the Effects
-	Answer  *Answer      // for a Publish with Instructions that is Applied, Unmet, or Repeated because of its ID; otherwise nil
-	// Collected is above 0 after a Part other than the last: so many bytes of its transaction have arrived.
+
+	// Acknowledged messages that the transaction or its timers have dropped, in no
+	// particular order.
+	Drops []loss.Drop
+
+	Claims []ClaimEvent // changes of claims, which take effect after the Effects
+
+	// For a Publish with Instructions that is Applied, Unmet, or Repeated because of its ID;
+	// otherwise nil.
+	Answer *Answer
+
+	// Collected is above 0 after a Part other than the last: so many bytes of its transaction
+	// have arrived.
 	Collected int
-	// Own is true if this node submitted the transaction since it started. Token is then the token that it was submitted with. Own results
-	// arrive once each, in the order of submission, and never with the outcome Ignored. The state machine leaves both fields zero; package
-	// node sets them. Of a command in pieces, fragments or parts, only the last result has the token.
+	// Own is true if this node submitted the transaction since it started. Token is then the token
+	// that it was submitted with. Own results arrive once each, in the order of submission, and
+	// never with the outcome Ignored. The state machine leaves both fields zero; package node sets
+	// them. Of a command in pieces, fragments or parts, only the last result has the token.
 	Own   bool
 	Token Token
 

@@ -7,11 +7,12 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// AppendDigest appends a short digest of the outcome and the effects, for comparing results between nodes. Messages are
-// represented by a checksum, which detects errors but not attacks. It does not allocate if dst has enough capacity
-// and no message is large.
+// AppendDigest appends a short digest of the outcome and the effects, for comparing results between
+// nodes. Messages are represented by a checksum, which detects errors but not attacks. It does not
+// allocate if dst has enough capacity and no message is large.
 //
-// If the transaction has a leaf in the Merkle tree, the digest leaves out the messages that are already hashed into that leaf.
+// If the transaction has a leaf in the Merkle tree, the digest leaves out the messages that are
+// already hashed into that leaf.
 func (r *Result) AppendDigest(dst []byte) []byte {
 	d := digest{buffer: append(dst, byte(r.Outcome))}
 	if r.InTree {
@@ -34,7 +35,8 @@ func (r *Result) AppendDigest(dst []byte) []byte {
 	return d.buffer
 }
 
-// digest collects fields. Fields are self-delimiting and lists have a length prefix, so that the digest is unambiguous.
+// digest collects fields. Fields are self-delimiting and lists have a length prefix, so that the
+// digest is unambiguous.
 type digest struct {
 	buffer  []byte
 	covered uint64   // the index whose messages are already hashed into a leaf of the Merkle tree; 0: none

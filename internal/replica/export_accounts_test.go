@@ -5,7 +5,8 @@ import (
 	"maps"
 )
 
-// Audit counts slowly what each holder holds, and returns an error if the accounts say anything else.
+// Audit counts slowly what each holder holds, and returns an error if the accounts say
+// anything else.
 func (m *Machine) Audit() error {
 	want, jobs := map[Holder]Amounts{}, map[*body]bool{}
 	add := func(h Holder, p Pool, n int) {

@@ -9,8 +9,8 @@ import (
 	"slices"
 )
 
-// Digest returns a SHA-256 over the state in a canonical form: equal on two machines iff their states are. It reads the
-// whole state, and knows nothing of records: what Hash must agree with.
+// Digest returns a SHA-256 over the state in a canonical form: equal on two machines iff their
+// states are. It reads the whole state, and knows nothing of records: what Hash must agree with.
 func (m *Machine) Digest() [sha256.Size]byte {
 	d := stateDigest{hash: sha256.New()}
 	var bans []*BanEntry

@@ -18,7 +18,8 @@ func (d *decoder) start() Start {
 	return Start{d.Uvarint(), d.uint32(), int64(d.Uvarint())}
 }
 
-// appendHead appends the part of a Subscribe's encoding that comes before the subscription identifier.
+// appendHead appends the part of a Subscribe's encoding that comes before the
+// subscription identifier.
 func (s *Subscribe) appendHead(dst []byte) []byte {
 	if s.From == nil {
 		return appendHead(dst, kindSubscribe, s.Connection)
@@ -56,8 +57,8 @@ func appendPast(dst []byte, messages []Past) []byte {
 	return dst
 }
 
-// past reads the rest of the input as messages of the history. They must be in ascending order, and before the stream position given by the
-// argument end.
+// past reads the rest of the input as messages of the history. They must be in ascending order, and
+// before the stream position given by the argument end.
 func (d *decoder) past(end Start, most int) (messages []Past) {
 	for last := (Start{Number: math.MaxUint32}); d.Err == nil && len(d.Rest) > 0; {
 		p := Past{Position: Position{Index: d.Uvarint(), Number: d.uint32(), Gaps: int64(d.Uvarint())}, Time: int64(d.Uvarint()), Message: &Message{}}

@@ -7,11 +7,12 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// MaxBehind is how many subscriptions of a session may read the history at a time. In a persistent session, the limit also counts
-// subscriptions that began in the history and have caught up since.
+// MaxBehind is how many subscriptions of a session may read the history at a time. In a persistent
+// session, the limit also counts subscriptions that began in the history and have caught up since.
 const MaxBehind = 64
 
-// Start is where a subscription begins to read the history: at the message with Index and Number. Messages older than Time are skipped.
+// Start is where a subscription begins to read the history: at the message with Index and Number.
+// Messages older than Time are skipped.
 type Start struct {
 	Index  uint64 // 0: the oldest index in the history
 	Number uint32 // the message's number among the messages of that index
@@ -40,8 +41,8 @@ type Behind struct {
 	From Start  // the position of the first message that the subscription has not received
 }
 
-// Reading holds the subscriptions of a session that read the history. They share one reader, so that their messages stay in order. A
-// Reading is immutable.
+// Reading holds the subscriptions of a session that read the history. They share one reader, so
+// that their messages stay in order. A Reading is immutable.
 type Reading []Behind
 
 // Find returns the index of the subscription with the filter, or -1.
@@ -49,8 +50,8 @@ func (r Reading) Find(filter string) int {
 	return slices.IndexFunc(r, func(b Behind) bool { return b.Filter == filter })
 }
 
-// With returns a copy with one more subscription. If a subscription with that filter exists, it gets the new options and keeps its position
-// in the history.
+// With returns a copy with one more subscription. If a subscription with that filter exists, it
+// gets the new options and keeps its position in the history.
 func (r Reading) With(b Behind) Reading {
 	if i := r.Find(b.Filter); i >= 0 {
 		b.From = r[i].From
@@ -63,7 +64,8 @@ func (r Reading) Without(filter string) Reading {
 	return slices.DeleteFunc(slices.Clone(r), func(b Behind) bool { return b.Filter == filter })
 }
 
-// Moved returns a copy in which no subscription reads from before the given position: earlier messages count as delivered.
+// Moved returns a copy in which no subscription reads from before the given position: earlier
+// messages count as delivered.
 func (r Reading) Moved(to Start) Reading {
 	r = slices.Clone(r)
 	for i := range r {
@@ -74,13 +76,14 @@ func (r Reading) Moved(to Start) Reading {
 	return r
 }
 
-// Begun reports whether every subscription's start has been reached: none lies after the next transaction or the current consensus time.
+// Begun reports whether every subscription's start has been reached: none lies after the next
+// transaction or the current consensus time.
 func (r Reading) Begun(m *Machine) bool {
 	return !slices.ContainsFunc(r, func(b Behind) bool { return b.From.after(Start{Index: m.index + 1}) || b.From.Time > m.Time() })
 }
 
-// Match returns the delivery of a message from the history, if a subscription matches it. The client gets one delivery for all matching
-// subscriptions [MQTT-3.3.4-2].
+// Match returns the delivery of a message from the history, if a subscription matches it. The
+// client gets one delivery for all matching subscriptions [MQTT-3.3.4-2].
 func (r Reading) Match(client string, p *Past) (d Delivery, ok bool) {
 	for i := range r {
 		b := &r[i]

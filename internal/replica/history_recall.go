@@ -9,26 +9,30 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// The state machine cannot read the history. For a persistent session it only keeps a position, the bookmark. The client's node reads the
-// messages and submits them in Recall commands, one batch at a time. They are queued like new messages, so QoS and takeover work as usual.
-// A faulty member could submit false messages, so other nodes check them (Unfinished.Unchecked).
+// The state machine cannot read the history. For a persistent session it only keeps a position, the
+// bookmark. The client's node reads the messages and submits them in Recall commands, one batch at
+// a time. They are queued like new messages, so QoS and takeover work as usual. A faulty member
+// could submit false messages, so other nodes check them (Unfinished.Unchecked).
 //
-// The stream grows while a Recall is being ordered, so Recalls alone never catch up. Near the end of the stream the state machine therefore
-// buffers ("parks") new messages, and sends them when the Recalls have reached the first parked message. From then on the subscriptions get
-// new messages directly. If the session's queue fills up, they go back to reading the history.
+// The stream grows while a Recall is being ordered, so Recalls alone never catch up. Near the end
+// of the stream the state machine therefore buffers ("parks") new messages, and sends them when the
+// Recalls have reached the first parked message. From then on the subscriptions get new messages
+// directly. If the session's queue fills up, they go back to reading the history.
 
 // MaxRecall is the maximum number of messages in a Recall.
 const MaxRecall = 4096
 
-// Limits on parked messages in bytes, for one session and for all. If a session exceeds one, or the part of the total that its user may
-// use, its parked messages are dropped, and it reads them from the history later.
+// Limits on parked messages in bytes, for one session and for all. If a session exceeds one, or the
+// part of the total that its user may use, its parked messages are dropped, and it reads them from
+// the history later.
 const (
 	maxParked      = 8 << 20
 	maxParkedTotal = 64 << 20
 )
 
-// Recall delivers messages from the history, and moves the session's bookmark. It has no effect (outcome Stale) if the session's
-// subscriptions have changed since Version. If the queue fills up, the bookmark stops at the first message that does not fit.
+// Recall delivers messages from the history, and moves the session's bookmark. It has no effect
+// (outcome Stale) if the session's subscriptions have changed since Version. If the queue fills up,
+// the bookmark stops at the first message that does not fit.
 type Recall struct {
 	Connection uint64
 	Version    uint64 // version of the session's subscriptions, as returned by Machine.Reading
@@ -39,8 +43,8 @@ type Recall struct {
 
 func (r *Recall) connection() uint64 { return r.Connection }
 
-// recaller identifies the node that has submitted a Recall. The member's number is not enough, since
-// the node that replaces a faulty member gets the same one.
+// recaller identifies the node that has submitted a Recall. The member's number is not enough,
+// since the node that replaces a faulty member gets the same one.
 type recaller struct {
 	member   int
 	switches uint64 // how often the members had changed
@@ -53,7 +57,11 @@ func (m *Machine) recallerOf(s *session) recaller { return recaller{s.conn.Node,
 type bookmark struct {
 	recordState
 	session *session
-	reading Reading  // subscriptions that read the history; they are not in sessions.filters, so they get no new messages directly
+
+	// Subscriptions that read the history; they are not in sessions.filters, so they get no new
+	// messages directly.
+	reading Reading
+
 	live    []string // filters of the subscriptions that have caught up
 	version uint64   // index of the last change of the subscriptions
 	parks   uint64   // the index from which messages are parked; 0 if parking is off
@@ -69,7 +77,8 @@ type parking struct {
 
 func (p *Past) cost() int { return levelOverhead + len(p.ClientID) + p.Message.size() }
 
-// Reading returns the subscriptions of a persistent session that read the history, and their version.
+// Reading returns the subscriptions of a persistent session that read the history, and
+// their version.
 func (m *Machine) Reading(client string) (r Reading, version uint64) {
 	if s := m.sessions.byClient[client]; s != nil && s.bookmark != nil {
 		return s.bookmark.reading, s.bookmark.version
@@ -79,7 +88,8 @@ func (m *Machine) Reading(client string) (r Reading, version uint64) {
 
 func (h *storedSubscription) behind(from Start) Behind { return Behind{h.view(), h.id, from} }
 
-// grantFrom creates a subscription that begins in the history, and returns its reason code. An existing subscription keeps its position.
+// grantFrom creates a subscription that begins in the history, and returns its reason code. An
+// existing subscription keeps its position.
 func (m *Machine) grantFrom(s *session, want *Subscription, id uint32, from Start) mqtt.ReasonCode {
 	if s.subscriptions[want.Filter] == nil {
 		reading, _ := m.Reading(s.client)
@@ -93,7 +103,8 @@ func (m *Machine) grantFrom(s *session, want *Subscription, id uint32, from Star
 	return mqtt.ReasonCode(want.QoS)
 }
 
-// updateBookmark copies a subscription's new options to the bookmark, and reports whether the subscription reads the history.
+// updateBookmark copies a subscription's new options to the bookmark, and reports whether the
+// subscription reads the history.
 func (m *Machine) updateBookmark(h *storedSubscription) bool {
 	b := h.session.bookmark
 	if b == nil || b.reading.Find(h.filter) < 0 {
@@ -111,8 +122,9 @@ func (m *Machine) stopReading(h *storedSubscription) {
 	}
 }
 
-// fallBehind checks whether the queue has room for a new delivery. If not, the subscriptions that had caught up go back to reading the
-// history. It reports whether the session will read this message from the history.
+// fallBehind checks whether the queue has room for a new delivery. If not, the subscriptions that
+// had caught up go back to reading the history. It reports whether the session will read this
+// message from the history.
 func (m *Machine) fallBehind(s *session, p *pending) (later bool) {
 	b := s.bookmark
 	if len(b.live) == 0 || p.qos == 0 || m.fits(s, p.body, p.ownBytes()) {
@@ -129,7 +141,8 @@ func (m *Machine) fallBehind(s *session, p *pending) (later bool) {
 	return later
 }
 
-// setReading replaces the list of the session's subscriptions that read the history. A bookmark without any subscription is removed.
+// setReading replaces the list of the session's subscriptions that read the history. A bookmark
+// without any subscription is removed.
 func (m *Machine) setReading(s *session, r Reading) {
 	m.stopParking(s.bookmark)
 	if len(r) == 0 && len(s.bookmark.live) == 0 {
@@ -175,8 +188,8 @@ func (m *Machine) recall(s *session, r *Recall, res *Result) Outcome {
 	return Applied
 }
 
-// sendPast sends the messages that match the bookmark's subscriptions, and reports whether all of them fit into the queue.
-// The argument by becomes their body.recalledBy.
+// sendPast sends the messages that match the bookmark's subscriptions, and reports whether all of
+// them fit into the queue. The argument by becomes their body.recalledBy.
 func (m *Machine) sendPast(b *bookmark, messages []Past, by *recaller, res *Result) bool {
 	s := b.session
 	for i := range messages {

@@ -10,7 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// recalling is a machine with a publisher on node 0, and on node 1 a persistent session that reads the history.
+// recalling is a machine with a publisher on node 0, and on node 1 a persistent session that reads
+// the history.
 type recalling struct {
 	t       *testing.T
 	m       *replica.Machine

@@ -25,7 +25,8 @@ var instructionNames = []string{IfProperty, OnceProperty, ReplyProperty, DelayPr
 // IsInstruction reports whether a user property with this name is an instruction.
 func IsInstruction(name string) bool { return slices.Contains(instructionNames, name) }
 
-// MayInstruct reports whether a message's properties may have an instruction. It does not parse them, so it can err towards true.
+// MayInstruct reports whether a message's properties may have an instruction. It does not parse
+// them, so it can err towards true.
 func MayInstruct(properties []byte) bool {
 	return bytes.Contains(properties, []byte("foxmq-")) &&
 		slices.ContainsFunc(instructionNames, func(name string) bool { return bytes.Contains(properties, []byte(name)) })
@@ -41,28 +42,36 @@ func WithoutInstructions(properties []byte) []byte {
 
 // Instructions say under which conditions and when a message is published. They need level.Shares.
 type Instructions struct {
-	If   []Condition // unless all of them hold, the outcome is Unmet
-	Once string      // the outcome is Repeated if a message with this ID took effect within OnceWindow; "" for none, and for a will
-	// Quiet says that the client gets a successful acknowledgement even if the outcome is Unmet, because MQTT 3 cannot report a failure. At
-	// QoS 2 the client then sends PUBREL, so the packet identifier is kept until that Release.
+	If []Condition // unless all of them hold, the outcome is Unmet
+
+	// The outcome is Repeated if a message with this ID took effect within OnceWindow; "" for none,
+	// and for a will.
+	Once string
+
+	// Quiet says that the client gets a successful acknowledgement even if the outcome is Unmet,
+	// because MQTT 3 cannot report a failure. At QoS 2 the client then sends PUBREL, so the packet
+	// identifier is kept until that Release.
 	Quiet bool
 	Timer *Timer // if set, the message is not published now
-	// Certify says that a birth message of Sparkplug is published once more, retained, below topic.CertificatePrefix. A timer ignores it.
+	// Certify says that a birth message of Sparkplug is published once more, retained, below
+	// topic.CertificatePrefix. A timer ignores it.
 	Certify bool
 }
 
 // Answer is the result of a Publish with Instructions.
 type Answer struct {
-	// Position and Time describe a message that depends on the outcome. Applied: this message, or with a Timer the Publish that set or
-	// cancelled the timer. Repeated: the first message with the same ID. Unmet: the retained message that the failed condition found; they
-	// are zero if it found none.
+	// Position and Time describe a message that depends on the outcome. Applied: this message, or
+	// with a Timer the Publish that set or cancelled the timer. Repeated: the first message with
+	// the same ID. Unmet: the retained message that the failed condition found; they are zero if it
+	// found none.
 	Position
 	Time   int64 // like Result.Time: consensus time minus the cluster's long pauses
 	Failed int   // if the outcome is Unmet, the index in Instructions.If of the first condition that does not hold
 }
 
-// follow publishes a message as its instructions say. It checks for a repeated ID before it tests the conditions. Otherwise a retry could
-// be reported as Unmet, because the first attempt has changed the state that the conditions test.
+// follow publishes a message as its instructions say. It checks for a repeated ID before it tests
+// the conditions. Otherwise a retry could be reported as Unmet, because the first attempt has
+// changed the state that the conditions test.
 func (m *Machine) follow(s *session, p *Publish, res *Result) Outcome {
 	in := p.Instructions
 	if res.Answer = m.firstAnswer(s, in.Once); res.Answer != nil {
@@ -115,7 +124,8 @@ const (
 	instructionsEnd
 )
 
-// Size returns an upper bound on the bytes that the instructions take, encoded or in memory. The receiver may be nil.
+// Size returns an upper bound on the bytes that the instructions take, encoded or in memory. The
+// receiver may be nil.
 func (in *Instructions) Size() int {
 	if in == nil {
 		return 0
@@ -128,7 +138,8 @@ func (in *Instructions) Size() int {
 	return size
 }
 
-// appendPrefix appends the instructions as the prefix of a Publish or Connect. It appends nothing if they are nil.
+// appendPrefix appends the instructions as the prefix of a Publish or Connect. It appends nothing
+// if they are nil.
 func (in *Instructions) appendPrefix(dst []byte) []byte {
 	if in == nil {
 		return dst

@@ -12,7 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// withInstruction adds quiet, once=id or if=test[,topic] to instructions, which may be nil. A test is absent, mine or an index.
+// withInstruction adds quiet, once=id or if=test[,topic] to instructions, which may be nil. A test
+// is absent, mine or an index.
 func withInstruction(in *replica.Instructions, word string) *replica.Instructions {
 	in = cmp.Or(in, &replica.Instructions{})
 	switch key, value, _ := strings.Cut(word, "="); key {
@@ -101,7 +102,8 @@ func (r *registers) draw(x *rand.Rand) (*replica.Message, *replica.Instructions)
 	return letter([]string{"a", "b"}[x.IntN(2)], x.IntN(3), true), in
 }
 
-// Connections with wills come and go, and publish under conditions. After each transaction, a twin is loaded from the machine's records.
+// Connections with wills come and go, and publish under conditions. After each transaction, a twin
+// is loaded from the machine's records.
 func TestInstructionsAreLikeTheModel(t *testing.T) {
 	seen := map[string]int{}
 	for seed := range uint64(10) {
@@ -228,7 +230,9 @@ func TestIDsAndSendersSurviveARestoreIntoANewCluster(t *testing.T) {
 	write("once=id")
 	m.Resettle(4)
 	m.reload()
-	m.headers[0] = replica.Header{Incarnation: 1} // the new cluster's first connection has the same name as the old one's
+
+	// The new cluster's first connection has the same name as the old one's.
+	m.headers[0] = replica.Header{Incarnation: 1}
 	m.apply(0, connect)
 	if once, mine := write("once=id"), write("if=mine"); once != replica.Repeated || mine != replica.Unmet {
 		t.Errorf("a repetition is %s, and the condition mine is %s", outcomes[once], outcomes[mine])

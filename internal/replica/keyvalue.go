@@ -16,8 +16,8 @@ const (
 	MaxEntryValue = 64 << 10
 )
 
-// KeyValue is an entry that operators store in the replicated state, such as a user of the cluster. The state machine does not interpret
-// a user's value. A KeyValue is immutable.
+// KeyValue is an entry that operators store in the replicated state, such as a user of the cluster.
+// The state machine does not interpret a user's value. A KeyValue is immutable.
 type KeyValue struct {
 	Key   string // a name space, a slash and a name, such as user/alice
 	Value []byte // empty: the entry was removed
@@ -25,15 +25,17 @@ type KeyValue struct {
 	Index uint64 // index of the transaction that last changed the entry
 }
 
-// Put sets an entry, or removes it if the value is empty. It is an operator's command. If the condition in the field If is not met, the
-// outcome is Unknown when the entry does not exist, and Stale when it does.
+// Put sets an entry, or removes it if the value is empty. It is an operator's command. If the
+// condition in the field If is not met, the outcome is Unknown when the entry does not exist, and
+// Stale when it does.
 //
 // From level.CheckedEntries on, a Put is Invalid unless it sets or removes a user, or sets an
 // erasure.
 type Put struct {
 	Key   string
 	Value []byte
-	// If is the condition. It is the index at which the entry must have last changed, 0 if the entry must not exist, or Always.
+	// If is the condition. It is the index at which the entry must have last changed, 0 if the
+	// entry must not exist, or Always.
 	If uint64
 }
 
@@ -68,8 +70,8 @@ func (d *decoder) entryValue() []byte {
 	return value
 }
 
-// validEntryKey reports whether a key is a name space of lower-case letters, a slash and a name, such as user/alice. A name is
-// any text without U+0000.
+// validEntryKey reports whether a key is a name space of lower-case letters, a slash and a name,
+// such as user/alice. A name is any text without U+0000.
 func validEntryKey(key string) bool {
 	space, name, _ := strings.Cut(key, "/")
 	return space != "" && strings.Trim(space, "abcdefghijklmnopqrstuvwxyz") == "" && validClientID([]byte(name))

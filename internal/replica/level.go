@@ -7,8 +7,9 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Rise raises the state machine to a higher level (package level), starting with the next transaction. A Rise is Invalid unless enough
-// members have signed a promise that they support the level. The first release does not know the command, and treats every Rise as Invalid.
+// Rise raises the state machine to a higher level (package level), starting with the next
+// transaction. A Rise is Invalid unless enough members have signed a promise that they support the
+// level. The first release does not know the command, and treats every Rise as Invalid.
 type Rise struct {
 	Level    uint64
 	Promises []event.LevelPromise // sorted by the member that signed the promise
@@ -36,11 +37,12 @@ func (d *decoder) rise() *Rise {
 	return r
 }
 
-// Trust sets the function that verifies the signature of a level promise. Without it, the level never rises.
+// Trust sets the function that verifies the signature of a level promise. Without it, the level
+// never rises.
 func (m *Machine) Trust(signed func(*event.LevelPromise) bool) { m.members.signed = signed }
 
-// Level returns the state machine's level. If it is above level.Highest, this program does not support it and must not apply
-// further transactions.
+// Level returns the state machine's level. If it is above level.Highest, this program does not
+// support it and must not apply further transactions.
 func (m *Machine) Level() uint64 { return m.level }
 
 func (r *Rise) apply(m *Machine, _ *Result) Outcome {

@@ -7,8 +7,9 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// level1Cluster makes up a cluster's transactions. It goes by its seed, and by what the machine makes of them, so that most
-// of what it asks for makes sense. If that changes, so does all that follows: the first difference tells.
+// level1Cluster makes up a cluster's transactions. It goes by its seed, and by what the machine
+// makes of them, so that most of what it asks for makes sense. If that changes, so does all that
+// follows: the first difference tells.
 type level1Cluster struct {
 	dice
 	kind    level1Kind
@@ -62,7 +63,8 @@ func (s *level1Cluster) header(node int) wire {
 	return wire{}.numbers(incarnation, number)
 }
 
-// spoil puts the command behind its header, and something wrong into it if the stream is one with garbage.
+// spoil puts the command behind its header, and something wrong into it if the stream is one
+// with garbage.
 func (s *level1Cluster) spoil(header, command wire) wire {
 	if !s.percent(s.kind.garbage) {
 		return append(header, command...)

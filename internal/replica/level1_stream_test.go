@@ -121,7 +121,8 @@ func (k level1Kind) stream(seed int) *level1Stream {
 	return s
 }
 
-// level1Scripts returns the streams of testdata's scripts, byte by byte as they were when level 1 was recorded.
+// level1Scripts returns the streams of testdata's scripts, byte by byte as they were when level 1
+// was recorded.
 func level1Scripts(t *testing.T) (all []*level1Stream) {
 	scripts := level1.Load(t, "testdata/level1/transactions.json.gz", func() (all [][]level1Transaction) {
 		files, _ := filepath.Glob("testdata/*.txt")
@@ -164,7 +165,8 @@ func transactionsOf(t *testing.T, file string) (all []level1Transaction) {
 	return all
 }
 
-// level1Sizes returns a stream with commands that are as large as they may be, and with larger ones.
+// level1Sizes returns a stream with commands that are as large as they may be, and with
+// larger ones.
 func level1Sizes() *level1Stream {
 	const largest = 16<<20 + 256<<10
 	text := func(size int) string { return strings.Repeat("s", size) }

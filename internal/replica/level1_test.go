@@ -27,7 +27,8 @@ const (
 	stateSize = 4
 )
 
-// level1Run is a machine with the chain: a hash over the digests of the part's results so far, and the states' hashes.
+// level1Run is a machine with the chain: a hash over the digests of the part's results so far, and
+// the states' hashes.
 type level1Run struct {
 	machine *replica.Machine
 	chain   [sha256.Size]byte
@@ -63,7 +64,8 @@ func (r *level1Run) flush() []byte {
 	return hash[:]
 }
 
-// differs returns the place of the first transaction, from 0, after which something is not as it was, and what.
+// differs returns the place of the first transaction, from 0, after which something is not as it
+// was, and what.
 func (p level1Part) differs(was level1Part) (at int, what string) {
 	for i := range len(was.Steps) / stepSize {
 		now, then := p.Steps[i*stepSize:][:stepSize], was.Steps[i*stepSize:][:stepSize]
@@ -88,8 +90,9 @@ func (p level1Part) differs(was level1Part) (at int, what string) {
 	return 0, ""
 }
 
-// TestLevel1 feeds the machine streams of bytes and compares what it does with what that of commit 2afcfe3 did, and has it
-// go on from the states which that one stored. A difference here would tear a cluster in which both run.
+// TestLevel1 feeds the machine streams of bytes and compares what it does with what that of commit
+// 2afcfe3 did, and has it go on from the states which that one stored. A difference here would tear
+// a cluster in which both run.
 func TestLevel1(t *testing.T) {
 	for _, name := range []string{"scripts", "tight", "default", "garbage", "still", "jumps", "end", "sizes"} {
 		streams := level1Streams(t, name)

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// wire writes transactions byte by byte as level 1 knows them. It uses nothing of the encoder: if that changes, these
-// bytes must not.
+// wire writes transactions byte by byte as level 1 knows them. It uses nothing of the encoder: if
+// that changes, these bytes must not.
 type wire []byte
 
 func (w wire) bytes(b ...byte) wire { return append(w, b...) }
@@ -21,7 +21,8 @@ func (w wire) numbers(all ...uint64) wire {
 	return w
 }
 
-// dice draws from a seed: SplitMix64, written out, so that no library can change what comes of a seed.
+// dice draws from a seed: SplitMix64, written out, so that no library can change what comes of
+// a seed.
 type dice uint64
 
 func (d *dice) next() uint64 {
@@ -61,7 +62,8 @@ var (
 	level1Clients = []string{"alice", "bob", "carol", "dave", "erin", "frank", strings.Repeat("c", 700)}
 	oddClients    = []string{"", "a\x00", "\xc3", "ключ", "\ufeff", strings.Repeat("i", 65_535)}
 
-	// Properties in the form of MQTT 5; the odd ones are cut off, come twice, are not forwarded, or do not exist.
+	// Properties in the form of MQTT 5; the odd ones are cut off, come twice, are not forwarded, or
+	// do not exist.
 	level1Properties = []string{
 		"\x01\x01", "\x01\x00", "\x03\x00\x01x", "\x08\x00\x03a/b", "\x09\x00\x02\x00\xff", "\x26\x00\x01k\x00\x01v", "\x26\x00\x00\x00\x00",
 	}

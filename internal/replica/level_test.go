@@ -9,7 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// risen feeds a machine of four members a Rise whose words were given at that time, and returns its outcome.
+// risen feeds a machine of four members a Rise whose words were given at that time, and returns
+// its outcome.
 func risen(m *replica.Machine, now, given int64, to uint64, number uint64) replica.Outcome {
 	r := &replica.Rise{Level: to}
 	for i := range 4 {

@@ -6,8 +6,9 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// Limits bounds the state machine's state. All nodes must have the same limits, or their states would differ, so they cannot be configured
-// per node. Exceeding a limit causes the outcome Full, reason code 0x97 for a subscription, or an Overflow effect for a delivery.
+// Limits bounds the state machine's state. All nodes must have the same limits, or their states
+// would differ, so they cannot be configured per node. Exceeding a limit causes the outcome Full,
+// reason code 0x97 for a subscription, or an Overflow effect for a delivery.
 type Limits struct {
 	Connections   int // live connections of one node
 	Retained      int // number of retained messages
@@ -18,18 +19,22 @@ type Limits struct {
 	SessionSubscriptions int // subscriptions of one session
 	SubscriptionBytes    int // total size of all subscriptions, see SubscriptionCost
 
-	// Queue and QueueBytes bound the unfinished deliveries of one session. The size of a delivery includes the message, messageOverhead, 4
-	// bytes for each subscription identifier, and the name of the shared subscription. Retained messages that are sent to new subscriptions do
-	// not count. But once the number of such messages reaches Queue, in the session's queue or in one Subscribe, further subscriptions that
-	// request retained messages are refused.
+	// Queue and QueueBytes bound the unfinished deliveries of one session. The size of a delivery
+	// includes the message, messageOverhead, 4 bytes for each subscription identifier, and the name
+	// of the shared subscription. Retained messages that are sent to new subscriptions do not
+	// count. But once the number of such messages reaches Queue, in the session's queue or in one
+	// Subscribe, further subscriptions that request retained messages are refused.
 	Queue      int
 	QueueBytes int
-	// Queued and QueuedBytes bound the unfinished deliveries of all sessions. A message counts only once here, however many sessions wait
-	// for it. Each delivery adds its subscription identifiers, the name of its shared subscription, and deliveryOverhead.
+	// Queued and QueuedBytes bound the unfinished deliveries of all sessions. A message counts only
+	// once here, however many sessions wait for it. Each delivery adds its subscription
+	// identifiers, the name of its shared subscription, and deliveryOverhead.
 	Queued      int
 	QueuedBytes int
 
-	Replay int // maximum number of retained messages that one transaction sends to new subscriptions, from level.Queues on
+	// Maximum number of retained messages that one transaction sends to new subscriptions, from
+	// level.Queues on.
+	Replay int
 
 	WorkQueues int // number of work queues; their messages count towards Queued and QueuedBytes
 
@@ -73,22 +78,23 @@ var DefaultLimits = Limits{
 	EntryBytes:           256 << 20,
 }
 
-// messageOverhead is added to the size of each message, in bytes, for the memory that its bookkeeping takes.
+// messageOverhead is added to the size of each message, in bytes, for the memory that its
+// bookkeeping takes.
 const messageOverhead = 256
 
-// deliveryOverhead is the memory that an unfinished delivery takes, in bytes. It includes the tracking of its expiry, and the extra memory
-// that the garbage collector needs.
+// deliveryOverhead is the memory that an unfinished delivery takes, in bytes. It includes the
+// tracking of its expiry, and the extra memory that the garbage collector needs.
 const deliveryOverhead = 96
 
 // overhead returns the bytes that each delivery adds to Limits.QueuedBytes at the current level.
 func (m *Machine) overhead() int { return oneIf(m.level >= level.Queues) * deliveryOverhead }
 
-// freeClientID is the length up to which a client ID or user name does not count towards Limits.SessionBytes. Limits.Sessions already
-// bounds the memory that such short names take.
+// freeClientID is the length up to which a client ID or user name does not count towards
+// Limits.SessionBytes. Limits.Sessions already bounds the memory that such short names take.
 const freeClientID = 256
 
-// cost returns the size of the session that counts towards Limits.SessionBytes: its will, and the bytes of its client ID and user name
-// beyond freeClientID.
+// cost returns the size of the session that counts towards Limits.SessionBytes: its will, and the
+// bytes of its client ID and user name beyond freeClientID.
 func (s *session) cost() int { return sessionCost(s.client, s.user, s.will, s.willInstructions) }
 
 // cost returns the cost of the session after the CONNECT.
@@ -102,7 +108,8 @@ func sessionCost(client, user string, will *Message, in *Instructions) int {
 	return cost
 }
 
-// Counts has the current size of the state. Its counters of events, such as refusals, start when this node creates the state machine.
+// Counts has the current size of the state. Its counters of events, such as refusals, start when
+// this node creates the state machine.
 type Counts struct {
 	Connections   int `json:"connections"`
 	Retained      int `json:"retained"`
@@ -126,9 +133,12 @@ type Counts struct {
 	SubscriptionsRefused uint64 `json:"subscriptions_refused"` // subscriptions refused because of Limits
 	QueueRefused         uint64 `json:"queue_refused"`         // deliveries refused because of Limits
 	QueueExpired         uint64 `json:"queue_expired"`         // deliveries that expired before they were sent
-	SharedLost           uint64 `json:"shared_lost"`           // messages of shared subscriptions that no member could take
-	BansRefused          uint64 `json:"bans_refused"`          // bans refused because of Limits
-	EntriesRefused       uint64 `json:"entries_refused"`       // changes of entries refused because of Limits
+
+	// Messages of shared subscriptions that no member could take.
+	SharedLost uint64 `json:"shared_lost"`
+
+	BansRefused    uint64 `json:"bans_refused"`    // bans refused because of Limits
+	EntriesRefused uint64 `json:"entries_refused"` // changes of entries refused because of Limits
 
 	WorkQueues   int    `json:"work_queues"`
 	WorkMessages int    `json:"work_messages"` // messages in work queues (jobs), without dead letters
@@ -138,13 +148,17 @@ type Counts struct {
 	WorkFailures uint64 `json:"work_failures"` // attempts that failed
 	WorkDropped  uint64 `json:"work_dropped"`  // messages for which a work queue had no room
 
-	Direct          uint64 `json:"direct"`           // direct messages that were accepted
-	DirectUnknown   uint64 `json:"direct_unknown"`   // direct messages to a client that does not exist
-	DirectDiscarded uint64 `json:"direct_discarded"` // direct messages discarded because another user resumed the session
+	Direct        uint64 `json:"direct"`         // direct messages that were accepted
+	DirectUnknown uint64 `json:"direct_unknown"` // direct messages to a client that does not exist
 
-	OnceIDs          int    `json:"once_ids"`          // deduplication IDs (foxmq-once) that are remembered
-	OnceRefused      uint64 `json:"once_refused"`      // messages refused because there was no room to remember their ID
-	ConditionsFailed uint64 `json:"conditions_failed"` // messages and wills that were not published because a condition did not hold
+	// Direct messages discarded because another user resumed the session.
+	DirectDiscarded uint64 `json:"direct_discarded"`
+
+	OnceIDs     int    `json:"once_ids"`     // deduplication IDs (foxmq-once) that are remembered
+	OnceRefused uint64 `json:"once_refused"` // messages refused because there was no room to remember their ID
+
+	// Messages and wills that were not published because a condition did not hold.
+	ConditionsFailed uint64 `json:"conditions_failed"`
 
 	Timers          int    `json:"timers"`           // delayed messages that wait
 	TimerBytes      int    `json:"timer_bytes"`      // their size

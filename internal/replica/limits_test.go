@@ -8,7 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// TestWillsAreBounded: the wills of all sessions, and long client ids, have one bound; who has neither is let in beyond it.
+// TestWillsAreBounded: the wills of all sessions, and long client ids, have one bound; who has
+// neither is let in beyond it.
 func TestWillsAreBounded(t *testing.T) {
 	limits := replica.DefaultLimits
 	limits.SessionBytes = 10_000
@@ -39,7 +40,8 @@ func TestWillsAreBounded(t *testing.T) {
 	}
 }
 
-// TestWillsAreGivenBack: whatever becomes of wills, and of sessions with long client ids, in the end they count nothing.
+// TestWillsAreGivenBack: whatever becomes of wills, and of sessions with long client ids, in the
+// end they count nothing.
 func TestWillsAreGivenBack(t *testing.T) {
 	m := newBencher()
 	will, long := &replica.Message{Topic: "t", Payload: make([]byte, 100)}, strings.Repeat("x", 1000)
@@ -56,8 +58,8 @@ func TestWillsAreGivenBack(t *testing.T) {
 	}
 }
 
-// TestWhatComesWithADeliveryCounts: subscription identifiers, and the name of a shared subscription, may be much more than the
-// message, and are in each delivery.
+// TestWhatComesWithADeliveryCounts: subscription identifiers, and the name of a shared
+// subscription, may be much more than the message, and are in each delivery.
 func TestWhatComesWithADeliveryCounts(t *testing.T) {
 	limits := replica.DefaultLimits
 	limits.QueueBytes = 100_000
@@ -91,7 +93,8 @@ func TestWhatComesWithADeliveryCounts(t *testing.T) {
 	}
 }
 
-// BenchmarkEndInALargeGroup ends the only connection of 2,000 members of a shared subscription, with 1,000 deliveries.
+// BenchmarkEndInALargeGroup ends the only connection of 2,000 members of a shared subscription,
+// with 1,000 deliveries.
 func BenchmarkEndInALargeGroup(b *testing.B) {
 	const members, deliveries = 2000, 1000
 	m := newBencher()
@@ -116,7 +119,8 @@ func BenchmarkEndInALargeGroup(b *testing.B) {
 	}
 }
 
-// BenchmarkDeathInALargeGroup ends a node's 20,000 connections at once, all of them members of one shared subscription.
+// BenchmarkDeathInALargeGroup ends a node's 20,000 connections at once, all of them members of one
+// shared subscription.
 func BenchmarkDeathInALargeGroup(b *testing.B) {
 	const members = 20_000
 	shared := []replica.Subscription{{Filter: "$share/g/t", QoS: 1}}
@@ -133,7 +137,8 @@ func BenchmarkDeathInALargeGroup(b *testing.B) {
 	}
 }
 
-// BenchmarkPublishToSleepers publishes at QoS 0 to a shared subscription of 20,000 members none of whom is connected.
+// BenchmarkPublishToSleepers publishes at QoS 0 to a shared subscription of 20,000 members none of
+// whom is connected.
 func BenchmarkPublishToSleepers(b *testing.B) {
 	const members = 20_000
 	m := newBencher()

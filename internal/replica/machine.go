@@ -81,9 +81,9 @@ func New(members int, limits Limits) *Machine {
 // Index returns the index of the last transaction, 0 before the first.
 func (m *Machine) Index() uint64 { return m.index }
 
-// Apply applies the next transaction of the stream and stores the result in res. The argument node is the number of the member that
-// submitted it, and the argument now is its consensus time in ns. Apply reuses the memory of res.Effects and does not keep tx.
-// The caller must ask Admits first.
+// Apply applies the next transaction of the stream and stores the result in res. The argument node
+// is the number of the member that submitted it, and the argument now is its consensus time in ns.
+// Apply reuses the memory of res.Effects and does not keep tx. The caller must ask Admits first.
 func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	m.index++
 	m.messages = 0
@@ -178,9 +178,9 @@ func (m *Machine) runCommand(tx []byte, res *Result) {
 	}
 }
 
-// isNext reports whether the transaction is the next one expected from its node. The first transaction
-// of a higher incarnation (run of the node) shows that the node has restarted, so its earlier
-// connections have ended.
+// isNext reports whether the transaction is the next one expected from its node. The first
+// transaction of a higher incarnation (run of the node) shows that the node has restarted, so its
+// earlier connections have ended.
 func (m *Machine) isNext(res *Result) bool {
 	n := m.members.nodes[res.Node]
 	switch {

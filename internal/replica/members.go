@@ -18,20 +18,27 @@ type memberSet struct {
 	authorsSince authorsSince
 }
 
-// node is the state of one member: its counters and the live connections of its latest incarnation (run of its process).
+// node is the state of one member: its counters and the live connections of its latest incarnation
+// (run of its process).
 type node struct {
 	recordState
 	member      int
 	incarnation uint64 // 0 before its first transaction
 	next        uint64 // the number that its next transaction must have
 	connections map[uint64]*session
-	overtaken   map[uint64]*session  // connections that were taken over but may still publish, by connection number; see Machine.overtake
-	claimants   map[uint64]*claimant // connections with claims, by number; kept until the member reports closing them (Closure)
-	suspectedBy []int                // members that consider this one down, ascending
-	partial     partial              // the command that this member is sending in pieces
-	assemblies  [Lanes + 1]assembly  // the commands that it is sending in fragments or parts, by lane
-	budget      memberBudget         // stored in the record of Machine.budgets
-	deaths      uint64               // how often it was declared dead; not part of the replicated state
+
+	// Connections that were taken over but may still publish, by connection number; see
+	// Machine.overtake.
+	overtaken map[uint64]*session
+
+	// Connections with claims, by number; kept until the member reports closing them (Closure).
+	claimants map[uint64]*claimant
+
+	suspectedBy []int               // members that consider this one down, ascending
+	partial     partial             // the command that this member is sending in pieces
+	assemblies  [Lanes + 1]assembly // the commands that it is sending in fragments or parts, by lane
+	budget      memberBudget        // stored in the record of Machine.budgets
+	deaths      uint64              // how often it was declared dead; not part of the replicated state
 }
 
 func newNode(member int) *node {
@@ -47,16 +54,17 @@ func newNode(member int) *node {
 	return n
 }
 
-// Approve reports that the operator of the submitting node approves a new list of members (package membership). It replaces that node's
-// earlier approval. The outcome is Stale if the approval has expired, if the list is not a valid successor of the present one, or if the
-// next list has already been decided.
+// Approve reports that the operator of the submitting node approves a new list of members (package
+// membership). It replaces that node's earlier approval. The outcome is Stale if the approval has
+// expired, if the list is not a valid successor of the present one, or if the next list has already
+// been decided.
 type Approve struct {
 	List  *membership.List // nil withdraws the approval
 	Until int64            // when the approval expires, as consensus time in ns
 }
 
-// Confirm carries a joining member's signed statement that it has caught up. The outcome is Stale if the statement is invalid or out of
-// date.
+// Confirm carries a joining member's signed statement that it has caught up. The outcome is Stale
+// if the statement is invalid or out of date.
 type Confirm struct {
 	List    event.Domain // the digest of an approved list
 	Promise event.LevelPromise
@@ -97,12 +105,14 @@ func (d *decoder) confirm() *Confirm {
 	return &Confirm{List: event.Domain(rest), Promise: promise}
 }
 
-// SetMembers tells the state machine which members order the following transactions: the present list, or the next list once it is decided.
-// The state changes only with the next transaction, so the old members finish with the same state with which the new members begin. Until
-// SetMembers is called, the state machine does not know the members' keys, and members cannot change.
+// SetMembers tells the state machine which members order the following transactions: the present
+// list, or the next list once it is decided. The state changes only with the next transaction, so
+// the old members finish with the same state with which the new members begin. Until SetMembers is
+// called, the state machine does not know the members' keys, and members cannot change.
 func (m *Machine) SetMembers(l *membership.List) { m.members.list = l }
 
-// Poll returns the vote on the next list of members. It returns the same pointer until the vote changes.
+// Poll returns the vote on the next list of members. It returns the same pointer until the
+// vote changes.
 func (m *Machine) Poll() *membership.Poll {
 	if m.switching() {
 		return noPoll
@@ -114,14 +124,17 @@ var noPoll = &membership.Poll{}
 
 func (m *Machine) switching() bool { return m.members.list.Number > m.switches+1 }
 
-// switchList adapts the state to a new list of members, and ends the connections of those that have left. It drops all reports that a
-// member is down (see Suspect), since the size of a supermajority may have changed.
+// switchList adapts the state to a new list of members, and ends the connections of those that have
+// left. It drops all reports that a member is down (see Suspect), since the size of a supermajority
+// may have changed.
 func (m *Machine) switchList(res *Result) {
 	for _, member := range m.poll.Leaving {
 		m.releaseMember(m.members.nodes[member], res)
 		m.dropAssemblies(m.members.nodes[member])
 		m.changes.drop(m.members.nodes[member])
-		m.members.nodes[member] = newNode(member) // reset it, since a faulty member may have used up all incarnation numbers
+
+		// Reset it, since a faulty member may have used up all incarnation numbers.
+		m.members.nodes[member] = newNode(member)
 	}
 	for i := range m.members.nodes {
 		m.members.nodes[i].suspectedBy = nil
@@ -151,7 +164,8 @@ func (m *Machine) resetMembers(members int) {
 	m.grow(members)
 }
 
-// get returns the state of a member. It is empty for a joining member until the first transaction under the new list.
+// get returns the state of a member. It is empty for a joining member until the first transaction
+// under the new list.
 func (s *memberSet) get(number int) *node {
 	if number >= len(s.nodes) {
 		return &node{}
@@ -159,7 +173,8 @@ func (s *memberSet) get(number int) *node {
 	return s.nodes[number]
 }
 
-// updatePoll stores the state of the vote after an Approve or Confirm command. If next is nil, the command was not accepted.
+// updatePoll stores the state of the vote after an Approve or Confirm command. If next is nil, the
+// command was not accepted.
 func (m *Machine) updatePoll(next *membership.Poll) Outcome {
 	if next == nil {
 		return Stale
@@ -168,8 +183,8 @@ func (m *Machine) updatePoll(next *membership.Poll) Outcome {
 	return Applied
 }
 
-// appendMembers appends the number of member changes and the current vote to the stored meta record. It appends nothing if there is
-// neither.
+// appendMembers appends the number of member changes and the current vote to the stored meta
+// record. It appends nothing if there is neither.
 func (m *meta) appendMembers(dst []byte) []byte {
 	if m.switches == 0 && m.poll.Empty() {
 		return dst
@@ -192,8 +207,9 @@ func (l *loader) members() {
 	m.switches, m.poll, l.Rest = switches, poll, rest
 }
 
-// Resettle adapts the state for use in another cluster with the given number of members. All connections end as if their nodes had
-// restarted, and all references to former members are removed. The result depends only on the state. Flush must be called next.
+// Resettle adapts the state for use in another cluster with the given number of members. All
+// connections end as if their nodes had restarted, and all references to former members are
+// removed. The result depends only on the state. Flush must be called next.
 func (m *Machine) Resettle(members int) {
 	var res Result
 	m.messages = 0 // this counter is not replicated, so reset it to get the same result on every node

@@ -8,8 +8,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// resettle gives two machines of one state to another cluster, which must be able to load what comes of it, and the same of
-// both.
+// resettle gives two machines of one state to another cluster, which must be able to load what
+// comes of it, and the same of both.
 func resettle(t *rapid.T, a, b *flushed) {
 	size := rapid.IntRange(1, 2*members).Draw(t, "members")
 	a.Resettle(size)

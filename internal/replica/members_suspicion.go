@@ -2,8 +2,8 @@ package replica
 
 import "slices"
 
-// apply records or withdraws the submitter's suspicion that another member is down. If a supermajority suspects a
-// member at the same time, it is declared dead.
+// apply records or withdraws the submitter's suspicion that another member is down. If a
+// supermajority suspects a member at the same time, it is declared dead.
 func (c *Suspect) apply(m *Machine, res *Result) Outcome {
 	if m.members.list.Slot(c.Member) < 0 || c.Member == res.Node {
 		return Invalid
@@ -38,7 +38,8 @@ func (n *node) withdrawSuspicion(by int) Outcome {
 	return Applied
 }
 
-// releaseMember ends the connections, bridge ownerships and suspicions of a member that has restarted, left or been declared dead.
+// releaseMember ends the connections, bridge ownerships and suspicions of a member that has
+// restarted, left or been declared dead.
 func (m *Machine) releaseMember(n *node, res *Result) {
 	n.suspectedBy = n.suspectedBy[:0]
 	for i := range m.members.nodes {
@@ -56,10 +57,12 @@ func (m *Machine) releaseMember(n *node, res *Result) {
 	m.freeBridges(n.member)
 }
 
-// Incarnation returns the member's latest incarnation, or 0 if it has not submitted a transaction yet.
+// Incarnation returns the member's latest incarnation, or 0 if it has not submitted a
+// transaction yet.
 func (m *Machine) Incarnation(member int) uint64 { return m.members.get(member).incarnation }
 
-// Suspected returns the members that consider the member down, in ascending order. The list is valid until the next Apply.
+// Suspected returns the members that consider the member down, in ascending order. The list is
+// valid until the next Apply.
 func (m *Machine) Suspected(member int) []int { return m.members.get(member).suspectedBy }
 
 // Deaths returns how often the member was declared dead since this node created the state machine.

@@ -10,13 +10,15 @@ import (
 type Message struct {
 	Topic   string
 	Payload []byte
-	// Properties are the properties that are forwarded unaltered, in MQTT 5 wire form without a length, in the
-	// publisher's order: payload format, content type, response topic, correlation data, user properties.
+	// Properties are the properties that are forwarded unaltered, in MQTT 5 wire form without a
+	// length, in the publisher's order: payload format, content type, response topic, correlation
+	// data, user properties.
 	Properties []byte
-	// Sender is set by the state machine when it publishes the message, from level.Shares on. It is nil in older messages.
+	// Sender is set by the state machine when it publishes the message, from level.Shares on. It is
+	// nil in older messages.
 	Sender *Sender
-	// Expiry is the message expiry interval in seconds, counted from the message's consensus time. It is only valid if
-	// HasExpiry is true.
+	// Expiry is the message expiry interval in seconds, counted from the message's consensus time.
+	// It is only valid if HasExpiry is true.
 	Expiry    uint32
 	HasExpiry bool
 	QoS       byte
@@ -25,7 +27,8 @@ type Message struct {
 	lent      bool // the message points into memory that the caller will reuse, see Machine.Lend
 }
 
-// deadline returns when the message expires if its expiry interval starts at since, or MaxInt64 if it never does.
+// deadline returns when the message expires if its expiry interval starts at since, or MaxInt64 if
+// it never does.
 func (m *Message) deadline(since int64) int64 {
 	if !m.HasExpiry {
 		return math.MaxInt64
@@ -38,10 +41,12 @@ func (m *Message) size() int {
 	return len(m.Topic) + len(m.Payload) + len(m.Properties) + m.Sender.size() + messageOverhead
 }
 
-// Most nodes have no subscriber for most messages. To save a copy, a message may be "lent": it then points into the event that carried it.
+// Most nodes have no subscriber for most messages. To save a copy, a message may be "lent": it then
+// points into the event that carried it.
 
-// Lend gives the state machine memory into which it decodes the next publishes. The messages of their Deliver effects may then be lent:
-// they are valid only until the caller reuses that memory or the transaction's bytes. Call Keep to use such a message for longer.
+// Lend gives the state machine memory into which it decodes the next publishes. The messages of
+// their Deliver effects may then be lent: they are valid only until the caller reuses that memory
+// or the transaction's bytes. Call Keep to use such a message for longer.
 func (m *Machine) Lend(space []Publish) { m.loans = space }
 
 // Keep returns the message, or a copy if it is lent.
@@ -54,7 +59,8 @@ func (m *Message) Keep() *Message {
 	return &kept
 }
 
-// Detach copies the message's properties and payload, so that it no longer refers to the input that it was decoded from.
+// Detach copies the message's properties and payload, so that it no longer refers to the input that
+// it was decoded from.
 func (m *Message) Detach() {
 	n := len(m.Properties)
 	own := make([]byte, n+len(m.Payload))
@@ -77,8 +83,9 @@ func (m *Machine) decode(d *decoder) Command {
 	return p
 }
 
-// interner caches recently used topics that were found valid, so that frequent topics are neither allocated nor
-// validated again. It does not affect results. The zero value is ready for use. A nil interner caches nothing.
+// interner caches recently used topics that were found valid, so that frequent topics are neither
+// allocated nor validated again. It does not affect results. The zero value is ready for use. A nil
+// interner caches nothing.
 type interner struct {
 	slots [1 << internBits]string
 }
@@ -107,7 +114,8 @@ func (t *interner) keep(s string) {
 
 // internSlot hashes eight bytes at a time. Colliding topics only make the cache less effective.
 func internSlot(b []byte) uint64 {
-	const odd = 0x9e3779b97f4a7c15 // 2⁶⁴ divided by the golden ratio; multiplying by it mixes all bits into the highest ones
+	// 2⁶⁴ divided by the golden ratio; multiplying by it mixes all bits into the highest ones.
+	const odd = 0x9e3779b97f4a7c15
 	var h, rest uint64
 	for ; len(b) >= 8; b = b[8:] {
 		h = bits.RotateLeft64((h^binary.LittleEndian.Uint64(b))*odd, 32)

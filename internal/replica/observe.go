@@ -1,7 +1,8 @@
 package replica
 
-// Observer is told of changes that have no Effect. Its functions may be nil. They are called within Apply, and must neither block nor use
-// the Machine. They are not part of the state, so nodes may have different ones.
+// Observer is told of changes that have no Effect. Its functions may be nil. They are called within
+// Apply, and must neither block nor use the Machine. They are not part of the state, so nodes may
+// have different ones.
 type Observer struct {
 	WillSent       func(SentWill)
 	SessionExpired func(clientID string)

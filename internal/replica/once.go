@@ -9,16 +9,18 @@ import (
 )
 
 const (
-	// OnceWindow is how long the deduplication ID of a message (Instructions.Once) is remembered. It is measured on the running clock:
-	// consensus time without the periods in which the cluster could not order (clock_running.go).
+	// OnceWindow is how long the deduplication ID of a message (Instructions.Once) is remembered.
+	// It is measured on the running clock: consensus time without the periods in which the cluster
+	// could not order (clock_running.go).
 	OnceWindow = 2 * time.Minute
 	// MaxOnce is the maximum length of such an ID in bytes.
 	MaxOnce = 64
 
 	// forgetMost is how many IDs one transaction forgets at most.
 	forgetMost = 1024
-	// onceHorizon is how far in the future onceIDs.due puts its deadline. An idle cluster submits Ticks more often as a deadline nears, but
-	// an ID may be forgotten late, so its real deadline is not reported. This value causes one Tick every two seconds.
+	// onceHorizon is how far in the future onceIDs.due puts its deadline. An idle cluster submits
+	// Ticks more often as a deadline nears, but an ID may be forgotten late, so its real deadline
+	// is not reported. This value causes one Tick every two seconds.
 	onceHorizon = int64(2*time.Second) * beatsToDeadline
 )
 
@@ -41,7 +43,8 @@ type onceEntry struct {
 	until int64 // on the running clock
 }
 
-// firstAnswer returns the Answer to the first message with the ID, or nil. IDs are per user, or per client if anonymous (see namespace).
+// firstAnswer returns the Answer to the first message with the ID, or nil. IDs are per user, or per
+// client if anonymous (see namespace).
 func (m *Machine) firstAnswer(s *session, id string) *Answer {
 	if e := m.once.byKey[onceKey{s.namespace(), id}]; e != nil {
 		return new(e.first)
@@ -49,7 +52,8 @@ func (m *Machine) firstAnswer(s *session, id string) *Answer {
 	return nil
 }
 
-// FirstAnswer returns the Answer that a connection would get if it repeated a message with the ID, or nil if the ID is not remembered.
+// FirstAnswer returns the Answer that a connection would get if it repeated a message with the ID,
+// or nil if the ID is not remembered.
 func (m *Machine) FirstAnswer(conn Conn, id string) *Answer {
 	if s := m.members.get(conn.Node).connections[conn.Number]; s != nil && s.conn == conn {
 		return m.firstAnswer(s, id)
@@ -94,7 +98,8 @@ func (m *Machine) forgetOnce() {
 
 func (o *onceIDs) overdue(now int64) bool { return len(o.byKey) > 0 && (*o.queue.First()).until <= now }
 
-// due returns the time on the running clock by which a transaction is needed to forget IDs, or noDeadline. See Machine.Beat.
+// due returns the time on the running clock by which a transaction is needed to forget IDs, or
+// noDeadline. See Machine.Beat.
 func (o *onceIDs) due(now int64) int64 {
 	switch {
 	case len(o.byKey) == 0:

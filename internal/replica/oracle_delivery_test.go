@@ -185,8 +185,9 @@ func (s *oracleSession) unsubscribe(o *oracle, name string) bool {
 	return true
 }
 
-// share gives a message to a member of the group: to the first, from the turn on, that is connected and has room; else
-// to the first that is not connected and has room; else the first that is connected is told that it misses something.
+// share gives a message to a member of the group: to the first, from the turn on, that is connected
+// and has room; else to the first that is not connected and has room; else the first that is
+// connected is told that it misses something.
 func (o *oracle) share(g *oracleGroup, m *replica.Message) {
 	if o.shareWith(g, m, o.now, o.place(), true) || o.shareWith(g, m, o.now, o.place(), false) {
 		return

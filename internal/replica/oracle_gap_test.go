@@ -10,7 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// drawPause draws how long nothing was ordered, in ns: sometimes for so long that no cluster can have been running.
+// drawPause draws how long nothing was ordered, in ns: sometimes for so long that no cluster can
+// have been running.
 func drawPause(t *rapid.T) int64 {
 	seconds := []int64{0, 0, 0, 1, 1, 3}
 	if rapid.IntRange(0, 15).Draw(t, "long pause") == 0 {
@@ -19,8 +20,8 @@ func drawPause(t *rapid.T) int64 {
 	return rapid.SampledFrom(seconds).Draw(t, "seconds")*second + 1000
 }
 
-// sleepThrough moves on all that waits for a time if there was a gap before the transaction. The machine does the same by
-// counting its time without gaps.
+// sleepThrough moves on all that waits for a time if there was a gap before the transaction. The
+// machine does the same by counting its time without gaps.
 func (o *oracle) sleepThrough(now int64) {
 	gap := now - o.now
 	if o.level == level.First || gap <= hour {
@@ -58,7 +59,8 @@ func (o *oracle) showBan(b *replica.BanEntry) string {
 	return showBan(&told)
 }
 
-// stir returns when the next half hour of the machine's time is over, if something waits for a time; else 0.
+// stir returns when the next half hour of the machine's time is over, if something waits for a
+// time; else 0.
 func (o *oracle) stir() int64 {
 	waits := slices.ContainsFunc(o.sessions, func(s *oracleSession) bool { return s.willAt+s.endAt != 0 || len(s.queue) > 0 }) ||
 		slices.ContainsFunc(o.retained, func(r oracleRetained) bool { return r.message.HasExpiry }) ||

@@ -9,7 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// oracleReplay is a copy of the retained messages that a subscription has yet to get. The machine has a cursor instead.
+// oracleReplay is a copy of the retained messages that a subscription has yet to get. The machine
+// has a cursor instead.
 type oracleReplay struct {
 	oracleFilter
 	index     uint64
@@ -34,7 +35,8 @@ func (o *oracle) replay(s *oracleSession, f oracleFilter) {
 	s.offered = s.next
 }
 
-// sendBatch sends those of the next messages that are still retained, and reports whether the replay pauses.
+// sendBatch sends those of the next messages that are still retained, and reports whether the
+// replay pauses.
 func (o *oracle) sendBatch(s *oracleSession, r *oracleReplay) bool {
 	for ; len(r.rest) > 0 && o.batch > 0; r.rest = r.rest[1:] {
 		i := slices.IndexFunc(o.retained, func(kept oracleRetained) bool { return kept.message == r.rest[0] })

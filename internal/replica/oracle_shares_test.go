@@ -7,8 +7,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// tighten lowers Limits.Queued from level 7 on, and returns the limits for the oracle's machines. The reserve is then one delivery, and the
-// other pools are too small to have any.
+// tighten lowers Limits.Queued from level 7 on, and returns the limits for the oracle's machines.
+// The reserve is then one delivery, and the other pools are too small to have any.
 func (o *oracle) tighten() replica.Limits {
 	if o.level >= level.Shares {
 		o.mostQueued = 8
@@ -34,7 +34,8 @@ func (o *oracle) holds(user string, p replica.Pool) (n int) {
 	return n
 }
 
-// mayHave reports whether a user may have so many more of a pool. Of the deliveries, so many are new.
+// mayHave reports whether a user may have so many more of a pool. Of the deliveries, so many
+// are new.
 func (o *oracle) mayHave(user string, p replica.Pool, more, fresh int) bool {
 	if o.level < level.Shares || more <= 0 {
 		return true

@@ -421,8 +421,8 @@ func (o *oracle) retain(s *oracleSession, m *replica.Message) bool {
 	return true
 }
 
-// deadline returns when a will goes, a session ends that may have something from a group, or a ban ends, or when time is
-// to be counted; 0 if never.
+// deadline returns when a will goes, a session ends that may have something from a group, or a ban
+// ends, or when time is to be counted; 0 if never.
 func (o *oracle) deadline() (first int64) {
 	first = o.stir()
 	for _, s := range o.sessions {

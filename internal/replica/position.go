@@ -2,8 +2,9 @@ package replica
 
 import "github.com/foxmq/foxmq/internal/cluster/level"
 
-// Position is the position in the stream at which a message was published. Index is 0 if the position is unknown, because the message was
-// queued before the state machine reached level.Queues.
+// Position is the position in the stream at which a message was published. Index is 0 if
+// the position is unknown, because the message was queued before the state machine
+// reached level.Queues.
 type Position struct {
 	Index  uint64
 	Gaps   int64  // total length of the cluster's long outages up to that index, in ns (Result.Gaps)
@@ -25,8 +26,9 @@ func (m *Machine) positionOf(r *Retained) Position {
 	return Position{r.Index, r.Gaps, r.Number}
 }
 
-// resetRetainedBodies runs at the upgrade to level.Queues. It unlinks each retained message from its copy for session queues (see bodyOf),
-// because a copy made before the upgrade has no position. Messages that are already queued do not change.
+// resetRetainedBodies runs at the upgrade to level.Queues. It unlinks each retained message from
+// its copy for session queues (see bodyOf), because a copy made before the upgrade has no position.
+// Messages that are already queued do not change.
 func (m *Machine) resetRetainedBodies() {
 	for _, e := range m.retained.topics.All() {
 		if e.body != nil {
@@ -36,8 +38,9 @@ func (m *Machine) resetRetainedBodies() {
 	}
 }
 
-// appendWithPosition appends the numbers with which a stored value (record) starts. If the position is known, a 0 and the position precede
-// them. The first of the numbers is never 0, so a reader can tell whether there is a position.
+// appendWithPosition appends the numbers with which a stored value (record) starts. If the position
+// is known, a 0 and the position precede them. The first of the numbers is never 0, so a reader can
+// tell whether there is a position.
 func appendWithPosition(dst []byte, p Position, numbers ...uint64) []byte {
 	if (p != Position{}) {
 		dst = appendNumbers(appendNumber(dst, p.Number), 0, p.Index, uint64(p.Gaps))
@@ -45,7 +48,8 @@ func appendWithPosition(dst []byte, p Position, numbers ...uint64) []byte {
 	return appendNumbers(dst, numbers...)
 }
 
-// appendNumber appends two zeros and a Position.Number, or nothing if the number is 0. No other record starts with two zeros.
+// appendNumber appends two zeros and a Position.Number, or nothing if the number is 0. No other
+// record starts with two zeros.
 func appendNumber(dst []byte, number uint32) []byte {
 	if number == 0 {
 		return dst

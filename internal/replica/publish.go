@@ -25,7 +25,9 @@ func (m *Machine) publish(s *session, p *Publish, res *Result) Outcome {
 	} else {
 		outcome = m.follow(s, p, res)
 	}
-	if once && (outcome == Applied || outcome == Repeated || outcome == Unmet && p.Instructions.Quiet) { // the client gets a successful PUBREC
+
+	// The client gets a successful PUBREC.
+	if once && (outcome == Applied || outcome == Repeated || outcome == Unmet && p.Instructions.Quiet) {
 		m.addUnreleased(s, p.PacketID)
 	}
 	return outcome
@@ -59,8 +61,8 @@ func (m *Machine) addPublishEffect(kind Kind, from *session, msg *Message, res *
 	e.Kind, e.Number, e.Conn, e.ClientID, e.User, e.Message = kind, m.messages, from.conn, from.client, from.user, msg
 }
 
-// retain sets the retained message of the message's topic, or clears it if the payload is empty. It returns false if
-// that would exceed a limit or a share.
+// retain sets the retained message of the message's topic, or clears it if the payload is empty. It
+// returns false if that would exceed a limit or a share.
 func (m *Machine) retain(s *session, msg *Message) bool {
 	r := Retained{Message: msg, Index: m.index, Time: m.time, Gaps: m.position().Gaps, Number: m.position().Number, ClientID: s.client}
 	old, _ := m.retained.topics.Get(msg.Topic)
@@ -82,7 +84,11 @@ func (m *Machine) retain(s *session, msg *Message) bool {
 type matching struct {
 	meter     *meter
 	publisher string // client ID of the publisher
-	serial    uint64 // number of the message being matched; a session.match with another number belongs to an earlier message
+
+	// Number of the message being matched; a session.match with another number belongs to an
+	// earlier message.
+	serial uint64
+
 	sessions  []*session
 	groups    []*group
 	onSession func(*session, subscriptionOptions)
@@ -125,14 +131,18 @@ func (g *matching) session(s *session, sub subscriptionOptions) {
 	}
 }
 
-// deliver delivers a message to all subscribers. It adds a single Deliver effect for all local sessions, whose subscriptions each node
-// matches itself. Then it adds a Send effect for each persistent session, oldest first, and for each shared subscription (group).
+// deliver delivers a message to all subscribers. It adds a single Deliver effect for all local
+// sessions, whose subscriptions each node matches itself. Then it adds a Send effect for each
+// persistent session, oldest first, and for each shared subscription (group).
 func (m *Machine) deliver(from *session, msg *Message, res *Result) {
 	m.countMessage(msg)
 
 	at := len(res.Effects)
 	m.addPublishEffect(Deliver, from, msg, res)
-	if m.work.refusing.Len() > 0 { // publish found room in the queues that refuse when full; fill them before sessions use up that room
+
+	// Publish found room in the queues that refuse when full; fill them before sessions use up
+	// that room.
+	if m.work.refusing.Len() > 0 {
 		m.deliverToQueues(&res.Effects[at], &m.work.refusing)
 	}
 	if m.sessions.filters.Len() > 0 || m.groups.filters.Len() > 0 {
@@ -147,9 +157,10 @@ func (m *Machine) deliver(from *session, msg *Message, res *Result) {
 	m.messages++
 }
 
-// deliverToSessions sends the message to persistent sessions and shared subscriptions. A session gets it once for all its matching ordinary
-// subscriptions, at their highest QoS and with all their identifiers [MQTT-3.3.4-2] [MQTT-3.3.4-4]. A shared subscription may send the
-// session another copy.
+// deliverToSessions sends the message to persistent sessions and shared subscriptions. A session
+// gets it once for all its matching ordinary subscriptions, at their highest QoS and with all
+// their identifiers [MQTT-3.3.4-2] [MQTT-3.3.4-4]. A shared subscription may send the session
+// another copy.
 func (m *Machine) deliverToSessions(from *session, msg *Message, res *Result) {
 	g := &m.matching
 	g.publisher = from.client
@@ -183,7 +194,8 @@ func (m *Machine) deliverToSessions(from *session, msg *Message, res *Result) {
 	g.sessions, g.groups = g.sessions[:0], g.groups[:0]
 }
 
-// send queues a delivery for a session if its QoS is 1 or 2, and sends it if the session is connected.
+// send queues a delivery for a session if its QoS is 1 or 2, and sends it if the session
+// is connected.
 func (m *Machine) send(s *session, p pending, res *Result) {
 	switch {
 	case p.qos == 0:
@@ -206,7 +218,8 @@ func (m *Machine) addSend(s *session, number uint64, p *pending, res *Result) {
 	}
 }
 
-// overflow counts a delivery that exceeds a limit. If the session is connected, an Overflow effect closes its connection.
+// overflow counts a delivery that exceeds a limit. If the session is connected, an Overflow effect
+// closes its connection.
 func (m *Machine) overflow(s *session, res *Result) {
 	m.meter.count(1, effectPrice)
 
@@ -216,14 +229,16 @@ func (m *Machine) overflow(s *session, res *Result) {
 	}
 }
 
-// A direct message has the topic $to/<client id>/… and goes to one session. It has no Deliver effect, so no subscription, history, bridge
-// or receipt ever sees it.
+// A direct message has the topic $to/<client id>/… and goes to one session. It has no Deliver
+// effect, so no subscription, history, bridge or receipt ever sees it.
 //
-// The publisher's node sets Message.Direct when it checks the permission to send direct messages. So a message or will that was accepted
-// below level.Queues stays an ordinary message, even if its topic begins with $to/ and it is published after the upgrade.
+// The publisher's node sets Message.Direct when it checks the permission to send direct messages.
+// So a message or will that was accepted below level.Queues stays an ordinary message, even if its
+// topic begins with $to/ and it is published after the upgrade.
 
-// sendDirect sends a direct message. If the recipient's queue has no room, sendDirect returns the recipient and the message, and otherwise
-// nil. Such a recipient is not disconnected with an Overflow effect, because it did not ask for the message.
+// sendDirect sends a direct message. If the recipient's queue has no room, sendDirect returns the
+// recipient and the message, and otherwise nil. Such a recipient is not disconnected with an
+// Overflow effect, because it did not ask for the message.
 func (m *Machine) sendDirect(from *session, msg *Message, res *Result) (full *session, b *body) {
 	msg = msg.Keep()
 	to, b := m.sessions.byClient[topic.Recipient(msg.Topic)], m.newBody(msg, m.time, m.position())
@@ -252,7 +267,8 @@ func (m *Machine) sendDirect(from *session, msg *Message, res *Result) (full *se
 	return nil, nil
 }
 
-// discardDirect removes the direct messages that wait for a session, because another user resumes it.
+// discardDirect removes the direct messages that wait for a session, because another user
+// resumes it.
 func (m *Machine) discardDirect(s *session) {
 	for _, p := range s.queue.where(func(p *pending) bool { return p.body.message.Direct }) {
 		m.loseDelivery(loss.RecipientChanged, s, &p.pending)

@@ -13,7 +13,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// mixture draws the commands of all features together. It has no oracle, and learns what it needs from the effects.
+// mixture draws the commands of all features together. It has no oracle, and learns what it needs
+// from the effects.
 type mixture struct {
 	*rand.Rand
 	m       *reloaded
@@ -125,7 +126,8 @@ func (x *mixture) command(id string, c *mixedClient) replica.Command {
 	return &replica.Publish{Connection: conn, Message: *x.message(), Instructions: x.instructions(oneOf(x, "", "", "1", "2"))}
 }
 
-// instructions now and then returns instructions with the given ID, and perhaps a timer and a condition.
+// instructions now and then returns instructions with the given ID, and perhaps a timer and
+// a condition.
 func (x *mixture) instructions(once string) *replica.Instructions {
 	if x.m.Level() < level.Shares || !x.oneIn(3) {
 		return nil
@@ -199,7 +201,8 @@ func newMixedClient(conn replica.Conn, s *replica.Session) *mixedClient {
 	return c
 }
 
-// A loaded machine does the same as one that runs on, from any level across the rise, also when limits are reached.
+// A loaded machine does the same as one that runs on, from any level across the rise, also when
+// limits are reached.
 func TestAllFeaturesAcrossTheRise(t *testing.T) {
 	seeds, seen := uint64(30), map[replica.Kind]bool{}
 	if os.Getenv("FOXMQ_LONG") != "" {

@@ -29,8 +29,9 @@ func (r *trio) do(t *rapid.T, cmd replica.Command) {
 	r.header.Number++
 }
 
-// TestQueuesAcrossTheRise draws what is rare in the other random tests: sessions that last, with numbers around the end of a
-// block and more retained messages than a batch has, while the machine rises from single records to blocks.
+// TestQueuesAcrossTheRise draws what is rare in the other random tests: sessions that last, with
+// numbers around the end of a block and more retained messages than a batch has, while the machine
+// rises from single records to blocks.
 func TestQueuesAcrossTheRise(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := &trio{

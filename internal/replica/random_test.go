@@ -142,7 +142,8 @@ func drawBan(t *rapid.T) replica.Command {
 // members is how many there are in the random tests: three can declare the fourth dead.
 const members = 4
 
-// drawSuspicion draws a member and whom it suspects, or no longer does: often one that others suspect already.
+// drawSuspicion draws a member and whom it suspects, or no longer does: often one that others
+// suspect already.
 func drawSuspicion(t *rapid.T, o *oracle) (node int, cmd *replica.Suspect) {
 	cmd = &replica.Suspect{Member: rapid.IntRange(0, members).Draw(t, "suspect")}
 	for member := range members {
@@ -209,8 +210,9 @@ func drawHeader(t *rapid.T, last [2]uint64) replica.Header {
 	return h
 }
 
-// TestLikeTheOracle feeds random transactions to two machines and the oracle: all say the same, and the machines'
-// digests agree all along. In the end all sessions expire, and nothing is left of them.
+// TestLikeTheOracle feeds random transactions to two machines and the oracle: all say the same,
+// and the machines' digests agree all along. In the end all sessions expire, and nothing is left
+// of them.
 func TestLikeTheOracle(t *testing.T) {
 	t.Run("any level", func(t *testing.T) { likeTheOracle(t, 1) })
 	t.Run("with shares", func(t *testing.T) { likeTheOracle(t, level.Shares) })

@@ -7,8 +7,8 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// The state is stored as key-value pairs called records. The first byte of a key is the record's kind. Records only refer to records of
-// lower kinds, so that Load can process them in one pass.
+// The state is stored as key-value pairs called records. The first byte of a key is the record's
+// kind. Records only refer to records of lower kinds, so that Load can process them in one pass.
 //
 //	kind          rest of the key        value
 //	meta          -                      index, time, number of bodies created; above level 1 also the level and the gaps;
@@ -43,11 +43,12 @@ import (
 //	timer         ID                     a delayed message, with its namespace, deadline, name and publisher (timer_encoding.go)
 //	budgets       -                      the open check, and each member's outstanding work and answer (budget_encoding.go)
 //
-// From level 7 on, a retained message, a work queue and the body of a direct message begin with the user, operator or bridge that is
-// charged for them (account.go). From level 8 on, the body of a recalled message begins with the
-// member that has read it from the history (history_encoding.go).
+// From level 7 on, a retained message, a work queue and the body of a direct message begin with the
+// user, operator or bridge that is charged for them (account.go). From level 8 on, the body of a
+// recalled message begins with the member that has read it from the history (history_encoding.go).
 //
-// Numbers in keys have eight bytes in big-endian order. A key names a session by the index of the CONNECT that created it (createdAt).
+// Numbers in keys have eight bytes in big-endian order. A key names a session by the index of the
+// CONNECT that created it (createdAt).
 const (
 	recordMeta = iota + 1
 	recordMember
@@ -104,8 +105,9 @@ const (
 	queuedEnd
 )
 
-// Stores limit the length of keys, so a key contains at most maxName bytes of a name, such as a topic, client ID or filter. A longer name
-// is cut off, and is followed by a zero byte and a hash of the full name. No name contains a zero byte.
+// Stores limit the length of keys, so a key contains at most maxName bytes of a name, such as a
+// topic, client ID or filter. A longer name is cut off, and is followed by a zero byte and a hash
+// of the full name. No name contains a zero byte.
 const maxName = 512
 
 func appendName(dst []byte, name string) []byte {

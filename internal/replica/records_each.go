@@ -2,8 +2,9 @@ package replica
 
 import "bytes"
 
-// EachRecord calls f for every record of the state, once each and in no particular order. It must be called directly after a Flush. The
-// function f may keep key and value, which are not modified later, but must not call the state machine.
+// EachRecord calls f for every record of the state, once each and in no particular order. It must
+// be called directly after a Flush. The function f may keep key and value, which are not modified
+// later, but must not call the state machine.
 func (m *Machine) EachRecord(f func(key, value []byte)) {
 	w := &walk{machine: m, f: f, bodies: map[*body]struct{}{}}
 	w.emit(&m.meta)
@@ -53,7 +54,8 @@ type walk struct {
 	bodies  map[*body]struct{} // bodies that were already passed to f
 }
 
-// emit passes a record to f. It skips parts of the state that are not stored, such as a member that has not submitted anything.
+// emit passes a record to f. It skips parts of the state that are not stored, such as a member that
+// has not submitted anything.
 func (w *walk) emit(r record) {
 	if k := r.tracked(); k.recorded && !k.deleted {
 		c := w.machine.hasher.encode(r)
@@ -83,7 +85,8 @@ func (w *walk) session(s *session) {
 	}
 }
 
-// block passes the records of a block of queued deliveries to f, and the records of their messages unless these were passed before.
+// block passes the records of a block of queued deliveries to f, and the records of their messages
+// unless these were passed before.
 func (w *walk) block(b *block) {
 	w.emit(b)
 	emitAll(w, b.singles)
@@ -100,9 +103,10 @@ func (w *walk) body(b *body) {
 	}
 }
 
-// InOutline reports whether a record is needed to export or restore the history that belongs to a state. These few records are the stream
-// index, the stream's Merkle tree, the bridges, and the key-value entries whose keys begin with entryPrefix. Load can make a small state
-// machine from these records alone, which may only be read.
+// InOutline reports whether a record is needed to export or restore the history that belongs to a
+// state. These few records are the stream index, the stream's Merkle tree, the bridges, and the
+// key-value entries whose keys begin with entryPrefix. Load can make a small state machine from
+// these records alone, which may only be read.
 func InOutline(key []byte, entryPrefix string) bool {
 	switch key[0] {
 	case recordMeta, recordTree, recordBridge:

@@ -11,7 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/lthash"
 )
 
-// record is a part of the state that is stored and hashed as a unit. Its key can be computed from its value. See records.go for the kinds.
+// record is a part of the state that is stored and hashed as a unit. Its key can be computed from
+// its value. See records.go for the kinds.
 type record interface {
 	tracked() *recordState
 	appendKey(dst []byte) []byte
@@ -28,8 +29,8 @@ type recordState struct {
 
 func (k *recordState) tracked() *recordState { return k }
 
-// changes lists the records that changed since the last Flush, each once. Records that were created and deleted since
-// then are not listed.
+// changes lists the records that changed since the last Flush, each once. Records that were created
+// and deleted since then are not listed.
 type changes []record
 
 // touch marks a record as new or changed.
@@ -76,10 +77,12 @@ func (c *changes) reset() {
 	*c = nil
 }
 
-// Flush calls f for each record that changed since the last Flush, sorted by key, and updates Hash. The value of a deleted record is nil.
-// The function f may keep key and value, which are not modified later, but must not call the state machine.
+// Flush calls f for each record that changed since the last Flush, sorted by key, and updates Hash.
+// The value of a deleted record is nil. The function f may keep key and value, which are not
+// modified later, but must not call the state machine.
 //
-// The state machine remembers all changed records until the next Flush, so Flush has to be called regularly to limit memory use.
+// The state machine remembers all changed records until the next Flush, so Flush has to be called
+// regularly to limit memory use.
 func (m *Machine) Flush(f func(key, value []byte)) {
 	m.addUntracked()
 	list := make([]change, 0, len(m.changes))
@@ -101,12 +104,13 @@ func (m *Machine) Flush(f func(key, value []byte)) {
 	m.hasher.sum = m.hasher.hash.Sum()
 }
 
-// Hash returns the hash of the state as of the last Flush. It depends only on the state, not on the transactions that
-// led to it.
+// Hash returns the hash of the state as of the last Flush. It depends only on the state, not on the
+// transactions that led to it.
 func (m *Machine) Hash() [sha256.Size]byte { return m.hasher.sum }
 
-// addUntracked marks as changed the records that nearly every transaction changes, which is cheaper than marking them each time. It also
-// removes the empty pages of packet identifiers, which were kept for reuse until this Flush.
+// addUntracked marks as changed the records that nearly every transaction changes, which is cheaper
+// than marking them each time. It also removes the empty pages of packet identifiers, which were
+// kept for reuse until this Flush.
 func (m *Machine) addUntracked() {
 	if m.index > 0 {
 		m.changes.touch(&m.meta)
@@ -155,7 +159,8 @@ func (h *stateHasher) encode(r record) change {
 	return c
 }
 
-// appendElement appends the bytes that are hashed for a record: key length, key and value. A deleted record has no value.
+// appendElement appends the bytes that are hashed for a record: key length, key and value. A
+// deleted record has no value.
 func appendElement(dst []byte, r record) []byte {
 	var length [binary.MaxVarintLen16]byte
 	start := len(dst)
@@ -174,18 +179,21 @@ func Seed(key, value []byte) lthash.Seed {
 	return lthash.SeedOf(append(element, value...))
 }
 
-// compare sorts changes by key. If a record was deleted and another one with the same key created, the new one comes last.
+// compare sorts changes by key. If a record was deleted and another one with the same key created,
+// the new one comes last.
 func (c change) compare(other change) int {
 	return cmp.Or(bytes.Compare(c.key, other.key), oneIf(other.deleted)-oneIf(c.deleted))
 }
 
-// replace lets a new record take over the hash contribution of a deleted record with the same key, so that rehash sees an update.
+// replace lets a new record take over the hash contribution of a deleted record with the same key,
+// so that rehash sees an update.
 func (k *recordState) replace(old *recordState) {
 	k.seed, k.recorded = old.seed, true
 	old.recorded = false
 }
 
-// rehash updates the hash, and reports whether the record really differs from its last flushed version.
+// rehash updates the hash, and reports whether the record really differs from its last
+// flushed version.
 func (h *stateHasher) rehash(c *change) bool {
 	old := c.seed
 	if !c.deleted {

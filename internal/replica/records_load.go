@@ -12,12 +12,14 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/lthash"
 )
 
-// Load restores a state machine from all its records, as Flush has produced them, sorted by key. The result behaves like the original state
-// machine and has the same Hash. It keeps no references to the records.
+// Load restores a state machine from all its records, as Flush has produced them, sorted by key.
+// The result behaves like the original state machine and has the same Hash. It keeps no references
+// to the records.
 //
-// The records may come from an untrusted source: Load returns ErrMalformed if they are not in the form that Flush produces, are
-// inconsistent, or exceed a limit. Only comparing Hash with a trusted value shows whether they are complete and correct. If reading the
-// records fails, the caller must end the sequence and discard the state machine.
+// The records may come from an untrusted source: Load returns ErrMalformed if they are not in the
+// form that Flush produces, are inconsistent, or exceed a limit. Only comparing Hash with a trusted
+// value shows whether they are complete and correct. If reading the records fails, the caller must
+// end the sequence and discard the state machine.
 func Load(members int, limits Limits, records iter.Seq2[[]byte, []byte]) (*Machine, error) {
 	m := New(members, limits)
 	l := loader{machine: m, bodies: map[uint64]*body{}, sessions: map[uint64]*session{}}
@@ -38,17 +40,20 @@ func Load(members int, limits Limits, records iter.Seq2[[]byte, []byte]) (*Machi
 
 // loader is the state of Load.
 type loader struct {
-	decoder       // reads the current record
-	machine       *Machine
-	read          []byte // the current record as it was read, in the form that is hashed
-	element       []byte // the current record as Flush would write it
-	last          []byte // the previous key
-	clients       interner
-	bodies        map[uint64]*body     // by id
-	sessions      map[uint64]*session  // by createdAt
-	claimants     map[uint64]*claimant // by serial
-	unused        int                  // loaded messages (bodies) and connections with claims that no other record refers to yet
-	missingGroups int                  // shared subscriptions that have members, but whose own record has not been read yet
+	decoder   // reads the current record
+	machine   *Machine
+	read      []byte // the current record as it was read, in the form that is hashed
+	element   []byte // the current record as Flush would write it
+	last      []byte // the previous key
+	clients   interner
+	bodies    map[uint64]*body     // by id
+	sessions  map[uint64]*session  // by createdAt
+	claimants map[uint64]*claimant // by serial
+
+	// Loaded messages (bodies) and connections with claims that no other record refers to yet.
+	unused int
+
+	missingGroups int // shared subscriptions that have members, but whose own record has not been read yet
 }
 
 func (l *loader) load(key, value []byte) error {
@@ -64,8 +69,8 @@ func (l *loader) load(key, value []byte) error {
 	return l.addToHash(r, key, value)
 }
 
-// addToHash adds a record to the hash. It refuses records that Flush would encode differently, so that each state has only
-// one encoding.
+// addToHash adds a record to the hash. It refuses records that Flush would encode differently, so
+// that each state has only one encoding.
 func (l *loader) addToHash(r record, key, value []byte) error {
 	l.element = appendElement(l.element[:0], r)
 	l.read = binary.AppendUvarint(l.read[:0], uint64(len(key)))
@@ -79,7 +84,8 @@ func (l *loader) addToHash(r record, key, value []byte) error {
 	return nil
 }
 
-// record reads the value of a record of the given kind. After a failure, the result must not be used.
+// record reads the value of a record of the given kind. After a failure, the result must not
+// be used.
 func (l *loader) record(kind byte) record {
 	if !l.check(kind == recordMeta || l.machine.index > 0, "the first record is not the meta record") || !l.check(recordReaders[kind] != nil, "unknown kind") {
 		return nil
@@ -219,7 +225,8 @@ func (l *loader) client() string {
 	return s
 }
 
-// share returns a retained message's copy for session queues (body) by its ID. If that copy is already loaded, it must be the same message.
+// share returns a retained message's copy for session queues (body) by its ID. If that copy is
+// already loaded, it must be the same message.
 func (l *loader) share(id uint64, e *retainedEntry) *body {
 	b, position := l.bodies[id], l.machine.positionOf(&e.Retained)
 	if b == nil {

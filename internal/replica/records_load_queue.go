@@ -58,8 +58,9 @@ func (l *loader) deliveryFlags() pending {
 	return p
 }
 
-// addDelivery appends a delivery to its block, and reports whether it is valid. It checks the limits without the fixed charge for each
-// delivery (deliveryOverhead), because deliveries that were queued below level.Queues were accepted without that charge.
+// addDelivery appends a delivery to its block, and reports whether it is valid. It checks the
+// limits without the fixed charge for each delivery (deliveryOverhead), because deliveries that
+// were queued below level.Queues were accepted without that charge.
 func (l *loader) addDelivery(b *block, number uint64, p pending) bool {
 	m, q := l.machine, &b.session.queue
 	if number == q.next && !b.session.connected && m.level >= level.Queues {
@@ -85,7 +86,8 @@ func (l *loader) groupName() string {
 	return string(b)
 }
 
-// ids reads subscription identifiers until the record ends. The argument most is the maximum number to read.
+// ids reads subscription identifiers until the record ends. The argument most is the maximum number
+// to read.
 func (l *loader) ids(most uint64) (ids []uint32) {
 	for least := uint32(1); l.Err == nil && len(l.Rest) > 0 && uint64(len(ids)) < most; {
 		id := l.uint32()

@@ -103,7 +103,8 @@ func (l *loader) disconnect(s *session, willAt, endAt int64, urgent bool) {
 	}
 }
 
-// sessionRef reads the index of the CONNECT that created a session (createdAt), and returns that session, or nil if there is none.
+// sessionRef reads the index of the CONNECT that created a session (createdAt), and returns that
+// session, or nil if there is none.
 func (l *loader) sessionRef() *session {
 	s := l.sessions[l.Uvarint()]
 	l.check(s != nil, "the record refers to a missing session")

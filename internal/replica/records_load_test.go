@@ -55,7 +55,8 @@ func allKinds(t testing.TB) (*replica.Machine, records) {
 	return s.machine, disk
 }
 
-// TestNothingAlteredPasses takes each record away, and changes each of its bits: Load refuses, or the hash tells.
+// TestNothingAlteredPasses takes each record away, and changes each of its bits: Load refuses, or
+// the hash tells.
 func TestNothingAlteredPasses(t *testing.T) {
 	m, disk := allKinds(t)
 	refused, told := 0, 0
@@ -100,7 +101,8 @@ func TestNothingAlteredPasses(t *testing.T) {
 	t.Logf("%d refused, %d told by the hash", refused, told)
 }
 
-// TestLoadKeepsLimits: a state that fits exactly is loaded; with one of the limits one lower it is refused.
+// TestLoadKeepsLimits: a state that fits exactly is loaded; with one of the limits one lower it
+// is refused.
 func TestLoadKeepsLimits(t *testing.T) {
 	m, disk := allKinds(t)
 	c := m.Counts()
@@ -164,8 +166,8 @@ func appendRecords(dst []byte, all iter.Seq2[[]byte, []byte]) []byte {
 	return dst
 }
 
-// FuzzLoad: no records, however hostile, upset Load, or the machine that it makes of them; and that machine's own
-// records make the same one.
+// FuzzLoad: no records, however hostile, upset Load, or the machine that it makes of them; and that
+// machine's own records make the same one.
 func FuzzLoad(f *testing.F) {
 	_, disk := allKinds(f)
 	f.Add(appendRecords(nil, disk.sorted()))

@@ -18,8 +18,8 @@ import (
 // records are a machine's records as they stand on a disk.
 type records map[string][]byte
 
-// flush brings the records up to date. What Flush gives must change them, in the order of the keys, and then they are
-// what EachRecord gives.
+// flush brings the records up to date. What Flush gives must change them, in the order of the keys,
+// and then they are what EachRecord gives.
 func (r records) flush(m *replica.Machine) error {
 	last := ""
 	var err error
@@ -142,9 +142,10 @@ func (f *flushed) apply(now int64, node int, tx []byte) string {
 	return fmt.Sprintf("%sdeadline %d %d %v\ndigest %x\n", show(&res), at, owner, ok, res.AppendDigest(nil))
 }
 
-// TestRecords feeds random transactions to two machines. Both are flushed at random points, each at its own, and one is
-// loaded anew from its records now and then, while the other lends its messages: they do the same all along, and whenever
-// both are flushed at once, their hashes and records are equal.
+// TestRecords feeds random transactions to two machines. Both are flushed at random points, each at
+// its own, and one is loaded anew from its records now and then, while the other lends its
+// messages: they do the same all along, and whenever both are flushed at once, their hashes and
+// records are equal.
 func TestRecords(t *testing.T) {
 	times := 10 // 100 each
 	if os.Getenv("FOXMQ_LONG") != "" {
@@ -193,7 +194,8 @@ func checkRecords(t *rapid.T) {
 	resettle(t, a, b)
 }
 
-// flushing returns a machine after those commands, its records, and how to do more and see which records change.
+// flushing returns a machine after those commands, its records, and how to do more and see which
+// records change.
 func flushing(t *testing.T, lines ...string) func(line string) (changed []string) {
 	t.Helper()
 	s := script{machine: replica.New(2, replica.DefaultLimits)}
@@ -270,7 +272,8 @@ func TestWhatChanges(t *testing.T) {
 	}
 }
 
-// TestLongNames: names of any length have keys of bounded length, and different ones different keys.
+// TestLongNames: names of any length have keys of bounded length, and different ones
+// different keys.
 func TestLongNames(t *testing.T) {
 	s := script{machine: replica.New(1, replica.DefaultLimits)}
 	long := strings.Repeat("x", 60_000)

@@ -21,7 +21,8 @@ type releasedStream struct {
 	Steps   []releasedStep
 }
 
-// releasedStep is one call of the machine: a transaction, unless one of the last three fields is set.
+// releasedStep is one call of the machine: a transaction, unless one of the last three fields
+// is set.
 type releasedStep struct {
 	Pause int64 // ns since the previous transaction
 	Node  int

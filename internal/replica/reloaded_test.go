@@ -9,7 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// reloaded is a lending machine of four members, with a twin that is now and then loaded from its records and must do the same.
+// reloaded is a lending machine of four members, with a twin that is now and then loaded from its
+// records and must do the same.
 type reloaded struct {
 	*replica.Machine
 	t       *testing.T

@@ -40,8 +40,11 @@ type retainedEntry struct {
 	recordState
 	Retained
 	account   *account
-	heapPlace       // in retained.expiring; valid only if the message expires
-	body      *body // the copy for session queues (see bodyOf); nil unless it was sent to a new subscription below level.Queues
+	heapPlace // in retained.expiring; valid only if the message expires
+
+	// The copy for session queues (see bodyOf); nil unless it was sent to a new subscription
+	// below level.Queues.
+	body *body
 }
 
 // Before implements container.Item.
@@ -61,8 +64,9 @@ func (s *retained) hasRoom(old *retainedEntry, r *Retained) bool {
 	return s.topics.Len()+count <= s.limits.Retained && s.bytes+bytes <= s.limits.RetainedBytes
 }
 
-// exceedsRetained checks whether a new retained message would exceed the account's share or quota. The argument old is the message that it
-// replaces, or nil. If the holder of the old message is unknown, the old message counts as belonging to this account.
+// exceedsRetained checks whether a new retained message would exceed the account's share or quota.
+// The argument old is the message that it replaces, or nil. If the holder of the old message is
+// unknown, the old message counts as belonging to this account.
 func (m *Machine) exceedsRetained(a *account, old *retainedEntry, r *Retained) excess {
 	count, bytes := r.growth(old)
 	ownCount, ownBytes := count, bytes
@@ -83,7 +87,8 @@ func (s *retained) charge(a *account, r *Retained, sign int) {
 	s.accounts.removeIfUnused(a)
 }
 
-// put stores a message and charges it to an account. It replaces old, the topic's present entry, which may be nil.
+// put stores a message and charges it to an account. It replaces old, the topic's present entry,
+// which may be nil.
 func (s *retained) put(old *retainedEntry, r Retained, a *account) *retainedEntry {
 	s.charge(a, &r, 1)
 	e := old
@@ -133,15 +138,16 @@ func (s *retained) expire(now int64) {
 	}
 }
 
-// Retained calls f for each retained message whose topic matches the filter, sorted by topic, until f returns false. Only topics that are
-// greater than the argument after are included, so that a caller can stop and continue later. The filter must be valid, and f must not call
-// Apply.
+// Retained calls f for each retained message whose topic matches the filter, sorted by topic, until
+// f returns false. Only topics that are greater than the argument after are included, so that a
+// caller can stop and continue later. The filter must be valid, and f must not call Apply.
 func (m *Machine) Retained(filter, after string, f func(Retained) bool) {
 	m.retained.topics.Match(filter, after, func(_ string, e *retainedEntry) bool { return f(e.Retained) })
 }
 
-// SomeRetained calls f for retained messages as Retained does, but examines at most *steps messages and subtracts their number from *steps.
-// It returns the last topic, from which the caller can continue, and whether there may be more.
+// SomeRetained calls f for retained messages as Retained does, but examines at most *steps messages
+// and subtracts their number from *steps. It returns the last topic, from which the caller can
+// continue, and whether there may be more.
 func (m *Machine) SomeRetained(filter, after string, steps *int, f func(Retained) bool) (last string, more bool) {
 	return m.retained.topics.MatchSome(filter, after, steps, func(_ string, e *retainedEntry) bool { return f(e.Retained) })
 }

@@ -9,9 +9,11 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// cursor records how far a new subscription has got in receiving the retained messages. Messages that were retained after the SUBSCRIBE are
-// skipped, since the session got them as new messages. The cursor reserves one delivery number for every message that was retained at the
-// time of the SUBSCRIBE. Deliveries are sent in the order of their numbers, so newer messages wait for the retained ones.
+// cursor records how far a new subscription has got in receiving the retained messages. Messages
+// that were retained after the SUBSCRIBE are skipped, since the session got them as new messages.
+// The cursor reserves one delivery number for every message that was retained at the time of the
+// SUBSCRIBE. Deliveries are sent in the order of their numbers, so newer messages wait for the
+// retained ones.
 type cursor struct {
 	recordState
 	sub       *storedSubscription

@@ -8,17 +8,20 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// A new subscription may match a million retained messages. From level.Queues on, a transaction sends only one batch of them and stores a
-// cursor that records how far it got. The connection's node asks for the next batch when it has sent the last one.
+// A new subscription may match a million retained messages. From level.Queues on, a transaction
+// sends only one batch of them and stores a cursor that records how far it got. The connection's
+// node asks for the next batch when it has sent the last one.
 
-// Limits of a batch in addition to Limits.Replay: the size of its messages, and the number of topics examined.
+// Limits of a batch in addition to Limits.Replay: the size of its messages, and the number of
+// topics examined.
 const (
 	replayBytes = 1 << 20
 	replaySteps = 8192
 )
 
-// Replay asks for the next batch of retained messages after a Subscribe has had the effect Paused. Its effects are Continued, a Send for
-// each message, and Paused if there may be more. It sends nothing while an earlier Subscribe of the session is paused.
+// Replay asks for the next batch of retained messages after a Subscribe has had the effect Paused.
+// Its effects are Continued, a Send for each message, and Paused if there may be more. It sends
+// nothing while an earlier Subscribe of the session is paused.
 type Replay struct {
 	Connection uint64
 	Index      uint64 // index of the Subscribe
@@ -48,8 +51,8 @@ func (m *Machine) newBatch() batch {
 
 func (b *batch) spent() bool { return b.messages <= 0 || b.bytes <= 0 || b.steps <= 0 }
 
-// startReplay sends the retained messages for a new subscription, and stores a cursor if they do not all fit into the batch. It replaces an
-// unfinished replay for the same filter.
+// startReplay sends the retained messages for a new subscription, and stores a cursor if they do
+// not all fit into the batch. It replaces an unfinished replay for the same filter.
 func (m *Machine) startReplay(h *storedSubscription, left *batch, res *Result) {
 	m.dropCursor(h)
 	s := h.session
@@ -74,7 +77,10 @@ func (m *Machine) continueReplay(s *session, r *Replay, res *Result) Outcome {
 	var done *cursor
 	for len(s.cursors) > 0 && s.cursors[0].index == r.Index {
 		c := s.cursors[0]
-		if done != nil { // reuse the previous cursor's spare delivery numbers: a wide gap would make the node wait for acknowledgements
+
+		// Reuse the previous cursor's spare delivery numbers: a wide gap would make the node wait
+		// for acknowledgements.
+		if done != nil {
 			c.next = done.next
 		}
 		had := c.cost()
@@ -91,8 +97,8 @@ func (m *Machine) continueReplay(s *session, r *Replay, res *Result) Outcome {
 	return Applied
 }
 
-// mayPause reports whether a new or grown cursor fits into the user's share of the memory for subscriptions. If not, the connection is
-// closed with an Overflow, and the replay ends.
+// mayPause reports whether a new or grown cursor fits into the user's share of the memory for
+// subscriptions. If not, the connection is closed with an Overflow, and the replay ends.
 func (m *Machine) mayPause(s *session, growth int, res *Result) bool {
 	e := m.exceedsSubscriptions(s.account, growth)
 	if e.found() {
@@ -102,8 +108,9 @@ func (m *Machine) mayPause(s *session, growth int, res *Result) bool {
 	return !e.found()
 }
 
-// replay sends a cursor's next retained messages, sorted by topic and with the RETAIN flag [MQTT-3.3.1-8], and reports whether there may be
-// more. If a limit refuses a message, the connection is closed and the replay ends; continuing it would close every later connection too.
+// replay sends a cursor's next retained messages, sorted by topic and with the RETAIN flag
+// [MQTT-3.3.1-8], and reports whether there may be more. If a limit refuses a message, the
+// connection is closed and the replay ends; continuing it would close every later connection too.
 func (m *Machine) replay(c *cursor, left *batch, res *Result) (more bool) {
 	if c.next == c.end || left.spent() {
 		return c.next < c.end
@@ -134,8 +141,8 @@ func (m *Machine) replay(c *cursor, left *batch, res *Result) (more bool) {
 	return more && !refused && c.next < c.end
 }
 
-// sendRetained sends a retained message, and at QoS 1 and 2 queues it under the cursor's next number. It returns false if the delivery is
-// refused.
+// sendRetained sends a retained message, and at QoS 1 and 2 queues it under the cursor's next
+// number. It returns false if the delivery is refused.
 func (m *Machine) sendRetained(c *cursor, p pending, res *Result) bool {
 	m.meter.count(p.body.message.size(), bytePrice)
 
@@ -162,8 +169,9 @@ type version struct {
 	index uint64
 }
 
-// bodyOf returns the queued copy (body) that all deliveries of a retained message to new subscriptions share. Below level.Queues the
-// retained message's record contains the body's ID, so that record changes too.
+// bodyOf returns the queued copy (body) that all deliveries of a retained message to new
+// subscriptions share. Below level.Queues the retained message's record contains the body's ID, so
+// that record changes too.
 func (m *Machine) bodyOf(e *retainedEntry) *body {
 	if e.body == nil && m.level < level.Queues {
 		e.body = m.newBody(e.Message, e.Time, m.positionOf(&e.Retained))

@@ -9,7 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// retaining returns a machine at level 6 with so many retained messages, and persistent sessions on connections 1 and 2.
+// retaining returns a machine at level 6 with so many retained messages, and persistent sessions on
+// connections 1 and 2.
 func retaining(limits replica.Limits, messages, size int) *bencher {
 	m := bencherOf(limits)
 	m.Raise(level.Queues)

@@ -21,7 +21,8 @@ var scriptLimits = replica.Limits{
 	Entries: 3, EntryBytes: 60, Replay: 2, OnceIDs: 2,
 }
 
-// TestScripts plays testdata's dialogues with a machine. Go on with -update where they have to change.
+// TestScripts plays testdata's dialogues with a machine. Go on with -update where they have
+// to change.
 func TestScripts(t *testing.T) {
 	golden.Play(t, "testdata/*.txt", func(*testing.T) func(string) string {
 		s := script{machine: replica.New(4, scriptLimits)}
@@ -341,7 +342,8 @@ func show(res *replica.Result) string {
 	return b.String()
 }
 
-// showBan prints the target, until which second it holds, who asked for it by which transaction, and why.
+// showBan prints the target, until which second it holds, who asked for it by which transaction,
+// and why.
 func showBan(b *replica.BanEntry) string {
 	until := "for good"
 	if b.Until != math.MaxInt64 {
@@ -355,7 +357,8 @@ func showEntry(e *replica.KeyValue) string {
 	return fmt.Sprintf("%s to %q by %d at %d", e.Key, e.Value, e.Node, e.Index)
 }
 
-// showDelivery prints the number, the QoS that it is sent with, what the message was published as, and the rest.
+// showDelivery prints the number, the QoS that it is sent with, what the message was published as,
+// and the rest.
 func showDelivery(d *replica.Delivery) string {
 	s := fmt.Sprintf("#%d at %d", d.Number, d.QoS)
 	if d.QoS == 0 {

@@ -6,12 +6,14 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// Sender identifies the connection that published a message. It is immutable, and all messages of a connection share it.
+// Sender identifies the connection that published a message. It is immutable, and all messages of a
+// connection share it.
 type Sender struct {
 	User      string // "" for an anonymous client, a program or a bridge
 	ClientID  string
 	Connected uint64 // index of the connection's CONNECT; 0 if that is unknown
-	// UserUnknown says that User is empty although the client may have logged in, because it connected at a level that stored no users.
+	// UserUnknown says that User is empty although the client may have logged in, because it
+	// connected at a level that stored no users.
 	UserUnknown bool
 }
 
@@ -24,7 +26,8 @@ func (m *Machine) senderOf(s *session) *Sender {
 	return s.sender
 }
 
-// size returns how much the sender, which may be nil, adds to the size of a message. Short names add nothing.
+// size returns how much the sender, which may be nil, adds to the size of a message. Short names
+// add nothing.
 func (s *Sender) size() int {
 	if s == nil {
 		return 0
@@ -43,8 +46,9 @@ func (d *decoder) sender() *Sender {
 	return &Sender{User: string(user), ClientID: string(client), Connected: d.Uvarint(), UserUnknown: d.flags(2) != 0}
 }
 
-// namespace is the scope of names that clients choose, such as the ID in foxmq-once. Each user has one, and so has each anonymous client.
-// Programs that embed a node and the admin API all use the same namespace.
+// namespace is the scope of names that clients choose, such as the ID in foxmq-once. Each user has
+// one, and so has each anonymous client. Programs that embed a node and the admin API all use the
+// same namespace.
 type namespace struct {
 	Holder        // the user or operator that is charged for the IDs and timers in the namespace
 	client string // the client ID if the client is anonymous, shortened by UserNamed; otherwise ""
@@ -68,7 +72,8 @@ func (l *loader) namespace() namespace {
 	return n
 }
 
-// asksForSenders reports whether any subscription of the session, also one to a work queue, asks to get each message's Sender.
+// asksForSenders reports whether any subscription of the session, also one to a work queue, asks to
+// get each message's Sender.
 func (s *session) asksForSenders() (asks bool) {
 	for _, sub := range s.subscriptions {
 		asks = asks || sub.sender

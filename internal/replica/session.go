@@ -11,7 +11,8 @@ type sessions struct {
 	filters  topic.Trie[*session, subscriptionOptions] // the subscriptions of persistent sessions, except shared ones
 	present  topic.Names[*session]                     // the connected sessions, by topic.Presence
 
-	// The timers of disconnected sessions. A timer is urgent if a client may be waiting for its effect, such as a will.
+	// The timers of disconnected sessions. A timer is urgent if a client may be waiting for its
+	// effect, such as a will.
 	urgentTimers, otherTimers schedule
 	overdue                   []*schedule // by member: expired timers that wait for the budget
 
@@ -20,7 +21,8 @@ type sessions struct {
 	unconverted       []*block // blocks of queued deliveries that are still stored in the old format; see convert
 }
 
-// session is the state of a client. Every connected client has one. A disconnected client has one only if its session is persistent.
+// session is the state of a client. Every connected client has one. A disconnected client has one
+// only if its session is persistent.
 type session struct {
 	recordState
 	client     string
@@ -43,10 +45,13 @@ type session struct {
 
 	subscriptions map[string]*storedSubscription // by filter, shared ones included
 	queue         queue
-	bookmark      *bookmark      // position in the history; nil unless subscriptions began there
-	cursors       []*cursor      // each new subscription's progress through the retained messages, sorted by delivery number
-	work          *sessionWork   // nil unless it has joined a work queue
-	unreleased    map[byte]*page // packet identifiers of publishes at QoS 2 that wait for PUBREL
+	bookmark      *bookmark // position in the history; nil unless subscriptions began there
+
+	// Each new subscription's progress through the retained messages, sorted by delivery number.
+	cursors []*cursor
+
+	work       *sessionWork   // nil unless it has joined a work queue
+	unreleased map[byte]*page // packet identifiers of publishes at QoS 2 that wait for PUBREL
 
 	subscriptionBytes int   // this session's part of sessions.subscriptionBytes
 	memberships       int32 // number of shared subscriptions
@@ -81,10 +86,14 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 	}
 	var overtaken Conn
 	if old != nil {
-		if old.connected && old.user == c.User { // the old connection's late messages get the session's user, so it must not change
+		// The old connection's late messages get the session's user, so it must not change.
+		if old.connected && old.user == c.User {
 			overtaken = old.conn
 		}
-		if old.conn.Node == res.Node { // count a failed attempt for work queue messages, except after a move: the old node may be at fault
+
+		// Count a failed attempt for work queue messages, except after a move: the old node may be
+		// at fault.
+		if old.conn.Node == res.Node {
 			m.failOldestJobs(old, old.queue.next)
 		}
 		m.takeOver(old, present, res)
@@ -121,7 +130,8 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 	return Applied
 }
 
-// roomForConnection reports whether the limits allow the node a new connection that replaces the session old, which may be nil.
+// roomForConnection reports whether the limits allow the node a new connection that replaces the
+// session old, which may be nil.
 func (m *Machine) roomForConnection(old *session, node int) bool {
 	if m.sessions.countOverdue(node) >= m.limits.Connections { // unsettled sessions have no other limit
 		return false
@@ -131,13 +141,14 @@ func (m *Machine) roomForConnection(old *session, node int) bool {
 	return len(m.members.nodes[node].connections)-oneIf(replaces) < m.limits.Connections
 }
 
-// roomForSession reports whether the limits allow a new persistent session that replaces the session old, which may be nil.
+// roomForSession reports whether the limits allow a new persistent session that replaces the
+// session old, which may be nil.
 func (m *Machine) roomForSession(old *session) bool {
 	return m.counts.Sessions-oneIf(old != nil && old.persistent) < m.limits.Sessions
 }
 
-// roomForWill reports whether the limits allow the CONNECT's will and client ID to replace those of the session old, which may be nil. A
-// CONNECT that needs no more space is never refused.
+// roomForWill reports whether the limits allow the CONNECT's will and client ID to replace those of
+// the session old, which may be nil. A CONNECT that needs no more space is never refused.
 func (m *Machine) roomForWill(old *session, c *Connect) bool {
 	had, wants := 0, c.cost()
 	if old != nil {
@@ -153,11 +164,13 @@ func (m *Machine) setWill(s *session, will *Message, in *Instructions) {
 	m.chargeWill(s, s.cost()-had)
 }
 
-// takeOver prepares the existing session of a client ID for a new connection. The session continues if goesOn is true, otherwise it ends.
+// takeOver prepares the existing session of a client ID for a new connection. The session continues
+// if goesOn is true, otherwise it ends.
 //
-// The will of the old connection is published for all protocol versions: in MQTT 5 because the connection or the session ends
-// [MQTT-3.1.2-8], in 3.1.1 because the server closes the connection without a DISCONNECT. The exception is a will with a delay if the
-// session continues, because the client has reconnected before the delay is over [MQTT-3.1.3-9].
+// The will of the old connection is published for all protocol versions: in MQTT 5 because the
+// connection or the session ends [MQTT-3.1.2-8], in 3.1.1 because the server closes the connection
+// without a DISCONNECT. The exception is a will with a delay if the session continues, because the
+// client has reconnected before the delay is over [MQTT-3.1.3-9].
 func (m *Machine) takeOver(old *session, goesOn bool, res *Result) {
 	if old.connected {
 		m.endConnection(old, Superseded, res)
@@ -173,17 +186,20 @@ func (m *Machine) takeOver(old *session, goesOn bool, res *Result) {
 	old.endAt.stop()
 }
 
-// Stored reports whether there is a session that a CONNECT of the client without clean start would resume.
+// Stored reports whether there is a session that a CONNECT of the client without clean start
+// would resume.
 func (m *Machine) Stored(client string) bool {
 	s := m.sessions.byClient[client]
 	return s != nil && s.expiry > 0 && !m.hasEnded(s)
 }
 
-// When a client disconnects from one node and connects to another, its CONNECT may be ordered before the last messages of the old
-// connection. The client resends messages at QoS 1 and 2, but not at QoS 0. So from level.Queues on, late messages at QoS 0 are still
-// published, as long as the client's messages stay in order.
+// When a client disconnects from one node and connects to another, its CONNECT may be ordered
+// before the last messages of the old connection. The client resends messages at QoS 1 and 2, but
+// not at QoS 0. So from level.Queues on, late messages at QoS 0 are still published, as long as the
+// client's messages stay in order.
 
-// overtake records that the session's connection has taken over from conn, whose late messages at QoS 0 are still accepted.
+// overtake records that the session's connection has taken over from conn, whose late messages at
+// QoS 0 are still accepted.
 func (m *Machine) overtake(s *session, conn Conn) {
 	if m.level < level.Queues {
 		return
@@ -208,8 +224,9 @@ func (m *Machine) forgetOvertaken(s *session) {
 	}
 }
 
-// publishOvertaken publishes a late message at QoS 0 of the superseded connection. After a late message at QoS 1 or 2, no more are
-// accepted: the client will resend that message, and later messages at QoS 0 must not be published before it.
+// publishOvertaken publishes a late message at QoS 0 of the superseded connection. After a late
+// message at QoS 1 or 2, no more are accepted: the client will resend that message, and later
+// messages at QoS 0 must not be published before it.
 func (m *Machine) publishOvertaken(s *session, p *Publish, res *Result) Outcome {
 	if in := p.Instructions; p.Message.QoS > 0 || in != nil && (!in.Certify || len(in.If) > 0 || in.Once != "" || in.Timer != nil) {
 		m.forgetOvertaken(s)

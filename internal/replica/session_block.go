@@ -5,12 +5,13 @@ import (
 	"slices"
 )
 
-// blockSize is how many delivery numbers a block covers. Larger blocks would mean fewer records to load, but more to
-// encode for each change.
+// blockSize is how many delivery numbers a block covers. Larger blocks would mean fewer records to
+// load, but more to encode for each change.
 const blockSize = 64
 
-// block holds a session's unfinished deliveries within a range of blockSize delivery numbers. It is stored and hashed as one record, except
-// in the old format used below level.Queues, which has a record for each delivery (see single). An empty block is deleted.
+// block holds a session's unfinished deliveries within a range of blockSize delivery numbers. It is
+// stored and hashed as one record, except in the old format used below level.Queues, which has a
+// record for each delivery (see single). An empty block is deleted.
 type block struct {
 	recordState
 	session *session
@@ -19,8 +20,11 @@ type block struct {
 	singles singles   // nil unless it is stored in the old format, with a record for each delivery
 	shared  int       // how many of the deliveries belong to shared subscriptions
 
-	heapIndex       // in queue.expiring
-	expires   int64 // no delivery of the block expires before this time; valid only while the block is in queue.expiring
+	heapIndex // in queue.expiring
+
+	// No delivery of the block expires before this time; valid only while the block is
+	// in queue.expiring.
+	expires int64
 }
 
 func newBlock(s *session, number uint64, single bool) *block {
@@ -33,7 +37,8 @@ func newBlock(s *session, number uint64, single bool) *block {
 
 func (b *block) number(i int) uint64 { return b.first + uint64(b.list[i].offset) }
 
-// search returns the index in b.list of the delivery with the given number, or where it would be inserted.
+// search returns the index in b.list of the delivery with the given number, or where it would
+// be inserted.
 func (b *block) search(number uint64) (i int, found bool) {
 	if n := len(b.list); n == 0 || b.number(n-1) < number {
 		return n, false
@@ -44,7 +49,9 @@ func (b *block) search(number uint64) (i int, found bool) {
 // insert adds a delivery and returns its index.
 func (b *block) insert(number uint64, p pending, c *changes) int {
 	p.offset, p.via = uint8(number-b.first), b.intern(p.via)
-	if n := len(b.list); n == cap(b.list) { // grow the list here, because append could allocate more than blockSize elements
+
+	// Grow the list here, because append could allocate more than blockSize elements.
+	if n := len(b.list); n == cap(b.list) {
 		b.list = append(make([]pending, 0, min(max(2*n, 1), blockSize)), b.list...)
 	}
 	i, _ := b.search(number)
@@ -53,8 +60,9 @@ func (b *block) insert(number uint64, p pending, c *changes) int {
 	return i
 }
 
-// intern returns a pointer to a value equal to v that the block already uses, or else v. Within one block, values of type via (the
-// subscriptions that caused a delivery) can therefore be compared by pointer.
+// intern returns a pointer to a value equal to v that the block already uses, or else v. Within
+// one block, values of type via (the subscriptions that caused a delivery) can therefore be
+// compared by pointer.
 func (b *block) intern(v *via) *via {
 	for i := len(b.list) - 1; i >= 0 && v != nil; i-- {
 		if v.equal(b.list[i].via) {
@@ -96,8 +104,9 @@ func (b *block) appendKey(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(appendSessionKey(dst, recordBlock, b.session), b.first)
 }
 
-// appendValue encodes the block as ranges of consecutive deliveries that differ only in their messages. A range starts with its offset,
-// length, flags and subscriptions. Each message's ID follows as the difference from the previous ID, which usually takes one byte.
+// appendValue encodes the block as ranges of consecutive deliveries that differ only in their
+// messages. A range starts with its offset, length, flags and subscriptions. Each message's ID
+// follows as the difference from the previous ID, which usually takes one byte.
 func (b *block) appendValue(dst []byte) []byte {
 	dst = appendNumbers(dst, b.session.createdAt, b.first)
 	id := uint64(0)

@@ -36,7 +36,8 @@ func (s *script) reload(t *testing.T, limits replica.Limits, disk records) {
 	s.machine = loaded
 }
 
-// TestWhatWaitsAboveTheNewBoundStays also follows the conversion of its records, with a restart after each step.
+// TestWhatWaitsAboveTheNewBoundStays also follows the conversion of its records, with a restart
+// after each step.
 func TestWhatWaitsAboveTheNewBoundStays(t *testing.T) {
 	limits, disk := replica.DefaultLimits, records{}
 	limits.QueuedBytes = 100_000
@@ -70,7 +71,8 @@ func liveHeap() int {
 	return int(stats.HeapAlloc)
 }
 
-// TestTheBoundBoundsMemory fills the queues up to their bound. Half of it is left to the garbage collector.
+// TestTheBoundBoundsMemory fills the queues up to their bound. Half of it is left to the
+// garbage collector.
 func TestTheBoundBoundsMemory(t *testing.T) {
 	limits := replica.DefaultLimits
 	limits.QueuedBytes = 20 << 20

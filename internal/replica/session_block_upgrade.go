@@ -8,8 +8,9 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// Below level.Queues each delivery has a record of its own. Converting millions of them at once to blocks, which store up to 64 deliveries
-// in one record, would stop all nodes for many seconds, so each transaction after the upgrade converts only a few blocks.
+// Below level.Queues each delivery has a record of its own. Converting millions of them at once to
+// blocks, which store up to 64 deliveries in one record, would stop all nodes for many seconds, so
+// each transaction after the upgrade converts only a few blocks.
 const (
 	convertEvery = 2_000_000 // one block is converted every 2 ms of the state machine's time
 	convertMost  = 4         // maximum number of blocks that one transaction converts
@@ -52,7 +53,8 @@ func (s *single) appendValue(dst []byte) []byte {
 	return p.appendIDs(appendString(dst, p.group()))
 }
 
-// findUnconverted lists the blocks that are still in the old format. It is called after the level has risen, and after Load.
+// findUnconverted lists the blocks that are still in the old format. It is called after the level
+// has risen, and after Load.
 func (m *Machine) findUnconverted() {
 	if m.sessions.unconverted = nil; m.level < level.Queues {
 		return
@@ -69,9 +71,10 @@ func (m *Machine) findUnconverted() {
 	})
 }
 
-// convert replaces the per-delivery records of some blocks by one record per block. The number of blocks depends on the time since the last
-// transaction (see convertEvery). It converts the last block first: Load reads records of the old format before those of the new format,
-// and must get a session's deliveries in order.
+// convert replaces the per-delivery records of some blocks by one record per block. The number of
+// blocks depends on the time since the last transaction (see convertEvery). It converts the last
+// block first: Load reads records of the old format before those of the new format, and must get a
+// session's deliveries in order.
 func (m *Machine) convert(since int64) {
 	for due := min(m.time/convertEvery-since/convertEvery, convertMost); due > 0 && len(m.sessions.unconverted) > 0; {
 		last := len(m.sessions.unconverted) - 1

@@ -2,7 +2,8 @@ package replica
 
 import "slices"
 
-// pending is a queued message for one session that is not acknowledged yet. There may be millions, so it takes only 24 bytes.
+// pending is a queued message for one session that is not acknowledged yet. There may be millions,
+// so it takes only 24 bytes.
 type pending struct {
 	body     *body
 	via      *via  // nil unless there is a shared subscription or a subscription identifier
@@ -36,7 +37,8 @@ type via struct {
 	ids   []uint32 // subscription identifiers, ascending
 }
 
-// newVia returns a via, or nil if there is neither a shared subscription nor a subscription identifier.
+// newVia returns a via, or nil if there is neither a shared subscription nor a
+// subscription identifier.
 func newVia(group string, ids []uint32) *via {
 	if group == "" && len(ids) == 0 {
 		return nil
@@ -70,12 +72,14 @@ func (p *pending) ids() []uint32 {
 	return p.via.ids
 }
 
-// ownBytes returns the size of a delivery without its message: the subscription identifiers and the name of the shared subscription.
+// ownBytes returns the size of a delivery without its message: the subscription identifiers and the
+// name of the shared subscription.
 func (p *pending) ownBytes() int { return ownBytes(p.group(), len(p.ids())) }
 
 func ownBytes(group string, ids int) int { return len(group) + 4*ids }
 
-// body is a queued message. It is shared by all pending deliveries of the message, whose records refer to it by its ID.
+// body is a queued message. It is shared by all pending deliveries of the message, whose records
+// refer to it by its ID.
 type body struct {
 	recordState
 	id       uint64
@@ -95,7 +99,8 @@ func (m *Machine) newBody(msg *Message, time int64, position Position) *body {
 	return &body{id: m.bodies, message: msg, time: time, position: position}
 }
 
-// addUse counts a new delivery of a queued message. The first delivery adds the message to the stored state.
+// addUse counts a new delivery of a queued message. The first delivery adds the message to the
+// stored state.
 func (m *Machine) addUse(p *pending) {
 	b := p.body
 	if b.uses++; b.uses > 1 {
@@ -108,7 +113,8 @@ func (m *Machine) addUse(p *pending) {
 	}
 }
 
-// removeUse counts the end of a delivery of a queued message. The end of the last delivery removes the message from the stored state.
+// removeUse counts the end of a delivery of a queued message. The end of the last delivery removes
+// the message from the stored state.
 func (m *Machine) removeUse(p *pending) {
 	b := p.body
 	if b.uses--; b.uses > 0 {

@@ -24,8 +24,9 @@ func (m *Machine) end(s *session, e *End, res *Result) Outcome {
 	return Applied
 }
 
-// endConnections ends all connections of a node, by ascending number, and then publishes their wills. It ends all of them
-// first, so that no message is sent to a connection that is about to end.
+// endConnections ends all connections of a node, by ascending number, and then publishes
+// their wills. It ends all of them first, so that no message is sent to a connection that is
+// about to end.
 func (m *Machine) endConnections(n *node, res *Result) {
 	ended := make([]*session, 0, len(n.connections))
 	groups := map[*group]struct{}{}
@@ -51,14 +52,15 @@ func (m *Machine) endConnections(n *node, res *Result) {
 	}
 }
 
-// endConnection removes the session's connection, marks the session offline in its shared subscriptions (groups), and adds an effect of the
-// given kind.
+// endConnection removes the session's connection, marks the session offline in its shared
+// subscriptions (groups), and adds an effect of the given kind.
 func (m *Machine) endConnection(s *session, kind Kind, res *Result) {
 	m.detachConnection(s, kind, res)
 	m.groups.eachMembership(s, (*group).markOffline)
 }
 
-// detachConnection removes the session's connection and adds an effect of the given kind. The caller updates the shared subscriptions.
+// detachConnection removes the session's connection and adds an effect of the given kind. The
+// caller updates the shared subscriptions.
 func (m *Machine) detachConnection(s *session, kind Kind, res *Result) {
 	m.forgetOvertaken(s)
 	delete(m.members.nodes[s.conn.Node].connections, s.conn.Number)
@@ -104,7 +106,8 @@ func (m *Machine) settle(s *session, since int64, res *Result) {
 	m.sessions.startTimer(&s.endAt)
 }
 
-// endSession ends a disconnected session. If its will was not published yet, it is published now [MQTT-3.1.2-8].
+// endSession ends a disconnected session. If its will was not published yet, it is published
+// now [MQTT-3.1.2-8].
 func (m *Machine) endSession(s *session, res *Result) {
 	m.meter.count(1+int(s.pages), recordPrice)
 
@@ -153,8 +156,9 @@ func (m *Machine) publishWill(s *session, res *Result) {
 	}
 }
 
-// publishUnattended publishes a will or a delayed message. If a limit keeps it from being retained, it is still delivered, because its
-// client cannot be sent an error. But if the argument conditional is true (a will with instructions), such a message is dropped.
+// publishUnattended publishes a will or a delayed message. If a limit keeps it from being retained,
+// it is still delivered, because its client cannot be sent an error. But if the argument
+// conditional is true (a will with instructions), such a message is dropped.
 func (m *Machine) publishUnattended(s *session, msg *Message, conditional bool, res *Result) {
 	if msg.Direct {
 		if to, b := m.sendDirect(s, msg, res); to != nil {
@@ -164,17 +168,20 @@ func (m *Machine) publishUnattended(s *session, msg *Message, conditional bool, 
 	}
 	if msg.Retain && !m.retain(s, msg) {
 		if m.lose(loss.RetainedFull, s.owner(), 1); conditional {
-			return // nothing was retained, so the same condition would also hold for the next message, and both would be delivered
+			// Nothing was retained, so the same condition would also hold for the next message, and
+			// both would be delivered.
+			return
 		}
 	}
 	m.deliver(s, msg, res)
 }
 
-// Disconnect closes a client's connection on any node. It is an operator's command. The outcome is Unknown if the
-// client is not connected. The client may connect again, unless it is banned.
+// Disconnect closes a client's connection on any node. It is an operator's command. The outcome is
+// Unknown if the client is not connected. The client may connect again, unless it is banned.
 type Disconnect struct {
 	ClientID string
-	// EndSession also deletes the client's session, even if the client is not connected. It exists from level.Shares on.
+	// EndSession also deletes the client's session, even if the client is not connected. It exists
+	// from level.Shares on.
 	EndSession bool
 }
 

@@ -2,14 +2,17 @@ package replica
 
 import "github.com/foxmq/foxmq/internal/cluster/level"
 
-// The end of one session can be much work, since its will may have many subscribers. So the timers of
-// each member's sessions have a budget (budget.go), and beyond it they are overdue until a check ends.
-// Clients cannot tell from their own sessions: a CONNECT first runs its session's overdue timers.
+// The end of one session can be much work, since its will may have many subscribers. So the
+// timers of each member's sessions have a budget (budget.go), and beyond it they are overdue
+// until a check ends. Clients cannot tell from their own sessions: a CONNECT first runs its
+// session's overdue timers.
 
-// unsettledMark stands in a session's record in place of the will's time if the session is unsettled.
+// unsettledMark stands in a session's record in place of the will's time if the session
+// is unsettled.
 const unsettledMark = 1
 
-// settleLater leaves it to a timer to settle a session whose connection has ended at the given time.
+// settleLater leaves it to a timer to settle a session whose connection has ended at the
+// given time.
 func (m *Machine) settleLater(s *session, since int64) {
 	s.endAt = timer{session: s, at: since, ends: true, urgent: true, settles: true}
 	m.sessions.startTimer(&s.endAt)
@@ -48,8 +51,8 @@ func (m *Machine) owesWill(client string) bool {
 	return s != nil && s.unsettled() && s.will != nil && min(s.willDelay, s.expiry) == 0
 }
 
-// postpone moves a due timer to the overdue timers of its session's member. That is not stored: after
-// a Load, the first transaction moves the same timers again.
+// postpone moves a due timer to the overdue timers of its session's member. That is not stored:
+// after a Load, the first transaction moves the same timers again.
 func (all *sessions) postpone(t *timer) {
 	member := t.session.conn.Node
 	for len(all.overdue) <= member {

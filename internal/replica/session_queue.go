@@ -13,8 +13,9 @@ import (
 type queue struct {
 	next    uint64 // number of the next delivery
 	offered uint64 // deliveries with lower numbers may have been sent; all others have not
-	// implied counts the newest deliveries that were queued while the client was disconnected and are all unfinished. The session's stored
-	// record has next minus implied, and Load restores next by counting the stored deliveries. So queuing a message for a disconnected session
+	// implied counts the newest deliveries that were queued while the client was disconnected and
+	// are all unfinished. The session's stored record has next minus implied, and Load restores
+	// next by counting the stored deliveries. So queuing a message for a disconnected session
 	// rewrites only one block of deliveries on disk, and not the session's record.
 	implied uint64
 
@@ -32,8 +33,8 @@ type queue struct {
 	movablePeak int32          // of the map movable, for container.Delete
 }
 
-// fits reports whether the limits and shares allow one more delivery of the message in the session's queue. The argument own is the size of
-// the delivery without its message.
+// fits reports whether the limits and shares allow one more delivery of the message in the
+// session's queue. The argument own is the size of the delivery without its message.
 func (m *Machine) fits(s *session, b *body, own int) bool {
 	m.expireQueue(s)
 	return m.roomInQueue(&s.queue, b, own) && m.roomInAll(b, own, m.overhead()) &&
@@ -49,14 +50,15 @@ func (m *Machine) roomInQueue(q *queue, b *body, own int) bool {
 	return count < m.limits.Queue && bytes+b.message.size()+own <= m.limits.QueueBytes
 }
 
-// roomInAll reports whether the limits for all queues together allow one more delivery. The argument overhead is the fixed number of bytes
-// charged for each delivery.
+// roomInAll reports whether the limits for all queues together allow one more delivery. The
+// argument overhead is the fixed number of bytes charged for each delivery.
 func (m *Machine) roomInAll(b *body, own, overhead int) bool {
 	fresh := oneIf(b.uses == 0)*b.message.size() + own
 	return m.counts.Queued < m.limits.Queued && m.counts.QueuedBytes+fresh <= m.limits.QueuedBytes-(m.counts.Queued+1)*overhead
 }
 
-// reserve allocates the given number of consecutive delivery numbers in a session, and returns the first.
+// reserve allocates the given number of consecutive delivery numbers in a session, and returns
+// the first.
 func (m *Machine) reserve(s *session, count uint64) uint64 {
 	q := &s.queue
 	q.next += count
@@ -87,7 +89,8 @@ func (m *Machine) addDelivery(b *block, number uint64, p pending) {
 	m.addUse(&p)
 }
 
-// complete removes the delivery with the given number, if there is one. The caller must then call compact.
+// complete removes the delivery with the given number, if there is one. The caller must then
+// call compact.
 func (m *Machine) complete(q *queue, number uint64) {
 	if b, i := q.find(number); b != nil {
 		m.completeAt(b, i)
@@ -153,7 +156,8 @@ func (b *block) countShared(p *pending, sign int) {
 	}
 }
 
-// search returns the index in q.blocks of the block for a delivery number, or where that block would be inserted.
+// search returns the index in q.blocks of the block for a delivery number, or where that block
+// would be inserted.
 func (q *queue) search(number uint64) (i int, found bool) {
 	first := number - number%blockSize
 	if last := len(q.blocks) - 1; last >= 0 && q.blocks[last].first == first {
@@ -162,8 +166,9 @@ func (q *queue) search(number uint64) (i int, found bool) {
 	return slices.BinarySearchFunc(q.blocks, first, func(b *block, first uint64) int { return cmp.Compare(b.first, first) })
 }
 
-// blockFor returns the block for a new delivery, and creates it if necessary. If the argument single is true, a new block uses the format
-// from below level.Queues, with a record for each delivery.
+// blockFor returns the block for a new delivery, and creates it if necessary. If the
+// argument single is true, a new block uses the format from below level.Queues, with a
+// record for each delivery.
 func (s *session) blockFor(number uint64, single bool) *block {
 	q := &s.queue
 	i, found := q.search(number)
@@ -179,7 +184,8 @@ func (s *session) blockFor(number uint64, single bool) *block {
 	return q.blocks[i]
 }
 
-// find returns the block of the delivery with the given number and its index there, or nil if there is none.
+// find returns the block of the delivery with the given number and its index there, or nil if there
+// is none.
 func (q *queue) find(number uint64) (*block, int) {
 	if at, found := q.search(number); found {
 		if i, found := q.blocks[at].search(number); found {
@@ -189,8 +195,8 @@ func (q *queue) find(number uint64) (*block, int) {
 	return nil, 0
 }
 
-// from returns the deliveries whose numbers are not below the argument least, with their numbers. The queue must not change during the
-// iteration.
+// from returns the deliveries whose numbers are not below the argument least, with their numbers.
+// The queue must not change during the iteration.
 func (q *queue) from(least uint64) iter.Seq2[uint64, *pending] {
 	return func(yield func(uint64, *pending) bool) {
 		start, _ := q.search(least)

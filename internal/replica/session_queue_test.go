@@ -8,8 +8,9 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// sleepers returns a script whose machine has those limits and whose clients s1, s2, … have persistent sessions that
-// subscribe to everything and are not connected; node 1's connection 1 may publish.
+// sleepers returns a script whose machine has those limits and whose clients s1, s2, … have
+// persistent sessions that subscribe to everything and are not connected; node 1's connection 1
+// may publish.
 func sleepers(limits replica.Limits, count int) *script {
 	s := &script{machine: replica.New(2, limits)}
 	for i := range count {
@@ -27,7 +28,8 @@ func (s *script) publish(from, to int, message string) {
 	}
 }
 
-// TestAcksInAnyOrder: a client acknowledges everything but the oldest, in an odd order. The oldest stays.
+// TestAcksInAnyOrder: a client acknowledges everything but the oldest, in an odd order. The
+// oldest stays.
 func TestAcksInAnyOrder(t *testing.T) {
 	const count = 500
 	s := sleepers(replica.DefaultLimits, 1)
@@ -51,7 +53,8 @@ func TestAcksInAnyOrder(t *testing.T) {
 	}
 }
 
-// TestQueuesTogether: in the bound on all queues a message counts once for its bytes, and for each session by number.
+// TestQueuesTogether: in the bound on all queues a message counts once for its bytes, and for each
+// session by number.
 func TestQueuesTogether(t *testing.T) {
 	message := "t:" + strings.Repeat("x", 1000) + ":1"
 	limits := replica.DefaultLimits
@@ -78,7 +81,8 @@ func TestQueuesTogether(t *testing.T) {
 	}
 }
 
-// BenchmarkApplyPublishToSession measures a PUBLISH at QoS 1 that goes to one persistent session, and its acknowledgement.
+// BenchmarkApplyPublishToSession measures a PUBLISH at QoS 1 that goes to one persistent session,
+// and its acknowledgement.
 func BenchmarkApplyPublishToSession(b *testing.B) {
 	m := replica.New(1, replica.DefaultLimits)
 	var res replica.Result

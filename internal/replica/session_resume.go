@@ -59,8 +59,8 @@ func (m *Machine) Resumption(client string) Resumption {
 // Window is a part of a session's queue. Its messages are shared with the state, not copied.
 type Window struct {
 	Deliveries []Unfinished // oldest first
-	// Next is the number of the first delivery that did not fit, or else the end of the range. It is
-	// never one of the numbers that a PausedReplay has reserved.
+	// Next is the number of the first delivery that did not fit, or else the end of the range. It
+	// is never one of the numbers that a PausedReplay has reserved.
 	Next uint64
 }
 

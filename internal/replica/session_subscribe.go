@@ -38,11 +38,12 @@ type storedSubscription struct {
 	cursor  *cursor // nil unless retained messages remain to be sent
 }
 
-// levelOverhead is the estimated memory, in bytes, that a level of a topic filter takes in addition to its name.
+// levelOverhead is the estimated memory, in bytes, that a level of a topic filter takes in addition
+// to its name.
 const levelOverhead = 256
 
-// SubscriptionCost returns the size of a subscription that counts towards Limits.SubscriptionBytes. Brokers use the same size for the
-// subscriptions of local sessions.
+// SubscriptionCost returns the size of a subscription that counts towards Limits.SubscriptionBytes.
+// Brokers use the same size for the subscriptions of local sessions.
 func SubscriptionCost(filter string) int {
 	return 2*len(filter) + levelOverhead*(2+strings.Count(filter, "/"))
 }
@@ -64,9 +65,12 @@ func (m *Machine) subscribe(s *session, c *Subscribe, res *Result) Outcome {
 		case c.joins(want.Filter):
 			codes[i] = m.joinQueue(s, want, c)
 		default:
-			// Retained messages sent at QoS 0 are not queued, but their number has to be bounded too.
+			// Retained messages sent at QoS 0 are not queued, but their number has to be
+			// bounded too.
 			waiting := max(s.queue.replayed, len(res.Effects)-first)
-			mayReplay := waiting < m.limits.Queue && m.sessions.subscriptionBytes <= m.limits.SubscriptionBytes // replays can exceed this limit
+
+			// Replays can exceed this limit.
+			mayReplay := waiting < m.limits.Queue && m.sessions.subscriptionBytes <= m.limits.SubscriptionBytes
 			codes[i] = m.grant(s, want, c.ID, mayReplay, &left, res)
 		}
 	}
@@ -76,8 +80,9 @@ func (m *Machine) subscribe(s *session, c *Subscribe, res *Result) Outcome {
 	return Applied
 }
 
-// grant creates a subscription and sends the matching retained messages if the client requested them. It refuses a
-// subscription that exceeds a limit, or that requests retained messages although mayReplay is false.
+// grant creates a subscription and sends the matching retained messages if the client requested
+// them. It refuses a subscription that exceeds a limit, or that requests retained messages although
+// mayReplay is false.
 func (m *Machine) grant(s *session, want *Subscription, id uint32, mayReplay bool, left *batch, res *Result) mqtt.ReasonCode {
 	_, known := s.subscriptions[want.Filter]
 	replays := !shared(want.Filter) && (want.RetainHandling == 0 || want.RetainHandling == 1 && !known)
@@ -143,7 +148,8 @@ func (m *Machine) addSubscription(h *storedSubscription) {
 	}
 }
 
-// removeSubscription removes a subscription of the session. Deliveries that were sent for it remain to be finished [MQTT-3.10.4-3].
+// removeSubscription removes a subscription of the session. Deliveries that were sent for it remain
+// to be finished [MQTT-3.10.4-3].
 func (m *Machine) removeSubscription(s *session, filter string) {
 	m.meter.countFilter(filter)
 
@@ -202,8 +208,8 @@ func (m *Machine) Shares(client string) (filters []string) {
 	return filters
 }
 
-// Matching calls f for each subscription of a persistent session that matches the topic, except shared ones. Id is the
-// subscription identifier. The Filter field is not set.
+// Matching calls f for each subscription of a persistent session that matches the topic, except
+// shared ones. Id is the subscription identifier. The Filter field is not set.
 func (m *Machine) Matching(topic string, f func(client string, id uint32, s Subscription)) {
 	m.sessions.filters.Match(topic, func(s *session, sub subscriptionOptions) {
 		f(s.client, sub.id, sub.on(""))

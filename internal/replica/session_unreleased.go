@@ -6,7 +6,8 @@ import (
 	"slices"
 )
 
-// page holds a session's packet identifiers that wait for PUBREL (QoS 2), within one range of 256 identifiers.
+// page holds a session's packet identifiers that wait for PUBREL (QoS 2), within one range of
+// 256 identifiers.
 type page struct {
 	recordState
 	session *session
@@ -17,9 +18,10 @@ type page struct {
 // pageBits has one bit for each identifier of a page.
 type pageBits [4]uint64
 
-// A session's pages count towards its user's share of the memory for wills (PoolWillBytes), except for the first freePages, which are
-// enough for 1,024 consecutive identifiers. Pages do not count towards Limits.SessionBytes, because a cluster may already be at that limit
-// when it is upgraded to level.Shares.
+// A session's pages count towards its user's share of the memory for wills (PoolWillBytes), except
+// for the first freePages, which are enough for 1,024 consecutive identifiers. Pages do not count
+// towards Limits.SessionBytes, because a cluster may already be at that limit when it is upgraded
+// to level.Shares.
 const (
 	freePages    = 5
 	pageOverhead = 192
@@ -39,7 +41,8 @@ func (m *Machine) chargePages(s *session, bytes int) {
 	s.account.add(PoolWillBytes, bytes)
 }
 
-// mayAddUnreleased reports whether the user's share has room for one more packet identifier that waits for PUBREL.
+// mayAddUnreleased reports whether the user's share has room for one more packet identifier that
+// waits for PUBREL.
 func (m *Machine) mayAddUnreleased(s *session, id uint16) bool {
 	return s.pages < freePages || !s.unreleased[byte(id>>8)].empty() ||
 		m.allows(m.exceeds(s.account, PoolWillBytes, m.willPool(), pageOverhead, pageOverhead))
@@ -95,14 +98,16 @@ func (m *Machine) release(s *session, id uint16) Outcome {
 	return Applied
 }
 
-// forgetPage removes an empty page. A Go map never frees memory, so the map is copied when few pages are left.
+// forgetPage removes an empty page. A Go map never frees memory, so the map is copied when few
+// pages are left.
 func (s *session) forgetPage(p *page) {
 	if delete(s.unreleased, p.number); len(s.unreleased) == 2*freePages {
 		s.unreleased = maps.Collect(maps.All(s.unreleased))
 	}
 }
 
-// PacketIDs is a set of packet identifiers, with the same layout as a session's pages. Nil is empty.
+// PacketIDs is a set of packet identifiers, with the same layout as a session's pages. Nil
+// is empty.
 type PacketIDs map[byte]*pageBits
 
 // Has reports whether the identifier is in the set.

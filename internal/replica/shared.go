@@ -16,13 +16,14 @@ type groups struct {
 	byName  map[string]*group // by $share/group/filter
 	filters topic.Trie[*group, struct{}]
 
-	// reassigning is the account whose deliveries reassignShared is moving. A move between two sessions of that account does not raise the
-	// account's usage, so the account's share of the limits is not checked.
+	// reassigning is the account whose deliveries reassignShared is moving. A move between two
+	// sessions of that account does not raise the account's usage, so the account's share of the
+	// limits is not checked.
 	reassigning *account
 }
 
-// group is a shared subscription. Each message is sent to one of its members, which may be connected to any node. A
-// group always has at least one member.
+// group is a shared subscription. Each message is sent to one of its members, which may be
+// connected to any node. A group always has at least one member.
 type group struct {
 	recordState
 	name    string                // $share/group/filter
@@ -53,7 +54,8 @@ func (all *groups) join(h *storedSubscription) {
 	}
 }
 
-// searchJoined returns the index of the first member in the list that joined at the given stream index or later.
+// searchJoined returns the index of the first member in the list that joined at the given stream
+// index or later.
 func searchJoined(list []*storedSubscription, joined uint64) (index int, found bool) {
 	return slices.BinarySearchFunc(list, joined, func(h *storedSubscription, joined uint64) int { return cmp.Compare(h.joined, joined) })
 }
@@ -105,21 +107,23 @@ func (all *groups) leave(h *storedSubscription) {
 	all.filters.Unsubscribe(filter, g)
 }
 
-// setNext sets the member that is tried first for the next message. An index past the end wraps around.
+// setNext sets the member that is tried first for the next message. An index past the end
+// wraps around.
 func (all *groups) setNext(g *group, index int) {
 	g.next = index % len(g.members)
 	all.changes.touch(g)
 }
 
-// A member's ability to take a message. The member with the highest ability gets the message. Round robin decides between equals.
+// A member's ability to take a message. The member with the highest ability gets the message. Round
+// robin decides between equals.
 const (
 	unable  = iota
 	waiting // not connected, but with a persistent session
 	able    // connected
 )
 
-// choose returns the member that gets a message, or nil if none can take it, and advances the round robin. It ignores members whose ability
-// is below the argument least.
+// choose returns the member that gets a message, or nil if none can take it, and advances the round
+// robin. It ignores members whose ability is below the argument least.
 func (m *Machine) choose(g *group, b *body, least int) *storedSubscription {
 	to := m.firstAble(g, g.online, able, b)
 	if to == nil && least <= waiting && b.message.QoS > 0 { // messages at QoS 0 are not queued
@@ -132,8 +136,9 @@ func (m *Machine) choose(g *group, b *body, least int) *storedSubscription {
 	return to
 }
 
-// firstAble returns the next member of the list in round-robin order that has the given ability, or nil. Connected members have a list of
-// their own, so that they are found quickly even if most members are not connected.
+// firstAble returns the next member of the list in round-robin order that has the given ability, or
+// nil. Connected members have a list of their own, so that they are found quickly even if most
+// members are not connected.
 func (m *Machine) firstAble(g *group, list []*storedSubscription, ability int, b *body) *storedSubscription {
 	start, _ := searchJoined(list, g.members[g.next].joined)
 	for i := range list {
@@ -160,7 +165,8 @@ func (m *Machine) ability(to *storedSubscription, b *body) int {
 	}
 }
 
-// sendToGroup sends a message to one member. If all members' queues are full, an Overflow effect disconnects the next connected member.
+// sendToGroup sends a message to one member. If all members' queues are full, an Overflow effect
+// disconnects the next connected member.
 func (m *Machine) sendToGroup(g *group, b *body, res *Result) {
 	m.meter.count(1, jobPrice)
 	m.meter.count(len(g.name), bytePrice)
@@ -180,8 +186,8 @@ func (m *Machine) sendToGroup(g *group, b *body, res *Result) {
 	}
 }
 
-// sendToMember sends a message to the member that choose returns, and reports whether one can take it. The group is nil if it no longer
-// exists.
+// sendToMember sends a message to the member that choose returns, and reports whether one can take
+// it. The group is nil if it no longer exists.
 func (m *Machine) sendToMember(g *group, b *body, least int, res *Result) bool {
 	if g == nil {
 		return false
@@ -216,9 +222,9 @@ func (all *groups) hasTaker(q *queue) bool {
 // deliveries then count as if all members were full.
 const longestReassign = 8 * baseBudget
 
-// reassignShared moves a disconnected session's QoS 1 deliveries from shared subscriptions to other members. Only connected members get
-// them, unless the session is ending. Deliveries at QoS 2 stay with the session [MQTT-4.8.2-4] and are discarded when it ends
-// [MQTT-4.8.2-5].
+// reassignShared moves a disconnected session's QoS 1 deliveries from shared subscriptions to other
+// members. Only connected members get them, unless the session is ending. Deliveries at QoS 2 stay
+// with the session [MQTT-4.8.2-4] and are discarded when it ends [MQTT-4.8.2-5].
 func (m *Machine) reassignShared(s *session, res *Result) {
 	m.expireQueue(s)
 	least, ends := able, s.expiry == 0

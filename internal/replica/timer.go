@@ -8,9 +8,11 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// A timer is a delayed message. Its deadline is on the running clock: consensus time without stalls, the periods in which the cluster could
-// not order (docs/internals/decisions/0015-timers.md). Timers belong to a namespace: one for each user or anonymous client. This file
-// stores timers, timer_encoding.go encodes them, and timer_fire.go publishes them at a limited rate, called the budget.
+// A timer is a delayed message. Its deadline is on the running clock: consensus time without
+// stalls, the periods in which the cluster could not order
+// (docs/internals/decisions/0015-timers.md). Timers belong to a namespace: one for each user or
+// anonymous client. This file stores timers, timer_encoding.go encodes them, and timer_fire.go
+// publishes them at a limited rate, called the budget.
 
 const (
 	// MaxDelay is the longest time that a message may wait: ten years.
@@ -18,14 +20,18 @@ const (
 	// MaxTimerName is the maximum length of a timer's name in bytes.
 	MaxTimerName = 256
 
-	// timerOverhead is the memory, in bytes, that a timer takes in addition to its name and the size of its message.
+	// timerOverhead is the memory, in bytes, that a timer takes in addition to its name and the
+	// size of its message.
 	timerOverhead = 128
 )
 
 // Timer is the instruction to publish a message later, or to cancel such a message.
 type Timer struct {
-	Name    string // replaces the waiting timer of this name in the publisher's namespace; may be empty unless Cancel is set
-	Cancel  bool   // the named timer is removed, and the message is discarded; Delay and Address are ignored
+	// Replaces the waiting timer of this name in the publisher's namespace; may be empty unless
+	// Cancel is set.
+	Name string
+
+	Cancel  bool // the named timer is removed, and the message is discarded; Delay and Address are ignored
 	Delay   time.Duration
 	Address netip.Addr // of the publisher, for bans; zero if it has none
 }
@@ -40,7 +46,8 @@ const (
 	TimerAbsent                // no timer of that name was waiting to be cancelled
 )
 
-// CancelTimer removes a timer of any user. It is an operator's command. The outcome is Unknown if no such timer waits.
+// CancelTimer removes a timer of any user. It is an operator's command. The outcome is Unknown if
+// no such timer waits.
 type CancelTimer struct {
 	ID uint64 // see TimerView
 }
@@ -60,8 +67,12 @@ type timerState struct {
 	recordState
 	lastID    uint64
 	heldUntil int64 // after a stall, timers do not fire until this time; see stallGrace
-	busyUntil int64 // the budget is used up until this time: each published timer moves it forward, and none fires before it
-	behind    bool  // the budget ran out while a timer was due
+
+	// The budget is used up until this time: each published timer moves it forward, and none fires
+	// before it.
+	busyUntil int64
+
+	behind bool // the budget ran out while a timer was due
 }
 
 type timerKey struct {
@@ -72,12 +83,16 @@ type timerKey struct {
 // delayed is a timer in the state.
 type delayed struct {
 	recordState
-	line      *timerLine
-	id        uint64
-	name      string
-	at        int64 // the deadline
-	turn      int64 // when its namespace's previous timer fired, if the budget had run out then; otherwise 0. See timerLine.Before
-	node      int   // the member that submitted it
+	line *timerLine
+	id   uint64
+	name string
+	at   int64 // the deadline
+
+	// When its namespace's previous timer fired, if the budget had run out then; otherwise 0.
+	// See timerLine.Before.
+	turn int64
+
+	node      int // the member that submitted it
 	address   netip.Addr
 	message   *Message // has a Sender
 	heapPlace          // in line.waiting
@@ -97,8 +112,8 @@ type timerLine struct {
 	heapPlace // in timers.next
 }
 
-// Before implements container.Item. Lines fire by deadline. While the budget is exhausted they take turns: a line that has just fired
-// comes after the other lines that were due by then.
+// Before implements container.Item. Lines fire by deadline. While the budget is exhausted they take
+// turns: a line that has just fired comes after the other lines that were due by then.
 func (l *timerLine) Before(other *timerLine) bool {
 	a, b := l.waiting[0], other.waiting[0]
 	if x, y := max(a.at, a.turn), max(b.at, b.turn); x != y {
@@ -116,9 +131,11 @@ func (m *Machine) HasTimer(conn Conn, name, topic string) bool {
 	return false
 }
 
-// followTimer sets or cancels a timer for a session's message, or refuses without any effect. A full work queue that refuses publishers
-// also refuses a new timer, with two exceptions. A will's timer is accepted, because its client cannot be sent an error. A timer that
-// replaces another on the same topic is accepted, because the old one would otherwise fire although the client has postponed it.
+// followTimer sets or cancels a timer for a session's message, or refuses without any effect. A
+// full work queue that refuses publishers also refuses a new timer, with two exceptions. A will's
+// timer is accepted, because its client cannot be sent an error. A timer that replaces another on
+// the same topic is accepted, because the old one would otherwise fire although the client has
+// postponed it.
 func (m *Machine) followTimer(s *session, in *Timer, msg *Message) (Outcome, TimerChange) {
 	m.meter.count(2, recordPrice)
 
@@ -140,7 +157,8 @@ func (m *Machine) followTimer(s *session, in *Timer, msg *Message) (Outcome, Tim
 	if old != nil {
 		m.removeTimer(old)
 	} else if len(all.byID) == 0 {
-		all.heldUntil, all.busyUntil = 0, 0 // the running clock can stop while no timer waits, so these may not have passed yet
+		// The running clock can stop while no timer waits, so these may not have passed yet.
+		all.heldUntil, all.busyUntil = 0, 0
 	}
 	m.addTimer(space, t)
 	all.lastID, all.busyUntil = t.id, max(0, all.busyUntil-timerCost)
@@ -148,7 +166,8 @@ func (m *Machine) followTimer(s *session, in *Timer, msg *Message) (Outcome, Tim
 	return Applied, TimerSet
 }
 
-// roomForTimer checks the limits and the account's share for a timer that replaces old, which may be nil.
+// roomForTimer checks the limits and the account's share for a timer that replaces old, which may
+// be nil.
 func (m *Machine) roomForTimer(a *account, old, t *delayed) bool {
 	all, count, bytes := &m.timers, 1, t.size()
 	if old != nil {

@@ -8,7 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// size returns an upper bound on the bytes that the Timer takes, encoded or in memory. The receiver may be nil.
+// size returns an upper bound on the bytes that the Timer takes, encoded or in memory. The receiver
+// may be nil.
 func (t *Timer) size() int {
 	if t == nil {
 		return 0
@@ -57,8 +58,9 @@ func (l *loader) timers() record {
 	return s
 }
 
-// appendKey spreads consecutive timers over 32 ranges of keys. The store keeps all new records between two old keys in one array, and
-// growing a very long one holds up the garbage collector, and with it all clients.
+// appendKey spreads consecutive timers over 32 ranges of keys. The store keeps all new records
+// between two old keys in one array, and growing a very long one holds up the garbage collector,
+// and with it all clients.
 func (t *delayed) appendKey(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, recordTimer, byte(t.id%32)), t.id)
 }

@@ -7,16 +7,18 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
-// Times in this file are on the running clock: consensus time without stalls, the periods in which the cluster could not order. After a
-// stall no timer fires for stallGrace, so that a PUBLISH that postpones a timer and was held up by the stall is applied first. Repeated
-// stalls delay a timer by at most longestHold past its deadline, or a slow cluster would never fire it.
+// Times in this file are on the running clock: consensus time without stalls, the periods in which
+// the cluster could not order. After a stall no timer fires for stallGrace, so that a PUBLISH that
+// postpones a timer and was held up by the stall is applied first. Repeated stalls delay a timer by
+// at most longestHold past its deadline, or a slow cluster would never fire it.
 const (
 	stallGrace  = int64(time.Second)
 	longestHold = int64(5 * time.Second)
 )
 
-// A budget limits how fast timers are published, so that they do not hold up other clients. Each timer adds its cost to timers.busyUntil,
-// and none fires while that time is in the future. The costs are in ns, and are a few times the real processing time.
+// A budget limits how fast timers are published, so that they do not hold up other clients. Each
+// timer adds its cost to timers.busyUntil, and none fires while that time is in the future. The
+// costs are in ns, and are a few times the real processing time.
 const (
 	timerCost     = int64(60 * time.Microsecond)
 	recipientCost = int64(2 * time.Microsecond) // for each effect and each queued delivery
@@ -75,7 +77,8 @@ func (m *Machine) fireTimers(res *Result) {
 	}
 }
 
-// fire removes a timer and publishes its message, unless the publisher is banned. It returns the cost.
+// fire removes a timer and publishes its message, unless the publisher is banned. It returns
+// the cost.
 func (m *Machine) fire(t *delayed, res *Result) int64 {
 	msg, before := t.message, len(res.Effects)+m.counts.Queued
 	from := &session{client: msg.Sender.ClientID, user: msg.Sender.User, conn: Conn{Node: t.node}, account: m.accounts.pin(t.line.Holder)}

@@ -15,7 +15,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
-// timed is a machine whose consensus time the test moves. Connection 1 is ann's, and connection 2 is ben's.
+// timed is a machine whose consensus time the test moves. Connection 1 is ann's, and connection 2
+// is ben's.
 type timed struct {
 	*reloaded
 	fired []string // the topics of the messages that were published
@@ -39,7 +40,8 @@ func (x *timed) do(cmd replica.Command) *replica.Result {
 	return res
 }
 
-// idle lets time pass as an idle cluster does: with a tick whenever the machine asks for one, which takes a millisecond to order.
+// idle lets time pass as an idle cluster does: with a tick whenever the machine asks for one, which
+// takes a millisecond to order.
 func (x *timed) idle(d time.Duration) (ticks int) {
 	for end := x.now + int64(d); ; ticks++ {
 		beat, _, ok := x.Beat()
@@ -311,7 +313,8 @@ func TestTimersThatNoNodeSubmitsAreMalformed(t *testing.T) {
 	old.expect(&replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "t", Sender: true}}}, replica.Invalid)
 }
 
-// BenchmarkMillionTimers sets a million timers of one user, and publishes them. It reports the time for each, with hashing the state.
+// BenchmarkMillionTimers sets a million timers of one user, and publishes them. It reports the time
+// for each, with hashing the state.
 func BenchmarkMillionTimers(b *testing.B) {
 	const timers = 1_000_000
 	var setting, firing, longest time.Duration

@@ -10,7 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
-// tree is the Merkle tree over the stream. It has a leaf for each transaction that was applied at level.Queues or above.
+// tree is the Merkle tree over the stream. It has a leaf for each transaction that was applied at
+// level.Queues or above.
 type tree struct {
 	recordState
 	leaf.Tree
@@ -35,8 +36,8 @@ func (l *loader) tree() record {
 // Enter tells the state machine which event carries the transactions that follow.
 func (m *Machine) Enter(id event.ID) { m.tree.event = id }
 
-// Tree returns the right edge of the tree over the stream: the hashes that are needed to add leaves and to compute the root. Its last leaf
-// belongs to the last applied transaction.
+// Tree returns the right edge of the tree over the stream: the hashes that are needed to add leaves
+// and to compute the root. Its last leaf belongs to the last applied transaction.
 func (m *Machine) Tree() merkle.Edge { return *m.tree.Edge() }
 
 // TreeHead returns the index range and root hash of the tree over the stream.
@@ -47,7 +48,9 @@ const keptItems = 64
 
 // add adds the leaf of a transaction.
 func (t *tree) add(res *Result) {
-	if res.salt == (leaf.Salt{}) { // a sender below level.Queues sends no salt; derive it from event ID bytes that clients never see
+	// A sender below level.Queues sends no salt; derive it from event ID bytes that clients
+	// never see.
+	if res.salt == (leaf.Salt{}) {
 		res.salt = deriveSalt(leaf.Salt(t.event[16:]), res.Index)
 	}
 	res.Entry(&t.entry)
@@ -57,7 +60,8 @@ func (t *tree) add(res *Result) {
 	}
 }
 
-// Entry converts the result to its entry of the stream. It reuses the memory of e.Items, and the items refer to the messages' bytes.
+// Entry converts the result to its entry of the stream. It reuses the memory of e.Items, and the
+// items refer to the messages' bytes.
 func (r *Result) Entry(e *leaf.Entry) {
 	clear(e.Items)
 	e.Time, e.Gaps, e.Event, e.Items = r.Time+r.Gaps, r.Gaps, r.Event, e.Items[:0]
@@ -80,7 +84,9 @@ func (r *Result) Entry(e *leaf.Entry) {
 	if messages < 2 {
 		return
 	}
-	for i := range e.Items { // a receipt reveals the salt (see saltMark) of its message, so each message needs its own salt
+
+	// A receipt reveals the salt (see saltMark) of its message, so each message needs its own salt.
+	for i := range e.Items {
 		if it := &e.Items[i]; it.Kind == leaf.Message {
 			it.Salt = deriveSalt(r.salt, uint64(it.Number))
 		}
@@ -92,8 +98,8 @@ var itemKinds = [256]leaf.Kind{
 	Deliver: leaf.Message, Connected: leaf.Connected, Superseded: leaf.Superseded, Ended: leaf.Ended, Dismissed: leaf.Dismissed,
 }
 
-// saltMark precedes the salt of a transaction: random bytes that keep a short payload from being guessed from its hash. No header starts
-// with it, because incarnations count from 1.
+// saltMark precedes the salt of a transaction: random bytes that keep a short payload from being
+// guessed from its hash. No header starts with it, because incarnations count from 1.
 const saltMark = 0
 
 // AppendSalt appends the 16 random bytes that may precede a Header from level.Queues on.
@@ -109,7 +115,8 @@ func (d *decoder) salt() (s leaf.Salt) {
 	return s
 }
 
-// deriveSalt derives the nth salt from a secret. No derived salt reveals the secret or another salt.
+// deriveSalt derives the nth salt from a secret. No derived salt reveals the secret or
+// another salt.
 func deriveSalt(secret leaf.Salt, n uint64) leaf.Salt {
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64(append(make([]byte, 0, len(secret)+8), secret[:]...), n))
 	return leaf.Salt(sum[:])

@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// This file has the read-only views of the state for operators. Unless a function says otherwise, a returned sequence is unordered, and
-// transactions may be applied during the iteration, with the same effect as changing a Go map in a range loop.
+// This file has the read-only views of the state for operators. Unless a function says otherwise, a
+// returned sequence is unordered, and transactions may be applied during the iteration, with the
+// same effect as changing a Go map in a range loop.
 
 // SessionView describes a session, local or persistent.
 type SessionView struct {
@@ -85,7 +86,8 @@ func (m *Machine) ViewSubscriptions(client string) iter.Seq[Subscription] {
 	}
 }
 
-// Subscribers returns the client IDs of the sessions whose subscriptions match a topic. An ID occurs once for each match.
+// Subscribers returns the client IDs of the sessions whose subscriptions match a topic. An ID
+// occurs once for each match.
 func (m *Machine) Subscribers(topic string) (ids []string) {
 	m.sessions.filters.Match(topic, func(s *session, _ subscriptionOptions) { ids = append(ids, s.client) })
 	m.groups.filters.Match(topic, func(g *group, _ struct{}) {
@@ -96,7 +98,8 @@ func (m *Machine) Subscribers(topic string) (ids []string) {
 	return ids
 }
 
-// ViewQueue returns the unfinished deliveries of a session, oldest first. Apply must not be called during the iteration.
+// ViewQueue returns the unfinished deliveries of a session, oldest first. Apply must not be called
+// during the iteration.
 func (m *Machine) ViewQueue(client string) iter.Seq[*Delivery] {
 	return func(yield func(*Delivery) bool) {
 		if s := m.sessions.byClient[client]; s != nil {
@@ -109,7 +112,8 @@ func (m *Machine) ViewQueue(client string) iter.Seq[*Delivery] {
 	}
 }
 
-// RetainedFrom returns the first retained message, in topic order, whose topic has the prefix and is not less than the argument from.
+// RetainedFrom returns the first retained message, in topic order, whose topic has the prefix and
+// is not less than the argument from.
 func (m *Machine) RetainedFrom(prefix, from string) (r Retained, ok bool) {
 	if e, found := m.retained.topics.From(max(prefix, from)); found && strings.HasPrefix(e.Message.Topic, prefix) {
 		return e.Retained, true

@@ -12,10 +12,12 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// A queue that clients join with $queue/name/filter is called a workQueue here, because each session has a queue too. Its messages are
-// called jobs, and its members workers. A job stays in its queue until a worker has acknowledged it.
+// A queue that clients join with $queue/name/filter is called a workQueue here, because each
+// session has a queue too. Its messages are called jobs, and its members workers. A job stays in
+// its queue until a worker has acknowledged it.
 
-// QueueSettings are the settings of a work queue. In a command, a zero field keeps the current value, or gives a new queue the default.
+// QueueSettings are the settings of a work queue. In a command, a zero field keeps the current
+// value, or gives a new queue the default.
 type QueueSettings struct {
 	Messages uint32 // maximum number of jobs, and separately of dead letters
 	Bytes    uint32 // maximum total size of the jobs, and separately of the dead letters
@@ -109,8 +111,8 @@ func (q *workQueue) members() int    { return len(q.live.workers) + len(q.dead.w
 // Before implements container.Item. The order of equal times does not matter.
 func (q *workQueue) Before(other *workQueue) bool { return q.ends() < other.ends() }
 
-// lane returns a queue's jobs by the queue's name, or its dead letters if the name ends with topic.DeadSuffix. It returns nil if there is
-// no queue.
+// lane returns a queue's jobs by the queue's name, or its dead letters if the name ends with
+// topic.DeadSuffix. It returns nil if there is no queue.
 func (w *work) lane(name string) *lane {
 	name, dead := strings.CutSuffix(name, topic.DeadSuffix)
 	if q := w.byName[name]; q != nil {
@@ -176,11 +178,15 @@ type QueueView struct {
 	Name, Filter string
 	Live, Dead   LaneView
 	Dropped      uint64 // messages for which it had no room
-	Ends         int64  // when the queue expires, on the clock of Result.Time; MaxInt64 if it has members or never expires
-	AtLimit      QueuePolicy
-	Owner        Holder
-	Refusing     bool // it is full, and refuses publishers
-	Author       Author
+
+	// When the queue expires, on the clock of Result.Time; MaxInt64 if it has members or
+	// never expires.
+	Ends int64
+
+	AtLimit  QueuePolicy
+	Owner    Holder
+	Refusing bool // it is full, and refuses publishers
+	Author   Author
 }
 
 // LaneView describes the jobs of a queue, or its dead letters.
@@ -190,7 +196,8 @@ func (l *lane) view() LaneView {
 	return LaneView{len(l.waiting), len(l.assigned), l.bytes, len(l.workers)}
 }
 
-// ViewWorkQueue returns the queue with the name, which may end with topic.DeadSuffix, if there is one.
+// ViewWorkQueue returns the queue with the name, which may end with topic.DeadSuffix, if there
+// is one.
 func (m *Machine) ViewWorkQueue(name string) (v QueueView, ok bool) {
 	l := m.work.lane(name)
 	if l == nil {

@@ -14,8 +14,9 @@ type QueueTerms struct {
 	Window   uint16        // maximum number of unacknowledged messages on the connection; at least 1
 }
 
-// SetQueue creates a work queue or changes its settings. It is an operator's command. The outcome is Unknown if the queue does not exist
-// and Filter is empty, and Stale if the queue has a different filter. Lowering a limit does not discard messages.
+// SetQueue creates a work queue or changes its settings. It is an operator's command. The outcome
+// is Unknown if the queue does not exist and Filter is empty, and Stale if the queue has a
+// different filter. Lowering a limit does not discard messages.
 type SetQueue struct {
 	Name     string
 	Filter   string // may be empty for an existing queue
@@ -23,15 +24,16 @@ type SetQueue struct {
 	AtLimit  QueuePolicy // must be zero below level.Shares
 }
 
-// RemoveQueue removes a work queue with its messages and memberships. If the name ends with topic.DeadSuffix, it only discards the
-// dead letters. It is an operator's command. The outcome is Unknown if there is no such queue.
+// RemoveQueue removes a work queue with its messages and memberships. If the name ends with
+// topic.DeadSuffix, it only discards the dead letters. It is an operator's command. The outcome is
+// Unknown if there is no such queue.
 type RemoveQueue struct {
 	Name string
 }
 
 func (c *SetQueue) apply(m *Machine, res *Result) Outcome {
-	// Each queue that an operator creates is charged to its own account. With one account for all of them, a user who fills one queue would
-	// use up the share of the others.
+	// Each queue that an operator creates is charged to its own account. With one account for all
+	// of them, a user who fills one queue would use up the share of the others.
 	q, operator := m.work.byName[c.Name], m.accounts.pin(Holder{OperatorHolder, c.Name})
 	defer m.accounts.unpin(operator)
 	switch {
@@ -45,8 +47,8 @@ func (c *SetQueue) apply(m *Machine, res *Result) Outcome {
 	case c.Filter != "" && c.Filter != q.filter:
 		return Stale
 	}
-	// A queue that refuses publishers when full is charged to the operator's account. Otherwise its creator could stop all publishers by using
-	// up its own share.
+	// A queue that refuses publishers when full is charged to the operator's account. Otherwise its
+	// creator could stop all publishers by using up its own share.
 	if q.account != operator && (c.AtLimit == RefuseNew || q.account.Kind == UnknownHolder && m.level >= level.Shares) {
 		m.chargeQueue(q, -1)
 		q.account = operator

@@ -37,7 +37,8 @@ type jobExpiry struct {
 // Before implements container.Item. The order of equal times does not matter.
 func (e *jobExpiry) Before(other *jobExpiry) bool { return e.at < other.at }
 
-// deliverToQueues adds the message of a Deliver effect to each work queue that is in the given trie and whose filter matches the topic.
+// deliverToQueues adds the message of a Deliver effect to each work queue that is in the given trie
+// and whose filter matches the topic.
 func (m *Machine) deliverToQueues(e *Effect, filters *topic.Trie[*workQueue, struct{}]) {
 	w := &m.work
 	filters.Match(e.Message.Topic, func(q *workQueue, _ struct{}) { w.matched = append(w.matched, q) })
@@ -54,7 +55,8 @@ func (m *Machine) deliverToQueues(e *Effect, filters *topic.Trie[*workQueue, str
 	w.matched = w.matched[:0]
 }
 
-// offerJob appends a message to a lane (a queue's ordinary jobs, or its dead letters), if the limits allow that.
+// offerJob appends a message to a lane (a queue's ordinary jobs, or its dead letters), if the
+// limits allow that.
 func (m *Machine) offerJob(l *lane, b *body) {
 	m.meter.count(1, jobPrice)
 
@@ -186,8 +188,8 @@ func (m *Machine) purge(l *lane, why loss.Reason) {
 	}
 }
 
-// requeue makes an assigned job wait again. A job that has used up its attempts becomes a dead letter. Failures of dead letters are not
-// counted.
+// requeue makes an assigned job wait again. A job that has used up its attempts becomes a dead
+// letter. Failures of dead letters are not counted.
 func (m *Machine) requeue(j *job, failed bool) {
 	if j.expiry != nil && j.expiry.at <= m.time {
 		m.expireJob(j)
@@ -220,9 +222,10 @@ func (m *Machine) acknowledgeJobs(s *session, a *Ack) {
 	}
 }
 
-// failOldestJobs counts the end of a connection as a failure of its oldest job from each queue, if that job was sent (its delivery number
-// is below the argument unsent). The client probably had not started on the other jobs. They must not become dead letters just because the
-// oldest job crashes every client.
+// failOldestJobs counts the end of a connection as a failure of its oldest job from each queue, if
+// that job was sent (its delivery number is below the argument unsent). The client probably had not
+// started on the other jobs. They must not become dead letters just because the oldest job crashes
+// every client.
 func (m *Machine) failOldestJobs(s *session, unsent uint64) {
 	if s.work == nil {
 		return
@@ -243,7 +246,8 @@ func (w *work) wake(l *lane) {
 	}
 }
 
-// assignJobs runs at the end of a transaction. It gives waiting jobs to the workers that can take them, in round-robin order.
+// assignJobs runs at the end of a transaction. It gives waiting jobs to the workers that can take
+// them, in round-robin order.
 func (m *Machine) assignJobs(res *Result) {
 	slices.SortFunc(m.work.due, func(a, b *lane) int { return strings.Compare(a.name, b.name) })
 	for _, l := range m.work.due {

@@ -104,7 +104,8 @@ func (l *loader) job() record {
 	return j
 }
 
-// lane reads a name and returns that queue's lane (its jobs, or its dead letters), or nil if there is none.
+// lane reads a name and returns that queue's lane (its jobs, or its dead letters), or nil if there
+// is none.
 func (l *loader) lane() *lane {
 	found := l.machine.work.lane(l.laneName())
 	l.check(found != nil, "no such queue")

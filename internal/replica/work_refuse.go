@@ -5,13 +5,16 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// A work queue with the policy RefuseNew never drops a message because of its own limits. If it has no room for a Publish, the Publish is
-// Refused and has no effect at all. Wills, messages imported by bridges and dead letters cannot be refused, so they may exceed the limits.
-// The queue also refuses publishers while its dead letters are at the limit, which bounds their number.
+// A work queue with the policy RefuseNew never drops a message because of its own limits. If it has
+// no room for a Publish, the Publish is Refused and has no effect at all. Wills, messages imported
+// by bridges and dead letters cannot be refused, so they may exceed the limits. The queue also
+// refuses publishers while its dead letters are at the limit, which bounds their number.
 //
-// Only operators can make a queue refuse. Otherwise the permission to subscribe would be enough to stop all publishers.
+// Only operators can make a queue refuse. Otherwise the permission to subscribe would be enough to
+// stop all publishers.
 
-// QueuePolicy says what a full work queue does with a new message. In a command, zero keeps the current policy; the default is DropNew.
+// QueuePolicy says what a full work queue does with a new message. In a command, zero keeps the
+// current policy; the default is DropNew.
 type QueuePolicy byte
 
 // The policies.
@@ -49,7 +52,8 @@ func (m *Machine) setPolicy(q *workQueue, p QueuePolicy) {
 	m.updateRefusing(q)
 }
 
-// policy reads the optional policy at the end of a SetQueue or of a queue's record. It returns 0 if there is none.
+// policy reads the optional policy at the end of a SetQueue or of a queue's record. It returns 0 if
+// there is none.
 func (d *decoder) policy() QueuePolicy {
 	if len(d.Rest) == 0 || d.level < level.Shares {
 		return 0
@@ -59,7 +63,8 @@ func (d *decoder) policy() QueuePolicy {
 	return p
 }
 
-// full reports whether the lane (a queue's jobs, or its dead letters) has no room for another message of its average size.
+// full reports whether the lane (a queue's jobs, or its dead letters) has no room for another
+// message of its average size.
 func (l *lane) full() bool { return l.jobs > 0 && !l.hasRoom(l.bytes/l.jobs) }
 
 // updateRefusing records whether a queue is full and refuses publishers.
@@ -69,8 +74,8 @@ func (m *Machine) updateRefusing(q *workQueue) {
 	m.counts.WorkRefusing += oneIf(q.refusing)
 }
 
-// refuses reports whether the message must be refused: a matching queue with the policy RefuseNew is full, or the cluster has no room for a
-// job in each such queue.
+// refuses reports whether the message must be refused: a matching queue with the policy RefuseNew
+// is full, or the cluster has no room for a job in each such queue.
 func (m *Machine) refuses(msg *Message) bool {
 	var matched []*workQueue
 	full := false
@@ -87,8 +92,8 @@ func (m *Machine) refuses(msg *Message) bool {
 		!m.allows(m.exceedsQueues(matched, msg, jobs, jobOverhead)))
 }
 
-// exceedsQueues checks the share of each queue's account as if that queue got the jobs of all the queues, so that the order of the queues
-// does not matter.
+// exceedsQueues checks the share of each queue's account as if that queue got the jobs of all the
+// queues, so that the order of the queues does not matter.
 func (m *Machine) exceedsQueues(queues []*workQueue, msg *Message, jobs, own int) (first excess) {
 	b := &body{message: msg}
 	for _, q := range queues {
@@ -99,8 +104,8 @@ func (m *Machine) exceedsQueues(queues []*workQueue, msg *Message, jobs, own int
 	return first
 }
 
-// RefusesImports reports whether one of the Import commands matches a queue with the policy RefuseNew that is full, or whose share is too
-// small for all matching imports.
+// RefusesImports reports whether one of the Import commands matches a queue with the policy
+// RefuseNew that is full, or whose share is too small for all matching imports.
 func (m *Machine) RefusesImports(imports []Command) (full bool) {
 	var matched []*workQueue
 	size := 0

@@ -9,7 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// refusing returns a machine with the publisher "x" on connection 1, the persistent subscriber "y", and a queue "a" that refuses.
+// refusing returns a machine with the publisher "x" on connection 1, the persistent subscriber "y",
+// and a queue "a" that refuses.
 func refusing(t *testing.T, limits replica.Limits, settings replica.QueueSettings) *reloaded {
 	r := newReloaded(t, level.Highest, limits)
 	r.apply(0, &replica.Connect{Connection: 1, ClientID: "x", Expiry: 99, Will: &replica.Message{Topic: "t", QoS: 1}})
@@ -68,7 +69,8 @@ func TestARefusingQueueLetsATimerBeReplacedOnlyOnItsTopic(t *testing.T) {
 	}
 }
 
-// Whichever limit of the cluster is reached, and by whom: the queues have exactly the messages that were not refused.
+// Whichever limit of the cluster is reached, and by whom: the queues have exactly the messages that
+// were not refused.
 func TestRefusingQueuesAtTheClustersLimits(t *testing.T) {
 	for most := range 60 {
 		limits := replica.DefaultLimits

@@ -158,7 +158,8 @@ func TestWorkQueuesAgainstTheOracle(t *testing.T) {
 	}
 }
 
-// damageWorkRecords alters a byte of each record of the queues. Load must refuse that, or arrive at another hash.
+// damageWorkRecords alters a byte of each record of the queues. Load must refuse that, or arrive at
+// another hash.
 func damageWorkRecords(t *testing.T, r *reloaded, random *rand.Rand) {
 	r.reload()
 	for key, value := range r.disk.sorted() {

@@ -6,7 +6,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// worker is the membership of a session in a lane: either the ordinary messages (jobs) of a work queue, or its dead letters.
+// worker is the membership of a session in a lane: either the ordinary messages (jobs) of a work
+// queue, or its dead letters.
 type worker struct {
 	recordState
 	heapIndex // in lane.ready
@@ -28,8 +29,8 @@ func (w *worker) view() Subscription {
 	return w.on(filter)
 }
 
-// sessionWork holds a session's memberships in work queues, and its jobs. The session keeps its jobs after an UNSUBSCRIBE, but not after
-// its connection ends.
+// sessionWork holds a session's memberships in work queues, and its jobs. The session keeps its
+// jobs after an UNSUBSCRIBE, but not after its connection ends.
 type sessionWork struct {
 	workers map[*lane]*worker
 	jobs    map[uint64]*job // by delivery number
@@ -54,8 +55,9 @@ func (s *session) workers() map[*lane]*worker {
 // joins reports whether subscribing to the given filter with this command joins a work queue.
 func (c *Subscribe) joins(filter string) bool { return c.Queues != nil && topic.IsQueue(filter) }
 
-// joinQueue makes a session a member of a queue, and creates the queue if necessary. The subscription must have the queue's filter, since
-// the client's node has checked the permissions for that filter. At most QoS 1 is granted, since a job may be sent more than once.
+// joinQueue makes a session a member of a queue, and creates the queue if necessary. The
+// subscription must have the queue's filter, since the client's node has checked the permissions
+// for that filter. At most QoS 1 is granted, since a job may be sent more than once.
 func (m *Machine) joinQueue(s *session, want *Subscription, c *Subscribe) mqtt.ReasonCode {
 	name, filter, ok := topic.ParseQueue(want.Filter)
 	l := m.work.lane(name)
@@ -71,7 +73,9 @@ func (m *Machine) joinQueue(s *session, want *Subscription, c *Subscribe) mqtt.R
 		l = &m.addQueue(name, filter, c.Queues.Settings, m.owner(s.account)).live
 		l.queue.author = m.author(s.conn.Node)
 	}
-	if s.subscriptions[want.Filter] != nil { // it replaces an ordinary subscription from below level.Queues [MQTT-3.8.4-3]
+
+	// It replaces an ordinary subscription from below level.Queues [MQTT-3.8.4-3].
+	if s.subscriptions[want.Filter] != nil {
 		m.removeSubscription(s, want.Filter)
 	}
 	if w == nil {
@@ -85,7 +89,8 @@ func (m *Machine) joinQueue(s *session, want *Subscription, c *Subscribe) mqtt.R
 	return mqtt.ReasonCode(w.qos)
 }
 
-// workerOf returns the session's membership in the queue that is given as $queue/name or $queue/name/filter, or nil.
+// workerOf returns the session's membership in the queue that is given as $queue/name or
+// $queue/name/filter, or nil.
 func (m *Machine) workerOf(s *session, subscribed string) *worker {
 	if s == nil || s.work == nil {
 		return nil
@@ -128,7 +133,8 @@ func (m *Machine) moveToBack(w *worker) {
 	m.changes.touch(w)
 }
 
-// updateReady adds a worker to its lane's ready workers or removes it, depending on whether it can take a job. The worker may be nil.
+// updateReady adds a worker to its lane's ready workers or removes it, depending on whether it can
+// take a job. The worker may be nil.
 func (m *Machine) updateReady(w *worker) {
 	if w == nil {
 		return
@@ -145,8 +151,8 @@ func (m *Machine) updateReady(w *worker) {
 	}
 }
 
-// updateWorkers requeues a session's jobs and updates its workers after its connection has begun or ended. The result does not depend on
-// the order in which Go iterates over the maps.
+// updateWorkers requeues a session's jobs and updates its workers after its connection has begun or
+// ended. The result does not depend on the order in which Go iterates over the maps.
 func (m *Machine) updateWorkers(s *session) {
 	if s.work == nil {
 		return

@@ -7,8 +7,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// Liars says how many Byzantine members of each type there are; they are called liars here. They come first in the address book: twins,
-// then puppets, then schemers. A driver (package driver) is the code that runs consensus for a correct node.
+// Liars says how many Byzantine members of each type there are; they are called liars here. They
+// come first in the address book: twins, then puppets, then schemers. A driver (package driver) is
+// the code that runs consensus for a correct node.
 type Liars struct {
 	Twins    int    // run two drivers with one key, each connected to a part of the cluster
 	Puppets  int    // create random events without a driver
@@ -56,7 +57,8 @@ var liarKinds = append(container.Map(strategies, withSchemers),
 	withSchemers(strategy{name: "fork at vote", kind: "split votes", weight: 2, cluster: stalled}),
 )
 
-// withSchemers returns the kind of scenario in which the maximum number of faulty members follow the strategy.
+// withSchemers returns the kind of scenario in which the maximum number of faulty members follow
+// the strategy.
 func withSchemers(st strategy) kind {
 	return kind{st.kind, st.weight, func(s *Scenario, r *rand.Rand) {
 		st.cluster(s, r)
@@ -80,8 +82,8 @@ func troubledSeven(s *Scenario, r *rand.Rand) {
 	s.Members = 7
 }
 
-// splitAudience connects each member to one of the twins a and b (hosts that run with the same key), or rarely to both. It assigns the
-// members anew from time to time.
+// splitAudience connects each member to one of the twins a and b (hosts that run with the same
+// key), or rarely to both. It assigns the members anew from time to time.
 func (w *World) splitAudience(a, b *host) {
 	a.audience, b.audience = make([]bool, w.sc.Members), make([]bool, w.sc.Members)
 	for p := range w.members {

@@ -7,26 +7,30 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// liar makes a node with a real driver behave as a Byzantine member. It sees all events that the driver creates and
-// receives, forges events in addition to or in place of the driver's own, and chooses which peers receive them.
+// liar makes a node with a real driver behave as a Byzantine member. It sees all events that the
+// driver creates and receives, forges events in addition to or in place of the driver's own, and
+// chooses which peers receive them.
 type liar struct {
 	*host
 	scheme scheme
 	forged map[event.ID]bool // IDs of the events that the liar has forged and then given to its own driver
 }
 
-// scheme is a strategy of a Byzantine member. Its methods are only called while clients still submit transactions. After that the member
-// behaves correctly, because events that it withheld would otherwise wake the idle cluster again and again.
+// scheme is a strategy of a Byzantine member. Its methods are only called while clients still
+// submit transactions. After that the member behaves correctly, because events that it withheld
+// would otherwise wake the idle cluster again and again.
 type scheme interface {
 	// made is called for each event that the liar's driver has created, before the event is sent.
 	made(l *liar, e *event.Event)
 	// received is called for each other event that the driver has inserted.
 	received(l *liar, e *event.Event)
-	// show returns the version of one of the liar's own events to send to a peer, or nil to withhold it.
+	// show returns the version of one of the liar's own events to send to a peer, or nil to
+	// withhold it.
 	show(l *liar, e *event.Event, to int) *event.Event
 }
 
-// open is the scheme that sends all events to all peers unchanged. Other schemes embed it for the methods that they do not override.
+// open is the scheme that sends all events to all peers unchanged. Other schemes embed it for the
+// methods that they do not override.
 type open struct{}
 
 func (open) made(*liar, *event.Event) {}
@@ -57,7 +61,8 @@ func (l *liar) observe(persist []*event.Event) {
 	}
 }
 
-// censor returns a copy of a message without the events that the scheme withholds from the peer, or nil if nothing is left.
+// censor returns a copy of a message without the events that the scheme withholds from the peer, or
+// nil if nothing is left.
 func (l *liar) censor(to int, m *event.Message) *event.Message {
 	if l.w.ended || len(m.Events) == 0 {
 		return m
@@ -94,7 +99,8 @@ func (l *liar) randomPayload(f *event.Event) {
 	f.Payload = event.AppendTransaction(nil, []byte{byte(l.w.rng.Uint32()), byte(l.w.rng.Uint32())})
 }
 
-// setSelfParent makes the event self the predecessor of f on its creator's chain. If self is nil, f becomes its creator's first event.
+// setSelfParent makes the event self the predecessor of f on its creator's chain. If self is nil, f
+// becomes its creator's first event.
 func setSelfParent(f, self *event.Event) {
 	if f.Seq > 1 {
 		f.Parents = f.Parents[1:]
@@ -108,7 +114,8 @@ func setSelfParent(f, self *event.Event) {
 	}
 }
 
-// adopt gives forged events to the driver as if they had been received, so that it can send them on request.
+// adopt gives forged events to the driver as if they had been received, so that it can send them
+// on request.
 func (l *liar) adopt(events ...*event.Event) {
 	for _, e := range events {
 		l.forged[e.ID()] = true
@@ -120,7 +127,8 @@ func (l *liar) adopt(events ...*event.Event) {
 	})
 }
 
-// tellAll sends events to the other members for which choose returns true, without consulting the scheme.
+// tellAll sends events to the other members for which choose returns true, without consulting
+// the scheme.
 func (l *liar) tellAll(choose func(to int) bool, events ...*event.Event) {
 	for to := range l.w.members {
 		if choose(to) && to != l.index && len(events) > 0 {
@@ -131,19 +139,23 @@ func (l *liar) tellAll(choose func(to int) bool, events ...*event.Event) {
 
 func everyone(int) bool { return true }
 
-// splitMembers divides the members into two random groups, true and false. If possible, each group has a member other than the liar.
+// splitMembers divides the members into two random groups, true and false. If possible, each group
+// has a member other than the liar.
 func (l *liar) splitMembers() []bool {
 	sides := container.Map(l.w.members, func(member) bool { return l.w.chance(0.5) })
 	n := len(sides)
 	if n > 2 {
 		first := (l.index + 1 + l.w.rng.IntN(n-1)) % n
-		second := container.Find([]int{0, 1, 2}, func(i int) bool { return i != first && i != l.index }) // the lowest member that is neither
+
+		// The lowest member that is neither.
+		second := container.Find([]int{0, 1, 2}, func(i int) bool { return i != first && i != l.index })
 		sides[second] = !sides[first]
 	}
 	return sides
 }
 
-// isWitness reports whether the event is a witness (its creator's first event in a round) according to the driver's engine.
+// isWitness reports whether the event is a witness (its creator's first event in a round) according
+// to the driver's engine.
 func (l *liar) isWitness(e *event.Event) bool { return l.driver.Engine().Witness(e.ID()) }
 
 // roundOf returns the event's round as the driver's engine sees it now.

@@ -5,8 +5,9 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/graphtest"
 )
 
-// puppet is a Byzantine member that does not run a consensus driver. It forks, sends different events to different members, withholds
-// events, claims parents that do not exist or do not match, refers to old events, and uses wrong rounds and times.
+// puppet is a Byzantine member that does not run a consensus driver. It forks, sends different
+// events to different members, withholds events, claims parents that do not exist or do not match,
+// refers to old events, and uses wrong rounds and times.
 type puppet struct {
 	w     *World
 	index int
@@ -32,8 +33,8 @@ func newPuppet(w *World, index int) *puppet {
 	return p
 }
 
-// receive stores events and answers requests. When the load has ended, the puppet is silent: events that it withheld would wake
-// the cluster again and again.
+// receive stores events and answers requests. When the load has ended, the puppet is silent: events
+// that it withheld would wake the cluster again and again.
 func (p *puppet) receive(from int, m *event.Message) {
 	if p.w.ended {
 		return
@@ -70,8 +71,8 @@ func (p *puppet) answer(to int, want []event.ID) {
 	p.w.net.send(p.index, to, &m)
 }
 
-// act makes events and sends them to some members. It only acts after it has received something, because otherwise the cluster
-// would never be idle.
+// act makes events and sends them to some members. It only acts after it has received something,
+// because otherwise the cluster would never be idle.
 func (p *puppet) act() {
 	w := p.w
 	if p.fresh || len(p.own) == 0 {
@@ -131,8 +132,8 @@ func (p *puppet) invent() *event.Event {
 	return e
 }
 
-// selfParent chooses which of the puppet's own events the next one follows: mostly the latest, sometimes an earlier one, which makes a
-// fork, and sometimes none.
+// selfParent chooses which of the puppet's own events the next one follows: mostly the latest,
+// sometimes an earlier one, which makes a fork, and sometimes none.
 func (p *puppet) selfParent() *event.Event {
 	switch w := p.w; {
 	case len(p.own) == 0 || w.chance(0.03):
@@ -143,7 +144,8 @@ func (p *puppet) selfParent() *event.Event {
 	return p.own[len(p.own)-1]
 }
 
-// otherParents chooses known events of other members as parents, mostly the latest ones, and falsifies a few of the claims about them.
+// otherParents chooses known events of other members as parents, mostly the latest ones, and
+// falsifies a few of the claims about them.
 func (p *puppet) otherParents() []event.Parent {
 	w := p.w
 	var parents []event.Parent

@@ -8,12 +8,14 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// equivocator forks at selected events and sends a different branch to each half of the members. Both branches continue
-// for a while. Then the second one ends, and all members receive both.
+// equivocator forks at selected events and sends a different branch to each half of the members.
+// Both branches continue for a while. Then the second one ends, and all members receive both.
 type equivocator struct {
 	open
 	begins func(l *liar, e *event.Event) bool // whether to fork at this event
-	differ bool                               // the second branch omits a parent from one other member, so that it may vote differently
+
+	// The second branch omits a parent from one other member, so that it may vote differently.
+	differ bool
 
 	start  uint64       // sequence number at which the fork begins
 	end    uint64       // sequence number at which the second branch ends
@@ -44,8 +46,9 @@ func (q *equivocator) made(l *liar, e *event.Event) {
 	l.tellAll(func(to int) bool { return q.sides[to] }, f)
 }
 
-// fork creates the first event of the second branch, which has the same sequence number as e. If the branches are to vote differently, it
-// omits one of e's parents from other members, provided that the round stays the same.
+// fork creates the first event of the second branch, which has the same sequence number as e. If
+// the branches are to vote differently, it omits one of e's parents from other members, provided
+// that the round stays the same.
 func (q *equivocator) fork(l *liar, e *event.Event) *event.Event {
 	others := e.OtherParents()
 	if !q.differ {
@@ -74,12 +77,14 @@ func atFirst(_ *liar, e *event.Event) bool { return e.Seq == 1 }
 // atWitness forks at most of the liar's witnesses. A witness is a member's first event in a round.
 func atWitness(l *liar, e *event.Event) bool { return l.isWitness(e) && l.w.chance(0.7) }
 
-// atVote forks at witnesses that vote in the running election, that is, those of a round above the first undecided one.
+// atVote forks at witnesses that vote in the running election, that is, those of a round above the
+// first undecided one.
 func atVote(l *liar, e *event.Event) bool {
 	return l.isWitness(e) && l.roundOf(e) > int64(l.driver.Engine().Pending())
 }
 
-// bomber creates many forks at a time, starting from its recent events, and sends each to some members.
+// bomber creates many forks at a time, starting from its recent events, and sends each to
+// some members.
 type bomber struct {
 	open
 	late []*event.Event // its latest events, genuine and forged
@@ -108,9 +113,10 @@ func (b *bomber) made(l *liar, e *event.Event) {
 	}
 }
 
-// withholder withholds one of its witnesses and all its later events until it receives a witness whose round is higher by lead. With a lead
-// of 1, its vote arrives after the others. With 2, its witness comes so late that only some members have it when they receive the first
-// witness of that higher round.
+// withholder withholds one of its witnesses and all its later events until it receives a witness
+// whose round is higher by lead. With a lead of 1, its vote arrives after the others. With 2, its
+// witness comes so late that only some members have it when they receive the first witness of that
+// higher round.
 type withholder struct {
 	lead  int64
 	half  bool           // withheld events are released to only half of the members
@@ -177,7 +183,8 @@ func (signer) show(_ *liar, e *event.Event, to int) *event.Event {
 	return withSignature(*e, byte(37*to))
 }
 
-// forgedOnly withholds the events that the liar's driver has created. Schemes that replace those events embed it.
+// forgedOnly withholds the events that the liar's driver has created. Schemes that replace those
+// events embed it.
 type forgedOnly struct{ open }
 
 func (forgedOnly) show(l *liar, e *event.Event, _ int) *event.Event {
@@ -187,7 +194,8 @@ func (forgedOnly) show(l *liar, e *event.Event, _ int) *event.Event {
 	return e
 }
 
-// rewriter never sends its driver's own events. Instead it sends a modified version of each, on a separate chain.
+// rewriter never sends its driver's own events. Instead it sends a modified version of each, on a
+// separate chain.
 type rewriter struct {
 	forgedOnly
 	alter func(l *liar, e, f *event.Event) // changes f, the replacement of the driver's event e
@@ -239,8 +247,9 @@ func misdate(l *liar, _, f *event.Event) {
 	}
 }
 
-// lieAboutTime returns a function that falsifies event times in one of five ways: an hour ahead, an hour behind, frozen, random, or
-// sometimes not after the creator's previous event, so that consensus does not link the two events.
+// lieAboutTime returns a function that falsifies event times in one of five ways: an hour ahead, an
+// hour behind, frozen, random, or sometimes not after the creator's previous event, so that
+// consensus does not link the two events.
 func lieAboutTime(w *World) func(l *liar, e, f *event.Event) {
 	way := w.rng.IntN(5)
 	return func(l *liar, _, f *event.Event) {
@@ -267,8 +276,8 @@ func lieAboutTime(w *World) func(l *liar, e, f *event.Event) {
 	}
 }
 
-// coinSplitter chooses the coins (random votes, event.Event.Coin) of its witnesses after it has seen those of others in the same round. It
-// joins the minority, so that votes by coin stay split.
+// coinSplitter chooses the coins (random votes, event.Event.Coin) of its witnesses after it has
+// seen those of others in the same round. It joins the minority, so that votes by coin stay split.
 type coinSplitter struct {
 	rewriter
 	coins map[int64]int // by round: YES coins minus NO coins
@@ -323,12 +332,14 @@ func orphan(l *liar, f *event.Event) {
 // fromFuture sets a birth round far in the future.
 func fromFuture(l *liar, f *event.Event) { f.BirthRound += 1 + l.w.rng.Uint64N(1<<20) }
 
-// colluder creates the events of two Byzantine members that share their keys. It sends events of both in one message to all members, so
-// that each member receives both at the same time and their consensus times are equal. None of these events ever becomes a judge, because
-// they have no parents from other members.
+// colluder creates the events of two Byzantine members that share their keys. It sends events of
+// both in one message to all members, so that each member receives both at the same time and their
+// consensus times are equal. None of these events ever becomes a judge, because they have no
+// parents from other members.
 //
-// The first member creates an event about once a round, the second one half as often. So when a pair of events arrives, the first member's
-// previous event is already ordered at some nodes and not at others, while the second member's previous event is ordered at all of them.
+// The first member creates an event about once a round, the second one half as often. So when a
+// pair of events arrives, the first member's previous event is already ordered at some nodes and
+// not at others, while the second member's previous event is ordered at all of them.
 type colluder struct {
 	forgedOnly
 	ends  [2]*event.Event // the last events of the two chains

@@ -13,25 +13,39 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// checker checks the invariants at every step. Unlike a node, it can see the state of all correct nodes.
+// checker checks the invariants at every step. Unlike a node, it can see the state of all
+// correct nodes.
 type checker struct {
-	w         *World
-	failure   *Failure // the first violation, or nil
-	done      bool
-	logs      []*nodeRecord           // one for each correct node
-	last      int64                   // consensus time of the last ordered transaction
-	events    map[event.ID]*eventInfo // events that correct nodes have inserted
-	sent      map[eventKey]event.ID   // events that correct nodes have sent to others
-	made      int                     // number of events created by correct nodes
-	strong    map[witnessKey]event.ID // witnesses that events of correct nodes strongly see (docs/internals/consensus.md, section Seeing)
-	fame      map[ballot]bool         // whether correct nodes have elected a witness as famous (docs/internals/consensus.md, section Fame)
-	common    state                   // the state after applying all decided rounds
-	shadow    shadow
-	anchors   map[uint64][32]byte     // by round: the hash of its snapshot
-	voters    map[uint64]map[int]bool // by round: the members that have voted for its snapshot
-	rng       *rand.Rand              // decides when a shadow (check_engines.go) starts; using World.rng would change the run
-	latency   []time.Duration
-	longest   time.Duration     // longest time between the first decisions of two consecutive rounds, while clients submit
+	w       *World
+	failure *Failure // the first violation, or nil
+	done    bool
+	logs    []*nodeRecord           // one for each correct node
+	last    int64                   // consensus time of the last ordered transaction
+	events  map[event.ID]*eventInfo // events that correct nodes have inserted
+	sent    map[eventKey]event.ID   // events that correct nodes have sent to others
+	made    int                     // number of events created by correct nodes
+
+	// Witnesses that events of correct nodes strongly see (docs/internals/consensus.md,
+	// section Seeing).
+	strong map[witnessKey]event.ID
+
+	// Whether correct nodes have elected a witness as famous (docs/internals/consensus.md,
+	// section Fame).
+	fame map[ballot]bool
+
+	common  state // the state after applying all decided rounds
+	shadow  shadow
+	anchors map[uint64][32]byte     // by round: the hash of its snapshot
+	voters  map[uint64]map[int]bool // by round: the members that have voted for its snapshot
+
+	// Decides when a shadow (check_engines.go) starts; using World.rng would change the run.
+	rng *rand.Rand
+
+	latency []time.Duration
+
+	// Longest time between the first decisions of two consecutive rounds, while clients submit.
+	longest time.Duration
+
 	at        int64             // when the last round was first decided
 	decided   []consensus.Round // each round, as the first correct node decided it
 	sequences [][]sequence      // the state after each round
@@ -191,7 +205,8 @@ func (c *checker) create(l *nodeRecord, f *eventInfo) {
 	})
 }
 
-// chain records an event that its creator sent to another node, and checks that a correct creator does not fork.
+// chain records an event that its creator sent to another node, and checks that a correct creator
+// does not fork.
 func (c *checker) chain(e *event.Event) {
 	if e.Creator >= c.w.sc.liars() {
 		c.checkNoFork(e)
@@ -199,7 +214,8 @@ func (c *checker) chain(e *event.Event) {
 	}
 }
 
-// checkNoFork checks that the creator of e has not sent another event with the same sequence number.
+// checkNoFork checks that the creator of e has not sent another event with the same
+// sequence number.
 func (c *checker) checkNoFork(e *event.Event) {
 	if first, ok := c.sent[eventKey{e.Creator, e.Seq}]; ok && first != e.ID() {
 		c.fail(NoBranch, "node %d created events %v and %v, both with sequence number %d", e.Creator, first, e.ID(), e.Seq)
@@ -210,7 +226,8 @@ func (c *checker) learn(e *event.Event) *eventInfo {
 	f := &eventInfo{event: e, acked: slices.Repeat([]int64{-1}, c.w.sc.Members)}
 	for i := range e.Parents {
 		claim, p := &e.Parents[i], c.events[e.Parents[i].ID]
-		// Only faulty members make false claims, or events that are not later than their previous one.
+		// Only faulty members make false claims, or events that are not later than their
+		// previous one.
 		if p != nil && p.event.AsParent() == *claim && (claim != e.SelfParent() || p.event.Time < e.Time) {
 			f.parents = append(f.parents, p)
 		}
@@ -224,7 +241,8 @@ func (c *checker) learn(e *event.Event) *eventInfo {
 	return f
 }
 
-// acknowledge records that an event of a correct member descends from f and its ancestors. The argument stamp is that event's time.
+// acknowledge records that an event of a correct member descends from f and its ancestors. The
+// argument stamp is that event's time.
 func (c *checker) acknowledge(f *eventInfo, member int, stamp int64) {
 	if f.acked[member] < 0 {
 		f.acked[member] = stamp
@@ -243,13 +261,16 @@ func (c *checker) status(h *host) {
 		c.fail(BoundedMemory, "node %d holds %d events; %d more are waiting and %d are requested", h.index, s.Kept, s.Waiting, s.Missing)
 	}
 	engine := h.driver.Engine()
-	if engine.Held() > recent || engine.Vertices() > recent+2 { // +2: the engine's placeholder vertex and the one for Engine.Preview
+
+	// +2: the engine's placeholder vertex and the one for Engine.Preview.
+	if engine.Held() > recent || engine.Vertices() > recent+2 {
 		c.fail(BoundedMemory, "the engine of node %d holds %d events and %d vertices", h.index, engine.Held(),
 			engine.Vertices())
 	}
 }
 
-// Bounds on the events that a node holds. All but maxRecent and maxMissing are the driver's default limits.
+// Bounds on the events that a node holds. All but maxRecent and maxMissing are the driver's
+// default limits.
 const (
 	maxWaiting = 4096  // events that wait for a parent, per peer
 	maxRecent  = 1024  // events of a correct member that are not ancient: about 40 per round, for 26 rounds

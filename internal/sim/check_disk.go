@@ -7,14 +7,18 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// expected tracks which events a log must contain when it is opened: all that were appended since the start, without a gap, at least up to
-// the last one that no fault can have removed.
+// expected tracks which events a log must contain when it is opened: all that were appended since
+// the start, without a gap, at least up to the last one that no fault can have removed.
 type expected struct {
-	written  []event.ID // events that must be in the log, except for those in removed segments
-	begun    []event.ID // events after those in written that may or may not be in the log; any prefix of them is allowed
-	safe     int        // how many entries of written survive a power failure
-	kept     uint64     // number of the first segment that was not removed; 0: unknown
-	doubtful bool       // a sync has failed, so later syncs prove nothing
+	written []event.ID // events that must be in the log, except for those in removed segments
+
+	// Events after those in written that may or may not be in the log; any prefix of them
+	// is allowed.
+	begun []event.ID
+
+	safe     int    // how many entries of written survive a power failure
+	kept     uint64 // number of the first segment that was not removed; 0: unknown
+	doubtful bool   // a sync has failed, so later syncs prove nothing
 }
 
 // done records that the events in begun have been appended.
@@ -36,20 +40,23 @@ func (l *expected) flushed(err error) {
 
 func (l *expected) powerLost() { l.unsure(l.safe) }
 
-// corrupted records that any byte may have been corrupted, so that the entries of written from the given index on may be lost.
+// corrupted records that any byte may have been corrupted, so that the entries of written from the
+// given index on may be lost.
 func (l *expected) corrupted(from int) {
 	l.unsure(from)
 	l.kept = 0
 }
 
-// unsure moves the records from the given index on out of l.written into l.begun, because they may have been lost.
+// unsure moves the records from the given index on out of l.written into l.begun, because they may
+// have been lost.
 func (l *expected) unsure(from int) {
 	l.begun = slices.Concat(l.written[from:], l.begun)
 	l.written = l.written[:from]
 }
 
-// reopened checks the events found in a log that was opened, and expects those from now on. The argument from is the index in written at
-// which the checkpoint's segment starts, and oldest is the number of the log's oldest segment.
+// reopened checks the events found in a log that was opened, and expects those from now on. The
+// argument from is the index in written at which the checkpoint's segment starts, and oldest is the
+// number of the log's oldest segment.
 func (l *expected) reopened(f *diskEvents, from int, oldest uint64) error {
 	wanted := slices.Concat(l.written[from:], l.begun)
 	older := l.written[:from]

@@ -12,18 +12,22 @@ import (
 )
 
 const (
-	// Runs whose seed is a multiple of oracleEvery are compared with the reference implementation (the oracle).
+	// Runs whose seed is a multiple of oracleEvery are compared with the reference implementation
+	// (the oracle).
 	oracleEvery = 20
-	// oracleMembers is the largest cluster that is compared. The oracle recomputes everything after each event, which takes time proportional
-	// to the square of the number of events.
+	// oracleMembers is the largest cluster that is compared. The oracle recomputes everything after
+	// each event, which takes time proportional to the square of the number of events.
 	oracleMembers = 7
-	// oracleEvents limits the compared events for the same reason. With four members that is usually the whole run.
+	// oracleEvents limits the compared events for the same reason. With four members that is
+	// usually the whole run.
 	oracleEvents = 1500
-	// In runs whose seed is a multiple of shuffleEvery, a node's graph is inserted again in another order.
+	// In runs whose seed is a multiple of shuffleEvery, a node's graph is inserted again in
+	// another order.
 	shuffleEvery = 5
 )
 
-// crossCheck checks the graph of a node that saw the whole run with the oracle and with engines that receive it in another order.
+// crossCheck checks the graph of a node that saw the whole run with the oracle and with engines
+// that receive it in another order.
 func (w *World) crossCheck() {
 	l := container.Find(w.check.logs, func(l *nodeRecord) bool { return !l.host.crashed && l.host.started && !l.forgot })
 	if l == nil || w.check.failure != nil {
@@ -76,10 +80,13 @@ func (w *World) compareRounds(fast *consensus.Engine, slow *reference.Oracle, ev
 	}
 }
 
-// shuffle inserts a node's events into a new engine in another order, and checks that the engine decides the same rounds.
+// shuffle inserts a node's events into a new engine in another order, and checks that the engine
+// decides the same rounds.
 func (w *World) shuffle(l *nodeRecord) {
 	g := graphtest.Graph{Seed: w.sc.Seed, Events: l.events}
-	rounds := g.Shuffle(4, 4*len(l.events), w.engine()) // so much disorder that the last event may arrive before the first
+
+	// So much disorder that the last event may arrive before the first.
+	rounds := g.Shuffle(4, 4*len(l.events), w.engine())
 	for i, r := range rounds {
 		if i >= len(w.check.decided) || !agree(r, w.check.decided[i]) {
 			w.check.fail(AnyArrival, "round %d differs", r.Number)
@@ -91,8 +98,8 @@ func (w *World) shuffle(l *nodeRecord) {
 	}
 }
 
-// shadow is an engine that was restored from a snapshot of a node's engine. It receives the same events and must decide
-// the same rounds.
+// shadow is an engine that was restored from a snapshot of a node's engine. It receives the same
+// events and must decide the same rounds.
 type shadow struct {
 	host   *host
 	life   int

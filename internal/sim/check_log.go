@@ -10,8 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/graphtest"
 )
 
-// order compares a round that a node has decided with the common log (the order that all correct nodes must agree on), or appends it if
-// it is new.
+// order compares a round that a node has decided with the common log (the order that all correct
+// nodes must agree on), or appends it if it is new.
 func (c *checker) order(l *nodeRecord, r *consensus.Round) {
 	if l.rounds == len(c.decided) {
 		c.extend(r)
@@ -115,7 +115,8 @@ func (c *checker) orderEvent(round uint64, o *consensus.Ordered, correctJudges i
 	c.w.addToTrace('o', int(round), 0, id[:])
 }
 
-// ancientAfter returns the birth round below which events are ancient after a round of the common log.
+// ancientAfter returns the birth round below which events are ancient after a round of the
+// common log.
 func (c *checker) ancientAfter(round uint64) uint64 {
 	if round == 0 {
 		return 1
@@ -154,8 +155,8 @@ func (c *checker) recordStale(l *nodeRecord, e *event.Event) {
 	}
 }
 
-// rejoin resets the checker's record of a restarted node to the events on its disk. Some may be new to the checker, because the node
-// crashed right after writing them.
+// rejoin resets the checker's record of a restarted node to the events on its disk. Some may be new
+// to the checker, because the node crashed right after writing them.
 func (c *checker) rejoin(h *host, f *diskEvents) {
 	l, s := h.log, h.disk.snapshot()
 	before := l.persisted
@@ -179,8 +180,9 @@ func (c *checker) rejoin(h *host, f *diskEvents) {
 	l.born = 0
 }
 
-// dropUnwritten drops the election results that a crashed node computed from events that it had not written. This only matters in a
-// single-node cluster. In larger ones nothing is decided before other members have the events.
+// dropUnwritten drops the election results that a crashed node computed from events that it had not
+// written. This only matters in a single-node cluster. In larger ones nothing is decided before
+// other members have the events.
 func (c *checker) dropUnwritten() {
 	if c.w.sc.Members == 1 {
 		clear(c.strong)

@@ -9,13 +9,14 @@ import (
 	"github.com/foxmq/foxmq/internal/sim/picture"
 )
 
-// Nodes take checkpoints like the daemon does. When a checkpoint is due and a round with a snapshot is decided, the log starts a new
-// segment before the events of that driver.Ready are written, so that the segment holds everything after the snapshot. When the round has
-// been applied, the state is added to the checkpoint. Some time later the checkpoint is committed in the steps of store.Commit. The process
-// may crash between any two steps and at each disk write.
+// Nodes take checkpoints like the daemon does. When a checkpoint is due and a round with a snapshot
+// is decided, the log starts a new segment before the events of that driver.Ready are written, so
+// that the segment holds everything after the snapshot. When the round has been applied, the state
+// is added to the checkpoint. Some time later the checkpoint is committed in the steps of
+// store.Commit. The process may crash between any two steps and at each disk write.
 
-// rotate begins a new segment if a checkpoint is due and one of the rounds in Ready has a snapshot. It returns false if the
-// process crashes or the write fails.
+// rotate begins a new segment if a checkpoint is due and one of the rounds in Ready has a snapshot.
+// It returns false if the process crashes or the write fails.
 func (h *host) rotate(r *driver.Ready) bool {
 	due := h.w.now >= h.checkpointed+h.w.sc.CheckpointGap
 	if !h.correct || h.replaying || h.taking != nil || !due || len(r.Snapshots) == 0 {
@@ -33,8 +34,8 @@ func (h *host) rotate(r *driver.Ready) bool {
 	return !h.crashPoint()
 }
 
-// reportSnapshot reports the node's snapshot of an applied round to the checker, if the round has one, and continues the
-// checkpoint of that round.
+// reportSnapshot reports the node's snapshot of an applied round to the checker, if the round has
+// one, and continues the checkpoint of that round.
 func (h *host) reportSnapshot(round uint64) {
 	if s := h.snapshots[round]; s != nil {
 		delete(h.snapshots, round)
@@ -46,8 +47,8 @@ func (h *host) reportSnapshot(round uint64) {
 	}
 }
 
-// commitLater schedules the remaining steps of a checkpoint. After an error the checkpoint is abandoned, and the next one is
-// made when it is due.
+// commitLater schedules the remaining steps of a checkpoint. After an error the checkpoint is
+// abandoned, and the next one is made when it is due.
 func (h *host) commitLater(steps []func() error) {
 	h.later(h.w.checkpointRand.Int64N(2*h.w.sc.Delay), func() {
 		if h.crashPoint() {
@@ -73,7 +74,8 @@ func (h *host) committed(err error) {
 	h.crashPoint()
 }
 
-// certify records a node's vote for the snapshot of a round that it has applied, and checks that all nodes have the same snapshot.
+// certify records a node's vote for the snapshot of a round that it has applied, and checks that
+// all nodes have the same snapshot.
 func (c *checker) certify(h *host, s *driver.Snapshot) {
 	if first, known := c.anchors[s.Round]; !known || c.compares(h, s.Round) {
 		if err := s.Check(c.w.sc.Members); err != nil {
@@ -88,17 +90,19 @@ func (c *checker) certify(h *host, s *driver.Snapshot) {
 	c.voters[s.Round][h.index] = true
 }
 
-// compareEvery is the number of rounds within which each node's snapshot is compared at least once. Comparing every one would
-// take long, and an error in a snapshot remains in the next ones.
+// compareEvery is the number of rounds within which each node's snapshot is compared at least once.
+// Comparing every one would take long, and an error in a snapshot remains in the next ones.
 const compareEvery = 8
 
-// compares reports whether this node's snapshot of the round is to be compared. If snapshots are frequent, only some are.
+// compares reports whether this node's snapshot of the round is to be compared. If snapshots are
+// frequent, only some are.
 func (c *checker) compares(h *host, round uint64) bool {
 	every := c.w.sc.SnapshotEvery
 	return (round/every+uint64(h.index))%max(1, compareEvery/every) == 0
 }
 
-// checkpointSource returns a node with a checkpoint that a supermajority has voted for and that is ahead of h, or nil.
+// checkpointSource returns a node with a checkpoint that a supermajority has voted for and that is
+// ahead of h, or nil.
 func (w *World) checkpointSource(h *host) *host {
 	for _, i := range w.rng.Perm(len(w.check.logs)) {
 		g := w.check.logs[i].host
@@ -109,7 +113,8 @@ func (w *World) checkpointSource(h *host) *host {
 	return nil
 }
 
-// adopt installs the checkpoint of the node giver, together with this node's last event, and restarts from it.
+// adopt installs the checkpoint of the node giver, together with this node's last event, and
+// restarts from it.
 func (h *host) adopt(giver *host) {
 	s, err := giver.disk.snapshot().Adopt(h.w.sc.Members, h.w.check.anchors[giver.disk.round])
 	if err != nil {

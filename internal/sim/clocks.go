@@ -74,8 +74,8 @@ func (h *host) stepClock() {
 	h.w.underLoad(h.w.between(20*h.w.sc.Delay, 200*h.w.sc.Delay), h.stepClock)
 }
 
-// freezeClock stops the clock for a while, and with it the node's timer. Then the clock continues from there or jumps to the
-// right time.
+// freezeClock stops the clock for a while, and with it the node's timer. Then the clock continues
+// from there or jumps to the right time.
 func (h *host) freezeClock() {
 	w := h.w
 	since := w.now

@@ -2,8 +2,9 @@ package sim
 
 import "math/rand/v2"
 
-// Crashes has the parameters of crashes and disk faults. The affected members are otherwise correct. Members that never
-// return count as faulty: together with the Byzantine members they are at most f.
+// Crashes has the parameters of crashes and disk faults. The affected members are otherwise
+// correct. Members that never return count as faulty: together with the Byzantine members they are
+// at most f.
 type Crashes struct {
 	Stopped int  // this many members stop and never return; they follow the Byzantine ones in the address book
 	Dead    int  // this many members, the last in the address book, never start
@@ -47,8 +48,12 @@ const (
 	NoDiskBug       DiskBug = iota
 	WritesLate              // events are only written together with the next ones
 	CommitsUnsynced         // a checkpoint is committed before the log up to it is synced
-	RotatesLate             // the new segment starts after the events of the driver.Ready that has the checkpoint's snapshot
-	TrimsTooFar             // committing a checkpoint also removes the segment that follows the checkpoint
+
+	// The new segment starts after the events of the driver.Ready that has the
+	// checkpoint's snapshot.
+	RotatesLate
+
+	TrimsTooFar // committing a checkpoint also removes the segment that follows the checkpoint
 )
 
 // forgets reports whether a disk may lose events that its node has sent to others.
@@ -82,8 +87,9 @@ func (s *Scenario) cluster(r *rand.Rand) {
 	s.Sync = r.IntN(2) == 0
 }
 
-// restarts generates crashes at any moment. Disks are damaged one at a time, and a node with a damaged disk stays down until everything
-// that it has sent has reached the others. Otherwise it could fork, and would count as one of the f faulty members for a while.
+// restarts generates crashes at any moment. Disks are damaged one at a time, and a node with a
+// damaged disk stays down until everything that it has sent has reached the others. Otherwise it
+// could fork, and would count as one of the f faulty members for a while.
 func (s *Scenario) restarts(r *rand.Rand, fate Fate) {
 	s.cluster(r)
 	s.Fate = fate
@@ -116,7 +122,8 @@ func fullDisk(s *Scenario, r *rand.Rand) {
 	}
 }
 
-// blackout generates crashes of the whole cluster. A power failure loses no data if every write was synced.
+// blackout generates crashes of the whole cluster. A power failure loses no data if every write
+// was synced.
 func blackout(s *Scenario, r *rand.Rand) {
 	s.cluster(r)
 	s.Members = pick(r, s.Members, 1)
@@ -149,8 +156,9 @@ func leftBehind(s *Scenario, r *rand.Rand) {
 	s.Kill, s.Down, s.Away, s.Kept = 0.01, 1, 20e9, 16
 }
 
-// slowApply makes applying rounds slower than deciding them, and adds crashes. A node without a checkpoint applies all rounds again after
-// each start, so crashes are then made rare enough for it to make progress.
+// slowApply makes applying rounds slower than deciding them, and adds crashes. A node without a
+// checkpoint applies all rounds again after each start, so crashes are then made rare enough for it
+// to make progress.
 func slowApply(s *Scenario, r *rand.Rand) {
 	s.restarts(r, Spared)
 	s.Apply = 20 * s.Delay

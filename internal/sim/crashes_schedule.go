@@ -9,8 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// minDowntime is the shortest time in ns that a node with a damaged disk is down. In that time, every event that it has sent to at least
-// one node reaches all nodes.
+// minDowntime is the shortest time in ns that a node with a damaged disk is down. In that time,
+// every event that it has sent to at least one node reaches all nodes.
 const minDowntime = 3e9
 
 // outageBefore is the latest time at which an outage begins, in ns from the start.
@@ -53,11 +53,13 @@ func (w *World) mayCrash() bool {
 		return false
 	}
 	down := container.Count(w.check.logs, func(l *nodeRecord) bool { return l.host.crashed })
-	// Progress is only promised with a quorum, so one is spared in the second half of the time that a run has for its rounds.
+	// Progress is only promised with a quorum, so one is spared in the second half of the time that
+	// a run has for its rounds.
 	return down < w.sc.Down && (w.now < startTime+loadTime/2 || down < faults(w.sc.Members))
 }
 
-// crashAndRestart ends the process, damages its disk as Crashes.Fate says, and restarts it after a while.
+// crashAndRestart ends the process, damages its disk as Crashes.Fate says, and restarts it after
+// a while.
 func (h *host) crashAndRestart() {
 	if !h.started || h.crashed {
 		return
@@ -166,8 +168,8 @@ func (h *host) fetchCheckpoint() {
 	}))
 }
 
-// Pauses has the parameters of paused processes, as after SIGSTOP or on an overloaded machine. Every PauseGap ns, a random correct node is
-// paused for Pause ns.
+// Pauses has the parameters of paused processes, as after SIGSTOP or on an overloaded machine.
+// Every PauseGap ns, a random correct node is paused for Pause ns.
 type Pauses struct {
 	Pause, PauseGap int64
 }

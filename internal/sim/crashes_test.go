@@ -10,10 +10,10 @@ func short(members int) Scenario {
 	return s
 }
 
-// TestEveryPoint lets a node die at each moment of a short run at which it might: before, in the middle of and after any
-// two of writing to a file, sending a message and applying a round. It starts again soon. If its machine loses power
-// as well, nothing is lost that was synced. Of four nodes it takes one moment in seven without
-// FOXMQ_LONG.
+// TestEveryPoint lets a node die at each moment of a short run at which it might: before, in the
+// middle of and after any two of writing to a file, sending a message and applying a round. It
+// starts again soon. If its machine loses power as well, nothing is lost that was synced. Of four
+// nodes it takes one moment in seven without FOXMQ_LONG.
 func TestEveryPoint(t *testing.T) {
 	t.Parallel()
 	every := map[int]int{1: 1, 4: 7} // a prime, so that no point of a repeating pattern is always skipped

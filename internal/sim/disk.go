@@ -14,9 +14,10 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// disk is the disk of a simulated node. It holds a real store.Log, on simulated files with the faults of the scenario, and a checkpoint.
-// The checkpoint's consensus snapshot (base) is stored in the log. The checkpoint's state, for which the real store has another file
-// format, is only kept in memory and replaced as a whole.
+// disk is the disk of a simulated node. It holds a real store.Log, on simulated files with the
+// faults of the scenario, and a checkpoint. The checkpoint's consensus snapshot (base) is stored in
+// the log. The checkpoint's state, for which the real store has another file format, is only kept
+// in memory and replaced as a whole.
 type disk struct {
 	files  *faultfs.FS
 	synced bool       // each Append is synced before it returns
@@ -30,8 +31,8 @@ type disk struct {
 	late   []store.Record // records that the bug WritesLate has not written yet
 }
 
-// checkpoint is the data from which a node starts: the state after a round, the driver's snapshot of that round, and the segment with which
-// the log continues.
+// checkpoint is the data from which a node starts: the state after a round, the driver's snapshot
+// of that round, and the segment with which the log continues.
 type checkpoint struct {
 	round   uint64 // 0 means no checkpoint: the log has all events since the beginning
 	base    *driver.Snapshot
@@ -41,15 +42,16 @@ type checkpoint struct {
 	from    int // index in expected.written at which the segment begins
 }
 
-// The log's directory and size limits. A segment holds only a few events, and about 200 events from before the checkpoint are
-// kept for peers that lag.
+// The log's directory and size limits. A segment holds only a few events, and about 200 events from
+// before the checkpoint are kept for peers that lag.
 const (
 	logDir       = "log"
 	segmentBytes = 2 << 10
 	keptBytes    = 64 << 10
 )
 
-// diskEvents holds the events that a process reads at the start: those before its checkpoint and those after it.
+// diskEvents holds the events that a process reads at the start: those before its checkpoint and
+// those after it.
 type diskEvents struct{ older, tail []*event.Event }
 
 // open opens and reads the log, and checks that nothing is missing.
@@ -96,8 +98,9 @@ func (d *disk) oldest() uint64 {
 	return s.Segment + 1 - uint64(s.Segments)
 }
 
-// append writes events to the log in one write. If each write is synced, it holds them back, as Store.Append does, until a call is urgent:
-// it has an event that this node has just created and is about to send.
+// append writes events to the log in one write. If each write is synced, it holds them back, as
+// Store.Append does, until a call is urgent: it has an event that this node has just created and is
+// about to send.
 func (d *disk) append(events []*event.Event, urgent bool) error {
 	if d.synced && !urgent {
 		d.held = append(d.held, events...)
@@ -181,7 +184,8 @@ func (d *disk) trim() error {
 	return err
 }
 
-// install replaces everything on the disk with another node's checkpoint. Package store tests crashes in the middle of this step.
+// install replaces everything on the disk with another node's checkpoint. Package store tests
+// crashes in the middle of this step.
 func (d *disk) install(c checkpoint) error {
 	if _, err := d.open(); err != nil {
 		return err
@@ -192,7 +196,8 @@ func (d *disk) install(c checkpoint) error {
 	return err
 }
 
-// stop ends the process that uses the disk. If the argument power is true, the machine also loses power.
+// stop ends the process that uses the disk. If the argument power is true, the machine also
+// loses power.
 func (d *disk) stop(power bool) {
 	d.files.Restart(power)
 	d.late, d.held = nil, nil

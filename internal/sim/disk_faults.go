@@ -12,7 +12,8 @@ import (
 // Disk faults, and how a node reacts to them.
 
 const (
-	// flushGap is the time, in ns, after which written data is synced if writes are not synced at once.
+	// flushGap is the time, in ns, after which written data is synced if writes are not synced
+	// at once.
 	flushGap = 100e6
 	// retryGap is the time after which a failed write is repeated, in ns.
 	retryGap = 250e6
@@ -27,7 +28,8 @@ func (h *host) newDisk() disk {
 	return disk{files: files, synced: sc.Sync, bug: sc.DiskBug, checkpoint: checkpoint{state: newState(sc.Members)}}
 }
 
-// openDisk reads the disk of a starting process. It returns false if the process crashes meanwhile or an invariant is violated.
+// openDisk reads the disk of a starting process. It returns false if the process crashes meanwhile
+// or an invariant is violated.
 func (h *host) openDisk() (f diskEvents, ok bool) {
 	h.watchDisk()
 	f, err := h.disk.open()
@@ -49,7 +51,8 @@ func (h *host) openDisk() (f diskEvents, ok bool) {
 	return f, false
 }
 
-// watchDisk installs the fault hook: each change to the files may fail, or the process may crash in the middle of it.
+// watchDisk installs the fault hook: each change to the files may fail, or the process may crash in
+// the middle of it.
 func (h *host) watchDisk() {
 	files := h.disk.files
 	files.SetHook(func(op faultfs.Op) error {
@@ -67,7 +70,8 @@ func (h *host) watchDisk() {
 	}
 }
 
-// crashedInIO reports whether the process crashed during its last disk operation, and if so handles the crash.
+// crashedInIO reports whether the process crashed during its last disk operation, and if so handles
+// the crash.
 func (h *host) crashedInIO() bool {
 	if !h.disk.files.Lost() {
 		return false
@@ -76,7 +80,8 @@ func (h *host) crashedInIO() bool {
 	return true
 }
 
-// flushLater schedules a sync of the log after flushGap, unless each write is synced or a sync is already scheduled.
+// flushLater schedules a sync of the log after flushGap, unless each write is synced or a sync is
+// already scheduled.
 func (h *host) flushLater() {
 	if h.w.sc.Sync || h.flushing {
 		return
@@ -90,8 +95,8 @@ func (h *host) flushLater() {
 	})
 }
 
-// stored reports whether a write that returned err has succeeded. If the process survives a failed write, it tries again after a pause,
-// and ignores all messages in the meantime.
+// stored reports whether a write that returned err has succeeded. If the process survives a failed
+// write, it tries again after a pause, and ignores all messages in the meantime.
 func (h *host) stored(err error) bool {
 	if h.crashedInIO() {
 		return false

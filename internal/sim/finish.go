@@ -6,16 +6,19 @@ import (
 )
 
 const (
-	// loadTime bounds, in virtual ns, how long a run may take to decide Scenario.Rounds rounds while clients submit transactions (the load).
+	// loadTime bounds, in virtual ns, how long a run may take to decide Scenario.Rounds rounds
+	// while clients submit transactions (the load).
 	loadTime = 300e9
-	// drainRounds is the bound in the liveness invariant: every submitted transaction is ordered within this many rounds after the last fault.
-	// The limit leaves time for an event to become stale in a partition, and for its transactions to be submitted and ordered again.
+	// drainRounds is the bound in the liveness invariant: every submitted transaction is ordered
+	// within this many rounds after the last fault. The limit leaves time for an event to become
+	// stale in a partition, and for its transactions to be submitted and ordered again.
 	drainRounds = 80
 	// drainTime is the same limit in virtual ns.
 	drainTime = 120e9
 	// safetyTime is the longest virtual time of a run in which faults never end, in ns.
 	safetyTime = 60e9
-	// soloRounds is the number of rounds within which an idle cluster must order a single transaction.
+	// soloRounds is the number of rounds within which an idle cluster must order a
+	// single transaction.
 	soloRounds = 10
 	// idleTime is how long an idle cluster is watched, in virtual ns.
 	idleTime = 10e9
@@ -41,7 +44,8 @@ func (w *World) scheduleEnd() {
 	})
 }
 
-// drain waits until all transactions of correct nodes have taken effect at all of them. The run fails after the given round or deadline.
+// drain waits until all transactions of correct nodes have taken effect at all of them. The run
+// fails after the given round or deadline.
 func (w *World) drain(round uint64, deadline int64) {
 	switch {
 	case w.drained():
@@ -57,8 +61,8 @@ func (w *World) drain(round uint64, deadline int64) {
 	}
 }
 
-// drained reports whether all events of correct nodes are ordered. An event that a faulty member sent to a single node
-// may stay there until it is too old to be ordered.
+// drained reports whether all events of correct nodes are ordered. An event that a faulty member
+// sent to a single node may stay there until it is too old to be ordered.
 func (w *World) drained() bool {
 	for _, l := range w.check.logs {
 		if l.host.returns {
@@ -80,8 +84,8 @@ func (w *World) drained() bool {
 	return true
 }
 
-// idle checks that a cluster without load creates no events. It may need several tries, because events that a faulty member
-// withheld may still arrive and wake the cluster.
+// idle checks that a cluster without load creates no events. It may need several tries, because
+// events that a faulty member withheld may still arrive and wake the cluster.
 func (w *World) idle(tries int) {
 	made := w.check.made
 	w.after(idleTime, func() {

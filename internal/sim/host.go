@@ -6,7 +6,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// host is a simulated node: a driver with its disk, clock, clients and connections. A faulty member may run two hosts.
+// host is a simulated node: a driver with its disk, clock, clients and connections. A faulty member
+// may run two hosts.
 type host struct {
 	w            *World
 	index        int // index in the address book
@@ -84,7 +85,8 @@ func (w *World) newHost(index int) *host {
 	return h
 }
 
-// link describes the connection to a peer. In every other run, the last member acts as an older program.
+// link describes the connection to a peer. In every other run, the last member acts as an
+// older program.
 func (h *host) link(peer int) driver.Link {
 	last := h.w.sc.Members - 1
 	older := h.w.sc.Seed%2 == 1 && (h.index == last || peer == last)
@@ -106,8 +108,8 @@ func (h *host) config() driver.Config {
 		Engine: consensus.Config{
 			Mutation: w.sc.Mutation, Observer: observer{h}, SnapshotEvery: w.sc.SnapshotEvery,
 		},
-		// A transport's queue must have room for several messages. If an answer is larger than the queue, it is
-		// dropped with the whole queue every time, and the peer never catches up.
+		// A transport's queue must have room for several messages. If an answer is larger than the
+		// queue, it is dropped with the whole queue every time, and the peer never catches up.
 		Limits:   driver.Limits{KeptEvents: w.sc.Kept, MessageBytes: w.sc.Queue / 4},
 		Policy:   driver.Policy{RoundRobinWait: h.roundRobinWait()},
 		Mutation: w.sc.DriverMutation,
@@ -144,7 +146,8 @@ func (h *host) connectAll() {
 	}
 }
 
-// connect tells the driver whether a peer can be reached. A peer that has crashed is never reported as reachable.
+// connect tells the driver whether a peer can be reached. A peer that has crashed is never reported
+// as reachable.
 func (h *host) connect(peer int, up bool) {
 	m := &h.w.members[peer]
 	if up && m.puppet == nil && m.hosts[0].crashed || h.connected[peer] == up || !h.up() {
@@ -168,7 +171,8 @@ func (h *host) receive(from int, m *event.Message) {
 	})
 }
 
-// handleReady processes the driver's output, unless the process crashes meanwhile, and sets the timer.
+// handleReady processes the driver's output, unless the process crashes meanwhile, and sets
+// the timer.
 func (h *host) handleReady() {
 	if !h.up() {
 		return
@@ -219,7 +223,8 @@ func (h *host) setTimer() {
 	})
 }
 
-// transmit sends a message, unless the host does not talk to the peer or a faulty member withholds it.
+// transmit sends a message, unless the host does not talk to the peer or a faulty member
+// withholds it.
 func (h *host) transmit(to int, m *event.Message) {
 	if h.liar != nil {
 		m = h.liar.censor(to, m)

@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/sim/picture"
 )
 
-// crashPoint marks a moment at which a process may crash, between any two steps with durable effects. It reports whether the
-// process has crashed.
+// crashPoint marks a moment at which a process may crash, between any two steps with durable
+// effects. It reports whether the process has crashed.
 func (h *host) crashPoint() bool {
 	if !h.dies() {
 		return false
@@ -28,7 +28,8 @@ func (h *host) dies() bool {
 	return w.points == w.sc.KillAt || w.sc.Kill > 0 && w.chance(w.sc.Kill) && w.mayCrash()
 }
 
-// unlessCrashed returns a function that calls do, unless the process that runs now has crashed by then.
+// unlessCrashed returns a function that calls do, unless the process that runs now has crashed
+// by then.
 func (h *host) unlessCrashed(do func()) func() {
 	life := h.life
 	return func() {
@@ -38,14 +39,16 @@ func (h *host) unlessCrashed(do func()) func() {
 	}
 }
 
-// later schedules work of the process that runs now. A pause delays the work, and a crash cancels it.
+// later schedules work of the process that runs now. A pause delays the work, and a crash
+// cancels it.
 func (h *host) later(ns int64, do func()) {
 	do = h.unlessCrashed(do)
 	h.w.after(ns, func() { h.whenAwake(do) })
 }
 
-// write appends the driver's new events to the log before the node acts on them. It returns false if the process crashes or the write
-// fails. After a failed write, the node does nothing until a retry succeeds.
+// write appends the driver's new events to the log before the node acts on them. It returns false
+// if the process crashes or the write fails. After a failed write, the node does nothing until a
+// retry succeeds.
 func (h *host) write(events []*event.Event) bool {
 	if !h.correct {
 		return true

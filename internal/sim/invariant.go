@@ -8,15 +8,15 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// Invariant is a condition that must hold in every run with at most f faulty members. A violation ends the run with a
-// Failure.
+// Invariant is a condition that must hold in every run with at most f faulty members. A violation
+// ends the run with a Failure.
 type Invariant struct {
 	Number int // number of the guarantee in docs/internals/testing.md
 	Name   string
 }
 
-// Names of the invariants. docs/internals/testing.md says what each of them promises. Those with number 0 are duties of a single node, on
-// which the others rely.
+// Names of the invariants. docs/internals/testing.md says what each of them promises. Those with
+// number 0 are duties of a single node, on which the others rely.
 var (
 	Agreement         = invariant(1, "agreement")
 	RoundsInOrder     = invariant(1, "rounds in order")
@@ -78,8 +78,8 @@ func (f *Failure) Error() string {
 	return fmt.Sprintf("%s (%s) broken at %v, step %d: %s", what, f.Invariant, f.At, f.Step, f.Detail)
 }
 
-// observer compares the intermediate results of one node's engine with those of all correct nodes. It implements
-// consensus.Observer.
+// observer compares the intermediate results of one node's engine with those of all correct nodes.
+// It implements consensus.Observer.
 type observer struct{ h *host }
 
 // ballot is a candidate in the election of a round.
@@ -88,7 +88,8 @@ type ballot struct {
 	candidate event.ID
 }
 
-// witnessKey identifies a member's witness (first event) of a round. Witnesses change when a round is decided, so pending is in the key.
+// witnessKey identifies a member's witness (first event) of a round. Witnesses change when a round
+// is decided, so pending is in the key.
 type witnessKey struct {
 	pending uint64
 	round   int64
@@ -137,11 +138,12 @@ func (o observer) Fame(pending uint64, candidate *event.Event, famous bool, dist
 	}
 }
 
-// elections records, for each round and candidate, the distance in rounds from the candidate to the voter that decided it. If nodes differ,
-// the lowest distance counts.
+// elections records, for each round and candidate, the distance in rounds from the candidate to the
+// voter that decided it. If nodes differ, the lowest distance counts.
 type elections map[ballot]int
 
-// distances returns a histogram: element d is the number of rounds whose last candidate was decided by a vote d rounds later.
+// distances returns a histogram: element d is the number of rounds whose last candidate was decided
+// by a vote d rounds later.
 func (l elections) distances() map[int]int {
 	last, count := map[uint64]int{}, map[int]int{}
 	for on, d := range l {

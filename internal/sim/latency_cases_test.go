@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Case is a cluster of correct nodes whose latency is measured. Latency is the time from the submission of a
-// transaction until a node has ordered it, over all transactions and all nodes.
+// Case is a cluster of correct nodes whose latency is measured. Latency is the time from the
+// submission of a transaction until a node has ordered it, over all transactions and all nodes.
 type Case struct {
 	Links   string
 	Members int
@@ -47,8 +47,8 @@ func Goals() []Case {
 	}
 }
 
-// Cases returns clusters of different sizes and layouts, with all members up and with f down. They include the cases of
-// Goals.
+// Cases returns clusters of different sizes and layouts, with all members up and with f down. They
+// include the cases of Goals.
 func Cases() []Case {
 	const ms = time.Millisecond
 	goals := Goals()
@@ -82,11 +82,13 @@ func (c Case) like(o Case) bool {
 	return c == o
 }
 
-// runs is how often a case is run, with different seeds, so that a few unusually long elections do not dominate.
+// runs is how often a case is run, with different seeds, so that a few unusually long elections do
+// not dominate.
 const runs = 4
 
-// Measure runs the case and returns its latency. Large clusters run only once and for fewer rounds, as each round has
-// more transactions. Runs are long enough that the first rounds, before delays were measured, have little weight.
+// Measure runs the case and returns its latency. Large clusters run only once and for fewer rounds,
+// as each round has more transactions. Runs are long enough that the first rounds, before delays
+// were measured, have little weight.
 func (c Case) Measure() (Latency, *Failure) {
 	sc := Scenario{Kind: "latency", Members: c.Members, Rounds: 200}
 	sc.Network = Network{Layout: c.Layout, Delay: int64(c.Delay), Jitter: c.Jitter}

@@ -8,7 +8,8 @@ import (
 
 var latencyTable = flag.Bool("latency", false, "TestLatency measures every case and prints a table")
 
-// TestLatency checks the ordering latency, in virtual time, against its goals. The cluster of 31 only runs with -latency.
+// TestLatency checks the ordering latency, in virtual time, against its goals. The cluster of 31
+// only runs with -latency.
 func TestLatency(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()

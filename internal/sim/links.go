@@ -2,8 +2,8 @@ package sim
 
 import "github.com/foxmq/foxmq/internal/consensus/event"
 
-// Layout is the location of the members, which determines the ratios of the delays between them. Delays are scaled so
-// that their mean over all pairs of members is the scenario's Delay.
+// Layout is the location of the members, which determines the ratios of the delays between them.
+// Delays are scaled so that their mean over all pairs of members is the scenario's Delay.
 type Layout int
 
 // Layouts. Members are assigned to the sites in rotation.
@@ -15,8 +15,8 @@ const (
 	Remote                 // all are in one rack except the last member, which is 500 times as far away
 )
 
-// sites has the one-way delays between the sites of each layout. The diagonal is the delay within a site. For regions, the
-// values are half the typical round trip of public clouds, in ms.
+// sites has the one-way delays between the sites of each layout. The diagonal is the delay within a
+// site. For regions, the values are half the typical round trip of public clouds, in ms.
 var sites = map[Layout][][]float64{
 	Equal:    {{1}},
 	TwoSites: {{1, 60}, {60, 1}},
@@ -86,8 +86,9 @@ func newLinks(sc *Scenario) [][]link {
 	return links
 }
 
-// enqueue adds a message of the given size to the link's queue. The argument rate is the link's speed in bytes per second. If the queue
-// would grow beyond room bytes, the whole queue is dropped and enqueue returns false.
+// enqueue adds a message of the given size to the link's queue. The argument rate is the link's
+// speed in bytes per second. If the queue would grow beyond room bytes, the whole queue is dropped
+// and enqueue returns false.
 func (l *link) enqueue(now, rate int64, room, size int) (*packet, bool) {
 	for len(l.queue) > 0 && l.queue[0].departs <= now {
 		l.queued -= l.queue[0].size

@@ -2,8 +2,8 @@ package sim
 
 import "github.com/foxmq/foxmq/internal/consensus/event"
 
-// Load has the parameters of the load: each correct node submits a transaction every Gap ns on average. With Bursts, it
-// pauses now and then.
+// Load has the parameters of the load: each correct node submits a transaction every Gap ns on
+// average. With Bursts, it pauses now and then.
 type Load struct {
 	Gap    int64
 	Bursts bool
@@ -83,7 +83,8 @@ func (s *source) Fill(dst []byte, incarnation uint64, limit int) []byte {
 	return dst
 }
 
-// answer records that a transaction was applied. Transactions from before a restart are not answered.
+// answer records that a transaction was applied. Transactions from before a restart are
+// not answered.
 func (s *source) answer(tx transaction) {
 	if c := &s.calls[tx.client]; tx.incarnation == s.tag && !c.answered {
 		c.answered = true
@@ -91,8 +92,8 @@ func (s *source) answer(tx transaction) {
 	}
 }
 
-// rewind moves the queue back to the first transaction that was not applied. The state machine ignores later transactions until that one
-// has been applied, so they must be sent again too.
+// rewind moves the queue back to the first transaction that was not applied. The state machine
+// ignores later transactions until that one has been applied, so they must be sent again too.
 func (s *source) rewind(t sequence) {
 	s.next = 0
 	if t.incarnation == s.tag {

@@ -7,9 +7,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// Network has the parameters of the links. Delay is the mean one-way delay over all pairs of members, in ns, and the
-// scenario's unit of time. Jitter is the variation of a message's delay, relative to that of its link. Loss, Duplicates
-// and Held are probabilities per message.
+// Network has the parameters of the links. Delay is the mean one-way delay over all pairs of
+// members, in ns, and the scenario's unit of time. Jitter is the variation of a message's delay,
+// relative to that of its link. Loss, Duplicates and Held are probabilities per message.
 type Network struct {
 	Layout           Layout
 	Delay            int64
@@ -43,7 +43,8 @@ var networkKinds = []kind{
 	{"storm", 1, stormy},
 }
 
-// size randomly chooses the number of members. Large clusters are rare, because their runs take long.
+// size randomly chooses the number of members. Large clusters are rare, because their runs
+// take long.
 func (s *Scenario) size(r *rand.Rand) {
 	s.Members = pick(r, 1, 2, 3, 4, 4, 4, 4, 4, 4, 4, 5, 6, 7, 7, 7, 7)
 	switch n := r.IntN(1000); {
@@ -54,7 +55,8 @@ func (s *Scenario) size(r *rand.Rand) {
 	}
 }
 
-// stretch sets the members' locations and the mean delay, and adapts the rate of transactions to that delay.
+// stretch sets the members' locations and the mean delay, and adapts the rate of transactions to
+// that delay.
 func (s *Scenario) stretch(l Layout, delay int64) {
 	s.Layout, s.Delay, s.Gap = l, delay, 3*delay
 }
@@ -65,7 +67,8 @@ func lossy(s *Scenario, r *rand.Rand) {
 	s.Loss, s.Duplicates = pick(r, 0.02, 0.1, 0.3), pick(r, 0, 0.1)
 }
 
-// narrow limits the bandwidth of links to about the traffic of the run, or less, so that messages queue up.
+// narrow limits the bandwidth of links to about the traffic of the run, or less, so that messages
+// queue up.
 func narrow(s *Scenario, r *rand.Rand) {
 	s.size(r)
 	s.Rate = int64(s.Members) * pick[int64](r, 5e3, 20e3, 50e3)
@@ -90,8 +93,8 @@ func farMember(s *Scenario, r *rand.Rand) {
 	s.stretch(Remote, 50e6)
 }
 
-// stormy generates a cluster of correct nodes on links whose speed keeps changing. Elections take longer, and nodes often reach a round
-// through another node's event instead of by themselves.
+// stormy generates a cluster of correct nodes on links whose speed keeps changing. Elections take
+// longer, and nodes often reach a round through another node's event instead of by themselves.
 func stormy(s *Scenario, r *rand.Rand) {
 	s.Members = 4 + r.IntN(4)
 	s.Jitter, s.Storm, s.Gap = 1, true, 20e6
@@ -144,7 +147,8 @@ func (n *network) delay(from, to int) int64 {
 	return max(1000, mean-spread/2+n.w.between(0, spread+1)) * max(1, n.links[from][to].lag)
 }
 
-// storm slows down most links from one random member, and a few others. It repeats with new choices until the faults end.
+// storm slows down most links from one random member, and a few others. It repeats with new choices
+// until the faults end.
 func (n *network) storm() {
 	w := n.w
 	slow := w.rng.IntN(w.sc.Members)
@@ -161,8 +165,8 @@ func (n *network) storm() {
 	}
 }
 
-// send transmits a message, which may be lost or duplicated. If the receiver is a Byzantine member that runs two nodes, which of them gets
-// the message is decided on arrival.
+// send transmits a message, which may be lost or duplicated. If the receiver is a Byzantine member
+// that runs two nodes, which of them gets the message is decided on arrival.
 func (n *network) send(from, to int, m *event.Message) {
 	w := n.w
 	if n.links[from][to].cut || !w.ended && w.chance(w.sc.Loss) {
@@ -207,7 +211,8 @@ func (w *World) tellLost(from, to int) {
 	}
 }
 
-// deliver gives a message to the member's nodes, or to its puppet (a Byzantine member without a driver).
+// deliver gives a message to the member's nodes, or to its puppet (a Byzantine member without
+// a driver).
 func (w *World) deliver(from, to int, m *event.Message) {
 	w.addToTrace('d', from, to, nil)
 	w.watchMessage(from, to, m)
@@ -228,8 +233,8 @@ func (w *World) deliver(from, to int, m *event.Message) {
 	}
 }
 
-// resign returns the message with different signatures. Nodes may hold different valid signatures of the same event,
-// and consensus must not depend on that.
+// resign returns the message with different signatures. Nodes may hold different valid signatures
+// of the same event, and consensus must not depend on that.
 func resign(w *World, m *event.Message) *event.Message {
 	c := *m
 	c.Events = container.Map(m.Events, func(e *event.Event) *event.Event { return withSignature(*e, byte(w.rng.Uint32())) })
@@ -253,8 +258,9 @@ func (w *World) eachHost(f func(*host)) {
 	}
 }
 
-// stalled generates a cluster of correct members with an adversary that controls the delays to prolong elections. In about half of the
-// runs, an election lasts until voters vote at random (consensus.Config.CoinPeriod).
+// stalled generates a cluster of correct members with an adversary that controls the delays
+// to prolong elections. In about half of the runs, an election lasts until voters vote at
+// random (consensus.Config.CoinPeriod).
 func stalled(s *Scenario, r *rand.Rand) {
 	s.Members = pick(r, 4, 4, 4, 4, 4, 4, 5, 7)
 	s.Delay, s.Jitter, s.Gap = 4e6, 0.02, 20e6
@@ -274,9 +280,10 @@ func (w *World) stalemate(decided uint64) {
 	w.after(w.sc.Delay, func() { w.stalemate(now) })
 }
 
-// unbalance chooses a member whose messages are late for all but one other member. Some members then learn of its witness (first event in a
-// round) before they vote on it and some after, which splits their votes. With suitable delays the votes of later rounds stay split too,
-// because each member counts the votes that reach it first.
+// unbalance chooses a member whose messages are late for all but one other member. Some members
+// then learn of its witness (first event in a round) before they vote on it and some after, which
+// splits their votes. With suitable delays the votes of later rounds stay split too, because each
+// member counts the votes that reach it first.
 func (n *network) unbalance() {
 	rng := n.w.rng
 	roles := rng.Perm(len(n.links))

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Three members near each other and one far away: what the far one submits is ordered, too, though the near ones
-// could finish all the rounds that are kept before anything of it comes in.
+// Three members near each other and one far away: what the far one submits is ordered, too, though
+// the near ones could finish all the rounds that are kept before anything of it comes in.
 func TestOneMemberFarAway(t *testing.T) {
 	t.Parallel()
 	for s := uint64(1); s <= seedCount(1, 3); s++ {
@@ -20,8 +20,8 @@ func TestOneMemberFarAway(t *testing.T) {
 	}
 }
 
-// A node that is paused for longer than the rounds that are kept does not delay ordering: the other three continue without it,
-// and do not wait for it when it resumes.
+// A node that is paused for longer than the rounds that are kept does not delay ordering: the other
+// three continue without it, and do not wait for it when it resumes.
 func TestPausesDoNotStall(t *testing.T) {
 	t.Parallel()
 	for s := uint64(1); s <= seedCount(1, 4); s++ {
@@ -44,7 +44,8 @@ func run(t *testing.T, sc Scenario) Result {
 	return r
 }
 
-// A round needs two events of each member. Where all delays are equal, more events do not order anything sooner.
+// A round needs two events of each member. Where all delays are equal, more events do not order
+// anything sooner.
 func TestFewEventsOrderRareTransactions(t *testing.T) {
 	t.Parallel()
 	sc := Scenario{Seed: 1, Members: 4, Rounds: 100, Network: Network{Delay: 20e6, Jitter: 0.02}}

@@ -15,7 +15,8 @@ const (
 	Chain                // the members form a random line, and each reaches only its neighbours
 )
 
-// scheduleNetworkFaults schedules changing link delays (Network.Storm, Network.Stalemate) and partitions.
+// scheduleNetworkFaults schedules changing link delays (Network.Storm, Network.Stalemate)
+// and partitions.
 func (w *World) scheduleNetworkFaults() {
 	if w.sc.Storm {
 		w.after(0, w.net.storm)
@@ -42,8 +43,8 @@ func (w *World) partition() {
 	w.underLoad(w.between(160*w.sc.Delay, 300*w.sc.Delay), w.partition)
 }
 
-// randomPartition chooses a random partition of the given type. The returned function reports whether messages from one member to
-// another are lost.
+// randomPartition chooses a random partition of the given type. The returned function reports
+// whether messages from one member to another are lost.
 func (w *World) randomPartition(cuts Cuts) func(from, to int) bool {
 	members := w.rng.Perm(w.sc.Members)
 	one := members[0]

@@ -2,7 +2,8 @@ package sim
 
 import "testing"
 
-// TestRoundRobinHalvesTheEvents also shows that members that are down or do not use round robin cause no extra events.
+// TestRoundRobinHalvesTheEvents also shows that members that are down or do not use round robin
+// cause no extra events.
 func TestRoundRobinHalvesTheEvents(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -14,7 +14,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// Scenario has all parameters of a run. With the same Seed and parameters, a run is always the same. All times are in ns.
+// Scenario has all parameters of a run. With the same Seed and parameters, a run is always the
+// same. All times are in ns.
 type Scenario struct {
 	Seed           uint64
 	Kind           string // name of the kind that generated it
@@ -64,7 +65,8 @@ func Random(seed uint64) Scenario {
 // Kinds returns the names of all kinds.
 func Kinds() []string { return container.Map(kinds(), func(k kind) string { return k.name }) }
 
-// Named returns the scenario of a seed and a kind. It fails if there is no kind with the given name.
+// Named returns the scenario of a seed and a kind. It fails if there is no kind with the
+// given name.
 func Named(name string, seed uint64) (Scenario, error) {
 	if i := slices.Index(Kinds(), name); i >= 0 {
 		return kinds()[i].scenario(seed, rand.New(rand.NewPCG(seed, 2))), nil
@@ -72,7 +74,8 @@ func Named(name string, seed uint64) (Scenario, error) {
 	return Scenario{}, fmt.Errorf("no kind of scenario is called %q", name)
 }
 
-// scenario generates a scenario of the kind. The default is four correct members with equal links, which the kind modifies.
+// scenario generates a scenario of the kind. The default is four correct members with equal links,
+// which the kind modifies.
 func (k kind) scenario(seed uint64, r *rand.Rand) Scenario {
 	s := Scenario{Seed: seed, Kind: k.name, Members: 4, Rounds: 50}
 	s.Network = Network{Delay: 10e6, Jitter: 0.1}
@@ -83,7 +86,8 @@ func (k kind) scenario(seed uint64, r *rand.Rand) Scenario {
 	return s
 }
 
-// drawMode turns one seed in eight into a safety test, in which faults never end, and adds network faults to it.
+// drawMode turns one seed in eight into a safety test, in which faults never end, and adds network
+// faults to it.
 func (s *Scenario) drawMode() {
 	r := rand.New(rand.NewPCG(s.Seed, 3))
 	if r.IntN(8) > 0 {
@@ -134,13 +138,15 @@ func mixed(s *Scenario, r *rand.Rand) {
 
 func pick[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }
 
-// Turns has the parameters of round-robin event creation, which nodes use if they are close together and have few processors.
+// Turns has the parameters of round-robin event creation, which nodes use if they are close
+// together and have few processors.
 type Turns struct {
 	Turn  int64 // how long a node waits for each member, in ns; 0 disables round robin
 	Hasty int   // this many members, the last in the address book, do not use round robin
 }
 
-// roundRobin adds round robin to a scenario of any other kind, with waits that range from too short to ample.
+// roundRobin adds round robin to a scenario of any other kind, with waits that range from too short
+// to ample.
 func roundRobin(s *Scenario, r *rand.Rand) {
 	pick(r, faultKinds()...).draw(s, r)
 	*s = s.Resized(min(s.Members, 7)) // larger clusters take too long
@@ -155,7 +161,8 @@ func (h *host) roundRobinWait() int64 {
 	return h.w.sc.Turn
 }
 
-// String returns the scenario as a line that Parse reads: each field that is not zero, as name=value, with _ for each space in a value.
+// String returns the scenario as a line that Parse reads: each field that is not zero, as
+// name=value, with _ for each space in a value.
 func (s Scenario) String() string {
 	var words []string
 	s.fields(func(name string, v reflect.Value) {

@@ -22,8 +22,8 @@ func Try(s Scenario) (r Result, failure *Failure) {
 // ShrinkRuns is the default number of runs for Shrink.
 const ShrinkRuns = 200
 
-// Shrink searches for a simpler scenario that violates the same invariant, with a limited number of runs. It returns
-// the simplest one found, which may be the original, and its failure.
+// Shrink searches for a simpler scenario that violates the same invariant, with a limited number of
+// runs. It returns the simplest one found, which may be the original, and its failure.
 func Shrink(s Scenario, f *Failure, runs int) (Scenario, *Failure) {
 	for simpler := true; simpler; {
 		simpler = false
@@ -40,7 +40,8 @@ func Shrink(s Scenario, f *Failure, runs int) (Scenario, *Failure) {
 	return s, f
 }
 
-// simpler returns variants of the scenario that are each simpler in one respect, the largest reductions first.
+// simpler returns variants of the scenario that are each simpler in one respect, the largest
+// reductions first.
 func (s *Scenario) simpler() []Scenario {
 	var list []Scenario
 	add := func(c Scenario) {
@@ -90,10 +91,12 @@ const maxGap = 1e9
 // faulty returns the number of members that are not correct or never return.
 func (s *Scenario) faulty() int { return s.liars() + s.Stopped + s.Dead }
 
-// valid reports whether the scenario is within the protocol's assumptions: at most f faulty members.
+// valid reports whether the scenario is within the protocol's assumptions: at most f
+// faulty members.
 func (s *Scenario) valid() bool { return s.faulty() <= faults(s.Members) }
 
-// Resized returns the scenario with another number of members. It reduces the number of faulty ones if necessary.
+// Resized returns the scenario with another number of members. It reduces the number of faulty ones
+// if necessary.
 func (s Scenario) Resized(members int) Scenario {
 	s.Members = members
 	for _, count := range []*int{&s.Stopped, &s.Dead, &s.Twins, &s.Puppets, &s.Schemers} {
@@ -104,7 +107,8 @@ func (s Scenario) Resized(members int) Scenario {
 	return s
 }
 
-// Report shrinks a failed scenario and returns a description of the failure, with the command that reproduces it.
+// Report shrinks a failed scenario and returns a description of the failure, with the command that
+// reproduces it.
 func Report(s Scenario, f *Failure) string {
 	small, g := Shrink(s, f, ShrinkRuns)
 	return fmt.Sprintf("%v\n  found by seed %d of kind %s: %s\n  the simplified scenario fails with: %v\n  watch it with: "+

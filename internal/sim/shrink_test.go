@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus"
 )
 
-// TestShrinkKeepsInvariant plants a bug and shrinks what finds it: the smaller scenario still breaks the same
-// invariant, and the line that it prints repeats it.
+// TestShrinkKeepsInvariant plants a bug and shrinks what finds it: the smaller scenario still
+// breaks the same invariant, and the line that it prints repeats it.
 func TestShrinkKeepsInvariant(t *testing.T) {
 	skipIfShort(t)
 	if !consensus.MutationsBuilt {

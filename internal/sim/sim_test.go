@@ -41,12 +41,12 @@ func skipIfShort(t *testing.T) {
 // shards is how many parts the seeds are spread over.
 const shards = 8
 
-// briefRounds is for how many decided rounds TestSeeds runs a cluster without FOXMQ_LONG: for more than an engine keeps,
-// so that events expire.
+// briefRounds is for how many decided rounds TestSeeds runs a cluster without FOXMQ_LONG: for more
+// than an engine keeps, so that events expire.
 const briefRounds = 30
 
-// TestSeeds runs one random scenario after another, each for at least 50 decided rounds, or briefRounds. Each must keep
-// every promise.
+// TestSeeds runs one random scenario after another, each for at least 50 decided rounds, or
+// briefRounds. Each must keep every promise.
 func TestSeeds(t *testing.T) {
 	if *seed != 0 {
 		runSeed(t, *seed)

@@ -6,8 +6,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus"
 )
 
-// TestElectionsReachTheCoin shows that the stalemate scenarios do prolong elections: beyond the second round of voting, in
-// which nearly all others end, and past the coin round.
+// TestElectionsReachTheCoin shows that the stalemate scenarios do prolong elections: beyond the
+// second round of voting, in which nearly all others end, and past the coin round.
 func TestElectionsReachTheCoin(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()

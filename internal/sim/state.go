@@ -7,7 +7,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus"
 )
 
-// transaction is a simulated transaction. It takes effect only if its number is the next one within its node's run (incarnation).
+// transaction is a simulated transaction. It takes effect only if its number is the next one within
+// its node's run (incarnation).
 type transaction struct {
 	node        int
 	incarnation uint64
@@ -38,14 +39,15 @@ func decode(b []byte) (transaction, bool) {
 	}, true
 }
 
-// state is the state of a simulated replicated state machine: the last applied round, and the next transaction number
-// of each member.
+// state is the state of a simulated replicated state machine: the last applied round, and the next
+// transaction number of each member.
 type state struct {
 	round     uint64
 	sequences []sequence // by member
 }
 
-// sequence tracks a member's transactions: the number that the next one must have, and how many have taken effect.
+// sequence tracks a member's transactions: the number that the next one must have, and how many
+// have taken effect.
 type sequence struct {
 	incarnation, number uint64
 	effects             int

@@ -13,10 +13,12 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// Watch receives a description of everything that happens in a run, with the number of the step and the virtual time since the start.
+// Watch receives a description of everything that happens in a run, with the number of the step and
+// the virtual time since the start.
 type Watch func(step int, at time.Duration, text string)
 
-// Watch sets the function that receives the descriptions. It must be called before Run, and does not affect the run.
+// Watch sets the function that receives the descriptions. It must be called before Run, and does
+// not affect the run.
 func (w *World) Watch(f Watch) { w.watch = f }
 
 // Events returns the events that a member has inserted, in order, or nil if the member is faulty.
@@ -34,7 +36,8 @@ func (w *World) say(format string, args ...any) {
 	}
 }
 
-// name returns an event's display name. For a Byzantine member, which may reuse sequence numbers, it includes a part of the ID.
+// name returns an event's display name. For a Byzantine member, which may reuse sequence numbers,
+// it includes a part of the ID.
 func (w *World) name(e *event.Event) string {
 	if e.Creator < w.sc.liars() {
 		return fmt.Sprintf("%s~%.4s", picture.EventName(e), e.ID())
@@ -65,7 +68,8 @@ func (w *World) watchMessage(from, to int, m *event.Message) {
 	w.say("%s -> %s:%s", picture.Name(from), picture.Name(to), text)
 }
 
-// watchReady describes the events that a node has created and inserted, and the rounds that it has decided.
+// watchReady describes the events that a node has created and inserted, and the rounds that it
+// has decided.
 func (w *World) watchReady(h *host, r *driver.Ready) {
 	if w.watch == nil {
 		return
@@ -88,7 +92,8 @@ func (w *World) watchReady(h *host, r *driver.Ready) {
 	}
 }
 
-// rank describes an event's round and whether it is a witness (its creator's first event in that round).
+// rank describes an event's round and whether it is a witness (its creator's first event in
+// that round).
 func rank(engine *consensus.Engine, e *event.Event) string {
 	round := engine.RoundOf(e.ID())
 	switch {

@@ -1,19 +1,22 @@
-// Package sim is a deterministic simulator for consensus. It runs a cluster of real drivers and engines on a simulated
-// network with simulated clocks, disks and faults, in one goroutine and in virtual time. The same seed always gives the
-// same run. After every step the simulator checks the invariants that docs/internals/consensus.md promises, and stops at the
-// first violation.
+// Package sim is a deterministic simulator for consensus. It runs a cluster of real drivers and
+// engines on a simulated network with simulated clocks, disks and faults, in one goroutine and in
+// virtual time. The same seed always gives the same run. After every step the simulator checks the
+// invariants that docs/internals/consensus.md promises, and stops at the first violation.
 //
-// A [Scenario] describes a run. It has an embedded struct for each class of faults. Each struct is defined next to the
-// scenarios that use it, in network.go, clocks.go, crashes.go, crashes_schedule.go or byzantine.go.
+// A [Scenario] describes a run. It has an embedded struct for each class of faults. Each struct is
+// defined next to the scenarios that use it, in network.go, clocks.go, crashes.go,
+// crashes_schedule.go or byzantine.go.
 //
 // Other files:
 //
-//   - a node: host.go, host_process.go (starts and crashes), disk.go, disk_faults.go, checkpoints.go
+//   - a node: host.go, host_process.go (starts and crashes), disk.go, disk_faults.go,
+//     checkpoints.go
 //   - Byzantine members: byzantine_*.go
 //   - invariants: invariant.go lists them, check*.go check them
 //   - failures: shrink.go simplifies a failing scenario
 //
-// docs/internals/testing.md is the user's guide. Restores, changes of members and upgrades are tested with whole servers, in test/lives.
+// docs/internals/testing.md is the user's guide. Restores, changes of members and upgrades are
+// tested with whole servers, in test/lives.
 //
 // # Concurrency
 //
@@ -56,22 +59,27 @@ type World struct {
 	members []member
 	check   *checker
 
-	rng            *rand.Rand
-	checkpointRand *rand.Rand // decides when checkpoints are committed; separate, so that they do not change a run without crashes
-	now            int64      // virtual time in ns since 1970
-	actions        container.Heap[action]
-	counter        uint64 // actions scheduled so far
-	steps          int
-	points         int // moments so far at which a process may die
-	trace          hash.Hash
-	ended          bool // clients have stopped submitting transactions, and the faults are over
-	watch          Watch
-	cuts           []string // the cut links that were last reported to the watcher
-	solo           bool     // World.publish has submitted its single transaction to the idle cluster
-	elections      elections
+	rng *rand.Rand
+
+	// Decides when checkpoints are committed; separate, so that they do not change a run
+	// without crashes.
+	checkpointRand *rand.Rand
+
+	now       int64 // virtual time in ns since 1970
+	actions   container.Heap[action]
+	counter   uint64 // actions scheduled so far
+	steps     int
+	points    int // moments so far at which a process may die
+	trace     hash.Hash
+	ended     bool // clients have stopped submitting transactions, and the faults are over
+	watch     Watch
+	cuts      []string // the cut links that were last reported to the watcher
+	solo      bool     // World.publish has submitted its single transaction to the idle cluster
+	elections elections
 }
 
-// member is an entry of the address book. It is run by a correct node or by a Byzantine one (see Liars).
+// member is an entry of the address book. It is run by a correct node or by a Byzantine one
+// (see Liars).
 type member struct {
 	hosts  []*host
 	puppet *puppet
@@ -187,6 +195,7 @@ func (w *World) between(lo, hi int64) int64 {
 	return lo + w.rng.Int64N(hi-lo)
 }
 
-// faults returns f, the number of faulty members that a cluster tolerates. quorum returns the size of a supermajority.
+// faults returns f, the number of faulty members that a cluster tolerates. quorum returns the size
+// of a supermajority.
 func faults(members int) int { return event.Members(members).Faulty() }
 func quorum(members int) int { return event.Members(members).Quorum() }

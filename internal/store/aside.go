@@ -12,13 +12,16 @@ import (
 // asideMark begins the suffix of a directory that was set aside.
 const asideMark = "aside-"
 
-// maxAside is how many set-aside directories are kept. The last one that the node used as a cluster member is kept in addition.
+// maxAside is how many set-aside directories are kept. The last one that the node used as a cluster
+// member is kept in addition.
 const maxAside = 2
 
-// SetAside moves a data directory out of the way, so that an operator can inspect it, and returns the new path: dir + ".aside-" + suffix.
-// If dir cannot be renamed (it is a mount point or a symbolic link, or its parent is read-only), its contents move to the subdirectory
-// "aside-" + suffix. Later suffixes must sort after earlier ones. Older set-aside directories are deleted, except for the last two and the
-// last one that the node used as a cluster member. The directory must not be open.
+// SetAside moves a data directory out of the way, so that an operator can inspect it, and returns
+// the new path: dir + ".aside-" + suffix. If dir cannot be renamed (it is a mount point or a
+// symbolic link, or its parent is read-only), its contents move to the subdirectory "aside-" +
+// suffix. Later suffixes must sort after earlier ones. Older set-aside directories are deleted,
+// except for the last two and the last one that the node used as a cluster member. The directory
+// must not be open.
 func SetAside(dir, suffix string) (string, error) {
 	beside := dir + "." + asideMark
 	if exists(beside + suffix) {
@@ -34,7 +37,8 @@ func SetAside(dir, suffix string) (string, error) {
 	return beside + suffix, errors.Join(syncDirs(filepath.Dir(dir)), pruneAside(beside))
 }
 
-// rename renames a directory, but refuses a symbolic link, since the new directory that replaces the link could be on another disk.
+// rename renames a directory, but refuses a symbolic link, since the new directory that replaces
+// the link could be on another disk.
 func rename(dir, to string) error {
 	if info, err := os.Lstat(dir); err == nil && info.Mode()&os.ModeSymlink != 0 {
 		return fmt.Errorf("%s is a symbolic link", dir)
@@ -42,9 +46,10 @@ func rename(dir, to string) error {
 	return os.Rename(dir, to)
 }
 
-// contents lists the store's files in the order in which they are moved. Other files, such as lost+found, stay. If a crash interrupts the
-// move, Open must treat the remaining files as a damaged or a new directory, never as intact data. So the state file moves first, then the
-// files that a new directory must not have, and the file VERSION last.
+// contents lists the store's files in the order in which they are moved. Other files, such as
+// lost+found, stay. If a crash interrupts the move, Open must treat the remaining files as a
+// damaged or a new directory, never as intact data. So the state file moves first, then the files
+// that a new directory must not have, and the file VERSION last.
 var contents = []string{
 	nameState, nameNotes, nameProofs, nameLog, nameUnsynced, nameUnused, nameFetch, nameInstall, HistoryDir, IdentityFile, nameVersion,
 }
@@ -68,8 +73,9 @@ func moveAll(names []string, from, to string) error {
 	return nil
 }
 
-// pruneAside removes all but the newest maxAside directories whose paths begin with path. It never removes the last one that the node used
-// as a cluster member, since that may be the only remaining copy of the cluster's data.
+// pruneAside removes all but the newest maxAside directories whose paths begin with path. It never
+// removes the last one that the node used as a cluster member, since that may be the only remaining
+// copy of the cluster's data.
 func pruneAside(path string) error {
 	all, err := withPrefix(path)
 	if err != nil {
@@ -84,7 +90,8 @@ func pruneAside(path string) error {
 	return err
 }
 
-// lastUsed returns the last of the set-aside directories that has data and in which the node created events, or "".
+// lastUsed returns the last of the set-aside directories that has data and in which the node
+// created events, or "".
 func lastUsed(all []string) string {
 	for _, aside := range slices.Backward(all) {
 		if !exists(filepath.Join(aside, nameUnused)) && (exists(filepath.Join(aside, nameState)) || exists(filepath.Join(aside, nameLog))) {
@@ -94,14 +101,16 @@ func lastUsed(all []string) string {
 	return ""
 }
 
-// listAside returns the directories that were set aside beside a data directory, and then those within it.
+// listAside returns the directories that were set aside beside a data directory, and then those
+// within it.
 func listAside(dir string) []string {
 	beside, _ := withPrefix(dir + "." + asideMark) // none if the parent is unreadable
 	within, _ := withPrefix(filepath.Join(dir, asideMark))
 	return append(beside, within...)
 }
 
-// withPrefix returns the sorted paths of the entries in path's parent directory whose names begin with the last element of path.
+// withPrefix returns the sorted paths of the entries in path's parent directory whose names begin
+// with the last element of path.
 func withPrefix(path string) (all []string, err error) {
 	parent, prefix := filepath.Dir(path), filepath.Base(path)
 	entries, err := os.ReadDir(parent)

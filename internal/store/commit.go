@@ -9,29 +9,32 @@ import (
 	"go.uber.org/zap"
 )
 
-// Checkpoint is the replicated state to be stored, given as the difference from the last checkpoint.
+// Checkpoint is the replicated state to be stored, given as the difference from the
+// last checkpoint.
 type Checkpoint struct {
 	Segment uint64 // segment from which the log continues; returned by Rotate
 	Base    []byte // snapshot of consensus from which the log is replayed; not nil
 	Meta    []byte // the caller's description of the checkpoint
-	// Changes has the records that differ from the last checkpoint; a nil value deletes. No key is empty. Commit replaces the values
-	// by copies, so nobody else may use the map meanwhile.
+	// Changes has the records that differ from the last checkpoint; a nil value deletes. No key is
+	// empty. Commit replaces the values by copies, so nobody else may use the map meanwhile.
 	Changes map[string][]byte
 	// Full means that Changes has all records. They replace those on disk, which may be damaged.
 	Full bool
 	// Proof lets peers verify the checkpoint. It may be nil.
 	Proof []byte
-	// Begins means that a new log begins at Segment. All older segments are removed, even those that would otherwise be kept for peers (see
-	// Config.KeepBytes and Tail).
+	// Begins means that a new log begins at Segment. All older segments are removed, even those
+	// that would otherwise be kept for peers (see Config.KeepBytes and Tail).
 	Begins bool
-	// Untrimmed makes Commit keep the old segments; the caller must call Trim before the next Commit. If Begins is set too and the process
-	// ends before that Trim, the next Open removes them.
+	// Untrimmed makes Commit keep the old segments; the caller must call Trim before the next
+	// Commit. If Begins is set too and the process ends before that Trim, the next Open
+	// removes them.
 	Untrimmed bool
 }
 
-// Commit writes and syncs a checkpoint, syncs the segments below c.Segment, and then removes old segments. Commit must not run concurrently
-// with Trim, Purge or another Commit. After an error the checkpoint on disk is usually the previous one, but may be the new one; the next
-// call must include the changes of the failed call.
+// Commit writes and syncs a checkpoint, syncs the segments below c.Segment, and then removes old
+// segments. Commit must not run concurrently with Trim, Purge or another Commit. After an error the
+// checkpoint on disk is usually the previous one, but may be the new one; the next call must
+// include the changes of the failed call.
 func (s *Store) Commit(c Checkpoint) error {
 	if s.installed.Load() {
 		return ErrInstalled
@@ -86,7 +89,8 @@ func (s *Store) commit(c Checkpoint, changes []change) error {
 	return nil
 }
 
-// Trim removes the segments that the last checkpoint does not need. It must not run during a Commit.
+// Trim removes the segments that the last checkpoint does not need. It must not run during
+// a Commit.
 func (s *Store) Trim() {
 	s.log.limitTails(s.tailBytes())
 	if err := s.log.Trim(s.segment.Load()); err != nil {
@@ -96,7 +100,8 @@ func (s *Store) Trim() {
 	s.stepped("log trimmed")
 }
 
-// tailBytes returns how many bytes of log may now be kept for a peer that reads the log after an older checkpoint (a Tail).
+// tailBytes returns how many bytes of log may now be kept for a peer that reads the log after an
+// older checkpoint (a Tail).
 func (s *Store) tailBytes() int64 {
 	if free := diskFree(s.cfg.Dir); free >= 0 {
 		return min(maxTailBytes, free/2)
@@ -104,7 +109,8 @@ func (s *Store) tailBytes() int64 {
 	return maxTailBytes
 }
 
-// storedChanges converts changes to the form and order in which bbolt stores them, and returns their size in bytes.
+// storedChanges converts changes to the form and order in which bbolt stores them, and returns
+// their size in bytes.
 func storedChanges(records map[string][]byte) (changes []change, size int) {
 	for key, value := range records {
 		size += len(key) + storedSize([]byte(key), value)

@@ -26,10 +26,12 @@ const (
 	nameReplaced  = "replaced"  // old contents, being moved out
 )
 
-// IdentityFile is the file in a data directory that names its node and cluster. Package identity writes it.
+// IdentityFile is the file in a data directory that names its node and cluster. Package identity
+// writes it.
 const IdentityFile = "identity.toml"
 
-// HistoryDir is the subdirectory in which package history keeps its files. It is set aside or replaced together with the state.
+// HistoryDir is the subdirectory in which package history keeps its files. It is set aside or
+// replaced together with the state.
 const HistoryDir = "history"
 
 // path returns the path of a file within the data directory.
@@ -60,9 +62,10 @@ func lockDir(dir string) (lock *os.File, err error) {
 
 const whatIsDirectory = "it is a directory"
 
-// checkKinds returns a *CorruptError if there is a directory instead of a file, or the reverse. That error makes the node move its data
-// away (SetAside) and start empty. So checkKinds skips files that SetAside does not move, and files without which a node must not start,
-// such as the notes (see SetNotes). Those files are checked when they are read.
+// checkKinds returns a *CorruptError if there is a directory instead of a file, or the reverse.
+// That error makes the node move its data away (SetAside) and start empty. So checkKinds skips
+// files that SetAside does not move, and files without which a node must not start, such as the
+// notes (see SetNotes). Those files are checked when they are read.
 func checkKinds(dir string) error {
 	for _, name := range []string{nameLog, nameFetch} {
 		if info, err := os.Stat(filepath.Join(dir, name)); err == nil && !info.IsDir() {
@@ -96,7 +99,8 @@ func syncDirs(dirs ...string) error {
 	return nil
 }
 
-// ReadNotes returns the bytes that SetNotes last wrote into a data directory, or nil. It works even while a store has the directory open.
+// ReadNotes returns the bytes that SetNotes last wrote into a data directory, or nil. It works even
+// while a store has the directory open.
 func ReadNotes(dir string) ([]byte, error) {
 	path := filepath.Join(dir, nameNotes)
 	notes, err := readSummed(OS(), path)
@@ -104,15 +108,17 @@ func ReadNotes(dir string) ([]byte, error) {
 		return nil, nil
 	}
 	if err != nil {
-		// This is not a *CorruptError, because the node would then set the directory aside and start without its notes.
+		// This is not a *CorruptError, because the node would then set the directory aside and
+		// start without its notes.
 		return nil, fmt.Errorf("%s; move %s away, and this node fetches its state from the others", err.Error(), dir)
 	}
 	return notes, nil
 }
 
-// SetNotes replaces and syncs the notes: the caller's opaque bytes, which stay when a checkpoint is committed or installed. If Open found
-// the directory to be a copy (Recovered.Copied), later calls of Open no longer report this, so the caller must record it in the notes.
-// SetNotes must not be called concurrently.
+// SetNotes replaces and syncs the notes: the caller's opaque bytes, which stay when a checkpoint is
+// committed or installed. If Open found the directory to be a copy (Recovered.Copied), later calls
+// of Open no longer report this, so the caller must record it in the notes. SetNotes must not be
+// called concurrently.
 func (s *Store) SetNotes(notes []byte) (err error) {
 	defer annotate(&err, "set notes")
 	err = writeSummed(OS(), s.path(nameNotes), notes)

@@ -21,7 +21,8 @@ type File = vfs.File
 // OS returns the machine's file system.
 func OS() FS { return vfs.OS() }
 
-// tempSuffix marks a file that is being written. Such files that remain after a crash are removed when the log is opened.
+// tempSuffix marks a file that is being written. Such files that remain after a crash are removed
+// when the log is opened.
 const tempSuffix = ".tmp"
 
 // writeFile atomically writes and syncs a file made of the parts.
@@ -108,7 +109,8 @@ func readFile(files FS, path string) ([]byte, error) {
 	return all, nil
 }
 
-// annotate prefixes *err, unless it is nil, with a description of the failed action. It is meant to be deferred.
+// annotate prefixes *err, unless it is nil, with a description of the failed action. It is meant to
+// be deferred.
 func annotate(err *error, doing string) {
 	if *err != nil {
 		*err = fmt.Errorf("%s: %w", doing, *err)

@@ -12,10 +12,12 @@ import (
 
 const firstSegment = 1
 
-// importBatch is about how many bytes of records are committed at a time. A crash loses at most that much.
+// importBatch is about how many bytes of records are committed at a time. A crash loses at most
+// that much.
 const importBatch = 4 << 20
 
-// Import collects a checkpoint that is fetched from a peer, while the store stays in use. It is used by one goroutine at a time.
+// Import collects a checkpoint that is fetched from a peer, while the store stays in use. It is
+// used by one goroutine at a time.
 type Import struct {
 	store    *Store
 	dir      string
@@ -28,8 +30,9 @@ type Import struct {
 	done     func()   // releases the lock that keeps Store.Purge from erasing files
 }
 
-// NewImport starts to collect a checkpoint, or resumes an earlier attempt with the same identity (bytes by which the caller names the
-// checkpoint). Partly fetched data of other checkpoints is removed. There can be one Import at a time. The caller must close it.
+// NewImport starts to collect a checkpoint, or resumes an earlier attempt with the same identity
+// (bytes by which the caller names the checkpoint). Partly fetched data of other checkpoints is
+// removed. There can be one Import at a time. The caller must close it.
 func (s *Store) NewImport(identity []byte) (*Import, error) {
 	if s.installed.Load() {
 		return nil, ErrInstalled
@@ -48,7 +51,8 @@ func (s *Store) NewImport(identity []byte) (*Import, error) {
 // errOther means that the existing data belongs to another checkpoint.
 var errOther = errors.New("the existing data belongs to another checkpoint")
 
-// resume opens the data of an earlier attempt. It reads every record, so that damage from a power loss is found now.
+// resume opens the data of an earlier attempt. It reads every record, so that damage from a power
+// loss is found now.
 func (i *Import) resume() error {
 	if err := os.MkdirAll(i.dir, 0o700); err != nil {
 		return err
@@ -84,14 +88,15 @@ func (i *Import) restart() error {
 	return i.commit(header{Meta: i.identity})
 }
 
-// Progress returns the key of the last record added, or nil, and the number of records. To continue, the peer passes that key to
-// View.Records.
+// Progress returns the key of the last record added, or nil, and the number of records. To
+// continue, the peer passes that key to View.Records.
 func (i *Import) Progress() (last []byte, records uint64) {
 	return bytes.Clone(i.lastKey), i.records + uint64(len(i.batch))
 }
 
-// Add adds a record. It copies key and value. Records must come in the order of View.Records, each once. They are committed every few MiB;
-// after an error Add may be called again with the same record.
+// Add adds a record. It copies key and value. Records must come in the order of View.Records,
+// each once. They are committed every few MiB; after an error Add may be called again with the
+// same record.
 func (i *Import) Add(key, value []byte) error {
 	stored := bytes.Clone(storedKey(key))
 	if len(key) == 0 || i.lastKey != nil && bytes.Compare(stored, storedKey(i.lastKey)) <= 0 {
@@ -127,10 +132,11 @@ func (i *Import) commit(h header) error {
 	return nil
 }
 
-// Install makes the collected records the store's last checkpoint (see Checkpoint), and starts a new, empty log. The old
-// data is replaced atomically: after a crash Open finds all of the old or all of the new. After success, writes to the Store return
-// ErrInstalled; close the Import, then the Store, and open the Store again. After an error nothing has changed, and Install may be called
-// again.
+// Install makes the collected records the store's last checkpoint (see Checkpoint), and starts a
+// new, empty log. The old data is replaced atomically: after a crash Open finds all of the old or
+// all of the new. After success, writes to the Store return ErrInstalled; close the Import, then
+// the Store, and open the Store again. After an error nothing has changed, and Install may be
+// called again.
 func (i *Import) Install(base, meta, proof []byte) (err error) {
 	defer annotate(&err, "install a fetched checkpoint")
 	s := i.store
@@ -186,13 +192,15 @@ func (i *Import) remove() error {
 	return errors.Join(err, os.RemoveAll(i.dir))
 }
 
-// Close ends the Import. Committed records are kept for the next Import; after Install, the next Open makes them the store's state.
+// Close ends the Import. Committed records are kept for the next Import; after Install, the next
+// Open makes them the store's state.
 func (i *Import) Close() error {
 	defer i.done()
 	return i.state.close()
 }
 
-// finishInstall installs the fetched checkpoint if Install has marked it as complete. It can be interrupted at any point and repeated.
+// finishInstall installs the fetched checkpoint if Install has marked it as complete. It can be
+// interrupted at any point and repeated.
 func finishInstall(dir string, stepped func(string)) error {
 	marker := filepath.Join(dir, nameInstall)
 	if !exists(marker) {

@@ -136,7 +136,8 @@ func TestSetAsideWithARelativePath(t *testing.T) {
 	}
 }
 
-// TestContentsAreSetAside: after a crash at any step, the rest can be set aside again, or is a new directory.
+// TestContentsAreSetAside: after a crash at any step, the rest can be set aside again, or is a
+// new directory.
 func TestContentsAreSetAside(t *testing.T) {
 	names := []string{nameState, nameLog, nameFetch, nameInstall, nameVersion}
 	for moved := range len(names) + 1 {

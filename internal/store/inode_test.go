@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestCopied: a directory restored from a copy is detected until the node has appended something there. An unchanged or
-// moved one is not taken for a copy.
+// TestCopied: a directory restored from a copy is detected until the node has appended something
+// there. An unchanged or moved one is not taken for a copy.
 func TestCopied(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("this system does not tell files apart")

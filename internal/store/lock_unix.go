@@ -8,7 +8,8 @@ import (
 	"syscall"
 )
 
-// largestMap is the size of the state file's memory map if the process's address space is not limited.
+// largestMap is the size of the state file's memory map if the process's address space is
+// not limited.
 const largestMap = 1 << (29 + 7*(^uint(0)>>63)) // 512 MiB, or 64 GiB on 64-bit systems
 
 // lockFile locks an open file until it is closed or the process ends.

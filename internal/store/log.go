@@ -30,11 +30,13 @@ type LogConfig struct {
 	Replicated    bool          // peers have the data too, so OpenLog may cut a log that is damaged in its middle
 	SegmentBytes  int64         // size at which a new segment is started; 0: 64 MiB
 	Boot          string        // ID that changes whenever the computer restarts; "": unknown
-	// Unsure means that the computer has restarted while the end of the log was not synced, as after a power loss. OpenLog can also detect a
-	// restart from the file SYNCED, but that file is first written about a second after the first append.
+	// Unsure means that the computer has restarted while the end of the log was not synced, as
+	// after a power loss. OpenLog can also detect a restart from the file SYNCED, but that file is
+	// first written about a second after the first append.
 	Unsure bool
-	// Ours reports whether the first record of a segment belongs to this log's cluster. OpenLog removes the first segment for which it
-	// returns false, and all later ones. If Ours is nil, every segment belongs.
+	// Ours reports whether the first record of a segment belongs to this log's cluster. OpenLog
+	// removes the first segment for which it returns false, and all later ones. If Ours is nil,
+	// every segment belongs.
 	Ours func(record []byte) bool
 }
 
@@ -49,14 +51,16 @@ type segment struct {
 	failed bool  // a sync failed, so that its data cannot be trusted; guarded by Log.mu
 }
 
-// Log is an append-only log of opaque records in numbered files (segments). It also stores each checkpoint's base, the consensus snapshot
-// from which the log is replayed. docs/internals/disk.md describes the files.
+// Log is an append-only log of opaque records in numbered files (segments). It also stores each
+// checkpoint's base, the consensus snapshot from which the log is replayed. docs/internals/disk.md
+// describes the files.
 //
 // # Concurrency
 //
-// One goroutine, the appender, calls Append and Rotate. Another, the checkpointer, calls SyncThrough, WriteBase, WriteFirstBase and Trim.
-// The method run, which syncs in the background, has its own goroutine. Call Replay and Old before all of these. Stats, ReadBase and the
-// methods of a Tail may be called from any goroutine.
+// One goroutine, the appender, calls Append and Rotate. Another, the checkpointer, calls
+// SyncThrough, WriteBase, WriteFirstBase and Trim. The method run, which syncs in the background,
+// has its own goroutine. Call Replay and Old before all of these. Stats, ReadBase and the methods
+// of a Tail may be called from any goroutine.
 type Log struct {
 	cfg LogConfig
 
@@ -71,8 +75,9 @@ type Log struct {
 	dropOld bool // the next Trim removes all segments before the checkpoint; used by the checkpointer
 
 	written pace.Signal // raised when there is unsynced data
-	// syncing is a lock, held while files are synced, closed or removed; the appender does not take it. It is a channel because virtual
-	// time (testing/synctest) stands still while a goroutine waits for a mutex.
+	// syncing is a lock, held while files are synced, closed or removed; the appender does not take
+	// it. It is a channel because virtual time (testing/synctest) stands still while a goroutine
+	// waits for a mutex.
 	syncing chan struct{}
 
 	mu           sync.Mutex
@@ -90,9 +95,10 @@ type Record interface {
 	Size() int                // approximate number of bytes
 }
 
-// Append writes a batch of records with one write. Each must have 1 byte to 18 MiB. After an error none of the batch is in the log, and
-// Append may be called again, with the same batch or another. If LogConfig.Sync is set, the batch is synced when Append returns. Append
-// keeps no reference to the records.
+// Append writes a batch of records with one write. Each must have 1 byte to 18 MiB. After an error
+// none of the batch is in the log, and Append may be called again, with the same batch or another.
+// If LogConfig.Sync is set, the batch is synced when Append returns. Append keeps no reference to
+// the records.
 func (l *Log) Append(records []Record) error {
 	if len(records) == 0 {
 		return nil
@@ -173,7 +179,8 @@ func (l *Log) beginSegment() error {
 	return nil
 }
 
-// seal ends the active segment. Its valid size will be stored in the next segment's header. If it is empty, its number is used again.
+// seal ends the active segment. Its valid size will be stored in the next segment's header. If it
+// is empty, its number is used again.
 func (l *Log) seal() {
 	s := l.active
 	l.active, l.dirtyEnd = nil, false
@@ -212,9 +219,10 @@ func (l *Log) encodeBatch(records []Record) error {
 	return nil
 }
 
-// Rotate starts a new segment, if necessary, and returns its number. Everything appended so far is in earlier segments. The result is never
-// the segment of the last checkpoint: bases are stored by segment number, and that checkpoint's base must not be overwritten before the
-// next checkpoint is committed.
+// Rotate starts a new segment, if necessary, and returns its number. Everything appended so far
+// is in earlier segments. The result is never the segment of the last checkpoint: bases are
+// stored by segment number, and that checkpoint's base must not be overwritten before the next
+// checkpoint is committed.
 func (l *Log) Rotate() (segment uint64, err error) {
 	if l.checkpoint > 0 && l.emptySegment() == l.checkpoint {
 		if err := l.append(nil); err != nil { // write only a header, so that the segment numbers have no gap
@@ -227,7 +235,8 @@ func (l *Log) Rotate() (segment uint64, err error) {
 	return l.emptySegment(), nil
 }
 
-// emptySegment returns the number of the segment that the next Append writes to if that segment is empty, or else 0.
+// emptySegment returns the number of the segment that the next Append writes to if that segment is
+// empty, or else 0.
 func (l *Log) emptySegment() uint64 {
 	switch {
 	case l.active == nil:

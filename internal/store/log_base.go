@@ -15,8 +15,8 @@ const (
 	baseHeaderSize = 32 // magic, u32 version, u64 segment, u64 length, u32 checksum of these and the data
 )
 
-// WriteBase writes and syncs the base of a segment: the consensus snapshot of the checkpoint whose log begins with that segment. If
-// dropOld is set, the base marks the log before it as obsolete.
+// WriteBase writes and syncs the base of a segment: the consensus snapshot of the checkpoint whose
+// log begins with that segment. If dropOld is set, the base marks the log before it as obsolete.
 func (l *Log) WriteBase(segment uint64, base []byte) error {
 	version := uint32(baseVersion)
 	if l.dropOld {
@@ -26,7 +26,8 @@ func (l *Log) WriteBase(segment uint64, base []byte) error {
 	return writeFile(l.cfg.FS, filepath.Join(l.cfg.Dir, baseName(segment)), head, base)
 }
 
-// WriteFirstBase writes the base of a checkpoint that makes the log before it obsolete. Neither Trim nor OpenLog keeps any of that log.
+// WriteFirstBase writes the base of a checkpoint that makes the log before it obsolete. Neither
+// Trim nor OpenLog keeps any of that log.
 func (l *Log) WriteFirstBase(segment uint64, base []byte) error {
 	l.dropOld = true
 	return l.WriteBase(segment, base)
@@ -40,8 +41,8 @@ func baseHeader(version uint32, segment uint64, base []byte) []byte {
 	return binary.BigEndian.AppendUint32(head, crc32.Update(crc32.Checksum(head, castagnoli), castagnoli, base))
 }
 
-// ReadBase returns the base of a segment. Damage is a *CorruptError; if there is no base, the error wraps
-// fs.ErrNotExist.
+// ReadBase returns the base of a segment. Damage is a *CorruptError; if there is no base, the error
+// wraps fs.ErrNotExist.
 func (l *Log) ReadBase(segment uint64) ([]byte, error) {
 	base, _, err := readBase(l.cfg.FS, filepath.Join(l.cfg.Dir, baseName(segment)), segment)
 	return base, err

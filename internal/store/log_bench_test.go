@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// BenchmarkAppend writes batches of 1,000 records of 256 bytes; write is what the bare bytes cost in one go.
+// BenchmarkAppend writes batches of 1,000 records of 256 bytes; write is what the bare bytes cost
+// in one go.
 func BenchmarkAppend(b *testing.B) {
 	records := make([][]byte, 1000)
 	for i := range records {

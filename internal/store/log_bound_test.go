@@ -40,8 +40,8 @@ func TestBadRecord(t *testing.T) {
 	expect(t, read(t, 0, opened(t, cfg, 0).Replay), batch(1, 1), [][]byte{make([]byte, maxRecord)})
 }
 
-// TestTrimBoundsTheFiles: with many checkpoints and little data, the number of files is bounded, and only one base
-// remains.
+// TestTrimBoundsTheFiles: with many checkpoints and little data, the number of files is bounded,
+// and only one base remains.
 func TestTrimBoundsTheFiles(t *testing.T) {
 	files := faultfs.New(1)
 	l := opened(t, LogConfig{FS: files, Dir: testDir, KeepBytes: 1 << 40}, 0)
@@ -62,7 +62,8 @@ func TestTrimBoundsTheFiles(t *testing.T) {
 	}
 }
 
-// TestTrimKeepsWhatARestartNeeds: without segments for peers, everything from the checkpoint on stays.
+// TestTrimKeepsWhatARestartNeeds: without segments for peers, everything from the checkpoint
+// on stays.
 func TestTrimKeepsWhatARestartNeeds(t *testing.T) {
 	cfg := LogConfig{FS: faultfs.New(1), Dir: testDir}
 	l := opened(t, cfg, 0)
@@ -175,7 +176,8 @@ func expectFindings(t *testing.T, files *faultfs.FS, problems map[string]string)
 	}
 }
 
-// modifies reports whether an operation changes the file system, so that a read-only file system would refuse it.
+// modifies reports whether an operation changes the file system, so that a read-only file system
+// would refuse it.
 func modifies(k faultfs.Kind) bool {
 	return k != faultfs.Open && k != faultfs.Read && k != faultfs.Sync && k != faultfs.SyncDir
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/store/faultfs"
 )
 
-// TestDiskFull fills the disk at every byte of a batch: none of it is in the log until it is appended again.
+// TestDiskFull fills the disk at every byte of a batch: none of it is in the log until it is
+// appended again.
 func TestDiskFull(t *testing.T) {
 	for _, sync := range []bool{false, true} {
 		size := int64(headerSize)
@@ -56,8 +57,8 @@ func failing(err error, kinds ...faultfs.Kind) func(faultfs.Op) error {
 	}
 }
 
-// TestNoTruncate: if a partial batch cannot be cut off, the log continues in a new segment, and the rest does not
-// count.
+// TestNoTruncate: if a partial batch cannot be cut off, the log continues in a new segment, and the
+// rest does not count.
 func TestNoTruncate(t *testing.T) {
 	files := faultfs.New(1)
 	cfg := LogConfig{FS: files, Dir: testDir}
@@ -168,7 +169,8 @@ func TestSlowSync(t *testing.T) {
 	}
 }
 
-// TestAllAtOnce runs the appender, the checkpointer, the background and a reader of the statistics concurrently.
+// TestAllAtOnce runs the appender, the checkpointer, the background and a reader of the
+// statistics concurrently.
 func TestAllAtOnce(t *testing.T) {
 	t.Run("flush", func(t *testing.T) { allAtOnce(t, false) })
 	t.Run("sync", func(t *testing.T) { allAtOnce(t, true) })

@@ -256,7 +256,8 @@ func (h *history) expectRecords() {
 	h.promise(len(h.records))
 }
 
-// expectOld checks the log that is kept from before the checkpoint. It has no gap up to the checkpoint, unless a sync failed.
+// expectOld checks the log that is kept from before the checkpoint. It has no gap up to the
+// checkpoint, unless a sync failed.
 func (h *history) expectOld(old, before [][]byte) {
 	want := before[max(0, len(before)-len(old)):]
 	if h.lost {
@@ -284,7 +285,8 @@ func called(records [][]byte) []string {
 	return names
 }
 
-// TestPowerCutAtEveryPoint cuts the power in the middle of each operation of a history, in several ways.
+// TestPowerCutAtEveryPoint cuts the power in the middle of each operation of a history, in
+// several ways.
 func TestPowerCutAtEveryPoint(t *testing.T) {
 	for _, sync := range []bool{false, true} {
 		for seed := range uint64(4) {

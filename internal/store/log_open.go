@@ -14,10 +14,12 @@ import (
 // asideDir is the subdirectory of the log that holds copies of corrupt segments.
 const asideDir = "corrupt"
 
-// openLog opens or creates the log, and checks all of it. The argument from is the first segment after the checkpoint, or 0 or 1 if there
-// is no checkpoint. Damaged segments before it are removed, since they are only kept for lagging peers. An unfinished record at the end is
-// cut off. If valid records follow a damaged part, the error is a *CorruptError; the caller can then cut the log there with setAside.
-// Everything that remains is synced, since it may be sent to peers. Only CutBytes, Dropped and Foreign are set in the FoundLog.
+// openLog opens or creates the log, and checks all of it. The argument from is the first segment
+// after the checkpoint, or 0 or 1 if there is no checkpoint. Damaged segments before it are
+// removed, since they are only kept for lagging peers. An unfinished record at the end is cut off.
+// If valid records follow a damaged part, the error is a *CorruptError; the caller can then cut the
+// log there with setAside. Everything that remains is synced, since it may be sent to peers. Only
+// CutBytes, Dropped and Foreign are set in the FoundLog.
 func openLog(cfg LogConfig, from uint64) (_ *Log, t FoundLog, err error) {
 	defer annotate(&err, "open the log")
 	cfg.FlushInterval = cmp.Or(cfg.FlushInterval, defaultFlush)
@@ -50,7 +52,8 @@ func openLog(cfg LogConfig, from uint64) (_ *Log, t FoundLog, err error) {
 		return nil, t, err
 	}
 	for i := range live {
-		if err := cfg.change(live[i].number, File.Sync); err != nil && !errors.Is(err, os.ErrNotExist) { // cut may have removed it
+		// Cut may have removed it.
+		if err := cfg.change(live[i].number, File.Sync); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, t, err
 		}
 	}
@@ -80,7 +83,8 @@ func (cfg LogConfig) prepare() error {
 	return err
 }
 
-// inspect examines all segments. It returns those with a number below the argument from as old, and the others as live.
+// inspect examines all segments. It returns those with a number below the argument from as old, and
+// the others as live.
 func (cfg LogConfig) inspect(from uint64) (old, live []inspected, err error) {
 	all, err := inspectAll(cfg.FS, cfg.Dir)
 	if err != nil {
@@ -106,8 +110,9 @@ func (cfg LogConfig) corrupt(bad []inspected) error {
 	}
 }
 
-// cut removes everything from the damage in the segment bad[0] on, and returns the number of bytes removed. It removes the newest segment
-// first, so that the same damage is found again if a crash interrupts it.
+// cut removes everything from the damage in the segment bad[0] on, and returns the number of bytes
+// removed. It removes the newest segment first, so that the same damage is found again if a crash
+// interrupts it.
 func (cfg LogConfig) cut(bad []inspected) (int64, error) {
 	bytes := int64(0)
 	for i := len(bad) - 1; i > 0; i-- {
@@ -133,8 +138,8 @@ func (cfg LogConfig) change(number uint64, do func(File) error) error {
 	return errors.Join(do(f), f.Close())
 }
 
-// setAside cuts a log at the damage for which openLog returned a *CorruptError. It keeps a copy of the affected segments in asideDir, and
-// returns the number of bytes cut.
+// setAside cuts a log at the damage for which openLog returned a *CorruptError. It keeps a copy of
+// the affected segments in asideDir, and returns the number of bytes cut.
 func setAside(cfg LogConfig, from uint64) (bytes int64, err error) {
 	defer annotate(&err, "set corrupt segments aside")
 	_, live, err := cfg.inspect(max(from, 1))
@@ -165,8 +170,9 @@ func (cfg LogConfig) cutAside(bad []inspected) (bytes int64, err error) {
 	return cfg.cut(bad)
 }
 
-// dropForeign removes the first segment that belongs to another cluster and all later ones, and returns the segments before it. Checking
-// the first record of each segment is enough, since a node starts a new segment whenever it opens the log.
+// dropForeign removes the first segment that belongs to another cluster and all later ones, and
+// returns the segments before it. Checking the first record of each segment is enough, since a node
+// starts a new segment whenever it opens the log.
 func (cfg LogConfig) dropForeign(live []inspected) (ours []inspected, first uint64, err error) {
 	if cfg.Ours == nil {
 		return live, 0, nil
@@ -188,7 +194,8 @@ func (cfg LogConfig) dropForeign(live []inspected) (ours []inspected, first uint
 	return live, 0, nil
 }
 
-// dropBroken removes the newest damaged segment before the checkpoint and all older ones, and returns the remaining old segments.
+// dropBroken removes the newest damaged segment before the checkpoint and all older ones, and
+// returns the remaining old segments.
 func (cfg LogConfig) dropBroken(old, live []inspected, from uint64) (kept []inspected, dropped []uint64, err error) {
 	chain := slices.Concat(old, live[:min(1, len(live))])
 	first, number := len(old), from-1

@@ -8,13 +8,14 @@ import (
 	"os"
 )
 
-// Replay calls f with every record of the given segment and all later ones, oldest first. It stops at the first error of f, which it
-// returns. f may keep the record.
+// Replay calls f with every record of the given segment and all later ones, oldest first. It stops
+// at the first error of f, which it returns. f may keep the record.
 func (l *Log) Replay(from uint64, f func(record []byte) error) error {
 	return l.read(func(s *segment) bool { return s.number >= from }, f)
 }
 
-// Old calls f with every record of the kept segments before the given one, oldest first. f may keep the record.
+// Old calls f with every record of the kept segments before the given one, oldest first. f may keep
+// the record.
 func (l *Log) Old(before uint64, f func(record []byte) error) error {
 	return l.read(func(s *segment) bool { return s.number < before }, f)
 }
@@ -37,8 +38,8 @@ func (l *Log) readSegment(s *segment, f func(record []byte) error) error {
 	return err
 }
 
-// walk calls f with the records of a segment between the offsets at and end, and returns where it stopped. A record is
-// valid until f returns.
+// walk calls f with the records of a segment between the offsets at and end, and returns where it
+// stopped. A record is valid until f returns.
 func (l *Log) walk(number uint64, at, end int64, f func(record []byte) error) (int64, error) {
 	file, err := l.cfg.FS.Open(l.cfg.path(number), os.O_RDONLY)
 	if err != nil {

@@ -21,9 +21,11 @@ type FoundLog struct {
 	Synced   time.Time // when that position was last recorded; zero: unknown
 }
 
-// OpenLog opens or creates the log. The argument checkpoint is the first segment after the last checkpoint, or 0 if there is none. If the
-// checkpoint's base is damaged, the error is a *CorruptError, and the log is left as it is. Damage in the middle of the log is a
-// *CorruptError too, unless peers have the data or a power loss explains it; then the log is cut there. The remaining log is synced.
+// OpenLog opens or creates the log. The argument checkpoint is the first segment after the last
+// checkpoint, or 0 if there is none. If the checkpoint's base is damaged, the error is a
+// *CorruptError, and the log is left as it is. Damage in the middle of the log is a *CorruptError
+// too, unless peers have the data or a power loss explains it; then the log is cut there. The
+// remaining log is synced.
 func OpenLog(cfg LogConfig, checkpoint uint64) (*Log, FoundLog, error) {
 	var found FoundLog
 	var err error
@@ -59,7 +61,8 @@ func OpenLog(cfg LogConfig, checkpoint uint64) (*Log, FoundLog, error) {
 
 const whatIsMissing = "it is missing"
 
-// recoverBase returns the checkpoint's base, which is never nil. It removes the log before the base if that is obsolete.
+// recoverBase returns the checkpoint's base, which is never nil. It removes the log before the base
+// if that is obsolete.
 func recoverBase(cfg LogConfig, segment uint64) ([]byte, error) {
 	path := filepath.Join(cfg.Dir, baseName(segment))
 	base, first, err := readBase(cfg.FS, path, segment)

@@ -6,8 +6,9 @@ import (
 	"github.com/foxmq/foxmq/internal/store/faultfs"
 )
 
-// TestRotateLeavesTheBase opens a log that has nothing after its checkpoint, as after a power loss or an install. The
-// next checkpoint must use another segment, so that its base does not replace the valid one before it is committed.
+// TestRotateLeavesTheBase opens a log that has nothing after its checkpoint, as after a power loss
+// or an install. The next checkpoint must use another segment, so that its base does not replace
+// the valid one before it is committed.
 func TestRotateLeavesTheBase(t *testing.T) {
 	for _, sync := range []bool{false, true} {
 		cfg := LogConfig{FS: faultfs.New(1), Dir: testDir, Sync: sync}

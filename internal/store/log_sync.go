@@ -20,7 +20,9 @@ type LogStats struct {
 	LastSync     time.Duration // duration of the last sync
 	Errors       uint64        // failed appends and syncs since the log was opened
 	FailingSince time.Time     // when Append began to fail; zero: the last Append succeeded
-	Unsafe       bool          // a sync failed, so data may be missing on disk; cleared once a checkpoint covers that segment
+
+	// A sync failed, so data may be missing on disk; cleared once a checkpoint covers that segment.
+	Unsafe bool
 }
 
 // Stats describes the log.
@@ -43,8 +45,9 @@ func (l *Log) Stats() LogStats {
 	return st
 }
 
-// syncActive syncs the segment being written, up to the offset end; the new data becomes valid only afterwards. After a failure the segment
-// is not used any more: the kernel may have dropped data, and a later sync would not report it.
+// syncActive syncs the segment being written, up to the offset end; the new data becomes valid only
+// afterwards. After a failure the segment is not used any more: the kernel may have dropped data,
+// and a later sync would not report it.
 func (l *Log) syncActive(end int64) error {
 	s := l.active
 	start := time.Now()
@@ -64,7 +67,8 @@ func (l *Log) syncActive(end int64) error {
 	return nil
 }
 
-// run syncs new data every FlushInterval until ctx ends. Failures are retried, and reported by Stats.
+// run syncs new data every FlushInterval until ctx ends. Failures are retried, and reported
+// by Stats.
 func (l *Log) run(ctx context.Context) error {
 	var record <-chan time.Time // fires when it is time to write down how far the log is synced; nil: nothing to write
 	for {
@@ -111,8 +115,9 @@ type syncJob struct {
 	segment
 }
 
-// unsynced examines the segments before the given one. It returns as open the segments that have unsynced data or a file to close, and as
-// unnamed the segments whose directory entries are not synced.
+// unsynced examines the segments before the given one. It returns as open the segments that
+// have unsynced data or a file to close, and as unnamed the segments whose directory entries
+// are not synced.
 func (l *Log) unsynced(before uint64) (open []syncJob, unnamed []*segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -166,7 +171,8 @@ func (l *Log) syncNames(unnamed []*segment) error {
 	return nil
 }
 
-// markFailed marks segments that could not be synced. A later successful sync does not remove the mark.
+// markFailed marks segments that could not be synced. A later successful sync does not remove
+// the mark.
 func (l *Log) markFailed(segments ...*segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -6,13 +6,15 @@ import (
 	"time"
 )
 
-// nameSynced is the file that records how far the log has been synced. The disk writes in any order, so a power loss can leave holes in
-// unsynced data; with this file OpenLog can distinguish such holes from other damage. The file also reveals that the end of the log is
-// missing, which no checksum can show.
+// nameSynced is the file that records how far the log has been synced. The disk writes in any
+// order, so a power loss can leave holes in unsynced data; with this file OpenLog can distinguish
+// such holes from other damage. The file also reveals that the end of the log is missing, which no
+// checksum can show.
 const nameSynced = "SYNCED"
 
-// recordEvery is how often SYNCED is written while a log grows, at the cost of two syncs each time. If peers have the log's data too, the
-// file is written only at a clean stop. After a reboot, damage past the file's position is blamed on a power loss.
+// recordEvery is how often SYNCED is written while a log grows, at the cost of two syncs each time.
+// If peers have the log's data too, the file is written only at a clean stop. After a reboot,
+// damage past the file's position is blamed on a power loss.
 const recordEvery = time.Second
 
 // syncedEnd is the end of the synced log at one time. The zero value means unknown.
@@ -23,8 +25,8 @@ type syncedEnd struct {
 	boot    string // ID that changes whenever the computer restarts; "": unknown
 }
 
-// powerLossExplains reports whether a power loss after m was recorded can have caused the damage. If unsure is true, the computer is known
-// to have restarted while the log was not synced.
+// powerLossExplains reports whether a power loss after m was recorded can have caused the damage.
+// If unsure is true, the computer is known to have restarted while the log was not synced.
 func (m syncedEnd) powerLossExplains(damage *CorruptError, boot string, unsure bool) bool {
 	rebooted := !m.at.IsZero() && (boot == "" || m.boot != boot)
 	return (unsure || rebooted) && !m.after(damage.Segment, damage.Offset)
@@ -50,7 +52,8 @@ func (l *Log) synced() syncedEnd {
 	return m
 }
 
-// recordSynced writes the end of the synced log to SYNCED. If that fails, the previous content is still true.
+// recordSynced writes the end of the synced log to SYNCED. If that fails, the previous content is
+// still true.
 func (l *Log) recordSynced() {
 	m := l.synced()
 	b := binary.BigEndian.AppendUint64(nil, m.segment)
@@ -71,7 +74,8 @@ func readSynced(files FS, dir string) (m syncedEnd) {
 	}
 }
 
-// removeSynced removes the file SYNCED. Call it before cutting synced data off the log, since the file would then be wrong.
+// removeSynced removes the file SYNCED. Call it before cutting synced data off the log, since the
+// file would then be wrong.
 func (cfg LogConfig) removeSynced() error {
 	return removeIfThere(cfg.FS, filepath.Join(cfg.Dir, nameSynced))
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/foxmq/foxmq/internal/store/faultfs"
 )
 
-// TestPowerCutLeavesTheBeginning: after any power loss, a log without replicas opens with a prefix of what was
-// appended, which includes everything synced.
+// TestPowerCutLeavesTheBeginning: after any power loss, a log without replicas opens with a prefix
+// of what was appended, which includes everything synced.
 func TestPowerCutLeavesTheBeginning(t *testing.T) {
 	holes := map[bool]int{}
 	for seed := range uint64(2000) {
@@ -65,8 +65,8 @@ func TestPowerCutLeavesTheBeginning(t *testing.T) {
 	}
 }
 
-// TestDamageIsNoPowerCut: a log without replicas in which a synced record is damaged does not open until it is repaired
-// on purpose.
+// TestDamageIsNoPowerCut: a log without replicas in which a synced record is damaged does not open
+// until it is repaired on purpose.
 func TestDamageIsNoPowerCut(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir)
@@ -98,8 +98,8 @@ func TestDamageIsNoPowerCut(t *testing.T) {
 	}
 }
 
-// TestMissingEndIsTold: a log without its last segment opens, since a copied directory may lack it, but that is
-// reported.
+// TestMissingEndIsTold: a log without its last segment opens, since a copied directory may lack it,
+// but that is reported.
 func TestMissingEndIsTold(t *testing.T) {
 	files := faultfs.New(1)
 	cfg := LogConfig{FS: files, Dir: testDir}
@@ -133,7 +133,9 @@ func TestSyncedIsNoted(t *testing.T) {
 		for n := range 100 {
 			appendAll(t, l, batch(1, 1))
 			time.Sleep(50 * time.Millisecond)
-			if m := readSynced(files, testDir); n > 60 && time.Since(m.at) > 3*recordEvery { // timers that are due at once fire in any order
+
+			// Timers that are due at once fire in any order.
+			if m := readSynced(files, testDir); n > 60 && time.Since(m.at) > 3*recordEvery {
 				t.Fatalf("the last note is %v old", time.Since(m.at))
 			}
 		}

@@ -8,12 +8,14 @@ import (
 	"slices"
 )
 
-// maxKept limits the number of old segments kept for lagging peers. With little traffic, very many would fit into KeepBytes.
+// maxKept limits the number of old segments kept for lagging peers. With little traffic, very many
+// would fit into KeepBytes.
 const maxKept = 1024
 
-// Trim is called after a checkpoint from which the log continues at the given segment, and removes older segments and bases. It keeps the
-// newest of those segments, up to KeepBytes, and all that an open reader (a Tail) needs. It keeps none if the checkpoint made the older log
-// obsolete (WriteFirstBase). It may run during Append.
+// Trim is called after a checkpoint from which the log continues at the given segment, and removes
+// older segments and bases. It keeps the newest of those segments, up to KeepBytes, and all that an
+// open reader (a Tail) needs. It keeps none if the checkpoint made the older log obsolete
+// (WriteFirstBase). It may run during Append.
 func (l *Log) Trim(segment uint64) error {
 	l.syncing <- struct{}{}
 	defer func() { <-l.syncing }()
@@ -30,13 +32,16 @@ func (l *Log) Trim(segment uint64) error {
 	return nil
 }
 
-// removable returns the segments before the given one that need not be kept, oldest first. For the old segments that stay, it also clears
-// the flag segment.failed, since a failed sync no longer matters once a checkpoint covers the segment.
+// removable returns the segments before the given one that need not be kept, oldest first. For the
+// old segments that stay, it also clears the flag segment.failed, since a failed sync no longer
+// matters once a checkpoint covers the segment.
 func (l *Log) removable(before uint64) []*segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.trimmed = before
-	maps.DeleteFunc(l.tails, func(t *Tail, _ struct{}) bool { // drop the Tails that are obsolete, or keep too many bytes or segments
+
+	// Drop the Tails that are obsolete, or keep too many bytes or segments.
+	maps.DeleteFunc(l.tails, func(t *Tail, _ struct{}) bool {
 		bytes, segments := l.since(t.segment)
 		return l.dropOld && t.segment < before || bytes > l.tailBytes || segments > l.tailSegments
 	})

@@ -8,12 +8,14 @@ import (
 	"os"
 )
 
-// The file UNUSED marks a new directory until the node appends the first event that it created itself (an urgent record). A directory
-// without that file, such as one written by an earlier release, counts as used.
+// The file UNUSED marks a new directory until the node appends the first event that it created
+// itself (an urgent record). A directory without that file, such as one written by an earlier
+// release, counts as used.
 
 func (s *Store) markUnused() error { return os.WriteFile(s.path(nameUnused), nil, 0o600) }
 
-// markUsed removes the file UNUSED before urgent records are appended. It does nothing after its first success.
+// markUsed removes the file UNUSED before urgent records are appended. It does nothing after its
+// first success.
 func (s *Store) markUsed() error {
 	if s.used {
 		return nil
@@ -34,11 +36,13 @@ func (s *Store) markUsed() error {
 	return nil
 }
 
-// nameUnsynced is a file that exists while the log may have unsynced urgent records. It holds the computer's boot ID from the time when
-// they were appended. If the boot ID has changed since, the computer has restarted, and the records may be lost.
+// nameUnsynced is a file that exists while the log may have unsynced urgent records. It holds the
+// computer's boot ID from the time when they were appended. If the boot ID has changed since, the
+// computer has restarted, and the records may be lost.
 const nameUnsynced = "UNSYNCED"
 
-// unsure reports whether a power loss may have destroyed urgent records that were waiting for the background sync (durability Flush).
+// unsure reports whether a power loss may have destroyed urgent records that were waiting for the
+// background sync (durability Flush).
 func (s *Store) unsure() (bool, error) {
 	boot, err := readFile(s.cfg.FS, s.path(nameUnsynced))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -50,8 +54,9 @@ func (s *Store) unsure() (bool, error) {
 	return s.cfg.Boot == "" || !bytes.Equal(boot, []byte(s.cfg.Boot)), nil
 }
 
-// markUnsynced writes the file UNSYNCED, or removes it if every Append syncs. It is called before urgent records are appended, and does
-// nothing after its first success. Until then, the file still describes an earlier run.
+// markUnsynced writes the file UNSYNCED, or removes it if every Append syncs. It is called before
+// urgent records are appended, and does nothing after its first success. Until then, the file still
+// describes an earlier run.
 func (s *Store) markUnsynced() (err error) {
 	if s.marked {
 		return nil
@@ -72,14 +77,15 @@ func (s *Store) removeUnsynced() error {
 	return s.cfg.FS.SyncDir(s.cfg.Dir)
 }
 
-// nameInode is a file that contains its own inode number and creation time. In a copy of the directory they do not match the file. So a
-// node can tell that it was restored from a backup, and lacks any records that it appended later. Copying a backup over the original files
-// keeps their inode numbers. To detect that too, each run of the node creates the file anew, so that a backup from an earlier run holds
-// outdated values.
+// nameInode is a file that contains its own inode number and creation time. In a copy of the
+// directory they do not match the file. So a node can tell that it was restored from a backup, and
+// lacks any records that it appended later. Copying a backup over the original files keeps their
+// inode numbers. To detect that too, each run of the node creates the file anew, so that a backup
+// from an earlier run holds outdated values.
 const nameInode = "PLACE"
 
-// copied reports whether the directory is a copy of the one in which the node last appended urgent records, as far as the system can
-// tell.
+// copied reports whether the directory is a copy of the one in which the node last appended urgent
+// records, as far as the system can tell.
 func (s *Store) copied() bool {
 	f, err := os.Open(s.path(nameInode))
 	if err != nil {
@@ -91,7 +97,8 @@ func (s *Store) copied() bool {
 	return err == nil && id != "" && id != string(stored)
 }
 
-// markInode writes the file nameInode (PLACE) before urgent records are appended. It does nothing after its first success.
+// markInode writes the file nameInode (PLACE) before urgent records are appended. It does nothing
+// after its first success.
 func (s *Store) markInode() error {
 	if s.inodeMarked {
 		return nil

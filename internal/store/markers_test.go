@@ -38,8 +38,8 @@ func (m *machine) kill(s *Store, power bool) {
 	}
 }
 
-// TestUnsure: a store reports that urgent records may be missing if they were not synced before a power loss, until it
-// has new ones.
+// TestUnsure: a store reports that urgent records may be missing if they were not synced before a
+// power loss, until it has new ones.
 func TestUnsure(t *testing.T) {
 	m := &machine{t, t.TempDir(), faultfs.New(1), "boot"}
 	for _, c := range []struct {
@@ -79,8 +79,8 @@ func TestUnsure(t *testing.T) {
 	}
 }
 
-// TestUnsafeStaysUnsure: after a failed sync, a power loss may take its data, even if a later sync works and the store
-// is closed.
+// TestUnsafeStaysUnsure: after a failed sync, a power loss may take its data, even if a later sync
+// works and the store is closed.
 func TestUnsafeStaysUnsure(t *testing.T) {
 	m := &machine{t, t.TempDir(), faultfs.New(1), "boot"}
 	s, _ := m.open(Flush)

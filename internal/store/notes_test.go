@@ -30,8 +30,8 @@ func TestNotes(t *testing.T) {
 	}
 }
 
-// TestDamagedNotesAreRefused: a node must not forget its promises, so the directory does not open, and the error says
-// why.
+// TestDamagedNotesAreRefused: a node must not forget its promises, so the directory does not open,
+// and the error says why.
 func TestDamagedNotesAreRefused(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir)

@@ -12,7 +12,8 @@ import (
 // ErrNoData is wrapped by errors about paths that are not data directories.
 var ErrNoData = errors.New("no data directory")
 
-// lockData locks an existing data directory for an offline command such as Verify, until unlock is called.
+// lockData locks an existing data directory for an offline command such as Verify, until unlock
+// is called.
 func lockData(dir string) (unlock func(), err error) {
 	if _, err := readVersion(dir); errors.Is(err, errNoVersion) {
 		return nil, fmt.Errorf("%w: %s", ErrNoData, whyNoData(dir))
@@ -57,8 +58,9 @@ func whyNoData(dir string) string {
 	return "it contains these data directories: " + strings.Join(within, ", ")
 }
 
-// Repair cuts the log of a data directory at the first damage, so that it can be opened. The removed part is copied to log/corrupt. Repair
-// returns the damage, or nil, and how many bytes were cut. No process may have the directory open.
+// Repair cuts the log of a data directory at the first damage, so that it can be opened. The
+// removed part is copied to log/corrupt. Repair returns the damage, or nil, and how many bytes were
+// cut. No process may have the directory open.
 func Repair(dir string) (damage *CorruptError, bytes int64, err error) {
 	defer annotate(&err, "repair "+dir)
 	unlock, err := lockData(dir)

@@ -11,8 +11,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// proofs is the content of the file CERTIFICATES. It has a proof for each checkpoint that could be the current one after a crash. Proofs
-// are not stored in state.db, because FoxMQ's first release must still be able to read that file. It is safe for concurrent use.
+// proofs is the content of the file CERTIFICATES. It has a proof for each checkpoint that could be
+// the current one after a crash. Proofs are not stored in state.db, because FoxMQ's first release
+// must still be able to read that file. It is safe for concurrent use.
 type proofs struct {
 	path string
 	mu   sync.Mutex
@@ -25,7 +26,8 @@ type proof struct {
 	bytes []byte
 }
 
-// openProofs reads a data directory's proofs. Unreadable ones are ignored, since a checkpoint is valid without a proof.
+// openProofs reads a data directory's proofs. Unreadable ones are ignored, since a checkpoint is
+// valid without a proof.
 func openProofs(dir string) *proofs {
 	p := &proofs{path: filepath.Join(dir, nameProofs)}
 	if b, err := readSummed(OS(), p.path); err == nil {
@@ -59,7 +61,8 @@ func (p *proofs) add(meta, b []byte) error {
 	return nil
 }
 
-// prune is called after a commit. It keeps only the proofs of the new checkpoint and of the previous one, which a View may need.
+// prune is called after a commit. It keeps only the proofs of the new checkpoint and of the
+// previous one, which a View may need.
 func (p *proofs) prune() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

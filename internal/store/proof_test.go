@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestProofs: a proof is found with its checkpoint and no other, and one that cannot be read counts as none.
+// TestProofs: a proof is found with its checkpoint and no other, and one that cannot be read counts
+// as none.
 func TestProofs(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir)
@@ -57,8 +58,8 @@ func TestProofs(t *testing.T) {
 	}
 }
 
-// TestProofsOfDoubtfulCheckpoints: a failed Commit may have happened, so the proofs of all possible checkpoints are
-// kept until one succeeds.
+// TestProofsOfDoubtfulCheckpoints: a failed Commit may have happened, so the proofs of all possible
+// checkpoints are kept until one succeeds.
 func TestProofsOfDoubtfulCheckpoints(t *testing.T) {
 	dir := t.TempDir()
 	p := openProofs(dir)
@@ -90,8 +91,8 @@ func TestProofsOfDoubtfulCheckpoints(t *testing.T) {
 	}
 }
 
-// SetProof stores the proof of the last checkpoint, if it was unknown at its Commit. It is called by the goroutine that
-// calls Commit.
+// SetProof stores the proof of the last checkpoint, if it was unknown at its Commit. It is called
+// by the goroutine that calls Commit.
 func (s *Store) SetProof(proof []byte) error {
 	if s.installed.Load() {
 		return ErrInstalled

@@ -12,14 +12,16 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// namePurged is the file that stores the mark (a number that the caller chooses) of the last complete Purge. It is in the log's directory,
-// so that it is removed when the data is replaced.
+// namePurged is the file that stores the mark (a number that the caller chooses) of the last
+// complete Purge. It is in the log's directory, so that it is removed when the data is replaced.
 const namePurged = "PURGED"
 
-// ErrBusy means that a Purge has to wait until a checkpoint is no longer being read (View), fetched (Import) or verified (Scrub).
+// ErrBusy means that a Purge has to wait until a checkpoint is no longer being read (View), fetched
+// (Import) or verified (Scrub).
 var ErrBusy = errors.New("a checkpoint is being read or fetched")
 
-// use keeps Purge from changing the state file and a fetched checkpoint until done is called. Calling done again has no effect.
+// use keeps Purge from changing the state file and a fetched checkpoint until done is called.
+// Calling done again has no effect.
 func (s *Store) use() (done func()) {
 	s.inUse.RLock()
 	return sync.OnceFunc(s.inUse.RUnlock)
@@ -34,14 +36,19 @@ func (s *Store) Purged() uint64 {
 	return binary.BigEndian.Uint64(b)
 }
 
-// Purge erases the data from before the last checkpoint: older segments and bases, even if a peer still reads them through a Tail; deleted
-// records in the free pages of the state file; and any abandoned, partly fetched checkpoint. Then it stores mark, a nonzero number by which
-// the caller identifies this purge. It must not run during a Commit, nor after a failed one. After an error it may be called again.
+// Purge erases the data from before the last checkpoint: older segments and bases, even if a peer
+// still reads them through a Tail; deleted records in the free pages of the state file; and any
+// abandoned, partly fetched checkpoint. Then it stores mark, a nonzero number by which the caller
+// identifies this purge. It must not run during a Commit, nor after a failed one. After an error it
+// may be called again.
 func (s *Store) Purge(ctx context.Context, mark uint64) error {
 	if s.installed.Load() {
 		return ErrInstalled
 	}
-	if s.logPurged != mark { // remove the log only once, so that a retry does not close the readers (Tails) that peers opened since
+
+	// Remove the log only once, so that a retry does not close the readers (Tails) that peers
+	// opened since.
+	if s.logPurged != mark {
 		if err := s.log.purge(s.segment.Load()); err != nil {
 			return err
 		}
@@ -62,7 +69,8 @@ func (l *Log) purge(segment uint64) error {
 	return errors.Join(l.Trim(segment), l.cfg.FS.SyncDir(l.cfg.Dir))
 }
 
-// dropImport removes a partly fetched checkpoint. It fails if any checkpoint is in use, so after success nobody reads an old one.
+// dropImport removes a partly fetched checkpoint. It fails if any checkpoint is in use, so after
+// success nobody reads an old one.
 func (s *Store) dropImport() error {
 	if !s.inUse.TryLock() {
 		return ErrBusy
@@ -74,8 +82,9 @@ func (s *Store) dropImport() error {
 	return errors.Join(os.RemoveAll(s.path(nameFetch)), syncDirs(s.cfg.Dir))
 }
 
-// zeroFreePages overwrites the pages that the last transaction does not use, since bbolt leaves old data in free pages until it reuses
-// them. No older transaction may be open, and no transaction may write meanwhile.
+// zeroFreePages overwrites the pages that the last transaction does not use, since bbolt leaves old
+// data in free pages until it reuses them. No older transaction may be open, and no transaction may
+// write meanwhile.
 func (s *state) zeroFreePages(ctx context.Context) error {
 	tx, _, err := s.begin()
 	if err != nil {
@@ -100,7 +109,8 @@ func (s *state) zeroFreePages(ctx context.Context) error {
 	return s.file.Sync()
 }
 
-// isFree reports whether a page is in the free list or after the last page in use, where a failed transaction may have left data.
+// isFree reports whether a page is in the free list or after the last page in use, where a failed
+// transaction may have left data.
 func (s *state) isFree(tx *bbolt.Tx, id int) (free bool, err error) {
 	err = s.guard("read", func() error {
 		info, err := tx.Page(id)
@@ -110,8 +120,8 @@ func (s *state) isFree(tx *bbolt.Tx, id int) (free bool, err error) {
 	return free, err
 }
 
-// Aside returns the directories with data that were set aside for an operator. Purge leaves them, since they may have the only copy
-// of acknowledged messages.
+// Aside returns the directories with data that were set aside for an operator. Purge leaves them,
+// since they may have the only copy of acknowledged messages.
 func (s *Store) Aside() []string {
 	found := listAside(s.cfg.Dir)
 	if corrupt := s.path(nameLog, asideDir); exists(corrupt) {

@@ -9,16 +9,17 @@ import (
 	"time"
 )
 
-// Replacement replaces all of a store's files in a data directory. The new contents are built in a subdirectory, which is on the same file
-// system even if the data directory is a mount point. Meanwhile no store can open the directory.
+// Replacement replaces all of a store's files in a data directory. The new contents are built in a
+// subdirectory, which is on the same file system even if the data directory is a mount point.
+// Meanwhile no store can open the directory.
 type Replacement struct {
 	dir     string
 	lock    *os.File
 	stepped func(string) // called between the steps of Finish, for tests
 }
 
-// Replace starts to replace the contents of a data directory, which need not exist. If a crash interrupted an earlier
-// Finish, it is completed first. The caller must close the Replacement.
+// Replace starts to replace the contents of a data directory, which need not exist. If a crash
+// interrupted an earlier Finish, it is completed first. The caller must close the Replacement.
 func Replace(dir string) (*Replacement, error) {
 	lock, err := lockDir(dir)
 	if err != nil {
@@ -37,12 +38,13 @@ func Replace(dir string) (*Replacement, error) {
 	return r, nil
 }
 
-// Dir returns the directory for the new contents, which does not exist yet. The store that writes the contents must be closed before
-// Finish.
+// Dir returns the directory for the new contents, which does not exist yet. The store that writes
+// the contents must be closed before Finish.
 func (r *Replacement) Dir() string { return filepath.Join(r.dir, nameRestoring) }
 
-// Finish puts the new contents in place, and moves the old ones to a subdirectory. It returns that subdirectory's path, or "" if there were
-// no old contents. After a crash, either the directory is unchanged, or Open refuses it until Replace is called again.
+// Finish puts the new contents in place, and moves the old ones to a subdirectory. It returns that
+// subdirectory's path, or "" if there were no old contents. After a crash, either the directory is
+// unchanged, or Open refuses it until Replace is called again.
 func (r *Replacement) Finish() (aside string, err error) {
 	restored := filepath.Join(r.dir, nameRestored)
 	if err = syncDirs(r.Dir()); err == nil {
@@ -57,8 +59,9 @@ func (r *Replacement) Finish() (aside string, err error) {
 	return aside, nil
 }
 
-// exchange moves the old contents out and the new ones in. It may be repeated after a crash at any step. VERSION is the first new file to
-// move in, so a repeated call knows that all files in the data directory are old as long as the new VERSION has not moved.
+// exchange moves the old contents out and the new ones in. It may be repeated after a crash at any
+// step. VERSION is the first new file to move in, so a repeated call knows that all files in the
+// data directory are old as long as the new VERSION has not moved.
 func (r *Replacement) exchange() (aside string, err error) {
 	restored, replaced := filepath.Join(r.dir, nameRestored), filepath.Join(r.dir, nameReplaced)
 	if err := r.move(nil, r.dir, restored, "whole"); err != nil {
@@ -96,7 +99,8 @@ func (r *Replacement) move(names []string, from, to, step string) error {
 	return err
 }
 
-// keep renames the directory with the old contents to "aside-" and the current time, or removes it if it is empty.
+// keep renames the directory with the old contents to "aside-" and the current time, or removes it
+// if it is empty.
 func (r *Replacement) keep(replaced string) (aside string, err error) {
 	if !exists(replaced) || os.Remove(replaced) == nil { // Remove succeeds only if the directory is empty
 		return "", nil

@@ -73,8 +73,8 @@ func TestReplace(t *testing.T) {
 	}
 }
 
-// TestReplaceIsWholeAfterACrash: after a crash at any step the directory is unchanged, or no store opens it until it is
-// replaced. Nothing old is lost.
+// TestReplaceIsWholeAfterACrash: after a crash at any step the directory is unchanged, or no store
+// opens it until it is replaced. Nothing old is lost.
 func TestReplaceIsWholeAfterACrash(t *testing.T) {
 	c := &crashes{t: t, dir: replaceable(t)}
 	replaceWith(t, c.dir, c.stepped)

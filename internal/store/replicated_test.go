@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// TestDamageWithoutPeers: a log that is damaged in its middle does not open and stays unchanged, unless others have the
-// data.
+// TestDamageWithoutPeers: a log that is damaged in its middle does not open and stays unchanged,
+// unless others have the data.
 func TestDamageWithoutPeers(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir)

@@ -7,14 +7,16 @@ import (
 	"path/filepath"
 )
 
-// Sample is a piece of a data directory from which the caller can tell which cluster the directory belongs to.
+// Sample is a piece of a data directory from which the caller can tell which cluster the directory
+// belongs to.
 type Sample struct {
 	Record []byte // one record of the log; nil: none is readable
 	Base   []byte // base of the last checkpoint, set only if Record is nil; nil: none
 }
 
-// ReadSample returns the first record after the last checkpoint, or else that checkpoint's base. It changes nothing, and works even while a
-// store has the directory open. A missing directory gives an empty Sample; an unsupported format is an error.
+// ReadSample returns the first record after the last checkpoint, or else that checkpoint's base. It
+// changes nothing, and works even while a store has the directory open. A missing directory gives
+// an empty Sample; an unsupported format is an error.
 func ReadSample(dir string) (Sample, error) {
 	_, err := readVersion(dir)
 	if errors.Is(err, errNoVersion) {
@@ -37,7 +39,8 @@ func ReadSample(dir string) (Sample, error) {
 	}
 }
 
-// relists is how many times the log's files are listed again if one has disappeared, since an open store removes old files.
+// relists is how many times the log's files are listed again if one has disappeared, since an open
+// store removes old files.
 const relists = 10
 
 func sampleLog(files FS, dir string) (s Sample, err error) {

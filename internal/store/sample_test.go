@@ -62,8 +62,8 @@ func TestSample(t *testing.T) {
 	}
 }
 
-// TestForeignSegmentsAreCut: a log that continues with another cluster's events is cut there, and the rest is kept
-// aside.
+// TestForeignSegmentsAreCut: a log that continues with another cluster's events is cut there, and
+// the rest is kept aside.
 func TestForeignSegmentsAreCut(t *testing.T) {
 	for _, replicated := range []bool{false, true} {
 		dir := t.TempDir()
@@ -106,7 +106,8 @@ func TestStateWithoutLogIsDamage(t *testing.T) {
 	}
 }
 
-// TestLastUsedIsNeverForgotten: the last used directory is kept, however many are set aside after it.
+// TestLastUsedIsNeverForgotten: the last used directory is kept, however many are set aside
+// after it.
 func TestLastUsedIsNeverForgotten(t *testing.T) {
 	parent := t.TempDir()
 	dir := filepath.Join(parent, "0")
@@ -130,7 +131,8 @@ func TestLastUsedIsNeverForgotten(t *testing.T) {
 	}
 }
 
-// TestSampleOfAnOpenStore: nodes that share a configuration directory can look at each other's data at any time.
+// TestSampleOfAnOpenStore: nodes that share a configuration directory can look at each other's data
+// at any time.
 func TestSampleOfAnOpenStore(t *testing.T) {
 	parent := t.TempDir()
 	for i := range 12 {

@@ -25,16 +25,18 @@ type ScrubReport struct {
 	Took    time.Duration
 	Records uint64 // records of the state that were read
 	Bytes   int64  // bytes of the state and the log that were read
-	// Corrupt has the keys of records with a wrong checksum, at most 1,000. A Commit that writes or deletes these records repairs the
-	// state, and so does a Commit with Checkpoint.Full.
+	// Corrupt has the keys of records with a wrong checksum, at most 1,000. A Commit that writes or
+	// deletes these records repairs the state, and so does a Commit with Checkpoint.Full.
 	Corrupt [][]byte
-	// Err describes any other damage, or is nil. It wraps a *CorruptError for a damaged structure of the state file, for a damaged segment of
-	// the log, or for a record whose key is unreadable. Only a Commit with Checkpoint.Full repairs such a record.
+	// Err describes any other damage, or is nil. It wraps a *CorruptError for a damaged structure
+	// of the state file, for a damaged segment of the log, or for a record whose key is unreadable.
+	// Only a Commit with Checkpoint.Full repairs such a record.
 	Err error
 }
 
-// Scrub reads all records and all complete segments of the log, and verifies their checksums. It reads at most rate bytes per second; 0
-// means no limit. If ctx ends, it returns the context's error. Data in the operating system's cache is not read from the disk again.
+// Scrub reads all records and all complete segments of the log, and verifies their checksums. It
+// reads at most rate bytes per second; 0 means no limit. If ctx ends, it returns the context's
+// error. Data in the operating system's cache is not read from the disk again.
 func (s *Store) Scrub(ctx context.Context, rate int64) (ScrubReport, error) {
 	r := &scrub{ctx: ctx, rate: rate, store: s, report: ScrubReport{Started: time.Now()}}
 	err := errors.Join(r.state(s.state), r.log(s.log, s.segment.Load()))
@@ -51,7 +53,8 @@ func (s *Store) Scrub(ctx context.Context, rate int64) (ScrubReport, error) {
 	return r.report, err
 }
 
-// Damaged reports whether a scrub has found the state damaged, and no full checkpoint was committed since.
+// Damaged reports whether a scrub has found the state damaged, and no full checkpoint was
+// committed since.
 func (s *Store) Damaged() bool { return s.damaged.Load() }
 
 // scrub is a Scrub in progress.
@@ -62,7 +65,8 @@ type scrub struct {
 	report ScrubReport
 }
 
-// state reads the state in chunks. Each chunk has its own transaction, since an open transaction keeps commits from reusing pages.
+// state reads the state in chunks. Each chunk has its own transaction, since an open transaction
+// keeps commits from reusing pages.
 func (r *scrub) state(s *state) error {
 	var last []byte
 	for {
@@ -76,7 +80,8 @@ func (r *scrub) state(s *state) error {
 	}
 }
 
-// chunk reads the records after the key *last, advances *last, and returns the number of bytes read. It adds any damage to the report.
+// chunk reads the records after the key *last, advances *last, and returns the number of bytes
+// read. It adds any damage to the report.
 func (r *scrub) chunk(s *state, last *[]byte) (read int, err error) {
 	if r.store != nil {
 		defer r.store.use()()
@@ -120,7 +125,8 @@ func (r *scrub) log(l *Log, checkpoint uint64) error {
 	return nil
 }
 
-// fileDone handles the result of reading a file of the log. A file that was removed meanwhile is not an error.
+// fileDone handles the result of reading a file of the log. A file that was removed meanwhile is
+// not an error.
 func (r *scrub) fileDone(rest int, err error) error {
 	if !errors.Is(err, fs.ErrNotExist) && r.damage(err) != nil {
 		return err
@@ -169,8 +175,9 @@ func (r *scrub) pause(read int) error {
 	return r.ctx.Err()
 }
 
-// scrubPeriodically scrubs until the context ends, which is not an error. With StopOnDamage it returns an error when the state is damaged.
-// A damaged log is only reported, since the next checkpoint makes that part of the log unnecessary.
+// scrubPeriodically scrubs until the context ends, which is not an error. With StopOnDamage it
+// returns an error when the state is damaged. A damaged log is only reported, since the next
+// checkpoint makes that part of the log unnecessary.
 func (s *Store) scrubPeriodically(ctx context.Context) error {
 	for pace.Sleep(ctx, s.cfg.ScrubInterval) {
 		report, err := s.Scrub(ctx, scrubRate)

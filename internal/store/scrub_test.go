@@ -62,7 +62,8 @@ func TestFlippedByteIsFoundAndMended(t *testing.T) {
 	}
 }
 
-// TestFullCheckpointMends: a full checkpoint replaces damaged records, even if their keys are damaged.
+// TestFullCheckpointMends: a full checkpoint replaces damaged records, even if their keys
+// are damaged.
 func TestFullCheckpointMends(t *testing.T) {
 	for _, text := range []string{"value 5 of many", "key 0500", "key 0", "long value", strings.Repeat("k", 1000)} {
 		dir := t.TempDir()
@@ -102,7 +103,8 @@ func TestFullCheckpointMends(t *testing.T) {
 	}
 }
 
-// TestRuinedPagesAreErrors overwrites every page in turn: each time there must be an error, and no crash.
+// TestRuinedPagesAreErrors overwrites every page in turn: each time there must be an error, and
+// no crash.
 func TestRuinedPagesAreErrors(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir)
@@ -132,8 +134,8 @@ func TestRuinedPagesAreErrors(t *testing.T) {
 	}
 }
 
-// mustOpenOrSay expects all records, or a CorruptError. If the later of the two meta pages is ruined, bbolt returns to
-// the previous transaction, which is like a crash before the last Commit.
+// mustOpenOrSay expects all records, or a CorruptError. If the later of the two meta pages is
+// ruined, bbolt returns to the previous transaction, which is like a crash before the last Commit.
 func mustOpenOrSay(t *testing.T, dir string, want map[string][]byte) {
 	t.Helper()
 	n, fallen := 0, false

@@ -11,8 +11,9 @@ import (
 	"strings"
 )
 
-// The format of a segment; see docs/internals/disk.md. Magic, version and checksum have the same offsets in all versions, so that a damaged
-// header is not mistaken for the header of another version.
+// The format of a segment; see docs/internals/disk.md. Magic, version and checksum have the
+// same offsets in all versions, so that a damaged header is not mistaken for the header of
+// another version.
 const (
 	segmentMagic   = "FoxMQlog"
 	segmentVersion = 1
@@ -28,8 +29,9 @@ var ErrVersion = errors.New("unknown format version")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// CorruptError means that a file no longer contains the data that was written to it. A bad record in a segment counts as corrupt only if
-// intact records follow it; otherwise a crash merely interrupted the last write.
+// CorruptError means that a file no longer contains the data that was written to it. A bad record
+// in a segment counts as corrupt only if intact records follow it; otherwise a crash merely
+// interrupted the last write.
 type CorruptError struct {
 	Path    string
 	Segment uint64 // 0 if the file is not a segment
@@ -80,8 +82,8 @@ func numbered(name, suffix string) (uint64, bool) {
 	return n, err == nil && n > 0 && fmt.Sprintf("%08d", n) == digits
 }
 
-// appendHeader appends a segment's header. The argument prior is the number of valid bytes in the previous segment. Any further bytes there
-// are left over from a failed Append.
+// appendHeader appends a segment's header. The argument prior is the number of valid bytes in the
+// previous segment. Any further bytes there are left over from a failed Append.
 func appendHeader(dst []byte, number uint64, prior int64) []byte {
 	start := len(dst)
 	dst = append(dst, segmentMagic...)
@@ -91,7 +93,8 @@ func appendHeader(dst []byte, number uint64, prior int64) []byte {
 	return binary.BigEndian.AppendUint32(dst, crc32.Checksum(dst[start:], castagnoli))
 }
 
-// parseHeader returns the number of valid bytes in the previous segment. The error wraps ErrVersion if the version differs.
+// parseHeader returns the number of valid bytes in the previous segment. The error wraps ErrVersion
+// if the version differs.
 func parseHeader(b []byte, number uint64) (prior int64, err error) {
 	if len(b) < headerSize || string(b[:len(segmentMagic)]) != segmentMagic {
 		return 0, errors.New("no header")
@@ -112,7 +115,8 @@ func parseHeader(b []byte, number uint64) (prior int64, err error) {
 	return prior, nil
 }
 
-// appendRecord appends a record with its checksum and length. The checksum is valid only at the given segment and offset.
+// appendRecord appends a record with its checksum and length. The checksum is valid only at the
+// given segment and offset.
 func appendRecord(dst []byte, number uint64, offset int64, record Record) []byte {
 	start := len(dst)
 	dst = record.Append(append(dst, make([]byte, frameSize)...))
@@ -121,8 +125,8 @@ func appendRecord(dst []byte, number uint64, offset int64, record Record) []byte
 	return dst
 }
 
-// checksum covers a record's length and bytes. It also covers the segment and offset, so that an old record in a disk block that the file
-// system has reused is not mistaken for a new record.
+// checksum covers a record's length and bytes. It also covers the segment and offset, so that an
+// old record in a disk block that the file system has reused is not mistaken for a new record.
 func checksum(number uint64, offset int64, framed []byte) uint32 {
 	const spread = 2654435761
 	return crc32.Update(uint32(offset)+uint32(number)*spread, castagnoli, framed)

@@ -18,7 +18,8 @@ type inspected struct {
 	flaw    string // what is wrong after the whole records; "": nothing
 }
 
-// inspect reads a segment up to its first flaw. An error means that it is unreadable or has another version.
+// inspect reads a segment up to its first flaw. An error means that it is unreadable or has
+// another version.
 func inspect(files FS, dir string, number uint64) (in inspected, err error) {
 	in = inspected{number: number, prior: -1}
 	f, err := files.Open(filepath.Join(dir, segmentName(number)), os.O_RDONLY)
@@ -64,8 +65,8 @@ func (in *inspected) count(r *segmentReader) error {
 	}
 }
 
-// inspectAll examines the segments of a directory in ascending order. A gap in the numbers yields an entry for the
-// first missing one.
+// inspectAll examines the segments of a directory in ascending order. A gap in the numbers yields
+// an entry for the first missing one.
 func inspectAll(files FS, dir string) ([]inspected, error) {
 	numbers, err := listNumbered(files, dir, logSuffix)
 	if err != nil {
@@ -93,8 +94,9 @@ func endsEarly(size int64) string {
 	return fmt.Sprintf("the file ends early: it should have %d bytes", size)
 }
 
-// firstFlawed returns the index of the first segment with a flaw, or len(all). As a side effect it limits the valid size of each segment
-// that it checks to the size recorded in the next segment's header.
+// firstFlawed returns the index of the first segment with a flaw, or len(all). As a side effect
+// it limits the valid size of each segment that it checks to the size recorded in the next
+// segment's header.
 func firstFlawed(all []inspected) int {
 	for i := range all {
 		in := &all[i]
@@ -113,7 +115,8 @@ func firstFlawed(all []inspected) int {
 	return len(all)
 }
 
-// recordsFollow reports whether a whole record follows the first flaw in these segments, so that cutting there would lose data.
+// recordsFollow reports whether a whole record follows the first flaw in these segments, so that
+// cutting there would lose data.
 func recordsFollow(files FS, dir string, all []inspected) (bool, error) {
 	for i := range all {
 		in := &all[i]

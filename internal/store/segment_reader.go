@@ -10,7 +10,8 @@ import (
 // readAhead is how many bytes are read at once, unless a record is longer.
 const readAhead = 256 << 10
 
-// searchBudget limits the bytes that are checksummed while searching for an intact record after a bad one.
+// searchBudget limits the bytes that are checksummed while searching for an intact record after a
+// bad one.
 const searchBudget = 1 << 30
 
 // errBad is wrapped by errors about a segment's content, as opposed to read errors.
@@ -25,8 +26,8 @@ type segmentReader struct {
 	from   int64  // offset of window
 }
 
-// next returns the next record, which is valid until the next call, or io.EOF. If the error wraps errBad, r.at is the start of the bad
-// record.
+// next returns the next record, which is valid until the next call, or io.EOF. If the error wraps
+// errBad, r.at is the start of the bad record.
 func (r *segmentReader) next() ([]byte, error) {
 	if r.at == r.end {
 		return nil, io.EOF
@@ -56,7 +57,8 @@ func (r *segmentReader) next() ([]byte, error) {
 	return framed[frameSize:], nil
 }
 
-// bytes returns the next n bytes, which must exist. It never allocates more than the size of the rest of the file.
+// bytes returns the next n bytes, which must exist. It never allocates more than the size of the
+// rest of the file.
 func (r *segmentReader) bytes(n int64) ([]byte, error) {
 	if r.at < r.from || r.at+n > r.from+int64(len(r.window)) {
 		size := min(max(n, readAhead), r.end-r.at)
@@ -72,8 +74,9 @@ func (r *segmentReader) bytes(n int64) ([]byte, error) {
 	return r.window[r.at-r.from:][:n], nil
 }
 
-// search reports whether an intact record follows anywhere after the bad record at r.at. It first tries the offset at which the bad
-// record's length field says that the next record begins, and then every offset.
+// search reports whether an intact record follows anywhere after the bad record at r.at. It first
+// tries the offset at which the bad record's length field says that the next record begins, and
+// then every offset.
 func (r *segmentReader) search() (bool, error) {
 	bad := r.at
 	if r.end-bad >= frameSize {

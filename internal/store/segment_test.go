@@ -12,7 +12,8 @@ import (
 
 const testDir = "node/log"
 
-// written returns a disk with two segments, and their records. The second segment's header has the length of the first.
+// written returns a disk with two segments, and their records. The second segment's header has the
+// length of the first.
 func written(t testing.TB) (files *faultfs.FS, cfg LogConfig, records [][]byte) {
 	files = faultfs.New(1)
 	cfg = LogConfig{FS: files, Dir: testDir}
@@ -36,7 +37,8 @@ func written(t testing.TB) (files *faultfs.FS, cfg LogConfig, records [][]byte) 
 	return files, cfg, records
 }
 
-// TestTornTail cuts the last segment at every byte: the whole records before the cut stay, and the log continues after them.
+// TestTornTail cuts the last segment at every byte: the whole records before the cut stay, and the
+// log continues after them.
 func TestTornTail(t *testing.T) {
 	files, _, records := written(t)
 	last := testDir + "/" + segmentName(2)
@@ -174,7 +176,8 @@ func TestUnknownVersion(t *testing.T) {
 	}
 }
 
-// TestBadOldSegment damages a segment from before the checkpoint: it is removed, and nothing else is.
+// TestBadOldSegment damages a segment from before the checkpoint: it is removed, and nothing
+// else is.
 func TestBadOldSegment(t *testing.T) {
 	files, cfg, records := written(t)
 	l := opened(t, cfg, 0)
@@ -195,7 +198,8 @@ func TestBadOldSegment(t *testing.T) {
 	}
 }
 
-// TestChecksumCoversTheOffset moves a record to where another one was: it is not taken for one that was written there.
+// TestChecksumCoversTheOffset moves a record to where another one was: it is not taken for one that
+// was written there.
 func TestChecksumCoversTheOffset(t *testing.T) {
 	record := []byte("twelve bytes")
 	for _, other := range []struct {
@@ -210,8 +214,8 @@ func TestChecksumCoversTheOffset(t *testing.T) {
 	}
 }
 
-// FuzzSegment reads any bytes as a segment. Records that are read encode to the same bytes, and memory stays in proportion to the
-// input.
+// FuzzSegment reads any bytes as a segment. Records that are read encode to the same bytes, and
+// memory stays in proportion to the input.
 func FuzzSegment(f *testing.F) {
 	files, cfg, _ := written(f)
 	for number := uint64(1); number <= 2; number++ {
@@ -245,7 +249,8 @@ func FuzzSegment(f *testing.F) {
 	})
 }
 
-// FuzzOpen opens any bytes as the last of two segments: the log opens, if need be with something set aside, and goes on.
+// FuzzOpen opens any bytes as the last of two segments: the log opens, if need be with something
+// set aside, and goes on.
 func FuzzOpen(f *testing.F) {
 	files, cfg, records := written(f)
 	data, _ := files.ReadFile(cfg.path(2))

@@ -26,8 +26,9 @@ var (
 
 const noRecords = "the root of its records is missing"
 
-// These are the fractions to which bbolt fills a page when it splits one. Records that arrive in key order, as in the first checkpoint or
-// from a peer, never change an earlier page, so pages can be fuller. Other changes can affect any page, so pages need spare room.
+// These are the fractions to which bbolt fills a page when it splits one. Records that arrive in
+// key order, as in the first checkpoint or from a peer, never change an earlier page, so pages can
+// be fuller. Other changes can affect any page, so pages need spare room.
 const (
 	fillOrdered = 0.95
 	fillRandom  = 0.7
@@ -35,8 +36,9 @@ const (
 
 // state is the file with the records of the last checkpoint: a bbolt database.
 //
-// The list of its free pages is written with every transaction, which costs a few pages. Without that list bbolt would read the whole tree
-// when it opens the file. It does so in its own goroutine, where a panic on a damaged page cannot be recovered.
+// The list of its free pages is written with every transaction, which costs a few pages. Without
+// that list bbolt would read the whole tree when it opens the file. It does so in its own
+// goroutine, where a panic on a damaged page cannot be recovered.
 type state struct {
 	path   string
 	file   *os.File
@@ -44,7 +46,8 @@ type state struct {
 	broken atomic.Bool // a transaction panicked, so that bbolt's state in memory cannot be trusted
 }
 
-// createState creates or replaces the state file. It writes a header at once, so a file without a header is damaged.
+// createState creates or replaces the state file. It writes a header at once, so a file without a
+// header is damaged.
 func createState(path string) (*state, error) {
 	if err := os.RemoveAll(path); err != nil {
 		return nil, err
@@ -97,7 +100,8 @@ func (s *state) open(readOnly bool) error {
 	return err
 }
 
-// openMapped opens the file with a memory map of that size, or of the file's size if that is larger.
+// openMapped opens the file with a memory map of that size, or of the file's size if that
+// is larger.
 func (s *state) openMapped(readOnly bool, size int) error {
 	return s.guard("open", func() (err error) {
 		s.db, err = bbolt.Open(s.path, 0o600, &bbolt.Options{
@@ -115,8 +119,8 @@ func (s *state) openMapped(readOnly bool, size int) error {
 	})
 }
 
-// isContentError reports whether an error of bbolt.Open is about the file's content, and not about the system or a lock. bbolt has no
-// error of its own for a file that is too short.
+// isContentError reports whether an error of bbolt.Open is about the file's content, and not about
+// the system or a lock. bbolt has no error of its own for a file that is too short.
 func isContentError(err error) bool {
 	_, isSystem := errors.AsType[syscall.Errno](err)
 	return err != nil && !isSystem && !isCorrupt(err) && !errors.Is(err, bolterrors.ErrTimeout)
@@ -131,16 +135,18 @@ func (s *state) close() error {
 		return s.db.Close()
 	}
 	if s.file != nil {
-		// After a panic bbolt may hold its mutexes forever, so db.Close could hang. The remaining memory map would keep the file locked.
+		// After a panic bbolt may hold its mutexes forever, so db.Close could hang. The remaining
+		// memory map would keep the file locked.
 		unlockFile(s.file)
 		_ = s.file.Close() // bbolt may have closed it
 	}
 	return nil
 }
 
-// guard runs a function that reads or writes the file. bbolt does not verify its memory map, so a damaged page makes it panic or read
-// outside the map, and a read error of the disk causes a memory fault. guard turns all of these into a *CorruptError. The function should
-// call only bbolt and this package's decoders, so that other bugs are not mistaken for damage.
+// guard runs a function that reads or writes the file. bbolt does not verify its memory map, so a
+// damaged page makes it panic or read outside the map, and a read error of the disk causes a memory
+// fault. guard turns all of these into a *CorruptError. The function should call only bbolt and
+// this package's decoders, so that other bugs are not mistaken for damage.
 func (s *state) guard(what string, f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -188,9 +194,10 @@ func (s *state) header(tx *bbolt.Tx) (header, error) {
 // change is a record in stored form; a nil value deletes it.
 type change struct{ key, value []byte }
 
-// commit writes the changes, which must be sorted by key, and the header in one synced transaction, and sets the header's number of
-// records. If the argument all is true, the changes replace all records, and the old ones are not read. After an error the transaction may
-// or may not have happened.
+// commit writes the changes, which must be sorted by key, and the header in one synced
+// transaction, and sets the header's number of records. If the argument all is true, the changes
+// replace all records, and the old ones are not read. After an error the transaction may or may
+// not have happened.
 func (s *state) commit(changes []change, h header, all bool) (records uint64, err error) {
 	if s.broken.Load() {
 		return 0, s.corrupt("a transaction was interrupted; the file must be reopened")
@@ -285,12 +292,14 @@ func (s *state) readHeader() (header, error) {
 // unlimited is the address space of a process without a limit.
 const unlimited = math.MaxUint64
 
-// mapShare lets one state file reserve a sixteenth of a limited address space. The rest is needed for the heap, which holds the state too,
-// for the state files of other nodes in the same process, and for a checkpoint that is being fetched.
+// mapShare lets one state file reserve a sixteenth of a limited address space. The rest is needed
+// for the heap, which holds the state too, for the state files of other nodes in the same process,
+// and for a checkpoint that is being fetched.
 const mapShare = 16
 
-// mapSize returns how much address space to reserve for a state file; reserving uses no memory. The size is generous because bbolt must
-// remap a file that outgrows it. That waits until all readers (Views) are closed, so a slow backup or peer would delay a checkpoint.
+// mapSize returns how much address space to reserve for a state file; reserving uses no memory. The
+// size is generous because bbolt must remap a file that outgrows it. That waits until all readers
+// (Views) are closed, so a slow backup or peer would delay a checkpoint.
 func mapSize(space uint64) int {
 	size := largestMap
 	for uint64(size) > space/mapShare {
@@ -299,8 +308,9 @@ func mapSize(space uint64) int {
 	return size
 }
 
-// explainMapping adds a remedy to an error of bbolt about mapping the file. It compares text because bbolt does not wrap the system's error
-// when it fails to remap a growing file. After such a failure bbolt has no memory map, and returns ErrInvalidMapping.
+// explainMapping adds a remedy to an error of bbolt about mapping the file. It compares text
+// because bbolt does not wrap the system's error when it fails to remap a growing file. After such
+// a failure bbolt has no memory map, and returns ErrInvalidMapping.
 func explainMapping(err error) error {
 	if strings.HasSuffix(err.Error(), syscall.ENOMEM.Error()) || errors.Is(err, bolterrors.ErrInvalidMapping) {
 		return fmt.Errorf("%w; raise the limit of address space (ulimit -v, LimitAS=) and restart", err)
@@ -308,8 +318,8 @@ func explainMapping(err error) error {
 	return err
 }
 
-// logHasAll reports whether the log has everything that was ever appended, so that the state can be rebuilt from it. That is true until old
-// segments are removed.
+// logHasAll reports whether the log has everything that was ever appended, so that the state can be
+// rebuilt from it. That is true until old segments are removed.
 func (s *Store) logHasAll() bool {
 	dir := s.path(nameLog)
 	all, err := inspectAll(s.cfg.FS, dir)
@@ -323,7 +333,8 @@ func (s *Store) logHasAll() bool {
 	return err == nil && s.cfg.First(record)
 }
 
-// replaceState replaces a damaged state by an empty one, and moves the old file to the log's subdirectory for corrupt files (asideDir).
+// replaceState replaces a damaged state by an empty one, and moves the old file to the log's
+// subdirectory for corrupt files (asideDir).
 func (s *Store) replaceState(damage error) (*state, error) {
 	path, aside := s.path(nameState), s.path(nameLog, asideDir)
 	if exists(path) {

@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// inOwnProcess runs the test again in a process of its own, and reports whether this is that process.
+// inOwnProcess runs the test again in a process of its own, and reports whether this is
+// that process.
 func inOwnProcess(t *testing.T) bool {
 	t.Helper()
 	if os.Getenv("TEST_OWN_PROCESS") != "" {

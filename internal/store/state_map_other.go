@@ -2,6 +2,6 @@
 
 package store
 
-// AddressSpace reports no limit on this system. If there is one, the first attempt to map the state file fails, and the file is mapped
-// again with a smaller size.
+// AddressSpace reports no limit on this system. If there is one, the first attempt to map the state
+// file fails, and the file is mapped again with a smaller size.
 func AddressSpace() uint64 { return unlimited }

@@ -10,15 +10,17 @@ import (
 // chunkBytes is about how much is copied out of the file at a time.
 const chunkBytes = 256 << 10
 
-// record is a record as it was read from the file. Its slices are valid until the next chunk is read.
+// record is a record as it was read from the file. Its slices are valid until the next chunk
+// is read.
 type record struct {
 	stored     []byte // key under which bbolt stores the record
 	key, value []byte
 	ok         bool // the checksum is right; if not, key may be nil, and value is meaningless
 }
 
-// reader iterates over the records of a transaction in the order of their stored keys. It copies them in chunks, so that callers never
-// touch the memory map, where a damaged page would cause a panic.
+// reader iterates over the records of a transaction in the order of their stored keys. It
+// copies them in chunks, so that callers never touch the memory map, where a damaged page would
+// cause a panic.
 type reader struct {
 	state   *state
 	tx      *bbolt.Tx
@@ -72,7 +74,8 @@ func (r *reader) seek() (stored, value []byte) {
 	return r.cursor.Next()
 }
 
-// add copies a record into the chunk. If the buffer is reallocated, earlier records keep the old one.
+// add copies a record into the chunk. If the buffer is reallocated, earlier records keep the
+// old one.
 func (r *reader) add(stored, value []byte) {
 	at, middle := len(r.buf), len(r.buf)+len(stored)
 	r.buf = append(append(r.buf, stored...), value...)
@@ -83,7 +86,8 @@ func (r *reader) add(stored, value []byte) {
 	r.last = stored
 }
 
-// each calls f with each record after a stored key, and returns their number. A wrong checksum is an error.
+// each calls f with each record after a stored key, and returns their number. A wrong checksum is
+// an error.
 func (s *state) each(tx *bbolt.Tx, after []byte, f func(key, value []byte) error) (n uint64, err error) {
 	r := &reader{state: s, tx: tx, last: after}
 	for {

@@ -7,12 +7,14 @@ import (
 	"hash/crc32"
 )
 
-// keyPrefix is how many bytes of a key are stored unchanged. bbolt accepts keys of at most 32,768 bytes, and repeats them in inner pages.
-// The callers' keys can be longer: one may contain a client id and a topic filter of 65,535 bytes each.
+// keyPrefix is how many bytes of a key are stored unchanged. bbolt accepts keys of at most 32,768
+// bytes, and repeats them in inner pages. The callers' keys can be longer: one may contain a client
+// id and a topic filter of 65,535 bytes each.
 const keyPrefix = 1024
 
-// storedKey returns the key under which bbolt stores a record: the key itself, or for a long one its first keyPrefix bytes and its SHA-256.
-// The second form is always longer than the first, so the two cannot be confused.
+// storedKey returns the key under which bbolt stores a record: the key itself, or for a long one
+// its first keyPrefix bytes and its SHA-256. The second form is always longer than the first, so
+// the two cannot be confused.
 func storedKey(key []byte) []byte {
 	if len(key) <= keyPrefix {
 		return key
@@ -29,8 +31,9 @@ func storedSize(key, value []byte) int {
 	return 4 + binary.MaxVarintLen32 + len(key) + len(value)
 }
 
-// appendStored appends the stored form of a record's value: a CRC-32C, then the key's length and the key if the key is long, then the
-// value. The CRC covers the stored key and all that follows the CRC.
+// appendStored appends the stored form of a record's value: a CRC-32C, then the key's length and
+// the key if the key is long, then the value. The CRC covers the stored key and all that follows
+// the CRC.
 func appendStored(b, key, value []byte) []byte {
 	start := len(b)
 	b = append(b, 0, 0, 0, 0)
@@ -43,8 +46,9 @@ func appendStored(b, key, value []byte) []byte {
 	return b
 }
 
-// splitStored decodes a bbolt key (stored) and value (b) into the record's key and value; ok is false if the record is damaged. The key of
-// a damaged record is still returned if it is readable. The results point into the arguments.
+// splitStored decodes a bbolt key (stored) and value (b) into the record's key and value; ok is
+// false if the record is damaged. The key of a damaged record is still returned if it is readable.
+// The results point into the arguments.
 func splitStored(stored, b []byte) (key, value []byte, ok bool) {
 	if len(b) >= 4 {
 		value, ok = b[4:], binary.BigEndian.Uint32(b) == recordChecksum(stored, b[4:])
@@ -67,8 +71,9 @@ func recordChecksum(stored, rest []byte) uint32 {
 	return crc32.Update(crc32.Checksum(stored, castagnoli), castagnoli, rest)
 }
 
-// header describes the checkpoint in the state file. Meta is the caller's description of it, and the log continues at Segment. While a
-// checkpoint is still being fetched from a peer, Segment is 0 and Meta is the identity that was given to NewImport.
+// header describes the checkpoint in the state file. Meta is the caller's description of it, and
+// the log continues at Segment. While a checkpoint is still being fetched from a peer, Segment is 0
+// and Meta is the identity that was given to NewImport.
 type header struct {
 	Segment uint64
 	Records uint64 // number of records, which reveals a lost page

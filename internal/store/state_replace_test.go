@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// TestDamagedStateIsMadeAnew: a damaged state is rebuilt if the log has everything, and otherwise is an error.
+// TestDamagedStateIsMadeAnew: a damaged state is rebuilt if the log has everything, and otherwise
+// is an error.
 func TestDamagedStateIsMadeAnew(t *testing.T) {
 	isFirst := func(record []byte) bool { return string(record) == "one" }
 	for _, c := range []struct {

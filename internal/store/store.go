@@ -20,8 +20,9 @@ import (
 // Durability says when appended data is synced.
 type Durability int
 
-// With Flush, a killed process loses nothing, and a power loss destroys at most what was appended in the last 100 ms. With Sync,
-// neither loses an urgent record (one that this node created) or any record before it; see Store.Append.
+// With Flush, a killed process loses nothing, and a power loss destroys at most what was appended
+// in the last 100 ms. With Sync, neither loses an urgent record (one that this node created) or any
+// record before it; see Store.Append.
 const (
 	Flush Durability = iota // in the background, every 100 ms
 	Sync                    // before an Append of urgent records returns
@@ -31,30 +32,37 @@ const (
 type Config struct {
 	Dir        string // data directory of one node; created if necessary, accessible only to its owner
 	Durability Durability
-	// KeepBytes limits the segments from before the last checkpoint that are kept for peers that lag. Default 64 MiB;
-	// negative: none.
+	// KeepBytes limits the segments from before the last checkpoint that are kept for peers that
+	// lag. Default 64 MiB; negative: none.
 	KeepBytes int64
-	// ScrubInterval is the pause between two scrubs, which verify the checksums of all data. Default 24 h.
+	// ScrubInterval is the pause between two scrubs, which verify the checksums of all data.
+	// Default 24 h.
 	ScrubInterval time.Duration
-	// Replicated means that peers have the data too, so Open may cut a log at damage in its middle. If it is false, Open leaves such a log
-	// as it is and fails, unless a power loss explains the damage.
+	// Replicated means that peers have the data too, so Open may cut a log at damage in its
+	// middle. If it is false, Open leaves such a log as it is and fails, unless a power loss
+	// explains the damage.
 	Replicated bool
-	// Ours reports whether a record belongs to this node's cluster. Open removes the first segment that begins with another cluster's record,
-	// and all later segments. If Ours is nil, every record belongs.
+	// Ours reports whether a record belongs to this node's cluster. Open removes the first segment
+	// that begins with another cluster's record, and all later segments. If Ours is nil, every
+	// record belongs.
 	Ours func(record []byte) bool
-	// Used, if not nil, is called once, before the first urgent record (one that this node created) is appended.
+	// Used, if not nil, is called once, before the first urgent record (one that this node created)
+	// is appended.
 	Used func()
-	// First reports whether a record can be the first that a new node ever logs. If the log begins with such a record, the log is complete,
-	// and a damaged state can be rebuilt from it. If First is nil, the state is never rebuilt.
+	// First reports whether a record can be the first that a new node ever logs. If the log begins
+	// with such a record, the log is complete, and a damaged state can be rebuilt from it. If First
+	// is nil, the state is never rebuilt.
 	First func(record []byte) bool
-	// StopOnDamage makes Run end when a scrub finds the state damaged, so that the directory can be set aside at once.
+	// StopOnDamage makes Run end when a scrub finds the state damaged, so that the directory can be
+	// set aside at once.
 	StopOnDamage bool
-	// Level is the highest machine level that this program supports. Open refuses data of a higher level. Default 1.
+	// Level is the highest machine level that this program supports. Open refuses data of a higher
+	// level. Default 1.
 	Level  uint64
 	Logger *zap.Logger // nil: silent
 	FS     FS          // file system of the log; nil: OS()
-	// Boot is an ID that changes whenever the computer restarts. As long as it is unchanged, no unsynced data can have been lost. Default:
-	// the system's boot ID.
+	// Boot is an ID that changes whenever the computer restarts. As long as it is unchanged, no
+	// unsynced data can have been lost. Default: the system's boot ID.
 	Boot string
 }
 
@@ -68,21 +76,26 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// ErrInstalled means that a fetched checkpoint is replacing the data: the store must be closed and opened again.
+// ErrInstalled means that a fetched checkpoint is replacing the data: the store must be closed and
+// opened again.
 var ErrInstalled = errors.New("a fetched checkpoint was installed; the store must be opened again")
 
 // Store is an open data directory.
 type Store struct {
-	cfg         Config
-	lock        *os.File
-	state       *state
-	log         *Log
-	proofs      *proofs
-	recovered   Recovered
-	segment     atomic.Uint64 // first log segment after the last checkpoint; 0: no checkpoint
-	installed   atomic.Bool
-	damaged     atomic.Bool // a scrub has found the state damaged
-	held        []Record    // peers' records, kept in memory to be synced with this node's next own ones; used by the appender
+	cfg       Config
+	lock      *os.File
+	state     *state
+	log       *Log
+	proofs    *proofs
+	recovered Recovered
+	segment   atomic.Uint64 // first log segment after the last checkpoint; 0: no checkpoint
+	installed atomic.Bool
+	damaged   atomic.Bool // a scrub has found the state damaged
+
+	// Peers' records, kept in memory to be synced with this node's next own ones; used by
+	// the appender.
+	held []Record
+
 	heldBytes   int
 	marked      bool         // markUnsynced has succeeded; used by the appender
 	used        bool         // markUsed has succeeded; used by the appender
@@ -112,8 +125,9 @@ type Recovered struct {
 	Unsure   bool   // a power loss may have destroyed urgent records that were not synced yet
 }
 
-// Open opens or creates a data directory. It finishes an interrupted Install. If damage leaves no usable checkpoint, the error is a
-// *CorruptError, and the directory should be set aside (SetAside). For damage in the middle of the log, see Config.Replicated.
+// Open opens or creates a data directory. It finishes an interrupted Install. If damage leaves no
+// usable checkpoint, the error is a *CorruptError, and the directory should be set aside
+// (SetAside). For damage in the middle of the log, see Config.Replicated.
 func Open(cfg Config) (*Store, error) {
 	return openStepped(cfg, func(string) {})
 }
@@ -158,8 +172,9 @@ func (s *Store) open() (err error) {
 	return syncDirs(dir, filepath.Dir(dir))
 }
 
-// openState opens the state file. It creates one only in a new directory: one without a log or a checkpoint, to which the node has never
-// appended an event of its own. It replaces a damaged state file if the state can be rebuilt from the log.
+// openState opens the state file. It creates one only in a new directory: one without a log or a
+// checkpoint, to which the node has never appended an event of its own. It replaces a damaged state
+// file if the state can be rebuilt from the log.
 func (s *Store) openState() (h header, err error) {
 	path := s.path(nameState)
 	if exists(s.path(nameUnused)) && !exists(s.path(nameLog)) && !hasCheckpoint(path) {
@@ -170,7 +185,8 @@ func (s *Store) openState() (h header, err error) {
 	return h, err
 }
 
-// hasCheckpoint reports whether there is a state file with a checkpoint. A crash may leave a new state file that has none.
+// hasCheckpoint reports whether there is a state file with a checkpoint. A crash may leave a new
+// state file that has none.
 func hasCheckpoint(path string) bool {
 	s, h, err := openState(path, true)
 	_ = s.close() // it was only read
@@ -204,7 +220,8 @@ func (s *Store) openLog(h header) (err error) {
 	return nil
 }
 
-// logLosses logs the kinds of lost log data that Recovered.Corrupt does not report to the caller of Open.
+// logLosses logs the kinds of lost log data that Recovered.Corrupt does not report to the caller
+// of Open.
 func (s *Store) logLosses(found *FoundLog) {
 	kept := zap.String("kept_in", s.path(nameLog, asideDir))
 	synced := zap.Skip()
@@ -238,27 +255,32 @@ func (s *Store) Empty() bool { return s.segment.Load() == 0 && s.log.Stats().Byt
 // Recovered returns what Open found.
 func (s *Store) Recovered() Recovered { return s.recovered }
 
-// State calls f with every record of the last checkpoint, in the order of View.Records. Key and value are valid until f returns; an
-// error of f is returned. Damage is a *CorruptError, which may occur after f has received some records.
+// State calls f with every record of the last checkpoint, in the order of View.Records. Key and
+// value are valid until f returns; an error of f is returned. Damage is a *CorruptError, which may
+// occur after f has received some records.
 func (s *Store) State(f func(key, value []byte) error) error {
 	return s.state.loadAll(f)
 }
 
-// Replay calls f with the records of the log since the last checkpoint, in the order in which they were appended. Call
-// it before the first Append and Commit. f may keep the records; an error of f is returned.
+// Replay calls f with the records of the log since the last checkpoint, in the order in which they
+// were appended. Call it before the first Append and Commit. f may keep the records; an error of f
+// is returned.
 func (s *Store) Replay(f func(record []byte) error) error {
 	return s.log.Replay(s.segment.Load(), f)
 }
 
-// Old calls f with the kept records from before the last checkpoint, oldest first. Call it before the first Append and Commit.
+// Old calls f with the kept records from before the last checkpoint, oldest first. Call it before
+// the first Append and Commit.
 func (s *Store) Old(f func(record []byte) error) error {
 	return s.log.Old(s.segment.Load(), f)
 }
 
-// Append appends records to the log with one write, and syncs them if the durability is Sync. After an error none of them is in the log,
-// and Append may be called with them again. Append and Rotate are called by one goroutine at a time.
+// Append appends records to the log with one write, and syncs them if the durability is Sync. After
+// an error none of them is in the log, and Append may be called with them again. Append and Rotate
+// are called by one goroutine at a time.
 //
-// Records are urgent if this node created them. With durability Sync, other records wait in memory until the next urgent ones.
+// Records are urgent if this node created them. With durability Sync, other records wait in memory
+// until the next urgent ones.
 func (s *Store) Append(records []Record, urgent bool) error {
 	if s.installed.Load() {
 		return ErrInstalled
@@ -292,8 +314,8 @@ func (s *Store) write(records []Record) error {
 // maxHeld limits the bytes of records that wait in memory for the next urgent ones (see Append).
 const maxHeld = 1 << 20
 
-// Rotate starts a new segment of the log and returns its number. Use the number as Checkpoint.Segment when committing the state that
-// results from everything appended so far.
+// Rotate starts a new segment of the log and returns its number. Use the number as
+// Checkpoint.Segment when committing the state that results from everything appended so far.
 func (s *Store) Rotate() (segment uint64, err error) {
 	if s.installed.Load() {
 		return 0, ErrInstalled
@@ -304,8 +326,8 @@ func (s *Store) Rotate() (segment uint64, err error) {
 	return s.log.Rotate()
 }
 
-// Sync returns when everything that was appended is on the disk, whatever Config.Durability says. Only the goroutine that calls
-// Append may call it.
+// Sync returns when everything that was appended is on the disk, whatever Config.Durability says.
+// Only the goroutine that calls Append may call it.
 func (s *Store) Sync() error {
 	if err := s.write(nil); err != nil {
 		return err
@@ -313,8 +335,8 @@ func (s *Store) Sync() error {
 	return s.log.flush()
 }
 
-// Run syncs the log periodically and runs scrubs, until the context ends. With Config.StopOnDamage it also returns when a scrub finds the
-// state damaged, with a *CorruptError.
+// Run syncs the log periodically and runs scrubs, until the context ends. With Config.StopOnDamage
+// it also returns when a scrub finds the state damaged, with a *CorruptError.
 func (s *Store) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.log.run(ctx) })
@@ -322,8 +344,8 @@ func (s *Store) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// Close syncs the log and releases the directory. It waits until every View is closed; Run must have returned. Nothing
-// may be called afterwards.
+// Close syncs the log and releases the directory. It waits until every View is closed; Run must
+// have returned. Nothing may be called afterwards.
 func (s *Store) Close() error {
 	var errs []error
 	if s.log != nil {

@@ -41,8 +41,8 @@ func loaded(b *testing.B, n int) (*Store, string) {
 	return s, dir
 }
 
-// BenchmarkCommit is a checkpoint of 10,000 records anywhere in a large state, beside 64 MiB of log that are appended
-// and put on the disk.
+// BenchmarkCommit is a checkpoint of 10,000 records anywhere in a large state, beside 64 MiB of log
+// that are appended and put on the disk.
 func BenchmarkCommit(b *testing.B) {
 	s, _ := loaded(b, benchRecords)
 	r := rand.New(rand.NewPCG(2, 2))

@@ -21,8 +21,8 @@ func damaged(t *testing.T, dir, how string) {
 	}
 }
 
-// TestStateOfAnyLengthIsDamage cuts the state file to every length up to some pages, and removes it. A directory that was used is
-// never taken for a new one.
+// TestStateOfAnyLengthIsDamage cuts the state file to every length up to some pages, and removes
+// it. A directory that was used is never taken for a new one.
 func TestStateOfAnyLengthIsDamage(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "0")
 	s := open(t, dir)
@@ -76,7 +76,8 @@ func TestOtherKindsAreDamage(t *testing.T) {
 	look(t, dir) // all is back
 }
 
-// TestLostDataAreRemembered: an empty store in place of used data reports that until it has new data.
+// TestLostDataAreRemembered: an empty store in place of used data reports that until it has
+// new data.
 func TestLostDataAreRemembered(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "0")
 	for _, c := range []struct {

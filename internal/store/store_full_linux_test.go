@@ -111,7 +111,8 @@ func TestImportSurvivesAFullDisk(t *testing.T) {
 	}
 }
 
-// TestSetAsideOfAMountPoint: a data directory that cannot be renamed has its contents set aside within it, twice at most.
+// TestSetAsideOfAMountPoint: a data directory that cannot be renamed has its contents set aside
+// within it, twice at most.
 func TestSetAsideOfAMountPoint(t *testing.T) {
 	dir := smallDisk(t)
 	for n := range 4 {

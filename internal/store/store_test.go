@@ -221,8 +221,8 @@ func TestDirectoryIsTheOwnersAlone(t *testing.T) {
 	}
 }
 
-// TestHeldRecords: with Sync, records that are not urgent are written before the next urgent ones, when there are many,
-// or at the end.
+// TestHeldRecords: with Sync, records that are not urgent are written before the next urgent ones,
+// when there are many, or at the end.
 func TestHeldRecords(t *testing.T) {
 	dir, files := t.TempDir(), faultfs.New(1)
 	s, err := Open(Config{Dir: dir, Durability: Sync, FS: files})
@@ -269,8 +269,8 @@ func TestHeldRecords(t *testing.T) {
 	}
 }
 
-// TestRotateWritesWhatIsHeld: waiting records go into the old segment, and two checkpoints with records between them
-// have different segments.
+// TestRotateWritesWhatIsHeld: waiting records go into the old segment, and two checkpoints with
+// records between them have different segments.
 func TestRotateWritesWhatIsHeld(t *testing.T) {
 	s, err := Open(Config{Dir: t.TempDir(), Durability: Sync})
 	if err != nil {

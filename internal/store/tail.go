@@ -10,21 +10,25 @@ import (
 // ErrTailDropped means that the log after a checkpoint is no longer kept.
 var ErrTailDropped = errors.New("the log after this checkpoint is no longer kept")
 
-// maxTailBytes limits the log that is kept for a Tail. That log may also take at most half of the free disk space.
+// maxTailBytes limits the log that is kept for a Tail. That log may also take at most half of the
+// free disk space.
 const maxTailBytes = 2 << 30
 
-// maxTailSegments limits that log too. A segment may begin each second, and a thin link needs hours.
+// maxTailSegments limits that log too. A segment may begin each second, and a thin link
+// needs hours.
 const maxTailSegments = 8 * maxKept
 
-// Tail lets a peer read a checkpoint's base and all later segments, and keeps these files even when newer checkpoints exist. They stay
-// until Close, unless they exceed maxTailBytes or maxTailSegments. It is safe for concurrent use.
+// Tail lets a peer read a checkpoint's base and all later segments, and keeps these files even when
+// newer checkpoints exist. They stay until Close, unless they exceed maxTailBytes or
+// maxTailSegments. It is safe for concurrent use.
 type Tail struct {
 	log     *Log
 	segment uint64
 }
 
-// Tail returns a Tail for the View's checkpoint. The caller must close it before the Store. The error is ErrTailDropped if later
-// checkpoints have already removed some of the log after that checkpoint.
+// Tail returns a Tail for the View's checkpoint. The caller must close it before the Store.
+// The error is ErrTailDropped if later checkpoints have already removed some of the log after
+// that checkpoint.
 func (v *View) Tail() (*Tail, error) { return v.log.keep(v.segment) }
 
 func (l *Log) keep(segment uint64) (*Tail, error) {
@@ -38,10 +42,10 @@ func (l *Log) keep(segment uint64) (*Tail, error) {
 	return t, nil
 }
 
-// OldTail returns a Tail without a base that begins before the View's checkpoint, and the bytes up to
-// that checkpoint. It looks for the newest segment whose first record is old enough, and begins one
-// segment earlier, since records are only roughly in order. The error is ErrTailDropped if the log does
-// not go back that far.
+// OldTail returns a Tail without a base that begins before the View's checkpoint, and the bytes up
+// to that checkpoint. It looks for the newest segment whose first record is old enough, and begins
+// one segment earlier, since records are only roughly in order. The error is ErrTailDropped if the
+// log does not go back that far.
 func (v *View) OldTail(oldEnough func(record []byte) bool) (t *Tail, bytes int64, err error) {
 	l := v.log
 	found := false
@@ -85,7 +89,8 @@ func (l *Log) extents(before uint64) (list []segment) {
 	return list
 }
 
-// Close releases the Tail's segments. The next checkpoint removes them unless they are needed for another reason.
+// Close releases the Tail's segments. The next checkpoint removes them unless they are needed for
+// another reason.
 func (t *Tail) Close() {
 	t.log.mu.Lock()
 	defer t.log.mu.Unlock()
@@ -98,9 +103,9 @@ func (t *Tail) Base() ([]byte, error) {
 	return base, t.explain(err)
 }
 
-// Records calls f with every record after the checkpoint, oldest first, including those that are appended meanwhile, up to the end of
-// the log. A record is valid until f returns; an error of f is returned. It may run during Append. The error is ErrTailDropped if the
-// log is removed meanwhile.
+// Records calls f with every record after the checkpoint, oldest first, including those that are
+// appended meanwhile, up to the end of the log. A record is valid until f returns; an error of f is
+// returned. It may run during Append. The error is ErrTailDropped if the log is removed meanwhile.
 func (t *Tail) Records(f func(record []byte) error) error {
 	number, at := t.segment, int64(headerSize)
 	for {
@@ -153,7 +158,8 @@ func (l *Log) limitTails(bytes int64) {
 	l.tailBytes = bytes
 }
 
-// oldestTail returns the oldest segment that a Tail needs, or the given segment if that is older. The caller holds mu.
+// oldestTail returns the oldest segment that a Tail needs, or the given segment if that is older.
+// The caller holds mu.
 func (l *Log) oldestTail(before uint64) uint64 {
 	for t := range l.tails {
 		before = min(before, t.segment)

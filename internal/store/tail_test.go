@@ -19,7 +19,8 @@ func checkpointed(t *testing.T, l *Log, before [][]byte) uint64 {
 	return segment
 }
 
-// newTail returns a log that keeps old segments only for Tails, up to the given bytes, and a Tail after its first batch.
+// newTail returns a log that keeps old segments only for Tails, up to the given bytes, and a Tail
+// after its first batch.
 func newTail(t *testing.T, bytes int64) (*Log, *Tail) {
 	t.Helper()
 	l := opened(t, LogConfig{FS: faultfs.New(1), Dir: testDir, SegmentBytes: 300}, 0)
@@ -36,7 +37,8 @@ func readTail(tail *Tail) (all [][]byte, err error) {
 	return all, err
 }
 
-// TestTailStays: later checkpoints keep the log after an earlier one, with its base, until the Tail is closed.
+// TestTailStays: later checkpoints keep the log after an earlier one, with its base, until the Tail
+// is closed.
 func TestTailStays(t *testing.T) {
 	l, tail := newTail(t, 1<<20)
 	if all, err := readTail(tail); err != nil || len(all) > 0 {
@@ -97,7 +99,8 @@ func TestTailIsBounded(t *testing.T) {
 	}
 }
 
-// TestTailOfManySegments: the number of segments that a Tail keeps is bounded, even if they are small.
+// TestTailOfManySegments: the number of segments that a Tail keeps is bounded, even if they
+// are small.
 func TestTailOfManySegments(t *testing.T) {
 	l, tail := newTail(t, 1<<40)
 	l.tailSegments = maxKept // the real limit takes too long to reach

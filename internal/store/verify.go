@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// Report is the result of Verify. For an undamaged directory, Corrupt, StateError and every Problem in Log are empty.
+// Report is the result of Verify. For an undamaged directory, Corrupt, StateError and every Problem
+// in Log are empty.
 type Report struct {
 	Pending    bool         // an Install was interrupted, and Verify checked its new data; Open will finish it
 	Segment    uint64       // segment from which the log continues; 0: there is no checkpoint yet
@@ -20,8 +21,8 @@ type Report struct {
 	Log        []LogFinding // one for each file
 }
 
-// Verify reads a data directory that no process has open, and changes nothing. An error, such as ErrInUse or ErrNoData,
-// means that it could not be read, not that it is damaged.
+// Verify reads a data directory that no process has open, and changes nothing. An error, such as
+// ErrInUse or ErrNoData, means that it could not be read, not that it is damaged.
 func Verify(dir string) (r Report, err error) {
 	defer annotate(&err, "verify "+dir)
 	if err := checkReplaced(dir); err != nil {
@@ -48,7 +49,8 @@ func Verify(dir string) (r Report, err error) {
 	return r, err
 }
 
-// part returns the path of the state or the log. After an interrupted Install it may still be in the subdirectory "fetch".
+// part returns the path of the state or the log. After an interrupted Install it may still be in
+// the subdirectory "fetch".
 func (r *Report) part(dir, name string) string {
 	if fetched := filepath.Join(dir, nameFetch, name); r.Pending && exists(fetched) {
 		return fetched
@@ -56,7 +58,8 @@ func (r *Report) part(dir, name string) string {
 	return filepath.Join(dir, name)
 }
 
-// state verifies the checksums of the state file. Nothing can change the file meanwhile, so it also checks the number of records.
+// state verifies the checksums of the state file. Nothing can change the file meanwhile, so it also
+// checks the number of records.
 func (r *Report) state(path string) error {
 	found := &scrub{ctx: context.Background()}
 	s, h, err := openState(path, true)
@@ -81,9 +84,10 @@ type LogFinding struct {
 	Torn    bool   // the problem is an unfinished record at the end, which is normal after a crash; OpenLog removes it
 }
 
-// VerifyLog checks all segments and bases of a log that nobody has open, changes nothing, and reports on each file in
-// the order of their names. Checkpoint is the segment that the last checkpoint names, 0 if there is none. An error
-// means that a file is unreadable or has an unsupported format.
+// VerifyLog checks all segments and bases of a log that nobody has open, changes nothing, and
+// reports on each file in the order of their names. Checkpoint is the segment that the last
+// checkpoint names, 0 if there is none. An error means that a file is unreadable or has an
+// unsupported format.
 func VerifyLog(files FS, dir string, checkpoint uint64) (findings []LogFinding, err error) {
 	defer annotate(&err, "verify the log")
 	all, err := inspectAll(files, dir)

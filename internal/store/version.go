@@ -12,8 +12,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// The file VERSION stops programs that would misread the directory from opening it. It has format 1 as long as the first release can open
-// the directory. Otherwise it has format 2, and lists the features that the first release lacks:
+// The file VERSION stops programs that would misread the directory from opening it. It has format 1
+// as long as the first release can open the directory. Otherwise it has format 2, and lists the
+// features that the first release lacks:
 //
 //	foxmq data 1
 //	foxmq data 2, level 6, moved, epoch
@@ -70,8 +71,9 @@ func parseVersion(text string) (v version, ok bool) {
 // errNoVersion means that a directory is new.
 var errNoVersion = errors.New("the directory is empty")
 
-// readVersion reads VERSION. A directory with a state or log but no VERSION is refused; an empty VERSION is a *CorruptError. A node that
-// creates the directory writes VERSION first. So VERSION is read last, or a directory that is just being created could be refused.
+// readVersion reads VERSION. A directory with a state or log but no VERSION is refused; an empty
+// VERSION is a *CorruptError. A node that creates the directory writes VERSION first. So VERSION is
+// read last, or a directory that is just being created could be refused.
 func readVersion(dir string) (version, error) {
 	holds := ""
 	for _, name := range []string{nameState, nameLog} {
@@ -126,7 +128,8 @@ func (s *Store) openVersion() (err error) {
 	return err
 }
 
-// admits returns an error if the directory needs a machine level above the highest one that this program supports.
+// admits returns an error if the directory needs a machine level above the highest one that this
+// program supports.
 func (v version) admits(highest uint64, dir string) error {
 	if v.level <= highest {
 		return nil
@@ -134,7 +137,8 @@ func (v version) admits(highest uint64, dir string) error {
 	return fmt.Errorf("%s belongs to a cluster at machine level %d, and this foxmq supports levels up to %d; use a newer one", dir, v.level, highest)
 }
 
-// CheckVersion returns the error that Open would return for a directory of a newer program. It changes nothing.
+// CheckVersion returns the error that Open would return for a directory of a newer program. It
+// changes nothing.
 func CheckVersion(dir string, highest uint64) (err error) {
 	defer annotate(&err, "open data directory")
 	v, err := readVersion(dir)
@@ -147,19 +151,21 @@ func CheckVersion(dir string, highest uint64) (err error) {
 	return err
 }
 
-// SetLevel records the machine level in VERSION and syncs it. Programs that do not support the level then refuse the directory.
+// SetLevel records the machine level in VERSION and syncs it. Programs that do not support the
+// level then refuse the directory.
 func (s *Store) SetLevel(level uint64) error {
 	return s.changeVersion(func(v *version) { v.level = level })
 }
 
-// SetMoved records whether the address book differs from the one that the cluster was created with. If so, the first release must not open
-// the directory, since it would take the cluster for another one.
+// SetMoved records whether the address book differs from the one that the cluster was created
+// with. If so, the first release must not open the directory, since it would take the cluster for
+// another one.
 func (s *Store) SetMoved(moved bool) error {
 	return s.changeVersion(func(v *version) { v.moved = moved })
 }
 
-// SetEpoch records whether the cluster is past its first epoch. If so, the first release must not open the directory, since it would
-// take the events for forgeries.
+// SetEpoch records whether the cluster is past its first epoch. If so, the first release must not
+// open the directory, since it would take the events for forgeries.
 func (s *Store) SetEpoch(later bool) error {
 	return s.changeVersion(func(v *version) { v.epoch = later })
 }

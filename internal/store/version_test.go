@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestVersionKeepsOldProgramsOut: the first release compares the file byte for byte with "foxmq data 1" and a line
-// feed, so it has that exactly while that release may open the directory.
+// TestVersionKeepsOldProgramsOut: the first release compares the file byte for byte with "foxmq
+// data 1" and a line feed, so it has that exactly while that release may open the directory.
 func TestVersionKeepsOldProgramsOut(t *testing.T) {
 	dir := t.TempDir()
 	s, err := Open(Config{Dir: dir, Level: 6})

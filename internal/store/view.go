@@ -9,8 +9,8 @@ import (
 // ErrNoCheckpoint means that nothing was committed yet.
 var ErrNoCheckpoint = errors.New("there is no checkpoint yet")
 
-// View is a snapshot of the last checkpoint. While it is open, the state file grows, since pages replaced by commits cannot be reused; so
-// close it soon. It is used by one goroutine at a time.
+// View is a snapshot of the last checkpoint. While it is open, the state file grows, since pages
+// replaced by commits cannot be reused; so close it soon. It is used by one goroutine at a time.
 type View struct {
 	Meta, Base []byte // as given to Commit; read-only
 	Proof      []byte // lets peers verify the checkpoint; nil: none
@@ -23,7 +23,8 @@ type View struct {
 	done    func() // lets Store.Purge change the state file again
 }
 
-// View returns the last checkpoint. The caller must close it before the Store. It may be called from any goroutine.
+// View returns the last checkpoint. The caller must close it before the Store. It may be called
+// from any goroutine.
 func (s *Store) View() (*View, error) {
 	for {
 		done := s.use()
@@ -48,9 +49,10 @@ func (s *Store) View() (*View, error) {
 	}
 }
 
-// Records calls f with the records after a key, or with all records if after is nil. They are sorted by key. Long keys that share their
-// first 1,024 bytes are in another order, which is the same on all nodes. Key and value are valid until f returns; an error from f ends the
-// loop and is returned. Damage is a *CorruptError, which may occur after f has received some records.
+// Records calls f with the records after a key, or with all records if after is nil. They are
+// sorted by key. Long keys that share their first 1,024 bytes are in another order, which is the
+// same on all nodes. Key and value are valid until f returns; an error from f ends the loop and is
+// returned. Damage is a *CorruptError, which may occur after f has received some records.
 func (v *View) Records(after []byte, f func(key, value []byte) error) error {
 	if after == nil {
 		return v.state.load(v.tx, v.Count, f)

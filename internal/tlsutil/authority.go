@@ -17,21 +17,23 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// Phones refuse server certificates that are valid for more than 825 days. So a new certificate is issued for each period of length
-// renewEvery. It is also valid for validAround before and after its period, because the clocks of small devices are often wrong.
+// Phones refuse server certificates that are valid for more than 825 days. So a new certificate is
+// issued for each period of length renewEvery. It is also valid for validAround before and after
+// its period, because the clocks of small devices are often wrong.
 const (
 	renewEvery  = 200 * 24 * time.Hour
 	validAround = 300 * 24 * time.Hour
 )
 
-// Authority is a certificate authority that signs server certificates. It exists because phones trust a server only if a known authority
-// has signed its certificate.
+// Authority is a certificate authority that signs server certificates. It exists because phones
+// trust a server only if a known authority has signed its certificate.
 type Authority struct {
 	Certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
 }
 
-// NewAuthority returns the authority that signs with the given key. The same key gives the same certificate, which never expires.
+// NewAuthority returns the authority that signs with the given key. The same key gives the same
+// certificate, which never expires.
 func NewAuthority(key *ecdsa.PrivateKey) (*Authority, error) {
 	id := keyID(key)
 	template := &x509.Certificate{
@@ -45,7 +47,9 @@ func NewAuthority(key *ecdsa.PrivateKey) (*Authority, error) {
 		IsCA:                  true,
 		MaxPathLenZero:        true,
 	}
-	der, err := x509.CreateCertificate(nil, template, template, &key.PublicKey, key) // nil rand signs deterministically (RFC 6979)
+
+	// nil rand signs deterministically (RFC 6979).
+	der, err := x509.CreateCertificate(nil, template, template, &key.PublicKey, key)
 	if err != nil {
 		return nil, fmt.Errorf("make authority: %w", err)
 	}
@@ -56,8 +60,9 @@ func NewAuthority(key *ecdsa.PrivateKey) (*Authority, error) {
 	return &Authority{Certificate: cert, key: key}, nil
 }
 
-// Issue returns a server certificate for the key and the given host names and IP addresses, followed by the authority's certificate. The
-// same arguments give the same certificate within one period of renewEvery.
+// Issue returns a server certificate for the key and the given host names and IP addresses,
+// followed by the authority's certificate. The same arguments give the same certificate within one
+// period of renewEvery.
 func (a *Authority) Issue(key *ecdsa.PrivateKey, names []string, now time.Time) (*tls.Certificate, error) {
 	if len(names) == 0 {
 		return nil, errors.New("issue certificate: no name")
@@ -77,8 +82,8 @@ func (a *Authority) Issue(key *ecdsa.PrivateKey, names []string, now time.Time) 
 	return &tls.Certificate{Certificate: [][]byte{der, a.Certificate.Raw}, PrivateKey: key, Leaf: leaf}, nil
 }
 
-// DeriveAuthorityKey derives the key of a node's certificate authority from the node's key. The result is always the same, so a node keeps
-// its authority even if its container loses its files.
+// DeriveAuthorityKey derives the key of a node's certificate authority from the node's key. The
+// result is always the same, so a node keeps its authority even if its container loses its files.
 func DeriveAuthorityKey(key *ecdsa.PrivateKey) (*ecdsa.PrivateKey, error) {
 	for i := 0; ; i++ { // retry: about once in 2^32 times the derived bytes are not a valid key
 		drawn, err := Derive(key, fmt.Sprintf("foxmq certificate authority %d", i))
@@ -100,8 +105,8 @@ func Derive(key *ecdsa.PrivateKey, purpose string) ([]byte, error) {
 	return hkdf.Key(sha256.New, secret, nil, purpose, 32)
 }
 
-// ReadAuthorities reads a PEM file of trusted certificates. For the path "" it returns nil, which makes a TLS client use the system's
-// roots.
+// ReadAuthorities reads a PEM file of trusted certificates. For the path "" it returns nil, which
+// makes a TLS client use the system's roots.
 func ReadAuthorities(path string) (*x509.CertPool, error) {
 	if path == "" {
 		return nil, nil

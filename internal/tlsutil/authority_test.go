@@ -29,8 +29,8 @@ func TestIssuedCertificateIsTrustedByItsNames(t *testing.T) {
 	}
 }
 
-// An issued certificate stays the same until the next one is due, and is replaced long before it ends. None is valid for longer than
-// phones accept.
+// An issued certificate stays the same until the next one is due, and is replaced long before it
+// ends. None is valid for longer than phones accept.
 func TestIssuedCertificateIsRenewed(t *testing.T) {
 	authority, err := NewAuthority(newKey(t, elliptic.P256()))
 	if err != nil {

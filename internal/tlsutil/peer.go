@@ -1,8 +1,8 @@
-// Package tlsutil makes X.509 certificates from P-256 keys and TLS configurations for peers ([Mutual]) and for servers
-// ([Server]).
+// Package tlsutil makes X.509 certificates from P-256 keys and TLS configurations for peers
+// ([Mutual]) and for servers ([Server]).
 //
-// Peers use no certificate authority and no host names. A certificate only wraps a public key, and TLS 1.3 proves that the other side
-// has the private key. The caller decides which keys it accepts.
+// Peers use no certificate authority and no host names. A certificate only wraps a public key, and
+// TLS 1.3 proves that the other side has the private key. The caller decides which keys it accepts.
 //
 // # Concurrency
 //
@@ -22,15 +22,16 @@ import (
 	"time"
 )
 
-// Peers ignore validity dates: clocks may be wrong, and a key is valid as long as it is in the address book. The date notAfter is the one
-// that RFC 5280 §4.1.2.5 prescribes for certificates that never expire.
+// Peers ignore validity dates: clocks may be wrong, and a key is valid as long as it is in the
+// address book. The date notAfter is the one that RFC 5280 §4.1.2.5 prescribes for certificates
+// that never expire.
 var (
 	notBefore = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 	notAfter  = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
 )
 
-// Certificate returns a self-signed certificate of the key. The name, at most 64 bytes (RFC 5280, ub-common-name),
-// becomes its common name and proves nothing.
+// Certificate returns a self-signed certificate of the key. The name, at most 64 bytes (RFC 5280,
+// ub-common-name), becomes its common name and proves nothing.
 func Certificate(key *ecdsa.PrivateKey, name string) (tls.Certificate, error) {
 	if key.Curve != elliptic.P256() {
 		return tls.Certificate{}, errors.New("make certificate: not a P-256 key")
@@ -57,12 +58,14 @@ type Peer struct {
 	Certificate []byte // in DER; not fixed for a key, since the function Certificate makes a different one each time
 }
 
-// Mutual returns the TLS configuration for connections on which both sides prove that they own a P-256 key. The argument protocols lists
-// ALPN protocols; the server picks the first one in its own list that the client also offers. If the function accept returns an error for
-// the peer, the handshake fails with that error.
+// Mutual returns the TLS configuration for connections on which both sides prove that they own a
+// P-256 key. The argument protocols lists ALPN protocols; the server picks the first one in its own
+// list that the client also offers. If the function accept returns an error for the peer, the
+// handshake fails with that error.
 //
-// Only TLS 1.3 is used, in which each side always proves that it owns the key of its leaf certificate (RFC 8446 §4.4.3). Session tickets
-// are off, so no session is resumed and accept is called for every connection.
+// Only TLS 1.3 is used, in which each side always proves that it owns the key of its leaf
+// certificate (RFC 8446 §4.4.3). Session tickets are off, so no session is resumed and accept is
+// called for every connection.
 func Mutual(cert tls.Certificate, protocols []string, accept func(Peer) error) *tls.Config {
 	return &tls.Config{
 		Certificates:           []tls.Certificate{cert},
@@ -84,7 +87,8 @@ func Mutual(cert tls.Certificate, protocols []string, accept func(Peer) error) *
 	}
 }
 
-// Proven returns the peer of a TLS connection: the key, name and certificate that it showed in the handshake.
+// Proven returns the peer of a TLS connection: the key, name and certificate that it showed in
+// the handshake.
 func Proven(s tls.ConnectionState) (Peer, error) {
 	if len(s.PeerCertificates) == 0 {
 		return Peer{}, errors.New("peer shows no certificate")

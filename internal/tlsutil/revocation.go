@@ -14,14 +14,17 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// Revoked has the revoked certificates, by their issuer's name in DER followed by their serial number [RFC 5280, section 4.1.2.2].
+// Revoked has the revoked certificates, by their issuer's name in DER followed by their serial
+// number [RFC 5280, section 4.1.2.2].
 type Revoked map[string]bool
 
-// pemList also matches a list that is damaged or cut short. pem.Decode would skip that, and so let its certificates in again.
+// pemList also matches a list that is damaged or cut short. pem.Decode would skip that, and so let
+// its certificates in again.
 var pemList = regexp.MustCompile(`-----BEGIN X509 CRL-----[^-]*(-----END X509 CRL-----)?`)
 
-// ReadRevoked reads a file with revocation lists (CRL), each of which must be signed by a certificate in authoritiesFile. It ignores their
-// dates: an outdated list still says what is revoked, and must not lock all clients out. For the path "" it returns nil.
+// ReadRevoked reads a file with revocation lists (CRL), each of which must be signed by a
+// certificate in authoritiesFile. It ignores their dates: an outdated list still says what is
+// revoked, and must not lock all clients out. For the path "" it returns nil.
 func ReadRevoked(path, authoritiesFile string) (Revoked, error) {
 	if path == "" {
 		return nil, nil
@@ -33,7 +36,9 @@ func ReadRevoked(path, authoritiesFile string) (Revoked, error) {
 	}
 	revoked, lists := Revoked{}, pemList.FindAll(data, -1)
 	if rest := pemList.ReplaceAll(data, nil); lists == nil || bytes.IndexByte(rest, 0) >= 0 || bytes.Contains(rest, []byte("END X509 CRL")) {
-		lists = append(lists, rest) // DER, or a list with a damaged first line: it must not be taken for text between the lists
+		// DER, or a list with a damaged first line: it must not be taken for text between
+		// the lists.
+		lists = append(lists, rest)
 	}
 	for i, list := range lists {
 		if err := revoked.add(list, authorities); err != nil {
@@ -54,7 +59,8 @@ func (r Revoked) add(data, authorities []byte) error {
 	for block, rest := pem.Decode(authorities); block != nil; block, rest = pem.Decode(rest) {
 		if issuer, err := x509.ParseCertificate(block.Bytes); err == nil && issuer.CheckCRLSignature(list) == nil {
 			for _, entry := range list.TBSCertList.RevokedCertificates {
-				if slices.ContainsFunc(entry.Extensions, func(e pkix.Extension) bool { return e.Critical }) { // [RFC 5280, section 5.3]
+				// [RFC 5280, section 5.3].
+				if slices.ContainsFunc(entry.Extensions, func(e pkix.Extension) bool { return e.Critical }) {
 					return errors.New("has an entry with a critical extension, as an indirect list does; use each authority's own list")
 				}
 				r[string(issuer.RawSubject)+entry.SerialNumber.String()] = true

@@ -14,8 +14,8 @@ import (
 	"testing"
 )
 
-// FuzzRevoked replaces a part of a file with two revocation lists. The part is shorter than a list, so the file must either be refused or
-// still revoke the same certificates.
+// FuzzRevoked replaces a part of a file with two revocation lists. The part is shorter than a list,
+// so the file must either be refused or still revoke the same certificates.
 func FuzzRevoked(f *testing.F) {
 	must := func(t testing.TB, err error) {
 		t.Helper()
@@ -23,7 +23,9 @@ func FuzzRevoked(f *testing.F) {
 			t.Fatal(err)
 		}
 	}
-	key, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), bytes.Repeat([]byte{1}, 32)) // fixed, so that a failure can be repeated
+
+	// Fixed, so that a failure can be repeated.
+	key, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), bytes.Repeat([]byte{1}, 32))
 	must(f, err)
 	a, err := NewAuthority(key)
 	must(f, err)

@@ -14,7 +14,8 @@ import (
 	"slices"
 )
 
-// suites lists the cipher suites of TLS 1.2 with forward secrecy and authenticated encryption. All suites of TLS 1.3 have both.
+// suites lists the cipher suites of TLS 1.2 with forward secrecy and authenticated encryption. All
+// suites of TLS 1.3 have both.
 var suites = []uint16{
 	tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
 	tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
@@ -24,8 +25,9 @@ var suites = []uint16{
 	tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
 }
 
-// Server returns the configuration of a server with the given certificate. If authorities is not nil, clients may show a certificate that
-// one of them has signed. Then no session is resumed, so that each connection verifies the client's certificate.
+// Server returns the configuration of a server with the given certificate. If authorities is not
+// nil, clients may show a certificate that one of them has signed. Then no session is resumed, so
+// that each connection verifies the client's certificate.
 func Server(cert tls.Certificate, authorities *x509.CertPool) *tls.Config {
 	config := &tls.Config{
 		Certificates: []tls.Certificate{cert},
@@ -47,24 +49,30 @@ func ClientName(s tls.ConnectionState) string {
 	return s.VerifiedChains[0][0].Subject.CommonName
 }
 
-// SelfSigned returns a self-signed server certificate in DER for host names and IP addresses. The same key and names give the same
-// certificate. It never expires, and it cannot sign other certificates, so trusting it means trusting only this node.
+// SelfSigned returns a self-signed server certificate in DER for host names and IP addresses. The
+// same key and names give the same certificate. It never expires, and it cannot sign other
+// certificates, so trusting it means trusting only this node.
 func SelfSigned(key *ecdsa.PrivateKey, names []string) ([]byte, error) {
 	if len(names) == 0 {
 		return nil, errors.New("make certificate: no name")
 	}
 	template := serverTemplate(key, names)
-	template.AuthorityKeyId = template.SubjectKeyId // lets OpenSSL distinguish the nodes' certificates, whose subjects are equal
+
+	// Lets OpenSSL distinguish the nodes' certificates, whose subjects are equal.
+	template.AuthorityKeyId = template.SubjectKeyId
 	template.SerialNumber = serial(key, names)
 	template.NotBefore, template.NotAfter = notBefore, notAfter
-	der, err := x509.CreateCertificate(nil, template, template, &key.PublicKey, key) // nil rand signs deterministically (RFC 6979)
+
+	// nil rand signs deterministically (RFC 6979).
+	der, err := x509.CreateCertificate(nil, template, template, &key.PublicKey, key)
 	if err != nil {
 		return nil, fmt.Errorf("make certificate: %w", err)
 	}
 	return der, nil
 }
 
-// serverTemplate returns the fields that all server certificates of a key share. The caller sets the serial number and the dates.
+// serverTemplate returns the fields that all server certificates of a key share. The caller sets
+// the serial number and the dates.
 func serverTemplate(key *ecdsa.PrivateKey, names []string) *x509.Certificate {
 	template := &x509.Certificate{
 		SubjectKeyId:          keyID(key),
@@ -90,8 +98,8 @@ func keyID(key *ecdsa.PrivateKey) []byte {
 	return sum[:20]
 }
 
-// serial derives a 127-bit serial number from key and names. Different certificates need different numbers, since some programs identify a
-// certificate by its issuer and serial number.
+// serial derives a 127-bit serial number from key and names. Different certificates need different
+// numbers, since some programs identify a certificate by its issuer and serial number.
 func serial(key *ecdsa.PrivateKey, names []string) *big.Int {
 	h := sha256.New()
 	h.Write(keyID(key))
@@ -103,7 +111,8 @@ func serial(key *ecdsa.PrivateKey, names []string) *big.Int {
 	return new(big.Int).SetBytes(sum)
 }
 
-// commonName cuts a name to 64 bytes, the limit in RFC 5280. That is harmless, since clients check the subject alternative names instead.
+// commonName cuts a name to 64 bytes, the limit in RFC 5280. That is harmless, since clients check
+// the subject alternative names instead.
 func commonName(name string) string { return name[:min(len(name), 64)] }
 
 // Serves reports whether the certificate belongs to the key and has all of the names.

@@ -24,7 +24,8 @@ func selfSigned(t *testing.T, names ...string) (tls.Certificate, *x509.CertPool)
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, pool
 }
 
-// A client that trusts the certificate can connect by each of its names, with both TLS versions, and by no other name.
+// A client that trusts the certificate can connect by each of its names, with both TLS versions,
+// and by no other name.
 func TestSelfSignedIsTrustedByItsNames(t *testing.T) {
 	cert, pool := selfSigned(t, "foxmq.local", "localhost", "127.0.0.1", "::1")
 	for name, good := range map[string]bool{
@@ -82,7 +83,8 @@ func TestWeakSuitesAndOldVersionsAreRefused(t *testing.T) {
 	}
 }
 
-// A client with a certificate of the authority has its name, and one without a certificate has none. Other certificates are refused.
+// A client with a certificate of the authority has its name, and one without a certificate has
+// none. Other certificates are refused.
 func TestClientName(t *testing.T) {
 	cert, pool := selfSigned(t, "localhost")
 	alice := newCertificate(t, newKey(t, elliptic.P256()), "alice")

@@ -36,8 +36,8 @@ func newCertificate(t *testing.T, key *ecdsa.PrivateKey, name string) tls.Certif
 
 func welcome(Peer) error { return nil }
 
-// connection returns the two ends of a TCP connection. (A net.Pipe has no buffer, so two sides that both write first
-// would deadlock.)
+// connection returns the two ends of a TCP connection. (A net.Pipe has no buffer, so two sides that
+// both write first would deadlock.)
 func connection(t *testing.T) (net.Conn, net.Conn) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -57,8 +57,8 @@ func connection(t *testing.T) (net.Conn, net.Conn) {
 	return a, b
 }
 
-// shake makes a handshake and returns both results. The client reads one byte, since in TLS 1.3 it learns of a refusal
-// only by reading.
+// shake makes a handshake and returns both results. The client reads one byte, since in TLS 1.3 it
+// learns of a refusal only by reading.
 func shake(t *testing.T, asClient, asServer *tls.Config) (client, server *tls.Conn, clientErr, serverErr error) {
 	t.Helper()
 	a, b := connection(t)

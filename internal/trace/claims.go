@@ -14,8 +14,9 @@ const (
 	claimWithin = time.Second // so that a hanging node cannot delay later claims until their timelines have expired
 )
 
-// claim asks another node to add its timelines (recorded steps) of some messages to a trace. The node that selected them sends it.
-// It has nothing to do with the claims that MQTT clients hold on names.
+// claim asks another node to add its timelines (recorded steps) of some messages to a trace. The
+// node that selected them sends it. It has nothing to do with the claims that MQTT clients hold
+// on names.
 type claim struct {
 	Name string `json:"name"`
 	Keys []key  `json:"keys"`
@@ -55,7 +56,8 @@ func (t *Tracer) send(ctx context.Context, claims []claim) {
 	pace.Parallel(claims, func(_ int, c claim) { t.claim.Each(ctx, t.peers(), func(int) *claim { return &c }) })
 }
 
-// expire drops old recordings and timelines. It returns the claims to send, and whether nothing is left that could expire.
+// expire drops old recordings and timelines. It returns the claims to send, and whether nothing is
+// left that could expire.
 func (t *Tracer) expire() (claims []claim, idle bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -71,12 +73,14 @@ func (t *Tracer) expire() (claims []claim, idle bool) {
 	return claims, len(t.recordings)+len(t.recent) == 0
 }
 
-// remember keeps a timeline in Tracer.recent, if there is room, in case another node claims it. The caller holds mu.
+// remember keeps a timeline in Tracer.recent, if there is room, in case another node claims it. The
+// caller holds mu.
 func (t *Tracer) remember(w *Timeline) {
 	if t.recentFull.Load() {
 		return
 	}
-	// While a trace warms up (see start.go), keep half of t.recent free for the messages that the trace will claim afterwards.
+	// While a trace warms up (see start.go), keep half of t.recent free for the messages that the
+	// trace will claim afterwards.
 	for t.expiring.Len() >= maxRecent/2 && slices.ContainsFunc(t.recordings, (*recording).warmsUp) {
 		t.forgetOldest()
 	}
@@ -91,7 +95,8 @@ func (t *Tracer) forgetOldest() {
 	t.recentFull.Store(false)
 }
 
-// timelineOf returns the existing timeline of an ordered message, or a new one. The caller holds mu.
+// timelineOf returns the existing timeline of an ordered message, or a new one. The caller
+// holds mu.
 func (t *Tracer) timelineOf(k key) *Timeline {
 	for _, r := range t.recordings {
 		if w := r.ordered[k]; w != nil {
@@ -104,8 +109,9 @@ func (t *Tracer) timelineOf(k key) *Timeline {
 	return &Timeline{tracer: t, key: k}
 }
 
-// claimHere handles a claim from another node: it adds this node's timelines of the named messages to the trace. If Tracer.recent had no
-// room for a message, only the steps of the hashgraph event that carried the message are known.
+// claimHere handles a claim from another node: it adds this node's timelines of the named messages
+// to the trace. If Tracer.recent had no room for a message, only the steps of the hashgraph event
+// that carried the message are known.
 func (t *Tracer) claimHere(_ context.Context, c *claim) (struct{}, error) {
 	for _, k := range c.Keys[:min(len(c.Keys), maxMessages)] {
 		carrier := t.graph.Carrier(k.Index)

@@ -38,10 +38,15 @@ type Tracer struct {
 	read  *rpc.Question[string, *report]
 	claim *rpc.Question[claim, struct{}]
 
-	active     atomic.Pointer[[]*recording] // recordings that run, or stopped in the last few seconds (linger); nil if none
-	recentFull atomic.Bool                  // the map recent has maxRecent entries
-	claimed    atomic.Uint64                // the highest stream index that a peer has asked to add to a trace; may be unapplied
-	serial     atomic.Uint32                // serial number of the last message that has no position in the stream
+	// Recordings that run, or stopped in the last few seconds (linger); nil if none.
+	active atomic.Pointer[[]*recording]
+
+	recentFull atomic.Bool // the map recent has maxRecent entries
+
+	// The highest stream index that a peer has asked to add to a trace; may be unapplied.
+	claimed atomic.Uint64
+
+	serial atomic.Uint32 // serial number of the last message that has no position in the stream
 
 	mu         sync.Mutex
 	recordings []*recording           // the oldest first; guarded by mu
@@ -49,7 +54,8 @@ type Tracer struct {
 	expiring   container.FIFO[expiry] // when the entries of recent expire, oldest first; guarded by mu
 }
 
-// Pool returns how many of the node's own transactions wait to be applied, and how many have been applied.
+// Pool returns how many of the node's own transactions wait to be applied, and how many have
+// been applied.
 type Pool func() (waiting int, applied uint64)
 
 // New returns a Tracer and registers its RPCs. The caller must also call Run.
@@ -104,7 +110,8 @@ func (t *Tracer) List(ctx context.Context) List {
 	return List{all, silent}
 }
 
-// Read returns a trace with the steps of all nodes that answer. Payloads are left out unless both the trace and the caller want them.
+// Read returns a trace with the steps of all nodes that answer. Payloads are left out unless both
+// the trace and the caller want them.
 func (t *Tracer) Read(ctx context.Context, name string, payloads bool) (Log, error) {
 	asked := time.Now()
 	answers, silent := t.read.All(ctx, &name)
@@ -132,7 +139,8 @@ func (t *Tracer) Read(ctx context.Context, name string, payloads bool) (Log, err
 	return log, nil
 }
 
-// selfFirst moves this node's answer to the front, so that it takes precedence where answers differ.
+// selfFirst moves this node's answer to the front, so that it takes precedence where
+// answers differ.
 func selfFirst[A any](answers []rpc.Answer[A], self int) []rpc.Answer[A] {
 	if i := slices.IndexFunc(answers, func(a rpc.Answer[A]) bool { return a.Node == self }); i > 0 {
 		answers[0], answers[i] = answers[i], answers[0]

@@ -13,7 +13,8 @@ import (
 // maxSteps limits the steps of one message in a node's report. A correct node reports fewer.
 const maxSteps = 5*2*maxReceivers + 4*maxEvents + 4
 
-// merge combines the nodes' reports into messages, the oldest first. All reports were made within the given duration of each other.
+// merge combines the nodes' reports into messages, the oldest first. All reports were made within
+// the given duration of each other.
 func merge(reports []*report, within time.Duration) []Message {
 	limit, c := reports[0].Trace.MaxMessages, &clocks{within, map[[2]*report][]flight{}}
 	ordered, messages := map[key][]part{}, []Message{}
@@ -43,7 +44,8 @@ func merge(reports []*report, within time.Duration) []Message {
 	return messages
 }
 
-// join combines several nodes' parts of one message. All times are converted to the clock of the node that took the earliest step.
+// join combines several nodes' parts of one message. All times are converted to the clock of the
+// node that took the earliest step.
 func join(id string, parts []part, c *clocks) Message {
 	slices.SortFunc(parts, func(a, b part) int { return cmp.Or(a.Steps[0].Kind.rank()-b.Steps[0].Kind.rank(), a.of.node-b.of.node) })
 	m, reference := Message{ID: id, Index: parts[0].Key.Index}, parts[0].of
@@ -78,7 +80,8 @@ func join(id string, parts []part, c *clocks) Message {
 	return m
 }
 
-// drift returns how far two clocks may drift apart in the time d: 100 parts per million, as with cheap quartz crystals.
+// drift returns how far two clocks may drift apart in the time d: 100 parts per million, as with
+// cheap quartz crystals.
 func drift(d time.Duration) time.Duration { return d.Abs() / 10_000 }
 
 // sightings holds, by creator and sequence number, when events left a node or arrived there.
@@ -93,7 +96,8 @@ func (s sightings) add(at time.Duration, list ...graph.Sighting) {
 	}
 }
 
-// flight is the trip of an event from one node to another. Each time is relative to the report of the node that measured it.
+// flight is the trip of an event from one node to another. Each time is relative to the report of
+// the node that measured it.
 type flight struct{ left, arrived time.Duration }
 
 func flights(from, to *report) (list []flight) {
@@ -105,23 +109,25 @@ func flights(from, to *report) (list []flight) {
 	return list
 }
 
-// clocks estimates the offsets between the times in different reports. No event arrives before it has left, so the fastest event in one
-// direction gives an upper bound on the offset, and the fastest in the other a lower bound, as in NTP. The events that order a message
-// provide such measurements at the right moment, without extra traffic.
+// clocks estimates the offsets between the times in different reports. No event arrives before it
+// has left, so the fastest event in one direction gives an upper bound on the offset, and the
+// fastest in the other a lower bound, as in NTP. The events that order a message provide such
+// measurements at the right moment, without extra traffic.
 type clocks struct {
 	within  time.Duration // maximum time between the creation of any two reports
 	flights map[[2]*report][]flight
 }
 
-// shift returns the offset that converts times in the report r to times in the reference report, and its uncertainty. The offset is valid
-// around the given time.
+// shift returns the offset that converts times in the report r to times in the reference report,
+// and its uncertainty. The offset is valid around the given time.
 func (c *clocks) shift(r, reference *report, at time.Duration) (shift, uncertainty time.Duration) {
 	most, least := c.fastest(r, reference, at), -c.fastest(reference, r, at)
 	return (most + least) / 2, (most - least).Abs() / 2
 }
 
-// fastest returns the smallest difference between an event's arrival at one node and its departure from the other, each by that node's own
-// clock. It allows for the clocks' drift between each event and the given time.
+// fastest returns the smallest difference between an event's arrival at one node and its departure
+// from the other, each by that node's own clock. It allows for the clocks' drift between each event
+// and the given time.
 func (c *clocks) fastest(from, to *report, at time.Duration) time.Duration {
 	pair := [2]*report{from, to}
 	if _, known := c.flights[pair]; !known {

@@ -9,8 +9,8 @@ import (
 
 const ms = time.Millisecond
 
-// twoReports are of a message that takes 2 ms from node 5 to node 1, as does an event on the way back. Node 1 has reported 30 ms later,
-// and its clock is an hour ahead.
+// twoReports are of a message that takes 2 ms from node 5 to node 1, as does an event on the way
+// back. Node 1 has reported 30 ms later, and its clock is an hour ahead.
 func twoReports() []*report {
 	return []*report{{
 		node: 1, Now: int64(time.Hour + 30*ms), Trace: Trace{Spec: Spec{MaxMessages: 1}}, Sightings: sightings{5: {7: -127 * ms}, 1: {3: -126 * ms}},

@@ -13,8 +13,9 @@ import (
 
 const (
 	maxTraces = 8
-	// linger is how long a node keeps a message's steps in case another node asks it to add them to a trace (a claim). It is also how long
-	// messages are still followed after their trace has stopped.
+	// linger is how long a node keeps a message's steps in case another node asks it to add
+	// them to a trace (a claim). It is also how long messages are still followed after their
+	// trace has stopped.
 	linger  = 3 * time.Second
 	keptFor = time.Hour // how long a trace is kept after it has stopped
 )
@@ -49,8 +50,8 @@ func (r *recording) stop() {
 	}
 }
 
-// keep adds the timeline of a message that the trace selects, unless the trace is full, stopped or in its warm-up (see start.go). It
-// reports whether the trace has the timeline.
+// keep adds the timeline of a message that the trace selects, unless the trace is full, stopped or
+// in its warm-up (see start.go). It reports whether the trace has the timeline.
 func (r *recording) keep(w *Timeline) bool {
 	switch {
 	case r.ordered[w.key] != nil || r.unordered[w.key] != nil:
@@ -67,8 +68,9 @@ func (r *recording) keep(w *Timeline) bool {
 	return true
 }
 
-// add adds the timeline of an ordered message. Above MaxMessages it drops the message with the highest stream index. So all nodes end up
-// with the same messages, although they begin to record at different positions in the stream.
+// add adds the timeline of an ordered message. Above MaxMessages it drops the message with the
+// highest stream index. So all nodes end up with the same messages, although they begin to record
+// at different positions in the stream.
 func (r *recording) add(w *Timeline) {
 	r.ordered[w.key] = w
 	if len(r.ordered) > r.MaxMessages {
@@ -84,7 +86,8 @@ func (t *Tracer) named(name string) *recording {
 	return container.Find(t.recordings, func(r *recording) bool { return r.Name == name })
 }
 
-// updateActive stops and drops the recordings whose time is over, and updates Tracer.active. The caller holds mu.
+// updateActive stops and drops the recordings whose time is over, and updates Tracer.active. The
+// caller holds mu.
 func (t *Tracer) updateActive() {
 	t.recordings = slices.DeleteFunc(t.recordings, func(r *recording) bool { return time.Since(r.until) > keptFor })
 	var active []*recording

@@ -71,7 +71,8 @@ func (t *Tracer) copyOf(name string) (trace Trace, timelines []Timeline, found b
 	return r.describe(), container.Map(all, func(w *Timeline) Timeline { return *w }), true
 }
 
-// marksOf returns the steps that a hashgraph event has taken on this node. The index is that of the traced message.
+// marksOf returns the steps that a hashgraph event has taken on this node. The index is that of the
+// traced message.
 func (t *Tracer) marksOf(v *graph.Vertex, index uint64) []mark {
 	seen := mark{kind: Arrived, at: v.Seen, detail: fmt.Sprintf("in event %d of member %d", v.Seq, v.Creator)}
 	if v.Creator == t.members.Self() {
@@ -92,8 +93,9 @@ func (t *Tracer) marksOf(v *graph.Vertex, index uint64) []mark {
 	return slices.DeleteFunc([]mark{seen, sent, decided, applied}, func(m mark) bool { return m.at.IsZero() })
 }
 
-// steps sorts the recorded steps (marks) by time, and computes how long each took since its predecessor. A step of the delivery to one
-// receiver is a predecessor only within that delivery. The acknowledgement to the publisher is never a predecessor.
+// steps sorts the recorded steps (marks) by time, and computes how long each took since its
+// predecessor. A step of the delivery to one receiver is a predecessor only within that delivery.
+// The acknowledgement to the publisher is never a predecessor.
 func steps(marks []mark, now time.Time) []Step {
 	slices.SortStableFunc(marks, func(a, b mark) int { return cmp.Or(a.at.Compare(b.at), a.kind.rank()-b.kind.rank()) })
 	list, last := make([]Step, len(marks)), map[*Delivery]time.Time{}

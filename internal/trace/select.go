@@ -19,14 +19,19 @@ type Client struct {
 
 // Publication is a message while the broker handles it.
 type Publication struct {
-	Message  *replica.Message
-	From     Client
-	Index    uint64    // the stream index of its transaction; 0 if it has none
-	Part     int       // how many messages the same transaction has published before this one; several wills, for example
+	Message *replica.Message
+	From    Client
+	Index   uint64 // the stream index of its transaction; 0 if it has none
+
+	// How many messages the same transaction has published before this one; several wills,
+	// for example.
+	Part int
+
 	Timeline *Timeline // nil while the message's steps are not recorded
 }
 
-// key identifies an ordered message on all nodes. The key of a message that is not ordered is only valid on the node that received it.
+// key identifies an ordered message on all nodes. The key of a message that is not ordered is only
+// valid on the node that received it.
 type key struct {
 	Index uint64 `json:"index"`
 	Tag   uint32 `json:"tag"` // distinguishes the messages that have the same index
@@ -36,16 +41,19 @@ func (k key) compare(other key) int {
 	return cmp.Or(cmp.Compare(k.Index, other.Index), cmp.Compare(k.Tag, other.Tag))
 }
 
-// key returns the message's key. Part alone cannot tell the messages of one index apart, because it is not known when a stored message is
-// delivered later. So the key also includes a hash of the topic.
+// key returns the message's key. Part alone cannot tell the messages of one index apart, because
+// it is not known when a stored message is delivered later. So the key also includes a hash of
+// the topic.
 func (p *Publication) key() key {
 	return key{p.Index, crc32.ChecksumIEEE([]byte(p.Message.Topic)) + uint32(p.Part)}
 }
 
-// On reports whether a trace is active, so that the broker must report messages to the Tracer. It is false for a nil Tracer.
+// On reports whether a trace is active, so that the broker must report messages to the Tracer. It
+// is false for a nil Tracer.
 func (t *Tracer) On() bool { return t != nil && t.active.Load() != nil }
 
-// Received is called for each PUBLISH. It returns the message's timeline, or nil if no trace can need the message.
+// Received is called for each PUBLISH. It returns the message's timeline, or nil if no trace can
+// need the message.
 func (t *Tracer) Received(m *replica.Message, from Client) *Timeline {
 	if !t.mayWant(m.Topic, from) {
 		return nil
@@ -56,14 +64,16 @@ func (t *Tracer) Received(m *replica.Message, from Client) *Timeline {
 	return p.Timeline
 }
 
-// Ordered is called for each message that has been applied. It sets p.Timeline if a trace may need the message.
+// Ordered is called for each message that has been applied. It sets p.Timeline if a trace may need
+// the message.
 func (t *Tracer) Ordered(p *Publication) {
 	if p.Timeline != nil || p.Index <= t.claimed.Load() || t.mayWant(p.Message.Topic, p.From) {
 		t.offer(p, p.From)
 	}
 }
 
-// Delivery is called for each message to a client of this node. It returns nil unless the delivery is traced.
+// Delivery is called for each message to a client of this node. It returns nil unless the delivery
+// is traced.
 func (t *Tracer) Delivery(p *Publication, to Client) *Delivery {
 	room := maxReceivers
 	for _, r := range t.actives() {
@@ -93,7 +103,8 @@ func (r *recording) selectsClient(c Client) bool {
 	return r.ClientID != "" && r.ClientID == c.ID || r.addresses.Contains(c.Address)
 }
 
-// mayWant reports whether a trace selects a message, or another node may later ask to add it to a trace. It takes no lock.
+// mayWant reports whether a trace selects a message, or another node may later ask to add it to a
+// trace. It takes no lock.
 func (t *Tracer) mayWant(name string, from Client) bool {
 	for _, r := range t.actives() {
 		selected := r.selectsTopic(name) || r.selectsClient(from)
@@ -104,7 +115,8 @@ func (t *Tracer) mayWant(name string, from Client) bool {
 	return false
 }
 
-// offer gives a message a timeline, and adds that to the traces that select the message's topic or the client c.
+// offer gives a message a timeline, and adds that to the traces that select the message's topic or
+// the client c.
 func (t *Tracer) offer(p *Publication, c Client) {
 	var carrier *graph.Vertex
 	if p.Index != 0 {

@@ -54,7 +54,8 @@ func (s *Spec) Check() error {
 	return nil
 }
 
-// Network returns an IP address or a network as a prefix, or the zero prefix if the text is empty or invalid.
+// Network returns an IP address or a network as a prefix, or the zero prefix if the text is empty
+// or invalid.
 func Network(text string) netip.Prefix {
 	if address, err := netip.ParseAddr(text); err == nil {
 		return netip.PrefixFrom(address.Unmap(), address.Unmap().BitLen())
@@ -65,7 +66,8 @@ func Network(text string) netip.Prefix {
 
 func (s *Spec) showsPayloads() bool { return s.PayloadEncode == "text" || s.PayloadEncode == "hex" }
 
-// encode returns a payload as the trace shows it: cut to PayloadLimit, as text or hex, or "" if payloads are hidden.
+// encode returns a payload as the trace shows it: cut to PayloadLimit, as text or hex, or "" if
+// payloads are hidden.
 func (s *Spec) encode(payload []byte) string {
 	payload = payload[:min(len(payload), s.PayloadLimit)]
 	switch s.PayloadEncode {

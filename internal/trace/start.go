@@ -9,8 +9,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// A new trace first warms up: it records the steps of messages, but adds no message to the trace. Otherwise a busy cluster would fill it
-// with messages that were already in flight, whose first steps were not recorded.
+// A new trace first warms up: it records the steps of messages, but adds no message to the trace.
+// Otherwise a busy cluster would fill it with messages that were already in flight, whose first
+// steps were not recorded.
 const (
 	drainTimeout = 2 * time.Second // how long each node waits for its pending transactions to be applied
 	drainPoll    = 20 * time.Millisecond
@@ -63,7 +64,8 @@ func (t *Tracer) startHere(ctx context.Context, spec *Spec) (Trace, error) {
 	return r.describe(), nil
 }
 
-// drainHere waits until the node's transactions that are pending now have been applied, or drainTimeout is over.
+// drainHere waits until the node's transactions that are pending now have been applied, or
+// drainTimeout is over.
 func (t *Tracer) drainHere(ctx context.Context, _ *struct{}) (struct{}, error) {
 	waiting, left := t.pool()
 	goal, end := left+uint64(waiting), time.Now().Add(drainTimeout)

@@ -11,14 +11,19 @@ import (
 // Bounds on a Timeline.
 const (
 	maxReceivers = 10
-	maxEvents    = 4 // a message can be in several events: if its event came too late to be ordered, it is put into a new one
+
+	// A message can be in several events: if its event came too late to be ordered, it is put into
+	// a new one.
+	maxEvents = 4
 )
 
-// Timeline records the steps that one node has taken with a message. The methods of a nil Timeline do nothing.
+// Timeline records the steps that one node has taken with a message. The methods of a nil Timeline
+// do nothing.
 type Timeline struct {
 	tracer *Tracer
 
-	// Guarded by tracer.mu. Elements of the slices never change, so a copy of the Timeline can be read without the lock.
+	// Guarded by tracer.mu. Elements of the slices never change, so a copy of the Timeline can be
+	// read without the lock.
 	key       key
 	content   Content
 	payload   []byte
@@ -57,14 +62,16 @@ func (w *Timeline) Packed(id event.ID) {
 	w.carriedBy(v)
 }
 
-// carriedBy records that an event carries the message, unless the event is nil or already recorded. The caller holds tracer.mu.
+// carriedBy records that an event carries the message, unless the event is nil or already recorded.
+// The caller holds tracer.mu.
 func (w *Timeline) carriedBy(v *graph.Vertex) {
 	if v != nil && !slices.Contains(w.events, v) {
 		w.events = append(w.events[max(0, len(w.events)+1-maxEvents):], v)
 	}
 }
 
-// Delivery is the part of a Timeline that concerns one receiver. The methods of a nil Delivery do nothing.
+// Delivery is the part of a Timeline that concerns one receiver. The methods of a nil Delivery
+// do nothing.
 type Delivery struct {
 	timeline *Timeline
 	receiver string

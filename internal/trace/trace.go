@@ -1,18 +1,22 @@
-// Package trace follows messages through the cluster, and records when each node took each step (docs/tracing.md).
+// Package trace follows messages through the cluster, and records when each node took each
+// step (docs/tracing.md).
 //
-// A trace is started on all nodes (start.go), and each node keeps its own recording (recording.go). While a trace runs, the broker passes
-// every message to the Tracer (select.go). A message that a trace may need gets a Timeline, on which the broker marks its steps
-// (timeline.go). Package graph supplies the steps of the hashgraph event that carries the message. To read a trace, a node collects the
-// reports of all nodes (report.go), estimates the offsets of their clocks, and sorts the steps by time (merge.go).
+// A trace is started on all nodes (start.go), and each node keeps its own recording (recording.go).
+// While a trace runs, the broker passes every message to the Tracer (select.go). A message that a
+// trace may need gets a Timeline, on which the broker marks its steps (timeline.go). Package graph
+// supplies the steps of the hashgraph event that carries the message. To read a trace, a node
+// collects the reports of all nodes (report.go), estimates the offsets of their clocks, and sorts
+// the steps by time (merge.go).
 //
-// Only the node that a client is connected to knows the client's address and which messages it receives. So all nodes keep the
-// timelines of recent messages for a few seconds. The node that finds that a trace selects a message sends the others a claim,
-// which asks them to keep their timeline of it (claims.go).
+// Only the node that a client is connected to knows the client's address and which messages it
+// receives. So all nodes keep the timelines of recent messages for a few seconds. The node that
+// finds that a trace selects a message sends the others a claim, which asks them to keep their
+// timeline of it (claims.go).
 //
 // # Concurrency
 //
-// Everything is safe for use by many goroutines. Tracer.mu guards recordings and timelines. It is held only while one message or one
-// bounded list is handled, and no other lock is taken under it.
+// Everything is safe for use by many goroutines. Tracer.mu guards recordings and timelines. It is
+// held only while one message or one bounded list is handled, and no other lock is taken under it.
 package trace
 
 import (
@@ -124,7 +128,8 @@ var kinds = []Kind{
 
 func (k Kind) rank() int { return slices.Index(kinds, k) }
 
-// Clock compares a node's clock with the reference clock, which is that of the node that took the first step.
+// Clock compares a node's clock with the reference clock, which is that of the node that took the
+// first step.
 type Clock struct {
 	Node        int           `json:"node" jsonschema:"the node's number"`
 	Ahead       time.Duration `json:"ahead_ns" jsonschema:"how far the node's clock was measured to be ahead of the reference; the times of its steps are already corrected for this"`

@@ -44,8 +44,9 @@ func (r *accessRule) parse() error {
 	return nil
 }
 
-// Access reports whether the first access rule that matches a client refuses it, or lets it in without a password. The user is "" for an
-// anonymous client. The address must not be IPv4-mapped. It is zero for a client that has none, which is in no network.
+// Access reports whether the first access rule that matches a client refuses it, or lets it in
+// without a password. The user is "" for an anonymous client. The address must not be IPv4-mapped.
+// It is zero for a client that has none, which is in no network.
 func (s *Store) Access(user, client string, from netip.Addr) (denied, trusted bool) {
 	user, client = Normal(user), Normal(client)
 	for _, r := range s.accounts.Load().access {

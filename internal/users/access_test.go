@@ -38,7 +38,9 @@ func TestTheFirstAccessRuleDecides(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, hash := NewSecret()
-	for _, err := range []error{Add(path, Credential{"a", hash}, Credential{"b", hash}), Remove(path, "a")} { // edits keep the rules
+
+	// Edits keep the rules.
+	for _, err := range []error{Add(path, Credential{"a", hash}, Credential{"b", hash}), Remove(path, "a")} {
 		if err != nil {
 			t.Fatal(err)
 		}

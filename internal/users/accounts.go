@@ -36,8 +36,11 @@ type accounts struct {
 	hashes         map[string]*passwords.Hash // by name; the names in all fields are normalized
 	limits         map[string]Limits          // only for users that have limits
 	names          []string                   // keys of hashes, sorted
-	slow           []*passwords.Hash          // the hashes that are slow to check: all but those of random secrets from NewSecret
-	access         []accessRule               // in the file's order
+
+	// The hashes that are slow to check: all but those of random secrets from NewSecret.
+	slow []*passwords.Hash
+
+	access []accessRule // in the file's order
 }
 
 func parseAccounts(path string, data []byte) (*accounts, error) {
@@ -101,7 +104,8 @@ func (a *accounts) add(spelled, hash string, limit limitKeys) (key string, err e
 	return "", nil
 }
 
-// Everyone is the name in permissions.toml whose rules apply to all users without an entry of their own.
+// Everyone is the name in permissions.toml whose rules apply to all users without an entry of
+// their own.
 const Everyone = "*"
 
 // CheckName checks that a name is valid in MQTT, and not Everyone.
@@ -113,8 +117,8 @@ func CheckName(name string) error {
 	return nil
 }
 
-// CheckNewName checks a name that an operator has typed. In addition to CheckName, it refuses surrounding spaces, which are usually pasted
-// by accident.
+// CheckNewName checks a name that an operator has typed. In addition to CheckName, it refuses
+// surrounding spaces, which are usually pasted by accident.
 func CheckNewName(name string) error {
 	if strings.TrimSpace(name) != name {
 		return fmt.Errorf("the user name %q has a space at its beginning or end", name)
@@ -155,5 +159,6 @@ func (k limitKeys) limits() (limits Limits, key string, err error) {
 	return limits, "", nil
 }
 
-// Normal returns a name in Unicode normal form NFC. A letter such as "ü" can be encoded in two ways, which look the same.
+// Normal returns a name in Unicode normal form NFC. A letter such as "ü" can be encoded in two
+// ways, which look the same.
 func Normal(name string) string { return norm.NFC.String(name) }

@@ -38,7 +38,8 @@ func BenchmarkReconnect(b *testing.B) {
 	}
 }
 
-// BenchmarkCheck is one password checked with the parameters of our own hashes: what a core can do in a second.
+// BenchmarkCheck is one password checked with the parameters of our own hashes: what a core can do
+// in a second.
 func BenchmarkCheck(b *testing.B) {
 	h, err := passwords.ParseArgon2id(Hash([]byte("secret")))
 	if err != nil {

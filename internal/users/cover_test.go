@@ -28,9 +28,9 @@ func allOf(words []string, depth int) []string {
 // nobody has no names that a filter could ask for.
 var nobody names
 
-// TestCoverAndOverlapAgreeWithTheirMeaning compares both functions with their definitions, over all topics that can
-// distinguish the filters. /# is left out, since it would match the empty topic, which does not exist; there the
-// answers are on the safe side.
+// TestCoverAndOverlapAgreeWithTheirMeaning compares both functions with their definitions, over all
+// topics that can distinguish the filters. /# is left out, since it would match the empty topic,
+// which does not exist; there the answers are on the safe side.
 func TestCoverAndOverlapAgreeWithTheirMeaning(t *testing.T) {
 	var filters []string
 	for _, f := range allOf([]string{"", "a", "$b", "+", "#"}, 3) {

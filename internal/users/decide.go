@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// Rights decides what a client may do; Rules documents the methods. An anonymous client's user is "". The methods are called for every
-// packet and must not block.
+// Rights decides what a client may do; Rules documents the methods. An anonymous client's user is
+// "". The methods are called for every packet and must not block.
 type Rights interface {
 	MayPublish(user, client, topic string, qos byte, retain bool) bool
 	MayAddress(user, client, topic string, qos byte, retain bool) bool
@@ -20,7 +20,8 @@ type Rights interface {
 	MayAskReceipt(user, client, request string, qos byte) bool
 }
 
-// Live implements Rights for rules that may change. The function returns the rules that a user has now.
+// Live implements Rights for rules that may change. The function returns the rules that a user
+// has now.
 type Live func(user string) *Rules
 
 // MayPublish implements Rights.
@@ -69,8 +70,9 @@ type Question struct {
 	Empty    bool // the message has no payload
 	Program  bool // the client belongs to a program that embeds the node
 	NewQueue bool // the queue does not exist, so that the subscription would create it
-	// Plain means that $to/, $queue/ and $SYS/receipts/ have no special meaning. For example, it is set for $to/ and $queue/ below machine
-	// level 6, and for $SYS/receipts/ in a SUBSCRIBE with several filters.
+	// Plain means that $to/, $queue/ and $SYS/receipts/ have no special meaning. For example, it is
+	// set for $to/ and $queue/ below machine level 6, and for $SYS/receipts/ in a SUBSCRIBE with
+	// several filters.
 	Plain bool
 }
 
@@ -123,7 +125,10 @@ func (q *Question) Decide(r Rights) Verdict {
 	}
 	group, filter, _ := topic.Parse(q.Topic)
 	some, all := r.MayRead(q.User, q.Client, filter, q.QoS)
-	partly := some && !all && group == "" // not for shared subscriptions: a message that the client may not read would be lost to the group
+
+	// Not for shared subscriptions: a message that the client may not read would be lost to
+	// the group.
+	partly := some && !all && group == ""
 	v := Verdict{May: all || partly, Partly: partly}
 	if !q.Plain && topic.IsDirect(filter) {
 		v.note = "a direct message reaches its client without a subscription or a permission"
@@ -132,7 +137,8 @@ func (q *Question) Decide(r Rights) Verdict {
 }
 
 func (q *Question) decidePublish(r Rights) Verdict {
-	clears := q.Retain && q.Empty // a retained message from before $to/ and $queue/ became special must still be deletable
+	// A retained message from before $to/ and $queue/ became special must still be deletable.
+	clears := q.Retain && q.Empty
 	switch name := q.Topic; {
 	case !strings.HasPrefix(name, "$"): // most topics
 	case topic.IsSystem(name) && name != topic.BridgeState(q.Client):
@@ -154,7 +160,8 @@ func (q *Question) decidePublish(r Rights) Verdict {
 	return Verdict{May: r.MayPublish(q.User, q.Client, q.Topic, q.QoS, q.Retain)}
 }
 
-// decideFirst answers for $foxmq/first/TOPIC, which retains a message on TOPIC only if nothing is retained there yet.
+// decideFirst answers for $foxmq/first/TOPIC, which retains a message on TOPIC only if nothing is
+// retained there yet.
 func (q *Question) decideFirst(r Rights) Verdict {
 	name := strings.TrimPrefix(q.Topic, topic.FirstPrefix)
 	switch {

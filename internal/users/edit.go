@@ -24,7 +24,8 @@ var ErrExists = errors.New("already exists")
 // Hash returns the hash of a password with a new salt, as it is in users.toml.
 func Hash(password []byte) string { return passwords.New(password).String() }
 
-// NewSecret returns a random secret, and its hash as it is in users.toml. Such a hash is quick to check.
+// NewSecret returns a random secret, and its hash as it is in users.toml. Such a hash is quick
+// to check.
 func NewSecret() (secret, hash string) {
 	secret, h := passwords.NewSecret()
 	return secret, h.String()
@@ -48,7 +49,8 @@ func tomlKey(name string) string {
 	return name
 }
 
-// Add adds users to the file, which it creates if necessary, and keeps everything else. The change is atomic.
+// Add adds users to the file, which it creates if necessary, and keeps everything else. The change
+// is atomic.
 func Add(path string, added ...Credential) error {
 	data, err := readForAdd(path, added...)
 	if err != nil {
@@ -71,7 +73,8 @@ func appendRecords(data []byte, added []Credential) []byte {
 	return data
 }
 
-// MayAdd returns the error that Add would return for this name and the file's current content, without changing the file.
+// MayAdd returns the error that Add would return for this name and the file's current content,
+// without changing the file.
 func MayAdd(path, name string) error {
 	_, err := readForAdd(path, Credential{Name: name})
 	return err
@@ -97,7 +100,8 @@ func readForAdd(path string, added ...Credential) ([]byte, error) {
 // accessLine finds access rules in a file that does not parse.
 var accessLine = regexp.MustCompile(`(?im)^[^\w#]*access\b`)
 
-// Replace overwrites the file, so that it contains only the given users. It refuses to drop access rules, which would let clients in.
+// Replace overwrites the file, so that it contains only the given users. It refuses to drop access
+// rules, which would let clients in.
 func Replace(path string, added ...Credential) error {
 	data, err := readForEdit(path)
 	if err != nil {
@@ -120,7 +124,8 @@ func readForEdit(path string) ([]byte, error) {
 	return data, nil
 }
 
-// replace writes new content, after checking that it parses: in TOML an appended user table cannot follow `users = { … }`, for example.
+// replace writes new content, after checking that it parses: in TOML an appended user table cannot
+// follow `users = { … }`, for example.
 func replace(path string, data []byte) error {
 	if err := files.UsersLimit.Check(path, int64(len(data))); err != nil {
 		return fmt.Errorf("with the new record: %w", err)
@@ -137,7 +142,8 @@ func replace(path string, data []byte) error {
 // ErrUnknown is wrapped by errors about an unknown user.
 var ErrUnknown = errors.New("unknown")
 
-// ErrSpelling is wrapped by errors about a user's record that is not laid out as Record writes it, on lines of its own.
+// ErrSpelling is wrapped by errors about a user's record that is not laid out as Record writes it,
+// on lines of its own.
 var ErrSpelling = errors.New("record cannot be changed automatically; edit the file")
 
 // Entry is a user in the result of List.
@@ -185,8 +191,9 @@ func SetHash(path, name, text string) error {
 	return rewrite(path, name, change, func(a *accounts) { old, a.hashes[name] = a.hashes[name], given.hashes[name] })
 }
 
-// rewrite applies change to the lines of a user's record. The function effect makes the same change to the parsed accounts. As a check,
-// rewrite writes the file only if the changed text parses to those accounts.
+// rewrite applies change to the lines of a user's record. The function effect makes the same change
+// to the parsed accounts. As a check, rewrite writes the file only if the changed text parses to
+// those accounts.
 func rewrite(path, name string, change func(*document, lines), effect func(*accounts)) error {
 	data, err := readForEdit(path)
 	if err != nil {
@@ -226,7 +233,8 @@ type document []string
 // lines is a range of lines, 1-based and inclusive.
 type lines struct{ first, last int }
 
-// recordsOf returns the lines of a user's table, including comments, and those of the user's keys elsewhere in the file.
+// recordsOf returns the lines of a user's table, including comments, and those of the user's keys
+// elsewhere in the file.
 func recordsOf(name string, data []byte) (all []lines) {
 	inside := false
 	for _, e := range tomlfile.Expressions(data) {
@@ -242,7 +250,8 @@ func recordsOf(name string, data []byte) (all []lines) {
 	return all
 }
 
-// cut removes the lines. If there is an empty line both before and after them, it removes one of those too.
+// cut removes the lines. If there is an empty line both before and after them, it removes one of
+// those too.
 func (d *document) cut(l lines) {
 	from, to := l.first-1, l.last
 	if d.isEmpty(from-1) && d.isEmpty(to) {

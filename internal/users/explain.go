@@ -11,8 +11,9 @@ import (
 // delayed finds the topic behind a delay, which is what the broker asks about.
 var delayed = regexp.MustCompile(`(?s)^` + regexp.QuoteMeta(topic.DelayPrefix) + `\d{1,9}/(.+)`)
 
-// Explain answers a question, and says why. The function name returns the description of a rule, given the rule's number in the list that
-// was passed to NewRules. Numbers begin at 1; 0 stands for the default.
+// Explain answers a question, and says why. The function name returns the description of a rule,
+// given the rule's number in the list that was passed to NewRules. Numbers begin at 1; 0 stands for
+// the default.
 func (r *Rules) Explain(q *Question, name func(number int) string) (may bool, why string) {
 	if m := delayed.FindStringSubmatch(q.Topic); m != nil && !q.Subscribe && !topic.IsForm(m[1]) {
 		q = new(*q)
@@ -44,7 +45,8 @@ func (r *Rules) Explain(q *Question, name func(number int) string) (may bool, wh
 	return v.May, why
 }
 
-// tracer wraps Rules, and remembers which rules decided the last call. A check is a rule for one action (see rules.go).
+// tracer wraps Rules, and remembers which rules decided the last call. A check is a rule for one
+// action (see rules.go).
 type tracer struct {
 	*Rules
 	allowed, denied *check
@@ -96,7 +98,8 @@ func (s *Store) Explain(q *Question) (may bool, why string) {
 	})
 }
 
-// CanExplain reports whether Explain can answer without a running node. It cannot for $queue/<name> if the queue's filter matters.
+// CanExplain reports whether Explain can answer without a running node. It cannot for $queue/<name>
+// if the queue's filter matters.
 func (s *Store) CanExplain(q *Question) bool {
 	queue, filter, _ := topic.ParseQueue(q.Topic)
 	if !q.Joins() || filter != "" {

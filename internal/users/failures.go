@@ -9,8 +9,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Each failed login adds forgiveAfter to its address's penalty time, which shrinks again as time passes. Once the penalty exceeds grace,
-// the answers to failed logins are delayed, twice as long for each further failure.
+// Each failed login adds forgiveAfter to its address's penalty time, which shrinks again as time
+// passes. Once the penalty exceeds grace, the answers to failed logins are delayed, twice as long
+// for each further failure.
 const (
 	forgiveAfter = time.Second
 	grace        = 10 * forgiveAfter
@@ -19,18 +20,21 @@ const (
 	maxDelay     = 4 * time.Second
 )
 
-// Limits on the waiting logins of one address, including delayed answers. The first applies while the address's answers are being delayed.
-// The second applies otherwise, and is large because many devices may share an address.
+// Limits on the waiting logins of one address, including delayed answers. The first applies while
+// the address's answers are being delayed. The second applies otherwise, and is large because many
+// devices may share an address.
 const (
 	maxWaitingSlowed     = 64
 	maxWaitingPerAddress = maxQueued
 )
 
-// A waiting login is refused without a password check if maxFailuresWhileWaiting logins from its address have failed meanwhile. An address
-// whose answers are not delayed yet could otherwise queue maxQueued logins, and have all those password guesses checked.
+// A waiting login is refused without a password check if maxFailuresWhileWaiting logins from its
+// address have failed meanwhile. An address whose answers are not delayed yet could otherwise queue
+// maxQueued logins, and have all those password guesses checked.
 const maxFailuresWhileWaiting = 1024
 
-// Limits for all addresses together: how many addresses with failed logins are remembered, and how many answers are delayed at a time.
+// Limits for all addresses together: how many addresses with failed logins are remembered, and how
+// many answers are delayed at a time.
 const (
 	maxOffenders = 1 << 16
 	maxHeld      = 4096
@@ -70,14 +74,17 @@ func (f *failures) allowance(from netip.Addr) int {
 	return maxWaitingPerAddress
 }
 
-// slow records a failure, and delays the answer if necessary, at most until ctx ends. It reports whether there was a delay.
+// slow records a failure, and delays the answer if necessary, at most until ctx ends. It reports
+// whether there was a delay.
 func (f *failures) slow(ctx context.Context, from netip.Addr) bool {
 	delay := f.record(from)
 	if delay == 0 {
 		return false
 	}
 	released := pace.NewSignal()
-	time.AfterFunc(delay, func() { // release only after the full delay, so that hanging up does not allow an earlier next guess
+
+	// release only after the full delay, so that hanging up does not allow an earlier next guess.
+	time.AfterFunc(delay, func() {
 		f.release(from)
 		released.Raise()
 	})
@@ -85,7 +92,8 @@ func (f *failures) slow(ctx context.Context, from netip.Addr) bool {
 	return true
 }
 
-// record counts a failure and returns the delay of its answer. If that is not 0, the caller must call release afterwards.
+// record counts a failure and returns the delay of its answer. If that is not 0, the caller must
+// call release afterwards.
 func (f *failures) record(from netip.Addr) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -123,7 +131,8 @@ func (f *failures) release(from netip.Addr) {
 	f.from[from].held--
 }
 
-// makeRoom removes an address if the map is full. It prefers one whose penalty has run out, and never removes one with delayed answers.
+// makeRoom removes an address if the map is full. It prefers one whose penalty has run out, and
+// never removes one with delayed answers.
 func (f *failures) makeRoom(now time.Time) {
 	looked := 0
 	for addr, o := range f.from {

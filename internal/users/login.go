@@ -21,8 +21,9 @@ var (
 	ErrBusy  = errors.New("too many logins are waiting for a password check")
 )
 
-// authenticator checks passwords. A check is expensive on purpose, so only some of the processors run checks, and MQTT traffic continues
-// when a thousand clients reconnect at once. Random secrets from NewSecret and recent successful logins need no expensive check.
+// authenticator checks passwords. A check is expensive on purpose, so only some of the processors
+// run checks, and MQTT traffic continues when a thousand clients reconnect at once. Random secrets
+// from NewSecret and recent successful logins need no expensive check.
 type authenticator struct {
 	queue      *loginQueue
 	processors *processors
@@ -65,15 +66,17 @@ func (l *Login) Stands() bool {
 	return h != nil && h.Equal(l.hash)
 }
 
-// Leave is called when the connection ends. It remembers the login, so that the password need not be hashed if the user soon returns.
+// Leave is called when the connection ends. It remembers the login, so that the password need not
+// be hashed if the user soon returns.
 func (l *Login) Leave() {
 	if l.Stands() {
 		l.store.auth.remember(l.digest)
 	}
 }
 
-// decoy returns another user's slow hash, chosen by the given name. Checking against it takes as long as a real check, so timing does not
-// reveal which users exist. It returns nil if there is no slow hash, since all answers are quick then.
+// decoy returns another user's slow hash, chosen by the given name. Checking against it takes as
+// long as a real check, so timing does not reveal which users exist. It returns nil if there is no
+// slow hash, since all answers are quick then.
 func (l *authenticator) decoy(a *accounts, user string) *passwords.Hash {
 	n := maphash.String(l.seed, user)
 	if h := l.foreign.Load(); len(a.slow) == 0 || h != nil && n%2 == 0 {
@@ -82,10 +85,12 @@ func (l *authenticator) decoy(a *accounts, user string) *passwords.Hash {
 	return a.slow[n/2%uint64(len(a.slow))]
 }
 
-// verify checks a password against the hash h. For an unknown user, known is false, and h is another user's hash or nil.
+// verify checks a password against the hash h. For an unknown user, known is false, and h is
+// another user's hash or nil.
 //
-// A correct generated secret (see NewSecret) and a remembered login succeed at once. Every failure takes the same steps, whether the user
-// has a secret, has a password or does not exist: one quick check, and one slow check after waiting in the queue.
+// A correct generated secret (see NewSecret) and a remembered login succeed at once. Every failure
+// takes the same steps, whether the user has a secret, has a password or does not exist: one quick
+// check, and one slow check after waiting in the queue.
 func (l *authenticator) verify(
 	ctx context.Context, a *accounts, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte,
 ) (Digest, error) {
@@ -151,7 +156,8 @@ func (l *authenticator) fail(ctx context.Context, from netip.Addr) error {
 	return ErrWrong
 }
 
-// sharedCheck is one password check whose result is shared by all simultaneous logins with the same checkKey.
+// sharedCheck is one password check whose result is shared by all simultaneous logins with the
+// same checkKey.
 type sharedCheck struct {
 	done           chan struct{} // closed when the other fields are set
 	checked, right bool
@@ -162,8 +168,8 @@ type checkKey struct {
 	from   netip.Addr
 }
 
-// checkOnce runs one check for all simultaneous logins with the same credentials and address. If the login that runs the check is
-// cancelled, another one takes over.
+// checkOnce runs one check for all simultaneous logins with the same credentials and address. If
+// the login that runs the check is cancelled, another one takes over.
 func (l *authenticator) checkOnce(
 	ctx context.Context, from netip.Addr, p Digest, h *passwords.Hash, password []byte,
 ) (right bool, err error) {

@@ -115,7 +115,8 @@ func TestVerify(t *testing.T) {
 	}
 }
 
-// TestNobodyTakesAsMuchWork: nearly all memory of a login is that of the hash, so it shows whether one was computed.
+// TestNobodyTakesAsMuchWork: nearly all memory of a login is that of the hash, so it shows whether
+// one was computed.
 func TestNobodyTakesAsMuchWork(t *testing.T) {
 	const size = 4 << 20
 	a, err := parseAccounts("f", []byte(Record("alice", costing(size>>10, "a"))))
@@ -215,7 +216,8 @@ func TestALoginStandsAsLongAsItsPassword(t *testing.T) {
 	})
 }
 
-// A client that was connected for hours reconnects after a network failure, together with all others.
+// A client that was connected for hours reconnects after a network failure, together with
+// all others.
 func TestWhoWasConnectedIsRemembered(t *testing.T) {
 	running(t, func(t *testing.T, f *fixture) {
 		alice, err := f.Authenticate(t.Context(), netip.Addr{}, "alice", []byte("a"))
@@ -246,8 +248,8 @@ func TestWhatIsRememberedIsBounded(t *testing.T) {
 	}
 }
 
-// Many clients with the same name and password behind one address need a single check; if it fails, each counts as a
-// failure.
+// Many clients with the same name and password behind one address need a single check; if it fails,
+// each counts as a failure.
 func TestAHerdIsCheckedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := accountsOf(t, map[string]string{"alice": "a"})
@@ -284,7 +286,8 @@ func TestAHerdIsCheckedOnce(t *testing.T) {
 	})
 }
 
-// A flood of wrong passwords from one address leaves the others their turn, and takes bounded memory.
+// A flood of wrong passwords from one address leaves the others their turn, and takes
+// bounded memory.
 func TestAFloodDelaysNobodyElse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := accountsOf(t, map[string]string{"alice": "a"})

@@ -12,11 +12,15 @@ import (
 // maxQueued limits the waiting logins of all addresses together.
 const maxQueued = 8192
 
-// loginQueue schedules password checks. Each address has its own line of waiting logins, and the lines are served round-robin, so many
-// logins from one address delay another address by only one check. A login needs a permit to run its check.
+// loginQueue schedules password checks. Each address has its own line of waiting logins, and the
+// lines are served round-robin, so many logins from one address delay another address by only one
+// check. A login needs a permit to run its check.
 type loginQueue struct {
-	mu     sync.Mutex
-	free   int                  // free permits; negative if setSpare has removed permits that are still in use; guarded by mu
+	mu sync.Mutex
+
+	// Free permits; negative if setSpare has removed permits that are still in use; guarded by mu.
+	free int
+
 	spare  int                  // permits that were added for otherwise idle processors; guarded by mu
 	queued int                  // logins that wait or have a permit; guarded by mu
 	lines  map[netip.Addr]*line // the line of each address that has such logins; guarded by mu
@@ -29,15 +33,16 @@ type line struct {
 	waiting []ticket
 }
 
-// ticket receives nil when the login gets a permit, and ErrBusy when it is evicted from a full queue. Its capacity is 1.
+// ticket receives nil when the login gets a permit, and ErrBusy when it is evicted from a full
+// queue. Its capacity is 1.
 type ticket chan error
 
 func newLoginQueue(permits int) *loginQueue {
 	return &loginQueue{free: permits, lines: map[netip.Addr]*line{}}
 }
 
-// enter waits for a permit. It returns ErrBusy if the queue is full, if the address already has `limit` logins in it, or if ctx ends first.
-// After success the caller must call leave.
+// enter waits for a permit. It returns ErrBusy if the queue is full, if the address already has
+// `limit` logins in it, or if ctx ends first. After success the caller must call leave.
 func (r *loginQueue) enter(ctx context.Context, from netip.Addr, limit int) error {
 	t, err := r.enqueue(from, limit)
 	if err != nil {
@@ -164,16 +169,18 @@ func (r *loginQueue) waiting() (n int) {
 	return n
 }
 
-// Each correct password adds one credit, and each wrong one takes several away. Extra (spare) processors check passwords once the credit
-// reaches spareCredit. So password guessing never gets them, but a large number of devices does, even if a few have a wrong password.
+// Each correct password adds one credit, and each wrong one takes several away. Extra (spare)
+// processors check passwords once the credit reaches spareCredit. So password guessing never gets
+// them, but a large number of devices does, even if a few have a wrong password.
 const (
 	spareCredit  = 8
 	maxCredit    = 16
 	wrongPenalty = 4
 )
 
-// processors decides how many password checks run at a time. Checks may always use half of the processors. The other, spare processors are
-// added while the passwords are correct and no other work waits.
+// processors decides how many password checks run at a time. Checks may always use half of the
+// processors. The other, spare processors are added while the passwords are correct and no other
+// work waits.
 type processors struct {
 	always, spare int
 	waiting       func() int // returns how many goroutines wait for a processor

@@ -11,8 +11,8 @@ type names struct {
 	client string // %c
 }
 
-// fit reports whether the names can replace the placeholders of a filter. A name that is empty, has a slash or a
-// wildcard, or begins with $ could widen the filter.
+// fit reports whether the names can replace the placeholders of a filter. A name that is empty, has
+// a slash or a wildcard, or begins with $ could widen the filter.
 func (n names) fit(filter string) bool {
 	if strings.IndexByte(filter, '%') < 0 { // most filters
 		return true
@@ -20,12 +20,14 @@ func (n names) fit(filter string) bool {
 	return (!strings.Contains(filter, "%u") || FitsLevel(n.user)) && (!strings.Contains(filter, "%c") || FitsLevel(n.client))
 }
 
-// FitsLevel reports whether a name can replace a placeholder without changing the shape of the filter.
+// FitsLevel reports whether a name can replace a placeholder without changing the shape of
+// the filter.
 func FitsLevel(name string) bool {
 	return name != "" && name[0] != '$' && !strings.ContainsAny(name, "/+#")
 }
 
-// fill returns the filter with the names in place of its placeholders, even if the method fit would reject the names.
+// fill returns the filter with the names in place of its placeholders, even if the method fit would
+// reject the names.
 func (n names) fill(filter string) string {
 	parts := strings.Split(filter, "%u") // split first, so that a %c inside the user name is not replaced
 	for i, part := range parts {
@@ -34,11 +36,12 @@ func (n names) fill(filter string) string {
 	return strings.Join(parts, n.user)
 }
 
-// foreignPlaceholder begins a placeholder of other brokers, such as ${username}. Only the package users/sources replaces those.
+// foreignPlaceholder begins a placeholder of other brokers, such as ${username}. Only the package
+// users/sources replaces those.
 const foreignPlaceholder = "${"
 
-// Widen replaces by + each level of a filter that contains one of the placeholders. It is used for deny rules whose placeholders cannot be
-// filled in, and which would otherwise match nothing.
+// Widen replaces by + each level of a filter that contains one of the placeholders. It is used for
+// deny rules whose placeholders cannot be filled in, and which would otherwise match nothing.
 func Widen(filter string, placeholders ...string) string {
 	levels := strings.Split(filter, "/")
 	for i, level := range levels {
@@ -49,7 +52,8 @@ func Widen(filter string, placeholders ...string) string {
 	return strings.Join(levels, "/")
 }
 
-// matchesLevel reports whether a level of a filter, with the names filled in, equals text. It does not allocate.
+// matchesLevel reports whether a level of a filter, with the names filled in, equals text. It does
+// not allocate.
 func (n names) matchesLevel(level, text string) bool {
 	for {
 		at := strings.IndexByte(level, '%')
@@ -93,13 +97,14 @@ func (l *levels) next() bool {
 	return true
 }
 
-// wildcardMatches reports whether a wildcard at this depth matches a level. At the start, it matches no topic that begins with $
-// [MQTT-4.7.2-1].
+// wildcardMatches reports whether a wildcard at this depth matches a level. At the start, it
+// matches no topic that begins with $ [MQTT-4.7.2-1].
 func (l *levels) wildcardMatches(level string) bool {
 	return l.depth > 0 || !strings.HasPrefix(level, "$")
 }
 
-// covers reports whether the filter outer matches every topic that the filter inner matches. Both must be valid, and n.fit(outer) true.
+// covers reports whether the filter outer matches every topic that the filter inner matches. Both
+// must be valid, and n.fit(outer) true.
 func (n names) covers(outer, inner string) bool {
 	o, i := levelsOf(outer), levelsOf(inner)
 	for o.next() {
@@ -110,8 +115,8 @@ func (n names) covers(outer, inner string) bool {
 		case !inside:
 			return false
 		case i.level == "#":
-			// Here inner also matches the parent level, and outer does not. The exception is the first level, which has no parent: +/#
-			// matches the same as #.
+			// Here inner also matches the parent level, and outer does not. The exception is the
+			// first level, which has no parent: +/# matches the same as #.
 			return i.depth == 0 && o.level == "+" && o.rest == "#"
 		case o.level == "+":
 			if !o.wildcardMatches(i.level) {

@@ -8,7 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// TestNamesStandInFilters compares filters that ask for names with those that somebody has written out.
+// TestNamesStandInFilters compares filters that ask for names with those that somebody has
+// written out.
 func TestNamesStandInFilters(t *testing.T) {
 	var filters []string
 	for _, f := range allOf([]string{"", "ann", "%u", "x%c", "%c%u", "%", "%%u%x", "+", "#"}, 3) {

@@ -83,8 +83,9 @@ func parsePermissions(path string, data []byte) (*permissions, error) {
 	return p, nil
 }
 
-// addTo adds the rules of an entry. An action that is neither allowed nor denied is denied, unless the entry sets `exact`, `qos` or
-// `retain`. With an error it also returns the TOML key that is wrong.
+// addTo adds the rules of an entry. An action that is neither allowed nor denied is denied,
+// unless the entry sets `exact`, `qos` or `retain`. With an error it also returns the TOML key
+// that is wrong.
 func (e *topicEntry) addTo(rules *Rules) (key string, err error) {
 	r := Rule{Filter: e.Filter.Value, Exact: e.Exact}
 	if e.QoS != nil {
@@ -127,7 +128,8 @@ type errorList struct {
 	errs  []*tomlfile.Error
 }
 
-// add adds an error with the line of the key, or of the nearest enclosing table if the key is missing.
+// add adds an error with the line of the key, or of the nearest enclosing table if the key
+// is missing.
 func (m *errorList) add(key string, err error) {
 	if len(m.errs) == maxNamed {
 		return

@@ -6,20 +6,24 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// A rule names a queue if its filter is $queue/NAME, $queue/NAME/PART or $queue/#. NAME may be +. PART limits the rule to queues whose own
-// filter it matches. Without PART, or with #, the rule applies whatever the queue's filter is.
-// A check is a rule for one action, here for subscribing (see rules.go).
+// A rule names a queue if its filter is $queue/NAME, $queue/NAME/PART or $queue/#. NAME may be +.
+// PART limits the rule to queues whose own filter it matches. Without PART, or with #, the rule
+// applies whatever the queue's filter is. A check is a rule for one action, here for subscribing
+// (see rules.go).
 
-// MayJoin reports whether the client may join a queue with this filter, and whether it may also create it.
+// MayJoin reports whether the client may join a queue with this filter, and whether it may also
+// create it.
 func (r *Rules) MayJoin(user, client, queue, filter string, qos byte) (join, create bool) {
 	c, create := r.joining(names{user, client}, queue, filter, caseOf(qos, false))
 	return c.allow, create
 }
 
-// joining returns the check that decides whether the client may join the queue, and whether the client may also create it. A rule that
-// denies the queue applies even if earlier rules allow its topics. With a rule that allows the queue, the client needs no right to read the
-// queue's topics, unless an earlier rule denies some of them. Such a rule lets the client create the queue only if its PART begins with a
-// literal level: a free choice of the filter would be a way to read everything.
+// joining returns the check that decides whether the client may join the queue, and whether the
+// client may also create it. A rule that denies the queue applies even if earlier rules allow its
+// topics. With a rule that allows the queue, the client needs no right to read the queue's
+// topics, unless an earlier rule denies some of them. Such a rule lets the client create the
+// queue only if its PART begins with a literal level: a free choice of the filter would be a way
+// to read everything.
 func (r *Rules) joining(who names, queue, filter string, in cases) (decides *check, create bool) {
 	at, part := r.queueRule(who, queue, in, func(c *check, who names, part string) bool {
 		switch {
@@ -62,13 +66,15 @@ func (r *Rules) MayTake(user, client, queue, topic string) bool {
 	return false
 }
 
-// before returns the subscribe rules that precede the allowing rule r.subscribe[at], with that rule as their default.
+// before returns the subscribe rules that precede the allowing rule r.subscribe[at], with that rule
+// as their default.
 func (r *Rules) before(at int) *Rules {
 	return &Rules{subscribe: r.subscribe[:at], otherwise: r.subscribe[at]}
 }
 
-// queueRule returns the index in r.subscribe and the PART of the first check that names the queue and that `fits` accepts, or -1. A dead
-// letter queue (NAME.dead) has the rules of its queue, unless a rule names NAME.dead itself.
+// queueRule returns the index in r.subscribe and the PART of the first check that names the queue
+// and that `fits` accepts, or -1. A dead letter queue (NAME.dead) has the rules of its queue,
+// unless a rule names NAME.dead itself.
 func (r *Rules) queueRule(who names, queue string, in cases, fits func(c *check, who names, part string) bool) (at int, part string) {
 	live := strings.TrimSuffix(queue, topic.DeadSuffix)
 	at = -1

@@ -12,7 +12,8 @@ import (
 // forgetAmong is how many entries are examined to find an expired one, when room is needed.
 const forgetAmong = 16
 
-// Recent remembers a value for each of a limited number of logins, until it expires. It keeps no passwords. It is safe for concurrent use.
+// Recent remembers a value for each of a limited number of logins, until it expires. It keeps no
+// passwords. It is safe for concurrent use.
 type Recent[V any] struct {
 	limit  int
 	secret [32]byte // random, so that the digests are useless outside this process
@@ -56,7 +57,8 @@ func (r *Recent[V]) Get(key Digest) (value V, ok bool) {
 	return value, false
 }
 
-// Put remembers a login. If there is no room for it, Put removes another login, preferably an expired one.
+// Put remembers a login. If there is no room for it, Put removes another login, preferably an
+// expired one.
 func (r *Recent[V]) Put(key Digest, value V, until time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -11,7 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/users/passwords"
 )
 
-// spellings are ways to write a file with alice, bob and carol, where H is a hash of each one's name.
+// spellings are ways to write a file with alice, bob and carol, where H is a hash of each
+// one's name.
 var spellings = map[string]string{
 	"tables": "# top\n[auth] # quiet\nsilent-connect-errors = true\n\n" +
 		"# about alice\n[users.alice]\npassword-hash = \"A\"\n# hers\nmax-connections = 3 # three\n\n" +

@@ -9,13 +9,16 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// Rule allows or denies publishing or subscribing on some topics. All sources of users express permissions as Rules.
+// Rule allows or denies publishing or subscribing on some topics. All sources of users express
+// permissions as Rules.
 type Rule struct {
 	Allow     bool   `json:"allow,omitzero"`
 	Publish   bool   `json:"publish,omitzero"`   // it applies to publishing
 	Subscribe bool   `json:"subscribe,omitzero"` // it applies to subscribing
 	Filter    string `json:"filter"`             // the topics; %u stands for the user name, and %c for the client id
-	Exact     bool   `json:"exact,omitzero"`     // match literally: a/# matches a subscription to a/#, not to a/b; %u and %c are plain text
+
+	// Match literally: a/# matches a subscription to a/#, not to a/b; %u and %c are plain text.
+	Exact bool `json:"exact,omitzero"`
 
 	QoS        [3]bool `json:"qos,omitzero"`        // it applies only at these QoS; if none is set, at every QoS
 	Retained   bool    `json:"retained,omitzero"`   // only for publishes with RETAIN
@@ -36,7 +39,8 @@ func QoSList(list []int) (set [3]bool, err error) {
 	return set, err
 }
 
-// Rules decide what a client may do: for each action, the first rule that matches decides. They are immutable.
+// Rules decide what a client may do: for each action, the first rule that matches decides. They
+// are immutable.
 type Rules struct {
 	publish, subscribe []check
 	otherwise          check    // the default, which decides if no rule matches
@@ -70,8 +74,8 @@ func caseOf(qos byte, retain bool) cases {
 	return 1 << qos
 }
 
-// NewRules validates a list of rules and returns them ready for use. If open is true, an action that no rule matches is allowed. For a
-// superuser, pass SuperuserRules and true.
+// NewRules validates a list of rules and returns them ready for use. If open is true, an action
+// that no rule matches is allowed. For a superuser, pass SuperuserRules and true.
 func NewRules(list []Rule, open bool) (*Rules, error) {
 	r := &Rules{otherwise: check{allow: open}}
 	for i := range list {
@@ -87,7 +91,9 @@ func (r *Rules) add(one *Rule, origin int) error {
 		return fmt.Errorf("%q is not a topic filter", one.Filter)
 	}
 	c := check{filter: one.Filter, allow: one.Allow, plain: one.Exact, cases: one.cases(), origin: origin}
-	c.exact = one.Exact && strings.ContainsAny(one.Filter, "+#") // without wildcards, exact and normal matching are the same
+
+	// Without wildcards, exact and normal matching are the same.
+	c.exact = one.Exact && strings.ContainsAny(one.Filter, "+#")
 	if !one.Exact && unknownPlaceholder.MatchString(one.Filter) || emqxPrefix.MatchString(one.Filter) {
 		r.oddFilters = append(r.oddFilters, one.Filter)
 	}
@@ -124,11 +130,13 @@ func (r *Rule) cases() cases {
 	return in
 }
 
-// verbatim is a pair of names that replaces %u and %c by themselves, so that a filter is matched literally.
+// verbatim is a pair of names that replaces %u and %c by themselves, so that a filter is
+// matched literally.
 var verbatim = names{user: "%u", client: "%c"}
 
-// resolve returns the filter and the names to match it with, and whether the check applies to the client. If the client's names are unsafe
-// in a filter (see names.fit), an allowing check does not apply, and a denying check uses the names anyway. So no name evades a denial.
+// resolve returns the filter and the names to match it with, and whether the check applies to the
+// client. If the client's names are unsafe in a filter (see names.fit), an allowing check does not
+// apply, and a denying check uses the names anyway. So no name evades a denial.
 func (c *check) resolve(who names) (string, names, bool) {
 	switch {
 	case c.plain:
@@ -141,10 +149,12 @@ func (c *check) resolve(who names) (string, names, bool) {
 	return who.fill(c.filter), verbatim, true
 }
 
-// covers reports whether the check's filter matches all topics that the given filter matches, for a client with these names.
+// covers reports whether the check's filter matches all topics that the given filter matches, for a
+// client with these names.
 func (c *check) covers(who names, filter string) bool { return c.matches(names.covers, who, filter) }
 
-// matches compares the check's filter with another. A denial also tries the user name in normal form, since any spelling logs in.
+// matches compares the check's filter with another. A denial also tries the user name in normal
+// form, since any spelling logs in.
 func (c *check) matches(compare func(who names, own, other string) bool, who names, filter string) bool {
 	own, filled, applies := c.resolve(who)
 	if found := applies && compare(filled, own, filter); found || c.allow || !strings.Contains(c.filter, "%u") {
@@ -162,24 +172,27 @@ func (r *Rules) MayPublish(user, client, topic string, qos byte, retain bool) bo
 // publishing returns the check that decides whether the client may publish to the topic.
 func (r *Rules) publishing(who names, topic string, in cases) *check {
 	for i := range r.publish {
-		if c := &r.publish[i]; c.cases&in != 0 && c.covers(who, topic) { // a topic name, as a filter, matches only itself
+		// A topic name, as a filter, matches only itself.
+		if c := &r.publish[i]; c.cases&in != 0 && c.covers(who, topic) {
 			return c
 		}
 	}
 	return &r.otherwise
 }
 
-// MayRead reports whether the client may subscribe at the QoS to some, or all, of the topics that a filter matches. The filter has no
-// prefix $share/group/.
+// MayRead reports whether the client may subscribe at the QoS to some, or all, of the topics that a
+// filter matches. The filter has no prefix $share/group/.
 func (r *Rules) MayRead(user, client, filter string, qos byte) (some, all bool) {
 	allowed, denied := r.reading(names{user, client}, filter, caseOf(qos, false))
 	return allowed != nil, denied == nil
 }
 
-// reading returns the first check that allows some of the filter's topics, and the first that denies some; nil if there is none. The search
-// ends at the first rule that covers the whole filter.
+// reading returns the first check that allows some of the filter's topics, and the first
+// that denies some; nil if there is none. The search ends at the first rule that covers the
+// whole filter.
 //
-// The result is approximate: a check may be returned although earlier rules have already decided all of its topics the other way.
+// The result is approximate: a check may be returned although earlier rules have already decided
+// all of its topics the other way.
 func (r *Rules) reading(who names, filter string, in cases) (allowed, denied *check) {
 	note := func(c *check) {
 		if c.allow && allowed == nil {
@@ -205,7 +218,8 @@ func (r *Rules) reading(who names, filter string, in cases) (allowed, denied *ch
 	return allowed, denied
 }
 
-// MayReceive reports whether the client may be sent a message on the topic: whether it may subscribe to the topic with at least one QoS.
+// MayReceive reports whether the client may be sent a message on the topic: whether it may
+// subscribe to the topic with at least one QoS.
 func (r *Rules) MayReceive(user, client, topic string) bool {
 	who, left, guard := names{user, client}, unretained, guardOf(topic)
 	for i := range r.subscribe {
@@ -220,7 +234,8 @@ func (r *Rules) MayReceive(user, client, topic string) bool {
 	return r.fallback(guard).allow
 }
 
-// SuperuserRules returns the rules of a superuser. They allow what no default does: direct messages, claims and presence.
+// SuperuserRules returns the rules of a superuser. They allow what no default does: direct
+// messages, claims and presence.
 func SuperuserRules() []Rule {
 	return []Rule{
 		{Allow: true, Publish: true, Filter: topic.DirectPrefix + "#"},
@@ -229,8 +244,9 @@ func SuperuserRules() []Rule {
 	}
 }
 
-// guardOf returns the prefix with which a rule must begin to allow a subscription, or "" if any rule may. This prefix is called the guard.
-// Claims and presence have one, so that the right to subscribe to $foxmq/# does not let a client hold a claim or list all clients.
+// guardOf returns the prefix with which a rule must begin to allow a subscription, or "" if any
+// rule may. This prefix is called the guard. Claims and presence have one, so that the right to
+// subscribe to $foxmq/# does not let a client hold a claim or list all clients.
 func guardOf(filter string) string {
 	switch {
 	case strings.HasPrefix(filter, topic.ClaimPrefix):
@@ -241,13 +257,15 @@ func guardOf(filter string) string {
 	return ""
 }
 
-// passes reports whether the check can apply to a topic with this guard (see guardOf): if it denies, or its filter begins with the guard.
+// passes reports whether the check can apply to a topic with this guard (see guardOf): if it
+// denies, or its filter begins with the guard.
 func (c *check) passes(guard string) bool { return !c.allow || strings.HasPrefix(c.filter, guard) }
 
 // unnamed denies a guarded topic that no rule names.
 var unnamed check
 
-// fallback returns the check that decides if no rule matches a subscription. The argument is the result of guardOf for that subscription.
+// fallback returns the check that decides if no rule matches a subscription. The argument is the
+// result of guardOf for that subscription.
 func (r *Rules) fallback(guard string) *check {
 	if guard != "" && !r.unconfigured {
 		return &unnamed
@@ -255,15 +273,16 @@ func (r *Rules) fallback(guard string) *check {
 	return &r.otherwise
 }
 
-// MayAddress reports whether the client may send a direct message, to $to/<client id>. That needs an allowing rule whose filter begins with
-// $to, since a wildcard does not match that level.
+// MayAddress reports whether the client may send a direct message, to $to/<client id>. That needs
+// an allowing rule whose filter begins with $to, since a wildcard does not match that level.
 func (r *Rules) MayAddress(user, client, topic string, qos byte, retain bool) bool {
 	c := r.publishing(names{user, client}, topic, caseOf(qos, retain))
 	return c.allow && c != &r.otherwise
 }
 
-// MayAskReceipt reports whether the client may request a receipt, which it does by subscribing below topic.ReceiptPrefix. Only a rule that
-// begins with this prefix can deny that; a rule for $SYS/# or the default cannot.
+// MayAskReceipt reports whether the client may request a receipt, which it does by subscribing
+// below topic.ReceiptPrefix. Only a rule that begins with this prefix can deny that; a rule for
+// $SYS/# or the default cannot.
 func (r *Rules) MayAskReceipt(user, client, request string, qos byte) bool {
 	c := r.receiptRule(names{user, client}, request, caseOf(qos, false))
 	return c == nil || c.allow
@@ -287,7 +306,8 @@ func (r *Rules) receiptRule(who names, request string, in cases) *check {
 // position matches INDEX[.NUMBER], and captures both without leading zeros.
 var position = regexp.MustCompile(`^0*(\d+)(?:\.0*(\d*))?$`)
 
-// normalizePosition removes needless zeros from the position in a request, so that 07.0 does not evade a rule about 7.
+// normalizePosition removes needless zeros from the position in a request, so that 07.0 does not
+// evade a rule about 7.
 func normalizePosition(request string) string {
 	levels := strings.Split(request, "/")
 	if m := position.FindStringSubmatch(levels[2]); m != nil {

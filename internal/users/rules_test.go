@@ -32,7 +32,8 @@ func TestRules(t *testing.T) {
 	}
 }
 
-// TestRulesForSomeCases compares what clients may do with what the rules say of each QoS, of RETAIN, and of one filter.
+// TestRulesForSomeCases compares what clients may do with what the rules say of each QoS, of
+// RETAIN, and of one filter.
 func TestRulesForSomeCases(t *testing.T) {
 	rules, err := users.NewRules([]users.Rule{
 		{Publish: true, Subscribe: true, Filter: "a/#", QoS: [3]bool{2: true}},
@@ -96,7 +97,8 @@ func TestRulesForSomeCases(t *testing.T) {
 	}
 }
 
-// TestARuleThatDeniesHolds has rules that could be passed over, each before a default that allows everything.
+// TestARuleThatDeniesHolds has rules that could be passed over, each before a default that
+// allows everything.
 func TestARuleThatDeniesHolds(t *testing.T) {
 	deny := func(filter string) users.Rule { return users.Rule{Publish: true, Subscribe: true, Filter: filter} }
 	for _, test := range []struct {

@@ -11,7 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// maxSCRAMMessage limits the first message of a client, in bytes. It is kept until the proof comes, and the challenge repeats a part of it.
+// maxSCRAMMessage limits the first message of a client, in bytes. It is kept until the proof comes,
+// and the challenge repeats a part of it.
 const maxSCRAMMessage = 4096
 
 // SCRAM is a login by SCRAM-SHA-256 [RFC 7677] that waits for the client's proof.
@@ -23,12 +24,15 @@ type SCRAM struct {
 	conversation *scram.ServerConversation
 }
 
-// BeginSCRAM answers a client's first message, or returns ErrWrong. The function other returns the hash of a user outside users.toml, or nil.
+// BeginSCRAM answers a client's first message, or returns ErrWrong. The function other returns the
+// hash of a user outside users.toml, or nil.
 func (s *Store) BeginSCRAM(first []byte, other func(user string) *passwords.Hash) (x *SCRAM, challenge []byte, err error) {
 	x = &SCRAM{store: s}
 	server, _ := scram.SHA256.NewServer(func(name string) (scram.StoredCredentials, error) { // never fails
 		x.User, name = name, Normal(name)
-		decoy := s.auth.successes.Digest([]byte(name)) // an unknown user gets a challenge too, always with the same salt
+
+		// An unknown user gets a challenge too, always with the same salt.
+		decoy := s.auth.successes.Digest([]byte(name))
 		if h := cmp.Or(s.accounts.Load().hashes[name], other(name)); h != nil && h.SCRAM != nil {
 			x.Hash = h
 			return *h.SCRAM, nil
@@ -43,8 +47,8 @@ func (s *Store) BeginSCRAM(first []byte, other func(user string) *passwords.Hash
 	return x, []byte(answer), nil
 }
 
-// Finish checks the client's proof, with the queue, delays and errors of Authenticate, and returns the server's signature. The Login
-// stands only for a user of users.toml.
+// Finish checks the client's proof, with the queue, delays and errors of Authenticate, and returns
+// the server's signature. The Login stands only for a user of users.toml.
 func (x *SCRAM) Finish(ctx context.Context, from netip.Addr, proof []byte) (_ *Login, signature []byte, err error) {
 	l, from := x.store.auth, fair.Host(from)
 	if err := l.queue.enter(ctx, from, l.failures.allowance(from)); err != nil {

@@ -24,7 +24,9 @@ func TestWrongProofsAreThrottled(t *testing.T) {
 				t.Fatal(err)
 			}
 			salts[strings.Split(string(challenge), ",")[1]] = true
-			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond) // the client does not wait for a delayed answer
+
+			// The client does not wait for a delayed answer.
+			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 			_, _, last = x.Finish(ctx, netip.MustParseAddr("192.0.2.1"), nil)
 			cancel()
 		}
@@ -49,7 +51,8 @@ func TestSCRAMHashes(t *testing.T) {
 	}
 }
 
-// No proof can be right, since the server's nonce is random. NONCE in a proof stands for that nonce.
+// No proof can be right, since the server's nonce is random. NONCE in a proof stands for
+// that nonce.
 func FuzzSCRAM(f *testing.F) {
 	for _, first := range []string{"n,,n=ann,r=a", "y,a=ann,n=ann,r=a,x=y", "n,,n==2C=3D\xff,r=", "p=tls-unique,,n=ann,r=a", "n,,m=x,n=ann,r=a", ""} {
 		f.Add(first, "c=biws,NONCE,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=")

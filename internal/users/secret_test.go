@@ -13,7 +13,8 @@ import (
 	"github.com/foxmq/foxmq/internal/users/passwords"
 )
 
-// withDevice returns a store whose users.toml has a device with a secret, and alice, whose check takes so many KiB.
+// withDevice returns a store whose users.toml has a device with a secret, and alice, whose check
+// takes so many KiB.
 func withDevice(t *testing.T, memory uint32) (s *Store, secret string) {
 	t.Helper()
 	secret, hash := NewSecret()

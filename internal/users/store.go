@@ -1,12 +1,13 @@
 // Package users decides who may log in (users.toml) and what they may do (permissions.toml).
 //
-// Both files are reloaded when they change. If a file becomes unreadable, invalid or missing, its last content stays in force. Treating it
-// as absent would be unsafe, since without permissions.toml everything is allowed.
+// Both files are reloaded when they change. If a file becomes unreadable, invalid or missing, its
+// last content stays in force. Treating it as absent would be unsafe, since without
+// permissions.toml everything is allowed.
 //
 // # Concurrency
 //
-// A Store's methods may be called from any goroutine. The content of a file is immutable and replaced as a whole, so each decision uses one
-// version of it.
+// A Store's methods may be called from any goroutine. The content of a file is immutable and
+// replaced as a whole, so each decision uses one version of it.
 package users
 
 import (
@@ -80,7 +81,8 @@ func Open(c Config) (*Store, error) {
 	return s, nil
 }
 
-// Run reloads the files when they change and on Reload, and calls changed when new content is in force. It returns nil when ctx ends.
+// Run reloads the files when they change and on Reload, and calls changed when new content is in
+// force. It returns nil when ctx ends.
 func (s *Store) Run(ctx context.Context, changed func()) error {
 	s.watcher.Run(ctx, func(force bool) {
 		reloaded := false
@@ -98,9 +100,10 @@ func (s *Store) Run(ctx context.Context, changed func()) error {
 // Reload makes Run reload the files now.
 func (s *Store) Reload(ctx context.Context) { s.watcher.Reload(ctx) }
 
-// Authenticate checks a user's password and returns the login, or ErrWrong or ErrBusy. A correct secret from NewSecret never waits. Any
-// other check takes some milliseconds, and under load waits in a queue until ctx ends. The answer is delayed for addresses with many
-// failures. For a client without an IP address, pass the zero netip.Addr.
+// Authenticate checks a user's password and returns the login, or ErrWrong or ErrBusy. A correct
+// secret from NewSecret never waits. Any other check takes some milliseconds, and under load waits
+// in a queue until ctx ends. The answer is delayed for addresses with many failures. For a client
+// without an IP address, pass the zero netip.Addr.
 func (s *Store) Authenticate(ctx context.Context, from netip.Addr, user string, password []byte) (*Login, error) {
 	user = Normal(user)
 	a := s.accounts.Load()
@@ -112,9 +115,10 @@ func (s *Store) Authenticate(ctx context.Context, from netip.Addr, user string, 
 	return &Login{store: s, user: user, hash: h, digest: p}, nil
 }
 
-// Verify checks a password against a hash from outside users.toml, with the same queue and errors as Authenticate. If the user has no hash,
-// known is false, and h is nil or another user's hash, so that timing does not reveal which users exist. For a user whom no login source
-// (package sources) knows, call Authenticate instead.
+// Verify checks a password against a hash from outside users.toml, with the same queue and errors
+// as Authenticate. If the user has no hash, known is false, and h is nil or another user's hash, so
+// that timing does not reveal which users exist. For a user whom no login source (package sources)
+// knows, call Authenticate instead.
 func (s *Store) Verify(
 	ctx context.Context, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte,
 ) error {
@@ -122,8 +126,8 @@ func (s *Store) Verify(
 	return err
 }
 
-// Check verifies a password as Verify does, and returns a function to call when the connection ends. That function lets the user log in
-// again soon without a new check.
+// Check verifies a password as Verify does, and returns a function to call when the connection
+// ends. That function lets the user log in again soon without a new check.
 func (s *Store) Check(
 	ctx context.Context, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte,
 ) (leave func(), err error) {
@@ -155,7 +159,8 @@ func (s *Store) Stats() Stats {
 	}
 }
 
-// Limits returns the user's limits in users.toml, zero for anonymous clients and users without limits.
+// Limits returns the user's limits in users.toml, zero for anonymous clients and users
+// without limits.
 func (s *Store) Limits(user string) Limits { return s.accounts.Load().limits[Normal(user)] }
 
 // Knows reports whether users.toml has the user.
@@ -170,7 +175,8 @@ func (s *Store) AllowAnonymous() bool { return s.accounts.Load().allowAnonymous 
 // SilentConnectErrors reports whether refused connections are closed without an answer.
 func (s *Store) SilentConnectErrors() bool { return s.accounts.Load().silentErrors }
 
-// Files is the content of users.toml and permissions.toml that is in force, without password hashes.
+// Files is the content of users.toml and permissions.toml that is in force, without
+// password hashes.
 type Files struct {
 	Users       []string        `json:"users" jsonschema:"the names in users.toml"`
 	Anonymous   bool            `json:"allow-anonymous-login" jsonschema:"the value of this setting in users.toml"`

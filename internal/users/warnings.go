@@ -31,10 +31,12 @@ func (s *Store) warn() {
 	}
 }
 
-// maxCompared is how many earlier rules a rule is compared with, so that the time grows linearly with a long list.
+// maxCompared is how many earlier rules a rule is compared with, so that the time grows linearly
+// with a long list.
 const maxCompared = 100
 
-// shadowed returns the lines of the first maxNamed entries that have no effect, because earlier entries of the user cover them.
+// shadowed returns the lines of the first maxNamed entries that have no effect, because earlier
+// entries of the user cover them.
 func (p *permissions) shadowed() []int {
 	effect := map[int]bool{} // by line: whether the entry has an effect
 	for _, rules := range p.users {

@@ -1,5 +1,6 @@
-// Roots prints the public certificate authorities for the container image, in PEM form. They are Mozilla's, as the Go project
-// publishes them, so the image does not depend on the machine that builds it. To update them:
+// Roots prints the public certificate authorities for the container image, in PEM form. They are
+// Mozilla's, as the Go project publishes them, so the image does not depend on the machine that
+// builds it. To update them:
 //
 //	go get -C packaging golang.org/x/crypto/x509roots/fallback@latest
 package main

@@ -7,8 +7,9 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// maxMemory in MiB is what a node may occupy through all attacks of TestAttacks: what may wait to be ordered (32 MiB) several
-// times over, on its way from packet to event to log, and as much again until it is collected.
+// maxMemory in MiB is what a node may occupy through all attacks of TestAttacks: what may wait to
+// be ordered (32 MiB) several times over, on its way from packet to event to log, and as much again
+// until it is collected.
 const maxMemory = 1024
 
 // serve starts a node with all doors, whose limits are low enough to be reached in a short time.
@@ -28,8 +29,9 @@ password-hash = "$argon2id$v=19$m=19456,t=2,p=1$AkQG1Zm50eoBKfl9g+HCqg$WuOkBfu+A
 password-hash = "$argon2id$v=19$m=19456,t=2,p=1$riib5hl/4vh0vH0l1/DfhQ$u5UlRIh7LNOVxvyZIHYntkdhEmbTKV+ULFtkq0M0RtQ"
 `
 
-// TestAttacks makes every attack on one node. The good client's messages all come back, once and in order, while the attack
-// goes on and after it; the node keeps within its memory, and afterwards is as before.
+// TestAttacks makes every attack on one node. The good client's messages all come back, once and in
+// order, while the attack goes on and after it; the node keeps within its memory, and afterwards is
+// as before.
 func TestAttacks(t *testing.T) {
 	c := serve(t, "--connect-timeout", "1s", "--max-queued-messages", "2000")
 	g := startGood(t, c)
@@ -59,7 +61,8 @@ func awaitSeen(t *testing.T, c *cluster.Cluster, a attack, before cluster.Metric
 	})
 }
 
-// awaitCalm waits until the node has as many connections, files and goroutines as before the attack, and is ready.
+// awaitCalm waits until the node has as many connections, files and goroutines as before the
+// attack, and is ready.
 func awaitCalm(t *testing.T, c *cluster.Cluster, before cluster.Metrics) {
 	t.Helper()
 	c.WaitReady(0)

@@ -43,7 +43,8 @@ type attacker struct {
 	once sync.Once       // of complain
 }
 
-// launch lets somebody attack the node until the returned function is called, which ends all connections with the process.
+// launch lets somebody attack the node until the returned function is called, which ends all
+// connections with the process.
 func launch(t *testing.T, c *cluster.Cluster, name string, large bool) (stop func()) {
 	t.Helper()
 	n := c.Nodes[0]
@@ -92,7 +93,8 @@ func (a *attacker) size(small, large int) int {
 	return small
 }
 
-// crowd calls f in n goroutines, again and again until the attack ends; there is a short pause after an error.
+// crowd calls f in n goroutines, again and again until the attack ends; there is a short pause
+// after an error.
 func (a *attacker) crowd(n int, f func(i int) error) {
 	for i := range n {
 		go func() {

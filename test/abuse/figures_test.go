@@ -15,8 +15,9 @@ const (
 	attackTime = 5 * time.Second
 )
 
-// TestFigures makes each attack, larger than TestAttacks does, on a node of its own with its usual limits, and prints what a
-// good client's messages take from just before the publish to their receipt, with nothing else going on and under the attack.
+// TestFigures makes each attack, larger than TestAttacks does, on a node of its own with its usual
+// limits, and prints what a good client's messages take from just before the publish to their
+// receipt, with nothing else going on and under the attack.
 func TestFigures(t *testing.T) {
 	if !*figures {
 		t.Skip("takes minutes; see make abuse")
@@ -58,7 +59,8 @@ func measure(t *testing.T, a attack) string {
 // crowd is how many connections TestIdleMemory keeps open.
 const crowd = 10_000
 
-// collected is when what connecting has left behind is gone: the runtime looks for it every two minutes at least.
+// collected is when what connecting has left behind is gone: the runtime looks for it every two
+// minutes at least.
 const collected = 130 * time.Second
 
 // TestIdleMemory holds the memory of a client that says nothing to a bound in bytes.

@@ -43,8 +43,8 @@ func startGood(t *testing.T, c *cluster.Cluster) *good {
 	return g
 }
 
-// publish publishes until quit is closed. Each message holds its number and when it was due, so that those that could not go
-// in time count as late.
+// publish publishes until quit is closed. Each message holds its number and when it was due, so
+// that those that could not go in time count as late.
 func (g *good) publish() {
 	defer close(g.done)
 	for due := time.Since(g.start); ; due += pace {

@@ -19,7 +19,8 @@ func (a *attacker) member() (*client.Client, error) {
 	return client.Connect(a.ctx, conn, client.Options{})
 }
 
-// publisher publishes what next returns for the n-th time, as fast as the node reads, until the connection ends.
+// publisher publishes what next returns for the n-th time, as fast as the node reads, until the
+// connection ends.
 func (a *attacker) publisher(next func(n int) *mqtt.Publish) error {
 	c, err := a.member()
 	if err != nil {

@@ -12,7 +12,8 @@ import (
 
 // Attacks by packets that are well-formed and ask for much.
 
-// bulk is the length in bytes of what fills the largest packets: just below the longest one that is taken by default.
+// bulk is the length in bytes of what fills the largest packets: just below the longest one that is
+// taken by default.
 const bulk = 8 << 20
 
 // fill repeats what is short until it fills a packet.
@@ -20,7 +21,8 @@ func (a *attacker) fill(with []byte) []byte {
 	return bytes.Repeat(with, a.size(bulk/4, bulk)/len(with))
 }
 
-// deepTopics publishes to, subscribes to and leaves wills at topics of as many levels as a topic can have.
+// deepTopics publishes to, subscribes to and leaves wills at topics of as many levels as a topic
+// can have.
 func deepTopics(a *attacker) {
 	deep := strings.Repeat("/", 65_534)
 	a.crowd(5, func(int) error {
@@ -52,7 +54,8 @@ func properties(a *attacker) {
 	a.repeat(a.size(2, 10), message)
 }
 
-// filters subscribes to filters that are not valid: as many as a packet holds, and as many as one may hold.
+// filters subscribes to filters that are not valid: as many as a packet holds, and as many as one
+// may hold.
 func filters(a *attacker) {
 	one := []byte{0, 2, '+', '+', 0}
 	a.repeat(a.size(1, 5), subscribeTo(a.fill(one)))
@@ -80,7 +83,8 @@ func (a *attacker) repeat(n int, packet []byte) {
 	})
 }
 
-// subscriptions makes one client subscribe to more than it may have, and many to a hundred each, all day.
+// subscriptions makes one client subscribe to more than it may have, and many to a hundred each,
+// all day.
 func subscriptions(a *attacker) {
 	a.crowd(1, func(i int) error { return a.subscribeAll(i, 12_000) })
 	a.crowd(a.size(10, 100), func(i int) error { return a.subscribeAll(i+1, 100) })
@@ -104,7 +108,8 @@ func (a *attacker) subscribeAll(client, n int) error {
 	return err
 }
 
-// branches subscribes to filters that all match one topic and have nothing in common, and publishes to it.
+// branches subscribes to filters that all match one topic and have nothing in common, and publishes
+// to it.
 func branches(a *attacker) {
 	const levels = 100
 	a.crowd(1, func(int) error {

@@ -7,8 +7,9 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestALoginAmongWrongPasswords lets somebody log in, whose password has to be checked, while another address tries wrong
-// ones as fast as they are refused: the good login's turn comes before those of nearly all who guess.
+// TestALoginAmongWrongPasswords lets somebody log in, whose password has to be checked, while
+// another address tries wrong ones as fast as they are refused: the good login's turn comes before
+// those of nearly all who guess.
 func TestALoginAmongWrongPasswords(t *testing.T) {
 	c := serve(t)
 	start := c.Metrics(0)

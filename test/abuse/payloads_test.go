@@ -14,8 +14,9 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestPayloads sends large messages at QoS 1 from the first of four nodes to the last, and prints their throughput, how often each
-// byte went over the network (3 is the least), and what a good client's messages on the first node take meanwhile.
+// TestPayloads sends large messages at QoS 1 from the first of four nodes to the last, and prints
+// their throughput, how often each byte went over the network (3 is the least), and what a good
+// client's messages on the first node take meanwhile.
 func TestPayloads(t *testing.T) {
 	if !*figures {
 		t.Skip("a measurement; see make abuse")
@@ -43,7 +44,8 @@ func TestPayloads(t *testing.T) {
 	}
 }
 
-// stream keeps so many messages unacknowledged until the test ends, and counts the bytes that arrive.
+// stream keeps so many messages unacknowledged until the test ends, and counts the bytes
+// that arrive.
 func stream(t *testing.T, c *cluster.Cluster, size, inFlight int) *atomic.Int64 {
 	t.Helper()
 	var received atomic.Int64

@@ -77,7 +77,8 @@ func (a *attacker) stall(n int, to string, bytes []byte) {
 	})
 }
 
-// slowLoris sends a PUBLISH one byte at a time, faster than its keep alive, which only whole packets wind up.
+// slowLoris sends a PUBLISH one byte at a time, faster than its keep alive, which only whole
+// packets wind up.
 func slowLoris(a *attacker) {
 	a.crowd(a.size(50, 1000), func(i int) error {
 		p := clean()

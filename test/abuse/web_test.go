@@ -25,7 +25,8 @@ func (a *attacker) web() (net.Conn, error) {
 	return ws.NetConn(), nil
 }
 
-// hugeFrames sends frames that announce 256 MiB, and in them CONNECT and messages that are nearly as long as they may be.
+// hugeFrames sends frames that announce 256 MiB, and in them CONNECT and messages that are nearly
+// as long as they may be.
 func hugeFrames(a *attacker) {
 	frame := clean().Append([]byte{0x82, 0xff, 0, 0, 0, 0, 0x10, 0, 0, 0, 0, 0, 0, 0}, mqtt.V5)
 	message := (&mqtt.Publish{Topic: "huge", Payload: make([]byte, bulk)}).Append(nil, mqtt.V5)

@@ -20,8 +20,8 @@ import (
 // bystanderVariable makes the test program a bystander of the node at that address.
 const bystanderVariable = "BYSTANDER_OF"
 
-// bystander is a client that uses none of the features. It has its own process, or it would wait for the test's other clients as well as
-// for the node.
+// bystander is a client that uses none of the features. It has its own process, or it would wait
+// for the test's other clients as well as for the node.
 type bystander struct {
 	t   *testing.T
 	in  io.Writer
@@ -66,7 +66,8 @@ func (b bystander) during(what string, jobs ...func() error) {
 	b.t.Logf("%s took %v; waits: %s", what, time.Since(began), b.waits())
 }
 
-// standBy publishes until the connection fails, and answers each line of its input with its latest waits.
+// standBy publishes until the connection fails, and answers each line of its input with its
+// latest waits.
 func standBy(addr string) error {
 	p, _, err := kit.Enter(addr, &mqtt.Connect{Version: mqtt.V5, CleanStart: true})
 	if err != nil {

@@ -25,7 +25,8 @@ func valueOf(properties mqtt.UserProperties, name string) string {
 	return ""
 }
 
-// readSnapshot returns what is retained on a topic, and its version, which is "absent" if nothing is.
+// readSnapshot returns what is retained on a topic, and its version, which is "absent" if
+// nothing is.
 func readSnapshot(p *kit.Peer, name string) (payload, version string, err error) {
 	version = "absent"
 	err = p.Send(&mqtt.Subscribe{
@@ -59,7 +60,8 @@ func writeIf(p *kit.Peer, name, payload, condition, id string) (*mqtt.Puback, er
 	return nil, err
 }
 
-// counterAgent adds to a counter. After an error it moves to the next node, and sends the same again.
+// counterAgent adds to a counter. After an error it moves to the next node, and sends the
+// same again.
 type counterAgent struct {
 	id    string
 	addrs []string
@@ -83,7 +85,8 @@ func (a *counterAgent) retry(f func(*kit.Peer) error) (err error) {
 	return err
 }
 
-// add adds 1. The argument done counts the additions that have been acknowledged to any agent: no read may show fewer.
+// add adds 1. The argument done counts the additions that have been acknowledged to any agent: no
+// read may show fewer.
 func (a *counterAgent) add(id int, done *atomic.Int64) error {
 	for code := mqtt.ImplementationSpecificError; code == mqtt.ImplementationSpecificError; {
 		var payload, version string

@@ -1,7 +1,7 @@
 package agreement_test
 
-// These tests use many timers, claims and clients, and log how long another client waits meanwhile. With FOXMQ_LONG they use as many as
-// docs/reference/agreement.md names.
+// These tests use many timers, claims and clients, and log how long another client waits meanwhile.
+// With FOXMQ_LONG they use as many as docs/reference/agreement.md names.
 
 import (
 	"errors"
@@ -37,7 +37,8 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// startDaemon returns the address of a node in its own process. Clients in the node's process would wait for its garbage collector too.
+// startDaemon returns the address of a node in its own process. Clients in the node's process would
+// wait for its garbage collector too.
 func startDaemon(t *testing.T) string {
 	node := cluster.Start(t, 1, "--level-delay", "1s").Nodes[0]
 	node.AwaitList(1)
@@ -48,7 +49,8 @@ func newClient(t *testing.T, addr string) *kit.Raw {
 	return kit.Connect(t, addr, mqtt.Connect{CleanStart: true})
 }
 
-// reads returns a job that reads until messages have come on so many different topics with the prefix. All must be empty, or none.
+// reads returns a job that reads until messages have come on so many different topics with the
+// prefix. All must be empty, or none.
 func reads(r *kit.Raw, prefix string, count int, empty bool) func() error {
 	return func() error {
 		for seen := map[string]bool{}; len(seen) < count; {
@@ -138,7 +140,8 @@ func TestPresenceOfManyClients(t *testing.T) {
 	make(crowd, clients).comeAndGo(t, n.Addr, "$foxmq/crowd-", func() (net.Conn, error) { return n.Dial(t.Context(), "crowd") }, 0)
 }
 
-// With FOXMQ_LONG this needs 20,000 open files in each process, and is repeated with connections that rest.
+// With FOXMQ_LONG this needs 20,000 open files in each process, and is repeated with connections
+// that rest.
 func TestPresenceOfManySockets(t *testing.T) {
 	clients, silences := 300, []time.Duration{0}
 	if long {

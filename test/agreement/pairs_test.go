@@ -68,7 +68,8 @@ func TestAQueueAndTheHistoryGetOnlyWhatTookEffect(t *testing.T) {
 	worker.Expect(`PUBLISH job/3 "again"`)
 }
 
-// A holder's node is replaced. The new member knows the versions, IDs, holders, clients and timers from before it joined.
+// A holder's node is replaced. The new member knows the versions, IDs, holders, clients and timers
+// from before it joined.
 func TestAgreementOutlivesAChangeOfMembers(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")

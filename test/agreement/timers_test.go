@@ -11,7 +11,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// delayed returns a message at QoS 1 with a delay, and with more user properties as pairs of name and value.
+// delayed returns a message at QoS 1 with a delay, and with more user properties as pairs of name
+// and value.
 func delayed(topic, payload string, delay time.Duration, more ...string) *mqtt.Publish {
 	properties := mqtt.UserProperties(nil).Add("foxmq-delay", delay.String())
 	for pair := range slices.Chunk(more, 2) {

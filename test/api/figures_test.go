@@ -29,8 +29,9 @@ import (
 
 var figures = flag.Bool("figures", false, "measure lists and pages with 100,000 clients")
 
-// TestFigures prints what looking costs with 100,000 clients on four nodes. These run in this process, since a test may not open so
-// many sockets. For the same reason a node may admit fewer than its quarter: the rest are sessions without a connection.
+// TestFigures prints what looking costs with 100,000 clients on four nodes. These run in this
+// process, since a test may not open so many sockets. For the same reason a node may admit fewer
+// than its quarter: the rest are sessions without a connection.
 func TestFigures(t *testing.T) {
 	if !*figures {
 		t.Skip("make bench OF=api runs it")

@@ -13,7 +13,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// A node that runs for a tenth of the time says that its processor is too slow, until the load ends.
+// A node that runs for a tenth of the time says that its processor is too slow, until the
+// load ends.
 func TestRationedProcessorIsReported(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")

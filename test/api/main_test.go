@@ -1,4 +1,5 @@
-// Package api tests the HTTP API of real nodes. Every answer is held to the OpenAPI document that the nodes serve.
+// Package api tests the HTTP API of real nodes. Every answer is held to the OpenAPI document that
+// the nodes serve.
 package api
 
 import (

@@ -15,7 +15,8 @@ import (
 	"github.com/foxmq/foxmq/test/golden"
 )
 
-// TestPageFollowsTheDocument holds the reference in docs/reference/api.md to OpenAPI; -update writes it.
+// TestPageFollowsTheDocument holds the reference in docs/reference/api.md to OpenAPI; -update
+// writes it.
 func TestPageFollowsTheDocument(t *testing.T) {
 	t.Parallel()
 	const path, mark = "../../docs/reference/api.md", "<!-- What follows is written by: go test ./test/api -run TestPage -update -->\n"

@@ -124,7 +124,8 @@ func TestTokensComeAndGo(t *testing.T) {
 	known := func() bool { code, _ := ada.send("GET /v1/whoami", ""); return code == 200 }
 	kit.Await(t, "the token to hold", known)
 	equal(t, "list", command(t, "token", "list", c.Dir()), "NAME  ROLE\nada   administrator\npaul  publisher\nvera  viewer")
-	// Watches that announce a body take no room from large requests, and end when their token gets another role.
+	// Watches that announce a body take no room from large requests, and end when their token gets
+	// another role.
 	var watches []io.Reader
 	for range 4 {
 		conn, err := net.Dial("tcp", n.Admin)

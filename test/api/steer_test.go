@@ -36,7 +36,8 @@ func TestLimitsChangeWhileItRuns(t *testing.T) {
 	equal(t, "after a restart", get[admin.SettingList](n, "/v1/settings"), before)
 }
 
-// referring starts two nodes that have references and room for 20 clients, and one that has no reference.
+// referring starts two nodes that have references and room for 20 clients, and one that has
+// no reference.
 func referring(t *testing.T) []caller {
 	_, nodes := start(t, cluster.Config{Nodes: 3, Flags: []string{"--max-connections=20"}, Programs: []cluster.Program{
 		{Flags: []string{"--server-reference=zero:1883"}}, {Flags: []string{"--server-reference=one:1883"}}, {},

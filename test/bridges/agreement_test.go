@@ -10,7 +10,8 @@ import (
 	"github.com/foxmq/foxmq/test/sides"
 )
 
-// instructed returns a message at QoS 1 with user properties such as "if=absent", which stands for foxmq-if.
+// instructed returns a message at QoS 1 with user properties such as "if=absent", which stands
+// for foxmq-if.
 func instructed(topic, payload string, properties ...string) *mqtt.Publish {
 	var all mqtt.UserProperties
 	for _, text := range properties {

@@ -15,8 +15,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// closingBroker closes the connection for topics, payloads and filters with "private" in them. It keeps no sessions, and answers a
-// subscription with one message whose topic is the filter.
+// closingBroker closes the connection for topics, payloads and filters with "private" in them. It
+// keeps no sessions, and answers a subscription with one message whose topic is the filter.
 type closingBroker struct {
 	*site
 	got    payloadList
@@ -51,7 +51,9 @@ func (b *closingBroker) refuses(text string) bool {
 func (b *closingBroker) serve(conn net.Conn) {
 	defer conn.Close()
 	packets := mqtt.NewReader(bufio.NewReader(conn), 0, 1<<20)
-	answer := func(p mqtt.Packet) { _, _ = conn.Write(p.Append(nil, packets.Version())) } // the next read notices a failure
+
+	// The next read notices a failure.
+	answer := func(p mqtt.Packet) { _, _ = conn.Write(p.Append(nil, packets.Version())) }
 	for p, err := packets.Next(); err == nil; p, err = packets.Next() {
 		switch p := p.(type) {
 		case *mqtt.Connect:

@@ -13,7 +13,8 @@ import (
 	"github.com/foxmq/foxmq/test/sides"
 )
 
-// TestExamples runs the examples of docs/bridges.md. It changes nothing in them but the servers' ports.
+// TestExamples runs the examples of docs/bridges.md. It changes nothing in them but the
+// servers' ports.
 func TestExamples(t *testing.T) {
 	t.Parallel()
 	s, kafka, hook, broker, redis := start(t, 1), sides.Kafka(t), sides.Webhook(t), sides.Mosquitto(t), sides.Redis(t)

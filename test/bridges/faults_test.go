@@ -23,7 +23,8 @@ type kind struct {
 	put   func(name string, payloads ...string) // nil: the bridge only sends
 	ready func() bool                           // nil, or whether what is put now reaches the bridge
 	exact bool                                  // nothing is repeated
-	// late is how many old messages a woken owner may still write: it can be frozen between looking at its lease and the write.
+	// late is how many old messages a woken owner may still write: it can be frozen between looking
+	// at its lease and the write.
 	late int
 }
 
@@ -47,7 +48,8 @@ var kinds = map[string]func(*testing.T) kind{
 	},
 }
 
-// The second bridge shows what the first one has brought in. The IDs tell its own repetitions from those in the stream.
+// The second bridge shows what the first one has brought in. The IDs tell its own repetitions from
+// those in the stream.
 const faultsConfig = `
 [[bridge]]
 name = "tested"
@@ -75,7 +77,8 @@ type trial struct {
 	sent, refused int
 }
 
-// TestFaults kills and freezes a bridge's owner while the other side is slow, away, and refuses some messages.
+// TestFaults kills and freezes a bridge's owner while the other side is slow, away, and refuses
+// some messages.
 func TestFaults(t *testing.T) {
 	t.Parallel()
 	for name, open := range kinds {
@@ -205,7 +208,8 @@ func (r *trial) settle() {
 	}
 }
 
-// verdict counts arrivals: the first ones, those that came again with a known ID, and those that came again with another.
+// verdict counts arrivals: the first ones, those that came again with a known ID, and those that
+// came again with another.
 type verdict struct{ distinct, repeated, doubled int }
 
 // judge fails the test if the first arrivals of a key are not in order.

@@ -19,7 +19,8 @@ import (
 	"github.com/foxmq/foxmq/test/sides"
 )
 
-// TestLongOutage lets more wait than fits into memory: with -full, an hour's messages at 1,000 a second.
+// TestLongOutage lets more wait than fits into memory: with -full, an hour's messages at 1,000
+// a second.
 func TestLongOutage(t *testing.T) {
 	if !*full {
 		t.Parallel()
@@ -71,7 +72,8 @@ func (s *site) disk() (bytes int64) {
 	return bytes
 }
 
-// TestKafkaRate prints how fast four nodes order without a bridge, and how fast the same messages are committed in Kafka.
+// TestKafkaRate prints how fast four nodes order without a bridge, and how fast the same messages
+// are committed in Kafka.
 func TestKafkaRate(t *testing.T) {
 	if !*full {
 		t.Skip("make bench OF=bridges")

@@ -154,7 +154,8 @@ func randomGraph(seed uint64) graph {
 	return g
 }
 
-// spread calls arrive for each copy of a message: it takes every route that enters no cluster twice and does not turn round in a bridge.
+// spread calls arrive for each copy of a message: it takes every route that enters no cluster twice
+// and does not turn round in a bridge.
 func (g graph) spread(site int, rest string, passed []int, by int, arrive func(site int, topic string)) {
 	if slices.Contains(passed, site) {
 		return
@@ -206,8 +207,8 @@ func (g graph) start(t *testing.T) (addrs []string) {
 	return addrs
 }
 
-// Every site publishes a message, a retained one, a deletion, a will, and a last message. Whatever circled would come too often while
-// the later ones travel.
+// Every site publishes a message, a retained one, a deletion, a will, and a last message. Whatever
+// circled would come too often while the later ones travel.
 func TestRandomGraphs(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(sized(12, 300)) {
@@ -246,7 +247,8 @@ func TestRandomGraphs(t *testing.T) {
 	}
 }
 
-// awaitCopies waits for all copies. Of a retained message any one will do: a bridge that has just subscribed leaves out equal ones.
+// awaitCopies waits for all copies. Of a retained message any one will do: a bridge that has just
+// subscribed leaves out equal ones.
 func awaitCopies(w *watcher, want map[string]int) {
 	w.t.Helper()
 	origin := func(message string) string { return message[strings.LastIndex(message, "/"):] }

@@ -13,7 +13,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// The remote cluster answers 0x83 to a failed condition, to a malformed instruction, and when its hook fails. Only the last may pass later.
+// The remote cluster answers 0x83 to a failed condition, to a malformed instruction, and when its
+// hook fails. Only the last may pass later.
 func TestARefusedInstructionIsSetAside(t *testing.T) {
 	t.Parallel()
 	var tries atomic.Int32

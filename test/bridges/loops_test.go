@@ -15,7 +15,8 @@ import (
 	"github.com/foxmq/foxmq/test/sides"
 )
 
-// Each cluster sends everything to the next one. An echo would come before the message from the cluster behind.
+// Each cluster sends everything to the next one. An echo would come before the message from the
+// cluster behind.
 func TestRingOfClusters(t *testing.T) {
 	t.Parallel()
 	ring := []*site{start(t, 1), start(t, 1), start(t, 1)}
@@ -71,7 +72,8 @@ func TestInvalidTopicIsSetAside(t *testing.T) {
 	}
 }
 
-// exchange has each of two sites publish twice, in turns, and fails unless both get each message as often as they should.
+// exchange has each of two sites publish twice, in turns, and fails unless both get each message as
+// often as they should.
 func exchange(t *testing.T, a, b embedded, echoes int) {
 	watchers := []*watcher{watch(t, a.Addr(0), "t/#"), watch(t, b.Addr(0), "t/#")}
 	for n := range 4 {
@@ -108,7 +110,8 @@ func TestClustersShareAStream(t *testing.T) {
 	}
 }
 
-// The receiver knows the sender's cluster from its client ID. The other way, the first cluster's mark is lost, and it gets one echo.
+// The receiver knows the sender's cluster from its client ID. The other way, the first cluster's
+// mark is lost, and it gets one echo.
 func TestRingWithOneUnmarkedLink(t *testing.T) {
 	t.Parallel()
 	a, b := embed(t), embed(t)

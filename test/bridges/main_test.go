@@ -1,4 +1,5 @@
-// Package bridges_test runs bridges on real nodes against real servers. With -full, the tests have the sizes of `make bench OF=bridges`.
+// Package bridges_test runs bridges on real nodes against real servers. With -full, the tests have
+// the sizes of `make bench OF=bridges`.
 package bridges_test
 
 import (
@@ -150,7 +151,8 @@ func (s *site) awaitLog(node int, text string) {
 	s.Nodes[node].Await(text, func() bool { return strings.Contains(s.Nodes[node].Said(), text) })
 }
 
-// publish publishes the messages with the numbers from first up to before end, and waits until all are ordered.
+// publish publishes the messages with the numbers from first up to before end, and waits until all
+// are ordered.
 func (s *site) publish(first, end int, message func(n int) (topic, payload string)) {
 	s.t.Helper()
 	c := kit.Dial(s.t, s.Nodes[s.at].MQTT, client.Options{Inflight: 1000})

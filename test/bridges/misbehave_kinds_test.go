@@ -16,7 +16,8 @@ import (
 	"github.com/foxmq/foxmq/test/sides"
 )
 
-// otherSide is the server of a row, and what the table has to know about its kind. Bridges log in as "bridge".
+// otherSide is the server of a row, and what the table has to know about its kind. Bridges log in
+// as "bridge".
 type otherSide struct {
 	relay    *sides.Relay
 	settings string                       // the bridge's table; NAME stands for the bridge's name
@@ -70,7 +71,8 @@ func (r *rowRun) mosquittoSide(v mqtt.Version, name string) otherSide {
 	}
 }
 
-// kafkaSide answers the logins itself. kfake's passwords cannot change, and it closes the connection where Kafka names the error.
+// kafkaSide answers the logins itself. kfake's passwords cannot change, and it closes the
+// connection where Kafka names the error.
 func (r *rowRun) kafkaSide(transactions bool) otherSide {
 	s := sides.Kafka(r.t)
 	var password atomic.Value

@@ -17,10 +17,11 @@ import (
 	"github.com/foxmq/foxmq/test/sides"
 )
 
-// rowRun runs one row of TestMisbehavingSides with one kind of side, on a node and a server of its own.
+// rowRun runs one row of TestMisbehavingSides with one kind of side, on a node and a server of
+// its own.
 //
-// The bridge "both" sends and receives, and "fetch" only receives. Each reads the source that has its name. A payload is the name
-// of its sequence and a number.
+// The bridge "both" sends and receives, and "fetch" only receives. Each reads the source that has
+// its name. A payload is the name of its sequence and a number.
 type rowRun struct {
 	*site
 	otherSide
@@ -109,7 +110,8 @@ func hitsAll(r *rowRun) {
 	r.finish()
 }
 
-// hitsAllSent is hitsAll for a fault that only sending meets. It lasts long enough for a bridge to blame a message by mistake.
+// hitsAllSent is hitsAll for a fault that only sending meets. It lasts long enough for a bridge to
+// blame a message by mistake.
 func hitsAllSent(r *rowRun) {
 	r.configure([]string{"both"})
 	end := r.row.fault(r)
@@ -122,7 +124,8 @@ func hitsAllSent(r *rowRun) {
 	r.finish()
 }
 
-// hitsSession expects the bridge to go on by itself. What a broker gets before the bridge has subscribed again is not the bridge's.
+// hitsSession expects the bridge to go on by itself. What a broker gets before the bridge has
+// subscribed again is not the bridge's.
 func hitsSession(r *rowRun) {
 	r.configure([]string{"both"})
 	r.row.fault(r)()
@@ -130,7 +133,8 @@ func hitsSession(r *rowRun) {
 	r.finish()
 }
 
-// hitsOne expects all other messages to pass while the fault lasts. The one is set aside, or arrives when the fault has ended.
+// hitsOne expects all other messages to pass while the fault lasts. The one is set aside, or
+// arrives when the fault has ended.
 func hitsOne(r *rowRun) {
 	r.configure([]string{"both"})
 	end := r.row.fault(r)
@@ -163,7 +167,8 @@ func hitsOneReceived(r *rowRun) {
 	r.finish(large[:64<<10])
 }
 
-// hitsSource expects all else to pass while one source cannot be read, and that source to be read once it can.
+// hitsSource expects all else to pass while one source cannot be read, and that source to be read
+// once it can.
 func hitsSource(r *rowRun) {
 	end := r.row.fault(r)
 	r.configure([]string{"both"}, oneSource)
@@ -251,7 +256,9 @@ func (r *rowRun) told(bridges ...string) {
 		cause := regexp.MustCompile("(?im)^" + name + ": .*(" + r.row.cause + ")")
 		r.until("the list to match "+cause.String(), func() bool {
 			time.Sleep(100 * time.Millisecond)
-			b := r.await(name, "the bridge", func(*bridge.Bridge) bool { return true }) // the API costs less than the command
+
+			// The API costs less than the command.
+			b := r.await(name, "the bridge", func(*bridge.Bridge) bool { return true })
 			return cause.MatchString(name+": "+b.Problem+b.LastRefusal) && cause.MatchString(r.run("", "list"))
 		})
 	}

@@ -94,8 +94,9 @@ var misbehaviours = []misbehaviour{
 	{name: "source/refuses", kinds: "channels", hits: hitsSource, fault: forbids("resetchannels", "&out", "&both"), cause: oneSource},
 }
 
-// TestMisbehavingSides runs every kind of bridge against a side that misbehaves for all messages, for one, or for one source. All
-// other messages arrive in order, and `foxmq bridge list` names the cause.
+// TestMisbehavingSides runs every kind of bridge against a side that misbehaves for all messages,
+// for one, or for one source. All other messages arrive in order, and `foxmq bridge list` names
+// the cause.
 func TestMisbehavingSides(t *testing.T) {
 	t.Parallel()
 	var rows errgroup.Group
@@ -154,7 +155,8 @@ func refusesConnect(r *rowRun) func() {
 	return r.relay.Misbehave(sides.Fault{At: "MQTT", Answer: string((&mqtt.Connack{Code: mqtt.ServerUnavailable}).Append(nil, r.version))})
 }
 
-// answerMQTT returns a fault that keeps MQTT packets containing the given text from the broker, and replies to each with answer(packet).
+// answerMQTT returns a fault that keeps MQTT packets containing the given text from the broker, and
+// replies to each with answer(packet).
 func answerMQTT(v mqtt.Version, at string, answer func(mqtt.Packet) mqtt.Packet) sides.Fault {
 	return sides.Fault{At: at, Reply: func(data []byte) (answers, rest []byte) {
 		for packets := mqtt.NewReader(bufio.NewReader(bytes.NewReader(data)), v, len(data)); ; {
@@ -237,7 +239,8 @@ func limitsLength(r *rowRun) func() {
 	return func() { r.setInRedis("proto-max-bulk-len", "512mb") }
 }
 
-// losesRedisState removes the bridge's hash and its subscriptions, as a restart without persistence does.
+// losesRedisState removes the bridge's hash and its subscriptions, as a restart without
+// persistence does.
 func losesRedisState(r *rowRun) func() {
 	c, ctx := r.redis.Client, r.t.Context()
 	keys, err := c.Keys(ctx, "foxmq-*").Result()

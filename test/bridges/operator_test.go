@@ -257,7 +257,9 @@ func TestStreamIsGone(t *testing.T) {
 	hook.Stop()
 	s.apply(hookConfig, hook.Addr, "")
 	s.say("out/a", "lost")
-	if code, answer := s.Nodes[0].Request(s.Nodes[0].Token(), http.MethodGet, "/v1/backup", nil); code != http.StatusOK { // for its checkpoint
+
+	// For its checkpoint.
+	if code, answer := s.Nodes[0].Request(s.Nodes[0].Token(), http.MethodGet, "/v1/backup", nil); code != http.StatusOK {
 		t.Fatalf("%d %s", code, answer)
 	}
 	s.Terminate(0)
@@ -270,7 +272,8 @@ func TestStreamIsGone(t *testing.T) {
 	s.run("(gone)", "list")
 }
 
-// backlogWithGap runs a node whose stopped webhook is due "before" and "after" on each topic. The stream between them is lost.
+// backlogWithGap runs a node whose stopped webhook is due "before" and "after" on each topic. The
+// stream between them is lost.
 func backlogWithGap(t *testing.T, topics ...string) (*site, *sides.WebhookServer) {
 	s, hook := start(t, 1), sides.Webhook(t)
 	hook.Stop()
@@ -280,7 +283,9 @@ func backlogWithGap(t *testing.T, topics ...string) (*site, *sides.WebhookServer
 		for _, topic := range topics {
 			s.say(topic, payload)
 		}
-		if code, answer := s.Nodes[0].Request(s.Nodes[0].Token(), http.MethodGet, "/v1/backup", nil); code != http.StatusOK { // for its checkpoint
+
+		// For its checkpoint.
+		if code, answer := s.Nodes[0].Request(s.Nodes[0].Token(), http.MethodGet, "/v1/backup", nil); code != http.StatusOK {
 			t.Fatalf("%d %s", code, answer)
 		}
 		s.Terminate(0)
@@ -340,7 +345,9 @@ func TestRemovedMemberHandsOverTheBacklog(t *testing.T) {
 	hook.Stop()
 	s.apply(hookConfig, hook.Addr, "")
 	s.say("out/a", "kept")
-	if code, answer := s.Nodes[0].Request(s.Nodes[0].Token(), http.MethodGet, "/v1/backup", nil); code != http.StatusOK { // for its checkpoint
+
+	// For its checkpoint.
+	if code, answer := s.Nodes[0].Request(s.Nodes[0].Token(), http.MethodGet, "/v1/backup", nil); code != http.StatusOK {
 		t.Fatalf("%d %s", code, answer)
 	}
 	s.Terminate(0)

@@ -171,7 +171,8 @@ func TestRetainedMessagesOfAnotherCluster(t *testing.T) {
 	echoes.once("v/back=0")
 }
 
-// The bridge notes in the replicated state which topics it asks for before it deletes their values. That note has a size limit.
+// The bridge notes in the replicated state which topics it asks for before it deletes their values.
+// That note has a size limit.
 func TestLongTopicsDoNotStopDeletions(t *testing.T) {
 	t.Parallel()
 	here, there := embed(t), embed(t)

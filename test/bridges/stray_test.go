@@ -24,7 +24,8 @@ func TestMessageForAMissingTopicDoesNotFillTheBacklog(t *testing.T) {
 	s.await("b", "it to be set aside", func(b *bridge.Bridge) bool { return idle(b) && b.Sent == 56 && b.Refused == 1 && len(b.Skipped) == 0 })
 }
 
-// The remote broker delivers these messages without the filter's prefix, so they match no rule. It deletes them once they are acknowledged.
+// The remote broker delivers these messages without the filter's prefix, so they match no rule. It
+// deletes them once they are acknowledged.
 func TestMessagesOfARemoteQueueAreNotLost(t *testing.T) {
 	t.Parallel()
 	for from, emqx := range map[string]bool{"$queue/q/jobs/#": false, "$queue/jobs/#": true, "$exclusive/jobs/#": true} {

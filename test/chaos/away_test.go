@@ -13,8 +13,8 @@ import (
 // awayMiB is more than nodes keep of the log for one that is away.
 const awayMiB = 96
 
-// A node is away while more passes than its peers keep for it. It returns by their state, and they have not grown
-// meanwhile.
+// A node is away while more passes than its peers keep for it. It returns by their state, and they
+// have not grown meanwhile.
 func TestAwayForLong(t *testing.T) {
 	const node = 3
 	s := trial.Start(t, trial.Config{
@@ -39,7 +39,8 @@ func TestAwayForLong(t *testing.T) {
 	s.Finish()
 }
 
-// burden publishes so many MiB, one after the other, to a topic that nobody has subscribed to. A busy node may refuse it for a while.
+// burden publishes so many MiB, one after the other, to a topic that nobody has subscribed to. A
+// busy node may refuse it for a while.
 func burden(t *testing.T, addr string, mib int) {
 	t.Helper()
 	payload := make([]byte, 1<<20)

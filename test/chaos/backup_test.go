@@ -10,8 +10,8 @@ import (
 	"github.com/foxmq/foxmq/test/cluster"
 )
 
-// Yesterday's data directory of a node is put back. It learns from its peers how far it has come since, and goes on from
-// there: it makes no second event with a number that it has used.
+// Yesterday's data directory of a node is put back. It learns from its peers how far it has come
+// since, and goes on from there: it makes no second event with a number that it has used.
 func TestRestoredBackup(t *testing.T) {
 	const node = 3
 	s := trial.Start(t, trial.Config{Config: cluster.Config{Seed: seed()}})
@@ -30,8 +30,9 @@ func TestRestoredBackup(t *testing.T) {
 	s.Finish()
 }
 
-// The same, but the only peer that has seen the node's last events is cut off when it comes back. It may make events
-// with those numbers again, being one that may be faulty; all agree nevertheless, also with the peer when that returns.
+// The same, but the only peer that has seen the node's last events is cut off when it comes back.
+// It may make events with those numbers again, being one that may be faulty; all agree
+// nevertheless, also with the peer when that returns.
 func TestRestoredBackupWithoutTheOnlyWitness(t *testing.T) {
 	const node, witness = 3, 2
 	s := trial.Start(t, trial.Config{Config: cluster.Config{Seed: seed()}})

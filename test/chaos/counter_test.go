@@ -19,7 +19,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Two agents on two nodes add 1 to a retained counter again and again, while nodes are killed. No addition is lost or counted twice.
+// Two agents on two nodes add 1 to a retained counter again and again, while nodes are killed. No
+// addition is lost or counted twice.
 func TestCounterSurvivesKills(t *testing.T) {
 	each, kills := 150, 3
 	if long {
@@ -101,7 +102,9 @@ func (a *adder) add(ctx context.Context) bool {
 	for a.reconnect(ctx) {
 		old := a.latest.Load()
 		err := a.replace(ctx, old)
-		for a.latest.Load() == old && a.conn != nil && a.conn.Err() == nil && ctx.Err() == nil { // the winner's message is under way
+
+		// The winner's message is under way.
+		for a.latest.Load() == old && a.conn != nil && a.conn.Err() == nil && ctx.Err() == nil {
 			select {
 			case <-a.changed:
 			case <-a.conn.Done():
@@ -115,7 +118,8 @@ func (a *adder) add(ctx context.Context) bool {
 	return false
 }
 
-// replace publishes the successor of a value, and sends it again until it is accepted or its condition has failed.
+// replace publishes the successor of a value, and sends it again until it is accepted or its
+// condition has failed.
 func (a *adder) replace(ctx context.Context, old *count) error {
 	a.attempts++
 	f := mqtt.Forwarded{UserProperties: mqtt.UserProperties{}.Add("foxmq-if", old.condition).Add("foxmq-once", strconv.Itoa(a.attempts))}

@@ -9,9 +9,9 @@ import (
 	"github.com/foxmq/foxmq/test/cluster"
 )
 
-// The log of a node that was killed is damaged behind its last checkpoint: a byte has changed with whole records behind
-// it, the file is cut, or it is gone. The node says what it found, fetches the rest from its peers, and nothing that was
-// acknowledged is lost.
+// The log of a node that was killed is damaged behind its last checkpoint: a byte has changed with
+// whole records behind it, the file is cut, or it is gone. The node says what it found, fetches the
+// rest from its peers, and nothing that was acknowledged is lost.
 func TestDamagedLog(t *testing.T) {
 	s := trial.Start(t, trial.Config{Config: cluster.Config{Seed: seed()}})
 	damages := []struct {
@@ -39,11 +39,12 @@ func TestDamagedLog(t *testing.T) {
 	s.Finish()
 }
 
-// leastDamaged is how many bytes a segment must have so that there are whole records behind its middle.
+// leastDamaged is how many bytes a segment must have so that there are whole records behind
+// its middle.
 const leastDamaged = 16 << 10
 
-// killWithLog kills a node when it has that much in its newest segment, and returns the segment's path. With that
-// segment the log goes on from the last checkpoint, or will from the next.
+// killWithLog kills a node when it has that much in its newest segment, and returns the segment's
+// path. With that segment the log goes on from the last checkpoint, or will from the next.
 func killWithLog(t *testing.T, s *trial.Trial, node int) (segment string) {
 	t.Helper()
 	s.Until("a node dies with something in its log", func() bool {

@@ -16,14 +16,16 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// The disk of one node is full, for real. It says that it is not ready, refuses publishes or lets them wait, and keeps
-// its connections until the node timeout, while the others go on. When there is room again it recovers by itself.
+// The disk of one node is full, for real. It says that it is not ready, refuses publishes or lets
+// them wait, and keeps its connections until the node timeout, while the others go on. When there
+// is room again it recovers by itself.
 func TestDiskFull(t *testing.T) {
 	const node = 3
 	base := t.TempDir()
 	disk := smallDisk(t, filepath.Join(base, strconv.Itoa(node)))
 	s := trial.Start(t, trial.Config{Config: cluster.Config{
-		Seed: seed(), DataDir: base, Flags: []string{"--node-timeout", "10m"}, // a node taken to be dead closes its clients
+		// A node taken to be dead closes its clients.
+		Seed: seed(), DataDir: base, Flags: []string{"--node-timeout", "10m"},
 	}})
 	guest := kit.Dial(t, s.Nodes[node].MQTT, client.Options{ClientID: "guest"})
 	s.AwaitProgress()
@@ -72,7 +74,8 @@ func smallDisk(t *testing.T, dir string) string {
 	return dir
 }
 
-// assertRefused fails unless the client is still connected, to a node that has not accepted its publish.
+// assertRefused fails unless the client is still connected, to a node that has not accepted
+// its publish.
 func assertRefused(t *testing.T, s *trial.Trial, c *client.Client, answers <-chan error) {
 	t.Helper()
 	if err := c.Ping(kit.Context(t)); err != nil {

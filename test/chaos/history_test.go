@@ -11,8 +11,9 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// A node that was cut off while more passed than its peers keep for it, and has never stopped, returns by their state. What
-// its clients have received is not contradicted: their connections end, and nothing comes to them that skips something.
+// A node that was cut off while more passed than its peers keep for it, and has never stopped,
+// returns by their state. What its clients have received is not contradicted: their connections
+// end, and nothing comes to them that skips something.
 func TestPartitionBeyondWhatPeersKeep(t *testing.T) {
 	onlyLong(t)
 	c := cluster.New(t, cluster.Config{Nodes: nodes, Behind: true, Seed: seed()})

@@ -13,8 +13,9 @@ import (
 // chaosTimes is how often all nodes are killed: make chaos-killall gives it.
 var chaosTimes = flag.Int("times", 0, "how often all nodes are killed at once; 0: 2, or 50 if FOXMQ_LONG is set")
 
-// All nodes are killed at once under load, as when the power of a rack fails and the disks have what was written, again
-// and again, also before they are ready. Nothing that was acknowledged is lost, and no session.
+// All nodes are killed at once under load, as when the power of a rack fails and the disks have
+// what was written, again and again, also before they are ready. Nothing that was acknowledged is
+// lost, and no session.
 func TestKillAll(t *testing.T) {
 	s := trial.Start(t, trial.Config{Config: cluster.Config{Seed: seed()}})
 	times := *chaosTimes

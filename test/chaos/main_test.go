@@ -1,14 +1,16 @@
-// Package chaos lets things go wrong between and under four real nodes while clients on all of them publish, and
-// holds the cluster to its word (docs/reference/semantics.md): everybody receives the same in the same order, nothing that was
-// acknowledged is lost, each publisher's messages keep their order, and once the fault is over, order goes on without
-// anybody's hand and the cluster falls silent when its clients do.
+// Package chaos lets things go wrong between and under four real nodes while clients on all of them
+// publish, and holds the cluster to its word (docs/reference/semantics.md): everybody receives the
+// same in the same order, nothing that was acknowledged is lost, each publisher's messages keep
+// their order, and once the fault is over, order goes on without anybody's hand and the cluster
+// falls silent when its clients do.
 //
-// Most tests are trials (package trial): clients publish and receive (package roam) while nodes and network suffer, and package
-// verdict judges what these have seen. In some the clients stay with their nodes (world_test.go), in others they go from one to
-// the other. random_test.go has the test that draws faults from a seed: make chaos SEED=7 MINUTES=60 FAULTS=kill,cut.
+// Most tests are trials (package trial): clients publish and receive (package roam) while nodes and
+// network suffer, and package verdict judges what these have seen. In some the clients stay with
+// their nodes (world_test.go), in others they go from one to the other. random_test.go has the test
+// that draws faults from a seed: make chaos SEED=7 MINUTES=60 FAULTS=kill,cut.
 //
-// FOXMQ_SEED is the seed of all that is random, FOXMQ_LONG runs everything and for longer, and FOXMQ_BUILD=-race puts the
-// nodes under the race detector.
+// FOXMQ_SEED is the seed of all that is random, FOXMQ_LONG runs everything and for longer, and
+// FOXMQ_BUILD=-race puts the nodes under the race detector.
 package chaos
 
 import (

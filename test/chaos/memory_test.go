@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// maxMemory is what a node may occupy in these tests, in MiB: what is kept for peers that lag, a full pool and
-// room for the rest.
+// maxMemory is what a node may occupy in these tests, in MiB: what is kept for peers that lag, a
+// full pool and room for the rest.
 const maxMemory = 512
 
 // One node is down for a minute under load. What the others keep for it is bounded.

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// One node is cut off from the other three and comes back. The three go on; what the fourth's clients publish
-// meanwhile is acknowledged when it is back, and not before.
+// One node is cut off from the other three and comes back. The three go on; what the fourth's
+// clients publish meanwhile is acknowledged when it is back, and not before.
 func TestPartitionOneFromThree(t *testing.T) {
 	s := steady(t)
 	s.Network.Partition(2)
@@ -18,8 +18,8 @@ func TestPartitionOneFromThree(t *testing.T) {
 	finish(t, s)
 }
 
-// The cluster is cut in halves, neither of which is a supermajority. Nobody orders anything meanwhile; when the
-// halves meet again, everything that waited is ordered.
+// The cluster is cut in halves, neither of which is a supermajority. Nobody orders anything
+// meanwhile; when the halves meet again, everything that waited is ordered.
 func TestPartitionInHalves(t *testing.T) {
 	s := steady(t)
 	s.Network.Partition(1, 3)

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// A node hangs for a while, as a virtual machine that is moved, longer than its peers wait for it. The others go on
-// without it, its clients stay connected, and it catches up.
+// A node hangs for a while, as a virtual machine that is moved, longer than its peers wait for it.
+// The others go on without it, its clients stay connected, and it catches up.
 func TestOneNodeHangs(t *testing.T) {
 	for _, pause := range pauses() {
 		t.Run(pause.String(), func(t *testing.T) {

@@ -9,8 +9,9 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Two of four nodes are killed. The others still admit clients that start clean, keep their subscriptions and show
-// them what is retained; what is published waits. When the two come back, all of it is ordered.
+// Two of four nodes are killed. The others still admit clients that start clean, keep their
+// subscriptions and show them what is retained; what is published waits. When the two come back,
+// all of it is ordered.
 func TestLosingTheQuorum(t *testing.T) {
 	s := steady(t)
 	kit.Publish(t, kit.Dial(t, s.Nodes[0].MQTT, client.Options{}), "retained/fact", "fact", 1, true)
@@ -42,8 +43,8 @@ func TestLosingTheQuorum(t *testing.T) {
 	finish(t, s)
 }
 
-// One node after the other is killed under load and started again, for as many times as it takes. The others go on,
-// and it rejoins.
+// One node after the other is killed under load and started again, for as many times as it takes.
+// The others go on, and it rejoins.
 func TestRollingKills(t *testing.T) {
 	s := steady(t)
 	for k := range nodes * brief(1, 3) {

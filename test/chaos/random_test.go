@@ -26,10 +26,11 @@ var (
 	chaosFaults  = flag.String("faults", "", "the kinds of random faults; default: all that this machine allows")
 )
 
-// Faults drawn from a seed befall the nodes one after the other, each when all nodes are ready again after the last,
-// while clients publish and receive and go from node to node. Afterwards nothing that was acknowledged is lost,
-// everybody has received the same in one order, and the nodes have one stream and retain the same. Workers and a bridge
-// have got everything too, and the history of the agents is linearizable.
+// Faults drawn from a seed befall the nodes one after the other, each when all nodes are ready
+// again after the last, while clients publish and receive and go from node to node. Afterwards
+// nothing that was acknowledged is lost, everybody has received the same in one order, and the
+// nodes have one stream and retain the same. Workers and a bridge have got everything too, and the
+// history of the agents is linearizable.
 func TestRandomFaults(t *testing.T) {
 	config := trial.Config{Config: cluster.Config{Seed: seed()}, Work: true}
 	kinds := chosenFaults(t)
@@ -61,7 +62,8 @@ func TestRandomFaults(t *testing.T) {
 	}
 }
 
-// judgeAgents fails the test if the agents' history shows a broken promise, and then saves the history in dir.
+// judgeAgents fails the test if the agents' history shows a broken promise, and then saves the
+// history in dir.
 func judgeAgents(t *testing.T, h *agents.History, dir string) {
 	t.Helper()
 	faults, kinds := h.Check(0, 0), map[string]int{}

@@ -8,9 +8,9 @@ import (
 	"github.com/foxmq/foxmq/test/cluster"
 )
 
-// Each node is stopped in good order under load and started again, as when a new version is rolled out. No publisher
-// sees more of it than that it has to connect anew: no publish is refused, no session is lost, and what is published at
-// QoS 2 comes once.
+// Each node is stopped in good order under load and started again, as when a new version is rolled
+// out. No publisher sees more of it than that it has to connect anew: no publish is refused, no
+// session is lost, and what is published at QoS 2 comes once.
 func TestRollingRestart(t *testing.T) {
 	s := trial.Start(t, trial.Config{Config: cluster.Config{Seed: seed()}})
 	s.AwaitProgress()

@@ -11,8 +11,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Subscribers of everything that never read are sent more than a node keeps for one client. Nobody else notices: one
-// at QoS 0 loses messages, one at QoS 1 its connection.
+// Subscribers of everything that never read are sent more than a node keeps for one client. Nobody
+// else notices: one at QoS 0 loses messages, one at QoS 1 its connection.
 func TestSubscribersThatNeverRead(t *testing.T) {
 	s := steady(t, "--max-packet-size", "1048576", "--max-queued-bytes", "4194304")
 	deaf(t, s.Nodes[1].MQTT, "deaf-0", 0)

@@ -10,8 +10,9 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Two of four nodes are killed, and the others were told to hand messages on during a stall: a publisher's neighbours
-// get what it publishes at once and once, clients of the other node when it is ordered.
+// Two of four nodes are killed, and the others were told to hand messages on during a stall: a
+// publisher's neighbours get what it publishes at once and once, clients of the other node when it
+// is ordered.
 func TestStallDispatchLocal(t *testing.T) {
 	c := cluster.Start(t, nodes, "--stall-dispatch=local", "--sys-interval=1s")
 	listen := func(node int, filter string) <-chan string {

@@ -13,8 +13,9 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// A node whose disk is full or hangs stays connected to its peers. While that lasts, its share of a queue, of a shared subscription
-// and its bridge go to other nodes, it closes its clients and admits none, and a drain does not claim success. Then it recovers.
+// A node whose disk is full or hangs stays connected to its peers. While that lasts, its share of a
+// queue, of a shared subscription and its bridge go to other nodes, it closes its clients and
+// admits none, and a drain does not claim success. Then it recovers.
 func TestBrokenDiskHoldsUpNobody(t *testing.T) {
 	if err := trial.CanMount(t); err != nil {
 		t.Skip(err)
@@ -84,7 +85,8 @@ func expectRefused(t *testing.T, n *cluster.Node) {
 	}
 }
 
-// With --quorum-timeout a node that is cut off sends its clients to the majority, and serves again when it is back.
+// With --quorum-timeout a node that is cut off sends its clients to the majority, and serves again
+// when it is back.
 func TestQuorumTimeout(t *testing.T) {
 	const node = 3
 	c := cluster.New(t, cluster.Config{Nodes: nodes, Behind: true, Seed: seed(), Flags: []string{"--quorum-timeout", "2s"}})

@@ -7,8 +7,8 @@ import (
 	"github.com/foxmq/foxmq/test/cluster"
 )
 
-// Datagrams are lost, late, doubled, out of order, or pass in one direction only. Order goes on all the same, for the
-// worst of it to one node goes by the others.
+// Datagrams are lost, late, doubled, out of order, or pass in one direction only. Order goes on all
+// the same, for the worst of it to one node goes by the others.
 func TestBadNetwork(t *testing.T) {
 	for _, weather := range []struct {
 		name string

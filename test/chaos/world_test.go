@@ -12,8 +12,9 @@ import (
 // nodes is the size of most clusters: one may fail, three are a supermajority.
 const nodes = 4
 
-// steady starts a trial in which two publishers and two subscribers stay with each node. Whatever happens to a node that lives,
-// they stay connected: no harm lasts until the others take it to be dead.
+// steady starts a trial in which two publishers and two subscribers stay with each node.
+// Whatever happens to a node that lives, they stay connected: no harm lasts until the others
+// take it to be dead.
 func steady(t *testing.T, flags ...string) *trial.Trial {
 	t.Helper()
 	s := trial.Start(t, trial.Config{
@@ -24,7 +25,8 @@ func steady(t *testing.T, flags ...string) *trial.Trial {
 	return s
 }
 
-// maxLines is how many lines a node may log after a start: enough for what happened, and not for a flood.
+// maxLines is how many lines a node may log after a start: enough for what happened, and not for
+// a flood.
 const maxLines = 100
 
 // finish judges what the clients have seen, and then the nodes when everybody is gone.

@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// Token returns the admin token that the running node generated. The node names the token's file when it refuses a request without one.
+// Token returns the admin token that the running node generated. The node names the token's file
+// when it refuses a request without one.
 func (n *Node) Token() string {
 	n.t.Helper()
 	var refusal struct {
@@ -24,7 +25,8 @@ func (n *Node) Token() string {
 	return strings.TrimSpace(string(token))
 }
 
-// Request sends a request to the node's admin API. An empty token or a nil body is left out; any other body is sent as JSON.
+// Request sends a request to the node's admin API. An empty token or a nil body is left out; any
+// other body is sent as JSON.
 func (n *Node) Request(token, method, path string, body any) (code int, answer []byte) {
 	n.t.Helper()
 	check := func(err error) {

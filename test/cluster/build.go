@@ -17,9 +17,10 @@ import (
 // daemon is the package that the tests run.
 const daemon = "github.com/foxmq/foxmq/cmd/foxmq"
 
-// build builds the program under test, once per test process. To save time it first hard-links the binary of an earlier test process to the
-// output path, since "go build" skips linking if its output is up to date. Afterwards it saves its own binary as "latest" for the next
-// process. Sharing the file is safe because Go replaces an output file and never writes into it.
+// build builds the program under test, once per test process. To save time it first hard-links the
+// binary of an earlier test process to the output path, since "go build" skips linking if its
+// output is up to date. Afterwards it saves its own binary as "latest" for the next process.
+// Sharing the file is safe because Go replaces an output file and never writes into it.
 var build = sync.OnceValues(func() (string, error) {
 	if err := touchSources(); err != nil {
 		return "", err
@@ -36,13 +37,15 @@ var build = sync.OnceValues(func() (string, error) {
 	return bin, err
 })
 
-// compile builds foxmq from the module in the given directory, with these build flags and those in $FOXMQ_BUILD, such as -race.
+// compile builds foxmq from the module in the given directory, with these build flags and those in
+// $FOXMQ_BUILD, such as -race.
 func compile(module, bin string, flags ...string) error {
 	_, err := output(module, "go", slices.Concat([]string{"build", "-o", bin}, flags, strings.Fields(os.Getenv("FOXMQ_BUILD")), []string{daemon})...)
 	return err
 }
 
-// output runs a program in a directory, and returns its standard output. An error includes its standard error.
+// output runs a program in a directory, and returns its standard output. An error includes its
+// standard error.
 func output(dir, program string, args ...string) (string, error) {
 	var stdout, stderr strings.Builder
 	cmd := exec.Command(program, args...)
@@ -66,8 +69,8 @@ var binaries = sync.OnceValues(func() (string, error) {
 	return os.MkdirTemp(cache, "bin-")
 })
 
-// touchSources visits the daemon's sources, so that Go's test cache notices when they change. The cache only knows the files
-// that a test imports or opens, not those of a program that it runs.
+// touchSources visits the daemon's sources, so that Go's test cache notices when they change. The
+// cache only knows the files that a test imports or opens, not those of a program that it runs.
 func touchSources() error {
 	out, err := output("", "go", "list", "-f", `{{.Dir}}{{range .GoFiles}}{{"\n"}}{{.}}{{end}}`, "github.com/foxmq/foxmq")
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package cluster runs real foxmq processes for the end-to-end tests: a cluster on loopback, whose nodes can be
-// killed, and whose logs are shown when a test fails.
+// Package cluster runs real foxmq processes for the end-to-end tests: a cluster on loopback, whose
+// nodes can be killed, and whose logs are shown when a test fails.
 package cluster
 
 import (
@@ -43,22 +43,25 @@ type Config struct {
 	DataDir string   // parent of the nodes' data directories; empty: the configuration directory
 	Doors   bool     // adds listeners for TLS, QUIC and a Unix socket
 	Host    string   // address that everything listens on; empty: 127.0.0.1
-	Away    []int    // nodes that New does not start, but Restart can; if there are any, New does not wait for readiness
+
+	// Nodes that New does not start, but Restart can; if there are any, New does not wait
+	// for readiness.
+	Away []int
 
 	Files map[string]string // extra files for the configuration directory: contents by file name
 
-	// Programs holds the foxmq binary of each node, by index. A node without an entry runs the binary under test. The first node's binary
-	// also writes the address book.
+	// Programs holds the foxmq binary of each node, by index. A node without an entry runs the
+	// binary under test. The first node's binary also writes the address book.
 	Programs []Program
 }
 
-// OneUser is a value for Config.Files with one user, so that unknown user names are refused. Without any user, a node accepts every
-// name.
+// OneUser is a value for Config.Files with one user, so that unknown user names are refused.
+// Without any user, a node accepts every name.
 var OneUser = map[string]string{"users.toml": "[users.somebody]\npassword-hash = " +
 	`"$argon2id$v=19$m=19456,t=2,p=1$AkQG1Zm50eoBKfl9g+HCqg$WuOkBfu+A1TvDj5vCNY95xbL9Ewv4aH6zuJmz+LQ7nA"`}
 
-// Start starts a cluster of n nodes with anonymous login and waits until all of them are ready. Further flags go
-// to every node.
+// Start starts a cluster of n nodes with anonymous login and waits until all of them are ready.
+// Further flags go to every node.
 func Start(t testing.TB, n int, flags ...string) *Cluster {
 	t.Helper()
 	return New(t, Config{Nodes: n, Flags: flags})
@@ -122,7 +125,8 @@ func (c *Cluster) startAll(udp []int) {
 	}
 }
 
-// add appends a node to c.Nodes without starting it. The node uses the key and the foxmq binary of the given member.
+// add appends a node to c.Nodes without starting it. The node uses the key and the foxmq binary of
+// the given member.
 func (c *Cluster) add(member int, udp string) {
 	c.t.Helper()
 	i, tcp := len(c.Nodes), kit.FreePorts(c.t, 3, "tcp")
@@ -179,7 +183,8 @@ func (c *Cluster) Restart(nodes ...int) {
 	}
 }
 
-// StartDouble starts a second process with a node's key but its own directory and addresses. It returns the new node's index in Nodes.
+// StartDouble starts a second process with a node's key but its own directory and addresses. It
+// returns the new node's index in Nodes.
 func (c *Cluster) StartDouble(of int) int {
 	c.t.Helper()
 	i := len(c.Nodes)
@@ -188,7 +193,8 @@ func (c *Cluster) StartDouble(of int) int {
 	return i
 }
 
-// addDoors gives a node the extra listeners that Config.Doors asks for: TLS, QUIC and a Unix socket.
+// addDoors gives a node the extra listeners that Config.Doors asks for: TLS, QUIC and a
+// Unix socket.
 func (c *Cluster) addDoors(node *Node, i int) {
 	c.t.Helper()
 	ports := kit.FreePorts(c.t, 2, "tcp")

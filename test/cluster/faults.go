@@ -45,7 +45,8 @@ func (c *Cluster) Terminate(i int) int {
 	return c.Nodes[i].End(syscall.SIGTERM)
 }
 
-// Dump ends the node with SIGQUIT and returns its whole log, which ends with the stacks of its goroutines.
+// Dump ends the node with SIGQUIT and returns its whole log, which ends with the stacks of
+// its goroutines.
 func (c *Cluster) Dump(i int) string {
 	c.t.Helper()
 	c.Nodes[i].End(syscall.SIGQUIT)
@@ -73,7 +74,8 @@ func (c *Cluster) Wipe(i int) {
 	}
 }
 
-// Backup copies the data directory of a node, and returns a function that puts the copy back once the node has ended.
+// Backup copies the data directory of a node, and returns a function that puts the copy back once
+// the node has ended.
 func (c *Cluster) Backup(i int) (restore func()) {
 	c.t.Helper()
 	copied, err := os.MkdirTemp(c.dir, "backup"+strconv.Itoa(i)+"-")
@@ -86,7 +88,8 @@ func (c *Cluster) Backup(i int) (restore func()) {
 	}
 }
 
-// copy copies the contents of a directory, if it exists. It starts again if a file disappears meanwhile.
+// copy copies the contents of a directory, if it exists. It starts again if a file
+// disappears meanwhile.
 func (c *Cluster) copy(to, from string) {
 	c.t.Helper()
 	if _, err := os.Stat(from); os.IsNotExist(err) {
@@ -100,14 +103,16 @@ func (c *Cluster) copy(to, from string) {
 }
 
 const (
-	// floodMiB is how many MiB Flood publishes: more than nodes keep of their log for lagging peers.
+	// floodMiB is how many MiB Flood publishes: more than nodes keep of their log for
+	// lagging peers.
 	floodMiB = 80
-	// AncientRounds is a number of rounds after which an event no longer matters to consensus, so that nodes may drop it.
+	// AncientRounds is a number of rounds after which an event no longer matters to consensus, so
+	// that nodes may drop it.
 	AncientRounds = 40
 )
 
-// Flood publishes, through the given node, more data than nodes keep in their logs. After that, a node that missed these messages or lost
-// its data can catch up only from a checkpoint.
+// Flood publishes, through the given node, more data than nodes keep in their logs. After that, a
+// node that missed these messages or lost its data can catch up only from a checkpoint.
 func (c *Cluster) Flood(node int) {
 	c.t.Helper()
 	p, payload := kit.Dial(c.t, c.Nodes[node].MQTT, client.Options{Inflight: 8}), make([]byte, 1<<20)

@@ -13,13 +13,15 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Present returns the indexes in Nodes of the nodes that are members or are joining. An index is also the node's member number.
+// Present returns the indexes in Nodes of the nodes that are members or are joining. An index is
+// also the node's member number.
 func (c *Cluster) Present() []int {
 	return container.Indexes(len(c.Nodes), func(i int) bool { return !c.Nodes[i].spare })
 }
 
-// Spares returns the first nodes that are not members, as many as asked for, and their addresses. The cluster gives new members the lowest
-// free member numbers, so each of these nodes gets its index in Nodes as its member number.
+// Spares returns the first nodes that are not members, as many as asked for, and their addresses.
+// The cluster gives new members the lowest free member numbers, so each of these nodes gets its
+// index in Nodes as its member number.
 func (c *Cluster) Spares(count int) (nodes []int, addrs []string) {
 	for i, n := range c.Nodes {
 		if n.spare && len(nodes) < count {
@@ -29,7 +31,8 @@ func (c *Cluster) Spares(count int) (nodes []int, addrs []string) {
 	return nodes, addrs
 }
 
-// Members runs the command "foxmq members" against the admin listeners of the given nodes, and returns its output.
+// Members runs the command "foxmq members" against the admin listeners of the given nodes, and
+// returns its output.
 func (c *Cluster) Members(at []int, args ...string) (string, error) {
 	cmd := exec.Command(Binary(c.t), append([]string{"members"}, args...)...)
 	for _, i := range at {
@@ -39,19 +42,23 @@ func (c *Cluster) Members(at []int, args ...string) (string, error) {
 	return string(out), err
 }
 
-// Propose runs "foxmq members" so that the given nodes approve a change of members. It returns the path of the new address book.
+// Propose runs "foxmq members" so that the given nodes approve a change of members. It returns the
+// path of the new address book.
 func (c *Cluster) Propose(at []int, args ...string) (book string) {
 	c.t.Helper()
 	dir, err := os.MkdirTemp(c.dir, "list-")
 	kit.Must(c.t, err)
 	out, err := c.Members(at, append(args, "--output-dir", dir)...)
-	if err != nil && !strings.Contains(out, "but it may be later") { // a node that is catching up after a hang answers this
+
+	// A node that is catching up after a hang answers this.
+	if err != nil && !strings.Contains(out, "but it may be later") {
 		c.t.Fatalf("foxmq members %v: %v\n%s", args, err, out)
 	}
 	return filepath.Join(dir, "address-book.toml")
 }
 
-// Join starts nodes as new members. Each gets a copy of the directory with the given address book and its key, and keeps its data.
+// Join starts nodes as new members. Each gets a copy of the directory with the given address book
+// and its key, and keeps its data.
 func (c *Cluster) Join(book string, nodes ...int) {
 	c.t.Helper()
 	for _, i := range nodes {
@@ -63,7 +70,8 @@ func (c *Cluster) Join(book string, nodes ...int) {
 	}
 }
 
-// AwaitRemoved waits until a node has stopped, and fails the test unless it says that it was removed.
+// AwaitRemoved waits until a node has stopped, and fails the test unless it says that it
+// was removed.
 func (c *Cluster) AwaitRemoved(i int) {
 	c.t.Helper()
 	n := c.Nodes[i]
@@ -73,7 +81,8 @@ func (c *Cluster) AwaitRemoved(i int) {
 	}
 }
 
-// AwaitList waits until the node is ready, uses the member list with the given number, and is at a machine level that allows changes.
+// AwaitList waits until the node is ready, uses the member list with the given number, and is at a
+// machine level that allows changes.
 func (n *Node) AwaitList(number uint64) {
 	n.t.Helper()
 	n.Await(fmt.Sprintf("list %d", number), func() bool {

@@ -13,7 +13,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Link says what happens to the datagrams from one node to another. The zero value passes all of them on at once.
+// Link says what happens to the datagrams from one node to another. The zero value passes all of
+// them on at once.
 type Link struct {
 	Cut       bool          // nothing passes
 	Loss      float64       // fraction of the datagrams that are lost, 0 to 1
@@ -25,9 +26,10 @@ type Link struct {
 // maxDelayed limits the datagrams in transit on one link. Like a router, the link drops the excess.
 const maxDelayed = 4096
 
-// Network relays the datagrams between nodes, and can lose, duplicate or delay them. Each node has a public address, which is in the
-// address book, and a private one, on which it listens. A datagram to a public address is relayed to that node's private address, from
-// the sender's public address. So nodes see each other at the addresses in the book.
+// Network relays the datagrams between nodes, and can lose, duplicate or delay them. Each node has
+// a public address, which is in the address book, and a private one, on which it listens. A
+// datagram to a public address is relayed to that node's private address, from the sender's public
+// address. So nodes see each other at the addresses in the book.
 //
 // Its random choices come from a seed, but runs still differ because the timing of datagrams does.
 type Network struct {
@@ -44,11 +46,13 @@ type link struct {
 	Link
 	rng     *rand.Rand   // only the goroutine that runs carry uses it
 	delayed atomic.Int32 // number of delayed datagrams not yet sent
-	// line sends the delayed datagrams that must keep their order (no jitter). A timer for each would reorder them, which QUIC treats as loss.
+	// line sends the delayed datagrams that must keep their order (no jitter). A timer for each
+	// would reorder them, which QUIC treats as loss.
 	line chan func()
 }
 
-// newNetwork opens a public address for each of n nodes and chooses private ones. It is closed when the test ends.
+// newNetwork opens a public address for each of n nodes and chooses private ones. It is closed when
+// the test ends.
 func newNetwork(t testing.TB, n int, seed uint64) *Network {
 	t.Helper()
 	w := &Network{}

@@ -18,7 +18,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Node is a foxmq process that can be restarted. It is killed when the test ends, and a failed test shows the end of its log.
+// Node is a foxmq process that can be restarted. It is killed when the test ends, and a failed test
+// shows the end of its log.
 type Node struct {
 	MQTT       string // address of the MQTT listener
 	WebSockets string // address of the listener for MQTT over WebSocket
@@ -41,7 +42,8 @@ type Node struct {
 	done    chan struct{} // closed while there is no process
 }
 
-// NewNode prepares a node for an existing configuration directory. It gets free ports for its MQTT and admin listeners.
+// NewNode prepares a node for an existing configuration directory. It gets free ports for its MQTT
+// and admin listeners.
 func NewNode(t testing.TB, dir string, p Program, flags ...string) *Node {
 	t.Helper()
 	n := &Node{
@@ -179,7 +181,8 @@ func (n *Node) Said() string {
 	return strings.Join(n.Log()[n.earlier:], "\n")
 }
 
-// ExpectSaidOnce fails the test unless the node has logged the text exactly once since its last start.
+// ExpectSaidOnce fails the test unless the node has logged the text exactly once since its
+// last start.
 func (n *Node) ExpectSaidOnce(text string) {
 	n.t.Helper()
 	if times := strings.Count(n.Said(), text); times != 1 {
@@ -187,7 +190,8 @@ func (n *Node) ExpectSaidOnce(text string) {
 	}
 }
 
-// Program is a foxmq binary for a node to run, such as an earlier release. The zero value means the binary under test.
+// Program is a foxmq binary for a node to run, such as an earlier release. The zero value means the
+// binary under test.
 type Program struct {
 	Path  string   // path of the binary; empty means the binary under test
 	Flags []string // flags of foxmq run that only this program gets

@@ -20,13 +20,15 @@ func Release(t testing.TB) string {
 	return released(t, "2afcfe38d7d61de58c60b0993f02977e7a365dcd")
 }
 
-// SecondRelease returns the path of the program of the second release, which supports machine level 6.
+// SecondRelease returns the path of the program of the second release, which supports machine
+// level 6.
 func SecondRelease(t testing.TB) string {
 	t.Helper()
 	return released(t, "005877746456cb0f24cc58f3d1601aa692d592fa")
 }
 
-// ThirdRelease returns the path of the program of the third release, which supports machine level 7.
+// ThirdRelease returns the path of the program of the third release, which supports machine
+// level 7.
 func ThirdRelease(t testing.TB) string {
 	t.Helper()
 	return released(t, "f535a69efc74d05a01bc739019e9dfc3f11849ab")
@@ -35,8 +37,8 @@ func ThirdRelease(t testing.TB) string {
 // buildingRelease ensures that a process builds each release only once.
 var buildingRelease sync.Mutex
 
-// released returns the path of a commit's program, which it builds from the repository's history. It skips the test if git, the commit
-// or a module is missing.
+// released returns the path of a commit's program, which it builds from the repository's history.
+// It skips the test if git, the commit or a module is missing.
 func released(t testing.TB, release string) string {
 	t.Helper()
 	buildingRelease.Lock()
@@ -44,7 +46,9 @@ func released(t testing.TB, release string) string {
 	dir, err := binaries()
 	kit.Must(t, err)
 	made := sha256.Sum256([]byte(runtime.Version() + " " + os.Getenv("FOXMQ_BUILD")))
-	kept := filepath.Join(filepath.Dir(dir), fmt.Sprintf("release-%.7s-%x", release, made[:8])) // cached between test runs
+
+	// Cached between test runs.
+	kept := filepath.Join(filepath.Dir(dir), fmt.Sprintf("release-%.7s-%x", release, made[:8]))
 	if _, err := os.Stat(kept); err == nil {
 		return kept
 	}
@@ -57,8 +61,8 @@ func released(t testing.TB, release string) string {
 	return kept
 }
 
-// checkOut writes the source code of a commit's program to an empty directory, and checks that the modules it needs are
-// available. An error says what is missing and how to get it.
+// checkOut writes the source code of a commit's program to an empty directory, and checks that the
+// modules it needs are available. An error says what is missing and how to get it.
 func checkOut(t testing.TB, commit, dir string) error {
 	t.Helper()
 	root, err := output("", "git", "rev-parse", "--show-toplevel")

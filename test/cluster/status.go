@@ -10,7 +10,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Status holds the fields of a node's /status that tests use. internal/node and internal/broker document them.
+// Status holds the fields of a node's /status that tests use. internal/node and internal/broker
+// document them.
 type Status struct {
 	Node struct {
 		Connected int    `json:"connected"`
@@ -44,7 +45,8 @@ type Peer struct {
 	KeptAway  time.Duration
 }
 
-// Level holds a node's machine level and, in Speaks, the highest level that it supports. The first release (level 1) reports neither.
+// Level holds a node's machine level and, in Speaks, the highest level that it supports. The first
+// release (level 1) reports neither.
 type Level struct {
 	Level  uint64 `json:"level"`
 	Speaks uint64 `json:"speaks"`
@@ -77,7 +79,8 @@ func (c *Cluster) Log(i int) []string {
 	return c.Nodes[i].Log()
 }
 
-// Metrics holds a node's metric values. A key is the metric's name with its labels, without the prefix "foxmq_".
+// Metrics holds a node's metric values. A key is the metric's name with its labels, without the
+// prefix "foxmq_".
 type Metrics map[string]float64
 
 // Metrics asks a node for its metrics until it answers.

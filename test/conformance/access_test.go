@@ -24,8 +24,8 @@ filter = "a/#"
 allowed = ["subscribe"]
 `
 
-// TestAccess writes users.toml and permissions.toml beside a running node, which must heed them, and heed them again
-// when they change; a file that is wrong changes nothing.
+// TestAccess writes users.toml and permissions.toml beside a running node, which must heed them,
+// and heed them again when they change; a file that is wrong changes nothing.
 func TestAccess(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 1)
@@ -36,7 +36,8 @@ func TestAccess(t *testing.T) {
 	write(t, c, "permissions.toml", permissions)
 	write(t, c, "users.toml", string(record))
 	play(t, c, stages[0].place, "access", func(s *stage) {
-		kit.Await(s, "the files to hold", func() bool { return s.tryAlice("under") == "CONNACK 86" }) // before, there were no users
+		// Before, there were no users.
+		kit.Await(s, "the files to hold", func() bool { return s.tryAlice("under") == "CONNACK 86" })
 		s.checkLogin()
 		s.checkAlice()
 		s.checkEverybody()

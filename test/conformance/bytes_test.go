@@ -11,8 +11,9 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// A line of a dialogue: what the client sends (>) or must get (<), in hexadecimal. The codec of the project has no
-// part in it: what it might get wrong in both directions shows here. ~~~~ stands for four letters of the script's own.
+// A line of a dialogue: what the client sends (>) or must get (<), in hexadecimal. The codec of the
+// project has no part in it: what it might get wrong in both directions shows here. ~~~~ stands for
+// four letters of the script's own.
 var bytesScripts = []script{
 	{"3.1.1, each packet", "", "3.1.0-1 3.1.4-4 3.2.0-1 3.8.3-4 4.8.0-1 7.0.0-2", dialogue(
 		"> 10 12 00 04 4d 51 54 54 04 02 00 3c 00 06 ~~~~ 62 31",
@@ -48,7 +49,8 @@ var bytesScripts = []script{
 		"5, a message with each property comes out as it went in",
 		"2.2.1-2 2.2.2-1 3.3.2-4 3.3.2-15 3.3.2-16 3.3.2-17 3.3.2-18 3.3.2-20 3.7.2-1 3.11.3-1 3.11.3-2", "",
 		dialogue(
-			// receive maximum 10, maximum packet size 4096, topic alias maximum 5, request problem information 0, user property
+			// receive maximum 10, maximum packet size 4096, topic alias maximum 5, request problem
+			// information 0, user property
 			"> 10 2a 00 04 4d 51 54 54 05 02 00 3c 17 21 00 0a 27 00 00 10 00 22 00 05 17 00 26 00 01 61 00 04 62 62 62 62 "+
 				"00 06 ~~~~ 62 33",
 			"< 20",
@@ -56,7 +58,8 @@ var bytesScripts = []script{
 			"> 82 13 00 01 03 0b 80 01 00 0a ~~~~ 2f 61 2f 62 2f 63 00",
 			"< 90 04 00 01 00 00",
 			// It comes back with a topic alias.
-			// Payload format 1, content type, response topic, correlation data, user properties b, a, b
+			// Payload format 1, content type, response topic, correlation data, user properties b,
+			// a, b
 			"> 30 3c 00 0a ~~~~ 2f 61 2f 62 2f 63 2d 01 01 03 00 01 74 08 00 03 72 2f 73 09 00 02 00 ff "+
 				"26 00 01 62 00 01 31 26 00 01 61 00 01 32 26 00 01 62 00 01 33 26 00 01 62 00 01 31 68 69",
 			"< 30 42 00 0a ~~~~ 2f 61 2f 62 2f 63 33 23 00 01 0b 80 01 01 01 03 00 01 74 08 00 03 72 2f 73 09 00 02 00 ff "+
@@ -129,8 +132,8 @@ func dialogue(lines ...string) func(*stage) {
 	}
 }
 
-// readPacket reads a packet of less than 128 bytes, in whose first one behind the length only bit 0 may be set, as in
-// the flags of CONNACK.
+// readPacket reads a packet of less than 128 bytes, in whose first one behind the length only bit 0
+// may be set, as in the flags of CONNACK.
 func readPacket(s *stage, conn io.Reader, first byte) {
 	s.Helper()
 	head := make([]byte, 3)

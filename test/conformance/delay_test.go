@@ -17,7 +17,8 @@ func delayed(delay, expiry uint32) mqtt.Connect {
 // unhurried is how many seconds something lasts that must not be over before a client is back.
 const unhurried = 5
 
-// notBefore checks that something takes so many seconds at least. How much longer it takes is for the machine to say.
+// notBefore checks that something takes so many seconds at least. How much longer it takes is for
+// the machine to say.
 func (s *stage) notBefore(seconds int, something func()) {
 	s.Helper()
 	start := time.Now()

@@ -7,7 +7,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// inbox holds what has come until somebody takes it, however much that is. One goroutine puts, another one takes.
+// inbox holds what has come until somebody takes it, however much that is. One goroutine puts,
+// another one takes.
 type inbox[T any] struct {
 	news chan struct{} // has room for one
 	over chan struct{} // closed when nothing more comes
@@ -47,7 +48,8 @@ func (b *inbox[T]) pop() (item T, there bool) {
 	return item, there
 }
 
-// take waits for the next one. At the end it is nil; in time is false if nothing has come for too long.
+// take waits for the next one. At the end it is nil; in time is false if nothing has come for
+// too long.
 func (b *inbox[T]) take() (item T, inTime bool) {
 	timeout := time.NewTimer(kit.Patience)
 	defer timeout.Stop()

@@ -47,8 +47,8 @@ func (s *stage) sleeper(v mqtt.Version, filters ...string) {
 	p.leave()
 }
 
-// lastingScripts are about sessions that outlive their connections. 3.1 is left out where session present is looked
-// at, which its CONNACK does not tell.
+// lastingScripts are about sessions that outlive their connections. 3.1 is left out where session
+// present is looked at, which its CONNACK does not tell.
 var lastingScripts = []script{
 	{
 		"the session goes on, after DISCONNECT and after a connection that broke",
@@ -302,7 +302,8 @@ var lastingScripts = []script{
 					p.gets("PUBREL")
 				}
 				p.expect(fmt.Sprintf(`PUBLISH ~ "%d" q1 dup`, i), fmt.Sprintf(`PUBLISH ~ "%d" q2 dup`, i))
-				// A takeover loses acknowledgements that are not ordered yet. PUBREL shows that these two are.
+				// A takeover loses acknowledgements that are not ordered yet. PUBREL shows that
+				// these two are.
 				p.send(&mqtt.Puback{PacketID: p.seen[0].PacketID}, &mqtt.Pubrec{PacketID: p.last.PacketID})
 				p.getsPubrel(p.last.PacketID)
 				old = p
@@ -355,7 +356,8 @@ var lastingScripts = []script{
 	},
 }
 
-// recent makes a script of one that plays in the versions whose CONNACK tells whether a session is present.
+// recent makes a script of one that plays in the versions whose CONNACK tells whether a session
+// is present.
 func recent(script func(s *stage, v mqtt.Version)) func(*stage) {
 	return versions(script, mqtt.V311, mqtt.V5)
 }

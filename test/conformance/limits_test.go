@@ -16,7 +16,8 @@ var limitScripts = []script{
 		for i := range 5 {
 			pub.publish(fmt.Sprintf("~/%d", i), "x", byte(1+i%2))
 		}
-		// Two may be under way. The server sends none more, and so not the markers of settle, before one is done.
+		// Two may be under way. The server sends none more, and so not the markers of settle,
+		// before one is done.
 		sub.expect(`PUBLISH ~/0 "x" q1`, `PUBLISH ~/1 "x" q2`)
 		first, second := sub.lastBut(1), sub.last
 		sub.ping()

@@ -1,10 +1,11 @@
-// Package conformance checks, from the outside and packet by packet, that running nodes do what the MQTT
-// specifications demand of a server: who sends which packet, what must come back, what must not.
+// Package conformance checks, from the outside and packet by packet, that running nodes do what
+// the MQTT specifications demand of a server: who sends which packet, what must come back, what
+// must not.
 //
-// A script (see stage_test.go) plays three times: on one node, on a cluster with all clients on one node, and on a
-// cluster with every connection on another node than the one before. Each names the clauses that it holds the server
-// to, from which docs/reference/conformance.md is written (register_test.go). What is malformed is generated
-// (malformed_test.go).
+// A script (see stage_test.go) plays three times: on one node, on a cluster with all clients on one
+// node, and on a cluster with every connection on another node than the one before. Each names the
+// clauses that it holds the server to, from which docs/reference/conformance.md is written
+// (register_test.go). What is malformed is generated (malformed_test.go).
 package conformance
 
 import (
@@ -63,7 +64,8 @@ var chapters = []struct {
 	{"websocket", "", webSocketScripts},
 }
 
-// stages are the three ways in which scripts play: on so many nodes, the n-th connection of a script on which node.
+// stages are the three ways in which scripts play: on so many nodes, the n-th connection of a
+// script on which node.
 var stages = []struct {
 	name  string
 	nodes int
@@ -74,13 +76,14 @@ var stages = []struct {
 	{"in-turn-on-four", 4, func(n int) int { return n }},
 }
 
-// startWithUser starts a cluster that has a user, and so refuses others; anonymous clients are let in.
+// startWithUser starts a cluster that has a user, and so refuses others; anonymous clients are
+// let in.
 func startWithUser(t *testing.T, nodes int) *cluster.Cluster {
 	return cluster.New(t, cluster.Config{Nodes: nodes, Files: cluster.OneUser})
 }
 
-// TestScripts plays everything at once, so scripts must not disturb each other. One stage, chapter or script plays
-// alone with -run 'TestScripts/in-turn/will/none_after'.
+// TestScripts plays everything at once, so scripts must not disturb each other. One stage, chapter
+// or script plays alone with -run 'TestScripts/in-turn/will/none_after'.
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	clusters := map[int]*cluster.Cluster{1: startWithUser(t, 1), 4: startWithUser(t, 4)}

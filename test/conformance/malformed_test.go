@@ -15,7 +15,8 @@ type part struct {
 	kind  partKind
 	bytes []byte // of a string, without its length
 	end   bool   // the packet may end before this part
-	// What comes of a packet that is spoiled here, where it is not what mutate says of all, in the words of broken.
+	// What comes of a packet that is spoiled here, where it is not what mutate says of all, in the
+	// words of broken.
 	without string         // of one that ends before this part
 	shorter string         // of a string's length that is one less than it should be
 	bits    string         // of bits that are turned over, for each byte from the lowest; without it they may be
@@ -58,12 +59,14 @@ func (p part) needed(without string) part { p.without = without; return p }
 const (
 	stranger8  = "86 86 86 86 86 86 86 86 " // the user of the samples is not known, which is looked at last
 	malformed8 = "81 81 81 81 81 81 81 81 "
-	// Reserved, clean start, will, will QoS, will retain, password and user name, where all are set but will QoS 2. The
-	// will and what belongs to a user are there.
+	// Reserved, clean start, will, will QoS, will retain, password and user name, where all are set
+	// but will QoS 2. The will and what belongs to a user are there.
 	flags5 = "81 86 81 86 81 86 81 81 "
-	// The same, where will QoS and will retain are not set. Will QoS 2 may be, and user name must not be missing.
+	// The same, where will QoS and will retain are not set. Will QoS 2 may be, and user name must
+	// not be missing.
 	flags4 = "closed 86 closed 86 86 86 closed closed "
-	// The levels 4 and 1 are answered as their versions would have it, if at all; 84 is that of a bridge with version 4.
+	// The levels 4 and 1 are answered as their versions would have it, if at all; 84 is that of a
+	// bridge with version 4.
 	level5Bits = "closed 84 closed 84 84 84 84 84 "
 	level4Bits = "closed closed 84 closed closed closed closed 86 "
 )
@@ -130,7 +133,8 @@ var (
 	authProperties = part{
 		kind: props, bytes: unhex("15 00 01 61 16 00 01 62 1f 00 01 63"), splits: map[int]string{0: "82"},
 	}
-	// The reason codes are 0x97 and 0x92. Of those that differ by one bit 0x87 is another one of PUBACK and PUBREC.
+	// The reason codes are 0x97 and 0x92. Of those that differ by one bit 0x87 is another one of
+	// PUBACK and PUBREC.
 	ackParts = []part{
 		hexa("00 07"), hexa("97").optional().flipped("81 81 81 81 served 81 81 81 "),
 		property("1f 00 01 61 26 00 01 61 00 01 62").optional(),

@@ -16,8 +16,9 @@ type broken struct {
 	bytes   []byte
 	first   bool // it comes instead of CONNECT
 	cut     bool // the packet is not all there: the client hangs up behind it
-	// What comes of it: "served", "closed" for an end without a word, or the reason code with which the connection
-	// ends, in hexadecimal. Only MQTT 5 tells it, but for those in CONNACK that 3.1.1 knows.
+	// What comes of it: "served", "closed" for an end without a word, or the reason code with which
+	// the connection ends, in hexadecimal. Only MQTT 5 tells it, but for those in CONNACK that
+	// 3.1.1 knows.
 	want string
 }
 
@@ -38,8 +39,8 @@ func (s *spoiler) add(what, want string, b []byte) *broken {
 	return &s.all[len(s.all)-1]
 }
 
-// beforeLevel is how many bytes a CONNECT has that ends before its protocol level: its sender is not known to speak
-// MQTT, and gets no answer.
+// beforeLevel is how many bytes a CONNECT has that ends before its protocol level: its sender is
+// not known to speak MQTT, and gets no answer.
 const beforeLevel = 2 + 6 + 1
 
 // mutate makes everything malformed that can be made of a sample.
@@ -71,8 +72,8 @@ func (s *spoiler) cut() {
 	}
 }
 
-// header spoils the fixed header, or puts more behind it than belongs there. A CONNECT with a wrong one is not known
-// for a CONNECT.
+// header spoils the fixed header, or puts more behind it than belongs there. A CONNECT with a wrong
+// one is not known for a CONNECT.
 func (s *spoiler) header() {
 	malformed, tooLarge := "81", "95"
 	if s.name == "connect" {
@@ -167,7 +168,8 @@ func (p part) flip(put func(what, want string, b []byte)) {
 	}
 }
 
-// properties puts in what may not stand there, stands there twice, is cut, or has a value that it may not have.
+// properties puts in what may not stand there, stands there twice, is cut, or has a value that it
+// may not have.
 func (s *spoiler) properties(p part, put func(what, want string, b []byte)) {
 	place := s.place(p)
 	section := func(what, want string, id byte, b ...[]byte) {

@@ -13,7 +13,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// peer reads a kit.Peer in the background, so that a test can wait for messages and for other packets separately.
+// peer reads a kit.Peer in the background, so that a test can wait for messages and for other
+// packets separately.
 type peer struct {
 	s       *stage
 	node    int
@@ -155,7 +156,8 @@ func (p *peer) gets(want ...string) {
 	}
 }
 
-// refused checks that the connection is ended for a reason: MQTT 5 says so, MQTT 3 does not [MQTT-4.13.1-1].
+// refused checks that the connection is ended for a reason: MQTT 5 says so, MQTT 3 does
+// not [MQTT-4.13.1-1].
 func (p *peer) refused(reason string) {
 	p.s.Helper()
 	if p.version == mqtt.V5 {

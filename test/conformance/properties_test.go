@@ -7,8 +7,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// forwarded are properties of which each must arrive as it was sent: payload format, content type, response topic,
-// correlation data, and user properties in their order.
+// forwarded are properties of which each must arrive as it was sent: payload format, content type,
+// response topic, correlation data, and user properties in their order.
 func forwarded() []byte {
 	f := mqtt.Forwarded{
 		Text: true, ContentType: "text/plain", ResponseTopic: "answers/here", CorrelationData: []byte{0, 255, 1},

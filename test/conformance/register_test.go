@@ -14,8 +14,9 @@ import (
 
 const registerFile = "../../docs/reference/conformance.md"
 
-// TestRegister checks that each normative statement of both specifications has a row in docs/reference/conformance.md, and that
-// each row tells what is so: the tests that it names exist, and the file is what they and testdata make of it.
+// TestRegister checks that each normative statement of both specifications has a row in
+// docs/reference/conformance.md, and that each row tells what is so: the tests that it names exist,
+// and the file is what they and testdata make of it.
 func TestRegister(t *testing.T) {
 	t.Parallel()
 	r := newRegister(t)
@@ -206,7 +207,8 @@ func (r *register) page() string {
 	return b.String()
 }
 
-// verdict returns how the row counts, and what it says. What has a test on the wire may have others besides.
+// verdict returns how the row counts, and what it says. What has a test on the wire may have
+// others besides.
 func (r *row) verdict() (kind, text string) {
 	tests := strings.Join(slices.Concat(r.wire, r.unit, r.waits), " · ")
 	switch {

@@ -10,10 +10,10 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// TestMalformed sends everything malformed that can be made of the samples, and what is out of place, each on a
-// connection of its own, while other clients on the node are served. Each ends its own connection, and MQTT 5 is told
-// with which reason code. At the end the node has logged no trouble, and none of its goroutines belongs to a client that
-// has gone.
+// TestMalformed sends everything malformed that can be made of the samples, and what is out of
+// place, each on a connection of its own, while other clients on the node are served. Each ends its
+// own connection, and MQTT 5 is told with which reason code. At the end the node has logged no
+// trouble, and none of its goroutines belongs to a client that has gone.
 func TestMalformed(t *testing.T) {
 	t.Parallel()
 	c := startWithUser(t, 1)
@@ -99,7 +99,8 @@ func (b broken) shown() string {
 // mqtt3Codes are the reason codes that CONNACK of 3.1.1 has too.
 var mqtt3Codes = map[string]bool{"84": true, "85": true, "86": true, "87": true, "88": true}
 
-// verdict reads until the connection ends, or is found to be served, and tells what came of it in the words of broken.
+// verdict reads until the connection ends, or is found to be served, and tells what came of it in
+// the words of broken.
 func (p *peer) verdict() string {
 	for told := mqtt.ReasonCode(0); ; {
 		packet, inTime := p.control.take()

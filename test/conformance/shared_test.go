@@ -216,8 +216,8 @@ var sharedScripts = []script{
 	}},
 }
 
-// holder returns the client of a lasting session to which a group has sent a message at QoS 2 that it has not
-// acknowledged, and a member that came later.
+// holder returns the client of a lasting session to which a group has sent a message at QoS 2 that
+// it has not acknowledged, and a member that came later.
 func (s *stage) holder() (p, later *peer) {
 	s.Helper()
 	p = s.begins(lasting(mqtt.V5))

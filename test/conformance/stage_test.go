@@ -13,9 +13,9 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// stage is where one script plays. In all that a script sends, ~ stands for a word that no other script uses, and in
-// what it is shown that word is ~ again; what other scripts publish is not shown at all. So scripts that subscribe to
-// everything can play beside each other.
+// stage is where one script plays. In all that a script sends, ~ stands for a word that no other
+// script uses, and in what it is shown that word is ~ again; what other scripts publish is not
+// shown at all. So scripts that subscribe to everything can play beside each other.
 type stage struct {
 	*testing.T
 	cluster *cluster.Cluster
@@ -46,7 +46,8 @@ func (s *stage) dial(v mqtt.Version) *peer {
 	return s.dialAt(s.node(), v, 32<<20)
 }
 
-// dialAt is a dial to a certain node that ends the connection when a packet of more than limit bytes comes.
+// dialAt is a dial to a certain node that ends the connection when a packet of more than limit
+// bytes comes.
 func (s *stage) dialAt(node int, v mqtt.Version, limit int) *peer {
 	s.Helper()
 	conn, err := net.DialTimeout("tcp", s.cluster.Nodes[node].MQTT, kit.Patience)
@@ -104,7 +105,8 @@ func (s *stage) publisher(v mqtt.Version) *peer {
 	return s.join(mqtt.Connect{Version: v})
 }
 
-// subscriber is a client of a version with subscriptions at QoS 2. It completes what it receives by itself.
+// subscriber is a client of a version with subscriptions at QoS 2. It completes what it receives
+// by itself.
 func (s *stage) subscriber(v mqtt.Version, filters ...string) *peer {
 	s.Helper()
 	p := s.join(mqtt.Connect{Version: v})
@@ -115,8 +117,9 @@ func (s *stage) subscriber(v mqtt.Version, filters ...string) *peer {
 	return p
 }
 
-// settle returns when all that the stage's clients have sent has taken effect, and subscribers have been sent what
-// matched: a marker comes behind it through the stream from each node. It returns what p has received meanwhile.
+// settle returns when all that the stage's clients have sent has taken effect, and subscribers have
+// been sent what matched: a marker comes behind it through the stream from each node. It returns
+// what p has received meanwhile.
 func (s *stage) settle(p *peer) (got []string) {
 	s.Helper()
 	if !p.settles {
@@ -149,7 +152,8 @@ func (s *stage) settle(p *peer) (got []string) {
 	return got
 }
 
-// receives checks that p has been sent these messages since the last time, in this order, and no others.
+// receives checks that p has been sent these messages since the last time, in this order, and
+// no others.
 func (s *stage) receives(p *peer, want ...string) {
 	s.Helper()
 	if got := s.settle(p); !slices.Equal(got, want) {

@@ -6,7 +6,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// underWayScripts are about what is neither sent for the first time nor done, in sessions that last.
+// underWayScripts are about what is neither sent for the first time nor done, in sessions
+// that last.
 var underWayScripts = []script{
 	{
 		"what is not acknowledged comes again, and that alone", "4.3.2-3 4.4.0-1", "4.3.2-1 4.4.0-1 4.6.0-1",

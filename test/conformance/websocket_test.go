@@ -15,7 +15,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// webSocketScripts are about MQTT over WebSocket. In each the other side of a WebSocket is a client over TCP.
+// webSocketScripts are about MQTT over WebSocket. In each the other side of a WebSocket is a client
+// over TCP.
 var webSocketScripts = []script{
 	{
 		"a client as any other",
@@ -198,7 +199,8 @@ func (w *webSocket) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// frame sends a message in one frame. That the other side has closed is not known here; what it says is read.
+// frame sends a message in one frame. That the other side has closed is not known here; what it
+// says is read.
 func (w *webSocket) frame(kind int, p []byte) {
 	w.writing.Lock()
 	defer w.writing.Unlock()

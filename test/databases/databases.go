@@ -9,7 +9,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Each SQL server has a database named "mqtt". The user "foxmq", with the password "secret", has all privileges on it.
+// Each SQL server has a database named "mqtt". The user "foxmq", with the password "secret", has
+// all privileges on it.
 
 // PostgreSQL runs a PostgreSQL server until the test ends.
 func PostgreSQL(t testing.TB) *Server {
@@ -56,8 +57,9 @@ func MariaDB(t testing.TB) *Server {
 	return s
 }
 
-// Redis runs a Redis server until the test ends, and also returns its TLS address. The server's Run method takes one Redis command per
-// line. The user "foxmq", with the password "secret", may run all commands.
+// Redis runs a Redis server until the test ends, and also returns its TLS address. The server's Run
+// method takes one Redis command per line. The user "foxmq", with the password "secret", may run
+// all commands.
 func Redis(t testing.TB) (s *Server, encrypted string) {
 	t.Helper()
 	s, program := newServer(t, "/usr/bin/redis-server")

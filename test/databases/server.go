@@ -1,4 +1,5 @@
-// Package databases runs real database servers for tests. It expects them where Debian's packages install them.
+// Package databases runs real database servers for tests. It expects them where Debian's packages
+// install them.
 package databases
 
 import (
@@ -27,8 +28,9 @@ type Server struct {
 	process *os.Process
 }
 
-// newServer returns a server that is not started yet, with an address, a certificate and a directory. The parameter "program" is a glob
-// pattern for the path of the server's binary; the test is skipped if nothing matches.
+// newServer returns a server that is not started yet, with an address, a certificate and a
+// directory. The parameter "program" is a glob pattern for the path of the server's binary; the
+// test is skipped if nothing matches.
 func newServer(t testing.TB, program string) (*Server, string) {
 	t.Helper()
 	found, err := filepath.Glob(program)
@@ -66,7 +68,8 @@ func (s *Server) Start() {
 	}
 }
 
-// answers reports whether the server accepts commands. It dials first, because redis-cli can exit with 0 without a connection.
+// answers reports whether the server accepts commands. It dials first, because redis-cli can exit
+// with 0 without a connection.
 func (s *Server) answers() bool {
 	conn, err := net.Dial("tcp", s.Addr)
 	if err != nil {
@@ -101,7 +104,8 @@ func (s *Server) run(sql string) ([]byte, error) {
 	return cmd.CombinedOutput()
 }
 
-// program returns a command whose process is killed when the test process exits, even if the test crashes.
+// program returns a command whose process is killed when the test process exits, even if the
+// test crashes.
 func (s *Server) program(command []string) *exec.Cmd {
 	return exec.Command("setpriv", slices.Concat([]string{"--pdeathsig=KILL"}, s.as, command)...)
 }

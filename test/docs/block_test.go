@@ -31,7 +31,8 @@ var languageOptions = map[string][]string{
 // indentedCommand matches a command in a code block that is marked by indentation.
 var indentedCommand = regexp.MustCompile(`^( {4,}|\t)(\$|(bin/)?foxmq|make|sudo|curl|docker|kubectl|mosquitto_\w+) `)
 
-// parse returns the code blocks of a page. It refuses any block that might hide a command from the tests.
+// parse returns the code blocks of a page. It refuses any block that might hide a command from
+// the tests.
 func parse(page string) (blocks []*block, err error) {
 	var open *block
 	var indent string
@@ -81,7 +82,8 @@ func newBlock(line int, info string) (*block, error) {
 }
 
 var (
-	// externalCommand matches a command that needs more than the sandbox has: a network, systemd, containers or the Go toolchain.
+	// externalCommand matches a command that needs more than the sandbox has: a network, systemd,
+	// containers or the Go toolchain.
 	externalCommand = regexp.MustCompile(`^(apt|apt-get|dnf|dpkg|rpm|systemctl|journalctl|docker|kubectl|git|go|make) `)
 	sandboxMake     = regexp.MustCompile(`^make (build|dev)\b`)
 	comment         = regexp.MustCompile(`(?m)(^|\s)#.*`)
@@ -107,7 +109,8 @@ func shellWords(text string) string {
 
 func oneSpace(text string) string { return strings.Join(strings.Fields(text), " ") }
 
-// missingFrom returns the first line of an output block that is missing from the real output, or "" if all lines occur in order.
+// missingFrom returns the first line of an output block that is missing from the real output, or ""
+// if all lines occur in order.
 func (b *block) missingFrom(output string) string {
 	rest := strings.Split(output, "\n")
 	for line := range strings.Lines(b.text) {

@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// notRun lists the commands in the text of the pages that no test can run as written, each with the reason.
+// notRun lists the commands in the text of the pages that no test can run as written, each with
+// the reason.
 var notRun = map[string]string{
 	"kubectl create secret generic foxmq --from-file=foxmq.d":                                               noKubernetes,
 	"kubectl create secret generic foxmq --from-file=foxmq.d --dry-run=client -o yaml | kubectl apply -f -": noKubernetes,
@@ -47,7 +48,8 @@ var (
 	scriptStep   = regexp.MustCompile(`(?m)^\$ (.*)\n((?:[^$\n].*\n|\n)*)`)
 )
 
-// TestInlineCommands checks the commands and flags that the pages name in their text, outside blocks.
+// TestInlineCommands checks the commands and flags that the pages name in their text,
+// outside blocks.
 func TestInlineCommands(t *testing.T) {
 	c := newInlineChecker(t)
 	excused := map[string]bool{}
@@ -129,7 +131,8 @@ func newInlineChecker(t *testing.T) *inlineChecker {
 	return c
 }
 
-// check returns what is wrong with a piece of code in the text of a page. It accepts anything that is neither a command nor a flag.
+// check returns what is wrong with a piece of code in the text of a page. It accepts anything that
+// is neither a command nor a flag.
 func (c *inlineChecker) check(span string) error {
 	words := strings.Fields(span)
 	switch {
@@ -149,8 +152,8 @@ func (c *inlineChecker) check(span string) error {
 	return nil
 }
 
-// checkFoxMQ checks the words after "foxmq". A command with arguments must be run as written. One that has only flags and
-// placeholders must be run with these flags.
+// checkFoxMQ checks the words after "foxmq". A command with arguments must be run as written. One
+// that has only flags and placeholders must be run with these flags.
 func (c *inlineChecker) checkFoxMQ(words []string) error {
 	name, rest := c.splitCommand(words)
 	if name == "" {
@@ -182,7 +185,8 @@ func (c *inlineChecker) checkAsWritten(command string) error {
 	return nil
 }
 
-// splitCommand returns the longest name of a command with which the words begin, or "", and the remaining words.
+// splitCommand returns the longest name of a command with which the words begin, or "", and the
+// remaining words.
 func (c *inlineChecker) splitCommand(words []string) (name string, rest []string) {
 	for n := len(words); n > 0; n-- {
 		if name = strings.Join(words[:n], " "); c.flags[name] != nil {

@@ -14,7 +14,8 @@ import (
 	"github.com/foxmq/foxmq/test/golden"
 )
 
-// TestClusterLimits fills in the values of replica.DefaultLimits on the page of limits. Each follows a comment with its field's name.
+// TestClusterLimits fills in the values of replica.DefaultLimits on the page of limits. Each
+// follows a comment with its field's name.
 func TestClusterLimits(t *testing.T) {
 	const path = "docs/reference/limits.md"
 	page := read(t, path)

@@ -1,5 +1,6 @@
-// Package docs tests the manual. It runs the commands of the README and the guides against real nodes, checks every link, and keeps
-// the guides within their word budget. docs/internals/writing-docs.md explains how to write a page that passes.
+// Package docs tests the manual. It runs the commands of the README and the guides against real
+// nodes, checks every link, and keeps the guides within their word budget.
+// docs/internals/writing-docs.md explains how to write a page that passes.
 package docs
 
 import (

@@ -25,7 +25,8 @@ func blocksOf(t *testing.T, path string) []*block {
 	return blocks
 }
 
-// TestPages runs the commands of each page from top to bottom, and compares their output with what the page shows.
+// TestPages runs the commands of each page from top to bottom, and compares their output with what
+// the page shows.
 func TestPages(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a cluster for each page")

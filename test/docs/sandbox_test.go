@@ -23,11 +23,13 @@ const pageTimeout = 3 * time.Minute
 // notFound is the exit status of a command that does not exist.
 const notFound = 127
 
-// namespaces are the arguments of unshare. The shell is the first process of its PID namespace, so all that a page has started ends with it.
+// namespaces are the arguments of unshare. The shell is the first process of its PID namespace, so
+// all that a page has started ends with it.
 var namespaces = []string{"--user", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child"}
 
-// sandbox is a shell with a network, processes and directories of its own, so that a page can use default ports and real paths.
-// testdata/lib/shell.sh sets it up. The test sends it one line at a time, and each line answers with an exit status.
+// sandbox is a shell with a network, processes and directories of its own, so that a page can use
+// default ports and real paths. testdata/lib/shell.sh sets it up. The test sends it one line at a
+// time, and each line answers with an exit status.
 type sandbox struct {
 	t        *testing.T
 	dir      string // holds the script and the output of each block; the shell sees it as /run/page
@@ -89,12 +91,14 @@ func (s *sandbox) send(line string) (int, error) {
 	return strconv.Atoi(s.statuses.Text())
 }
 
-// strict returns a compound command that ends its shell at the first failure, and that adds its output to the block's.
+// strict returns a compound command that ends its shell at the first failure, and that adds its
+// output to the block's.
 func strict(b *block, command string) string {
 	return fmt.Sprintf("{ set -e; %s\nset +e; } </dev/null >>%s 2>&1", command, inside(b, "out"))
 }
 
-// run runs a command in the shell itself, so that later blocks see its variables, directory and jobs.
+// run runs a command in the shell itself, so that later blocks see its variables, directory
+// and jobs.
 func (s *sandbox) run(b *block, command string) error {
 	_, err := s.send(strict(b, command))
 	return err

@@ -9,7 +9,8 @@ import (
 // scripts are the files that run the commands which a page's sandbox cannot run.
 var scripts = []string{"test/install/*.sh", "test/docker/*.sh", "test/outside/*_test.go", ".ci/run", "Makefile"}
 
-// TestCommandsAreRunSomewhere checks that each command which the sandbox cannot run occurs, as written, in a script that tests run.
+// TestCommandsAreRunSomewhere checks that each command which the sandbox cannot run occurs, as
+// written, in a script that tests run.
 func TestCommandsAreRunSomewhere(t *testing.T) {
 	run := scriptCommands(t)
 	for _, path := range pages(t) {
@@ -27,7 +28,8 @@ func TestCommandsAreRunSomewhere(t *testing.T) {
 	}
 }
 
-// scriptCommands returns the lines of all scripts, and a line for each target of make that tests run.
+// scriptCommands returns the lines of all scripts, and a line for each target of make that
+// tests run.
 func scriptCommands(t *testing.T) (lines string) {
 	t.Helper()
 	for _, path := range glob(t, scripts...) {
@@ -50,7 +52,8 @@ func shellLines(text string) string {
 	return lines.String()
 }
 
-// commandStart matches the text before a command. A quote counts only where a Go test passes the command to a shell.
+// commandStart matches the text before a command. A quote counts only where a Go test passes the
+// command to a shell.
 const commandStart = `(?m)(^|[ (]|"sh", "-c", ")`
 
 // hasCommand reports whether the lines contain the command with no further arguments.

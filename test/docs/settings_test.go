@@ -39,7 +39,9 @@ func TestSettingsPage(t *testing.T) {
 			keys = append(keys, s.Get("flag"))
 			rows += s.row()
 		}
-		comment := regexp.MustCompile(`\S*<.*?>|\S*[*$]\S*\w`).ReplaceAllString(group.comment, "`$0`") // so that Markdown leaves them alone
+
+		// So that Markdown leaves them alone.
+		comment := regexp.MustCompile(`\S*<.*?>|\S*[*$]\S*\w`).ReplaceAllString(group.comment, "`$0`")
 		page += fmt.Sprintf("\n## %s\n\n%s\n| flag | variable | in Go | values | default | live |\n|---|---|---|---|---|---|\n%s",
 			strings.Join(keys, ", "), comment, rows)
 	}

@@ -19,8 +19,9 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestBackup does what docs/backup.md says, with the commands that stand there: a backup is taken under load, and everything
-// that was acknowledged before is there when all nodes are restored, and when other nodes go on from it.
+// TestBackup does what docs/backup.md says, with the commands that stand there: a backup is taken
+// under load, and everything that was acknowledged before is there when all nodes are restored, and
+// when other nodes go on from it.
 func TestBackup(t *testing.T) {
 	c := cluster.Start(t, 4)
 	sleeper := &roamer{t: t, nodes: c.Nodes, rng: rand.New(rand.NewPCG(1, 1)), name: "sleeper"}
@@ -69,7 +70,8 @@ func TestBackup(t *testing.T) {
 	sleeper.expect(before)
 }
 
-// publishNumbers publishes numbers at QoS 1, one after the other, until stop is called, and counts those that were acknowledged.
+// publishNumbers publishes numbers at QoS 1, one after the other, until stop is called, and counts
+// those that were acknowledged.
 func publishNumbers(t *testing.T, addr, topic string) (acknowledged *atomic.Int64, stop func()) {
 	t.Helper()
 	c := kit.Dial(t, addr, client.Options{})
@@ -121,7 +123,8 @@ func restore(t *testing.T, chapter string, c *cluster.Cluster, node int, file st
 	follow(t, chapter, c, node)
 }
 
-// workplace returns the directory in which somebody works who looks after a node; the configuration is where it is by default.
+// workplace returns the directory in which somebody works who looks after a node; the configuration
+// is where it is by default.
 func workplace(t *testing.T, c *cluster.Cluster, node int) string {
 	t.Helper()
 	config := filepath.Dir(c.DataDir(node))

@@ -13,8 +13,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestBansHoldOnAllNodes bans at node 0 whom nodes 1 to 3 then keep out, through the end of all processes, and until the
-// ban ends by itself or is lifted, which any node may do.
+// TestBansHoldOnAllNodes bans at node 0 whom nodes 1 to 3 then keep out, through the end of all
+// processes, and until the ban ends by itself or is lifted, which any node may do.
 func TestBansHoldOnAllNodes(t *testing.T) {
 	c := cluster.Start(t, 4)
 	banAt := func(node int, args ...string) string {
@@ -88,7 +88,9 @@ func knock(t *testing.T, to, from, id string) (*kit.Peer, mqtt.ReasonCode) {
 	}
 	t.Cleanup(func() { conn.Close() })
 	p := kit.NewPeer(conn, mqtt.V5)
-	_ = p.Send(&mqtt.Connect{Version: mqtt.V5, ClientID: id, CleanStart: true}) // the other side may be closed: the answer tells
+
+	// The other side may be closed: the answer tells.
+	_ = p.Send(&mqtt.Connect{Version: mqtt.V5, ClientID: id, CleanStart: true})
 	answer, err := p.Next()
 	if ack, ok := answer.(*mqtt.Connack); ok {
 		return p, ack.Code

@@ -14,8 +14,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestCommandsGoOnAtAnotherNode kills the node that foxmq pub and foxmq sub use: every message at QoS 2 is printed once, in order,
-// and both commands tell what has happened.
+// TestCommandsGoOnAtAnotherNode kills the node that foxmq pub and foxmq sub use: every message at
+// QoS 2 is printed once, in order, and both commands tell what has happened.
 func TestCommandsGoOnAtAnotherNode(t *testing.T) {
 	c := cluster.Start(t, 4)
 	ctx, cancel := context.WithTimeout(context.Background(), 2*kit.Patience)

@@ -17,9 +17,10 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// A node that is killed, or hangs, is declared dead while it is away: the others send the wills of its clients, and what
-// a shared subscription had sent to one of them goes to another. A node that only hung closes those clients when it goes
-// on, takes nobody else to be dead, and lets them in again.
+// A node that is killed, or hangs, is declared dead while it is away: the others send the wills
+// of its clients, and what a shared subscription had sent to one of them goes to another. A node
+// that only hung closes those clients when it goes on, takes nobody else to be dead, and lets
+// them in again.
 func TestTheOthersDeclareANodeDead(t *testing.T) {
 	c := cluster.Start(t, 4, "--node-timeout", "2s")
 	heir, _ := subscribeAll(t, c.Nodes[0].MQTT, "heir")

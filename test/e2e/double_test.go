@@ -12,9 +12,9 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestTwoNodesWithOneKey: a second process runs with the key of node 0. Both say so, and who is shown an event of the other's
-// makes no more: one of them at least. The other members go on. When one of the two has been stopped and the other started
-// again, all is well.
+// TestTwoNodesWithOneKey: a second process runs with the key of node 0. Both say so, and who is
+// shown an event of the other's makes no more: one of them at least. The other members go on. When
+// one of the two has been stopped and the other started again, all is well.
 func TestTwoNodesWithOneKey(t *testing.T) {
 	c := cluster.Start(t, 4)
 	publishers := make([]*client.Client, 4)

@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/test/cluster"
 )
 
-// TestFoundedByTheOperatorsWord: three of four fresh nodes wait for the fourth, and say so, until an operator has one of them
-// begin. The fourth joins later.
+// TestFoundedByTheOperatorsWord: three of four fresh nodes wait for the fourth, and say so, until
+// an operator has one of them begin. The fourth joins later.
 func TestFoundedByTheOperatorsWord(t *testing.T) {
 	c := cluster.New(t, cluster.Config{Nodes: 4, Away: []int{2, 3}})
 	for i := range 2 {

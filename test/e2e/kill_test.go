@@ -15,12 +15,13 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// One of four nodes is killed at a random moment while eight publishers publish, so that events of it are undecided.
-// The survivors must record the same, with everything in it that was acknowledged to its publisher, and the dead
-// node's record must be a prefix.
+// One of four nodes is killed at a random moment while eight publishers publish, so that events of
+// it are undecided. The survivors must record the same, with everything in it that was acknowledged
+// to its publisher, and the dead node's record must be a prefix.
 //
-// FOXMQ_SEED repeats one seed; FOXMQ_LONG runs 100 seeds instead of 3; FOXMQ_FAILOVER sets their number. Each run
-// tells how long order paused, as a survivor's subscriber saw it (make bench OF=failover).
+// FOXMQ_SEED repeats one seed; FOXMQ_LONG runs 100 seeds instead of 3; FOXMQ_FAILOVER sets
+// their number. Each run tells how long order paused, as a survivor's subscriber saw it (make
+// bench OF=failover).
 func TestKillOneOfFour(t *testing.T) {
 	var pauses []time.Duration
 	for _, seed := range killSeeds() {
@@ -136,7 +137,8 @@ func orderResumes(t *testing.T, c *cluster.Cluster, victim int) {
 
 func assertSurvivorsAgree(t *testing.T, c *cluster.Cluster, records []*record, publishers []*publisher, victim int) {
 	t.Helper()
-	// A last message through each survivor, of which each record must hold all: what stands before it is complete.
+	// A last message through each survivor, of which each record must hold all: what stands before
+	// it is complete.
 	var last []string
 	for i, n := range c.Nodes {
 		if i == victim {

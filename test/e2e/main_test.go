@@ -1,5 +1,5 @@
-// Package e2e tests the promise of the project on real processes: what clients on all nodes publish, clients on
-// all nodes receive in one order.
+// Package e2e tests the promise of the project on real processes: what clients on all nodes
+// publish, clients on all nodes receive in one order.
 package e2e
 
 import (

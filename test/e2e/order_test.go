@@ -10,8 +10,9 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Eight publishers spread over four nodes publish numbered messages at mixed QoS to topics that they share;
-// subscribers of # on all four nodes must record the same, everything, and each publisher's messages in order.
+// Eight publishers spread over four nodes publish numbered messages at mixed QoS to topics that
+// they share; subscribers of # on all four nodes must record the same, everything, and each
+// publisher's messages in order.
 func TestFourNodesRecordOneOrder(t *testing.T) {
 	const publishers, each = 8, 5000
 	c := cluster.Start(t, 4)

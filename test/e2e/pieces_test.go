@@ -12,7 +12,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// A node that is killed while long messages are ordered in pieces has the last one whole after its restart.
+// A node that is killed while long messages are ordered in pieces has the last one whole after
+// its restart.
 func TestLongMessagesSurviveARestart(t *testing.T) {
 	const messages = 3
 	c := cluster.Start(t, 4)

@@ -66,7 +66,8 @@ func (r *record) snapshot() []string {
 	return slices.Clone(r.lines)
 }
 
-// waitFor waits until the record satisfies the condition, and fails if nothing at all arrives for Patience.
+// waitFor waits until the record satisfies the condition, and fails if nothing at all arrives
+// for Patience.
 func (r *record) waitFor(t *testing.T, what string, holds func([]string) bool) []string {
 	t.Helper()
 	for {
@@ -127,8 +128,8 @@ func assertPrefix(t *testing.T, aName string, a []string, bName string, b []stri
 	}
 }
 
-// assertPublisherOrder fails if some publisher's messages are not in the order in which it published them, or
-// occur twice.
+// assertPublisherOrder fails if some publisher's messages are not in the order in which it
+// published them, or occur twice.
 func assertPublisherOrder(t *testing.T, lines []string) {
 	t.Helper()
 	last := map[string]int{}

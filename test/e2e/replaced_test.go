@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestThreeOfFourMachinesAreReplaced: three nodes start with empty disks, while the fourth runs or before it does. It has
-// everything, and they get it from there.
+// TestThreeOfFourMachinesAreReplaced: three nodes start with empty disks, while the fourth runs or
+// before it does. It has everything, and they get it from there.
 func TestThreeOfFourMachinesAreReplaced(t *testing.T) {
 	c := cluster.Start(t, 4)
 	p := kit.Dial(t, c.Nodes[0].MQTT, client.Options{ClientID: "publisher"})

@@ -11,7 +11,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestReplayContinuesOnAnotherNode kills the node of a lasting session that has got a part of its retained messages.
+// TestReplayContinuesOnAnotherNode kills the node of a lasting session that has got a part of its
+// retained messages.
 func TestReplayContinuesOnAnotherNode(t *testing.T) {
 	const retained = 4000
 	c := cluster.Start(t, 4)

@@ -12,8 +12,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// roamer is a client with a lasting session that loses its connection again and again and comes back on any node. It
-// does what the specification asks of a client, packet by packet.
+// roamer is a client with a lasting session that loses its connection again and again and comes
+// back on any node. It does what the specification asks of a client, packet by packet.
 type roamer struct {
 	t     *testing.T
 	nodes []*cluster.Node
@@ -80,8 +80,8 @@ func newInbox(t *testing.T) *inbox {
 	return &inbox{t: t, ids: map[string]uint16{}, held: map[uint16]bool{}}
 }
 
-// take takes in a PUBLISH. A message comes again only with DUP and under its identifier, and at QoS 2 only while that is
-// held.
+// take takes in a PUBLISH. A message comes again only with DUP and under its identifier, and at QoS
+// 2 only while that is held.
 func (in *inbox) take(p *mqtt.Publish) {
 	in.t.Helper()
 	payload := string(p.Payload)
@@ -100,7 +100,8 @@ func (in *inbox) take(p *mqtt.Publish) {
 	}
 }
 
-// Whatever becomes of its connections, a subscriber gets every message, those at QoS 2 once, in the order of the stream.
+// Whatever becomes of its connections, a subscriber gets every message, those at QoS 2 once, in the
+// order of the stream.
 func TestARoamingSubscriberGetsEverythingInOrder(t *testing.T) {
 	const messages = 1500
 	eachSize(t, func(t *testing.T, c *cluster.Cluster, r *roamer) {
@@ -151,7 +152,8 @@ func publishAll(t *testing.T, pub *client.Client, messages int) error {
 	return pub.Flush(kit.Context(t))
 }
 
-// Whatever becomes of its connections, each message that a publisher sends at QoS 2 is delivered once, in order.
+// Whatever becomes of its connections, each message that a publisher sends at QoS 2 is delivered
+// once, in order.
 func TestARoamingPublisherIsHeardOnce(t *testing.T) {
 	const messages, window = 600, 8
 	eachSize(t, func(t *testing.T, c *cluster.Cluster, r *roamer) {
@@ -189,7 +191,8 @@ func TestARoamingPublisherIsHeardOnce(t *testing.T) {
 	})
 }
 
-// A session outlives the node on which its client was: another one has what was under way, and what came since.
+// A session outlives the node on which its client was: another one has what was under way, and what
+// came since.
 func TestALastingSessionOutlivesItsNode(t *testing.T) {
 	c := cluster.Start(t, 4)
 	r := &roamer{t: t, nodes: c.Nodes[3:], rng: rand.New(rand.NewPCG(1, 0)), name: "roamer"}

@@ -11,8 +11,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// The members of a group on four nodes share the messages: each goes to one of them, and what one has not acknowledged
-// when it goes, to another.
+// The members of a group on four nodes share the messages: each goes to one of them, and what one
+// has not acknowledged when it goes, to another.
 func TestAGroupAcrossTheClusterLosesNothing(t *testing.T) {
 	const messages = 800
 	c := cluster.Start(t, 4)

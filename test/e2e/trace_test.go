@@ -30,7 +30,8 @@ func asked[T any](t *testing.T, n *cluster.Node, method, path string, body any) 
 	return answer
 }
 
-// startTrace starts a trace on all nodes but so many. Nodes are ready before all of their links are.
+// startTrace starts a trace on all nodes but so many. Nodes are ready before all of their
+// links are.
 func startTrace(t *testing.T, n *cluster.Node, spec trace.Spec, down int) (path string) {
 	t.Helper()
 	n.Await("the trace on all nodes", func() bool {
@@ -44,7 +45,8 @@ func startTrace(t *testing.T, n *cluster.Node, spec trace.Spec, down int) (path 
 	return path
 }
 
-// awaitWay repeats something until a message of the trace has taken exactly these steps on the nodes.
+// awaitWay repeats something until a message of the trace has taken exactly these steps on
+// the nodes.
 func awaitWay(t *testing.T, n *cluster.Node, path string, repeat func(), want ...string) trace.Message {
 	t.Helper()
 	got := make([]string, len(want))

@@ -14,8 +14,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestUsersOfTheWholeCluster adds a user while one node is down, and removes another: both hold on all nodes, through the end of all
-// processes and the loss of a disk.
+// TestUsersOfTheWholeCluster adds a user while one node is down, and removes another: both hold on
+// all nodes, through the end of all processes and the loss of a disk.
 func TestUsersOfTheWholeCluster(t *testing.T) {
 	c := cluster.New(t, cluster.Config{Nodes: 4, Files: cluster.OneUser})
 	user := func(node int, args ...string) string {
@@ -83,7 +83,8 @@ func TestUsersOfTheWholeCluster(t *testing.T) {
 	}
 }
 
-// addDocumentedUser runs the commands of the example in docs/users.md, which add alice. It returns the list in which they end.
+// addDocumentedUser runs the commands of the example in docs/users.md, which add alice. It returns
+// the list in which they end.
 func addDocumentedUser(t *testing.T, admin string) string {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/users.md")

@@ -20,7 +20,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// door is a node behind a proxy, with the users "file", "cluster", "token" and "certificate", each of which logs in as its name says.
+// door is a node behind a proxy, with the users "file", "cluster", "token" and "certificate", each
+// of which logs in as its name says.
 type door struct {
 	*foxmq.Server
 	t           *testing.T
@@ -116,7 +117,8 @@ func enter(t *testing.T, conn net.Conn, id, user, password string, want mqtt.Rea
 	return c
 }
 
-// logIn logs in with the user's credentials. A token or a certificate comes with another name in CONNECT.
+// logIn logs in with the user's credentials. A token or a certificate comes with another name
+// in CONNECT.
 func (d *door) logIn(user, id, from string, want mqtt.ReasonCode) *kit.Raw {
 	d.t.Helper()
 	listener, claimed := "mqtt", user
@@ -150,7 +152,9 @@ users = ["file", "cluster", "token", "certificate"]
 		d.logIn(user, user+"-4", "198.51.100.1", mqtt.NotAuthorized) // and must not take over the session
 		d.logIn(user, "old-1", "192.0.2.1", mqtt.NotAuthorized)
 	}
-	enter(t, d.dial("mqtt", "198.51.100.1"), "c", "file", "wrong", mqtt.NotAuthorized) // the same answer as for the right password
+
+	// The same answer as for the right password.
+	enter(t, d.dial("mqtt", "198.51.100.1"), "c", "file", "wrong", mqtt.NotAuthorized)
 	enter(t, d.dial("mqtt", "192.0.2.1"), "c", "file", "", mqtt.BadUserNameOrPassword)
 	enter(t, d.dial("ws", "198.51.100.1"), "c", "file", d.passwords["file"], mqtt.NotAuthorized)
 	stay = append(stay, enter(t, d.dial("ws", "::ffff:192.0.2.1"), "web", "file", d.passwords["file"], mqtt.Success))

@@ -13,8 +13,8 @@ import (
 	"testing"
 )
 
-// TestAPI compares the exported API with testdata/api.txt. The flag -update adds new lines. It never removes one, since that would
-// break programs.
+// TestAPI compares the exported API with testdata/api.txt. The flag -update adds new lines. It
+// never removes one, since that would break programs.
 func TestAPI(t *testing.T) {
 	const path = "../../testdata/api.txt"
 	known, err := os.ReadFile(path)

@@ -17,7 +17,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// scramUsers runs a node whose users "file" and "cluster" have the password "x". The function set gives one of them a password.
+// scramUsers runs a node whose users "file" and "cluster" have the password "x". The function set
+// gives one of them a password.
 func scramUsers(t *testing.T, hooks ...foxmq.Hooks) (s *foxmq.Server, set func(user, password string)) {
 	dir := t.TempDir()
 	s, _ = run(t, foxmq.Options{Dir: dir, Hooks: hooks})
@@ -44,7 +45,8 @@ func TestAPasswordIsSetDuringSCRAM(t *testing.T) {
 	}{
 		{"cluster", "x", mqtt.Success},
 		{"cluster", "y", mqtt.BadUserNameOrPassword},
-		{"file", "y", mqtt.BadUserNameOrPassword}, // 0x87 would come after the CONNECT was ordered, and had ended the session
+		// 0x87 would come after the CONNECT was ordered, and had ended the session.
+		{"file", "y", mqtt.BadUserNameOrPassword},
 	} {
 		client, err := scram.SHA256.NewClient(c.user, "x", "")
 		kit.Must(t, err)

@@ -22,7 +22,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// device is Paho's client. It reports the topics of its messages, and the code of the server's DISCONNECT.
+// device is Paho's client. It reports the topics of its messages, and the code of the
+// server's DISCONNECT.
 type device struct {
 	*paho.Client
 	t      *testing.T
@@ -125,7 +126,9 @@ func TestSCRAM(t *testing.T) {
 		enter(t, dial(), "plain", user, password, mqtt.Success) // and must not replace the hash
 		byScram(t, dial(), user, "wrong", mqtt.BadUserNameOrPassword)
 		byScram(t, d.dial("mqtt", "198.51.100.1"), user, "wrong", mqtt.NotAuthorized)
-		byScram(t, d.dial("mqtts", "192.0.2.1"), user, password, mqtt.NotAuthorized) // the certificate names another user
+
+		// The certificate names another user.
+		byScram(t, d.dial("mqtts", "192.0.2.1"), user, password, mqtt.NotAuthorized)
 		c := byScram(t, dial(), user, password, mqtt.Success)
 		if !c.subscribes("own") || !c.renews(c.answer("")) || c.subscribes("other") != (user == name) {
 			t.Errorf("%s does not have its permissions, or cannot log in again", user)
@@ -233,7 +236,8 @@ func TestAMethodOfOnesOwn(t *testing.T) {
 	byScram(t, dial(), "ann", "x", mqtt.Banned)
 }
 
-// A Mosquitto source with allow-anonymous admits every client without a user name, whatever its password is.
+// A Mosquitto source with allow-anonymous admits every client without a user name, whatever its
+// password is.
 func TestATokenNeverLeadsToAnAnonymousLogin(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

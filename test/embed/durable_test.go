@@ -10,8 +10,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestADurableSubscriptionMovesBetweenNodes opens one durable subscription on every node. When the node that serves it stops, another
-// takes over.
+// TestADurableSubscriptionMovesBetweenNodes opens one durable subscription on every node. When the
+// node that serves it stops, another takes over.
 func TestADurableSubscriptionMovesBetweenNodes(t *testing.T) {
 	const nodes = 4
 	type receipt struct {

@@ -14,7 +14,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// TestGuideShowsTheseTests checks that each block of Go in docs/embedding.md is a part of this file, whose tests run it.
+// TestGuideShowsTheseTests checks that each block of Go in docs/embedding.md is a part of this
+// file, whose tests run it.
 func TestGuideShowsTheseTests(t *testing.T) {
 	read := func(path string) string {
 		text, err := os.ReadFile(path)

@@ -19,7 +19,8 @@ import (
 	"github.com/foxmq/foxmq/internal/client"
 )
 
-// register starts a node with an HTTP user source that accepts every name not beginning with x, and counts its requests.
+// register starts a node with an HTTP user source that accepts every name not beginning with x, and
+// counts its requests.
 func register(t testing.TB) (s *foxmq.Server, asked *atomic.Int64) {
 	asked = &atomic.Int64{}
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -69,7 +70,8 @@ func TestKnownUsersAskNoSourceAgain(t *testing.T) {
 	}
 }
 
-// BenchmarkKnownUser measures the login of a user whom a source has let in before, alone and while others try names that nobody has.
+// BenchmarkKnownUser measures the login of a user whom a source has let in before, alone and while
+// others try names that nobody has.
 func BenchmarkKnownUser(b *testing.B) {
 	for _, strangers := range []int{0, 1000} {
 		b.Run(fmt.Sprint("strangers=", strangers, "/s"), func(b *testing.B) {

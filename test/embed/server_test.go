@@ -1,5 +1,5 @@
-// Package embed tests the Go API of package foxmq as a program that embeds a node uses it. Tests that need private parts of that
-// package are in its own folder.
+// Package embed tests the Go API of package foxmq as a program that embeds a node uses it. Tests
+// that need private parts of that package are in its own folder.
 package embed
 
 import (
@@ -69,7 +69,8 @@ func TestZeroOptions(t *testing.T) {
 	}
 }
 
-// TestOneOrder: programs on all nodes of a cluster in one process see all messages at the same positions.
+// TestOneOrder: programs on all nodes of a cluster in one process see all messages at the
+// same positions.
 func TestOneOrder(t *testing.T) {
 	options, err := foxmq.LocalCluster(t.TempDir(), 4)
 	if err != nil {

@@ -25,7 +25,8 @@ const exampleHead = `# The settings of one node. Every key is a flag of foxmq ru
 # variable, then this file. The values here are the defaults. The file is read at the start.
 `
 
-// TestExampleSettings: the example of foxmq.toml is made from Options. To write it again: go test ./test/embed -run TestExampleSettings -update
+// TestExampleSettings: the example of foxmq.toml is made from Options. To write it again: go test
+// ./test/embed -run TestExampleSettings -update
 func TestExampleSettings(t *testing.T) {
 	want := exampleHead + exampleSettings(t)
 	path := filepath.Join(exampleDir, config.SettingsFile)
@@ -39,7 +40,8 @@ func TestExampleSettings(t *testing.T) {
 	}
 }
 
-// exampleSettings writes each setting with the comment that its field has, or that of the fields before it.
+// exampleSettings writes each setting with the comment that its field has, or that of the fields
+// before it.
 func exampleSettings(t *testing.T) string {
 	t.Helper()
 	file, err := parser.ParseFile(token.NewFileSet(), "../../options.go", nil, parser.ParseComments)

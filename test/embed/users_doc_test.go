@@ -83,7 +83,8 @@ func subscribe(c *kit.Raw, filter string) mqtt.ReasonCode {
 	return c.MustNext().(*mqtt.Suback).Codes[0]
 }
 
-// TestUsersFromHTTP runs the example of docs/users.md against a service that answers as the document says.
+// TestUsersFromHTTP runs the example of docs/users.md against a service that answers as the
+// document says.
 func TestUsersFromHTTP(t *testing.T) {
 	answer := documented(t, usersGuide, "Ask an HTTP service", "json")[0]
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -178,7 +179,8 @@ func TestUsersWithTokens(t *testing.T) {
 	}
 }
 
-// TestUsersOfTheClusterHaveADefault runs the reference's example; package e2e runs the guide's commands.
+// TestUsersOfTheClusterHaveADefault runs the reference's example; package e2e runs the
+// guide's commands.
 func TestUsersOfTheClusterHaveADefault(t *testing.T) {
 	s := withSources(t, documented(t, sourcesReference, "Cluster users", "toml")[0])
 	user := `{"name": "bob", "hash": "$7$101$2Voip+mhjOYPj7xD$AIYsjRoQjuyB+p/v56RbKdpzVMh5+LjZDLVq7xMqoqZY+2QgtSjAUraIByTVc1tZCy7yimhUloV8Dxe0lz3xkw==",

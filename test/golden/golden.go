@@ -1,4 +1,5 @@
-// Package golden compares a test's output with a file of expected output. With -update it writes the file instead, for review.
+// Package golden compares a test's output with a file of expected output. With -update it writes
+// the file instead, for review.
 package golden
 
 import (
@@ -11,7 +12,8 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the files of expected output; review the changes afterwards")
 
-// Compare fails the test unless the file at path contains exactly got. With -update it first writes got to the file.
+// Compare fails the test unless the file at path contains exactly got. With -update it first writes
+// got to the file.
 func Compare(t testing.TB, path, got string) {
 	t.Helper()
 	if *update {
@@ -54,9 +56,9 @@ func Files(t *testing.T, pattern string, test func(t *testing.T, path, text stri
 	}
 }
 
-// Play runs the scripts that match a pattern. In a script, a line that starts with > is a command, and the lines after it are its
-// expected output. Empty lines and those that start with # are comments. begin is called for each script, and returns the function that
-// runs a command.
+// Play runs the scripts that match a pattern. In a script, a line that starts with > is a command,
+// and the lines after it are its expected output. Empty lines and those that start with # are
+// comments. begin is called for each script, and returns the function that runs a command.
 func Play(t *testing.T, pattern string, begin func(t *testing.T) (run func(command string) string)) {
 	t.Helper()
 	Files(t, pattern, func(t *testing.T, path, text string) {

@@ -18,7 +18,8 @@ import (
 
 const readers = 20
 
-// load publishes numbered messages through node 0, and notes how they reach a live subscriber there.
+// load publishes numbered messages through node 0, and notes how they reach a live
+// subscriber there.
 type load struct {
 	t         *testing.T
 	began     time.Time
@@ -116,7 +117,8 @@ func (f *follower) follow(ctx context.Context, l *load, s *client.Subscriber) er
 	}
 }
 
-// awaitFollowers waits until all have got the messages before a number, for as long as they make progress.
+// awaitFollowers waits until all have got the messages before a number, for as long as they
+// make progress.
 func awaitFollowers(t *testing.T, all []follower, number func(i int) int) {
 	t.Helper()
 	for i := range all {
@@ -132,8 +134,8 @@ func awaitFollowers(t *testing.T, all []follower, number func(i int) int) {
 	}
 }
 
-// TestTwentyReaders: node 3 comes back by a checkpoint, and nodes 1 and 2 are killed while they are read. The last two readers have
-// lasting sessions.
+// TestTwentyReaders: node 3 comes back by a checkpoint, and nodes 1 and 2 are killed while they are
+// read. The last two readers have lasting sessions.
 func TestTwentyReaders(t *testing.T) {
 	t.Parallel()
 	messages, rate := 40_000, 40

@@ -10,7 +10,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// A certificate is a retained message with its own position. This follows the steps in docs/reference/topics.md.
+// A certificate is a retained message with its own position. This follows the steps in
+// docs/reference/topics.md.
 func TestErasingABirthAndItsCertificate(t *testing.T) {
 	t.Parallel()
 	const birth, certificate = "spBv1.0/g/NBIRTH/e", "$sparkplug/certificates/spBv1.0/g/NBIRTH/e"

@@ -16,8 +16,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// filesWith returns the files below a directory that contain the text. A file that vanishes meanwhile counts, since it may have been
-// renamed.
+// filesWith returns the files below a directory that contain the text. A file that vanishes
+// meanwhile counts, since it may have been renamed.
 func filesWith(t *testing.T, dir, text string) (found []string) {
 	t.Helper()
 	must(t, filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
@@ -43,7 +43,8 @@ func awaitGone(t *testing.T, c *cluster.Cluster, text string, nodes ...int) {
 	}
 }
 
-// plant publishes a secret between two other messages, lets it get into all kinds of files, and returns its place.
+// plant publishes a secret between two other messages, lets it get into all kinds of files, and
+// returns its place.
 func plant(t *testing.T, c *cluster.Cluster) (secret, place string) {
 	n, secret := c.Nodes[0], rand.Text()
 	p := kit.Dial(t, n.MQTT, client.Options{})

@@ -22,7 +22,8 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// start starts a cluster, and waits for its machine level: on a busy machine it may be ready before it has risen.
+// start starts a cluster, and waits for its machine level: on a busy machine it may be ready before
+// it has risen.
 func start(t *testing.T, config cluster.Config, flags ...string) *cluster.Cluster {
 	config.Flags = slices.Concat(config.Flags, flags, []string{"--level-delay", "1s"})
 	c := cluster.New(t, config)

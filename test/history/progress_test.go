@@ -17,7 +17,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// line connects a subscriber to the node that the test chooses, and shows what the node tells it of its progress.
+// line connects a subscriber to the node that the test chooses, and shows what the node tells it of
+// its progress.
 type line struct {
 	*client.Subscriber
 	t    *testing.T
@@ -44,8 +45,9 @@ func readAlarms(t *testing.T, n *cluster.Node, o client.Options, from string) *l
 	return l
 }
 
-// readNewAlarms is like readAlarms from the present time. No progress is reported before the stream has reached that time, and the
-// subscriber's own CONNECT may be ordered at a slightly earlier one, so the stream is kept growing.
+// readNewAlarms is like readAlarms from the present time. No progress is reported before the stream
+// has reached that time, and the subscriber's own CONNECT may be ordered at a slightly earlier one,
+// so the stream is kept growing.
 func readNewAlarms(t *testing.T, n *cluster.Node) *line {
 	l := newLine(t, n, client.Options{}, time.Now().Format(time.RFC3339Nano))
 	kit.Await(t, "a progress message", func() bool {
@@ -55,7 +57,8 @@ func readNewAlarms(t *testing.T, n *cluster.Node) *line {
 	return l
 }
 
-// dial passes on whole packets, so that the subscriber has a progress message before the test learns of it.
+// dial passes on whole packets, so that the subscriber has a progress message before the test
+// learns of it.
 func (l *line) dial(ctx context.Context) (net.Conn, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -131,7 +134,8 @@ func publish(t *testing.T, n *cluster.Node, topic, payload string) {
 	kit.Publish(t, p, topic, payload, 1, false)
 }
 
-// replaceHistory publishes until no node keeps an index from before the call, and returns the first index that all of them keep.
+// replaceHistory publishes until no node keeps an index from before the call, and returns the first
+// index that all of them keep.
 func replaceHistory(t *testing.T, c *cluster.Cluster) uint64 {
 	t.Helper()
 	p := kit.Dial(t, c.Nodes[0].MQTT, client.Options{})
@@ -193,7 +197,8 @@ func TestQuietReadersResume(t *testing.T) {
 	}
 }
 
-// TestProgressHidesNoGap: neither reader has ever got a message, and one would be content with the oldest.
+// TestProgressHidesNoGap: neither reader has ever got a message, and one would be content with
+// the oldest.
 func TestProgressHidesNoGap(t *testing.T) {
 	t.Parallel()
 	c := start(t, cluster.Config{Nodes: 1}, "--keep-stream", "1MiB")
@@ -213,7 +218,8 @@ func TestProgressHidesNoGap(t *testing.T) {
 	}
 }
 
-// TestQuietReadersKeepWhatTheyHave: one has not taken its last message yet, and the other's lasting session is gone.
+// TestQuietReadersKeepWhatTheyHave: one has not taken its last message yet, and the other's lasting
+// session is gone.
 func TestQuietReadersKeepWhatTheyHave(t *testing.T) {
 	t.Parallel()
 	c := start(t, cluster.Config{Nodes: 1}, "--keep-stream", "1MiB")
@@ -256,7 +262,8 @@ func TestQuietReaderFollowsARestore(t *testing.T) {
 	l.expect("alarm/2")
 }
 
-// TestProgressOnlyForThoseWhoAsk: the readers that get none have subscribed before the one that gets them.
+// TestProgressOnlyForThoseWhoAsk: the readers that get none have subscribed before the one that
+// gets them.
 func TestProgressOnlyForThoseWhoAsk(t *testing.T) {
 	t.Parallel()
 	c := start(t, cluster.Config{Nodes: 1, Flags: []string{"--keep-stream", "1h"}, Files: map[string]string{

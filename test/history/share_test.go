@@ -28,8 +28,8 @@ func anonymousHold(t *testing.T, n *cluster.Node, pool string) int64 {
 	return 0
 }
 
-// Anonymous readers take all the memory for batches by acknowledging nothing, and then all places by waiting for the future.
-// Bob reads a short and a large message all the same.
+// Anonymous readers take all the memory for batches by acknowledging nothing, and then all places
+// by waiting for the future. Bob reads a short and a large message all the same.
 func TestGreedyReadersLeaveRoom(t *testing.T) {
 	t.Parallel()
 	t.Run("local", func(t *testing.T) { greedyReadersLeaveRoom(t, func(int) string { return "" }) })

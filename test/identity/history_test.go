@@ -11,8 +11,8 @@ import (
 	"github.com/foxmq/foxmq/test/cluster"
 )
 
-// TestNobodyHasTheData: a cluster whose nodes are given other data directories knows that it had data. It begins nothing before
-// its operator says so, and what was there is kept.
+// TestNobodyHasTheData: a cluster whose nodes are given other data directories knows that it had
+// data. It begins nothing before its operator says so, and what was there is kept.
 func TestNobodyHasTheData(t *testing.T) {
 	s := found(t)
 	s.stop()

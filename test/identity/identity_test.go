@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestEditedBook: a cluster that is too young to have a checkpoint keeps its data through one change of its address book
-// after the other.
+// TestEditedBook: a cluster that is too young to have a checkpoint keeps its data through one
+// change of its address book after the other.
 func TestEditedBook(t *testing.T) {
 	s := found(t)
 	for _, step := range []struct {
@@ -38,7 +38,8 @@ func TestEditedBook(t *testing.T) {
 	}
 }
 
-// TestMachineMoves: the others find it while they run, and take nothing from a book with other keys.
+// TestMachineMoves: the others find it while they run, and take nothing from a book with
+// other keys.
 func TestMachineMoves(t *testing.T) {
 	s := found(t)
 	mover, others := s.machines[3], s.machines[:3]
@@ -87,8 +88,8 @@ func TestWipedNode(t *testing.T) {
 	s.whole()
 }
 
-// TestEarlierRelease: its directories do not say what they belong to, so nodes that have moved need the old address book for
-// a start, and may have the new one as soon as they run.
+// TestEarlierRelease: its directories do not say what they belong to, so nodes that have moved need
+// the old address book for a start, and may have the new one as soon as they run.
 func TestEarlierRelease(t *testing.T) {
 	s := found(t)
 	s.stop()

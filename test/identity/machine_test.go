@@ -1,5 +1,5 @@
-// Package identity tests on real processes what becomes of a cluster's data when somebody edits its address book, moves
-// machines, or mixes up directories.
+// Package identity tests on real processes what becomes of a cluster's data when somebody edits its
+// address book, moves machines, or mixes up directories.
 package identity
 
 import (
@@ -51,7 +51,8 @@ func (m *machine) stop() {
 	m.End(syscall.SIGTERM)
 }
 
-// refuses starts the node, which must end by itself for a reason that has these words in it, and without touching its data.
+// refuses starts the node, which must end by itself for a reason that has these words in it, and
+// without touching its data.
 func (m *machine) refuses(words string, flags ...string) {
 	m.t.Helper()
 	before := m.files()

@@ -80,7 +80,8 @@ func (s *site) stop() {
 	}
 }
 
-// move gives a machine another address for the other nodes, which it listens on from its next start on.
+// move gives a machine another address for the other nodes, which it listens on from its next
+// start on.
 func (s *site) move(machines ...int) {
 	s.t.Helper()
 	for _, i := range machines {

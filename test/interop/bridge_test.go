@@ -43,7 +43,8 @@ topic ready/%[1]s in 1
 // echoes tells whether Mosquitto gets back what it has sent: nothing says that it is a bridge.
 func (b bridge) echoes() bool { return b.version != "mqttv50" && !b.tryPrivate && !b.notifications }
 
-// Bridges of all kinds lead from a Mosquitto to all nodes. Each message passes once, whichever way it may.
+// Bridges of all kinds lead from a Mosquitto to all nodes. Each message passes once, whichever way
+// it may.
 func testMosquittoBridges(t *testing.T, c *cluster.Cluster) {
 	var bridges []bridge
 	config := "allow_anonymous true\n"
@@ -109,7 +110,8 @@ func startMosquitto(t *testing.T, config string) (at string) {
 	return port(addr)
 }
 
-// listenToBridges prints what passes. That it has subscribed, the message shows that one bridge has kept on both sides.
+// listenToBridges prints what passes. That it has subscribed, the message shows that one bridge has
+// kept on both sides.
 func listenToBridges(t *testing.T, at string, b bridge) *process {
 	t.Helper()
 	p := start(t, "mosquitto_sub", "-p", at, "-q", "1", "-v", "-t", "ready/"+b.String(), "-t", "bridges/+/+")

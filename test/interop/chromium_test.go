@@ -22,7 +22,8 @@ import (
 //go:embed testdata/browser.html
 var browserPage []byte
 
-// pages are two web sites with the same page, of which the nodes welcome one. The page tells what came of it.
+// pages are two web sites with the same page, of which the nodes welcome one. The page tells what
+// came of it.
 type pages struct {
 	allowed, other *httptest.Server
 	results        chan string
@@ -45,8 +46,8 @@ func newPages(t *testing.T) *pages {
 	return p
 }
 
-// A script in a browser publishes to itself through a WebSocket, secure or not; one of another web site is not let in.
-// Chromium is large, so that CI need not have it.
+// A script in a browser publishes to itself through a WebSocket, secure or not; one of another web
+// site is not let in. Chromium is large, so that CI need not have it.
 func testChromium(t *testing.T, c *cluster.Cluster, p *pages) {
 	chromium, err := exec.LookPath("chromium")
 	if err != nil {
@@ -70,7 +71,10 @@ func (p *pages) visit(t *testing.T, chromium string, n *cluster.Node, url string
 	ctx, cancel := context.WithTimeout(t.Context(), kit.Patience)
 	cmd := exec.CommandContext(ctx, chromium, "--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
 		"--user-data-dir="+t.TempDir(), "--ignore-certificate-errors-spki-list="+fingerprint(t, n.Certificate), url)
-	cmd.Stderr = io.Discard // a pipe makes Wait also wait for the browser's children, which may still write to its directory
+
+	// A pipe makes Wait also wait for the browser's children, which may still write to
+	// its directory.
+	cmd.Stderr = io.Discard
 	cmd.WaitDelay = kit.Patience
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

@@ -28,8 +28,8 @@ topic = [{ filter = "certified/alice", allowed = ["publish", "subscribe"] }]
 topic = [{ filter = "certified/#", denied = ["publish", "subscribe"] }]
 `
 
-// The other ways in: TLS with the certificate that each node makes, with clients' certificates, secure WebSockets, and
-// Unix sockets.
+// The other ways in: TLS with the certificate that each node makes, with clients' certificates,
+// secure WebSockets, and Unix sockets.
 func TestDoors(t *testing.T) {
 	dir, pages := t.TempDir(), newPages(t)
 	ca := newAuthority(t, dir)
@@ -85,7 +85,8 @@ func testOpenSSL(t *testing.T, c *cluster.Cluster) {
 			t.Errorf("%s: got %s", trusted, out)
 		}
 	}
-	// What phones ask for: a root that is an authority, and a server certificate that it has signed.
+	// What phones ask for: a root that is an authority, and a server certificate that it
+	// has signed.
 	shown := filepath.Join(t.TempDir(), "shown.pem")
 	out := command(t, nil, openssl, "s_client", "-connect", n.MQTTS, "-showcerts")
 	if err := os.WriteFile(shown, []byte(out), 0o600); err != nil {
@@ -97,7 +98,8 @@ func testOpenSSL(t *testing.T, c *cluster.Cluster) {
 	}
 }
 
-// A certificate makes its holder alice without a password; a client without one is not, and that of a stranger is refused.
+// A certificate makes its holder alice without a password; a client without one is not, and that of
+// a stranger is refused.
 func testPahoCertificate(t *testing.T, c *cluster.Cluster, ca *authority) {
 	needPaho(t)
 	n := c.Nodes[0]
@@ -182,7 +184,8 @@ func (a *authority) sign(file string, template *x509.Certificate, signer *ecdsa.
 	return key
 }
 
-// A node whose listeners are behind a proxy knows its clients by what the proxy says, and no others.
+// A node whose listeners are behind a proxy knows its clients by what the proxy says, and
+// no others.
 func TestBehindAProxy(t *testing.T) {
 	c := cluster.Start(t, 1, "--proxy-protocol", "--trusted-proxies", "127.0.0.0/8,::1")
 	for _, header := range []string{
@@ -204,7 +207,8 @@ func TestBehindAProxy(t *testing.T) {
 	}
 }
 
-// Where no proxy is named, everybody's word is believed. The log says so at the start, and else not.
+// Where no proxy is named, everybody's word is believed. The log says so at the start, and
+// else not.
 func TestNoProxyNamed(t *testing.T) {
 	for _, flags := range [][]string{
 		{"--proxy-protocol"},

@@ -1,5 +1,5 @@
-// Package interop tests that clients which others wrote work unchanged against a cluster of four real processes. What
-// is tested with which:
+// Package interop tests that clients which others wrote work unchanged against a cluster of four
+// real processes. What is tested with which:
 //
 //	                     mosquitto  paho-python  node-mqtt  paho.golang  paho.mqtt.golang
 //	MQTT                 3.1–5      3.1.1, 5     3.1.1, 5   5            3.1.1
@@ -17,7 +17,8 @@
 //	Unix socket          yes        cannot       cannot     not tested   not tested
 //	bridge               yes        is none      is none    is none      is none
 //
-// A script in Chromium speaks MQTT through WebSockets, secure ones too, where Chromium is installed.
+// A script in Chromium speaks MQTT through WebSockets, secure ones too, where Chromium
+// is installed.
 package interop
 
 import (
@@ -84,8 +85,8 @@ func TestClients(t *testing.T) {
 	}
 }
 
-// need returns the path of a program that the test drives. CI installs all of them; elsewhere the test is left out,
-// loudly, if it is not there.
+// need returns the path of a program that the test drives. CI installs all of them; elsewhere the
+// test is left out, loudly, if it is not there.
 func need(t *testing.T, program string) string {
 	t.Helper()
 	path, err := exec.LookPath(program)
@@ -132,8 +133,8 @@ func ports(c *cluster.Cluster) []string {
 	return all
 }
 
-// mosquitto_pub on one node, mosquitto_sub on another, in each version and at each QoS. The messages are retained, so
-// that the two need not be timed.
+// mosquitto_pub on one node, mosquitto_sub on another, in each version and at each QoS. The
+// messages are retained, so that the two need not be timed.
 func testMosquitto(t *testing.T, c *cluster.Cluster) {
 	pub, sub := need(t, "mosquitto_pub"), need(t, "mosquitto_sub")
 	for _, version := range []string{"mqttv31", "mqttv311", "mqttv5"} {
@@ -150,8 +151,8 @@ func testMosquitto(t *testing.T, c *cluster.Cluster) {
 	testMosquittoOrder(t, c, pub, sub)
 }
 
-// Subscribers on all nodes print a burst of 200 lines from one publisher in its order. A retained message tells
-// each subscriber, and by its first line the test, that it has subscribed.
+// Subscribers on all nodes print a burst of 200 lines from one publisher in its order. A retained
+// message tells each subscriber, and by its first line the test, that it has subscribed.
 func testMosquittoOrder(t *testing.T, c *cluster.Cluster, pub, sub string) {
 	const lines = 200
 	var want strings.Builder

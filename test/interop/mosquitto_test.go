@@ -35,7 +35,8 @@ func start(t *testing.T, name string, args ...string) *process {
 	return &process{t, cmd, bufio.NewReader(out)}
 }
 
-// subscriber starts mosquitto_sub on a node and waits until it has subscribed, which a retained message shows.
+// subscriber starts mosquitto_sub on a node and waits until it has subscribed, which a retained
+// message shows.
 func subscriber(t *testing.T, c *cluster.Cluster, node int, args ...string) *process {
 	t.Helper()
 	ready := fmt.Sprintf("ready/%s/%d", t.Name(), node)
@@ -82,7 +83,8 @@ func testMosquittoWill(t *testing.T, c *cluster.Cluster) {
 	watcher.prints("gone")
 }
 
-// What is retained for a second is gone after two; what is retained for longer says how long it has left.
+// What is retained for a second is gone after two; what is retained for longer says how long it
+// has left.
 func testMosquittoExpiry(t *testing.T, c *cluster.Cluster) {
 	for topic, seconds := range map[string]string{"brief": "1", "long": "1000"} {
 		publish(t, c, 0, "-r", "-t", "mosquitto/expiry/"+topic, "-m", topic, "-D", "publish", "message-expiry-interval", seconds)
@@ -117,7 +119,8 @@ func testMosquittoRequest(t *testing.T, c *cluster.Cluster) {
 	asker.prints("answer")
 }
 
-// A session is begun on one node, is sent messages on a second while its client is away, and goes on on a third.
+// A session is begun on one node, is sent messages on a second while its client is away, and goes
+// on on a third.
 func testMosquittoLasting(t *testing.T, c *cluster.Cluster) {
 	for _, version := range []string{"mqttv311", "mqttv5"} {
 		topic := "mosquitto/lasting/" + version

@@ -85,7 +85,8 @@ func (a *agent) expect(payload string, qos byte, retain bool) *paho.Publish {
 	return p
 }
 
-// paho.golang speaks MQTT 5: each QoS, user properties and a response topic go from one node to another.
+// paho.golang speaks MQTT 5: each QoS, user properties and a response topic go from one node
+// to another.
 func testPahoGolang(t *testing.T, c *cluster.Cluster) {
 	sub := connect(t, c.Nodes[0].MQTT, paho.Connect{ClientID: "paho-5-sub"})
 	pub := connect(t, c.Nodes[2].MQTT, paho.Connect{ClientID: "paho-5-pub"})
@@ -225,8 +226,9 @@ func testPahoGolangShared(t *testing.T, c *cluster.Cluster) {
 	}
 }
 
-// paho.mqtt.golang speaks MQTT 3.1.1: each QoS goes from one node to another and back, a retained message is there for
-// who comes later, a will goes when the socket breaks, and a session goes on on another node.
+// paho.mqtt.golang speaks MQTT 3.1.1: each QoS goes from one node to another and back, a retained
+// message is there for who comes later, a will goes when the socket breaks, and a session goes on
+// on another node.
 func testPahoMQTTGolang(t *testing.T, c *cluster.Cluster) {
 	wait := func(token mqtt3.Token) {
 		t.Helper()

@@ -13,7 +13,8 @@ import (
 	"github.com/foxmq/foxmq/internal/tlsutil"
 )
 
-// WriteCertificate creates a self-signed certificate for 127.0.0.1, and writes it and its key to PEM files.
+// WriteCertificate creates a self-signed certificate for 127.0.0.1, and writes it and its key to
+// PEM files.
 func WriteCertificate(t testing.TB, certFile, keyFile string) tls.Certificate {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

@@ -7,11 +7,12 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Describe formats a packet for comparison: its type, reason codes other than 0, and the contents of a PUBLISH. It leaves out packet
-// identifiers. A nil packet is "closed".
+// Describe formats a packet for comparison: its type, reason codes other than 0, and the contents
+// of a PUBLISH. It leaves out packet identifiers. A nil packet is "closed".
 func Describe(packet mqtt.Packet) string { return describe(packet, false) }
 
-// DescribeFully is like Describe, but adds packet identifiers and the raw PUBLISH properties that a broker forwards to subscribers.
+// DescribeFully is like Describe, but adds packet identifiers and the raw PUBLISH properties that a
+// broker forwards to subscribers.
 func DescribeFully(packet mqtt.Packet) string { return describe(packet, true) }
 
 func describe(packet mqtt.Packet, fully bool) string {

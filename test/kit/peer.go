@@ -13,8 +13,9 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Peer is the raw MQTT client of all tests. It sends only the packets that it is given, and acknowledges nothing by itself.
-// Its methods return errors; Raw wraps it for tests in which any error is a failure.
+// Peer is the raw MQTT client of all tests. It sends only the packets that it is given, and
+// acknowledges nothing by itself. Its methods return errors; Raw wraps it for tests in which any
+// error is a failure.
 type Peer struct {
 	net.Conn
 	version mqtt.Version
@@ -29,7 +30,8 @@ func NewLimitedPeer(conn net.Conn, v mqtt.Version, maxPacket int) *Peer {
 	return &Peer{conn, v, mqtt.NewReader(bufio.NewReader(conn), v, maxPacket)}
 }
 
-// Enter connects to a node, sends CONNECT and returns the CONNACK, even one that refuses. The default version is MQTT 5.
+// Enter connects to a node, sends CONNECT and returns the CONNACK, even one that refuses. The
+// default version is MQTT 5.
 func Enter(addr string, c *mqtt.Connect) (*Peer, *mqtt.Connack, error) {
 	conn, err := net.DialTimeout("tcp", addr, Patience)
 	if err != nil {
@@ -81,7 +83,8 @@ func (p *Peer) Next() (mqtt.Packet, error) {
 // ReadPacket reads a packet without setting a deadline. The packet is valid until the next read.
 func (p *Peer) ReadPacket() (mqtt.Packet, error) { return p.reader.Next() }
 
-// Raw is a Peer that has sent CONNECT and fails the test on errors. It is closed when the test ends.
+// Raw is a Peer that has sent CONNECT and fails the test on errors. It is closed when the
+// test ends.
 type Raw struct {
 	*Peer
 	Connack *mqtt.Connack
@@ -108,7 +111,8 @@ func TryConnect(t testing.TB, addr string, c mqtt.Connect) *Raw {
 	return TryConnectThrough(t, conn, c)
 }
 
-// TryConnectThrough sends CONNECT on conn, and accepts any CONNACK. It sets HasUsername and HasPassword if c has such values.
+// TryConnectThrough sends CONNECT on conn, and accepts any CONNACK. It sets HasUsername and
+// HasPassword if c has such values.
 func TryConnectThrough(t testing.TB, conn net.Conn, c mqtt.Connect) *Raw {
 	t.Helper()
 	c.HasUsername, c.HasPassword = c.HasUsername || c.Username != "", c.HasPassword || len(c.Password) > 0
@@ -138,8 +142,9 @@ func (r *Raw) MustNext() mqtt.Packet {
 	return packet
 }
 
-// Expect sends the packets, if there are any, and returns the next packet that arrives. It fails the test unless Describe
-// returns want for that packet. It ignores the DUP flag unless want names it, and "PUBLISH" alone matches any message.
+// Expect sends the packets, if there are any, and returns the next packet that arrives. It fails
+// the test unless Describe returns want for that packet. It ignores the DUP flag unless want names
+// it, and "PUBLISH" alone matches any message.
 func (r *Raw) Expect(want string, send ...mqtt.Packet) mqtt.Packet {
 	r.t.Helper()
 	if len(send) > 0 {

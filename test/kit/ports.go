@@ -12,8 +12,9 @@ import (
 	"testing"
 )
 
-// Tests use ports below the system's ephemeral range, so that no outgoing connection takes the port of a restarting node. Each test process
-// reserves blocks of ports, so that the nodes of other test processes do not take them either.
+// Tests use ports below the system's ephemeral range, so that no outgoing connection takes the port
+// of a restarting node. Each test process reserves blocks of ports, so that the nodes of other test
+// processes do not take them either.
 const (
 	firstPort = 12000
 	lastPort  = 32000
@@ -27,8 +28,8 @@ var own struct {
 	unused []int       // the ports that no test has, longest unused first
 }
 
-// FreePorts returns n unused loopback ports. The network is "tcp" or "udp". No other test gets them before this one ends, so a server
-// can stop and start again on its port.
+// FreePorts returns n unused loopback ports. The network is "tcp" or "udp". No other test gets them
+// before this one ends, so a server can stop and start again on its port.
 func FreePorts(t testing.TB, n int, network string) (ports []int) {
 	t.Helper()
 	own.Lock()
@@ -73,7 +74,8 @@ func FreeAddr(t testing.TB, network string) string {
 // Loopback returns the address of a port on 127.0.0.1.
 func Loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
-// free reports whether addr can be listened on. It blocks forks meanwhile, since a child would hold the socket until its exec.
+// free reports whether addr can be listened on. It blocks forks meanwhile, since a child would hold
+// the socket until its exec.
 func free(network, addr string) bool {
 	if runtime.GOOS == "linux" { // elsewhere package net takes this lock itself
 		syscall.ForkLock.RLock()

@@ -1,5 +1,5 @@
-// Package kit has what most tests need: waiting for a condition, free ports, and MQTT clients, including a raw one that sends and reads
-// single packets.
+// Package kit has what most tests need: waiting for a condition, free ports, and MQTT clients,
+// including a raw one that sends and reads single packets.
 package kit
 
 import (
@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// Patience is how long tests wait for something that must happen. It is long because the machine may be busy; it does not measure speed.
+// Patience is how long tests wait for something that must happen. It is long because the machine
+// may be busy; it does not measure speed.
 const Patience = 60 * time.Second
 
 // Must fails the test if err is not nil.
@@ -27,7 +28,8 @@ func Await(t testing.TB, what string, holds func() bool) {
 	}
 }
 
-// Comes calls holds() until it returns true or the time is over, and reports whether it returned true.
+// Comes calls holds() until it returns true or the time is over, and reports whether it
+// returned true.
 func Comes(within time.Duration, holds func() bool) bool {
 	start := time.Now()
 	for !holds() {
@@ -35,7 +37,9 @@ func Comes(within time.Duration, holds func() bool) bool {
 		if waited > within {
 			return false
 		}
-		time.Sleep(min(max(waited/10, time.Millisecond), 20*time.Millisecond)) // poll less often as the wait gets longer
+
+		// Poll less often as the wait gets longer.
+		time.Sleep(min(max(waited/10, time.Millisecond), 20*time.Millisecond))
 	}
 	return true
 }

@@ -1,4 +1,5 @@
-// Package layers tests which packages of the project may import which. docs/internals/architecture.md describes them.
+// Package layers tests which packages of the project may import which.
+// docs/internals/architecture.md describes them.
 package layers
 
 import (
@@ -46,7 +47,8 @@ var impure = map[string]string{
 	"go.uber.org/zap": "the core reports, its driver logs",
 }
 
-// imports returns what each package of the module imports. Those of the module have their paths within it, the root "".
+// imports returns what each package of the module imports. Those of the module have their paths
+// within it, the root "".
 func imports(t *testing.T) map[string][]string {
 	t.Helper()
 	list := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .Imports " "}}`, module+"/...")

@@ -1,7 +1,9 @@
-// Package level1 loads recorded results of the first release, commit 2afcfe3, whose behaviour defines level 1 of the state machine. Tests
-// check that the current code still gives the same results. LoadOf does this for later releases.
+// Package level1 loads recorded results of the first release, commit 2afcfe3, whose behaviour
+// defines level 1 of the state machine. Tests check that the current code still gives the same
+// results. LoadOf does this for later releases.
 //
-// To make a recording again, remove its file and run its test with -record, with the code of that commit.
+// To make a recording again, remove its file and run its test with -record, with the code of
+// that commit.
 package level1
 
 import (
@@ -24,8 +26,8 @@ var record = flag.Bool("record", false, "create missing recordings; works only w
 // Recording reports whether the -record flag is set, which asks tests to create missing recordings.
 func Recording() bool { return *record }
 
-// Load reads the recording in a file. If -record is set and the file is missing, it first writes the result of make() there. That function
-// is nil for a recording that was made in another way.
+// Load reads the recording in a file. If -record is set and the file is missing, it first writes
+// the result of make() there. That function is nil for a recording that was made in another way.
 func Load[T any](t *testing.T, file string, make func() T) T {
 	t.Helper()
 	return LoadOf(t, first, file, make)

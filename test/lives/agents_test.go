@@ -19,8 +19,8 @@ import (
 	"github.com/foxmq/foxmq/test/chaos/agents"
 )
 
-// swarm is the part of a set of clients that uses conditions, claims and timers. The sets of a life claim the same names, so lines must
-// move and tokens must rise after a restore too.
+// swarm is the part of a set of clients that uses conditions, claims and timers. The sets of a life
+// claim the same names, so lines must move and tokens must rise after a restore too.
 type swarm struct {
 	agents.Group
 	calm      atomic.Bool // the faults are over, so no more connections fall silent

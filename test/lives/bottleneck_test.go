@@ -12,7 +12,8 @@ const (
 	leastBuffer = 3 * 1500
 )
 
-// bandwidth describes one direction of a machine's connection to the network. The zero value has no limit.
+// bandwidth describes one direction of a machine's connection to the network. The zero value has
+// no limit.
 type bandwidth struct {
 	kbits  int           // per second
 	buffer time.Duration // a datagram that would wait longer is dropped

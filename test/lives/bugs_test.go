@@ -15,10 +15,12 @@ import (
 
 var runBugs = flag.Bool("bugs", false, "run TestBugsAreFound, which may take 10 minutes for each planted bug")
 
-// substitution replaces a text that occurs once in a file. The path starts at the root of the module.
+// substitution replaces a text that occurs once in a file. The path starts at the root of
+// the module.
 type substitution struct{ path, old, new string }
 
-// plantedBugs are mistakes that lives must find. Where a second defence would make a mistake harmless, the bug removes both.
+// plantedBugs are mistakes that lives must find. Where a second defence would make a mistake
+// harmless, the bug removes both.
 var plantedBugs = []struct {
 	name          string
 	substitutions []substitution
@@ -27,16 +29,19 @@ var plantedBugs = []struct {
 	{"begins anyhow", []substitution{{
 		"internal/node/recovery/recovery.go", "c.waits.Load() || p.Memory == driver.Forgotten && !c.mayBegin.Load() || ", "",
 	}}},
-	// A member that the others have given up begins the next epoch with its own state instead of theirs.
+	// A member that the others have given up begins the next epoch with its own state instead
+	// of theirs.
 	{"keeps its state", []substitution{{
 		"internal/node/epoch.go", " || p.Digest() != n.notes.Links[n.epoch].State()", "",
 	}}},
-	// The domain of a graph depends only on its members. The list's number, a second defence, is left out too.
+	// The domain of a graph depends only on its members. The list's number, a second defence, is
+	// left out too.
 	{"a domain that returns", []substitution{{
 		"internal/cluster/membership/list.go", "sha256.Sum256(next.Append(b))", "sha256.Sum256((&List{Members: next.Members}).Append(nil))",
 	}}},
-	// A member stops gossiping once it has applied the last round, and a removed member does not stay to hand out the state.
-	// Lives find the second half. The first alone does harm only if connections break between the ends of two members.
+	// A member stops gossiping once it has applied the last round, and a removed member does not
+	// stay to hand out the state. Lives find the second half. The first alone does harm only if
+	// connections break between the ends of two members.
 	{"lets go at once", []substitution{{
 		"internal/node/loop.go", "(lost []int) {\n\tif !l.node.member() {", "(lost []int) {\n\tif !l.node.member() || l.node.ended() {",
 	}, {
@@ -58,7 +63,8 @@ var plantedBugs = []struct {
 		if n.lacksState() {
 `,
 	}}},
-	// A member syncs neither its log before it votes for the end of a graph, nor the snapshot with which the next graph begins.
+	// A member syncs neither its log before it votes for the end of a graph, nor the snapshot with
+	// which the next graph begins.
 	{"no sync at the switch", []substitution{{
 		"internal/node/members_switch.go", "n.cfg.Disk.Sync()", "n.cfg.Disk.Append(nil, true)",
 	}, {
@@ -73,7 +79,8 @@ var plantedBugs = []struct {
 	}, {
 		"internal/store/log_base.go", "import (\n", "import (\n\t\"os\"\n",
 	}}},
-	// Only members without a connection are reported as dead, so one whose disk hangs keeps its work.
+	// Only members without a connection are reported as dead, so one whose disk hangs keeps
+	// its work.
 	{"a connected node is never suspected", []substitution{{
 		"internal/node/suspicion.go", "unresponsive := l.node.unresponsive(member)", "unresponsive := l.node.unresponsive(member) && !l.node.peers[member].connected",
 	}}},
@@ -85,11 +92,13 @@ var plantedBugs = []struct {
 	}, {
 		"internal/node/levels_promise.go", "import (\n", "import (\n\t\"github.com/foxmq/foxmq/internal/replica\"\n",
 	}}},
-	// A node that has promised the next machine level still lets the old program open its data directory.
+	// A node that has promised the next machine level still lets the old program open its
+	// data directory.
 	{"goes back", []substitution{{
 		"internal/node/levels_promise.go", " || v.requireLocked(next) != nil", "",
 	}}},
-	// A node tests conditions against its own state when a message arrives. If they hold there, it submits the message without them.
+	// A node tests conditions against its own state when a message arrives. If they hold there, it
+	// submits the message without them.
 	{"conditions at the door", []substitution{{
 		"internal/replica/condition.go", "func (m *Machine) unmet(",
 		"func (m *Machine) Holds(all []Condition, msg *Message) bool { return m.unmet(nil, all, msg) == nil }\n\nfunc (m *Machine) unmet(",
@@ -109,7 +118,8 @@ var plantedBugs = []struct {
 	{"no lease", []substitution{{
 		"internal/replica/claim_lease.go", "m.surelyAfter(ClaimProofPeriod+t.lease.Length)", "m.running.now+1",
 	}}},
-	// The cluster does not remember the ID of a message, so a repetition is tested and published again.
+	// The cluster does not remember the ID of a message, so a repetition is tested and
+	// published again.
 	{"once is forgotten", []substitution{{
 		"internal/replica/instructions.go", `res.Answer = &answer; in.Once != ""`, "res.Answer = &answer; false",
 	}}},
@@ -153,7 +163,8 @@ var (
 	lifeFailure = regexp.MustCompile(`(?m)^ +\w+_test\.go:\d+: ([a-z, ]*: .*(?:\n {8}.*)?)`) // see life.errorf
 )
 
-// TestBugsAreFound builds this package with each planted bug, and runs lives until one fails. A crash does not count.
+// TestBugsAreFound builds this package with each planted bug, and runs lives until one fails. A
+// crash does not count.
 func TestBugsAreFound(t *testing.T) {
 	if !*runBugs {
 		t.Skip("left to make lives-bugs")
@@ -188,7 +199,8 @@ func TestBugsAreFound(t *testing.T) {
 	}
 }
 
-// buildWith builds this package's tests with some files replaced, and returns the path of the program.
+// buildWith builds this package's tests with some files replaced, and returns the path of
+// the program.
 func buildWith(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()

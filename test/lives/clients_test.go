@@ -25,8 +25,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// clients is a set of clients of every sort, with topics of its own. It lasts until the cluster is restored to an earlier time or falls
-// idle; then the next set begins.
+// clients is a set of clients of every sort, with topics of its own. It lasts until the cluster is
+// restored to an earlier time or falls idle; then the next set begins.
 type clients struct {
 	life  *life
 	name  string
@@ -48,7 +48,8 @@ type clients struct {
 	swarm *swarm // needs machine level 7; nil once it is judged
 }
 
-// slots is how many addresses clients know. Each leads to a present member, like a name in the DNS that the operator keeps current.
+// slots is how many addresses clients know. Each leads to a present member, like a name in the DNS
+// that the operator keeps current.
 const slots = 7
 
 func (l *life) dialMember(ctx context.Context, network, slot string) (net.Conn, error) {
@@ -130,7 +131,8 @@ func (c *clients) addWorkers() {
 	}
 }
 
-// spreadWorkers gives the first members one worker each again. Workers keep their connections when the members change, so all may be on one node.
+// spreadWorkers gives the first members one worker each again. Workers keep their connections when
+// the members change, so all may be on one node.
 func (c *clients) spreadWorkers() {
 	l := c.life
 	if slices.Equal(c.homes, l.present()) {
@@ -138,7 +140,9 @@ func (c *clients) spreadWorkers() {
 	}
 	c.homes = slices.Clone(l.present())
 	promised := c.publishersOnly().Promised()
-	if !kit.Comes(kit.Patience, func() bool { return c.workers.Received(promised) }) { // reconnecting would free a job that is stuck
+
+	// Reconnecting would free a job that is stuck.
+	if !kit.Comes(kit.Patience, func() bool { return c.workers.Received(promised) }) {
 		l.fatalf("jobs wait after the change of members")
 	}
 	c.workers.Stop()
@@ -151,7 +155,8 @@ func (c *clients) spreadWorkers() {
 	}
 }
 
-// publishersOnly returns the crowd's history without the wills, since those of open connections are not due.
+// publishersOnly returns the crowd's history without the wills, since those of open connections are
+// not due.
 func (c *clients) publishersOnly() *verdict.History {
 	h := c.crowd.History()
 	h.Publishers = h.Publishers[:len(c.crowd.Publishers)]
@@ -195,7 +200,8 @@ func (r *record) hasAll(messages []verdict.Message) bool {
 	})
 }
 
-// startReader starts a reader of the history. It has no session, and continues from its position on whichever node it reaches.
+// startReader starts a reader of the history. It has no session, and continues from its position on
+// whichever node it reaches.
 func (c *clients) startReader() {
 	l, rng := c.life, c.life.newRand()
 	c.reader = &record{load: c.load, got: verdict.Subscriber{Name: "the reader of the history"}}
@@ -290,7 +296,8 @@ func (l *life) configureBridges(file string) {
 	}
 }
 
-// removeBridge removes the bridge once it has sent all messages. A cluster with a bridge is never idle, since the lease is renewed.
+// removeBridge removes the bridge once it has sent all messages. A cluster with a bridge is never
+// idle, since the lease is renewed.
 func (c *clients) removeBridge() {
 	if c.bridged != nil {
 		promised := c.crowd.History().Promised()
@@ -324,8 +331,8 @@ func (c *clients) worked(messages []verdict.Message) bool {
 	return c.bridged == nil || c.workers.Received(messages) && c.bridged.hasAll(messages)
 }
 
-// served returns an error unless a message has been acknowledged, and no publisher's latest answer is a refusal. Without this check, a
-// cluster that refuses everything would pass.
+// served returns an error unless a message has been acknowledged, and no publisher's latest answer
+// is a refusal. Without this check, a cluster that refuses everything would pass.
 func (c *clients) served() error {
 	err := errors.New("none has been")
 	for _, p := range c.crowd.Publishers {
@@ -350,7 +357,8 @@ func (l *life) finishClients() {
 	c.finish()
 }
 
-// drain stops the publishers, waits until all that was acknowledged has arrived, and judges all but the sleeper.
+// drain stops the publishers, waits until all that was acknowledged has arrived, and judges all but
+// the sleeper.
 func (c *clients) drain() {
 	l := c.life
 	c.finishAgents()
@@ -373,7 +381,9 @@ func (c *clients) drain() {
 	l.sleep(time.Second) // for duplicates, and for messages that were not acknowledged
 
 	var h *verdict.History
-	kit.Comes(kit.Patience, func() bool { // a client that has all acknowledged messages may still be pausing before it reconnects
+
+	// A client that has all acknowledged messages may still be pausing before it reconnects.
+	kit.Comes(kit.Patience, func() bool {
 		if h = c.crowd.History(); c.reader != nil {
 			h.Subscribers = append(h.Subscribers, c.reader.history())
 		}
@@ -388,8 +398,9 @@ func (c *clients) drain() {
 	c.stopCrowds()
 }
 
-// finish wakes the sleeper, and judges what it gets and what the nodes retain. The other clients have been stopped. If the cluster was
-// restored to an earlier time, the arguments are the publishers' records of that time.
+// finish wakes the sleeper, and judges what it gets and what the nodes retain. The other clients
+// have been stopped. If the cluster was restored to an earlier time, the arguments are the
+// publishers' records of that time.
 func (c *clients) finish(earlier ...verdict.Publisher) {
 	l := c.life
 	l.clients, l.retired = nil, append(l.retired, c)
@@ -405,7 +416,9 @@ func (c *clients) finish(earlier ...verdict.Publisher) {
 	if !kit.Comes(kit.Patience, func() bool { return c.sleeper.Received(promised) && (c.bridged == nil || c.bridged.hasAll(promised)) }) {
 		l.describe()
 	}
-	for got, began := -1, time.Now(); got < len(sleeper.History().Got); l.sleep(2 * time.Second) { // the rest, which was not promised
+
+	// The rest, which was not promised.
+	for got, began := -1, time.Now(); got < len(sleeper.History().Got); l.sleep(2 * time.Second) {
 		if time.Since(began) > kit.Patience {
 			l.fatalf("the sleeper's messages do not end")
 		}

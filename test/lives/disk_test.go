@@ -19,9 +19,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// disk is the disk under a node's event log. The files are real, so the parts of the store that use package os see them too. The disk
-// adds delays and errors, and remembers what is not synced, which a power loss may destroy. Files that the node writes with package os
-// count as synced at once.
+// disk is the disk under a node's event log. The files are real, so the parts of the store that use
+// package os see them too. The disk adds delays and errors, and remembers what is not synced, which
+// a power loss may destroy. Files that the node writes with package os count as synced at once.
 type disk struct {
 	syncTime time.Duration
 	slow     atomic.Int32 // the faults that make it slow now; likewise full and hangs
@@ -142,7 +142,8 @@ func (p processFS) Rename(from, to string) error {
 	p.disk.mu.Lock()
 	defer p.disk.mu.Unlock()
 	if kept := p.disk.files[from]; kept != nil {
-		kept.named, p.disk.files[to] = true, kept // a rename is atomic, so the old file under this name is never lost with it
+		// A rename is atomic, so the old file under this name is never lost with it.
+		kept.named, p.disk.files[to] = true, kept
 	}
 	return p.FS.Rename(from, to)
 }
@@ -222,7 +223,8 @@ func cloneTree(from, to string, clone func(from, to string) error) error {
 	})
 }
 
-// copyFile copies a file, and leaves a hole for the zeros at its end. The state file is mostly such a hole.
+// copyFile copies a file, and leaves a hole for the zeros at its end. The state file is mostly such
+// a hole.
 func copyFile(from, to string) error {
 	data, err := os.ReadFile(from)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// The checks in this file read the nodes' data directories. They guard rules whose violation harms clients only together with a liar or
-// with a fault at one exact moment.
+// The checks in this file read the nodes' data directories. They guard rules whose violation harms
+// clients only together with a liar or with a fault at one exact moment.
 
 // notes returns what the node has stored about epochs. The caller runs in life.atRest.
 func (h *host) notes() epoch.Notes {
@@ -32,7 +32,8 @@ func (h *host) epoch() (number int) {
 	return number
 }
 
-// checkDomains checks that no two epochs have one domain. Otherwise the events of the first would be valid in the second.
+// checkDomains checks that no two epochs have one domain. Otherwise the events of the first would
+// be valid in the second.
 func (l *life) checkDomains() {
 	l.atRest(func() {
 		for _, h := range l.present() {
@@ -59,8 +60,9 @@ func (l *life) afterLogged(text string, check func()) {
 	}()
 }
 
-// watchHandOver checks that a removed member, if it has the state with which the next list begins, stops only after a supermajority of
-// that list has entered the new epoch. The storm's faults must have been drawn.
+// watchHandOver checks that a removed member, if it has the state with which the next list begins,
+// stops only after a supermajority of that list has entered the new epoch. The storm's faults must
+// have been drawn.
 func (s *storm) watchHandOver(leaving *host, next []*host) {
 	s.afterLogged(leaving.name+" has ended", func() {
 		own := leaving.notes()
@@ -73,8 +75,8 @@ func (s *storm) watchHandOver(leaving *host, next []*host) {
 	})
 }
 
-// watchRise checks that the old program can no longer open any member's data when the first node rises above its level. The storm's
-// faults must have been drawn.
+// watchRise checks that the old program can no longer open any member's data when the first node
+// rises above its level. The storm's faults must have been drawn.
 func (s *storm) watchRise(old uint64) {
 	line := fmt.Sprint(raisedTo, level.Highest) // a wiped node also logs the earlier rise again
 	s.afterLogged(line, func() {

@@ -34,7 +34,8 @@ const (
 // usualSkew is how far a clock is off at most, unless a fault has set it.
 const usualSkew = 50 * time.Millisecond
 
-// host is a machine with one node. Each key gets its own host, so a member that replaces another one has a new address.
+// host is a machine with one node. Each key gets its own host, so a member that replaces another
+// one has a new address.
 type host struct {
 	life *life
 	name string
@@ -52,7 +53,8 @@ type host struct {
 	leaving atomic.Bool   // the operator has proposed to remove the member
 	removed atomic.Bool   // the node has stopped because it was removed
 
-	// busy is a lock. A fault that stops the process holds it, and only the holder uses the following fields.
+	// busy is a lock. A fault that stops the process holds it, and only the holder uses the
+	// following fields.
 	busy    chan struct{}
 	process *process // nil: the node does not run
 	boot    int      // how often the machine has lost power
@@ -88,7 +90,8 @@ func (h *host) String() string          { return h.name }
 func (h *host) addr(port uint16) string { return netip.AddrPortFrom(h.ip, port).String() }
 func (h *host) dataDir() string         { return filepath.Join(h.dir, "data") }
 
-// permissions lets anonymous clients do everything, including sending to one client and claiming names.
+// permissions lets anonymous clients do everything, including sending to one client and
+// claiming names.
 const permissions = `default = "allow"
 [[permissions.'*'.topic]]
 filter = "$to/#"
@@ -144,7 +147,8 @@ func (h *host) start() {
 	}()
 }
 
-// restartsAfter handles a node that has ended by itself, as a supervisor and an operator would. Other ends fail the life.
+// restartsAfter handles a node that has ended by itself, as a supervisor and an operator would.
+// Other ends fail the life.
 func (h *host) restartsAfter(err error) bool {
 	h.life.logf("%s has ended: %v", h, err)
 	switch {
@@ -182,9 +186,11 @@ func (h *host) awaitEnd() {
 	}
 }
 
-// kill ends the nodes at one instant, as SIGKILL does. Their goroutines have to run their shutdown code, but it has no effect: their
-// sockets and disks refuse it, and their directories are put back as they were. The image of a directory consists of hard links. That
-// suffices, since the node replaces its other files by renaming, and changes the state file only after a write to the log's disk.
+// kill ends the nodes at one instant, as SIGKILL does. Their goroutines have to run their
+// shutdown code, but it has no effect: their sockets and disks refuse it, and their directories
+// are put back as they were. The image of a directory consists of hard links. That suffices,
+// since the node replaces its other files by renaming, and changes the state file only after a
+// write to the log's disk.
 func (l *life) kill(hosts ...*host) {
 	var dying []*host
 	l.atRest(func() {
@@ -240,8 +246,8 @@ func (l *life) setSkew(h *host, skew time.Duration) {
 	l.skews = append(l.skews, skew)
 }
 
-// clockSkew returns how far the machines' clocks have differed, but at most a second: a larger jump of consensus time counts as a stall,
-// and does not shorten a delay.
+// clockSkew returns how far the machines' clocks have differed, but at most a second: a larger jump
+// of consensus time counts as a stall, and does not shorten a delay.
 func (l *life) clockSkew() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -27,7 +27,8 @@ import (
 	"github.com/foxmq/foxmq/test/cluster"
 )
 
-// readyWithin is how long after the end of a storm's last fault all nodes must be ready. Clients then get kit.Patience to be served.
+// readyWithin is how long after the end of a storm's last fault all nodes must be ready. Clients
+// then get kit.Patience to be served.
 const readyWithin = time.Minute
 
 // life is one cluster, with its machines, clients and operator.
@@ -141,7 +142,8 @@ func (l *life) found(first *stormKind) {
 	l.awaitReady()
 }
 
-// drawSize draws a number of members. Large clusters are rare, since their cost grows with the cube of their size.
+// drawSize draws a number of members. Large clusters are rare, since their cost grows with the cube
+// of their size.
 func drawSize(rng *rand.Rand) int {
 	return pick(rng, append(slices.Repeat([]int{4}, 20), 1, 1, 2, 2, 3, 3, 3, 5, 5, 7)...)
 }
@@ -149,7 +151,8 @@ func drawSize(rng *rand.Rand) int {
 // present returns the hosts of the present members.
 func (l *life) present() []*host { return *l.members.Load() }
 
-// mayFork reports whether a member has lost events that it signed, and no recovery has kept it from signing others instead.
+// mayFork reports whether a member has lost events that it signed, and no recovery has kept it from
+// signing others instead.
 func (l *life) mayFork(member int) bool {
 	_, forgot := l.forgot.Load(member)
 	return forgot
@@ -166,7 +169,8 @@ func (l *life) awaitAll(what string, check func(*host) error) {
 	}
 }
 
-// await repeats a check until it passes, and fails the life with its last error if that takes too long.
+// await repeats a check until it passes, and fails the life with its last error if that takes
+// too long.
 func (l *life) await(what string, within time.Duration, check func() error) {
 	for began := time.Now(); ; l.sleep(min(100*time.Millisecond+time.Since(began)/8, time.Second)) {
 		err := check()
@@ -198,7 +202,8 @@ func (l *life) awaitLevel(want uint64) {
 	l.level = want
 }
 
-// awaitOneStream waits until all members have applied the same stream, and checks that none has seen another one misbehave.
+// awaitOneStream waits until all members have applied the same stream, and checks that none has
+// seen another one misbehave.
 func (l *life) awaitOneStream() {
 	l.await("all nodes are at one index", readyWithin, func() error {
 		hashes := map[uint64]string{}
@@ -254,7 +259,8 @@ func (l *life) end() {
 	}
 }
 
-// atRest calls f while all other goroutines of the life are blocked, so that f sees the files as they are at one instant.
+// atRest calls f while all other goroutines of the life are blocked, so that f sees the files as
+// they are at one instant.
 func (l *life) atRest(f func()) {
 	l.resting <- struct{}{}
 	defer func() { <-l.resting }()
@@ -271,7 +277,8 @@ func (l *life) errorf(format string, args ...any) {
 	}
 }
 
-// fatalf fails the life and ends the calling goroutine, which must be the directing one or that of a fault.
+// fatalf fails the life and ends the calling goroutine, which must be the directing one or that of
+// a fault.
 func (l *life) fatalf(format string, args ...any) {
 	l.errorf(format, args...)
 	runtime.Goexit()

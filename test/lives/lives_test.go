@@ -1,14 +1,17 @@
-// Package lives runs whole servers in virtual time (testing/synctest). A life is one cluster from its founding to its end: a seed
-// draws the cluster, its clients, and a few storms of faults. docs/internals/lives.md says what is checked.
+// Package lives runs whole servers in virtual time (testing/synctest). A life is one cluster from
+// its founding to its end: a seed draws the cluster, its clients, and a few storms of faults.
+// docs/internals/lives.md says what is checked.
 //
-// The servers are the ones that ship, with real QUIC, MQTT and HTTP. Only their platform is replaced: network_test.go has the network,
-// disk_test.go the disks, and host_test.go the machines. life_test.go directs a life, the storm*_test.go files have the faults,
-// clients_test.go has the clients and their verdict, and operator_test.go uses the API.
+// The servers are the ones that ship, with real QUIC, MQTT and HTTP. Only their platform is
+// replaced: network_test.go has the network, disk_test.go the disks, and host_test.go the machines.
+// life_test.go directs a life, the storm*_test.go files have the faults, clients_test.go has the
+// clients and their verdict, and operator_test.go uses the API.
 //
 // # Concurrency
 //
-// One goroutine directs a life, and starts a goroutine for each fault of a storm. Virtual time stands still while any goroutine waits
-// for a sync.Mutex, so no mutex may be held while time passes. Such locks are channels.
+// One goroutine directs a life, and starts a goroutine for each fault of a storm. Virtual time
+// stands still while any goroutine waits for a sync.Mutex, so no mutex may be held while time
+// passes. Such locks are channels.
 package lives
 
 import (
@@ -38,7 +41,8 @@ var (
 
 // TestLives runs lives on all processors. With -failfast it starts no life after the first failure.
 func TestLives(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // a life needs little memory, and collecting it less often saves processor time
+	// A life needs little memory, and collecting it less often saves processor time.
+	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	began := time.Now()
 	var started, failed atomic.Int64
 	more := func(number int64) bool {
@@ -70,7 +74,8 @@ func TestLives(t *testing.T) {
 	t.Logf("%d lives in %v, %.0f an hour; %d failed", started.Load(), took.Round(time.Second), float64(started.Load())/took.Hours(), failed.Load())
 }
 
-// runLife runs one life in a bubble of virtual time. If it fails, its directory is kept: runs do not repeat exactly.
+// runLife runs one life in a bubble of virtual time. If it fails, its directory is kept: runs do
+// not repeat exactly.
 func runLife(t *testing.T, seed uint64, only string) {
 	dir, err := os.MkdirTemp(scratchDir(), fmt.Sprintf("foxmq-life-%d-", seed))
 	if err != nil {
@@ -120,8 +125,8 @@ func scratchDir() string {
 // frozenAfter is how long in real time one second of virtual time may take.
 const frozenAfter = 2 * time.Minute
 
-// watch ends the process with the stacks of all goroutines if beats stops rising. That happens if a goroutine spins, or waits for a
-// mutex whose holder waits for time to pass.
+// watch ends the process with the stacks of all goroutines if beats stops rising. That happens if a
+// goroutine spins, or waits for a mutex whose holder waits for time to pass.
 func watch(dir string, beats *atomic.Int64) (stop func()) {
 	stopped := make(chan struct{})
 	go func() {

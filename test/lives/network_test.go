@@ -16,8 +16,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// network connects all machines of a life. Datagrams are delayed, and may be lost. TCP connections have no delay. They end when a side
-// closes them or dies, unless they have fallen silent.
+// network connects all machines of a life. Datagrams are delayed, and may be lost. TCP connections
+// have no delay. They end when a side closes them or dies, unless they have fallen silent.
 type network struct {
 	delay time.Duration // of a typical link, one way
 
@@ -196,7 +196,8 @@ func (s *sockets) DialContext(_ context.Context, _, addr string) (net.Conn, erro
 	return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
 }
 
-// conn looks like a TCP connection. It hides the methods by which the broker would recognize a connection within its process.
+// conn looks like a TCP connection. It hides the methods by which the broker would recognize a
+// connection within its process.
 type conn struct {
 	net.Conn
 	owner         *sockets

@@ -19,7 +19,8 @@ import (
 // messageOverhead is about how many bytes a message takes between nodes besides its payload.
 const messageOverhead = 50
 
-// shipment is a series of messages from one client. They are retained, so checkpoints have the last.
+// shipment is a series of messages from one client. They are retained, so checkpoints have
+// the last.
 type shipment struct {
 	what        string
 	from        *host

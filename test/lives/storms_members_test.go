@@ -22,14 +22,16 @@ func (s *storm) changeMembers() {
 	case lot == 0:
 		s.returnToEarlierList()
 	case lot <= 2:
-		s.change(s.drawList(), trouble{(*storm).blackoutAtSwitch, 0}) // a newcomer that has yet to start would delay the blackout
+		// A newcomer that has yet to start would delay the blackout.
+		s.change(s.drawList(), trouble{(*storm).blackoutAtSwitch, 0})
 	default:
 		s.change(s.drawList(), trouble{(*storm).faultsAtSwitch, 2 * time.Second})
 	}
 	s.checkDomains()
 }
 
-// returnToEarlierList adds a member and removes it again. It begins with a later list than the founding one, whose domain has another form.
+// returnToEarlierList adds a member and removes it again. It begins with a later list than the
+// founding one, whose domain has another form.
 func (s *storm) returnToEarlierList() {
 	add := func() { s.change(s.nextList(nil, []membership.Member{s.newMember()}), trouble{}) }
 	remove := func(h *host) {
@@ -45,14 +47,16 @@ func (s *storm) returnToEarlierList() {
 	remove(s.hosts[len(s.hosts)-1])
 }
 
-// A member that has approved a list learns from its newcomers that the list is in force. One that knows nothing needs the address book.
+// A member that has approved a list learns from its newcomers that the list is in force. One that
+// knows nothing needs the address book.
 func TestTheOnlyMemberThatStaysMissesTheChange(t *testing.T) {
 	for _, seed := range []uint64{0, 2, 6, 7} { // in the first two it approves
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) { runLife(t, seed, "missed") })
 	}
 }
 
-// missChange replaces all members but one. That one is down from before or after its approval, until the others have left.
+// missChange replaces all members but one. That one is down from before or after its approval,
+// until the others have left.
 func (s *storm) missChange() {
 	old := s.present()
 	stays, join := old[0], []membership.Member{s.newMember(), s.newMember(), s.newMember()}
@@ -66,7 +70,8 @@ func (s *storm) missChange() {
 			}
 			s.logf("%s misses the change", stays)
 			stays.terminate()
-			// After an earlier change the newcomers cannot begin without this member, so the others may not leave.
+			// After an earlier change the newcomers cannot begin without this member, so the others
+			// may not leave.
 			left := func() bool { return !slices.ContainsFunc(old[1:], func(h *host) bool { return !h.removed.Load() }) }
 			if !kit.Comes(readyWithin, left) && first {
 				s.fatalf("the members do not change without %s", stays)
@@ -88,14 +93,16 @@ func knowsNewcomers(h *host) bool {
 	})
 }
 
-// rescue gives the new address book to a member that knows no node which still runs, as docs/reference/members.md asks of operators. The
-// members that leave must have stopped.
+// rescue gives the new address book to a member that knows no node which still runs, as
+// docs/reference/members.md asks of operators. The members that leave must have stopped.
 func (s *storm) rescue(staying []*host, next *membership.List) {
 	follows := func(h *host) bool {
 		st, err := h.status()
 		return err == nil && st.Node.List.Number == next.Number || knowsNewcomers(h)
 	}
-	if kit.Comes(readyWithin/2, func() bool { return slices.ContainsFunc(staying, follows) }) { // one that has just started knows nothing yet
+
+	// One that has just started knows nothing yet.
+	if kit.Comes(readyWithin/2, func() bool { return slices.ContainsFunc(staying, follows) }) {
 		return
 	}
 	s.rescued = true
@@ -120,9 +127,10 @@ func (s *storm) faultsAtSwitch(everybody []*host) {
 	}
 }
 
-// blackoutAtSwitch takes the power from all machines when the first node has switched. Whatever the durability, clients must notice only
-// a pause: the old graph was synced, and the new one has not ordered anything yet. A lone member orders without any time passing, so the
-// disks stop with the log line.
+// blackoutAtSwitch takes the power from all machines when the first node has switched. Whatever the
+// durability, clients must notice only a pause: the old graph was synced, and the new one has not
+// ordered anything yet. A lone member orders without any time passing, so the disks stop with the
+// log line.
 func (s *storm) blackoutAtSwitch(everybody []*host) {
 	f, changed := &fault{s, s.newRand(), everybody, between(s.rng, 0, time.Second)}, s.logged(membersChanged)
 	for _, h := range everybody {
@@ -144,7 +152,8 @@ type trouble struct {
 	latest  time.Duration                     // how late a newcomer may start
 }
 
-// change has the operators change the members, and waits until that is done and the faults are over.
+// change has the operators change the members, and waits until that is done and the faults
+// are over.
 func (s *storm) change(next *membership.List, w trouble) {
 	old, hosts := s.present(), s.hostsOf(next)
 	everybody := slices.Clone(old)
@@ -244,7 +253,8 @@ func (s *storm) hostsOf(list *membership.List) (hosts []*host) {
 	return hosts
 }
 
-// keepApproving is the operator of one member. It repeats its approval until the node has taken it, or the list is in force.
+// keepApproving is the operator of one member. It repeats its approval until the node has taken it,
+// or the list is in force.
 func (s *storm) keepApproving(h *host, book string, late time.Duration, inForce <-chan struct{}) {
 	for s.sleep(late); !pace.Closed(inForce); s.sleep(time.Second) {
 		if _, err := h.request("PUT /v1/members/approval", map[string]any{"address_book": book, "seconds": 7 * 24 * 3600}); err == nil {
@@ -253,7 +263,8 @@ func (s *storm) keepApproving(h *host, book string, late time.Duration, inForce 
 	}
 }
 
-// awaitList waits until one of the hosts has the list in force. That must happen soon after the faults are over.
+// awaitList waits until one of the hosts has the list in force. That must happen soon after the
+// faults are over.
 func (s *storm) awaitList(next *membership.List, hosts []*host, over <-chan struct{}) {
 	inForce := func() error {
 		st, err := pick(s.rng, hosts...).status()
@@ -270,7 +281,8 @@ func (s *storm) awaitList(next *membership.List, hosts []*host, over <-chan stru
 	}
 }
 
-// In this life a will is published after a long outage, often while the reader of the history still pauses before it reconnects.
+// In this life a will is published after a long outage, often while the reader of the history still
+// pauses before it reconnects.
 func TestTheVerdictWaitsForAPausingReader(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
@@ -280,10 +292,12 @@ func TestTheVerdictWaitsForAPausingReader(t *testing.T) {
 	}
 }
 
-// In this life four members become one, which could publish a will at the instant of the switch, and lose the acknowledgement with its power.
+// In this life four members become one, which could publish a will at the instant of the switch,
+// and lose the acknowledgement with its power.
 func TestABlackoutAtTheSwitchToOneMember(t *testing.T) { runLife(t, 53263, "") }
 
-// In this life the cluster shrinks to one member, which gets all workers. It grows again, and then that member is cut off.
+// In this life the cluster shrinks to one member, which gets all workers. It grows again, and then
+// that member is cut off.
 func TestOutageOfTheOnceOnlyMember(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")

@@ -15,10 +15,12 @@ import (
 	"github.com/foxmq/foxmq/test/chaos/verdict"
 )
 
-// The storms in this file take the whole cluster back in time. They interrupt the clients, which would otherwise see their sessions go
-// back too. The sleeper must still get all that was acknowledged before that time.
+// The storms in this file take the whole cluster back in time. They interrupt the clients, which
+// would otherwise see their sessions go back too. The sleeper must still get all that was
+// acknowledged before that time.
 
-// known returns the publishers' records, once all that is acknowledged in them is synced on every node.
+// known returns the publishers' records, once all that is acknowledged in them is synced on
+// every node.
 func (s *storm) known() []verdict.Publisher {
 	records := s.clients.crowd.History().Publishers
 	s.sleep(time.Second + 10*s.network.delay)
@@ -49,8 +51,8 @@ func (s *storm) judgeRestored(known []verdict.Publisher) {
 	s.clients.finish(known...)
 }
 
-// restoreCopies restores all nodes from copies of different times. One node may have no copy. Or it keeps its data and stays away, until
-// the operators have let the others go on without it.
+// restoreCopies restores all nodes from copies of different times. One node may have no copy. Or it
+// keeps its data and stays away, until the operators have let the others go on without it.
 func (s *storm) restoreCopies() {
 	hosts := shuffled(s.rng, s.present())
 	var lost, away []*host
@@ -91,7 +93,9 @@ func (s *storm) restoreCopies() {
 		absent.start()
 	}
 	s.judgeRestored(known)
-	if runtime.GOOS == "linux" && copied[0].epoch() == before { // on other systems, a node cannot tell that its directory is a copy
+
+	// On other systems, a node cannot tell that its directory is a copy.
+	if runtime.GOOS == "linux" && copied[0].epoch() == before {
 		s.fatalf("the members go on in epoch %d, although they may have lost events that they signed in it", before)
 	}
 }
@@ -157,7 +161,8 @@ func (s *storm) restoreBackup() {
 
 var blackoutFault = faultKind{"blackout", false, func(f *fault) { f.takeDown(f.hosts, func(h ...*host) { f.losePower(f.rng, h...) }) }}
 
-// blackout takes the power from all machines while they order a message. With --durability=sync the clients notice only a pause.
+// blackout takes the power from all machines while they order a message. With --durability=sync the
+// clients notice only a pause.
 func (s *storm) blackout() {
 	hosts := s.present()
 	if s.options.Durability == "sync" {

@@ -33,7 +33,8 @@ var stormKinds = []*stormKind{
 	{"scarce", 8, 2, (*storm).scarce},
 }
 
-// drawStorms draws the storms of a life. An upgrade can only come first, since the cluster must be founded with the old program.
+// drawStorms draws the storms of a life. An upgrade can only come first, since the cluster must be
+// founded with the old program.
 func (l *life) drawStorms() (storms []*stormKind) {
 	var lots []*stormKind
 	for _, k := range stormKinds {
@@ -54,7 +55,8 @@ func (l *life) drawStorms() (storms []*stormKind) {
 	return storms
 }
 
-// storm is a storm while it happens. The directing goroutine draws its faults, and each runs on a goroutine of its own.
+// storm is a storm while it happens. The directing goroutine draws its faults, and each runs on a
+// goroutine of its own.
 type storm struct {
 	*life
 	running   sync.WaitGroup
@@ -137,8 +139,8 @@ var faultKinds = []faultKind{
 	{"slow processor", false, (*fault).slowProcessors},
 }
 
-// addFaults starts random faults on these hosts. Any number of nodes may be unavailable at once, but no more may forget what they have
-// signed than the cluster tolerates.
+// addFaults starts random faults on these hosts. Any number of nodes may be unavailable at once,
+// but no more may forget what they have signed than the cluster tolerates.
 func (s *storm) addFaults(count int, hosts []*host) {
 	for range count {
 		kind, order := pick(s.rng, faultKinds...), shuffled(s.rng, hosts)
@@ -166,7 +168,8 @@ func (s *storm) allowForgetting(h *host) bool {
 	return true
 }
 
-// awaitMoment waits until shortly after a node has logged the text, but not for long. Without a text it waits a random time.
+// awaitMoment waits until shortly after a node has logged the text, but not for long. Without a
+// text it waits a random time.
 func (f *fault) awaitMoment(text string) {
 	if text == "" {
 		f.sleep(between(f.rng, 0, 2*time.Second))
@@ -261,7 +264,8 @@ func (f *fault) setClock() {
 	}
 }
 
-// outage takes one member out for long. Meanwhile the others must serve everybody, and take over its share of the queue and the bridge.
+// outage takes one member out for long. Meanwhile the others must serve everybody, and take over
+// its share of the queue and the bridge.
 func (s *storm) outage() {
 	s.clients.spreadWorkers()
 	victim, c := s.present()[s.rng.IntN(workers)], s.clients
@@ -280,10 +284,12 @@ func (s *storm) outage() {
 	}
 }
 
-// servedWithin is how long clients may take to get a message while one node is out. They may have to give up that node first.
+// servedWithin is how long clients may take to get a message while one node is out. They may have
+// to give up that node first.
 const servedWithin = 20 * time.Second
 
-// upgrade installs the new program on one host after the other. Some go back to the old program in between, if that still starts.
+// upgrade installs the new program on one host after the other. Some go back to the old program in
+// between, if that still starts.
 func (s *storm) upgrade() {
 	old := s.level
 	s.upgraded.Store(true)
@@ -311,12 +317,14 @@ func (s *storm) upgrade() {
 	s.awaitLevel(level.Highest)
 }
 
-// needsNewerProgram reports whether a node has ended because the cluster, or its own promise, is at a level that it does not support.
+// needsNewerProgram reports whether a node has ended because the cluster, or its own promise, is at
+// a level that it does not support.
 func needsNewerProgram(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "machine level")
 }
 
-// idle lets a long time pass without a message: minutes, hours or days. Sometimes all nodes are switched off meanwhile.
+// idle lets a long time pass without a message: minutes, hours or days. Sometimes all nodes are
+// switched off meanwhile.
 func (s *storm) idle() {
 	c := s.clients
 	c.drain()

@@ -28,8 +28,9 @@ type thinCluster struct {
 // onThinLinks runs a test with each kind of link.
 func onThinLinks(t *testing.T, test func(*thinCluster)) { onLinksWith(t, 100*time.Millisecond, test) }
 
-// onLosslessLinks is for tests that fill the link from the thin node. Where its three connections compete
-// for a small buffer, the figures vary too much for a limit. Lives and benchmarks cover that case.
+// onLosslessLinks is for tests that fill the link from the thin node. Where its three connections
+// compete for a small buffer, the figures vary too much for a limit. Lives and benchmarks cover
+// that case.
 func onLosslessLinks(t *testing.T, test func(*thinCluster)) { onLinksWith(t, 3*time.Second, test) }
 
 func onLinksWith(t *testing.T, usualBuffer time.Duration, test func(*thinCluster)) {
@@ -100,7 +101,8 @@ func (c *thinCluster) handed() (bytes float64) {
 	return bytes
 }
 
-// atMost logs a figure, and fails the test if it is above a limit. The limits are for the usual link.
+// atMost logs a figure, and fails the test if it is above a limit. The limits are for the
+// usual link.
 func (c *thinCluster) atMost(what string, got, limit float64) {
 	c.t.Helper()
 	if got > limit && !*allLinks {
@@ -206,8 +208,8 @@ func TestThinLinkSendsLargeMessage(t *testing.T) {
 	})
 }
 
-// The node has measured a fast link, and so sends far too much at first. The message then passes twice,
-// and the stall can last for the node timeout.
+// The node has measured a fast link, and so sends far too much at first. The message then passes
+// twice, and the stall can last for the node timeout.
 func TestThinLinkBeginsUnderLoad(t *testing.T) {
 	onLosslessLinks(t, func(c *thinCluster) {
 		c.publishEvery(50*time.Millisecond, 32, c.strong)
@@ -284,7 +286,8 @@ func TestThinLinkSlowsItsPublishers(t *testing.T) {
 	})
 }
 
-// The others do not wait for a node that cannot carry their payload. It returns when the load falls.
+// The others do not wait for a node that cannot carry their payload. It returns when the
+// load falls.
 func TestThinLinkIsLeftBehind(t *testing.T) {
 	onThinLinks(t, func(c *thinCluster) {
 		c.narrow()
@@ -305,7 +308,8 @@ func TestThinLinkIsLeftBehind(t *testing.T) {
 	})
 }
 
-// The payload takes a fraction of the link, but the rounds of the strong nodes would take several times all of it.
+// The payload takes a fraction of the link, but the rounds of the strong nodes would take several
+// times all of it.
 func TestThinLinkIsNotOutrun(t *testing.T) {
 	onThinLinks(t, func(c *thinCluster) {
 		c.narrow()

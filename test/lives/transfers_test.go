@@ -133,14 +133,17 @@ func TestTransferLeavesRoomForClients(t *testing.T) {
 		c.awaitHistory()
 
 		c.expectOneCheckpoint()
-		for i, h := range c.hosts { // waits reach 2 to 3 s here; behind a full buffer, each of several hops would take seconds
+
+		// Waits reach 2 to 3 s here; behind a full buffer, each of several hops would take seconds.
+		for i, h := range c.hosts {
 			c.atMost("longest wait of a client", loads[i].take().longest.Seconds(), 4)
 			c.atMost("stale events", float64(c.nodeStatus(h).StaleEvents-stale[h]), 0)
 		}
 	})
 }
 
-// The next quorum needs a newcomer, so the change waits until one has caught up by the members' feeds.
+// The next quorum needs a newcomer, so the change waits until one has caught up by the
+// members' feeds.
 func TestTransferLetsANewcomerJoin(t *testing.T) {
 	onThinnestLink(t, smallBuffer, func(c *thinCluster) {
 		c.publishEvery(4*time.Second, 10_000, c.strong)

@@ -1,5 +1,5 @@
-// Package lone runs a single node in the test's own process, for tests of clients. The node can be restarted on its stored data while
-// the clients keep running.
+// Package lone runs a single node in the test's own process, for tests of clients. The node can be
+// restarted on its stored data while the clients keep running.
 package lone
 
 import (
@@ -52,7 +52,8 @@ func (n *Node) serve() {
 	go func() { _ = server.Serve(n.inside.Listen()) }() // until the server ends
 }
 
-// Restart stops the node and starts it again after a pause. Connections end, and a Dial meanwhile waits.
+// Restart stops the node and starts it again after a pause. Connections end, and a Dial
+// meanwhile waits.
 func (n *Node) Restart(pause time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -70,7 +71,8 @@ func (n *Node) End() {
 	n.cluster.Stop(0)
 }
 
-// Dial opens an in-process connection, as an embedding program with the given name would. With "" it connects as an ordinary client.
+// Dial opens an in-process connection, as an embedding program with the given name would. With ""
+// it connects as an ordinary client.
 func (n *Node) Dial(ctx context.Context, program string) (net.Conn, error) {
 	ours, theirs := inproc.New(program)
 	if err := n.inside.Offer(ctx, theirs); err != nil {

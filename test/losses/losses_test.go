@@ -64,7 +64,8 @@ func (w way) awaitCount(n *node) {
 	}
 }
 
-// findReports looks for a line with owner and reason in the overview, the status and the log. Only a fault is a warning.
+// findReports looks for a line with owner and reason in the overview, the status and the log. Only
+// a fault is a warning.
 func (w way) findReports(n *node) {
 	find := func(where string, read func() string) (text, line string) {
 		found := kit.Comes(kit.Patience, func() bool {
@@ -102,7 +103,8 @@ func (w way) findReports(n *node) {
 	}
 }
 
-// alertTest returns a test for promtool: with the first metrics no alert names the reason, and with the second ones one does.
+// alertTest returns a test for promtool: with the first metrics no alert names the reason, and with
+// the second ones one does.
 func (w way) alertTest(before, after string) any {
 	var series []any
 	for line := range strings.Lines(after) {
@@ -169,7 +171,8 @@ func TestWhatIsNoLoss(t *testing.T) {
 	n.publish(sessionHolds, message("$to/truck"))
 	sender.Expect("PUBACK 97", message("$to/truck"))
 
-	// The sender has reached its share of the recipient's room, which the node reports as a refusal.
+	// The sender has reached its share of the recipient's room, which the node reports as
+	// a refusal.
 	want := loss.ShareRefused.Describe()
 	if got := n.lost(); len(got) != 1 || got[0].Reason != want.Name || got[0].Count != 1 || !want.Refusal {
 		t.Errorf("the node reports %+v", got)

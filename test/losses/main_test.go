@@ -1,6 +1,8 @@
-// Package losses drops acknowledged messages in each way that exists, and looks for them wherever an operator would.
+// Package losses drops acknowledged messages in each way that exists, and looks for them wherever
+// an operator would.
 //
-// Its nodes run inside the test, so that it can lower the limits of the replicated machine. The real ones take gibibytes to reach.
+// Its nodes run inside the test, so that it can lower the limits of the replicated machine. The
+// real ones take gibibytes to reach.
 package losses
 
 import (

@@ -292,7 +292,8 @@ func (n *node) webhook(status int) {
 	n.bridge("limit = '4MiB'\nout = [{filter = 't'}]\n[bridge.webhook]\nurl = '%s'", server.URL)
 }
 
-// removeHistory restarts the node without its history. A backup makes a checkpoint, or the log would bring the history back.
+// removeHistory restarts the node without its history. A backup makes a checkpoint, or the log
+// would bring the history back.
 func (n *node) removeHistory() {
 	n.ask("GET", "/v1/backup", nil)
 	n.Stop(0)

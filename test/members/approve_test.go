@@ -9,7 +9,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// A list takes the words of q operators, and q of its own members. Until then the cluster goes on as it is.
+// A list takes the words of q operators, and q of its own members. Until then the cluster goes on
+// as it is.
 func TestWhatAChangeWaitsFor(t *testing.T) {
 	t.Parallel()
 	c := start(t, cluster.Config{Nodes: 4, Spares: 3})

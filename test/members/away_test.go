@@ -19,8 +19,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// A node sleeps through five changes, by which two of its peers get other keys. It comes back with the founding book, and once more
-// with nothing but that book and its key.
+// A node sleeps through five changes, by which two of its peers get other keys. It comes back with
+// the founding book, and once more with nothing but that book and its key.
 func TestSleeperComesBack(t *testing.T) {
 	t.Parallel()
 	c := start(t, cluster.Config{Nodes: 4, Spares: 3})
@@ -60,7 +60,8 @@ func TestSleeperComesBack(t *testing.T) {
 	}
 }
 
-// A member that is cut off while the others switch reads the rest of the old graph from them, and keeps its clients.
+// A member that is cut off while the others switch reads the rest of the old graph from them, and
+// keeps its clients.
 func TestLaggardKeepsItsClients(t *testing.T) {
 	t.Parallel()
 	c := start(t, cluster.Config{Nodes: 5, Behind: true, Flags: []string{"--node-timeout", "1h"}})
@@ -84,7 +85,8 @@ func TestLaggardKeepsItsClients(t *testing.T) {
 	}
 }
 
-// After a change, a backup of the new list is restored on all members, and one of the old list is refused.
+// After a change, a backup of the new list is restored on all members, and one of the old list
+// is refused.
 func TestRestoreAfterAChange(t *testing.T) {
 	t.Parallel()
 	c := start(t, cluster.Config{Nodes: 5})
@@ -136,7 +138,8 @@ func TestCopiesOfTwoLists(t *testing.T) {
 	expectList(t, c, 2, "newest", stay...)
 }
 
-// A member that is removed while it is down never gets the state of the next list. It may still have the only copy of some history.
+// A member that is removed while it is down never gets the state of the next list. It may still
+// have the only copy of some history.
 func TestRemovedSleeperHandsOverItsHistory(t *testing.T) {
 	t.Parallel()
 	c := start(t, cluster.Config{Nodes: 4, Flags: []string{"--keep-stream", "16MiB"}})

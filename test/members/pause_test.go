@@ -47,8 +47,9 @@ func (w *watcher) read() (count int, longest time.Duration) {
 	return w.count, longest
 }
 
-// One of four members is replaced again and again while clients of the others publish 1,000 messages a second. None of these
-// clients is disconnected, and each receives every message once and in order. make bench OF=members shows the pauses.
+// One of four members is replaced again and again while clients of the others publish 1,000
+// messages a second. None of these clients is disconnected, and each receives every message once
+// and in order. make bench OF=members shows the pauses.
 func TestSwitchesUnderLoad(t *testing.T) {
 	c := start(t, cluster.Config{Nodes: 4})
 	var clients [3]*client.Client

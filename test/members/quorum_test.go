@@ -12,7 +12,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Three of four approve that one of these three leaves. That is enough of the old list, and too few of the new one.
+// Three of four approve that one of these three leaves. That is enough of the old list, and too few
+// of the new one.
 func TestAChangeSaysWhomItWaitsFor(t *testing.T) {
 	t.Parallel()
 	c := start(t, cluster.Config{Nodes: 4})

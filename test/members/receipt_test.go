@@ -12,7 +12,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// A bid is ordered by two members. A newcomer proves it to somebody who has only the founding address book.
+// A bid is ordered by two members. A newcomer proves it to somebody who has only the founding
+// address book.
 func TestReceiptAcrossAChange(t *testing.T) {
 	t.Parallel()
 	c, dir := start(t, cluster.Config{Nodes: 2, Spares: 2, Flags: []string{"--keep-stream", "1h"}}), t.TempDir()

@@ -29,8 +29,8 @@ type site struct {
 // commandBlock matches a block of commands in a guide, with the machines that it runs on.
 var commandBlock = regexp.MustCompile("(?s)```sh on=([a-z,]+)([^\n]*)\n(.*?)```")
 
-// follow runs the commands under a heading of a guide. It leaves out those that the reader repeats until the cluster is ready, since the
-// tests wait for more than that.
+// follow runs the commands under a heading of a guide. It leaves out those that the reader repeats
+// until the cluster is ready, since the tests wait for more than that.
 func (s *site) follow(page, heading string) {
 	s.t.Helper()
 	guide, err := os.ReadFile("../../docs/" + page)
@@ -105,7 +105,8 @@ func (s *site) addr(named string) string {
 	return s.udp[named]
 }
 
-// command runs foxmq on a machine, with the addresses that the machines have here, and returns its standard output.
+// command runs foxmq on a machine, with the addresses that the machines have here, and returns its
+// standard output.
 func (s *site) command(machine string, args []string) []byte {
 	s.t.Helper()
 	for i := range args {
@@ -129,7 +130,8 @@ func (s *site) command(machine string, args []string) []byte {
 	return out
 }
 
-// expect waits until the machines, one a letter, are the members of a list, with its book and with what was retained at first.
+// expect waits until the machines, one a letter, are the members of a list, with its book and with
+// what was retained at first.
 func (s *site) expect(list uint64, machines string) {
 	s.t.Helper()
 	for _, name := range strings.Split(machines, "") {
@@ -143,7 +145,8 @@ func (s *site) expect(list uint64, machines string) {
 	}
 }
 
-// TestRecipes takes one cluster through all recipes of the manual. A client of its first node stays connected until that stops.
+// TestRecipes takes one cluster through all recipes of the manual. A client of its first node stays
+// connected until that stops.
 func TestRecipes(t *testing.T) {
 	t.Parallel()
 	s := &site{t, t.TempDir(), map[string]string{}, map[string]*cluster.Node{}}

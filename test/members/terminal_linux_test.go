@@ -14,7 +14,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// onTerminal runs foxmq members on a terminal at which somebody types a text, and returns what the screen shows.
+// onTerminal runs foxmq members on a terminal at which somebody types a text, and returns what the
+// screen shows.
 func onTerminal(t *testing.T, c *cluster.Cluster, typed string, args ...string) (string, error) {
 	t.Helper()
 	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)

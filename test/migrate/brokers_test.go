@@ -23,7 +23,8 @@ func TestMain(m *testing.M) {
 	cluster.Cleanup()
 }
 
-// site is a directory in which brokers run. In its texts, P1 to P4 stand for free ports, and DIR for the directory.
+// site is a directory in which brokers run. In its texts, P1 to P4 stand for free ports, and DIR
+// for the directory.
 type site struct {
 	*testing.T
 	dir  string
@@ -83,7 +84,8 @@ func (s *site) start(line string, ready func() bool) (stop func()) {
 	return stop
 }
 
-// mosquitto starts a Mosquitto, and waits for a port. It stays the user that it is, so that it can read the test's files.
+// mosquitto starts a Mosquitto, and waits for a port. It stays the user that it is, so that it can
+// read the test's files.
 func (s *site) mosquitto(file, text, port string) (stop func()) {
 	s.write(file, text+"\nuser root\n")
 	return s.start("/usr/sbin/mosquitto -c "+file, func() bool {

@@ -27,8 +27,9 @@ const (
 	acl       = "topic public/#\ntopic write inbox\nuser ann\ntopic home/#\ntopic deny home/safe\npattern devices/%u/#\n"
 )
 
-// An attempt is "URL CLIENT_ID TOPIC BYTES": a client publishes, and must get its own message. The client "cert" has ann's certificate.
-// Both brokers allow those in yes, and neither those in no. Only Mosquitto allows those in lost, and the import must say why.
+// An attempt is "URL CLIENT_ID TOPIC BYTES": a client publishes, and must get its own message. The
+// client "cert" has ann's certificate. Both brokers allow those in yes, and neither those in no.
+// Only Mosquitto allows those in lost, and the import must say why.
 var configurations = map[string]struct {
 	text    string
 	more    map[string]string
@@ -168,7 +169,8 @@ func (s *site) allows(attempt string, trust *tls.Config) bool {
 	if c.Subscribe(ctx, words[2], 1) != nil || c.Publish(ctx, words[2], make([]byte, size), 1, false) != nil {
 		return false
 	}
-	// A later message shows that the first was withheld. Only guests can write what they cannot read, and they may use this topic.
+	// A later message shows that the first was withheld. Only guests can write what they cannot
+	// read, and they may use this topic.
 	_ = c.Subscribe(ctx, "public/end", 1)
 	_ = c.Publish(ctx, "public/end", nil, 1, false)
 	kit.Await(s, attempt, func() bool { return len(got) > 0 })

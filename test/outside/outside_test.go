@@ -1,5 +1,5 @@
-// Package outside builds the examples as other people's programs: in modules of their own, which get this one from its repository at
-// the commit that is checked out.
+// Package outside builds the examples as other people's programs: in modules of their own, which
+// get this one from its repository at the commit that is checked out.
 package outside
 
 import (
@@ -19,8 +19,8 @@ import (
 
 const module = "github.com/foxmq/foxmq"
 
-// TestExamples gets the module as `go get` does, but from a clone of this repository, and builds and runs the examples with it, and
-// `go install`s the command.
+// TestExamples gets the module as `go get` does, but from a clone of this repository, and builds
+// and runs the examples with it, and `go install`s the command.
 func TestExamples(t *testing.T) {
 	if testing.Short() {
 		t.Skip("compiles everything anew")
@@ -48,8 +48,10 @@ func TestExamples(t *testing.T) {
 		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://" + clone + ".insteadOf", "GIT_CONFIG_VALUE_0=https://" + module,
 		"GOPRIVATE=" + module, "GOPROXY=file://" + filepath.Join(cache, "cache", "download"), "GOSUMDB=off",
 		"GOMODCACHE=" + filepath.Join(work, "modules"),
-		"GOROOT=" + strings.TrimSpace(run(t, root, nil, "go", "env", "GOROOT")), // go doc needs it if it cannot list all modules
-		"GOFLAGS=-modcacherw -mod=mod -trimpath", "CGO_ENABLED=0",               // as make build, which has compiled much of it
+		// Go doc needs it if it cannot list all modules.
+		"GOROOT=" + strings.TrimSpace(run(t, root, nil, "go", "env", "GOROOT")),
+		// As make build, which has compiled much of it.
+		"GOFLAGS=-modcacherw -mod=mod -trimpath", "CGO_ENABLED=0",
 	}
 	run(t, program, env, "go", "mod", "init", "example.com/program")
 	run(t, program, env, "go", "get", module+"@"+commit)

@@ -35,7 +35,8 @@ func newBrowser(t *testing.T) *browser {
 	if err != nil {
 		t.Skip("chromium is not installed")
 	}
-	// The defaults turn background networking off. The rule leaves the browser no host but loopback.
+	// The defaults turn background networking off. The rule leaves the browser no host
+	// but loopback.
 	ctx, stop := chromedp.NewExecAllocator(context.Background(), append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.ExecPath(path), chromedp.DisableGPU, chromedp.StartTimeout(kit.Patience),
 		chromedp.Flag("disable-component-update", true), chromedp.Flag("no-proxy-server", true),
@@ -81,7 +82,8 @@ func do[T any](b *browser, action chromedp.Action[T]) T {
 	return result
 }
 
-// step runs a subtest, in which the console must stay silent but for lines with one of the expected texts.
+// step runs a subtest, in which the console must stay silent but for lines with one of the
+// expected texts.
 func (b *browser) step(name string, f func(), expected ...string) {
 	parent := b.t
 	defer func() { b.t = parent }()

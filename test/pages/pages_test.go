@@ -1,4 +1,5 @@
-// Package pages looks at the pages of real nodes through headless Chromium, and keeps screenshots in bin/screenshots.
+// Package pages looks at the pages of real nodes through headless Chromium, and keeps screenshots
+// in bin/screenshots.
 package pages
 
 import (

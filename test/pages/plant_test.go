@@ -24,7 +24,8 @@ func users(names ...string) map[string]string {
 	return map[string]string{"users.toml": file}
 }
 
-// runPlant puts a light load on all nodes until the test ends: machines that report, and services that listen.
+// runPlant puts a light load on all nodes until the test ends: machines that report, and services
+// that listen.
 func runPlant(t *testing.T, c *cluster.Cluster) {
 	dialled := 0
 	dial := func(o client.Options) *client.Client {

@@ -101,7 +101,8 @@ func (b tour) history() {
 	b.sees("Erased the payload at " + index)
 }
 
-// colours shows that in both themes no two members have the same colour, and that those of the first twelve are far apart.
+// colours shows that in both themes no two members have the same colour, and that those of the
+// first twelve are far apart.
 func (b tour) colours() {
 	b.open("/graph")
 	for _, l := range looks[:2] {

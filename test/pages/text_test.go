@@ -12,7 +12,8 @@ import (
 
 const markup = `"'><img id=injected src=x onerror=injected=1><script>injected=1</script>`
 
-// markup has a client choose markup for all that it can, and finds it as text wherever that is shown.
+// markup has a client choose markup for all that it can, and finds it as text wherever that
+// is shown.
 func (b tour) markup() {
 	const id, user, topic, payload = "!id" + markup, "user" + markup, "!topic" + markup, "payload" + markup
 	asText := func(texts ...string) {
@@ -51,7 +52,8 @@ func (b tour) markup() {
 	b.inspect("markup")
 }
 
-// oddNames reaches and removes clients and topics whose names mean something in a URL, or on a screen.
+// oddNames reaches and removes clients and topics whose names mean something in a URL, or on
+// a screen.
 func (b tour) oddNames() {
 	long := strings.Repeat("?/", 32767) + "x"
 	for name, shown := range map[string]string{

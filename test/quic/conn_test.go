@@ -18,7 +18,8 @@ type conn struct {
 func (c *conn) LocalAddr() net.Addr  { return c.connection.LocalAddr() }
 func (c *conn) RemoteAddr() net.Addr { return c.connection.RemoteAddr() }
 
-// Close ends the stream, so that what was written last arrives, and waits for the server to end the connection.
+// Close ends the stream, so that what was written last arrives, and waits for the server to end
+// the connection.
 func (c *conn) Close() error {
 	if err := c.Stream.Close(); err != nil {
 		return err

@@ -1,5 +1,5 @@
-// Package quic tests MQTT over QUIC on a real process, with a client of our own over two implementations of QUIC: no client
-// that others wrote is in Debian.
+// Package quic tests MQTT over QUIC on a real process, with a client of our own over two
+// implementations of QUIC: no client that others wrote is in Debian.
 package quic
 
 import (

@@ -15,8 +15,8 @@ import (
 	"github.com/foxmq/foxmq/test/sides"
 )
 
-// withBacklog starts a cluster that has "first" on the topic news, and in which "fire" waits for a paused webhook bridge. It
-// returns the index of "first", too.
+// withBacklog starts a cluster that has "first" on the topic news, and in which "fire" waits for a
+// paused webhook bridge. It returns the index of "first", too.
 func withBacklog(t *testing.T, nodes int, flags ...string) (o operator, hook *sides.WebhookServer, first string) {
 	o, hook = operator{cluster.Start(t, nodes, flags...), t}, sides.Webhook(t)
 	o.Nodes[0].Await("the level for bridges", func() bool { s, _ := o.Status(0); return s.Node.Level.Level >= 6 })
@@ -50,7 +50,8 @@ func (o operator) expectFire(hook *sides.WebhookServer) {
 	}
 }
 
-// expectHistory reads the topic news back from its beginning, and verifies a receipt of its first message.
+// expectHistory reads the topic news back from its beginning, and verifies a receipt of its
+// first message.
 func (o operator) expectHistory(node int, first string) {
 	o.t.Helper()
 	o.client(node, "pub", "-q", "1", "news", "last")
@@ -62,7 +63,8 @@ func (o operator) expectHistory(node int, first string) {
 	expectSaid(o.t, o.run(node, "receipt", "verify", receipt, "--address-book", filepath.Join(o.Dir(), "address-book.toml")), `"first"`)
 }
 
-// TestIntactDisk: the history on the disk stays up to the backup's index, though the backup has only the backlog.
+// TestIntactDisk: the history on the disk stays up to the backup's index, though the backup has
+// only the backlog.
 func TestIntactDisk(t *testing.T) {
 	t.Parallel()
 	o, hook, first := withBacklog(t, 1, "--keep-stream", "1h")
@@ -96,7 +98,8 @@ func TestEmptyDisks(t *testing.T) {
 	o.expectFire(hook)
 }
 
-// TestNewClusterHasTheHistory: with --history another cluster has backlog, history and receipts, also on a node that was not restored.
+// TestNewClusterHasTheHistory: with --history another cluster has backlog, history and receipts,
+// also on a node that was not restored.
 func TestNewClusterHasTheHistory(t *testing.T) {
 	t.Parallel()
 	old, hook, first := withBacklog(t, 1, "--keep-stream", "1h")
@@ -129,8 +132,9 @@ func TestRecoverKeepsTheBacklog(t *testing.T) {
 	expectSaid(t, old.client(0, "sub", "news", "--from", "1", "-C", "1"), "first")
 }
 
-// TestEarlierRelease: its backup restores, and the commands say what it lacks. Commit 0058777 wrote the file, of a node with a
-// retained message and a paused bridge; it gives the same answer whatever parameters it is asked with.
+// TestEarlierRelease: its backup restores, and the commands say what it lacks. Commit 0058777 wrote
+// the file, of a node with a retained message and a paused bridge; it gives the same answer
+// whatever parameters it is asked with.
 func TestEarlierRelease(t *testing.T) {
 	t.Parallel()
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, "testdata/0058777.backup") }))

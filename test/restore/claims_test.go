@@ -32,7 +32,8 @@ func (o operator) awaitToken(c *kit.Raw) uint64 {
 	return notice.Token
 }
 
-// The backup has a holder and a waiting client, whose connections are long gone. It does not have the last token.
+// The backup has a holder and a waiting client, whose connections are long gone. It does not have
+// the last token.
 func TestClaimsAndPresenceAfterARestore(t *testing.T) {
 	old := operator{cluster.Start(t, 1), t}
 	first, second := old.claim("first"), old.claim("second")
@@ -54,7 +55,9 @@ func TestClaimsAndPresenceAfterARestore(t *testing.T) {
 			t.Errorf("%s: token %d follows %d", name, token, last)
 		}
 		c.Subscribe("$foxmq/presence/+", 0)
-		if m := c.Expect("PUBLISH").(*mqtt.Publish); m.Topic != "$foxmq/presence/third" { // the others would sort before it
+
+		// The others would sort before it.
+		if m := c.Expect("PUBLISH").(*mqtt.Publish); m.Topic != "$foxmq/presence/third" {
 			t.Errorf("%s: %s is present", name, m.Topic)
 		}
 	}

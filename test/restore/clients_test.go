@@ -19,8 +19,9 @@ const (
 	fresh = 10
 )
 
-// world is the clients of a cluster: publishers, a subscriber who is there all the time, and sleepers, who subscribed and left
-// before anything was published, so that all of it waits for them.
+// world is the clients of a cluster: publishers, a subscriber who is there all the time, and
+// sleepers, who subscribed and left before anything was published, so that all of it waits
+// for them.
 type world struct {
 	t     *testing.T
 	nodes *roam.World

@@ -27,8 +27,9 @@ const (
 	sessions = 100_000
 )
 
-// TestFigures measures how long messages take from a client of one node to one of another, while nothing else happens and while one
-// of these nodes, or a third one, writes a backup. The rows alternate, since machines are noisy.
+// TestFigures measures how long messages take from a client of one node to one of another, while
+// nothing else happens and while one of these nodes, or a third one, writes a backup. The rows
+// alternate, since machines are noisy.
 func TestFigures(t *testing.T) {
 	if !*figures {
 		t.Skip("it takes minutes; see make bench OF=backup")

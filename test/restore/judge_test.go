@@ -18,8 +18,9 @@ func (w *world) published() (all []verdict.Publisher) {
 	return all
 }
 
-// judge publishes at each node, and then holds what comes to the subscribers, and what is retained, against what was acknowledged
-// until then: of what was published before, only as much as was known at some time.
+// judge publishes at each node, and then holds what comes to the subscribers, and what is retained,
+// against what was acknowledged until then: of what was published before, only as much as was known
+// at some time.
 func (w *world) judge(known []verdict.Publisher) {
 	w.t.Helper()
 	for range w.addrs {
@@ -74,7 +75,8 @@ func received(subscribers []*roam.Subscriber) (n int) {
 	return n
 }
 
-// lacks returns a message that must come to everybody and has not come to the subscriber, nil if there is none.
+// lacks returns a message that must come to everybody and has not come to the subscriber, nil if
+// there is none.
 func lacks(s *roam.Subscriber, h *verdict.History) *verdict.Message {
 	for p := range h.Publishers {
 		for n := range h.Publishers[p].Sent {

@@ -9,7 +9,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// live lets a life happen, and returns how long it took from the last start until all nodes were ready.
+// live lets a life happen, and returns how long it took from the last start until all nodes
+// were ready.
 func live(t *testing.T, p plan) time.Duration {
 	t.Helper()
 	c := cluster.New(t, cluster.Config{Nodes: p.nodes, Keep: true, Flags: []string{"--connect-timeout", "3s"}})
@@ -68,7 +69,8 @@ func start(c *cluster.Cluster, p plan) time.Time {
 	return time.Now()
 }
 
-// awaitReady waits until all nodes are ready. Where they are not, their logs tell what their goroutines do.
+// awaitReady waits until all nodes are ready. Where they are not, their logs tell what their
+// goroutines do.
 func awaitReady(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	for ends := time.Now().Add(kit.Patience); ; time.Sleep(20 * time.Millisecond) {
@@ -90,7 +92,8 @@ func awaitReady(t *testing.T, c *cluster.Cluster) {
 	}
 }
 
-// awaitOneStream waits until all nodes are at one index, and fails if they have come there by different streams.
+// awaitOneStream waits until all nodes are at one index, and fails if they have come there by
+// different streams.
 func awaitOneStream(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	for ends := time.Now().Add(kit.Patience); ; time.Sleep(20 * time.Millisecond) {

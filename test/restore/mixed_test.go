@@ -8,7 +8,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestMixedBackups: nodes that were not all restored from the same backup name the cause, and foxmq found starts them or says why not.
+// TestMixedBackups: nodes that were not all restored from the same backup name the cause, and foxmq
+// found starts them or says why not.
 func TestMixedBackups(t *testing.T) {
 	t.Parallel()
 	// Backups a and b are of one cluster, and x is of another one.

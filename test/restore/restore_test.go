@@ -1,8 +1,9 @@
-// Package restore puts copies of data directories back as operators do who have lost everything: under load each node was
-// stopped, copied and started again, one after the other, so that the copies are of different times.
+// Package restore puts copies of data directories back as operators do who have lost everything:
+// under load each node was stopped, copied and started again, one after the other, so that the
+// copies are of different times.
 //
-// plan.go says what happens in one life of a cluster, all of it drawn from a seed; life.go does it, and clients.go holds what
-// the cluster has afterwards against what was acknowledged.
+// plan.go says what happens in one life of a cluster, all of it drawn from a seed; life.go does it,
+// and clients.go holds what the cluster has afterwards against what was acknowledged.
 //
 // make restores LIVES=100 SEED=7 goes through that many lives.
 package restore
@@ -31,8 +32,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// TestCopies: the nodes order again from whatever copies they are given, in whatever order they start, and have everything that
-// was acknowledged before the newest copy was begun.
+// TestCopies: the nodes order again from whatever copies they are given, in whatever order they
+// start, and have everything that was acknowledged before the newest copy was begun.
 func TestCopies(t *testing.T) {
 	longest, count := time.Second, 1
 	if os.Getenv("FOXMQ_LONG") != "" {

@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/test/cluster"
 )
 
-// TestStop: what a node leaves in its directory that is stopped in good order has everything that was acknowledged by any node
-// before, though this one hung at that time and has no clients.
+// TestStop: what a node leaves in its directory that is stopped in good order has everything that
+// was acknowledged by any node before, though this one hung at that time and has no clients.
 func TestStop(t *testing.T) {
 	c := cluster.Start(t, 4, "--node-timeout", "10m")
 	publisher, err := client.Dial(t.Context(), c.Nodes[0].MQTT, client.Options{})

@@ -31,7 +31,8 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// bridge plays the cluster's part towards a side. Its inbox takes everything, so that repetitions show.
+// bridge plays the cluster's part towards a side. Its inbox takes everything, so that
+// repetitions show.
 type bridge struct {
 	connector.Bridge
 	t        *testing.T
@@ -173,7 +174,8 @@ func records(first, last int) (all []connector.Record) {
 	return all
 }
 
-// trySend repeats what was held back. It returns the indexes that were refused, and the first other failure.
+// trySend repeats what was held back. It returns the indexes that were refused, and the first
+// other failure.
 func trySend(t *testing.T, conn connector.Conn, batch ...connector.Record) (refused []uint64, _ error) {
 	for through := batch[len(batch)-1].ID; len(batch) > 0; {
 		outcomes, err := conn.Send(kit.Context(t), batch, through)
@@ -204,7 +206,8 @@ func send(t *testing.T, conn connector.Conn, batch ...connector.Record) (refused
 	return refused
 }
 
-// arrived waits until the server has the records, each once and those of a key in order, and nothing else.
+// arrived waits until the server has the records, each once and those of a key in order, and
+// nothing else.
 func arrived(t *testing.T, s Server, batch ...connector.Record) {
 	t.Helper()
 	kit.Await(t, fmt.Sprint(len(batch), " records to arrive"), func() bool { return len(s.Read()) >= len(batch) })

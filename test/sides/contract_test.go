@@ -109,7 +109,8 @@ func TestANewOwnerShutsOutTheOld(t *testing.T) {
 	})
 }
 
-// The owner dies at its first write, the next at its second, and so on. Each goes on from the place that the server has.
+// The owner dies at its first write, the next at its second, and so on. Each goes on from the place
+// that the server has.
 func TestThePlaceIsCommittedWithTheRecords(t *testing.T) {
 	each(t, "kafka redis", func(t *testing.T, s Server, b *bridge) {
 		n := 0
@@ -216,7 +217,8 @@ func TestReadingGoesOnBehindTheLastOffset(t *testing.T) {
 	})
 }
 
-// A message with all properties reaches another cluster, and is not taken when that one sends it back.
+// A message with all properties reaches another cluster, and is not taken when that one sends
+// it back.
 func TestThereAndBack(t *testing.T) {
 	each(t, "kafka mqtt redis", func(t *testing.T, s source, here *bridge) {
 		there := newBridge(t, "redis", "", "out")

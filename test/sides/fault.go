@@ -6,14 +6,15 @@ import (
 	"sync/atomic"
 )
 
-// Fault describes how a Relay, the proxy between a bridge and a server, misbehaves. The server does not get the data that triggers it.
+// Fault describes how a Relay, the proxy between a bridge and a server, misbehaves. The server does
+// not get the data that triggers it.
 type Fault struct {
 	At     string // the fault triggers when the bridge sends this text; if empty, on any data in either direction
 	Answer string // sent to the bridge in place of the server's answer
 	Hang   bool   // after the fault the connection stays open but passes no data; otherwise it is closed
 
-	// Reply is used instead of Answer and Hang if set, and the connection stays open. It returns the answer for the bridge, and the data
-	// that the server still gets.
+	// Reply is used instead of Answer and Hang if set, and the connection stays open. It returns
+	// the answer for the bridge, and the data that the server still gets.
 	Reply func(data []byte) (answer, rest []byte)
 }
 
@@ -30,7 +31,8 @@ type link struct {
 	tail   []byte // the last bytes that the bridge sent, kept because Fault.At may be split between two reads
 }
 
-// request returns the part of the bridge's data that the server gets. With a nil fault that is all of it.
+// request returns the part of the bridge's data that the server gets. With a nil fault that is all
+// of it.
 func (l *link) request(f *Fault, data []byte) []byte {
 	if l.broken.Load() {
 		return nil
@@ -52,7 +54,8 @@ func (l *link) request(f *Fault, data []byte) []byte {
 	return nil
 }
 
-// passesAnswer reports whether the server's data may go to the bridge. A fault with an empty At breaks the link here.
+// passesAnswer reports whether the server's data may go to the bridge. A fault with an empty At
+// breaks the link here.
 func (l *link) passesAnswer(f *Fault) bool {
 	if f != nil && f.At == "" {
 		l.fail(f)

@@ -16,7 +16,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// KafkaServer is franz-go's in-process broker. It creates topics on first use, with four partitions.
+// KafkaServer is franz-go's in-process broker. It creates topics on first use, with
+// four partitions.
 type KafkaServer struct {
 	*Relay
 	Cluster *kfake.Cluster
@@ -42,12 +43,14 @@ func Kafka(t testing.TB, options ...kfake.Opt) *KafkaServer {
 	return s
 }
 
-// Hide makes the broker answer that the topic does not exist, until the caller removes the returned fault.
+// Hide makes the broker answer that the topic does not exist, until the caller removes the
+// returned fault.
 func (s *KafkaServer) Hide(topic string) *kfake.FaultHandle {
 	return s.Cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: topic, Err: kerr.UnknownTopicOrPartition, Count: -1})
 }
 
-// advertised is a listener that reports the relay's address as its own, so that the broker's metadata directs clients to the relay.
+// advertised is a listener that reports the relay's address as its own, so that the broker's
+// metadata directs clients to the relay.
 type advertised struct {
 	net.Listener
 	addr net.Addr
@@ -63,7 +66,8 @@ func (s *KafkaServer) client(options ...kgo.Opt) *kgo.Client {
 	return c
 }
 
-// Read implements Server with the committed records of all topics. The first call starts the consumer.
+// Read implements Server with the committed records of all topics. The first call starts
+// the consumer.
 func (s *KafkaServer) Read() []Got {
 	s.reading.Do(func() {
 		c := s.client(kgo.ConsumeRegex(), kgo.ConsumeTopics(".*"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),

@@ -288,7 +288,8 @@ func TestLibrdkafkaMock(t *testing.T) {
 	}
 }
 
-// librdkafka runs the mock broker of that library, which listens on loopback, and returns its address.
+// librdkafka runs the mock broker of that library, which listens on loopback, and returns
+// its address.
 func librdkafka(t *testing.T) (addr string) {
 	Need(t, "kcat")
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))

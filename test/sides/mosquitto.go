@@ -22,7 +22,8 @@ type MosquittoServer struct {
 	log    string
 }
 
-// Without the line "user root", a Mosquitto started by root would switch to a user who cannot read the test's directory.
+// Without the line "user root", a Mosquitto started by root would switch to a user who cannot read
+// the test's directory.
 const mosquittoConfig = `user root
 listener %s 127.0.0.1
 allow_anonymous true

@@ -14,7 +14,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Relay is a TCP proxy between bridges and a server. It can cut the bridges off while the test still reads from the server.
+// Relay is a TCP proxy between bridges and a server. It can cut the bridges off while the test
+// still reads from the server.
 type Relay struct {
 	Addr   string // the address that bridges connect to
 	Direct string // the address of the server itself
@@ -97,7 +98,8 @@ func (r *Relay) serve(ctx context.Context, bridge net.Conn) {
 	}
 }
 
-// Secure makes the relay require TLS and a client certificate. It writes cert.pem and key.pem to dir; relay and bridge both use them.
+// Secure makes the relay require TLS and a client certificate. It writes cert.pem and key.pem to
+// dir; relay and bridge both use them.
 func (r *Relay) Secure(dir string) {
 	certificate := kit.WriteCertificate(r.t, filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem"))
 	r.encryption.Store(&tls.Config{Certificates: []tls.Certificate{certificate}, ClientAuth: tls.RequireAnyClientCert})

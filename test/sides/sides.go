@@ -1,4 +1,5 @@
-// Package sides runs the remote systems of bridges for tests: Kafka, a webhook, Mosquitto and Redis.
+// Package sides runs the remote systems of bridges for tests: Kafka, a webhook, Mosquitto
+// and Redis.
 package sides
 
 import (
@@ -13,8 +14,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Refused names a Kafka topic, Redis stream or MQTT topic to which the test servers always refuse messages. The webhook and Mosquitto also
-// refuse the topics below it.
+// Refused names a Kafka topic, Redis stream or MQTT topic to which the test servers always refuse
+// messages. The webhook and Mosquitto also refuse the topics below it.
 const Refused = "refused"
 
 // Server has the methods that all these remote systems share.
@@ -23,7 +24,8 @@ type Server interface {
 	Start()
 	Slow(time.Duration)
 	Secure(dir string)
-	// Read returns all messages that have arrived so far. It also works after Stop, which only cuts off bridges.
+	// Read returns all messages that have arrived so far. It also works after Stop, which only cuts
+	// off bridges.
 	Read() []Got
 }
 
@@ -65,7 +67,8 @@ func Need(t testing.TB, program string) {
 	}
 }
 
-// run starts a server and waits until it listens. The server is killed when the test ends, even if the test process crashes.
+// run starts a server and waits until it listens. The server is killed when the test ends, even if
+// the test process crashes.
 func run(t testing.TB, addr string, command ...string) {
 	t.Helper()
 	Need(t, command[0])

@@ -13,8 +13,8 @@ import (
 	"testing"
 )
 
-// WebhookServer accepts JSON objects and arrays of them at any path. For a client event, Got has the event's name as the target and the
-// client ID as the payload.
+// WebhookServer accepts JSON objects and arrays of them at any path. For a client event, Got has
+// the event's name as the target and the client ID as the payload.
 type WebhookServer struct {
 	*Relay
 	arrivals
@@ -31,7 +31,8 @@ func Webhook(t testing.TB) *WebhookServer {
 	return s
 }
 
-// Answer sets the function that picks the HTTP status for each message. A request's messages are recorded only if all of them get 200.
+// Answer sets the function that picks the HTTP status for each message. A request's messages are
+// recorded only if all of them get 200.
 func (s *WebhookServer) Answer(status func(Got) int) { s.status.Store(&status) }
 
 func (s *WebhookServer) handle(w http.ResponseWriter, r *http.Request) {

@@ -29,7 +29,8 @@ var (
 	peerLoss   = flag.Float64("loss", 0, "`share` of the packets between the nodes of OF=agreement that are lost, such as 0.01")
 )
 
-// TestAgreement is make bench OF=agreement. Four nodes of FoxMQ and three members of etcd are the fewest that survive one failure.
+// TestAgreement is make bench OF=agreement. Four nodes of FoxMQ and three members of etcd are the
+// fewest that survive one failure.
 func TestAgreement(t *testing.T) {
 	needFigures(t)
 	if *peerDelay < 0 || *peerJitter < 0 || *peerLoss < 0 || *peerLoss >= 1 {
@@ -65,7 +66,8 @@ var (
 	generatorCores = figure{"generator's cores", number}
 )
 
-// coordinator is a connection to FoxMQ or etcd. It can have many writes in flight, but uses only one lock.
+// coordinator is a connection to FoxMQ or etcd. It can have many writes in flight, but uses only
+// one lock.
 type coordinator interface {
 	// write fails unless the key has the previous revision. It returns the new one.
 	write(ctx context.Context, key string, value []byte, previous revision) (revision, error)
@@ -77,7 +79,8 @@ type coordinator interface {
 	close()
 }
 
-// revision is FoxMQ's version of a retained message, or in Index etcd's mod_revision. It is zero for a key that is absent.
+// revision is FoxMQ's version of a retained message, or in Index etcd's mod_revision. It is zero
+// for a key that is absent.
 type revision = client.Position
 
 // coordinator connects to a node until the test ends.
@@ -99,7 +102,8 @@ const (
 	writeConnections = 12 // divides evenly among three members and among four
 )
 
-// conditionalWrites keeps one write in flight for each key. It counts those that are answered while it measures.
+// conditionalWrites keeps one write in flight for each key. It counts those that are answered while
+// it measures.
 func conditionalWrites(t *testing.T, b broker) (s sample) {
 	var conns []coordinator
 	for i := range writeConnections {
@@ -146,9 +150,11 @@ func conditionalWrites(t *testing.T, b broker) (s sample) {
 const (
 	// minHandovers makes p99 more than the slowest handover, however short -duration is.
 	minHandovers = 120
-	// settleTime is how long the waiters are in line before the first release. etcd activates their watches only every 100 ms.
+	// settleTime is how long the waiters are in line before the first release. etcd activates their
+	// watches only every 100 ms.
 	settleTime = 250 * time.Millisecond
-	// restTime is the least time between two handovers, so that one does not profit from the events of the other.
+	// restTime is the least time between two handovers, so that one does not profit from the events
+	// of the other.
 	restTime = 40 * time.Millisecond
 )
 
@@ -203,7 +209,8 @@ func (c *contest) lineUp(ctx context.Context) error {
 	return c.waiter.awaitInLine(ctx, c.name)
 }
 
-// handOver returns the time from just before the holder's release until the waiter knows that it holds.
+// handOver returns the time from just before the holder's release until the waiter knows that
+// it holds.
 func (c *contest) handOver(ctx context.Context) (time.Duration, error) {
 	released := time.Now()
 	if err := c.holder.unlock(ctx, c.name); err != nil {
@@ -217,7 +224,8 @@ func (c *contest) handOver(ctx context.Context) (time.Duration, error) {
 	return c.heldAt.Sub(released), c.err
 }
 
-// quantile sorts the times, and returns in seconds the least one that the given share of them does not exceed.
+// quantile sorts the times, and returns in seconds the least one that the given share of them does
+// not exceed.
 func quantile(times []time.Duration, share float64) float64 {
 	slices.Sort(times)
 	return times[int(math.Ceil(share*float64(len(times))))-1].Seconds()

@@ -36,7 +36,8 @@ type goal struct {
 
 const atMost, atLeast = "≤", "≥"
 
-// compare runs the selected trials with the selected targets. It returns their table, and the problems as a list.
+// compare runs the selected trials with the selected targets. It returns their table, and the
+// problems as a list.
 func compare(t *testing.T, trials []trial, targets []target) string {
 	targets = choose(t, *onlyTargets, targets, func(b target) string { return b.name })
 	head, storage := []string{""}, []string{"persistence"}
@@ -60,7 +61,8 @@ func compare(t *testing.T, trials []trial, targets []target) string {
 	return lines.String() + "\n" + problems
 }
 
-// measure starts a new broker for each run. The targets take turns, because a machine's speed varies over time.
+// measure starts a new broker for each run. The targets take turns, because a machine's speed
+// varies over time.
 func (tr trial) measure(t *testing.T, targets []target) samples {
 	all := samples{}
 	var mu sync.Mutex

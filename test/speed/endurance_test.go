@@ -33,7 +33,8 @@ var resources = []struct {
 	{"history_bytes", figure{"history on disk", megabytes}},
 }
 
-// TestEndurance is make bench OF=endurance. Four nodes carry half of their highest rate, while other clients come and go.
+// TestEndurance is make bench OF=endurance. Four nodes carry half of their highest rate, while
+// other clients come and go.
 func TestEndurance(t *testing.T) {
 	needFigures(t)
 	if *enduranceMinutes < 1 {
@@ -72,7 +73,8 @@ func TestEndurance(t *testing.T) {
 	}
 }
 
-// resourcesDuring samples the resources every second, and returns the median of each for the node where that is highest.
+// resourcesDuring samples the resources every second, and returns the median of each for the node
+// where that is highest.
 func resourcesDuring(t *testing.T, c *cluster.Cluster, period time.Duration) (cells []cell) {
 	nodes := make([]map[string][]float64, len(c.Nodes))
 	for i := range nodes {
@@ -100,8 +102,8 @@ func resourcesDuring(t *testing.T, c *cluster.Cluster, period time.Duration) (ce
 	return cells
 }
 
-// visit connects a client that creates many kinds of state, and leaves. All of that state ends within two minutes. No name is used twice,
-// so whatever a node fails to free adds up.
+// visit connects a client that creates many kinds of state, and leaves. All of that state ends
+// within two minutes. No name is used twice, so whatever a node fails to free adds up.
 func visit(ctx context.Context, addr string, number int) error {
 	ctx, cancel := context.WithTimeout(ctx, kit.Patience)
 	defer cancel()

@@ -56,8 +56,9 @@ func (l *lan) etcd() target {
 	}}
 }
 
-// etcdClient speaks gRPC over one connection. It encodes its few messages itself, so that etcd's client is no dependency of FoxMQ.
-// The field numbers are those of etcd's rpc.proto and v3lock.proto.
+// etcdClient speaks gRPC over one connection. It encodes its few messages itself, so that
+// etcd's client is no dependency of FoxMQ. The field numbers are those of etcd's rpc.proto
+// and v3lock.proto.
 type etcdClient struct {
 	addr    string
 	conn    *http.ClientConn
@@ -76,9 +77,13 @@ func (c *etcdClient) close() { c.conn.Close() }
 
 func (c *etcdClient) write(ctx context.Context, key string, value []byte, previous revision) (revision, error) {
 	const targetMod = 2
-	compare := proto{}.withNumber(2, targetMod).withBytes(3, []byte(key)).withNumber(6, previous.Index) // target, key, mod_revision
-	put := proto{}.withBytes(1, []byte(key)).withBytes(2, value)                                        // key, value
-	txn := proto{}.withBytes(1, compare).withBytes(2, proto{}.withBytes(2, put))                        // compare, success.request_put
+
+	// Target, key, mod_revision.
+	compare := proto{}.withNumber(2, targetMod).withBytes(3, []byte(key)).withNumber(6, previous.Index)
+	put := proto{}.withBytes(1, []byte(key)).withBytes(2, value) // key, value
+
+	// compare, success.request_put.
+	txn := proto{}.withBytes(1, compare).withBytes(2, proto{}.withBytes(2, put))
 	answer, err := c.call(ctx, "etcdserverpb.KV/Txn", txn)
 	if succeeded, _ := answer.field(2); err == nil && succeeded == 0 {
 		err = fmt.Errorf("mod_revision is not %d", previous.Index)
@@ -102,7 +107,8 @@ func (c *etcdClient) lock(ctx context.Context, name string) error {
 	return err
 }
 
-// awaitInLine counts the lock's keys, since Lock does not answer until it holds. The holder and the waiter each have one.
+// awaitInLine counts the lock's keys, since Lock does not answer until it holds. The holder and the
+// waiter each have one.
 func (c *etcdClient) awaitInLine(ctx context.Context, name string) error {
 	for {
 		if n, err := c.countKeys(ctx, name); err != nil || n == 2 {

@@ -59,11 +59,12 @@ type fleet struct {
 	secrets bool // else they have passwords
 }
 
-// mosquittoBacklog is how many devices connect to Mosquitto at once. With more its listen queue overflows, and the run measures
-// how long TCP waits to try again.
+// mosquittoBacklog is how many devices connect to Mosquitto at once. With more its listen queue
+// overflows, and the run measures how long TCP waits to try again.
 const mosquittoBacklog = 100
 
-// restart kills the node of a connected fleet and starts it again. The devices come back as soon as it listens.
+// restart kills the node of a connected fleet and starts it again. The devices come back as soon as
+// it listens.
 func (f fleet) restart(t *testing.T, b broker) (s sample) {
 	start, atOnce := f.startMosquitto, mosquittoBacklog
 	if b.cluster != nil {
@@ -137,7 +138,9 @@ func (f fleet) startMosquitto(t *testing.T, b *broker) ([][]string, restarter) {
 	check(t, os.WriteFile(file, plain, 0o600))
 	check(t, exec.Command("mosquitto_passwd", "-U", file).Run())
 	port := kit.FreePorts(t, 1, "tcp")[0]
-	config := configFile(t, mosquittoConfig+"password_file %s\nuser root\n", port, file) // if run by root, it could not read the file
+
+	// If run by root, it could not read the file.
+	config := configFile(t, mosquittoConfig+"password_file %s\nuser root\n", port, file)
 	b.spawn(t, kit.Loopback(port), mosquittoPath(), "-c", config)
 	return logins, func(between func()) int {
 		process, err := os.FindProcess(b.PIDs[0])
@@ -150,7 +153,8 @@ func (f fleet) startMosquitto(t *testing.T, b *broker) ([][]string, restarter) {
 	}
 }
 
-// connectAll waits until the broker listens, and connects all devices, so many at once. One that fails tries again after a second.
+// connectAll waits until the broker listens, and connects all devices, so many at once. One that
+// fails tries again after a second.
 func connectAll(t *testing.T, addr string, logins [][]string, atOnce int) (all []net.Conn, refused int64) {
 	kit.Await(t, "the broker to listen", func() bool {
 		conn, err := net.Dial("tcp", addr)
@@ -180,8 +184,9 @@ func connectAll(t *testing.T, addr string, logins [][]string, atOnce int) (all [
 	return all, failures.Load()
 }
 
-// connectDevice returns nil if the device is not accepted. It uses no client.Client, whose buffers would cost as much as the broker's
-// work. 2,000 devices share an address, because the kernel searches long for a free port of a crowded one; this needs Linux.
+// connectDevice returns nil if the device is not accepted. It uses no client.Client, whose buffers
+// would cost as much as the broker's work. 2,000 devices share an address, because the kernel
+// searches long for a free port of a crowded one; this needs Linux.
 func connectDevice(addr string, number int, login []string, deadline time.Time) net.Conn {
 	dialer := net.Dialer{Deadline: deadline, LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(1+number/2000))}}
 	conn, err := dialer.Dial("tcp", addr)

@@ -19,7 +19,8 @@ import (
 	"github.com/foxmq/foxmq/test/cluster"
 )
 
-// TestHosts is make bench OF=hosts. Every broker process runs in a network namespace with addresses of its own.
+// TestHosts is make bench OF=hosts. Every broker process runs in a network namespace with addresses
+// of its own.
 func TestHosts(t *testing.T) {
 	needFigures(t)
 	limitGenerator(t)
@@ -100,7 +101,8 @@ func (b *broker) usage() (u usage) {
 	return u
 }
 
-// measureUsage makes one run. It also returns what the broker sent and wrote while it was measured, and its memory at the end.
+// measureUsage makes one run. It also returns what the broker sent and wrote while it was measured,
+// and its memory at the end.
 func measureUsage(t *testing.T, w bench.Workload, b broker, warmup, duration time.Duration) (bench.Result, usage) {
 	var before, after usage
 	r := measure(t, w, b, bench.Config{Warmup: warmup, During: func() {
@@ -111,10 +113,13 @@ func measureUsage(t *testing.T, w bench.Workload, b broker, warmup, duration tim
 	return r, usage{after.sent - before.sent, after.packets - before.packets, after.written - before.written, after.resident}
 }
 
-// lan is two Ethernet bridges in the test's network namespace: 10.1.0.0/16 carries the clients' traffic, and 10.2.0.0/16 the traffic
-// between nodes, so that each can be counted. If that traffic has delay, jitter or loss, a relay replaces the second bridge.
+// lan is two Ethernet bridges in the test's network namespace: 10.1.0.0/16 carries the clients'
+// traffic, and 10.2.0.0/16 the traffic between nodes, so that each can be counted. If that traffic
+// has delay, jitter or loss, a relay replaces the second bridge.
 type lan struct {
-	used atomic.Int32 // number of hosts so far; no address is used twice, because neighbour caches would remember the old host
+	// Number of hosts so far; no address is used twice, because neighbour caches would remember the
+	// old host.
+	used atomic.Int32
 }
 
 // link says what happens to each packet between two hosts.
@@ -123,8 +128,9 @@ type link struct {
 	Jitter time.Duration // mean of an exponentially distributed time that is added to Delay; packets keep their order
 	Loss   float64       // share of the packets that are dropped
 	Mbits  int           // per second, for all packets from the first host, and for all to it; 0: no limit
-	// NoOffload makes the sending kernel split a batch of packets, which the interface would count as one. That costs processor
-	// time under full load. A relay's devices never have segmentation offload.
+	// NoOffload makes the sending kernel split a batch of packets, which the interface would
+	// count as one. That costs processor time under full load. A relay's devices never have
+	// segmentation offload.
 	NoOffload bool
 }
 
@@ -135,7 +141,8 @@ func (l link) timeFor(bytes int) time.Duration {
 	return time.Duration(bytes) * 8 * time.Microsecond / time.Duration(l.Mbits)
 }
 
-// relayVariable is the environment variable that makes the test program run as a relay, and holds the relay's settings.
+// relayVariable is the environment variable that makes the test program run as a relay, and holds
+// the relay's settings.
 const relayVariable = "SPEED_RELAY"
 
 const lanScript = `ip link set lo up
@@ -159,8 +166,8 @@ func newLAN(t *testing.T) *lan {
 	return &lan{}
 }
 
-// hostScript runs a program in a new network namespace that is connected to both networks. The program keeps the script's process id,
-// and the namespace ends with it.
+// hostScript runs a program in a new network namespace that is connected to both networks. The
+// program keeps the script's process id, and the namespace ends with it.
 const hostScript = `#!/bin/sh
 exec unshare --net sh -ec '
 connect() {
@@ -210,12 +217,14 @@ func (l *lan) hosts(t *testing.T, program string, size int, between link) (hosts
 	return hosts
 }
 
-// foxmq is a cluster whose nodes each have a host. Its settings are the defaults, except for the flags.
+// foxmq is a cluster whose nodes each have a host. Its settings are the defaults, except for
+// the flags.
 func (l *lan) foxmq(name, title string, size int, flags ...string) target {
 	return l.foxmqAt(*program, name, title, size, flags...)
 }
 
-// others has a cluster for each program of the flag -other, named like the program's file and then the suffix.
+// others has a cluster for each program of the flag -other, named like the program's file and then
+// the suffix.
 func (l *lan) others(suffix string, size int) (targets []target) {
 	for _, path := range filepath.SplitList(*other) {
 		name := filepath.Base(path) + "-" + suffix

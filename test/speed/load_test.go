@@ -34,7 +34,8 @@ var (
 	lost      = figure{"lost", count}
 )
 
-// limitGenerator gives the load generator half of the processors. With all of them it spends more on waking threads.
+// limitGenerator gives the load generator half of the processors. With all of them it spends more
+// on waking threads.
 func limitGenerator(t *testing.T) {
 	before := runtime.GOMAXPROCS(max(1, runtime.NumCPU()/2))
 	t.Cleanup(func() { runtime.GOMAXPROCS(before) })

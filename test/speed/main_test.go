@@ -1,5 +1,5 @@
-// Package speed measures real nodes for make bench; docs/internals/benchmarks.md describes the measurements. It prints figures
-// and does not fail on them.
+// Package speed measures real nodes for make bench; docs/internals/benchmarks.md describes the
+// measurements. It prints figures and does not fail on them.
 // Processor time and memory are measured on Linux only.
 package speed
 

@@ -13,7 +13,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestMemory is make bench OF=memory. It measures resident memory right after the work, so the figures include garbage.
+// TestMemory is make bench OF=memory. It measures resident memory right after the work, so the
+// figures include garbage.
 func TestMemory(t *testing.T) {
 	needFigures(t)
 	report("one run", compare(t, memoryTrials, []target{foxmq("one", "one node", *program, 1)}))
@@ -65,7 +66,8 @@ func retained(n int) func(*testing.T, broker) sample {
 	}
 }
 
-// growth measures how much the node's resident memory grows for each of the n things that add creates.
+// growth measures how much the node's resident memory grows for each of the n things that
+// add creates.
 func growth(b broker, n int, add func()) (s sample) {
 	resident := func() float64 { return b.cluster.Metrics(0)["process_resident_memory_bytes"] }
 	before := resident()
@@ -87,7 +89,8 @@ func dialTLS(ctx context.Context, addr string, o client.Options) (*client.Client
 	return client.Connect(ctx, conn, o)
 }
 
-// subscribeDevices connects n clients, subscribes each to a topic of its own, and passes it to then.
+// subscribeDevices connects n clients, subscribes each to a topic of its own, and passes it
+// to then.
 func subscribeDevices(t *testing.T, dial dialer, addr string, n int, options client.Options, then func(*client.Client)) {
 	var group errgroup.Group
 	group.SetLimit(50)

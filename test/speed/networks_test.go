@@ -9,7 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/client/bench"
 )
 
-// TestNetworks is make bench OF=networks. Four nodes of FoxMQ and three servers of NATS are the fewest that survive one failure.
+// TestNetworks is make bench OF=networks. Four nodes of FoxMQ and three servers of NATS are the
+// fewest that survive one failure.
 func TestNetworks(t *testing.T) {
 	needFigures(t)
 	limitGenerator(t)
@@ -32,7 +33,8 @@ func TestNetworks(t *testing.T) {
 var (
 	radio = link{Delay: 3 * time.Millisecond, Jitter: 3 * time.Millisecond, Loss: 0.01}
 
-	// quiet has one publisher, because several would publish at the same moments, and their messages would share events.
+	// quiet has one publisher, because several would publish at the same moments, and their
+	// messages would share events.
 	quiet       = bench.Workload{Publishers: 1, Subscribers: 1, QoS: 1, Size: 64, Window: 10_000, Inflight: 1000, Rate: 20}
 	narrowFanIn = bench.Workload{Publishers: 100, Subscribers: 1, QoS: 1, Size: 64, Window: 10_000, Inflight: 5}
 
@@ -113,7 +115,8 @@ func networkTrial(name, title string, between link, w bench.Workload, without []
 	}}
 }
 
-// durationOf returns how long a run measures. The quiet load needs longer to deliver enough messages for a median.
+// durationOf returns how long a run measures. The quiet load needs longer to deliver enough
+// messages for a median.
 func durationOf(w bench.Workload) time.Duration {
 	if w == quiet {
 		return 2 * *duration

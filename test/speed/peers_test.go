@@ -83,7 +83,8 @@ var peerTrials = []trial{
 
 var idleCost = figure{"CPU in 20 s", scaled(1, "%.3f s")}
 
-// idleTrial has the goal that four nodes together use at most so many seconds of processor time in 20 s.
+// idleTrial has the goal that four nodes together use at most so many seconds of processor time in
+// 20 s.
 func idleTrial(limit float64, without ...string) trial {
 	return trial{name: "idle", run: idle, without: without, once: true, together: true, rows: []row{
 		{"idle, CPU in 20 s", idleCost, []goal{{"four", atMost, limit, ""}}},

@@ -65,8 +65,8 @@ func raceRows(network string, races []race) (rows []row) {
 	return rows
 }
 
-// runRaces runs the races in turn, with random pauses below a limit between them. A race does not count if this process was
-// late with the second message.
+// runRaces runs the races in turn, with random pauses below a limit between them. A race does not
+// count if this process was late with the second message.
 func runRaces(t *testing.T, b broker, races []race, pause time.Duration) (s sample) {
 	length := time.Duration(*rounds) * *duration
 	next := listen(t, b.Addrs[3], "race", 2*int(length.Milliseconds()+1))
@@ -108,7 +108,8 @@ func runRaces(t *testing.T, b broker, races []race, pause time.Duration) (s samp
 	return s
 }
 
-// racer connects, and returns a function that publishes. It writes to the socket itself, since a client's writer may run later.
+// racer connects, and returns a function that publishes. It writes to the socket itself, since a
+// client's writer may run later.
 func racer(t *testing.T, addr string) func(payload string) {
 	conn, err := net.Dial("tcp", addr)
 	check(t, err)

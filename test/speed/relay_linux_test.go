@@ -18,8 +18,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// relay carries IPv4 packets between the TUN devices of hosts, with delay, jitter, loss and a limited
-// rate. Many kernels have no netem to do that.
+// relay carries IPv4 packets between the TUN devices of hosts, with delay, jitter, loss and a
+// limited rate. Many kernels have no netem to do that.
 type relay struct {
 	Link  link
 	Hosts []netip.Addr // host i has the device with the file descriptor firstDevice+i
@@ -30,7 +30,8 @@ type relay struct {
 	upFree, downFree time.Duration // when the last queued packet has left or reached the first host
 }
 
-// relayBuffer is how long a packet may wait for a link with a limited rate. Otherwise it is dropped.
+// relayBuffer is how long a packet may wait for a link with a limited rate. Otherwise it
+// is dropped.
 const relayBuffer = 100 * time.Millisecond
 
 // firstDevice is the file descriptor of the first of exec.Cmd's ExtraFiles.
@@ -42,8 +43,8 @@ type packet struct {
 	data []byte
 }
 
-// startRelay makes TUN devices, one for each host, and connects them until the test ends.
-// The relay is a process of its own, so that packets do not wait for the load generator's goroutines.
+// startRelay makes TUN devices, one for each host, and connects them until the test ends. The relay
+// is a process of its own, so that packets do not wait for the load generator's goroutines.
 func startRelay(t *testing.T, between link, hosts []host) {
 	self, err := os.Executable()
 	check(t, err)
@@ -75,13 +76,15 @@ func startRelay(t *testing.T, between link, hosts []host) {
 	})
 }
 
-// runRelay is the relay's process. It exits when its standard input ends, so that it never outlives the test.
+// runRelay is the relay's process. It exits when its standard input ends, so that it never outlives
+// the test.
 func runRelay(settings string) error {
 	r := relay{lastDue: map[[2]int]time.Duration{}}
 	if err := json.Unmarshal([]byte(settings), &r); err != nil {
 		return err
 	}
-	// Go's timers can be a millisecond late. So one thread sleeps in ppoll, without the 50 µs that the kernel would add.
+	// Go's timers can be a millisecond late. So one thread sleeps in ppoll, without the 50 µs that
+	// the kernel would add.
 	runtime.LockOSThread()
 	if err := unix.Prctl(unix.PR_SET_TIMERSLACK, 1, 0, 0, 0); err != nil {
 		return fmt.Errorf("set the timer slack: %w", err)
@@ -111,9 +114,12 @@ func runRelay(settings string) error {
 			os.Exit(0)
 		}
 		for from := range r.Hosts {
-			for n := 0; files[from].Revents != 0 && n < 64; n++ { // bounded, so that a flood does not hold up packets that are due
+			// Bounded, so that a flood does not hold up packets that are due.
+			for n := 0; files[from].Revents != 0 && n < 64; n++ {
 				size, err := unix.Read(firstDevice+from, buffer)
-				if errors.Is(err, unix.EBADFD) { // the device has ended with its host; ppoll ignores a negative descriptor
+
+				// The device has ended with its host; ppoll ignores a negative descriptor.
+				if errors.Is(err, unix.EBADFD) {
 					files[from].Fd = -1
 				}
 				if err != nil {
@@ -146,7 +152,8 @@ func (r *relay) accept(from int, data []byte, now time.Duration) {
 	r.queue = slices.Insert(r.queue, place, packet{due, to, bytes.Clone(data)})
 }
 
-// pass returns when a packet has passed the link of the first host. ok is false if its buffer is full.
+// pass returns when a packet has passed the link of the first host. ok is false if its buffer
+// is full.
 func (r *relay) pass(from, to, size int, now time.Duration) (passed time.Duration, ok bool) {
 	if r.Link.Mbits == 0 || from != 0 && to != 0 {
 		return now, true

@@ -79,7 +79,8 @@ func farFlood(t *testing.T, b broker) sample {
 	return sampleOf(flood, measure(t, flood, b, bench.Config{Warmup: 6 * *warmup, Duration: 3 * *duration / 2}))
 }
 
-// silence freezes a node just after the last traffic. That is the worst case, since the next probe is furthest away.
+// silence freezes a node just after the last traffic. That is the worst case, since the next probe
+// is furthest away.
 func silence(t *testing.T, b broker) (s sample) {
 	next := listen(t, b.Addrs[0], "will", 1)
 	kit.Dial(t, b.Addrs[3], client.Options{Will: &mqtt.Will{Topic: "will"}})
@@ -98,7 +99,8 @@ func silence(t *testing.T, b broker) (s sample) {
 	return s
 }
 
-// afterPauses sends single messages through an idle cluster. The pauses vary, so that they do not keep step with a timer.
+// afterPauses sends single messages through an idle cluster. The pauses vary, so that they do not
+// keep step with a timer.
 func afterPauses(t *testing.T, b broker) (s sample) {
 	next, publisher := listen(t, b.Addrs[2], "single", 1), kit.Dial(t, b.Addrs[0], client.Options{})
 	var took []float64
@@ -117,7 +119,8 @@ type arrival struct {
 	at      time.Time
 }
 
-// listen subscribes, buffers up to so many messages, and returns a function that waits for the next one.
+// listen subscribes, buffers up to so many messages, and returns a function that waits for the
+// next one.
 func listen(t *testing.T, addr, topic string, buffer int) (next func() arrival) {
 	arrivals := make(chan arrival, buffer)
 	c := kit.Dial(t, addr, client.Options{OnMessage: func(p *mqtt.Publish) {

@@ -61,7 +61,8 @@ func replayRows(messages, target string) []row {
 	}
 }
 
-// replay has lasting sessions subscribe to so many retained messages, while another client publishes.
+// replay has lasting sessions subscribe to so many retained messages, while another
+// client publishes.
 func replay(messages int) func(*testing.T, broker) sample {
 	return func(t *testing.T, b broker) (s sample) {
 		pub := b.risenPublisher(t)
@@ -103,7 +104,8 @@ func sleeping(t *testing.T, b broker) (s sample) {
 	return s
 }
 
-// broadcast publishes to very many sleeping sessions, first one message at a time, and then a burst.
+// broadcast publishes to very many sleeping sessions, first one message at a time, and then
+// a burst.
 func broadcast(t *testing.T, b broker) (s sample) {
 	const sessions, messages = 100_000, 25
 	pub := b.risenPublisher(t)
@@ -186,7 +188,8 @@ func fill(t *testing.T, pub *client.Client, topics int, retain bool) {
 	check(t, pub.Flush(kit.Context(t)))
 }
 
-// publishEvery publishes at a steady rate until ctx ends, and returns the longest wait for an acknowledgement.
+// publishEvery publishes at a steady rate until ctx ends, and returns the longest wait for
+// an acknowledgement.
 func publishEvery(ctx context.Context, t *testing.T, pub *client.Client, topic string, every time.Duration) time.Duration {
 	var longest atomic.Int64
 	for next := time.Now(); ctx.Err() == nil; next = next.Add(every) {

@@ -30,9 +30,10 @@ type rule struct {
 	frames *regexp.Regexp
 }
 
-// rules has groups of falling precedence. A stack belongs to the innermost frame that a rule of the group matches, so system
-// calls and libraries count for their callers. Our code is matched by package and file rather than by function, and the last group
-// takes whole packages: a new or renamed file is counted nearby.
+// rules has groups of falling precedence. A stack belongs to the innermost frame that a rule of the
+// group matches, so system calls and libraries count for their callers. Our code is matched by
+// package and file rather than by function, and the last group takes whole packages: a new or
+// renamed file is counted nearby.
 var rules = [][]rule{{
 	{collector, regexp.MustCompile(` runtime\.(gcBgMarkWorker|gcAssistAlloc|gcStart|bgsweep|bgscavenge)`)},
 	{"sign", regexp.MustCompile(`(ecdsa|foxmq/internal/)\S*\.[sS]ign(ASN1)? `)},
@@ -77,7 +78,8 @@ func stageOf(frames []string) string {
 	return unknown
 }
 
-// stageCells divides the measured CPU seconds of a message among the stages, in proportion to their samples.
+// stageCells divides the measured CPU seconds of a message among the stages, in proportion to
+// their samples.
 func stageCells(stacks []stack, perMessage float64) (cells []cell) {
 	const all = "**all**"
 	samples := map[string]float64{}
@@ -104,7 +106,8 @@ func stageCells(stacks []stack, perMessage float64) (cells []cell) {
 	return append(cells, cell{"samples", count(samples[all])})
 }
 
-// TestRulesNameSourceFiles fails if a file or folder that a rule names has been renamed: its time would move to another row unnoticed.
+// TestRulesNameSourceFiles fails if a file or folder that a rule names has been renamed: its time
+// would move to another row unnoticed.
 func TestRulesNameSourceFiles(t *testing.T) {
 	var paths []string
 	check(t, filepath.WalkDir("../../internal", func(path string, _ fs.DirEntry, err error) error {

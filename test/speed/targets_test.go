@@ -24,7 +24,8 @@ type target struct {
 	name    string
 	title   string
 	storage string // what it persists, and when it syncs
-	// start runs it until the test ends. The link applies to clusters on a lan. On loopback only FoxMQ uses it, and only its delay.
+	// start runs it until the test ends. The link applies to clusters on a lan. On loopback only
+	// FoxMQ uses it, and only its delay.
 	start func(t *testing.T, between link) broker
 }
 
@@ -132,7 +133,9 @@ func startNATS(t *testing.T, servers []natsServer) (b broker) {
 		b.spawn(t, s.mqtt, s.program, "-c", configFile(t, natsConfig, i, s.admin, t.TempDir(), s.route, strings.Join(routes, ", "), s.mqtt))
 		b.Admins = append(b.Admins, s.admin)
 	}
-	direct := http.Client{Transport: &http.Transport{DisableKeepAlives: true}} // HTTP_PROXY would apply to the addresses of a lan
+
+	// HTTP_PROXY would apply to the addresses of a lan.
+	direct := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	for _, admin := range b.Admins {
 		kit.Await(t, "JetStream to elect a leader", func() bool {
 			answer, err := direct.Get("http://" + admin + "/healthz")
@@ -163,7 +166,8 @@ func (b *broker) spawn(t *testing.T, addr, path string, args ...string) {
 	b.Addrs, b.PIDs = append(b.Addrs, addr), append(b.PIDs, cmd.Process.Pid)
 }
 
-// awaitService waits until every node acknowledges a message. NATS creates its streams for the first client.
+// awaitService waits until every node acknowledges a message. NATS creates its streams for the
+// first client.
 func (b *broker) awaitService(t *testing.T) {
 	for _, addr := range b.Addrs {
 		kit.Await(t, "the broker at "+addr, func() bool {

@@ -46,7 +46,8 @@ var (
 	payloadShare  = figure{"payload", scaled(100, "%.0f %%")}
 )
 
-// thinTrials returns the trials for targets that are four nodes of FoxMQ. The argument names the others.
+// thinTrials returns the trials for targets that are four nodes of FoxMQ. The argument names
+// the others.
 func thinTrials(without []string) (trials []trial) {
 	for _, mbits := range []int{1, 5, 20} {
 		thin := link{Mbits: mbits}
@@ -87,7 +88,8 @@ type thinRun struct {
 	link link
 }
 
-// large publishes a large message on the thin node, while another client publishes small ones there.
+// large publishes a large message on the thin node, while another client publishes small
+// ones there.
 func (r thinRun) large(s *sample) error {
 	payload := make([]byte, largeSize)
 	rand.Read(payload)
@@ -205,7 +207,8 @@ func (r thinRun) ready() bool {
 	return ready
 }
 
-// index returns the index of the latest transaction that a node has applied, or 0 while it restarts.
+// index returns the index of the latest transaction that a node has applied, or 0 while
+// it restarts.
 func (r thinRun) index(node int) uint64 {
 	request, err := http.NewRequest(http.MethodGet, "http://"+r.nodes[node].Admin+"/status", nil)
 	check(r.t, err)

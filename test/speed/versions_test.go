@@ -9,7 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/client/bench"
 )
 
-// TestVersions is make bench OF=versions: the workloads of make bench, generated as that does, beside the last release.
+// TestVersions is make bench OF=versions: the workloads of make bench, generated as that does,
+// beside the last release.
 func TestVersions(t *testing.T) {
 	needFigures(t)
 	release := releaseProgram(t)

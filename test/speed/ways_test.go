@@ -60,13 +60,16 @@ func traceWays(t *testing.T, b broker) (ways []way) {
 	return ways
 }
 
-// wayOf follows a message from the publisher's node to the subscriber's. It is not whole if the trace began or ended meanwhile.
+// wayOf follows a message from the publisher's node to the subscriber's. It is not whole if the
+// trace began or ended meanwhile.
 func wayOf(m trace.Message) (w way, whole bool) {
 	written := slices.IndexFunc(m.Steps, func(s trace.Step) bool { return s.Kind == trace.Written })
 	if written < 0 {
 		return w, false
 	}
-	ahead := map[int]time.Duration{} // the nodes share a clock, so the trace's estimate of the difference is only an error
+
+	// The nodes share a clock, so the trace's estimate of the difference is only an error.
+	ahead := map[int]time.Duration{}
 	for _, c := range m.Clocks {
 		ahead[c.Node] = c.Ahead
 	}
@@ -87,7 +90,8 @@ func wayOf(m trace.Message) (w way, whole bool) {
 	return w, whole
 }
 
-// legCells averages the ways without the fastest and the slowest quarter. Unlike medians, these times add up.
+// legCells averages the ways without the fastest and the slowest quarter. Unlike medians, these
+// times add up.
 func legCells(ways []way) (cells []cell) {
 	slices.SortFunc(ways, func(a, b way) int { return cmp.Compare(a[len(a)-1], b[len(b)-1]) })
 	ways = ways[len(ways)/4 : len(ways)-len(ways)/4]

@@ -9,7 +9,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestWhoDoesNotComeThroughADoor is refused before MQTT: he is told nothing but what TLS itself says, and is counted.
+// TestWhoDoesNotComeThroughADoor is refused before MQTT: he is told nothing but what TLS itself
+// says, and is counted.
 func TestWhoDoesNotComeThroughADoor(t *testing.T) {
 	n := start(t, "--silent-connect-errors")
 	upgrade := "GET / HTTP/1.1\r\nHost: h\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n" +

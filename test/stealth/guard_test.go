@@ -10,7 +10,8 @@ import (
 
 // TestAnAddressThatMisbehavesIsKeptOut offends on each listener, from an address of its own.
 func TestAnAddressThatMisbehavesIsKeptOut(t *testing.T) {
-	n := start(t, "--ban-after", "3", "--max-connections-per-address", "8") // one may not have gone yet when the next comes
+	// One may not have gone yet when the next comes.
+	n := start(t, "--ban-after", "3", "--max-connections-per-address", "8")
 	good := append(connect(func(*mqtt.Connect) {}), (&mqtt.Disconnect{}).Append(nil, mqtt.V5)...)
 	connack := (&mqtt.Connack{Code: mqtt.Success}).Append(nil, mqtt.V5)[:1]
 	for i, w := range ways {

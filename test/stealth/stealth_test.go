@@ -31,8 +31,9 @@ func as(user, password string) func(*mqtt.Connect) {
 	}
 }
 
-// refusals are what clients are refused for, and how a node that is not silent answers; 0: not at all. The node knows
-// alice, of whom one client is connected, as many as may be, and has banned the client eve.
+// refusals are what clients are refused for, and how a node that is not silent answers; 0: not at
+// all. The node knows alice, of whom one client is connected, as many as may be, and has banned the
+// client eve.
 var refusals = []struct {
 	name string
 	says []byte
@@ -54,7 +55,8 @@ var refusals = []struct {
 	{"HTTP", []byte("GET / HTTP/1.1\r\nHost: h\r\n\r\n"), 0},
 }
 
-// TestWhoIsRefusedIsToldNothing knocks on every listener of a node that is to be silent, and of one that is not.
+// TestWhoIsRefusedIsToldNothing knocks on every listener of a node that is to be silent, and of one
+// that is not.
 func TestWhoIsRefusedIsToldNothing(t *testing.T) {
 	for _, silent := range []bool{false, true} {
 		flags := []string{"--connect-timeout", "60s", "--max-connections-per-user", "1"}
@@ -68,7 +70,10 @@ func TestWhoIsRefusedIsToldNothing(t *testing.T) {
 			n.foxmq(t, "user", "add", "-O", filepath.Join(n.cluster.Dir(), "users.toml"), "alice", "alice")
 			n.foxmq(t, "ban", "add", "--admin-addr", n.Admin, "client", "eve")
 			n.awaitAlice(t)
-			var knocks sync.WaitGroup // most of the time they wait, so that more at a time than t.Parallel allows cost nothing
+
+			// Most of the time they wait, so that more at a time than t.Parallel allows
+			// cost nothing.
+			var knocks sync.WaitGroup
 			for i, w := range ways {
 				for _, r := range refusals {
 					knocks.Go(func() {

@@ -23,8 +23,8 @@ type conn interface {
 	SetDeadline(t time.Time) error
 }
 
-// way is a listener of a node. Each is used from an address of its own, so that wrong passwords on one do not slow the
-// others down.
+// way is a listener of a node. Each is used from an address of its own, so that wrong passwords on
+// one do not slow the others down.
 type way struct {
 	name string
 	dial func(n *node, from net.IP) (conn, error)
@@ -111,7 +111,8 @@ func (n *node) web(from net.IP, url string) (conn, error) {
 	return &webConn{Conn: c}, nil
 }
 
-// webConn is a WebSocket as a stream of the bytes in its messages. A frame that says that it is closed has none.
+// webConn is a WebSocket as a stream of the bytes in its messages. A frame that says that it is
+// closed has none.
 type webConn struct {
 	*websocket.Conn
 	message io.Reader

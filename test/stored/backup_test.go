@@ -33,7 +33,8 @@ func restoreBackups(t *testing.T, r release) {
 		t.Run(r.commit+"/"+name, func(t *testing.T) {
 			t.Parallel()
 			recorded, reported := unpack(t, r.archive(name))
-			// The old members are gone, so the new cluster's only member counts as the author of all bans.
+			// The old members are gone, so the new cluster's only member counts as the author of
+			// all bans.
 			reported.Pages["/v1/bans"] = regexp.MustCompile(`"node":\d`).ReplaceAll(reported.Pages["/v1/bans"], []byte(`"node":0`))
 			dir := t.TempDir()
 			s := newScript(t, r, cluster.Binary(t), dir, []string{""})
@@ -48,7 +49,8 @@ func restoreBackups(t *testing.T, r release) {
 	}
 }
 
-// checkReceipts verifies the release's receipts, and asks a node for a new receipt of the same message from the stored history.
+// checkReceipts verifies the release's receipts, and asks a node for a new receipt of the same
+// message from the stored history.
 func (s *script) checkReceipts(reported report) {
 	var want map[string]any
 	if err := json.Unmarshal(reported.Receipt, &want); err != nil || want["topic"] != "bid/2" {

@@ -13,7 +13,8 @@ import (
 	"github.com/foxmq/foxmq/test/sides"
 )
 
-// This file has the part of the script that needs machine level 6, and the checks of what that part stores.
+// This file has the part of the script that needs machine level 6, and the checks of what that
+// part stores.
 
 const (
 	shelfLength = 70 // retained messages; more than one block of deliveries
@@ -41,7 +42,8 @@ func (s *script) beginLevel6() {
 	s.foxmq("user", "permit", "--cluster", "alice", "deny publish lot/closed", "all lot/#", "publish $to/#", "--admin-addr", s.node(1).Admin)
 	s.foxmq("user", "add", "--cluster", "bob", "secret", "--admin-addr", s.node(2).Admin)
 
-	// The bridge sends the first bid. Then it is paused, so that it has a backlog and connects to nothing when the data is opened.
+	// The bridge sends the first bid. Then it is paused, so that it has a backlog and connects to
+	// nothing when the data is opened.
 	hook := sides.Webhook(s.t)
 	s.request(0, http.MethodPut, "/v1/bridges/config", map[string]any{"toml": fmt.Sprintf(bridgeTOML, hook.Addr)})
 	s.publish(bid(1))
@@ -58,7 +60,8 @@ func (s *script) beginLevel6() {
 	s.request(1, http.MethodPut, "/v1/bridges/archive/pause", nil)
 	s.publish(bid(2), bid(3))
 
-	// jobs/1 fails three times and becomes a dead letter. jobs/2 fails once, because its worker leaves.
+	// jobs/1 fails three times and becomes a dead letter. jobs/2 fails once, because its
+	// worker leaves.
 	s.request(2, http.MethodPut, "/v1/queues/jobs", map[string]any{"filter": "jobs/#", "expiry": uint32(never), "max_attempts": 3, "prefetch": 1})
 	worker := s.session(1, "worker", mqtt.Subscription{Filter: "$queue/jobs", QoS: 1})
 	s.publish(message("jobs/1", "", 1), message("jobs/2", "", 1), everything("jobs/3", "", 1))
@@ -70,7 +73,8 @@ func (s *script) beginLevel6() {
 	s.alice, _ = connect(s.t, s.node(1), mqtt.Connect{CleanStart: true, Username: "alice", Password: []byte("secret")})
 	s.alice.Expect("PUBACK", &mqtt.Publish{Topic: "$to/truck/map", Payload: []byte(longPayload), QoS: 1, PacketID: 1})
 
-	// These two sessions leave after one message: the first in the middle of the retained messages, the second in the history.
+	// These two sessions leave after one message: the first in the middle of the retained messages,
+	// the second in the history.
 	for i := range shelfLength {
 		s.publish(retained(message(shelf(i), "x", 1)))
 	}
@@ -91,7 +95,8 @@ func bid(number int) mqtt.Publish {
 
 func shelf(i int) string { return fmt.Sprintf("shelf/%02d", i) }
 
-// readOneAndLeave leaves a persistent session that has got one message of its subscription and has not acknowledged it.
+// readOneAndLeave leaves a persistent session that has got one message of its subscription and has
+// not acknowledged it.
 func (s *script) readOneAndLeave(client, filter string, properties mqtt.UserProperties) {
 	p, _ := connect(s.t, s.node(3), mqtt.Connect{ClientID: client, SessionExpiry: never, ReceiveMaximum: 1, Will: &mqtt.Will{Topic: "gone"}})
 	p.Expect("SUBACK 01", &mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter, QoS: 1}}, UserProperties: properties})
@@ -121,7 +126,8 @@ func (s *script) resume(node int, client string) *peer {
 	return p
 }
 
-// checkPages fails the test unless each node answers with all that the release answered. It may add keys.
+// checkPages fails the test unless each node answers with all that the release answered. It may
+// add keys.
 func (s *script) checkPages(reported map[string]json.RawMessage) {
 	for i := range s.nodes {
 		for _, path := range s.pages() {
@@ -134,8 +140,9 @@ func (s *script) checkPages(reported map[string]json.RawMessage) {
 	}
 }
 
-// includes reports whether decoded JSON has all keys and values of want. Three keys only have to be present: the index moves on, and
-// the end of a ban or timer moves by the time for which the cluster was down.
+// includes reports whether decoded JSON has all keys and values of want. Three keys only have to be
+// present: the index moves on, and the end of a ban or timer moves by the time for which the
+// cluster was down.
 func includes(got, want any) bool {
 	switch want := want.(type) {
 	case map[string]any:
@@ -191,7 +198,8 @@ func (s *script) checkLevel6() {
 	}
 }
 
-// checkHistory checks what needs the history, which backups of format 1 lack: readers, and the bridge's backlog.
+// checkHistory checks what needs the history, which backups of format 1 lack: readers, and the
+// bridge's backlog.
 func (s *script) checkHistory() {
 	historian := s.resume(1, "historian")
 	newcomer, _ := connect(s.t, s.node(2), mqtt.Connect{CleanStart: true})

@@ -9,7 +9,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// This file has the part of the script that needs machine level 7, and the checks of what it stores.
+// This file has the part of the script that needs machine level 7, and the checks of what
+// it stores.
 
 const nineYears = "78840h"
 

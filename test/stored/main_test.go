@@ -1,5 +1,5 @@
-// Package stored checks that the program under test opens everything that the releases stored: data directories, backups and
-// receipts. testdata/README.md lists the contents.
+// Package stored checks that the program under test opens everything that the releases stored: data
+// directories, backups and receipts. testdata/README.md lists the contents.
 package stored
 
 import (
@@ -21,8 +21,8 @@ type release struct {
 	level6  bool                    // it has queues, users, bridges, a history and receipts
 	level7  bool                    // it has quotas, conditions, claims, timers, and backups with the history
 
-	// firstPort is the UDP port of the first member in the recorded address book; the others have the next ones.
-	// These ports are privileged, so that no other test takes them.
+	// firstPort is the UDP port of the first member in the recorded address book; the others have
+	// the next ones. These ports are privileged, so that no other test takes them.
 	firstPort int
 }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// newScript prepares a node for each UDP address, wherever the address book in dir says that it is. A node without an address
-// book has the address "".
+// newScript prepares a node for each UDP address, wherever the address book in dir says that it is.
+// A node without an address book has the address "".
 func newScript(t *testing.T, r release, program, dir string, addrs []string) *script {
 	t.Helper()
 	s := &script{t: t, release: r, program: program, dir: dir}
@@ -52,7 +52,8 @@ func (s *script) awaitLevel(level uint64) {
 	}
 }
 
-// stream returns how far a node has applied the stream, and the hash of that. It is zero while the node does not answer.
+// stream returns how far a node has applied the stream, and the hash of that. It is zero while the
+// node does not answer.
 func stream(n *cluster.Node) cluster.Mark {
 	s, _ := n.Status()
 	return s.Node.Stream
@@ -80,7 +81,8 @@ func get(t *testing.T, n *cluster.Node, path string) []byte {
 	return body
 }
 
-// request sends a request to a node's API, and fails the test unless it succeeds. The first release has no tokens.
+// request sends a request to a node's API, and fails the test unless it succeeds. The first release
+// has no tokens.
 func (s *script) request(node int, method, path string, body any) []byte {
 	s.t.Helper()
 	n, token := s.node(node), ""

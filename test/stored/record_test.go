@@ -15,7 +15,8 @@ import (
 	"github.com/foxmq/foxmq/test/level1"
 )
 
-// TestRecord makes the missing archives with the programs of the releases, if it is run with -record.
+// TestRecord makes the missing archives with the programs of the releases, if it is run
+// with -record.
 func TestRecord(t *testing.T) {
 	if !level1.Recording() {
 		t.Skip("-record is not set")
@@ -32,7 +33,8 @@ func TestRecord(t *testing.T) {
 	}
 }
 
-// record starts nodes of a release, runs the script, kills all nodes at once and packs what is left.
+// record starts nodes of a release, runs the script, kills all nodes at once and packs what
+// is left.
 func record(t *testing.T, r release, name string, members int) {
 	dir, addrs := filepath.Join(t.TempDir(), "foxmq.d"), []string{""}
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -91,8 +93,9 @@ func record(t *testing.T, r release, name string, members int) {
 	pack(t, r.archive(name), dir, said)
 }
 
-// recordBackupAndReceipts writes these files into the configuration directory, and returns what the receipts prove. The nodes run on a
-// copy, because a backup takes a checkpoint, and the archive is to have a log behind its last one.
+// recordBackupAndReceipts writes these files into the configuration directory, and returns what the
+// receipts prove. The nodes run on a copy, because a backup takes a checkpoint, and the archive is
+// to have a log behind its last one.
 func (s *script) recordBackupAndReceipts(addrs []string) (proven []byte) {
 	file := filepath.Join(s.t.TempDir(), "copy.tar.gz")
 	pack(s.t, file, s.dir, report{})
@@ -116,8 +119,8 @@ func (s *script) recordBackupAndReceipts(addrs []string) (proven []byte) {
 	return s.verify(receiptFile)
 }
 
-// dropOldLog removes the log segments before the checkpoint, as nodes do when these grow large. Only lagging peers need them,
-// and they would be most of the archive.
+// dropOldLog removes the log segments before the checkpoint, as nodes do when these grow large.
+// Only lagging peers need them, and they would be most of the archive.
 func dropOldLog(t *testing.T, dir string) {
 	bases, err := filepath.Glob(filepath.Join(dir, "data", "*", "log", "*.base"))
 	if err != nil {
@@ -145,7 +148,8 @@ func (s *script) checkpoints() string {
 	return string(bytes.Join(all, []byte(" ")))
 }
 
-// awaitCheckpoint has all nodes take a checkpoint at once: after some silence the next one that may be is due.
+// awaitCheckpoint has all nodes take a checkpoint at once: after some silence the next one that may
+// be is due.
 func (s *script) awaitCheckpoint() {
 	time.Sleep(3 * time.Second)
 	before := strings.Fields(s.checkpoints())

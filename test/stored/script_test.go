@@ -15,7 +15,8 @@ import (
 // never is the longest interval that MQTT knows, and as the expiry of a session none.
 const never = math.MaxUint32
 
-// script drives nodes: it stores things with a release, and checks them with the program under test.
+// script drives nodes: it stores things with a release, and checks them with the program
+// under test.
 type script struct {
 	release   // whose data it writes or checks
 	t         *testing.T
@@ -127,7 +128,8 @@ func (s *script) begin() {
 	}
 }
 
-// goOn makes what stands in the log behind the checkpoint. It must be quick: a second later there may be another one.
+// goOn makes what stands in the log behind the checkpoint. It must be quick: a second later there
+// may be another one.
 func (s *script) goOn() {
 	var tail []mqtt.Publish
 	for i := range tailLength {

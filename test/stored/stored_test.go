@@ -14,7 +14,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestAlone opens what a node without an address book stored. From level 6 on, it is checked after the rise to the highest level.
+// TestAlone opens what a node without an address book stored. From level 6 on, it is checked after
+// the rise to the highest level.
 func TestAlone(t *testing.T) {
 	eachRelease(t, func(t *testing.T, r release) {
 		dir, reported := unpack(t, r.archive("alone"))
@@ -30,8 +31,9 @@ func TestAlone(t *testing.T) {
 	})
 }
 
-// TestCluster opens what a cluster of four stored. At first the nodes listen elsewhere than the address book says, so each has
-// exactly the stream that it stored. Then the address book is corrected, and they find each other.
+// TestCluster opens what a cluster of four stored. At first the nodes listen elsewhere than the
+// address book says, so each has exactly the stream that it stored. Then the address book is
+// corrected, and they find each other.
 func TestCluster(t *testing.T) {
 	eachRelease(t, func(t *testing.T, r release) {
 		dir, reported := unpack(t, r.archive("cluster"))
@@ -61,8 +63,9 @@ func (r release) addrs() (addrs []string) {
 	return addrs
 }
 
-// occupy opens a silent socket at an address of the book, so that the nodes dial nobody else. If the test may not listen there, it
-// gives the book another address. It returns the socket's address.
+// occupy opens a silent socket at an address of the book, so that the nodes dial nobody else.
+// If the test may not listen there, it gives the book another address. It returns the
+// socket's address.
 func occupy(t *testing.T, book, addr string) string {
 	t.Helper()
 	socket, err := net.ListenPacket("udp", addr)
@@ -88,7 +91,8 @@ func move(t *testing.T, book string, addrs []string) {
 	}
 }
 
-// checkDataDirs fails the test unless the nodes have everything that the script left in their data directories.
+// checkDataDirs fails the test unless the nodes have everything that the script left in their
+// data directories.
 func (s *script) checkDataDirs(reported report) {
 	s.check(reported)
 	if s.level6 {
@@ -147,8 +151,8 @@ func (s *script) checkRetained() {
 	s.want("retained messages", p.until("end"), strings.Join(want, "\n"))
 }
 
-// checkSessions has the clients come back to their sessions. Another message to the shared subscription shows which member
-// was next.
+// checkSessions has the clients come back to their sessions. Another message to the shared
+// subscription shows which member was next.
 func (s *script) checkSessions() {
 	reader := []string{
 		`PUBLISH queue/2 "sent" q1 #2 dup id=7`, `PUBREL #3`, `PUBLISH queue/4 "sent" q2 #4 dup id=7`,

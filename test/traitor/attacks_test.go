@@ -11,9 +11,10 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// attacks are the ways to break the rules that are tried, by what they are floods of, or lies about. Those that cost the
-// traitor no less than the nodes make themselves felt on a machine that it has for itself only: that it is read slowly then
-// is for the tests of internal/node to show, in virtual time.
+// attacks are the ways to break the rules that are tried, by what they are floods of, or lies
+// about. Those that cost the traitor no less than the nodes make themselves felt on a machine that
+// it has for itself only: that it is read slowly then is for the tests of internal/node to show, in
+// virtual time.
 var attacks = map[string]attack{
 	"garbage":                              {run: once(frame([]byte{0xff, 1, 2, 3})), told: []string{"peer_malformed_total"}, cut: true},
 	"oversize frames":                      {run: once([]byte{0xff, 0xff, 0xff, 0xff}), told: []string{"peer_malformed_total"}, cut: true},
@@ -55,7 +56,8 @@ func (l *line) flood(next func() *event.Message) error {
 	}
 }
 
-// claimLengths begins a message of the largest size, and brings as much of it as keeps the node waiting.
+// claimLengths begins a message of the largest size, and brings as much of it as keeps the
+// node waiting.
 func claimLengths(l *line) error {
 	go l.listen()
 	claim := binary.BigEndian.AppendUint32(nil, event.MaxMessage)

@@ -13,7 +13,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Without budgets, a single event of most of these floods keeps every node busy for minutes or hours.
+// Without budgets, a single event of most of these floods keeps every node busy for minutes
+// or hours.
 var floods = map[string]flood{
 	"broadcasts":                 {bytes: 1 << 20, command: afterSubscribers(broadcast)},
 	"broadcasts in large events": {bytes: 16 << 20, command: afterSubscribers(broadcast)},
@@ -22,7 +23,8 @@ var floods = map[string]flood{
 	"ticks":                      {bytes: 1 << 20, command: func(int) replica.Command { return &replica.Tick{} }},
 }
 
-// afterSubscribers connects persistent sessions that subscribe to the topic t, before the other commands.
+// afterSubscribers connects persistent sessions that subscribe to the topic t, before the
+// other commands.
 func afterSubscribers(command func(int) replica.Command) func(int) replica.Command {
 	const subscribers = 3000
 
@@ -51,7 +53,8 @@ func connectWithWill(i int) replica.Command {
 	return &replica.Connect{Connection: uint64(i), ClientID: fmt.Sprint(i), Will: &replica.Message{Topic: "t"}}
 }
 
-// takeOverFullSession fills a session's queue, and passes the session back and forth between two users.
+// takeOverFullSession fills a session's queue, and passes the session back and forth between
+// two users.
 func takeOverFullSession(i int) replica.Command {
 	switch {
 	case i == 1:
@@ -62,8 +65,8 @@ func takeOverFullSession(i int) replica.Command {
 	return &replica.Connect{Connection: uint64(i + 1), ClientID: "full", User: fmt.Sprint(i % 2), Expiry: 3600}
 }
 
-// While a member floods the cluster with costly commands, the others serve their clients, stay small,
-// and remove it.
+// While a member floods the cluster with costly commands, the others serve their clients, stay
+// small, and remove it.
 func TestAFloodingMemberIsRemoved(t *testing.T) {
 	for name, flood := range floods {
 		t.Run(name, func(t *testing.T) {
@@ -112,7 +115,8 @@ func awaitSkippedEvent(t *testing.T, c *cluster.Cluster) {
 	kit.Await(t, "the flooder to exceed its budget", func() bool { return skipped() > before })
 }
 
-// expectLowPeaks checks the most memory that each node has ever occupied, where the system reports it.
+// expectLowPeaks checks the most memory that each node has ever occupied, where the system
+// reports it.
 func expectLowPeaks(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	for _, node := range honest {

@@ -111,7 +111,8 @@ func (l *line) forward(node int, inbox chan heard) {
 	}
 }
 
-// confirmOwn makes the driver believe that the peers have all its events, so that it does not spare their links.
+// confirmOwn makes the driver believe that the peers have all its events, so that it does not spare
+// their links.
 func confirmOwn(d *driver.Driver, now int64) {
 	own := d.Own()
 	if own == nil {

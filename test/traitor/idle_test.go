@@ -9,7 +9,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// A member keeps its connections and does nothing else. The others end the connections of its clients all the same.
+// A member keeps its connections and does nothing else. The others end the connections of its
+// clients all the same.
 func TestAMemberThatOnlyKeepsItsConnectionLosesItsClients(t *testing.T) {
 	c := cluster.Start(t, 4, "--node-timeout", "3s")
 	wills := make(chan struct{}, 1)

@@ -25,7 +25,8 @@ import (
 // self is the member that the test plays.
 const self = 3
 
-// traitor has the key of a member whose node is gone, and speaks as docs/internals/wire.md says as far as it likes.
+// traitor has the key of a member whose node is gone, and speaks as docs/internals/wire.md says as
+// far as it likes.
 type traitor struct {
 	book      *addressbook.Book
 	key       *ecdsa.PrivateKey

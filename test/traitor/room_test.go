@@ -10,8 +10,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestATraitorKeepsNobodyOut: a member opens connections and says no hello on them, as many as each node has room for. One
-// of the others is killed meanwhile and comes back.
+// TestATraitorKeepsNobodyOut: a member opens connections and says no hello on them, as many as each
+// node has room for. One of the others is killed meanwhile and comes back.
 func TestATraitorKeepsNobodyOut(t *testing.T) {
 	c := cluster.Start(t, 4)
 	c.Kill(self)

@@ -20,8 +20,9 @@ type attack struct {
 	cut  bool              // the traitor is kept away for it
 }
 
-// TestATraitorHarmsNobody: a member attacks all others at once, again whenever it is cut off. Meanwhile what clients publish
-// is ordered and delivered, the nodes name the member, stay small, and accuse nobody else.
+// TestATraitorHarmsNobody: a member attacks all others at once, again whenever it is cut off.
+// Meanwhile what clients publish is ordered and delivered, the nodes name the member, stay small,
+// and accuse nobody else.
 func TestATraitorHarmsNobody(t *testing.T) {
 	for name, a := range attacks {
 		t.Run(name, func(t *testing.T) {
@@ -35,7 +36,9 @@ func TestATraitorHarmsNobody(t *testing.T) {
 			for _, metric := range a.told {
 				for _, node := range honest {
 					kit.Await(t, metric, func() bool {
-						w.expectOrder(t, 1) // some attacks need events, and the traitor may have connected after the last one
+						// Some attacks need events, and the traitor may have connected after the
+						// last one.
+						w.expectOrder(t, 1)
 						return c.Metrics(node).Of(metric, self) > 0
 					})
 				}
@@ -110,7 +113,8 @@ func expectBounds(t *testing.T, c *cluster.Cluster) {
 	}
 }
 
-// expectCut waits until the traitor has no connection and may have none; between two penalties it may.
+// expectCut waits until the traitor has no connection and may have none; between two penalties
+// it may.
 func expectCut(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	for _, node := range honest {

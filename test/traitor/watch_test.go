@@ -39,8 +39,8 @@ func newWatch(t *testing.T, c *cluster.Cluster) *watch {
 	return w
 }
 
-// expectOrder publishes further messages, each at the next node and once the one before it is acknowledged, and checks that
-// all nodes deliver all in one order.
+// expectOrder publishes further messages, each at the next node and once the one before it is
+// acknowledged, and checks that all nodes deliver all in one order.
 func (w *watch) expectOrder(t *testing.T, messages int) {
 	t.Helper()
 	for range messages {

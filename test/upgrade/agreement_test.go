@@ -11,13 +11,15 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// feature is a request that needs level.Shares, and how the packets that answer it at that level begin. A semicolon marks a packet's end.
+// feature is a request that needs level.Shares, and how the packets that answer it at that level
+// begin. A semicolon marks a packet's end.
 type feature struct {
 	request mqtt.Packet
 	answers []string
 }
 
-// features returns one request for each kind of condition, timer and notice. Each uses a topic of its own.
+// features returns one request for each kind of condition, timer and notice. Each uses a topic of
+// its own.
 func features() map[string]feature {
 	publish := func(topic string, properties ...string) mqtt.Packet {
 		return &mqtt.Publish{Topic: topic, Payload: []byte("x"), QoS: 1, PacketID: 1, Retain: true, Forward: userProperties(properties)}
@@ -49,8 +51,9 @@ func userProperties(pairs []string) (all mqtt.UserProperties) {
 	return all
 }
 
-// While a node of the second release takes part, the other nodes refuse conditions, claims, presence, senders and timers, and say why.
-// When that node is replaced, the same requests succeed on the same connections.
+// While a node of the second release takes part, the other nodes refuse conditions, claims,
+// presence, senders and timers, and say why. When that node is replaced, the same requests succeed
+// on the same connections.
 func TestAgreementWaitsForTheRise(t *testing.T) {
 	t.Parallel()
 	today := cluster.Program{Flags: []string{"--level-delay", "1s"}}

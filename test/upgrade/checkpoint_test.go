@@ -10,9 +10,10 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// A node that has lost its data fetches a checkpoint from nodes of the other program: one of the release from three of
-// today's, and one of today's from three of the release. Then the cluster rises to the highest level, and that node starts again.
-// It still has the sessions and messages that the release has stored.
+// A node that has lost its data fetches a checkpoint from nodes of the other program: one of the
+// release from three of today's, and one of today's from three of the release. Then the cluster
+// rises to the highest level, and that node starts again. It still has the sessions and messages
+// that the release has stored.
 func TestCheckpoints(t *testing.T) {
 	t.Parallel()
 	eachRelease(t, exchangeCheckpoints)

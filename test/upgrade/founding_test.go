@@ -6,7 +6,8 @@ import (
 	"github.com/foxmq/foxmq/test/cluster"
 )
 
-// A member that runs the release founds a cluster without waiting for all. Those with today's program follow it.
+// A member that runs the release founds a cluster without waiting for all. Those with today's
+// program follow it.
 func TestWhoFoundsIsFollowed(t *testing.T) {
 	t.Parallel()
 	release := cluster.Program{Path: cluster.Release(t)}

@@ -31,7 +31,8 @@ func assertNotRisen(t *testing.T, s *trial.Trial, old uint64) {
 	}
 }
 
-// awaitRise waits until all nodes are at the highest level that they support. They go there from the old level in one step.
+// awaitRise waits until all nodes are at the highest level that they support. They go there from
+// the old level in one step.
 func awaitRise(t *testing.T, s *trial.Trial, old uint64) {
 	t.Helper()
 	s.Until("the machine has risen", func() bool {
@@ -48,8 +49,8 @@ func awaitRise(t *testing.T, s *trial.Trial, old uint64) {
 	s.Logf("all nodes are at level %d", levels(s)[0].Level)
 }
 
-// assertNoWayBack fails unless the release refuses to run on a node's data, says why, and leaves all as it is. Then today's
-// program goes on.
+// assertNoWayBack fails unless the release refuses to run on a node's data, says why, and leaves
+// all as it is. Then today's program goes on.
 func assertNoWayBack(t *testing.T, s *trial.Trial, node int, from release, today cluster.Program) {
 	t.Helper()
 	s.Stop(node)

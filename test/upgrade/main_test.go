@@ -1,7 +1,8 @@
-// Package upgrade replaces the program of a cluster under load, node by node: nodes of a release and of the program
-// under test make one cluster, in which faults happen as in any other.
+// Package upgrade replaces the program of a cluster under load, node by node: nodes of a release
+// and of the program under test make one cluster, in which faults happen as in any other.
 //
-// make upgrade-soak SEED=7 MINUTES=10 lets faults drawn from the seed happen for that long while both programs run.
+// make upgrade-soak SEED=7 MINUTES=10 lets faults drawn from the seed happen for that long while
+// both programs run.
 package upgrade
 
 import (
@@ -23,7 +24,8 @@ type release struct {
 	refusal string // what it says about the data of a higher level
 }
 
-// eachRelease runs a test for all releases in parallel. It skips a release that cannot be built, as in a shallow clone.
+// eachRelease runs a test for all releases in parallel. It skips a release that cannot be built, as
+// in a shallow clone.
 func eachRelease(t *testing.T, test func(*testing.T, release)) {
 	t.Run("2afcfe3", func(t *testing.T) {
 		t.Parallel()

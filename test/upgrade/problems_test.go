@@ -17,7 +17,8 @@ import (
 	"github.com/foxmq/foxmq/test/sides"
 )
 
-// Nodes of the second release report no problems. The one node with today's program finds them in what they do tell.
+// Nodes of the second release report no problems. The one node with today's program finds them in
+// what they do tell.
 func TestProblemsBesideTheSecondRelease(t *testing.T) {
 	release := cluster.Program{Path: cluster.SecondRelease(t)}
 	c := cluster.New(t, cluster.Config{Nodes: 4, Programs: []cluster.Program{release, release, release, release}})

@@ -14,15 +14,16 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// fullQueue is a queue that holds one message and has room for no more. While a release takes part, all nodes must drop the same
-// messages. Only from level 7 on can the queue refuse them.
+// fullQueue is a queue that holds one message and has room for no more. While a release takes part,
+// all nodes must drop the same messages. Only from level 7 on can the queue refuse them.
 type fullQueue struct {
 	t       *testing.T
 	s       *trial.Trial
 	created bool
 }
 
-// newFullQueue creates the queue now if the release has queues. Otherwise assertCanRefuse creates it.
+// newFullQueue creates the queue now if the release has queues. Otherwise assertCanRefuse
+// creates it.
 func newFullQueue(t *testing.T, s *trial.Trial, from release) *fullQueue {
 	q := &fullQueue{t: t, s: s}
 	if from.level >= level.Queues {
@@ -40,7 +41,8 @@ func (q *fullQueue) create() {
 	q.created = true
 }
 
-// assertDrops fails unless an upgraded node declines to set the queue to refuse, and a further message is acknowledged.
+// assertDrops fails unless an upgraded node declines to set the queue to refuse, and a further
+// message is acknowledged.
 func (q *fullQueue) assertDrops(upgraded int) {
 	if q.created {
 		q.set(upgraded, "drop", http.StatusNoContent, "")

@@ -35,7 +35,8 @@ func store(t *testing.T, n *cluster.Node, reserved []string) []string {
 	return names
 }
 
-// assertStored fails unless a node has all that store has left, and can delete what is retained on reserved topics.
+// assertStored fails unless a node has all that store has left, and can delete what is retained on
+// reserved topics.
 func assertStored(t *testing.T, n *cluster.Node, names, reserved []string) {
 	t.Helper()
 	kit.Publish(t, kit.Dial(t, n.MQTT, client.Options{ClientID: "pub"}), "t/new", "x", 1, false)

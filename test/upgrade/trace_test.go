@@ -11,7 +11,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// What is published at a node of the release is traced from where it arrives, and the trace names that node.
+// What is published at a node of the release is traced from where it arrives, and the trace names
+// that node.
 func TestTraceBesideTheRelease(t *testing.T) {
 	c := cluster.New(t, cluster.Config{Nodes: 4, Programs: []cluster.Program{{}, {Path: cluster.Release(t)}}})
 	n := c.Nodes[0]

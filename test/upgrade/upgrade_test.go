@@ -16,12 +16,14 @@ var (
 	minutes = flag.Float64("minutes", 0, "for how long random faults happen while both programs run")
 )
 
-// A cluster of a release gets today's program node by node. Halfway each node is killed, and one goes back to the release
-// and forth again. When the last one has the new program, the machine rises to the highest level, on all nodes and once; then
-// the release does not start any more, and leaves the data as it is.
+// A cluster of a release gets today's program node by node. Halfway each node is killed, and one
+// goes back to the release and forth again. When the last one has the new program, the machine
+// rises to the highest level, on all nodes and once; then the release does not start any more, and
+// leaves the data as it is.
 //
-// Nothing that was acknowledged is lost, everybody receives the same in one order, all nodes come to one state, and no
-// client notices more of a replacement or the rise than that it has to reconnect.
+// Nothing that was acknowledged is lost, everybody receives the same in one order, all nodes
+// come to one state, and no client notices more of a replacement or the rise than that it has
+// to reconnect.
 func TestUpgrade(t *testing.T) { eachRelease(t, upgrade) }
 
 func upgrade(t *testing.T, from release) {

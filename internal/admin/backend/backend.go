@@ -1,5 +1,6 @@
-// Package backend implements the interfaces of the admin API with the node, the broker, the history and the user stores. It turns API
-// requests into commands for these parts, and the parts' errors into those of package admin.
+// Package backend implements the interfaces of the admin API with the node, the broker, the history
+// and the user stores. It turns API requests into commands for these parts, and the parts' errors
+// into those of package admin.
 package backend
 
 import (
@@ -17,7 +18,8 @@ import (
 	"github.com/foxmq/foxmq/internal/users/sources"
 )
 
-// Parts are the parts of a running node that the admin API works on. All exported fields must be set.
+// Parts are the parts of a running node that the admin API works on. All exported fields must
+// be set.
 type Parts struct {
 	ID              *identity.Identity
 	Node            *node.Host

@@ -12,8 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/users/sources"
 )
 
-// may reports whether a client may publish or subscribe. It asks the source of users (such as users.toml or a database) that would check
-// the client's login.
+// may reports whether a client may publish or subscribe. It asks the source of users (such as
+// users.toml or a database) that would check the client's login.
 func (p *Parts) may(ctx context.Context, q *users.Question) (a admin.Answer, err error) {
 	q.Plain = p.Node.Node().Level() < level.Queues && (topic.IsDirect(q.Topic) || topic.IsQueue(q.Topic))
 	if err := q.Check(); err != nil {
@@ -42,8 +42,9 @@ func (p *Parts) may(ctx context.Context, q *users.Question) (a admin.Answer, err
 	return a, nil
 }
 
-// lookUpQueue completes a question about subscribing to a queue: it fills in the queue's filter, and whether the subscription would create
-// the queue. It returns a reason if no client can subscribe to the queue with that filter.
+// lookUpQueue completes a question about subscribing to a queue: it fills in the queue's filter,
+// and whether the subscription would create the queue. It returns a reason if no client can
+// subscribe to the queue with that filter.
 func (p *Parts) lookUpQueue(q *users.Question) (refusal string, err error) {
 	name, filter, _ := topic.ParseQueue(q.Topic)
 	var queue replica.QueueView

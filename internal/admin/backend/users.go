@@ -80,10 +80,12 @@ func (c clusterUsers) Remove(ctx context.Context, name string) error {
 	return userError(c.store.Remove(ctx, name))
 }
 
-// hashing lets only one request hash a password at a time, since each hash takes a processor and much memory.
+// hashing lets only one request hash a password at a time, since each hash takes a processor and
+// much memory.
 var hashing sync.Mutex
 
-// applyRequest copies the fields of a request into a user. It returns the secret if it has generated one.
+// applyRequest copies the fields of a request into a user. It returns the secret if it has
+// generated one.
 func applyRequest(u *replicated.User, request *admin.User) (secret string, err error) {
 	switch {
 	case request.Password != "" && request.Hash != "":
@@ -105,7 +107,9 @@ func applyRequest(u *replicated.User, request *admin.User) (secret string, err e
 	}
 	u.Superuser = request.Superuser
 	u.Limits = users.Limits{Connections: request.MaxConnections, PublishRate: request.PublishRate, PublishBytes: request.PublishBytes}
-	if bytes.Equal(request.ACL, sources.WriteACL(u.Rules)) { // unchanged rules are not checked again: an earlier release accepted more
+
+	// Unchanged rules are not checked again: an earlier release accepted more.
+	if bytes.Equal(request.ACL, sources.WriteACL(u.Rules)) {
 		return secret, nil
 	}
 	if u.Rules, err = sources.ReadACL(request.ACL); err != nil {

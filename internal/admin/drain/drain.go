@@ -1,5 +1,6 @@
-// Package drain sends a node's clients to other nodes: all of them while an operator drains it, and some while it is near its limits
-// (docs/reference/members.md, "Draining and offloading"). The file plan.go chooses the other nodes.
+// Package drain sends a node's clients to other nodes: all of them while an operator drains it, and
+// some while it is near its limits (docs/reference/members.md, "Draining and offloading"). The file
+// plan.go chooses the other nodes.
 //
 // # Concurrency
 //
@@ -23,8 +24,8 @@ import (
 // confirmTimeout is how long one step of a drain waits for the cluster.
 const confirmTimeout = 5 * time.Second
 
-// Offloader decides which clients must leave this node. Its zero value sends none away. It is kept when the node restarts within its
-// process, so that a drain continues.
+// Offloader decides which clients must leave this node. Its zero value sends none away. It is kept
+// when the node restarts within its process, so that a drain continues.
 type Offloader struct {
 	mu       sync.Mutex
 	rate     int       // clients to send away each second; 0: no drain; mu guards all fields
@@ -35,8 +36,8 @@ type Offloader struct {
 	fallback string    // the MQTT Server Reference for drained clients if no other node can take them
 }
 
-// Drain starts a drain: after the given wait, clients are sent away at the given rate per second. A call during a drain changes the rate,
-// and can shorten the wait.
+// Drain starts a drain: after the given wait, clients are sent away at the given rate per second. A
+// call during a drain changes the rate, and can shorten the wait.
 func (o *Offloader) Drain(rate int, wait time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -68,7 +69,8 @@ func (o *Offloader) Progress() Progress {
 	return Progress{o.rate > 0, o.rate, o.stay, o.problem}
 }
 
-// Redirect reports whether a client must leave, and returns the server to send it to. It implements broker.Redirect.
+// Redirect reports whether a client must leave, and returns the server to send it to. It
+// implements broker.Redirect.
 func (o *Offloader) Redirect(v5 bool) (reference string, leave bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -87,7 +89,8 @@ func (o *Offloader) Redirect(v5 bool) (reference string, leave bool) {
 type Node struct {
 	Load func() Load
 	Shed func(most int, redirect broker.Redirect) (stay int)
-	// Confirm returns nil once the cluster has ordered all commands that this node has submitted, such as its clients' disconnections.
+	// Confirm returns nil once the cluster has ordered all commands that this node has submitted,
+	// such as its clients' disconnections.
 	Confirm func(context.Context) error
 	// Others returns the loads of the other nodes that answer.
 	Others func(context.Context) []Load
@@ -131,7 +134,8 @@ func (o *Offloader) Run(ctx context.Context, n Node) {
 	}
 }
 
-// plan chooses the targets for the next second, and returns how many connected clients to send away.
+// plan chooses the targets for the next second, and returns how many connected clients to
+// send away.
 func (o *Offloader) plan(own *Load, isCrowded bool, others []Load) (most int) {
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	o.mu.Lock()
@@ -141,7 +145,9 @@ func (o *Offloader) plan(own *Load, isCrowded bool, others []Load) (most int) {
 		o.targets = targetsOf(others)
 	}
 	if o.rate > 0 && !slices.ContainsFunc(others, func(l Load) bool { return l.Reference != "" }) {
-		o.fallback = own.Reference // no other node advertises an address, so this node's is taken to be a load balancer or another cluster
+		// No other node advertises an address, so this node's is taken to be a load balancer or
+		// another cluster.
+		o.fallback = own.Reference
 	}
 	switch {
 	case o.rate > 0 && !time.Now().Before(o.from):
@@ -152,8 +158,8 @@ func (o *Offloader) plan(own *Load, isCrowded bool, others []Load) (most int) {
 	return 0
 }
 
-// shed sends away at most the given number of clients, and records the progress of a drain. After the last client it waits until the
-// cluster has ordered the disconnections.
+// shed sends away at most the given number of clients, and records the progress of a drain. After
+// the last client it waits until the cluster has ordered the disconnections.
 func (o *Offloader) shed(ctx context.Context, n Node, most int) {
 	stay, problem := n.Shed(most, o.Redirect), ""
 	if p := o.Progress(); p.Draining && stay == 0 && (p.Clients == nil || *p.Clients > 0 || p.Problem != "") {

@@ -26,13 +26,15 @@ func (l *Load) use() float64 {
 	return max(float64(l.Connections)/float64(max(l.MaxConnections, 1)), float64(l.QueuedBytes)/float64(max(l.MaxQueuedBytes, 1)))
 }
 
-// excess returns how many connections to close in a second: those above the fraction "crowded" of the connection limit, but at most a
-// hundredth of all connections. Full outbound queues do not count, since a slow subscriber would be slow on any node.
+// excess returns how many connections to close in a second: those above the fraction "crowded" of
+// the connection limit, but at most a hundredth of all connections. Full outbound queues do not
+// count, since a slow subscriber would be slow on any node.
 func (l *Load) excess() int {
 	return int(min(max(l.Connections-int64(crowded*float64(l.MaxConnections)), 0), max(l.Connections/100, 1)))
 }
 
-// target is a node that can take clients. Its field room is how many clients may be sent to it before its load is queried again.
+// target is a node that can take clients. Its field room is how many clients may be sent to it
+// before its load is queried again.
 type target struct {
 	reference string
 	room      int64

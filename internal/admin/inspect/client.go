@@ -46,7 +46,9 @@ func (c *Cluster) Client(ctx context.Context, q *DetailQuery) (ClientDetail, err
 	if err := c.withState(func(m *replica.Machine) { stored = c.storedClient(m, q) }); err != nil {
 		return ClientDetail{}, err
 	}
-	nodes := c.cfg.Members.Numbers() // ask all nodes: one may be ahead of this node, or have admitted the client without a quorum
+
+	// Ask all nodes: one may be ahead of this node, or have admitted the client without a quorum.
+	nodes := c.cfg.Members.Numbers()
 	if stored != nil {
 		if nodes = []int{stored.Node}; !stored.Connected {
 			return *stored, nil

@@ -91,7 +91,8 @@ func (c *Cluster) Clients(ctx context.Context, q *ClientQuery) (List[Client], er
 	return c.clients.list(ctx, q)
 }
 
-// connectedClients returns the functions that list the clients connected to this node (see source in list.go).
+// connectedClients returns the functions that list the clients connected to this node (see source
+// in list.go).
 func (c *Cluster) connectedClients() source[ClientQuery, Client] {
 	return source[ClientQuery, Client]{
 		scan: func(m *replica.Machine, q *ClientQuery, goOn func() bool, found func(key)) {
@@ -114,8 +115,9 @@ func (c *Cluster) connectedClients() source[ClientQuery, Client] {
 	}
 }
 
-// storedClients returns the functions that list the sessions in the replicated state. They skip the clients that are connected to one of
-// the nodes in answered, since those nodes have listed their clients themselves.
+// storedClients returns the functions that list the sessions in the replicated state. They skip the
+// clients that are connected to one of the nodes in answered, since those nodes have listed their
+// clients themselves.
 func (c *Cluster) storedClients(answered []int) source[ClientQuery, Client] {
 	return source[ClientQuery, Client]{
 		scan: func(m *replica.Machine, q *ClientQuery, goOn func() bool, found func(key)) {
@@ -140,7 +142,8 @@ func (c *Cluster) storedClients(answered []int) source[ClientQuery, Client] {
 	}
 }
 
-// connectedKey returns a client's sort key. It reads only the field to sort by, since computing keys is most of the cost of a listing.
+// connectedKey returns a client's sort key. It reads only the field to sort by, since computing
+// keys is most of the cost of a listing.
 func connectedKey(m *replica.Machine, v broker.View, node int, sort string) key {
 	k := key{client: v.ID()}
 	switch sort {

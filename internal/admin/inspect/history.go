@@ -70,7 +70,8 @@ type History struct {
 	Meta Origin  `json:"meta"`
 }
 
-// History merges the recent statistics of all nodes. Points are matched by their age, since clocks differ.
+// History merges the recent statistics of all nodes. Points are matched by their age, since
+// clocks differ.
 func (c *Cluster) History(ctx context.Context, q *struct{}) (History, error) {
 	answers, silent := c.history.All(ctx, q)
 	now, all, known := time.Now().UTC().Truncate(pointEvery), make([]Point, keptPoints), 0
@@ -88,7 +89,8 @@ func (c *Cluster) History(ctx context.Context, q *struct{}) (History, error) {
 }
 
 func (p *Point) add(other *Point) {
-	sum := func(a, b float64) float64 { return round(a + min(max(b, 0), 1e12)) } // bounded, since JSON cannot encode infinity
+	// Bounded, since JSON cannot encode infinity.
+	sum := func(a, b float64) float64 { return round(a + min(max(b, 0), 1e12)) }
 	p.Connections += other.Connections
 	p.Received, p.Sent, p.Dropped = sum(p.Received, other.Received), sum(p.Sent, other.Sent), sum(p.Dropped, other.Dropped)
 	p.Rounds = max(p.Rounds, other.Rounds)

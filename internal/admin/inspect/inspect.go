@@ -1,14 +1,17 @@
-// Package inspect shows operators the whole cluster from one node: clients, subscriptions, retained messages, claims, timers and the
-// nodes' statistics. Its types are those of the HTTP API, with EMQX's names where they fit.
+// Package inspect shows operators the whole cluster from one node: clients, subscriptions, retained
+// messages, claims, timers and the nodes' statistics. Its types are those of the HTTP API, with
+// EMQX's names where they fit.
 //
-// Sessions, their subscriptions, retained messages, claims and timers are in the replicated state, which this node has. Only a client's own
-// node knows its user, address, rates and, if its session is not persistent, its subscriptions. This package asks the nodes for these
-// details through package rpc, and list.go merges the answers.
+// Sessions, their subscriptions, retained messages, claims and timers are in the replicated state,
+// which this node has. Only a client's own node knows its user, address, rates and, if its session
+// is not persistent, its subscriptions. This package asks the nodes for these details through
+// package rpc, and list.go merges the answers.
 //
 // # Concurrency
 //
-// All methods may be called from any goroutine. The state is read on the apply goroutine, the one that applies ordered transactions. That
-// is done in short steps, so that messages are not delayed (walk.go).
+// All methods may be called from any goroutine. The state is read on the apply goroutine, the one
+// that applies ordered transactions. That is done in short steps, so that messages are not
+// delayed (walk.go).
 package inspect
 
 import (
@@ -24,7 +27,8 @@ import (
 // ErrNotFound means that there is no such client or message.
 var ErrNotFound = errors.New("not found")
 
-// OwnClients is the prefix of the client ids through which the API publishes and subscribes. Lists leave them out.
+// OwnClients is the prefix of the client ids through which the API publishes and subscribes. Lists
+// leave them out.
 const OwnClients = "$foxmq/admin/"
 
 // State is this node's replicated state.
@@ -33,7 +37,8 @@ type State interface {
 	Do(f func(*replica.Machine)) error
 	// Index returns the index of the last transaction that was applied.
 	Index() uint64
-	// Restored reports whether the state has been read from the disk. Until then, the method Do blocks.
+	// Restored reports whether the state has been read from the disk. Until then, the method
+	// Do blocks.
 	Restored() bool
 	// SystemTime converts a time of the state machine to the system's clock.
 	SystemTime(at int64) time.Time
@@ -62,7 +67,8 @@ type Cluster struct {
 	history       *rpc.Question[struct{}, []Point]
 }
 
-// New returns a Cluster, and registers the RPCs through which the Clusters of different nodes query each other.
+// New returns a Cluster, and registers the RPCs through which the Clusters of different nodes query
+// each other.
 func New(cfg Config) *Cluster {
 	c := &Cluster{cfg: cfg, walking: make(chan struct{}, 1)}
 	c.clients = newLister(c, "clients", c.connectedClients(), c.storedClients)

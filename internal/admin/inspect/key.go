@@ -25,10 +25,12 @@ func (k key) compare(other key) int {
 	return strings.Compare(k.client, other.client)
 }
 
-// maxKey is how many bytes of a key are sent to other nodes. Rows whose keys are equal in these bytes are sorted by node.
+// maxKey is how many bytes of a key are sent to other nodes. Rows whose keys are equal in these
+// bytes are sorted by node.
 const maxKey = 120
 
-// encodeKeys encodes keys as byte strings that sort in the same order. Each is preceded by its length.
+// encodeKeys encodes keys as byte strings that sort in the same order. Each is preceded by
+// its length.
 func encodeKeys(keys []key) (all []byte) {
 	for _, k := range keys {
 		start := len(all)
@@ -41,7 +43,8 @@ func encodeKeys(keys []key) (all []byte) {
 	return all
 }
 
-// mergeKeys merges sorted lists of encoded keys, and consumes them. For each of the first n keys it returns the index of the key's list.
+// mergeKeys merges sorted lists of encoded keys, and consumes them. For each of the first n keys it
+// returns the index of the key's list.
 func mergeKeys(lists [][]byte, n, direction int) (from []int) {
 	head := func(list []byte) []byte { return list[1:min(len(list), 1+int(list[0]))] }
 	for len(from) < n {
@@ -87,8 +90,8 @@ func (t *top) sorted() []key {
 	return t.keys[:min(len(t.keys), t.n)]
 }
 
-// packTexts copies the strings of the keys into one block of memory. Scattered over the heap, they would cause many cache misses
-// during sorting.
+// packTexts copies the strings of the keys into one block of memory. Scattered over the heap, they
+// would cause many cache misses during sorting.
 func packTexts(keys []key) {
 	var all strings.Builder
 	all.Grow(32 * len(keys))

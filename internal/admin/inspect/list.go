@@ -65,14 +65,16 @@ type query interface {
 	paging() Paging
 }
 
-// source provides one part of a list: this node's own rows, or the replicated ones. Its functions run on the apply goroutine (walk.go).
+// source provides one part of a list: this node's own rows, or the replicated ones. Its functions
+// run on the apply goroutine (walk.go).
 type source[Q, R any] struct {
 	scan func(m *replica.Machine, q *Q, goOn func() bool, found func(key))
 	row  func(m *replica.Machine, k key) *R // nil if the row has disappeared since the scan
 }
 
-// lister builds a list of rows of type R from several parts: one from each node, and one from the replicated state. It first merges only
-// the sort keys of each part's first rows, and then fetches only the rows of the page. So the last page costs little more than the first.
+// lister builds a list of rows of type R from several parts: one from each node, and one from the
+// replicated state. It first merges only the sort keys of each part's first rows, and then fetches
+// only the rows of the page. So the last page costs little more than the first.
 type lister[Q query, R any] struct {
 	cluster *Cluster
 	local   source[Q, R]
@@ -161,7 +163,8 @@ func (l *lister[Q, R]) list(ctx context.Context, q *Q) (list List[R], err error)
 	return list, err
 }
 
-// scan returns a source's sort keys from its first row up to the end of the requested page, and the total number of its matching rows.
+// scan returns a source's sort keys from its first row up to the end of the requested page, and the
+// total number of its matching rows.
 func (l *lister[Q, R]) scan(ctx context.Context, s source[Q, R], q *Q) (keys []key, count int, err error) {
 	if err := (*q).Check(); err != nil {
 		return nil, 0, err
@@ -172,7 +175,8 @@ func (l *lister[Q, R]) scan(ctx context.Context, s source[Q, R], q *Q) (keys []k
 	return t.sorted(), t.count, err
 }
 
-// read returns the rows that e selects from keys, and the stream's index at the time when the last row was read.
+// read returns the rows that e selects from keys, and the stream's index at the time when the last
+// row was read.
 func (l *lister[Q, R]) read(ctx context.Context, s source[Q, R], keys []key, e *excerpt) (rows []*R, index uint64, err error) {
 	if e.Skip < 0 || e.Take < 0 || e.Take > maxLimit || e.Skip > len(keys)-e.Take {
 		return nil, 0, errors.New("too many list requests are in progress; try again")
@@ -205,7 +209,8 @@ func (l *lister[Q, R]) readRows(ctx context.Context, e *excerpt) ([]*R, error) {
 	return rows, err
 }
 
-// keep stores a selection, and drops the oldest selections if all together have more than maxKept keys.
+// keep stores a selection, and drops the oldest selections if all together have more than
+// maxKept keys.
 func (l *lister[Q, R]) keep(k *keptSelection) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

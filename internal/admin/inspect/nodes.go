@@ -60,7 +60,8 @@ type Rates struct {
 	DeliveryP99 float64 `json:"delivery_p99_ms"`
 }
 
-// Reading holds a node's statistics at one moment: Node without its rates, and the counters from which the rates are computed.
+// Reading holds a node's statistics at one moment: Node without its rates, and the counters from
+// which the rates are computed.
 type Reading struct {
 	Node                    Node
 	Received, Sent, Dropped uint64
@@ -125,7 +126,8 @@ const (
 	Info     Severity = "info" // worth knowing, but the cluster is healthy
 )
 
-// Problem is something that is wrong now, or was recently. Package status has the list of all kinds.
+// Problem is something that is wrong now, or was recently. Package status has the list of
+// all kinds.
 type Problem struct {
 	Kind     string    `json:"kind" jsonschema:"one of the kinds in docs/reference/problems.md; their names never change"`
 	Severity Severity  `json:"severity" jsonschema:"critical, warning or info"`

@@ -14,7 +14,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// maxPageBytes limits the size of a page of retained messages, even if it then has fewer rows than requested.
+// maxPageBytes limits the size of a page of retained messages, even if it then has fewer rows
+// than requested.
 const maxPageBytes = 16 << 20
 
 // Scrolling selects a page of a list that has a cursor.
@@ -129,8 +130,8 @@ func (c *Cluster) expiry(r *replica.Retained) time.Time {
 	return c.cfg.State.SystemTime(r.Time).Add(time.Duration(r.Message.Expiry) * time.Second)
 }
 
-// expired reports whether a message has expired by the system's clock. The state may still have it, since the state machine's time does not
-// advance while the cluster is idle.
+// expired reports whether a message has expired by the system's clock. The state may still have it,
+// since the state machine's time does not advance while the cluster is idle.
 func (c *Cluster) expired(r *replica.Retained) bool {
 	return r.Message.HasExpiry && c.expiry(r).Before(time.Now())
 }
@@ -182,9 +183,10 @@ func (c *Cluster) Topics(ctx context.Context, q *TopicQuery) (Scroll[Branch], er
 	return page, err
 }
 
-// branch returns the Branch below q.Prefix that contains the given message, and the topic at which the search continues. The Branch is nil
-// if it has only an expired message, or was listed already. The search can reach a Branch twice, because a topic and its subtopics need
-// not be adjacent when sorted: "a b" is between "a" and "a/b".
+// branch returns the Branch below q.Prefix that contains the given message, and the topic at which
+// the search continues. The Branch is nil if it has only an expired message, or was listed already.
+// The search can reach a Branch twice, because a topic and its subtopics need not be adjacent when
+// sorted: "a b" is between "a" and "a/b".
 func (c *Cluster) branch(m *replica.Machine, q *TopicQuery, first *replica.Retained) (_ *Branch, next string) {
 	name, _, below := strings.Cut(first.Message.Topic[len(q.Prefix):], "/")
 	b := &Branch{Name: name, Topic: q.Prefix + name, Below: m.RetainedBelow(q.Prefix + name)}

@@ -59,7 +59,8 @@ func (c *Cluster) Subscriptions(ctx context.Context, q *SubscriptionQuery) (List
 	return c.subscriptions.list(ctx, q)
 }
 
-// candidates returns the clients that may have matching subscriptions: all, unless the query names a topic or a client.
+// candidates returns the clients that may have matching subscriptions: all, unless the query names
+// a topic or a client.
 func candidates[V any](q *SubscriptionQuery, all iter.Seq[V], subscribers func(string) []string, one func(string) (V, bool)) iter.Seq[V] {
 	var ids []string
 	switch {
@@ -81,7 +82,8 @@ func candidates[V any](q *SubscriptionQuery, all iter.Seq[V], subscribers func(s
 	}
 }
 
-// visit passes the keys of a client's matching subscriptions to found. It reports whether the scan may continue.
+// visit passes the keys of a client's matching subscriptions to found. It reports whether the scan
+// may continue.
 func (q *SubscriptionQuery) visit(client string, all iter.Seq[replica.Subscription], goOn func() bool, found func(key)) bool {
 	for s := range all {
 		if q.matches(s) {
@@ -94,7 +96,8 @@ func (q *SubscriptionQuery) visit(client string, all iter.Seq[replica.Subscripti
 	return true
 }
 
-// localSubscriptions returns the functions that list the subscriptions which are not replicated, and which only this node has.
+// localSubscriptions returns the functions that list the subscriptions which are not replicated,
+// and which only this node has.
 func (c *Cluster) localSubscriptions() source[SubscriptionQuery, Subscription] {
 	self, b := c.cfg.Members.Self(), c.cfg.Broker
 	return source[SubscriptionQuery, Subscription]{
@@ -116,7 +119,8 @@ func (c *Cluster) localSubscriptions() source[SubscriptionQuery, Subscription] {
 	}
 }
 
-// storedSubscriptions returns the functions that list the replicated subscriptions: those of persistent sessions, and shared ones.
+// storedSubscriptions returns the functions that list the replicated subscriptions: those of
+// persistent sessions, and shared ones.
 func (*Cluster) storedSubscriptions([]int) source[SubscriptionQuery, Subscription] {
 	return source[SubscriptionQuery, Subscription]{
 		scan: func(m *replica.Machine, q *SubscriptionQuery, goOn func() bool, found func(key)) {

@@ -64,7 +64,8 @@ func TestListedTimesCountALongPauseOnce(t *testing.T) {
 	}
 }
 
-// Many timers share a deadline. Between two pages the cluster stalls, and the timer that the cursor names is cancelled.
+// Many timers share a deadline. Between two pages the cluster stalls, and the timer that the cursor
+// names is cancelled.
 func TestAllTimersCanBeListed(t *testing.T) {
 	r := newRisen(t)
 	var byDelay [3][]uint64

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// stepTime is how long one step of a scan of the state may occupy the goroutine that applies transactions (the apply goroutine): about
-	// as long as a batch of transactions.
+	// stepTime is how long one step of a scan of the state may occupy the goroutine that applies
+	// transactions (the apply goroutine): about as long as a batch of transactions.
 	stepTime = 500 * time.Microsecond
 	// stride is how many elements are visited between two readings of the clock.
 	stride = 128
@@ -28,9 +28,10 @@ func (c *Cluster) withState(f func(*replica.Machine)) error {
 	return c.cfg.State.Do(f)
 }
 
-// walk runs a long function f on the apply goroutine, in steps. The function must call goOn for each element that it visits, and return at
-// once if goOn returns false. Transactions may be applied during a call of goOn. If the function between is not nil, it runs on the
-// caller's goroutine after each step.
+// walk runs a long function f on the apply goroutine, in steps. The function must call goOn for
+// each element that it visits, and return at once if goOn returns false. Transactions may be
+// applied during a call of goOn. If the function between is not nil, it runs on the caller's
+// goroutine after each step.
 func (c *Cluster) walk(ctx context.Context, f func(m *replica.Machine, goOn func() bool), between func()) error {
 	if !pace.Send(ctx, c.walking, struct{}{}) {
 		return ctx.Err()

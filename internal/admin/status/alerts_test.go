@@ -20,13 +20,15 @@ import (
 
 const rulesFile = "packaging/monitoring/alerts.yml"
 
-// TestRulesAndKindsMatch shows that every kind has its rule, with its severity, and every rule a kind.
+// TestRulesAndKindsMatch shows that every kind has its rule, with its severity, and every rule
+// a kind.
 func TestRulesAndKindsMatch(t *testing.T) {
 	rules := map[string]inspect.Severity{}
 	for _, m := range regexp.MustCompile(`(?s)- alert: (\w+).*?severity: (\w+)`).FindAllStringSubmatch(projectFile(t, rulesFile), -1) {
 		rules[m[1]] = inspect.Severity(m[2])
 	}
-	// These released rules are more severe than the overview, which says only whether clients are served well now.
+	// These released rules are more severe than the overview, which says only whether clients are
+	// served well now.
 	higher := map[string]inspect.Severity{
 		"FoxMQDown": inspect.Critical, "FoxMQNodeDeclaredDead": inspect.Warning, "FoxMQLoginsThrottled": inspect.Warning,
 	}
@@ -46,7 +48,8 @@ func TestRulesAndKindsMatch(t *testing.T) {
 	}
 }
 
-// TestEveryKindFiresItsAlert has promtool run the rules on the metrics of a node that is healthy at first, and then has a fault.
+// TestEveryKindFiresItsAlert has promtool run the rules on the metrics of a node that is healthy at
+// first, and then has a fault.
 func TestEveryKindFiresItsAlert(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
@@ -100,8 +103,9 @@ func TestEveryKindFiresItsAlert(t *testing.T) {
 	}
 }
 
-// scrapes returns a node's series over 45 minutes, of which the last 40 have the fault. A name ends inside its braces. Series that
-// no rule reads are left out, and so are counters and problems that stay 0.
+// scrapes returns a node's series over 45 minutes, of which the last 40 have the fault. A name ends
+// inside its braces. Series that no rule reads are left out, and so are counters and problems that
+// stay 0.
 func scrapes(t *testing.T, fault func(*scene)) map[string][]string {
 	read := mentions(projectFile(t, rulesFile))
 	w, all, registry := watch(), map[string][]string{}, prometheus.NewRegistry()

@@ -68,8 +68,8 @@ func (c *catchUp) update(s *node.Status, now time.Time) *inspect.CatchUp {
 	return progress
 }
 
-// left returns what the node has yet to fetch. While it keeps the new events that peers push, it lacks
-// only those that it has missed, however far the others get meanwhile.
+// left returns what the node has yet to fetch. While it keeps the new events that peers push, it
+// lacks only those that it has missed, however far the others get meanwhile.
 func (c *catchUp) left(s *node.Status) uint64 {
 	keepsNewEvents := s.Waiting > 0 && s.Dropped == c.dropped
 	if keepsNewEvents && s.Index < c.missed {

@@ -13,12 +13,13 @@ import (
 )
 
 const (
-	// debounce is how long a problem that is normal for a moment (kind.brief) must last before it is logged, and how long any problem must
-	// be gone before its end is logged. So a problem that keeps coming and going makes only two log lines.
+	// debounce is how long a problem that is normal for a moment (kind.brief) must last before it
+	// is logged, and how long any problem must be gone before its end is logged. So a problem that
+	// keeps coming and going makes only two log lines.
 	debounce = 10 * time.Second
 
-	// For each kind, up to logBurst new problems are logged at once, and after that one every logEvery. The end of a problem is logged only if
-	// its beginning was logged.
+	// For each kind, up to logBurst new problems are logged at once, and after that one every
+	// logEvery. The end of a problem is logged only if its beginning was logged.
 	logBurst = maxSubjects + 1
 	logEvery = 30 * time.Second
 )
@@ -47,7 +48,8 @@ func (j *journal) update(problems []inspect.Problem, now time.Time) {
 		switch e := j.open[id]; {
 		case e != nil:
 			e.last, e.seen = p, now
-			// Log the problem again if more messages were lost, at growing intervals: the node may stop before it logs the final total.
+			// Log the problem again if more messages were lost, at growing intervals: the node may
+			// stop before it logs the final total.
 			if p.Lost > e.lost && p.Severity != inspect.Info && now.Sub(e.logged) >= max(debounce, e.logged.Sub(e.began)) {
 				j.write(e, now)
 			}
@@ -88,8 +90,8 @@ func logFields(p *inspect.Problem, last zap.Field) []zap.Field {
 // ownerName matches a client id or user name in the text of a loss.Owner.
 var ownerName = regexp.MustCompile(`\b(client|user) "((?:[^"\\]|\\.)*)`)
 
-// hideTokens masks client ids and user names that look like access tokens. It must guess, since only the node that the client logged in to
-// knows whether a name is a secret.
+// hideTokens masks client ids and user names that look like access tokens. It must guess, since
+// only the node that the client logged in to knows whether a name is a secret.
 func hideTokens(text string) string {
 	return ownerName.ReplaceAllStringFunc(text, func(match string) string {
 		kind, name, _ := strings.Cut(match, `"`)

@@ -17,14 +17,18 @@ type kind struct {
 	severity inspect.Severity
 	title    string // the message of its log lines
 	remedy   string
-	cluster  bool          // the problem concerns the whole cluster, so the reports of several nodes are merged into one
-	after    time.Duration // how long the condition must hold to be a problem
-	brief    bool          // the condition is normal for a moment, as at a start, so it is logged only if it lasts
-	find     func(*check)  // nil if a node cannot find the problem in its own status
+
+	// The problem concerns the whole cluster, so the reports of several nodes are merged into one.
+	cluster bool
+
+	after time.Duration // how long the condition must hold to be a problem
+	brief bool          // the condition is normal for a moment, as at a start, so it is logged only if it lasts
+	find  func(*check)  // nil if a node cannot find the problem in its own status
 }
 
-// kinds lists all kinds of problems. The overview page, foxmq status and the log all use it, and tests compare the alert rules and
-// docs/reference/problems.md with it. Problems of equal severity are shown in this order, which puts causes before their effects.
+// kinds lists all kinds of problems. The overview page, foxmq status and the log all use it, and
+// tests compare the alert rules and docs/reference/problems.md with it. Problems of equal severity
+// are shown in this order, which puts causes before their effects.
 var kinds = slices.Concat(diskKinds, loadKinds, nodeKinds, memberKinds, queueKinds, bridgeKinds, lossKinds(), clientKinds)
 
 // kindIndex returns the index of a kind in kinds, or -1 if only a later release knows it.
@@ -43,10 +47,12 @@ func (k *kind) problem(node int, subject, text string) inspect.Problem {
 	}
 }
 
-// printable makes a text safe for a terminal and limits its length. Parts of it may come from clients, peers or remote systems.
+// printable makes a text safe for a terminal and limits its length. Parts of it may come from
+// clients, peers or remote systems.
 func printable(text string) string { return bridge.Printable(text, 600) }
 
-// check holds the data that each kind's find function examines, and collects the problems that they find.
+// check holds the data that each kind's find function examines, and collects the problems that
+// they find.
 type check struct {
 	*Status
 	queues   []replica.QueueView
@@ -61,7 +67,8 @@ type check struct {
 	unnamed int   // how many problems of this kind were left out because of maxSubjects
 }
 
-// maxSubjects is how many problems of one kind a node lists. One more entry says how many are left out.
+// maxSubjects is how many problems of one kind a node lists. One more entry says how many are
+// left out.
 const maxSubjects = 20
 
 func (l *check) all() []inspect.Problem {
@@ -77,8 +84,8 @@ func (l *check) all() []inspect.Problem {
 	return l.found
 }
 
-// mayName reports whether another problem of the current kind may be listed. If not, it only counts the problem. A kind that can have
-// thousands of problems calls mayName before formatting a text.
+// mayName reports whether another problem of the current kind may be listed. If not, it only counts
+// the problem. A kind that can have thousands of problems calls mayName before formatting a text.
 func (l *check) mayName() bool {
 	if len(l.found)-l.first < maxSubjects {
 		return true
@@ -87,15 +94,16 @@ func (l *check) mayName() bool {
 	return false
 }
 
-// report adds a problem of the current kind if the condition holds. The subject names what has the problem, such as a queue or a member; it
-// is "" for the node itself.
+// report adds a problem of the current kind if the condition holds. The subject names what has the
+// problem, such as a queue or a member; it is "" for the node itself.
 func (l *check) report(holds bool, subject, format string, args ...any) {
 	if holds && l.mayName() {
 		l.found = append(l.found, l.kind.problem(l.Member, subject, fmt.Sprintf(format, args...)))
 	}
 }
 
-// growth returns a counter's increase within recentWindow, or its whole value if l.past is nil. The name tells a kind's counters apart.
+// growth returns a counter's increase within recentWindow, or its whole value if l.past is nil. The
+// name tells a kind's counters apart.
 func (l *check) growth(name string, value uint64) uint64 {
 	if l.past == nil {
 		return value
@@ -103,7 +111,8 @@ func (l *check) growth(name string, value uint64) uint64 {
 	return l.past.growth(key{l.kind.name, name}, value, l.now)
 }
 
-// reportGrowth reports a problem if a counter has recently grown by more than the tolerated amount. The text says what the counter counts.
+// reportGrowth reports a problem if a counter has recently grown by more than the tolerated amount.
+// The text says what the counter counts.
 func (l *check) reportGrowth(subject string, value, tolerated uint64, text string) {
 	span := " lately"
 	if l.past == nil { // without earlier values, the time of the events is unknown

@@ -88,15 +88,18 @@ var memberKinds = []kind{{
 // member returns the text that names a member in reports of problems.
 func member(number int) string { return "member " + strconv.Itoa(number) }
 
-// breaksRules reports whether a peer has ever forked (signed two conflicting events), or has recently sent malformed or forbidden messages.
+// breaksRules reports whether a peer has ever forked (signed two conflicting events), or has
+// recently sent malformed or forbidden messages.
 func (l *check) breaksRules(p *gossip.PeerStatus, seen *node.PeerStatus) bool {
 	return l.growth(member(p.Member)+" breaches", p.Malformed+p.Breaches+seen.BadSignatures) > 0 || seen.Forks > 0
 }
 
-// throttledTooLong is how long this node must have rate-limited a peer before that is reported as a problem.
+// throttledTooLong is how long this node must have rate-limited a peer before that is reported as
+// a problem.
 const throttledTooLong = 10 * time.Second
 
-// offences describes a peer's protocol violations and rate limiting since this node's start, and for how much longer the peer is blocked.
+// offences describes a peer's protocol violations and rate limiting since this node's start, and
+// for how much longer the peer is blocked.
 func offences(p *gossip.PeerStatus, seen *node.PeerStatus) string {
 	var all []string
 	add := func(what string, count uint64) {

@@ -68,15 +68,18 @@ var queueKinds = []kind{{
 	},
 }}
 
-// queue returns the text that names a queue in reports of problems. Reports of the queue's lost messages use the same text.
+// queue returns the text that names a queue in reports of problems. Reports of the queue's lost
+// messages use the same text.
 func queue(q *replica.QueueView) string { return loss.Owner{Kind: loss.Queue, Name: q.Name}.String() }
 
-// laneUse returns how full a queue's messages or its dead letters are, in per cent of the limit on count or on bytes, whichever is higher.
+// laneUse returns how full a queue's messages or its dead letters are, in per cent of the limit on
+// count or on bytes, whichever is higher.
 func laneUse(q *replica.QueueView, lane replica.LaneView) int {
 	return max(percent(lane.Waiting+lane.Assigned, int(q.Messages)), percent(lane.Bytes, int(q.Bytes)))
 }
 
-// eachBridge returns a function for the field kind.find. That function runs the given check on each bridge.
+// eachBridge returns a function for the field kind.find. That function runs the given check on
+// each bridge.
 func eachBridge(find func(l *check, b *bridge.Status, subject string)) func(*check) {
 	return func(l *check) {
 		for i := range l.Bridges {
@@ -125,7 +128,8 @@ var bridgeKinds = []kind{{
 	}),
 }}
 
-// toleratedHandshakes is how many connections may fail before MQTT begins, within recentWindow. It allows one a second, for health checks.
+// toleratedHandshakes is how many connections may fail before MQTT begins, within recentWindow. It
+// allows one a second, for health checks.
 const toleratedHandshakes = uint64(recentWindow / time.Second)
 
 var clientKinds = []kind{{
@@ -176,7 +180,8 @@ var clientKinds = []kind{{
 		l.reportGrowth("", l.Users.Refused, 0, "logins were refused without a password check because too many were waiting")
 	},
 }, {
-	name: "logins_slowed", alert: "FoxMQLoginsThrottled", severity: inspect.Info, // only Info: anybody can cause it, and it does no harm
+	// Only Info: anybody can cause it, and it does no harm.
+	name: "logins_slowed", alert: "FoxMQLoginsThrottled", severity: inspect.Info,
 	title: "passwords are being guessed", remedy: "the log has the addresses",
 	find: func(l *check) {
 		l.reportGrowth("", l.Users.Slowed, 0, "failed logins were answered late because many came from one address")
@@ -199,14 +204,16 @@ var clientKinds = []kind{{
 	},
 }}
 
-// lossMetrics are the metrics that are exported for each reason to drop a message. The label "reason" has the reason's name.
+// lossMetrics are the metrics that are exported for each reason to drop a message. The label
+// "reason" has the reason's name.
 var lossMetrics = []metric{
 	{"Count", "lost_messages_total", "Acknowledged messages that were dropped. Most losses are counted on every node: take the maximum, not the sum."},
 	{"Last", "lost_message_timestamp_seconds", "When an acknowledged message was last dropped for this reason; 0 if none was."},
 }
 
-// lossKinds returns a kind of problem for each reason to drop an acknowledged message. The kind's name begins with dropped_ for an unwanted
-// loss, and with discarded_ for an intended one, such as an expiry. If a client's request was refused instead, the name has no prefix.
+// lossKinds returns a kind of problem for each reason to drop an acknowledged message. The kind's
+// name begins with dropped_ for an unwanted loss, and with discarded_ for an intended one, such as
+// an expiry. If a client's request was refused instead, the name has no prefix.
 func lossKinds() (all []kind) {
 	for _, reason := range loss.Reasons() {
 		d := reason.Describe()
@@ -230,7 +237,8 @@ func clause(sentence string) string {
 	return strings.ToLower(sentence[:1]) + strings.ReplaceAll(strings.TrimSuffix(sentence[1:], "."), "`", "")
 }
 
-// losses reports each queue, session or other owner that has recently lost messages for this reason.
+// losses reports each queue, session or other owner that has recently lost messages for
+// this reason.
 func (l *check) losses(d loss.Description) {
 	i := slices.IndexFunc(l.Losses, func(t loss.Total) bool { return t.Reason == d.Name })
 	if i < 0 {
@@ -258,7 +266,9 @@ func (l *check) losses(d loss.Description) {
 			report(t.String(), t.Count)
 		}
 	}
-	if recent == loss.MaxOwners && others > 0 { // only MaxOwners owners are listed, so unlisted ones may have recent losses, too
+
+	// Only MaxOwners owners are listed, so unlisted ones may have recent losses, too.
+	if recent == loss.MaxOwners && others > 0 {
 		report("others", others)
 	}
 }

@@ -74,7 +74,8 @@ var loadKinds = []kind{{
 	},
 }}
 
-// These reasons for not being ready have their own kinds of problem, and are not reported as not_ready.
+// These reasons for not being ready have their own kinds of problem, and are not reported
+// as not_ready.
 const (
 	reasonNoQuorum = "no quorum"
 	reasonBehind   = "behind"

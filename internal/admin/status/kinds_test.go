@@ -176,7 +176,8 @@ func TestEveryKindIsFoundAndLogged(t *testing.T) {
 	}
 }
 
-// TestTheManualListsEveryKind compares the table at the end of docs/reference/problems.md with the list of kinds.
+// TestTheManualListsEveryKind compares the table at the end of docs/reference/problems.md with the
+// list of kinds.
 func TestTheManualListsEveryKind(t *testing.T) {
 	const head = "| kind | severity | what is wrong | what to do | alert |\n|---|---|---|---|---|\n"
 	text, _, _ := strings.Cut(projectFile(t, "docs/reference/problems.md"), head)

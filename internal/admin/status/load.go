@@ -64,7 +64,8 @@ func (m *loadMeter) add(r *reading) {
 	m.shortage = w.shortage(m.load)
 }
 
-// mayLackProcessor reports whether it is worth watching the processor closely. For an idle node it is not.
+// mayLackProcessor reports whether it is worth watching the processor closely. For an idle node it
+// is not.
 func (m *loadMeter) mayLackProcessor(wokeLate bool) bool {
 	n := len(m.readings)
 	if n < 2 {

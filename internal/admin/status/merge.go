@@ -14,16 +14,20 @@ import (
 // maxProblems is how many problems are accepted from one node. A correct node reports fewer.
 var maxProblems = 2 * len(kinds) * (maxSubjects + 1)
 
-// Merge returns the problems of several nodes, the most severe first. A problem of the whole cluster appears once, with the text of the
-// first node that reports it. Other nodes may be faulty, so a further report only adds its node to Problem.Nodes, and may raise
-// Problem.Lost. Nodes of earlier releases report no problems, so Merge derives their problems from the rest of their status.
+// Merge returns the problems of several nodes, the most severe first. A problem of the whole
+// cluster appears once, with the text of the first node that reports it. Other nodes may be
+// faulty, so a further report only adds its node to Problem.Nodes, and may raise Problem.Lost.
+// Nodes of earlier releases report no problems, so Merge derives their problems from the rest of
+// their status.
 func Merge(nodes []*Status) []inspect.Problem {
 	type identity struct {
 		key
 		severity inspect.Severity
 	}
 	all, merged := []inspect.Problem{}, map[identity]int{}
-	mostLost := map[int]uint64{} // the highest count of lost messages, by index in all; nodes count from their own start
+
+	// The highest count of lost messages, by index in all; nodes count from their own start.
+	mostLost := map[int]uint64{}
 	for _, s := range nodes {
 		reported := s.Problems
 		if reported == nil {
@@ -68,8 +72,8 @@ func sortProblems(all []inspect.Problem) {
 	})
 }
 
-// ClusterProblems merges the problems in the nodes' answers. The argument self is this node's number. The function bridges is called only
-// if a node runs an earlier release.
+// ClusterProblems merges the problems in the nodes' answers. The argument self is this node's
+// number. The function bridges is called only if a node runs an earlier release.
 func ClusterProblems(self int, nodes inspect.Nodes, bridges func() bridge.Overview) []inspect.Problem {
 	var all []*Status
 	own := &Status{Member: self, Problems: []inspect.Problem{}}
@@ -92,7 +96,8 @@ func ClusterProblems(self int, nodes inspect.Nodes, bridges func() bridge.Overvi
 	return Merge(append([]*Status{own}, all...))
 }
 
-// earlierStatus rebuilds as much as possible of the status of a node that runs an earlier release, from that node's report.
+// earlierStatus rebuilds as much as possible of the status of a node that runs an earlier release,
+// from that node's report.
 func earlierStatus(n *inspect.Node, members int, bridges bridge.Overview) *Status {
 	s := &Status{Member: n.Node, Ready: n.Ready, Reason: n.Reason, Limits: n.Limits}
 	s.Node.Members, s.Node.Connected = members, n.Peers

@@ -17,16 +17,20 @@ import (
 	"github.com/foxmq/foxmq/internal/util/histogram"
 )
 
-// metric exports one number of the status. A name that ends in _total is a counter, any other a gauge. A duration is exported in
-// seconds, a time in seconds since 1970 (0 for none), true as 1, and a histogram.Histogram as a histogram.
+// metric exports one number of the status. A name that ends in _total is a counter, any other a
+// gauge. A duration is exported in seconds, a time in seconds since 1970 (0 for none), true as 1,
+// and a histogram.Histogram as a histogram.
 type metric struct {
-	field string // the dotted path of the Go field, within Status or within the struct that the metric's table describes
-	name  string // the metric's name without the prefix foxmq_
-	help  string
+	// The dotted path of the Go field, within Status or within the struct that the metric's
+	// table describes.
+	field string
+
+	name string // the metric's name without the prefix foxmq_
+	help string
 }
 
-// collector converts a snapshot of the status into metrics at each scrape. It counts nothing itself, so metrics cost nothing between
-// scrapes, and always agree with /status.
+// collector converts a snapshot of the status into metrics at each scrape. It counts nothing
+// itself, so metrics cost nothing between scrapes, and always agree with /status.
 type collector struct {
 	status func() Status
 	build  *prometheus.Desc
@@ -39,7 +43,8 @@ type collector struct {
 	losses []column // the metrics from loss.Total
 }
 
-// NewCollector returns a collector of the status that the function returns. The function must be safe for concurrent use.
+// NewCollector returns a collector of the status that the function returns. The function must be
+// safe for concurrent use.
 func NewCollector(of func() Status) prometheus.Collector {
 	return &collector{
 		status: of,
@@ -85,7 +90,8 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 		collect(to, c.users, reflect.ValueOf(u), u.Name)
 	}
 	for _, t := range s.Losses {
-		if reason, _ := loss.Named(t.Reason); !reason.Describe().Refusal { // refusals are counted by machine_…_refused_total
+		// Refusals are counted by machine_…_refused_total.
+		if reason, _ := loss.Named(t.Reason); !reason.Describe().Refusal {
 			collect(to, c.losses, reflect.ValueOf(t), t.Reason)
 		}
 	}
@@ -120,7 +126,8 @@ func (c column) metric(v reflect.Value, labels []string) prometheus.Metric {
 	return prometheus.MustNewConstMetric(c.desc, c.kind, number(v), labels...)
 }
 
-// columns resolves the field paths of a table in the type t. An unknown field is a bug in the table.
+// columns resolves the field paths of a table in the type t. An unknown field is a bug in
+// the table.
 func columns(t reflect.Type, table []metric, labels ...string) []column {
 	all := make([]column, len(table))
 	for i, m := range table {

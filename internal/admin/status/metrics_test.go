@@ -22,7 +22,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/histogram"
 )
 
-// TestEveryNumberHasAMetric demands a line in a table for each number of the status, whoever adds it.
+// TestEveryNumberHasAMetric demands a line in a table for each number of the status, whoever
+// adds it.
 func TestEveryNumberHasAMetric(t *testing.T) {
 	demand := func(of reflect.Type, table []metric, label string) {
 		named := map[string]bool{label: true}
@@ -110,8 +111,8 @@ func fill(v reflect.Value, next *int) {
 	*next++
 }
 
-// TestMetricsShowTheirFields shows that no metric shows another's number, that one of a part which is not there is
-// left out, and that the names and help texts are as Prometheus wants them.
+// TestMetricsShowTheirFields shows that no metric shows another's number, that one of a part which
+// is not there is left out, and that the names and help texts are as Prometheus wants them.
 func TestMetricsShowTheirFields(t *testing.T) {
 	next := 2
 	s := Status{Version: "1.2.3", Peers: make([]gossip.PeerStatus, 1), Sources: []sources.Status{{Name: "http"}}}

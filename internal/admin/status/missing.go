@@ -14,10 +14,12 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// missingAfter is how long a node without a quorum waits after its start before it logs which members are missing.
+// missingAfter is how long a node without a quorum waits after its start before it logs which
+// members are missing.
 const missingAfter = 1500 * time.Millisecond
 
-// LogMissing logs once, soon after the node has read its disk, which members are missing for a quorum.
+// LogMissing logs once, soon after the node has read its disk, which members are missing for
+// a quorum.
 func LogMissing(ctx context.Context, n *node.Host, l *membership.List, log *zap.Logger) {
 	for pace.Sleep(ctx, missingAfter) {
 		if n.Restored() {
@@ -29,8 +31,8 @@ func LogMissing(ctx context.Context, n *node.Host, l *membership.List, log *zap.
 	}
 }
 
-// missing returns a text that names the members which the node does not reach. It returns "" if the node reaches a quorum, is not a member,
-// or has a newer list of members than l.
+// missing returns a text that names the members which the node does not reach. It returns "" if the
+// node reaches a quorum, is not a member, or has a newer list of members than l.
 func missing(s node.Status, l *membership.List) string {
 	needed := event.Members(s.Members).Quorum()
 	if s.Quorum || s.Connected+1 >= needed || s.List.Number > l.Number || len(s.Peers) == s.Members {

@@ -18,11 +18,13 @@ import (
 
 const (
 	checkInterval = time.Second
-	// Reading the queues delays messages, so the pause between readings grows by checkInterval for every queuesPerCheck queues.
+	// Reading the queues delays messages, so the pause between readings grows by checkInterval for
+	// every queuesPerCheck queues.
 	queuesPerCheck = 1000
 )
 
-// Monitor finds a node's problems, and logs when each begins and ends. Its methods may be called from any goroutine.
+// Monitor finds a node's problems, and logs when each begins and ends. Its methods may be called
+// from any goroutine.
 type Monitor struct {
 	// Processor measures the processor use; nil: it is unknown. Set it before Run.
 	Processor *cores.Watch
@@ -38,22 +40,24 @@ type Monitor struct {
 	since map[key]time.Time // when each condition that holds was first seen; guarded by mu
 }
 
-// NewMonitor returns a Monitor of a node's status and queues. The function queues may block until the node stops.
+// NewMonitor returns a Monitor of a node's status and queues. The function queues may block until
+// the node stops.
 func NewMonitor(read func() Status, queues func() ([]replica.QueueView, error), log *zap.Logger) *Monitor {
 	m := &Monitor{read: read, readQueues: queues, journal: newJournal(log), past: counters{}}
 	m.queues.Store(new([]replica.QueueView))
 	return m
 }
 
-// Run checks for problems until ctx ends, so that they are logged even if nobody requests the status.
+// Run checks for problems until ctx ends, so that they are logged even if nobody requests
+// the status.
 func (m *Monitor) Run(ctx context.Context) {
 	var (
 		reader sync.WaitGroup
 		queues atomic.Int64 // the number of work queues
 	)
 	defer reader.Wait()
-	// The queues can only be read on the goroutine that applies transactions. Read them from a separate goroutine, so that other problems are
-	// still found if that one is stuck.
+	// The queues can only be read on the goroutine that applies transactions. Read them from a
+	// separate goroutine, so that other problems are still found if that one is stuck.
 	reader.Go(func() {
 		for {
 			var views []replica.QueueView
@@ -112,7 +116,8 @@ func (m *Monitor) examine(s Status, now time.Time) Status {
 	return s
 }
 
-// dropTooRecent records since when each condition holds, and returns only those that have held long enough to be problems.
+// dropTooRecent records since when each condition holds, and returns only those that have held long
+// enough to be problems.
 func (m *Monitor) dropTooRecent(found []inspect.Problem, now time.Time) []inspect.Problem {
 	problems, since := []inspect.Problem{}, map[key]time.Time{}
 	for _, p := range found {
@@ -128,7 +133,8 @@ func (m *Monitor) dropTooRecent(found []inspect.Problem, now time.Time) []inspec
 }
 
 const (
-	// recentWindow is how long a past event counts as a problem. The alert rules use the same window.
+	// recentWindow is how long a past event counts as a problem. The alert rules use the
+	// same window.
 	recentWindow = 10 * time.Minute
 	sampleEvery  = 30 * time.Second
 )
@@ -144,8 +150,8 @@ type sample struct {
 	value uint64
 }
 
-// growth records a counter's value, and returns its increase within recentWindow. The first value counts as no increase, since some
-// counters are restored from the disk.
+// growth records a counter's value, and returns its increase within recentWindow. The first value
+// counts as no increase, since some counters are restored from the disk.
 func (c counters) growth(k key, value uint64, now time.Time) uint64 {
 	samples := c[k]
 	switch n := len(samples); {
@@ -161,7 +167,8 @@ func (c counters) growth(k key, value uint64, now time.Time) uint64 {
 	return value - samples[0].value
 }
 
-// forget removes the counters that are no longer watched, such as those of a bridge that was removed.
+// forget removes the counters that are no longer watched, such as those of a bridge that
+// was removed.
 func (c counters) forget(now time.Time) {
 	maps.DeleteFunc(c, func(_ key, samples []sample) bool { return now.Sub(samples[len(samples)-1].at) > recentWindow })
 }

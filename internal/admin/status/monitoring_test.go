@@ -40,7 +40,8 @@ func series() []string {
 	return names
 }
 
-// TestMonitoringFollowsTheTable holds the alert rules and the dashboard to the metrics that exist, and to the table of alarms.
+// TestMonitoringFollowsTheTable holds the alert rules and the dashboard to the metrics that exist,
+// and to the table of alarms.
 func TestMonitoringFollowsTheTable(t *testing.T) {
 	_, table, found := strings.Cut(projectFile(t, "docs/reference/status.md"), "| metric | alarm when |\n|---|---|\n")
 	if !found {

@@ -10,7 +10,8 @@ import (
 const (
 	// slowOrder is the time to order from which a node's publishers count as slowed.
 	slowOrder = time.Second
-	// longLag is the lag from which a node counts as behind. Members report their index once a second.
+	// longLag is the lag from which a node counts as behind. Members report their index once
+	// a second.
 	longLag = 1500 * time.Millisecond
 	// A path is congested if its datagrams wait for longQueue, or are lost. Any loss counts, since
 	// QUIC slows down so that a fast link loses few.
@@ -100,8 +101,8 @@ func (w readings) slowLink(s symptoms, total inspect.Traffic) string {
 	return ""
 }
 
-// congestion reports whether the paths to all connected peers have a queue of at least that length, and
-// whether all have one or losses. If one path is free, the bottleneck is not at this node.
+// congestion reports whether the paths to all connected peers have a queue of at least that length,
+// and whether all have one or losses. If one path is free, the bottleneck is not at this node.
 func (w readings) congestion(least time.Duration) (queues, congested bool) {
 	first, last := w.ends()
 	queues, congested = true, true

@@ -1,5 +1,6 @@
-// Package status builds a node's report about itself: JSON for /status, and metrics for /metrics. It also has the list of all kinds of
-// problems (kinds.go). A Monitor finds them in a node's status, and Merge combines the problems of several nodes.
+// Package status builds a node's report about itself: JSON for /status, and metrics for /metrics.
+// It also has the list of all kinds of problems (kinds.go). A Monitor finds them in a node's
+// status, and Merge combines the problems of several nodes.
 package status
 
 import (
@@ -28,7 +29,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// Status is the body of /status. Every number in it or in one of its parts needs a metric in table.go; a test checks that.
+// Status is the body of /status. Every number in it or in one of its parts needs a metric in
+// table.go; a test checks that.
 type Status struct {
 	Version string              `json:"version"`
 	Member  int                 `json:"member"` // this node's number in the address book
@@ -57,7 +59,8 @@ type Status struct {
 	Problems []inspect.Problem `json:"problems"` // nil: the node runs an earlier release
 }
 
-// Store is store.Stats with only a summary of the last scrub (check of all stored data), since a list of damage can be very long.
+// Store is store.Stats with only a summary of the last scrub (check of all stored data), since a
+// list of damage can be very long.
 type Store struct {
 	store.Stats
 	Scrub Scrub
@@ -85,7 +88,8 @@ func SummarizeStore(s store.Stats) *Store {
 	return &Store{Stats: s, Scrub: scrub}
 }
 
-// AloneNote is shown with the status of a node that has no address book, since the file may be missing by mistake.
+// AloneNote is shown with the status of a node that has no address book, since the file may be
+// missing by mistake.
 const AloneNote = "alone: there is no address book"
 
 // Memory is the memory use of the process, in bytes.
@@ -168,7 +172,8 @@ func (s *Status) use(name string) int {
 	return percent(l.Used, l.Max)
 }
 
-// PeerView returns this node's view of a member, or the zero value if the status has no entry for that member.
+// PeerView returns this node's view of a member, or the zero value if the status has no entry for
+// that member.
 func (s *Status) PeerView(member int) node.PeerStatus {
 	return container.Find(s.Node.Peers, func(p node.PeerStatus) bool { return p.Member == member })
 }

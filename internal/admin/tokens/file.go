@@ -22,7 +22,9 @@ type entry struct {
 }
 
 var (
-	validName = regexp.MustCompile(`^[\pL\pN_.@-]+$`) // a count in the pattern would copy these large classes, and take 2 MB
+	// A count in the pattern would copy these large classes, and take 2 MB.
+	validName = regexp.MustCompile(`^[\pL\pN_.@-]+$`)
+
 	validHash = regexp.MustCompile(`^[0-9a-f]{64}$`)
 )
 

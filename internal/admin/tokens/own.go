@@ -12,7 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// A node that was given no token generates one. It keeps the token in its data directory, and next to it the address of its admin listener.
+// A node that was given no token generates one. It keeps the token in its data directory, and next
+// to it the address of its admin listener.
 const (
 	OwnFile  = "admin-token"
 	addrFile = "admin-addr"
@@ -42,11 +43,13 @@ func Save(dir, token, addr string) error {
 	return errors.Join(errs...)
 }
 
-// RemoveAddr removes the address file when the node stops, so that foxmq commands do not send the token to the next program on that port.
+// RemoveAddr removes the address file when the node stops, so that foxmq commands do not send the
+// token to the next program on that port.
 func RemoveAddr(dir string) { _ = os.Remove(filepath.Join(dir, addrFile)) } // the file may not exist
 
-// Find reads the token file whose path the admin listener at addr has reported. Any user of the machine could run a listener that names any
-// file, so Find checks that the file holds a token, and belongs to the node with exactly that address.
+// Find reads the token file whose path the admin listener at addr has reported. Any user of the
+// machine could run a listener that names any file, so Find checks that the file holds a token, and
+// belongs to the node with exactly that address.
 func Find(path, addr string) (string, error) {
 	wrong := fmt.Errorf("%q is not the token of the node at %s", path, addr)
 	if !filepath.IsAbs(path) || filepath.Base(path) != OwnFile || strings.HasPrefix(filepath.ToSlash(path), "//") {

@@ -1,5 +1,5 @@
-// Package tokens decides who may use the admin listener, and in which role: the holder of the node's own token (own.go), and the holders of
-// the tokens in tokens.toml (file.go).
+// Package tokens decides who may use the admin listener, and in which role: the holder of the
+// node's own token (own.go), and the holders of the tokens in tokens.toml (file.go).
 //
 // # Concurrency
 //
@@ -43,7 +43,8 @@ const prefix = "foxmq_"
 // New returns a new token.
 func New() string { return prefix + rand.Text() }
 
-// hash returns a token's SHA-256. Tokens are random, so no salt or slow hash is needed. Comparing hashes leaks nothing through timing.
+// hash returns a token's SHA-256. Tokens are random, so no salt or slow hash is needed. Comparing
+// hashes leaks nothing through timing.
 func hash(token string) string {
 	sum := sha256.Sum256([]byte(token))
 	return hex.EncodeToString(sum[:])

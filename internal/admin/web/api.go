@@ -12,8 +12,9 @@ import (
 	"github.com/foxmq/foxmq/internal/admin"
 )
 
-// link returns a path with a query built from pairs of name and value. If a name repeats, its last value counts. Empty values are left out.
-// Client ids and topics are passed in queries, because browsers would change ".." in a path, and line breaks in a form field.
+// link returns a path with a query built from pairs of name and value. If a name repeats, its last
+// value counts. Empty values are left out. Client ids and topics are passed in queries, because
+// browsers would change ".." in a path, and line breaks in a form field.
 func link(path string, pairs ...any) string {
 	query := url.Values{}
 	for i := 0; i+1 < len(pairs); i += 2 {
@@ -29,18 +30,22 @@ func link(path string, pairs ...any) string {
 // segment escapes a name so that it is exactly one segment of an API path.
 func segment(name string) string { return strings.ReplaceAll(url.PathEscape(name), ".", "%2E") }
 
-// path returns a path of the API. Each $NAME in the pattern stands for that parameter of the browser's query.
+// path returns a path of the API. Each $NAME in the pattern stands for that parameter of the
+// browser's query.
 func (v *visit) path(pattern string) string {
 	return os.Expand(pattern, func(name string) string { return segment(v.Query.Get(name)) })
 }
 
-// request returns a request to the API, with the context and the remote address of the browser's request.
+// request returns a request to the API, with the context and the remote address of the
+// browser's request.
 func request(from *http.Request, method, target string, body any) *http.Request {
 	var encoded []byte
 	if body != nil {
 		encoded, _ = json.Marshal(body) // cannot fail for the API's types
 	}
-	r, _ := http.NewRequestWithContext(from.Context(), method, target, bytes.NewReader(encoded)) // link and segment make valid targets
+
+	// Link and segment make valid targets.
+	r, _ := http.NewRequestWithContext(from.Context(), method, target, bytes.NewReader(encoded))
 	r.RemoteAddr = from.RemoteAddr
 	return r
 }

@@ -13,8 +13,9 @@ func refused(v *visit) (any, error) {
 	return get[bridge.Refusals](v, "/v1/bridges/refused", append(v.parameters("name", "cursor"), "limit", pageRows)...)
 }
 
-// changeRefused calls an API route for messages that a bridge's remote system has refused: for the message that the form names, or else for
-// all such messages of the bridge. The argument last is the end of the route's path.
+// changeRefused calls an API route for messages that a bridge's remote system has refused: for the
+// message that the form names, or else for all such messages of the bridge. The argument last is
+// the end of the route's path.
 func changeRefused(v *visit, method, last string, into any) (next string, err error) {
 	if id := v.Query.Get("id"); id != "" {
 		last += "/" + segment(id)

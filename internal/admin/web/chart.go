@@ -107,8 +107,9 @@ const (
 // colour returns the CSS class of a member's colour. Each member has a different one.
 func colour(member int) string { return fmt.Sprint("c", member) }
 
-// extraColours returns CSS for the member colours that pages.css lacks. Each hue is the golden angle away from the previous one, which
-// spreads them evenly. The lightness cycles through five values.
+// extraColours returns CSS for the member colours that pages.css lacks. Each hue is the golden
+// angle away from the previous one, which spreads them evenly. The lightness cycles through
+// five values.
 var extraColours = sync.OnceValue(func() (css []byte) {
 	for n := chosenColours; n < memberColours; n++ {
 		hue, lightness := math.Mod(137.508*float64(n), 360), 44+6*(2*n%5)

@@ -9,7 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 )
 
-// list fetches a page of a list from the API, and passes on the named filters from the browser's query.
+// list fetches a page of a list from the API, and passes on the named filters from the
+// browser's query.
 func list[Row any](v *visit, path string, filters ...string) (any, error) {
 	if v.pageNumber() > 1 {
 		v.Every = noRefresh // later pages cost more

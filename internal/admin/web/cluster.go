@@ -12,7 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// A meter shows a warning once nearLimit per cent of its limit are used, and an alarm from atLimit per cent on.
+// A meter shows a warning once nearLimit per cent of its limit are used, and an alarm from atLimit
+// per cent on.
 const nearLimit, atLimit = 80, 95
 
 // cluster combines this node's view of the members with their own reports.
@@ -41,7 +42,8 @@ func (n node) Shortages() (found []inspect.Problem) {
 	return found
 }
 
-// Traffic returns the node's traffic with each peer. A faulty node could report any number of peers.
+// Traffic returns the node's traffic with each peer. A faulty node could report any number
+// of peers.
 func (n node) Traffic() []inspect.Traffic {
 	if n.Says.Load == nil {
 		return nil
@@ -113,7 +115,8 @@ func meters(n *inspect.Node, replicated bool) (all []meter) {
 	return all
 }
 
-// Fullest returns the four limits that are nearest to being reached. For each limit it takes the node with the highest use.
+// Fullest returns the four limits that are nearest to being reached. For each limit it takes the
+// node with the highest use.
 func (c *cluster) Fullest() (fullest []meter) {
 	const shown = 4
 	all := slices.Clone(c.Meters)

@@ -31,7 +31,8 @@ func publish(v *visit) (next, outcome string, err error) {
 	return "/console", fmt.Sprintf("Ordered at index %s, %s.", count(done.Index), clock(done.Time)), err
 }
 
-// watch sends the messages that match a filter as server-sent events, until the request or the login session ends.
+// watch sends the messages that match a filter as server-sent events, until the request or the
+// login session ends.
 func (s *site) watch(v *visit) {
 	v.w.Header().Set("Content-Type", "text/event-stream")
 	v.w.Header().Set("X-Accel-Buffering", "no") // tells nginx not to buffer the events
@@ -42,14 +43,16 @@ func (s *site) watch(v *visit) {
 	}
 }
 
-// feed receives the API's server-sent events, and forwards them to the browser with each message rendered as HTML.
+// feed receives the API's server-sent events, and forwards them to the browser with each message
+// rendered as HTML.
 type feed struct {
 	recorder
 	site  *site
 	visit *visit
 }
 
-// FlushError forwards the buffered events to the browser. The API calls it through an http.ResponseController, only between events.
+// FlushError forwards the buffered events to the browser. The API calls it through an
+// http.ResponseController, only between events.
 func (f *feed) FlushError() error {
 	if _, caller := f.site.identify(f.visit.r); caller != f.visit.Caller {
 		return errors.New("the session has ended, or has another role")
@@ -73,7 +76,8 @@ func (f *feed) FlushError() error {
 	return control.Flush()
 }
 
-// send writes an event. It encodes the text as a JSON string, since event data cannot contain line ends.
+// send writes an event. It encodes the text as a JSON string, since event data cannot contain
+// line ends.
 func (f *feed) send(event, text string) {
 	data, _ := json.Marshal(text) // cannot fail for a string
 	fmt.Fprintf(f.visit.w, "event: %s\ndata: %s\n\n", event, data)

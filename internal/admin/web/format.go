@@ -40,7 +40,8 @@ func plural(number any, noun string) string {
 	return count(number) + " " + noun
 }
 
-// scaled formats f with three significant digits, in the smallest unit in which it is below 1000. Adjacent units differ by the factor step.
+// scaled formats f with three significant digits, in the smallest unit in which it is below 1000.
+// Adjacent units differ by the factor step.
 func scaled(f, step float64, units ...string) string {
 	for math.Abs(f) >= 999.5 && len(units) > 1 {
 		f, units = f/step, units[1:]
@@ -94,7 +95,8 @@ func when(t time.Time) string {
 
 func clock(t time.Time) string { return t.UTC().Format("15:04:05.000 UTC") }
 
-// formats are the functions that templates may call. None returns markup, so all their results are escaped.
+// formats are the functions that templates may call. None returns markup, so all their results
+// are escaped.
 var formats = template.FuncMap{
 	"count": count, "plural": plural, "compact": compact, "size": size, "span": span, "seconds": seconds, "when": when,
 	"clock": clock, "colour": colour, "short": short, "preview": preview, "dump": dump, "digest": digest,
@@ -108,8 +110,9 @@ const (
 	longText  = 16 << 10
 )
 
-// legible truncates a text to the given number of characters. It writes invisible characters, and those that change the direction of
-// writing, as code points, so that one name cannot imitate another. Characters in keep stay as they are.
+// legible truncates a text to the given number of characters. It writes invisible characters, and
+// those that change the direction of writing, as code points, so that one name cannot imitate
+// another. Characters in keep stay as they are.
 func legible(text string, most int, keep string) string {
 	var b strings.Builder
 	for _, r := range text {
@@ -129,7 +132,8 @@ func short(text string) string { return legible(text, shortText, "") }
 
 func long(text string) string { return legible(text, longText, "") }
 
-// sentence turns an error message or a problem's text into a sentence, with a capital letter and a full stop.
+// sentence turns an error message or a problem's text into a sentence, with a capital letter and a
+// full stop.
 func sentence(message string) string {
 	_, n := utf8.DecodeRuneInString(message)
 	return legible(strings.ToUpper(message[:n])+message[n:], 5*shortText, "") + "."

@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// FuzzForms checks that no field can steer a form to another route of the API, or put markup on the next page.
+// FuzzForms checks that no field can steer a form to another route of the API, or put markup on the
+// next page.
 func FuzzForms(f *testing.F) {
 	f.Add("name=../users/a&id=%2F&place=4.1%3Fa&kind=..&value=%23&seconds=60&qos=1&max_messages=7")
 	f.Add("name=<fuzz>&value=<fuzz>&pool=sessions&quota=<fuzz>&seconds=1")

@@ -21,7 +21,8 @@ const maxLogin = 8 << 10 // bytes of the form
 // ownPage matches the URLs that a login may redirect to. It must never match another site.
 var ownPage = regexp.MustCompile(`^/[a-z]+(\?[\w%&=+.~/-]{0,1000})?$`)
 
-// cookieName returns a name that includes the port, since browsers send a cookie to all ports of a host.
+// cookieName returns a name that includes the port, since browsers send a cookie to all ports of
+// a host.
 func cookieName(r *http.Request) string {
 	_, port, _ := net.SplitHostPort(r.Host)
 	return "foxmq-session" + port
@@ -30,11 +31,13 @@ func cookieName(r *http.Request) string {
 func setCookie(w http.ResponseWriter, r *http.Request, value string, seconds int) {
 	http.SetCookie(w, &http.Cookie{
 		Name: cookieName(r), Value: value, Path: "/", MaxAge: seconds, HttpOnly: true, SameSite: http.SameSiteStrictMode,
-		Secure: r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https:"), // a proxy in front of the node may terminate TLS
+		// A proxy in front of the node may terminate TLS.
+		Secure: r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https:"),
 	})
 }
 
-// identify returns the login session of a request and its caller. The session is nil if there is no valid one.
+// identify returns the login session of a request and its caller. The session is nil if there is no
+// valid one.
 func (s *site) identify(r *http.Request) (*session, admin.Caller) {
 	if cookie, err := r.Cookie(cookieName(r)); err == nil {
 		if found := s.sessions.find(cookie.Value); found != nil {
@@ -89,7 +92,8 @@ func (s *site) logIn(w http.ResponseWriter, r *http.Request) {
 	http.Redirect(w, r, nextPage(r), http.StatusSeeOther)
 }
 
-// reportRefusal sends the API a request with a wrong token, so that the API counts and logs the failed login like any other.
+// reportRefusal sends the API a request with a wrong token, so that the API counts and logs the
+// failed login like any other.
 func (s *site) reportRefusal(r *http.Request) {
 	asked := request(r, http.MethodGet, "/v1/whoami", nil)
 	asked.Header.Set("Authorization", "Bearer")
@@ -102,15 +106,16 @@ func (s *site) logOut(v *visit) {
 	v.redirect("/login")
 }
 
-// Limits on login sessions. At a limit the oldest session ends. The limit per token keeps one viewer from logging everybody else out.
+// Limits on login sessions. At a limit the oldest session ends. The limit per token keeps one
+// viewer from logging everybody else out.
 const (
 	sessionLife      = 8 * time.Hour
 	maxSessions      = 1024
 	maxTokenSessions = 64
 )
 
-// Sessions holds the logins to the web pages. It is separate from the pages' handler, so that logins survive when the node restarts within
-// its process. The zero value is empty.
+// Sessions holds the logins to the web pages. It is separate from the pages' handler, so that
+// logins survive when the node restarts within its process. The zero value is empty.
 type Sessions struct {
 	mu  sync.Mutex
 	all []*session // oldest first; guarded by mu

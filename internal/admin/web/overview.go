@@ -57,7 +57,8 @@ func overview(v *visit) (any, error) {
 	}, nil
 }
 
-// splitProblems separates the problems that need attention from those of severity Info, which the API lists last.
+// splitProblems separates the problems that need attention from those of severity Info, which the
+// API lists last.
 func splitProblems(all []inspect.Problem) (problems, notes []inspect.Problem) {
 	if i := slices.IndexFunc(all, func(p inspect.Problem) bool { return p.Severity == inspect.Info }); i >= 0 {
 		return all[:i], all[i:]

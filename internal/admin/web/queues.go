@@ -11,7 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 )
 
-// room returns the meter for the number or the size of the queue's messages, whichever is nearer to its limit.
+// room returns the meter for the number or the size of the queue's messages, whichever is nearer to
+// its limit.
 func room(q admin.Queue) meter {
 	messages := meter{Limit: inspect.Limit{Name: "messages", Used: int64(q.Waiting + q.InFlight), Max: int64(q.MaxMessages), Cluster: true}}
 	bytes := meter{Limit: inspect.Limit{Name: "size", Used: int64(q.Bytes), Max: int64(q.MaxBytes), Bytes: true, Cluster: true}}

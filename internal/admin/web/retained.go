@@ -10,15 +10,15 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// The tree of topics shows at most treeLevels topic levels. For a prefix of more than longTopic bytes it shows only one level, since every
-// link repeats the prefix.
+// The tree of topics shows at most treeLevels topic levels. For a prefix of more than longTopic
+// bytes it shows only one level, since every link repeats the prefix.
 const (
 	treeLevels = 8
 	longTopic  = 1024
 )
 
-// level holds the branches below a prefix. A prefix is a topic followed by a slash, or "" for the root. The slash is needed because a
-// topic's first level may be empty.
+// level holds the branches below a prefix. A prefix is a topic followed by a slash, or "" for the
+// root. The slash is needed because a topic's first level may be empty.
 type level struct {
 	inspect.Scroll[inspect.Branch]
 	Prefix string
@@ -37,7 +37,8 @@ func tree(v *visit, prefix string) (top *level, err error) {
 		top = &level{Prefix: prefix, Open: top}
 		top.Scroll, err = get[inspect.Scroll[inspect.Branch]](v, "/v1/topics", "prefix", prefix, "cursor", cursor, "limit", pageRows, "payload_limit", 0)
 		if top.Open != nil {
-			open := strings.TrimSuffix(top.Open.Prefix, "/") // the expanded branch may be missing from this page of the list
+			// The expanded branch may be missing from this page of the list.
+			open := strings.TrimSuffix(top.Open.Prefix, "/")
 			if top.Meta.HasNext && !slices.ContainsFunc(top.Data, func(b inspect.Branch) bool { return b.Topic == open }) {
 				top.Data = append(top.Data, inspect.Branch{Name: open[len(prefix):], Topic: open})
 			}
@@ -61,7 +62,9 @@ func retained(v *visit) (_ any, err error) {
 	if shown.Tree, err = tree(v, at); err != nil {
 		return nil, err
 	}
-	if shown.Own, _ = get[*inspect.Message](v, "/v1/retained/"+segment(strings.TrimSuffix(at, "/"))); shown.Own != nil { // most prefixes have no message
+
+	// Most prefixes have no message.
+	if shown.Own, _ = get[*inspect.Message](v, "/v1/retained/"+segment(strings.TrimSuffix(at, "/"))); shown.Own != nil {
 		shown.Own.Truncated = shown.Own.Size > longText
 	}
 	shown.Filter = cmp.Or(v.Query.Get("filter"), at+"#")

@@ -114,7 +114,8 @@ func graphEvents(v *visit) {
 	v.w.Header().Set("Content-Type", "application/json")
 	a := v.ask(http.MethodGet, link("/v1/graph", "index", v.Query.Get("index"), "limit", graphWindow), nil)
 	if err := a.apiError(); err != nil {
-		_ = json.NewEncoder(v.w).Encode(map[string]string{"problem": sentence(err.Error())}) // fails only if the browser is gone
+		// Fails only if the browser is gone.
+		_ = json.NewEncoder(v.w).Encode(map[string]string{"problem": sentence(err.Error())})
 		return
 	}
 	_, _ = a.body.WriteTo(v.w) // fails only if the browser is gone

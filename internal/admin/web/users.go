@@ -49,14 +49,15 @@ func addUser(v *visit) (next, outcome string, err error) {
 	return "/users", "Added the user " + short(u.Name) + ".", v.call(http.MethodPost, "/v1/users", u, nil)
 }
 
-// account is a row of the quotas page: the use of the shared resources by one user, operator or bridge.
+// account is a row of the quotas page: the use of the shared resources by one user, operator
+// or bridge.
 type account struct {
 	admin.Account
 	Pools []holding
 }
 
-// holding is an account's use of one shared resource, such as sessions. It is measured against the account's quota, or against the
-// resource's total if there is no quota.
+// holding is an account's use of one shared resource, such as sessions. It is measured against the
+// account's quota, or against the resource's total if there is no quota.
 type holding struct {
 	Meter   meter
 	Limited bool

@@ -23,8 +23,11 @@ const (
 )
 
 const (
-	readRate = 50 << 10 // bytes a second that an open page may read from the API; large pages are refreshed less often to stay below it
-	maxForm  = 4 << 20  // bytes
+	// Bytes a second that an open page may read from the API; large pages are refreshed less often
+	// to stay below it.
+	readRate = 50 << 10
+
+	maxForm  = 4 << 20 // bytes
 	pageRows = 25
 )
 
@@ -44,7 +47,8 @@ type visit struct {
 	Problem string
 }
 
-// MayChange reports whether to show the controls that change something. The API checks the permission again.
+// MayChange reports whether to show the controls that change something. The API checks the
+// permission again.
 func (v *visit) MayChange() bool { return v.Caller.Role == tokens.Administrator }
 
 // MayView reports whether the caller may see the cluster.
@@ -71,7 +75,8 @@ func (v *visit) Unready() string {
 	return reason
 }
 
-// Outcome returns the confirmation of the last submitted form, and clears it. An automatic refresh gets nil: it may come from another tab.
+// Outcome returns the confirmation of the last submitted form, and clears it. An automatic refresh
+// gets nil: it may come from another tab.
 func (v *visit) Outcome() *string {
 	if v.r.Header.Get("Foxmq-Refresh") != "" {
 		return nil
@@ -136,7 +141,9 @@ func (p page) serve(v *visit) {
 		v.Every = max(v.Every, v.read.Load()/readRate)
 	}
 	status := v.setError(err)
-	if status > http.StatusBadRequest || err != nil && data == nil { // a bad request, such as a mistyped filter, keeps the page and its form
+
+	// A bad request, such as a mistyped filter, keeps the page and its form.
+	if status > http.StatusBadRequest || err != nil && data == nil {
 		p.template = "failure"
 	}
 	v.show(status, p.template)
@@ -144,10 +151,12 @@ func (p page) serve(v *visit) {
 
 func nothing(*visit) (any, error) { return nil, nil }
 
-// action handles a submitted form. It returns the page to redirect to, and the confirmation to show there.
+// action handles a submitted form. It returns the page to redirect to, and the confirmation to
+// show there.
 type action func(*visit) (next, outcome string, err error)
 
-// button returns the action of a form without fields. In path and outcome, $NAME stands for that parameter of the query.
+// button returns the action of a form without fields. In path and outcome, $NAME stands for that
+// parameter of the query.
 func button(method, path, next, outcome string) action {
 	return func(v *visit) (string, string, error) {
 		shown := os.Expand(outcome, func(name string) string { return short(v.Query.Get(name)) })

@@ -1,8 +1,8 @@
 // Package web serves the web pages of the admin listener (docs/reference/web.md).
 //
-// The pages have no data of their own. They call the API within the process, with the rights of the logged-in token (api.go), so that
-// only the API checks roles and logs changes. A page consists of a view function, which gathers data, and a template. A form is
-// handled by an action.
+// The pages have no data of their own. They call the API within the process, with the rights of the
+// logged-in token (api.go), so that only the API checks roles and logs changes. A page consists of
+// a view function, which gathers data, and a template. A form is handled by an action.
 //
 // # Concurrency
 //
@@ -68,7 +68,8 @@ func New(api API, sessions *Sessions) http.Handler {
 		"GET /bridges":       page{"bridges", "Bridges", often, bridges}.serve,
 		"GET /refused":       page{"refused", "Bridges", rarely, refused}.serve,
 
-		"GET /pulse":            func(v *visit) { v.show(http.StatusOK, "failure") }, // no content: refreshes the "not ready" notice
+		// No content: refreshes the "not ready" notice.
+		"GET /pulse":            func(v *visit) { v.show(http.StatusOK, "failure") },
 		"GET /graph/events":     graphEvents,
 		"GET /console/messages": s.watch,
 
@@ -106,7 +107,8 @@ func New(api API, sessions *Sessions) http.Handler {
 	})
 }
 
-// templates returns each page's template by name, combined with the shared ones. They are parsed on first use.
+// templates returns each page's template by name, combined with the shared ones. They are parsed on
+// first use.
 var templates = sync.OnceValue(func() map[string]*template.Template {
 	shared := template.Must(template.New("").Funcs(formats).ParseFS(files, "templates/shared/*"))
 	entries, _ := files.ReadDir("templates") // embedded files can always be read

@@ -1,5 +1,6 @@
-// Package connector is the interface between a bridge and its remote system: Kafka, a webhook, another broker or Redis. The bridge decides
-// what is sent and when, and repeats what fails. A connector speaks a protocol, and never reconnects or backs off.
+// Package connector is the interface between a bridge and its remote system: Kafka, a webhook,
+// another broker or Redis. The bridge decides what is sent and when, and repeats what fails. A
+// connector speaks a protocol, and never reconnects or backs off.
 package connector
 
 import (
@@ -11,7 +12,8 @@ import (
 	"time"
 )
 
-// Settings are a connector's keys in bridges.toml. The errors of its methods begin with the name of the key that is wrong.
+// Settings are a connector's keys in bridges.toml. The errors of its methods begin with the name of
+// the key that is wrong.
 type Settings interface {
 	// Check validates the settings without I/O, so that it gives the same answer on every node.
 	Check(b Bridge) (Traits, error)
@@ -39,15 +41,17 @@ type Bridge struct {
 	OnLoss    func(subject string, count uint64)
 }
 
-// ReportProblem reports an ongoing error that affects only one subject, such as "filter a/#" or "topic orders". The bridge counts as
-// failing until a call with a nil cause; a new connection does not end the problem. Any goroutine may call it, also repeatedly.
+// ReportProblem reports an ongoing error that affects only one subject, such as "filter a/#" or
+// "topic orders". The bridge counts as failing until a call with a nil cause; a new connection does
+// not end the problem. Any goroutine may call it, also repeatedly.
 func (b Bridge) ReportProblem(subject string, cause error) {
 	if b.OnProblem != nil {
 		b.OnProblem(subject, cause)
 	}
 }
 
-// Note is a short text in the replicated state, which a connector leaves for its next connection on any node.
+// Note is a short text in the replicated state, which a connector leaves for its next connection on
+// any node.
 type Note interface {
 	Get() string
 	// Set returns nil once the text has been ordered.
@@ -57,7 +61,8 @@ type Note interface {
 // ID returns a name for the bridge that is unique among clusters.
 func (b Bridge) ID() string { return "foxmq-" + b.Cluster + "-" + b.Name }
 
-// From is a source to receive from: a Kafka topic, an MQTT filter, a Redis stream or a pattern of Redis channels.
+// From is a source to receive from: a Kafka topic, an MQTT filter, a Redis stream or a pattern of
+// Redis channels.
 type From struct {
 	Name string
 	QoS  byte
@@ -69,45 +74,52 @@ type Traits struct {
 	Servers []string
 	// Encrypted says that the connections use TLS.
 	Encrypted bool
-	// Commits says that a batch and the bridge's position in the ordered stream are written to the remote system in one transaction. See
-	// Conn.Send and PartialCommitter.
+	// Commits says that a batch and the bridge's position in the ordered stream are written to the
+	// remote system in one transaction. See Conn.Send and PartialCommitter.
 	Commits bool
-	// EndsLoops says that the bridge never receives back a message that it has sent, so its rules need no check for loops.
+	// EndsLoops says that the bridge never receives back a message that it has sent, so its rules
+	// need no check for loops.
 	EndsLoops bool
-	// Unmarked is the server's address if messages to it cannot carry the list of clusters that they have passed (ViaMark). Two bridges to
-	// such a server could form a loop.
+	// Unmarked is the server's address if messages to it cannot carry the list of clusters that
+	// they have passed (ViaMark). Two bridges to such a server could form a loop.
 	Unmarked string
-	// Exclusive names a setting and its value, such as a client ID, that no other bridge may use: the two would disconnect each other.
+	// Exclusive names a setting and its value, such as a client ID, that no other bridge may use:
+	// the two would disconnect each other.
 	Exclusive string
 	// Events says that the connector can send client events.
 	Events bool
-	// Replies says that the remote system answers sent messages: Receive must run although Bridge.In is empty, and each received message is
-	// published on its own Topic.
+	// Replies says that the remote system answers sent messages: Receive must run although
+	// Bridge.In is empty, and each received message is published on its own Topic.
 	Replies bool
 }
 
-// Lease reports whether this node still owns the bridge and may send. It is called before every network write, from any goroutine.
+// Lease reports whether this node still owns the bridge and may send. It is called before every
+// network write, from any goroutine.
 type Lease func() bool
 
-// Dial connects. If the remote system supports it, Dial also stops the nodes that ran the bridge earlier from writing (fencing). The
-// context only bounds the call.
+// Dial connects. If the remote system supports it, Dial also stops the nodes that ran the bridge
+// earlier from writing (fencing). The context only bounds the call.
 type Dial func(ctx context.Context, lease Lease) (Conn, error)
 
-// SendSlice is how long one Send may keep starting new requests, unless the connector has Traits.Commits. Send then returns, so that the
-// bridge can store its progress and slow records with one Record.Key do not hold up the others.
+// SendSlice is how long one Send may keep starting new requests, unless the connector has
+// Traits.Commits. Send then returns, so that the bridge can store its progress and slow records
+// with one Record.Key do not hold up the others.
 const SendSlice = time.Second
 
-// Conn is a connection to the remote system. One Send and one Receive may run at the same time. Once either has returned an error or its
-// context has ended, only Close may be called.
+// Conn is a connection to the remote system. One Send and one Receive may run at the same time.
+// Once either has returned an error or its context has ended, only Close may be called.
 type Conn interface {
-	// Committed returns the position that the remote system had stored when the connection was made, or zero.
+	// Committed returns the position that the remote system had stored when the connection was
+	// made, or zero.
 	Committed() RecordID
-	// Send writes records, keeping the order of those with the same key. It returns an outcome for each record, even if err is not nil: nil
-	// if the remote system has the record, a *Refusal, ErrUnsent, or another error, which means to try again later.
+	// Send writes records, keeping the order of those with the same key. It returns an outcome for
+	// each record, even if err is not nil: nil if the remote system has the record, a *Refusal,
+	// ErrUnsent, or another error, which means to try again later.
 	//
-	// With Traits.Commits, the position in the argument `through` is stored with the records. If one record is refused, all others are
-	// ErrUnsent, so that the bridge can store the refused one as a dead letter before the position moves past it. After an error, the next
-	// connection's Committed tells what was written.
+	// With Traits.Commits, the position in the argument `through` is stored with the records. If
+	// one record is refused, all others are ErrUnsent, so that the bridge can store the refused one
+	// as a dead letter before the position moves past it. After an error, the next connection's
+	// Committed tells what was written.
 	Send(ctx context.Context, records []Record, through RecordID) (outcomes []error, err error)
 	// Receive hands messages to the inbox until the context ends or the connection fails.
 	Receive(ctx context.Context, inbox Inbox) error
@@ -117,22 +129,26 @@ type Conn interface {
 
 // Inbox publishes the messages that a connector receives in the cluster.
 type Inbox interface {
-	// Take returns nil once the messages are in the ordered stream, in the given order, or have been dropped for good. Only then may the
-	// connector acknowledge them to the remote system. Take itself checks their topics and sizes.
+	// Take returns nil once the messages are in the ordered stream, in the given order, or have
+	// been dropped for good. Only then may the connector acknowledge them to the remote system.
+	// Take itself checks their topics and sizes.
 	Take(ctx context.Context, messages []Incoming) error
-	// Offsets returns the highest offset that has been ordered for each Incoming.Source. The caller owns the map.
+	// Offsets returns the highest offset that has been ordered for each Incoming.Source. The caller
+	// owns the map.
 	Offsets(ctx context.Context) (map[string]Offset, error)
 }
 
 var (
-	// ErrUnsent is the outcome of a record that was not sent because of another record. The bridge retries it without a delay.
+	// ErrUnsent is the outcome of a record that was not sent because of another record. The bridge
+	// retries it without a delay.
 	ErrUnsent = errors.New("not sent")
 	// ErrLease says that a write was prevented because the lease had expired.
 	ErrLease = errors.New("this node's lease on the bridge has expired")
 )
 
-// Wait is an error that makes the bridge send nothing for a time. It can be a record's outcome, or the error of Dial or Send. A Send that
-// meets one returns as soon as it can, with ErrUnsent for the records that it has not begun.
+// Wait is an error that makes the bridge send nothing for a time. It can be a record's outcome, or
+// the error of Dial or Send. A Send that meets one returns as soon as it can, with ErrUnsent for
+// the records that it has not begun.
 type Wait struct {
 	Cause error
 	For   time.Duration // the length of the pause; the connector sets an upper limit
@@ -156,32 +172,37 @@ func Refused(outcome error) bool {
 	return ok
 }
 
-// Finished reports whether an outcome is a delivery or a refusal, so that the next record of the key may follow.
+// Finished reports whether an outcome is a delivery or a refusal, so that the next record of the
+// key may follow.
 func Finished(outcome error) bool { return outcome == nil || Refused(outcome) }
 
 // Unsent returns n outcomes that are all ErrUnsent, as the starting point for a Send.
 func Unsent(n int) []error { return slices.Repeat([]error{ErrUnsent}, n) }
 
-// PartialCommitter is a Conn with Traits.Commits whose Send may commit the records of some targets (Kafka topics, Redis streams) while
-// those of another wait. While an earlier record waits, Send's argument `through` is zero, and the connector stores a position for each
-// target that it writes to.
+// PartialCommitter is a Conn with Traits.Commits whose Send may commit the records of some
+// targets (Kafka topics, Redis streams) while those of another wait. While an earlier record
+// waits, Send's argument `through` is zero, and the connector stores a position for each target
+// that it writes to.
 type PartialCommitter interface {
-	// TargetPositions returns those positions as of when the connection was made, if they were stored under the same Bridge.Rules.
+	// TargetPositions returns those positions as of when the connection was made, if they were
+	// stored under the same Bridge.Rules.
 	TargetPositions() map[string]RecordID
 }
 
-// RulesHash is stored with a target's position. If the rules change, the position is invalid: they may send earlier records to the target.
+// RulesHash is stored with a target's position. If the rules change, the position is invalid: they
+// may send earlier records to the target.
 func (b Bridge) RulesHash() string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(b.Rules))) }
 
-// ErrDenied is wrapped by the outcome of a record that the remote system has denied, when it is unclear whether it denies only this record
-// or all. The next try sends up to MaxDenied records with the same key, since the answers to the later ones show which case it is.
+// ErrDenied is wrapped by the outcome of a record that the remote system has denied, when it is
+// unclear whether it denies only this record or all. The next try sends up to MaxDenied records
+// with the same key, since the answers to the later ones show which case it is.
 var ErrDenied = errors.New("denied")
 
 // MaxDenied is how many records of a key may be denied in a row before the rest is held back.
 const MaxDenied = 8
 
-// ReportLoss reports that the remote system has deleted up to count records of a subject, such as "topic orders", before the bridge read
-// them. A count of zero means that it may have deleted some.
+// ReportLoss reports that the remote system has deleted up to count records of a subject, such as
+// "topic orders", before the bridge read them. A count of zero means that it may have deleted some.
 func (b Bridge) ReportLoss(subject string, count uint64) {
 	if b.OnLoss != nil {
 		b.OnLoss(subject, count)

@@ -14,7 +14,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// The headers of a Kafka record and the fields of a Redis entry, besides user properties and the ID and loop marks (marks.go).
+// The headers of a Kafka record and the fields of a Redis entry, besides user properties and the ID
+// and loop marks (marks.go).
 const (
 	PayloadField = "payload" // only in Redis
 
@@ -31,13 +32,15 @@ const (
 	responseHeader    = "mqtt-response-topic"
 	correlationHeader = "mqtt-correlation-data"
 
-	// escapePrefix is put before the name of a user property that could be mistaken for one of these headers.
+	// escapePrefix is put before the name of a user property that could be mistaken for one of
+	// these headers.
 	escapePrefix = "mqtt-user-"
 	// encodedMark is a user property whose value names a header that has been percent-encoded.
 	encodedMark = "foxmq-encoded"
 )
 
-// timeFormat is RFC 3339 with all nine digits of nanoseconds, the same format in which MQTT subscribers get the consensus time.
+// timeFormat is RFC 3339 with all nine digits of nanoseconds, the same format in which MQTT
+// subscribers get the consensus time.
 const timeFormat = "2006-01-02T15:04:05.000000000Z"
 
 // Body returns the payload of a message, or a client event as JSON.
@@ -48,7 +51,8 @@ func (r *Record) Body(b Bridge) []byte {
 	return r.Payload
 }
 
-// Headers calls add for each Kafka header or Redis field that describes the record. The body is not among them.
+// Headers calls add for each Kafka header or Redis field that describes the record. The body is not
+// among them.
 func (r *Record) Headers(cluster string, add func(name, value string)) {
 	optional := func(name, value string) {
 		if value != "" {
@@ -87,7 +91,8 @@ func (r *Record) Headers(cluster string, add func(name, value string)) {
 	}
 }
 
-// SetHeaders is the inverse of Record.Headers. The payload must be set already. Headers that are too long for MQTT are skipped.
+// SetHeaders is the inverse of Record.Headers. The payload must be set already. Headers that are
+// too long for MQTT are skipped.
 func (m *Message) SetHeaders(headers iter.Seq2[string, string]) {
 	var f mqtt.Forwarded
 	for name, value := range headers {
@@ -135,7 +140,8 @@ func (m *Message) setHeader(f *mqtt.Forwarded, name, value string) {
 	}
 }
 
-// Disallowed reports whether a receiver may treat a string with this character as malformed (MQTT 5, section 1.5.4), as Mosquitto does.
+// Disallowed reports whether a receiver may treat a string with this character as malformed (MQTT
+// 5, section 1.5.4), as Mosquitto does.
 func Disallowed(r rune) bool {
 	return unicode.IsControl(r) || r > unicode.MaxLatin1 && unicode.Is(unicode.Noncharacter_Code_Point, r)
 }
@@ -143,7 +149,8 @@ func Disallowed(r rune) bool {
 // isText reports whether every MQTT receiver accepts s as a string.
 func isText(s string) bool { return utf8.ValidString(s) && !strings.ContainsFunc(s, Disallowed) }
 
-// Text makes a Kafka key or a remote name safe for use in an MQTT topic: it percent-encodes s if an MQTT receiver could refuse it.
+// Text makes a Kafka key or a remote name safe for use in an MQTT topic: it percent-encodes s if an
+// MQTT receiver could refuse it.
 func Text(s string) string {
 	if isText(s) {
 		return s
@@ -167,7 +174,8 @@ func percentEncode(s string) string {
 
 type object = map[string]any
 
-// JSON returns the record as a JSON object with the field names that the EMQX broker uses. A message is reported under the given topic.
+// JSON returns the record as a JSON object with the field names that the EMQX broker uses. A
+// message is reported under the given topic.
 func (r *Record) JSON(b Bridge, topic string) []byte {
 	f, via := r.Forwarded(b.Cluster)
 	at := r.Time.UnixMilli()

@@ -15,25 +15,31 @@ const (
 	ViaMark = "foxmq-via" // the clusters that the message has passed, separated by commas
 )
 
-// OriginMark is the user property that keeps the IDMark from the first bridge that a message passed. It lets receivers detect duplicates
-// that were created by an earlier bridge on the message's route.
+// OriginMark is the user property that keeps the IDMark from the first bridge that a message
+// passed. It lets receivers detect duplicates that were created by an earlier bridge on the
+// message's route.
 const OriginMark = "foxmq-origin"
 
-// FetchedMark is the user property that lists the clusters from and into which a bridge has imported a message. It is merged into the
-// ViaMark when a bridge sends the message on. Imports do not use ViaMark itself, because a client may copy a message's properties into its
-// reply, and a publish whose ViaMark names this cluster is dropped as a loop.
+// FetchedMark is the user property that lists the clusters from and into which a bridge has
+// imported a message. It is merged into the ViaMark when a bridge sends the message on. Imports do
+// not use ViaMark itself, because a client may copy a message's properties into its reply, and a
+// publish whose ViaMark names this cluster is dropped as a loop.
 const FetchedMark = "foxmq-fetched"
 
-// ClusterProperty is the user property of a CONNACK in which a cluster tells its ID to the bridge of another cluster.
+// ClusterProperty is the user property of a CONNACK in which a cluster tells its ID to the bridge
+// of another cluster.
 const ClusterProperty = "foxmq-cluster"
 
-// MaxRoute is the most clusters that a message may pass. The marks are never shortened to make room, since the message could then loop.
+// MaxRoute is the most clusters that a message may pass. The marks are never shortened to make
+// room, since the message could then loop.
 const MaxRoute = 240
 
-// maxClusterName bounds the length of a cluster ID in a mark, since any publisher can write marks. Longer IDs are ignored.
+// maxClusterName bounds the length of a cluster ID in a mark, since any publisher can write marks.
+// Longer IDs are ignored.
 const maxClusterName = 64
 
-// Route returns the cluster IDs that the named marks list in a message's properties: at most MaxRoute, without duplicates.
+// Route returns the cluster IDs that the named marks list in a message's properties: at most
+// MaxRoute, without duplicates.
 func Route(properties []byte, marks ...string) (route []string) {
 	if !bytes.Contains(properties, []byte("foxmq-")) { // fast path, since this runs for every publish
 		return nil
@@ -65,7 +71,8 @@ func Passed(properties []byte, cluster string) bool {
 	return slices.Contains(Route(properties, ViaMark, FetchedMark), cluster)
 }
 
-// Fetched returns the properties with clusters added to their FetchedMark. Empty names are left out.
+// Fetched returns the properties with clusters added to their FetchedMark. Empty names are
+// left out.
 func Fetched(properties []byte, clusters ...string) []byte {
 	var route []string
 	for _, cluster := range clusters {
@@ -77,7 +84,8 @@ func Fetched(properties []byte, clusters ...string) []byte {
 	return mqtt.UserProperties(slices.Clip(properties)).Add(FetchedMark, strings.Join(route, ","))
 }
 
-// ClusterOf returns the cluster in a bridge's default client ID (see Bridge.ID), or "" for any other client ID.
+// ClusterOf returns the cluster in a bridge's default client ID (see Bridge.ID), or "" for any
+// other client ID.
 func ClusterOf(clientID string) string {
 	rest, ours := strings.CutPrefix(clientID, "foxmq-")
 	if cluster, name, _ := strings.Cut(rest, "-"); ours && name != "" && len(cluster) == 16 && strings.Trim(cluster, "0123456789abcdef") == "" {
@@ -86,7 +94,8 @@ func ClusterOf(clientID string) string {
 	return ""
 }
 
-// Forwarded returns the properties to send on, with only OriginMark among the marks, and the new ViaMark value, which includes cluster.
+// Forwarded returns the properties to send on, with only OriginMark among the marks, and the new
+// ViaMark value, which includes cluster.
 func (m *Message) Forwarded(cluster string) (f mqtt.Forwarded, via string) {
 	f, _ = mqtt.ParseForward(m.Properties) // checked before the message was ordered
 	all, origin := f.UserProperties, ""

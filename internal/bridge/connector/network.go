@@ -20,11 +20,14 @@ import (
 
 // Network has the settings that all connectors share.
 type Network struct {
-	Timeout    Duration `toml:"timeout"`     // how long to wait for an answer
-	CAFile     string   `toml:"ca-file"`     // authorities trusted to sign the server's certificate; default: the system's
-	CertFile   string   `toml:"cert-file"`   // the bridge's own certificate
-	KeyFile    string   `toml:"key-file"`    // the private key for CertFile
-	ServerName string   `toml:"server-name"` // the name expected in the server's certificate; default: the host
+	Timeout Duration `toml:"timeout"` // how long to wait for an answer
+
+	// Authorities trusted to sign the server's certificate; default: the system's.
+	CAFile string `toml:"ca-file"`
+
+	CertFile   string `toml:"cert-file"`   // the bridge's own certificate
+	KeyFile    string `toml:"key-file"`    // the private key for CertFile
+	ServerName string `toml:"server-name"` // the name expected in the server's certificate; default: the host
 }
 
 // AnswerTimeout returns Timeout, or its default.
@@ -32,8 +35,8 @@ func (n *Network) AnswerTimeout() time.Duration { return n.Timeout.Or(30 * time.
 
 func (n *Network) namesTLS() bool { return n.CAFile+n.CertFile+n.ServerName != "" }
 
-// Encrypts reports whether the servers are reached with TLS. If choice is nil, TLS is used unless all servers are on this machine and no
-// TLS setting is given.
+// Encrypts reports whether the servers are reached with TLS. If choice is nil, TLS is used unless
+// all servers are on this machine and no TLS setting is given.
 func (n *Network) Encrypts(choice *bool, servers ...string) bool {
 	if choice != nil {
 		return *choice
@@ -54,7 +57,8 @@ func (n *Network) CheckTLS(encrypted bool) error {
 	)
 }
 
-// LoadSecrets reads the certificates (see loadTLS), and the secret of the setting with the given key.
+// LoadSecrets reads the certificates (see loadTLS), and the secret of the setting with the
+// given key.
 func (n *Network) LoadSecrets(dir string, encrypted bool, secret *Secret, key string) (*tls.Config, string, error) {
 	encryption, tlsErr := n.loadTLS(dir, encrypted)
 	text, err := secret.Read(dir, key)
@@ -104,7 +108,8 @@ func Address(server, defaultPort string) string {
 	return net.JoinHostPort(host, port)
 }
 
-// Dialer returns a function that opens connections which check the lease (see Guard). They use TLS unless encryption is nil.
+// Dialer returns a function that opens connections which check the lease (see Guard). They use TLS
+// unless encryption is nil.
 func (n *Network) Dialer(lease Lease, encryption *tls.Config) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	how := "connect"
 	if encryption != nil {
@@ -136,8 +141,9 @@ func handshake(ctx context.Context, plain net.Conn, addr string, config *tls.Con
 	return conn, nil
 }
 
-// Guard returns a connection that checks the lease before each write. The check is at the socket, since the buffers and retries of a client
-// library would otherwise send old data when a frozen node wakes up.
+// Guard returns a connection that checks the lease before each write. The check is at the socket,
+// since the buffers and retries of a client library would otherwise send old data when a frozen
+// node wakes up.
 func (l Lease) Guard(conn net.Conn) net.Conn { return &guarded{conn, l} }
 
 type guarded struct {

@@ -11,10 +11,12 @@ import (
 // BatchSize is the most messages that a connector hands to its inbox at once.
 const BatchSize = 1000
 
-// queueBytes bounds the total size of a Queue's items. A larger item is accepted when the queue is empty.
+// queueBytes bounds the total size of a Queue's items. A larger item is accepted when the queue
+// is empty.
 const queueBytes = 8 << 20
 
-// Queue collects the messages that a server pushes while the previous batch is being ordered. Only one goroutine may call Drain.
+// Queue collects the messages that a server pushes while the previous batch is being ordered. Only
+// one goroutine may call Drain.
 type Queue[T any] struct {
 	items chan sized[T]
 	bytes *semaphore.Weighted

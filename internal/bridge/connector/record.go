@@ -13,8 +13,11 @@ import (
 // RecordID identifies a record by its position in the ordered stream.
 type RecordID struct {
 	Index  uint64
-	Number uint32  // the record's number within the index: one transaction can send several messages
-	Event  [8]byte // prefix of the consensus event's ID; needed because indexes are reused after all machines have lost power
+	Number uint32 // the record's number within the index: one transaction can send several messages
+
+	// Prefix of the consensus event's ID; needed because indexes are reused after all machines have
+	// lost power.
+	Event [8]byte
 }
 
 // String returns INDEX-NUMBER-EVENT, the record's idempotency key.
@@ -47,11 +50,14 @@ const (
 type Record struct {
 	Message // with its topic in this cluster
 
-	Event  string // Connected or Disconnected for a client event; empty for a message
-	ID     RecordID
-	Time   time.Time // consensus time
-	Key    string    // records with the same key keep their order
-	Target string    // the Kafka topic, MQTT topic, stream or channel; for a webhook or Redis workers, the topic named in the request
+	Event string // Connected or Disconnected for a client event; empty for a message
+	ID    RecordID
+	Time  time.Time // consensus time
+	Key   string    // records with the same key keep their order
+
+	// The Kafka topic, MQTT topic, stream or channel; for a webhook or Redis workers, the topic
+	// named in the request.
+	Target string
 
 	Node     string // the node that the client is connected to
 	ClientID string
@@ -59,7 +65,8 @@ type Record struct {
 	Reason   string // why the client was disconnected
 }
 
-// Offset is a position in a Kafka partition or a Redis stream, compared element by element: {offset, 0} in Kafka, an entry's ID in Redis.
+// Offset is a position in a Kafka partition or a Redis stream, compared element by element:
+// {offset, 0} in Kafka, an entry's ID in Redis.
 type Offset = replica.Offset
 
 // Incoming is a message from the remote system.
@@ -70,11 +77,12 @@ type Incoming struct {
 	Name string // the Kafka topic, MQTT topic, stream or channel
 	Key  string // the key of a Kafka record
 
-	// Source names the Kafka partition or Redis stream that Offset refers to. If it is set, the message takes effect only if Offset is higher
-	// than the last offset imported from that source.
+	// Source names the Kafka partition or Redis stream that Offset refers to. If it is set, the
+	// message takes effect only if Offset is higher than the last offset imported from that source.
 	Source string
 	Offset Offset
-	// Stored marks a retained message that the remote broker sent on subscribing. It is ignored if this cluster has a newer or equal value.
+	// Stored marks a retained message that the remote broker sent on subscribing. It is ignored if
+	// this cluster has a newer or equal value.
 	Stored bool
 	// Cluster is the remote system's ID, if that is a FoxMQ cluster and has sent it.
 	Cluster string
@@ -84,19 +92,23 @@ type Incoming struct {
 
 // Mirror is an Inbox that can bring retained messages up to date after an outage.
 type Mirror interface {
-	// Begin is called before the first Take, and again once the messages queued in the remote session have arrived. If it returns false,
-	// Stored messages are imported only on topics without a retained message, and the other methods must not be called.
+	// Begin is called before the first Take, and again once the messages queued in the remote
+	// session have arrived. If it returns false, Stored messages are imported only on topics
+	// without a retained message, and the other methods must not be called.
 	Begin() bool
 	// Retains reports whether the messages of Bridge.In[from] are retained here.
 	Retains(from int) bool
-	// Unconfirmed returns the remote topics of retained messages that the bridge once imported, and for which no Stored message has come.
+	// Unconfirmed returns the remote topics of retained messages that the bridge once imported, and
+	// for which no Stored message has come.
 	Unconfirmed() []string
-	// Finish deletes the local retained message for each remote topic in `asked` for which still no Stored message has come. It then records
-	// that both brokers have the same retained messages again. The argument cluster is the remote cluster's ID, or "".
+	// Finish deletes the local retained message for each remote topic in `asked` for which still no
+	// Stored message has come. It then records that both brokers have the same retained messages
+	// again. The argument cluster is the remote cluster's ID, or "".
 	Finish(ctx context.Context, asked []string, cluster string) error
 }
 
-// ByKey returns the slice indexes of the records, grouped by key, in the order in which the keys first appear.
+// ByKey returns the slice indexes of the records, grouped by key, in the order in which the keys
+// first appear.
 func ByKey(records []Record) (groups [][]int) {
 	groupOf := map[string]int{}
 	for i := range records {

@@ -17,8 +17,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// Duration is a time such as "5s". Zero stands for the default. It is a struct so that a bare number does not count as
-// nanoseconds.
+// Duration is a time such as "5s". Zero stands for the default. It is a struct so that a bare
+// number does not count as nanoseconds.
 type Duration struct{ duration time.Duration }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
@@ -32,8 +32,9 @@ func (d Duration) Or(fallback time.Duration) time.Duration { return cmp.Or(d.dur
 
 // Secret says where each node finds a secret.
 //
-// A user who changes the replicated settings also chooses the server that gets the secret. To keep that user from making a node send out its own
-// key or tokens, files must be below Bridge.Dir, and environment variables must begin with BRIDGE_.
+// A user who changes the replicated settings also chooses the server that gets the secret. To keep
+// that user from making a node send out its own key or tokens, files must be below Bridge.Dir, and
+// environment variables must begin with BRIDGE_.
 type Secret struct {
 	File     string `toml:"file"`
 	Variable string `toml:"variable"`
@@ -55,7 +56,8 @@ func checkFile(key, name string) error {
 	return Want(name == "" || filepath.IsLocal(name), `%s: want the name of a file in the node's directory "secrets"`, key)
 }
 
-// Read returns the secret without its line end, or "" if s is nil. Errors begin with the setting's key.
+// Read returns the secret without its line end, or "" if s is nil. Errors begin with the
+// setting's key.
 func (s *Secret) Read(dir, key string) (string, error) {
 	if s == nil {
 		return "", nil
@@ -132,7 +134,8 @@ type Login struct {
 	Password *Secret `toml:"password"`
 }
 
-// Want returns the formatted error unless ok is true. Settings.Check passes such results to cmp.Or to get the first error.
+// Want returns the formatted error unless ok is true. Settings.Check passes such results to cmp.Or
+// to get the first error.
 func Want(ok bool, format string, args ...any) error {
 	if ok {
 		return nil

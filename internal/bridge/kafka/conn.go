@@ -39,7 +39,8 @@ type conn struct {
 	serial          int64 // the serial number of the last stored position; see position.go
 }
 
-// backoff is the pause before a request is repeated because Kafka is still ending the previous transaction.
+// backoff is the pause before a request is repeated because Kafka is still ending the
+// previous transaction.
 const backoff = 5 * time.Millisecond
 
 var codecs = map[string]func() kgo.CompressionCodec{
@@ -55,9 +56,12 @@ func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
 	}
 	return func(ctx context.Context, lease connector.Lease) (connector.Conn, error) {
 		c := &conn{settings: s, bridge: b, targetPositions: map[string]connector.RecordID{}}
-		// Kafka 4 adds a new transaction protocol. Stay at the versions of 3.7: storePositions uses the old one, which all brokers support.
+		// Kafka 4 adds a new transaction protocol. Stay at the versions of 3.7: storePositions uses
+		// the old one, which all brokers support.
 		versions := kversion.V3_7_0()
-		versions.SetMaxKeyVersion(kmsg.ApiVersions.Int16(), 2) // librdkafka's mock broker garbles newer versions of this answer and the next
+
+		// Librdkafka's mock broker garbles newer versions of this answer and the next.
+		versions.SetMaxKeyVersion(kmsg.ApiVersions.Int16(), 2)
 		versions.SetMaxKeyVersion(kmsg.ListOffsets.Int16(), 3)
 		dial := onlyTo(b, s.Dialer(c.watch(lease), encryption))
 		c.options = []kgo.Opt{
@@ -95,8 +99,9 @@ func (s *Settings) mechanism(password string) sasl.Mechanism {
 	return plain.Auth{User: s.Username, Pass: password}.AsMechanism()
 }
 
-// watch wraps the lease (this node's right to send), so that its expiry cancels all requests. Otherwise the Kafka client would keep
-// retrying, until the timeout, a write that the expired lease blocks.
+// watch wraps the lease (this node's right to send), so that its expiry cancels all requests.
+// Otherwise the Kafka client would keep retrying, until the timeout, a write that the expired
+// lease blocks.
 func (c *conn) watch(lease connector.Lease) connector.Lease {
 	leased, expire := context.WithCancel(context.Background())
 	c.leased = leased
@@ -112,13 +117,15 @@ func (c *conn) open(ctx context.Context) (_ connector.Conn, err error) {
 	s, b := c.settings, c.bridge
 	options := append(slices.Clone(c.options),
 		kgo.ProducerBatchCompression(codecs[s.Compression]()), kgo.ProducerBatchMaxBytes(s.maxBytes()), kgo.AllowAutoTopicCreation(),
-		// Buffer the whole batch before sending any of it, so that a failed record also stops all later records of its partition.
+		// Buffer the whole batch before sending any of it, so that a failed record also stops all
+		// later records of its partition.
 		kgo.ManualFlushing(), kgo.MaxBufferedRecords(math.MaxInt32), kgo.WithLogger(&c.failure), kgo.WithHooks(&c.failure),
 	)
 	if b.Out && s.transactional() {
 		c.id = cmp.Or(s.TransactionalID, b.ID())
 		options = append(options, kgo.TransactionalID(c.id), kgo.ConcurrentTransactionsBackoff(backoff),
-			kgo.TransactionTimeout(min(time.Minute+2*s.AnswerTimeout(), 15*time.Minute))) // the most that Kafka allows by default
+			// The most that Kafka allows by default.
+			kgo.TransactionTimeout(min(time.Minute+2*s.AnswerTimeout(), 15*time.Minute)))
 	}
 	if c.client, err = kgo.NewClient(options...); err != nil {
 		return nil, err
@@ -130,8 +137,9 @@ func (c *conn) open(ctx context.Context) (_ connector.Conn, err error) {
 	return c, nil
 }
 
-// takeOver claims the transactional ID. Kafka then rejects writes from the node that ran the bridge before, and ends that node's open
-// transaction. Afterwards takeOver reads the bridge's position from Kafka.
+// takeOver claims the transactional ID. Kafka then rejects writes from the node that ran the bridge
+// before, and ends that node's open transaction. Afterwards takeOver reads the bridge's position
+// from Kafka.
 func (c *conn) takeOver(ctx context.Context) error {
 	if err := c.client.Ping(ctx); err != nil || c.id == "" {
 		return err
@@ -152,7 +160,8 @@ func (c *conn) takeOver(ctx context.Context) error {
 	return nil
 }
 
-// withTimeout runs one exchange with the brokers, and ends it at the timeout or when the lease expires.
+// withTimeout runs one exchange with the brokers, and ends it at the timeout or when the
+// lease expires.
 func (c *conn) withTimeout(ctx context.Context, exchange func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, c.settings.AnswerTimeout())
 	defer cancel()
@@ -177,10 +186,12 @@ func (c *conn) TargetPositions() map[string]connector.RecordID { return c.target
 
 func (c *conn) Close() { c.client.Close() }
 
-// retried extracts, from the Kafka client's debug log, the error that made it retry records. The client reports it nowhere else.
+// retried extracts, from the Kafka client's debug log, the error that made it retry records. The
+// client reports it nowhere else.
 var retried = regexp.MustCompile(`retrying@[^(]*\((.*?)\)}`)
 
-// lastFailure keeps the last error after which the client has retried. The client shows such errors only to loggers and hooks.
+// lastFailure keeps the last error after which the client has retried. The client shows such errors
+// only to loggers and hooks.
 type lastFailure struct{ atomic.Pointer[error] }
 
 // Level implements kgo.Logger.

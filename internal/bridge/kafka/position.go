@@ -17,12 +17,14 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// The bridge stores its position in the metadata of a consumer group's offset, since a transaction can commit that without an extra topic.
-// An offset must belong to a partition, so the bridge uses partition 0 of a topic that the transaction writes to. The offset's value is a
-// serial number: if several topics have a stored position, the one with the highest number is the newest.
+// The bridge stores its position in the metadata of a consumer group's offset, since a transaction
+// can commit that without an extra topic. An offset must belong to a partition, so the bridge uses
+// partition 0 of a topic that the transaction writes to. The offset's value is a serial number: if
+// several topics have a stored position, the one with the highest number is the newest.
 //
-// While records wait for a missing or forbidden topic, the position cannot move. Each topic that is written to then gets the metadata
-// "POSITION LAST RULES", where LAST is the ID of the last record written to that topic, and RULES is Bridge.RulesHash.
+// While records wait for a missing or forbidden topic, the position cannot move. Each topic that is
+// written to then gets the metadata "POSITION LAST RULES", where LAST is the ID of the last record
+// written to that topic, and RULES is Bridge.RulesHash.
 
 func (c *conn) loadPosition(ctx context.Context) error {
 	request := kmsg.NewPtrOffsetFetchRequest()

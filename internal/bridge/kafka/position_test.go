@@ -10,7 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
-// FuzzPosition checks that a position is taken only as the bridge writes it, and that an older one never replaces a newer one.
+// FuzzPosition checks that a position is taken only as the bridge writes it, and that an older one
+// never replaces a newer one.
 func FuzzPosition(f *testing.F) {
 	stored, rules := connector.RecordID{Index: 9}, connector.Bridge{}.RulesHash()
 	f.Add(int64(6), "12-0-0123456789abcdef")

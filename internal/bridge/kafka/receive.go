@@ -20,11 +20,14 @@ import (
 )
 
 const (
-	fetchBytes      = 4 << 20         // the most bytes to fetch from a broker in one request
-	refreshInterval = 5 * time.Second // time between metadata requests, which find new partitions and show that Kafka is up
+	fetchBytes = 4 << 20 // the most bytes to fetch from a broker in one request
+
+	// Time between metadata requests, which find new partitions and show that Kafka is up.
+	refreshInterval = 5 * time.Second
 )
 
-// consumer reads all partitions of the bridge's topics. It joins no consumer group: FoxMQ's replicated state keeps the offsets.
+// consumer reads all partitions of the bridge's topics. It joins no consumer group: FoxMQ's
+// replicated state keeps the offsets.
 type consumer struct {
 	*conn
 	reader  *kgo.Client
@@ -48,7 +51,8 @@ func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
 	}
 	reader, err := kgo.NewClient(append(c.options,
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxBytes(fetchBytes), kgo.FetchMaxWait(500*time.Millisecond),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.KeepControlRecords(), // else their offsets would look like lost records
+		// Else their offsets would look like lost records.
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.KeepControlRecords(),
 	)...)
 	if err != nil {
 		return err
@@ -56,7 +60,9 @@ func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
 	defer reader.Close()
 	r := &consumer{conn: c, reader: reader, inbox: inbox, offsets: offsets, topics: map[string]*topic{}}
 	var known map[string]identity
-	_ = json.Unmarshal([]byte(c.bridge.Note.Get()), &known) // an error is harmless: the note may be empty, or from another connector
+
+	// An error is harmless: the note may be empty, or from another connector.
+	_ = json.Unmarshal([]byte(c.bridge.Note.Get()), &known)
 	for i, from := range slices.Backward(c.bridge.In) {
 		r.topics[from.Name] = &topic{from: i, identity: known[from.Name]}
 	}
@@ -153,7 +159,9 @@ func (c *consumer) decode(fetches kgo.Fetches) (messages []connector.Incoming) {
 	for _, fetch := range fetches {
 		for _, fetched := range fetch.Topics {
 			t := c.topics[fetched.Topic]
-			if fetched.TopicID != [16]byte{} && fetched.TopicID != t.reported { // the topic may have been recreated; the next refresh finds out
+
+			// The topic may have been recreated; the next refresh finds out.
+			if fetched.TopicID != [16]byte{} && fetched.TopicID != t.reported {
 				c.drop(fetched.Topic, nil)
 			}
 			for _, p := range fetched.Partitions {
@@ -171,7 +179,8 @@ func (c *consumer) decode(fetches kgo.Fetches) (messages []connector.Incoming) {
 	return messages
 }
 
-// advance notes k's offset as read, and reports whether to import k. The argument start is the partition's oldest offset.
+// advance notes k's offset as read, and reports whether to import k. The argument start is the
+// partition's oldest offset.
 func (c *consumer) advance(t *topic, k *kgo.Record, start int64) bool {
 	if int(k.Partition) >= len(t.sources) {
 		return false
@@ -210,14 +219,16 @@ func (c *consumer) incoming(t *topic, k *kgo.Record) connector.Incoming {
 // noID is what brokers before Kafka 2.8 report as a topic's ID.
 const noID = "00000000000000000000000000000000"
 
-// identity distinguishes a topic from a deleted one of the same name. The offsets of its partitions are stored as NAME/LABEL/PARTITION. The
-// identities are kept in the replicated state (connector.Note), by topic name.
+// identity distinguishes a topic from a deleted one of the same name. The offsets of its partitions
+// are stored as NAME/LABEL/PARTITION. The identities are kept in the replicated state
+// (connector.Note), by topic name.
 type identity struct {
 	ID    string `json:"id"`    // the last topic ID that the brokers have reported
 	Label string `json:"label"` // the LABEL in the offsets' names: the topic ID when reading began
 }
 
-// identify returns a topic's identity, given the ID that the brokers report. A topic keeps its label when brokers start or stop reporting IDs.
+// identify returns a topic's identity, given the ID that the brokers report. A topic keeps its
+// label when brokers start or stop reporting IDs.
 func (c *consumer) identify(name, id string) identity {
 	known := c.topics[name].identity
 	if known.ID == id || known.ID != "" && id == noID {

@@ -20,7 +20,8 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
-// bisectTime limits the search for more rejected records once one is found, since a broken connection would lose the search's results.
+// bisectTime limits the search for more rejected records once one is found, since a broken
+// connection would lose the search's results.
 const bisectTime = 2 * time.Second
 
 // entry is a record on its way to Kafka.
@@ -71,7 +72,8 @@ func (c *conn) encode(r *connector.Record) kgo.Record {
 	return k
 }
 
-// check detects invalid records locally, because a rejection by a broker would abort the transaction.
+// check detects invalid records locally, because a rejection by a broker would abort
+// the transaction.
 func (c *conn) check(k *kgo.Record) error {
 	const recordOverhead, headerOverhead = 96, 6 // upper bounds; recordOverhead includes the header of a Kafka batch
 	size := recordOverhead + len(k.Key) + len(k.Value)
@@ -84,8 +86,8 @@ func (c *conn) check(k *kgo.Record) error {
 	return CheckTopic(k.Topic)
 }
 
-// rejected reports whether err means that Kafka rejects the content of a batch. Kafka does not say which record is to blame, or whether the
-// records are only too large together.
+// rejected reports whether err means that Kafka rejects the content of a batch. Kafka does not say
+// which record is to blame, or whether the records are only too large together.
 func rejected(err error) bool {
 	code, _ := errors.AsType[*kerr.Error](err)
 	return slices.Contains([]*kerr.Error{
@@ -93,13 +95,14 @@ func rejected(err error) bool {
 	}, code)
 }
 
-// refusesCompression reports whether Kafka objects to the codec. Azure Event Hubs answers with the first of the error codes below.
+// refusesCompression reports whether Kafka objects to the codec. Azure Event Hubs answers with the
+// first of the error codes below.
 func (c *conn) refusesCompression(err error) bool {
 	return c.settings.Compression != "none" && (errors.Is(err, kerr.UnsupportedForMessageFormat) || errors.Is(err, kerr.UnsupportedCompressionType))
 }
 
-// sendTransaction commits the batch with its position, or finds the records that Kafka rejects. After an error, the next connection aborts
-// the transaction.
+// sendTransaction commits the batch with its position, or finds the records that Kafka rejects.
+// After an error, the next connection aborts the transaction.
 func (c *conn) sendTransaction(ctx context.Context, batch []entry, outcomes []error, through connector.RecordID) error {
 	if err := c.client.BeginTransaction(); err != nil {
 		return err
@@ -183,8 +186,9 @@ func (c *conn) abort(ctx context.Context) error {
 	return c.withTimeout(ctx, func(ctx context.Context) error { return c.client.EndTransaction(ctx, kgo.TryAbort) })
 }
 
-// produce writes entries and returns those that Kafka rejected. If the batch is a single entry, a rejection is final and becomes its
-// outcome. A transaction cannot continue after a rejection, so produce then restarts it.
+// produce writes entries and returns those that Kafka rejected. If the batch is a single entry, a
+// rejection is final and becomes its outcome. A transaction cannot continue after a rejection, so
+// produce then restarts it.
 func (c *conn) produce(ctx context.Context, batch []entry) (suspects []entry, _ error) {
 	results, err := c.flush(ctx, batch)
 	for i, result := range results {
@@ -209,7 +213,8 @@ func (c *conn) produce(ctx context.Context, batch []entry) (suspects []entry, _ 
 	return suspects, err
 }
 
-// flush sends the entries and returns Kafka's answer to each. If it returns an error, it returns no answers.
+// flush sends the entries and returns Kafka's answer to each. If it returns an error, it returns
+// no answers.
 func (c *conn) flush(ctx context.Context, batch []entry) ([]error, error) {
 	batch = slices.Clone(batch) // the client writes to the records
 	results := make([]error, len(batch))
@@ -230,10 +235,12 @@ func (c *conn) flush(ctx context.Context, batch []entry) ([]error, error) {
 	return results, nil
 }
 
-// maxTargets bounds the number of topics in conn.found. It is needed because topic names may come from publishers.
+// maxTargets bounds the number of topics in conn.found. It is needed because topic names may come
+// from publishers.
 const maxTargets = 50_000
 
-// describe requests the metadata of topics. That creates them if the brokers create topics automatically.
+// describe requests the metadata of topics. That creates them if the brokers create
+// topics automatically.
 func describe(ctx context.Context, client *kgo.Client, names iter.Seq[string]) ([]kmsg.MetadataResponseTopic, error) {
 	request := &kmsg.MetadataRequest{AllowAutoTopicCreation: true, IncludeTopicAuthorizedOperations: true}
 	for name := range names {
@@ -249,13 +256,14 @@ func describe(ctx context.Context, client *kgo.Client, names iter.Seq[string]) (
 	return slices.DeleteFunc(response.Topics, func(t kmsg.MetadataResponseTopic) bool { return t.Topic == nil }), nil
 }
 
-// forbids reports whether the topic's metadata shows that the user lacks a right. It returns false if the broker lists no rights.
+// forbids reports whether the topic's metadata shows that the user lacks a right. It returns false
+// if the broker lists no rights.
 func forbids(t *kmsg.MetadataResponseTopic, right kmsg.ACLOperation) bool {
 	return t.AuthorizedOperations&(1<<kmsg.ACLOperationDescribe) != 0 && t.AuthorizedOperations&(1<<right) == 0
 }
 
-// unwritable returns why a topic cannot be written to, or nil. It only looks for errors that would make the producer fail the records of
-// all other topics too.
+// unwritable returns why a topic cannot be written to, or nil. It only looks for errors that would
+// make the producer fail the records of all other topics too.
 func (c *conn) unwritable(t *kmsg.MetadataResponseTopic) error {
 	switch code := t.ErrorCode; {
 	case code == kerr.UnknownTopicOrPartition.Code || code == kerr.TopicAuthorizationFailed.Code:
@@ -268,8 +276,8 @@ func (c *conn) unwritable(t *kmsg.MetadataResponseTopic) error {
 	return nil
 }
 
-// holdMissing looks up the topics of a batch that are not known yet. Entries whose topic is missing or forbidden get an error as their
-// outcome, so that they are retried later.
+// holdMissing looks up the topics of a batch that are not known yet. Entries whose topic is missing
+// or forbidden get an error as their outcome, so that they are retried later.
 func (c *conn) holdMissing(ctx context.Context, batch []entry) error {
 	if c.found == nil || len(c.found) > maxTargets {
 		c.found = map[string]bool{}

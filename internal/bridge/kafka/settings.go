@@ -1,5 +1,5 @@
-// Package kafka is the connector that writes to Kafka in transactions, and reads from it by offset. With the build tag foxmq_light it only
-// checks settings.
+// Package kafka is the connector that writes to Kafka in transactions, and reads from it by offset.
+// With the build tag foxmq_light it only checks settings.
 package kafka
 
 import (

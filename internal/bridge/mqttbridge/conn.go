@@ -17,8 +17,8 @@ import (
 
 var errTimeout = errors.New("no answer from the broker within the timeout")
 
-// conn is a connection to the broker. Every node that runs the bridge uses the same client ID, so the broker closes the previous node's
-// connection.
+// conn is a connection to the broker. Every node that runs the bridge uses the same client ID, so
+// the broker closes the previous node's connection.
 type conn struct {
 	settings *Settings
 	bridge   connector.Bridge
@@ -45,8 +45,9 @@ func open(ctx context.Context, s *Settings, b connector.Bridge, socket net.Conn,
 		}
 		return nil, err
 	}
-	// Nothing drains the queue before Receive runs, and a full queue would block the SUBACK. So subscribe here only if no message can precede
-	// a SUBACK: neither one queued in the session, nor a retained message for an earlier filter. Otherwise Receive subscribes.
+	// Nothing drains the queue before Receive runs, and a full queue would block the SUBACK. So
+	// subscribe here only if no message can precede a SUBACK: neither one queued in the session,
+	// nor a retained message for an earlier filter. Otherwise Receive subscribes.
 	if len(b.In) == 0 || len(b.In) == 1 && !c.client.Connack().SessionPresent {
 		if err := c.subscribe(ctx, false); err != nil {
 			c.Close()
@@ -60,7 +61,8 @@ func (c *conn) Committed() connector.RecordID { return connector.RecordID{} }
 
 func (c *conn) Close() {
 	c.stop()
-	// Disconnect also writes the last acknowledgements. It blocks if the broker has stopped reading, so close after a second.
+	// Disconnect also writes the last acknowledgements. It blocks if the broker has stopped
+	// reading, so close after a second.
 	defer time.AfterFunc(time.Second, c.client.Close).Stop()
 	c.client.Disconnect()
 }

@@ -41,7 +41,10 @@ func (c *conn) arrive(ctx context.Context, p *mqtt.Publish) {
 		Expiry: p.Expiry, HasExpiry: p.HasExpiry, QoS: p.QoS, Retain: p.Retain,
 	}
 	in := connector.Incoming{Message: m, From: match(c.bridge.In, p.Topic), Name: p.Topic, Stored: c.replay.stored(p)}
-	for _, from := range c.bridge.In { // a broker may deliver without these prefixes, and what follows $queue/ differs between brokers
+
+	// A broker may deliver without these prefixes, and what follows $queue/ differs
+	// between brokers.
+	for _, from := range c.bridge.In {
 		if in.From < 0 && (topic.IsQueue(from.Name) || strings.HasPrefix(from.Name, "$exclusive/")) {
 			in.Invalid = fmt.Errorf("no rule matches the topic; use $share/GROUP/FILTER instead of %.60q", from.Name)
 		}
@@ -84,8 +87,9 @@ func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
 	return group.Wait()
 }
 
-// take passes a batch to the inbox, and then acknowledges it. It leaves out duplicates and messages that have been in this cluster before.
-// If `mirrors` is set, the inbox gets the broker's stored retained messages even if they have been here, to compare them with ours.
+// take passes a batch to the inbox, and then acknowledges it. It leaves out duplicates and messages
+// that have been in this cluster before. If `mirrors` is set, the inbox gets the broker's stored
+// retained messages even if they have been here, to compare them with ours.
 func (c *conn) take(ctx context.Context, inbox connector.Inbox, mirrors bool, seen deduplicator, batch []delivery) error {
 	var messages []connector.Incoming
 	cluster := c.cluster()
@@ -112,8 +116,8 @@ func (c *conn) cluster() string {
 	return c.client.Connack().UserProperties.Get(connector.ClusterProperty)
 }
 
-// catchUp waits until the broker has had the chance to send more messages: all that have arrived so far are acknowledged, and after that
-// quietTime and one round trip have passed.
+// catchUp waits until the broker has had the chance to send more messages: all that have arrived so
+// far are acknowledged, and after that quietTime and one round trip have passed.
 func (c *conn) catchUp(ctx context.Context) error {
 	for arrived, done := c.arrived.Load(), false; !done; {
 		done = c.acknowledged.Load() >= arrived
@@ -124,21 +128,24 @@ func (c *conn) catchUp(ctx context.Context) error {
 	return c.ping(ctx)
 }
 
-// buckets is the number of the deduplicator's buckets. It exceeds the bridge's Receive Maximum, so messages in flight do not share one.
+// buckets is the number of the deduplicator's buckets. It exceeds the bridge's Receive Maximum, so
+// messages in flight do not share one.
 const buckets = 1024
 
-// deduplicator recognises messages that a broker sends again because their acknowledgements were lost. They have the DUP flag and their
-// original packet ID [MQTT-4.4.0-1].
+// deduplicator recognises messages that a broker sends again because their acknowledgements were
+// lost. They have the DUP flag and their original packet ID [MQTT-4.4.0-1].
 //
-// The packet ID selects a bucket. For each bucket the replicated state keeps an offset (see connector.Incoming.Source), which is updated
-// atomically with the import of a message. Here an offset is a pair: the number of messages that the bucket has had, and a hash of the last
-// one. The pair also serves as the message's ID.
+// The packet ID selects a bucket. For each bucket the replicated state keeps an offset (see
+// connector.Incoming.Source), which is updated atomically with the import of a message. Here an
+// offset is a pair: the number of messages that the bucket has had, and a hash of the last one. The
+// pair also serves as the message's ID.
 type deduplicator struct {
 	bridge  string
 	offsets map[string]connector.Offset
 }
 
-// admit gives a message its ID. It returns false if the message is certainly a duplicate of one that the cluster has imported.
+// admit gives a message its ID. It returns false if the message is certainly a duplicate of one
+// that the cluster has imported.
 func (r deduplicator) admit(d *delivery) bool {
 	if d.QoS == 0 {
 		return true
@@ -155,14 +162,16 @@ func (r deduplicator) admit(d *delivery) bool {
 	return true
 }
 
-// countsUp reports whether the broker assigns increasing packet IDs. Such a broker overwrites a bucket before it reuses an ID, so an equal
-// hash proves a duplicate. Other brokers take the lowest free ID, which never exceeds the number of buckets. They may reuse an ID for a new
-// message with the same content, which must not be dropped.
+// countsUp reports whether the broker assigns increasing packet IDs. Such a broker overwrites a
+// bucket before it reuses an ID, so an equal hash proves a duplicate. Other brokers take the lowest
+// free ID, which never exceeds the number of buckets. They may reuse an ID for a new message with
+// the same content, which must not be dropped.
 func (r deduplicator) countsUp(packetID uint16) bool {
 	return packetID > buckets || uint16(r.offsets["1"][1]) > buckets
 }
 
-// hash hashes a message's topic and payload, and puts the packet ID in the low 16 bits. It omits properties, which a broker may reorder.
+// hash hashes a message's topic and payload, and puts the packet ID in the low 16 bits. It omits
+// properties, which a broker may reorder.
 func (r deduplicator) hash(d *delivery) uint64 {
 	h := sha256.New()
 	fmt.Fprintf(h, "%s %s\x00", r.bridge, d.Topic)

@@ -16,18 +16,22 @@ import (
 )
 
 const (
-	// The messages queued in the session count as received once a round trip brings fewer than backlogWindow (Mosquitto's default limit of
-	// messages in flight), or after backlogRounds round trips.
+	// The messages queued in the session count as received once a round trip brings fewer than
+	// backlogWindow (Mosquitto's default limit of messages in flight), or after backlogRounds
+	// round trips.
 	backlogWindow = 20
 	backlogRounds = 20
-	// maxProbes bounds the topics that conn.probe subscribes to at a time. Cloud brokers allow about 50 filters per connection.
+	// maxProbes bounds the topics that conn.probe subscribes to at a time. Cloud brokers allow
+	// about 50 filters per connection.
 	maxProbes = 32
-	// maxProbeBytes bounds each of these topics, so that all of them fit into the stored session (replica.MaxBridgeNote), even as escaped JSON.
+	// maxProbeBytes bounds each of these topics, so that all of them fit into the stored session
+	// (replica.MaxBridgeNote), even as escaped JSON.
 	maxProbeBytes = 512
 )
 
-// syncRetained fetches the broker's retained messages. A persistent session alone would miss some changes to them during an outage, because
-// brokers queue no messages at QoS 0, and only a limited number at QoS 1.
+// syncRetained fetches the broker's retained messages. A persistent session alone would miss some
+// changes to them during an outage, because brokers queue no messages at QoS 0, and only a limited
+// number at QoS 1.
 func (c *conn) syncRetained(ctx context.Context, mirror connector.Mirror) error {
 	strays := without(c.session.Filters, c.bridge.In)
 	if c.client.Connack().SessionPresent {
@@ -36,7 +40,9 @@ func (c *conn) syncRetained(ctx context.Context, mirror connector.Mirror) error 
 		}
 		c.replay.end()
 		mirror.Begin()
-		c.session.Filters = slices.DeleteFunc(c.session.Filters, func(from connector.From) bool { // so that fetch subscribes to them again
+
+		// So that fetch subscribes to them again.
+		c.session.Filters = slices.DeleteFunc(c.session.Filters, func(from connector.From) bool {
 			at := slices.Index(c.bridge.In, from)
 			return at >= 0 && mirror.Retains(at)
 		})
@@ -45,7 +51,8 @@ func (c *conn) syncRetained(ctx context.Context, mirror connector.Mirror) error 
 		return err
 	}
 	var asked []string
-	// If the session still has subscriptions of probe, probing may have ended the last connection, so it is skipped this time.
+	// If the session still has subscriptions of probe, probing may have ended the last connection,
+	// so it is skipped this time.
 	if !slices.ContainsFunc(strays, func(from connector.From) bool { return from.QoS == probeMark }) {
 		skip := func(name string) bool { return len(name) > maxProbeBytes || match(c.session.Filters, name) < 0 }
 		for names := range slices.Chunk(slices.DeleteFunc(mirror.Unconfirmed(), skip), maxProbes) {
@@ -59,8 +66,8 @@ func (c *conn) syncRetained(ctx context.Context, mirror connector.Mirror) error 
 	return mirror.Finish(ctx, asked, c.cluster())
 }
 
-// awaitBacklog waits for the messages queued in the session. Otherwise queued messages with the retain flag would be mistaken for the
-// retained messages that the broker sends after a SUBSCRIBE.
+// awaitBacklog waits for the messages queued in the session. Otherwise queued messages with the
+// retain flag would be mistaken for the retained messages that the broker sends after a SUBSCRIBE.
 func (c *conn) awaitBacklog(ctx context.Context) error {
 	for round, before := 0, uint64(0); round < backlogRounds; round++ {
 		err := c.catchUp(ctx)
@@ -73,12 +80,13 @@ func (c *conn) awaitBacklog(ctx context.Context) error {
 	return nil
 }
 
-// probeMark is an invalid QoS that marks the temporary subscriptions of probe in the stored session, so that the next connection can remove
-// them.
+// probeMark is an invalid QoS that marks the temporary subscriptions of probe in the stored
+// session, so that the next connection can remove them.
 const probeMark = 3
 
-// probe subscribes briefly to exact topics to get their retained messages, and returns the topics granted. Silence after a wildcard filter
-// does not prove a message gone: Mosquitto drops messages that overflow its queue, and some cloud brokers send none for wildcards.
+// probe subscribes briefly to exact topics to get their retained messages, and returns the topics
+// granted. Silence after a wildcard filter does not prove a message gone: Mosquitto drops messages
+// that overflow its queue, and some cloud brokers send none for wildcards.
 func (c *conn) probe(ctx context.Context, names []string) (asked []string, _ error) {
 	var probes, filters []connector.From // a topic that equals a filter of the bridge keeps that filter's options
 	for _, name := range names {
@@ -131,12 +139,14 @@ func (c *conn) request(ctx context.Context, filters []connector.From, send func(
 	return nil
 }
 
-// maxReplayTopics bounds the topics in replay.first. It equals the most retained messages that a cluster keeps.
+// maxReplayTopics bounds the topics in replay.first. It equals the most retained messages that a
+// cluster keeps.
 const maxReplayTopics = 1 << 20
 
-// replay tells the retained messages that a broker sends after a SUBSCRIBE ("stored" ones) from new publishes. A bridge gets the retain
-// flag on both, and MQTT does not mark the last stored one. But there is one stored message per topic, and it comes first. So each topic's
-// first message with the retain flag counts as stored, from a SUBSCRIBE until no new topics appear.
+// replay tells the retained messages that a broker sends after a SUBSCRIBE ("stored" ones) from new
+// publishes. A bridge gets the retain flag on both, and MQTT does not mark the last stored one. But
+// there is one stored message per topic, and it comes first. So each topic's first message with the
+// retain flag counts as stored, from a SUBSCRIBE until no new topics appear.
 type replay struct {
 	mu      sync.Mutex
 	filters []connector.From        // empty: no replay is under way
@@ -152,7 +162,8 @@ type firstMessage struct {
 
 var seed = maphash.MakeSeed()
 
-// expect announces that the broker is about to send the retained messages for these filters. It begins or extends a replay.
+// expect announces that the broker is about to send the retained messages for these filters. It
+// begins or extends a replay.
 func (r *replay) expect(filters []connector.From) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -162,14 +173,17 @@ func (r *replay) expect(filters []connector.From) {
 	}
 }
 
-// stored reports whether p is a retained message that the broker sends because of a SUBSCRIBE, and not a new publish.
+// stored reports whether p is a retained message that the broker sends because of a SUBSCRIBE, and
+// not a new publish.
 func (r *replay) stored(p *mqtt.Publish) bool {
 	if !p.Retain {
 		return false
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	copies := container.Count(r.filters, func(from connector.From) bool { // the broker sends one copy for each matching filter that is not shared
+
+	// The broker sends one copy for each matching filter that is not shared.
+	copies := container.Count(r.filters, func(from connector.From) bool {
 		group, filter, _ := topic.Parse(from.Name)
 		return group == "" && topic.Match(filter, p.Topic)
 	})
@@ -191,7 +205,8 @@ func (r *replay) stored(p *mqtt.Publish) bool {
 	return stored
 }
 
-// over ends the replay if no new topic has appeared since the last call, and reports whether it did.
+// over ends the replay if no new topic has appeared since the last call, and reports whether
+// it did.
 func (r *replay) over() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -16,7 +16,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// Send publishes in rounds of at most Settings.Window records per Record.Key. After a record fails, its key gets no further round.
+// Send publishes in rounds of at most Settings.Window records per Record.Key. After a record fails,
+// its key gets no further round.
 func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector.RecordID) ([]error, error) {
 	outcomes, window := connector.Unsent(len(records)), c.settings.window()
 	failed := func(i int) bool { return !connector.Finished(outcomes[i]) }
@@ -82,8 +83,9 @@ func (c *conn) publish(ctx context.Context, records []connector.Record, round []
 	return nil
 }
 
-// packet returns a record's PUBLISH, which never has QoS 2. The next node to run the bridge does not know which packet IDs the session
-// still holds, and the broker would drop a new message with such an ID as a duplicate.
+// packet returns a record's PUBLISH, which never has QoS 2. The next node to run the bridge does
+// not know which packet IDs the session still holds, and the broker would drop a new message with
+// such an ID as a duplicate.
 func (c *conn) packet(r *connector.Record) *mqtt.Publish {
 	broker := c.client.Connack()
 	p := &mqtt.Publish{Topic: r.Target, Payload: r.Payload, QoS: min(r.QoS, 1), Retain: r.Retain && !broker.RetainUnavailable}
@@ -105,7 +107,8 @@ var (
 	fatal = []mqtt.ReasonCode{mqtt.MalformedPacket, mqtt.ProtocolError, mqtt.TopicNameInvalid, mqtt.PacketTooLarge, mqtt.PayloadFormatInvalid}
 )
 
-// refusalOf returns a *connector.Refusal if the broker has answered with one of the codes or refuses an instruction, and otherwise nil.
+// refusalOf returns a *connector.Refusal if the broker has answered with one of the codes or
+// refuses an instruction, and otherwise nil.
 func (c *conn) refusalOf(err error, codes []mqtt.ReasonCode) error {
 	if refusal, ok := errors.AsType[*client.RefusedError](err); ok && (slices.Contains(codes, refusal.Code) || c.refusesInstruction(refusal)) {
 		return &connector.Refusal{Reason: cmp.Or(refusal.Reason, refusal.Code.String())}
@@ -113,8 +116,9 @@ func (c *conn) refusalOf(err error, codes []mqtt.ReasonCode) error {
 	return nil
 }
 
-// refusesInstruction reports whether a FoxMQ node has found a condition unmet or an instruction malformed. Any other 0x83 may be temporary:
-// that of another broker, of a failed hook (it has no reason string), or of a cluster that is being upgraded.
+// refusesInstruction reports whether a FoxMQ node has found a condition unmet or an instruction
+// malformed. Any other 0x83 may be temporary: that of another broker, of a failed hook (it has no
+// reason string), or of a cluster that is being upgraded.
 func (c *conn) refusesInstruction(e *client.RefusedError) bool {
 	return e.Packet == mqtt.TypePublish && e.Code == mqtt.ImplementationSpecificError && e.Reason != "" &&
 		c.client.Connack().UserProperties.Get("foxmq-level") != "" && !strings.Contains(e.Reason, "needs machine level")

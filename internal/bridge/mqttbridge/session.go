@@ -22,16 +22,19 @@ const (
 	maxDoublings = 6
 )
 
-// session is what the cluster knows about the bridge's session on the broker; it is kept in the replicated state (connector.Note). A
-// CONNACK only says that a session exists, not that it has the subscriptions which the settings ask for.
+// session is what the cluster knows about the bridge's session on the broker; it is kept in the
+// replicated state (connector.Note). A CONNACK only says that a session exists, not that it has the
+// subscriptions which the settings ask for.
 type session struct {
 	Filters []connector.From `json:"filters,omitempty"` // the subscriptions that the broker has granted
-	// Unsure means that Filters may be wrong: a CONNECT was sent and its result not stored. If the remote broker had lost the session, that
-	// CONNECT made an empty one, so the next CONNACK reports a session although the subscriptions are gone.
+	// Unsure means that Filters may be wrong: a CONNECT was sent and its result not stored. If the
+	// remote broker had lost the session, that CONNECT made an empty one, so the next CONNACK
+	// reports a session although the subscriptions are gone.
 	Unsure bool `json:"unsure,omitempty"`
 	// Replaying has the filters whose retained messages may not all have arrived.
 	Replaying []connector.From `json:"replaying,omitempty"`
-	// Failed has the filters whose SUBSCRIBE was refused or ended the connection, the latest last. They are retried after the others.
+	// Failed has the filters whose SUBSCRIBE was refused or ended the connection, the latest last.
+	// They are retried after the others.
 	Failed []connector.From `json:"failed,omitempty"`
 	// Doublings is how often the delay before retrying the failed filters has doubled.
 	Doublings int `json:"doublings,omitempty"`
@@ -66,8 +69,8 @@ func (c *conn) connect(ctx context.Context, socket net.Conn, o client.Options) (
 	return err
 }
 
-// syncFilters updates the session's subscriptions to match the settings. It returns when all are granted and their retained messages have
-// arrived.
+// syncFilters updates the session's subscriptions to match the settings. It returns when all are
+// granted and their retained messages have arrived.
 func (c *conn) syncFilters(ctx context.Context) error {
 	if c.session.Unsure {
 		if err := c.catchUp(ctx); err != nil {
@@ -99,8 +102,8 @@ func (c *conn) fetch(ctx context.Context, again bool) error {
 	return c.storeSession(ctx, c.session)
 }
 
-// subscribe subscribes and unsubscribes until the session matches the settings; usually it already does. If again is set, it also retries
-// the failed filters.
+// subscribe subscribes and unsubscribes until the session matches the settings; usually it already
+// does. If again is set, it also retries the failed filters.
 func (c *conn) subscribe(ctx context.Context, again bool) error {
 	limited, cancel := c.settings.withTimeout(ctx)
 	defer cancel()
@@ -123,7 +126,10 @@ func (c *conn) subscribe(ctx context.Context, again bool) error {
 		return err
 	}
 	c.replay.expect(s.Replaying)
-	for _, from := range missing { // one per SUBSCRIBE: cloud brokers allow few per packet, and a failure then points to its filter
+
+	// One per SUBSCRIBE: cloud brokers allow few per packet, and a failure then points to
+	// its filter.
+	for _, from := range missing {
 		if err := c.add(ctx, from); err != nil {
 			_ = c.storeSession(ctx, *s) // if this fails, the next connection merely subscribes again
 			return fmt.Errorf("filter %s: %w", from.Name, err)
@@ -135,7 +141,8 @@ func (c *conn) subscribe(ctx context.Context, again bool) error {
 	return c.storeSession(ctx, *s)
 }
 
-// add subscribes to one filter, and reports a failure as a problem of the bridge. It returns an error only if the connection has failed.
+// add subscribes to one filter, and reports a failure as a problem of the bridge. It returns an
+// error only if the connection has failed.
 func (c *conn) add(ctx context.Context, from connector.From) error {
 	ctx, cancel := c.settings.withTimeout(ctx)
 	defer cancel()

@@ -24,9 +24,12 @@ type Settings struct {
 	Version   string             `toml:"version"`
 	ClientID  string             `toml:"client-id"`
 	KeepAlive connector.Duration `toml:"keep-alive"`
-	ALPN      string             `toml:"alpn"`       // TLS application protocol; some cloud brokers need one on port 443
-	BridgeBit *bool              `toml:"bridge-bit"` // MQTT 3.1.1 only: tell the broker that this client is a bridge; default: true
-	Window    int                `toml:"window"`     // the most unacknowledged messages per Record.Key
+	ALPN      string             `toml:"alpn"` // TLS application protocol; some cloud brokers need one on port 443
+
+	// MQTT 3.1.1 only: tell the broker that this client is a bridge; default: true.
+	BridgeBit *bool `toml:"bridge-bit"`
+
+	Window int `toml:"window"` // the most unacknowledged messages per Record.Key
 }
 
 var versions = map[string]mqtt.Version{"": mqtt.V5, "5": mqtt.V5, "5.0": mqtt.V5, "3.1.1": mqtt.V311}
@@ -96,7 +99,8 @@ func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
 	}, nil
 }
 
-// inflight311 bounds the unacknowledged messages in MQTT 3.1.1, where a broker cannot announce its own limit.
+// inflight311 bounds the unacknowledged messages in MQTT 3.1.1, where a broker cannot announce its
+// own limit.
 const inflight311 = 100
 
 func (s *Settings) v5() bool { return versions[s.Version] == mqtt.V5 }
@@ -105,8 +109,9 @@ func (s *Settings) bridgeBit() bool { return !s.v5() && (s.BridgeBit == nil || *
 
 func (s *Settings) keepAlive() time.Duration { return s.KeepAlive.Or(30 * time.Second) }
 
-// window returns how many messages with one Record.Key may be unacknowledged. The default is 1 in MQTT 5, where a broker may reject a
-// message temporarily and accept the next one, so that the retry would change their order.
+// window returns how many messages with one Record.Key may be unacknowledged. The default is 1 in
+// MQTT 5, where a broker may reject a message temporarily and accept the next one, so that the
+// retry would change their order.
 func (s *Settings) window() int {
 	if s.v5() {
 		return cmp.Or(s.Window, 1)

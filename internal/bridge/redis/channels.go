@@ -15,10 +15,12 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// maxDenied bounds the number of channels in channels.denied. It is needed because channel names may come from publishers.
+// maxDenied bounds the number of channels in channels.denied. It is needed because channel names
+// may come from publishers.
 const maxDenied = 50_000
 
-// channels is the mode that sends and receives bare payloads by Pub/Sub. Redis does not store them, so only present subscribers get them.
+// channels is the mode that sends and receives bare payloads by Pub/Sub. Redis does not store them,
+// so only present subscribers get them.
 type channels struct {
 	*conn
 	patterns  []string // the names in Bridge.In
@@ -42,7 +44,8 @@ func openChannels(ctx context.Context, base *conn) (connector.Conn, error) {
 	return c, err
 }
 
-// subscribeAllowed subscribes to the patterns that Redis now allows. It tries each alone first: one forbidden pattern fails them all.
+// subscribeAllowed subscribes to the patterns that Redis now allows. It tries each alone first: one
+// forbidden pattern fails them all.
 func (c *channels) subscribeAllowed(ctx context.Context) (added bool, _ error) {
 	var allowed, forbidden []string
 	for _, pattern := range c.forbidden {
@@ -91,8 +94,9 @@ func (c *channels) Send(ctx context.Context, records []connector.Record, _ conne
 	return outcomes, err
 }
 
-// othersAccepted reports whether Redis has accepted any message since it first denied this channel. If not, the bridge's Redis user may
-// have lost all rights, so the message is retried instead of becoming a dead letter.
+// othersAccepted reports whether Redis has accepted any message since it first denied this channel.
+// If not, the bridge's Redis user may have lost all rights, so the message is retried instead of
+// becoming a dead letter.
 func (c *channels) othersAccepted(channel string) bool {
 	if len(c.denied) > maxDenied {
 		clear(c.denied)

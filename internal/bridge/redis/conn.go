@@ -17,11 +17,12 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
-// The library would otherwise print the errors that it returns, bypassing the node's log. The setting is global, so it also applies to
-// logins by Redis (users/sources).
+// The library would otherwise print the errors that it returns, bypassing the node's log. The
+// setting is global, so it also applies to logins by Redis (users/sources).
 func init() { logging.Disable() }
 
-// blockTime is how long a blocking read waits for stream entries. An empty answer after that time shows that Redis is up.
+// blockTime is how long a blocking read waits for stream entries. An empty answer after that time
+// shows that Redis is up.
 const blockTime = 2 * time.Second
 
 // conn is the part of a connection that all modes share.
@@ -75,7 +76,8 @@ func (c *conn) Close() {
 	}
 }
 
-// closeOnCancel closes the client when ctx ends, because the library does not interrupt a blocked read by itself.
+// closeOnCancel closes the client when ctx ends, because the library does not interrupt a blocked
+// read by itself.
 func (c *conn) closeOnCancel(ctx context.Context) (stop func() bool) {
 	return context.AfterFunc(ctx, func() { _ = c.client.Close() })
 }
@@ -87,7 +89,8 @@ func (c *conn) subscribe(ctx context.Context, s *redis.PubSub) error {
 	return err
 }
 
-// listen calls take with batches of the subscription's messages, until something fails. Meanwhile it runs `beside`, unless that is nil.
+// listen calls take with batches of the subscription's messages, until something fails. Meanwhile
+// it runs `beside`, unless that is nil.
 func (c *conn) listen(ctx context.Context, beside func(context.Context) error, take func([]*redis.Message) error) error {
 	group, ctx := errgroup.WithContext(ctx)
 	defer c.closeOnCancel(ctx)()
@@ -117,7 +120,8 @@ func (c *conn) fill(ctx context.Context, queue *connector.Queue[*redis.Message])
 	}
 }
 
-// whyAborted returns the error of the command that made a transaction fail, since Redis's EXECABORT error does not name the cause.
+// whyAborted returns the error of the command that made a transaction fail, since Redis's EXECABORT
+// error does not name the cause.
 func whyAborted(queued []redis.Cmder, err error) error {
 	for _, command := range queued {
 		if cause := command.Err(); cause != nil && !redis.HasErrorPrefix(cause, "EXECABORT") {
@@ -127,7 +131,8 @@ func whyAborted(queued []redis.Cmder, err error) error {
 	return err
 }
 
-// outcome turns a Redis error about one key or channel (wrong type, no access) into a connector.Refusal. Other errors stay as they are.
+// outcome turns a Redis error about one key or channel (wrong type, no access) into a
+// connector.Refusal. Other errors stay as they are.
 func outcome(err error) error {
 	if redis.HasErrorPrefix(err, "WRONGTYPE") || redis.HasErrorPrefix(err, "NOPERM") && strings.Contains(err.Error(), "to access") {
 		return &connector.Refusal{Reason: err.Error()}

@@ -18,7 +18,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// readCount bounds the number of entries read from one stream at once. Redis offers no way to bound their size in bytes.
+// readCount bounds the number of entries read from one stream at once. Redis offers no way to bound
+// their size in bytes.
 const readCount = 256
 
 func (c *streams) Receive(ctx context.Context, inbox connector.Inbox) error {
@@ -50,7 +51,8 @@ func (c *streams) Receive(ctx context.Context, inbox connector.Inbox) error {
 		if readable == nil {
 			pace.Sleep(ctx, blockTime)
 			err = ctx.Err()
-		} else if err = c.read(ctx, readable, inbox); connector.Refused(outcome(err)) { // Redis does not name the bad stream; probe again
+		} else if err = c.read(ctx, readable, inbox); connector.Refused(outcome(err)) {
+			// Redis does not name the bad stream; probe again.
 			readable, err = nil, nil
 		}
 	}
@@ -88,7 +90,8 @@ func (c *streams) probe(ctx context.Context, all []*streamCursor) (readable []*s
 	return readable, nil
 }
 
-// read passes the streams' next entries to the inbox. It avoids the library's XRead, which loses the order of an entry's fields.
+// read passes the streams' next entries to the inbox. It avoids the library's XRead, which loses
+// the order of an entry's fields.
 func (c *streams) read(ctx context.Context, streams []*streamCursor, inbox connector.Inbox) error {
 	command := []any{"XREAD", "COUNT", readCount, "BLOCK", blockTime.Milliseconds(), "STREAMS"}
 	var ids []any
@@ -126,7 +129,8 @@ func (c *streams) read(ctx context.Context, streams []*streamCursor, inbox conne
 	return inbox.Take(ctx, messages)
 }
 
-// message converts the fields of a stream entry to a message. Without a field "payload", the payload is all fields as a JSON object.
+// message converts the fields of a stream entry to a message. Without a field "payload", the
+// payload is all fields as a JSON object.
 func message(from connector.From, fields []any) connector.Message {
 	m := connector.Message{Topic: from.Name, QoS: from.QoS}
 	var headers [][2]string
@@ -165,8 +169,9 @@ func text(reply any) string {
 	return s
 }
 
-// findLoss advances the cursor past the entries just read, and reports a loss if earlier ones were deleted unread. Entry IDs do not reveal
-// gaps, so it uses Redis 7's count of all entries ever added. Without that count, it presumes a loss if the last entry read before is gone.
+// findLoss advances the cursor past the entries just read, and reports a loss if earlier ones were
+// deleted unread. Entry IDs do not reveal gaps, so it uses Redis 7's count of all entries ever
+// added. Without that count, it presumes a loss if the last entry read before is gone.
 func (c *streams) findLoss(ctx context.Context, s *streamCursor, read []connector.Offset) {
 	begun, counted, n := s.begun, s.count >= 0, int64(len(read))
 	if n > 0 {

@@ -14,7 +14,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// A worker is a program that answers MQTT requests through Redis. These names are the ones that workers for the mqttd broker expect.
+// A worker is a program that answers MQTT requests through Redis. These names are the ones that
+// workers for the mqttd broker expect.
 const (
 	requestPrefix   = "mqttd:request:"
 	requestChannel  = "mqttd:mcp:requests"
@@ -29,14 +30,16 @@ type response struct {
 	Payload []byte `json:"payload_b64"`
 }
 
-// request is the JSON object sent to workers. Its ID is the record's ID, since two clients may choose the same correlation data.
+// request is the JSON object sent to workers. Its ID is the record's ID, since two clients may
+// choose the same correlation data.
 type request struct {
 	response
 	Topic         string `json:"topic"`
 	ResponseTopic string `json:"response_topic"`
 }
 
-// openRequest is stored in Redis until the response comes, so that the response can be delivered even if the bridge moves to another node.
+// openRequest is stored in Redis until the response comes, so that the response can be delivered
+// even if the bridge moves to another node.
 type openRequest struct {
 	request
 	Bridge          string `json:"bridge"`
@@ -44,7 +47,8 @@ type openRequest struct {
 	QoS             byte   `json:"qos"`
 }
 
-// requests is the mode that passes messages with a response topic to workers, and publishes the workers' responses in the cluster.
+// requests is the mode that passes messages with a response topic to workers, and publishes the
+// workers' responses in the cluster.
 type requests struct{ *conn }
 
 func openRequests(ctx context.Context, c *conn) (connector.Conn, error) {
@@ -60,7 +64,9 @@ func (c requests) Send(ctx context.Context, records []connector.Record, _ connec
 		if f.ResponseTopic == "" {
 			continue
 		}
-		q := request{response{r.ID.String(), append([]byte{}, r.Payload...)}, r.Target, f.ResponseTopic} // a nil payload would be null in JSON
+
+		// A nil payload would be null in JSON.
+		q := request{response{r.ID.String(), append([]byte{}, r.Payload...)}, r.Target, f.ResponseTopic}
 		sent, _ := json.Marshal(q)
 		kept, _ := json.Marshal(openRequest{q, c.bridge.ID(), f.CorrelationData, r.QoS})
 		pipe.Set(ctx, requestPrefix+q.ID, kept, c.settings.RequestTTL.Or(5*time.Minute))
@@ -82,7 +88,8 @@ func (c requests) Receive(ctx context.Context, inbox connector.Inbox) error {
 	return c.listen(ctx, nil, func(batch []*redis.Message) error { return c.respond(ctx, inbox, batch) })
 }
 
-// respond publishes the first response to each open request of this bridge, and ignores everything else.
+// respond publishes the first response to each open request of this bridge, and ignores
+// everything else.
 func (c requests) respond(ctx context.Context, inbox connector.Inbox, batch []*redis.Message) error {
 	keys, payloads := firstResponses(batch)
 	if keys == nil {
@@ -113,7 +120,8 @@ func (c requests) respond(ctx context.Context, inbox connector.Inbox, batch []*r
 	return c.client.Del(ctx, answered...).Err()
 }
 
-// firstResponses returns the Redis keys of the requests that the batch answers, and the first response payload for each request ID.
+// firstResponses returns the Redis keys of the requests that the batch answers, and the first
+// response payload for each request ID.
 func firstResponses(batch []*redis.Message) (keys []string, payloads map[string][]byte) {
 	payloads = map[string][]byte{}
 	for _, m := range batch {

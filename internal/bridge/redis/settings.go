@@ -1,5 +1,5 @@
-// Package redis is the connector to Redis. Its modes use streams, Pub/Sub channels, or requests to workers written for the mqttd broker.
-// With the build tag foxmq_light it only checks settings.
+// Package redis is the connector to Redis. Its modes use streams, Pub/Sub channels, or requests to
+// workers written for the mqttd broker. With the build tag foxmq_light it only checks settings.
 package redis
 
 import (

@@ -15,17 +15,20 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
-// The bridge keeps its state in a Redis hash, whose key is the bridge's ID. These are the hash's fields.
+// The bridge keeps its state in a Redis hash, whose key is the bridge's ID. These are the
+// hash's fields.
 const (
 	ownerField    = "owner" // a random token of the newest connection; only that connection may write
 	positionField = "place"
-	// targetPositionField plus a stream's name is a field that holds the ID of that stream's last record, and Bridge.RulesHash.
+	// targetPositionField plus a stream's name is a field that holds the ID of that stream's last
+	// record, and Bridge.RulesHash.
 	targetPositionField = "place:"
 )
 
 var errFenced = errors.New("another node has taken over the bridge, or Redis has lost its data")
 
-// streams is the mode that uses Redis streams. It adds entries and the bridge's position in one transaction, and reads entries by ID.
+// streams is the mode that uses Redis streams. It adds entries and the bridge's position in one
+// transaction, and reads entries by ID.
 type streams struct {
 	*conn
 	token           string
@@ -48,7 +51,8 @@ func openStreams(ctx context.Context, base *conn) (connector.Conn, error) {
 	for field, value := range fields {
 		stream, own := strings.CutPrefix(field, targetPositionField)
 		if last, same := strings.CutSuffix(value, rules); own && same {
-			c.targetPositions[stream], _ = connector.ParseRecordID(last) // an invalid value gives the zero ID, which skips no record
+			// An invalid value gives the zero ID, which skips no record.
+			c.targetPositions[stream], _ = connector.ParseRecordID(last)
 		}
 	}
 	position, err := c.client.HGet(ctx, c.bridge.ID(), positionField).Result()
@@ -78,8 +82,9 @@ func (c *streams) Send(ctx context.Context, records []connector.Record, through 
 	return outcomes, err
 }
 
-// check makes sure that this is the newest connection, and refuses records whose target key cannot be a stream. It must run before the
-// transaction, because Redis does not roll back a transaction in which a command fails.
+// check makes sure that this is the newest connection, and refuses records whose target key cannot
+// be a stream. It must run before the transaction, because Redis does not roll back a transaction
+// in which a command fails.
 func (c *streams) check(ctx context.Context, tx *redis.Tx, records []connector.Record, outcomes []error) error {
 	pipe := tx.Pipeline()
 	owner := pipe.HGet(ctx, c.bridge.ID(), ownerField)
@@ -140,7 +145,8 @@ func (c *streams) commit(ctx context.Context, tx *redis.Tx, records []connector.
 		return whyAborted(added, err)
 	}
 	for i := range records {
-		if outcomes[i] = added[i].Err(); outcomes[i] != nil { // the key changed after check; the stored position is past the record, so no retry
+		// The key changed after check; the stored position is past the record, so no retry.
+		if outcomes[i] = added[i].Err(); outcomes[i] != nil {
 			outcomes[i] = &connector.Refusal{Reason: outcomes[i].Error()}
 		}
 	}

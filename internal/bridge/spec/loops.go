@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// checkLoops refuses a bridge if messages would return to the cluster without the property that lists the clusters they have passed. The
-// argument `before` has the bridges that precede it in the file.
+// checkLoops refuses a bridge if messages would return to the cluster without the property that
+// lists the clusters they have passed. The argument `before` has the bridges that precede it in
+// the file.
 func (p *Plan) checkLoops(before []*Plan) (err error) {
 	if !p.Traits.EndsLoops {
 		err = p.checkReturn(p)
@@ -23,7 +24,8 @@ func (p *Plan) checkLoops(before []*Plan) (err error) {
 	return err
 }
 
-// checkCircle returns an error if the bridge `back` would import a message that p has sent, under a topic that p would send again.
+// checkCircle returns an error if the bridge `back` would import a message that p has sent, under a
+// topic that p would send again.
 func (p *Plan) checkCircle(back *Plan) error {
 	again := slices.DeleteFunc(slices.Clone(back.In), func(in In) bool {
 		return !slices.ContainsFunc(p.Out, func(out Out) bool { return topicsOverlap(in.template.pattern(in.filter()), out.Filter) })
@@ -31,7 +33,8 @@ func (p *Plan) checkCircle(back *Plan) error {
 	return p.checkReturn(&Plan{Table: Table{Name: back.Name, In: again}})
 }
 
-// checkReturn returns an error if `back`, a bridge to the same server, would import a message that p has sent.
+// checkReturn returns an error if `back`, a bridge to the same server, would import a message that
+// p has sent.
 func (p *Plan) checkReturn(back *Plan) error {
 	overlap := channelsOverlap
 	if p.MQTT != nil {
@@ -48,7 +51,8 @@ func (p *Plan) checkReturn(back *Plan) error {
 	return nil
 }
 
-// topicsOverlap reports whether some topic may match both image, which is a result of template.pattern, and an MQTT filter.
+// topicsOverlap reports whether some topic may match both image, which is a result of
+// template.pattern, and an MQTT filter.
 func topicsOverlap(image, filter string) bool {
 	a, b := strings.Split(image, "/"), strings.Split(filter, "/")
 	for ; len(a) > 0 && len(b) > 0; a, b = a[1:], b[1:] {
@@ -66,7 +70,8 @@ func topicsOverlap(image, filter string) bool {
 	return len(rest) == 0 || rest[0] == "#"
 }
 
-// channelsOverlap reports whether a channel may match both image (from template.pattern) and a Redis pattern, judging by literal prefixes.
+// channelsOverlap reports whether a channel may match both image (from template.pattern) and a
+// Redis pattern, judging by literal prefixes.
 func channelsOverlap(image, pattern string) bool {
 	a, openA := literal(image, "+#")
 	b, openB := literal(pattern, `*?[\`)

@@ -27,7 +27,10 @@ const (
 // Defaults and bounds.
 const (
 	defaultEventsTo = "foxmq-events"
-	maxFrom         = replica.MaxBridgeSource - 64 // longest `from`; its stored offset's name adds a partition or database number
+
+	// Longest `from`; its stored offset's name adds a partition or database number.
+	maxFrom = replica.MaxBridgeSource - 64
+
 	defaultBatch    = 1000
 	kafkaBatch      = 10_000 // larger, because each Kafka transaction costs several round trips
 	maxBatch        = 20_000
@@ -63,7 +66,8 @@ func Parse(file string, data []byte) ([]*Plan, error) {
 	return plans, nil
 }
 
-// Of parses a bridge from the replicated state. That can fail, because a newer release or a faulty member may have written it.
+// Of parses a bridge from the replicated state. That can fail, because a newer release or a faulty
+// member may have written it.
 func Of(spec *replica.BridgeSpec) (*Plan, error) {
 	plans, err := Parse("the stored configuration", []byte(spec.Config))
 	if err != nil {
@@ -75,7 +79,8 @@ func Of(spec *replica.BridgeSpec) (*Plan, error) {
 	return plans[0], nil
 }
 
-// lineOf returns the line number of the key that err's text begins with. If the file lacks the key, it returns that of the enclosing table.
+// lineOf returns the line number of the key that err's text begins with. If the file lacks the key,
+// it returns that of the enclosing table.
 func lineOf(data []byte, bridge int, err error) int {
 	key, _, _ := strings.Cut(err.Error(), ":")
 	lines, path := tomlfile.Lines(data), fmt.Sprintf("bridge[%d].%s", bridge, key)
@@ -85,7 +90,8 @@ func lineOf(data []byte, bridge int, err error) int {
 	return lines[path]
 }
 
-// complete validates p.Table, checks it for conflicts with the bridges earlier in the file, and sets p's other fields.
+// complete validates p.Table, checks it for conflicts with the bridges earlier in the file, and
+// sets p's other fields.
 func (p *Plan) complete(written map[string]any, before []*Plan) error {
 	if slices.ContainsFunc(before, func(other *Plan) bool { return other.Name == p.Name }) {
 		return errors.New("name: another bridge has it")
@@ -98,7 +104,8 @@ func (p *Plan) complete(written map[string]any, before []*Plan) error {
 	if id := p.Traits.Exclusive; id != "" && slices.ContainsFunc(before, func(other *Plan) bool { return other.Traits.Exclusive == id }) {
 		return fmt.Errorf("%s.%s is also that of another bridge; give each its own", p.Kind, id)
 	}
-	// The stored text has no comments and sorted keys, so that only a real change restarts the bridge.
+	// The stored text has no comments and sorted keys, so that only a real change restarts
+	// the bridge.
 	text, err := toml.Marshal(document[map[string]any]{[]map[string]any{written}})
 	if err != nil || len(text) > replica.MaxBridgeConfig {
 		return cmp.Or(err, fmt.Errorf("its settings take %d bytes; want at most %d", len(text), replica.MaxBridgeConfig))

@@ -1,5 +1,5 @@
-// Package spec reads bridges.toml: which bridges there are, what each sends and receives, and under which names. Only Load does
-// I/O, so a file means the same on every node.
+// Package spec reads bridges.toml: which bridges there are, what each sends and receives, and under
+// which names. Only Load does I/O, so a file means the same on every node.
 package spec
 
 import (
@@ -18,7 +18,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// Plan is a bridge's configuration, validated and completed with defaults. It does not change, and goroutines may share it.
+// Plan is a bridge's configuration, validated and completed with defaults. It does not change, and
+// goroutines may share it.
 type Plan struct {
 	Table
 	Spec      replica.BridgeSpec // the bridge as the cluster stores it
@@ -74,7 +75,8 @@ type In struct {
 type Mapping struct {
 	To  string `toml:"to"`
 	QoS *int   `toml:"qos"` // replaces the QoS; if nil, the message keeps its QoS
-	// MaxQoS caps the QoS. It and Retain serve remote systems that lack high QoS or retained messages and do not announce that in CONNACK.
+	// MaxQoS caps the QoS. It and Retain serve remote systems that lack high QoS or retained
+	// messages and do not announce that in CONNACK.
 	MaxQoS *int  `toml:"max-qos"`
 	Retain *bool `toml:"retain"` // false clears the flag
 

@@ -13,7 +13,8 @@ import (
 // Fields are the values of a template's placeholders.
 type Fields struct{ Topic, Client, Name, Key string }
 
-// template is the parsed value of a rule's key `to`: text with placeholders in braces, such as "site/{topic}".
+// template is the parsed value of a rule's key `to`: text with placeholders in braces, such
+// as "site/{topic}".
 type template []part
 
 // part is some text and the placeholder that follows it.
@@ -25,7 +26,8 @@ type part struct {
 
 const levelField = "level"
 
-// parseTemplate parses the template of a rule with this filter. It allows {topic}, {#}, level numbers and the placeholders in fields.
+// parseTemplate parses the template of a rule with this filter. It allows {topic}, {#}, level
+// numbers and the placeholders in fields.
 func parseTemplate(text, filter string, fields []string) (t template, err error) {
 	for text != "" {
 		var p part
@@ -56,7 +58,8 @@ func parseTemplate(text, filter string, fields []string) (t template, err error)
 // oneLevel escapes a client ID so that it forms a single topic level without wildcards.
 var oneLevel = strings.NewReplacer("%", "%25", "/", "%2F", "+", "%2B", "#", "%23")
 
-// Map fills in the rule's template, and returns the topic, stream or channel under which the message is passed on.
+// Map fills in the rule's template, and returns the topic, stream or channel under which the
+// message is passed on.
 func (m *Mapping) Map(f Fields) (name string) {
 	for _, p := range m.template {
 		name += p.text
@@ -88,7 +91,8 @@ func below(name string, levels int) (rest string, found bool) {
 	return name, found
 }
 
-// sample returns an example of the template's result for a topic that matches filter, with "x" for every variable part.
+// sample returns an example of the template's result for a topic that matches filter, with "x" for
+// every variable part.
 func (t template) sample(filter string) (name string) {
 	for _, p := range t {
 		if name += p.text; p.field == "topic" {
@@ -100,7 +104,8 @@ func (t template) sample(filter string) (name string) {
 	return name
 }
 
-// pattern returns a filter that matches every result of the template for topics matching filter. Its wildcards may share a level with text.
+// pattern returns a filter that matches every result of the template for topics matching filter.
+// Its wildcards may share a level with text.
 func (t template) pattern(filter string) (pattern string) {
 	for _, p := range t {
 		switch pattern += p.text; p.field {

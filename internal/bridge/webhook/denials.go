@@ -16,8 +16,9 @@ const (
 	maxRemembered = 1 << 16         // the most records and keys to remember; above that, all are forgotten
 )
 
-// denials decides whether a denial (HTTP 403, 404 or 405) concerns one record or all. A record becomes a dead letter if it is denied both
-// before and after the server accepts another, or if the server accepts the next record with its key. It is safe for concurrent use.
+// denials decides whether a denial (HTTP 403, 404 or 405) concerns one record or all. A record
+// becomes a dead letter if it is denied both before and after the server accepts another, or if the
+// server accepts the next record with its key. It is safe for concurrent use.
 type denials struct {
 	mu           sync.Mutex
 	lastAccepted time.Time // when the last accepted request began
@@ -64,12 +65,14 @@ func (d *denials) accepted(began time.Time, records []connector.Record) {
 	}
 }
 
-// classify returns the outcome of a denied record, and whether to try the next record with the same Record.Key. The slice key has the
-// indexes in records of the denied record and of that key's later ones. `before` is how many records of the key were denied in a row just
-// before this one. lastAccepted is the value that d.lastAccepted had before this record's request.
+// classify returns the outcome of a denied record, and whether to try the next record with the same
+// Record.Key. The slice key has the indexes in records of the denied record and of that key's later
+// ones. `before` is how many records of the key were denied in a row just before this one.
+// lastAccepted is the value that d.lastAccepted had before this record's request.
 //
-// If the server is repaired between the request for a denied record and the request for the next record, the denied one needlessly becomes
-// a dead letter. To make that rare, the records after a denied one are tried only once a minute.
+// If the server is repaired between the request for a denied record and the request for the next
+// record, the denied one needlessly becomes a dead letter. To make that rare, the records after a
+// denied one are tried only once a minute.
 func (d *denials) classify(records []connector.Record, key []int, before int, lastAccepted time.Time, cause error) (outcome error, tryNext bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

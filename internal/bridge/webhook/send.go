@@ -58,8 +58,8 @@ func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector
 	return outcomes, c.sendEach(ctx, records, outcomes, c.settings.maxRequests())
 }
 
-// sendEach posts one record per request. Records with the same ordering key (Record.Key) go one after the other. Up to atATime requests,
-// each for a different key, run concurrently.
+// sendEach posts one record per request. Records with the same ordering key (Record.Key) go one
+// after the other. Up to atATime requests, each for a different key, run concurrently.
 func (c *conn) sendEach(ctx context.Context, records []connector.Record, outcomes []error, atATime int) error {
 	began := time.Now()
 	requests, failed := errgroup.WithContext(ctx) // requests use ctx, so one failure does not cancel those in flight
@@ -80,7 +80,9 @@ func (c *conn) sendEach(ctx context.Context, records []connector.Record, outcome
 						continue
 					}
 				}
-				for ; outcomes[i] == nil && len(denied) > 0; denied = denied[1:] { // a later record was accepted, so a retry would break the order
+
+				// A later record was accepted, so a retry would break the order.
+				for ; outcomes[i] == nil && len(denied) > 0; denied = denied[1:] {
 					outcomes[denied[0]] = &connector.Refusal{Reason: outcomes[denied[0]].Error()}
 				}
 				if !connector.Finished(outcomes[i]) {
@@ -93,8 +95,9 @@ func (c *conn) sendEach(ctx context.Context, records []connector.Record, outcome
 	return requests.Wait()
 }
 
-// sendBatch posts the records as one array. If the server refuses it, sendBatch splits it in halves until it finds the record at fault.
-// After a 403, 404 or 405 (see the type denials), it posts the records one by one.
+// sendBatch posts the records as one array. If the server refuses it, sendBatch splits it in halves
+// until it finds the record at fault. After a 403, 404 or 405 (see the type denials), it posts the
+// records one by one.
 func (c *conn) sendBatch(ctx context.Context, records []connector.Record, outcomes []error) error {
 	if len(records) <= 1 {
 		return c.sendEach(ctx, records, outcomes, 1)
@@ -117,7 +120,8 @@ func (c *conn) sendBatch(ctx context.Context, records []connector.Record, outcom
 	return c.sendBatch(ctx, records[half:], outcomes[half:])
 }
 
-// encode returns the idempotency key and the body of a request. Unless Settings.Batch is set, a request has one record.
+// encode returns the idempotency key and the body of a request. Unless Settings.Batch is set, a
+// request has one record.
 func (c *conn) encode(records []connector.Record) (key string, body []byte) {
 	objects, hash := make([][]byte, len(records)), sha256.New()
 	for i := range records {
@@ -130,7 +134,8 @@ func (c *conn) encode(records []connector.Record) (key string, body []byte) {
 	return hex.EncodeToString(hash.Sum(nil)), fmt.Appendf(nil, "[%s]", bytes.Join(objects, []byte(",")))
 }
 
-// post makes one request. If the server cannot be reached at all, the outcome is also returned as the error.
+// post makes one request. If the server cannot be reached at all, the outcome is also returned as
+// the error.
 func (c *conn) post(ctx context.Context, records []connector.Record) (outcome, err error) {
 	key, body := c.encode(records)
 	began := time.Now()
@@ -166,11 +171,14 @@ func (c *conn) post(ctx context.Context, records []connector.Record) (outcome, e
 var (
 	temporary   = []int{http.StatusRequestTimeout, http.StatusTooEarly, http.StatusTooManyRequests}
 	unknownUser = []int{http.StatusUnauthorized, http.StatusProxyAuthRequired}
-	ambiguous   = []int{http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed} // may concern this message or all
+
+	// May concern this message or all.
+	ambiguous = []int{http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed}
 )
 
 func (c *conn) outcome(response *http.Response) error {
-	answer, _ := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes)) // a read error does not matter: only the status decides the outcome
+	// A read error does not matter: only the status decides the outcome.
+	answer, _ := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes))
 	status := response.StatusCode
 	if status/100 == 2 {
 		return nil
@@ -196,7 +204,8 @@ func (c *conn) outcome(response *http.Response) error {
 	return errors.New(reason)
 }
 
-// retryAfter returns the pause that the server asks for. A date is compared with the answer's Date header, if there is one.
+// retryAfter returns the pause that the server asks for. A date is compared with the answer's Date
+// header, if there is one.
 func retryAfter(h http.Header) time.Duration {
 	if seconds, err := strconv.ParseUint(h.Get("Retry-After"), 10, 32); err == nil || errors.Is(err, strconv.ErrRange) {
 		return min(time.Duration(seconds)*time.Second, maxRetryAfter)
@@ -212,10 +221,12 @@ func retryAfter(h http.Header) time.Duration {
 	return min(max(until.Sub(now), 0), maxRetryAfter)
 }
 
-// secrets returns the credentials in a request, to hide them in the server's answer, which goes to the log, the status and dead letters.
+// secrets returns the credentials in a request, to hide them in the server's answer, which goes to
+// the log, the status and dead letters.
 func (c *conn) secrets() (list []string) {
 	for name := range c.settings.SecretHeaders {
-		list = append(list, strings.Fields(c.header.Get(name))...) // split, so that a token is also found without its "Bearer"
+		// Split, so that a token is also found without its "Bearer".
+		list = append(list, strings.Fields(c.header.Get(name))...)
 	}
 	u, _ := url.Parse(c.settings.URL) // Settings.Check has validated the URL
 	for _, values := range u.Query() {

@@ -24,8 +24,10 @@ type Settings struct {
 	Secret        *connector.Secret            `toml:"secret"` // the HMAC key that signs the requests
 	Headers       map[string]string            `toml:"headers"`
 	SecretHeaders map[string]*connector.Secret `toml:"secret-headers"`
-	Batch         bool                         `toml:"batch"`        // post many records per request, as a JSON array
-	MaxRequests   int                          `toml:"max-requests"` // the most concurrent requests; each is for a different Record.Key
+	Batch         bool                         `toml:"batch"` // post many records per request, as a JSON array
+
+	// The most concurrent requests; each is for a different Record.Key.
+	MaxRequests int `toml:"max-requests"`
 }
 
 // credentials are headers whose values must not be in the settings, which all nodes store.
@@ -88,8 +90,9 @@ func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
 	return func(_ context.Context, lease connector.Lease) (connector.Conn, error) {
 		return &conn{settings: s, bridge: b, secret: []byte(secret), header: header, client: &http.Client{
 			Timeout: s.AnswerTimeout(),
-			// Following a redirect could turn the POST into a GET, whose success would lose the message.
-			// It would also take the secret headers to a server that allowed-servers may not list.
+			// Following a redirect could turn the POST into a GET, whose success would lose the
+			// message. It would also take the secret headers to a server that allowed-servers may
+			// not list.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 			Transport: &http.Transport{
 				DialContext: s.Dialer(lease, nil), TLSClientConfig: encryption, TLSHandshakeTimeout: s.AnswerTimeout(),

@@ -3,14 +3,18 @@ package alias
 
 import "github.com/foxmq/foxmq/internal/mqtt"
 
-// minTopicLength is the length in bytes of the shortest topic that gets an alias. The alias property itself takes three bytes.
+// minTopicLength is the length in bytes of the shortest topic that gets an alias. The alias
+// property itself takes three bytes.
 const minTopicLength = 4
 
-// Table assigns the topic aliases that are sent to one client. It is not safe for concurrent use. A nil or zero Table assigns none.
+// Table assigns the topic aliases that are sent to one client. It is not safe for concurrent use. A
+// nil or zero Table assigns none.
 //
-// A new topic gets the next free alias. When none is free, the clock algorithm (as in page replacement) picks one to reuse: for each new
-// topic, the next alias in round-robin order is examined, and reassigned if it was not used since it was last examined. Otherwise the topic
-// is sent without an alias. So busy topics keep their aliases, and finding an alias takes constant time.
+// A new topic gets the next free alias. When none is free, the clock algorithm (as in page
+// replacement) picks one to reuse: for each new topic, the next alias in round-robin order is
+// examined, and reassigned if it was not used since it was last examined. Otherwise the topic
+// is sent without an alias. So busy topics keep their aliases, and finding an alias takes
+// constant time.
 type Table struct {
 	Max   int // the lower of the client's Topic Alias Maximum and the broker's limit
 	known map[string]uint16
@@ -23,8 +27,9 @@ type cell struct {
 	used  bool // the alias was used since the cell was last examined
 }
 
-// Apply sets the alias in a packet, and removes the topic if the client knows the alias [MQTT-3.3.2-12]. Defining an alias makes the packet
-// three bytes longer; if it then exceeds the client's Maximum Packet Size, which the function fits checks, it is sent without an alias.
+// Apply sets the alias in a packet, and removes the topic if the client knows the alias
+// [MQTT-3.3.2-12]. Defining an alias makes the packet three bytes longer; if it then exceeds the
+// client's Maximum Packet Size, which the function fits checks, it is sent without an alias.
 func (a *Table) Apply(p *mqtt.Publish, fits func(size int) bool) {
 	if a == nil || a.Max == 0 || len(p.Topic) < minTopicLength {
 		return

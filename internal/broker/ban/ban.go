@@ -1,4 +1,5 @@
-// Package ban is the table in which a node looks up whether a client, a user or an address is banned.
+// Package ban is the table in which a node looks up whether a client, a user or an address
+// is banned.
 package ban
 
 import (
@@ -42,7 +43,8 @@ func (t *Table) Remove(target replica.BanTarget) {
 	}
 }
 
-// Matches reports whether the client id, the user or the address is banned. Pass the zero value for any that is not known yet.
+// Matches reports whether the client id, the user or the address is banned. Pass the zero value for
+// any that is not known yet.
 func (t *Table) Matches(client, user string, from netip.Addr) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -50,7 +52,8 @@ func (t *Table) Matches(client, user string, from netip.Addr) bool {
 		t.entries[replica.BanTarget{Kind: replica.BanUser, Value: user}] != nil || t.covers(from)
 }
 
-// covers reports whether a prefix of the address is banned, in at most 129 lookups. The caller holds mu.
+// covers reports whether a prefix of the address is banned, in at most 129 lookups. The caller
+// holds mu.
 func (t *Table) covers(addr netip.Addr) bool {
 	if len(t.addresses) == 0 {
 		return false

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// LazyContext is a context with a time-out that starts at the context's first use. Until then it costs almost nothing, and most hooks never
-// use their context.
+// LazyContext is a context with a time-out that starts at the context's first use. Until then it
+// costs almost nothing, and most hooks never use their context.
 type LazyContext struct {
 	Parent  context.Context
 	Timeout time.Duration
@@ -38,7 +38,8 @@ func (l *LazyContext) Cancel() {
 	}
 }
 
-// Used reports whether the context was used. A used context must not be passed to another hook call.
+// Used reports whether the context was used. A used context must not be passed to another
+// hook call.
 func (l *LazyContext) Used() bool { return l.inner.Load() != nil }
 
 // Deadline implements context.Context.

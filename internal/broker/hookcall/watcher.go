@@ -1,9 +1,12 @@
-// Package hookcall runs the hooks of an embedding program so that a slow or stuck hook harms only its own client.
+// Package hookcall runs the hooks of an embedding program so that a slow or stuck hook harms only
+// its own client.
 //
-// A client's packets are read by one goroutine, its reader. Only a few readers may handle packets at a time; such a reader "has a
-// turn" (see package netio). Most hooks return at once, so the reader calls them during its turn, and registers each call in a cell of a
-// shared table. A watcher goroutine checks the cells every millisecond. If it finds the same call twice in a row, it ends that reader's
-// turn. If a hook does not return in time, another goroutine ends the connection; the abandoned reader exits if the hook ever returns.
+// A client's packets are read by one goroutine, its reader. Only a few readers may handle packets
+// at a time; such a reader "has a turn" (see package netio). Most hooks return at once, so the
+// reader calls them during its turn, and registers each call in a cell of a shared table. A watcher
+// goroutine checks the cells every millisecond. If it finds the same call twice in a row, it ends
+// that reader's turn. If a hook does not return in time, another goroutine ends the connection; the
+// abandoned reader exits if the hook ever returns.
 package hookcall
 
 import (
@@ -20,14 +23,17 @@ import (
 )
 
 const (
-	// watchInterval is the time between two checks of the cells while a call is in progress, or after a recent slow call.
+	// watchInterval is the time between two checks of the cells while a call is in progress, or
+	// after a recent slow call.
 	watchInterval = time.Millisecond
-	// calmInterval is the time between two checks while no call is in progress and none was slow recently. It is longer because waking the
-	// watcher costs as much as the fast hook calls themselves.
+	// calmInterval is the time between two checks while no call is in progress and none was
+	// slow recently. It is longer because waking the watcher costs as much as the fast hook
+	// calls themselves.
 	calmInterval = 5 * time.Millisecond
 	// watchClosely is how many checks are made at watchInterval after a slow call.
 	watchClosely = 1000
-	// watchIdle is the number of checks without a call after which the watcher sleeps until the next call.
+	// watchIdle is the number of checks without a call after which the watcher sleeps until the
+	// next call.
 	watchIdle = 20
 	// Grace is how long a hook may take to return after its context has ended.
 	Grace = time.Second
@@ -38,7 +44,8 @@ const (
 // ErrFailed ends the connection of a client whose hook failed.
 var ErrFailed = fmt.Errorf("hook failed: %w", &mqtt.Error{Code: mqtt.ImplementationSpecificError})
 
-// Client is the broker's client for which a hook is called. Its methods are called when the hook fails.
+// Client is the broker's client for which a hook is called. Its methods are called when the
+// hook fails.
 type Client interface {
 	HookPanicked(cause any)
 	HookStuck()
@@ -54,12 +61,14 @@ type Watcher struct {
 	mu sync.Mutex // guards Call.blocking and Call.stop
 }
 
-// NewWatcher returns a Watcher for a broker in which the given number of readers (turns) may handle packets at a time.
+// NewWatcher returns a Watcher for a broker in which the given number of readers (turns) may handle
+// packets at a time.
 func NewWatcher(turns int) *Watcher {
 	return &Watcher{cells: make([]cell, cellsPerReader*turns), wake: pace.NewSignal()}
 }
 
-// cell holds a call whose reader still has its turn. It is padded to a cache line to avoid false sharing.
+// cell holds a call whose reader still has its turn. It is padded to a cache line to avoid
+// false sharing.
 type cell struct {
 	call atomic.Pointer[Call]
 	_    [56]byte
@@ -79,13 +88,14 @@ type Call struct {
 	stop     func() bool // cancels the timer that abandons the reader; guarded by Watcher.mu
 }
 
-// NewCall returns a Call for the goroutine that reads from source. The argument number identifies the connection.
+// NewCall returns a Call for the goroutine that reads from source. The argument number identifies
+// the connection.
 func (w *Watcher) NewCall(ctx context.Context, timeout time.Duration, client Client, source *netio.Source, number uint64) *Call {
 	return &Call{LazyContext: LazyContext{Parent: ctx, Timeout: timeout}, watcher: w, client: client, source: source, number: number}
 }
 
-// Run calls a hook in the reader's turn. It returns the hook's error, or ErrFailed after a panic. If the reader was abandoned
-// meanwhile, Run does not return.
+// Run calls a hook in the reader's turn. It returns the hook's error, or ErrFailed after a panic.
+// If the reader was abandoned meanwhile, Run does not return.
 func (k *Call) Run(f func(context.Context) error) error {
 	if !k.watcher.register(k) {
 		return k.RunBlocking(f)
@@ -93,7 +103,8 @@ func (k *Call) Run(f func(context.Context) error) error {
 	return k.run(f)
 }
 
-// RunBlocking ends the reader's turn, and then calls a hook that is expected to block. Its results are the same as those of Run.
+// RunBlocking ends the reader's turn, and then calls a hook that is expected to block. Its results
+// are the same as those of Run.
 func (k *Call) RunBlocking(f func(context.Context) error) error {
 	k.watcher.mu.Lock()
 	k.watcher.begin(k)
@@ -109,7 +120,8 @@ func (k *Call) run(f func(context.Context) error) (err error) {
 	return err
 }
 
-// returned cleans up after a hook. It is deferred, so that it also runs after a panic or runtime.Goexit in the hook.
+// returned cleans up after a hook. It is deferred, so that it also runs after a panic or
+// runtime.Goexit in the hook.
 func (k *Call) returned(err *error) {
 	cause := recover()
 	if cause != nil {
@@ -169,8 +181,9 @@ func (w *Watcher) Watch(ctx context.Context) {
 	}
 }
 
-// check ends the turn of each reader that was also in a call at the previous check. It reports whether there is any call, and
-// whether any is slow. Two fast calls of one reader may be mistaken for one slow call; that is rare and harmless.
+// check ends the turn of each reader that was also in a call at the previous check. It reports
+// whether there is any call, and whether any is slow. Two fast calls of one reader may be mistaken
+// for one slow call; that is rare and harmless.
 func (w *Watcher) check(seen []*Call) (some, slow bool) {
 	for i := range w.cells {
 		k := w.cells[i].call.Load()
@@ -198,8 +211,9 @@ func (w *Watcher) begin(k *Call) {
 	k.stop = context.AfterFunc(k.get(), func() { time.AfterFunc(Grace, func() { w.abandon(k) }) })
 }
 
-// finish marks a call whose reader has no turn as over, and reports whether it was still in progress. Both the hook's return and its
-// time-out call finish, and only the first of them gets true.
+// finish marks a call whose reader has no turn as over, and reports whether it was still in
+// progress. Both the hook's return and its time-out call finish, and only the first of them
+// gets true.
 func (w *Watcher) finish(k *Call) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

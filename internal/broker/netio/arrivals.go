@@ -10,11 +10,13 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// MQTT promises no order between connections, but users expect one: packets sent on an old connection should be handled before the same
-// client's new CONNECT, and a SUBSCRIBE before a PUBLISH that another client sends just after it. But each connection is read by its own
-// goroutine (its reader), and if two sockets become readable at about the same time, either reader may run first. So a reader that has just
-// woken up first lets other readers with unread input run, if they are few. If many connections have input at once, no client can know in
-// which order it arrived, so the reader does not wait.
+// MQTT promises no order between connections, but users expect one: packets sent on an old
+// connection should be handled before the same client's new CONNECT, and a SUBSCRIBE before a
+// PUBLISH that another client sends just after it. But each connection is read by its own goroutine
+// (its reader), and if two sockets become readable at about the same time, either reader may run
+// first. So a reader that has just woken up first lets other readers with unread input run, if they
+// are few. If many connections have input at once, no client can know in which order it arrived, so
+// the reader does not wait.
 
 const (
 	// fewArrivals is the number of other readers that a reader waits for at most.
@@ -78,7 +80,8 @@ type arrival struct {
 	handled uint32 // source.handled at the time when the input was noticed
 }
 
-// unread returns the other sources that have input although their readers have not woken yet. It returns none if there are many.
+// unread returns the other sources that have input although their readers have not woken yet. It
+// returns none if there are many.
 func (a *Arrivals) unread(s *Source) (others []arrival) {
 	var ready [fewArrivals + 2]int
 	n := a.poll.ready(ready[:])
@@ -95,8 +98,9 @@ func (a *Arrivals) unread(s *Source) (others []arrival) {
 	return others
 }
 
-// LetOthersGo waits, for arrivalGrace at most, until other readers have handled the input that is waiting for them. The reader of s calls
-// it for the first packet that arrives after it has waited for input.
+// LetOthersGo waits, for arrivalGrace at most, until other readers have handled the input that is
+// waiting for them. The reader of s calls it for the first packet that arrives after it has waited
+// for input.
 func (a *Arrivals) LetOthersGo(s *Source) {
 	others := a.unread(s)
 	if len(others) > fewArrivals {
@@ -129,7 +133,8 @@ func (s *Source) Handled() {
 	}
 }
 
-// mayBeOvertaken reports whether other readers need not wait for this input: it was handled meanwhile, or has only PUBACKs.
+// mayBeOvertaken reports whether other readers need not wait for this input: it was handled
+// meanwhile, or has only PUBACKs.
 func (a arrival) mayBeOvertaken() bool {
 	const pubackSize = 4 // without a reason code
 	var buf [128 * pubackSize]byte
@@ -152,8 +157,8 @@ func (s *Source) Silent() bool {
 // Pollable reports whether the connection has a socket. Without one, Silent is always false.
 func (s *Source) Pollable() bool { return s.socket != nil }
 
-// socketOf returns the socket under a connection, or nil if there is none or the system cannot watch it. The result plain is false if
-// a protocol such as TLS lies between the two.
+// socketOf returns the socket under a connection, or nil if there is none or the system cannot
+// watch it. The result plain is false if a protocol such as TLS lies between the two.
 func socketOf(conn net.Conn) (socket syscall.RawConn, plain bool) {
 	if !canReadNow {
 		return nil, false

@@ -18,17 +18,18 @@ const BufferSize = 8 << 10
 // readBuffers holds the unused read buffers.
 var readBuffers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, BufferSize) }}
 
-// Recycle returns an unused buffer to the pool. Tests replace it to overwrite the buffer, which exposes messages that still point
-// into it.
+// Recycle returns an unused buffer to the pool. Tests replace it to overwrite the buffer, which
+// exposes messages that still point into it.
 var Recycle = func(in *bufio.Reader) { readBuffers.Put(in) }
 
-// readBuffer is the buffer through which a client is read. Most clients are silent most of the time, so a client has
-// one only while there is input to handle.
+// readBuffer is the buffer through which a client is read. Most clients are silent most of the
+// time, so a client has one only while there is input to handle.
 type readBuffer struct {
 	in      *bufio.Reader // nil while there is no input
 	packets mqtt.Reader   // decodes from in
 
-	// These fields are used for a plain TCP or Unix socket, on which the reading goroutine can wait for input without holding a buffer.
+	// These fields are used for a plain TCP or Unix socket, on which the reading goroutine can wait
+	// for input without holding a buffer.
 	fill func(fd uintptr) (done bool)
 	fd   uintptr // the descriptor that Read uses, without blocking, during a call of fill
 	err  error   // the error from the last call of either callback (the fields fill and more)
@@ -40,7 +41,8 @@ type readBuffer struct {
 
 	now bool // Read may use fd; declared here, away from fd, to save padding in the struct
 
-	// These fields are used for connections that are not plain sockets, where the first byte of a packet is read on its own.
+	// These fields are used for connections that are not plain sockets, where the first byte of a
+	// packet is read on its own.
 	first    [1]byte
 	hasFirst bool           // the byte in first has not been returned by Read yet
 	ahead    chan firstRead // set while WatchHangUp reads the first byte, on any kind of connection
@@ -49,8 +51,8 @@ type readBuffer struct {
 // errNothingYet is returned by a non-blocking read when there is no input.
 var errNothingYet = errors.New("no input is available yet")
 
-// awaitInput waits for the next packet to begin, without holding a buffer, and then provides one. It returns the same
-// errors as mqtt.Reader between two packets.
+// awaitInput waits for the next packet to begin, without holding a buffer, and then provides one.
+// It returns the same errors as mqtt.Reader between two packets.
 func (s *Source) awaitInput() error {
 	b := s.buffer
 	s.yieldTurn()
@@ -75,8 +77,9 @@ func (s *Source) awaitInput() error {
 	return fmt.Errorf("read packet: %w", err)
 }
 
-// fillBuffer waits for a turn (only a few connections may handle packets at a time) and reads the available input. As a callback of
-// syscall.RawConn.Read, it returns false if there is no input, and is called again when some arrives, at no extra cost in system calls.
+// fillBuffer waits for a turn (only a few connections may handle packets at a time) and reads the
+// available input. As a callback of syscall.RawConn.Read, it returns false if there is no input,
+// and is called again when some arrives, at no extra cost in system calls.
 func (s *Source) fillBuffer(fd uintptr) (done bool) {
 	b := s.buffer
 	if !s.Turn.Crowded() || hasInput(int(fd)) { // a crowd that has closed its sockets must not fill the line for turns
@@ -96,7 +99,8 @@ func (s *Source) fillBuffer(fd uintptr) (done bool) {
 	return true
 }
 
-// park gives up the buffer and the turn, because the reading goroutine is about to wait for the start of a packet.
+// park gives up the buffer and the turn, because the reading goroutine is about to wait for the
+// start of a packet.
 func (s *Source) park() {
 	s.releaseBuffer()
 	s.Woken = true
@@ -104,7 +108,8 @@ func (s *Source) park() {
 	s.Turn.End()
 }
 
-// readRest waits for more bytes of a packet. It reads at most TurnWork bytes at a time, so that other readers get their turns.
+// readRest waits for more bytes of a packet. It reads at most TurnWork bytes at a time, so that
+// other readers get their turns.
 func (s *Source) readRest(p []byte) (n int, err error) {
 	b := s.buffer
 	s.yieldTurn()
@@ -127,7 +132,8 @@ func (s *Source) readRest(p []byte) (n int, err error) {
 	return n, err
 }
 
-// readMore reads the available input into b.into, in the reader's turn. It returns false if there is none.
+// readMore reads the available input into b.into, in the reader's turn. It returns false if there
+// is none.
 func (s *Source) readMore(fd uintptr) (done bool) {
 	b := s.buffer
 	s.TakeTurn()
@@ -139,8 +145,9 @@ func (s *Source) readMore(fd uintptr) (done bool) {
 	return true
 }
 
-// awaitByte waits for the first byte of a packet on a connection that is not a plain socket. Reading a single byte costs no extra system
-// call on most such connections, since they have their own buffers.
+// awaitByte waits for the first byte of a packet on a connection that is not a plain socket.
+// Reading a single byte costs no extra system call on most such connections, since they have their
+// own buffers.
 func (s *Source) awaitByte() error {
 	b := s.buffer
 	s.park()
@@ -172,8 +179,8 @@ func (s *Source) ReleaseEmptyBuffer() {
 	}
 }
 
-// releaseBuffer returns the buffer to the pool, and tells the Source's Owner to drop its references to the last message, which may point
-// into the buffer. Unread input in the buffer is lost.
+// releaseBuffer returns the buffer to the pool, and tells the Source's Owner to drop its references
+// to the last message, which may point into the buffer. Unread input in the buffer is lost.
 func (s *Source) releaseBuffer() {
 	b := s.buffer
 	if b.in == nil {
@@ -186,7 +193,8 @@ func (s *Source) releaseBuffer() {
 	b.in = nil
 }
 
-// watchAfter is how long WatchHangUp waits before it starts to read. Most logins finish much sooner, and so need no extra goroutine.
+// watchAfter is how long WatchHangUp waits before it starts to read. Most logins finish much
+// sooner, and so need no extra goroutine.
 const watchAfter = time.Second
 
 // firstRead is the result of reading into readBuffer.first.
@@ -195,11 +203,13 @@ type firstRead struct {
 	err error
 }
 
-// WatchHangUp calls the function gone if the client closes its connection before the returned function stop is called. A client that has
-// given up waiting for its login must leave the queue of password checks. Otherwise that login could succeed late, and take over the client
-// id from the connection that the client has opened since.
+// WatchHangUp calls the function gone if the client closes its connection before the returned
+// function stop is called. A client that has given up waiting for its login must leave the queue of
+// password checks. Otherwise that login could succeed late, and take over the client id from the
+// connection that the client has opened since.
 //
-// WatchHangUp reads one byte ahead, which awaitByte consumes later. If the client sent anything after CONNECT, a hang-up is not noticed.
+// WatchHangUp reads one byte ahead, which awaitByte consumes later. If the client sent anything
+// after CONNECT, a hang-up is not noticed.
 func (s *Source) WatchHangUp(gone func()) (stop func()) {
 	b := s.buffer
 	if b.in != nil && b.in.Buffered() > 0 {
@@ -241,11 +251,13 @@ func (s *Source) EndWatch() {
 	}
 }
 
-// WriteNow writes as much as the connection accepts without blocking, which is nothing unless it is a plain socket. Any goroutine may call
-// it. The caller must not drop the error: a socket reports a time-out only once.
+// WriteNow writes as much as the connection accepts without blocking, which is nothing unless it is
+// a plain socket. Any goroutine may call it. The caller must not drop the error: a socket reports a
+// time-out only once.
 func (s *Source) WriteNow(p []byte) (n int, err error) {
 	if s.plain {
-		_ = s.socket.Control(func(fd uintptr) { n, err = writeNow(fd, p) }) // fails if the socket is closed, which the next write reports
+		// Fails if the socket is closed, which the next write reports.
+		_ = s.socket.Control(func(fd uintptr) { n, err = writeNow(fd, p) })
 	}
 	return n, err
 }

@@ -9,14 +9,18 @@ import (
 )
 
 const (
-	departureGap   = 30 * time.Microsecond // the mean pause between two connections that end
-	departureDelay = 2 * time.Second       // a connection that has waited this long ends without a pause, which bounds the line
+	departureGap = 30 * time.Microsecond // the mean pause between two connections that end
+
+	// A connection that has waited this long ends without a pause, which bounds the line.
+	departureDelay = 2 * time.Second
+
 	departureBatch = 32                    // so many connections end between two pauses
 	crowdPause     = 20 * time.Millisecond // the pause while the line grows fast
 )
 
-// Departures paces the ending of connections. While Go's processors are busy, it polls the network only every 10 ms, and then only 128
-// sockets. So if a crowd that leaves kept them busy, other clients would wait until it is gone. It is safe for concurrent use.
+// Departures paces the ending of connections. While Go's processors are busy, it polls the network
+// only every 10 ms, and then only 128 sockets. So if a crowd that leaves kept them busy, other
+// clients would wait until it is gone. It is safe for concurrent use.
 type Departures struct {
 	line  *fair.Semaphore // has one place, which guards count
 	count int
@@ -25,11 +29,14 @@ type Departures struct {
 // NewDepartures returns Departures with an empty line.
 func NewDepartures() *Departures { return &Departures{line: fair.NewSemaphore(1, 1)} }
 
-// Wait returns when a client's connection may end. Users and addresses take turns. Once ctx is done, there are no more pauses.
-// Three claims that the client holds count as one more connection, up to a whole batch.
+// Wait returns when a client's connection may end. Users and addresses take turns. Once ctx is
+// done, there are no more pauses. Three claims that the client holds count as one more connection,
+// up to a whole batch.
 func (d *Departures) Wait(ctx context.Context, who fair.Key, claims int) {
 	began := time.Now()
-	_ = d.line.Acquire(context.Background(), fair.Key{User: who.User, Address: who.Address}, 1) // cannot fail with this context
+
+	// Cannot fail with this context.
+	_ = d.line.Acquire(context.Background(), fair.Key{User: who.User, Address: who.Address}, 1)
 	defer d.line.Release(1)
 	if d.count += 1 + claims/3; d.count < departureBatch || ctx.Err() != nil {
 		return

@@ -63,7 +63,8 @@ type waker struct {
 	file *os.File // lets the goroutine wait in Go's own poller, without a thread
 }
 
-// newWaker returns a waker that removes each socket that becomes readable, and then calls wake for it.
+// newWaker returns a waker that removes each socket that becomes readable, and then calls wake
+// for it.
 func newWaker(wake func(fd int)) waker {
 	p := newPoll()
 	if !p.works() {

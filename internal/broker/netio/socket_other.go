@@ -7,7 +7,8 @@ import (
 	"syscall"
 )
 
-// canReadNow says whether readNow works. On these systems all connections are read through net.Conn.
+// canReadNow says whether readNow works. On these systems all connections are read
+// through net.Conn.
 const canReadNow = false
 
 func peek(syscall.RawConn, []byte) ([]byte, bool) { return nil, false }

@@ -14,8 +14,9 @@ import (
 // canReadNow says whether readNow works.
 const canReadNow = true
 
-// peek returns the unread input of a socket without consuming it. The second result (all) is false if buf is full or the connection has
-// ended. It leaves a pending error to the reader: a socket reports that only once, and then looks as if the client had closed it.
+// peek returns the unread input of a socket without consuming it. The second result (all) is false
+// if buf is full or the connection has ended. It leaves a pending error to the reader: a socket
+// reports that only once, and then looks as if the client had closed it.
 func peek(socket syscall.RawConn, buf []byte) (input []byte, all bool) {
 	_ = socket.Control(func(fd uintptr) { // fails if the socket is closed
 		state := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
@@ -29,7 +30,8 @@ func peek(socket syscall.RawConn, buf []byte) (input []byte, all bool) {
 	return input, all
 }
 
-// readNow reads from a non-blocking socket. It returns at least one byte, or errNothingYet, or another error.
+// readNow reads from a non-blocking socket. It returns at least one byte, or errNothingYet, or
+// another error.
 func readNow(fd uintptr, p []byte) (int, error) {
 	for {
 		n, err := syscall.Read(int(fd), p)

@@ -1,12 +1,15 @@
-// Package netio reads packets from a client's connection. It enforces the keep alive, schedules the goroutines that read the connections
-// (the readers), paces crowds that leave (Departures), and uses sockets directly where that saves memory or system calls.
+// Package netio reads packets from a client's connection. It enforces the keep alive, schedules the
+// goroutines that read the connections (the readers), paces crowds that leave (Departures), and
+// uses sockets directly where that saves memory or system calls.
 //
-// Only a few readers may handle packets at a time; such a reader "has a turn". A turn ends when the reader has to wait, or after a certain
-// amount of work if other readers want a turn. So TCP's flow control slows down clients that send more than can be handled, and a client
-// with few packets waits for one or two turns only. No mutex is held while a reader waits for its turn.
+// Only a few readers may handle packets at a time; such a reader "has a turn". A turn ends when the
+// reader has to wait, or after a certain amount of work if other readers want a turn. So TCP's flow
+// control slows down clients that send more than can be handled, and a client with few packets
+// waits for one or two turns only. No mutex is held while a reader waits for its turn.
 //
-// On Linux, the reader of a silent plain socket ends, and the connection "rests" (rest.go). One goroutine, the waker, watches these sockets
-// until Arrivals.Close. When input arrives, Owner.Resume is called on a new goroutine, which becomes the reader.
+// On Linux, the reader of a silent plain socket ends, and the connection "rests" (rest.go). One
+// goroutine, the waker, watches these sockets until Arrivals.Close. When input arrives,
+// Owner.Resume is called on a new goroutine, which becomes the reader.
 package netio
 
 import (
@@ -21,14 +24,16 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// FreeBytes is the size up to which a packet is not reported to Owner.CountPacket, so small packets never wait for memory.
+// FreeBytes is the size up to which a packet is not reported to Owner.CountPacket, so small packets
+// never wait for memory.
 const FreeBytes = 64 << 10
 
-// deadlineSlack is the most by which the disconnect of a silent client may be late. It saves setting a new deadline for most reads.
+// deadlineSlack is the most by which the disconnect of a silent client may be late. It saves
+// setting a new deadline for most reads.
 const deadlineSlack = 250 * time.Millisecond
 
-// Source reads packets from a connection, in turns, and enforces the keep alive. Only the connection's reader goroutine uses it,
-// unless a method says otherwise.
+// Source reads packets from a connection, in turns, and enforces the keep alive. Only the
+// connection's reader goroutine uses it, unless a method says otherwise.
 type Source struct {
 	Deadlines Deadlines       // has the connection; safe for use by any goroutine
 	socket    syscall.RawConn // the socket under the connection; nil if it cannot be polled
@@ -39,16 +44,20 @@ type Source struct {
 
 	Turn        fair.Turn
 	idleTimeout time.Duration // how long the client may be silent
-	deadline    time.Time     // when the keep alive runs out; the socket's read deadline is earlier if the connection may rest
-	mayRest     bool          // see rest.go
-	Woken       bool          // no packet was handled since the last wait for input
-	waiting     bool          // deadline has already been set for the next packet
-	version     mqtt.Version  // kept for the next packet reader while the connection rests
-	part        int32         // bytes of the current packet that readRest has returned so far
-	late        time.Duration // an extension of deadline that was not applied yet
-	buffer      *readBuffer   // nil while the connection rests
-	maxPacket   int32         // the limit for each new packet reader
-	plain       bool          // socket is the connection itself, so it can be read and written directly; constant
+
+	// When the keep alive runs out; the socket's read deadline is earlier if the connection
+	// may rest.
+	deadline time.Time
+
+	mayRest   bool          // see rest.go
+	Woken     bool          // no packet was handled since the last wait for input
+	waiting   bool          // deadline has already been set for the next packet
+	version   mqtt.Version  // kept for the next packet reader while the connection rests
+	part      int32         // bytes of the current packet that readRest has returned so far
+	late      time.Duration // an extension of deadline that was not applied yet
+	buffer    *readBuffer   // nil while the connection rests
+	maxPacket int32         // the limit for each new packet reader
+	plain     bool          // socket is the connection itself, so it can be read and written directly; constant
 }
 
 // Owner is the broker's client whose connection a Source reads.
@@ -56,13 +65,17 @@ type Owner interface {
 	CountRead(bytes int)
 	CountPacket(bytes int) error // called when a long packet has grown to that size; may wait for memory
 	ReleasePacket(keep int32)    // releases the memory that CountPacket has reserved, except for keep bytes
-	WakeAcked()                  // wakes the writer if acknowledgements allow it to send more; called before waiting for input
-	WakeReplied()                // wakes the writer if answers are queued; called before any wait
-	ForgetMessage()              // drops references into the read buffer; called when the buffer is released
-	Resume()                     // goes on reading; called on a new goroutine when a rest ends
+
+	// Wakes the writer if acknowledgements allow it to send more; called before waiting for input.
+	WakeAcked()
+
+	WakeReplied()   // wakes the writer if answers are queued; called before any wait
+	ForgetMessage() // drops references into the read buffer; called when the buffer is released
+	Resume()        // goes on reading; called on a new goroutine when a rest ends
 }
 
-// Init prepares a Source, which must not be copied afterwards. The key identifies the client for the fair scheduling of turns.
+// Init prepares a Source, which must not be copied afterwards. The key identifies the client for
+// the fair scheduling of turns.
 func (s *Source) Init(conn net.Conn, owner Owner, maxPacket int, turns *fair.Turns, key fair.Key) {
 	s.Deadlines.conn, s.owner, s.maxPacket, s.Turn = conn, owner, int32(maxPacket), turns.Turn(key)
 	s.socket, s.plain = socketOf(conn)
@@ -74,9 +87,10 @@ func (s *Source) beginReading() {
 	s.buffer = &readBuffer{packets: *mqtt.NewReader(nil, s.version, int(s.maxPacket)).Lending(), fill: s.fillBuffer, more: s.readMore}
 }
 
-// Read implements io.Reader for the packet reader. It fails when the client has been silent for too long. The silence is timed only while
-// the broker waits for input, not while it delays reading (docs/reference/semantics.md, "Publishing"), and only a complete packet restarts
-// the timer [MQTT-3.1.2-22].
+// Read implements io.Reader for the packet reader. It fails when the client has been silent for
+// too long. The silence is timed only while the broker waits for input, not while it delays
+// reading (docs/reference/semantics.md, "Publishing"), and only a complete packet restarts the
+// timer [MQTT-3.1.2-22].
 func (s *Source) Read(p []byte) (n int, err error) {
 	b := s.buffer
 	switch {
@@ -86,7 +100,8 @@ func (s *Source) Read(p []byte) (n int, err error) {
 		b.hasFirst = false
 		n = copy(p, b.first[:])
 	default:
-		if size := int(s.part) + len(p); size > FreeBytes { // p is the unfilled part of the memory allocated for the packet so far
+		// p is the unfilled part of the memory allocated for the packet so far.
+		if size := int(s.part) + len(p); size > FreeBytes {
 			if err = s.owner.CountPacket(size); err != nil {
 				return 0, err
 			}
@@ -99,7 +114,8 @@ func (s *Source) Read(p []byte) (n int, err error) {
 	return n, err
 }
 
-// beginWait wakes the writer for pending answers and starts the keep-alive timer. It is called before each wait for input.
+// beginWait wakes the writer for pending answers and starts the keep-alive timer. It is called
+// before each wait for input.
 func (s *Source) beginWait() {
 	s.owner.WakeAcked()
 	s.owner.WakeReplied()
@@ -109,7 +125,8 @@ func (s *Source) beginWait() {
 	}
 }
 
-// setDeadline sets the read deadline to the idle time-out from now, unless the current deadline is late enough.
+// setDeadline sets the read deadline to the idle time-out from now, unless the current deadline is
+// late enough.
 func (s *Source) setDeadline(now time.Time) {
 	if s.deadline.After(now.Add(s.idleTimeout)) {
 		return
@@ -118,7 +135,8 @@ func (s *Source) setDeadline(now time.Time) {
 	s.armDeadline(now)
 }
 
-// armDeadline gives the socket the keep alive's deadline, or the time at which the connection may rest if that is earlier.
+// armDeadline gives the socket the keep alive's deadline, or the time at which the connection may
+// rest if that is earlier.
 func (s *Source) armDeadline(now time.Time) {
 	at := now.Add(RestAfter + deadlineSlack)
 	if !s.mayRest || s.deadline.Before(at) {
@@ -166,19 +184,23 @@ func (s *Source) Next() (mqtt.Packet, error) {
 
 // A reader's work is measured in bytes read, plus a fixed amount for each packet and each read.
 const (
-	// TurnWork is the work after which a turn ends if other readers wait. It takes tens to hundreds of microseconds.
+	// TurnWork is the work after which a turn ends if other readers wait. It takes tens to hundreds
+	// of microseconds.
 	TurnWork = 64 << 10
 	// packetWork is the work that each packet adds.
 	packetWork = 512
-	// readWork is the work that each read adds. A read may return a single byte, such as one fragment of a WebSocket message.
+	// readWork is the work that each read adds. A read may return a single byte, such as one
+	// fragment of a WebSocket message.
 	readWork = 512
 )
 
-// established is the fair.Key.User of all connections whose first packet after CONNECT has been handled. They share the turns equally with
-// the new connections, so neither a crowd that connects nor busy publishers can keep the other group waiting.
+// established is the fair.Key.User of all connections whose first packet after CONNECT has been
+// handled. They share the turns equally with the new connections, so neither a crowd that connects
+// nor busy publishers can keep the other group waiting.
 const established = 1
 
-// yieldTurn ends the reader's turn if it has done TurnWork and other readers wait, and then waits for the next turn.
+// yieldTurn ends the reader's turn if it has done TurnWork and other readers wait, and then waits
+// for the next turn.
 func (s *Source) yieldTurn() {
 	if s.Turn.Due() {
 		s.Pause()
@@ -186,7 +208,8 @@ func (s *Source) yieldTurn() {
 	}
 }
 
-// TakeTurn waits for the reader's turn, unless the reader already has it. The keep-alive deadline is extended by the wait.
+// TakeTurn waits for the reader's turn, unless the reader already has it. The keep-alive deadline
+// is extended by the wait.
 func (s *Source) TakeTurn() {
 	if s.Turn.TryTake() {
 		return

@@ -1,5 +1,5 @@
-// Package quota divides the limited resources of one node among its users: each user's share of the pools, and the limits on a
-// user's connections and publish rates.
+// Package quota divides the limited resources of one node among its users: each user's share of the
+// pools, and the limits on a user's connections and publish rates.
 package quota
 
 import (
@@ -13,10 +13,12 @@ import (
 	"github.com/foxmq/foxmq/internal/util/share"
 )
 
-// Pool is a limited resource of one node. Package share decides how much of it each user may hold: the user's share.
+// Pool is a limited resource of one node. Package share decides how much of it each user may hold:
+// the user's share.
 type Pool uint8
 
-// The pools. Each user may hold only a part of each, its share (docs/reference/limits.md, "Shares of one node").
+// The pools. Each user may hold only a part of each, its share (docs/reference/limits.md, "Shares
+// of one node").
 const (
 	PoolConnections Pool = iota
 	PoolSubscriptionBytes
@@ -49,14 +51,16 @@ type Ledger struct {
 	used [Pools]int64 // guarded by mu
 }
 
-// NewLedger returns an empty Ledger. The function state returns a pool's size and reserved part, given its current use.
+// NewLedger returns an empty Ledger. The function state returns a pool's size and reserved part,
+// given its current use.
 func NewLedger(state func(p Pool, used int64) share.Pool) *Ledger {
 	l := &Ledger{state: state}
 	l.NoUser.ledger = l
 	return l
 }
 
-// Account records how much of each pool one user holds. All anonymous clients share one account, and so do all embedding programs.
+// Account records how much of each pool one user holds. All anonymous clients share one account,
+// and so do all embedding programs.
 type Account struct {
 	ledger *Ledger
 	Holder replica.Holder
@@ -64,7 +68,8 @@ type Account struct {
 
 	Dequeued atomic.Int64 // total bytes that have left the queues of the user's clients
 
-	// These locks let only one client of a user at a time compete with other users, so that having many clients is no advantage.
+	// These locks let only one client of a user at a time compete with other users, so that having
+	// many clients is no advantage.
 	Scanning sync.Mutex           // held by the client that scans the history, or is the next to do so
 	waiting  [Pools]chan struct{} // used as locks: a client holds one while it polls in Await; created under Ledger.mu
 
@@ -72,10 +77,12 @@ type Account struct {
 	Enqueued int64    // total bytes that have entered the queues of the user's clients; see Queued for its owner
 }
 
-// Queued returns the total bytes in the user's queues. Only the goroutine that applies ordered commands, which owns Enqueued, may call it.
+// Queued returns the total bytes in the user's queues. Only the goroutine that applies ordered
+// commands, which owns Enqueued, may call it.
 func (a *Account) Queued() int64 { return a.Enqueued - a.Dequeued.Load() }
 
-// Admits reports whether a user that already holds held units of the pool may take wants units more.
+// Admits reports whether a user that already holds held units of the pool may take wants
+// units more.
 func (a *Account) Admits(p share.Pool, held, wants int64) bool {
 	if a.Holder.Kind == replica.OperatorHolder {
 		return p.AdmitsOperator(held, wants)
@@ -100,12 +107,14 @@ func (a *Account) Take(p Pool, n int) bool {
 	return a.takeIf(p, n, func() bool { return a.fits(p, n) })
 }
 
-// TakeBelow charges the user regardless of its share, unless all users together would then hold more than the limit.
+// TakeBelow charges the user regardless of its share, unless all users together would then hold
+// more than the limit.
 func (a *Account) TakeBelow(p Pool, n int, limit int64) bool {
 	return a.takeIf(p, n, func() bool { return a.ledger.used[p]+int64(n) <= limit })
 }
 
-// Charge charges the user for n units regardless of any limit. A negative n gives units back to the pool.
+// Charge charges the user for n units regardless of any limit. A negative n gives units back to
+// the pool.
 func (a *Account) Charge(p Pool, n int) { a.takeIf(p, n, func() bool { return true }) }
 
 // takeIf charges the user if allowed returns true. It calls allowed with Ledger.mu held.
@@ -120,7 +129,8 @@ func (a *Account) takeIf(p Pool, n int, allowed func() bool) bool {
 	return true
 }
 
-// Await takes n units of a pool as soon as the user's share allows it. It returns false if ctx ends first.
+// Await takes n units of a pool as soon as the user's share allows it. It returns false if ctx
+// ends first.
 func (a *Account) Await(ctx context.Context, p Pool, n int) bool {
 	next := &a.waiting[p]
 	a.ledger.mu.Lock()

@@ -11,20 +11,23 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Limits apply to all connections of a user on this node together. A zero field means that the user has no such limit of its own.
+// Limits apply to all connections of a user on this node together. A zero field means that the user
+// has no such limit of its own.
 type Limits struct {
 	Connections  int // counts distinct client ids, so that a client can always take over its own older connection
 	PublishRate  int // publishes per second
 	PublishBytes int // published bytes per second: topic, properties and payload
 }
 
-// burst sets the burst size: after a pause, a client may send at once what its rate allows in this time.
+// burst sets the burst size: after a pause, a client may send at once what its rate allows in
+// this time.
 const burst = 5 * time.Second
 
 // Rate limits publishes and their bytes per second. The zero value is ready to use.
 type Rate struct{ messages, bytes pace.Meter }
 
-// Count counts a publish of the given size, and returns how long to pause reading from its client. A limit of 0 means none.
+// Count counts a publish of the given size, and returns how long to pause reading from its client.
+// A limit of 0 means none.
 func (r *Rate) Count(size, maxMessages, maxBytes int, now int64) time.Duration {
 	return max(spend(&r.messages, 1, maxMessages, now), spend(&r.bytes, size, maxBytes, now))
 }
@@ -55,8 +58,9 @@ func (a *User) LimitsRate() bool {
 	return limits.PublishRate != 0 || limits.PublishBytes != 0
 }
 
-// CountPublish counts a publish against the user's rates, and returns how long to pause reading from its client, at least shortest. If
-// that exceeds longest, the publish is not counted: its client is disconnected instead, and the debt would lock the user out.
+// CountPublish counts a publish against the user's rates, and returns how long to pause reading
+// from its client, at least shortest. If that exceeds longest, the publish is not counted: its
+// client is disconnected instead, and the debt would lock the user out.
 func (a *User) CountPublish(size int, now int64, shortest, longest time.Duration) time.Duration {
 	if !a.LimitsRate() {
 		return shortest
@@ -81,13 +85,14 @@ type Users struct {
 	byUser map[replica.Holder]*User // guarded by mu
 }
 
-// NewUsers returns an empty Users, whose accounts are in the ledger. The function limitsOf returns a user's limits, given those
-// that its last login has set.
+// NewUsers returns an empty Users, whose accounts are in the ledger. The function limitsOf returns
+// a user's limits, given those that its last login has set.
 func NewUsers(ledger *Ledger, limitsOf func(user string, granted Limits) *Limits) *Users {
 	return &Users{ledger: ledger, limitsOf: limitsOf, byUser: map[replica.Holder]*User{}}
 }
 
-// Enter counts a connection, unless its user has too many. The argument shown is the user's name as operators may see it.
+// Enter counts a connection, unless its user has too many. The argument shown is the user's name as
+// operators may see it.
 func (t *Users) Enter(user replica.Holder, shown, client string, granted Limits) (*User, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -6,8 +6,8 @@ import (
 	"github.com/foxmq/foxmq/internal/broker/session"
 )
 
-// TestAGapInTheNumbersHurriesTheReport: the delivery behind a cursor's reserved numbers may have the packet identifier of one
-// before them.
+// TestAGapInTheNumbersHurriesTheReport: the delivery behind a cursor's reserved numbers may have
+// the packet identifier of one before them.
 func TestAGapInTheNumbersHurriesTheReport(t *testing.T) {
 	s := session.NewPersistent[string](session.Limits{Send: 10, QueueMessages: 10, QueueBytes: 10}, 0)
 	for _, number := range []uint64{0, 65_535} {

@@ -2,14 +2,17 @@ package session
 
 import "errors"
 
-// ErrReceiveMaximum means that a client exceeded the server's Receive Maximum (reason code 0x93) [MQTT-3.3.4-7].
+// ErrReceiveMaximum means that a client exceeded the server's Receive Maximum (reason code
+// 0x93) [MQTT-3.3.4-7].
 var ErrReceiveMaximum = errors.New("receive maximum exceeded")
 
-// inbound tracks messages from the client. A message counts against the Receive Maximum until its PUBACK (QoS 1) or PUBCOMP (QoS 2).
+// inbound tracks messages from the client. A message counts against the Receive Maximum until its
+// PUBACK (QoS 1) or PUBCOMP (QoS 2).
 type inbound struct {
 	atLeast1 int // messages at QoS 1 awaiting PUBACK
 	pending2 int // messages at QoS 2 awaiting PUBREC
-	// exactly2 has the packet identifiers of messages at QoS 2 that wait for PUBREL. The value is true once PUBREC was sent.
+	// exactly2 has the packet identifiers of messages at QoS 2 that wait for PUBREL. The value is
+	// true once PUBREC was sent.
 	exactly2 map[uint16]bool
 }
 
@@ -62,7 +65,8 @@ func (s *Session[M]) Answer(id uint16, qos byte, refused bool) {
 	}
 }
 
-// Release handles a PUBREL. The caller must always answer with PUBCOMP, and use reason code 0x92 if the error is ErrUnknownID.
+// Release handles a PUBREL. The caller must always answer with PUBCOMP, and use reason code 0x92 if
+// the error is ErrUnknownID.
 func (s *Session[M]) Release(id uint16) error {
 	if !s.in.exactly2[id] {
 		return ErrUnknownID

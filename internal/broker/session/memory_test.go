@@ -7,7 +7,8 @@ import (
 	"github.com/foxmq/foxmq/internal/broker/session"
 )
 
-// TestADrainedQueueGivesItsMemoryBack: after a long queue has been drained to a few entries, it takes little memory.
+// TestADrainedQueueGivesItsMemoryBack: after a long queue has been drained to a few entries, it
+// takes little memory.
 func TestADrainedQueueGivesItsMemoryBack(t *testing.T) {
 	const messages, left = 1 << 16, 100
 	s := session.New[int](session.Limits{Send: 1, QueueMessages: messages, QueueBytes: messages})

@@ -10,13 +10,19 @@ type Receipt uint8
 
 // Results of PubRec.
 const (
-	Done    Receipt = iota + 1 // send no PUBREL now: the message was refused, or an earlier PUBREC for it is not ordered yet
-	Release                    // answer with PUBREL
-	Record                     // do not answer yet. The PUBREC is in the next Report, which must be ordered before PUBREL is sent
+	// Send no PUBREL now: the message was refused, or an earlier PUBREC for it is not ordered yet.
+	Done Receipt = iota + 1
+
+	Release // answer with PUBREL
+
+	// Do not answer yet. The PUBREC is in the next Report, which must be ordered before PUBREL
+	// is sent.
+	Record
 )
 
-// PubRec records that the client has received a message at QoS 2. If it refused the message (reason code 0x80 and
-// above), the message is complete and no PUBREL follows [MQTT-4.3.3-4]. A repeated PUBREC is answered again.
+// PubRec records that the client has received a message at QoS 2. If it refused the message (reason
+// code 0x80 and above), the message is complete and no PUBREL follows [MQTT-4.3.3-4]. A repeated
+// PUBREC is answered again.
 func (s *Session[M]) PubRec(id uint16, refused bool) (Receipt, error) {
 	state, err := s.out.find(id)
 	switch {
@@ -57,18 +63,23 @@ func (s *Session[M]) complete(id uint16, expected progress) error {
 	return nil
 }
 
-// finish completes a message. If the state machine has given it a delivery number, that goes into the next Report.
+// finish completes a message. If the state machine has given it a delivery number, that goes into
+// the next Report.
 func (s *Session[M]) finish(id uint16, state *progress) {
 	if number, numbered := s.out.close(id, state); numbered {
 		s.report.Done = append(s.report.Done, number)
 	}
 }
 
-// Report tells the state machine, through the stream, how far messages have got. Each list holds their delivery numbers, sorted.
+// Report tells the state machine, through the stream, how far messages have got. Each list holds
+// their delivery numbers, sorted.
 type Report struct {
 	Received []uint64 // the client has sent PUBREC
 	Done     []uint64 // the client has sent its last acknowledgement, or the message was skipped
-	Refused  []uint64 // the part of Done that the client refused or was not allowed to get; empty unless Work was called
+
+	// The part of Done that the client refused or was not allowed to get; empty unless Work
+	// was called.
+	Refused []uint64
 }
 
 // Report returns the progress since the last call. Call Reported when it has been ordered.
@@ -81,20 +92,23 @@ func (s *Session[M]) Report() Report {
 	return r
 }
 
-// Unreported returns how many messages the next Report marks as done, and whether it is urgent because a packet or job waits for it.
+// Unreported returns how many messages the next Report marks as done, and whether it is urgent
+// because a packet or job waits for it.
 func (s *Session[M]) Unreported() (done int, urgent bool) {
 	return len(s.report.Done), len(s.report.Received) > 0 || s.urgent || s.isWorker && len(s.report.Done) > 0 || s.blockedByReport()
 }
 
-// blockedByReport reports whether the client has acknowledged everything, but the next message must wait for the next Report, because its
-// delivery number is 65,535 or more ahead of the oldest one in flight.
+// blockedByReport reports whether the client has acknowledged everything, but the next message must
+// wait for the next Report, because its delivery number is 65,535 or more ahead of the oldest one
+// in flight.
 func (s *Session[M]) blockedByReport() bool {
 	head := s.head()
 	return len(s.report.Done) > 0 && s.out.used == 0 && head != nil && head.Numbered && !s.out.covers(head.Number)
 }
 
-// Reported records that a report has been ordered: the packet identifiers of its completed messages are free, and messages that
-// waited for it may be sent. It returns the identifiers for which to send PUBREL, in the order of Report.Received.
+// Reported records that a report has been ordered: the packet identifiers of its completed messages
+// are free, and messages that waited for it may be sent. It returns the identifiers for which to
+// send PUBREL, in the order of Report.Received.
 func (s *Session[M]) Reported(r Report) (release []uint16) {
 	if !s.out.persistent() {
 		return nil
@@ -113,8 +127,9 @@ func (s *Session[M]) Reported(r Report) (release []uint16) {
 	return release
 }
 
-// Work marks the client as a worker: it takes messages (jobs) from work queues. The state machine sends a worker only a few jobs until it
-// learns their outcome, so from now on every report is urgent, and lists refused jobs separately.
+// Work marks the client as a worker: it takes messages (jobs) from work queues. The state machine
+// sends a worker only a few jobs until it learns their outcome, so from now on every report is
+// urgent, and lists refused jobs separately.
 func (s *Session[M]) Work() { s.isWorker = true }
 
 // Refuse completes a message at QoS 1 whose PUBACK has a reason code of 0x80 or above.
@@ -127,8 +142,9 @@ func (s *Session[M]) Refuse(id uint16) error {
 	return err
 }
 
-// popped is called for a job that was taken from the queue. A job at QoS 0 gets no acknowledgement, so it is reported as done at once. A
-// withheld job is reported as refused, so that another client gets it.
+// popped is called for a job that was taken from the queue. A job at QoS 0 gets no acknowledgement,
+// so it is reported as done at once. A withheld job is reported as refused, so that another client
+// gets it.
 func (s *Session[M]) popped(e *Entry[M]) {
 	if e.QoS == 0 {
 		s.report.Done = append(s.report.Done, e.Number)

@@ -1,13 +1,16 @@
-// Package session holds the quality-of-service state of one connected client: the queue of messages for it, the packet
-// identifiers in flight in both directions, and how to treat a repeated PUBLISH at QoS 2.
+// Package session holds the quality-of-service state of one connected client: the queue of messages
+// for it, the packet identifiers in flight in both directions, and how to treat a repeated PUBLISH
+// at QoS 2.
 //
-// A session is local or persistent (docs/reference/semantics.md, "Sessions"). A local session assigns packet identifiers itself, and a
-// message is done as soon as the client acknowledges it. In a persistent session the state machine gives each message at QoS 1 and 2 a
-// delivery number, which determines its packet identifier, and acknowledgements take effect only when the cluster has ordered them.
-// Messages from shared subscriptions have delivery numbers in local sessions too, so that the state machine can be told when they are done.
+// A session is local or persistent (docs/reference/semantics.md, "Sessions"). A local session
+// assigns packet identifiers itself, and a message is done as soon as the client acknowledges it.
+// In a persistent session the state machine gives each message at QoS 1 and 2 a delivery number,
+// which determines its packet identifier, and acknowledgements take effect only when the cluster
+// has ordered them. Messages from shared subscriptions have delivery numbers in local sessions too,
+// so that the state machine can be told when they are done.
 //
-// The package is pure: it has no sockets, clocks or encodings, and messages are an opaque type parameter. The broker
-// passes received packets to it and sends what it returns.
+// The package is pure: it has no sockets, clocks or encodings, and messages are an opaque type
+// parameter. The broker passes received packets to it and sends what it returns.
 //
 // # Concurrency
 //
@@ -16,10 +19,11 @@ package session
 
 import "github.com/foxmq/foxmq/internal/util/container"
 
-// Limits has the limits of a session. Every field must be at least 1, except Receive, where 0 means no limit.
+// Limits has the limits of a session. Every field must be at least 1, except Receive, where 0 means
+// no limit.
 type Limits struct {
-	// Send is how many messages at QoS 1 and 2 may be in flight to the client: its Receive Maximum [MQTT-3.3.4-9], or
-	// the server's own limit if that is lower. At most 65,535.
+	// Send is how many messages at QoS 1 and 2 may be in flight to the client: its Receive Maximum
+	// [MQTT-3.3.4-9], or the server's own limit if that is lower. At most 65,535.
 	Send int
 	// Receive is the Receive Maximum that the server announced. 0 in MQTT 3.1.1, which has none.
 	Receive int
@@ -50,48 +54,57 @@ type Session[M any] struct {
 // New returns the state of a new local session.
 func New[M any](limits Limits) *Session[M] { return &Session[M]{limits: limits} }
 
-// NewPersistent returns the state of a persistent session on a new connection. The argument unsent is the first delivery number that
-// earlier connections have not sent. The caller must first Push the deliveries that those connections left unfinished.
+// NewPersistent returns the state of a persistent session on a new connection. The argument unsent
+// is the first delivery number that earlier connections have not sent. The caller must first Push
+// the deliveries that those connections left unfinished.
 func NewPersistent[M any](limits Limits, unsent uint64) *Session[M] {
 	return &Session[M]{limits: limits, out: window{flights: &flights{}}, unsent: unsent}
 }
 
-// Unsent returns the number from which no delivery of a persistent session has been sent, on this connection or earlier.
+// Unsent returns the number from which no delivery of a persistent session has been sent, on this
+// connection or earlier.
 func (s *Session[M]) Unsent() uint64 { return s.unsent }
 
 // Entry is a message in the outbound queue.
 type Entry[M any] struct {
 	Message M
 	Size    int // counts towards QueueBytes
-	// Expires is the time, on the caller's clock, from which the message must not be sent; 0 means never.
+	// Expires is the time, on the caller's clock, from which the message must not be sent; 0
+	// means never.
 	Expires int64
-	// Number is the ascending delivery number; it is valid only if Numbered is set. In a persistent session all messages at QoS 1 and 2 have
-	// such a number. In a local session only the messages of shared subscriptions do.
+	// Number is the ascending delivery number; it is valid only if Numbered is set. In a persistent
+	// session all messages at QoS 1 and 2 have such a number. In a local session only the messages
+	// of shared subscriptions do.
 	Number   uint64
 	Numbered bool
 	QoS      byte
 	// Retain says that the message is sent with the RETAIN flag [MQTT-3.3.1-8].
 	Retain bool
-	// Again says that an earlier connection may have sent the message. It is sent with DUP [MQTT-3.3.1-1], and does not expire.
+	// Again says that an earlier connection may have sent the message. It is sent with DUP
+	// [MQTT-3.3.1-1], and does not expire.
 	Again bool
 	// Received says that the client already has the message, so PUBREL is sent instead of PUBLISH.
 	Received bool
-	// Free says that the entry does not count towards Limits. If it is also Numbered, the state machine limits how many there are. Other Free
-	// entries are retained or past messages that the client has asked for, and MaxExtra limits their number.
+	// Free says that the entry does not count towards Limits. If it is also Numbered, the state
+	// machine limits how many there are. Other Free entries are retained or past messages that the
+	// client has asked for, and MaxExtra limits their number.
 	Free bool
-	// Withheld says that the message is not sent, for example because it is too large. Its number is still reported as done.
+	// Withheld says that the message is not sent, for example because it is too large. Its number
+	// is still reported as done.
 	Withheld bool
-	// Mark says that the entry is a placeholder of the broker, not a message. It gets no packet identifier and is never dropped.
+	// Mark says that the entry is a placeholder of the broker, not a message. It gets no packet
+	// identifier and is never dropped.
 	Mark bool
 }
 
-// Fence returns a placeholder that blocks the queue until PUBREL is sent for every earlier message at QoS 2.
+// Fence returns a placeholder that blocks the queue until PUBREL is sent for every earlier message
+// at QoS 2.
 func Fence[M any](message M, size int) Entry[M] {
 	return Entry[M]{Message: message, Size: size, QoS: 2, Mark: true}
 }
 
-// MaxExtra limits the entries that are Free and not Numbered. It is twice the number of retained or past messages that one command of the
-// state machine may send.
+// MaxExtra limits the entries that are Free and not Numbered. It is twice the number of retained or
+// past messages that one command of the state machine may send.
 const MaxExtra = 1 << 17
 
 // Sending is an entry taken from the queue.
@@ -142,8 +155,8 @@ func (e *Entry[M]) Refusal() Verdict {
 // Pause stops Pop from returning entries until the next call of Prepend.
 func (s *Session[M]) Pause() { s.paused = true }
 
-// Prepend puts entries at the front of the queue, without counting them towards its limits. The broker uses it for the retained messages of
-// a new subscription, which it fetches a few at a time.
+// Prepend puts entries at the front of the queue, without counting them towards its limits. The
+// broker uses it for the retained messages of a new subscription, which it fetches a few at a time.
 func (s *Session[M]) Prepend(entries []Entry[M]) {
 	s.paused = false
 	s.front = append(append(make([]Entry[M], 0, len(entries)+len(s.front)), entries...), s.front...)
@@ -158,10 +171,11 @@ func (s *Session[M]) Empty() bool { return len(s.front)+s.queue.Len() == 0 }
 // Bytes returns how much of QueueBytes is used.
 func (s *Session[M]) Bytes() int { return s.bytes }
 
-// Pop sets sending to the next entry that may be sent at the time now, and reports whether there is one. A message that must wait because
-// too many are in flight blocks everything behind it, so that the order is kept across QoS levels. In a persistent session an expired
-// message also blocks the queue, until the cluster has ordered the report that it was skipped: otherwise the client's next connection might
-// send it after later messages.
+// Pop sets sending to the next entry that may be sent at the time now, and reports whether there is
+// one. A message that must wait because too many are in flight blocks everything behind it, so that
+// the order is kept across QoS levels. In a persistent session an expired message also blocks the
+// queue, until the cluster has ordered the report that it was skipped: otherwise the client's next
+// connection might send it after later messages.
 func (s *Session[M]) Pop(now int64, sending *Sending[M]) bool {
 	if !s.Ready(now) {
 		return false

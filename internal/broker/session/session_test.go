@@ -7,7 +7,8 @@ import (
 	"github.com/foxmq/foxmq/internal/broker/session"
 )
 
-// queue returns a session that holds the named messages; the digit behind a name is its quality of service.
+// queue returns a session that holds the named messages; the digit behind a name is its quality
+// of service.
 func queue(t *testing.T, limits session.Limits, names ...string) *session.Session[string] {
 	t.Helper()
 	s := session.New[string](limits)
@@ -31,7 +32,8 @@ func pop[M any](s *session.Session[M], now int64) (session.Sending[M], bool) {
 	return e, true
 }
 
-// popped returns the names of all that may be sent now, and the packet identifiers of those at QoS 1 and 2.
+// popped returns the names of all that may be sent now, and the packet identifiers of those at QoS
+// 1 and 2.
 func popped(s *session.Session[string]) (names []string, ids []uint16) {
 	for {
 		e, ok := pop(s, 0)

@@ -2,11 +2,12 @@ package session
 
 import "iter"
 
-// Load returns how many entries wait in the queue, and how many messages wait for the client's acknowledgement.
+// Load returns how many entries wait in the queue, and how many messages wait for the
+// client's acknowledgement.
 func (s *Session[M]) Load() (queued, inFlight int) { return len(s.front) + s.queue.Len(), s.out.used }
 
-// Unconfirmed returns how many messages were sent and still wait for PUBACK or PUBREC. It leaves out messages with a delivery number, which
-// the state machine keeps track of.
+// Unconfirmed returns how many messages were sent and still wait for PUBACK or PUBREC. It leaves
+// out messages with a delivery number, which the state machine keeps track of.
 func (s *Session[M]) Unconfirmed() (count int) {
 	for _, cell := range s.out.cells.taken {
 		if _, numbered := s.out.numbers[cell.id]; !numbered && (cell.state == awaitsAck || cell.state == awaitsRec) {

@@ -7,9 +7,11 @@ import (
 
 // Errors about acknowledgements.
 var (
-	// ErrUnknownID means that the packet identifier is not in use. If the packet is answered, the reason code is 0x92.
+	// ErrUnknownID means that the packet identifier is not in use. If the packet is answered, the
+	// reason code is 0x92.
 	ErrUnknownID = errors.New("packet identifier not found")
-	// ErrWrongAck means that the acknowledgement does not match the message's QoS. That is a protocol error (0x82).
+	// ErrWrongAck means that the acknowledgement does not match the message's QoS. That is a
+	// protocol error (0x82).
 	ErrWrongAck = errors.New("acknowledgement does not match the message's QoS")
 )
 
@@ -17,13 +19,18 @@ var (
 type progress uint8
 
 const (
-	idle        progress = iota // the message is done, and needs no report to the cluster, or that report has been ordered
-	awaitsAck                   // QoS 1: PUBLISH sent
-	awaitsRec                   // QoS 2: PUBLISH sent
-	awaitsOrder                 // QoS 2 in a persistent session: PUBREC has arrived, and must be ordered before PUBREL is sent
-	awaitsComp                  // QoS 2: PUBREL sent
-	finished                    // in a persistent session: the message is complete, but the report of that is not ordered yet
-	skipped                     // in a persistent session: the message was not sent, but the report of that is not ordered yet
+	// The message is done, and needs no report to the cluster, or that report has been ordered.
+	idle progress = iota
+
+	awaitsAck // QoS 1: PUBLISH sent
+	awaitsRec // QoS 2: PUBLISH sent
+
+	// QoS 2 in a persistent session: PUBREC has arrived, and must be ordered before PUBREL is sent.
+	awaitsOrder
+
+	awaitsComp // QoS 2: PUBREL sent
+	finished   // in a persistent session: the message is complete, but the report of that is not ordered yet
+	skipped    // in a persistent session: the message was not sent, but the report of that is not ordered yet
 )
 
 // begin returns the first state of an entry that is taken from the queue.
@@ -38,8 +45,8 @@ func begin[M any](e *Entry[M]) progress {
 	}
 }
 
-// window has the messages in flight to the client. A local session takes packet identifiers from a table (the type cells); a persistent one
-// derives them from delivery numbers.
+// window has the messages in flight to the client. A local session takes packet identifiers from a
+// table (the type cells); a persistent one derives them from delivery numbers.
 type window struct {
 	used    int
 	cells   cells             // for a local session
@@ -50,7 +57,8 @@ type window struct {
 
 func (w *window) persistent() bool { return w.flights != nil }
 
-// covers reports whether a message with this delivery number can get a unique packet identifier now.
+// covers reports whether a message with this delivery number can get a unique packet
+// identifier now.
 func (w *window) covers(number uint64) bool { return !w.persistent() || w.flights.covers(number) }
 
 // released reports whether no message at QoS 2 waits for its PUBREL to be sent.
@@ -104,7 +112,8 @@ func (w *window) close(id uint16, state *progress) (number uint64, numbered bool
 	return number, numbered
 }
 
-// find returns the state of the message with a packet identifier, or ErrUnknownID if no such message is in flight.
+// find returns the state of the message with a packet identifier, or ErrUnknownID if no such
+// message is in flight.
 func (w *window) find(id uint16) (*progress, error) {
 	found := w.cells.find(id)
 	if w.persistent() {
@@ -122,15 +131,17 @@ type cell struct {
 	state progress
 }
 
-// cells assigns consecutive packet identifiers. Identifier i is in cell i modulo the number of cells, which is a power of two and
-// grows on demand. An identifier whose cell is in use is skipped. So a lookup is one index operation, and clients that acknowledge
-// in order see consecutive identifiers.
+// cells assigns consecutive packet identifiers. Identifier i is in cell i modulo the number of
+// cells, which is a power of two and grows on demand. An identifier whose cell is in use is
+// skipped. So a lookup is one index operation, and clients that acknowledge in order see
+// consecutive identifiers.
 type cells struct {
 	next  uint16
 	taken []cell
 }
 
-// open assigns an identifier. The argument used is the number of messages in flight, including this one.
+// open assigns an identifier. The argument used is the number of messages in flight, including
+// this one.
 func (s *cells) open(used int, state progress) uint16 {
 	if used > len(s.taken) {
 		s.grow()
@@ -146,7 +157,8 @@ func (s *cells) open(used int, state progress) uint16 {
 
 func (s *cells) at(id uint16) *cell { return &s.taken[int(id)&(len(s.taken)-1)] }
 
-// find returns the state that is stored for a packet identifier, or nil if its cell holds another identifier.
+// find returns the state that is stored for a packet identifier, or nil if its cell holds
+// another identifier.
 func (s *cells) find(id uint16) *progress {
 	if len(s.taken) == 0 || s.at(id).id != id {
 		return nil
@@ -154,7 +166,8 @@ func (s *cells) find(id uint16) *progress {
 	return &s.at(id).state
 }
 
-// grow doubles the number of cells. Identifiers that were in different cells before are in different cells afterwards.
+// grow doubles the number of cells. Identifiers that were in different cells before are in
+// different cells afterwards.
 func (s *cells) grow() {
 	old := s.taken
 	s.taken = make([]cell, max(16, 2*len(old)))

@@ -1,14 +1,17 @@
-// Package bench measures MQTT brokers as their clients see them: delivered messages per second, the time from publish to delivery,
-// and the processor time of the brokers' processes.
+// Package bench measures MQTT brokers as their clients see them: delivered messages per second, the
+// time from publish to delivery, and the processor time of the brokers' processes.
 //
-// A run is one workload against one broker that was started for it. A publisher may be ahead of its subscribers only by a fixed number of
-// messages (the window), so that no broker has to drop messages. If messages are lost anyway, or nothing arrives, the result notes that; a
-// run never hangs. A round is one run against each broker. Since a host's speed varies over time, brokers are compared round by round.
+// A run is one workload against one broker that was started for it. A publisher may be ahead of its
+// subscribers only by a fixed number of messages (the window), so that no broker has to drop
+// messages. If messages are lost anyway, or nothing arrives, the result notes that; a run never
+// hangs. A round is one run against each broker. Since a host's speed varies over time, brokers are
+// compared round by round.
 //
 // # Concurrency
 //
-// Subscribers count messages on the goroutines of their client.Client, and each publisher has one more goroutine. They share only each
-// publisher's flow control (type gate), which uses atomics and a channel. Run and Idle return after all goroutines have ended.
+// Subscribers count messages on the goroutines of their client.Client, and each publisher has one
+// more goroutine. They share only each publisher's flow control (type gate), which uses atomics and
+// a channel. Run and Idle return after all goroutines have ended.
 package bench
 
 import (
@@ -30,7 +33,8 @@ type Broker struct {
 // Target is a broker to measure.
 type Target struct {
 	Name string
-	// Start starts a broker or finds a running one. The returned stop, if not nil, ends the broker and waits until it has ended.
+	// Start starts a broker or finds a running one. The returned stop, if not nil, ends the broker
+	// and waits until it has ended.
 	Start func(ctx context.Context) (b Broker, stop func() error, err error)
 }
 
@@ -40,12 +44,16 @@ type Config struct {
 	Workloads []Workload
 	Rounds    int           // runs per workload and target; default 3
 	Warmup    time.Duration // how long the load runs before measuring starts; default 1 s
-	Settle    bool          // if the workload has no rate limit, extend the warm-up until Workload.Window messages have been delivered
-	Duration  time.Duration // how long a run measures; default 3 s
-	Patience  time.Duration // time without progress after which a run is aborted; default 5 s
-	Progress  func(string)  // receives a line after each run; may be nil
-	Version   mqtt.Version  // the version of MQTT; default 5
-	During    func()        // if not nil, a run measures until this function returns, and ignores Duration
+
+	// If the workload has no rate limit, extend the warm-up until Workload.Window messages have
+	// been delivered.
+	Settle bool
+
+	Duration time.Duration // how long a run measures; default 3 s
+	Patience time.Duration // time without progress after which a run is aborted; default 5 s
+	Progress func(string)  // receives a line after each run; may be nil
+	Version  mqtt.Version  // the version of MQTT; default 5
+	During   func()        // if not nil, a run measures until this function returns, and ignores Duration
 }
 
 func (c Config) withDefaults() Config {
@@ -59,7 +67,8 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Run measures every workload against every target. After an error, the report has the runs that were completed.
+// Run measures every workload against every target. After an error, the report has the runs that
+// were completed.
 func Run(ctx context.Context, c Config) (*Report, error) {
 	c = c.withDefaults()
 	report := &Report{}
@@ -78,7 +87,8 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 	return report, nil
 }
 
-// Measure performs one run against a running broker. It ignores the targets, workloads and rounds of c.
+// Measure performs one run against a running broker. It ignores the targets, workloads and rounds
+// of c.
 func Measure(ctx context.Context, w Workload, b Broker, c Config) (Result, error) {
 	return newRun(w, b, c.withDefaults()).measure(ctx)
 }

@@ -43,8 +43,8 @@ func TestEveryWorkloadIsDelivered(t *testing.T) {
 		t.Run(w.Name, func(t *testing.T) {
 			run := newRun(w, Broker{Addrs: []string{startStub(t, nil)}}, Config{Patience: time.Minute}.withDefaults())
 			run.config.Warmup = 30 * time.Millisecond
-			// Measure for a number of messages, not for a time. The margin is for each subscriber's latest message, which
-			// may not be counted yet.
+			// Measure for a number of messages, not for a time. The margin is for each subscriber's
+			// latest message, which may not be counted yet.
 			run.config.During = func() {
 				enough := run.received() + uint64(200+w.Subscribers)
 				run.watch(t.Context(), math.MaxInt64, func() bool { return run.received() >= enough })

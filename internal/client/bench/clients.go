@@ -67,14 +67,16 @@ func (p *publisher) publish() {
 	}
 }
 
-// acknowledged receives the result of each publish. It ignores ErrClosed, since Options.OnClose reports a lost connection.
+// acknowledged receives the result of each publish. It ignores ErrClosed, since Options.OnClose
+// reports a lost connection.
 func (p *publisher) acknowledged(_ client.Position, err error) {
 	if err != nil && !errors.Is(err, client.ErrClosed) {
 		p.run.fail("publish: " + err.Error())
 	}
 }
 
-// subscriber counts received messages. Until its client is closed, only that client's reading goroutine may use fields other than received.
+// subscriber counts received messages. Until its client is closed, only that client's reading
+// goroutine may use fields other than received.
 type subscriber struct {
 	run      *run
 	client   *client.Client
@@ -128,8 +130,8 @@ func newGate(window, copies int) *gate {
 	return g
 }
 
-// enter waits until message number seq, counted from 0, may be published, or returns false if stop is closed. Only the
-// publisher calls it.
+// enter waits until message number seq, counted from 0, may be published, or returns false if stop
+// is closed. Only the publisher calls it.
 func (g *gate) enter(seq uint64, stop <-chan struct{}) bool {
 	for seq-g.done.Load() >= g.window {
 		g.full.Store(true)
@@ -146,7 +148,8 @@ func (g *gate) enter(seq uint64, stop <-chan struct{}) bool {
 	return !pace.Closed(stop)
 }
 
-// leave records that a subscriber has received message number seq. It wakes a waiting publisher only once per half window.
+// leave records that a subscriber has received message number seq. It wakes a waiting publisher
+// only once per half window.
 func (g *gate) leave(seq uint64) {
 	if g.arrived != nil {
 		count := &g.arrived[seq%g.window]

@@ -14,7 +14,8 @@ type histogram struct {
 	total  uint64
 }
 
-// bucket returns the index of the bucket for v. Each value below 2<<fineBits has a bucket to itself.
+// bucket returns the index of the bucket for v. Each value below 2<<fineBits has a bucket
+// to itself.
 func bucket(v uint64) int {
 	shift := max(0, bits.Len64(v)-fineBits-1)
 	return shift<<fineBits + int(v>>shift)
@@ -39,7 +40,8 @@ func (h *histogram) merge(o *histogram) {
 	h.total += o.total
 }
 
-// permille returns the p/1000 quantile of the durations, or 0 if there are none. The result is at most 1/64 too high.
+// permille returns the p/1000 quantile of the durations, or 0 if there are none. The result is at
+// most 1/64 too high.
 func (h *histogram) permille(p uint64) time.Duration {
 	rank := (h.total*p + 999) / 1000
 	seen := uint64(0)

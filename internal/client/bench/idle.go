@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// A cluster counts as idle after idleAfter without a new event. idleTimeout limits the wait for that.
+	// A cluster counts as idle after idleAfter without a new event. idleTimeout limits the wait
+	// for that.
 	idleAfter   = time.Second
 	idleTimeout = 30 * time.Second
 )
@@ -34,7 +35,8 @@ func (i *Idleness) String() string {
 // EventCounter returns how many consensus events a broker's nodes have created so far.
 type EventCounter func(context.Context, Broker) (uint64, error)
 
-// Idle starts a target, waits until it is idle, and measures its processor time and consensus events for the duration d.
+// Idle starts a target, waits until it is idle, and measures its processor time and consensus
+// events for the duration d.
 func Idle(ctx context.Context, t Target, d time.Duration, countEvents EventCounter) (*Idleness, error) {
 	idle, err := withTarget(ctx, t, func(b Broker) (*Idleness, error) { return watchIdle(ctx, t.Name, b, d, countEvents) })
 	if err != nil {
@@ -58,8 +60,9 @@ func watchIdle(ctx context.Context, name string, b Broker, d time.Duration, coun
 	return idle, err
 }
 
-// awaitIdle waits until the nodes create no more events, and returns how many they have created so far. If the cluster
-// never becomes idle, it returns after idleTimeout without an error, so that the result shows the activity.
+// awaitIdle waits until the nodes create no more events, and returns how many they have created so
+// far. If the cluster never becomes idle, it returns after idleTimeout without an error, so that
+// the result shows the activity.
 func awaitIdle(ctx context.Context, b Broker, countEvents EventCounter) (uint64, error) {
 	start := time.Now()
 	count, err := countEvents(ctx, b)

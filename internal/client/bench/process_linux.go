@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// CPUTime returns the processor time used by the processes so far, without those that have ended. It reads their CPU clocks,
-// because /proc counts in steps of 10 ms.
+// CPUTime returns the processor time used by the processes so far, without those that have ended.
+// It reads their CPU clocks, because /proc counts in steps of 10 ms.
 func CPUTime(pids ...int) (total time.Duration) {
 	for _, pid := range pids {
 		var used unix.Timespec

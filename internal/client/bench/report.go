@@ -95,7 +95,8 @@ func (r *Report) cells(row *row) []string {
 	}
 }
 
-// ratio divides the row's rate by that of the Reference broker in each round, and returns the median.
+// ratio divides the row's rate by that of the Reference broker in each round, and returns
+// the median.
 func (r *Report) ratio(row *row) string {
 	reference := r.Results(row.workload.Name, Reference)
 	if row.workload.Rate > 0 {

@@ -37,14 +37,17 @@ func (r *run) collect(result *Result) {
 		last = max(last, s.last)
 		latency.merge(&s.latency)
 	}
-	if r.workload.Burst > 0 { // a burst ends at its last delivery, so time spent waiting for lost messages does not count
+
+	// A burst ends at its last delivery, so time spent waiting for lost messages does not count.
+	if r.workload.Burst > 0 {
 		result.Elapsed = time.Duration(max(0, last-r.began))
 	}
 	result.P50, result.P99, result.P999 = latency.permille(500), latency.permille(990), latency.permille(999)
 	result.Note = r.note(lost, repeated)
 }
 
-// note returns the text for Result.Note: why the run failed, or else how many messages were lost or repeated.
+// note returns the text for Result.Note: why the run failed, or else how many messages were lost
+// or repeated.
 func (r *run) note(lost, repeated uint64) string {
 	switch {
 	case r.failed.Err() != nil:

@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	// At most dialsAtOnce clients connect at the same time, and all clients must be connected within dialWithin.
+	// At most dialsAtOnce clients connect at the same time, and all clients must be connected
+	// within dialWithin.
 	dialsAtOnce = 16
 	dialWithin  = 30 * time.Second
 	// lookEvery is how often a run checks for progress.
@@ -59,7 +60,8 @@ func (r *run) now() int64 { return int64(time.Since(r.started)) }
 // fail ends the run, with a note for its result. Only the first call has an effect.
 func (r *run) fail(note string) { r.abort(errors.New(note)) }
 
-// measure runs the workload. An error means that there is no result: the clients could not connect, or ctx has ended.
+// measure runs the workload. An error means that there is no result: the clients could not connect,
+// or ctx has ended.
 func (r *run) measure(ctx context.Context) (Result, error) {
 	defer r.close()
 	stop := sync.OnceFunc(func() { close(r.stop) })
@@ -149,15 +151,17 @@ func (r *run) start() {
 	}
 }
 
-// warmUp runs the load without measuring, and returns false if the run fails. With Config.Settle it also waits until Workload.Window
-// messages are delivered, because a slow broker first buffers that many messages, and only then delivers at its steady rate.
+// warmUp runs the load without measuring, and returns false if the run fails. With Config.Settle it
+// also waits until Workload.Window messages are delivered, because a slow broker first buffers that
+// many messages, and only then delivers at its steady rate.
 func (r *run) warmUp(ctx context.Context) bool {
 	w := &r.workload
 	settled := func() bool { return !r.config.Settle || w.Rate > 0 || r.received() >= uint64(w.Window*w.copies()) }
 	return r.watch(ctx, r.config.Warmup, never) && r.watch(ctx, math.MaxInt64, settled)
 }
 
-// measureDuring measures the time, processor time and memory that are used until the function wait returns.
+// measureDuring measures the time, processor time and memory that are used until the function
+// wait returns.
 func (r *run) measureDuring(wait func()) Result {
 	cpu, own := CPUTime(r.broker.PIDs...), CPUTime(os.Getpid())
 	r.began = r.now()
@@ -194,8 +198,8 @@ func (r *run) expected() uint64 {
 	return container.Sum(r.publishers, func(p *publisher) uint64 { return p.sent.Load() }) * uint64(r.workload.copies())
 }
 
-// watch returns true when d has passed or done() returns true, and false if the run fails first. It fails the run if no message arrives for
-// Config.Patience.
+// watch returns true when d has passed or done() returns true, and false if the run fails first. It
+// fails the run if no message arrives for Config.Patience.
 func (r *run) watch(ctx context.Context, d time.Duration, done func() bool) bool {
 	ticks := time.Tick(lookEvery)
 	end := time.After(d)

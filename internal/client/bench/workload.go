@@ -2,20 +2,24 @@ package bench
 
 import "strconv"
 
-// Workload describes the clients and messages of a run. With equal numbers of publishers and subscribers each publisher has its own
-// subscriber; otherwise every subscriber receives all messages.
+// Workload describes the clients and messages of a run. With equal numbers of publishers
+// and subscribers each publisher has its own subscriber; otherwise every subscriber
+// receives all messages.
 type Workload struct {
 	Name        string
 	Title       string
 	Publishers  int
 	Subscribers int
 	QoS         byte
-	Size        int  // bytes in each payload, at least headerSize
-	Window      int  // the most messages that are published but not delivered yet, for all publishers together
-	Inflight    int  // maximum unacknowledged publishes per publisher, at QoS 1 and 2
-	Rate        int  // messages per second over all publishers; 0: unlimited
-	Burst       int  // messages per publisher; the run measures until all have arrived; 0: publish for Config.Duration
-	Echo        bool // each publisher shares a connection with its subscriber, and the connections are spread over all nodes
+	Size        int // bytes in each payload, at least headerSize
+	Window      int // the most messages that are published but not delivered yet, for all publishers together
+	Inflight    int // maximum unacknowledged publishes per publisher, at QoS 1 and 2
+	Rate        int // messages per second over all publishers; 0: unlimited
+	Burst       int // messages per publisher; the run measures until all have arrived; 0: publish for Config.Duration
+
+	// Each publisher shares a connection with its subscriber, and the connections are spread over
+	// all nodes.
+	Echo bool
 }
 
 // Workloads lists the standard workloads in the order in which they run.
@@ -62,8 +66,9 @@ func (w *Workload) filter(prefix string, i int) string {
 	return prefix + "+"
 }
 
-// publisherAt returns the address for publisher i. Publishers share the first half of the addresses and subscribers the
-// rest, so that every message goes from one node to another if there are several.
+// publisherAt returns the address for publisher i. Publishers share the first half of the
+// addresses and subscribers the rest, so that every message goes from one node to another if
+// there are several.
 func publisherAt(addrs []string, i int) string { return addrs[i%max(1, len(addrs)/2)] }
 
 func subscriberAt(addrs []string, i int) string {

@@ -1,5 +1,6 @@
-// Package cli holds the code that the MQTT client commands share: the flags for reaching a server, MQTT 5 properties on the command line,
-// and the output formats. Options and formats follow Mosquitto's clients where possible.
+// Package cli holds the code that the MQTT client commands share: the flags for reaching a server,
+// MQTT 5 properties on the command line, and the output formats. Options and formats follow
+// Mosquitto's clients where possible.
 package cli
 
 import (
@@ -26,7 +27,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// Connection describes how to reach a server and how to log in. It is filled from flags and environment variables.
+// Connection describes how to reach a server and how to log in. It is filled from flags and
+// environment variables.
 type Connection struct {
 	Properties Properties
 	Topic      string // the topic in the URL of -L, or ""
@@ -90,11 +92,13 @@ func (c *Connection) Bind(flags *pflag.FlagSet) {
 	})
 }
 
-// keepFor is the session expiry of a client that must resume its session on another server after a failure.
+// keepFor is the session expiry of a client that must resume its session on another server after
+// a failure.
 const keepFor = 5 * time.Minute
 
-// Link returns the connection settings for a Publisher or Subscriber. Call it after the flags are parsed. If "resume" is true, the session
-// outlives a lost connection. The function "tell" is called with a message for the user when the client switches to another server.
+// Link returns the connection settings for a Publisher or Subscriber. Call it after the flags are
+// parsed. If "resume" is true, the session outlives a lost connection. The function "tell" is
+// called with a message for the user when the client switches to another server.
 func (c *Connection) Link(resume bool, tell func(string)) (client.Link, error) {
 	named := c.flags.Changed("server") || !c.flags.Changed("host") && !c.flags.Changed("port")
 	if err := config.MergeEnv(c.env, os.Getenv); err != nil {
@@ -246,8 +250,8 @@ func secret(text, file string) (string, error) {
 	return files.ReadSecret(file)
 }
 
-// servers holds the servers that a client may use. The client uses one at a time, and moves to the next when the current one fails. Only
-// the goroutine that reconnects calls the methods.
+// servers holds the servers that a client may use. The client uses one at a time, and moves to the
+// next when the current one fails. Only the goroutine that reconnects calls the methods.
 type servers struct {
 	all    []*endpoint.Endpoint
 	at     int // index of the current server
@@ -261,7 +265,8 @@ const repeatAfter = time.Minute
 
 func (s *servers) dial(ctx context.Context) (net.Conn, error) { return s.all[s.at].Dial(ctx) }
 
-// retry switches to the next server. A client that has never connected gives up when all servers have failed.
+// retry switches to the next server. A client that has never connected gives up when all servers
+// have failed.
 func (s *servers) retry(err error, reached bool) bool {
 	if s.failed++; !reached && s.failed == len(s.all) {
 		return false

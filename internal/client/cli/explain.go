@@ -26,7 +26,8 @@ func cause(err error) error {
 	return err
 }
 
-// Explain shortens a connection error for the user, and adds the server's URL and a remedy. Call it only after the client has ended.
+// Explain shortens a connection error for the user, and adds the server's URL and a remedy. Call it
+// only after the client has ended.
 func (c *Connection) Explain(err error) error {
 	if err == nil || c.reach == nil {
 		return err
@@ -43,7 +44,8 @@ func (c *Connection) Explain(err error) error {
 	return short
 }
 
-// otherProtocol maps a URL scheme to the hint for a server that closes the connection without an answer, which suggests a wrong port.
+// otherProtocol maps a URL scheme to the hint for a server that closes the connection without an
+// answer, which suggests a wrong port.
 var otherProtocol = map[string]string{
 	"mqtt":  "if the port is for TLS, use mqtts:// or --cafile",
 	"mqtts": "if the port is not for TLS, use mqtt://, or leave out --cafile",

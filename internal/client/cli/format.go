@@ -15,8 +15,9 @@ import (
 	"github.com/foxmq/foxmq/internal/client"
 )
 
-// Format is a parsed output format, as for the option -F of mosquitto_sub: %t stands for the topic, @H for the hour, \n for a newline.
-// FoxMQ adds %i and %T, the message's position and time in the stream, and %u and %c, its sender's user and client id.
+// Format is a parsed output format, as for the option -F of mosquitto_sub: %t stands for the topic,
+// @H for the hour, \n for a newline. FoxMQ adds %i and %T, the message's position and time in the
+// stream, and %u and %c, its sender's user and client id.
 type Format []directive
 
 // directive is a part of a format: literal text, or a field of the message.
@@ -87,7 +88,8 @@ var nanoseconds = strftime.WithSpecification('N', strftime.AppendFunc(func(b []b
 	return fmt.Appendf(b, "%09d", t.Nanosecond())
 }))
 
-// parseFlags reads the optional parts between % and the letter, as in printf: "-", "0", a width, and "." with a precision.
+// parseFlags reads the optional parts between % and the letter, as in printf: "-", "0", a width,
+// and "." with a precision.
 func parseFlags(s string) (d directive, rest string) {
 	s, d.left = strings.CutPrefix(s, "-")
 	s, d.zero = strings.CutPrefix(s, "0")
@@ -138,7 +140,8 @@ func (d *directive) append(dst []byte, m *Message) []byte {
 	return append(append(dst, padding...), value...)
 }
 
-// value returns the field of the message that a format letter stands for, or nil if the message lacks that field.
+// value returns the field of the message that a format letter stands for, or nil if the message
+// lacks that field.
 func (m *Message) value(verb byte) []byte {
 	number := func(n int) []byte { return strconv.AppendInt(nil, int64(n), 10) }
 	switch verb {
@@ -174,8 +177,8 @@ func (m *Message) value(verb byte) []byte {
 	return m.property(verb)
 }
 
-// position returns the message's stream position for %i, or its stream time for %T. The time has a fixed width, so that it sorts
-// as text.
+// position returns the message's stream position for %i, or its stream time for %T. The time has a
+// fixed width, so that it sorts as text.
 func (m *Message) position(verb byte) []byte {
 	switch {
 	case m.Index == 0:
@@ -186,7 +189,8 @@ func (m *Message) position(verb byte) []byte {
 	return []byte(client.Position{Index: m.Index, Number: uint32(m.Within)}.String())
 }
 
-// sender returns the publisher's user for %u, or its client id for %c. A name is quoted if it could be mistaken for other fields or lines.
+// sender returns the publisher's user for %u, or its client id for %c. A name is quoted if it could
+// be mistaken for other fields or lines.
 func (m *Message) sender(verb byte) []byte {
 	if m.Sender == nil {
 		return []byte{'-'}
@@ -201,7 +205,8 @@ func (m *Message) sender(verb byte) []byte {
 	return []byte(cmp.Or(name, "-"))
 }
 
-// property returns the MQTT 5 property that a format letter stands for, or nil if the message lacks it.
+// property returns the MQTT 5 property that a format letter stands for, or nil if the message
+// lacks it.
 func (m *Message) property(verb byte) []byte {
 	p := m.properties()
 	switch {

@@ -9,7 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// The formats are compared with those of mosquitto_sub in test/interop; here is what differs, or cannot be compared.
+// The formats are compared with those of mosquitto_sub in test/interop; here is what differs, or
+// cannot be compared.
 
 func message(payload string) *Message {
 	return &Message{

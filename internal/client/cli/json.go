@@ -8,7 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// object is a message as JSON, with the same keys as mosquitto_sub uses. A payload that is not UTF-8 goes into payload_base64.
+// object is a message as JSON, with the same keys as mosquitto_sub uses. A payload that is not
+// UTF-8 goes into payload_base64.
 type object struct {
 	Time       string     `json:"tst"`
 	Index      uint64     `json:"index,omitempty"`
@@ -62,7 +63,8 @@ func encode(v any) []byte {
 	return bytes.TrimSuffix(b.Bytes(), []byte{'\n'})
 }
 
-// JSON returns the message as one line of JSON. If "embed" is true, a payload that is valid JSON is embedded as such, not as a string.
+// JSON returns the message as one line of JSON. If "embed" is true, a payload that is valid JSON is
+// embedded as such, not as a string.
 func (m *Message) JSON(embed bool) []byte {
 	p := m.properties()
 	o := object{

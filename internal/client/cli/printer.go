@@ -35,7 +35,8 @@ func (p *Printer) Bind(flags *pflag.FlagSet) {
 	flags.BoolVarP(&p.noEnd, "no-newline", "N", false, "print no newline after a message")
 }
 
-// Ready prepares the Printer by parsing the format. Call it after the flags are parsed, with whether the output is a terminal.
+// Ready prepares the Printer by parsing the format. Call it after the flags are parsed, with
+// whether the output is a terminal.
 func (p *Printer) Ready(terminal bool) (err error) {
 	p.safe = terminal
 	format := "%p"
@@ -61,7 +62,9 @@ func (p *Printer) Ready(terminal bool) (err error) {
 func (p *Printer) Append(dst []byte, m *Message) []byte {
 	p.number++
 	m.Number, m.Safe = p.number, p.safe
-	if len(m.Payload) == 0 && p.format == "" && !p.json && !p.Order && !p.Sender { // treat an empty payload as mosquitto_sub does
+
+	// Treat an empty payload as mosquitto_sub does.
+	if len(m.Payload) == 0 && p.format == "" && !p.json && !p.Order && !p.Sender {
 		if !p.verbose || p.noEnd {
 			return dst
 		}
@@ -84,7 +87,8 @@ type Message struct {
 	Safe   bool      // escape characters that could control a terminal
 }
 
-// NewMessage wraps a message that has just arrived. If "positions" is true, it reads the stream position from the user properties.
+// NewMessage wraps a message that has just arrived. If "positions" is true, it reads the stream
+// position from the user properties.
 func NewMessage(r *client.Received, positions bool) *Message {
 	m := &Message{Received: r, Time: time.Now()}
 	if !positions {
@@ -102,7 +106,8 @@ func (m *Message) properties() mqtt.Forwarded {
 	return p
 }
 
-// escaped returns a field of the message for printing. If Safe is set, it escapes control characters and invalid UTF-8.
+// escaped returns a field of the message for printing. If Safe is set, it escapes control
+// characters and invalid UTF-8.
 func (m *Message) escaped(text []byte) []byte {
 	if !m.Safe {
 		return text

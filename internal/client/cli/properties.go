@@ -11,9 +11,10 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Properties holds MQTT 5 properties that are given in the syntax of Mosquitto's clients: -D publish content-type text/plain. The flag
-// parser takes only the first word as the value of -D and leaves the others among the positional arguments, where Rest finds them. The
-// words may also be quoted as one value.
+// Properties holds MQTT 5 properties that are given in the syntax of Mosquitto's clients: -D
+// publish content-type text/plain. The flag parser takes only the first word as the value of -D and
+// leaves the others among the positional arguments, where Rest finds them. The words may also be
+// quoted as one value.
 type Properties struct {
 	flags   *pflag.FlagSet
 	partial []partialProperty
@@ -26,7 +27,8 @@ type partialProperty struct {
 	at     int // the index of its first remaining word among the positional arguments
 }
 
-// reservedProperties maps the properties that the client sets itself to the error for a user who tries to set them.
+// reservedProperties maps the properties that the client sets itself to the error for a user who
+// tries to set them.
 var reservedProperties = map[string]string{
 	"connect session-expiry-interval": "the session's expiry is a flag, --session-expiry",
 	"connect receive-maximum":         "the client sets the receive maximum itself",

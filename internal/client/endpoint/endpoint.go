@@ -1,4 +1,5 @@
-// Package endpoint connects to MQTT servers by URL. The schemes are mqtt, mqtts, ws, wss, quic and unix.
+// Package endpoint connects to MQTT servers by URL. The schemes are mqtt, mqtts, ws, wss, quic
+// and unix.
 package endpoint
 
 import (

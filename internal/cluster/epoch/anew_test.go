@@ -13,8 +13,8 @@ func (c *cluster) empty(remember int) {
 	}
 }
 
-// TestNothingBeginsAtAWord: members that have lost everything begin anew when the operator of any of them says so, and not before,
-// whoever starts again or comes late.
+// TestNothingBeginsAtAWord: members that have lost everything begin anew when the operator of any
+// of them says so, and not before, whoever starts again or comes late.
 func TestNothingBeginsAtAWord(t *testing.T) {
 	for seed := range uint64(60) {
 		size := []int{1, 2, 3, 4, 5, 7}[seed%6]
@@ -52,7 +52,8 @@ func TestNothingBeginsAtAWord(t *testing.T) {
 	}
 }
 
-// TestNewMembersFound: where nobody has forgotten anything, a member founds a cluster as soon as all that are connected have said so.
+// TestNewMembersFound: where nobody has forgotten anything, a member founds a cluster as soon as
+// all that are connected have said so.
 func TestNewMembersFound(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.empty(0)

@@ -18,7 +18,8 @@ import (
 // first is the domain of epoch 0.
 var first = event.Domain{'f'}
 
-// cluster are members that tell each other how they stand, now and then, and catch up with the furthest.
+// cluster are members that tell each other how they stand, now and then, and catch up with
+// the furthest.
 type cluster struct {
 	t       *testing.T
 	rng     *mathrand.Rand
@@ -83,7 +84,8 @@ func (c *cluster) stop(member int) {
 	}
 }
 
-// turn lets a member say how it reports to some of the others. One that has a link has left the epoch, and hands that out.
+// turn lets a member say how it reports to some of the others. One that has a link has left the
+// epoch, and hands that out.
 func (c *cluster) turn(member int) {
 	a := c.members[member]
 	if l := c.links[member]; l != nil {
@@ -134,7 +136,8 @@ func (c *cluster) forget(count int) {
 	}
 }
 
-// linked returns the domain of the next epoch, on which all that are up agree; ok is false if there is none.
+// linked returns the domain of the next epoch, on which all that are up agree; ok is false if there
+// is none.
 func (c *cluster) linked() (domain event.Domain, ok bool) {
 	for i, l := range c.links {
 		if c.down[i] {
@@ -182,7 +185,8 @@ func TestWhoIsCutOffDoesNotBegin(t *testing.T) {
 	}
 }
 
-// TestManyWhoForgotEndTheEpoch with restarts at any time: no member makes events, and all begin anew from the furthest.
+// TestManyWhoForgotEndTheEpoch with restarts at any time: no member makes events, and all begin
+// anew from the furthest.
 func TestManyWhoForgotEndTheEpoch(t *testing.T) {
 	for seed := range uint64(60) {
 		size := []int{1, 2, 3, 4, 5, 7}[seed%6]
@@ -321,7 +325,8 @@ func TestLinkNeedsAllSeals(t *testing.T) {
 	}
 }
 
-// TestAnOldSealIsNoLink: what a member said before its operator gave somebody up makes no link with those who are left.
+// TestAnOldSealIsNoLink: what a member said before its operator gave somebody up makes no link with
+// those who are left.
 func TestAnOldSealIsNoLink(t *testing.T) {
 	c := newCluster(t, 4, 8)
 	c.forget(4)
@@ -373,7 +378,8 @@ func TestNotesAreReadAsWritten(t *testing.T) {
 	}
 }
 
-// TestWhoForgotIsRemembered: too many have forgotten what they signed, also when one of them is away or silent for a while.
+// TestWhoForgotIsRemembered: too many have forgotten what they signed, also when one of them is
+// away or silent for a while.
 func TestWhoForgotIsRemembered(t *testing.T) {
 	c := newCluster(t, 4, 10)
 	c.forget(2)

@@ -11,8 +11,9 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Link proves the transition from one epoch to the next. It holds the seals, sorted by creator: the signed recovery reports in which
-// members name the next epoch's first state. At least a supermajority has signed, and each seal lists the non-signers as excluded.
+// Link proves the transition from one epoch to the next. It holds the seals, sorted by creator: the
+// signed recovery reports in which members name the next epoch's first state. At least a
+// supermajority has signed, and each seal lists the non-signers as excluded.
 //
 // If the epoch ended because the members changed, the link holds that change instead.
 type Link struct {
@@ -39,7 +40,8 @@ func (l *Link) Round() uint64 {
 	return l.Seals[0].Round
 }
 
-// Next returns the domain (the hash that binds signatures to one epoch) of the epoch to which the link leads.
+// Next returns the domain (the hash that binds signatures to one epoch) of the epoch to which the
+// link leads.
 func (l *Link) Next() event.Domain {
 	if l.Change != nil {
 		return l.Change.Next
@@ -47,7 +49,8 @@ func (l *Link) Next() event.Domain {
 	return l.Seals[0].Next
 }
 
-// Verify returns nil if the members with these keys sealed the link to end the epoch with the given domain, else ErrLink.
+// Verify returns nil if the members with these keys sealed the link to end the epoch with the given
+// domain, else ErrLink.
 func (l *Link) Verify(keys []*ecdsa.PublicKey, domain event.Domain) error {
 	if len(l.Seals) == 0 || len(l.Seals) < event.Members(len(keys)).Quorum() || l.Next() != next(domain, l.Seals) {
 		return ErrLink
@@ -70,13 +73,15 @@ func (l *Link) Verify(keys []*ecdsa.PublicKey, domain event.Domain) error {
 	return nil
 }
 
-// sameState reports whether two reports have the same round, the same state and the same list of excluded members.
+// sameState reports whether two reports have the same round, the same state and the same list of
+// excluded members.
 func sameState(a, b *event.RecoveryReport) bool {
 	return a.Round == b.Round && a.State == b.State && slices.Equal(a.Without, b.Without)
 }
 
-// next returns the domain of the epoch after the one with the given domain. The reports must all have the same round and state. The hash
-// includes a random value from each member, so that no domain is ever used twice.
+// next returns the domain of the epoch after the one with the given domain. The reports must all
+// have the same round and state. The hash includes a random value from each member, so that no
+// domain is ever used twice.
 func next(domain event.Domain, reports []event.RecoveryReport) event.Domain {
 	b := append([]byte("foxmq epoch\n"), domain[:]...)
 	b = binary.BigEndian.AppendUint64(b, reports[0].Round)

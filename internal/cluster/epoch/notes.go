@@ -10,21 +10,25 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Notes holds the facts about epochs that a member stores next to its checkpoints. The zero value describes a member in epoch 0 that has
-// lost no events.
+// Notes holds the facts about epochs that a member stores next to its checkpoints. The zero value
+// describes a member in epoch 0 that has lost no events.
 type Notes struct {
-	Links      []Link // the links between all epochs from 0 to the current one
-	Forgotten  bool   // the member has lost events that it signed in this epoch, and has created none since
-	Sealed     bool   // the member has signed ("sealed") the state that ends this epoch, and must create no more events in it
-	BeganEmpty bool   // the current epoch began with an empty state, and this member signed that state
-	Behind     bool   // the member has missed a change of members, so it cannot catch up from its old data
+	Links     []Link // the links between all epochs from 0 to the current one
+	Forgotten bool   // the member has lost events that it signed in this epoch, and has created none since
+
+	// The member has signed ("sealed") the state that ends this epoch, and must create no more
+	// events in it.
+	Sealed bool
+
+	BeganEmpty bool // the current epoch began with an empty state, and this member signed that state
+	Behind     bool // the member has missed a change of members, so it cannot catch up from its old data
 }
 
 // Number returns the number of the current epoch.
 func (n *Notes) Number() uint64 { return uint64(len(n.Links)) }
 
-// Domains returns the domains of all epochs, the current one last. A domain is the hash that binds signatures to one epoch. The argument
-// first is the domain of epoch 0.
+// Domains returns the domains of all epochs, the current one last. A domain is the hash that binds
+// signatures to one epoch. The argument first is the domain of epoch 0.
 func (n *Notes) Domains(first event.Domain) []event.Domain {
 	domains := []event.Domain{first}
 	for i := range n.Links {
@@ -38,7 +42,8 @@ func (n *Notes) Domain(first event.Domain) event.Domain {
 	return n.Domains(first)[len(n.Links)]
 }
 
-// Lists returns the list of members of each epoch, the current one last. The argument keys holds the founding members' keys.
+// Lists returns the list of members of each epoch, the current one last. The argument keys holds
+// the founding members' keys.
 func (n *Notes) Lists(keys []*ecdsa.PublicKey) []*membership.List {
 	lists := []*membership.List{membership.Founding(keys)}
 	for i, l := range n.Links {
@@ -52,9 +57,10 @@ func (n *Notes) Lists(keys []*ecdsa.PublicKey) []*membership.List {
 // List returns the members of the current epoch.
 func (n *Notes) List(keys []*ecdsa.PublicKey) *membership.List { return n.Lists(keys)[len(n.Links)] }
 
-// Follow verifies further links, each against the members of the epoch that it ends, and returns the notes for the epoch to which they
-// lead. The argument keys holds the founding members' keys, and first is the domain of epoch 0. A change of members does not clear
-// Forgotten, because the member may have signed the lost events after the change.
+// Follow verifies further links, each against the members of the epoch that it ends, and returns
+// the notes for the epoch to which they lead. The argument keys holds the founding members' keys,
+// and first is the domain of epoch 0. A change of members does not clear Forgotten, because the
+// member may have signed the lost events after the change.
 func (n *Notes) Follow(links []Link, keys []*ecdsa.PublicKey, first event.Domain) (Notes, error) {
 	domain, list, forgotten := n.Domain(first), n.List(keys), n.Forgotten
 	for _, l := range links {

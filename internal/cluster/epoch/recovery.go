@@ -1,15 +1,19 @@
-// Package epoch lets a cluster continue after too many of its members have lost events that they signed.
+// Package epoch lets a cluster continue after too many of its members have lost events that
+// they signed.
 //
-// A cluster runs one hashgraph after another; these are its epochs, numbered from 0. Members that are restored from old copies of their
-// data directories no longer know their latest events. If that affects more members than the cluster tolerates as faulty, the current epoch
-// ends: all members catch up with the most advanced one, sign ("seal") its state, and start an empty graph on top of that state, with a new
-// domain (the hash that binds signatures to one epoch). The seals form the [Link] from one epoch to the next. Each member stores the links
-// in its [Notes]. An epoch also ends when the members change (package membership); that adds a link of another kind.
+// A cluster runs one hashgraph after another; these are its epochs, numbered from 0. Members that
+// are restored from old copies of their data directories no longer know their latest events. If
+// that affects more members than the cluster tolerates as faulty, the current epoch ends: all
+// members catch up with the most advanced one, sign ("seal") its state, and start an empty graph on
+// top of that state, with a new domain (the hash that binds signatures to one epoch). The seals
+// form the [Link] from one epoch to the next. Each member stores the links in its [Notes]. An epoch
+// also ends when the members change (package membership); that adds a link of another kind.
 //
-// A [Recovery] tracks the reports of all members. It decides whether this member may create events, and when it may seal.
+// A [Recovery] tracks the reports of all members. It decides whether this member may create events,
+// and when it may seal.
 //
-// The package is pure: times are passed as arguments. Its callers are internal/node/recovery and internal/node.
-// docs/internals/decisions/0008-epochs.md explains the design and why it is safe.
+// The package is pure: times are passed as arguments. Its callers are internal/node/recovery and
+// internal/node. docs/internals/decisions/0008-epochs.md explains the design and why it is safe.
 package epoch
 
 import (
@@ -22,14 +26,16 @@ import (
 )
 
 const (
-	// reportLifetime is how long a member's report is valid, in ns of the receiver's clock. It is also how long a newly connected member
-	// may take to send its first report.
+	// reportLifetime is how long a member's report is valid, in ns of the receiver's clock. It is
+	// also how long a newly connected member may take to send its first report.
 	reportLifetime = int64(3 * time.Second)
-	// agreementDelay is how long all reports must agree before a member seals, so that reports in transit have arrived.
+	// agreementDelay is how long all reports must agree before a member seals, so that reports in
+	// transit have arrived.
 	agreementDelay = int64(500 * time.Millisecond)
 )
 
-// Recovery tracks the recovery reports of all members in the current epoch. Times are in ns of the local monotonic clock.
+// Recovery tracks the recovery reports of all members in the current epoch. Times are in ns of the
+// local monotonic clock.
 type Recovery struct {
 	self   int
 	bound  int // the epoch continues if at most this many members have lost events
@@ -52,27 +58,35 @@ type peer struct {
 
 // Self is the state that a member reports about itself.
 type Self struct {
-	Forgotten, Unsettled bool              // the member has lost events that it signed; it does not know yet whether it has
-	Founding             bool              // the member has no data, and knows of no member that has any
-	Restored             bool              // restored from another cluster's backup; waits until the others have the same state
-	Round                uint64            // the latest round that the member has decided
-	State                [sha256.Size]byte // digest of the state; zero while the member is still catching up
+	Forgotten, Unsettled bool // the member has lost events that it signed; it does not know yet whether it has
+	Founding             bool // the member has no data, and knows of no member that has any
+
+	// Restored from another cluster's backup; waits until the others have the same state.
+	Restored bool
+
+	Round uint64            // the latest round that the member has decided
+	State [sha256.Size]byte // digest of the state; zero while the member is still catching up
 }
 
-// New returns the Recovery of the member in slot self, in the epoch with the given domain. The argument ending tells whether the member has
-// already sealed a state in this epoch. The argument random is a value that the member chose at random when it started.
+// New returns the Recovery of the member in slot self, in the epoch with the given domain. The
+// argument ending tells whether the member has already sealed a state in this epoch. The argument
+// random is a value that the member chose at random when it started.
 func New(self, members int, domain event.Domain, ending bool, random [16]byte) *Recovery {
 	a := &Recovery{
 		self: self, bound: event.Members(members).Faulty(), domain: domain, others: make([]peer, members), ending: ending,
 		own: event.RecoveryReport{Creator: self, Random: random},
 	}
-	if a.bound == 0 { // so small a cluster needs all members to run, so one intact member can tell the others which events they lost
+
+	// So small a cluster needs all members to run, so one intact member can tell the others which
+	// events they lost.
+	if a.bound == 0 {
 		a.bound = members - 1
 	}
 	return a
 }
 
-// Connected records that a member has connected. If the operator had excluded that member with GiveUp, it is included again.
+// Connected records that a member has connected. If the operator had excluded that member with
+// GiveUp, it is included again.
 func (a *Recovery) Connected(member int, now int64) {
 	a.others[member].since = max(now, 1)
 	if a.GivenUp(member) {
@@ -80,22 +94,24 @@ func (a *Recovery) Connected(member int, now int64) {
 	}
 }
 
-// Disconnected records that a member has disconnected. Its latest report is kept: if the member reported that it lost events or sealed a
-// state, that stays true until it reports otherwise.
+// Disconnected records that a member has disconnected. Its latest report is kept: if the member
+// reported that it lost events or sealed a state, that stays true until it reports otherwise.
 func (a *Recovery) Disconnected(member int) {
 	o := &a.others[member]
 	*o = peer{report: o.report, randomAtSeal: o.randomAtSeal}
 }
 
-// Outdate marks a member's latest report as out of date, and reports whether it was valid until now.
+// Outdate marks a member's latest report as out of date, and reports whether it was valid
+// until now.
 func (a *Recovery) Outdate(member int) bool {
 	held := a.others[member].at > 0
 	a.others[member].at = 0
 	return held
 }
 
-// MarkOld records that a member's program does not support epochs. While such a member is connected, the current epoch continues even if
-// events were lost, because the old program would continue it too.
+// MarkOld records that a member's program does not support epochs. While such a member is
+// connected, the current epoch continues even if events were lost, because the old program would
+// continue it too.
 func (a *Recovery) MarkOld(member int) {
 	a.others[member].old, a.others[member].report = true, event.RecoveryReport{}
 }
@@ -106,17 +122,19 @@ func (a *Recovery) Record(s *event.RecoveryReport, now int64) {
 	o.report, o.at, o.old = *s, max(now, 1), false
 }
 
-// GiveUp sets the members, in ascending order, that the local operator no longer waits for. An empty list includes all members again.
+// GiveUp sets the members, in ascending order, that the local operator no longer waits for. An
+// empty list includes all members again.
 func (a *Recovery) GiveUp(members []int) { a.own.Without, a.own.Next = members, event.Domain{} }
 
-// AllowEmpty excludes the listed members, and lets the cluster restart with an empty state. It is used when no remaining member has data.
+// AllowEmpty excludes the listed members, and lets the cluster restart with an empty state. It is
+// used when no remaining member has data.
 func (a *Recovery) AllowEmpty(without []int) {
 	a.GiveUp(without)
 	a.own.Anew = true
 }
 
-// Report returns this member's report, which the caller signs and sends. If the report says that a state is sealed, the caller must store
-// that fact durably before sending the report.
+// Report returns this member's report, which the caller signs and sends. If the report says that a
+// state is sealed, the caller must store that fact durably before sending the report.
 func (a *Recovery) Report(me Self, now int64) event.RecoveryReport {
 	s := &a.own
 	if me.Founding {
@@ -148,10 +166,12 @@ func (a *Recovery) seal() {
 	}
 }
 
-// Sealing reports whether this member has sealed a state, or is about to seal one unless a report changes.
+// Sealing reports whether this member has sealed a state, or is about to seal one unless a
+// report changes.
 func (a *Recovery) Sealing() bool { return a.agreedSince > 0 }
 
-// reports returns the reports of all members that are not excluded, by ascending slot. The argument own is this member's report.
+// reports returns the reports of all members that are not excluded, by ascending slot. The argument
+// own is this member's report.
 func (a *Recovery) reports(own *event.RecoveryReport) (reports []event.RecoveryReport) {
 	for member := range a.others {
 		switch {
@@ -164,7 +184,8 @@ func (a *Recovery) reports(own *event.RecoveryReport) (reports []event.RecoveryR
 	return reports
 }
 
-// sealOutdated reports whether this member's seal is outdated because another member has decided more rounds or has restarted.
+// sealOutdated reports whether this member's seal is outdated because another member has decided
+// more rounds or has restarted.
 func (a *Recovery) sealOutdated(now int64) bool {
 	changed := a.where(now, func(member int, s *event.RecoveryReport, known bool) bool {
 		return known && member != a.self && !a.GivenUp(member) && (s.Round > a.own.Round || s.Random != a.others[member].randomAtSeal)
@@ -175,8 +196,8 @@ func (a *Recovery) sealOutdated(now int64) bool {
 // GivenUp reports whether the operator has excluded a member with GiveUp.
 func (a *Recovery) GivenUp(member int) bool { return slices.Contains(a.own.Without, member) }
 
-// count returns how many members have lost events, and how many more may have lost some. Both numbers include this member. A member that
-// reported a loss counts even if its report has expired.
+// count returns how many members have lost events, and how many more may have lost some. Both
+// numbers include this member. A member that reported a loss counts even if its report has expired.
 func (a *Recovery) count(now int64) (forgotten, unsettled int) {
 	for member := range a.others {
 		s, known := a.Known(member, now)
@@ -190,8 +211,9 @@ func (a *Recovery) count(now int64) (forgotten, unsettled int) {
 	return forgotten, unsettled
 }
 
-// waiting returns how many other members wait for a new epoch. If that is more than the number of faulty members tolerated, at least one of
-// them is correct, so a new epoch is really needed. This member then waits too, even if it lacks reports from members that lost events.
+// waiting returns how many other members wait for a new epoch. If that is more than the number of
+// faulty members tolerated, at least one of them is correct, so a new epoch is really needed. This
+// member then waits too, even if it lacks reports from members that lost events.
 func (a *Recovery) waiting() int {
 	return container.Count(a.others, func(o peer) bool { return o.report.Waits })
 }
@@ -213,7 +235,8 @@ func (a *Recovery) where(now int64, f func(member int, s *event.RecoveryReport, 
 	})
 }
 
-// Awaited returns the members that keep this one from sealing its state: they are unreachable, or report another state.
+// Awaited returns the members that keep this one from sealing its state: they are unreachable, or
+// report another state.
 func (a *Recovery) Awaited(now int64) (members []int) {
 	return a.where(now, func(member int, s *event.RecoveryReport, known bool) bool {
 		here := known && s.Waits && sameState(s, &a.own)
@@ -221,7 +244,8 @@ func (a *Recovery) Awaited(now int64) (members []int) {
 	})
 }
 
-// Unasked returns the members whose operators have not yet excluded the same members as the local operator.
+// Unasked returns the members whose operators have not yet excluded the same members as the
+// local operator.
 func (a *Recovery) Unasked(now int64) (members []int) {
 	if len(a.own.Without) == 0 || a.own.Anew {
 		return nil
@@ -231,8 +255,9 @@ func (a *Recovery) Unasked(now int64) (members []int) {
 	})
 }
 
-// adoptRestart adopts the decision of another member's operator that the cluster may restart with an empty state. One operator's decision
-// is enough, as when a new cluster is founded. Of the members that this operator excluded, only those still disconnected stay excluded.
+// adoptRestart adopts the decision of another member's operator that the cluster may restart with
+// an empty state. One operator's decision is enough, as when a new cluster is founded. Of the
+// members that this operator excluded, only those still disconnected stay excluded.
 func (a *Recovery) adoptRestart(now int64) {
 	anew, gone := false, []int(nil)
 	for member := range a.others {
@@ -246,15 +271,16 @@ func (a *Recovery) adoptRestart(now int64) {
 	}
 }
 
-// MayFound reports whether this member may start a new, empty cluster: every connected member has sent a report, and no new epoch is
-// needed.
+// MayFound reports whether this member may start a new, empty cluster: every connected member has
+// sent a report, and no new epoch is needed.
 func (a *Recovery) MayFound(now int64) bool {
 	silent := a.where(now, func(m int, _ *event.RecoveryReport, known bool) bool { return !known && a.others[m].since > 0 })
 	return len(silent) == 0 && !a.own.Waits
 }
 
-// MayBegin reports whether the latest reports allow this member to create events. A member that lost events needs the reports of a
-// supermajority first, because a member that is cut off cannot tell how many others lost events too.
+// MayBegin reports whether the latest reports allow this member to create events. A member that
+// lost events needs the reports of a supermajority first, because a member that is cut off cannot
+// tell how many others lost events too.
 func (a *Recovery) MayBegin(now int64) bool {
 	forgotten, unsettled := a.count(now)
 	reported := a.where(now, func(_ int, _ *event.RecoveryReport, known bool) bool { return known })
@@ -266,16 +292,18 @@ func (a *Recovery) anyOld() bool {
 	return slices.ContainsFunc(a.others, func(o peer) bool { return o.old })
 }
 
-// Concerned reports whether this member has to send reports. That is so if some member may have lost events or waits for a new epoch, or if
-// a connected member has not reported yet and may be in another epoch.
+// Concerned reports whether this member has to send reports. That is so if some member may have
+// lost events or waits for a new epoch, or if a connected member has not reported yet and may be in
+// another epoch.
 func (a *Recovery) Concerned(now int64) bool {
 	forgotten, unsettled := a.count(now)
 	silent := slices.ContainsFunc(a.others, func(o peer) bool { return o.since > 0 && o.at == 0 && !o.old })
 	return a.own.Waits || forgotten+unsettled > 0 || silent
 }
 
-// Link returns the link to the next epoch if all members have sealed the same state as this member, or else nil. The argument own is this
-// member's signed report. The result is also nil if the operator has excluded a member since that report was signed.
+// Link returns the link to the next epoch if all members have sealed the same state as this member,
+// or else nil. The argument own is this member's signed report. The result is also nil if the
+// operator has excluded a member since that report was signed.
 func (a *Recovery) Link(own *event.RecoveryReport) *Link {
 	l := &Link{Seals: a.reports(own)}
 	if !own.Sealed() || own.Next != a.own.Next || slices.ContainsFunc(l.Seals, func(s event.RecoveryReport) bool { return s.Next != own.Next }) {

@@ -11,7 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// aloneAddr is the address in the address book of a node that runs alone. Nothing listens on it or dials it.
+// aloneAddr is the address in the address book of a node that runs alone. Nothing listens on it or
+// dials it.
 const aloneAddr = "127.0.0.1:19793"
 
 // aloneKey is the name of the key file of a node that runs alone.
@@ -20,14 +21,16 @@ const aloneKey = "key_0.pem"
 // aloneFile returns the path of a file that a node without an address book has created for itself.
 func aloneFile(dataDir, name string) string { return filepath.Join(dataDir, "alone", name) }
 
-// loadAlone loads the address book and key of a node that runs alone from its data directory, or creates them. Such a node forms a cluster
-// with a single member.
+// loadAlone loads the address book and key of a node that runs alone from its data directory, or
+// creates them. Such a node forms a cluster with a single member.
 func (id *Identity) loadAlone(cfg *Config) (err error) {
 	dir := cfg.nodeDataDir(0)
 	if err := mayBeAlone(cfg, dir); err != nil {
 		return err
 	}
-	id.Alone, id.DataDir, id.keyFile = true, dir, cfg.file(aloneKey) // the key is written to keyFile when other nodes join
+
+	// The key is written to keyFile when other nodes join.
+	id.Alone, id.DataDir, id.keyFile = true, dir, cfg.file(aloneKey)
 	path := aloneFile(dir, config.AddressBookFile)
 	if cfg.LookOnly && !files.Exists(path) {
 		return nil
@@ -43,8 +46,9 @@ func (id *Identity) loadAlone(cfg *Config) (err error) {
 	return err
 }
 
-// makeAlone creates the address book and the key, unless they exist. It creates both atomically: if two processes start at the same time,
-// only one continues, and it must sign with the key that stays on the disk.
+// makeAlone creates the address book and the key, unless they exist. It creates both atomically: if
+// two processes start at the same time, only one continues, and it must sign with the key that
+// stays on the disk.
 func makeAlone(dataDir string) (err error) {
 	path := aloneFile(dataDir, config.AddressBookFile)
 	if files.Exists(path) {
@@ -68,11 +72,13 @@ func makeAlone(dataDir string) (err error) {
 	if err := os.Rename(made, filepath.Dir(path)); err == nil || files.Exists(path) {
 		return nil
 	}
-	return addressbook.Write(filepath.Dir(path), book, keys, true) // an older foxmq created the directory, but wrote no book into it
+
+	// An older foxmq created the directory, but wrote no book into it.
+	return addressbook.Write(filepath.Dir(path), book, keys, true)
 }
 
-// mayBeAlone returns an error if a node has no address book, but its data or key belong to a cluster. A node that has run alone before is
-// always allowed to start.
+// mayBeAlone returns an error if a node has no address book, but its data or key belong to a
+// cluster. A node that has run alone before is always allowed to start.
 func mayBeAlone(cfg *Config, dir string) error {
 	path := cfg.file(config.AddressBookFile)
 	remedy := "restore " + path + "; to run this node alone, "
@@ -93,7 +99,8 @@ func mayBeAlone(cfg *Config, dir string) error {
 	return nil
 }
 
-// clusterKey returns the setting or file that gives this node a key for a cluster, or "" if there is none.
+// clusterKey returns the setting or file that gives this node a key for a cluster, or "" if there
+// is none.
 func clusterKey(cfg *Config) string {
 	switch keys, _ := keyFiles(cfg.Dir); { // no keys if the directory does not exist
 	case cfg.SecretKey != "":

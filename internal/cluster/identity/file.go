@@ -21,8 +21,9 @@ type note struct {
 	node     int
 }
 
-// noteFile is the format of the identity file. The founding address book is stored in base64, so that an operator who replaces an address
-// in all files on the host does not change it. Comments in the file show the book in readable form.
+// noteFile is the format of the identity file. The founding address book is stored in base64, so
+// that an operator who replaces an address in all files on the host does not change it. Comments in
+// the file show the book in readable form.
 type noteFile struct {
 	Node     int    `toml:"node"`
 	Founding string `toml:"founding-book"`
@@ -39,8 +40,8 @@ func (n *note) encode() []byte {
 	return b.Bytes()
 }
 
-// readNote returns the content of a data directory's identity file, or nil if it is missing or invalid. The caller can then identify the
-// cluster by the directory's events.
+// readNote returns the content of a data directory's identity file, or nil if it is missing or
+// invalid. The caller can then identify the cluster by the directory's events.
 func readNote(dir string) *note {
 	path := filepath.Join(dir, store.IdentityFile)
 	var f noteFile
@@ -58,7 +59,8 @@ func readNote(dir string) *note {
 	return &note{founding, f.Node}
 }
 
-// Save writes the identity file into the open data directory. It must be called before anything else is written there.
+// Save writes the identity file into the open data directory. It must be called before anything
+// else is written there.
 func (id *Identity) Save() error { return id.SaveIn(id.DataDir) }
 
 // SaveIn writes the identity into a directory that is to become the data directory.
@@ -77,8 +79,9 @@ func (id *Identity) SaveIn(dir string) error {
 	return nil
 }
 
-// usageFile is the format of the key's history file, which is stored next to the key and is unrelated to the message history. It records
-// that the key has signed events, so a node without data can tell whether it is new or has lost its data. A node that runs alone has none.
+// usageFile is the format of the key's history file, which is stored next to the key and is
+// unrelated to the message history. It records that the key has signed events, so a node without
+// data can tell whether it is new or has lost its data. A node that runs alone has none.
 type usageFile struct {
 	Node    int    `toml:"node"`
 	Cluster string `toml:"cluster"`  // hash of the cluster's first address book
@@ -99,7 +102,8 @@ func (id *Identity) HistoryFile() string {
 	return filepath.Join(id.KeyDir, "history_"+addressbook.Fingerprint(&id.Key.PublicKey)+".toml")
 }
 
-// Remember creates the key's history file (see usageFile) unless it exists. Call it before the node signs an event.
+// Remember creates the key's history file (see usageFile) unless it exists. Call it before the node
+// signs an event.
 func (id *Identity) Remember() error {
 	path := id.HistoryFile()
 	if id.Book() == nil || files.Exists(path) {
@@ -113,8 +117,8 @@ func (id *Identity) Remember() error {
 	return files.Write(files.File{Path: path, Data: h.encode(), Mode: 0o600})
 }
 
-// Past returns the data directory that this node has used before, or "" if it never had data. If the history file is unreadable, Past
-// assumes that the node had data.
+// Past returns the data directory that this node has used before, or "" if it never had data. If
+// the history file is unreadable, Past assumes that the node had data.
 func (id *Identity) Past() string {
 	path := id.HistoryFile()
 	if id.Book() == nil || !files.Exists(path) {

@@ -1,13 +1,16 @@
 // Package identity determines which node of which cluster this is.
 //
-// A cluster is identified by the hash of its founding book, the address book with which it was first started. Its founding members are
-// identified by their keys and their order in that book. The book is stored in the data directory, so that editing the address book file
-// later can only change addresses. Changes of members are stored there too (package membership), and the address book file is rewritten to
-// match them. If a file names one cluster and the stored events were signed for another, the events' signatures decide.
+// A cluster is identified by the hash of its founding book, the address book with which it was
+// first started. Its founding members are identified by their keys and their order in that book.
+// The book is stored in the data directory, so that editing the address book file later can only
+// change addresses. Changes of members are stored there too (package membership), and the address
+// book file is rewritten to match them. If a file names one cluster and the stored events were
+// signed for another, the events' signatures decide.
 //
 // # Concurrency
 //
-// Learn must not run concurrently with any other use of an Identity. Everything else may be called from any goroutine.
+// Learn must not run concurrently with any other use of an Identity. Everything else may be called
+// from any goroutine.
 package identity
 
 import (
@@ -46,8 +49,8 @@ type Identity struct {
 	watcher *files.Watcher
 }
 
-// Load determines the identity from the address book, the key and the data directory, and changes no existing file. An
-// error with a hint means that these do not belong together.
+// Load determines the identity from the address book, the key and the data directory, and changes
+// no existing file. An error with a hint means that these do not belong together.
 func Load(cfg *Config) (*Identity, error) {
 	path := cfg.file(config.AddressBookFile)
 	id := &Identity{file: files.Watch(path), watcher: files.NewWatcher(), KeyDir: cfg.Dir}
@@ -85,12 +88,13 @@ func (id *Identity) Peers() bool {
 	return l.Size() > 1 || l.Find(&id.Key.PublicKey) < 0
 }
 
-// Dispensable reports whether the cluster can continue without this node. The other members can then send it a state that a supermajority
-// has signed, should it lose its own. That needs at least four members.
+// Dispensable reports whether the cluster can continue without this node. The other members can
+// then send it a state that a supermajority has signed, should it lose its own. That needs at least
+// four members.
 func (id *Identity) Dispensable() bool { return id.lists().last().Size() > 3 }
 
-// Moved reports whether the address book differs from the founding book in addresses or order. The first release of FoxMQ would mistake
-// such a book for the book of another cluster.
+// Moved reports whether the address book differs from the founding book in addresses or order. The
+// first release of FoxMQ would mistake such a book for the book of another cluster.
 func (id *Identity) Moved() bool {
 	b := id.present.Load()
 	return b != nil && b.Hash() != id.Founding.Hash()
@@ -99,8 +103,8 @@ func (id *Identity) Moved() bool {
 // Book returns the address book as it is in the file, or nil.
 func (id *Identity) Book() *addressbook.Book { return id.present.Load() }
 
-// join sets the identity's founding book, its lists of members, its member number and its current address book (the argument present). It
-// fails if that address book does not match the lists.
+// join sets the identity's founding book, its lists of members, its member number and its current
+// address book (the argument present). It fails if that address book does not match the lists.
 func (id *Identity) join(founding, present *addressbook.Book, lists chain) error {
 	if err := lists.fits(founding, present); err != nil {
 		return err
@@ -110,7 +114,8 @@ func (id *Identity) join(founding, present *addressbook.Book, lists chain) error
 	return nil
 }
 
-// Learn sets the founding book of a node without data to the book that the other members have reported.
+// Learn sets the founding book of a node without data to the book that the other members
+// have reported.
 func (id *Identity) Learn(founding *addressbook.Book) error {
 	return id.join(founding, id.Book(), chain{ListOf(founding)})
 }
@@ -144,8 +149,9 @@ func mustBeFile(path string) error {
 	return nil
 }
 
-// onlyKey returns the path of the only key_N.pem in dir or, if there are several, of the only one whose key is in the book. So a node's
-// future key can be stored next to its current key, and neither has to be overwritten.
+// onlyKey returns the path of the only key_N.pem in dir or, if there are several, of the only one
+// whose key is in the book. So a node's future key can be stored next to its current key, and
+// neither has to be overwritten.
 func onlyKey(dir string, book *addressbook.Book) (string, error) {
 	keys, err := keyFiles(dir)
 	if err != nil {
@@ -161,7 +167,8 @@ func onlyKey(dir string, book *addressbook.Book) (string, error) {
 	listed := slices.DeleteFunc(slices.Clone(keys), func(path string) bool {
 		key, err := readKey(path)
 		if err != nil {
-			return errors.Is(err, membership.ErrRemoved) // skip an erased key; any other unreadable file may be the right key
+			// Skip an erased key; any other unreadable file may be the right key.
+			return errors.Is(err, membership.ErrRemoved)
 		}
 		_, found := book.Find(&key.PublicKey)
 		return !found

@@ -46,7 +46,8 @@ func TestKeyIsThatOfTheSettings(t *testing.T) {
 	}
 }
 
-// TestNumbersAreThoseOfTheFoundingBook: whatever the order and addresses in later books, and the directory's name.
+// TestNumbersAreThoseOfTheFoundingBook: whatever the order and addresses in later books, and the
+// directory's name.
 func TestNumbersAreThoseOfTheFoundingBook(t *testing.T) {
 	founding := newCluster(t, "a:1", "b:1", "c:1")
 	n := newNode(t)
@@ -148,7 +149,8 @@ func TestLearnTakesNumberAndAddresses(t *testing.T) {
 	}
 }
 
-// TestCheckpointTells: if there are no events after the last checkpoint, those in its base identify the cluster.
+// TestCheckpointTells: if there are no events after the last checkpoint, those in its base identify
+// the cluster.
 func TestCheckpointTells(t *testing.T) {
 	c := newCluster(t, "a:1", "b:1")
 	n := newNode(t)
@@ -177,8 +179,8 @@ func TestCheckpointTells(t *testing.T) {
 	n.refused("an edited book, and no identity")
 }
 
-// TestRestoredBackupOfAnotherCluster: nothing is signed in the directory yet, so the identity file of foxmq restore
-// counts.
+// TestRestoredBackupOfAnotherCluster: nothing is signed in the directory yet, so the identity file
+// of foxmq restore counts.
 func TestRestoredBackupOfAnotherCluster(t *testing.T) {
 	restore := func(id *Identity, save bool) {
 		t.Helper()
@@ -223,8 +225,8 @@ func TestRestoredBackupOfAnotherCluster(t *testing.T) {
 	unknown.refused("nothing says whose it is")
 }
 
-// TestHistory: the key's directory records that the node had data. Another key has no such record, nor has a node that
-// runs alone.
+// TestHistory: the key's directory records that the node had data. Another key has no such record,
+// nor has a node that runs alone.
 func TestHistory(t *testing.T) {
 	c := newCluster(t, "a:1", "b:1")
 	n := newNode(t)

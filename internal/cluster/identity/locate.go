@@ -11,9 +11,10 @@ import (
 	"github.com/foxmq/foxmq/internal/config"
 )
 
-// locate finds the node's data directory, and reads the founding book (the address book with which the cluster first started) from it. A
-// node without data takes the founding book from the current address book. locate returns an error for such a node if any directory that
-// might be its own has data that does not match the current book.
+// locate finds the node's data directory, and reads the founding book (the address book with which
+// the cluster first started) from it. A node without data takes the founding book from the current
+// address book. locate returns an error for such a node if any directory that might be its own has
+// data that does not match the current book.
 func (id *Identity) locate(cfg *Config, present *addressbook.Book) error {
 	found := examineDirs(cfg, &id.Key.PublicKey, present)
 	if i := slices.IndexFunc(found, func(f finding) bool { return f.belongsTo(&id.Key.PublicKey, present) }); i >= 0 {
@@ -38,14 +39,16 @@ func (id *Identity) locate(cfg *Config, present *addressbook.Book) error {
 	return nil
 }
 
-// finding describes a directory that contains data: its owner, or the error that says why this node cannot use it.
+// finding describes a directory that contains data: its owner, or the error that says why this node
+// cannot use it.
 type finding struct {
 	dir string
 	owner
 	err error
 }
 
-// belongsTo reports whether the directory belongs to the member with the key, or to the member that this key replaces.
+// belongsTo reports whether the directory belongs to the member with the key, or to the member that
+// this key replaces.
 func (f *finding) belongsTo(key *ecdsa.PublicKey, present *addressbook.Book) bool {
 	return f.err == nil && f.node == f.chain.number(key, present)
 }
@@ -63,7 +66,10 @@ func examineDirs(cfg *Config, key *ecdsa.PublicKey, present *addressbook.Book) (
 		if err == nil {
 			err = o.belongs(dir, cfg.file(config.AddressBookFile), present)
 		}
-		if o.node == unknown { // the directory has no identity file, so take the number from the address book or the directory's name
+
+		// The directory has no identity file, so take the number from the address book or the
+		// directory's name.
+		if o.node == unknown {
 			o.node = number
 			if dir != first {
 				o.node, _ = numberOf(filepath.Base(dir))
@@ -74,8 +80,9 @@ func examineDirs(cfg *Config, key *ecdsa.PublicKey, present *addressbook.Book) (
 	return found
 }
 
-// dataDirs returns the directories that may contain a node's data. If the argument first is the default directory, data/<number>, the
-// result includes the directories of other numbers, since the order in the address book may have changed.
+// dataDirs returns the directories that may contain a node's data. If the argument first is the
+// default directory, data/<number>, the result includes the directories of other numbers, since the
+// order in the address book may have changed.
 func dataDirs(cfg *Config, first string) []string {
 	dirs := []string{first}
 	if cfg.DataDir != "" {

@@ -15,7 +15,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// BookOf returns the address book for the list of members l, in the cluster with the given founding book (its first address book).
+// BookOf returns the address book for the list of members l, in the cluster with the given founding
+// book (its first address book).
 func BookOf(founding *addressbook.Book, l *membership.List) *addressbook.Book {
 	b := &addressbook.Book{Later: &addressbook.Later{Founding: founding, List: l.Number}}
 	for _, m := range l.Members {
@@ -38,7 +39,8 @@ func ListOf(b *addressbook.Book) *membership.List {
 	return l
 }
 
-// chain holds the lists of members that a node knows, oldest first. It begins with the founding list.
+// chain holds the lists of members that a node knows, oldest first. It begins with the
+// founding list.
 type chain []*membership.List
 
 // chainOf returns the lists of members that are stored in a data directory.
@@ -52,7 +54,8 @@ func (c chain) last() *membership.List { return c[len(c)-1] }
 // errOtherCluster means that an address book names another founding book.
 var errOtherCluster = errors.New("the address book belongs to another cluster")
 
-// fits returns nil if the address book has the same keys as a list in the chain, or holds a proposed or newer list of the same cluster.
+// fits returns nil if the address book has the same keys as a list in the chain, or holds a
+// proposed or newer list of the same cluster.
 func (c chain) fits(founding, book *addressbook.Book) error {
 	if l := book.Later; l != nil && l.Founding.Hash() != founding.Hash() {
 		return errOtherCluster
@@ -68,7 +71,8 @@ func (c chain) fits(founding, book *addressbook.Book) error {
 	return err
 }
 
-// number returns the number of the member with the key. It looks in the lists first, and then in the address book.
+// number returns the number of the member with the key. It looks in the lists first, and then in
+// the address book.
 func (c chain) number(key *ecdsa.PublicKey, book *addressbook.Book) int {
 	for _, l := range c {
 		if slot := l.Find(key); slot >= 0 {
@@ -86,7 +90,8 @@ func (id *Identity) lists() chain {
 	return id.chain
 }
 
-// Expected returns the latest list that this node knows from its data or its address book, and whether that list is only proposed.
+// Expected returns the latest list that this node knows from its data or its address book, and
+// whether that list is only proposed.
 func (id *Identity) Expected() (l *membership.List, proposed bool) {
 	l, b := id.lists().last(), id.present.Load()
 	if b != nil && b.Later != nil && b.Later.List > l.Number {
@@ -95,7 +100,8 @@ func (id *Identity) Expected() (l *membership.List, proposed bool) {
 	return l, false
 }
 
-// Locate returns the members with their present addresses. The address book overrides the address in the list.
+// Locate returns the members with their present addresses. The address book overrides the address
+// in the list.
 func (id *Identity) Locate(members []membership.Member) []membership.Member {
 	members = slices.Clone(members)
 	b := id.present.Load()
@@ -109,8 +115,9 @@ func (id *Identity) Locate(members []membership.Member) []membership.Member {
 	return members
 }
 
-// Follow records the lists of members that the cluster has had, and updates the address book. If the book cannot be written, Follow only
-// logs a warning, since the list in the data directory takes precedence.
+// Follow records the lists of members that the cluster has had, and updates the address book. If
+// the book cannot be written, Follow only logs a warning, since the list in the data directory
+// takes precedence.
 func (id *Identity) Follow(lists []*membership.List, log *zap.Logger) error {
 	l := chain(lists).last()
 	id.mu.Lock()
@@ -133,8 +140,8 @@ func (id *Identity) Follow(lists []*membership.List, log *zap.Logger) error {
 	return nil
 }
 
-// writeBook writes the list l to the address book, unless the book already has that list or a later one. For a node that ran alone, it also
-// writes the key next to the book.
+// writeBook writes the list l to the address book, unless the book already has that list or a later
+// one. For a node that ran alone, it also writes the key next to the book.
 func (id *Identity) writeBook(l *membership.List) error {
 	path := id.file.Path()
 	if b, err := addressbook.Load(path); err == nil && b.Later != nil && (b.Later.List > l.Number || b.Later.List == l.Number && !b.Later.Proposed) {
@@ -145,7 +152,9 @@ func (id *Identity) writeBook(l *membership.List) error {
 		keys = append(keys, id.Key)
 	}
 	book := BookOf(id.Founding, &membership.List{Number: l.Number, Members: id.Locate(l.Members)})
-	if err := book.Validate(); err != nil { // an operator may have edited a member's address to one that a joining member also uses
+
+	// An operator may have edited a member's address to one that a joining member also uses.
+	if err := book.Validate(); err != nil {
 		return err
 	}
 	if err := addressbook.Write(filepath.Dir(path), book, keys, true); err != nil {
@@ -158,8 +167,9 @@ func (id *Identity) writeBook(l *membership.List) error {
 // erased is the content of a key file after its node was removed.
 const erased = "# This node was removed from its cluster, and has erased its key.\n"
 
-// EraseKey erases the key of a node that was removed. A thief could use the keys of former members to mislead a node that has not learned
-// of their removal. A key file that now contains a different key is not changed.
+// EraseKey erases the key of a node that was removed. A thief could use the keys of former members
+// to mislead a node that has not learned of their removal. A key file that now contains a different
+// key is not changed.
 func (id *Identity) EraseKey() (err error) {
 	if id.keyFile == "" {
 		return errors.New("the key was not read from a file")

@@ -17,7 +17,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-// owner identifies the cluster and the member that a data directory belongs to, as far as its contents show.
+// owner identifies the cluster and the member that a data directory belongs to, as far as its
+// contents show.
 type owner struct {
 	founding *addressbook.Book // the book of the cluster for which the events are signed; nil if no known book matches
 	chain    chain             // the cluster's lists of members; set by the method belongs
@@ -28,8 +29,9 @@ type owner struct {
 
 const unknown = -1
 
-// ownerOf determines the owner of a data directory. It checks the signatures of the events against the address books stored in the
-// directory, and against the current address book if that is not nil.
+// ownerOf determines the owner of a data directory. It checks the signatures of the events
+// against the address books stored in the directory, and against the current address book if that
+// is not nil.
 func ownerOf(dir string, present *addressbook.Book) (owner, error) {
 	sample, err := store.ReadSample(dir)
 	if err != nil {
@@ -54,7 +56,8 @@ func ownerOf(dir string, present *addressbook.Book) (owner, error) {
 	return owner{node: unknown}, nil
 }
 
-// belongs returns a refusal if the directory's data and the current address book belong to different clusters.
+// belongs returns a refusal if the directory's data and the current address book belong to
+// different clusters.
 func (o *owner) belongs(dir, path string, present *addressbook.Book) error {
 	switch {
 	case o.alone:
@@ -69,16 +72,17 @@ func (o *owner) belongs(dir, path string, present *addressbook.Book) error {
 	return otherKeys(dir, path, o.chain.last(), o.chain.fits(o.founding, present))
 }
 
-// epochsOf returns a data directory's notes about epochs. If they are unreadable it returns empty notes, and the node reports the error
-// later, when it starts.
+// epochsOf returns a data directory's notes about epochs. If they are unreadable it returns empty
+// notes, and the node reports the error later, when it starts.
 func epochsOf(dir string) epoch.Notes {
 	b, _ := store.ReadNotes(dir)
 	notes, _ := epoch.DecodeNotes(b)
 	return notes
 }
 
-// signedFor reports whether the directory belongs to the cluster that first started with the given address book. It does if that cluster's
-// members have signed an event in the directory, or have signed the state with which a later epoch began.
+// signedFor reports whether the directory belongs to the cluster that first started with the given
+// address book. It does if that cluster's members have signed an event in the directory, or have
+// signed the state with which a later epoch began.
 func signedFor(founding *addressbook.Book, sample *store.Sample, links []epoch.Link) bool {
 	if len(links) > 0 {
 		_, err := (&epoch.Notes{}).Follow(links, founding.Keys(), founding.Domain())
@@ -91,7 +95,8 @@ func signedByMember(e *event.Event, keys []*ecdsa.PublicKey) bool {
 	return e != nil && e.Creator < len(keys) && e.Verify(keys[e.Creator])
 }
 
-// unsigned reports whether the directory contains no signed event. That is the case just after a restore from another cluster's backup.
+// unsigned reports whether the directory contains no signed event. That is the case just after a
+// restore from another cluster's backup.
 func unsigned(sample *store.Sample) bool {
 	if sample.Record != nil {
 		return false
@@ -115,7 +120,8 @@ func firstEvent(sample *store.Sample, domain event.Domain) *event.Event {
 	return nil
 }
 
-// Ours reports whether a record of the log was signed for this node's cluster, in any of its epochs.
+// Ours reports whether a record of the log was signed for this node's cluster, in any of
+// its epochs.
 func (id *Identity) Ours(record []byte) bool {
 	epochs := epochsOf(id.DataDir)
 	lists := epochs.Lists(id.Founding.Keys())
@@ -127,19 +133,21 @@ func (id *Identity) Ours(record []byte) bool {
 	return false
 }
 
-// First reports whether a record can be the first one in the log of a node that started without data. Such a record is a member's event of
-// round 1 without parents.
+// First reports whether a record can be the first one in the log of a node that started without
+// data. Such a record is a member's event of round 1 without parents.
 func (id *Identity) First(record []byte) bool {
 	e := firstEvent(&store.Sample{Record: record}, id.Founding.Domain())
 	return signedByMember(e, id.Founding.Keys()) && e.BirthRound == 1 && len(e.Parents) == 0
 }
 
-// refuse explains why a node does not start with the given files, and what to do about it. The files have not been changed.
+// refuse explains why a node does not start with the given files, and what to do about it. The
+// files have not been changed.
 func refuse(remedy, cause string, args ...any) error {
 	return hint.With(fmt.Errorf(cause, args...), "%s", remedy)
 }
 
-// otherKeys turns an error of chain.fits into a refusal that says how the address book's keys differ from those of the members in l.
+// otherKeys turns an error of chain.fits into a refusal that says how the address book's keys
+// differ from those of the members in l.
 func otherKeys(dir, path string, l *membership.List, err error) error {
 	differ, ok := errors.AsType[*addressbook.KeysError](err)
 	if !ok && !errors.Is(err, errOtherCluster) {

@@ -42,8 +42,8 @@ func TestForeignDirectoriesAreRefused(t *testing.T) {
 	}
 }
 
-// TestNodesShareAParent: nodes that share a configuration directory find their own data, even if the directories were
-// swapped.
+// TestNodesShareAParent: nodes that share a configuration directory find their own data, even if
+// the directories were swapped.
 func TestNodesShareAParent(t *testing.T) {
 	c := newCluster(t, "a:1", "b:1")
 	n := newNode(t)
@@ -104,7 +104,8 @@ func TestDirectoryInPlaceOfAFile(t *testing.T) {
 	}
 }
 
-// TestAloneTwice: if two processes start at the same time, the one that continues has the key that stays.
+// TestAloneTwice: if two processes start at the same time, the one that continues has the key
+// that stays.
 func TestAloneTwice(t *testing.T) {
 	for range 10 {
 		n := newNode(t)

@@ -10,8 +10,9 @@ import (
 	"github.com/foxmq/foxmq/internal/addressbook"
 )
 
-// Watch reads the address book when the file changes or Reload is called, and then calls the function move to apply the new addresses. A
-// book that is unreadable or has different keys is ignored. Watch returns nil when ctx ends.
+// Watch reads the address book when the file changes or Reload is called, and then calls the
+// function move to apply the new addresses. A book that is unreadable or has different keys is
+// ignored. Watch returns nil when ctx ends.
 func (id *Identity) Watch(ctx context.Context, log *zap.Logger, move func() error) error {
 	id.file.Log = log
 	id.watcher.Run(ctx, func(force bool) { id.reloadIfChanged(force, log, move) })

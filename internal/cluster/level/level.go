@@ -1,15 +1,17 @@
 // Package level decides when a cluster upgrades the behaviour of the replicated machine.
 //
-// Every member must compute the same state from the same stream, so the state machine's behaviour has a version, its level. A program that
-// supports a new level keeps to the old behaviour until all members have agreed to change. They agree with a transaction that carries a
-// signed level promise of every member, checked by [PromisesSuffice]. From the transaction's index on, the state machine is at the new
-// level everywhere.
+// Every member must compute the same state from the same stream, so the state machine's behaviour
+// has a version, its level. A program that supports a new level keeps to the old behaviour until
+// all members have agreed to change. They agree with a transaction that carries a signed level
+// promise of every member, checked by [PromisesSuffice]. From the transaction's index on, the state
+// machine is at the new level everywhere.
 //
-// A [Tracker] tracks which levels the other members support, and so when this member may sign its promise. A promise is
-// binding until it expires. Before signing one, a member must keep older programs from starting on its data directory.
+// A [Tracker] tracks which levels the other members support, and so when this member may sign its
+// promise. A promise is binding until it expires. Before signing one, a member must keep older
+// programs from starting on its data directory.
 //
-// The package is pure: times are passed as arguments. Its caller is internal/node, the transaction is replica.Rise, and
-// docs/internals/decisions/0007-machine-levels.md gives the reasons.
+// The package is pure: times are passed as arguments. Its caller is internal/node, the transaction
+// is replica.Rise, and docs/internals/decisions/0007-machine-levels.md gives the reasons.
 package level
 
 import (
@@ -21,10 +23,15 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// The machine levels. docs/internals/disk.md lists what each one adds. No release has used the levels 2 to 5.
+// The machine levels. docs/internals/disk.md lists what each one adds. No release has used the
+// levels 2 to 5.
 const (
-	First  = 1 // the level of release 2afcfe3
-	Queues = 6 // the level of release 0058777: queues, direct messages, history, receipts, bridges, users of the cluster
+	First = 1 // the level of release 2afcfe3
+
+	// The level of release 0058777: queues, direct messages, history, receipts, bridges, users of
+	// the cluster.
+	Queues = 6
+
 	Shares = 7 // the level of release f535a69e: shares and quotas, conditions, claims, timers
 	Bounds = 8 // not released: bounds on what one member can make the others do
 
@@ -42,17 +49,20 @@ const (
 	Fragments      = Bounds // any command can be cut to fit into events of any size
 )
 
-// ErrUnsupported means that the cluster has risen to a machine level that this program does not support.
+// ErrUnsupported means that the cluster has risen to a machine level that this program does
+// not support.
 var ErrUnsupported = errors.New("the cluster is at a higher machine level than this foxmq supports; use a newer one")
 
 // Lifetime is how long a signed promise is valid, in ns of consensus time.
 const Lifetime = int64(time.Minute)
 
-// PromisesSuffice reports whether the promises suffice to raise a cluster of the given size to the level at the given consensus time. The
-// promises must be sorted by creator. The function signed verifies a signature; it is called last because it is the slowest check.
+// PromisesSuffice reports whether the promises suffice to raise a cluster of the given size to the
+// level at the given consensus time. The promises must be sorted by creator. The function signed
+// verifies a signature; it is called last because it is the slowest check.
 //
-// A member's promise may be missing only if a supermajority of the members has signed promises that each exclude all missing members. Every
-// member that is not excluded must have signed a promise, because it must support the level.
+// A member's promise may be missing only if a supermajority of the members has signed promises that
+// each exclude all missing members. Every member that is not excluded must have signed a promise,
+// because it must support the level.
 func PromisesSuffice(members int, level uint64, now int64, promises []event.LevelPromise, signed func(*event.LevelPromise) bool) bool {
 	quorum := event.Members(members).Quorum()
 	if len(promises) < quorum || len(promises) > members {

@@ -123,7 +123,8 @@ func TestRosterLeavesOutWhomASupermajorityLeavesOut(t *testing.T) {
 	}
 }
 
-// TestRosterWaitsForTheLongestDelay: nobody promises anything as long as another member would not rise.
+// TestRosterWaitsForTheLongestDelay: nobody promises anything as long as another member would
+// not rise.
 func TestRosterWaitsForTheLongestDelay(t *testing.T) {
 	r := NewTracker(0, 2, Queues, time.Minute)
 	now := second
@@ -145,7 +146,8 @@ func TestRosterWaitsForTheLongestDelay(t *testing.T) {
 	}
 }
 
-// TestRosterGivesWordsForAMinute: a member that gives no word of its own must not keep the others' ways back closed.
+// TestRosterGivesWordsForAMinute: a member that gives no word of its own must not keep the others'
+// ways back closed.
 func TestRosterGivesWordsForAMinute(t *testing.T) {
 	r := NewTracker(0, 2, Queues, 5*time.Minute)
 	given := 0

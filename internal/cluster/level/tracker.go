@@ -12,7 +12,8 @@ import (
 const (
 	// reportLifetime is how long a member's report is valid, in ns of the receiver's clock.
 	reportLifetime = int64(time.Minute)
-	// Agreement is how long an operator's consent to upgrade without some members is valid, in ns of the local clock.
+	// Agreement is how long an operator's consent to upgrade without some members is valid, in ns
+	// of the local clock.
 	Agreement = int64(time.Hour)
 )
 
@@ -41,8 +42,8 @@ type received struct {
 	at int64 // when the report arrived; 0: there is none
 }
 
-// NewTracker returns the Tracker of a member that supports the levels up to highest. The cluster upgrades to a level once all members have
-// supported it for the delay.
+// NewTracker returns the Tracker of a member that supports the levels up to highest. The cluster
+// upgrades to a level once all members have supported it for the delay.
 func NewTracker(self, members int, highest uint64, delay time.Duration) *Tracker {
 	r := &Tracker{
 		self: self, reports: make([]received, members), delay: int64(delay), next: First, quorum: event.Members(members).Quorum(),
@@ -57,7 +58,8 @@ func (r *Tracker) Record(member int, s Report, now int64) {
 	r.update(now)
 }
 
-// LeaveOut records that the local operator agrees to exclude members. An empty list withdraws the consent.
+// LeaveOut records that the local operator agrees to exclude members. An empty list withdraws
+// the consent.
 func (r *Tracker) LeaveOut(members []int, now int64) {
 	r.reports[r.self].Without, r.consentUntil = members, now+Agreement
 	r.update(now)
@@ -71,9 +73,10 @@ func (r *Tracker) Self(now int64) Report {
 	return s
 }
 
-// update recomputes the fields next and since. If the cluster has not upgraded within Lifetime of this member's first promise, the member
-// stops signing promises, and the delay starts again once they have all expired. A valid promise keeps older releases from starting, so
-// these pauses let an operator go back to an older release even if some member keeps the upgrade from ever completing.
+// update recomputes the fields next and since. If the cluster has not upgraded within Lifetime of
+// this member's first promise, the member stops signing promises, and the delay starts again once
+// they have all expired. A valid promise keeps older releases from starting, so these pauses let an
+// operator go back to an older release even if some member keeps the upgrade from ever completing.
 func (r *Tracker) update(now int64) {
 	if r.promisedAt > 0 && now-r.promisedAt > Lifetime {
 		r.since, r.promisedAt = now+Lifetime, 0
@@ -90,7 +93,8 @@ func (r *Tracker) update(now int64) {
 	}
 }
 
-// Supports returns the highest level that a member supports, or 0 if its report is missing or expired.
+// Supports returns the highest level that a member supports, or 0 if its report is missing
+// or expired.
 func (r *Tracker) Supports(member int, now int64) uint64 {
 	if h := r.reports[member]; member == r.self || h.at > 0 && now-h.at <= reportLifetime {
 		return h.Supports
@@ -113,8 +117,8 @@ func (r *Tracker) without(member int, now int64) []int {
 	return r.reports[member].Without
 }
 
-// Next returns the highest level that all members except the excluded ones support, and the time at which the last of them will sign its
-// promise.
+// Next returns the highest level that all members except the excluded ones support, and the time at
+// which the last of them will sign its promise.
 func (r *Tracker) Next(now int64) (level uint64, at int64) {
 	r.update(now)
 	at = r.since + r.delay
@@ -126,8 +130,8 @@ func (r *Tracker) Next(now int64) (level uint64, at int64) {
 	return r.next, at
 }
 
-// promiseTime returns when another member will sign its promise for the next level. If that member does not know yet that all members
-// support the level, its whole delay still lies ahead.
+// promiseTime returns when another member will sign its promise for the next level. If that member
+// does not know yet that all members support the level, its whole delay still lies ahead.
 func (r *Tracker) promiseTime(member int, now int64) int64 {
 	h := &r.reports[member]
 	if h.Next < r.next {
@@ -136,7 +140,8 @@ func (r *Tracker) promiseTime(member int, now int64) int64 {
 	return h.at + int64(h.In)
 }
 
-// Promise reports whether this member may sign a promise for the level. If so, it records that the promise is made.
+// Promise reports whether this member may sign a promise for the level. If so, it records that the
+// promise is made.
 func (r *Tracker) Promise(level uint64, now int64) bool {
 	r.update(now)
 	if level > r.next || now < r.since+r.delay {
@@ -156,7 +161,8 @@ func (r *Tracker) LeftOut(now int64) (members []int) {
 	return container.Indexes(len(r.reports), func(m int) bool { return r.leftOut(m, now) })
 }
 
-// Support records that this member supports at least the level, because its state machine has reached that level.
+// Support records that this member supports at least the level, because its state machine has
+// reached that level.
 func (r *Tracker) Support(level uint64) {
 	r.reports[r.self].Supports = max(r.reports[r.self].Supports, level)
 }

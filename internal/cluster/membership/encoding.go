@@ -11,8 +11,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// ErrMalformed is returned by all Decode functions of this package. These functions read from the start of their input, return the
-// remaining bytes, and keep no reference to the input. docs/internals/wire.md describes the encodings.
+// ErrMalformed is returned by all Decode functions of this package. These functions read from the
+// start of their input, return the remaining bytes, and keep no reference to the input.
+// docs/internals/wire.md describes the encodings.
 var ErrMalformed = errors.New("malformed list of members")
 
 // pointSize is the length of a P-256 public key as an uncompressed point.

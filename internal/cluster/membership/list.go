@@ -1,11 +1,12 @@
 // Package membership has the rules by which the members of a cluster change while it runs.
 //
-// The members form a [List]. A [Poll], which is part of the replicated state, collects approvals of proposed lists and decides on one. The
-// current hashgraph then ends at the next round at which the members vote on the state's hash. Those votes form a [Change], with which the
-// members of the new list begin a new hashgraph on the same state (package epoch).
+// The members form a [List]. A [Poll], which is part of the replicated state, collects approvals of
+// proposed lists and decides on one. The current hashgraph then ends at the next round at which the
+// members vote on the state's hash. Those votes form a [Change], with which the members of the new
+// list begin a new hashgraph on the same state (package epoch).
 //
-// The package is pure: times are passed as arguments. Its callers are internal/replica and internal/node.
-// docs/internals/decisions/0009-members.md explains why this is safe.
+// The package is pure: times are passed as arguments. Its callers are internal/replica and
+// internal/node. docs/internals/decisions/0009-members.md explains why this is safe.
 package membership
 
 import (
@@ -30,8 +31,8 @@ type Member struct {
 	Addr   string // its address when the list was made; "" in the founding list
 }
 
-// List holds the members of a cluster between two changes. A member's index in the list is its slot. Events and votes name their creators
-// by slot. A List is immutable.
+// List holds the members of a cluster between two changes. A member's index in the list is its
+// slot. Events and votes name their creators by slot. A List is immutable.
 type List struct {
 	Number  uint64   // the founding list is 1
 	Members []Member // by ascending number
@@ -92,9 +93,10 @@ func (l *List) Digest() event.Domain { return sha256.Sum256(l.Append([]byte("fox
 // ID returns the first bytes of the digest as text. Operators use it to compare lists.
 func (l *List) ID() string { return event.ID(l.Digest()).String() }
 
-// Next returns the list that results from removing the members whose numbers are in the argument leave, and adding the members in the
-// argument join. A joining member with the number of a present member replaces that member. A joining member with a negative number gets
-// the lowest number that is in neither the old list nor the new one.
+// Next returns the list that results from removing the members whose numbers are in the argument
+// leave, and adding the members in the argument join. A joining member with the number of a present
+// member replaces that member. A joining member with a negative number gets the lowest number that
+// is in neither the old list nor the new one.
 func (l *List) Next(leave []int, join []Member) (*List, error) {
 	next := &List{Number: l.Number + 1, Members: slices.Clone(l.Members)}
 	leave = slices.Clone(leave)
@@ -171,8 +173,8 @@ func (l *List) check() error {
 	return nil
 }
 
-// Change describes the end of the old list's graph and the start of the new list's graph. With enough votes it proves the change to anybody
-// who knows the old list.
+// Change describes the end of the old list's graph and the start of the new list's graph. With
+// enough votes it proves the change to anybody who knows the old list.
 type Change struct {
 	List  *List             // the new list
 	Round uint64            // the last round of the old graph
@@ -181,15 +183,17 @@ type Change struct {
 	Votes []event.Vote      // by ascending slot in the old list
 }
 
-// End returns the Change, still without votes, that ends a graph after the given round. A domain is a hash that identifies one graph and is
-// part of every signature in it. The new graph's domain is a hash of the old domain, the round and the state, so no domain occurs twice.
+// End returns the Change, still without votes, that ends a graph after the given round. A domain is
+// a hash that identifies one graph and is part of every signature in it. The new graph's domain is
+// a hash of the old domain, the round and the state, so no domain occurs twice.
 func End(domain event.Domain, next *List, round uint64, state [sha256.Size]byte) *Change {
 	b := append([]byte("foxmq change of members\n"), domain[:]...)
 	b = append(binary.BigEndian.AppendUint64(b, round), state[:]...)
 	return &Change{List: next, Round: round, State: state, Next: sha256.Sum256(next.Append(b))}
 }
 
-// Proves reports whether enough members of the old list have voted for the change, in the graph with that domain.
+// Proves reports whether enough members of the old list have voted for the change, in the graph
+// with that domain.
 func (c *Change) Proves(old *List, domain event.Domain) bool {
 	if len(c.Votes) < old.Size().Certifying() || c.List.Follows(old) != nil || c.Next != End(domain, c.List, c.Round, c.State).Next {
 		return false

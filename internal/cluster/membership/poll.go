@@ -9,12 +9,14 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// ReadyFor is how long a joining member counts as ready, in ns. The period starts at the consensus time up to which that member has applied
-// the stream, so a member that lags behind or has stopped does not count as ready.
+// ReadyFor is how long a joining member counts as ready, in ns. The period starts at the consensus
+// time up to which that member has applied the stream, so a member that lags behind or has stopped
+// does not count as ready.
 const ReadyFor = int64(10 * time.Second)
 
-// Poll is the vote on the next list: the approvals of present members, and the readiness of joining ones. Times are consensus times in ns.
-// A Poll is immutable: its methods return the updated poll, or nil if they reject their input. The zero value is empty.
+// Poll is the vote on the next list: the approvals of present members, and the readiness of joining
+// ones. Times are consensus times in ns. A Poll is immutable: its methods return the updated poll,
+// or nil if they reject their input. The zero value is empty.
 type Poll struct {
 	Approvals []Approval // sorted by member; at most one for each member
 	Ready     []Ready    // in the order of arrival
@@ -28,7 +30,9 @@ type Approval struct {
 	List   *List
 	Until  int64
 
-	digest event.Domain // digest of List; cached, so that a faulty member cannot force each transaction to hash a long list
+	// Digest of List; cached, so that a faulty member cannot force each transaction to hash a
+	// long list.
+	digest event.Domain
 }
 
 // Ready says that a joining member has fetched the state and keeps up with the hashgraph.
@@ -54,7 +58,8 @@ func (p *Poll) Approve(present *List, a Approval, now int64) *Poll {
 	return next.At(now).decide(present, a.List)
 }
 
-// SignReady returns a joining member's signed statement that it has applied the stream up to the given consensus time.
+// SignReady returns a joining member's signed statement that it has applied the stream up to the
+// given consensus time.
 func SignReady(l *List, key *ecdsa.PrivateKey, reached int64) (*event.LevelPromise, error) {
 	w := &event.LevelPromise{Creator: l.Members[l.Find(&key.PublicKey)].Number, Time: reached}
 	return w, w.Sign(key, l.Digest())
@@ -99,8 +104,8 @@ func (p *Poll) approved(digest event.Domain) *List {
 	return container.Find(p.Approvals, func(a Approval) bool { return a.digest == digest }).List
 }
 
-// decide decides on l if a supermajority of the present list has approved it, and a supermajority of l's own members has approved it or is
-// ready.
+// decide decides on l if a supermajority of the present list has approved it, and a supermajority
+// of l's own members has approved it or is ready.
 func (p *Poll) decide(present, l *List) *Poll {
 	t, leaving := p.tally(l), Numbers(present.Without(l))
 	able := len(t.Ready) + len(except(t.Approved, leaving))
@@ -143,9 +148,10 @@ func (p *Poll) Tallies() (all []Tally) {
 	return all
 }
 
-// Admitted returns the lists whose joining members may read the state and the graph from this member, whose number is self. If a list is
-// decided, it returns only that list. Otherwise it returns each list that this member has approved, or that has more approvals than there
-// can be faulty members.
+// Admitted returns the lists whose joining members may read the state and the graph from this
+// member, whose number is self. If a list is decided, it returns only that list. Otherwise it
+// returns each list that this member has approved, or that has more approvals than there can be
+// faulty members.
 func (p *Poll) Admitted(present *List, self int) (lists []*List) {
 	if p.Decided != nil {
 		return []*List{p.Decided}

@@ -17,8 +17,9 @@ type Status struct {
 	NotSwitched []int      `json:"not_switched,omitempty" jsonschema:"members that are not yet known to have switched to this list"`
 	Proposals   []Proposal `json:"proposals,omitempty" jsonschema:"the proposed next lists that members have approved"`
 
-	// These numbers are for metrics. Behind counts the members in NotSwitched. The other two describe the proposal with the most approvals:
-	// Approvals counts its approvals, and Learning counts its joining members that are still catching up.
+	// These numbers are for metrics. Behind counts the members in NotSwitched. The other two
+	// describe the proposal with the most approvals: Approvals counts its approvals, and Learning
+	// counts its joining members that are still catching up.
 	Behind, Approvals, Learning int `json:"-"`
 }
 
@@ -34,8 +35,8 @@ type Proposal struct {
 	WaitsFor   string `json:"waits_for" jsonschema:"a description of what must happen before the list takes effect"`
 }
 
-// Status describes the poll. The argument notSwitched holds the slots (indexes in the present list) of the members that have not yet
-// switched to the present list.
+// Status describes the poll. The argument notSwitched holds the slots (indexes in the present list)
+// of the members that have not yet switched to the present list.
 func (p *Poll) Status(present *List, notSwitched []int) Status {
 	s := Status{Number: present.Number, Members: Numbers(present.Members)}
 	if s.Number > 1 {
@@ -70,7 +71,8 @@ func (s *Status) Proposal(id string) (Proposal, bool) {
 	return found, found.ID != ""
 }
 
-// WaitsFor says what has to happen before a proposal is in force. It puts the two conditions of Poll.decide into words.
+// WaitsFor says what has to happen before a proposal is in force. It puts the two conditions of
+// Poll.decide into words.
 func (s *Status) WaitsFor(p *Proposal) string {
 	if p.Decided {
 		return "the members to switch to it"
@@ -82,7 +84,8 @@ func (s *Status) WaitsFor(p *Proposal) string {
 	ofPresent := "the approval of " + some(approvals, silent)
 	var ofNext string
 	switch {
-	case able <= max(0, approvals-(len(silent)-len(staying))): // the approvals that the old list still needs are enough for the new list
+	case able <= max(0, approvals-(len(silent)-len(staying))):
+		// The approvals that the old list still needs are enough for the new list.
 		return ofPresent
 	case len(p.CatchingUp) == 0 && able >= approvals:
 		return "the approval of " + some(able, staying)

@@ -10,7 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// TestAnchorsAgree shows that nodes have one anchor for each round, and adopt the snapshots of any other.
+// TestAnchorsAgree shows that nodes have one anchor for each round, and adopt the snapshots of
+// any other.
 func TestAnchorsAgree(t *testing.T) {
 	cfg := Config{Members: 4, Engine: consensus.Config{SnapshotEvery: 2, RoundsKept: 5}}
 	c := startClusterWith(t, cfg, 10*ms)
@@ -43,8 +44,8 @@ func TestAnchorsAgree(t *testing.T) {
 	}
 }
 
-// served returns a snapshot from the middle of a recorded run, as a peer would send it. It has an entry in Last, and an event
-// that is not an ancestor of a judge.
+// served returns a snapshot from the middle of a recorded run, as a peer would send it. It has an
+// entry in Last, and an event that is not an ancestor of a judge.
 func served(t testing.TB) Snapshot {
 	d := recordRun(t)
 	for _, r := range d.ready[len(d.ready)/2:] {
@@ -151,7 +152,8 @@ func TestASnapshotSurvivesTheWire(t *testing.T) {
 	}
 }
 
-// The encoding is canonical: whatever decodes, encodes to the same bytes. Any input is either refused or can be restored from.
+// The encoding is canonical: whatever decodes, encodes to the same bytes. Any input is either
+// refused or can be restored from.
 func FuzzDecodeSnapshot(f *testing.F) {
 	l := live(4) // small, or the fuzzer is slow
 	f.Add(l.taken.Append(nil))

@@ -7,12 +7,14 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// answer sends the events that a peer requested, plus any of their ancestors that the peer is not known to have, parents first.
+// answer sends the events that a peer requested, plus any of their ancestors that the peer is not
+// known to have, parents first.
 //
-// If that is too much for one message, the oldest events are sent, because the peer can insert them at once. But the peer may already have
-// those old events if it reported later tips (its newest events of each creator) that are unknown here, or if it repeats its request after
-// receiving them. It would then get the same events again and again. So in these two cases the peer gets the requested events, which it
-// certainly lacks, and their nearest ancestors.
+// If that is too much for one message, the oldest events are sent, because the peer can insert them
+// at once. But the peer may already have those old events if it reported later tips (its newest
+// events of each creator) that are unknown here, or if it repeats its request after receiving them.
+// It would then get the same events again and again. So in these two cases the peer gets the
+// requested events, which it certainly lacks, and their nearest ancestors.
 func (d *Driver) answer(peer int, m *event.Message) {
 	unknown := d.unknownChains(peer, m.Tips)
 	list := d.eventsToAnswer(peer, m)
@@ -37,8 +39,8 @@ func (d *Driver) answer(peer int, m *event.Message) {
 	d.send(peer, reply)
 }
 
-// eventsToAnswer returns the requested events and those ancestors that the peer is not known to have and was not sent recently,
-// parents first.
+// eventsToAnswer returns the requested events and those ancestors that the peer is not known to
+// have and was not sent recently, parents first.
 func (d *Driver) eventsToAnswer(peer int, m *event.Message) (list []*vertex) {
 	var wanted []*vertex
 	for _, id := range m.Want {
@@ -50,7 +52,8 @@ func (d *Driver) eventsToAnswer(peer int, m *event.Message) (list []*vertex) {
 	if slices.ContainsFunc(wanted, func(v *vertex) bool { return v.known.has(peer) }) {
 		d.window.resetKnown(peer, m.Tips)
 	}
-	// Events that went stale on their way are not known to the peer, but are of no use to it any more.
+	// Events that went stale on their way are not known to the peer, but are of no use to it
+	// any more.
 	keepsUp := slices.ContainsFunc(m.Tips, func(t event.Tip) bool {
 		v := d.window.byID[t.ID]
 		return v != nil && v.event.BirthRound+behindRounds >= d.engine.Pending()
@@ -69,7 +72,8 @@ func (d *Driver) eventsToAnswer(peer int, m *event.Message) (list []*vertex) {
 	return list
 }
 
-// creatorsOfUnknownTips returns the creators for which all of the given tips are unknown to this node.
+// creatorsOfUnknownTips returns the creators for which all of the given tips are unknown to
+// this node.
 func (d *Driver) creatorsOfUnknownTips(tips []event.Tip) (creators members) {
 	for _, t := range tips {
 		if t.Creator < len(d.peers) {
@@ -84,9 +88,10 @@ func (d *Driver) creatorsOfUnknownTips(tips []event.Tip) (creators members) {
 	return creators
 }
 
-// mayHaveSome reports whether a peer may already have some of the events: one of them is by a creator in unknown (this node knows none of
-// the peer's tips of that creator), and its sequence number is not above those of all these tips. A lower tip does not count: it is usual
-// for a peer that lags, and is unknown only because this node has dropped that old event.
+// mayHaveSome reports whether a peer may already have some of the events: one of them is by a
+// creator in unknown (this node knows none of the peer's tips of that creator), and its sequence
+// number is not above those of all these tips. A lower tip does not count: it is usual for a peer
+// that lags, and is unknown only because this node has dropped that old event.
 func mayHaveSome(tips []event.Tip, unknown members, events []*vertex) bool {
 	var highest [event.MaxMembers]uint64
 	for _, t := range tips {
@@ -95,7 +100,8 @@ func mayHaveSome(tips []event.Tip, unknown members, events []*vertex) bool {
 	return slices.ContainsFunc(events, func(v *vertex) bool { return unknown.has(v.event.Creator) && v.event.Seq <= highest[v.event.Creator] })
 }
 
-// byNeed sorts the events that the current request names first, from old to new, and then all other events, from new to old.
+// byNeed sorts the events that the current request names first, from old to new, and then all other
+// events, from new to old.
 func (d *Driver) byNeed(a, b *vertex) int {
 	switch x, y := a.wanted == d.visit, b.wanted == d.visit; {
 	case x && y:
@@ -121,8 +127,9 @@ func (d *Driver) fitMessage(list []*vertex, limit int) []*vertex {
 	return list
 }
 
-// recordAnswer records events that are sent to a peer on request. A correct peer seldom requests an event twice: only if the
-// connection was lost, or if the event arrived too late or too early to be kept.
+// recordAnswer records events that are sent to a peer on request. A correct peer seldom requests
+// an event twice: only if the connection was lost, or if the event arrived too late or too early
+// to be kept.
 func (d *Driver) recordAnswer(peer int, list []*vertex, packed bool) {
 	p := &d.peers[peer]
 	for _, v := range list {
@@ -138,8 +145,8 @@ func (d *Driver) recordAnswer(peer int, list []*vertex, packed bool) {
 	}
 }
 
-// Handed returns approximately how many bytes were sent to a peer on request since the start (all), and how many of those bytes had been
-// sent to it before (again).
+// Handed returns approximately how many bytes were sent to a peer on request since the start (all),
+// and how many of those bytes had been sent to it before (again).
 func (d *Driver) Handed(peer int) (all, again uint64) {
 	return d.peers[peer].handed, d.peers[peer].repeated
 }

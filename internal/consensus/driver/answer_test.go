@@ -10,8 +10,9 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/graphtest"
 )
 
-// copies returns two connected nodes that have replayed different parts of one graph, as from disk copies of different times,
-// and the events that each lacks. Two nodes are too few to create events.
+// copies returns two connected nodes that have replayed different parts of one graph, as from
+// disk copies of different times, and the events that each lacks. Two nodes are too few to
+// create events.
 func copies(seed uint64) (c *cluster, whole []*event.Event) {
 	g := graphtest.Random(seed, func(members, coinPeriod, roundsKept int) graphtest.View {
 		return consensus.New(consensus.Config{Members: members, CoinPeriod: coinPeriod, RoundsKept: roundsKept})
@@ -82,7 +83,8 @@ func TestCopiesCatchUp(t *testing.T) {
 	}
 }
 
-// logOf returns the log of a node whose cluster of four has ordered so many transactions, one after the other.
+// logOf returns the log of a node whose cluster of four has ordered so many transactions, one after
+// the other.
 func logOf(t *testing.T, transactions int) (log []*event.Event) {
 	c := startClusterWith(t, Config{Members: 4}, 5*ms)
 	c.nodes[0].told = func(r Ready) { log = append(log, r.Persist...) }
@@ -93,8 +95,9 @@ func logOf(t *testing.T, transactions int) (log []*event.Event) {
 	return log
 }
 
-// A copy of a data directory may end with events that no other node has. Peers then cannot tell from its tips which events of
-// those creators it holds. It must still get what it lacks, however many known events come first.
+// A copy of a data directory may end with events that no other node has. Peers then cannot tell
+// from its tips which events of those creators it holds. It must still get what it lacks, however
+// many known events come first.
 func TestUnknownTipsHideNoChain(t *testing.T) {
 	log := logOf(t, 100)
 	for _, test := range []struct {
@@ -127,8 +130,8 @@ func TestUnknownTipsHideNoChain(t *testing.T) {
 	}
 }
 
-// A node started from an old copy, with an event that no other node has, is sent each missing event once, even if they are far
-// more than its buffer for waiting events.
+// A node started from an old copy, with an event that no other node has, is sent each missing event
+// once, even if they are far more than its buffer for waiting events.
 func TestOldCopyIsHandedAllOnce(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
@@ -151,8 +154,9 @@ func TestOldCopyIsHandedAllOnce(t *testing.T) {
 	}
 }
 
-// A node drops the events that all peers have, and with them the tips of a peer that lags. That peer still gets the oldest events first.
-// Otherwise they would overflow its buffer for waiting events, and be sent again and again.
+// A node drops the events that all peers have, and with them the tips of a peer that lags. That
+// peer still gets the oldest events first. Otherwise they would overflow its buffer for waiting
+// events, and be sent again and again.
 func TestDroppedTipsDoNotReverseAnswers(t *testing.T) {
 	log := logOf(t, 100)
 	c := newCluster(Config{Members: 4, Limits: Limits{MessageEvents: longAnswerEvents, WaitingEvents: 2 * longAnswerEvents}}, 5*ms)

@@ -8,7 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// The snapshot that begins a graph survives encoding. Anything added to it is refused or dropped by the receiver.
+// The snapshot that begins a graph survives encoding. Anything added to it is refused or dropped by
+// the receiver.
 func TestCheckBeginning(t *testing.T) {
 	s := Beginning(77, 1e9)
 	got, err := DecodeSnapshot(s.Append(nil), event.Domain{})
@@ -38,8 +39,9 @@ func TestCheckBeginning(t *testing.T) {
 	}
 }
 
-// A later epoch starts with n−f members and without waiting. Rounds, times and incarnations continue from the earlier epoch,
-// and a log written since then replays on top of the first snapshot.
+// A later epoch starts with n−f members and without waiting. Rounds, times and
+// incarnations continue from the earlier epoch, and a log written since then replays on
+// top of the first snapshot.
 func TestEpochBegins(t *testing.T) {
 	const epoch, round, time = 3, 77, int64(4e18)
 	c := newCluster(Config{Members: 4, Epoch: epoch, Durable: true}, 10*ms)

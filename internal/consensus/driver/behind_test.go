@@ -30,7 +30,8 @@ func startAtWork() *node {
 	return n
 }
 
-// Events of others that one peer forwards only show that their creators were ahead. They may have lost them since.
+// Events of others that one peer forwards only show that their creators were ahead. They may have
+// lost them since.
 func TestEventsOfOthersHoldBackForAWhile(t *testing.T) {
 	n := startAtWork()
 	n.Receive(1, fromAhead(t), 2e9)
@@ -62,8 +63,8 @@ func TestPeersAheadHoldBack(t *testing.T) {
 	}
 }
 
-// A node that decides rounds but stays far behind gives up on gossip, unless it has decided more rounds than it lacks. One faulty peer
-// cannot make it do so.
+// A node that decides rounds but stays far behind gives up on gossip, unless it has decided more
+// rounds than it lacks. One faulty peer cannot make it do so.
 func TestFarBehindForLongIsLost(t *testing.T) {
 	const far = 4 * lostRounds
 	for _, test := range []struct {
@@ -127,7 +128,8 @@ func TestANodeFarBehindAsksFewPeersAtATime(t *testing.T) {
 	}
 }
 
-// A node that is more than half as fast as the cluster always lacks fewer rounds than it has decided, although it never catches up.
+// A node that is more than half as fast as the cluster always lacks fewer rounds than it has
+// decided, although it never catches up.
 func TestANodeThatDoesNotGainIsLost(t *testing.T) {
 	c := startCluster(t, 4, 5*ms, Limits{})
 	n := c.nodes[0]

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// BenchmarkCluster measures what one received event costs a node in a busy cluster, including all that the node sends and
-// creates, but without signatures.
+// BenchmarkCluster measures what one received event costs a node in a busy cluster, including all
+// that the node sends and creates, but without signatures.
 func BenchmarkCluster(b *testing.B) {
 	for _, members := range []int{4, 31} {
 		b.Run(fmt.Sprintf("n=%d", members), func(b *testing.B) {

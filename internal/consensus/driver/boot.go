@@ -9,16 +9,18 @@ import (
 )
 
 const (
-	// bootGrace is how long, in ns, a node that has enough answers to start keeps waiting if a peer has reported an event of this node that no
-	// peer has sent yet.
+	// bootGrace is how long, in ns, a node that has enough answers to start keeps waiting if a peer
+	// has reported an event of this node that no peer has sent yet.
 	bootGrace = 2e9
-	// bootTimeout is how long, in ns, a node that lacks its own last event waits without a decided round before its state is Lost.
+	// bootTimeout is how long, in ns, a node that lacks its own last event waits without a decided
+	// round before its state is Lost.
 	bootTimeout = 5e9
 )
 
-// boot is the state of the observation phase after a start, in which the node creates no events. The disk may be an old copy, so the node
-// asks its peers for the last event that it has created ("own event"). If it reused that event's sequence number, it would fork: its chain
-// (the sequence of its own events) would have two events with one number.
+// boot is the state of the observation phase after a start, in which the node creates no events.
+// The disk may be an old copy, so the node asks its peers for the last event that it has created
+// ("own event"). If it reused that event's sequence number, it would fork: its chain (the sequence
+// of its own events) would have two events with one number.
 type boot struct {
 	active       bool  // the observation phase is over
 	founded      bool  // the cluster exists, or is to be founded without the absent members
@@ -36,9 +38,10 @@ type boot struct {
 	kept      *event.Event // the last own event that this node had before peers sent it any events; nil until they do
 }
 
-// observe ends the observation phase once n−f nodes, this one included, have each reported the newest events of this node that they know
-// (tips), and this node has all these tips. If more than f nodes may have lost events, the node first waits a while for all members to
-// answer. Founding a new cluster needs all members.
+// observe ends the observation phase once n−f nodes, this one included, have each reported the
+// newest events of this node that they know (tips), and this node has all these tips. If more than
+// f nodes may have lost events, the node first waits a while for all members to answer. Founding a
+// new cluster needs all members.
 func (d *Driver) observe() {
 	b := &d.boot
 	b.ready, b.due = false, never
@@ -69,8 +72,8 @@ func (d *Driver) observe() {
 	}
 }
 
-// answers counts the nodes, this one included, that have reported their newest events of this node (answered). It also counts those of them
-// for which this node has all the reported events (met).
+// answers counts the nodes, this one included, that have reported their newest events of this node
+// (answered). It also counts those of them for which this node has all the reported events (met).
 func (d *Driver) answers() (answered, met int) {
 	answered, met = 1, 1
 	for p := range d.peers {
@@ -97,9 +100,10 @@ func (d *Driver) startDelay(answered, met int) int64 {
 	return 0
 }
 
-// awaitsAnswer reports whether a connected peer has not answered yet. If the other nodes were restored from old copies of their disks, that
-// peer may have more events than they do, and may still be reading them from its disk. The result is false if this node has no own events,
-// because then it was not restored from a copy.
+// awaitsAnswer reports whether a connected peer has not answered yet. If the other nodes were
+// restored from old copies of their disks, that peer may have more events than they do, and may
+// still be reading them from its disk. The result is false if this node has no own events, because
+// then it was not restored from a copy.
 func (d *Driver) awaitsAnswer() bool {
 	return d.Own() != nil && slices.ContainsFunc(d.peers, func(p peer) bool { return p.connected && !p.answered })
 }
@@ -109,7 +113,8 @@ func (d *Driver) booting() int {
 	return 1 + container.Count(d.peers, func(p peer) bool { return p.booting })
 }
 
-// hasLastOwn reports whether boot.last, if there is one, has been inserted into the driver's graph (the window) or is ancient.
+// hasLastOwn reports whether boot.last, if there is one, has been inserted into the driver's graph
+// (the window) or is ancient.
 func (d *Driver) hasLastOwn() bool {
 	e := d.boot.last
 	if e != nil && e.BirthRound < d.window.ancient {
@@ -119,7 +124,8 @@ func (d *Driver) hasLastOwn() bool {
 	return e == nil || d.window.byID[e.ID()] != nil
 }
 
-// since returns the time since which a condition has been true, or 0 if it is false. The argument was is the previous result.
+// since returns the time since which a condition has been true, or 0 if it is false. The argument
+// was is the previous result.
 func since(was int64, holds bool, now int64) int64 {
 	switch {
 	case !holds:
@@ -130,13 +136,15 @@ func since(was int64, holds bool, now int64) int64 {
 	return was
 }
 
-// lacksOwn reports whether an own event that a peer has reported is unknown here and does not precede this node's last one.
+// lacksOwn reports whether an own event that a peer has reported is unknown here and does not
+// precede this node's last one.
 func (d *Driver) lacksOwn(t event.Tip) bool {
 	own := d.Own()
 	return d.window.byID[t.ID] == nil && (own == nil || t.Seq >= own.Seq && t.ID != own.ID())
 }
 
-// start ends the observation phase. The node's chain continues from its own event with the highest sequence number.
+// start ends the observation phase. The node's chain continues from its own event with the highest
+// sequence number.
 func (d *Driver) start() {
 	c := &d.creator
 	c.own = d.lastOwn()
@@ -172,8 +180,8 @@ func (d *Driver) unseen() members {
 	return creators
 }
 
-// lastOwn returns the own event with the highest sequence number, or nil if there is none. It does not take the one that was reported last,
-// because a peer that lags reports an earlier event.
+// lastOwn returns the own event with the highest sequence number, or nil if there is none. It does
+// not take the one that was reported last, because a peer that lags reports an earlier event.
 func (d *Driver) lastOwn() *vertex {
 	if consensus.MutationsBuilt && d.cfg.Mutation == OwnTipByArrival && d.window.byID[d.boot.reported] != nil {
 		return d.window.byID[d.boot.reported]
@@ -181,7 +189,8 @@ func (d *Driver) lastOwn() *vertex {
 	return d.window.highest(d.self)
 }
 
-// Own returns the last known own event, or nil if there is none. The node may still lack some of its ancestors.
+// Own returns the last known own event, or nil if there is none. The node may still lack some of
+// its ancestors.
 func (d *Driver) Own() *event.Event {
 	own := d.boot.last
 	if v := d.window.highest(d.self); v != nil && (own == nil || own.Seq < v.event.Seq) {
@@ -193,9 +202,10 @@ func (d *Driver) Own() *event.Event {
 // Started reports whether the observation phase is over, so that the node may create events.
 func (d *Driver) Started() bool { return d.boot.active }
 
-// recordBoot records whether the peer is observing after a start. A peer that has just restarted may have lost events, so this node forgets
-// which events the peer had and which round it had reached. peer.echo, the highest own event that the peer's events descend from, stays
-// valid, because those events still exist.
+// recordBoot records whether the peer is observing after a start. A peer that has just restarted
+// may have lost events, so this node forgets which events the peer had and which round it had
+// reached. peer.echo, the highest own event that the peer's events descend from, stays valid,
+// because those events still exist.
 func (d *Driver) recordBoot(peer int, booting bool) {
 	p := &d.peers[peer]
 	if booting && !p.booting {

@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// cluster is a set of drivers on links with equal delay, in virtual time. Messages from and to a node that is cut off are
-// silently dropped.
+// cluster is a set of drivers on links with equal delay, in virtual time. Messages from and to a
+// node that is cut off are silently dropped.
 type cluster struct {
 	now    int64
 	delay  int64      // ns from one node to another

@@ -7,34 +7,43 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// maxCreations bounds the events that one call of create makes. Only a node that is a quorum by itself makes more than one.
+// maxCreations bounds the events that one call of create makes. Only a node that is a quorum by
+// itself makes more than one.
 const maxCreations = 16
 
-// creator is the state needed for creating this node's events ("own events"). A witness is a member's first event in a round.
+// creator is the state needed for creating this node's events ("own events"). A witness is a
+// member's first event in a round.
 type creator struct {
-	own           *vertex         // the last own event, nil if none
-	ownEvent      *event.Event    // its event, which is needed even if a fork has pushed the vertex out of the window
-	seq           uint64          // sequence number of the last own event, 0 if none
-	first         uint64          // sequence number of the first own event since the start
-	last          int64           // when the last own event was created, in the driver's own time
-	made          [madeKept]int64 // creation times of own events, by sequence number modulo madeKept
-	seen          []*vertex       // by creator: the last of that creator's events that an own event has used as a parent
-	others        []*vertex       // the last result of otherParents
-	unseen        members         // creators of events that were inserted since the last own event
-	unseenMatters bool            // one of these events has transactions or is a witness
-	changed       bool            // events were inserted since plan last checked for an urgent reason to create an event
-	echoRound     int64           // highest round in which an own event sees witnesses of a supermajority
-	submitted     int64           // when the latest transaction was submitted, by this node's clock
-	opening       int64           // the latest round that an own event could open, that is, be this node's witness of
-	openAt        int64           // when opening that round became possible, in the driver's own time
-	lingerTill    int64           // until when the event that opens that round has to wait (see linger), in the driver's own time
-	undecided     int             // number of own events since a round was last decided
-	batch         int             // transactions in the last own event that had any
-	median        int64           // median delay to the connected peers, in ns
-	minAverage    int64           // minimum average interval between own events of any kind, in ns
-	interval      int64           // interval before an own event that is not urgent, in ns; see Policy.MinInterval
-	pace          int64           // lower bound on interval, set by SetPace
-	err           error           // why the last own event could not be created, nil if it was
+	own      *vertex         // the last own event, nil if none
+	ownEvent *event.Event    // its event, which is needed even if a fork has pushed the vertex out of the window
+	seq      uint64          // sequence number of the last own event, 0 if none
+	first    uint64          // sequence number of the first own event since the start
+	last     int64           // when the last own event was created, in the driver's own time
+	made     [madeKept]int64 // creation times of own events, by sequence number modulo madeKept
+
+	// By creator: the last of that creator's events that an own event has used as a parent.
+	seen []*vertex
+
+	others        []*vertex // the last result of otherParents
+	unseen        members   // creators of events that were inserted since the last own event
+	unseenMatters bool      // one of these events has transactions or is a witness
+	changed       bool      // events were inserted since plan last checked for an urgent reason to create an event
+	echoRound     int64     // highest round in which an own event sees witnesses of a supermajority
+	submitted     int64     // when the latest transaction was submitted, by this node's clock
+	opening       int64     // the latest round that an own event could open, that is, be this node's witness of
+	openAt        int64     // when opening that round became possible, in the driver's own time
+
+	// Until when the event that opens that round has to wait (see linger), in the driver's
+	// own time.
+	lingerTill int64
+
+	undecided  int   // number of own events since a round was last decided
+	batch      int   // transactions in the last own event that had any
+	median     int64 // median delay to the connected peers, in ns
+	minAverage int64 // minimum average interval between own events of any kind, in ns
+	interval   int64 // interval before an own event that is not urgent, in ns; see Policy.MinInterval
+	pace       int64 // lower bound on interval, set by SetPace
+	err        error // why the last own event could not be created, nil if it was
 }
 
 // plan describes an own event to be created.
@@ -58,14 +67,16 @@ func (d *Driver) create() {
 	}
 }
 
-// mayCreate reports whether the node may create events at all. After an own event has become stale (it will never be ordered), the caller
-// must first submit that event's transactions again, or newer transactions would overtake them.
+// mayCreate reports whether the node may create events at all. After an own event has become stale
+// (it will never be ordered), the caller must first submit that event's transactions again, or
+// newer transactions would overtake them.
 func (d *Driver) mayCreate() bool {
 	return d.boot.active && !d.held && len(d.ready.Stale) == 0 && d.engine.Err() == nil && !d.mustCatchUp() && d.double.Seq == 0
 }
 
-// plan plans the next own event and reports whether there is a reason to create it (docs/internals/consensus.md, "When to make an event").
-// Urgent reasons: the event would (a) open a round, or (b) be the first own event to see a supermajority of the round's witnesses. Reasons
+// plan plans the next own event and reports whether there is a reason to create it
+// (docs/internals/consensus.md, "When to make an event"). Urgent reasons: the event would (a) open
+// a round, or (b) be the first own event to see a supermajority of the round's witnesses. Reasons
 // that wait for an interval: (c) transactions are waiting, or (d) other members have new events.
 func (d *Driver) plan() (plan, bool) {
 	c := &d.creator
@@ -94,15 +105,20 @@ func (d *Driver) plan() (plan, bool) {
 		return plan{}, false
 	}
 	c.changed = false
-	return p, p.preview.Advances || unseen && p.preview.Echoes >= d.quorum && p.preview.Round > c.echoRound // reasons (a), (b)
+
+	// Reasons (a), (b).
+	return p, p.preview.Advances || unseen && p.preview.Echoes >= d.quorum && p.preview.Round > c.echoRound
 }
 
-// capped reports whether events that are not urgent (reasons (c) and (d); see Driver.plan) must wait because too many own events are not
-// echoed yet. A peer echoes an event by creating a descendant of it. The limit is higher while rounds are decided, and has two exceptions:
+// capped reports whether events that are not urgent (reasons (c) and (d); see Driver.plan) must
+// wait because too many own events are not echoed yet. A peer echoes an event by creating a
+// descendant of it. The limit is higher while rounds are decided, and has two exceptions:
 //
-//   - If all transactions are ordered, no peer has a reason to create events, so new transactions must not wait for an echo.
-//   - If there are new events from a supermajority, this node included, the limit does not apply. Otherwise, after a partition
-//     heals, nodes that have all reached the limit would wait for each other for ever.
+//   - If all transactions are ordered, no peer has a reason to create events, so new transactions
+//     must not wait for an echo.
+//   - If there are new events from a supermajority, this node included, the limit does not apply.
+//     Otherwise, after a partition heals, nodes that have all reached the limit would wait for each
+//     other for ever.
 func (d *Driver) capped() bool {
 	limit := uint64(d.policy.MaxUnechoed)
 	if d.decidedAt > d.idleAt && d.time < d.decidedAt+4*d.creator.median && d.hasPayload() { // a round takes two delays
@@ -111,13 +127,14 @@ func (d *Driver) capped() bool {
 	return d.window.unorderedEvents > 0 && d.creator.unseen.count()+1 < d.quorum && d.unechoed() >= limit
 }
 
-// unechoed counts the own events after the last one that a supermajority, this node included, has echoed.
+// unechoed counts the own events after the last one that a supermajority, this node included,
+// has echoed.
 func (d *Driver) unechoed() uint64 {
 	return d.creator.seq - d.byQuorum(func(p *peer) uint64 { return p.echo })
 }
 
-// otherParents returns the tips (newest events of other creators) that are not parents of an earlier own event, at most one of each
-// creator. The slice is valid until the next call.
+// otherParents returns the tips (newest events of other creators) that are not parents of an
+// earlier own event, at most one of each creator. The slice is valid until the next call.
 func (d *Driver) otherParents() []*vertex {
 	own := d.creator.own
 	afresh := own == nil || own.ancient
@@ -134,10 +151,12 @@ func (d *Driver) otherParents() []*vertex {
 	return others
 }
 
-// tipOf chooses which of a creator's newest events to use as a parent. A creator that has forked has several, one on each branch. tipOf
-// stays on the branch that it chose before, because consensus lets a chain see another branch only from a new round on. It does switch if
-// no round is decided for a while: the creator may have lost the chosen branch in a power failure, and if too few members build on the
-// other branch, no round would be decided and neither branch would become ancient.
+// tipOf chooses which of a creator's newest events to use as a parent. A creator that has forked
+// has several, one on each branch. tipOf stays on the branch that it chose before, because
+// consensus lets a chain see another branch only from a new round on. It does switch if no round
+// is decided for a while: the creator may have lost the chosen branch in a power failure, and if
+// too few members build on the other branch, no round would be decided and neither branch would
+// become ancient.
 func (d *Driver) tipOf(creator int) *vertex {
 	seen := d.creator.seen[creator]
 	onBranch := seen != nil && !seen.ancient && !d.stalled()
@@ -156,15 +175,18 @@ func (d *Driver) tipOf(creator int) *vertex {
 	return best
 }
 
-// latestInsertable returns the latest event, t or one of its creator's earlier events, that every node will soon be able to insert. The
-// search stops early if it reaches the event seen, which already is a parent of an own event.
+// latestInsertable returns the latest event, t or one of its creator's earlier events, that every
+// node will soon be able to insert. The search stops early if it reaches the event seen, which
+// already is a parent of an own event.
 //
-// An event may have a missing parent that became ancient (too old to be ordered or waited for) only a few rounds ago. A node that has
-// not decided those rounds yet still waits for the parent, which a faulty member may have invented. If own events descended from that
-// event, such a node could not insert them and would be stuck.
+// An event may have a missing parent that became ancient (too old to be ordered or waited for) only
+// a few rounds ago. A node that has not decided those rounds yet still waits for the parent, which
+// a faulty member may have invented. If own events descended from that event, such a node could not
+// insert them and would be stuck.
 //
-// If no round is decided for a while, t is returned anyway if its creator has not forked, because two nodes that return from a partition
-// could otherwise wait for each other. If more than f creators have forked, t is then returned whoever created it.
+// If no round is decided for a while, t is returned anyway if its creator has not forked, because
+// two nodes that return from a partition could otherwise wait for each other. If more than f
+// creators have forked, t is then returned whoever created it.
 func (d *Driver) latestInsertable(t, seen *vertex) *vertex {
 	if d.gapsExpired(t) || d.time >= d.decidedAt+d.gapTimeout() && d.mayBuildOn(t.event.Creator) {
 		return t
@@ -178,22 +200,24 @@ func (d *Driver) latestInsertable(t, seen *vertex) *vertex {
 	return t
 }
 
-// mayBuildOn reports whether the creator has not forked, or more creators have forked than may be faulty.
+// mayBuildOn reports whether the creator has not forked, or more creators have forked than may
+// be faulty.
 func (d *Driver) mayBuildOn(creator int) bool {
 	return d.window.branches(creator) <= 1 || d.window.forked() > d.faults
 }
 
-// gapsExpired reports whether all missing ancestors of an event have been ancient for long enough that no node still waits for
-// them.
+// gapsExpired reports whether all missing ancestors of an event have been ancient for long enough
+// that no node still waits for them.
 func (d *Driver) gapsExpired(t *vertex) bool {
 	return t.chainGap < d.thresholds[0] && t.gap < d.thresholds[margin/2]
 }
 
-// gapTimeout returns after how many ns without a decided round own events may build on events with recently missing parents. It
-// is about ten one-way delays.
+// gapTimeout returns after how many ns without a decided round own events may build on events with
+// recently missing parents. It is about ten one-way delays.
 func (d *Driver) gapTimeout() int64 { return min(25*d.creator.interval, stallTimeout) }
 
-// preview asks the engine which round an own event with these parents from other members would have, and what it would see.
+// preview asks the engine which round an own event with these parents from other members would
+// have, and what it would see.
 func (d *Driver) preview(others []*vertex) consensus.Preview {
 	parents := make([]event.ID, 0, usualMembers)
 	if d.creator.own != nil {
@@ -205,8 +229,8 @@ func (d *Driver) preview(others []*vertex) consensus.Preview {
 	return d.engine.Preview(d.self, parents)
 }
 
-// makeEvent creates an own event, inserts it and sends it to the peers. It returns false if the event cannot be signed; the driver's caller
-// then gets the transactions back in Ready.Stale.
+// makeEvent creates an own event, inserts it and sends it to the peers. It returns false if the
+// event cannot be signed; the driver's caller then gets the transactions back in Ready.Stale.
 func (d *Driver) makeEvent(p plan) bool {
 	c := &d.creator
 	e := d.compose(p.others)
@@ -243,7 +267,10 @@ func (d *Driver) makeEvent(p plan) bool {
 func (d *Driver) compose(others []*vertex) *event.Event {
 	c := &d.creator
 	e := &event.Event{Creator: d.self, Seq: c.seq + 1, BirthRound: d.engine.Pending()}
-	if d.engine.Alone() { // one round less, so that older releases, which decide each round one event later, can read the log
+
+	// One round less, so that older releases, which decide each round one event later, can read
+	// the log.
+	if d.engine.Alone() {
 		e.BirthRound = max(e.BirthRound-1, d.engine.Ancient())
 	}
 	learned := int64(0) // when the newest parent or transaction arrived, by this node's clock

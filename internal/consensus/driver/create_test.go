@@ -2,7 +2,8 @@ package driver
 
 import "testing"
 
-// An own event comes at least two average intervals after the last but one. NextTick must not be earlier.
+// An own event comes at least two average intervals after the last but one. NextTick must not
+// be earlier.
 func TestNextTickWaitsForBreath(t *testing.T) {
 	n := start(4, 0)
 	n.load.waiting = 1
@@ -23,7 +24,8 @@ func TestNextTickWaitsForBreath(t *testing.T) {
 	}
 }
 
-// A busy member's transactions must not wait for the peers' events, or later transactions of those peers would come first.
+// A busy member's transactions must not wait for the peers' events, or later transactions of those
+// peers would come first.
 func TestABusyMemberDoesNotWaitForEchoes(t *testing.T) {
 	c := startCluster(t, 4, 40*ms, Limits{})
 	c.keepBusy(5000 * ms)

@@ -27,8 +27,9 @@ func (c *cluster) work(times int, nodes ...int) {
 	}
 }
 
-// Two processes create events with one key. The first that receives a descendant of its own events stops by itself; the other
-// stops when it is told that its key is in use. The other members continue.
+// Two processes create events with one key. The first that receives a descendant of its own
+// events stops by itself; the other stops when it is told that its key is in use. The other
+// members continue.
 func TestTwoProcessesWithOneKey(t *testing.T) {
 	for _, busy := range []int{0, 3, 4} { // the first process, a peer, or the second one
 		c := startClusterWith(t, Config{Members: 4, Exclusive: true}, 10*ms)
@@ -57,8 +58,9 @@ func TestTwoProcessesWithOneKey(t *testing.T) {
 	}
 }
 
-// A node is restored from a backup, and only one peer has its later events. That peer sends them after the node has reused
-// their sequence numbers. They must not be taken for those of a second process.
+// A node is restored from a backup, and only one peer has its later events. That peer sends
+// them after the node has reused their sequence numbers. They must not be taken for those of a
+// second process.
 func TestForgottenEventsAreNoDouble(t *testing.T) {
 	c := startClusterWith(t, Config{Members: 4, Exclusive: true}, 10*ms)
 	const witness, restored = 2, 3

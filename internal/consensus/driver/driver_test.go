@@ -110,8 +110,9 @@ func TestBootWaitsForAnswers(t *testing.T) {
 	}
 }
 
-// A node that may have lost own events waits for all members, for a limited time, if more than f nodes have started together.
-// Any other node with events then waits for the connected peers. If fewer nodes have started, n−f answers are enough.
+// A node that may have lost own events waits for all members, for a limited time, if more than f
+// nodes have started together. Any other node with events then waits for the connected peers. If
+// fewer nodes have started, n−f answers are enough.
 func TestUnsureBootWaitsForAll(t *testing.T) {
 	for _, c := range []struct {
 		name     string
@@ -172,8 +173,8 @@ func TestUnsureBootWaitsForWhatIsToldLate(t *testing.T) {
 	}
 }
 
-// An observing node sets Boot in its answers, and an answer is never answered. A message without tips says nothing about
-// whether its sender observes.
+// An observing node sets Boot in its answers, and an answer is never answered. A message without
+// tips says nothing about whether its sender observes.
 func TestBootTalk(t *testing.T) {
 	n := start(4, 0)
 	n.Connected(1, ms)

@@ -9,7 +9,8 @@ import (
 
 const hour = int64(3600e9)
 
-// wantBounded fails if a node holds or asks for more than the limits say, or than the rounds kept can take.
+// wantBounded fails if a node holds or asks for more than the limits say, or than the rounds kept
+// can take.
 func wantBounded(t *testing.T, c *cluster) {
 	t.Helper()
 	const recent = 40 * 6 * 4 // rounds that are not ancient, events of a member in a round, members
@@ -26,8 +27,8 @@ func wantBounded(t *testing.T, c *cluster) {
 	}
 }
 
-// One of four is cut off for two hours in which the others order one transaction after another. It then cannot catch
-// up any more: its peers have let go of what it lacks.
+// One of four is cut off for two hours in which the others order one transaction after another. It
+// then cannot catch up any more: its peers have let go of what it lacks.
 func TestPeerAwayForHours(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
@@ -58,8 +59,8 @@ func TestPeerAwayForHours(t *testing.T) {
 	wantBounded(t, c)
 }
 
-// Two of four are cut off for two hours, and all have more transactions than they could ever order. The graph does
-// not grow meanwhile, and when the two are back, everything goes on.
+// Two of four are cut off for two hours, and all have more transactions than they could ever order.
+// The graph does not grow meanwhile, and when the two are back, everything goes on.
 func TestNoQuorumForHours(t *testing.T) {
 	c := startCluster(t, 4, 100*ms, Limits{})
 	c.cut[2], c.cut[3] = true, true
@@ -84,8 +85,8 @@ func TestNoQuorumForHours(t *testing.T) {
 	}
 }
 
-// Events that a node creates while it is cut off go stale if the others order long enough without it. Each one with payload is
-// reported once, in the order of creation.
+// Events that a node creates while it is cut off go stale if the others order long enough without
+// it. Each one with payload is reported once, in the order of creation.
 func TestStaleEventsComeBackOnce(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
@@ -138,7 +139,8 @@ func TestFloodDoesNotEvictOthers(t *testing.T) {
 	}
 }
 
-// A peer that sends events with invented parents cannot keep a node from requesting the parents of other peers' events.
+// A peer that sends events with invented parents cannot keep a node from requesting the parents of
+// other peers' events.
 func TestFloodOfOrphansDoesNotSilenceOthers(t *testing.T) {
 	n := start(4, 0)
 	for p := 1; p < 4; p++ {
@@ -201,8 +203,8 @@ func TestTooMuchIsAskedForLater(t *testing.T) {
 	}
 }
 
-// A node that lacks many events learns of more with every push. It does not send a request for each: it asks a peer again
-// after its answer, or else at growing intervals.
+// A node that lacks many events learns of more with every push. It does not send a request for
+// each: it asks a peer again after its answer, or else at growing intervals.
 func TestOneQuestionAtATime(t *testing.T) {
 	n := start(4, 0)
 	n.Connected(1, ms)
@@ -241,7 +243,8 @@ func TestOneQuestionAtATime(t *testing.T) {
 	}
 }
 
-// A peer that pushes events with invented parents and never answers hardly delays requests to other peers.
+// A peer that pushes events with invented parents and never answers hardly delays requests to
+// other peers.
 func TestALiarDelaysNoTrueQuestion(t *testing.T) {
 	for _, delay := range []int64{2 * ms, 10 * ms, 50 * ms} {
 		n := start(4, 0)
@@ -282,7 +285,8 @@ func TestALiarDelaysNoTrueQuestion(t *testing.T) {
 	}
 }
 
-// A peer that connects is asked at once for events that were reported by a peer that does not answer.
+// A peer that connects is asked at once for events that were reported by a peer that does
+// not answer.
 func TestANewPeerIsAskedAtOnce(t *testing.T) {
 	n := start(4, 0)
 	n.Connected(1, ms)
@@ -340,8 +344,8 @@ func TestLargeEventsAreAskedOnFor(t *testing.T) {
 	}
 }
 
-// After a long answer, the events still missing are requested at once from another peer. So a peer cannot keep a request by
-// sending other events.
+// After a long answer, the events still missing are requested at once from another peer. So a peer
+// cannot keep a request by sending other events.
 func TestAnotherIsAskedOn(t *testing.T) {
 	n := start(4, 0)
 	for p := 1; p < 4; p++ {
@@ -409,7 +413,8 @@ func TestForgottenIsAskedForAgain(t *testing.T) {
 	}
 }
 
-// A branch beyond the cap is refused, but taken in when an event of a member that has not forked builds on it.
+// A branch beyond the cap is refused, but taken in when an event of a member that has not forked
+// builds on it.
 func TestBranchThatOthersBuildOn(t *testing.T) {
 	n := start(4, 0)
 	branch := func(i int) *event.Event {
@@ -431,9 +436,9 @@ func TestBranchThatOthersBuildOn(t *testing.T) {
 	}
 }
 
-// A peer may have decided a round by means of a branch that this node refuses, and have no reason to create an event that
-// shows it. So while ordering is stalled, a branch is accepted if a member other than its creator sends it. Found by the
-// simulation "fork at vote", seed 9.
+// A peer may have decided a round by means of a branch that this node refuses, and have no reason
+// to create an event that shows it. So while ordering is stalled, a branch is accepted if a member
+// other than its creator sends it. Found by the simulation "fork at vote", seed 9.
 func TestBranchThatAPeerDecidedBy(t *testing.T) {
 	n := start(4, 0)
 	branch := func(i int) *event.Event {
@@ -475,8 +480,9 @@ func TestVouchedBranchesAreBounded(t *testing.T) {
 	}
 }
 
-// A long answer from which nothing is inserted must not trigger another request at once. Otherwise requests and answers never
-// end, and each duplicated message doubles them. Found by the simulation "fork bomb", seed 9.
+// A long answer from which nothing is inserted must not trigger another request at once. Otherwise
+// requests and answers never end, and each duplicated message doubles them. Found by the simulation
+// "fork bomb", seed 9.
 func TestRefusedAnswerIsNotAskedOn(t *testing.T) {
 	n := start(4, 0)
 	n.Connected(2, ms)
@@ -540,7 +546,8 @@ func TestExpiredIsBounded(t *testing.T) {
 	}
 }
 
-// An answer omits the ancestors of the requester's tips. For a creator that forked, it still includes the other branches.
+// An answer omits the ancestors of the requester's tips. For a creator that forked, it still
+// includes the other branches.
 func TestAnswerLeavesOutWhatTipsCover(t *testing.T) {
 	n := start(4, 0)
 	n.Connected(3, ms)
@@ -578,7 +585,8 @@ func TestAnswerLeavesOutWhatTipsCover(t *testing.T) {
 	}
 }
 
-// Branches that are ancient do not count against their creator's limit. Peers would block a node that sent them the tips of all.
+// Branches that are ancient do not count against their creator's limit. Peers would block a node
+// that sent them the tips of all.
 func TestAncientForksLeaveFewTips(t *testing.T) {
 	n := start(4, 0)
 	invented := event.Parent{Creator: 1, Seq: 8, BirthRound: 1, ID: event.ID{8}}

@@ -13,8 +13,8 @@ type race struct {
 	atLeast   int  // of 100 tries, how often the earlier one must come first
 }
 
-// With 40 ms between the nodes, 1 ms is too little to tell two transactions apart. Then neither the busy node nor the quiet one may win
-// nearly always.
+// With 40 ms between the nodes, 1 ms is too little to tell two transactions apart. Then neither the
+// busy node nor the quiet one may win nearly always.
 func TestTheEarlierTransactionTendsToComeFirst(t *testing.T) {
 	const tries, busy = 200, 0
 	races := []race{{ms, true, 33}, {ms, false, 55}, {5 * ms, true, 60}, {5 * ms, false, 78}, {20 * ms, true, 95}, {20 * ms, false, 95}}

@@ -118,7 +118,8 @@ func TestWhoBeginsIsFollowed(t *testing.T) {
 	c.expectActive(t, 0, 1, 2)
 }
 
-// A cluster that was founded and has had nothing to do has no event. One of its nodes starts again while another is away.
+// A cluster that was founded and has had nothing to do has no event. One of its nodes starts again
+// while another is away.
 func TestFoundedAndIdle(t *testing.T) {
 	c := newCluster(Config{Members: 4, Durable: true}, 10*ms)
 	for i := range c.nodes {
@@ -136,8 +137,8 @@ func TestFoundedAndIdle(t *testing.T) {
 	c.expectActive(t, 0, 1, 2)
 }
 
-// Three of four nodes lose their disks. They must not start a second history beside that of the fourth, whether it is up or
-// starts last, and whether or not all of them had created events.
+// Three of four nodes lose their disks. They must not start a second history beside that of the
+// fourth, whether it is up or starts last, and whether or not all of them had created events.
 func TestNoSecondHistory(t *testing.T) {
 	for name, lone := range map[string]struct{ away, silent bool }{
 		"the fourth stays": {}, "the fourth comes last": {away: true}, "one had made nothing": {away: true, silent: true},
@@ -172,7 +173,8 @@ func TestNoSecondHistory(t *testing.T) {
 	}
 }
 
-// A node that has lost its disk rejoins a working cluster, although a peer reports an own event of it that never existed.
+// A node that has lost its disk rejoins a working cluster, although a peer reports an own event of
+// it that never existed.
 func TestALiarDoesNotKeepAnEmptyNodeOut(t *testing.T) {
 	c := startCluster(t, 4, 10*ms, Limits{})
 	work := func(times int) {

@@ -8,8 +8,9 @@ import (
 )
 
 const (
-	// A message with at least longAnswerEvents events counts as part of a long answer to a request, rather than as events that the peer sent
-	// on its own initiative (a push). So does a message that is at least half full.
+	// A message with at least longAnswerEvents events counts as part of a long answer to a request,
+	// rather than as events that the peer sent on its own initiative (a push). So does a message
+	// that is at least half full.
 	longAnswerEvents = 16
 	// Estimated sizes in bytes: of an event without parents and payload, of a parent, and of a tip.
 	eventOverhead, parentSize, tipSize = 160, 48, 40
@@ -19,16 +20,19 @@ const (
 
 // peer is this node's knowledge of a peer. An "own" event is one that this node has created.
 type peer struct {
-	connected       bool
-	booting         bool             // its last message said that it has just started and creates no events yet
-	answered        bool             // it has answered the question for this node's last event (event.Message.Boot)
-	empty           bool             // it reported on this connection that it knows no events
-	ownTips         []event.Tip      // the newest own events that the peer had at its last report
-	reached         uint64           // highest birth round of the events that it sent; it has reached that round
-	wants           int              // outstanding requests for events that it reported
-	unasked         bool             // some events that it reported were not requested because of maxWants
-	asked           int              // requests to it since its last answer
-	nextRequest     int64            // when the next request is allowed even without an answer, in the driver's own time
+	connected bool
+	booting   bool        // its last message said that it has just started and creates no events yet
+	answered  bool        // it has answered the question for this node's last event (event.Message.Boot)
+	empty     bool        // it reported on this connection that it knows no events
+	ownTips   []event.Tip // the newest own events that the peer had at its last report
+	reached   uint64      // highest birth round of the events that it sent; it has reached that round
+	wants     int         // outstanding requests for events that it reported
+	unasked   bool        // some events that it reported were not requested because of maxWants
+	asked     int         // requests to it since its last answer
+
+	// When the next request is allowed even without an answer, in the driver's own time.
+	nextRequest int64
+
 	echo            uint64           // highest sequence number of an own event that the peer's events descend from
 	measured        uint64           // value of echo when the delay was last measured
 	delay           int64            // estimated one-way delay in ns
@@ -91,7 +95,8 @@ func (d *Driver) sendEvents(to int, list []*vertex) {
 
 func sizeOf(e *event.Event) int { return eventOverhead + parentSize*len(e.Parents) + len(e.Payload) }
 
-// resendAfter returns how long, in ns, an event that was sent to the peer is not sent again without a request: two round trips.
+// resendAfter returns how long, in ns, an event that was sent to the peer is not sent again without
+// a request: two round trips.
 func (d *Driver) resendAfter(peer int) int64 { return min(max(4*d.peers[peer].delay, 20e6), 2e9) }
 
 func (d *Driver) noteSent(v *vertex, to int) {
@@ -106,7 +111,8 @@ func (d *Driver) wasSent(v *vertex, to int) bool {
 	return v.sent.has(to) && d.time-v.sentAt <= d.resendAfter(to)
 }
 
-// push sends an own event to every peer, preceded by those of its ancestors that the peer may have missed.
+// push sends an own event to every peer, preceded by those of its ancestors that the peer may
+// have missed.
 func (d *Driver) push(own *vertex) {
 	for p := range d.peers {
 		if p == d.self || !d.peers[p].connected || d.peers[p].noPush {
@@ -124,8 +130,9 @@ func (d *Driver) push(own *vertex) {
 	}
 }
 
-// missedBy returns the ancestors of the event own that the peer is not known to have, although they were sent more than a round trip ago.
-// It leaves out those that a connected peer has created, and returns none if there are too many. The peer has to request what it lacks.
+// missedBy returns the ancestors of the event own that the peer is not known to have, although they
+// were sent more than a round trip ago. It leaves out those that a connected peer has created, and
+// returns none if there are too many. The peer has to request what it lacks.
 func (d *Driver) missedBy(peer int, own *vertex) []*vertex {
 	limit := 16 * len(d.peers)
 	old := d.time - 2*d.lossTimeout(peer)
@@ -147,8 +154,8 @@ func (d *Driver) missedBy(peer int, own *vertex) []*vertex {
 	return missed
 }
 
-// walk calls into for the given vertices and their ancestors, each once and in no particular order. It continues to a vertex's parents only
-// if into returns true for the vertex.
+// walk calls into for the given vertices and their ancestors, each once and in no particular order.
+// It continues to a vertex's parents only if into returns true for the vertex.
 func (d *Driver) walk(from []*vertex, into func(*vertex) bool) {
 	d.visit++
 	stack := append(make([]*vertex, 0, stackSize), from...)
@@ -165,18 +172,20 @@ func (d *Driver) walk(from []*vertex, into func(*vertex) bool) {
 	}
 }
 
-// Dropped returns the number of events that were dropped since the start, because of a limit or a second signature.
+// Dropped returns the number of events that were dropped since the start, because of a limit or a
+// second signature.
 func (d *Driver) Dropped() uint64 { return d.dropped }
 
-// isLongAnswer reports whether a message with these events is so large that it may be one part of a longer answer.
+// isLongAnswer reports whether a message with these events is so large that it may be one part of a
+// longer answer.
 func (d *Driver) isLongAnswer(events []*event.Event) bool {
 	return len(events) >= longAnswerEvents || container.Sum(events, sizeOf) >= d.limits.MessageBytes/2
 }
 
 func byIndex(a, b *vertex) int { return cmp.Compare(a.index, b.index) }
 
-// receiveTips records which events the peer has, judging by its tips (its newest events of each creator), and requests those that this
-// node lacks.
+// receiveTips records which events the peer has, judging by its tips (its newest events of each
+// creator), and requests those that this node lacks.
 func (d *Driver) receiveTips(from int, m *event.Message) {
 	p := &d.peers[from]
 	if (m.Answer || d.empty) && !p.answered {
@@ -198,7 +207,8 @@ func (d *Driver) receiveTips(from int, m *event.Message) {
 	}
 }
 
-// sendTips sends this node's tips to the peer. While the node observes after a start, the message also asks for the peer's tips.
+// sendTips sends this node's tips to the peer. While the node observes after a start, the message
+// also asks for the peer's tips.
 func (d *Driver) sendTips(to int) {
 	p := &d.peers[to]
 	p.tipsSentAt, p.tipsSentChanges = d.time, d.changes
@@ -228,8 +238,9 @@ func (d *Driver) echo(peer int, own uint64) {
 	}
 }
 
-// echoLate uses an event that arrived too late to be inserted to measure the delay to its creator. Otherwise this node
-// would never slow down for a peer that is too far away for its events to arrive in time.
+// echoLate uses an event that arrived too late to be inserted to measure the delay to its creator.
+// Otherwise this node would never slow down for a peer that is too far away for its events to
+// arrive in time.
 func (d *Driver) echoLate(e *event.Event) {
 	for i := range e.Parents {
 		if p := &e.Parents[i]; p.Creator == d.self && e.Creator != d.self {

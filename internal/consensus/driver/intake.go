@@ -54,7 +54,8 @@ func (d *Driver) receiveEvent(from int, e *event.Event) {
 	d.insertArrivals()
 }
 
-// dropResigned counts a repeated event as dropped unless it has the signature that the node holds, since each new one had to be verified.
+// dropResigned counts a repeated event as dropped unless it has the signature that the node holds,
+// since each new one had to be verified.
 func (d *Driver) dropResigned(e *event.Event) {
 	v, w := d.window.byID[e.ID()], d.waiting.byID[e.ID()]
 	if (v == nil || v.event.Signature != e.Signature) && (w == nil || w.event.Signature != e.Signature) {
@@ -62,8 +63,8 @@ func (d *Driver) dropResigned(e *event.Event) {
 	}
 }
 
-// enqueue takes an event that is neither inserted already nor ancient (too old to be ordered). It adds the event to d.arrivals if it can be
-// inserted now, and otherwise to d.waiting.
+// enqueue takes an event that is neither inserted already nor ancient (too old to be ordered). It
+// adds the event to d.arrivals if it can be inserted now, and otherwise to d.waiting.
 func (d *Driver) enqueue(a arrival) {
 	missing := d.missing(a.event)
 	if len(missing) == 0 && a.event.BirthRound <= d.engine.Pending() {
@@ -78,8 +79,8 @@ func (d *Driver) enqueue(a arrival) {
 	}
 }
 
-// recordDropped records that a waiting event was dropped. If it is the parent of a waiting event, it is requested again,
-// first from the peer that sent the child.
+// recordDropped records that a waiting event was dropped. If it is the parent of a waiting event,
+// it is requested again, first from the peer that sent the child.
 func (d *Driver) recordDropped(e *event.Event) {
 	d.dropped++
 	if children := d.waiting.children[e.ID()]; len(children) > 0 {
@@ -98,7 +99,8 @@ func (d *Driver) missing(e *event.Event) []event.ID {
 	return ids
 }
 
-// blocks reports whether a child has to wait for this parent, which is the case if the parent is neither inserted nor known to be ancient.
+// blocks reports whether a child has to wait for this parent, which is the case if the parent is
+// neither inserted nor known to be ancient.
 func (d *Driver) blocks(p *event.Parent) bool {
 	return p.BirthRound >= d.window.ancient && d.window.byID[p.ID] == nil && !d.expired.has(p.ID)
 }
@@ -108,7 +110,8 @@ func (d *Driver) lacks(e *event.Event, id event.ID) bool {
 	return slices.ContainsFunc(e.Parents, func(p event.Parent) bool { return p.ID == id && d.blocks(&p) })
 }
 
-// insertArrivals inserts the arrivals, then the events that waited for them, until no more can be inserted.
+// insertArrivals inserts the arrivals, then the events that waited for them, until no more can
+// be inserted.
 func (d *Driver) insertArrivals() {
 	for {
 		for len(d.arrivals) > 0 {
@@ -147,8 +150,8 @@ func (d *Driver) releaseIfReady(w *waiter) {
 	}
 }
 
-// sweepWaiting checks all waiting events again after a round was decided. Some are ancient now, some no longer belong
-// to a future round, and some have a missing parent that is ancient now.
+// sweepWaiting checks all waiting events again after a round was decided. Some are ancient now,
+// some no longer belong to a future round, and some have a missing parent that is ancient now.
 func (d *Driver) sweepWaiting() {
 	for _, w := range d.waiting.all() {
 		switch {
@@ -162,18 +165,21 @@ func (d *Driver) sweepWaiting() {
 	}
 }
 
-// expire records that an event arrived too late to be inserted, so that it is not waited for or requested again.
+// expire records that an event arrived too late to be inserted, so that it is not waited for or
+// requested again.
 func (d *Driver) expire(id event.ID) {
 	d.expired.add(id)
 	d.release(id)
 }
 
-// refuses reports whether an event is dropped because its creator exceeds Limits.CreatorEvents or Limits.Branches.
+// refuses reports whether an event is dropped because its creator exceeds Limits.CreatorEvents
+// or Limits.Branches.
 //
-// Which branches of a fork arrive first differs from node to node, and each node has to insert those that other correct nodes build on. So
-// the limits do not apply if this event has a waiting descendant from another creator that has not forked and is within its own limits.
-// That condition keeps two faulty members from lifting each other's limits without end. Nor do the limits apply if waiting descendants come
-// from more than f other creators, since one of those must be correct.
+// Which branches of a fork arrive first differs from node to node, and each node has to insert
+// those that other correct nodes build on. So the limits do not apply if this event has a waiting
+// descendant from another creator that has not forked and is within its own limits. That condition
+// keeps two faulty members from lifting each other's limits without end. Nor do the limits apply if
+// waiting descendants come from more than f other creators, since one of those must be correct.
 func (d *Driver) refuses(a arrival) bool {
 	e := a.event
 	tooMany := d.window.recent[e.Creator] >= d.limits.CreatorEvents
@@ -190,21 +196,24 @@ func (d *Driver) refuses(a arrival) bool {
 	return wanters.count() <= d.faults
 }
 
-// vouched reports whether a branch of a fork that exceeds Limits.Branches is accepted because a member other than its creator has sent it
-// ("vouches" for it). This applies only while ordering is stalled: that member may have needed this branch to decide a round, although none
-// of its own events descends from it, and the two nodes would wait for each other. Each member can vouch for as many branches as a correct
-// member may hold.
+// vouched reports whether a branch of a fork that exceeds Limits.Branches is accepted because a
+// member other than its creator has sent it ("vouches" for it). This applies only while ordering is
+// stalled: that member may have needed this branch to decide a round, although none of its own
+// events descends from it, and the two nodes would wait for each other. Each member can vouch for
+// as many branches as a correct member may hold.
 func (d *Driver) vouched(a arrival) bool {
 	return a.from != a.event.Creator && d.window.vouched[a.from] < d.limits.Branches*len(d.peers) && d.stalled()
 }
 
-// stalled reports whether no round was decided for a while although there are transactions to order or a member is in a later round.
+// stalled reports whether no round was decided for a while although there are transactions to order
+// or a member is in a later round.
 func (d *Driver) stalled() bool {
 	return d.time >= d.decidedAt+stallTimeout && (d.window.unorderedEvents > 0 || d.memberAhead())
 }
 
-// retryWhenStalled requests all missing events at once when ordering becomes stalled. They may have been received and refused
-// several times, and would otherwise be requested at ever longer intervals.
+// retryWhenStalled requests all missing events at once when ordering becomes stalled. They
+// may have been received and refused several times, and would otherwise be requested at ever
+// longer intervals.
 func (d *Driver) retryWhenStalled() {
 	if d.retriedFor != d.decidedAt && d.stalled() {
 		d.retriedFor = d.decidedAt
@@ -222,7 +231,8 @@ func (d *Driver) memberAhead() bool {
 	return false
 }
 
-// stallTimeout is the time, in ns, without a decided round after which a node reconsiders the events that it refused.
+// stallTimeout is the time, in ns, without a decided round after which a node reconsiders the
+// events that it refused.
 const stallTimeout = 1e9
 
 // accept inserts an arrival and updates what is known about its creator and sender.
@@ -246,7 +256,8 @@ func (d *Driver) accept(a arrival) {
 	d.echo(a.event.Creator, v.own)
 }
 
-// insert adds an event that has all its parents to the driver's graph (the window), the log and the engine.
+// insert adds an event that has all its parents to the driver's graph (the window), the log and
+// the engine.
 func (d *Driver) insert(e *event.Event) *vertex {
 	v := d.admit(e)
 	d.ready.Persist = append(d.ready.Persist, e)
@@ -259,7 +270,8 @@ func (d *Driver) admit(e *event.Event) *vertex {
 	next, idle := d.nextCreator(), d.window.unorderedEvents == 0
 	awaited := next != nil && next.event.Creator == e.Creator
 	v := d.window.add(e, d.self)
-	// In a busy round robin, only an event of the awaited member that is higher than ours restarts the wait, so nobody can prolong it.
+	// In a busy round robin, only an event of the awaited member that is higher than ours restarts
+	// the wait, so nobody can prolong it.
 	if next == nil || idle || awaited && v.height > d.creator.own.height {
 		d.roundRobin.begun = d.time
 	}

@@ -31,7 +31,8 @@ type level1Event struct {
 	Parents    []level1Parent
 }
 
-// level1Parent is an event's parent: an event of the graph, by its position from 1, or a false claim.
+// level1Parent is an event's parent: an event of the graph, by its position from 1, or a
+// false claim.
 type level1Parent struct {
 	Place int           `json:",omitempty"`
 	Claim *event.Parent `json:",omitempty"`
@@ -63,7 +64,8 @@ type idle struct{}
 func (idle) Waiting() bool                           { return false }
 func (idle) Fill(dst []byte, _ uint64, _ int) []byte { return dst }
 
-// level1Round is the part of a round that all members must agree on. One hash covers the judges, the order and the times.
+// level1Round is the part of a round that all members must agree on. One hash covers the judges,
+// the order and the times.
 type level1Round struct {
 	Number  uint64
 	By      int // events until it was decided
@@ -96,7 +98,8 @@ func (g *level1Graph) rounds(t *testing.T, alone bool) (all []level1Round) {
 	return all
 }
 
-// checkAlone: with Config.Alone the rounds are the same, and a lone member decides each of them one event sooner.
+// checkAlone: with Config.Alone the rounds are the same, and a lone member decides each of them one
+// event sooner.
 func (g *level1Graph) checkAlone(t *testing.T, want []level1Round) {
 	got := g.rounds(t, true)
 	if g.Members == 1 {
@@ -122,8 +125,9 @@ func hashRound(r *consensus.Round) []byte {
 	return h.Sum(nil)[:8]
 }
 
-// TestLevel1 compares the rounds of graphs with those that the program of commit 2afcfe3 decided. Among them are elections
-// that went on until coins were flipped, members that forked and lied, and events that went ancient.
+// TestLevel1 compares the rounds of graphs with those that the program of commit 2afcfe3 decided.
+// Among them are elections that went on until coins were flipped, members that forked and lied, and
+// events that went ancient.
 func TestLevel1(t *testing.T) {
 	graphs := level1.Load[[]level1Graph](t, "testdata/level1/graphs.json.gz", nil)
 	want := level1.Load(t, "testdata/level1/rounds.json.gz", func() (all [][]level1Round) {

@@ -21,11 +21,13 @@ const (
 	rateSpan = 1e9
 	// peakKept is for how many ns the highest rate of receiving counts as this node's capacity.
 	peakKept = 20e9
-	// leastQueued is how many bytes of a peer must wait in the network for this node's link to count as busy.
+	// leastQueued is how many bytes of a peer must wait in the network for this node's link to
+	// count as busy.
 	leastQueued = 1 << 10
 	// blockingMessage is after how many ns a message that is still arriving makes its sender late.
 	blockingMessage = 150e6
-	// slowMessage is after how many ns a message that is still arriving explains why no round is decided.
+	// slowMessage is after how many ns a message that is still arriving explains why no round
+	// is decided.
 	slowMessage = 2e9
 	// longestExcuse bounds, in ns, how long a busy link postpones anything. The largest event of a
 	// correct member needs about half of that at 256 kbit/s.
@@ -137,8 +139,8 @@ func (d *Driver) capacity() int {
 	return int(min(d.downlink.peak, event.MaxCapacity))
 }
 
-// noteBusy records whether a peer has more to send than this node's link carries: it is in the middle
-// of a message, and its bytes queue up. A peer that only sends slowly causes no queue.
+// noteBusy records whether a peer has more to send than this node's link carries: it is in the
+// middle of a message, and its bytes queue up. A peer that only sends slowly causes no queue.
 func (d *Driver) noteBusy() {
 	l := &d.downlink
 	if !d.busy() {
@@ -162,7 +164,8 @@ func (d *Driver) noteBusy() {
 	}
 }
 
-// busy reports whether this node's link is full, so that anything it asks for delays something else.
+// busy reports whether this node's link is full, so that anything it asks for delays
+// something else.
 func (d *Driver) busy() bool { return d.time < d.downlink.busyTill }
 
 // lastProgress returns when a round was last decided, or a slow message was last seen to arrive.
@@ -171,7 +174,8 @@ func (d *Driver) lastProgress(since int64) int64 {
 	return max(since, min(d.downlink.slowAt, since+longestExcuse))
 }
 
-// roundTrip returns how many ns a message to the peer and its answer need if nothing waits in queues.
+// roundTrip returns how many ns a message to the peer and its answer need if nothing waits
+// in queues.
 func (d *Driver) roundTrip(peer int) int64 {
 	p := &d.peers[peer]
 	if p.link.RoundTrip > 0 {

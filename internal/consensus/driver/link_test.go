@@ -114,7 +114,8 @@ func TestAWithheldEventIsFetched(t *testing.T) {
 	}
 }
 
-// After a near member has failed, flights take longer because of the distance, not because of their size.
+// After a near member has failed, flights take longer because of the distance, not because of
+// their size.
 func TestALongerRouteCarriesTheSameLoad(t *testing.T) {
 	c, load := startLinked(t, 5000)
 	c.route = func(l *letter) bool {

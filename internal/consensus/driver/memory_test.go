@@ -8,7 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Whether a node knows that it has lost events depends on what n−f members report and send of its own chain.
+// Whether a node knows that it has lost events depends on what n−f members report and send of its
+// own chain.
 func TestMemory(t *testing.T) {
 	first := makeEvent(t, event.Event{Seq: 1, BirthRound: 1, Time: 1e9})
 	kept := makeEvent(t, event.Event{Seq: 2, BirthRound: 1, Time: 2e9, Parents: []event.Parent{first.AsParent()}})
@@ -64,8 +65,8 @@ func TestMemory(t *testing.T) {
 	}
 }
 
-// The only peer that has a node's lost events may answer after the node has started. The node still notices the loss if it has
-// not created an event yet.
+// The only peer that has a node's lost events may answer after the node has started. The node still
+// notices the loss if it has not created an event yet.
 func TestMemoryBeforeTheFirstEvent(t *testing.T) {
 	first := makeEvent(t, event.Event{Seq: 1, BirthRound: 1, Time: 1e9})
 	later := makeEvent(t, event.Event{Seq: 2, BirthRound: 1, Time: 2e9, Parents: []event.Parent{first.AsParent()}})
@@ -88,7 +89,8 @@ func TestMemoryBeforeTheFirstEvent(t *testing.T) {
 	}
 }
 
-// A node that is held makes no event, neither its first one nor further ones, and takes part in all else.
+// A node that is held makes no event, neither its first one nor further ones, and takes part in
+// all else.
 func TestHold(t *testing.T) {
 	c := newCluster(Config{Members: 4}, 5*ms)
 	n := c.nodes[0]
@@ -136,8 +138,8 @@ func history(t *testing.T, others int) (log []*event.Event) {
 	return log
 }
 
-// Nodes that are started from copies of different times and held hand each other all that any of them has. They come to the
-// same round, and those that have forgotten own events know it.
+// Nodes that are started from copies of different times and held hand each other all that any of
+// them has. They come to the same round, and those that have forgotten own events know it.
 func TestHeldNodesComeToTheSame(t *testing.T) {
 	for seed := range uint64(12) {
 		o := &outage{rng: rand.New(rand.NewPCG(seed, 5)), judges: make([]map[uint64][]event.ID, 4)}
@@ -177,8 +179,9 @@ func TestHeldNodesComeToTheSame(t *testing.T) {
 	}
 }
 
-// A node that lacks events that its peers no longer have soon reports Lost. That holds even if no member creates events and
-// one keeps restarting, and whether or not the missing events are its own.
+// A node that lacks events that its peers no longer have soon reports Lost. That holds even if
+// no member creates events and one keeps restarting, and whether or not the missing events are
+// its own.
 func TestHeldNodeIsLost(t *testing.T) {
 	for _, others := range []int{2, 3} {
 		testHeldNodeIsLost(t, history(t, others))

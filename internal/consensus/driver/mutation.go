@@ -5,20 +5,29 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Mutation selects a known bug to plant in a driver, so that tests can show that they detect it. It has no effect unless
-// consensus.MutationsBuilt is true. Each mutation is checked in exactly one place.
+// Mutation selects a known bug to plant in a driver, so that tests can show that they detect it.
+// It has no effect unless consensus.MutationsBuilt is true. Each mutation is checked in exactly
+// one place.
 type Mutation uint8
 
 // Available mutations.
 const (
-	NoMutation       Mutation = iota
-	OwnTipByArrival           // after a start the chain continues from the own event that was reported last, not from the highest
-	FoundsWithQuorum          // n−f members are enough to found a cluster
-	OldestFirst               // a peer that reports a newest event (tip) unknown here is always sent that creator's oldest events
+	NoMutation Mutation = iota
+
+	// After a start the chain continues from the own event that was reported last, not from
+	// the highest.
+	OwnTipByArrival
+
+	FoundsWithQuorum // n−f members are enough to found a cluster
+
+	// A peer that reports a newest event (tip) unknown here is always sent that creator's
+	// oldest events.
+	OldestFirst
 )
 
-// unknownChains returns the creators for which this node knows none of the peer's tips (newest events). With the mutation OldestFirst it
-// returns none, and instead forgets which events the peer has of each creator with an unknown tip.
+// unknownChains returns the creators for which this node knows none of the peer's tips (newest
+// events). With the mutation OldestFirst it returns none, and instead forgets which events the peer
+// has of each creator with an unknown tip.
 func (d *Driver) unknownChains(peer int, tips []event.Tip) members {
 	if !consensus.MutationsBuilt || d.cfg.Mutation != OldestFirst {
 		return d.creatorsOfUnknownTips(tips)

@@ -6,13 +6,19 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// A peer that keeps up gets new own events as outlines (see [event.Message].Outlines), which name their parents only by creator and
-// sequence number. An outline waits until these parents have arrived. If that takes long, or if they do not give the signed ID because a
-// creator has forked, the event is requested like any other, and answers are never outlines.
+// A peer that keeps up gets new own events as outlines (see [event.Message].Outlines), which name
+// their parents only by creator and sequence number. An outline waits until these parents have
+// arrived. If that takes long, or if they do not give the signed ID because a creator has forked,
+// the event is requested like any other, and answers are never outlines.
 
 const (
-	maxOutlines = 32 // a peer gets outlines while it lags by at most this many own events, so at most this many have to wait
-	oldParent   = 12 // a parent that is this many rounds older than its child may have reached others too late to be inserted
+	// A peer gets outlines while it lags by at most this many own events, so at most this many have
+	// to wait.
+	maxOutlines = 32
+
+	// A parent that is this many rounds older than its child may have reached others too late to
+	// be inserted.
+	oldParent = 12
 )
 
 // takesOutline reports whether the peer can probably fill in the outline of a new own event.
@@ -30,8 +36,9 @@ type outline struct {
 	unfit bool
 }
 
-// receiveOutline fills in an outline, or lets it wait and schedules a request for its event. An outline that cannot be filled in counts as
-// dropped only here, so that the caller charges its cost to the peer that has sent it.
+// receiveOutline fills in an outline, or lets it wait and schedules a request for its event. An
+// outline that cannot be filled in counts as dropped only here, so that the caller charges its cost
+// to the peer that has sent it.
 func (d *Driver) receiveOutline(from int, e *event.Event) {
 	p, stranger := &d.peers[from], func(p event.Parent) bool { return p.Creator >= len(d.peers) }
 	if e.Creator != from || len(e.Parents) > len(d.peers) || slices.ContainsFunc(e.Parents, stranger) {
@@ -89,8 +96,9 @@ func (d *Driver) fillIn(from int, o *outline) bool {
 	return !o.unfit
 }
 
-// findParent describes a creator's event with this sequence number, on its highest branch that is not ancient. If there is none, it returns
-// the last event that came from the creator, which may be the right one although it was not inserted.
+// findParent describes a creator's event with this sequence number, on its highest branch that is
+// not ancient. If there is none, it returns the last event that came from the creator, which may be
+// the right one although it was not inserted.
 func (d *Driver) findParent(creator int, seq uint64) event.Parent {
 	var v *vertex
 	for _, t := range d.window.tips[creator] {

@@ -94,7 +94,8 @@ func TestAnOutlineThatCannotBeFilledInIsRequested(t *testing.T) {
 	}
 }
 
-// The fields of an outline are not covered by its signature, so a member can pair any of them with any ID.
+// The fields of an outline are not covered by its signature, so a member can pair any of them with
+// any ID.
 func TestNothingInAnOutlineIsBelieved(t *testing.T) {
 	n := startIdle()
 	c1 := child(t, 2)

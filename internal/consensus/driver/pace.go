@@ -6,21 +6,24 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus"
 )
 
-// The interval between own events depends on the delays to the peers. A delay is measured when a peer echoes an event of this node (an
-// own event), that is, creates a descendant of it.
+// The interval between own events depends on the delays to the peers. A delay is measured when a
+// peer echoes an event of this node (an own event), that is, creates a descendant of it.
 const (
 	// firstDelay is the one-way delay, in ns, that is assumed before the first measurement.
 	firstDelay = 10e6
-	// maxDelay bounds a single measurement, in ns, because a peer that had no reason to create an event seems slow.
+	// maxDelay bounds a single measurement, in ns, because a peer that had no reason to create an
+	// event seems slow.
 	maxDelay = 1e9
-	// madeKept is the number of latest own events whose creation time is kept. The delay to a peer that lags by more events
-	// cannot be measured.
+	// madeKept is the number of latest own events whose creation time is kept. The delay to a peer
+	// that lags by more events cannot be measured.
 	madeKept = 2048
 )
 
-// measure updates the estimated delay to a peer that has just echoed the own event with this sequence number for the first time. The delay
-// is half the time since that event was created. But if the cluster was idle in between, the peer may have had no reason to create an event
-// until it received the next own event. The delay may then be as short as half the time since that next event.
+// measure updates the estimated delay to a peer that has just echoed the own event with this
+// sequence number for the first time. The delay is half the time since that event was created.
+// But if the cluster was idle in between, the peer may have had no reason to create an event
+// until it received the next own event. The delay may then be as short as half the time since
+// that next event.
 func (d *Driver) measure(peer int, own uint64) {
 	p, c := &d.peers[peer], &d.creator
 	if own <= p.measured || own > c.seq || c.seq-own >= madeKept || own < c.first {
@@ -45,15 +48,18 @@ func (d *Driver) measure(peer int, own uint64) {
 	d.setIntervals()
 }
 
-// The minimum average interval between own events is the delay to the slowest connected peer, divided
-// by slowPeerDivisor.
+// The minimum average interval between own events is the delay to the slowest connected peer,
+// divided by slowPeerDivisor.
 //
-// An event's birth round is the round that its creator was deciding. For that peer's events, it is the round that the others were deciding
-// one delay earlier, and the event reaches them another delay later. If they had decided consensus.Config.RoundsKept rounds by then, the
-// event could never be ordered. A round takes two events of each member, so they decide at most slowPeerDivisor rounds in that time.
+// An event's birth round is the round that its creator was deciding. For that peer's events, it is
+// the round that the others were deciding one delay earlier, and the event reaches them another
+// delay later. If they had decided consensus.Config.RoundsKept rounds by then, the event could
+// never be ordered. A round takes two events of each member, so they decide at most slowPeerDivisor
+// rounds in that time.
 const slowPeerDivisor = 12
 
-// setIntervals computes the intervals between own events from the delays to the connected peers; see Policy.
+// setIntervals computes the intervals between own events from the delays to the connected peers;
+// see Policy.
 func (d *Driver) setIntervals() {
 	delays := make([]int64, 0, usualMembers)
 	median, longest := int64(0), int64(0)
@@ -75,9 +81,10 @@ func (d *Driver) setIntervals() {
 	d.creator.minAverage = min(longest/slowPeerDivisor, d.policy.MaxAverageInterval)
 }
 
-// earliestCreation returns the earliest time for the next own event of any kind: two consecutive intervals must add up to at least twice
-// the minimum average interval. If many events have not led to a decided round, the interval grows, so that the graph stays small until
-// rounds are decided again.
+// earliestCreation returns the earliest time for the next own event of any kind: two consecutive
+// intervals must add up to at least twice the minimum average interval. If many events have not
+// led to a decided round, the interval grows, so that the graph stays small until rounds are
+// decided again.
 func (d *Driver) earliestCreation() int64 {
 	c := &d.creator
 	at := c.made[(c.seq-1)%madeKept] + 2*c.minAverage
@@ -94,12 +101,14 @@ const (
 	maxSlowInterval = 100e6
 )
 
-// linger reports whether an event that would open a round should wait briefly for witnesses (members' first events) of the previous round
-// that are about to arrive. The event will vote on each of these, and an election takes longer if only some voters see the witness.
+// linger reports whether an event that would open a round should wait briefly for witnesses
+// (members' first events) of the previous round that are about to arrive. The event will vote on
+// each of these, and an election takes longer if only some voters see the witness.
 //
-// If the pending election already takes long, the event waits for the witnesses of all members, so that all voters count the votes of the
-// same witnesses (their electors). Otherwise each voter would count the quorum nearest to it, and the votes of two distant sites could
-// disagree for ever. Only members that took part in the latest rounds are waited for.
+// If the pending election already takes long, the event waits for the witnesses of all members, so
+// that all voters count the votes of the same witnesses (their electors). Otherwise each voter
+// would count the quorum nearest to it, and the votes of two distant sites could disagree for ever.
+// Only members that took part in the latest rounds are waited for.
 func (d *Driver) linger(p consensus.Preview) bool {
 	c := &d.creator
 	if !p.Advances || p.Round <= 1 {
@@ -126,8 +135,9 @@ func (d *Driver) activeMembers() int {
 	return n
 }
 
-// spacing returns the minimum interval, in ns, before an event that is not urgent (reason (c) or (d) in docs/internals/consensus.md). A
-// single-node cluster waits only if that lets it sign once for several transactions.
+// spacing returns the minimum interval, in ns, before an event that is not urgent (reason (c) or
+// (d) in docs/internals/consensus.md). A single-node cluster waits only if that lets it sign once
+// for several transactions.
 func (d *Driver) spacing() int64 {
 	c := &d.creator
 	if len(d.peers) == 1 && (c.batch < fewTransactions || c.batch >= manyTransactions) && c.err == nil {
@@ -138,12 +148,15 @@ func (d *Driver) spacing() int64 {
 	case c.err != nil, len(d.peers) == 1: // signing is tried again, or a lone node collects a batch
 	case d.hasPayload(): // a busy member's transactions would be overtaken by later ones of members that send at once
 		interval /= 2
-	case !c.unseenMatters: // there are neither transactions nor witnesses to pass on, and an urgent event usually comes first
+	case !c.unseenMatters:
+		// There are neither transactions nor witnesses to pass on, and an urgent event usually
+		// comes first.
 		interval += interval / 3
 	}
 	return max(c.minAverage, interval, c.pace)
 }
 
-// A single-node cluster does not wait after an event with fewer than fewTransactions, because it expects no more soon. Nor
-// does it wait after one with manyTransactions or more, because the signature is then a small part of the cost.
+// A single-node cluster does not wait after an event with fewer than fewTransactions, because it
+// expects no more soon. Nor does it wait after one with manyTransactions or more, because the
+// signature is then a small part of the cost.
 const fewTransactions, manyTransactions = 4, 256

@@ -2,14 +2,16 @@ package driver
 
 import "github.com/foxmq/foxmq/internal/consensus/event"
 
-// Members make rounds as fast as a quorum can, although any load could be ordered with fewer and larger
-// events. A peer with a thin link or a slow processor would drown in these rounds. So this node pauses
-// between its events while a peer is late, by at most maxPause. A peer that says
+// Members make rounds as fast as a quorum can, although any load could be ordered with fewer and
+// larger events. A peer with a thin link or a slow processor would drown in these rounds. So this
+// node pauses between its events while a peer is late, by at most maxPause. A peer that says
 // nothing causes no pause.
 const (
-	// maxPause is the longest pause, in ns. The events of three peers then take a third of 256 kbit/s.
+	// maxPause is the longest pause, in ns. The events of three peers then take a third of
+	// 256 kbit/s.
 	maxPause = 80e6
-	// usualLateness is by how many ns any peer may be late, because a process waits for a processor.
+	// usualLateness is by how many ns any peer may be late, because a process waits for
+	// a processor.
 	usualLateness = 20e6
 	// queuedEvents is how many own events may queue up for a late peer.
 	queuedEvents = 6
@@ -22,12 +24,14 @@ const (
 	// overheadShare: events without their payload may take 1/overheadShare of the capacity that the
 	// payload leaves to a peer that catches up.
 	overheadShare = 8
-	// pauseKept is for how many ns a measurement of lateness is valid. It is longer than Policy.IdleTips.
+	// pauseKept is for how many ns a measurement of lateness is valid. It is longer
+	// than Policy.IdleTips.
 	pauseKept = 3e9
-	// unpausedEvents may be made without a pause after a quiet time. They suffice to order a message.
+	// unpausedEvents may be made without a pause after a quiet time. They suffice to order
+	// a message.
 	unpausedEvents = 6
-	// worthwhilePayload is how many bytes of payload make one event of each member negligible, so that
-	// it needs no pause.
+	// worthwhilePayload is how many bytes of payload make one event of each member negligible, so
+	// that it needs no pause.
 	worthwhilePayload = 32 << 10
 	// payloadSpan is over how many ns the rate of payload is measured.
 	payloadSpan = 2e9
@@ -47,8 +51,8 @@ type lateness struct {
 
 // pacing is the state of the pause.
 //
-// Each own event adds a debt of worthwhilePayload bytes. That much payload of any member pays for it, and
-// so does one interval. An event may be made while less than unpausedEvents are unpaid.
+// Each own event adds a debt of worthwhilePayload bytes. That much payload of any member pays for
+// it, and so does one interval. An event may be made while less than unpausedEvents are unpaid.
 type pacing struct {
 	interval int64  // ns that the slowest peer needs between own events
 	debt     int64  // after the last own event
@@ -58,8 +62,8 @@ type pacing struct {
 	payload  meter  // of all inserted events
 }
 
-// averageAt returns the average lateness. Each measurement counts until the next, so a peer that was
-// frozen and then catches up at once causes no pause.
+// averageAt returns the average lateness. Each measurement counts until the next, so a peer that
+// was frozen and then catches up at once causes no pause.
 func (l *lateness) averageAt(now int64) int64 {
 	if l.last == farLateness {
 		return l.average
@@ -87,8 +91,8 @@ func (d *Driver) confirm(peer int, own uint64) {
 	d.confirmFlights(peer, own)
 }
 
-// confirmTips records what a peer's tips say about own events. A peer that is behind makes no events,
-// so only its tips show how far it is.
+// confirmTips records what a peer's tips say about own events. A peer that is behind makes no
+// events, so only its tips show how far it is.
 func (d *Driver) confirmTips(peer int, m *event.Message) {
 	p := &d.peers[peer]
 	p.late.capacity = int64(m.Capacity)
@@ -103,7 +107,8 @@ func (d *Driver) confirmTips(peer int, m *event.Message) {
 	d.confirm(peer, own)
 }
 
-// lateBy returns how long ago the first own event that a peer lacks should have been confirmed, in ns.
+// lateBy returns how long ago the first own event that a peer lacks should have been confirmed,
+// in ns.
 func (d *Driver) lateBy(peer int) int64 {
 	l, c := &d.peers[peer].late, &d.creator
 	switch {
@@ -156,20 +161,22 @@ func (d *Driver) pauseFor(peer int) int64 {
 		return d.catchUpPause(d.capacityOf(peer))
 	}
 
-	// A weak peer that falls behind says nothing until its next tips. By then, rounds without a pause
-	// could have filled its link for many seconds.
+	// A weak peer that falls behind says nothing until its next tips. By then, rounds without a
+	// pause could have filled its link for many seconds.
 	late := l.averageAt(d.time)
 	weak := d.time < l.weakTill || l.stays(d.time)
 	if weak && d.time < l.at+2*d.policy.BusyTips && d.creator.seq > l.has+2*queuedEvents {
 		late = max(late, d.lateBy(peer))
 	}
 
-	// Long pauses delay all clients, so the upper half is only for a peer whose events are about to go stale.
+	// Long pauses delay all clients, so the upper half is only for a peer whose events are about to
+	// go stale.
 	late = max(0, late-usualLateness)
 	return max(min(late/queuedEvents, maxPause/2), late/(2*queuedEvents))
 }
 
-// capacityOf returns how many bytes per second a peer can receive, or 0 if it is not known to be limited.
+// capacityOf returns how many bytes per second a peer can receive, or 0 if it is not known to
+// be limited.
 func (d *Driver) capacityOf(peer int) int64 {
 	p := &d.peers[peer]
 	blocked := p.link.Reading > blockingMessage || p.link.Queue > farLateness/2
@@ -177,11 +184,13 @@ func (d *Driver) capacityOf(peer int) int64 {
 		return p.late.capacity
 	}
 
-	// Its link has just become thin, and its report is stuck. It is assumed to receive as fast as it sends.
+	// Its link has just become thin, and its report is stuck. It is assumed to receive as fast as
+	// it sends.
 	return p.received.recent(d.time) * int64(len(d.peers)-1)
 }
 
-// catchUpPause returns the pause for a peer that catches up, and can receive so many bytes per second.
+// catchUpPause returns the pause for a peer that catches up, and can receive so many bytes
+// per second.
 func (d *Driver) catchUpPause(capacity int64) int64 {
 	spare := capacity - d.pacing.payload.sustained()
 	if spare <= 0 { // no pause would help

@@ -10,9 +10,9 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// outage is a cluster that has lost power as a whole. All nodes but one lost different amounts of the end of their logs, and
-// they start at different times. The early ones may reuse sequence numbers of events that a late one still has, so that more
-// than f members fork.
+// outage is a cluster that has lost power as a whole. All nodes but one lost different amounts of
+// the end of their logs, and they start at different times. The early ones may reuse sequence
+// numbers of events that a late one still has, so that more than f members fork.
 type outage struct {
 	*cluster
 	rng    *rand.Rand
@@ -89,8 +89,8 @@ func (o *outage) pending() (rounds []uint64) {
 	return rounds
 }
 
-// restart starts all nodes and lets them work, until all have decided ten rounds more than any had, for 15 s at most. It
-// returns which nodes have.
+// restart starts all nodes and lets them work, until all have decided ten rounds more than any had,
+// for 15 s at most. It returns which nodes have.
 func (o *outage) restart() (going []int) {
 	apart := []int64{1, 20, 1000, 5000, 20000}[o.rng.IntN(5)] * ms
 	for _, i := range o.rng.Perm(len(o.nodes)) {
@@ -130,10 +130,11 @@ func (o *outage) enoughAgree(nodes []int, out int) bool {
 	})
 }
 
-// TestAllLoseTheEndsOfTheirLogs shows that at least n−f nodes continue and agree. Another node may have kept a round that they
-// decided differently; the next checkpoint vote reveals that, and the daemon sets its state aside. The seeds for four nodes
-// are those in which one node starts too late to be waited for and reveals forks by more than f members. With FOXMQ_LONG the
-// test runs the first 3,000 seeds of four nodes, and 100 of seven.
+// TestAllLoseTheEndsOfTheirLogs shows that at least n−f nodes continue and agree. Another node may
+// have kept a round that they decided differently; the next checkpoint vote reveals that, and the
+// daemon sets its state aside. The seeds for four nodes are those in which one node starts too late
+// to be waited for and reveals forks by more than f members. With FOXMQ_LONG the test runs the
+// first 3,000 seeds of four nodes, and 100 of seven.
 func TestAllLoseTheEndsOfTheirLogs(t *testing.T) {
 	seeds := map[int][]uint64{4: {20, 41, 196, 218, 440, 530, 806, 827}, 7: {1, 2}}
 	if os.Getenv("FOXMQ_LONG") != "" {

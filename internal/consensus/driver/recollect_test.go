@@ -6,8 +6,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// recollected returns a node that continues from the last snapshot of a recorded run and has restored all older events, and
-// the log of these.
+// recollected returns a node that continues from the last snapshot of a recorded run and has
+// restored all older events, and the log of these.
 func recollected(t *testing.T, limits Limits) (*node, []*event.Event) {
 	d := recordRun(t)
 	last := len(d.ready) - 1

@@ -12,28 +12,34 @@ import (
 // Snapshot is the state from which another driver can continue, after a restart or on a peer.
 type Snapshot struct {
 	consensus.Snapshot
-	// Thresholds has one entry for each of the latest decided rounds, the oldest first: the birth round below which events were then
-	// ancient (too old to be ordered).
+	// Thresholds has one entry for each of the latest decided rounds, the oldest first: the birth
+	// round below which events were then ancient (too old to be ordered).
 	Thresholds []uint64
-	// Gaps has one entry for each of Events: the highest birth round of a parent, of that event or of an ancestor, that the driver never had,
-	// or 0 if there is none. Parents that the driver had, but left out of the snapshot because they are ancient, do not count.
+	// Gaps has one entry for each of Events: the highest birth round of a parent, of that event or
+	// of an ancestor, that the driver never had, or 0 if there is none. Parents that the driver
+	// had, but left out of the snapshot because they are ancient, do not count.
 	Gaps []uint64
-	// Last holds the last event of each creator whose events are all ancient. The creator requests that event if it has lost its data. A node
-	// that continues from a peer's snapshot also adds its own last event, ancient or not: if no other node has that event, the node would
-	// otherwise continue from an earlier one and fork. The event stays in Last until the driver has been able to insert it.
+	// Last holds the last event of each creator whose events are all ancient. The creator requests
+	// that event if it has lost its data. A node that continues from a peer's snapshot also adds
+	// its own last event, ancient or not: if no other node has that event, the node would otherwise
+	// continue from an earlier one and fork. The event stays in Last until the driver has been able
+	// to insert it.
 	Last []*event.Event
 }
 
-// Beginning returns the snapshot of an empty graph that starts after the given round and consensus time, in ns since 1970.
+// Beginning returns the snapshot of an empty graph that starts after the given round and consensus
+// time, in ns since 1970.
 func Beginning(round uint64, time int64) Snapshot {
 	return Snapshot{Snapshot: consensus.Snapshot{Round: round, Time: time}, Thresholds: slices.Repeat([]uint64{round + 1}, margin)}
 }
 
-// begins reports whether the snapshot is of a graph that follows an earlier one and has no decided round yet.
+// begins reports whether the snapshot is of a graph that follows an earlier one and has no decided
+// round yet.
 func (s *Snapshot) begins() bool { return s.Round > 0 && len(s.Judges) == 0 && len(s.Births) == 0 }
 
-// complete adds the driver's fields to a snapshot of the engine. The argument ancient is the birth round below which events were ancient at
-// the time of the snapshot. All events that were not ancient then must still be in the window, the driver's copy of the graph.
+// complete adds the driver's fields to a snapshot of the engine. The argument ancient is the birth
+// round below which events were ancient at the time of the snapshot. All events that were not
+// ancient then must still be in the window, the driver's copy of the graph.
 func (d *Driver) complete(of consensus.Snapshot, ancient uint64) Snapshot {
 	s := Snapshot{Snapshot: of, Thresholds: slices.Clone(d.thresholds[:])}
 	s.Gaps = container.Map(s.Events, func(e *event.Event) uint64 { return d.window.byID[e.ID()].gap })
@@ -49,8 +55,9 @@ func (d *Driver) complete(of consensus.Snapshot, ancient uint64) Snapshot {
 	return s
 }
 
-// Restore returns a driver that continues from a snapshot. Like a new driver, it creates no events until peers have reported this node's
-// last event. Restore returns an error if the snapshot is inconsistent.
+// Restore returns a driver that continues from a snapshot. Like a new driver, it creates no
+// events until peers have reported this node's last event. Restore returns an error if the
+// snapshot is inconsistent.
 func Restore(cfg Config, s Snapshot, now int64) (*Driver, error) {
 	cfg.Engine.Members = cfg.Members
 	engine, err := consensus.Restore(cfg.Engine, s.Snapshot)
@@ -84,9 +91,9 @@ func Restore(cfg Config, s Snapshot, now int64) (*Driver, error) {
 	return d, nil
 }
 
-// restoreLast restores an event of Snapshot.Last. If the event is not ancient, it is this node's own and was added to a peer's snapshot.
-// Its parents are then requested like those of any other event, and the node cannot create events until they have arrived or the event is
-// ancient.
+// restoreLast restores an event of Snapshot.Last. If the event is not ancient, it is this node's
+// own and was added to a peer's snapshot. Its parents are then requested like those of any other
+// event, and the node cannot create events until they have arrived or the event is ancient.
 func (d *Driver) restoreLast(e *event.Event) {
 	switch {
 	case e.Creator >= len(d.peers) || d.window.byID[e.ID()] != nil:
@@ -98,13 +105,14 @@ func (d *Driver) restoreLast(e *event.Event) {
 	}
 }
 
-// Replay inserts the events that Ready.Persist has listed since the snapshot, or since New, in the same order. It must
-// be called before any other method. The events may be passed in pieces of any size, with Ready and Advance after each.
-// Ready then returns the rounds that the events decide, but no messages, and it does not list the events again.
+// Replay inserts the events that Ready.Persist has listed since the snapshot, or since New, in the
+// same order. It must be called before any other method. The events may be passed in pieces of any
+// size, with Ready and Advance after each. Ready then returns the rounds that the events decide,
+// but no messages, and it does not list the events again.
 //
-// The log may start before the snapshot, and its end may be missing. The log and the snapshot must both be this node's
-// own, because Replay relies on the order of the log and does not check that an event's parents are present. A node
-// that continues from a peer's snapshot must start a new log.
+// The log may start before the snapshot, and its end may be missing. The log and the snapshot must
+// both be this node's own, because Replay relies on the order of the log and does not check that an
+// event's parents are present. A node that continues from a peer's snapshot must start a new log.
 func (d *Driver) Replay(events []*event.Event, now int64) {
 	d.setTime(now)
 	d.empty = d.empty && len(events) == 0
@@ -125,10 +133,11 @@ func (d *Driver) addFromLog(e *event.Event) *vertex {
 	return v
 }
 
-// RestoreAncient restores ancient events that the driver keeps for peers that lag. The events are older than those in the
-// snapshot and the log. They must be passed oldest first, in pieces of any size, after Replay and before any other method. The
-// driver keeps as many of the latest ones as Limits.KeptEvents and KeptBytes allow, and sends them to peers on request. They
-// produce no output in Ready.
+// RestoreAncient restores ancient events that the driver keeps for peers that lag. The events are
+// older than those in the snapshot and the log. They must be passed oldest first, in pieces of any
+// size, after Replay and before any other method. The driver keeps as many of the latest ones as
+// Limits.KeptEvents and KeptBytes allow, and sends them to peers on request. They produce no output
+// in Ready.
 func (d *Driver) RestoreAncient(events []*event.Event) {
 	for _, e := range events {
 		if e.Creator < len(d.peers) && e.BirthRound < d.window.ancient && d.window.byID[e.ID()] == nil {
@@ -137,8 +146,8 @@ func (d *Driver) RestoreAncient(events []*event.Event) {
 	}
 }
 
-// addOlder adds an ancient event. It must be older than all events passed to window.add, and newer than all events passed to addOlder
-// before.
+// addOlder adds an ancient event. It must be older than all events passed to window.add, and newer
+// than all events passed to addOlder before.
 func (w *window) addOlder(e *event.Event) {
 	v := &vertex{event: e, index: w.earlier, done: true, ancient: true}
 	w.earlier++
@@ -161,8 +170,9 @@ func (w *window) addOlder(e *event.Event) {
 	w.trim()
 }
 
-// Forget drops the ancient events with a birth round up to the given one, and all events added by RestoreAncient, so that peers can no
-// longer fetch them. Each creator's last event stays. Forget produces no output in Ready.
+// Forget drops the ancient events with a birth round up to the given one, and all events added by
+// RestoreAncient, so that peers can no longer fetch them. Each creator's last event stays. Forget
+// produces no output in Ready.
 func (d *Driver) Forget(round uint64) {
 	w := d.window
 	for len(w.older.list) > 0 {

@@ -92,8 +92,8 @@ func TestReplayFromASnapshot(t *testing.T) {
 	checkGoesOn(t, n, l.log[len(l.log)-1])
 }
 
-// A node that continues from a peer's snapshot, and has an own event that no other node holds, creates no event until that one
-// is ancient. Then it continues from it.
+// A node that continues from a peer's snapshot, and has an own event that no other node holds,
+// creates no event until that one is ancient. Then it continues from it.
 func TestOwnLastEventOutsideTheSnapshot(t *testing.T) {
 	lost := event.Parent{Creator: 1, Seq: 3, BirthRound: 1, ID: event.ID{1}}
 	last := makeEvent(t, event.Event{Seq: 1, BirthRound: 1, Time: 5, Parents: []event.Parent{lost}})
@@ -119,7 +119,8 @@ func TestOwnLastEventOutsideTheSnapshot(t *testing.T) {
 	}
 }
 
-// A peer that lags tells of an own event that this node does not hold any more. There is nothing to wait for.
+// A peer that lags tells of an own event that this node does not hold any more. There is nothing to
+// wait for.
 func TestEarlierOwnTipIsMet(t *testing.T) {
 	before := event.Parent{Seq: 8, BirthRound: 1, ID: event.ID{8}}
 	last := makeEvent(t, event.Event{Seq: 9, BirthRound: 1, Time: 5, Parents: []event.Parent{before}})
@@ -136,8 +137,8 @@ func TestEarlierOwnTipIsMet(t *testing.T) {
 	}
 }
 
-// Events inserted after the last own event still count as new after a restart. Otherwise nodes that have all reached the limit
-// of unechoed events would wait for each other.
+// Events inserted after the last own event still count as new after a restart. Otherwise nodes that
+// have all reached the limit of unechoed events would wait for each other.
 func TestNewsOutlivesARestart(t *testing.T) {
 	n := start(4, 0)
 	var log []*event.Event

@@ -66,8 +66,8 @@ func (d *Driver) closeRequest(peer int) {
 }
 
 // mayAsk reports whether a request for an event can be sent to the peer now. A reply of the event's
-// creator would arrive after its push, so another peer is tried first. No more than that, since whoever
-// reported the event may have lied about its creator.
+// creator would arrive after its push, so another peer is tried first. No more than that, since
+// whoever reported the event may have lied about its creator.
 func (d *Driver) mayAsk(peer int, w *want) bool {
 	p := &d.peers[peer]
 	pushes := p.link.Replies && peer == w.Creator && d.awaitsPush(w)
@@ -75,8 +75,8 @@ func (d *Driver) mayAsk(peer int, w *want) bool {
 	return p.connected && d.time >= p.nextRequest && (!pushes || !first)
 }
 
-// recordAnswered allows requests to the peer again if its message answers one. It reports whether the
-// peer may have left out events because the message was full.
+// recordAnswered allows requests to the peer again if its message answers one. It reports whether
+// the peer may have left out events because the message was full.
 func (d *Driver) recordAnswered(from int, m *event.Message) (mayGoOn bool) {
 	p := &d.peers[from]
 	if p.link.Replies {

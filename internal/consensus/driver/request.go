@@ -8,24 +8,31 @@ import (
 )
 
 const (
-	// maxWants bounds the outstanding requests for events that one peer reported, so that a peer that invents
-	// thousands of events does not delay other requests. All of them fit into one message. Events beyond the limit
-	// are requested when the peer sends its tips (its newest events of each creator) again.
+	// maxWants bounds the outstanding requests for events that one peer reported, so that a peer
+	// that invents thousands of events does not delay other requests. All of them fit into one
+	// message. Events beyond the limit are requested when the peer sends its tips (its newest
+	// events of each creator) again.
 	maxWants = event.MaxMessageIDs
-	// maxTipAsks limits the requests for an event that is only known from a peer's tips. Later tips can start new requests.
+	// maxTipAsks limits the requests for an event that is only known from a peer's tips. Later tips
+	// can start new requests.
 	maxTipAsks = 3
-	// maxAskDelay bounds, in ns, how long the node waits for an event to arrive unasked (a push) before it requests it.
+	// maxAskDelay bounds, in ns, how long the node waits for an event to arrive unasked (a push)
+	// before it requests it.
 	maxAskDelay = 100e6
-	// lateMargin is by how many ns an event may usually be late, because a process waits for a processor or a radio for its turn.
+	// lateMargin is by how many ns an event may usually be late, because a process waits for a
+	// processor or a radio for its turn.
 	lateMargin = 8e6
-	// minAskTimeout and maxAskTimeout bound the interval, in ns, between two requests for the same event.
+	// minAskTimeout and maxAskTimeout bound the interval, in ns, between two requests for the
+	// same event.
 	minAskTimeout, maxAskTimeout = 20e6, 5e9
-	// maxSilence bounds, in ns, the pause in requests to a peer that does not answer; only a long network delay makes the pause longer. Such a
-	// peer may be correct: faulty members may have invented all events that were requested from it.
+	// maxSilence bounds, in ns, the pause in requests to a peer that does not answer; only a long
+	// network delay makes the pause longer. Such a peer may be correct: faulty members may have
+	// invented all events that were requested from it.
 	maxSilence = 500e6
 	// bytesPerWant is for how many bytes of its reply a request names one event of each reporter.
 	bytesPerWant = 1 << 10
-	// farRounds is by how many rounds a node must be behind to limit the number of peers that it asks at a time.
+	// farRounds is by how many rounds a node must be behind to limit the number of peers that it
+	// asks at a time.
 	farRounds = 64
 )
 
@@ -51,8 +58,8 @@ type wants struct {
 	askedPeer int   // who got the last request
 }
 
-// want schedules a request for an event, to the given peer first. The request is delayed a little, because the event may
-// already be in transit.
+// want schedules a request for an event, to the given peer first. The request is delayed a little,
+// because the event may already be in transit.
 func (d *Driver) want(e event.Tip, peer int, tip bool) {
 	if w := d.wants.byID[e.ID]; w != nil {
 		w.tip = w.tip && tip
@@ -70,8 +77,9 @@ func (d *Driver) want(e event.Tip, peer int, tip bool) {
 	d.wants.due = min(d.wants.due, w.due)
 }
 
-// lossTimeout returns after how many ns an event to or from the peer is presumed lost. It is longer while all members are connected: the
-// event then comes from its creator, and is far more likely late than lost.
+// lossTimeout returns after how many ns an event to or from the peer is presumed lost. It is longer
+// while all members are connected: the event then comes from its creator, and is far more likely
+// late than lost.
 func (d *Driver) lossTimeout(peer int) int64 {
 	for p := range d.peers {
 		if p != d.self && !d.peers[p].connected {
@@ -93,7 +101,8 @@ func (d *Driver) wantParents(e *event.Event, peer int) {
 
 func tipOf(e *event.Event) event.Tip { return event.Tip{Creator: e.Creator, Seq: e.Seq, ID: e.ID()} }
 
-// wantUnasked schedules requests that maxWants has prevented before, if the events are still needed.
+// wantUnasked schedules requests that maxWants has prevented before, if the events are
+// still needed.
 func (d *Driver) wantUnasked(peer int) {
 	p := &d.peers[peer]
 	if !p.unasked || p.wants >= maxWants {
@@ -122,12 +131,13 @@ func (d *Driver) needed(w *want) bool {
 	return slices.ContainsFunc(d.waiting.children[w.ID], func(c *waiter) bool { return d.lacks(c.event, w.ID) })
 }
 
-// sendRequests sends the requests that are due and still needed. It sends no further request to a peer until that peer has answered
-// or has had the time to.
+// sendRequests sends the requests that are due and still needed. It sends no further request to a
+// peer until that peer has answered or has had the time to.
 //
-// A node that catches up needs hundreds of answers, and every new event that peers send it names more missing ones. Without this limit it
-// would send many requests for the same events. Peers that limit the rate of its requests would then get to the latest request, the only
-// one that matters, much later.
+// A node that catches up needs hundreds of answers, and every new event that peers send it names
+// more missing ones. Without this limit it would send many requests for the same events. Peers that
+// limit the rate of its requests would then get to the latest request, the only one that matters,
+// much later.
 func (d *Driver) sendRequests() {
 	if d.time < d.wants.due {
 		return
@@ -186,8 +196,9 @@ func (d *Driver) sendRequests() {
 	}
 }
 
-// askablePeers returns how many peers may get a request now; the result may be negative. A node that is far behind gets the same oldest
-// events from every peer, so it asks only f+1 at a time, of which at least one is correct.
+// askablePeers returns how many peers may get a request now; the result may be negative. A node
+// that is far behind gets the same oldest events from every peer, so it asks only f+1 at a time, of
+// which at least one is correct.
 func (d *Driver) askablePeers() int {
 	if d.asksOneAtATime() {
 		return 1
@@ -199,7 +210,8 @@ func (d *Driver) askablePeers() int {
 	return most - container.Count(d.peers, func(p peer) bool { return p.connected && d.time < p.nextRequest })
 }
 
-// nextRequestTime returns when the next connected peer that has not answered may be asked again, in the driver's own time.
+// nextRequestTime returns when the next connected peer that has not answered may be asked again, in
+// the driver's own time.
 func (d *Driver) nextRequestTime() int64 {
 	at := int64(never)
 	for p := range d.peers {
@@ -210,15 +222,17 @@ func (d *Driver) nextRequestTime() int64 {
 	return at
 }
 
-// requestTimeout returns how many ns to wait for the peer's answer. The argument asked counts the requests that it has not answered.
+// requestTimeout returns how many ns to wait for the peer's answer. The argument asked counts the
+// requests that it has not answered.
 func (d *Driver) requestTimeout(peer, asked int) int64 {
 	// A node that catches up makes no events, so it has not measured the delay.
 	timeout := max(int64(minAskTimeout), 8*d.peers[peer].delay, 4*d.roundTrip(peer))
 	return min(timeout<<min(asked, 8), maxAskTimeout)
 }
 
-// waitsForReporter reports whether the first request for w must wait until the peer that reported the event may be asked again. That peer
-// has the event if it is correct, and the others may not. The rule does not apply if requestAllNow has chosen another peer since.
+// waitsForReporter reports whether the first request for w must wait until the peer that reported
+// the event may be asked again. That peer has the event if it is correct, and the others may not.
+// The rule does not apply if requestAllNow has chosen another peer since.
 func (d *Driver) waitsForReporter(w *want) bool {
 	p := &d.peers[w.from]
 	first := w.last < 0 && w.next%len(d.peers) == w.from
@@ -239,15 +253,17 @@ func (b *batch) add(w *want) {
 	b.reported[w.from]++
 }
 
-// hasRoom reports whether a request to a peer can name one more event. A request that named all missing
-// events could be larger than its reply. Each reporter has its own share, since one may invent events.
+// hasRoom reports whether a request to a peer can name one more event. A request that named all
+// missing events could be larger than its reply. Each reporter has its own share, since one may
+// invent events.
 func (d *Driver) hasRoom(b *batch, peer int, w *want) bool {
 	limited := d.peers[peer].link.Replies
 	return len(b.ids) < event.MaxMessageIDs && (!limited || b.reported[w.from] < d.replyLimit(peer)/bytesPerWant)
 }
 
-// assignRequest adds w to the request for the next peer, in rotation, that may be asked, and reports whether there is such a peer. It
-// avoids the peer that was asked last, unless there is no other. At most askable peers get a request.
+// assignRequest adds w to the request for the next peer, in rotation, that may be asked, and
+// reports whether there is such a peer. It avoids the peer that was asked last, unless there is no
+// other. At most askable peers get a request.
 func (d *Driver) assignRequest(w *want, due []batch, askable int) bool {
 	askable -= container.Count(due, func(b batch) bool { return len(b.ids) > 0 })
 	for range d.peers {
@@ -271,9 +287,11 @@ func (d *Driver) connectedPeers() int {
 	return container.Count(d.peers, func(p peer) bool { return p.connected })
 }
 
-// requestRest immediately requests the events that the peer was asked for but has not sent, because its answer exceeded the size of a
-// message. The request goes to the next peer, so that a faulty peer cannot stall this node by sending other events. This method must only
-// be called if some of the received events were inserted. Otherwise two nodes could exchange requests and refused events without end.
+// requestRest immediately requests the events that the peer was asked for but has not sent, because
+// its answer exceeded the size of a message. The request goes to the next peer, so that a faulty
+// peer cannot stall this node by sending other events. This method must only be called if some of
+// the received events were inserted. Otherwise two nodes could exchange requests and refused events
+// without end.
 func (d *Driver) requestRest(peer int) {
 	for _, w := range d.wants.list {
 		if w.last == peer {

@@ -1,12 +1,14 @@
 package driver
 
-// Members that share too few processors gain nothing by creating events at the same time. If they create them in round-robin order instead,
-// each event descends from all earlier ones, and a round needs half as many events. The next creator is the member whose latest event is
-// lowest in the graph (has the shortest path of ancestors). So no message is needed to agree on the next creator, and the order restores
-// itself after a disturbance.
+// Members that share too few processors gain nothing by creating events at the same time. If they
+// create them in round-robin order instead, each event descends from all earlier ones, and a round
+// needs half as many events. The next creator is the member whose latest event is lowest in the
+// graph (has the shortest path of ancestors). So no message is needed to agree on the next creator,
+// and the order restores itself after a disturbance.
 //
-// A member that is late is skipped until its next event. Rounds are grouped into spans of spanRounds. After maxMisses skips in a span, the
-// usual rules for creating events (create.go) apply until the next span begins. Then all members try round robin again together.
+// A member that is late is skipped until its next event. Rounds are grouped into spans of
+// spanRounds. After maxMisses skips in a span, the usual rules for creating events (create.go)
+// apply until the next span begins. Then all members try round robin again together.
 const (
 	spanRounds = 128 // rounds in one span
 	maxMisses  = 16  // skips that are tolerated in one span
@@ -22,7 +24,8 @@ type roundRobin struct {
 // SetRoundRobinWait changes Policy.RoundRobinWait.
 func (d *Driver) SetRoundRobinWait(ns int64) { d.policy.RoundRobinWait = ns }
 
-// nextCreator returns the latest event of the member that is to create the next one, or nil if the usual rules apply.
+// nextCreator returns the latest event of the member that is to create the next one, or nil if the
+// usual rules apply.
 func (d *Driver) nextCreator() (lowest *vertex) {
 	t, own := &d.roundRobin, d.creator.own
 	if d.policy.RoundRobinWait == 0 || d.creator.err != nil || own == nil || own.ancient || own.skipped || d.creator.undecided > maxUndecided ||
@@ -51,8 +54,9 @@ func (d *Driver) nextCreator() (lowest *vertex) {
 	return lowest
 }
 
-// roundRobinDue returns when this node has to create an event or to skip the next creator, in the driver's own time. In an idle cluster, a
-// member with waiting transactions creates an event at once, whichever member is next.
+// roundRobinDue returns when this node has to create an event or to skip the next creator, in the
+// driver's own time. In an idle cluster, a member with waiting transactions creates an event at
+// once, whichever member is next.
 func (d *Driver) roundRobinDue(next *vertex) int64 {
 	switch work := d.window.unorderedEvents > 0; {
 	case !work && !d.wantsEvent():
@@ -63,8 +67,8 @@ func (d *Driver) roundRobinDue(next *vertex) int64 {
 	return d.roundRobin.begun + d.policy.RoundRobinWait
 }
 
-// planRoundRobin plans the next own event in round-robin order, and reports whether there is a reason to create it now. The last
-// result is false if the usual rules apply instead.
+// planRoundRobin plans the next own event in round-robin order, and reports whether there is a
+// reason to create it now. The last result is false if the usual rules apply instead.
 func (d *Driver) planRoundRobin() (p plan, reason, enabled bool) {
 	for next := d.nextCreator(); next != nil; next = d.nextCreator() {
 		if d.time < d.roundRobinDue(next) {

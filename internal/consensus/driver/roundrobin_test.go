@@ -6,7 +6,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// A member whose events stay low in the graph is always the next creator. It must not hold up the others with them.
+// A member whose events stay low in the graph is always the next creator. It must not hold up the
+// others with them.
 func TestLowEventsDoNotHoldUpRoundRobin(t *testing.T) {
 	c := startClusterWith(t, Config{Members: 4, Policy: Policy{RoundRobinWait: 8 * ms}}, ms/10)
 	c.keepBusy(2000 * ms)

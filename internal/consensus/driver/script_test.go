@@ -14,8 +14,8 @@ import (
 	"github.com/foxmq/foxmq/test/golden"
 )
 
-// TestScripts runs the dialogues in testdata, which list the inputs of drivers and their expected output. testdata/start.txt
-// explains the format. The flag -update rewrites them.
+// TestScripts runs the dialogues in testdata, which list the inputs of drivers and their expected
+// output. testdata/start.txt explains the format. The flag -update rewrites them.
 func TestScripts(t *testing.T) {
 	golden.Play(t, "testdata/*.txt", func(t *testing.T) func(string) string {
 		s := &script{t: t, names: map[event.ID]string{}, events: map[string]*event.Event{}}
@@ -28,7 +28,8 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// script is a cluster of four. Only the members that the script starts run a driver; the script plays the others.
+// script is a cluster of four. Only the members that the script starts run a driver; the script
+// plays the others.
 type script struct {
 	*cluster
 	t      *testing.T
@@ -167,7 +168,8 @@ func (s *script) do(who []string, what string) {
 	}
 }
 
-// work makes nodes submit a transaction every 100 ms, in rotation. These are left out of the output.
+// work makes nodes submit a transaction every 100 ms, in rotation. These are left out of
+// the output.
 func (s *script) work(nodes []int, ns int64) {
 	for k, end := 0, s.now+ns; s.now < end; k++ {
 		i := nodes[k%len(nodes)]
@@ -178,7 +180,8 @@ func (s *script) work(nodes []int, ns int64) {
 	}
 }
 
-// start starts a node from its disk, without the events that the arguments name, and possibly from a snapshot.
+// start starts a node from its disk, without the events that the arguments name, and possibly from
+// a snapshot.
 func (s *script) start(i int, words string, from Snapshot) {
 	a := &s.actors[i]
 	*a = actor{runs: true, ordered: map[string]bool{}, log: a.log, last: a.last}
@@ -278,8 +281,8 @@ func (s *script) detail(format string, args ...any) {
 	}
 }
 
-// news records a line that is always shown. With several nodes it is shown at the end, once for all nodes that have the same
-// line.
+// news records a line that is always shown. With several nodes it is shown at the end, once for all
+// nodes that have the same line.
 func (s *script) news(i int, format string, args ...any) {
 	if s.alone() {
 		s.say(nameOf(i)+" "+format, args...)
@@ -328,7 +331,8 @@ func (s *script) state(i int) string {
 	return text
 }
 
-// define creates an event of a member that the script plays, from a line such as "b2 on b1 c1 born 50".
+// define creates an event of a member that the script plays, from a line such as "b2 on b1 c1
+// born 50".
 func (s *script) define(words []string) {
 	name := words[0]
 	seq, err := strconv.ParseUint(strings.TrimRight(name[1:], "'"), 10, 64)

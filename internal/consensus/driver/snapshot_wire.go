@@ -27,8 +27,8 @@ func bad(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", ErrSnapshot, fmt.Errorf(format, args...))
 }
 
-// Append appends the snapshot's encoding, which is canonical. Numbers are unsigned varints in their shortest form.
-// After the version byte follow
+// Append appends the snapshot's encoding, which is canonical. Numbers are unsigned varints in their
+// shortest form. After the version byte follow
 //
 //	Round, Time
 //	Births, Thresholds and Judges, each preceded by its length
@@ -58,7 +58,8 @@ func (s *Snapshot) estimateSize() int {
 	return container.Sum(s.AllEvents(), func(e *event.Event) int { return len(e.Payload) + overhead })
 }
 
-// appendAnchored appends the fields before Events. They are covered by the hash that members sign ([Snapshot.Anchor]).
+// appendAnchored appends the fields before Events. They are covered by the hash that members
+// sign ([Snapshot.Anchor]).
 func (s *Snapshot) appendAnchored(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, s.Round)
 	dst = binary.AppendUvarint(dst, uint64(s.Time))
@@ -74,8 +75,8 @@ func (s *Snapshot) appendAnchored(dst []byte) []byte {
 // ErrVersion is returned if a snapshot has a format version that this program does not support.
 var ErrVersion = errors.New("unknown version")
 
-// DecodeSnapshot decodes a snapshot that takes up all of b. It checks each event like event.Decode does, but not the
-// snapshot as a whole; Check does that. The events keep references into b.
+// DecodeSnapshot decodes a snapshot that takes up all of b. It checks each event like event.Decode
+// does, but not the snapshot as a whole; Check does that. The events keep references into b.
 func DecodeSnapshot(b []byte, domain event.Domain) (*Snapshot, error) {
 	switch {
 	case len(b) == 0:

@@ -16,8 +16,8 @@ type recordedRun struct {
 	end   Snapshot // of the node after all that
 }
 
-// recordRun runs a cluster whose first node is sometimes cut off, so that one message may decide several rounds when it
-// returns. Each round has a snapshot.
+// recordRun runs a cluster whose first node is sometimes cut off, so that one message may decide
+// several rounds when it returns. Each round has a snapshot.
 func recordRun(t testing.TB) recordedRun {
 	d := recordedRun{cfg: Config{Members: 4, Engine: consensus.Config{SnapshotEvery: 1, RoundsKept: 5}}}
 	c := startClusterWith(t, d.cfg, 10*ms)
@@ -31,7 +31,8 @@ func recordRun(t testing.TB) recordedRun {
 	return d
 }
 
-// after returns the events written from the i-th Ready on, and the rounds above number ordered then.
+// after returns the events written from the i-th Ready on, and the rounds above number
+// ordered then.
 func (d *recordedRun) after(i int, number uint64) (log []*event.Event, rounds []consensus.Round) {
 	for _, r := range d.ready[i:] {
 		log = append(log, r.Persist...)
@@ -44,8 +45,8 @@ func (d *recordedRun) after(i int, number uint64) (log []*event.Event, rounds []
 	return log, rounds
 }
 
-// A log that begins at the Ready in which a round was decided leads on from the snapshot of that round, also when that
-// Ready had several.
+// A log that begins at the Ready in which a round was decided leads on from the snapshot of that
+// round, also when that Ready had several.
 func TestReplayFromARoundsSnapshot(t *testing.T) {
 	d := recordRun(t)
 	several, taken := 0, 0

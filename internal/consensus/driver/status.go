@@ -25,7 +25,10 @@ type Status struct {
 	Memory    Memory       // whether the node has all its own events
 	Ready     bool         // the node creates events, or would if Hold did not stop it
 	Founding  bool         // the node creates no events yet, has no data, and knows of no existing cluster
-	Absent    []int        // members that must connect before the cluster can be founded; nil if the node does not wait for any
+
+	// Members that must connect before the cluster can be founded; nil if the node does not wait
+	// for any.
+	Absent []int
 
 	Reached    uint64 // the highest round that a correct member is known to have reached; at least Pending
 	WindowFull int64  // total ns for which transactions have waited because the peers had not received earlier ones
@@ -38,14 +41,18 @@ type State int
 // States of a driver.
 const (
 	Observing State = iota // waiting for peers to report the node's last event
-	Lost                   // like Observing or Behind, but gossip cannot catch it up: it needs a peer's log or a snapshot
-	Behind                 // peers are several rounds ahead; fetching missing events
-	Active                 // creating events
-	Doubled                // another process signs with this node's key; not creating events until restarted
-	Waiting                // ready to create events, but stopped by Hold
+
+	// Like Observing or Behind, but gossip cannot catch it up: it needs a peer's log or a snapshot.
+	Lost
+
+	Behind  // peers are several rounds ahead; fetching missing events
+	Active  // creating events
+	Doubled // another process signs with this node's key; not creating events until restarted
+	Waiting // ready to create events, but stopped by Hold
 )
 
-// A node that has been behind for lostTimeout ns is Lost if it has decided no round in that time, or gains too slowly.
+// A node that has been behind for lostTimeout ns is Lost if it has decided no round in that time,
+// or gains too slowly.
 const lostTimeout, lostRounds, longestCatchUp = 10e9, 1024, 60e9
 
 // PeerStatus is the driver's knowledge of a peer.
@@ -133,36 +140,42 @@ func (d *Driver) reached() uint64 {
 // This node counts as behind if more than f creators are at least behindRounds rounds ahead of it.
 const behindRounds = 3
 
-// behind reports whether received events show that at least one correct node is, or was, several rounds ahead of this node.
+// behind reports whether received events show that at least one correct node is, or was, several
+// rounds ahead of this node.
 func (d *Driver) behind() bool {
 	far := d.engine.Pending() + behindRounds
 	return container.Count(d.ahead, func(round uint64) bool { return round >= far }) > d.faults
 }
 
-// mustCatchUp reports whether the node has to catch up before it creates events, because its events would already be ancient to
-// the others.
+// mustCatchUp reports whether the node has to catch up before it creates events, because its events
+// would already be ancient to the others.
 //
-// Events do not prove that their creators are still ahead. After all machines lost power, one of them may have kept events that their
-// creators lost, and no node would ever reach the rounds of these events. So once no round was decided for a while, and until this node is
-// no longer behind, a peer counts as ahead only if that peer itself has sent events of such rounds.
+// Events do not prove that their creators are still ahead. After all machines lost power, one of
+// them may have kept events that their creators lost, and no node would ever reach the rounds of
+// these events. So once no round was decided for a while, and until this node is no longer behind,
+// a peer counts as ahead only if that peer itself has sent events of such rounds.
 func (d *Driver) mustCatchUp() bool {
 	return d.behind() && (!d.stuckBehind || d.peersAhead(behindRounds))
 }
 
-// peersAhead reports whether at least one correct peer has sent events that only a node that many rounds ahead can have.
+// peersAhead reports whether at least one correct peer has sent events that only a node that many
+// rounds ahead can have.
 func (d *Driver) peersAhead(rounds uint64) bool {
 	far := d.engine.Pending() + rounds
 	return container.Count(d.peers, func(p peer) bool { return p.reached >= far }) > d.faults
 }
 
-// gainsTooSlowly reports whether the node lacks at least lostRounds rounds, and more than it has decided since it fell behind. On a busy
-// cluster gossip may then take minutes, and a peer's checkpoint is worth the restart that it costs. After longestCatchUp ns the decided
-// rounds no longer count: a node that is nearly as fast as the cluster decides many, although the gap does not shrink.
+// gainsTooSlowly reports whether the node lacks at least lostRounds rounds, and more than it has
+// decided since it fell behind. On a busy cluster gossip may then take minutes, and a peer's
+// checkpoint is worth the restart that it costs. After longestCatchUp ns the decided rounds no
+// longer count: a node that is nearly as fast as the cluster decides many, although the gap does
+// not shrink.
 func (d *Driver) gainsTooSlowly() bool {
 	return d.peersAhead(lostRounds) && (d.time >= d.behindAt+longestCatchUp || d.peersAhead(d.engine.Pending()-d.behindFrom))
 }
 
-// updateBehind records since when the node is behind, and whether it has been behind for a while without deciding a round.
+// updateBehind records since when the node is behind, and whether it has been behind for a while
+// without deciding a round.
 func (d *Driver) updateBehind() {
 	d.behindAt = since(d.behindAt, d.behind(), d.time)
 	if len(d.waiting.byID) == 0 {

@@ -7,19 +7,22 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// A missing event may be on its way, as a push of its creator or in the reply to an earlier request.
-// The rules in this file keep it from being requested meanwhile. Each has a bound, since the peer that
-// seems to send it may be faulty.
+// A missing event may be on its way, as a push of its creator or in the reply to an earlier
+// request. The rules in this file keep it from being requested meanwhile. Each has a bound, since
+// the peer that seems to send it may be faulty.
 
-// An event with a large payload ("heavy") takes longer to arrive than the measured delay, which comes from the quickest replies of the
-// peer. Small events of other members overtake it. If a heavy event were forwarded or requested as early as a small one, it would be sent
-// several times, and the copies would delay the next events.
+// An event with a large payload ("heavy") takes longer to arrive than the measured delay, which
+// comes from the quickest replies of the peer. Small events of other members overtake it. If a
+// heavy event were forwarded or requested as early as a small one, it would be sent several times,
+// and the copies would delay the next events.
 const (
-	// heavyPayload is the payload size, in bytes, at which an event counts as heavy: about QUIC's initial congestion window.
+	// heavyPayload is the payload size, in bytes, at which an event counts as heavy: about QUIC's
+	// initial congestion window.
 	heavyPayload = 16 << 10
 	// heavyGap is for how many ns after a heavy event another one is assumed to be in transit.
 	heavyGap = 150e6
-	// maxTransit bounds, in ns, how long forwarding or requesting an event is postponed because heavy events may be in transit.
+	// maxTransit bounds, in ns, how long forwarding or requesting an event is postponed because
+	// heavy events may be in transit.
 	maxTransit = 200e6
 )
 
@@ -38,8 +41,9 @@ func (d *Driver) noteTransit(a arrival) {
 	}
 }
 
-// requestTime returns when to request w, in the driver's own time. A request waits while heavy events keep coming from their creators. It
-// waits even if the wanted event is small, because the answer would include that event's ancestors, which may be heavy.
+// requestTime returns when to request w, in the driver's own time. A request waits while heavy
+// events keep coming from their creators. It waits even if the wanted event is small, because the
+// answer would include that event's ancestors, which may be heavy.
 func (d *Driver) requestTime(w *want) int64 {
 	if w.last >= 0 && w.asked == 0 { // the rest of a long answer is requested at once
 		return w.due
@@ -48,10 +52,12 @@ func (d *Driver) requestTime(w *want) int64 {
 }
 
 const (
-	// A busy link postpones a request while it carries busyBytes, but at most for busyQueues times the
-	// delay in its queue. A faulty peer can so make little of the short delays that any network has.
+	// A busy link postpones a request while it carries busyBytes, but at most for busyQueues
+	// times the delay in its queue. A faulty peer can so make little of the short delays that any
+	// network has.
 	busyBytes, busyQueues = 8 << 20, 256
-	// longestPush is for how many ns a pushed event is assumed to wait in a queue, rather than to be lost.
+	// longestPush is for how many ns a pushed event is assumed to wait in a queue, rather than to
+	// be lost.
 	longestPush = 15e9
 	// busyCheck is after how many ns postponed requests are looked at again.
 	busyCheck = 20e6
@@ -83,8 +89,8 @@ func (d *Driver) mayBeInTransit(w *want) bool {
 	return d.awaitsPush(w) || w.Creator < len(d.peers) && slices.ContainsFunc(d.peers[w.Creator].outlines, itsOutline)
 }
 
-// transitEnd returns until when something that was expected at the given time may still be on its way.
-// The argument reading says that a message is arriving, which may be the expected one.
+// transitEnd returns until when something that was expected at the given time may still be on its
+// way. The argument reading says that a message is arriving, which may be the expected one.
 func (d *Driver) transitEnd(expected int64, reading bool) int64 {
 	end := expected + 2*d.downlink.queue
 	if reading {
@@ -123,15 +129,15 @@ func (d *Driver) reading() bool {
 	return false
 }
 
-// congested reports whether data queues up at a peer's end of the connection, and not at this one. Its
-// events then reach the members at very different times. A member that waited for its own copy would
-// hold up the others, whose links have room for a second one.
+// congested reports whether data queues up at a peer's end of the connection, and not at this one.
+// Its events then reach the members at very different times. A member that waited for its own copy
+// would hold up the others, whose links have room for a second one.
 func (d *Driver) congested(peer int) bool {
 	return d.peers[peer].link.Queue > 4*d.downlink.queue+lateMargin
 }
 
-// awaitsReply reports whether all requests must wait for the reply to the last one. A node that lacks
-// many events would get the same oldest ones for each request.
+// awaitsReply reports whether all requests must wait for the reply to the last one. A node that
+// lacks many events would get the same oldest ones for each request.
 func (d *Driver) awaitsReply() bool {
 	p := &d.peers[d.wants.askedPeer]
 	reading := p.link.Reading > 0

@@ -6,7 +6,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// A missing event is requested later while heavy events come from their creator, but not later than maxTransit.
+// A missing event is requested later while heavy events come from their creator, but not later
+// than maxTransit.
 func TestRequestsWaitForHeavyEvents(t *testing.T) {
 	for name, c := range map[string]struct {
 		from, payload int

@@ -8,30 +8,34 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// Nothing overtakes an event on its way to a peer, and it goes stale if it is under way for too long. So
-// the bytes of own events in flight (made, but not confirmed by a quorum) are limited to what the
-// network was last seen to carry in a short time. Further transactions wait in the Source.
+// Nothing overtakes an event on its way to a peer, and it goes stale if it is under way for too
+// long. So the bytes of own events in flight (made, but not confirmed by a quorum) are limited to
+// what the network was last seen to carry in a short time. Further transactions wait in the Source.
 const (
 	// Bounds on the limit, in bytes. At 256 kbit/s, three copies of leastInFlight take 0.4 s.
 	leastInFlight = 4 << 10
 	firstInFlight = 12 << 10
 	mostInFlight  = 256 << 20
-	// flightQueue is by how many ns payload may prolong a flight, beyond half the time of a small one.
+	// flightQueue is by how many ns payload may prolong a flight, beyond half the time of a
+	// small one.
 	flightQueue = 150e6
-	// flightGrowth bounds the limit as a multiple of what has been in flight, since a link may carry a
-	// short burst faster than a long one.
+	// flightGrowth bounds the limit as a multiple of what has been in flight, since a link may
+	// carry a short burst faster than a long one.
 	flightGrowth = 8
 	// flightKept is for how many ns the limit stays valid without being measured again.
 	flightKept = 10e9
-	// eventsInFlight is into how many events the limit is divided, so that the link does not run empty.
+	// eventsInFlight is into how many events the limit is divided, so that the link does not
+	// run empty.
 	eventsInFlight = 3
 	// A probe has probePayload bytes. If it is quick, there is no other for probeEvery ns.
 	probePayload, probeEvery = 1 << 10, 10e9
-	// longestSmallFlight bounds a single measurement, in ns, since it may span a time without a quorum.
+	// longestSmallFlight bounds a single measurement, in ns, since it may span a time without
+	// a quorum.
 	longestSmallFlight = 2e9
 	// maxFlights bounds the flights that are remembered.
 	maxFlights = 4096
-	// maxBlockedInterval bounds the interval, in ns, between own events that queue up behind overdue ones.
+	// maxBlockedInterval bounds the interval, in ns, between own events that queue up behind
+	// overdue ones.
 	maxBlockedInterval = 500e6
 )
 
@@ -63,8 +67,9 @@ func (u *uplink) allowed() int64 { return u.small + u.small/2 + flightQueue }
 
 // land adapts the limit to the time that a flight has taken.
 //
-// Flights may be slow for another reason than their size, such as a slow disk or a longer route. So if
-// the limit has fallen to its lowest, a probe follows: one small event, with nothing else in flight.
+// Flights may be slow for another reason than their size, such as a slow disk or a longer route.
+// So if the limit has fallen to its lowest, a probe follows: one small event, with nothing else
+// in flight.
 func (u *uplink) land(f flight, now int64) {
 	took := now - f.at
 	if f.alone && u.probing {
@@ -126,8 +131,8 @@ func (d *Driver) hasPayload() bool { return !d.uplink.full() && d.cfg.Source.Wai
 
 // wantsEvent reports whether waiting transactions are a reason for an own event.
 //
-// Peers do not confirm an event that reaches them too late. If the last own event may be such a one, an
-// event without payload follows it, whose confirmation shows that the way is free again.
+// Peers do not confirm an event that reaches them too late. If the last own event may be such a
+// one, an event without payload follows it, whose confirmation shows that the way is free again.
 func (d *Driver) wantsEvent() bool {
 	own := d.creator.own
 	return (!d.uplink.full() || own == nil || own.ancient) && d.cfg.Source.Waiting()

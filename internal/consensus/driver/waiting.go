@@ -7,14 +7,16 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// waiter is an event that cannot be inserted yet, because a parent is missing or this node has not reached the event's birth round.
+// waiter is an event that cannot be inserted yet, because a parent is missing or this node has not
+// reached the event's birth round.
 type waiter struct {
 	event *event.Event
 	from  int // the peer that sent it
 	index int // index in its peer's heap; -1 once it no longer waits
 }
 
-// waiting holds the events that cannot be inserted yet. Each counts towards the limits of the peer that sent it.
+// waiting holds the events that cannot be inserted yet. Each counts towards the limits of the peer
+// that sent it.
 type waiting struct {
 	limits   *Limits
 	byID     map[event.ID]*waiter
@@ -22,7 +24,8 @@ type waiting struct {
 	peers    []peerWaiters
 }
 
-// Before implements container.Item: the event with the highest birth round comes first, and so is dropped first.
+// Before implements container.Item: the event with the highest birth round comes first, and so is
+// dropped first.
 func (w *waiter) Before(other *waiter) bool { return w.event.BirthRound > other.event.BirthRound }
 
 // Moved implements container.Item.
@@ -43,8 +46,8 @@ func newWaiting(members int, limits *Limits) *waiting {
 	}
 }
 
-// add adds an event that waits for the missing parents, and returns the events that were dropped to make room. The new
-// event itself may be among them.
+// add adds an event that waits for the missing parents, and returns the events that were dropped to
+// make room. The new event itself may be among them.
 func (w *waiting) add(e *event.Event, from int, missing []event.ID) (forgotten []*event.Event) {
 	x := &waiter{event: e, from: from}
 	w.byID[e.ID()] = x
@@ -87,7 +90,8 @@ func (w *waiting) all() []*waiter {
 	return list
 }
 
-// descendantCreators returns the creators, other than the event's own, of the waiting events that descend from the event.
+// descendantCreators returns the creators, other than the event's own, of the waiting events that
+// descend from the event.
 func (w *waiting) descendantCreators(id event.ID, creator int) members {
 	var set members
 	seen := map[event.ID]bool{id: true}
@@ -108,7 +112,8 @@ func (w *waiting) descendantCreators(id event.ID, creator int) members {
 	return set
 }
 
-// expiredLimit is how many IDs a recentIDs holds. The driver uses one to remember the events that arrived too late to be inserted.
+// expiredLimit is how many IDs a recentIDs holds. The driver uses one to remember the events that
+// arrived too late to be inserted.
 const expiredLimit = 4096
 
 // recentIDs is a set of the most recently added IDs.

@@ -10,7 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// vertex is an event that was inserted into the window. A self-parent is the previous event of the same creator.
+// vertex is an event that was inserted into the window. A self-parent is the previous event of the
+// same creator.
 type vertex struct {
 	event      *event.Event
 	index      uint64    // order of insertion; parents have a lower index
@@ -27,26 +28,32 @@ type vertex struct {
 	unordered  bool      // confirmed, has payload and is neither ordered nor ancient
 	done       bool      // ordered or ancient
 	ancient    bool
-	mine       bool    // this process created it or an ancestor of it
-	vouched    bool    // it starts a branch of a fork beyond Limits.Branches, and was accepted because another member sent it
-	voucher    int     // the member that sent it, if vouched is true
-	last       bool    // it is kept only because it is its creator's last event
-	gone       bool    // removed from the window
-	known      members // peers known to have it
-	sent       members // peers to which it was sent recently
-	sentAt     int64   // when it was last sent, in the driver's own time
-	handed     members // peers it was sent to on request
-	visited    uint64  // the last traversal that visited it
-	wanted     uint64  // the last traversal for a peer's request that named this event
+	mine       bool // this process created it or an ancestor of it
+
+	// It starts a branch of a fork beyond Limits.Branches, and was accepted because another member
+	// sent it.
+	vouched bool
+
+	voucher int     // the member that sent it, if vouched is true
+	last    bool    // it is kept only because it is its creator's last event
+	gone    bool    // removed from the window
+	known   members // peers known to have it
+	sent    members // peers to which it was sent recently
+	sentAt  int64   // when it was last sent, in the driver's own time
+	handed  members // peers it was sent to on request
+	visited uint64  // the last traversal that visited it
+	wanted  uint64  // the last traversal for a peer's request that named this event
 }
 
-// matches reports whether v is the event that p describes, which is a child's claim about its parent.
+// matches reports whether v is the event that p describes, which is a child's claim about
+// its parent.
 func (v *vertex) matches(p *event.Parent) bool {
 	e := v.event
 	return e.Creator == p.Creator && e.Seq == p.Seq && e.BirthRound == p.BirthRound
 }
 
-// descends reports whether a, an event of the same creator, is v itself or can be reached from v through self-parents.
+// descends reports whether a, an event of the same creator, is v itself or can be reached from v
+// through self-parents.
 func (v *vertex) descends(a *vertex) bool {
 	for v != nil && !v.gone && !a.gone && v.event.Seq > a.event.Seq {
 		v = v.selfParent
@@ -54,7 +61,8 @@ func (v *vertex) descends(a *vertex) bool {
 	return v == a
 }
 
-// window holds the events that are not ancient (too old to be ordered) and, for peers that lag, the latest ancient ones.
+// window holds the events that are not ancient (too old to be ordered) and, for peers that lag, the
+// latest ancient ones.
 type window struct {
 	limits  *Limits
 	byID    map[event.ID]*vertex
@@ -67,14 +75,18 @@ type window struct {
 	tips    [][]*vertex          // by creator: the last event of each branch, by sequence number, then by ID
 	recent  []int                // by creator: number of its events that are not ancient
 	payload []int                // by creator: payload bytes of those events
-	vouched []int                // by member: number of events that it has vouched for (see vouch) and that are not ancient
-	next    uint64               // index of the next vertex
-	earlier uint64               // index of the next vertex added by addOlder
+
+	// By member: number of events that it has vouched for (see vouch) and that are not ancient.
+	vouched []int
+
+	next    uint64 // index of the next vertex
+	earlier uint64 // index of the next vertex added by addOlder
 
 	unorderedEvents, unorderedBytes int // events with payload that are not ordered yet, and their payload bytes
 }
 
-// stackSize is the initial stack capacity of traversals. It is enough for most, and small enough to need no heap allocation.
+// stackSize is the initial stack capacity of traversals. It is enough for most, and small enough to
+// need no heap allocation.
 const stackSize = 64
 
 // queue is a queue of vertices that tracks the size of their payloads.
@@ -109,10 +121,12 @@ func newWindow(members int, limits *Limits) *window {
 	}
 }
 
-// firstIndex is the index of the first vertex. Lower indices are for the older events that addOlder adds.
+// firstIndex is the index of the first vertex. Lower indices are for the older events that
+// addOlder adds.
 const firstIndex = 1 << 62
 
-// add adds an event that is not ancient and links it to those of its parents that are held. The argument self is this node's index.
+// add adds an event that is not ancient and links it to those of its parents that are held. The
+// argument self is this node's index.
 func (w *window) add(e *event.Event, self int) *vertex {
 	v := &vertex{event: e, index: w.next, parents: make([]*vertex, 0, len(e.Parents))}
 	w.next++
@@ -152,7 +166,8 @@ func (w *window) add(e *event.Event, self int) *vertex {
 	return v
 }
 
-// addAsLast adds an ancient event, without links to its parents, as its creator's last event. It does nothing if a later one is held.
+// addAsLast adds an ancient event, without links to its parents, as its creator's last event. It
+// does nothing if a later one is held.
 func (w *window) addAsLast(e *event.Event) {
 	if t := w.highest(e.Creator); t != nil && t.event.Seq >= e.Seq {
 		return
@@ -172,9 +187,10 @@ func (w *window) vouch(v *vertex, voucher int) {
 	}
 }
 
-// confirm marks v and its ancestors as confirmed. Only transactions in confirmed events are a reason for this node to create events. The
-// reason is that each node may hold different branches of a fork that no other member's event refers to. If each node created events to get
-// its own branches ordered, none of those branches would get the support of enough nodes.
+// confirm marks v and its ancestors as confirmed. Only transactions in confirmed events are a
+// reason for this node to create events. The reason is that each node may hold different branches
+// of a fork that no other member's event refers to. If each node created events to get its own
+// branches ordered, none of those branches would get the support of enough nodes.
 func (w *window) confirm(v *vertex) {
 	stack := append(make([]*vertex, 0, stackSize), v)
 	for len(stack) > 0 {
@@ -193,9 +209,10 @@ func (w *window) confirm(v *vertex) {
 	}
 }
 
-// confirmAll marks all events as confirmed if more creators have forked than may be faulty. That can happen when all
-// machines lose power and with it the ends of their logs. If the only payload left were on forked branches and did not
-// count, no round would be decided, and the forks would never become ancient.
+// confirmAll marks all events as confirmed if more creators have forked than may be faulty. That
+// can happen when all machines lose power and with it the ends of their logs. If the only payload
+// left were on forked branches and did not count, no round would be decided, and the forks would
+// never become ancient.
 func (w *window) confirmAll() {
 	for _, tips := range w.tips {
 		for _, t := range tips {
@@ -211,7 +228,8 @@ func (w *window) forked() int {
 
 func notAncient(v *vertex) bool { return !v.ancient }
 
-// addTip makes v a tip (the last event of a branch). v replaces its self-parent, and an event kept only as the last, unless that is later.
+// addTip makes v a tip (the last event of a branch). v replaces its self-parent, and an event kept
+// only as the last, unless that is later.
 func (w *window) addTip(v *vertex) {
 	creator := v.event.Creator
 	kept := w.tips[creator][:0]
@@ -234,7 +252,8 @@ func (w *window) addTip(v *vertex) {
 	w.tips[creator] = kept
 }
 
-// manyTips is the number of a creator's tips beyond which ancient ones are given up. The tips of all creators must fit into one message.
+// manyTips is the number of a creator's tips beyond which ancient ones are given up. The tips of
+// all creators must fit into one message.
 const manyTips = 8
 
 // branches counts the creator's branches whose tip is not ancient.
@@ -261,9 +280,10 @@ func (w *window) allTips() []event.Tip {
 	return all
 }
 
-// landmarks returns all tips, followed by earlier events of each creator at distances 1, 2, 4, … from its highest tip. A peer may not know
-// a tip, because only this node has it and it is ancient to others. From the earlier events the peer can still tell which of that creator's
-// events this node has.
+// landmarks returns all tips, followed by earlier events of each creator at distances 1, 2, 4, …
+// from its highest tip. A peer may not know a tip, because only this node has it and it is ancient
+// to others. From the earlier events the peer can still tell which of that creator's events this
+// node has.
 func (w *window) landmarks() []event.Tip {
 	all := w.allTips()
 	for creator := range w.tips {
@@ -327,12 +347,12 @@ func (w *window) trim() {
 	}
 }
 
-// spareEvents and spareBytes bound the ancient events that are kept although all peers have them. They are kept in case a peer loses the
-// end of its log.
+// spareEvents and spareBytes bound the ancient events that are kept although all peers have them.
+// They are kept in case a peer loses the end of its log.
 const spareEvents, spareBytes = 8192, 8 << 20
 
-// retire removes a vertex. The highest tip of a creator is kept, because a node that has lost its data requests its own
-// last event, however old.
+// retire removes a vertex. The highest tip of a creator is kept, because a node that has lost its
+// data requests its own last event, however old.
 func (w *window) retire(v *vertex) {
 	creator := v.event.Creator
 	if v == w.highest(creator) {
@@ -369,8 +389,9 @@ func (w *window) mark(v *vertex, peer int) {
 	}
 }
 
-// resetKnown records that the peer has only these tips and their ancestors. It is called when the peer requests an event that it was known
-// to have, which happens if it has lost its data or two processes run with its key.
+// resetKnown records that the peer has only these tips and their ancestors. It is called when the
+// peer requests an event that it was known to have, which happens if it has lost its data or two
+// processes run with its key.
 func (w *window) resetKnown(peer int, tips []event.Tip) {
 	for _, v := range w.byID { // the order does not matter: each is changed independently
 		v.known.remove(peer)
@@ -382,7 +403,8 @@ func (w *window) resetKnown(peer int, tips []event.Tip) {
 	}
 }
 
-// unmark forgets which events were sent to the peer and, if the argument known is true, which events it is known to have.
+// unmark forgets which events were sent to the peer and, if the argument known is true, which
+// events it is known to have.
 func (w *window) unmark(peer int, known bool) {
 	for _, v := range w.byID { // the order does not matter: each is changed independently
 		v.sent.remove(peer)
@@ -403,8 +425,8 @@ func (w *window) extendsTip(e *event.Event) bool {
 	return p != nil && p.matches(sp) && slices.Contains(w.tips[e.Creator], p)
 }
 
-// usualMembers is the initial capacity of short-lived slices with an element per member. Few clusters are larger. With a
-// constant capacity, the slices need no heap allocation.
+// usualMembers is the initial capacity of short-lived slices with an element per member. Few
+// clusters are larger. With a constant capacity, the slices need no heap allocation.
 const usualMembers = 32
 
 // members is a set of members, by slot.

@@ -9,8 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// usualHead and usualParent are buffer size estimates for the canonical encoding, in bytes: for an event without its parents,
-// and for each parent.
+// usualHead and usualParent are buffer size estimates for the canonical encoding, in bytes: for an
+// event without its parents, and for each parent.
 const usualHead, usualParent = 80, 48
 
 // version is the first byte of the canonical encoding.
@@ -21,7 +21,8 @@ var ErrMalformed = errors.New("malformed event")
 
 func malformed(what string) error { return fmt.Errorf("%w: %s", ErrMalformed, what) }
 
-// Seal checks that the event is well-formed, counts its transactions and computes its ID; the event is then "sealed", and can be signed.
+// Seal checks that the event is well-formed, counts its transactions and computes its ID; the event
+// is then "sealed", and can be signed.
 func (e *Event) Seal(domain Domain) error {
 	if err := e.checkAndCount(); err != nil {
 		return err
@@ -40,8 +41,8 @@ func hashID(domain Domain, hashed []byte) ID {
 	return id
 }
 
-// appendHashed appends the canonical encoding: all fields but the signature, with the payload's hash in place of
-// the payload.
+// appendHashed appends the canonical encoding: all fields but the signature, with the payload's
+// hash in place of the payload.
 func (e *Event) appendHashed(dst []byte) []byte {
 	dst = append(dst, version)
 	dst = binary.AppendUvarint(dst, uint64(e.Creator))
@@ -63,8 +64,8 @@ func (p *Parent) append(dst []byte) []byte {
 	return append(dst, p.ID[:]...)
 }
 
-// Append appends the wire form: the canonical encoding, followed by the signature and the payload. The event must be sealed or
-// decoded.
+// Append appends the wire form: the canonical encoding, followed by the signature and the payload.
+// The event must be sealed or decoded.
 func (e *Event) Append(dst []byte) []byte { return append(e.appendHead(dst), e.Payload...) }
 
 // appendHead appends the wire form up to the payload.
@@ -79,8 +80,9 @@ func (e *Event) Size() int {
 	return usualHead + usualParent*len(e.Parents) + len(e.Signature) + len(e.Payload)
 }
 
-// Decode reads one event in wire form from the start of b and returns it with the remaining bytes. It checks that the event is
-// well-formed and computes the ID, but does not verify the signature. The event keeps references into b.
+// Decode reads one event in wire form from the start of b and returns it with the remaining bytes.
+// It checks that the event is well-formed and computes the ID, but does not verify the signature.
+// The event keeps references into b.
 func Decode(b []byte, domain Domain) (*Event, []byte, error) {
 	d := newDecoder(b)
 	e := &Event{}
@@ -122,7 +124,8 @@ func BirthRound(b []byte) (uint64, error) {
 	return round, d.Err
 }
 
-// check returns an error if the event is malformed. It covers everything that can be checked without the parents.
+// check returns an error if the event is malformed. It covers everything that can be checked
+// without the parents.
 func (e *Event) check() error {
 	switch {
 	case e.Creator < 0 || e.Creator >= MaxMembers:
@@ -160,7 +163,8 @@ func (e *Event) check() error {
 	return nil
 }
 
-// AppendTransaction appends one transaction to a payload. The transaction is the concatenation of parts.
+// AppendTransaction appends one transaction to a payload. The transaction is the concatenation
+// of parts.
 func AppendTransaction(payload []byte, parts ...[]byte) []byte {
 	size := 0
 	for _, part := range parts {
@@ -173,14 +177,16 @@ func AppendTransaction(payload []byte, parts ...[]byte) []byte {
 	return payload
 }
 
-// EachTransaction calls f with each transaction of the payload, in order. The slices refer into the payload.
+// EachTransaction calls f with each transaction of the payload, in order. The slices refer into
+// the payload.
 func (e *Event) EachTransaction(f func(i int, tx []byte)) {
 	for i, tx := range e.AllTransactions {
 		f(i, tx)
 	}
 }
 
-// AllTransactions is an iterator over the transactions of the payload, for a caller that may stop early.
+// AllTransactions is an iterator over the transactions of the payload, for a caller that may
+// stop early.
 func (e *Event) AllTransactions(yield func(i int, tx []byte) bool) {
 	d := newDecoder(e.Payload)
 	for i := 0; len(d.Rest) > 0 && d.Err == nil; i++ {

@@ -1,8 +1,10 @@
-// Package event defines the signed event, which is a vertex of the hashgraph: its fields, canonical encoding, ID and signature. It also
-// defines the other data that members sign or send to each other: messages, checkpoint votes, recovery reports and level promises.
+// Package event defines the signed event, which is a vertex of the hashgraph: its fields, canonical
+// encoding, ID and signature. It also defines the other data that members sign or send to each
+// other: messages, checkpoint votes, recovery reports and level promises.
 //
-// An event's ID is a hash over its canonical encoding and its cluster's [Domain]. The signature is not hashed: a signer chooses the ECDSA
-// nonce, so two nodes may hold different valid signatures of one event, and no result of consensus may depend on signatures.
+// An event's ID is a hash over its canonical encoding and its cluster's [Domain]. The signature is
+// not hashed: a signer chooses the ECDSA nonce, so two nodes may hold different valid signatures of
+// one event, and no result of consensus may depend on signatures.
 package event
 
 import (
@@ -16,21 +18,25 @@ const MaxMembers = 256
 // MaxPayload bounds an event's payload in bytes.
 const MaxPayload = 17 << 20
 
-// Domain separates the events of one cluster and epoch from all others. In the first epoch it is the SHA-256 of the founding book. An event
-// signed under one domain never verifies under another, so a member cannot replay events that the same keys signed in an earlier cluster.
+// Domain separates the events of one cluster and epoch from all others. In the first epoch it is
+// the SHA-256 of the founding book. An event signed under one domain never verifies under another,
+// so a member cannot replay events that the same keys signed in an earlier cluster.
 type Domain [sha256.Size]byte
 
-// ID identifies an event: SHA-256 over the domain and the canonical encoding. The zero ID means no event.
+// ID identifies an event: SHA-256 over the domain and the canonical encoding. The zero ID means
+// no event.
 type ID [sha256.Size]byte
 
 // String returns the first eight bytes in hex, enough for a log line.
 func (id ID) String() string { return hex.EncodeToString(id[:8]) }
 
-// Signature is an ECDSA P-256 signature over an ID: r and s, 32 bytes each, big-endian, s in the lower half.
+// Signature is an ECDSA P-256 signature over an ID: r and s, 32 bytes each, big-endian, s in the
+// lower half.
 type Signature [64]byte
 
-// Parent is an event's claim about one of its parents. The claim is hashed with the event. Consensus links the two events only
-// if the real parent matches every field; the decoder does not check that.
+// Parent is an event's claim about one of its parents. The claim is hashed with the event.
+// Consensus links the two events only if the real parent matches every field; the decoder does not
+// check that.
 type Parent struct {
 	Creator    int    // the slot of the parent's creator
 	Seq        uint64 // the parent's sequence number
@@ -38,16 +44,21 @@ type Parent struct {
 	ID         ID
 }
 
-// Event is one vertex of the hashgraph. It is immutable after Seal or Decode, and then safe for concurrent use.
+// Event is one vertex of the hashgraph. It is immutable after Seal or Decode, and then safe for
+// concurrent use.
 type Event struct {
-	Creator    int      // the creator's slot: its index in the current list of members
-	Seq        uint64   // 1 for a creator's first event, then one more each
-	BirthRound uint64   // the creator's first undecided round at creation, 1 at the start; never below a parent's
-	Parents    []Parent // the creator's previous event (self-parent; none if Seq is 1), then at most one per other creator, ascending
-	Time       int64    // when the creator got the newest parent or transaction, by its own clock, ns since 1970
-	Coin       byte     // the creator's random vote, which breaks ties in elections; only bit 0 is used
-	Payload    []byte   // transactions, each a uvarint length and that many bytes
-	Signature  Signature
+	Creator    int    // the creator's slot: its index in the current list of members
+	Seq        uint64 // 1 for a creator's first event, then one more each
+	BirthRound uint64 // the creator's first undecided round at creation, 1 at the start; never below a parent's
+
+	// The creator's previous event (self-parent; none if Seq is 1), then at most one per other
+	// creator, ascending.
+	Parents []Parent
+
+	Time      int64  // when the creator got the newest parent or transaction, by its own clock, ns since 1970
+	Coin      byte   // the creator's random vote, which breaks ties in elections; only bit 0 is used
+	Payload   []byte // transactions, each a uvarint length and that many bytes
+	Signature Signature
 
 	id     ID
 	txs    int
@@ -85,10 +96,11 @@ type Members int
 // Faulty returns how many members may be Byzantine: f, which is less than a third.
 func (n Members) Faulty() int { return (int(n) - 1) / 3 }
 
-// Quorum returns the size of a supermajority: more than two thirds. Any two supermajorities share a correct member.
+// Quorum returns the size of a supermajority: more than two thirds. Any two supermajorities share a
+// correct member.
 func (n Members) Quorum() int { return 2*int(n)/3 + 1 }
 
-// Certifying returns how many equal votes make a checkpoint's certificate. That is a supermajority, but at most n−1: a member that has lost
-// its disk cannot vote for the state that it wants to fetch. The result is more than f, so at least one of the votes is from a correct
-// member.
+// Certifying returns how many equal votes make a checkpoint's certificate. That is a supermajority,
+// but at most n−1: a member that has lost its disk cannot vote for the state that it wants to
+// fetch. The result is more than f, so at least one of the votes is from a correct member.
 func (n Members) Certifying() int { return max(1, min(n.Quorum(), int(n)-1)) }

@@ -181,7 +181,8 @@ func TestAMessageSurvivesTheWire(t *testing.T) {
 	}
 }
 
-// A small event that is kept for long does not keep the memory of the large message that it came in.
+// A small event that is kept for long does not keep the memory of the large message that it
+// came in.
 func TestASmallEventKeepsNoMessage(t *testing.T) {
 	small, large := sample(t), sample(t)
 	large.Payload = AppendTransaction(nil, make([]byte, 1<<20))

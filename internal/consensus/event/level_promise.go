@@ -6,18 +6,21 @@ import (
 	"encoding/binary"
 )
 
-// LevelPromise is a member's signed promise that it supports a level of the state machine, and that no older program will
-// start on its data directory. The cluster moves to the level once all members have promised it. See package level.
+// LevelPromise is a member's signed promise that it supports a level of the state machine, and that
+// no older program will start on its data directory. The cluster moves to the level once all
+// members have promised it. See package level.
 type LevelPromise struct {
 	Creator int
 	Level   uint64
 	Time    int64 // consensus time of the promise, in ns; the promise expires some time later
-	// Without lists, in ascending order, the members that the creator's operator has said not to wait for: their promises are not needed.
+	// Without lists, in ascending order, the members that the creator's operator has said not to
+	// wait for: their promises are not needed.
 	Without   []int
 	Signature Signature
 }
 
-// promisePrefix starts the signed bytes of a promise, so that its signature is not valid for any other kind of data.
+// promisePrefix starts the signed bytes of a promise, so that its signature is not valid for any
+// other kind of data.
 const promisePrefix = "foxmq machine level word 1\n"
 
 // Sign signs the promise with its creator's key.
@@ -26,7 +29,8 @@ func (p *LevelPromise) Sign(key *ecdsa.PrivateKey, domain Domain) (err error) {
 	return err
 }
 
-// Verify reports whether the promise was signed with the given key. The signature must be in the form that [Signature] describes.
+// Verify reports whether the promise was signed with the given key. The signature must be in the
+// form that [Signature] describes.
 func (p *LevelPromise) Verify(key *ecdsa.PublicKey, domain Domain) bool {
 	return p.Signature.verify(key, p.hash(domain))
 }
@@ -49,8 +53,8 @@ func (p *LevelPromise) Append(dst []byte) []byte {
 	return append(p.appendSigned(dst), p.Signature[:]...)
 }
 
-// DecodeLevelPromise reads a promise in wire form from the start of b and returns it with the remaining bytes. It does not
-// verify the signature, and keeps no reference into b.
+// DecodeLevelPromise reads a promise in wire form from the start of b and returns it with the
+// remaining bytes. It does not verify the signature, and keeps no reference into b.
 func DecodeLevelPromise(b []byte) (LevelPromise, []byte, error) {
 	d := newDecoder(b)
 	p := LevelPromise{Creator: d.member(), Level: d.Uvarint()}

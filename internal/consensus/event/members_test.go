@@ -2,8 +2,8 @@ package event
 
 import "testing"
 
-// TestQuorums checks for all cluster sizes that two quorums share a correct member, and that the correct members form a
-// quorum.
+// TestQuorums checks for all cluster sizes that two quorums share a correct member, and that the
+// correct members form a quorum.
 func TestQuorums(t *testing.T) {
 	for n := Members(1); n <= MaxMembers; n++ {
 		f, q := n.Faulty(), n.Quorum()

@@ -37,8 +37,8 @@ func flagIf(set bool, flag byte) byte {
 	return 0
 }
 
-// Tip is the newest event that a node knows on one branch of a creator's chain of events. A creator that never
-// forked has one tip.
+// Tip is the newest event that a node knows on one branch of a creator's chain of events. A creator
+// that never forked has one tip.
 type Tip struct {
 	Creator int
 	Seq     uint64
@@ -47,34 +47,39 @@ type Tip struct {
 
 // Message is a gossip message from one node to a peer. All parts are optional.
 type Message struct {
-	// Events are sent unasked, or in answer to a Want. Each event's parents come before it, unless the sender assumes that the receiver has
-	// them.
+	// Events are sent unasked, or in answer to a Want. Each event's parents come before it, unless
+	// the sender assumes that the receiver has them.
 	Events []*Event
-	// Outlines means that Events has one event of the sender, which travels as an outline and is incomplete after decoding (outline.go).
+	// Outlines means that Events has one event of the sender, which travels as an outline and is
+	// incomplete after decoding (outline.go).
 	Outlines bool
-	// Want asks for these events and for their ancestors, except those that the sender has according to Tips.
+	// Want asks for these events and for their ancestors, except those that the sender has
+	// according to Tips.
 	Want []ID
-	// Tips lists the sender's tips, sorted by creator, sequence number and ID. A node that has just started learns its own last event from
-	// them. In a message with Want, some earlier events of each creator follow, in case the receiver does not know a tip.
+	// Tips lists the sender's tips, sorted by creator, sequence number and ID. A node that has just
+	// started learns its own last event from them. In a message with Want, some earlier events of
+	// each creator follow, in case the receiver does not know a tip.
 	Tips []Tip
 	// Votes are members' checkpoint votes. Decoding does not verify their signatures.
 	Votes []Vote
-	// Boot means that the sender has just started and does not create events yet. The flag is only meaningful in messages with Tips or Answer.
-	// Unless Answer is set too, it asks the receiver to reply with its tips at once.
+	// Boot means that the sender has just started and does not create events yet. The flag is only
+	// meaningful in messages with Tips or Answer. Unless Answer is set too, it asks the receiver to
+	// reply with its tips at once.
 	Boot bool
 	// Answer means that Tips is the reply to a message with Boot.
 	Answer bool
 
 	// Limit, unless it is 0, asks for exactly one Reply to Want, with about so many bytes at most.
 	Limit int
-	// Reply ends the receiver's wait for its last request. Events has what was found, in a packed form
-	// on the wire (reply.go).
+	// Reply ends the receiver's wait for its last request. Events has what was found, in a packed
+	// form on the wire (reply.go).
 	Reply bool
 	// Capacity is how many bytes per second the sender has lately been able to receive; 0: unknown.
 	Capacity int
 	// NoPush asks the receiver to send events only on request, until a report without this flag.
 	NoPush bool
-	// Stalled means that the sender has transactions to order, but has decided no round for a while.
+	// Stalled means that the sender has transactions to order, but has decided no round for
+	// a while.
 	Stalled bool
 }
 
@@ -87,8 +92,8 @@ func (m *Message) Append(dst []byte) []byte {
 	return m.append(dst, func(dst, payload []byte) []byte { return append(dst, payload...) })
 }
 
-// Parts returns the message's encoding as a list of slices, the first of which extends dst. A payload whose length is >= least gets a slice
-// of its own and is not copied.
+// Parts returns the message's encoding as a list of slices, the first of which extends dst. A
+// payload whose length is >= least gets a slice of its own and is not copied.
 func (m *Message) Parts(dst []byte, least int) (parts [][]byte) {
 	last := m.append(dst, func(dst, payload []byte) []byte {
 		if len(payload) < least {

@@ -2,11 +2,12 @@ package event
 
 import "encoding/binary"
 
-// An outline is a short form of an event for the wire. It has the event's own ID in place of the hashes of its payload and its parents,
-// and names each parent only by creator and sequence number. The receiver needs these parents anyway, so it can fill in the rest.
+// An outline is a short form of an event for the wire. It has the event's own ID in place of the
+// hashes of its payload and its parents, and names each parent only by creator and sequence number.
+// The receiver needs these parents anyway, so it can fill in the rest.
 //
-// The signature of an outline can be verified at once, since it is over the ID. But no field can be trusted until [Event.FillIn] has
-// shown that the ID is their hash.
+// The signature of an outline can be verified at once, since it is over the ID. But no field can be
+// trusted until [Event.FillIn] has shown that the ID is their hash.
 
 // MaxOutlinePayload bounds the payload of an outline in bytes. A larger event would gain little.
 const MaxOutlinePayload = 2 << 10
@@ -33,7 +34,8 @@ func decodeOutline(b []byte, _ Domain) (*Event, []byte, error) {
 	return e, d.Rest, d.Err
 }
 
-// FillIn returns the event of which e is the outline, if these are its parents. Otherwise it returns nil.
+// FillIn returns the event of which e is the outline, if these are its parents. Otherwise it
+// returns nil.
 func (e *Event) FillIn(parents []Parent, domain Domain) *Event {
 	whole := *e
 	if whole.Parents = parents; whole.Seal(domain) != nil || whole.id != e.id {

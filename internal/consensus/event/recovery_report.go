@@ -6,8 +6,9 @@ import (
 	"encoding/binary"
 )
 
-// RecoveryReport describes a member's latest state during recovery. Members exchange these reports when some of them have lost
-// events that they signed, to agree on the state with which a new epoch begins. See package epoch.
+// RecoveryReport describes a member's latest state during recovery. Members exchange these reports
+// when some of them have lost events that they signed, to agree on the state with which a new epoch
+// begins. See package epoch.
 type RecoveryReport struct {
 	Creator   int
 	Forgotten bool // the member has lost events that it signed, and has created none since
@@ -15,19 +16,26 @@ type RecoveryReport struct {
 	Waits     bool // the member creates no events, because too many members have lost some
 	Anew      bool // the member's operator allows the cluster to start again with an empty state
 
-	Round uint64            // the last round that the member decided
-	State [sha256.Size]byte // digest of the state that a new epoch would begin with; zero while the member still decides rounds
-	// Random makes the next epoch's [Domain] differ from all earlier ones. The member chooses a new value at each start.
+	Round uint64 // the last round that the member decided
+
+	// Digest of the state that a new epoch would begin with; zero while the member still
+	// decides rounds.
+	State [sha256.Size]byte
+
+	// Random makes the next epoch's [Domain] differ from all earlier ones. The member chooses a new
+	// value at each start.
 	Random [16]byte
-	// Next is the domain of the epoch that begins with State, or zero. By setting it the member seals State: it promises never
-	// to create another event in the current epoch.
+	// Next is the domain of the epoch that begins with State, or zero. By setting it the member
+	// seals State: it promises never to create another event in the current epoch.
 	Next Domain
-	// Without lists the members that the creator's operator has given up waiting for, in ascending order.
+	// Without lists the members that the creator's operator has given up waiting for, in
+	// ascending order.
 	Without   []int
 	Signature Signature
 }
 
-// reportPrefix starts the signed bytes of a report, so that its signature is not valid for any other kind of data.
+// reportPrefix starts the signed bytes of a report, so that its signature is not valid for any
+// other kind of data.
 const reportPrefix = "foxmq epoch stand 1\n"
 
 // Bits of a report's flags.
@@ -48,7 +56,8 @@ func (r *RecoveryReport) Sign(key *ecdsa.PrivateKey, domain Domain) (err error) 
 	return err
 }
 
-// Verify reports whether the report was signed with the given key. The signature must be in the form that [Signature] describes.
+// Verify reports whether the report was signed with the given key. The signature must be in the
+// form that [Signature] describes.
 func (r *RecoveryReport) Verify(key *ecdsa.PublicKey, domain Domain) bool {
 	return r.Signature.verify(key, r.hash(domain))
 }
@@ -75,8 +84,8 @@ func (r *RecoveryReport) Append(dst []byte) []byte {
 	return append(r.appendSigned(dst), r.Signature[:]...)
 }
 
-// DecodeRecoveryReport reads a report in wire form from the start of b and returns it with the remaining bytes. It does not
-// verify the signature, and keeps no reference into b.
+// DecodeRecoveryReport reads a report in wire form from the start of b and returns it with the
+// remaining bytes. It does not verify the signature, and keeps no reference into b.
 func DecodeRecoveryReport(b []byte) (RecoveryReport, []byte, error) {
 	d := newDecoder(b)
 	r := RecoveryReport{Creator: d.member()}

@@ -2,9 +2,10 @@ package event
 
 import "encoding/binary"
 
-// The events of a reply (Message.Reply) have a packed form on the wire. It leaves out the hash of the
-// payload, and names a parent that is in the same reply by its distance. An event without payload then
-// has a third of its size, and such events are most of what a node fetches after it was away.
+// The events of a reply (Message.Reply) have a packed form on the wire. It leaves out the hash of
+// the payload, and names a parent that is in the same reply by its distance. An event without
+// payload then has a third of its size, and such events are most of what a node fetches after it
+// was away.
 
 // packer writes or reads the events of one reply.
 type packer struct {
@@ -21,8 +22,8 @@ func (p *packer) add(e *Event) {
 	p.parents += len(e.Parents)
 }
 
-// distance returns how many events ago a parent came, or 0 if it has to be spelled out. A faulty creator
-// may describe a parent wrongly, and its signature covers that description.
+// distance returns how many events ago a parent came, or 0 if it has to be spelled out. A faulty
+// creator may describe a parent wrongly, and its signature covers that description.
 func (p *packer) distance(parent *Parent) int {
 	place, ok := p.places[parent.ID]
 	if !ok || p.events[place].AsParent() != *parent {

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// lattice returns layers of events of four members. Each event has the whole previous layer as parents.
+// lattice returns layers of events of four members. Each event has the whole previous layer
+// as parents.
 func lattice(t testing.TB, layers int) (events []*Event) {
 	for layer := range layers {
 		for creator := range 4 {

@@ -13,8 +13,9 @@ import (
 	"golang.org/x/crypto/cryptobyte/asn1"
 )
 
-// halfOrder is half of the P-256 group order, and the maximum of a signature's s ("low-s form"). Both s and order−s would be valid ECDSA;
-// allowing only the lower one keeps anybody without the key from deriving a second signature.
+// halfOrder is half of the P-256 group order, and the maximum of a signature's s ("low-s form").
+// Both s and order−s would be valid ECDSA; allowing only the lower one keeps anybody without the
+// key from deriving a second signature.
 var halfOrder = new(big.Int).Rsh(elliptic.P256().Params().N, 1)
 
 // Sign signs the event with its creator's key. Seal must have been called before.
@@ -26,8 +27,8 @@ func (e *Event) Sign(key *ecdsa.PrivateKey) (err error) {
 // Verify reports whether the event was signed with the given key, in low-s form.
 func (e *Event) Verify(key *ecdsa.PublicKey) bool { return e.Signature.verify(key, e.id) }
 
-// sign signs a hash, in low-s form. It uses the deterministic nonce of RFC 6979, which saves a third of the time: crypto/ecdsa
-// derives that nonce with SHA-256, but a random one with SHA-512.
+// sign signs a hash, in low-s form. It uses the deterministic nonce of RFC 6979, which saves a
+// third of the time: crypto/ecdsa derives that nonce with SHA-256, but a random one with SHA-512.
 func sign(key *ecdsa.PrivateKey, hash [sha256.Size]byte) (sig Signature, err error) {
 	der, err := key.Sign(nil, hash[:], crypto.SHA256)
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// Vote says that its creator reached the state with this digest at the end of a round. Enough equal votes certify
-// the state for a node that has to fetch it.
+// Vote says that its creator reached the state with this digest at the end of a round. Enough equal
+// votes certify the state for a node that has to fetch it.
 type Vote struct {
 	Creator   int // the creator's slot: its index in the current list of members
 	Round     uint64
@@ -16,8 +16,9 @@ type Vote struct {
 	Signature Signature
 }
 
-// votePrefix starts the signed bytes of a vote. The signed bytes of an event start with the cluster's [Domain], which is a hash, and it is
-// infeasible to find a hash that begins with these 24 bytes. So a vote's signature is never valid for an event.
+// votePrefix starts the signed bytes of a vote. The signed bytes of an event start with the
+// cluster's [Domain], which is a hash, and it is infeasible to find a hash that begins with these
+// 24 bytes. So a vote's signature is never valid for an event.
 const votePrefix = "foxmq checkpoint vote 1\n"
 
 // Sign signs the vote with its creator's key.
@@ -26,7 +27,8 @@ func (v *Vote) Sign(key *ecdsa.PrivateKey, domain Domain) (err error) {
 	return err
 }
 
-// Verify reports whether the vote was signed with the given key. The signature must be in the form that [Signature] describes.
+// Verify reports whether the vote was signed with the given key. The signature must be in the form
+// that [Signature] describes.
 func (v *Vote) Verify(key *ecdsa.PublicKey, domain Domain) bool {
 	return v.Signature.verify(key, v.hash(domain))
 }

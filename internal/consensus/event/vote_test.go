@@ -55,7 +55,8 @@ func TestAVoteIsSignedByOneKeyForOneStateOfOneCluster(t *testing.T) {
 	}
 }
 
-// A vote signs the hash of the bytes that docs/internals/wire.md specifies, which no event can have.
+// A vote signs the hash of the bytes that docs/internals/wire.md specifies, which no event
+// can have.
 func TestAVoteSignsWhatIsDocumented(t *testing.T) {
 	v := Vote{Creator: 7, Round: 0x0102, Digest: [32]byte{0xdd}}
 	signed := append([]byte("foxmq checkpoint vote 1\n"), domain[:]...)

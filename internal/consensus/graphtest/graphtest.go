@@ -1,5 +1,6 @@
-// Package graphtest generates random hashgraphs for tests. They are built by correct members with slow and lossy links,
-// and by faulty ones, in some graphs more than f. The same seed always gives the same graph.
+// Package graphtest generates random hashgraphs for tests. They are built by correct members with
+// slow and lossy links, and by faulty ones, in some graphs more than f. The same seed always gives
+// the same graph.
 package graphtest
 
 import (
@@ -11,8 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// View is the part of a node's consensus engine that is needed to generate a graph. Correct members give their events the result of
-// Pending, the first undecided round, as event.Event.BirthRound.
+// View is the part of a node's consensus engine that is needed to generate a graph. Correct members
+// give their events the result of Pending, the first undecided round, as event.Event.BirthRound.
 type View interface {
 	Insert(ev *event.Event) []consensus.Round
 	Pending() uint64
@@ -55,13 +56,14 @@ func LeastCorrectJudges(members int) int {
 	return min(q-f, 2*q-members-f+1)
 }
 
-// Shuffle inserts the graph's events into a view in another order, each up to disorder positions late, and returns the
-// rounds that it decides.
+// Shuffle inserts the graph's events into a view in another order, each up to disorder positions
+// late, and returns the rounds that it decides.
 func (g *Graph) Shuffle(seed uint64, disorder int, view View) []consensus.Round {
 	return g.ShuffleInto(NewIntake(view), seed, disorder)
 }
 
-// ShuffleInto is like Shuffle, but uses an existing intake that may already have some of the events.
+// ShuffleInto is like Shuffle, but uses an existing intake that may already have some of
+// the events.
 func (g *Graph) ShuffleInto(in *Intake, seed uint64, disorder int) []consensus.Round {
 	rng := rand.New(rand.NewPCG(g.Seed, seed))
 	late := make([][]*event.Event, len(g.Events)+disorder+1)
@@ -79,8 +81,9 @@ func (g *Graph) ShuffleInto(in *Intake, seed uint64, disorder int) []consensus.R
 	return rounds
 }
 
-// Intake buffers events until they can be inserted into a view: their parents must be inserted or ancient, and their
-// birth round must not be in the future. It is a simple version of what the driver does.
+// Intake buffers events until they can be inserted into a view: their parents must be inserted or
+// ancient, and their birth round must not be in the future. It is a simple version of what the
+// driver does.
 type Intake struct {
 	view    View
 	known   map[event.ID]bool
@@ -90,12 +93,13 @@ type Intake struct {
 // NewIntake returns an empty intake for a view.
 func NewIntake(view View) *Intake { return &Intake{view: view, known: map[event.ID]bool{}} }
 
-// Offer adds an event. It returns all events that it could insert because of that, in order, and the rounds that they
-// decided.
+// Offer adds an event. It returns all events that it could insert because of that, in order, and
+// the rounds that they decided.
 func (in *Intake) Offer(ev *event.Event) (inserted []*event.Event, decided []consensus.Round) {
 	in.waiting = append(in.waiting, ev)
 	for {
-		i := slices.IndexFunc(in.waiting, in.ready) // from the start, since earlier events may have waited for the last one inserted
+		// From the start, since earlier events may have waited for the last one inserted.
+		i := slices.IndexFunc(in.waiting, in.ready)
 		if i < 0 {
 			return inserted, decided
 		}

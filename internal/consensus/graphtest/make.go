@@ -35,7 +35,8 @@ func (w *world) create(n *node) *event.Event {
 	return ev
 }
 
-// selfParent returns the self-parent of the next event, or nil for a first event. A faulty member may start a new branch.
+// selfParent returns the self-parent of the next event, or nil for a first event. A faulty member
+// may start a new branch.
 func (w *world) selfParent(n *node) *event.Event {
 	if len(n.own) == 0 {
 		return nil
@@ -53,7 +54,8 @@ func (w *world) selfParent(n *node) *event.Event {
 	return tips[w.rng.IntN(len(tips))]
 }
 
-// otherParents chooses parents at random among the newest events (tips) that the member knows of other creators, at most one of each.
+// otherParents chooses parents at random among the newest events (tips) that the member knows of
+// other creators, at most one of each.
 func (w *world) otherParents(n *node) []*event.Event {
 	share := w.fewest + (1-w.fewest)*w.rng.Float64()
 	lone := w.rng.Float64() < w.lone
@@ -101,7 +103,8 @@ func (w *world) lie(n *node, ev *event.Event) {
 	}
 }
 
-// fabricateParent makes a claim about a parent untrue, so that consensus does not link the event to that parent.
+// fabricateParent makes a claim about a parent untrue, so that consensus does not link the event to
+// that parent.
 func (w *world) fabricateParent(n *node, ev *event.Event) {
 	p := &ev.Parents[w.rng.IntN(len(ev.Parents))]
 	own := ev.Seq > 1 && p == &ev.Parents[0]
@@ -125,7 +128,8 @@ func (w *world) fabricateParent(n *node, ev *event.Event) {
 	}
 }
 
-// misdateEvent sets the birth round to the lowest one that the parents allow, or up to two rounds more.
+// misdateEvent sets the birth round to the lowest one that the parents allow, or up to two
+// rounds more.
 func (w *world) misdateEvent(ev *event.Event) {
 	ev.BirthRound = LeastBirthRound(ev)
 	if w.rng.IntN(2) == 0 {

@@ -17,8 +17,12 @@ type plan struct {
 	lone     float64 // probability that an event has at most one parent from another member
 	delay    int     // maximum delay of an event from its creator to another member, in steps
 	lockstep bool    // members create events in round-robin order instead of at random
-	halves   float64 // probability that an event takes parents only from its creator's half of the members (even or odd numbers)
-	far      int     // additional delay to the other half, in steps
+
+	// Probability that an event takes parents only from its creator's half of the members (even or
+	// odd numbers).
+	halves float64
+
+	far int // additional delay to the other half, in steps
 
 	silent int // members that never create events
 	slow   int // members that send most of their events late
@@ -36,7 +40,8 @@ type plan struct {
 	commonView bool    // all members share one consensus engine, to save time
 }
 
-// kinds are the kinds of graphs. Each kind modifies the default plan, and is chosen with a frequency proportional to its weight.
+// kinds are the kinds of graphs. Each kind modifies the default plan, and is chosen with a
+// frequency proportional to its weight.
 var kinds = []struct {
 	name   string
 	weight int
@@ -89,7 +94,8 @@ var kinds = []struct {
 	}},
 }
 
-// draw generates the plan of a seed. Every 200th seed gives a long graph, and every 500th a large cluster.
+// draw generates the plan of a seed. Every 200th seed gives a long graph, and every 500th a
+// large cluster.
 func draw(rng *rand.Rand, seed uint64) plan {
 	p := plan{
 		members:    members(rng),
@@ -128,7 +134,8 @@ func (p *plan) refine(rng *rand.Rand) {
 	k.refine(p, rng)
 }
 
-// makeLong changes the plan to a graph with about 60 decided rounds, so that most events become ancient.
+// makeLong changes the plan to a graph with about 60 decided rounds, so that most events
+// become ancient.
 func (p *plan) makeLong(rng *rand.Rand) {
 	p.members = 1 + rng.IntN(4)
 	p.events = 170 * p.members

@@ -11,13 +11,15 @@ import (
 // Domain is the signature domain of all generated events.
 var Domain = event.Domain{'t', 'e', 's', 't'}
 
-// world is the simulated cluster that generates a graph. Time is counted in steps, and one member creates an event in each.
+// world is the simulated cluster that generates a graph. Time is counted in steps, and one member
+// creates an event in each.
 type world struct {
 	plan
 	rng   *rand.Rand
 	step  int
 	nodes []*node
-	// observer is an additional node that creates no events. The order in which it inserts them is the order of the graph.
+	// observer is an additional node that creates no events. The order in which it inserts them is
+	// the order of the graph.
 	observer *node
 	order    []*event.Event
 }
@@ -123,7 +125,8 @@ func (n *node) receive(step int) (inserted []*event.Event) {
 	return inserted
 }
 
-// take offers the event to the node's Intake, updates the node's tips, and returns the events that were inserted.
+// take offers the event to the node's Intake, updates the node's tips, and returns the events that
+// were inserted.
 func (n *node) take(ev *event.Event) []*event.Event {
 	inserted, _ := n.Offer(ev)
 	for _, x := range inserted {

@@ -13,8 +13,9 @@ import (
 // before is the last round before the graphs of these tests begin.
 const before = 1000
 
-// later returns the graph with all birth rounds raised, and without payloads. The events get other IDs, which may change the
-// order of tied events; without payloads that does not change their times.
+// later returns the graph with all birth rounds raised, and without payloads. The events get
+// other IDs, which may change the order of tied events; without payloads that does not change
+// their times.
 func later(g *graphtest.Graph, rounds uint64) *graphtest.Graph {
 	moved := *g
 	moved.Events = nil
@@ -63,7 +64,8 @@ func TestABeginningIsAnEmptyGraph(t *testing.T) {
 	})
 }
 
-// playFrom hands the graph to the engine and the oracle that go on from a beginning, and describes the rounds that both decide.
+// playFrom hands the graph to the engine and the oracle that go on from a beginning, and describes
+// the rounds that both decide.
 func playFrom(g *graphtest.Graph, beginning consensus.Snapshot) (rounds []string, err error) {
 	p := newPair(g, consensus.NoMutation)
 	if p.fast, err = consensus.Restore(config(g), beginning); err != nil {
@@ -101,7 +103,8 @@ func describe(g *graphtest.Graph, r consensus.Round, before uint64) string {
 	return fmt.Sprint(r.Number-before, judges, events, times, r.Ancient-before)
 }
 
-// TestRestoredAfterABeginning starts nodes from snapshots of a graph that begins late, one of them before its first round.
+// TestRestoredAfterABeginning starts nodes from snapshots of a graph that begins late, one of them
+// before its first round.
 func TestRestoredAfterABeginning(t *testing.T) {
 	forEachGraph(t, graphs()/50, func(g *graphtest.Graph) error {
 		return restoredFrom(consensus.Snapshot{Round: before}, later(g, before))

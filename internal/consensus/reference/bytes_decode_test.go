@@ -8,9 +8,9 @@ const (
 	maxSteps  = 160 // more events would take the reference implementation too long
 )
 
-// decodeGraph returns the graph that a byte string encodes. Every string is valid, so that a fuzzer can change any byte.
-// Zero bytes give the simplest graph: members create events in rotation, each with the latest event of every other member
-// as a parent.
+// decodeGraph returns the graph that a byte string encodes. Every string is valid, so that a fuzzer
+// can change any byte. Zero bytes give the simplest graph: members create events in rotation, each
+// with the latest event of every other member as a parent.
 //
 // The first three bytes describe the cluster:
 //
@@ -28,9 +28,9 @@ const (
 //	4  event.Event.Coin
 //	5  low 4 bits: how a faulty member falsifies the event; high 4 bits: where or by how much
 //
-// Correct members only use parents that they could insert together with all ancestors, and give each event the first round that they have
-// not decided as its birth round. Their clocks may be wrong and their choice of parents unusual, because consensus must not depend on
-// either.
+// Correct members only use parents that they could insert together with all ancestors, and give
+// each event the first round that they have not decided as its birth round. Their clocks may be
+// wrong and their choice of parents unusual, because consensus must not depend on either.
 func decodeGraph(data []byte, open graphtest.Open) *graphtest.Graph {
 	var head [headBytes]byte
 	data = data[copy(head[:], data):]

@@ -18,8 +18,9 @@ func FuzzGraphFromBytes(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) { checkAll(t, decodeGraph(data, open)) })
 }
 
-// checkAll compares the engine with the oracle event by event, in other orders of arrival, and from snapshots. With at most f
-// faulty members all guarantees must hold; with more, the two must still agree.
+// checkAll compares the engine with the oracle event by event, in other orders of arrival, and
+// from snapshots. With at most f faulty members all guarantees must hold; with more, the two must
+// still agree.
 func checkAll(t *testing.T, g *graphtest.Graph) {
 	t.Helper()
 	if err := violations(g); err != nil {
@@ -69,8 +70,8 @@ func graphFromBytes(seed uint64) *graphtest.Graph {
 	return decodeGraph(data, open)
 }
 
-// randomBytes returns a string with a varying share of zero bytes and of repetition, because votes only stay split if a
-// pattern of delays repeats.
+// randomBytes returns a string with a varying share of zero bytes and of repetition, because votes
+// only stay split if a pattern of delays repeats.
 func randomBytes(seed uint64) []byte {
 	rng := rand.New(rand.NewPCG(seed, 0xb17e5))
 	data := make([]byte, 3+6*rng.IntN(160))

@@ -2,8 +2,9 @@ package reference
 
 import "fmt"
 
-// Check makes the oracle verify, from now on, the invariants that hold for every graph with at most f faulty members. Violation returns the
-// result. docs/internals/consensus.md defines the terms of this file in sections Rounds, Seeing and Fame.
+// Check makes the oracle verify, from now on, the invariants that hold for every graph with at most
+// f faulty members. Violation returns the result. docs/internals/consensus.md defines the terms of
+// this file in sections Rounds, Seeing and Fame.
 func (o *Oracle) Check() { o.check = true }
 
 // Violation returns the first violation of an invariant since Check, or nil.
@@ -44,8 +45,8 @@ func (o *Oracle) verifyEvent(x *vertex, strong map[witnessKey]*vertex) error {
 	return nil
 }
 
-// verifyElection checks the election of the pending round: every voter that counts votes counts those of a supermajority, and no two voters
-// decide a candidate differently.
+// verifyElection checks the election of the pending round: every voter that counts votes counts
+// those of a supermajority, and no two voters decide a candidate differently.
 func (o *Oracle) verifyElection() error {
 	for _, c := range o.graph {
 		if !o.candidate(c) {

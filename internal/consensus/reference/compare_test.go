@@ -11,7 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/reference"
 )
 
-// TestEngineEqualsReference compares the engine with the oracle after every event of every graph, and checks the invariants.
+// TestEngineEqualsReference compares the engine with the oracle after every event of every graph,
+// and checks the invariants.
 func TestEngineEqualsReference(t *testing.T) {
 	forEachGraph(t, graphs(), func(g *graphtest.Graph) error { return compare(g, consensus.NoMutation) })
 }
@@ -101,7 +102,8 @@ func (p *pair) sameFacts() error {
 	return nil
 }
 
-// sameRounds compares decided rounds in everything but the order of the stale events, which is that of arrival.
+// sameRounds compares decided rounds in everything but the order of the stale events, which is that
+// of arrival.
 func sameRounds(fast, slow []consensus.Round) error {
 	if len(fast) != len(slow) {
 		return fmt.Errorf("decided rounds: the engine decides %d, the oracle %d", len(fast), len(slow))
@@ -151,8 +153,8 @@ func sortedIDs(events []*event.Event) []event.ID {
 	return ids
 }
 
-// TestPlantedBugsAreFound shows that the comparison detects each known bug when it is planted in the engine, both on random
-// graphs and on graphs from bytes.
+// TestPlantedBugsAreFound shows that the comparison detects each known bug when it is planted in
+// the engine, both on random graphs and on graphs from bytes.
 func TestPlantedBugsAreFound(t *testing.T) {
 	if !consensus.MutationsBuilt {
 		t.Skip("needs -tags mutations")

@@ -15,9 +15,11 @@ import (
 //	a1      b1      c1      d1
 //	a2:bcd  .       c2:b    d2:a1
 //
-// The name of an event is its member's letter and its sequence number. Events on the second branch of a fork have a prime (d2'). A dot
-// means that there is no event. The time of an event is its row number in ms. Events in the same row cannot be each other's parents. The
-// name may be followed by these suffixes, in this order (docs/internals/consensus.md, section The graph, defines the terms):
+// The name of an event is its member's letter and its sequence number. Events on the second
+// branch of a fork have a prime (d2'). A dot means that there is no event. The time of an event
+// is its row number in ms. Events in the same row cannot be each other's parents. The name may be
+// followed by these suffixes, in this order (docs/internals/consensus.md, section The graph,
+// defines the terms):
 //
 //	-d2     the self-parent; by default the member's latest event. So d3'-d2 starts a branch.
 //	@2      the birth round; by default the first undecided round.
@@ -119,7 +121,8 @@ func (d *Drawn) run(cells []string, time int64, s Scene) error {
 	return nil
 }
 
-// event creates the event that a cell describes. The event's name is its only transaction, so that all events have different IDs.
+// event creates the event that a cell describes. The event's name is its only transaction, so that
+// all events have different IDs.
 func (d *Drawn) event(cell string, time int64, birth uint64) (*event.Event, string, error) {
 	head, parents, _ := strings.Cut(cell, ":")
 	head, coin := cutNumber(head, "!", 0)
@@ -155,7 +158,8 @@ func (d *Drawn) event(cell string, time int64, birth uint64) (*event.Event, stri
 	return ev, name, nil
 }
 
-// cutNumber removes a suffix such as "@2" from head and returns the number. Without such a suffix, it returns head and otherwise.
+// cutNumber removes a suffix such as "@2" from head and returns the number. Without such a suffix,
+// it returns head and otherwise.
 func cutNumber(head, sign string, otherwise uint64) (string, uint64) {
 	before, digits, found := strings.Cut(head, sign)
 	if !found {

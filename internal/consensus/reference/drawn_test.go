@@ -10,8 +10,8 @@ import (
 // divider parts a drawing from what is expected of it.
 const divider = "----\n"
 
-// TestDrawnGraphs runs the graphs of testdata, which a person can check with docs/internals/consensus.md at hand, through the
-// oracle and the engine.
+// TestDrawnGraphs runs the graphs of testdata, which a person can check with
+// docs/internals/consensus.md at hand, through the oracle and the engine.
 func TestDrawnGraphs(t *testing.T) {
 	golden.Files(t, "testdata/*.txt", func(t *testing.T, path, text string) {
 		drawing, _, _ := strings.Cut(text, divider)

@@ -2,7 +2,8 @@ package reference
 
 import "github.com/foxmq/foxmq/internal/consensus/event"
 
-// Explanation describes step by step how a round was decided. docs/internals/consensus.md defines the terms in sections Seeing, Fame and Order.
+// Explanation describes step by step how a round was decided. docs/internals/consensus.md defines
+// the terms in sections Seeing, Fame and Order.
 type Explanation struct {
 	Round      uint64
 	Candidates []Candidate // in the order of arrival, like Voters
@@ -10,7 +11,8 @@ type Explanation struct {
 	Received   []Received // in their final order
 }
 
-// Candidate is a witness (a member's first event) of the round. The election decides whether it is famous.
+// Candidate is a witness (a member's first event) of the round. The election decides whether it
+// is famous.
 type Candidate struct {
 	ID   event.ID
 	Fame Fame

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Fame is the result of the election for a witness of the pending round. The sections Seeing and Fame of
-// docs/internals/consensus.md define this file's terms.
+// Fame is the result of the election for a witness of the pending round. The sections Seeing and
+// Fame of docs/internals/consensus.md define this file's terms.
 type Fame int
 
 // Results of an election.
@@ -20,11 +20,12 @@ const (
 // ballot is one witness's vote on another.
 type ballot struct{ voter, candidate *vertex }
 
-// candidate reports whether x is a witness of the pending round, which is the only round whose fame is being decided.
+// candidate reports whether x is a witness of the pending round, which is the only round whose fame
+// is being decided.
 func (o *Oracle) candidate(x *vertex) bool { return x.witness() && x.round == int64(o.pending) }
 
-// elect returns the famous witnesses of the pending round and whether it is decided: it has candidates, and the fame of
-// all of them is known.
+// elect returns the famous witnesses of the pending round and whether it is decided: it has
+// candidates, and the fame of all of them is known.
 func (o *Oracle) elect() (famous []*vertex, decided bool) {
 	for _, x := range o.graph {
 		if !o.candidate(x) {
@@ -59,8 +60,9 @@ func (o *Oracle) late(c *vertex) bool {
 	return slices.ContainsFunc(o.graph[:c.index], func(x *vertex) bool { return x.witness() && x.round >= c.round+2 })
 }
 
-// verdict returns the fame of c that the vote of v decides. If v is one round above c, the result depends on all votes of that round up to
-// v's. If v is higher, it depends only on the votes that v counts, and nothing is decided in coin rounds (see flips).
+// verdict returns the fame of c that the vote of v decides. If v is one round above c, the result
+// depends on all votes of that round up to v's. If v is higher, it depends only on the votes that v
+// counts, and nothing is decided in coin rounds (see flips).
 func (o *Oracle) verdict(v, c *vertex) Fame {
 	d := v.round - c.round
 	switch {
@@ -81,8 +83,9 @@ func (o *Oracle) verdict(v, c *vertex) Fame {
 	return Undecided
 }
 
-// unanimous decides the fame of c from the votes of the round after c's, up to and including the voter last. If every member has voted YES
-// at least once, c is famous; if every member has voted NO at least once, it is not.
+// unanimous decides the fame of c from the votes of the round after c's, up to and including the
+// voter last. If every member has voted YES at least once, c is famous; if every member has voted
+// NO at least once, it is not.
 func (o *Oracle) unanimous(last, c *vertex) Fame {
 	yes, no := map[int]bool{}, map[int]bool{}
 	for _, v := range o.graph[:slices.Index(o.graph, last)+1] {
@@ -103,8 +106,9 @@ func (o *Oracle) unanimous(last, c *vertex) Fame {
 	return Undecided
 }
 
-// tally counts the votes of the witnesses, one round below v, that firstWitness(v) strongly sees, that is, sees through events of a
-// supermajority. firstWitness(v) is v or the ancestor with which v's round began. With forks, v itself may strongly see other witnesses.
+// tally counts the votes of the witnesses, one round below v, that firstWitness(v) strongly sees,
+// that is, sees through events of a supermajority. firstWitness(v) is v or the ancestor with which
+// v's round began. With forks, v itself may strongly see other witnesses.
 func (o *Oracle) tally(v, c *vertex) (yes, no int) {
 	for _, w := range firstWitness(v).stronglySees {
 		switch {
@@ -140,8 +144,8 @@ func (o *Oracle) castVote(v, c *vertex) bool {
 	return yes >= no
 }
 
-// flips reports whether v's vote is the random bit in its event (its coin). That is so in every coinPeriod-th round of voting, unless a
-// supermajority of the votes that v counts agree.
+// flips reports whether v's vote is the random bit in its event (its coin). That is so in every
+// coinPeriod-th round of voting, unless a supermajority of the votes that v counts agree.
 func (o *Oracle) flips(v, c *vertex) bool {
 	if (v.round-c.round)%int64(o.coinPeriod) != 0 {
 		return false
@@ -150,8 +154,8 @@ func (o *Oracle) flips(v, c *vertex) bool {
 	return max(yes, no) < o.quorum
 }
 
-// firstVote returns YES if firstWitness(v) strongly sees c, and NO if it strongly sees another witness of c's creator.
-// Otherwise it returns whether v sees c.
+// firstVote returns YES if firstWitness(v) strongly sees c, and NO if it strongly sees another
+// witness of c's creator. Otherwise it returns whether v sees c.
 func firstVote(v, c *vertex) bool {
 	if w := firstWitness(v).stronglySees[c.Creator]; w != nil {
 		return w == c
@@ -159,8 +163,8 @@ func firstVote(v, c *vertex) bool {
 	return sees(v, c)
 }
 
-// sees reports whether the witness c is an ancestor of v. If c's creator has forked, c must be on the one branch that v follows. The search
-// goes back along that branch to c's round.
+// sees reports whether the witness c is an ancestor of v. If c's creator has forked, c must be on
+// the one branch that v follows. The search goes back along that branch to c's round.
 func sees(v, c *vertex) bool {
 	w := firstSee(v, c.Creator)
 	for w != nil && w.round > c.round {
@@ -169,8 +173,8 @@ func sees(v, c *vertex) bool {
 	return w == c
 }
 
-// onePerCreator returns the judges, sorted by creator: the famous witnesses, and if a creator has several, the one with the
-// lowest ID.
+// onePerCreator returns the judges, sorted by creator: the famous witnesses, and if a creator has
+// several, the one with the lowest ID.
 func onePerCreator(famous []*vertex) []*vertex {
 	slices.SortFunc(famous, func(a, b *vertex) int {
 		x, y := a.ID(), b.ID()

@@ -28,8 +28,8 @@ func graphs() int {
 	return 10_000
 }
 
-// forEachGraph runs check on the graphs of the seeds from 1 to last, in parallel, and reports each failure with its
-// seed and with the command that repeats it.
+// forEachGraph runs check on the graphs of the seeds from 1 to last, in parallel, and reports each
+// failure with its seed and with the command that repeats it.
 func forEachGraph(t *testing.T, last int, check func(*graphtest.Graph) error) {
 	name := t.Name()
 	run := func(t *testing.T, seed uint64) {

@@ -9,7 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/graphtest"
 )
 
-// ledger follows one node's decided rounds and checks what must hold of them, whatever the definitions say.
+// ledger follows one node's decided rounds and checks what must hold of them, whatever the
+// definitions say.
 type ledger struct {
 	graph   *graphtest.Graph
 	last    int64 // time of the last transaction

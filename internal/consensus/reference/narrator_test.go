@@ -11,8 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/reference"
 )
 
-// narrator runs a drawn graph and writes what becomes of it: the rounds, laid out like the drawing, then each
-// decided round.
+// narrator runs a drawn graph and writes what becomes of it: the rounds, laid out like the drawing,
+// then each decided round.
 type narrator struct {
 	*pair
 	*Drawn
@@ -80,7 +80,8 @@ func (n *narrator) Snapshot() {
 	}, s)
 }
 
-// insertTwin hands the event to the node that started from the snapshot, which must say what the others do.
+// insertTwin hands the event to the node that started from the snapshot, which must say what the
+// others do.
 func (n *narrator) insertTwin(ev *event.Event, want []consensus.Round) error {
 	got := n.twin.Insert(ev)
 	n.twinTold += len(got)

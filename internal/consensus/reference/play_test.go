@@ -43,7 +43,8 @@ func newPlay(g *graphtest.Graph, liars byte, open graphtest.Open) *play {
 
 func named(liar byte, member int) bool { return liar == 15 || int(liar) == member }
 
-// createEvent makes one event and sends it to the observer, an extra node whose order of insertion becomes the order of the graph.
+// createEvent makes one event and sends it to the observer, an extra node whose order of insertion
+// becomes the order of the graph.
 func (p *play) createEvent(s step) {
 	a := p.authors[(p.next+s.skip)%p.Members]
 	p.next = a.creator + 1
@@ -88,7 +89,8 @@ func (p *play) end() {
 	}
 }
 
-// offerWithAncestors offers an event and its ancestors to a member, and reports whether the member could insert the event.
+// offerWithAncestors offers an event and its ancestors to a member, and reports whether the member
+// could insert the event.
 func (p *play) offerWithAncestors(a *author, ev *event.Event) bool {
 	if id := ev.ID(); !a.offered[id] {
 		a.offered[id] = true
@@ -102,7 +104,8 @@ func (p *play) offerWithAncestors(a *author, ev *event.Event) bool {
 	return a.Has(ev.ID())
 }
 
-// event creates the next event of a member as a correct member would, except that it builds on an older event if the step forks.
+// event creates the next event of a member as a correct member would, except that it builds on an
+// older event if the step forks.
 func (p *play) event(a *author, s step) *event.Event {
 	ev := &event.Event{Creator: a.creator, Seq: 1, Coin: s.coin, Time: p.clock(s.clock)}
 	if sp := p.selfParent(a, s); sp != nil {
@@ -125,7 +128,8 @@ func (p *play) event(a *author, s step) *event.Event {
 	return ev
 }
 
-// latestBut returns the member's event that lies few events before its latest, or nil if there is none.
+// latestBut returns the member's event that lies few events before its latest, or nil if there
+// is none.
 func (a *author) latestBut(few int) *event.Event {
 	if few >= len(a.made) {
 		return nil
@@ -195,7 +199,8 @@ func (p *play) lie(a *author, ev *event.Event, s step) bool {
 	return true
 }
 
-// fabricate makes a claim about a parent untrue, so that consensus does not link the event to that parent.
+// fabricate makes a claim about a parent untrue, so that consensus does not link the event to
+// that parent.
 func (p *play) fabricate(a *author, ev *event.Event, claim *event.Parent, s step) {
 	own := claim.Creator == ev.Creator
 	switch s.lie {

@@ -44,8 +44,8 @@ func TestRestoredGoesOnAlike(t *testing.T) {
 
 func restoredGoesOnAlike(g *graphtest.Graph) error { return restoredFrom(consensus.Snapshot{}, g) }
 
-// restoredFrom starts a node from a snapshot after every decided round, and after the first events, and checks that it
-// decides from then on what the one does that ran all along, from the beginning.
+// restoredFrom starts a node from a snapshot after every decided round, and after the first events,
+// and checks that it decides from then on what the one does that ran all along, from the beginning.
 func restoredFrom(beginning consensus.Snapshot, g *graphtest.Graph) error {
 	ran, err := consensus.Restore(config(g), beginning)
 	if err != nil {

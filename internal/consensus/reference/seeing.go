@@ -7,13 +7,17 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// facts are the results computed for an event, given the latest judges. See docs/internals/consensus.md, sections Rounds and Seeing.
+// facts are the results computed for an event, given the latest judges. See
+// docs/internals/consensus.md, sections Rounds and Seeing.
 type facts struct {
-	round        int64     // consensus.NegInf if the event takes no part in elections
-	parentRound  int64     // the highest round of its parents
-	generation   int       // 0 for events of round −∞, else one more than the highest among its parents
-	descends     bool      // it is a judge of the last decided round or descends from one
-	lastSee      []*vertex // by member: the latest event of that member that it sees, on the branch that lastSeen chooses
+	round       int64 // consensus.NegInf if the event takes no part in elections
+	parentRound int64 // the highest round of its parents
+	generation  int   // 0 for events of round −∞, else one more than the highest among its parents
+	descends    bool  // it is a judge of the last decided round or descends from one
+
+	// By member: the latest event of that member that it sees, on the branch that lastSeen chooses.
+	lastSee []*vertex
+
 	stronglySees []*vertex // by member: the witness of its parent round that it strongly sees
 }
 
@@ -39,8 +43,8 @@ func (o *Oracle) computeFacts(x *vertex) {
 	}
 }
 
-// round applies cases 1 to 5 of the definition of rounds in docs/internals/consensus.md, in that order. Otherwise it returns the parent
-// round, which the caller may raise by one (case 6).
+// round applies cases 1 to 5 of the definition of rounds in docs/internals/consensus.md, in that
+// order. Otherwise it returns the parent round, which the caller may raise by one (case 6).
 func (o *Oracle) round(x *vertex) int64 {
 	switch {
 	case slices.Contains(o.judges, x) && x.parentRound == consensus.NegInf:
@@ -60,8 +64,8 @@ func (x *vertex) witness() bool {
 	return x.round > consensus.NegInf && (x.self == nil || x.self.round != x.round)
 }
 
-// firstSelfWitness returns the witness with which the round of x begins on its self-chain. It returns nil if x is nil or has
-// round −∞.
+// firstSelfWitness returns the witness with which the round of x begins on its self-chain. It
+// returns nil if x is nil or has round −∞.
 func firstSelfWitness(x *vertex) *vertex {
 	if x == nil || x.round == consensus.NegInf {
 		return nil
@@ -72,8 +76,9 @@ func firstSelfWitness(x *vertex) *vertex {
 	return x
 }
 
-// lastSeen computes lastSee(x, m) for every member m. Among the events of m that the parents of x see, it takes the one with
-// the highest round. On a tie it takes the higher generation, but only if both are on the same branch.
+// lastSeen computes lastSee(x, m) for every member m. Among the events of m that the parents of x
+// see, it takes the one with the highest round. On a tie it takes the higher generation, but only
+// if both are on the same branch.
 func (o *Oracle) lastSeen(x *vertex) []*vertex {
 	seen := make([]*vertex, o.members)
 	for m := range seen {
@@ -95,10 +100,12 @@ func lastSee(x *vertex, m int) *vertex {
 	return x.lastSee[m]
 }
 
-// firstSee returns the witness of member m with which the round of lastSee(x, m) begins on that event's self-chain.
+// firstSee returns the witness of member m with which the round of lastSee(x, m) begins on that
+// event's self-chain.
 func firstSee(x *vertex, m int) *vertex { return firstSelfWitness(lastSee(x, m)) }
 
-// seeThru returns the witness of member m that x sees through member k, that is, the one seen by the latest event of k that x sees.
+// seeThru returns the witness of member m that x sees through member k, that is, the one seen by
+// the latest event of k that x sees.
 func seeThru(x *vertex, m, k int) *vertex {
 	if m == k && m == x.Creator {
 		return firstSelfWitness(x.self)
@@ -106,8 +113,9 @@ func seeThru(x *vertex, m, k int) *vertex {
 	return firstSee(lastSee(x, k), m)
 }
 
-// stronglySeen returns, for every member, the witness of the parent round that x strongly sees. Either a parent with the same
-// parent round already strongly sees it, or x sees it through a supermajority.
+// stronglySeen returns, for every member, the witness of the parent round that x strongly
+// sees. Either a parent with the same parent round already strongly sees it, or x sees it
+// through a supermajority.
 func (o *Oracle) stronglySeen(x *vertex) []*vertex {
 	strongly := make([]*vertex, o.members)
 	if x.parentRound == consensus.NegInf {
@@ -142,8 +150,8 @@ func (o *Oracle) throughQuorum(x, w *vertex) bool {
 	return through >= o.quorum
 }
 
-// firstWitness returns the ancestor of x, or x itself, that opened the round of x. It follows the first parent that has the
-// same round.
+// firstWitness returns the ancestor of x, or x itself, that opened the round of x. It follows the
+// first parent that has the same round.
 func firstWitness(x *vertex) *vertex {
 	for x.round == x.parentRound {
 		x = x.parents[slices.IndexFunc(x.parents, func(p *vertex) bool { return p.round == x.round })]

@@ -254,7 +254,8 @@ func (s *steering) run() error {
 			byPattern[p] = n
 			niches = append(niches, n)
 		}
-		// Longer schedules are seldom kept: they are slower, and a change in them matters less often.
+		// Longer schedules are seldom kept: they are slower, and a change in them matters
+		// less often.
 		if focus.last <= n.focus.last || s.rng.IntN(8) == 0 {
 			n.rows = rows[:min(len(rows), t.row())]
 			n.focus = focus

@@ -120,7 +120,8 @@ func (t *trial) compose(chain int, c *cell) *event.Event {
 	return ev
 }
 
-// parent returns the event that a link chooses, or nil. A chain without events stands for the first.
+// parent returns the event that a link chooses, or nil. A chain without events stands for
+// the first.
 func (t *trial) parent(member int, l link) *event.Event {
 	tips := t.tips[max(0, t.row()-int(l.age))]
 	return cmp.Or(tips[t.chain(member, int(l.branch))], tips[member])

@@ -12,17 +12,19 @@ import (
 )
 
 const (
-	// tableAfter is the number of valid signatures after which a member's key gets a table of precomputed multiples. Verifying that
-	// many costs more than building the table.
+	// tableAfter is the number of valid signatures after which a member's key gets a table of
+	// precomputed multiples. Verifying that many costs more than building the table.
 	tableAfter = 128
-	// maxWidth is the largest digit width in bits (see table). It gives tables of 400 KiB. One more bit would nearly double that, and
-	// save only 4 of 33 point additions.
+	// maxWidth is the largest digit width in bits (see table). It gives tables of 400 KiB. One more
+	// bit would nearly double that, and save only 4 of 33 point additions.
 	maxWidth = 8
-	// maxPoints limits the number of curve points in the tables of all members, so that they take at most 16 MiB.
+	// maxPoints limits the number of curve points in the tables of all members, so that they take
+	// at most 16 MiB.
 	maxPoints = 16 << 20 / 96
 )
 
-// widthFor returns the largest digit width with which the tables of all members stay within maxPoints.
+// widthFor returns the largest digit width with which the tables of all members stay
+// within maxPoints.
 func widthFor(members int) int {
 	for width := maxWidth; ; width-- {
 		if rows, columns := shape(width); members*rows*columns <= maxPoints || width == 1 {
@@ -33,7 +35,8 @@ func widthFor(members int) int {
 
 // signer is a member's key, with a precomputed table after tableAfter valid signatures.
 //
-// Concurrency: safe for use by many goroutines. While one builds the table, the others verify without it.
+// Concurrency: safe for use by many goroutines. While one builds the table, the others verify
+// without it.
 type signer struct {
 	key   *ecdsa.PublicKey
 	width int
@@ -60,14 +63,16 @@ var (
 	halfOrder = new(big.Int).Rsh(order, 1)
 )
 
-// table holds multiples of a public key Q. To multiply Q by a scalar, the scalar is split into digits of width bits; each digit then takes
-// one point addition, and no doubling is needed. The timing depends on the inputs, which are all public. A table is immutable.
+// table holds multiples of a public key Q. To multiply Q by a scalar, the scalar is split into
+// digits of width bits; each digit then takes one point addition, and no doubling is needed. The
+// timing depends on the inputs, which are all public. A table is immutable.
 type table struct {
 	width int                  // bits of a digit
 	rows  [][]nistec.P256Point // rows[i][d-1] is d × 2^(i×width) × Q
 }
 
-// shape returns the dimensions of a table. Digits may be negative, which halves the columns but may cause a carry into a 257th bit.
+// shape returns the dimensions of a table. Digits may be negative, which halves the columns but may
+// cause a carry into a 257th bit.
 func shape(width int) (rows, columns int) { return 256/width + 1, 1 << (width - 1) }
 
 // newTable returns the table of a key, or nil if the key is not a point of P-256.
@@ -94,7 +99,8 @@ func newTable(key *ecdsa.PublicKey, width int) *table {
 	return t
 }
 
-// addMultiple adds k × Q to sum. The point addition needs no special cases: it also handles equal points, opposite points and infinity.
+// addMultiple adds k × Q to sum. The point addition needs no special cases: it also handles equal
+// points, opposite points and infinity.
 func (t *table) addMultiple(sum *nistec.P256Point, k *big.Int) {
 	var negated nistec.P256Point
 	carry := 0
@@ -115,8 +121,9 @@ func (t *table) addMultiple(sum *nistec.P256Point, k *big.Int) {
 	}
 }
 
-// verify is ECDSA verification (FIPS 186-5, 6.4.2), and also requires s to be at most half the group order. It must agree with
-// [event.Event.Verify] on every input: nodes that disagree on one signature build different graphs.
+// verify is ECDSA verification (FIPS 186-5, 6.4.2), and also requires s to be at most half the
+// group order. It must agree with [event.Event.Verify] on every input: nodes that disagree on one
+// signature build different graphs.
 func (t *table) verify(hash event.ID, sig *event.Signature) bool {
 	var r, s, w, u, product, quotient big.Int
 	r.SetBytes(sig[:32])

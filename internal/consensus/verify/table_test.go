@@ -140,8 +140,8 @@ func TestTableAgreesOnEdgeValues(t *testing.T) {
 	}
 }
 
-// Verification computes u1×G + u2×Q. These scalars make a partial or the whole sum infinite, or an addition a doubling, and
-// have digits at the ends of their range.
+// Verification computes u1×G + u2×Q. These scalars make a partial or the whole sum infinite, or an
+// addition a doubling, and have digits at the ends of their range.
 func TestTableAgreesOnExceptionalSums(t *testing.T) {
 	random := rand.NewChaCha8([32]byte{2})
 	one := big.NewInt(1)

@@ -1,5 +1,5 @@
-// Package verify checks the signatures of members' events and level promises. It caches the results, and speeds up ECDSA with
-// precomputed tables for the members' keys.
+// Package verify checks the signatures of members' events and level promises. It caches the
+// results, and speeds up ECDSA with precomputed tables for the members' keys.
 package verify
 
 import (
@@ -33,20 +33,21 @@ func NewVerifier(keys []*ecdsa.PublicKey) *Verifier {
 	return v
 }
 
-// signed identifies an event together with its signature. The id alone is not enough: a valid signature that was verified
-// before must not make a forged one pass. Nor does the id always prove the creator: in an outline, a member can sign any id.
+// signed identifies an event together with its signature. The id alone is not enough: a valid
+// signature that was verified before must not make a forged one pass. Nor does the id always prove
+// the creator: in an outline, a member can sign any id.
 type signed struct {
 	creator   int
 	id        event.ID
 	signature event.Signature
 }
 
-// batchSize is how many events a goroutine verifies at a time. That is 0.3 to 1 ms of work, enough to justify starting a
-// goroutine.
+// batchSize is how many events a goroutine verifies at a time. That is 0.3 to 1 ms of work, enough
+// to justify starting a goroutine.
 const batchSize = 16
 
-// Valid returns the events that have a valid signature, including those verified before. It reuses the slice. Large batches,
-// as during catch-up, are verified on all processors.
+// Valid returns the events that have a valid signature, including those verified before. It reuses
+// the slice. Large batches, as during catch-up, are verified on all processors.
 func (v *Verifier) Valid(events []*event.Event) []*event.Event {
 	if len(events) <= batchSize {
 		return slices.DeleteFunc(events, v.invalid)
@@ -62,7 +63,9 @@ func (v *Verifier) Valid(events []*event.Event) []*event.Event {
 		}
 	}
 	var helpers sync.WaitGroup
-	for range min(runtime.GOMAXPROCS(0)-1, (len(events)-1)/batchSize) { // not cores.Count: only the present processors help
+
+	// Not cores.Count: only the present processors help.
+	for range min(runtime.GOMAXPROCS(0)-1, (len(events)-1)/batchSize) {
 		helpers.Go(work)
 	}
 	work()
@@ -70,8 +73,9 @@ func (v *Verifier) Valid(events []*event.Event) []*event.Event {
 	return slices.DeleteFunc(events, func(e *event.Event) bool { return e == nil })
 }
 
-// Known counts the events whose signature has been verified recently (known). Of the other events, it counts those that are too old to be
-// ordered, because their birth round is below the argument ancient (late).
+// Known counts the events whose signature has been verified recently (known). Of the other events,
+// it counts those that are too old to be ordered, because their birth round is below the argument
+// ancient (late).
 func (v *Verifier) Known(events []*event.Event, ancient uint64) (known, late int) {
 	for _, e := range events {
 		switch {
@@ -108,9 +112,10 @@ func (v *Verifier) verify(e *event.Event) bool {
 	return true
 }
 
-// ValidPromise reports whether a level promise was signed by its creator under the given domain. The state machine calls it on
-// every node. Valid promises are cached, or a malicious member could keep all nodes busy by repeatedly submitting the promises
-// of all others together with a forged one.
+// ValidPromise reports whether a level promise was signed by its creator under the given domain.
+// The state machine calls it on every node. Valid promises are cached, or a malicious member
+// could keep all nodes busy by repeatedly submitting the promises of all others together with a
+// forged one.
 func (v *Verifier) ValidPromise(w *event.LevelPromise, domain event.Domain) bool {
 	hash := sha256.Sum256(w.Append(nil))
 	if v.promises.has(hash) {
@@ -141,7 +146,8 @@ func (m *cache[K]) has(key K) bool {
 	return m.recent[key] || m.older[key]
 }
 
-// add adds a key. If the map recent is full, it first becomes the map older, whose keys are dropped.
+// add adds a key. If the map recent is full, it first becomes the map older, whose keys
+// are dropped.
 func (m *cache[K]) add(key K) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

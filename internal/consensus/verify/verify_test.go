@@ -47,8 +47,8 @@ func TestOnlySignedEventsAreValid(t *testing.T) {
 	foreign := signedEvent(t, a, 1)
 	stranger := signedEvent(t, a, 2)
 
-	// A forged signature is refused both before and after the valid one, and does not block it. A signature that passed once
-	// passes again.
+	// A forged signature is refused both before and after the valid one, and does not block it. A
+	// signature that passed once passes again.
 	got := v.Valid([]*event.Event{&forged, good, foreign, &forged, stranger, good})
 	if len(got) != 2 || got[0] != good || got[1] != good {
 		t.Errorf("passed: %v", got)
@@ -58,8 +58,8 @@ func TestOnlySignedEventsAreValid(t *testing.T) {
 	}
 }
 
-// Nodes may hold different signatures of one event: each passes by itself. The second form of a signature, which
-// anybody can make of the first, does not.
+// Nodes may hold different signatures of one event: each passes by itself. The second form of a
+// signature, which anybody can make of the first, does not.
 func TestEverySignatureIsValidButHighS(t *testing.T) {
 	key := newKey(t)
 	v := NewVerifier([]*ecdsa.PublicKey{&key.PublicKey})

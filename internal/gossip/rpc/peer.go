@@ -12,24 +12,27 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// kind is the first byte of a gossip request that carries a question. The question's name, a space and the JSON arguments follow.
+// kind is the first byte of a gossip request that carries a question. The question's name, a space
+// and the JSON arguments follow.
 const kind = '?'
 
-// Bounds on an answer. Objects are counted because "{}" takes a hundred times its size once it is decoded.
+// Bounds on an answer. Objects are counted because "{}" takes a hundred times its size once it
+// is decoded.
 const (
 	maxAnswer  = 32 << 20
 	maxObjects = 200_000
 )
 
-// A peer's questions may keep this node busy for a quarter of the time on average; a short burst may exceed that.
+// A peer's questions may keep this node busy for a quarter of the time on average; a short burst
+// may exceed that.
 const (
 	timeShare = 4
 	burst     = 10 * time.Second
 	leastCost = 250 * time.Microsecond
 )
 
-// olderFor is how long no questions are sent to a peer whose program does not support them. Such a program counts them as requests
-// for checkpoints, and would delay real ones.
+// olderFor is how long no questions are sent to a peer whose program does not support them. Such a
+// program counts them as requests for checkpoints, and would delay real ones.
 const olderFor = 5 * time.Second
 
 // ErrOlder means that the member's program does not know the question.
@@ -44,7 +47,8 @@ const (
 	long
 )
 
-// lane identifies a queue of questions to and from one member. Questions in one lane wait for each other.
+// lane identifies a queue of questions to and from one member. Questions in one lane wait for
+// each other.
 type lane struct {
 	member int
 	class  class
@@ -52,11 +56,17 @@ type lane struct {
 
 // peer is the state of a lane.
 type peer struct {
-	asking chan struct{} // capacity 1: one question at a time, so slow ones leave one of the two request streams free for checkpoints
-	older  time.Time     // when the peer last turned out not to support questions; guarded by asking
+	// Capacity 1: one question at a time, so slow ones leave one of the two request streams free
+	// for checkpoints.
+	asking chan struct{}
+
+	older time.Time // when the peer last turned out not to support questions; guarded by asking
 
 	serving chan struct{} // capacity 1: a lock whose waiters can give up
-	used    pace.Meter    // charged with the time spent on the peer's questions, to enforce timeShare; guarded by serving
+
+	// Charged with the time spent on the peer's questions, to enforce timeShare; guarded
+	// by serving.
+	used pace.Meter
 }
 
 // peer returns the state of the lane that a request to or from the member belongs to.
@@ -97,7 +107,10 @@ func (m *Members) exchange(ctx context.Context, member int, name string, args, i
 	if size > maxAnswer || objects(answer) > maxObjects {
 		return errors.New("the answer is too long; ask for less")
 	}
-	var e envelope[json.RawMessage] // not any: after a null, that would take a second answer of any shape, which objects does not bound
+
+	// Not any: after a null, that would take a second answer of any shape, which objects does
+	// not bound.
+	var e envelope[json.RawMessage]
 	if json.Unmarshal(answer, &e) != nil || e.Answer != nil && json.Unmarshal(e.Answer, into) != nil {
 		return errors.New("malformed answer")
 	}
@@ -110,8 +123,9 @@ func (m *Members) exchange(ctx context.Context, member int, name string, args, i
 	return fmt.Errorf("%.200s", e.Error)
 }
 
-// objects returns an upper bound on the number of objects that decoding a JSON text creates. Outside of strings, it counts opening braces
-// and commas, and subtracts one for each colon, so that the fields of an object do not count.
+// objects returns an upper bound on the number of objects that decoding a JSON text creates.
+// Outside of strings, it counts opening braces and commas, and subtracts one for each colon, so
+// that the fields of an object do not count.
 func objects(text []byte) (n int) {
 	most, quoted := 0, false
 	for i := 0; i < len(text); i++ {
@@ -141,7 +155,9 @@ func (m *Members) request(ctx context.Context, member int, request []byte) ([]by
 		return nil, ErrOlder
 	}
 	answer, err := m.cfg.Request(ctx, member, request)
-	if refused := interface{ Refusal() string }(nil); errors.As(err, &refused) { // only older programs refuse a question
+
+	// Only older programs refuse a question.
+	if refused := interface{ Refusal() string }(nil); errors.As(err, &refused) {
 		p.older = time.Now()
 		return nil, ErrOlder
 	}
@@ -172,7 +188,8 @@ func (m *Members) Serve(ctx context.Context, member int, request []byte, answer 
 		encoded = append(append(encoded, '\n'), a.attachment()...)
 	}
 
-	// The cost is capped, so that the peer is not charged for time in which this node was suspended.
+	// The cost is capped, so that the peer is not charged for time in which this node
+	// was suspended.
 	p.used.Spend(int64(start.Sub(m.start)), timeShare*min(max(time.Since(start), leastCost), Timeout))
 	if err == nil {
 		_, err = answer.Write(encoded)

@@ -1,11 +1,14 @@
-// Package rpc lets a node ask the members of its cluster for their local data, such as the addresses of their clients. Questions and
-// answers are JSON, and travel as gossip requests (docs/internals/wire.md). They never touch the ordered stream.
+// Package rpc lets a node ask the members of its cluster for their local data, such as the
+// addresses of their clients. Questions and answers are JSON, and travel as gossip requests
+// (docs/internals/wire.md). They never touch the ordered stream.
 //
-// An answer comes from a single member and may be false, so the caller must check what it relies on.
+// An answer comes from a single member and may be false, so the caller must check what it
+// relies on.
 //
 // # Concurrency
 //
-// All questions must be defined before the first one is asked or served. After that everything may be called from any goroutine.
+// All questions must be defined before the first one is asked or served. After that everything may
+// be called from any goroutine.
 package rpc
 
 import (
@@ -29,15 +32,18 @@ const longTimeout = time.Hour
 type Config struct {
 	Self    int
 	Numbers func() []int // returns the numbers of all members, this node included, ascending
-	// Request sends a request to a peer, which passes it to its Serve. It must give up an answer that
-	// stalls or does not begin.
+	// Request sends a request to a peer, which passes it to its Serve. It must give up an answer
+	// that stalls or does not begin.
 	Request func(ctx context.Context, peer int, request []byte) (io.ReadCloser, error)
 }
 
 // Members sends questions to the members of the cluster, and answers their questions.
 type Members struct {
-	cfg     Config
-	start   time.Time                                                          // origin of the times in the peers' rate meters
+	cfg Config
+
+	// Origin of the times in the peers' rate meters.
+	start time.Time
+
 	answers map[string]func(ctx context.Context, question []byte) (any, error) // by the question's name
 	classes map[string]class                                                   // by the question's name
 
@@ -67,7 +73,8 @@ type Question[Q, A any] struct {
 	answer  func(context.Context, *Q) (A, error)
 }
 
-// Define defines a question and how this node answers it. Nodes of other releases may ask it, so Q and A only ever gain fields.
+// Define defines a question and how this node answers it. Nodes of other releases may ask it, so Q
+// and A only ever gain fields.
 func Define[Q, A any](m *Members, name string, answer func(context.Context, *Q) (A, error)) *Question[Q, A] {
 	m.answers[name] = func(ctx context.Context, encoded []byte) (any, error) {
 		var q Q
@@ -79,7 +86,8 @@ func Define[Q, A any](m *Members, name string, answer func(context.Context, *Q) 
 	return &Question[Q, A]{m, name, answer}
 }
 
-// DefineUrgent defines a question that does not wait behind ordinary ones. Its answer must be short and come at once.
+// DefineUrgent defines a question that does not wait behind ordinary ones. Its answer must be short
+// and come at once.
 func DefineUrgent[Q, A any](m *Members, name string, answer func(context.Context, *Q) (A, error)) *Question[Q, A] {
 	m.classes[name] = urgent
 	return Define(m, name, answer)
@@ -92,8 +100,9 @@ func DefineLong[Q, A any](m *Members, name string, answer func(context.Context, 
 	return Define(m, name, answer)
 }
 
-// Attachment can be embedded in an answer, for bytes that follow the JSON as they are; base64 would
-// add a third. Older programs cannot read it, so it must stay empty unless the question asks for it.
+// Attachment can be embedded in an answer, for bytes that follow the JSON as they are; base64
+// would add a third. Older programs cannot read it, so it must stay empty unless the question
+// asks for it.
 type Attachment struct {
 	Attached []byte `json:"-"`
 }
@@ -103,7 +112,8 @@ func (a *Attachment) attach(b []byte)   { a.Attached = b }
 
 type askerKey struct{}
 
-// Asker returns the number of the peer that sent the question being answered with ctx, or -1 if this node asked itself.
+// Asker returns the number of the peer that sent the question being answered with ctx, or -1 if
+// this node asked itself.
 func Asker(ctx context.Context) int {
 	if member, ok := ctx.Value(askerKey{}).(int); ok {
 		return member
@@ -148,8 +158,8 @@ func (q *Question[Q, A]) All(ctx context.Context, args *Q) (answers []Answer[A],
 	return q.Each(ctx, q.members.Numbers(), func(int) *Q { return args })
 }
 
-// Each asks the given members at once, each with its own arguments. The results are in the order of members, and silent is never
-// nil.
+// Each asks the given members at once, each with its own arguments. The results are in the order of
+// members, and silent is never nil.
 func (q *Question[Q, A]) Each(ctx context.Context, members []int, args func(member int) *Q) (answers []Answer[A], silent []Silent) {
 	values, errs := make([]A, len(members)), make([]error, len(members))
 	pace.Parallel(members, func(i, member int) { values[i], errs[i] = q.One(ctx, member, args(member)) })

@@ -18,18 +18,22 @@ import (
 
 // Cluster is the part of the node that an Issuer uses.
 type Cluster interface {
-	// Reach waits until the node has applied the index. It fails if the cluster has not ordered that index yet.
+	// Reach waits until the node has applied the index. It fails if the cluster has not ordered
+	// that index yet.
 	Reach(ctx context.Context, index uint64) error
-	// Certify waits for the votes of a supermajority on a Merkle tree of the stream that ends at the index or later.
+	// Certify waits for the votes of a supermajority on a Merkle tree of the stream that ends at
+	// the index or later.
 	Certify(ctx context.Context, index uint64) (*Certificate, error)
 }
 
 // History is the stored stream.
 type History interface {
 	Entry(index uint64) (*leaf.Entry, error)
-	// Withholds reports whether a message of the index was erased, or its topic is excluded from the history.
+	// Withholds reports whether a message of the index was erased, or its topic is excluded from
+	// the history.
 	Withholds(index uint64, m *leaf.Item) bool
-	// Prove returns the Merkle inclusion proof of an index, in the stream's tree as it was at the index given as last.
+	// Prove returns the Merkle inclusion proof of an index, in the stream's tree as it was at the
+	// index given as last.
 	Prove(index, last uint64) ([]merkle.Hash, error)
 }
 
@@ -38,7 +42,8 @@ const (
 	issueWithin = 20 * time.Second
 )
 
-// ErrTimeout is returned by Issue if the receipt could not be made in time. A later request may succeed.
+// ErrTimeout is returned by Issue if the receipt could not be made in time. A later request
+// may succeed.
 var ErrTimeout = errors.New("no supermajority voted in time, or too many receipts are requested; try again")
 
 var errWithheld = errors.New("the message was erased, or its topic is left out of the history")
@@ -98,7 +103,8 @@ func (s *Issuer) issue(ctx context.Context, q Request, permit func(*leaf.Item) e
 	return s.complete(r)
 }
 
-// find returns an incomplete receipt. It has the message and its Merkle path within its entry, but no path to the stream's root.
+// find returns an incomplete receipt. It has the message and its Merkle path within its entry, but
+// no path to the stream's root.
 func (s *Issuer) find(q Request) (r *Receipt, err error) {
 	s.working.Lock()
 	defer s.working.Unlock()
@@ -118,7 +124,8 @@ func (s *Issuer) find(q Request) (r *Receipt, err error) {
 	return r, err
 }
 
-// complete adds the Merkle path from the entry to the root that the members signed, and encodes the receipt.
+// complete adds the Merkle path from the entry to the root that the members signed, and encodes
+// the receipt.
 func (s *Issuer) complete(r *Receipt) (encoded []byte, err error) {
 	if r.Index < r.Head.First {
 		return nil, fmt.Errorf("index %d was ordered before machine level %d; receipts begin at index %d", r.Index, level.Queues, r.Head.First)

@@ -31,7 +31,8 @@ type verdict struct {
 	Signers     []int
 }
 
-// expect checks that Verify accepts the valid receipts and no other, and that the verifier in Python says the same of each.
+// expect checks that Verify accepts the valid receipts and no other, and that the verifier in
+// Python says the same of each.
 func expect(t *testing.T, book *addressbook.Book, payload []byte, valid, invalid [][]byte) {
 	t.Helper()
 	all := append(valid, invalid...)

@@ -1,5 +1,5 @@
-// Package receipt issues and verifies proofs that a supermajority of the members signed a message's position in the stream.
-// docs/reference/receipts.md has the format and the rules.
+// Package receipt issues and verifies proofs that a supermajority of the members signed a message's
+// position in the stream. docs/reference/receipts.md has the format and the rules.
 package receipt
 
 import (
@@ -30,7 +30,8 @@ type Receipt struct {
 // Message returns the message.
 func (r *Receipt) Message() *leaf.Item { return &r.Entry.Items[0] }
 
-// Certificate holds the votes of a supermajority on a head (index range and root) of the stream's Merkle tree.
+// Certificate holds the votes of a supermajority on a head (index range and root) of the stream's
+// Merkle tree.
 type Certificate struct {
 	Head   leaf.Head
 	State  merkle.Hash // digest of the rest of the replicated state, which the votes also cover
@@ -40,7 +41,8 @@ type Certificate struct {
 	Links  []Link       // the membership changes that lead from the cluster's first members to the members that voted
 }
 
-// Link is a membership change. Domain identifies the epoch in which the old members voted for it; their signatures cover Domain.
+// Link is a membership change. Domain identifies the epoch in which the old members voted for it;
+// their signatures cover Domain.
 type Link struct {
 	Domain event.Domain
 	Change *membership.Change

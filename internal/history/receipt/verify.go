@@ -14,7 +14,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
-// ErrDetached is returned by Verify if the receipt was issued without the payload, and the caller passed none.
+// ErrDetached is returned by Verify if the receipt was issued without the payload, and the caller
+// passed none.
 var ErrDetached = errors.New("the receipt does not contain the payload, and none was given")
 
 // Proven is a valid receipt.
@@ -24,8 +25,9 @@ type Proven struct {
 	Signers []int            // the numbers of the members that signed
 }
 
-// Verify checks a receipt against the members' numbers and keys in an address book. If payload is not nil, it must equal the message's
-// payload. The result keeps references into encoded and payload.
+// Verify checks a receipt against the members' numbers and keys in an address book. If
+// payload is not nil, it must equal the message's payload. The result keeps references into
+// encoded and payload.
 func Verify(encoded, payload []byte, book *addressbook.Book) (*Proven, error) {
 	r, err := decode(encoded)
 	switch {
@@ -50,8 +52,9 @@ func Verify(encoded, payload []byte, book *addressbook.Book) (*Proven, error) {
 	if err != nil {
 		return nil, err
 	}
-	// If an older list of members signed, the keys of members that have left since may have been stolen. So more than f signers must still be
-	// in the address book's list, which ensures that at least one of them is correct.
+	// If an older list of members signed, the keys of members that have left since may have been
+	// stolen. So more than f signers must still be in the address book's list, which ensures that
+	// at least one of them is correct.
 	if list.Number < trusted.Number && len(signers.Members)-len(signers.Without(trusted)) <= trusted.Size().Faulty() {
 		return nil, hint.With(fmt.Errorf("list %d signed the receipt, and too few of the signers are still in list %d", list.Number, trusted.Number),
 			"get a new receipt, or use the address book of list %d if you still trust its keys", list.Number)
@@ -59,7 +62,8 @@ func Verify(encoded, payload []byte, book *addressbook.Book) (*Proven, error) {
 	return &Proven{r, list, membership.Numbers(signers.Members)}, nil
 }
 
-// included reports whether the receipt's Merkle paths lead from the message to the root hash that the members voted on.
+// included reports whether the receipt's Merkle paths lead from the message to the root hash that
+// the members voted on.
 func (r *Receipt) included() bool {
 	var h leaf.Hasher
 	items, ok := merkle.RootFromPath(h.Item(r.Message()), r.Item, r.Items, r.ItemPath)
@@ -74,8 +78,9 @@ func (r *Receipt) included() bool {
 	return ok && root == r.Head.Root
 }
 
-// follow applies the certificate's changes of members (links) to the cluster's first list of members, and returns the resulting list. If a
-// link leads to a list with the same number as the trusted list, the two lists must have the same members.
+// follow applies the certificate's changes of members (links) to the cluster's first list of
+// members, and returns the resulting list. If a link leads to a list with the same number as the
+// trusted list, the two lists must have the same members.
 func (c *Certificate) follow(list, trusted *membership.List) (*membership.List, error) {
 	same := func(a, b membership.Member) bool { return a.Number == b.Number && a.Key.Equal(b.Key) }
 	for _, l := range c.Links {
@@ -83,7 +88,8 @@ func (c *Certificate) follow(list, trusted *membership.List) (*membership.List, 
 		switch {
 		case !l.Change.Proves(list, l.Domain):
 			return nil, fmt.Errorf("the members of list %d did not sign the change that follows it", list.Number)
-		case list.Number >= trusted.Number && len(l.Change.Votes) < list.Size().Quorum(): // only in a cluster of two or three members
+		case list.Number >= trusted.Number && len(l.Change.Votes) < list.Size().Quorum():
+			// Only in a cluster of two or three members.
 			return nil, hint.With(fmt.Errorf("less than a supermajority signed the change to list %d", next.Number),
 				"use an address book of list %d or later", next.Number)
 		case next.Number == trusted.Number && !slices.EqualFunc(next.Members, trusted.Members, same):

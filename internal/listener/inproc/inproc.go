@@ -1,7 +1,8 @@
-// Package inproc connects a program with the broker in the same process: a net.Conn in memory, with buffers and deadlines.
+// Package inproc connects a program with the broker in the same process: a net.Conn in memory, with
+// buffers and deadlines.
 //
-// The connection carries two things for which MQTT has no packet. The broker learns the program's name, and the program learns the
-// result of each PUBLISH with its position in the ordered stream.
+// The connection carries two things for which MQTT has no packet. The broker learns the program's
+// name, and the program learns the result of each PUBLISH with its position in the ordered stream.
 //
 // Both ends are safe for concurrent use, like any net.Conn.
 package inproc
@@ -14,12 +15,13 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Ordered receives the result of a PUBLISH: the reason code and, on success, the message's position and time in the stream.
-// The position is the index of the transaction, and the number of the message within it.
+// Ordered receives the result of a PUBLISH: the reason code and, on success, the message's position
+// and time in the stream. The position is the index of the transaction, and the number of the
+// message within it.
 type Ordered = func(code mqtt.ReasonCode, index uint64, number uint32, at time.Time)
 
-// New returns the two ends of a new connection for the named program. If the name is empty, the broker treats the program as an
-// ordinary client, which has to log in.
+// New returns the two ends of a new connection for the named program. If the name is empty, the
+// broker treats the program as an ordinary client, which has to log in.
 func New(program string) (*ProgramEnd, *BrokerEnd) {
 	up, down := newStream(), newStream()
 	ours := &ProgramEnd{conn: conn{in: down, out: up, remote: addr("broker"), local: addr(program)}}
@@ -33,15 +35,18 @@ type ProgramEnd struct {
 	explained atomic.Pointer[func(string, mqtt.UserProperties)]
 }
 
-// OnOrdered sets the function that receives the result of each PUBLISH, in the order in which they were written. Call it before the
-// first PUBLISH. The function runs on the goroutine that serves all clients, and must not block.
+// OnOrdered sets the function that receives the result of each PUBLISH, in the order in which they
+// were written. Call it before the first PUBLISH. The function runs on the goroutine that serves
+// all clients, and must not block.
 func (e *ProgramEnd) OnOrdered(f Ordered) { e.ordered.Store(&f) }
 
-// OnExplained sets the function that receives the reason string and user properties of a refusal, just before its result.
+// OnExplained sets the function that receives the reason string and user properties of a refusal,
+// just before its result.
 func (e *ProgramEnd) OnExplained(f func(string, mqtt.UserProperties)) { e.explained.Store(&f) }
 
-// Close implements net.Conn. It waits a moment for the broker to close its end. A program that closes many connections in a loop would
-// otherwise wake all their readers at once, and other clients would wait behind these.
+// Close implements net.Conn. It waits a moment for the broker to close its end. A program that
+// closes many connections in a loop would otherwise wake all their readers at once, and other
+// clients would wait behind these.
 func (e *ProgramEnd) Close() error {
 	defer e.out.awaitReader(time.Millisecond)
 	return e.conn.Close()
@@ -54,7 +59,8 @@ type BrokerEnd struct {
 	peer    *ProgramEnd
 }
 
-// Program returns the name of the program at the other end. A program with a name needs no login or permissions.
+// Program returns the name of the program at the other end. A program with a name needs no login
+// or permissions.
 func (e *BrokerEnd) Program() string { return e.program }
 
 // Ordered reports the result of the next PUBLISH to the program. It does not block.
@@ -64,7 +70,8 @@ func (e *BrokerEnd) Ordered(code mqtt.ReasonCode, index uint64, number uint32, a
 	}
 }
 
-// Explained tells the program the reason for the refusal that the next call of Ordered reports. It does not block.
+// Explained tells the program the reason for the refusal that the next call of Ordered reports. It
+// does not block.
 func (e *BrokerEnd) Explained(reason string, properties mqtt.UserProperties) {
 	if f := e.peer.explained.Load(); f != nil {
 		(*f)(reason, properties)

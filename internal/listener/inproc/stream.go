@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// capacity is how many bytes one direction buffers before its writer blocks. Memory is allocated as needed.
+// capacity is how many bytes one direction buffers before its writer blocks. Memory is allocated
+// as needed.
 const capacity = 64 << 10
 
 // stream is one direction of a connection.
@@ -141,8 +142,9 @@ func (s *stream) setDeadline(d *deadline, t time.Time) {
 	s.change.Broadcast()
 }
 
-// deadline is a read or write deadline. Most deadlines are extended long before they pass, so setting one does not touch a timer. The
-// timer is set only when a goroutine waits, and only if it has fired or would fire too late.
+// deadline is a read or write deadline. Most deadlines are extended long before they pass, so
+// setting one does not touch a timer. The timer is set only when a goroutine waits, and only if it
+// has fired or would fire too late.
 type deadline struct {
 	at    time.Time // zero: none
 	timer *time.Timer
@@ -151,7 +153,8 @@ type deadline struct {
 
 func (d *deadline) passed() bool { return !d.at.IsZero() && !time.Now().Before(d.at) }
 
-// arm ensures that goroutines waiting on the stream wake at the deadline or earlier. The stream's mu is held.
+// arm ensures that goroutines waiting on the stream wake at the deadline or earlier. The stream's
+// mu is held.
 func (d *deadline) arm(s *stream) {
 	if d.at.IsZero() || !d.fires.IsZero() && !d.fires.After(d.at) {
 		return

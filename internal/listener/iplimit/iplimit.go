@@ -1,14 +1,17 @@
-// Package iplimit limits clients by their address: a Guard limits the connections of one address, and blocks addresses for a while after
-// too many offences, such as failed logins.
+// Package iplimit limits clients by their address: a Guard limits the connections of one address,
+// and blocks addresses for a while after too many offences, such as failed logins.
 //
-// All IPv6 addresses of one /64 network count as one address, since a single customer of an internet provider commonly gets a whole /64
-// (RFC 6177). Many honest clients may share an address, behind a router or a load balancer, so both limits are off by default.
+// All IPv6 addresses of one /64 network count as one address, since a single customer of an
+// internet provider commonly gets a whole /64 (RFC 6177). Many honest clients may share an address,
+// behind a router or a load balancer, so both limits are off by default.
 //
-// The memory is bounded: offences and bans have tables of a fixed size, and only open connections are counted.
+// The memory is bounded: offences and bans have tables of a fixed size, and only open connections
+// are counted.
 //
 // # Concurrency
 //
-// All methods may be called from any goroutine. One lock guards everything. The only I/O under it is logging a ban, at most once a second.
+// All methods may be called from any goroutine. One lock guards everything. The only I/O under it
+// is logging a ban, at most once a second.
 package iplimit
 
 import (
@@ -68,7 +71,8 @@ func New(config Config) *Guard {
 	}
 }
 
-// networkOf returns the network that is counted as one client; ok is false without an address, as over a Unix socket.
+// networkOf returns the network that is counted as one client; ok is false without an address, as
+// over a Unix socket.
 func networkOf(from netip.Addr) (p netip.Prefix, ok bool) {
 	from = from.Unmap().WithZone("")
 	bits := 64
@@ -79,7 +83,8 @@ func networkOf(from netip.Addr) (p netip.Prefix, ok bool) {
 	return p, err == nil && from.IsValid()
 }
 
-// Offend records an offence of an address, such as a failed login, and reports whether the address is banned.
+// Offend records an offence of an address, such as a failed login, and reports whether the address
+// is banned.
 func (g *Guard) Offend(from netip.Addr) bool {
 	who, ok := networkOf(from)
 	if !ok || g.config.BanAfter == 0 {

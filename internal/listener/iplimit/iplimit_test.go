@@ -101,7 +101,8 @@ func TestNobodyIsBannedUnlessAskedFor(t *testing.T) {
 	}
 }
 
-// TestAFloodOfAddresses: memory is bounded however many addresses offend, and addresses that go on are still banned.
+// TestAFloodOfAddresses: memory is bounded however many addresses offend, and addresses that go on
+// are still banned.
 func TestAFloodOfAddresses(t *testing.T) {
 	g, _ := watch(t, nil)
 	offend(g, "192.0.2.1", 3)

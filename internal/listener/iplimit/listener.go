@@ -10,9 +10,10 @@ import (
 	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
-// Listen returns a listener that passes on the permitted connections of inner, and closes the others without sending anything. Only
-// connections for which the function watched returns true are checked; nil means all. Call it on the lowest listener that knows the
-// client's own address (below TLS, for example), so that a refused connection costs no handshake.
+// Listen returns a listener that passes on the permitted connections of inner, and closes the
+// others without sending anything. Only connections for which the function watched returns true are
+// checked; nil means all. Call it on the lowest listener that knows the client's own address (below
+// TLS, for example), so that a refused connection costs no handshake.
 func (g *Guard) Listen(inner net.Listener, watched func(net.Conn) bool) net.Listener {
 	if g.config.MaxConnections == 0 && g.config.BanAfter == 0 {
 		return inner
@@ -59,7 +60,9 @@ func (g *Guard) leave(who netip.Prefix) {
 func Address(c net.Conn) netip.Addr {
 	var at netip.AddrPort
 	switch remote := c.RemoteAddr().(type) {
-	case nil, *net.UnixAddr: // a client chooses the name of its Unix socket, and could choose one that looks like an address
+	case nil, *net.UnixAddr:
+		// A client chooses the name of its Unix socket, and could choose one that looks like
+		// an address.
 	case interface{ AddrPort() netip.AddrPort }:
 		at = remote.AddrPort()
 	default:
@@ -82,10 +85,12 @@ func (c *conn) Close() error {
 // CloseWrite closes the sending side, if the connection supports that.
 func (c *conn) CloseWrite() error { return socket.CloseWrite(c.Conn) }
 
-// CountedConn returns the connection below. A reader may use that directly, since bytes pass unchanged.
+// CountedConn returns the connection below. A reader may use that directly, since bytes
+// pass unchanged.
 func (c *conn) CountedConn() net.Conn { return c.Conn }
 
-// Unwrap returns the connection of the inner listener if c comes from Guard.Listen, and otherwise c.
+// Unwrap returns the connection of the inner listener if c comes from Guard.Listen, and
+// otherwise c.
 func Unwrap(c net.Conn) net.Conn {
 	if counted, ok := c.(*conn); ok {
 		return counted.Conn

@@ -8,14 +8,16 @@ import (
 const (
 	// window is how long an offence counts.
 	window = time.Minute
-	// generation is the maximum number of addresses in each of the two maps that count offences (offences.young and offences.old).
+	// generation is the maximum number of addresses in each of the two maps that count offences
+	// (offences.young and offences.old).
 	generation = 1 << 15
 	// maxBans limits the banned addresses.
 	maxBans = 1 << 16
 )
 
-// offences counts the offences, such as failed logins, of each address. It keeps two maps: when young is full, it replaces old, and a new
-// young map begins. So at least the last 32,768 addresses are known, with bounded memory.
+// offences counts the offences, such as failed logins, of each address. It keeps two maps: when
+// young is full, it replaces old, and a new young map begins. So at least the last 32,768 addresses
+// are known, with bounded memory.
 type offences struct{ young, old map[netip.Prefix]tally }
 
 // tally counts an address's offences within a window that began with the first of them.
@@ -46,7 +48,8 @@ func (o *offences) forget(who netip.Prefix) {
 	delete(o.old, who)
 }
 
-// bans holds the banned addresses. All bans have the same length, so they end in the order in which they began.
+// bans holds the banned addresses. All bans have the same length, so they end in the order in which
+// they began.
 type bans struct {
 	until map[netip.Prefix]time.Time
 	order []netip.Prefix // oldest first

@@ -12,17 +12,19 @@ import (
 
 // acceptor is the part of quic-go's Listener that Listener.accept needs.
 //
-// quic-go queues only 32 connections that have not been accepted yet, and refuses more (CONNECTION_REFUSED). A connection handed to a
-// goroutine that waits in Accept does not use that queue, even if the goroutine has not run yet. So the Listener keeps at least as many
-// goroutines waiting in Accept as there are handshakes in progress, and a busy host does not refuse a thousand simultaneous clients.
-// Limiting the concurrent handshakes would work too, but stalled handshakes would then delay the others.
+// quic-go queues only 32 connections that have not been accepted yet, and refuses more
+// (CONNECTION_REFUSED). A connection handed to a goroutine that waits in Accept does not use that
+// queue, even if the goroutine has not run yet. So the Listener keeps at least as many goroutines
+// waiting in Accept as there are handshakes in progress, and a busy host does not refuse a thousand
+// simultaneous clients. Limiting the concurrent handshakes would work too, but stalled handshakes
+// would then delay the others.
 type acceptor interface {
 	Accept(ctx context.Context) (*quic.Conn, error)
 	Close() error
 }
 
-// accept serves connections until the listener is closed or the socket fails. Connections that quic-go has accepted by then are still
-// served.
+// accept serves connections until the listener is closed or the socket fails. Connections that
+// quic-go has accepted by then are still served.
 func (l *Listener) accept(inner acceptor) error {
 	defer context.AfterFunc(l.quit, func() { _ = inner.Close() })()
 	l.inner = inner
@@ -36,10 +38,12 @@ func (l *Listener) accept(inner acceptor) error {
 	}
 }
 
-// expect makes sure that a goroutine waits in Accept for each connection that has not opened a stream yet; the argument is their number. If
-// a handshake fails, the goroutine that was started for it waits for the next connection.
+// expect makes sure that a goroutine waits in Accept for each connection that has not opened a
+// stream yet; the argument is their number. If a handshake fails, the goroutine that was started
+// for it waits for the next connection.
 //
-// Only quic-go's own goroutine calls expect, and it has ended once Accept returns an error. So no call races with connectionGroup.Wait.
+// Only quic-go's own goroutine calls expect, and it has ended once Accept returns an error. So no
+// call races with connectionGroup.Wait.
 func (l *Listener) expect(connections int64) {
 	if l.acceptors.Load() < connections {
 		l.acceptors.Add(1)
@@ -56,7 +60,8 @@ func (l *Listener) acceptOne() {
 	}
 }
 
-// Error codes for closing connections and streams. QUIC leaves them to the application; these are MQTT's reason codes.
+// Error codes for closing connections and streams. QUIC leaves them to the application; these are
+// MQTT's reason codes.
 const (
 	codeNormal        = 0x00
 	codeQuotaExceeded = 0x97 // for additional streams
@@ -65,11 +70,12 @@ const (
 // errCrowded refuses a connection before its handshake.
 var errCrowded = errors.New("too many handshakes")
 
-// releaseKey is the context key of the function that removes a connection from the count Listener.waiting.
+// releaseKey is the context key of the function that removes a connection from the
+// count Listener.waiting.
 type releaseKey struct{}
 
-// admit counts a new connection as waiting for its stream, or refuses it if too many wait. The context lasts as long as the
-// connection.
+// admit counts a new connection as waiting for its stream, or refuses it if too many wait. The
+// context lasts as long as the connection.
 func (l *Listener) admit(ctx context.Context, _ *quic.ClientInfo) (context.Context, error) {
 	waiting := l.waiting.Add(1)
 	if waiting > int64(l.config.MaxHandshakes) {
@@ -83,7 +89,8 @@ func (l *Listener) admit(ctx context.Context, _ *quic.ClientInfo) (context.Conte
 	return context.WithValue(ctx, releaseKey{}, leave), nil
 }
 
-// serve waits for the connection's stream, passes it to Accept, and then refuses further streams until the connection ends.
+// serve waits for the connection's stream, passes it to Accept, and then refuses further streams
+// until the connection ends.
 func (l *Listener) serve(conn *quic.Conn) {
 	if err := l.handOver(conn); err != nil {
 		_ = conn.CloseWithError(codeNormal, "")
@@ -119,5 +126,6 @@ func (l *Listener) handOver(conn *quic.Conn) error {
 	return nil
 }
 
-// stopCounting removes a connection from the count of those that wait to be accepted (Listener.waiting).
+// stopCounting removes a connection from the count of those that wait to be accepted
+// (Listener.waiting).
 func stopCounting(conn *quic.Conn) { conn.Context().Value(releaseKey{}).(func())() }

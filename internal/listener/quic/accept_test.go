@@ -12,7 +12,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// busy delays all goroutines that accept a connection until over is closed, like an overloaded machine.
+// busy delays all goroutines that accept a connection until over is closed, like an
+// overloaded machine.
 type busy struct {
 	acceptor
 	over chan struct{}
@@ -70,7 +71,8 @@ func TestACrowdIsAcceptedOnABusyMachine(t *testing.T) {
 	}
 }
 
-// A goroutine whose connection failed waits for the next one, so there are never more than concurrent connections.
+// A goroutine whose connection failed waits for the next one, so there are never more than
+// concurrent connections.
 func TestWhoWaitedInVainWaitsOn(t *testing.T) {
 	d := serve(t, Config{})
 	stranger := d.client.Clone()

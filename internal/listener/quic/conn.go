@@ -11,8 +11,8 @@ import (
 	"github.com/quic-go/quic-go"
 )
 
-// After CloseWrite and Close, a connection stays open for a time between these bounds, unless the client ends it sooner, so that lost
-// packets can still be sent again.
+// After CloseWrite and Close, a connection stays open for a time between these bounds, unless the
+// client ends it sooner, so that lost packets can still be sent again.
 const (
 	minLinger = 250 * time.Millisecond
 	maxLinger = 2 * time.Second
@@ -21,8 +21,9 @@ const (
 // maxAckDelay is how long a client may delay an acknowledgement (RFC 9000 §18.2).
 const maxAckDelay = 25 * time.Millisecond
 
-// Conn is the only stream of a QUIC connection, as a net.Conn. Write returns when the data has been passed to the network, except for a
-// small remainder that may stay buffered. A write deadline also applies to a Write in progress.
+// Conn is the only stream of a QUIC connection, as a net.Conn. Write returns when the data has been
+// passed to the network, except for a small remainder that may stay buffered. A write deadline also
+// applies to a Write in progress.
 type Conn struct {
 	*quic.Stream
 	conn        *quic.Conn
@@ -30,7 +31,8 @@ type Conn struct {
 	writeClosed atomic.Bool // CloseWrite was called
 }
 
-// Read implements net.Conn. It returns io.EOF when the client has closed its side of the stream, or the connection.
+// Read implements net.Conn. It returns io.EOF when the client has closed its side of the stream, or
+// the connection.
 func (c *Conn) Read(p []byte) (int, error) {
 	n, err := c.Stream.Read(p)
 	if closed, ok := errors.AsType[*quic.ApplicationError](err); ok && closed.Remote {
@@ -45,8 +47,9 @@ func (c *Conn) CloseWrite() error {
 	return c.Stream.Close()
 }
 
-// Close implements net.Conn. It ends the connection at once, and written data may be lost. If CloseWrite was called first, the connection
-// stays open in the background for a while, so that the client can receive that data.
+// Close implements net.Conn. It ends the connection at once, and written data may be lost. If
+// CloseWrite was called first, the connection stays open in the background for a while, so that the
+// client can receive that data.
 func (c *Conn) Close() error {
 	if !c.writeClosed.Load() {
 		return c.hangUp()
@@ -58,8 +61,9 @@ func (c *Conn) Close() error {
 	return nil
 }
 
-// linger returns how long to stay open after Close. A lost packet is sent again after a probe timeout (RFC 9002 §6.2), which doubles each
-// time. So eight timeouts allow for three losses in a row (1+2+4).
+// linger returns how long to stay open after Close. A lost packet is sent again after a probe
+// timeout (RFC 9002 §6.2), which doubles each time. So eight timeouts allow for three losses in a
+// row (1+2+4).
 func (c *Conn) linger() time.Duration {
 	path := c.conn.ConnectionStats()
 	probe := path.SmoothedRTT + 4*path.MeanDeviation + maxAckDelay

@@ -87,8 +87,8 @@ func TestTheClientEnds(t *testing.T) {
 	}
 }
 
-// goodbye ends a connection as the broker does: it interrupts the read, sends the last packet, and discards further
-// data until the client has ended.
+// goodbye ends a connection as the broker does: it interrupts the read, sends the last packet, and
+// discards further data until the client has ended.
 func goodbye(t *testing.T, conn net.Conn) {
 	t.Helper()
 	_ = conn.SetReadDeadline(time.Unix(0, 1))
@@ -108,7 +108,8 @@ func goodbye(t *testing.T, conn net.Conn) {
 	}
 }
 
-// The client receives the last packet, whether it ends its side before or after, and even if packets are lost.
+// The client receives the last packet, whether it ends its side before or after, and even if
+// packets are lost.
 func TestGoodbye(t *testing.T) {
 	for name, test := range map[string]struct{ early, lossy bool }{
 		"after the server":                    {},
@@ -190,7 +191,8 @@ func TestWriteDeadline(t *testing.T) {
 	}
 }
 
-// A client with a short idle timeout and no keep alive stays connected, because the server probes it.
+// A client with a short idle timeout and no keep alive stays connected, because the server
+// probes it.
 func TestASilentClientStays(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")

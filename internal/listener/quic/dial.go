@@ -57,7 +57,8 @@ func clientTLS(c *tls.Config, addr string) *tls.Config {
 	return c
 }
 
-// Close waits up to maxLinger for the server to read the remaining data and close the connection, and then closes it from this side.
+// Close waits up to maxLinger for the server to read the remaining data and close the connection,
+// and then closes it from this side.
 func (c *clientConn) Close() error {
 	_ = c.CloseWrite()
 	pace.Sleep(c.conn.Context(), maxLinger)

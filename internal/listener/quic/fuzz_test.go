@@ -25,8 +25,8 @@ const (
 	deeds
 )
 
-// FuzzClient runs any script. The listener must deliver exactly the data that was written, as far as it arrived, and
-// its end; another client must not notice.
+// FuzzClient runs any script. The listener must deliver exactly the data that was written, as far
+// as it arrived, and its end; another client must not notice.
 func FuzzClient(f *testing.F) {
 	f.Add([]byte{doWrite, 10, doEnd, 0})
 	f.Add([]byte{doWrite, 200, doSecondStream, 50, doWrite, 1, doReset, 3})
@@ -95,7 +95,8 @@ func act(client *quic.Conn, stream *quic.Stream, script []byte) (wrote []byte) {
 
 // FuzzPackets sends any packet to the socket. Another client must not notice.
 func FuzzPackets(f *testing.F) {
-	// A long header of QUIC v1, one of a version that nobody has, a short header, and what is none of QUIC at all.
+	// A long header of QUIC v1, one of a version that nobody has, a short header, and what is none
+	// of QUIC at all.
 	initial := append([]byte{0xc0, 0, 0, 0, 1, 8, 1, 2, 3, 4, 5, 6, 7, 8, 0, 0}, make([]byte, 1200)...)
 	f.Add(initial)
 	f.Add(append([]byte{0xc0, 0x1a, 0x2a, 0x3a, 0x4a, 8, 1, 2, 3, 4, 5, 6, 7, 8, 0}, make([]byte, 1200)...))

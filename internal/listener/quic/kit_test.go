@@ -119,7 +119,8 @@ func dialAt(t testing.TB, addr string, client *tls.Config, config *quic.Config) 
 	return conn
 }
 
-// open opens the stream of a connection and returns what the listener accepts of it. The client has said "hello".
+// open opens the stream of a connection and returns what the listener accepts of it. The client has
+// said "hello".
 func (d *testListener) open(t testing.TB, client *quic.Conn) (*quic.Stream, net.Conn) {
 	t.Helper()
 	stream, err := client.OpenStream()

@@ -1,15 +1,16 @@
-// Package quic accepts MQTT over QUIC. Its Listener returns the one bidirectional stream that a client opens on
-// each connection, as a net.Conn.
+// Package quic accepts MQTT over QUIC. Its Listener returns the one bidirectional stream that a
+// client opens on each connection, as a net.Conn.
 //
-// Other brokers call this single-stream mode: the ALPN protocol is "mqtt", and the first stream carries the same bytes
-// as a TCP connection would. Further streams are refused; unidirectional streams, datagrams and early data, which could
-// be replayed, are not supported. If a client changes its address, the connection continues, and RemoteAddr returns the
-// new one.
+// Other brokers call this single-stream mode: the ALPN protocol is "mqtt", and the first stream
+// carries the same bytes as a TCP connection would. Further streams are refused; unidirectional
+// streams, datagrams and early data, which could be replayed, are not supported. If a client
+// changes its address, the connection continues, and RemoteAddr returns the new one.
 //
 // # Concurrency
 //
-// Run accepts connections, starts a goroutine for each that lasts from handshake to close, and returns when all have
-// ended. A Listener's other methods may be called from any goroutine. A Conn is used like any net.Conn.
+// Run accepts connections, starts a goroutine for each that lasts from handshake to close, and
+// returns when all have ended. A Listener's other methods may be called from any goroutine. A Conn
+// is used like any net.Conn.
 package quic
 
 import (
@@ -67,8 +68,9 @@ func Listen(addr string, config Config) (*Listener, error) {
 	return l, nil
 }
 
-// Run accepts connections until Close is called, ctx ends or the socket fails. Only a failed socket is an error. After Close, Run waits for
-// all connections to end; once ctx ends, it closes them after a short grace period. Call it only once: it closes the listener.
+// Run accepts connections until Close is called, ctx ends or the socket fails. Only a failed socket
+// is an error. After Close, Run waits for all connections to end; once ctx ends, it closes them
+// after a short grace period. Call it only once: it closes the listener.
 func (l *Listener) Run(ctx context.Context) error {
 	if !l.begin() {
 		return nil
@@ -110,7 +112,8 @@ func (l *Listener) transport() *quic.Transport {
 	}
 }
 
-// awaitConnections waits until all connections have ended, but no longer than maxLinger after ctx ends.
+// awaitConnections waits until all connections have ended, but no longer than maxLinger after
+// ctx ends.
 func (l *Listener) awaitConnections(ctx context.Context) {
 	ended := pace.NewSignal()
 	go func() {
@@ -133,7 +136,8 @@ func (l *Listener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close implements net.Listener. It ends Accept and refuses new connections; accepted ones stay open.
+// Close implements net.Listener. It ends Accept and refuses new connections; accepted ones
+// stay open.
 func (l *Listener) Close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

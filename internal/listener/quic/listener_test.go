@@ -210,8 +210,8 @@ func TestABrokenSocketIsAnError(t *testing.T) {
 	}
 }
 
-// A restarted listener tells its clients that their connections are dead; otherwise they would wait for their idle
-// timeout.
+// A restarted listener tells its clients that their connections are dead; otherwise they would wait
+// for their idle timeout.
 func TestAClientLearnsOfAnotherLife(t *testing.T) {
 	key := [32]byte{1, 2, 3}
 	d := serve(t, Config{ResetKey: &key})

@@ -54,7 +54,9 @@ func TestTheClientMigrates(t *testing.T) {
 		t.Fatal(err)
 	}
 	outer := abroad.Conn.LocalAddr().String()
-	kit.Await(t, "the server to find the client at "+outer, func() bool { // the server follows only after it has probed the path too
+
+	// The server follows only after it has probed the path too.
+	kit.Await(t, "the server to find the client at "+outer, func() bool {
 		converse(t, stream, conn)
 		return conn.RemoteAddr().String() == outer
 	})

@@ -8,8 +8,8 @@ import (
 	"github.com/quic-go/quic-go"
 )
 
-// tunnel is a socket behind which a tunnel with an MTU of 1,280 bytes, as many VPNs have it, drops what is longer. An IPv4
-// and a UDP header take 28 of them.
+// tunnel is a socket behind which a tunnel with an MTU of 1,280 bytes, as many VPNs have it, drops
+// what is longer. An IPv4 and a UDP header take 28 of them.
 type tunnel struct{ net.PacketConn }
 
 func (t tunnel) WriteTo(p []byte, addr net.Addr) (int, error) {

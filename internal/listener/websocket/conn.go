@@ -26,8 +26,8 @@ const (
 // errNotBinary reports a message that cannot be MQTT [MQTT-6.0.0-1].
 var errNotBinary = errors.New("WebSocket message that is not binary")
 
-// Conn is a WebSocket as a net.Conn. It joins the contents of all binary messages [MQTT-6.0.0-2]. Pings are answered
-// during Read.
+// Conn is a WebSocket as a net.Conn. It joins the contents of all binary messages [MQTT-6.0.0-2].
+// Pings are answered during Read.
 type Conn struct {
 	*deadlineConn
 	ws *websocket.Conn
@@ -43,8 +43,8 @@ func newConn(ws *websocket.Conn, s *deadlineConn) *Conn {
 	return &Conn{deadlineConn: s, ws: ws}
 }
 
-// Read implements net.Conn. It returns io.EOF when the client has closed the connection, with or without a close frame. A text message ends
-// the connection permanently [MQTT-6.0.0-1].
+// Read implements net.Conn. It returns io.EOF when the client has closed the connection, with or
+// without a close frame. A text message ends the connection permanently [MQTT-6.0.0-1].
 func (c *Conn) Read(p []byte) (int, error) {
 	if c.writeClosed {
 		return c.deadlineConn.Read(p)
@@ -100,8 +100,9 @@ func (c *Conn) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// CloseWrite sends a close frame. It must not be called during a Read or Write. Later Reads return raw frames for the caller to discard,
-// until the client has closed its side. These Reads bypass gorilla/websocket, which reads nothing more once a deadline has expired.
+// CloseWrite sends a close frame. It must not be called during a Read or Write. Later Reads return
+// raw frames for the caller to discard, until the client has closed its side. These Reads bypass
+// gorilla/websocket, which reads nothing more once a deadline has expired.
 func (c *Conn) CloseWrite() error {
 	c.writeClosed = true
 	c.sendClose(websocket.CloseNormalClosure)
@@ -111,7 +112,8 @@ func (c *Conn) CloseWrite() error {
 	return nil
 }
 
-// sendClose sends a close frame, unless one was sent. If that fails, the connection is broken anyway.
+// sendClose sends a close frame, unless one was sent. If that fails, the connection is
+// broken anyway.
 func (c *Conn) sendClose(code int) {
 	message := websocket.FormatCloseMessage(code, "")
 	_ = c.ws.WriteControl(websocket.CloseMessage, message, time.Now().Add(closeTimeout))
@@ -130,8 +132,9 @@ func (c *Conn) SetWriteDeadline(t time.Time) error {
 	return c.Conn.SetWriteDeadline(t)
 }
 
-// deadlineConn is the connection below a Conn, which gorilla/websocket uses. That library sets its own deadline for control frames, such as
-// a pong, and clears it before data frames. deadlineConn then restores the deadline of the Conn.
+// deadlineConn is the connection below a Conn, which gorilla/websocket uses. That library sets its
+// own deadline for control frames, such as a pong, and clears it before data frames. deadlineConn
+// then restores the deadline of the Conn.
 type deadlineConn struct {
 	net.Conn
 	client net.Addr // the client's address according to a trusted proxy; nil: use the address of Conn
@@ -140,7 +143,8 @@ type deadlineConn struct {
 	deadline time.Time // write deadline that the user of the Conn has set; guarded by mu
 }
 
-// SetWriteDeadline sets the deadline of a control frame; the zero time restores the deadline of the Conn.
+// SetWriteDeadline sets the deadline of a control frame; the zero time restores the deadline of
+// the Conn.
 func (s *deadlineConn) SetWriteDeadline(t time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -160,7 +164,8 @@ func (s *deadlineConn) RemoteAddr() net.Addr {
 // Forwarded reports whether RemoteAddr comes from a trusted proxy.
 func (s *deadlineConn) Forwarded() bool { return s.client != nil }
 
-// hijacker wraps the connection in a deadlineConn when gorilla/websocket takes it over from net/http.
+// hijacker wraps the connection in a deadlineConn when gorilla/websocket takes it over
+// from net/http.
 type hijacker struct {
 	http.ResponseWriter
 	client net.Addr

@@ -107,8 +107,8 @@ func TestGoodbye(t *testing.T) {
 	testGoodbye(t, client, conn)
 }
 
-// testGoodbye ends a connection as the broker does: it interrupts the read, sends the last packet, and discards further
-// data until the client has closed.
+// testGoodbye ends a connection as the broker does: it interrupts the read, sends the last packet,
+// and discards further data until the client has closed.
 func testGoodbye(t *testing.T, client *websocket.Conn, conn net.Conn) {
 	t.Helper()
 	_ = conn.SetReadDeadline(time.Unix(0, 1))

@@ -9,7 +9,8 @@ import (
 	"github.com/gorilla/websocket"
 )
 
-// A trusted proxy is believed, and of the earlier entries only those that other trusted proxies have written.
+// A trusted proxy is believed, and of the earlier entries only those that other trusted proxies
+// have written.
 func TestForwardedFor(t *testing.T) {
 	trusted := []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("2001:db8::/32")}
 	l := New(nil, Config{TrustedProxies: trusted})

@@ -36,8 +36,8 @@ func (h hijacked) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return h.wire, bufio.NewReadWriter(r, bufio.NewWriterSize(h.wire, 4096)), nil
 }
 
-// FuzzConn sends any bytes after the handshake. Read must return what the simple oracle returns, and the answers must
-// not be longer than the input justifies.
+// FuzzConn sends any bytes after the handshake. Read must return what the simple oracle returns,
+// and the answers must not be longer than the input justifies.
 func FuzzConn(f *testing.F) {
 	binaryFrame, text, ping, closing := byte(0x82), byte(0x81), byte(0x89), byte(0x88)
 	for _, seed := range [][]byte{

@@ -1,13 +1,14 @@
-// Package websocket accepts MQTT over WebSockets [MQTT-6.0.0-1]. Its Listener answers handshakes on the connections of
-// another listener, TCP or TLS, and returns each WebSocket as a net.Conn.
+// Package websocket accepts MQTT over WebSockets [MQTT-6.0.0-1]. Its Listener answers handshakes on
+// the connections of another listener, TCP or TLS, and returns each WebSocket as a net.Conn.
 //
-// All paths are accepted. A client must offer the subprotocol "mqtt", or "mqttv3.1" as some old ones do. A plain GET is answered 200,
-// for health checks, unless Config.Silent returns true.
+// All paths are accepted. A client must offer the subprotocol "mqtt", or "mqttv3.1" as some old
+// ones do. A plain GET is answered 200, for health checks, unless Config.Silent returns true.
 //
 // # Concurrency
 //
-// Run answers handshakes, each in a goroutine of http.Server, and returns after the last one. A Listener's other
-// methods may be called from any goroutine. A Conn is used like any net.Conn, except for CloseWrite.
+// Run answers handshakes, each in a goroutine of http.Server, and returns after the last one. A
+// Listener's other methods may be called from any goroutine. A Conn is used like any net.Conn,
+// except for CloseWrite.
 package websocket
 
 import (
@@ -39,8 +40,8 @@ const maxHeaderBytes = 16 << 10
 
 // Config configures a Listener. Zero fields stand for their defaults.
 type Config struct {
-	// Origins has the web sites, such as "https://example.org", whose scripts may connect; an empty list allows all sites. Clients that are
-	// not browsers send no origin and are admitted.
+	// Origins has the web sites, such as "https://example.org", whose scripts may connect; an empty
+	// list allows all sites. Clients that are not browsers send no origin and are admitted.
 	Origins []string
 	// TrustedProxies has the networks whose X-Forwarded-For is trusted; by default none.
 	TrustedProxies []netip.Prefix
@@ -48,7 +49,8 @@ type Config struct {
 	Silent func() bool
 	// HandshakeTimeout limits the handshake, including TLS. Default 10 s.
 	HandshakeTimeout time.Duration
-	// MaxHandshakes limits the connections that are not upgraded yet. More are closed at once. Default 4,096.
+	// MaxHandshakes limits the connections that are not upgraded yet. More are closed at once.
+	// Default 4,096.
 	MaxHandshakes int
 }
 
@@ -79,7 +81,8 @@ func (l *Listener) Stats() Stats {
 	return Stats{Waiting: int(l.waiting.Load()), Refused: l.refused.Load()}
 }
 
-// New returns a listener that wraps the given one. Closing it closes that one too. Clients are served once Run is called.
+// New returns a listener that wraps the given one. Closing it closes that one too. Clients are
+// served once Run is called.
 func New(inner net.Listener, config Config) *Listener {
 	config.HandshakeTimeout = cmp.Or(config.HandshakeTimeout, 10*time.Second)
 	config.MaxHandshakes = cmp.Or(config.MaxHandshakes, 4096)
@@ -104,8 +107,8 @@ func New(inner net.Listener, config Config) *Listener {
 	return l
 }
 
-// Run answers handshakes until ctx ends or Close is called, which is not an error, or the inner listener fails. It is
-// called once and closes the listener.
+// Run answers handshakes until ctx ends or Close is called, which is not an error, or the inner
+// listener fails. It is called once and closes the listener.
 func (l *Listener) Run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
 	err := l.server.Serve(l.Listener)
@@ -134,8 +137,9 @@ func (l *Listener) Close() error {
 	return err
 }
 
-// track counts the connections that are not upgraded yet, and the goroutines of the HTTP server. http.Server.Serve calls track for new
-// connections on its own goroutine, so none is counted after Serve has returned.
+// track counts the connections that are not upgraded yet, and the goroutines of the HTTP server.
+// http.Server.Serve calls track for new connections on its own goroutine, so none is counted after
+// Serve has returned.
 func (l *Listener) track(conn net.Conn, state http.ConnState) {
 	switch state {
 	case http.StateNew:
@@ -201,9 +205,9 @@ func (l *Listener) allowsOrigin(r *http.Request) bool {
 		slices.ContainsFunc(l.config.Origins, func(o string) bool { return strings.EqualFold(o, origin) })
 }
 
-// clientAddr returns the client's address, without a port, that trusted proxies report in X-Forwarded-For, or nil. Each proxy appends
-// the address of its own client. So the list is read from the end, up to the first address that is not a trusted proxy. Earlier
-// entries may be forged.
+// clientAddr returns the client's address, without a port, that trusted proxies report in
+// X-Forwarded-For, or nil. Each proxy appends the address of its own client. So the list is read
+// from the end, up to the first address that is not a trusted proxy. Earlier entries may be forged.
 func (l *Listener) clientAddr(r *http.Request) net.Addr {
 	client, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil || !l.trusts(client.Addr()) {
@@ -231,7 +235,8 @@ func (l *Listener) trusts(ip netip.Addr) bool {
 	return slices.ContainsFunc(l.config.TrustedProxies, func(p netip.Prefix) bool { return p.Contains(ip) })
 }
 
-// parseHop parses an address as proxies write it: with or without a port, IPv6 with or without brackets.
+// parseHop parses an address as proxies write it: with or without a port, IPv6 with or
+// without brackets.
 func parseHop(hop string) (netip.Addr, bool) {
 	if addrPort, err := netip.ParseAddrPort(hop); err == nil {
 		return addrPort.Addr().Unmap().WithZone(""), true

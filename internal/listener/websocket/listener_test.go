@@ -123,7 +123,8 @@ func TestWhoAsksForNoWebSocket(t *testing.T) {
 	}
 }
 
-// TestWhoIsNotUpgradedIsCounted: every connection that ends without an upgrade counts, and no other.
+// TestWhoIsNotUpgradedIsCounted: every connection that ends without an upgrade counts, and
+// no other.
 func TestWhoIsNotUpgradedIsCounted(t *testing.T) {
 	l := serveTCP(t, Config{})
 	pair(t, l)

@@ -7,8 +7,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
-// mutedConn discards all HTTP responses before the upgrade to WebSocket, including those of net/http itself, while Config.Silent returns
-// true.
+// mutedConn discards all HTTP responses before the upgrade to WebSocket, including those of
+// net/http itself, while Config.Silent returns true.
 type mutedConn struct {
 	net.Conn
 	silent   func() bool

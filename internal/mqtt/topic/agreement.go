@@ -5,9 +5,12 @@ import (
 	"strings"
 )
 
-// Prefixes of topic forms. A form puts an instruction into the topic of a PUBLISH, for clients that cannot send properties.
+// Prefixes of topic forms. A form puts an instruction into the topic of a PUBLISH, for clients that
+// cannot send properties.
 const (
-	FirstPrefix = ProgramPrefix + "first/" // $foxmq/first/TOPIC retains the message on TOPIC if nothing is retained there
+	// $foxmq/first/TOPIC retains the message on TOPIC if nothing is retained there.
+	FirstPrefix = ProgramPrefix + "first/"
+
 	DelayPrefix = ProgramPrefix + "delay/" // $foxmq/delay/SECONDS/TOPIC publishes the message on TOPIC later
 )
 
@@ -25,13 +28,15 @@ func IsForm(name string) bool {
 	return strings.HasPrefix(name, FirstPrefix) || strings.HasPrefix(name, DelayPrefix)
 }
 
-// IsNotice reports whether a name is that of a notice, or whether a filter asks for notices. A wider filter, such as $foxmq/#, does not.
+// IsNotice reports whether a name is that of a notice, or whether a filter asks for notices. A
+// wider filter, such as $foxmq/#, does not.
 func IsNotice(s string) bool {
 	return strings.HasPrefix(s, ProgramPrefix) && (s == Result || s == Snapshot ||
 		strings.HasPrefix(s, ClaimPrefix) || strings.HasPrefix(s, HolderPrefix) || strings.HasPrefix(s, PresencePrefix))
 }
 
-// Presence returns the topic that says whether a client is connected. The result is "" if the ID is too long for a topic.
+// Presence returns the topic that says whether a client is connected. The result is "" if the ID is
+// too long for a topic.
 func Presence(client string) string {
 	if name := PresencePrefix + Escape(client); len(name) <= math.MaxUint16 {
 		return name

@@ -34,7 +34,8 @@ func BenchmarkTrieMatch(b *testing.B) {
 	}
 }
 
-// BenchmarkTrieMatchDeep has the most filters of a client match a name of many levels, while they have little in common.
+// BenchmarkTrieMatchDeep has the most filters of a client match a name of many levels, while they
+// have little in common.
 func BenchmarkTrieMatchDeep(b *testing.B) {
 	const levels = 100
 	random := rand.New(rand.NewPCG(1, 2))

@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// bitset is a set of small numbers, one bit for each. Numbers too large for the slice's length are not in the set.
+// bitset is a set of small numbers, one bit for each. Numbers too large for the slice's length are
+// not in the set.
 type bitset []uint64
 
 func (b *bitset) add(i int) {
@@ -38,8 +39,8 @@ func (b bitset) each(f func(int)) {
 	}
 }
 
-// numberSet is a set of small numbers. It is stored as a list, or as a bitset if that needs not much more memory. So its memory depends on
-// how many numbers there are, not on their values.
+// numberSet is a set of small numbers. It is stored as a list, or as a bitset if that needs not
+// much more memory. So its memory depends on how many numbers there are, not on their values.
 type numberSet struct {
 	few  []int  // the numbers as an unordered list
 	many bitset // the numbers as a bitset; if it is not nil, few is unused
@@ -76,7 +77,8 @@ func (m *numberSet) remove(i int) {
 	}
 }
 
-// pack converts a list to a bitset once the bitset is no larger than the list. It checks only when the list has doubled.
+// pack converts a list to a bitset once the bitset is no larger than the list. It checks only when
+// the list has doubled.
 func (m *numberSet) pack() {
 	if m.size < 16 || m.size&(m.size-1) != 0 || slices.Max(m.few)/64 >= m.size {
 		return
@@ -94,7 +96,8 @@ func (m *numberSet) unpack() {
 	m.few, m.many = few, nil
 }
 
-// include adds to b the numbers that are in both left and other. b must be at least as long as left.
+// include adds to b the numbers that are in both left and other. b must be at least as long
+// as left.
 func (b bitset) include(left, other bitset) {
 	for i := range min(len(left), len(other)) {
 		b[i] |= left[i] & other[i]
@@ -108,7 +111,8 @@ func (b bitset) exclude(other bitset) {
 	}
 }
 
-// intersect removes the numbers that are neither in x nor in y, and returns b without trailing zero words.
+// intersect removes the numbers that are neither in x nor in y, and returns b without trailing
+// zero words.
 func (b bitset) intersect(x, y bitset) bitset {
 	if len(x) < len(y) {
 		x, y = y, x

@@ -5,26 +5,30 @@ import (
 	"strings"
 )
 
-// A filter with at most branchLevels levels and plusLevels wildcards + is always stored in the Trie's radix tree. However many such filters
-// there are, matching a name visits at most 3,213 nodes: one for each way to put up to plusLevels wildcards into a prefix of up to
+// A filter with at most branchLevels levels and plusLevels wildcards + is always stored in
+// the Trie's radix tree. However many such filters there are, matching a name visits at most
+// 3,213 nodes: one for each way to put up to plusLevels wildcards into a prefix of up to
 // branchLevels levels.
 const (
 	branchLevels = 16
 	plusLevels   = 3
 )
 
-// branches reports whether a filter is outside the limits above. Very many such filters could all match one name, each on its own path
-// through the tree, which would make matching slow.
+// branches reports whether a filter is outside the limits above. Very many such filters could all
+// match one name, each on its own path through the tree, which would make matching slow.
 func branches(filter string) bool {
 	plus := strings.Count(filter, "+") // each + is a whole level
 	return plus > plusLevels || plus > 0 && strings.Count(filter, "/") >= branchLevels
 }
 
-// branching holds the filters that are kept out of the tree because it already has too many arrangements of + wildcards (maxShapes).
+// branching holds the filters that are kept out of the tree because it already has too many
+// arrangements of + wildcards (maxShapes).
 //
-// A depth is a position in a topic: first level, second level, and so on. For each depth, and each text that a filter has there, a bitmap
-// lists the filters with that text. So one level of a name is compared with 64 filters at a time. (Lakshman and Stiliadis classify packets
-// in this way: "High-speed policy-based packet forwarding using efficient multi-dimensional range matching", SIGCOMM 1998.)
+// A depth is a position in a topic: first level, second level, and so on. For each depth, and each
+// text that a filter has there, a bitmap lists the filters with that text. So one level of a name
+// is compared with 64 filters at a time. (Lakshman and Stiliadis classify packets in this way:
+// "High-speed policy-based packet forwarding using efficient multi-dimensional range matching",
+// SIGCOMM 1998.)
 //
 // Its zero value is empty and ready.
 type branching[K comparable, V any] struct {
@@ -37,7 +41,8 @@ type branching[K comparable, V any] struct {
 	keep        []int  // scratch space of narrow
 }
 
-// column groups the filters by what they have at one depth. A filter is in exactly one set of each column up to the one where it ends.
+// column groups the filters by what they have at one depth. A filter is in exactly one set of each
+// column up to the one where it ends.
 type column struct {
 	exact map[string]*numberSet // for each literal level, the filters that have it here
 	plus  bitset                // filters with + here
@@ -93,8 +98,8 @@ func (b *branching[K, V]) remove(filter string, key K) bool {
 	return true
 }
 
-// each calls its first callback (at) for each level of a filter, with the column of that depth. Unless the filter ends with #, it then
-// calls the second (ends) with the next column.
+// each calls its first callback (at) for each level of a filter, with the column of that depth.
+// Unless the filter ends with #, it then calls the second (ends) with the next column.
 func (b *branching[K, V]) each(filter string, at func(*column, string), ends func(*column)) {
 	i := 0
 	for level := range strings.SplitSeq(filter, "/") {
@@ -147,7 +152,8 @@ func (c *column) remove(level string, number int) {
 	}
 }
 
-// match calls f with the subscribers of each filter that matches a name, in the order of the filters' numbers.
+// match calls f with the subscribers of each filter that matches a name, in the order of the
+// filters' numbers.
 func (b *branching[K, V]) match(name string, f func(K, V)) {
 	if len(b.numbers) == 0 {
 		return
@@ -170,7 +176,8 @@ func (b *branching[K, V]) match(name string, f func(K, V)) {
 	b.found.each(func(number int) { b.filters[number].each(f) })
 }
 
-// start sets b.left to the filters that may match the name, given their first level, and clears b.found.
+// start sets b.left to the filters that may match the name, given their first level, and
+// clears b.found.
 func (b *branching[K, V]) start(name string) {
 	words := (len(b.filters) + 63) / 64
 	b.left, b.found = slices.Grow(b.left[:0], words)[:words], slices.Grow(b.found[:0], words)[:words]
@@ -184,8 +191,8 @@ func (b *branching[K, V]) start(name string) {
 	}
 }
 
-// narrow removes from b.left the filters that do not match the given level in this column. The result is empty or ends with a non-zero
-// word.
+// narrow removes from b.left the filters that do not match the given level in this column. The
+// result is empty or ends with a non-zero word.
 func (b *branching[K, V]) narrow(c *column, level string) {
 	m := c.exact[level]
 	switch {
@@ -214,12 +221,14 @@ func (b *branching[K, V]) narrow(c *column, level string) {
 	b.left, b.keep = left, keep
 }
 
-// A shape records which levels of a filter are +: a leading 1 bit, then one bit for each level. So s>>1 is the shape of the filter without
-// its last level. Of all filter prefixes with the same shape, only one can match a given name. So matching a name visits at most as many
-// nodes of the tree as there are shapes.
+// A shape records which levels of a filter are +: a leading 1 bit, then one bit for each level. So
+// s>>1 is the shape of the filter without its last level. Of all filter prefixes with the same
+// shape, only one can match a given name. So matching a name visits at most as many nodes of the
+// tree as there are shapes.
 type shape uint64
 
-// maxShapes limits the shapes in the tree. It is enough for all filters of up to 11 levels, or for hundreds of shapes of longer filters.
+// maxShapes limits the shapes in the tree. It is enough for all filters of up to 11 levels, or for
+// hundreds of shapes of longer filters.
 const maxShapes = 4096
 
 // shapeOf returns the shape of a filter, or 0 if it has more than 63 levels.
@@ -236,8 +245,9 @@ func shapeOf(filter string) shape {
 	return s
 }
 
-// shapes holds the shapes of the tree's filters with many wildcards, and the shapes of their prefixes. The value is a reference
-// count: the subscriptions with that shape, plus the shapes that extend it by one level.
+// shapes holds the shapes of the tree's filters with many wildcards, and the shapes of their
+// prefixes. The value is a reference count: the subscriptions with that shape, plus the shapes that
+// extend it by one level.
 type shapes map[shape]int
 
 // admits reports whether there is room for a shape.

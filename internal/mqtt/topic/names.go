@@ -29,7 +29,8 @@ func (n *Names[V]) Len() int { return n.size }
 // cursor points to the name at chunks[chunk][at]. It is past the end if chunk is len(chunks).
 type cursor struct{ chunk, at int }
 
-// find returns a cursor to the first name that is not less than the given one, and whether they are equal.
+// find returns a cursor to the first name that is not less than the given one, and whether they
+// are equal.
 func (n *Names[V]) find(name string) (cursor, bool) {
 	c, _ := slices.BinarySearchFunc(n.chunks, name, func(chunk []named[V], name string) int {
 		return strings.Compare(chunk[len(chunk)-1].name, name)
@@ -121,17 +122,20 @@ func (n *Names[V]) merge(c int) {
 	}
 }
 
-// Match calls f with each name that is greater than the argument after and matches a valid filter, in order, until f returns false. Pass ""
-// as that argument at first; to continue, pass the last name that f received. f must not change n.
+// Match calls f with each name that is greater than the argument after and matches a valid filter,
+// in order, until f returns false. Pass "" as that argument at first; to continue, pass the last
+// name that f received. f must not change n.
 //
-// It skips ranges of names that cannot match, so its time grows with the matches and the distinct levels under a +, not with all names.
+// It skips ranges of names that cannot match, so its time grows with the matches and the distinct
+// levels under a +, not with all names.
 func (n *Names[V]) Match(filter, after string, f func(name string, value V) bool) {
 	steps := math.MaxInt
 	n.MatchSome(filter, after, &steps, f)
 }
 
-// MatchSome calls f with matching names greater than the argument after, but examines at most *steps names, and subtracts their number from
-// *steps. It returns the name to continue from, and whether there may be more.
+// MatchSome calls f with matching names greater than the argument after, but examines at most
+// *steps names, and subtracts their number from *steps. It returns the name to continue from, and
+// whether there may be more.
 func (n *Names[V]) MatchSome(filter, after string, steps *int, f func(name string, value V) bool) (last string, more bool) {
 	p, found := n.find(after)
 	if found {

@@ -10,8 +10,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The levels are few, so that names and filters meet, and lie around / in byte order, where a sorted tree of whole
-// names could go wrong.
+// The levels are few, so that names and filters meet, and lie around / in byte order, where a
+// sorted tree of whole names could go wrong.
 var (
 	nameLevel   = rapid.SampledFrom([]string{"", "a", "b", "a-", "a0", "ab", "$", "$s", "!", "é"})
 	filterLevel = rapid.OneOf(rapid.Just("+"), nameLevel)
@@ -93,7 +93,8 @@ func checkEmpty(t interface{ Fatal(...any) }, trie *Trie[string, int]) {
 	}
 }
 
-// checkNodes checks that there are nodes only where a filter ends or filters diverge, so at most two for each.
+// checkNodes checks that there are nodes only where a filter ends or filters diverge, so at most
+// two for each.
 func checkNodes(t *rapid.T, n *node[string, int]) {
 	children := slices.Collect(maps.Values(n.exact))
 	if n.plus != nil {

@@ -10,14 +10,18 @@ const (
 
 // Other prefixes that the broker reserves.
 const (
-	ProgramPrefix = "$foxmq/"        // begins the cluster's own topics (agreement.go), and topics and client IDs of embedding programs
+	// Begins the cluster's own topics (agreement.go), and topics and client IDs of
+	// embedding programs.
+	ProgramPrefix = "$foxmq/"
+
 	ReceiptPrefix = "$SYS/receipts/" // begins a topic that requests a receipt, the proof that a message was ordered
 )
 
 // IsSystem reports whether a name or filter is $SYS or below it.
 func IsSystem(s string) bool { return s == "$SYS" || strings.HasPrefix(s, "$SYS/") }
 
-// BridgeState returns the only $SYS topic to which a client may publish. Mosquitto's bridges report on it whether they are connected.
+// BridgeState returns the only $SYS topic to which a client may publish. Mosquitto's bridges report
+// on it whether they are connected.
 func BridgeState(client string) string { return "$SYS/broker/connection/" + client + "/state" }
 
 // DeadSuffix is appended to a queue's name to get the name of its dead-letter queue.
@@ -40,8 +44,9 @@ func IsDirect(s string) bool { return strings.HasPrefix(s, DirectPrefix) }
 // IsQueue reports whether a name or filter begins with QueuePrefix.
 func IsQueue(s string) bool { return strings.HasPrefix(s, QueuePrefix) }
 
-// Recipient returns the client ID that a $to/ topic addresses, or "" if there is none. It accepts only one way of escaping an ID, since a
-// second spelling of the same topic would bypass the permissions that are written for the first.
+// Recipient returns the client ID that a $to/ topic addresses, or "" if there is none. It accepts
+// only one way of escaping an ID, since a second spelling of the same topic would bypass the
+// permissions that are written for the first.
 func Recipient(name string) string {
 	rest, direct := strings.CutPrefix(name, DirectPrefix)
 	if !direct {
@@ -62,14 +67,16 @@ func ValidQueueName(name string) bool {
 	return ValidName(name) && len(name) <= MaxQueueName && !strings.Contains(name, "/") && !strings.HasSuffix(name, DeadSuffix)
 }
 
-// ParseQueue parses $queue/name/filter, or $queue/name, whose filter is empty. The name may end with DeadSuffix.
+// ParseQueue parses $queue/name/filter, or $queue/name, whose filter is empty. The name may end
+// with DeadSuffix.
 func ParseQueue(s string) (name, filter string, ok bool) {
 	rest, ok := strings.CutPrefix(s, QueuePrefix)
 	name, filter, filtered := strings.Cut(rest, "/")
 	return name, filter, ok && ValidQueueName(strings.TrimSuffix(name, DeadSuffix)) && (!filtered || ValidQueueFilter(filter))
 }
 
-// ValidQueueFilter reports whether a queue may have the filter. It must fit after any $queue/name/, and not begin with $to/ or $queue/.
+// ValidQueueFilter reports whether a queue may have the filter. It must fit after any $queue/name/,
+// and not begin with $to/ or $queue/.
 func ValidQueueFilter(filter string) bool {
 	const longest = 65_000
 	return len(filter) <= longest && ValidFilter(filter) && strings.Count(filter, "/")+2 < MaxLevels && !IsDirect(filter) && !IsQueue(filter)

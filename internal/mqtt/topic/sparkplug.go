@@ -5,10 +5,12 @@ import (
 	"strings"
 )
 
-// CertificatePrefix comes before the topic of a birth message of Sparkplug B, for the copy that an aware broker retains.
+// CertificatePrefix comes before the topic of a birth message of Sparkplug B, for the copy that an
+// aware broker retains.
 const CertificatePrefix = "$sparkplug/certificates/"
 
-// IsBirth reports whether a valid name is spBv1.0/GROUP/NBIRTH/NODE or spBv1.0/GROUP/DBIRTH/NODE/DEVICE, and has room for the prefix.
+// IsBirth reports whether a valid name is spBv1.0/GROUP/NBIRTH/NODE or
+// spBv1.0/GROUP/DBIRTH/NODE/DEVICE, and has room for the prefix.
 func IsBirth(name string) bool {
 	rest, ok := strings.CutPrefix(name, "spBv1.0/")
 	if !ok || len(CertificatePrefix)+len(name) > math.MaxUint16 || strings.Contains(name, "//") || strings.HasSuffix(name, "/") {
@@ -19,8 +21,8 @@ func IsBirth(name string) bool {
 	return strings.HasPrefix(rest, "NBIRTH/") && levels == 1 || strings.HasPrefix(rest, "DBIRTH/") && levels == 2
 }
 
-// Births turns a name or filter that matches certificates into one that matches their births. A prefix such as $share/GROUP/ stays. For
-// any other name or filter it returns "".
+// Births turns a name or filter that matches certificates into one that matches their births. A
+// prefix such as $share/GROUP/ stays. For any other name or filter it returns "".
 func Births(filter string) string {
 	group := "" // found by its position, since a client may name its group $sparkplug
 	if parts := strings.SplitAfterN(filter, "/", 3); parts[0] == SharePrefix || parts[0] == QueuePrefix {

@@ -19,7 +19,8 @@ func TestBirths(t *testing.T) {
 	}
 }
 
-// FuzzBirths checks that no filter reaches a certificate without naming its birth, whose permissions apply too.
+// FuzzBirths checks that no filter reaches a certificate without naming its birth, whose
+// permissions apply too.
 func FuzzBirths(f *testing.F) {
 	f.Add("$sparkplug/#", "spBv1.0/g/NBIRTH/e")
 	f.Add("$share/g/$sparkplug/+/+/g/#", "spBv1.0/g/DBIRTH/e/d")

@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// subscribers holds the subscribers (keys) of one filter, each with its value, in a deterministic order.
+// subscribers holds the subscribers (keys) of one filter, each with its value, in a
+// deterministic order.
 type subscribers[K comparable, V any] struct {
 	list  []subscriber[K, V]
 	index map[K]int // index of each key in list; nil while the list is short

@@ -92,8 +92,8 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// TestMatch holds the examples of section 4.7 and the edges around them. A filter stands before the names that it
-// matches; after the bar come names that it does not match.
+// TestMatch holds the examples of section 4.7 and the edges around them. A filter stands before the
+// names that it matches; after the bar come names that it does not match.
 func TestMatch(t *testing.T) {
 	for _, line := range []string{
 		"sport/tennis/player1/# sport/tennis/player1 sport/tennis/player1/ranking " +

@@ -6,12 +6,13 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// Trie holds subscriptions: a value for each pair of a filter and a key, which is the subscriber. Its zero value is
-// empty and ready.
+// Trie holds subscriptions: a value for each pair of a filter and a key, which is the subscriber.
+// Its zero value is empty and ready.
 //
-// It is a radix tree of levels: there are nodes only where a filter ends or filters diverge. So each filter, however long, needs at most
-// two nodes. If filters have + wildcards in very many different arrangements, matching one name could visit very many nodes. So once the
-// tree has maxShapes arrangements, filters with further ones are stored outside it, in Trie.branching.
+// It is a radix tree of levels: there are nodes only where a filter ends or filters diverge. So
+// each filter, however long, needs at most two nodes. If filters have + wildcards in very many
+// different arrangements, matching one name could visit very many nodes. So once the tree has
+// maxShapes arrangements, filters with further ones are stored outside it, in Trie.branching.
 type Trie[K comparable, V any] struct {
 	root      node[K, V]
 	shapes    shapes
@@ -20,8 +21,8 @@ type Trie[K comparable, V any] struct {
 	withPlus  int
 }
 
-// node is where filters with the same beginning end or diverge. The remaining part of a filter or name below a node is either empty or
-// begins with a slash.
+// node is where filters with the same beginning end or diverge. The remaining part of a filter or
+// name below a node is either empty or begins with a slash.
 type node[K comparable, V any] struct {
 	path  string                 // levels between the parent and this node, without the first level; never contains #
 	exact map[string]*node[K, V] // children by their first level, or nil
@@ -40,9 +41,9 @@ func (t *Trie[K, V]) Len() int { return t.size }
 // WithPlus returns the number of subscriptions whose filters have the wildcard +.
 func (t *Trie[K, V]) WithPlus() int { return t.withPlus }
 
-// MatchSteps estimates how many steps Trie.Match takes at worst, apart from the matches, if the given
-// number of filters have the wildcard +. The real number depends on the order in which the filters
-// were added, so nodes could not agree on it. The formula is part of the machine level.
+// MatchSteps estimates how many steps Trie.Match takes at worst, apart from the matches, if the
+// given number of filters have the wildcard +. The real number depends on the order in which the
+// filters were added, so nodes could not agree on it. The formula is part of the machine level.
 func MatchSteps(name string, withPlus int) int {
 	const mostLevels, bytesPerStep = 12, 64 // deeper names are bounded by maxShapes
 
@@ -93,8 +94,8 @@ func head(s string) (level, rest string) {
 	return s[:end], s[end:]
 }
 
-// next descends from n to the child for a level, and returns it with the part of the argument rest that remains below it. It creates or
-// splits a node if necessary.
+// next descends from n to the child for a level, and returns it with the part of the argument rest
+// that remains below it. It creates or splits a node if necessary.
 func (n *node[K, V]) next(level, rest string) (*node[K, V], string) {
 	child := n.child(level)
 	if child == nil {
@@ -135,7 +136,8 @@ func (n *node[K, V]) set(level string, child *node[K, V]) {
 	}
 }
 
-// commonLevels returns the length in bytes of the longest common prefix of a and b that ends at the end of a level.
+// commonLevels returns the length in bytes of the longest common prefix of a and b that ends at the
+// end of a level.
 func commonLevels(a, b string) int {
 	common := 0
 	for i := 0; ; i++ {
@@ -217,8 +219,8 @@ func (n *node[K, V]) prune(level string, child *node[K, V]) {
 	}
 }
 
-// Match calls f with every subscription whose filter matches a valid name, so a key may occur several times. The order
-// is deterministic. f must not change the Trie. Match does not allocate.
+// Match calls f with every subscription whose filter matches a valid name, so a key may occur
+// several times. The order is deterministic. f must not change the Trie. Match does not allocate.
 func (t *Trie[K, V]) Match(name string, f func(K, V)) {
 	level, rest := head(name)
 	if !hidden(name) {
@@ -248,7 +250,8 @@ func (n *node[K, V]) match(rest string, f func(K, V)) {
 	n.exact[level].match(rest, f)
 }
 
-// follow returns the rest of a name after a node's path, and whether the path matches the start of the name.
+// follow returns the rest of a name after a node's path, and whether the path matches the start of
+// the name.
 func follow(path, name string) (rest string, ok bool) {
 	at := 0
 	for i := range len(path) {

@@ -109,8 +109,8 @@ func TestTrieChangesNothingOnFailure(t *testing.T) {
 	}
 }
 
-// TestWildcardsTakeMemoryInProportion: after most of many filters with wildcards and unique levels are removed, the
-// memory is free again.
+// TestWildcardsTakeMemoryInProportion: after most of many filters with wildcards and unique levels
+// are removed, the memory is free again.
 func TestWildcardsTakeMemoryInProportion(t *testing.T) {
 	const groups, made = 3000, 17
 	var trie Trie[int, struct{}]

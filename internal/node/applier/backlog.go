@@ -22,8 +22,8 @@ type Stage struct {
 	Segment  uint64           // the log segment that begins after the snapshot; 0: none
 }
 
-// Stages pairs the decided rounds in r with their snapshots. The argument segment is the number of the log segment that begins after the
-// last snapshot, or 0 if no segment begins there.
+// Stages pairs the decided rounds in r with their snapshots. The argument segment is the number of
+// the log segment that begins after the last snapshot, or 0 if no segment begins there.
 func Stages(r *driver.Ready, segment uint64) []Stage {
 	list := make([]Stage, len(r.Ordered))
 	snapshots := r.Snapshots
@@ -41,10 +41,11 @@ func Stages(r *driver.Ready, segment uint64) []Stage {
 	return list
 }
 
-// Backlog holds the decided rounds that are not applied yet. Adding to it never blocks; instead, the node's consensus loop accepts less
-// input as the backlog grows.
+// Backlog holds the decided rounds that are not applied yet. Adding to it never blocks; instead,
+// the node's consensus loop accepts less input as the backlog grows.
 //
-// Concurrency: the consensus loop calls Put, the applier removes rounds, and any goroutine may call Bytes.
+// Concurrency: the consensus loop calls Put, the applier removes rounds, and any goroutine may
+// call Bytes.
 type Backlog struct {
 	ready pace.Signal // raised when there are rounds to take
 	wake  func()      // called without mu held when Bytes has fallen below a bound
@@ -54,7 +55,8 @@ type Backlog struct {
 	bytes  int     // total size (see weight) of the rounds that are not applied yet; guarded by mu
 }
 
-// NewBacklog returns an empty backlog. It calls wake whenever its size falls below SoftBacklog or HardBacklog.
+// NewBacklog returns an empty backlog. It calls wake whenever its size falls below SoftBacklog
+// or HardBacklog.
 func NewBacklog(wake func()) *Backlog {
 	return &Backlog{ready: pace.NewSignal(), wake: wake}
 }
@@ -98,7 +100,8 @@ func (b *Backlog) Done(weight int) {
 	}
 }
 
-// Bytes returns the size of the events that are decided and not applied yet, including EventOverhead for each.
+// Bytes returns the size of the events that are decided and not applied yet, including
+// EventOverhead for each.
 func (b *Backlog) Bytes() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// Adopt replaces the state machine. The parameter round is the last round that m has applied; the parameter time is the consensus time
-// of that round's last transaction.
+// Adopt replaces the state machine. The parameter round is the last round that m has applied; the
+// parameter time is the consensus time of that round's last transaction.
 func (a *Applier) Adopt(m *replica.Machine, round uint64, time int64) {
 	a.machine, a.round, a.time = m, round, time
 	m.Trust(a.cfg.Signed)
@@ -21,13 +21,16 @@ func (a *Applier) Adopt(m *replica.Machine, round uint64, time int64) {
 // Machine returns the replicated state.
 func (a *Applier) Machine() *replica.Machine { return a.machine }
 
-// Round returns the last round that was applied, and the consensus time of the last transaction up to there.
+// Round returns the last round that was applied, and the consensus time of the last transaction up
+// to there.
 func (a *Applier) Round() (round uint64, time int64) { return a.round, a.time }
 
-// changeOverhead is the memory that one changed record takes in addition to its key and value, in bytes.
+// changeOverhead is the memory that one changed record takes in addition to its key and value,
+// in bytes.
 const changeOverhead = 96
 
-// Collect updates the state machine's hash, and adds the records that have changed to the map that Changes returns.
+// Collect updates the state machine's hash, and adds the records that have changed to the map that
+// Changes returns.
 func (a *Applier) Collect() {
 	a.records = longLivedRecords(new(a.machine.Counts()))
 	a.machine.Flush(func(key, value []byte) {
@@ -41,24 +44,27 @@ func (a *Applier) Collect() {
 	})
 }
 
-// manyRecords is by how much the number of long-lived records may change before they are collected. That many take a few milliseconds.
+// manyRecords is by how much the number of long-lived records may change before they are collected.
+// That many take a few milliseconds.
 const manyRecords = 1024
 
-// collectIfMany collects between two votes, so that the next vote does not hold up all clients while it hashes many new or deleted records.
+// collectIfMany collects between two votes, so that the next vote does not hold up all clients
+// while it hashes many new or deleted records.
 func (a *Applier) collectIfMany() {
 	if grown := longLivedRecords(a.cfg.Progress.Counts.Load()) - a.records; max(grown, -grown) >= manyRecords {
 		a.Collect()
 	}
 }
 
-// longLivedRecords leaves out queued messages: most of them are gone before the next vote, and then need no hashing at all.
+// longLivedRecords leaves out queued messages: most of them are gone before the next vote, and then
+// need no hashing at all.
 func longLivedRecords(c *replica.Counts) int {
 	return c.Connections + c.Sessions + c.Subscriptions + c.Retained + c.Entries + c.OnceIDs + c.Timers +
 		c.ClaimsHeld + c.ClaimsWaiting + c.ClaimsVacant
 }
 
-// Position returns the description of the state on which members vote after the round of the consensus snapshot base. Call Collect first,
-// unless the state machine has just been loaded.
+// Position returns the description of the state on which members vote after the round of the
+// consensus snapshot base. Call Collect first, unless the state machine has just been loaded.
 func (a *Applier) Position(epoch uint64, base *driver.Snapshot) *checkpoint.Position {
 	return &checkpoint.Position{
 		Epoch: epoch, Level: a.machine.Level(), Round: base.Round, Chain: *a.cfg.Progress.Chain.Load(), State: a.machine.Hash(),
@@ -66,8 +72,9 @@ func (a *Applier) Position(epoch uint64, base *driver.Snapshot) *checkpoint.Posi
 	}
 }
 
-// Changes returns the records of the state machine that have changed between the last TakeChanges and the last Collect. A nil value means
-// that the record was deleted. The caller may add entries to the map.
+// Changes returns the records of the state machine that have changed between the last TakeChanges
+// and the last Collect. A nil value means that the record was deleted. The caller may add entries
+// to the map.
 func (a *Applier) Changes() map[string][]byte { return a.changes }
 
 // ChangedBytes returns how much memory the map of changed records takes (see Changes).
@@ -80,13 +87,17 @@ func (a *Applier) TakeChanges() map[string][]byte {
 	return taken
 }
 
-// Progress says how far the stream has been applied. It is handed from one Applier to the next, and any goroutine may read it.
+// Progress says how far the stream has been applied. It is handed from one Applier to the next, and
+// any goroutine may read it.
 type Progress struct {
-	Chain  atomic.Pointer[checkpoint.Chain] // identifies the stream up to the last applied event
-	Index  atomic.Uint64                    // index of the last transaction that the Consumer has seen
-	Time   atomic.Int64                     // consensus time of that transaction
-	Gaps   atomic.Int64                     // total length of the cluster's long pauses until then, in ns (Machine.Gaps)
-	Counts atomic.Pointer[replica.Counts]   // Machine.Counts at that time
+	Chain atomic.Pointer[checkpoint.Chain] // identifies the stream up to the last applied event
+	Index atomic.Uint64                    // index of the last transaction that the Consumer has seen
+	Time  atomic.Int64                     // consensus time of that transaction
+
+	// Total length of the cluster's long pauses until then, in ns (Machine.Gaps).
+	Gaps atomic.Int64
+
+	Counts atomic.Pointer[replica.Counts] // Machine.Counts at that time
 
 	Skipped [event.MaxMembers]atomic.Uint64 // by member number: events that exceeded the member's budget
 }

@@ -12,8 +12,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// FuzzBackup checks that a changed backup passes only if it still has what the members signed. The checksums are added after the
-// change, since they would stop nearly every input. FuzzExport of package history covers the entries of a history.
+// FuzzBackup checks that a changed backup passes only if it still has what the members signed. The
+// checksums are added after the change, since they would stop nearly every input. FuzzExport of
+// package history covers the entries of a history.
 func FuzzBackup(f *testing.F) {
 	file, err := os.ReadFile("../../../test/restore/testdata/0058777.backup")
 	if err != nil {

@@ -15,8 +15,9 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// Install puts the backup into the empty store of a member of the same cluster. It records that the member may have signed events after the
-// backup. After an error the store must be deleted. After success the store must be reopened before its new data can be read.
+// Install puts the backup into the empty store of a member of the same cluster. It records that the
+// member may have signed events after the backup. After an error the store must be deleted. After
+// success the store must be reopened before its new data can be read.
 func (f *File) Install(s *store.Store) error {
 	if err := writeNotes(s, f.links, len(f.List.Members)); err != nil {
 		return err
@@ -24,15 +25,17 @@ func (f *File) Install(s *store.Store) error {
 	return install(s, f.position, f.base, checkpoint.EncodeVotes(f.votes), f.eachCertified)
 }
 
-// writeNotes stores the signed proofs (epoch.Link) that lead from the cluster's first epoch to the backup's. In a cluster of several
-// members it also records that this member may have forgotten events that it signed.
+// writeNotes stores the signed proofs (epoch.Link) that lead from the cluster's first epoch to the
+// backup's. In a cluster of several members it also records that this member may have forgotten
+// events that it signed.
 func writeNotes(s *store.Store, links []epoch.Link, members int) error {
 	notes := epoch.Notes{Links: links, Forgotten: members > 1}
 	return errors.Join(s.SetNotes(notes.Append(nil)), s.SetEpoch(notes.Number() > 0))
 }
 
-// InstallAnew puts the backup into the empty store of a member of a new cluster with that many members. The new cluster continues
-// from the same state, with all connections ended, and signs everything after it with its own keys.
+// InstallAnew puts the backup into the empty store of a member of a new cluster with that many
+// members. The new cluster continues from the same state, with all connections ended, and signs
+// everything after it with its own keys.
 func (f *File) InstallAnew(s *store.Store, members int) error {
 	machine, err := checkpoint.Records(f.each).Machine(len(f.Founding.Members))
 	if err != nil {
@@ -44,8 +47,9 @@ func (f *File) InstallAnew(s *store.Store, members int) error {
 	return Resettle(s, machine, *f.position, f.base.Time, members)
 }
 
-// Resettle puts a state machine into the empty store of a member of a new cluster with the given number of members. The parameter p says
-// how far the state machine has applied the stream, and the parameter time is its consensus time.
+// Resettle puts a state machine into the empty store of a member of a new cluster with the given
+// number of members. The parameter p says how far the state machine has applied the stream, and the
+// parameter time is its consensus time.
 func Resettle(s *store.Store, machine *replica.Machine, p checkpoint.Position, time int64, members int) error {
 	machine.Resettle(members)
 	machine.Flush(func(_, _ []byte) {})
@@ -55,7 +59,9 @@ func Resettle(s *store.Store, machine *replica.Machine, p checkpoint.Position, t
 	slices.SortFunc(records, func(a, b record) int { return bytes.Compare(a.key, b.key) })
 	base := driver.Beginning(p.Round, time)
 	p.Epoch, p.State, p.Base = 0, machine.Hash(), base.Anchor()
-	if err := writeNotes(s, nil, members); err != nil { // the key may have signed events after an earlier restore of the same backup
+
+	// The key may have signed events after an earlier restore of the same backup.
+	if err := writeNotes(s, nil, members); err != nil {
 		return err
 	}
 	return install(s, &p, &base, nil, func(add func(key, value []byte) error) error {
@@ -88,7 +94,8 @@ func install(s *store.Store, p *checkpoint.Position, base *driver.Snapshot, proo
 	return i.Install(base.Append(nil), m.Append(nil), proof)
 }
 
-// Restore replaces the data directory of the node id with the backup, and returns where the old contents were moved.
+// Restore replaces the data directory of the node id with the backup, and returns where the old
+// contents were moved.
 func (f *File) Restore(r *store.Replacement, id *identity.Identity, newCluster bool) (aside string, err error) {
 	install := f.Install
 	if newCluster {

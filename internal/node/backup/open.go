@@ -21,9 +21,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// File reads a backup. Open has verified the part of the file before the state's records: it is signed by the members of the cluster that
-// the file names. The caller then calls exactly one of Skip, Check, Install and InstallAnew. After Install or InstallAnew it calls
-// InstallHistory.
+// File reads a backup. Open has verified the part of the file before the state's records: it is
+// signed by the members of the cluster that the file names. The caller then calls exactly one of
+// Skip, Check, Install and InstallAnew. After Install or InstallAnew it calls InstallHistory.
 //
 // Concurrency: one goroutine at a time, except for Progress.
 type File struct {
@@ -32,9 +32,11 @@ type File struct {
 	Index    uint64            // index of the last transaction in the backup
 	Time     time.Time         // when the cluster ordered that transaction; an upper bound until the file is read
 	Records  uint64            // how many records the state has
-	// HasHistory is false if the file has the format of earlier releases, which holds neither the history nor the bridges' backlog.
+	// HasHistory is false if the file has the format of earlier releases, which holds neither the
+	// history nor the bridges' backlog.
 	HasHistory bool
-	// History describes the history in the file after Skip or Check, and the history written to disk after InstallHistory.
+	// History describes the history in the file after Skip or Check, and the history written to
+	// disk after InstallHistory.
 	History *history.Contents
 
 	links    []epoch.Link
@@ -117,8 +119,8 @@ func (f *File) Progress() string {
 // Skip reads the rest of the backup, and returns an error if the file is damaged.
 func (f *File) Skip() error { return f.discard(f.each) }
 
-// Check reads the rest of the backup. It returns an error if the file is damaged, or if the records do not match the hash that the members
-// signed.
+// Check reads the rest of the backup. It returns an error if the file is damaged, or if the records
+// do not match the hash that the members signed.
 func (f *File) Check() error { return f.discard(f.eachCertified) }
 
 func (f *File) discard(records checkpoint.Records) error {
@@ -140,8 +142,9 @@ func (f *File) each(use func(key, value []byte) error) error {
 	return err
 }
 
-// InstallHistory reads the rest of the backup, and writes its history to dir. The parameter old names a directory with existing history,
-// which is added as far as it is provably part of the same stream. If both names are empty, InstallHistory only verifies the backup.
+// InstallHistory reads the rest of the backup, and writes its history to dir. The parameter old
+// names a directory with existing history, which is added as far as it is provably part of the same
+// stream. If both names are empty, InstallHistory only verifies the backup.
 func (f *File) InstallHistory(old, dir string) error {
 	m, err := f.outline.Machine(len(f.Founding.Members))
 	if err != nil {
@@ -164,7 +167,8 @@ func (f *File) InstallHistory(old, dir string) error {
 	return err
 }
 
-// eachCertified passes every record to the function use, and fails at the end if the records do not match the certificate.
+// eachCertified passes every record to the function use, and fails at the end if the records do not
+// match the certificate.
 func (f *File) eachCertified(use func(key, value []byte) error) error {
 	return checkpoint.Records(func(add func(key, value []byte) error) error {
 		return f.each(func(key, value []byte) error { return errors.Join(add(key, value), use(key, value)) })

@@ -1,5 +1,6 @@
-// Package backup writes and reads backups of a cluster. A backup has a certified checkpoint, everything that is needed to verify it, and
-// the message history up to that checkpoint; docs/internals/disk.md describes the format.
+// Package backup writes and reads backups of a cluster. A backup has a certified checkpoint,
+// everything that is needed to verify it, and the message history up to that checkpoint;
+// docs/internals/disk.md describes the format.
 package backup
 
 import (
@@ -19,7 +20,8 @@ import (
 
 const magic = "FoxMQbak"
 
-// Versions of the format. A backup without history has the first one, so that earlier releases can restore it.
+// Versions of the format. A backup without history has the first one, so that earlier releases can
+// restore it.
 const (
 	versionState   = 1
 	versionHistory = 2
@@ -31,8 +33,9 @@ type Source struct {
 	History  *history.Export   // nil: the backup has no history
 }
 
-// Write writes a backup of a checkpoint. The parameter links has the signed proofs that lead from the cluster's first epoch to the
-// checkpoint's. After an error the backup lacks its end marker, so readers refuse it.
+// Write writes a backup of a checkpoint. The parameter links has the signed proofs that lead from
+// the cluster's first epoch to the checkpoint's. After an error the backup lacks its end marker, so
+// readers refuse it.
 func (s Source) Write(ctx context.Context, to io.Writer, links []epoch.Link, o *checkpoint.Offer, records checkpoint.Records) error {
 	version := uint32(versionHistory)
 	if s.History == nil || s.History.Empty() {

@@ -11,7 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// Ballots holds each member's latest votes. A vote is a member's signature on the hash of its state after a round.
+// Ballots holds each member's latest votes. A vote is a member's signature on the hash of its state
+// after a round.
 //
 // Concurrency: safe for use by many goroutines.
 type Ballots struct {
@@ -23,7 +24,8 @@ type Ballots struct {
 	votes [][]event.Vote // by the member's position in the list (slot), then by round; guarded by mu
 }
 
-// NewBallots returns Ballots without votes, for the member in slot self of a cluster with that many members.
+// NewBallots returns Ballots without votes, for the member in slot self of a cluster with that
+// many members.
 func NewBallots(self, members int) *Ballots {
 	return &Ballots{
 		self: self, Enough: event.Members(members).Certifying(), Faults: event.Members(members).Faulty(),
@@ -31,8 +33,8 @@ func NewBallots(self, members int) *Ballots {
 	}
 }
 
-// Add stores a vote whose signature the caller has verified. It replaces the member's earlier vote on the same round. If a member
-// has votes on too many rounds, its oldest is dropped.
+// Add stores a vote whose signature the caller has verified. It replaces the member's earlier vote
+// on the same round. If a member has votes on too many rounds, its oldest is dropped.
 func (b *Ballots) Add(v event.Vote) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -73,12 +75,14 @@ func (b *Ballots) on(round uint64) (votes []event.Vote) {
 	return votes
 }
 
-// Certificate returns the votes for that state at the round if they are enough to certify it, else nil.
+// Certificate returns the votes for that state at the round if they are enough to certify it,
+// else nil.
 func (b *Ballots) Certificate(round uint64, digest [sha256.Size]byte) []event.Vote {
 	return b.AtLeast(b.Enough, round, digest)
 }
 
-// AtLeast returns the votes for the state with that digest at the round, or nil if there are fewer than the parameter enough demands.
+// AtLeast returns the votes for the state with that digest at the round, or nil if there are fewer
+// than the parameter enough demands.
 func (b *Ballots) AtLeast(enough int, round uint64, digest [sha256.Size]byte) []event.Vote {
 	b.mu.Lock()
 	defer b.mu.Unlock()

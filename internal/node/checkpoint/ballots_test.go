@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// ballotsOf returns votes on round 32. Each letter is the state that one member votes for; a dot is a missing vote. The first member
-// is this node.
+// ballotsOf returns votes on round 32. Each letter is the state that one member votes for; a dot is
+// a missing vote. The first member is this node.
 func ballotsOf(says string) *Ballots {
 	b := NewBallots(0, len(says))
 	for i, letter := range says {
@@ -20,8 +20,8 @@ func ballotsOf(says string) *Ballots {
 	return b
 }
 
-// TestVerdict shows when a node considers itself outvoted. Faulty members alone can never cause that; one correct member that votes
-// with them is enough.
+// TestVerdict shows when a node considers itself outvoted. Faulty members alone can never cause
+// that; one correct member that votes with them is enough.
 func TestVerdict(t *testing.T) {
 	for says, want := range map[string]Verdict{
 		"A":       Agreed,
@@ -63,7 +63,8 @@ func TestCertificateTakesASupermajorityOrAllOthers(t *testing.T) {
 	}
 }
 
-// TestBallotsKeepTheLatest: a member that sends endless votes, or votes on distant rounds, displaces only its own votes.
+// TestBallotsKeepTheLatest: a member that sends endless votes, or votes on distant rounds,
+// displaces only its own votes.
 func TestBallotsKeepTheLatest(t *testing.T) {
 	b := NewBallots(0, 4)
 	b.Add(event.Vote{Creator: 1, Round: 32, Digest: [sha256.Size]byte{1}})

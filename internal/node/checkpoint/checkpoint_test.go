@@ -38,7 +38,9 @@ func TestMetaRoundTrip(t *testing.T) {
 func FuzzMeta(f *testing.F) {
 	f.Add((&Meta{}).Append(nil))
 	f.Add(someMeta().Append(nil))
-	for _, head := range [][]byte{{metaLevel, 8: 1}, {metaEpoch, 16: 1}} { // versions that are too high for level 1 in epoch 0
+
+	// Versions that are too high for level 1 in epoch 0.
+	for _, head := range [][]byte{{metaLevel, 8: 1}, {metaEpoch, 16: 1}} {
 		f.Add(append(head, (&Meta{Level: 1}).Append(nil)[1:]...))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {

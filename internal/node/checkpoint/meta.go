@@ -33,8 +33,8 @@ type OwnVote struct {
 // VotesKept is how many of each member's latest votes are kept.
 const VotesKept = 64
 
-// The first byte of an encoded Meta is its version. Version 1 is for the first machine level. Version 2 adds the level. Version 3
-// also adds the epoch, and is used after the first epoch.
+// The first byte of an encoded Meta is its version. Version 1 is for the first machine level.
+// Version 2 adds the level. Version 3 also adds the epoch, and is used after the first epoch.
 const (
 	metaFirst = iota + 1
 	metaLevel
@@ -68,7 +68,8 @@ func (m *Meta) Append(dst []byte) []byte {
 
 var errMeta = errors.New("malformed checkpoint metadata")
 
-// DecodeMeta decodes the output of Append. The error wraps store.ErrVersion if a newer program is needed.
+// DecodeMeta decodes the output of Append. The error wraps store.ErrVersion if a newer program
+// is needed.
 func DecodeMeta(b []byte) (*Meta, error) {
 	m, d := &Meta{Level: level.First}, codec.NewDecoder(b, errMeta)
 	number := func() uint64 { return binary.BigEndian.Uint64(d.Fixed(8)) }
@@ -94,7 +95,9 @@ func DecodeMeta(b []byte) (*Meta, error) {
 	for d.Err == nil && len(d.Rest) > 0 && len(m.Votes) < VotesKept {
 		m.Votes = append(m.Votes, OwnVote{Round: number(), Digest: hash()})
 	}
-	if d.Err != nil || len(d.Rest) > 0 || m.Append(nil)[0] != b[0] { // the version must be the one for this level and epoch
+
+	// The version must be the one for this level and epoch.
+	if d.Err != nil || len(d.Rest) > 0 || m.Append(nil)[0] != b[0] {
 		return nil, errMeta
 	}
 	return m, nil

@@ -54,8 +54,8 @@ func (o *Offer) Append(dst []byte) []byte {
 // EncodeVotes returns the encoding of votes in which a certificate is stored and sent.
 func EncodeVotes(votes []event.Vote) []byte { return (&event.Message{Votes: votes}).Append(nil) }
 
-// ReadOffer reads the output of Append. The votes in it are decoded for the given domain, which identifies the cluster and epoch.
-// A large snapshot stays in r until Voters.Check reads it.
+// ReadOffer reads the output of Append. The votes in it are decoded for the given domain, which
+// identifies the cluster and epoch. A large snapshot stays in r until Voters.Check reads it.
 func ReadOffer(r *bufio.Reader, domain event.Domain) (*Offer, error) {
 	o := &Offer{}
 	var err error
@@ -107,8 +107,8 @@ type Voters struct {
 	Spool func(use func(*os.File) error) error
 }
 
-// Check verifies that the voters have certified an offer, and returns its position and consensus snapshot. It also verifies the
-// signatures of the snapshot's events.
+// Check verifies that the voters have certified an offer, and returns its position and consensus
+// snapshot. It also verifies the signatures of the snapshot's events.
 func (v *Voters) Check(o *Offer) (*Position, *driver.Snapshot, error) {
 	m, err := DecodeMeta(o.Meta)
 	if err != nil {

@@ -24,8 +24,8 @@ type Progress struct {
 	Done  atomic.Uint64
 }
 
-// Percent returns the part that has been read. It stays below 100, which means that nothing is being
-// fetched: records must still be verified, and under load a log goes on beyond its Total.
+// Percent returns the part that has been read. It stays below 100, which means that nothing is
+// being fetched: records must still be verified, and under load a log goes on beyond its Total.
 func (p *Progress) Percent() int { return int(min(99, 100*p.Done.Load()/p.Total)) }
 
 // Bounds on a key, a value and all records together, in bytes. A record is copied several times on
@@ -36,7 +36,8 @@ const (
 	maxRecords int64 = 16 << 30
 )
 
-// ReadRecords calls f with each record, up to the empty block that ends them. It fails if there are more than progress.Total.
+// ReadRecords calls f with each record, up to the empty block that ends them. It fails if there are
+// more than progress.Total.
 func ReadRecords(in *bufio.Reader, progress *Progress, f func(key, value []byte) error) error {
 	for bytes := int64(0); bytes < maxRecords; progress.Done.Add(1) {
 		key, err := codec.ReadBlock(in, maxKey)
@@ -72,7 +73,8 @@ func (each Records) Check(hash [sha256.Size]byte) error {
 	return err
 }
 
-// Machine loads a state machine from the records, for a cluster that was founded with that many members.
+// Machine loads a state machine from the records, for a cluster that was founded with that
+// many members.
 func (each Records) Machine(members int) (*replica.Machine, error) {
 	var failed error
 	m, err := replica.Load(members, replica.DefaultLimits, func(yield func(key, value []byte) bool) {

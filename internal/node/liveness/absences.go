@@ -5,16 +5,17 @@ import (
 	"time"
 )
 
-// Absences measures how long members have been unreachable, by this node's clock. It only counts time in which this node checked
-// regularly and had a quorum: a node that hung, or was cut off itself, cannot tell whether its peers were away.
+// Absences measures how long members have been unreachable, by this node's clock. It only counts
+// time in which this node checked regularly and had a quorum: a node that hung, or was cut off
+// itself, cannot tell whether its peers were away.
 type Absences struct {
 	Timeout int64   // in ns; 0 turns the checks off
 	checked int64   // when Check was last called
 	since   []int64 // by slot: when the member's absence began; 0: it is not absent
 }
 
-// Absences are checked AbsenceChecks times per timeout. All measured absences restart from zero if two checks are more than
-// timeout/longestGap apart.
+// Absences are checked AbsenceChecks times per timeout. All measured absences restart from zero if
+// two checks are more than timeout/longestGap apart.
 const (
 	AbsenceChecks = 8
 	longestGap    = 2
@@ -28,7 +29,8 @@ func NewAbsences(timeout time.Duration, members int) Absences {
 // Reset restarts the count of a member's absence.
 func (a *Absences) Reset(member int) { a.since[member] = 0 }
 
-// Check records which members are absent now. The function away returns false for members that need not be watched.
+// Check records which members are absent now. The function away returns false for members that need
+// not be watched.
 func (a *Absences) Check(now int64, quorum bool, away func(member int) bool) {
 	steady := now-a.checked <= a.Timeout/longestGap
 	for member := range a.since {

@@ -2,7 +2,8 @@ package liveness
 
 import "testing"
 
-// TestAbsences: an absence counts from when it is noticed, and restarts after a time in which this node could not check.
+// TestAbsences: an absence counts from when it is noticed, and restarts after a time in which this
+// node could not check.
 func TestAbsences(t *testing.T) {
 	const start, timeout = 1000, 80
 	type look struct {

@@ -1,17 +1,21 @@
-// Package liveness finds the members that are absent, or are connected but do not keep up. The cause may be a full or hanging disk,
-// a stuck applier, a slow processor, or a faulty program that only keeps its connection open.
+// Package liveness finds the members that are absent, or are connected but do not keep up. The
+// cause may be a full or hanging disk, a stuck applier, a slow processor, or a faulty program that
+// only keeps its connection open.
 //
-// Members tell each other how far they have applied the stream (monitor.go). One rule then judges all of them, this node included: a
-// member is unresponsive if the others have been ahead of it for the node timeout, and have kept ordering meanwhile (lag.go). So
-// nobody is unresponsive in a cluster whose members are all equally slow, or which has no quorum.
+// Members tell each other how far they have applied the stream (monitor.go). One rule then judges
+// all of them, this node included: a member is unresponsive if the others have been ahead of it for
+// the node timeout, and have kept ordering meanwhile (lag.go). So nobody is unresponsive in a
+// cluster whose members are all equally slow, or which has no quorum.
 //
-// The result is a Verdict. The node reports unresponsive and absent peers as possibly dead. When a supermajority has reported a peer, other
-// members take over its work. A node that finds itself unresponsive withdraws: it closes its clients and admits none. A node can also be
-// configured to withdraw when it has had no quorum for too long.
+// The result is a Verdict. The node reports unresponsive and absent peers as possibly dead. When a
+// supermajority has reported a peer, other members take over its work. A node that finds itself
+// unresponsive withdraws: it closes its clients and admits none. A node can also be configured to
+// withdraw when it has had no quorum for too long.
 //
 // # Concurrency
 //
-// A Monitor has its own goroutines and never waits for the node's loop, applier or disk, because those may hang.
+// A Monitor has its own goroutines and never waits for the node's loop, applier or disk, because
+// those may hang.
 package liveness
 
 import (
@@ -52,8 +56,8 @@ func (v *Verdict) Withdrawn() string {
 	return ""
 }
 
-// Serves reports whether this node serves a client. Clients inside a program that embeds the node cannot move to another node, so
-// they are still served without a quorum.
+// Serves reports whether this node serves a client. Clients inside a program that embeds the node
+// cannot move to another node, so they are still served without a quorum.
 func (v *Verdict) Serves(embedded bool) bool { return !v.Behind && (embedded || !v.NoQuorum) }
 
 // The monitor checks checksPerTimeout times per timeout, and at least once per longestPause.
@@ -62,13 +66,17 @@ const (
 	longestPause     = time.Second
 )
 
-// Node is the interface through which a Monitor observes the node that it runs on. None of its methods may block.
+// Node is the interface through which a Monitor observes the node that it runs on. None of its
+// methods may block.
 type Node interface {
-	// Applied returns how far the stream is applied, and whether the node gets its own commands ordered.
+	// Applied returns how far the stream is applied, and whether the node gets its own
+	// commands ordered.
 	Applied() (index uint64, takesPart bool)
-	// Waits returns how long commands submitted here have been waiting without any being applied. Probe's command does not count.
+	// Waits returns how long commands submitted here have been waiting without any being applied.
+	// Probe's command does not count.
 	Waits() time.Duration
-	// Probe submits a command without an effect, unless other commands of this node are waiting to be applied.
+	// Probe submits a command without an effect, unless other commands of this node are waiting to
+	// be applied.
 	Probe()
 	// Reaches reports whether a member is connected.
 	Reaches(member int) bool
@@ -91,10 +99,13 @@ type Config struct {
 	Log     *zap.Logger
 }
 
-// report describes a member's own progress. Members exchange reports: the request and the answer each carry one.
+// report describes a member's own progress. Members exchange reports: the request and the answer
+// each carry one.
 type report struct {
-	Index uint64 `json:"index"`           // how far it has applied the stream; advances only while its own commands are ordered
-	Waits bool   `json:"waits,omitempty"` // its own commands are not being ordered
+	// How far it has applied the stream; advances only while its own commands are ordered.
+	Index uint64 `json:"index"`
+
+	Waits bool `json:"waits,omitempty"` // its own commands are not being ordered
 
 	Reaches []int `json:"reaches,omitempty"` // the members that it is connected to
 }
@@ -114,8 +125,9 @@ type peer struct {
 	unreached time.Duration // how long it has not been connected
 }
 
-// exchanged records that both sides have each other's report. A restarting member reports index 0 until it takes part in consensus. Its
-// previous index is kept meanwhile; otherwise it would at once seem to have been behind for the whole timeout.
+// exchanged records that both sides have each other's report. A restarting member reports index 0
+// until it takes part in consensus. Its previous index is kept meanwhile; otherwise it would at
+// once seem to have been behind for the whole timeout.
 func (p *peer) exchanged(own, theirs report) {
 	theirs.Index = cmp.Or(theirs.Index, p.Index)
 	if len(theirs.Reaches) > event.MaxMembers {
@@ -186,8 +198,8 @@ func (m *Monitor) pause() time.Duration {
 	return pause
 }
 
-// report returns this node's report. Its index only advances while the node gets its own commands ordered; applying the stream is
-// not enough. The caller holds mu.
+// report returns this node's report. Its index only advances while the node gets its own commands
+// ordered; applying the stream is not enough. The caller holds mu.
 func (m *Monitor) report() report {
 	if index, takesPart := m.cfg.Node.Applied(); takesPart {
 		m.index = index
@@ -195,8 +207,8 @@ func (m *Monitor) report() report {
 	return report{Index: m.index, Waits: m.cfg.Node.Waits() >= m.pause(), Reaches: m.reaches}
 }
 
-// peer returns what is known about a member. A new member starts one index behind this node, so it counts as lagging and has the
-// whole timeout to send its first report. The caller holds mu.
+// peer returns what is known about a member. A new member starts one index behind this node, so it
+// counts as lagging and has the whole timeout to send its first report. The caller holds mu.
 func (m *Monitor) peer(member int) *peer {
 	if m.peers[member] == nil {
 		m.peers[member] = &peer{report: report{Index: max(m.index, 1) - 1}}
@@ -204,8 +216,8 @@ func (m *Monitor) peer(member int) *peer {
 	return m.peers[member]
 }
 
-// due returns this node's report, and the peers to exchange reports with. When all reports are equal there are no such peers, so an
-// idle cluster stays silent.
+// due returns this node's report, and the peers to exchange reports with. When all reports are
+// equal there are no such peers, so an idle cluster stays silent.
 func (m *Monitor) due(members []int) (own report, due []int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -225,7 +237,8 @@ func (m *Monitor) due(members []int) (own report, due []int) {
 	return own, due
 }
 
-// exchange sends a peer this node's report, and stores the peer's. Without an answer, the peer's last report is kept.
+// exchange sends a peer this node's report, and stores the peer's. Without an answer, the peer's
+// last report is kept.
 func (m *Monitor) exchange(ctx context.Context, member int, own report) {
 	theirs, err := m.question.One(ctx, member, &own)
 	m.mu.Lock()
@@ -240,8 +253,9 @@ func (m *Monitor) exchange(ctx context.Context, member int, own report) {
 	}
 }
 
-// reports returns the peers' reports by member number. Peers that run older programs send none and are left out. From level.Shares on, no
-// such program can be a member, so a peer that claims to run one is lying, and is included.
+// reports returns the peers' reports by member number. Peers that run older programs send none and
+// are left out. From level.Shares on, no such program can be a member, so a peer that claims to run
+// one is lying, and is included.
 func (m *Monitor) reports(members []int) map[int]report {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -254,8 +268,8 @@ func (m *Monitor) reports(members []int) map[int]report {
 	return reports
 }
 
-// judge records in v which members are unresponsive. Lag is only counted while the cluster orders something, so judge calls Node.Probe
-// while a peer seems to lag.
+// judge records in v which members are unresponsive. Lag is only counted while the cluster orders
+// something, so judge calls Node.Probe while a peer seems to lag.
 func (m *Monitor) judge(v *Verdict, own report, members []int, now time.Time) {
 	reports := m.reports(members)
 	m.timeline.observe(reached(own, reports, event.Members(len(members))), now)
@@ -275,9 +289,10 @@ func (m *Monitor) judge(v *Verdict, own report, members []int, now time.Time) {
 	}
 }
 
-// reached returns the highest index that a supermajority has reported; in a cluster where that means all members, all but one are enough.
-// Faulty members alone can neither raise that index nor hold it back. If some members run older programs that send no reports, the
-// supermajority is taken among the members that do report, and must still be more members than can be faulty.
+// reached returns the highest index that a supermajority has reported; in a cluster where that
+// means all members, all but one are enough. Faulty members alone can neither raise that index nor
+// hold it back. If some members run older programs that send no reports, the supermajority is taken
+// among the members that do report, and must still be more members than can be faulty.
 func reached(own report, reports map[int]report, all event.Members) uint64 {
 	indexes := []uint64{own.Index}
 	for _, r := range reports {
@@ -305,8 +320,8 @@ func (m *Monitor) highest(members []int) uint64 {
 	return 0
 }
 
-// lacksQuorum reports whether the node has had no quorum for the quorum timeout. That is also the case if enough peers are connected but
-// this node's commands have waited that long to be ordered.
+// lacksQuorum reports whether the node has had no quorum for the quorum timeout. That is also the
+// case if enough peers are connected but this node's commands have waited that long to be ordered.
 func (m *Monitor) lacksQuorum() bool {
 	if m.cfg.Node.Quorum() {
 		m.noQuorum = 0

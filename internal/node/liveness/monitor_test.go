@@ -21,7 +21,8 @@ import (
 
 const timeout = 10 * time.Second
 
-// world is a cluster in virtual time. Its stream is the list of times at which transactions were ordered.
+// world is a cluster in virtual time. Its stream is the list of times at which transactions
+// were ordered.
 type world struct {
 	members []*member
 
@@ -258,7 +259,8 @@ func TestMemberThatFallsEverFurtherBehind(t *testing.T) {
 	})
 }
 
-// Nobody else has anything to order, so only the probes of its peers show that this member's disk is the one that hangs.
+// Nobody else has anything to order, so only the probes of its peers show that this member's disk
+// is the one that hangs.
 func TestMemberThatHangsInAnIdleCluster(t *testing.T) {
 	run(t, 4, func(t *testing.T, w *world) {
 		w.change(func() { w.members[0].applied, w.members[0].waiting = stuck(), time.Now() })

@@ -6,12 +6,13 @@ import (
 	"time"
 )
 
-// relayAfter is how long a member must be unreachable before a peer's connection to it counts. If the
-// member has died, the peers notice that up to 2 s later than this node, and report it a check later.
+// relayAfter is how long a member must be unreachable before a peer's connection to it counts. If
+// the member has died, the peers notice that up to 2 s later than this node, and report it a
+// check later.
 const relayAfter = 4 * time.Second
 
-// Relays lists, for each connected peer, the members that it reaches and this node does not. The peer
-// passes their events on. Keys and values are member numbers.
+// Relays lists, for each connected peer, the members that it reaches and this node does not. The
+// peer passes their events on. Keys and values are member numbers.
 type Relays map[int][]int
 
 // watchRelays notes which members this node reaches, and tells the node when its Relays change.

@@ -10,31 +10,39 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Members that were restored with --new-cluster begin with another cluster's state, which cannot be rebuilt from any events. So they cannot
-// catch up with each other if their backups differ, and a member without data can only fetch a state that enough others vote for. The
-// members cannot know which backup the operator meant, so they wait and report the problem.
+// Members that were restored with --new-cluster begin with another cluster's state, which cannot be
+// rebuilt from any events. So they cannot catch up with each other if their backups differ, and a
+// member without data can only fetch a state that enough others vote for. The members cannot know
+// which backup the operator meant, so they wait and report the problem.
 
 const sameBackup = "restore the same backup on all nodes"
 
-// unreported is the state digest in the report of a member that is still starting, or does not wait for recovery.
+// unreported is the state digest in the report of a member that is still starting, or does not wait
+// for recovery.
 var unreported [sha256.Size]byte
 
-// JustRestored reports whether the node was restored from another cluster's backup, and has ordered nothing since.
+// JustRestored reports whether the node was restored from another cluster's backup, and has ordered
+// nothing since.
 func (c *Coordinator) JustRestored() bool {
 	p := c.cfg.Node.DriverStatus()
 	return c.cfg.NewClusterRound > 0 && c.members > 1 && p != nil && p.Pending == c.cfg.NewClusterRound+1
 }
 
-// backupGroups groups the members by the state that they begin with. Members are identified by their positions in the list (slots).
+// backupGroups groups the members by the state that they begin with. Members are identified by
+// their positions in the list (slots).
 type backupGroups struct {
-	same    []int // members with this node's backup or, if this node has no data, with the first backup that a peer reports
+	// Members with this node's backup or, if this node has no data, with the first backup that a
+	// peer reports.
+	same []int
+
 	other   []int // members with other data
 	empty   []int // members without data
 	unknown int   // how many members have not reported
 }
 
-// groupByBackup groups the members by their backups. The result is empty unless this node has just been restored from another
-// cluster's backup, or has no events although a peer has a state. The caller holds mu.
+// groupByBackup groups the members by their backups. The result is empty unless this node has just
+// been restored from another cluster's backup, or has no events although a peer has a state. The
+// caller holds mu.
 func (c *Coordinator) groupByBackup(p *driver.Status) (s backupGroups) {
 	var chosen *event.RecoveryReport
 	if c.JustRestored() {
@@ -65,8 +73,8 @@ func differ(a, b *event.RecoveryReport) bool {
 	return a.Round != b.Round || a.State != b.State && a.State != unreported && b.State != unreported
 }
 
-// mismatch returns why the members cannot begin with the backups that they were restored from, and the remedy. It returns "" if they
-// can. The caller holds mu.
+// mismatch returns why the members cannot begin with the backups that they were restored from, and
+// the remedy. It returns "" if they can. The caller holds mu.
 func (c *Coordinator) mismatch(p *driver.Status) string {
 	s := c.groupByBackup(p)
 	switch {
@@ -84,7 +92,8 @@ func (c *Coordinator) mismatch(p *driver.Status) string {
 	return ""
 }
 
-// refuse returns why the command "foxmq found" cannot start a cluster of restored members from this node, or nil.
+// refuse returns why the command "foxmq found" cannot start a cluster of restored members from this
+// node, or nil.
 func (c *Coordinator) refuse(s *backupGroups) error {
 	switch {
 	case len(s.same) > 0 && len(s.same) < c.members.Quorum() && len(s.other)+len(s.empty) > 0:

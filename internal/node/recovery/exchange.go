@@ -16,7 +16,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// maxLinks bounds the links in an answer, in bytes. A link is the signed proof of how one epoch (hashgraph) ended and the next began.
+// maxLinks bounds the links in an answer, in bytes. A link is the signed proof of how one epoch
+// (hashgraph) ended and the next began.
 const maxLinks = 16 << 20
 
 // askAll exchanges recovery reports, which describe each member's latest state, with all peers.
@@ -30,7 +31,8 @@ func (c *Coordinator) askAll(ctx context.Context, s *event.RecoveryReport) {
 	})
 }
 
-// ask exchanges recovery reports with one peer. A peer in a later epoch answers with the links to that epoch.
+// ask exchanges recovery reports with one peer. A peer in a later epoch answers with the links to
+// that epoch.
 func (c *Coordinator) ask(ctx context.Context, peer int, own *event.RecoveryReport) {
 	answer, old, err := c.cfg.Node.ExchangeReports(ctx, peer, c.encode(own), maxLinks)
 	var s *event.RecoveryReport
@@ -57,13 +59,14 @@ func (c *Coordinator) ask(ctx context.Context, peer int, own *event.RecoveryRepo
 	}
 }
 
-// encode encodes the node's epoch and its report. Requests and answers have this same form (docs/internals/wire.md).
+// encode encodes the node's epoch and its report. Requests and answers have this same
+// form (docs/internals/wire.md).
 func (c *Coordinator) encode(s *event.RecoveryReport) []byte {
 	return s.Append(binary.AppendUvarint(nil, c.cfg.Epoch))
 }
 
-// decode reads a peer's answer. It returns the peer's report if the peer is in the same epoch, the links to the peer's epoch if that
-// is later, and nothing if it is earlier.
+// decode reads a peer's answer. It returns the peer's report if the peer is in the same epoch, the
+// links to the peer's epoch if that is later, and nothing if it is earlier.
 func (c *Coordinator) decode(peer int, b []byte) (*event.RecoveryReport, []epoch.Link, error) {
 	at, rest, err := cutEpoch(b)
 	switch {
@@ -99,7 +102,8 @@ func (c *Coordinator) decodeReport(peer int, b []byte) (*event.RecoveryReport, e
 	return &s, nil
 }
 
-// errCannotReport is the answer to a peer while this node cannot report, as when it cannot write its epoch.Notes to disk.
+// errCannotReport is the answer to a peer while this node cannot report, as when it cannot write
+// its epoch.Notes to disk.
 var errCannotReport = errors.New("this node cannot report now")
 
 // Answer answers a peer's report. The error may be sent to the peer.
@@ -120,8 +124,8 @@ func (c *Coordinator) Answer(ctx context.Context, peer int, report []byte) ([]by
 			return nil, err
 		}
 		c.mu.Lock()
-		// Waking Run makes it send reports at once. Without this check, two members that wait for a third one to answer would wake each
-		// other in an endless loop.
+		// Waking Run makes it send reports at once. Without this check, two members that wait for a
+		// third one to answer would wake each other in an endless loop.
 		nothingNew := c.rules.Link(&c.report) != nil && c.acknowledged[peer] == c.report.Next
 		if c.rules.Record(s, c.cfg.Now()); !nothingNew && c.rules.Link(&c.report) != nil {
 			c.Wake()
@@ -135,7 +139,8 @@ func (c *Coordinator) Answer(ctx context.Context, peer int, report []byte) ([]by
 	return c.encode(&s), nil
 }
 
-// askAgain makes Run send a new request to a peer that has moved to a later epoch without reconnecting.
+// askAgain makes Run send a new request to a peer that has moved to a later epoch
+// without reconnecting.
 func (c *Coordinator) askAgain(peer int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -19,8 +19,9 @@ var (
 	errNoReportYet = errors.New("a connected member has not reported yet whether it has data; try again in a moment")
 )
 
-// Found lets the node go on without the members that it waits for, and returns them. The node may be waiting to start (found) a new
-// cluster, or to recover one whose members have lost events that they signed. Data that only the missing members have is lost.
+// Found lets the node go on without the members that it waits for, and returns them. The node may
+// be waiting to start (found) a new cluster, or to recover one whose members have lost events that
+// they signed. Data that only the missing members have is lost.
 func (c *Coordinator) Found() (without []int, err error) {
 	p := c.cfg.Node.DriverStatus()
 	if p == nil || c.cfg.Self < 0 {
@@ -41,11 +42,13 @@ func (c *Coordinator) Found() (without []int, err error) {
 	return p.Absent, nil
 }
 
-// Founded reports whether the operator has asked to start the cluster without the missing members. It returns true once per request.
+// Founded reports whether the operator has asked to start the cluster without the missing members.
+// It returns true once per request.
 func (c *Coordinator) Founded() bool { return c.founded.Swap(false) }
 
-// giveUp lets this node continue without the members that are not connected or were restored from another backup. It takes effect
-// once the operator has done the same on the other nodes. If no connected member has data, the cluster continues empty.
+// giveUp lets this node continue without the members that are not connected or were restored from
+// another backup. It takes effect once the operator has done the same on the other nodes. If no
+// connected member has data, the cluster continues empty.
 func (c *Coordinator) giveUp(p *driver.Status) (without []int, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -12,20 +12,24 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// HowToFound is the end of the text that Reason returns while the node waits for members that are not connected.
+// HowToFound is the end of the text that Reason returns while the node waits for members that are
+// not connected.
 const HowToFound = "; start every member, or see foxmq found --help"
 
-// AllLost is the start of the text that Reason returns when the cluster had data and no member has any left.
+// AllLost is the start of the text that Reason returns when the cluster had data and no member has
+// any left.
 const AllLost = "all members have lost their data"
 
-// AwaitsFound is the start of the text that Reason returns when the operator has run "foxmq found" on this node, to go on without missing
-// members, but has not yet run it on all other nodes.
+// AwaitsFound is the start of the text that Reason returns when the operator has run "foxmq found"
+// on this node, to go on without missing members, but has not yet run it on all other nodes.
 const AwaitsFound = "waiting for foxmq found on "
 
-// askOthers is the end of the text that Reason returns when this node cannot tell why the members' states differ.
+// askOthers is the end of the text that Reason returns when this node cannot tell why the members'
+// states differ.
 const askOthers = "; if this lasts, see foxmq health on the others"
 
-// Reason explains to an operator why a node with the given driver status makes no events. It returns "" if the node is not waiting.
+// Reason explains to an operator why a node with the given driver status makes no events. It
+// returns "" if the node is not waiting.
 func (c *Coordinator) Reason(p *driver.Status) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -58,8 +62,8 @@ func (c *Coordinator) reason() string {
 	return fmt.Sprintf(why+askOthers, "all members to catch up")
 }
 
-// lostAll returns the reason for a node that knows of no member with data; an operator may be able to restore some. It returns ""
-// until all members have reported that they have none.
+// lostAll returns the reason for a node that knows of no member with data; an operator may be able
+// to restore some. It returns "" until all members have reported that they have none.
 func (c *Coordinator) lostAll(p *driver.Status) string {
 	if len(p.Absent) > 0 {
 		return ""

@@ -1,9 +1,11 @@
-// Package recovery brings the members of a cluster to one state when too many of them have forgotten events that they signed. They
-// exchange recovery reports, agree on a state by sealing (signing) it, and begin the next epoch (a new hashgraph) with it. A link is
-// the signed proof of how one epoch ended and the next began.
+// Package recovery brings the members of a cluster to one state when too many of them have
+// forgotten events that they signed. They exchange recovery reports, agree on a state by sealing
+// (signing) it, and begin the next epoch (a new hashgraph) with it. A link is the signed proof of
+// how one epoch ended and the next began.
 //
-// Package epoch has the rules. This package exchanges the reports with the peers, signs them, and records the node's seal and links on
-// disk. It also handles the operator's command to go on without missing members, and explains what the node waits for.
+// Package epoch has the rules. This package exchanges the reports with the peers, signs them, and
+// records the node's seal and links on disk. It also handles the operator's command to go on
+// without missing members, and explains what the node waits for.
 package recovery
 
 import (
@@ -30,13 +32,14 @@ import (
 var (
 	// ErrEpoch: the members have begun another epoch. The node must start again, in the new epoch.
 	ErrEpoch = errors.New("the cluster has begun another epoch")
-	// ErrHistories: the others started again without data. An operator must decide which data to keep.
+	// ErrHistories: the others started again without data. An operator must decide which data
+	// to keep.
 	ErrHistories = errors.New("the other members started again without data, but this node has data from before")
 )
 
 const (
-	// reportEvery is the pause between two reports to the peers during recovery. checkEvery is the pause between two checks whether
-	// recovery is needed.
+	// reportEvery is the pause between two reports to the peers during recovery. checkEvery is the
+	// pause between two checks whether recovery is needed.
 	reportEvery, checkEvery = 400 * time.Millisecond, time.Second
 	// answerWithin is how long a peer may take to answer a report.
 	answerWithin = 2 * time.Second
@@ -46,17 +49,18 @@ const (
 type Node interface {
 	// DriverStatus returns the driver's latest status, nil before the first one.
 	DriverStatus() *driver.Status
-	// NextEpochStart returns the last round that was applied, and the digest of the state with which an epoch would begin after it.
-	// ok is false while rounds are being applied.
+	// NextEpochStart returns the last round that was applied, and the digest of the state with
+	// which an epoch would begin after it. ok is false while rounds are being applied.
 	NextEpochStart(ctx context.Context) (round uint64, state [sha256.Size]byte, ok bool)
 	// Level returns the state machine's level.
 	Level() uint64
 	// WriteNotes stores the epoch notes, and returns when they are durable.
 	WriteNotes(notes *epoch.Notes) error
-	// ExchangeReports sends a peer this node's report, and returns the answer of at most limit bytes. The result old is true if the peer's
-	// program does not support epochs.
+	// ExchangeReports sends a peer this node's report, and returns the answer of at most limit
+	// bytes. The result old is true if the peer's program does not support epochs.
 	ExchangeReports(ctx context.Context, peer int, report []byte, limit int64) (answer []byte, old bool, err error)
-	// ReceiveLinks is given a peer's links from the current epoch on, if they include a change of members. It must not call the Coordinator.
+	// ReceiveLinks is given a peer's links from the current epoch on, if they include a change of
+	// members. It must not call the Coordinator.
 	ReceiveLinks(peer int, links []epoch.Link)
 	// Wake makes the node's loop consult the Coordinator again.
 	Wake()
@@ -66,22 +70,25 @@ type Node interface {
 
 // Config describes a node and its situation at the start.
 type Config struct {
-	Node            Node
-	Self            int // this node's position in List; negative: it is not a member, and only learns of new epochs
-	List            *membership.List
-	Founders        []*ecdsa.PublicKey
-	Key             *ecdsa.PrivateKey
-	First           event.Domain // the domain (the hash that binds signatures to an epoch) of the first epoch
-	Epoch           uint64       // the current epoch
-	Domain          event.Domain // the domain of the current epoch
-	Notes           epoch.Notes  // the epoch notes that are on the disk
-	Durable         bool         // the node stores its data on disk
-	Empty           bool         // the disk has no data
-	LacksState      bool         // the node lacks the state with which the current epoch began
-	NewClusterRound uint64       // the round of the state on disk if it was restored from another cluster's backup; otherwise 0
-	Past            string       // where the node's data was before; "": it never had any
-	Now             func() int64
-	Logger          *zap.Logger
+	Node       Node
+	Self       int // this node's position in List; negative: it is not a member, and only learns of new epochs
+	List       *membership.List
+	Founders   []*ecdsa.PublicKey
+	Key        *ecdsa.PrivateKey
+	First      event.Domain // the domain (the hash that binds signatures to an epoch) of the first epoch
+	Epoch      uint64       // the current epoch
+	Domain     event.Domain // the domain of the current epoch
+	Notes      epoch.Notes  // the epoch notes that are on the disk
+	Durable    bool         // the node stores its data on disk
+	Empty      bool         // the disk has no data
+	LacksState bool         // the node lacks the state with which the current epoch began
+
+	// The round of the state on disk if it was restored from another cluster's backup; otherwise 0.
+	NewClusterRound uint64
+
+	Past   string // where the node's data was before; "": it never had any
+	Now    func() int64
+	Logger *zap.Logger
 }
 
 // Coordinator runs a node's part of recovery.
@@ -98,15 +105,22 @@ type Coordinator struct {
 	needsCheckpoint atomic.Bool // only a checkpoint can bring the node to its peers' state
 	founded         atomic.Bool // the operator has asked to start the new cluster without the missing members
 
-	mu           sync.Mutex
-	rules        *epoch.Recovery      // guarded by mu
-	notes        epoch.Notes          // the epoch notes that are on the disk; guarded by mu
-	left         bool                 // the node has followed a link to the next epoch, and sends no more reports; guarded by mu
-	ended        bool                 // the node may vote for a change of members, so it must not seal a state; guarded by mu
-	report       event.RecoveryReport // this node's signed report; guarded by mu
-	acknowledged []event.Domain       // by slot: this node's seal (report.Next) in the last report that the peer answered; guarded by mu
-	lastLogged   string               // the reason that was last logged; guarded by mu
-	behindSince  int64                // since when a peer has been ahead while no event arrived; 0: no such peer; guarded by mu
+	mu    sync.Mutex
+	rules *epoch.Recovery // guarded by mu
+	notes epoch.Notes     // the epoch notes that are on the disk; guarded by mu
+
+	// The node has followed a link to the next epoch, and sends no more reports; guarded by mu.
+	left bool
+
+	ended  bool                 // the node may vote for a change of members, so it must not seal a state; guarded by mu
+	report event.RecoveryReport // this node's signed report; guarded by mu
+
+	// By slot: this node's seal (report.Next) in the last report that the peer answered; guarded
+	// by mu.
+	acknowledged []event.Domain
+
+	lastLogged  string // the reason that was last logged; guarded by mu
+	behindSince int64  // since when a peer has been ahead while no event arrived; 0: no such peer; guarded by mu
 }
 
 // New returns a Coordinator. Run starts it.
@@ -124,13 +138,16 @@ func New(cfg Config) *Coordinator {
 // Waits reports whether the node must make no events until the members have agreed on a state.
 func (c *Coordinator) Waits() bool { return c.waits.Load() }
 
-// Sealing reports whether the node has sealed a state or is about to. All events that lead to that state must then be durable.
+// Sealing reports whether the node has sealed a state or is about to. All events that lead to that
+// state must then be durable.
 func (c *Coordinator) Sealing() bool { return c.sealing.Load() }
 
-// NeedsCheckpoint reports whether the node can reach its peers' state only by fetching a checkpoint.
+// NeedsCheckpoint reports whether the node can reach its peers' state only by fetching
+// a checkpoint.
 func (c *Coordinator) NeedsCheckpoint() bool { return c.needsCheckpoint.Load() }
 
-// Run exchanges recovery reports with the peers whenever this node or one of them needs recovery, until ctx is done.
+// Run exchanges recovery reports with the peers whenever this node or one of them needs recovery,
+// until ctx is done.
 func (c *Coordinator) Run(ctx context.Context) error {
 	if !c.cfg.Durable {
 		return nil
@@ -152,8 +169,9 @@ func (c *Coordinator) Run(ctx context.Context) error {
 // Wake makes Run check at once.
 func (c *Coordinator) Wake() { c.news.Raise() }
 
-// updateReport updates this node's recovery report and returns it, signed. The result concerned is true if any member may need recovery, or
-// a connected one has not reported yet. If the report says that the node has lost events or sealed a state, that is written to disk first.
+// updateReport updates this node's recovery report and returns it, signed. The result concerned is
+// true if any member may need recovery, or a connected one has not reported yet. If the report says
+// that the node has lost events or sealed a state, that is written to disk first.
 func (c *Coordinator) updateReport(ctx context.Context) (s event.RecoveryReport, concerned bool, err error) {
 	me := c.self(ctx)
 	c.mu.Lock()
@@ -186,8 +204,8 @@ func (c *Coordinator) updateReport(ctx context.Context) (s event.RecoveryReport,
 	return s, c.rules.Concerned(now), nil
 }
 
-// self describes this node's state for package epoch. The state with which an epoch would begin is only computed while the node waits for
-// recovery.
+// self describes this node's state for package epoch. The state with which an epoch would begin is
+// only computed while the node waits for recovery.
 func (c *Coordinator) self(ctx context.Context) (me epoch.Self) {
 	c.mu.Lock()
 	waits, forgotten := c.report.Waits, c.notes.Forgotten
@@ -213,9 +231,9 @@ func (c *Coordinator) self(ctx context.Context) (me epoch.Self) {
 // hasNothing reports whether the node has no data, and knows of no member that has.
 func (c *Coordinator) hasNothing(p *driver.Status) bool { return p.Founding && !c.cfg.LacksState }
 
-// endEpochIfSealed ends the epoch once all members have sealed this node's state, and a correct member has received this node's seal.
-// Without the second condition this node could be the only one to know of the new epoch. If it then went down, the others would
-// begin a different one.
+// endEpochIfSealed ends the epoch once all members have sealed this node's state, and a correct
+// member has received this node's seal. Without the second condition this node could be the only
+// one to know of the new epoch. If it then went down, the others would begin a different one.
 func (c *Coordinator) endEpochIfSealed() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -229,7 +247,8 @@ func (c *Coordinator) endEpochIfSealed() {
 	}
 }
 
-// leave stores the links to a later epoch, and stops the node. Once it has succeeded, further calls do nothing. The caller holds mu.
+// leave stores the links to a later epoch, and stops the node. Once it has succeeded, further calls
+// do nothing. The caller holds mu.
 func (c *Coordinator) leave(links []epoch.Link) error {
 	if c.left {
 		return nil
@@ -254,16 +273,16 @@ func (c *Coordinator) leave(links []epoch.Link) error {
 	return nil
 }
 
-// Leave stores the links to a later epoch, and stops the node. After its restart the node finds that epoch's state on its disk, or
-// fetches it.
+// Leave stores the links to a later epoch, and stops the node. After its restart the node finds
+// that epoch's state on its disk, or fetches it.
 func (c *Coordinator) Leave(links []epoch.Link) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.leave(links)
 }
 
-// End reports whether the node may vote for a change of members. If so, it keeps the node from sealing a state: an epoch must not
-// end by both a change and a recovery.
+// End reports whether the node may vote for a change of members. If so, it keeps the node from
+// sealing a state: an epoch must not end by both a change and a recovery.
 func (c *Coordinator) End() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -271,7 +290,8 @@ func (c *Coordinator) End() bool {
 	return c.ended
 }
 
-// Switch stores the link of a change of members, and returns the next epoch's notes. The node must have that epoch's first state.
+// Switch stores the link of a change of members, and returns the next epoch's notes. The node must
+// have that epoch's first state.
 func (c *Coordinator) Switch(l epoch.Link) (epoch.Notes, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -291,15 +311,17 @@ func (c *Coordinator) Forbids(p *driver.Status) bool {
 	return c.waits.Load() || p.Memory == driver.Forgotten && !c.mayBegin.Load() || p.Founding && !c.mayFound.Load()
 }
 
-// Forgot records that peers have returned events which this node made and had forgotten. That must be on disk before the events are;
-// otherwise, after a restart, the node would seem never to have lost them.
+// Forgot records that peers have returned events which this node made and had forgotten. That must
+// be on disk before the events are; otherwise, after a restart, the node would seem never to have
+// lost them.
 func (c *Coordinator) Forgot() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.storeFlags(true, c.notes.Sealed)
 }
 
-// storeFlags stores the two flags that the node needs after a restart, if they have changed. The caller holds mu.
+// storeFlags stores the two flags that the node needs after a restart, if they have changed. The
+// caller holds mu.
 func (c *Coordinator) storeFlags(forgotten, sealed bool) error {
 	if c.left || c.notes.Forgotten == forgotten && c.notes.Sealed == sealed {
 		return nil
@@ -312,12 +334,13 @@ func (c *Coordinator) storeFlags(forgotten, sealed bool) error {
 	return err
 }
 
-// eventPatience is how long, in ns, a node that has no events waits for some while a peer is ahead. Then it fetches a checkpoint.
+// eventPatience is how long, in ns, a node that has no events waits for some while a peer is ahead.
+// Then it fetches a checkpoint.
 const eventPatience = int64(3 * time.Second)
 
-// checkNeedsCheckpoint finds out whether this node, which has no data, can reach a peer's state only by fetching a checkpoint. That
-// is the case if the others were restored from another cluster's backup: they begin with a state but without any event. The caller
-// holds mu.
+// checkNeedsCheckpoint finds out whether this node, which has no data, can reach a peer's state
+// only by fetching a checkpoint. That is the case if the others were restored from another
+// cluster's backup: they begin with a state but without any event. The caller holds mu.
 func (c *Coordinator) checkNeedsCheckpoint(peer *event.RecoveryReport, now int64) {
 	p := c.cfg.Node.DriverStatus()
 	switch {

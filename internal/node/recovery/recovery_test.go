@@ -44,7 +44,8 @@ func (*lonely) Wake() {}
 
 func (l *lonely) Fail(err error) { l.ended = err }
 
-// allSealed returns member 0 of four that have all sealed one state, its node, and the last report of member 3.
+// allSealed returns member 0 of four that have all sealed one state, its node, and the last report
+// of member 3.
 func allSealed(t *testing.T) (*Coordinator, *lonely, event.RecoveryReport) {
 	t.Helper()
 	keys, public := make([]*ecdsa.PrivateKey, 4), make([]*ecdsa.PublicKey, 4)
@@ -62,7 +63,9 @@ func allSealed(t *testing.T) (*Coordinator, *lonely, event.RecoveryReport) {
 	})
 	var s event.RecoveryReport
 	me := epoch.Self{Forgotten: true, Round: 7, State: [32]byte{1}}
-	for now := int64(1); now < 3e9; now += 1e9 { // all tell how they stand until this one has sealed, and then that they have, too
+
+	// All tell how they stand until this one has sealed, and then that they have, too.
+	for now := int64(1); now < 3e9; now += 1e9 {
 		for i := 1; i < len(keys); i++ {
 			s = event.RecoveryReport{Creator: i, Forgotten: true, Waits: true, Round: me.Round, State: me.State, Next: a.report.Next}
 			if err := s.Sign(keys[i], a.cfg.Domain); err != nil {
@@ -81,8 +84,9 @@ func allSealed(t *testing.T) (*Coordinator, *lonely, event.RecoveryReport) {
 	return a, node, s
 }
 
-// TestARepeatedSealWakesNobody: a peer's seal makes a member report at once only until that peer has acknowledged the member's own.
-// Otherwise two members would keep each other busy while the others are down.
+// TestARepeatedSealWakesNobody: a peer's seal makes a member report at once only until that peer
+// has acknowledged the member's own. Otherwise two members would keep each other busy while the
+// others are down.
 func TestARepeatedSealWakesNobody(t *testing.T) {
 	for _, acknowledged := range []bool{false, true} {
 		a, _, seal := allSealed(t)
@@ -98,8 +102,8 @@ func TestARepeatedSealWakesNobody(t *testing.T) {
 	}
 }
 
-// TestAMemberLeavesWhenItsSealWasHeard: a member that entered the next epoch alone, and never came back, would take the only link
-// with it.
+// TestAMemberLeavesWhenItsSealWasHeard: a member that entered the next epoch alone, and never came
+// back, would take the only link with it.
 func TestAMemberLeavesWhenItsSealWasHeard(t *testing.T) {
 	a, node, _ := allSealed(t)
 	a.acknowledged[1] = a.report.Next

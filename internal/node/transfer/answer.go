@@ -12,9 +12,10 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// A peer's answer must arrive at MinRate, in bytes per second, and may fall behind that by at most Patience. The slack covers the time
-// until the answer begins, and pauses of the peer or the network. MinRate is what a busy link of
-// 256 kbit/s has left. Rivals keeps a peer from abusing so low a rate.
+// A peer's answer must arrive at MinRate, in bytes per second, and may fall behind that by at most
+// Patience. The slack covers the time until the answer begins, and pauses of the peer or the
+// network. MinRate is what a busy link of 256 kbit/s has left. Rivals keeps a peer from abusing so
+// low a rate.
 const (
 	MinRate  = 1 << 10
 	Patience = 10 * time.Second
@@ -44,8 +45,8 @@ func Short(ctx context.Context, via Requester, peer int, request []byte, limit i
 	return io.ReadAll(io.LimitReader(answer, limit))
 }
 
-// Long sends a request to a peer, and returns the answer as a stream. The answer is aborted when it is more than Patience behind
-// MinRate.
+// Long sends a request to a peer, and returns the answer as a stream. The answer is aborted when it
+// is more than Patience behind MinRate.
 func Long(ctx context.Context, via Requester, peer int, r Request) (*Answer, error) {
 	p := &Answer{left: Patience}
 	p.ctx, p.cancel = context.WithCancelCause(ctx)
@@ -61,8 +62,8 @@ func Long(ctx context.Context, via Requester, peer int, r Request) (*Answer, err
 	return p, nil
 }
 
-// Answer reads a peer's answer with a time budget. Waiting for the peer uses it up, each byte received refills it, and it
-// never exceeds Patience.
+// Answer reads a peer's answer with a time budget. Waiting for the peer uses it up, each byte
+// received refills it, and it never exceeds Patience.
 type Answer struct {
 	answer io.ReadCloser
 	ctx    context.Context
@@ -109,15 +110,18 @@ func (p *Answer) Close() error {
 }
 
 const (
-	// MaxEvents and maxBytes bound how much of a peer's log is read at a time, except for a single event that is larger.
-	// The driver would treat a message with more events as an incomplete answer, and ask for the rest.
+	// MaxEvents and maxBytes bound how much of a peer's log is read at a time, except for a single
+	// event that is larger. The driver would treat a message with more events as an incomplete
+	// answer, and ask for the rest.
 	MaxEvents = 15
 	maxBytes  = 1 << 20
-	// MaxEventSize bounds an event in a log, in bytes. One with the largest payload and the most parents is smaller.
+	// MaxEventSize bounds an event in a log, in bytes. One with the largest payload and the most
+	// parents is smaller.
 	MaxEventSize = 18 << 20
 )
 
-// ReadEvents reads the events that have arrived, waiting for at least one, and reports whether more may follow.
+// ReadEvents reads the events that have arrived, waiting for at least one, and reports whether more
+// may follow.
 func ReadEvents(in *bufio.Reader, domain event.Domain) (events []*event.Event, more bool, err error) {
 	for size := 0; len(events) < MaxEvents && size < maxBytes && (size == 0 || in.Buffered() > 0); {
 		b, err := codec.ReadBlock(in, MaxEventSize)

@@ -10,8 +10,9 @@ import (
 // feedBytes bounds the size of a feed. Each event counts as its payload plus feedEach.
 const feedBytes, feedEach = 64 << 20, 2 << 10
 
-// Feed holds the latest events of a hashgraph, parents first. It serves nodes that get no gossip of that graph: future members, and members
-// that had not reached the graph's last round when the others switched to the next list of members.
+// Feed holds the latest events of a hashgraph, parents first. It serves nodes that get no gossip of
+// that graph: future members, and members that had not reached the graph's last round when the
+// others switched to the next list of members.
 //
 // Concurrency: safe for use by many goroutines.
 type Feed struct {
@@ -20,7 +21,9 @@ type Feed struct {
 	dropped uint64                       // how many older events were dropped; guarded by mu
 	bytes   int                          // guarded by mu
 	over    bool                         // no more events will be added; guarded by mu
-	grown   chan struct{}                // closed when events are added or the feed ends; nil: nobody waits; guarded by mu
+
+	// Closed when events are added or the feed ends; nil: nobody waits; guarded by mu.
+	grown chan struct{}
 }
 
 // Add appends events to the feed.
@@ -38,7 +41,8 @@ func (f *Feed) Add(events []*event.Event) {
 	f.announce()
 }
 
-// trim drops the oldest events until the feed's size is at most the given number of bytes. The caller holds mu.
+// trim drops the oldest events until the feed's size is at most the given number of bytes. The
+// caller holds mu.
 func (f *Feed) trim(bytes int) {
 	for ; f.bytes > bytes; f.dropped++ {
 		f.bytes -= len((*f.events.First()).Payload) + feedEach
@@ -46,7 +50,8 @@ func (f *Feed) trim(bytes int) {
 	}
 }
 
-// Limit drops the oldest events until the feed is no larger than a feed with the given number of events and total payload bytes.
+// Limit drops the oldest events until the feed is no larger than a feed with the given number of
+// events and total payload bytes.
 func (f *Feed) Limit(events, bytes int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -78,15 +83,16 @@ func (f *Feed) announce() {
 	}
 }
 
-// Start returns the offset of the oldest event. ok is false if a node that is deciding the given round needs older events than that.
+// Start returns the offset of the oldest event. ok is false if a node that is deciding the given
+// round needs older events than that.
 func (f *Feed) Start(round uint64) (offset uint64, ok bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.dropped, f.events.Len() == 0 || (*f.events.First()).BirthRound <= round
 }
 
-// At returns the event at an offset or, if it is not there yet, a channel to wait on. Both are nil if the event was dropped or the
-// feed has ended.
+// At returns the event at an offset or, if it is not there yet, a channel to wait on. Both are nil
+// if the event was dropped or the feed has ended.
 func (f *Feed) At(offset uint64) (*event.Event, <-chan struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -1,6 +1,6 @@
-// Package transfer has the code with which nodes ask each other for checkpoints, logs and recent events: the encoding of the requests,
-// readers for the answers, and the containers from which the answers are served (Shelf, Feed). Package node decides when to ask and what to
-// answer.
+// Package transfer has the code with which nodes ask each other for checkpoints, logs and recent
+// events: the encoding of the requests, readers for the answers, and the containers from which the
+// answers are served (Shelf, Feed). Package node decides when to ask and what to answer.
 package transfer
 
 import (
@@ -10,7 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// This file defines the requests that nodes send each other. docs/internals/wire.md describes them and their answers.
+// This file defines the requests that nodes send each other. docs/internals/wire.md describes them
+// and their answers.
 
 // The first byte of a request.
 const (
@@ -34,7 +35,8 @@ type Encoded []byte
 // Append appends the request.
 func (r Encoded) Append(dst []byte) []byte { return append(dst, r...) }
 
-// CheckpointRequest asks for an offer (a description) of a checkpoint, or for the records of one that was offered.
+// CheckpointRequest asks for an offer (a description) of a checkpoint, or for the records of one
+// that was offered.
 type CheckpointRequest struct {
 	Digest [sha256.Size]byte // digest of the offered checkpoint; zero: the request is for an offer
 	Round  uint64            // the lowest round that may be offered
@@ -76,7 +78,8 @@ func DecodeLogRequest(b []byte) (*LogRequest, error) {
 	return &LogRequest{Birth: binary.BigEndian.Uint64(b[1:])}, nil
 }
 
-// FeedRequest asks for an epoch's events that were created in round Birth or later, including future ones.
+// FeedRequest asks for an epoch's events that were created in round Birth or later, including
+// future ones.
 type FeedRequest struct {
 	Epoch, Birth uint64
 	Pending      uint64 // the round that the asking node is deciding

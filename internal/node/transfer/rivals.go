@@ -15,28 +15,28 @@ import (
 const (
 	// fastRate is the speed, in bytes per second, from which an answer is left alone.
 	fastRate = 128 << 10
-	// sampleEvery is how long a node waits for a slower answer before it tries another peer. The time
-	// doubles whenever all have been tried, since samples take up the link.
+	// sampleEvery is how long a node waits for a slower answer before it tries another peer. The
+	// time doubles whenever all have been tried, since samples take up the link.
 	sampleEvery = 15 * time.Second
 	// A rival wins if it sends lead times as fast for sampleTime.
 	lead       = 4
 	sampleTime = 2 * time.Second
 	// maxSample limits a sample, in bytes.
 	maxSample = lead * fastRate * int(sampleTime/time.Second)
-	// firstRest is how long a rival is not tried against a peer that it has beaten. The time doubles
-	// with each win, so a liar that is fast only in samples cannot end every transfer.
+	// firstRest is how long a rival is not tried against a peer that it has beaten. The time
+	// doubles with each win, so a liar that is fast only in samples cannot end every transfer.
 	firstRest = time.Minute
-	// restShare: the rest also lasts so many times as long as the answer had run, or that liar could
-	// end many long transfers just before they are complete.
+	// restShare: the rest also lasts so many times as long as the answer had run, or that liar
+	// could end many long transfers just before they are complete.
 	restShare = 10
 )
 
 // ErrOutrun means that an answer was given up for a rival. It wraps ErrStalled.
 var ErrOutrun = fmt.Errorf("%w: another peer is much faster", ErrStalled)
 
-// Rivals tells a slow peer from a slow link. While an answer is slow, it asks another peer (a rival)
-// for a sample now and then. If this node's own link is the limit, no rival is much faster, and the
-// answer goes on. The zero value is ready for use.
+// Rivals tells a slow peer from a slow link. While an answer is slow, it asks another peer (a
+// rival) for a sample now and then. If this node's own link is the limit, no rival is much faster,
+// and the answer goes on. The zero value is ready for use.
 //
 // Concurrency: safe for use by many goroutines.
 type Rivals struct {
@@ -115,7 +115,8 @@ func (r *race) count(bytes int, waited time.Duration) {
 	}
 }
 
-// keepsRate reports whether a peer sends a sample at so many bytes per second. Older programs refuse.
+// keepsRate reports whether a peer sends a sample at so many bytes per second. Older
+// programs refuse.
 func keepsRate(ctx context.Context, via Requester, peer int, rate float64) bool {
 	ctx, cancel := context.WithTimeout(ctx, sampleTime)
 	defer cancel()

@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// Shelf keeps open the checkpoint or log (the item) that was last offered to each peer, so that the peer can resume after a broken
-// connection, even if other peers have asked for newer ones. An item is closed once it is neither kept nor in use.
+// Shelf keeps open the checkpoint or log (the item) that was last offered to each peer, so that the
+// peer can resume after a broken connection, even if other peers have asked for newer ones. An item
+// is closed once it is neither kept nor in use.
 //
 // Concurrency: safe for use by many goroutines.
 type Shelf[T interface{ Close() }] struct {
@@ -40,8 +41,8 @@ func (s *Shelf[T]) Put(peer int, item T) *Loan[T] {
 	return l
 }
 
-// Get returns the item for which the function rank returns the highest value, or nil if all values are negative. The caller must
-// release the loan.
+// Get returns the item for which the function rank returns the highest value, or nil if all values
+// are negative. The caller must release the loan.
 func (s *Shelf[T]) Get(rank func(T) int64) (best *Loan[T]) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -103,7 +104,8 @@ func (s *Shelf[T]) expire(now time.Time) {
 	}
 }
 
-// Holds reports whether any item has more than the given number of users. The shelf itself counts as one user.
+// Holds reports whether any item has more than the given number of users. The shelf itself counts
+// as one user.
 func (s *Shelf[T]) Holds(users int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

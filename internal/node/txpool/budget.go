@@ -46,9 +46,9 @@ func (p *Pool) TakeSkipped() uint64 {
 	return seq
 }
 
-// Answer puts the answer to a check at the start of the next event, even if the pool is full or over
-// budget. It replaces an earlier answer; replica.NoAnswer only removes that. The goroutine that calls
-// Fill must call it.
+// Answer puts the answer to a check at the start of the next event, even if the pool is full or
+// over budget. It replaces an earlier answer; replica.NoAnswer only removes that. The goroutine
+// that calls Fill must call it.
 func (p *Pool) Answer(check uint64, answer replica.CheckAnswer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

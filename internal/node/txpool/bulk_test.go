@@ -31,7 +31,8 @@ func (p *path) run(latency time.Duration, rate float64, length time.Duration) (r
 	return reached, flight
 }
 
-// The window fills the bottleneck with a bounded queue, also after many probes, and after the latency has grown.
+// The window fills the bottleneck with a bounded queue, also after many probes, and after the
+// latency has grown.
 func TestBulkFollowsThePath(t *testing.T) {
 	const rate = 100e6
 	var p path

@@ -44,11 +44,11 @@ func (s *space) cut(remaining int) int {
 }
 
 // Fill appends waiting transactions to payload, as long as it stays within limit bytes. An empty
-// payload always gets at least one. That one may exceed the limit only before Fragment is called, or
-// if the limit is below 1 KiB.
+// payload always gets at least one. That one may exceed the limit only before Fragment is called,
+// or if the limit is below 1 KiB.
 //
-// All transactions carry the incarnation (the number that identifies this start of the node) that was
-// passed to the first call, even after a change of members.
+// All transactions carry the incarnation (the number that identifies this start of the node) that
+// was passed to the first call, even after a change of members.
 func (p *Pool) Fill(payload []byte, incarnation uint64, limit int) []byte {
 	return p.FillSlowly(payload, incarnation, limit, limit)
 }
@@ -142,7 +142,8 @@ func (p *Pool) launch(s *space, now time.Duration) bool {
 	return true
 }
 
-// appendFlying appends the flying transactions from the index first up to p.next. The caller holds mu.
+// appendFlying appends the flying transactions from the index first up to p.next. The caller
+// holds mu.
 func (p *Pool) appendFlying(payload []byte, first int) []byte {
 	var head []byte
 	for i := first; i < p.next; i++ {

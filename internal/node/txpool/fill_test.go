@@ -14,8 +14,8 @@ import (
 
 const rigTime, rigClients = 1e18, 8
 
-// rig is a pool with its state machine. It checks that each client's messages take effect once, whole
-// and in order.
+// rig is a pool with its state machine. It checks that each client's messages take effect once,
+// whole and in order.
 type rig struct {
 	*testing.T
 	pool    *Pool

@@ -10,19 +10,25 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// The limit of Fill follows the rate of the node's link. A thin link would need many minutes for a full
-// pool, so the pool counts as crowded much earlier, and then holds back the clients that have filled it.
+// The limit of Fill follows the rate of the node's link. A thin link would need many minutes for a
+// full pool, so the pool counts as crowded much earlier, and then holds back the clients that have
+// filled it.
 const (
-	// fastLimit is the limit from which the link may be arbitrarily fast, so the pool is never crowded.
+	// fastLimit is the limit from which the link may be arbitrarily fast, so the pool is
+	// never crowded.
 	fastLimit = 1 << 20
-	// crowdedEvents is how many full events make the pool crowded. The link needs 10 to 20 s for them.
+	// crowdedEvents is how many full events make the pool crowded. The link needs 10 to 20 s
+	// for them.
 	crowdedEvents = 256
-	// leastCrowded is how many bytes never make the pool crowded. The broker may stop reading a client
-	// that is held back, and then cannot answer its pings. A short burst should not cause that.
+	// leastCrowded is how many bytes never make the pool crowded. The broker may stop reading a
+	// client that is held back, and then cannot answer its pings. A short burst should not
+	// cause that.
 	leastCrowded = 1 << 20
-	// A client is held back only if it has at least one in heavyShare of the bytes that make a crowd.
+	// A client is held back only if it has at least one in heavyShare of the bytes that make
+	// a crowd.
 	heavyShare = 16
-	// lightCost is how many bytes, with overhead, a client may have waiting and still use the reserve.
+	// lightCost is how many bytes, with overhead, a client may have waiting and still use
+	// the reserve.
 	lightCost = 4 << 10
 	// The reserve is one in reserveShare of the pool's capacity, and comes on top of it.
 	reserveShare = 32
@@ -41,8 +47,8 @@ type pacing struct {
 	held   map[fair.Key]pace.Signal // closed when the client may go on; guarded by Pool.mu
 }
 
-// Pace makes the pool hold back heavy publishers on a thin link, for as long as quorum returns true. A
-// node without a quorum buffers as much as it can. Call Pace before the pool is used.
+// Pace makes the pool hold back heavy publishers on a thin link, for as long as quorum returns
+// true. A node without a quorum buffers as much as it can. Call Pace before the pool is used.
 func (p *Pool) Pace(quorum func() bool) { p.pacing.quorum = quorum }
 
 // followLimit adapts the pool to the limit of the event that is being filled. The caller holds mu.
@@ -64,7 +70,8 @@ func (p *Pool) followLimit(limit int) {
 	}
 }
 
-// updateCrowded updates the flag that saves submitters the lock on a fast link. The caller holds mu.
+// updateCrowded updates the flag that saves submitters the lock on a fast link. The caller
+// holds mu.
 func (p *Pool) updateCrowded() {
 	crowded := p.pacing.enough > 0 && p.bytes > p.pacing.enough
 	if p.pacing.crowded.Load() != crowded {
@@ -72,14 +79,15 @@ func (p *Pool) updateCrowded() {
 	}
 }
 
-// isHeavy reports whether the client has a large share of a crowded pool. Its first command does not
-// count, so one long message does not hold it back. The caller holds mu.
+// isHeavy reports whether the client has a large share of a crowded pool. Its first command does
+// not count, so one long message does not hold it back. The caller holds mu.
 func (p *Pool) isHeavy(from fair.Key) bool {
 	first, all := p.waiting.Costs(from)
 	return p.pacing.crowded.Load() && all-first >= int64(p.pacing.enough/heavyShare)
 }
 
-// holdBack returns nil if the client may submit the command now, and otherwise a signal to wait for.
+// holdBack returns nil if the client may submit the command now, and otherwise a signal to
+// wait for.
 func (p *Pool) holdBack(from fair.Key, cmd replica.Command) pace.Signal {
 	if !p.pacing.crowded.Load() {
 		return nil
@@ -112,9 +120,9 @@ func (p *Pool) awaitRelease(ctx context.Context, from fair.Key, cmd replica.Comm
 	}
 }
 
-// takeReserve takes room in a crowded pool for a client that sends little, and reports whether it did.
-// Many clients or a lost quorum can still fill the pool, and a long message frees its room only when all
-// of it has been applied.
+// takeReserve takes room in a crowded pool for a client that sends little, and reports whether it
+// did. Many clients or a lost quorum can still fill the pool, and a long message frees its room
+// only when all of it has been applied.
 func (p *Pool) takeReserve(from fair.Key, cost int64) bool {
 	if !p.pacing.crowded.Load() || !p.pacing.quorum() {
 		return false

@@ -13,7 +13,8 @@ type parts struct {
 	applied   uint64 // how many parts were applied without completing their transaction
 }
 
-// nextPart returns how many bytes of the transaction at p.next to add as a part. The caller holds mu.
+// nextPart returns how many bytes of the transaction at p.next to add as a part. The caller
+// holds mu.
 func (p *Pool) nextPart(s *space) int {
 	if p.next == p.flying.Len() || !p.waits() {
 		return 0

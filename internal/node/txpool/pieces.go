@@ -8,8 +8,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// Split makes the pool cut long publishes into pieces from now on, so that other clients' transactions can go between the pieces.
-// The state machine must be at a level that supports pieces.
+// Split makes the pool cut long publishes into pieces from now on, so that other clients'
+// transactions can go between the pieces. The state machine must be at a level that
+// supports pieces.
 func (p *Pool) Split() { p.splits.Store(true) }
 
 // Fragment makes the pool cut every command that exceeds the limit of Fill from now on. The state
@@ -20,8 +21,9 @@ func (p *Pool) Fragment() {
 	p.fragments = true
 }
 
-// encodeLarge encodes a publish whose encoding takes at most the given size. It copies the payload, which comes last, in steps. A copy
-// cannot be preempted, so copying several MiB at once would hold up the garbage collector, and with it every goroutine.
+// encodeLarge encodes a publish whose encoding takes at most the given size. It copies the payload,
+// which comes last, in steps. A copy cannot be preempted, so copying several MiB at once would hold
+// up the garbage collector, and with it every goroutine.
 func encodeLarge(p replica.Publish, size int) []byte {
 	payload := p.Message.Payload
 	p.Message.Payload = nil
@@ -43,17 +45,17 @@ const (
 	fragments        // as replica.Fragment
 )
 
-// lane has commands of which the state machine collects only one at a time. Each also stays at the front
-// of its client's queue until its last piece, so that the client's later commands follow it. The turns
-// of all these clients go to the current command.
+// lane has commands of which the state machine collects only one at a time. Each also stays at the
+// front of its client's queue until its last piece, so that the client's later commands follow it.
+// The turns of all these clients go to the current command.
 type lane struct {
 	current transaction              // what is left of the command that is being sent; empty if there is none
 	from    fair.Key                 // its client
 	waiting *fair.Queue[transaction] // nil until the lane is first used
 }
 
-// laneOf returns the lane of the command at the front of p.waiting, and adds the command to it if it
-// is new. The caller holds mu.
+// laneOf returns the lane of the command at the front of p.waiting, and adds the command to it if
+// it is new. The caller holds mu.
 func (p *Pool) laneOf(t *transaction) *lane {
 	isNew := t.form == whole
 	if isNew {
@@ -77,8 +79,8 @@ func (p *Pool) laneOf(t *transaction) *lane {
 	return l
 }
 
-// launchPiece adds the next piece of a command's lane to the flying queue, and reports whether there
-// was space for one. The command is at the front of p.waiting. The caller holds mu.
+// launchPiece adds the next piece of a command's lane to the flying queue, and reports whether
+// there was space for one. The command is at the front of p.waiting. The caller holds mu.
 func (p *Pool) launchPiece(front *transaction, s *space) bool {
 	l := p.laneOf(front)
 	if len(l.current.command) == 0 {

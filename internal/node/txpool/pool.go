@@ -1,5 +1,5 @@
-// Package txpool holds the transactions submitted on this node until they are applied. It bounds their memory, serves the clients
-// fairly, and fills the node's events.
+// Package txpool holds the transactions submitted on this node until they are applied. It bounds
+// their memory, serves the clients fairly, and fills the node's events.
 package txpool
 
 import (
@@ -17,24 +17,28 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// transactionOverhead is added to each transaction's size in the pool. It stands for the memory needed to track the transaction, so
-// the bound in bytes also bounds the number of transactions.
+// transactionOverhead is added to each transaction's size in the pool. It stands for the memory
+// needed to track the transaction, so the bound in bytes also bounds the number of transactions.
 const transactionOverhead = 256
 
-// workFlight is the flight (from entering an event to being applied) at which a transaction's work counts half in the window. Where flights
-// are long, the applier has time for more in each, and others hardly notice it.
+// workFlight is the flight (from entering an event to being applied) at which a transaction's work
+// counts half in the window. Where flights are long, the applier has time for more in each, and
+// others hardly notice it.
 const workFlight = 4 * time.Millisecond
 
-// credit is how many bytes, with overhead, a client that submits little may send ahead of clients that always have commands waiting.
-// It is less while events are small; see creditEvents.
+// credit is how many bytes, with overhead, a client that submits little may send ahead of clients
+// that always have commands waiting. It is less while events are small; see creditEvents.
 const credit = 1 << 20
 
-// runCost is how many bytes, with overhead, a busy client sends in a row. That is faster, since its commands lie together in memory.
+// runCost is how many bytes, with overhead, a busy client sends in a row. That is faster, since its
+// commands lie together in memory.
 const runCost = 1 << 10
 
-// Pool holds the transactions that were submitted on this node and are not applied yet. They pass through two queues. The first,
-// Pool.waiting, serves the clients fairly. The second, Pool.flying, has the transactions in flight: they have a number and are in an event.
-// They stay there until they are applied. If an event goes stale (is never ordered), a new one carries them with the same numbers.
+// Pool holds the transactions that were submitted on this node and are not applied yet. They pass
+// through two queues. The first, Pool.waiting, serves the clients fairly. The second,
+// Pool.flying, has the transactions in flight: they have a number and are in an event. They stay
+// there until they are applied. If an event goes stale (is never ordered), a new one carries them
+// with the same numbers.
 //
 // Concurrency: safe for use by many goroutines.
 type Pool struct {
@@ -48,20 +52,23 @@ type Pool struct {
 	pacing      pacing
 	filled      []Follower // the Followers of the last Fill; only the goroutine that calls Fill uses it
 
-	mu        sync.Mutex
-	waiting   *fair.Queue[transaction]    // guarded by mu
-	flying    container.FIFO[transaction] // guarded by mu
-	first     uint64                      // number of the oldest flying transaction; guarded by mu
-	next      int                         // how many flying transactions are in events that are not stale; guarded by mu
-	news      bool                        // a transaction began to wait since News was last called; guarded by mu
-	bytes     int                         // size of all transactions in the pool, with overhead; guarded by mu
-	window    window                      // bounds the small transactions in flight; guarded by mu
-	bulk      bulkWindow                  // bounds the large transactions in flight; guarded by mu
-	fragments bool                        // commands are cut to fit the limit of Fill; guarded by mu
-	lanes     [replica.Lanes + 1]lane     // see laneOf; guarded by mu
-	parts     parts                       // guarded by mu
-	budget    budget                      // guarded by mu
-	salts     *rand.ChaCha8               // source of the transactions' salts; nil until Salt is called; guarded by mu
+	mu      sync.Mutex
+	waiting *fair.Queue[transaction]    // guarded by mu
+	flying  container.FIFO[transaction] // guarded by mu
+	first   uint64                      // number of the oldest flying transaction; guarded by mu
+
+	// How many flying transactions are in events that are not stale; guarded by mu.
+	next int
+
+	news      bool                    // a transaction began to wait since News was last called; guarded by mu
+	bytes     int                     // size of all transactions in the pool, with overhead; guarded by mu
+	window    window                  // bounds the small transactions in flight; guarded by mu
+	bulk      bulkWindow              // bounds the large transactions in flight; guarded by mu
+	fragments bool                    // commands are cut to fit the limit of Fill; guarded by mu
+	lanes     [replica.Lanes + 1]lane // see laneOf; guarded by mu
+	parts     parts                   // guarded by mu
+	budget    budget                  // guarded by mu
+	salts     *rand.ChaCha8           // source of the transactions' salts; nil until Salt is called; guarded by mu
 }
 
 // transaction is a command in the pool, or a piece of one.
@@ -84,7 +91,8 @@ type transaction struct {
 // weight returns how many bytes a small transaction counts in the window.
 func (t *transaction) weight() int { return len(t.command) + transactionOverhead + int(t.work) }
 
-// New returns an empty pool with a capacity of the given bytes. It calls wake when a transaction can be put into an event.
+// New returns an empty pool with a capacity of the given bytes. It calls wake when a transaction
+// can be put into an event.
 func New(bytes int, wake func()) *Pool {
 	p := &Pool{
 		room:    newRoom(bytes),
@@ -99,7 +107,8 @@ func New(bytes int, wake func()) *Pool {
 	return p
 }
 
-// Withdraw removes a client's CONNECT if it is not in an event yet, and reports whether it did. The token's Owner must be comparable.
+// Withdraw removes a client's CONNECT if it is not in an event yet, and reports whether it did. The
+// token's Owner must be comparable.
 func (p *Pool) Withdraw(from fair.Key, token replica.Token) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -150,8 +159,8 @@ func (p *Pool) News() bool {
 	return news && p.waits()
 }
 
-// Resubmit queues all flying transactions for another event, because an event that carried some of them went stale
-// or was skipped.
+// Resubmit queues all flying transactions for another event, because an event that carried some of
+// them went stale or was skipped.
 func (p *Pool) Resubmit() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -161,15 +170,16 @@ func (p *Pool) Resubmit() {
 	p.news = true
 }
 
-// Complete finds the results of transactions that this node submitted since its start. It marks them as Own, sets their tokens, and
-// removes the transactions from the pool.
+// Complete finds the results of transactions that this node submitted since its start. It marks
+// them as Own, sets their tokens, and removes the transactions from the pool.
 func (p *Pool) Complete(results []replica.Result, self int) {
 	if p.complete(results, self) {
 		p.wake()
 	}
 }
 
-// complete does the work of Complete under the lock. It reports whether a limit on the bytes in flight, which was reached, has room again.
+// complete does the work of Complete under the lock. It reports whether a limit on the bytes in
+// flight, which was reached, has room again.
 func (p *Pool) complete(results []replica.Result, self int) (news bool) {
 	now, waits := time.Since(p.start), p.latency.Batch()
 	defer waits.Flush()
@@ -224,14 +234,16 @@ func (p *Pool) popFlying() {
 	}
 }
 
-// Idle tells the pool that the applier has nothing to do, so the window (the limit on the bytes in flight) may grow.
+// Idle tells the pool that the applier has nothing to do, so the window (the limit on the bytes in
+// flight) may grow.
 func (p *Pool) Idle() { p.grow((*window).idle) }
 
-// Starved tells the pool that the applier is waiting for the transactions in flight, so the window may grow up to the size of the
-// pool.
+// Starved tells the pool that the applier is waiting for the transactions in flight, so the window
+// may grow up to the size of the pool.
 func (p *Pool) Starved() { p.grow(func(w *window) bool { return w.starved(int(p.room.size)) }) }
 
-// grow calls the given function under the lock. If it returns true, more transactions may go into events, so grow calls wake.
+// grow calls the given function under the lock. If it returns true, more transactions may go into
+// events, so grow calls wake.
 func (p *Pool) grow(by func(*window) bool) {
 	p.mu.Lock()
 	opened := by(&p.window)
@@ -241,8 +253,8 @@ func (p *Pool) grow(by func(*window) bool) {
 	}
 }
 
-// Oldest returns a number for the oldest transaction, which grows whenever a transaction, a piece or a
-// part is applied. ok is false if the pool is empty.
+// Oldest returns a number for the oldest transaction, which grows whenever a transaction, a piece
+// or a part is applied. ok is false if the pool is empty.
 func (p *Pool) Oldest() (number uint64, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -259,7 +271,8 @@ func (p *Pool) Load() (count, bytes int) {
 	return p.waiting.Len() + p.flying.Len(), p.bytes
 }
 
-// Follower is implemented by a token's Owner that wants to trace its transaction. Its methods must not block.
+// Follower is implemented by a token's Owner that wants to trace its transaction. Its methods must
+// not block.
 type Follower interface {
 	// Pooled is called when the transaction has entered the pool.
 	Pooled()
@@ -267,7 +280,8 @@ type Follower interface {
 	Packed(event.ID)
 }
 
-// Packed tells the Followers of the last Fill which event was made from it. The same goroutine must call both methods.
+// Packed tells the Followers of the last Fill which event was made from it. The same goroutine must
+// call both methods.
 func (p *Pool) Packed(id event.ID) {
 	for _, f := range p.filled {
 		f.Packed(id)
@@ -275,8 +289,9 @@ func (p *Pool) Packed(id event.ID) {
 	p.filled = nil
 }
 
-// Salt makes Fill add random bytes (a salt) to each transaction from now on, so that nobody can guess a short payload from its hash in a
-// receipt. The state machine must be at a level that supports receipts.
+// Salt makes Fill add random bytes (a salt) to each transaction from now on, so that nobody can
+// guess a short payload from its hash in a receipt. The state machine must be at a level that
+// supports receipts.
 func (p *Pool) Salt() {
 	var seed [32]byte
 	_, _ = crand.Read(seed[:]) // never fails

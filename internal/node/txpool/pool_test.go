@@ -34,7 +34,8 @@ func mustSubmit(t *testing.T, p *Pool, numbers ...int) {
 	}
 }
 
-// pull fills one event of at most limit bytes and returns its transactions, each as number:connection.
+// pull fills one event of at most limit bytes and returns its transactions, each as
+// number:connection.
 func pull(t *testing.T, p *Pool, limit int) string {
 	t.Helper()
 	e := &event.Event{Seq: 1, BirthRound: 1, Payload: p.Fill(nil, boot, limit)}
@@ -59,8 +60,8 @@ func pull(t *testing.T, p *Pool, limit int) string {
 	return strings.Join(all, " ")
 }
 
-// complete tells the pool that these numbers were applied on node 0, and returns the tokens of those that were its
-// own.
+// complete tells the pool that these numbers were applied on node 0, and returns the tokens of
+// those that were its own.
 func complete(p *Pool, numbers ...uint64) string {
 	var results []replica.Result
 	for _, n := range numbers {
@@ -99,8 +100,8 @@ func TestPoolNumbersInSubmissionOrder(t *testing.T) {
 	}
 }
 
-// TestPoolFliesAgain: after an event went stale, everything from the first unapplied transaction on goes into
-// events again, with its number, before what is new.
+// TestPoolFliesAgain: after an event went stale, everything from the first unapplied transaction on
+// goes into events again, with its number, before what is new.
 func TestPoolFliesAgain(t *testing.T) {
 	p := testPool(1 << 20)
 	mustSubmit(t, p, 1, 2, 3)
@@ -117,7 +118,8 @@ func TestPoolFliesAgain(t *testing.T) {
 	want(t, "tokens", complete(p, 1, 2, 3, 4), "2 3 4 5")
 }
 
-// TestPoolCompletesWhileFlyingAgain: a transaction that is applied between Resubmit and the next event is not sent again.
+// TestPoolCompletesWhileFlyingAgain: a transaction that is applied between Resubmit and the next
+// event is not sent again.
 func TestPoolCompletesWhileFlyingAgain(t *testing.T) {
 	p := testPool(1 << 20)
 	mustSubmit(t, p, 1, 2, 3, 4)
@@ -158,7 +160,8 @@ func TestPoolKeepsToThePayloadLimit(t *testing.T) {
 	want(t, "the rest", pull(t, p, 1<<20), "2:3")
 }
 
-// TestLargeOnesKeepTheirContent: later submissions do not change earlier ones, of any size and kind.
+// TestLargeOnesKeepTheirContent: later submissions do not change earlier ones, of any size
+// and kind.
 func TestLargeOnesKeepTheirContent(t *testing.T) {
 	p := testPool(16 << 20)
 	var want []string
@@ -187,7 +190,8 @@ func TestLargeOnesKeepTheirContent(t *testing.T) {
 	}
 }
 
-// TestPayloadIsNotLargerThanItsContent: events are kept for long, so a payload must have no spare capacity.
+// TestPayloadIsNotLargerThanItsContent: events are kept for long, so a payload must have no
+// spare capacity.
 func TestPayloadIsNotLargerThanItsContent(t *testing.T) {
 	p := testPool(16 << 20)
 	large := &replica.Publish{Connection: 1, Message: replica.Message{Topic: "t", Payload: make([]byte, 60<<10)}}
@@ -238,7 +242,8 @@ func TestPoolWithdraws(t *testing.T) {
 	}
 }
 
-// TestPoolForgetsWhatWasWithdrawn: clients that come and go while nothing is ordered leave nothing behind.
+// TestPoolForgetsWhatWasWithdrawn: clients that come and go while nothing is ordered leave
+// nothing behind.
 func TestPoolForgetsWhatWasWithdrawn(t *testing.T) {
 	p := testPool(1 << 20)
 	mustSubmit(t, p, 1)
@@ -261,7 +266,8 @@ func TestPoolForgetsWhatWasWithdrawn(t *testing.T) {
 		"0:1 1:c0 2:c1000 3:c2000 4:c4000 5:c5000 6:c6000 7:c7000 8:c8000 9:c9000")
 }
 
-// TestPoolIsBounded: room is taken at Submit and comes back when the transaction is applied, not before.
+// TestPoolIsBounded: room is taken at Submit and comes back when the transaction is applied,
+// not before.
 func TestPoolIsBounded(t *testing.T) {
 	p := testPool(2 * (transactionOverhead + 10))
 	mustSubmit(t, p, 1, 2)
@@ -317,7 +323,8 @@ func TestPoolTakesManySizes(t *testing.T) {
 	})
 }
 
-// TestNewsWaitsForTheWindow: a transaction that arrives while the window is shut is reported by News when it opens.
+// TestNewsWaitsForTheWindow: a transaction that arrives while the window is shut is reported by
+// News when it opens.
 func TestNewsWaitsForTheWindow(t *testing.T) {
 	p := testPool(1 << 20)
 	sent := 0
@@ -338,8 +345,8 @@ func TestNewsWaitsForTheWindow(t *testing.T) {
 	}
 }
 
-// TestWhoWaitsKeepsNoMemory: waiting transactions use only the memory that the pool reports, and do not keep that of applied ones
-// alive.
+// TestWhoWaitsKeepsNoMemory: waiting transactions use only the memory that the pool reports, and do
+// not keep that of applied ones alive.
 func TestWhoWaitsKeepsNoMemory(t *testing.T) {
 	p := testPool(64 << 20)
 	const count, size = 200, 64 << 10
@@ -384,7 +391,8 @@ func heap() int {
 	return int(m.HeapAlloc)
 }
 
-// TestTheLeastPoolTakesTheLongestPacket: the smallest pool that internal/config allows has room for the longest packet.
+// TestTheLeastPoolTakesTheLongestPacket: the smallest pool that internal/config allows has room for
+// the longest packet.
 func TestTheLeastPoolTakesTheLongestPacket(t *testing.T) {
 	const packet, overhead = 1 << 20, 320
 	const head = 4 + 2 + 1 + 2 + 1 // fixed header, topic and its length, packet identifier, no properties
@@ -395,7 +403,8 @@ func TestTheLeastPoolTakesTheLongestPacket(t *testing.T) {
 	}
 }
 
-// TestManyClaimsFillTheWindow: others need not wait behind more than one End that releases many claims.
+// TestManyClaimsFillTheWindow: others need not wait behind more than one End that releases
+// many claims.
 func TestManyClaimsFillTheWindow(t *testing.T) {
 	p := testPool(1 << 20)
 	end := &replica.End{Closure: &replica.Closure{Held: firstWindow / transactionOverhead}}
@@ -431,7 +440,8 @@ func TestTimersFillTheWindowSoonerThanMessages(t *testing.T) {
 	}
 }
 
-// Holders that leave together take turns with another client, and a holder that connects again stays behind its own end.
+// Holders that leave together take turns with another client, and a holder that connects again
+// stays behind its own end.
 func TestHoldersThatLeaveLetOthersPass(t *testing.T) {
 	const holders = 1000
 	for _, users := range []uint64{1, holders + 1} {

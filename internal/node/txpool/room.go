@@ -9,8 +9,9 @@ import (
 // largeCost is the cost in bytes from which a transaction counts as large.
 const largeCost = 64 << 10
 
-// room bounds the bytes of the transactions that are not applied yet, and serves waiting clients fairly. Large transactions may take
-// only three quarters of it: otherwise a small one might have to wait for a large one of every other client.
+// room bounds the bytes of the transactions that are not applied yet, and serves waiting clients
+// fairly. Large transactions may take only three quarters of it: otherwise a small one might have
+// to wait for a large one of every other client.
 //
 // Concurrency: safe for use by many goroutines.
 type room struct {

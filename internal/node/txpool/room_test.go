@@ -9,8 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// TestLargeTransactionsLeaveRoom fills the room with large transactions while another one waits. Small ones still find room, and the
-// waiting one gets it when some is released.
+// TestLargeTransactionsLeaveRoom fills the room with large transactions while another one waits.
+// Small ones still find room, and the waiting one gets it when some is released.
 func TestLargeTransactionsLeaveRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const large = 1 << 20
@@ -39,8 +39,8 @@ func TestLargeTransactionsLeaveRoom(t *testing.T) {
 	})
 }
 
-// TestRoomOfOneTransaction lets a transaction take all the room, and checks that one which does not get all it needs releases what
-// it took.
+// TestRoomOfOneTransaction lets a transaction take all the room, and checks that one which does not
+// get all it needs releases what it took.
 func TestRoomOfOneTransaction(t *testing.T) {
 	const size = 1 << 20
 	r := newRoom(size)

@@ -21,7 +21,8 @@ var (
 	ErrTooLarge = errors.New("command too large")
 )
 
-// submit encodes a command and adds it to the pool. It calls the function acquire to reserve the command's bytes in the pool.
+// submit encodes a command and adds it to the pool. It calls the function acquire to reserve the
+// command's bytes in the pool.
 func (p *Pool) submit(from fair.Key, cmd replica.Command, token replica.Token, acquire func(cost int64) error) error {
 	if p.stopped.Load() {
 		return ErrStopped
@@ -46,8 +47,8 @@ func (p *Pool) submit(from fair.Key, cmd replica.Command, token replica.Token, a
 	return nil
 }
 
-// work returns the extra bytes that a command counts in the queue and the window. Releasing a claim takes as long as a small transaction,
-// and setting or cancelling a timer several times as long.
+// work returns the extra bytes that a command counts in the queue and the window. Releasing a claim
+// takes as long as a small transaction, and setting or cancelling a timer several times as long.
 func work(cmd replica.Command) int32 {
 	if p, ok := cmd.(*replica.Publish); ok && p.Instructions != nil && p.Instructions.Timer != nil {
 		return 3 * transactionOverhead
@@ -58,8 +59,8 @@ func work(cmd replica.Command) int32 {
 	return 0
 }
 
-// submitLarge adds a publish of at most size bytes. It reserves the bytes in the pool before it encodes the publish, so that a publish that
-// waits for room is not held in memory twice.
+// submitLarge adds a publish of at most size bytes. It reserves the bytes in the pool before it
+// encodes the publish, so that a publish that waits for room is not held in memory twice.
 func (p *Pool) submitLarge(from fair.Key, cmd replica.Command, token replica.Token, size int, acquire func(cost int64) error) error {
 	since := time.Since(p.start)
 	cost := size + transactionOverhead
@@ -81,7 +82,8 @@ func (p *Pool) submitLarge(from fair.Key, cmd replica.Command, token replica.Tok
 
 func tooLarge(size int) error { return fmt.Errorf("submit %d bytes: %w", size, ErrTooLarge) }
 
-// publishHead is an upper bound on a publish's encoded size without its topic, properties and payload, in bytes.
+// publishHead is an upper bound on a publish's encoded size without its topic, properties and
+// payload, in bytes.
 const publishHead = 64
 
 // publishSize returns how many bytes a publish takes at most, 0 for other commands.
@@ -93,9 +95,11 @@ func publishSize(cmd replica.Command) int {
 	return publishHead + p.Instructions.Size() + len(p.Message.Topic) + len(p.Message.Properties) + len(p.Message.Payload)
 }
 
-// Submit submits a command for the client that the argument from identifies; the node's own commands use a zero Key. It waits until there
-// is room or ctx is done, but not until the command is ordered. The applier's Consumer later gets a replica.Result that has Own set and
-// carries the token. Clients are served fairly. Commands that one goroutine submits for a client take effect in that order.
+// Submit submits a command for the client that the argument from identifies; the node's own
+// commands use a zero Key. It waits until there is room or ctx is done, but not until the command
+// is ordered. The applier's Consumer later gets a replica.Result that has Own set and carries the
+// token. Clients are served fairly. Commands that one goroutine submits for a client take effect in
+// that order.
 func (p *Pool) Submit(ctx context.Context, from fair.Key, cmd replica.Command, token replica.Token) error {
 	if err := p.awaitRelease(ctx, from, cmd); err != nil {
 		return err
@@ -125,7 +129,8 @@ func (p *Pool) TrySubmit(from fair.Key, cmd replica.Command, token replica.Token
 // Stop makes later submissions fail.
 func (p *Pool) Stop() { p.stopped.Store(true) }
 
-// add queues a transaction after the client's earlier ones, and wakes the node's consensus loop, which takes it with Fill.
+// add queues a transaction after the client's earlier ones, and wakes the node's consensus loop,
+// which takes it with Fill.
 func (p *Pool) add(from fair.Key, t *transaction) {
 	t.large = t.cost >= largeCost
 	if f, ok := t.token.Owner.(Follower); ok {
@@ -157,9 +162,10 @@ const maxBlock = 8 << 10
 
 // buffer is a submitter's memory for encoding commands outside the lock.
 //
-// Consecutive commands of a client are stored next to each other in one block, which Fill reads far faster than separate allocations.
-// Different clients never share a block: one command that waits long would keep the others' memory alive. Blocks double in size, so a
-// client's blocks take at most three times the bytes that it has submitted in a row.
+// Consecutive commands of a client are stored next to each other in one block, which Fill reads far
+// faster than separate allocations. Different clients never share a block: one command that waits
+// long would keep the others' memory alive. Blocks double in size, so a client's blocks take at
+// most three times the bytes that it has submitted in a row.
 type buffer struct {
 	scratch []byte
 	owner   fair.Key // the client whose commands are in the current block

@@ -2,18 +2,20 @@ package txpool
 
 import "time"
 
-// Bounds on the small transactions in flight (put into an event, and not applied yet), in bytes including transactionOverhead.
+// Bounds on the small transactions in flight (put into an event, and not applied yet), in bytes
+// including transactionOverhead.
 const (
 	leastWindow  = 16 << 10  // room for about 50 small messages
 	firstWindow  = 128 << 10 // the initial size
 	plentyWindow = 256 << 10 // above this size, an event's fixed cost is negligible compared with its payload
 )
 
-// window bounds the bytes of small transactions in flight. To keep latency low, it allows just enough to keep the applier busy. It grows
-// when the applier was idle although more was waiting, and otherwise shrinks slowly, like the dynamic queue limits of Linux's network
-// devices (lib/dynamic_queue_limits.c). It grows beyond plentyWindow only while the transactions in flight are waiting for peers or for a
-// slow disk. If this node's own making of events is the bottleneck, a larger window would only make longer events, which would delay later
-// transactions.
+// window bounds the bytes of small transactions in flight. To keep latency low, it allows just
+// enough to keep the applier busy. It grows when the applier was idle although more was waiting,
+// and otherwise shrinks slowly, like the dynamic queue limits of Linux's network devices
+// (lib/dynamic_queue_limits.c). It grows beyond plentyWindow only while the transactions in flight
+// are waiting for peers or for a slow disk. If this node's own making of events is the bottleneck,
+// a larger window would only make longer events, which would delay later transactions.
 type window struct {
 	size  int  // the limit, in bytes with overhead
 	used  int  // bytes in flight
@@ -53,8 +55,8 @@ func (w *window) halve() {
 // idle grows the window because the applier has nothing to do, and reports whether that opened it.
 func (w *window) idle() bool { return w.grow(plentyWindow) }
 
-// starved grows a shut window, up to the given size, because the applier waits for transactions in flight. It reports whether that
-// opened it.
+// starved grows a shut window, up to the given size, because the applier waits for transactions in
+// flight. It reports whether that opened it.
 func (w *window) starved(most int) bool { return w.shut && w.grow(most) }
 
 func (w *window) grow(most int) bool {
@@ -67,29 +69,34 @@ func (w *window) grow(most int) bool {
 }
 
 const (
-	// A flight is the time from entering an event to being applied. The minimum size of a bulkWindow is floorRate, in bytes per second, times
-	// the shortest flight, but between leastFloor and mostFloor. A busy computer delays transactions of any size, so a smaller window would
-	// only cost throughput.
+	// A flight is the time from entering an event to being applied. The minimum size of a
+	// bulkWindow is floorRate, in bytes per second, times the shortest flight, but between
+	// leastFloor and mostFloor. A busy computer delays transactions of any size, so a smaller
+	// window would only cost throughput.
 	floorRate             = 1 << 30
 	leastFloor, mostFloor = 256 << 10, 2 << 20
-	// mostDelay bounds the delay that large transactions may add to a flight, on top of half the shortest flight.
+	// mostDelay bounds the delay that large transactions may add to a flight, on top of half the
+	// shortest flight.
 	mostDelay = 40 * time.Millisecond
-	// delayFactor also bounds that added delay, as a multiple of the shortest flight. It matters for a single node, whose flights are very
-	// short.
+	// delayFactor also bounds that added delay, as a multiple of the shortest flight. It matters
+	// for a single node, whose flights are very short.
 	delayFactor = 20
-	// probeEvery is how old the measurement of the shortest flight may be. An older one is repeated before the window is shrunk.
+	// probeEvery is how old the measurement of the shortest flight may be. An older one is repeated
+	// before the window is shrunk.
 	probeEvery = 10 * time.Second
-	// The initial window is firstRate, in bytes per second, times the shortest flight, but at most firstBulk. So a cluster with long network
-	// delays need not wait for the window to grow.
+	// The initial window is firstRate, in bytes per second, times the shortest flight, but at most
+	// firstBulk. So a cluster with long network delays need not wait for the window to grow.
 	firstRate = 32 << 20
 	firstBulk = 8 << 20
 )
 
-// bulkWindow bounds the bytes of large transactions in flight. A flight is the time from entering an event to being applied.
+// bulkWindow bounds the bytes of large transactions in flight. A flight is the time from entering
+// an event to being applied.
 //
-// A transaction that is in an event cannot be overtaken, so the window adapts to the delay that large transactions cause, as in LEDBAT (RFC
-// 6817): it grows while flights are not much longer than the shortest one, and shrinks otherwise. The network itself may have become
-// slower, so the window sometimes drains and measures the flight of one transaction alone (a probe), as in BBR.
+// A transaction that is in an event cannot be overtaken, so the window adapts to the delay that
+// large transactions cause, as in LEDBAT (RFC 6817): it grows while flights are not much longer
+// than the shortest one, and shrinks otherwise. The network itself may have become slower, so the
+// window sometimes drains and measures the flight of one transaction alone (a probe), as in BBR.
 type bulkWindow struct {
 	size     int           // the limit in bytes; 0 before the first use
 	used     int           // bytes in flight
@@ -123,8 +130,9 @@ func (w *bulkWindow) observe(flight time.Duration) {
 	}
 }
 
-// give records that the given bytes, in flight since the time start, were applied, and adapts the size. In the duration of one flight the
-// window grows by at most half, or shrinks by at most a quarter.
+// give records that the given bytes, in flight since the time start, were applied, and adapts
+// the size. In the duration of one flight the window grows by at most half, or shrinks by at
+// most a quarter.
 func (w *bulkWindow) give(bytes int, start, now time.Duration) {
 	w.used -= bytes
 	flight := now - start

@@ -2,8 +2,8 @@ package txpool
 
 import "testing"
 
-// fly repeatedly fills the window with transactions of that cost while the applier waits for them, and returns how many fit in the
-// end.
+// fly repeatedly fills the window with transactions of that cost while the applier waits for them,
+// and returns how many fit in the end.
 func fly(w *window, cost int) (flying int) {
 	for range 100 {
 		for flying = 0; !w.shut; flying++ {
@@ -20,7 +20,8 @@ func fly(w *window, cost int) (flying int) {
 	return flying
 }
 
-// TestWindowGrows: while the applier is idle, the window grows until the applier is busy or the limit is reached.
+// TestWindowGrows: while the applier is idle, the window grows until the applier is busy or the
+// limit is reached.
 func TestWindowGrows(t *testing.T) {
 	for _, c := range []struct{ cost, least, most int }{
 		{300, 100_000, 120_000},
@@ -32,7 +33,8 @@ func TestWindowGrows(t *testing.T) {
 	}
 }
 
-// TestWindowAlone: if transactions are applied as soon as they are in an event, the window grows no further than plentyWindow.
+// TestWindowAlone: if transactions are applied as soon as they are in an event, the window grows no
+// further than plentyWindow.
 func TestWindowAlone(t *testing.T) {
 	w := &window{size: leastWindow}
 	for range 100 {

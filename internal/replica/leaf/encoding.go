@@ -10,7 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
-// The first byte of an item holds its kind in the three lowest bits, the QoS in the next two, and these flags.
+// The first byte of an item holds its kind in the three lowest bits, the QoS in the next two, and
+// these flags.
 const (
 	kindMask   = 7
 	qosShift   = 3
@@ -19,7 +20,8 @@ const (
 	flagsEnd   = 1 << 7
 )
 
-// The byte after a message's metadata (see appendEnvelope) says whether the content follows in full or only as a hash.
+// The byte after a message's metadata (see appendEnvelope) says whether the content follows in full
+// or only as a hash.
 const (
 	formWhole = iota
 	formErased
@@ -48,7 +50,8 @@ func (e *Entry) appendStamp(dst []byte, count uint64) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(dst, uint64(e.Gaps)), count)
 }
 
-// appendEnvelope appends an item's metadata, such as client ID and topic. This is the part of an item that cannot be erased.
+// appendEnvelope appends an item's metadata, such as client ID and topic. This is the part of an
+// item that cannot be erased.
 func (it *Item) appendEnvelope(dst []byte) []byte {
 	flags := byte(it.Kind) | it.QoS<<qosShift
 	if it.Retain {
@@ -89,8 +92,8 @@ func DecodeHead(b [HeadSize]byte) Head {
 // ErrMalformed is the error of Decode.
 var ErrMalformed = errors.New("malformed entry of the stream")
 
-// Decode reads an entry from the start of b and returns the remaining bytes. It accepts only what Append writes. It reuses the
-// memory of e.Items; properties and payloads refer to b.
+// Decode reads an entry from the start of b and returns the remaining bytes. It accepts only what
+// Append writes. It reuses the memory of e.Items; properties and payloads refer to b.
 func (e *Entry) Decode(b []byte) ([]byte, error) { return e.decode(b, math.MaxUint32) }
 
 // DecodeMessage decodes an entry, and fails unless its only item is a message that is not erased.
@@ -158,7 +161,8 @@ func (d *decoder) block() []byte {
 	return nil
 }
 
-// text reads a string. If it equals the argument previous, which is common, text returns previous and does not allocate.
+// text reads a string. If it equals the argument previous, which is common, text returns previous
+// and does not allocate.
 func (d *decoder) text(previous string) string {
 	if b := d.block(); string(b) != previous {
 		return string(b)

@@ -1,14 +1,19 @@
-// Package leaf defines the entry that is stored for each index of the ordered stream, its encoding, and its hash, which is a leaf of the
-// stream's Merkle tree. Members sign these hashes, so changing the format needs a new machine level.
-// docs/reference/receipts.md has the format.
+// Package leaf defines the entry that is stored for each index of the ordered stream, its encoding,
+// and its hash, which is a leaf of the stream's Merkle tree. Members sign these hashes, so changing
+// the format needs a new machine level. docs/reference/receipts.md has the format.
 package leaf
 
 import "github.com/foxmq/foxmq/internal/util/merkle"
 
-// Entry records what happened at one index of the stream. The index is not stored, since it follows from the position in the tree.
+// Entry records what happened at one index of the stream. The index is not stored, since it follows
+// from the position in the tree.
 type Entry struct {
-	Time  int64   // consensus time, ns since 1970
-	Gaps  int64   // total length of the cluster's long outages so far, in ns; this time does not count towards message expiry
+	Time int64 // consensus time, ns since 1970
+
+	// Total length of the cluster's long outages so far, in ns; this time does not count towards
+	// message expiry.
+	Gaps int64
+
 	Event [8]byte // start of the ID of the event that carried the transaction
 	Items []Item  // in the order in which they happened
 }
@@ -16,7 +21,8 @@ type Entry struct {
 // Kind is the kind of an Item.
 type Kind uint8
 
-// Kinds of items. All but Message record the start or end of a connection, and are named after the effects of package replica.
+// Kinds of items. All but Message record the start or end of a connection, and are named after the
+// effects of package replica.
 const (
 	Message Kind = iota + 1
 	Connected
@@ -25,7 +31,8 @@ const (
 	Dismissed
 )
 
-// Salt is random bytes that are hashed with a message, so that a short payload cannot be guessed from its hash.
+// Salt is random bytes that are hashed with a message, so that a short payload cannot be guessed
+// from its hash.
 type Salt = [16]byte
 
 // Item is a published message or a client event.
@@ -51,16 +58,19 @@ type Item struct {
 	Content merkle.Hash // the hash of Salt, Properties and Payload; only if Erased
 }
 
-// Erase replaces a message's salt, properties and payload by their hash. The entry's leaf stays the same.
+// Erase replaces a message's salt, properties and payload by their hash. The entry's leaf stays
+// the same.
 func (it *Item) Erase() { new(Hasher).Erase(it) }
 
-// Head identifies the Merkle tree over the indexes from First to Last. The zero value means that there is no tree.
+// Head identifies the Merkle tree over the indexes from First to Last. The zero value means that
+// there is no tree.
 type Head struct {
 	First, Last uint64
 	Root        merkle.Hash
 }
 
-// HeadOf returns the head of a tree. The argument index is the stream index of the tree's last leaf.
+// HeadOf returns the head of a tree. The argument index is the stream index of the tree's
+// last leaf.
 func HeadOf(tree *merkle.Edge, index uint64) Head {
 	if tree.Size == 0 {
 		return Head{}

@@ -8,7 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
-// Hasher hashes entries. It reuses a buffer, so it does not allocate. The zero value is ready for use.
+// Hasher hashes entries. It reuses a buffer, so it does not allocate. The zero value is ready
+// for use.
 //
 // A Hasher must be used by one goroutine at a time.
 type Hasher struct {
@@ -19,8 +20,9 @@ type Hasher struct {
 // Leaf returns the entry's hash, which is its leaf in the stream's Merkle tree.
 func (h *Hasher) Leaf(e *Entry) merkle.Hash { return sha256.Sum256(h.leafData(e)) }
 
-// leafData returns the bytes that Leaf hashes; they are valid until the next call. A single item is included directly, which saves a hash
-// for nearly every message. Several items form their own Merkle tree, so that the proof for one item is short and hides the others.
+// leafData returns the bytes that Leaf hashes; they are valid until the next call. A single item is
+// included directly, which saves a hash for nearly every message. Several items form their own
+// Merkle tree, so that the proof for one item is short and hides the others.
 func (h *Hasher) leafData(e *Entry) []byte {
 	if len(e.Items) > 1 {
 		var items merkle.Edge
@@ -36,8 +38,8 @@ func (h *Hasher) leafData(e *Entry) []byte {
 	return h.buffer
 }
 
-// LeafOfEncoded returns the leaf of an encoded entry that is not trusted yet. It decodes one item at a time, since an item may take fifty
-// times as much memory as its encoding.
+// LeafOfEncoded returns the leaf of an encoded entry that is not trusted yet. It decodes one item
+// at a time, since an item may take fifty times as much memory as its encoding.
 func (h *Hasher) LeafOfEncoded(b []byte) (merkle.Hash, error) {
 	d, e, it := newDecoder(b), Entry{}, &h.decoded[0]
 	count := d.stamp(&e, math.MaxUint32)
@@ -56,7 +58,8 @@ func (h *Hasher) LeafOfEncoded(b []byte) (merkle.Hash, error) {
 	return h.LeafOver(&e, count, items.Root()), d.Err
 }
 
-// LeafOver returns the leaf of an entry with several items, given their count and the root of their tree. It ignores e.Items.
+// LeafOver returns the leaf of an entry with several items, given their count and the root of their
+// tree. It ignores e.Items.
 func (h *Hasher) LeafOver(e *Entry, count uint64, root merkle.Hash) merkle.Hash {
 	return sha256.Sum256(h.leafDataOver(e, count, root))
 }
@@ -94,20 +97,24 @@ func (h *Hasher) Erase(it *Item) {
 	}
 }
 
-// copied is the message size in bytes up to which copying the message and hashing it in one call is faster than hashing it in parts.
+// copied is the message size in bytes up to which copying the message and hashing it in one call is
+// faster than hashing it in parts.
 const copied = 1024
 
-// short reports whether the item is a message that is not erased, and is short enough to be copied for hashing.
+// short reports whether the item is a message that is not erased, and is short enough to be copied
+// for hashing.
 func (it *Item) short() bool {
 	return it.Kind == Message && !it.Erased && len(it.Properties)+len(it.Payload) <= copied
 }
 
-// appendContentHead appends the bytes that are hashed before a message's properties and payload: the salt and the properties' length.
+// appendContentHead appends the bytes that are hashed before a message's properties and payload:
+// the salt and the properties' length.
 func (it *Item) appendContentHead(dst []byte) []byte {
 	return binary.AppendUvarint(append(dst, it.Salt[:]...), uint64(len(it.Properties)))
 }
 
-// content returns the hash of the part of a message that can be erased. It preserves the bytes that are already in h.buffer.
+// content returns the hash of the part of a message that can be erased. It preserves the bytes that
+// are already in h.buffer.
 func (h *Hasher) content(it *Item) (sum merkle.Hash) {
 	if it.Erased {
 		return it.Content
@@ -128,17 +135,18 @@ func (h *Hasher) content(it *Item) (sum merkle.Hash) {
 	return sum
 }
 
-// Digest returns the hash on which members vote. It combines the head of the stream's Merkle tree with the digest of the rest of the
-// replicated state.
+// Digest returns the hash on which members vote. It combines the head of the stream's Merkle tree
+// with the digest of the rest of the replicated state.
 func (h Head) Digest(state merkle.Hash) merkle.Hash {
 	return sha256.Sum256(append(h.Append([]byte("foxmq stream 1\n")), state[:]...))
 }
 
-// batchEntries is how many entries are hashed together. Their bytes should fit into the processor's L1 cache.
+// batchEntries is how many entries are hashed together. Their bytes should fit into the processor's
+// L1 cache.
 const batchEntries = 64
 
-// Tree builds the stream's Merkle tree. It hashes entries in batches, which is twice as fast as Hasher.Leaf and merkle.Edge.Add. The zero
-// value is the empty tree.
+// Tree builds the stream's Merkle tree. It hashes entries in batches, which is twice as fast as
+// Hasher.Leaf and merkle.Edge.Add. The zero value is the empty tree.
 //
 // A Tree must be used by one goroutine at a time.
 type Tree struct {
@@ -166,8 +174,8 @@ func (t *Tree) Add(e *Entry) {
 	}
 }
 
-// Edge hashes the current batch and returns the tree's right edge: the hashes that are needed to add leaves and to compute the root. The
-// caller may overwrite the edge.
+// Edge hashes the current batch and returns the tree's right edge: the hashes that are needed to
+// add leaves and to compute the root. The caller may overwrite the edge.
 func (t *Tree) Edge() *merkle.Edge {
 	t.sums = t.contents.Sum(t.sums)
 	for i, at := range t.holes {

@@ -20,7 +20,8 @@ func someEntries() []Entry {
 	return []Entry{{Time: 5, Gaps: 2, Event: [8]byte{3}}, {Items: []Item{short}}, {Items: []Item{ended}}, {Items: []Item{ended, short, long}}}
 }
 
-// TestLeafCoversEveryBit: a peer cannot alter a stored entry without changing its leaf, except by erasing a message.
+// TestLeafCoversEveryBit: a peer cannot alter a stored entry without changing its leaf, except by
+// erasing a message.
 func TestLeafCoversEveryBit(t *testing.T) {
 	var h Hasher
 	for _, e := range someEntries() {

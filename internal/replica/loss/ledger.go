@@ -16,8 +16,8 @@ const (
 	Pool   = "pool" // a limited resource; the owner of requests that were refused because of a user's share or quota
 )
 
-// Owner identifies the recipient of dropped messages, or the sender if there is no recipient. Clients choose these names, so they must be
-// escaped wherever they are shown.
+// Owner identifies the recipient of dropped messages, or the sender if there is no recipient.
+// Clients choose these names, so they must be escaped wherever they are shown.
 type Owner struct {
 	Kind string `json:"kind" jsonschema:"queue, client, shared subscription, bridge or pool"`
 	Name string `json:"name" jsonschema:"the name, client id or filter; a long one is cut off"`
@@ -53,14 +53,16 @@ type Total struct {
 	Owners []Tally   `json:"owners,omitzero" jsonschema:"the queues, clients and others that have lost messages most recently, the latest first"`
 }
 
-// Tally is one owner's part of a Total. A Total lists only the latest MaxOwners owners; an owner that drops out loses its count.
+// Tally is one owner's part of a Total. A Total lists only the latest MaxOwners owners; an owner
+// that drops out loses its count.
 type Tally struct {
 	Owner
 	Count uint64    `json:"count"`
 	Last  time.Time `json:"last"`
 }
 
-// Ledger counts dropped messages by reason and owner. The zero value is empty. It is safe for concurrent use.
+// Ledger counts dropped messages by reason and owner. The zero value is empty. It is safe for
+// concurrent use.
 type Ledger struct {
 	Observe func(Drop) // if set before the first use, it gets each drop that is not a refusal; it must not block
 
@@ -98,7 +100,8 @@ func shorten(name string) string {
 	return fmt.Sprintf("%.*s", maxName, name)
 }
 
-// Snapshot returns one total for each reason, in the order of Reasons. It includes reasons that have not occurred.
+// Snapshot returns one total for each reason, in the order of Reasons. It includes reasons that
+// have not occurred.
 func (l *Ledger) Snapshot() []Total {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -1,9 +1,12 @@
-// Package loss names the reasons for which FoxMQ drops a message that it has acknowledged, and counts such messages.
+// Package loss names the reasons for which FoxMQ drops a message that it has acknowledged, and
+// counts such messages.
 //
-// Code that drops a message reports a [Drop], and the node's [Ledger] adds these up. Status, web pages, log and alerts all read the ledger.
+// Code that drops a message reports a [Drop], and the node's [Ledger] adds these up. Status, web
+// pages, log and alerts all read the ledger.
 //
-// Every node applies the same stream, so every node counts the drops of queues, persistent sessions, shared subscriptions and bridges. A
-// drop on a connection is counted only by the node that has the connection. The counts of several nodes must therefore not be added up.
+// Every node applies the same stream, so every node counts the drops of queues, persistent
+// sessions, shared subscriptions and bridges. A drop on a connection is counted only by the node
+// that has the connection. The counts of several nodes must therefore not be added up.
 package loss
 
 import "slices"
@@ -185,7 +188,8 @@ func Reasons() []Reason {
 	return all
 }
 
-// Named returns the reason with that name. Ok is false for an unknown name, which a newer node may report.
+// Named returns the reason with that name. Ok is false for an unknown name, which a newer node
+// may report.
 func Named(name string) (r Reason, ok bool) {
 	i := slices.IndexFunc(descriptions[:], func(d Description) bool { return d.Name == name })
 	return Reason(max(i, 0)), i >= 0

@@ -1,12 +1,14 @@
-// Package lthash implements an incremental hash of a set. Adding or removing an element takes constant time, and the
-// hash depends only on the elements, not on the order of the operations.
+// Package lthash implements an incremental hash of a set. Adding or removing an element takes
+// constant time, and the hash depends only on the elements, not on the order of the operations.
 //
-// The algorithm is LtHash: each element is expanded to 1,024 numbers of 16 bits, called lanes, and the hash is the lane-by-lane sum of all
-// elements. Finding two sets with the same hash is as hard as finding short vectors in a lattice. With 1,024 lanes, the estimated security
-// is more than 200 bits.
+// The algorithm is LtHash: each element is expanded to 1,024 numbers of 16 bits, called lanes,
+// and the hash is the lane-by-lane sum of all elements. Finding two sets with the same hash is as
+// hard as finding short vectors in a lattice. With 1,024 lanes, the estimated security is more
+// than 200 bits.
 //
-// An element is expanded with AES-256 in counter mode, using the element's SHA-256 as the key and starting from a zero
-// counter block. With hardware AES, this is several times faster than an extendable-output hash function.
+// An element is expanded with AES-256 in counter mode, using the element's SHA-256 as the key and
+// starting from a zero counter block. With hardware AES, this is several times faster than an
+// extendable-output hash function.
 //
 // # Concurrency
 //
@@ -37,7 +39,8 @@ type Hash struct {
 	stream [size]byte       // lanes of the current element
 }
 
-// tops masks the highest bit of each lane in a word. These bits are added with XOR, because a carry would spill into the next lane.
+// tops masks the highest bit of each lane in a word. These bits are added with XOR, because a carry
+// would spill into the next lane.
 const tops = 0x8000_8000_8000_8000
 
 // Add adds an element, which must not be in the set.

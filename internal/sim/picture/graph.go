@@ -1,4 +1,5 @@
-// Package picture draws a hashgraph as SVG. It shows each event's round, its position in the order, and whether it is a witness or judge.
+// Package picture draws a hashgraph as SVG. It shows each event's round, its position in the order,
+// and whether it is a witness or judge.
 package picture
 
 import (
@@ -72,7 +73,8 @@ func (g *graph) add(e *event.Event) {
 	g.branch(n)
 }
 
-// branch assigns an event to the branch that ends with its creator's previous event, or, after a fork, to a new branch.
+// branch assigns an event to the branch that ends with its creator's previous event, or, after a
+// fork, to a new branch.
 func (g *graph) branch(n *node) {
 	ends := &g.columns[n.event.Creator]
 	if n.branch = slices.Index(*ends, n.self); n.branch < 0 {
@@ -96,8 +98,8 @@ func (g *graph) decide(r *consensus.Round) {
 	}
 }
 
-// updateRounds copies the rounds of the nodes from the engine. A node whose round is already decided keeps it, because the engine later
-// forgets the rounds of such events.
+// updateRounds copies the rounds of the nodes from the engine. A node whose round is already
+// decided keeps it, because the engine later forgets the rounds of such events.
 func (g *graph) updateRounds(engine *consensus.Engine, nodes []*node) {
 	for _, n := range nodes {
 		decided := n.round > consensus.NegInf && n.round < int64(engine.Pending())
@@ -107,7 +109,8 @@ func (g *graph) updateRounds(engine *consensus.Engine, nodes []*node) {
 	}
 }
 
-// within returns the nodes whose round is in the given range, and the nodes without a round at the same heights.
+// within returns the nodes whose round is in the given range, and the nodes without a round at the
+// same heights.
 func (g *graph) within(from, to int64) []*node {
 	low, high := math.MaxInt, -1
 	for _, n := range g.nodes {

@@ -19,12 +19,12 @@ func Name(member int) string {
 	return fmt.Sprintf("%d.", member)
 }
 
-// EventName returns the name of an event: its creator's name and its sequence number. Events on different branches may
-// have the same name.
+// EventName returns the name of an event: its creator's name and its sequence number. Events on
+// different branches may have the same name.
 func EventName(e *event.Event) string { return fmt.Sprintf("%s%d", Name(e.Creator), e.Seq) }
 
-// edges draws the links from an event to its parents. Links to events outside the picture are omitted, except for a short dashed line
-// towards the creator's previous event.
+// edges draws the links from an event to its parents. Links to events outside the picture are
+// omitted, except for a short dashed line towards the creator's previous event.
 func (d *drawing) edges(n *node) {
 	for _, p := range n.parents {
 		switch {
@@ -58,7 +58,8 @@ func (d *drawing) node(n *node) {
 	}
 }
 
-// circle draws an event's circle: with a thick ring for a witness (a member's first event in a round), filled for a judge, dashed if stale.
+// circle draws an event's circle: with a thick ring for a witness (a member's first event in a
+// round), filled for a judge, dashed if stale.
 func (d *drawing) circle(x, y int, n *node) {
 	c := colours(n)
 	fill, more := c.light, ""

@@ -16,7 +16,8 @@ import (
 
 var update = flag.Bool("update", false, "draw the pictures in docs anew")
 
-// lockstep returns the events of members who each have everyone's last one before they make the next.
+// lockstep returns the events of members who each have everyone's last one before they make
+// the next.
 func lockstep(members, steps int) []*event.Event {
 	var all, row []*event.Event
 	for step := range steps {

@@ -20,7 +20,8 @@ const (
 	legend    = 72
 )
 
-// hues are the colours of successive rounds: a light one that fills events, and a full one for outlines and to fill judges.
+// hues are the colours of successive rounds: a light one that fills events, and a full one for
+// outlines and to fill judges.
 var hues = [...]struct{ light, full string }{
 	{"#d9e8f6", "#22659e"},
 	{"#fbe3cd", "#b95e0d"},
@@ -43,8 +44,8 @@ type drawing struct {
 	levels int
 }
 
-// SVG draws the events of a range of rounds, as seen by a node that has inserted the given events in this order. Time runs
-// upwards.
+// SVG draws the events of a range of rounds, as seen by a node that has inserted the given events
+// in this order. Time runs upwards.
 func SVG(events []*event.Event, cfg consensus.Config, from, to int64) string {
 	g := newGraph(events, cfg)
 	nodes := g.within(from, to)

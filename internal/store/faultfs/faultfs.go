@@ -1,15 +1,17 @@
-// Package faultfs is an in-memory file system that loses power, fills up and fails on demand, for tests and the
-// simulator.
+// Package faultfs is an in-memory file system that loses power, fills up and fails on demand, for
+// tests and the simulator.
 //
-// It keeps the data that a process sees apart from the data on disk. Syncing a file puts its content on disk, and syncing a directory puts
-// its file names on disk. After a power loss each file keeps none of its unsynced data, all of it, a prefix, or random sectors, and each
-// directory keeps any subset of its unsynced name changes. A failed sync loses data in the same way, and a later successful sync does not
-// restore it, as on Linux. Directories themselves are never lost. A seed determines all random choices.
+// It keeps the data that a process sees apart from the data on disk. Syncing a file puts its
+// content on disk, and syncing a directory puts its file names on disk. After a power loss each
+// file keeps none of its unsynced data, all of it, a prefix, or random sectors, and each directory
+// keeps any subset of its unsynced name changes. A failed sync loses data in the same way, and a
+// later successful sync does not restore it, as on Linux. Directories themselves are never lost. A
+// seed determines all random choices.
 //
 // # Concurrency
 //
-// All methods may be called from any goroutine. The function given to SetHook is called without a lock held and may sleep. A run is
-// reproducible if the calls come in the same order.
+// All methods may be called from any goroutine. The function given to SetHook is called without a
+// lock held and may sleep. A run is reproducible if the calls come in the same order.
 package faultfs
 
 import (
@@ -78,16 +80,17 @@ func New(seed uint64) *FS {
 	}
 }
 
-// SetHook sets a function that is called before each operation and can make it fail. If the hook returns ErrPower, that is a power loss.
-// Unlike other failed syncs, a sync that fails with ErrPower drops no data at once; Restart decides what survives.
+// SetHook sets a function that is called before each operation and can make it fail. If the hook
+// returns ErrPower, that is a power loss. Unlike other failed syncs, a sync that fails with
+// ErrPower drops no data at once; Restart decides what survives.
 func (f *FS) SetHook(hook func(Op) error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.hook = hook
 }
 
-// SetCapacity limits the total size of all files. A write beyond it is cut short and fails with ENOSPC. A negative
-// number means no limit.
+// SetCapacity limits the total size of all files. A write beyond it is cut short and fails with
+// ENOSPC. A negative number means no limit.
 func (f *FS) SetCapacity(bytes int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -116,7 +119,8 @@ func (f *FS) Points() int {
 	return f.points
 }
 
-// CutAt makes power fail in the middle of the operation that raises the result of Points to the given value.
+// CutAt makes power fail in the middle of the operation that raises the result of Points to the
+// given value.
 func (f *FS) CutAt(point int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -130,7 +134,8 @@ func (f *FS) Lost() bool {
 	return f.off
 }
 
-// Restart simulates the end of the process: it closes all files and removes all faults. If power is true, unsynced data may be lost too.
+// Restart simulates the end of the process: it closes all files and removes all faults. If power is
+// true, unsynced data may be lost too.
 func (f *FS) Restart(power bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -146,7 +151,8 @@ func (f *FS) Restart(power bool) {
 	f.names = maps.Clone(f.disk)
 }
 
-// RestartSynced simulates a restart after a power loss that destroyed all unsynced data. It closes all files and removes all faults.
+// RestartSynced simulates a restart after a power loss that destroyed all unsynced data. It closes
+// all files and removes all faults.
 func (f *FS) RestartSynced() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -200,8 +206,8 @@ func (f *FS) WriteFile(name string, data []byte) {
 	f.moves = slices.DeleteFunc(f.moves, func(m move) bool { return m.add == name || m.remove == name })
 }
 
-// do runs an operation with the lock held, unless the hook refuses it or power is lost. If power fails during the operation, op finds
-// f.off set and may still do a part of its work.
+// do runs an operation with the lock held, unless the hook refuses it or power is lost. If power
+// fails during the operation, op finds f.off set and may still do a part of its work.
 func (f *FS) do(kind Kind, name string, op func() error) (err error) {
 	f.mu.Lock()
 	hook := f.hook
@@ -224,7 +230,8 @@ func (f *FS) do(kind Kind, name string, op func() error) (err error) {
 	return nil
 }
 
-// takesEffect reports whether the running operation takes effect. If power fails during it, chance decides.
+// takesEffect reports whether the running operation takes effect. If power fails during it,
+// chance decides.
 func (f *FS) takesEffect() bool { return !f.off || f.rng.IntN(2) == 0 }
 
 // Open implements vfs.FS.
@@ -325,7 +332,8 @@ func (f *FS) SyncDir(dir string) error {
 	})
 }
 
-// inodes returns all files, in memory or on disk, in a deterministic order. A file may occur more than once.
+// inodes returns all files, in memory or on disk, in a deterministic order. A file may occur more
+// than once.
 func (f *FS) inodes() []*inode {
 	var all []*inode
 	for _, names := range []map[string]*inode{f.names, f.disk} {

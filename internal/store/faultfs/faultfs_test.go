@@ -30,7 +30,8 @@ func write(t *testing.T, f vfs.File, at int64, data []byte) {
 	}
 }
 
-// TestLossOfPower writes 2,000 bytes after 2,000 synced ones: the latter stay, any of the former may be lost.
+// TestLossOfPower writes 2,000 bytes after 2,000 synced ones: the latter stay, any of the former
+// may be lost.
 func TestLossOfPower(t *testing.T) {
 	safe, later := bytes.Repeat([]byte{1}, 2000), bytes.Repeat([]byte{2}, 2000)
 	none, all, torn, holes, gone := 0, 0, 0, 0, 0
@@ -113,7 +114,8 @@ func TestCutAt(t *testing.T) {
 	}
 }
 
-// TestFailedSync loses what it was to sync, though the process still sees it and the next sync works.
+// TestFailedSync loses what it was to sync, though the process still sees it and the next
+// sync works.
 func TestFailedSync(t *testing.T) {
 	lost := 0
 	for seed := range uint64(50) {

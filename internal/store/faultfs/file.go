@@ -101,7 +101,8 @@ func (f *file) Close() error {
 	return nil
 }
 
-// Flip syncs an existing file, and then XORs the byte at the offset with mask, both in memory and on disk.
+// Flip syncs an existing file, and then XORs the byte at the offset with mask, both in memory and
+// on disk.
 func (f *FS) Flip(name string, at int64, mask byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -56,7 +56,8 @@ func (f *FS) loseNames() {
 	f.moves = nil
 }
 
-// inode is a file. Its slices may share arrays, so data is copied before it is changed, except for appending.
+// inode is a file. Its slices may share arrays, so data is copied before it is changed, except
+// for appending.
 type inode struct {
 	data     []byte   // the content as a process sees it
 	disk     []byte   // the content without the unsynced changes
@@ -116,7 +117,8 @@ func (i *inode) sync() {
 // restart resets the content that the process sees to the content on disk.
 func (i *inode) restart() { i.data, i.diverged = slices.Clip(i.disk), false }
 
-// lose writes a random part of the unsynced changes to disk and discards the rest. The process still sees all of the changes.
+// lose writes a random part of the unsynced changes to disk and discards the rest. The process
+// still sees all of the changes.
 func (i *inode) lose(rng *rand.Rand) {
 	if len(i.dirty) == 0 {
 		return

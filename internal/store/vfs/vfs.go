@@ -1,5 +1,6 @@
-// Package vfs is the file layer of the event log, so that tests and the simulator can use a disk that fills up, fails or loses power. [OS]
-// returns the real file system, and package faultfs simulates a faulty one.
+// Package vfs is the file layer of the event log, so that tests and the simulator can use a disk
+// that fills up, fails or loses power. [OS] returns the real file system, and package faultfs
+// simulates a faulty one.
 package vfs
 
 import (
@@ -14,11 +15,11 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// FS is a file system. Names are paths as in package path/filepath. Errors wrap those of package io/fs and the system's
-// error numbers. All methods may be called from any goroutine.
+// FS is a file system. Names are paths as in package path/filepath. Errors wrap those of package
+// io/fs and the system's error numbers. All methods may be called from any goroutine.
 type FS interface {
-	// Open opens a file. The flags are those of os.OpenFile without O_APPEND. A new file may be lost in a power loss
-	// until its directory is synced.
+	// Open opens a file. The flags are those of os.OpenFile without O_APPEND. A new file may be
+	// lost in a power loss until its directory is synced.
 	Open(name string, flag int) (File, error)
 	// Rename renames a file, and replaces an existing one.
 	Rename(from, to string) error
@@ -41,8 +42,8 @@ type File interface {
 	Size() (int64, error)
 	// Truncate cuts the file to that size.
 	Truncate(size int64) error
-	// Sync makes written data durable. After an error the content of the disk is unknown, and a later success does not
-	// cover data written before the error.
+	// Sync makes written data durable. After an error the content of the disk is unknown, and a
+	// later success does not cover data written before the error.
 	Sync() error
 }
 
@@ -94,7 +95,8 @@ func (system) SyncDir(dir string) error {
 	return errors.Join(err, d.Close())
 }
 
-// cannotSync reports whether a file system, such as some network file systems, does not support syncing directories.
+// cannotSync reports whether a file system, such as some network file systems, does not support
+// syncing directories.
 func cannotSync(err error) bool {
 	return errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported)
 }

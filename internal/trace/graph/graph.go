@@ -1,5 +1,6 @@
-// Package graph shows the recent hashgraph as one node sees it. The node reports its events to a Recorder (record.go).
-// Recording is only on for a while after a query (query.go) or during a trace; otherwise each report costs one atomic load.
+// Package graph shows the recent hashgraph as one node sees it. The node reports its events to a
+// Recorder (record.go). Recording is only on for a while after a query (query.go) or during a
+// trace; otherwise each report costs one atomic load.
 package graph
 
 import (
@@ -15,14 +16,15 @@ type Graph struct {
 	Events []Event   `json:"events" jsonschema:"in the order in which the node added them to its graph, so parents come first"`
 }
 
-// Ref identifies an event. Two events have the same Ref only if their creator is faulty and has used a sequence number twice (a fork).
+// Ref identifies an event. Two events have the same Ref only if their creator is faulty and has
+// used a sequence number twice (a fork).
 type Ref struct {
 	Creator int    `json:"creator" jsonschema:"the member that made the event"`
 	Seq     uint64 `json:"seq" jsonschema:"the event's sequence number among that member's events"`
 }
 
-// Event is an event with its consensus results. For an event from before recording began, it has only the data that the consensus engine
-// still held.
+// Event is an event with its consensus results. For an event from before recording began, it has
+// only the data that the consensus engine still held.
 type Event struct {
 	Ref
 	Parents      []Ref     `json:"parents" jsonschema:"the events that it refers to, the creator's previous event first; they may be older than the events listed"`

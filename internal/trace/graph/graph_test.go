@@ -11,7 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// ring is four members that make events in turn, each with one transaction, and the node of the first.
+// ring is four members that make events in turn, each with one transaction, and the node of
+// the first.
 type ring struct {
 	*Recorder
 	engine *consensus.Engine
@@ -106,7 +107,8 @@ func TestRoundsAndBounds(t *testing.T) {
 	})
 }
 
-// BenchmarkSecond measures a second of a busy cluster with one look: 3,000 events are more than 250 rounds of four members have.
+// BenchmarkSecond measures a second of a busy cluster with one look: 3,000 events are more than 250
+// rounds of four members have.
 func BenchmarkSecond(b *testing.B) {
 	r := newRing()
 	r.look(b, 1, 0)

@@ -36,8 +36,8 @@ func (r *Recorder) Watch() <-chan struct{} {
 	return r.begun
 }
 
-// Look returns up to limit events: the latest ones, or, if index is not 0, those around the event that carries the transaction
-// with that stream index.
+// Look returns up to limit events: the latest ones, or, if index is not 0, those around the event
+// that carries the transaction with that stream index.
 func (r *Recorder) Look(ctx context.Context, limit int, index uint64) (Graph, error) {
 	select {
 	case <-r.Watch():
@@ -84,7 +84,8 @@ func (r *Recorder) Find(id event.ID) *Vertex {
 	return cmp.Or(r.arrived[id], r.byID[id])
 }
 
-// Carrier returns the vertex of the event that carries the transaction with the given stream index, or nil.
+// Carrier returns the vertex of the event that carries the transaction with the given stream index,
+// or nil.
 func (r *Recorder) Carrier(index uint64) *Vertex {
 	r.mu.Lock()
 	defer r.mu.Unlock()

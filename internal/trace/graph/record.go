@@ -15,13 +15,16 @@ import (
 const (
 	keptEvents   = 8192 // enough for a few seconds of a busy cluster
 	keptMessages = 3    // messages kept per event
-	keptAround   = 24   // how many recent events' send or arrival times are kept with a decided round, to compare clocks
+
+	// How many recent events' send or arrival times are kept with a decided round, to
+	// compare clocks.
+	keptAround = 24
 )
 
 // Recorder keeps the latest events, without their payloads, while recording is on (see Watch).
 //
-// Concurrency: the node's loop calls Seen and Record, and its applier calls Applying and Applied. The other methods are safe
-// for use by many goroutines, and hold the lock only to copy.
+// Concurrency: the node's loop calls Seen and Record, and its applier calls Applying and Applied.
+// The other methods are safe for use by many goroutines, and hold the lock only to copy.
 type Recorder struct {
 	wake       func() // makes the node's loop call Record
 	on         atomic.Bool
@@ -47,11 +50,13 @@ type recording struct {
 	open     []*Vertex               // vertices whose rounds may still change
 }
 
-// NewRecorder returns the recorder of a member. It calls the function wake when it needs the node's loop to call Record.
+// NewRecorder returns the recorder of a member. It calls the function wake when it needs the node's
+// loop to call Record.
 func NewRecorder(self int, wake func()) *Recorder { return &Recorder{self: self, wake: wake} }
 
-// SetMembers starts the graph of a new member list. The argument members has the member number for each slot (index in the list). Sequence
-// numbers restart with a new list, so the recorded events are dropped.
+// SetMembers starts the graph of a new member list. The argument members has the member number for
+// each slot (index in the list). Sequence numbers restart with a new list, so the recorded events
+// are dropped.
 func (r *Recorder) SetMembers(self int, members []int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -82,8 +87,9 @@ func (r *Recorder) Seen(events ...*event.Event) {
 	})
 }
 
-// Record records the events that the engine has inserted and the rounds that it has decided. It must be called after the events were
-// written to the log, and before this node's own events are sent.
+// Record records the events that the engine has inserted and the rounds that it has decided. It
+// must be called after the events were written to the log, and before this node's own events
+// are sent.
 func (r *Recorder) Record(engine *consensus.Engine, inserted []*event.Event, decided []consensus.Round) {
 	r.ifOn(func(now time.Time) {
 		if r.pending == 0 {
@@ -176,7 +182,8 @@ func (r *Recorder) timeOf(o *consensus.Ordered) time.Time {
 	return time.Unix(0, r.time).UTC()
 }
 
-// findRounds asks the consensus engine for the rounds of the given vertices, and removes those with a decided round from r.open.
+// findRounds asks the consensus engine for the rounds of the given vertices, and removes those with
+// a decided round from r.open.
 func (r *Recorder) findRounds(engine *consensus.Engine, some []*Vertex) {
 	for _, v := range some {
 		switch round := engine.RoundOf(v.id); {
@@ -191,8 +198,9 @@ func (r *Recorder) findRounds(engine *consensus.Engine, some []*Vertex) {
 	r.open = slices.DeleteFunc(r.open[max(0, len(r.open)-keptEvents):], func(v *Vertex) bool { return v.Round < r.pending })
 }
 
-// inheritRound estimates the round of an event that arrived when its round was already being decided, so that the engine has no round for
-// it. It uses the highest round of the event's parents. That is one too low if the event was its creator's first of a new round. If such an
+// inheritRound estimates the round of an event that arrived when its round was already being
+// decided, so that the engine has no round for it. It uses the highest round of the event's
+// parents. That is one too low if the event was its creator's first of a new round. If such an
 // event is elected to decide the round's order (as a judge), decide sets the right round.
 func (r *Recorder) inheritRound(v *Vertex) {
 	for _, claim := range v.parents {
@@ -202,7 +210,8 @@ func (r *Recorder) inheritRound(v *Vertex) {
 	}
 }
 
-// Applying records that an event's transactions are applied next, starting at the given stream index.
+// Applying records that an event's transactions are applied next, starting at the given
+// stream index.
 func (r *Recorder) Applying(e *event.Event, index uint64) {
 	if e.Transactions() == 0 {
 		return
@@ -229,7 +238,8 @@ func (r *Recorder) Skipped(e *event.Event, index uint64) {
 	})
 }
 
-// Applied takes the results of consecutively applied transactions, and records the first few messages of each event.
+// Applied takes the results of consecutively applied transactions, and records the first few
+// messages of each event.
 func (r *Recorder) Applied(results []replica.Result) {
 	r.ifOn(func(time.Time) {
 		for len(results) > 0 {

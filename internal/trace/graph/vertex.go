@@ -9,20 +9,24 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// Vertex is the record of an event. The Recorder keeps changing it, so others must use Recorder.Read. It refers to no other
-// vertex and to no payload, so keeping it costs little memory.
+// Vertex is the record of an event. The Recorder keeps changing it, so others must use
+// Recorder.Read. It refers to no other vertex and to no payload, so keeping it costs little memory.
 type Vertex struct {
 	Event
-	Sent    time.Time  // only for this node's events: when the event had been logged and was about to be sent
-	Applied time.Time  // when its first transaction was applied
-	Around  []Sighting // the times at which this node sent or received recent events; recorded when this event was ordered
+	Sent    time.Time // only for this node's events: when the event had been logged and was about to be sent
+	Applied time.Time // when its first transaction was applied
+
+	// The times at which this node sent or received recent events; recorded when this event
+	// was ordered.
+	Around []Sighting
 
 	id      event.ID
 	parents []event.Parent
 	numbers numbers
 }
 
-// numbers maps a creator's slot (its index in the member list) to its member number. If it is nil, each slot equals its member number.
+// numbers maps a creator's slot (its index in the member list) to its member number. If it is nil,
+// each slot equals its member number.
 type numbers []int
 
 func (n numbers) of(slot int) int {
@@ -39,7 +43,8 @@ func (r *Recorder) newVertex(e *event.Event, seen time.Time) *Vertex {
 	}}
 }
 
-// nameParents fills in Parents, on a copy of a vertex. It is done late because most vertices are never read.
+// nameParents fills in Parents, on a copy of a vertex. It is done late because most vertices are
+// never read.
 func (v *Vertex) nameParents() {
 	v.Parents = container.Map(v.parents, func(p event.Parent) Ref { return Ref{v.numbers.of(p.Creator), p.Seq} })
 }
@@ -57,15 +62,17 @@ func (v *Vertex) addMessages(results []replica.Result) {
 	}
 }
 
-// Sighting records when one of this node's events left it, or another member's event arrived. No event arrives before it has left, so the
-// sightings of two nodes bound the offset between their clocks.
+// Sighting records when one of this node's events left it, or another member's event arrived.
+// No event arrives before it has left, so the sightings of two nodes bound the offset between
+// their clocks.
 type Sighting struct {
 	Ref
 	Before time.Duration // how long before the list of sightings was made the event left or arrived
 }
 
-// sightings returns the sightings of the latest events and of the judges, the events that consensus has elected to decide a round's order.
-// All nodes have the same judges, so the lists of two nodes overlap.
+// sightings returns the sightings of the latest events and of the judges, the events that
+// consensus has elected to decide a round's order. All nodes have the same judges, so the lists
+// of two nodes overlap.
 func (r *Recorder) sightings(latest int, judges []event.ID, now time.Time) []Sighting {
 	list := make([]Sighting, 0, latest+len(judges))
 	add := func(v *Vertex) {

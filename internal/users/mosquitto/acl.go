@@ -19,7 +19,8 @@ type acl struct {
 	patterns  rights // the pattern lines, which apply to all clients and may contain %c and %u
 }
 
-// rights are a group of topic or pattern lines. Denials are applied first, wherever they are in the file.
+// rights are a group of topic or pattern lines. Denials are applied first, wherever they are in
+// the file.
 type rights struct{ denied, allowed []users.Rule }
 
 func (r *rights) add(rule users.Rule) {
@@ -30,8 +31,8 @@ func (r *rights) add(rule users.Rule) {
 	}
 }
 
-// parseACL parses an ACL file. As in Mosquitto, words are separated by spaces only, and # begins a comment only at the start of a
-// line.
+// parseACL parses an ACL file. As in Mosquitto, words are separated by spaces only, and # begins a
+// comment only at the start of a line.
 func parseACL(path string, data []byte) (*acl, error) {
 	a := &acl{users: map[string]*rights{}}
 	current := &a.anonymous
@@ -78,7 +79,8 @@ func cutWord(s string) (word, rest string) {
 	return word, rest
 }
 
-// parseRule parses the rest of a line after the word "topic" or "pattern". A single word is a topic that may be read and written.
+// parseRule parses the rest of a line after the word "topic" or "pattern". A single word is a topic
+// that may be read and written.
 func parseRule(s string) (users.Rule, error) {
 	access, filter := cutWord(s)
 	if filter = strings.TrimSpace(filter); filter == "" {
@@ -94,8 +96,9 @@ func parseRule(s string) (users.Rule, error) {
 	return r, nil
 }
 
-// rules returns a client's rules. The first rule that matches decides, and an action that no rule matches is denied. An anonymous client's
-// user is "". As in Mosquitto, the pattern lines come after the user's topic lines, so they cannot deny what a topic line allows.
+// rules returns a client's rules. The first rule that matches decides, and an action that no rule
+// matches is denied. An anonymous client's user is "". As in Mosquitto, the pattern lines come
+// after the user's topic lines, so they cannot deny what a topic line allows.
 func (a *acl) rules(v Version, user, client string) []users.Rule {
 	own := &a.anonymous
 	if user != "" {
@@ -109,7 +112,8 @@ func (a *acl) rules(v Version, user, client string) []users.Rule {
 		r.Filter = filled
 		if literal(&r) {
 			list = append(list, r)
-		} else if !r.Allow && !topic.ValidFilter(r.Filter) { // filling in a name has made the filter too long or too deep
+		} else if !r.Allow && !topic.ValidFilter(r.Filter) {
+			// Filling in a name has made the filter too long or too deep.
 			list = append(list, denyAll)
 		}
 	}
@@ -132,10 +136,12 @@ func (a *acl) rules(v Version, user, client string) []users.Rule {
 	return list
 }
 
-// denyAll ends a list whose remaining rules cannot be applied safely. It denies all that # matches, even if the default is allow.
+// denyAll ends a list whose remaining rules cannot be applied safely. It denies all that # matches,
+// even if the default is allow.
 var denyAll = users.Rule{Publish: true, Subscribe: true, Filter: "#"}
 
-// fillsWholeLevels reports whether each placeholder of a pattern is a whole topic level, and is replaced by a name that is one level.
+// fillsWholeLevels reports whether each placeholder of a pattern is a whole topic level, and is
+// replaced by a name that is one level.
 func fillsWholeLevels(pattern, user, client string) bool {
 	for level := range strings.SplitSeq(pattern, "/") {
 		name, whole := map[string]string{"%u": user, "%c": client}[level]
@@ -148,13 +154,15 @@ func fillsWholeLevels(pattern, user, client string) bool {
 
 func hasPlaceholder(s string) bool { return strings.Contains(s, "%u") || strings.Contains(s, "%c") }
 
-// partial returns the first allowing pattern in which a placeholder is only part of a topic level, or "".
+// partial returns the first allowing pattern in which a placeholder is only part of a topic level,
+// or "".
 func (a *acl) partial() string {
 	return container.Find(a.patterns.allowed, func(r users.Rule) bool { return !fillsWholeLevels(r.Filter, "user", "client") }).Filter
 }
 
-// literal prepares a rule whose placeholders have been filled in, and reports whether the rule should be kept. If the filter still contains
-// %u or %c, users.Rule would take them for placeholders. Then an allow rule is left out, and in a deny rule those levels become +.
+// literal prepares a rule whose placeholders have been filled in, and reports whether the rule
+// should be kept. If the filter still contains %u or %c, users.Rule would take them for
+// placeholders. Then an allow rule is left out, and in a deny rule those levels become +.
 func literal(r *users.Rule) bool {
 	if hasPlaceholder(r.Filter) {
 		if r.Allow {

@@ -23,8 +23,8 @@ import (
 
 var update = flag.Bool("update", false, "write what Mosquitto does into testdata/cases")
 
-// question is a line of testdata/cases: want|user|client id|login|password|-, want|user|client id|write|-|topic, or
-// want|user|client id|read|subscription|topic. Want is yes or no.
+// question is a line of testdata/cases: want|user|client id|login|password|-, want|user|client
+// id|write|-|topic, or want|user|client id|read|subscription|topic. Want is yes or no.
 type question struct{ want, user, client, action, with, topic string }
 
 func questions(t *testing.T) (all []question) {

@@ -1,7 +1,8 @@
 // Package mosquitto takes users and their rights from Mosquitto's password file and ACL file.
 //
-// A client has the rights that Mosquitto gives it, with two exceptions for safety: a client's name cannot make a pattern match topics that
-// begin with $, and patterns allow nothing to a client whose name contains %u or %c.
+// A client has the rights that Mosquitto gives it, with two exceptions for safety: a client's name
+// cannot make a pattern match topics that begin with $, and patterns allow nothing to a client
+// whose name contains %u or %c.
 //
 // # Concurrency
 //
@@ -21,7 +22,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// Version selects the Mosquitto release whose pattern rules apply. "" means Version20, with a warning where the releases differ.
+// Version selects the Mosquitto release whose pattern rules apply. "" means Version20, with a
+// warning where the releases differ.
 type Version string
 
 // The versions.
@@ -30,8 +32,8 @@ const (
 	Version21 Version = "2.1" // replaces %u and %c only where they are a whole level, and only by names without a slash
 )
 
-// Files are a password file and an ACL file. Each is read again when it has changed. If it cannot be read then, or is invalid,
-// its last content stays in force.
+// Files are a password file and an ACL file. Each is read again when it has changed. If it cannot
+// be read then, or is invalid, its last content stays in force.
 type Files struct {
 	version Version
 	files   []*files.ConfigFile
@@ -77,7 +79,8 @@ func Open(passwordFile, aclFile string, v Version, log *zap.Logger) (*Files, err
 	return f, nil
 }
 
-// Refresh reads the files that have changed, or all if force is set, and reports whether there is new content.
+// Refresh reads the files that have changed, or all if force is set, and reports whether there is
+// new content.
 func (f *Files) Refresh(force bool) (changed bool) {
 	for _, one := range f.files {
 		changed = one.Refresh(force) || changed
@@ -85,8 +88,9 @@ func (f *Files) Refresh(force bool) (changed bool) {
 	return changed
 }
 
-// User returns a user's password hash. The result `listed` says that the file has the user, and `known` that the user's line is valid. If
-// known is false, h is nil or another user's hash. The caller checks against it anyway, so that timing does not reveal which users exist.
+// User returns a user's password hash. The result `listed` says that the file has the user, and
+// `known` that the user's line is valid. If known is false, h is nil or another user's hash. The
+// caller checks against it anyway, so that timing does not reveal which users exist.
 func (f *Files) User(name string) (h *passwords.Hash, listed, known bool) {
 	l := f.logins.Load()
 	if h, listed = l.hashes[name]; h != nil {
@@ -95,7 +99,8 @@ func (f *Files) User(name string) (h *passwords.Hash, listed, known bool) {
 	return l.decoy, listed, false
 }
 
-// Rules returns a client's rules as arguments for users.NewRules. Without an ACL file they allow everything. The anonymous user is "".
+// Rules returns a client's rules as arguments for users.NewRules. Without an ACL file they allow
+// everything. The anonymous user is "".
 func (f *Files) Rules(user, client string) (list []users.Rule, open bool) {
 	a := f.rights.Load()
 	if a == nil {
@@ -106,13 +111,16 @@ func (f *Files) Rules(user, client string) (list []users.Rule, open bool) {
 
 // logins is the content of a password file. It is immutable.
 type logins struct {
-	hashes map[string]*passwords.Hash // by user name; a nil value means that the user's line is invalid, so no password is accepted
-	decoy  *passwords.Hash            // some user's hash, for checks of users without one; nil if there is none
+	// By user name; a nil value means that the user's line is invalid, so no password is accepted.
+	hashes map[string]*passwords.Hash
+
+	decoy *passwords.Hash // some user's hash, for checks of users without one; nil if there is none
 }
 
 var errPlain = errors.New("the password is not hashed; run mosquitto_passwd -U")
 
-// parsePasswords parses a password file. As in Mosquitto, an invalid line only locks out its own user; problems has an error for each.
+// parsePasswords parses a password file. As in Mosquitto, an invalid line only locks out its own
+// user; problems has an error for each.
 func parsePasswords(path string, data []byte) (l *logins, problems []error) {
 	l = &logins{hashes: map[string]*passwords.Hash{}}
 	for i, line := range strings.Split(string(data), "\n") {

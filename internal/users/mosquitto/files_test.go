@@ -173,7 +173,8 @@ func TestMistakesInTheACLFileAreNamed(t *testing.T) {
 	}
 }
 
-// A user whose line is invalid is listed, so that nobody else gives the name away, and no password is right.
+// A user whose line is invalid is listed, so that nobody else gives the name away, and no password
+// is right.
 func TestInvalidPasswordLinesAreLogged(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "passwords")
 	write(t, path, "alice"+hashed+"plain:secret\nslow:$7$2000000000"+strings.TrimPrefix(hashed, ":$7$101"))

@@ -9,10 +9,12 @@ import (
 	"strings"
 )
 
-// Algorithm describes how a password hash was made, for hashes that a table stores as a bare digest and a salt in two columns.
+// Algorithm describes how a password hash was made, for hashes that a table stores as a bare digest
+// and a salt in two columns.
 type Algorithm struct {
-	// Name is "plain", a hash function (md5, sha1, sha224, sha256, sha384 or sha512), or such a function with the prefix "pbkdf2-" or
-	// "hmac-". With "" or "bcrypt", only the hashes that Parse knows are accepted.
+	// Name is "plain", a hash function (md5, sha1, sha224, sha256, sha384 or sha512), or such a
+	// function with the prefix "pbkdf2-" or "hmac-". With "" or "bcrypt", only the hashes that
+	// Parse knows are accepted.
 	Name       string
 	SaltFirst  bool   // the salt comes before the password, not after it; ignored for PBKDF2
 	Unsalted   bool   // the salt is not used
@@ -42,8 +44,9 @@ func (a Algorithm) parts() (kind, digest string) {
 	return "", a.Name
 }
 
-// Hash returns the hash with the given digest, in hex or base64, and the given salt, which may be empty. Errors contain neither value. If
-// the digest names its own algorithm (see Parse), that algorithm overrides the receiver, since a table may mix several kinds.
+// Hash returns the hash with the given digest, in hex or base64, and the given salt, which may be
+// empty. Errors contain neither value. If the digest names its own algorithm (see Parse), that
+// algorithm overrides the receiver, since a table may mix several kinds.
 func (a Algorithm) Hash(digest, salt string) (*Hash, error) {
 	if err := a.Check(); err != nil {
 		return nil, err
@@ -82,12 +85,14 @@ func (a Algorithm) Hash(digest, salt string) (*Hash, error) {
 	return newDigest(text, name, nil, []byte(salt), key), nil
 }
 
-// otherForms matches hashes of kinds that Parse does not know. They must not be taken for plain passwords.
+// otherForms matches hashes of kinds that Parse does not know. They must not be taken for
+// plain passwords.
 var otherForms = regexp.MustCompile(`^\$(1|2x?|5|apr1|argon2[id]|scrypt|y)\$.*\$`)
 
 var errDigest = errors.New("the password hash is not a digest of that algorithm in hex or base64")
 
-// decodeKey decodes s as hex or base64, whichever yields size bytes. A size of 0 accepts any length, and prefers hex.
+// decodeKey decodes s as hex or base64, whichever yields size bytes. A size of 0 accepts any
+// length, and prefers hex.
 func decodeKey(s string, size int) ([]byte, error) {
 	if key, err := hex.DecodeString(s); err == nil && (size == 0 || len(key) == size) {
 		return key, nil
@@ -98,7 +103,8 @@ func decodeKey(s string, size int) ([]byte, error) {
 	return nil, errDigest
 }
 
-// newPlain returns the Hash of a password that is stored in plain text. It compares digests, so that timing does not reveal the length.
+// newPlain returns the Hash of a password that is stored in plain text. It compares digests, so
+// that timing does not reveal the length.
 func newPlain(text, stored string) (*Hash, error) {
 	if stored == "" {
 		return nil, errors.New("the stored password is empty")

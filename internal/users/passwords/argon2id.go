@@ -13,7 +13,8 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// Limits on the parameters of a stored hash, so that a typing error cannot exhaust the machine. The lengths of salts and keys are in bytes.
+// Limits on the parameters of a stored hash, so that a typing error cannot exhaust the machine. The
+// lengths of salts and keys are in bytes.
 const (
 	maxMemory = 256 << 10 // KiB
 	maxPasses = 64
@@ -25,7 +26,8 @@ const (
 	maxKey    = 64
 )
 
-// The parameters that New uses. They are those that OWASP recommends for Argon2id, and that FoxMQ 0.3 used.
+// The parameters that New uses. They are those that OWASP recommends for Argon2id, and that FoxMQ
+// 0.3 used.
 const (
 	memory     = 19456 // KiB
 	passes     = 2
@@ -42,7 +44,8 @@ type argon2id struct {
 	salt   []byte
 }
 
-// New returns the Argon2id hash of a password with a new salt. Its String has PHC form: $argon2id$v=19$m=19456,t=2,p=1$salt$key.
+// New returns the Argon2id hash of a password with a new salt. Its String has PHC form:
+// $argon2id$v=19$m=19456,t=2,p=1$salt$key.
 func New(password []byte) *Hash {
 	a := argon2id{memory: memory, passes: passes, lanes: lanes, salt: make([]byte, saltLength)}
 	_, _ = rand.Read(a.salt) // never fails
@@ -120,14 +123,15 @@ func parameter(s, name string, most uint64) (uint64, error) {
 // Argon2id reports whether h is an Argon2id hash, the kind that New makes.
 func (h *Hash) Argon2id() bool { return strings.HasPrefix(h.text, "$argon2id$") }
 
-// A generated secret has 130 random bits and cannot be guessed, so its hash need not be slow. It is Argon2id at the lowest cost, which
-// every release accepts. Its salt begins with secretMark.
+// A generated secret has 130 random bits and cannot be guessed, so its hash need not be slow. It is
+// Argon2id at the lowest cost, which every release accepts. Its salt begins with secretMark.
 const secretMark = "foxmq-secret" // a multiple of three bytes, so that its base64 does not depend on what follows
 
 var secretPrefix = "$argon2id$v=19$m=8,t=1,p=1$" + base64.RawStdEncoding.EncodeToString([]byte(secretMark))
 
-// NewSecret returns a random secret of 26 letters and digits, and its hash, whose check takes microseconds. The package offers such a fast
-// hash only for random secrets, never for a password that the caller chooses.
+// NewSecret returns a random secret of 26 letters and digits, and its hash, whose check takes
+// microseconds. The package offers such a fast hash only for random secrets, never for a password
+// that the caller chooses.
 func NewSecret() (string, *Hash) {
 	a := argon2id{memory: 8, passes: 1, lanes: 1, salt: append([]byte(secretMark), make([]byte, saltLength)...)}
 	_, _ = rand.Read(a.salt[len(secretMark):]) // never fails

@@ -29,7 +29,8 @@ var digests = map[string]struct {
 	"sha512": {sha512.New, sha512.Size, ""},
 }
 
-// newDigest returns a Hash that matches a password if the digest of before+password+behind equals key. Before and behind are salts.
+// newDigest returns a Hash that matches a password if the digest of before+password+behind equals
+// key. Before and behind are salts.
 func newDigest(text, digest string, before, behind, key []byte) *Hash {
 	d := digests[digest]
 	h := derived(text, key, func(password []byte) []byte {
@@ -45,7 +46,8 @@ func newDigest(text, digest string, before, behind, key []byte) *Hash {
 	return h
 }
 
-// newHMAC returns a Hash that matches a password whose HMAC equals key. It counts as unsalted, since all users have the same secret.
+// newHMAC returns a Hash that matches a password whose HMAC equals key. It counts as unsalted,
+// since all users have the same secret.
 func newHMAC(text, digest string, secret, key []byte) *Hash {
 	h := derived(text, key, func(password []byte) []byte {
 		sum := hmac.New(digests[digest].new, secret)
@@ -56,7 +58,8 @@ func newHMAC(text, digest string, secret, key []byte) *Hash {
 	return h
 }
 
-// parseMosquitto6 parses the hashes of Mosquitto before 2.0. Those of crypt(3) also begin with $6$, but are made differently.
+// parseMosquitto6 parses the hashes of Mosquitto before 2.0. Those of crypt(3) also begin with $6$,
+// but are made differently.
 func parseMosquitto6(text, rest string) (*Hash, error) {
 	first, second, _ := strings.Cut(rest, "$")
 	salt, err1 := base64.StdEncoding.DecodeString(first)
@@ -82,7 +85,8 @@ func ldapForm(digest string, salted bool) func(text, rest string) (*Hash, error)
 	}
 }
 
-// maxIterations bounds the iterations of PBKDF2, summed over all blocks of the key, so that a check takes at most a few seconds.
+// maxIterations bounds the iterations of PBKDF2, summed over all blocks of the key, so that a check
+// takes at most a few seconds.
 const maxIterations = 4 << 20
 
 var errPBKDF2Form = errors.New("not a PBKDF2 hash of the form iterations$salt$key")
@@ -107,8 +111,8 @@ func pbkdf2Form(digest string, decodeSalt func(string) ([]byte, error)) func(tex
 	}
 }
 
-// pluginForm returns a parser for the hashes of Mosquitto's plugins. They do not say whether the salt is used as written or decoded, so
-// both are tried.
+// pluginForm returns a parser for the hashes of Mosquitto's plugins. They do not say whether the
+// salt is used as written or decoded, so both are tried.
 func pluginForm(digest string) func(text, rest string) (*Hash, error) {
 	parseDecoded, parseWritten := pbkdf2Form(digest, base64.StdEncoding.DecodeString), pbkdf2Form(digest, decodeText)
 	return func(text, rest string) (*Hash, error) {
@@ -134,7 +138,8 @@ func newPBKDF2(text, digest string, iterations int, salt, key []byte) (*Hash, er
 		return nil, fmt.Errorf("the hash has %d iterations, want 1 to %d", iterations, maxIterations/blocks)
 	}
 	return derived(text, key, func(password []byte) []byte {
-		got, _ := pbkdf2.Key(d.new, string(password), salt, iterations, len(key)) // fails only for keys longer than those accepted here
+		// Fails only for keys longer than those accepted here.
+		got, _ := pbkdf2.Key(d.new, string(password), salt, iterations, len(key))
 		return got
 	}), nil
 }

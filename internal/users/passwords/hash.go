@@ -1,7 +1,8 @@
 // Package passwords checks passwords against hashes that other programs have made.
 //
-// Parse reads hashes that name their algorithm, as in password files. Algorithm builds a hash from a bare digest and its salt, as in
-// database tables. A hash that would be too expensive to check is an error. The caller bounds how many checks run at a time.
+// Parse reads hashes that name their algorithm, as in password files. Algorithm builds a hash from
+// a bare digest and its salt, as in database tables. A hash that would be too expensive to check is
+// an error. The caller bounds how many checks run at a time.
 //
 // # Concurrency
 //
@@ -20,7 +21,8 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// Hash is a password's hash, with the salt and parameters that are needed to check a password against it.
+// Hash is a password's hash, with the salt and parameters that are needed to check a password
+// against it.
 type Hash struct {
 	SCRAM *scram.StoredCredentials // nil unless this is a SCRAM hash
 
@@ -29,8 +31,9 @@ type Hash struct {
 	check func(password []byte) bool
 }
 
-// Matches reports whether h is the password's hash. Its running time does not depend on how much of the hash matches. If the password is
-// not in Unicode normal form NFC, it is tried both as sent and normalized.
+// Matches reports whether h is the password's hash. Its running time does not depend on how much
+// of the hash matches. If the password is not in Unicode normal form NFC, it is tried both as
+// sent and normalized.
 func (h *Hash) Matches(password []byte) bool {
 	right := h.check(password)
 	if !norm.NFC.IsNormal(password) {
@@ -39,10 +42,12 @@ func (h *Hash) Matches(password []byte) bool {
 	return right
 }
 
-// Weakness returns why the password is easy to recover from the hash, such as "MD5", or "" if it is not.
+// Weakness returns why the password is easy to recover from the hash, such as "MD5", or "" if it
+// is not.
 func (h *Hash) Weakness() string { return h.weak }
 
-// String returns a text that identifies the hash, salt included. That text must be kept as secret as the hash.
+// String returns a text that identifies the hash, salt included. That text must be kept as secret
+// as the hash.
 func (h *Hash) String() string { return h.text }
 
 // Equal reports whether both hashes are identical, salt included.
@@ -57,7 +62,8 @@ func derived(text string, key []byte, derive func(password []byte) []byte) *Hash
 
 var errForm = errors.New("not a password hash of a known form")
 
-// forms lists the hash formats that name their algorithm in a prefix. A parser gets the whole text, and the part after the prefix.
+// forms lists the hash formats that name their algorithm in a prefix. A parser gets the whole text,
+// and the part after the prefix.
 var forms = []struct {
 	prefix string
 	parse  func(text, rest string) (*Hash, error)

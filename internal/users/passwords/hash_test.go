@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// Each is the hash of "secret" by another program: mosquitto_passwd, crypt(3), or Python's hashlib in the form of the program named.
+// Each is the hash of "secret" by another program: mosquitto_passwd, crypt(3), or Python's hashlib
+// in the form of the program named.
 var foreign = []struct{ what, text, weak string }{
 	{"Mosquitto", "$7$101$2Voip+mhjOYPj7xD$AIYsjRoQjuyB+p/v56RbKdpzVMh5+LjZDLVq7xMqoqZY+2QgtSjAUraIByTVc1tZCy7yimhUloV8Dxe0lz3xkw==", ""},
 	{"Mosquitto 1", "$6$b7UKNZBAVyZ7n/pc$WGfoYg+8n57i3vyyVQDGy4IXxwYdeOIl2VFwDBtXkf8NgIc/wNj2UNso/kdBifR4znbTMPrmjXLbJGhs6Ardbg==", ""},

@@ -10,10 +10,12 @@ import (
 	"github.com/xdg-go/scram"
 )
 
-// SCRAMPrefix begins a hash that can check the proofs of SCRAM-SHA-256, and passwords too. The form is PostgreSQL's.
+// SCRAMPrefix begins a hash that can check the proofs of SCRAM-SHA-256, and passwords too. The form
+// is PostgreSQL's.
 const SCRAMPrefix = "SCRAM-SHA-256$"
 
-// scramIterations is the least that RFC 7677 advises. It is low because the client, often a small device, does this work at each login.
+// scramIterations is the least that RFC 7677 advises. It is low because the client, often a small
+// device, does this work at each login.
 const scramIterations = 4096
 
 var scramForm = regexp.MustCompile(`^(\d+):([^$]+)\$(.{43}=):(.{43}=)$`)
@@ -28,7 +30,8 @@ func NewSCRAM(password []byte) string {
 	return fmt.Sprintf("%s%d:%s$%s:%s", SCRAMPrefix, keys.Iters, b64(salt), b64(keys.StoredKey), b64(keys.ServerKey))
 }
 
-// SCRAMFactors returns the parameters of NewSCRAM, with the first 16 of the random bytes as the salt.
+// SCRAMFactors returns the parameters of NewSCRAM, with the first 16 of the random bytes as
+// the salt.
 func SCRAMFactors(random []byte) scram.KeyFactors {
 	return scram.KeyFactors{Salt: string(random[:saltLength]), Iters: scramIterations}
 }

@@ -32,8 +32,9 @@ func (s *Store) Add(ctx context.Context, name string, u *User) error {
 // changeTries is how often Change starts over because of a concurrent change.
 const changeTries = 10
 
-// Change changes a user, or the rules of users.Everyone, whose entry need not exist yet. It may call the function change several times, and
-// stops if change returns an error. The function must replace the User's slices, not write into them.
+// Change changes a user, or the rules of users.Everyone, whose entry need not exist yet. It may
+// call the function change several times, and stops if change returns an error. The function must
+// replace the User's slices, not write into them.
 func (s *Store) Change(ctx context.Context, name string, change func(*User) error) error {
 	return s.update(ctx, name, name == users.Everyone, change)
 }
@@ -80,7 +81,8 @@ func (s *Store) Remove(ctx context.Context, name string) error {
 	return s.submit(ctx, &replica.Put{Key: Space + name, If: replica.Always})
 }
 
-// put stores a user, provided that the user's last change has the given stream index. The index 0 means that the user must not exist.
+// put stores a user, provided that the user's last change has the given stream index. The index 0
+// means that the user must not exist.
 func (s *Store) put(ctx context.Context, name string, u *User, index uint64) error {
 	if err := users.CheckName(name); err != nil && name != users.Everyone {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)

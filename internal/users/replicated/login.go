@@ -18,7 +18,8 @@ import (
 // ErrUnknown means that the cluster has no such user.
 var ErrUnknown = errors.New("the cluster has no such user")
 
-// Login is the successful login of one connection. Later changes to the user, such as new rules, apply to it at once.
+// Login is the successful login of one connection. Later changes to the user, such as new rules,
+// apply to it at once.
 type Login struct {
 	users.Live
 
@@ -28,7 +29,8 @@ type Login struct {
 	leave    func() // from Passwords.Check; nil for a login by certificate
 }
 
-// Certified logs in a user who has shown a certificate. The error is ErrUnknown if there is no such user.
+// Certified logs in a user who has shown a certificate. The error is ErrUnknown if there is no
+// such user.
 func (s *Store) Certified(name string) (*Login, error) {
 	u := s.find(name)
 	if u == nil || name == users.Everyone {
@@ -60,7 +62,8 @@ func (s *Store) Hash(name string) *passwords.Hash {
 	return nil
 }
 
-// Proven logs in a client that has proven to know the password of a hash. The error is users.ErrWrong if the user no longer has that hash.
+// Proven logs in a client that has proven to know the password of a hash. The error is
+// users.ErrWrong if the user no longer has that hash.
 func (s *Store) Proven(name string, h *passwords.Hash) (*Login, error) {
 	if u := s.find(name); u != nil {
 		if a := s.account(u); a != nil && a.hash != nil && a.hash.Equal(h) {
@@ -78,7 +81,8 @@ func (s *Store) open(l Login) *Login {
 	return &l
 }
 
-// Leave is called when the connection ends. It remembers the login, so that the password need not be hashed if the user soon returns.
+// Leave is called when the connection ends. It remembers the login, so that the password need not
+// be hashed if the user soon returns.
 func (l *Login) Leave() {
 	l.user.logins.Add(-1)
 	l.store.logins.Add(-1)
@@ -87,7 +91,8 @@ func (l *Login) Leave() {
 	}
 }
 
-// Stands reports whether the login is still valid: the user still exists, and has the password that was checked.
+// Stands reports whether the login is still valid: the user still exists, and has the password that
+// was checked.
 func (l *Login) Stands() bool {
 	a := l.store.account(l.user)
 	return a != nil && (l.leave == nil || a.Password == l.password)
@@ -143,7 +148,8 @@ func (s *Store) Run(ctx context.Context) error {
 	}
 }
 
-// replace stores the new hash, unless the user has changed since the password was checked. Another node may have renewed it first.
+// replace stores the new hash, unless the user has changed since the password was checked. Another
+// node may have renewed it first.
 func (s *Store) replace(ctx context.Context, r renewal) {
 	if s.account(r.user) != r.account {
 		return

@@ -11,8 +11,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestHashesAreReplaced logs a user with a bcrypt hash in at both nodes: the login stands, and the hash is replaced once. Who has
-// another password by then keeps that.
+// TestHashesAreReplaced logs a user with a bcrypt hash in at both nodes: the login stands, and the
+// hash is replaced once. Who has another password by then keeps that.
 func TestHashesAreReplaced(t *testing.T) {
 	c := newCluster(t, false)
 	ctx, cancel := context.WithCancel(t.Context())

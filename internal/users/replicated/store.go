@@ -1,11 +1,12 @@
 // Package replicated manages the users that operators add to the whole cluster.
 //
-// Each user is a key and a value in the replicated state, so all nodes have the same users at the same stream index. A password is hashed
-// before it is sent to other nodes.
+// Each user is a key and a value in the replicated state, so all nodes have the same users at the
+// same stream index. A password is hashed before it is sent to other nodes.
 //
 // # Concurrency
 //
-// A Store's methods may be called from any goroutine, but Changed from only one. Changed never waits for a command to be ordered.
+// A Store's methods may be called from any goroutine, but Changed from only one. Changed never
+// waits for a command to be ordered.
 package replicated
 
 import (
@@ -31,7 +32,8 @@ const Space = replica.UserSpace
 // Config configures a Store.
 type Config struct {
 	Passwords Passwords
-	// Put submits a change to the cluster. It returns the outcome after Store.Changed has been called for that change.
+	// Put submits a change to the cluster. It returns the outcome after Store.Changed has been
+	// called for that change.
 	Put   func(ctx context.Context, cmd *replica.Put) (replica.Outcome, error)
 	Open  func() bool   // reports whether an action that no rule matches is allowed
 	Level func() uint64 // returns the machine level; nil: level.Highest
@@ -65,7 +67,8 @@ type user struct {
 	record atomic.Pointer[record] // nil: the user was removed
 }
 
-// record is one version of a user. It is decoded on first use, since a cluster may have very many users who never connect here.
+// record is one version of a user. It is decoded on first use, since a cluster may have very many
+// users who never connect here.
 type record struct {
 	entry   *replica.KeyValue
 	once    sync.Once
@@ -84,8 +87,8 @@ func New(config Config) *Store {
 	return s
 }
 
-// Changed is called for each entry whose key begins with Space, at the start and whenever it changes. It reports whether an open login is
-// affected.
+// Changed is called for each entry whose key begins with Space, at the start and whenever it
+// changes. It reports whether an open login is affected.
 func (s *Store) Changed(e *replica.KeyValue) bool {
 	name := strings.TrimPrefix(e.Key, Space)
 	u, before := s.set(name, e)
@@ -95,7 +98,8 @@ func (s *Store) Changed(e *replica.KeyValue) bool {
 	return u.logins.Load() > 0 && !onlyRenewed(s.read(u, before), s.account(u))
 }
 
-// onlyRenewed reports whether two versions of a user differ only in that the same password was hashed again.
+// onlyRenewed reports whether two versions of a user differ only in that the same password was
+// hashed again.
 func onlyRenewed(before, now *account) bool {
 	if before == nil || now == nil {
 		return false
@@ -106,7 +110,8 @@ func onlyRenewed(before, now *account) bool {
 	return reflect.DeepEqual(old, now.User)
 }
 
-// set stores a user's entry, or removes the user if the value is empty. It returns the user and the previous record.
+// set stores a user's entry, or removes the user if the value is empty. It returns the user and the
+// previous record.
 func (s *Store) set(name string, e *replica.KeyValue) (u *user, before *record) {
 	var r *record
 	if len(e.Value) > 0 {
@@ -166,10 +171,12 @@ func (s *Store) Limits(name string) users.Limits {
 	return users.Limits{}
 }
 
-// account returns the current version of a user, or nil if the user was removed or the entry cannot be decoded.
+// account returns the current version of a user, or nil if the user was removed or the entry cannot
+// be decoded.
 func (s *Store) account(u *user) *account { return s.read(u, u.record.Load()) }
 
-// read decodes a version of a user. It returns nil for an entry that cannot be decoded, and logs that once.
+// read decodes a version of a user. It returns nil for an entry that cannot be decoded, and logs
+// that once.
 func (s *Store) read(u *user, r *record) *account {
 	if r == nil {
 		return nil

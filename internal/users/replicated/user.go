@@ -12,11 +12,15 @@ import (
 	"github.com/foxmq/foxmq/internal/users/passwords"
 )
 
-// User is the data that the cluster stores about a user, as JSON. A release that finds an unknown field refuses the user's logins, so a
-// later release can safely add any field, even one that restricts the user.
+// User is the data that the cluster stores about a user, as JSON. A release that finds an unknown
+// field refuses the user's logins, so a later release can safely add any field, even one that
+// restricts the user.
 type User struct {
-	Hash      string       `json:"hash,omitzero"`      // the password's hash (see passwords.Parse); "": no password
-	Password  uint64       `json:"password,omitzero"`  // incremented for each new password, but not when the same one is hashed again
+	Hash string `json:"hash,omitzero"` // the password's hash (see passwords.Parse); "": no password
+
+	// Incremented for each new password, but not when the same one is hashed again.
+	Password uint64 `json:"password,omitzero"`
+
 	Superuser bool         `json:"superuser,omitzero"` // may do everything
 	Rules     []users.Rule `json:"rules,omitempty"`    // if empty, the rules of users.Everyone apply
 	users.Limits
@@ -35,7 +39,8 @@ type account struct {
 	rules *rules          // nil: the rules of users.Everyone apply
 }
 
-// rules holds one list of rules in two forms: closed denies an action that no rule matches, and open allows it.
+// rules holds one list of rules in two forms: closed denies an action that no rule matches, and
+// open allows it.
 type rules struct{ closed, open *users.Rules }
 
 func newRules(list []users.Rule) (*rules, error) {

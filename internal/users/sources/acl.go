@@ -71,8 +71,8 @@ type entry struct {
 	remarks
 }
 
-// remarks are keys that login services copy from their database tables into an entry, and that EMQX ignores. Any other unknown key is an
-// error, since it may be a condition that restricts the entry.
+// remarks are keys that login services copy from their database tables into an entry, and that EMQX
+// ignores. Any other unknown key is an error, since it may be a condition that restricts the entry.
 type remarks struct {
 	ID          any `json:"id,omitempty"`
 	Username    any `json:"username,omitempty"`
@@ -88,7 +88,8 @@ type lists struct {
 	All       []string `json:"all"`
 }
 
-// readRights adds an access list to a grant. If any part of the list is invalid, that is an error: the rest alone could allow too much.
+// readRights adds an access list to a grant. If any part of the list is invalid, that is an error:
+// the rest alone could allow too much.
 func (g *Grant) readRights(acl json.RawMessage, who *subject) error {
 	acl = bytes.TrimSpace(acl)
 	if len(acl) == 0 || string(acl) == "null" {
@@ -154,8 +155,8 @@ func (g *Grant) addEntry(e *entry, who *subject) error {
 	return nil
 }
 
-// asField formats a JSON value like a database column: null becomes "", and a list is joined by commas. No other value becomes "", since an
-// empty field means that there is no condition.
+// asField formats a JSON value like a database column: null becomes "", and a list is joined by
+// commas. No other value becomes "", since an empty field means that there is no condition.
 func asField(value any) string {
 	if list, _ := value.([]any); len(list) > 0 {
 		all := container.Map(list, func(one any) string { return fmt.Sprint(one) })
@@ -209,11 +210,13 @@ func readQoS(text string) ([3]bool, error) {
 	return users.QoSList(list)
 }
 
-// add appends a rule whose filter is still in EMQX's notation. If the filter cannot be applied as intended, add errs on the safe side: it
-// leaves out an allow rule, and widens a deny rule or returns an error.
+// add appends a rule whose filter is still in EMQX's notation. If the filter cannot be applied as
+// intended, add errs on the safe side: it leaves out an allow rule, and widens a deny rule or
+// returns an error.
 func (g *Grant) add(r users.Rule, who *subject) (err error) {
 	if shared, ok := strings.CutPrefix(r.Filter, "$share/"); ok && who != nil {
-		// As in EMQX, a shared subscription is checked by its topic filter without the group. So a deny rule applies to that filter.
+		// As in EMQX, a shared subscription is checked by its topic filter without the group. So a
+		// deny rule applies to that filter.
 		if r.Allow || !r.Subscribe {
 			return nil
 		}

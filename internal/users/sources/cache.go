@@ -10,7 +10,8 @@ import (
 // maxCached is how many answers of a source are remembered.
 const maxCached = 1 << 16
 
-// cache remembers a source's answers to identical logins. A nil grant means that the source does not know the user.
+// cache remembers a source's answers to identical logins. A nil grant means that the source does
+// not know the user.
 type cache struct {
 	*users.Recent[*Grant]
 	keep time.Duration // 0: nothing is remembered
@@ -40,7 +41,8 @@ func (c *cache) answer(key users.Digest, g *Grant, unknown error) answer {
 	return a
 }
 
-// remember caches an answer. Callers do so only after a successful login, so that nobody can fill the cache by guessing.
+// remember caches an answer. Callers do so only after a successful login, so that nobody can fill
+// the cache by guessing.
 func (a answer) remember() {
 	if a.cache != nil && a.cache.keep != 0 {
 		a.cache.Put(a.key, a.grant, a.until)

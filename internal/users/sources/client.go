@@ -16,9 +16,11 @@ var errTooLong = fmt.Errorf("the answer has more than %d bytes", maxAnswer)
 
 // Remote has the settings of sources that are asked over HTTP.
 type Remote struct {
-	URL    string `toml:"url"`
-	Proxy  string `toml:"proxy"`   // default: none, whatever the environment says
-	CAFile string `toml:"ca-file"` // a PEM file with the CAs that may sign the server's certificate; default: the system's
+	URL   string `toml:"url"`
+	Proxy string `toml:"proxy"` // default: none, whatever the environment says
+
+	// A PEM file with the CAs that may sign the server's certificate; default: the system's.
+	CAFile string `toml:"ca-file"`
 }
 
 // client sends HTTP requests to one server.

@@ -9,10 +9,12 @@ import (
 	"github.com/foxmq/foxmq/internal/users/replicated"
 )
 
-// ofCluster is the value of the setting `type` for the source that consists of the cluster's own users.
+// ofCluster is the value of the setting `type` for the source that consists of the cluster's
+// own users.
 const ofCluster = "cluster"
 
-// clusterTable has the settings of the source of type cluster. It has no cache, since a change of a user must take effect at once.
+// clusterTable has the settings of the source of type cluster. It has no cache, since a change of a
+// user must take effect at once.
 type clusterTable struct {
 	Type    string `toml:"type"`
 	Name    string `toml:"name"`
@@ -60,7 +62,8 @@ func (s *Sources) asksCluster() bool {
 	return slices.ContainsFunc(s.all(), func(m *managed) bool { return m.kind == ofCluster })
 }
 
-// ClusterOpen reports whether an action that no rule matches is allowed for the users that are stored in the cluster.
+// ClusterOpen reports whether an action that no rule matches is allowed for the users that are
+// stored in the cluster.
 func (s *Sources) ClusterOpen() bool {
 	return slices.ContainsFunc(s.all(), func(m *managed) bool { return m.kind == ofCluster && m.allow })
 }

@@ -22,7 +22,8 @@ type issuer struct{}
 
 func (issuer) Ask(context.Context, *Login) (*Grant, error) { return &Grant{User: "alice"}, nil }
 
-// TestTheClusterIsAskedFirst unless a table puts it elsewhere. Its names are not for sources behind it.
+// TestTheClusterIsAskedFirst unless a table puts it elsewhere. Its names are not for sources
+// behind it.
 func TestTheClusterIsAskedFirst(t *testing.T) {
 	files, err := users.Open(users.Config{})
 	if err != nil {
@@ -99,7 +100,9 @@ func TestTheClusterSharesItsTimeWithNoSourceBehindIt(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer cancel()
 		_, err := s.Authenticate(ctx, &Login{User: "alice", Cluster: cluster}, nobody)
-		if end, _ := ctx.Deadline(); time.Now().Before(end) { // not ctx.Err: the source's timer for the same moment may fire first
+
+		// Not ctx.Err: the source's timer for the same moment may fire first.
+		if end, _ := ctx.Deadline(); time.Now().Before(end) {
 			t.Errorf("the login has ended before its time: %v", err)
 		}
 	})

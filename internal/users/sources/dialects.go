@@ -22,12 +22,15 @@ var postgreSQL = dialect{
 	connector: connectPostgreSQL,
 	invalidParameter: func(err error) bool {
 		e, ok := errors.AsType[*pgconn.PgError](err)
-		return ok && slices.Contains([]string{"22P02", "22003", "22021", "22P05"}, e.Code) // wrong type, out of range, or invalid character
+
+		// Wrong type, out of range, or invalid character.
+		return ok && slices.Contains([]string{"22P02", "22003", "22021", "22P05"}, e.Code)
 	},
 }
 
 func connectPostgreSQL(c *sqlTable, at *endpoint) (driver.Connector, error) {
-	// These dummy values keep pgx from reading the PG* environment variables for them. The values that matter are replaced below.
+	// These dummy values keep pgx from reading the PG* environment variables for them. The values
+	// that matter are replaced below.
 	config, err := pgx.ParseConfig("host=localhost port=5432 user=foxmq passfile='' sslmode=disable target_session_attrs=any")
 	if err != nil {
 		return nil, err
@@ -35,7 +38,9 @@ func connectPostgreSQL(c *sqlTable, at *endpoint) (driver.Connector, error) {
 	config.Host, config.Port, config.TLSConfig, config.Fallbacks = at.host, at.port, at.tls, nil
 	config.User, config.Password, config.Database = c.Username, at.password, c.Database
 	config.RuntimeParams = map[string]string{"application_name": "foxmq"}
-	config.DefaultQueryExecMode = pgx.QueryExecModeExec // needs one round trip, works through PgBouncer, and lets the server infer types
+
+	// Needs one round trip, works through PgBouncer, and lets the server infer types.
+	config.DefaultQueryExecMode = pgx.QueryExecModeExec
 	always := func(context.Context, stdlib.ShouldPingParams) bool { return true }
 	return stdlib.GetConnector(*config, stdlib.OptionShouldPing(always)), nil
 }
@@ -46,7 +51,9 @@ var mySQL = dialect{
 	connector: connectMySQL,
 	invalidParameter: func(err error) bool {
 		e, ok := errors.AsType[*mysql.MySQLError](err)
-		return ok && (e.Number == 1267 && strings.Contains(e.Message, "COERCIBLE") || e.Number == 3854) // a character that the column cannot hold
+
+		// A character that the column cannot hold.
+		return ok && (e.Number == 1267 && strings.Contains(e.Message, "COERCIBLE") || e.Number == 3854)
 	},
 }
 

@@ -11,15 +11,18 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// FuzzReply checks that only "allow" admits a client, and that neither an expiry nor a form's access list is overlooked. It also reads
-// the body as the other things that a source may send: an access list, a database row and a key set.
+// FuzzReply checks that only "allow" admits a client, and that neither an expiry nor a form's
+// access list is overlooked. It also reads the body as the other things that a source may send: an
+// access list, a database row and a key set.
 func FuzzReply(f *testing.F) {
 	f.Add(jsonType, `{"result":"allow","expire_at":1900000000000,"is_superuser":"0","acl":{"pub":["a/${clientid}"],"all":[]}}`)
 	f.Add(jsonType, `{"result":"allow","acl":[{"permission":"deny","topics":["$share/g/${zone}"],"ipaddr":"::/0","username_re":"^a"}]}`)
 	f.Add(jsonType+"; charset=utf-8", `{"result":"deny"}`)
 	f.Add(formType, "result=allow&expire_at=-1&is_superuser=true\n")
 	f.Add(formType, "result=allow&acl%5B0%5D%5Bpermission%5D=deny&acl[0][topic]=a") // as PHP writes a list
-	f.Add(formType, "result=allow&expire_at=-62135596800")                          // the zero time.Time, which would mean never
+
+	// The zero time.Time, which would mean never.
+	f.Add(formType, "result=allow&expire_at=-62135596800")
 	f.Add("", `[{"permission":"deny","action":"pub","topics":["eq a/#","${username}/%c"],"qos":[0,2],"retain":"0"}]`)
 	f.Add("", `[{"permission":"allow","topic":"${$}SYS/${clientid}","qos":"1, 2"}]`)
 	f.Add("", `[{"permission":"deny","topic":"${$}{username}"}]`)

@@ -33,7 +33,8 @@ type jwtTable struct {
 	Claims          map[string]any `toml:"claims"`     // the required values of claims
 }
 
-// jwtSource admits clients whose password is a signed JSON Web Token [RFC 7519]. In this file, a claim is a field of such a token.
+// jwtSource admits clients whose password is a signed JSON Web Token [RFC 7519]. In this file, a
+// claim is a field of such a token.
 type jwtSource struct {
 	keys         keyring
 	parser       *jwt.Parser
@@ -43,20 +44,23 @@ type jwtSource struct {
 	warn         sync.Once // warns that the audience is not checked
 }
 
-// keyring finds the keys that may have signed a token. An error means that the keys are not available.
+// keyring finds the keys that may have signed a token. An error means that the keys are
+// not available.
 type keyring interface {
 	find(ctx context.Context, algorithm, id string) ([]jwt.VerificationKey, error)
 	refreshError() error // why the last request for the keys failed, or nil
 	Close()
 }
 
-// An HMAC secret of fewer than shortSecret bytes may be found by brute force from any one token [RFC 7518, section 3.2].
+// An HMAC secret of fewer than shortSecret bytes may be found by brute force from any one token
+// [RFC 7518, section 3.2].
 const shortSecret = 32
 
 func newJWT(t *table, c *jwtTable) (_ Source, err error) {
 	j := &jwtSource{user: cmp.Or(c.UserClaim, "sub"), log: t.log, parser: jwt.NewParser(
 		jwt.WithValidMethods(slices.Concat(hmacMethods, rsaMethods, []string{"ES256", "ES384", "ES512", "EdDSA"})),
-		jwt.WithJSONNumber(), jwt.WithoutClaimsValidation(), // our function validity checks the times; the library overflows on large ones
+		// Our function validity checks the times; the library overflows on large ones.
+		jwt.WithJSONNumber(), jwt.WithoutClaimsValidation(),
 	)}
 	if j.requirements, err = t.readRequirements(nil, c.Claims); err != nil {
 		return nil, err
@@ -97,7 +101,8 @@ func (t *table) keyring(c *jwtTable) (keyring, error) {
 // Close closes idle connections.
 func (j *jwtSource) Close() { j.keys.Close() }
 
-// Ask implements Source. A password that is not a token signed by one of the keys gives ErrUnknown, since another source may accept it.
+// Ask implements Source. A password that is not a token signed by one of the keys gives ErrUnknown,
+// since another source may accept it.
 func (j *jwtSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 	if l.Certified {
 		return nil, ErrUnknown
@@ -127,7 +132,8 @@ func (j *jwtSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 	return g, nil
 }
 
-// verify returns the claims of a token that one of the keys has signed. The errors are those of Ask.
+// verify returns the claims of a token that one of the keys has signed. The errors are those
+// of Ask.
 func (j *jwtSource) verify(ctx context.Context, text string) (map[string]any, error) {
 	var noKey error
 	var id string
@@ -157,7 +163,8 @@ func (j *jwtSource) verify(ctx context.Context, text string) (map[string]any, er
 	return nil, ErrUnknown // most likely a password
 }
 
-// warnOfAudience logs once that tokens are accepted whichever service they were issued for [RFC 7519, section 4.1.3].
+// warnOfAudience logs once that tokens are accepted whichever service they were issued for [RFC
+// 7519, section 4.1.3].
 func (j *jwtSource) warnOfAudience(audience any) {
 	if audience != nil && !slices.ContainsFunc(j.requirements, func(d requirement) bool { return d.name() == "aud" }) {
 		j.warn.Do(func() {
@@ -175,7 +182,8 @@ type requirement struct {
 	want template
 }
 
-// readRequirements reads the TOML table "claims" of a source's settings, or a table nested in it at path.
+// readRequirements reads the TOML table "claims" of a source's settings, or a table nested in it
+// at path.
 func (t *table) readRequirements(path []string, claims map[string]any) (all []requirement, err error) {
 	for _, name := range slices.Sorted(maps.Keys(claims)) {
 		d := requirement{path: append(slices.Clone(path), name)}
@@ -201,8 +209,8 @@ func (t *table) readRequirements(path []string, claims map[string]any) (all []re
 
 func (d *requirement) name() string { return strings.Join(d.path, ".") }
 
-// check returns ErrWrong unless the claim has the wanted value, or is a list that contains it. The error quotes the unfilled template,
-// since the filled one may contain a credential.
+// check returns ErrWrong unless the claim has the wanted value, or is a list that contains it. The
+// error quotes the unfilled template, since the filled one may contain a credential.
 func (d *requirement) check(claims map[string]any, l *Login) error {
 	var claim any = claims
 	for _, name := range d.path {
@@ -225,7 +233,8 @@ func (d *requirement) check(claims map[string]any, l *Login) error {
 	return because(ErrWrong, "claim %s does not match %q", d.name(), d.want)
 }
 
-// claimIn returns a field of an object, or nil. A name with dots, such as a URL, is read as a path only if no field has that name.
+// claimIn returns a field of an object, or nil. A name with dots, such as a URL, is read as a path
+// only if no field has that name.
 func claimIn(object any, name string) any {
 	byName, _ := object.(map[string]any)
 	if claim, ok := byName[name]; ok {

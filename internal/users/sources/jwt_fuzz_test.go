@@ -13,8 +13,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// FuzzClaims signs any text as a token's claims. A client gets in only with the required claim, under the name in the token, and
-// with the token's expiry.
+// FuzzClaims signs any text as a token's claims. A client gets in only with the required claim,
+// under the name in the token, and with the token's expiry.
 func FuzzClaims(f *testing.F) {
 	f.Add(`{"user":{"name":"bob"},"scope":"openid mqtt","exp":9e9,"nbf":"0","is_superuser":1}`)
 	f.Add(`{"user.name":"bob","scope":[7,"mqtt"],"exp":1e300,"client_attrs":{"a":"b"},"acl":{"pub":["${client_attrs.a}/#"]}}`)

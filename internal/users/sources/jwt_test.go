@@ -181,7 +181,8 @@ func TestKeySets(t *testing.T) {
 	}
 }
 
-// provider publishes one key, or fails. It is an http.RoundTripper, so that a test can have time of its own.
+// provider publishes one key, or fails. It is an http.RoundTripper, so that a test can have time of
+// its own.
 type provider struct {
 	id    string
 	key   ed25519.PublicKey

@@ -30,7 +30,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// key verifies tokens. The key's type determines the algorithms that it may be used with, whatever algorithm a token names.
+// key verifies tokens. The key's type determines the algorithms that it may be used with, whatever
+// algorithm a token names.
 type key struct {
 	id         string // "" if it has none
 	key        jwt.VerificationKey
@@ -108,8 +109,8 @@ func (f fixedKeys) find(_ context.Context, algorithm, id string) (all []jwt.Veri
 func (fixedKeys) refreshError() error { return nil }
 func (fixedKeys) Close()              {}
 
-// parseKeySet reads a JSON Web Key Set [RFC 7517]. It leaves out symmetric keys and keys that cannot verify signatures, and returns in
-// leftOut the reason for each.
+// parseKeySet reads a JSON Web Key Set [RFC 7517]. It leaves out symmetric keys and keys that
+// cannot verify signatures, and returns in leftOut the reason for each.
 func parseKeySet(data []byte) (all fixedKeys, leftOut []error, _ error) {
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`
@@ -136,7 +137,8 @@ func parseKeySet(data []byte) (all fixedKeys, leftOut []error, _ error) {
 // number is an integer or a string of bytes in a key, encoded in Base64.
 type number []byte
 
-// toURLAlphabet converts standard Base64 to the URL-safe form. Some providers publish the standard form in spite of RFC 7518.
+// toURLAlphabet converts standard Base64 to the URL-safe form. Some providers publish the standard
+// form in spite of RFC 7518.
 var toURLAlphabet = strings.NewReplacer("+", "-", "/", "_", "=", "")
 
 // UnmarshalText implements encoding.TextUnmarshaler.
@@ -145,7 +147,8 @@ func (n *number) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
-// coordinate returns the number in exactly the length of a coordinate on the curve. Some providers drop leading zeros, and some add one.
+// coordinate returns the number in exactly the length of a coordinate on the curve. Some providers
+// drop leading zeros, and some add one.
 func (n number) coordinate(curve elliptic.Curve) []byte {
 	digits := bytes.TrimLeft(n, "\x00")
 	return append(make([]byte, max(0, (curve.Params().BitSize+7)/8-len(digits))), digits...)
@@ -197,7 +200,8 @@ func parseKey(data []byte) (key, error) {
 const (
 	defaultRefresh = 5 * time.Minute
 	minRefresh     = time.Second
-	// retryAfter is the least time before the key set is fetched again after a failure, or because a token names an unknown key.
+	// retryAfter is the least time before the key set is fetched again after a failure, or because
+	// a token names an unknown key.
 	retryAfter = 10 * time.Second
 	// keepKeys is how long keys are used while their server is unreachable.
 	keepKeys = 24 * time.Hour
@@ -205,7 +209,8 @@ const (
 	maxLeftOut = 100
 )
 
-// keySet is a JSON Web Key Set on a server. It is fetched when a token is to be verified and the last copy is too old.
+// keySet is a JSON Web Key Set on a server. It is fetched when a token is to be verified and the
+// last copy is too old.
 type keySet struct {
 	*client
 	at      *url.URL
@@ -266,7 +271,8 @@ func (s *keySet) refreshError() error {
 	return s.problem
 }
 
-// fetch requests the key set once. It continues if the client that started it disconnects, since other clients may wait for it too.
+// fetch requests the key set once. It continues if the client that started it disconnects, since
+// other clients may wait for it too.
 func (s *keySet) fetch(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
 	defer cancel()

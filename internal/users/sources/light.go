@@ -2,7 +2,8 @@
 
 package sources
 
-// missingClient is the name of a database whose client library the build tag foxmq_light leaves out.
+// missingClient is the name of a database whose client library the build tag foxmq_light
+// leaves out.
 type missingClient string
 
 var (

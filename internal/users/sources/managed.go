@@ -17,7 +17,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
-// managed wraps a Source with the features that all types of sources share: limits, the cache, the validation of rules, and counters.
+// managed wraps a Source with the features that all types of sources share: limits, the cache, the
+// validation of rules, and counters.
 type managed struct {
 	name, kind string
 	origin     string // the settings and file contents that the source was opened with; see table.origin
@@ -30,7 +31,9 @@ type managed struct {
 
 	asking                                        atomic.Int64
 	granted, refused, unknown, unanswered, cached atomic.Uint64
-	problem                                       atomic.Pointer[string] // why the last request got no answer; nil if it got one
+
+	// Why the last request got no answer; nil if it got one.
+	problem atomic.Pointer[string]
 }
 
 func (m *managed) close() {
@@ -48,7 +51,8 @@ func (m *managed) closeIdle() bool {
 	return true
 }
 
-// Status holds a source's counters since the node was started, or since the source's settings were changed.
+// Status holds a source's counters since the node was started, or since the source's settings
+// were changed.
 type Status struct {
 	Name       string
 	Type       string
@@ -77,13 +81,15 @@ func (m *managed) status() Status {
 	return s
 }
 
-// ignores reports whether the source must be skipped, because it could only admit the client as anonymous, and must not.
+// ignores reports whether the source must be skipped, because it could only admit the client as
+// anonymous, and must not.
 func (m *managed) ignores(l *Login) bool {
 	a, ok := m.source.(*mosquittoSource)
 	return l.User == "" && (ok && l.NeedsUser || len(l.Password) == 0 && (!ok || !a.anonymous))
 }
 
-// ask returns the source's answer, from the cache if possible. The error is ErrWrong, or says why there is no answer.
+// ask returns the source's answer, from the cache if possible. The error is ErrWrong, or says why
+// there is no answer.
 func (m *managed) ask(ctx context.Context, l *Login) (answer, error) {
 	key := m.cache.key(l)
 	if g, ok := m.cache.Get(key); ok {
@@ -108,7 +114,8 @@ func (m *managed) ask(ctx context.Context, l *Login) (answer, error) {
 	case errors.As(err, new(badEntry)):
 		m.refused.Add(1)
 		m.log.Warn("entry of a user source is not understood; login refused", zap.String("source", m.name), zap.Error(err))
-	case errors.Is(err, users.ErrBusy), errors.Is(ctx.Err(), context.Canceled): // this node is busy or the client has gone; the source is not at fault
+	case errors.Is(err, users.ErrBusy), errors.Is(ctx.Err(), context.Canceled):
+		// This node is busy or the client has gone; the source is not at fault.
 		return answer{}, err
 	default:
 		m.unanswered.Add(1)
@@ -129,8 +136,9 @@ func (m *managed) logRefusal(l *Login, err error) {
 	}
 }
 
-// request asks the source, within the limit on concurrent requests. A request stops counting against that limit when its password check
-// begins, since the check may take long and has its own queue.
+// request asks the source, within the limit on concurrent requests. A request stops counting
+// against that limit when its password check begins, since the check may take long and has its
+// own queue.
 func (m *managed) request(ctx context.Context, l *Login, ask func(context.Context, *Login) (*Grant, error)) (*Grant, error) {
 	m.asking.Add(1)
 	defer m.asking.Add(-1)
@@ -153,7 +161,8 @@ func (m *managed) request(ctx context.Context, l *Login, ask func(context.Contex
 	return g, l.redactError(err)
 }
 
-// complete validates a grant's rules, and returns a copy in which the source's default applies to actions that no rule matches.
+// complete validates a grant's rules, and returns a copy in which the source's default applies to
+// actions that no rule matches.
 func (m *managed) complete(g *Grant) (*Grant, error) {
 	if !g.Expires.IsZero() && !time.Now().Before(g.Expires) {
 		return nil, because(ErrWrong, "the login expired at %s", g.Expires.UTC().Format(time.RFC3339))
@@ -178,7 +187,8 @@ type redactedError struct {
 func (e *redactedError) Error() string { return e.text }
 func (e *redactedError) Unwrap() error { return e.error }
 
-// redactError removes the login's credentials from an error, which goes to the log and the status. Servers may quote the request.
+// redactError removes the login's credentials from an error, which goes to the log and the status.
+// Servers may quote the request.
 func (l *Login) redactError(err error) error {
 	if err == nil {
 		return nil

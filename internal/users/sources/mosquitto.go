@@ -11,13 +11,16 @@ import (
 
 type mosquittoTable struct {
 	Common
-	PasswordFile   string            `toml:"password-file"`
-	ACLFile        string            `toml:"acl-file"`        // default: everything is allowed
-	Version        mosquitto.Version `toml:"version"`         // the Mosquitto release whose pattern rules apply; default: 2.0
-	AllowAnonymous bool              `toml:"allow-anonymous"` // admit clients without a name; ACL lines before any "user" line apply
+	PasswordFile string            `toml:"password-file"`
+	ACLFile      string            `toml:"acl-file"` // default: everything is allowed
+	Version      mosquitto.Version `toml:"version"`  // the Mosquitto release whose pattern rules apply; default: 2.0
+
+	// Admit clients without a name; ACL lines before any "user" line apply.
+	AllowAnonymous bool `toml:"allow-anonymous"`
 }
 
-// mosquittoSource checks logins against Mosquitto's password file and ACL file. Changes of the files also apply to connected clients.
+// mosquittoSource checks logins against Mosquitto's password file and ACL file. Changes of the
+// files also apply to connected clients.
 type mosquittoSource struct {
 	files     *mosquitto.Files
 	anonymous bool
@@ -56,8 +59,9 @@ func (m *mosquittoSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 	return m.recheck(l, h)
 }
 
-// recheck decides a login by the files' current content, with the errors of Source.Ask. The client's password was verified earlier against
-// proven, which is nil if no password was needed. A user in the file who has shown a certificate needs no password.
+// recheck decides a login by the files' current content, with the errors of Source.Ask. The
+// client's password was verified earlier against proven, which is nil if no password was needed. A
+// user in the file who has shown a certificate needs no password.
 func (m *mosquittoSource) recheck(l *Login, proven *passwords.Hash) (*Grant, error) {
 	h, listed, known := m.files.User(l.User)
 	switch {
@@ -70,8 +74,9 @@ func (m *mosquittoSource) recheck(l *Login, proven *passwords.Hash) (*Grant, err
 	return &Grant{Rules: rules, Superuser: open, hash: proven}, nil
 }
 
-// Account is a client that has logged in through a mosquittoSource. It has the rights that the files currently give it. If the source has
-// been removed from the settings, the client keeps its last rights. The methods are safe for concurrent use.
+// Account is a client that has logged in through a mosquittoSource. It has the rights that the
+// files currently give it. If the source has been removed from the settings, the client keeps its
+// last rights. The methods are safe for concurrent use.
 type Account struct {
 	users.Live
 
@@ -82,7 +87,8 @@ type Account struct {
 	rights  atomic.Pointer[rights]
 }
 
-// rights is a snapshot of an Account's permissions, and of whether its login is still valid (stands).
+// rights is a snapshot of an Account's permissions, and of whether its login is still
+// valid (stands).
 type rights struct {
 	changes uint64 // the value of Sources.changes when the source was asked
 	stands  bool
@@ -100,7 +106,9 @@ func (s *Sources) withAccount(m *managed, l *Login, g *Grant) *Grant {
 	}
 	a.Live = func(string) *users.Rules { return a.current().rules }
 	nothing, _ := users.NewRules(nil, false)
-	a.rights.Store(&rights{changes: s.changes.Load() - 1, rules: nothing}) // marked as outdated, since the grant may be from the cache
+
+	// Marked as outdated, since the grant may be from the cache.
+	a.rights.Store(&rights{changes: s.changes.Load() - 1, rules: nothing})
 	followed := *g
 	followed.Account = a
 	return &followed
@@ -134,6 +142,7 @@ func (a *Account) Stands() bool { return a.current().stands }
 // Leave is called when the connection has ended. An Account has nothing to clean up.
 func (a *Account) Leave() {}
 
-// DropsDeniedWill reports whether a client that may not publish its will is admitted without the will, instead of being refused. Mosquitto
-// does so, and devices that were set up for it may rely on that.
+// DropsDeniedWill reports whether a client that may not publish its will is admitted without the
+// will, instead of being refused. Mosquitto does so, and devices that were set up for it may rely
+// on that.
 func (a *Account) DropsDeniedWill() bool { return true }

@@ -75,8 +75,10 @@ func newRedis(t *table, c *redisTable) (_ Source, err error) {
 	most := cmp.Or(c.MaxRequests, defaultRequests)
 	options := &redis.Options{
 		Addr: at.address(), Username: c.Username, Password: at.password, DB: c.Database, TLSConfig: at.tls,
-		PoolSize: most, MaxActiveConns: most, ConnMaxIdleTime: 30 * time.Second, // firewalls silently drop idle connections
-		MaxRetries: most, MinRetryBackoff: -1, MaxRetryBackoff: -1, // retry at once, since all idle connections may be dead
+		// Firewalls silently drop idle connections.
+		PoolSize: most, MaxActiveConns: most, ConnMaxIdleTime: 30 * time.Second,
+		// Retry at once, since all idle connections may be dead.
+		MaxRetries: most, MinRetryBackoff: -1, MaxRetryBackoff: -1,
 		DialTimeout: maxTimeout, DialerRetries: 1, ContextTimeoutEnabled: true,
 		Protocol: 2, DisableIdentity: true, MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 	}
@@ -158,7 +160,8 @@ func emqxUser(ctx context.Context, db *redis.Client, key string, _ *Login) (fiel
 	return u, err
 }
 
-// emqxRight parses a rule in EMQX's layout: either the name of the allowed action, or a JSON object with the action and its conditions.
+// emqxRight parses a rule in EMQX's layout: either the name of the allowed action, or a JSON object
+// with the action and its conditions.
 func emqxRight(value string) (fields, error) {
 	if !strings.HasPrefix(value, "{") {
 		return fields{"permission": "allow", "action": value}, nil
@@ -171,7 +174,8 @@ func emqxRight(value string) (fields, error) {
 	return fields{"permission": "allow", "action": r.Action, "qos": asField(r.QoS), "retain": asField(r.Retain)}, err
 }
 
-// comqttUser reads a user in Comqtt's layout: a JSON object, stored under the user's name in one Redis hash for all users.
+// comqttUser reads a user in Comqtt's layout: a JSON object, stored under the user's name in one
+// Redis hash for all users.
 func comqttUser(ctx context.Context, db *redis.Client, key string, l *Login) (fields, error) {
 	text, err := db.HGet(ctx, key, l.User).Result()
 	if errors.Is(err, redis.Nil) {

@@ -12,7 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
-// Load reads the sources from a settings file, which need not exist. It sends them no request. An error names the file and the line.
+// Load reads the sources from a settings file, which need not exist. It sends them no request. An
+// error names the file and the line.
 func Load(file string, log *zap.Logger) (*Sources, error) {
 	s := &Sources{log: logging.Limit(log), watcher: files.NewWatcher()}
 	s.list.Store(&[]*managed{})
@@ -26,8 +27,8 @@ func Load(file string, log *zap.Logger) (*Sources, error) {
 	return s, nil
 }
 
-// Run reloads the settings file and the sources' own files when they change, and on Reload. It calls changed when new content is in force,
-// and returns nil when ctx ends.
+// Run reloads the settings file and the sources' own files when they change, and on Reload. It
+// calls changed when new content is in force, and returns nil when ctx ends.
 func (s *Sources) Run(ctx context.Context, changed func()) error {
 	if s == nil {
 		return nil
@@ -55,7 +56,8 @@ func (s *Sources) Reload(ctx context.Context) {
 	}
 }
 
-// read parses the settings file and activates its sources. Unchanged sources keep their caches, counters and connections.
+// read parses the settings file and activates its sources. Unchanged sources keep their caches,
+// counters and connections.
 func (s *Sources) read(data []byte) error {
 	tables, settings, err := split(s.file.Path(), data)
 	if err != nil {
@@ -83,7 +85,8 @@ func (s *Sources) read(data []byte) error {
 	return nil
 }
 
-// open makes the sources that tables describe. With an error it returns those made so far, which the caller must close.
+// open makes the sources that tables describe. With an error it returns those made so far, which
+// the caller must close.
 func (s *Sources) open(tables []*table) (all []*managed, err error) {
 	for _, t := range tables {
 		t.log = s.log
@@ -99,7 +102,8 @@ func (s *Sources) open(tables []*table) (all []*managed, err error) {
 	return all, nil
 }
 
-// warnOfChangedSettings logs, once, which settings besides the sources differ from the values that the node was started with.
+// warnOfChangedSettings logs, once, which settings besides the sources differ from the values that
+// the node was started with.
 func (s *Sources) warnOfChangedSettings(settings map[string]any) {
 	if s.settings == nil {
 		s.settings = settings

@@ -56,7 +56,8 @@ func watch(t *testing.T, settings string, test func(s *site)) {
 	})
 }
 
-// write writes a file, with the directory for DIR. Its time is the bubble's, since real time hardly passes.
+// write writes a file, with the directory for DIR. Its time is the bubble's, since real time
+// hardly passes.
 func (s *site) write(name, text string) {
 	s.t.Helper()
 	path := filepath.Join(s.dir, name)
@@ -144,7 +145,8 @@ func TestSourcesAreReadAgain(t *testing.T) {
 	})
 }
 
-// A file that a source has read, such as its secret, is looked at when foxmq.toml changes, and on Reload.
+// A file that a source has read, such as its secret, is looked at when foxmq.toml changes, and
+// on Reload.
 func TestReloadReadsSecretsAgain(t *testing.T) {
 	watch(t, "", func(s *site) {
 		s.write("secret", strings.Repeat("x", 32))

@@ -21,7 +21,8 @@ const (
 const (
 	// lastSecond is the end of the year 9999 as a Unix time.
 	lastSecond = 253_402_300_799
-	// Some services send expire_at in milliseconds. A value of at least inMilliseconds (the year 2001 in that unit) is read that way.
+	// Some services send expire_at in milliseconds. A value of at least inMilliseconds (the year
+	// 2001 in that unit) is read that way.
 	inMilliseconds = 1_000_000_000_000
 )
 
@@ -88,7 +89,8 @@ func (r *reply) grant(l *Login) (*Grant, error) {
 	return g, r.addTo(g, l)
 }
 
-// profile holds the data about a client in an HTTP answer or a token, with EMQX's field names. Numbers are json.Number.
+// profile holds the data about a client in an HTTP answer or a token, with EMQX's field names.
+// Numbers are json.Number.
 type profile struct {
 	Superuser  any             `json:"is_superuser"`
 	ACL        json.RawMessage `json:"acl"`

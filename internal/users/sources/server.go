@@ -22,7 +22,9 @@ type Server struct {
 	Username string  `toml:"username"`
 	Password *Secret `toml:"password"` // default: none
 	TLS      *bool   `toml:"tls"`      // default: true, unless the server is on this machine and there is no CAFile
-	CAFile   string  `toml:"ca-file"`  // a PEM file with the CAs that may sign the server's certificate; default: the system's
+
+	// A PEM file with the CAs that may sign the server's certificate; default: the system's.
+	CAFile string `toml:"ca-file"`
 }
 
 // endpoint is a server to connect to.
@@ -35,7 +37,8 @@ type endpoint struct {
 
 func (e *endpoint) address() string { return net.JoinHostPort(e.host, strconv.Itoa(int(e.port))) }
 
-// endpoint reads the settings of a database's server. The argument port is the default, for an address without one.
+// endpoint reads the settings of a database's server. The argument port is the default, for an
+// address without one.
 func (t *table) endpoint(s *Server, port string) (e endpoint, err error) {
 	host, number, err := net.SplitHostPort(s.Address)
 	if err != nil {
@@ -60,10 +63,12 @@ func (t *table) endpoint(s *Server, port string) (e endpoint, err error) {
 	return e, err
 }
 
-// encryption returns the TLS settings of a client that trusts the CAs in caFile, or the system's CAs if caFile is "".
+// encryption returns the TLS settings of a client that trusts the CAs in caFile, or the system's
+// CAs if caFile is "".
 func (t *table) encryption(caFile string) (*tls.Config, error) {
 	if caFile != "" {
-		// A reload compares t.origin to notice a changed file. This read comes first, so that a change between the two reads is noticed.
+		// A reload compares t.origin to notice a changed file. This read comes first, so that a
+		// change between the two reads is noticed.
 		pem, _ := files.ReadPEM(caFile) // ReadAuthorities reports any error
 		t.origin.Write(pem)
 	}

@@ -1,12 +1,16 @@
-// Package sources asks external systems that already have users, such as an HTTP service, who may log in and what they may do.
+// Package sources asks external systems that already have users, such as an HTTP service, who may
+// log in and what they may do.
 //
-// Each source is a TOML table in foxmq.toml (table.go), and sources are asked in the order of the file. All types of sources share limits,
-// the cache and counters (managed.go). To add a type, implement Source in a new file and add it to the map `types`. Databases implement the
-// smaller interface of stored.go instead. acl.go reads the rules that sources return, and subject.go fills in their placeholders.
+// Each source is a TOML table in foxmq.toml (table.go), and sources are asked in the order of the
+// file. All types of sources share limits, the cache and counters (managed.go). To add a type,
+// implement Source in a new file and add it to the map `types`. Databases implement the smaller
+// interface of stored.go instead. acl.go reads the rules that sources return, and subject.go fills
+// in their placeholders.
 //
 // # Concurrency
 //
-// A login is decided on its caller's goroutine. The only other goroutine is that of Run, which reads changed files (reload.go).
+// A login is decided on its caller's goroutine. The only other goroutine is that of Run, which
+// reads changed files (reload.go).
 package sources
 
 import (
@@ -29,8 +33,9 @@ import (
 
 // Source is a system that has users.
 type Source interface {
-	// Ask decides about a login. The error is ErrUnknown if the source does not know the user, and ErrWrong if it refuses the
-	// login. With any other error the source has not answered, and the client may try again.
+	// Ask decides about a login. The error is ErrUnknown if the source does not know the user, and
+	// ErrWrong if it refuses the login. With any other error the source has not answered, and the
+	// client may try again.
 	Ask(ctx context.Context, l *Login) (*Grant, error)
 }
 
@@ -40,7 +45,8 @@ var (
 	ErrWrong   = errors.New("the source refuses the login")
 )
 
-// explained is ErrUnknown or ErrWrong with a reason for the log. The reason has no credential in it.
+// explained is ErrUnknown or ErrWrong with a reason for the log. The reason has no credential
+// in it.
 type explained struct {
 	verdict error
 	reason  string
@@ -53,7 +59,8 @@ func because(verdict error, format string, args ...any) error {
 func (e *explained) Error() string { return e.verdict.Error() + ": " + e.reason }
 func (e *explained) Unwrap() error { return e.verdict }
 
-// badEntry is the error for an invalid rule or field of one user. It does not count as a failure of the source, and other users may log in.
+// badEntry is the error for an invalid rule or field of one user. It does not count as a failure of
+// the source, and other users may log in.
 type badEntry struct{ error }
 
 func (e badEntry) Unwrap() error { return e.error }
@@ -72,8 +79,9 @@ type Login struct {
 	Cluster *replicated.Store
 }
 
-// verify checks the password against a user's hash. If the user has none, known is false, and h is nil or another user's hash, so that
-// timing does not reveal which users exist. The error is ErrWrong or users.ErrBusy.
+// verify checks the password against a user's hash. If the user has none, known is false, and h is
+// nil or another user's hash, so that timing does not reveal which users exist. The error is
+// ErrWrong or users.ErrBusy.
 func (l *Login) verify(ctx context.Context, h *passwords.Hash, known bool) error {
 	err := l.Verify(ctx, l.Address, l.User, h, known, l.Password)
 	if errors.Is(err, users.ErrWrong) {
@@ -90,7 +98,8 @@ type Grant struct {
 	Closed    bool         // an action that no rule matches is denied, whatever the source's default is
 	Expires   time.Time    // when the broker closes the connection; zero: never
 	Account   *Account     // set by Authenticate if the rights may change; it then replaces Rules
-	// NameIsToken says that Login.User was passed to the source as a token or password, so the name is a secret.
+	// NameIsToken says that Login.User was passed to the source as a token or password, so the name
+	// is a secret.
 	NameIsToken bool
 	// Login replaces Rules for a user of the cluster.
 	Login *replicated.Login
@@ -98,7 +107,8 @@ type Grant struct {
 	hash *passwords.Hash // the hash that a mosquittoSource verified the password against; nil if no password was needed
 }
 
-// Sources are all sources of a node. A nil *Sources has none. The methods are safe for concurrent use.
+// Sources are all sources of a node. A nil *Sources has none. The methods are safe for
+// concurrent use.
 type Sources struct {
 	list    atomic.Pointer[[]*managed]
 	changes atomic.Uint64 // how often the list of sources, or a source's own files, have changed
@@ -121,9 +131,10 @@ func (s *Sources) all() []*managed {
 // Len returns the number of sources.
 func (s *Sources) Len() int { return len(s.all()) }
 
-// Authenticate asks the sources in their order until one knows the user. The cluster's users come first, unless the file lists them as a
-// source. The error is ErrUnknown if no source knows the user, or if the function `local` reports that users.toml has the name. If a source
-// does not answer, the later ones are not asked, since the user may belong to the silent source.
+// Authenticate asks the sources in their order until one knows the user. The cluster's users come
+// first, unless the file lists them as a source. The error is ErrUnknown if no source knows the
+// user, or if the function `local` reports that users.toml has the name. If a source does not
+// answer, the later ones are not asked, since the user may belong to the silent source.
 func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user string) bool) (*Grant, error) {
 	if l.User != "" && local(l.User) {
 		return nil, ErrUnknown
@@ -142,7 +153,10 @@ func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user st
 			continue
 		}
 		among := len(list) - i
-		if m.kind == ofCluster { // it may use all the time left: it is slow only for its own users, and no later source is asked for those
+
+		// It may use all the time left: it is slow only for its own users, and no later source is
+		// asked for those.
+		if m.kind == ofCluster {
 			among = 1
 		}
 		limited, cancel := shareDeadline(ctx, among)
@@ -171,7 +185,8 @@ func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user st
 	return nil, ErrUnknown
 }
 
-// shareDeadline gives one of the n remaining sources its share of the time, so that a slow one leaves time for the others.
+// shareDeadline gives one of the n remaining sources its share of the time, so that a slow one
+// leaves time for the others.
 func shareDeadline(ctx context.Context, n int) (context.Context, context.CancelFunc) {
 	if end, ok := ctx.Deadline(); ok {
 		return context.WithTimeout(ctx, time.Until(end)/time.Duration(n))

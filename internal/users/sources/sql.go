@@ -18,10 +18,13 @@ import (
 type sqlTable struct {
 	Common
 	Server
-	Database      string        `toml:"database"`
-	Preset        string        `toml:"preset"`       // the broker whose schema the database uses: emqx or comqtt
-	UserQuery     string        `toml:"user-query"`   // overrides the preset's query for a user
-	RightsQuery   string        `toml:"rights-query"` // overrides the preset's query for rights; with no query, Common.Default decides
+	Database  string `toml:"database"`
+	Preset    string `toml:"preset"`     // the broker whose schema the database uses: emqx or comqtt
+	UserQuery string `toml:"user-query"` // overrides the preset's query for a user
+
+	// Overrides the preset's query for rights; with no query, Common.Default decides.
+	RightsQuery string `toml:"rights-query"`
+
 	HashAlgorithm HashAlgorithm `toml:"password-hash-algorithm"`
 }
 
@@ -40,10 +43,12 @@ var presets = map[string]struct{ user, rights string }{
 
 // dialect has the differences between SQL databases.
 type dialect struct {
-	port             string
-	parameter        func(n int) string // returns the placeholder for the nth parameter of a query
-	connector        func(c *sqlTable, at *endpoint) (driver.Connector, error)
-	invalidParameter func(err error) bool // reports whether a parameter was invalid for its column, so that no row can match
+	port      string
+	parameter func(n int) string // returns the placeholder for the nth parameter of a query
+	connector func(c *sqlTable, at *endpoint) (driver.Connector, error)
+
+	// Reports whether a parameter was invalid for its column, so that no row can match.
+	invalidParameter func(err error) bool
 }
 
 // sqlDatabase is an SQL database that is queried with the operator's queries.
@@ -121,7 +126,8 @@ func (s *sqlDatabase) rights(ctx context.Context, l *Login) ([]fields, error) {
 	return s.run(ctx, s.rightsOf, l)
 }
 
-// run returns the rows of a query's result. An error names the line of the setting that it concerns.
+// run returns the rows of a query's result. An error names the line of the setting that
+// it concerns.
 func (s *sqlDatabase) run(ctx context.Context, q *query, l *Login) ([]fields, error) {
 	conn, err := s.db().Conn(ctx)
 	if err != nil {
@@ -135,7 +141,8 @@ func (s *sqlDatabase) run(ctx context.Context, q *query, l *Login) ([]fields, er
 	return rows, nil
 }
 
-// query is an SQL query from the settings. A client's input is bound to its parameters, and never becomes part of its text.
+// query is an SQL query from the settings. A client's input is bound to its parameters, and never
+// becomes part of its text.
 type query struct {
 	key        string // the setting that it comes from
 	text       string

@@ -71,7 +71,8 @@ func testSQL(t *testing.T, server *databases.Server, d *sqlTest) {
 		s := mustLoad(t, text)
 		if m := s.all()[0]; !strings.Contains(keys, "timeout") {
 			m.timeout = time.Minute // the machine may be busy
-		} else if err := m.source.(*stored).database.(*sqlDatabase).db().PingContext(t.Context()); err != nil { // the query is to time out, not the dial
+		} else if err := m.source.(*stored).database.(*sqlDatabase).db().PingContext(t.Context()); err != nil {
+			// The query is to time out, not the dial.
 			t.Fatal(err)
 		}
 		return s

@@ -18,11 +18,13 @@ import (
 
 // database is a store of users, their password hashes and their rights.
 type database interface {
-	// user returns a user's fields, or nil for an unknown user. The fields are EMQX's password_hash, salt and is_superuser, Comqtt's allow,
-	// and username if the database may spell the name differently.
+	// user returns a user's fields, or nil for an unknown user. The fields are EMQX's
+	// password_hash, salt and is_superuser, Comqtt's allow, and username if the database may spell
+	// the name differently.
 	user(ctx context.Context, l *Login) (fields, error)
-	// rights returns a user's rules. Either they have EMQX's fields permission, action, topic, qos and retain, and are in the order in
-	// which they apply, or they have Comqtt's fields topic and access.
+	// rights returns a user's rules. Either they have EMQX's fields permission, action, topic,
+	// qos and retain, and are in the order in which they apply, or they have Comqtt's fields
+	// topic and access.
 	rights(ctx context.Context, l *Login) ([]fields, error)
 	Close()
 }
@@ -113,12 +115,15 @@ func (f fields) boolean(name string) (bool, error) {
 	return yes, nil
 }
 
-// addStored adds the rules from a database. A rule that is not understood is an error, since without it the others could allow too much.
+// addStored adds the rules from a database. A rule that is not understood is an error, since
+// without it the others could allow too much.
 func (g *Grant) addStored(rights []fields, who *subject) error {
 	add := g.addRow
 	if len(rights) > 0 && rights[0]["access"] != "" {
 		add = g.addAccess
-		slices.SortFunc(rights, func(a, b fields) int { // the longest topic comes first; at equal length, wildcards come last
+
+		// The longest topic comes first; at equal length, wildcards come last.
+		slices.SortFunc(rights, func(a, b fields) int {
 			return cmp.Or(len(b["topic"])-len(a["topic"]), strings.Compare(b["topic"], a["topic"]))
 		})
 	}
@@ -130,7 +135,8 @@ func (g *Grant) addStored(rights []fields, who *subject) error {
 	return nil
 }
 
-// addAccess adds a rule in Comqtt's form. Its field access is 0 for no access, 1 to subscribe, 2 to publish, and 3 for both.
+// addAccess adds a rule in Comqtt's form. Its field access is 0 for no access, 1 to subscribe, 2 to
+// publish, and 3 for both.
 func (g *Grant) addAccess(r fields, who *subject) error {
 	access, err := strconv.ParseUint(r["access"], 10, 2)
 	if err != nil {
@@ -157,9 +163,13 @@ func (g *Grant) addRow(row fields, who *subject) error {
 	return g.add(r, who)
 }
 
-// HashAlgorithm has the settings, named as in EMQX, for password hashes that do not name their own algorithm.
+// HashAlgorithm has the settings, named as in EMQX, for password hashes that do not name their
+// own algorithm.
 type HashAlgorithm struct {
-	Name         string  `toml:"name"`          // plain, md5, sha, sha256, sha512, pbkdf2, bcrypt; Comqtt also has hmac-sha1, hmac-sha256, hmac-sha512
+	// Plain, md5, sha, sha256, sha512, pbkdf2, bcrypt; Comqtt also has hmac-sha1,
+	// hmac-sha256, hmac-sha512.
+	Name string `toml:"name"`
+
 	SaltPosition string  `toml:"salt-position"` // prefix (the default), suffix or disable
 	MacFun       string  `toml:"mac-fun"`       // for pbkdf2: md5, sha, sha224, sha256, sha384 or sha512
 	Iterations   int     `toml:"iterations"`    // for pbkdf2

@@ -13,8 +13,8 @@ import (
 	"github.com/foxmq/foxmq/internal/users"
 )
 
-// subject is the client for which a source's rules are read. It is nil for a user of the cluster, whose rules are stored once for all
-// clients.
+// subject is the client for which a source's rules are read. It is nil for a user of the cluster,
+// whose rules are stored once for all clients.
 type subject struct {
 	*Login
 	user       string         // the user name according to the source; "" means Login.User
@@ -28,8 +28,9 @@ const defaultZone = "default"
 
 var errNoValue = errors.New("has no value that can be used as one topic level")
 
-// fill replaces EMQX's placeholders in a filter. Those for the user name and the client id become %u and %c. The error is errNoValue if a
-// placeholder is known but has no usable value for this client.
+// fill replaces EMQX's placeholders in a filter. Those for the user name and the client id
+// become %u and %c. The error is errNoValue if a placeholder is known but has no usable value
+// for this client.
 func (s *subject) fill(filter string) (string, error) {
 	var unknown, unfit error
 	if strings.Contains(placeholder.ReplaceAllString(filter, "_"), "${") {
@@ -60,10 +61,12 @@ func (s *subject) fill(filter string) (string, error) {
 	return filled, cmp.Or(unknown, unfit)
 }
 
-// looksLikeName matches values that users.Rule could take for the placeholders %u and %c. A final % counts, since u or c may follow it.
+// looksLikeName matches values that users.Rule could take for the placeholders %u and %c. A final %
+// counts, since u or c may follow it.
 var looksLikeName = regexp.MustCompile(`%([uc]|$)`)
 
-// value returns the value of a placeholder, or "" if the client has none. The result known is false for an unsupported placeholder.
+// value returns the value of a placeholder, or "" if the client has none. The result known is false
+// for an unsupported placeholder.
 func (s *subject) value(name string) (value string, known bool) {
 	attribute, isAttribute := strings.CutPrefix(name, "client_attrs.")
 	switch {
@@ -82,8 +85,8 @@ func (s *subject) value(name string) (value string, known bool) {
 	return "", false
 }
 
-// conditions limit an entry of an access list to some clients. EMQX's conditions listener and listener_re are not supported, since FoxMQ's
-// listeners have other names.
+// conditions limit an entry of an access list to some clients. EMQX's conditions listener and
+// listener_re are not supported, since FoxMQ's listeners have other names.
 type conditions struct {
 	UserPattern   *string `json:"username_re,omitempty"`
 	ClientPattern *string `json:"clientid_re,omitempty"`
@@ -157,7 +160,8 @@ func (t template) check() error {
 	return nil
 }
 
-// fill replaces the placeholders by a login's values. Placeholders within those values, which come from the client, are not replaced.
+// fill replaces the placeholders by a login's values. Placeholders within those values, which come
+// from the client, are not replaced.
 func (t template) fill(l *Login) string {
 	return placeholder.ReplaceAllStringFunc(string(t), func(name string) string { return values[name](l) })
 }

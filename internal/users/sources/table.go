@@ -37,8 +37,10 @@ const remoteCache = 5 * time.Minute
 
 // kind says how to open the sources of one type.
 type kind struct {
-	open  func(t *table) (Source, error) // reports mistakes with table.fail
-	cache time.Duration                  // the default cache time; 0 for a source that does not ask a server at each login
+	open func(t *table) (Source, error) // reports mistakes with table.fail
+
+	// The default cache time; 0 for a source that does not ask a server at each login.
+	cache time.Duration
 }
 
 // Common has the settings that all types of sources have. Their tables embed it.
@@ -61,7 +63,8 @@ func (t *Time) UnmarshalText(text []byte) error {
 	return err
 }
 
-// The defaults and bounds of Common. Timeouts are short, because all sources share one deadline for a login (--connect-timeout).
+// The defaults and bounds of Common. Timeouts are short, because all sources share one deadline for
+// a login (--connect-timeout).
 const (
 	defaultTimeout  = 3 * time.Second
 	minTimeout      = 100 * time.Millisecond
@@ -79,7 +82,8 @@ type table struct {
 	origin strings.Builder // all input that the source was opened with; a reload keeps the source if this is unchanged
 }
 
-// decoded returns a function that reads a table into a struct with the keys of its type, and passes that to open. Other keys are errors.
+// decoded returns a function that reads a table into a struct with the keys of its type, and passes
+// that to open. Other keys are errors.
 func decoded[T any](open func(*table, *T) (Source, error)) func(*table) (Source, error) {
 	return func(t *table) (Source, error) {
 		var doc struct {
@@ -99,7 +103,8 @@ func (t *table) fail(key, format string, args ...any) error {
 	return &tomlfile.Error{File: t.file, Line: line, Err: fmt.Errorf("source: %s: %w", key, fmt.Errorf(format, args...))}
 }
 
-// split returns the source tables of a file, and its other settings. Each table keeps its line numbers, for errors.
+// split returns the source tables of a file, and its other settings. Each table keeps its line
+// numbers, for errors.
 func split(file string, data []byte) (all []*table, others map[string]any, err error) {
 	if err := tomlfile.Decode(file, data, &others); err != nil {
 		return nil, nil, err
@@ -156,7 +161,9 @@ func (t *table) build() (*managed, error) {
 		return nil, t.fail("timeout", "want a time from %v to %v", minTimeout, maxTimeout)
 	case c.MaxRequests < 1 || c.MaxRequests > maxRequests:
 		return nil, t.fail("max-requests", "want a number from 1 to %d", maxRequests)
-	case name == ofCluster: // no limits: there is no server to protect, and slow password checks must not block other logins
+	case name == ofCluster:
+		// No limits: there is no server to protect, and slow password checks must not block
+		// other logins.
 		c.Timeout, c.MaxRequests = Time(math.MaxInt64), math.MaxInt32
 	}
 	source, err := kind.open(t) // last, since it passes the common settings to libraries that do not check them

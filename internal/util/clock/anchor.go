@@ -14,7 +14,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// anchor records the cluster's time and the computer's uptime at one moment. It is valid until the computer reboots.
+// anchor records the cluster's time and the computer's uptime at one moment. It is valid until the
+// computer reboots.
 type anchor struct {
 	boot   string
 	uptime int64
@@ -29,7 +30,8 @@ func (a anchor) at(now Moment) (time int64, ok bool) {
 	return a.time + now.Uptime - a.uptime, true
 }
 
-// encode returns the content of the clock file, which stores the anchor: one line that ends with a checksum.
+// encode returns the content of the clock file, which stores the anchor: one line that ends with
+// a checksum.
 func (a anchor) encode() string {
 	line := fmt.Sprintf("%s %d %d", a.boot, a.uptime, a.time)
 	return fmt.Sprintf("%s %08x\n", line, crc32.ChecksumIEEE([]byte(line)))
@@ -69,7 +71,8 @@ func (c *Config) timeFromFile(now Moment) (time int64, ok bool) {
 	return a.at(now)
 }
 
-// write writes the clock file, unless no directory is configured or the operating system does not report its uptime.
+// write writes the clock file, unless no directory is configured or the operating system does not
+// report its uptime.
 func (c *Clock) write() {
 	c.mu.Lock()
 	a := c.anchor

@@ -1,26 +1,32 @@
-// Package clock provides a node's time. The system's clock may be wrong when the node starts and jump when it is corrected, but the
-// cluster's time never goes back, and timeouts must last as long as requested. So a Clock does not just return the system's time:
+// Package clock provides a node's time. The system's clock may be wrong when the node starts and
+// jump when it is corrected, but the cluster's time never goes back, and timeouts must last as long
+// as requested. So a Clock does not just return the system's time:
 //
-//   - While the process runs, the clock runs evenly. Jumps of the system's clock are ignored; large ones are logged.
+//   - While the process runs, the clock runs evenly. Jumps of the system's clock are ignored; large
+//     ones are logged.
 //   - If it is far behind the time that the cluster agreed on, it jumps to that time.
-//   - Over a restart it advances by the time that really passed, as long as the computer itself was not rebooted. For
-//     that, a file relates the cluster's time to the computer's uptime.
+//   - Over a restart it advances by the time that really passed, as long as the computer itself was
+//     not rebooted. For that, a file relates the cluster's time to the computer's uptime.
 //
-// Differences below Tolerance are ignored. So after a restart the clock starts at the system's time, unless that is far from the file's.
+// Differences below Tolerance are ignored. So after a restart the clock starts at the system's
+// time, unless that is far from the file's.
 //
 // # Why the clocks do not keep pushing each other forward
 //
-// The cluster's time is a median that lies between the times of two correct members. A clock that is behind jumps to that median, so it
-// never overtakes the fastest correct clock. A faulty member's clock can neither pull the others ahead nor hold them back.
+// The cluster's time is a median that lies between the times of two correct members. A clock that
+// is behind jumps to that median, so it never overtakes the fastest correct clock. A faulty
+// member's clock can neither pull the others ahead nor hold them back.
 //
 // There is one exception, below machine level 8.
-// Each transaction then advances the cluster's time by at least a microsecond, even if the median does not rise. More
-// than a million transactions a second, which a faulty member can produce, therefore push the cluster's time ahead of all clocks. The
-// clocks then jump to that time. If they did not, the cluster's time would stand still until they had caught up.
+// Each transaction then advances the cluster's time by at least a microsecond, even if the median
+// does not rise. More than a million transactions a second, which a faulty member can produce,
+// therefore push the cluster's time ahead of all clocks. The clocks then jump to that time. If they
+// did not, the cluster's time would stand still until they had caught up.
 //
 // # Concurrency
 //
-// All methods may be called from any goroutine. Agreed does not wait for the disk, and usually takes no lock.
+// All methods may be called from any goroutine. Agreed does not wait for the disk, and usually
+// takes no lock.
 package clock
 
 import (
@@ -86,10 +92,13 @@ type Clock struct {
 	anchor anchor // relates Time to the machine's uptime; guarded by mu
 }
 
-// New returns a clock that starts at the system's time, or at the time derived from the clock file if the two differ much.
+// New returns a clock that starts at the system's time, or at the time derived from the clock file
+// if the two differ much.
 func New(cfg Config) *Clock {
 	cfg.defaults()
-	now, steady := cfg.ReadMachine(), cfg.Steady() // together, or the clock would stay behind by the time that it takes to read the file
+
+	// Together, or the clock would stay behind by the time that it takes to read the file.
+	now, steady := cfg.ReadMachine(), cfg.Steady()
 	start := now.Wall
 	if due, ok := cfg.timeFromFile(now); ok && far(now.Wall-due) {
 		start = due
@@ -110,7 +119,8 @@ func rounded(name string, ns int64) zap.Field {
 
 func far(apart int64) bool { return time.Duration(apart).Abs() > Tolerance }
 
-// Now returns the approximate time in ns since 1970. It never jumps, so use it for measuring durations.
+// Now returns the approximate time in ns since 1970. It never jumps, so use it for
+// measuring durations.
 func (c *Clock) Now() int64 { return c.base + c.cfg.Steady() }
 
 // Ahead returns the ns by which Time is ahead of Now.
@@ -131,7 +141,8 @@ func (c *Clock) System(at int64) int64 {
 	return at + int64(ahead.Round(time.Second))
 }
 
-// Agreed tells the clock the latest time that the cluster agreed on. If Time was far behind that time, it jumps forward, and moved is true.
+// Agreed tells the clock the latest time that the cluster agreed on. If Time was far behind that
+// time, it jumps forward, and moved is true.
 func (c *Clock) Agreed(on int64) (moved bool) {
 	apart := on - c.Time()
 	switch {
@@ -157,14 +168,16 @@ func (c *Clock) jumpTo(to int64) {
 		rounded("behind_by", by), zap.Time("time", time.Unix(to/1e9, 0).UTC()))
 }
 
-// requestWrite makes Run write the clock file. It is called only when Time is close to the cluster's time. A file with any other time would
-// be a worse guide at the next start than the system's clock.
+// requestWrite makes Run write the clock file. It is called only when Time is close to the
+// cluster's time. A file with any other time would be a worse guide at the next start than the
+// system's clock.
 func (c *Clock) requestWrite() {
 	c.agreed.Store(true)
 	c.dirty.Raise()
 }
 
-// Run checks the clock until ctx is done, and calls the function moved when Time jumps forward. It returns nil.
+// Run checks the clock until ctx is done, and calls the function moved when Time jumps forward. It
+// returns nil.
 func (c *Clock) Run(ctx context.Context, moved func()) error {
 	ticks := time.Tick(checkEvery)
 	for {
@@ -181,7 +194,8 @@ func (c *Clock) Run(ctx context.Context, moved func()) error {
 	}
 }
 
-// check compares the clock with the computer's clocks. It reports whether Time jumped forward because the computer was suspended.
+// check compares the clock with the computer's clocks. It reports whether Time jumped forward
+// because the computer was suspended.
 func (c *Clock) check() (moved bool) {
 	now := c.cfg.ReadMachine()
 	if off := c.systemOffset(now); far(off - c.offset) {
@@ -196,7 +210,8 @@ func (c *Clock) check() (moved bool) {
 	return slept > 0
 }
 
-// systemOffset returns how far the system's clock is ahead of a monotonic one. The result changes when the system's clock is set.
+// systemOffset returns how far the system's clock is ahead of a monotonic one. The result changes
+// when the system's clock is set.
 func (c *Clock) systemOffset(now Moment) int64 {
 	if now.Boot == "" {
 		return now.Wall - c.Now()
@@ -204,7 +219,8 @@ func (c *Clock) systemOffset(now Moment) int64 {
 	return now.Wall - now.Uptime
 }
 
-// catchUp advances Time by the duration for which the computer was suspended, and returns that duration. Up to Tolerance is ignored.
+// catchUp advances Time by the duration for which the computer was suspended, and returns that
+// duration. Up to Tolerance is ignored.
 func (c *Clock) catchUp(now Moment) (ns int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

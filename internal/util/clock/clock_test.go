@@ -47,7 +47,8 @@ func (m *machine) run() *Clock {
 	})
 }
 
-// order makes a transaction with a consensus time so far ahead of the true time, and writes the file.
+// order makes a transaction with a consensus time so far ahead of the true time, and writes
+// the file.
 func (m *machine) order(c *Clock, ahead time.Duration) {
 	c.Agreed(start + int64(m.passed+ahead))
 	select {
@@ -146,7 +147,8 @@ func TestAgreed(t *testing.T) {
 	}
 }
 
-// TestSystemClockChanges: while the node runs, a change of the system's clock is logged once and has no effect.
+// TestSystemClockChanges: while the node runs, a change of the system's clock is logged once and
+// has no effect.
 func TestSystemClockChanges(t *testing.T) {
 	m := newMachine(t)
 	c := m.run()
@@ -219,8 +221,8 @@ func TestDamagedFile(t *testing.T) {
 	m.expect(t, m.run(), 0)
 }
 
-// TestNobodyDrivesTheOthers: members that follow the median of their clocks never overtake the fastest correct one,
-// whatever a liar says.
+// TestNobodyDrivesTheOthers: members that follow the median of their clocks never overtake the
+// fastest correct one, whatever a liar says.
 func TestNobodyDrivesTheOthers(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)

@@ -9,7 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Boot returns the ID of the machine's present boot, or "" if it is unknown. Containers share the ID of their host.
+// Boot returns the ID of the machine's present boot, or "" if it is unknown. Containers share the
+// ID of their host.
 func Boot() string {
 	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
@@ -18,8 +19,8 @@ func Boot() string {
 	return strings.TrimSpace(string(id))
 }
 
-// uptimeID identifies the source of the uptime: the boot and the time namespace, since a container may have its own uptime. Both are
-// constant for a process.
+// uptimeID identifies the source of the uptime: the boot and the time namespace, since a container
+// may have its own uptime. Both are constant for a process.
 var uptimeID = sync.OnceValue(func() string {
 	boot := Boot()
 	if boot == "" {

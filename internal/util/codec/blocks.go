@@ -16,7 +16,8 @@ func AppendBlock(dst, b []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
 }
 
-// firstAlloc limits the bytes that are allocated for a block before its data has arrived, since the announced length may be wrong.
+// firstAlloc limits the bytes that are allocated for a block before its data has arrived, since the
+// announced length may be wrong.
 const firstAlloc = 1 << 20
 
 // ReadBlock reads a block of at most limit bytes.
@@ -31,7 +32,8 @@ func ReadBlock(r *bufio.Reader, limit int) ([]byte, error) {
 	return ReadAnnounced(r, int(length), firstAlloc)
 }
 
-// ReadAnnounced reads as many bytes as a sender has announced. It allocates at most first bytes before they arrive.
+// ReadAnnounced reads as many bytes as a sender has announced. It allocates at most first bytes
+// before they arrive.
 func ReadAnnounced(r io.Reader, length, first int) ([]byte, error) {
 	b := make([]byte, min(length, first))
 	for have := 0; ; {
@@ -48,7 +50,8 @@ func ReadAnnounced(r io.Reader, length, first int) ([]byte, error) {
 	}
 }
 
-// BlockWriter writes blocks through a buffer. The buffer keeps the first error, so every later call returns it.
+// BlockWriter writes blocks through a buffer. The buffer keeps the first error, so every later call
+// returns it.
 type BlockWriter struct{ to *bufio.Writer }
 
 // NewBlockWriter returns a BlockWriter with a buffer of 64 KiB.
@@ -81,7 +84,8 @@ func (w *BlockWriter) End() error {
 	return w.Flush()
 }
 
-// Flush flushes the buffer. If the destination is a bufio.Writer of 64 KiB or more, that Writer is the buffer, so it is flushed too.
+// Flush flushes the buffer. If the destination is a bufio.Writer of 64 KiB or more, that Writer is
+// the buffer, so it is flushed too.
 func (w *BlockWriter) Flush() error { return w.to.Flush() }
 
 // Err returns the first write error, or nil.

@@ -16,7 +16,8 @@ func read(b []byte, limit int) ([]byte, error) {
 	return ReadBlock(bufio.NewReader(bytes.NewReader(b)), limit)
 }
 
-// TestClaimedLength: no memory is allocated for a length that is only claimed, and a block beyond the limit is not read.
+// TestClaimedLength: no memory is allocated for a length that is only claimed, and a block beyond
+// the limit is not read.
 func TestClaimedLength(t *testing.T) {
 	claim := binary.AppendUvarint(nil, limit)
 	var before, after runtime.MemStats

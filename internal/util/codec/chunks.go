@@ -15,10 +15,12 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// ChunkWriter writes a stream with checksums, which reveal changed, missing and added bytes. After an error, every call returns that error.
+// ChunkWriter writes a stream with checksums, which reveal changed, missing and added bytes. After
+// an error, every call returns that error.
 //
-// A chunk is a length (4 bytes), a checksum (4 bytes) and up to 64 KiB of data. The checksum is CRC-32C over the lengths and data of all
-// chunks so far, so chunks cannot be reordered. An empty chunk marks the end, and nothing may follow it. Numbers are big-endian.
+// A chunk is a length (4 bytes), a checksum (4 bytes) and up to 64 KiB of data. The checksum is
+// CRC-32C over the lengths and data of all chunks so far, so chunks cannot be reordered. An empty
+// chunk marks the end, and nothing may follow it. Numbers are big-endian.
 type ChunkWriter struct {
 	to    io.Writer
 	sum   uint32
@@ -68,7 +70,8 @@ func (w *ChunkWriter) flush() {
 // ErrDamaged is wrapped by a ChunkReader's errors about the format.
 var ErrDamaged = errors.New("damaged")
 
-// ChunkReader reads what a ChunkWriter wrote. It returns io.EOF only after the end mark. After an error, every call returns that error.
+// ChunkReader reads what a ChunkWriter wrote. It returns io.EOF only after the end mark. After an
+// error, every call returns that error.
 type ChunkReader struct {
 	from  io.Reader
 	sum   uint32

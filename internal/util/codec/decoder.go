@@ -1,5 +1,6 @@
-// Package codec has the parts that binary formats share. A [Decoder] reads fields from memory. A [BlockWriter] and [ReadBlock] write and
-// read streams of blocks, which are bytes preceded by their length. A [ChunkWriter] and a [ChunkReader] protect a stream with checksums.
+// Package codec has the parts that binary formats share. A [Decoder] reads fields from memory. A
+// [BlockWriter] and [ReadBlock] write and read streams of blocks, which are bytes preceded by their
+// length. A [ChunkWriter] and a [ChunkReader] protect a stream with checksums.
 package codec
 
 import (
@@ -7,8 +8,9 @@ import (
 	"fmt"
 )
 
-// Decoder reads the fields of an encoding in memory. It keeps the first error, and later reads return zero values, so a caller
-// reads all fields and checks Err once. It returns parts of its input, without copying them.
+// Decoder reads the fields of an encoding in memory. It keeps the first error, and later reads
+// return zero values, so a caller reads all fields and checks Err once. It returns parts of its
+// input, without copying them.
 type Decoder struct {
 	Rest []byte // the input that has not been read yet
 	Err  error
@@ -26,7 +28,8 @@ func (d *Decoder) Fail(what string) {
 	}
 }
 
-// Resume continues after another function has decoded a part of Rest. Pass it the bytes that the function left, and its error.
+// Resume continues after another function has decoded a part of Rest. Pass it the bytes that the
+// function left, and its error.
 func (d *Decoder) Resume(rest []byte, err error) {
 	switch {
 	case d.Err != nil:
@@ -48,7 +51,8 @@ func (d *Decoder) Byte() byte {
 	return b
 }
 
-// Fixed reads a field of n bytes. After an error it returns n zeros, so that the result always converts to an array.
+// Fixed reads a field of n bytes. After an error it returns n zeros, so that the result always
+// converts to an array.
 func (d *Decoder) Fixed(n int) []byte {
 	if d.Err != nil || len(d.Rest) < n {
 		d.Fail("truncated")
@@ -59,7 +63,8 @@ func (d *Decoder) Fixed(n int) []byte {
 	return b
 }
 
-// Uvarint reads an unsigned varint. It must be in its shortest form, so that each value has one encoding.
+// Uvarint reads an unsigned varint. It must be in its shortest form, so that each value has
+// one encoding.
 func (d *Decoder) Uvarint() uint64 {
 	v, n := binary.Uvarint(d.Rest)
 	if d.Err != nil || n <= 0 || (n > 1 && d.Rest[n-1] == 0) {

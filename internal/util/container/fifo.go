@@ -1,11 +1,13 @@
-// Package container has two generic queues, FIFO and the priority queue Heap, has helpers for slices, and lets maps shrink.
+// Package container has two generic queues, FIFO and the priority queue Heap, has helpers for
+// slices, and lets maps shrink.
 package container
 
 // block is the number of items in each block of a long FIFO.
 const block = 64
 
-// FIFO is a first-in, first-out queue that reuses its memory. It stores its items in blocks of 64, so a long queue is never copied when it
-// grows, and takes little more memory than its items. The zero value is empty.
+// FIFO is a first-in, first-out queue that reuses its memory. It stores its items in blocks of 64,
+// so a long queue is never copied when it grows, and takes little more memory than its items. The
+// zero value is empty.
 type FIFO[T any] struct {
 	items []T // ring buffer with the oldest items; its length is a power of two
 	start int
@@ -14,7 +16,8 @@ type FIFO[T any] struct {
 	later [][]T // the newer items, in blocks; all but the last are full
 	spare [][]T // empty blocks for reuse
 
-	// Keep is the number of items for which an emptied queue keeps memory. Set it for a queue that fills and empties often.
+	// Keep is the number of items for which an emptied queue keeps memory. Set it for a queue that
+	// fills and empties often.
 	Keep int
 }
 

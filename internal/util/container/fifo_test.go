@@ -35,7 +35,8 @@ func TestFIFO(t *testing.T) {
 	}
 }
 
-// TestFIFOForgetsWhatPassed: a queue that never runs empty does not grow by what has passed through it.
+// TestFIFOForgetsWhatPassed: a queue that never runs empty does not grow by what has passed
+// through it.
 func TestFIFOForgetsWhatPassed(t *testing.T) {
 	for _, length := range []int{4, 4 * block} {
 		var q FIFO[int]

@@ -2,15 +2,16 @@ package container
 
 import "container/heap"
 
-// Heap is a priority queue, whose first item is at index 0. The zero value is empty. The order of the other items depends only on the
-// sequence of calls, so it is the same on all nodes.
+// Heap is a priority queue, whose first item is at index 0. The zero value is empty. The order of
+// the other items depends only on the sequence of calls, so it is the same on all nodes.
 type Heap[T Item[T]] []T
 
 // Item is an item of a Heap.
 type Item[T any] interface {
 	// Before reports whether the item comes out before another one.
 	Before(other T) bool
-	// Moved tells the item its new index, for use with Remove. The index is -1 once the item is removed.
+	// Moved tells the item its new index, for use with Remove. The index is -1 once the item
+	// is removed.
 	Moved(index int)
 }
 

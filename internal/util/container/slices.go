@@ -1,6 +1,7 @@
 package container
 
-// Map returns the result of f for each item. The slice is never nil, so JSON shows an empty one as [].
+// Map returns the result of f for each item. The slice is never nil, so JSON shows an empty one
+// as [].
 func Map[T, U any](items []T, f func(T) U) []U {
 	results := make([]U, len(items))
 	for i, item := range items {

@@ -17,7 +17,8 @@ const (
 	lateProbe = 5 * time.Millisecond
 )
 
-// Times says how the process has spent its time so far. A time that the system does not report is 0.
+// Times says how the process has spent its time so far. A time that the system does not report
+// is 0.
 type Times struct {
 	Used    time.Duration // on a processor, summed over all threads
 	Queued  time.Duration // waiting for a processor, summed over all threads

@@ -5,7 +5,8 @@ import (
 	"sync"
 )
 
-// An empty fifo keeps its slice if the capacity is at most keptRequests. A larger slice, up to spareRequests, is reused by other fifos.
+// An empty fifo keeps its slice if the capacity is at most keptRequests. A larger slice, up to
+// spareRequests, is reused by other fifos.
 const keptRequests, spareRequests = 16, 16 << 10
 
 // request is a value that waits to be served, and the cost of serving it.

@@ -9,8 +9,9 @@ type headStart struct {
 	most    uint64
 }
 
-// flow is a node of the scheduler's tree: the root, a user, an address, or a client. Its times are virtual: they advance by the cost of
-// each request that is served. Of a flow's children, the one with the earliest start time is served first.
+// flow is a node of the scheduler's tree: the root, a user, an address, or a client. Its times are
+// virtual: they advance by the cost of each request that is served. Of a flow's children, the one
+// with the earliest start time is served first.
 type flow[T any] struct {
 	key    Key
 	parent *flow[T] // nil for the root
@@ -31,7 +32,8 @@ type flow[T any] struct {
 	heap     []*flow[T] // the children with waiting requests, the next one to serve first
 }
 
-// child returns the child with the key. A new child is added to the given map, which holds all flows of its level of the tree.
+// child returns the child with the key. A new child is added to the given map, which holds all
+// flows of its level of the tree.
 func (f *flow[T]) child(level map[Key]*flow[T], key Key) *flow[T] {
 	c := level[key]
 	if c == nil {
@@ -41,7 +43,8 @@ func (f *flow[T]) child(level map[Key]*flow[T], key Key) *flow[T] {
 	return c
 }
 
-// beforeDrop advances the parent's time past this flow's finish time, so that a flow gains nothing by being dropped and created again.
+// beforeDrop advances the parent's time past this flow's finish time, so that a flow gains nothing
+// by being dropped and created again.
 func (f *flow[T]) beforeDrop() { f.parent.now = max(f.parent.now, f.finish+f.credit.current) }
 
 func (f *flow[T]) waiting() bool { return f.index != notQueued }
@@ -57,7 +60,8 @@ func (f *flow[T]) leaf() *flow[T] {
 	return f
 }
 
-// enqueue puts a flow that has a request into its parent's heap, and does the same for its ancestors.
+// enqueue puts a flow that has a request into its parent's heap, and does the same for
+// its ancestors.
 func (f *flow[T]) enqueue() {
 	for ; f.parent != nil && !f.waiting(); f = f.parent {
 		p := f.parent
@@ -70,7 +74,8 @@ func (f *flow[T]) enqueue() {
 	}
 }
 
-// due returns the start time for a request that arrives now, given the finish time of the child's last request.
+// due returns the start time for a request that arrives now, given the finish time of the child's
+// last request.
 func (f *flow[T]) due(finish uint64) uint64 { return max(f.now-f.credit.current, finish) }
 
 // served charges the cost of a served request to a waiting client and its ancestors.
@@ -108,8 +113,9 @@ func (f *flow[T]) charge(cost uint64) {
 	}
 }
 
-// age advances the virtual time for the cost of a child that has stopped waiting. Requests with a head start do not advance it otherwise,
-// so a stream of new children would starve the others. It takes half of a child's share, so that busy children still fall behind idle ones.
+// age advances the virtual time for the cost of a child that has stopped waiting. Requests with a
+// head start do not advance it otherwise, so a stream of new children would starve the others. It
+// takes half of a child's share, so that busy children still fall behind idle ones.
 func (f *flow[T]) age(cost uint64) {
 	if others := uint64(len(f.heap)); others > 0 {
 		f.aged += cost
@@ -117,7 +123,8 @@ func (f *flow[T]) age(cost uint64) {
 	}
 }
 
-// ahead reports whether a child that is not waiting would be served first if it made a request now. Pass nil for a new child.
+// ahead reports whether a child that is not waiting would be served first if it made a request now.
+// Pass nil for a new child.
 func (f *flow[T]) ahead(child *flow[T]) bool {
 	if len(f.heap) == 0 {
 		return true
@@ -135,8 +142,8 @@ func (f *flow[T]) before(g *flow[T]) bool {
 	return a < b || a == b && f.since < g.since
 }
 
-// leave removes a child from the heap. When the heap becomes empty, the virtual time advances to the latest finish time, so that past costs
-// no longer count.
+// leave removes a child from the heap. When the heap becomes empty, the virtual time advances to
+// the latest finish time, so that past costs no longer count.
 func (f *flow[T]) leave(child *flow[T]) {
 	last := len(f.heap) - 1
 	index := child.index

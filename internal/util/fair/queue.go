@@ -2,11 +2,13 @@ package fair
 
 import "sync"
 
-// maxIdle is how many clients without requests a Queue remembers, with the costs that they were charged.
+// maxIdle is how many clients without requests a Queue remembers, with the costs that they
+// were charged.
 const maxIdle = 4096
 
-// Queue serves first the client that has been served least. The requests of one client are first in, first out. It uses memory for the
-// waiting requests, and a few hundred bytes for each of at most maxIdle idle clients.
+// Queue serves first the client that has been served least. The requests of one client are first
+// in, first out. It uses memory for the waiting requests, and a few hundred bytes for each of at
+// most maxIdle idle clients.
 //
 // It is not safe for concurrent use.
 type Queue[T any] struct {
@@ -19,18 +21,19 @@ type Queue[T any] struct {
 	spare     sync.Pool // large empty slices that the clients' fifos reuse
 }
 
-// NewQueue returns an empty queue. The argument credit is a head start: a client that returns after a pause may be served requests of that
-// total cost before it has to wait for the others.
+// NewQueue returns an empty queue. The argument credit is a head start: a client that returns after
+// a pause may be served requests of that total cost before it has to wait for the others.
 func NewQueue[T any](credit int64) *Queue[T] {
 	root := &flow[T]{credit: &headStart{current: uint64(credit), most: uint64(credit)}, now: uint64(credit)}
 	return &Queue[T]{root: root, users: map[Key]*flow[T]{}, addresses: map[Key]*flow[T]{}, clients: map[Key]*flow[T]{}}
 }
 
-// ServeRuns lets a busy client be served requests of about this cost in a row, which is faster than changing clients after each. The cost
-// must be a power of two. Call it before the first Push.
+// ServeRuns lets a busy client be served requests of about this cost in a row, which is faster than
+// changing clients after each. The cost must be a power of two. Call it before the first Push.
 func (q *Queue[T]) ServeRuns(cost uint64) { q.root.blur = cost - 1 }
 
-// LimitCredit changes the head start, also for clients that wait. It never exceeds that of NewQueue.
+// LimitCredit changes the head start, also for clients that wait. It never exceeds that
+// of NewQueue.
 func (q *Queue[T]) LimitCredit(credit int64) {
 	q.root.credit.current = min(uint64(credit), q.root.credit.most)
 }
@@ -55,8 +58,9 @@ func (q *Queue[T]) Push(key Key, value T, cost int64) {
 	f.enqueue()
 }
 
-// Spread places an idle client's next request one step after the last request that was spread, and so those of its idle address and user.
-// Otherwise each client of a crowd would have its own head start, and the whole crowd would go before any client that was served lately.
+// Spread places an idle client's next request one step after the last request that was spread, and
+// so those of its idle address and user. Otherwise each client of a crowd would have its own head
+// start, and the whole crowd would go before any client that was served lately.
 func (q *Queue[T]) Spread(key Key, step int64) {
 	for f := q.client(key); f.parent != nil && !f.waiting(); f = f.parent {
 		f.finish = max(f.finish, f.parent.spread)
@@ -64,7 +68,8 @@ func (q *Queue[T]) Spread(key Key, step int64) {
 	}
 }
 
-// Front returns the next request, or nil, and its cost. The pointer is valid until the queue changes.
+// Front returns the next request, or nil, and its cost. The pointer is valid until the
+// queue changes.
 func (q *Queue[T]) Front() (value *T, cost int64) {
 	if q.count == 0 {
 		return nil, 0
@@ -85,10 +90,12 @@ func (q *Queue[T]) Pop() {
 	f.served(uint64(cost))
 }
 
-// Serve charges cost to the client of the next request. The request stays in the queue, which must not be empty.
+// Serve charges cost to the client of the next request. The request stays in the queue, which must
+// not be empty.
 func (q *Queue[T]) Serve(cost int64) { q.advance().served(uint64(cost)) }
 
-// advance returns the client to serve next, and advances the virtual time to the start of its request.
+// advance returns the client to serve next, and advances the virtual time to the start of
+// its request.
 func (q *Queue[T]) advance() *flow[T] {
 	f := q.root.leaf()
 	for up := f; up.parent != nil; up = up.parent {
@@ -116,14 +123,16 @@ func (q *Queue[T]) Ahead(key Key) bool {
 	return (client == nil || !client.waiting()) && parent.ahead(client)
 }
 
-// Charge charges a client an extra cost that belongs to no waiting request. It has no effect while the queue is empty.
+// Charge charges a client an extra cost that belongs to no waiting request. It has no effect while
+// the queue is empty.
 func (q *Queue[T]) Charge(key Key, cost int64) {
 	if q.count > 0 {
 		q.client(key).charge(uint64(cost))
 	}
 }
 
-// Remove removes the client's last request that matches, without charging it; ok is false if there is none.
+// Remove removes the client's last request that matches, without charging it; ok is false if there
+// is none.
 func (q *Queue[T]) Remove(key Key, matches func(*T) bool) (value T, ok bool) {
 	f := q.clients[key]
 	if f == nil {
@@ -170,8 +179,9 @@ func (q *Queue[T]) client(key Key) *flow[T] {
 	return f
 }
 
-// dropIdle forgets all clients without requests. It advances the virtual time (see flow) past their last requests, so that a forgotten
-// client that returns is served no earlier than if it had been remembered.
+// dropIdle forgets all clients without requests. It advances the virtual time (see flow) past
+// their last requests, so that a forgotten client that returns is served no earlier than if it
+// had been remembered.
 func (q *Queue[T]) dropIdle() {
 	for _, level := range [...]map[Key]*flow[T]{q.clients, q.addresses, q.users} {
 		for key, f := range level {

@@ -67,8 +67,8 @@ func TestOrder(t *testing.T) {
 	}
 }
 
-// TestWhoWantsLittleGoesFirst: a client with occasional requests is served before others that always have requests
-// waiting.
+// TestWhoWantsLittleGoesFirst: a client with occasional requests is served before others that
+// always have requests waiting.
 func TestWhoWantsLittleGoesFirst(t *testing.T) {
 	q := NewQueue[string](1000)
 	for i := range 10 {
@@ -131,8 +131,8 @@ func TestRemove(t *testing.T) {
 	}
 }
 
-// TestShares pushes and pops at random. Each client's requests keep their order, and two addresses that always have
-// requests are served equally, up to one request of each.
+// TestShares pushes and pops at random. Each client's requests keep their order, and two addresses
+// that always have requests are served equally, up to one request of each.
 func TestShares(t *testing.T) {
 	const most = 1000 // a request's cost
 	r := rand.New(rand.NewPCG(1, 2))
@@ -169,7 +169,8 @@ func TestShares(t *testing.T) {
 	}
 }
 
-// TestManyPassBy: many clients that come only once are forgotten, and do not starve the waiting ones.
+// TestManyPassBy: many clients that come only once are forgotten, and do not starve the
+// waiting ones.
 func TestManyPassBy(t *testing.T) {
 	q := NewQueue[string](1000)
 	q.Push(key(1, 0), "first", 1)
@@ -221,7 +222,8 @@ func BenchmarkQueue(b *testing.B) {
 	}
 }
 
-// A user gains nothing by many addresses or many clients, and another user at one of its addresses loses nothing.
+// A user gains nothing by many addresses or many clients, and another user at one of its addresses
+// loses nothing.
 func TestUsersTakeTurns(t *testing.T) {
 	q := NewQueue[string](0)
 	for i := range 1000 {

@@ -12,20 +12,22 @@ type Semaphore struct {
 	waiting *Queue[chan struct{}] // a waiter's channel is closed when its request is granted; guarded by mu
 }
 
-// NewSemaphore returns a semaphore of the given size. A client that was idle may acquire up to credit units ahead of busier clients.
+// NewSemaphore returns a semaphore of the given size. A client that was idle may acquire up to
+// credit units ahead of busier clients.
 func NewSemaphore(size, credit int64) *Semaphore {
 	return &Semaphore{free: size, waiting: NewQueue[chan struct{}](credit)}
 }
 
-// TryAcquire acquires n units if they are free and no waiter has priority over this client, and reports whether it did.
+// TryAcquire acquires n units if they are free and no waiter has priority over this client, and
+// reports whether it did.
 func (s *Semaphore) TryAcquire(key Key, n int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.take(key, n)
 }
 
-// Overdraw acquires n units ahead of all waiters, unless the semaphore's size would then be exceeded by
-// more than most. It reports whether it did.
+// Overdraw acquires n units ahead of all waiters, unless the semaphore's size would then be
+// exceeded by more than most. It reports whether it did.
 func (s *Semaphore) Overdraw(n, most int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -47,7 +49,8 @@ func (s *Semaphore) take(key Key, n int64) bool {
 	return true
 }
 
-// Acquire acquires n units, or returns ctx's error. The amount must not exceed the semaphore's size.
+// Acquire acquires n units, or returns ctx's error. The amount must not exceed the
+// semaphore's size.
 func (s *Semaphore) Acquire(ctx context.Context, key Key, n int64) error {
 	s.mu.Lock()
 	if s.take(key, n) {

@@ -70,7 +70,8 @@ func TestSemaphoreServesInTurns(t *testing.T) {
 	})
 }
 
-// TestWhoGivesUpLeavesRoom cancels a request that blocks another, and one at the moment when it is granted.
+// TestWhoGivesUpLeavesRoom cancels a request that blocks another, and one at the moment when it
+// is granted.
 func TestWhoGivesUpLeavesRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := desk{Semaphore: NewSemaphore(2, 0)}
@@ -163,7 +164,8 @@ func TestNobodyWaitsForRoomThatIsThere(t *testing.T) {
 	})
 }
 
-// Charge adds a cost to a client beyond what it acquired, such as time. It has no effect while nobody waits.
+// Charge adds a cost to a client beyond what it acquired, such as time. It has no effect while
+// nobody waits.
 func (s *Semaphore) Charge(key Key, cost int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

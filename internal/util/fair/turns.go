@@ -5,8 +5,9 @@ import (
 	"sync/atomic"
 )
 
-// Turns limits how many goroutines work at a time, and picks the next one fairly. A turn is the right to work. A goroutine with little work
-// does not queue behind all the busy ones, as it would in Go's scheduler. While turns are free, taking and ending one costs only a few
+// Turns limits how many goroutines work at a time, and picks the next one fairly. A turn is
+// the right to work. A goroutine with little work does not queue behind all the busy ones, as
+// it would in Go's scheduler. While turns are free, taking and ending one costs only a few
 // atomic operations.
 //
 // It is safe for concurrent use.
@@ -21,7 +22,8 @@ type Turns struct {
 	waits   uint64                // how often a goroutine had to wait; guarded by mu
 }
 
-// NewTurns allows n turns at a time. The argument length is the work (see Spend) after which a turn should end if other goroutines wait.
+// NewTurns allows n turns at a time. The argument length is the work (see Spend) after which a turn
+// should end if other goroutines wait.
 func NewTurns(n int, length int64) *Turns {
 	t := &Turns{length: length, waiting: NewQueue[chan struct{}](length), spare: sync.Pool{New: func() any { return make(chan struct{}, 1) }}}
 	t.free.Store(int64(n))
@@ -91,8 +93,9 @@ func (t *Turn) Take() {
 	}
 }
 
-// wait queues for a turn. No wake-up is lost: a goroutine that ends its turn meanwhile either sees that Turns.wanted is above 0 and calls
-// Turns.give, or has freed its turn before wait itself calls Turns.give.
+// wait queues for a turn. No wake-up is lost: a goroutine that ends its turn meanwhile either
+// sees that Turns.wanted is above 0 and calls Turns.give, or has freed its turn before wait
+// itself calls Turns.give.
 func (t *Turn) wait() {
 	all := t.of
 	ready := all.spare.Get().(chan struct{})
@@ -106,10 +109,12 @@ func (t *Turn) wait() {
 	all.spare.Put(ready)
 }
 
-// Spend records an amount of work done in this turn, in the same unit as the length given to NewTurns.
+// Spend records an amount of work done in this turn, in the same unit as the length given
+// to NewTurns.
 func (t *Turn) Spend(work int) { t.work += int64(work) }
 
-// Due reports whether the turn should end: it has done its amount of work, and other goroutines wait. If none waits, the count restarts.
+// Due reports whether the turn should end: it has done its amount of work, and other goroutines
+// wait. If none waits, the count restarts.
 func (t *Turn) Due() bool {
 	if !t.taken || t.work < t.of.length {
 		return false
@@ -121,7 +126,8 @@ func (t *Turn) Due() bool {
 	return false
 }
 
-// End gives the turn back, if it is taken. A goroutine must end its turn before it blocks on anything but a lock.
+// End gives the turn back, if it is taken. A goroutine must end its turn before it blocks on
+// anything but a lock.
 func (t *Turn) End() {
 	if !t.taken {
 		return

@@ -9,8 +9,8 @@ import (
 
 const turnLength = 100
 
-// TestTheQuietWaitForOneTurn: a client with occasional work gets the next turn, though a hundred clients of one
-// address, and one of another, want turn after turn.
+// TestTheQuietWaitForOneTurn: a client with occasional work gets the next turn, though a hundred
+// clients of one address, and one of another, want turn after turn.
 func TestTheQuietWaitForOneTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := NewTurns(1, turnLength)
@@ -94,7 +94,8 @@ func TestTurnsAreTakenAndEnded(t *testing.T) {
 	}
 }
 
-// TestNobodyIsDueWhomNobodyWaitsFor: a turn without waiters never ends, and its earlier work does not count later.
+// TestNobodyIsDueWhomNobodyWaitsFor: a turn without waiters never ends, and its earlier work does
+// not count later.
 func TestNobodyIsDueWhomNobodyWaitsFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := NewTurns(1, turnLength)

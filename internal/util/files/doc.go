@@ -1,11 +1,13 @@
-// Package files reads, writes and watches the files that people edit, such as settings, keys and lists of users.
+// Package files reads, writes and watches the files that people edit, such as settings, keys and
+// lists of users.
 //
-//   - [ReadText], [ReadPEM] and [ReadSecret] read files as editors save them, such as with a byte-order mark, within a [SizeLimit].
+//   - [ReadText], [ReadPEM] and [ReadSecret] read files as editors save them, such as with a
+//     byte-order mark, within a [SizeLimit].
 //   - [Write] replaces a file atomically; [Overwrite] changes it in place.
 //   - A [Watcher] polls for changes, and a [ConfigFile] reloads a file that has changed.
 //
 // # Concurrency
 //
-// [Watched], which detects changes to one file, and [ConfigFile] are not safe for concurrent use. One goroutine calls [Watcher.Run]; any may
-// call [Watcher.Reload].
+// [Watched], which detects changes to one file, and [ConfigFile] are not safe for concurrent use.
+// One goroutine calls [Watcher.Run]; any may call [Watcher.Reload].
 package files

@@ -11,17 +11,19 @@ import (
 	"unicode/utf8"
 )
 
-// SizeLimit is the largest size of a kind of file. Files are limited because parsing takes several times their size in memory, and
-// because a device or a pipe may never end.
+// SizeLimit is the largest size of a kind of file. Files are limited because parsing takes several
+// times their size in memory, and because a device or a pipe may never end.
 type SizeLimit struct {
 	bytes  int64
 	remedy string
 }
 
 var (
-	// SettingsLimit applies to settings, address books, keys, certificates, tokens, bridges and secrets.
+	// SettingsLimit applies to settings, address books, keys, certificates, tokens, bridges
+	// and secrets.
 	SettingsLimit = SizeLimit{16 << 20, "check that it is the right file"}
-	// UsersLimit applies to files with users or their permissions. It has room for about 900,000 users.
+	// UsersLimit applies to files with users or their permissions. It has room for about
+	// 900,000 users.
 	UsersLimit = SizeLimit{128 << 20, "check that it is the right file, or keep users in a database"}
 )
 
@@ -72,7 +74,8 @@ var errBinary = errors.New("the file is not text; keys and certificates must be 
 // ReadText reads a UTF-8 text file within SettingsLimit.
 func ReadText(path string) ([]byte, error) { return SettingsLimit.Read(path) }
 
-// Read returns a UTF-8 text file without its byte-order mark. Another encoding is an error that names the file.
+// Read returns a UTF-8 text file without its byte-order mark. Another encoding is an error that
+// names the file.
 func (l SizeLimit) Read(path string) ([]byte, error) {
 	text, err := l.read(path)
 	if err != nil {
@@ -109,7 +112,8 @@ func isUTF16(data []byte) bool {
 		len(data) > 1 && (data[0] == 0) != (data[1] == 0)
 }
 
-// ReadPEM reads a file of keys and certificates, whose comments may be in any encoding. An encrypted key is an error.
+// ReadPEM reads a file of keys and certificates, whose comments may be in any encoding. An
+// encrypted key is an error.
 func ReadPEM(path string) ([]byte, error) {
 	data, err := SettingsLimit.read(path)
 	if err != nil {
@@ -123,7 +127,8 @@ func ReadPEM(path string) ([]byte, error) {
 	return data, nil
 }
 
-// ReadSecret reads a password or token from a text file, without the trailing newlines that editors add.
+// ReadSecret reads a password or token from a text file, without the trailing newlines that
+// editors add.
 func ReadSecret(path string) (string, error) {
 	text, err := ReadText(path)
 	return strings.TrimRight(string(text), "\r\n"), err

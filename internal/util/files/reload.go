@@ -9,28 +9,33 @@ import (
 	"go.uber.org/zap"
 )
 
-// ConfigFile is a configuration file that is reloaded when it changes. While the file is unreadable, is invalid or has become empty, its
-// last valid content stays in effect.
+// ConfigFile is a configuration file that is reloaded when it changes. While the file is
+// unreadable, is invalid or has become empty, its last valid content stays in effect.
 type ConfigFile struct {
 	*Watched
-	// AllowEmpty accepts a file that has become empty, once it has stayed empty for emptyPolls polls or when a reload is forced.
+	// AllowEmpty accepts a file that has become empty, once it has stayed empty for emptyPolls
+	// polls or when a reload is forced.
 	AllowEmpty bool
 
-	limit     SizeLimit
-	apply     func(data []byte) error // parses the content and puts it into effect
-	nonEmpty  bool                    // the file was not empty when it was last read
-	pollsLeft int                     // number of polls for which an emptied file must still stay unchanged to be accepted; 0: not waiting
+	limit    SizeLimit
+	apply    func(data []byte) error // parses the content and puts it into effect
+	nonEmpty bool                    // the file was not empty when it was last read
+
+	// Number of polls for which an emptied file must still stay unchanged to be accepted; 0:
+	// not waiting.
+	pollsLeft int
 }
 
-// emptyPolls is how many polls a file must stay empty before AllowEmpty accepts it, since tools empty a file briefly when they rewrite it.
+// emptyPolls is how many polls a file must stay empty before AllowEmpty accepts it, since tools
+// empty a file briefly when they rewrite it.
 const emptyPolls = 3
 
-// errEmptied reports a file that became empty, perhaps because of a full disk or an editor that has not finished. Applying an empty file by
-// accident could close all connections or allow everything.
+// errEmptied reports a file that became empty, perhaps because of a full disk or an editor that has
+// not finished. Applying an empty file by accident could close all connections or allow everything.
 var errEmptied = errors.New("file is empty; add a comment to it if that is intended")
 
-// errPipe is returned when the file to reload is a pipe. Reading it would wait for a writer, and block all other reloads and the
-// node's shutdown.
+// errPipe is returned when the file to reload is a pipe. Reading it would wait for a writer, and
+// block all other reloads and the node's shutdown.
 var errPipe = errors.New("file is a pipe, which is read only at the start; use a regular file")
 
 // NewConfigFile returns a ConfigFile that has not been read yet.
@@ -56,8 +61,9 @@ func (c *ConfigFile) Read() (exists bool, err error) {
 	return true, c.load(err, true)
 }
 
-// Refresh reads the file if it has changed, or if the argument force is true, and reports whether its content was applied. It logs
-// problems. A missing or unreadable file is logged once, and a file that never existed is not logged.
+// Refresh reads the file if it has changed, or if the argument force is true, and reports whether
+// its content was applied. It logs problems. A missing or unreadable file is logged once, and a
+// file that never existed is not logged.
 func (c *ConfigFile) Refresh(force bool) bool {
 	changed, err := c.Poll()
 	gone := errors.Is(err, fs.ErrNotExist)

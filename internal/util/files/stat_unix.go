@@ -9,8 +9,9 @@ import (
 	"syscall"
 )
 
-// inheritOwner, if run as root, gives f the owner of the file at path, or else the owner of its directory. A node that runs as another user
-// must be able to read what an administrator adds to its configuration. If that fails, root stays the owner.
+// inheritOwner, if run as root, gives f the owner of the file at path, or else the owner of its
+// directory. A node that runs as another user must be able to read what an administrator adds to
+// its configuration. If that fails, root stays the owner.
 func inheritOwner(f *os.File, path string) {
 	if os.Geteuid() != 0 {
 		return
@@ -27,7 +28,8 @@ func inheritOwner(f *os.File, path string) {
 	}
 }
 
-// unlinked reports whether the file has been removed from its directory, so that it is visible only through a mount.
+// unlinked reports whether the file has been removed from its directory, so that it is visible only
+// through a mount.
 func unlinked(info fs.FileInfo) bool {
 	stat, ok := info.Sys().(*syscall.Stat_t)
 	return ok && stat.Nlink == 0

@@ -16,7 +16,8 @@ const PollInterval = time.Second
 
 const reloadTimeout = 5 * time.Second // how long Reload waits; the reload still happens afterwards
 
-// Watched detects changes of one file by polling. That works on every file system, for replaced files and through symbolic links.
+// Watched detects changes of one file by polling. That works on every file system, for replaced
+// files and through symbolic links.
 type Watched struct {
 	Log *zap.Logger // gets a warning if a file mounted into a container was replaced on the host; nil: silent
 
@@ -31,9 +32,9 @@ func Watch(path string) *Watched { return &Watched{path: path} }
 // Path returns the file's path.
 func (f *Watched) Path() string { return f.path }
 
-// Poll reports whether the file's identity, size or modification time has changed since the last Poll. The first Poll of an existing
-// file reports a change. An error, such as fs.ErrNotExist, means that the file cannot be read. That counts as a change if the last
-// Poll found the file.
+// Poll reports whether the file's identity, size or modification time has changed since the last
+// Poll. The first Poll of an existing file reports a change. An error, such as fs.ErrNotExist,
+// means that the file cannot be read. That counts as a change if the last Poll found the file.
 func (f *Watched) Poll() (changed bool, err error) {
 	before := f.seen
 	now, err := os.Stat(f.path)
@@ -47,7 +48,8 @@ func (f *Watched) Poll() (changed bool, err error) {
 		!before.ModTime().Equal(now.ModTime()) || before.Size() != now.Size(), nil
 }
 
-// warnIfReplaced logs once that a file mounted into a container was replaced on the host. The container keeps seeing the old file.
+// warnIfReplaced logs once that a file mounted into a container was replaced on the host. The
+// container keeps seeing the old file.
 func (f *Watched) warnIfReplaced() {
 	lost := unlinked(f.seen)
 	if lost && !f.warned && f.Log != nil {
@@ -65,7 +67,8 @@ type Watcher struct {
 // NewWatcher returns a Watcher.
 func NewWatcher() *Watcher { return &Watcher{make(chan func(), 1)} }
 
-// Run calls poll every PollInterval until ctx ends. After a Reload it calls poll at once, with force set. It may be called again.
+// Run calls poll every PollInterval until ctx ends. After a Reload it calls poll at once, with
+// force set. It may be called again.
 func (w *Watcher) Run(ctx context.Context, poll func(force bool)) {
 	for {
 		select {
@@ -80,10 +83,13 @@ func (w *Watcher) Run(ctx context.Context, poll func(force bool)) {
 	}
 }
 
-// Reload makes Run poll now, with force set, and waits for that until ctx ends. The wait is limited, since a disk may hang.
+// Reload makes Run poll now, with force set, and waits for that until ctx ends. The wait is
+// limited, since a disk may hang.
 func (w *Watcher) Reload(ctx context.Context) {
 	ctx, done := context.WithTimeout(ctx, reloadTimeout)
 	defer done()
-	pace.Send(ctx, w.reloads, func() { done() }) // if this fails, the files are read for the pending request, or at the next poll
+
+	// If this fails, the files are read for the pending request, or at the next poll.
+	pace.Send(ctx, w.reloads, func() { done() })
 	<-ctx.Done()
 }

@@ -17,10 +17,12 @@ type File struct {
 	Mode fs.FileMode
 }
 
-// Write writes one file atomically, and replaces an existing one. Readers see either the old content or the new, even after a crash.
+// Write writes one file atomically, and replaces an existing one. Readers see either the old
+// content or the new, even after a crash.
 func Write(f File) error { return WriteAll([]File{f}, true) }
 
-// WriteStream atomically replaces the file at path with the output of the given function. If that function fails, the old file stays.
+// WriteStream atomically replaces the file at path with the output of the given function. If that
+// function fails, the old file stays.
 func WriteStream(path string, mode fs.FileMode, write func(to io.Writer) error) (err error) {
 	p, err := prepare(path, mode, write)
 	if err == nil {
@@ -33,8 +35,8 @@ func WriteStream(path string, mode fs.FileMode, write func(to io.Writer) error) 
 	return nil
 }
 
-// WriteAll writes all files or none. If replace is false, an existing file is an error that wraps fs.ErrExist. The data is synced
-// when WriteAll returns.
+// WriteAll writes all files or none. If replace is false, an existing file is an error that wraps
+// fs.ErrExist. The data is synced when WriteAll returns.
 func WriteAll(files []File, replace bool) (err error) {
 	var written []*pending
 	defer func() {
@@ -69,13 +71,15 @@ func UnlessMissing(err error) error {
 	return err
 }
 
-// Exists reports whether the file exists. It returns true on other errors, so that opening the file reports them.
+// Exists reports whether the file exists. It returns true on other errors, so that opening the file
+// reports them.
 func Exists(path string) bool {
 	_, err := os.Lstat(path)
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// pending is a file being written. Its temporary file is in the same directory, so that renaming is atomic.
+// pending is a file being written. Its temporary file is in the same directory, so that renaming
+// is atomic.
 type pending struct {
 	path      string
 	temp      string // path of the new content
@@ -99,7 +103,8 @@ func prepare(path string, mode fs.FileMode, write func(to io.Writer) error) (*pe
 	return &pending{path: path, temp: temp.Name()}, nil
 }
 
-// commit puts the new content in place. With keepOld it keeps a hard link to the old content for a rollback.
+// commit puts the new content in place. With keepOld it keeps a hard link to the old content for
+// a rollback.
 func (p *pending) commit(keepOld bool) error {
 	if keepOld && Exists(p.path) {
 		old := p.temp + ".old"
@@ -143,10 +148,11 @@ func SyncDir(dir string) {
 	}
 }
 
-// Overwrite changes the content of an existing file in place, so that containers that mount it see the change, and owner, mode and
-// links stay. A reader finds the old text or the new one, perhaps followed by empty lines. During the write, a hidden file in the
-// same directory holds the new text, so that it survives a power loss; it stays if a failure damages the file.
-// A read-only file in a writable directory is replaced.
+// Overwrite changes the content of an existing file in place, so that containers that mount it see
+// the change, and owner, mode and links stay. A reader finds the old text or the new one, perhaps
+// followed by empty lines. During the write, a hidden file in the same directory holds the new
+// text, so that it survives a power loss; it stays if a failure damages the file. A read-only file
+// in a writable directory is replaced.
 func Overwrite(path string, text []byte) (err error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrPermission) {
@@ -174,7 +180,9 @@ func Overwrite(path string, text []byte) (err error) {
 			}()
 		}
 	}
-	if err := writeInPlace(f, len(old), text); err != nil { // after a failure, such as a full disk, restore the old text
+
+	// After a failure, such as a full disk, restore the old text.
+	if err := writeInPlace(f, len(old), text); err != nil {
 		size, _ := f.Seek(0, io.SeekEnd) // padding beyond it would need the room that is lacking
 		damage = writeInPlace(f, int(size), old)
 		return errors.Join(err, damage)
@@ -182,8 +190,8 @@ func Overwrite(path string, text []byte) (err error) {
 	return nil
 }
 
-// writeInPlace overwrites a text of the given length in one write. It pads the new text with newlines, so that nothing of the old one
-// is left.
+// writeInPlace overwrites a text of the given length in one write. It pads the new text with
+// newlines, so that nothing of the old one is left.
 func writeInPlace(f *os.File, length int, text []byte) error {
 	padding := bytes.Repeat([]byte{'\n'}, max(0, length-len(text)))
 	if _, err := f.WriteAt(append(bytes.Clone(text), padding...), 0); err != nil {

@@ -42,7 +42,8 @@ func Of(err error) string {
 	return ""
 }
 
-// OnTypo adds the hint "did you mean ...?" to an error about an unknown name, if one of the names is similar to the typed one.
+// OnTypo adds the hint "did you mean ...?" to an error about an unknown name, if one of the names
+// is similar to the typed one.
 func OnTypo(err error, prefix, typed string, names []string) error {
 	if meant := closest(typed, names); meant != "" {
 		return With(err, "did you mean %s%s?", prefix, meant)
@@ -50,8 +51,8 @@ func OnTypo(err error, prefix, typed string, names []string) error {
 	return err
 }
 
-// closest returns the word that is most similar to the typed one, or "" if none is similar. One letter in three may be wrong, or the
-// end may be missing.
+// closest returns the word that is most similar to the typed one, or "" if none is similar. One
+// letter in three may be wrong, or the end may be missing.
 func closest(typed string, words []string) string {
 	if len(typed) < 2 {
 		return ""
@@ -70,7 +71,8 @@ func closest(typed string, words []string) string {
 	return best
 }
 
-// distance returns the Levenshtein distance: how many letters must be inserted, deleted or changed to turn a into b.
+// distance returns the Levenshtein distance: how many letters must be inserted, deleted or changed
+// to turn a into b.
 func distance(a, b string) int {
 	row := make([]int, len(b)+1) // distances from the prefix of a read so far to each prefix of b
 	for j := range row {

@@ -1,4 +1,5 @@
-// Package histogram counts durations. All histograms have the same buckets, so an earlier reading can be subtracted from a later one.
+// Package histogram counts durations. All histograms have the same buckets, so an earlier reading
+// can be subtracted from a later one.
 package histogram
 
 import (
@@ -24,7 +25,8 @@ type Histogram struct {
 	Seconds float64             `json:"seconds" jsonschema:"the sum of all durations"`
 }
 
-// Sub returns what was counted since an earlier reading. If counting has restarted meanwhile, it returns h.
+// Sub returns what was counted since an earlier reading. If counting has restarted meanwhile, it
+// returns h.
 func (h Histogram) Sub(earlier Histogram) Histogram {
 	since := Histogram{Seconds: h.Seconds - earlier.Seconds}
 	for i, n := range earlier.Counts {
@@ -44,8 +46,8 @@ func (h Histogram) Count() (count uint64) {
 	return count
 }
 
-// Quantile estimates the q-quantile, with q from 0 to 1. Like Prometheus it interpolates within a bucket, and returns at most the
-// highest bound. It returns 0 if the histogram is empty.
+// Quantile estimates the q-quantile, with q from 0 to 1. Like Prometheus it interpolates within a
+// bucket, and returns at most the highest bound. It returns 0 if the histogram is empty.
 func (h Histogram) Quantile(q float64) time.Duration {
 	rank, lower := q*float64(h.Count()), time.Duration(0)
 	if rank <= 0 {
@@ -61,7 +63,8 @@ func (h Histogram) Quantile(q float64) time.Duration {
 	return lower
 }
 
-// Cumulative maps each bucket's bound, in seconds, to the number of durations that did not exceed it.
+// Cumulative maps each bucket's bound, in seconds, to the number of durations that did not
+// exceed it.
 func (h Histogram) Cumulative() map[float64]uint64 {
 	all, count := make(map[float64]uint64, buckets), uint64(0)
 	for i, upper := range bounds {
@@ -71,7 +74,8 @@ func (h Histogram) Cumulative() map[float64]uint64 {
 	return all
 }
 
-// Recorder collects durations for a Histogram. The zero value is ready, and it is safe for concurrent use.
+// Recorder collects durations for a Histogram. The zero value is ready, and it is safe for
+// concurrent use.
 type Recorder struct {
 	counts [buckets + 1]atomic.Uint64
 	micros atomic.Uint64 // sum of the durations in µs; in ns it could overflow within days
@@ -89,8 +93,9 @@ func (m *Recorder) Read() Histogram {
 // Batch returns an empty batch. The caller must flush it.
 func (m *Recorder) Batch() Batch { return Batch{recorder: m} }
 
-// Batch counts durations on one goroutine. Consecutive durations, such as the latencies of messages that are handled together, mostly fall
-// into the same bucket. Counting them then needs neither a search nor an atomic operation.
+// Batch counts durations on one goroutine. Consecutive durations, such as the latencies of messages
+// that are handled together, mostly fall into the same bucket. Counting them then needs neither a
+// search nor an atomic operation.
 type Batch struct {
 	recorder *Recorder
 	bucket   int

@@ -20,7 +20,8 @@ var levels = map[string]zapcore.Level{
 	"trace": Trace,
 }
 
-// Filter holds the lowest level that is logged for each target. A target names a part of the program, such as foxmq::gossip.
+// Filter holds the lowest level that is logged for each target. A target names a part of the
+// program, such as foxmq::gossip.
 type Filter struct {
 	level   zapcore.Level // the level for targets that are not listed in the field targets
 	targets []directive
@@ -31,8 +32,8 @@ type directive struct {
 	level  zapcore.Level
 }
 
-// FromEnvironment parses the filter in FOXMQ_LOG or, if that is empty, in RUST_LOG. The default level is info. Parts of RUST_LOG that are
-// meant for other programs are ignored.
+// FromEnvironment parses the filter in FOXMQ_LOG or, if that is empty, in RUST_LOG. The default
+// level is info. Parts of RUST_LOG that are meant for other programs are ignored.
 func FromEnvironment(getenv func(string) string) (Filter, error) {
 	if s := getenv("FOXMQ_LOG"); s != "" {
 		return ParseFilter(s)
@@ -44,8 +45,9 @@ func FromEnvironment(getenv func(string) string) (Filter, error) {
 	return f, nil
 }
 
-// ParseFilter parses a list of levels and target=level, such as "info,foxmq::gossip=debug,foxmq::mqtt=off". A target
-// without a level is logged at all levels. The longest matching target decides.
+// ParseFilter parses a list of levels and target=level, such as
+// "info,foxmq::gossip=debug,foxmq::mqtt=off". A target without a level is logged at all levels. The
+// longest matching target decides.
 func ParseFilter(s string) (Filter, error) {
 	f := Filter{level: zapcore.InfoLevel}
 	for part := range strings.SplitSeq(s, ",") {

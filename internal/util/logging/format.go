@@ -60,7 +60,8 @@ func appendJSON(dst []byte, e *zapcore.Entry, fields []zapcore.Field) []byte {
 // paint writes the human-readable formats. Its value says whether to use colours.
 type paint bool
 
-// appendFull writes, for example: 2024-04-12T23:14:00Z INFO foxmq::mqtt::broker: listening for connections listen_addr=0.0.0.0:1883
+// appendFull writes, for example: 2024-04-12T23:14:00Z INFO foxmq::mqtt::broker: listening for
+// connections listen_addr=0.0.0.0:1883
 func (p paint) appendFull(dst []byte, e *zapcore.Entry, fields []zapcore.Field) []byte {
 	dst = p.append(dst, dim, timestamp(e.Time)+" ")
 	dst = p.appendLevel(dst, e.Level)
@@ -69,7 +70,8 @@ func (p paint) appendFull(dst []byte, e *zapcore.Entry, fields []zapcore.Field) 
 	return append(p.appendFields(dst, " ", "=", fields), '\n')
 }
 
-// appendCompact writes, for example: 23:14:00 INFO listening for connections listen_addr=0.0.0.0:1883
+// appendCompact writes, for example: 23:14:00 INFO listening for connections
+// listen_addr=0.0.0.0:1883
 func (p paint) appendCompact(dst []byte, e *zapcore.Entry, fields []zapcore.Field) []byte {
 	dst = p.append(dst, dim, e.Time.UTC().Format(time.TimeOnly)+" ")
 	dst = p.appendLevel(dst, e.Level)
@@ -116,7 +118,8 @@ func word(s string) string {
 	return printable(s)
 }
 
-// printable quotes a text with control characters, so that a client's name can neither forge a log line nor control the terminal.
+// printable quotes a text with control characters, so that a client's name can neither forge a log
+// line nor control the terminal.
 func printable(s string) string {
 	if strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) || r == unicode.ReplacementChar }) {
 		return strconv.Quote(s)

@@ -9,14 +9,16 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// A logger from Limit writes each message up to limitBurst times at once, and then once per limitInterval.
+// A logger from Limit writes each message up to limitBurst times at once, and then once
+// per limitInterval.
 const (
 	limitBurst    = 10
 	limitInterval = time.Second
 )
 
-// Limit returns a logger for messages that clients or attackers can cause as often as they like. It drops messages that are too frequent,
-// and reports their number in the field left_out of the next line with the same text.
+// Limit returns a logger for messages that clients or attackers can cause as often as they like. It
+// drops messages that are too frequent, and reports their number in the field left_out of the next
+// line with the same text.
 func Limit(log *zap.Logger) *zap.Logger {
 	return log.WithOptions(zap.WrapCore(func(c zapcore.Core) zapcore.Core {
 		return &limited{c, &budgets{of: map[string]*Budget{}}}
@@ -29,19 +31,22 @@ type limited struct {
 	budgets *budgets
 }
 
-// budgets holds the rate limit of each log message. The texts of messages are constants, so the map stays small.
+// budgets holds the rate limit of each log message. The texts of messages are constants, so the map
+// stays small.
 type budgets struct {
 	mu sync.Mutex
 	of map[string]*Budget // guarded by mu
 }
 
-// Budget limits how often one kind of log line is written. The zero value is ready. It is not safe for concurrent use.
+// Budget limits how often one kind of log line is written. The zero value is ready. It is not safe
+// for concurrent use.
 type Budget struct {
 	rate    *rate.Limiter // nil before the first line
 	leftOut int           // number of lines dropped since the last one was written
 }
 
-// Spend reports whether a line may be written now, and how many were dropped before it. The first call sets the burst and the interval.
+// Spend reports whether a line may be written now, and how many were dropped before it. The first
+// call sets the burst and the interval.
 func (b *Budget) Spend(now time.Time, burst int, interval time.Duration) (leftOut int, ok bool) {
 	if b.rate == nil {
 		b.rate = rate.NewLimiter(rate.Every(interval), burst)

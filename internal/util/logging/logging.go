@@ -1,7 +1,8 @@
-// Package logging sets up zap: the four log formats, and a log level for each target (part of the program).
+// Package logging sets up zap: the four log formats, and a log level for each target (part of
+// the program).
 //
-// A message is a constant; variable parts are fields with snake_case names. A logger's name, parts joined by dots,
-// becomes the target: "mqtt.broker" is written foxmq::mqtt::broker.
+// A message is a constant; variable parts are fields with snake_case names. A logger's name, parts
+// joined by dots, becomes the target: "mqtt.broker" is written foxmq::mqtt::broker.
 package logging
 
 import (

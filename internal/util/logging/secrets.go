@@ -14,9 +14,11 @@ import (
 )
 
 const (
-	// ShortestSecret is the minimum length in bytes of a secret that the function Without hides. Shorter ones occur in any text by chance.
+	// ShortestSecret is the minimum length in bytes of a secret that the function Without hides.
+	// Shorter ones occur in any text by chance.
 	ShortestSecret = 6
-	// ShortestToken is the minimum length of a secret for which Alias shows a digest. A shorter secret could be guessed from its digest.
+	// ShortestToken is the minimum length of a secret for which Alias shows a digest. A shorter
+	// secret could be guessed from its digest.
 	ShortestToken = 16
 
 	blank       = "***"
@@ -24,12 +26,15 @@ const (
 )
 
 var (
-	// webToken matches a JWT, even a truncated one. A JWT's header and payload are JSON objects in base64, so they begin with ey or ew. The
-	// shortest header, {"alg":"none"}, has 19 characters in base64.
+	// webToken matches a JWT, even a truncated one. A JWT's header and payload are JSON objects in
+	// base64, so they begin with ey or ew. The shortest header, {"alg":"none"}, has 19 characters
+	// in base64.
 	webToken = regexp.MustCompile(`eyJ[\w=-]{16,}\.[\w.=-]*|e[wy][\w=-]{14,}\.e[wy][\w.=-]*`)
-	// wholeWebToken matches only a JWT with a complete header and payload, and so not a name such as gateway-0123456789abcdef.ewr1.
+	// wholeWebToken matches only a JWT with a complete header and payload, and so not a name such
+	// as gateway-0123456789abcdef.ewr1.
 	wholeWebToken = regexp.MustCompile(`e(?:yJ|yA|wo|w0)[\w=-]{16,}\.e[wy3][\w=-]+\.`)
-	// labelled has patterns for a secret that follows a label, such as "password=". The first group is the label.
+	// labelled has patterns for a secret that follows a label, such as "password=". The first group
+	// is the label.
 	labelled = []*regexp.Regexp{
 		regexp.MustCompile(`(://[^\s/:@"]*:)[^\s/"]*(@)`),
 		regexp.MustCompile(`(?i)([?&][\w.-]*(?:token|key|secret|password|passwd|pwd|sig|signature|auth)=)[^\s&"]+`),
@@ -38,7 +43,8 @@ var (
 	}
 )
 
-// Alias returns the text to show instead of a secret. For a long secret it is a digest, so that different secrets can be told apart.
+// Alias returns the text to show instead of a secret. For a long secret it is a digest, so that
+// different secrets can be told apart.
 func Alias(secret string) string {
 	if len(secret) < ShortestToken {
 		return blank
@@ -46,8 +52,8 @@ func Alias(secret string) string {
 	return fmt.Sprintf("%s%.10x", aliasPrefix, sha256.Sum256([]byte(secret)))
 }
 
-// Redact hides the credentials that can be recognized by their form: JWTs, passwords and keys in URLs, and the values of
-// Authorization headers. Loggers of this package apply it to every field.
+// Redact hides the credentials that can be recognized by their form: JWTs, passwords and keys in
+// URLs, and the values of Authorization headers. Loggers of this package apply it to every field.
 func Redact(text string) string {
 	if strings.Contains(text, ".") {
 		text = webToken.ReplaceAllStringFunc(text, Alias)
@@ -65,7 +71,8 @@ func HasWebToken(text string) bool {
 	return strings.Contains(text, ".") && wholeWebToken.MatchString(text)
 }
 
-// Without hides known secrets in a text, such as a server's answer. It also finds them quoted, or escaped for a URL.
+// Without hides known secrets in a text, such as a server's answer. It also finds them quoted, or
+// escaped for a URL.
 func Without(text string, secrets ...string) string {
 	for _, secret := range secrets {
 		if len(secret) < ShortestSecret {
@@ -79,8 +86,8 @@ func Without(text string, secrets ...string) string {
 	return text
 }
 
-// LooksRandom reports whether a name could be a generated token. It could if it has a long run of letters and digits, or changes often
-// between digits, small letters and capitals.
+// LooksRandom reports whether a name could be a generated token. It could if it has a long run of
+// letters and digits, or changes often between digits, small letters and capitals.
 func LooksRandom(name string) bool {
 	const longRun, manyChanges = 20, 5
 	run, changes, last := 0, 0, ' '
@@ -98,7 +105,8 @@ func LooksRandom(name string) bool {
 	return len(name) >= ShortestToken && changes >= manyChanges
 }
 
-// HideRandom returns an alias for a name that could be a generated token. Other names, and aliases, are returned unchanged.
+// HideRandom returns an alias for a name that could be a generated token. Other names, and aliases,
+// are returned unchanged.
 func HideRandom(name string) string {
 	if LooksRandom(name) && !strings.HasPrefix(name, aliasPrefix) {
 		return Alias(name)
@@ -106,8 +114,8 @@ func HideRandom(name string) string {
 	return name
 }
 
-// RedactField hides credentials (see Redact) and the given secrets (see Without) in a field's text. If there are none, it returns the field
-// itself.
+// RedactField hides credentials (see Redact) and the given secrets (see Without) in a field's text.
+// If there are none, it returns the field itself.
 func RedactField(f zapcore.Field, secrets ...string) zapcore.Field {
 	var text string
 	switch f.Type {

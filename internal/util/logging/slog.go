@@ -38,7 +38,8 @@ func attr(f zapcore.Field) slog.Attr {
 	return slog.Any(f.Key, value(f))
 }
 
-// slogLevel converts a zap level. The levels of zap are 1 apart, those of slog 4, and info is 0 in both.
+// slogLevel converts a zap level. The levels of zap are 1 apart, those of slog 4, and info is 0
+// in both.
 func slogLevel(l zapcore.Level) slog.Level { return slog.Level(l) * 4 }
 
 // Slog returns a slog logger that writes to log. Passing the result to Zap returns log again.

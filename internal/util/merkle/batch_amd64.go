@@ -8,7 +8,8 @@ import (
 	"golang.org/x/sys/cpu"
 )
 
-// paired reports whether sumTwo may be used. AVX2 is checked first, since every processor with AVX2 answers the CPUID query of hasSHA.
+// paired reports whether sumTwo may be used. AVX2 is checked first, since every processor with AVX2
+// answers the CPUID query of hasSHA.
 var paired = cpu.X86.HasAVX2 && hasSHA() && !fips140.Enabled()
 
 // sum hashes each message together with the next message that has the same number of blocks.
@@ -45,7 +46,8 @@ func sumTwo(sumA, sumB *Hash, a, b *byte, blocks int)
 // hasSHA reports whether the processor has the SHA extensions, which package cpu does not report.
 func hasSHA() bool
 
-// The initial hash value (FIPS 180-4, 5.3.3), in the order in which the instructions hold it: f, e, b, a and h, g, d, c.
+// The initial hash value (FIPS 180-4, 5.3.3), in the order in which the instructions hold it: f, e,
+// b, a and h, g, d, c.
 //
 //nolint:unused // sumTwo reads it
 var initial = [8]uint32{0x9b05688c, 0x510e527f, 0xbb67ae85, 0x6a09e667, 0x5be0cd19, 0x1f83d9ab, 0xa54ff53a, 0x3c6ef372}

@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// Messages of every size, up to beyond the longest that is paired, are hashed alone, with one of the same size, and among others.
+// Messages of every size, up to beyond the longest that is paired, are hashed alone, with one of
+// the same size, and among others.
 func TestAgreesWithTheStandardLibrary(t *testing.T) {
 	source := rand.NewChaCha8([32]byte{1})
 	random := rand.New(source)

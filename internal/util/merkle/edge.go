@@ -1,5 +1,6 @@
-// Package merkle implements the append-only Merkle tree of RFC 6962, section 2.1, with SHA-256. An [Edge] adds leaves and computes
-// the root, [Prove] and [RootFromPath] make and check inclusion proofs, and a [Batch] hashes many leaves or nodes fast.
+// Package merkle implements the append-only Merkle tree of RFC 6962, section 2.1, with SHA-256. An
+// [Edge] adds leaves and computes the root, [Prove] and [RootFromPath] make and check inclusion
+// proofs, and a [Batch] hashes many leaves or nodes fast.
 package merkle
 
 import (
@@ -24,8 +25,9 @@ func parent(left, right *Hash) Hash {
 	return sha256.Sum256(b[:])
 }
 
-// Edge is the right edge of a tree: the hashes of its largest full subtrees, called peaks. They are enough to add leaves and to compute the
-// root. The zero value is the empty tree. Edges may be copied and compared.
+// Edge is the right edge of a tree: the hashes of its largest full subtrees, called peaks. They are
+// enough to add leaves and to compute the root. The zero value is the empty tree. Edges may be
+// copied and compared.
 type Edge struct {
 	Size  uint64   // number of leaves
 	peaks [64]Hash // peaks[h] is the hash of the full subtree of height h if bit h of Size is set, else zero
@@ -37,7 +39,8 @@ type Node struct {
 	Number uint64
 }
 
-// Add appends a leaf. The given function, if not nil, is called for each inner node that the leaf completes (one on average).
+// Add appends a leaf. The given function, if not nil, is called for each inner node that the leaf
+// completes (one on average).
 func (e *Edge) Add(leaf Hash, completed func(Node, Hash)) {
 	top, height := leaf, 0
 	for e.has(height) {
@@ -51,7 +54,8 @@ func (e *Edge) Add(leaf Hash, completed func(Node, Hash)) {
 	e.Size++
 }
 
-// AddAll appends leaves, and overwrites their slice. It hashes the inner nodes of each height together in b, which must be empty.
+// AddAll appends leaves, and overwrites their slice. It hashes the inner nodes of each height
+// together in b, which must be empty.
 func (e *Edge) AddAll(leaves []Hash, b *Batch) {
 	join := func(left, right *Hash) {
 		b.Buffer = append(append(append(b.Buffer, nodePrefix), left[:]...), right[:]...)
@@ -74,7 +78,8 @@ func (e *Edge) AddAll(leaves []Hash, b *Batch) {
 
 func (e *Edge) has(height int) bool { return e.Size>>height&1 == 1 }
 
-// Lookup returns the hash of a node if it is one of the full subtrees that the edge stores (its peaks). It can serve as a Source.
+// Lookup returns the hash of a node if it is one of the full subtrees that the edge stores (its
+// peaks). It can serve as a Source.
 func (e *Edge) Lookup(n Node) (Hash, bool) {
 	if !e.has(n.Height) || n.Number != e.Size>>n.Height-1 {
 		return Hash{}, false
@@ -94,7 +99,8 @@ func (e *Edge) Root() Hash {
 	return root
 }
 
-// Append appends the edge's encoding: the size in eight bytes, and then the peaks, the lowest first.
+// Append appends the edge's encoding: the size in eight bytes, and then the peaks, the
+// lowest first.
 func (e *Edge) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, e.Size)
 	for rest := e.Size; rest > 0; rest &= rest - 1 {
@@ -121,7 +127,8 @@ func (e *Edge) Decode(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// Within returns an earlier edge of this tree, with at most size leaves. It drops the lowest peaks until the tree is small enough.
+// Within returns an earlier edge of this tree, with at most size leaves. It drops the lowest peaks
+// until the tree is small enough.
 func (e *Edge) Within(size uint64) Edge {
 	earlier := *e
 	for earlier.Size > size {

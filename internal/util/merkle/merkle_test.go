@@ -72,7 +72,8 @@ func TestEveryLeafIsProven(t *testing.T) {
 	}
 }
 
-// checkLeaf proves a leaf from the edge before it and the leaves after it, and alters the result in every way.
+// checkLeaf proves a leaf from the edge before it and the leaves after it, and alters the result in
+// every way.
 func checkLeaf(t *testing.T, all []Hash, before, tree *Edge) {
 	position := before.Size
 	path, err := Prove(func(n Node) (Hash, bool) {

@@ -6,7 +6,8 @@ import (
 	"slices"
 )
 
-// Source returns the hash of a node, or false if the hash is not stored. Prove computes a missing inner node from the node's children.
+// Source returns the hash of a node, or false if the hash is not stored. Prove computes a missing
+// inner node from the node's children.
 type Source func(Node) (Hash, bool)
 
 // ErrMissing is returned by Prove if the source lacks a leaf and all nodes above it.
@@ -23,7 +24,8 @@ func (s span) split() (left, right span) {
 	return span{s.from, middle}, span{middle, s.to}
 }
 
-// siblings returns the siblings of the subtrees on the path from a leaf to the root, the lowest first.
+// siblings returns the siblings of the subtrees on the path from a leaf to the root, the
+// lowest first.
 func siblings(position, size uint64) (all []span) {
 	for s := (span{0, size}); s.size() > 1; {
 		if left, right := s.split(); position < left.to {
@@ -62,7 +64,8 @@ func Leaves(leaves []Hash) Source {
 	}
 }
 
-// Prove returns the audit path (inclusion proof) of the leaf at a position, in the tree with the given number of leaves.
+// Prove returns the audit path (inclusion proof) of the leaf at a position, in the tree with the
+// given number of leaves.
 func Prove(src Source, position, size uint64) (path []Hash, err error) {
 	if position >= size {
 		return nil, errors.New("the leaf is not in the tree")
@@ -77,8 +80,8 @@ func Prove(src Source, position, size uint64) (path []Hash, err error) {
 	return path, nil
 }
 
-// RootFromPath computes the root from a leaf and its audit path. It fails if the position is not in the tree, or the path has the
-// wrong length.
+// RootFromPath computes the root from a leaf and its audit path. It fails if the position is not in
+// the tree, or the path has the wrong length.
 func RootFromPath(leaf Hash, position, size uint64, path []Hash) (root Hash, ok bool) {
 	beside := siblings(position, size)
 	if position >= size || len(path) != len(beside) {

@@ -5,7 +5,8 @@ import (
 	"syscall"
 )
 
-// Errors of sockets. On Windows, package syscall has made-up numbers for them, which no socket returns.
+// Errors of sockets. On Windows, package syscall has made-up numbers for them, which no
+// socket returns.
 var (
 	ErrInUse   = errno(syscall.EADDRINUSE, 10048)
 	ErrReset   = errno(syscall.ECONNRESET, 10054)

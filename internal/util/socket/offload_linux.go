@@ -14,16 +14,17 @@ const (
 	maxControl = 256      // bytes of control messages
 )
 
-// Offload turns on generic receive offload (UDP_GRO), with which the kernel joins consecutive datagrams of a sender. The result must
-// be read only by ReadBatch, as quic-go does. It repeats each write for which twice returns true. Anything but a UDP socket
-// is returned unchanged.
+// Offload turns on generic receive offload (UDP_GRO), with which the kernel joins consecutive
+// datagrams of a sender. The result must be read only by ReadBatch, as quic-go does. It repeats
+// each write for which twice returns true. Anything but a UDP socket is returned unchanged.
 func Offload(conn net.PacketConn, twice func(to *net.UDPAddr, bytes int) bool) net.PacketConn {
 	socket, ok := conn.(*net.UDPConn)
 	if !ok {
 		return conn
 	}
 	if raw, err := socket.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_UDP, unix.UDP_GRO, 1) }) // an old kernel joins nothing
+		// An old kernel joins nothing.
+		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_UDP, unix.UDP_GRO, 1) })
 	}
 	o := &offloaded{UDPConn: socket, batches: ipv4.NewPacketConn(socket), twice: twice}
 	for i := range o.reads {
@@ -32,7 +33,8 @@ func Offload(conn net.PacketConn, twice func(to *net.UDPAddr, bytes int) bool) n
 	return o
 }
 
-// offloaded is a socket that splits the datagrams that the kernel has joined. Only one goroutine may read it.
+// offloaded is a socket that splits the datagrams that the kernel has joined. Only one goroutine
+// may read it.
 type offloaded struct {
 	*net.UDPConn
 	batches *ipv4.PacketConn // reads IPv6 too
@@ -63,7 +65,8 @@ func (o *offloaded) ReadBatch(into []ipv4.Message, flags int) (n int, err error)
 	return n, nil
 }
 
-// WriteMsgUDP implements [net.UDPConn.WriteMsgUDP], with which quic-go sends the packets of its connections.
+// WriteMsgUDP implements [net.UDPConn.WriteMsgUDP], with which quic-go sends the packets of
+// its connections.
 func (o *offloaded) WriteMsgUDP(data, control []byte, to *net.UDPAddr) (n, controlN int, err error) {
 	if n, controlN, err = o.UDPConn.WriteMsgUDP(data, control, to); err == nil && o.twice(to, n) {
 		_, _, _ = o.UDPConn.WriteMsgUDP(data, control, to) // the copy may be lost
@@ -71,8 +74,9 @@ func (o *offloaded) WriteMsgUDP(data, control []byte, to *net.UDPAddr) (n, contr
 	return n, controlN, err
 }
 
-// segmentSize returns the size of the datagrams that were joined; only the last one may be shorter. It copies the remaining control
-// messages into the buffer named others, as far as they fit, and returns their length.
+// segmentSize returns the size of the datagrams that were joined; only the last one may be shorter.
+// It copies the remaining control messages into the buffer named others, as far as they fit, and
+// returns their length.
 func segmentSize(control, others []byte) (size, copied int) {
 	size = maxRead
 	for len(control) >= unix.SizeofCmsghdr {

@@ -26,7 +26,8 @@ func socketWith(t *testing.T, level, option, value int) *net.UDPConn {
 	return conn
 }
 
-// Each datagram keeps its bounds, its sender and its control message, whether it was joined with others or not.
+// Each datagram keeps its bounds, its sender and its control message, whether it was joined with
+// others or not.
 func TestOffloadSplitsWhatWasJoined(t *testing.T) {
 	const segment = 1200
 	from := socketWith(t, unix.IPPROTO_UDP, unix.UDP_SEGMENT, segment)

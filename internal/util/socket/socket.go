@@ -1,4 +1,5 @@
-// Package socket has low-level helpers for sockets, mostly the tuning of quic-go's UDP sockets. All functions are safe for concurrent use.
+// Package socket has low-level helpers for sockets, mostly the tuning of quic-go's UDP sockets. All
+// functions are safe for concurrent use.
 package socket
 
 import (
@@ -11,7 +12,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// CloseWrite closes the sending side of a connection. It returns errors.ErrUnsupported if the connection cannot do that.
+// CloseWrite closes the sending side of a connection. It returns errors.ErrUnsupported if the
+// connection cannot do that.
 func CloseWrite(conn net.Conn) error {
 	if half, ok := conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
@@ -19,7 +21,8 @@ func CloseWrite(conn net.Conn) error {
 	return errors.ErrUnsupported
 }
 
-// Wrap returns a listener that passes each accepted connection through wrap. To refuse a connection, wrap closes it and returns nil.
+// Wrap returns a listener that passes each accepted connection through wrap. To refuse a
+// connection, wrap closes it and returns nil.
 func Wrap(inner net.Listener, wrap func(net.Conn) net.Conn) net.Listener {
 	return &wrapping{inner, wrap}
 }
@@ -41,17 +44,20 @@ func (l *wrapping) Accept() (net.Conn, error) {
 	}
 }
 
-// wanted is the size in bytes that quic-go requests from the kernel for a socket's receive and send buffers.
+// wanted is the size in bytes that quic-go requests from the kernel for a socket's receive and
+// send buffers.
 const wanted = 7 << 20
 
-// SilenceBufferWarning keeps quic-go from printing a warning about small buffers to standard error. Only an environment variable can turn
-// the warning off. Call this function before quic-go opens its first socket.
+// SilenceBufferWarning keeps quic-go from printing a warning about small buffers to standard error.
+// Only an environment variable can turn the warning off. Call this function before quic-go opens
+// its first socket.
 var SilenceBufferWarning = sync.OnceFunc(func() { _ = os.Setenv("QUIC_GO_DISABLE_RECEIVE_BUFFER_WARNING", "true") })
 
 // once limits the warning of CheckBuffers to the first socket.
 var once sync.Once
 
-// CheckBuffers logs a warning, once per process, if the kernel gave a socket smaller buffers than quic-go requested.
+// CheckBuffers logs a warning, once per process, if the kernel gave a socket smaller buffers than
+// quic-go requested.
 func CheckBuffers(conn net.PacketConn, log *zap.Logger) {
 	socket, ok := conn.(*net.UDPConn)
 	if !ok {

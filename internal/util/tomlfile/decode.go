@@ -11,8 +11,8 @@ import (
 	"github.com/pelletier/go-toml/v2/unstable"
 )
 
-// decoder stores a parsed document in Go values by go-toml's rules. It supports structs, maps with string keys, slices, pointers and the
-// type any.
+// decoder stores a parsed document in Go values by go-toml's rules. It supports structs, maps with
+// string keys, slices, pointers and the type any.
 type decoder struct {
 	file    string
 	fields  map[reflect.Type]map[string][]int // for each struct type, the field indexes by key in lower case
@@ -42,9 +42,11 @@ func (d *decoder) store(n *node, v reflect.Value) error {
 		return d.storeMap(n, v)
 	case kind == reflect.Slice && n.isArray():
 		return d.storeSlice(n.children, v)
-	case kind == reflect.Slice && n.kind == unstable.Table && v.Len() > 0: // field names ignore case, so [A.b] continues [[a]]
+	case kind == reflect.Slice && n.kind == unstable.Table && v.Len() > 0:
+		// Field names ignore case, so [A.b] continues [[a]].
 		return d.store(n, v.Index(v.Len()-1))
-	case kind == reflect.Slice && n.kind == unstable.Table: // a table [a] is accepted as an array [[a]] with one element
+	case kind == reflect.Slice && n.kind == unstable.Table:
+		// A table [a] is accepted as an array [[a]] with one element.
 		return d.storeSlice([]*node{n}, v)
 	case n.kind == unstable.ArrayTable:
 		return d.fail(n, fmt.Errorf("cannot store an array table in a %s", kind))
@@ -56,7 +58,8 @@ func (d *decoder) store(n *node, v reflect.Value) error {
 	return d.wrongType(n, "array")
 }
 
-// storeSingle stores a value that is neither a table nor an array. Except for strings, go-toml converts it, from a document with one key.
+// storeSingle stores a value that is neither a table nor an array. Except for strings, go-toml
+// converts it, from a document with one key.
 func (d *decoder) storeSingle(n *node, v reflect.Value) error {
 	if n.kind == unstable.String && v.Kind() == reflect.String {
 		v.SetString(string(n.text))
@@ -66,7 +69,9 @@ func (d *decoder) storeSingle(n *node, v reflect.Value) error {
 	document := reflect.New(reflect.MapOf(reflect.TypeFor[string](), v.Type()))
 	if err := toml.Unmarshal(append([]byte(key+"="), n.raw...), document.Interface()); err != nil {
 		text := strings.TrimPrefix(err.Error(), "toml: ")
-		if rest, ok := strings.CutPrefix(text, "cannot decode TOML "); ok { // the rest names a Go type, which means nothing to users
+
+		// The rest names a Go type, which means nothing to users.
+		if rest, ok := strings.CutPrefix(text, "cannot decode TOML "); ok {
 			kind, _, _ := strings.Cut(rest, " into ")
 			return d.wrongType(n, kind)
 		}
@@ -107,7 +112,9 @@ func (d *decoder) storeMap(table *node, v reflect.Value) error {
 	for _, n := range table.children {
 		key.SetString(n.name)
 		value.SetZero()
-		if earlier := v.MapIndex(key); earlier.IsValid() { // field names ignore case, so [users.a] and [Users.a] fill one value
+
+		// Field names ignore case, so [users.a] and [Users.a] fill one value.
+		if earlier := v.MapIndex(key); earlier.IsValid() {
 			value.Set(earlier)
 		}
 		if err := d.store(n, value); err != nil {
@@ -118,7 +125,8 @@ func (d *decoder) storeMap(table *node, v reflect.Value) error {
 	return nil
 }
 
-// storeStruct refuses a key's second spelling where it would replace a field with the tag spelling, or continue the wrong element.
+// storeStruct refuses a key's second spelling where it would replace a field with the tag spelling,
+// or continue the wrong element.
 func (d *decoder) storeStruct(table *node, v reflect.Value) error {
 	fields, seen := d.fieldsOf(v.Type()), map[string]int{} // the line of each key, or of its last element
 	for _, n := range table.children {

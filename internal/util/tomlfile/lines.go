@@ -8,11 +8,12 @@ import (
 	"github.com/pelletier/go-toml/v2/unstable"
 )
 
-// longestPath is the longest path whose nested keys Lines returns. Each such key repeats the path, so longer paths would waste memory.
+// longestPath is the longest path whose nested keys Lines returns. Each such key repeats the path,
+// so longer paths would waste memory.
 const longestPath = 1024
 
-// Lines returns the line of each key of a document by its path: "auth.allow-anonymous-login", "addresses[1].addr". For an invalid document
-// it returns the keys before the first error.
+// Lines returns the line of each key of a document by its path: "auth.allow-anonymous-login",
+// "addresses[1].addr". For an invalid document it returns the keys before the first error.
 func Lines(data []byte) map[string]int {
 	root, _ := parse("", data)
 	lines := map[string]int{}
@@ -36,7 +37,8 @@ func noteLines(lines map[string]int, path string, n *node) {
 	}
 }
 
-// Located is a value that Decode stores together with its line, which is 0 if the document lacks the key.
+// Located is a value that Decode stores together with its line, which is 0 if the document lacks
+// the key.
 type Located[T any] struct {
 	Value T
 	Line  int
@@ -57,7 +59,8 @@ type Expression struct {
 	Last  int      // last line
 }
 
-// Expressions returns the expressions of a valid document in order, without comments and empty lines.
+// Expressions returns the expressions of a valid document in order, without comments and
+// empty lines.
 func Expressions(data []byte) []Expression {
 	var all []Expression
 	var table []string

@@ -1,7 +1,9 @@
-// Package tomlfile reads TOML files strictly: unknown keys are errors, and every error names file and line.
+// Package tomlfile reads TOML files strictly: unknown keys are errors, and every error names file
+// and line.
 //
-// Decoding takes time linear in the size of a file. go-toml's decoder compares each key with all earlier ones, so this package uses only
-// its parser and its conversion of single values, and has its own tree (tree.go) and decoder (decode.go).
+// Decoding takes time linear in the size of a file. go-toml's decoder compares each key with all
+// earlier ones, so this package uses only its parser and its conversion of single values, and has
+// its own tree (tree.go) and decoder (decode.go).
 package tomlfile
 
 import (
@@ -32,7 +34,8 @@ func (e *Error) Unwrap() error { return e.Err }
 // maxUnknown limits the unknown keys that an error names.
 const maxUnknown = 20
 
-// Decode decodes the content of a file into v, which is a pointer. Its errors are of type *Error, one for each unknown key.
+// Decode decodes the content of a file into v, which is a pointer. Its errors are of type *Error,
+// one for each unknown key.
 func Decode(file string, data []byte, v any) error {
 	unknown, err := decode(file, data, v)
 	if err != nil {

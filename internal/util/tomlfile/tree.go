@@ -33,7 +33,8 @@ const (
 	dottedKey                  // implicitly, as the table a in the line a.b = 1
 )
 
-// builder makes the tree of a document from the parser's expressions, and enforces that nothing is defined twice.
+// builder makes the tree of a document from the parser's expressions, and enforces that nothing is
+// defined twice.
 type builder struct {
 	parser unstable.Parser
 	named  map[childKey]*node
@@ -75,12 +76,14 @@ func parse(file string, data []byte) (*node, error) {
 	return root, &Error{File: file, Line: b.line, Err: err}
 }
 
-// errNoBreakSpace reports a non-breaking space, which is invisible and often comes with text copied from a web page.
+// errNoBreakSpace reports a non-breaking space, which is invisible and often comes with text copied
+// from a web page.
 var errNoBreakSpace = errors.New("there is a non-breaking space; write an ordinary one")
 
 var errDepth = fmt.Errorf("tables and arrays are nested more than %d levels deep", maxDepth)
 
-// advance moves b.offset and b.line forward to the start of a range. The parser reports no range for an array, so an array moves nothing.
+// advance moves b.offset and b.line forward to the start of a range. The parser reports no range
+// for an array, so an array moves nothing.
 func (b *builder) advance(to unstable.Range) {
 	if offset := int(to.Offset); offset > b.offset {
 		b.line += bytes.Count(b.parser.Data()[b.offset:offset], []byte{'\n'})
@@ -95,7 +98,8 @@ func (b *builder) add(parent *node) *node {
 	return n
 }
 
-// child returns the node that one part of a key names in a table. A missing node is created as a table of the given origin.
+// child returns the node that one part of a key names in a table. A missing node is created as a
+// table of the given origin.
 func (b *builder) child(table *node, part *unstable.Node, o origin) (n *node, isNew bool) {
 	b.advance(part.Raw)
 	key := childKey{table, string(part.Data)}

@@ -1,5 +1,6 @@
-// Package agents tests conditions, snapshots, claims and timers under faults. Sixteen agents use them through plain MQTT 5 and record
-// their operations, and History.Check judges these. A key is a retained topic and a claim of the same name. All payloads differ.
+// Package agents tests conditions, snapshots, claims and timers under faults. Sixteen agents use
+// them through plain MQTT 5 and record their operations, and History.Check judges these. A key is a
+// retained topic and a claim of the same name. All payloads differ.
 package agents
 
 import (
@@ -19,7 +20,10 @@ import (
 const (
 	size, claimants = 16, 6 // only some agents claim names; if all did, they would spend their time in line
 	keys            = 2     // keys in use at a time
-	keyTurns        = 200   // turns until new keys are used, since Porcupine's memory grows with the square of a key's operations
+
+	// Turns until new keys are used, since Porcupine's memory grows with the square of a
+	// key's operations.
+	keyTurns = 200
 )
 
 // Group is a set of agents that work on the same keys. Set the exported fields, and call Start.
@@ -48,7 +52,8 @@ func (g *Group) Start() {
 	}
 }
 
-// Finish is for the time after the faults. It waits until all operations have ended and each name has been claimed once more.
+// Finish is for the time after the faults. It waits until all operations have ended and each name
+// has been claimed once more.
 func (g *Group) Finish() *History {
 	g.finish()
 	overdue := time.AfterFunc(kit.Patience, g.stop)
@@ -120,7 +125,8 @@ func (a *agent) read(key string) {
 	}
 }
 
-// publish publishes a retained message. After a lost connection it usually sends the message again, for at most a minute.
+// publish publishes a retained message. After a lost connection it usually sends the message again,
+// for at most a minute.
 func (a *agent) publish(draft Op) *Op {
 	draft.Late = draft.Token != 0 && a.believed == nil
 	op, name, value := a.begin(draft), "foxmq-if", cmp.Or(draft.If, fmt.Sprint("claim ", draft.Token, " ", draft.Key))
@@ -140,7 +146,8 @@ func (a *agent) publish(draft Op) *Op {
 	return op
 }
 
-// hold waits in line for a claim, publishes with its token, and releases it. It reports whether the agent got the claim.
+// hold waits in line for a claim, publishes with its token, and releases it. It reports whether the
+// agent got the claim.
 func (a *agent) hold(key string) bool {
 	filter, granted := "$foxmq/claim/"+key, a.begin(Op{Kind: grant, Key: key})
 	if a.ask(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter}}}, never) == nil {

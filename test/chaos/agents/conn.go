@@ -26,18 +26,22 @@ const (
 // agent is a client that does one thing at a time, on one goroutine.
 type agent struct {
 	*Group
-	number, node      int
-	rng               *rand.Rand
-	conn              net.Conn // nil while the agent is not connected
-	in                *bufio.Reader
-	pinged, heard     time.Duration // when the latest ping was sent, and the latest one that was answered; CONNECT counts as one
+	number, node int
+	rng          *rand.Rand
+	conn         net.Conn // nil while the agent is not connected
+	in           *bufio.Reader
+
+	// When the latest ping was sent, and the latest one that was answered; CONNECT counts as one.
+	pinged, heard time.Duration
+
 	latest            map[string]Op // by key
 	notice            struct{ Token uint64 }
 	believed, release *Op // the grant that the agent believes in, and the release that may not have happened yet
 	takenOver         *Op // the release that happens at the latest when this connection's CONNECT is ordered
 }
 
-// connect connects to some node, unless the agent is connected. It returns false if the group has been stopped.
+// connect connects to some node, unless the agent is connected. It returns false if the group has
+// been stopped.
 func (a *agent) connect() bool {
 	for ; a.conn == nil && a.ctx.Err() == nil; a.node = a.rng.IntN(1 << 16) {
 		if conn, err := a.Dial(a.ctx, a.node); err == nil {
@@ -70,7 +74,8 @@ func (a *agent) stopBelieving() (did bool) {
 	return did
 }
 
-// ask sends a packet and returns the answer, which for a SUBSCRIBE is a notice. If none comes in time, it drops the connection and returns nil.
+// ask sends a packet and returns the answer, which for a SUBSCRIBE is a notice. If none comes in
+// time, it drops the connection and returns nil.
 func (a *agent) ask(p mqtt.Packet, within time.Duration) (answer mqtt.Packet) {
 	if a.conn != nil {
 		_, _ = a.conn.Write(p.Append(nil, mqtt.V5)) // the next read shows a failure
@@ -78,7 +83,8 @@ func (a *agent) ask(p mqtt.Packet, within time.Duration) (answer mqtt.Packet) {
 	if answer = a.listen(a.now() + within); answer == nil {
 		a.drop()
 	}
-	// Only an ordered answer shows that the CONNECT is ordered, since a node without a quorum sends CONNACK before that.
+	// Only an ordered answer shows that the CONNECT is ordered, since a node without a quorum sends
+	// CONNACK before that.
 	ack, isAck := answer.(*mqtt.Puback)
 	if _, isNotice := answer.(*mqtt.Publish); a.takenOver != nil && (isNotice || isAck && ordered(ack.Code)) {
 		a.takenOver.Return, a.takenOver, a.release = a.now(), nil, nil
@@ -86,7 +92,8 @@ func (a *agent) ask(p mqtt.Packet, within time.Duration) (answer mqtt.Packet) {
 	return answer
 }
 
-// listen pings and takes messages until an answer comes. It returns nil if the time is over or the connection is lost.
+// listen pings and takes messages until an answer comes. It returns nil if the time is over or the
+// connection is lost.
 func (a *agent) listen(until time.Duration) mqtt.Packet {
 	for a.conn != nil && a.now() < until {
 		wake := a.heard + lease

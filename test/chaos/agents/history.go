@@ -22,7 +22,8 @@ const (
 	maxSteps = 20_000_000             // limits the search for one key, since a time-out does not work in virtual time
 )
 
-// Op is an operation of an agent, or the delivery of a message. Version is the one that was read, written, or found by a failed condition.
+// Op is an operation of an agent, or the delivery of a message. Version is the one that was read,
+// written, or found by a failed condition.
 type Op struct {
 	Agent                         int
 	Kind, Key, If, Value, Version string
@@ -39,8 +40,9 @@ type History struct {
 	Faults []string         // broken promises
 }
 
-// Check adds to Faults what the operations show, and returns them. All tokens must exceed floor. Skew is how far the nodes' clocks differ:
-// a delay is measured in consensus time, which may follow the slowest clock when the timer is set, and the fastest when it is due.
+// Check adds to Faults what the operations show, and returns them. All tokens must exceed floor.
+// Skew is how far the nodes' clocks differ: a delay is measured in consensus time, which may follow
+// the slowest clock when the timer is set, and the fastest when it is due.
 func (h *History) Check(floor uint64, skew time.Duration) []string {
 	for key, ops := range h.Ops {
 		var holder Op
@@ -84,7 +86,8 @@ type state struct {
 	held, ended    bool
 }
 
-// step applies an operation, and reports whether its outcome is possible. One of unknown outcome takes effect, or is put after the end.
+// step applies an operation, and reports whether its outcome is possible. One of unknown outcome
+// takes effect, or is put after the end.
 func (s state) step(op *Op) (after state, possible bool) {
 	holds := op.If != "" && op.If == s.version || s.held && op.Token == s.token
 	switch {

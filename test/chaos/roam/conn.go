@@ -21,7 +21,8 @@ const (
 // maxPacket is the longest packet that a client takes, in bytes.
 const maxPacket = 1 << 20
 
-// link is one MQTT connection to a node. Only the client's goroutine uses it, except that the method read runs in its own goroutine.
+// link is one MQTT connection to a node. Only the client's goroutine uses it, except that the
+// method read runs in its own goroutine.
 type link struct {
 	conn     *kit.Peer
 	in       chan mqtt.Packet // incoming packets; closed when the connection ends
@@ -76,7 +77,8 @@ func (l *link) close() {
 	}
 }
 
-// alive pings a node that has been silent. It returns false if the PINGRESP is overdue, which happens when the node is paused.
+// alive pings a node that has been silent. It returns false if the PINGRESP is overdue, which
+// happens when the node is paused.
 func (l *link) alive(now time.Time) bool {
 	if l.pinged.IsZero() && now.Sub(l.received) > pingAfter {
 		l.pinged = now

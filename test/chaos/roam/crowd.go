@@ -28,7 +28,8 @@ type Crowd struct {
 // Receivers returns the subscribers and the members.
 func (c *Crowd) Receivers() []*Subscriber { return slices.Concat(c.Subscribers, c.Members) }
 
-// Start starts the receivers and, once they have all subscribed, the publishers. The caller must call Stop, also after an error.
+// Start starts the receivers and, once they have all subscribed, the publishers. The caller must
+// call Stop, also after an error.
 func (c *Crowd) Start(ctx context.Context) error {
 	ctx, c.cancel = context.WithCancel(ctx)
 	for _, r := range c.Receivers() {
@@ -69,7 +70,8 @@ func (c *Crowd) Drain() error {
 	return nil
 }
 
-// Received reports whether each message has reached every subscriber and, if there are members, at least one of them.
+// Received reports whether each message has reached every subscriber and, if there are members, at
+// least one of them.
 func (c *Crowd) Received(messages []verdict.Message) bool {
 	for _, m := range messages {
 		has := func(r *Subscriber) bool { return r.Has(m) }
@@ -90,7 +92,8 @@ func (c *Crowd) Stop() {
 	c.receiving.Wait()
 }
 
-// History returns what the clients have sent and received so far. The records of the publishers' wills follow those of their messages.
+// History returns what the clients have sent and received so far. The records of the publishers'
+// wills follow those of their messages.
 func (c *Crowd) History() *verdict.History {
 	return &verdict.History{
 		Publishers:  append(container.Map(c.Publishers, (*Publisher).History), container.Map(c.Publishers, (*Publisher).Wills)...),

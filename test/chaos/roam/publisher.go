@@ -10,12 +10,13 @@ import (
 	"github.com/foxmq/foxmq/test/chaos/verdict"
 )
 
-// A publisher waits while it has window unacknowledged messages, or windowBytes of them. So a slow machine gets less load, instead of
-// ever more messages that are sent again.
+// A publisher waits while it has window unacknowledged messages, or windowBytes of them. So a slow
+// machine gets less load, instead of ever more messages that are sent again.
 const window, windowBytes = 64, 256 << 10
 
-// Publisher publishes numbered messages at all QoS levels. After a reconnect it sends the unacknowledged ones again. Package verdict, which
-// checks the results, identifies each publisher by a number.
+// Publisher publishes numbered messages at all QoS levels. After a reconnect it sends the
+// unacknowledged ones again. Package verdict, which checks the results, identifies each publisher
+// by a number.
 type Publisher struct {
 	roamer
 	number uint16
@@ -38,15 +39,18 @@ type flight struct {
 	received bool // PUBREC has come
 }
 
-// NewPublisher returns a publisher that sends one message per interval; the parameter "pace" is that interval.
+// NewPublisher returns a publisher that sends one message per interval; the parameter "pace" is
+// that interval.
 func NewPublisher(cfg Config, number int, pace time.Duration) *Publisher {
 	return &Publisher{roamer: newRoamer(cfg), number: uint16(number), pace: pace, stop: make(chan struct{})}
 }
 
-// Finish stops publishing, so that Run returns once all messages are acknowledged. Call it only once.
+// Finish stops publishing, so that Run returns once all messages are acknowledged. Call it
+// only once.
 func (p *Publisher) Finish() { close(p.stop) }
 
-// Run publishes until Finish is called and then waits for the outstanding acknowledgements. It returns early if ctx ends.
+// Run publishes until Finish is called and then waits for the outstanding acknowledgements. It
+// returns early if ctx ends.
 func (p *Publisher) Run(ctx context.Context) { p.run(ctx, p.serve) }
 
 func (p *Publisher) serve(ctx context.Context, l *link) (done bool) {
@@ -71,7 +75,8 @@ func (p *Publisher) serve(ctx context.Context, l *link) (done bool) {
 	return l.err == nil && p.disconnect(l) == nil
 }
 
-// overdue reports whether the client has waited too long for an acknowledgement. Its node may be cut off, so it then tries another.
+// overdue reports whether the client has waited too long for an acknowledgement. Its node may be
+// cut off, so it then tries another.
 func (p *Publisher) overdue() bool {
 	if len(p.inFlight) == 0 {
 		p.progressed = time.Now()
@@ -192,7 +197,8 @@ func (p *Publisher) forget(f *flight) {
 	p.inFlight = slices.DeleteFunc(p.inFlight, func(g *flight) bool { return g == f })
 }
 
-// Count returns how many messages were published, and how many of them got a PUBACK or PUBREC. Messages at QoS 0 get neither.
+// Count returns how many messages were published, and how many of them got a PUBACK or PUBREC.
+// Messages at QoS 0 get neither.
 func (p *Publisher) Count() (sent, answered int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

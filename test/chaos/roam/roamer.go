@@ -25,7 +25,10 @@ type Config struct {
 	Hop     time.Duration // mean time until the client moves to another node voluntarily; 0 means never
 	Home    int           // the node that the client connects to first
 	Stay    bool          // the client never leaves the Home node, even if that node stops answering
-	Wills   int           // the publisher number under which the client's wills are recorded; 0 if the client sets no wills
+
+	// The publisher number under which the client's wills are recorded; 0 if the client sets
+	// no wills.
+	Wills int
 }
 
 // retryAfter is how long a client waits before it tries another node.
@@ -34,7 +37,8 @@ const retryAfter = 100 * time.Millisecond
 // sessionExpiry is how long sessions last without a connection, in seconds.
 const sessionExpiry = 7 * 24 * 3600
 
-// roamer is the part that publishers and subscribers share: it connects, moves between nodes and records the connections.
+// roamer is the part that publishers and subscribers share: it connects, moves between nodes and
+// records the connections.
 type roamer struct {
 	cfg  Config
 	rng  *rand.Rand
@@ -52,7 +56,8 @@ func newRoamer(cfg Config) roamer {
 	return roamer{cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0)), node: cfg.Home, goodbyes: map[string]int{}}
 }
 
-// run reconnects again and again and calls serve for each connection, until serve returns true or ctx ends.
+// run reconnects again and again and calls serve for each connection, until serve returns true or
+// ctx ends.
 func (c *roamer) run(ctx context.Context, serve func(ctx context.Context, l *link) (done bool)) {
 	for ; ctx.Err() == nil; pace.Sleep(ctx, retryAfter) {
 		if l := c.connect(); l != nil {
@@ -85,7 +90,9 @@ func (c *roamer) connect() *link {
 	if ack.Code != mqtt.Success {
 		c.goodbye("CONNECT", ack.Code)
 	}
-	if ack.Code != mqtt.Success || c.cfg.World.boot(c.node) != boot { // after a restart it is unknown which process answered
+
+	// After a restart it is unknown which process answered.
+	if ack.Code != mqtt.Success || c.cfg.World.boot(c.node) != boot {
 		l.close()
 		return nil
 	}
@@ -93,8 +100,9 @@ func (c *roamer) connect() *link {
 	return l
 }
 
-// goodbye records why a node has refused or ended a connection. A node may do so when it is busy, when it stops, when it finds that the
-// cluster has declared it dead, and for the other reasons that are given.
+// goodbye records why a node has refused or ended a connection. A node may do so when it is busy,
+// when it stops, when it finds that the cluster has declared it dead, and for the other reasons
+// that are given.
 func (c *roamer) goodbye(packet string, code mqtt.ReasonCode, other ...mqtt.ReasonCode) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -128,7 +136,8 @@ func (c *roamer) complainNow(format string, args ...any) {
 	c.complain(format, args...)
 }
 
-// dispatch handles the packets that any client may get, and passes the others to handle. A nil packet is the end of the connection.
+// dispatch handles the packets that any client may get, and passes the others to handle. A nil
+// packet is the end of the connection.
 func (c *roamer) dispatch(l *link, packet mqtt.Packet, handle func(*link, mqtt.Packet)) {
 	l.received, l.pinged = time.Now(), time.Time{}
 	switch p := packet.(type) {
@@ -143,8 +152,8 @@ func (c *roamer) dispatch(l *link, packet mqtt.Packet, handle func(*link, mqtt.P
 	}
 }
 
-// leaves reports whether the client should drop its connection now, because the node does not answer or the time in c.hop has come. In the
-// second case it sometimes sends DISCONNECT first.
+// leaves reports whether the client should drop its connection now, because the node does not
+// answer or the time in c.hop has come. In the second case it sometimes sends DISCONNECT first.
 func (c *roamer) leaves(l *link) bool {
 	now := time.Now()
 	if c.cfg.Stay {
@@ -176,7 +185,8 @@ func (c *roamer) Goodbyes() map[string]int {
 	return maps.Clone(c.goodbyes)
 }
 
-// makeWill creates and records the will for the next CONNECT. The test expects the will to be published only if that CONNECT succeeds.
+// makeWill creates and records the will for the next CONNECT. The test expects the will to be
+// published only if that CONNECT succeeds.
 func (c *roamer) makeWill() *mqtt.Will {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -188,14 +198,16 @@ func (c *roamer) makeWill() *mqtt.Will {
 	return &mqtt.Will{Topic: s.topic, Payload: c.cfg.Load.payload(m), QoS: s.qos, Retain: s.retain}
 }
 
-// promiseWill sets the fate of the latest will: Acknowledged if it must be published, Unanswered if it may be. The caller holds mu.
+// promiseWill sets the fate of the latest will: Acknowledged if it must be published, Unanswered if
+// it may be. The caller holds mu.
 func (c *roamer) promiseWill(fate verdict.Fate) {
 	if len(c.wills) > 0 {
 		c.wills[len(c.wills)-1].Fate = fate
 	}
 }
 
-// disconnect sends DISCONNECT. The will may still be published, if the packet is lost or the client's next connection is ordered first.
+// disconnect sends DISCONNECT. The will may still be published, if the packet is lost or the
+// client's next connection is ordered first.
 func (c *roamer) disconnect(l *link) error {
 	c.mu.Lock()
 	c.promiseWill(verdict.Unanswered)
@@ -204,7 +216,8 @@ func (c *roamer) disconnect(l *link) error {
 	return l.err
 }
 
-// Wills returns the client's wills as if they were the messages of a separate publisher, so that package verdict can check them.
+// Wills returns the client's wills as if they were the messages of a separate publisher, so that
+// package verdict can check them.
 func (c *roamer) Wills() verdict.Publisher {
 	c.mu.Lock()
 	defer c.mu.Unlock()

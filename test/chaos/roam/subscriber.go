@@ -34,14 +34,16 @@ func NewSubscriber(cfg Config, qos byte) *Subscriber {
 	}
 }
 
-// NewMember returns a member of a group, such as "$share/a" or "$queue/b", that shares all messages at QoS 1.
+// NewMember returns a member of a group, such as "$share/a" or "$queue/b", that shares all messages
+// at QoS 1.
 func NewMember(cfg Config, group string) *Subscriber {
 	s := NewSubscriber(cfg, 1)
 	s.filter = group + "/" + cfg.Load.Filter()
 	return s
 }
 
-// Subscribed is closed once the subscription is granted. Messages published from then on must reach the subscriber.
+// Subscribed is closed once the subscription is granted. Messages published from then on must reach
+// the subscriber.
 func (s *Subscriber) Subscribed() <-chan struct{} { return s.ready }
 
 // Run receives until ctx ends.
@@ -88,7 +90,8 @@ func (s *Subscriber) accepted(p *mqtt.Suback) {
 	close(s.ready)
 }
 
-// receive records and acknowledges a message. At QoS 2, a message whose packet identifier still awaits its PUBREL is a duplicate.
+// receive records and acknowledges a message. At QoS 2, a message whose packet identifier still
+// awaits its PUBREL is a duplicate.
 func (s *Subscriber) receive(l *link, p *mqtt.Publish) {
 	if p.QoS < 2 || !s.held[p.PacketID] {
 		s.note(p)
@@ -144,7 +147,8 @@ func (s *Subscriber) History() verdict.Subscriber {
 // quietPeriod is how long a node must be silent before its retained messages count as complete.
 const quietPeriod = 500 * time.Millisecond
 
-// retained returns the retained messages of a node by topic. It waits for as many messages as are expected, or until ctx ends.
+// retained returns the retained messages of a node by topic. It waits for as many messages as are
+// expected, or until ctx ends.
 func (w *World) retained(ctx context.Context, node int, load Load, expected int) (map[string]verdict.Message, error) {
 	var count atomic.Int64
 	kept := map[string]verdict.Message{} // like broken, it belongs to the client until that is closed

@@ -1,11 +1,12 @@
-// Package roam has the clients of the chaos tests. They are publishers and subscribers with persistent sessions that reconnect to any
-// node, after a lost connection or at random times. They follow the MQTT specification packet by packet, and record what they sent and
-// received.
+// Package roam has the clients of the chaos tests. They are publishers and subscribers with
+// persistent sessions that reconnect to any node, after a lost connection or at random times. They
+// follow the MQTT specification packet by packet, and record what they sent and received.
 //
 // # Concurrency
 //
-// A client's Run owns the client's state, and starts one goroutine that reads from the connection. State that other goroutines read is
-// guarded by the client's mutex. A World is safe for concurrent use.
+// A client's Run owns the client's state, and starts one goroutine that reads from the
+// connection. State that other goroutines read is guarded by the client's mutex. A World is safe
+// for concurrent use.
 package roam
 
 import (
@@ -33,16 +34,16 @@ func NewWorld(addrs []string) *World {
 	return &World{Dial: (&net.Dialer{Timeout: dialWithin}).DialContext, addrs: addrs, boots: make([]atomic.Int32, len(addrs))}
 }
 
-// Booted records that a node's process has ended, so that later connections are attributed to the node's next process. It returns the Conn
-// value that identifies connections to the ended process.
+// Booted records that a node's process has ended, so that later connections are attributed to the
+// node's next process. It returns the Conn value that identifies connections to the ended process.
 func (w *World) Booted(node int) verdict.Conn {
 	return verdict.Conn{Node: node, Boot: int(w.boots[node].Add(1)) - 1}
 }
 
 func (w *World) boot(node int) int { return int(w.boots[node].Load()) }
 
-// Load defines the published messages. Each is computed from the seed, its publisher and its number, so a receiver can check that it is
-// intact.
+// Load defines the published messages. Each is computed from the seed, its publisher and its
+// number, so a receiver can check that it is intact.
 type Load struct {
 	Seed uint64
 	Size int    // bytes of each message; 0: most are small, some have up to 64 KiB
@@ -99,7 +100,8 @@ func (l Load) spec(m verdict.Message) spec {
 	return s
 }
 
-// filling holds random bytes for padding payloads. A payload's padding starts at some offset in the first half.
+// filling holds random bytes for padding payloads. A payload's padding starts at some offset in the
+// first half.
 var filling = func() []byte {
 	b := make([]byte, 4*large)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(b) // cannot fail
@@ -122,7 +124,8 @@ func (l Load) payload(m verdict.Message) []byte {
 	return append(b, filling[s.offset:s.offset+max(0, s.size-len(b))]...)
 }
 
-// Parse returns the message that a payload belongs to, and an error if the payload differs from what was published.
+// Parse returns the message that a payload belongs to, and an error if the payload differs from
+// what was published.
 func (l Load) Parse(payload []byte) (m verdict.Message, err error) {
 	if _, err := fmt.Sscanf(string(payload[:min(len(payload), 32)]), "%d %d ", &m.Publisher, &m.Number); err != nil {
 		return m, fmt.Errorf("payload %.32q: %w", payload, err)

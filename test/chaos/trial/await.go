@@ -10,10 +10,12 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// catchUpWithin is how long a node may take to become ready. It is long because a node may have to verify minutes of lost history.
+// catchUpWithin is how long a node may take to become ready. It is long because a node may have to
+// verify minutes of lost history.
 const catchUpWithin = 5 * kit.Patience
 
-// AwaitReady waits until all nodes are ready, and logs the reasons that they give for not being ready.
+// AwaitReady waits until all nodes are ready, and logs the reasons that they give for not
+// being ready.
 func (s *Trial) AwaitReady() {
 	s.t.Helper()
 	start := time.Now()
@@ -38,8 +40,8 @@ func (s *Trial) AwaitReady() {
 	s.Logf("all ready after %.3fs", time.Since(start).Seconds())
 }
 
-// AwaitProgress waits until each publisher gets an acknowledgement for a new message. If nodes are given, it waits only for the
-// publishers that started on them.
+// AwaitProgress waits until each publisher gets an acknowledgement for a new message. If nodes are
+// given, it waits only for the publishers that started on them.
 func (s *Trial) AwaitProgress(on ...int) {
 	s.t.Helper()
 	start, sent := time.Now(), map[*roam.Publisher]int{}
@@ -52,14 +54,16 @@ func (s *Trial) AwaitProgress(on ...int) {
 	s.Logf("new messages are acknowledged after %.3fs %v", time.Since(start).Seconds(), on)
 }
 
-// from returns the publishers that started on the given nodes, or all publishers if no node is given.
+// from returns the publishers that started on the given nodes, or all publishers if no node
+// is given.
 func (s *Trial) from(nodes []int) []*roam.Publisher {
 	return slices.DeleteFunc(slices.Clone(s.crowd.Publishers), func(p *roam.Publisher) bool {
 		return len(nodes) > 0 && !slices.Contains(nodes, p.Home())
 	})
 }
 
-// AssertStalls fails the test if a publisher on the given nodes gets an acknowledgement while f runs. It waits for those in transit first.
+// AssertStalls fails the test if a publisher on the given nodes gets an acknowledgement while f
+// runs. It waits for those in transit first.
 func (s *Trial) AssertStalls(f func(), on ...int) {
 	s.t.Helper()
 	time.Sleep(500 * time.Millisecond)
@@ -75,8 +79,8 @@ func (s *Trial) AssertStalls(f func(), on ...int) {
 	}
 }
 
-// AwaitAncient waits until all events that a node may have lost are too old to matter to consensus. A node that has lost events with its
-// disk counts as faulty until then.
+// AwaitAncient waits until all events that a node may have lost are too old to matter to consensus.
+// A node that has lost events with its disk counts as faulty until then.
 func (s *Trial) AwaitAncient() {
 	s.t.Helper()
 	target := uint64(0)
@@ -90,8 +94,8 @@ func (s *Trial) AwaitAncient() {
 	s.Logf("lost events are ancient")
 }
 
-// AwaitOneStream fails if two stream hashes differ at the same index. It polls until it has seen each node at an index at which it has also
-// seen the first one. Clients may publish meanwhile.
+// AwaitOneStream fails if two stream hashes differ at the same index. It polls until it has seen
+// each node at an index at which it has also seen the first one. Clients may publish meanwhile.
 func (s *Trial) AwaitOneStream() {
 	s.t.Helper()
 	nodes, compared := s.Present(), map[int]bool{}
@@ -115,7 +119,8 @@ func (s *Trial) AwaitOneStream() {
 	})
 }
 
-// awaitRest waits until everything is ordered, and all nodes are at the same position of the same stream.
+// awaitRest waits until everything is ordered, and all nodes are at the same position of the
+// same stream.
 func (s *Trial) awaitRest() {
 	s.t.Helper()
 	s.Until("all nodes are at the end of one stream", func() bool {

@@ -18,7 +18,8 @@ import (
 // diskSize is the size of a node's file system. Its image is a sparse file.
 const diskSize = 2 << 30
 
-// CanMount returns an error if this machine cannot give each node its own file system. That requires root, loop devices and mkfs.ext4.
+// CanMount returns an error if this machine cannot give each node its own file system. That
+// requires root, loop devices and mkfs.ext4.
 func CanMount(t testing.TB) error {
 	dir := filepath.Join(t.TempDir(), "disk")
 	if err := mount(dir); err != nil {
@@ -60,7 +61,8 @@ func mount(dir string) error {
 	return os.Remove(filepath.Join(dir, "lost+found"))
 }
 
-// HarmDisk injects a disk fault, one of DiskKinds, into a node. The fault lasts until mend is called or the test ends.
+// HarmDisk injects a disk fault, one of DiskKinds, into a node. The fault lasts until mend is
+// called or the test ends.
 func (s *Trial) HarmDisk(kind string, node int) (mend func()) {
 	s.t.Helper()
 	if !s.config.Disks {
@@ -92,14 +94,16 @@ func Fill(t testing.TB, dir string) (remove func()) {
 		}
 	}
 	return func() {
-		if err := os.Remove(file.Name()); err != nil && !errors.Is(err, os.ErrNotExist) { // the node may have moved its data directory
+		// The node may have moved its data directory.
+		if err := os.Remove(file.Name()); err != nil && !errors.Is(err, os.ErrNotExist) {
 			t.Error(err)
 		}
 	}
 }
 
-// freeze makes all writes to the file system mounted at dir hang until thaw is called. A process that hangs in such a write cannot be
-// killed, so the file system must never stay frozen. A separate shell therefore unfreezes it, even if the test is killed.
+// freeze makes all writes to the file system mounted at dir hang until thaw is called. A process
+// that hangs in such a write cannot be killed, so the file system must never stay frozen. A
+// separate shell therefore unfreezes it, even if the test is killed.
 func freeze(t testing.TB, dir string) (thaw func()) {
 	t.Helper()
 	const script = `trap '' INT TERM HUP PIPE; mountpoint -q "$1" && fsfreeze -f "$1" || exit; echo frozen; read _; fsfreeze -u "$1"`

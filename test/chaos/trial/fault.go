@@ -22,7 +22,8 @@ const (
 	Hang     = "hang"     // each write to a node's disk hangs
 )
 
-// Kinds lists the kinds of faults that work in any trial. DiskKinds lists the kinds that need Config.Disks.
+// Kinds lists the kinds of faults that work in any trial. DiskKinds lists the kinds that
+// need Config.Disks.
 var (
 	Kinds     = []string{Kill, Freeze, Cut, Wipe, Rollback, KillAll}
 	DiskKinds = []string{Full, Hang}
@@ -49,14 +50,19 @@ const (
 
 // Fault is one fault to inject.
 type Fault struct {
-	Kind  string
-	Order []int         // all nodes in some order; the fault hits the first node, or the first two or the first half for some cuts
+	Kind string
+
+	// All nodes in some order; the fault hits the first node, or the first two or the first half
+	// for some cuts.
+	Order []int
+
 	Lasts time.Duration // time until the node is restarted or resumed, or its links or disk work again
 	way   string        // for the kind Cut: which links are cut, one of the values in cuts
 	copy  bool          // also back up the data directory while the node is down
 }
 
-// draw returns a random fault of one of these kinds. The parameter "longest" limits its duration, except for faults of disks.
+// draw returns a random fault of one of these kinds. The parameter "longest" limits its duration,
+// except for faults of disks.
 func draw(rng *rand.Rand, kinds []string, nodes []int, longest time.Duration) Fault {
 	f := Fault{
 		Kind: kinds[rng.IntN(len(kinds))], way: cuts[rng.IntN(len(cuts))], Order: rng.Perm(len(nodes)), copy: rng.IntN(2) == 0,
@@ -93,7 +99,8 @@ func (f Fault) String() string {
 	return fmt.Sprintf("%s for %.3fs", what, f.Lasts.Seconds())
 }
 
-// InjectFor injects random faults of these kinds for some time. Each starts when all nodes are ready again after the previous one.
+// InjectFor injects random faults of these kinds for some time. Each starts when all nodes are
+// ready again after the previous one.
 func (s *Trial) InjectFor(lasts time.Duration, kinds []string) {
 	s.t.Helper()
 	rng := rand.New(rand.NewPCG(s.config.Seed, 1))

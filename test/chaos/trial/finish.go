@@ -8,7 +8,8 @@ import (
 	"github.com/foxmq/foxmq/test/chaos/verdict"
 )
 
-// Finish heals the network, waits until everything is delivered, and checks what the clients have seen.
+// Finish heals the network, waits until everything is delivered, and checks what the clients
+// have seen.
 func (s *Trial) Finish() *verdict.Report {
 	s.t.Helper()
 	s.Network.Heal()
@@ -53,7 +54,8 @@ func (s *Trial) summarize(r *verdict.Report) {
 		s.waits[len(s.waits)-1].Seconds(), s.Goodbyes())
 }
 
-// AssertSound fails the test if a node has crashed, has found that the nodes' states differ, or accuses a peer of misbehaving.
+// AssertSound fails the test if a node has crashed, has found that the nodes' states differ, or
+// accuses a peer of misbehaving.
 func (s *Trial) AssertSound() {
 	s.t.Helper()
 	for _, i := range s.Present() {
@@ -76,7 +78,8 @@ func (s *Trial) AssertSound() {
 	}
 }
 
-// unsound lists the texts that a node logs if it crashes or its state differs. Counters are not enough, as a restart resets them.
+// unsound lists the texts that a node logs if it crashes or its state differs. Counters are not
+// enough, as a restart resets them.
 var unsound = []string{"panic:", "fatal error:", "members disagree about the state", "the state differs from that of the other members"}
 
 // history returns what the clients have seen.

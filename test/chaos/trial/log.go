@@ -14,7 +14,8 @@ import (
 	"github.com/foxmq/foxmq/test/chaos/roam"
 )
 
-// Logf adds a timestamped line to the trial's log. The line is printed at once with -v, and otherwise only if the test fails.
+// Logf adds a timestamped line to the trial's log. The line is printed at once with -v, and
+// otherwise only if the test fails.
 func (s *Trial) Logf(format string, args ...any) {
 	s.t.Helper()
 	event := fmt.Sprintf("%8.3fs ", time.Since(s.began).Seconds()) + fmt.Sprintf(format, args...)
@@ -27,7 +28,8 @@ func (s *Trial) Logf(format string, args ...any) {
 // shownEvents is how many lines from the end of the trial's log a failed test prints.
 const shownEvents = 40
 
-// reportFailure prints the end of the trial's log if the test has failed, and writes the whole log to the cluster's directory.
+// reportFailure prints the end of the trial's log if the test has failed, and writes the whole log
+// to the cluster's directory.
 func (s *Trial) reportFailure() {
 	if !s.t.Failed() {
 		return
@@ -65,7 +67,8 @@ func (s *Trial) describe() {
 	}
 }
 
-// AssertOnlyReconnects runs f, and fails if clients meanwhile get any error other than one that asks them to reconnect.
+// AssertOnlyReconnects runs f, and fails if clients meanwhile get any error other than one that
+// asks them to reconnect.
 func (s *Trial) AssertOnlyReconnects(f func()) {
 	s.t.Helper()
 	before := s.Goodbyes()
@@ -80,7 +83,8 @@ func (s *Trial) AssertOnlyReconnects(f func()) {
 // reconnects lists the reason codes that only make a client reconnect.
 var reconnects = []string{"server unavailable", "server shutting down", "session taken over"}
 
-// Goodbyes counts, by reason, how often nodes refused connections or messages, or ended connections.
+// Goodbyes counts, by reason, how often nodes refused connections or messages, or ended
+// connections.
 func (s *Trial) Goodbyes() map[string]int {
 	all := map[string]int{}
 	for _, some := range slices.Concat(

@@ -11,14 +11,17 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Members is the kind of fault by which members are added, removed and replaced. It needs Config.Spares.
+// Members is the kind of fault by which members are added, removed and replaced. It
+// needs Config.Spares.
 const Members = "members"
 
-// changeEvery is the time from one change of members until the next is due. A due change waits until the current fault is over.
+// changeEvery is the time from one change of members until the next is due. A due change waits
+// until the current fault is over.
 const changeEvery = 15 * time.Second
 
-// changeMembers adds, removes or replaces random members, without letting the cluster shrink below its initial size. If the parameter
-// "kinds" is not empty, a fault of one of those kinds hits the old members at about the same time as they approve the change.
+// changeMembers adds, removes or replaces random members, without letting the cluster shrink below
+// its initial size. If the parameter "kinds" is not empty, a fault of one of those kinds hits the
+// old members at about the same time as they approve the change.
 func (s *Trial) changeMembers(rng *rand.Rand, kinds []string, longest time.Duration) {
 	s.t.Helper()
 	old := s.Present()
@@ -35,7 +38,9 @@ func (s *Trial) changeMembers(rng *rand.Rand, kinds []string, longest time.Durat
 		s.Wipe(i)
 	}
 	s.Join(book, join...)
-	lead := time.Duration(rng.Int64N(int64(600*time.Millisecond))) - 400*time.Millisecond // by how much the fault precedes the approvals
+
+	// By how much the fault precedes the approvals.
+	lead := time.Duration(rng.Int64N(int64(600*time.Millisecond))) - 400*time.Millisecond
 	if rng.IntN(2) == 0 {
 		time.Sleep(longest / 3) // give the new members time to start before the change is approved
 	}
@@ -51,7 +56,9 @@ func (s *Trial) changeMembers(rng *rand.Rand, kinds []string, longest time.Durat
 	if len(kinds) > 0 {
 		time.Sleep(-lead)
 		f := draw(rng, kinds, old, longest)
-		if f.Kind != Cut && f.Kind != KillAll && slices.Contains(leave, f.Order[0]) { // a removed node may already have exited
+
+		// A removed node may already have exited.
+		if f.Kind != Cut && f.Kind != KillAll && slices.Contains(leave, f.Order[0]) {
 			f.Kind = Kill
 		}
 		s.harm(f)
@@ -75,7 +82,8 @@ func command(addrs []string, leave []int) []string {
 	return append(args, container.Map(leave, func(i int) string { return prefix + strconv.Itoa(i) })...)
 }
 
-// replace gives a member a new key. If dead is set, it first kills the node and wipes its data. All other members must be running.
+// replace gives a member a new key. If dead is set, it first kills the node and wipes its data. All
+// other members must be running.
 func (s *Trial) replace(node int, others []int, dead bool) {
 	s.t.Helper()
 	s.Logf("members %v: %d is replaced, dead: %v", s.Present(), node, dead)

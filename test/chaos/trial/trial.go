@@ -1,8 +1,10 @@
-// Package trial runs a cluster under load for tests of faults. Clients publish, receive and move between nodes while the test kills
-// nodes or cuts links. At the end, package verdict checks what the clients have seen.
+// Package trial runs a cluster under load for tests of faults. Clients publish, receive and move
+// between nodes while the test kills nodes or cuts links. At the end, package verdict checks what
+// the clients have seen.
 //
-// trial.go starts a trial, and work.go adds workers and a bridge. fault.go, disk_linux.go and members.go inject faults. await.go waits
-// for conditions, log.go records what happened, and finish.go ends the trial.
+// trial.go starts a trial, and work.go adds workers and a bridge. fault.go, disk_linux.go and
+// members.go inject faults. await.go waits for conditions, log.go records what happened, and
+// finish.go ends the trial.
 package trial
 
 import (
@@ -31,11 +33,17 @@ type Config struct {
 	Pace        time.Duration // time between two messages of a publisher; default 40 ms
 	Size        int           // size of each message in bytes; by default sizes are random
 	Stay        bool          // each client stays on its first node, even if that node stops answering
-	Disks       bool          // each node has a file system of its own, which the faults of DiskKinds need; see CanMount
-	Work        bool          // also run workers for a queue and a shared subscription on each node, and a webhook bridge; see work.go
+
+	// Each node has a file system of its own, which the faults of DiskKinds need; see CanMount.
+	Disks bool
+
+	// Also run workers for a queue and a shared subscription on each node, and a webhook bridge;
+	// see work.go.
+	Work bool
 }
 
-// Trial is a cluster behind a network that can be made faulty, with clients that move between nodes.
+// Trial is a cluster behind a network that can be made faulty, with clients that move
+// between nodes.
 type Trial struct {
 	*cluster.Cluster
 	t      testing.TB
@@ -61,7 +69,8 @@ func Start(t testing.TB, config Config) *Trial {
 	config.Publishers, config.Subscribers = cmp.Or(config.Publishers, 8), cmp.Or(config.Subscribers, 6)
 	config.Pace = cmp.Or(config.Pace, 40*time.Millisecond)
 	config.Behind, config.Keep = true, true
-	// The node timeout is short, so that the cluster declares a node dead even when it is only paused or cut off for a moment.
+	// The node timeout is short, so that the cluster declares a node dead even when it is only
+	// paused or cut off for a moment.
 	config.Flags = append([]string{"--connect-timeout", "3s", "--node-timeout", NodeTimeout.String()}, config.Flags...)
 	s := &Trial{t: t, config: config, killed: map[verdict.Conn]bool{}, backups: map[int]func(){}, began: time.Now()}
 	t.Cleanup(s.reportFailure)

@@ -19,7 +19,8 @@ import (
 	"github.com/foxmq/foxmq/test/sides"
 )
 
-// A job is a test message that must arrive at least once by each of three routes, called ways: a queue, a shared subscription, a bridge.
+// A job is a test message that must arrive at least once by each of three routes, called ways: a
+// queue, a shared subscription, a bridge.
 const (
 	byQueue  = "$queue/work/work/#"
 	byShare  = "$share/work/work/#"
@@ -33,8 +34,8 @@ const (
 	visitTime = 2 * time.Second        // how long a worker stays on another node before it tries its home node again
 )
 
-// work publishes jobs on all nodes, and records when they are done. Its workers never leave a node that hangs, so the cluster itself
-// must move their work elsewhere.
+// work publishes jobs on all nodes, and records when they are done. Its workers never leave a node
+// that hangs, so the cluster itself must move their work elsewhere.
 type work struct {
 	addrs       []string
 	stop        context.CancelFunc // ends the goroutines that publish jobs
@@ -51,10 +52,12 @@ type job struct {
 	acknowledged time.Time
 }
 
-// outage is a period in which more nodes had failed than the cluster tolerates. No job can be done during it.
+// outage is a period in which more nodes had failed than the cluster tolerates. No job can be done
+// during it.
 type outage struct{ from, to time.Time }
 
-// startWork starts the bridge and the workers, and when these have subscribed, the goroutines that publish jobs.
+// startWork starts the bridge and the workers, and when these have subscribed, the goroutines that
+// publish jobs.
 func (s *Trial) startWork(addrs []string) {
 	s.t.Helper()
 	w := &work{addrs: addrs, done: map[[2]string]time.Time{}}
@@ -80,7 +83,8 @@ func (s *Trial) startWork(addrs []string) {
 	}
 }
 
-// applyBridges runs "foxmq bridge apply" with config. It retries, because the cluster's machine level may not support bridges yet.
+// applyBridges runs "foxmq bridge apply" with config. It retries, because the cluster's machine
+// level may not support bridges yet.
 func (s *Trial) applyBridges(config string) {
 	s.t.Helper()
 	file := filepath.Join(s.t.TempDir(), "bridges.toml")
@@ -95,7 +99,8 @@ func (s *Trial) applyBridges(config string) {
 	}
 }
 
-// serve runs a worker. It stays on its home node until that closes the connection, and uses other nodes while the home node refuses it.
+// serve runs a worker. It stays on its home node until that closes the connection, and uses other
+// nodes while the home node refuses it.
 func (w *work) serve(ctx context.Context, home int, filter string, subscribed func()) {
 	o := client.Options{
 		ClientID: fmt.Sprintf("worker %d of %s", home, filter), Resume: true, SessionExpiry: 3600,
@@ -181,7 +186,8 @@ func (w *work) undone(jobs []job) (list []string) {
 	return list
 }
 
-// AwaitWork waits until enough new jobs are acknowledged for each worker to get one, and then until all jobs so far are done.
+// AwaitWork waits until enough new jobs are acknowledged for each worker to get one, and then until
+// all jobs so far are done.
 func (s *Trial) AwaitWork() {
 	s.t.Helper()
 	target := len(s.work.acknowledged()) + 4*len(s.Nodes)
@@ -199,7 +205,8 @@ func (s *Trial) awaitDone() {
 	}
 }
 
-// finishWork fails unless each acknowledged job gets done, and then ends the workers and the bridge.
+// finishWork fails unless each acknowledged job gets done, and then ends the workers and
+// the bridge.
 func (s *Trial) finishWork() {
 	s.t.Helper()
 	s.work.stop()
@@ -209,7 +216,8 @@ func (s *Trial) finishWork() {
 	s.applyBridges("")
 }
 
-// LongestWait returns the longest time from a job's acknowledgement to its arrival, not counting outages. Call it after Finish.
+// LongestWait returns the longest time from a job's acknowledgement to its arrival, not counting
+// outages. Call it after Finish.
 func (s *Trial) LongestWait() (longest time.Duration) {
 	s.t.Helper()
 	w := s.work

@@ -4,13 +4,17 @@ import "slices"
 
 // first is the order in which one subscriber received messages, without duplicates.
 type first struct {
-	order    []Message
-	position [][]int32 // by publisher and message number: the message's position in the field "order", from 1; 0 if it did not arrive
+	order []Message
+
+	// By publisher and message number: the message's position in the field "order", from 1; 0 if it
+	// did not arrive.
+	position [][]int32
 }
 
 func (f *first) of(m Message) int32 { return f.position[m.Publisher][m.Number] }
 
-// firsts returns the order in which each subscriber first received the messages. It reports messages that nobody published.
+// firsts returns the order in which each subscriber first received the messages. It reports
+// messages that nobody published.
 func (h *History) firsts(r *Report, subscribers []Subscriber) []first {
 	all := make([]first, len(subscribers))
 	for i := range all {
@@ -62,7 +66,8 @@ func (h *History) checkMessage(r *Report, m Message, firsts []first) {
 	}
 }
 
-// checkOrder checks that each pair of subscribers received messages in the same order. It ignores messages that only one of them has.
+// checkOrder checks that each pair of subscribers received messages in the same order. It ignores
+// messages that only one of them has.
 func (h *History) checkOrder(r *Report, firsts []first) {
 	for i := range firsts {
 		for k := range i {

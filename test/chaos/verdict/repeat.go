@@ -26,7 +26,8 @@ func (h *History) checkRepetitions(r *Report) {
 	}
 }
 
-// judgeRepetition checks a duplicate. The parameter "since" is the index of the connection on which the message last arrived.
+// judgeRepetition checks a duplicate. The parameter "since" is the index of the connection on which
+// the message last arrived.
 func (h *History) judgeRepetition(r *Report, s *Subscriber, sent *Sent, d Delivery, since int32) {
 	if d.QoS == 1 {
 		r.Repeated++
@@ -51,7 +52,8 @@ func (h *History) killed(conns []Conn, first, last int32) bool {
 	return h.Killed != nil && slices.ContainsFunc(conns[first:max(first, last)], h.Killed)
 }
 
-// checkRetained checks that all nodes retain the same messages, and that each is the last one of its topic.
+// checkRetained checks that all nodes retain the same messages, and that each is the last one of
+// its topic.
 func (h *History) checkRetained(r *Report, firsts []first) {
 	for i, kept := range h.Retained {
 		for _, topic := range topics(kept, h.Retained[0]) {
@@ -66,8 +68,9 @@ func (h *History) checkRetained(r *Report, firsts []first) {
 	}
 }
 
-// checkKept checks that each topic retains the message that subscriber f received last with that topic. As an exception it accepts a
-// message that was retransmitted at QoS 1, because the cluster may have published that message a second time, after later ones.
+// checkKept checks that each topic retains the message that subscriber f received last with that
+// topic. As an exception it accepts a message that was retransmitted at QoS 1, because the cluster
+// may have published that message a second time, after later ones.
 func (h *History) checkKept(r *Report, f *first) {
 	latest := map[string]Message{}
 	for _, m := range f.order {

@@ -1,17 +1,20 @@
-// Package verdict checks what the clients of a cluster sent and received against the guarantees of docs/reference/semantics.md. Nothing
-// acknowledged is lost, all subscribers receive the same messages in one order, each publisher's messages keep their order, and a
-// message that is published and subscribed to at QoS 2 arrives once.
+// Package verdict checks what the clients of a cluster sent and received against the guarantees of
+// docs/reference/semantics.md. Nothing acknowledged is lost, all subscribers receive the same
+// messages in one order, each publisher's messages keep their order, and a message that is
+// published and subscribed to at QoS 2 arrives once.
 //
-// The input is a History, which is complete when every publisher has its acknowledgements and every subscriber has had time to receive. A
-// "fault" is a broken guarantee. A "finding" is allowed but unusual, such as a duplicate at QoS 2 after a node was killed.
+// The input is a History, which is complete when every publisher has its acknowledgements and every
+// subscriber has had time to receive. A "fault" is a broken guarantee. A "finding" is allowed but
+// unusual, such as a duplicate at QoS 2 after a node was killed.
 //
-// Wills count as messages of an extra publisher for each client, with one message for each CONNECT. A will counts as acknowledged if the
-// CONNECT was accepted and the client sent no DISCONNECT.
+// Wills count as messages of an extra publisher for each client, with one message for each CONNECT.
+// A will counts as acknowledged if the CONNECT was accepted and the client sent no DISCONNECT.
 package verdict
 
 import "fmt"
 
-// Message identifies a message by its publisher's index in the History and the publisher's number for it, starting at 0.
+// Message identifies a message by its publisher's index in the History and the publisher's number
+// for it, starting at 0.
 type Message struct {
 	Publisher uint16
 	Number    uint32
@@ -56,7 +59,8 @@ type Publisher struct {
 	Complaints []string // protocol errors that the client saw
 }
 
-// Delivery is a message that a subscriber received. Duplicates at QoS 2 that the protocol lets a client discard are not recorded.
+// Delivery is a message that a subscriber received. Duplicates at QoS 2 that the protocol lets a
+// client discard are not recorded.
 type Delivery struct {
 	Message
 	QoS  byte
@@ -80,7 +84,10 @@ type History struct {
 	Members     []Subscriber         // the clients that share one subscription to all messages
 	Killed      func(Conn) bool      `json:"-"` // reports whether the connection's node was killed
 	Retained    []map[string]Message // by node: the retained message of each topic; nil: not checked
-	Steady      bool                 // clients stay on their nodes, so while a connection lasts each message arrives exactly once, even at QoS 0
+
+	// Clients stay on their nodes, so while a connection lasts each message arrives exactly once,
+	// even at QoS 0.
+	Steady bool
 }
 
 // Promised returns the messages that every subscriber must receive.
@@ -95,8 +102,8 @@ func (h *History) Promised() (all []Message) {
 	return all
 }
 
-// Rewind is for a cluster that was restored to an earlier time. Only messages that were already acknowledged in the earlier records of the
-// publishers remain promised.
+// Rewind is for a cluster that was restored to an earlier time. Only messages that were already
+// acknowledged in the earlier records of the publishers remain promised.
 func (h *History) Rewind(earlier []Publisher) {
 	for p := range earlier {
 		for n := range h.Publishers[p].Sent {

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// sane returns a history in which all is well: two publishers whose messages alternate, at QoS 1 and 2, and three
-// subscribers, one at QoS 1.
+// sane returns a history in which all is well: two publishers whose messages alternate, at QoS 1
+// and 2, and three subscribers, one at QoS 1.
 func sane() *History {
 	const messages = 20
 	h := &History{Killed: func(c Conn) bool { return c.Node == 3 }}

@@ -1,4 +1,5 @@
-// This program embeds a node. It checks the configuration directory given as its first argument. With a second argument it runs the node.
+// This program embeds a node. It checks the configuration directory given as its first argument.
+// With a second argument it runs the node.
 package main
 
 import (

@@ -1,5 +1,5 @@
-// Command mochi runs the Mochi broker with queues that are long enough for the benchmark's loads. Mochi's own command has no
-// flags for them.
+// Command mochi runs the Mochi broker with queues that are long enough for the benchmark's loads.
+// Mochi's own command has no flags for them.
 package main
 
 import (
