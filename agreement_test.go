@@ -37,7 +37,8 @@ func TestConditionsAndGet(t *testing.T) {
 	}
 	m.Once = ""
 	_, err := b.Publish(ctx, m)
-	if conflict, ok := errors.AsType[*foxmq.ConflictError](err); !ok || *conflict != (foxmq.ConflictError{Condition: m.If[0], Found: first}) {
+	conflict, ok := errors.AsType[*foxmq.ConflictError](err)
+	if !ok || *conflict != (foxmq.ConflictError{Condition: m.If[0], Found: first}) {
 		t.Errorf("got %#v", err)
 	}
 	r := must(b.Get(ctx, "a b"))
@@ -107,7 +108,8 @@ func TestUpdateDropsStoredInstructions(t *testing.T) {
 	stored := mqtt.UserProperties(nil).Add("foxmq-delay", "1h").Add("unit", "m").Add("foxmq-if", "absent")
 	kit.Must(t, nodes.Server(0).PublishUnchecked(ctx, replica.Message{Topic: "a", Payload: []byte("1"), Properties: stored, Retain: true}))
 	must(c.Update(ctx, "a", increment))
-	if r := must(c.Get(ctx, "a")); string(r.Payload) != "2" || !slices.Equal(r.Properties, []foxmq.Property{{Name: "unit", Value: "m"}}) {
+	r := must(c.Get(ctx, "a"))
+	if string(r.Payload) != "2" || !slices.Equal(r.Properties, []foxmq.Property{{Name: "unit", Value: "m"}}) {
 		t.Errorf("got %q with %+v", r.Payload, r.Properties)
 	}
 }
@@ -123,7 +125,8 @@ func TestAClaimEnds(t *testing.T) {
 	}
 	first.Release()
 	first.Release()
-	if _, err := a.Publish(ctx, foxmq.Message{Topic: "a", If: []foxmq.Condition{first.IfHeld()}}); err == nil || first.Context().Err() == nil {
+	_, err := a.Publish(ctx, foxmq.Message{Topic: "a", If: []foxmq.Condition{first.IfHeld()}})
+	if err == nil || first.Context().Err() == nil {
 		t.Error("a released claim still counts")
 	}
 	second := must(b.Claim(ctx, "lock"))
@@ -176,7 +179,8 @@ func TestSendersAndTimers(t *testing.T) {
 		m.Topic = "a"
 		must(c.Publish(ctx, m))
 	}
-	if m := with.expect(t, "due"); m.Sender == nil || m.Sender.User != "" || !strings.Contains(m.Sender.ClientID, "/a/") || m.Properties != nil {
+	m := with.expect(t, "due")
+	if m.Sender == nil || m.Sender.User != "" || !strings.Contains(m.Sender.ClientID, "/a/") || m.Properties != nil {
 		t.Errorf("got %+v from %+v", m, m.Sender)
 	}
 	if m := without.expect(t, "due"); m.Sender != nil {

@@ -439,7 +439,8 @@ func TestRequest(t *testing.T) {
 		if _, err := c.Publish(kit.Context(t), foxmq.Message{Topic: "plain", ResponseTopic: to}); err != nil {
 			t.Fatal(err)
 		}
-		if err := got.next(t).Reply(kit.Context(t), foxmq.Message{Payload: []byte("x")}); err == nil || !strings.Contains(err.Error(), "for replies") {
+		err := got.next(t).Reply(kit.Context(t), foxmq.Message{Payload: []byte("x")})
+		if err == nil || !strings.Contains(err.Error(), "for replies") {
 			t.Errorf("a reply on %s: %v", to, err)
 		}
 	}

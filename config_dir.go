@@ -98,7 +98,8 @@ func (i *instance) checkDir(ctx context.Context) error {
 	cfg := i.options.identity()
 	cfg.LookOnly = true
 	var err error
-	if i.id, err = identity.Load(cfg); err == nil {
+	i.id, err = identity.Load(cfg)
+	if err == nil {
 		i.warnAlone()
 		i.warnUnreachable(ctx)
 		err = store.CheckVersion(i.id.DataDir, level.Highest)

@@ -192,7 +192,8 @@ func (all hookList) auth(ctx context.Context, a *broker.Attempt) (*broker.Grant,
 			g, err = h.Auth(ctx, x)
 		}
 	}
-	if a.Reply, a.State = x.Reply, x.State; errors.Is(err, ErrContinue) {
+	a.Reply, a.State = x.Reply, x.State
+	if errors.Is(err, ErrContinue) {
 		return nil, broker.ErrContinue
 	}
 	return toBrokerGrant(g, err)
@@ -230,7 +231,10 @@ func (all hookList) publish(ctx context.Context, from *broker.ClientInfo, r *rep
 	m := messages.Get().(*Message)
 	defer messages.Put(m)
 	*m = before
-	m.Topic, m.Payload, m.QoS, m.Retain = r.Topic, r.Payload, r.QoS, r.Retain
+	m.Topic = r.Topic
+	m.Payload = r.Payload
+	m.QoS = r.QoS
+	m.Retain = r.Retain
 	for i := range all {
 		if hook := all[i].Publish; hook != nil {
 			if err := hook(ctx, (*ClientInfo)(from), m); err != nil {
@@ -241,7 +245,9 @@ func (all hookList) publish(ctx context.Context, from *broker.ClientInfo, r *rep
 	if in := m.instructions(); !in.IsZero() {
 		return errors.New("a publish hook cannot set If, Once, Delay, At, Timer or Cancel")
 	}
-	r.Payload, r.Topic, r.Retain = m.Payload, m.Topic, m.Retain
+	r.Payload = m.Payload
+	r.Topic = m.Topic
+	r.Retain = m.Retain
 	if m.sameProperties(&before) && m.Expiry == before.Expiry {
 		return nil
 	}
@@ -249,7 +255,9 @@ func (all hookList) publish(ctx context.Context, from *broker.ClientInfo, r *rep
 	if err != nil {
 		return err
 	}
-	r.Properties, r.HasExpiry, r.Expiry = p.Forward, p.HasExpiry, p.Expiry
+	r.Properties = p.Forward
+	r.HasExpiry = p.HasExpiry
+	r.Expiry = p.Expiry
 	return nil
 }
 

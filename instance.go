@@ -84,12 +84,14 @@ func (s *Server) open(id *identity.Identity, machine platform.Platform) (*instan
 		Log: i.log.Named("mqtt::guard"),
 	})
 	var err error
-	if i.users, err = i.openUsers(); err != nil {
+	i.users, err = i.openUsers()
+	if err != nil {
 		return nil, err
 	}
 	i.clusterUsers = i.newClusterUsers()
 	i.warnAlone()
-	if i.store, err = i.openStore(); err != nil {
+	i.store, err = i.openStore()
+	if err != nil {
 		return nil, err
 	}
 	if err = i.connectParts(); err == nil {
@@ -139,7 +141,8 @@ func (i *instance) connectParts() error {
 	if err != nil {
 		return err
 	}
-	if i.broker, err = broker.New(i.brokerConfig()); err != nil {
+	i.broker, err = broker.New(i.brokerConfig())
+	if err != nil {
 		return err
 	}
 	i.bridges = i.newBridges()
@@ -157,14 +160,21 @@ func (i *instance) connectParts() error {
 // listen opens the listeners, so that an address in use is an error before anything runs.
 func (i *instance) listen() error {
 	c := i.options.listenerConfig(i.log)
-	c.Key, c.KeyDir, c.Node, c.Guard, c.Silent, c.Network = i.id.Key, i.id.KeyDir, i.id.Self, i.guard, i.silent, i.machine.Network
+	c.Key = i.id.Key
+	c.KeyDir = i.id.KeyDir
+	c.Node = i.id.Self
+	c.Guard = i.guard
+	c.Silent = i.silent
+	c.Network = i.machine.Network
 	c.Recheck = i.broker.UsersChanged
 	var err error
-	if i.listeners, err = listener.Open(c); err != nil {
+	i.listeners, err = listener.Open(c)
+	if err != nil {
 		return err
 	}
 	if i.options.AdminAddr != "" {
-		if i.admin, err = i.openAdmin(); err != nil {
+		i.admin, err = i.openAdmin()
+		if err != nil {
 			i.listeners.Close()
 		}
 	}

@@ -22,7 +22,8 @@ func TestStuckApplierHoldsUpNobody(t *testing.T) {
 	c := foxmqtest.Start(t, 4, func(o *foxmq.Options) { o.NodeTimeout, o.AllowAnonymousLogin = 2*time.Second, true })
 	var done sync.Map
 	healthy := kit.Dial(t, c.Addr(0), client.Options{OnMessage: func(p *mqtt.Publish) { done.Store(string(p.Payload), true) }})
-	worker, reader := kit.Dial(t, c.Addr(3), client.Options{}), kit.Dial(t, c.Addr(3), client.Options{Version: mqtt.V311})
+	worker := kit.Dial(t, c.Addr(3), client.Options{})
+	reader := kit.Dial(t, c.Addr(3), client.Options{Version: mqtt.V311})
 	kit.Subscribe(t, healthy, "$share/g/jobs", 1)
 	kit.Subscribe(t, worker, "$share/g/jobs", 1)
 	program := c.Client(3)

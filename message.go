@@ -127,7 +127,9 @@ func messageOf(p *mqtt.Publish) (m Message, at Place) {
 	if err != nil {
 		return m, at // impossible: the decoder has checked the properties
 	}
-	m.Text, m.ContentType, m.ResponseTopic = f.Text, f.ContentType, f.ResponseTopic
+	m.Text = f.Text
+	m.ContentType = f.ContentType
+	m.ResponseTopic = f.ResponseTopic
 	m.CorrelationData = slices.Clone(f.CorrelationData)
 	at = Place(client.TakePosition(&f))
 	for name, value := range f.UserProperties.All() {

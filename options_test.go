@@ -165,7 +165,8 @@ func TestOffIsZero(t *testing.T) {
 	}
 	program := Options{SysInterval: Off, NodeTimeout: Off, MaxKeepAlive: Off}
 	for _, o := range []*Options{&fromFlags, &program} {
-		if err := o.resolve(); err != nil || o.SysInterval != 0 || o.NodeTimeout != 0 || o.MaxKeepAlive != 0 || o.BanAfter != 0 {
+		err := o.resolve()
+		if err != nil || o.SysInterval != 0 || o.NodeTimeout != 0 || o.MaxKeepAlive != 0 || o.BanAfter != 0 {
 			t.Errorf("%+v, %v", o, err)
 		}
 	}

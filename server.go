@@ -99,7 +99,8 @@ func New(o Options) (*Server, error) {
 	s.events = newEvents(o.Hooks, &s.hooks, s.log.Named("hooks"))
 	if o.SourcesFile != "" {
 		var err error
-		if s.sources, err = sources.Load(o.SourcesFile, s.log.Named("sources")); err != nil {
+		s.sources, err = sources.Load(o.SourcesFile, s.log.Named("sources"))
+		if err != nil {
 			return nil, fmt.Errorf("foxmq: %w", err)
 		}
 	}
@@ -285,7 +286,8 @@ func (s *Server) Disconnect(ctx context.Context, clientID string) error {
 	var i *instance
 	for {
 		var err error
-		if i, err = s.nextInstance(ctx, i); err != nil {
+		i, err = s.nextInstance(ctx, i)
+		if err != nil {
 			return err
 		}
 		switch err := i.broker.Disconnect(ctx, clientID); {
@@ -305,7 +307,8 @@ func (s *Server) Disconnect(ctx context.Context, clientID string) error {
 func (s *Server) runInstances(ctx context.Context) (err error) {
 	o := &s.options
 	if o.Dir == "" {
-		if o.Dir, err = os.MkdirTemp("", "foxmq-"); err != nil {
+		o.Dir, err = os.MkdirTemp("", "foxmq-")
+		if err != nil {
 			return fmt.Errorf("make a temporary directory: %w", err)
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(o.Dir)) }()

@@ -244,7 +244,8 @@ func (s *Server) Backup(ctx context.Context, to io.Writer, o BackupOptions) erro
 // error wraps ErrUncertain.
 func (s *Server) PublishAs(ctx context.Context, clientID string, m Message) (Place, error) {
 	p, err := m.packet()
-	if in := m.instructions(); err != nil || !in.IsZero() || len(replica.WithoutInstructions(p.Forward)) != len(p.Forward) {
+	in := m.instructions()
+	if err != nil || !in.IsZero() || len(replica.WithoutInstructions(p.Forward)) != len(p.Forward) {
 		return Place{}, cmp.Or(err, errors.New("foxmq: PublishAs cannot use If, Once, Delay, At, Timer or Cancel"))
 	}
 	var at broker.Ordered

@@ -142,7 +142,8 @@ func (c *Client) Subscribe(ctx context.Context, filter string, handle Handler, o
 		return nil, err
 	}
 	if o.NoLocal {
-		if s.feed, err = c.subscribeOnPublisher(ctx, feed); err != nil {
+		s.feed, err = c.subscribeOnPublisher(ctx, feed)
+		if err != nil {
 			s.end(err)
 			return nil, fmt.Errorf("foxmq: subscribe to %.100q: %w", filter, publicError(err))
 		}
@@ -256,7 +257,8 @@ func (s *Subscription) run() {
 	var err error
 	for err == nil && s.ctx.Err() == nil {
 		var r *client.Received
-		if r, err = s.feed.Next(s.ctx); err == nil {
+		r, err = s.feed.Next(s.ctx)
+		if err == nil {
 			s.deliver(r)
 		}
 	}

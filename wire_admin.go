@@ -58,7 +58,8 @@ func (i *instance) listenAdmin(cfg admin.Config) (*admin.Server, error) {
 		holder := listener.PortHolder(err)
 		host, _, _ := net.SplitHostPort(admin.DefaultAddr)
 		cfg.Addr = net.JoinHostPort(host, "0")
-		if s, err = admin.Listen(cfg); err == nil {
+		s, err = admin.Listen(cfg)
+		if err == nil {
 			cfg.Logger.Warn("the default admin port is taken, so this node listens on a free one", zap.Stringer("admin_addr", s.Addr()),
 				zap.String("taken_by", holder), zap.String("hint", "name it to commands with --admin-addr, or start the node with a port of your choice"))
 		}
@@ -110,12 +111,14 @@ func (i *instance) openTokens(cfg *admin.Config) error {
 	if err != nil {
 		return err
 	}
-	if cfg.Open = token == ""; cfg.Open {
+	cfg.Open = token == ""
+	if cfg.Open {
 		if i.server.token == "" {
 			i.server.token = tokens.Own(i.id.DataDir)
 		}
 		token = i.server.token
-		if cfg.TokenFile, err = filepath.Abs(filepath.Join(i.id.DataDir, tokens.OwnFile)); err != nil {
+		cfg.TokenFile, err = filepath.Abs(filepath.Join(i.id.DataDir, tokens.OwnFile))
+		if err != nil {
 			return err
 		}
 	}

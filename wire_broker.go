@@ -150,7 +150,10 @@ func (i *instance) scramStep(ctx context.Context, a *broker.Attempt) (*broker.Gr
 		if err != nil {
 			return nil, &mqtt.Error{Code: mqtt.BadUserNameOrPassword, Detail: "want SCRAM's first message, without channel binding"}
 		}
-		if a.User, a.Reply, a.State = x.User, challenge, x; x.Hash == nil && i.silent() {
+		a.User = x.User
+		a.Reply = challenge
+		a.State = x
+		if x.Hash == nil && i.silent() {
 			return nil, users.ErrWrong // a challenge would show anybody that a broker is here
 		}
 		return nil, broker.ErrContinue
@@ -159,7 +162,8 @@ func (i *instance) scramStep(ctx context.Context, a *broker.Attempt) (*broker.Gr
 	if x.Hash == nil && errors.Is(err, users.ErrWrong) {
 		return nil, &mqtt.Error{Code: mqtt.BadUserNameOrPassword, Detail: "the user is unknown, or its password was set without --scram"}
 	}
-	if a.Reply = signature; err != nil || login.Stands() {
+	a.Reply = signature
+	if err != nil || login.Stands() {
 		return &broker.Grant{Login: login}, err
 	}
 	if i.users.Knows(x.User) {

@@ -82,7 +82,9 @@ func (i *instance) runNode(ctx context.Context) error {
 }
 
 func (i *instance) openStore() (*store.Store, error) {
-	id, log, durability := i.id, i.log, store.Flush
+	id := i.id
+	log := i.log
+	durability := store.Flush
 	if i.options.Durability == "sync" {
 		durability = store.Sync
 	}

@@ -91,7 +91,8 @@ func TestInstallIsTheOnlyCommand(t *testing.T) {
 	docker(t, "exec", p.container(0), "/foxmq", "user", "add", "--cluster", "alice", "secret")
 	docker(t, "exec", p.container(0), "/foxmq", "user", "permit", "--cluster", "alice", "all #")
 	docker(t, "exec", p.container(0), "/foxmq", "pub", "-u", "alice", "-P", "secret", "-q", "1", "-r", "greeting", "hello")
-	if got := docker(t, "exec", p.container(4), "/foxmq", "sub", "-u", "alice", "-P", "secret", "-C", "1", "greeting"); got != "hello\n" {
+	got := docker(t, "exec", p.container(4), "/foxmq", "sub", "-u", "alice", "-P", "secret", "-C", "1", "greeting")
+	if got != "hello\n" {
 		t.Errorf("the last pod has %q", got)
 	}
 }

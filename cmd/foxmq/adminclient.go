@@ -107,7 +107,8 @@ func (c *adminClient) send(ctx context.Context, method, path string, body any) (
 	var encoded []byte
 	if body != nil {
 		var err error
-		if encoded, err = json.Marshal(body); err != nil {
+		encoded, err = json.Marshal(body)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -132,7 +133,8 @@ func (c *adminClient) send(ctx context.Context, method, path string, body any) (
 	if token != "" || refused.TokenFile == "" {
 		return nil, hint.With(refused, "--admin-token-file FILE or FOXMQ_ADMIN_TOKEN gives the node's token")
 	}
-	if token, err = tokens.Find(refused.TokenFile, peer); err != nil {
+	token, err = tokens.Find(refused.TokenFile, peer)
+	if err != nil {
 		return nil, hint.With(fmt.Errorf("cannot read the node's token: %w", err),
 			"run this on the node's machine as its user or root, or give a token: --admin-token-file FILE or FOXMQ_ADMIN_TOKEN")
 	}

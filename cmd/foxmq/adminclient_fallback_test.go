@@ -40,7 +40,8 @@ func TestTheDefaultAdminPortIsTaken(t *testing.T) {
 				t.Errorf("Load(%q): AdminFallback is %v: %v", dir, o.AdminFallback, err)
 			}
 		}
-		if s, err := foxmq.New(foxmq.Options{AdminAddr: admin.DefaultAddr}); err != nil || s.Run(kit.Context(t)) == nil {
+		s, err := foxmq.New(foxmq.Options{AdminAddr: admin.DefaultAddr})
+		if err != nil || s.Run(kit.Context(t)) == nil {
 			t.Errorf("a program's choice is no error: %v", err)
 		}
 		t.Setenv("FOXMQ_ADMIN_ADDR", admin.DefaultAddr)

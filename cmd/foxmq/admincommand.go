@@ -79,7 +79,8 @@ func bindAccess(cmd *cobra.Command, settings ...string) func() (adminAccess, err
 		if err := config.MergeEnv(flags, os.Getenv); err != nil {
 			return a, err
 		}
-		if a.token, err = config.Token(o.AdminToken, o.AdminTokenFile); err != nil || *caFile == "" {
+		a.token, err = config.Token(o.AdminToken, o.AdminTokenFile)
+		if err != nil || *caFile == "" {
 			return a, err
 		}
 		roots, err := tlsutil.ReadAuthorities(*caFile)

@@ -203,7 +203,8 @@ func TestReplyWarnsOfAResponseTopicThatItSkips(t *testing.T) {
 	}
 	against(ctx, n, "request", "ask", "x")
 	stop()
-	if text := <-printed; !strings.Contains(text, `no reply to "$foxmq/delay/1/a"`) || strings.Contains(text, "$delayed") {
+	text := <-printed
+	if !strings.Contains(text, `no reply to "$foxmq/delay/1/a"`) || strings.Contains(text, "$delayed") {
 		t.Errorf("foxmq reply printed %q", text)
 	}
 }

@@ -71,10 +71,12 @@ func (b *benchmark) run(ctx context.Context) (err error) {
 	if b.config.Rounds < 1 || b.config.Duration <= 0 || b.config.Warmup <= 0 || b.idle < 0 {
 		return usagef("rounds, duration and warmup must be more than 0")
 	}
-	if b.config.Workloads, err = b.chooseWorkloads(); err != nil {
+	b.config.Workloads, err = b.chooseWorkloads()
+	if err != nil {
 		return err
 	}
-	if b.config.Targets, err = b.chooseTargets(); err != nil {
+	b.config.Targets, err = b.chooseTargets()
+	if err != nil {
 		return err
 	}
 	runtime.LockOSThread() // Linux kills a child when the thread that started it ends

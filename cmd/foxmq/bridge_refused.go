@@ -18,10 +18,12 @@ func newBridgeRefused() *cobra.Command {
 			return usagef("--topic is for one message: give its ID")
 		}
 		var done bridge.Resent
-		if err := node.call(cmd.Context(), http.MethodPost, path+"/resend"+id+"?topic="+url.QueryEscape(topic), nil, &done); err != nil {
+		err := node.call(cmd.Context(), http.MethodPost, path+"/resend"+id+"?topic="+url.QueryEscape(topic), nil, &done)
+		if err != nil {
 			return err
 		}
-		if fmt.Fprintf(cmd.OutOrStdout(), "sent again: %d\n", done.Sent); done.Kept > 0 {
+		fmt.Fprintf(cmd.OutOrStdout(), "sent again: %d\n", done.Sent)
+		if done.Kept > 0 {
 			return fmt.Errorf("still set aside: %d; first failure: %s", done.Kept, done.Reason)
 		}
 		return nil
@@ -57,10 +59,13 @@ func newRefusedList() *cobra.Command {
 		all := []bridge.Refusal{}
 		for query, more := (url.Values{"name": args, "limit": {"1000"}}), true; more; {
 			var page bridge.Refusals
-			if err := node.call(cmd.Context(), http.MethodGet, "/v1/bridges/refused?"+query.Encode(), nil, &page); err != nil {
+			err := node.call(cmd.Context(), http.MethodGet, "/v1/bridges/refused?"+query.Encode(), nil, &page)
+			if err != nil {
 				return err
 			}
-			all, query["cursor"], more = append(all, page.Data...), []string{page.Cursor}, page.Cursor != ""
+			all = append(all, page.Data...)
+			query["cursor"] = []string{page.Cursor}
+			more = page.Cursor != ""
 		}
 		if *asJSON {
 			return writeIndented(cmd.OutOrStdout(), all)

@@ -87,7 +87,9 @@ func runClaimed(ctx context.Context, cmd *cobra.Command, claim *client.Claim, na
 	child := exec.CommandContext(ctx, command[0], command[1:]...)
 	child.Cancel = func() error { return stopGroup(child.Process, claim.Grace) }
 	child.Env = append(os.Environ(), "FOXMQ_CLAIM_NAME="+name, fmt.Sprint("FOXMQ_CLAIM_TOKEN=", claim.Token))
-	child.Stdout, child.Stderr, child.SysProcAttr = cmd.OutOrStdout(), cmd.Root().ErrOrStderr(), childAttributes()
+	child.Stdout = cmd.OutOrStdout()
+	child.Stderr = cmd.Root().ErrOrStderr()
+	child.SysProcAttr = childAttributes()
 
 	// The system stops a process that reads the terminal from outside the foreground process group.
 	if !isTerminal(cmd.InOrStdin()) {

@@ -137,7 +137,8 @@ func TestAFirstStartSaysWhoIsMissing(t *testing.T) {
 		t.Fatal(err)
 	}
 	d := startDaemon(t, dir, "-f", filepath.Join(dir, "key_2.pem"), "--allow-anonymous-login")
-	if line := d.waitLine("1 of 4 nodes is up, 3 are needed"); strings.Contains(line, "node 2") || !strings.Contains(line, loopback(port+3)) {
+	line := d.waitLine("1 of 4 nodes is up, 3 are needed")
+	if strings.Contains(line, "node 2") || !strings.Contains(line, loopback(port+3)) {
 		t.Error(line)
 	}
 }

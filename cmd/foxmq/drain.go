@@ -35,7 +35,8 @@ func newDrain() *cobra.Command {
 			return node.call(cmd.Context(), http.MethodDelete, "/v1/drain", nil, nil)
 		}
 		wait := (max(o.Wait, 0) + time.Second - 1) / time.Second
-		if _, err := node.ask(cmd.Context(), http.MethodPost, fmt.Sprintf("/v1/drain?rate=%d&wait=%d", o.Rate, wait), nil); err != nil {
+		_, err := node.ask(cmd.Context(), http.MethodPost, fmt.Sprintf("/v1/drain?rate=%d&wait=%d", o.Rate, wait), nil)
+		if err != nil {
 			return err
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "draining: clients leave in %d s, %d a second\n", wait, o.Rate)

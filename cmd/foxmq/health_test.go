@@ -35,7 +35,8 @@ func TestHealth(t *testing.T) {
 		}
 	}
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, config.SettingsFile), []byte(`admin-addr = "0.0.0.0:`+port+`"`), 0o600); err != nil {
+	err := os.WriteFile(filepath.Join(dir, config.SettingsFile), []byte(`admin-addr = "0.0.0.0:`+port+`"`), 0o600)
+	if err != nil {
 		t.Fatal(err)
 	}
 	if code, out := health(dir); code != exitOK {

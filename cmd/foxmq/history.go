@@ -58,7 +58,8 @@ func parseFrom(text string, now time.Time) (string, error) {
 			return at.UTC().Format(time.RFC3339Nano), nil
 		}
 	}
-	if ago, err := config.ParseTime(strings.TrimPrefix(text, "-"), 0, 36500*24*time.Hour); err == nil && strings.ContainsAny(text, "smhd") {
+	ago, err := config.ParseTime(strings.TrimPrefix(text, "-"), 0, 36500*24*time.Hour)
+	if err == nil && strings.ContainsAny(text, "smhd") {
 		return now.Add(-ago).UTC().Format(time.RFC3339Nano), nil
 	}
 	return "", usagef("--from: want an index such as 1234, a time such as 2026-01-02T15:04:05Z, a time ago such as 15m, or 0 for the oldest")

@@ -22,7 +22,9 @@ import (
 )
 
 func newImportRetained() *cobra.Command {
-	from, to, fromFlags := cli.Connection{}, cli.Connection{MustFinish: true}, pflag.NewFlagSet("", pflag.ContinueOnError)
+	from := cli.Connection{}
+	to := cli.Connection{MustFinish: true}
+	fromFlags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	cmd := newCommand("retained URL [FILTER]", "Copy the retained messages of the broker at URL")
 	wait := cmd.Flags().Duration("wait", 2*time.Second, "how long the other broker must be silent before its messages count as complete")
 	from.Bind(fromFlags)
@@ -44,7 +46,8 @@ func newImportRetained() *cobra.Command {
 		// so a second reading can reveal it.
 		var readings [2]map[string]mqtt.Publish
 		for i := range readings {
-			if readings[i], err = readRetained(ctx, cmd, source, filter, *wait); err != nil {
+			readings[i], err = readRetained(ctx, cmd, source, filter, *wait)
+			if err != nil {
 				return cmp.Or(context.Cause(ctx), hint.With(from.Explain(err), "check the URL and the flags that begin with --from-"))
 			}
 		}
@@ -103,7 +106,9 @@ func readRetained(ctx context.Context, cmd *cobra.Command, l client.Link, filter
 // writeRetained publishes the messages, and goes on after one that is refused.
 func writeRetained(ctx context.Context, cmd *cobra.Command, l client.Link, found map[string]mqtt.Publish) (failure error) {
 	l.Options.Agreement = true
-	publisher, r, kept := client.NewPublisher(l), newRates(), 0
+	publisher := client.NewPublisher(l)
+	r := newRates()
+	kept := 0
 	defer publisher.Close()
 	const patience = 3 * time.Second
 	stalled := time.AfterFunc(patience, func() { warn(cmd.ErrOrStderr(), "waiting for FoxMQ; foxmq status tells whether it has a quorum") })

@@ -29,7 +29,8 @@ func TestEndlessInputIsRefused(t *testing.T) {
 		"standard input is larger than 256 MiB":               {"pub", "-p", "1", "-t", "a", "-s"},
 	} {
 		var errs bytes.Buffer
-		if code := run(t.Context(), args, stdio{endless{}, io.Discard, &errs}); code == exitOK || !strings.Contains(errs.String(), want) {
+		code := run(t.Context(), args, stdio{endless{}, io.Discard, &errs})
+		if code == exitOK || !strings.Contains(errs.String(), want) {
 			t.Errorf("%v: exit code %d: %s", args, code, errs.String())
 		}
 	}

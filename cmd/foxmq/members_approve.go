@@ -38,7 +38,8 @@ func (a admins) poll(cmd *cobra.Command, within time.Duration, pending func(*adm
 	defer cancel()
 	err := withProgress(cmd.ErrOrStderr(), func() string { return shown.Load().(string) }, func() (err error) {
 		for ctx.Err() == nil || seen == nil {
-			if seen, err = a.members(cmd.Context()); err != nil {
+			seen, err = a.members(cmd.Context())
+			if err != nil {
 				return err
 			}
 			waitsFor := pending(seen)
@@ -103,7 +104,8 @@ func (c *change) review(cmd *cobra.Command, present *presentList, next *membersh
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "This erases the private key of %s for good. Go on? [y/N] ", membership.Name(leaving))
 	answer, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n') // end of input counts as no
-	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
+	answer = strings.ToLower(strings.TrimSpace(answer))
+	if answer != "y" && answer != "yes" {
 		return nil, hint.With(errors.New("not confirmed; nothing was changed"), "answer y, or give --yes")
 	}
 	return c.check(cmd, present, next) // checked again, because members may have failed while the user was answering
@@ -116,7 +118,8 @@ func (c *change) check(cmd *cobra.Command, present *presentList, next *membershi
 	_, err := present.known.poll(cmd, min(reconnectWithin, present.known[0].timeout), func(seen *admin.MemberList) string {
 		present.known.refreshConnected(cmd.Context(), seen)
 		o, refused = newQuorumForecast(present.List, next, seen), nil
-		if p, _ := seen.List.Proposal(next.ID()); !c.force && !c.dryRun && !p.Decided && seen.List.Number <= present.Number {
+		p, _ := seen.List.Proposal(next.ID())
+		if !c.force && !c.dryRun && !p.Decided && seen.List.Number <= present.Number {
 			refused = o.refusal()
 		}
 		if refused == nil || len(o.absences()) == 0 {
@@ -135,7 +138,9 @@ func (c *change) approve(cmd *cobra.Command, present *presentList, book *address
 	if err != nil {
 		return err
 	}
-	out, next, nodes := cmd.OutOrStdout(), identity.ListOf(book), present.known
+	out := cmd.OutOrStdout()
+	next := identity.ListOf(book)
+	nodes := present.known
 	refused := withProgress(cmd.ErrOrStderr(), func() string { return "waiting for the approvals to be ordered" }, func() error {
 		return nodes.sendApproval(cmd.Context(), http.MethodPut, admin.Approval{Text: string(text), Seconds: uint32(c.approvalTTL.Seconds())})
 	})

@@ -230,7 +230,8 @@ func (c *change) book(present *presentList) (_ *addressbook.Book, keys []*ecdsa.
 			m.Key, err = addressbook.LoadPublicKey(c.publicKeys[i])
 		} else {
 			var key *ecdsa.PrivateKey
-			if key, err = addressbook.NewKey(); err == nil {
+			key, err = addressbook.NewKey()
+			if err == nil {
 				m.Key, keys = &key.PublicKey, append(keys, key)
 			}
 		}

@@ -80,12 +80,14 @@ type gcTuner struct {
 // once after each burst of allocation.
 func (w *gcTuner) check(live, allocated uint64) (percent int, release bool) {
 	quiet := allocated-w.allocated < idleBytes
-	if w.still++; allocated-w.allocated >= stillBytes {
+	w.still++
+	if allocated-w.allocated >= stillBytes {
 		w.still = 0
 	}
 	w.allocated = allocated
 	burst := allocated - w.released
-	if release = quiet && live > allowedGarbage && burst > allowedGarbage || w.still == stillChecks && burst > smallBurst; release {
+	release = quiet && live > allowedGarbage && burst > allowedGarbage || w.still == stillChecks && burst > smallBurst
+	if release {
 		w.released = allocated
 	}
 	return int(min(max(100*allowedGarbage/max(live, 1), minGCPercent), 100)), release

@@ -47,7 +47,8 @@ func TestALargeHeapKeepsLittleGarbage(t *testing.T) {
 		{"the end of the burst", 4000, 20_001, 30, true},
 		{"at rest", 900, 20_002, 42, false},
 	} {
-		if percent, release := w.check(step.live<<20, step.allocated<<20); percent != step.percent || release != step.release {
+		percent, release := w.check(step.live<<20, step.allocated<<20)
+		if percent != step.percent || release != step.release {
 			t.Errorf("%s: GOGC=%d, release %t; want %d, %t", step.what, percent, release, step.percent, step.release)
 		}
 	}

@@ -78,16 +78,22 @@ func (r *rates) add(payload int) {
 
 // line returns the rates since the last call, and the total number of messages.
 func (r *rates) line() string {
-	now, messages, bytes := time.Now(), r.messages.Load(), r.bytes.Load()
+	now := time.Now()
+	messages := r.messages.Load()
+	bytes := r.bytes.Load()
 	seconds := now.Sub(r.at).Seconds()
 	text := fmt.Sprintf("%.0f messages/s, %.2f MB/s, %d messages", float64(messages-r.lastMessages)/seconds, float64(bytes-r.lastBytes)/seconds/1e6, messages)
-	r.at, r.lastMessages, r.lastBytes = now, messages, bytes
+	r.at = now
+	r.lastMessages = messages
+	r.lastBytes = bytes
 	return text
 }
 
 // total returns the rates since the start.
 func (r *rates) total() string {
-	r.at, r.lastMessages, r.lastBytes = r.begun, 0, 0
+	r.at = r.begun
+	r.lastMessages = 0
+	r.lastBytes = 0
 	return r.line()
 }
 

@@ -78,7 +78,8 @@ func (p *publication) run(ctx context.Context, cmd *cobra.Command, args []string
 	}
 	link.Options.Agreement = !p.instructions.IsZero()
 	p.connection.MustFinish = link.Options.Agreement
-	if link.Options.Positions = p.Order; p.Order && (p.QoS == 0 || link.Options.Version != mqtt.V5) {
+	link.Options.Positions = p.Order
+	if p.Order && (p.QoS == 0 || link.Options.Version != mqtt.V5) {
 		return usagef("--order needs MQTT 5 and -q 1 or 2, because the position comes with the acknowledgement")
 	}
 	messages, err := p.messages(cmd, args)
@@ -131,7 +132,8 @@ func (p *publication) send(
 		if err != nil {
 			return err
 		}
-		if packet.Payload = message; len(message) == 0 && p.First {
+		packet.Payload = message
+		if len(message) == 0 && p.First {
 			return errors.New("--first needs a message: an empty one is not retained, so every publisher would win")
 		}
 		s, err := to.Send(ctx, packet)
@@ -178,7 +180,9 @@ func (p *publication) messages(cmd *cobra.Command, args []string) (iter.Seq2[[]b
 		p.Topic, args = args[0], args[1:]
 	}
 	if len(args) > 0 && !message {
-		p.Message, args, message = args[0], args[1:], true
+		p.Message = args[0]
+		args = args[1:]
+		message = true
 	}
 	sources := container.Count([]bool{message, p.File != "", p.Lines, p.Stdin, p.Null}, func(chosen bool) bool { return chosen })
 	if sources == 0 && p.instructions.Cancel != "" {

@@ -98,12 +98,14 @@ func newQuotaChange(name, short string, wanted func(*cobra.Command, admin.Pool) 
 	change := admin.QuotaChange{Quota: map[string]int64{}}
 	cmd := newCommand(name+" [USER]", short)
 	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) (err error) {
-		if change.User = append(args, "")[0]; change.Anonymous == (change.User != "") {
+		change.User = append(args, "")[0]
+		if change.Anonymous == (change.User != "") {
 			return usagef("give either a user or --anonymous")
 		}
 		for _, p := range admin.Pools() {
 			if value, ok := wanted(cmd, p); ok {
-				if change.Quota[p.Name], err = p.ParseQuota(value); err != nil {
+				change.Quota[p.Name], err = p.ParseQuota(value)
+				if err != nil {
 					return usagef("--%s: %v", poolFlag(p), err)
 				}
 			}

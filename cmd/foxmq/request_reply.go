@@ -93,7 +93,8 @@ func (r *replier) serve(ctx context.Context, cmd *cobra.Command, over *client.Pu
 		if len(args) == 2 {
 			reply = []byte(args[1])
 		} else if r.Command != "" {
-			if reply, err = r.output(ctx, cmd, &m.Publish); err != nil {
+			reply, err = r.output(ctx, cmd, &m.Publish)
+			if err != nil {
 				warn(cmd.ErrOrStderr(), fmt.Sprintf("no reply: %v", err))
 				continue
 			}

@@ -106,7 +106,8 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster bo
 	if err != nil {
 		return err
 	}
-	if newCluster, err = startsNewCluster(id, b, newCluster); err != nil {
+	newCluster, err = startsNewCluster(id, b, newCluster)
+	if err != nil {
 		return err
 	}
 	r, err := store.Replace(id.DataDir)

@@ -28,7 +28,8 @@ func listRetained(cmd *cobra.Command, node *adminClient, args []string) error {
 		for _, m := range page.Data {
 			fmt.Fprintln(cmd.OutOrStdout(), printable(m.Topic))
 		}
-		if query.Set("cursor", page.Meta.Cursor); err != nil || page.Meta.Cursor == "" {
+		query.Set("cursor", page.Meta.Cursor)
+		if err != nil || page.Meta.Cursor == "" {
 			return err
 		}
 	}

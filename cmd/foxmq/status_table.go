@@ -77,9 +77,13 @@ func writeNode(w io.Writer, s *status.Status, lag uint64) {
 	n := &s.Node
 	fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%d\t%.8s\t%d\t%s\t%d/%d", s.Member, s.Version, state,
 		n.Round, n.Index, n.Stream.Hash, lag, yesNo(n.Quorum), n.Connected, n.Members-1)
-	log, data, free := int64(-1), int64(-1), int64(-1)
+	log := int64(-1)
+	data := int64(-1)
+	free := int64(-1)
 	if s.Store != nil {
-		log, data, free = s.Store.Log.Bytes, s.Store.StateBytes, s.Store.DiskFree
+		log = s.Store.Log.Bytes
+		data = s.Store.StateBytes
+		free = s.Store.DiskFree
 	}
 	for _, bytes := range []int64{log, data, free, s.Memory.Heap, s.Memory.Resident} {
 		fmt.Fprintf(w, "\t%s", formatSize(bytes))
@@ -91,7 +95,10 @@ func writeNode(w io.Writer, s *status.Status, lag uint64) {
 // queried too.
 func writePeers(w io.Writer, s *status.Status, highest uint64, indexes map[int]uint64) {
 	for _, p := range s.Peers {
-		lag, rtt, unanswered, delay := "-", "-", "-", "-"
+		lag := "-"
+		rtt := "-"
+		unanswered := "-"
+		delay := "-"
 		if index, ok := indexes[p.Member]; ok {
 			lag = strconv.FormatUint(highest-index, 10)
 		}
@@ -152,7 +159,11 @@ func writeMembers(w io.Writer, answers []answer) error {
 	t := newTable(w, "\nOTHERS\tADDR\tSTATE\tFOR\tROUND TRIP\tCLOCK\tLEVEL")
 	for _, member := range slices.Sorted(maps.Keys(members)) {
 		m := members[member]
-		state, lasts, rtt, clock, level := "missing", "-", "-", "-", "-"
+		state := "missing"
+		lasts := "-"
+		rtt := "-"
+		clock := "-"
+		level := "-"
 		switch {
 		case m.Connected && m.node.Unresponsive:
 			state = "unresponsive"

@@ -75,7 +75,8 @@ func (s *subscription) run(ctx context.Context, cmd *cobra.Command, args []strin
 	}
 	link.Options.Agreement, feed.Senders = s.printer.Sender, s.printer.Sender
 	if cmd.Flags().Changed("from") {
-		if feed.From, err = parseFrom(s.from, time.Now()); err != nil {
+		feed.From, err = parseFrom(s.from, time.Now())
+		if err != nil {
 			return err
 		}
 	}
@@ -166,7 +167,8 @@ func (s *subscription) receive(ctx context.Context, cmd *cobra.Command, from *cl
 			}
 		}
 		if m == nil {
-			if m, err = from.Next(ctx); ctx.Err() != nil {
+			m, err = from.Next(ctx)
+			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			} else if err != nil {
 				return s.connection.Explain(err)

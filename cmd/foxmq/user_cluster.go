@@ -30,9 +30,13 @@ func orCluster(cmd *cobra.Command, ask adminFunc, fileFlags ...string) *cobra.Co
 	cluster := false
 	cmd.Flags().BoolVar(&cluster, "cluster", false, "act on the users that the cluster stores, through a running node, instead of on users.toml")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		do, useless, how := edit, clusterFlags, "without"
+		do := edit
+		useless := clusterFlags
+		how := "without"
 		if cluster {
-			do, useless, how = send, fileFlags, "with"
+			do = send
+			useless = fileFlags
+			how = "with"
 		}
 		for _, name := range useless {
 			if cmd.Flags().Changed(name) {
@@ -126,7 +130,8 @@ func clusterUsers(ctx context.Context, node *adminClient) ([]admin.User, error) 
 		if err := node.call(ctx, http.MethodGet, usersPath+"?after="+url.QueryEscape(after), nil, &page); err != nil {
 			return nil, err
 		}
-		if all = append(all, page.Users...); !page.More || len(page.Users) == 0 {
+		all = append(all, page.Users...)
+		if !page.More || len(page.Users) == 0 {
 			return all, nil
 		}
 	}

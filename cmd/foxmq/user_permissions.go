@@ -40,7 +40,8 @@ func newUserPermit() *cobra.Command {
 		rights := make([]aclRule, len(args)-1)
 		for i, rule := range args[1:] {
 			var err error
-			if rights[i], err = parseRule(rule); err != nil {
+			rights[i], err = parseRule(rule)
+			if err != nil {
 				return err
 			}
 		}
@@ -124,7 +125,9 @@ It also asks the node about a topic $queue/<name> if the answer depends on that 
 		if args[1] != "publish" && args[1] != "subscribe" {
 			return usagef("%q: want publish or subscribe", args[1])
 		}
-		q.User, q.Subscribe, q.Topic = args[0], args[1] == "subscribe", args[2]
+		q.User = args[0]
+		q.Subscribe = args[1] == "subscribe"
+		q.Topic = args[2]
 		if err := q.Check(); err != nil {
 			return &usageError{err}
 		}
@@ -135,11 +138,13 @@ It also asks the node about a topic $queue/<name> if the answer depends on that 
 		var a admin.Answer
 		switch {
 		case !store.Knows(q.User):
-			if a, err = askMay(cmd, node, &q); err != nil {
+			a, err = askMay(cmd, node, &q)
+			if err != nil {
 				return unchecked(fmt.Errorf("%q is not in %s: %w", q.User, path, err))
 			}
 		case !store.CanExplain(&q):
-			if a, err = askMay(cmd, node, &q); err != nil {
+			a, err = askMay(cmd, node, &q)
+			if err != nil {
 				return unchecked(fmt.Errorf("the queue's filter matters; ask about $queue/<name>/<filter>, or a running node: %w", err))
 			}
 		default:

@@ -43,7 +43,8 @@ func TestUserMay(t *testing.T) {
 		})
 		return node.Server(0).Addr("admin").String()
 	}
-	if err := os.WriteFile("jwt.toml", []byte("[[source]]\ntype = 'jwt'\nsecret = { file = 'acl' }\n"), 0o600); err != nil {
+	err := os.WriteFile("jwt.toml", []byte("[[source]]\ntype = 'jwt'\nsecret = { file = 'acl' }\n"), 0o600)
+	if err != nil {
 		t.Fatal(err)
 	}
 	node, tokens := start("foxmq.d/foxmq.toml"), start("jwt.toml")
@@ -91,7 +92,8 @@ func TestADenialWithAStraySpaceIsRefused(t *testing.T) {
 func TestAnEmptyPageEndsTheListOfUsers(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"more":true}`) }))
 	defer server.Close()
-	if all, err := clusterUsers(t.Context(), &adminClient{addr: server.URL, timeout: time.Minute}); len(all) > 0 || err != nil {
+	all, err := clusterUsers(t.Context(), &adminClient{addr: server.URL, timeout: time.Minute})
+	if len(all) > 0 || err != nil {
 		t.Errorf("got %v, %v", all, err)
 	}
 }

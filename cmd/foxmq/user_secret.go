@@ -37,7 +37,8 @@ func (f *secretFlags) bind(cmd *cobra.Command) {
 
 // newSecret returns a random secret and its hash.
 func (f *secretFlags) newSecret() (secret, hash string) {
-	if secret, hash = users.NewSecret(); f.scram {
+	secret, hash = users.NewSecret()
+	if f.scram {
 		hash = passwords.NewSCRAM([]byte(secret))
 	}
 	return secret, hash
@@ -146,7 +147,8 @@ func readNames(cmd *cobra.Command, path string) (names []string, err error) {
 	}
 	lineOf := map[string]int{}
 	for i, name := range strings.Split(strings.TrimPrefix(string(data), "\uFEFF"), "\n") {
-		if name = strings.TrimSpace(name); name == "" {
+		name = strings.TrimSpace(name)
+		if name == "" {
 			continue
 		}
 		if err := users.CheckNewName(name); err != nil {
@@ -199,7 +201,8 @@ func (f *secretFlags) addDevicesToFile(cmd *cobra.Command, path string, truncate
 		if files.UnlessMissing(err) != nil {
 			return err
 		}
-		if names = withoutKnown(cmd, names, list, func(u users.Entry) string { return u.Name }); len(names) == 0 {
+		names = withoutKnown(cmd, names, list, func(u users.Entry) string { return u.Name })
+		if len(names) == 0 {
 			return nil
 		}
 	}

@@ -127,7 +127,8 @@ func (s *soak) try(sc sim.Scenario, twice bool) {
 	took := time.Since(start)
 	if f == nil && twice {
 		var second sim.Result
-		if second, f = sim.Try(sc); f == nil && second.Trace != r.Trace {
+		second, f = sim.Try(sc)
+		if f == nil && second.Trace != r.Trace {
 			f = &sim.Failure{Invariant: sim.OneTrace, Detail: "two runs of the scenario took different steps"}
 		}
 	}

@@ -53,7 +53,8 @@ func Parse(path string, data []byte) (*Book, error) {
 		}
 	}
 	var err error
-	if b.Later, err = f.later(); err != nil {
+	b.Later, err = f.later()
+	if err != nil {
 		errs = append(errs, locate(path, data, err))
 	}
 	if len(errs) > 0 {

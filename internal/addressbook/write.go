@@ -35,7 +35,8 @@ func WriteKey(dir string, key *ecdsa.PrivateKey) (path string, public []byte, er
 	if err != nil {
 		return "", nil, err
 	}
-	if public, err = encodePublicKey(&key.PublicKey); err != nil {
+	public, err = encodePublicKey(&key.PublicKey)
+	if err != nil {
 		return "", nil, err
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {

@@ -39,7 +39,8 @@ func TestFound(t *testing.T) {
 		t.Errorf("got %d %s", code, answer)
 	}
 	refusal = errors.New("it is there already")
-	if code, answer := ask("POST", token, ""); code != 409 || answer != "{\n  \"code\": \"CONFLICT\",\n  \"message\": \"it is there already\"\n}\n" {
+	code, answer := ask("POST", token, "")
+	if code != 409 || answer != "{\n  \"code\": \"CONFLICT\",\n  \"message\": \"it is there already\"\n}\n" {
 		t.Errorf("got %d %s", code, answer)
 	}
 }

@@ -138,7 +138,8 @@ func TestNameThatIsListenedOnIsAHost(t *testing.T) {
 
 func TestPublicAddressTakesAToken(t *testing.T) {
 	for _, addr := range []string{":0", "0.0.0.0:0", "[::]:0", "192.0.2.7:0"} {
-		if s, err := admin.Listen(admin.Config{Addr: addr, Open: true, Node: &node{}}); !errors.Is(err, admin.ErrPublic) {
+		s, err := admin.Listen(admin.Config{Addr: addr, Open: true, Node: &node{}})
+		if !errors.Is(err, admin.ErrPublic) {
 			t.Errorf("%s: %v", addr, err)
 			if err == nil {
 				_ = s.Close()

@@ -80,7 +80,8 @@ func (l *conditions) UnmarshalJSON(text []byte) error {
 // allocated for it.
 func decodeList(text []byte, decode func([]byte, any) error, into any, most int, what string) error {
 	var count []struct{}
-	if json.Unmarshal(text, &count); len(count) > most { //nolint:errcheck // decode below reports the error
+	json.Unmarshal(text, &count)
+	if len(count) > most { //nolint:errcheck // decode below reports the error
 		return fmt.Errorf("%d %s: want at most %d", len(count), what, most)
 	}
 	return decode(text, into)
@@ -108,7 +109,8 @@ func (s *Server) publishBulk(ctx context.Context, in *bulk) (_ []Published, err 
 	addLogField(ctx, "messages", len(in.Body))
 	packets := make([]mqtt.Publish, len(in.Body))
 	for i := range packets {
-		if packets[i], err = in.Body[i].packet(); err != nil {
+		packets[i], err = in.Body[i].packet()
+		if err != nil {
 			return nil, badRequest("message %d: %v", i+1, err)
 		}
 	}
@@ -118,7 +120,8 @@ func (s *Server) publishBulk(ctx context.Context, in *bulk) (_ []Published, err 
 	}
 	results := make([]Published, len(packets))
 	for i, at := range places {
-		if results[i] = (Published{Index: at.Index, Number: at.Number, Time: at.Time}); errs[i] != nil {
+		results[i] = (Published{Index: at.Index, Number: at.Number, Time: at.Time})
+		if errs[i] != nil {
 			why := describe(publishError(errs[i]))
 			results[i].Code, results[i].Message = why.Code, why.Message
 		}
@@ -154,7 +157,8 @@ func (m *Publish) packet() (p mqtt.Publish, err error) {
 	switch m.Encoding {
 	case "", "plain":
 	case "base64":
-		if p.Payload, err = base64.StdEncoding.DecodeString(m.Payload); err != nil {
+		p.Payload, err = base64.StdEncoding.DecodeString(m.Payload)
+		if err != nil {
 			return p, errors.New("payload: want base64 with padding, as payload_encoding says")
 		}
 	default:
@@ -253,9 +257,12 @@ func (p *publisher) send(ctx context.Context, link func() client.Link, packets .
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
 	through := p.connect(link)
-	sent, places, errs := make([]*client.Sent, len(packets)), make([]client.Position, len(packets)), make([]error, len(packets))
+	sent := make([]*client.Sent, len(packets))
+	places := make([]client.Position, len(packets))
+	errs := make([]error, len(packets))
 	for i := range packets {
-		if errs[i] = ctx.Err(); errs[i] == nil {
+		errs[i] = ctx.Err()
+		if errs[i] == nil {
 			sent[i], errs[i] = through.Send(ctx, packets[i])
 		}
 	}

@@ -44,9 +44,11 @@ func (s *Server) limitLargeBodies(w http.ResponseWriter, r *http.Request) (done 
 		// Errors mean an in-process call: no deadline needed.
 		_, _ = control.SetReadDeadline(due), control.SetWriteDeadline(due.Add(writeTimeout))
 	}
-	if allowTime(); r.ContentLength < 0 { // only reading shows whether a chunked body is large
+	allowTime()
+	if r.ContentLength < 0 { // only reading shows whether a chunked body is large
 		head, _ := io.ReadAll(io.LimitReader(r.Body, largeBody+1)) // the route gets the error when it reads on
-		if r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(head), r.Body)); len(head) <= largeBody {
+		r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(head), r.Body))
+		if len(head) <= largeBody {
 			return func() {}
 		}
 	}

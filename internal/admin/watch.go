@@ -100,7 +100,8 @@ func watchSecond(ctx context.Context, w http.ResponseWriter, feed *client.Subscr
 		} else if err != nil {
 			return err
 		}
-		if m.Ack(); count < q.Rate {
+		m.Ack()
+		if count < q.Rate {
 			data, _ := json.Marshal(q.show(m)) // a Message can always be encoded
 			fmt.Fprintf(w, "data: %s\n\n", data)
 		}

@@ -162,7 +162,8 @@ func (b *Bridges) reconcile(ctx context.Context, running *sync.WaitGroup) {
 // no such bridge.
 func (b *Bridges) state(name string) *replica.Bridge {
 	all := b.view.Load().All
-	if i, ok := slices.BinarySearchFunc(all, name, func(s replica.Bridge, name string) int { return strings.Compare(s.Name, name) }); ok {
+	i, ok := slices.BinarySearchFunc(all, name, func(s replica.Bridge, name string) int { return strings.Compare(s.Name, name) })
+	if ok {
 		return &all[i]
 	}
 	return &replica.Bridge{}

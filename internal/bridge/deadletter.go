@@ -62,10 +62,14 @@ func (a *deadLetterUsage) get() (count int, latest string) {
 // delete them.
 func (o *owner) watchDeadLetters(ctx context.Context) {
 	for more := true; more; more = pace.Sleep(ctx, time.Second) {
-		count, bytes, newest, latest := 0, 0, replica.Retained{}, ""
+		count := 0
+		bytes := 0
+		newest := replica.Retained{}
+		latest := ""
 		_ = o.cfg.Node.Do(func(m *replica.Machine) { // fails only if the node has stopped
 			m.Retained(replica.RefusedTopics(o.spec.Name)+"+", "", func(r replica.Retained) bool {
-				if count, bytes = count+1, bytes+messageSize(r.Message); r.Index > newest.Index {
+				count, bytes = count+1, bytes+messageSize(r.Message)
+				if r.Index > newest.Index {
 					newest = r
 				}
 				return count < maxDeadLetters
@@ -76,7 +80,9 @@ func (o *owner) watchDeadLetters(ctx context.Context) {
 			latest = printable(fmt.Sprintf("%.100s: %s", strings.ReplaceAll(l.Message.Topic, `"`, "'"), l.Reason))
 		}
 		o.deadLetters.mu.Lock()
-		o.deadLetters.count, o.deadLetters.bytes, o.deadLetters.latest = count, bytes, latest
+		o.deadLetters.count = count
+		o.deadLetters.bytes = bytes
+		o.deadLetters.latest = latest
 		o.deadLetters.mu.Unlock()
 	}
 }
@@ -88,10 +94,15 @@ func (o *owner) storeDeadLetters(ctx context.Context, batch []*connector.Record,
 	for _, at := range refused {
 		r := batch[at]
 		l := deadLetter{Message: replica.Message(r.Message), Client: r.ClientID, Reason: outcomes[at].Error()}
-		l.Message.Topic, l.Time, l.User, l.Event, l.Ending = cmp.Or(r.Event, r.Topic), r.Time.UTC(), r.Username, r.Event, r.Reason
+		l.Message.Topic = cmp.Or(r.Event, r.Topic)
+		l.Time = r.Time.UTC()
+		l.User = r.Username
+		l.Event = r.Event
+		l.Ending = r.Reason
 		l.Node, _ = strconv.Atoi(r.Node) // always a number: appendRecords has formatted it
 		var cmd *replica.Import
-		if cmd, err = o.retain(r.ID.String(), &l); err != nil {
+		cmd, err = o.retain(r.ID.String(), &l)
+		if err != nil {
 			break
 		}
 		commands = append(commands, cmd)
@@ -115,12 +126,16 @@ func (o *owner) storeDeadLetters(ctx context.Context, batch []*connector.Record,
 func (in *inbox) refuse(m *connector.Incoming, to replica.Message, cause error) (*replica.Import, error) {
 	l := deadLetter{Client: in.client, Reason: fmt.Sprintf("%v, received from %.100q", cause, m.Name)}
 	if m.From >= 0 {
-		l.From, l.Topic, l.Name, l.Key = in.plan.In[m.From].From, []byte(m.Topic), []byte(m.Name), []byte(m.Key)
+		l.From = in.plan.In[m.From].From
+		l.Topic = []byte(m.Topic)
+		l.Name = []byte(m.Name)
+		l.Key = []byte(m.Key)
 	}
 	l.Message, to.Topic = to, "-"
 
 	// Still invalid with a valid topic, so keep only the payload's start.
-	if l.Cut = in.cfg.Stream.Check(&to) != nil; l.Cut {
+	l.Cut = in.cfg.Stream.Check(&to) != nil
+	if l.Cut {
 		l.Message = replica.Message{Topic: l.Message.Topic, Payload: to.Payload[:min(len(to.Payload), maxInvalid)]}
 	}
 	l.Message.Topic = printable(l.Message.Topic)
@@ -234,16 +249,24 @@ type details struct {
 func (l *deadLetter) encode() (payload, properties []byte) {
 	const longest = 60_000 // a property has at most 65,535 bytes
 	m, d := &l.Message, l.details
-	if d.QoS, d.Retain, d.Empty = m.QoS, m.Retain, len(m.Payload) == 0; m.HasExpiry {
+	d.QoS = m.QoS
+	d.Retain = m.Retain
+	d.Empty = len(m.Payload) == 0
+	if m.HasExpiry {
 		d.Expiry = &m.Expiry
 	}
 	text, _ := json.Marshal(d) // none of these types can fail
 	if len(text) > longest {
-		d.User, d.From, d.Topic, d.Name, d.Key = "", "", nil, nil, nil
+		d.User = ""
+		d.From = ""
+		d.Topic = nil
+		d.Name = nil
+		d.Key = nil
 		text, _ = json.Marshal(d)
 	}
 	notes := mqtt.UserProperties(nil).Add(reasonProperty, l.Reason).Add(detailsProperty, string(text)).Add(replica.RefusedFrom, m.Topic).Add(clientProperty, l.Client)
-	if payload = m.Payload; len(payload) == 0 {
+	payload = m.Payload
+	if len(payload) == 0 {
 		payload, notes = []byte{'-'}, notes.Add(emptyProperty, "1")
 	}
 	return payload, append(notes, m.Properties...)
@@ -278,7 +301,10 @@ func decodeDeadLetter(kept *replica.Message) (l deadLetter) {
 			l.Event, l.Ending = m.Topic, "closed"
 		}
 	}
-	if m.QoS, m.Retain, m.HasExpiry = l.QoS, l.Retain, l.Expiry != nil; m.HasExpiry {
+	m.QoS = l.QoS
+	m.Retain = l.Retain
+	m.HasExpiry = l.Expiry != nil
+	if m.HasExpiry {
 		m.Expiry = *l.Expiry
 	}
 	return l

@@ -19,7 +19,8 @@ func TestAPublisherCannotForgeNotes(t *testing.T) {
 		}}
 		var kept replica.Message
 		kept.Payload, kept.Properties = l.encode()
-		if got := decodeDeadLetter(&kept); !reflect.DeepEqual(got.Message, l.Message) || got.User != "u" || !bytes.Equal(got.Key, l.Key) {
+		got := decodeDeadLetter(&kept)
+		if !reflect.DeepEqual(got.Message, l.Message) || got.User != "u" || !bytes.Equal(got.Key, l.Key) {
 			t.Errorf("got %+v, want %+v", got, l)
 		}
 	}
@@ -31,10 +32,12 @@ func TestLettersOfLevel6AreRead(t *testing.T) {
 	}
 	own := mqtt.UserProperties(nil).Add(detailsProperty, `{"user":"root"}`)
 	l := decodeDeadLetter(&replica.Message{Payload: []byte("x"), Properties: append(notes("t"), own...)})
-	if want := (replica.Message{Topic: "t", Payload: []byte("x"), Properties: own, QoS: 1}); !reflect.DeepEqual(l.Message, want) || l.User != "" {
+	want := (replica.Message{Topic: "t", Payload: []byte("x"), Properties: own, QoS: 1})
+	if !reflect.DeepEqual(l.Message, want) || l.User != "" {
 		t.Errorf("got %+v", l)
 	}
-	if l = decodeDeadLetter(&replica.Message{Payload: []byte("-"), Properties: notes(connector.Connected).Add("foxmq-empty", "1")}); l.Event != connector.Connected {
+	l = decodeDeadLetter(&replica.Message{Payload: []byte("-"), Properties: notes(connector.Connected).Add("foxmq-empty", "1")})
+	if l.Event != connector.Connected {
 		t.Errorf("got %+v", l)
 	}
 }

@@ -52,7 +52,8 @@ type inbox struct {
 func (in *inbox) close() {
 	in.ordering.Lock()
 	defer in.ordering.Unlock()
-	if in.closed = true; in.inStep {
+	in.closed = true
+	if in.inStep {
 		ctx, cancel := context.WithTimeout(context.Background(), grace)
 		defer cancel()
 		in.steer(ctx, replica.SteerBridge{Action: replica.OutOfStep, Term: in.term})
@@ -160,7 +161,8 @@ func (in *inbox) command(m *connector.Incoming) *replica.Import {
 		to.Retain = rule.RetainOf(to.Retain)
 	}
 	route := connector.Route(m.Properties, connector.ViaMark, connector.FetchedMark)
-	if returns := slices.Contains(route, in.cfg.Cluster); m.Stored && !in.setCondition(cmd, m, returns) || !m.Stored && returns {
+	returns := slices.Contains(route, in.cfg.Cluster)
+	if m.Stored && !in.setCondition(cmd, m, returns) || !m.Stored && returns {
 		return nil
 	}
 	invalid := cmp.Or(m.Invalid, in.cfg.Stream.Check(to))
@@ -174,7 +176,8 @@ func (in *inbox) command(m *connector.Incoming) *replica.Import {
 	}
 	if invalid != nil {
 		var err error
-		if cmd, err = in.refuse(m, *to, invalid); err != nil {
+		cmd, err = in.refuse(m, *to, invalid)
+		if err != nil {
 			in.drop(to.Topic, fmt.Errorf("%w; %w", invalid, err))
 			return nil
 		}

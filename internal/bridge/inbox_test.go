@@ -79,7 +79,8 @@ func TestAMessageWithoutRoomStopsNoOther(t *testing.T) {
 		in.deadLetters.count = maxDeadLetters
 		take("$late", "c", "a")
 		got := slices.DeleteFunc(slices.Clone(c.delivered), func(name string) bool { return strings.HasPrefix(name, replica.RefusedPrefix) })
-		if lost := b.cfg.Losses.Snapshot()[loss.RetainedFull].Count; fmt.Sprint(got) != "[a b c]" || len(c.delivered) != 4 || lost != 3 {
+		lost := b.cfg.Losses.Snapshot()[loss.RetainedFull].Count
+		if fmt.Sprint(got) != "[a b c]" || len(c.delivered) != 4 || lost != 3 {
 			t.Errorf("level %d: delivered %v and told of %d losses", at, c.delivered, lost)
 		}
 		if p := string(c.last.Properties); strings.Contains(p, replica.IfProperty) || !strings.Contains(p, "kept") {

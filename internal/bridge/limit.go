@@ -58,7 +58,9 @@ func (b *Bridges) backlog(s *replica.Bridge) int64 {
 // watchBacklog enforces the backlog limit and logs skipped parts of the stream. It runs on every
 // node, since a bridge may have no owner.
 func (r *runner) watchBacklog(ctx context.Context) {
-	limit, lost, warned := r.plan.Limit.Bytes(), r.state().Lost, false
+	limit := r.plan.Limit.Bytes()
+	lost := r.state().Lost
+	warned := false
 	for r.spec.Sends && pace.Sleep(ctx, tick) {
 		s := r.state()
 		bytes := r.bridges.backlog(s)
@@ -103,7 +105,8 @@ func (r *runner) gapEnd(ctx context.Context, from uint64) uint64 {
 	answers, silent := r.bridges.status.All(ctx, &statusRequest{From: from})
 	for _, a := range answers {
 		theirs := find(a.Value, r.spec.Name)
-		if to = min(to, theirs.Available); theirs.Place != from {
+		to = min(to, theirs.Available)
+		if theirs.Place != from {
 			return from
 		}
 	}

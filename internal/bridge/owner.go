@@ -109,9 +109,11 @@ func (o *owner) renew(ctx context.Context) error {
 		position, finished := o.window.progress()
 		moved := position > s.Position && (finished > reported || o.farApart(s.Position, position))
 		if now := time.Now(); moved || now.Sub(*o.renewed.Load()) > o.lease/4 {
-			if reported = finished; o.steer(ctx, replica.SteerBridge{Action: replica.Advance, Term: o.term, Index: position}) {
+			reported = finished
+			if o.steer(ctx, replica.SteerBridge{Action: replica.Advance, Term: o.term, Index: position}) {
 				o.renewed.Store(&now)
-				if late++; o.leased() {
+				late++
+				if o.leased() {
 					late = 0
 				}
 			}

@@ -91,7 +91,8 @@ func (o *owner) count(ctx context.Context) {
 		})
 
 		// owner.read will report any error.
-		if o.window.countBeyond(found, next); err != nil || next > o.cfg.History.Last() {
+		o.window.countBeyond(found, next)
+		if err != nil || next > o.cfg.History.Last() {
 			pace.Sleep(ctx, tick)
 		}
 	}
@@ -148,7 +149,9 @@ func (o *owner) appendRecords(records []*connector.Record, index uint64, e *leaf
 			event := clientEvents[item.Kind]
 
 			// Higher than any message's number.
-			r.Event, r.Reason, r.ID.Number = event.name, event.reason, uint32(len(e.Items)+i)
+			r.Event = event.name
+			r.Reason = event.reason
+			r.ID.Number = uint32(len(e.Items) + i)
 			r.Target = o.plan.EventsTo
 		} else {
 			r.Message = connector.Message(*history.Message(item))

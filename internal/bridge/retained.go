@@ -168,7 +168,8 @@ func (in *inbox) Finish(ctx context.Context, asked []string, cluster string) err
 	}
 	in.ordering.Lock()
 	defer in.ordering.Unlock()
-	if in.confirmed, in.inStep = nil, !in.closed; in.inStep {
+	in.confirmed, in.inStep = nil, !in.closed
+	if in.inStep {
 		in.steer(ctx, replica.SteerBridge{Action: replica.InStep, Term: in.term})
 	}
 	return nil

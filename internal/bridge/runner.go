@@ -112,7 +112,8 @@ func (r *runner) claim(ctx, alive context.Context) {
 	if s.Term != 0 || r.checkFit() != nil || !r.steer(ctx, replica.SteerBridge{Action: replica.Claim, Index: s.Position}) {
 		return
 	}
-	if s = r.state(); !s.OwnedBy(r.cfg.Members.Self()) || s.Config != r.spec.Config {
+	s = r.state()
+	if !s.OwnedBy(r.cfg.Members.Self()) || s.Config != r.spec.Config {
 		return
 	}
 	r.log.Info("this node runs the bridge", zap.Uint64("place", s.Position))

@@ -106,7 +106,8 @@ func (o *owner) sendBatch(ctx context.Context, conn connector.Conn, batch []*con
 		}
 	}
 	if open >= 0 && ctx.Err() == nil && o.leased() && !errors.Is(connErr, connector.ErrLease) && time.Now().After(o.notBefore) {
-		if outcomes[open] = o.blameRecord(batch[open], len(records) == 1, time.Since(began), connErr); connector.Refused(outcomes[open]) {
+		outcomes[open] = o.blameRecord(batch[open], len(records) == 1, time.Since(began), connErr)
+		if connector.Refused(outcomes[open]) {
 			refused = append(refused, open)
 		}
 		if err != nil && len(records) == 1 {
@@ -118,7 +119,8 @@ func (o *owner) sendBatch(ctx context.Context, conn connector.Conn, batch []*con
 	} else if o.health.healthy = false; len(batch) > 1 { // a slow remote system may never finish a large batch in time
 		o.batchSize = len(batch) / 2
 	}
-	if failure = cmp.Or(o.storeDeadLetters(ctx, batch, outcomes, refused), failure); failure != nil && ctx.Err() == nil {
+	failure = cmp.Or(o.storeDeadLetters(ctx, batch, outcomes, refused), failure)
+	if failure != nil && ctx.Err() == nil {
 		o.report(failure)
 	}
 	return err

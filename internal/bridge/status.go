@@ -69,7 +69,8 @@ func (r *runner) status(from uint64) Status {
 		Available: r.available(from), Bytes: r.bridges.backlog(state), Refusing: r.refusing.Load(), Problem: r.unfit.get(),
 		Sent: r.sent.Load(), Received: r.received.Load(), Retried: r.retried.Load(), Refused: r.refused.Load(), Expired: r.expired.Load(),
 	}
-	if s.Unfit = s.Problem != ""; r.plan != nil {
+	s.Unfit = s.Problem != ""
+	if r.plan != nil {
 		s.Limit = r.plan.Limit.Bytes()
 	}
 	if n := len(state.Losses); n > 0 {
@@ -91,7 +92,8 @@ func (o *owner) describe(s *Status) {
 	s.Running, s.Failing = true, s.Problem != ""
 	s.DeadLetters, s.LastRefusal = o.deadLetters.get()
 	records, oldest := o.window.lag()
-	if s.LagMessages = records; oldest != nil {
+	s.LagMessages = records
+	if oldest != nil {
 		s.Oldest, s.LagSeconds = oldest.ID.Index, max(0, time.Since(oldest.Time).Round(time.Millisecond).Seconds())
 	}
 }
@@ -171,9 +173,14 @@ func (b *Bridges) combine(state *replica.Bridge, answers []rpc.Answer[[]Status])
 	}
 	for _, a := range answers {
 		s := find(a.Value, state.Name)
-		v.Sent, v.Received, v.Refusing = v.Sent+s.Sent, v.Received+s.Received, v.Refusing || s.Refusing
+		v.Sent = v.Sent + s.Sent
+		v.Received = v.Received + s.Received
+		v.Refusing = v.Refusing || s.Refusing
 		if state.OwnedBy(a.Node) {
-			v.Problem, v.LagMessages, v.LagSeconds, v.Refused = printable(s.Problem), s.LagMessages, s.LagSeconds, s.DeadLetters
+			v.Problem = printable(s.Problem)
+			v.LagMessages = s.LagMessages
+			v.LagSeconds = s.LagSeconds
+			v.Refused = s.DeadLetters
 			v.LastRefusal = printable(s.LastRefusal)
 		} else if s.Unfit {
 			v.Unfit = append(v.Unfit, Unfit{a.Node, printable(s.Problem)})

@@ -108,7 +108,8 @@ func (o *owner) sendProbe(ctx context.Context, conn connector.Conn) error {
 		return nil
 	}
 	outcomes, err := conn.Send(ctx, records, h.last.ID)
-	if o.delayIfAsked(outcomes[0]); outcomes[0] == nil {
+	o.delayIfAsked(outcomes[0])
+	if outcomes[0] == nil {
 		h.healthy, h.last = true, nil
 	}
 	return err
@@ -127,7 +128,8 @@ func (o *owner) blameRecord(r *connector.Record, alone bool, took time.Duration,
 	// Any MQTT failure counts: a broker may send DISCONNECT before it closes.
 	noAnswer := unanswered(connErr) || o.plan.MQTT != nil
 	s, followed := o.window.markSuspect(r, alone && noAnswer && afterDelivery)
-	if h.unstable, h.lastFailure = time.Since(h.lastFailure) < recentPeriod, time.Now(); h.unstable || s.failures > 1 {
+	h.unstable, h.lastFailure = time.Since(h.lastFailure) < recentPeriod, time.Now()
+	if h.unstable || s.failures > 1 {
 		h.suspectTime = max(took, o.plan.RetryMin.Duration())
 	}
 	if s.confirmed {

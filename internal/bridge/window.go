@@ -185,7 +185,8 @@ func (w *window) complete(now time.Time, outcomes []error) {
 	for i, r := range w.flight {
 		l := w.lanes[w.key(r)]
 		if outcomes[i] == nil || before(r.ID, w.floor) {
-			if w.finish(r); l != nil && returned[l] == nil {
+			w.finish(r)
+			if l != nil && returned[l] == nil {
 				l.release()
 			}
 			continue
@@ -218,7 +219,9 @@ func (l *lane) release() {
 }
 
 func (w *window) finish(r *connector.Record) {
-	w.count, w.bytes, w.finished = w.count-1, w.bytes-sizeOf(r), w.finished+1
+	w.count = w.count - 1
+	w.bytes = w.bytes - sizeOf(r)
+	w.finished = w.finished + 1
 }
 
 // skip forgets the records before a position.
@@ -267,7 +270,8 @@ func (w *window) oldest() (first *connector.Record) {
 func (w *window) progress() (position, finished uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if position = w.next; len(w.gaps) > 0 {
+	position = w.next
+	if len(w.gaps) > 0 {
 		position = w.gaps[0].First
 	}
 	if r := w.oldest(); r != nil {
@@ -315,13 +319,16 @@ func (t *recordCounter) add(index uint64) {
 		t.buckets.Push(bucket{first: index})
 	}
 	b := t.buckets.At(t.buckets.Len() - 1)
-	b.last, b.count, t.total = index, b.count+1, t.total+1
+	b.last = index
+	b.count = b.count + 1
+	t.total = t.total + 1
 }
 
 // remove takes the oldest record, whose stream index is given, out of the count. It does nothing if
 // that record was never counted.
 func (t *recordCounter) remove(index uint64) {
-	if t.trim(index); t.buckets.Len() > 0 && t.buckets.First().first <= index {
+	t.trim(index)
+	if t.buckets.Len() > 0 && t.buckets.First().first <= index {
 		t.buckets.First().count--
 		t.total--
 	}

@@ -59,7 +59,8 @@ func TestWindowKeepsOrderAndPlace(t *testing.T) {
 			}
 			w.complete(now, outcomes)
 			place, _ := w.progress()
-			if lag, _ := w.lag(); lag != len(open) || place != append(open, record(next, ""))[0].ID.Index || step > 5000 {
+			lag, _ := w.lag()
+			if lag != len(open) || place != append(open, record(next, ""))[0].ID.Index || step > 5000 {
 				t.Fatalf("seed %d, step %d: place %d and lag %d with %d open", seed, step, place, lag, len(open))
 			}
 		}

@@ -154,7 +154,8 @@ type commandBatch struct {
 
 func (s *commandBatch) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects)
-	if s.outcomes = append(s.outcomes, r.Outcome); len(s.outcomes) == cap(s.outcomes) {
+	s.outcomes = append(s.outcomes, r.Outcome)
+	if len(s.outcomes) == cap(s.outcomes) {
 		close(s.ordered)
 	}
 }

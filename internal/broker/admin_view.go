@@ -100,7 +100,8 @@ func (v View) Messages(most int) (queued []replica.Delivery, inFlight []session.
 	o.whileConnected(func() {
 		queued = v.queued(most)
 		for f := range o.session.Flights() {
-			if inFlight = append(inFlight, f); len(inFlight) == most {
+			inFlight = append(inFlight, f)
+			if len(inFlight) == most {
 				break
 			}
 		}

@@ -53,7 +53,8 @@ func (h *handshake) logIn(p *mqtt.Connect) error {
 		return nil
 	}
 	proven, config := provenName(c.conn), &c.broker.config
-	if h.claimed = new(cmp.Or(proven, p.Username)); *h.claimed != "" && c.isBarred(*h.claimed) {
+	h.claimed = new(cmp.Or(proven, p.Username))
+	if *h.claimed != "" && c.isBarred(*h.claimed) {
 		return errBarred // before the password is checked, so that nobody can guess it from where the user is denied
 	}
 	if p.AuthMethod != "" {
@@ -82,7 +83,8 @@ func (h *handshake) checkUser(p *mqtt.Connect, proven string) error {
 	if err := h.applyGrant(c.callLoginHook(config.Accounts, patience, c.attempt(p, proven))); !errors.Is(err, ErrPass) {
 		return err
 	}
-	if c.user = proven; c.user != "" || h.trusted {
+	c.user = proven
+	if c.user != "" || h.trusted {
 		return nil
 	}
 	allowed := c.broker.config.AllowAnonymous
@@ -231,7 +233,9 @@ func (h *handshake) applyGrant(g *Grant, err error) error {
 		return err
 	}
 	c := h.client
-	c.user, h.nameIsToken, h.granted = g.User, g.NameIsToken, g.Limits
+	c.user = g.User
+	h.nameIsToken = g.NameIsToken
+	h.granted = g.Limits
 	c.expireAt(g.Expires)
 	c.first, err = c.standingOf(g)
 	return err
@@ -256,7 +260,8 @@ func (c *client) standing() *standing {
 func (c *client) standingOf(g *Grant) (s standing, err error) {
 	s = standing{g.Login, cmp.Or[Authorizer](g.Account, c.broker.config.Permissions)}
 	if g.Account == nil && (g.Rules != nil || g.Open) {
-		if s.rights, err = users.NewRules(g.Rules, g.Open); err != nil {
+		s.rights, err = users.NewRules(g.Rules, g.Open)
+		if err != nil {
 			c.logTo(c.broker.config.Log, zap.ErrorLevel, "hook granted invalid rules; client refused", zap.Error(err))
 			return s, errHook
 		}

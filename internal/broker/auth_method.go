@@ -55,7 +55,8 @@ func (h *handshake) logInByMethod(p *mqtt.Connect, proven string) error {
 		stop := c.source.WatchHangUp(func() { c.close(0) })
 		g, err := c.authStep(data)
 		stop()
-		if p.Username = a.User; a.Password != nil { // the log names the one and hides the other
+		p.Username = a.User
+		if a.Password != nil { // the log names the one and hides the other
 			p.Password = a.Password
 		}
 		if !errors.Is(err, ErrContinue) {
@@ -88,10 +89,13 @@ func (h *handshake) logInByMethod(p *mqtt.Connect, proven string) error {
 // challenge [MQTT-4.12.0-2].
 func (c *client) authStep(data []byte) (*Grant, error) {
 	x, a := c.exchange, c.exchange.attempt
-	if x.steps++; x.steps > maxAuthSteps {
+	x.steps++
+	if x.steps > maxAuthSteps {
 		return nil, errAuthOutOfTurn
 	}
-	a.Method, a.Data, a.Reply = x.method, bytes.Clone(data), nil
+	a.Method = x.method
+	a.Data = bytes.Clone(data)
+	a.Reply = nil
 	g, err := c.callMethod(a)
 	switch {
 	case len(a.Reply) > math.MaxUint16:
@@ -119,7 +123,8 @@ func (c *client) callMethod(a *Attempt) (*Grant, error) {
 		return g, err
 	case a.Method == methodJWT:
 		a.User, a.Password = c.exchange.name, a.Data // a new token is checked just as the first one was
-		if g, err = c.callLoginHook(hooks.Authenticate, hooks.Timeout, a); errors.Is(err, ErrPass) {
+		g, err = c.callLoginHook(hooks.Authenticate, hooks.Timeout, a)
+		if errors.Is(err, ErrPass) {
 			g, err = c.callLoginHook(config.Accounts, patience, a)
 		}
 		if errors.Is(err, ErrPass) {
@@ -128,7 +133,8 @@ func (c *client) callMethod(a *Attempt) (*Grant, error) {
 		}
 		return g, err
 	case a.Method == methodSCRAM && config.SCRAM != nil:
-		if g, err = c.callLoginHook(config.SCRAM, patience, a); err != nil {
+		g, err = c.callLoginHook(config.SCRAM, patience, a)
+		if err != nil {
 			return nil, err
 		}
 		return c.confirmProof(g, a)
@@ -166,7 +172,8 @@ func (c *client) onAuth(p *mqtt.Auth) error {
 	case x.attempt == nil:
 		const burst, gap = 10, time.Second // renewals are paced, since each may ask a user source
 		if wait := x.rate.Spend(c.broker.elapsed(), gap) - burst*gap; wait > 0 {
-			if c.source.Pause(); !pace.Sleep(c.ctx, wait) {
+			c.source.Pause()
+			if !pace.Sleep(c.ctx, wait) {
 				return errClosing
 			}
 		}

@@ -33,7 +33,9 @@ const (
 // playWithQuotas plays at a level that has quotas, with bound client IDs.
 func playWithQuotas(t *testing.T, config broker.Config, script func(k *kit)) {
 	t.Helper()
-	config.BindClientIDs, config.NamesUsers, config.Level = true, func() bool { return true }, func() uint64 { return level.Highest }
+	config.BindClientIDs = true
+	config.NamesUsers = func() bool { return true }
+	config.Level = func() uint64 { return level.Highest }
 	play(t, config, func(k *kit) {
 		k.stream.rise(k.t)
 		script(k)
@@ -75,7 +77,8 @@ func TestAnIgnoredPasswordEvadesNoQuota(t *testing.T) {
 func withUserInFile(t *testing.T, password string) broker.Config {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "users.toml")
-	if err := users.Add(path, users.Credential{Name: composed, Hash: passwords.NewSCRAM([]byte(password))}); err != nil {
+	err := users.Add(path, users.Credential{Name: composed, Hash: passwords.NewSCRAM([]byte(password))})
+	if err != nil {
 		t.Fatal(err)
 	}
 	return broker.Config{Accounts: func(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {

@@ -29,10 +29,13 @@ func (everythingAllowed) MayAskReceipt(_, _, _ string, _ byte) bool      { retur
 // decide checks a permission of the client, with the same function that `foxmq user may` uses. It
 // changes q.
 func (c *client) decide(q *users.Question) users.Verdict {
-	q.User, q.Client, q.Program = c.user, c.id, c.program != nil
+	q.User = c.user
+	q.Client = c.id
+	q.Program = c.program != nil
 	v := q.Decide(c.standing().rights)
 	if v.May && c.broker.config.Sparkplug { // whatever concerns a certificate needs the same right to its birth
-		if q.Topic = topic.Births(q.Topic); q.Topic != "" {
+		q.Topic = topic.Births(q.Topic)
+		if q.Topic != "" {
 			v.May = q.Decide(c.standing().rights).May
 		}
 	}
@@ -194,7 +197,8 @@ func (c *client) mayReceiveOriginal(name string, properties []byte) bool {
 		if key != replica.RefusedFrom {
 			continue
 		}
-		if may := c.standing().rights.MayReceive(c.user, c.id, original) && c.mayReceiveBirth(original); !may || !strings.HasPrefix(original, replica.RefusedPrefix) {
+		may := c.standing().rights.MayReceive(c.user, c.id, original) && c.mayReceiveBirth(original)
+		if !may || !strings.HasPrefix(original, replica.RefusedPrefix) {
 			// Otherwise a second bridge has failed to pass on such a message, and the next match is
 			// the first bridge's.
 			return may

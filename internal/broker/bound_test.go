@@ -10,7 +10,9 @@ import (
 func TestAnotherUserCannotTakeABoundClientID(t *testing.T) {
 	const secret = "a name that is its own password"
 	config := newTown("bob", "b", "eve", "e", secret, secret).config()
-	config.BindClientIDs, config.NamesUsers, config.Level = true, func() bool { return true }, func() uint64 { return level.Highest }
+	config.BindClientIDs = true
+	config.NamesUsers = func() bool { return true }
+	config.Level = func() uint64 { return level.Highest }
 	play(t, config, func(k *kit) {
 		k.stream.rise(k.t)
 		intrude := func(id string) {

@@ -133,7 +133,8 @@ func (b *Broker) evictOne() bool {
 			})
 			return true
 		}
-		if tried++; tried == maxEvictionTries {
+		tried++
+		if tried == maxEvictionTries {
 			break
 		}
 	}

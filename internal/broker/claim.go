@@ -130,7 +130,8 @@ func (d *dispatcher) forgetLeft(r *replica.Result) {
 }
 
 func (d *dispatcher) forgetClaim(c *client, k *claim) {
-	if k.left.Store(true); k.told {
+	k.left.Store(true)
+	if k.told {
 		c.claiming.Load().held.Add(-1)
 	}
 	delete(c.claims(), k.name)
@@ -165,11 +166,13 @@ func (d *dispatcher) joined(c *client, e *replica.ClaimEvent) {
 	k := c.claims()[e.Name]
 	if k == nil {
 		k = &claim{name: e.Name}
-		if c.claims()[e.Name] = k; d.broker.proof.claims.Add(1) == 1 {
+		c.claims()[e.Name] = k
+		if d.broker.proof.claims.Add(1) == 1 {
 			d.broker.proof.wanted.Raise()
 		}
 	}
-	if k.id, k.token = e.ID, e.Token; c.recheckClaim(e.Name) {
+	k.id, k.token = e.ID, e.Token
+	if c.recheckClaim(e.Name) {
 		d.tellClaim(c, k)
 	}
 }
@@ -184,7 +187,8 @@ func (d *dispatcher) tellClaim(c *client, k *claim) {
 			d.broker.proof.untold[k] = c
 			return
 		}
-		if notice.State, notice.Token = "held", k.token; !k.told {
+		notice.State, notice.Token = "held", k.token
+		if !k.told {
 			k.told = true
 			c.claiming.Load().held.Add(1)
 		}

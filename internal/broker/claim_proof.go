@@ -60,7 +60,8 @@ func (b *Broker) keepProving(ctx context.Context) {
 			expired = at
 			b.closeHolders()
 		}
-		if now := time.Now(); now.Sub(lastTry) >= proofEvery && !p.newerThan(proofEvery) && underway.Load() < maxProofs {
+		now := time.Now()
+		if now.Sub(lastTry) >= proofEvery && !p.newerThan(proofEvery) && underway.Load() < maxProofs {
 			lastTry = now
 			underway.Add(1)
 			provers.Go(func() { b.prove(ctx, now); underway.Add(-1) })

@@ -179,7 +179,8 @@ func (u *publisher) notOrdered(token replica.Token, code mqtt.ReasonCode) mqtt.R
 func (u *publisher) reportUnordered(token replica.Token, code mqtt.ReasonCode) mqtt.ReasonCode {
 	to := publishResult{code: code}
 	if in := instructedBy(token); in != nil {
-		if u.client.decideUnordered(in, code); in.verdict.at.index > 0 {
+		u.client.decideUnordered(in, code)
+		if in.verdict.at.index > 0 {
 			to = publishResult{mqtt.Success, in.verdict.at.index, in.verdict.at.number, orderTime(in.verdict.at.time)}
 		}
 	}

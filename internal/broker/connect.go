@@ -112,7 +112,9 @@ func (h *handshake) readConnect() (*mqtt.Connect, error) {
 	if !ok {
 		return nil, errNoConnect
 	}
-	c.version, c.maxPacket, c.terse = p.Version, int(p.MaximumPacketSize), p.NoProblemInfo
+	c.version = p.Version
+	c.maxPacket = int(p.MaximumPacketSize)
+	c.terse = p.NoProblemInfo
 	c.ownPositions = wantsOwnPositions(p)
 	return p, nil
 }
@@ -185,7 +187,9 @@ func (h *handshake) checkWill(p *mqtt.Connect) error {
 		return err
 	}
 	m.Detach() // from the CONNECT, which may be far longer, and is no longer counted after the login
-	h.command.Will, h.command.WillInstructions, h.command.WillDelay = m, in.instructions(), w.Delay
+	h.command.Will = m
+	h.command.WillInstructions = in.instructions()
+	h.command.WillDelay = w.Delay
 	if in == nil {
 		return nil
 	}
@@ -289,7 +293,8 @@ func (h *handshake) prepare(p *mqtt.Connect) {
 		c.outbox.aliases = &alias.Table{Max: most}
 	}
 	h.clean, c.expiry, c.mayExtendSession = p.CleanStart, h.grantedExpiry(p), p.SessionExpiry > 0
-	if c.endMatters = p.Will != nil || c.expiry > 0; c.endMatters {
+	c.endMatters = p.Will != nil || c.expiry > 0
+	if c.endMatters {
 		c.endWaiter = &endWaiter{ordered: pace.NewSignal()}
 	}
 	h.connack = h.buildConnack(p, keepAlive)
@@ -331,7 +336,9 @@ func (h *handshake) buildConnack(p *mqtt.Connect, keepAlive uint16) *mqtt.Connac
 		ack.AssignedClientID = c.id
 	}
 	if x := c.exchange; x != nil {
-		ack.AuthMethod, ack.AuthData, x.attempt = x.method, x.attempt.Reply, nil
+		ack.AuthMethod = x.method
+		ack.AuthData = x.attempt.Reply
+		x.attempt = nil
 	}
 	if greet := c.broker.config.Greet; greet != nil {
 		ack.UserProperties = greet(c.id)

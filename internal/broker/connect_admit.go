@@ -20,7 +20,10 @@ func (h *handshake) orderConnect(p *mqtt.Connect) error {
 		h.awaitElsewhere()
 	}
 	cmd := &h.command
-	cmd.Connection, cmd.ClientID, cmd.Clean, cmd.Expiry = c.number, c.id, h.clean, c.expiry
+	cmd.Connection = c.number
+	cmd.ClientID = c.id
+	cmd.Clean = h.clean
+	cmd.Expiry = c.expiry
 	if c.broker.config.NamesUsers() && len(c.shownUser()) <= replica.MaxUser {
 		cmd.User = c.shownUser()
 	}

@@ -236,7 +236,8 @@ func TestAWillThatWaitsForTheStreamIsCounted(t *testing.T) {
 			long = long.Add("a", strings.Repeat("x", 60_000))
 		}
 		k.join("c", mqtt.V5, func(c *mqtt.Connect) { c.Will = &mqtt.Will{Topic: "will", Forward: long} })
-		if all, err := k.broker.Holdings(); err != nil || len(all) != 1 || all[0].Held[quota.PoolIncomingBytes] < 1<<19 {
+		all, err := k.broker.Holdings()
+		if err != nil || len(all) != 1 || all[0].Held[quota.PoolIncomingBytes] < 1<<19 {
 			k.t.Errorf("%#v, %v", all, err)
 		}
 	})
@@ -247,7 +248,8 @@ func TestTheConditionsOfAWaitingWillAreCounted(t *testing.T) {
 		k.stream.stall()
 		k.stream.limit(0)
 		k.join("c", mqtt.V5, willIf("will", slices.Repeat([]string{"if=absent " + strings.Repeat("x", 60_000)}, 16)...))
-		if all, err := k.broker.Holdings(); err != nil || len(all) != 1 || all[0].Held[quota.PoolIncomingBytes] < 1<<19 {
+		all, err := k.broker.Holdings()
+		if err != nil || len(all) != 1 || all[0].Held[quota.PoolIncomingBytes] < 1<<19 {
 			k.t.Errorf("%#v, %v", all, err)
 		}
 	})

@@ -292,8 +292,11 @@ func (d *dispatcher) deliverToHits(m *replica.Message, at position, now int64) {
 			}
 			properties = positioned
 		}
-		e.Message.extras, e.QoS, e.Retain = extras(h.ids, properties, h.sender), min(h.qos, m.QoS), m.Retain && h.retain
-		if e.Size = e.Message.size(); c.outbox.accepts(&e, at.index) {
+		e.Message.extras = extras(h.ids, properties, h.sender)
+		e.QoS = min(h.qos, m.QoS)
+		e.Retain = m.Retain && h.retain
+		e.Size = e.Message.size()
+		if c.outbox.accepts(&e, at.index) {
 			d.push(c, &e)
 		}
 	}

@@ -147,7 +147,9 @@ func (q *request) applied(d *dispatcher, r *replica.Result) {
 	if decided >= 0 {
 		d.awaitReplay(q, chunk[:len(chunk)-len(q.undecided)], paused)
 	}
-	d.replay, d.lazy, d.skipped = false, nil, false
+	d.replay = false
+	d.lazy = nil
+	d.skipped = false
 }
 
 func (g *endWaiter) applied(d *dispatcher, r *replica.Result) {
@@ -159,7 +161,8 @@ func (g *endWaiter) applied(d *dispatcher, r *replica.Result) {
 // that the command itself has caused.
 func (o *adminCommand) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects)
-	if o.outcome = r.Outcome; r.Outcome == replica.Applied {
+	o.outcome = r.Outcome
+	if r.Outcome == replica.Applied {
 		o.ban, o.at = r.Effects[len(withoutJobs(r.Effects))-1].Ban, positionOfPublish(r)
 	}
 	close(o.ordered)
@@ -188,7 +191,8 @@ func ownEffect(r *replica.Result) int {
 
 // successCode returns the reason code for a publish that was applied or repeated.
 func successCode(r *replica.Result) mqtt.ReasonCode {
-	if own := withoutJobs(r.Effects); len(own) > 0 && own[len(own)-1].Kind == replica.Undeliverable && r.Outcome == replica.Applied && r.Timer == 0 {
+	own := withoutJobs(r.Effects)
+	if len(own) > 0 && own[len(own)-1].Kind == replica.Undeliverable && r.Outcome == replica.Applied && r.Timer == 0 {
 		return mqtt.NoMatchingSubscribers
 	}
 	return mqtt.Success

@@ -109,9 +109,13 @@ func (d *dispatcher) publishEvents(r *replica.Result) {
 			continue
 		}
 		at := time.Duration(r.Time + r.Gaps).Milliseconds()
-		kind, event := "/connected", emqxEvent{ClientID: e.ClientID, User: e.User, Protocol: "mqtt", Time: at, ConnectedAt: at}
+		kind := "/connected"
+		event := emqxEvent{ClientID: e.ClientID, User: e.User, Protocol: "mqtt", Time: at, ConnectedAt: at}
 		if ended {
-			kind, event.ConnectedAt, event.DisconnectedAt, event.Reason = "/disconnected", 0, at, reason
+			kind = "/disconnected"
+			event.ConnectedAt = 0
+			event.DisconnectedAt = at
+			event.Reason = reason
 		}
 		name := emqxEvents + "foxmq@" + decimal(e.Conn.Node) + "/clients/" + topic.Escape(e.ClientID) + kind
 		if topic.ValidName(name) && d.matchSystem(d.machine, name) {

@@ -78,10 +78,12 @@ func (h *historyReader) switchToLive() {
 	if h.reader == nil || len(h.batch) > 0 || h.failed != nil {
 		return
 	}
-	if h.reader.Batch = joinBytes; !h.reader.Near() {
+	h.reader.Batch = joinBytes
+	if !h.reader.Near() {
 		return
 	}
-	if h.scan(); h.failed != nil {
+	h.scan()
+	if h.failed != nil {
 		return
 	}
 	c := h.client
@@ -121,7 +123,8 @@ func (h *historyReader) recall() error {
 	select {
 	case sent := <-h.ordered:
 		// The queue is full, or the subscriptions have changed.
-		if h.reading = h.reading.Moved(to); sent < len(messages) {
+		h.reading = h.reading.Moved(to)
+		if sent < len(messages) {
 			pace.Sleep(c.ctx, h.pause)
 			h.pause = min(2*h.pause+reportDelay, unsubscribeGrace)
 		} else {

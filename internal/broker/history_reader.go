@@ -148,7 +148,8 @@ func (h *historyReader) awaitRoom() bool {
 	c := h.client
 	for c.ctx.Err() == nil {
 		if c.outbox.awaitEmpty(time.Second, h.held > 0) {
-			if h.hold(0); h.hold(h.wants) {
+			h.hold(0)
+			if h.hold(h.wants) {
 				h.wants = 0
 				return true
 			}
@@ -161,7 +162,11 @@ func (h *historyReader) awaitRoom() bool {
 
 // dropBatch discards the messages that were read but not delivered yet. They are read again later.
 func (h *historyReader) dropBatch() {
-	h.reader, h.passed, h.batch, h.bytes, h.failed = nil, 0, nil, 0, nil
+	h.reader = nil
+	h.passed = 0
+	h.batch = nil
+	h.bytes = 0
+	h.failed = nil
 }
 
 // reading returns the client's subscriptions that read the history, and for a persistent session
@@ -188,7 +193,8 @@ func (h *historyReader) refresh() bool {
 		if !c.persistent && h.begun && len(reading) > 0 {
 			h.switchToLive()
 		}
-		if c.routes.readsHistory = len(h.reading) > 0; !c.routes.readsHistory {
+		c.routes.readsHistory = len(h.reading) > 0
+		if !c.routes.readsHistory {
 			c.broker.progress.send(c, m)
 		}
 	})
@@ -243,7 +249,8 @@ func (h *historyReader) read() {
 		gap, missing := errors.AsType[*history.GapError](err)
 		switch {
 		case missing:
-			if h.oldest = gap.Next; h.first() > gap.From { // no subscription asks for the missing part
+			h.oldest = gap.Next
+			if h.first() > gap.From { // no subscription asks for the missing part
 				h.reader = h.store.Read(h.first())
 				continue
 			}
@@ -290,7 +297,8 @@ func (h *historyReader) scan() {
 			case !matches, h.store.LeavesOut(item.Topic), item.HasExpiry && p.Time+int64(item.Expiry)*second <= h.now,
 				!h.client.mayReceive(item.Topic, item.Properties):
 			case !item.Erased:
-				if p.Message = history.Message(item); d.Sender {
+				p.Message = history.Message(item)
+				if d.Sender {
 					p.Message.Sender = &replica.Sender{User: item.User, ClientID: item.ClientID}
 				}
 				h.batch, h.bytes = append(h.batch, p), h.bytes+pastSize(&p)
@@ -321,7 +329,9 @@ func (h *historyReader) nextMessages() (messages []replica.Past, to replica.Star
 		bytes += pastSize(&h.batch[n])
 		n++
 	}
-	messages, h.batch, h.bytes = h.batch[:n], h.batch[n:], h.bytes-bytes
+	messages = h.batch[:n]
+	h.batch = h.batch[n:]
+	h.bytes = h.bytes - bytes
 	if len(h.batch) > 0 || h.failed != nil {
 		to = messages[n-1].Start()
 		to.Number++
@@ -348,7 +358,9 @@ func (h *historyReader) throttledScan() {
 	c.userQuota.Scanning.Lock()
 	defer c.userQuota.Scanning.Unlock()
 	c.broker.throttle.Scan(c.ctx, c.broker.config.State.Idle, &h.lag, c.persistent, func() (messages, bytes int) {
-		messages, bytes, h.reader.Batch = len(h.batch), h.bytes, scanBytes
+		messages = len(h.batch)
+		bytes = h.bytes
+		h.reader.Batch = scanBytes
 		h.scan()
 		return len(h.batch) - messages, h.bytes - bytes
 	})

@@ -59,7 +59,9 @@ func startAt(at time.Time) replica.Start {
 // wantHistory handles the user property foxmq-from of a SUBSCRIBE, if it has one. It may refuse
 // subscriptions that passed earlier checks.
 func (q *request) wantHistory(p *mqtt.Subscribe) {
-	text, seen, found := "", "", false
+	text := ""
+	seen := ""
+	found := false
 	for name, value := range p.UserProperties.All() {
 		switch name {
 		case fromProperty:
@@ -76,7 +78,8 @@ func (q *request) wantHistory(p *mqtt.Subscribe) {
 	from, failure := parseStart(text)
 	known := make([]bool, len(p.Subscriptions))
 	if failure == nil {
-		if failure = c.findKnown(p.Subscriptions, known); failure == nil && slices.Contains(known, false) {
+		failure = c.findKnown(p.Subscriptions, known)
+		if failure == nil && slices.Contains(known, false) {
 			failure = c.checkHistoryStart(from, seen)
 		}
 	}
@@ -84,7 +87,8 @@ func (q *request) wantHistory(p *mqtt.Subscribe) {
 	q.progress = wantsProgress(p) && c.broker.config.History != nil
 	for i := range p.Subscriptions {
 		s, err := &p.Subscriptions[i], failure
-		if s.RetainHandling = 2; isShared(s.Filter) || topic.IsSystem(s.Filter) {
+		s.RetainHandling = 2
+		if isShared(s.Filter) || topic.IsSystem(s.Filter) {
 			err = errNoHistory
 		} else if topic.IsNotice(s.Filter) {
 			err = errNoticeHistory
@@ -147,7 +151,8 @@ func (c *client) checkHistoryStart(from *replica.Start, seen string) error {
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, startCheckTimeout)
 	defer cancel()
-	if gap := (*history.GapError)(nil); errors.As(store.Read(index).Wait(ctx), &gap) && store.Before(from.Time) <= index {
+	gap := (*history.GapError)(nil)
+	if errors.As(store.Read(index).Wait(ctx), &gap) && store.Before(from.Time) <= index {
 		return gap
 	}
 	return nil

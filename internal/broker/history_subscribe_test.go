@@ -27,7 +27,8 @@ func TestResumingAtTheFirstIndexAfterABackup(t *testing.T) {
 		"after a message that was undone":    {replica.Start{Index: 3, Number: 1}, 3, replica.Start{Index: 1, Time: 3*second + 1}},
 		"after a message of the new stream":  {replica.Start{Index: 3, Number: 1}, 9, replica.Start{Index: 3, Number: 1}},
 	} {
-		if err := followRestore(store, &c.from, orderTime(c.seen*second).Format(time.RFC3339Nano)); err != nil || c.from != c.want {
+		err := followRestore(store, &c.from, orderTime(c.seen*second).Format(time.RFC3339Nano))
+		if err != nil || c.from != c.want {
 			t.Errorf("%s: begins at %+v, want %+v: %v", name, c.from, c.want, err)
 		}
 	}

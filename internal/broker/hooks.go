@@ -106,7 +106,8 @@ func (c *client) callPublishHook(m *replica.Message) error {
 	}
 	name, qos := m.Topic, m.QoS
 	err := c.callHook(func(ctx context.Context) error { return hook(ctx, c.info, m) })
-	if m.QoS = qos; err != nil {
+	m.QoS = qos
+	if err != nil {
 		return err
 	}
 	if m.Topic != name && (!topic.ValidName(m.Topic) || !c.broker.topicWithinLimits(m.Topic) || topic.IsSystem(m.Topic) ||

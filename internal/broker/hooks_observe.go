@@ -129,7 +129,8 @@ func (o *observer) next() []event {
 	}
 	events := o.waiting
 	o.waiting = nil
-	if o.runs = len(events) > 0; !o.runs {
+	o.runs = len(events) > 0
+	if !o.runs {
 		o.client.broker.observers.Add(-1)
 	}
 	o.room.Raise()

@@ -349,7 +349,8 @@ func TestAWithdrawnNoticeIsNotReportedAsDelivered(t *testing.T) {
 		d.write("%s", m.Topic())
 	}}}
 	playAgreement(t, config, func(k *kit) {
-		pub, p := k.join("pub", mqtt.V5), k.join("p", mqtt.V5, aliveFor(10), func(c *mqtt.Connect) { c.ReceiveMaximum = 1 })
+		pub := k.join("pub", mqtt.V5)
+		p := k.join("p", mqtt.V5, aliveFor(10), func(c *mqtt.Connect) { c.ReceiveMaximum = 1 })
 		p.subscribe("t")
 		pub.publish("t", "", 1, 1)
 		pub.publish("t", "", 1, 2) // the notice waits behind this one

@@ -17,7 +17,8 @@ import (
 // its last message.
 func TestIdleClientsAreCheap(t *testing.T) {
 	const clients, most = 500, 11 << 10 // bytes, those of the test's own end of the connection included
-	if build, ok := debug.ReadBuildInfo(); ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+	build, ok := debug.ReadBuildInfo()
+	if ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
 		t.Skip("the race detector makes stacks larger")
 	}
 	address, stop := listen(t, broker.Config{})

@@ -26,7 +26,8 @@ var errNoRoomToReceive = benignError{&mqtt.Error{Code: mqtt.QuotaExceeded, Detai
 // could be completed.
 func (c *client) CountPacket(bytes int) error {
 	b, held := c.broker, int(c.input.packet)
-	if bytes = min(bytes, c.initialLimits.MaxPacketSize); bytes <= max(held, netio.FreeBytes) {
+	bytes = min(bytes, c.initialLimits.MaxPacketSize)
+	if bytes <= max(held, netio.FreeBytes) {
 		return nil
 	}
 	if !c.account().TakeBelow(quota.PoolIncomingBytes, bytes-held, b.PoolSize(quota.PoolIncomingBytes)/4) {

@@ -157,7 +157,8 @@ func (h *handshake) openQuota() error {
 	}
 	c.ReleasePacket(0) // CONNECT was charged to the account for connections without a user
 	var ok bool
-	if c.userQuota, ok = b.userQuotas.Enter(user, c.shownUser(), c.id, h.granted); !ok {
+	c.userQuota, ok = b.userQuotas.Enter(user, c.shownUser(), c.id, h.granted)
+	if !ok {
 		b.counters.CrowdedUsers.Add(1)
 		return &mqtt.Error{Code: mqtt.QuotaExceeded}
 	}

@@ -72,7 +72,8 @@ func TestAGreedyUserLeavesConnections(t *testing.T) {
 		}
 		time.Sleep(5 * time.Second)
 		k.join("bob-2", mqtt.V5, asBob)
-		if eve, bob := k.holds("eve", quota.PoolConnections), k.holds("bob", quota.PoolConnections); eve != limit-limit/64 || bob != 2 {
+		eve, bob := k.holds("eve", quota.PoolConnections), k.holds("bob", quota.PoolConnections)
+		if eve != limit-limit/64 || bob != 2 {
 			t.Errorf("Eve has %d connections, Bob %d", eve, bob)
 		}
 	})

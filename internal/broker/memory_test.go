@@ -30,7 +30,9 @@ func TestWhatTheBrokerCountsBoundsTheHeap(t *testing.T) {
 		"short messages": publish(1), "messages": publish(600),
 	} {
 		play(t, eveAndBob(), func(k *kit) {
-			subscriber, publisher, deaf := k.join("sub", mqtt.V5, asEve), k.join("pub", mqtt.V5, asEve), k.join("deaf", mqtt.V5, asEve)
+			subscriber := k.join("sub", mqtt.V5, asEve)
+			publisher := k.join("pub", mqtt.V5, asEve)
+			deaf := k.join("deaf", mqtt.V5, asEve)
 			deaf.subscribe("deaf/#")
 			deaf.set(func() { deaf.deaf = true })
 			before := memory()
@@ -38,7 +40,8 @@ func TestWhatTheBrokerCountsBoundsTheHeap(t *testing.T) {
 				add(subscriber, publisher, i)
 			}
 			counted, used := k.holds("eve", quota.PoolSubscriptionBytes)+k.broker.Stats().QueuedBytes, memory()-before
-			if t.Logf("%s: %.2f bytes for each that is counted", name, float64(used)/float64(counted)); used > 2*counted {
+			t.Logf("%s: %.2f bytes for each that is counted", name, float64(used)/float64(counted))
+			if used > 2*counted {
 				t.Errorf("%s: %d bytes are counted, %d in use", name, counted, used)
 			}
 		})

@@ -49,7 +49,8 @@ func (d *dispatcher) tell(c *client, m *replica.Message) {
 // notice exceeds the client's Maximum Packet Size, it closes the connection and returns false.
 func (c *client) noticeEntry(m *replica.Message, ids []uint32) (e session.Entry[outgoing], ok bool) {
 	e = entry(outgoing{message: m, extras: &entryExtras{ids: ids, notice: true}}, 0, 0)
-	if e.Retain = m.Retain; c.outbox.fitsEntry(&e) {
+	e.Retain = m.Retain
+	if c.outbox.fitsEntry(&e) {
 		return e, true
 	}
 	c.broker.counters.Oversized.Add(1)

@@ -159,14 +159,20 @@ func (o *outbox) fits(size int) bool { return o.client.maxPacket == 0 || size <=
 func (o *outbox) packet(p *mqtt.Publish, s *session.Sending[outgoing], now int64) {
 	m := s.Message.message
 	*p = mqtt.Publish{}
-	p.Topic, p.Payload, p.QoS, p.Retain, p.Dup, p.PacketID = m.Topic, m.Payload, s.QoS, s.Retain, s.Again, s.PacketID
+	p.Topic = m.Topic
+	p.Payload = m.Payload
+	p.QoS = s.QoS
+	p.Retain = s.Retain
+	p.Dup = s.Again
+	p.PacketID = s.PacketID
 	if o.client.version != mqtt.V5 {
 		return
 	}
 	p.Forward = m.Properties
 	r := s.Message.extras
 	if r != nil {
-		if p.SubscriptionIDs = r.ids; r.properties != nil {
+		p.SubscriptionIDs = r.ids
+		if r.properties != nil {
 			p.Forward = r.properties
 		}
 	}

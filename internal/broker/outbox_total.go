@@ -59,8 +59,12 @@ func (t *queueTotal) hasPlenty(held, more int) bool {
 // admit reports whether the client's queue, which holds the given number of bytes, may take the
 // entry, and whether that is an overdraft.
 func (t *queueTotal) admit(c *client, held int, e *session.Entry[outgoing]) (ok, overdraft bool) {
-	half, more, short := t.limit/2, int64(e.Size), held <= shortQueue
-	a, size, taken := &c.userQuota.Account, int64(held)+more, t.taken.Load()+t.unpublished
+	half := t.limit / 2
+	more := int64(e.Size)
+	short := held <= shortQueue
+	a := &c.userQuota.Account
+	size := int64(held) + more
+	taken := t.taken.Load() + t.unpublished
 	if size <= half-taken {
 		return true, false
 	}
@@ -197,7 +201,8 @@ func (t *queueTotal) unref(b *sharedBody) {
 	if b == nil || b.holders.Add(-1) > 0 {
 		return
 	}
-	if t.taken.Add(-b.size); b.overdraft {
+	t.taken.Add(-b.size)
+	if b.overdraft {
 		t.overdraft.Add(-b.size)
 	}
 	if b.message != nil {
@@ -250,7 +255,9 @@ func (t *queueTotal) release(user *quota.User, c *queueCost) {
 		t.unref(b)
 	}
 	clear(c.bodies)
-	c.bytes, c.own, c.bodies = 0, 0, c.bodies[:0]
+	c.bytes = 0
+	c.own = 0
+	c.bodies = c.bodies[:0]
 }
 
 // abandon records the loss of a queue that will not be sent, and subtracts its bytes from the

@@ -87,7 +87,8 @@ func (o *outbox) gather(out *output) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	out.buf = append(out.buf[:0], o.control...)
-	if o.control = o.control[:0]; cap(o.control) > keptControl {
+	o.control = o.control[:0]
+	if cap(o.control) > keptControl {
 		o.control = nil
 	}
 	out.batch, out.replay = out.batch[:0], nil

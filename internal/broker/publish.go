@@ -85,7 +85,8 @@ func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
 		}
 	}
 	var bad error
-	if p.Topic = c.fromEMQXTopic(p.Topic); topic.IsForm(p.Topic) || len(p.Forward) > 0 && replica.MayInstruct(p.Forward) {
+	p.Topic = c.fromEMQXTopic(p.Topic)
+	if topic.IsForm(p.Topic) || len(p.Forward) > 0 && replica.MayInstruct(p.Forward) {
 		bad = u.readInstructions(p, &token)
 	}
 	if u.isDuplicate(p) {
@@ -138,7 +139,8 @@ func (u *publisher) resolveAlias(p *mqtt.Publish) error {
 		u.aliases[alias-1] = p.Topic
 		return nil
 	}
-	if p.Topic = u.aliases[alias-1]; p.Topic == "" {
+	p.Topic = u.aliases[alias-1]
+	if p.Topic == "" {
 		return &mqtt.Error{Code: mqtt.ProtocolError}
 	}
 	return nil
@@ -153,7 +155,8 @@ func (u *publisher) deny(token replica.Token, code mqtt.ReasonCode) error {
 	if c.version != mqtt.V5 && !c.bridge {
 		return errDenied
 	}
-	if code = u.notOrdered(token, code); c.version != mqtt.V5 {
+	code = u.notOrdered(token, code)
+	if c.version != mqtt.V5 {
 		code = mqtt.Success
 		c.recordLoss(loss.PublishDenied, uint64(min(token.Kind, 1)))
 	}
@@ -209,7 +212,8 @@ func (u *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) er
 	u.publish.Instructions = instructed.instructions()
 	c.broker.markBirth(&u.publish)
 	if admit := c.broker.config.Admit; admit != nil {
-		if code, order := admit(&u.publish.Message); !order && (code != mqtt.QuotaExceeded || !c.holdsBackTimer(instructed, u.publish.Message.Topic)) {
+		code, order := admit(&u.publish.Message)
+		if !order && (code != mqtt.QuotaExceeded || !c.holdsBackTimer(instructed, u.publish.Message.Topic)) {
 			return u.answerUnadmitted(token, code)
 		}
 	}

@@ -31,10 +31,13 @@ type verdict struct {
 // decide sets the verdict from the state machine's result.
 func (in *instructed) decide(r *replica.Result) {
 	v := &in.verdict
-	v.code, v.at, v.repeated = codeOfOutcome(r.Outcome), positionOfAnswer(r.Answer), r.Outcome == replica.Repeated
+	v.code = codeOfOutcome(r.Outcome)
+	v.at = positionOfAnswer(r.Answer)
+	v.repeated = r.Outcome == replica.Repeated
 	switch r.Outcome {
 	case replica.Applied:
-		if v.code = successCode(r); r.Timer == replica.TimerCancelled || r.Timer == replica.TimerAbsent {
+		v.code = successCode(r)
+		if r.Timer == replica.TimerCancelled || r.Timer == replica.TimerAbsent {
 			v.cancelled = new(r.Timer == replica.TimerCancelled)
 		}
 	case replica.Unmet:
@@ -91,7 +94,8 @@ func (d *dispatcher) answerInstructed(c *client, in *instructed, r *replica.Resu
 	default:
 		c.outbox.acknowledge(r.Token, v.code, c.explainAck(v))
 	}
-	if d.wakeLater(c); in.reply {
+	d.wakeLater(c)
+	if in.reply {
 		d.tell(c, in.result())
 	}
 }
@@ -127,7 +131,8 @@ func (in *instructed) result() *replica.Message {
 // whatever the code, since a refusal would hide that the first try succeeded. The call waits for
 // the apply goroutine, so never call it from there.
 func (c *client) decideUnordered(in *instructed, code mqtt.ReasonCode) {
-	if in.verdict.code, in.verdict.repeated = code, code == mqtt.Success; in.Once == "" && !in.reply {
+	in.verdict.code, in.verdict.repeated = code, code == mqtt.Success
+	if in.Once == "" && !in.reply {
 		return
 	}
 	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped

@@ -68,7 +68,8 @@ func (u *publisher) limitRate(p *mqtt.Publish) error {
 	now, size := c.broker.elapsed(), len(p.Topic)+len(p.Payload)+len(p.Forward)
 	wait := u.rate.Count(size, config.MaxPublishRate, config.MaxPublishBytes, now)
 	longest := max(0, maxThrottled-time.Duration(now-cmp.Or(u.throttledSince, now)))
-	if wait = c.userQuota.CountPublish(size, now, wait, longest); wait == 0 {
+	wait = c.userQuota.CountPublish(size, now, wait, longest)
+	if wait == 0 {
 		u.throttledSince = 0
 		return nil
 	}

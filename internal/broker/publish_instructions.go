@@ -72,7 +72,8 @@ func (c *client) readInstructions(m *replica.Message) (*instructed, error) {
 		f, _ := mqtt.ParseForward(rest) // the packet decoder has checked the properties
 		in.topic, in.correlation = m.Topic, slices.Clone(f.CorrelationData)
 	}
-	if m.Properties = rest; err == nil {
+	m.Properties = rest
+	if err == nil {
 		err = in.completeTimer(c, sent)
 	}
 	return in, err
@@ -137,7 +138,9 @@ func parseCondition(text string) (c replica.Condition, err error) {
 		if !ok {
 			return c, errCondition
 		}
-		c.Kind, c.Index, c.Number = replica.IfVersion, version.Index, version.Number
+		c.Kind = replica.IfVersion
+		c.Index = version.Index
+		c.Number = version.Number
 	}
 	if err != nil || named && !topic.ValidName(name) {
 		return c, errCondition
@@ -223,13 +226,16 @@ func (in *instructed) instructions() *replica.Instructions {
 // readInstructions takes the instructions out of a PUBLISH. It stores them in token, the handle
 // that comes back with the publish's result.
 func (u *publisher) readInstructions(p *mqtt.Publish, token *replica.Token) error {
-	if c := u.client; c.program != nil && topic.IsForm(p.Topic) && p.Retain && len(p.Payload) == 0 && c.stillRetained(p.Topic) {
+	c := u.client
+	if c.program != nil && topic.IsForm(p.Topic) && p.Retain && len(p.Payload) == 0 && c.stillRetained(p.Topic) {
 		return nil
 	}
 	m := replica.Message{Topic: p.Topic, Payload: p.Payload, Properties: p.Forward, Retain: p.Retain}
 	in, err := u.client.readInstructions(&m)
 	if in != nil {
-		p.Topic, p.Forward, p.Retain = m.Topic, m.Properties, m.Retain
+		p.Topic = m.Topic
+		p.Forward = m.Properties
+		p.Retain = m.Retain
 		u.tracked(token).instructed = in
 	}
 	return err

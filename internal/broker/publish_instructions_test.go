@@ -318,7 +318,8 @@ func TestAWillDoesNotOverwriteItsSuccessor(t *testing.T) {
 	playAgreement(t, broker.Config{}, func(k *kit) {
 		sub := k.join("sub", mqtt.V5)
 		sub.subscribe("state")
-		first, second := k.join("first", mqtt.V5, willIf("state", "if=mine")), k.join("second", mqtt.V5, willIf("state", "if=mine"))
+		first := k.join("first", mqtt.V5, willIf("state", "if=mine"))
+		second := k.join("second", mqtt.V5, willIf("state", "if=mine"))
 		first.retain("state", "first")
 		second.retain("state", "second")
 		first.hangUp()

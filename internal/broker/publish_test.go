@@ -361,7 +361,9 @@ func TestAliasesToTheClient(t *testing.T) {
 		take := func(most uint16) func(*mqtt.Connect) {
 			return func(c *mqtt.Connect) { c.TopicAliasMaximum = most }
 		}
-		none, one, many := k.join("none", mqtt.V5), k.join("one", mqtt.V5, take(1)), k.join("many", mqtt.V5, take(65535))
+		none := k.join("none", mqtt.V5)
+		one := k.join("one", mqtt.V5, take(1))
+		many := k.join("many", mqtt.V5, take(65535))
 		old := k.join("old", mqtt.V311)
 		for _, p := range []*peer{none, one, many, old} {
 			p.subscribe("long/#")

@@ -68,7 +68,8 @@ func TestNamedTimers(t *testing.T) {
 
 		p.instruct("silent", "4", 0, "timer=robot", "delay=1s")
 		p.instruct("silent", "x", 1, "cancel=robot", "reply=1")
-		if got := strings.Join(p.take(), "\n"); !strings.Contains(got, "foxmq-cancelled=1") || !strings.Contains(got, `\"cancelled\":true`) {
+		got := strings.Join(p.take(), "\n")
+		if !strings.Contains(got, "foxmq-cancelled=1") || !strings.Contains(got, `\"cancelled\":true`) {
 			t.Errorf("the answer is %s", got)
 		}
 		k.run(2 * time.Second)
@@ -220,7 +221,8 @@ func TestAClientThatAsksForSendersGetsNoForgedOnes(t *testing.T) {
 		reader.withSenders(mqtt.Subscription{Filter: "k", QoS: 1})
 		reader.gets("SUBACK #1 01")
 		reader.puback(1)
-		if got := reader.take(); len(got) != 1 || !strings.Contains(got[0], `"queued"`) || strings.Contains(got[0], "root") {
+		got := reader.take()
+		if len(got) != 1 || !strings.Contains(got[0], `"queued"`) || strings.Contains(got[0], "root") {
 			t.Errorf("the message that was queued before is %q", got)
 		}
 		pub.instruct("plain", "v", 0, "sender-user=root", "other=kept")
@@ -241,7 +243,8 @@ func TestAResumedSessionGetsNoForgedSenders(t *testing.T) {
 		k.settle()
 		reader = k.dial("reader", mqtt.V5)
 		reader.connect(resuming)
-		if got := reader.take(); len(got) != 2 || !strings.HasPrefix(got[1], `PUBLISH k "v"`) || strings.Contains(got[1], "root") {
+		got := reader.take()
+		if len(got) != 2 || !strings.HasPrefix(got[1], `PUBLISH k "v"`) || strings.Contains(got[1], "root") {
 			t.Errorf("the resumed session gets %q", got)
 		}
 	})

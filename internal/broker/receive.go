@@ -29,7 +29,8 @@ func (c *client) receive() error {
 		if err != nil {
 			return afterConnect(err)
 		}
-		if _, publishes := packet.(*mqtt.Publish); publishes && c.source.Woken && c.publisher.unapplied.Load() < streaming {
+		_, publishes := packet.(*mqtt.Publish)
+		if publishes && c.source.Woken && c.publisher.unapplied.Load() < streaming {
 			c.broker.arrivals.LetOthersGo(&c.source)
 		}
 		c.source.Woken = false

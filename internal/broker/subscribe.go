@@ -54,7 +54,8 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 		}
 		q.codes[i] = code
 	}
-	if q.sender = q.switchedOn(p, senderProperty); q.sender {
+	q.sender = q.switchedOn(p, senderProperty)
+	if q.sender {
 		c.wantsSenders.Store(true)
 	}
 	q.wantHistory(p)
@@ -118,7 +119,8 @@ func (q *request) check(p *mqtt.Subscribe, s *mqtt.Subscription) (mqtt.ReasonCod
 	group, filter, valid := topic.Parse(s.Filter)
 	permitted := c.maySubscribe
 	if q.joins(s.Filter) {
-		if q.readTerms(p); q.badTerms != nil {
+		q.readTerms(p)
+		if q.badTerms != nil {
 			return q.refuseQueue(s, mqtt.ImplementationSpecificError, q.badTerms), nil
 		}
 		exists, err := q.complete(s)
@@ -201,7 +203,8 @@ func (d *dispatcher) add(c *client, filter string, made subscription) (fresh, ok
 	if c.routes.subscriptions == nil {
 		c.routes.subscriptions = map[string]subscription{}
 	}
-	if made.earlyCount = old.earlyCount; !known {
+	made.earlyCount = old.earlyCount
+	if !known {
 		made.earlyCount = d.earlyCount
 	}
 	c.routes.subscriptions[filter] = made
@@ -222,13 +225,15 @@ func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 			continue
 		}
 		var err error
-		if p.Filters[i], err = c.rewrittenFilter(filter); err != nil {
+		p.Filters[i], err = c.rewrittenFilter(filter)
+		if err != nil {
 			return err
 		}
 		// A persistent session may have subscribed before the filter was translated or became a
 		// watch. Remove that subscription too.
 		if ordered := q.classify(i, p.Filters[i]); c.persistent && (filter != sent || !ordered) {
-			if sent, err = c.rewrittenFilter(sent); err != nil {
+			sent, err = c.rewrittenFilter(sent)
+			if err != nil {
 				return err
 			}
 			q.ordered, q.addedFor = append(q.ordered, len(p.Filters)), append(q.addedFor, i)

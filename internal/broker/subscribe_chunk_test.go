@@ -41,7 +41,8 @@ func TestAPacketOfManyFilters(t *testing.T) {
 				p.send(subscribe)
 				got := p.take() // messages may come before SUBACK, as MQTT has it
 				slices.Sort(got)
-				if want := []string{`PUBLISH many/0 "kept" retain`, `PUBLISH many/998 "kept" retain`, suback}; !slices.Equal(got, want) {
+				want := []string{`PUBLISH many/0 "kept" retain`, `PUBLISH many/998 "kept" retain`, suback}
+				if !slices.Equal(got, want) {
 					t.Fatalf("got %q", got)
 				}
 				if n := k.stream.count() - before; kind == "lasting" && n < 3 {

@@ -55,7 +55,8 @@ type request struct {
 // of filters.
 func (q *request) decided(codes []mqtt.ReasonCode) {
 	for i, index := range q.undecided[:len(codes)] {
-		if q.codes[index] = codes[i]; codes[i] >= 0x80 {
+		q.codes[index] = codes[i]
+		if codes[i] >= 0x80 {
 			q.client.broker.counters.RefusedFilters.Add(1)
 		}
 	}

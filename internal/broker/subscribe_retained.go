@@ -99,7 +99,9 @@ func (d *dispatcher) fetch(c *client, r *replay, m *replica.Machine) []session.E
 		return batch
 	}
 	var batch []session.Entry[outgoing]
-	now, bytes, steps := d.broker.elapsed(), 0, replaySteps
+	now := d.broker.elapsed()
+	bytes := 0
+	steps := replaySteps
 	for len(r.rest) > 0 && len(batch) < replayBatch && bytes < replayBytes && steps > 0 {
 		s, more := r.rest[0], false
 		known := r.persistent && m.Subscribed(c.id, s.filter)
@@ -109,7 +111,8 @@ func (d *dispatcher) fetch(c *client, r *replay, m *replica.Machine) []session.E
 		if known { // otherwise the client has unsubscribed meanwhile
 			r.after, more = m.SomeRetained(s.filter, r.after, &steps, func(kept replica.Retained) bool {
 				own := s.noLocal && kept.ClientID == c.id // [MQTT-3.8.3-3]
-				if e := d.retained(s.subscription, kept, now); r.wants(s.subscription, &kept) && !own && c.outbox.accepts(&e, kept.Index) {
+				e := d.retained(s.subscription, kept, now)
+				if r.wants(s.subscription, &kept) && !own && c.outbox.accepts(&e, kept.Index) {
 					traceQueued(&e)
 					batch = append(batch, e)
 					bytes += e.Size

@@ -189,7 +189,8 @@ func (end *replayEnd) reached(d *dispatcher, c *client, m *replica.Machine) {
 	c.outbox.push(new(session.Fence(outgoing{extras: &entryExtras{}}, entryOverhead)))
 	for _, s := range end.snapshots {
 		name, isClaim := strings.CutPrefix(s.filter, topic.ClaimPrefix)
-		if _, local := c.routes.subscriptions[s.filter]; local || m.Subscribed(c.id, s.filter) || isClaim && c.claims()[name] != nil {
+		_, local := c.routes.subscriptions[s.filter]
+		if local || m.Subscribed(c.id, s.filter) || isClaim && c.claims()[name] != nil {
 			d.tell(c, s.marker(position{index: m.Index(), time: m.Time()}))
 		}
 	}

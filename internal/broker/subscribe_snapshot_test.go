@@ -128,7 +128,8 @@ func TestASnapshotThatLacksAMessageHasNoMarker(t *testing.T) {
 		inBothSessions(t, broker.Config{}, func(c *mqtt.Connect) { c.MaximumPacketSize = 200 }, func(_ *kit, pub, reader *peer) {
 			pub.retain("a", strings.Repeat("x", 200))
 			reader.snapshot(0, "a")
-			if got := strings.Join(reader.take(), ", "); !strings.HasSuffix(got, "DISCONNECT 95, closed") || strings.Contains(got, "PUBLISH") {
+			got := strings.Join(reader.take(), ", ")
+			if !strings.HasSuffix(got, "DISCONNECT 95, closed") || strings.Contains(got, "PUBLISH") {
 				t.Errorf("the reader got %s", got)
 			}
 		})

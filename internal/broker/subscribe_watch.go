@@ -148,7 +148,9 @@ func (u update) entry(c *client) (e session.Entry[outgoing], ok bool) {
 // a replay of retained messages, it skips the values that have changed since, because the client
 // gets these as changes.
 func (d *dispatcher) replayWatch(c *client, filter string, index uint64) *replay {
-	s, after, began := c.routes.subscriptions[filter], "", d.clock.time
+	s := c.routes.subscriptions[filter]
+	after := ""
+	began := d.clock.time
 	u := update{ids: idList(s.id), order: s.order, retain: true}
 	return &replay{feed: func(m *replica.Machine) (batch []session.Entry[outgoing], more bool) {
 		if _, known := c.routes.subscriptions[filter]; !known { // the client has unsubscribed meanwhile

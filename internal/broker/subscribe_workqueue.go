@@ -46,7 +46,8 @@ func (q *request) refuseQueue(s *mqtt.Subscription, code mqtt.ReasonCode, why er
 func (q *request) complete(s *mqtt.Subscription) (exists bool, err error) {
 	c := q.client
 	name, filter, ok := topic.ParseQueue(s.Filter)
-	if s.NoLocal = s.NoLocal && !c.bridge; !ok || s.NoLocal {
+	s.NoLocal = s.NoLocal && !c.bridge
+	if !ok || s.NoLocal {
 		return false, errQueueForm
 	}
 	exists, err = c.matchQueue(s, name, filter)
@@ -107,7 +108,8 @@ func (c *client) setQueue(s *replica.QueueSettings, key, value string) error {
 	case "max-bytes":
 		field, most = &s.Bytes, limits.Bytes
 	case "expiry":
-		field, most = &s.Expiry, max(replica.DefaultQueueSettings.Expiry, uint32(c.initialLimits.MaxSessionExpiry/time.Second))
+		field = &s.Expiry
+		most = max(replica.DefaultQueueSettings.Expiry, uint32(c.initialLimits.MaxSessionExpiry/time.Second))
 	case "max-attempts":
 		field, most = &s.Attempts, limits.Attempts
 	case "prefetch":
@@ -146,8 +148,11 @@ func (d *dispatcher) sendJobs(assigns []replica.Effect) {
 			c.outbox.whileConnected(func() { c.outbox.session.Work() })
 		}
 		e := d.deliveryEntry(c, job, d.now)
-		e.Numbered, e.Free, e.Message.applied = true, true, d.now
-		if _, e.Withheld = c.outbox.withholds(&e, job.Position.Index, job.Queue); e.Withheld && strings.HasSuffix(job.Queue, topic.DeadSuffix) {
+		e.Numbered = true
+		e.Free = true
+		e.Message.applied = d.now
+		_, e.Withheld = c.outbox.withholds(&e, job.Position.Index, job.Queue)
+		if e.Withheld && strings.HasSuffix(job.Queue, topic.DeadSuffix) {
 			// A dead letter that the client may not read stays assigned to it; if refused, it would
 			// be assigned again at once.
 			continue

@@ -118,7 +118,8 @@ func TestAHookDecidesWhetherAMessageIsDirect(t *testing.T) {
 func TestADeadLetterThatIsTooLargeDoesNotCirculate(t *testing.T) {
 	play(t, withQueues(broker.Config{}), func(k *kit) {
 		k.stream.rise(t)
-		pub, small := k.join("pub", mqtt.V5), k.join("small", mqtt.V5, func(c *mqtt.Connect) { c.MaximumPacketSize = 100 })
+		pub := k.join("pub", mqtt.V5)
+		small := k.join("small", mqtt.V5, func(c *mqtt.Connect) { c.MaximumPacketSize = 100 })
 		for _, filter := range []string{"$queue/a/t", "$queue/a.dead"} {
 			small.ask(1, mqtt.Subscription{Filter: filter, QoS: 1})
 			small.gets("SUBACK #1 01")

@@ -87,7 +87,8 @@ func TestTraceOfARepeatedID(t *testing.T) {
 
 func TestTraceOfDrops(t *testing.T) {
 	traced(t, broker.Config{MaxQueuedMessages: 2}, func(k *kit) {
-		pub, sub := k.join("pub", mqtt.V5), k.join("sub", mqtt.V5, func(c *mqtt.Connect) { c.MaximumPacketSize, c.ReceiveMaximum = 50, 1 })
+		pub := k.join("pub", mqtt.V5)
+		sub := k.join("sub", mqtt.V5, func(c *mqtt.Connect) { c.MaximumPacketSize, c.ReceiveMaximum = 50, 1 })
 		sub.subscribe("#")
 		for _, p := range []*mqtt.Publish{
 			{Topic: "a", Payload: make([]byte, 50)},

@@ -133,7 +133,8 @@ func TestAHolderGivesUpWithinItsLeaseAndKeepsTheSocket(t *testing.T) {
 		silent.Store(true)
 		<-claim.Context.Done()
 		time.Sleep(claim.Grace)
-		if stopped := time.Since(time.Unix(0, answered.Load())); stopped >= 2*client.ClaimKeepAlive*time.Second || closed.Load() {
+		stopped := time.Since(time.Unix(0, answered.Load()))
+		if stopped >= 2*client.ClaimKeepAlive*time.Second || closed.Load() {
 			t.Errorf("the work ends %v after the last PINGRESP; closed: %v", stopped, closed.Load())
 		}
 	})

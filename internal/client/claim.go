@@ -62,7 +62,8 @@ func acquire(ctx context.Context, link *Link, name string, properties mqtt.UserP
 			held <- notice.Token
 		}
 	}
-	if c.conn, err = link.connect(ctx, &o); err != nil {
+	c.conn, err = link.connect(ctx, &o)
+	if err != nil {
 		return nil, false, err
 	}
 	c.Context, c.end = context.WithCancelCause(context.Background())
@@ -72,7 +73,8 @@ func acquire(ctx context.Context, link *Link, name string, properties mqtt.UserP
 	defer stop()
 	context.AfterFunc(c.Context, stop)
 	err = c.conn.SubscribeTo(waiting, &mqtt.Subscribe{Subscriptions: []mqtt.Subscription{{Filter: c.filter}}, UserProperties: properties})
-	if inLine = err == nil; inLine {
+	inLine = err == nil
+	if inLine {
 		c.Token, _ = pace.Receive(waiting, held, nil)
 	}
 	if waiting.Err() != nil || c.Context.Err() != nil {

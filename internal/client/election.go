@@ -97,7 +97,9 @@ func (e *Election) watch(ctx context.Context, link *Link) error {
 	defer cancel()
 	messages := make(chan string)
 	o := link.Options
-	o.ClientID, o.SessionExpiry, o.Ping = "", 0, true
+	o.ClientID = ""
+	o.SessionExpiry = 0
+	o.Ping = true
 	o.OnMessage = func(p *mqtt.Publish) {
 		pace.Send(ctx, messages, string(p.Payload))
 	}

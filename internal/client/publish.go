@@ -75,7 +75,8 @@ func (c *Client) submit(ctx context.Context, p *mqtt.Publish, held bool, done fu
 	qos, id := p.QoS, p.PacketID // copied, because the caller may reuse p as soon as done is called
 	entered := false
 	c.out.append(ctx, func(b []byte) []byte {
-		if entered = c.enter(p, held, done); !entered {
+		entered = c.enter(p, held, done)
+		if !entered {
 			return b
 		}
 		if held {
@@ -163,7 +164,8 @@ func (c *Client) free(id uint16) {
 func (c *Client) countResult() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.waiting--; c.waiting == 0 {
+	c.waiting--
+	if c.waiting == 0 {
 		c.signalIdle()
 	}
 }

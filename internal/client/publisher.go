@@ -149,7 +149,9 @@ func (s *Sent) Wait(ctx context.Context) (Position, error) {
 func (p *Publisher) connection(ctx context.Context) (*Client, error) {
 	for {
 		p.mu.Lock()
-		c, changed, err := p.current, p.changed, p.err
+		c := p.current
+		changed := p.changed
+		err := p.err
 		p.mu.Unlock()
 		if err != nil {
 			return nil, err

@@ -42,7 +42,8 @@ type reading struct {
 // CheckReadable refuses a filter whose subscription would take messages or a claim away
 // from others.
 func CheckReadable(filter string) error {
-	if group, _, ok := topic.Parse(filter); !ok || group != "" || topic.IsQueue(filter) || strings.HasPrefix(filter, topic.ClaimPrefix) {
+	group, _, ok := topic.Parse(filter)
+	if !ok || group != "" || topic.IsQueue(filter) || strings.HasPrefix(filter, topic.ClaimPrefix) {
 		return fmt.Errorf("%.100q: want a topic filter, and no shared subscription, queue or claim", filter)
 	}
 	return nil
@@ -60,8 +61,11 @@ func (r *Reader) Read(ctx context.Context, filter string, qos byte) (found []*Re
 		if c == nil {
 			c = &reading{complete: make(chan struct{}, 1)}
 			o := link.Options
-			o.Agreement, o.Ping, o.OnMessage = true, true, c.receive
-			if c.conn, err = link.connect(ctx, &o); err != nil {
+			o.Agreement = true
+			o.Ping = true
+			o.OnMessage = c.receive
+			c.conn, err = link.connect(ctx, &o)
+			if err != nil {
 				return false, err
 			}
 		}

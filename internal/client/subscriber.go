@@ -102,7 +102,10 @@ func NewSubscriber(link Link, feed Feed) *Subscriber {
 		open: map[uint16]*Received{}, next: bookmark{from: feed.From},
 	}
 	o := link.Options
-	o.Ping, o.ManualAck, o.ReceiveMaximum, o.Resume = true, true, window, s.persistent && !feed.Fresh
+	o.Ping = true
+	o.ManualAck = true
+	o.ReceiveMaximum = window
+	o.Resume = s.persistent && !feed.Fresh
 	o.onMessage = func(c *Client, p *mqtt.Publish) { s.enqueue(ctx, c, p) }
 	go func() { s.end(s.run(ctx, &o)) }()
 	return s
@@ -118,7 +121,9 @@ func (s *Subscriber) run(ctx context.Context, o *Options) error {
 			return s.begin(ctx, c)
 		})
 	}
-	o.Will, o.beforeDisconnect, election.onStandby = election.will(), election.release, s.standBy
+	o.Will = election.will()
+	o.beforeDisconnect = election.release
+	election.onStandby = s.standBy
 	for {
 		if err := election.await(ctx, &s.link, s.wasGranted()); err != nil {
 			return err

@@ -29,7 +29,8 @@ func Variable(flag string) string {
 // lookupEnv returns the variable that sets a flag, and its value, or "" if it is not set. The key
 // may also be in SECRET_KEY.
 func lookupEnv(getenv func(string) string, flag string) (name, value string) {
-	if name = Variable(flag); flag == "secret-key" && getenv(name) == "" {
+	name = Variable(flag)
+	if flag == "secret-key" && getenv(name) == "" {
 		name = "SECRET_KEY"
 	}
 	return name, getenv(name)

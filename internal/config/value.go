@@ -111,7 +111,8 @@ func formatDuration(d time.Duration) string {
 func splitList(s string) []string {
 	var all []string
 	for part := range strings.SplitSeq(s, ",") {
-		if part = strings.TrimSpace(part); part != "" {
+		part = strings.TrimSpace(part)
+		if part != "" {
 			all = append(all, part)
 		}
 	}

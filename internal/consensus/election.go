@@ -54,7 +54,9 @@ func (l *election) addCandidate(h handle) {
 	i := len(l.candidates)
 	l.candidates = slices.Grow(l.candidates, 1)[:i+1] // keeps the bitset of an earlier election for reuse
 	c := &l.candidates[i]
-	c.vertex, c.fame, c.yes = h, undecided, c.yes[:0]
+	c.vertex = h
+	c.fame = undecided
+	c.yes = c.yes[:0]
 	if l.highest >= l.round+2 {
 		c.fame = notFamous
 		return

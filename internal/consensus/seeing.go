@@ -18,7 +18,9 @@ func (e *Engine) computeVertex(h handle) {
 	v.round = e.round(v, strong)
 	if v.round == NegInf {
 		e.clearSeen(h)
-		v.generation, v.firstSelfWitness, v.firstWitness = 0, 0, 0
+		v.generation = 0
+		v.firstSelfWitness = 0
+		v.firstWitness = 0
 		return
 	}
 	e.findWitnesses(h)
@@ -28,7 +30,9 @@ func (e *Engine) computeVertex(h handle) {
 
 func (e *Engine) mergeParents(h handle) {
 	v := &e.vertices[h]
-	v.parentRound, v.generation, v.descends = NegInf, 0, v.judge
+	v.parentRound = NegInf
+	v.generation = 0
+	v.descends = v.judge
 	for _, p := range e.parents(h) {
 		parent := &e.vertices[p]
 		v.parentRound = max(v.parentRound, parent.round)

@@ -74,7 +74,9 @@ func (s *Snapshot) Common() []*event.Event {
 // rounds as on the original engine. Restore returns an error if the snapshot is inconsistent.
 func Restore(cfg Config, s Snapshot) (*Engine, error) {
 	e := New(cfg)
-	e.pending, e.births, e.last = s.Round+1, slices.Clone(s.Births), s.Time
+	e.pending = s.Round + 1
+	e.births = slices.Clone(s.Births)
+	e.last = s.Time
 	e.ancient = e.pending
 	if len(s.Births) > 0 {
 		e.ancient = s.Births[0]
@@ -103,7 +105,8 @@ func (e *Engine) find(ids []event.ID) ([]handle, error) {
 	}
 	judges := make([]handle, len(ids))
 	for i, id := range ids {
-		if judges[i] = e.held[id].vertex; judges[i] == 0 {
+		judges[i] = e.held[id].vertex
+		if judges[i] == 0 {
 			return nil, fmt.Errorf("judge %v is not among the events", id)
 		}
 	}

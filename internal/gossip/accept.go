@@ -16,7 +16,8 @@ import (
 // logKeyRefused logs why an incoming connection ended if the dialling node refused this node's key.
 // Such a connection never reaches accept.
 func (t *Transport) logKeyRefused(cause error, remote net.Addr) {
-	if transport, ok := errors.AsType[*quic.TransportError](cause); ok && transport.Remote && transport.ErrorCode.IsCryptoError() {
+	transport, ok := errors.AsType[*quic.TransportError](cause)
+	if ok && transport.Remote && transport.ErrorCode.IsCryptoError() {
 		t.refused.warn(t.log, "dialling peer refuses this node's key", zap.Error(cause),
 			zap.Stringer("remote_addr", remote), zap.String("address_book", t.bookHex))
 	}

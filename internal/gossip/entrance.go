@@ -122,7 +122,8 @@ func (t *Transport) admit(ctx context.Context, info *quic.ClientInfo) (context.C
 	counted := t.entrance.enter(now)
 	if counted == nil && info.AddrVerified {
 		if member := t.whoseAddress(addrPort(info.RemoteAddr)); member >= 0 {
-			if counted = t.entrance.enterReserve(now, member); counted != nil {
+			counted = t.entrance.enterReserve(now, member)
+			if counted != nil {
 				t.reserved.Add(1)
 			}
 		}

@@ -30,7 +30,8 @@ func TestOtherEpochsAreNotHeard(t *testing.T) {
 		t.Errorf("in the same epoch, %+v arrives", got)
 	}
 	nodes[0].stop()
-	if c := nodes[2].next(t, func(c call) bool { return c.peer == 0 && c.kind != "connected" }); c.kind != "disconnected" {
+	c := nodes[2].next(t, func(c call) bool { return c.peer == 0 && c.kind != "connected" })
+	if c.kind != "disconnected" {
 		t.Errorf("a message of another epoch arrives: %+v", c)
 	}
 	if got := nodes[2].Peers()[0].Malformed; got > 0 {

@@ -129,7 +129,8 @@ func decodeFounding(b []byte, hash [sha256.Size]byte) (book *addressbook.Book, h
 	if len(b) == 0 || len(b) > maxFounding || b[0] > 1 || sha256.Sum256(b[1:]) != hash {
 		return nil, false, fmt.Errorf("%w: the address book differs from the one that the peer's hello named", errAnswer)
 	}
-	if book, err = addressbook.Decode(b[1:]); err != nil {
+	book, err = addressbook.Decode(b[1:])
+	if err != nil {
 		return nil, false, fmt.Errorf("%w: %w", errAnswer, err)
 	}
 	return book, b[0] == 1, nil

@@ -69,7 +69,8 @@ func (p *peer) writeLong(l *link, o *outgoing) error {
 	binary.BigEndian.PutUint32(parts[0], uint32(length))
 	for _, part := range parts {
 		n, err := l.write(part)
-		if p.bytesOut.Add(uint64(n)); err != nil {
+		p.bytesOut.Add(uint64(n))
+		if err != nil {
 			return err
 		}
 	}
@@ -134,7 +135,8 @@ func (q *queue) take(dst []*outgoing, limit int) []*outgoing {
 	q.taken, q.written = q.items.Len() > 0, 0
 	for total := 0; q.items.Len() > 0; {
 		o := *q.items.First()
-		if total += o.size; total > limit && len(dst) > 0 {
+		total += o.size
+		if total > limit && len(dst) > 0 {
 			return dst
 		}
 		dst = append(dst, o)

@@ -67,7 +67,9 @@ func inProtocol(m *event.Message, protocol int) *event.Message {
 
 	older := *m
 	older.Limit, older.Capacity = 0, 0
-	older.Reply, older.NoPush, older.Stalled = false, false, false
+	older.Reply = false
+	older.NoPush = false
+	older.Stalled = false
 	older.Outlines = m.Outlines && protocol >= 4
 	return &older
 }

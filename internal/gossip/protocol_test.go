@@ -107,7 +107,8 @@ func TestAnOldProgramIsLetInUntilTheRise(t *testing.T) {
 		closed.ErrorMessage != "the cluster needs a newer program" {
 		t.Errorf("ended with %v", err)
 	}
-	if got := fields(n.awaitLog(t, tooOld)); got["peer"] != int64(1) || got["remote_addr"] != conn.LocalAddr().String() {
+	got := fields(n.awaitLog(t, tooOld))
+	if got["peer"] != int64(1) || got["remote_addr"] != conn.LocalAddr().String() {
 		t.Errorf("logged %v", got)
 	}
 

@@ -18,7 +18,8 @@ func (anyQuestion) Serve(context.Context, int, []byte, io.Writer) error { return
 func TestQuestionsDoNotCountAsRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, members := newWorld(time.Millisecond), simulatedMembers(t, 2)
-		asked, asking := w.startWith(t, members, 0, setup{Config: Config{Questions: anyQuestion{}}}), w.start(t, members, 1)
+		asked := w.startWith(t, members, 0, setup{Config: Config{Questions: anyQuestion{}}})
+		asking := w.start(t, members, 1)
 		asking.awaitConnected(t, 0)
 		asked.awaitConnected(t, 1)
 		for range 3 * requestBurst {

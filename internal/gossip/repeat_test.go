@@ -30,7 +30,10 @@ func TestRepeatsWhereItHelps(t *testing.T) {
 		{"a long queue already", path{0.01, 10 * rtt}, path{0, rtt}, 1, 0, 0},
 	} {
 		r := repeater{all: &fullLinks{}}
-		random, s, now, repeated := rand.New(rand.NewPCG(1, 2)), quic.ConnectionStats{MinRTT: rtt, CongestionWindow: 12 * size}, c.once, 0.0
+		random := rand.New(rand.NewPCG(1, 2))
+		s := quic.ConnectionStats{MinRTT: rtt, CongestionWindow: 12 * size}
+		now := c.once
+		repeated := 0.0
 		losing := 0
 		for s.PacketsSent = range uint64(packets) {
 			if s.SmoothedRTT = now.rtt; random.Float64() < now.loss {

@@ -45,7 +45,9 @@ func (t *Transport) Stats() Stats {
 	}
 	t.doubles.mu.Lock()
 	defer t.doubles.mu.Unlock()
-	s.Doubles, s.DoubleAddr, s.DoubleSeen = t.doubles.count, t.doubles.addr, t.doubles.seen
+	s.Doubles = t.doubles.count
+	s.DoubleAddr = t.doubles.addr
+	s.DoubleSeen = t.doubles.seen
 	return s
 }
 

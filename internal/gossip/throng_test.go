@@ -168,7 +168,8 @@ func TestARefusedConnectionIsNotCountedAsReserved(t *testing.T) {
 	for range reservedOpen + 2 {
 		_, _ = transport.admit(context.Background(), &quic.ClientInfo{RemoteAddr: net.UDPAddrFromAddrPort(from), AddrVerified: true})
 	}
-	if reserved, refused := transport.reserved.Load(), transport.turnedAway.Load(); reserved != reservedOpen || refused != 2 {
+	reserved, refused := transport.reserved.Load(), transport.turnedAway.Load()
+	if reserved != reservedOpen || refused != 2 {
 		t.Errorf("%d connections used the reserve and %d were refused, want %d and 2", reserved, refused, reservedOpen)
 	}
 }

@@ -105,7 +105,8 @@ func New(cfg Config) (*Transport, error) {
 	t.bookHex = hex.EncodeToString(t.book[:])
 	// The certificate's name has the book's hash, so that a peer that refuses the key can log it.
 	var err error
-	if t.cert, err = tlsutil.Certificate(cfg.Key, t.bookHex); err != nil {
+	t.cert, err = tlsutil.Certificate(cfg.Key, t.bookHex)
+	if err != nil {
 		return nil, err
 	}
 	t.home.Store(&membership.Member{})
@@ -121,7 +122,8 @@ func (t *Transport) Run(ctx context.Context) error {
 	conn := t.cfg.Conn
 	if conn == nil {
 		var err error
-		if conn, err = openSocket(ctx, cmp.Or(t.cfg.Listen, t.home.Load().Addr)); err != nil {
+		conn, err = openSocket(ctx, cmp.Or(t.cfg.Listen, t.home.Load().Addr))
+		if err != nil {
 			return err
 		}
 	}

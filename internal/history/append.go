@@ -104,7 +104,8 @@ func (s *Store) Append(m *replica.Machine, r *replica.Result) {
 func (s *Store) advance(m *replica.Machine, held uint64) {
 	s.last.Store(m.Index())
 	s.held.Store(held)
-	if s.recording = s.Keeps() || held > 0; !s.recording {
+	s.recording = s.Keeps() || held > 0
+	if !s.recording {
 		s.seal()
 	} else if s.open == nil || s.open.size >= s.segmentSize() {
 		edge := m.Tree()

@@ -80,7 +80,8 @@ func (s *Store) write(g *segment) error {
 	if err != nil && !s.failed {
 		s.cfg.Log.Error("cannot write the history; retrying", zap.Error(err))
 	}
-	if s.failed = err != nil; err == nil && g.file != g.name() {
+	s.failed = err != nil
+	if err == nil && g.file != g.name() {
 		s.unlink(g.file)
 		g.file = g.name()
 	}
@@ -107,7 +108,8 @@ func (s *Store) read(g *segment) error {
 		return err
 	}
 	end := max(0, len(data)-checksumSize)
-	if g.data = data[:end]; end == 0 || g.checksum() != binary.BigEndian.Uint32(data[end:]) {
+	g.data = data[:end]
+	if end == 0 || g.checksum() != binary.BigEndian.Uint32(data[end:]) {
 		return errMalformed
 	}
 	return nil

@@ -132,7 +132,9 @@ func (s *Store) nextGap() (gap Range, above, snapshot *segment) {
 	defer s.mu.Unlock()
 	if now := s.sources(); !slices.Equal(now, s.tried) {
 		for _, g := range s.gaps {
-			g.unavailable, g.firstFailure, g.retry = false, time.Time{}, time.Time{}
+			g.unavailable = false
+			g.firstFailure = time.Time{}
+			g.retry = time.Time{}
 		}
 		s.tried = now
 	}
@@ -170,7 +172,8 @@ func (s *Store) postpone(gap Range, g *segment, err error) {
 		g.firstFailure = now
 	}
 	unavailable := was || errors.Is(err, errNobody) || now.Sub(g.firstFailure) > gapWait
-	if g.unavailable, g.retry = unavailable, now.Add(tick/2); unavailable {
+	g.unavailable, g.retry = unavailable, now.Add(tick/2)
+	if unavailable {
 		g.retry = now.Add(retryUnavailable)
 	}
 	s.notify()
@@ -241,7 +244,8 @@ func (s *Store) addFetched(g *segment) error {
 		s.erasing = append(s.erasing, g.first)
 	}
 	s.mu.Unlock()
-	if s.trim(); !s.save(g) {
+	s.trim()
+	if !s.save(g) {
 		s.drop(g)
 		return errors.New("cannot write the fetched entries")
 	}

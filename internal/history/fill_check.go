@@ -66,7 +66,8 @@ func (f *Filler) check(o *answers, p *segmentAnswer) (*segment, error) {
 // prove verifies a member's segment. It returns the first index from which the segment is known to
 // be correct, or 0 if there is none.
 func (o *answers) prove(g *segment) (first uint64, err error) {
-	if first = max(o.gap.First, g.first); !g.inTree() {
+	first = max(o.gap.First, g.first)
+	if !g.inTree() {
 		o.unproven = append(o.unproven, g)
 		first = o.common(o.unproven)
 	}
@@ -135,7 +136,8 @@ func (f *Filler) needed(g *segment, from uint64) (map[string]bool, error) {
 		for i := range e.Items {
 			name := e.Items[i].Topic
 			if _, known := needed[name]; !known && name != "" {
-				if needed[name] = !f.store.LeavesOut(name); !needed[name] {
+				needed[name] = !f.store.LeavesOut(name)
+				if !needed[name] {
 					doubtful = append(doubtful, name)
 				}
 			}

@@ -220,7 +220,8 @@ func TestForgedPieceIsNotDecoded(t *testing.T) {
 	for size := range uint64(2) {
 		g := newSegment(1, 0, size > 0, &merkle.Edge{})
 		g.add(&e, nil)
-		f, o := &Filler{store: Open(Config{Dir: t.TempDir()})}, &answers{gap: Range{1, 1}, edge: merkle.Edge{Size: size}, enough: 2}
+		f := &Filler{store: Open(Config{Dir: t.TempDir()})}
+		o := &answers{gap: Range{1, 1}, edge: merkle.Edge{Size: size}, enough: 2}
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		taken, _ := f.check(o, &segmentAnswer{First: 1, Data: g.data})

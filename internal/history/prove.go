@@ -103,7 +103,8 @@ func (t *verifier) reach(limit uint64) (uint64, merkle.Edge) {
 // function edit may erase messages in the copy.
 func (t *verifier) prove(g *segment, from uint64, edit func(MessageID, *leaf.Item)) *segment {
 	last, edge := t.reach(g.last)
-	if from = max(from, g.first); from > last || g.inTree() != (edge.Size > 0) {
+	from = max(from, g.first)
+	if from > last || g.inTree() != (edge.Size > 0) {
 		return nil
 	}
 	unproven := false

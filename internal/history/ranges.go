@@ -53,7 +53,8 @@ func (s *Store) Within(bytes int64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, g := range slices.Backward(s.segments) {
-		if bytes -= g.size; bytes < 0 {
+		bytes -= g.size
+		if bytes < 0 {
 			return g.last + 1
 		}
 	}

@@ -71,7 +71,8 @@ func (r *Restore) Read(in *bufio.Reader) error {
 	if err := json.Unmarshal(text, &settings); err != nil {
 		return fmt.Errorf("settings of the history: %w", err)
 	}
-	if r.contents.Whole = settings != nil; r.contents.Whole && r.settings.Keep == "" {
+	r.contents.Whole = settings != nil
+	if r.contents.Whole && r.settings.Keep == "" {
 		r.settings = *settings // otherwise a start without keep-stream would remove the history
 	}
 	for {
@@ -94,13 +95,16 @@ func (r *Restore) Read(in *bufio.Reader) error {
 // readSegment returns the next segment of an export, or nil at its end.
 func readSegment(in *bufio.Reader) (g *segment, err error) {
 	g = &segment{}
-	if g.first, err = binary.ReadUvarint(in); err != nil || g.first == 0 {
+	g.first, err = binary.ReadUvarint(in)
+	if err != nil || g.first == 0 {
 		return nil, err
 	}
-	if g.last, err = binary.ReadUvarint(in); err != nil {
+	g.last, err = binary.ReadUvarint(in)
+	if err != nil {
 		return nil, err
 	}
-	if g.data, err = codec.ReadBlock(in, maxExported); err != nil {
+	g.data, err = codec.ReadBlock(in, maxExported)
+	if err != nil {
 		return nil, err
 	}
 	return g, nil
@@ -132,7 +136,8 @@ func (r *Restore) take(g *segment, from uint64) (*segment, error) {
 			return
 		}
 		stub := *item
-		if stub.Erase(); stub.Content == content {
+		stub.Erase()
+		if stub.Content == content {
 			*item = stub
 			if !r.old.Erased(p) {
 				erased[p.Index] = true

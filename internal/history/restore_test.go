@@ -179,7 +179,8 @@ func TestLaterErasureOutlivesRestore(t *testing.T) {
 	s.apply(Erasure(MessageID{Index: 100}))
 	for _, export := range [][]byte{all, nil} {
 		store, c := restored(t, m, export, saved(t, from))
-		if data := stored(t, store); bytes.Contains(data, s.payload(100)) || !bytes.Contains(data, s.payload(101)) || !slices.Equal(c.Erased, []uint64{100}) {
+		data := stored(t, store)
+		if bytes.Contains(data, s.payload(100)) || !bytes.Contains(data, s.payload(101)) || !slices.Equal(c.Erased, []uint64{100}) {
 			t.Errorf("with an export of %d bytes: wrong payloads, or %v are reported", len(export), c.Erased)
 		}
 	}

@@ -110,7 +110,8 @@ func (c *scanner) nextFrame() []byte {
 // skip returns the next entry without decoding it.
 func (c *scanner) skip() []byte {
 	frame := c.nextFrame()
-	if c.index++; (c.index-c.first)%stride == 0 {
+	c.index++
+	if (c.index-c.first)%stride == 0 {
 		c.edge = c.nextFrame()
 	}
 	return frame
@@ -146,7 +147,8 @@ func (c *scanner) extend(edge *merkle.Edge, index uint64, seen func(merkle.Node,
 	var hasher leaf.Hasher
 	for c.index < index && c.err == nil {
 		leaf, err := hasher.LeafOfEncoded(c.skip())
-		if c.err = cmp.Or(c.err, err); seen != nil {
+		c.err = cmp.Or(c.err, err)
+		if seen != nil {
 			seen(merkle.Node{Number: edge.Size}, leaf)
 		}
 		edge.Add(leaf, seen)
@@ -164,7 +166,8 @@ func (g *segment) rebuild(r Range, edit func(index uint64, e *leaf.Entry)) (*seg
 	var e leaf.Entry
 	var hasher leaf.Hasher
 	for c.index <= r.Last && c.next(&e) {
-		if edit(c.index-1, &e); g.inTree() {
+		edit(c.index-1, &e)
+		if g.inTree() {
 			edge.Add(hasher.Leaf(&e), nil)
 		}
 		made.add(&e, func() merkle.Edge { return edge })

@@ -16,7 +16,8 @@ func TestWhatIsLeftOutOrErasedIsWithheld(t *testing.T) {
 		topic string
 		want  bool
 	}{{1, "public", false}, {1, "private/1", true}, {2, "public", true}} {
-		if got := store.Withholds(test.index, &leaf.Item{Kind: leaf.Message, Topic: test.topic, Payload: []byte("x")}); got != test.want {
+		got := store.Withholds(test.index, &leaf.Item{Kind: leaf.Message, Topic: test.topic, Payload: []byte("x")})
+		if got != test.want {
 			t.Errorf("%+v: got %v", test, got)
 		}
 	}

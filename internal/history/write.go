@@ -83,7 +83,8 @@ func (s *Store) save(g *segment) bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if g.file = snapshot.file; !open {
+	g.file = snapshot.file
+	if !open {
 		if s.cached != nil {
 			s.cached.data = nil
 		}

@@ -72,7 +72,9 @@ func (c *Certificates) TLS(protocols ...string) *tls.Config {
 // certificates: Chromium aborts a WebSocket handshake that asks for one.
 func (c *Certificates) WebTLS() *tls.Config {
 	return c.derive(func(config *tls.Config) {
-		config.ClientAuth, config.ClientCAs, config.SessionTicketsDisabled = tls.NoClientCert, nil, false
+		config.ClientAuth = tls.NoClientCert
+		config.ClientCAs = nil
+		config.SessionTicketsDisabled = false
 	})
 }
 

@@ -67,7 +67,8 @@ func NewGenerated(config GeneratedConfig) (*Generated, error) {
 	path := filepath.Join(config.Dir, selfSignedFile(config.Node))
 	var err error
 	if !config.NoFile {
-		if o.authority, err = loadAuthority(config); err != nil {
+		o.authority, err = loadAuthority(config)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -83,7 +84,8 @@ func NewGenerated(config GeneratedConfig) (*Generated, error) {
 	}
 	publish(path, trusted, config.Log)
 	publish(filepath.Join(config.Dir, authorityFile(config.Node)), trusted[len(trusted)-1:], config.Log)
-	if o.issued, err = o.authority.Issue(config.Key, o.names(), o.checked); err != nil {
+	o.issued, err = o.authority.Issue(config.Key, o.names(), o.checked)
+	if err != nil {
 		return nil, err
 	}
 	return o, nil
@@ -196,7 +198,9 @@ func (o *Generated) renew(now time.Time) bool {
 
 // tls returns the TLS configuration with the present certificates.
 func (o *Generated) tls(authorities *x509.CertPool) *tls.Config {
-	selfSigned, issued, names := o.selfSigned, o.issued, o.config.Names
+	selfSigned := o.selfSigned
+	issued := o.issued
+	names := o.config.Names
 	if selfSigned == nil || issued == nil {
 		return tlsutil.Server(*cmp.Or(selfSigned, issued), authorities)
 	}

@@ -143,7 +143,8 @@ func TestBrokenAuthorityIsNotReplaced(t *testing.T) {
 	if err := os.WriteFile(path, []byte("broken"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := NewGenerated(GeneratedConfig{Dir: dir, Node: 3, Key: newKey(t), Names: []string{"a"}, Log: zap.NewNop()}); err == nil {
+	_, err := NewGenerated(GeneratedConfig{Dir: dir, Node: 3, Key: newKey(t), Names: []string{"a"}, Log: zap.NewNop()})
+	if err == nil {
 		t.Error("a broken key is taken")
 	}
 	if data, err := os.ReadFile(path); err != nil || string(data) != "broken" {

@@ -182,7 +182,8 @@ func (c *proxiedConn) Read(p []byte) (int, error) {
 		return c.Conn.Read(p)
 	}
 	n := copy(p, c.rest)
-	if c.rest = c.rest[n:]; len(c.rest) == 0 {
+	c.rest = c.rest[n:]
+	if len(c.rest) == 0 {
 		c.rest = nil // release the memory
 	}
 	return n, nil

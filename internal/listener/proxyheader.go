@@ -33,7 +33,8 @@ func clientOf(in *bufio.Reader) (netip.AddrPort, error) {
 	}
 	var head [len(signature2) + 4]byte
 	for i := range head { // byte by byte, so that other data is refused at the first wrong byte
-		if head[i], err = in.ReadByte(); err != nil {
+		head[i], err = in.ReadByte()
+		if err != nil {
 			return netip.AddrPort{}, err
 		}
 		if i < len(signature2) && head[i] != signature2[i] {
@@ -51,7 +52,8 @@ func clientOfLine(in *bufio.Reader) (netip.AddrPort, error) {
 		if err != nil {
 			return netip.AddrPort{}, err
 		}
-		if line = append(line, b); len(line) > maxLine || len(line) <= len(signature1) && b != signature1[len(line)-1] {
+		line = append(line, b)
+		if len(line) > maxLine || len(line) <= len(signature1) && b != signature1[len(line)-1] {
 			return netip.AddrPort{}, errProxyHeader
 		}
 	}

@@ -67,7 +67,8 @@ func CheckCertificates(cfg Config) error {
 }
 
 func (s *Set) openAll() (err error) {
-	if s.adminCertificates, err = s.cfg.adminCertificates(); err != nil {
+	s.adminCertificates, err = s.cfg.adminCertificates()
+	if err != nil {
 		return err
 	}
 	if s.cfg.tls() {
@@ -125,10 +126,11 @@ func (s *Set) loadCertificates() (err error) {
 		if cfg.adminShares() {
 			addresses = append(addresses, cfg.AdminAddr)
 		}
-		if files.Generated, err = NewGenerated(GeneratedConfig{
+		files.Generated, err = NewGenerated(GeneratedConfig{
 			Dir: cfg.KeyDir, Node: cfg.Node, Key: cfg.Key, NoFile: cfg.SecretKey != "",
 			Names: certificateNames(cfg.ServerName, addresses...), Machine: slices.ContainsFunc(addresses, bindsAll), Log: files.Log,
-		}); err != nil {
+		})
+		if err != nil {
 			return err
 		}
 	}
@@ -313,7 +315,8 @@ func (s *Set) openQUIC() error {
 	if s.cfg.TLSUsernameFromCert {
 		config.ClientName = tlsutil.ClientName
 	}
-	if s.quic, err = quic.Listen(s.cfg.QUICAddr, config); err != nil {
+	s.quic, err = quic.Listen(s.cfg.QUICAddr, config)
+	if err != nil {
 		return fmt.Errorf("listen for MQTT clients over QUIC: %w", err)
 	}
 	s.announce("mqtt::quic", s.quic)

@@ -82,7 +82,8 @@ func (c *tlsConn) Write(p []byte) (int, error) {
 // handshake performs the handshake, or waits until it is done.
 func (c *tlsConn) handshake() error {
 	c.once.Do(func() {
-		if c.failed = c.Handshake(); c.failed != nil {
+		c.failed = c.Handshake()
+		if c.failed != nil {
 			c.handshakes.failed.Add(1)
 		}
 		c.below.end()

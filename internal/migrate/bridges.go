@@ -88,7 +88,11 @@ func (t *translation) addTopic(earlier []table, bridge table, o option) {
 		t.want(false, o, "want PATTERN [in|out|both [QOS [LOCAL_PREFIX REMOTE_PREFIX]]], without braces; quote only a pattern with a space")
 		return
 	}
-	pattern, way, qos, local, remote := m[1]+m[2], strings.ToLower(m[3]), bridgeQoS[m[4]], m[5], m[6]
+	pattern := m[1] + m[2]
+	way := strings.ToLower(m[3])
+	qos := bridgeQoS[m[4]]
+	local := m[5]
+	remote := m[6]
 	t.want(local+pattern != "" && remote+pattern != "", o, "want both prefixes, since the pattern is empty")
 	rules := map[string]table{
 		"out": {"filter": local + pattern, "to": remote + template(local, pattern), "max-qos": qos},

@@ -46,7 +46,8 @@ func FuzzMosquitto(f *testing.F) {
 		if _, err := spec.Parse(spec.File, written[spec.File]); err != nil && written[spec.File] != nil {
 			t.Error(err)
 		}
-		if rules := string(written[config.UsersFile]); strings.Contains(rules, "['2000::/3'") && strings.Contains(rules, "['0.0.0.0/0'") {
+		rules := string(written[config.UsersFile])
+		if strings.Contains(rules, "['2000::/3'") && strings.Contains(rules, "['0.0.0.0/0'") {
 			t.Errorf("both IP versions are denied:\n%s", rules)
 		}
 		checkListeners(t, written[config.SettingsFile], strings.Contains(text, "allow_anonymous"))

@@ -70,7 +70,8 @@ func (t *translation) addLimits() {
 			unit := units[o.value[len(digits):]]
 			n, err := strconv.ParseInt(digits, 10, 33) // any uint32, or -1
 			t.want(err == nil && unit > 0 && (digits == o.value || l.name == "persistent_client_expiration"), o, "want a number")
-			if n *= unit; n <= 0 && n < l.least {
+			n *= unit
+			if n <= 0 && n < l.least {
 				n = l.most
 			}
 			earlier, _ := t.settings[l.setting].(int64) // of two options for one setting, the lower counts
@@ -83,9 +84,11 @@ func (t *translation) addLimits() {
 // reportRest reports the options that nothing has translated. One that may keep somebody out fails
 // the translation.
 func (t *translation) reportRest(s *section) {
-	difference, remedy := "no counterpart, so FoxMQ does not apply it", "FoxMQ could allow more without it; if you accept that, import a copy without this line"
+	difference := "no counterpart, so FoxMQ does not apply it"
+	remedy := "FoxMQ could allow more without it; if you accept that, import a copy without this line"
 	if s == &t.unnamed {
-		difference, remedy = "ignored, since it follows no listener", "follows no listener; move it below the listener that it is meant for"
+		difference = "ignored, since it follows no listener"
+		remedy = "follows no listener; move it below the listener that it is meant for"
 	}
 	for _, o := range *s {
 		if line := o.name + "=" + o.value; !asFoxMQ(line) {

@@ -61,7 +61,8 @@ func TestDifferencesAreTold(t *testing.T) {
 		{bridge + "bridge_outgoing_retain false", "bridge_outgoing_retain: no counterpart", "left out"},
 		{bridge + "bridge_tls_use_os_certs true", "mqtts://", "no counterpart"},
 	} {
-		if got, err := translate(t, c.text); err != nil || !strings.Contains(got, c.want) || strings.Contains(got, c.not) {
+		got, err := translate(t, c.text)
+		if err != nil || !strings.Contains(got, c.want) || strings.Contains(got, c.not) {
 			t.Errorf("%q: want %q without %q: %v\n%s", c.text, c.want, c.not, err, got)
 		}
 	}

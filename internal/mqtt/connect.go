@@ -97,7 +97,8 @@ func (d *decoder) connect() *Connect {
 // CONNACK [MQTT-3.1.2-2].
 func (d *decoder) protocol() (v Version, bridge bool) {
 	name, level := string(d.text()), d.byte()
-	if v = Version(level &^ bridgeFlag); v == V31 || v == V311 {
+	v = Version(level &^ bridgeFlag)
+	if v == V31 || v == V311 {
 		bridge = level&bridgeFlag != 0
 	} else {
 		v = Version(level)

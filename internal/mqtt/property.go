@@ -288,7 +288,9 @@ func (u UserProperties) All() iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
 		d := decoder{rest: u}
 		for len(d.rest) > 0 {
-			id, name, value := d.byte(), d.string(), d.string()
+			id := d.byte()
+			name := d.string()
+			value := d.string()
 			if d.err != nil || propertyID(id) != propUserProperty || !yield(name, value) {
 				return
 			}

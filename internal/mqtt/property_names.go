@@ -61,7 +61,8 @@ func AppendProperty(dst []byte, words ...string) ([]byte, error) {
 		return nil, fmt.Errorf("%s: %w", words[1], err)
 	}
 	d := decoder{rest: dst[start:], version: V5, where: where}
-	if d.next(); d.err != nil {
+	d.next()
+	if d.err != nil {
 		return nil, fmt.Errorf("%s: %w", words[1], d.err)
 	}
 	return dst, nil

@@ -45,7 +45,8 @@ func TestNamedPropertiesAreWhatTheDecoderReads(t *testing.T) {
 	if s.SubscriptionID != 1<<28-1 {
 		t.Errorf("subscribe: %+v", s)
 	}
-	if c := read(&Connect{Version: V5, UserProperties: wire["connect"]}).(*Connect); c.MaximumPacketSize != 70_000 || len(c.UserProperties) == 0 {
+	c := read(&Connect{Version: V5, UserProperties: wire["connect"]}).(*Connect)
+	if c.MaximumPacketSize != 70_000 || len(c.UserProperties) == 0 {
 		t.Errorf("connect: %+v", c)
 	}
 }

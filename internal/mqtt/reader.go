@@ -85,7 +85,8 @@ func (r *Reader) header(d *decoder, first byte) (size int, err error) {
 	}
 	n := 0
 	for more := true; more && n < len(r.field); n++ {
-		if r.field[n], err = r.src.ReadByte(); err != nil {
+		r.field[n], err = r.src.ReadByte()
+		if err != nil {
 			return 0, readError(err)
 		}
 		more = r.field[n] >= 0x80
@@ -132,7 +133,8 @@ func (r *Reader) decode(d *decoder, first byte, body []byte) (Packet, error) {
 	switch {
 	case d.packet == TypePublish:
 		r.publish.Topic = r.topic
-		if d.publish(&r.publish, first); len(r.publish.Topic) <= keptTopic {
+		d.publish(&r.publish, first)
+		if len(r.publish.Topic) <= keptTopic {
 			r.topic = r.publish.Topic
 		}
 	case d.packet == TypePuback && r.lending && len(body) == 2:
@@ -166,7 +168,8 @@ func (r *Reader) body(size int) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if read += n; read == size {
+		read += n
+		if read == size {
 			return body, nil
 		}
 		steps--

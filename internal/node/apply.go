@@ -67,7 +67,8 @@ func (n applierNode) Vote(a *applier.Applier, s *applier.Stage) {
 	earlier := n.ballots.Own()
 	n.voter.keepPosition(p)
 	n.voter.vote(p.Round, p.Digest())
-	if n.checkpointer.manyChanges.Store(s.Segment == 0 && a.ChangedBytes() >= maxChangedBytes); s.Segment == 0 {
+	n.checkpointer.manyChanges.Store(s.Segment == 0 && a.ChangedBytes() >= maxChangedBytes)
+	if s.Segment == 0 {
 		return
 	}
 	m := p.Meta(earlier)

@@ -156,7 +156,8 @@ func TestBackupReleasesTheCheckpoint(t *testing.T) {
 		d.boot(0)
 		d.load(0, 10, 0)
 		to := &purging{durable: d}
-		if err := d.members[0].node.Backup(t.Context(), backup.Source{Founding: book}, to); err != nil || to.last != nil {
+		err := d.members[0].node.Backup(t.Context(), backup.Source{Founding: book}, to)
+		if err != nil || to.last != nil {
 			t.Errorf("backup: %v; a purge at its end: %v", err, to.last)
 		}
 	})

@@ -62,7 +62,8 @@ func benchmark(b *testing.B, nodes int) {
 
 func publishMany(b *testing.B, n *node.Node, i, count int) {
 	ctx := context.Background()
-	if err := n.Pool().Submit(ctx, fair.Key{}, &replica.Connect{Connection: 1, ClientID: fmt.Sprint(i)}, replica.Token{}); err != nil {
+	err := n.Pool().Submit(ctx, fair.Key{}, &replica.Connect{Connection: 1, ClientID: fmt.Sprint(i)}, replica.Token{})
+	if err != nil {
 		b.Error(err)
 	}
 	message := replica.Message{Topic: fmt.Sprintf("bench/%d/topic", i), Payload: make([]byte, 64)}

@@ -204,7 +204,8 @@ func TestStopWhileRestoring(t *testing.T) {
 	n.cfg.Disk = disk
 	var asked sync.WaitGroup
 	asked.Go(func() {
-		if err := n.Do(func(*replica.Machine) { t.Error("it was run on a machine that is not there yet") }); !errors.Is(err, ErrStopped) {
+		err := n.Do(func(*replica.Machine) { t.Error("it was run on a machine that is not there yet") })
+		if !errors.Is(err, ErrStopped) {
 			t.Errorf("Do returns %v", err)
 		}
 	})

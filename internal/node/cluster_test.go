@@ -343,7 +343,8 @@ func (c *cluster) submit(i, first, count int) {
 		}})
 	}
 	for k, cmd := range commands {
-		if err := c.members[i].node.Pool().Submit(ctx, fair.Key{}, cmd, replica.Token{PacketID: uint16(first + k)}); err != nil {
+		err := c.members[i].node.Pool().Submit(ctx, fair.Key{}, cmd, replica.Token{PacketID: uint16(first + k)})
+		if err != nil {
 			c.t.Errorf("submit at node %d: %v", i, err)
 			return
 		}

@@ -41,7 +41,8 @@ func (n *Node) openEpoch() (err error) {
 	}
 	n.recovered = n.cfg.Disk.Recovered()
 	r := &n.recovered
-	if n.notes, err = epoch.DecodeNotes(r.Notes); err != nil {
+	n.notes, err = epoch.DecodeNotes(r.Notes)
+	if err != nil {
 		return err
 	}
 	if r.Copied { // a copied directory may lack own events; record that now, since the store reports it only once
@@ -57,7 +58,8 @@ func (n *Node) openEpoch() (err error) {
 	} else if m, err := checkpoint.DecodeMeta(r.Meta); err == nil { // Node.restore reports a decoding error later
 		n.epoch = min(m.Epoch, n.notes.Number())
 	}
-	if n.staleData = n.notes.Behind && n.outdated(); n.staleData {
+	n.staleData = n.notes.Behind && n.outdated()
+	if n.staleData {
 		n.epoch = n.notes.Number()
 	}
 	return nil

@@ -80,7 +80,8 @@ func TestWhoPublishesLittleWaitsLittle(t *testing.T) {
 				start, before := time.Now(), b.count()
 				for range messages {
 					cmd := &replica.Publish{Message: replica.Message{Topic: "little"}}
-					if err := n.Pool().Submit(ctx, client(much), cmd, replica.Token{Owner: &sent{time.Now()}}); err != nil {
+					err := n.Pool().Submit(ctx, client(much), cmd, replica.Token{Owner: &sent{time.Now()}})
+					if err != nil {
 						t.Error(err)
 					}
 					time.Sleep(5 * time.Millisecond)

@@ -173,7 +173,8 @@ func (r *logReader) read(ctx context.Context, in *bufio.Reader) error {
 	for more := true; more && ctx.Err() == nil; {
 		var events []*event.Event
 		var err error
-		if events, more, err = transfer.ReadEvents(in, r.node.domain); err != nil {
+		events, more, err = transfer.ReadEvents(in, r.node.domain)
+		if err != nil {
 			return err
 		}
 		if err := r.deliver(ctx, events); err != nil {

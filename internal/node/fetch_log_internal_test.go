@@ -389,7 +389,8 @@ func TestLogIsReadWhileTheNodeGains(t *testing.T) {
 			defer cancel()
 			start := time.Now()
 			n.fetcher.readLogs(ctx)
-			if took, percent := time.Since(start), n.fetcher.progress.Load().Percent(); took != c.want || percent == 100 {
+			took, percent := time.Since(start), n.fetcher.progress.Load().Percent()
+			if took != c.want || percent == 100 {
 				t.Errorf("%s: ended after %v, at %d %%", name, took, percent)
 			}
 		})

@@ -35,7 +35,8 @@ func TestGraphAndLatency(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if e := g.Events[0]; e.Creator != 0 || e.LastIndex != index || e.OrderedIn == 0 || e.Seen.IsZero() || len(e.Parents) == 0 ||
+			e := g.Events[0]
+			if e.Creator != 0 || e.LastIndex != index || e.OrderedIn == 0 || e.Seen.IsZero() || len(e.Parents) == 0 ||
 				!slices.Equal(e.Messages, []graph.Message{{Index: index, Topic: "from/0", ClientID: "c0-5"}}) {
 				t.Errorf("the event of index %d: %+v", index, e)
 			}

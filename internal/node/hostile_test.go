@@ -146,7 +146,8 @@ func TestFarOffVotesHarmNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPuppet(t)
 		for i := range uint64(200) {
-			if err := p.tell(func() *event.Message { return &event.Message{Votes: []event.Vote{p.vote(1<<40 + i*64)}} }); err != nil {
+			err := p.tell(func() *event.Message { return &event.Message{Votes: []event.Vote{p.vote(1<<40 + i*64)}} })
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -80,7 +80,8 @@ func (d *durable) fill(retained, sessions int) {
 	for i := range d.members {
 		all.Go(func() {
 			submit := func(cmd replica.Command) {
-				if err := d.members[i].node.Pool().Submit(context.Background(), fair.Key{}, cmd, replica.Token{}); err != nil {
+				err := d.members[i].node.Pool().Submit(context.Background(), fair.Key{}, cmd, replica.Token{})
+				if err != nil {
 					d.t.Errorf("submit at node %d: %v", i, err)
 				}
 			}

@@ -64,7 +64,8 @@ func newLevels(n *Node) *levels {
 		supports = n.Level()
 	}
 	delay := n.cfg.RiseAfter
-	if v.startedEmpty = !v.holdsBack && n.recovered.Empty; v.startedEmpty {
+	v.startedEmpty = !v.holdsBack && n.recovered.Empty
+	if v.startedEmpty {
 		delay = 0
 	}
 	v.tracker = level.NewTracker(max(0, n.cfg.Self), len(n.cfg.Keys), supports, delay)
@@ -271,7 +272,8 @@ func (b *shared) Level() uint64 { return b.level.Load() }
 func (n *Node) LeaveOut(members []int) error {
 	members = slices.Compact(slices.Sorted(slices.Values(members)))
 	for i, m := range members {
-		if members[i] = n.list.Slot(m); members[i] < 0 || members[i] == n.cfg.Self {
+		members[i] = n.list.Slot(m)
+		if members[i] < 0 || members[i] == n.cfg.Self {
 			return fmt.Errorf("cannot leave out member %d: want another member, from 0 to %d", m, n.list.Members[len(n.peers)-1].Number)
 		}
 	}

@@ -74,7 +74,8 @@ func TestNoWordWithoutTheDisk(t *testing.T) {
 	disk := &versionFile{hook: func(uint64) error { return errors.New("/data/VERSION: no space") }}
 	n := promising(t, disk, zap.New(core))
 	for range 3 {
-		if w, err := n.levels.signPromise(context.Background(), 2, 0); w != nil || err == nil || strings.Contains(err.Error(), "/data") {
+		w, err := n.levels.signPromise(context.Background(), 2, 0)
+		if w != nil || err == nil || strings.Contains(err.Error(), "/data") {
 			t.Errorf("gives %v, %v", w, err)
 		}
 	}

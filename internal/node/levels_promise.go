@@ -86,7 +86,8 @@ func (v *levels) storeRequired(least uint64) error {
 			v.node.cfg.Logger.Warn("cannot write machine level to the data directory; retrying",
 				zap.Uint64("level", least), zap.Error(err))
 		}
-		if p.failed = err != nil; p.failed {
+		p.failed = err != nil
+		if p.failed {
 			return err
 		}
 	}

@@ -54,7 +54,9 @@ func (v *levels) appendAnswer(dst []byte) []byte {
 // ignores extra bytes, which later programs may append.
 func decodeLevelAnswer(b []byte, members int) (s levelAnswer, clock int64, err error) {
 	d := codec.NewDecoder(b, codec.ErrMalformed)
-	s.level, s.Supports, s.Next = d.Uvarint(), d.Uvarint(), d.Uvarint()
+	s.level = d.Uvarint()
+	s.Supports = d.Uvarint()
+	s.Next = d.Uvarint()
 	s.In, clock = time.Duration(min(d.Uvarint(), uint64(longestDelay))), int64(d.Uvarint())
 	d.Each(uint64(members), func() { s.Without = append(s.Without, int(d.AtMost(uint64(members-1)))) })
 	return s, clock, d.Err

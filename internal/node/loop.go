@@ -191,7 +191,9 @@ func (l *loop) handleMail(peer int, m mail, now int64) {
 		}
 		l.receive(peer, m, now)
 	case m.connected && !box.connected:
-		box.connected, l.joined, l.peersChanged = true, true, true
+		box.connected = true
+		l.joined = true
+		l.peersChanged = true
 		l.node.connected.Add(1)
 		l.node.links.asks[peer].Raise()
 		if l.node.member() {
@@ -236,7 +238,8 @@ func (l *loop) handleReady() {
 		err = l.persist(&r)
 	}
 	l.publishDiskError(err)
-	if l.stuck = err != nil; l.stuck {
+	l.stuck = err != nil
+	if l.stuck {
 		return
 	}
 	l.node.graph.Record(l.driver.Engine(), r.Persist, r.Ordered)

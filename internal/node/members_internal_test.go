@@ -83,7 +83,8 @@ func TestFormerMembersGetLinksOnly(t *testing.T) {
 		}
 	}
 	var answer bytes.Buffer
-	if err := r.Serve(t.Context(), former, []byte{transfer.AskLinks, 0}, &answer); err != nil || !bytes.Equal(answer.Bytes(), n.notes.Links[0].Append([]byte{1})) {
+	err := r.Serve(t.Context(), former, []byte{transfer.AskLinks, 0}, &answer)
+	if err != nil || !bytes.Equal(answer.Bytes(), n.notes.Links[0].Append([]byte{1})) {
 		t.Errorf("links: %x, %v", answer.Bytes(), err)
 	}
 	n.restored.Store(true)
@@ -99,7 +100,8 @@ func TestInterruptedCheckpointIsNotLost(t *testing.T) {
 	c := &checkpointer{jobs: make(chan checkpointJob, 1)}
 	c.jobs <- checkpointJob{changes: map[string][]byte{"kept": {1}, "changed": {1}, "deleted": {1}}}
 	later := map[string][]byte{"changed": {2}, "deleted": nil}
-	if c.returnUnwritten(later); !reflect.DeepEqual(later, map[string][]byte{"kept": {1}, "changed": {2}, "deleted": nil}) {
+	c.returnUnwritten(later)
+	if !reflect.DeepEqual(later, map[string][]byte{"kept": {1}, "changed": {2}, "deleted": nil}) {
 		t.Error(later)
 	}
 }
@@ -110,7 +112,8 @@ func TestAPeerInTheOldEpochDoesNotReleaseARemovedMember(t *testing.T) {
 	n, link := founders(t)
 	n.links.receive(2, link(1, 3))
 	var answer bytes.Buffer
-	if err := n.links.serve(1, []byte{transfer.AskLinks, 1}, &answer); err != nil || !bytes.Equal(answer.Bytes(), []byte{0}) {
+	err := n.links.serve(1, []byte{transfer.AskLinks, 1}, &answer)
+	if err != nil || !bytes.Equal(answer.Bytes(), []byte{0}) {
 		t.Errorf("answer %x, %v", answer.Bytes(), err)
 	}
 }

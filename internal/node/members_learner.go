@@ -175,7 +175,8 @@ func (r *feedReader) read(ctx context.Context, peer int) (tooFar bool, repeated 
 	began := time.Now()
 	for more := true; more && err == nil; {
 		var events []*event.Event
-		if events, more, err = transfer.ReadEvents(in, n.domain); err == nil {
+		events, more, err = transfer.ReadEvents(in, n.domain)
+		if err == nil {
 			err = reader.deliver(ctx, events)
 		}
 		if reader.pending == p.Pending && (err == nil || ctx.Err() != nil) {

@@ -99,7 +99,8 @@ func (s *switcher) run(ctx context.Context) error {
 		if s.node.cfg.Now() > s.node.switchedAt+previousFeedKept {
 			s.node.previousFeed.Store(nil)
 		}
-		if pause = askEvery; !s.currentPoll().Empty() {
+		pause = askEvery
+		if !s.currentPoll().Empty() {
 			pause = changeCheckEvery
 		}
 	}
@@ -113,7 +114,8 @@ func (s *switcher) due() error {
 		return nil
 	}
 	own := s.graphEnd.Load().Change
-	if own.Votes = s.node.ballots.AtLeast(s.votesForLink(), own.Round, own.Next); own.Votes != nil {
+	own.Votes = s.node.ballots.AtLeast(s.votesForLink(), own.Round, own.Next)
+	if own.Votes != nil {
 		s.node.links.add([]epoch.Link{{Change: &own}})
 	}
 	switch later := s.node.links.known(); {
@@ -155,7 +157,9 @@ func (s *switcher) switchOver(ctx context.Context, a *applier.Applier) error {
 	next := &Node{shared: n.shared, cfg: n.cfg, founders: n.founders, notes: notes, epoch: n.epoch + 1}
 	next.cfg.Prove = link.Change.List.Size() > 1
 	next.init()
-	next.handover, next.switchedAt, next.wasReady = &handover{a.Machine(), base}, n.cfg.Now(), ready
+	next.handover = &handover{a.Machine(), base}
+	next.switchedAt = n.cfg.Now()
+	next.wasReady = ready
 	next.levels.noteRequired(n.levels.required())
 	next.previousFeed.Store(n.feed)
 	n.next = next

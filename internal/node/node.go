@@ -148,7 +148,8 @@ func New(cfg Config) (*Node, error) {
 // init sets up the fields that depend on the node's epoch.
 func (n *Node) init() {
 	n.lists, n.domain = n.notes.Lists(n.founders)[:n.epoch+1], n.notes.Domains(n.cfg.Domain)[n.epoch]
-	if n.list = n.lists[n.epoch]; n.epoch > 0 {
+	n.list = n.lists[n.epoch]
+	if n.epoch > 0 {
 		n.epochDigest = n.notes.Links[n.epoch-1].State()
 	}
 	key := &n.cfg.Key.PublicKey
@@ -157,10 +158,14 @@ func (n *Node) init() {
 	for i := range n.peers {
 		n.peers[i] = newMailbox()
 	}
-	n.stopped, n.transportSet, n.fatal = make(chan struct{}), make(chan struct{}), make(chan error, 1)
+	n.stopped = make(chan struct{})
+	n.transportSet = make(chan struct{})
+	n.fatal = make(chan error, 1)
 	n.voter.node, n.feedReader.node = n, n
 	n.checkpointer.node, n.checkpointer.jobs = n, make(chan checkpointJob, 1)
-	n.fetcher.node, n.fetcher.wanted, n.fetcher.installs = n, pace.NewSignal(), make(chan *installation)
+	n.fetcher.node = n
+	n.fetcher.wanted = pace.NewSignal()
+	n.fetcher.installs = make(chan *installation)
 	n.server.node, n.server.offered.Keep, n.server.tails.Keep = n, servedFor, tailKept
 	n.switcher.node, n.switcher.news = n, pace.NewSignal()
 	n.verifier = verify.NewVerifier(n.cfg.Keys)
@@ -179,7 +184,8 @@ func (n *Node) init() {
 // ended. Under a Host, the Network provides the transport.
 func (n *Node) Run(ctx context.Context, transport Transport, consumer Consumer) error {
 	defer n.stop()
-	if n.transport = transport; n.network != nil {
+	n.transport = transport
+	if n.network != nil {
 		n.transport = n.network.SetPeers(n.peerSet.Load())
 	}
 	close(n.transportSet)

@@ -215,7 +215,8 @@ func TestStopped(t *testing.T) {
 			t.Errorf("do: %v", err)
 		}
 		end := &replica.End{Connection: 1}
-		if err := n.Pool().Submit(context.Background(), fair.Key{}, end, replica.Token{}); !errors.Is(err, node.ErrStopped) {
+		err := n.Pool().Submit(context.Background(), fair.Key{}, end, replica.Token{})
+		if !errors.Is(err, node.ErrStopped) {
 			t.Errorf("submit: %v", err)
 		}
 		if err := n.Pool().TrySubmit(fair.Key{}, end, replica.Token{}); !errors.Is(err, node.ErrStopped) {

@@ -33,7 +33,8 @@ func (l *loop) persist(r *driver.Ready) error {
 	}
 	if l.segment == 0 {
 		var err error
-		if l.segment, err = l.rotate(r); err != nil {
+		l.segment, err = l.rotate(r)
+		if err != nil {
 			return err
 		}
 	}

@@ -81,10 +81,13 @@ func (p *purger) begin() bool {
 	if last == 0 || last == p.done || status == nil || n.cfg.Disk == nil {
 		return false
 	}
-	if p.done = n.cfg.Disk.Purged(); last == p.done {
+	p.done = n.cfg.Disk.Purged()
+	if last == p.done {
 		return false
 	}
-	p.erasure, p.round, p.began = last, status.Pending+purgeMargin, time.Now()
+	p.erasure = last
+	p.round = status.Pending + purgeMargin
+	p.began = time.Now()
 	return true
 }
 

@@ -110,7 +110,8 @@ func (n *Node) restoreCheckpoint(ctx context.Context, l *loop, a *applier.Applie
 	if err != nil {
 		return corrupt(err)
 	}
-	if l.driver, err = driver.Restore(l.config(), *base, n.cfg.Now()); err != nil {
+	l.driver, err = driver.Restore(l.config(), *base, n.cfg.Now())
+	if err != nil {
 		return corrupt(err)
 	}
 	machine, err := n.load(ctx)
@@ -189,7 +190,8 @@ func (n *Node) readBatches(ctx context.Context, read func(func(record []byte) er
 		if err != nil {
 			return corrupt(err)
 		}
-		if batch = append(batch, e); len(batch) == replayBatch {
+		batch = append(batch, e)
+		if len(batch) == replayBatch {
 			f(batch)
 			batch = batch[:0]
 		}

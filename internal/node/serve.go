@@ -90,7 +90,8 @@ func (s *server) serveOffer(ctx context.Context, peer int, r *transfer.Checkpoin
 	start := time.Now()
 	c, err := s.awaitCertified(ctx, r.Round)
 	if errors.Is(err, errNothing) && n.voter.fallbackVotes() < n.ballots.Enough {
-		if c, _ = s.openCertified(r.Round, n.voter.fallbackVotes()); c != nil { // openCertified has logged any error
+		c, _ = s.openCertified(r.Round, n.voter.fallbackVotes())
+		if c != nil { // openCertified has logged any error
 			err = nil
 		}
 	}
@@ -179,7 +180,8 @@ func (s *server) openCertified(round uint64, votes int) (*certified, error) {
 	n := s.node
 	// This runs fifty times a second while a peer waits, possibly for a checkpoint that never
 	// comes. So check first without reading the disk.
-	if k := n.checkpointer.last.Load(); k != nil && (k.Round < round || k.Digest != n.epochDigest && n.ballots.AtLeast(votes, k.Round, k.Digest) == nil) {
+	k := n.checkpointer.last.Load()
+	if k != nil && (k.Round < round || k.Digest != n.epochDigest && n.ballots.AtLeast(votes, k.Round, k.Digest) == nil) {
 		return nil, nil
 	}
 	v, err := n.cfg.Disk.View()

@@ -185,7 +185,8 @@ func (s *server) serveFeed(ctx context.Context, request []byte, answer io.Writer
 	for err := w.Number(pending); err == nil; err = cmp.Or(w.Err(), ctx.Err()) {
 		switch e, grown := f.At(offset); {
 		case e != nil:
-			if offset++; e.BirthRound >= r.Birth {
+			offset++
+			if e.BirthRound >= r.Birth {
 				_ = w.Block(e.Append(nil)) // if this fails, w.Err returns the error
 			}
 		case grown == nil:

@@ -144,13 +144,20 @@ func (n *Node) Status() Status {
 	if reason := n.diskErr.Load(); reason != nil {
 		s.Disk = *reason
 	}
-	s.Disputes, s.Deaths, s.Catchup = n.disputes.Load(), n.deaths(n.cfg.Self), 100
+	s.Disputes = n.disputes.Load()
+	s.Deaths = n.deaths(n.cfg.Self)
+	s.Catchup = 100
 	if p := n.fetcher.progress.Load(); p != nil {
 		s.Catchup = p.Percent()
 	}
 	if p := n.driverStatus.Load(); p != nil {
-		s.State, s.Round, s.Dropped = stateNames[p.State], p.Pending, p.Dropped
-		s.Own, s.Unordered, s.Waiting, s.Missing = p.Own, p.Unordered, p.Waiting, p.Missing
+		s.State = stateNames[p.State]
+		s.Round = p.Pending
+		s.Dropped = p.Dropped
+		s.Own = p.Own
+		s.Unordered = p.Unordered
+		s.Waiting = p.Waiting
+		s.Missing = p.Missing
 		s.Double, s.Peers = p.Double.Seq, n.peerStatus(p)
 		s.Gap = n.gap(p)
 		s.WindowFull = time.Duration(p.WindowFull)

@@ -55,7 +55,8 @@ func (t *throttle) charge(now, cost int64) time.Duration {
 // peer's goroutine.
 func (n *Node) throttlePeer(from int, cost int64) {
 	t := &n.peers[from].throttle
-	if cost += t.asked.Swap(0); cost == 0 {
+	cost += t.asked.Swap(0)
+	if cost == 0 {
 		return
 	}
 	pause := t.charge(n.cfg.Now(), cost)

@@ -33,7 +33,10 @@ func (m *Machine) Bars(c *Connect) bool {
 func (m *Machine) exceedsConnect(a *account, c *Connect, node int, old *session, persistent bool) excess {
 	var here, connected, wasPersistent, had int
 	if old != nil {
-		here, connected, wasPersistent, had = oneIf(old.connected && old.conn.Node == node), oneIf(old.connected), oneIf(old.persistent), old.cost()
+		here = oneIf(old.connected && old.conn.Node == node)
+		connected = oneIf(old.connected)
+		wasPersistent = oneIf(old.persistent)
+		had = old.cost()
 	}
 	own, wants := oneIf(old.heldBy(a)), c.cost()
 	return cmp.Or(

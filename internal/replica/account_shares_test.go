@@ -550,7 +550,8 @@ func TestAMessageIsChargedOnceToEachUser(t *testing.T) {
 	w.guest("bob").publish("t", 10_000)
 	for i, v := range all {
 		user, left := fmt.Sprint("user", i%20), int64(3-i/20)
-		if got, want := w.holds(user, replica.PoolWaitingBytes), 10_000+1+256+left*replica.DeliveryOverhead; got != want {
+		got, want := w.holds(user, replica.PoolWaitingBytes), 10_000+1+256+left*replica.DeliveryOverhead
+		if got != want {
 			t.Fatalf("%s holds %d bytes with %d deliveries, want %d", user, got, left, want)
 		}
 		w.do(&replica.Ack{Connection: v.number, Done: []uint64{0}})
@@ -666,7 +667,8 @@ func TestALateBirthIsCertifiedUnlessItHasOtherInstructions(t *testing.T) {
 		w.apply(1, &replica.Connect{Connection: 99, ClientID: "edge"})
 		birth := w.do(&replica.Publish{Connection: 99, Message: replica.Message{Topic: "spBv1.0/g/NBIRTH/e", Payload: []byte("x")}, Instructions: in}).Outcome
 		data := w.do(&replica.Publish{Connection: 99, Message: replica.Message{Topic: "spBv1.0/g/NDATA/e"}}).Outcome
-		if certified := w.Counts().Retained == 1; birth != want || data != want || certified != (want == replica.Applied) {
+		certified := w.Counts().Retained == 1
+		if birth != want || data != want || certified != (want == replica.Applied) {
 			t.Errorf("%+v: birth %v, data %v, certified %t", in, birth, data, certified)
 		}
 	}
@@ -726,7 +728,8 @@ func TestQuotasHoldAndWhatIsHeldCanBeReplaced(t *testing.T) {
 			if w.drops = nil; !all(w) || w.ViewAccount(replica.UserNamed("eve")).Held != held || len(w.drops) > 0 {
 				t.Errorf("above its quotas the user cannot replace what it holds: %v", w.drops)
 			}
-			if v := w.enter("eve", replica.Connect{ClientID: "eve", Clean: true}); !v.retain("state", 0) || w.holds("eve", replica.PoolRetained) > 0 {
+			v := w.enter("eve", replica.Connect{ClientID: "eve", Clean: true})
+			if !v.retain("state", 0) || w.holds("eve", replica.PoolRetained) > 0 {
 				t.Error("above its quotas the user cannot delete what it holds")
 			}
 		})
@@ -744,7 +747,8 @@ func TestWhatWasStoredBelowTheLevelStays(t *testing.T) {
 	}
 	w.raise(level.Highest)
 	w.reload()
-	if unknown := w.ViewAccount(replica.Holder{}).Held; unknown[replica.PoolRetained] != 64 || unknown[replica.PoolQueues] != 1 {
+	unknown := w.ViewAccount(replica.Holder{}).Held
+	if unknown[replica.PoolRetained] != 64 || unknown[replica.PoolQueues] != 1 {
 		t.Fatalf("the unknown holder has %v", unknown)
 	}
 	w.do(&replica.SetQueue{Name: "q"})
@@ -813,7 +817,8 @@ func TestAQueueThatRefusesIsTheOperators(t *testing.T) {
 	for eve.publish("jobs", 1) {
 		taken++
 	}
-	if q, _ := w.ViewWorkQueue("q"); taken < 48 || q.Live.Waiting+q.Live.Assigned != taken || w.holds("eve", replica.PoolQueues) > 0 {
+	q, _ := w.ViewWorkQueue("q")
+	if taken < 48 || q.Live.Waiting+q.Live.Assigned != taken || w.holds("eve", replica.PoolQueues) > 0 {
 		t.Errorf("%d messages were acknowledged: %+v", taken, q)
 	}
 }
@@ -851,7 +856,8 @@ func TestTheFullestAccountsComeFirst(t *testing.T) {
 		}
 	}
 	w.do(quotaOf("user0", replica.PoolSessions, 2))
-	if list, all := w.ViewAccounts(3); all != 20 || fmt.Sprint(list[0].Holder, list[1].Holder, list[2:][0].Holder, len(list)) != "user0 user19 user18 3" {
+	list, all := w.ViewAccounts(3)
+	if all != 20 || fmt.Sprint(list[0].Holder, list[1].Holder, list[2:][0].Holder, len(list)) != "user0 user19 user18 3" {
 		t.Errorf("%d accounts: %v", all, list)
 	}
 }

@@ -30,7 +30,8 @@ func (c *claims) add(a *account, sign int) (only bool) {
 		c.first = a
 	}
 	if c.first == a {
-		if c.count += int32(sign); c.count == 0 {
+		c.count += int32(sign)
+		if c.count == 0 {
 			c.first = nil
 		}
 		return int(c.count) == max(sign, 0)
@@ -38,13 +39,15 @@ func (c *claims) add(a *account, sign int) (only bool) {
 	if c.others == nil {
 		c.others = map[*account]int32{}
 	}
-	if c.others[a] += int32(sign); sign > 0 {
+	c.others[a] += int32(sign)
+	if sign > 0 {
 		return c.others[a] == 1
 	}
 	if c.others[a] > 0 {
 		return false
 	}
-	if c.others = container.Delete(c.others, a, &c.peak); len(c.others) == 0 { // the message may stay queued for days
+	c.others = container.Delete(c.others, a, &c.peak)
+	if len(c.others) == 0 { // the message may stay queued for days
 		c.others, c.peak = nil, 0
 	}
 	return true

@@ -30,7 +30,8 @@ func (s *bans) index(t BanTarget, on bool) {
 }
 
 func include[K comparable](set map[K]bool, key K, on bool) {
-	if set[key] = true; !on {
+	set[key] = true
+	if !on {
 		delete(set, key)
 	}
 }

@@ -132,7 +132,9 @@ func (c *SteerBridge) apply(m *Machine, res *Result) Outcome {
 		if b.Term != 0 || to > b.Position {
 			return Stale
 		}
-		b.Term, b.Owner, b.inStep = m.index, res.Node, false
+		b.Term = m.index
+		b.Owner = res.Node
+		b.inStep = false
 	case Advance, Yield, Remember, InStep, OutOfStep:
 		if !b.OwnedBy(res.Node) || c.Term != b.Term {
 			return Stale

@@ -43,7 +43,8 @@ func (c *SteerBridge) Append(dst []byte) []byte {
 // Append implements Command.
 func (c *Import) Append(dst []byte) []byte {
 	dst = appendNumbers(appendString(append(dst, kindImport), c.Name), c.Term)
-	if dst = append(appendOffset(dst, c.Source, c.Offset), bit(c.IfAbsent, 1)|byte(c.Refresh)<<1); c.Refresh != 0 {
+	dst = append(appendOffset(dst, c.Source, c.Offset), bit(c.IfAbsent, 1)|byte(c.Refresh)<<1)
+	if c.Refresh != 0 {
 		dst = appendNumbers(dst, c.Since)
 	}
 	return c.Message.append(dst)
@@ -71,10 +72,12 @@ func (d *decoder) bridgeCommand(kind byte) Command {
 	c := &Import{Name: d.bridgeName(), Term: d.Uvarint()}
 	c.Source, c.Offset = d.offset()
 	flags := d.flags(conditions)
-	if c.IfAbsent, c.Refresh = flags&1 != 0, Refresh(flags>>1); c.Refresh != 0 {
+	c.IfAbsent, c.Refresh = flags&1 != 0, Refresh(flags>>1)
+	if c.Refresh != 0 {
 		c.Since = d.Uvarint()
 	}
-	if d.message(&c.Message); topic.IsDirect(c.Message.Topic) || strings.HasPrefix(c.Message.Topic, topic.QueuePrefix) {
+	d.message(&c.Message)
+	if topic.IsDirect(c.Message.Topic) || strings.HasPrefix(c.Message.Topic, topic.QueuePrefix) {
 		d.Fail("reserved topic") // no client could delete a retained message on such a topic
 	}
 	return c
@@ -141,7 +144,11 @@ func (l *loader) bridge() record {
 	b.Author = author
 	b.SteeredBy = steeredBy
 	b.Note = string(l.Block(MaxBridgeNote))
-	b.Paused, b.Term, b.Owner, b.Position, b.Lost = l.flags(2) != 0, l.Uvarint(), l.node(), l.Uvarint(), l.Uvarint()
+	b.Paused = l.flags(2) != 0
+	b.Term = l.Uvarint()
+	b.Owner = l.node()
+	b.Position = l.Uvarint()
+	b.Lost = l.Uvarint()
 	l.check(b.Term <= m.index && (b.Term != 0 || b.Owner == 0), "a bridge's term is in the future, or it has an owner but no term")
 	l.check(b.Position <= m.index+1 && b.Sends == (b.Position != 0), "a bridge's position is in the future, or does not agree with whether it sends")
 	for range l.count(maxLosses) {

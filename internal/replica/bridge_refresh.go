@@ -76,7 +76,8 @@ func (m *Machine) rememberRemote(b *bridge, theirs *Message, index uint64) {
 // forgetRemote forgets the remote value of a topic, because the local value equals it again.
 func (m *Machine) forgetRemote(b *bridge, name string) {
 	if before := len(b.replaced); before > 0 {
-		if delete(b.replaced, shortHash([]byte(name))); len(b.replaced) < before {
+		delete(b.replaced, shortHash([]byte(name)))
+		if len(b.replaced) < before {
 			m.touchBridge(b)
 		}
 	}

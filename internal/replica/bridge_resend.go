@@ -33,7 +33,8 @@ func (d *decoder) resend() *Resend {
 	d.require(level.Shares)
 	const longestID = 256
 	c := &Resend{Name: d.bridgeName(), ID: string(d.Block(longestID))}
-	if d.message(&c.Message); strings.HasPrefix(c.Message.Topic, "$") && (!c.outgoing() || c.Message.Retain) {
+	d.message(&c.Message)
+	if strings.HasPrefix(c.Message.Topic, "$") && (!c.outgoing() || c.Message.Retain) {
 		d.Fail("reserved topic")
 	}
 	return c

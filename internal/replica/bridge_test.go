@@ -59,7 +59,8 @@ func (b *bridged) apply(member int, cmd replica.Command) (res replica.Result) {
 func (b *bridged) expect(want replica.Outcome, member int, cmd replica.Command) {
 	b.t.Helper()
 	res := b.apply(member, cmd)
-	if _, imports := cmd.(*replica.Import); res.Outcome != want || imports && (len(res.Effects) == 1) != (want == replica.Applied) {
+	_, imports := cmd.(*replica.Import)
+	if res.Outcome != want || imports && (len(res.Effects) == 1) != (want == replica.Applied) {
 		b.t.Fatalf("%+v: outcome %d with %d effects, want %d", cmd, res.Outcome, len(res.Effects), want)
 	}
 }
@@ -104,7 +105,8 @@ func TestBridgeHasOneOwner(t *testing.T) {
 	b.expect(replica.Stale, 2, b.steer(replica.Skip, place+1))
 	b.expect(replica.Applied, 2, b.steer(replica.Skip, place+3))
 	b.expect(replica.Applied, 2, b.steer(replica.Skip, math.MaxUint64))
-	if s, last := b.state(), b.live.Index(); s.Term != 0 || s.Lost != last-place || !slices.Equal(s.Losses, []replica.Loss{{First: place + 1, Last: last}}) {
+	s, last := b.state(), b.live.Index()
+	if s.Term != 0 || s.Lost != last-place || !slices.Equal(s.Losses, []replica.Loss{{First: place + 1, Last: last}}) {
 		t.Errorf("at index %d: %+v", last, s)
 	}
 }

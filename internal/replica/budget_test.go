@@ -296,7 +296,8 @@ func TestUnsettledSessionCountsTimeFromItsDisconnect(t *testing.T) {
 
 		p.now += c.away * second
 		p.must(1, &replica.Connect{Connection: 1, ClientID: "client1", Expiry: 10})
-		if present := p.res.Effects[len(p.res.Effects)-1].Session.Present; present != c.present || len(p.wills()) != c.wills {
+		present := p.res.Effects[len(p.res.Effects)-1].Session.Present
+		if present != c.present || len(p.wills()) != c.wills {
 			t.Errorf("after %d s: session present %t, wills %v", c.away, present, p.wills())
 		}
 	}

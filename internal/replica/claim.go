@@ -160,7 +160,8 @@ func (m *Machine) claim(s *session, sub *Subscription, cmd *Subscribe, res *Resu
 	}
 	t := c.tickets[name]
 	if t == nil {
-		if t = m.newTicket(s.account, c, name); t == nil {
+		t = m.newTicket(s.account, c, name)
+		if t == nil {
 			m.counts.ClaimsRefused++
 			return mqtt.QuotaExceeded
 		}
@@ -189,7 +190,8 @@ func (m *Machine) newTicket(a *account, c *claimant, name string) *ticket {
 		m.addClaimant(c)
 	}
 	t := &ticket{owner: c, serial: all.serial}
-	if m.addTicket(t, name); t.prev == nil {
+	m.addTicket(t, name)
+	if t.prev == nil {
 		m.giveToken(t)
 		all.unsettled = append(all.unsettled, t.line)
 	}
@@ -234,7 +236,8 @@ func (m *Machine) addTicket(t *ticket, name string) {
 		l = &line{topic: topic.HolderPrefix + name}
 		m.claims.lines.Set(l.topic, l)
 	}
-	if t.line, t.prev = l, l.last; l.last == nil {
+	t.line, t.prev = l, l.last
+	if l.last == nil {
 		l.first = t
 	} else {
 		l.last.next = t

@@ -25,7 +25,8 @@ func BenchmarkRestartWithClaims(b *testing.B) {
 				}
 				b.StartTimer()
 				var res replica.Result
-				if m.Apply(m.Time(), 0, new(replica.Tick).Append(replica.Header{Incarnation: 9}.Append(nil)), &res); len(res.Claims) != c.connections*c.each {
+				m.Apply(m.Time(), 0, new(replica.Tick).Append(replica.Header{Incarnation: 9}.Append(nil)), &res)
+				if len(res.Claims) != c.connections*c.each {
 					b.Fatalf("%d names are vacant", len(res.Claims))
 				}
 			}

@@ -145,7 +145,8 @@ func (w *walk) claims(all *claimTable) {
 	seen := map[*claimant]bool{}
 	for _, l := range all.lines.All() {
 		for t := l.first; t != nil; t = t.next {
-			if w.emit(t); !seen[t.owner] {
+			w.emit(t)
+			if !seen[t.owner] {
 				seen[t.owner] = true
 				w.emit(t.owner)
 			}

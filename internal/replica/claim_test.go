@@ -237,7 +237,8 @@ func TestANameStaysVacantUntilItsHolderMustHaveNoticed(t *testing.T) {
 			step(w)
 		}
 		got := w.vacancy()
-		if v, _ := w.ViewClaim("x"); got < c.least || got > c.least+min(c.least, time.Second) || v.ClientID != "second" || v.Token <= token {
+		v, _ := w.ViewClaim("x")
+		if got < c.least || got > c.least+min(c.least, time.Second) || v.ClientID != "second" || v.Token <= token {
 			t.Errorf("%s: vacant for %v, want %v and a little; then %+v", name, got, c.least, v)
 		}
 	}
@@ -256,7 +257,8 @@ func TestARestoreKeepsNamesVacantAndTokensRising(t *testing.T) {
 	w.apply(0, &replica.Connect{Connection: 1, ClientID: "new"})
 	w.apply(0, claimOf(1, replica.Lease{}, "x"))
 	got := w.vacancy()
-	if v, _ := w.ViewClaim("x"); got < 7*time.Second || v.ClientID != "new" || v.Token < token+uint64(24*time.Hour/time.Microsecond) {
+	v, _ := w.ViewClaim("x")
+	if got < 7*time.Second || v.ClientID != "new" || v.Token < token+uint64(24*time.Hour/time.Microsecond) {
 		t.Errorf("vacant for %v, and then %+v", got, v)
 	}
 }
@@ -298,7 +300,8 @@ func TestClaimsHaveBounds(t *testing.T) {
 		t.Errorf("the greedy user holds %d, or the modest one is refused", held)
 	}
 	for _, name := range []string{"a/+", "#", "", strings.Repeat("x", replica.MaxClaimName+1)} {
-		if code := w.do(claimOf(bob.number, replica.Lease{}, name)).Effects[0].Codes[0]; code != mqtt.TopicFilterInvalid {
+		code := w.do(claimOf(bob.number, replica.Lease{}, name)).Effects[0].Codes[0]
+		if code != mqtt.TopicFilterInvalid {
 			t.Errorf("%.10q gets %v", name, code)
 		}
 	}
@@ -353,7 +356,8 @@ func TestAReplacedMemberCannotReleaseAName(t *testing.T) {
 	c.machine.SetMembers(next)
 	delete(c.headers, 3)
 	c.apply(3, &replica.End{Connection: 1, Closure: &replica.Closure{ByClient: true}}, replica.Stale)
-	if v, _ := c.machine.ViewClaim("x"); v.VacantUntil < 1e9+int64(replica.ClaimProofPeriod) || fmt.Sprint(c.machine.Waiters("x")) != "[0 2]" {
+	v, _ := c.machine.ViewClaim("x")
+	if v.VacantUntil < 1e9+int64(replica.ClaimProofPeriod) || fmt.Sprint(c.machine.Waiters("x")) != "[0 2]" {
 		t.Errorf("the name is %+v, and %v wait", v, c.machine.Waiters("x"))
 	}
 }

@@ -32,7 +32,8 @@ func (m *Machine) viewLine(l *line) ClaimView {
 // ClaimFrom returns the first claim, in the order of names, whose name has the prefix and does not
 // sort before from.
 func (m *Machine) ClaimFrom(prefix, from string) (v ClaimView, ok bool) {
-	if l, found := m.claims.lines.From(topic.HolderPrefix + max(prefix, from)); found && strings.HasPrefix(l.name(), prefix) {
+	l, found := m.claims.lines.From(topic.HolderPrefix + max(prefix, from))
+	if found && strings.HasPrefix(l.name(), prefix) {
 		return m.viewLine(l), true
 	}
 	return v, false

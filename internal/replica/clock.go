@@ -171,16 +171,24 @@ func (m *Machine) runTimer(t *timer, res *Result) {
 func (m *Machine) Deadline() (at int64, node int, ok bool) {
 	if len(m.sessions.urgentTimers) > 0 {
 		first := m.sessions.urgentTimers[0]
-		at, node, ok = first.at, first.session.conn.Node, true
+		at = first.at
+		node = first.session.conn.Node
+		ok = true
 	}
 	if b := m.bans.first(); b != nil && (!ok || b.Until < at) {
-		at, node, ok = b.Until, b.Node, true
+		at = b.Until
+		node = b.Node
+		ok = true
 	}
 	if idle := m.work.idle; len(idle) > 0 && (!ok || idle[0].ends() < at) {
-		at, node, ok = idle[0].ends(), 0, true
+		at = idle[0].ends()
+		node = 0
+		ok = true
 	}
 	if next, waits := m.nextTick(); waits && (!ok || next < at) {
-		at, node, ok = next, 0, true
+		at = next
+		node = 0
+		ok = true
 	}
 	return at + m.gaps, node, ok
 }

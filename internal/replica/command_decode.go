@@ -167,10 +167,12 @@ func (d *decoder) end() *End {
 	e := &End{Connection: d.connection()}
 	flags := d.flags(endEnd)
 	e.PublishWill = flags&endPublishWill != 0
-	if e.HasExpiry = flags&endHasExpiry != 0; e.HasExpiry {
+	e.HasExpiry = flags&endHasExpiry != 0
+	if e.HasExpiry {
 		e.Expiry = d.uint32()
 	}
-	if e.HasUnsent = flags&endHasUnsent != 0; e.HasUnsent {
+	e.HasUnsent = flags&endHasUnsent != 0
+	if e.HasUnsent {
 		e.Unsent = d.Uvarint()
 	}
 	e.Failed = flags&endFailed != 0
@@ -308,7 +310,10 @@ func (d *decoder) message(m *Message) {
 	if d.Err != nil {
 		return
 	}
-	if m.Properties, m.Payload, d.Rest = properties, d.Rest, nil; !d.owned {
+	m.Properties = properties
+	m.Payload = d.Rest
+	d.Rest = nil
+	if !d.owned {
 		m.Detach()
 	}
 }

@@ -93,7 +93,8 @@ func afterSharesSetup(t testing.TB) records {
 	m.Raise(level.Highest)
 	for i, cmd := range sharesSetup {
 		var res replica.Result
-		if m.Apply(second, 0, cmd.Append(replica.Header{Incarnation: 1, Number: uint64(i)}.Append(nil)), &res); res.Outcome != replica.Applied {
+		m.Apply(second, 0, cmd.Append(replica.Header{Incarnation: 1, Number: uint64(i)}.Append(nil)), &res)
+		if res.Outcome != replica.Applied {
 			t.Fatalf("%+v: outcome %v", cmd, res.Outcome)
 		}
 	}

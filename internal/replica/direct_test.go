@@ -39,7 +39,8 @@ func TestDirectMessagesReachOneSession(t *testing.T) {
 	r.expect(directTo("$to/a%2fb/x", 0), replica.Applied, replica.Undeliverable)
 
 	var kept leaf.Entry
-	if r.expect(directTo("$to/a%2Fb/x", 1), replica.Applied, replica.Direct, replica.Send).Entry(&kept); len(kept.Items) > 0 {
+	r.expect(directTo("$to/a%2Fb/x", 1), replica.Applied, replica.Direct, replica.Send).Entry(&kept)
+	if len(kept.Items) > 0 {
 		t.Errorf("history, bridges and receipts get %+v", kept.Items)
 	}
 	r.expect(directTo("$to/a%2Fb/x", 1), replica.Repeated)

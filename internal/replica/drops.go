@@ -61,7 +61,9 @@ func (m *Machine) loseShared(g *group, b *body) {
 		if min(h.qos, b.message.QoS) == 0 {
 			continue
 		}
-		reason, owner, own := loss.GroupFull, loss.Owner{Kind: loss.Group, Name: g.name}, ownBytes(g.name, 1)
+		reason := loss.GroupFull
+		owner := loss.Owner{Kind: loss.Group, Name: g.name}
+		own := ownBytes(g.name, 1)
 		if !m.roomInAll(b, own, m.overhead()) {
 			reason = loss.ClusterFull
 		} else if e := m.exceedsDelivery(h.session, b, own); e.found() {

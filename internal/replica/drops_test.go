@@ -41,7 +41,8 @@ func TestASessionEndsWithoutLosingWhatItsClientHasOrCanGetAgain(t *testing.T) {
 	sent := r.apply(0, &replica.Publish{Connection: 1, Message: replica.Message{Topic: "t", QoS: 2}}).Effects[1].Delivery
 	r.apply(0, &replica.Ack{Connection: 1, Received: []uint64{sent.Number}})
 	queued := r.Counts().Queued
-	if got := r.apply(0, &replica.Connect{Connection: 2, ClientID: "x", Clean: true}).Drops; queued != 2 || len(got) > 0 {
+	got := r.apply(0, &replica.Connect{Connection: 2, ClientID: "x", Clean: true}).Drops
+	if queued != 2 || len(got) > 0 {
 		t.Errorf("of %d deliveries, dropped %v", queued, got)
 	}
 }

@@ -29,7 +29,8 @@ func (s *Subscribe) appendHead(dst []byte) []byte {
 
 func (d *decoder) subscribeFrom() *Subscribe {
 	from, s := d.start(), d.subscribe()
-	if s.From = &from; slices.ContainsFunc(s.Subscriptions, func(one Subscription) bool { return shared(one.Filter) }) {
+	s.From = &from
+	if slices.ContainsFunc(s.Subscriptions, func(one Subscription) bool { return shared(one.Filter) }) {
 		d.Fail("a shared subscription cannot read the history")
 	}
 	return s
@@ -68,7 +69,9 @@ func (d *decoder) past(end Start, most int) (messages []Past) {
 		d.Rest = message
 		d.message(p.Message)
 		d.check(p.Start().after(last) && end.after(p.Start()) && len(messages) < most, "history messages are out of order, out of range or too many")
-		d.Rest, last, messages = rest, p.Start(), append(messages, p)
+		d.Rest = rest
+		last = p.Start()
+		messages = append(messages, p)
 	}
 	return messages
 }
@@ -112,7 +115,9 @@ func (b *bookmark) appendValue(dst []byte) []byte {
 func (l *loader) bookmark() record {
 	m := l.machine
 	b := &bookmark{session: l.sessionRef(), version: l.pastIndex()}
-	parks, live, count := l.Uvarint(), l.Uvarint(), l.Uvarint()
+	parks := l.Uvarint()
+	live := l.Uvarint()
+	count := l.Uvarint()
 	if !l.check(m.level >= level.Queues && live <= count && count > 0 && count <= MaxBehind, "a bookmark has a wrong number of subscriptions, or is below machine level 6") {
 		return nil
 	}
@@ -128,7 +133,8 @@ func (l *loader) bookmark() record {
 		b.reading = b.reading.With(h.behind(l.start()))
 		m.sessions.filters.Unsubscribe(h.filter, b.session)
 	}
-	if b.session.bookmark = b; parks > 0 {
+	b.session.bookmark = b
+	if parks > 0 {
 		m.startParking(b, parks)
 		for _, p := range l.past(Start{Index: m.index + 1}, maxParked/levelOverhead) {
 			l.check(m.parking.add(b, p), "too many bytes of buffered messages")

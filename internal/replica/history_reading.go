@@ -91,12 +91,16 @@ func (r Reading) Match(client string, p *Past) (d Delivery, ok bool) {
 			continue
 		}
 		ok, d.QoS = true, max(d.QoS, min(b.QoS, p.Message.QoS))
-		d.Retain, d.Order, d.Sender = d.Retain || b.RetainAsPublished && p.Message.Retain, d.Order || b.Order, d.Sender || b.Sender
+		d.Retain = d.Retain || b.RetainAsPublished && p.Message.Retain
+		d.Order = d.Order || b.Order
+		d.Sender = d.Sender || b.Sender
 		if b.ID != 0 {
 			d.IDs = append(d.IDs, b.ID)
 		}
 	}
 	slices.Sort(d.IDs)
-	d.Message, d.Time, d.Position = p.Message, p.Time, p.Position
+	d.Message = p.Message
+	d.Time = p.Time
+	d.Position = p.Position
 	return d, ok
 }

@@ -238,7 +238,9 @@ func (m *Machine) stopParking(b *bookmark) {
 	}
 	m.parking.bytes -= b.bytes
 	b.session.account.parked -= b.bytes
-	b.parks, b.parked, b.bytes = 0, nil, 0
+	b.parks = 0
+	b.parked = nil
+	b.bytes = 0
 	m.changes.touch(b)
 }
 
@@ -253,7 +255,8 @@ func (m *Machine) park(from *session, msg *Message) {
 		msg = msg.Keep()
 		p := Past{m.position(), m.time, from.client, msg}
 		admitted := m.level < level.Shares || bytePool(maxParkedTotal, m.parking.bytes).Admits(int64(b.session.account.parked), int64(p.cost()))
-		if m.changes.touch(b); !admitted || !m.parking.add(b, p) {
+		m.changes.touch(b)
+		if !admitted || !m.parking.add(b, p) {
 			m.stopParking(b)
 		}
 	}

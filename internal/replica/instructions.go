@@ -74,10 +74,12 @@ type Answer struct {
 // changed the state that the conditions test.
 func (m *Machine) follow(s *session, p *Publish, res *Result) Outcome {
 	in := p.Instructions
-	if res.Answer = m.firstAnswer(s, in.Once); res.Answer != nil {
+	res.Answer = m.firstAnswer(s, in.Once)
+	if res.Answer != nil {
 		return Repeated
 	}
-	if res.Answer = m.unmet(s, in.If, &p.Message); res.Answer != nil {
+	res.Answer = m.unmet(s, in.If, &p.Message)
+	if res.Answer != nil {
 		m.counts.ConditionsFailed++
 		return Unmet
 	}
@@ -88,7 +90,8 @@ func (m *Machine) follow(s *session, p *Publish, res *Result) Outcome {
 	msg := new(p.Message) // a stored pointer into p would keep the conditions in memory, where no limit counts them
 	var outcome Outcome
 	if in.Timer == nil {
-		if outcome = m.publishMessage(s, msg, res); outcome == Applied && in.Certify {
+		outcome = m.publishMessage(s, msg, res)
+		if outcome == Applied && in.Certify {
 			m.certify(s, msg, res)
 		}
 	} else {
@@ -97,7 +100,8 @@ func (m *Machine) follow(s *session, p *Publish, res *Result) Outcome {
 	if outcome != Applied {
 		return outcome
 	}
-	if res.Answer = &answer; in.Once != "" {
+	res.Answer = &answer
+	if in.Once != "" {
 		m.remember(&onceEntry{onceKey: onceKey{s.namespace(), in.Once}, first: answer, until: m.running.now + int64(OnceWindow)})
 	}
 	return Applied

@@ -107,7 +107,8 @@ func (r *registers) draw(x *rand.Rand) (*replica.Message, *replica.Instructions)
 func TestInstructionsAreLikeTheModel(t *testing.T) {
 	seen := map[string]int{}
 	for seed := range uint64(10) {
-		x, m := rand.New(rand.NewPCG(seed, 0)), newReloaded(t, []int{level.Shares, level.Highest}[seed%2], replica.DefaultLimits)
+		x := rand.New(rand.NewPCG(seed, 0))
+		m := newReloaded(t, []int{level.Shares, level.Highest}[seed%2], replica.DefaultLimits)
 		model, writers := registers{values: map[string]register{}, ids: map[string]replica.Position{}}, [4]*writer{}
 		for step := range uint64(200) {
 			m.now += int64(time.Millisecond)

@@ -198,7 +198,9 @@ func (m *Machine) Counts() Counts {
 		c.PermanentEntries = c.Entries - m.keyValues.users
 		c.PermanentEntryBytes = c.EntryBytes - m.keyValues.userBytes
 	}
-	c.Applied, c.Repeated, c.Stale = m.outcomes[Applied], m.outcomes[Repeated], m.outcomes[Stale]
+	c.Applied = m.outcomes[Applied]
+	c.Repeated = m.outcomes[Repeated]
+	c.Stale = m.outcomes[Stale]
 	c.Invalid, c.Ignored = m.outcomes[Invalid], m.outcomes[Ignored]
 	return c
 }

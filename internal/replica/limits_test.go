@@ -87,7 +87,8 @@ func TestWhatComesWithADeliveryCounts(t *testing.T) {
 		for range 100 {
 			m.do(&replica.Publish{Connection: 2, Message: replica.Message{Topic: strings.Join(levels, "/"), QoS: 1}})
 		}
-		if c := m.Counts(); c.Queued < 20 || c.Queued > 25 || c.QueuedBytes < 80_000 || c.QueuedBytes > limits.QueueBytes {
+		c := m.Counts()
+		if c.Queued < 20 || c.Queued > 25 || c.QueuedBytes < 80_000 || c.QueuedBytes > limits.QueueBytes {
 			t.Errorf("%s: %d wait, which count %d bytes", name, c.Queued, c.QueuedBytes)
 		}
 	}

@@ -98,7 +98,12 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 
 	effects := res.Effects[:0]
 	*res = Result{} // cleared and then filled field by field, which is faster than copying a struct literal
-	res.Index, res.Time, res.Gaps, res.Node, res.Outcome, res.Effects = m.index, m.time, m.gaps, node, Ignored, effects
+	res.Index = m.index
+	res.Time = m.time
+	res.Gaps = m.gaps
+	res.Node = node
+	res.Outcome = Ignored
+	res.Effects = effects
 
 	// The order of the following phases is part of the machine level.
 	m.runDue(res)

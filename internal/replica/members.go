@@ -72,7 +72,8 @@ type Confirm struct {
 
 // Append implements Command.
 func (a *Approve) Append(dst []byte) []byte {
-	if dst = append(dst, kindApprove); a.List == nil {
+	dst = append(dst, kindApprove)
+	if a.List == nil {
 		return dst
 	}
 	return a.List.Append(binary.AppendUvarint(dst, uint64(a.Until)))
@@ -98,7 +99,8 @@ func (d *decoder) approve() *Approve {
 func (d *decoder) confirm() *Confirm {
 	d.require(level.Queues)
 	promise, rest, err := event.DecodeLevelPromise(d.Rest)
-	if d.Rest = nil; err != nil || len(rest) != len(event.Domain{}) {
+	d.Rest = nil
+	if err != nil || len(rest) != len(event.Domain{}) {
 		d.Fail("malformed level promise")
 		return nil
 	}
@@ -158,7 +160,9 @@ func (m *Machine) grow(width int) {
 
 // resetMembers replaces all members by the given number of founding members.
 func (m *Machine) resetMembers(members int) {
-	m.members.nodes, m.switches, m.poll = nil, 0, noPoll
+	m.members.nodes = nil
+	m.switches = 0
+	m.poll = noPoll
 	m.members.list = membership.Founding(make([]*ecdsa.PublicKey, members))
 	m.budgets = budgets{recordState: m.budgets.recordState, members: &m.members}
 	m.grow(members)
@@ -204,7 +208,9 @@ func (l *loader) members() {
 	for _, member := range poll.Leaving {
 		l.check(member < m.width, "unknown member")
 	}
-	m.switches, m.poll, l.Rest = switches, poll, rest
+	m.switches = switches
+	m.poll = poll
+	l.Rest = rest
 }
 
 // Resettle adapts the state for use in another cluster with the given number of members. All

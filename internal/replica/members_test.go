@@ -33,7 +33,8 @@ func newChanging(t *testing.T, level int) (c *changing, next *membership.List, n
 	c = &changing{t, replica.New(4, replica.DefaultLimits), membership.Founding(book.Keys()[:4]), map[int]replica.Header{}, map[string][]byte{}}
 	c.machine.Raise(level)
 	c.machine.SetMembers(c.list)
-	if next, err = c.list.Next([]int{1}, []membership.Member{{Number: 3, Key: book.Keys()[4]}, {Number: -1, Key: book.Keys()[5]}}); err != nil {
+	next, err = c.list.Next([]int{1}, []membership.Member{{Number: 3, Key: book.Keys()[4]}, {Number: -1, Key: book.Keys()[5]}})
+	if err != nil {
 		t.Fatal(err)
 	}
 	return c, next, keys[5]
@@ -80,7 +81,8 @@ func TestMembersChange(t *testing.T) {
 	c.apply(1, &replica.Suspect{Member: 2, Incarnation: 1}, replica.Applied)
 
 	c.list = next
-	if c.machine.SetMembers(next); len(changedBy(c.machine)) > 0 || !c.machine.Poll().Empty() || c.machine.Connections(4) != 0 {
+	c.machine.SetMembers(next)
+	if len(changedBy(c.machine)) > 0 || !c.machine.Poll().Empty() || c.machine.Connections(4) != 0 {
 		t.Fatal("the new graph does not begin with the state that ended the old one")
 	}
 	delete(c.headers, 3)
@@ -99,7 +101,8 @@ func TestMembersChange(t *testing.T) {
 	for place := range next.Members {
 		rise.Promises = append(rise.Promises, event.LevelPromise{Creator: place, Level: rise.Level, Time: 1e9})
 	}
-	if c.machine.Apply(1e9, 0, rise.Append(c.headers[0].Append(nil)), &replica.Result{}); c.machine.Level() != rise.Level {
+	c.machine.Apply(1e9, 0, rise.Append(c.headers[0].Append(nil)), &replica.Result{})
+	if c.machine.Level() != rise.Level {
 		t.Error("the words of the new list do not raise the level")
 	}
 }

@@ -66,7 +66,10 @@ func (m *Message) Detach() {
 	own := make([]byte, n+len(m.Payload))
 	copy(own, m.Properties)
 	copy(own[n:], m.Payload)
-	if m.Properties, m.Payload, m.lent = nil, own[n:], false; n > 0 {
+	m.Properties = nil
+	m.Payload = own[n:]
+	m.lent = false
+	if n > 0 {
 		m.Properties = own[:n:n]
 	}
 }
@@ -77,7 +80,9 @@ func (m *Machine) decode(d *decoder) Command {
 		return d.command()
 	}
 	p := &m.loans[0]
-	m.loans, d.Rest, d.owned = m.loans[1:], d.Rest[1:], true
+	m.loans = m.loans[1:]
+	d.Rest = d.Rest[1:]
+	d.owned = true
 	*p = Publish{Connection: d.connection(), Message: Message{lent: true}}
 	d.message(&p.Message)
 	return p

@@ -86,7 +86,8 @@ func (m *Machine) forgetOnce() {
 	for left := forgetMost; left > 0 && m.once.overdue(m.running.now); left-- {
 		e := *m.once.queue.First()
 		m.once.queue.Pop()
-		if delete(m.once.byKey, e.onceKey); len(m.once.byKey) == 0 {
+		delete(m.once.byKey, e.onceKey)
+		if len(m.once.byKey) == 0 {
 			m.once.byKey = nil // a map never shrinks
 		}
 		a := m.accounts.of(e.Holder)

@@ -44,7 +44,8 @@ func (m *Machine) publishMessage(s *session, msg *Message, res *Result) Outcome 
 	case m.work.refusing.Len() > 0 && m.refuses(msg):
 		return Refused
 	case msg.Retain:
-		if msg = msg.Keep(); !m.retain(s, msg) {
+		msg = msg.Keep()
+		if !m.retain(s, msg) {
 			return Full
 		}
 		fallthrough
@@ -58,7 +59,12 @@ func (m *Machine) publishMessage(s *session, msg *Message, res *Result) Outcome 
 func (m *Machine) addPublishEffect(kind Kind, from *session, msg *Message, res *Result) {
 	res.Effects = append(res.Effects, Effect{})
 	e := &res.Effects[len(res.Effects)-1]
-	e.Kind, e.Number, e.Conn, e.ClientID, e.User, e.Message = kind, m.messages, from.conn, from.client, from.user, msg
+	e.Kind = kind
+	e.Number = m.messages
+	e.Conn = from.conn
+	e.ClientID = from.client
+	e.User = from.user
+	e.Message = msg
 }
 
 // retain sets the retained message of the message's topic, or clears it if the payload is empty. It

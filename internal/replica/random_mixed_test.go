@@ -211,7 +211,10 @@ func TestAllFeaturesAcrossTheRise(t *testing.T) {
 	for seed := range seeds {
 		x := &mixture{Rand: rand.New(rand.NewPCG(seed, 0)), clients: map[string]*mixedClient{}, seen: seen}
 		limits := replica.DefaultLimits
-		limits.Replay, limits.Queue, limits.QueuedBytes, limits.SubscriptionBytes = 2, oneOf(x, 5, 200), oneOf(x, 5000, 1<<20), oneOf(x, 9000, 1<<20)
+		limits.Replay = 2
+		limits.Queue = oneOf(x, 5, 200)
+		limits.QueuedBytes = oneOf(x, 5000, 1<<20)
+		limits.SubscriptionBytes = oneOf(x, 9000, 1<<20)
 		x.m = newReloaded(t, levels[x.IntN(len(levels)-1)], limits)
 		x.m.every = 3 + x.Uint64N(20)
 		for range x.IntN(300) {

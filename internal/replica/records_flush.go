@@ -205,7 +205,8 @@ func (h *stateHasher) rehash(c *change) bool {
 	if c.recorded {
 		h.hash.Remove(&old)
 	}
-	if c.recorded = !c.deleted; c.recorded {
+	c.recorded = !c.deleted
+	if c.recorded {
 		h.hash.Add(&c.seed)
 	}
 	return true

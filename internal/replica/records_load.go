@@ -145,7 +145,9 @@ func (l *loader) newMessage() *Message {
 
 func (l *loader) meta() record {
 	m := &l.machine.meta
-	m.index, m.time, m.bodies = l.Uvarint(), l.time(), l.Uvarint()
+	m.index = l.Uvarint()
+	m.time = l.time()
+	m.bodies = l.Uvarint()
 	l.check(m.index > 0, "the meta record has stream index 0")
 	if len(l.Rest) > 0 {
 		m.level, m.gaps = l.Uvarint(), l.time()

@@ -30,7 +30,9 @@ func (l *loader) block() record {
 	l.check(len(b.list) == 0 && b == s.queue.blocks[len(s.queue.blocks)-1], "blocks of deliveries are out of order")
 	b.list = make([]pending, 0, min(len(l.Rest), blockSize))
 	for id := uint64(0); l.Err == nil && len(l.Rest) > 0; {
-		offset, length, p := uint64(l.Byte()), uint64(l.Byte()), l.deliveryFlags()
+		offset := uint64(l.Byte())
+		length := uint64(l.Byte())
+		p := l.deliveryFlags()
 		p.via = newVia(l.groupName(), l.ids(l.Uvarint()))
 		l.check(offset+length <= blockSize, "a range of deliveries extends beyond its block")
 		for i := range length {

@@ -22,7 +22,8 @@ func (l *loader) session() record {
 	}
 	if flags&sessionConnectedAt != 0 {
 		l.require(level.Shares)
-		if s.connectedAt = l.pastIndex(); l.flags(2) != 0 && l.check(l.Byte() == kindInstructions, "the will's instructions begin with a wrong kind byte") {
+		s.connectedAt = l.pastIndex()
+		if l.flags(2) != 0 && l.check(l.Byte() == kindInstructions, "the will's instructions begin with a wrong kind byte") {
 			s.willInstructions = l.instructions()
 		}
 	}

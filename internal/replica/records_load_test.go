@@ -108,7 +108,10 @@ func TestLoadKeepsLimits(t *testing.T) {
 	c := m.Counts()
 	limits := replica.DefaultLimits
 	limits.Connections, limits.Retained, limits.RetainedBytes = 1, c.Retained, c.RetainedBytes
-	limits.Sessions, limits.SessionSubscriptions, limits.Queued, limits.QueuedBytes = c.Sessions, 3, c.Queued, c.QueuedBytes
+	limits.Sessions = c.Sessions
+	limits.SessionSubscriptions = 3
+	limits.Queued = c.Queued
+	limits.QueuedBytes = c.QueuedBytes
 	limits.QueuedBytes -= c.Queued * replica.DeliveryOverhead // they may be from before the rise
 	limits.Bans, limits.Entries, limits.EntryBytes = c.Bans, c.Entries, c.EntryBytes
 	if _, err := replica.Load(2, limits, disk.sorted()); err != nil {

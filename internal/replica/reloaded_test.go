@@ -38,7 +38,8 @@ func (r *reloaded) raise(level int) {
 
 func (r *reloaded) apply(node int, cmd replica.Command) *replica.Result {
 	r.t.Helper()
-	if decoded, err := replica.DecodeCommand(cmd.Append(nil)); err != nil || !bytes.Equal(decoded.Append(nil), cmd.Append(nil)) {
+	decoded, err := replica.DecodeCommand(cmd.Append(nil))
+	if err != nil || !bytes.Equal(decoded.Append(nil), cmd.Append(nil)) {
 		r.t.Fatalf("%+v is decoded as %+v, %v", cmd, decoded, err)
 	}
 	tx := cmd.Append(r.headers[node].Append(nil))

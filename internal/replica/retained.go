@@ -99,7 +99,9 @@ func (s *retained) put(old *retainedEntry, r Retained, a *account) *retainedEntr
 		s.forgetExpiry(e)
 		s.charge(e.account, &e.Retained, -1)
 	}
-	e.Retained, e.account, e.body = r, a, nil
+	e.Retained = r
+	e.account = a
+	e.body = nil
 	if r.Message.HasExpiry {
 		s.expiring.Push(e)
 	}

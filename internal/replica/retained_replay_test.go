@@ -47,7 +47,8 @@ func TestWhereBatchesEnd(t *testing.T) {
 		"one step fewer": {8191, 1, "+/none", []int{0}},
 		"one topic":      {9000, 1, "08999/t", []int{1}},
 	} {
-		if got := retaining(replica.DefaultLimits, c.messages, c.size).batches(1, c.filter); !slices.Equal(got, c.want) {
+		got := retaining(replica.DefaultLimits, c.messages, c.size).batches(1, c.filter)
+		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}

@@ -105,7 +105,9 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 		m.chargeSession(s, 1)
 	}
 	s.conn = Conn{Node: res.Node, Incarnation: n.incarnation, Number: c.Connection}
-	s.connected, s.expiry, s.willDelay = true, c.Expiry, c.WillDelay
+	s.connected = true
+	s.expiry = c.Expiry
+	s.willDelay = c.WillDelay
 	if (overtaken != Conn{}) {
 		m.overtake(s, overtaken)
 	}
@@ -228,7 +230,8 @@ func (m *Machine) forgetOvertaken(s *session) {
 // message at QoS 1 or 2, no more are accepted: the client will resend that message, and later
 // messages at QoS 0 must not be published before it.
 func (m *Machine) publishOvertaken(s *session, p *Publish, res *Result) Outcome {
-	if in := p.Instructions; p.Message.QoS > 0 || in != nil && (!in.Certify || len(in.If) > 0 || in.Once != "" || in.Timer != nil) {
+	in := p.Instructions
+	if p.Message.QoS > 0 || in != nil && (!in.Certify || len(in.If) > 0 || in.Once != "" || in.Timer != nil) {
 		m.forgetOvertaken(s)
 		return Stale // all instructions but Certify need a live connection
 	}

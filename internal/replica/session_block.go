@@ -87,7 +87,8 @@ func (b *block) remove(i int, c *changes) {
 	} else {
 		c.touch(b)
 	}
-	if b.list = shrunk(slices.Delete(b.list, i, i+1)); len(b.list) == 0 {
+	b.list = shrunk(slices.Delete(b.list, i, i+1))
+	if len(b.list) == 0 {
 		c.drop(b)
 	}
 }
@@ -127,7 +128,8 @@ func (b *block) appendValue(dst []byte) []byte {
 func rangeLength(list []pending) int {
 	want := list[0]
 	for i, p := range list {
-		if want.body = p.body; p != want {
+		want.body = p.body
+		if p != want {
 			return i
 		}
 		want.offset++

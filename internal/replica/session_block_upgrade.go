@@ -56,7 +56,8 @@ func (s *single) appendValue(dst []byte) []byte {
 // findUnconverted lists the blocks that are still in the old format. It is called after the level
 // has risen, and after Load.
 func (m *Machine) findUnconverted() {
-	if m.sessions.unconverted = nil; m.level < level.Queues {
+	m.sessions.unconverted = nil
+	if m.level < level.Queues {
 		return
 	}
 	for _, s := range m.sessions.byClient {
@@ -79,7 +80,8 @@ func (m *Machine) convert(since int64) {
 	for due := min(m.time/convertEvery-since/convertEvery, convertMost); due > 0 && len(m.sessions.unconverted) > 0; {
 		last := len(m.sessions.unconverted) - 1
 		b := m.sessions.unconverted[last]
-		if m.sessions.unconverted = shrunk(m.sessions.unconverted[:last]); b.deleted {
+		m.sessions.unconverted = shrunk(m.sessions.unconverted[:last])
+		if b.deleted {
 			continue
 		}
 		for _, p := range b.list {

@@ -103,7 +103,8 @@ func (m *Machine) newBody(msg *Message, time int64, position Position) *body {
 // stored state.
 func (m *Machine) addUse(p *pending) {
 	b := p.body
-	if b.uses++; b.uses > 1 {
+	b.uses++
+	if b.uses > 1 {
 		return
 	}
 	m.counts.QueuedBytes += b.message.size()
@@ -117,7 +118,8 @@ func (m *Machine) addUse(p *pending) {
 // the message from the stored state.
 func (m *Machine) removeUse(p *pending) {
 	b := p.body
-	if b.uses--; b.uses > 0 {
+	b.uses--
+	if b.uses > 0 {
 		return
 	}
 	m.counts.QueuedBytes -= b.message.size()

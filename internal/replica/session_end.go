@@ -167,7 +167,8 @@ func (m *Machine) publishUnattended(s *session, msg *Message, conditional bool, 
 		return
 	}
 	if msg.Retain && !m.retain(s, msg) {
-		if m.lose(loss.RetainedFull, s.owner(), 1); conditional {
+		m.lose(loss.RetainedFull, s.owner(), 1)
+		if conditional {
 			// Nothing was retained, so the same condition would also hold for the next message, and
 			// both would be delivered.
 			return
@@ -187,7 +188,8 @@ type Disconnect struct {
 
 // Append implements Command.
 func (c *Disconnect) Append(dst []byte) []byte {
-	if dst = appendString(append(dst, kindDisconnect), c.ClientID); c.EndSession {
+	dst = appendString(append(dst, kindDisconnect), c.ClientID)
+	if c.EndSession {
 		return append(dst, 1)
 	}
 	return dst

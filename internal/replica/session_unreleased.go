@@ -92,7 +92,8 @@ func (m *Machine) release(s *session, id uint16) Outcome {
 	word, mask := p.ids.bit(id)
 	*word &^= mask
 	m.changes.touch(p)
-	if p.deleted = p.empty(); p.deleted { // an empty page is kept for reuse until the next Flush
+	p.deleted = p.empty()
+	if p.deleted { // an empty page is kept for reuse until the next Flush
 		m.chargePage(s, -1)
 	}
 	return Applied
@@ -101,7 +102,8 @@ func (m *Machine) release(s *session, id uint16) Outcome {
 // forgetPage removes an empty page. A Go map never frees memory, so the map is copied when few
 // pages are left.
 func (s *session) forgetPage(p *page) {
-	if delete(s.unreleased, p.number); len(s.unreleased) == 2*freePages {
+	delete(s.unreleased, p.number)
+	if len(s.unreleased) == 2*freePages {
 		s.unreleased = maps.Collect(maps.All(s.unreleased))
 	}
 }

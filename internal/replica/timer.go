@@ -169,7 +169,9 @@ func (m *Machine) followTimer(s *session, in *Timer, msg *Message) (Outcome, Tim
 // roomForTimer checks the limits and the account's share for a timer that replaces old, which may
 // be nil.
 func (m *Machine) roomForTimer(a *account, old, t *delayed) bool {
-	all, count, bytes := &m.timers, 1, t.size()
+	all := &m.timers
+	count := 1
+	bytes := t.size()
 	if old != nil {
 		count, bytes = 0, bytes-old.size()
 	}
@@ -191,9 +193,12 @@ func (m *Machine) cancelTimer(t *delayed) Outcome {
 func (m *Machine) addTimer(space namespace, t *delayed) {
 	all := &m.timers
 	if all.byID == nil {
-		all.byID, all.byName, all.lines = map[uint64]*delayed{}, map[timerKey]*delayed{}, map[namespace]*timerLine{}
+		all.byID = map[uint64]*delayed{}
+		all.byName = map[timerKey]*delayed{}
+		all.lines = map[namespace]*timerLine{}
 	}
-	if t.line = all.lines[space]; t.line == nil {
+	t.line = all.lines[space]
+	if t.line == nil {
 		t.line = &timerLine{namespace: space}
 		all.lines[space] = t.line
 	} else {
@@ -201,7 +206,8 @@ func (m *Machine) addTimer(space namespace, t *delayed) {
 	}
 	t.line.waiting.Push(t)
 	all.next.Push(t.line)
-	if all.byID[t.id] = t; t.name != "" {
+	all.byID[t.id] = t
+	if t.name != "" {
 		all.byName[timerKey{space, t.name}] = t
 	}
 	m.chargeTimer(t, 1)
@@ -211,7 +217,8 @@ func (m *Machine) addTimer(space namespace, t *delayed) {
 func (m *Machine) removeTimer(t *delayed) {
 	all, line := &m.timers, t.line
 	all.next.Remove(line.heapIndex)
-	if line.waiting.Remove(t.heapIndex); len(line.waiting) > 0 {
+	line.waiting.Remove(t.heapIndex)
+	if len(line.waiting) > 0 {
 		line.waiting = shrunk(line.waiting)
 		all.next.Push(line)
 	} else {

@@ -53,7 +53,10 @@ func (s *timerState) appendValue(dst []byte) []byte {
 
 func (l *loader) timers() record {
 	s := &l.machine.timers.timerState
-	s.lastID, s.heldUntil, s.busyUntil, s.behind = l.Uvarint(), l.time(), l.time(), l.flags(2) != 0
+	s.lastID = l.Uvarint()
+	s.heldUntil = l.time()
+	s.busyUntil = l.time()
+	s.behind = l.flags(2) != 0
 	l.check(l.machine.level >= level.Shares && s.lastID > 0, "timers")
 	return s
 }

@@ -83,7 +83,8 @@ func (m *Machine) fire(t *delayed, res *Result) int64 {
 	msg, before := t.message, len(res.Effects)+m.counts.Queued
 	from := &session{client: msg.Sender.ClientID, user: msg.Sender.User, conn: Conn{Node: t.node}, account: m.accounts.pin(t.line.Holder)}
 	defer m.accounts.unpin(from.account)
-	if m.removeTimer(t); m.bans.matches(from.client, from.user, t.address) {
+	m.removeTimer(t)
+	if m.bans.matches(from.client, from.user, t.address) {
 		m.lose(loss.TimerDropped, from.owner(), 1)
 		return timerCost
 	}

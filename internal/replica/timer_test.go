@@ -106,11 +106,13 @@ func TestTimersAgreeWithAList(t *testing.T) {
 				due = append(due, list[0].topic)
 			}
 			timer := replica.Timer{Name: []string{"", "", "x", "y"}[dice.IntN(4)], Delay: time.Duration(dice.IntN(30)) * 20 * time.Millisecond}
-			e, want := entry{1 + dice.Uint64N(2), timer.Name, fmt.Sprint(step), x.now + int64(timer.Delay)}, replica.TimerSet
+			e := entry{1 + dice.Uint64N(2), timer.Name, fmt.Sprint(step), x.now + int64(timer.Delay)}
+			want := replica.TimerSet
 			before := len(list)
 			list = slices.DeleteFunc(list, func(old entry) bool { return e.name != "" && old.name == e.name && old.connection == e.connection })
 			if e.name != "" && dice.IntN(3) == 0 {
-				timer, want = replica.Timer{Name: e.name, Cancel: true}, []replica.TimerChange{replica.TimerAbsent, replica.TimerCancelled}[before-len(list)]
+				timer = replica.Timer{Name: e.name, Cancel: true}
+				want = []replica.TimerChange{replica.TimerAbsent, replica.TimerCancelled}[before-len(list)]
 			} else {
 				list = append(list, e)
 				slices.SortStableFunc(list, func(a, b entry) int { return int(a.at - b.at) })
@@ -119,7 +121,8 @@ func TestTimersAgreeWithAList(t *testing.T) {
 				t.Fatalf("seed %d, step %d: change %d, want %d", seed, step, res.Timer, want)
 			}
 			x.hasFired(due...)
-			if views := slices.SortedFunc(x.ViewTimers, replica.TimerView.Compare); !slices.EqualFunc(views, list, func(v replica.TimerView, e entry) bool {
+			views := slices.SortedFunc(x.ViewTimers, replica.TimerView.Compare)
+			if !slices.EqualFunc(views, list, func(v replica.TimerView, e entry) bool {
 				return v.Message.Topic == e.topic && v.Due == e.at && v.Name == e.name
 			}) {
 				t.Fatalf("seed %d, step %d: the timers are %+v, want %+v", seed, step, views, list)
@@ -280,7 +283,10 @@ func TestATimerOutlivesItsCluster(t *testing.T) {
 	x := newTimed(t, replica.DefaultLimits)
 	x.apply(3, &replica.Connect{Connection: 1, ClientID: "far", User: "fay"})
 	p := later(1, "t", replica.Timer{Delay: time.Second})
-	p.Message.Retain, p.Message.HasExpiry, p.Message.Expiry, p.Message.Sender = true, true, 1, &replica.Sender{User: "forged", ClientID: "x"}
+	p.Message.Retain = true
+	p.Message.HasExpiry = true
+	p.Message.Expiry = 1
+	p.Message.Sender = &replica.Sender{User: "forged", ClientID: "x"}
 	x.apply(3, p)
 	x.Resettle(1)
 	if err := x.disk.flush(x.Machine); err != nil {

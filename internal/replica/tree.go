@@ -64,7 +64,10 @@ func (t *tree) add(res *Result) {
 // items refer to the messages' bytes.
 func (r *Result) Entry(e *leaf.Entry) {
 	clear(e.Items)
-	e.Time, e.Gaps, e.Event, e.Items = r.Time+r.Gaps, r.Gaps, r.Event, e.Items[:0]
+	e.Time = r.Time + r.Gaps
+	e.Gaps = r.Gaps
+	e.Event = r.Event
+	e.Items = e.Items[:0]
 	messages := uint32(0)
 	for i := range r.Effects {
 		effect := &r.Effects[i]
@@ -74,10 +77,20 @@ func (r *Result) Entry(e *leaf.Entry) {
 		}
 		e.Items = append(e.Items, leaf.Item{})
 		it := &e.Items[len(e.Items)-1]
-		it.Kind, it.Node, it.ClientID, it.User = kind, effect.Conn.Node, effect.ClientID, effect.User
+		it.Kind = kind
+		it.Node = effect.Conn.Node
+		it.ClientID = effect.ClientID
+		it.User = effect.User
 		if m := effect.Message; kind == leaf.Message {
-			it.Number, it.Salt, it.Topic, it.Properties, it.Payload = messages, r.salt, m.Topic, m.Properties, m.Payload
-			it.QoS, it.Retain, it.HasExpiry, it.Expiry = m.QoS, m.Retain, m.HasExpiry, m.Expiry
+			it.Number = messages
+			it.Salt = r.salt
+			it.Topic = m.Topic
+			it.Properties = m.Properties
+			it.Payload = m.Payload
+			it.QoS = m.QoS
+			it.Retain = m.Retain
+			it.HasExpiry = m.HasExpiry
+			it.Expiry = m.Expiry
 			messages++
 		}
 	}

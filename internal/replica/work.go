@@ -141,7 +141,8 @@ func (m *Machine) addQueue(name, filter string, settings QueueSettings, a *accou
 func (m *Machine) watchIdle(q *workQueue, since int64) {
 	removeFromHeap(&m.work.idle, q.heapIndex)
 	m.changes.touch(q)
-	if q.idleSince = 0; q.members() == 0 && q.Expiry != Never {
+	q.idleSince = 0
+	if q.members() == 0 && q.Expiry != Never {
 		q.idleSince = since
 		m.work.idle.Push(q)
 	}

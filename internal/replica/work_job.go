@@ -170,7 +170,8 @@ func (m *Machine) detachJob(j *job) {
 	}
 	delete(l.assigned, j)
 	delete(s.work.jobs, j.number)
-	if s.work.load[l]--; s.work.load[l] == 0 {
+	s.work.load[l]--
+	if s.work.load[l] == 0 {
 		delete(s.work.load, l)
 	}
 	j.holder, j.number = nil, 0
@@ -198,7 +199,8 @@ func (m *Machine) requeue(j *job, failed bool) {
 	q := j.lane.queue
 	if failed && j.lane == &q.live {
 		m.counts.WorkFailures++
-		if j.failures++; j.failures >= q.Attempts {
+		j.failures++
+		if j.failures >= q.Attempts {
 			m.removeJob(j)
 			m.offerJob(&q.dead, j.body)
 			return

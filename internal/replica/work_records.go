@@ -86,14 +86,17 @@ func (j *job) appendValue(dst []byte) []byte {
 
 func (l *loader) job() record {
 	m := l.machine
-	in, serial, b := l.lane(), l.Uvarint(), l.bodies[l.Uvarint()]
+	in := l.lane()
+	serial := l.Uvarint()
+	b := l.bodies[l.Uvarint()]
 	if !l.check(b != nil && b.recorded && b.sender == nil, "a job refers to a missing or direct message") || !l.check(serial <= in.queue.serial, "a job's number was never assigned") ||
 		!l.check(m.roomInAll(b, jobOverhead, 0), "queued messages exceed their limit") {
 		return nil
 	}
 	l.unused -= oneIf(b.uses == 0)
 	j := m.newJob(in, serial, b)
-	if j.failures = l.uint32(); len(l.Rest) == 0 {
+	j.failures = l.uint32()
+	if len(l.Rest) == 0 {
 		m.queueJob(j)
 		return j
 	}

@@ -97,7 +97,8 @@ func (m *Machine) refuses(msg *Message) bool {
 func (m *Machine) exceedsQueues(queues []*workQueue, msg *Message, jobs, own int) (first excess) {
 	b := &body{message: msg}
 	for _, q := range queues {
-		if e := m.exceedsJobs(q.account, b, jobs, own); e.found() && (!first.found() || e.holder.Name < first.holder.Name) {
+		e := m.exceedsJobs(q.account, b, jobs, own)
+		if e.found() && (!first.found() || e.holder.Name < first.holder.Name) {
 			first = e
 		}
 	}
@@ -112,7 +113,9 @@ func (m *Machine) RefusesImports(imports []Command) (full bool) {
 	for _, c := range imports {
 		msg := &c.(*Import).Message
 		m.work.refusing.Match(msg.Topic, func(q *workQueue, _ struct{}) {
-			matched, size, full = append(matched, q), size+msg.size(), full || q.refusing
+			matched = append(matched, q)
+			size = size + msg.size()
+			full = full || q.refusing
 		})
 	}
 	return full || size > 0 && m.exceedsQueues(matched, &Message{}, len(matched), jobOverhead+size/len(matched)+1).found()

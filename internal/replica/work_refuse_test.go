@@ -37,7 +37,8 @@ func TestARefusedMessageGoesNowhere(t *testing.T) {
 		t.Errorf("the queue is not known to refuse: %+v", r.ViewWorkQueues())
 	}
 	once := &replica.Publish{Connection: 1, PacketID: 7, Message: replica.Message{Topic: "t", Payload: make([]byte, 500), QoS: 2, Retain: true}}
-	if res := r.apply(0, once); res.Outcome != replica.Refused || len(res.Effects)+len(res.Drops) > 0 || r.Counts() != before {
+	res := r.apply(0, once)
+	if res.Outcome != replica.Refused || len(res.Effects)+len(res.Drops) > 0 || r.Counts() != before {
 		t.Errorf("a message without room has the result %+v and the counts %+v", res, r.Counts())
 	}
 	if got := r.apply(0, sized("u", 500)).Outcome; got != replica.Applied {
@@ -52,7 +53,8 @@ func TestARefusedMessageGoesNowhere(t *testing.T) {
 func TestARefusingQueueTakesAWillBeyondItsLimit(t *testing.T) {
 	r := refusing(t, replica.DefaultLimits, replica.QueueSettings{Messages: 1})
 	r.apply(0, sized("t", 1))
-	if res := r.apply(0, &replica.End{Connection: 1, PublishWill: true}); len(res.Drops) > 0 || r.Counts().WorkMessages != 2 {
+	res := r.apply(0, &replica.End{Connection: 1, PublishWill: true})
+	if len(res.Drops) > 0 || r.Counts().WorkMessages != 2 {
 		t.Errorf("dropped %v, and %d messages wait", res.Drops, r.Counts().WorkMessages)
 	}
 }

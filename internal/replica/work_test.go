@@ -133,7 +133,10 @@ func TestWorkQueuesAgainstTheOracle(t *testing.T) {
 	for seed := range uint64(80) {
 		d := &workDraw{Rand: rand.New(rand.NewPCG(seed, 0)), m: newReloaded(t, levels[1+int(seed)%(len(levels)-1)], replica.DefaultLimits)}
 		d.lost, d.reported = map[string]uint64{}, map[string]uint64{}
-		d.now, d.queues, d.clients, d.m.every = 1, map[string]*slowQueue{}, []*slowClient{{id: "x"}, {id: "y"}, {id: "z"}}, 1+seed%7
+		d.now = 1
+		d.queues = map[string]*slowQueue{}
+		d.clients = []*slowClient{{id: "x"}, {id: "y"}, {id: "z"}}
+		d.m.every = 1 + seed%7
 		for step := range 300 {
 			if got, want := d.step(); !slices.Equal(got, want) {
 				t.Fatalf("seed %d, step %d: got %q, want %q", seed, step, got, want)
@@ -143,13 +146,15 @@ func TestWorkQueuesAgainstTheOracle(t *testing.T) {
 		damageWorkRecords(t, d.m, d.Rand)
 		d.m.Resettle(4) // as a backup is restored
 		d.m.reload()
-		if got, want := d.m.Counts().Queued, len(where(d.jobs, func(j *slowJob) bool { return !d.expired(j) })); got != want {
+		got, want := d.m.Counts().Queued, len(where(d.jobs, func(j *slowJob) bool { return !d.expired(j) }))
+		if got != want {
 			t.Fatalf("seed %d: %d jobs in another cluster, want %d", seed, got, want)
 		}
 		d.m.headers[0].Number = 0
 		d.m.apply(0, &replica.RemoveQueue{Name: "a"})
 		d.m.apply(0, &replica.RemoveQueue{Name: "b"})
-		if c := d.m.Counts(); [6]int{c.Queued, c.QueuedBytes, c.Subscriptions, c.WorkMessages, c.WorkDead, c.WorkRefusing} != [6]int{} {
+		c := d.m.Counts()
+		if [6]int{c.Queued, c.QueuedBytes, c.Subscriptions, c.WorkMessages, c.WorkDead, c.WorkRefusing} != [6]int{} {
 			t.Fatalf("seed %d: left without queues: %+v", seed, c)
 		}
 	}

@@ -359,7 +359,9 @@ func (c *colluder) made(l *liar, e *event.Event) {
 			continue
 		}
 		c.ends[i] = l.forge(e, func(f *event.Event) {
-			f.Creator, f.Seq, f.Parents = i, 1, nil
+			f.Creator = i
+			f.Seq = 1
+			f.Parents = nil
 			setSelfParent(f, c.ends[i])
 			l.randomPayload(f)
 		})

@@ -71,7 +71,9 @@ func (l *expected) reopened(f *diskEvents, from int, oldest uint64) error {
 		return fmt.Errorf("the oldest segment is %d, but segment %d should still exist", oldest, l.kept)
 	}
 	l.written = append(l.written[:from:from], wanted[:len(f.tail)]...)
-	l.begun, l.safe, l.doubtful = nil, len(l.written), false
+	l.begun = nil
+	l.safe = len(l.written)
+	l.doubtful = false
 	return nil
 }
 

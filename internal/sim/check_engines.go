@@ -145,7 +145,8 @@ func (s *shadow) follow(c *checker, r *driver.Ready) {
 		c.fail(RestoredAlike, "node %d decides %d rounds from round %d on, which differ from the %d of an engine restored from its snapshot",
 			s.host.index, len(r.Ordered), s.host.driver.Engine().Pending()-uint64(len(r.Ordered)), len(rounds))
 	}
-	if s.rounds -= len(rounds); s.rounds <= 0 {
+	s.rounds -= len(rounds)
+	if s.rounds <= 0 {
 		s.engine = nil
 	}
 }

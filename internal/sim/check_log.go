@@ -197,7 +197,8 @@ func (c *checker) takeEffect(r *consensus.Round) {
 			return
 		}
 		call := &c.w.members[tx.node].hosts[0].source.calls[tx.client]
-		if call.effects++; call.effects > call.tries {
+		call.effects++
+		if call.effects > call.tries {
 			c.fail(EffectOnce, "transaction %d of node %d was submitted %d times and takes effect %d times", tx.client,
 				tx.node, call.tries, call.effects)
 		}

@@ -125,7 +125,8 @@ func (h *host) adopt(giver *host) {
 	if h.violates(LogHolds, err) {
 		return
 	}
-	if own := slices.DeleteFunc(h.disk.all(&f), func(e *event.Event) bool { return e.Creator != h.index }); len(own) > 0 {
+	own := slices.DeleteFunc(h.disk.all(&f), func(e *event.Event) bool { return e.Creator != h.index })
+	if len(own) > 0 {
 		s.AddLast(slices.MaxFunc(own, func(a, b *event.Event) int { return cmp.Compare(a.Seq, b.Seq) }))
 	}
 	h.w.addToTrace('f', h.index, giver.index, nil)

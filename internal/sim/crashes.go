@@ -95,7 +95,9 @@ func (s *Scenario) restarts(r *rand.Rand, fate Fate) {
 	s.Fate = fate
 	s.Kill, s.Down, s.Away = pick(r, 0.0005, 0.002, 0.01), 1+r.IntN(s.Members), pick(r, s.Delay, 50*s.Delay)
 	if fate != Spared {
-		s.Kill, s.Down, s.Sync = pick(r, 0.003, 0.03), 1, false
+		s.Kill = pick(r, 0.003, 0.03)
+		s.Down = 1
+		s.Sync = false
 		s.Gap = pick[int64](r, 30e6, 300e6, 2e9)
 		return
 	}
@@ -113,7 +115,8 @@ func powerCuts(s *Scenario, r *rand.Rand) {
 // fullDisk generates failing disks, together with crashes.
 func fullDisk(s *Scenario, r *rand.Rand) {
 	s.cluster(r)
-	if s.Full = true; r.IntN(2) == 0 {
+	s.Full = true
+	if r.IntN(2) == 0 {
 		return
 	}
 	s.Kill, s.Down, s.Away = 0.002, 1+r.IntN(s.Members), 50*s.Delay
@@ -153,7 +156,10 @@ func leftBehind(s *Scenario, r *rand.Rand) {
 	s.Gap = 2e9
 	s.SnapshotEvery, s.CheckpointGap = pick[uint64](r, 1, 2, 8), 0
 	s.Fate = pick(r, Spared, Wiped, RolledBack)
-	s.Kill, s.Down, s.Away, s.Kept = 0.01, 1, 20e9, 16
+	s.Kill = 0.01
+	s.Down = 1
+	s.Away = 20e9
+	s.Kept = 16
 }
 
 // slowApply makes applying rounds slower than deciding them, and adds crashes. A node without a

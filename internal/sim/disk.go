@@ -64,7 +64,8 @@ func (d *disk) open() (diskEvents, error) {
 	}
 	d.log = log
 	if d.round > 0 {
-		if d.base, err = driver.DecodeSnapshot(what.Base, domain); err != nil {
+		d.base, err = driver.DecodeSnapshot(what.Base, domain)
+		if err != nil {
 			return diskEvents{}, err
 		}
 		d.read = true
@@ -226,7 +227,10 @@ func (d *disk) corrupt(rng *rand.Rand) error {
 // copied returns a copy of the disk, as a backup would have it.
 func (d *disk) copied(seed uint64) disk {
 	c := *d
-	c.files, c.state, c.full, c.log = d.files.Clone(seed), d.state.clone(), false, nil
+	c.files = d.files.Clone(seed)
+	c.state = d.state.clone()
+	c.full = false
+	c.log = nil
 	c.buffer, c.held = nil, nil
 	c.written, c.begun = slices.Clone(d.written), slices.Clone(d.begun)
 	return c

@@ -101,7 +101,8 @@ func (h *host) stored(err error) bool {
 	if h.crashedInIO() {
 		return false
 	}
-	if h.stuck = err != nil; h.stuck {
+	h.stuck = err != nil
+	if h.stuck {
 		h.later(retryGap, h.retry)
 	}
 	return err == nil

@@ -116,7 +116,11 @@ func (h *host) apply() {
 
 func (h *host) crash() {
 	h.crashed, h.returns = true, false // the caller may still schedule a restart
-	h.stuck, h.flushing, h.paused, h.fetching, h.held = false, false, false, false, nil
+	h.stuck = false
+	h.flushing = false
+	h.paused = false
+	h.fetching = false
+	h.held = nil
 	if len(h.disk.held) > 0 {
 		h.log.forgot = true
 	}
@@ -145,7 +149,8 @@ func (h *host) restart() {
 	clear(h.snapshots)
 	h.w.check.rejoin(h, &f)
 	h.source.resubmit()
-	if h.replay(&f); h.crashed {
+	h.replay(&f)
+	if h.crashed {
 		return
 	}
 	h.connectAll()
@@ -167,7 +172,8 @@ func (h *host) replay(f *diskEvents) {
 	h.replaying = true
 	for piece := range slices.Chunk(f.tail, 64) {
 		h.driver.Replay(piece, h.clock())
-		if h.handleReady(); h.life != life {
+		h.handleReady()
+		if h.life != life {
 			return
 		}
 	}

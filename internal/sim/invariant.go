@@ -101,7 +101,9 @@ func (o observer) StronglySeen(pending uint64, round int64, w *event.Event) {
 	if !o.h.correct {
 		return
 	}
-	c, at, id := o.h.w.check, witnessKey{pending, round, w.Creator}, w.ID()
+	c := o.h.w.check
+	at := witnessKey{pending, round, w.Creator}
+	id := w.ID()
 	switch other, known := c.strong[at]; {
 	case !known:
 		c.strong[at] = id

@@ -98,7 +98,9 @@ func (l *link) enqueue(now, rate int64, room, size int) (*packet, bool) {
 		for _, p := range l.queue {
 			p.lost = true
 		}
-		l.queue, l.queued, l.free = nil, 0, now
+		l.queue = nil
+		l.queued = 0
+		l.free = now
 		return nil, false
 	}
 	l.free = max(l.free, now) + int64(size)*1e9/rate
@@ -113,7 +115,8 @@ func sizeOf(m *event.Message) int {
 	const head, hash, signed = 40, 40, 120
 	size := head + hash*(len(m.Tips)+len(m.Want))
 	for _, e := range m.Events {
-		if size += signed + len(e.Payload); !m.Outlines {
+		size += signed + len(e.Payload)
+		if !m.Outlines {
 			size += hash * len(e.Parents)
 		}
 	}

@@ -58,7 +58,9 @@ func (s *source) submit() {
 
 // resubmit submits unanswered transactions again after a restart of the node.
 func (s *source) resubmit() {
-	s.queue, s.next, s.tag = s.queue[:0], 0, 0
+	s.queue = s.queue[:0]
+	s.next = 0
+	s.tag = 0
 	for i := range s.calls {
 		if c := &s.calls[i]; !c.answered {
 			c.tries++

@@ -58,7 +58,9 @@ func (s *Scenario) size(r *rand.Rand) {
 // stretch sets the members' locations and the mean delay, and adapts the rate of transactions to
 // that delay.
 func (s *Scenario) stretch(l Layout, delay int64) {
-	s.Layout, s.Delay, s.Gap = l, delay, 3*delay
+	s.Layout = l
+	s.Delay = delay
+	s.Gap = 3 * delay
 }
 
 // lossy loses and duplicates messages.
@@ -97,7 +99,9 @@ func farMember(s *Scenario, r *rand.Rand) {
 // longer, and nodes often reach a round through another node's event instead of by themselves.
 func stormy(s *Scenario, r *rand.Rand) {
 	s.Members = 4 + r.IntN(4)
-	s.Jitter, s.Storm, s.Gap = 1, true, 20e6
+	s.Jitter = 1
+	s.Storm = true
+	s.Gap = 20e6
 }
 
 // randomNetwork chooses among equal links, jitter, two sites far apart, and a LAN.
@@ -108,7 +112,9 @@ func (n *Network) randomNetwork(r *rand.Rand) {
 	case 1:
 		n.Jitter = 1
 	case 2:
-		n.Layout, n.Delay, n.Jitter = TwoSites, 32e6, 0.1
+		n.Layout = TwoSites
+		n.Delay = 32e6
+		n.Jitter = 0.1
 	case 3:
 		n.Delay, n.Jitter = 1e6, 0.5
 	}
@@ -175,7 +181,8 @@ func (n *network) send(from, to int, m *event.Message) {
 	p, departs := &packet{}, int64(0)
 	if w.sc.Rate > 0 {
 		var room bool
-		if p, room = n.links[from][to].enqueue(w.now, w.sc.Rate, w.sc.Queue, sizeOf(m)); !room {
+		p, room = n.links[from][to].enqueue(w.now, w.sc.Rate, w.sc.Queue, sizeOf(m))
+		if !room {
 			w.after(0, func() { w.tellLost(from, to) })
 			return
 		}
@@ -263,7 +270,9 @@ func (w *World) eachHost(f func(*host)) {
 // random (consensus.Config.CoinPeriod).
 func stalled(s *Scenario, r *rand.Rand) {
 	s.Members = pick(r, 4, 4, 4, 4, 4, 4, 5, 7)
-	s.Delay, s.Jitter, s.Gap = 4e6, 0.02, 20e6
+	s.Delay = 4e6
+	s.Jitter = 0.02
+	s.Gap = 20e6
 	s.Stalemate = true
 }
 

@@ -131,7 +131,9 @@ func mixed(s *Scenario, r *rand.Rand) {
 	s.Steps = r.IntN(8) == 0
 	s.Storm = r.IntN(4) == 0
 	if r.IntN(6) == 0 {
-		s.Kill, s.Down, s.Away = 0.001, 1, 50*s.Delay
+		s.Kill = 0.001
+		s.Down = 1
+		s.Away = 50 * s.Delay
 		s.SnapshotEvery = pick[uint64](r, 0, 1, 8)
 	}
 }

@@ -28,11 +28,14 @@ func Shrink(s Scenario, f *Failure, runs int) (Scenario, *Failure) {
 	for simpler := true; simpler; {
 		simpler = false
 		for _, c := range s.simpler() {
-			if runs--; runs < 0 {
+			runs--
+			if runs < 0 {
 				return s, f
 			}
 			if _, g := Try(c); g != nil && g.Invariant == f.Invariant {
-				s, f, simpler = c, g, true
+				s = c
+				f = g
+				simpler = true
 				break
 			}
 		}

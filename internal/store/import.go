@@ -84,7 +84,9 @@ func (i *Import) restart() error {
 	if err != nil {
 		return err
 	}
-	i.state, i.lastKey, i.records = state, nil, 0
+	i.state = state
+	i.lastKey = nil
+	i.records = 0
 	return i.commit(header{Meta: i.identity})
 }
 
@@ -128,7 +130,9 @@ func (i *Import) commit(h header) error {
 	if err != nil {
 		return err
 	}
-	i.records, i.batch, i.size = records, nil, 0
+	i.records = records
+	i.batch = nil
+	i.size = 0
 	return nil
 }
 

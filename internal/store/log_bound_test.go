@@ -49,7 +49,8 @@ func TestTrimBoundsTheFiles(t *testing.T) {
 	for range maxKept + 50 {
 		appendAll(t, l, [][]byte{{1}})
 		segment = rotated(t, l)
-		if err := errors.Join(l.WriteBase(segment, []byte("base")), l.SyncThrough(segment), l.Trim(segment)); err != nil {
+		err := errors.Join(l.WriteBase(segment, []byte("base")), l.SyncThrough(segment), l.Trim(segment))
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

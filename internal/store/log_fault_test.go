@@ -190,7 +190,8 @@ func allAtOnce(t *testing.T, synced bool) {
 	last := uint64(0)
 	all.Go(func() {
 		for segment := range checkpoints {
-			if err := errors.Join(l.WriteBase(segment, batch(1, 1)[0]), l.SyncThrough(segment), l.Trim(segment)); err != nil {
+			err := errors.Join(l.WriteBase(segment, batch(1, 1)[0]), l.SyncThrough(segment), l.Trim(segment))
+			if err != nil {
 				t.Error(err)
 			}
 			_ = l.Stats()

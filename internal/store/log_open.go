@@ -33,7 +33,8 @@ func openLog(cfg LogConfig, from uint64) (_ *Log, t FoundLog, err error) {
 		return nil, t, err
 	}
 	bad := firstFlawed(live)
-	if live, t.Foreign, err = cfg.dropForeign(live); err != nil {
+	live, t.Foreign, err = cfg.dropForeign(live)
+	if err != nil {
 		return nil, t, err
 	}
 	if bad < len(live) {
@@ -44,11 +45,13 @@ func openLog(cfg LogConfig, from uint64) (_ *Log, t FoundLog, err error) {
 		if err != nil {
 			return nil, t, err
 		}
-		if live = live[:bad+1]; live[bad].whole == 0 {
+		live = live[:bad+1]
+		if live[bad].whole == 0 {
 			live = live[:bad]
 		}
 	}
-	if old, t.Dropped, err = cfg.dropBroken(old, live, from); err != nil {
+	old, t.Dropped, err = cfg.dropBroken(old, live, from)
+	if err != nil {
 		return nil, t, err
 	}
 	for i := range live {

@@ -30,7 +30,8 @@ func OpenLog(cfg LogConfig, checkpoint uint64) (*Log, FoundLog, error) {
 	var found FoundLog
 	var err error
 	if checkpoint > 0 {
-		if found.Base, err = recoverBase(cfg, checkpoint); err != nil {
+		found.Base, err = recoverBase(cfg, checkpoint)
+		if err != nil {
 			return nil, found, err
 		}
 	}
@@ -51,7 +52,9 @@ func OpenLog(cfg LogConfig, checkpoint uint64) (*Log, FoundLog, error) {
 		return nil, found, err
 	}
 	log.checkpoint = checkpoint
-	found.CutBytes, found.Dropped, found.Foreign = tail.CutBytes, tail.Dropped, tail.Foreign
+	found.CutBytes = tail.CutBytes
+	found.Dropped = tail.Dropped
+	found.Foreign = tail.Foreign
 	if end := log.synced(); synced.segment >= checkpoint && synced.after(end.segment, end.offset) {
 		found.Short = found.Corrupt == nil && found.Foreign == 0
 		_ = cfg.removeSynced() // the position in the file SYNCED lies past the end of the remaining log

@@ -45,7 +45,8 @@ func (l *Log) synced() syncedEnd {
 		if s.failed || !s.named {
 			break
 		}
-		if m.segment, m.offset = s.number, s.synced; s.synced < s.size {
+		m.segment, m.offset = s.number, s.synced
+		if s.synced < s.size {
 			break
 		}
 	}

@@ -46,7 +46,9 @@ func (l *Log) removable(before uint64) []*segment {
 		return l.dropOld && t.segment < before || bytes > l.tailBytes || segments > l.tailSegments
 	})
 	spared := l.oldestTail(before)
-	bytes, kept, first := int64(0), 0, 0
+	bytes := int64(0)
+	kept := 0
+	first := 0
 	for i, s := range slices.Backward(l.segments) {
 		if s.number >= before {
 			continue

@@ -83,7 +83,8 @@ func (r *Replacement) exchange() (aside string, err error) {
 	if err := r.move(in[1:], restored, r.dir, "new contents in"); err != nil {
 		return "", err
 	}
-	if aside, err = r.keep(replaced); err != nil {
+	aside, err = r.keep(replaced)
+	if err != nil {
 		return "", err
 	}
 	r.stepped("old contents aside")

@@ -62,7 +62,8 @@ func sampleLog(files FS, dir string) (s Sample, err error) {
 		if !ok || number < checkpoint {
 			continue
 		}
-		if s.Record, err = firstRecord(files, dir, number); s.Record != nil || err != nil {
+		s.Record, err = firstRecord(files, dir, number)
+		if s.Record != nil || err != nil {
 			return s, err
 		}
 	}

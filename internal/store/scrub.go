@@ -113,7 +113,8 @@ func (r *scrub) log(l *Log, checkpoint uint64) error {
 	for _, s := range l.sealedSegments() {
 		read := 0
 		err := l.readSegment(&s, func(record []byte) (err error) {
-			if read += len(record); read >= chunkBytes {
+			read += len(record)
+			if read >= chunkBytes {
 				err, read = r.pause(read), 0
 			}
 			return err

@@ -95,7 +95,8 @@ func TestFullCheckpointMends(t *testing.T) {
 			t.Fatalf("%.20q: damaged %v, %v", text, s.Damaged(), err)
 		}
 		delete(all, "gone")
-		if got := pictureOf(t, s).State; len(got) != len(all) || got["key 0007"] != "another" || got["key 0500"] != "value 500 of many" {
+		got := pictureOf(t, s).State
+		if len(got) != len(all) || got["key 0007"] != "another" || got["key 0500"] != "value 500 of many" {
 			t.Errorf("%.20q: there are %d records, want %d", text, len(got), len(all))
 		}
 		s.Close()

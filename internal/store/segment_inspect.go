@@ -27,7 +27,8 @@ func inspect(files FS, dir string, number uint64) (in inspected, err error) {
 		return in, err
 	}
 	defer f.Close()
-	if in.size, err = f.Size(); err != nil {
+	in.size, err = f.Size()
+	if err != nil {
 		return in, err
 	}
 	head := make([]byte, min(headerSize, in.size))

@@ -170,7 +170,8 @@ func (s *state) begin() (tx *bbolt.Tx, h header, err error) {
 		return nil, h, s.corrupt("a transaction was interrupted; the file must be reopened")
 	}
 	err = s.guard("read", func() (err error) {
-		if tx, err = s.db.Begin(false); err == nil {
+		tx, err = s.db.Begin(false)
+		if err == nil {
 			h, err = s.header(tx)
 		}
 		return err

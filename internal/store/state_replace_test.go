@@ -42,7 +42,8 @@ func TestDamagedStateIsMadeAnew(t *testing.T) {
 			if err != nil {
 				break
 			}
-			if got := pictureOf(t, s); fmt.Sprint(got.Log) != "[one two three]" || got.Meta != "" || len(got.State) > 0 {
+			got := pictureOf(t, s)
+			if fmt.Sprint(got.Log) != "[one two three]" || got.Meta != "" || len(got.State) > 0 {
 				t.Errorf("%s: got %+v", c.what, got)
 			}
 			s.Close()

@@ -142,7 +142,8 @@ func openStepped(cfg Config, stepped func(string)) (*Store, error) {
 
 func (s *Store) open() (err error) {
 	dir := s.cfg.Dir
-	if s.lock, err = lockDir(dir); err != nil {
+	s.lock, err = lockDir(dir)
+	if err != nil {
 		return err
 	}
 	if err = checkKinds(dir); err != nil {
@@ -151,7 +152,8 @@ func (s *Store) open() (err error) {
 	if err = s.openVersion(); err != nil {
 		return err
 	}
-	if s.recovered.Notes, err = ReadNotes(dir); err != nil {
+	s.recovered.Notes, err = ReadNotes(dir)
+	if err != nil {
 		return err
 	}
 	s.proofs = openProofs(dir)
@@ -198,7 +200,8 @@ func (s *Store) openLog(h header) (err error) {
 	s.segment.Store(h.Segment)
 	s.stats.Records = h.Records
 	r := &s.recovered
-	if r.Unsure, err = s.unsure(); err != nil {
+	r.Unsure, err = s.unsure()
+	if err != nil {
 		return err
 	}
 	log, found, err := OpenLog(s.logConfig(s.path(nameLog)), h.Segment)

@@ -114,7 +114,8 @@ func (t *Tail) Records(f func(record []byte) error) error {
 		case err != nil:
 			return err
 		case at < end:
-			if at, err = t.log.walk(number, at, end, f); err != nil {
+			at, err = t.log.walk(number, at, end, f)
+			if err != nil {
 				return t.explain(err)
 			}
 		case more:

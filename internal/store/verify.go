@@ -70,7 +70,9 @@ func (r *Report) state(path string) error {
 		err = s.corrupt(fmt.Sprintf("%d records where the header says %d", found.report.Records, h.Records))
 	}
 	err = found.damage(err)
-	r.Segment, r.Records, r.StateBytes = h.Segment, found.report.Records, found.report.Bytes
+	r.Segment = h.Segment
+	r.Records = found.report.Records
+	r.StateBytes = found.report.Bytes
 	r.Corrupt, r.StateError = found.report.Corrupt, found.report.Err
 	return errors.Join(err, s.close())
 }
@@ -94,7 +96,8 @@ func VerifyLog(files FS, dir string, checkpoint uint64) (findings []LogFinding, 
 	if err != nil {
 		return nil, err
 	}
-	if findings, err = verifyBases(files, dir); err != nil {
+	findings, err = verifyBases(files, dir)
+	if err != nil {
 		return nil, err
 	}
 	synced := readSynced(files, dir)

@@ -174,7 +174,8 @@ func (s *Store) changeVersion(change func(*version)) error {
 	s.versionMu.Lock()
 	defer s.versionMu.Unlock()
 	next := s.version
-	if change(&next); next == s.version {
+	change(&next)
+	if next == s.version {
 		return nil
 	}
 	return s.putVersion(next)

@@ -38,7 +38,8 @@ func (s *Store) View() (*View, error) {
 			v.Close()
 			return nil, ErrNoCheckpoint
 		}
-		if v.Base, err = s.log.ReadBase(h.Segment); err == nil {
+		v.Base, err = s.log.ReadBase(h.Segment)
+		if err == nil {
 			return v, nil
 		}
 		v.Close()

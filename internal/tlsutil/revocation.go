@@ -35,7 +35,8 @@ func ReadRevoked(path, authoritiesFile string) (Revoked, error) {
 		return nil, fmt.Errorf("read revocation lists: %w", err)
 	}
 	revoked, lists := Revoked{}, pemList.FindAll(data, -1)
-	if rest := pemList.ReplaceAll(data, nil); lists == nil || bytes.IndexByte(rest, 0) >= 0 || bytes.Contains(rest, []byte("END X509 CRL")) {
+	rest := pemList.ReplaceAll(data, nil)
+	if lists == nil || bytes.IndexByte(rest, 0) >= 0 || bytes.Contains(rest, []byte("END X509 CRL")) {
 		// DER, or a list with a damaged first line: it must not be taken for text between
 		// the lists.
 		lists = append(lists, rest)

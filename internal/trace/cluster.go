@@ -118,7 +118,8 @@ func (t *Tracer) Read(ctx context.Context, name string, payloads bool) (Log, err
 	within := time.Since(asked)
 	var reports []*report
 	for _, a := range selfFirst(answers, t.members.Self()) {
-		if r := a.Value; r != nil && r.Trace.Check() == nil && (reports == nil || r.Trace.Spec == reports[0].Trace.Spec) {
+		r := a.Value
+		if r != nil && r.Trace.Check() == nil && (reports == nil || r.Trace.Spec == reports[0].Trace.Spec) {
 			r.node = a.Node
 			reports = append(reports, r)
 		} else {

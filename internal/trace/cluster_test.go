@@ -110,7 +110,8 @@ func TestPayloads(t *testing.T) {
 		}
 		p.pass("a\xffbcd")
 		for how, want := range shown {
-			if m, viewed := p.read(how, true).Messages[0], p.read(how, false).Messages[0]; m.Payload != want || m.Size != 5 || viewed.Payload != "" {
+			m, viewed := p.read(how, true).Messages[0], p.read(how, false).Messages[0]
+			if m.Payload != want || m.Size != 5 || viewed.Payload != "" {
 				p.Errorf("%s: %+v, and for a viewer %q", how, m.Content, viewed.Payload)
 			}
 		}
@@ -206,7 +207,8 @@ func TestBoundsOnTraces(t *testing.T) {
 		expect(p.a.Delete(p.Context(), "3"), ErrNotFound)
 		expect(p.a.Delete(p.Context(), "4"), nil)
 		time.Sleep(2 * time.Minute)
-		if all := p.a.List(p.Context()).Data; len(all) != maxTraces-1 || all[0].Name != "more" || all[0].Status != Stopped || p.a.On() {
+		all := p.a.List(p.Context()).Data
+		if len(all) != maxTraces-1 || all[0].Name != "more" || all[0].Status != Stopped || p.a.On() {
 			p.Errorf("after their time: %+v", all)
 		}
 		time.Sleep(keptFor)

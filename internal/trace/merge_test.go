@@ -27,7 +27,8 @@ func TestClocksAreTakenOff(t *testing.T) {
 	if s := m.Steps[2]; s.Node != 1 || round(s.At) != 3*ms || round(s.Took) != 2*ms {
 		t.Errorf("steps %+v", m.Steps)
 	}
-	if c := m.Clocks[1]; m.Clocks[0] != (Clock{Node: 5}) || round(c.Ahead) != time.Hour || round(c.Uncertainty) != 2*ms {
+	c := m.Clocks[1]
+	if m.Clocks[0] != (Clock{Node: 5}) || round(c.Ahead) != time.Hour || round(c.Uncertainty) != 2*ms {
 		t.Errorf("clocks %+v", m.Clocks)
 	}
 }
@@ -36,7 +37,8 @@ func TestUncertaintyCoversTheTruthWithoutEventsBack(t *testing.T) {
 	reports := twoReports()
 	delete(reports[1].Sightings, 1)
 	m := merge(reports, 50*ms)[0]
-	if c := m.Clocks[1]; (c.Ahead-time.Hour).Abs() > c.Uncertainty || c.Uncertainty > 50*ms || m.Steps[2].Kind != Arrived {
+	c := m.Clocks[1]
+	if (c.Ahead-time.Hour).Abs() > c.Uncertainty || c.Uncertainty > 50*ms || m.Steps[2].Kind != Arrived {
 		t.Errorf("%+v", m)
 	}
 }

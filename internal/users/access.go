@@ -29,7 +29,8 @@ func (r *accessRule) parse() error {
 	}
 	for _, patterns := range [][]string{r.Users, r.Clients} {
 		for i, pattern := range patterns {
-			if patterns[i] = Normal(pattern); strings.Contains(strings.TrimSuffix(pattern, "*"), "*") {
+			patterns[i] = Normal(pattern)
+			if strings.Contains(strings.TrimSuffix(pattern, "*"), "*") {
 				return fmt.Errorf("%q: a * can stand only at the end of a name", pattern)
 			}
 		}

@@ -99,14 +99,16 @@ func TestBadAccessRulesNameTheLine(t *testing.T) {
 func TestASecondSpellingDropsNoRule(t *testing.T) {
 	const deny = "[[access]]\naction = 'deny'\nusers = ['bob']\n"
 	for _, more := range []string{"[[Access]]\naction = 'allow'\n", "Users = ['eve']\n", "Action = 'allow'\n"} {
-		if _, err := parseAccounts("users.toml", []byte(deny+more)); err == nil || !strings.Contains(err.Error(), "other capitals") {
+		_, err := parseAccounts("users.toml", []byte(deny+more))
+		if err == nil || !strings.Contains(err.Error(), "other capitals") {
 			t.Errorf("%q: %v", more, err)
 		}
 	}
 	const secret = "[[permissions.bob.topic]]\nfilter = 'secret/#'\ndenied = ['subscribe']\n"
 	const other = "\nfilter = 'a'\nallowed = ['publish']\n"
 	for _, more := range []string{"[[permissions.bob.Topic]]" + other, "Denied = ['publish']\n", "Filter = 'a'\n", "exact = false\nExact = true\n"} {
-		if _, err := parsePermissions("permissions.toml", []byte(secret+more)); err == nil || !strings.Contains(err.Error(), "other capitals") {
+		_, err := parsePermissions("permissions.toml", []byte(secret+more))
+		if err == nil || !strings.Contains(err.Error(), "other capitals") {
 			t.Errorf("%q: %v", more, err)
 		}
 	}

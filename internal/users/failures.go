@@ -139,7 +139,8 @@ func (f *failures) makeRoom(now time.Time) {
 		if len(f.from) < maxOffenders {
 			return
 		}
-		if looked++; o.held == 0 && (o.forgiven.Before(now) || looked > forgetAmong) {
+		looked++
+		if o.held == 0 && (o.forgiven.Before(now) || looked > forgetAmong) {
 			delete(f.from, addr)
 		}
 	}

@@ -44,7 +44,8 @@ func TestWithoutAnyPermissionsEverybodyMayClaim(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r := p.of("me"); r.MayReceive("me", "c", "$foxmq/claim/x") != may || !r.MayReceive("me", "c", "$foxmq/holder/x") {
+		r := p.of("me")
+		if r.MayReceive("me", "c", "$foxmq/claim/x") != may || !r.MayReceive("me", "c", "$foxmq/holder/x") {
 			t.Errorf("%q: want %v for the claim, and a right to watch its holder", text, may)
 		}
 	}

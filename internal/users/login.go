@@ -104,7 +104,8 @@ func (l *authenticator) verify(
 	}
 	var p Digest
 	if h != nil {
-		if p = l.successes.Digest([]byte(user), []byte(h.String()), password); known && l.recall(p) {
+		p = l.successes.Digest([]byte(user), []byte(h.String()), password)
+		if known && l.recall(p) {
 			return p, nil
 		}
 	}

@@ -100,7 +100,8 @@ func (r *loginQueue) grantPermits() {
 		l := r.order[0]
 		r.order = slices.Delete(r.order, 0, 1)
 		next := l.waiting[0]
-		if l.waiting = slices.Delete(l.waiting, 0, 1); len(l.waiting) > 0 {
+		l.waiting = slices.Delete(l.waiting, 0, 1)
+		if len(l.waiting) > 0 {
 			r.order = append(r.order, l)
 		}
 		r.free--
@@ -144,7 +145,8 @@ func (r *loginQueue) giveUp(t ticket, from netip.Addr) {
 func (r *loginQueue) remove(t ticket, from netip.Addr) {
 	l := r.lines[from]
 	at := slices.Index(l.waiting, t)
-	if l.waiting = slices.Delete(l.waiting, at, at+1); len(l.waiting) == 0 {
+	l.waiting = slices.Delete(l.waiting, at, at+1)
+	if len(l.waiting) == 0 {
 		at = slices.Index(r.order, l)
 		r.order = slices.Delete(r.order, at, at+1)
 	}
@@ -191,7 +193,8 @@ type processors struct {
 
 func newProcessors(n int) *processors {
 	p := &processors{always: max(1, n/2), waiting: runnable}
-	if p.spare = n - p.always; p.spare > 1 {
+	p.spare = n - p.always
+	if p.spare > 1 {
 		p.spare-- // keep one free, so that connected clients are answered at once
 	}
 	return p

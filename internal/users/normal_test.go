@@ -59,7 +59,8 @@ func TestAnotherSpellingEvadesNoDenial(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]bool{composed: false, decomposed: false, "ann": true} {
-		if about := "reviews/" + name; r.MayPublish(decomposed, "c", about, 0, false) != want || r.MayReceive(decomposed, "c", about) != want {
+		about := "reviews/" + name
+		if r.MayPublish(decomposed, "c", about, 0, false) != want || r.MayReceive(decomposed, "c", about) != want {
 			t.Errorf("%+q: want %v", about, want)
 		}
 	}
@@ -75,7 +76,8 @@ func TestAnotherSpellingEvadesNoDenialOfAQueue(t *testing.T) {
 			t.Fatal(err)
 		}
 		for user, want := range map[string]bool{composed: false, decomposed: false, "ann": true} {
-			if join, _ := r.MayJoin(user, "c", queue, "jobs/"+composed, 1); join != want || r.MayTake(user, "c", queue, "jobs/"+composed) != want {
+			join, _ := r.MayJoin(user, "c", queue, "jobs/"+composed, 1)
+			if join != want || r.MayTake(user, "c", queue, "jobs/"+composed) != want {
 				t.Errorf("%s, %+q: want %v", denied, user, want)
 			}
 		}

@@ -56,7 +56,9 @@ func parsePermissions(path string, data []byte) (*permissions, error) {
 	p := &permissions{file: path, text: data, users: make(map[string]*Rules, len(f.Permissions)), others: &Rules{otherwise: otherwise}}
 	p.others.unconfigured = f.Default.Value == "" && len(f.Permissions) == 0
 	for _, user := range slices.Sorted(maps.Keys(f.Permissions)) {
-		name, entry, key := Normal(user), f.Permissions[user], "permissions."+user
+		name := Normal(user)
+		entry := f.Permissions[user]
+		key := "permissions." + user
 		if p.users[name] == nil { // two entries whose names differ only in Unicode normalization are merged
 			p.users[name] = &Rules{otherwise: otherwise}
 		}
@@ -89,7 +91,8 @@ func parsePermissions(path string, data []byte) (*permissions, error) {
 func (e *topicEntry) addTo(rules *Rules) (key string, err error) {
 	r := Rule{Filter: e.Filter.Value, Exact: e.Exact}
 	if e.QoS != nil {
-		if r.QoS, err = QoSList(e.QoS); err != nil {
+		r.QoS, err = QoSList(e.QoS)
+		if err != nil {
 			return "qos", err
 		}
 	}

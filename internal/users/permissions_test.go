@@ -129,7 +129,8 @@ topic = [
 	} {
 		rules := p.of(test.user)
 		_, reads := rules.MayRead(test.user, "", test.topic, test.qos)
-		if got := fmt.Sprint(rules.MayPublish(test.user, "", test.topic, test.qos, test.retain), reads); got != test.want {
+		got := fmt.Sprint(rules.MayPublish(test.user, "", test.topic, test.qos, test.retain), reads)
+		if got != test.want {
 			t.Errorf("%+v: %s", test, got)
 		}
 	}
@@ -143,7 +144,8 @@ func TestWhatIsNotAllowedIsDeniedByDefault(t *testing.T) {
 	for user, want := range map[string]string{"bob": "true true false", "eve": "false false false"} {
 		who := names{user: user}
 		some, _ := p.of(user).MayRead(user, "", "#", 0)
-		if got := fmt.Sprint(publishes(p, who, "a/b"), some, publishes(p, who, "b") || readsAll(p, who, "b") || readsAll(p, who, "#")); got != want {
+		got := fmt.Sprint(publishes(p, who, "a/b"), some, publishes(p, who, "b") || readsAll(p, who, "b") || readsAll(p, who, "#"))
+		if got != want {
 			t.Errorf("%s: %s, want %s", user, got, want)
 		}
 	}

@@ -46,7 +46,8 @@ func (r *Rules) joining(who names, queue, filter string, in cases) (decides *che
 	case at < 0:
 		return denied, false
 	}
-	if _, denied = r.before(at).reading(who, filter, in); denied != nil {
+	_, denied = r.before(at).reading(who, filter, in)
+	if denied != nil {
 		return denied, false
 	}
 	return &r.subscribe[at], !strings.HasPrefix(part, "#") && !strings.HasPrefix(part, "+")
@@ -80,7 +81,9 @@ func (r *Rules) queueRule(who names, queue string, in cases, fits func(c *check,
 	at = -1
 	for i := range r.subscribe {
 		c := &r.subscribe[i]
-		rest, wild, spelled := "#", false, false
+		rest := "#"
+		wild := false
+		spelled := false
 		namesQueue := func(who names, filter, queue string) bool {
 			name, after, limited := strings.Cut(strings.TrimPrefix(filter, topic.QueuePrefix), "/")
 			if limited {

@@ -52,7 +52,8 @@ func TestRulesThatNameQueues(t *testing.T) {
 	} {
 		r := subscribing(t, test.rules)
 		join, create := r.MayJoin("ann", "c", test.queue, test.filter, 1)
-		if got := map[[2]bool]string{{}: "no", {true}: "join", {true, true}: "create"}[[2]bool{join, create}]; got != test.want {
+		got := map[[2]bool]string{{}: "no", {true}: "join", {true, true}: "create"}[[2]bool{join, create}]
+		if got != test.want {
 			t.Errorf("%+v: got %q", test, got)
 		}
 		if join && !r.MayTake("ann", "c", test.queue, "jobs/1") {
@@ -77,7 +78,8 @@ func TestRulesThatNameReceipts(t *testing.T) {
 		{"-$SYS/receipts/7", "70", true},
 	} {
 		q := Question{Subscribe: true, Topic: "$SYS/receipts/" + test.request}
-		if got, why := subscribing(t, test.rules).Explain(&q, func(place int) string { return fmt.Sprint(place) }); got != test.want {
+		got, why := subscribing(t, test.rules).Explain(&q, func(place int) string { return fmt.Sprint(place) })
+		if got != test.want {
 			t.Errorf("%+v: got %v: %s", test, got, why)
 		}
 	}

@@ -68,7 +68,8 @@ func (r *Recent[V]) Put(key Digest, value V, until time.Time) {
 		if len(r.all) < r.limit {
 			break
 		}
-		if looked++; !now.Before(e.until) || looked > forgetAmong {
+		looked++
+		if !now.Before(e.until) || looked > forgetAmong {
 			delete(r.all, other)
 		}
 	}

@@ -221,13 +221,16 @@ func (r *Rules) reading(who names, filter string, in cases) (allowed, denied *ch
 // MayReceive reports whether the client may be sent a message on the topic: whether it may
 // subscribe to the topic with at least one QoS.
 func (r *Rules) MayReceive(user, client, topic string) bool {
-	who, left, guard := names{user, client}, unretained, guardOf(topic)
+	who := names{user, client}
+	left := unretained
+	guard := guardOf(topic)
 	for i := range r.subscribe {
 		c := &r.subscribe[i]
 		if c.cases&left == 0 || c.exact && !c.allow || !c.passes(guard) || !c.covers(who, topic) {
 			continue
 		}
-		if left &^= c.cases; c.allow || left == 0 {
+		left &^= c.cases
+		if c.allow || left == 0 {
 			return c.allow
 		}
 	}
@@ -296,7 +299,8 @@ func (r *Rules) receiptRule(who names, request string, in cases) *check {
 		if c.cases&in == 0 || !strings.HasPrefix(c.filter, topic.ReceiptPrefix) || c.exact && c.filter != request {
 			continue
 		}
-		if c.filter = normalizePosition(c.filter); c.covers(who, request) || !c.allow && c.matches(names.overlaps, who, request) {
+		c.filter = normalizePosition(c.filter)
+		if c.covers(who, request) || !c.allow && c.matches(names.overlaps, who, request) {
 			return &r.subscribe[i]
 		}
 	}

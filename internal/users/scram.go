@@ -41,7 +41,8 @@ func (s *Store) BeginSCRAM(first []byte, other func(user string) *passwords.Hash
 	})
 	x.conversation = server.NewConversation()
 	answer, err := x.conversation.Step(string(first))
-	if actsAs := x.conversation.AuthzID(); err != nil || len(first) > maxSCRAMMessage || actsAs != "" && actsAs != x.User {
+	actsAs := x.conversation.AuthzID()
+	if err != nil || len(first) > maxSCRAMMessage || actsAs != "" && actsAs != x.User {
 		return nil, nil, ErrWrong // the library's error may quote a password that was sent by mistake
 	}
 	return x, []byte(answer), nil

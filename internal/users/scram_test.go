@@ -40,12 +40,14 @@ func TestSCRAMHashes(t *testing.T) {
 	// The password and salt are those of the example in RFC 7677.
 	const hash = "SCRAM-SHA-256$4096:W22ZaJ0SNY7soEsUEjb6gQ==$WG5d8oPm3OtcPnkdi4Uo7BkeZkBFzpcXkuLmtbsT4qY=:wfPLwcE6nTWhTAmQ7tl2KeoiWGPlZqQxSrmfPwDl2dU="
 	for password, text := range map[string]string{"pencil": hash, "\xff\x01": passwords.NewSCRAM([]byte("\xff\x01"))} {
-		if h, err := passwords.Parse(text); err != nil || !h.Matches([]byte(password)) || h.Matches([]byte("\xfe\x01")) {
+		h, err := passwords.Parse(text)
+		if err != nil || !h.Matches([]byte(password)) || h.Matches([]byte("\xfe\x01")) {
 			t.Errorf("the hash of %q does not check passwords: %v", password, err)
 		}
 	}
 	for _, change := range [][2]string{{"4096", "0"}, {"4096", "99999999999999999999"}, {"WG5d", ""}, {"wfPL", "!!!!"}, {"W22ZaJ0SNY7soEsU", ""}} {
-		if _, err := parseAccounts("f", []byte(Record("u", strings.Replace(hash, change[0], change[1], 1)))); err == nil {
+		_, err := parseAccounts("f", []byte(Record("u", strings.Replace(hash, change[0], change[1], 1))))
+		if err == nil {
 			t.Errorf("accepted with %q", change)
 		}
 	}

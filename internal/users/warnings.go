@@ -76,7 +76,8 @@ func (s *Store) warnOfFilters(p *permissions, kind *regexp.Regexp, message strin
 		filters = append(filters, rules.oddFilters...)
 	}
 	slices.Sort(filters)
-	if filters = slices.DeleteFunc(slices.Compact(filters), func(f string) bool { return !kind.MatchString(f) }); len(filters) > 0 {
+	filters = slices.DeleteFunc(slices.Compact(filters), func(f string) bool { return !kind.MatchString(f) })
+	if len(filters) > 0 {
 		s.log.Warn(message, zap.String("file", p.file), zap.Int("count", len(filters)), zap.Strings("filters", filters[:min(len(filters), maxNamed)]))
 	}
 }

@@ -97,7 +97,8 @@ func TestAHolderIsClosedWithoutAQuorumAndItsTokenIsFenced(t *testing.T) {
 	}
 	late := kit.Connect(t, cluster.Addr(0), mqtt.Connect{Version: mqtt.V5, ClientID: "late", CleanStart: true})
 	late.Subscribe("$foxmq/holder/+", 0)
-	if m := late.Expect("PUBLISH").(*mqtt.Publish); !strings.Contains(string(m.Payload), fmt.Sprint(token)) || !m.Retain {
+	m := late.Expect("PUBLISH").(*mqtt.Publish)
+	if !strings.Contains(string(m.Payload), fmt.Sprint(token)) || !m.Retain {
 		t.Errorf("the restarted node shows the holder %s", m.Payload)
 	}
 }
@@ -111,7 +112,8 @@ func TestOneHundredThousandClaims(t *testing.T) {
 	watcher := kit.Connect(t, cluster.Addr(0), mqtt.Connect{Version: mqtt.V5, ClientID: "watcher", CleanStart: true})
 	var holders []*kit.Raw
 	for i := range connections {
-		c, p := kit.Connect(t, cluster.Addr(0), mqtt.Connect{Version: mqtt.V5, ClientID: fmt.Sprint(i), KeepAlive: 600}), &mqtt.Subscribe{PacketID: 1}
+		c := kit.Connect(t, cluster.Addr(0), mqtt.Connect{Version: mqtt.V5, ClientID: fmt.Sprint(i), KeepAlive: 600})
+		p := &mqtt.Subscribe{PacketID: 1}
 		for n := range each {
 			p.Subscriptions = append(p.Subscriptions, mqtt.Subscription{Filter: fmt.Sprint("$foxmq/claim/", n, "/", i)})
 		}

@@ -72,7 +72,8 @@ type counterAgent struct {
 func (a *counterAgent) retry(f func(*kit.Peer) error) (err error) {
 	for end := time.Now().Add(kit.Patience); time.Now().Before(end); a.node++ {
 		if a.peer == nil {
-			if a.peer, _, err = kit.Enter(a.addrs[a.node%len(a.addrs)], &mqtt.Connect{ClientID: a.id, CleanStart: true}); err != nil {
+			a.peer, _, err = kit.Enter(a.addrs[a.node%len(a.addrs)], &mqtt.Connect{ClientID: a.id, CleanStart: true})
+			if err != nil {
 				continue
 			}
 		}
@@ -138,7 +139,8 @@ func TestACounterIsExactWhileNodesRestart(t *testing.T) {
 	}
 	running.Wait()
 	for _, addr := range addrs {
-		if got, _, err := readSnapshot(kit.Connect(t, addr, mqtt.Connect{CleanStart: true}).Peer, "counter"); got != fmt.Sprint(agents*each) {
+		got, _, err := readSnapshot(kit.Connect(t, addr, mqtt.Connect{CleanStart: true}).Peer, "counter")
+		if got != fmt.Sprint(agents*each) {
 			t.Errorf("the counter is %s, %v; want %d", got, err, agents*each)
 		}
 	}
@@ -219,7 +221,8 @@ func TestAHeldLevelRefusesConditions(t *testing.T) {
 	c := foxmqtest.Start(t, 1, func(o *foxmq.Options) { o.HoldLevel = true })
 	p := kit.Connect(t, c.Addr(0), mqtt.Connect{CleanStart: true})
 	held := valueOf(p.Connack.UserProperties, "foxmq-level")
-	if ack, err := writeIf(p.Peer, "k", "v", "absent", "id"); held != "1" || err != nil || ack.Code != 0x83 || ack.ReasonString == "" {
+	ack, err := writeIf(p.Peer, "k", "v", "absent", "id")
+	if held != "1" || err != nil || ack.Code != 0x83 || ack.ReasonString == "" {
 		t.Errorf("at level %s: %+v, %v", held, ack, err)
 	}
 }

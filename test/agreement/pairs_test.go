@@ -48,7 +48,8 @@ func TestAQueueAndTheHistoryGetOnlyWhatTookEffect(t *testing.T) {
 	p.Expect("PUBACK", delayed("job/late", "due", time.Millisecond, "foxmq-timer", "w"))
 	p.Expect(`PUBLISH job/late "due"`)
 
-	worker, reader := kit.Connect(t, c.Addr(0), mqtt.Connect{CleanStart: true}), kit.Connect(t, c.Addr(0), mqtt.Connect{CleanStart: true})
+	worker := kit.Connect(t, c.Addr(0), mqtt.Connect{CleanStart: true})
+	reader := kit.Connect(t, c.Addr(0), mqtt.Connect{CleanStart: true})
 	for _, notices := range []string{"$foxmq/presence/#", "$foxmq/holder/#"} {
 		worker.Expect("SUBACK 8f", subscribeWith("$queue/n/"+notices))
 		reader.Expect("SUBACK 83", subscribeWith(notices, "foxmq-from", "0"))
@@ -101,7 +102,8 @@ func TestAgreementOutlivesAChangeOfMembers(t *testing.T) {
 	back.Expect("PUBACK", bid)
 	back.Expect("PUBACK 83", publishWith("t", "", "foxmq-if", "mine task"))
 	back.Expect("PUBACK", publishWith("t", "", "foxmq-if", version+" task", "foxmq-if", fmt.Sprint("claim ", token, " x")))
-	if ack := back.Expect("PUBACK", publishWith("alarm", "", "foxmq-cancel", "w")).(*mqtt.Puback); valueOf(ack.UserProperties, "foxmq-cancelled") != "1" {
+	ack := back.Expect("PUBACK", publishWith("alarm", "", "foxmq-cancel", "w")).(*mqtt.Puback)
+	if valueOf(ack.UserProperties, "foxmq-cancelled") != "1" {
 		t.Error("the timer has gone with its node")
 	}
 	back.Subscribe("$foxmq/presence/next", 0)

@@ -32,7 +32,8 @@ func TestAgreement(t *testing.T) {
 	b.expect("POST /v1/publish", `{"topic": "$foxmq/delay/0/$foxmq/durable/a", "payload": "free"}`, 400, "reserved for programs")
 	b.expect("POST /v1/publish", `{"topic": "$foxmq/delay/0/a"}`, 200, "")
 	b.expect("GET /v1/retained/none?latest=true", "", 404, "")
-	if m := b.watch("filter=bid&retained=true&sender=true")(); !strings.HasPrefix(m.From, inspect.OwnClients) || m.Properties.User != nil {
+	m := b.watch("filter=bid&retained=true&sender=true")()
+	if !strings.HasPrefix(m.From, inspect.OwnClients) || m.Properties.User != nil {
 		t.Errorf("with its sender: %+v", m)
 	}
 
@@ -42,7 +43,8 @@ func TestAgreement(t *testing.T) {
 	if len(timers.Timers) != 1 || timers.Total != 2 || timers.Timers[0].Name != "t" || timers.Timers[0].Size != 3 {
 		t.Fatalf("got %+v", timers)
 	}
-	if next := get[inspect.TimerList](a, "/v1/timers?cursor="+timers.Cursor); len(next.Timers) != 1 || next.Timers[0].Topic != "later" || next.Cursor != "" {
+	next := get[inspect.TimerList](a, "/v1/timers?cursor="+timers.Cursor)
+	if len(next.Timers) != 1 || next.Timers[0].Topic != "later" || next.Cursor != "" {
 		t.Errorf("the next page: %+v", next)
 	}
 	a.expect("GET /v1/timers?cursor=1-2x", "", 400, "previous page")
@@ -60,10 +62,12 @@ func TestAgreement(t *testing.T) {
 		a.expect("PUT /v1/queues/q", `{"filter": "$foxmq/`+filter+`"}`, 400, "only subscribers get")
 	}
 	page := get[inspect.ClaimList](a, "/v1/claims?prefix=task/&limit=1")
-	if c := page.Claims[0]; page.Total != 3 || c.Name != "task/1" || c.Holder != "owner" || c.Node != 3 || c.Waiting != 1 || c.Lease != 1200 {
+	c := page.Claims[0]
+	if page.Total != 3 || c.Name != "task/1" || c.Holder != "owner" || c.Node != 3 || c.Waiting != 1 || c.Lease != 1200 {
 		t.Errorf("got %+v", page)
 	}
-	if page = get[inspect.ClaimList](a, "/v1/claims?prefix=task/&cursor="+page.Cursor); len(page.Claims) != 1 || page.Claims[0].Name != "task/2" {
+	page = get[inspect.ClaimList](a, "/v1/claims?prefix=task/&cursor="+page.Cursor)
+	if len(page.Claims) != 1 || page.Claims[0].Name != "task/2" {
 		t.Errorf("the next page: %+v", page)
 	}
 	if listed := command(t, "claims", "z", "--admin-addr", a.Admin, "--admin-token", a.token); strings.Count(listed, "owner") != 1 {

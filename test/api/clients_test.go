@@ -81,7 +81,8 @@ func TestClientsOfAllNodes(t *testing.T) {
 		[]any{"alice", local.LocalAddr().String(), "m2", 2, uint64(1), uint64(2), "t/+"})
 	asleep := get[inspect.ClientDetail](nodes[0], "/v1/clients/c")
 	equal(t, "c", []any{asleep.Connected, len(asleep.Queue), asleep.ExpiresAt.After(b.ConnectedAt.Add(59 * time.Minute))}, []any{false, 5, true})
-	if seen := nodes[0].as(viewer).expect("GET /v1/clients/a", "", 200, "hidden"); bytes.Contains(seen, []byte(`"payload"`)) {
+	seen := nodes[0].as(viewer).expect("GET /v1/clients/a", "", 200, "hidden")
+	if bytes.Contains(seen, []byte(`"payload"`)) {
 		t.Errorf("a viewer sees %s", seen)
 	}
 

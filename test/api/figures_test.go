@@ -65,7 +65,8 @@ func TestFigures(t *testing.T) {
 			return
 		}
 		defer resp.Body.Close()
-		if body, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK || resp.Request.URL.Path == "/login" || bytes.Contains(body, []byte(`"reason"`)) {
+		body, _ := io.ReadAll(resp.Body)
+		if resp.StatusCode != http.StatusOK || resp.Request.URL.Path == "/login" || bytes.Contains(body, []byte(`"reason"`)) {
 			t.Errorf("%s: %s %.300s", path, resp.Status, body)
 		}
 	}

@@ -104,7 +104,8 @@ func start(t *testing.T, config cluster.Config) (*cluster.Cluster, []caller) {
 		sha256.Sum256([]byte(viewer)), sha256.Sum256([]byte(publisher)))}
 	c := cluster.New(t, config)
 	var d document
-	if _, text := c.Nodes[0].Request(viewer, "GET", "/v1/openapi.json", nil); json.Unmarshal(text, &d) != nil || len(d.Paths) == 0 {
+	_, text := c.Nodes[0].Request(viewer, "GET", "/v1/openapi.json", nil)
+	if json.Unmarshal(text, &d) != nil || len(d.Paths) == 0 {
 		t.Fatalf("no document: %.500s", text)
 	}
 	routes := http.NewServeMux()

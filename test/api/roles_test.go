@@ -65,7 +65,8 @@ func TestEveryRouteKnowsItsRole(t *testing.T) {
 			m := n.as(viewer).watch("retained=true")()
 			equal(t, "a viewer watches", m, inspect.Message{Topic: "x", Retain: true, Size: 7, Encoding: "hidden", Index: m.Index, Time: m.Time})
 		default:
-			if code, seen := n.as(viewer).send(request, ""); code == 403 || code >= 500 || bytes.Contains(seen, []byte("PAYLOAD")) {
+			code, seen := n.as(viewer).send(request, "")
+			if code == 403 || code >= 500 || bytes.Contains(seen, []byte("PAYLOAD")) {
 				t.Errorf("%s of a viewer: %d %s", request, code, seen)
 			}
 			if _, seen := n.send(request, ""); secrets.Match(seen) {

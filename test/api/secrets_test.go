@@ -20,7 +20,8 @@ func TestGeneratedSecrets(t *testing.T) {
 	generate := func(method, path string, body map[string]any) string {
 		body["generate-secret"] = true
 		var answer struct{ Secret string }
-		if code, text := n.Request(n.Token(), method, path, body); code != 200 || json.Unmarshal(text, &answer) != nil || answer.Secret == "" {
+		code, text := n.Request(n.Token(), method, path, body)
+		if code != 200 || json.Unmarshal(text, &answer) != nil || answer.Secret == "" {
 			t.Fatalf("%s %s: %d %s", method, path, code, text)
 		}
 		return answer.Secret

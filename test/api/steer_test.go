@@ -52,7 +52,8 @@ func TestDrain(t *testing.T) {
 	n.expect("POST /v1/drain?wait=3600", "", 200, `"draining": true`)
 	_, reason := n.Ready()
 	equal(t, "/readyz", reason, "draining")
-	told, small := n.enter(lasting, "t"), n.enter(mqtt.Connect{MaximumPacketSize: 30, ClientID: "small", KeepAlive: 600})
+	told := n.enter(lasting, "t")
+	small := n.enter(mqtt.Connect{MaximumPacketSize: 30, ClientID: "small", KeepAlive: 600})
 	old := n.enter(mqtt.Connect{Version: mqtt.V311, CleanStart: true})
 	if out := command(t, "drain", "--wait=0", "--rate=2", "--admin-addr", n.Admin); !strings.Contains(out, "drained") {
 		t.Error(out)

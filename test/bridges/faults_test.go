@@ -116,7 +116,9 @@ func (r *trial) phase() {
 		if n%perRefused == perRefused/2 {
 			topics, payloads, r.refused = append(topics, "bad"), append(payloads, "bad"), r.refused+1
 		}
-		topics, payloads, inbound = append(topics, fmt.Sprint("out/", n%keys)), append(payloads, strconv.Itoa(n)), append(inbound, strconv.Itoa(n))
+		topics = append(topics, fmt.Sprint("out/", n%keys))
+		payloads = append(payloads, strconv.Itoa(n))
+		inbound = append(inbound, strconv.Itoa(n))
 	}
 	r.publish(0, len(topics), func(i int) (string, string) { return topics[i], payloads[i] })
 	if r.sent += count; r.put != nil {

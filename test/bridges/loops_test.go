@@ -130,7 +130,8 @@ func TestMarksThatPublishersWrite(t *testing.T) {
 	here.await("t/ready=1")
 	send := func(c *client.Client, name string, properties []byte) error {
 		answer := make(chan error, 1)
-		if err := c.Send(&mqtt.Publish{Topic: "t/" + name, Payload: []byte(name), QoS: 1, Forward: properties}, func(err error) { answer <- err }); err != nil {
+		err := c.Send(&mqtt.Publish{Topic: "t/" + name, Payload: []byte(name), QoS: 1, Forward: properties}, func(err error) { answer <- err })
+		if err != nil {
 			return err
 		}
 		return <-answer

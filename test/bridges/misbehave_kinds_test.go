@@ -80,7 +80,8 @@ func (r *rowRun) kafkaSide(transactions bool) otherSide {
 	login := func(request kmsg.Request) (kmsg.Response, error, bool) {
 		s.Cluster.KeepControl()
 		response := request.ResponseKind()
-		if q, ok := request.(*kmsg.SASLAuthenticateRequest); ok && !strings.HasSuffix(string(q.SASLAuthBytes), password.Load().(string)) {
+		q, ok := request.(*kmsg.SASLAuthenticateRequest)
+		if ok && !strings.HasSuffix(string(q.SASLAuthBytes), password.Load().(string)) {
 			response.(*kmsg.SASLAuthenticateResponse).ErrorCode = kerr.SaslAuthenticationFailed.Code
 		}
 		return response, nil, true

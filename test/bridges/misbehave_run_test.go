@@ -232,13 +232,15 @@ func (r *rowRun) arrive() {
 		}
 		var all, first []string
 		r.until("all of "+sequence, func() bool {
-			all, first = slices.DeleteFunc(at(), func(payload string) bool { return !slices.Contains(want, payload) }), nil
+			all = slices.DeleteFunc(at(), func(payload string) bool { return !slices.Contains(want, payload) })
+			first = nil
 			for _, payload := range all {
 				if !slices.Contains(first, payload) {
 					first = append(first, payload)
 				}
 			}
-			if wrong := slices.DeleteFunc(r.aside.all(), func(payload string) bool { return !slices.Contains(want, payload) }); len(wrong) > 0 {
+			wrong := slices.DeleteFunc(r.aside.all(), func(payload string) bool { return !slices.Contains(want, payload) })
+			if len(wrong) > 0 {
 				r.t.Fatalf("%q were set aside\n%s", wrong, r.run("", "list"))
 			}
 			return len(first) == len(want)

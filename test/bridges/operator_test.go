@@ -76,7 +76,8 @@ func TestOnlyTheFailingKeyWaits(t *testing.T) {
 	s.await("hook", "the key to wait", func(b *bridge.Bridge) bool {
 		return b.LagMessages == 2 && strings.Contains(b.Problem, "429") && b.Refused == 1
 	})
-	if m := s.Metrics(0); has(hook, "stuck", "200") || m[`bridge_lag_messages{bridge="hook"}`] != 2 || m[`bridge_lag_seconds{bridge="hook"}`] <= 0 {
+	m := s.Metrics(0)
+	if has(hook, "stuck", "200") || m[`bridge_lag_messages{bridge="hook"}`] != 2 || m[`bridge_lag_seconds{bridge="hook"}`] <= 0 {
 		t.Errorf("the webhook got %v; metrics: %v", hook.Read(), m)
 	}
 	p := s.listen("$foxmq/refused/hook/+")()
@@ -198,7 +199,8 @@ func TestOldestGoAtTheLimit(t *testing.T) {
 	s.run("node 0 cannot take it", "list")
 	s.awaitLog(0, "exceeds half of its limit")
 	s.awaitLog(0, "bridge skipped part of the stream")
-	if last := s.Metrics(0)[`bridge_skipped_last_index{bridge="hook"}`]; b.State != "unowned" || uint64(last) != b.Skipped[0].Last {
+	last := s.Metrics(0)[`bridge_skipped_last_index{bridge="hook"}`]
+	if b.State != "unowned" || uint64(last) != b.Skipped[0].Last {
 		t.Errorf("the metric says %v of %+v", last, b)
 	}
 	s.write("secrets/key", "secret\n")
@@ -259,7 +261,8 @@ func TestStreamIsGone(t *testing.T) {
 	s.say("out/a", "lost")
 
 	// For its checkpoint.
-	if code, answer := s.Nodes[0].Request(s.Nodes[0].Token(), http.MethodGet, "/v1/backup", nil); code != http.StatusOK {
+	code, answer := s.Nodes[0].Request(s.Nodes[0].Token(), http.MethodGet, "/v1/backup", nil)
+	if code != http.StatusOK {
 		t.Fatalf("%d %s", code, answer)
 	}
 	s.Terminate(0)
@@ -285,7 +288,8 @@ func backlogWithGap(t *testing.T, topics ...string) (*site, *sides.WebhookServer
 		}
 
 		// For its checkpoint.
-		if code, answer := s.Nodes[0].Request(s.Nodes[0].Token(), http.MethodGet, "/v1/backup", nil); code != http.StatusOK {
+		code, answer := s.Nodes[0].Request(s.Nodes[0].Token(), http.MethodGet, "/v1/backup", nil)
+		if code != http.StatusOK {
 			t.Fatalf("%d %s", code, answer)
 		}
 		s.Terminate(0)
@@ -347,7 +351,8 @@ func TestRemovedMemberHandsOverTheBacklog(t *testing.T) {
 	s.say("out/a", "kept")
 
 	// For its checkpoint.
-	if code, answer := s.Nodes[0].Request(s.Nodes[0].Token(), http.MethodGet, "/v1/backup", nil); code != http.StatusOK {
+	code, answer := s.Nodes[0].Request(s.Nodes[0].Token(), http.MethodGet, "/v1/backup", nil)
+	if code != http.StatusOK {
 		t.Fatalf("%d %s", code, answer)
 	}
 	s.Terminate(0)

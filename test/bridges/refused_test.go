@@ -154,7 +154,8 @@ func TestRefusedMessagesOutliveTheirBridge(t *testing.T) {
 		path := "/v1/bridges/refused?name=hook&limit=4&cursor=" + page.Cursor
 		_, answer := node.Request(node.Token(), http.MethodGet, path, nil)
 		page = bridge.Refusals{}
-		if s.check(json.Unmarshal(answer, &page)); !reflect.DeepEqual(page.Data, all[i:min(i+4, 6)]) || (page.Cursor == "") != (i > 0) {
+		s.check(json.Unmarshal(answer, &page))
+		if !reflect.DeepEqual(page.Data, all[i:min(i+4, 6)]) || (page.Cursor == "") != (i > 0) {
 			t.Errorf("%s: %s", path, answer)
 		}
 	}
@@ -194,7 +195,8 @@ func TestWhatCameInIsPublishedAfterAll(t *testing.T) {
 	s.fails("begin with $", "refused", "resend", "b", "--all")
 	s.apply(config, "in/{topic}", redis.Addr)
 	s.fails("sent again: 1", "refused", "resend", "b", "--all")
-	if p := next(); p.Topic != "in/$a" || string(p.Payload) != large || !bytes.Contains(p.Forward, []byte("teal")) || bytes.Contains(p.Forward, []byte("reason")) {
+	p := next()
+	if p.Topic != "in/$a" || string(p.Payload) != large || !bytes.Contains(p.Forward, []byte("teal")) || bytes.Contains(p.Forward, []byte("reason")) {
 		t.Errorf("got %d bytes on %s with %q", len(p.Payload), p.Topic, p.Forward)
 	}
 	s.apply("")

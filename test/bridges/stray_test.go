@@ -32,7 +32,8 @@ func TestMessagesOfARemoteQueueAreNotLost(t *testing.T) {
 		t.Run(from, func(t *testing.T) {
 			t.Parallel()
 			here, there := embed(t), foxmqtest.Start(t, 1, func(o *foxmq.Options) { o.EMQXTopics = emqx })
-			sub, pub := kit.Connect(t, here.Addr(0), mqtt.Connect{CleanStart: true}), kit.Connect(t, there.Addr(0), mqtt.Connect{CleanStart: true})
+			sub := kit.Connect(t, here.Addr(0), mqtt.Connect{CleanStart: true})
+			pub := kit.Connect(t, there.Addr(0), mqtt.Connect{CleanStart: true})
 			sub.Subscribe("ready", 0)
 			sub.Subscribe("$foxmq/refused/b/+", 0)
 			pub.Expect("PUBACK", &mqtt.Publish{Topic: "ready", Payload: []byte("x"), QoS: 1, PacketID: 1, Retain: true})
@@ -42,7 +43,8 @@ func TestMessagesOfARemoteQueueAreNotLost(t *testing.T) {
 			pub.Expect("PUBACK", instructed("jobs/1", "job"))
 			pub.Expect("PUBACK", instructed("ready", "later"))
 			m := sub.Expect("PUBLISH").(*mqtt.Publish)
-			if reason := mqtt.UserProperties(m.Forward).Get("foxmq-reason"); string(m.Payload) != "job" || !strings.Contains(reason, "$share/") {
+			reason := mqtt.UserProperties(m.Forward).Get("foxmq-reason")
+			if string(m.Payload) != "job" || !strings.Contains(reason, "$share/") {
 				t.Errorf("got %q on %s with the reason %q, want the job to be set aside", m.Payload, m.Topic, reason)
 			}
 		})

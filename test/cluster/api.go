@@ -30,7 +30,8 @@ func (n *Node) Token() string {
 func (n *Node) Request(token, method, path string, body any) (code int, answer []byte) {
 	n.t.Helper()
 	check := func(err error) {
-		if n.t.Helper(); err != nil {
+		n.t.Helper()
+		if err != nil {
 			n.t.Fatalf("%s %.200s: %v", method, path, err)
 		}
 	}

@@ -49,7 +49,9 @@ func compile(module, bin string, flags ...string) error {
 func output(dir, program string, args ...string) (string, error) {
 	var stdout, stderr strings.Builder
 	cmd := exec.Command(program, args...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &stdout, &stderr
+	cmd.Dir = dir
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
 	if err := cmd.Run(); err != nil {
 		return "", fmt.Errorf("%s %s: %w: %s", program, args[0], err, strings.TrimSpace(stderr.String()))
 	}
@@ -78,7 +80,8 @@ func touchSources() error {
 	}
 	lines := strings.Split(strings.TrimSpace(out), "\n") // the module's directory, then the root package's files
 	for _, name := range append(lines[1:], "cmd", "internal", "go.mod", "go.sum") {
-		if err := filepath.WalkDir(filepath.Join(lines[0], name), func(_ string, _ fs.DirEntry, err error) error { return err }); err != nil {
+		err := filepath.WalkDir(filepath.Join(lines[0], name), func(_ string, _ fs.DirEntry, err error) error { return err })
+		if err != nil {
 			return err
 		}
 	}

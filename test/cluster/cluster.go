@@ -114,7 +114,8 @@ func (c *Cluster) startAll(udp []int) {
 	}
 	c.t.Cleanup(func() { Kill(c.Nodes...) }) // all at once, so that no node logs the loss of its peers
 	for i, node := range c.Nodes {
-		if node.spare = i >= c.config.Nodes; !node.spare && !slices.Contains(c.config.Away, i) {
+		node.spare = i >= c.config.Nodes
+		if !node.spare && !slices.Contains(c.config.Away, i) {
 			node.Start()
 		}
 	}

@@ -76,7 +76,8 @@ func (c *Cluster) AwaitRemoved(i int) {
 	c.t.Helper()
 	n := c.Nodes[i]
 	n.WaitEnd()
-	if n.spare = true; !strings.Contains(n.Said(), "this node was removed") {
+	n.spare = true
+	if !strings.Contains(n.Said(), "this node was removed") {
 		c.t.Fatalf("node %d has ended, and does not say that it was removed", i)
 	}
 }

@@ -80,7 +80,9 @@ func (n *Node) Start(flags ...string) {
 	kit.Must(n.t, err)
 	defer log.Close()
 	cmd := exec.Command(n.program.path(n.t), slices.Concat(n.args, n.program.Flags, flags)...)
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, dieWithParent()
+	cmd.Stdout = log
+	cmd.Stderr = log
+	cmd.SysProcAttr = dieWithParent()
 	kit.Must(n.t, cmd.Start())
 	done := make(chan struct{})
 	n.cmd, n.done = cmd, done

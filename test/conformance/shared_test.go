@@ -182,7 +182,8 @@ var sharedScripts = []script{
 		s.publisher(mqtt.V5).publish("~", "x", 1)
 		got := s.settle(p)
 		slices.Sort(got)
-		if want := []string{`PUBLISH ~ "x" q1 id=1`, `PUBLISH ~ "x" q1 id=2`, `PUBLISH ~ "x" q1 id=3`}; !slices.Equal(got, want) {
+		want := []string{`PUBLISH ~ "x" q1 id=1`, `PUBLISH ~ "x" q1 id=2`, `PUBLISH ~ "x" q1 id=3`}
+		if !slices.Equal(got, want) {
 			s.Fatalf("got %q, want %q", got, want)
 		}
 	}},

@@ -29,7 +29,8 @@ func TestBackup(t *testing.T) {
 	sleeper.send(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "queue", QoS: 1}}})
 	sleeper.next()
 	sleeper.conn.Close()
-	if err := kit.Dial(t, c.Nodes[1].MQTT, client.Options{}).Publish(kit.Context(t), "retained", []byte("kept"), 1, true); err != nil {
+	err := kit.Dial(t, c.Nodes[1].MQTT, client.Options{}).Publish(kit.Context(t), "retained", []byte("kept"), 1, true)
+	if err != nil {
 		t.Fatal(err)
 	}
 	acknowledged, stop := publishNumbers(t, c.Nodes[2].MQTT, "queue")

@@ -69,7 +69,8 @@ func TestCommandsGoOnAtAnotherNode(t *testing.T) {
 		}
 	}
 	for cmd, said := range map[*exec.Cmd]*bytes.Buffer{sub: subSaid, pub: pubSaid} {
-		if err := cmd.Wait(); err != nil || !bytes.Contains(said.Bytes(), []byte("connecting to mqtt://"+c.Nodes[1].MQTT)) {
+		err := cmd.Wait()
+		if err != nil || !bytes.Contains(said.Bytes(), []byte("connecting to mqtt://"+c.Nodes[1].MQTT)) {
 			t.Errorf("%s: %v\n%s", cmd.Args[1], err, said)
 		}
 	}

@@ -81,7 +81,8 @@ func (p *pahoClient) expectEvent(node int, client, reason string) {
 	m := p.expect(fmt.Sprintf("$SYS/brokers/foxmq@%d/clients/%s/%s", node, client, kind))
 	var event map[string]any
 	kit.Must(p.t, json.Unmarshal(m.Payload(), &event))
-	if why, _ := event["reason"].(string); event["clientid"] != client || why != reason || event["ts"] == nil || event["ts"] != event[kind+"_at"] {
+	why, _ := event["reason"].(string)
+	if event["clientid"] != client || why != reason || event["ts"] == nil || event["ts"] != event[kind+"_at"] {
 		p.t.Errorf("the event is %s", m.Payload())
 	}
 }
@@ -162,13 +163,15 @@ func TestEMQXTopicsFollowSessionsAndPermissions(t *testing.T) {
 	kit.Connect(t, addr, mqtt.Connect{CleanStart: true, Will: &mqtt.Will{Topic: "$delayed/0/door", Payload: []byte("will"), QoS: 1}}).Close()
 	other.Expect(`PUBLISH door "will"`)
 	timed := &mqtt.Will{Topic: fmt.Sprintf("$delayed/%d/door", time.Now().Add(time.Hour).Unix())}
-	if code := kit.TryConnect(t, addr, mqtt.Connect{CleanStart: true, Will: timed}).Connack.Code; code != mqtt.ImplementationSpecificError {
+	code := kit.TryConnect(t, addr, mqtt.Connect{CleanStart: true, Will: timed}).Connack.Code
+	if code != mqtt.ImplementationSpecificError {
 		t.Errorf("a will for a fixed time gets %v", code)
 	}
 	c.Kill(0)
 	c.Restart(0)
 	c.WaitReady(0)
-	if m := kit.Connect(t, addr, session).Expect("PUBLISH").(*mqtt.Publish); m.Topic != "door" || string(m.Payload) != "will" {
+	m := kit.Connect(t, addr, session).Expect("PUBLISH").(*mqtt.Publish)
+	if m.Topic != "door" || string(m.Payload) != "will" {
 		t.Errorf("the holder gets %q on %s", m.Payload, m.Topic)
 	}
 }

@@ -15,7 +15,8 @@ func TestFoundedByTheOperatorsWord(t *testing.T) {
 	for i := range 2 {
 		c.WaitReason(i, "waiting for members 2, 3 to found the cluster; start every member, or see foxmq found --help")
 	}
-	if out, err := found(t, c, 0); err == nil || !strings.Contains(out, "only 2 of 4 members are here, and 3 are needed: start members 2, 3 first") {
+	out, err := found(t, c, 0)
+	if err == nil || !strings.Contains(out, "only 2 of 4 members are here, and 3 are needed: start members 2, 3 first") {
 		t.Errorf("with two of four: %v, %s", err, out)
 	}
 	c.Restart(2)

@@ -21,7 +21,8 @@ func TestLongMessagesSurviveARestart(t *testing.T) {
 	payload, random := make([]byte, 4<<20), rand.NewChaCha8([32]byte{})
 	for range messages {
 		random.Read(payload)
-		if err := from.Send(&mqtt.Publish{Topic: "long", Payload: payload, QoS: 1, Retain: true}, func(err error) { acknowledged <- err }); err != nil {
+		err := from.Send(&mqtt.Publish{Topic: "long", Payload: payload, QoS: 1, Retain: true}, func(err error) { acknowledged <- err })
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -87,7 +87,8 @@ func TestQuotasHoldOnAllNodes(t *testing.T) {
 		{"user": "eve", "quota": map[string]int{"session": 1}},
 		{"user": "eve", "quota": map[string]int{"sessions": -2}},
 	} {
-		if code, answer := c.Nodes[0].Request(c.Nodes[0].Token(), http.MethodPut, "/v1/quotas", body); code != http.StatusBadRequest {
+		code, answer := c.Nodes[0].Request(c.Nodes[0].Token(), http.MethodPut, "/v1/quotas", body)
+		if code != http.StatusBadRequest {
 			t.Errorf("%v: %d %s", body, code, answer)
 		}
 	}

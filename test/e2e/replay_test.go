@@ -23,7 +23,8 @@ func TestReplayContinuesOnAnotherNode(t *testing.T) {
 	pub := kit.Dial(t, c.Nodes[0].MQTT, client.Options{Inflight: 1000})
 	name := func(i int) string { return fmt.Sprintf("%04d", i) }
 	for i := range retained {
-		if err := pub.Send(&mqtt.Publish{Topic: name(i), Payload: []byte("old"), QoS: 1, Retain: true}, nil); err != nil {
+		err := pub.Send(&mqtt.Publish{Topic: name(i), Payload: []byte("old"), QoS: 1, Retain: true}, nil)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -33,7 +33,8 @@ func TestSparkplugBirthsAreRetainedAtTheirOwnIndex(t *testing.T) {
 			positions["ack"] = maps.Collect(p.UserProperties.All())
 		}
 	}
-	if birth := positions[node]; birth["foxmq-index"] == "" || birth["foxmq-index"] != positions[prefix+node]["foxmq-index"] ||
+	birth := positions[node]
+	if birth["foxmq-index"] == "" || birth["foxmq-index"] != positions[prefix+node]["foxmq-index"] ||
 		!maps.Equal(birth, positions["ack"]) {
 		t.Errorf("the positions are %v", positions)
 	}

@@ -24,7 +24,8 @@ import (
 // asked returns a node's answer to its administrator.
 func asked[T any](t *testing.T, n *cluster.Node, method, path string, body any) (answer T) {
 	t.Helper()
-	if code, text := n.Request(n.Token(), method, path, body); code != http.StatusOK || json.Unmarshal(text, &answer) != nil {
+	code, text := n.Request(n.Token(), method, path, body)
+	if code != http.StatusOK || json.Unmarshal(text, &answer) != nil {
 		t.Fatalf("%s %s: %d %s", method, path, code, text)
 	}
 	return answer

@@ -79,7 +79,8 @@ func TestSCRAMStaysRevocableIfAHookAccepts(t *testing.T) {
 func TestSCRAMUsersWaitForTheLevel(t *testing.T) {
 	t.Parallel()
 	s, _ := run(t, foxmq.Options{HoldLevel: true})
-	if err := s.SetUser(kit.Context(t), foxmq.User{Name: "ann", Password: "x", SCRAM: true}); !strings.Contains(fmt.Sprint(err), "machine level 7") {
+	err := s.SetUser(kit.Context(t), foxmq.User{Name: "ann", Password: "x", SCRAM: true})
+	if !strings.Contains(fmt.Sprint(err), "machine level 7") {
 		t.Error(err)
 	}
 }

@@ -253,7 +253,8 @@ func TestATokenNeverLeadsToAnAnonymousLogin(t *testing.T) {
 		kit.Must(t, err)
 		return conn
 	}
-	if c := connectBy(t, dial(), "OAUTH2-JWT", says(token), mqtt.Success); !c.subscribes("own") || c.subscribes("other") {
+	c := connectBy(t, dial(), "OAUTH2-JWT", says(token), mqtt.Success)
+	if !c.subscribes("own") || c.subscribes("other") {
 		t.Error("the rules are not those of the token")
 	}
 	connectBy(t, dial(), "OAUTH2-JWT", says("forged"), mqtt.BadUserNameOrPassword)

@@ -81,7 +81,8 @@ func TestHooksObserveTheCluster(t *testing.T) {
 	publish(foxmq.Message{Topic: "brief", Retain: true, Payload: []byte("y"), Expiry: time.Second})
 	happens("will=", "brief=y", "brief=")
 	stats, err := cluster.Server(2).Stats(ctx)
-	if m := stats.Members; err != nil || len(m) != 4 || !m[2].Self || m[3].Self || m[3].Node != 3 || m[3].Address == "" {
+	m := stats.Members
+	if err != nil || len(m) != 4 || !m[2].Self || m[3].Self || m[3].Node != 3 || m[3].Address == "" {
 		t.Errorf("%+v, %v", stats, err)
 	}
 	enter(t, dialTCP(t, cluster.Server(0)), "far", "", "", mqtt.Success)
@@ -141,7 +142,8 @@ func TestAProgramManagesItsServer(t *testing.T) {
 	kit.Must(t, err)
 	expect(t, c.events, "jobs/1", "ann "+id)
 	for topic, code := range map[string]byte{"other": 0x87, "$SYS/x": 0x87, "$queue/jobs": 0x90, "#": 0x90, "jobs/full": 0x97} {
-		if _, err := s.PublishAs(ctx, id, foxmq.Message{Topic: topic, QoS: 1}); !reflect.DeepEqual(err, &foxmq.ReasonError{Code: code}) {
+		_, err := s.PublishAs(ctx, id, foxmq.Message{Topic: topic, QoS: 1})
+		if !reflect.DeepEqual(err, &foxmq.ReasonError{Code: code}) {
 			t.Errorf("%s: %v", topic, err)
 		}
 	}
@@ -174,7 +176,8 @@ func TestAProgramManagesItsServer(t *testing.T) {
 	kit.Must(t, s.SetUser(ctx, ann))
 	expect(t, c.events, "DISCONNECT 87")
 	kit.Must(t, s.RemoveUser(ctx, "ann"))
-	if user, queue := s.RemoveUser(ctx, "ann"), s.RemoveQueue(ctx, "jobs"); !errors.Is(user, foxmq.ErrNotFound) || !errors.Is(queue, foxmq.ErrNotFound) {
+	user, queue := s.RemoveUser(ctx, "ann"), s.RemoveQueue(ctx, "jobs")
+	if !errors.Is(user, foxmq.ErrNotFound) || !errors.Is(queue, foxmq.ErrNotFound) {
 		t.Errorf("removing again: %v, %v", user, queue)
 	}
 	stop()
@@ -236,7 +239,8 @@ func TestHooksMayCallTheServer(t *testing.T) {
 	ready(t, s)
 	enter(t, dialTCP(t, s), "c", "", "", mqtt.Success).MustSend(&mqtt.Publish{Topic: "r", Payload: []byte("x"), Retain: true})
 	expect(t, results, "<nil>", "<nil>", "<nil>")
-	if _, err := s.PublishAs(kit.Context(t), "c", foxmq.Message{Topic: "$delayed/1/t"}); !reflect.DeepEqual(err, &foxmq.ReasonError{Code: 0x90}) {
+	_, err := s.PublishAs(kit.Context(t), "c", foxmq.Message{Topic: "$delayed/1/t"})
+	if !reflect.DeepEqual(err, &foxmq.ReasonError{Code: 0x90}) {
 		t.Error("a delayed message is accepted, and will never arrive")
 	}
 }

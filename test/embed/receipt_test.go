@@ -120,7 +120,8 @@ func TestWhoGetsAReceipt(t *testing.T) {
 			if denied, ok := errors.AsType[*client.RefusedError](err); !may && ok && denied.Code == mqtt.NotAuthorized {
 				continue
 			}
-			if r, invalid := foxmq.VerifyReceipt(encoded, book, nil); !may || invalid != nil || r.User != bidder || len(r.Signers) != 2 {
+			r, invalid := foxmq.VerifyReceipt(encoded, book, nil)
+			if !may || invalid != nil || r.User != bidder || len(r.Signers) != 2 {
 				t.Errorf("%q asks for the bid of %q: %+v, %v, %v", who, bidder, r, err, invalid)
 			}
 		}

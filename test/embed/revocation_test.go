@@ -106,7 +106,8 @@ func TestRevokedCertificatesAreKeptOut(t *testing.T) {
 				}
 			}
 			refused(device(root.issue("revoked", 2, false)))
-			stolen, below := device(root.issue("stolen", 3, false)), device(newAuthority(t, "below", root).issue("device", 4, false))
+			stolen := device(root.issue("stolen", 3, false))
+			below := device(newAuthority(t, "below", root).issue("device", 4, false))
 			early := dial(stolen)
 			defer early.Close()
 			leave := []*kit.Raw{enter(t, dial(stolen), "a", "", "", 0), enter(t, dial(below), "b", "", "", 0)}
@@ -147,7 +148,8 @@ func TestRevocationListsAreChecked(t *testing.T) {
 		{"indirect", ca.list(2, certificateIssuer), "critical extension"},
 	} {
 		o := foxmq.Options{MQTTS: true, TLSClientCAFile: put(t, dir, "ca.crt", ca.pem()), TLSClientCRLFile: put(t, dir, "crl", c.content)}
-		if err := o.Check(t.Context()); (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+		err := o.Check(t.Context())
+		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", c.what, err, c.want)
 		}
 	}

@@ -79,11 +79,13 @@ func TestWhatIsLeftOut(t *testing.T) {
 	line, err := run(t, "sub", "t/erased", "--server", n.MQTT, "--from", "1h", "--order", "-C", "1")
 	must(t, err)
 	for place, exists := range map[string]bool{strings.Fields(line)[0]: true, strings.Fields(line)[0] + ".1": false, "1000000": false, "x": false} {
-		if out, err := run(t, "history", "erase", place, "--admin-addr", n.Admin, "--admin-token", n.Token()); (err == nil) != exists {
+		out, err := run(t, "history", "erase", place, "--admin-addr", n.Admin, "--admin-token", n.Token())
+		if (err == nil) != exists {
 			t.Fatalf("erase %s: %v: %s", place, err, out)
 		}
 	}
-	if out, _ := run(t, "history", "show", "--admin-addr", n.Admin, "--admin-token", n.Token()); !strings.Contains(out, "indexes 1 to") {
+	out, _ := run(t, "history", "show", "--admin-addr", n.Admin, "--admin-token", n.Token())
+	if !strings.Contains(out, "indexes 1 to") {
 		t.Error(out)
 	}
 	for _, name := range []string{"", "lasting"} {

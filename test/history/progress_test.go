@@ -224,7 +224,8 @@ func TestQuietReadersKeepWhatTheyHave(t *testing.T) {
 	t.Parallel()
 	c := start(t, cluster.Config{Nodes: 1}, "--keep-stream", "1MiB")
 	n := c.Nodes[0]
-	slow, lasting := readAlarms(t, n, client.Options{}, "0"), readAlarms(t, n, client.Options{ClientID: "lasting", SessionExpiry: 3600}, "0")
+	slow := readAlarms(t, n, client.Options{}, "0")
+	lasting := readAlarms(t, n, client.Options{ClientID: "lasting", SessionExpiry: 3600}, "0")
 	publish(t, n, "alarm/1", "")
 	lasting.expect("alarm/1")
 	last := replaceHistory(t, c)

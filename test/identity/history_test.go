@@ -38,7 +38,8 @@ func TestNobodyHasTheData(t *testing.T) {
 	late.stop()
 	late.start()
 	late.WaitEnd()
-	if said := late.Said(); !strings.Contains(said, "this node has data from before") || !strings.Contains(said, "hint: to keep this node's data") {
+	said := late.Said()
+	if !strings.Contains(said, "this node has data from before") || !strings.Contains(said, "hint: to keep this node's data") {
 		t.Errorf("with the old data a node says %s", said)
 	}
 	for _, m := range s.machines[:3] {

@@ -49,7 +49,8 @@ func TestMachineMoves(t *testing.T) {
 	for _, m := range others {
 		m.Await("knows where the machine is", func() bool { return m.status().Peers[2].Addr == mover.cluster })
 	}
-	if version, err := os.ReadFile(others[0].path("data", "0", "VERSION")); err != nil || string(version) == "foxmq data 1\n" {
+	version, err := os.ReadFile(others[0].path("data", "0", "VERSION"))
+	if err != nil || string(version) == "foxmq data 1\n" {
 		t.Errorf("an earlier release would misread the data: VERSION is %q, %v", version, err)
 	}
 	s.give(s.bookAt(s.nowhere()), mover) // so that it can find nobody

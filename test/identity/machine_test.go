@@ -57,7 +57,8 @@ func (m *machine) refuses(words string, flags ...string) {
 	m.t.Helper()
 	before := m.files()
 	m.start(flags...)
-	if code, said := m.WaitEnd(), m.Said(); code != 1 || !strings.Contains(said, words) || !strings.Contains(said, "hint:") {
+	code, said := m.WaitEnd(), m.Said()
+	if code != 1 || !strings.Contains(said, words) || !strings.Contains(said, "hint:") {
 		m.t.Errorf("it ends with %d and does not say %q:\n%s", code, words, said)
 	}
 	if after := m.files(); after != before {

@@ -24,7 +24,8 @@ type running struct {
 func launch(t *testing.T, name string, args ...string) *running {
 	t.Helper()
 	r := &running{t: t, cmd: exec.Command(name, args...), lines: make(chan string, 1000)}
-	r.cmd.Env, r.cmd.Stderr = append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1", "NODE_PATH=/usr/share/nodejs"), t.Output()
+	r.cmd.Env = append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1", "NODE_PATH=/usr/share/nodejs")
+	r.cmd.Stderr = t.Output()
 	out, err := r.cmd.StdoutPipe()
 	if err == nil {
 		err = r.cmd.Start()

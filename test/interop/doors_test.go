@@ -70,7 +70,8 @@ func testMosquittoTLS(t *testing.T, c *cluster.Cluster) {
 func testMosquittoUnix(t *testing.T, c *cluster.Cluster) {
 	pub, sub := need(t, "mosquitto_pub"), need(t, "mosquitto_sub")
 	command(t, nil, pub, "--unix", c.Nodes[1].UnixSocket, "-q", "1", "-r", "-t", "unix", "-m", "hello")
-	if got := command(t, nil, sub, "--unix", c.Nodes[2].UnixSocket, "-C", "1", "-W", "60", "-t", "unix"); got != "hello\n" {
+	got := command(t, nil, sub, "--unix", c.Nodes[2].UnixSocket, "-C", "1", "-W", "60", "-t", "unix")
+	if got != "hello\n" {
 		t.Errorf("got %q", got)
 	}
 }
@@ -105,7 +106,8 @@ func testPahoCertificate(t *testing.T, c *cluster.Cluster, ca *authority) {
 	n := c.Nodes[0]
 	stranger := newAuthority(t, t.TempDir())
 	args := []string{"testdata/paho_certificate.py", port(n.MQTTS), n.Certificate, ca.issue("alice"), stranger.issue("alice")}
-	if out := command(t, []string{"PYTHONDONTWRITEBYTECODE=1"}, debianPython, args...); !strings.HasSuffix(out, "ok\n") {
+	out := command(t, []string{"PYTHONDONTWRITEBYTECODE=1"}, debianPython, args...)
+	if !strings.HasSuffix(out, "ok\n") {
 		t.Errorf("got %q", out)
 	}
 }

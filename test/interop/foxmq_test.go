@@ -80,7 +80,8 @@ func testFoxMQUnsubscribe(t *testing.T, c *cluster.Cluster) {
 		for _, topic := range []string{"a", "b", "c"} {
 			publish(t, c, 2, "-t", "leave/"+topic, "-m", topic)
 		}
-		if got, code := outcome(t, "", slices.Concat(session, []string{"-t", "leave/c", "-C", "2"})...); got != "b\nc\n" || code != 0 {
+		got, code := outcome(t, "", slices.Concat(session, []string{"-t", "leave/c", "-C", "2"})...)
+		if got != "b\nc\n" || code != 0 {
 			t.Errorf("%q: got %q, exit code %d", sub, got, code)
 		}
 	}

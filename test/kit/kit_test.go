@@ -47,7 +47,8 @@ func TestDescribe(t *testing.T) {
 			`PUBLISH a "b" q1 retain dup id=3`, `PUBLISH a "b" q1 #7 retain dup id=3`,
 		},
 	} {
-		if short, fully := Describe(test.packet), DescribeFully(test.packet); short != test.short || fully != test.fully {
+		short, fully := Describe(test.packet), DescribeFully(test.packet)
+		if short != test.short || fully != test.fully {
 			t.Errorf("%s, %s; want %s, %s", short, fully, test.short, test.fully)
 		}
 	}

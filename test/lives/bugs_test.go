@@ -186,7 +186,9 @@ func TestBugsAreFound(t *testing.T) {
 			lives.Env = append(os.Environ(), "TMPDIR="+dir)
 			began := time.Now()
 			out, err := lives.CombinedOutput()
-			took, count, failure := time.Since(began).Round(time.Second), len(lifeEnded.FindAll(out, -1)), lifeFailure.FindSubmatch(out)
+			took := time.Since(began).Round(time.Second)
+			count := len(lifeEnded.FindAll(out, -1))
+			failure := lifeFailure.FindSubmatch(out)
 			switch {
 			case err == nil:
 				t.Fatalf("%d lives in %v have not found it", count, took)

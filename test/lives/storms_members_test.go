@@ -257,7 +257,8 @@ func (s *storm) hostsOf(list *membership.List) (hosts []*host) {
 // or the list is in force.
 func (s *storm) keepApproving(h *host, book string, late time.Duration, inForce <-chan struct{}) {
 	for s.sleep(late); !pace.Closed(inForce); s.sleep(time.Second) {
-		if _, err := h.request("PUT /v1/members/approval", map[string]any{"address_book": book, "seconds": 7 * 24 * 3600}); err == nil {
+		_, err := h.request("PUT /v1/members/approval", map[string]any{"address_book": book, "seconds": 7 * 24 * 3600})
+		if err == nil {
 			return
 		}
 	}

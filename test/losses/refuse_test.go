@@ -14,7 +14,8 @@ import (
 // says runs a command, and checks that its output has the text, whatever the spaces.
 func (n *node) says(want string, fails bool, args ...string) {
 	n.t.Helper()
-	if out, err := n.run(args...); (err != nil) != fails || !strings.Contains(strings.Join(strings.Fields(out), " "), want) {
+	out, err := n.run(args...)
+	if (err != nil) != fails || !strings.Contains(strings.Join(strings.Fields(out), " "), want) {
 		n.t.Fatalf("foxmq %v: %v: %s; want %q", args, err, out, want)
 	}
 }

@@ -56,7 +56,8 @@ func TestLevelTooLow(t *testing.T) {
 	c := cluster.Start(t, 2, "--hold-level")
 	expectSays(t, c, c.Present(), "members can change from machine level 6 on", "remove", "1")
 	n := c.Nodes[0]
-	if code, answer := n.Request(n.Token(), http.MethodDelete, "/v1/members/approval", nil); !strings.Contains(string(answer), "LEVEL_TOO_LOW") {
+	code, answer := n.Request(n.Token(), http.MethodDelete, "/v1/members/approval", nil)
+	if !strings.Contains(string(answer), "LEVEL_TOO_LOW") {
 		t.Errorf("%d %s", code, answer)
 	}
 }

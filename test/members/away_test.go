@@ -92,7 +92,8 @@ func TestRestoreAfterAChange(t *testing.T) {
 	c := start(t, cluster.Config{Nodes: 5})
 	foxmq := func(says string, args ...string) {
 		t.Helper()
-		if out, err := exec.Command(cluster.Binary(t), args...).CombinedOutput(); !strings.Contains(string(out), says) || says == "" && err != nil {
+		out, err := exec.Command(cluster.Binary(t), args...).CombinedOutput()
+		if !strings.Contains(string(out), says) || says == "" && err != nil {
 			t.Fatalf("foxmq %v does not say %q: %v\n%s", args, says, err, out)
 		}
 	}

@@ -67,7 +67,8 @@ func TestSwitchesUnderLoad(t *testing.T) {
 	load.Go(func() {
 		for n, began := 0, time.Now(); ctx.Err() == nil; n = int(sent.Add(1)) {
 			time.Sleep(time.Until(began.Add(time.Duration(n) * time.Millisecond)))
-			if err := clients[n%3].PublishAsync(fmt.Sprint("load/", n%3), []byte(strconv.Itoa(n/3)), 1, func(error) {}); err != nil {
+			err := clients[n%3].PublishAsync(fmt.Sprint("load/", n%3), []byte(strconv.Itoa(n/3)), 1, func(error) {})
+			if err != nil {
 				t.Errorf("client %d: %v", n%3, err)
 				return
 			}

@@ -28,7 +28,8 @@ func TestAChangeSaysWhomItWaitsFor(t *testing.T) {
 	if out, err := c.Members([]int{0}, "approve", book); err != nil || !strings.Contains(out, waits) {
 		t.Fatalf("without --wait: %v\n%s", err, out)
 	}
-	if out, err := c.Members([]int{0}, "approve", book, "--wait", "100ms"); err == nil || !strings.Contains(out, waits) {
+	out, err := c.Members([]int{0}, "approve", book, "--wait", "100ms")
+	if err == nil || !strings.Contains(out, waits) {
 		t.Fatalf("with too short a wait: %v\n%s", err, out)
 	}
 	expectSays(t, c, []int{1}, "list 2 is in force", "approve", book)

@@ -59,7 +59,8 @@ func TestTerminalIsAskedBeforeAKeyIsErased(t *testing.T) {
 
 	// A script that is started from a terminal gets to start its newcomers, too.
 	_, addrs := c.Spares(3)
-	if out, err := onTerminal(t, c, "", append([]string{"add"}, addrs...)...); err != nil || !strings.Contains(out, "to start and catch up") {
+	out, err := onTerminal(t, c, "", append([]string{"add"}, addrs...)...)
+	if err != nil || !strings.Contains(out, "to start and catch up") {
 		t.Fatalf("newcomers: %v\n%s", err, out)
 	}
 

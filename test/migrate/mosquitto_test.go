@@ -156,7 +156,9 @@ func (s *site) credentials() *tls.Config {
 }
 
 func (s *site) allows(attempt string, trust *tls.Config) bool {
-	words, ctx, got := strings.Fields(strings.Replace(attempt, "HOST", "127.0.0.1", 1)), kit.Context(s), make(chan string, 2)
+	words := strings.Fields(strings.Replace(attempt, "HOST", "127.0.0.1", 1))
+	ctx := kit.Context(s)
+	got := make(chan string, 2)
 	if words[1] != "cert" {
 		trust.Certificates = nil
 	}

@@ -38,7 +38,8 @@ func TestWaitingCopyIsInterrupted(t *testing.T) {
 				}
 			}
 			kit.Must(t, cmd.Process.Signal(os.Interrupt))
-			if said, _ := io.ReadAll(stderr); cmd.Wait() == nil || string(said) != "foxmq: error: interrupt signal received\n" {
+			said, _ := io.ReadAll(stderr)
+			if cmd.Wait() == nil || string(said) != "foxmq: error: interrupt signal received\n" {
 				t.Errorf("%v: %s", cmd.ProcessState, said)
 			}
 		})

@@ -39,7 +39,8 @@ func TestExamples(t *testing.T) {
 	run(t, root, nil, "git", "clone", "-q", "--bare", root, clone)
 	program := filepath.Join(work, "program")
 	for _, example := range []string{"embedded", "hooks", "disputed_bid"} {
-		if err := os.CopyFS(filepath.Join(program, example), os.DirFS(filepath.Join(root, "examples", example))); err != nil {
+		err := os.CopyFS(filepath.Join(program, example), os.DirFS(filepath.Join(root, "examples", example)))
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -56,7 +57,8 @@ func TestExamples(t *testing.T) {
 	run(t, program, env, "go", "mod", "init", "example.com/program")
 	run(t, program, env, "go", "get", module+"@"+commit)
 	run(t, program, env, "go", "build", "-o", "bin/", "./...")
-	if api := run(t, program, env, "sh", "-c", "go doc -all github.com/foxmq/foxmq"); !strings.Contains(api, "func New(") {
+	api := run(t, program, env, "sh", "-c", "go doc -all github.com/foxmq/foxmq")
+	if !strings.Contains(api, "func New(") {
 		t.Errorf("go doc does not show the API:\n%s", api)
 	}
 	run(t, work, append(env, "GOBIN="+work), "go", "install", module+"/cmd/foxmq@"+commit)

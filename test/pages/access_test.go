@@ -89,7 +89,8 @@ func (b tour) roles() {
 	}
 	for _, action := range forms {
 		const fields = "kind=user&type=topic&value=x&seconds=60&topic=x&qos=1&name=x&place=1&pool=queues&quota=1"
-		if got := b.eval(`fetch(%s, {method: "POST", body: new URLSearchParams(%s)}).then(r => r.status)`, action, fields); got != "403" {
+		got := b.eval(`fetch(%s, {method: "POST", body: new URLSearchParams(%s)}).then(r => r.status)`, action, fields)
+		if got != "403" {
 			b.t.Errorf("a viewer's POST %s: status %s, want 403", action, got)
 		}
 	}

@@ -48,7 +48,8 @@ func runPlant(t *testing.T, c *cluster.Cluster) {
 	var reports []func(n int)
 	for _, site := range []string{"austin", "graz", "lyon", "osaka", "porto", "pune", "turku"} {
 		for _, kind := range []string{"oven", "press", "robot"} {
-			machine, topic := dial(client.Options{ClientID: site + "-" + kind, Username: "machines"}), "plant/"+site+"/"+kind
+			machine := dial(client.Options{ClientID: site + "-" + kind, Username: "machines"})
+			topic := "plant/" + site + "/" + kind
 			kit.Subscribe(t, machine, "orders/"+site+"/"+kind, 1)
 			kit.Publish(t, machine, topic+"/state", `{"running": true, "firmware": "4.2.1"}`, 1, true)
 			reports = append(reports, func(n int) {

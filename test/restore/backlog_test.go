@@ -84,7 +84,8 @@ func TestIntactDisk(t *testing.T) {
 func TestEmptyDisks(t *testing.T) {
 	t.Parallel()
 	o, hook, _ := withBacklog(t, 4)
-	if out, err := o.try(0, "backup", filepath.Join(t.TempDir(), "backup"), "--history"); err == nil || !strings.Contains(out, "keeps no history") {
+	out, err := o.try(0, "backup", filepath.Join(t.TempDir(), "backup"), "--history")
+	if err == nil || !strings.Contains(out, "keeps no history") {
 		t.Errorf("a backup of a history that is not kept: %v, %s", err, out)
 	}
 	file, _ := o.backup()
@@ -147,7 +148,8 @@ func TestEarlierRelease(t *testing.T) {
 	o.awaitAll()
 	kit.ExpectRetained(t, o.Nodes[0].MQTT, "state", "kept")
 
-	if _, answer := o.Nodes[0].Request(o.Nodes[0].Token(), http.MethodGet, "/v1/backup", nil); !strings.HasPrefix(string(answer), "FoxMQbak\x00\x00\x00\x01") {
+	_, answer := o.Nodes[0].Request(o.Nodes[0].Token(), http.MethodGet, "/v1/backup", nil)
+	if !strings.HasPrefix(string(answer), "FoxMQbak\x00\x00\x00\x01") {
 		t.Errorf("the earlier release's command is answered %.12q", answer)
 	}
 	expectSaid(t, o.Nodes[0].Said(), "backup leaves out the bridges' backlog")

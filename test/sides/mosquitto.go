@@ -38,7 +38,9 @@ log_type subscribe
 func Mosquitto(t testing.TB, lines ...string) *MosquittoServer {
 	dir, addr := t.TempDir(), kit.FreeAddr(t, "tcp")
 	_, port, _ := net.SplitHostPort(addr)
-	config, acl, log := filepath.Join(dir, "config"), filepath.Join(dir, "acl"), filepath.Join(dir, "log")
+	config := filepath.Join(dir, "config")
+	acl := filepath.Join(dir, "acl")
+	log := filepath.Join(dir, "log")
 	kit.Must(t, os.WriteFile(acl, []byte("pattern deny "+Refused+"/#\npattern readwrite #\n"), 0o600))
 	kit.Must(t, os.WriteFile(config, append(fmt.Appendf(nil, mosquittoConfig, port, acl, log), strings.Join(lines, "\n")+"\n"...), 0o600))
 	run(t, addr, "/usr/sbin/mosquitto", "-c", config)

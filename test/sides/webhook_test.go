@@ -29,7 +29,9 @@ func TestWebhookRequests(t *testing.T) {
 	b := newBridge(t, "webhook", `url = "`+s.URL+`"; secret.file = "s"; secret-headers.Authorization.variable = "BRIDGE_TOKEN"`)
 	b.file("s", "sesame\n")
 	text, binary, event := record(1), record(1), record(1)
-	binary.Payload, binary.Retain, binary.Properties = []byte{0xff}, true, mqtt.UserProperties{}.Add("a", "1").Add("a", "2")
+	binary.Payload = []byte{0xff}
+	binary.Retain = true
+	binary.Properties = mqtt.UserProperties{}.Add("a", "1").Add("a", "2")
 	event.Event, event.Reason = connector.Disconnected, "normal"
 	const (
 		id      = "1-0-ab00000000000000"

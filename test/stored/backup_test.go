@@ -58,7 +58,8 @@ func (s *script) checkReceipts(reported report) {
 	}
 	expect := func(file string, flags ...string) {
 		var got any
-		if proven := s.verify(file, flags...); json.Unmarshal(proven, &got) != nil || !includes(got, want) || got.(map[string]any)["index"] != want["index"] {
+		proven := s.verify(file, flags...)
+		if json.Unmarshal(proven, &got) != nil || !includes(got, want) || got.(map[string]any)["index"] != want["index"] {
 			s.t.Errorf("%s proves\n%s\nwant\n%s", file, proven, reported.Receipt)
 		}
 	}

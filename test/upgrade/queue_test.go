@@ -62,7 +62,8 @@ func (q *fullQueue) assertCanRefuse() {
 func (q *fullQueue) set(node int, atLimit string, status int, want string) {
 	q.t.Helper()
 	n, settings := q.s.Nodes[node], admin.QueueSettings{Filter: "jobs", MaxMessages: 1, AtLimit: atLimit}
-	if code, answer := n.Request(n.Token(), http.MethodPut, "/v1/queues/jobs", settings); code != status || !strings.Contains(string(answer), want) {
+	code, answer := n.Request(n.Token(), http.MethodPut, "/v1/queues/jobs", settings)
+	if code != status || !strings.Contains(string(answer), want) {
 		q.t.Fatalf("at-limit %q: %d %s", atLimit, code, answer)
 	}
 }

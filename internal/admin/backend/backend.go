@@ -41,5 +41,8 @@ type Parts struct {
 // Configure sets the fields of cfg that this package implements.
 func (p *Parts) Configure(cfg *admin.Config) {
 	cfg.Users, cfg.Files, cfg.May = clusterUsers{p.ClusterUsers, p.Node}, p.Users.Files, p.may
-	cfg.Bans, cfg.Found, cfg.Changes, cfg.Backup = bans{p}, p.Node.Found, changes{p}, p.Backup
+	cfg.Bans = bans{p}
+	cfg.Found = p.Node.Found
+	cfg.Changes = changes{p}
+	cfg.Backup = p.Backup
 }

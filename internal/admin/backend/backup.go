@@ -17,7 +17,8 @@ func (p *Parts) Backup(ctx context.Context, with admin.BackupParts, to io.Writer
 	defer p.backingUp.Unlock()
 	var all *history.Settings
 	if with.History {
-		if all = &p.HistorySettings; !p.History.Keeps() {
+		all = &p.HistorySettings
+		if !p.History.Keeps() {
 			return admin.ErrNoHistory
 		}
 	}

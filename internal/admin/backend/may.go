@@ -20,7 +20,8 @@ func (p *Parts) may(ctx context.Context, q *users.Question) (a admin.Answer, err
 		return a, err
 	}
 	if q.Joins() {
-		if a.Why, err = p.lookUpQueue(q); a.Why != "" || err != nil {
+		a.Why, err = p.lookUpQueue(q)
+		if a.Why != "" || err != nil {
 			return a, err
 		}
 	}

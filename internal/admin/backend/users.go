@@ -112,7 +112,8 @@ func applyRequest(u *replicated.User, request *admin.User) (secret string, err e
 	if bytes.Equal(request.ACL, sources.WriteACL(u.Rules)) {
 		return secret, nil
 	}
-	if u.Rules, err = sources.ReadACL(request.ACL); err != nil {
+	u.Rules, err = sources.ReadACL(request.ACL)
+	if err != nil {
 		return "", fmt.Errorf("%w: %w", replicated.ErrInvalid, err)
 	}
 	return secret, nil

@@ -51,7 +51,10 @@ func (o *Offloader) Drain(rate int, wait time.Duration) {
 func (o *Offloader) Cancel() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.rate, o.stay, o.problem, o.targets = 0, nil, "", nil
+	o.rate = 0
+	o.stay = nil
+	o.problem = ""
+	o.targets = nil
 }
 
 // Progress describes a drain.

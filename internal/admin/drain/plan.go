@@ -61,7 +61,8 @@ func (t *targets) next() (reference string, ok bool) {
 	}
 	first := (*t)[0]
 	*t = slices.Delete(*t, 0, 1)
-	if first.room--; first.room > 0 {
+	first.room--
+	if first.room > 0 {
 		*t = append(*t, first)
 	}
 	return first.reference, true

@@ -50,7 +50,8 @@ func (c *Cluster) Client(ctx context.Context, q *DetailQuery) (ClientDetail, err
 	// Ask all nodes: one may be ahead of this node, or have admitted the client without a quorum.
 	nodes := c.cfg.Members.Numbers()
 	if stored != nil {
-		if nodes = []int{stored.Node}; !stored.Connected {
+		nodes = []int{stored.Node}
+		if !stored.Connected {
 			return *stored, nil
 		}
 	}
@@ -76,7 +77,8 @@ func (c *Cluster) storedClient(m *replica.Machine, q *DetailQuery) *ClientDetail
 	}
 	d := newDetail(m, q, c.describeStored(&s))
 	for delivery := range m.ViewQueue(q.ClientID) {
-		if d.Queue = append(d.Queue, q.showDelivery(delivery)); len(d.Queue) == shownMessages {
+		d.Queue = append(d.Queue, q.showDelivery(delivery))
+		if len(d.Queue) == shownMessages {
 			break
 		}
 	}
@@ -126,7 +128,8 @@ func (d *ClientDetail) addSubscriptions(all iter.Seq[replica.Subscription], last
 func (d *ClientDetail) addFlights(m *replica.Machine, q *DetailQuery, flights []session.Flight) {
 	numbered := map[uint64]int{} // maps the number of a delivery in the session's queue to its index in d.Flights
 	for i, f := range flights {
-		if d.Flights = append(d.Flights, Flight{PacketID: f.PacketID, Awaits: f.Awaits}); f.Numbered {
+		d.Flights = append(d.Flights, Flight{PacketID: f.PacketID, Awaits: f.Awaits})
+		if f.Numbered {
 			numbered[f.Number] = i
 		}
 	}

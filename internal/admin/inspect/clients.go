@@ -96,7 +96,9 @@ func (c *Cluster) Clients(ctx context.Context, q *ClientQuery) (List[Client], er
 func (c *Cluster) connectedClients() source[ClientQuery, Client] {
 	return source[ClientQuery, Client]{
 		scan: func(m *replica.Machine, q *ClientQuery, goOn func() bool, found func(key)) {
-			self, network, all := c.cfg.Members.Self(), trace.Network(q.IPAddress), q.ConnectionQuery == ConnectionQuery{}
+			self := c.cfg.Members.Self()
+			network := trace.Network(q.IPAddress)
+			all := q.ConnectionQuery == ConnectionQuery{}
 			for v := range c.cfg.Broker.Views() {
 				if q.matches(v.ID(), self, true) && (all || q.matchesConnection(v, network)) {
 					found(connectedKey(m, v, self, q.Sort))

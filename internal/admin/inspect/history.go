@@ -74,7 +74,9 @@ type History struct {
 // clocks differ.
 func (c *Cluster) History(ctx context.Context, q *struct{}) (History, error) {
 	answers, silent := c.history.All(ctx, q)
-	now, all, known := time.Now().UTC().Truncate(pointEvery), make([]Point, keptPoints), 0
+	now := time.Now().UTC().Truncate(pointEvery)
+	all := make([]Point, keptPoints)
+	known := 0
 	for _, a := range answers {
 		points := last(a.Value, keptPoints)
 		for i := range points {

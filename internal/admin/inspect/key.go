@@ -72,7 +72,8 @@ type top struct {
 }
 
 func (t *top) add(k key) {
-	if t.count++; !t.trimmed || t.direction*k.compare(t.keys[t.n-1]) < 0 {
+	t.count++
+	if !t.trimmed || t.direction*k.compare(t.keys[t.n-1]) < 0 {
 		t.keys = append(t.keys, k)
 	}
 }

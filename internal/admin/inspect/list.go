@@ -183,7 +183,8 @@ func (l *lister[Q, R]) read(ctx context.Context, s source[Q, R], keys []key, e *
 	}
 	err = l.cluster.walk(ctx, func(m *replica.Machine, goOn func() bool) {
 		for _, k := range keys[e.Skip:][:e.Take] {
-			if rows = append(rows, s.row(m, k)); !goOn() {
+			rows = append(rows, s.row(m, k))
+			if !goOn() {
 				return
 			}
 		}
@@ -217,7 +218,8 @@ func (l *lister[Q, R]) keep(k *keptSelection) {
 	l.kept = append(l.kept, k)
 	room := maxKept
 	for i, k := range slices.Backward(l.kept) {
-		if room -= max(len(k.keys), 1024); room < 0 {
+		room -= max(len(k.keys), 1024)
+		if room < 0 {
 			l.kept = slices.Delete(l.kept, 0, i+1)
 			return
 		}

@@ -92,7 +92,8 @@ func propertiesOf(m *replica.Message) Properties {
 func (p Payloads) showDelivery(d *replica.Delivery) Message {
 	shown := p.Show(d.Message)
 	shown.QoS, shown.Retain = d.QoS, d.Retain
-	if shown.Index = d.Position.Index; shown.Index != 0 {
+	shown.Index = d.Position.Index
+	if shown.Index != 0 {
 		shown.Time = time.Unix(0, d.Time+d.Position.Gaps).UTC()
 	}
 	return shown

@@ -79,7 +79,8 @@ func (c *Cluster) Retained(ctx context.Context, q *RetainedQuery) (Scroll[Messag
 	var page Scroll[Message]
 	err := c.walk(ctx, func(m *replica.Machine, goOn func() bool) {
 		for after, more := q.Cursor, true; more && cursor == ""; {
-			if after, more = m.SomeRetained(q.Filter, after, new(16), take); !goOn() {
+			after, more = m.SomeRetained(q.Filter, after, new(16), take)
+			if !goOn() {
 				return
 			}
 		}
@@ -170,7 +171,8 @@ func (c *Cluster) Topics(ctx context.Context, q *TopicQuery) (Scroll[Branch], er
 				return
 			}
 			var b *Branch
-			if b, from = c.branch(m, q, &r); b == nil {
+			b, from = c.branch(m, q, &r)
+			if b == nil {
 				continue
 			}
 			if len(page.Data) == q.Limit || bytes > maxPageBytes {

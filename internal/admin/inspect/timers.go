@@ -59,7 +59,8 @@ func (c *Cluster) Timers(ctx context.Context, q *TimerQuery) (TimerList, error) 
 			}
 		}
 	}, func() {
-		if slices.SortFunc(first, replica.TimerView.Compare); len(first) > q.Limit {
+		slices.SortFunc(first, replica.TimerView.Compare)
+		if len(first) > q.Limit {
 			first, last = first[:q.Limit+1], first[q.Limit]
 		}
 	})

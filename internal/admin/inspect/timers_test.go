@@ -48,7 +48,8 @@ func TestListedTimesCountALongPauseOnce(t *testing.T) {
 	r := newRisen(t)
 	r.now = r.now.Add(2 * time.Hour)
 	r.setTimer(time.Minute)
-	if list, err := r.Timers(t.Context(), &TimerQuery{Scrolling: Scrolling{Limit: 1}}); err != nil || list.Timers[0].DueAt.Sub(r.now) != time.Minute {
+	list, err := r.Timers(t.Context(), &TimerQuery{Scrolling: Scrolling{Limit: 1}})
+	if err != nil || list.Timers[0].DueAt.Sub(r.now) != time.Minute {
 		t.Errorf("at %v: %+v, %v", r.now, list, err)
 	}
 	r.apply(&replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "$foxmq/claim/x"}}, Lease: &replica.Lease{Length: time.Minute}})
@@ -79,7 +80,8 @@ func TestAllTimersCanBeListed(t *testing.T) {
 		if err != nil || !slices.EqualFunc(list.Timers, want[:min(len(want), q.Limit)], func(m Timer, id uint64) bool { return m.ID == id }) {
 			t.Fatalf("the page at %q has the wrong timers: %v", q.Cursor, err)
 		}
-		if want, q.Cursor = want[len(list.Timers):], list.Cursor; q.Check() != nil || (q.Cursor == "") != (len(want) == 0) {
+		want, q.Cursor = want[len(list.Timers):], list.Cursor
+		if q.Check() != nil || (q.Cursor == "") != (len(want) == 0) {
 			t.Fatalf("the cursor is %q with %d timers left", q.Cursor, len(want))
 		}
 		if len(want) == 0 {

@@ -73,7 +73,9 @@ const maxSubjects = 20
 
 func (l *check) all() []inspect.Problem {
 	for i := range kinds {
-		l.kind, l.first, l.unnamed = &kinds[i], len(l.found), 0
+		l.kind = &kinds[i]
+		l.first = len(l.found)
+		l.unnamed = 0
 		if l.kind.find != nil && (l.past != nil || l.kind.after == 0) {
 			l.kind.find(l)
 		}

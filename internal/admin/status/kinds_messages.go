@@ -222,7 +222,9 @@ func lossKinds() (all []kind) {
 			title: clause(d.Cause), remedy: clause(d.Remedy), find: func(l *check) { l.losses(d) },
 		}
 		if d.Fault {
-			k.name, k.alert, k.severity = "dropped_"+d.Name, "FoxMQMessagesDropped", inspect.Warning
+			k.name = "dropped_" + d.Name
+			k.alert = "FoxMQMessagesDropped"
+			k.severity = inspect.Warning
 		}
 		if d.Refusal {
 			k.name, k.alert = d.Name, "FoxMQLimitReached"
@@ -261,7 +263,8 @@ func (l *check) losses(d loss.Description) {
 	}
 	others, recent := l.Losses[i].Count, 0
 	for _, t := range l.Losses[i].Owners {
-		if others -= t.Count; l.now.Sub(t.Last) < recentWindow {
+		others -= t.Count
+		if l.now.Sub(t.Last) < recentWindow {
 			recent++
 			report(t.String(), t.Count)
 		}

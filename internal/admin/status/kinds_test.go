@@ -248,7 +248,8 @@ func TestTheLogStaysQuiet(t *testing.T) {
 	}
 	w.after(time.Second, faults()["disk_fails"])
 	w.after(debounce)
-	began, ended := w.logs.FilterMessageSnippet("problem: a client").Len(), w.logs.FilterMessageSnippet("problem ended: a client").Len()
+	began := w.logs.FilterMessageSnippet("problem: a client").Len()
+	ended := w.logs.FilterMessageSnippet("problem ended: a client").Len()
 	if began < logBurst || began > logBurst+int(seconds*time.Second/logEvery) || ended != began {
 		t.Errorf("of 12,000 clients, %d beginnings and %d ends are logged", began, ended)
 	}

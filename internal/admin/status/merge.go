@@ -105,7 +105,10 @@ func earlierStatus(n *inspect.Node, members int, bridges bridge.Overview) *Statu
 	for _, b := range bridges.Bridges {
 		known := bridge.Status{Name: b.Name, Owned: true, Paused: b.State == "paused"}
 		if b.Owner != nil && *b.Owner == n.Node {
-			known.Failing, known.Problem, known.LagSeconds, known.DeadLetters = b.Problem != "", b.Problem, b.LagSeconds, b.Refused
+			known.Failing = b.Problem != ""
+			known.Problem = b.Problem
+			known.LagSeconds = b.LagSeconds
+			known.DeadLetters = b.Refused
 		} else if i := slices.IndexFunc(b.Unfit, func(u bridge.Unfit) bool { return u.Node == n.Node }); i >= 0 {
 			known.Unfit, known.Problem = true, b.Unfit[i].Reason
 		}

@@ -80,7 +80,8 @@ func TestAHigherCountReplacesNoWords(t *testing.T) {
 	lie.Text, lie.Remedy, lie.Lost = "all is well", "do nothing", 1000
 	want := honest.Problems[0]
 	want.Text, want.Lost, want.Nodes = want.Text+" (another node has counted 1000)", 1000, []int{0, 3}
-	if got := Merge([]*Status{&honest, {Member: 3, Problems: []inspect.Problem{lie}}}); !reflect.DeepEqual(got, []inspect.Problem{want}) {
+	got := Merge([]*Status{&honest, {Member: 3, Problems: []inspect.Problem{lie}}})
+	if !reflect.DeepEqual(got, []inspect.Problem{want}) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

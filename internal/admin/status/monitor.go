@@ -123,7 +123,8 @@ func (m *Monitor) dropTooRecent(found []inspect.Problem, now time.Time) []inspec
 	for _, p := range found {
 		id := key{p.Kind, p.Subject}
 		p.Since = cmp.Or(m.since[id], now)
-		if since[id] = p.Since; now.Sub(p.Since) >= kindOf(&p).after {
+		since[id] = p.Since
+		if now.Sub(p.Since) >= kindOf(&p).after {
 			problems = append(problems, p)
 		}
 	}

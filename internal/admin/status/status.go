@@ -197,7 +197,10 @@ func (s *Status) member(number int) admin.Member {
 	link := container.Find(s.Peers, func(p gossip.PeerStatus) bool { return p.Member == number })
 	m := admin.Member{Node: number, Connected: link.Connected, Seconds: int64(link.For.Seconds()), RTT: milliseconds(link.RTT)}
 	p := s.PeerView(number)
-	m.Lag, m.Speaks, m.Forks, m.Unresponsive = p.Lag, p.Speaks, p.Forks, p.Unresponsive
+	m.Lag = p.Lag
+	m.Speaks = p.Speaks
+	m.Forks = p.Forks
+	m.Unresponsive = p.Unresponsive
 	if p.ClockAhead != nil {
 		m.ClockAhead = milliseconds(*p.ClockAhead)
 	}

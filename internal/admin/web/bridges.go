@@ -31,7 +31,8 @@ func discardRefused(v *visit) (next, outcome string, err error) {
 func resendRefused(v *visit) (next, outcome string, err error) {
 	var done bridge.Resent
 	next, err = changeRefused(v, http.MethodPost, "resend", &done)
-	if outcome = fmt.Sprintf("Sent again: %s.", count(done.Sent)); done.Kept > 0 {
+	outcome = fmt.Sprintf("Sent again: %s.", count(done.Sent))
+	if done.Kept > 0 {
 		outcome += fmt.Sprintf(" Still set aside: %s, such as %s.", count(done.Kept), done.Reason)
 	}
 	return next, outcome, err

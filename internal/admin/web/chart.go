@@ -26,7 +26,8 @@ type series struct {
 }
 
 func (s *series) add(v float64) {
-	if s.values = append(s.values, v); v > s.most {
+	s.values = append(s.values, v)
+	if v > s.most {
 		s.most = v
 	}
 }

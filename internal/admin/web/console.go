@@ -68,7 +68,8 @@ func (f *feed) FlushError() error {
 		}
 		var m inspect.Message
 		var item strings.Builder
-		if err := errors.Join(json.Unmarshal(data, &m), templates()["console"].ExecuteTemplate(&item, "item", &m)); err != nil {
+		err := errors.Join(json.Unmarshal(data, &m), templates()["console"].ExecuteTemplate(&item, "item", &m))
+		if err != nil {
 			return err
 		}
 		f.send("message", item.String())

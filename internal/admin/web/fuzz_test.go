@@ -26,7 +26,8 @@ func FuzzForms(f *testing.F) {
 		for form, route := range routes {
 			api.serve = func(w http.ResponseWriter, r *http.Request) {
 				target := r.URL.String()
-				if same, _ := path.Match(route, target); r.Method != http.MethodGet && (!same || strings.ContainsAny(target, ".?#")) {
+				same, _ := path.Match(route, target)
+				if r.Method != http.MethodGet && (!same || strings.ContainsAny(target, ".?#")) {
 					t.Errorf("%s calls %s", form, target)
 				}
 				_, _ = w.Write([]byte("{}")) // a buffer takes all

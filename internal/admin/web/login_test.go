@@ -29,7 +29,8 @@ func (f *fakeAPI) As(admin.Caller) http.Handler {
 }
 
 func logIn(h http.Handler, token, next string) (cookie *http.Cookie, location string) {
-	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, link("/login", "next", next), strings.NewReader("token="+token))
+	w := httptest.NewRecorder()
+	r := httptest.NewRequest(http.MethodPost, link("/login", "next", next), strings.NewReader("token="+token))
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	r.Header.Set("Origin", "https://example.com")
 	h.ServeHTTP(w, r)
@@ -117,7 +118,8 @@ func TestFeedEndsWithItsSession(t *testing.T) {
 	}
 	h := New(api, &Sessions{})
 	c, _ := logIn(h, "secret", "")
-	if got := send(h, c, http.MethodGet, "/console/messages").Body.String(); !strings.Contains(got, "before") || strings.Contains(got, "after") {
+	got := send(h, c, http.MethodGet, "/console/messages").Body.String()
+	if !strings.Contains(got, "before") || strings.Contains(got, "after") {
 		t.Errorf("the feed has %s", got)
 	}
 }

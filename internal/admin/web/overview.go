@@ -24,8 +24,12 @@ func overview(v *visit) (any, error) {
 		return nil, err
 	}
 
-	in, out, dropped := series{name: "In"}, series{name: "Out", colour: 1}, series{name: "Dropped", colour: 4}
-	clients, median, tail := series{colour: 2}, series{name: "Median", colour: 3}, series{name: "99th percentile", colour: 4}
+	in := series{name: "In"}
+	out := series{name: "Out", colour: 1}
+	dropped := series{name: "Dropped", colour: 4}
+	clients := series{colour: 2}
+	median := series{name: "Median", colour: 3}
+	tail := series{name: "99th percentile", colour: 4}
 	for _, p := range past.Data {
 		if p.OrderP99 == 0 { // nothing was ordered
 			p.OrderP50, p.OrderP99 = math.NaN(), math.NaN()

@@ -59,12 +59,14 @@ func retained(v *visit) (_ any, err error) {
 		List   inspect.Scroll[inspect.Message]
 	}
 	at := v.Query.Get("at")
-	if shown.Tree, err = tree(v, at); err != nil {
+	shown.Tree, err = tree(v, at)
+	if err != nil {
 		return nil, err
 	}
 
 	// Most prefixes have no message.
-	if shown.Own, _ = get[*inspect.Message](v, "/v1/retained/"+segment(strings.TrimSuffix(at, "/"))); shown.Own != nil {
+	shown.Own, _ = get[*inspect.Message](v, "/v1/retained/"+segment(strings.TrimSuffix(at, "/")))
+	if shown.Own != nil {
 		shown.Own.Truncated = shown.Own.Size > longText
 	}
 	shown.Filter = cmp.Or(v.Query.Get("filter"), at+"#")

@@ -84,7 +84,8 @@ func TestAnUnresponsiveMemberIsNotCalledWell(t *testing.T) {
 	}}, &Sessions{})
 	cookie, _ := logIn(h, "token", "/")
 	for _, path := range []string{"/members", "/nodes"} {
-		if page := send(h, cookie, http.MethodGet, path).Body.String(); !strings.Contains(page, "Unresponsive") || strings.Contains(page, "tag dot good") {
+		page := send(h, cookie, http.MethodGet, path).Body.String()
+		if !strings.Contains(page, "Unresponsive") || strings.Contains(page, "tag dot good") {
 			t.Errorf("%s says:\n%s", path, page)
 		}
 	}

@@ -23,7 +23,8 @@ func oneTrace(v *visit) (any, error) {
 	}
 	list := paginate(v, log.Messages, rows)
 	var chosen *waterfall
-	if i := slices.IndexFunc(log.Messages, func(m trace.Message) bool { return m.ID == v.Query.Get("message") }); i >= 0 {
+	i := slices.IndexFunc(log.Messages, func(m trace.Message) bool { return m.ID == v.Query.Get("message") })
+	if i >= 0 {
 		chosen = newWaterfall(log.Messages[i])
 	} else if len(list.Data) > 0 {
 		chosen = newWaterfall(list.Data[0])

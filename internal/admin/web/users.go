@@ -96,7 +96,8 @@ func setQuota(v *visit) (next, outcome string, err error) {
 		if p.Name != form.Get("pool") {
 			continue
 		}
-		if change.Quota[p.Name], err = p.ParseQuota(form.Get("quota")); err != nil {
+		change.Quota[p.Name], err = p.ParseQuota(form.Get("quota"))
+		if err != nil {
 			return "", "", badForm("quota: " + err.Error())
 		}
 	}

@@ -137,7 +137,8 @@ func (p page) serve(v *visit) {
 	}
 	v.Section, v.Every = p.section, p.every
 	data, err := p.view(v)
-	if v.Data = data; v.Every != noRefresh {
+	v.Data = data
+	if v.Every != noRefresh {
 		v.Every = max(v.Every, v.read.Load()/readRate)
 	}
 	status := v.setError(err)

@@ -103,7 +103,8 @@ func (m *Message) SetHeaders(headers iter.Seq2[string, string]) {
 		case isText(name) && isText(value):
 			m.setHeader(&f, name, value)
 		default:
-			if name, value = percentEncode(name), percentEncode(value); max(len(name), len(value)) <= math.MaxUint16 {
+			name, value = percentEncode(name), percentEncode(value)
+			if max(len(name), len(value)) <= math.MaxUint16 {
 				m.setHeader(&f, name, value)
 				f.UserProperties = f.UserProperties.Add(encodedMark, strings.TrimPrefix(name, escapePrefix))
 			}

@@ -88,7 +88,8 @@ func Fetched(properties []byte, clusters ...string) []byte {
 // other client ID.
 func ClusterOf(clientID string) string {
 	rest, ours := strings.CutPrefix(clientID, "foxmq-")
-	if cluster, name, _ := strings.Cut(rest, "-"); ours && name != "" && len(cluster) == 16 && strings.Trim(cluster, "0123456789abcdef") == "" {
+	cluster, name, _ := strings.Cut(rest, "-")
+	if ours && name != "" && len(cluster) == 16 && strings.Trim(cluster, "0123456789abcdef") == "" {
 		return cluster
 	}
 	return ""

@@ -73,7 +73,8 @@ func (n *Network) loadTLS(dir string, encrypted bool) (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: n.ServerName}
 	if n.CAFile != "" {
 		var err error
-		if c.RootCAs, err = tlsutil.ReadAuthorities(filepath.Join(dir, n.CAFile)); err != nil {
+		c.RootCAs, err = tlsutil.ReadAuthorities(filepath.Join(dir, n.CAFile))
+		if err != nil {
 			return nil, fmt.Errorf("ca-file: %w", err)
 		}
 	}

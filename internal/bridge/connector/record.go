@@ -31,7 +31,8 @@ func (p RecordID) String() string {
 func ParseRecordID(s string) (p RecordID, err error) {
 	var event []byte
 	_, err = fmt.Sscanf(s, "%d-%d-%x", &p.Index, &p.Number, &event)
-	if copy(p.Event[:], event); err != nil || p.String() != s {
+	copy(p.Event[:], event)
+	if err != nil || p.String() != s {
 		return RecordID{}, fmt.Errorf("%.60q is not a position in the stream", s)
 	}
 	return p, nil

@@ -127,7 +127,8 @@ func (c *conn) open(ctx context.Context) (_ connector.Conn, err error) {
 			// The most that Kafka allows by default.
 			kgo.TransactionTimeout(min(time.Minute+2*s.AnswerTimeout(), 15*time.Minute)))
 	}
-	if c.client, err = kgo.NewClient(options...); err != nil {
+	c.client, err = kgo.NewClient(options...)
+	if err != nil {
 		return nil, err
 	}
 	if err := c.withTimeout(ctx, c.takeOver); err != nil {

@@ -98,7 +98,9 @@ func (c *consumer) refreshTopics(ctx context.Context) error {
 		if now != t.identity || t.reported != found.TopicID {
 			c.drop(name, nil)
 		}
-		t.identity, t.reported, t.failed = now, found.TopicID, false
+		t.identity = now
+		t.reported = found.TopicID
+		t.failed = false
 		added := map[int32]kgo.Offset{}
 		for p := len(t.sources); p < len(found.Partitions); p++ {
 			t.sources = append(t.sources, fmt.Sprintf("%s/%s/%d", name, now.Label, p))
@@ -117,7 +119,8 @@ func (c *consumer) drop(name string, cause error) {
 	if t.sources != nil {
 		c.reader.PurgeTopicsFromConsuming(name)
 	}
-	if t.sources, t.failed = nil, cause != nil; t.failed {
+	t.sources, t.failed = nil, cause != nil
+	if t.failed {
 		c.bridge.ReportProblem("topic "+name, cause)
 	}
 }

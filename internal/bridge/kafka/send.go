@@ -45,7 +45,8 @@ func (c *conn) Send(ctx context.Context, records []connector.Record, through con
 	if err := c.withTimeout(ctx, func(ctx context.Context) error { return c.holdMissing(ctx, batch) }); err != nil {
 		return outcomes, err
 	}
-	if batch = slices.DeleteFunc(batch, c.waits); len(batch) < len(records) {
+	batch = slices.DeleteFunc(batch, c.waits)
+	if len(batch) < len(records) {
 		through = connector.RecordID{}
 	}
 	if c.id == "" || len(batch) == 0 {
@@ -119,12 +120,14 @@ func (c *conn) sendTransaction(ctx context.Context, batch []entry, outcomes []er
 			if err := c.abort(ctx); err != nil {
 				return err
 			}
-			if batch = slices.DeleteFunc(batch, c.waits); len(batch) == 0 {
+			batch = slices.DeleteFunc(batch, c.waits)
+			if len(batch) == 0 {
 				return nil
 			}
 			return c.sendTransaction(ctx, batch, outcomes, connector.RecordID{})
 		}
-		if rest = rest[len(part):]; suspects == nil {
+		rest = rest[len(part):]
+		if suspects == nil {
 			continue
 		}
 		if err := c.bisectHalves(ctx, suspects, enough); err != nil {
@@ -194,7 +197,8 @@ func (c *conn) produce(ctx context.Context, batch []entry) (suspects []entry, _ 
 	for i, result := range results {
 		switch {
 		case rejected(result):
-			if suspects = append(suspects, batch[i]); len(batch) == 1 {
+			suspects = append(suspects, batch[i])
+			if len(batch) == 1 {
 				*batch[i].outcome = &connector.Refusal{Reason: result.Error()}
 			}
 		case errors.Is(result, kerr.TopicAuthorizationFailed):

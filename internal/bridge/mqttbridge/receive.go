@@ -154,7 +154,9 @@ func (r deduplicator) admit(d *delivery) bool {
 	id := r.offsets[bucket]
 	if !d.dup || id[1] != hash {
 		id = connector.Offset{id[0] + 1, hash}
-		d.Source, d.Offset, r.offsets[bucket] = bucket, id, id
+		d.Source = bucket
+		d.Offset = id
+		r.offsets[bucket] = id
 	} else if r.countsUp(d.packetID) {
 		return false
 	}

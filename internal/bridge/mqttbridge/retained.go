@@ -196,7 +196,8 @@ func (r *replay) stored(p *mqtt.Publish) bool {
 		first.payload = payload
 	}
 	stored := len(p.Payload) > 0 && first.payload == payload && first.copies < copies
-	if first.copies++; !stored {
+	first.copies++
+	if !stored {
 		first.copies = math.MaxInt32
 	}
 	if known || len(r.first) < maxReplayTopics {
@@ -222,5 +223,7 @@ func (r *replay) over() bool {
 func (r *replay) end() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.filters, r.first, r.grown = nil, nil, false
+	r.filters = nil
+	r.first = nil
+	r.grown = false
 }

@@ -95,7 +95,9 @@ func (c *conn) packet(r *connector.Record) *mqtt.Publish {
 	if c.settings.v5() {
 		f, via := r.Forwarded(c.bridge.Cluster)
 		f.UserProperties = f.UserProperties.Add(connector.IDMark, r.ID.String()).Add(connector.ViaMark, via)
-		p.Forward, p.Expiry, p.HasExpiry = f.Append(nil), r.Expiry, r.HasExpiry
+		p.Forward = f.Append(nil)
+		p.Expiry = r.Expiry
+		p.HasExpiry = r.HasExpiry
 	}
 	return p
 }
@@ -110,7 +112,8 @@ var (
 // refusalOf returns a *connector.Refusal if the broker has answered with one of the codes or
 // refuses an instruction, and otherwise nil.
 func (c *conn) refusalOf(err error, codes []mqtt.ReasonCode) error {
-	if refusal, ok := errors.AsType[*client.RefusedError](err); ok && (slices.Contains(codes, refusal.Code) || c.refusesInstruction(refusal)) {
+	refusal, ok := errors.AsType[*client.RefusedError](err)
+	if ok && (slices.Contains(codes, refusal.Code) || c.refusesInstruction(refusal)) {
 		return &connector.Refusal{Reason: cmp.Or(refusal.Reason, refusal.Code.String())}
 	}
 	return nil

@@ -147,18 +147,22 @@ func (c *conn) add(ctx context.Context, from connector.From) error {
 	ctx, cancel := c.settings.withTimeout(ctx)
 	defer cancel()
 	group, _, _ := topic.Parse(from.Name)
-	s, v5, it := &c.session, c.settings.v5(), []connector.From{from}
+	s := &c.session
+	v5 := c.settings.v5()
+	it := []connector.From{from}
 	err := c.client.SubscribeWith(ctx, mqtt.Subscription{Filter: from.Name, QoS: from.QoS, NoLocal: v5 && group == "", RetainAsPublished: v5})
 	_, refused := errors.AsType[*client.RefusedError](err)
 	if err != nil && !refused {
 		err = cmp.Or(c.lost(), context.Cause(ctx), err)
 	}
 	c.bridge.ReportProblem("filter "+from.Name, err)
-	if s.Failed = without(s.Failed, it); err == nil {
+	s.Failed = without(s.Failed, it)
+	if err == nil {
 		s.Filters = append(s.Filters, from)
 		return nil
 	}
-	if s.Failed = append(s.Failed, from); !refused {
+	s.Failed = append(s.Failed, from)
+	if !refused {
 		return err
 	}
 	s.Replaying = without(s.Replaying, it)

@@ -73,7 +73,8 @@ func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
 		return nil, fmt.Errorf("url: %w", err)
 	}
 	var password string
-	if server.TLS, password, err = s.LoadSecrets(b.Dir, true, s.Password, "password"); err != nil {
+	server.TLS, password, err = s.LoadSecrets(b.Dir, true, s.Password, "password")
+	if err != nil {
 		return nil, err
 	}
 	if s.ALPN != "" {

@@ -62,7 +62,8 @@ func (c *channels) subscribeAllowed(ctx context.Context) (added bool, _ error) {
 		}
 		c.bridge.ReportProblem("channel "+pattern, err)
 	}
-	if c.forbidden = forbidden; allowed == nil {
+	c.forbidden = forbidden
+	if allowed == nil {
 		return false, nil
 	}
 	return true, c.subscription.PSubscribe(ctx, allowed...)

@@ -108,7 +108,8 @@ func (c *conn) listen(ctx context.Context, beside func(context.Context) error, t
 func (c *conn) fill(ctx context.Context, queue *connector.Queue[*redis.Message]) error {
 	for pinged := false; ; {
 		got, err := c.subscription.ReceiveTimeout(ctx, c.settings.AnswerTimeout())
-		if pinged = !pinged && errors.Is(err, os.ErrDeadlineExceeded); pinged {
+		pinged = !pinged && errors.Is(err, os.ErrDeadlineExceeded)
+		if pinged {
 			err = c.subscription.Ping(ctx)
 		}
 		if err != nil {

@@ -35,7 +35,8 @@ func (c *streams) Receive(ctx context.Context, inbox connector.Inbox) error {
 	all := make([]*streamCursor, len(c.bridge.In))
 	for i, from := range c.bridge.In {
 		s := &streamCursor{from: i, name: from.Name, source: fmt.Sprintf("%d/%s", c.settings.Database, from.Name), count: -1}
-		if s.last, s.begun = offsets[s.source]; !s.begun && c.settings.Since.UnixMilli() > 0 {
+		s.last, s.begun = offsets[s.source]
+		if !s.begun && c.settings.Since.UnixMilli() > 0 {
 			s.last = connector.Offset{uint64(c.settings.Since.UnixMilli() - 1), math.MaxUint64}
 		}
 		all[i] = s
@@ -43,7 +44,8 @@ func (c *streams) Receive(ctx context.Context, inbox connector.Inbox) error {
 	var readable []*streamCursor
 	for probed := (time.Time{}); err == nil; {
 		if len(readable) < len(all) && time.Since(probed) >= blockTime {
-			if readable, err = c.probe(ctx, all); err != nil {
+			readable, err = c.probe(ctx, all)
+			if err != nil {
 				return err
 			}
 			probed = time.Now()
@@ -112,7 +114,8 @@ func (c *streams) read(ctx context.Context, streams []*streamCursor, inbox conne
 			read := make([]connector.Offset, len(entries))
 			for i, entry := range entries {
 				id, fields := named(entry)
-				if read[i], err = parseID(id); err != nil {
+				read[i], err = parseID(id)
+				if err != nil {
 					return fmt.Errorf("stream %s: %.60q is not the ID of an entry", name, id)
 				}
 				m := connector.Incoming{Message: message(c.bridge.In[s.from], fields), From: s.from, Name: name, Source: s.source, Offset: read[i]}
@@ -173,7 +176,9 @@ func text(reply any) string {
 // deleted unread. Entry IDs do not reveal gaps, so it uses Redis 7's count of all entries ever
 // added. Without that count, it presumes a loss if the last entry read before is gone.
 func (c *streams) findLoss(ctx context.Context, s *streamCursor, read []connector.Offset) {
-	begun, counted, n := s.begun, s.count >= 0, int64(len(read))
+	begun := s.begun
+	counted := s.count >= 0
+	n := int64(len(read))
 	if n > 0 {
 		s.last, s.begun = read[n-1], true
 	}

@@ -135,7 +135,8 @@ func (c *streams) commit(ctx context.Context, tx *redis.Tx, records []connector.
 	added, err := pipe.Exec(ctx)
 	if err != nil && stored.Val() == nil {
 		for i := range records { // check cannot detect a key that the user may read but not write
-			if refusal := outcome(added[i].Err()); connector.Refused(refusal) && !connector.Refused(outcome(stored.Err())) {
+			refusal := outcome(added[i].Err())
+			if connector.Refused(refusal) && !connector.Refused(outcome(stored.Err())) {
 				outcomes[i] = refusal
 			}
 		}
@@ -146,7 +147,8 @@ func (c *streams) commit(ctx context.Context, tx *redis.Tx, records []connector.
 	}
 	for i := range records {
 		// The key changed after check; the stored position is past the record, so no retry.
-		if outcomes[i] = added[i].Err(); outcomes[i] != nil {
+		outcomes[i] = added[i].Err()
+		if outcomes[i] != nil {
 			outcomes[i] = &connector.Refusal{Reason: outcomes[i].Error()}
 		}
 	}

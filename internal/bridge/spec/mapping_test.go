@@ -11,14 +11,16 @@ func TestRulesCapQoSAndClearRetain(t *testing.T) {
 		t.Fatal(err)
 	}
 	capped, free := plans[0].Match("a"), plans[0].Match("b")
-	if got := [...]byte{capped.QoSOf(0), capped.QoSOf(1), capped.QoSOf(2), free.QoSOf(2)}; got != [...]byte{0, 1, 1, 2} {
+	got := [...]byte{capped.QoSOf(0), capped.QoSOf(1), capped.QoSOf(2), free.QoSOf(2)}
+	if got != [...]byte{0, 1, 1, 2} {
 		t.Errorf("QoS %v", got)
 	}
 	if capped.RetainOf(true) || !free.RetainOf(true) || free.RetainOf(false) {
 		t.Error("a retain flag is wrong")
 	}
 	for keys, want := range map[string]string{"max-qos = 3": "max-qos: want", "max-qos = 1, qos = 1": "no qos in the same rule", "retain = true": "retain: want false"} {
-		if _, err := parse(named + "in = [{ from = 'a', " + keys + " }]"); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := parse(named + "in = [{ from = 'a', " + keys + " }]")
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", keys, err, want)
 		}
 	}

@@ -101,7 +101,8 @@ func (p *Plan) complete(written map[string]any, before []*Plan) error {
 			return err
 		}
 	}
-	if id := p.Traits.Exclusive; id != "" && slices.ContainsFunc(before, func(other *Plan) bool { return other.Traits.Exclusive == id }) {
+	id := p.Traits.Exclusive
+	if id != "" && slices.ContainsFunc(before, func(other *Plan) bool { return other.Traits.Exclusive == id }) {
 		return fmt.Errorf("%s.%s is also that of another bridge; give each its own", p.Kind, id)
 	}
 	// The stored text has no comments and sorted keys, so that only a real change restarts
@@ -110,7 +111,9 @@ func (p *Plan) complete(written map[string]any, before []*Plan) error {
 	if err != nil || len(text) > replica.MaxBridgeConfig {
 		return cmp.Or(err, fmt.Errorf("its settings take %d bytes; want at most %d", len(text), replica.MaxBridgeConfig))
 	}
-	p.Spec.Name, p.Spec.Config, p.Spec.Sends = p.Name, string(text), len(p.Out)+len(p.Events) > 0
+	p.Spec.Name = p.Name
+	p.Spec.Config = string(text)
+	p.Spec.Sends = len(p.Out)+len(p.Events) > 0
 	return p.checkLoops(before)
 }
 
@@ -138,7 +141,9 @@ func (p *Plan) checkConnector() (err error) {
 	given := 0
 	take := func(kind string, settings connector.Settings, present bool) {
 		if present {
-			p.Kind, p.Connector, given = kind, settings, given+1
+			p.Kind = kind
+			p.Connector = settings
+			given = given + 1
 		}
 	}
 	take("kafka", p.Kafka, p.Kafka != nil)
@@ -148,7 +153,8 @@ func (p *Plan) checkConnector() (err error) {
 	if given != 1 {
 		return errors.New("want exactly one of [bridge.kafka], [bridge.webhook], [bridge.mqtt] and [bridge.redis]")
 	}
-	if p.Traits, err = p.Connector.Check(p.bridge()); err != nil {
+	p.Traits, err = p.Connector.Check(p.bridge())
+	if err != nil {
 		return fmt.Errorf("%s.%w", p.Kind, err)
 	}
 	return nil
@@ -237,7 +243,8 @@ func (m *Mapping) check(filter string, fields ...string) (err error) {
 	case m.Retain != nil && *m.Retain:
 		return errors.New("retain: want false, which clears the flag; without the key a message keeps its own")
 	}
-	if m.template, err = parseTemplate(cmp.Or(m.To, "{topic}"), filter, fields); err != nil {
+	m.template, err = parseTemplate(cmp.Or(m.To, "{topic}"), filter, fields)
+	if err != nil {
 		return fmt.Errorf("to: %w", err)
 	}
 	return nil

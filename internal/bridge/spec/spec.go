@@ -142,7 +142,8 @@ func (s Size) Bytes() int64 { return s.bytes }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (s *Size) UnmarshalText(text []byte) (err error) {
-	if s.bytes, err = config.ParseSize(string(text)); err != nil || s.bytes < minLimit {
+	s.bytes, err = config.ParseSize(string(text))
+	if err != nil || s.bytes < minLimit {
 		return fmt.Errorf(`want a size of at least %dMiB, such as "500MiB" or "20GiB"`, minLimit>>20)
 	}
 	return nil
@@ -165,8 +166,11 @@ func (p *Plan) Load(cluster, dir string, owner Owner) (connector.Dial, error) {
 
 	b := p.bridge()
 	b.Allowed = allowed
-	if b.Cluster, b.Dir = cluster, dir; owner != nil {
-		b.Note, b.OnProblem, b.OnLoss = owner, owner.ReportProblem, owner.ReportLoss
+	b.Cluster, b.Dir = cluster, dir
+	if owner != nil {
+		b.Note = owner
+		b.OnProblem = owner.ReportProblem
+		b.OnLoss = owner.ReportLoss
 	}
 	dial, err := p.Connector.Load(b)
 	if err != nil {

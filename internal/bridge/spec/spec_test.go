@@ -88,7 +88,8 @@ func TestMistakes(t *testing.T) {
 
 func TestAllowedServers(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, serversFile), []byte("\ufefflocalhost # both\r\n\r\n http://localhost\r\n#mqtt://localhost"), 0o600); err != nil {
+	err := os.WriteFile(filepath.Join(dir, serversFile), []byte("\ufefflocalhost # both\r\n\r\n http://localhost\r\n#mqtt://localhost"), 0o600)
+	if err != nil {
 		t.Fatal(err)
 	}
 	for table, allowed := range map[string]bool{

@@ -66,7 +66,8 @@ func (m *Mapping) Map(f Fields) (name string) {
 		rest, found := below(f.Topic, p.skip)
 		switch p.field {
 		case "topic", "#":
-			if name += rest; !found { // a/# also matches a
+			name += rest
+			if !found { // a/# also matches a
 				name = strings.TrimSuffix(name, "/")
 			}
 		case levelField:
@@ -95,7 +96,8 @@ func below(name string, levels int) (rest string, found bool) {
 // every variable part.
 func (t template) sample(filter string) (name string) {
 	for _, p := range t {
-		if name += p.text; p.field == "topic" {
+		name += p.text
+		if p.field == "topic" {
 			name += strings.NewReplacer("+", "x", "#", "x").Replace(filter)
 		} else if p.field != "" {
 			name += "x"

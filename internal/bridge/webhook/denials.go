@@ -32,7 +32,8 @@ type denial struct{ first, last time.Time }
 func (d *denials) begin() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.count = 0; d.records == nil || len(d.records)+len(d.barred) > maxRemembered {
+	d.count = 0
+	if d.records == nil || len(d.records)+len(d.barred) > maxRemembered {
 		d.records, d.barred = map[connector.RecordID]denial{}, map[string]time.Time{}
 	}
 }
@@ -56,7 +57,8 @@ func (d *denials) latest() (lastAccepted time.Time) {
 func (d *denials) accepted(began time.Time, records []connector.Record) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.count = -1; began.After(d.lastAccepted) {
+	d.count = -1
+	if began.After(d.lastAccepted) {
 		d.lastAccepted = began
 	}
 	for i := range records {

@@ -75,7 +75,8 @@ func (c *conn) sendEach(ctx context.Context, records []connector.Record, outcome
 				outcomes[i], err = c.post(ctx, records[i:i+1])
 				if errors.Is(outcomes[i], connector.ErrDenied) {
 					var goOn bool
-					if outcomes[i], goOn = c.denials.classify(records, group[n:], len(denied), lastAccepted, outcomes[i]); goOn {
+					outcomes[i], goOn = c.denials.classify(records, group[n:], len(denied), lastAccepted, outcomes[i])
+					if goOn {
 						denied = append(denied, i)
 						continue
 					}
@@ -155,13 +156,15 @@ func (c *conn) post(ctx context.Context, records []connector.Record) (outcome, e
 		if failed, ok := errors.AsType[*url.Error](err); ok {
 			err = failed.Err // drop the URL from the error, since it may contain a token
 		}
-		if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" || errors.Is(err, connector.ErrLease) {
+		failed, ok := errors.AsType[*net.OpError](err)
+		if ok && failed.Op == "dial" || errors.Is(err, connector.ErrLease) {
 			return err, err
 		}
 		return err, ctx.Err()
 	}
 	defer response.Body.Close()
-	if outcome = c.outcome(response); outcome == nil {
+	outcome = c.outcome(response)
+	if outcome == nil {
 		c.denials.accepted(began, records)
 	}
 	return outcome, nil
@@ -184,10 +187,12 @@ func (c *conn) outcome(response *http.Response) error {
 		return nil
 	}
 	reason := fmt.Sprintf("HTTP %d %s", status, http.StatusText(status))
-	if answer = bytes.TrimSpace(answer); len(answer) > 0 {
+	answer = bytes.TrimSpace(answer)
+	if len(answer) > 0 {
 		reason += fmt.Sprintf(": %.100q", logging.Without(string(answer), c.secrets()...))
 	}
-	denied, wait := slices.Contains(unknownUser, status) || slices.Contains(ambiguous, status), retryAfter(response.Header)
+	denied := slices.Contains(unknownUser, status) || slices.Contains(ambiguous, status)
+	wait := retryAfter(response.Header)
 	if status/100 == 4 && !denied && !slices.Contains(temporary, status) {
 		return &connector.Refusal{Reason: reason}
 	}

@@ -187,7 +187,8 @@ func (w *Watcher) Watch(ctx context.Context) {
 func (w *Watcher) check(seen []*Call) (some, slow bool) {
 	for i := range w.cells {
 		k := w.cells[i].call.Load()
-		if some = some || k != nil; k != nil && k == seen[i] {
+		some = some || k != nil
+		if k != nil && k == seen[i] {
 			w.evict(&w.cells[i], k)
 			slow = true
 		}

@@ -106,7 +106,8 @@ func (a *Arrivals) LetOthersGo(s *Source) {
 	if len(others) > fewArrivals {
 		return
 	}
-	if others = slices.DeleteFunc(others, arrival.mayBeOvertaken); len(others) == 0 {
+	others = slices.DeleteFunc(others, arrival.mayBeOvertaken)
+	if len(others) == 0 {
 		return
 	}
 	s.Pause()
@@ -128,7 +129,8 @@ func (a *Arrivals) LetOthersGo(s *Source) {
 // Handled records that the owner has handled a packet, and wakes the readers that wait for that.
 func (s *Source) Handled() {
 	s.Turn.SetUser(established)
-	if s.handled.Add(1); s.awaited.Load() != nil {
+	s.handled.Add(1)
+	if s.awaited.Load() != nil {
 		close(*s.awaited.Swap(nil))
 	}
 }

@@ -226,7 +226,8 @@ func (s *Source) WatchHangUp(gone func()) (stop func()) {
 		ahead <- firstRead{n, err}
 	})
 	return func() {
-		if stopped.Store(true); !timer.Stop() {
+		stopped.Store(true)
+		if !timer.Stop() {
 			b.ahead = ahead
 		}
 	}

@@ -38,13 +38,16 @@ func (d *Departures) Wait(ctx context.Context, who fair.Key, claims int) {
 	// Cannot fail with this context.
 	_ = d.line.Acquire(context.Background(), fair.Key{User: who.User, Address: who.Address}, 1)
 	defer d.line.Release(1)
-	if d.count += 1 + claims/3; d.count < departureBatch || ctx.Err() != nil {
+	d.count += 1 + claims/3
+	if d.count < departureBatch || ctx.Err() != nil {
 		return
 	}
 	d.count = 0
-	if runtime.Gosched(); time.Since(began) < departureDelay { // the pause must follow the work of this batch
+	runtime.Gosched()
+	if time.Since(began) < departureDelay { // the pause must follow the work of this batch
 		waiting := d.line.Waiting()
-		if time.Sleep(departureBatch * departureGap); d.line.Waiting() > waiting+departureBatch/2 {
+		time.Sleep(departureBatch * departureGap)
+		if d.line.Waiting() > waiting+departureBatch/2 {
 			time.Sleep(crowdPause) // more are closing, and their sockets come before other clients' in the poller
 		}
 	}

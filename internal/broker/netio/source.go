@@ -77,7 +77,10 @@ type Owner interface {
 // Init prepares a Source, which must not be copied afterwards. The key identifies the client for
 // the fair scheduling of turns.
 func (s *Source) Init(conn net.Conn, owner Owner, maxPacket int, turns *fair.Turns, key fair.Key) {
-	s.Deadlines.conn, s.owner, s.maxPacket, s.Turn = conn, owner, int32(maxPacket), turns.Turn(key)
+	s.Deadlines.conn = conn
+	s.owner = owner
+	s.maxPacket = int32(maxPacket)
+	s.Turn = turns.Turn(key)
 	s.socket, s.plain = socketOf(conn)
 	s.beginReading()
 }
@@ -150,7 +153,8 @@ func (s *Source) ExtendDeadline(d time.Duration) {
 	if !s.waiting {
 		return
 	}
-	if s.late += d; s.late > deadlineSlack {
+	s.late += d
+	if s.late > deadlineSlack {
 		s.deadline, s.late = s.deadline.Add(s.late), 0
 		s.armDeadline(time.Now())
 	}
@@ -172,7 +176,8 @@ func (s *Source) Next() (mqtt.Packet, error) {
 		return nil, err
 	}
 	packet, err := s.buffer.packets.Next()
-	if s.waiting = false; s.part != 0 {
+	s.waiting = false
+	if s.part != 0 {
 		s.owner.ReleasePacket(s.part)
 	}
 	s.Turn.Spend(packetWork)

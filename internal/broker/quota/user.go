@@ -105,7 +105,8 @@ func (t *Users) Enter(user replica.Holder, shown, client string, granted Limits)
 	if most := a.limits.Load().Connections; most > 0 && a.clients[client] == 0 && len(a.clients) >= most {
 		return nil, false
 	}
-	if a.open++; user.Name != "" {
+	a.open++
+	if user.Name != "" {
 		a.clients[client]++
 	}
 	t.byUser[user] = a
@@ -122,7 +123,8 @@ func (t *Users) Leave(a *User, client string) {
 		delete(a.clients, client)
 	}
 	forget := func() {
-		if a.open--; a.open == 0 {
+		a.open--
+		if a.open == 0 {
 			delete(t.byUser, a.user)
 		}
 	}

@@ -181,7 +181,9 @@ func (s *Session[M]) Pop(now int64, sending *Sending[M]) bool {
 		return false
 	}
 	head := s.head()
-	sending.Entry, sending.PacketID, sending.Expired = *head, 0, head.expired(now)
+	sending.Entry = *head
+	sending.PacketID = 0
+	sending.Expired = head.expired(now)
 	switch {
 	case head.QoS == 0 || head.Mark:
 	case !head.unsendable(now):
@@ -232,7 +234,8 @@ func (s *Session[M]) head() *Entry[M] {
 func (s *Session[M]) dropHead() {
 	if len(s.front) > 0 {
 		s.front[0] = Entry[M]{}
-		if s.front = s.front[1:]; len(s.front) == 0 {
+		s.front = s.front[1:]
+		if len(s.front) == 0 {
 			s.front = nil
 		}
 		return

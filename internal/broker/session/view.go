@@ -63,7 +63,8 @@ func (s *Session[M]) Flights() iter.Seq[Flight] {
 	return func(yield func(Flight) bool) {
 		w := &s.out
 		for i := 0; w.persistent() && i < w.flights.list.Len(); i++ {
-			if f := w.flights.list.At(i); awaited[f.state] != "" && !yield(Flight{PacketID(f.number), awaited[f.state], f.number, true}) {
+			f := w.flights.list.At(i)
+			if awaited[f.state] != "" && !yield(Flight{PacketID(f.number), awaited[f.state], f.number, true}) {
 				return
 			}
 		}

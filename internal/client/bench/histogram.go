@@ -46,7 +46,8 @@ func (h *histogram) permille(p uint64) time.Duration {
 	rank := (h.total*p + 999) / 1000
 	seen := uint64(0)
 	for i, n := range h.counts {
-		if seen += n; n > 0 && seen >= rank {
+		seen += n
+		if n > 0 && seen >= rank {
 			return time.Duration(ceiling(i))
 		}
 	}

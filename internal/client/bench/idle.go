@@ -68,7 +68,8 @@ func awaitIdle(ctx context.Context, b Broker, countEvents EventCounter) (uint64,
 	count, err := countEvents(ctx, b)
 	for err == nil && time.Since(start) <= idleTimeout && pace.Sleep(ctx, idleAfter) {
 		before := count
-		if count, err = countEvents(ctx, b); count == before {
+		count, err = countEvents(ctx, b)
+		if count == before {
 			break
 		}
 	}

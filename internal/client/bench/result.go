@@ -42,7 +42,9 @@ func (r *run) collect(result *Result) {
 	if r.workload.Burst > 0 {
 		result.Elapsed = time.Duration(max(0, last-r.began))
 	}
-	result.P50, result.P99, result.P999 = latency.permille(500), latency.permille(990), latency.permille(999)
+	result.P50 = latency.permille(500)
+	result.P99 = latency.permille(990)
+	result.P999 = latency.permille(999)
 	result.Note = r.note(lost, repeated)
 }
 

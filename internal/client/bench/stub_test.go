@@ -91,7 +91,8 @@ func (s *stub) forward(p *mqtt.Publish) {
 		return
 	}
 	for c, filter := range s.subscribers {
-		if prefix, all := strings.CutSuffix(filter, "+"); filter == p.Topic || all && strings.HasPrefix(p.Topic, prefix) {
+		prefix, all := strings.CutSuffix(filter, "+")
+		if filter == p.Topic || all && strings.HasPrefix(p.Topic, prefix) {
 			c.send(&mqtt.Publish{Topic: p.Topic, Payload: p.Payload, QoS: p.QoS, PacketID: c.nextID()})
 		}
 	}

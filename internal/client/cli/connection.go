@@ -268,7 +268,8 @@ func (s *servers) dial(ctx context.Context) (net.Conn, error) { return s.all[s.a
 // retry switches to the next server. A client that has never connected gives up when all servers
 // have failed.
 func (s *servers) retry(err error, reached bool) bool {
-	if s.failed++; !reached && s.failed == len(s.all) {
+	s.failed++
+	if !reached && s.failed == len(s.all) {
 		return false
 	}
 	failed := s.all[s.at]

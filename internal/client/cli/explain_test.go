@@ -30,7 +30,8 @@ func TestErrorsSayWhatMendsThem(t *testing.T) {
 		"; another client has the same --id":          &client.RefusedError{Packet: mqtt.TypeDisconnect, Code: mqtt.SessionTakenOver},
 	} {
 		short := c.Explain(fmt.Errorf("connect: %w", err))
-		if got := short.Error() + "; " + hint.Of(short); !strings.HasPrefix(got, "mqtt://broker.example:1883: ") || !strings.Contains(got, want) {
+		got := short.Error() + "; " + hint.Of(short)
+		if !strings.HasPrefix(got, "mqtt://broker.example:1883: ") || !strings.Contains(got, want) {
 			t.Errorf("%s\nwant %s", got, want)
 		}
 	}

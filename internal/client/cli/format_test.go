@@ -60,7 +60,8 @@ func TestJSON(t *testing.T) {
 		"<text>":   `"payload":"<text>"`,
 		"\xff\x00": `"payload_base64":"/wA="`,
 	} {
-		if got := string(message(payload).JSON(true)); !strings.HasSuffix(got, want+"}") || !strings.Contains(got, `"index":42,`) {
+		got := string(message(payload).JSON(true))
+		if !strings.HasSuffix(got, want+"}") || !strings.Contains(got, `"index":42,`) {
 			t.Errorf("%q: %s", payload, got)
 		}
 	}

@@ -52,7 +52,8 @@ func (p *Printer) Ready(terminal bool) (err error) {
 	if p.json {
 		format = "%j"
 	}
-	if p.parsed, err = ParseFormat(cmp.Or(p.format, format)); err != nil {
+	p.parsed, err = ParseFormat(cmp.Or(p.format, format))
+	if err != nil {
 		return fmt.Errorf("--format %q: %w", p.format, err)
 	}
 	return nil
@@ -95,7 +96,8 @@ func NewMessage(r *client.Received, positions bool) *Message {
 		return m
 	}
 	at := client.TakePosition(new(m.properties()))
-	if m.Index, m.Within = at.Index, uint64(at.Number); !at.Time.IsZero() {
+	m.Index, m.Within = at.Index, uint64(at.Number)
+	if !at.Time.IsZero() {
 		m.Time = at.Time.Local()
 	}
 	return m

@@ -426,7 +426,8 @@ func TestNotesKeepTheirBits(t *testing.T) {
 	for bit, want := range []Notes{{Forgotten: true}, {Sealed: true}, {BeganEmpty: true}, {Behind: true}} {
 		want.Links = []Link{*c.links[0]} // BeganEmpty needs one
 		stored := AppendLinks([]byte{1, 1 << bit}, want.Links)
-		if got, err := DecodeNotes(stored); err != nil || !reflect.DeepEqual(got, want) || string(want.Append(nil)) != string(stored) {
+		got, err := DecodeNotes(stored)
+		if err != nil || !reflect.DeepEqual(got, want) || string(want.Append(nil)) != string(stored) {
 			t.Errorf("bit %d: read %+v, %v; written %v", bit, got, err, want.Append(nil))
 		}
 	}

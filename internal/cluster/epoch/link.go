@@ -109,7 +109,8 @@ func (l *Link) Append(dst []byte) []byte {
 func decodeLink(b []byte) (l Link, rest []byte, err error) {
 	count, n := binary.Uvarint(b)
 	if n == 1 && count == 0 {
-		if l.Change, rest, err = membership.DecodeChange(b[n:]); err != nil {
+		l.Change, rest, err = membership.DecodeChange(b[n:])
+		if err != nil {
 			return Link{}, nil, ErrLink
 		}
 		return l, rest, nil
@@ -119,7 +120,8 @@ func decodeLink(b []byte) (l Link, rest []byte, err error) {
 	}
 	for b = b[n:]; count > 0; count-- {
 		var s event.RecoveryReport
-		if s, b, err = event.DecodeRecoveryReport(b); err != nil {
+		s, b, err = event.DecodeRecoveryReport(b)
+		if err != nil {
 			return l, nil, err
 		}
 		l.Seals = append(l.Seals, s)
@@ -139,7 +141,8 @@ func AppendLinks(dst []byte, links []Link) []byte {
 func DecodeLinks(b []byte) (links []Link, err error) {
 	for len(b) > 0 {
 		var l Link
-		if l, b, err = decodeLink(b); err != nil {
+		l, b, err = decodeLink(b)
+		if err != nil {
 			return nil, err
 		}
 		links = append(links, l)

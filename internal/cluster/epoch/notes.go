@@ -47,7 +47,8 @@ func (n *Notes) Domain(first event.Domain) event.Domain {
 func (n *Notes) Lists(keys []*ecdsa.PublicKey) []*membership.List {
 	lists := []*membership.List{membership.Founding(keys)}
 	for i, l := range n.Links {
-		if lists = append(lists, lists[i]); l.Change != nil {
+		lists = append(lists, lists[i])
+		if l.Change != nil {
 			lists[i+1] = l.Change.List
 		}
 	}
@@ -62,7 +63,9 @@ func (n *Notes) List(keys []*ecdsa.PublicKey) *membership.List { return n.Lists(
 // and first is the domain of epoch 0. A change of members does not clear Forgotten, because the
 // member may have signed the lost events after the change.
 func (n *Notes) Follow(links []Link, keys []*ecdsa.PublicKey, first event.Domain) (Notes, error) {
-	domain, list, forgotten := n.Domain(first), n.List(keys), n.Forgotten
+	domain := n.Domain(first)
+	list := n.List(keys)
+	forgotten := n.Forgotten
 	for _, l := range links {
 		switch {
 		case l.Change != nil && l.Change.Proves(list, domain):
@@ -108,7 +111,8 @@ func DecodeNotes(b []byte) (n Notes, err error) {
 	for bit, set := range n.flags() {
 		*set = b[1]>>bit&1 == 1
 	}
-	if n.Links, err = DecodeLinks(b[2:]); err != nil {
+	n.Links, err = DecodeLinks(b[2:])
+	if err != nil {
 		return Notes{}, fmt.Errorf("%w: %w", ErrNotes, err)
 	}
 	n.BeganEmpty = n.BeganEmpty && len(n.Links) > 0

@@ -119,7 +119,9 @@ func (a *Recovery) MarkOld(member int) {
 // Record stores another member's report. The caller must have verified its signature.
 func (a *Recovery) Record(s *event.RecoveryReport, now int64) {
 	o := &a.others[s.Creator]
-	o.report, o.at, o.old = *s, max(now, 1), false
+	o.report = *s
+	o.at = max(now, 1)
+	o.old = false
 }
 
 // GiveUp sets the members, in ascending order, that the local operator no longer waits for. An
@@ -143,7 +145,11 @@ func (a *Recovery) Report(me Self, now int64) event.RecoveryReport {
 	if s.Sealed() && !a.sealOutdated(now) {
 		return *s
 	}
-	s.Next, s.Forgotten, s.Unsettled, s.Round, s.State = event.Domain{}, me.Forgotten, me.Unsettled, me.Round, me.State
+	s.Next = event.Domain{}
+	s.Forgotten = me.Forgotten
+	s.Unsettled = me.Unsettled
+	s.Round = me.Round
+	s.State = me.State
 	forgotten, _ := a.count(now)
 	s.Waits = a.ending || (max(forgotten, a.waiting()) > a.bound || me.Founding && forgotten > 0 || me.Restored) && !a.anyOld()
 	switch {

@@ -30,7 +30,9 @@ func (id *Identity) loadAlone(cfg *Config) (err error) {
 	}
 
 	// The key is written to keyFile when other nodes join.
-	id.Alone, id.DataDir, id.keyFile = true, dir, cfg.file(aloneKey)
+	id.Alone = true
+	id.DataDir = dir
+	id.keyFile = cfg.file(aloneKey)
 	path := aloneFile(dir, config.AddressBookFile)
 	if cfg.LookOnly && !files.Exists(path) {
 		return nil
@@ -38,7 +40,8 @@ func (id *Identity) loadAlone(cfg *Config) (err error) {
 	if err := makeAlone(dir); err != nil {
 		return fmt.Errorf("make a cluster of one node: %w", err)
 	}
-	if id.Founding, err = addressbook.Load(path); err != nil {
+	id.Founding, err = addressbook.Load(path)
+	if err != nil {
 		return err
 	}
 	id.chain = chainOf(dir, id.Founding)

@@ -125,7 +125,8 @@ func (id *Identity) Past() string {
 		return ""
 	}
 	var h usageFile
-	if data, err := files.SettingsLimit.ReadBytes(path); err != nil || tomlfile.Decode(path, data, &h) != nil || h.DataDir == "" {
+	data, err := files.SettingsLimit.ReadBytes(path)
+	if err != nil || tomlfile.Decode(path, data, &h) != nil || h.DataDir == "" {
 		return "another directory"
 	}
 	return h.DataDir

@@ -129,8 +129,10 @@ func loadKey(cfg *Config, book *addressbook.Book) (key *ecdsa.PrivateKey, source
 		}
 		return key, "secret-key", nil
 	}
-	if source = cfg.SecretKeyFile; source == "" {
-		if source, err = onlyKey(cfg.Dir, book); err != nil {
+	source = cfg.SecretKeyFile
+	if source == "" {
+		source, err = onlyKey(cfg.Dir, book)
+		if err != nil {
 			return nil, "", err
 		}
 	}

@@ -41,7 +41,8 @@ func TestKeyIsThatOfTheSettings(t *testing.T) {
 			t.Errorf("%s: %+v, %v", what, id, err)
 		}
 	}
-	if refusal := (&node{t, Config{Dir: all}}).refused("several keys"); !strings.Contains(hint.Of(refusal), "--secret-key-file") {
+	refusal := (&node{t, Config{Dir: all}}).refused("several keys")
+	if !strings.Contains(hint.Of(refusal), "--secret-key-file") {
 		t.Errorf("it says %v; %s", refusal, hint.Of(refusal))
 	}
 }
@@ -61,7 +62,8 @@ func TestNumbersAreThoseOfTheFoundingBook(t *testing.T) {
 			t.Errorf("order %v: %+v", order, id)
 		}
 		for i, m := range id.Locate(ListOf(id.Founding).Members) {
-			if at, _ := later.book.Find(m.Key); !m.Key.Equal(founding.book.Members[i].Key) || m.Addr != later.book.Members[at].Addr {
+			at, _ := later.book.Find(m.Key)
+			if !m.Key.Equal(founding.book.Members[i].Key) || m.Addr != later.book.Members[at].Addr {
 				t.Errorf("order %v: member %d is at %s", order, i, m.Addr)
 			}
 		}
@@ -89,7 +91,8 @@ func TestEarlierReleasesWroteNoIdentity(t *testing.T) {
 	n.remove(filepath.Join(n.cfg.Dir, "data", "1", store.IdentityFile))
 	for _, order := range [][]int{{0, 1}, {1, 0}} { // the node's directory, and another one that would be new
 		n.give(founding.moved(order...), founding.keys[1])
-		if refusal := n.refused("an edited book"); !strings.Contains(hint.Of(refusal), "the address book that it had before") {
+		refusal := n.refused("an edited book")
+		if !strings.Contains(hint.Of(refusal), "the address book that it had before") {
 			t.Errorf("it says %v; %s", refusal, hint.Of(refusal))
 		}
 	}
@@ -141,7 +144,8 @@ func TestLearnTakesNumberAndAddresses(t *testing.T) {
 	n := newNode(t)
 	n.give(founding.moved(2, 0, 1), founding.keys[2])
 	id := n.load()
-	if err := id.Learn(founding.book); err != nil || id.Self != 2 || id.Locate(ListOf(id.Founding).Members)[2].Addr != "moved-2:3" || !id.Moved() {
+	err := id.Learn(founding.book)
+	if err != nil || id.Self != 2 || id.Locate(ListOf(id.Founding).Members)[2].Addr != "moved-2:3" || !id.Moved() {
 		t.Errorf("%+v, %v", id, err)
 	}
 	if err := id.Learn(newCluster(t, "a:1", "b:1", "c:1").book); err == nil || id.Self != 2 {

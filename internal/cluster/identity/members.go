@@ -144,7 +144,8 @@ func (id *Identity) Follow(lists []*membership.List, log *zap.Logger) error {
 // one. For a node that ran alone, it also writes the key next to the book.
 func (id *Identity) writeBook(l *membership.List) error {
 	path := id.file.Path()
-	if b, err := addressbook.Load(path); err == nil && b.Later != nil && (b.Later.List > l.Number || b.Later.List == l.Number && !b.Later.Proposed) {
+	b, err := addressbook.Load(path)
+	if err == nil && b.Later != nil && (b.Later.List > l.Number || b.Later.List == l.Number && !b.Later.Proposed) {
 		return nil
 	}
 	var keys []*ecdsa.PrivateKey

@@ -112,7 +112,8 @@ func TestRosterLeavesOutWhomASupermajorityLeavesOut(t *testing.T) {
 		t.Errorf("level %d with two of four operators", next)
 	}
 	r.Record(2, Report{Supports: Queues, Without: []int{3}}, now)
-	if next, _ := r.Next(now); next != Queues || !slices.Equal(r.LeftOut(now), []int{3}) || len(r.Silent(Queues, now)) > 0 {
+	next, _ := r.Next(now)
+	if next != Queues || !slices.Equal(r.LeftOut(now), []int{3}) || len(r.Silent(Queues, now)) > 0 {
 		t.Errorf("level %d with three of four operators, without %v", next, r.LeftOut(now))
 	}
 	now += Agreement

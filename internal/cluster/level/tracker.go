@@ -89,7 +89,9 @@ func (r *Tracker) update(now int64) {
 		next = min(next, max(First, r.Supports(member, now)))
 	}
 	if next != r.next {
-		r.next, r.since, r.promisedAt = next, now, 0
+		r.next = next
+		r.since = now
+		r.promisedAt = 0
 	}
 }
 

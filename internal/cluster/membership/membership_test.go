@@ -67,7 +67,8 @@ func (c *cast) ready(l *List, key int, reached int64) *event.LevelPromise {
 func TestNumbers(t *testing.T) {
 	c := newCast(t)
 	c.present = c.next([]int{1}, c.member(-1, 4), c.member(2, 5))
-	if got := Numbers(c.present.Members); !slices.Equal(got, []int{0, 2, 3, 4}) || c.present.Find(&c.keys[5].PublicKey) != 1 {
+	got := Numbers(c.present.Members)
+	if !slices.Equal(got, []int{0, 2, 3, 4}) || c.present.Find(&c.keys[5].PublicKey) != 1 {
 		t.Errorf("a freed number is used at once, or a replacement gets another: %v", got)
 	}
 	if got := Numbers(c.next(nil, c.member(-1, 6), c.member(-1, 7)).Members); !slices.Equal(got, []int{0, 1, 2, 3, 4, 5}) {

@@ -73,7 +73,8 @@ func (p *Poll) Confirm(present *List, digest event.Domain, w *event.LevelPromise
 		return nil
 	}
 	r := Ready{Member: w.Creator, List: digest, Until: w.Time + ReadyFor}
-	if old := slices.IndexFunc(next.Ready, func(old Ready) bool { return old.Member == r.Member && old.List == digest }); old >= 0 {
+	old := slices.IndexFunc(next.Ready, func(old Ready) bool { return old.Member == r.Member && old.List == digest })
+	if old >= 0 {
 		if next.Ready[old].Until >= r.Until {
 			return nil
 		}

@@ -40,7 +40,9 @@ type Proposal struct {
 func (p *Poll) Status(present *List, notSwitched []int) Status {
 	s := Status{Number: present.Number, Members: Numbers(present.Members)}
 	if s.Number > 1 {
-		s.ID, s.NotSwitched, s.Behind = present.ID(), present.Numbers(notSwitched), len(notSwitched)
+		s.ID = present.ID()
+		s.NotSwitched = present.Numbers(notSwitched)
+		s.Behind = len(notSwitched)
 	}
 	tallies := p.Tallies()
 	if p.Decided != nil {

@@ -165,7 +165,8 @@ func (d *Driver) tipOf(creator int) *vertex {
 		if t.ancient || onBranch && !t.descends(seen) {
 			continue
 		}
-		if t = d.latestInsertable(t, seen); t == nil || t.ancient {
+		t = d.latestInsertable(t, seen)
+		if t == nil || t.ancient {
 			continue
 		}
 		if best == nil || t.event.Seq > best.event.Seq {

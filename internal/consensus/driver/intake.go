@@ -275,7 +275,9 @@ func (d *Driver) admit(e *event.Event) *vertex {
 	if next == nil || idle || awaited && v.height > d.creator.own.height {
 		d.roundRobin.begun = d.time
 	}
-	v.learned, v.since, d.progressAt = d.wall, d.time, d.time
+	v.learned = d.wall
+	v.since = d.time
+	d.progressAt = d.time
 	d.creator.changed = true
 	d.changes++
 	return v

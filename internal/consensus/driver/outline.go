@@ -55,7 +55,8 @@ func (d *Driver) receiveOutline(from int, e *event.Event) {
 		p.outlines = slices.Delete(p.outlines, 0, 1)
 		d.dropped++
 	}
-	if d.fillInOutlines(); !d.has(e.ID()) {
+	d.fillInOutlines()
+	if !d.has(e.ID()) {
 		d.want(tipOf(e), from, true)
 	}
 }
@@ -90,7 +91,8 @@ func (d *Driver) fillIn(from int, o *outline) bool {
 		o.found = append(o.found, parent)
 	}
 	e := o.FillIn(o.found, d.cfg.Domain)
-	if o.unfit = e == nil; !o.unfit {
+	o.unfit = e == nil
+	if !o.unfit {
 		d.receiveEvent(from, e)
 	}
 	return !o.unfit

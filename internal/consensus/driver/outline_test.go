@@ -88,7 +88,8 @@ func TestAnOutlineThatCannotBeFilledInIsRequested(t *testing.T) {
 		if ids := n.requestsAfterASecond(); !slices.Equal(ids, idsOf(b1)) {
 			t.Errorf("%s, and it asks for %v", name, ids)
 		}
-		if got := idsOf(n.hand(1, c1, b1).Persist...); !slices.Equal(got, idsOf(c1, b1)) || len(n.peers[1].outlines) > 0 {
+		got := idsOf(n.hand(1, c1, b1).Persist...)
+		if !slices.Equal(got, idsOf(c1, b1)) || len(n.peers[1].outlines) > 0 {
 			t.Errorf("%s; after the answer it has inserted %v, and %d outlines wait", name, got, len(n.peers[1].outlines))
 		}
 	}
@@ -240,7 +241,8 @@ func TestWhatIsNotSentAsAnOutline(t *testing.T) {
 			n.hand(2, child(t, 2), makeEvent(t, event.Event{Creator: 2, Seq: 1, BirthRound: 1}))
 		},
 	} {
-		n, e := startIdle(), &event.Event{Seq: maxOutlines, BirthRound: 1 + oldParent, Parents: []event.Parent{{BirthRound: 1}}}
+		n := startIdle()
+		e := &event.Event{Seq: maxOutlines, BirthRound: 1 + oldParent, Parents: []event.Parent{{BirthRound: 1}}}
 		if change(n, e); n.takesOutline(1, e) != (name == "") {
 			t.Errorf("wrong choice for %q", name)
 		}

@@ -116,7 +116,9 @@ func (d *Driver) wantUnasked(peer int) {
 
 func (d *Driver) allowRequests(peer int) {
 	p := &d.peers[peer]
-	p.asked, p.nextRequest, p.request.open = 0, 0, false
+	p.asked = 0
+	p.nextRequest = 0
+	p.request.open = false
 	d.wants.due = min(d.wants.due, d.time)
 }
 
@@ -304,7 +306,9 @@ func (d *Driver) requestRest(peer int) {
 // requestAllNow makes all requests due at once, starting with the given peer.
 func (d *Driver) requestAllNow(peer int) {
 	for _, w := range d.wants.list {
-		w.next, w.asked, w.due = peer, 0, d.time
+		w.next = peer
+		w.asked = 0
+		w.due = d.time
 		d.wants.due = d.time
 	}
 }

@@ -44,7 +44,8 @@ func (d *Driver) nextCreator() (lowest *vertex) {
 		if latest == nil || latest.ancient || latest.skipped || member != d.self && !d.peers[member].connected {
 			continue
 		}
-		if present++; lowest == nil || latest.height < lowest.height {
+		present++
+		if lowest == nil || latest.height < lowest.height {
 			lowest = latest
 		}
 	}
@@ -74,7 +75,8 @@ func (d *Driver) planRoundRobin() (p plan, reason, enabled bool) {
 		if d.time < d.roundRobinDue(next) {
 			return plan{}, false, true
 		}
-		if p.others = d.otherParents(); d.window.unorderedEvents == 0 || next == d.creator.own && len(p.others) > 0 {
+		p.others = d.otherParents()
+		if d.window.unorderedEvents == 0 || next == d.creator.own && len(p.others) > 0 {
 			p.preview = d.preview(p.others)
 			return p, true, true
 		}

@@ -367,7 +367,10 @@ func (w *window) retire(v *vertex) {
 func (w *window) forget(v *vertex) {
 	delete(w.byID, v.event.ID())
 	w.bytes -= len(v.event.Payload)
-	v.gone, v.event, v.selfParent, v.parents = true, nil, nil, nil
+	v.gone = true
+	v.event = nil
+	v.selfParent = nil
+	v.parents = nil
 }
 
 // mark records that the peer has v and all its ancestors.

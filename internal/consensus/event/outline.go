@@ -29,7 +29,9 @@ func decodeOutline(b []byte, _ Domain) (*Event, []byte, error) {
 	d := newDecoder(b)
 	e := &Event{Creator: d.member(), Seq: d.Uvarint(), BirthRound: d.Uvarint()}
 	d.Each(MaxMembers, func() { e.Parents = append(e.Parents, Parent{Creator: d.member(), Seq: d.Uvarint()}) })
-	e.Time, e.Coin, e.id = int64(binary.BigEndian.Uint64(d.Fixed(8))), d.Byte(), d.id()
+	e.Time = int64(binary.BigEndian.Uint64(d.Fixed(8)))
+	e.Coin = d.Byte()
+	e.id = d.id()
 	e.Signature, e.Payload = Signature(d.Fixed(len(e.Signature))), d.Block(MaxOutlinePayload)
 	return e, d.Rest, d.Err
 }
@@ -38,7 +40,8 @@ func decodeOutline(b []byte, _ Domain) (*Event, []byte, error) {
 // returns nil.
 func (e *Event) FillIn(parents []Parent, domain Domain) *Event {
 	whole := *e
-	if whole.Parents = parents; whole.Seal(domain) != nil || whole.id != e.id {
+	whole.Parents = parents
+	if whole.Seal(domain) != nil || whole.id != e.id {
 		return nil
 	}
 	return &whole

@@ -35,7 +35,9 @@ func sign(key *ecdsa.PrivateKey, hash [sha256.Size]byte) (sig Signature, err err
 		return sig, fmt.Errorf("sign: %w", err)
 	}
 	var pair cryptobyte.String
-	input, r, s := cryptobyte.String(der), new(big.Int), new(big.Int)
+	input := cryptobyte.String(der)
+	r := new(big.Int)
+	s := new(big.Int)
 	if !input.ReadASN1(&pair, asn1.SEQUENCE) || !pair.ReadASN1Integer(r) || !pair.ReadASN1Integer(s) {
 		return sig, errors.New("sign: crypto/ecdsa returned invalid ASN.1")
 	}

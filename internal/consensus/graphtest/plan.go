@@ -56,19 +56,28 @@ var kinds = []struct {
 		p.roundsKept = 1 + rng.IntN(3)
 	}},
 	{"halves", 6, func(p *plan, rng *rand.Rand) {
-		p.halves, p.fewest, p.lockstep = 0.5+rng.Float64()/2.2, 1, rng.IntN(2) == 0
+		p.halves = 0.5 + rng.Float64()/2.2
+		p.fewest = 1
+		p.lockstep = rng.IntN(2) == 0
 		p.coinPeriod = 3
 	}},
 	{"oceans", 10, func(p *plan, rng *rand.Rand) {
-		p.far, p.fewest, p.lockstep, p.delay = 1+rng.IntN(4*p.members), 1, true, rng.IntN(2)
+		p.far = 1 + rng.IntN(4*p.members)
+		p.fewest = 1
+		p.lockstep = true
+		p.delay = rng.IntN(2)
 	}},
 	{"forks", 14, func(p *plan, rng *rand.Rand) {
 		p.faulty = upTo(rng, (p.members-1)/3)
-		p.fork, p.branches, p.deep = 0.05+rng.Float64()/3, 2, 1+rng.IntN(20)
+		p.fork = 0.05 + rng.Float64()/3
+		p.branches = 2
+		p.deep = 1 + rng.IntN(20)
 	}},
 	{"fork bomb", 6, func(p *plan, rng *rand.Rand) {
 		p.faulty = upTo(rng, (p.members-1)/3)
-		p.fork, p.branches, p.deep = 0.6, 3+rng.IntN(5), 30
+		p.fork = 0.6
+		p.branches = 3 + rng.IntN(5)
+		p.deep = 30
 	}},
 	{"lies", 8, func(p *plan, rng *rand.Rand) {
 		p.faulty = upTo(rng, (p.members-1)/3)
@@ -82,14 +91,20 @@ var kinds = []struct {
 	}},
 	{"everything", 10, func(p *plan, rng *rand.Rand) {
 		p.faulty = upTo(rng, (p.members-1)/3)
-		p.fork, p.branches, p.deep = rng.Float64()/4, 2+rng.IntN(3), 1+rng.IntN(20)
+		p.fork = rng.Float64() / 4
+		p.branches = 2 + rng.IntN(3)
+		p.deep = 1 + rng.IntN(20)
 		p.fabricate, p.misdate = rng.Float64()/4, rng.Float64()/4
-		p.slow, p.late, p.roundsKept = rng.IntN(2), 40, 1+rng.IntN(3)
+		p.slow = rng.IntN(2)
+		p.late = 40
+		p.roundsKept = 1 + rng.IntN(3)
 		p.coinPeriod = 3 + rng.IntN(2)
 	}},
 	{"beyond f", 4, func(p *plan, rng *rand.Rand) {
 		p.faulty = upTo(rng, p.members)
-		p.fork, p.branches, p.deep = rng.Float64()/3, 2+rng.IntN(3), 1+rng.IntN(20)
+		p.fork = rng.Float64() / 3
+		p.branches = 2 + rng.IntN(3)
+		p.deep = 1 + rng.IntN(20)
 		p.fabricate, p.misdate = rng.Float64()/4, rng.Float64()/4
 	}},
 }
@@ -139,14 +154,18 @@ func (p *plan) refine(rng *rand.Rand) {
 func (p *plan) makeLong(rng *rand.Rand) {
 	p.members = 1 + rng.IntN(4)
 	p.events = 170 * p.members
-	p.fewest, p.lone, p.delay = 0.9, 0, rng.IntN(2)
+	p.fewest = 0.9
+	p.lone = 0
+	p.delay = rng.IntN(2)
 	p.roundsKept = []int{5, 5, 26}[rng.IntN(3)]
 }
 
 func (p *plan) makeLarge(rng *rand.Rand) {
 	p.members = 8 + rng.IntN(24)
 	p.events = 12 * p.members
-	p.fewest, p.lone, p.delay = 0.8, 0, rng.IntN(4)
+	p.fewest = 0.8
+	p.lone = 0
+	p.delay = rng.IntN(4)
 	p.commonView = true
 }
 

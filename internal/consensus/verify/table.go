@@ -109,7 +109,8 @@ func (t *table) addMultiple(sum *nistec.P256Point, k *big.Int) {
 		for b := range t.width {
 			digit += int(k.Bit(i*t.width+b)) << b
 		}
-		if carry = 0; digit > len(row) {
+		carry = 0
+		if digit > len(row) {
 			digit, carry = digit-2*len(row), 1
 		}
 		switch {

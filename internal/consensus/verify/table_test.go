@@ -178,7 +178,8 @@ func TestTablesAreBuiltForActiveMembersOnly(t *testing.T) {
 			t.Fatalf("table after %d signatures: %v", i, built)
 		}
 		good := signedEvent(t, a, 0)
-		if got := v.Valid([]*event.Event{signedEvent(t, b, 0), good, signedEvent(t, a, 1)}); len(got) != 1 || got[0] != good {
+		got := v.Valid([]*event.Event{signedEvent(t, b, 0), good, signedEvent(t, a, 1)})
+		if len(got) != 1 || got[0] != good {
 			t.Fatalf("passed: %v", got)
 		}
 	}

@@ -65,9 +65,14 @@ func decode(b []byte) (*Receipt, error) {
 	d := decoder{codec.NewDecoder(rest, codec.ErrMalformed)}
 	r := &Receipt{Detached: d.AtMost(1) == 1, Index: d.Uvarint()}
 	d.Resume(r.Entry.DecodeMessage(d.Rest))
-	r.Item, r.Items, r.ItemPath, r.Path = d.Uvarint(), d.Uvarint(), d.path(), d.path()
+	r.Item = d.Uvarint()
+	r.Items = d.Uvarint()
+	r.ItemPath = d.path()
+	r.Path = d.path()
 	r.Head = leaf.DecodeHead([leaf.HeadSize]byte(d.Fixed(leaf.HeadSize)))
-	r.State, r.Domain, r.Round = d.hash(), d.hash(), d.Uvarint()
+	r.State = d.hash()
+	r.Domain = d.hash()
+	r.Round = d.Uvarint()
 	d.Each(event.MaxMembers, func() {
 		v := event.Vote{Creator: int(d.AtMost(event.MaxMembers - 1)), Round: r.Round, Digest: r.Head.Digest(r.State)}
 		v.Signature = event.Signature(d.Fixed(len(v.Signature)))

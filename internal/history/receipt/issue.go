@@ -132,7 +132,8 @@ func (s *Issuer) complete(r *Receipt) (encoded []byte, err error) {
 	}
 	s.working.Lock()
 	defer s.working.Unlock()
-	if r.Path, err = s.history.Prove(r.Index, r.Head.Last); err != nil {
+	r.Path, err = s.history.Prove(r.Index, r.Head.Last)
+	if err != nil {
 		return nil, fmt.Errorf("this node lacks a part of the proof; try again, or ask another node: %w", err)
 	}
 	if !r.included() {

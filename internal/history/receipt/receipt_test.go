@@ -167,7 +167,8 @@ func (e *erasing) Withholds(uint64, *leaf.Item) bool { return e.voted }
 
 func TestAMessageThatIsErasedDuringTheVoteHasNoReceipt(t *testing.T) {
 	e := &erasing{world: newWorld(t, 4)}
-	if _, err := NewIssuer(e, e).Issue(t.Context(), e.places[0], func(*leaf.Item) error { return nil }); !errors.Is(err, errWithheld) {
+	_, err := NewIssuer(e, e).Issue(t.Context(), e.places[0], func(*leaf.Item) error { return nil })
+	if !errors.Is(err, errWithheld) {
 		t.Errorf("got %v", err)
 	}
 }

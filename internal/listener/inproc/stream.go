@@ -82,7 +82,8 @@ func (s *stream) write(p []byte) (written int, err error) {
 		}
 		n := min(room, len(p)-written)
 		s.put(p[written : written+n])
-		if written += n; written == len(p) {
+		written += n
+		if written == len(p) {
 			return written, nil
 		}
 	}

@@ -51,7 +51,8 @@ func (g *Guard) enter(who netip.Prefix) bool {
 func (g *Guard) leave(who netip.Prefix) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.open[who]--; g.open[who] == 0 {
+	g.open[who]--
+	if g.open[who] == 0 {
 		delete(g.open, who)
 	}
 }

@@ -85,7 +85,8 @@ func (b *bans) expire(now time.Time) {
 
 func (b *bans) dropOldest() {
 	delete(b.until, b.order[0])
-	if b.order = b.order[1:]; len(b.order) == 0 {
+	b.order = b.order[1:]
+	if len(b.order) == 0 {
 		b.order = nil
 	}
 }

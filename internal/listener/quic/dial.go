@@ -30,7 +30,8 @@ func Dial(ctx context.Context, addr string, config *tls.Config) (net.Conn, error
 		return nil, err
 	}
 	c := &clientConn{transport: &quic.Transport{Conn: socket}}
-	if c.Conn, err = open(ctx, c.transport, server, clientTLS(config, addr)); err != nil {
+	c.Conn, err = open(ctx, c.transport, server, clientTLS(config, addr))
+	if err != nil {
 		c.release()
 		return nil, err
 	}

@@ -54,7 +54,8 @@ func (c *Conn) Read(p []byte) (int, error) {
 		if n > 0 {
 			return n, nil
 		}
-		if c.failed = netError(err); c.failed == nil && len(p) == 0 {
+		c.failed = netError(err)
+		if c.failed == nil && len(p) == 0 {
 			return 0, nil
 		}
 	}

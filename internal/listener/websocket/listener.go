@@ -220,7 +220,8 @@ func (l *Listener) clientAddr(r *http.Request) net.Addr {
 		if !ok {
 			break
 		}
-		if found = ip; !l.trusts(ip) {
+		found = ip
+		if !l.trusts(ip) {
 			break
 		}
 	}

@@ -23,7 +23,8 @@ func (b *bitset) remove(i int) {
 	for end > 0 && (*b)[end-1] == 0 {
 		end--
 	}
-	if *b = (*b)[:end]; cap(*b) > 4*end {
+	*b = (*b)[:end]
+	if cap(*b) > 4*end {
 		*b = slices.Clip(slices.Clone(*b))
 	}
 }
@@ -65,7 +66,8 @@ func (m *numberSet) add(i int) {
 func (m *numberSet) remove(i int) {
 	m.size--
 	if m.many != nil {
-		if m.many.remove(i); len(m.many) > 2*m.size {
+		m.many.remove(i)
+		if len(m.many) > 2*m.size {
 			m.unpack()
 		}
 		return

@@ -90,7 +90,8 @@ func (b *branching[K, V]) remove(filter string, key K) bool {
 		return true
 	}
 	b.each(filter, func(c *column, level string) { c.remove(level, number) }, func(c *column) { c.end.remove(number) })
-	if delete(b.numbers, filter); len(b.numbers) == 0 {
+	delete(b.numbers, filter)
+	if len(b.numbers) == 0 {
 		*b = branching[K, V]{}
 		return true
 	}
@@ -146,7 +147,8 @@ func (c *column) remove(level string, number int) {
 		c.all.remove(number)
 	default:
 		m := c.exact[level]
-		if m.remove(number); m.size == 0 {
+		m.remove(number)
+		if m.size == 0 {
 			delete(c.exact, level)
 		}
 	}
@@ -169,7 +171,8 @@ func (b *branching[K, V]) match(name string, f func(K, V)) {
 		}
 		var level string
 		level, rest, more = strings.Cut(rest, "/")
-		if b.narrow(c, level); len(b.left) == 0 {
+		b.narrow(c, level)
+		if len(b.left) == 0 {
 			break
 		}
 	}
@@ -238,7 +241,8 @@ func shapeOf(filter string) shape {
 		if s>>63 == 1 {
 			return 0
 		}
-		if s <<= 1; level == "+" {
+		s <<= 1
+		if level == "+" {
 			s++
 		}
 	}
@@ -264,7 +268,8 @@ func (all *shapes) add(s shape) {
 		*all = shapes{}
 	}
 	for ; s > 1; s >>= 1 {
-		if (*all)[s]++; (*all)[s] > 1 {
+		(*all)[s]++
+		if (*all)[s] > 1 {
 			return
 		}
 	}
@@ -272,7 +277,8 @@ func (all *shapes) add(s shape) {
 
 func (all shapes) remove(s shape) {
 	for ; s > 1; s >>= 1 {
-		if all[s]--; all[s] > 0 {
+		all[s]--
+		if all[s] > 0 {
 			return
 		}
 		delete(all, s)

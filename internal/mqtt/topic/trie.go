@@ -60,7 +60,8 @@ func (t *Trie[K, V]) Subscribe(filter string, key K, value V) bool {
 	case t.branching.has(filter) || !t.shapes.admits(shapeOf(filter)):
 		added = t.branching.set(filter, key, value)
 	default:
-		if added = t.root.at(filter).set(key, value); added {
+		added = t.root.at(filter).set(key, value)
+		if added {
 			t.shapes.add(shapeOf(filter))
 		}
 	}
@@ -124,7 +125,8 @@ func (n *node[K, V]) set(level string, child *node[K, V]) {
 	case level == "+":
 		n.plus = child
 	case child == nil:
-		if n.exact = container.Delete(n.exact, level, &n.peak); len(n.exact) == 0 {
+		n.exact = container.Delete(n.exact, level, &n.peak)
+		if len(n.exact) == 0 {
 			n.exact = nil
 		}
 	default:
@@ -169,7 +171,8 @@ func (t *Trie[K, V]) Unsubscribe(filter string, key K) bool {
 	case filter == "#":
 		removed = t.root.below.remove(key)
 	default:
-		if removed = t.root.remove(filter, key); removed && branches(filter) {
+		removed = t.root.remove(filter, key)
+		if removed && branches(filter) {
 			t.shapes.remove(shapeOf(filter))
 		}
 	}

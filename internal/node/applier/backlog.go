@@ -34,7 +34,8 @@ func Stages(r *driver.Ready, segment uint64) []Stage {
 		}
 		snapshot := snapshots[0] // copied, because the driver reuses the slice
 		list[i].Snapshot = &snapshot
-		if snapshots = snapshots[1:]; len(snapshots) == 0 {
+		snapshots = snapshots[1:]
+		if len(snapshots) == 0 {
 			list[i].Segment = segment
 		}
 	}

@@ -12,7 +12,9 @@ import (
 // Adopt replaces the state machine. The parameter round is the last round that m has applied; the
 // parameter time is the consensus time of that round's last transaction.
 func (a *Applier) Adopt(m *replica.Machine, round uint64, time int64) {
-	a.machine, a.round, a.time = m, round, time
+	a.machine = m
+	a.round = round
+	a.time = time
 	m.Trust(a.cfg.Signed)
 	m.Lend(a.loans[:])
 	m.SetMembers(a.cfg.List)
@@ -36,7 +38,8 @@ func (a *Applier) Collect() {
 	a.machine.Flush(func(key, value []byte) {
 		if a.cfg.Durable {
 			old, known := a.changes[string(key)]
-			if a.changed += len(value) - len(old); !known {
+			a.changed += len(value) - len(old)
+			if !known {
 				a.changed += len(key) + changeOverhead
 			}
 			a.changes[string(key)] = value

@@ -58,7 +58,9 @@ func Resettle(s *store.Store, machine *replica.Machine, p checkpoint.Position, t
 	machine.EachRecord(func(key, value []byte) { records = append(records, record{key, value}) })
 	slices.SortFunc(records, func(a, b record) int { return bytes.Compare(a.key, b.key) })
 	base := driver.Beginning(p.Round, time)
-	p.Epoch, p.State, p.Base = 0, machine.Hash(), base.Anchor()
+	p.Epoch = 0
+	p.State = machine.Hash()
+	p.Base = base.Anchor()
 
 	// The key may have signed events after an earlier restore of the same backup.
 	if err := writeNotes(s, nil, members); err != nil {

@@ -54,7 +54,8 @@ const maxBook, maxNotes = 1 << 20, 64 << 20
 // Open reads and verifies the beginning of a backup, and stops before the state's records.
 func Open(from io.Reader) (*File, error) {
 	var head [len(magic) + 4]byte
-	if _, err := io.ReadFull(from, head[:]); err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+	_, err := io.ReadFull(from, head[:])
+	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil, err
 	}
 	v := binary.BigEndian.Uint32(head[len(magic):])
@@ -76,7 +77,8 @@ func (f *File) open() error {
 	if err != nil {
 		return err
 	}
-	if f.Founding, err = addressbook.Decode(book); err != nil {
+	f.Founding, err = addressbook.Decode(book)
+	if err != nil {
 		return err
 	}
 	encoded, err := codec.ReadBlock(f.in, maxNotes)
@@ -98,7 +100,8 @@ func (f *File) open() error {
 		return err
 	}
 	voters := checkpoint.Voters{Keys: keys, Domain: domain, Events: verify.NewVerifier(keys)}
-	if f.position, f.base, err = voters.Check(o); err != nil {
+	f.position, f.base, err = voters.Check(o)
+	if err != nil {
 		return err
 	}
 	f.position.Epoch = notes.Number() // the votes were verified for this epoch; the number in the file is not signed

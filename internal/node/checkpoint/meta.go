@@ -91,7 +91,11 @@ func DecodeMeta(b []byte) (*Meta, error) {
 	if m.Level >= level.Queues {
 		m.Tree = leaf.DecodeHead([leaf.HeadSize]byte(d.Fixed(leaf.HeadSize)))
 	}
-	m.Round, m.Chain.Index, m.Chain.Hash, m.State, m.Digest = number(), number(), hash(), hash(), hash()
+	m.Round = number()
+	m.Chain.Index = number()
+	m.Chain.Hash = hash()
+	m.State = hash()
+	m.Digest = hash()
 	for d.Err == nil && len(d.Rest) > 0 && len(m.Votes) < VotesKept {
 		m.Votes = append(m.Votes, OwnVote{Round: number(), Digest: hash()})
 	}

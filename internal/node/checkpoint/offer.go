@@ -59,10 +59,12 @@ func EncodeVotes(votes []event.Vote) []byte { return (&event.Message{Votes: vote
 func ReadOffer(r *bufio.Reader, domain event.Domain) (*Offer, error) {
 	o := &Offer{}
 	var err error
-	if o.Meta, err = codec.ReadBlock(r, maxMeta); err != nil {
+	o.Meta, err = codec.ReadBlock(r, maxMeta)
+	if err != nil {
 		return nil, fmt.Errorf("metadata: %w", err)
 	}
-	if o.Records, err = binary.ReadUvarint(r); err != nil {
+	o.Records, err = binary.ReadUvarint(r)
+	if err != nil {
 		return nil, fmt.Errorf("number of records: %w", err)
 	}
 	votes, err := codec.ReadBlock(r, maxVotes)
@@ -132,7 +134,8 @@ func (v *Voters) Check(o *Offer) (*Position, *driver.Snapshot, error) {
 	if base.Round != p.Round || !v.certify(o.Votes, p) { // votes are signed for v.Domain; p.Epoch stays unchecked
 		return nil, nil, errUnsigned
 	}
-	if base, err = base.Adopt(len(v.Keys), p.Base); err != nil {
+	base, err = base.Adopt(len(v.Keys), p.Base)
+	if err != nil {
 		return nil, nil, err
 	}
 	if events := slices.Concat(base.Events, base.Last); len(v.Events.Valid(events)) < len(events) {

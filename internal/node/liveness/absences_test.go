@@ -28,7 +28,8 @@ func TestAbsences(t *testing.T) {
 			if a.TimedOut(2, now) != l.over || a.TimedOut(1, now) {
 				t.Errorf("%s: at %d over is %v, want %v", name, l.at, a.TimedOut(2, now), l.over)
 			}
-			if next := a.Next(); (next != 0) != (l.away && l.quorum) || next != 0 && (next <= now || next-now > timeout/longestGap) {
+			next := a.Next()
+			if (next != 0) != (l.away && l.quorum) || next != 0 && (next <= now || next-now > timeout/longestGap) {
 				t.Errorf("%s: at %d the next look is at %d", name, l.at, next-start)
 			}
 		}

@@ -133,7 +133,9 @@ func (p *peer) exchanged(own, theirs report) {
 	if len(theirs.Reaches) > event.MaxMembers {
 		theirs.Reaches = nil
 	}
-	p.report, p.sent, p.older = theirs, own, false
+	p.report = theirs
+	p.sent = own
+	p.older = false
 }
 
 // Monitor watches this node and its peers.

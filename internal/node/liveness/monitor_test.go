@@ -377,7 +377,8 @@ func TestQuorumTimeout(t *testing.T) {
 					t.Helper()
 					time.Sleep(after)
 					w.change(func() {
-						if got := fmt.Sprint(m.verdict.Serves(false), m.verdict.Serves(true), m.dismissed); got != want {
+						got := fmt.Sprint(m.verdict.Serves(false), m.verdict.Serves(true), m.dismissed)
+						if got != want {
 							t.Errorf("serves others, serves the program, dismissed: %s, want %s", got, want)
 						}
 					})

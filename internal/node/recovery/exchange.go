@@ -127,7 +127,8 @@ func (c *Coordinator) Answer(ctx context.Context, peer int, report []byte) ([]by
 		// Waking Run makes it send reports at once. Without this check, two members that wait for a
 		// third one to answer would wake each other in an endless loop.
 		nothingNew := c.rules.Link(&c.report) != nil && c.acknowledged[peer] == c.report.Next
-		if c.rules.Record(s, c.cfg.Now()); !nothingNew && c.rules.Link(&c.report) != nil {
+		c.rules.Record(s, c.cfg.Now())
+		if !nothingNew && c.rules.Link(&c.report) != nil {
 			c.Wake()
 		}
 		c.mu.Unlock()

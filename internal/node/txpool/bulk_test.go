@@ -38,7 +38,8 @@ func TestBulkFollowsThePath(t *testing.T) {
 	var p path
 	for _, latency := range []time.Duration{3 * time.Millisecond, 200 * time.Millisecond} {
 		p.run(latency, rate, 30*time.Second)
-		if reached, flight := p.run(latency, rate, 10*time.Minute); reached < 0.9*rate || flight > 2*latency+2*mostDelay {
+		reached, flight := p.run(latency, rate, 10*time.Minute)
+		if reached < 0.9*rate || flight > 2*latency+2*mostDelay {
 			t.Errorf("latency %v: %.0f MB/s, flights of %v", latency, reached/1e6, flight)
 		}
 	}

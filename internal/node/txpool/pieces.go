@@ -29,7 +29,8 @@ func encodeLarge(p replica.Publish, size int) []byte {
 	p.Message.Payload = nil
 	command := p.Append(make([]byte, 0, size))
 	for step := range slices.Chunk(payload, replica.PieceSize) {
-		if command = append(command, step...); len(step) == replica.PieceSize {
+		command = append(command, step...)
+		if len(step) == replica.PieceSize {
 			runtime.Gosched()
 		}
 	}

@@ -428,14 +428,16 @@ func TestTimersFillTheWindowSoonerThanMessages(t *testing.T) {
 	inFlight := func(in *replica.Instructions) int {
 		p := testPool(1 << 20)
 		for range 1000 {
-			if err := p.TrySubmit(fair.Key{}, &replica.Publish{Message: replica.Message{Topic: "t"}, Instructions: in}, replica.Token{}); err != nil {
+			err := p.TrySubmit(fair.Key{}, &replica.Publish{Message: replica.Message{Topic: "t"}, Instructions: in}, replica.Token{})
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
 		p.Fill(nil, boot, 1<<20)
 		return p.flying.Len()
 	}
-	if timers, messages := inFlight(&replica.Instructions{Timer: &replica.Timer{}}), inFlight(nil); timers == 0 || timers > messages/3 {
+	timers, messages := inFlight(&replica.Instructions{Timer: &replica.Timer{}}), inFlight(nil)
+	if timers == 0 || timers > messages/3 {
 		t.Errorf("the window takes %d timers or %d messages", timers, messages)
 	}
 }
@@ -447,7 +449,8 @@ func TestHoldersThatLeaveLetOthersPass(t *testing.T) {
 	for _, users := range []uint64{1, holders + 1} {
 		p := testPool(1 << 20)
 		submit := func(client uint64, cmd replica.Command) {
-			if err := p.TrySubmit(fair.Key{User: client % users, Client: client}, cmd, replica.Token{Owner: client}); err != nil {
+			err := p.TrySubmit(fair.Key{User: client % users, Client: client}, cmd, replica.Token{Owner: client})
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -64,7 +64,8 @@ type share struct{ all, large int64 }
 
 // add counts a transaction of that cost.
 func (s *share) add(r *room, cost int64) {
-	if s.all += cost; cost >= largeCost {
+	s.all += cost
+	if cost >= largeCost {
 		s.large += min(cost, r.most)
 	}
 }

@@ -118,7 +118,8 @@ func (w *bulkWindow) take(bytes int, now time.Duration) {
 	if w.size == 0 {
 		w.size, w.probed = max(w.floor(), int(min(w.shortest.Seconds()*firstRate, firstBulk))), now
 	}
-	if w.used += bytes; w.used >= w.size {
+	w.used += bytes
+	if w.used >= w.size {
 		w.filled = now
 	}
 }

@@ -132,10 +132,14 @@ func (d *decoder) stamp(e *Entry, maxItems uint64) uint64 {
 func (d *decoder) item(it *Item) {
 	flags, topic := byte(d.AtMost(flagsEnd-1)), it.Topic
 	*it = Item{Node: int(d.AtMost(math.MaxUint16)), ClientID: d.text(it.ClientID), User: d.text(it.User)}
-	if it.Kind = Kind(flags); it.Kind > Message && it.Kind <= Dismissed {
+	it.Kind = Kind(flags)
+	if it.Kind > Message && it.Kind <= Dismissed {
 		return
 	}
-	it.Kind, it.QoS, it.Retain, it.HasExpiry = Kind(flags&kindMask), flags>>qosShift&3, flags&flagRetain != 0, flags&flagExpiry != 0
+	it.Kind = Kind(flags & kindMask)
+	it.QoS = flags >> qosShift & 3
+	it.Retain = flags&flagRetain != 0
+	it.HasExpiry = flags&flagExpiry != 0
 	if it.Kind != Message || it.QoS == 3 {
 		d.Fail("invalid message flags")
 	}
@@ -143,7 +147,8 @@ func (d *decoder) item(it *Item) {
 	if it.HasExpiry {
 		it.Expiry = uint32(d.AtMost(math.MaxUint32))
 	}
-	if it.Erased = d.AtMost(formErased) == formErased; it.Erased {
+	it.Erased = d.AtMost(formErased) == formErased
+	if it.Erased {
 		d.fill(it.Content[:])
 		return
 	}

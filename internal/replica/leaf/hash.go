@@ -41,7 +41,9 @@ func (h *Hasher) leafData(e *Entry) []byte {
 // LeafOfEncoded returns the leaf of an encoded entry that is not trusted yet. It decodes one item
 // at a time, since an item may take fifty times as much memory as its encoding.
 func (h *Hasher) LeafOfEncoded(b []byte) (merkle.Hash, error) {
-	d, e, it := newDecoder(b), Entry{}, &h.decoded[0]
+	d := newDecoder(b)
+	e := Entry{}
+	it := &h.decoded[0]
 	count := d.stamp(&e, math.MaxUint32)
 	if count == 1 {
 		d.item(it)
@@ -93,7 +95,10 @@ func (h *Hasher) add(it *Item) {
 func (h *Hasher) Erase(it *Item) {
 	if it.Kind == Message {
 		it.Content = h.content(it)
-		it.Erased, it.Salt, it.Properties, it.Payload = true, Salt{}, nil, nil
+		it.Erased = true
+		it.Salt = Salt{}
+		it.Properties = nil
+		it.Payload = nil
 	}
 }
 
@@ -169,7 +174,8 @@ func (t *Tree) Add(e *Entry) {
 	} else {
 		t.leaves.Buffer = append(t.leaves.Buffer, t.hasher.leafData(e)...)
 	}
-	if t.leaves.End(); t.leaves.Len() == batchEntries || len(t.leaves.Buffer) > batchEntries*copied {
+	t.leaves.End()
+	if t.leaves.Len() == batchEntries || len(t.leaves.Buffer) > batchEntries*copied {
 		t.Edge()
 	}
 }

@@ -28,7 +28,8 @@ func TestLeafCoversEveryBit(t *testing.T) {
 		leaf := h.Leaf(&e)
 		for range 2 {
 			got, b := Entry{}, e.Append(nil)
-			if rest, err := got.Decode(b); err != nil || len(rest) > 0 || !reflect.DeepEqual(got, e) || h.Leaf(&got) != leaf {
+			rest, err := got.Decode(b)
+			if err != nil || len(rest) > 0 || !reflect.DeepEqual(got, e) || h.Leaf(&got) != leaf {
 				t.Fatalf("%+v comes back as %+v, or with another leaf: %v", e, got, err)
 			}
 			if got, err := h.LeafOfEncoded(b); err != nil || got != leaf {

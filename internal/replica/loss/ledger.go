@@ -82,7 +82,8 @@ func (l *Ledger) Add(d Drop, at time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	t := &l.totals[d.Reason]
-	if t.Count += d.Count; at.After(t.Last) {
+	t.Count += d.Count
+	if at.After(t.Last) {
 		t.Last = at
 	}
 	tally := Tally{owner, d.Count, at}

@@ -77,7 +77,8 @@ func (g *graph) add(e *event.Event) {
 // fork, to a new branch.
 func (g *graph) branch(n *node) {
 	ends := &g.columns[n.event.Creator]
-	if n.branch = slices.Index(*ends, n.self); n.branch < 0 {
+	n.branch = slices.Index(*ends, n.self)
+	if n.branch < 0 {
 		n.branch, *ends = len(*ends), append(*ends, nil)
 	}
 	(*ends)[n.branch] = n

@@ -168,7 +168,10 @@ func (f *FS) RestartSynced() {
 // reset invalidates all open files, as the end of a process does, and removes all faults.
 func (f *FS) reset() {
 	f.life++
-	f.off, f.cutAt, f.hook, f.capacity = false, 0, nil, -1
+	f.off = false
+	f.cutAt = 0
+	f.hook = nil
+	f.capacity = -1
 }
 
 // Clone returns a copy of all files as a process sees them, like a backup. The copy has no faults.

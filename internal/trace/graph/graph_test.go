@@ -69,7 +69,8 @@ func TestRecordsOnlyWhileSomebodyLooks(t *testing.T) {
 		r := newRing()
 		r.grow(t, 500)
 		g := r.look(t, MaxEvents, 0)
-		if first, last := g.Events[0], g.Events[len(g.Events)-1]; len(g.Events) != r.engine.Held() || !first.Ordered || last.Round < g.Round ||
+		first, last := g.Events[0], g.Events[len(g.Events)-1]
+		if len(g.Events) != r.engine.Held() || !first.Ordered || last.Round < g.Round ||
 			!last.Seen.IsZero() {
 			t.Errorf("the first look has %d of %d events, from %+v to %+v", len(g.Events), r.engine.Held(), first, last)
 		}
@@ -100,7 +101,8 @@ func TestRoundsAndBounds(t *testing.T) {
 			t.Errorf("index 5000 is not in %+v", events[25])
 		}
 		for i, e := range events[4:] {
-			if self := events[i]; e.Parents[0] != self.Ref || e.Witness != (e.Round > self.Round) || e.Judge != e.Witness || e.OrderedIn < e.Round {
+			self := events[i]
+			if e.Parents[0] != self.Ref || e.Witness != (e.Round > self.Round) || e.Judge != e.Witness || e.OrderedIn < e.Round {
 				t.Fatalf("%+v\nafter %+v", e, self)
 			}
 		}

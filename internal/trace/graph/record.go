@@ -60,7 +60,10 @@ func NewRecorder(self int, wake func()) *Recorder { return &Recorder{self: self,
 func (r *Recorder) SetMembers(self int, members []int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.self, r.numbers, r.inserted, r.open = self, members, container.FIFO[*Vertex]{}, nil
+	r.self = self
+	r.numbers = members
+	r.inserted = container.FIFO[*Vertex]{}
+	r.open = nil
 	clear(r.byID)
 }
 
@@ -147,7 +150,9 @@ func (r *Recorder) insert(e *event.Event, now time.Time) {
 func (r *Recorder) decide(round *consensus.Round, now time.Time) {
 	for _, id := range round.Judges {
 		if v := r.byID[id]; v != nil {
-			v.Round, v.Witness, v.Judge = round.Number, true, true
+			v.Round = round.Number
+			v.Witness = true
+			v.Judge = true
 		}
 	}
 	var around []Sighting
@@ -159,7 +164,11 @@ func (r *Recorder) decide(round *consensus.Round, now time.Time) {
 		if around == nil && v.Transactions > 0 {
 			around = r.sightings(keptAround, round.Judges, now)
 		}
-		v.Ordered, v.OrderedIn, v.Decided, v.ConsensusTime, v.Around = true, round.Number, now, r.timeOf(&o), around
+		v.Ordered = true
+		v.OrderedIn = round.Number
+		v.Decided = now
+		v.ConsensusTime = r.timeOf(&o)
+		v.Around = around
 	}
 	for _, e := range round.Stale {
 		if v := r.byID[e.ID()]; v != nil {
@@ -221,7 +230,9 @@ func (r *Recorder) Applying(e *event.Event, index uint64) {
 		if v == nil {
 			return
 		}
-		v.Applied, v.FirstIndex, v.LastIndex = now, index, index+uint64(v.Transactions)-1
+		v.Applied = now
+		v.FirstIndex = index
+		v.LastIndex = index + uint64(v.Transactions) - 1
 		if r.applied.Len() == keptEvents {
 			r.applied.Pop()
 		}

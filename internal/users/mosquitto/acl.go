@@ -46,7 +46,8 @@ func parseACL(path string, data []byte) (*acl, error) {
 		switch word {
 		case "":
 		case "user":
-			if rest = strings.TrimSpace(rest); rest == "" {
+			rest = strings.TrimSpace(rest)
+			if rest == "" {
 				err = errors.New("user without a name")
 				break
 			}
@@ -60,7 +61,8 @@ func parseACL(path string, data []byte) (*acl, error) {
 				to = &a.patterns
 			}
 			var rule users.Rule
-			if rule, err = parseRule(rest); err == nil {
+			rule, err = parseRule(rest)
+			if err == nil {
 				to.add(rule)
 			}
 		default:
@@ -83,7 +85,8 @@ func cutWord(s string) (word, rest string) {
 // that may be read and written.
 func parseRule(s string) (users.Rule, error) {
 	access, filter := cutWord(s)
-	if filter = strings.TrimSpace(filter); filter == "" {
+	filter = strings.TrimSpace(filter)
+	if filter == "" {
 		access, filter = "readwrite", access
 	}
 	r := users.Rule{Allow: access != "deny", Publish: access != "read", Subscribe: access != "write", Filter: filter}

@@ -93,7 +93,8 @@ func (f *Files) Refresh(force bool) (changed bool) {
 // caller checks against it anyway, so that timing does not reveal which users exist.
 func (f *Files) User(name string) (h *passwords.Hash, listed, known bool) {
 	l := f.logins.Load()
-	if h, listed = l.hashes[name]; h != nil {
+	h, listed = l.hashes[name]
+	if h != nil {
 		return h, true, true
 	}
 	return l.decoy, listed, false

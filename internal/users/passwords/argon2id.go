@@ -104,7 +104,9 @@ func (a *argon2id) parseParameters(s string) error {
 	if m*t > maxWork {
 		return fmt.Errorf("the hash's m=%d times t=%d is over the limit of %d", m, t, maxWork)
 	}
-	a.memory, a.passes, a.lanes = uint32(m), uint32(t), uint8(p)
+	a.memory = uint32(m)
+	a.passes = uint32(t)
+	a.lanes = uint8(p)
 	return nil
 }
 

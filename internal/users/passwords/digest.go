@@ -40,7 +40,8 @@ func newDigest(text, digest string, before, behind, key []byte) *Hash {
 		sum.Write(behind)
 		return sum.Sum(nil)
 	})
-	if h.weak = d.weak; h.weak == "" && len(before)+len(behind) == 0 {
+	h.weak = d.weak
+	if h.weak == "" && len(before)+len(behind) == 0 {
 		h.weak = "unsalted"
 	}
 	return h

@@ -119,7 +119,8 @@ func (s *Store) set(name string, e *replica.KeyValue) (u *user, before *record) 
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if u = s.byName[name]; u == nil {
+	u = s.byName[name]
+	if u == nil {
 		u = &user{name: name, at: len(s.all)}
 		s.byName[name] = u
 		s.all = append(s.all, u)
@@ -183,7 +184,8 @@ func (s *Store) read(u *user, r *record) *account {
 	}
 	r.once.Do(func() {
 		var err error
-		if r.account, err = readAccount(r.entry); err != nil {
+		r.account, err = readAccount(r.entry)
+		if err != nil {
 			s.config.Log.Error("user of the cluster is not understood and may do nothing; an older program may be the cause",
 				zap.String("user", u.name), zap.Error(err))
 		}

@@ -85,7 +85,8 @@ func cheap(t *testing.T, password string) string {
 
 func (c *cluster) add(name, password string, rules ...users.Rule) {
 	c.t.Helper()
-	if err := c.nodes[0].Add(c.t.Context(), name, &replicated.User{Hash: cheap(c.t, password), Rules: rules}); err != nil {
+	err := c.nodes[0].Add(c.t.Context(), name, &replicated.User{Hash: cheap(c.t, password), Rules: rules})
+	if err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -193,7 +194,8 @@ func TestWhatIsNotUnderstoodAllowsNothing(t *testing.T) {
 	c.add("alice", "secret", both)
 	l := c.login("alice", "secret")
 	for _, value := range []string{`{"hash": "` + cheap(t, "secret") + `", "hours": "9-17"}`, `{"hash": "$later$"}`, "nonsense"} {
-		if o, err := c.put(t.Context(), &replica.Put{Key: replicated.Space + "alice", Value: []byte(value), If: replica.Always}); o != replica.Applied {
+		o, err := c.put(t.Context(), &replica.Put{Key: replicated.Space + "alice", Value: []byte(value), If: replica.Always})
+		if o != replica.Applied {
 			t.Fatal(o, err)
 		}
 		if l.Stands() || may(l, "a/b") {
@@ -235,7 +237,8 @@ func TestChangesThatAreRefused(t *testing.T) {
 			t.Errorf("%q, who is unknown, is removed: %v", name, err)
 		}
 	}
-	if err := c.nodes[0].Change(t.Context(), "bob", func(*replicated.User) error { return nil }); !errors.Is(err, replicated.ErrUnknown) {
+	err := c.nodes[0].Change(t.Context(), "bob", func(*replicated.User) error { return nil })
+	if !errors.Is(err, replicated.ErrUnknown) {
 		t.Errorf("an unknown user is changed: %v", err)
 	}
 }

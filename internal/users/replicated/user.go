@@ -59,7 +59,8 @@ func newAccount(u *User) (*account, error) {
 	}
 	var err error
 	if u.Hash != "" {
-		if a.hash, err = passwords.Parse(u.Hash); err != nil {
+		a.hash, err = passwords.Parse(u.Hash)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -103,7 +103,8 @@ func (g *Grant) readRights(acl json.RawMessage, who *subject) error {
 		}
 		g.Closed = true
 		for _, e := range []entry{{Action: "pub", Topics: l.Publish}, {Action: "sub", Topics: l.Subscribe}, {Action: "all", Topics: l.All}} {
-			if e.Permission = "allow"; e.Topics != nil {
+			e.Permission = "allow"
+			if e.Topics != nil {
 				list = append(list, e)
 			}
 		}
@@ -173,7 +174,8 @@ func asField(value any) string {
 
 // ruleOf reads permission, action, qos and retain. The rule has no filter yet.
 func ruleOf(f fields) (r users.Rule, err error) {
-	if r.Allow = f["permission"] == "allow"; !r.Allow && f["permission"] != "deny" {
+	r.Allow = f["permission"] == "allow"
+	if !r.Allow && f["permission"] != "deny" {
 		return r, errors.New("permission is neither allow nor deny")
 	}
 	switch f["action"] {
@@ -187,7 +189,8 @@ func ruleOf(f fields) (r users.Rule, err error) {
 		return r, errors.New("action is neither publish, subscribe nor all")
 	}
 	if f["qos"] != "" {
-		if r.QoS, err = readQoS(f["qos"]); err != nil {
+		r.QoS, err = readQoS(f["qos"])
+		if err != nil {
 			return r, err
 		}
 	}
@@ -220,7 +223,8 @@ func (g *Grant) add(r users.Rule, who *subject) (err error) {
 		if r.Allow || !r.Subscribe {
 			return nil
 		}
-		if _, r.Filter, ok = strings.Cut(shared, "/"); !ok {
+		_, r.Filter, ok = strings.Cut(shared, "/")
+		if !ok {
 			r.Filter = shared
 		}
 		r.Publish = false

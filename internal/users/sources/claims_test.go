@@ -77,7 +77,8 @@ claims = { serial = "${username}", level = 3, verified = true, scope = "mqtt", r
 			t.Errorf("the log has what the client sent: %s", log)
 		}
 	}
-	if _, err := load(t, secretTable(t, "jwt", testSecret)+"claims = { a.b = [1] }"); err == nil || !strings.Contains(err.Error(), "claims.a.b: want") {
+	_, err := load(t, secretTable(t, "jwt", testSecret)+"claims = { a.b = [1] }")
+	if err == nil || !strings.Contains(err.Error(), "claims.a.b: want") {
 		t.Errorf("a list as a claim gives %v", err)
 	}
 }
@@ -113,7 +114,8 @@ func TestATokenHasAttributes(t *testing.T) {
 		"sub": "bob", "client_attrs": map[string]any{"site": "north"},
 		"acl": []map[string]any{{"permission": "deny", "topic": "${client_attrs.site}/#", "qos": 1, "username_re": "^bob$"}},
 	}, nil)
-	if got := shown(withSecret(t, "default = 'allow'").Authenticate(t.Context(), bearer(token), nobody)); got != "deny ps north/# at [false true false]" {
+	got := shown(withSecret(t, "default = 'allow'").Authenticate(t.Context(), bearer(token), nobody))
+	if got != "deny ps north/# at [false true false]" {
 		t.Errorf("the rules are %q", got)
 	}
 }

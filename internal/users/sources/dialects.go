@@ -35,8 +35,13 @@ func connectPostgreSQL(c *sqlTable, at *endpoint) (driver.Connector, error) {
 	if err != nil {
 		return nil, err
 	}
-	config.Host, config.Port, config.TLSConfig, config.Fallbacks = at.host, at.port, at.tls, nil
-	config.User, config.Password, config.Database = c.Username, at.password, c.Database
+	config.Host = at.host
+	config.Port = at.port
+	config.TLSConfig = at.tls
+	config.Fallbacks = nil
+	config.User = c.Username
+	config.Password = at.password
+	config.Database = c.Database
 	config.RuntimeParams = map[string]string{"application_name": "foxmq"}
 
 	// Needs one round trip, works through PgBouncer, and lets the server infer types.
@@ -59,8 +64,12 @@ var mySQL = dialect{
 
 func connectMySQL(c *sqlTable, at *endpoint) (driver.Connector, error) {
 	config := mysql.NewConfig()
-	config.Net, config.Addr, config.TLS = "tcp", at.address(), at.tls
-	config.User, config.Passwd, config.DBName = c.Username, at.password, c.Database
+	config.Net = "tcp"
+	config.Addr = at.address()
+	config.TLS = at.tls
+	config.User = c.Username
+	config.Passwd = at.password
+	config.DBName = c.Database
 	config.Logger = &mysql.NopLogger{} // the driver's log would only repeat the returned errors
 	return mysql.NewConnector(config)
 }

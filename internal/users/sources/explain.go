@@ -55,7 +55,8 @@ func (s *Sources) Explain(ctx context.Context, cluster *replicated.Store, q *use
 
 // explain answers a question using the rights in a grant.
 func (m *managed) explain(g *Grant, q *users.Question) (may bool, why string, err error) {
-	if g, err = m.complete(g); err != nil {
+	g, err = m.complete(g)
+	if err != nil {
 		return false, "", err
 	}
 	rules, err := users.NewRules(g.Rules, !g.Closed)

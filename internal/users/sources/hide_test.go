@@ -53,7 +53,8 @@ func TestARuleThatIsNotUnderstoodIsNoFailureOfTheSource(t *testing.T) {
 		core, logs := observer.New(zap.WarnLevel)
 		s.all()[0].log = zap.New(core)
 		g, err := s.Authenticate(t.Context(), alice(token), nobody)
-		if status := s.Status()[0]; g != nil || err == nil || status.Failing || status.Unanswered != 0 || status.Refused != 1 {
+		status := s.Status()[0]
+		if g != nil || err == nil || status.Failing || status.Unanswered != 0 || status.Refused != 1 {
 			t.Errorf("%s: %+v, %v, %+v", rule, g, err, status)
 		}
 		if logs.Len() != 1 || !strings.Contains(logs.All()[0].Message, "not understood") || strings.Contains(fmt.Sprint(logs.All()[0].ContextMap()), token) {
@@ -69,7 +70,8 @@ func TestAnUnreadableUserIsNoFailureOfTheSource(t *testing.T) {
 		l := alice("secret")
 		l.Certified = field != "password_hash" // a certificate leads past the password to the other fields
 		g, err := s.Authenticate(t.Context(), l, nobody)
-		if status := s.Status()[0]; g != nil || err == nil || status.Failing || status.Unanswered != 0 || status.Refused != 1 {
+		status := s.Status()[0]
+		if g != nil || err == nil || status.Failing || status.Unanswered != 0 || status.Refused != 1 {
 			t.Errorf("%s: %+v, %v, %+v", field, g, err, status)
 		}
 	}

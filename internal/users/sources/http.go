@@ -48,10 +48,12 @@ var secretField = regexp.MustCompile(`(?i)(token|password|secret|jwt|api.?key)$`
 
 func newHTTP(t *table, c *httpTable) (_ Source, err error) {
 	h := &httpSource{log: t.log, body: c.Body, header: http.Header{"Accept": {jsonType}}}
-	if h.client, h.at, err = t.newClient(&c.Remote); err != nil {
+	h.client, h.at, err = t.newClient(&c.Remote)
+	if err != nil {
 		return nil, err
 	}
-	if h.method = cmp.Or(strings.ToUpper(c.Method), http.MethodPost); h.method != http.MethodPost && h.method != http.MethodGet {
+	h.method = cmp.Or(strings.ToUpper(c.Method), http.MethodPost)
+	if h.method != http.MethodPost && h.method != http.MethodGet {
 		return nil, t.fail("method", `want "post" or "get"`)
 	}
 	if h.body == nil {
@@ -70,7 +72,8 @@ func newHTTP(t *table, c *httpTable) (_ Source, err error) {
 	if h.method == http.MethodPost {
 		h.header.Set("Content-Type", cmp.Or(h.header.Get("Content-Type"), jsonType))
 		kind := mediaType(h.header.Get("Content-Type"))
-		if h.form = kind == formType; !h.form && !strings.HasSuffix(kind, "json") {
+		h.form = kind == formType
+		if !h.form && !strings.HasSuffix(kind, "json") {
 			t.log.Warn("Content-Type of a user source is neither JSON nor a form; the body is JSON", zap.String("host", h.at.Host))
 		}
 	}

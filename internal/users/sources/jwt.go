@@ -62,7 +62,8 @@ func newJWT(t *table, c *jwtTable) (_ Source, err error) {
 		// Our function validity checks the times; the library overflows on large ones.
 		jwt.WithJSONNumber(), jwt.WithoutClaimsValidation(),
 	)}
-	if j.requirements, err = t.readRequirements(nil, c.Claims); err != nil {
+	j.requirements, err = t.readRequirements(nil, c.Claims)
+	if err != nil {
 		return nil, err
 	}
 	j.keys, err = t.keyring(c)
@@ -75,7 +76,8 @@ func (t *table) keyring(c *jwtTable) (keyring, error) {
 		secret, err := t.secret(*c.Secret)
 		key := []byte(secret)
 		if err == nil && c.SecretBase64 {
-			if key, err = base64.StdEncoding.DecodeString(secret); err != nil {
+			key, err = base64.StdEncoding.DecodeString(secret)
+			if err != nil {
 				err = errors.New("the secret is not Base64") // the decoder's error could reveal a part of the secret
 			}
 		}
@@ -112,7 +114,8 @@ func (j *jwtSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 		return nil, err
 	}
 	g := &Grant{}
-	if g.Expires, err = validity(claims, time.Now()); err != nil {
+	g.Expires, err = validity(claims, time.Now())
+	if err != nil {
 		return nil, err
 	}
 	for _, d := range j.requirements {
@@ -120,7 +123,8 @@ func (j *jwtSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 			return nil, err
 		}
 	}
-	if g.User, _ = claimIn(claims, j.user).(string); users.CheckName(g.User) != nil {
+	g.User, _ = claimIn(claims, j.user).(string)
+	if users.CheckName(g.User) != nil {
 		return nil, because(ErrWrong, "claim %s is missing or is not a user name; see user-claim", j.user)
 	}
 	j.warnOfAudience(claims["aud"])
@@ -145,7 +149,8 @@ func (j *jwtSource) verify(ctx context.Context, text string) (map[string]any, er
 			return nil, noKey
 		}
 		var keys []jwt.VerificationKey
-		if keys, noKey = j.keys.find(ctx, token.Method.Alg(), id); noKey == nil && len(keys) == 0 {
+		keys, noKey = j.keys.find(ctx, token.Method.Alg(), id)
+		if noKey == nil && len(keys) == 0 {
 			noKey = because(ErrUnknown, "there is no key %.64q for algorithm %s", id, token.Method.Alg())
 		}
 		return jwt.VerificationKeySet{Keys: keys}, noKey

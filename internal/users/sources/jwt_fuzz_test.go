@@ -49,7 +49,8 @@ func FuzzClaims(f *testing.F) {
 		if user, _ := claims["user"].(map[string]any); g.User != user["name"] && g.User != claims["user.name"] {
 			t.Errorf("admitted as %q", g.User)
 		}
-		if _, expires := claims["exp"]; expires != g.Expires.After(past) || g.Superuser && claims["is_superuser"] == nil {
+		_, expires := claims["exp"]
+		if expires != g.Expires.After(past) || g.Superuser && claims["is_superuser"] == nil {
 			t.Errorf("granted %+v", g)
 		}
 	})

@@ -188,7 +188,8 @@ func parseKey(data []byte) (key, error) {
 		public = ed25519.PublicKey(j.X)
 	}
 	k, err := newKey(public)
-	if k.id = j.ID; err == nil && j.Algorithm != "" {
+	k.id = j.ID
+	if err == nil && j.Algorithm != "" {
 		if !slices.Contains(k.algorithms, j.Algorithm) {
 			return key{}, errors.New("the algorithm does not match the type of the key")
 		}
@@ -310,7 +311,8 @@ func (s *keySet) request(ctx context.Context) (fixedKeys, error) {
 func (s *keySet) logLeftOut(keys []error) {
 	all, level := make([]string, len(keys)), zap.InfoLevel
 	for i, err := range keys {
-		if all[i] = err.Error(); !errors.Is(err, errOtherUse) { // many providers also publish keys for encryption
+		all[i] = err.Error()
+		if !errors.Is(err, errOtherUse) { // many providers also publish keys for encryption
 			level = zap.WarnLevel
 		}
 	}

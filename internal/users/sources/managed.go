@@ -107,7 +107,9 @@ func (m *managed) ask(ctx context.Context, l *Login) (answer, error) {
 		m.granted.Add(1)
 	case errors.Is(err, ErrUnknown):
 		m.unknown.Add(1)
-		g, unknown, err = nil, err, nil
+		g = nil
+		unknown = err
+		err = nil
 	case errors.Is(err, ErrWrong):
 		m.refused.Add(1)
 		m.logRefusal(l, err)
@@ -169,7 +171,8 @@ func (m *managed) complete(g *Grant) (*Grant, error) {
 	}
 	whole := *g
 	whole.Rules = append([]users.Rule{}, g.Rules...) // must not be nil: with nil rules, permissions.toml would apply
-	if whole.Closed = g.Closed || !m.allow; g.Superuser {
+	whole.Closed = g.Closed || !m.allow
+	if g.Superuser {
 		whole.Rules, whole.Closed = users.SuperuserRules(), false
 	}
 	if _, err := users.NewRules(whole.Rules, !whole.Closed); err != nil {

@@ -127,7 +127,8 @@ func (a *Account) current() *rights {
 			if err == nil {
 				g, err = m.complete(g)
 			}
-			if r.stands = err == nil; r.stands {
+			r.stands = err == nil
+			if r.stands {
 				r.rules, _ = users.NewRules(g.Rules, !g.Closed) // complete has checked them
 			}
 		}

@@ -53,7 +53,8 @@ func TestMistakesInMosquittosFiles(t *testing.T) {
 		"password-file = '" + passwords + "'\nacl-file = '" + acl + "'\n": acl + `:2: "topics" is none of`,
 		"password-file = '" + passwords + ".none'\n":                      "passwords.none: no such file",
 	} {
-		if _, err := load(t, "[[source]]\ntype = 'mosquitto'\n"+text); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := load(t, "[[source]]\ntype = 'mosquitto'\n"+text)
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s gives %v, want %s", text, err, want)
 		}
 	}

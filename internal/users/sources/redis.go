@@ -50,7 +50,8 @@ type redisDatabase struct {
 
 func newRedis(t *table, c *redisTable) (_ Source, err error) {
 	r := &redisDatabase{table: t}
-	if r.layout = layouts[c.Preset]; r.layout.user == nil {
+	r.layout = layouts[c.Preset]
+	if r.layout.user == nil {
 		return nil, t.fail("preset", "want emqx or comqtt")
 	}
 	for key, own := range map[string]struct{ given, into *template }{

@@ -83,7 +83,8 @@ func TestRedis(t *testing.T) {
 	} {
 		s := open(test.keys)
 		_, err := login(s, test.user)
-		if got := s.Status()[0].Problem; outcome(err) != "no answer" || !strings.Contains(got, test.want) || strings.Contains(got, "secret") {
+		got := s.Status()[0].Problem
+		if outcome(err) != "no answer" || !strings.Contains(got, test.want) || strings.Contains(got, "secret") {
 			t.Errorf("%s: %q gives %v, want %s", test.keys, test.user, err, test.want)
 		}
 	}

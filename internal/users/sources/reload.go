@@ -95,7 +95,8 @@ func (s *Sources) open(tables []*table) (all []*managed, err error) {
 			return all, err
 		}
 		taken := slices.ContainsFunc(all, func(other *managed) bool { return other.name == m.name })
-		if all = append(all, m); taken {
+		all = append(all, m)
+		if taken {
 			return all, t.fail("name", "another source is called %q; give each a name of its own", m.name)
 		}
 	}

@@ -104,7 +104,8 @@ func TestPlaceholdersInRules(t *testing.T) {
 		{"a/${username", "", "error", "error"},
 	} {
 		for permission, want := range map[string]string{"allow": test.allowed, "deny": test.denied} {
-			if got := answered(fmt.Sprintf(`%s%s, "acl": [{"permission": %q, "topic": %q}]`, attributes, test.more, permission, test.topic)); got != want {
+			got := answered(fmt.Sprintf(`%s%s, "acl": [{"permission": %q, "topic": %q}]`, attributes, test.more, permission, test.topic))
+			if got != want {
 				t.Errorf("%s %s is %q, want %q", permission, test.topic, got, want)
 			}
 		}

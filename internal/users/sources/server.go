@@ -45,11 +45,13 @@ func (t *table) endpoint(s *Server, port string) (e endpoint, err error) {
 		host, number = s.Address, port
 	}
 	parsed, err := strconv.ParseUint(number, 10, 16)
-	if e.host, e.port = host, uint16(parsed); err != nil || host == "" || strings.ContainsAny(host, "/@[= ") {
+	e.host, e.port = host, uint16(parsed)
+	if err != nil || host == "" || strings.ContainsAny(host, "/@[= ") {
 		return e, t.fail("server", "want HOST or HOST:PORT")
 	}
 	if s.Password != nil {
-		if e.password, err = t.secret(*s.Password); err != nil {
+		e.password, err = t.secret(*s.Password)
+		if err != nil {
 			return e, t.fail("password", "%w", err)
 		}
 	}
@@ -57,7 +59,8 @@ func (t *table) endpoint(s *Server, port string) (e endpoint, err error) {
 		t.warnUnencrypted(e.host)
 		return e, nil
 	}
-	if e.tls, err = t.encryption(s.CAFile); err == nil {
+	e.tls, err = t.encryption(s.CAFile)
+	if err == nil {
 		e.tls.ServerName = e.host
 	}
 	return e, err

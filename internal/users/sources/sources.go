@@ -166,7 +166,8 @@ func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user st
 			return nil, err
 		}
 		answers = append(answers, a)
-		if asked = asked || m.kind == ofCluster; a.grant == nil {
+		asked = asked || m.kind == ofCluster
+		if a.grant == nil {
 			passes = append(passes, func() { m.logRefusal(l, a.unknown) })
 			continue
 		}

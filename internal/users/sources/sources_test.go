@@ -69,7 +69,8 @@ func sourcesOf(towns ...*town) *Sources {
 }
 
 func TestANameBelongsToTheFirstSourceThatKnowsIt(t *testing.T) {
-	first, second := &town{users: map[string]string{"alice": "1"}}, &town{users: map[string]string{"alice": "2", "bob": "2"}}
+	first := &town{users: map[string]string{"alice": "1"}}
+	second := &town{users: map[string]string{"alice": "2", "bob": "2"}}
 	s := sourcesOf(first, second)
 	for _, test := range []struct{ user, password, want string }{
 		{"alice", "1", "in"},
@@ -180,7 +181,8 @@ func TestASlowSourceLeavesTimeForTheNext(t *testing.T) {
 			l := alice("1")
 			l.ClientID = test.takes.String() // which no answer is remembered for
 			_, err := s.Authenticate(ctx, l, nobody)
-			if got := s.Status(); outcome(err) != test.want || got[0].Unanswered != test.first || got[1].Unanswered != test.next {
+			got := s.Status()
+			if outcome(err) != test.want || got[0].Unanswered != test.first || got[1].Unanswered != test.next {
 				t.Errorf("when the first takes %v: %v, %+v", test.takes, err, got)
 			}
 		}

@@ -72,11 +72,13 @@ func (d *dialect) source(t *table, c *sqlTable) (_ Source, err error) {
 	if user == "" {
 		return nil, t.fail("user-query", "want a query, or a preset")
 	}
-	if s.users, err = t.query("user-query", user, d.parameter, userColumns); err != nil {
+	s.users, err = t.query("user-query", user, d.parameter, userColumns)
+	if err != nil {
 		return nil, err
 	}
 	if rights != "" {
-		if s.rightsOf, err = t.query("rights-query", rights, d.parameter, rightsColumns); err != nil {
+		s.rightsOf, err = t.query("rights-query", rights, d.parameter, rightsColumns)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -207,7 +209,8 @@ func (q *query) run(ctx context.Context, conn *sql.Conn, l *Login) (all []fields
 			row[name] = cells[i].String
 			size += len(cells[i].String)
 		}
-		if all = append(all, row); size > maxAnswer {
+		all = append(all, row)
+		if size > maxAnswer {
 			return nil, errTooLong
 		}
 	}
@@ -217,7 +220,8 @@ func (q *query) run(ctx context.Context, conn *sql.Conn, l *Login) (all []fields
 // check validates the column names of the result, and converts them to lower case.
 func (q *query) check(columns []string) error {
 	for i := range columns {
-		if columns[i] = strings.ToLower(columns[i]); !slices.Contains(q.columns, columns[i]) {
+		columns[i] = strings.ToLower(columns[i])
+		if !slices.Contains(q.columns, columns[i]) {
 			return fmt.Errorf("the result has a column %s; the allowed columns are %s", columns[i], strings.Join(q.columns, ", "))
 		}
 	}

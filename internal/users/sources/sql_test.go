@@ -122,7 +122,8 @@ func testSQL(t *testing.T, server *databases.Server, d *sqlTest) {
 	} {
 		s := open(t, test.keys)
 		_, err := login(s, "alice")
-		if got := s.Status()[0].Problem; (err == nil) != (test.want == "") || !strings.Contains(got, test.want) || strings.Contains(got, "secret") {
+		got := s.Status()[0].Problem
+		if (err == nil) != (test.want == "") || !strings.Contains(got, test.want) || strings.Contains(got, "secret") {
 			t.Errorf("%s: %v\nwant %s", test.keys, err, test.want)
 		}
 	}

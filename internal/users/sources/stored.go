@@ -71,7 +71,8 @@ func (s *stored) ask(ctx context.Context, l *Login, proven bool) (*Grant, error)
 
 func (s *stored) grant(ctx context.Context, l *Login, u fields) (g *Grant, err error) {
 	g = &Grant{User: u["username"]}
-	if g.Superuser = isPositive(u["is_superuser"]); !g.Superuser {
+	g.Superuser = isPositive(u["is_superuser"])
+	if !g.Superuser {
 		g.Superuser, err = u.boolean("is_superuser")
 	}
 	if err != nil || g.Superuser {
@@ -88,7 +89,8 @@ func (s *stored) grant(ctx context.Context, l *Login, u fields) (g *Grant, err e
 func (s *stored) check(ctx context.Context, l *Login, u fields) (err error) {
 	var h *passwords.Hash
 	if u["password_hash"] != "" {
-		if h, err = s.algorithm.Hash(u["password_hash"], u["salt"]); err != nil {
+		h, err = s.algorithm.Hash(u["password_hash"], u["salt"])
+		if err != nil {
 			return badEntry{fmt.Errorf("password hash of %q: %w; see password-hash-algorithm", l.User, err)}
 		}
 		if weakness := h.Weakness(); weakness != "" {
@@ -188,7 +190,8 @@ func (h *HashAlgorithm) read(t *table) (a passwords.Algorithm, err error) {
 		a.Name += "1"
 	}
 	if h.Key != nil {
-		if a.Key, err = t.secret(*h.Key); err != nil {
+		a.Key, err = t.secret(*h.Key)
+		if err != nil {
 			return a, err
 		}
 	}

@@ -193,7 +193,8 @@ func (t *table) secret(s Secret) (text string, err error) {
 	case s.File == "":
 		text = os.Getenv(s.Variable)
 	default:
-		if text, err = files.ReadSecret(s.File); err != nil {
+		text, err = files.ReadSecret(s.File)
+		if err != nil {
 			return "", err
 		}
 	}

@@ -41,7 +41,8 @@ func ReadAnnounced(r io.Reader, length, first int) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if have += n; have == length {
+		have += n
+		if have == length {
 			return b, nil
 		}
 		grown := make([]byte, min(length, 2*have))

@@ -96,10 +96,14 @@ func (q *FIFO[T]) next() {
 	if len(q.spare)*block <= q.Keep {
 		q.spare = append(q.spare, q.items[:0])
 	}
-	q.items, q.start, q.size = next[:block], 0, len(next)
+	q.items = next[:block]
+	q.start = 0
+	q.size = len(next)
 	q.later[0] = nil
-	if q.later = q.later[1:]; len(q.later) == 0 {
-		if q.later = nil; q.Keep == 0 {
+	q.later = q.later[1:]
+	if len(q.later) == 0 {
+		q.later = nil
+		if q.Keep == 0 {
 			q.spare = nil
 		}
 	}

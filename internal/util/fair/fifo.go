@@ -52,7 +52,8 @@ func (f *fifo[T]) pop() {
 // remove removes the last request that matches; ok is false if there is none.
 func (f *fifo[T]) remove(matches func(*T) bool) (value T, ok bool) {
 	for at := len(f.all) - 1; at >= f.head; at-- {
-		if value = f.all[at].value; matches(&value) {
+		value = f.all[at].value
+		if matches(&value) {
 			f.cost -= f.all[at].cost
 			f.all = slices.Delete(f.all, at, at+1)
 			f.recycle()

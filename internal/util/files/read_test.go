@@ -52,7 +52,8 @@ func TestADeviceWithoutEnd(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("no /dev/zero")
 	}
-	if _, err := ReadPEM("/dev/zero"); fmt.Sprint(err) != "/dev/zero: the file is larger than 16 MiB; check that it is the right file" {
+	_, err := ReadPEM("/dev/zero")
+	if fmt.Sprint(err) != "/dev/zero: the file is larger than 16 MiB; check that it is the right file" {
 		t.Error(err)
 	}
 }

@@ -106,7 +106,8 @@ func (c *ConfigFile) load(err error, mayBeEmpty bool) error {
 	if c.nonEmpty && !full && !mayBeEmpty {
 		return errEmptied
 	}
-	if c.nonEmpty = full; !full {
+	c.nonEmpty = full
+	if !full {
 		c.Log.Warn("configuration file is empty", zap.String("file", c.Path()))
 	}
 	return c.apply(data)

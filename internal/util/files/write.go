@@ -172,7 +172,8 @@ func Overwrite(path string, text []byte) (err error) {
 	}
 	var damage error
 	if target, err := filepath.EvalSymlinks(path); err == nil {
-		if spare, err := prepare(target, 0o600, func(to io.Writer) error { _, err := to.Write(text); return err }); err == nil {
+		spare, err := prepare(target, 0o600, func(to io.Writer) error { _, err := to.Write(text); return err })
+		if err == nil {
 			defer func() {
 				if damage == nil {
 					_ = os.Remove(spare.temp) // a copy that stays does no harm

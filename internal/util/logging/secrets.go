@@ -90,7 +90,9 @@ func Without(text string, secrets ...string) string {
 // letters and digits, or changes often between digits, small letters and capitals.
 func LooksRandom(name string) bool {
 	const longRun, manyChanges = 20, 5
-	run, changes, last := 0, 0, ' '
+	run := 0
+	changes := 0
+	last := ' '
 	for _, r := range name {
 		switch {
 		case r > unicode.MaxASCII || !unicode.IsLetter(r) && !unicode.IsDigit(r):
@@ -98,7 +100,8 @@ func LooksRandom(name string) bool {
 		case run > 0 && (unicode.IsDigit(r) != unicode.IsDigit(last) || unicode.IsUpper(r) && unicode.IsLower(last)):
 			changes++
 		}
-		if run, last = run+1, r; run == longRun {
+		run, last = run+1, r
+		if run == longRun {
 			return true
 		}
 	}

@@ -49,7 +49,8 @@ func TestOrdinaryTextIsNotRedacted(t *testing.T) {
 }
 
 func TestWithout(t *testing.T) {
-	if got := logging.Without(`a "b" c, "a \"b\" c", a+%22b%22+c, short`, `a "b" c`, "short", ""); got != `***, "***", ***, short` {
+	got := logging.Without(`a "b" c, "a \"b\" c", a+%22b%22+c, short`, `a "b" c`, "short", "")
+	if got != `***, "***", ***, short` {
 		t.Error(got)
 	}
 }

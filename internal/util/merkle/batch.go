@@ -48,7 +48,9 @@ func (b *Batch) Len() int { return len(b.messages) }
 func (b *Batch) Sum(space []Hash) []Hash {
 	sums := slices.Grow(space[:0], len(b.messages))[:len(b.messages)]
 	b.sum(sums)
-	b.Buffer, b.messages, b.next = b.Buffer[:0], b.messages[:0], 0
+	b.Buffer = b.Buffer[:0]
+	b.messages = b.messages[:0]
+	b.next = 0
 	return sums
 }
 

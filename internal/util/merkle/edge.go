@@ -46,7 +46,8 @@ func (e *Edge) Add(leaf Hash, completed func(Node, Hash)) {
 	for e.has(height) {
 		top = parent(&e.peaks[height], &top)
 		e.peaks[height] = Hash{}
-		if height++; completed != nil {
+		height++
+		if completed != nil {
 			completed(Node{height, e.Size >> height}, top)
 		}
 	}

@@ -51,7 +51,8 @@ func TestRootsAndPathsAreThoseOfTheRFC(t *testing.T) {
 			t.Fatalf("wrong root of %d leaves", size)
 		}
 		for m := range size {
-			if path, err := Prove(Leaves(leaves), uint64(m), uint64(size)); err != nil || !slices.Equal(path, slowPath(m, leaves[:size])) {
+			path, err := Prove(Leaves(leaves), uint64(m), uint64(size))
+			if err != nil || !slices.Equal(path, slowPath(m, leaves[:size])) {
 				t.Fatalf("wrong path of leaf %d of %d: %v", m, size, err)
 			}
 		}
@@ -83,7 +84,8 @@ func checkLeaf(t *testing.T, all []Hash, before, tree *Edge) {
 		return Leaves(all)(n)
 	}, position, tree.Size)
 	expect := func(valid bool, what string, at uint64, path []Hash) {
-		if root, ok := RootFromPath(all[position], at, tree.Size, path); err != nil || valid != (ok && root == tree.Root()) {
+		root, ok := RootFromPath(all[position], at, tree.Size, path)
+		if err != nil || valid != (ok && root == tree.Root()) {
 			t.Fatalf("leaf %d of %d with %s: valid %t, %v", position, tree.Size, what, !valid, err)
 		}
 	}

@@ -58,7 +58,8 @@ func (o *offloaded) ReadBatch(into []ipv4.Message, flags int) (n int, err error)
 		size, control := segmentSize(from.OOB[:from.NN], to.OOB)
 		end := min(o.offset+size, from.N)
 		to.Addr, to.N, to.NN = from.Addr, copy(to.Buffers[0], from.Buffers[0][o.offset:end]), control
-		if o.offset = end; end == from.N {
+		o.offset = end
+		if end == from.N {
 			o.left, o.offset = o.left[1:], 0
 		}
 	}
@@ -68,7 +69,8 @@ func (o *offloaded) ReadBatch(into []ipv4.Message, flags int) (n int, err error)
 // WriteMsgUDP implements [net.UDPConn.WriteMsgUDP], with which quic-go sends the packets of
 // its connections.
 func (o *offloaded) WriteMsgUDP(data, control []byte, to *net.UDPAddr) (n, controlN int, err error) {
-	if n, controlN, err = o.UDPConn.WriteMsgUDP(data, control, to); err == nil && o.twice(to, n) {
+	n, controlN, err = o.UDPConn.WriteMsgUDP(data, control, to)
+	if err == nil && o.twice(to, n) {
 		_, _, _ = o.UDPConn.WriteMsgUDP(data, control, to) // the copy may be lost
 	}
 	return n, controlN, err

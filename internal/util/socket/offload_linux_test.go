@@ -58,7 +58,8 @@ func TestOffloadSplitsWhatWasJoined(t *testing.T) {
 			if !bytes.Equal(m.Buffers[0][:m.N], want[i]) || m.Addr.String() != from.LocalAddr().String() {
 				t.Fatalf("got %d bytes from %v, want %d", m.N, m.Addr, len(want[i]))
 			}
-			if control, err := unix.ParseSocketControlMessage(m.OOB[:m.NN]); len(control) != 1 || control[0].Header.Type != unix.IP_TOS {
+			control, err := unix.ParseSocketControlMessage(m.OOB[:m.NN])
+			if len(control) != 1 || control[0].Header.Type != unix.IP_TOS {
 				t.Fatalf("control messages: %v, %v", control, err)
 			}
 		}

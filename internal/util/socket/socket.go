@@ -38,7 +38,8 @@ func (l *wrapping) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if conn = l.wrap(conn); conn != nil {
+		conn = l.wrap(conn)
+		if conn != nil {
 			return conn, nil
 		}
 	}

@@ -30,7 +30,8 @@ func TestSmallBuffersAreWarnedOfOnce(t *testing.T) {
 		t.Fatalf("%d warnings", logs.Len())
 	}
 	fields := logs.All()[0].ContextMap()
-	if hint := fields["hint"].(string); runtime.GOOS == "linux" && !strings.Contains(hint, "net.core.rmem_max=7340032") {
+	hint := fields["hint"].(string)
+	if runtime.GOOS == "linux" && !strings.Contains(hint, "net.core.rmem_max=7340032") {
 		t.Errorf("the hint is %q", hint)
 	}
 	if size := fields["receive_bytes"].(int64); size < 64<<10 || size >= wanted {

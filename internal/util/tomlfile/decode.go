@@ -142,7 +142,8 @@ func (d *decoder) storeStruct(table *node, v reflect.Value) error {
 		if last > n.line || (last > 0 || !field.IsZero()) && v.Type().FieldByIndex(index).Tag.Get("spelling") == "one" {
 			return d.fail(n, fmt.Errorf("%s is also written with other capitals; write it in one way", n.name))
 		}
-		if seen[strings.ToLower(n.name)] = n.line; n.kind == unstable.ArrayTable {
+		seen[strings.ToLower(n.name)] = n.line
+		if n.kind == unstable.ArrayTable {
 			seen[strings.ToLower(n.name)] = n.children[len(n.children)-1].line
 		}
 		if err := d.store(n, field); err != nil {

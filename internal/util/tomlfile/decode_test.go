@@ -53,7 +53,8 @@ func FuzzDecodeAgreesWithTheLibrary(f *testing.F) {
 		f.Add([]byte(text))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if err := Decode("f", data, &settings{}); err != nil && strings.Contains(err.Error(), "also written with other capitals") {
+		err := Decode("f", data, &settings{})
+		if err != nil && strings.Contains(err.Error(), "also written with other capitals") {
 			t.Skip("unlike the library, Decode refuses a second spelling between two elements")
 		}
 		agreesWithTheLibrary(t, data)
@@ -63,7 +64,8 @@ func FuzzDecodeAgreesWithTheLibrary(f *testing.F) {
 func agreesWithTheLibrary(t *testing.T, data []byte) {
 	for _, fresh := range []func() any{func() any { return &settings{} }, func() any { return &map[string]any{} }} {
 		got, want := fresh(), fresh()
-		err, wantErr := Decode("f", data, got), toml.NewDecoder(bytes.NewReader(data)).DisallowUnknownFields().Decode(want)
+		err := Decode("f", data, got)
+		wantErr := toml.NewDecoder(bytes.NewReader(data)).DisallowUnknownFields().Decode(want)
 		if errors.Is(err, errDepth) || bytes.Contains(data, []byte("nan")) {
 			t.Skip()
 		}
@@ -115,7 +117,8 @@ func nested(open, inner, end string, n int) string {
 
 func TestLocated(t *testing.T) {
 	var v struct{ A, B Located[[]string] }
-	if err := Decode("f", []byte("\n\na = ['x']"), &v); err != nil || v.A.Line != 3 || len(v.A.Value) != 1 || v.B.Line != 0 {
+	err := Decode("f", []byte("\n\na = ['x']"), &v)
+	if err != nil || v.A.Line != 3 || len(v.A.Value) != 1 || v.B.Line != 0 {
 		t.Errorf("%+v, %v", v, err)
 	}
 }
@@ -154,7 +157,8 @@ func TestMemoryIsInProportion(t *testing.T) {
 		if each := (after.TotalAlloc - before.TotalAlloc) / 10_000; each > 30_000 {
 			t.Errorf("%s: %d bytes for each entry", name, each)
 		}
-		if wrong := strings.Contains(name, "unknown") || strings.Contains(name, "mistake"); wrong != (err != nil) || len(fmt.Sprint(err)) > 1000 {
+		wrong := strings.Contains(name, "unknown") || strings.Contains(name, "mistake")
+		if wrong != (err != nil) || len(fmt.Sprint(err)) > 1000 {
 			t.Errorf("%s: %.1100v", name, err)
 		}
 	}

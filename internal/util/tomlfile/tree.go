@@ -103,11 +103,14 @@ func (b *builder) add(parent *node) *node {
 func (b *builder) child(table *node, part *unstable.Node, o origin) (n *node, isNew bool) {
 	b.advance(part.Raw)
 	key := childKey{table, string(part.Data)}
-	if n = b.named[key]; n != nil {
+	n = b.named[key]
+	if n != nil {
 		return n, false
 	}
 	n = b.add(table)
-	n.name, n.origin, b.named[key] = key.name, o, n
+	n.name = key.name
+	n.origin = o
+	b.named[key] = n
 	return n, true
 }
 

@@ -57,7 +57,8 @@ func (g *Group) Start() {
 func (g *Group) Finish() *History {
 	g.finish()
 	overdue := time.AfterFunc(kit.Patience, g.stop)
-	if g.running.Wait(); !overdue.Stop() {
+	g.running.Wait()
+	if !overdue.Stop() {
 		g.history.Faults = append(g.history.Faults, "stuck: a line does not move, a timer does not fire, or an agent gets no answer")
 	}
 	return g.Stop()
@@ -129,8 +130,11 @@ func (a *agent) read(key string) {
 // for at most a minute.
 func (a *agent) publish(draft Op) *Op {
 	draft.Late = draft.Token != 0 && a.believed == nil
-	op, name, value := a.begin(draft), "foxmq-if", cmp.Or(draft.If, fmt.Sprint("claim ", draft.Token, " ", draft.Key))
-	if op.Value = fmt.Sprintf("%x", a.rng.Uint64()); op.Kind == timer {
+	op := a.begin(draft)
+	name := "foxmq-if"
+	value := cmp.Or(draft.If, fmt.Sprint("claim ", draft.Token, " ", draft.Key))
+	op.Value = fmt.Sprintf("%x", a.rng.Uint64())
+	if op.Kind == timer {
 		name, value = "foxmq-delay", op.Delay.String()
 	}
 	f := mqtt.Forwarded{UserProperties: mqtt.UserProperties{}.Add("foxmq-once", op.Value).Add(name, value)}
@@ -138,7 +142,9 @@ func (a *agent) publish(draft Op) *Op {
 	for again := true; again; again = a.rng.IntN(4) > 0 && a.connect() && a.now()-op.Call < time.Minute {
 		ack, ok := a.ask(p, answerWithin).(*mqtt.Puback)
 		if ok && a.rng.IntN(40) > 0 && ordered(ack.Code) { // some answers are ignored
-			op.Failed, op.Version, op.Return = ack.Code.Failed(), version(ack.UserProperties), a.now()
+			op.Failed = ack.Code.Failed()
+			op.Version = version(ack.UserProperties)
+			op.Return = a.now()
 			break
 		}
 		a.drop()
@@ -164,7 +170,8 @@ func (a *agent) hold(key string) bool {
 	case !a.stopBelieving():
 	case lot == 0: // the agent freezes, and afterwards acts as if it still held the claim
 		pace.Sleep(a.working, time.Duration(a.rng.Int64N(int64(3*lease))))
-		if a.drop(); a.connect() {
+		a.drop()
+		if a.connect() {
 			a.publish(fenced)
 		}
 	case lot == 1:

@@ -60,7 +60,8 @@ func (a *agent) connect() bool {
 }
 
 func (a *agent) drop() {
-	if a.stopBelieving(); a.conn != nil {
+	a.stopBelieving()
+	if a.conn != nil {
 		a.conn.Close()
 		a.conn = nil
 	}
@@ -68,7 +69,8 @@ func (a *agent) drop() {
 
 // stopBelieving reports whether the agent has believed until now that it holds a claim.
 func (a *agent) stopBelieving() (did bool) {
-	if did = a.believed != nil; did {
+	did = a.believed != nil
+	if did {
 		a.believed.Until, a.believed = min(a.now(), a.heard+lease), nil
 	}
 	return did
@@ -80,14 +82,17 @@ func (a *agent) ask(p mqtt.Packet, within time.Duration) (answer mqtt.Packet) {
 	if a.conn != nil {
 		_, _ = a.conn.Write(p.Append(nil, mqtt.V5)) // the next read shows a failure
 	}
-	if answer = a.listen(a.now() + within); answer == nil {
+	answer = a.listen(a.now() + within)
+	if answer == nil {
 		a.drop()
 	}
 	// Only an ordered answer shows that the CONNECT is ordered, since a node without a quorum sends
 	// CONNACK before that.
 	ack, isAck := answer.(*mqtt.Puback)
 	if _, isNotice := answer.(*mqtt.Publish); a.takenOver != nil && (isNotice || isAck && ordered(ack.Code)) {
-		a.takenOver.Return, a.takenOver, a.release = a.now(), nil, nil
+		a.takenOver.Return = a.now()
+		a.takenOver = nil
+		a.release = nil
 	}
 	return answer
 }
@@ -122,7 +127,8 @@ func (a *agent) listen(until time.Duration) mqtt.Packet {
 // receive takes a message, and reports whether it is a notice that ends a wait.
 func (a *agent) receive(p *mqtt.Publish) bool {
 	key, ours := strings.CutPrefix(p.Topic, a.Root+"/")
-	if a.notice.Token = 0; !ours {
+	a.notice.Token = 0
+	if !ours {
 		return p.Topic == "$foxmq/snapshot" || json.Unmarshal(p.Payload, &a.notice) == nil && a.notice.Token != 0
 	}
 	f, _ := mqtt.ParseForward(p.Forward) // the packet decoder has checked the properties

@@ -114,7 +114,8 @@ func (w *World) AskRetained(nodes []int, load Load, h *verdict.History) error {
 	h.Retained = make([]map[string]verdict.Message, len(nodes))
 	errs := make([]error, len(nodes))
 	pace.Parallel(nodes, func(i, node int) {
-		if h.Retained[i], errs[i] = w.retained(ctx, node, load, len(topics)); errs[i] != nil {
+		h.Retained[i], errs[i] = w.retained(ctx, node, load, len(topics))
+		if errs[i] != nil {
 			errs[i] = fmt.Errorf("node %d: %w", node, errs[i])
 		}
 	})

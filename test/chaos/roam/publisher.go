@@ -55,7 +55,9 @@ func (p *Publisher) Run(ctx context.Context) { p.run(ctx, p.serve) }
 
 func (p *Publisher) serve(ctx context.Context, l *link) (done bool) {
 	p.resend(l)
-	ticks, look, stop := time.Tick(p.pace), time.Tick(200*time.Millisecond), p.stop
+	ticks := time.Tick(p.pace)
+	look := time.Tick(200 * time.Millisecond)
+	stop := p.stop
 	for l.err == nil && (ticks != nil || len(p.inFlight) > 0) {
 		select {
 		case <-ctx.Done():
@@ -119,7 +121,8 @@ func (p *Publisher) publish(l *link) {
 // freeID returns a packet identifier that is not in use.
 func (p *Publisher) freeID() uint16 {
 	for {
-		if p.ids++; p.ids != 0 && p.find(p.ids) == nil {
+		p.ids++
+		if p.ids != 0 && p.find(p.ids) == nil {
 			return p.ids
 		}
 	}
@@ -177,7 +180,8 @@ func (p *Publisher) answer(id uint16, qos byte, code mqtt.ReasonCode) {
 		p.sent[f.number].Fate = verdict.Acknowledged
 	}
 	p.mu.Unlock()
-	if f.received = qos == 2 && !code.Failed(); !f.received {
+	f.received = qos == 2 && !code.Failed()
+	if !f.received {
 		p.forget(f)
 	}
 }

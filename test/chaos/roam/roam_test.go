@@ -200,7 +200,8 @@ func TestWills(t *testing.T) {
 	for _, sent := range c.Wills().Sent {
 		fates = append(fates, sent.Fate)
 	}
-	if want := []verdict.Fate{verdict.Unanswered, verdict.Acknowledged, verdict.Unanswered}; !slices.Equal(fates, want) {
+	want := []verdict.Fate{verdict.Unanswered, verdict.Acknowledged, verdict.Unanswered}
+	if !slices.Equal(fates, want) {
 		t.Errorf("wills %v, want %v", fates, want)
 	}
 }

@@ -47,7 +47,8 @@ func mountDisks(t testing.TB, nodes int) string {
 // mount creates the directory dir and mounts an empty ext4 file system on it.
 func mount(dir string) error {
 	image := dir + ".img"
-	if err := errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(image, nil, 0o600), os.Truncate(image, diskSize)); err != nil {
+	err := errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(image, nil, 0o600), os.Truncate(image, diskSize))
+	if err != nil {
 		return err
 	}
 	for _, args := range [][]string{

@@ -28,7 +28,8 @@ func (s *Trial) changeMembers(rng *rand.Rand, kinds []string, longest time.Durat
 	rng.Shuffle(len(old), func(i, j int) { old[i], old[j] = old[j], old[i] })
 	join, addrs := s.Spares(rng.IntN(4))
 	leave := old[len(old)-min(len(old)-1, rng.IntN(len(old)+len(join)-s.config.Nodes+1)):]
-	if s.changes++; len(join)+len(leave) == 0 || rng.IntN(5) == 0 {
+	s.changes++
+	if len(join)+len(leave) == 0 || rng.IntN(5) == 0 {
 		s.replace(old[0], old[1:], rng.IntN(2) == 0)
 		return
 	}

@@ -52,7 +52,9 @@ func (h *History) checkMessage(r *Report, m Message, firsts []first) {
 			missed = missed || len(s.Conns) == 1
 		}
 	}
-	p, sent, having := &h.Publishers[m.Publisher], h.sent(m), len(firsts)-len(without)
+	p := &h.Publishers[m.Publisher]
+	sent := h.sent(m)
+	having := len(firsts) - len(without)
 	switch {
 	case sent.Promised() && having < len(firsts):
 		r.fault(Lost, "%s at QoS %d was acknowledged; %s and %d others have not received it",
