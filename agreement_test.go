@@ -30,7 +30,13 @@ func TestConditionsAndGet(t *testing.T) {
 	if r, err := b.Get(ctx, "a b"); err != nil || r.Payload != nil || r.Index != 0 {
 		t.Errorf("before: %+v, %v", r, err)
 	}
-	m := foxmq.Message{Topic: "a b", Payload: []byte("1"), Retain: true, If: []foxmq.Condition{foxmq.IfAbsent("a b")}, Once: "first"}
+	m := foxmq.Message{
+		Topic:   "a b",
+		Payload: []byte("1"),
+		Retain:  true,
+		If:      []foxmq.Condition{foxmq.IfAbsent("a b")},
+		Once:    "first",
+	}
 	first := must(a.Publish(ctx, m))
 	if again, err := b.Publish(ctx, m); again != first {
 		t.Errorf("the repetition is at %v, %v; want %v", again, err, first)
@@ -42,7 +48,8 @@ func TestConditionsAndGet(t *testing.T) {
 		t.Errorf("got %#v", err)
 	}
 	r := must(b.Get(ctx, "a b"))
-	if string(r.Payload) != "1" || r.Place != first || len(r.Properties) > 0 || !strings.Contains(r.Sender.ClientID, "node0") {
+	if string(r.Payload) != "1" || r.Place != first || len(r.Properties) > 0 ||
+		!strings.Contains(r.Sender.ClientID, "node0") {
 		t.Errorf("got %+v", r)
 	}
 	must(a.Publish(ctx, foxmq.Message{Topic: "a b", Retain: true, If: []foxmq.Condition{foxmq.IfUnchanged("", first)}}))
@@ -53,7 +60,9 @@ func TestConditionsAndGet(t *testing.T) {
 	if _, err := a.Publish(ctx, m); err == nil || !strings.Contains(err.Error(), "want absent") {
 		t.Errorf("a wrong condition: %v", err)
 	}
-	for _, name := range []string{"a/#", "$queue/a", "$share/a/b", "$foxmq/claim/a", "$foxmq/first/a", "$foxmq/delay/1/a", "$SYS/a", ""} {
+	for _, name := range []string{
+		"a/#", "$queue/a", "$share/a/b", "$foxmq/claim/a", "$foxmq/first/a", "$foxmq/delay/1/a", "$SYS/a", "",
+	} {
 		if _, err := a.Get(ctx, name); err == nil {
 			t.Errorf("Get accepts %q", name)
 		}
@@ -106,7 +115,9 @@ func TestUpdateDropsStoredInstructions(t *testing.T) {
 	nodes, ctx := foxmqtest.Start(t, 1), kit.Context(t)
 	c := nodes.Client(0)
 	stored := mqtt.UserProperties(nil).Add("foxmq-delay", "1h").Add("unit", "m").Add("foxmq-if", "absent")
-	kit.Must(t, nodes.Server(0).PublishUnchecked(ctx, replica.Message{Topic: "a", Payload: []byte("1"), Properties: stored, Retain: true}))
+	kit.Must(t, nodes.Server(0).PublishUnchecked(ctx, replica.Message{
+		Topic: "a", Payload: []byte("1"), Properties: stored, Retain: true,
+	}))
 	must(c.Update(ctx, "a", increment))
 	r := must(c.Get(ctx, "a"))
 	if string(r.Payload) != "2" || !slices.Equal(r.Properties, []foxmq.Property{{Name: "unit", Value: "m"}}) {
@@ -174,7 +185,11 @@ func TestSendersAndTimers(t *testing.T) {
 	for _, m := range []foxmq.Message{
 		{Payload: []byte("cancelled"), Delay: time.Hour, Timer: "x"},
 		{Cancel: "x"},
-		{Payload: []byte("due"), At: time.Now().Add(50 * time.Millisecond), Properties: []foxmq.Property{{Name: "foxmq-sender-user", Value: "root"}}},
+		{
+			Payload:    []byte("due"),
+			At:         time.Now().Add(50 * time.Millisecond),
+			Properties: []foxmq.Property{{Name: "foxmq-sender-user", Value: "root"}},
+		},
 	} {
 		m.Topic = "a"
 		must(c.Publish(ctx, m))

@@ -63,7 +63,9 @@ func (i inbox) expect(t testing.TB, payload string) *foxmq.Delivery {
 	return m
 }
 
-func (c program) mustSubscribe(t testing.TB, filter string, h foxmq.Handler, options ...foxmq.SubscribeOption) *foxmq.Subscription {
+func (c program) mustSubscribe(
+	t testing.TB, filter string, h foxmq.Handler, options ...foxmq.SubscribeOption,
+) *foxmq.Subscription {
 	t.Helper()
 	s, err := c.Subscribe(kit.Context(t), filter, h, options...)
 	if err != nil {
@@ -106,8 +108,13 @@ func TestAMessageArrivesAsItWasPublished(t *testing.T) {
 		{Topic: "bid/1"},
 		{Topic: "bid/2", Payload: []byte("x"), QoS: 1, Text: true, ContentType: "text/plain"},
 		{
-			Topic: "bid/3", Payload: []byte{0, 255}, QoS: 2, Expiry: time.Hour, ResponseTopic: "answer", CorrelationData: []byte{1},
-			Properties: []foxmq.Property{{"a", "1"}, {"a", "2"}, {"", ""}},
+			Topic:           "bid/3",
+			Payload:         []byte{0, 255},
+			QoS:             2,
+			Expiry:          time.Hour,
+			ResponseTopic:   "answer",
+			CorrelationData: []byte{1},
+			Properties:      []foxmq.Property{{"a", "1"}, {"a", "2"}, {"", ""}},
 		},
 	} {
 		at, err := c.Publish(kit.Context(t), m)
@@ -519,14 +526,18 @@ func TestQuietSubscriptionSurvivesARestart(t *testing.T) {
 		if err != nil {
 			return nil, err
 		}
-		return &progressConn{Conn: conn, packets: mqtt.NewReader(bufio.NewReader(conn), mqtt.V5, 1<<20), told: &told}, nil
+		return &progressConn{
+			Conn: conn, packets: mqtt.NewReader(bufio.NewReader(conn), mqtt.V5, 1<<20), told: &told,
+		}, nil
 	}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
 	publish := func(topic string, size int) uint64 {
-		at, err := cluster.Client(0).Publish(kit.Context(t), foxmq.Message{Topic: topic, QoS: 2, Payload: make([]byte, size)})
+		at, err := cluster.Client(0).Publish(kit.Context(t), foxmq.Message{
+			Topic: topic, QoS: 2, Payload: make([]byte, size),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -105,41 +105,44 @@ func BenchmarkHook(b *testing.B) {
 
 // clusterTarget is a cluster in this process, whose options are changed.
 func clusterTarget(name string, nodes int, change func(*Options)) bench.Target {
-	return bench.Target{Name: name, Start: func(ctx context.Context) (broker bench.Broker, stop func() error, err error) {
-		dir, err := os.MkdirTemp("", "foxmq-bench-")
-		if err != nil {
-			return broker, nil, err
-		}
-		ctx, cancel := context.WithCancel(ctx)
-		var group errgroup.Group
-		stop = func() error {
-			cancel()
-			return errors.Join(group.Wait(), os.RemoveAll(dir))
-		}
-		options, err := LocalCluster(dir, nodes)
-		if err != nil {
-			return broker, nil, errors.Join(err, stop())
-		}
-		broker.PIDs = []int{os.Getpid()}
-		var servers []*Server
-		for _, o := range options {
-			o.AllowAnonymousLogin = true
-			change(&o)
-			s, err := New(o)
+	return bench.Target{
+		Name: name,
+		Start: func(ctx context.Context) (broker bench.Broker, stop func() error, err error) {
+			dir, err := os.MkdirTemp("", "foxmq-bench-")
+			if err != nil {
+				return broker, nil, err
+			}
+			ctx, cancel := context.WithCancel(ctx)
+			var group errgroup.Group
+			stop = func() error {
+				cancel()
+				return errors.Join(group.Wait(), os.RemoveAll(dir))
+			}
+			options, err := LocalCluster(dir, nodes)
 			if err != nil {
 				return broker, nil, errors.Join(err, stop())
 			}
-			group.Go(func() error { return s.Run(ctx) })
-			servers = append(servers, s)
-		}
-		for _, s := range servers {
-			if err := s.Ready(ctx); err != nil {
-				return broker, nil, errors.Join(err, stop())
+			broker.PIDs = []int{os.Getpid()}
+			var servers []*Server
+			for _, o := range options {
+				o.AllowAnonymousLogin = true
+				change(&o)
+				s, err := New(o)
+				if err != nil {
+					return broker, nil, errors.Join(err, stop())
+				}
+				group.Go(func() error { return s.Run(ctx) })
+				servers = append(servers, s)
 			}
-			broker.Addrs = append(broker.Addrs, s.Addr("mqtt").String())
-		}
-		return broker, stop, nil
-	}}
+			for _, s := range servers {
+				if err := s.Ready(ctx); err != nil {
+					return broker, nil, errors.Join(err, stop())
+				}
+				broker.Addrs = append(broker.Addrs, s.Addr("mqtt").String())
+			}
+			return broker, stop, nil
+		},
+	}
 }
 
 // hollow is a disk that takes everything and keeps nothing.

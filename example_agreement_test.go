@@ -51,7 +51,9 @@ func ExampleClaim_IfHeld() {
 	alice, bob := must(srv.Client("alice")), must(srv.Client("bob"))
 	defer bob.Close()
 	progress := func(claim *foxmq.Claim, text string) foxmq.Message {
-		return foxmq.Message{Topic: "task/7/progress", Payload: []byte(text), Retain: true, If: []foxmq.Condition{claim.IfHeld()}}
+		return foxmq.Message{
+			Topic: "task/7/progress", Payload: []byte(text), Retain: true, If: []foxmq.Condition{claim.IfHeld()},
+		}
 	}
 
 	first := must(alice.Claim(ctx, "task/7"))
@@ -157,7 +159,9 @@ func Example_watchdog() {
 		return nil
 	}))
 	for range 3 {
-		must(c.Publish(ctx, foxmq.Message{Topic: "alarm", Payload: []byte("robot 7 is silent"), Delay: time.Second, Timer: "robot-7"}))
+		must(c.Publish(ctx, foxmq.Message{
+			Topic: "alarm", Payload: []byte("robot 7 is silent"), Delay: time.Second, Timer: "robot-7",
+		}))
 	}
 	fmt.Println(<-alarms)
 	// Output: robot 7 is silent

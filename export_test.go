@@ -26,7 +26,8 @@ var DialAs = (*Server).dial
 func (s *Server) PublishUnchecked(ctx context.Context, m replica.Message) error {
 	const connection = 1 << 40 // a number that the broker does not reach
 	i, _, _ := s.instance()
-	_, err := i.broker.Order(ctx, fair.Key{}, &replica.Connect{Connection: connection, ClientID: "unchecked", Clean: true},
+	_, err := i.broker.Order(ctx, fair.Key{},
+		&replica.Connect{Connection: connection, ClientID: "unchecked", Clean: true},
 		&replica.Publish{Connection: connection, Message: m}, &replica.End{Connection: connection})
 	return err
 }

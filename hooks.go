@@ -174,7 +174,12 @@ func brokerHooks(sets []Hooks) broker.Hooks {
 type hookList []Hooks
 
 func (all hookList) authenticate(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {
-	login := &Login{ClientInfo: ClientInfo(a.ClientInfo), Certified: a.Certified, Password: a.Password, Method: a.Method}
+	login := &Login{
+		ClientInfo: ClientInfo(a.ClientInfo),
+		Certified:  a.Certified,
+		Password:   a.Password,
+		Method:     a.Method,
+	}
 	g, err := (*Grant)(nil), ErrPass
 	for _, h := range all {
 		if h.Authenticate != nil && errors.Is(err, ErrPass) {
@@ -209,7 +214,11 @@ func toBrokerGrant(g *Grant, err error) (*broker.Grant, error) {
 	}
 	granted := &broker.Grant{
 		User: g.User, Open: g.Open, Expires: g.Expires,
-		Limits: broker.UserLimits{Connections: g.MaxConnections, PublishRate: g.PublishRate, PublishBytes: g.PublishBytes},
+		Limits: broker.UserLimits{
+			Connections:  g.MaxConnections,
+			PublishRate:  g.PublishRate,
+			PublishBytes: g.PublishBytes,
+		},
 	}
 	if g.Rules != nil {
 		granted.Rules = container.Map(g.Rules, func(r Rule) users.Rule { return users.Rule(r) })

@@ -77,7 +77,13 @@ func (e *events) addMessage(r *replica.Message, hook func(context.Context, *Mess
 	r = r.Keep()
 	e.add(len(r.Topic)+len(r.Payload)+len(r.Properties), func(ctx context.Context) {
 		m, _ := messageOf(&mqtt.Publish{
-			Topic: r.Topic, Payload: r.Payload, QoS: r.QoS, Retain: r.Retain, Forward: r.Properties, HasExpiry: r.HasExpiry, Expiry: r.Expiry,
+			Topic:     r.Topic,
+			Payload:   r.Payload,
+			QoS:       r.QoS,
+			Retain:    r.Retain,
+			Forward:   r.Properties,
+			HasExpiry: r.HasExpiry,
+			Expiry:    r.Expiry,
 		})
 		hook(ctx, &m)
 	})

@@ -47,7 +47,8 @@ func TestHooksSeeAndChangeMessages(t *testing.T) {
 	}
 	got, err := publish(replica.Message{Topic: "changed", Payload: []byte("x")})
 	f, bad := mqtt.ParseForward(got.Properties)
-	if err != nil || bad != nil || got.Topic != "other" || string(got.Payload) != "y" || f.ContentType != "text/plain" ||
+	if err != nil || bad != nil || got.Topic != "other" || string(got.Payload) != "y" ||
+		f.ContentType != "text/plain" ||
 		!got.HasExpiry || got.Expiry != 60 || len(f.UserProperties) == 0 {
 		t.Errorf("a changed message becomes %+v, %v, %v", got, err, bad)
 	}
@@ -67,14 +68,19 @@ func TestHooksSeeAndChangeMessages(t *testing.T) {
 }
 
 func TestOnlyOpenAloneMakesASuperuser(t *testing.T) {
-	for _, g := range []Grant{{Open: true}, {Open: true, Rules: []Rule{}}, {Open: true, Rules: []Rule{{Publish: true, Filter: "a"}}}} {
+	for _, g := range []Grant{
+		{Open: true},
+		{Open: true, Rules: []Rule{}},
+		{Open: true, Rules: []Rule{{Publish: true, Filter: "a"}}},
+	} {
 		h := Hooks{Authenticate: func(context.Context, *Login) (*Grant, error) { return &g, nil }}
 		granted, err := brokerHooks([]Hooks{h}).Authenticate(t.Context(), &broker.Attempt{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		rules, err := users.NewRules(granted.Rules, granted.Open)
-		if err != nil || rules.MayAddress("u", "c", "$to/other", 1, false) != (g.Rules == nil) || !rules.MayPublish("u", "c", "b", 1, false) {
+		if err != nil || rules.MayAddress("u", "c", "$to/other", 1, false) != (g.Rules == nil) ||
+			!rules.MayPublish("u", "c", "b", 1, false) {
 			t.Errorf("%+v becomes %+v, %v", g, granted, err)
 		}
 	}

@@ -119,10 +119,25 @@ func (i *instance) connectParts() error {
 	i.history = i.openHistory(now.Time)
 	var err error
 	i.node, err = node.NewHost(node.Config{
-		Self: -1, Keys: id.Founding.Keys(), Key: id.Key, Domain: id.Founding.Domain(), Expected: expected, Proposed: proposed,
-		Disk: i.disk(), Past: i.lostDataDir(), PoolBytes: i.options.MaxPendingBytes, NodeTimeout: i.options.NodeTimeout, Logger: i.log.Named("node"),
-		RiseAfter: i.levelDelay(), Risen: i.levelRaised, KeyInUse: i.keyInUse, Prove: id.Peers() || expected.Number > 1,
-		Syncs: i.options.Durability == "sync", Highest: i.machine.Level, Clock: now, History: i.history,
+		Self:        -1,
+		Keys:        id.Founding.Keys(),
+		Key:         id.Key,
+		Domain:      id.Founding.Domain(),
+		Expected:    expected,
+		Proposed:    proposed,
+		Disk:        i.disk(),
+		Past:        i.lostDataDir(),
+		PoolBytes:   i.options.MaxPendingBytes,
+		NodeTimeout: i.options.NodeTimeout,
+		Logger:      i.log.Named("node"),
+		RiseAfter:   i.levelDelay(),
+		Risen:       i.levelRaised,
+		KeyInUse:    i.keyInUse,
+		Prove:       id.Peers() || expected.Number > 1,
+		Syncs:       i.options.Durability == "sync",
+		Highest:     i.machine.Level,
+		Clock:       now,
+		History:     i.history,
 	}, i.gossip)
 	if err != nil {
 		return err
@@ -135,8 +150,14 @@ func (i *instance) connectParts() error {
 		listen = id.Locate([]membership.Member{{Key: &id.Key.PublicKey}})[0].Addr
 	}
 	i.gossip.Transport, err = gossip.New(gossip.Config{
-		Cluster: id.Founding, Key: id.Key, Empty: i.store.Empty() && expected.Number == 1, Holds: func() bool { return !i.store.Empty() },
-		Absent: i.node.Absent, Questions: i.members, Listen: listen, Log: i.log.Named("gossip"),
+		Cluster:   id.Founding,
+		Key:       id.Key,
+		Empty:     i.store.Empty() && expected.Number == 1,
+		Holds:     func() bool { return !i.store.Empty() },
+		Absent:    i.node.Absent,
+		Questions: i.members,
+		Listen:    listen,
+		Log:       i.log.Named("gossip"),
 	})
 	if err != nil {
 		return err

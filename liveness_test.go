@@ -21,7 +21,9 @@ func TestStuckApplierHoldsUpNobody(t *testing.T) {
 	const jobs = 20
 	c := foxmqtest.Start(t, 4, func(o *foxmq.Options) { o.NodeTimeout, o.AllowAnonymousLogin = 2*time.Second, true })
 	var done sync.Map
-	healthy := kit.Dial(t, c.Addr(0), client.Options{OnMessage: func(p *mqtt.Publish) { done.Store(string(p.Payload), true) }})
+	healthy := kit.Dial(t, c.Addr(0), client.Options{OnMessage: func(p *mqtt.Publish) {
+		done.Store(string(p.Payload), true)
+	}})
 	worker := kit.Dial(t, c.Addr(3), client.Options{})
 	reader := kit.Dial(t, c.Addr(3), client.Options{Version: mqtt.V311})
 	kit.Subscribe(t, healthy, "$share/g/jobs", 1)

@@ -159,7 +159,9 @@ func TestZeroIsTheDefault(t *testing.T) {
 }
 
 func TestOffIsZero(t *testing.T) {
-	fromFlags, err := load(t, source{args: []string{"--sys-interval=0", "--node-timeout=0", "--max-keep-alive=0", "--ban-after=0"}})
+	fromFlags, err := load(t, source{args: []string{
+		"--sys-interval=0", "--node-timeout=0", "--max-keep-alive=0", "--ban-after=0",
+	}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -184,7 +186,9 @@ func TestNumbersAndBooleansInTheFile(t *testing.T) {
 }
 
 func TestOtherNamesInTheEnvironment(t *testing.T) {
-	c, err := load(t, source{env: map[string]string{"SECRET_KEY": "aa", "FOXMQ_LOG": "debug", "FOXMQ_LOG_FORMAT": "json"}})
+	c, err := load(t, source{env: map[string]string{
+		"SECRET_KEY": "aa", "FOXMQ_LOG": "debug", "FOXMQ_LOG_FORMAT": "json",
+	}})
 	if err != nil || c.SecretKey != "aa" || c.LogFormat != "json" {
 		t.Errorf("%+v, %v", c, err)
 	}
@@ -202,16 +206,28 @@ func TestErrorsNameTheirSource(t *testing.T) {
 		{source{args: []string{"--max-pending-bytes=99999999999GiB"}}, "want a size"},
 		{source{args: []string{"--connect-timeout=-1s"}}, "want a time from 1s to 3600s"},
 		{source{env: map[string]string{"FOXMQ_MAX_INFLIGHT": "x"}}, "FOXMQ_MAX_INFLIGHT: want a number"},
-		{source{env: map[string]string{"FOXMQ_SILENT_CONNECT_ERRORS": "x"}}, "_SILENT_CONNECT_ERRORS: want true or false"},
+		{
+			source{env: map[string]string{"FOXMQ_SILENT_CONNECT_ERRORS": "x"}},
+			"_SILENT_CONNECT_ERRORS: want true or false",
+		},
 		{source{file: "\nmax-inflight = 0\n"}, "foxmq.toml:2: max-inflight: want a number"},
 		{source{file: "log = 'json'\nlogs = 1\n"}, `foxmq.toml:2: unknown key "logs"`},
 		{source{file: "[log]\nformat = 'json'\n"}, "foxmq.toml:1: log: want a string, a number or a boolean"},
 		{source{file: "log = [\n"}, "foxmq.toml:1: "},
 		{source{args: []string{"-k", "aa", "-f", "f"}}, "both secret-key and secret-key-file are set"},
 		{source{args: []string{"--node-timeout=20ms"}}, "node-timeout is less than 1s"},
-		{source{args: []string{"--max-packet-size=1MiB", "--max-pending-bytes=1MiB"}}, "max-pending-bytes is less than max-packet-size plus 320 bytes"},
-		{source{args: []string{"--max-packet-size=1MiB", "--max-queued-bytes=1MiB"}}, "max-queued-bytes is less than max-packet-size plus 320 bytes"},
-		{source{args: []string{"--max-queued-bytes-total=1KiB"}}, "max-queued-bytes-total is less than max-packet-size plus 320 bytes"},
+		{
+			source{args: []string{"--max-packet-size=1MiB", "--max-pending-bytes=1MiB"}},
+			"max-pending-bytes is less than max-packet-size plus 320 bytes",
+		},
+		{
+			source{args: []string{"--max-packet-size=1MiB", "--max-queued-bytes=1MiB"}},
+			"max-queued-bytes is less than max-packet-size plus 320 bytes",
+		},
+		{
+			source{args: []string{"--max-queued-bytes-total=1KiB"}},
+			"max-queued-bytes-total is less than max-packet-size plus 320 bytes",
+		},
 		{source{args: []string{"--tls-cert-file=f"}}, "tls-cert-file and tls-key-file go together"},
 		{source{args: []string{"--tls-client-crl-file=f"}}, "tls-client-crl-file needs tls-client-ca-file"},
 		{source{args: []string{"--tls-username-from-cert"}}, "tls-username-from-cert needs tls-client-ca-file"},
@@ -235,7 +251,9 @@ func TestNoErrorRepeatsTheKey(t *testing.T) {
 }
 
 func TestNetworks(t *testing.T) {
-	c, err := load(t, source{args: []string{"--trusted-proxies= 10.1.2.3/8, ::1,192.0.2.1,,2001:db8::/32,::ffff:192.0.2.2"}})
+	c, err := load(t, source{
+		args: []string{"--trusted-proxies= 10.1.2.3/8, ::1,192.0.2.1,,2001:db8::/32,::ffff:192.0.2.2"},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -287,7 +305,8 @@ func TestEveryOptionIsUsed(t *testing.T) {
 			t.Fatal(err)
 		}
 		ast.Inspect(file, func(n ast.Node) bool {
-			if s, ok := n.(*ast.SelectorExpr); ok && (types.ExprString(s.X) == "o" || strings.HasSuffix(types.ExprString(s.X), ".options")) {
+			if s, ok := n.(*ast.SelectorExpr); ok &&
+				(types.ExprString(s.X) == "o" || strings.HasSuffix(types.ExprString(s.X), ".options")) {
 				used[s.Sel.Name] = true
 			}
 			f, ok := n.(*ast.FuncDecl)

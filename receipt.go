@@ -65,7 +65,13 @@ func VerifyReceipt(encoded, addressBook, payload []byte) (*Receipt, error) {
 	r := &Receipt{ClientID: m.ClientID, User: m.User, Node: m.Node, Signers: p.Signers}
 	r.Place = Place{Index: p.Index, Number: m.Number, Time: time.Unix(0, p.Entry.Time).UTC()}
 	r.Message, _ = messageOf(&mqtt.Publish{
-		Topic: m.Topic, Payload: m.Payload, QoS: m.QoS, Retain: m.Retain, HasExpiry: m.HasExpiry, Expiry: m.Expiry, Forward: m.Properties,
+		Topic:     m.Topic,
+		Payload:   m.Payload,
+		QoS:       m.QoS,
+		Retain:    m.Retain,
+		HasExpiry: m.HasExpiry,
+		Expiry:    m.Expiry,
+		Forward:   m.Properties,
 	})
 	return r, nil
 }

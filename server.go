@@ -94,7 +94,13 @@ func New(o Options) (*Server, error) {
 	if err := o.resolve(); err != nil {
 		return nil, fmt.Errorf("foxmq: %w", err)
 	}
-	s := &Server{options: o, log: logging.Zap(o.Logger), inside: listener.NewHandoff(), createdAt: time.Now(), changed: make(chan struct{})}
+	s := &Server{
+		options:   o,
+		log:       logging.Zap(o.Logger),
+		inside:    listener.NewHandoff(),
+		createdAt: time.Now(),
+		changed:   make(chan struct{}),
+	}
 	s.hooks = brokerHooks(o.Hooks)
 	s.events = newEvents(o.Hooks, &s.hooks, s.log.Named("hooks"))
 	if o.SourcesFile != "" {
@@ -263,7 +269,8 @@ func (s *Server) dial(ctx context.Context, program string) (net.Conn, error) {
 // Client returns a client for the program itself, which is trusted and needs no socket. The name
 // appears in the log and in the client id. Client can be called before Run and Ready.
 func (s *Server) Client(name string) (*Client, error) {
-	c, err := newClient(name, func(ctx context.Context) (net.Conn, error) { return s.dial(ctx, name) }, s.options.Logger)
+	c, err := newClient(name, func(ctx context.Context) (net.Conn, error) { return s.dial(ctx, name) },
+		s.options.Logger)
 	if err == nil {
 		c.awaitAgreement = s.awaitAgreement
 	}
@@ -353,7 +360,8 @@ func (s *Server) prepareRestart(id *identity.Identity, err error) (again bool, _
 		s.log.Info("starting again, in another epoch")
 	case errors.Is(err, node.ErrInstalled):
 		s.log.Info("starting again from a checkpoint of the cluster")
-	case id.Peers() && (errors.Is(err, node.ErrDiverged) || errors.Is(err, node.ErrPast) || errors.Is(err, node.ErrCorrupt) || errors.As(err, &corrupt)):
+	case id.Peers() && (errors.Is(err, node.ErrDiverged) || errors.Is(err, node.ErrPast) ||
+		errors.Is(err, node.ErrCorrupt) || errors.As(err, &corrupt)):
 		err := setAside(id.DataDir, s.log, err)
 		return err == nil, err
 	case errors.Is(err, ErrRemoved):
@@ -362,9 +370,12 @@ func (s *Server) prepareRestart(id *identity.Identity, err error) (again bool, _
 		}
 		return false, hint.With(err, "erase all copies of its key; %s", identity.HowToReturn)
 	case errors.Is(err, node.ErrTwoLinks):
-		return false, hint.With(err, "keys of former members may be misused; compare foxmq members on the others, and stop those that differ")
+		return false, hint.With(err,
+			"keys of former members may be misused; compare foxmq members on the others, and stop those that differ")
 	case errors.Is(err, node.ErrHistories):
-		return false, hint.With(err, "to keep this node's data, stop all nodes and restore the old data on the others, too; to drop it and join the others, remove %s", id.DataDir)
+		return false, hint.With(err,
+			"to keep this node's data, stop all nodes and restore the old data on the others, too; to drop it and join the others, remove %s",
+			id.DataDir)
 	default:
 		return false, err
 	}
@@ -383,7 +394,8 @@ func setAside(dir string, log *zap.Logger, why error) error {
 		log.Warn("the cluster went on from another copy of its data than this node has; this one is kept aside", kept)
 		return nil
 	}
-	log.Error("this node's state is wrong; it is kept aside, and fetched from the other members if they have it", zap.Error(why), kept)
+	log.Error("this node's state is wrong; it is kept aside, and fetched from the other members if they have it",
+		zap.Error(why), kept)
 	return nil
 }
 
@@ -392,7 +404,11 @@ func setAside(dir string, log *zap.Logger, why error) error {
 func (s *Server) pinPorts(i *instance) {
 	o := &s.options
 	for name, addr := range map[string]*string{
-		"mqtt": &o.MQTTAddr, "mqtts": &o.MQTTSAddr, "ws": &o.WebSocketsAddr, "wss": &o.SecureWebSocketsAddr, "quic": &o.QUICAddr,
+		"mqtt":  &o.MQTTAddr,
+		"mqtts": &o.MQTTSAddr,
+		"ws":    &o.WebSocketsAddr,
+		"wss":   &o.SecureWebSocketsAddr,
+		"quic":  &o.QUICAddr,
 	} {
 		if at := i.listeners.Addr(name); at != nil {
 			*addr = withPortOf(*addr, at)

@@ -65,14 +65,21 @@ type ClientState struct {
 // a longer list may miss or repeat some while clients come and go. It fails beyond 500,000.
 func (s *Server) Clients(ctx context.Context) (all []ClientState, err error) {
 	err = s.manage(ctx, func(ctx context.Context, i *instance) error {
-		for q := (inspect.ClientQuery{Sort: "clientid", Paging: inspect.Paging{Page: 1, Limit: 10_000, Order: "asc"}}); ; q.Page++ {
+		for q := (inspect.ClientQuery{
+			Sort:   "clientid",
+			Paging: inspect.Paging{Page: 1, Limit: 10_000, Order: "asc"},
+		}); ; q.Page++ {
 			if err := q.Check(); err != nil {
 				return err
 			}
 			page, err := i.cluster.Clients(ctx, &q)
 			for _, c := range page.Data {
 				address, _ := netip.ParseAddr(c.IPAddress) // zero if there is none
-				all = append(all, ClientState{ClientInfo{c.ClientID, c.Username, address, byte(c.ProtoVer)}, c.Node, c.Connected, c.Subscriptions, c.Queued})
+				all = append(all, ClientState{
+					ClientInfo{c.ClientID, c.Username, address, byte(c.ProtoVer)},
+					c.Node,
+					c.Connected, c.Subscriptions, c.Queued,
+				})
 			}
 			if err != nil || !page.Meta.HasNext {
 				return err
@@ -109,9 +116,18 @@ func (s *Server) Stats(ctx context.Context) (Stats, error) {
 	}
 	b, n := i.broker.Stats(), i.node.Status()
 	return Stats{
-		Clients: b.Clients, Received: b.Received, Sent: b.Delivered, BytesReceived: b.BytesReceived, BytesSent: b.BytesSent,
-		Index: i.Index(), Sessions: n.Machine.Sessions, Retained: n.Machine.Retained, Quorum: n.Quorum,
-		Members: container.Map(i.memberList().Members, func(m admin.Member) Member { return Member{m.Node, m.Address, m.Self, m.Connected} }),
+		Clients:       b.Clients,
+		Received:      b.Received,
+		Sent:          b.Delivered,
+		BytesReceived: b.BytesReceived,
+		BytesSent:     b.BytesSent,
+		Index:         i.Index(),
+		Sessions:      n.Machine.Sessions,
+		Retained:      n.Machine.Retained,
+		Quorum:        n.Quorum,
+		Members: container.Map(i.memberList().Members, func(m admin.Member) Member {
+			return Member{m.Node, m.Address, m.Self, m.Connected}
+		}),
 	}, nil
 }
 
@@ -132,7 +148,12 @@ func (s *Server) Users(ctx context.Context) (all []User, err error) {
 			page, more := i.clusterUsers.List(after)
 			for _, u := range page {
 				rules := container.Map(u.Rules, func(r users.Rule) Rule { return Rule(r) })
-				all = append(all, User{Name: u.Name, SCRAM: strings.HasPrefix(u.Hash, passwords.SCRAMPrefix), Superuser: u.Superuser, Rules: rules})
+				all = append(all, User{
+					Name:      u.Name,
+					SCRAM:     strings.HasPrefix(u.Hash, passwords.SCRAMPrefix),
+					Superuser: u.Superuser,
+					Rules:     rules,
+				})
 			}
 			if !more {
 				return nil
@@ -169,7 +190,9 @@ func (s *Server) SetUser(ctx context.Context, u User) error {
 		}
 		return nil
 	}
-	return s.manage(ctx, func(ctx context.Context, i *instance) error { return i.clusterUsers.Set(ctx, u.Name, change) })
+	return s.manage(ctx, func(ctx context.Context, i *instance) error {
+		return i.clusterUsers.Set(ctx, u.Name, change)
+	})
 }
 
 // RemoveUser removes a user of the cluster and closes its connections, or returns ErrNotFound.
@@ -252,7 +275,13 @@ func (s *Server) PublishAs(ctx context.Context, clientID string, m Message) (Pla
 	interrupted := false
 	err = s.manage(ctx, func(ctx context.Context, i *instance) (err error) {
 		at, err = i.broker.PublishAs(ctx, clientID, replica.Message{
-			Topic: p.Topic, Payload: p.Payload, QoS: p.QoS, Retain: p.Retain, Properties: p.Forward, HasExpiry: p.HasExpiry, Expiry: p.Expiry,
+			Topic:      p.Topic,
+			Payload:    p.Payload,
+			QoS:        p.QoS,
+			Retain:     p.Retain,
+			Properties: p.Forward,
+			HasExpiry:  p.HasExpiry,
+			Expiry:     p.Expiry,
 		})
 		interrupted = errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 		return err

@@ -90,17 +90,41 @@ func (o *Options) configureBroker(c *broker.Config) {
 
 func (o *Options) listenerConfig(log *zap.Logger) listener.Config {
 	return listener.Config{
-		Log: log, MQTTAddr: o.MQTTAddr, UnixSocket: o.UnixSocket, MQTTS: o.MQTTS, MQTTSAddr: o.MQTTSAddr, QUIC: o.QUIC, QUICAddr: o.QUICAddr,
-		WebSockets: o.WebSockets, WebSocketsAddr: o.WebSocketsAddr, WebSocketsOrigins: o.WebSocketsOrigins,
-		SecureWebSockets: o.SecureWebSockets, SecureWebSocketsAddr: o.SecureWebSocketsAddr,
-		ProxyProtocol: o.ProxyProtocol, TrustedProxies: o.TrustedProxies, ConnectTimeout: o.ConnectTimeout, MaxKeepAlive: o.MaxKeepAlive,
-		TLSCertFile: o.TLSCertFile, TLSKeyFile: o.TLSKeyFile, ServerName: o.ServerName, SecretKey: o.SecretKey,
-		TLSClientCAFile: o.TLSClientCAFile, TLSClientCRLFile: o.TLSClientCRLFile, TLSUsernameFromCert: o.TLSUsernameFromCert,
-		AdminAddr: o.AdminAddr, AdminTLS: o.AdminTLS, AdminTLSCertFile: o.AdminTLSCertFile, AdminTLSKeyFile: o.AdminTLSKeyFile,
+		Log:                  log,
+		MQTTAddr:             o.MQTTAddr,
+		UnixSocket:           o.UnixSocket,
+		MQTTS:                o.MQTTS,
+		MQTTSAddr:            o.MQTTSAddr,
+		QUIC:                 o.QUIC,
+		QUICAddr:             o.QUICAddr,
+		WebSockets:           o.WebSockets,
+		WebSocketsAddr:       o.WebSocketsAddr,
+		WebSocketsOrigins:    o.WebSocketsOrigins,
+		SecureWebSockets:     o.SecureWebSockets,
+		SecureWebSocketsAddr: o.SecureWebSocketsAddr,
+		ProxyProtocol:        o.ProxyProtocol,
+		TrustedProxies:       o.TrustedProxies,
+		ConnectTimeout:       o.ConnectTimeout,
+		MaxKeepAlive:         o.MaxKeepAlive,
+		TLSCertFile:          o.TLSCertFile,
+		TLSKeyFile:           o.TLSKeyFile,
+		ServerName:           o.ServerName,
+		SecretKey:            o.SecretKey,
+		TLSClientCAFile:      o.TLSClientCAFile,
+		TLSClientCRLFile:     o.TLSClientCRLFile,
+		TLSUsernameFromCert:  o.TLSUsernameFromCert,
+		AdminAddr:            o.AdminAddr,
+		AdminTLS:             o.AdminTLS,
+		AdminTLSCertFile:     o.AdminTLSCertFile,
+		AdminTLSKeyFile:      o.AdminTLSKeyFile,
 	}
 }
 
 // statusLimits returns the limits whose use the status reports.
 func (o *Options) statusLimits() status.Limits {
-	return status.Limits{MaxConnections: o.MaxConnections, MaxPendingBytes: o.MaxPendingBytes, MaxQueuedBytesTotal: o.MaxQueuedBytesTotal}
+	return status.Limits{
+		MaxConnections:      o.MaxConnections,
+		MaxPendingBytes:     o.MaxPendingBytes,
+		MaxQueuedBytesTotal: o.MaxQueuedBytesTotal,
+	}
 }

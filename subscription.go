@@ -123,7 +123,9 @@ func RetainAsPublished() SubscribeOption {
 // Subscribe returns when the subscription is active, and the handler may have been called by then.
 // The context limits only this call: the subscription lasts until it or the client is closed, or
 // the server stops. Retained messages come first.
-func (c *Client) Subscribe(ctx context.Context, filter string, handle Handler, options ...SubscribeOption) (*Subscription, error) {
+func (c *Client) Subscribe(
+	ctx context.Context, filter string, handle Handler, options ...SubscribeOption,
+) (*Subscription, error) {
 	o := subscribeOptions{Subscription: mqtt.Subscription{Filter: filter, QoS: 2}}
 	for _, change := range options {
 		change(&o)
@@ -183,11 +185,19 @@ func (c *Client) feed(o *subscribeOptions) (client.Link, client.Feed, error) {
 	case o.QoS > 2:
 		return client.Link{}, client.Feed{}, &ReasonError{Code: byte(mqtt.QoSNotSupported)}
 	case o.NoLocal && (o.durable != "" || group != ""):
-		return client.Link{}, client.Feed{}, errors.New("foxmq: NoLocal cannot be used with a durable or shared subscription")
+		return client.Link{}, client.Feed{}, errors.New(
+			"foxmq: NoLocal cannot be used with a durable or shared subscription",
+		)
 	case o.NoLocal && o.from != "":
 		return client.Link{}, client.Feed{}, errors.New("foxmq: NoLocal cannot be used with From, After or FromTime")
 	}
-	feed := client.Feed{ID: subscriptionID(o.Filter), Filters: []mqtt.Subscription{o.Subscription}, Positions: true, Senders: o.sender, From: o.from}
+	feed := client.Feed{
+		ID:        subscriptionID(o.Filter),
+		Filters:   []mqtt.Subscription{o.Subscription},
+		Positions: true,
+		Senders:   o.sender,
+		From:      o.from,
+	}
 	if o.durable == "" {
 		return c.link(c.id + "/" + rand.Text()), feed, nil
 	}
@@ -296,7 +306,8 @@ func (s *Subscription) deliver(r *client.Received) {
 			return
 		}
 		pause := backoff.Next()
-		s.client.log.Warn("handler failed; the message comes again", "filter", s.filter, "topic", r.Topic, "pause", pause, "error", err)
+		s.client.log.Warn("handler failed; the message comes again", "filter", s.filter,
+			"topic", r.Topic, "pause", pause, "error", err)
 		if !pace.Sleep(s.ctx, pause) || !r.StillOwned() {
 			return
 		}

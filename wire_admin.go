@@ -29,12 +29,25 @@ import (
 
 func (i *instance) openAdmin() (*admin.Server, error) {
 	cfg := admin.Config{
-		Addr: i.options.AdminAddr, Network: i.machine.Network, Node: i, Logger: i.log.Named("admin"),
-		Status: func() any { return i.monitor.Status() }, Metrics: status.NewCollector(i.monitor.Status), Cluster: i.cluster, Members: i.memberList,
-		Settings: &i.server.limits, Offloader: &i.server.offloader, Tracer: i.tracer, Graph: i.node.Graph(), Bridges: i.bridges,
-		Host: i.node, Broker: i.broker, History: i.history, KeepStream: i.historySettings.Keep,
-		Dial:  func(ctx context.Context) (net.Conn, error) { return i.server.dial(ctx, "admin") },
-		Pages: func(api *admin.Server) http.Handler { return web.New(api, &i.server.sessions) },
+		Addr:       i.options.AdminAddr,
+		Network:    i.machine.Network,
+		Node:       i,
+		Logger:     i.log.Named("admin"),
+		Status:     func() any { return i.monitor.Status() },
+		Metrics:    status.NewCollector(i.monitor.Status),
+		Cluster:    i.cluster,
+		Members:    i.memberList,
+		Settings:   &i.server.limits,
+		Offloader:  &i.server.offloader,
+		Tracer:     i.tracer,
+		Graph:      i.node.Graph(),
+		Bridges:    i.bridges,
+		Host:       i.node,
+		Broker:     i.broker,
+		History:    i.history,
+		KeepStream: i.historySettings.Keep,
+		Dial:       func(ctx context.Context) (net.Conn, error) { return i.server.dial(ctx, "admin") },
+		Pages:      func(api *admin.Server) http.Handler { return web.New(api, &i.server.sessions) },
 	}
 	i.backend.Configure(&cfg)
 	cfg.Note = func() string {
@@ -60,8 +73,11 @@ func (i *instance) listenAdmin(cfg admin.Config) (*admin.Server, error) {
 		cfg.Addr = net.JoinHostPort(host, "0")
 		s, err = admin.Listen(cfg)
 		if err == nil {
-			cfg.Logger.Warn("the default admin port is taken, so this node listens on a free one", zap.Stringer("admin_addr", s.Addr()),
-				zap.String("taken_by", holder), zap.String("hint", "name it to commands with --admin-addr, or start the node with a port of your choice"))
+			cfg.Logger.Warn("the default admin port is taken, so this node listens on a free one",
+				zap.Stringer("admin_addr", s.Addr()),
+				zap.String("taken_by", holder),
+				zap.String("hint",
+					"name it to commands with --admin-addr, or start the node with a port of your choice"))
 		}
 	}
 	if err != nil {
@@ -139,9 +155,19 @@ func (i *instance) createAdminParts() {
 	if i.machine.Clock == nil { // real processor time means nothing on a simulated clock
 		i.monitor.Processor = &cores.Watch{}
 	}
-	i.cluster = inspect.New(inspect.Config{State: i.node, Broker: i.broker, Members: i.members, Reading: i.reading, Problems: i.problems})
+	i.cluster = inspect.New(inspect.Config{
+		State:    i.node,
+		Broker:   i.broker,
+		Members:  i.members,
+		Reading:  i.reading,
+		Problems: i.problems,
+	})
 	i.offload = drain.Node{
-		Load: i.load, Shed: i.broker.Shed, Confirm: i.node.Confirm, Others: drain.ShareLoad(i.members, i.load), Log: i.log.Named("offload"),
+		Load:    i.load,
+		Shed:    i.broker.Shed,
+		Confirm: i.node.Confirm,
+		Others:  drain.ShareLoad(i.members, i.load),
+		Log:     i.log.Named("offload"),
 	}
 }
 
@@ -167,9 +193,19 @@ func (i *instance) Index() uint64 { return i.node.Index() }
 // from it.
 func (i *instance) readStatus() status.Status {
 	s := status.Status{
-		Version: buildinfo.Version(), Member: i.id.Self, Alone: i.backend.Alone(), Node: i.node.Status(), Broker: i.broker.Stats(),
-		Memory: status.ReadMemory(), Users: i.users.Stats(), Guard: i.guard.Stats(), Doors: i.listeners.Stats(),
-		Store: status.SummarizeStore(i.store.Stats()), QUIC: i.listeners.QUIC(), Sources: i.sources.Status(), History: i.history.Stats(),
+		Version: buildinfo.Version(),
+		Member:  i.id.Self,
+		Alone:   i.backend.Alone(),
+		Node:    i.node.Status(),
+		Broker:  i.broker.Stats(),
+		Memory:  status.ReadMemory(),
+		Users:   i.users.Stats(),
+		Guard:   i.guard.Stats(),
+		Doors:   i.listeners.Stats(),
+		Store:   status.SummarizeStore(i.store.Stats()),
+		QUIC:    i.listeners.QUIC(),
+		Sources: i.sources.Status(),
+		History: i.history.Stats(),
 	}
 	s.Ready, s.Reason = i.Ready()
 	s.Bridges, s.Losses = i.bridges.RedactedStatus(), i.broker.Losses().Snapshot()
@@ -185,7 +221,9 @@ func (i *instance) readStatus() status.Status {
 
 // problems returns the problems of the whole cluster.
 func (i *instance) problems(ctx context.Context, nodes inspect.Nodes) []inspect.Problem {
-	return status.ClusterProblems(i.id.Self, nodes, sync.OnceValue(func() bridge.Overview { return i.bridges.List(ctx).Redacted() }))
+	return status.ClusterProblems(i.id.Self, nodes, sync.OnceValue(func() bridge.Overview {
+		return i.bridges.List(ctx).Redacted()
+	}))
 }
 
 func (i *instance) reading() inspect.Reading {

@@ -28,9 +28,18 @@ import (
 func (i *instance) brokerConfig() broker.Config {
 	o := i.options
 	c := broker.Config{
-		Stream: i.node.Pool(), State: i.node, Users: fileUsers{i.users}, Permissions: i.users, Watch: i.guard, Log: i.log.Named("mqtt::broker"),
-		SystemTime: i.node.SystemTime, Hooks: i.server.hooks, Accounts: i.askSources, Entries: i.keyValueChanged,
-		Alone: func() bool { return !i.gossip.hasPeers() }, NamesUsers: func() bool { return i.node.Node().Level() >= level.Queues },
+		Stream:      i.node.Pool(),
+		State:       i.node,
+		Users:       fileUsers{i.users},
+		Permissions: i.users,
+		Watch:       i.guard,
+		Log:         i.log.Named("mqtt::broker"),
+		SystemTime:  i.node.SystemTime,
+		Hooks:       i.server.hooks,
+		Accounts:    i.askSources,
+		Entries:     i.keyValueChanged,
+		Alone:       func() bool { return !i.gossip.hasPeers() },
+		NamesUsers:  func() bool { return i.node.Node().Level() >= level.Queues },
 
 		Level:          func() uint64 { return i.node.Node().Level() },
 		UserLimits:     i.userLimits,
@@ -138,7 +147,9 @@ func (i *instance) certifiesUsers() bool {
 type fileUsers struct{ store *users.Store }
 
 // Authenticate implements broker.Authenticator.
-func (g fileUsers) Authenticate(ctx context.Context, from netip.Addr, user string, password []byte) (broker.Login, error) {
+func (g fileUsers) Authenticate(
+	ctx context.Context, from netip.Addr, user string, password []byte,
+) (broker.Login, error) {
 	return g.store.Authenticate(ctx, from, user, password)
 }
 
@@ -148,7 +159,10 @@ func (i *instance) scramStep(ctx context.Context, a *broker.Attempt) (*broker.Gr
 	if !begun {
 		x, challenge, err := i.users.BeginSCRAM(a.Data, i.clusterUsers.Hash)
 		if err != nil {
-			return nil, &mqtt.Error{Code: mqtt.BadUserNameOrPassword, Detail: "want SCRAM's first message, without channel binding"}
+			return nil, &mqtt.Error{
+				Code:   mqtt.BadUserNameOrPassword,
+				Detail: "want SCRAM's first message, without channel binding",
+			}
 		}
 		a.User = x.User
 		a.Reply = challenge
@@ -160,7 +174,10 @@ func (i *instance) scramStep(ctx context.Context, a *broker.Attempt) (*broker.Gr
 	}
 	login, signature, err := x.Finish(ctx, a.Address, a.Data)
 	if x.Hash == nil && errors.Is(err, users.ErrWrong) {
-		return nil, &mqtt.Error{Code: mqtt.BadUserNameOrPassword, Detail: "the user is unknown, or its password was set without --scram"}
+		return nil, &mqtt.Error{
+			Code:   mqtt.BadUserNameOrPassword,
+			Detail: "the user is unknown, or its password was set without --scram",
+		}
 	}
 	a.Reply = signature
 	if err != nil || login.Stands() {
@@ -198,7 +215,13 @@ func (i *instance) askSources(ctx context.Context, a *broker.Attempt) (*broker.G
 	case g.Login != nil:
 		return &broker.Grant{Account: g.Login}, nil
 	}
-	grant := &broker.Grant{User: g.User, NameIsToken: g.NameIsToken, Rules: g.Rules, Open: !g.Closed, Expires: g.Expires}
+	grant := &broker.Grant{
+		User:        g.User,
+		NameIsToken: g.NameIsToken,
+		Rules:       g.Rules,
+		Open:        !g.Closed,
+		Expires:     g.Expires,
+	}
 	if g.Account != nil {
 		grant.Account = g.Account
 	}
@@ -209,8 +232,13 @@ func (i *instance) askSources(ctx context.Context, a *broker.Attempt) (*broker.G
 // through the broker.
 func (i *instance) newClusterUsers() *replicated.Store {
 	return replicated.New(replicated.Config{
-		Passwords: i.users, Open: i.sources.ClusterOpen, Level: func() uint64 { return i.node.Node().Level() }, Log: i.log.Named("users"),
-		Put: func(ctx context.Context, cmd *replica.Put) (replica.Outcome, error) { return i.broker.Put(ctx, cmd) },
+		Passwords: i.users,
+		Open:      i.sources.ClusterOpen,
+		Level:     func() uint64 { return i.node.Node().Level() },
+		Log:       i.log.Named("users"),
+		Put: func(ctx context.Context, cmd *replica.Put) (replica.Outcome, error) {
+			return i.broker.Put(ctx, cmd)
+		},
 	})
 }
 
@@ -229,8 +257,15 @@ func (i *instance) keyValueChanged(e *replica.KeyValue) (usersChanged bool) {
 func (i *instance) newBridges() *bridge.Bridges {
 	cluster := i.id.Founding.Hash()
 	return bridge.New(bridge.Config{
-		Cluster: hex.EncodeToString(cluster[:8]), SecretsDir: i.secretsDir(), NodeTimeout: i.options.NodeTimeout,
-		Stream: i.broker, Node: i.node, History: i.history, Members: i.members, Losses: i.broker.Losses(), Log: i.log.Named("bridge"),
+		Cluster:     hex.EncodeToString(cluster[:8]),
+		SecretsDir:  i.secretsDir(),
+		NodeTimeout: i.options.NodeTimeout,
+		Stream:      i.broker,
+		Node:        i.node,
+		History:     i.history,
+		Members:     i.members,
+		Losses:      i.broker.Losses(),
+		Log:         i.log.Named("bridge"),
 	})
 }
 

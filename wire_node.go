@@ -59,7 +59,8 @@ func historySettings(o *Options, dir string, log *zap.Logger) history.Settings {
 	case err != nil:
 		log.Error("keep-stream is not set and its last value is unreadable; keeping no history", zap.Error(err))
 	case last.Keep != "":
-		log.Warn("keep-stream is not set; using its last value. Set it to off to remove the history", zap.String("keep_stream", last.Keep))
+		log.Warn("keep-stream is not set; using its last value. Set it to off to remove the history",
+			zap.String("keep_stream", last.Keep))
 	case len(o.KeepStreamExcept) > 0:
 		log.Warn("keep-stream-except has no effect without keep-stream")
 	}
@@ -89,8 +90,16 @@ func (i *instance) openStore() (*store.Store, error) {
 		durability = store.Sync
 	}
 	s, err := store.Open(store.Config{
-		Dir: id.DataDir, Durability: durability, Logger: log.Named("store"), FS: i.machine.FS, Boot: i.machine.Boot,
-		Replicated: id.Peers(), StopOnDamage: id.Dispensable(), Ours: id.Ours, First: id.First, Level: cmp.Or(i.machine.Level, level.Highest),
+		Dir:          id.DataDir,
+		Durability:   durability,
+		Logger:       log.Named("store"),
+		FS:           i.machine.FS,
+		Boot:         i.machine.Boot,
+		Replicated:   id.Peers(),
+		StopOnDamage: id.Dispensable(),
+		Ours:         id.Ours,
+		First:        id.First,
+		Level:        cmp.Or(i.machine.Level, level.Highest),
 		Used: func() {
 			// The directory may be read-only; then only the peers know that this node had data.
 			if err := id.Remember(); err != nil {
@@ -204,7 +213,8 @@ func (p *peers) run(ctx context.Context) error {
 		if !errors.Is(err, gossip.ErrSocket) || p.id.Peers() {
 			return listener.ExplainInUse(err, "cluster-addr")
 		}
-		p.log.Error("cannot listen for newcomers; retrying", zap.Error(err), zap.String("hint", "--cluster-addr says where"))
+		p.log.Error("cannot listen for newcomers; retrying",
+			zap.Error(err), zap.String("hint", "--cluster-addr says where"))
 		if !pace.Sleep(ctx, listenRetry) {
 			return nil
 		}

@@ -16,11 +16,13 @@ import (
 func TestARestartedNodeHasItsData(t *testing.T) {
 	c := foxmqtest.Start(t, 4)
 	addr := c.Addr(2)
-	if _, err := c.Client(2).Publish(t.Context(), foxmq.Message{Topic: "kept", Payload: []byte("x"), Retain: true}); err != nil {
+	if _, err := c.Client(2).Publish(t.Context(),
+		foxmq.Message{Topic: "kept", Payload: []byte("x"), Retain: true}); err != nil {
 		t.Fatal(err)
 	}
 	c.Stop(2)
-	if _, err := c.Client(1).Publish(t.Context(), foxmq.Message{Topic: "missed", Payload: []byte("y"), Retain: true}); err != nil {
+	if _, err := c.Client(1).Publish(t.Context(),
+		foxmq.Message{Topic: "missed", Payload: []byte("y"), Retain: true}); err != nil {
 		t.Fatal(err)
 	}
 	c.Restart(2)

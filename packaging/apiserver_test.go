@@ -94,13 +94,17 @@ func discover(path string) any {
 		case "/" + base:
 			list := metav1.APIResourceList{GroupVersion: version}
 			for _, kind := range names {
-				list.APIResources = append(list.APIResources, metav1.APIResource{Name: resourceOf(kind), Kind: kind, Namespaced: true})
+				list.APIResources = append(list.APIResources, metav1.APIResource{
+					Name: resourceOf(kind), Kind: kind, Namespaced: true,
+				})
 			}
 			return list
 		}
 		if group, ok := strings.CutSuffix(version, "/v1"); ok {
 			only := metav1.GroupVersionForDiscovery{GroupVersion: version, Version: "v1"}
-			groups.Groups = append(groups.Groups, metav1.APIGroup{Name: group, Versions: []metav1.GroupVersionForDiscovery{only}})
+			groups.Groups = append(groups.Groups, metav1.APIGroup{
+				Name: group, Versions: []metav1.GroupVersionForDiscovery{only},
+			})
 		}
 	}
 	return map[string]any{
@@ -201,7 +205,9 @@ func (s *apiServer) put(resource string, object map[string]any) {
 
 func (s *apiServer) putSecret(name string, data map[string][]byte) {
 	object, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(&corev1.Secret{
-		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"}, ObjectMeta: metav1.ObjectMeta{Name: name}, Data: data,
+		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
+		ObjectMeta: metav1.ObjectMeta{Name: name},
+		Data:       data,
 	})
 	s.put("secrets", object)
 }

@@ -80,8 +80,10 @@ func TestValuesReachTheObjects(t *testing.T) {
 	)
 	objects := m.objects("no") // which YAML takes for false, unless it is quoted
 	objects["batch/v1 Job no-keys"], objects["v1 ServiceAccount no-keys"] = &job, new(any)
-	objects["rbac.authorization.k8s.io/v1 Role no-keys"], objects["rbac.authorization.k8s.io/v1 RoleBinding no-keys"] = &role, &binding
-	objects["monitoring.coreos.com/v1 PodMonitor no"], objects["monitoring.coreos.com/v1 PrometheusRule no"] = &monitor, &rules
+	objects["rbac.authorization.k8s.io/v1 Role no-keys"], objects["rbac.authorization.k8s.io/v1 RoleBinding no-keys"] = &role,
+		&binding
+	objects["monitoring.coreos.com/v1 PodMonitor no"], objects["monitoring.coreos.com/v1 PrometheusRule no"] = &monitor,
+		&rules
 	objects["v1 Secret no-files"] = new(any)
 	decode(t, helm(t, "template", "no", chart, "-n", "brokers", "-f", everything), objects)
 
@@ -101,9 +103,15 @@ func TestValuesReachTheObjects(t *testing.T) {
 		{m.set.Spec.Replicas, "7"},
 		{jobPod.InitContainers[0].Args[9:], "[no-6.no-nodes:19793]"},
 		{claim, "{accessModes: [ReadWriteOnce], storageClassName: fast, resources: {requests: {storage: 1Ti}}}"},
-		{[]string{node.Image, jobPod.InitContainers[0].Image, jobPod.Containers[0].Image}, "[our/foxmq:1, our/foxmq:1, our/kubectl:1]"},
+		{
+			[]string{node.Image, jobPod.InitContainers[0].Image, jobPod.Containers[0].Image},
+			"[our/foxmq:1, our/foxmq:1, our/kubectl:1]",
+		},
 		{[]any{pod.ImagePullSecrets, jobPod.ImagePullSecrets}, "[[{name: registry}], [{name: registry}]]"},
-		{[]any{pod.NodeSelector, pod.Tolerations, node.Resources}, "[{disk: ssd}, [{operator: Exists}], {limits: {memory: 1Gi}}]"},
+		{
+			[]any{pod.NodeSelector, pod.Tolerations, node.Resources},
+			"[{disk: ssd}, [{operator: Exists}], {limits: {memory: 1Gi}}]",
+		},
 		{[]any{m.clients.Spec.Type, m.clients.Annotations}, "[LoadBalancer, {pool: public}]"},
 		{m.clients.Spec.Ports, "[{name: mqtts, port: 8883, targetPort: 0}]"},
 		{pod.Volumes[1].Secret, "{secretName: logins, optional: false, defaultMode: 0440}"},

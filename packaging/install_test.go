@@ -58,7 +58,8 @@ func (s *apiServer) runJob(t *testing.T, job *batchv1.Job) {
 		"-v", dir + ":" + generate.VolumeMounts[0].MountPath, generate.Image,
 	}, generate.Args...)...)
 	name := store.Args[3]
-	if !slices.Equal(store.Args, []string{"create", "secret", "generic", name, "--from-file=" + store.VolumeMounts[0].MountPath}) {
+	if !slices.Equal(store.Args,
+		[]string{"create", "secret", "generic", name, "--from-file=" + store.VolumeMounts[0].MountPath}) {
 		t.Fatalf("the test does not know kubectl %v", store.Args)
 	}
 	if s.secret(t, name) != nil {
@@ -90,7 +91,8 @@ func TestInstallIsTheOnlyCommand(t *testing.T) {
 	docker(t, "exec", p.container(0), "/foxmq", "status") // these three are in the chart's notes
 	docker(t, "exec", p.container(0), "/foxmq", "user", "add", "--cluster", "alice", "secret")
 	docker(t, "exec", p.container(0), "/foxmq", "user", "permit", "--cluster", "alice", "all #")
-	docker(t, "exec", p.container(0), "/foxmq", "pub", "-u", "alice", "-P", "secret", "-q", "1", "-r", "greeting", "hello")
+	docker(t, "exec", p.container(0), "/foxmq", "pub", "-u", "alice",
+		"-P", "secret", "-q", "1", "-r", "greeting", "hello")
 	got := docker(t, "exec", p.container(4), "/foxmq", "sub", "-u", "alice", "-P", "secret", "-C", "1", "greeting")
 	if got != "hello\n" {
 		t.Errorf("the last pod has %q", got)
@@ -178,11 +180,13 @@ func TestPodsHaveTLSFilesAndMetrics(t *testing.T) {
 	foxmq := []string{"run", "--rm", "--user", fmt.Sprint(os.Getuid()), "-v", dir + ":/foxmq.d"}
 	docker(t, append(foxmq, image, "user", "add", "alice", "secret")...)
 	must(t, s.helm(t, "install", "foxmq", chart, "--set-file", "files.users="+dir+"/users.toml",
-		"--set", "tls.secretName=certificate,tls.only=true,prometheus.enabled=true,prometheus.tlsConfig.serverName="+host))
+		"--set",
+		"tls.secretName=certificate,tls.only=true,prometheus.enabled=true,prometheus.tlsConfig.serverName="+host))
 	p := s.pods(t, "foxmq", "certificate")
 	p.start(t)
 	docker(t, "exec", p.container(0), "/foxmq", "status")
-	pub := append(foxmq, "--network", p.name, image, "pub", "-u", "alice", "-P", "secret", "-q", "1", "greeting", "hello")
+	pub := append(foxmq, "--network", p.name, image, "pub", "-u", "alice",
+		"-P", "secret", "-q", "1", "greeting", "hello")
 	docker(t, append(pub, "--server", "mqtts://"+host+":8883", "--cafile", "/foxmq.d/ca.pem")...)
 	out, err := exec.Command("docker", append(pub, "--server", "mqtt://"+host+":1883")...).CombinedOutput()
 	if !strings.Contains(string(out), "connection refused") {
@@ -200,15 +204,19 @@ func TestPodsHaveTLSFilesAndMetrics(t *testing.T) {
 	}
 	s.get(t, "podmonitors/foxmq", &monitor)
 	endpoint, ports := monitor.Spec.PodMetricsEndpoints[0], p.set.Spec.Template.Spec.Containers[0].Ports
-	port := ports[slices.IndexFunc(ports, func(p corev1.ContainerPort) bool { return p.Name == endpoint.Port })].ContainerPort
-	ip := strings.TrimSpace(docker(t, "inspect", "-f", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", p.container(0)))
+	port := ports[slices.IndexFunc(ports,
+		func(p corev1.ContainerPort) bool { return p.Name == endpoint.Port })].ContainerPort
+	ip := strings.TrimSpace(
+		docker(t, "inspect", "-f", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", p.container(0)),
+	)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(certificate)
 	trust := &tls.Config{RootCAs: roots, ServerName: endpoint.TLSConfig.ServerName}
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: trust}}
 	token := endpoint.Authorization.Credentials
 	for path, want := range map[string]string{"/metrics": "foxmq_ready 1", "/v1/backup": "403 Forbidden"} {
-		request, err := http.NewRequest(http.MethodGet, fmt.Sprintf("%s://%s:%d%s", endpoint.Scheme, ip, port, path), nil)
+		request, err := http.NewRequest(http.MethodGet,
+			fmt.Sprintf("%s://%s:%d%s", endpoint.Scheme, ip, port, path), nil)
 		must(t, err)
 		request.Header.Set("Authorization", "Bearer "+string(p.secrets[token.Name][token.Key]))
 		answer, err := client.Do(request)

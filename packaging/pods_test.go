@@ -77,7 +77,8 @@ func (p *pods) start(t *testing.T) {
 	for i := range p.count() {
 		inPod := strings.NewReplacer("$(NUMBER)", fmt.Sprint(i))
 		args := []string{
-			"run", "-d", "--name", p.container(i), "--network", p.name, "--network-alias", p.host(i), "--read-only", "--cap-drop", "ALL",
+			"run", "-d", "--name", p.container(i), "--network", p.name, "--network-alias",
+			p.host(i), "--read-only", "--cap-drop", "ALL",
 			"--user", fmt.Sprintf("%d:%d", *spec.SecurityContext.RunAsUser, *spec.SecurityContext.RunAsGroup),
 			"--group-add", fmt.Sprint(os.Getgid()), // the group of the files, instead of fsGroup
 		}
@@ -107,7 +108,8 @@ func (p *pods) start(t *testing.T) {
 	}
 	for i := range p.count() {
 		probe := append([]string{"exec", p.container(i)}, node.ReadinessProbe.Exec.Command...)
-		for late := time.Now().Add(2 * time.Minute); exec.Command("docker", probe...).Run() != nil; time.Sleep(time.Second) {
+		for late := time.Now().
+			Add(2 * time.Minute); exec.Command("docker", probe...).Run() != nil; time.Sleep(time.Second) {
 			if time.Now().After(late) {
 				t.Fatalf("pod %d is not ready:\n%s", i, docker(t, "logs", p.container(i)))
 			}

@@ -18,7 +18,8 @@ import (
 )
 
 func newAddressBook() *cobra.Command {
-	return newGroup("address-book", "Write the list of a cluster's nodes, and their keys", newFromRange(), newFromList(), newNewKey())
+	return newGroup("address-book", "Write the list of a cluster's nodes, and their keys",
+		newFromRange(), newFromList(), newNewKey())
 }
 
 func newNewKey() *cobra.Command {
@@ -50,7 +51,8 @@ Existing files are never replaced. If a node finds several keys in its directory
 
 func newFromRange() *cobra.Command {
 	var out bookOutput
-	cmd := newCommand("from-range IP START END", "Write an address book for nodes on one IP address, with the UDP ports from START to END")
+	cmd := newCommand("from-range IP START END",
+		"Write an address book for nodes on one IP address, with the UDP ports from START to END")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ip, err := netip.ParseAddr(args[0])
 		if err != nil {
@@ -98,7 +100,8 @@ type bookOutput struct {
 func (o *bookOutput) bind(cmd *cobra.Command) {
 	cmd.Flags().StringVarP(&o.dir, "output-dir", "O", "foxmq.d", "`directory` for address-book.toml and key_N.pem")
 	cmd.Flags().BoolVarP(&o.force, "force", "f", false, "replace files that exist")
-	cmd.Flags().StringSliceVar(&o.publicKeys, "public-key", nil, "PEM `files` with the nodes' public keys, from new-key (default: generate new keys)")
+	cmd.Flags().StringSliceVar(&o.publicKeys, "public-key", nil,
+		"PEM `files` with the nodes' public keys, from new-key (default: generate new keys)")
 }
 
 func (o *bookOutput) write(cmd *cobra.Command, addrs []string) error {
@@ -113,7 +116,8 @@ func (o *bookOutput) write(cmd *cobra.Command, addrs []string) error {
 	if len(keys) == 0 {
 		rest = "; copy it to each node, beside the key that was made there"
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "wrote %s (nodes: %d)%s\n", filepath.Join(o.dir, config.AddressBookFile), len(addrs), rest)
+	fmt.Fprintf(cmd.OutOrStdout(), "wrote %s (nodes: %d)%s\n",
+		filepath.Join(o.dir, config.AddressBookFile), len(addrs), rest)
 	return nil
 }
 

@@ -73,7 +73,8 @@ func (c *adminClient) exchange(ctx context.Context, method, path string, body an
 	defer answer.Close()
 	data, err := io.ReadAll(io.LimitReader(answer, maxAdminAnswer+1))
 	if len(data) > maxAdminAnswer {
-		return nil, hint.With(fmt.Errorf("the answer is larger than %d MiB", maxAdminAnswer>>20), "ask for less, or use the HTTP API directly")
+		return nil, hint.With(fmt.Errorf("the answer is larger than %d MiB", maxAdminAnswer>>20),
+			"ask for less, or use the HTTP API directly")
 	}
 	return data, err
 }
@@ -113,11 +114,15 @@ func (c *adminClient) send(ctx context.Context, method, path string, body any) (
 		}
 	}
 	var peer string // the IP address and port that answered, even if addr is a host name
-	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(i httptrace.GotConnInfo) { peer = i.Conn.RemoteAddr().String() }})
+	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(i httptrace.GotConnInfo) {
+		peer = i.Conn.RemoteAddr().String()
+	}})
 	token := c.bearer()
 	resp, err := c.do(traced, method, path, encoded, token)
 	if u, ok := errors.AsType[*url.Error](err); ok { // drop the URL; the caller adds the address
-		return nil, hint.With(u.Err, "start the node, or give the address of its admin listener: %s, unless --admin-addr says otherwise", admin.DefaultAddr)
+		return nil, hint.With(u.Err,
+			"start the node, or give the address of its admin listener: %s, unless --admin-addr says otherwise",
+			admin.DefaultAddr)
 	}
 	if err != nil {
 		return nil, err

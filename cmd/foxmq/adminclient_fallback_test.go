@@ -21,13 +21,17 @@ func TestTheDefaultAdminPortIsTaken(t *testing.T) {
 	if err != nil {
 		t.Skip("the test must not ask a listener that is not its own: ", err)
 	}
-	other := &httptest.Server{Listener: first, Config: &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		t.Errorf("the first node is asked for %s", r.URL)
-	})}}
+	other := &httptest.Server{
+		Listener: first,
+		Config: &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			t.Errorf("the first node is asked for %s", r.URL)
+		})},
+	}
 	other.Start()
 	defer other.Close()
 	t.Chdir(t.TempDir())
-	const start, taken = "run -L 127.0.0.1:0 -C 127.0.0.1:0 --allow-anonymous-login", "choose another port with --admin-addr"
+	const start, taken = "run -L 127.0.0.1:0 -C 127.0.0.1:0 --allow-anonymous-login",
+		"choose another port with --admin-addr"
 
 	t.Run("chosen", func(t *testing.T) {
 		expectTyped(t, start+" flag --admin-addr "+admin.DefaultAddr, 1, taken)
@@ -58,7 +62,10 @@ func TestTheDefaultAdminPortIsTaken(t *testing.T) {
 	defer node.Wait()
 	defer stop()
 	node.Go(func() { run(ctx, strings.Fields(start), stdio{nil, io.Discard, log}) })
-	kit.Await(t, "the note of the port", func() bool { _, err := os.Stat("foxmq.d/data/0/" + admin.FallbackFile); return err == nil })
+	kit.Await(t, "the note of the port", func() bool {
+		_, err := os.Stat("foxmq.d/data/0/" + admin.FallbackFile)
+		return err == nil
+	})
 	kit.Await(t, "the node", func() bool { code, _ := typed(t, "health"); return code == 0 })
 	expectTyped(t, "status", 0, "ready")
 	expectTyped(t, "members", 0, "list 1") // which takes the token

@@ -123,10 +123,12 @@ func explainTLS(err error) error {
 		return err
 	}
 	if _, ok := errors.AsType[x509.HostnameError](err); ok {
-		return hint.With(invalid, "use a host name that is in the certificate; --server-name adds one to a node's own certificate")
+		return hint.With(invalid,
+			"use a host name that is in the certificate; --server-name adds one to a node's own certificate")
 	}
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		return hint.With(invalid, "--admin-ca-file takes the certificates to trust; a node writes its own to key_N.crt, beside its key")
+		return hint.With(invalid,
+			"--admin-ca-file takes the certificates to trust; a node writes its own to key_N.crt, beside its key")
 	}
 	return hint.With(invalid, "renew the node's certificate, or correct this machine's clock")
 }

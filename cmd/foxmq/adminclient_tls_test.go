@@ -39,7 +39,9 @@ func expectTyped(t *testing.T, line string, code int, says string) {
 func TestCommandsAskByTLS(t *testing.T) {
 	t.Chdir(t.TempDir())
 	var dir string
-	secure := foxmqtest.Start(t, 1, func(o *foxmq.Options) { o.AdminAddr, o.AdminTLS, dir = "127.0.0.1:0", true, o.Dir })
+	secure := foxmqtest.Start(t, 1, func(o *foxmq.Options) {
+		o.AdminAddr, o.AdminTLS, dir = "127.0.0.1:0", true, o.Dir
+	})
 	plain := foxmqtest.Start(t, 1, func(o *foxmq.Options) { o.AdminAddr = "127.0.0.1:0" })
 	addr, plainAddr := secure.Server(0).Addr("admin").String(), plain.Server(0).Addr("admin").String()
 	trust := " --admin-ca-file " + filepath.Join(dir, "key_0.crt")
@@ -64,7 +66,10 @@ func TestCommandsAskByTLS(t *testing.T) {
 	}
 
 	_, token := typed(t, "token show")
-	client := http.Client{Transport: unverifiedClient.Transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	client := http.Client{
+		Transport:     unverifiedClient.Transport,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
 	resp, err := client.PostForm("https://"+addr+"/login", url.Values{"token": {token}})
 	if err != nil {
 		t.Fatal(err)
@@ -123,16 +128,20 @@ func TestTokenForAnotherMachine(t *testing.T) {
 	var sent strings.Builder // to the listener with TLS
 	usual := plainClient
 	defer func() { plainClient = usual }()
-	plainClient = &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-		if addr != "secure.example:9883" {
-			return new(net.Dialer).DialContext(ctx, network, plain.Listener.Addr().String())
-		}
-		conn, err := new(net.Dialer).DialContext(ctx, network, secure.Listener.Addr().String())
-		return overheard{conn, &sent}, err
-	}}}
+	plainClient = &http.Client{
+		Transport: &http.Transport{DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if addr != "secure.example:9883" {
+				return new(net.Dialer).DialContext(ctx, network, plain.Listener.Addr().String())
+			}
+			conn, err := new(net.Dialer).DialContext(ctx, network, secure.Listener.Addr().String())
+			return overheard{conn, &sent}, err
+		}},
+	}
 
 	const token, warning = " --admin-token 0123456789abcdef", "in clear text"
-	for args, warnings := range map[string]int{"plain.example" + token: 1, "plain.example": 0, "localhost" + token: 0, "[::1]" + token: 0} {
+	for args, warnings := range map[string]int{
+		"plain.example" + token: 1, "plain.example": 0, "localhost" + token: 0, "[::1]" + token: 0,
+	} {
 		if code, said := typed(t, "level --admin-addr "+args); code != 0 || strings.Count(said, warning) != warnings {
 			t.Errorf("%s: exit code %d, and %s", args, code, said)
 		}

@@ -123,7 +123,9 @@ func newAdminCommand(cmd *cobra.Command, run adminFunc) *cobra.Command {
 // newListCommand completes a command that gets a list from a node. The command prints the list with
 // the function write, or unchanged with --json. If path ends in "NAME=", the command's optional
 // argument becomes the value of that query parameter.
-func newListCommand[T any](cmd *cobra.Command, path, jsonHelp string, write func(*cobra.Command, *T) error) *cobra.Command {
+func newListCommand[T any](
+	cmd *cobra.Command, path, jsonHelp string, write func(*cobra.Command, *T) error,
+) *cobra.Command {
 	asJSON := cmd.Flags().Bool("json", false, jsonHelp)
 	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		target := path

@@ -62,7 +62,8 @@ func TestAgreementCommands(t *testing.T) {
 	expect(exitUsage, "--once is empty", "pub", "a", "four", "--once", "")
 	expect(exitUsage, "every publisher would win", "pub", "c", "four", "--first", "--delay", "1s")
 	expect(exitUsage, "--at", "pub", "a", "four", "--at", "noon")
-	expect(exitOK, "", "pub", "b", "never", "--at", time.Now().Add(time.Hour).Format(time.RFC3339), "--timer", "t", "-i", "same")
+	expect(exitOK, "", "pub", "b", "never", "--at", time.Now().Add(time.Hour).Format(time.RFC3339),
+		"--timer", "t", "-i", "same")
 	expect(exitOK, "", "pub", "b", "--cancel", "t", "-i", "same")
 	expect(exitOK, "", "pub", "b", "late", "-r", "--delay", "50ms")
 	expect(exitOK, "late", "sub", "b", "-C", "1")
@@ -106,7 +107,8 @@ func TestALostClaimEndsItsCommand(t *testing.T) {
 	go func() {
 		// The inner shell ignores SIGTERM and holds the output open, so the command returns only if
 		// the whole group is killed.
-		code, _ := against(kit.Context(t), n, "claim", "lock", "--", "sh", "-c", `(trap "" TERM; touch "$0"; sleep 3600) & wait`, file)
+		code, _ := against(kit.Context(t), n, "claim", "lock", "--", "sh",
+			"-c", `(trap "" TERM; touch "$0"; sleep 3600) & wait`, file)
 		ended <- code
 	}()
 	kit.Await(t, "the command runs", func() bool { _, err := os.Stat(file); return err == nil })
@@ -146,7 +148,8 @@ func TestAHangUpStopsTheCommand(t *testing.T) {
 	if signal.Ignored(syscall.SIGHUP) {
 		t.Skip("the test runs under nohup")
 	}
-	code, printed := against(kit.Context(t), lone.StartRisen(t), "claim", "lock", "--", "sh", "-c", "kill -HUP $PPID; sleep 3600")
+	code, printed := against(kit.Context(t), lone.StartRisen(t), "claim", "lock",
+		"--", "sh", "-c", "kill -HUP $PPID; sleep 3600")
 	if code != 128+15 {
 		t.Errorf("exit %d, %q", code, printed)
 	}
@@ -180,7 +183,8 @@ func TestCtrlZDoesNotStopAHolder(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("the test needs /proc")
 	}
-	_, printed := against(kit.Context(t), lone.StartRisen(t), "claim", "lock", "--", "sh", "-c", "grep SigCgt /proc/$PPID/status")
+	_, printed := against(kit.Context(t), lone.StartRisen(t), "claim", "lock",
+		"--", "sh", "-c", "grep SigCgt /proc/$PPID/status")
 	handled, err := strconv.ParseUint(strings.TrimSpace(strings.TrimPrefix(printed, "SigCgt:")), 16, 64)
 	if err != nil || handled&(1<<(syscall.SIGTSTP-1)) == 0 {
 		t.Errorf("SIGTSTP is not handled: %q", printed)

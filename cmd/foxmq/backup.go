@@ -95,7 +95,8 @@ func saveBackup(cmd *cobra.Command, from *adminClient, history bool, to, summary
 	fmt.Fprintln(summary, "saved", describeBackup(b))
 	describeSaved(notes, b.History)
 	if !b.HasHistory && (history || b.History.Bridges.Held > 0) {
-		fmt.Fprintln(notes, "the node runs an earlier release, whose backups hold neither backlog nor history: upgrade it")
+		fmt.Fprintln(notes,
+			"the node runs an earlier release, whose backups hold neither backlog nor history: upgrade it")
 	}
 	return nil
 }
@@ -122,10 +123,12 @@ func describeRestored(w io.Writer, c *history.Contents) {
 	describeBacklogs(w, c, "; it is skipped unless another member has it")
 	describeHistory(w, c)
 	if len(c.Dropped) > 0 {
-		fmt.Fprintf(w, "left out: history on the disk that is later or not provably of this stream, indexes %s\n", listRanges(c.Dropped))
+		fmt.Fprintf(w, "left out: history on the disk that is later or not provably of this stream, indexes %s\n",
+			listRanges(c.Dropped))
 	}
 	if len(c.Erased) > 0 {
-		fmt.Fprintf(w, "left out: payloads erased on this disk, at indexes %s; repeat foxmq history erase for them\n", listSome(c.Erased))
+		fmt.Fprintf(w, "left out: payloads erased on this disk, at indexes %s; repeat foxmq history erase for them\n",
+			listSome(c.Erased))
 	}
 }
 
@@ -154,7 +157,9 @@ func describeBacklogs(w io.Writer, c *history.Contents, consequence string) {
 }
 
 func listRanges(ranges []history.Range) string {
-	return listSome(container.Map(ranges, func(r history.Range) string { return fmt.Sprintf("%d to %d", r.First, r.Last) }))
+	return listSome(container.Map(ranges, func(r history.Range) string {
+		return fmt.Sprintf("%d to %d", r.First, r.Last)
+	}))
 }
 
 // listSome lists the first twenty items, and counts the others.

@@ -28,7 +28,10 @@ func TestNoHalfBackup(t *testing.T) {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			_, _ = io.WriteString(w, `{"error": "no quorum"}`)
 		}, "no quorum"},
-		"something else": {func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "welcome to nginx") }, "not a foxmq backup"},
+		"something else": {
+			func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "welcome to nginx") },
+			"not a foxmq backup",
+		},
 	} {
 		server := httptest.NewServer(c.answer)
 		defer server.Close()
@@ -39,7 +42,8 @@ func TestNoHalfBackup(t *testing.T) {
 		}
 		for _, path := range []string{old, filepath.Join(dir, "new")} {
 			var out, errs bytes.Buffer
-			code := run(t.Context(), []string{"backup", path, "--admin-addr", server.Listener.Addr().String()}, stdio{nil, &out, &errs})
+			code := run(t.Context(), []string{"backup", path, "--admin-addr", server.Listener.Addr().String()},
+				stdio{nil, &out, &errs})
 			if code != exitFailed || !strings.Contains(errs.String(), c.says) || out.Len() > 0 {
 				t.Errorf("%s: exit code %d, %s%s", name, code, out.String(), errs.String())
 			}

@@ -44,7 +44,8 @@ func newBanAdd() *cobra.Command {
 		if err := node.call(cmd.Context(), http.MethodPost, "/v1/bans", request, &ban); err != nil {
 			return err
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "banned %s %s, until %s\n", ban.Kind, printable(ban.Value), banEnd(&ban, "lifted"))
+		fmt.Fprintf(cmd.OutOrStdout(), "banned %s %s, until %s\n",
+			ban.Kind, printable(ban.Value), banEnd(&ban, "lifted"))
 		return nil
 	})
 	config.Bind(cmd.Flags(), &o)
@@ -71,7 +72,8 @@ func newBanList() *cobra.Command {
 func writeBans(cmd *cobra.Command, list *admin.BanList) error {
 	t := newTable(cmd.OutOrStdout(), "KIND\tVALUE\tUNTIL\tNODE\tREASON")
 	for _, b := range list.Bans {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\n", b.Kind, printable(b.Value), banEnd(&b, "forever"), b.Node, printable(b.Reason))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\n",
+			b.Kind, printable(b.Value), banEnd(&b, "forever"), b.Node, printable(b.Reason))
 	}
 	return t.Flush()
 }
@@ -91,8 +93,10 @@ func newDisconnect() *cobra.Command {
 connect again. To prevent that, use foxmq ban.
 
 --admin-addr also reads FOXMQ_ADMIN_ADDR, and the token may be in FOXMQ_ADMIN_TOKEN.`
-	session := cmd.Flags().Bool("session", false, "also delete its session with its subscriptions and queued messages, even if it is not connected")
+	session := cmd.Flags().Bool("session", false,
+		"also delete its session with its subscriptions and queued messages, even if it is not connected")
 	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
-		return node.call(cmd.Context(), http.MethodDelete, "/v1/clients/"+pathSegment(args[0])+"?session="+strconv.FormatBool(*session), nil, nil)
+		return node.call(cmd.Context(), http.MethodDelete,
+			"/v1/clients/"+pathSegment(args[0])+"?session="+strconv.FormatBool(*session), nil, nil)
 	})
 }

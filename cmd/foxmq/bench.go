@@ -53,11 +53,14 @@ func newBench() *cobra.Command {
 		"`name` of a workload to measure; may be repeated (default: all): "+strings.Join(workloadNames(), ", "))
 	flags.StringSliceVar(&b.targets, "target", nil,
 		"`name` of a broker to measure; may be repeated: one, four, mosquitto (default: all that are available)")
-	flags.StringSliceVar(&b.addrs, "addr", nil, "`host:port` of a broker that is already running, to measure instead of the targets")
+	flags.StringSliceVar(&b.addrs, "addr", nil,
+		"`host:port` of a broker that is already running, to measure instead of the targets")
 	flags.DurationVar(&b.config.Duration, "duration", 3*time.Second, "`time` for which each run is measured")
-	flags.DurationVar(&b.config.Warmup, "warmup", time.Second, "`time` for which each run warms up before it is measured")
+	flags.DurationVar(&b.config.Warmup, "warmup", time.Second,
+		"`time` for which each run warms up before it is measured")
 	flags.IntVar(&b.config.Rounds, "rounds", 3, "`number` of runs of each workload with each broker")
-	flags.DurationVar(&b.idle, "idle", 5*time.Second, "`time` to measure a cluster of four without clients; 0: skip this")
+	flags.DurationVar(&b.idle, "idle", 5*time.Second,
+		"`time` to measure a cluster of four without clients; 0: skip this")
 	flags.BoolVar(&b.markdown, "markdown", false, "print the table as Markdown")
 	return cmd
 }

@@ -26,7 +26,10 @@ func TestBenchMeasuresOurNodes(t *testing.T) {
 		t.Fatalf("exit code %d\n%s", code, stderr)
 	}
 	for _, want := range []string{
-		"| 10 → 10, QoS 1, 256 B | one | ", "\n|  | four | ", " |  |\n\nIdle for 0 s, 4 nodes (four): ", "pairs 1/1: one: ",
+		"| 10 → 10, QoS 1, 256 B | one | ",
+		"\n|  | four | ",
+		" |  |\n\nIdle for 0 s, 4 nodes (four): ",
+		"pairs 1/1: one: ",
 	} {
 		if !strings.Contains(stdout+stderr, want) {
 			t.Errorf("%q is missing in\n%s%s", want, stdout, stderr)

@@ -27,7 +27,8 @@ func newBridge() *cobra.Command {
 func newBridgeApply() *cobra.Command {
 	var request admin.BridgeConfig
 	cmd := newCommand("apply [FILE]", "Configure the cluster's bridges from a file")
-	cmd.Long = "Configure the cluster's bridges from a file, on all nodes at once. FILE is " + config.DefaultDir + "/" + spec.File + " by default.\n\n" +
+	cmd.Long = "Configure the cluster's bridges from a file, on all nodes at once. FILE is " +
+		config.DefaultDir + "/" + spec.File + " by default.\n\n" +
 		"A new bridge sends the messages published from now on. A bridge whose name is unchanged continues where it was."
 	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		file := append(args, filepath.Join(config.DefaultDir, spec.File))[0]
@@ -58,7 +59,8 @@ func newBridgeApply() *cobra.Command {
 		say("removed", applied.Removed)
 		return nil
 	})
-	cmd.Flags().BoolVar(&request.Remove, "remove", false, "remove the bridges that are not in the file, and drop their unsent messages")
+	cmd.Flags().BoolVar(&request.Remove, "remove", false,
+		"remove the bridges that are not in the file, and drop their unsent messages")
 	return cmd
 }
 
@@ -85,7 +87,8 @@ func newBridgeSkip() *cobra.Command {
 	cmd := newCommand("skip NAME", "Skip a bridge's oldest unsent message, or several")
 	to := cmd.Flags().Uint64("to", 0, "skip everything before this `index`")
 	all := cmd.Flags().Bool("all", false, "skip all unsent messages")
-	refused := cmd.Flags().Bool("refused", false, "delete the stored messages that the bridge could not deliver (see foxmq bridge refused)")
+	refused := cmd.Flags().Bool("refused", false,
+		"delete the stored messages that the bridge could not deliver (see foxmq bridge refused)")
 	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		path, query := "/v1/bridges/"+pathSegment(args[0]), fmt.Sprint("all=", *all)
 		switch indexed := cmd.Flags().Changed("to"); {

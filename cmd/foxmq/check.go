@@ -132,7 +132,8 @@ func checkAccess(o *foxmq.Options, log *zap.Logger) error {
 	}
 	if _, err := os.Stat(path); id.Alone && errors.Is(err, fs.ErrNotExist) {
 		log.Warn("nobody can connect yet: add a user, or restart with --allow-anonymous-login",
-			zap.String("add_user", "foxmq user add -O "+path+" NAME"), zap.String("or_set", "FOXMQ_ALLOW_ANONYMOUS_LOGIN=true"))
+			zap.String("add_user", "foxmq user add -O "+path+" NAME"),
+			zap.String("or_set", "FOXMQ_ALLOW_ANONYMOUS_LOGIN=true"))
 		return nil
 	}
 	log.Warn("only users of the whole cluster can connect: users.toml has none, and anonymous login is off",

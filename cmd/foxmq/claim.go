@@ -35,7 +35,11 @@ func newClaim() *cobra.Command {
 	var settings struct {
 		Timeout time.Duration `flag:"timeout" short:"W" from:"0" to:"3650d" help:"stop waiting in line after this time, with exit code 27"`
 	}
-	cmd := &cobra.Command{Use: "claim NAME -- COMMAND [ARGUMENT...]", Short: "Run a command while holding a lock", Long: claimLong}
+	cmd := &cobra.Command{
+		Use:   "claim NAME -- COMMAND [ARGUMENT...]",
+		Short: "Run a command while holding a lock",
+		Long:  claimLong,
+	}
 	config.Bind(cmd.Flags(), &settings)
 	withConnection(cmd, &connection, func(ctx context.Context, cmd *cobra.Command, args []string) error {
 		words := cmd.Flags().NArg() - cmd.ArgsLenAtDash()
@@ -104,7 +108,9 @@ func runClaimed(ctx context.Context, cmd *cobra.Command, claim *client.Claim, na
 		_ = child.Cancel() // what the command has left running must not work beside the next holder
 	}
 	if lost != nil {
-		return &exitError{fmt.Errorf("the claim was lost with its connection, so the command was stopped: %w", lost), exitLost}
+		return &exitError{
+			fmt.Errorf("the claim was lost with its connection, so the command was stopped: %w", lost), exitLost,
+		}
 	}
 	exit, ok := errors.AsType[*exec.ExitError](err)
 	if !ok {

@@ -41,7 +41,8 @@ func startDaemon(t *testing.T, args ...string) *daemonProcess {
 	}
 	port := freePorts(t, 2)
 	d := &daemonProcess{t: t, mqtt: loopback(port), admin: loopback(port + 1)}
-	d.cmd = exec.Command(exe, append([]string{"run", "-L", d.mqtt, "--admin-addr", d.admin, "-C", "127.0.0.1:0"}, args...)...)
+	d.cmd = exec.Command(exe,
+		append([]string{"run", "-L", d.mqtt, "--admin-addr", d.admin, "-C", "127.0.0.1:0"}, args...)...)
 	d.cmd.Env = append(childEnvironment(os.Environ()), "TEST_FOXMQ_ROLE=foxmq", "FOXMQ_LOG=info")
 	reader, writer, err := os.Pipe()
 	if err != nil {
@@ -129,7 +130,9 @@ func TestANodeStartsWithoutConfiguration(t *testing.T) {
 func TestAFirstStartSaysWhoIsMissing(t *testing.T) {
 	dir := t.TempDir()
 	port := freePorts(t, 4)
-	book, keys, err := addressbook.Generate([]string{loopback(port), loopback(port + 1), loopback(port + 2), loopback(port + 3)})
+	book, keys, err := addressbook.Generate([]string{
+		loopback(port), loopback(port + 1), loopback(port + 2), loopback(port + 3),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

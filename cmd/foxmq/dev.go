@@ -80,7 +80,8 @@ func newDev() *cobra.Command {
 	cmd.Flags().IntVar(&d.nodes, "nodes", 4, "`number` of nodes")
 	cmd.Flags().IntVar(&d.mqttPort, "port", 1883, "MQTT `port` of the first node; each further node uses the next port")
 	cmd.Flags().IntVar(&d.adminPort, "admin-port", 9883, "admin `port` of the first node")
-	cmd.Flags().IntVar(&d.clusterPort, "cluster-port", 19793, "first UDP `port` for traffic between the nodes; ports in use are skipped")
+	cmd.Flags().IntVar(&d.clusterPort, "cluster-port", 19793,
+		"first UDP `port` for traffic between the nodes; ports in use are skipped")
 	cmd.Flags().BoolVarP(&d.verbose, "verbose", "v", false, "show the nodes' full logs, not only warnings")
 	cmd.Flags().AddFlagSet(settings.flags)
 	return cmd
@@ -147,7 +148,8 @@ func (d *dev) start(ctx context.Context, group *errgroup.Group, dir string, node
 	for i := range nodes {
 		n := &nodes[i]
 		args := []string{
-			"run", dir, "--until-eof", "--log", d.logFormat, "--secret-key-file", filepath.Join(dir, addressbook.KeyFile(i)),
+			"run", dir, "--until-eof", "--log", d.logFormat, "--secret-key-file",
+			filepath.Join(dir, addressbook.KeyFile(i)),
 			"--mqtt-addr", n.mqtt, "--admin-addr", n.admin, "--cluster-addr", n.cluster,
 		}
 		for j, addr := range n.listeners {
@@ -212,9 +214,11 @@ func (d *dev) welcome(dir string, nodes []devNode) {
 	case d.hasToken:
 		fmt.Fprintf(&b, "Watch them at %s, with the admin token that you have set.\n", d.pages(nodes[0]))
 	case d.adminTLS: // name the address in a variable: with --admin-addr, "token show" would also need --admin-ca-file
-		fmt.Fprintf(&b, "Watch them at %s, with the token of: FOXMQ_ADMIN_ADDR=%s %s token show\n", d.pages(nodes[0]), nodes[0].admin, os.Args[0])
+		fmt.Fprintf(&b, "Watch them at %s, with the token of: FOXMQ_ADMIN_ADDR=%s %s token show\n",
+			d.pages(nodes[0]), nodes[0].admin, os.Args[0])
 	default:
-		fmt.Fprintf(&b, "Watch them at %s, with the token of: %s token show --admin-addr %s\n", d.pages(nodes[0]), os.Args[0], nodes[0].admin)
+		fmt.Fprintf(&b, "Watch them at %s, with the token of: %s token show --admin-addr %s\n",
+			d.pages(nodes[0]), os.Args[0], nodes[0].admin)
 	}
 	fmt.Fprintf(&b, "Ctrl-C stops them.")
 	fmt.Fprintln(d.out, b.String())

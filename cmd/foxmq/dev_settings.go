@@ -86,7 +86,10 @@ func (s *devSettings) apply(d *dev, typed *pflag.FlagSet) error {
 		d.adminHost, d.adminPort = l.host, l.port
 	}
 	for _, l := range []devListener{
-		s.listener("mqtts", "tcp"), s.listener("websockets", "tcp"), s.listener("secure-websockets", "tcp"), s.listener("quic", "udp"),
+		s.listener("mqtts", "tcp"),
+		s.listener("websockets", "tcp"),
+		s.listener("secure-websockets", "tcp"),
+		s.listener("quic", "udp"),
 	} {
 		if on, _ := s.flags.GetBool(l.name); on { // fails only for a flag of another type
 			d.listeners = append(d.listeners, l)
@@ -191,7 +194,8 @@ func checkRanges(all []devListener, nodes int) error {
 		}
 		for _, other := range all[:i] {
 			if l.network == other.network && l.port < other.port+nodes && other.port < l.port+nodes {
-				return usagef("%s port %d and %s port %d are too close: each needs %d in a row", other.name, other.port, l.name, l.port, nodes)
+				return usagef("%s port %d and %s port %d are too close: each needs %d in a row",
+					other.name, other.port, l.name, l.port, nodes)
 			}
 		}
 	}

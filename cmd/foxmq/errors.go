@@ -43,7 +43,8 @@ func arguments(least, most int) cobra.PositionalArgs {
 // unknownCommand returns the error for an unknown subcommand, with a hint if it looks like a typo.
 func unknownCommand(group *cobra.Command, name string) error {
 	names := container.Map(group.Commands(), (*cobra.Command).Name)
-	return hint.OnTypo(usagef("unknown command %q for %q", name, group.CommandPath()), group.CommandPath()+" ", name, names)
+	return hint.OnTypo(usagef("unknown command %q for %q", name, group.CommandPath()),
+		group.CommandPath()+" ", name, names)
 }
 
 // wrongFlag explains an error from parsing flags. In a group of commands, the real cause is usually

@@ -15,7 +15,8 @@ import (
 )
 
 func newHistory() *cobra.Command {
-	return newGroup("history", "Show which message history a node keeps, and erase messages", newHistoryShow(), newHistoryErase())
+	return newGroup("history", "Show which message history a node keeps, and erase messages",
+		newHistoryShow(), newHistoryErase())
 }
 
 func newHistoryShow() *cobra.Command {
@@ -25,7 +26,8 @@ func newHistoryShow() *cobra.Command {
 		if err := node.call(cmd.Context(), http.MethodGet, "/v1/stream", nil, &kept); err != nil {
 			return err
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "keep-stream %s, %.1f MiB in use\n", cmp.Or(kept.Keep, "off"), float64(kept.Bytes)/(1<<20))
+		fmt.Fprintf(cmd.OutOrStdout(), "keep-stream %s, %.1f MiB in use\n",
+			cmp.Or(kept.Keep, "off"), float64(kept.Bytes)/(1<<20))
 		for _, r := range kept.Ranges {
 			fmt.Fprintf(cmd.OutOrStdout(), "indexes %d to %d\n", r.First, r.Last)
 		}
@@ -62,5 +64,7 @@ func parseFrom(text string, now time.Time) (string, error) {
 	if err == nil && strings.ContainsAny(text, "smhd") {
 		return now.Add(-ago).UTC().Format(time.RFC3339Nano), nil
 	}
-	return "", usagef("--from: want an index such as 1234, a time such as 2026-01-02T15:04:05Z, a time ago such as 15m, or 0 for the oldest")
+	return "", usagef(
+		"--from: want an index such as 1234, a time such as 2026-01-02T15:04:05Z, a time ago such as 15m, or 0 for the oldest",
+	)
 }

@@ -15,18 +15,21 @@ import (
 )
 
 func newImport() *cobra.Command {
-	return newGroup("import", "Take over another broker's configuration or retained messages", newImportRetained(), &cobra.Command{
-		Use: "mosquitto FILE [CONFIG_DIR]", Short: "Translate a mosquitto.conf, and print what differs", Args: arguments(1, 2),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			dir := append(args, config.DefaultDir)[1]
-			all, err := migrate.Mosquitto(args[0], dir, func(difference string) { cmd.Println(difference) })
-			if err == nil {
-				err = cmp.Or(os.MkdirAll(filepath.Join(dir, spec.SecretsDir), 0o700), files.WriteAll(all, false))
-			}
-			if err == nil {
-				cmd.Printf("wrote %d files; next: foxmq check %s\n", len(all), dir)
-			}
-			return hint.On(err, os.ErrExist, "name a new directory after the file")
-		},
-	})
+	return newGroup("import", "Take over another broker's configuration or retained messages",
+		newImportRetained(), &cobra.Command{
+			Use:   "mosquitto FILE [CONFIG_DIR]",
+			Short: "Translate a mosquitto.conf, and print what differs",
+			Args:  arguments(1, 2),
+			RunE: func(cmd *cobra.Command, args []string) error {
+				dir := append(args, config.DefaultDir)[1]
+				all, err := migrate.Mosquitto(args[0], dir, func(difference string) { cmd.Println(difference) })
+				if err == nil {
+					err = cmp.Or(os.MkdirAll(filepath.Join(dir, spec.SecretsDir), 0o700), files.WriteAll(all, false))
+				}
+				if err == nil {
+					cmd.Printf("wrote %d files; next: foxmq check %s\n", len(all), dir)
+				}
+				return hint.On(err, os.ErrExist, "name a new directory after the file")
+			},
+		})
 }

@@ -26,9 +26,12 @@ func newImportRetained() *cobra.Command {
 	to := cli.Connection{MustFinish: true}
 	fromFlags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	cmd := newCommand("retained URL [FILTER]", "Copy the retained messages of the broker at URL")
-	wait := cmd.Flags().Duration("wait", 2*time.Second, "how long the other broker must be silent before its messages count as complete")
+	wait := cmd.Flags().Duration("wait", 2*time.Second,
+		"how long the other broker must be silent before its messages count as complete")
 	from.Bind(fromFlags)
-	for _, name := range []string{"username", "password", "password-file", "cafile", "cert", "key", "id", "protocol-version"} {
+	for _, name := range []string{
+		"username", "password", "password-file", "cafile", "cert", "key", "id", "protocol-version",
+	} {
 		fromFlags.Lookup(name).Changed = true // so that the other broker never gets FOXMQ_PASSWORD
 		cmd.Flags().Var(fromFlags.Lookup(name).Value, "from-"+name, "as --"+name+", for the other broker")
 	}
@@ -48,7 +51,8 @@ func newImportRetained() *cobra.Command {
 		for i := range readings {
 			readings[i], err = readRetained(ctx, cmd, source, filter, *wait)
 			if err != nil {
-				return cmp.Or(context.Cause(ctx), hint.With(from.Explain(err), "check the URL and the flags that begin with --from-"))
+				return cmp.Or(context.Cause(ctx),
+					hint.With(from.Explain(err), "check the URL and the flags that begin with --from-"))
 			}
 		}
 		fewest := min(len(readings[0]), len(readings[1]))
@@ -56,13 +60,17 @@ func newImportRetained() *cobra.Command {
 		if err := writeRetained(ctx, cmd, target, readings[0]); err != nil || len(readings[0]) == fewest {
 			return cmp.Or(context.Cause(ctx), to.Explain(err))
 		}
-		return errors.New("two readings differ, so messages may be missing; raise the other broker's queue limit, and run this again")
+		return errors.New(
+			"two readings differ, so messages may be missing; raise the other broker's queue limit, and run this again",
+		)
 	})
 }
 
 // readRetained collects the messages in memory, because a broker would drop some while we wait for
 // the cluster.
-func readRetained(ctx context.Context, cmd *cobra.Command, l client.Link, filter string, wait time.Duration) (map[string]mqtt.Publish, error) {
+func readRetained(
+	ctx context.Context, cmd *cobra.Command, l client.Link, filter string, wait time.Duration,
+) (map[string]mqtt.Publish, error) {
 	const maxBytes, overhead = 1 << 30, 256
 	found, r := map[string]mqtt.Publish{}, newRates()
 	ctx, stop := context.WithCancelCause(ctx)
@@ -72,10 +80,17 @@ func readRetained(ctx context.Context, cmd *cobra.Command, l client.Link, filter
 			stop(errors.New("more than 1 GiB is retained; copy it in parts, with a filter"))
 		} else if p.Retain && len(p.Payload) > 0 {
 			// The publisher's instructions must not run with the rights of this command.
-			forward := mqtt.CutUserProperties(p.Forward, func(name, _ string) bool { return strings.HasPrefix(name, "foxmq-") })
+			forward := mqtt.CutUserProperties(p.Forward, func(name, _ string) bool {
+				return strings.HasPrefix(name, "foxmq-")
+			})
 			found[p.Topic] = mqtt.Publish{
-				Topic: p.Topic, Payload: bytes.Clone(p.Payload), QoS: 1, Retain: true, HasExpiry: p.HasExpiry, Expiry: p.Expiry,
-				Forward: mqtt.UserProperties(forward).Add("foxmq-if", "absent"),
+				Topic:     p.Topic,
+				Payload:   bytes.Clone(p.Payload),
+				QoS:       1,
+				Retain:    true,
+				HasExpiry: p.HasExpiry,
+				Expiry:    p.Expiry,
+				Forward:   mqtt.UserProperties(forward).Add("foxmq-if", "absent"),
 			}
 			r.add(p.Size(mqtt.V5))
 		}
@@ -104,42 +119,49 @@ func readRetained(ctx context.Context, cmd *cobra.Command, l client.Link, filter
 }
 
 // writeRetained publishes the messages, and goes on after one that is refused.
-func writeRetained(ctx context.Context, cmd *cobra.Command, l client.Link, found map[string]mqtt.Publish) (failure error) {
+func writeRetained(
+	ctx context.Context, cmd *cobra.Command, l client.Link, found map[string]mqtt.Publish,
+) (failure error) {
 	l.Options.Agreement = true
 	publisher := client.NewPublisher(l)
 	r := newRates()
 	kept := 0
 	defer publisher.Close()
 	const patience = 3 * time.Second
-	stalled := time.AfterFunc(patience, func() { warn(cmd.ErrOrStderr(), "waiting for FoxMQ; foxmq status tells whether it has a quorum") })
-	defer stalled.Stop()
-	err := withProgress(cmd.ErrOrStderr(), func() string { return fmt.Sprintf("writing: %s of %d", r.line(), len(found)) }, func() (err error) {
-		for topics := range slices.Chunk(slices.Sorted(maps.Keys(found)), l.Options.Inflight) {
-			sent := make([]*client.Sent, len(topics))
-			errs := make([]error, len(topics))
-			for i, topic := range topics {
-				sent[i], errs[i] = publisher.Send(ctx, found[topic])
-			}
-			for i, topic := range topics {
-				if err = errs[i]; err == nil {
-					_, err = sent[i].Wait(ctx)
-				}
-				stalled.Reset(patience)
-				switch refused, _ := errors.AsType[*client.RefusedError](err); {
-				case err == nil:
-					r.add(len(found[topic].Payload))
-				case refused == nil || refused.Packet != mqtt.TypePublish:
-					return err
-				case refused.Failed != "": // the condition "absent"
-					kept++
-				default:
-					warn(cmd.ErrOrStderr(), printable(topic)+": "+err.Error())
-					failure = errors.New("some messages were refused; check the limits and the rights to publish and subscribe, and run this again")
-				}
-			}
-		}
-		return nil
+	stalled := time.AfterFunc(patience, func() {
+		warn(cmd.ErrOrStderr(), "waiting for FoxMQ; foxmq status tells whether it has a quorum")
 	})
+	defer stalled.Stop()
+	err := withProgress(cmd.ErrOrStderr(),
+		func() string { return fmt.Sprintf("writing: %s of %d", r.line(), len(found)) }, func() (err error) {
+			for topics := range slices.Chunk(slices.Sorted(maps.Keys(found)), l.Options.Inflight) {
+				sent := make([]*client.Sent, len(topics))
+				errs := make([]error, len(topics))
+				for i, topic := range topics {
+					sent[i], errs[i] = publisher.Send(ctx, found[topic])
+				}
+				for i, topic := range topics {
+					if err = errs[i]; err == nil {
+						_, err = sent[i].Wait(ctx)
+					}
+					stalled.Reset(patience)
+					switch refused, _ := errors.AsType[*client.RefusedError](err); {
+					case err == nil:
+						r.add(len(found[topic].Payload))
+					case refused == nil || refused.Packet != mqtt.TypePublish:
+						return err
+					case refused.Failed != "": // the condition "absent"
+						kept++
+					default:
+						warn(cmd.ErrOrStderr(), printable(topic)+": "+err.Error())
+						failure = errors.New(
+							"some messages were refused; check the limits and the rights to publish and subscribe, and run this again",
+						)
+					}
+				}
+			}
+			return nil
+		})
 	cmd.Printf("copied %d of %d readable messages; %d topics already had one\n", r.messages.Load(), len(found), kept)
 	return cmp.Or(err, failure)
 }

@@ -80,6 +80,7 @@ func TestATakenClusterPortIsExplained(t *testing.T) {
 	t.Chdir(t.TempDir())
 	addr := taken.LocalAddr().String()
 	expectTyped(t, "address-book from-list -O . "+addr+" "+kit.FreeAddr(t, "udp"), exitOK, "")
-	expectTyped(t, "run . --secret-key-file key_0.pem -L 127.0.0.1:0 --admin-addr 127.0.0.1:0 --allow-anonymous-login -C "+addr, 1,
+	expectTyped(t,
+		"run . --secret-key-file key_0.pem -L 127.0.0.1:0 --admin-addr 127.0.0.1:0 --allow-anonymous-login -C "+addr, 1,
 		"choose another port with --cluster-addr")
 }

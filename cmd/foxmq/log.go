@@ -73,7 +73,8 @@ func writeReport(w io.Writer, r *store.Report) error {
 	}
 	for _, f := range r.Log {
 		if f.Torn {
-			fmt.Fprintf(w, "log/%s ends with a record that a crash left unfinished; the next start cuts it off\n", f.Name)
+			fmt.Fprintf(w, "log/%s ends with a record that a crash left unfinished; the next start cuts it off\n",
+				f.Name)
 		}
 	}
 	switch {

@@ -32,7 +32,11 @@ members that have caught up. Clients of the members that stay are not disconnect
 STATE is asked (the node that answered), connected, missing, or unresponsive (connected but not keeping up, as with a full disk).`
 
 func newMembers() *cobra.Command {
-	cmd := newMembersCommand(&cobra.Command{Use: "members", Short: "Show and change the members of the cluster", Long: membersLong},
+	cmd := newMembersCommand(&cobra.Command{
+		Use:   "members",
+		Short: "Show and change the members of the cluster",
+		Long:  membersLong,
+	},
 		func(cmd *cobra.Command, nodes admins, args []string) error {
 			if len(args) > 0 {
 				return unknownCommand(cmd, args[0])
@@ -43,7 +47,8 @@ func newMembers() *cobra.Command {
 			}
 			return writeList(cmd.OutOrStdout(), list)
 		})
-	cmd.AddCommand(newMembersAdd(), newMembersRemove(), newMembersReplace(), newMembersApprove(), newMembersWithdraw(), newMembersBook(),
+	cmd.AddCommand(newMembersAdd(), newMembersRemove(), newMembersReplace(),
+		newMembersApprove(), newMembersWithdraw(), newMembersBook(),
 		newMembersRecover(), newMembersChangedBy())
 	return cmd
 }
@@ -56,7 +61,8 @@ func newMembersBook() *cobra.Command {
 			case err != nil:
 				return err
 			case present.Alone:
-				return hint.With(errors.New("the node is alone, and has no address book"), "foxmq members add makes a cluster of it")
+				return hint.With(errors.New("the node is alone, and has no address book"),
+					"foxmq members add makes a cluster of it")
 			}
 			_, err = io.WriteString(cmd.OutOrStdout(), present.Text)
 			return err
@@ -80,7 +86,8 @@ type admins []*adminClient
 // newMembersCommand completes a command that sends requests to the nodes in --admin or, without
 // that flag, to one node.
 func newMembersCommand(cmd *cobra.Command, run func(*cobra.Command, admins, []string) error) *cobra.Command {
-	addrs := cmd.Flags().StringSlice("admin", nil, "admin addresses of several members, instead of --admin-addr, as `A,B,C`")
+	addrs := cmd.Flags().StringSlice("admin", nil,
+		"admin addresses of several members, instead of --admin-addr, as `A,B,C`")
 	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		var nodes admins
 		for _, addr := range *addrs {
@@ -133,7 +140,10 @@ func gather[T any](ctx context.Context, a admins, path string) (answers []*T, fa
 func (a admins) members(ctx context.Context) (furthest *admin.MemberList, _ error) {
 	answers, _, err := gather[admin.MemberList](ctx, a, "/v1/members")
 	for _, list := range answers {
-		if list != nil && (furthest == nil || cmp.Or(cmp.Compare(list.List.Number, furthest.List.Number), cmp.Compare(list.Index, furthest.Index)) > 0) {
+		if list != nil &&
+			(furthest == nil ||
+				cmp.Or(cmp.Compare(list.List.Number, furthest.List.Number),
+					cmp.Compare(list.Index, furthest.Index)) > 0) {
 			furthest = list
 		}
 	}
@@ -170,8 +180,11 @@ func (a admins) present(ctx context.Context) (*presentList, error) {
 			return nil, err
 		}
 		switch l := identity.ListOf(book); {
-		case p != nil && (p.Founding != answer.Founding || l.Number == p.Number && !slices.EqualFunc(l.Members, p.Members, sameMember)):
-			return nil, hint.With(fmt.Errorf("%s and %s report different members", p.known[0].addr, a[i].addr), "give --admin only members of one cluster")
+		case p != nil &&
+			(p.Founding != answer.Founding ||
+				l.Number == p.Number && !slices.EqualFunc(l.Members, p.Members, sameMember)):
+			return nil, hint.With(fmt.Errorf("%s and %s report different members", p.known[0].addr, a[i].addr),
+				"give --admin only members of one cluster")
 		case p == nil || l.Number > p.Number:
 			p = &presentList{*answer, l, founding, admins{a[i]}, failures}
 		case l.Number == p.Number:
@@ -215,7 +228,8 @@ func writeChanges(w io.Writer, s *membership.Status) {
 	for _, p := range s.Proposals {
 		state := "decided"
 		if !p.Decided {
-			state = fmt.Sprintf("approved by %s (%d needed)", membership.Name(p.Approved), event.Members(len(s.Members)).Quorum())
+			state = fmt.Sprintf("approved by %s (%d needed)",
+				membership.Name(p.Approved), event.Members(len(s.Members)).Quorum())
 		}
 		if len(p.Ready) > 0 {
 			state += "; new and ready: " + membership.Name(p.Ready)
@@ -233,7 +247,8 @@ func writeChanges(w io.Writer, s *membership.Status) {
 // writeLists prints the member list and the pending changes that the most up-to-date node reports.
 // It omits the list if the members have never changed.
 func writeLists(w io.Writer, answers []answer) {
-	s := slices.MaxFunc(answers, func(a, b answer) int { return cmp.Compare(a.status.Node.Index, b.status.Node.Index) }).status.Node.List
+	s := slices.MaxFunc(answers,
+		func(a, b answer) int { return cmp.Compare(a.status.Node.Index, b.status.Node.Index) }).status.Node.List
 	if s.Number > 1 {
 		fmt.Fprintf(w, "list %d: %s\n", s.Number, membership.Name(s.Members))
 	}

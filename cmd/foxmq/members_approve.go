@@ -31,7 +31,9 @@ const (
 // poll fetches the member list from the nodes until the function pending returns "" or the time is
 // over, and returns the last list. Any other result of pending describes what the command is
 // waiting for, and is shown on a terminal.
-func (a admins) poll(cmd *cobra.Command, within time.Duration, pending func(*admin.MemberList) string) (seen *admin.MemberList, _ error) {
+func (a admins) poll(
+	cmd *cobra.Command, within time.Duration, pending func(*admin.MemberList) string,
+) (seen *admin.MemberList, _ error) {
 	var shown atomic.Value
 	shown.Store("")
 	ctx, cancel := context.WithTimeout(cmd.Context(), within)
@@ -102,7 +104,8 @@ func (c *change) review(cmd *cobra.Command, present *presentList, next *membersh
 	if len(leaving) == 0 || c.dryRun || c.yes || !isTerminal(cmd.InOrStdin()) || !isTerminal(cmd.ErrOrStderr()) {
 		return o, nil
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "This erases the private key of %s for good. Go on? [y/N] ", membership.Name(leaving))
+	fmt.Fprintf(cmd.ErrOrStderr(), "This erases the private key of %s for good. Go on? [y/N] ",
+		membership.Name(leaving))
 	answer, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n') // end of input counts as no
 	answer = strings.ToLower(strings.TrimSpace(answer))
 	if answer != "y" && answer != "yes" {
@@ -115,18 +118,19 @@ func (c *change) review(cmd *cobra.Command, present *presentList, next *membersh
 // or --dry-run.
 func (c *change) check(cmd *cobra.Command, present *presentList, next *membership.List) (o *quorumForecast, _ error) {
 	var refused error
-	_, err := present.known.poll(cmd, min(reconnectWithin, present.known[0].timeout), func(seen *admin.MemberList) string {
-		present.known.refreshConnected(cmd.Context(), seen)
-		o, refused = newQuorumForecast(present.List, next, seen), nil
-		p, _ := seen.List.Proposal(next.ID())
-		if !c.force && !c.dryRun && !p.Decided && seen.List.Number <= present.Number {
-			refused = o.refusal()
-		}
-		if refused == nil || len(o.absences()) == 0 {
-			return ""
-		}
-		return "members to come back; " + strings.Join(o.absences(), "; ")
-	})
+	_, err := present.known.poll(cmd, min(reconnectWithin, present.known[0].timeout),
+		func(seen *admin.MemberList) string {
+			present.known.refreshConnected(cmd.Context(), seen)
+			o, refused = newQuorumForecast(present.List, next, seen), nil
+			p, _ := seen.List.Proposal(next.ID())
+			if !c.force && !c.dryRun && !p.Decided && seen.List.Number <= present.Number {
+				refused = o.refusal()
+			}
+			if refused == nil || len(o.absences()) == 0 {
+				return ""
+			}
+			return "members to come back; " + strings.Join(o.absences(), "; ")
+		})
 	return o, cmp.Or(err, refused)
 }
 
@@ -141,11 +145,17 @@ func (c *change) approve(cmd *cobra.Command, present *presentList, book *address
 	out := cmd.OutOrStdout()
 	next := identity.ListOf(book)
 	nodes := present.known
-	refused := withProgress(cmd.ErrOrStderr(), func() string { return "waiting for the approvals to be ordered" }, func() error {
-		return nodes.sendApproval(cmd.Context(), http.MethodPut, admin.Approval{Text: string(text), Seconds: uint32(c.approvalTTL.Seconds())})
-	})
+	refused := withProgress(cmd.ErrOrStderr(),
+		func() string { return "waiting for the approvals to be ordered" }, func() error {
+			return nodes.sendApproval(cmd.Context(), http.MethodPut, admin.Approval{
+				Text:    string(text),
+				Seconds: uint32(c.approvalTTL.Seconds()),
+			})
+		})
 	if leaving := membership.Numbers(present.Without(next)); len(leaving) > 0 {
-		defer fmt.Fprintf(out, "after the change erase all copies of the old key of %s; running nodes erase theirs and stop\n", membership.Name(leaving))
+		defer fmt.Fprintf(out,
+			"after the change erase all copies of the old key of %s; running nodes erase theirs and stop\n",
+			membership.Name(leaving))
 	}
 	seen, err := nodes.poll(cmd, cmp.Or(c.wait, nodes[0].timeout), func(seen *admin.MemberList) string {
 		if p, open := seen.List.Proposal(next.ID()); p.Decided || open && c.wait > 0 {
@@ -159,7 +169,8 @@ func (c *change) approve(cmd *cobra.Command, present *presentList, book *address
 
 	switch {
 	case err != nil:
-		return cmp.Or(refused, hint.With(err, "the approval was given; to see the result, run foxmq members on a member of the new list"))
+		return cmp.Or(refused,
+			hint.With(err, "the approval was given; to see the result, run foxmq members on a member of the new list"))
 	case seen.List.ID == next.ID():
 		fmt.Fprintf(out, "list %d is in force\n", next.Number)
 		return nil
@@ -176,7 +187,9 @@ func (c *change) approve(cmd *cobra.Command, present *presentList, book *address
 		return errors.Join(refused, hint.With(fmt.Errorf("list %d is not in force after %v", next.Number, c.wait),
 			"the approvals still hold; foxmq members withdraw takes them back"))
 	case c.wait > 0:
-		return cmp.Or(refused, fmt.Errorf("list %d is not approved: the approvals have lapsed, were withdrawn, or another list won", next.Number))
+		return cmp.Or(refused,
+			fmt.Errorf("list %d is not approved: the approvals have lapsed, were withdrawn, or another list won",
+				next.Number))
 	case refused != nil && len(p.Approved) >= seen.Quorum:
 		// Enough members approved, so the nodes that refused only cause warnings.
 		for _, err := range splitErrors(refused) {

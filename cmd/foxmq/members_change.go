@@ -50,12 +50,14 @@ type change struct {
 
 func newMembersAdd() *cobra.Command {
 	var c change
-	cmd := c.command("add ADDR...", "Add members at these addresses, each host:port (UDP)", true, func(arg string) error {
-		addr, err := addressbook.CanonicalAddr(arg)
-		c.join = append(c.join, membership.Member{Number: -1, Addr: addr})
-		return err
-	})
-	cmd.Flags().StringVar(&c.ownAddr, "own-addr", "", "`host:port` (UDP) at which the new members reach this node, if it has run alone so far")
+	cmd := c.command("add ADDR...", "Add members at these addresses, each host:port (UDP)",
+		true, func(arg string) error {
+			addr, err := addressbook.CanonicalAddr(arg)
+			c.join = append(c.join, membership.Member{Number: -1, Addr: addr})
+			return err
+		})
+	cmd.Flags().StringVar(&c.ownAddr, "own-addr", "",
+		"`host:port` (UDP) at which the new members reach this node, if it has run alone so far")
 	return cmd
 }
 
@@ -70,15 +72,16 @@ func newMembersRemove() *cobra.Command {
 
 func newMembersReplace() *cobra.Command {
 	var c change
-	return c.command("replace NODE[=ADDR]...", "Give members new keys, and new addresses if they move", true, func(arg string) error {
-		text, addr, moves := strings.Cut(arg, "=")
-		number, err := parseMember(text)
-		if err == nil && moves {
-			addr, err = addressbook.CanonicalAddr(addr)
-		}
-		c.join = append(c.join, membership.Member{Number: number, Addr: addr})
-		return err
-	})
+	return c.command("replace NODE[=ADDR]...", "Give members new keys, and new addresses if they move",
+		true, func(arg string) error {
+			text, addr, moves := strings.Cut(arg, "=")
+			number, err := parseMember(text)
+			if err == nil && moves {
+				addr, err = addressbook.CanonicalAddr(addr)
+			}
+			c.join = append(c.join, membership.Member{Number: number, Addr: addr})
+			return err
+		})
 }
 
 func newMembersApprove() *cobra.Command {
@@ -123,7 +126,12 @@ func parseMember(text string) (int, error) {
 // command returns a command that calls the function take with each argument, and then proposes the
 // change. If joins is true, the change adds members, and the command gets the flags for that.
 func (c *change) command(use, short string, joins bool, take func(arg string) error) *cobra.Command {
-	cmd := newMembersCommand(&cobra.Command{Use: use, Short: short, Long: short + ".\n\n" + changeLong, Args: arguments(1, event.MaxMembers)},
+	cmd := newMembersCommand(&cobra.Command{
+		Use:   use,
+		Short: short,
+		Long:  short + ".\n\n" + changeLong,
+		Args:  arguments(1, event.MaxMembers),
+	},
 		func(cmd *cobra.Command, nodes admins, args []string) error {
 			for _, arg := range args {
 				if err := take(arg); err != nil {
@@ -133,10 +141,12 @@ func (c *change) command(use, short string, joins bool, take func(arg string) er
 			return c.propose(cmd, nodes)
 		})
 	c.bind(cmd)
-	cmd.Flags().StringVarP(&c.dir, "output-dir", "O", "", "`directory` for the new address book and any generated keys (default list-N)")
+	cmd.Flags().StringVarP(&c.dir, "output-dir", "O", "",
+		"`directory` for the new address book and any generated keys (default list-N)")
 	if joins {
 		cmd.Long += joinLong
-		cmd.Flags().StringSliceVar(&c.publicKeys, "public-key", nil, "PEM `files` with the newcomers' public keys, from foxmq address-book new-key")
+		cmd.Flags().StringSliceVar(&c.publicKeys, "public-key", nil,
+			"PEM `files` with the newcomers' public keys, from foxmq address-book new-key")
 		cmd.Flags().IntSliceVar(&c.leave, "remove", nil, "`members` to remove by the same change")
 	}
 	return cmd
@@ -145,7 +155,8 @@ func (c *change) command(use, short string, joins bool, take func(arg string) er
 func (c *change) bind(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&c.dryRun, "dry-run", false, "only show what would change")
 	cmd.Flags().DurationVar(&c.approvalTTL, "for", time.Hour, "how long the approval stays valid")
-	cmd.Flags().DurationVar(&c.wait, "wait", 0, "how long to wait for further approvals and for new members; fail if the new list is not in force by then")
+	cmd.Flags().DurationVar(&c.wait, "wait", 0,
+		"how long to wait for further approvals and for new members; fail if the new list is not in force by then")
 	cmd.Flags().BoolVarP(&c.yes, "yes", "y", false, "do not ask before a key is erased")
 	cmd.Flags().BoolVar(&c.force, "force", false, "approve even if too few members are active to keep the quorum")
 }
@@ -166,7 +177,8 @@ func (c *change) begin(cmd *cobra.Command, nodes admins) (*presentList, error) {
 	}
 	for i, asked := range nodes {
 		if !slices.Contains(present.known, asked) {
-			fmt.Fprintf(cmd.ErrOrStderr(), "%s is left out: %v\n", asked.addr, cmp.Or(errors.Unwrap(present.failures[i]), errEarlierList))
+			fmt.Fprintf(cmd.ErrOrStderr(), "%s is left out: %v\n",
+				asked.addr, cmp.Or(errors.Unwrap(present.failures[i]), errEarlierList))
 		}
 	}
 	if present.Level < level.Queues {
@@ -193,7 +205,8 @@ func (c *change) propose(cmd *cobra.Command, nodes admins) error {
 	dir := cmp.Or(c.dir, fmt.Sprintf("list-%d", next.Number))
 	path := filepath.Join(dir, config.AddressBookFile)
 	if err := addressbook.Write(dir, book, keys, false); err != nil {
-		return hint.On(err, fs.ErrExist, "foxmq members approve %s goes on with that list; --output-dir names another directory", path)
+		return hint.On(err, fs.ErrExist,
+			"foxmq members approve %s goes on with that list; --output-dir names another directory", path)
 	}
 	fmt.Fprintln(out, "wrote", path)
 	o.writeCaution(out)
@@ -205,7 +218,8 @@ func (c *change) propose(cmd *cobra.Command, nodes admins) error {
 		fmt.Fprintf(out, "start member %d with it and %s\n", m.Number, key)
 	}
 	if len(keys) > 0 {
-		fmt.Fprintln(out, "no private key has to be copied if newcomers make their own: foxmq address-book new-key --help")
+		fmt.Fprintln(out,
+			"no private key has to be copied if newcomers make their own: foxmq address-book new-key --help")
 	}
 	if err = c.approve(cmd, present, book, path); err != nil && hint.Of(err) == "" {
 		err = hint.With(err, "foxmq members approve %s tries again", path)

@@ -94,11 +94,15 @@ func (o *quorumForecast) refusal() error {
 		return nil
 	}
 	if o.spare < 0 {
-		return hint.With(errors.New(strings.Join(append([]string{"the cluster has no quorum, so it can approve nothing"}, o.absences()...), "\n")),
+		return hint.With(errors.New(strings.Join(
+			append([]string{"the cluster has no quorum, so it can approve nothing"}, o.absences()...), "\n",
+		)),
 			"bring members back; if they are gone for good, see foxmq members recover --help")
 	}
-	why := append([]string{fmt.Sprintf("this change would lose the quorum: list %d needs %d members, and only %d can run",
-		o.next.Number, o.next.Size().Quorum(), o.available+mayStop)}, o.absences()...)
+	why := append([]string{
+		fmt.Sprintf("this change would lose the quorum: list %d needs %d members, and only %d can run",
+			o.next.Number, o.next.Size().Quorum(), o.available+mayStop),
+	}, o.absences()...)
 	var remedies []string
 	if absent := slices.Concat(o.missing, o.unresponsive); len(absent) > 0 {
 		remedies = append(remedies, "first bring back or replace "+membership.Name(absent))
@@ -108,8 +112,11 @@ func (o *quorumForecast) refusal() error {
 		remedies = append(remedies, "start the newcomers, if there are any, before further members approve")
 	}
 	if len(o.blocking) > 0 {
-		why = append(why, fmt.Sprintf("%s cannot stop before a newcomer has caught up, which would need the same address", membership.Name(o.blocking)))
-		remedies = append(remedies, fmt.Sprintf("run the newcomer at another address: foxmq members replace %d=HOST:PORT", o.blocking[0]))
+		why = append(why,
+			fmt.Sprintf("%s cannot stop before a newcomer has caught up, which would need the same address",
+				membership.Name(o.blocking)))
+		remedies = append(remedies,
+			fmt.Sprintf("run the newcomer at another address: foxmq members replace %d=HOST:PORT", o.blocking[0]))
 	}
 	return hint.With(errors.New(strings.Join(why, "\n")), "%s", strings.Join(remedies, "; or "))
 }
@@ -119,10 +126,12 @@ func (o *quorumForecast) refusal() error {
 func (o *quorumForecast) writeCaution(w io.Writer) {
 	switch {
 	case o.mustStop() > 0 && o.refusal() == nil:
-		fmt.Fprintf(w, "once enough members have approved, stop %d of %s, and no more, to make way for newcomers\n", o.mustStop(), membership.Name(o.blocking))
+		fmt.Fprintf(w, "once enough members have approved, stop %d of %s, and no more, to make way for newcomers\n",
+			o.mustStop(), membership.Name(o.blocking))
 		fmt.Fprintf(w, "keep the others running, and overwrite no old key before list %d is in force\n", o.next.Number)
 	case len(o.leaving) > 0:
-		fmt.Fprintf(w, "keep the old %s running, with all files as they are: a member that leaves stops by itself\n", membership.Name(o.leaving))
+		fmt.Fprintf(w, "keep the old %s running, with all files as they are: a member that leaves stops by itself\n",
+			membership.Name(o.leaving))
 		if len(o.blocking) > 0 {
 			fmt.Fprintln(w, "only after that, copy files to its machine and start the newcomer there")
 		}

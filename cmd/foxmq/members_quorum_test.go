@@ -30,23 +30,73 @@ func TestOutlookOfAChange(t *testing.T) {
 		says     string // in the refusal, or else in the caution
 	}{
 		{name: "a new key", states: "++++", join: joins{inPlace(2)}, says: "keep the old member 2 running"},
-		{name: "a new key, one is down", states: "+++-", join: joins{inPlace(2)}, refused: true, says: "missing: member 3"},
-		{name: "a new key, one has a full disk", states: "+++?", join: joins{inPlace(2)}, refused: true, says: "unresponsive: member 3"},
-		{name: "a new key among three", states: "+++", join: joins{inPlace(2)}, refused: true, says: "member 2 cannot stop"},
-		{name: "a new key elsewhere, one is down", states: "+++-", join: joins{member(2, "other:1")}, says: "keep the old member 2 running"},
+		{
+			name:    "a new key, one is down",
+			states:  "+++-",
+			join:    joins{inPlace(2)},
+			refused: true,
+			says:    "missing: member 3",
+		},
+		{
+			name:    "a new key, one has a full disk",
+			states:  "+++?",
+			join:    joins{inPlace(2)},
+			refused: true,
+			says:    "unresponsive: member 3",
+		},
+		{
+			name:    "a new key among three",
+			states:  "+++",
+			join:    joins{inPlace(2)},
+			refused: true,
+			says:    "member 2 cannot stop",
+		},
+		{
+			name:   "a new key elsewhere, one is down",
+			states: "+++-",
+			join:   joins{member(2, "other:1")},
+			says:   "keep the old member 2 running",
+		},
 		{name: "the dead one is replaced", states: "+++-", join: joins{inPlace(3)}},
 		{name: "the unresponsive one is removed", states: "+++?", leave: []int{3}},
-		{name: "a live one is removed, one is down", states: "+++-", leave: []int{2}, refused: true, says: "needs 3 members, and only 2"},
-		{name: "its address goes to another number", states: "+++-", leave: []int{2}, join: joins{member(-1, "host:2")}, refused: true, says: "member 2 cannot stop"},
+		{
+			name:    "a live one is removed, one is down",
+			states:  "+++-",
+			leave:   []int{2},
+			refused: true,
+			says:    "needs 3 members, and only 2",
+		},
+		{
+			name:    "its address goes to another number",
+			states:  "+++-",
+			leave:   []int{2},
+			join:    joins{member(-1, "host:2")},
+			refused: true,
+			says:    "member 2 cannot stop",
+		},
 		{name: "one more, one is down", states: "+++-", join: joins{member(-1, "other:1")}},
-		{name: "three new keys of seven", states: "+++++++", join: joins{inPlace(0), inPlace(1), inPlace(2)}, says: "stop 1 of members 0, 1, 2, and no more"},
+		{
+			name:   "three new keys of seven",
+			states: "+++++++",
+			join:   joins{inPlace(0), inPlace(1), inPlace(2)},
+			says:   "stop 1 of members 0, 1, 2, and no more",
+		},
 		{name: "no quorum", states: "++--", leave: []int{2, 3}, refused: true, says: "the cluster has no quorum"},
-		{name: "the dead one has approved", states: "+++-", join: joins{member(2, "other:1")}, approved: []int{3}, refused: true, says: "too early"},
+		{
+			name:     "the dead one has approved",
+			states:   "+++-",
+			join:     joins{member(2, "other:1")},
+			approved: []int{3},
+			refused:  true,
+			says:     "too early",
+		},
 	} {
 		present, seen := &membership.List{Number: 1}, &admin.MemberList{}
 		for i, state := range test.states {
 			present.Members = append(present.Members, inPlace(i))
-			seen.Members = append(seen.Members, admin.Member{Node: i, Connected: state != '-', Unresponsive: state == '?'})
+			seen.Members = append(seen.Members, admin.Member{
+				Node: i, Connected: state != '-', Unresponsive: state == '?',
+			})
 		}
 		next, err := present.Next(test.leave, test.join)
 		if err != nil {
@@ -60,7 +110,8 @@ func TestOutlookOfAChange(t *testing.T) {
 		} else {
 			o.writeCaution(&said)
 		}
-		if (err != nil) != test.refused || !strings.Contains(said.String(), test.says) || test.says == "" && said.Len() > 0 {
+		if (err != nil) != test.refused || !strings.Contains(said.String(), test.says) ||
+			test.says == "" && said.Len() > 0 {
 			t.Errorf("%s: refused: %v, and says %q", test.name, err != nil, said.String())
 		}
 	}

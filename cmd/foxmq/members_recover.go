@@ -31,10 +31,12 @@ Data that only the missing members had is lost. If they come back, they cannot c
 func newMembersRecover() *cobra.Command {
 	var o foxmq.Options
 	settings := bindSettings(&o)
-	cmd := newCommand("recover [CONFIG_DIR]", "Create a new cluster from a surviving node when too many members are permanently lost")
+	cmd := newCommand("recover [CONFIG_DIR]",
+		"Create a new cluster from a surviving node when too many members are permanently lost")
 	cmd.Long = recoverLong
 	dryRun := cmd.Flags().Bool("dry-run", false, "only show the last index that this node has")
-	dir := cmd.Flags().StringP("output-dir", "O", "recovered.d", "configuration `directory` to create; it will also contain the data")
+	dir := cmd.Flags().StringP("output-dir", "O", "recovered.d",
+		"configuration `directory` to create; it will also contain the data")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := configure(&o, settings, args); err != nil {
 			return err
@@ -54,7 +56,9 @@ func newMembersRecover() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "wrote %s; whatever was acknowledged after index %d is lost\nstart it with: foxmq run %[1]s\n", *dir, kept.Index)
+		fmt.Fprintf(cmd.OutOrStdout(),
+			"wrote %s; whatever was acknowledged after index %d is lost\nstart it with: foxmq run %[1]s\n",
+			*dir, kept.Index)
 		describeRestored(cmd.ErrOrStderr(), kept)
 		fmt.Fprintf(cmd.ErrOrStderr(), "left out: users.toml, secrets and settings; copy them to %s\n", *dir)
 		return nil
@@ -68,7 +72,13 @@ func newMembersRecover() *cobra.Command {
 // salvage reads the data of a stopped node and prints its last stream index. If h is not nil, the
 // replayed transactions are written to h.
 func salvage(cmd *cobra.Command, id *identity.Identity, h node.History) (_ *node.Salvage, err error) {
-	disk, err := store.Open(store.Config{Dir: id.DataDir, Level: level.Highest, Replicated: id.Peers(), Ours: id.Ours, First: id.First})
+	disk, err := store.Open(store.Config{
+		Dir:        id.DataDir,
+		Level:      level.Highest,
+		Replicated: id.Peers(),
+		Ours:       id.Ours,
+		First:      id.First,
+	})
 	if err != nil {
 		return nil, hint.On(err, store.ErrInUse, "stop the node first")
 	}
@@ -78,7 +88,8 @@ func salvage(cmd *cobra.Command, id *identity.Identity, h node.History) (_ *node
 	})
 	if err == nil {
 		at := time.Unix(0, s.Machine.Time()).UTC().Format(time.RFC3339)
-		fmt.Fprintf(cmd.OutOrStdout(), "this node has index %d, ordered at %s by list %d\n", s.Position.Chain.Index, at, s.List.Number)
+		fmt.Fprintf(cmd.OutOrStdout(), "this node has index %d, ordered at %s by list %d\n",
+			s.Position.Chain.Index, at, s.List.Number)
 	}
 	return s, err
 }
@@ -96,7 +107,10 @@ func writeRecovered(cmd *cobra.Command, survivor *identity.Identity, dir string)
 	}()
 	old, replayed := filepath.Join(survivor.DataDir, store.HistoryDir), filepath.Join(dir, "replayed")
 	var s *node.Salvage
-	err = history.Record(old, replayed, func(h *history.Store) (err error) { s, err = salvage(cmd, survivor, h); return err })
+	err = history.Record(old, replayed, func(h *history.Store) (err error) {
+		s, err = salvage(cmd, survivor, h)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}

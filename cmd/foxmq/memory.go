@@ -42,8 +42,10 @@ func setMemoryLimit(log *zap.Logger) {
 // does not name the cause.
 func fitAddressLimit(space uint64, log *zap.Logger) {
 	if space < enoughSpace {
-		log.Warn("address space is limited; under load the node may end with \"out of memory\"", zap.Uint64("bytes", space),
-			zap.String("hint", "raise ulimit -v or LimitAS= to 4 GiB or more, or limit memory instead, as MemoryMax= does"))
+		log.Warn("address space is limited; under load the node may end with \"out of memory\"",
+			zap.Uint64("bytes", space),
+			zap.String("hint",
+				"raise ulimit -v or LimitAS= to 4 GiB or more, or limit memory instead, as MemoryMax= does"))
 	}
 	if space > runtimeSpace && space < math.MaxInt64 && os.Getenv("GOMEMLIMIT") == "" {
 		heap := int64(space-runtimeSpace) / 3 * 2 // the rest is for the state file, and for gaps in the heap

@@ -20,7 +20,9 @@ import (
 // function "work". That function gets the positional arguments, without the extra words that -D
 // (--property) takes. An interrupt or a closed output pipe is not an error, unless c.MustFinish
 // is set.
-func withConnection(cmd *cobra.Command, c *cli.Connection, work func(context.Context, *cobra.Command, []string) error) *cobra.Command {
+func withConnection(
+	cmd *cobra.Command, c *cli.Connection, work func(context.Context, *cobra.Command, []string) error,
+) *cobra.Command {
 	c.Bind(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		args, err := c.Properties.Rest(args)
@@ -57,7 +59,8 @@ func link(cmd *cobra.Command, c *cli.Connection, resume bool) (client.Link, erro
 // session's queued messages would delay that message.
 func cleanLink(cmd *cobra.Command, c *cli.Connection) (client.Link, error) {
 	if !c.Fresh() {
-		return client.Link{}, usagef("%s cannot resume a session; leave out -c, and use another --id", cmd.CommandPath())
+		return client.Link{}, usagef("%s cannot resume a session; leave out -c, and use another --id",
+			cmd.CommandPath())
 	}
 	return link(cmd, c, false)
 }

@@ -82,7 +82,8 @@ func (r *rates) line() string {
 	messages := r.messages.Load()
 	bytes := r.bytes.Load()
 	seconds := now.Sub(r.at).Seconds()
-	text := fmt.Sprintf("%.0f messages/s, %.2f MB/s, %d messages", float64(messages-r.lastMessages)/seconds, float64(bytes-r.lastBytes)/seconds/1e6, messages)
+	text := fmt.Sprintf("%.0f messages/s, %.2f MB/s, %d messages",
+		float64(messages-r.lastMessages)/seconds, float64(bytes-r.lastBytes)/seconds/1e6, messages)
 	r.at = now
 	r.lastMessages = messages
 	r.lastBytes = bytes

@@ -113,7 +113,13 @@ func (p *publication) run(ctx context.Context, cmd *cobra.Command, args []string
 }
 
 // publish publishes all messages and waits until the server has them.
-func (p *publication) publish(ctx context.Context, cmd *cobra.Command, to *client.Publisher, messages iter.Seq2[[]byte, error], r *rates) error {
+func (p *publication) publish(
+	ctx context.Context,
+	cmd *cobra.Command,
+	to *client.Publisher,
+	messages iter.Seq2[[]byte, error],
+	r *rates,
+) error {
 	sent, refused := make(chan *client.Sent, 4096), make(chan error, 1)
 	go func() { refused <- p.await(cmd, sent) }()
 	err := p.send(ctx, to, messages, sent, r)
@@ -124,7 +130,12 @@ func (p *publication) publish(ctx context.Context, cmd *cobra.Command, to *clien
 func (p *publication) send(
 	ctx context.Context, to *client.Publisher, messages iter.Seq2[[]byte, error], sent chan<- *client.Sent, r *rates,
 ) error {
-	packet := mqtt.Publish{Topic: p.Topic, QoS: byte(p.QoS), Retain: p.Retain, Forward: p.connection.Properties.Of("publish")}
+	packet := mqtt.Publish{
+		Topic:   p.Topic,
+		QoS:     byte(p.QoS),
+		Retain:  p.Retain,
+		Forward: p.connection.Properties.Of("publish"),
+	}
 	if err := p.instructions.AddTo(&packet); err != nil {
 		return err
 	}
@@ -184,7 +195,8 @@ func (p *publication) messages(cmd *cobra.Command, args []string) (iter.Seq2[[]b
 		args = args[1:]
 		message = true
 	}
-	sources := container.Count([]bool{message, p.File != "", p.Lines, p.Stdin, p.Null}, func(chosen bool) bool { return chosen })
+	sources := container.Count([]bool{message, p.File != "", p.Lines, p.Stdin, p.Null},
+		func(chosen bool) bool { return chosen })
 	if sources == 0 && p.instructions.Cancel != "" {
 		sources++ // --cancel needs no message
 	}
@@ -219,7 +231,8 @@ func readMessage(in io.Reader, path string) ([]byte, error) {
 	}
 	data, err := io.ReadAll(io.LimitReader(in, maxMessage+1))
 	if len(data) > maxMessage {
-		return nil, fmt.Errorf("%s is larger than 256 MiB, the most that MQTT allows; send it in parts", cmp.Or(path, "standard input"))
+		return nil, fmt.Errorf("%s is larger than 256 MiB, the most that MQTT allows; send it in parts",
+			cmp.Or(path, "standard input"))
 	}
 	return data, err
 }

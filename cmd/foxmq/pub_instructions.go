@@ -15,7 +15,8 @@ func (p *publication) bindInstructions(flags *pflag.FlagSet) {
 	in := &p.instructions
 	flags.StringArrayVar(&in.If, "if", nil,
 		"publish only if the `condition` holds, or exit with code 5: absent [TOPIC], VERSION [TOPIC] or claim TOKEN NAME")
-	flags.StringVar(&in.Once, "once", "", "`ID` of the message; for two minutes, another message with this ID has no effect")
+	flags.StringVar(&in.Once, "once", "",
+		"`ID` of the message; for two minutes, another message with this ID has no effect")
 	flags.TimeVar(&in.At, "at", time.Time{}, []string{time.RFC3339},
 		"have the cluster publish the message at this `time`, such as 2030-01-02T15:04:05Z")
 	flags.StringVar(&in.Timer, "timer", "", "`name` of the delayed message, which replaces a waiting one of that name")
@@ -38,7 +39,9 @@ func (p *publication) instruct(flags *pflag.FlagSet) error {
 	case p.Lines && in.Once != "":
 		return errors.New("--once names one message, so with --stdin-line all lines but the first would be dropped")
 	case p.First && (in.Delay != "" || !in.At.IsZero() || in.Cancel != ""):
-		return errors.New("--first cannot be used with a timer: nothing is retained until that fires, so every publisher would win")
+		return errors.New(
+			"--first cannot be used with a timer: nothing is retained until that fires, so every publisher would win",
+		)
 	case p.First:
 		in.If, p.Retain = append(in.If, "absent"), true
 	}

@@ -16,7 +16,8 @@ import (
 )
 
 func newQueue() *cobra.Command {
-	return newGroup("queue", "Manage the queues that clients join with $queue/NAME", newQueueList(), newQueueSet(), newQueueRemove())
+	return newGroup("queue", "Manage the queues that clients join with $queue/NAME",
+		newQueueList(), newQueueSet(), newQueueRemove())
 }
 
 func newQueueList() *cobra.Command {
@@ -27,7 +28,9 @@ func newQueueList() *cobra.Command {
 // writeQueues writes a table of queues. It has the column AT LIMIT only if some queue is set to
 // refuse messages when it is full.
 func writeQueues(cmd *cobra.Command, list *admin.QueueList) error {
-	someRefuse := slices.ContainsFunc(list.Queues, func(q admin.Queue) bool { return q.AtLimit == replica.RefuseNew.String() })
+	someRefuse := slices.ContainsFunc(list.Queues, func(q admin.Queue) bool {
+		return q.AtLimit == replica.RefuseNew.String()
+	})
 	policyCell := func(atLimit string) string {
 		if someRefuse {
 			return "\t" + atLimit
@@ -46,7 +49,8 @@ func writeQueues(cmd *cobra.Command, list *admin.QueueList) error {
 			q.AtLimit = "refusing now"
 		}
 		fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%s%s%s\n", printable(q.Name), printable(q.Filter),
-			q.Members, q.Waiting, q.InFlight, q.MaxMessages, q.Dead, q.Dropped, expires, policyCell(printable(q.AtLimit)),
+			q.Members, q.Waiting, q.InFlight, q.MaxMessages, q.Dead, q.Dropped,
+			expires, policyCell(printable(q.AtLimit)),
 			authorCell(cmd, formatAuthor(q.ChangedBy)))
 	}
 	return t.Flush()
@@ -67,8 +71,11 @@ func newQueueSet() *cobra.Command {
 	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		request := admin.QueueSettings{
 			Filter:      append(args, "")[1],
-			MaxMessages: uint32(s.Messages), MaxBytes: uint32(s.Bytes), MaxAttempts: uint32(s.Attempts), Prefetch: uint32(s.Prefetch),
-			AtLimit: s.AtLimit,
+			MaxMessages: uint32(s.Messages),
+			MaxBytes:    uint32(s.Bytes),
+			MaxAttempts: uint32(s.Attempts),
+			Prefetch:    uint32(s.Prefetch),
+			AtLimit:     s.AtLimit,
 		}
 		if s.AtLimit != "" && replica.QueuePolicies[s.AtLimit] == 0 {
 			return usagef("--at-limit: want drop or refuse")

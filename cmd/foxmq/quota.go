@@ -13,7 +13,8 @@ import (
 )
 
 func newQuota() *cobra.Command {
-	return newGroup("quota", "Show and limit how much of the cluster's resources each user holds", newQuotaList(), newQuotaSet(), newQuotaRemove())
+	return newGroup("quota", "Show and limit how much of the cluster's resources each user holds",
+		newQuotaList(), newQuotaSet(), newQuotaRemove())
 }
 
 func newQuotaList() *cobra.Command {
@@ -89,12 +90,16 @@ func newQuotaSet() *cobra.Command {
 }
 
 func newQuotaRemove() *cobra.Command {
-	return newQuotaChange("remove", "Remove all quotas of a user", func(*cobra.Command, admin.Pool) (string, bool) { return "none", true })
+	return newQuotaChange("remove", "Remove all quotas of a user", func(*cobra.Command, admin.Pool) (string, bool) {
+		return "none", true
+	})
 }
 
 // newQuotaChange returns a command that sets the quota of each pool for which the function "wanted"
 // returns a value.
-func newQuotaChange(name, short string, wanted func(*cobra.Command, admin.Pool) (value string, ok bool)) *cobra.Command {
+func newQuotaChange(
+	name, short string, wanted func(*cobra.Command, admin.Pool) (value string, ok bool),
+) *cobra.Command {
 	change := admin.QuotaChange{Quota: map[string]int64{}}
 	cmd := newCommand(name+" [USER]", short)
 	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) (err error) {
@@ -115,6 +120,7 @@ func newQuotaChange(name, short string, wanted func(*cobra.Command, admin.Pool) 
 		}
 		return node.call(cmd.Context(), http.MethodPut, "/v1/quotas", change, nil)
 	})
-	cmd.Flags().BoolVar(&change.Anonymous, "anonymous", false, "apply to all anonymous clients together, instead of a user")
+	cmd.Flags().BoolVar(&change.Anonymous, "anonymous", false,
+		"apply to all anonymous clients together, instead of a user")
 	return cmd
 }

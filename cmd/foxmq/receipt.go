@@ -30,7 +30,8 @@ foxmq pub and sub print each message's index with --order. Anybody who has the a
     foxmq receipt verify bid.receipt --address-book address-book.toml`
 
 func newReceipt() *cobra.Command {
-	group := newGroup("receipt", "Get and verify proofs of a message's position in the order", newReceiptGet(), newReceiptVerify())
+	group := newGroup("receipt", "Get and verify proofs of a message's position in the order",
+		newReceiptGet(), newReceiptVerify())
 	group.Long = receiptLong
 	return group
 }
@@ -136,12 +137,23 @@ func (o *verifySettings) print(w io.Writer, p *receipt.Proven) error {
 	m, at := p.Message(), time.Unix(0, p.Entry.Time).UTC().Format(timeLayout)
 	if o.JSON {
 		return json.NewEncoder(w).Encode(map[string]any{
-			"index": p.Index, "number": m.Number, "time": at, "event": hex.EncodeToString(p.Entry.Event[:]), "topic": m.Topic,
-			"qos": m.QoS, "retain": m.Retain, "payload": append([]byte{}, m.Payload...), "client_id": m.ClientID, "user": m.User,
-			"node": m.Node, "list": p.List.Number, "signers": p.Signers,
+			"index":     p.Index,
+			"number":    m.Number,
+			"time":      at,
+			"event":     hex.EncodeToString(p.Entry.Event[:]),
+			"topic":     m.Topic,
+			"qos":       m.QoS,
+			"retain":    m.Retain,
+			"payload":   append([]byte{}, m.Payload...),
+			"client_id": m.ClientID,
+			"user":      m.User,
+			"node":      m.Node,
+			"list":      p.List.Number,
+			"signers":   p.Signers,
 		})
 	}
-	_, err := fmt.Fprintf(w, provenText, p.Signers, p.List.Size(), p.List.Number, p.Index, m.Number, at, m.Topic, m.ClientID, m.User, m.Node,
+	_, err := fmt.Fprintf(w, provenText, p.Signers, p.List.Size(), p.List.Number,
+		p.Index, m.Number, at, m.Topic, m.ClientID, m.User, m.Node,
 		m.Payload, len(m.Payload))
 	return err
 }

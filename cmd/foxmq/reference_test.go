@@ -46,7 +46,8 @@ func TestEveryQuotaHasHelp(t *testing.T) {
 
 // commandSections returns a section for each command below parent.
 func commandSections(parent *cobra.Command, heading string) (text string) {
-	for _, cmd := range slices.DeleteFunc(slices.Clone(parent.Commands()), func(c *cobra.Command) bool { return c.Hidden }) {
+	for _, cmd := range slices.DeleteFunc(slices.Clone(parent.Commands()),
+		func(c *cobra.Command) bool { return c.Hidden }) {
 		var help strings.Builder
 		cmd.SetOut(&help)
 		cmd.HelpFunc()(cmd, nil)

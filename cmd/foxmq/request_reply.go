@@ -69,7 +69,11 @@ func (r *replier) run(ctx context.Context, cmd *cobra.Command, args []string) er
 
 // serve replies to requests on the filter args[0].
 func (r *replier) serve(ctx context.Context, cmd *cobra.Command, over *client.Publisher, args []string) error {
-	requests, err := over.Subscribe(ctx, client.Feed{Filters: []mqtt.Subscription{{Filter: args[0], QoS: byte(r.QoS), RetainHandling: 2}}})
+	requests, err := over.Subscribe(ctx, client.Feed{Filters: []mqtt.Subscription{{
+		Filter:         args[0],
+		QoS:            byte(r.QoS),
+		RetainHandling: 2,
+	}}})
 	if err != nil {
 		return err
 	}
@@ -86,7 +90,8 @@ func (r *replier) serve(ctx context.Context, cmd *cobra.Command, over *client.Pu
 			continue // the sender expects no reply
 		}
 		if topic.IsForm(p.ResponseTopic) {
-			warn(cmd.ErrOrStderr(), fmt.Sprintf("no reply to %q: it would bid or set a timer with this user's rights", p.ResponseTopic))
+			warn(cmd.ErrOrStderr(),
+				fmt.Sprintf("no reply to %q: it would bid or set a timer with this user's rights", p.ResponseTopic))
 			continue
 		}
 		reply := m.Payload
@@ -101,7 +106,10 @@ func (r *replier) serve(ctx context.Context, cmd *cobra.Command, over *client.Pu
 		}
 		properties := mqtt.Forwarded{CorrelationData: p.CorrelationData}
 		if _, err := over.Send(ctx, mqtt.Publish{
-			Topic: p.ResponseTopic, Payload: reply, QoS: byte(r.QoS), Forward: properties.Append(r.connection.Properties.Of("publish")),
+			Topic:   p.ResponseTopic,
+			Payload: reply,
+			QoS:     byte(r.QoS),
+			Forward: properties.Append(r.connection.Properties.Of("publish")),
 		}); err != nil {
 			return err
 		}
@@ -142,7 +150,11 @@ type request struct {
 
 func newRequest() *cobra.Command {
 	r := &request{}
-	cmd := &cobra.Command{Use: "request TOPIC MESSAGE", Short: "Publish a request and print the reply", Long: requestLong}
+	cmd := &cobra.Command{
+		Use:   "request TOPIC MESSAGE",
+		Short: "Publish a request and print the reply",
+		Long:  requestLong,
+	}
 	config.Bind(cmd.Flags(), r)
 	r.printer.Bind(cmd.Flags())
 	return withConnection(cmd, &r.connection, r.run)
@@ -175,7 +187,9 @@ func (r *request) run(ctx context.Context, cmd *cobra.Command, args []string) er
 }
 
 // ask publishes the request and prints replies to it.
-func (r *request) ask(ctx context.Context, cmd *cobra.Command, to *client.Publisher, topic string, message []byte) error {
+func (r *request) ask(
+	ctx context.Context, cmd *cobra.Command, to *client.Publisher, topic string, message []byte,
+) error {
 	key := rand.Text()
 	r.Reply = cmp.Or(r.Reply, "foxmq/reply/"+key)
 	replies, err := to.Subscribe(ctx, client.Feed{Filters: []mqtt.Subscription{{Filter: r.Reply, QoS: byte(r.QoS)}}})
@@ -183,7 +197,12 @@ func (r *request) ask(ctx context.Context, cmd *cobra.Command, to *client.Publis
 		return err
 	}
 	properties := mqtt.Forwarded{ResponseTopic: r.Reply, CorrelationData: []byte(key)}
-	packet := mqtt.Publish{Topic: topic, Payload: message, QoS: byte(r.QoS), Forward: properties.Append(r.connection.Properties.Of("publish"))}
+	packet := mqtt.Publish{
+		Topic:   topic,
+		Payload: message,
+		QoS:     byte(r.QoS),
+		Forward: properties.Append(r.connection.Properties.Of("publish")),
+	}
 	if _, err := to.Send(ctx, packet); err != nil {
 		return err
 	}

@@ -61,7 +61,8 @@ func newRestore() *cobra.Command {
 		cmd.Flags().AddFlag(settings.Lookup(name))
 	}
 	cmd.Flags().BoolVar(&check, "check", false, "only verify the backup, and show which cluster it comes from")
-	cmd.Flags().BoolVar(&newCluster, "new-cluster", false, "restore the backup of another cluster on the nodes of this address book")
+	cmd.Flags().BoolVar(&newCluster, "new-cluster", false,
+		"restore the backup of another cluster on the nodes of this address book")
 	return cmd
 }
 
@@ -136,7 +137,8 @@ func startsNewCluster(id *identity.Identity, b *backup.File, asked bool) (bool, 
 	same := id.Founding.Hash() == b.Founding.Hash() || !id.Alone && id.Learn(b.Founding) == nil
 	switch present, _ := id.Expected(); {
 	case present.Number > 1 && (!same || b.List.Number < present.Number):
-		return false, hint.With(fmt.Errorf("the backup was not made under member list %d of this cluster", present.Number),
+		return false, hint.With(fmt.Errorf("the backup was not made under member list %d of this cluster",
+			present.Number),
 			"make a new address book and new data directories, and restore it there with --new-cluster")
 	case same && asked:
 		return false, hint.With(errors.New("the backup is of this node's own cluster"), "leave out --new-cluster")

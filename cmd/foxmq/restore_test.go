@@ -33,7 +33,9 @@ func TestWhoTakesABackup(t *testing.T) {
 	cluster, member := book("a:1", "b:1")
 	alone, single := book()
 	other, _ := book()
-	moved := &addressbook.Book{Members: []addressbook.Member{cluster.Members[1], {Key: cluster.Members[0].Key, Addr: "c:1"}}}
+	moved := &addressbook.Book{Members: []addressbook.Member{
+		cluster.Members[1], {Key: cluster.Members[0].Key, Addr: "c:1"},
+	}}
 	for _, c := range []struct {
 		what         string
 		id           *identity.Identity

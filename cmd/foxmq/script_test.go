@@ -268,7 +268,8 @@ func fillStore(dir string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
-	if err := s.Append([]store.Record{textRecord("first"), textRecord("second"), textRecord("third")}, true); err != nil {
+	if err := s.Append([]store.Record{textRecord("first"), textRecord("second"), textRecord("third")},
+		true); err != nil {
 		return err
 	}
 	segment, err := s.Rotate()
@@ -276,9 +277,12 @@ func fillStore(dir string) (err error) {
 		return err
 	}
 	err = s.Commit(store.Checkpoint{
-		Segment: segment, Base: []byte("a base"), Changes: map[string][]byte{"a key": []byte("a value"), "b": []byte("another")},
+		Segment: segment,
+		Base:    []byte("a base"),
+		Changes: map[string][]byte{"a key": []byte("a value"), "b": []byte("another")},
 	})
-	return errors.Join(err, s.Append([]store.Record{textRecord("fourth"), textRecord("fifth"), textRecord("sixth")}, true))
+	return errors.Join(err,
+		s.Append([]store.Record{textRecord("fourth"), textRecord("fifth"), textRecord("sixth")}, true))
 }
 
 func (s *shell) check(err error) {

@@ -51,14 +51,16 @@ func newSub() *cobra.Command {
 	s := &subscription{}
 	cmd := &cobra.Command{Use: "sub FILTER...", Short: "Print the messages of topics", Long: subLong}
 	flags := cmd.Flags()
-	flags.StringArrayVarP(&s.topics, "topic", "t", nil, "topic `filter` to subscribe to; an alternative to the arguments")
+	flags.StringArrayVarP(&s.topics, "topic", "t", nil,
+		"topic `filter` to subscribe to; an alternative to the arguments")
 	flags.StringArrayVarP(&s.exclude, "filter-out", "T", nil, "`filter` for topics whose messages are not printed")
 	flags.StringArrayVarP(&s.unsubscribe, "unsubscribe", "U", nil, "`filter` to unsubscribe from")
 	config.Bind(flags, s)
 	s.printer.Bind(flags)
 	flags.BoolVar(&s.printer.Order, "order", false, "print each message's position and time in the cluster's order")
 	flags.BoolVar(&s.printer.Sender, "sender", false, senderHelp)
-	flags.StringVar(&s.from, "from", "", "start at this `position` in the history: an index, a time, an age such as 15m, or 0 for the oldest message")
+	flags.StringVar(&s.from, "from", "",
+		"start at this `position` in the history: an index, a time, an age such as 15m, or 0 for the oldest message")
 	flags.BoolVar(&s.rate, "rate", false, "print the receiving rate instead of the messages")
 	return withConnection(cmd, &s.connection, s.run)
 }
@@ -96,7 +98,10 @@ func (s *subscription) run(ctx context.Context, cmd *cobra.Command, args []strin
 // feed returns the subscription that the flags and arguments describe.
 func (s *subscription) feed(args []string) (client.Feed, error) {
 	feed := client.Feed{
-		Positions: s.printer.Order, Properties: s.connection.Properties.Of("subscribe"), Unsubscribe: s.unsubscribe, Fresh: s.connection.Fresh(),
+		Positions:   s.printer.Order,
+		Properties:  s.connection.Properties.Of("subscribe"),
+		Unsubscribe: s.unsubscribe,
+		Fresh:       s.connection.Fresh(),
 	}
 	all := slices.Concat(s.topics, args)
 	if s.connection.Topic != "" {

@@ -22,7 +22,8 @@ Further tokens have a name and a role, and their hashes are stored in tokens.tom
 reads that file when it changes. Copy it to the other nodes to make the tokens valid there too.`
 
 func newToken() *cobra.Command {
-	group := newGroup("token", "Manage tokens for the admin API and the web pages", newTokenShow(), newTokenGenerate(), newTokenAdd(), newTokenList(), newTokenRemove())
+	group := newGroup("token", "Manage tokens for the admin API and the web pages", newTokenShow(),
+		newTokenGenerate(), newTokenAdd(), newTokenList(), newTokenRemove())
 	group.Long = tokenLong
 	return group
 }
@@ -52,7 +53,8 @@ func newTokenAdd() *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		token, err := tokens.Add(tokensFile(args[1:]), tokens.Caller{Name: args[0], Role: tokens.Role(o.Role)})
 		if err != nil {
-			return hint.On(err, fs.ErrNotExist, "name the node's configuration directory: foxmq token add NAME CONFIG_DIR")
+			return hint.On(err, fs.ErrNotExist,
+				"name the node's configuration directory: foxmq token add NAME CONFIG_DIR")
 		}
 		fmt.Fprintln(cmd.OutOrStdout(), token)
 		return nil
@@ -91,7 +93,8 @@ func newTokenGenerate() *cobra.Command {
 		if !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		if err := files.WriteAll([]files.File{{Path: path, Data: []byte(tokens.New() + "\n"), Mode: 0o600}}, false); err != nil {
+		if err := files.WriteAll([]files.File{{Path: path, Data: []byte(tokens.New() + "\n"), Mode: 0o600}},
+			false); err != nil {
 			return err
 		}
 		fmt.Fprintln(cmd.ErrOrStderr(), "wrote a token to", path)

@@ -47,7 +47,15 @@ func newTrace() *cobra.Command {
 		if err != nil {
 			return &usageError{err}
 		}
-		t := tracing{cmd: cmd, node: node, spec: spec, print: printSteps, seen: map[string]int{}, printed: map[string]int{}, silent: map[int]bool{}}
+		t := tracing{
+			cmd:     cmd,
+			node:    node,
+			spec:    spec,
+			print:   printSteps,
+			seen:    map[string]int{},
+			printed: map[string]int{},
+			silent:  map[int]bool{},
+		}
 		if o.JSON {
 			t.print = func(w io.Writer, m *trace.Message) error { return json.NewEncoder(w).Encode(m) }
 		}
@@ -142,7 +150,10 @@ func printSteps(w io.Writer, m *trace.Message) error {
 		if s.ClientID != "" {
 			detail = strconv.Quote(s.ClientID) + " " + detail
 		}
-		lines = append(lines, strings.TrimRight(fmt.Sprintf(row, millis(s.At), millis(s.Took), s.Node, escapeControls(string(s.Kind)), detail), " "))
+		lines = append(lines,
+			strings.TrimRight(
+				fmt.Sprintf(row, millis(s.At), millis(s.Took), s.Node, escapeControls(string(s.Kind)), detail), " ",
+			))
 	}
 	if m.Omitted > 0 {
 		lines = append(lines, fmt.Sprintf("further receivers, not shown: %d", m.Omitted))
@@ -151,9 +162,11 @@ func printSteps(w io.Writer, m *trace.Message) error {
 	if len(m.Clocks) > 1 {
 		var others []string
 		for _, c := range m.Clocks[1:] {
-			others = append(others, fmt.Sprintf("node %d %+.3f ±%s", c.Node, c.Ahead.Seconds()*1e3, millis(c.Uncertainty)))
+			others = append(others,
+				fmt.Sprintf("node %d %+.3f ±%s", c.Node, c.Ahead.Seconds()*1e3, millis(c.Uncertainty)))
 		}
-		lines = append(lines, fmt.Sprintf("clocks against node %d, in ms: %s", m.Clocks[0].Node, strings.Join(others, ", ")))
+		lines = append(lines,
+			fmt.Sprintf("clocks against node %d, in ms: %s", m.Clocks[0].Node, strings.Join(others, ", ")))
 	}
 	_, err := fmt.Fprint(w, strings.Join(lines, "\n"), "\n\n")
 	return err
@@ -187,7 +200,8 @@ func timeSpent(steps []trace.Step) string {
 	var before time.Duration
 	end := steps[last]
 	for i, s := range steps[:last+1] {
-		elsewhere := s.Node != end.Node && (s.Kind == trace.Arrived || s.Kind == trace.Decided || s.Kind == trace.Applied)
+		elsewhere := s.Node != end.Node &&
+			(s.Kind == trace.Arrived || s.Kind == trace.Decided || s.Kind == trace.Applied)
 		if name := phases[s.Kind]; name != "" && !elsewhere && (s.Kind != trace.Written || i == last) {
 			spent, before = append(spent, name+" "+millis(s.At-before)), s.At
 		}

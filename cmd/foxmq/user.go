@@ -19,7 +19,8 @@ import (
 
 func newUser() *cobra.Command {
 	return newGroup("user", "Manage the users of the broker",
-		newUserAdd(), newUserGenerate(), newUserImport(), newUserList(), newUserMay(), newUserPasswd(), newUserPermit(), newUserRemove())
+		newUserAdd(), newUserGenerate(), newUserImport(), newUserList(), newUserMay(),
+		newUserPasswd(), newUserPermit(), newUserRemove())
 }
 
 func newUserAdd() *cobra.Command {
@@ -65,7 +66,8 @@ users are skipped. A secret cannot be shown again later.`
 	cmd.Flags().StringVarP(&mode, "write-mode", "m", "append",
 		"`mode`: append to the file, or truncate it and so drop all other users, unless it has access rules")
 	secrets.bind(cmd)
-	cmd.Flags().StringVar(&secrets.namesFile, "names-file", "", "`file` with a user name on each line, or - for standard input; each gets a generated secret")
+	cmd.Flags().StringVar(&secrets.namesFile, "names-file", "",
+		"`file` with a user name on each line, or - for standard input; each gets a generated secret")
 	return orCluster(cmd, secrets.onCluster(users.CheckNewName, addClusterUser), "output-file", "write-mode")
 }
 
@@ -155,7 +157,8 @@ func (c *console) readError(what string, err error) error {
 		return fmt.Errorf("no %s was typed", what)
 	}
 	return hint.With(fmt.Errorf("cannot ask for the %s: standard input is not a terminal, and has ended", what),
-		"use a terminal (docker run -it, kubectl exec -it), pipe the %s in (docker run -i), or give it as an argument", what)
+		"use a terminal (docker run -it, kubectl exec -it), pipe the %s in (docker run -i), or give it as an argument",
+		what)
 }
 
 // password returns the password from args, or prompts for it twice. After an empty answer it

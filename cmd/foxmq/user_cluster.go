@@ -19,7 +19,9 @@ import (
 )
 
 // clusterFlags lists the flags that are valid only with --cluster.
-var clusterFlags = []string{"admin-addr", "timeout", "admin-token", "admin-token-file", "admin-ca-file", "hash", "authors"}
+var clusterFlags = []string{
+	"admin-addr", "timeout", "admin-token", "admin-token-file", "admin-ca-file", "hash", "authors",
+}
 
 // orCluster adds --cluster to a command that edits users.toml. With that flag the command calls the
 // function "ask" instead of its own RunE, and rejects the flags named in fileFlags.
@@ -28,7 +30,8 @@ func orCluster(cmd *cobra.Command, ask adminFunc, fileFlags ...string) *cobra.Co
 	newAdminCommand(cmd, ask)
 	send := cmd.RunE
 	cluster := false
-	cmd.Flags().BoolVar(&cluster, "cluster", false, "act on the users that the cluster stores, through a running node, instead of on users.toml")
+	cmd.Flags().BoolVar(&cluster, "cluster", false,
+		"act on the users that the cluster stores, through a running node, instead of on users.toml")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		do := edit
 		useless := clusterFlags
@@ -54,7 +57,8 @@ func addClusterUser(cmd *cobra.Command, node *adminClient, name, hash string) er
 
 // changeClusterPassword sends the request of "user passwd --cluster".
 func changeClusterPassword(cmd *cobra.Command, node *adminClient, name, hash string) error {
-	return sendUser(cmd, node, http.MethodPatch, userPath(name), map[string]string{"hash": hash}, "changed the password of")
+	return sendUser(cmd, node, http.MethodPatch, userPath(name),
+		map[string]string{"hash": hash}, "changed the password of")
 }
 
 // usersPath is the API route for the users of the cluster.
@@ -75,7 +79,8 @@ func sendUser(cmd *cobra.Command, node *adminClient, method, path string, body a
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "%s user %q of the cluster; may do: %s\n", done, u.Name, may)
 	if u.MayNothing {
-		fmt.Fprintf(cmd.ErrOrStderr(), "foxmq: hint: foxmq user permit --cluster %s 'all TOPIC' allows something\n", shellWord(u.Name))
+		fmt.Fprintf(cmd.ErrOrStderr(), "foxmq: hint: foxmq user permit --cluster %s 'all TOPIC' allows something\n",
+			shellWord(u.Name))
 	}
 	return nil
 }
@@ -175,7 +180,8 @@ func importUsers(cmd *cobra.Command, node *adminClient, args []string) error {
 	err = group.Wait()
 	fmt.Fprintf(cmd.ErrOrStderr(), "added %d users to the cluster\n", added.Load())
 	if weak > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "foxmq: warning: %d hashes are weak; each is replaced when its user logs in\n", weak)
+		fmt.Fprintf(cmd.ErrOrStderr(), "foxmq: warning: %d hashes are weak; each is replaced when its user logs in\n",
+			weak)
 	}
 	return err
 }

@@ -53,7 +53,8 @@ connections at once.`
 func newUserPasswd() *cobra.Command {
 	var path string
 	var secrets secretFlags
-	cmd := newCommand("passwd USERNAME [PASSWORD]", "Give a user of users.toml, or of the whole cluster, a new password")
+	cmd := newCommand("passwd USERNAME [PASSWORD]",
+		"Give a user of users.toml, or of the whole cluster, a new password")
 	cmd.Long = `Give a user of users.toml a new password. Without PASSWORD, the command prompts for it or, if standard input is not a
 terminal, reads it from the first line. A running node that reads the file closes the connections that used the old password
 within about a second. The rest of the file is not changed. With --cluster, change a user that the cluster stores; all nodes

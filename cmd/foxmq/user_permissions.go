@@ -33,7 +33,9 @@ func newUserPermit() *cobra.Command {
 	cmd.Long = permitLong
 	cmd.Args = arguments(1, 1<<16)
 	cmd.RunE = func(*cobra.Command, []string) error {
-		return usagef("permit is for users of the cluster: add --cluster; permissions.toml has the permissions of other users")
+		return usagef(
+			"permit is for users of the cluster: add --cluster; permissions.toml has the permissions of other users",
+		)
 	}
 	superuser := cmd.Flags().Bool("superuser", false, "the user may do everything, whatever the rules say")
 	return orCluster(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
@@ -115,7 +117,8 @@ var errNo = errors.New("")
 func newUserMay() *cobra.Command {
 	var q users.Question
 	var path string
-	cmd := newCommand("may USERNAME publish|subscribe TOPIC", "Show whether a user may publish or subscribe, and which rule decides")
+	cmd := newCommand("may USERNAME publish|subscribe TOPIC",
+		"Show whether a user may publish or subscribe, and which rule decides")
 	cmd.Long = `Show whether a user may publish or subscribe, and which rule decides. The exit code is 0 for yes, 1 for no, and 3 if the
 command cannot find out. USERNAME '' stands for an anonymous client.
 
@@ -131,7 +134,10 @@ It also asks the node about a topic $queue/<name> if the answer depends on that 
 		if err := q.Check(); err != nil {
 			return &usageError{err}
 		}
-		store, err := users.Open(users.Config{UsersFile: path, PermissionsFile: filepath.Join(filepath.Dir(path), config.PermissionsFile)})
+		store, err := users.Open(users.Config{
+			UsersFile:       path,
+			PermissionsFile: filepath.Join(filepath.Dir(path), config.PermissionsFile),
+		})
 		if err != nil {
 			return unchecked(err)
 		}
@@ -145,7 +151,10 @@ It also asks the node about a topic $queue/<name> if the answer depends on that 
 		case !store.CanExplain(&q):
 			a, err = askMay(cmd, node, &q)
 			if err != nil {
-				return unchecked(fmt.Errorf("the queue's filter matters; ask about $queue/<name>/<filter>, or a running node: %w", err))
+				return unchecked(fmt.Errorf(
+					"the queue's filter matters; ask about $queue/<name>/<filter>, or a running node: %w",
+					err,
+				))
 			}
 		default:
 			a.May, a.Why = store.Explain(&q)

@@ -51,7 +51,10 @@ func TestUserMay(t *testing.T) {
 	for _, test := range []struct{ args, want string }{
 		{"alice publish a/b --client-id b", "yes: foxmq.d/permissions.toml:5"},
 		{"alice publish a/b --client-id b --qos 2", "no: foxmq.d/permissions.toml:4 [exit 1]"},
-		{"alice subscribe a/# --client-id b", "yes: foxmq.d/permissions.toml:5; but some matching topics are withheld: foxmq.d/permissions.toml:1"},
+		{
+			"alice subscribe a/# --client-id b",
+			"yes: foxmq.d/permissions.toml:5; but some matching topics are withheld: foxmq.d/permissions.toml:1",
+		},
 		{"alice subscribe $share/g/a/# --client-id b", "no: foxmq.d/permissions.toml:1 [exit 1]"},
 		{"alice publish $SYS/x", "no: topics below $SYS are read-only [exit 1]"},
 		{"alice publish $foxmq/x", "no: topics below $foxmq/ are read-only [exit 1]"},
@@ -59,17 +62,30 @@ func TestUserMay(t *testing.T) {
 		{"alice subscribe $queue/jobs/#", "yes: foxmq.d/permissions.toml:6; it may join the queue, but not create it"},
 		{"alice subscribe $queue/mail --admin-addr " + node, "no: foxmq.d/permissions.toml:7 [exit 1]"},
 		{"alice subscribe $SYS/receipts/7", "no: foxmq.d/permissions.toml:8 [exit 1]"},
-		{"alice subscribe $SYS/receipts/7/detached", "yes: no rule names $SYS/receipts/; only for messages that the client has published or may read"},
-		{"bob subscribe news/today --admin-addr " + node, `yes: rule 1 in source "mosquitto": {"allow":true,"subscribe":true,"filter":"news/#"}`},
+		{
+			"alice subscribe $SYS/receipts/7/detached",
+			"yes: no rule names $SYS/receipts/; only for messages that the client has published or may read",
+		},
+		{
+			"bob subscribe news/today --admin-addr " + node,
+			`yes: rule 1 in source "mosquitto": {"allow":true,"subscribe":true,"filter":"news/#"}`,
+		},
 		{"bob publish news/today --admin-addr " + node, `no: no rule matches in source "mosquitto" [exit 1]`},
 		{"carol publish a --admin-addr " + node, "no: there is no such user [exit 1]"},
 		{"carol publish a --admin-addr " + tokens, `foxmq: error: "carol" is not in foxmq.d/users.toml: ask ` + tokens +
 			`: source "jwt" reports a user's permissions only during a login [exit 3]`},
-		{"bob publish a/# --admin-addr " + node, `foxmq: error: "a/#" is not a topic name foxmq: hint: see foxmq user may --help [exit 2]`},
-		{"bob read a", `foxmq: error: "read": want publish or subscribe foxmq: hint: see foxmq user may --help [exit 2]`},
+		{
+			"bob publish a/# --admin-addr " + node,
+			`foxmq: error: "a/#" is not a topic name foxmq: hint: see foxmq user may --help [exit 2]`,
+		},
+		{
+			"bob read a",
+			`foxmq: error: "read": want publish or subscribe foxmq: hint: see foxmq user may --help [exit 2]`,
+		},
 	} {
 		var out bytes.Buffer
-		code := run(t.Context(), append([]string{"user", "may"}, strings.Fields(test.args)...), stdio{strings.NewReader(""), &out, &out})
+		code := run(t.Context(), append([]string{"user", "may"}, strings.Fields(test.args)...),
+			stdio{strings.NewReader(""), &out, &out})
 		got := strings.Join(strings.Fields(out.String()), " ")
 		if code != 0 {
 			got += fmt.Sprintf(" [exit %d]", code)
@@ -82,7 +98,9 @@ func TestUserMay(t *testing.T) {
 
 // With the space as part of its topic, the rule would not deny what it seems to.
 func TestADenialWithAStraySpaceIsRefused(t *testing.T) {
-	for rule, valid := range map[string]bool{"deny publish  a": false, "deny all a ": false, "deny all a\r": false, "deny all a b": true, "all a ": true} {
+	for rule, valid := range map[string]bool{
+		"deny publish  a": false, "deny all a ": false, "deny all a\r": false, "deny all a b": true, "all a ": true,
+	} {
 		if r, err := parseRule(rule); (err == nil) != valid {
 			t.Errorf("%q: %+v, %v", rule, r, err)
 		}
@@ -90,7 +108,9 @@ func TestADenialWithAStraySpaceIsRefused(t *testing.T) {
 }
 
 func TestAnEmptyPageEndsTheListOfUsers(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"more":true}`) }))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"more":true}`)
+	}))
 	defer server.Close()
 	all, err := clusterUsers(t.Context(), &adminClient{addr: server.URL, timeout: time.Minute})
 	if len(all) > 0 || err != nil {

@@ -30,9 +30,12 @@ type secretFlags struct {
 }
 
 func (f *secretFlags) bind(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.hash, "hash", "", "with --cluster, an existing `HASH` to use instead of a password: bcrypt, PBKDF2 or Mosquitto's format")
-	cmd.Flags().BoolVar(&f.generate, "generate-secret", false, "generate a random password, which nodes can check quickly, and print it once; meant for devices")
-	cmd.Flags().BoolVar(&f.scram, "scram", false, "store a hash with which the user can also log in by SCRAM-SHA-256; repeat this with each new password")
+	cmd.Flags().StringVar(&f.hash, "hash", "",
+		"with --cluster, an existing `HASH` to use instead of a password: bcrypt, PBKDF2 or Mosquitto's format")
+	cmd.Flags().BoolVar(&f.generate, "generate-secret", false,
+		"generate a random password, which nodes can check quickly, and print it once; meant for devices")
+	cmd.Flags().BoolVar(&f.scram, "scram", false,
+		"store a hash with which the user can also log in by SCRAM-SHA-256; repeat this with each new password")
 }
 
 // newSecret returns a random secret and its hash.
@@ -63,7 +66,9 @@ func (f *secretFlags) check(cmd *cobra.Command, args []string) error {
 
 // onCluster returns the function that a command runs with --cluster. With --names-file, that
 // function adds many users. Otherwise it calls send with the user's name and hash.
-func (f *secretFlags) onCluster(checkName func(string) error, send func(cmd *cobra.Command, node *adminClient, name, hash string) error) adminFunc {
+func (f *secretFlags) onCluster(
+	checkName func(string) error, send func(cmd *cobra.Command, node *adminClient, name, hash string) error,
+) adminFunc {
 	return func(cmd *cobra.Command, node *adminClient, args []string) error {
 		if err := f.check(cmd, args); err != nil {
 			return err
@@ -77,7 +82,9 @@ func (f *secretFlags) onCluster(checkName func(string) error, send func(cmd *cob
 
 // setPassword calls store with the user's name and the hash of the new password, and then prints
 // the secret if it has generated one.
-func (f *secretFlags) setPassword(cmd *cobra.Command, args []string, checkName func(string) error, store func(name, hash string) error) error {
+func (f *secretFlags) setPassword(
+	cmd *cobra.Command, args []string, checkName func(string) error, store func(name, hash string) error,
+) error {
 	console := newConsole(cmd)
 	name, err := console.name(args, checkName)
 	if err != nil {
@@ -107,7 +114,8 @@ func (f *secretFlags) hashFor(c *console, args []string) (secret, hash string, e
 			return "", "", fmt.Errorf("--hash: %w", err)
 		}
 		if weak := h.Weakness(); weak != "" {
-			warn(c.out, "the password can be guessed quickly from this hash: "+weak+". It is replaced at the next login.")
+			warn(c.out,
+				"the password can be guessed quickly from this hash: "+weak+". It is replaced at the next login.")
 		}
 		return "", f.hash, nil
 	}
@@ -246,7 +254,8 @@ func (f *secretFlags) addDevicesToCluster(cmd *cobra.Command, node *adminClient)
 				return nil
 			}
 			secret, hash := f.newSecret()
-			_, err := node.ask(context.WithoutCancel(ctx), http.MethodPost, usersPath, admin.User{Name: name, Hash: hash})
+			_, err := node.ask(context.WithoutCancel(ctx), http.MethodPost,
+				usersPath, admin.User{Name: name, Hash: hash})
 			mu.Lock()
 			defer mu.Unlock()
 			if err == nil {
@@ -263,7 +272,8 @@ func (f *secretFlags) addDevicesToCluster(cmd *cobra.Command, node *adminClient)
 	err = cmp.Or(group.Wait(), cmd.Context().Err())
 	fmt.Fprintf(cmd.ErrOrStderr(), "added %d users to the cluster\n", added)
 	if len(failed) > 0 {
-		return hint.With(err, "repeat the command for the rest. These may exist without a printed secret: %q; %s", failed, newSecretHint)
+		return hint.With(err, "repeat the command for the rest. These may exist without a printed secret: %q; %s",
+			failed, newSecretHint)
 	}
 	return err
 }

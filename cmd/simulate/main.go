@@ -51,7 +51,8 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("simulate", flag.ContinueOnError)
 	flags.Uint64Var(&o.seed, "seed", 1, "the seed to run, or the first of -seeds")
 	flags.IntVar(&o.seeds, "seeds", 0, "run this many seeds, and list the failures")
-	flags.Float64Var(&o.minutes, "minutes", 0, "run all kinds of scenario in turn for this many minutes, and list the failures")
+	flags.Float64Var(&o.minutes, "minutes", 0,
+		"run all kinds of scenario in turn for this many minutes, and list the failures")
 	flags.StringVar(&o.kind, "kind", "", "only scenarios of this kind")
 	flags.IntVar(&o.members, "members", 0, "number of members in each cluster (default: chosen by the seed)")
 	flags.StringVar(&o.replay, "replay", "", "the scenario to run, as printed in a failure report")

@@ -72,7 +72,12 @@ func TestFailures(t *testing.T) {
 
 // TestMistakes makes some on the command line.
 func TestMistakes(t *testing.T) {
-	for _, args := range [][]string{{"-kind", "none"}, {"-replay", "members=0"}, {"-what"}, {"-seeds", "2", "-kind", "none"}} {
+	for _, args := range [][]string{
+		{"-kind", "none"},
+		{"-replay", "members=0"},
+		{"-what"},
+		{"-seeds", "2", "-kind", "none"},
+	} {
 		if _, err := simulate(t, args...); err == nil {
 			t.Errorf("%v: no error", args)
 		}
@@ -89,7 +94,9 @@ func TestWatch(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{" makes ", " takes in ", "a witness of round 1,", " decides round 50: judges ", " rounds, "} {
+	for _, want := range []string{
+		" makes ", " takes in ", "a witness of round 1,", " decides round 50: judges ", " rounds, ",
+	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("nothing %q", want)
 		}

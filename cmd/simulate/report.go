@@ -71,7 +71,9 @@ func (s *soak) note(sc sim.Scenario, r sim.Result, f *sim.Failure, took time.Dur
 // table returns the results of all runs as a Markdown table.
 func (s *soak) table() string {
 	var b strings.Builder
-	b.WriteString("| kind | runs | n ≤ 7 | rounds | events | virtual hours | seeds/s/core | deepest election | failures |\n")
+	b.WriteString(
+		"| kind | runs | n ≤ 7 | rounds | events | virtual hours | seeds/s/core | deepest election | failures |\n",
+	)
 	b.WriteString("| --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |\n")
 	busy := 1.0 // the fraction of the wall time in which the workers ran on a processor
 	if used := cores.Used(); used > 0 {
@@ -81,7 +83,8 @@ func (s *soak) table() string {
 		s.rows[kind].line(&b, kind, busy)
 	}
 	s.all.line(&b, "all", busy)
-	fmt.Fprintf(&b, "\n%v on %d cores, in which a worker had a core %.0f %% of its time. Rounds decided, by how many rounds later their election ended:",
+	fmt.Fprintf(&b,
+		"\n%v on %d cores, in which a worker had a core %.0f %% of its time. Rounds decided, by how many rounds later their election ended:",
 		time.Since(s.start).Round(time.Second), s.workers, 100*busy)
 	for _, d := range slices.Sorted(maps.Keys(s.decided)) {
 		fmt.Fprintf(&b, " %d: %d;", d, s.decided[d])

@@ -75,8 +75,10 @@ func findWinner(book []byte, receipts [][]byte) {
 			fmt.Println("rejected:", err)
 			continue
 		}
-		fmt.Printf("proven in %d bytes: %q has index %d, signed by members %v\n", len(encoded), r.Payload, r.Index, r.Signers)
-		if r.Topic == lot && (first == nil || r.Index < first.Index || r.Index == first.Index && r.Number < first.Number) {
+		fmt.Printf("proven in %d bytes: %q has index %d, signed by members %v\n",
+			len(encoded), r.Payload, r.Index, r.Signers)
+		if r.Topic == lot &&
+			(first == nil || r.Index < first.Index || r.Index == first.Index && r.Number < first.Number) {
 			first = r
 		}
 	}

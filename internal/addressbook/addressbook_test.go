@@ -275,7 +275,11 @@ func TestRange(t *testing.T) {
 }
 
 func TestDuplicatesAreRefused(t *testing.T) {
-	for _, addrs := range [][]string{{"a:1", "a:1"}, {"[::ffff:192.0.2.1]:1", "192.0.2.1:1"}, {"[::1]:1", "[0:0::1]:1"}} {
+	for _, addrs := range [][]string{
+		{"a:1", "a:1"},
+		{"[::ffff:192.0.2.1]:1", "192.0.2.1:1"},
+		{"[::1]:1", "[0:0::1]:1"},
+	} {
 		if _, _, err := Generate(addrs); err == nil || !strings.Contains(err.Error(), "is also the address of") {
 			t.Errorf("%v: %v", addrs, err)
 		}

@@ -138,9 +138,11 @@ func isHostName(host string) bool {
 	const digits, others = "0123456789", "abcdefghijklmnopqrstuvwxyz-_"
 	labels := strings.Split(host, ".")
 	invalid := func(label string) bool {
-		return label == "" || len(label) > 63 || label[0] == '-' || label[len(label)-1] == '-' || strings.Trim(label, digits+others) != ""
+		return label == "" || len(label) > 63 || label[0] == '-' || label[len(label)-1] == '-' ||
+			strings.Trim(label, digits+others) != ""
 	}
-	return !slices.ContainsFunc(labels, invalid) && len(host) <= 253 && strings.Trim(labels[len(labels)-1], digits) != ""
+	return !slices.ContainsFunc(labels, invalid) && len(host) <= 253 &&
+		strings.Trim(labels[len(labels)-1], digits) != ""
 }
 
 var (

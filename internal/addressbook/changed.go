@@ -60,7 +60,9 @@ func (f *file) later() (*Later, error) {
 	l := &Later{Founding: founding, List: f.Cluster.List, Proposed: f.Cluster.Proposed}
 	for i, a := range f.Addresses {
 		if a.Node == nil || *a.Node < 0 || *a.Node >= event.MaxMembers || slices.Contains(l.Numbers, *a.Node) {
-			return nil, &memberError{i, "node", fmt.Errorf("want a number from 0 to %d that no other member has", event.MaxMembers-1)}
+			return nil, &memberError{
+				i, "node", fmt.Errorf("want a number from 0 to %d that no other member has", event.MaxMembers-1),
+			}
 		}
 		l.Numbers = append(l.Numbers, *a.Node)
 	}
@@ -68,8 +70,10 @@ func (f *file) later() (*Later, error) {
 }
 
 func (l *Later) text() string {
-	text := fmt.Sprintf("# Addresses may be edited. To change members, run 'foxmq members'; the nodes then rewrite this file.\n\n"+
-		"[cluster]\nlist = %d\nfounding-book = %q\n", l.List, base64.StdEncoding.EncodeToString(l.Founding.Encode()))
+	text := fmt.Sprintf(
+		"# Addresses may be edited. To change members, run 'foxmq members'; the nodes then rewrite this file.\n\n"+
+			"[cluster]\nlist = %d\nfounding-book = %q\n",
+		l.List, base64.StdEncoding.EncodeToString(l.Founding.Encode()))
 	if l.Proposed {
 		text += "proposed = true\n"
 	}

@@ -68,7 +68,10 @@ func Decode(b []byte) (*Book, error) {
 // CompareKeys returns a *KeysError if an edited book has other keys than b. Their order and
 // addresses do not matter.
 func (b *Book) CompareKeys(edited *Book) error {
-	differ := &KeysError{Missing: slices.DeleteFunc(b.Keys(), edited.has), Added: slices.DeleteFunc(edited.Keys(), b.has)}
+	differ := &KeysError{
+		Missing: slices.DeleteFunc(b.Keys(), edited.has),
+		Added:   slices.DeleteFunc(edited.Keys(), b.has),
+	}
 	if len(differ.Missing)+len(differ.Added) > 0 {
 		return differ
 	}

@@ -55,7 +55,11 @@ func encode(dir string, b *Book, keys []*ecdsa.PrivateKey) (written []files.File
 			return nil, err
 		}
 		index, _ := b.Find(&key.PublicKey)
-		written = append(written, files.File{Path: filepath.Join(dir, KeyFile(b.Number(index))), Data: private, Mode: 0o600})
+		written = append(written, files.File{
+			Path: filepath.Join(dir, KeyFile(b.Number(index))),
+			Data: private,
+			Mode: 0o600,
+		})
 	}
 	text, err := b.Text()
 	return append(written, files.File{Path: filepath.Join(dir, "address-book.toml"), Data: text, Mode: 0o644}), err

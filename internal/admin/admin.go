@@ -223,7 +223,10 @@ func (s *Server) mount() {
 		{"Users", slices.Concat(s.userRoutes(), s.mayRoutes(), s.quotaRoutes())},
 		{"Bans", s.banRoutes()},
 		{"Bridges", s.bridgeRoutes()},
-		{"Cluster", slices.Concat(s.nodeRoutes(), s.memberRoutes(), s.levelRoutes(), s.foundRoutes(), s.backupRoutes())},
+		{
+			"Cluster",
+			slices.Concat(s.nodeRoutes(), s.memberRoutes(), s.levelRoutes(), s.foundRoutes(), s.backupRoutes()),
+		},
 		{"This node", slices.Concat(s.settingRoutes(), s.drainRoutes())},
 		{"The API", s.apiRoutes()},
 	}

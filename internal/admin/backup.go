@@ -27,13 +27,16 @@ type BackupParts struct {
 }
 
 // ErrNoHistory means that a backup was asked to include a history that the node does not keep.
-var ErrNoHistory = conflict("this node keeps no history: ask one that has --keep-stream, or take a backup without the history")
+var ErrNoHistory = conflict(
+	"this node keeps no history: ask one that has --keep-stream, or take a backup without the history",
+)
 
 // ErrBackingUp refuses a second backup.
 var ErrBackingUp = conflict("another backup is being taken from this node")
 
 func (s *Server) backupRoutes() []route {
-	return routesIf(s.cfg.Backup != nil, raw("GET /v1/backup", tokens.Administrator, "A backup of the whole cluster, for foxmq restore", backupMedia, s.backup))
+	return routesIf(s.cfg.Backup != nil, raw("GET /v1/backup", tokens.Administrator,
+		"A backup of the whole cluster, for foxmq restore", backupMedia, s.backup))
 }
 
 // backup streams a backup of the cluster. Only one can run at a time.

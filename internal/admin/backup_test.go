@@ -12,7 +12,10 @@ import (
 
 func TestBackup(t *testing.T) {
 	backup := func(_ context.Context, to io.Writer) error { _, err := io.WriteString(to, "all of it"); return err }
-	base, stop := serve(t, admin.Config{Node: &node{}, Backup: func(ctx context.Context, _ admin.BackupParts, to io.Writer) error { return backup(ctx, to) }})
+	base, stop := serve(t, admin.Config{
+		Node:   &node{},
+		Backup: func(ctx context.Context, _ admin.BackupParts, to io.Writer) error { return backup(ctx, to) },
+	})
 	defer func() { _ = stop() }()
 	request := func() *http.Request {
 		req, err := http.NewRequest(http.MethodGet, base+"/v1/backup", http.NoBody)
@@ -36,7 +39,8 @@ func TestBackup(t *testing.T) {
 	expect(503, "{\n  \"code\": \"SERVICE_UNAVAILABLE\",\n  \"message\": \"no quorum\"\n}\n")
 
 	backup = func(_ context.Context, to io.Writer) error {
-		expect(409, "{\n  \"code\": \"CONFLICT\",\n  \"message\": \"another backup is being taken from this node\"\n}\n")
+		expect(409,
+			"{\n  \"code\": \"CONFLICT\",\n  \"message\": \"another backup is being taken from this node\"\n}\n")
 		_, err := to.Write(make([]byte, 1<<20))
 		return errors.Join(err, errors.New("the disk cannot be read"))
 	}

@@ -56,7 +56,8 @@ type banPath struct {
 }
 
 func (s *Server) banRoutes() []route {
-	list := raw("GET /v1/bans", tokens.Viewer, "List the bans; the header Foxmq-Index has this node's stream index", jsonMedia, s.listBans)
+	list := raw("GET /v1/bans", tokens.Viewer, "List the bans; the header Foxmq-Index has this node's stream index",
+		jsonMedia, s.listBans)
 	list.out = reflect.TypeFor[BanList]()
 	return routesIf(s.cfg.Bans != nil, firstRelease(
 		list,

@@ -35,12 +35,21 @@ type bridgeSkip struct {
 func (s *Server) bridgeRoutes() []route {
 	const role = tokens.Administrator
 	return routesIf(s.cfg.Bridges != nil, append([]route{
-		operation("GET /v1/bridges", tokens.Viewer, "List the bridges with the node that runs each, and how far it is behind", s.listBridges),
+		operation(
+			"GET /v1/bridges",
+			tokens.Viewer, "List the bridges with the node that runs each, and how far it is behind", s.listBridges,
+		),
 		operation("GET /v1/bridges/config", role, "Show the configuration of the bridges", s.bridgeConfig),
-		operation("PUT /v1/bridges/config", role, "Set the configuration of the bridges on all nodes", ordered(s.applyBridges)),
+		operation(
+			"PUT /v1/bridges/config",
+			role, "Set the configuration of the bridges on all nodes", ordered(s.applyBridges),
+		),
 		operation("PUT /v1/bridges/{name}/pause", role, "Pause a bridge", s.steerBridge(replica.Pause)),
 		operation("PUT /v1/bridges/{name}/resume", role, "Resume a bridge", s.steerBridge(replica.Resume)),
-		operation("POST /v1/bridges/{name}/skip", role, "Skip a bridge's waiting messages, by default only the oldest", ordered(s.skipBridge)),
+		operation(
+			"POST /v1/bridges/{name}/skip",
+			role, "Skip a bridge's waiting messages, by default only the oldest", ordered(s.skipBridge),
+		),
 	}, s.refusedRoutes()...)...)
 }
 
@@ -62,7 +71,8 @@ func (s *Server) applyBridges(ctx context.Context, in *bridgeConfigBody) (bridge
 		return bridge.Applied{}, badRequest("%v", err)
 	}
 	applied, err := s.cfg.Bridges.Apply(ctx, plans, in.Body.Remove)
-	addLogField(ctx, "bridges", fmt.Sprintf("added %v, changed %v, removed %v", applied.Added, applied.Changed, applied.Removed))
+	addLogField(ctx,
+		"bridges", fmt.Sprintf("added %v, changed %v, removed %v", applied.Added, applied.Changed, applied.Removed))
 	return applied, bridgeError(err)
 }
 

@@ -47,7 +47,9 @@ func (s *Server) routeOf(r *http.Request) *route {
 // wrong method.
 func (s *Server) noRoute(w http.ResponseWriter, r *http.Request) error {
 	methods := []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete}
-	methods = slices.DeleteFunc(methods, func(method string) bool { return s.routeOf(&http.Request{Method: method, URL: r.URL}) == nil })
+	methods = slices.DeleteFunc(methods, func(method string) bool {
+		return s.routeOf(&http.Request{Method: method, URL: r.URL}) == nil
+	})
 	if len(methods) == 0 {
 		return notFound("there is no such route: /v1/openapi.json lists them, and names in a path are percent-encoded")
 	}

@@ -13,7 +13,8 @@ import (
 // Errors about a client that is not there.
 var (
 	errNotConnected = refusal(http.StatusNotFound, "CLIENTID_NOT_FOUND", "the client is not connected")
-	errNoClient     = refusal(http.StatusNotFound, "CLIENTID_NOT_FOUND", "the client is not connected, and has no session")
+	errNoClient     = refusal(http.StatusNotFound, "CLIENTID_NOT_FOUND",
+		"the client is not connected, and has no session")
 )
 
 type disconnection struct {
@@ -23,10 +24,14 @@ type disconnection struct {
 
 func (s *Server) clientRoutes() []route {
 	return routesIf(s.cfg.Cluster != nil,
-		operation("GET /v1/clients", tokens.Viewer, "List the clients of all nodes, and the sessions of disconnected clients", s.cfg.Cluster.Clients),
-		operation("GET /v1/clients/{clientid...}", tokens.Viewer, "A client with its subscriptions, queue and messages in flight", s.showClient),
-		operation("DELETE /v1/clients/{clientid...}", tokens.Administrator, "Disconnect a client", ordered(s.disconnect)),
-		operation("GET /v1/subscriptions", tokens.Viewer, "List the subscriptions of all clients, sorted by topic filter", s.cfg.Cluster.Subscriptions),
+		operation("GET /v1/clients", tokens.Viewer,
+			"List the clients of all nodes, and the sessions of disconnected clients", s.cfg.Cluster.Clients),
+		operation("GET /v1/clients/{clientid...}", tokens.Viewer,
+			"A client with its subscriptions, queue and messages in flight", s.showClient),
+		operation("DELETE /v1/clients/{clientid...}", tokens.Administrator,
+			"Disconnect a client", ordered(s.disconnect)),
+		operation("GET /v1/subscriptions", tokens.Viewer,
+			"List the subscriptions of all clients, sorted by topic filter", s.cfg.Cluster.Subscriptions),
 	)
 }
 

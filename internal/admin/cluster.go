@@ -39,9 +39,12 @@ func (s *Server) nodeRoutes() []route {
 	return routesIf(s.cfg.Cluster != nil,
 		operation("GET /v1/members", tokens.Viewer, "The members, as this node sees them",
 			func(context.Context, *none) (MemberList, error) { return s.cfg.Members(), nil }),
-		operation("GET /v1/nodes", tokens.Viewer, "Each node's summary of its state, with its rates over the last 10 s", s.cfg.Cluster.Nodes),
-		operation("GET /v1/history", tokens.Viewer, "The cluster's rates and latencies of the last five minutes", s.cfg.Cluster.History),
-		operation("GET /v1/problems", tokens.Viewer, "List the problems of all nodes, with cause and remedy", s.cfg.Cluster.Problems),
+		operation("GET /v1/nodes", tokens.Viewer, "Each node's summary of its state, with its rates over the last 10 s",
+			s.cfg.Cluster.Nodes),
+		operation("GET /v1/history", tokens.Viewer, "The cluster's rates and latencies of the last five minutes",
+			s.cfg.Cluster.History),
+		operation("GET /v1/problems", tokens.Viewer, "List the problems of all nodes, with cause and remedy",
+			s.cfg.Cluster.Problems),
 	)
 }
 
@@ -84,7 +87,8 @@ func (s *Server) memberRoutes() []route {
 			func(context.Context, *none) (Book, error) { return s.cfg.Changes.Book() }),
 		operation("GET /v1/members/{node}/changed", tokens.Viewer,
 			"The users, bans, quotas, queues and bridges that a member last changed", s.listChanged),
-		operation("PUT /v1/members/approval", tokens.Administrator, "Record this member's approval of the next list of members", ordered(s.approve)),
+		operation("PUT /v1/members/approval", tokens.Administrator,
+			"Record this member's approval of the next list of members", ordered(s.approve)),
 		operation("DELETE /v1/members/approval", tokens.Administrator, "Withdraw this member's approval",
 			ordered(func(ctx context.Context, _ *none) (none, error) { return none{}, s.cfg.Changes.Withdraw(ctx) })),
 	)
@@ -112,7 +116,8 @@ func (s *Server) levelRoutes() []route {
 	return routesIf(s.cfg.Host != nil,
 		operation("GET /v1/level", tokens.Viewer, "The machine level, and what the upgrade to the next level waits for",
 			func(context.Context, *none) (any, error) { return s.cfg.Host.Status().Level, nil }),
-		operation("POST /v1/level", tokens.Administrator, "Agree to raise the machine level without waiting for some members", s.leaveOut),
+		operation("POST /v1/level", tokens.Administrator,
+			"Agree to raise the machine level without waiting for some members", s.leaveOut),
 	)
 }
 
@@ -130,7 +135,8 @@ type Founded struct {
 }
 
 func (s *Server) foundRoutes() []route {
-	return routesIf(s.cfg.Found != nil, operation("POST /v1/found", tokens.Administrator, "Start a new cluster without its missing members", s.found))
+	return routesIf(s.cfg.Found != nil,
+		operation("POST /v1/found", tokens.Administrator, "Start a new cluster without its missing members", s.found))
 }
 
 func (s *Server) found(context.Context, *none) (Founded, error) {

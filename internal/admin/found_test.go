@@ -11,7 +11,10 @@ import (
 func TestFound(t *testing.T) {
 	var refusal error
 	asked := 0
-	base, stop := serve(t, admin.Config{Node: &node{}, Found: func() ([]int, error) { asked++; return []int{2}, refusal }})
+	base, stop := serve(t, admin.Config{Node: &node{}, Found: func() ([]int, error) {
+		asked++
+		return []int{2}, refusal
+	}})
 	defer func() { _ = stop() }()
 	ask := func(method, bearer, origin string) (code int, answer string) {
 		t.Helper()

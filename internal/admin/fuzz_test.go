@@ -17,9 +17,12 @@ import (
 // which the broker would otherwise close. It also checks that parameters and quotas stay within
 // their bounds.
 func FuzzRequest(f *testing.F) {
-	f.Add("limit=9&latest=true", `[{"topic":"a","payload":"/w==","payload_encoding":"base64","qos":2,"if":["absent","4.1 b"],"once":"id"}]`)
-	f.Add("", `[{"topic":"$foxmq/delay/5/a","timer":"n"},{"topic":"a","delay":"90s","at":"2026-01-02T15:04:05Z","cancel":"n"}]`)
-	f.Add("", `[{"topic":"a","properties":{"payload_format_indicator":1,"response_topic":"r","user_properties":{"a":"b"}}}]`)
+	f.Add("limit=9&latest=true",
+		`[{"topic":"a","payload":"/w==","payload_encoding":"base64","qos":2,"if":["absent","4.1 b"],"once":"id"}]`)
+	f.Add("",
+		`[{"topic":"$foxmq/delay/5/a","timer":"n"},{"topic":"a","delay":"90s","at":"2026-01-02T15:04:05Z","cancel":"n"}]`)
+	f.Add("",
+		`[{"topic":"a","properties":{"payload_format_indicator":1,"response_topic":"r","user_properties":{"a":"b"}}}]`)
 	f.Add("", `[{"topic":"$foxmq/refused/b/1"}]`)
 	f.Add("", "64MiB")
 	f.Fuzz(func(t *testing.T, query, body string) {

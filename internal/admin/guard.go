@@ -29,7 +29,9 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	caller, known := s.Identify(bearer(r))
 	switch rt := s.routeOf(r); {
 	case s.cfg.Open && !known && !s.isOwnHost(r.Host):
-		refuse(w, s.deny(w, r, refusal(http.StatusMisdirectedRequest, "WRONG_HOST", "the Host header does not name this node: use its IP address in the URL")), true)
+		refuse(w,
+			s.deny(w, r, refusal(http.StatusMisdirectedRequest, "WRONG_HOST",
+				"the Host header does not name this node: use its IP address in the URL")), true)
 	case fromOtherSite(r) && (rt == nil || rt.role != everybody):
 		refuse(w, refusal(http.StatusForbidden, "FORBIDDEN", "request comes from another site's page"), true)
 	case s.pages != nil && !isAPI(r.URL.Path):
@@ -43,7 +45,8 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 
 // isAPI reports whether a path is the API's and not a page's.
 func isAPI(path string) bool {
-	return slices.Contains([]string{"/healthz", "/readyz", "/status", "/metrics", "/v1"}, path) || strings.HasPrefix(path, "/v1/")
+	return slices.Contains([]string{"/healthz", "/readyz", "/status", "/metrics", "/v1"}, path) ||
+		strings.HasPrefix(path, "/v1/")
 }
 
 // bearer returns the token of a request [RFC 6750, section 2.1], or "".
@@ -60,7 +63,8 @@ func (s *Server) authorize(w http.ResponseWriter, r *http.Request, rt *route) er
 	case rt.role == everybody, c.Role == tokens.Administrator, c.Role == rt.role, c.Role != "" && rt.role == anyRole:
 		return nil
 	case c.Role != "":
-		return s.deny(w, r, refusal(http.StatusForbidden, "FORBIDDEN", "the token %s has the role %s; this needs %s", c.Name, c.Role, rt.role))
+		return s.deny(w, r, refusal(http.StatusForbidden, "FORBIDDEN", "the token %s has the role %s; this needs %s",
+			c.Name, c.Role, rt.role))
 	case !s.cfg.Open || !rt.firstRelease:
 		return s.demandToken(w, r)
 	}
@@ -119,7 +123,8 @@ func (s *Server) deny(w http.ResponseWriter, r *http.Request, why error) error {
 	}
 	count := s.denied.Add(1)
 	s.denialLog.Do(func() {
-		s.cfg.Logger.Warn("admin request denied", zap.String("remote_addr", r.RemoteAddr), zap.String("reason", why.Error()),
+		s.cfg.Logger.Warn("admin request denied",
+			zap.String("remote_addr", r.RemoteAddr), zap.String("reason", why.Error()),
 			zap.Uint64("denied_so_far", count))
 	})
 	return why

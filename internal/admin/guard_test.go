@@ -34,7 +34,9 @@ func TestTokenIsDemanded(t *testing.T) {
 	n := &node{}
 	n.reason.Store("")
 	core, logs := observer.New(zap.WarnLevel)
-	cfg := admin.Config{Node: n, Identify: identify, Logger: zap.New(core), Status: func() any { return 7 }, Bans: fakeBans{}}
+	cfg := admin.Config{
+		Node: n, Identify: identify, Logger: zap.New(core), Status: func() any { return 7 }, Bans: fakeBans{},
+	}
 	base, stop := serve(t, cfg)
 	defer func() { _ = stop() }()
 	for _, c := range []struct {

@@ -28,10 +28,12 @@ func (s *Server) healthRoutes() []route {
 	return firstRelease(slices.Concat(
 		[]route{
 			raw("GET /healthz", everybody, "Answers ok as long as the process runs", textMedia, live),
-			raw("GET /readyz", everybody, "Answers ready, or 503 with the reason why the node cannot fully serve clients", textMedia, s.ready),
+			raw("GET /readyz", everybody,
+				"Answers ready, or 503 with the reason why the node cannot fully serve clients", textMedia, s.ready),
 		},
-		routesIf(s.cfg.Status != nil, operation("GET /status", tokens.Viewer, "Everything that this node reports about itself",
-			func(context.Context, *none) (any, error) { return s.cfg.Status(), nil })),
+		routesIf(s.cfg.Status != nil,
+			operation("GET /status", tokens.Viewer, "Everything that this node reports about itself",
+				func(context.Context, *none) (any, error) { return s.cfg.Status(), nil })),
 		s.metricsRoutes(),
 	)...)
 }
@@ -69,7 +71,8 @@ func (s *Server) metricsRoutes() []route {
 		return nil
 	}
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(s.cfg.Metrics, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	registry.MustRegister(s.cfg.Metrics, collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	h := promhttp.HandlerFor(registry, promhttp.HandlerOpts{
 		ErrorLog:            zap.NewStdLog(s.cfg.Logger),
 		ErrorHandling:       promhttp.ContinueOnError,

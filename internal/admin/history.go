@@ -23,7 +23,8 @@ type erasure struct {
 func (s *Server) historyRoutes() []route {
 	return routesIf(s.cfg.History != nil,
 		operation("GET /v1/stream", tokens.Viewer, "The part of the ordered stream that this node keeps", s.kept),
-		operation("DELETE /v1/stream/{place}", tokens.Administrator, "Erase a message's payload from the history of all nodes", ordered(s.erase)),
+		operation("DELETE /v1/stream/{place}", tokens.Administrator,
+			"Erase a message's payload from the history of all nodes", ordered(s.erase)),
 	)
 }
 

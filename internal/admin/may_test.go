@@ -12,10 +12,13 @@ import (
 func TestMay(t *testing.T) {
 	var question users.Question
 	var refusal error
-	base, stop := serve(t, admin.Config{Node: &node{}, May: func(_ context.Context, q *users.Question) (admin.Answer, error) {
-		question = *q
-		return admin.Answer{May: true, Why: "a rule"}, refusal
-	}})
+	base, stop := serve(t, admin.Config{
+		Node: &node{},
+		May: func(_ context.Context, q *users.Question) (admin.Answer, error) {
+			question = *q
+			return admin.Answer{May: true, Why: "a rule"}, refusal
+		},
+	})
 	defer func() { _ = stop() }()
 	const query = "/v1/may?user=a%2Fb&client=c&action=subscribe&topic=a%2F%23&qos=1"
 	code, answer := send(t, asked(t, base+query, bearing))
@@ -30,7 +33,8 @@ func TestMay(t *testing.T) {
 		}
 	}
 	refusal = errors.New("nobody knows")
-	if code, answer := send(t, asked(t, base+query, bearing)); code != 422 || answer != "{\n  \"code\": \"UNDECIDED\",\n  \"message\": \"nobody knows\"\n}\n" {
+	if code, answer := send(t, asked(t, base+query, bearing)); code != 422 ||
+		answer != "{\n  \"code\": \"UNDECIDED\",\n  \"message\": \"nobody knows\"\n}\n" {
 		t.Errorf("got %d %s", code, answer)
 	}
 }

@@ -27,8 +27,10 @@ type SettingList struct {
 
 func (s *Server) settingRoutes() []route {
 	return routesIf(s.cfg.Settings != nil,
-		operation("GET /v1/settings", tokens.Viewer, "The limits of this node that can be changed while it runs", s.listSettings),
-		operation("PATCH /v1/settings", tokens.Administrator, "Change limits of this node; names and values are as in foxmq.toml", s.changeSettings),
+		operation("GET /v1/settings", tokens.Viewer,
+			"The limits of this node that can be changed while it runs", s.listSettings),
+		operation("PATCH /v1/settings", tokens.Administrator,
+			"Change limits of this node; names and values are as in foxmq.toml", s.changeSettings),
 	)
 }
 

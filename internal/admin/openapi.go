@@ -42,11 +42,18 @@ func (s *Server) openAPI() (object, error) {
 	}
 	components := object{
 		"securitySchemes": object{"token": object{"type": "http", "scheme": "bearer"}},
-		"responses":       object{"Error": object{"description": "An error", "content": d.content(jsonMedia, reflect.TypeFor[Error]())}},
+		"responses": object{"Error": object{
+			"description": "An error",
+			"content":     d.content(jsonMedia, reflect.TypeFor[Error]()),
+		}},
 	}
 	return object{
-		"openapi": "3.1.0", "info": object{"title": "FoxMQ", "version": "1"}, "tags": tags, "paths": paths, "components": components,
-		"security": []object{{"token": []string{}}},
+		"openapi":    "3.1.0",
+		"info":       object{"title": "FoxMQ", "version": "1"},
+		"tags":       tags,
+		"paths":      paths,
+		"components": components,
+		"security":   []object{{"token": []string{}}},
 	}, d.err
 }
 
@@ -78,7 +85,11 @@ func (d *describer) operation(rt *route, tag string) object {
 		for _, in := range []string{"path", "query"} {
 			if name := f.Tag.Get(in); name != "" {
 				parameters = append(parameters, object{
-					"name": name, "in": in, "required": in == "path", "description": f.Tag.Get("jsonschema"), "schema": d.parameter(f),
+					"name":        name,
+					"in":          in,
+					"required":    in == "path",
+					"description": f.Tag.Get("jsonschema"),
+					"schema":      d.parameter(f),
 				})
 			}
 		}

@@ -91,7 +91,8 @@ func (s *Server) publishRoutes() []route {
 	return routesIf(s.cfg.Dial != nil,
 		operation("POST /v1/publish", tokens.Publisher, "Publish a message, and answer when it is ordered", s.publish),
 		operation("POST /v1/publish/bulk", tokens.Publisher,
-			"Publish up to 10,000 messages in the order of the list; if one is malformed, none is published; one that the broker refuses fails alone", s.publishBulk),
+			"Publish up to 10,000 messages in the order of the list; if one is malformed, none is published; one that the broker refuses fails alone",
+			s.publishBulk),
 	)
 }
 
@@ -135,7 +136,12 @@ func publishError(err error) error {
 		return notOrdered(err)
 	}
 	if refused.Failed != "" {
-		unmet := &Error{Status: http.StatusConflict, Code: "CONDITION_FAILED", Message: refused.Reason, Failed: refused.Failed}
+		unmet := &Error{
+			Status:  http.StatusConflict,
+			Code:    "CONDITION_FAILED",
+			Message: refused.Reason,
+			Failed:  refused.Failed,
+		}
 		if refused.Found.Index > 0 {
 			unmet.Version = refused.Found.String()
 		}
@@ -145,14 +151,20 @@ func publishError(err error) error {
 	if refused.Code == mqtt.QuotaExceeded {
 		status = http.StatusServiceUnavailable
 	}
-	return refusal(status, "REFUSED", "refused: %s (0x%02X)", cmp.Or(refused.Reason, refused.Code.String()), byte(refused.Code))
+	return refusal(status, "REFUSED", "refused: %s (0x%02X)",
+		cmp.Or(refused.Reason, refused.Code.String()), byte(refused.Code))
 }
 
 // packet converts the message to a PUBLISH. It refuses a message that is invalid in MQTT, since the
 // broker would close the connection.
 func (m *Publish) packet() (p mqtt.Publish, err error) {
 	p = mqtt.Publish{
-		Topic: m.Topic, Payload: []byte(m.Payload), QoS: m.QoS, Retain: m.Retain, Expiry: m.Properties.Expiry, HasExpiry: m.Properties.Expiry > 0,
+		Topic:     m.Topic,
+		Payload:   []byte(m.Payload),
+		QoS:       m.QoS,
+		Retain:    m.Retain,
+		Expiry:    m.Properties.Expiry,
+		HasExpiry: m.Properties.Expiry > 0,
 	}
 	switch m.Encoding {
 	case "", "plain":
@@ -178,7 +190,14 @@ func (m *Publish) packet() (p mqtt.Publish, err error) {
 	case !mqtt.FitsPayload(p.Forward, p.Payload):
 		err = errors.New("payload: want UTF-8, as payload_format_indicator says")
 	default:
-		err = (&client.Instructions{If: m.If, Once: m.Once, Delay: m.Delay, At: m.At, Timer: m.Timer, Cancel: m.Cancel}).AddTo(&p)
+		err = (&client.Instructions{
+			If:     m.If,
+			Once:   m.Once,
+			Delay:  m.Delay,
+			At:     m.At,
+			Timer:  m.Timer,
+			Cancel: m.Cancel,
+		}).AddTo(&p)
 	}
 	return p, err
 }
@@ -196,7 +215,12 @@ func (m *Publish) isForPrograms() bool {
 
 // encodeProperties checks properties and returns them in MQTT's encoding.
 func encodeProperties(p *inspect.Properties) ([]byte, error) {
-	f := mqtt.Forwarded{Text: p.PayloadFormat == 1, ContentType: p.ContentType, ResponseTopic: p.ResponseTopic, CorrelationData: p.BinaryCorrelation}
+	f := mqtt.Forwarded{
+		Text:            p.PayloadFormat == 1,
+		ContentType:     p.ContentType,
+		ResponseTopic:   p.ResponseTopic,
+		CorrelationData: p.BinaryCorrelation,
+	}
 	if p.Correlation != "" {
 		f.CorrelationData = []byte(p.Correlation)
 	}
@@ -219,7 +243,10 @@ func encodeProperties(p *inspect.Properties) ([]byte, error) {
 
 // link returns the parameters with which the API connects to its own node as an MQTT client.
 func (s *Server) link() client.Link {
-	return client.Link{Dial: s.cfg.Dial, Options: client.Options{ClientID: inspect.OwnClients + rand.Text(), Inflight: maxBulk}}
+	return client.Link{
+		Dial:    s.cfg.Dial,
+		Options: client.Options{ClientID: inspect.OwnClients + rand.Text(), Inflight: maxBulk},
+	}
 }
 
 // publisherIdle is how long the publisher stays connected after a request has begun. It is longer
@@ -253,7 +280,9 @@ func (p *publisher) close() {
 }
 
 // send publishes messages in order, and returns a position or an error for each.
-func (p *publisher) send(ctx context.Context, link func() client.Link, packets ...mqtt.Publish) ([]client.Position, []error) {
+func (p *publisher) send(
+	ctx context.Context, link func() client.Link, packets ...mqtt.Publish,
+) ([]client.Position, []error) {
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
 	through := p.connect(link)

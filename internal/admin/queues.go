@@ -64,8 +64,10 @@ func (s *Server) queueRoutes() []route {
 	remove := func(ctx context.Context, in *queueName) (none, error) { return none{}, q.Remove(ctx, in.Name) }
 	return routesIf(s.cfg.Host != nil,
 		operation("GET /v1/queues", tokens.Viewer, "List the queues", list),
-		operation("PUT /v1/queues/{name}", tokens.Administrator, "Create a queue, or change its settings", ordered(set)),
-		operation("DELETE /v1/queues/{name}", tokens.Administrator, "Remove a queue, or only its dead letters if the name ends in .dead", ordered(remove)),
+		operation("PUT /v1/queues/{name}", tokens.Administrator,
+			"Create a queue, or change its settings", ordered(set)),
+		operation("DELETE /v1/queues/{name}", tokens.Administrator,
+			"Remove a queue, or only its dead letters if the name ends in .dead", ordered(remove)),
 	)
 }
 
@@ -84,9 +86,18 @@ func (q Queues) List() (QueueList, error) {
 	list := make([]Queue, len(views))
 	for i, v := range views {
 		list[i] = Queue{
-			Name: v.Name, QueueSettings: QueueSettings{v.Filter, v.Messages, v.Bytes, v.Expiry, v.Attempts, v.Prefetch, v.AtLimit.String()},
-			Members: v.Live.Members, Waiting: v.Live.Waiting, InFlight: v.Live.Assigned, Bytes: v.Live.Bytes,
-			Dead: v.Dead.Waiting + v.Dead.Assigned, Dropped: v.Dropped, Refusing: v.Refusing, Owner: v.Owner.String(),
+			Name: v.Name,
+			QueueSettings: QueueSettings{
+				v.Filter, v.Messages, v.Bytes, v.Expiry, v.Attempts, v.Prefetch, v.AtLimit.String(),
+			},
+			Members:   v.Live.Members,
+			Waiting:   v.Live.Waiting,
+			InFlight:  v.Live.Assigned,
+			Bytes:     v.Live.Bytes,
+			Dead:      v.Dead.Waiting + v.Dead.Assigned,
+			Dropped:   v.Dropped,
+			Refusing:  v.Refusing,
+			Owner:     v.Owner.String(),
 			ChangedBy: v.Author.Member(),
 		}
 		if v.Ends != math.MaxInt64 {
@@ -99,13 +110,22 @@ func (q Queues) List() (QueueList, error) {
 // Set creates a queue, or changes its settings.
 func (q Queues) Set(ctx context.Context, name string, b QueueSettings) error {
 	most := replica.MaxQueueSettings
-	set := replica.QueueSettings{Messages: b.MaxMessages, Bytes: b.MaxBytes, Expiry: b.Expiry, Attempts: b.MaxAttempts, Prefetch: b.Prefetch}
+	set := replica.QueueSettings{
+		Messages: b.MaxMessages,
+		Bytes:    b.MaxBytes,
+		Expiry:   b.Expiry,
+		Attempts: b.MaxAttempts,
+		Prefetch: b.Prefetch,
+	}
 	policy := replica.QueuePolicies[b.AtLimit]
 	switch {
 	case !topic.ValidQueueName(name):
-		return badRequest("name: want up to %d bytes without / + #, not ending with %s", topic.MaxQueueName, topic.DeadSuffix)
+		return badRequest("name: want up to %d bytes without / + #, not ending with %s",
+			topic.MaxQueueName, topic.DeadSuffix)
 	case b.Filter != "" && !topic.ValidQueueFilter(b.Filter), topic.IsNotice(b.Filter):
-		return badRequest("filter: want one such as jobs/#, without $queue/ or $to/; only subscribers get presence and other notices")
+		return badRequest(
+			"filter: want one such as jobs/#, without $queue/ or $to/; only subscribers get presence and other notices",
+		)
 	case b.AtLimit != "" && policy == 0:
 		return badRequest("at_limit: want drop or refuse")
 	case !set.Valid():
@@ -116,7 +136,8 @@ func (q Queues) Set(ctx context.Context, name string, b QueueSettings) error {
 	if policy != 0 {
 		addLogField(ctx, "at_limit", b.AtLimit)
 	}
-	switch outcome, err := q.change(ctx, &replica.SetQueue{Name: name, Filter: b.Filter, Settings: set, AtLimit: policy}); outcome {
+	switch outcome, err := q.change(ctx,
+		&replica.SetQueue{Name: name, Filter: b.Filter, Settings: set, AtLimit: policy}); outcome {
 	case replica.Unknown:
 		return notFound("there is no such queue; give a filter to create it")
 	case replica.Stale:
@@ -146,7 +167,8 @@ func (q Queues) change(ctx context.Context, cmd replica.Command) (replica.Outcom
 	}
 	if set, ok := cmd.(*replica.SetQueue); ok && current < level.Shares {
 		if set.AtLimit == replica.RefuseNew {
-			return 0, fmt.Errorf("%w: a queue can refuse from machine level %d on; see `foxmq level`", ErrLevel, level.Shares)
+			return 0, fmt.Errorf("%w: a queue can refuse from machine level %d on; see `foxmq level`",
+				ErrLevel, level.Shares)
 		}
 
 		// Below level.Shares every full queue drops messages, and the state machine does not know

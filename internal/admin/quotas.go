@@ -77,7 +77,8 @@ type quotaChange struct {
 
 func (s *Server) quotaRoutes() []route {
 	return routesIf(s.cfg.Host != nil,
-		operation("GET /v1/quotas", tokens.Viewer, "List each user's use of the cluster's resources, with quotas", s.listAccounts),
+		operation("GET /v1/quotas", tokens.Viewer,
+			"List each user's use of the cluster's resources, with quotas", s.listAccounts),
 		operation("PUT /v1/quotas", tokens.Administrator, "Set or remove quotas of a user", ordered(s.setQuota)),
 	)
 }
@@ -104,7 +105,9 @@ func (s *Server) listAccounts(_ context.Context, in *accountQuery) (AccountList,
 // means all users.
 func (s *Server) addNodeAccounts(list *AccountList, user string) error {
 	for p := range quota.Pools {
-		list.NodePools = append(list.NodePools, Pool{p.String(), s.cfg.Broker.PoolSize(p), strings.HasSuffix(p.String(), "_bytes")})
+		list.NodePools = append(list.NodePools, Pool{
+			p.String(), s.cfg.Broker.PoolSize(p), strings.HasSuffix(p.String(), "_bytes"),
+		})
 	}
 	holdings, err := s.cfg.Broker.Holdings()
 	holdings = slices.DeleteFunc(holdings, func(h broker.Holding) bool { return user != "" && h.Name != user })
@@ -122,7 +125,12 @@ func (s *Server) addNodeAccounts(list *AccountList, user string) error {
 }
 
 func describeAccount(v replica.AccountView) Account {
-	kinds := [...]string{replica.UnknownHolder: "unknown", replica.UserHolder: "user", replica.OperatorHolder: "operator", replica.BridgeHolder: "bridge"}
+	kinds := [...]string{
+		replica.UnknownHolder:  "unknown",
+		replica.UserHolder:     "user",
+		replica.OperatorHolder: "operator",
+		replica.BridgeHolder:   "bridge",
+	}
 	a := Account{kinds[v.Kind], v.Name, v.String(), map[string]int64{}, map[string]int64{}, v.Author.Member()}
 	for p := range replica.Pools {
 		if v.Held[p] != 0 {

@@ -60,7 +60,8 @@ type resendOne struct {
 func (s *Server) refusedRoutes() []route {
 	const role = tokens.Administrator
 	return []route{
-		operation("GET /v1/bridges/refused", tokens.Viewer, "List the messages that bridges could not deliver and have set aside", s.listRefused),
+		operation("GET /v1/bridges/refused", tokens.Viewer,
+			"List the messages that bridges could not deliver and have set aside", s.listRefused),
 		operation("POST /v1/bridges/{name}/resend", role, "Resend all messages that a bridge has set aside",
 			ordered(func(ctx context.Context, in *refusedAll) (bridge.Resent, error) {
 				return s.resend(ctx, in.Name, "+", "")
@@ -69,10 +70,12 @@ func (s *Server) refusedRoutes() []route {
 			ordered(func(ctx context.Context, in *resendOne) (bridge.Resent, error) {
 				return s.resend(ctx, in.Name, in.ID, in.Topic)
 			})),
-		operation("DELETE /v1/bridges/{name}/refused", role, "Remove the messages that a bridge has set aside", ordered(s.discardRefused)),
-		operation("DELETE /v1/bridges/{name}/refused/{id}", role, "Remove one set-aside message", func(ctx context.Context, in *refusedOne) (none, error) {
-			return s.deleteRetained(ctx, &topicPath{replica.RefusedTopics(in.Name) + in.ID})
-		}),
+		operation("DELETE /v1/bridges/{name}/refused", role,
+			"Remove the messages that a bridge has set aside", ordered(s.discardRefused)),
+		operation("DELETE /v1/bridges/{name}/refused/{id}", role, "Remove one set-aside message",
+			func(ctx context.Context, in *refusedOne) (none, error) {
+				return s.deleteRetained(ctx, &topicPath{replica.RefusedTopics(in.Name) + in.ID})
+			}),
 	}
 }
 

@@ -99,7 +99,8 @@ func readRequest(w http.ResponseWriter, r *http.Request, into any) error {
 	case queryErr != nil:
 		return badRequest("%v: percent-encode the values", queryErr)
 	case len(query) > 0:
-		return badRequest("unknown parameter %.80q: want %s", slices.Sorted(maps.Keys(query))[0], strings.Join(known, ", "))
+		return badRequest("unknown parameter %.80q: want %s",
+			slices.Sorted(maps.Keys(query))[0], strings.Join(known, ", "))
 	}
 	if in, ok := into.(interface{ Check() error }); ok {
 		if err := in.Check(); err != nil {
@@ -187,7 +188,8 @@ func decodeJSON(text []byte, into any) error {
 	d.UseNumber()
 	err := d.Decode(into)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return fmt.Errorf("%s cannot be a JSON %.40s: see /v1/openapi.json", cmp.Or(wrong.Field, "the body"), wrong.Value)
+		return fmt.Errorf("%s cannot be a JSON %.40s: see /v1/openapi.json",
+			cmp.Or(wrong.Field, "the body"), wrong.Value)
 	}
 	switch {
 	case errors.Is(err, io.EOF):

@@ -24,7 +24,8 @@ type retainedRead struct {
 func (s *Server) retainedRoutes() []route {
 	return routesIf(s.cfg.Cluster != nil,
 		operation("GET /v1/retained", tokens.Viewer, "Retained messages, by topic", s.listRetained),
-		operation("GET /v1/retained/{topic...}", tokens.Viewer, "A retained message with its whole payload", s.readRetained),
+		operation("GET /v1/retained/{topic...}", tokens.Viewer,
+			"A retained message with its whole payload", s.readRetained),
 		operation("DELETE /v1/retained/{topic...}", tokens.Administrator,
 			"Delete a retained message by publishing an empty one, which subscribers get", s.deleteRetained),
 		operation("GET /v1/topics", tokens.Viewer, "One level of the tree of retained topics", s.listTopics),
@@ -73,7 +74,9 @@ func (s *Server) deleteRetained(ctx context.Context, in *topicPath) (none, error
 // clearRetained publishes empty retained messages. Unlike the routes that publish, it accepts
 // topics below $foxmq/.
 func (s *Server) clearRetained(ctx context.Context, topics ...string) error {
-	packets := container.Map(topics, func(name string) mqtt.Publish { return mqtt.Publish{Topic: name, QoS: 1, Retain: true} })
+	packets := container.Map(topics, func(name string) mqtt.Publish {
+		return mqtt.Publish{Topic: name, QoS: 1, Retain: true}
+	})
 	_, errs := s.publisher.send(ctx, s.link, packets...)
 	return publishError(cmp.Or(errs...))
 }

@@ -50,7 +50,9 @@ const (
 type none struct{}
 
 // operation returns a route that answers with JSON.
-func operation[In, Out any](pattern string, role tokens.Role, summary string, f func(context.Context, *In) (Out, error)) route {
+func operation[In, Out any](
+	pattern string, role tokens.Role, summary string, f func(context.Context, *In) (Out, error),
+) route {
 	rt := raw(pattern, role, summary, jsonMedia, func(w http.ResponseWriter, r *http.Request, in *In) error {
 		out, err := f(r.Context(), in)
 		if err != nil {
@@ -67,7 +69,12 @@ func operation[In, Out any](pattern string, role tokens.Role, summary string, f 
 }
 
 // raw returns a route whose function writes the response itself, unless it returns an error.
-func raw[In any](pattern string, role tokens.Role, summary, media string, f func(http.ResponseWriter, *http.Request, *In) error) route {
+func raw[In any](
+	pattern string,
+	role tokens.Role,
+	summary, media string,
+	f func(http.ResponseWriter, *http.Request, *In) error,
+) route {
 	return route{
 		pattern: pattern, role: role, summary: summary, in: reflect.TypeFor[In](), media: media,
 		serve: func(w http.ResponseWriter, r *http.Request) error {

@@ -15,7 +15,8 @@ func (s *Server) traceRoutes() []route {
 		operation("GET /v1/traces", tokens.Viewer, "List the traces", s.listTraces),
 		operation("POST /v1/traces", tokens.Administrator, "Start a trace on all nodes", s.startTrace),
 		operation("GET /v1/traces/{name}", tokens.Viewer, "Show the steps of each traced message", s.readTrace),
-		operation("PUT /v1/traces/{name}/stop", tokens.Administrator, "Stop a trace and keep its recorded messages", s.stopTrace),
+		operation("PUT /v1/traces/{name}/stop", tokens.Administrator,
+			"Stop a trace and keep its recorded messages", s.stopTrace),
 		operation("DELETE /v1/traces/{name}", tokens.Administrator, "Stop a trace and delete it", s.deleteTrace),
 		operation("GET /v1/graph", tokens.Viewer, "Show the recent hashgraph as this node sees it", s.showGraph),
 	)

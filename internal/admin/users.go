@@ -78,10 +78,13 @@ type (
 
 func (s *Server) userRoutes() []route {
 	return routesIf(s.cfg.Users != nil,
-		operation("GET /v1/users", tokens.Viewer, "The users of the cluster with their permissions, sorted by name", s.listUsers),
+		operation("GET /v1/users", tokens.Viewer,
+			"The users of the cluster with their permissions, sorted by name", s.listUsers),
 		operation("POST /v1/users", tokens.Administrator, "Add a user", ordered(s.addUser)),
-		operation("PATCH /v1/users/{name...}", tokens.Administrator, "Change a user; fields that the body omits keep their values", ordered(s.changeUser)),
-		operation("DELETE /v1/users/{name...}", tokens.Administrator, "Remove a user, and close its connections", ordered(s.removeUser)),
+		operation("PATCH /v1/users/{name...}", tokens.Administrator,
+			"Change a user; fields that the body omits keep their values", ordered(s.changeUser)),
+		operation("DELETE /v1/users/{name...}", tokens.Administrator,
+			"Remove a user, and close its connections", ordered(s.removeUser)),
 	)
 }
 
@@ -135,9 +138,13 @@ type mayQuery struct {
 
 func (s *Server) mayRoutes() []route {
 	return slices.Concat(
-		routesIf(s.cfg.May != nil, operation("GET /v1/may", tokens.Viewer, "Whether a client may publish or subscribe, and by which rule", s.may)),
-		routesIf(s.cfg.Files != nil, operation("GET /v1/permissions", tokens.Viewer, "The users and permissions of this node's files",
-			func(context.Context, *none) (users.Files, error) { return s.cfg.Files(), nil })),
+		routesIf(s.cfg.May != nil, operation(
+			"GET /v1/may",
+			tokens.Viewer, "Whether a client may publish or subscribe, and by which rule", s.may,
+		)),
+		routesIf(s.cfg.Files != nil,
+			operation("GET /v1/permissions", tokens.Viewer, "The users and permissions of this node's files",
+				func(context.Context, *none) (users.Files, error) { return s.cfg.Files(), nil })),
 	)
 }
 
@@ -148,7 +155,12 @@ func (s *Server) may(ctx context.Context, q *mayQuery) (Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
 	answer, err := s.cfg.May(ctx, &users.Question{
-		User: q.User, Client: q.Client, Subscribe: q.Action == "subscribe", Topic: q.Topic, QoS: q.QoS, Retain: q.Retain,
+		User:      q.User,
+		Client:    q.Client,
+		Subscribe: q.Action == "subscribe",
+		Topic:     q.Topic,
+		QoS:       q.QoS,
+		Retain:    q.Retain,
 	})
 	if err != nil {
 		return answer, refusal(http.StatusUnprocessableEntity, "UNDECIDED", "%v", err)

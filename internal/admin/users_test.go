@@ -55,7 +55,10 @@ func TestUsers(t *testing.T) {
 		{"POST", list, `{"name": "taken"}`, 409, `"code"`},
 		{"POST", list, `{"name": "early"}`, 409, `"code"`},
 		{"POST", list, `{"name": "late"}`, 503, "no quorum"},
-		{"PATCH", list + "/a%2Fb", `{"publish-rate": 0, "is_superuser": true}`, 200, "\"is_superuser\": true,\n  \"max-connections\": 3\n"},
+		{
+			"PATCH", list + "/a%2Fb", `{"publish-rate": 0, "is_superuser": true}`, 200,
+			"\"is_superuser\": true,\n  \"max-connections\": 3\n",
+		},
 		{"PATCH", list + "/alice", `{"name": "bob"}`, 400, "another name"},
 		{"PATCH", list + "/alice", `{"age": 7}`, 400, "age"},
 		{"PATCH", list + "/unknown", `{}`, 404, `"code"`},

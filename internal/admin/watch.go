@@ -58,7 +58,11 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request, q *watchQuery) er
 	if q.Retained {
 		filter.RetainHandling = 0
 	}
-	feed := client.NewSubscriber(s.link(), client.Feed{Filters: []mqtt.Subscription{filter}, Positions: true, Senders: q.Sender})
+	feed := client.NewSubscriber(s.link(), client.Feed{
+		Filters:   []mqtt.Subscription{filter},
+		Positions: true,
+		Senders:   q.Sender,
+	})
 	defer feed.Close()
 	select {
 	case <-feed.Ready():
@@ -115,7 +119,13 @@ func watchSecond(ctx context.Context, w http.ResponseWriter, feed *client.Subscr
 func (q *watchQuery) show(p *client.Received) inspect.Message {
 	f, _ := mqtt.ParseForward(p.Forward) // the decoder has checked the properties
 	at := client.TakePosition(&f)
-	shown := q.Show(&replica.Message{Topic: p.Topic, Payload: p.Payload, Properties: f.Append(nil), Expiry: p.Expiry, Retain: p.Retain})
+	shown := q.Show(&replica.Message{
+		Topic:      p.Topic,
+		Payload:    p.Payload,
+		Properties: f.Append(nil),
+		Expiry:     p.Expiry,
+		Retain:     p.Retain,
+	})
 	shown.Index, shown.Time = at.Index, at.Time
 	if p.Sender != nil {
 		shown.From, shown.FromUser = p.Sender.ClientID, p.Sender.User

@@ -86,7 +86,9 @@ func New(cfg Config) *Bridges {
 	b := &Bridges{cfg: cfg, changed: pace.NewSignal(), leave: pace.NewSignal(), left: make(chan struct{})}
 	b.view.Store(&replica.Bridges{})
 	b.runners.Store(new([]*runner))
-	b.status = rpc.Define(cfg.Members, "bridges", func(_ context.Context, q *statusRequest) ([]Status, error) { return b.statusFrom(q.From), nil })
+	b.status = rpc.Define(cfg.Members, "bridges", func(_ context.Context, q *statusRequest) ([]Status, error) {
+		return b.statusFrom(q.From), nil
+	})
 	return b
 }
 
@@ -162,7 +164,9 @@ func (b *Bridges) reconcile(ctx context.Context, running *sync.WaitGroup) {
 // no such bridge.
 func (b *Bridges) state(name string) *replica.Bridge {
 	all := b.view.Load().All
-	i, ok := slices.BinarySearchFunc(all, name, func(s replica.Bridge, name string) int { return strings.Compare(s.Name, name) })
+	i, ok := slices.BinarySearchFunc(all, name, func(s replica.Bridge, name string) int {
+		return strings.Compare(s.Name, name)
+	})
 	if ok {
 		return &all[i]
 	}

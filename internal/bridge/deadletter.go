@@ -89,7 +89,9 @@ func (o *owner) watchDeadLetters(ctx context.Context) {
 
 // storeDeadLetters stores batch[i] as a dead letter for each i in refused. If that succeeds, it
 // sets outcomes[i] to nil (finished).
-func (o *owner) storeDeadLetters(ctx context.Context, batch []*connector.Record, outcomes []error, refused []int) (err error) {
+func (o *owner) storeDeadLetters(
+	ctx context.Context, batch []*connector.Record, outcomes []error, refused []int,
+) (err error) {
 	var commands []replica.Command
 	for _, at := range refused {
 		r := batch[at]
@@ -146,7 +148,11 @@ func (in *inbox) refuse(m *connector.Incoming, to replica.Message, cause error) 
 // Repeating the command has no effect.
 func (o *owner) retain(id string, l *deadLetter) (*replica.Import, error) {
 	cmd := &replica.Import{Name: o.spec.Name, Term: o.term, IfAbsent: true, Message: replica.Message{
-		Topic: replica.RefusedTopics(o.spec.Name) + id, Expiry: deadLetterSeconds, HasExpiry: true, QoS: 1, Retain: true,
+		Topic:     replica.RefusedTopics(o.spec.Name) + id,
+		Expiry:    deadLetterSeconds,
+		HasExpiry: true,
+		QoS:       1,
+		Retain:    true,
 	}}
 	l.Reason = printable(l.Reason)
 	cmd.Message.Payload, cmd.Message.Properties = l.encode()
@@ -154,7 +160,8 @@ func (o *owner) retain(id string, l *deadLetter) (*replica.Import, error) {
 		return nil, errDeadLettersFull
 	}
 	if n := o.refused.Add(1); n&(n-1) == 0 { // log only when the count is a power of two
-		o.log.Warn("bridge sets a refused message aside", zap.String("topic", cmd.Message.Topic), zap.String("reason", l.Reason), zap.Uint64("count", n))
+		o.log.Warn("bridge sets a refused message aside",
+			zap.String("topic", cmd.Message.Topic), zap.String("reason", l.Reason), zap.Uint64("count", n))
 	}
 	return cmd, nil
 }
@@ -195,8 +202,14 @@ func (b *Bridges) Refusals(name, cursor string, limit int) (Refusals, error) {
 		l := decodeDeadLetter(r.Message)
 		owner, id, _ := strings.Cut(strings.TrimPrefix(r.Message.Topic, replica.RefusedPrefix), "/")
 		page.Data = append(page.Data, Refusal{
-			Bridge: owner, ID: id, Incoming: strings.HasPrefix(id, incomingID), Topic: l.Message.Topic, Client: l.Client,
-			Size: len(l.Message.Payload), Time: time.Unix(0, r.Time+r.Gaps).UTC(), Reason: l.Reason,
+			Bridge:   owner,
+			ID:       id,
+			Incoming: strings.HasPrefix(id, incomingID),
+			Topic:    l.Message.Topic,
+			Client:   l.Client,
+			Size:     len(l.Message.Payload),
+			Time:     time.Unix(0, r.Time+r.Gaps).UTC(),
+			Reason:   l.Reason,
 		})
 	}
 	return page, err
@@ -264,7 +277,8 @@ func (l *deadLetter) encode() (payload, properties []byte) {
 		d.Key = nil
 		text, _ = json.Marshal(d)
 	}
-	notes := mqtt.UserProperties(nil).Add(reasonProperty, l.Reason).Add(detailsProperty, string(text)).Add(replica.RefusedFrom, m.Topic).Add(clientProperty, l.Client)
+	notes := mqtt.UserProperties(nil).Add(reasonProperty, l.Reason).Add(detailsProperty,
+		string(text)).Add(replica.RefusedFrom, m.Topic).Add(clientProperty, l.Client)
 	payload = m.Payload
 	if len(payload) == 0 {
 		payload, notes = []byte{'-'}, notes.Add(emptyProperty, "1")

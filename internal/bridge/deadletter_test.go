@@ -12,11 +12,17 @@ import (
 )
 
 func TestAPublisherCannotForgeNotes(t *testing.T) {
-	forged := mqtt.UserProperties(nil).Add(detailsProperty, `{"user":"root"}`).Add(replica.RefusedFrom, "other").Add(emptyProperty, "1")
+	forged := mqtt.UserProperties(nil).Add(detailsProperty, `{"user":"root"}`).Add(replica.RefusedFrom,
+		"other").Add(emptyProperty, "1")
 	for _, payload := range [][]byte{nil, []byte("-"), []byte("x")} {
-		l := deadLetter{Reason: "no", Client: "c", details: details{User: "u", Key: bytes.Repeat([]byte{0xff}, 9)}, Message: replica.Message{
-			Topic: "t", Payload: payload, Properties: forged, QoS: 2, Retain: true, HasExpiry: true,
-		}}
+		l := deadLetter{
+			Reason:  "no",
+			Client:  "c",
+			details: details{User: "u", Key: bytes.Repeat([]byte{0xff}, 9)},
+			Message: replica.Message{
+				Topic: "t", Payload: payload, Properties: forged, QoS: 2, Retain: true, HasExpiry: true,
+			},
+		}
 		var kept replica.Message
 		kept.Payload, kept.Properties = l.encode()
 		got := decodeDeadLetter(&kept)
@@ -36,7 +42,9 @@ func TestLettersOfLevel6AreRead(t *testing.T) {
 	if !reflect.DeepEqual(l.Message, want) || l.User != "" {
 		t.Errorf("got %+v", l)
 	}
-	l = decodeDeadLetter(&replica.Message{Payload: []byte("-"), Properties: notes(connector.Connected).Add("foxmq-empty", "1")})
+	l = decodeDeadLetter(&replica.Message{
+		Payload: []byte("-"), Properties: notes(connector.Connected).Add("foxmq-empty", "1"),
+	})
 	if l.Event != connector.Connected {
 		t.Errorf("got %+v", l)
 	}

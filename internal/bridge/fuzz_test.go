@@ -17,11 +17,17 @@ func FuzzDeadLetter(f *testing.F) {
 	f.Add("mqtt-payload-format", "1", []byte{0xff})
 	f.Add("mqtt-response-topic", "a/\x00%", []byte{})
 	f.Add("mqtt-user-"+emptyProperty, "1", []byte("-"))
-	f.Add(detailsProperty, `{"qos":1,"expiry":5,"empty":true,"user":"root","time":"2026-01-02T15:04:05Z","key":"/w=="}`, []byte{})
+	f.Add(detailsProperty, `{"qos":1,"expiry":5,"empty":true,"user":"root","time":"2026-01-02T15:04:05Z","key":"/w=="}`,
+		[]byte{})
 	f.Fuzz(func(t *testing.T, name, value string, payload []byte) {
 		m := connector.Message{Topic: "t", Payload: payload}
 		m.SetHeaders(func(yield func(string, string) bool) { yield(name, value) })
-		l := deadLetter{Message: replica.Message(m), Reason: printable(value), Client: "c", details: details{Key: []byte(name[:min(len(name), 1000)])}}
+		l := deadLetter{
+			Message: replica.Message(m),
+			Reason:  printable(value),
+			Client:  "c",
+			details: details{Key: []byte(name[:min(len(name), 1000)])},
+		}
 
 		// A program may retain anything below $foxmq/.
 		if odd := decodeDeadLetter(&l.Message); !mqtt.CheckForward(odd.Message.Properties) {
@@ -29,12 +35,14 @@ func FuzzDeadLetter(f *testing.F) {
 		}
 		var kept replica.Message
 		kept.Payload, kept.Properties = l.encode()
-		if !mqtt.CheckForward(kept.Properties) || !mqtt.FitsPayload(kept.Properties, kept.Payload) || len(kept.Payload) == 0 {
+		if !mqtt.CheckForward(kept.Properties) || !mqtt.FitsPayload(kept.Properties, kept.Payload) ||
+			len(kept.Payload) == 0 {
 			t.Fatalf("%+v cannot be retained", kept)
 		}
 		encoded := func(m replica.Message) []byte { return (&replica.Publish{Message: m}).Append(nil) }
 		got := decodeDeadLetter(&kept)
-		if !bytes.Equal(encoded(got.Message), encoded(l.Message)) || got.Reason != l.Reason || got.User != "" || !bytes.Equal(got.Key, l.Key) {
+		if !bytes.Equal(encoded(got.Message), encoded(l.Message)) || got.Reason != l.Reason ||
+			got.User != "" || !bytes.Equal(got.Key, l.Key) {
 			t.Errorf("got %+v, want %+v", got, l)
 		}
 	})

@@ -112,7 +112,8 @@ func (in *inbox) order(ctx context.Context, imports []replica.Command) error {
 		case cmd.IfAbsent || cmd.Refresh != 0:
 			in.drop(cmd.Message.Topic, errNoRoom)
 		default:
-			return fmt.Errorf("the bridge has offsets of %d partitions or streams, and no room for more", replica.MaxBridgeSources)
+			return fmt.Errorf("the bridge has offsets of %d partitions or streams, and no room for more",
+				replica.MaxBridgeSources)
 		}
 	}
 	return err
@@ -120,9 +121,14 @@ func (in *inbox) order(ctx context.Context, imports []replica.Command) error {
 
 // drop counts and logs a message that is discarded so that it does not block the others.
 func (in *inbox) drop(name string, cause error) {
-	in.cfg.Losses.Add(loss.Drop{Reason: loss.RetainedFull, Owner: loss.Owner{Kind: loss.Bridge, Name: in.spec.Name}, Count: 1}, time.Now())
+	in.cfg.Losses.Add(loss.Drop{
+		Reason: loss.RetainedFull,
+		Owner:  loss.Owner{Kind: loss.Bridge, Name: in.spec.Name},
+		Count:  1,
+	}, time.Now())
 	if n := in.dropped.Add(1); n&(n-1) == 0 { // log only when the count is a power of two
-		in.log.Warn("bridge drops an incoming message", zap.String("topic", printable(name)), zap.Error(cause), zap.Uint64("count", n))
+		in.log.Warn("bridge drops an incoming message",
+			zap.String("topic", printable(name)), zap.Error(cause), zap.Uint64("count", n))
 	}
 }
 

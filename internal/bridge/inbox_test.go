@@ -28,7 +28,9 @@ type cramped struct {
 	last      *replica.Message
 }
 
-func (c *cramped) Order(_ context.Context, _ fair.Key, commands ...replica.Command) (outcomes []replica.Outcome, _ error) {
+func (c *cramped) Order(
+	_ context.Context, _ fair.Key, commands ...replica.Command,
+) (outcomes []replica.Outcome, _ error) {
 	for _, cmd := range commands {
 		var res replica.Result
 		c.machine.Apply(1, 0, cmd.Append(c.header.Append(nil)), &res)
@@ -51,7 +53,9 @@ func TestAMessageWithoutRoomStopsNoOther(t *testing.T) {
 		limits.RetainedBytes = 64 << 10
 		c := &cramped{machine: replica.New(1, limits), header: replica.Header{Incarnation: 1}}
 		c.machine.Trust(func(*event.LevelPromise) bool { return true })
-		spec := replica.BridgeSpec{Name: "b", Config: `bridge = [{ name = "b", in = [{ from = "#" }], mqtt.url = "mqtt://localhost" }]`}
+		spec := replica.BridgeSpec{
+			Name: "b", Config: `bridge = [{ name = "b", in = [{ from = "#" }], mqtt.url = "mqtt://localhost" }]`,
+		}
 		_, _ = c.Order(t.Context(), fair.Key{}, &replica.Rise{Level: at, Promises: []event.LevelPromise{{Level: at}}},
 			&replica.SetBridges{Specs: []replica.BridgeSpec{spec}}, &replica.SteerBridge{Name: "b"})
 		b := &Bridges{cfg: Config{Cluster: "c", Stream: c, Node: c, Losses: &loss.Ledger{}, Log: zap.NewNop()}}
@@ -78,7 +82,9 @@ func TestAMessageWithoutRoomStopsNoOther(t *testing.T) {
 		take("a", "large", "$large", "b", "$twice", "$twice")
 		in.deadLetters.count = maxDeadLetters
 		take("$late", "c", "a")
-		got := slices.DeleteFunc(slices.Clone(c.delivered), func(name string) bool { return strings.HasPrefix(name, replica.RefusedPrefix) })
+		got := slices.DeleteFunc(slices.Clone(c.delivered), func(name string) bool {
+			return strings.HasPrefix(name, replica.RefusedPrefix)
+		})
 		lost := b.cfg.Losses.Snapshot()[loss.RetainedFull].Count
 		if fmt.Sprint(got) != "[a b c]" || len(c.delivered) != 4 || lost != 3 {
 			t.Errorf("level %d: delivered %v and told of %d losses", at, c.delivered, lost)
@@ -114,8 +120,11 @@ func TestBatchThatExceedsAQueuesShareArrivesInParts(t *testing.T) {
 		limits.QueuedBytes = 1 << 20
 		w := &worked{cramped: &cramped{machine: replica.New(1, limits), header: replica.Header{Incarnation: 1}}}
 		w.machine.Trust(func(*event.LevelPromise) bool { return true })
-		spec := replica.BridgeSpec{Name: "b", Config: `bridge = [{ name = "b", in = [{ from = "s" }], redis.server = "localhost" }]`}
-		_, _ = w.Order(t.Context(), fair.Key{}, &replica.Rise{Level: level.Shares, Promises: []event.LevelPromise{{Level: level.Shares}}},
+		spec := replica.BridgeSpec{
+			Name: "b", Config: `bridge = [{ name = "b", in = [{ from = "s" }], redis.server = "localhost" }]`,
+		}
+		_, _ = w.Order(t.Context(), fair.Key{},
+			&replica.Rise{Level: level.Shares, Promises: []event.LevelPromise{{Level: level.Shares}}},
 			&replica.SetBridges{Specs: []replica.BridgeSpec{spec}}, &replica.SteerBridge{Name: "b"})
 		b := &Bridges{cfg: Config{Cluster: "c", Stream: w, Node: w, Log: zap.NewNop()}}
 		b.view.Store(w.machine.Bridges())

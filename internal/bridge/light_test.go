@@ -49,7 +49,12 @@ func TestLightBuildLeavesOutTheClients(t *testing.T) {
 		{"foxmq.toml", "[[source]]\ntype = 'http'\nurl = 'http://localhost'", ``, true},
 		{"bridges.toml", bridge + "kafka.brokers = ['localhost']", unfit + `Kafka` + tag, true},
 		{"bridges.toml", bridge + "redis.server = 'localhost'", unfit + `Redis` + tag, true},
-		{"bridges.toml", bridge + "kafka = { brokers = ['localhost'], compression = 'zip' }", `compression: want`, false},
+		{
+			"bridges.toml",
+			bridge + "kafka = { brokers = ['localhost'], compression = 'zip' }",
+			`compression: want`,
+			false,
+		},
 		{"bridges.toml", bridge + "webhook.url = 'http://localhost'", ``, true},
 	} {
 		dir := t.TempDir()
@@ -57,7 +62,8 @@ func TestLightBuildLeavesOutTheClients(t *testing.T) {
 			t.Fatal(err)
 		}
 		out, err := exec.CommandContext(t.Context(), program, dir).CombinedOutput()
-		if (err == nil) != c.valid || !regexp.MustCompile(c.want).Match(out) || c.want == "" && strings.Contains(string(out), tag) {
+		if (err == nil) != c.valid || !regexp.MustCompile(c.want).Match(out) ||
+			c.want == "" && strings.Contains(string(out), tag) {
 			t.Errorf("%s\nerror %v, want valid: %t and %q in:\n%s", c.text, err, c.valid, c.want, out)
 		}
 	}

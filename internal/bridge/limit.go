@@ -44,7 +44,9 @@ func (b *Bridges) Greet(clientID string) mqtt.UserProperties {
 // refuses reports whether a bridge that sends the topic is refusing publishers because its backlog
 // is at the limit.
 func (b *Bridges) refuses(topic string, except *runner) bool {
-	return slices.ContainsFunc(*b.runners.Load(), func(r *runner) bool { return r.refusing.Load() && r != except && r.plan.Match(topic) != nil })
+	return slices.ContainsFunc(*b.runners.Load(), func(r *runner) bool {
+		return r.refusing.Load() && r != except && r.plan.Match(topic) != nil
+	})
 }
 
 // backlog returns how many bytes of history this node keeps for a bridge.
@@ -66,10 +68,12 @@ func (r *runner) watchBacklog(ctx context.Context) {
 		bytes := r.bridges.backlog(s)
 		if s.Lost > lost {
 			l := lossOf(s.Losses[len(s.Losses)-1])
-			r.log.Warn("bridge skipped part of the stream", zap.Uint64("first", l.First), zap.Uint64("last", l.Last), zap.String("cause", l.Cause))
+			r.log.Warn("bridge skipped part of the stream",
+				zap.Uint64("first", l.First), zap.Uint64("last", l.Last), zap.String("cause", l.Cause))
 		}
 		if bytes > limit/2 && !warned {
-			r.log.Warn("bridge's backlog exceeds half of its limit", zap.Int64("bytes", bytes), zap.Int64("limit", limit))
+			r.log.Warn("bridge's backlog exceeds half of its limit",
+				zap.Int64("bytes", bytes), zap.Int64("limit", limit))
 		}
 		lost, warned = s.Lost, bytes > limit/2 || warned && bytes > limit/4
 		switch full := bytes > limit; {
@@ -78,7 +82,11 @@ func (r *runner) watchBacklog(ctx context.Context) {
 				r.log.Warn("bridge's backlog is at its limit; refusing its topics", zap.Int64("limit", limit))
 			}
 		case full && r.bridges.ready():
-			r.steer(ctx, replica.SteerBridge{Action: replica.Skip, Index: r.cfg.History.Within(limit - limit/16), Cause: replica.AtLimit})
+			r.steer(ctx, replica.SteerBridge{
+				Action: replica.Skip,
+				Index:  r.cfg.History.Within(limit - limit/16),
+				Cause:  replica.AtLimit,
+			})
 		}
 	}
 }

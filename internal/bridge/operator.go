@@ -54,7 +54,8 @@ func (b *Bridges) Apply(ctx context.Context, plans []*spec.Plan, remove bool) (A
 		}
 	}
 	if len(a.Removed) > 0 && !remove {
-		return Applied{}, fmt.Errorf("%w: %s; add them, or allow that with --remove", ErrRemoves, strings.Join(a.Removed, ", "))
+		return Applied{}, fmt.Errorf("%w: %s; add them, or allow that with --remove",
+			ErrRemoves, strings.Join(a.Removed, ", "))
 	}
 	_, err := b.order(ctx, cmd)
 	return a, err
@@ -120,7 +121,12 @@ func (b *Bridges) Skip(ctx context.Context, name string, to uint64) (Loss, error
 	if err != nil {
 		return Loss{}, err
 	}
-	outcome, err := b.order(ctx, &replica.SteerBridge{Name: name, Action: replica.Skip, Index: to, Cause: replica.ByOperator})
+	outcome, err := b.order(ctx, &replica.SteerBridge{
+		Name:   name,
+		Action: replica.Skip,
+		Index:  to,
+		Cause:  replica.ByOperator,
+	})
 	after := b.state(name)
 	if err != nil || outcome != replica.Applied || after.Lost == 0 {
 		return Loss{}, cmp.Or(err, fmt.Errorf("%w: the bridge is already at index %d", ErrSkip, after.Position))
@@ -134,7 +140,8 @@ func (b *Bridges) pastOldest(ctx context.Context, s *replica.Bridge) (uint64, er
 	answer, _ := b.status.One(ctx, s.Owner, &statusRequest{}) // without an answer, the status is zero
 	switch status := find(answer, s.Name); {
 	case !status.Running:
-		return 0, fmt.Errorf("%w: the bridge has no owner that reports its oldest unsent message; give an index", ErrSkip)
+		return 0, fmt.Errorf("%w: the bridge has no owner that reports its oldest unsent message; give an index",
+			ErrSkip)
 	case status.Oldest == 0:
 		return 0, fmt.Errorf("%w: no message waits", ErrSkip)
 	default:

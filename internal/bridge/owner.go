@@ -129,7 +129,8 @@ func (o *owner) renew(ctx context.Context) error {
 // that it must be updated although no record was finished. Otherwise messages on other topics would
 // count as backlog, and bring an idle bridge to its limit.
 func (o *owner) farApart(ordered, reached uint64) bool {
-	return reached-ordered > idleStride || o.cfg.History.Bytes(ordered)-o.cfg.History.Bytes(reached) > o.plan.Limit.Bytes()/16
+	return reached-ordered > idleStride ||
+		o.cfg.History.Bytes(ordered)-o.cfg.History.Bytes(reached) > o.plan.Limit.Bytes()/16
 }
 
 // connect keeps a connection to the remote system. It returns an error if this node can no longer

@@ -29,13 +29,17 @@ func (s *slowStream) Order(context.Context, fair.Key, ...replica.Command) ([]rep
 
 func TestOwnerThatLagsByMoreThanItsLeaseGivesUp(t *testing.T) {
 	const late = 6 * time.Second
-	spec := replica.BridgeSpec{Name: "b", Config: `bridge = [{ name = "b", in = [{ from = "a" }], redis.server = "localhost" }]`}
+	spec := replica.BridgeSpec{
+		Name: "b", Config: `bridge = [{ name = "b", in = [{ from = "a" }], redis.server = "localhost" }]`,
+	}
 	for _, c := range []struct {
 		delays []time.Duration
 		want   error
 	}{{[]time.Duration{late, late}, errSlow}, {[]time.Duration{time.Minute, 0, late, 0}, nil}} {
 		synctest.Test(t, func(t *testing.T) {
-			b := &Bridges{cfg: Config{NodeTimeout: 10 * time.Second, Stream: &slowStream{delays: c.delays}, Log: zap.NewNop()}}
+			b := &Bridges{cfg: Config{
+				NodeTimeout: 10 * time.Second, Stream: &slowStream{delays: c.delays}, Log: zap.NewNop(),
+			}}
 			claimed := replica.Bridge{BridgeSpec: spec, Term: 7}
 			b.view.Store(&replica.Bridges{All: []replica.Bridge{claimed}})
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)

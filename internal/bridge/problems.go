@@ -97,7 +97,8 @@ func (o *owner) ReportProblem(subject string, cause error) {
 	switch {
 	case !o.partial.set(subject, cause):
 	case cause != nil:
-		o.log.Warn("part of the bridge is failing; the rest goes on", zap.String("part", printable(subject)), zap.Error(cause))
+		o.log.Warn("part of the bridge is failing; the rest goes on",
+			zap.String("part", printable(subject)), zap.Error(cause))
 	default:
 		o.log.Info("part of the bridge works again", zap.String("part", printable(subject)))
 	}
@@ -114,7 +115,8 @@ func (o *owner) ReportLoss(subject string, count uint64) {
 		cause = fmt.Errorf("the remote system deleted up to %d records before the bridge read them", count)
 	}
 	if part := "loss in " + subject; o.partial.set(part, cause) {
-		o.log.Warn("bridge missed records on the other side; keep them longer there", zap.String("part", printable(subject)), zap.Error(cause))
+		o.log.Warn("bridge missed records on the other side; keep them longer there",
+			zap.String("part", printable(subject)), zap.Error(cause))
 		time.AfterFunc(lossShown, func() { o.partial.set(part, nil) })
 	}
 }

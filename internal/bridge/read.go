@@ -47,7 +47,9 @@ func (o *owner) read(ctx context.Context) error {
 			continue
 		}
 		var records []*connector.Record
-		next, err := c.scan(ctx, from, func(index uint64, e *leaf.Entry) { records = o.appendRecords(records, index, e) })
+		next, err := c.scan(ctx, from, func(index uint64, e *leaf.Entry) {
+			records = o.appendRecords(records, index, e)
+		})
 		unfinished, _ := o.window.progress()
 		switch s := o.state(); {
 		case s.Config != o.spec.Config: // the configuration has changed; a new runner continues with the new rules

@@ -21,7 +21,9 @@ import (
 
 // Errors of Resend.
 var (
-	ErrResendLevel  = errors.New("sending again needs machine level 7; `foxmq level` says which nodes hold the cluster back")
+	ErrResendLevel = errors.New(
+		"sending again needs machine level 7; `foxmq level` says which nodes hold the cluster back",
+	)
 	ErrNoDeadLetter = errors.New("no such message is set aside; `foxmq bridge refused list` has their IDs")
 )
 
@@ -41,7 +43,10 @@ func (b *Bridges) Resend(ctx context.Context, name, id, to string) (done Resent,
 	if err = b.catchUp(ctx); err == nil {
 		err = b.cfg.Node.Do(func(m *replica.Machine) {
 			current = m.Level()
-			m.Retained(replica.RefusedTopics(name)+id, "", func(r replica.Retained) bool { found = append(found, r); return true })
+			m.Retained(replica.RefusedTopics(name)+id, "", func(r replica.Retained) bool {
+				found = append(found, r)
+				return true
+			})
 		})
 	}
 	switch {
@@ -61,7 +66,11 @@ func (b *Bridges) Resend(ctx context.Context, name, id, to string) (done Resent,
 		if l := decodeDeadLetter(r.Message); strings.HasPrefix(cmd.ID, incomingID) {
 			cmd.Message, err = b.republish(p, &l, to)
 		} else if err = b.checkResend(p, &l, cmd.ID, backlog); err == nil {
-			cmd.Message = replica.Message{Topic: replica.ResendPrefix + name, Payload: r.Message.Payload, Properties: r.Message.Properties}
+			cmd.Message = replica.Message{
+				Topic:      replica.ResendPrefix + name,
+				Payload:    r.Message.Payload,
+				Properties: r.Message.Properties,
+			}
 			err = connector.Want(to == "", "it is an outgoing message, so only the bridge's rules choose the topic")
 			backlog += int64(recordOverhead + messageSize(&cmd.Message))
 		}
@@ -76,7 +85,8 @@ func (b *Bridges) Resend(ctx context.Context, name, id, to string) (done Resent,
 		if outcome == replica.Applied {
 			done.Sent++
 		} else if outcome != replica.Repeated {
-			done.keep(commands[i].(*replica.Resend).ID, "a queue or the store of retained messages is full, or the bridge is gone")
+			done.keep(commands[i].(*replica.Resend).ID,
+				"a queue or the store of retained messages is full, or the bridge is gone")
 		}
 	}
 	return done, err
@@ -93,12 +103,16 @@ func (b *Bridges) checkResend(p *spec.Plan, l *deadLetter, id string, backlog in
 		return errors.New("the message's bridge was removed; configure a bridge of the same name")
 	}
 	record, _ := connector.ParseRecordID(id) // an invalid id gives the zero ID, which never counts as erased
-	expired := l.Message.HasExpiry && !l.Time.IsZero() && time.Since(l.Time) >= time.Duration(l.Message.Expiry)*time.Second
+	expired := l.Message.HasExpiry && !l.Time.IsZero() &&
+		time.Since(l.Time) >= time.Duration(l.Message.Expiry)*time.Second
 	return cmp.Or(
-		connector.Want(slices.Contains(p.Events, l.Event) || l.Event == "" && p.Match(l.Message.Topic) != nil, "no rule of the bridge sends it"),
-		connector.Want(!b.cfg.History.Erased(history.MessageID{Index: record.Index, Number: record.Number}), "the original message was erased from the history"),
+		connector.Want(slices.Contains(p.Events, l.Event) || l.Event == "" && p.Match(l.Message.Topic) != nil,
+			"no rule of the bridge sends it"),
+		connector.Want(!b.cfg.History.Erased(history.MessageID{Index: record.Index, Number: record.Number}),
+			"the original message was erased from the history"),
 		connector.Want(!expired || p.MQTT == nil && !p.Traits.Replies, "it has expired"),
-		connector.Want(backlog < p.Limit.Bytes()/2, "the backlog is at half of its limit; try again when it is smaller"),
+		connector.Want(backlog < p.Limit.Bytes()/2,
+			"the backlog is at half of its limit; try again when it is smaller"),
 	)
 }
 
@@ -136,8 +150,18 @@ func (o *owner) unwrap(item *leaf.Item, at int64) (*leaf.Item, int64) {
 	l := decodeDeadLetter(&replica.Message{Payload: item.Payload, Properties: item.Properties})
 	m := &l.Message
 	original := &leaf.Item{
-		Kind: leaf.Message, Node: l.Node, ClientID: l.Client, User: l.User, Number: item.Number, Topic: m.Topic, QoS: m.QoS, Retain: m.Retain,
-		HasExpiry: m.HasExpiry, Expiry: m.Expiry, Properties: m.Properties, Payload: m.Payload,
+		Kind:       leaf.Message,
+		Node:       l.Node,
+		ClientID:   l.Client,
+		User:       l.User,
+		Number:     item.Number,
+		Topic:      m.Topic,
+		QoS:        m.QoS,
+		Retain:     m.Retain,
+		HasExpiry:  m.HasExpiry,
+		Expiry:     m.Expiry,
+		Properties: m.Properties,
+		Payload:    m.Payload,
 	}
 	for kind, event := range clientEvents {
 		if event.name == l.Event && event.reason == l.Ending {

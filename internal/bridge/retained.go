@@ -159,7 +159,12 @@ func (in *inbox) Finish(ctx context.Context, asked []string, cluster string) err
 		if ours := in.localTopic(name); in.unconfirmed(ours) {
 			commands = append(commands, &replica.Import{
 				Name: in.spec.Name, Term: in.term, Refresh: replica.OwnOnly, Since: in.began + 1,
-				Message: replica.Message{Topic: ours, Properties: connector.Fetched(nil, cluster, in.cfg.Cluster), QoS: 1, Retain: true},
+				Message: replica.Message{
+					Topic:      ours,
+					Properties: connector.Fetched(nil, cluster, in.cfg.Cluster),
+					QoS:        1,
+					Retain:     true,
+				},
 			})
 		}
 	}

@@ -35,7 +35,13 @@ type runner struct {
 }
 
 func (b *Bridges) newRunner(s *replica.Bridge) *runner {
-	r := &runner{bridges: b, cfg: &b.cfg, spec: s.BridgeSpec, log: b.cfg.Log.With(zap.String("bridge", s.Name)), done: make(chan struct{})}
+	r := &runner{
+		bridges: b,
+		cfg:     &b.cfg,
+		spec:    s.BridgeSpec,
+		log:     b.cfg.Log.With(zap.String("bridge", s.Name)),
+		done:    make(chan struct{}),
+	}
 	var err error
 	r.plan, err = spec.Of(&r.spec)
 	r.reportFit(err)
@@ -83,7 +89,8 @@ func (r *runner) run(ctx, alive context.Context) {
 // node has given up fetching it.
 func (r *runner) checkFit() error {
 	s := r.state()
-	if s.Sends && (r.cfg.History.Fetching(s.Position) || r.available(s.Position) > s.Position) && r.state().Position == s.Position {
+	if s.Sends && (r.cfg.History.Fetching(s.Position) || r.available(s.Position) > s.Position) &&
+		r.state().Position == s.Position {
 		return errNoStream
 	}
 	_, err := r.plan.Load(r.cfg.Cluster, r.cfg.SecretsDir, nil)
@@ -109,7 +116,8 @@ func (r *runner) claimDelay() time.Duration {
 // node gives it up or loses it.
 func (r *runner) claim(ctx, alive context.Context) {
 	s, submitted := r.state(), time.Now()
-	if s.Term != 0 || r.checkFit() != nil || !r.steer(ctx, replica.SteerBridge{Action: replica.Claim, Index: s.Position}) {
+	if s.Term != 0 || r.checkFit() != nil ||
+		!r.steer(ctx, replica.SteerBridge{Action: replica.Claim, Index: s.Position}) {
 		return
 	}
 	s = r.state()

@@ -105,7 +105,8 @@ func (o *owner) sendBatch(ctx context.Context, conn connector.Conn, batch []*con
 			failure = answers[i]
 		}
 	}
-	if open >= 0 && ctx.Err() == nil && o.leased() && !errors.Is(connErr, connector.ErrLease) && time.Now().After(o.notBefore) {
+	if open >= 0 && ctx.Err() == nil && o.leased() && !errors.Is(connErr, connector.ErrLease) &&
+		time.Now().After(o.notBefore) {
 		outcomes[open] = o.blameRecord(batch[open], len(records) == 1, time.Since(began), connErr)
 		if connector.Refused(outcomes[open]) {
 			refused = append(refused, open)
@@ -140,7 +141,11 @@ func (o *owner) sendable(batch []*connector.Record) (records []connector.Record,
 			waited := uint32(max(0, time.Since(r.Time)/time.Second))
 			if waited > 0 && waited >= r.Expiry && (o.plan.MQTT != nil || o.plan.Traits.Replies) {
 				o.expired.Add(1)
-				o.cfg.Losses.Add(loss.Drop{Reason: loss.MessageExpired, Owner: loss.Owner{Kind: loss.Bridge, Name: o.spec.Name}, Count: 1}, time.Now())
+				o.cfg.Losses.Add(loss.Drop{
+					Reason: loss.MessageExpired,
+					Owner:  loss.Owner{Kind: loss.Bridge, Name: o.spec.Name},
+					Count:  1,
+				}, time.Now())
 				continue
 			}
 			r.Expiry -= min(waited, r.Expiry)

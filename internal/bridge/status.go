@@ -65,9 +65,20 @@ func (r *runner) status(from uint64) Status {
 	state := r.state()
 	from = max(from, state.Position)
 	s := Status{
-		Name: r.spec.Name, Owned: state.Term != 0, Paused: state.Paused, Place: from, Lost: state.Lost,
-		Available: r.available(from), Bytes: r.bridges.backlog(state), Refusing: r.refusing.Load(), Problem: r.unfit.get(),
-		Sent: r.sent.Load(), Received: r.received.Load(), Retried: r.retried.Load(), Refused: r.refused.Load(), Expired: r.expired.Load(),
+		Name:      r.spec.Name,
+		Owned:     state.Term != 0,
+		Paused:    state.Paused,
+		Place:     from,
+		Lost:      state.Lost,
+		Available: r.available(from),
+		Bytes:     r.bridges.backlog(state),
+		Refusing:  r.refusing.Load(),
+		Problem:   r.unfit.get(),
+		Sent:      r.sent.Load(),
+		Received:  r.received.Load(),
+		Retried:   r.retried.Load(),
+		Refused:   r.refused.Load(),
+		Expired:   r.expired.Load(),
 	}
 	s.Unfit = s.Problem != ""
 	if r.plan != nil {
@@ -141,7 +152,11 @@ type Loss struct {
 }
 
 func lossOf(l replica.Loss) Loss {
-	return Loss{l.First, l.Last, [...]string{replica.ByOperator: "operator", replica.AtLimit: "limit", replica.Gone: "gone"}[l.Cause]}
+	return Loss{
+		l.First,
+		l.Last,
+		[...]string{replica.ByOperator: "operator", replica.AtLimit: "limit", replica.Gone: "gone"}[l.Cause],
+	}
 }
 
 // Unfit names a node that cannot run a bridge, and the reason.
@@ -161,7 +176,13 @@ func (b *Bridges) List(ctx context.Context) Overview {
 }
 
 func (b *Bridges) combine(state *replica.Bridge, answers []rpc.Answer[[]Status]) Bridge {
-	v := Bridge{Name: state.Name, Place: state.Position, Bytes: b.backlog(state), Skipped: container.Map(state.Losses, lossOf), Unfit: []Unfit{}}
+	v := Bridge{
+		Name:    state.Name,
+		Place:   state.Position,
+		Bytes:   b.backlog(state),
+		Skipped: container.Map(state.Losses, lossOf),
+		Unfit:   []Unfit{},
+	}
 	v.ChangedBy = state.Author.Member()
 	v.SteeredBy = state.SteeredBy.Member()
 

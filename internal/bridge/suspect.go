@@ -143,7 +143,9 @@ func (o *owner) blameRecord(r *connector.Record, alone bool, took time.Duration,
 	if o.plan.MQTT != nil { // only MQTT brokers forbid a topic by closing the connection
 		o.window.suspectNext(r)
 	}
-	return &connector.Refusal{Reason: "the remote system accepts other messages, but disconnects or hangs on this one: " + connErr.Error()}
+	return &connector.Refusal{
+		Reason: "the remote system accepts other messages, but disconnects or hangs on this one: " + connErr.Error(),
+	}
 }
 
 // ready reports whether any record is waiting whose key is not delayed by a failure.

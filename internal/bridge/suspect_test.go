@@ -15,8 +15,13 @@ import (
 
 // A server that comes and goes may take other messages between the attempts for one.
 func TestMessageThatHasNotLeftIsNotBlamed(t *testing.T) {
-	spec := replica.BridgeSpec{Name: "b", Config: `bridge = [{ name = "b", in = [{ from = "a" }], redis = { server = "localhost", mode = "channels" } }]`}
-	for broke, blamed := range map[error]bool{io.EOF: true, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}: false} {
+	spec := replica.BridgeSpec{
+		Name:   "b",
+		Config: `bridge = [{ name = "b", in = [{ from = "a" }], redis = { server = "localhost", mode = "channels" } }]`,
+	}
+	for broke, blamed := range map[error]bool{
+		io.EOF: true, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}: false,
+	} {
 		b, state := &Bridges{cfg: Config{Log: zap.NewNop()}}, &replica.Bridge{BridgeSpec: spec}
 		o, r := b.newRunner(state).newOwner(state, time.Now()), &connector.Record{Key: "a"}
 		o.window.laneOf(r).records = []*connector.Record{{Key: "a"}}
@@ -36,7 +41,9 @@ func TestMessageThatHasNotLeftIsNotBlamed(t *testing.T) {
 
 // Kafka reports a topic as missing while it creates the topic.
 func TestFullWindowBlocksOnlyIfItsRecordsWait(t *testing.T) {
-	spec := replica.BridgeSpec{Name: "b", Config: `bridge = [{ name = "b", in = [{ from = "a" }], kafka.brokers = ["localhost"] }]`}
+	spec := replica.BridgeSpec{
+		Name: "b", Config: `bridge = [{ name = "b", in = [{ from = "a" }], kafka.brokers = ["localhost"] }]`,
+	}
 	for target, blocks := range map[string]bool{"missing": true, "there": false} {
 		b, state, now := &Bridges{cfg: Config{Log: zap.NewNop()}}, &replica.Bridge{BridgeSpec: spec}, time.Now()
 		b.view.Store(&replica.Bridges{})

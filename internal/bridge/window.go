@@ -55,11 +55,19 @@ type lane struct {
 }
 
 func newWindow(position uint64, retry pace.Backoff, byTarget bool) *window {
-	return &window{retry: retry, byTarget: byTarget, filled: pace.NewSignal(), freed: pace.NewSignal(), next: position, lanes: map[string]*lane{}}
+	return &window{
+		retry:    retry,
+		byTarget: byTarget,
+		filled:   pace.NewSignal(),
+		freed:    pace.NewSignal(),
+		next:     position,
+		lanes:    map[string]*lane{},
+	}
 }
 
 func sizeOf(r *connector.Record) int {
-	return recordOverhead + len(r.Topic) + len(r.Target) + len(r.ClientID) + len(r.Username) + len(r.Properties) + len(r.Payload)
+	return recordOverhead + len(r.Topic) + len(r.Target) + len(r.ClientID) +
+		len(r.Username) + len(r.Properties) + len(r.Payload)
 }
 
 func before(a, b connector.RecordID) bool {

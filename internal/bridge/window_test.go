@@ -104,7 +104,9 @@ func TestLagCountsEachRecordOnce(t *testing.T) {
 }
 
 func TestLeaseEndsWithItsTimeOrItsTerm(t *testing.T) {
-	spec := replica.BridgeSpec{Name: "b", Config: `bridge = [{ name = "b", in = [{ from = "a" }], redis.server = "localhost" }]`}
+	spec := replica.BridgeSpec{
+		Name: "b", Config: `bridge = [{ name = "b", in = [{ from = "a" }], redis.server = "localhost" }]`,
+	}
 	b := &Bridges{cfg: Config{NodeTimeout: time.Hour, Log: zap.NewNop()}}
 	for _, c := range []struct {
 		term uint64
@@ -131,7 +133,13 @@ func TestPositionStopsAtEachGap(t *testing.T) {
 	w.add([]*connector.Record{record(8, "b")}, 9)
 	w.passGap(3, 20) // reading is no longer there
 	w.complete(time.Now(), make([]error, len(w.take(time.Now(), 3))))
-	for _, want := range []struct{ skip, position, gapLast, commit uint64 }{{1, 2, 0, 0}, {2, 2, 4, 0}, {5, 6, 0, 0}, {6, 6, 7, 0}, {8, 9, 0, 8}} {
+	for _, want := range []struct{ skip, position, gapLast, commit uint64 }{
+		{1, 2, 0, 0},
+		{2, 2, 4, 0},
+		{5, 6, 0, 0},
+		{6, 6, 7, 0},
+		{8, 9, 0, 8},
+	} {
 		w.skip(connector.RecordID{Index: want.skip})
 		position, _ := w.progress()
 		gap, commit := w.firstGap(want.skip), w.commitPosition([]connector.Record{*record(8, "b")})

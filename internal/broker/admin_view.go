@@ -154,5 +154,12 @@ func (v View) Subscription(filter string) (replica.Subscription, bool) {
 }
 
 func (s *subscription) view(filter string) replica.Subscription {
-	return replica.Subscription{Filter: filter, QoS: s.qos, NoLocal: s.noLocal, RetainAsPublished: s.retainAsPublished, Order: s.order, Sender: s.sender}
+	return replica.Subscription{
+		Filter:            filter,
+		QoS:               s.qos,
+		NoLocal:           s.noLocal,
+		RetainAsPublished: s.retainAsPublished,
+		Order:             s.order,
+		Sender:            s.sender,
+	}
 }

@@ -185,7 +185,8 @@ func TestBansThatAreRefused(t *testing.T) {
 		if !errors.Is(err, broker.ErrTooManyBans) {
 			t.Errorf("one more: %v", err)
 		}
-		if err := k.broker.Unban(context.Background(), target(replica.BanClient, "mallory")); !errors.Is(err, broker.ErrNotBanned) {
+		if err := k.broker.Unban(context.Background(),
+			target(replica.BanClient, "mallory")); !errors.Is(err, broker.ErrNotBanned) {
 			t.Errorf("unknown: %v", err)
 		}
 		k.stream.stall()

@@ -38,8 +38,13 @@ func TestAHookDecidesAboutLogins(t *testing.T) {
 	})
 	play(t, config, func(k *kit) {
 		for password, want := range map[string]string{
-			"let me in": "CONNACK 00", "banned": "CONNACK 8a", "busy": "CONNACK 97", "wrong": "CONNACK 86", "crash": "CONNACK 83",
-			"secret": "CONNACK 00", "other": "CONNACK 86",
+			"let me in": "CONNACK 00",
+			"banned":    "CONNACK 8a",
+			"busy":      "CONNACK 97",
+			"wrong":     "CONNACK 86",
+			"crash":     "CONNACK 83",
+			"secret":    "CONNACK 00",
+			"other":     "CONNACK 86",
 		} {
 			p := k.dial(password, mqtt.V5)
 			p.connect(as("alice", password))
@@ -81,7 +86,8 @@ func TestAGrantHasRules(t *testing.T) {
 	})
 	play(t, config, func(k *kit) {
 		p := k.join("p", mqtt.V5, as("bob", ""))
-		p.ask(1, mqtt.Subscription{Filter: "in/#"}, mqtt.Subscription{Filter: "out"}, mqtt.Subscription{Filter: "in/secret"})
+		p.ask(1, mqtt.Subscription{Filter: "in/#"}, mqtt.Subscription{Filter: "out"},
+			mqtt.Subscription{Filter: "in/secret"})
 		p.gets("SUBACK #1 00 87 87")
 		p.publish("in/bob", "x", 1, 1)
 		p.gets("PUBACK #1", `PUBLISH in/bob "x"`)

@@ -60,7 +60,8 @@ func (h *handshake) logIn(p *mqtt.Connect) error {
 	if p.AuthMethod != "" {
 		return h.logInByMethod(p, proven)
 	}
-	if err := h.applyGrant(c.callLoginHook(config.Hooks.Authenticate, config.Hooks.Timeout, c.attempt(p, proven))); !errors.Is(err, ErrPass) {
+	if err := h.applyGrant(c.callLoginHook(config.Hooks.Authenticate, config.Hooks.Timeout,
+		c.attempt(p, proven))); !errors.Is(err, ErrPass) {
 		return err
 	}
 	stop := c.source.WatchHangUp(func() { c.close(0) })
@@ -76,7 +77,8 @@ func (h *handshake) logIn(p *mqtt.Connect) error {
 func (h *handshake) checkUser(p *mqtt.Connect, proven string) error {
 	c := h.client
 	config := &c.broker.config
-	if _, trusted := config.Access(c.conn, p.Username, c.id, c.address); trusted && proven == "" && len(p.Password) == 0 {
+	if _, trusted := config.Access(c.conn, p.Username, c.id, c.address); trusted &&
+		proven == "" && len(p.Password) == 0 {
 		proven, h.trusted = p.Username, true // the network vouches for the name, as a certificate would
 	}
 	patience := loginTimeouts * config.ConnectTimeout
@@ -108,7 +110,10 @@ func (b *Broker) checkPassword(ctx context.Context, a *Attempt) (*Grant, error) 
 	return &Grant{Login: login}, err
 }
 
-var errBarred = &mqtt.Error{Code: mqtt.NotAuthorized, Detail: "denied by an access rule in users.toml, or by a revocation list"}
+var errBarred = &mqtt.Error{
+	Code:   mqtt.NotAuthorized,
+	Detail: "denied by an access rule in users.toml, or by a revocation list",
+}
 
 // isBarred reports whether Config.Access keeps the client out as this user, or as the one that it
 // claimed to be.
@@ -116,7 +121,8 @@ func (c *client) isBarred(user string) bool {
 	denied, trusted := c.broker.config.Access(c.conn, user, c.id, c.address)
 	needsTrust := c.handshake.trusted && (user != "" || !c.broker.config.AllowAnonymous())
 	claimed := c.handshake.claimed
-	return c.program == nil && (denied || needsTrust && !trusted || *claimed != "" && *claimed != user && c.isBarred(*claimed))
+	return c.program == nil &&
+		(denied || needsTrust && !trusted || *claimed != "" && *claimed != user && c.isBarred(*claimed))
 }
 
 // provenName returns the name in the client's certificate, "" if there is none.
@@ -177,22 +183,35 @@ type Account interface {
 
 // connectRefusals are the reason codes that Hooks.Authenticate may refuse with.
 var connectRefusals = map[mqtt.ReasonCode]bool{
-	mqtt.UnspecifiedError: true, mqtt.BadUserNameOrPassword: true, mqtt.NotAuthorized: true, mqtt.ServerUnavailable: true,
-	mqtt.ServerBusy: true, mqtt.Banned: true, mqtt.QuotaExceeded: true, mqtt.ConnectionRateExceeded: true,
+	mqtt.UnspecifiedError:       true,
+	mqtt.BadUserNameOrPassword:  true,
+	mqtt.NotAuthorized:          true,
+	mqtt.ServerUnavailable:      true,
+	mqtt.ServerBusy:             true,
+	mqtt.Banned:                 true,
+	mqtt.QuotaExceeded:          true,
+	mqtt.ConnectionRateExceeded: true,
 }
 
 // attempt describes a login for the hooks. The argument proven is the name in the client's
 // certificate, or "".
 func (c *client) attempt(p *mqtt.Connect, proven string) *Attempt {
 	return &Attempt{
-		ClientInfo: ClientInfo{ID: c.id, User: cmp.Or(proven, p.Username), Address: c.address, Version: byte(c.version)},
-		Certified:  proven != "", Password: p.Password,
+		ClientInfo: ClientInfo{
+			ID:      c.id,
+			User:    cmp.Or(proven, p.Username),
+			Address: c.address,
+			Version: byte(c.version),
+		},
+		Certified: proven != "", Password: p.Password,
 	}
 }
 
 // callLoginHook calls a login hook, and returns its grant with User and Login filled in. The error
 // is ErrPass if the hook is nil or leaves the decision to the next source of logins.
-func (c *client) callLoginHook(hook func(context.Context, *Attempt) (*Grant, error), timeout time.Duration, a *Attempt) (*Grant, error) {
+func (c *client) callLoginHook(
+	hook func(context.Context, *Attempt) (*Grant, error), timeout time.Duration, a *Attempt,
+) (*Grant, error) {
 	if hook == nil {
 		return nil, ErrPass
 	}
@@ -201,7 +220,8 @@ func (c *client) callLoginHook(hook func(context.Context, *Attempt) (*Grant, err
 		parent = c.handshake.ctx
 	}
 	var grant *Grant
-	err := c.broker.calls.NewCall(parent, timeout, c, &c.source, c.number).RunBlocking(func(ctx context.Context) (err error) {
+	err := c.broker.calls.NewCall(parent, timeout, c, &c.source,
+		c.number).RunBlocking(func(ctx context.Context) (err error) {
 		grant, err = hook(ctx, a)
 		return err
 	})

@@ -132,7 +132,12 @@ func TestLogin(t *testing.T) {
 		{"allowed anonymous", broker.Config{AllowAnonymous: yes}, func(*mqtt.Connect) {}, []string{"CONNACK 00"}},
 		{"anonymous with an empty name", broker.Config{AllowAnonymous: yes}, as("", "secret"), []string{"CONNACK 00"}},
 		{"an empty name", broker.Config{}, as("", ""), []string{"CONNACK 87", "closed"}},
-		{"any name where there are no users", broker.Config{IgnoreNames: yes}, as("eve", "secret"), []string{"CONNACK 00"}},
+		{
+			"any name where there are no users",
+			broker.Config{IgnoreNames: yes},
+			as("eve", "secret"),
+			[]string{"CONNACK 00"},
+		},
 		{"silence", broker.Config{Silent: yes}, as("alice", "guess"), []string{"closed"}},
 	} {
 		c.config.Users = newTown("alice", "secret")

@@ -29,9 +29,15 @@ const maxAuthSteps = 16
 var ErrContinue = errors.New("the login needs another step")
 
 var (
-	errAuthOutOfTurn = &mqtt.Error{Code: mqtt.ProtocolError, Detail: "the packet does not fit this step of the authentication"}
-	errAuthMethod    = &mqtt.Error{Code: mqtt.BadAuthenticationMethod}
-	errOtherUser     = &mqtt.Error{Code: mqtt.NotAuthorized, Detail: "the login names another user than the certificate or the first login"}
+	errAuthOutOfTurn = &mqtt.Error{
+		Code:   mqtt.ProtocolError,
+		Detail: "the packet does not fit this step of the authentication",
+	}
+	errAuthMethod = &mqtt.Error{Code: mqtt.BadAuthenticationMethod}
+	errOtherUser  = &mqtt.Error{
+		Code:   mqtt.NotAuthorized,
+		Detail: "the login names another user than the certificate or the first login",
+	}
 )
 
 // exchange is the state of a client whose CONNECT has named an authentication method. Only the
@@ -105,8 +111,12 @@ func (c *client) authStep(data []byte) (*Grant, error) {
 		return nil, errBarred
 	case !c.served && c.input.packet > 0:
 		// A long CONNECT would stay in memory, but no longer count once the next packet is read.
-		return nil, benignError{&mqtt.Error{Code: mqtt.PacketTooLarge, Detail: "a packet before a challenge may have 64 KiB"}}
-	case !c.outbox.queueControl(&mqtt.Auth{Code: mqtt.ContinueAuthentication, AuthMethod: x.method, AuthData: a.Reply}, true):
+		return nil, benignError{&mqtt.Error{
+			Code:   mqtt.PacketTooLarge,
+			Detail: "a packet before a challenge may have 64 KiB",
+		}}
+	case !c.outbox.queueControl(&mqtt.Auth{Code: mqtt.ContinueAuthentication, AuthMethod: x.method, AuthData: a.Reply},
+		true):
 		return nil, benignError{&mqtt.Error{Code: mqtt.PacketTooLarge}}
 	}
 	return g, err

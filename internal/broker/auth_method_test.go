@@ -11,17 +11,19 @@ import (
 )
 
 func TestARenewalReplacesTheExpiry(t *testing.T) {
-	config := broker.Config{Hooks: broker.Hooks{Auth: func(_ context.Context, a *broker.Attempt) (*broker.Grant, error) {
-		switch string(a.Data) {
-		case "slow":
-			return nil, broker.ErrContinue
-		case "banned":
-			return nil, &mqtt.Error{Code: mqtt.Banned}
-		case "busy":
-			return nil, broker.ErrBusy
-		}
-		return &broker.Grant{Expires: time.Now().Add(time.Minute)}, nil
-	}}}
+	config := broker.Config{
+		Hooks: broker.Hooks{Auth: func(_ context.Context, a *broker.Attempt) (*broker.Grant, error) {
+			switch string(a.Data) {
+			case "slow":
+				return nil, broker.ErrContinue
+			case "banned":
+				return nil, &mqtt.Error{Code: mqtt.Banned}
+			case "busy":
+				return nil, broker.ErrBusy
+			}
+			return &broker.Grant{Expires: time.Now().Add(time.Minute)}, nil
+		}},
+	}
 	with := func(data string) func(*mqtt.Connect) {
 		return func(c *mqtt.Connect) { c.AuthMethod, c.AuthData = "m", []byte(data) }
 	}
@@ -51,15 +53,17 @@ func TestARenewalReplacesTheExpiry(t *testing.T) {
 }
 
 func TestSlowStepsOfALogin(t *testing.T) {
-	config := broker.Config{Hooks: broker.Hooks{Auth: func(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {
-		switch {
-		case !pace.Sleep(ctx, 3*time.Second):
-			return nil, ctx.Err()
-		case len(a.Data) == 0:
-			return nil, broker.ErrContinue
-		}
-		return &broker.Grant{}, nil
-	}}}
+	config := broker.Config{
+		Hooks: broker.Hooks{Auth: func(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {
+			switch {
+			case !pace.Sleep(ctx, 3*time.Second):
+				return nil, ctx.Err()
+			case len(a.Data) == 0:
+				return nil, broker.ErrContinue
+			}
+			return &broker.Grant{}, nil
+		}},
+	}
 	play(t, config, func(k *kit) {
 		begin := func(name string) *peer {
 			p := k.dial(name, mqtt.V5)
@@ -88,7 +92,9 @@ func TestSlowStepsOfALogin(t *testing.T) {
 }
 
 func TestAFloodOfRenewalsIsSlowed(t *testing.T) {
-	config := broker.Config{Hooks: broker.Hooks{Auth: func(context.Context, *broker.Attempt) (*broker.Grant, error) { return nil, nil }}}
+	config := broker.Config{
+		Hooks: broker.Hooks{Auth: func(context.Context, *broker.Attempt) (*broker.Grant, error) { return nil, nil }},
+	}
 	play(t, config, func(k *kit) {
 		p := k.join("p", mqtt.V5, func(c *mqtt.Connect) { c.AuthMethod = "m" })
 		for range 15 {

@@ -43,7 +43,8 @@ func playWithQuotas(t *testing.T, config broker.Config, script func(k *kit)) {
 }
 
 func (k *kit) setQuotas(user string, limit int64) {
-	_ = k.stream.TrySubmit(fair.Key{}, &replica.SetQuota{User: user, Limits: replica.AllAmounts(limit)}, replica.Token{})
+	_ = k.stream.TrySubmit(fair.Key{}, &replica.SetQuota{User: user, Limits: replica.AllAmounts(limit)},
+		replica.Token{})
 	k.settle()
 }
 
@@ -176,7 +177,9 @@ func TestAClientAdmittedWithoutAQuorumLearnsWhyItIsRefused(t *testing.T) {
 }
 
 func TestALoginThatWaitsForItsQuotaDoesNotBlockOtherClients(t *testing.T) {
-	config := broker.Config{Readers: 1, Access: func(net.Conn, string, string, netip.Addr) (bool, bool) { return false, true }}
+	config := broker.Config{
+		Readers: 1, Access: func(net.Conn, string, string, netip.Addr) (bool, bool) { return false, true },
+	}
 	play(t, config, func(k *kit) {
 		other, p := k.join("other", mqtt.V5), k.dial("p", mqtt.V5)
 		busy, finish := context.WithCancel(context.Background())

@@ -85,7 +85,11 @@ func TestOffences(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			watch := &sheriff{after: 100}
 			play(t, broker.Config{
-				Watch: watch, Users: newTown("alice", "secret"), Permissions: reserved, MaxConnectionsPerUser: 1, MaxTopicLength: 100,
+				Watch:                 watch,
+				Users:                 newTown("alice", "secret"),
+				Permissions:           reserved,
+				MaxConnectionsPerUser: 1,
+				MaxTopicLength:        100,
 			}, func(k *kit) {
 				c.play(k)
 				k.settle()

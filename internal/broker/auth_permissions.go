@@ -75,7 +75,8 @@ func (c *client) mayGet(m *replica.Message, queue string) bool {
 		unchecked := !c.checkDeliveries.Load() && !strings.HasPrefix(m.Topic, "$")
 		return unchecked || m.Direct || c.mayReceive(m.Topic, m.Properties)
 	}
-	if (!c.checkDeliveries.Load() || c.standing().rights.MayTake(c.user, c.id, queue, m.Topic)) && c.mayReceiveOriginal(m.Topic, m.Properties) {
+	if (!c.checkDeliveries.Load() || c.standing().rights.MayTake(c.user, c.id, queue, m.Topic)) &&
+		c.mayReceiveOriginal(m.Topic, m.Properties) {
 		return true
 	}
 	c.broker.counters.DeniedDeliveries.Add(1)
@@ -168,7 +169,8 @@ func (c *client) unsubscribe(filters []string) {
 // only if checkDeliveries is set: when one of the client's filters also matches topics that the
 // client may not read, or permissions have changed since it subscribed.
 func (c *client) mayReceive(name string, properties []byte) bool {
-	if (!c.checkDeliveries.Load() || c.standing().rights.MayReceive(c.user, c.id, name)) && c.mayReceiveOriginal(name, properties) {
+	if (!c.checkDeliveries.Load() || c.standing().rights.MayReceive(c.user, c.id, name)) &&
+		c.mayReceiveOriginal(name, properties) {
 		return true
 	}
 	c.broker.counters.DeniedDeliveries.Add(1)

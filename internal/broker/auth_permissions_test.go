@@ -133,9 +133,13 @@ func pick[T any](random *rand.Rand, from ...T) T { return from[random.IntN(len(f
 func randomRules(random *rand.Rand) (list []users.Rule) {
 	for range random.IntN(6) {
 		r := users.Rule{
-			Allow: random.IntN(3) > 0, Publish: random.IntN(2) == 0, Subscribe: random.IntN(4) > 0, Exact: random.IntN(8) == 0,
-			Retained: random.IntN(8) == 0,
-			Filter: pick(random, "#", "a/#", "a/b", "a/+", "%c/#", "$SYS/#", "$SYS/receipts/#", "$SYS/receipts/7", "$to/#", "$to/%c", "$foxmq/#",
+			Allow:     random.IntN(3) > 0,
+			Publish:   random.IntN(2) == 0,
+			Subscribe: random.IntN(4) > 0,
+			Exact:     random.IntN(8) == 0,
+			Retained:  random.IntN(8) == 0,
+			Filter: pick(random, "#", "a/#", "a/b", "a/+", "%c/#",
+				"$SYS/#", "$SYS/receipts/#", "$SYS/receipts/7", "$to/#", "$to/%c", "$foxmq/#",
 				"$queue/#", "$queue/+", "$queue/q", "$queue/q/#", "$queue/q.dead", "$queue/+/a/#", "$queue/%c/#"),
 		}
 		r.QoS[random.IntN(3)] = random.IntN(6) == 0
@@ -149,12 +153,15 @@ func randomQuestion(random *rand.Rand, step int, queues bool) users.Question {
 	q := users.Question{Client: "c", Subscribe: random.IntN(3) > 0, QoS: byte(1 + random.IntN(2))}
 	if q.Subscribe {
 		q.QoS = byte(random.IntN(3))
-		q.Topic = pick(random, "#", "a/#", "a/b", "c/+", "$share/g/a/#", "$share/g/a/b", "$SYS/#", "$SYS/receipts/7", "$SYS/receipts/07.0",
-			"$SYS/receipts/8/detached", "$to/c", "$foxmq/refused/#", "$queue/q/a/#", "$queue/q.dead/a/#", fmt.Sprintf("$queue/new%d/a/b", step))
+		q.Topic = pick(random, "#", "a/#", "a/b", "c/+", "$share/g/a/#", "$share/g/a/b",
+			"$SYS/#", "$SYS/receipts/7", "$SYS/receipts/07.0",
+			"$SYS/receipts/8/detached", "$to/c", "$foxmq/refused/#", "$queue/q/a/#",
+			"$queue/q.dead/a/#", fmt.Sprintf("$queue/new%d/a/b", step))
 		q.NewQueue = strings.Contains(q.Topic, "new")
 	} else {
 		q.Retain, q.Empty = random.IntN(2) == 0, random.IntN(2) == 0
-		q.Topic = pick(random, "a", "a/b", "c/d", "$other", "$SYS", "$SYS/a", "$SYS/receipts/7", topic.BridgeState("c"), topic.BridgeState("d"),
+		q.Topic = pick(random, "a", "a/b", "c/d", "$other", "$SYS", "$SYS/a",
+			"$SYS/receipts/7", topic.BridgeState("c"), topic.BridgeState("d"),
 			"$to/c", "$to/d", "$to/100%", "$queue/q", "$foxmq/refused/x")
 	}
 	q.Plain = !queues && (topic.IsQueue(q.Topic) || topic.IsDirect(q.Topic))
@@ -166,7 +173,13 @@ func (p *peer) tries(q *users.Question, id uint16) (granted bool, answer string)
 	if q.Subscribe {
 		p.ask(id, mqtt.Subscription{Filter: q.Topic, QoS: q.QoS, RetainHandling: 2})
 	} else {
-		p.send(&mqtt.Publish{Topic: q.Topic, QoS: q.QoS, Retain: q.Retain, PacketID: id, Payload: map[bool][]byte{false: {1}}[q.Empty]})
+		p.send(&mqtt.Publish{
+			Topic:    q.Topic,
+			QoS:      q.QoS,
+			Retain:   q.Retain,
+			PacketID: id,
+			Payload:  map[bool][]byte{false: {1}}[q.Empty],
+		})
 	}
 	for _, got := range p.take() {
 		if !strings.HasPrefix(got, "PUBLISH") {
@@ -209,7 +222,8 @@ func TestTheBrokerDoesWhatUserMaySays(t *testing.T) {
 				q := randomQuestion(random, step, queues)
 				may, why := rules.Explain(&q, func(place int) string { return fmt.Sprint("rule ", place) })
 				if granted, answer := c.tries(&q, uint16(step+1)); granted != may {
-					t.Fatalf("seed %d, rules %+v, question %+v: the broker answers %q, but Explain says %v: %s", seed, list, q, answer, may, why)
+					t.Fatalf("seed %d, rules %+v, question %+v: the broker answers %q, but Explain says %v: %s",
+						seed, list, q, answer, may, why)
 				}
 			}
 		})

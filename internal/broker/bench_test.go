@@ -60,7 +60,9 @@ func (w workload) run(b *testing.B) {
 	subs := make([]net.Conn, w.subscribers)
 	for i := range subs {
 		subs[i] = w.dial(b, listener, fmt.Sprintf("s%d", i))
-		write(b, subs[i], &mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: w.filter(i), QoS: w.qos}}})
+		write(b, subs[i], &mqtt.Subscribe{
+			PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: w.filter(i), QoS: w.qos}},
+		})
 		read(b, subs[i], 5)
 	}
 	pubs := make([]net.Conn, w.publishers)

@@ -12,7 +12,9 @@ func asBridge(c *mqtt.Connect) { c.Bridge = true }
 
 // withState is the will of a bridge, whose client id is its name.
 func withState(c *mqtt.Connect) {
-	c.Will = &mqtt.Will{Topic: "$SYS/broker/connection/" + c.ClientID + "/state", Payload: []byte("0"), QoS: 1, Retain: true}
+	c.Will = &mqtt.Will{
+		Topic: "$SYS/broker/connection/" + c.ClientID + "/state", Payload: []byte("0"), QoS: 1, Retain: true,
+	}
 }
 
 // A bridge gets nothing back that it has sent, and RETAIN as it was published.
@@ -46,7 +48,8 @@ func TestABridgesState(t *testing.T) {
 		bridge.publish("$SYS/broker/connection/bridge/state", "1", 1, 1)
 		bridge.gets("PUBACK #1")
 		bridge.hangUp()
-		watcher.gets(`PUBLISH $SYS/broker/connection/bridge/state "1" q1 #1`, `PUBLISH $SYS/broker/connection/bridge/state "0" q1 #2`)
+		watcher.gets(`PUBLISH $SYS/broker/connection/bridge/state "1" q1 #1`,
+			`PUBLISH $SYS/broker/connection/bridge/state "0" q1 #2`)
 		liar := k.dial("liar", v)
 		liar.connect(withWill("$SYS/broker/connection/bridge/state"))
 		liar.gets("CONNACK 87", "closed")

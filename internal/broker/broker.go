@@ -85,7 +85,12 @@ func New(config Config) (*Broker, error) {
 	b.shares = quota.NewLedger(b.poolState)
 	b.userQuotas = quota.NewUsers(b.shares, b.limitsOf)
 	b.quit, b.cancel = context.WithCancel(context.Background())
-	b.dispatcher = dispatcher{broker: b, byID: map[string]*client{}, leaving: map[string]chan struct{}{}, onMatch: b.match}
+	b.dispatcher = dispatcher{
+		broker:  b,
+		byID:    map[string]*client{},
+		leaving: map[string]chan struct{}{},
+		onMatch: b.match,
+	}
 	return b, nil
 }
 

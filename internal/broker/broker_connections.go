@@ -30,7 +30,8 @@ func (b *Broker) enter(c *client) bool {
 	if b.conns.stopping || len(b.conns.open) >= c.initialLimits.MaxConnections && c.program == nil && !b.evictOne() {
 		b.counters.RefusedConnections.Add(1)
 		if !b.conns.stopping {
-			c.logRefusal("connection refused: connection limit reached", zap.Int("max_connections", c.initialLimits.MaxConnections))
+			c.logRefusal("connection refused: connection limit reached",
+				zap.Int("max_connections", c.initialLimits.MaxConnections))
 		}
 		return false
 	}

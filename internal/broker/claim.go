@@ -29,9 +29,11 @@ const programLease = 2 * time.Second
 
 // These errors say why a client cannot claim a name.
 var (
-	errClaimName = fmt.Errorf("want $foxmq/claim/NAME, where NAME has 1 to %d bytes and no wildcard", replica.MaxClaimName)
-	errLease     = fmt.Errorf("%s: want one duration from 1ms to %dh, such as 2s", replica.LeaseProperty, replica.MaxLease/time.Hour)
-	errNoLease   = fmt.Errorf("a claim needs a keep alive above 0, or %s", replica.LeaseProperty)
+	errClaimName = fmt.Errorf("want $foxmq/claim/NAME, where NAME has 1 to %d bytes and no wildcard",
+		replica.MaxClaimName)
+	errLease = fmt.Errorf("%s: want one duration from 1ms to %dh, such as 2s",
+		replica.LeaseProperty, replica.MaxLease/time.Hour)
+	errNoLease = fmt.Errorf("a claim needs a keep alive above 0, or %s", replica.LeaseProperty)
 )
 
 // ClaimNotice is the payload of a message on $foxmq/claim/NAME.
@@ -217,7 +219,9 @@ func (c *client) recheckClaim(name string) bool {
 
 // endsByClient lists the errors which show that the client has ended the connection. Unlike
 // hasGone, it leaves out net.ErrClosed, which a QUIC connection also returns after a time-out.
-var endsByClient = []error{errDisconnect, errKeepWill, io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe, socket.ErrReset, syscall.EPIPE}
+var endsByClient = []error{
+	errDisconnect, errKeepWill, io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe, socket.ErrReset, syscall.EPIPE,
+}
 
 // noteEnd records whether the client has ended the connection. The first error of a read or write
 // decides, unless the socket has failed: it reports a time-out to either the reader or the writer,

@@ -107,7 +107,8 @@ func (d *dispatcher) proved(submitted time.Time) {
 func (b *Broker) closeHolders() {
 	closed := container.Count(b.conns.all(), (*client).closeUnproven)
 	if closed > 0 {
-		b.config.Log.Warn("this node's commands are not ordered in time; closed the clients that hold claims", zap.Int("connections", closed))
+		b.config.Log.Warn("this node's commands are not ordered in time; closed the clients that hold claims",
+			zap.Int("connections", closed))
 	}
 }
 

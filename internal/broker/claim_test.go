@@ -38,7 +38,11 @@ func (p *peer) hears(want ...string) {
 }
 
 func (p *peer) claim(name string, properties ...string) {
-	p.send(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "$foxmq/claim/" + name, QoS: 1}}, UserProperties: saying(properties...)})
+	p.send(&mqtt.Subscribe{
+		PacketID:       1,
+		Subscriptions:  []mqtt.Subscription{{Filter: "$foxmq/claim/" + name, QoS: 1}},
+		UserProperties: saying(properties...),
+	})
 }
 
 func (p *peer) unclaim() {
@@ -108,7 +112,9 @@ func TestAClientThatLeavesPassesItsNameOnAtOnce(t *testing.T) {
 
 func TestTheNextHolderHearsTheWillFirst(t *testing.T) {
 	playAgreement(t, broker.Config{}, func(k *kit) {
-		holder, next := k.inLine(mqtt.V5, func(c *mqtt.Connect) { c.Will = &mqtt.Will{Topic: "t", Payload: []byte("will")} })
+		holder, next := k.inLine(mqtt.V5, func(c *mqtt.Connect) {
+			c.Will = &mqtt.Will{Topic: "t", Payload: []byte("will")}
+		})
 		next.subscribe("t")
 		holder.hangUp()
 		next.hears("PUBLISH t will", held)
@@ -125,9 +131,15 @@ func TestANameStaysVacantForTheLease(t *testing.T) {
 	}{
 		"silence":  {func(k *kit, _ *peer) { k.pass(16 * time.Second) }, "DISCONNECT 8d", 4 * time.Second},
 		"takeover": {func(k *kit, _ *peer) { k.join("holder", mqtt.V5) }, "DISCONNECT 8e", 20 * time.Second},
-		"operator": {func(k *kit, _ *peer) { _ = k.broker.Disconnect(k.t.Context(), "holder") }, "DISCONNECT 98", 20 * time.Second},
+		"operator": {
+			func(k *kit, _ *peer) { _ = k.broker.Disconnect(k.t.Context(), "holder") },
+			"DISCONNECT 98",
+			20 * time.Second,
+		},
 		"ban": {func(k *kit, _ *peer) {
-			_, _ = k.broker.Ban(k.t.Context(), &replica.Ban{Target: replica.BanTarget{Kind: replica.BanClient, Value: "holder"}})
+			_, _ = k.broker.Ban(k.t.Context(), &replica.Ban{Target: replica.BanTarget{
+				Kind: replica.BanClient, Value: "holder",
+			}})
 		}, "DISCONNECT 98", 20 * time.Second},
 		"a protocol error": {func(_ *kit, p *peer) { p.connect() }, "DISCONNECT 82", 20 * time.Second},
 		"another lease": {func(k *kit, p *peer) {
@@ -268,7 +280,11 @@ func TestANodeWithoutAProofClosesItsHolders(t *testing.T) {
 func TestALaggingNodeAnnouncesNoClaim(t *testing.T) {
 	playAgreement(t, broker.Config{}, func(k *kit) {
 		k.stream.elsewhere(0, &replica.Connect{Connection: 1, ClientID: "far"})
-		k.stream.elsewhere(1, &replica.Subscribe{Connection: 1, Lease: &replica.Lease{}, Subscriptions: []replica.Subscription{{Filter: "$foxmq/claim/x"}}})
+		k.stream.elsewhere(1, &replica.Subscribe{
+			Connection:    1,
+			Lease:         &replica.Lease{},
+			Subscriptions: []replica.Subscription{{Filter: "$foxmq/claim/x"}},
+		})
 		next := k.join("next", mqtt.V5)
 		next.claim("x")
 		next.hears("SUBACK #1 01", waiting)
@@ -332,9 +348,14 @@ func TestClaimsThatAreRefused(t *testing.T) {
 		p.getsUntimed("SUBACK #1 83 foxmq-from is not for claims…")
 		p.unclaim()
 		p.hears("UNSUBACK #2 11")
-		p.send(&mqtt.Subscribe{PacketID: 1, SubscriptionID: 7, UserProperties: saying("lease=1s"), Subscriptions: []mqtt.Subscription{
-			{Filter: "t"}, {Filter: "$foxmq/claim/x"}, {Filter: "$share/g/t"}, {Filter: "$share/g/$foxmq/claim/x"},
-		}})
+		p.send(&mqtt.Subscribe{
+			PacketID:       1,
+			SubscriptionID: 7,
+			UserProperties: saying("lease=1s"),
+			Subscriptions: []mqtt.Subscription{
+				{Filter: "t"}, {Filter: "$foxmq/claim/x"}, {Filter: "$share/g/t"}, {Filter: "$share/g/$foxmq/claim/x"},
+			},
+		})
 		p.getsUntimed("SUBACK #1 00 00 00 8f …", `PUBLISH $foxmq/claim/x "{\"state\":\"held\"…`)
 	})
 }

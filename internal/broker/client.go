@@ -102,14 +102,22 @@ type client struct {
 }
 
 func newClient(b *Broker, conn net.Conn) *client {
-	c := &client{broker: b, conn: conn, address: iplimit.Address(conn), number: b.numbers.Add(1), since: b.elapsed(), initialLimits: b.limits.Load()}
+	c := &client{
+		broker:        b,
+		conn:          conn,
+		address:       iplimit.Address(conn),
+		number:        b.numbers.Add(1),
+		since:         b.elapsed(),
+		initialLimits: b.limits.Load(),
+	}
 	c.handshake.admission = &admission{admitted: make(chan struct{})}
 	c.handshake.ctx, c.handshake.cancel = context.WithCancel(context.Background())
 	c.handshake.client, c.publisher.client, c.releaser.client = c, c, c
 	c.publisher.publish.Connection = c.number
 	c.outbox.client, c.outbox.change.L = c, &c.outbox.mu
 	c.backlog.client, c.backlog.change.L = c, &c.backlog.mu
-	c.source.Init(conn, c, c.initialLimits.MaxPacketSize, b.turns, fair.Key{Address: fair.Host(c.address), Client: c.number})
+	c.source.Init(conn, c, c.initialLimits.MaxPacketSize, b.turns,
+		fair.Key{Address: fair.Host(c.address), Client: c.number})
 	c.program, c.first.rights = programOf(conn), b.config.Permissions
 	if c.program != nil {
 		c.first.rights = everythingAllowed{}

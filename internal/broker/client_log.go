@@ -48,9 +48,11 @@ func (h *handshake) noteSecrets(p *mqtt.Connect, admitted bool) {
 		// All short secrets get the same alias. If they counted as credentials, different users
 		// would look like one user.
 		switch password := string(p.Password); {
-		case logging.HasWebToken(name), !ignored && has(password, logging.ShortestToken), h.nameIsToken && has(user, logging.ShortestToken):
+		case logging.HasWebToken(name), !ignored && has(password, logging.ShortestToken),
+			h.nameIsToken && has(user, logging.ShortestToken):
 			return credential
-		case has(password, logging.ShortestSecret), !proven && has(p.Username, 1) && (h.nameIsToken || logging.LooksRandom(p.Username)):
+		case has(password, logging.ShortestSecret),
+			!proven && has(p.Username, 1) && (h.nameIsToken || logging.LooksRandom(p.Username)):
 			return suspect
 		}
 		return public
@@ -92,7 +94,8 @@ func (c *client) logTo(log *zap.Logger, level zapcore.Level, message string, fie
 		secrets = append(secrets, c.user)
 	}
 	all := []zap.Field{
-		zap.String("client_id", h.idSecrecy.show(c.id, suspect)), zap.String("user", h.userSecrecy.show(c.user, suspect)),
+		zap.String("client_id", h.idSecrecy.show(c.id, suspect)),
+		zap.String("user", h.userSecrecy.show(c.user, suspect)),
 		zap.Stringer("remote_addr", c.conn.RemoteAddr()),
 	}
 	for _, f := range fields {

@@ -63,7 +63,9 @@ func TestACredentialInANameIsNotLogged(t *testing.T) {
 			config.Log = zap.New(core)
 			play(t, config, func(k *kit) {
 				p := k.dial(test.id, mqtt.V5)
-				p.connect(as(test.user, test.password), func(c *mqtt.Connect) { c.Will = &mqtt.Will{Topic: "gone/" + test.secret} })
+				p.connect(as(test.user, test.password), func(c *mqtt.Connect) {
+					c.Will = &mqtt.Will{Topic: "gone/" + test.secret}
+				})
 				p.publish("denied/"+test.user+"/"+test.id, "x", 0, 0)
 				k.settle()
 				k.ban(replica.BanTarget{Kind: replica.BanUser, Value: opaqueToken}, 0)
@@ -104,7 +106,9 @@ func TestProgramsSeeAnAliasOnlyForACredential(t *testing.T) {
 		config.NamesUsers, config.MaxSessionExpiry = func() bool { return true }, generous.MaxSessionExpiry
 		play(t, config, func(k *kit) {
 			k.stream.rise(t)
-			p := k.begin("c", mqtt.V5, as(test.user, test.password), func(c *mqtt.Connect) { c.MaximumPacketSize = 100 })
+			p := k.begin("c", mqtt.V5, as(test.user, test.password), func(c *mqtt.Connect) {
+				c.MaximumPacketSize = 100
+			})
 			p.subscribe("long")
 			k.join("sender", mqtt.V5).publish("long", strings.Repeat("x", 200), 1, 1)
 			k.settle()

@@ -129,7 +129,10 @@ func (h *handshake) check(p *mqtt.Connect) error {
 		return err
 	}
 	if admits := c.broker.config.Admits; admits != nil && !admits(c.program != nil) {
-		return benignError{&mqtt.Error{Code: mqtt.ServerUnavailable, Detail: "this node does not take part in the cluster"}}
+		return benignError{&mqtt.Error{
+			Code:   mqtt.ServerUnavailable,
+			Detail: "this node does not take part in the cluster",
+		}}
 	}
 	c.bridge = h.isBridge(p)
 	h.noteSecrets(p, false) // a failed login is logged, so find out first which names the log must hide
@@ -209,7 +212,10 @@ func (h *handshake) identify(p *mqtt.Connect) error {
 		if c.program.allowsID(c.id) {
 			return nil
 		}
-		return &mqtt.Error{Code: mqtt.ClientIdentifierNotValid, Detail: "client ids that begin with " + programIDs + " are reserved for programs that embed a node"}
+		return &mqtt.Error{
+			Code:   mqtt.ClientIdentifierNotValid,
+			Detail: "client ids that begin with " + programIDs + " are reserved for programs that embed a node",
+		}
 	}
 	if p.Version == mqtt.V31 || p.Version == mqtt.V311 && !p.CleanStart {
 		return &mqtt.Error{Code: mqtt.ClientIdentifierNotValid}
@@ -375,6 +381,7 @@ func (c *client) dropsWill(p *mqtt.Connect) bool {
 		return false
 	}
 	c.broker.counters.DeniedPublishes.Add(1)
-	c.logRefusal("will dropped, the topic is not permitted", zap.String("topic", logging.Without(p.Will.Topic, string(p.Password))))
+	c.logRefusal("will dropped, the topic is not permitted",
+		zap.String("topic", logging.Without(p.Will.Topic, string(p.Password))))
 	return true
 }

@@ -45,13 +45,20 @@ func (b *Broker) hasShares() bool {
 }
 
 // errIDBound refuses a client because of Config.BindClientIDs.
-var errIDBound = &mqtt.Error{Code: mqtt.ClientIdentifierNotValid, Detail: "the client id belongs to another user's session"}
+var errIDBound = &mqtt.Error{
+	Code:   mqtt.ClientIdentifierNotValid,
+	Detail: "the client id belongs to another user's session",
+}
 
 func (h *handshake) submitConnect(cmd *replica.Connect) {
 	c := h.client
 	c.announced.Store(true)
 	if c.broker.config.Stream.TrySubmit(*h.connectKey, cmd, h.connectToken()) != nil {
-		c.backlog.add(postponed{cmd: cmd, token: h.connectToken(), size: messageSize(cmp.Or(cmd.Will, &replica.Message{})) + cmd.WillInstructions.Size()})
+		c.backlog.add(postponed{
+			cmd:   cmd,
+			token: h.connectToken(),
+			size:  messageSize(cmp.Or(cmd.Will, &replica.Message{})) + cmd.WillInstructions.Size(),
+		})
 	}
 }
 

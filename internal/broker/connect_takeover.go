@@ -60,7 +60,8 @@ const elsewhereGrace = 500 * time.Millisecond
 func (h *handshake) awaitElsewhere() {
 	c := h.client
 	var ended pace.Signal
-	if c.broker.config.State.Do(func(m *replica.Machine) { ended = c.broker.endElsewhere(m, c.id) }) != nil || ended == nil {
+	if c.broker.config.State.Do(func(m *replica.Machine) { ended = c.broker.endElsewhere(m, c.id) }) != nil ||
+		ended == nil {
 		return
 	}
 	ended.Wait(h.ctx, elsewhereGrace)

@@ -24,9 +24,11 @@ func describe(packet mqtt.Packet) string {
 	case *mqtt.Pubcomp:
 		return describeAck(name, mqtt.Ack(*p))
 	case *mqtt.Suback:
-		return fields(name, fmt.Sprintf("#%d", p.PacketID), codes(p.Codes), explanation(p.ReasonString, p.UserProperties))
+		return fields(name, fmt.Sprintf("#%d", p.PacketID), codes(p.Codes),
+			explanation(p.ReasonString, p.UserProperties))
 	case *mqtt.Unsuback:
-		return fields(name, fmt.Sprintf("#%d", p.PacketID), codes(p.Codes), explanation(p.ReasonString, p.UserProperties))
+		return fields(name, fmt.Sprintf("#%d", p.PacketID), codes(p.Codes),
+			explanation(p.ReasonString, p.UserProperties))
 	case *mqtt.Disconnect:
 		return fields(name, p.Code, explanation(p.ReasonString, p.UserProperties))
 	default:

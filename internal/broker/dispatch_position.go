@@ -69,7 +69,8 @@ func (p position) properties(m *replica.Message) []byte {
 	if p.number > 0 {
 		all = all.Add(numberProperty, strconv.FormatUint(uint64(p.number), 10))
 	}
-	return all.Add(indexProperty, strconv.FormatUint(p.index, 10)).Add(timeProperty, orderTime(p.time).Format(timeFormat))
+	return all.Add(indexProperty, strconv.FormatUint(p.index, 10)).Add(timeProperty,
+		orderTime(p.time).Format(timeFormat))
 }
 
 // withoutPosition returns a copy of a message's properties without foxmq-index, foxmq-time
@@ -95,7 +96,8 @@ func (c *client) refuseWithoutPositions(q *request, p *mqtt.Subscribe) error {
 		q.codes[i] = mqtt.ImplementationSpecificError
 	}
 	c.broker.counters.RefusedFilters.Add(uint64(len(q.ordered)))
-	c.logRefusal("subscription refused: foxmq-order needs a higher machine level", zap.String("filter", p.Subscriptions[q.ordered[0]].Filter))
+	c.logRefusal("subscription refused: foxmq-order needs a higher machine level",
+		zap.String("filter", p.Subscriptions[q.ordered[0]].Filter))
 	q.ordered = nil
 	return nil
 }

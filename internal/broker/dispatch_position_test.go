@@ -47,8 +47,9 @@ func TestNobodyMakesUpAPosition(t *testing.T) {
 		other.subscribe("#")
 		sub.gets("SUBACK #1 00")
 		forward := mqtt.Forwarded{
-			ContentType:    "text",
-			UserProperties: mqtt.UserProperties(nil).Add("foxmq-index", "7").Add("foxmq-else", "1").Add("foxmq-time", "8"),
+			ContentType: "text",
+			UserProperties: mqtt.UserProperties(nil).Add("foxmq-index", "7").Add("foxmq-else", "1").Add("foxmq-time",
+				"8"),
 		}
 		pub.send(&mqtt.Publish{Topic: "a", Forward: forward.Append(nil)})
 		sub.gets(`PUBLISH a "" type=text else=1 index=4 time=2000-01-01T00:00:00.000000000Z`)
@@ -88,7 +89,9 @@ func TestAPersistentSessionIsToldPositionsToo(t *testing.T) {
 		k.stream.rise(t)
 		pub, sub := k.join("pub", mqtt.V5), k.begin("sub", mqtt.V5)
 		for qos := range byte(2) {
-			pub.send(&mqtt.Publish{Topic: "kept/" + string('0'+qos), Payload: []byte("x"), Retain: true, QoS: qos, PacketID: 1})
+			pub.send(&mqtt.Publish{
+				Topic: "kept/" + string('0'+qos), Payload: []byte("x"), Retain: true, QoS: qos, PacketID: 1,
+			})
 		}
 		k.settle()
 		time.Sleep(time.Second)

@@ -25,8 +25,11 @@ const (
 // message came by. So once the client has asked for senders, the publisher's copies are removed
 // from all its messages. Direct messages always lose them: they may precede the SUBSCRIBE.
 func (c *client) withSender(properties []byte, m *replica.Message, named bool) []byte {
-	if (named || m.Direct || c.wantsSenders.Load()) && bytes.Contains(properties, []byte(senderProperty)) && c.broker.hasShares() {
-		properties = mqtt.CutUserProperties(properties, func(name, _ string) bool { return name == senderUserProperty || name == senderClientProperty })
+	if (named || m.Direct || c.wantsSenders.Load()) &&
+		bytes.Contains(properties, []byte(senderProperty)) && c.broker.hasShares() {
+		properties = mqtt.CutUserProperties(properties, func(name, _ string) bool {
+			return name == senderUserProperty || name == senderClientProperty
+		})
 	}
 	s := m.Sender
 	if !named || s == nil {

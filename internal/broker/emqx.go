@@ -36,7 +36,8 @@ func (c *client) speaksEMQX(prefix string) bool {
 		return c.program == nil
 	}
 	if _, logged := b.emqxLogged.LoadOrStore(prefix, true); !logged {
-		c.logTo(b.config.Log, zap.WarnLevel, "a client uses a topic that has another meaning in EMQX", zap.String("prefix", prefix),
+		c.logTo(b.config.Log, zap.WarnLevel, "a client uses a topic that has another meaning in EMQX",
+			zap.String("prefix", prefix),
 			zap.String("hint", "--emqx-topics gives it that meaning"))
 	}
 	return false
@@ -97,7 +98,11 @@ type emqxEvent struct {
 	Reason         string `json:"reason,omitempty"`
 }
 
-var emqxReasons = map[replica.Kind]string{replica.Superseded: "takenover", replica.Dismissed: "kicked", replica.Ended: "closed"}
+var emqxReasons = map[replica.Kind]string{
+	replica.Superseded: "takenover",
+	replica.Dismissed:  "kicked",
+	replica.Ended:      "closed",
+}
 
 // publishEvents tells this node's subscribers about the connections that a transaction has begun or
 // ended, on any node.

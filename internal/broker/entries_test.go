@@ -28,7 +28,9 @@ func TestAUserWhoIsGoneByAnEntry(t *testing.T) {
 	}
 	play(t, config, func(k *kit) {
 		put := func(value string) (replica.Outcome, error) {
-			return k.broker.Put(context.Background(), &replica.Put{Key: "user/alice", Value: []byte(value), If: replica.Always})
+			return k.broker.Put(context.Background(), &replica.Put{
+				Key: "user/alice", Value: []byte(value), If: replica.Always,
+			})
 		}
 		if _, err := put("a"); !errors.Is(err, broker.ErrLevel) {
 			t.Errorf("below the level of entries: %v", err)
@@ -63,7 +65,9 @@ func TestABatchOfEntriesRechecksEachClientOnce(t *testing.T) {
 		checksFor := func(entries int) int64 {
 			changed := replica.Result{Effects: []replica.Effect{{Kind: replica.Changed}}}
 			checks.Store(0)
-			_ = k.stream.Do(func(*replica.Machine) { k.broker.Applied(slices.Repeat([]replica.Result{changed}, entries)) })
+			_ = k.stream.Do(func(*replica.Machine) {
+				k.broker.Applied(slices.Repeat([]replica.Result{changed}, entries))
+			})
 			return checks.Load()
 		}
 

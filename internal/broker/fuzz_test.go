@@ -67,7 +67,9 @@ func FuzzClient(f *testing.F) {
 		play(t, fuzzed, script)
 		config := withQueues(fuzzed)
 		config.EMQXTopics = how&8 == 0
-		config.Hooks.Auth = func(context.Context, *broker.Attempt) (*broker.Grant, error) { return &broker.Grant{}, nil }
+		config.Hooks.Auth = func(context.Context, *broker.Attempt) (*broker.Grant, error) {
+			return &broker.Grant{}, nil
+		}
 		playAgreement(t, config, script)
 	})
 }
@@ -120,18 +122,36 @@ func fuzzSeeds() [][]mqtt.Packet {
 // agreementSeeds use the topics and user properties that the broker interprets.
 func agreementSeeds() [][]mqtt.Packet {
 	pub := func(topic string, properties ...string) mqtt.Packet {
-		return &mqtt.Publish{Topic: topic, Payload: []byte("x"), QoS: 1, PacketID: 1, Retain: true, Forward: saying(properties...)}
+		return &mqtt.Publish{
+			Topic: topic, Payload: []byte("x"), QoS: 1, PacketID: 1, Retain: true, Forward: saying(properties...),
+		}
 	}
 	sub := func(filter string, properties ...string) mqtt.Packet {
-		return &mqtt.Subscribe{PacketID: 2, Subscriptions: []mqtt.Subscription{{Filter: filter, QoS: 1}}, UserProperties: saying(properties...)}
+		return &mqtt.Subscribe{
+			PacketID:       2,
+			Subscriptions:  []mqtt.Subscription{{Filter: filter, QoS: 1}},
+			UserProperties: saying(properties...),
+		}
 	}
 	will := &mqtt.Will{Topic: "$delayed/5/w", Retain: true, Forward: saying("if=mine", "timer=n")}
 	return [][]mqtt.Packet{
 		{&mqtt.Connect{Version: mqtt.V5, ClientID: "x", Will: will}},
-		{&mqtt.Connect{Version: mqtt.V5, ClientID: "x", AuthMethod: "m"}, &mqtt.Auth{Code: mqtt.ReAuthenticate, AuthMethod: "m"}},
-		{sub("$foxmq/result"), pub("$foxmq/first/k", "once=id", "reply=1"), pub("k", "if=mine", "if=4.1 k", "if=absent a b")},
+		{
+			&mqtt.Connect{Version: mqtt.V5, ClientID: "x", AuthMethod: "m"},
+			&mqtt.Auth{Code: mqtt.ReAuthenticate, AuthMethod: "m"},
+		},
+		{
+			sub("$foxmq/result"),
+			pub("$foxmq/first/k", "once=id", "reply=1"),
+			pub("k", "if=mine", "if=4.1 k", "if=absent a b"),
+		},
 		{sub("$foxmq/claim/n", "lease=1.5s"), sub("$foxmq/holder/#"), pub("k", "if=claim 1 n")},
-		{pub("k", "delay=1m30s", "timer=n"), pub("k", "cancel=n"), pub("$foxmq/delay/5/$to/fuzz"), pub("k", "at=2000-01-01T00:00:09Z")},
+		{
+			pub("k", "delay=1m30s", "timer=n"),
+			pub("k", "cancel=n"),
+			pub("$foxmq/delay/5/$to/fuzz"),
+			pub("k", "at=2000-01-01T00:00:09Z"),
+		},
 		{pub("k"), sub("#", "snapshot=1", "sender=1", "order=1"), sub("$foxmq/presence/#")},
 		{sub("$exclusive/k"), sub("$SYS/brokers/#"), pub("$delayed/946684809/k")},
 		{sub("$queue/q/k", "queue-max-attempts=3"), sub("k", "from=1.2", "time=2000-01-01T00:00:00Z", "progress=1")},

@@ -92,7 +92,14 @@ func (h *historyReader) switchToLive() {
 		if !c.outbox.isConnected() { // the dispatcher may already have removed the client
 			break
 		}
-		live := subscription{id: b.ID, qos: b.QoS, noLocal: b.NoLocal, retainAsPublished: b.RetainAsPublished, order: b.Order, sender: b.Sender}
+		live := subscription{
+			id:                b.ID,
+			qos:               b.QoS,
+			noLocal:           b.NoLocal,
+			retainAsPublished: b.RetainAsPublished,
+			order:             b.Order,
+			sender:            b.Sender,
+		}
 		if _, ok := c.broker.add(c, b.Filter, live); !ok {
 			c.close(mqtt.QuotaExceeded)
 		}

@@ -96,7 +96,9 @@ func (p progressClients) send(c *client, m *replica.Machine) {
 		Topic: progressTopic, Payload: []byte(at.String()),
 		Properties: mqtt.UserProperties(nil).Add(timeProperty, orderTime(m.Time()).Format(timeFormat)),
 	}
-	if c.outbox.fits((&mqtt.Publish{Topic: message.Topic, Payload: message.Payload, Forward: message.Properties}).Size(c.version)) {
+	if c.outbox.fits(
+		(&mqtt.Publish{Topic: message.Topic, Payload: message.Payload, Forward: message.Properties}).Size(c.version),
+	) {
 		e := entry(outgoing{message: message}, 0, 0)
 		e.Free = true
 		c.outbox.push(&e)
@@ -110,7 +112,8 @@ func (p progressClients) send(c *client, m *replica.Machine) {
 // not asked for.
 func (c *client) nextPosition(m *replica.Machine) (at history.MessageID, known bool) {
 	reading, _ := c.reading(m)
-	if !reading.Begun(m) || slices.ContainsFunc(reading, func(b replica.Behind) bool { return b.From.Index == 0 || b.From.Time > 0 }) {
+	if !reading.Begun(m) ||
+		slices.ContainsFunc(reading, func(b replica.Behind) bool { return b.From.Index == 0 || b.From.Time > 0 }) {
 		return at, false
 	}
 	if len(reading) == 0 {

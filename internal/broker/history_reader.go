@@ -73,7 +73,12 @@ func (c *client) startHistoryReader() {
 	if !c.routes.readsHistory {
 		c.routes.readsHistory = true
 		c.gapless.Store(true) // a resumed persistent session may read the history without a new SUBSCRIBE
-		h := &historyReader{client: c, store: c.broker.config.History, batchLimit: batchBytes, ordered: make(chan int, 1)}
+		h := &historyReader{
+			client:     c,
+			store:      c.broker.config.History,
+			batchLimit: batchBytes,
+			ordered:    make(chan int, 1),
+		}
 		h.lag.Published = c.broker.published
 		c.outbox.whileConnected(func() { c.helpers.Go(h.run) })
 	}
@@ -260,7 +265,8 @@ func (h *historyReader) read() {
 		case ctx.Err() == nil:
 			h.fail(err)
 		}
-		more = err == nil && c.persistent && h.failed == nil && h.bytes < batchBytes*3/4 && h.reader.Index() <= h.store.Last() && h.anchored()
+		more = err == nil && c.persistent && h.failed == nil && h.bytes < batchBytes*3/4 &&
+			h.reader.Index() <= h.store.Last() && h.anchored()
 	}
 }
 
@@ -291,7 +297,10 @@ func (h *historyReader) scan() {
 			h.lag.Scanned++
 			envelope.Topic = item.Topic
 			p := replica.Past{
-				Position: replica.Position{Index: index, Number: item.Number, Gaps: e.Gaps}, Time: e.Time - e.Gaps, ClientID: item.ClientID, Message: &envelope,
+				Position: replica.Position{Index: index, Number: item.Number, Gaps: e.Gaps},
+				Time:     e.Time - e.Gaps,
+				ClientID: item.ClientID,
+				Message:  &envelope,
 			}
 			switch d, matches := h.reading.Match(h.client.id, &p); {
 			case !matches, h.store.LeavesOut(item.Topic), item.HasExpiry && p.Time+int64(item.Expiry)*second <= h.now,

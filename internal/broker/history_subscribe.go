@@ -29,7 +29,9 @@ const startCheckTimeout = 2 * time.Second
 
 // These errors say why a client cannot read the history.
 var (
-	errStart     = errors.New("foxmq-from: want an index such as 1234 or 1234.1, a time such as 2026-01-02T15:04:05Z, or 0 for the oldest")
+	errStart = errors.New(
+		"foxmq-from: want an index such as 1234 or 1234.1, a time such as 2026-01-02T15:04:05Z, or 0 for the oldest",
+	)
 	errNotKept   = errors.New("this node keeps no history; start it with --keep-stream")
 	errNoHistory = errors.New("foxmq-from is not for shared subscriptions, queues and $SYS topics")
 	errNoRecalls = errors.New("foxmq-from in a persistent session needs machine level 6")
@@ -197,7 +199,12 @@ func explain(err error) explanation {
 // suback returns the answer to a SUBSCRIBE, with the explanation if the client accepts it
 // [MQTT-3.1.2-29] [MQTT-3.9.2-1].
 func (q *request) suback() *mqtt.Suback {
-	p := &mqtt.Suback{PacketID: q.packetID, Codes: q.codes, ReasonString: q.explanation.reason, UserProperties: q.explanation.properties}
+	p := &mqtt.Suback{
+		PacketID:       q.packetID,
+		Codes:          q.codes,
+		ReasonString:   q.explanation.reason,
+		UserProperties: q.explanation.properties,
+	}
 	if c := q.client; c.terse || c.maxPacket > 0 && !c.outbox.fits(len(p.Append(nil, c.version))) {
 		p.ReasonString, p.UserProperties = "", nil
 	}
@@ -213,7 +220,8 @@ func (d *dispatcher) subscribeHistory(q *request, p *mqtt.Subscribe, index int) 
 	case r.reading.Find(s.Filter) >= 0:
 	case live || q.from == nil:
 		return false
-	case len(r.reading) == replica.MaxBehind || len(r.reading)+len(r.subscriptions) >= d.broker.limits.Load().MaxSubscriptions:
+	case len(r.reading) == replica.MaxBehind ||
+		len(r.reading)+len(r.subscriptions) >= d.broker.limits.Load().MaxSubscriptions:
 		d.broker.counters.RefusedFilters.Add(1)
 		q.codes[index] = mqtt.QuotaExceeded
 		return true

@@ -14,7 +14,8 @@ func TestResumingAtTheFirstIndexAfterABackup(t *testing.T) {
 	store.Resume(m)
 	for _, at := range []int64{1, 2, 9} {
 		var r replica.Result
-		m.Apply(at*second, 0, (&replica.Tick{}).Append(replica.Header{Incarnation: 1, Number: m.Index()}.Append(nil)), &r)
+		m.Apply(at*second, 0, (&replica.Tick{}).Append(replica.Header{Incarnation: 1, Number: m.Index()}.Append(nil)),
+			&r)
 		store.Append(m, &r)
 	}
 	for name, c := range map[string]struct {
@@ -22,10 +23,16 @@ func TestResumingAtTheFirstIndexAfterABackup(t *testing.T) {
 		seen int64
 		want replica.Start
 	}{
-		"after the backup's last message":    {replica.Start{Index: 2, Number: 1}, 2, replica.Start{Index: 2, Number: 1}},
+		"after the backup's last message": {
+			replica.Start{Index: 2, Number: 1}, 2, replica.Start{Index: 2, Number: 1},
+		},
 		"after progress to the backup's end": {replica.Start{Index: 3}, 2, replica.Start{Index: 3}},
-		"after a message that was undone":    {replica.Start{Index: 3, Number: 1}, 3, replica.Start{Index: 1, Time: 3*second + 1}},
-		"after a message of the new stream":  {replica.Start{Index: 3, Number: 1}, 9, replica.Start{Index: 3, Number: 1}},
+		"after a message that was undone": {
+			replica.Start{Index: 3, Number: 1}, 3, replica.Start{Index: 1, Time: 3*second + 1},
+		},
+		"after a message of the new stream": {
+			replica.Start{Index: 3, Number: 1}, 9, replica.Start{Index: 3, Number: 1},
+		},
 	} {
 		err := followRestore(store, &c.from, orderTime(c.seen*second).Format(time.RFC3339Nano))
 		if err != nil || c.from != c.want {

@@ -110,8 +110,9 @@ func (c *client) callPublishHook(m *replica.Message) error {
 	if err != nil {
 		return err
 	}
-	if m.Topic != name && (!topic.ValidName(m.Topic) || !c.broker.topicWithinLimits(m.Topic) || topic.IsSystem(m.Topic) ||
-		topic.IsNotice(m.Topic) || topic.IsForm(m.Topic)) {
+	if m.Topic != name &&
+		(!topic.ValidName(m.Topic) || !c.broker.topicWithinLimits(m.Topic) || topic.IsSystem(m.Topic) ||
+			topic.IsNotice(m.Topic) || topic.IsForm(m.Topic)) {
 		return c.invalidHookResult("publish", "topic")
 	}
 	if m.Topic != name {
@@ -187,7 +188,8 @@ func (c *client) callSubscribeHook(s *mqtt.Subscription) error {
 	}
 	group, plain, valid := topic.Parse(s.Filter)
 	switch {
-	case s.Filter != filter && (!valid || len(s.Filter) > c.broker.limits.Load().MaxTopicLength || !c.broker.topicWithinLimits(plain)):
+	case s.Filter != filter &&
+		(!valid || len(s.Filter) > c.broker.limits.Load().MaxTopicLength || !c.broker.topicWithinLimits(plain)):
 		return c.invalidHookResult("subscribe", "filter")
 	case s.QoS > 2 || s.RetainHandling > 2 || s.NoLocal && group != "":
 		return c.invalidHookResult("subscribe", "options")
@@ -214,7 +216,9 @@ var (
 	publishRefusals = []mqtt.ReasonCode{
 		mqtt.UnspecifiedError, mqtt.NotAuthorized, mqtt.TopicNameInvalid, mqtt.QuotaExceeded, mqtt.PayloadFormatInvalid,
 	}
-	subscribeRefusals = []mqtt.ReasonCode{mqtt.UnspecifiedError, mqtt.NotAuthorized, mqtt.TopicFilterInvalid, mqtt.QuotaExceeded}
+	subscribeRefusals = []mqtt.ReasonCode{
+		mqtt.UnspecifiedError, mqtt.NotAuthorized, mqtt.TopicFilterInvalid, mqtt.QuotaExceeded,
+	}
 )
 
 // errHook ends the connection of a client whose hook failed.
@@ -236,7 +240,8 @@ func (c *client) callHook(f func(context.Context) error) error {
 
 // HookPanicked logs the panic of a hook.
 func (c *client) HookPanicked(cause any) {
-	c.logTo(c.broker.config.Log, zap.ErrorLevel, "hook panicked; client disconnected", zap.Any("panic", cause), zap.ByteString("stack", debug.Stack()))
+	c.logTo(c.broker.config.Log, zap.ErrorLevel, "hook panicked; client disconnected",
+		zap.Any("panic", cause), zap.ByteString("stack", debug.Stack()))
 }
 
 // HookStuck logs that a hook did not return in time.
@@ -258,7 +263,8 @@ func (c *client) EndWithoutReader() {
 // invalidHookResult logs that a hook returned something invalid, and returns the error that ends
 // the connection.
 func (c *client) invalidHookResult(hook, what string) error {
-	c.logTo(c.broker.config.Log, zap.ErrorLevel, "hook returned something invalid; client disconnected", zap.String("hook", hook),
+	c.logTo(c.broker.config.Log, zap.ErrorLevel, "hook returned something invalid; client disconnected",
+		zap.String("hook", hook),
 		zap.String("invalid", what))
 	return errHook
 }

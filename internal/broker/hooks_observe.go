@@ -76,7 +76,9 @@ func (o *observer) delivered(ctx context.Context, out *output) {
 func (o *observer) answered(q *request) {
 	for i, filter := range q.observed {
 		if code, ended := q.codes[i], q.isUnsubscribe; code <= 2 { // the granted QoS, or Success
-			o.add(func(ctx context.Context, h *Hooks, c *ClientInfo) { h.Subscription(ctx, c, filter, byte(code), ended) })
+			o.add(func(ctx context.Context, h *Hooks, c *ClientInfo) {
+				h.Subscription(ctx, c, filter, byte(code), ended)
+			})
 		}
 	}
 }

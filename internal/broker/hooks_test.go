@@ -116,7 +116,9 @@ func TestAHookNarrowsSubscriptions(t *testing.T) {
 	}}
 	play(t, config, func(k *kit) {
 		for _, persistent := range []bool{false, true} {
-			sub := k.join("sub", mqtt.V5, func(c *mqtt.Connect) { c.SessionExpiry = map[bool]uint32{true: 60}[persistent] })
+			sub := k.join("sub", mqtt.V5, func(c *mqtt.Connect) {
+				c.SessionExpiry = map[bool]uint32{true: 60}[persistent]
+			})
 			pub := k.join("pub", mqtt.V5)
 			sub.ask(1, mqtt.Subscription{Filter: "all/#", QoS: 2}, mqtt.Subscription{Filter: "secret"})
 			sub.gets("SUBACK #1 01 87")
@@ -319,9 +321,11 @@ func TestHooksAreShownWhatHappens(t *testing.T) {
 // disconnected in the end.
 func TestAClientWhoseDeliveriesAreNotSeen(t *testing.T) {
 	var hook stuck
-	config := broker.Config{Hooks: broker.Hooks{Delivered: func(ctx context.Context, to *broker.ClientInfo, _ broker.Delivered) {
-		_ = hook.publish(ctx, to, nil)
-	}}}
+	config := broker.Config{
+		Hooks: broker.Hooks{Delivered: func(ctx context.Context, to *broker.ClientInfo, _ broker.Delivered) {
+			_ = hook.publish(ctx, to, nil)
+		}},
+	}
 	hook.play(t, config, func(k *kit) {
 		pub, bad, good := k.join("pub", mqtt.V5), k.join("bad", mqtt.V5), k.join("good", mqtt.V5)
 		bad.subscribe("#")
@@ -345,9 +349,11 @@ func TestAClientWhoseDeliveriesAreNotSeen(t *testing.T) {
 
 func TestAWithdrawnNoticeIsNotReportedAsDelivered(t *testing.T) {
 	var d diary
-	config := broker.Config{Hooks: broker.Hooks{Delivered: func(_ context.Context, _ *broker.ClientInfo, m broker.Delivered) {
-		d.write("%s", m.Topic())
-	}}}
+	config := broker.Config{
+		Hooks: broker.Hooks{Delivered: func(_ context.Context, _ *broker.ClientInfo, m broker.Delivered) {
+			d.write("%s", m.Topic())
+		}},
+	}
 	playAgreement(t, config, func(k *kit) {
 		pub := k.join("pub", mqtt.V5)
 		p := k.join("p", mqtt.V5, aliveFor(10), func(c *mqtt.Connect) { c.ReceiveMaximum = 1 })

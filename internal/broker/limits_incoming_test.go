@@ -65,7 +65,8 @@ func TestAGreedyUserLeavesRoomForLongPackets(t *testing.T) {
 				}
 				time.Sleep(time.Second)
 				k.join("0", mqtt.V5, asEve)
-				if eve, bob := k.holds("eve", quota.PoolIncomingBytes), k.holds("bob", quota.PoolIncomingBytes); eve != 0 || bob != 0 {
+				if eve, bob := k.holds("eve", quota.PoolIncomingBytes),
+					k.holds("bob", quota.PoolIncomingBytes); eve != 0 || bob != 0 {
 					t.Errorf("in the end Eve holds %d bytes, Bob %d", eve, bob)
 				}
 			})
@@ -77,7 +78,8 @@ func TestAGreedyUserLeavesRoomForLongPackets(t *testing.T) {
 // ends its connection.
 func TestLongPacketsWaitForRoom(t *testing.T) {
 	const clients = 2 * incomingPool / longestPacket
-	long := (&mqtt.Publish{Topic: "eve", Payload: make([]byte, longestPacket-100), QoS: 1, PacketID: 1}).Append(nil, mqtt.V5)
+	long := (&mqtt.Publish{Topic: "eve", Payload: make([]byte, longestPacket-100), QoS: 1, PacketID: 1}).Append(nil,
+		mqtt.V5)
 	play(t, smallIncoming(), func(k *kit) {
 		send := func(part []byte) {
 			for _, p := range k.peers {

@@ -30,7 +30,8 @@ const (
 func (b *Broker) PoolSize(p quota.Pool) int64 {
 	l := b.limits.Load()
 	return int64([quota.Pools]int{
-		l.MaxConnections, l.MaxSubscriptionBytes, l.MaxQueuedBytesTotal, maxHistoryReaders, l.MaxQueuedBytesTotal / 2, maxReceipts, l.MaxIncomingBytes,
+		l.MaxConnections, l.MaxSubscriptionBytes, l.MaxQueuedBytesTotal, maxHistoryReaders,
+		l.MaxQueuedBytesTotal / 2, maxReceipts, l.MaxIncomingBytes,
 	}[p])
 }
 
@@ -108,7 +109,9 @@ func (b *Broker) Holdings() ([]Holding, error) {
 			h.fullest = max(h.fullest, float64(h.Held[p])/float64(b.PoolSize(p)))
 		}
 	}
-	slices.SortFunc(list, func(a, b Holding) int { return cmp.Or(cmp.Compare(b.fullest, a.fullest), cmp.Compare(a.Name, b.Name)) })
+	slices.SortFunc(list, func(a, b Holding) int {
+		return cmp.Or(cmp.Compare(b.fullest, a.fullest), cmp.Compare(a.Name, b.Name))
+	})
 	return list, nil
 }
 
@@ -141,7 +144,8 @@ func (h *handshake) spellingEvadesQuota() (evades bool) {
 		defer c.source.TakeTurn() // the hook for the will may run only in a turn
 
 		_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
-			evades = m.ViewAccount(replica.UserNamed(h.userSecrecy.show(usual, credential))).Quota != replica.AllAmounts(replica.NoQuota)
+			evades = m.ViewAccount(replica.UserNamed(h.userSecrecy.show(usual, credential))).Quota !=
+				replica.AllAmounts(replica.NoQuota)
 		})
 	}
 	return evades
@@ -171,7 +175,8 @@ func (h *handshake) openQuota() error {
 	// other users.
 	limit := b.PoolSize(quota.PoolConnections)
 	if c.account().Take(quota.PoolConnections, 1) ||
-		b.conns.replacesOwn(c) && c.account().TakeBelow(quota.PoolConnections, 1, limit-b.reservedConnections(limit)/2) {
+		b.conns.replacesOwn(c) &&
+			c.account().TakeBelow(quota.PoolConnections, 1, limit-b.reservedConnections(limit)/2) {
 		return nil
 	}
 	b.counters.CrowdedUsers.Add(1)

@@ -26,8 +26,11 @@ func TestWhatTheBrokerCountsBoundsTheHeap(t *testing.T) {
 		}
 	}
 	for name, add := range map[string]func(subscriber, publisher *peer, i int){
-		"short filters": subscribe(""), "deep filters": subscribe("/a/+/b/+/c/#"), "long filters": subscribe(strings.Repeat("x", 1000)),
-		"short messages": publish(1), "messages": publish(600),
+		"short filters":  subscribe(""),
+		"deep filters":   subscribe("/a/+/b/+/c/#"),
+		"long filters":   subscribe(strings.Repeat("x", 1000)),
+		"short messages": publish(1),
+		"messages":       publish(600),
 	} {
 		play(t, eveAndBob(), func(k *kit) {
 			subscriber := k.join("sub", mqtt.V5, asEve)

@@ -63,7 +63,12 @@ func (o *outbox) report() {
 	o.lastReport = c.broker.elapsed()
 	r := &ackReport{client: c, report: o.session.Report()}
 	c.backlog.add(postponed{
-		cmd:   &replica.Ack{Connection: c.number, Received: r.report.Received, Done: r.report.Done, Refused: r.report.Refused},
+		cmd: &replica.Ack{
+			Connection: c.number,
+			Received:   r.report.Received,
+			Done:       r.report.Done,
+			Refused:    r.report.Refused,
+		},
 		token: replica.Token{Owner: r},
 	})
 }

@@ -256,7 +256,8 @@ func TestSubscriptionsOfAPersistentSessionAreOrdered(t *testing.T) {
 	inVersionsPersistent(t, func(k *kit, v mqtt.Version) {
 		p := k.begin("client", v)
 		k.stream.freeze()
-		p.ask(1, mqtt.Subscription{Filter: "a"}, mqtt.Subscription{Filter: "a/#/b"}, mqtt.Subscription{Filter: "b", QoS: 1})
+		p.ask(1, mqtt.Subscription{Filter: "a"}, mqtt.Subscription{Filter: "a/#/b"},
+			mqtt.Subscription{Filter: "b", QoS: 1})
 		p.gets()
 		k.stream.resume()
 		if v == mqtt.V5 {
@@ -358,9 +359,15 @@ func TestSessionExpiry(t *testing.T) {
 		{"not yet", 60, nil, 59 * time.Second, true},
 		{"over", 60, nil, 61 * time.Second, false},
 		{"longer than allowed", replica.Never, nil, 25 * time.Hour, false},
-		{"prolonged at the end", 60, &mqtt.Disconnect{HasSessionExpiry: true, SessionExpiry: 600}, 599 * time.Second, true},
+		{
+			"prolonged at the end", 60, &mqtt.Disconnect{HasSessionExpiry: true, SessionExpiry: 600},
+			599 * time.Second, true,
+		},
 		{"ended at the end", 60, &mqtt.Disconnect{HasSessionExpiry: true}, 0, false},
-		{"prolonged too far", 60, &mqtt.Disconnect{HasSessionExpiry: true, SessionExpiry: replica.Never}, 25 * time.Hour, false},
+		{
+			"prolonged too far", 60, &mqtt.Disconnect{HasSessionExpiry: true, SessionExpiry: replica.Never},
+			25 * time.Hour, false,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			play(t, generous, func(k *kit) {

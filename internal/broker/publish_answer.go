@@ -72,7 +72,10 @@ func (c *client) explainAck(v *verdict) explanation {
 	}
 	full := v.explanation()
 	for _, e := range []explanation{full, {properties: full.properties}} {
-		if c.maxPacket == 0 || c.outbox.fits(len((&mqtt.Puback{ReasonString: e.reason, UserProperties: e.properties}).Append(nil, c.version))) {
+		if c.maxPacket == 0 ||
+			c.outbox.fits(
+				len((&mqtt.Puback{ReasonString: e.reason, UserProperties: e.properties}).Append(nil, c.version)),
+			) {
 			return e
 		}
 	}
@@ -114,7 +117,10 @@ func (in *instructed) result() *replica.Message {
 		Reason    string `json:"reason,omitzero"`
 		Repeated  bool   `json:"repeated,omitzero"`
 		Cancelled *bool  `json:"cancelled,omitzero"`
-	}{!v.code.Failed(), byte(v.code), in.topic, "", v.at.index, v.at.number, v.failed, v.reason, v.repeated, v.cancelled}
+	}{
+		!v.code.Failed(), byte(v.code), in.topic, "", v.at.index, v.at.number,
+		v.failed, v.reason, v.repeated, v.cancelled,
+	}
 	if v.at.index > 0 {
 		result.Version = history.MessageID{Index: v.at.index, Number: v.at.number}.String()
 	}

@@ -21,7 +21,8 @@ type Ordered struct {
 // client, and an *mqtt.Error for a refusal.
 func (b *Broker) PublishAs(ctx context.Context, clientID string, m replica.Message) (Ordered, error) {
 	var c *client
-	if err := cmp.Or(b.Check(&m), b.config.State.Do(func(*replica.Machine) { c = b.byID[clientID] })); err != nil || c == nil {
+	if err := cmp.Or(b.Check(&m), b.config.State.Do(func(*replica.Machine) { c = b.byID[clientID] })); err != nil ||
+		c == nil {
 		return Ordered{}, cmp.Or(err, ErrNotConnected)
 	}
 	code, empty := mqtt.Success, len(m.Payload) == 0

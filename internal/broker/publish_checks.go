@@ -29,7 +29,8 @@ func isReserved(s string) bool { return topic.IsDirect(s) || topic.IsQueue(s) }
 // warnReserved logs that the client uses $to/ or $queue/, which get a special meaning at a higher
 // level of the state machine.
 func (c *client) warnReserved(s string) {
-	c.logTo(c.broker.refusals, zap.WarnLevel, "topics below $to/ and $queue/ change their meaning at machine level 6; see docs/queues.md",
+	c.logTo(c.broker.refusals, zap.WarnLevel,
+		"topics below $to/ and $queue/ change their meaning at machine level 6; see docs/queues.md",
 		zap.String("topic", s))
 }
 
@@ -43,10 +44,12 @@ func (c *client) checkTopicName(name string, clears bool) bool {
 		c.warnReserved(name)
 	case clears:
 	case topic.IsQueue(name):
-		c.logRefusal("publish refused: to fill a queue, publish to a topic that its filter matches", zap.String("topic", name))
+		c.logRefusal("publish refused: to fill a queue, publish to a topic that its filter matches",
+			zap.String("topic", name))
 		return false
 	case topic.Recipient(name) == "":
-		c.logRefusal("publish refused: want $to/<client id>, with / + # % written as %2F %2B %23 %25", zap.String("topic", name))
+		c.logRefusal("publish refused: want $to/<client id>, with / + # % written as %2F %2B %23 %25",
+			zap.String("topic", name))
 		return false
 	}
 	return c.broker.topicWithinLimits(name)

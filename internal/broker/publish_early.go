@@ -34,7 +34,8 @@ var unorderedProperty = mqtt.UserProperties(nil).Add("foxmq-unordered", "1")
 // in t.Owner, so that it receives the result of the publish. It returns nil for other publishes.
 func (u *publisher) trackEarly(t *replica.Token) *trackedPublish {
 	c := u.client
-	if !c.broker.config.StallDispatchLocal || !c.broker.config.State.Stalled() || u.publish.Message.Direct || u.publish.Instructions != nil {
+	if !c.broker.config.StallDispatchLocal || !c.broker.config.State.Stalled() ||
+		u.publish.Message.Direct || u.publish.Instructions != nil {
 		return nil
 	}
 	return u.tracked(t)

@@ -211,7 +211,9 @@ func TestAWillThatIsDueWithAHandedOverMessageComes(t *testing.T) {
 	play(t, config, func(k *kit) {
 		pub, sub := k.join("pub", mqtt.V5), k.join("sub", mqtt.V5)
 		sub.subscribe("#")
-		gone := k.join("gone", mqtt.V5, withWill("will"), func(c *mqtt.Connect) { c.SessionExpiry, c.Will.Delay = 60, 10 })
+		gone := k.join("gone", mqtt.V5, withWill("will"), func(c *mqtt.Connect) {
+			c.SessionExpiry, c.Will.Delay = 60, 10
+		})
 		gone.hangUp()
 		time.Sleep(2 * time.Second)
 		sub.gets()

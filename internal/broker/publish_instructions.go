@@ -30,7 +30,9 @@ type instructed struct {
 // These errors say why instructions are refused.
 var (
 	errFirstTopic = errors.New("want $foxmq/first/TOPIC, where TOPIC does not begin with $")
-	errFirstEmpty = errors.New("$foxmq/first/ needs a payload: an empty message is not retained, so every publisher would win")
+	errFirstEmpty = errors.New(
+		"$foxmq/first/ needs a payload: an empty message is not retained, so every publisher would win",
+	)
 	errCondition  = errors.New("want absent [TOPIC], VERSION [TOPIC], mine [TOPIC] or claim TOKEN NAME")
 	errConditions = fmt.Errorf("a message may have at most %d conditions", replica.MaxConditions)
 	errNotStored  = errors.New("a condition must name a topic if the message has no RETAIN flag or is sent to $to/")

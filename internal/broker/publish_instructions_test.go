@@ -38,7 +38,9 @@ func saying(texts ...string) (u mqtt.UserProperties) {
 
 // store publishes a retained message with packet identifier 1.
 func (p *peer) store(topic, payload string, qos byte, properties ...string) {
-	p.send(&mqtt.Publish{Topic: topic, Payload: []byte(payload), QoS: qos, PacketID: 1, Retain: true, Forward: saying(properties...)})
+	p.send(&mqtt.Publish{
+		Topic: topic, Payload: []byte(payload), QoS: qos, PacketID: 1, Retain: true, Forward: saying(properties...),
+	})
 }
 
 var timeProperty = regexp.MustCompile(` (foxmq-)?time=\S+`)
@@ -80,7 +82,8 @@ func TestConditions(t *testing.T) {
 			if failing == "5 other" || failing == "claim 1 name" {
 				there = ""
 			}
-			b.getsUntimed(fmt.Sprintf("PUBACK #1 83 the condition %q does not hold foxmq-failed=%s%s", failing, failing, there))
+			b.getsUntimed(fmt.Sprintf("PUBACK #1 83 the condition %q does not hold foxmq-failed=%s%s",
+				failing, failing, there))
 		}
 		sub.gets()
 
@@ -130,7 +133,8 @@ func TestInstructionsThatDoNotParseAreRefused(t *testing.T) {
 		p.store("$foxmq/first/k", "", 1)
 		p.store("$to/p", "v", 1, "if=absent")
 		p.send(&mqtt.Publish{Topic: "k", QoS: 2, PacketID: 1, Forward: saying("if=absent")})
-		p.getsUntimed("PUBACK #1 83 $foxmq/first/ needs a payload…", "PUBACK #1 83 a condition must name a topic…", "PUBREC #1 83 a condition must name a topic…")
+		p.getsUntimed("PUBACK #1 83 $foxmq/first/ needs a payload…", "PUBACK #1 83 a condition must name a topic…",
+			"PUBREC #1 83 a condition must name a topic…")
 		p.store("k", "v", 0, "if=nonsense")
 		p.getsUntimed(`DISCONNECT 83 foxmq-if "nonsense": want absent…`, "closed")
 		if n := k.stream.count(); n != 3 {
@@ -218,7 +222,9 @@ func TestARepetitionGetsThePositionOfTheFirstMessage(t *testing.T) {
 func TestANodeDoesNotRefuseARepetition(t *testing.T) {
 	config := broker.Config{
 		Permissions: only(reads("#"), users.Rule{Allow: true, Publish: true, Filter: "k/+"}),
-		Admit:       func(m *replica.Message) (mqtt.ReasonCode, bool) { return mqtt.QuotaExceeded, m.Topic != "k/backlog" },
+		Admit: func(m *replica.Message) (mqtt.ReasonCode, bool) {
+			return mqtt.QuotaExceeded, m.Topic != "k/backlog"
+		},
 		Hooks: broker.Hooks{Publish: func(_ context.Context, _ *broker.ClientInfo, m *replica.Message) error {
 			if m.Topic == "k/hook" {
 				return refusing(mqtt.UnspecifiedError)
@@ -262,7 +268,8 @@ func TestAnUnorderedRepetitionIsCompleted(t *testing.T) {
 }
 
 func TestResults(t *testing.T) {
-	rules := only(reads("k"), users.Rule{Allow: true, Publish: true, Filter: "k"}, users.Rule{Allow: true, Publish: true, Filter: "blind"})
+	rules := only(reads("k"), users.Rule{Allow: true, Publish: true, Filter: "k"},
+		users.Rule{Allow: true, Publish: true, Filter: "blind"})
 	playAgreement(t, broker.Config{Permissions: rules}, func(k *kit) {
 		p := k.join("p", mqtt.V5, func(c *mqtt.Connect) { c.NoProblemInfo = true })
 		p.subscribe("$foxmq/result")
@@ -278,8 +285,15 @@ func TestResults(t *testing.T) {
 			`{"ok":false,"code":131,"topic":"k","version":"3","index":3,"failed":"absent","reason":"the condition \"absent\" does not hold"}`,
 			" failed=absent index=3"))
 		p.store("k", "1", 0, "once=", "reply=1")
-		p.getsUntimed(result(`{"ok":false,"code":131,"topic":"k","reason":"foxmq-once: want one ID of 1 to 64 bytes"}`, ""))
-		for _, denied := range [][2]string{{"secret", "once=b"}, {"k", "if=absent secret"}, {"blind", "if=absent"}, {"$foxmq/first/blind", "once=b"}} {
+		p.getsUntimed(
+			result(`{"ok":false,"code":131,"topic":"k","reason":"foxmq-once: want one ID of 1 to 64 bytes"}`, ""),
+		)
+		for _, denied := range [][2]string{
+			{"secret", "once=b"},
+			{"k", "if=absent secret"},
+			{"blind", "if=absent"},
+			{"$foxmq/first/blind", "once=b"},
+		} {
 			p.store(denied[0], "1", 1, "reply=1", denied[1])
 
 			// The result of a refusal by the node may overtake its PUBACK.
@@ -390,7 +404,9 @@ func TestNobodyPublishesNotices(t *testing.T) {
 		p.subscribe("$foxmq/#", "$foxmq/result")
 		program, conn := k.embed("$foxmq/program")
 		program.take()
-		for _, name := range []string{"$foxmq/result", "$foxmq/snapshot", "$foxmq/claim/x", "$foxmq/holder/x", "$foxmq/presence/x"} {
+		for _, name := range []string{
+			"$foxmq/result", "$foxmq/snapshot", "$foxmq/claim/x", "$foxmq/holder/x", "$foxmq/presence/x",
+		} {
 			for _, payload := range []string{"forged", ""} {
 				program.store(name, payload, 1)
 				conn.hears(k, "87 0")
@@ -402,16 +418,21 @@ func TestNobodyPublishesNotices(t *testing.T) {
 			}
 		}
 		k.stream.elsewhere(0, &replica.Connect{Connection: 1, ClientID: "liar"})
-		k.stream.elsewhere(1, &replica.Publish{Connection: 1, Message: replica.Message{Topic: "$foxmq/result", Payload: []byte("x"), Retain: true}})
+		k.stream.elsewhere(1, &replica.Publish{
+			Connection: 1, Message: replica.Message{Topic: "$foxmq/result", Payload: []byte("x"), Retain: true},
+		})
 		program.store("$foxmq/result", "", 1) // what is retained there can be deleted
 		conn.hears(k, "00 6 00:00:00")
 		p.gets()
-		k.stream.elsewhere(2, &replica.Publish{Connection: 1, Message: replica.Message{Topic: "$foxmq/first/x", Payload: []byte("x"), Retain: true}})
+		k.stream.elsewhere(2, &replica.Publish{
+			Connection: 1, Message: replica.Message{Topic: "$foxmq/first/x", Payload: []byte("x"), Retain: true},
+		})
 		program.store("$foxmq/first/x", "", 1)
 		program.store("$foxmq/first/y", "", 1)
 		conn.hears(k, "00 8 00:00:00", "83 0")
 		p.take()
-		p.ask(1, mqtt.Subscription{Filter: "$share/g/$foxmq/presence/#"}, mqtt.Subscription{Filter: "$queue/q/$foxmq/holder/#"})
+		p.ask(1, mqtt.Subscription{Filter: "$share/g/$foxmq/presence/#"},
+			mqtt.Subscription{Filter: "$queue/q/$foxmq/holder/#"})
 		p.getsUntimed("SUBACK #1 8f 8f …")
 	})
 }

@@ -18,16 +18,19 @@ const cancelledProperty = "foxmq-cancelled"
 
 // These errors say why the instructions for a timer are refused.
 var (
-	errDelayTopic   = errors.New("want $foxmq/delay/SECONDS/TOPIC, with a whole number of seconds")
-	errDelay        = errors.New("want a duration with a unit, such as 500ms, 90s or 1h30m")
-	errAt           = errors.New("want a time as in RFC 3339, such as 2026-01-02T15:04:05Z")
-	errLongDelay    = errors.New("a message may wait for ten years at most")
-	errTwoDelays    = errors.New("a message may have only one of foxmq-delay, foxmq-at and $foxmq/delay/")
-	errTimerName    = fmt.Errorf("want one foxmq-timer or one foxmq-cancel, with a name of 1 to %d bytes", replica.MaxTimerName)
+	errDelayTopic = errors.New("want $foxmq/delay/SECONDS/TOPIC, with a whole number of seconds")
+	errDelay      = errors.New("want a duration with a unit, such as 500ms, 90s or 1h30m")
+	errAt         = errors.New("want a time as in RFC 3339, such as 2026-01-02T15:04:05Z")
+	errLongDelay  = errors.New("a message may wait for ten years at most")
+	errTwoDelays  = errors.New("a message may have only one of foxmq-delay, foxmq-at and $foxmq/delay/")
+	errTimerName  = fmt.Errorf("want one foxmq-timer or one foxmq-cancel, with a name of 1 to %d bytes",
+		replica.MaxTimerName)
 	errNoDelay      = errors.New("foxmq-timer needs foxmq-delay, foxmq-at or $foxmq/delay/")
 	errCancelDelay  = errors.New("foxmq-cancel cannot have a delay; foxmq-timer replaces a timer")
-	errFirstDelayed = errors.New("$foxmq/first/ cannot set or cancel a timer: nothing is retained at once, so every publisher would win")
-	errWillAt       = errors.New("a will cannot have foxmq-at or another fixed time; use a delay")
+	errFirstDelayed = errors.New(
+		"$foxmq/first/ cannot set or cancel a timer: nothing is retained at once, so every publisher would win",
+	)
+	errWillAt = errors.New("a will cannot have foxmq-at or another fixed time; use a delay")
 )
 
 // readDelayTopic takes the delay out of a topic $foxmq/delay/SECONDS/TOPIC, and leaves TOPIC as the
@@ -113,7 +116,9 @@ func (in *instructed) completeTimer(c *client, sent string) error {
 func (c *client) holdsBackTimer(in *instructed, to string) (does bool) {
 	if in != nil && in.Timer != nil && in.Timer.Name != "" && (in.Timer.Cancel || c.publisher.awaitAll() == nil) {
 		c.source.Pause()
-		_ = c.broker.config.State.Do(func(m *replica.Machine) { does = in.Timer.Cancel || m.HasTimer(c.routes.name, in.Timer.Name, to) })
+		_ = c.broker.config.State.Do(func(m *replica.Machine) {
+			does = in.Timer.Cancel || m.HasTimer(c.routes.name, in.Timer.Name, to)
+		})
 	}
 	return does
 }

@@ -138,7 +138,10 @@ func TestTimersThatDoNotParseAreRefused(t *testing.T) {
 			p.instruct("k", "v", 1, properties...)
 			p.getsUntimed("PUBACK #1 83 …")
 		}
-		for _, rest := range []string{"", "1", "1/", "/k", "x/k", "-1/k", "1s/k", "999999999/k", "99999999999/k", "1/$foxmq/first/k", "1/$foxmq/delay/1/k"} {
+		for _, rest := range []string{
+			"", "1", "1/", "/k", "x/k", "-1/k", "1s/k", "999999999/k", "99999999999/k",
+			"1/$foxmq/first/k", "1/$foxmq/delay/1/k",
+		} {
 			p.instruct("$foxmq/delay/"+rest, "v", 1)
 			p.getsUntimed("PUBACK #1 83 …")
 		}
@@ -195,7 +198,9 @@ func TestADelayedMessageToOneClient(t *testing.T) {
 }
 
 func (p *peer) withSenders(s mqtt.Subscription, more ...string) {
-	p.send(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{s}, UserProperties: saying(append(more, "sender=1")...)})
+	p.send(&mqtt.Subscribe{
+		PacketID: 1, Subscriptions: []mqtt.Subscription{s}, UserProperties: saying(append(more, "sender=1")...),
+	})
 }
 
 func TestAnEarlyMessageHasNoForgedSender(t *testing.T) {

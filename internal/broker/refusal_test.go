@@ -37,7 +37,14 @@ func TestWhoIsRefusedIsInTheLog(t *testing.T) {
 		login := func(name, user, password string, will *mqtt.Will) *peer {
 			p := k.dial(name, mqtt.V5)
 			p.send(&mqtt.Connect{
-				Version: mqtt.V5, CleanStart: true, ClientID: name, Username: user, HasUsername: true, HasPassword: true, Password: []byte(password), Will: will,
+				Version:     mqtt.V5,
+				CleanStart:  true,
+				ClientID:    name,
+				Username:    user,
+				HasUsername: true,
+				HasPassword: true,
+				Password:    []byte(password),
+				Will:        will,
 			})
 			return p
 		}

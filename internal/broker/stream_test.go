@@ -238,7 +238,9 @@ func (s *fakeStream) elsewhere(number uint64, cmd replica.Command) { s.from(1, n
 func (s *fakeStream) rise(t *testing.T) {
 	rise := &replica.Rise{Level: level.Highest}
 	for i := range 4 {
-		rise.Promises = append(rise.Promises, event.LevelPromise{Creator: i, Level: level.Highest, Time: time.Now().UnixNano()})
+		rise.Promises = append(rise.Promises, event.LevelPromise{
+			Creator: i, Level: level.Highest, Time: time.Now().UnixNano(),
+		})
 	}
 	_ = s.Do(func(m *replica.Machine) { m.Trust(func(*event.LevelPromise) bool { return true }) })
 	_ = s.TrySubmit(fair.Key{}, rise, replica.Token{})

@@ -39,7 +39,12 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 	if c.bridge {
 		forBridge(p.Subscriptions)
 	}
-	q := &request{client: c, packetID: p.PacketID, codes: make([]mqtt.ReasonCode, len(p.Subscriptions)), order: wantsOrder(p)}
+	q := &request{
+		client:   c,
+		packetID: p.PacketID,
+		codes:    make([]mqtt.ReasonCode, len(p.Subscriptions)),
+		order:    wantsOrder(p),
+	}
 	q.queues, q.size = c.broker.hasQueues(), len(p.UserProperties)
 	q.noteFilters(p)
 	for i := range p.Subscriptions {
@@ -97,8 +102,13 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 // toReplica converts a subscription for the state machine.
 func (q *request) toReplica(s *mqtt.Subscription) replica.Subscription {
 	return replica.Subscription{
-		Filter: s.Filter, QoS: s.QoS, NoLocal: s.NoLocal, RetainAsPublished: s.RetainAsPublished, RetainHandling: s.RetainHandling,
-		Order: q.order, Sender: q.sender,
+		Filter:            s.Filter,
+		QoS:               s.QoS,
+		NoLocal:           s.NoLocal,
+		RetainAsPublished: s.RetainAsPublished,
+		RetainHandling:    s.RetainHandling,
+		Order:             q.order,
+		Sender:            q.sender,
 	}
 }
 
@@ -157,7 +167,14 @@ func (c *client) maySubscribe(filter string, qos byte) bool {
 }
 
 func (q *request) subscription(s *mqtt.Subscription, id uint32) subscription {
-	return subscription{id: id, qos: s.QoS, noLocal: s.NoLocal, retainAsPublished: s.RetainAsPublished, order: q.order, sender: q.sender}
+	return subscription{
+		id:                id,
+		qos:               s.QoS,
+		noLocal:           s.NoLocal,
+		retainAsPublished: s.RetainAsPublished,
+		order:             q.order,
+		sender:            q.sender,
+	}
 }
 
 // subscribe makes local subscriptions for the packet's filters at the given indexes. The last
@@ -215,7 +232,13 @@ func (d *dispatcher) add(c *client, filter string, made subscription) (fresh, ok
 // more [MQTT-3.10.4-2].
 func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 	c.source.Turn.Spend(filterWork * len(p.Filters))
-	q := &request{client: c, packetID: p.PacketID, codes: make([]mqtt.ReasonCode, len(p.Filters)), isUnsubscribe: true, queues: c.broker.hasQueues()}
+	q := &request{
+		client:        c,
+		packetID:      p.PacketID,
+		codes:         make([]mqtt.ReasonCode, len(p.Filters)),
+		isUnsubscribe: true,
+		queues:        c.broker.hasQueues(),
+	}
 	q.size = len(p.UserProperties)
 	for i, sent := range p.Filters {
 		filter := c.fromEMQXFilter(sent)

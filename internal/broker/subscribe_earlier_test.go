@@ -75,13 +75,17 @@ func TestUnsubscribeFromAnEarlierFilterThatAHookHasRewritten(t *testing.T) {
 
 func TestLeaveAWorkQueueUnderEMQXTopics(t *testing.T) {
 	for _, filter := range []string{"$queue/a/t", "$queue/a"} {
-		config := broker.Config{EMQXTopics: true, Level: func() uint64 { return level.Highest }, MaxSessionExpiry: time.Hour}
+		config := broker.Config{
+			EMQXTopics: true, Level: func() uint64 { return level.Highest }, MaxSessionExpiry: time.Hour,
+		}
 		play(t, config, func(k *kit) {
 			_ = k.stream.Do(k.broker.Restored)
 			k.stream.rise(t)
 			k.stream.elsewhere(0, &replica.Connect{Connection: 1, ClientID: "c", Expiry: 60})
 			k.stream.elsewhere(1, &replica.Subscribe{
-				Connection: 1, Subscriptions: []replica.Subscription{{Filter: "$queue/a/t", QoS: 1}}, Queues: &replica.QueueTerms{Window: 1},
+				Connection:    1,
+				Subscriptions: []replica.Subscription{{Filter: "$queue/a/t", QoS: 1}},
+				Queues:        &replica.QueueTerms{Window: 1},
 			})
 			k.settle()
 			wantQueues := func(want int) {

@@ -18,7 +18,9 @@ import (
 	"github.com/foxmq/foxmq/internal/users"
 )
 
-var errReceiptDenied = errors.New("a receipt is only for the message's publisher and for clients that may subscribe to its topic")
+var errReceiptDenied = errors.New(
+	"a receipt is only for the message's publisher and for clients that may subscribe to its topic",
+)
 
 // wantsReceipt reports whether a SUBSCRIBE is a request for a receipt: a proof that a message
 // was ordered.
@@ -69,7 +71,9 @@ func (c *client) receipt(p *mqtt.Subscribe) (*mqtt.Publish, mqtt.ReasonCode, err
 	}
 	issuer := c.broker.config.Receipts
 	if issuer == nil {
-		return nil, mqtt.ImplementationSpecificError, errors.New("this node keeps no history; receipts need --keep-stream")
+		return nil, mqtt.ImplementationSpecificError, errors.New(
+			"this node keeps no history; receipts need --keep-stream",
+		)
 	}
 	c.source.Pause()
 	switch message.Payload, err = c.issueWithinShare(issuer, q); {
@@ -81,7 +85,9 @@ func (c *client) receipt(p *mqtt.Subscribe) (*mqtt.Publish, mqtt.ReasonCode, err
 	case err != nil:
 		return nil, mqtt.ImplementationSpecificError, err
 	case !c.outbox.fits(message.Size(c.version)):
-		return nil, mqtt.QuotaExceeded, errors.New("the receipt exceeds the client's Maximum Packet Size; ask for a detached one")
+		return nil, mqtt.QuotaExceeded, errors.New(
+			"the receipt exceeds the client's Maximum Packet Size; ask for a detached one",
+		)
 	}
 	return message, mqtt.Success, nil
 }
@@ -95,7 +101,8 @@ func (c *client) permitReceipt(m *leaf.Item) error {
 		_, all := c.standing().rights.MayRead(c.user, c.id, m.Topic, qos)
 		return all
 	})
-	if qos < 0 || !c.standing().rights.MayReceive(c.user, c.id, m.Topic) || !c.mayReceiveOriginal(m.Topic, m.Properties) ||
+	if qos < 0 || !c.standing().rights.MayReceive(c.user, c.id, m.Topic) ||
+		!c.mayReceiveOriginal(m.Topic, m.Properties) ||
 		topic.IsDirect(m.Topic) { // no subscription matches a direct message
 		return errReceiptDenied
 	}

@@ -134,7 +134,8 @@ func (d *dispatcher) fetch(c *client, r *replay, m *replica.Machine) []session.E
 func (d *dispatcher) retained(s subscription, kept replica.Retained, now int64) session.Entry[outgoing] {
 	m := kept.Message
 	expires := d.clock.expires(m, kept.Time, now)
-	e := entry(outgoing{message: m, extras: s.extras(m, position{kept.Index, kept.Time + kept.Gaps, kept.Number})}, min(s.qos, m.QoS), expires)
+	e := entry(outgoing{message: m, extras: s.extras(m, position{kept.Index, kept.Time + kept.Gaps, kept.Number})},
+		min(s.qos, m.QoS), expires)
 	e.Retain = true
 	return e
 }
@@ -150,7 +151,11 @@ type pendingSubscription struct {
 // filters is submitted, because from then on the goroutine that applies ordered commands reads
 // the list.
 func (q *request) addPending(s *mqtt.Subscription, id uint32) {
-	q.pending = append(q.pending, pendingSubscription{filter: s.Filter, always: s.RetainHandling == 0, subscription: q.subscription(s, id)})
+	q.pending = append(q.pending, pendingSubscription{
+		filter:       s.Filter,
+		always:       s.RetainHandling == 0,
+		subscription: q.subscription(s, id),
+	})
 }
 
 // lazyReplay returns a replay for the retained messages at QoS 0 of one chunk of a SUBSCRIBE's

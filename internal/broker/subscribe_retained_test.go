@@ -206,7 +206,8 @@ func TestRetainedMessagesOfManyFiltersComeBeforeLiveOnes(t *testing.T) {
 			got := sub.take()
 			old := slices.Index(got, `PUBLISH x/0 "old" retain`)
 			if fresh := slices.Index(got, `PUBLISH x/0 "new"`); old < 0 || fresh >= 0 && fresh < old {
-				t.Fatalf("round %d: the retained message comes at place %d, the first of those after it at %d", round, old, fresh)
+				t.Fatalf("round %d: the retained message comes at place %d, the first of those after it at %d",
+					round, old, fresh)
 			}
 			sub.hangUp()
 			k.settle()

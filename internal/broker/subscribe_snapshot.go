@@ -41,7 +41,9 @@ type snapshot struct {
 // rewrites them.
 func (q *request) noteFilters(p *mqtt.Subscribe) {
 	if bytes.Contains(p.UserProperties, []byte(snapshotProperty)) {
-		q.snapshots = container.Map(p.Subscriptions, func(s mqtt.Subscription) snapshot { return snapshot{asked: s.Filter} })
+		q.snapshots = container.Map(p.Subscriptions, func(s mqtt.Subscription) snapshot {
+			return snapshot{asked: s.Filter}
+		})
 	}
 }
 

@@ -21,15 +21,20 @@ func (p *peer) snapshot(qos byte, filters ...string) {
 }
 
 func marker(filter string, index int) string {
-	return fmt.Sprintf("PUBLISH $foxmq/snapshot %q index=%d", fmt.Sprintf(`{"filter":%q,"index":%d}`, filter, index), index)
+	return fmt.Sprintf("PUBLISH $foxmq/snapshot %q index=%d",
+		fmt.Sprintf(`{"filter":%q,"index":%d}`, filter, index), index)
 }
 
 // inBothSessions plays a script for a reader with a local session, and for one with a
 // persistent session.
-func inBothSessions(t *testing.T, config broker.Config, change func(*mqtt.Connect), script func(k *kit, pub, reader *peer)) {
+func inBothSessions(
+	t *testing.T, config broker.Config, change func(*mqtt.Connect), script func(k *kit, pub, reader *peer),
+) {
 	for name, session := range map[string]func(*mqtt.Connect){"local": func(*mqtt.Connect) {}, "persistent": resuming} {
 		t.Run(name, func(t *testing.T) {
-			playAgreement(t, config, func(k *kit) { script(k, k.join("pub", mqtt.V5), k.join("reader", mqtt.V5, session, change)) })
+			playAgreement(t, config, func(k *kit) {
+				script(k, k.join("pub", mqtt.V5), k.join("reader", mqtt.V5, session, change))
+			})
 		})
 	}
 }
@@ -43,9 +48,12 @@ func TestASnapshotIsOrdered(t *testing.T) {
 		reader.send(&mqtt.Pingreq{})
 		reader.gets("PINGRESP")
 		k.stream.resume()
-		reader.getsUntimed("SUBACK #1 00 00 83 83 …", `PUBLISH a/1 "new" retain index=5`, marker("a/#", 6), marker("empty", 6))
+		reader.getsUntimed("SUBACK #1 00 00 83 83 …", `PUBLISH a/1 "new" retain index=5`,
+			marker("a/#", 6), marker("empty", 6))
 
-		reader.send(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "a"}}, UserProperties: saying("snapshot=yes")})
+		reader.send(&mqtt.Subscribe{
+			PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "a"}}, UserProperties: saying("snapshot=yes"),
+		})
 		reader.gets("SUBACK #1 83 foxmq-snapshot has a value other than 1; set it to 1 or leave it out")
 	})
 }
@@ -125,54 +133,60 @@ func TestTheMarkerWaitsForPUBREL(t *testing.T) {
 
 func TestASnapshotThatLacksAMessageHasNoMarker(t *testing.T) {
 	t.Run("too large", func(t *testing.T) {
-		inBothSessions(t, broker.Config{}, func(c *mqtt.Connect) { c.MaximumPacketSize = 200 }, func(_ *kit, pub, reader *peer) {
-			pub.retain("a", strings.Repeat("x", 200))
-			reader.snapshot(0, "a")
-			got := strings.Join(reader.take(), ", ")
-			if !strings.HasSuffix(got, "DISCONNECT 95, closed") || strings.Contains(got, "PUBLISH") {
-				t.Errorf("the reader got %s", got)
-			}
-		})
+		inBothSessions(t, broker.Config{}, func(c *mqtt.Connect) { c.MaximumPacketSize = 200 },
+			func(_ *kit, pub, reader *peer) {
+				pub.retain("a", strings.Repeat("x", 200))
+				reader.snapshot(0, "a")
+				got := strings.Join(reader.take(), ", ")
+				if !strings.HasSuffix(got, "DISCONNECT 95, closed") || strings.Contains(got, "PUBLISH") {
+					t.Errorf("the reader got %s", got)
+				}
+			})
 	})
 	t.Run("queue full", func(t *testing.T) {
-		inBothSessions(t, broker.Config{MaxQueuedMessages: 4}, func(c *mqtt.Connect) { c.ReceiveMaximum = 1 }, func(_ *kit, pub, reader *peer) {
-			pub.store("a/1", "1", 1)
-			pub.store("a/2", "2", 1)
-			pub.take()
-			reader.snapshot(1, "a/#")
-			reader.take()
-			for range 5 {
-				pub.retain("a/3", "at QoS 0")
-			}
-			reader.gets("DISCONNECT 97", "closed")
-		})
+		inBothSessions(t, broker.Config{MaxQueuedMessages: 4}, func(c *mqtt.Connect) { c.ReceiveMaximum = 1 },
+			func(_ *kit, pub, reader *peer) {
+				pub.store("a/1", "1", 1)
+				pub.store("a/2", "2", 1)
+				pub.take()
+				reader.snapshot(1, "a/#")
+				reader.take()
+				for range 5 {
+					pub.retain("a/3", "at QoS 0")
+				}
+				reader.gets("DISCONNECT 97", "closed")
+			})
 	})
 }
 
 // The reader unsubscribes while its snapshots wait behind a message, so it gets none of
 // their values.
 func TestAnUnsubscribedSnapshotHasNoMarker(t *testing.T) {
-	inBothSessions(t, broker.Config{}, func(c *mqtt.Connect) { c.ReceiveMaximum, c.KeepAlive = 1, 3000 }, func(_ *kit, pub, reader *peer) {
-		reader.ask(1, mqtt.Subscription{Filter: "t", QoS: 1})
-		reader.gets("SUBACK #1 01")
-		pub.retain("a", "1")
-		pub.publish("t", "sent", 1, 1)
-		pub.publish("t", "queued", 1, 2)
-		reader.gets(`PUBLISH t "sent" q1 #1`)
-		filters := []string{"a", "$foxmq/presence/#", "$foxmq/claim/x"}
-		reader.snapshot(0, append(filters, "$foxmq/claim/y")...)
-		reader.gets("SUBACK #1 00 00 00 00")
-		reader.send(&mqtt.Unsubscribe{PacketID: 2, Filters: filters})
-		reader.gets("UNSUBACK #2 00 00 00")
-		reader.puback(1)
-		reader.getsUntimed(`PUBLISH t "queued" q1 #2`, "PUBLISH $foxmq/claim/y …", `PUBLISH $foxmq/snapshot "{\"filter\":\"$foxmq/claim/y\"…`)
-	})
+	inBothSessions(t, broker.Config{}, func(c *mqtt.Connect) { c.ReceiveMaximum, c.KeepAlive = 1, 3000 },
+		func(_ *kit, pub, reader *peer) {
+			reader.ask(1, mqtt.Subscription{Filter: "t", QoS: 1})
+			reader.gets("SUBACK #1 01")
+			pub.retain("a", "1")
+			pub.publish("t", "sent", 1, 1)
+			pub.publish("t", "queued", 1, 2)
+			reader.gets(`PUBLISH t "sent" q1 #1`)
+			filters := []string{"a", "$foxmq/presence/#", "$foxmq/claim/x"}
+			reader.snapshot(0, append(filters, "$foxmq/claim/y")...)
+			reader.gets("SUBACK #1 00 00 00 00")
+			reader.send(&mqtt.Unsubscribe{PacketID: 2, Filters: filters})
+			reader.gets("UNSUBACK #2 00 00 00")
+			reader.puback(1)
+			reader.getsUntimed(`PUBLISH t "queued" q1 #2`, "PUBLISH $foxmq/claim/y …",
+				`PUBLISH $foxmq/snapshot "{\"filter\":\"$foxmq/claim/y\"…`)
+		})
 }
 
 func TestARequestBehindASnapshotCountsItsWholePacket(t *testing.T) {
 	long := strings.Repeat("#", 40_000)
 	for _, request := range []mqtt.Packet{
-		&mqtt.Subscribe{PacketID: 2, Subscriptions: []mqtt.Subscription{{Filter: "b"}}, UserProperties: saying("other=" + long)},
+		&mqtt.Subscribe{
+			PacketID: 2, Subscriptions: []mqtt.Subscription{{Filter: "b"}}, UserProperties: saying("other=" + long),
+		},
 		&mqtt.Subscribe{PacketID: 2, Subscriptions: []mqtt.Subscription{{Filter: "b"}, {Filter: long}}},
 		&mqtt.Unsubscribe{PacketID: 2, Filters: []string{"b"}, UserProperties: saying("other=" + long)},
 		&mqtt.Unsubscribe{PacketID: 2, Filters: []string{"b", long}},
@@ -192,20 +206,23 @@ func TestARequestBehindASnapshotCountsItsWholePacket(t *testing.T) {
 }
 
 func TestASnapshotWaitsForTheUnsubscribeFromTheHistory(t *testing.T) {
-	playAgreement(t, broker.Config{History: history.Open(history.Config{Dir: t.TempDir(), Age: time.Hour})}, func(k *kit) {
-		p := k.join("p", mqtt.V5)
-		p.send(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "a"}}, UserProperties: saying("from=1000")})
-		p.getsUntimed("SUBACK #1 00…")
-		k.stream.stall()
-		p.snapshot(0, "other")
-		p.send(&mqtt.Unsubscribe{PacketID: 2, Filters: []string{"a"}})
-		p.snapshot(0, "a")
-		k.settle()
-		k.stream.resume()
-		if got := strings.Join(p.take(), ", "); strings.Count(got, "$foxmq/snapshot") != 2 {
-			k.t.Errorf("got %s, want two markers", got)
-		}
-	})
+	playAgreement(t, broker.Config{History: history.Open(history.Config{Dir: t.TempDir(), Age: time.Hour})},
+		func(k *kit) {
+			p := k.join("p", mqtt.V5)
+			p.send(&mqtt.Subscribe{
+				PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "a"}}, UserProperties: saying("from=1000"),
+			})
+			p.getsUntimed("SUBACK #1 00…")
+			k.stream.stall()
+			p.snapshot(0, "other")
+			p.send(&mqtt.Unsubscribe{PacketID: 2, Filters: []string{"a"}})
+			p.snapshot(0, "a")
+			k.settle()
+			k.stream.resume()
+			if got := strings.Join(p.take(), ", "); strings.Count(got, "$foxmq/snapshot") != 2 {
+				k.t.Errorf("got %s, want two markers", got)
+			}
+		})
 }
 
 func TestAPersistentSnapshotCountsItsRefusedFilters(t *testing.T) {
@@ -225,17 +242,20 @@ func TestAPersistentSnapshotCountsItsRefusedFilters(t *testing.T) {
 }
 
 func TestAPersistentSnapshotWaitsForTheUnsubscribeFromTheHistory(t *testing.T) {
-	playAgreement(t, broker.Config{History: history.Open(history.Config{Dir: t.TempDir(), Age: time.Hour})}, func(k *kit) {
-		p := k.join("p", mqtt.V5, resuming)
-		p.send(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "a"}}, UserProperties: saying("from=1000")})
-		p.getsUntimed("SUBACK #1 00…")
-		k.stream.stall()
-		p.send(&mqtt.Unsubscribe{PacketID: 2, Filters: []string{"a"}})
-		p.snapshot(0, "a")
-		k.settle()
-		k.stream.resume()
-		if got := strings.Join(p.take(), ", "); !strings.Contains(got, "$foxmq/snapshot") {
-			k.t.Errorf("got %s, want a marker", got)
-		}
-	})
+	playAgreement(t, broker.Config{History: history.Open(history.Config{Dir: t.TempDir(), Age: time.Hour})},
+		func(k *kit) {
+			p := k.join("p", mqtt.V5, resuming)
+			p.send(&mqtt.Subscribe{
+				PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "a"}}, UserProperties: saying("from=1000"),
+			})
+			p.getsUntimed("SUBACK #1 00…")
+			k.stream.stall()
+			p.send(&mqtt.Unsubscribe{PacketID: 2, Filters: []string{"a"}})
+			p.snapshot(0, "a")
+			k.settle()
+			k.stream.resume()
+			if got := strings.Join(p.take(), ", "); !strings.Contains(got, "$foxmq/snapshot") {
+				k.t.Errorf("got %s, want a marker", got)
+			}
+		})
 }

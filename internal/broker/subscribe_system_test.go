@@ -35,8 +35,10 @@ func TestTheSystemIsTold(t *testing.T) {
 			p := k.join("client", v, silent)
 			p.ask(1, mqtt.Subscription{Filter: "$SYS/broker/version", QoS: 2})
 			p.gets("SUBACK #1 02", `PUBLISH $SYS/broker/version "1" retain`)
-			p.ask(2, mqtt.Subscription{Filter: "$SYS/+/uptime"}, mqtt.Subscription{Filter: "$SYS/broker/subscriptions/#"})
-			p.gets("SUBACK #2 00 00", `PUBLISH $SYS/broker/uptime "0" retain`, `PUBLISH $SYS/broker/subscriptions/local "3" retain`)
+			p.ask(2, mqtt.Subscription{Filter: "$SYS/+/uptime"},
+				mqtt.Subscription{Filter: "$SYS/broker/subscriptions/#"})
+			p.gets("SUBACK #2 00 00", `PUBLISH $SYS/broker/uptime "0" retain`,
+				`PUBLISH $SYS/broker/subscriptions/local "3" retain`)
 			for _, seconds := range []string{"10", "20"} {
 				time.Sleep(10 * time.Second)
 				p.gets(`PUBLISH $SYS/broker/uptime "`+seconds+`"`, `PUBLISH $SYS/broker/subscriptions/local "3"`,
@@ -48,7 +50,11 @@ func TestTheSystemIsTold(t *testing.T) {
 
 func TestWhatTheSystemCounts(t *testing.T) {
 	for name, want := range map[string]string{
-		"clients/connected": "2", "subscriptions/local": "2", "messages/received": "3", "messages/sent": "2", "messages/dropped": "0",
+		"clients/connected":   "2",
+		"subscriptions/local": "2",
+		"messages/received":   "3",
+		"messages/sent":       "2",
+		"messages/dropped":    "0",
 	} {
 		play(t, telling(), func(k *kit) {
 			p, q := k.join("client", mqtt.V5, silent), k.join("watcher", mqtt.V5, silent)

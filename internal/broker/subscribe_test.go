@@ -39,8 +39,12 @@ func TestOverlappingSubscriptionsBringOnePublish(t *testing.T) {
 	play(t, usual, func(k *kit) {
 		p := k.join("client", mqtt.V5)
 		p.send(
-			&mqtt.Subscribe{PacketID: 1, SubscriptionID: 7, Subscriptions: []mqtt.Subscription{{Filter: "a/#", QoS: 0}}},
-			&mqtt.Subscribe{PacketID: 2, SubscriptionID: 300, Subscriptions: []mqtt.Subscription{{Filter: "a/b", QoS: 2}}},
+			&mqtt.Subscribe{
+				PacketID: 1, SubscriptionID: 7, Subscriptions: []mqtt.Subscription{{Filter: "a/#", QoS: 0}},
+			},
+			&mqtt.Subscribe{
+				PacketID: 2, SubscriptionID: 300, Subscriptions: []mqtt.Subscription{{Filter: "a/b", QoS: 2}},
+			},
 			&mqtt.Subscribe{PacketID: 3, Subscriptions: []mqtt.Subscription{{Filter: "a/+", QoS: 1}}},
 		)
 		p.gets("SUBACK #1 00", "SUBACK #2 02", "SUBACK #3 01")
@@ -174,7 +178,8 @@ func TestASubscriptionMayBeWiderThanThePermissions(t *testing.T) {
 				pub.retain("open", "kept")
 				pub.retain("secret", "kept")
 				sub := k.join("sub", v, func(c *mqtt.Connect) { c.CleanStart = clean })
-				sub.ask(1, mqtt.Subscription{Filter: "#"}, mqtt.Subscription{Filter: "secret"}, mqtt.Subscription{Filter: "$share/g/#"})
+				sub.ask(1, mqtt.Subscription{Filter: "#"}, mqtt.Subscription{Filter: "secret"},
+					mqtt.Subscription{Filter: "$share/g/#"})
 				refused := "87"
 				if v != mqtt.V5 {
 					refused = "80"

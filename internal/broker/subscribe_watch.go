@@ -65,7 +65,11 @@ func (d *dispatcher) tellWatchers(r *replica.Result) {
 	for i := range r.Effects {
 		switch e := &r.Effects[i]; e.Kind { // Superseded is left out, since Connected always follows it
 		case replica.Connected:
-			d.matchWatches(&watched{topic: topic.Presence(e.ClientID), value: presencePayload{e.ClientID, e.User, e.Conn.Node}, at: at})
+			d.matchWatches(&watched{
+				topic: topic.Presence(e.ClientID),
+				value: presencePayload{e.ClientID, e.User, e.Conn.Node},
+				at:    at,
+			})
 		case replica.Ended, replica.Dismissed:
 			d.matchWatches(&watched{topic: topic.Presence(e.ClientID), at: at})
 		}
@@ -169,7 +173,8 @@ func (d *dispatcher) replayWatch(c *client, filter string, index uint64) *replay
 		}
 		if strings.HasPrefix(filter, topic.HolderPrefix) {
 			after, more = m.SomeClaims(filter, after, &steps, func(v replica.ClaimView) bool {
-				return v.Token == 0 || add(topic.HolderPrefix+v.Name, holderPayload{v.Name, v.ClientID, v.User, v.Token}, v.Index)
+				return v.Token == 0 ||
+					add(topic.HolderPrefix+v.Name, holderPayload{v.Name, v.ClientID, v.User, v.Token}, v.Index)
 			})
 		} else {
 			after, more = m.SomePresent(filter, after, &steps, func(p replica.Presence) bool {

@@ -117,7 +117,8 @@ func (c *client) setQueue(s *replica.QueueSettings, key, value string) error {
 	case "at-limit":
 		return errors.New("only an operator can make a queue refuse, with `foxmq queue set --at-limit`")
 	default:
-		return fmt.Errorf("unknown property %.60q: want max-messages, max-bytes, expiry, max-attempts or prefetch", settingPrefix+key)
+		return fmt.Errorf("unknown property %.60q: want max-messages, max-bytes, expiry, max-attempts or prefetch",
+			settingPrefix+key)
 	}
 	n, err := strconv.ParseUint(value, 10, 32)
 	if err != nil || n == 0 || n > uint64(most) {
@@ -168,7 +169,8 @@ func (c *client) endedByClient() bool {
 		return false
 	}
 	switch c.outbox.reason() {
-	case mqtt.ServerShuttingDown, mqtt.ServerBusy, mqtt.UseAnotherServer, mqtt.AdministrativeAction, mqtt.NotAuthorized, mqtt.MaximumConnectTime:
+	case mqtt.ServerShuttingDown, mqtt.ServerBusy, mqtt.UseAnotherServer,
+		mqtt.AdministrativeAction, mqtt.NotAuthorized, mqtt.MaximumConnectTime:
 		return false
 	}
 	return true

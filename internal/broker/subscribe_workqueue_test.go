@@ -105,7 +105,9 @@ func TestAHookDecidesWhetherAMessageIsDirect(t *testing.T) {
 	play(t, withQueues(config), func(k *kit) {
 		k.stream.rise(t)
 		to, other := k.join("to", mqtt.V5), k.join("other", mqtt.V5)
-		pub := k.join("pub", mqtt.V5, func(c *mqtt.Connect) { c.Will = &mqtt.Will{Topic: "$to/to/will", Payload: []byte("$to/to/will")} })
+		pub := k.join("pub", mqtt.V5, func(c *mqtt.Connect) {
+			c.Will = &mqtt.Will{Topic: "$to/to/will", Payload: []byte("$to/to/will")}
+		})
 		other.subscribe("#", "$to/#")
 		pub.publish("a", "$to/to", 0, 0)
 		pub.publish("$to/to", "a", 0, 0)

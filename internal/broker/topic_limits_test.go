@@ -93,7 +93,8 @@ func TestTheDeepestTopic(t *testing.T) {
 	play(t, broker.Config{MaxTopicLevels: 128}, func(k *kit) {
 		p := k.join("client", mqtt.V5)
 		p.publish(strings.Repeat("/", 65535), "x", 1, 1)
-		p.ask(2, mqtt.Subscription{Filter: strings.Repeat("/", 65535)}, mqtt.Subscription{Filter: strings.Repeat("+/", 128)})
+		p.ask(2, mqtt.Subscription{Filter: strings.Repeat("/", 65535)},
+			mqtt.Subscription{Filter: strings.Repeat("+/", 128)})
 		p.gets("PUBACK #1 90", "SUBACK #2 8f 8f")
 	})
 }

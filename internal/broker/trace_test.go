@@ -21,7 +21,8 @@ func traced(t *testing.T, config broker.Config, script func(k *kit), want ...str
 	t.Helper()
 	var g *graph.Recorder
 	g = graph.NewRecorder(0, func() { go g.Record(consensus.New(consensus.Config{Members: 1}), nil, nil) })
-	config.Tracer = trace.New(members.New(members.Config{Numbers: func() []int { return []int{0} }}), g, func() (int, uint64) { return 0, 0 })
+	config.Tracer = trace.New(members.New(members.Config{Numbers: func() []int { return []int{0} }}),
+		g, func() (int, uint64) { return 0, 0 })
 	var got []string
 	play(t, config, func(k *kit) {
 		if _, err := config.Tracer.Start(k.t.Context(), trace.Spec{Name: "t", Type: "topic", Topic: "#"}); err != nil {
@@ -72,7 +73,8 @@ func TestTraceOfRefusals(t *testing.T) {
 		pub.publish("twice", "", 2, 2)
 	},
 		"private, received, refused not authorized", "private, received, refused not authorized",
-		"twice, received, answered PUBREC", "twice, received, refused it repeats a PUBLISH with the same packet identifier")
+		"twice, received, answered PUBREC",
+		"twice, received, refused it repeats a PUBLISH with the same packet identifier")
 }
 
 func TestTraceOfARepeatedID(t *testing.T) {
@@ -80,7 +82,12 @@ func TestTraceOfARepeatedID(t *testing.T) {
 		k.stream.rise(k.t)
 		pub := k.join("pub", mqtt.V5)
 		for id := range uint16(2) {
-			pub.send(&mqtt.Publish{Topic: "a", QoS: 1, PacketID: id + 1, Forward: (&mqtt.Forwarded{UserProperties: saying("once=id")}).Append(nil)})
+			pub.send(&mqtt.Publish{
+				Topic:    "a",
+				QoS:      1,
+				PacketID: id + 1,
+				Forward:  (&mqtt.Forwarded{UserProperties: saying("once=id")}).Append(nil),
+			})
 		}
 	}, "a, received, answered PUBACK", "a, received, refused it repeats a PUBLISH with the same foxmq-once")
 }

@@ -66,25 +66,28 @@ func TestAResentConditionIsNoConflict(t *testing.T) {
 // scripted links to a server that accepts a connection, and passes each further packet to a
 // function. That gets nil when the connection ends.
 func scripted(connack mqtt.UserProperties, serve func(p mqtt.Packet, reply func(mqtt.Packet))) client.Link {
-	return client.Link{Options: client.Options{KeepAlive: client.ClaimKeepAlive}, Dial: func(context.Context) (net.Conn, error) {
-		ours, theirs := inproc.New("")
-		reply := func(p mqtt.Packet) { _, _ = theirs.Write(p.Append(nil, mqtt.V5)) }
-		go func() {
-			defer serve(nil, nil)
-			for in := mqtt.NewReader(bufio.NewReader(theirs), mqtt.V5, 1<<20).Lenient(); ; {
-				p, err := in.Next()
-				if err != nil {
-					return
+	return client.Link{
+		Options: client.Options{KeepAlive: client.ClaimKeepAlive},
+		Dial: func(context.Context) (net.Conn, error) {
+			ours, theirs := inproc.New("")
+			reply := func(p mqtt.Packet) { _, _ = theirs.Write(p.Append(nil, mqtt.V5)) }
+			go func() {
+				defer serve(nil, nil)
+				for in := mqtt.NewReader(bufio.NewReader(theirs), mqtt.V5, 1<<20).Lenient(); ; {
+					p, err := in.Next()
+					if err != nil {
+						return
+					}
+					if p.Type() == mqtt.TypeConnect {
+						reply(&mqtt.Connack{ReceiveMaximum: 10, MaximumQoS: 2, UserProperties: connack})
+					} else if serve(p, reply); p.Type() == mqtt.TypeDisconnect {
+						return
+					}
 				}
-				if p.Type() == mqtt.TypeConnect {
-					reply(&mqtt.Connack{ReceiveMaximum: 10, MaximumQoS: 2, UserProperties: connack})
-				} else if serve(p, reply); p.Type() == mqtt.TypeDisconnect {
-					return
-				}
-			}
-		}()
-		return struct{ net.Conn }{ours}, nil
-	}}
+			}()
+			return struct{ net.Conn }{ours}, nil
+		},
+	}
 }
 
 // An older program would take $foxmq/claim/ for an ordinary topic, and a condition for an
@@ -108,20 +111,21 @@ func TestAHolderGivesUpWithinItsLeaseAndKeepsTheSocket(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var silent, closed atomic.Bool
 		var answered atomic.Int64
-		link := scripted(mqtt.UserProperties(nil).Add("foxmq-level", "7"), func(p mqtt.Packet, reply func(mqtt.Packet)) {
-			switch p := p.(type) {
-			case nil:
-				closed.Store(true)
-			case *mqtt.Subscribe:
-				reply(&mqtt.Suback{PacketID: p.PacketID, Codes: []mqtt.ReasonCode{0}})
-				reply(&mqtt.Publish{Topic: "$foxmq/claim/a", Payload: []byte(`{"state":"held","token":7}`)})
-			case *mqtt.Pingreq:
-				if !silent.Load() {
-					answered.Store(time.Now().UnixNano())
-					reply(&mqtt.Pingresp{})
+		link := scripted(mqtt.UserProperties(nil).Add("foxmq-level", "7"),
+			func(p mqtt.Packet, reply func(mqtt.Packet)) {
+				switch p := p.(type) {
+				case nil:
+					closed.Store(true)
+				case *mqtt.Subscribe:
+					reply(&mqtt.Suback{PacketID: p.PacketID, Codes: []mqtt.ReasonCode{0}})
+					reply(&mqtt.Publish{Topic: "$foxmq/claim/a", Payload: []byte(`{"state":"held","token":7}`)})
+				case *mqtt.Pingreq:
+					if !silent.Load() {
+						answered.Store(time.Now().UnixNano())
+						reply(&mqtt.Pingresp{})
+					}
 				}
-			}
-		})
+			})
 		claim, err := client.Acquire(t.Context(), link, "a", nil, func() {})
 		if err != nil || claim.Token != 7 {
 			t.Fatal(claim, err)

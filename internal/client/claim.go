@@ -36,7 +36,9 @@ type Claim struct {
 // meanwhile, it gets in line again. The properties are those of the SUBSCRIBE. The function
 // onWaiting is called when the client has to wait. The caller must release the claim, also after it
 // was lost.
-func Acquire(ctx context.Context, link Link, name string, properties mqtt.UserProperties, onWaiting func()) (c *Claim, err error) {
+func Acquire(
+	ctx context.Context, link Link, name string, properties mqtt.UserProperties, onWaiting func(),
+) (c *Claim, err error) {
 	if name == "" || !topic.ValidName(topic.ClaimPrefix+name) {
 		return nil, fmt.Errorf("claim %.100q: want a name such as leader or task/7, without + and #", name)
 	}
@@ -48,7 +50,9 @@ func Acquire(ctx context.Context, link Link, name string, properties mqtt.UserPr
 }
 
 // acquire waits in line on one connection. The result inLine is true if the SUBSCRIBE was granted.
-func acquire(ctx context.Context, link *Link, name string, properties mqtt.UserProperties, onWaiting func()) (_ *Claim, inLine bool, err error) {
+func acquire(
+	ctx context.Context, link *Link, name string, properties mqtt.UserProperties, onWaiting func(),
+) (_ *Claim, inLine bool, err error) {
 	c, held := &Claim{filter: topic.ClaimPrefix + name}, make(chan uint64, 1)
 	o := link.Options
 	o.Agreement = true
@@ -72,7 +76,10 @@ func acquire(ctx context.Context, link *Link, name string, properties mqtt.UserP
 	waiting, stop := context.WithCancel(ctx)
 	defer stop()
 	context.AfterFunc(c.Context, stop)
-	err = c.conn.SubscribeTo(waiting, &mqtt.Subscribe{Subscriptions: []mqtt.Subscription{{Filter: c.filter}}, UserProperties: properties})
+	err = c.conn.SubscribeTo(waiting, &mqtt.Subscribe{
+		Subscriptions:  []mqtt.Subscription{{Filter: c.filter}},
+		UserProperties: properties,
+	})
 	inLine = err == nil
 	if inLine {
 		c.Token, _ = pace.Receive(waiting, held, nil)

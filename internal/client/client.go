@@ -229,9 +229,17 @@ func (c *Client) connect(ctx context.Context, r *bufio.Reader) error {
 	defer stop()
 	o := &c.options
 	p := &mqtt.Connect{
-		Version: c.options.Version, CleanStart: !o.Resume, KeepAlive: o.KeepAlive, ClientID: o.ClientID, Will: o.Will,
-		HasUsername: o.Username != "", Username: o.Username, HasPassword: o.Username != "", Password: []byte(o.Password),
-		SessionExpiry: o.SessionExpiry, ReceiveMaximum: cmp.Or(o.ReceiveMaximum, math.MaxUint16),
+		Version:        c.options.Version,
+		CleanStart:     !o.Resume,
+		KeepAlive:      o.KeepAlive,
+		ClientID:       o.ClientID,
+		Will:           o.Will,
+		HasUsername:    o.Username != "",
+		Username:       o.Username,
+		HasPassword:    o.Username != "",
+		Password:       []byte(o.Password),
+		SessionExpiry:  o.SessionExpiry,
+		ReceiveMaximum: cmp.Or(o.ReceiveMaximum, math.MaxUint16),
 	}
 	if o.Prepare != nil {
 		o.Prepare(p)

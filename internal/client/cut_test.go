@@ -93,7 +93,9 @@ func (c *cutter) harass(times int) (done func()) {
 // may be sent twice at QoS 1 or, without a persistent session, be uncertain at QoS 2, nor on the
 // way from it in a persistent session.
 func TestNothingIsLostOrDoubledWhenConnectionsAreCut(t *testing.T) {
-	for name, link := range map[string]func(*lone.Node, string) client.Link{"in process": inside, "TCP": overTCP, "lasting": overTCP} {
+	for name, link := range map[string]func(*lone.Node, string) client.Link{
+		"in process": inside, "TCP": overTCP, "lasting": overTCP,
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := lone.Start(t) // of its own: the persistent session of one case would collect the messages of the next

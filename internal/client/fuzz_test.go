@@ -24,13 +24,16 @@ func FuzzNotices(f *testing.F) {
 	f.Add(topic.ClaimPrefix+"m", []byte(`{"token":7}`), []byte{})
 	f.Add(topic.Snapshot, []byte("#"), []byte{})
 	f.Add("a", []byte("x"), []byte(none.Add("foxmq-sender-user", "u").Add("foxmq-sender-client", "c").Add("a", "b")))
-	f.Add("a", []byte("x"), []byte(none.Add("foxmq-index", "5").Add("foxmq-number", "1").Add("foxmq-time", "2026-01-02T15:04:05Z")))
+	f.Add("a", []byte("x"),
+		[]byte(none.Add("foxmq-index", "5").Add("foxmq-number", "1").Add("foxmq-time", "2026-01-02T15:04:05Z")))
 	f.Add("a", []byte("x"), []byte(none.Add("foxmq-failed", "absent").Add("foxmq-index", "5").Add("foxmq-first", "9")))
 	f.Fuzz(func(t *testing.T, name string, payload, properties []byte) {
 		if !topic.ValidName(name) || !mqtt.CheckForward(properties) {
 			return
 		}
-		link := answering(&mqtt.Publish{Topic: name, Payload: payload, Forward: properties, Retain: true, SubscriptionIDs: []uint32{1}})
+		link := answering(&mqtt.Publish{
+			Topic: name, Payload: payload, Forward: properties, Retain: true, SubscriptionIDs: []uint32{1},
+		})
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
@@ -51,7 +54,8 @@ func FuzzNotices(f *testing.F) {
 			}
 			if c, err := client.Acquire(ctx, link, "n", nil, func() {}); err == nil {
 				defer c.Release()
-				if name != topic.ClaimPrefix+"n" || c.Token == 0 || !bytes.Contains(payload, strconv.AppendUint(nil, c.Token, 10)) {
+				if name != topic.ClaimPrefix+"n" || c.Token == 0 ||
+					!bytes.Contains(payload, strconv.AppendUint(nil, c.Token, 10)) {
 					t.Errorf("the client holds the claim with token %d", c.Token)
 				}
 			}
@@ -67,7 +71,11 @@ func answering(message *mqtt.Publish) client.Link {
 		case *mqtt.Subscribe:
 			if p.Subscriptions[0].Filter == "refused" {
 				f, _ := mqtt.ParseForward(message.Forward)
-				reply(&mqtt.Suback{PacketID: p.PacketID, Codes: []mqtt.ReasonCode{mqtt.ImplementationSpecificError}, UserProperties: f.UserProperties})
+				reply(&mqtt.Suback{
+					PacketID:       p.PacketID,
+					Codes:          []mqtt.ReasonCode{mqtt.ImplementationSpecificError},
+					UserProperties: f.UserProperties,
+				})
 				return
 			}
 			reply(&mqtt.Suback{PacketID: p.PacketID, Codes: []mqtt.ReasonCode{mqtt.Success}})

@@ -16,7 +16,9 @@ import (
 
 // ErrNoAgreement means that Options.Agreement is set, and the server's CONNACK names no
 // machine level.
-var ErrNoAgreement = errors.New("the server has no conditions, claims, senders or timers; they take MQTT 5 and FoxMQ at machine level 7")
+var ErrNoAgreement = errors.New(
+	"the server has no conditions, claims, senders or timers; they take MQTT 5 and FoxMQ at machine level 7",
+)
 
 // ResendWindow is how long a message with a deduplication ID (Instructions.Once) can safely be
 // resent, counted from the first attempt. The cluster remembers the ID for two minutes; the window

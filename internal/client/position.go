@@ -52,7 +52,9 @@ func TakePosition(f *mqtt.Forwarded) (at Position) {
 }
 
 // ErrNoHistory means that the server has ignored Feed.From.
-var ErrNoHistory = errors.New("the server cannot read messages back; that needs MQTT 5 and a FoxMQ node with --keep-stream")
+var ErrNoHistory = errors.New(
+	"the server cannot read messages back; that needs MQTT 5 and a FoxMQ node with --keep-stream",
+)
 
 // progressTopic is the topic on which the server reports how far a subscription has advanced in the
 // history. Clients cannot publish to it.
@@ -72,7 +74,8 @@ type bookmark struct {
 // client ($to/<client id>) do not, because they are delivered ahead of older messages from the
 // history. Nor do the cluster's own messages (topic.IsNotice).
 func hasPosition(p *mqtt.Publish) bool {
-	return bytes.Contains(p.Forward, []byte("foxmq-index")) && !strings.HasPrefix(p.Topic, "$to/") && !topic.IsNotice(p.Topic)
+	return bytes.Contains(p.Forward, []byte("foxmq-index")) &&
+		!strings.HasPrefix(p.Topic, "$to/") && !topic.IsNotice(p.Topic)
 }
 
 // setProgress moves the bookmark to the position in a progress message.

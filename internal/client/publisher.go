@@ -84,7 +84,13 @@ func (p *Publisher) Send(ctx context.Context, packet mqtt.Publish) (*Sent, error
 	}
 	defer func() { <-p.sending }()
 	p.count++
-	s := &Sent{publisher: p, packet: packet, number: p.count, resending: resendingOf(&packet), done: make(chan struct{})}
+	s := &Sent{
+		publisher: p,
+		packet:    packet,
+		number:    p.count,
+		resending: resendingOf(&packet),
+		done:      make(chan struct{}),
+	}
 	s.packet.Payload = slices.Clone(packet.Payload)
 	for {
 		c, err := p.connection(ctx)
@@ -247,7 +253,8 @@ func (s *Sent) submit(ctx context.Context, c *Client) (err error) {
 // completes the message.
 func (s *Sent) ended(position Position, err error) {
 	var refused *RefusedError
-	untaken := errors.As(err, &refused) && (refused.Code == mqtt.SessionTakenOver || refused.Code == mqtt.ServerUnavailable)
+	untaken := errors.As(err, &refused) &&
+		(refused.Code == mqtt.SessionTakenOver || refused.Code == mqtt.ServerUnavailable)
 	lost := errors.Is(err, ErrClosed)
 	s.open, s.held = lost && s.packet.QoS == 2 && s.publisher.persistent, errors.Is(err, errUnreleased)
 	s.resending.unknown = s.resending.unknown || lost

@@ -75,7 +75,11 @@ func (l *locals) add(feed Feed) (*Subscriber, error) {
 	l.last++
 	feed.ID = l.last
 	s := &Subscriber{
-		feed: feed, ready: make(chan struct{}), over: make(chan struct{}), arrived: pace.NewSignal(), room: pace.NewSignal(),
+		feed:    feed,
+		ready:   make(chan struct{}),
+		over:    make(chan struct{}),
+		arrived: pace.NewSignal(),
+		room:    pace.NewSignal(),
 	}
 	l.all[feed.ID] = s
 	return s, nil

@@ -119,7 +119,9 @@ func TestMessagesArriveInOrderWithTheirPlaces(t *testing.T) {
 			go func() {
 				defer close(sent)
 				for i := range count {
-					s, err := p.Send(t.Context(), mqtt.Publish{Topic: "a", Payload: fmt.Append(nil, i), QoS: byte(i % 3)})
+					s, err := p.Send(t.Context(), mqtt.Publish{
+						Topic: "a", Payload: fmt.Append(nil, i), QoS: byte(i % 3),
+					})
 					if err != nil {
 						t.Errorf("send: %v", err)
 						return

@@ -113,7 +113,8 @@ func (c *Client) answered(id uint16, answer mqtt.Packet) error {
 // the string is about an instruction.
 func refusal(packet mqtt.Type, code mqtt.ReasonCode, text string, properties mqtt.UserProperties) *RefusedError {
 	e := &RefusedError{Packet: packet, Code: code}
-	vague := code == mqtt.ImplementationSpecificError || code == mqtt.UnspecifiedError || code == mqtt.TopicFilterInvalid
+	vague := code == mqtt.ImplementationSpecificError || code == mqtt.UnspecifiedError ||
+		code == mqtt.TopicFilterInvalid
 	if vague || strings.HasPrefix(text, "foxmq-") {
 		e.Reason = text
 		e.Failed, e.Found = properties.Get("foxmq-failed"), TakePosition(&mqtt.Forwarded{UserProperties: properties})

@@ -407,7 +407,11 @@ func (s *Subscriber) subscribe(ctx context.Context, c *Client) error {
 	if s.feed.Senders {
 		properties = properties.Add(senderProperty, "1")
 	}
-	p := &mqtt.Subscribe{SubscriptionID: s.feed.ID, Subscriptions: slices.Clone(s.feed.Filters), UserProperties: properties}
+	p := &mqtt.Subscribe{
+		SubscriptionID: s.feed.ID,
+		Subscriptions:  slices.Clone(s.feed.Filters),
+		UserProperties: properties,
+	}
 	if s.feed.From != "" {
 		p.UserProperties = s.addStart(slices.Clip(p.UserProperties))
 	}
@@ -421,7 +425,8 @@ func (s *Subscriber) subscribe(ctx context.Context, c *Client) error {
 	}
 	err := c.SubscribeTo(ctx, p)
 	var refused *RefusedError
-	if s.feed.Positions && s.feed.From == "" && errors.As(err, &refused) && refused.Code == mqtt.ImplementationSpecificError {
+	if s.feed.Positions && s.feed.From == "" && errors.As(err, &refused) &&
+		refused.Code == mqtt.ImplementationSpecificError {
 		p.UserProperties = properties // retry without positions: an older cluster refuses them for persistent sessions
 		err = c.SubscribeTo(ctx, p)
 	}

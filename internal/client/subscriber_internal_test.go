@@ -9,7 +9,12 @@ import (
 // TestWhatAnEndedConnectionHasReadChangesNothing: its goroutine may still deliver when the next
 // connection does so, too.
 func TestWhatAnEndedConnectionHasReadChangesNothing(t *testing.T) {
-	s := &Subscriber{persistent: true, arrived: make(chan struct{}, 1), room: make(chan struct{}, 1), open: map[uint16]*Received{}}
+	s := &Subscriber{
+		persistent: true,
+		arrived:    make(chan struct{}, 1),
+		room:       make(chan struct{}, 1),
+		open:       map[uint16]*Received{},
+	}
 	first, second := &Client{}, &Client{}
 	message := func(id uint16) *mqtt.Publish { return &mqtt.Publish{PacketID: id, QoS: 1} }
 	s.enqueue(t.Context(), first, message(1))
@@ -32,7 +37,13 @@ func TestAnOldPacketIDHidesNoNewMessage(t *testing.T) {
 		"another holder": func(s *Subscriber, _ *Client) { s.standBy() },
 		"a new session":  func(s *Subscriber, c *Client) { _ = s.begin(t.Context(), c) },
 	} {
-		s := &Subscriber{persistent: true, arrived: make(chan struct{}, 1), room: make(chan struct{}, 1), ready: make(chan struct{}), open: map[uint16]*Received{}}
+		s := &Subscriber{
+			persistent: true,
+			arrived:    make(chan struct{}, 1),
+			room:       make(chan struct{}, 1),
+			ready:      make(chan struct{}),
+			open:       map[uint16]*Received{},
+		}
 		c := &Client{connack: &mqtt.Connack{}}
 		handle(t, s, &mqtt.Publish{PacketID: 1, QoS: 1}).Ack()
 		lose(s, c)
@@ -53,12 +64,24 @@ func handle(t *testing.T, s *Subscriber, p *mqtt.Publish) *Received {
 
 func TestOnlyTheSameMessageIsSkippedWhenAPacketIDComesAgain(t *testing.T) {
 	message := func(m [3]string) *mqtt.Publish {
-		return &mqtt.Publish{PacketID: 1, QoS: 1, Dup: true, Topic: m[0], Payload: []byte(m[1]), Forward: mqtt.UserProperties{}.Add("foxmq-index", m[2])}
+		return &mqtt.Publish{
+			PacketID: 1,
+			QoS:      1,
+			Dup:      true,
+			Topic:    m[0],
+			Payload:  []byte(m[1]),
+			Forward:  mqtt.UserProperties{}.Add("foxmq-index", m[2]),
+		}
 	}
 	first := [3]string{"a", "x", "1"}
 	for _, second := range [][3]string{first, {"b", "x", "1"}, {"a", "y", "1"}, {"a", "x", "65536"}} {
 		for _, acked := range []bool{false, true} {
-			s := &Subscriber{persistent: true, arrived: make(chan struct{}, 1), room: make(chan struct{}, 1), open: map[uint16]*Received{}}
+			s := &Subscriber{
+				persistent: true,
+				arrived:    make(chan struct{}, 1),
+				room:       make(chan struct{}, 1),
+				open:       map[uint16]*Received{},
+			}
 			if r := handle(t, s, message(first)); acked {
 				r.Ack()
 			}

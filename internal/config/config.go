@@ -125,7 +125,8 @@ func ChangeLive(settings any, values map[string]string) error {
 		case i < 0:
 			errs = append(errs, fmt.Errorf("unknown setting %.80q: GET /v1/settings lists the names", name))
 		case all[i].tag.Get("live") == "":
-			errs = append(errs, fmt.Errorf("%s cannot be changed while the node runs: set it in %s, and restart", name, SettingsFile))
+			errs = append(errs,
+				fmt.Errorf("%s cannot be changed while the node runs: set it in %s, and restart", name, SettingsFile))
 		default:
 			if err := all[i].Set(values[name]); err != nil {
 				errs = append(errs, fmt.Errorf("%s: %w", name, err))

@@ -41,7 +41,8 @@ func parseAddr(s string) (any, error) {
 
 // parseName reads a host name or an IP address by which clients reach this node.
 func parseName(s string) (any, error) {
-	if s == "" || len(s) > 253 || strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' || r == ',' }) {
+	if s == "" || len(s) > 253 ||
+		strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' || r == ',' }) {
 		return "", errors.New("want a host name or an IP address")
 	}
 	return s, nil
@@ -112,7 +113,9 @@ func ParseRetention(s string) (age time.Duration, size int64, err error) {
 			ok = true
 		}
 		if !ok || err != nil {
-			return 0, 0, errors.New("want a time from 1s, a size from 1MiB, or both, with units: 24h, 10GiB or 7d,500MiB; or off")
+			return 0, 0, errors.New(
+				"want a time from 1s, a size from 1MiB, or both, with units: 24h, 10GiB or 7d,500MiB; or off",
+			)
 		}
 	}
 	return age, size, nil
@@ -159,7 +162,8 @@ func Token(token, file string) (string, error) {
 	return token, nil
 }
 
-var errNoToken = fmt.Errorf("want a token of %d to %d characters, such as openssl rand -hex 32 writes", minToken, maxToken)
+var errNoToken = fmt.Errorf("want a token of %d to %d characters, such as openssl rand -hex 32 writes",
+	minToken, maxToken)
 
 // parseToken accepts an empty text, or a token that fits into an HTTP header as one word.
 func parseToken(s string) (any, error) {

@@ -31,7 +31,9 @@ func TestTokenIsThatOfTheFlagOrTheFile(t *testing.T) {
 		"text":               {given{token: goodToken}, goodToken},
 		"file":               {given{file: write(t, goodToken)}, goodToken},
 		"file with line end": {given{file: write(t, goodToken+"\r\n")}, goodToken},
-		"longest":            {given{file: write(t, strings.Repeat("x", maxToken)+"\r\n")}, strings.Repeat("x", maxToken)},
+		"longest": {
+			given{file: write(t, strings.Repeat("x", maxToken)+"\r\n")}, strings.Repeat("x", maxToken),
+		},
 	} {
 		if got, err := Token(test.admin.token, test.admin.file); got != test.want || err != nil {
 			t.Errorf("%s: got %q, %v", name, got, err)

@@ -45,7 +45,8 @@ func parseBytes(s string, least, most int64) (int64, error) {
 	most = min(most, math.MaxInt) // int may have only 32 bits
 	n, err := ParseSize(s)
 	if err != nil || n < least || n > most {
-		return 0, fmt.Errorf("want a size from %s to %s, such as 65536 or 64KiB", formatSize(int(least)), formatSize(int(most)))
+		return 0, fmt.Errorf("want a size from %s to %s, such as 65536 or 64KiB",
+			formatSize(int(least)), formatSize(int(most)))
 	}
 	return n, nil
 }
@@ -83,7 +84,8 @@ func ParseTime(s string, least, most time.Duration) (time.Duration, error) {
 	ns, err := parseDuration(s)
 	d := time.Duration(ns)
 	if err != nil || d < least || d > most {
-		return 0, fmt.Errorf("want a time from %s to %s, such as 90, 90s or 7d", formatDuration(least), formatDuration(most))
+		return 0, fmt.Errorf("want a time from %s to %s, such as 90, 90s or 7d",
+			formatDuration(least), formatDuration(most))
 	}
 	return d, nil
 }

@@ -64,7 +64,9 @@ func TestTally(t *testing.T) {
 
 // TestLateCandidate shows when a candidate is elected and when it is late.
 func TestLateCandidate(t *testing.T) {
-	for highest, want := range map[int64]fame{NegInf: undecided, 7: undecided, 8: undecided, 9: notFamous, 10: notFamous} {
+	for highest, want := range map[int64]fame{
+		NegInf: undecided, 7: undecided, 8: undecided, 9: notFamous, 10: notFamous,
+	} {
 		var l election
 		l.reset(7)
 		l.highest = highest

@@ -20,7 +20,9 @@ func (e *Engine) Tips(creator int) (tips []event.Tip) {
 		}
 		tips = append(tips, event.Tip{Creator: creator, Seq: ev.Seq, ID: ev.ID()})
 	}
-	slices.SortFunc(tips, func(a, b event.Tip) int { return cmp.Or(cmp.Compare(a.Seq, b.Seq), bytes.Compare(a.ID[:], b.ID[:])) })
+	slices.SortFunc(tips, func(a, b event.Tip) int {
+		return cmp.Or(cmp.Compare(a.Seq, b.Seq), bytes.Compare(a.ID[:], b.ID[:]))
+	})
 	return tips
 }
 

@@ -101,7 +101,8 @@ func Restore(cfg Config, s Snapshot) (*Engine, error) {
 // find returns the vertices of a snapshot's judges.
 func (e *Engine) find(ids []event.ID) ([]handle, error) {
 	if (len(ids) == 0) != (len(e.births) == 0) {
-		return nil, fmt.Errorf("%d judges, but %d birth rounds; either both or neither must be 0", len(ids), len(e.births))
+		return nil, fmt.Errorf("%d judges, but %d birth rounds; either both or neither must be 0",
+			len(ids), len(e.births))
 	}
 	judges := make([]handle, len(ids))
 	for i, id := range ids {

@@ -14,7 +14,8 @@ import (
 
 var (
 	seedFlag   = flag.Uint64("seed", 0, "run the march of this seed only")
-	graphsFlag = flag.Int("graphs", 0, "run the marches of the seeds 1 to this; 0 means as many as fit into ten seconds")
+	graphsFlag = flag.Int("graphs", 0,
+		"run the marches of the seeds 1 to this; 0 means as many as fit into ten seconds")
 )
 
 // marches is how many seeds the tests of the two rules run.
@@ -155,7 +156,8 @@ func TestUnanimousEqualsTally(t *testing.T) {
 	for seed := uint64(1); seed <= marches(); seed++ {
 		c, err := tempt(seed, consensus.NoMutation)
 		if err != nil {
-			t.Fatalf("seed %d: %v\nrepeat: go test ./internal/consensus -run '^%s$' -seed=%d", seed, err, t.Name(), seed)
+			t.Fatalf("seed %d: %v\nrepeat: go test ./internal/consensus -run '^%s$' -seed=%d",
+				seed, err, t.Name(), seed)
 		}
 		sum.rounds += c.rounds
 		sum.early += c.early

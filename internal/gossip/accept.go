@@ -77,7 +77,13 @@ func (p *peer) answerHello(ctx context.Context, conn *quic.Conn) error {
 	if err = p.check(theirs, conn); err != nil {
 		return err
 	}
-	p.offer(&link{conn: conn, stream: stream, instance: theirs.Instance, generation: theirs.Generation, dialler: p.rank})
+	p.offer(&link{
+		conn:       conn,
+		stream:     stream,
+		instance:   theirs.Instance,
+		generation: theirs.Generation,
+		dialler:    p.rank,
+	})
 	return nil
 }
 

@@ -129,7 +129,9 @@ func (c Config) Validate() error {
 	case c.KeepAlive < 0 || c.IdleTimeout < 2*c.KeepAlive:
 		return errors.New("idle timeout must be at least twice the keep-alive period")
 	case c.HandshakeTimeout < 0 || c.Penalty < 0 || c.MaxPenalty < c.Penalty:
-		return errors.New("handshake timeout and penalty must not be negative, and the maximum penalty must not be below the penalty")
+		return errors.New(
+			"handshake timeout and penalty must not be negative, and the maximum penalty must not be below the penalty",
+		)
 	case c.ServeRate < 0 || c.StallTimeout < 0:
 		return errors.New("serve rate and stall timeout must not be negative")
 	}

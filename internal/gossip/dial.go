@@ -183,7 +183,8 @@ func resolve(ctx context.Context, addr string, local net.Addr) ([]netip.AddrPort
 	if len(ips) == 0 { // happens for .onion names, for which Go asks no DNS server
 		return nil, fmt.Errorf("%s has no address", host)
 	}
-	return container.Map(ips, func(ip netip.Addr) netip.AddrPort { return netip.AddrPortFrom(ip.Unmap(), uint16(port)) }), nil
+	return container.Map(ips,
+		func(ip netip.Addr) netip.AddrPort { return netip.AddrPortFrom(ip.Unmap(), uint16(port)) }), nil
 }
 
 // family returns the network for looking up names, for a socket bound to the local address.

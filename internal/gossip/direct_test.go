@@ -36,8 +36,13 @@ func TestAHugeReceiveWindowDoesNotLiftTheQueueLimit(t *testing.T) {
 	peer := &muteSocket{PacketConn: socket}
 	transport := &quic.Transport{Conn: peer}
 	t.Cleanup(func() { transport.Close(); socket.Close() })
-	conn, err := transport.Dial(t.Context(), n.cfg.Conn.LocalAddr(), tlsutil.Mutual(cert, protocols, func(tlsutil.Peer) error { return nil }),
-		&quic.Config{InitialStreamReceiveWindow: window, InitialConnectionReceiveWindow: window, MaxIdleTimeout: 10 * patience})
+	conn, err := transport.Dial(t.Context(), n.cfg.Conn.LocalAddr(),
+		tlsutil.Mutual(cert, protocols, func(tlsutil.Peer) error { return nil }),
+		&quic.Config{
+			InitialStreamReceiveWindow:     window,
+			InitialConnectionReceiveWindow: window,
+			MaxIdleTimeout:                 10 * patience,
+		})
 	kit.Must(t, err)
 	say(t, conn, greeting(n, func(*hello) {}))
 	n.awaitConnected(t, 1)

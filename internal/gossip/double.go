@@ -86,7 +86,8 @@ func (t *Transport) isSelf(who tlsutil.Peer) bool {
 // reportDouble logs and records another process that has proved this node's key.
 func (t *Transport) reportDouble(who tlsutil.Peer, remote net.Addr) {
 	t.doubles.record(remote.String())
-	t.doubles.notice.error(t.log, doubleFound, append(t.describe(who, remote), zap.Int("member", t.home.Load().Number))...)
+	t.doubles.notice.error(t.log, doubleFound,
+		append(t.describe(who, remote), zap.Int("member", t.home.Load().Number))...)
 }
 
 const doubleFound = "another node uses this node's key; stop one of the two"

@@ -151,7 +151,9 @@ func TestSomebodyElseAtTheOwnAddressIsNamed(t *testing.T) {
 	members, sockets := newMembers(t, 2)
 	book := newBook(members)
 	other := run(t, setup{Book: book, Self: 1, Config: Config{Key: members[1].key, Conn: sockets[1]}})
-	n := run(t, setup{Book: at(book, 0, members[1].addr), Config: Config{Cluster: book, Key: members[0].key, Conn: sockets[0]}})
+	n := run(t, setup{
+		Book: at(book, 0, members[1].addr), Config: Config{Cluster: book, Key: members[0].key, Conn: sockets[0]},
+	})
 	got := fields(n.awaitLog(t, "this node's address answers with another key"))
 	if got["remote_addr"] != members[1].addr || got["peer_key"] != addressbook.Fingerprint(&members[1].key.PublicKey) {
 		t.Errorf("logged %v", got)

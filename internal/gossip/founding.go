@@ -31,7 +31,8 @@ type FoundedError struct {
 }
 
 func (e *FoundedError) Error() string {
-	return fmt.Sprintf("the cluster was founded with another address book, %x: start again with its identity", e.Book.Hash())
+	return fmt.Sprintf("the cluster was founded with another address book, %x: start again with its identity",
+		e.Book.Hash())
 }
 
 // foundingRequest asks a peer for the founding book. The answer is one byte (1 if the peer has
@@ -110,7 +111,9 @@ func (p *peer) serveFoundingBook(conn *quic.Conn) {
 
 // askFoundingBook asks the peer for its founding book and whether it has events. The book must have
 // the hash that the peer's hello named. The error wraps errAnswer if the answer is malformed.
-func (p *peer) askFoundingBook(conn *quic.Conn, hash [sha256.Size]byte) (book *addressbook.Book, holds bool, err error) {
+func (p *peer) askFoundingBook(
+	conn *quic.Conn, hash [sha256.Size]byte,
+) (book *addressbook.Book, holds bool, err error) {
 	ctx, cancel := context.WithTimeout(conn.Context(), p.t.exchangeTimeout(conn))
 	defer cancel()
 	a, err := sendRequest(ctx, conn, []byte(foundingRequest))
@@ -127,7 +130,8 @@ func (p *peer) askFoundingBook(conn *quic.Conn, hash [sha256.Size]byte) (book *a
 
 func decodeFounding(b []byte, hash [sha256.Size]byte) (book *addressbook.Book, holds bool, err error) {
 	if len(b) == 0 || len(b) > maxFounding || b[0] > 1 || sha256.Sum256(b[1:]) != hash {
-		return nil, false, fmt.Errorf("%w: the address book differs from the one that the peer's hello named", errAnswer)
+		return nil, false, fmt.Errorf("%w: the address book differs from the one that the peer's hello named",
+			errAnswer)
 	}
 	book, err = addressbook.Decode(b[1:])
 	if err != nil {
@@ -141,7 +145,8 @@ func decodeFounding(b []byte, hash [sha256.Size]byte) (book *addressbook.Book, h
 func (p *peer) recordFoundingBook(book *addressbook.Book, holds bool) {
 	t := p.t
 	if err := book.CompareKeys(t.cfg.Cluster); err != nil {
-		p.notices.founding.warn(p.log(), "peer's cluster has other members than this node's address book", zap.Error(err))
+		p.notices.founding.warn(p.log(), "peer's cluster has other members than this node's address book",
+			zap.Error(err))
 		return
 	}
 	hash, needed := book.Hash(), t.credible()

@@ -73,7 +73,11 @@ func newTown(t *testing.T, n int) *town {
 
 // config returns the configuration of a member that knows the cluster and has events.
 func (c *town) config(self int) setup {
-	return setup{Book: c.now, Self: self, Config: Config{Cluster: c.founding, Key: c.members[self].key, Listen: c.members[self].addr}}
+	return setup{
+		Book:   c.now,
+		Self:   self,
+		Config: Config{Cluster: c.founding, Key: c.members[self].key, Listen: c.members[self].addr},
+	}
 }
 
 // TestANodeWithoutDataLearnsWhatItsClusterIs: enough members send it the founding book, and it

@@ -174,7 +174,9 @@ func prepare(tb testing.TB, cfg setup) *node {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	t.SetRoster(Roster{Domain: cfg.Cluster.Domain(), Peers: peers, Members: len(peers), Handler: cfg.Handler, Server: cfg.Server})
+	t.SetRoster(Roster{
+		Domain: cfg.Cluster.Domain(), Peers: peers, Members: len(peers), Handler: cfg.Handler, Server: cfg.Server,
+	})
 	return &node{Transport: t, recorder: r, cfg: cfg, logs: logs}
 }
 
@@ -289,7 +291,8 @@ func exchange(tb testing.TB, from, to *node, m *event.Message) *event.Message {
 		case <-again.C:
 			from.Send(to.cfg.Self, m)
 		case <-deadline:
-			tb.Fatalf("no message from %d to %d; logs: %v, %v", from.cfg.Self, to.cfg.Self, from.logs.All(), to.logs.All())
+			tb.Fatalf("no message from %d to %d; logs: %v, %v",
+				from.cfg.Self, to.cfg.Self, from.logs.All(), to.logs.All())
 		}
 	}
 }

@@ -81,7 +81,8 @@ func FuzzPeer(f *testing.F) {
 			}
 			return
 		}
-		t.Errorf("after messages %x and request %x: forgotten %d times, want code %d", messages, request, closeAttempts, want)
+		t.Errorf("after messages %x and request %x: forgotten %d times, want code %d",
+			messages, request, closeAttempts, want)
 	})
 }
 

@@ -30,7 +30,11 @@ func TestAClusterIsKnownByItsFoundingBook(t *testing.T) {
 	founding := at(book, 0, "founder:1")
 	nodes := []*node{
 		run(t, setup{Book: book, Self: 0, Config: Config{Cluster: founding, Key: members[0].key, Conn: sockets[0]}}),
-		run(t, setup{Book: at(book, 0, deadAddr(t)), Self: 1, Config: Config{Cluster: founding, Key: members[1].key, Conn: sockets[1]}}),
+		run(t, setup{
+			Book:   at(book, 0, deadAddr(t)),
+			Self:   1,
+			Config: Config{Cluster: founding, Key: members[1].key, Conn: sockets[1]},
+		}),
 		run(t, setup{Book: book, Self: 2, Config: Config{Key: members[2].key, Conn: sockets[2]}}),
 	}
 	sent := &event.Message{Events: []*event.Event{newEvent(t, founding, 1)}}
@@ -54,8 +58,10 @@ func TestAMovedPeerIsDialledAtOnce(t *testing.T) {
 		book := newBook(members)
 		lost := at(book, 1, "10.0.0.99:19793")
 		n := run(t, setup{
-			Book:   lost,
-			Config: Config{Cluster: book, Key: members[0].key, Conn: w.socket(t, members[0].addr), MaxBackoff: 5 * time.Second},
+			Book: lost,
+			Config: Config{
+				Cluster: book, Key: members[0].key, Conn: w.socket(t, members[0].addr), MaxBackoff: 5 * time.Second,
+			},
 		})
 		run(t, setup{ // it cannot find the other
 			Book: at(book, 0, "10.0.0.98:19793"), Self: 1,
@@ -176,10 +182,16 @@ func TestNamesAreLookedUpAtEachAttempt(t *testing.T) {
 	}
 	members[1].addr = "member.test:" + port
 	book := newBook(members)
-	n := run(t, setup{Book: book, Config: Config{Key: members[0].key, Conn: sockets[0], HandshakeTimeout: patience / 100}})
+	n := run(t, setup{
+		Book: book, Config: Config{Key: members[0].key, Conn: sockets[0], HandshakeTimeout: patience / 100},
+	})
 	defer n.stop()
 	n.awaitLog(t, "peer cannot be reached")
 	there.Store(true)
-	defer run(t, setup{Book: at(book, 0, deadAddr(t)), Self: 1, Config: Config{Cluster: book, Key: members[1].key, Conn: sockets[1]}}).stop()
+	defer run(t, setup{
+		Book:   at(book, 0, deadAddr(t)),
+		Self:   1,
+		Config: Config{Cluster: book, Key: members[1].key, Conn: sockets[1]},
+	}).stop()
 	n.awaitConnected(t, 1)
 }

@@ -46,7 +46,8 @@ const (
 
 // frameSize returns an upper bound of the frame's length without encoding the message.
 func frameSize(m *event.Message) int {
-	size := frameHeader + epochSize + 1 + 4*shortVarint + len(m.Tips)*tipSize + len(m.Want)*idSize + len(m.Votes)*voteSize
+	size := frameHeader + epochSize + 1 + 4*shortVarint + len(m.Tips)*tipSize +
+		len(m.Want)*idSize + len(m.Votes)*voteSize
 	size += 2*longVarint + 1 // Limit, Capacity and Stalled
 	for _, e := range m.Events {
 		size += eventSize + len(e.Parents)*parentSize + len(e.Payload)

@@ -81,6 +81,7 @@ func (t *Transport) noticeOutdated(client *tls.ClientHelloInfo) {
 	offered := client.SupportedProtos
 	if t.raised.Load() && slices.Contains(offered, protocol2) && !slices.Contains(offered, protocol3) {
 		remote := client.Conn.RemoteAddr()
-		t.tooOld.warn(t.log, tooOld, zap.Stringer("remote_addr", remote), zap.Int("peer", t.whoseAddress(addrPort(remote))))
+		t.tooOld.warn(t.log, tooOld, zap.Stringer("remote_addr", remote),
+			zap.Int("peer", t.whoseAddress(addrPort(remote))))
 	}
 }

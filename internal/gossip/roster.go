@@ -198,7 +198,9 @@ func (t *Transport) Move(book *addressbook.Book) {
 }
 
 func (p *peer) locate(m membership.Member) {
-	p.location.Store(&location{m.Number, m.Addr, p.t.log.With(zap.Int("peer", m.Number), zap.String("peer_addr", m.Addr))})
+	p.location.Store(&location{
+		m.Number, m.Addr, p.t.log.With(zap.Int("peer", m.Number), zap.String("peer_addr", m.Addr)),
+	})
 }
 
 // move sets the peer's address, aborts an attempt to reach the old one, and dials again.

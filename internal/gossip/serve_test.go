@@ -26,7 +26,10 @@ func TestAnswersKeepToTheRateAndMessagesPassThem(t *testing.T) {
 			_, err := answer.Write(make([]byte, size))
 			return err
 		})
-		nodes := []*node{w.start(t, members, 0), w.startWith(t, members, 1, setup{Server: server, Config: Config{ServeRate: rate}})}
+		nodes := []*node{
+			w.start(t, members, 0),
+			w.startWith(t, members, 1, setup{Server: server, Config: Config{ServeRate: rate}}),
+		}
 		nodes[0].awaitConnected(t, 1)
 		nodes[1].awaitConnected(t, 0)
 		time.Sleep(time.Minute)

@@ -69,7 +69,9 @@ func again(t *testing.T, old *node, members []member) *node {
 	t.Helper()
 	old.stop()
 	self := old.cfg.Self
-	return run(t, setup{Book: old.cfg.Book, Self: self, Config: Config{Key: members[self].key, Listen: members[self].addr}})
+	return run(t, setup{
+		Book: old.cfg.Book, Self: self, Config: Config{Key: members[self].key, Listen: members[self].addr},
+	})
 }
 
 // TestAMemberComesBackThroughAThrong: strangers have used up the general allowance of both nodes.
@@ -166,7 +168,9 @@ func TestARefusedConnectionIsNotCountedAsReserved(t *testing.T) {
 	transport.entrance.init() // without resize, there is no general capacity
 	transport.view.Store(&View{roster: Roster{Members: 1}, peers: []*peer{{seen: from}}})
 	for range reservedOpen + 2 {
-		_, _ = transport.admit(context.Background(), &quic.ClientInfo{RemoteAddr: net.UDPAddrFromAddrPort(from), AddrVerified: true})
+		_, _ = transport.admit(context.Background(), &quic.ClientInfo{
+			RemoteAddr: net.UDPAddrFromAddrPort(from), AddrVerified: true,
+		})
 	}
 	reserved, refused := transport.reserved.Load(), transport.turnedAway.Load()
 	if reserved != reservedOpen || refused != 2 {

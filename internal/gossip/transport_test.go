@@ -97,7 +97,8 @@ func TestOtherAddressBookIsRefusedAndLoggedOnBothSides(t *testing.T) {
 	for i, n := range nodes {
 		got := fields(n.awaitLog(t, "peer has another address book"))
 		mine, theirs := n.cfg.Book.Hash(), nodes[1-i].cfg.Book.Hash()
-		if got["address_book"] != hex.EncodeToString(mine[:]) || got["peer_address_book"] != hex.EncodeToString(theirs[:]) {
+		if got["address_book"] != hex.EncodeToString(mine[:]) ||
+			got["peer_address_book"] != hex.EncodeToString(theirs[:]) {
 			t.Errorf("member %d does not log both hashes: %v", i, got)
 		}
 		if got["peer"] != int64(1-i) || got["peer_addr"] != n.cfg.Book.Members[1-i].Addr || got["remote_addr"] == nil {

@@ -29,7 +29,12 @@ type world struct {
 }
 
 func newWorld(delay time.Duration) *world {
-	return &world{delay: delay, busy: map[string]time.Time{}, sockets: map[string]simnet.PacketReceiver{}, cut: map[string]bool{}}
+	return &world{
+		delay:   delay,
+		busy:    map[string]time.Time{},
+		sockets: map[string]simnet.PacketReceiver{},
+		cut:     map[string]bool{},
+	}
 }
 
 // AddNode implements simnet.Router.

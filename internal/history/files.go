@@ -165,7 +165,8 @@ func (s *Store) drop(g *segment) bool {
 // dropDamaged removes a segment that cannot be used, and logs the error. The caller holds s.disk.
 func (s *Store) dropDamaged(g *segment, err error) {
 	if s.drop(g) {
-		s.cfg.Log.Warn("segment of the history is unusable; removed it", zap.Uint64("first", g.first), zap.Uint64("last", g.last), zap.Error(err))
+		s.cfg.Log.Warn("segment of the history is unusable; removed it",
+			zap.Uint64("first", g.first), zap.Uint64("last", g.last), zap.Error(err))
 		s.count(&s.counts.Lost, 1)
 	}
 }

@@ -179,7 +179,8 @@ func (s *Store) postpone(gap Range, g *segment, err error) {
 	s.notify()
 	s.mu.Unlock()
 	if unavailable && !was && gap.First > 1 {
-		s.cfg.Log.Warn("cannot fill a gap in the history", zap.Uint64("first", gap.First), zap.Uint64("last", gap.Last), zap.Error(err))
+		s.cfg.Log.Warn("cannot fill a gap in the history",
+			zap.Uint64("first", gap.First), zap.Uint64("last", gap.Last), zap.Error(err))
 	}
 }
 
@@ -214,7 +215,8 @@ func (f *Filler) fill(ctx context.Context, gap Range, above *segment) error {
 		case err != nil:
 			f.store.count(&f.store.counts.Refused, 1)
 			if above.firstFailure.IsZero() && !errors.Is(err, errWithheld) {
-				f.store.cfg.Log.Warn("history from a member is refused", zap.Int("member", member), zap.Uint64("last", gap.Last), zap.Error(err))
+				f.store.cfg.Log.Warn("history from a member is refused",
+					zap.Int("member", member), zap.Uint64("last", gap.Last), zap.Error(err))
 			}
 		}
 	}

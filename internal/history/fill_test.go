@@ -196,7 +196,8 @@ func TestEveryAlteredByteOfAPieceIsRefused(t *testing.T) {
 	for i := range p.Data {
 		altered := bytes.Clone(p.Data)
 		altered[i] ^= 1
-		if check(p.First, altered) == nil || check(p.First, p.Data[:i]) == nil || uint64(i+1) != p.First && check(uint64(i+1), p.Data) == nil {
+		if check(p.First, altered) == nil || check(p.First, p.Data[:i]) == nil ||
+			uint64(i+1) != p.First && check(uint64(i+1), p.Data) == nil {
 			t.Errorf("byte %d", i)
 		}
 	}

@@ -42,7 +42,9 @@ func newStream(t testing.TB, configs ...Config) *stream {
 	s.m.Trust(func(*event.LevelPromise) bool { return true })
 	s.apply(&replica.Connect{Connection: 1, ClientID: "c"})
 	s.until(plain - 1)
-	s.apply(&replica.Rise{Level: level.Highest, Promises: []event.LevelPromise{{Level: level.Highest, Time: at(plain)}}})
+	s.apply(&replica.Rise{
+		Level: level.Highest, Promises: []event.LevelPromise{{Level: level.Highest, Time: at(plain)}},
+	})
 	return s
 }
 
@@ -81,7 +83,9 @@ func (s *stream) payload(index uint64) []byte {
 // until publishes up to an index, on the topics t/0 and t/1 in turn.
 func (s *stream) until(last uint64) {
 	for i := s.m.Index() + 1; i <= last; i++ {
-		s.apply(&replica.Publish{Connection: 1, Message: replica.Message{Topic: fmt.Sprint("t/", i%2), Payload: s.payload(i)}})
+		s.apply(&replica.Publish{
+			Connection: 1, Message: replica.Message{Topic: fmt.Sprint("t/", i%2), Payload: s.payload(i)},
+		})
 	}
 }
 
@@ -100,7 +104,8 @@ func (s *stream) expect(store *Store, from uint64) (erased int) {
 			for _, item := range e.Items {
 				if item.Erased {
 					erased++
-				} else if item.Kind == leaf.Message && index <= plain && !bytes.HasPrefix(item.Payload, fmt.Appendf(nil, "<%d>", index)) {
+				} else if item.Kind == leaf.Message && index <= plain &&
+					!bytes.HasPrefix(item.Payload, fmt.Appendf(nil, "<%d>", index)) {
 					s.t.Fatalf("index %d: payload %q", index, item.Payload)
 				}
 			}

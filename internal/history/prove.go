@@ -47,7 +47,8 @@ type prover struct {
 // edge returns the tree's edge before an index, and caches the tree nodes that it computes on
 // the way.
 func (p *prover) edge(index uint64) (edge merkle.Edge) {
-	if p.err == nil && (index < p.segment.first || index > p.segment.last+1 || index == p.segment.first && p.edges != nil) {
+	if p.err == nil &&
+		(index < p.segment.first || index > p.segment.last+1 || index == p.segment.first && p.edges != nil) {
 		p.segment, p.err = p.store.load(index - 1)
 	}
 	if p.err == nil {

@@ -151,7 +151,9 @@ func (s *Store) MayExist(p MessageID) bool {
 	if err != nil {
 		return !errors.Is(err, ErrNotYet)
 	}
-	return slices.ContainsFunc(e.Items, func(i leaf.Item) bool { return i.Kind == leaf.Message && i.Number == p.Number })
+	return slices.ContainsFunc(e.Items, func(i leaf.Item) bool {
+		return i.Kind == leaf.Message && i.Number == p.Number
+	})
 }
 
 // Message returns a copy of an item's message, or nil if its payload was erased or was not stored.

@@ -53,7 +53,12 @@ func NewRestore(m *replica.Machine, old, dir string) *Restore {
 // open opens a store without limits on age or size. It excludes the same topics as a node with
 // these settings.
 func (s Settings) open(dir string) *Store {
-	cfg := Config{Dir: dir, Except: s.Except, Held: func(m *replica.Machine) uint64 { return m.Bridges().Held }, Bridged: (*replica.Machine).Bridged}
+	cfg := Config{
+		Dir:     dir,
+		Except:  s.Except,
+		Held:    func(m *replica.Machine) uint64 { return m.Bridges().Held },
+		Bridged: (*replica.Machine).Bridged,
+	}
 	if s.Keep != "" {
 		cfg.Age = math.MaxInt64
 	}

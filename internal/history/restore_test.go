@@ -68,7 +68,10 @@ func expectRanges(t *testing.T, what string, got []Range, want ...Range) {
 // holding is a configuration with room for everything, which keeps the backlog of bridges.
 func holding(except ...string) Config {
 	return Config{
-		Size: 1 << 20, Except: except, Bridged: (*replica.Machine).Bridged, Held: func(m *replica.Machine) uint64 { return m.Bridges().Held },
+		Size:    1 << 20,
+		Except:  except,
+		Bridged: (*replica.Machine).Bridged,
+		Held:    func(m *replica.Machine) uint64 { return m.Bridges().Held },
 	}
 }
 
@@ -180,7 +183,8 @@ func TestLaterErasureOutlivesRestore(t *testing.T) {
 	for _, export := range [][]byte{all, nil} {
 		store, c := restored(t, m, export, saved(t, from))
 		data := stored(t, store)
-		if bytes.Contains(data, s.payload(100)) || !bytes.Contains(data, s.payload(101)) || !slices.Equal(c.Erased, []uint64{100}) {
+		if bytes.Contains(data, s.payload(100)) || !bytes.Contains(data, s.payload(101)) ||
+			!slices.Equal(c.Erased, []uint64{100}) {
 			t.Errorf("with an export of %d bytes: wrong payloads, or %v are reported", len(export), c.Erased)
 		}
 	}

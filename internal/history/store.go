@@ -122,7 +122,8 @@ func (s *Store) Keeps() bool { return s.cfg.Age > 0 || s.cfg.Size > 0 }
 
 // LeavesOut reports whether a topic is excluded from the history that subscribers can read.
 func (s *Store) LeavesOut(name string) bool {
-	return !s.Keeps() || slices.ContainsFunc(s.cfg.Except, func(filter string) bool { return topic.Match(filter, name) })
+	return !s.Keeps() ||
+		slices.ContainsFunc(s.cfg.Except, func(filter string) bool { return topic.Match(filter, name) })
 }
 
 // needs reports whether the payloads of a topic are stored.
@@ -139,7 +140,9 @@ var ErrNotYet = errors.New("this node has not reached that index yet")
 // search returns the slice index of the first segment that ends at the stream index or later. The
 // caller holds mu.
 func (s *Store) search(index uint64) int {
-	i, _ := slices.BinarySearchFunc(s.segments, index, func(g *segment, index uint64) int { return cmp.Compare(g.last, index) })
+	i, _ := slices.BinarySearchFunc(s.segments, index, func(g *segment, index uint64) int {
+		return cmp.Compare(g.last, index)
+	})
 	return i
 }
 

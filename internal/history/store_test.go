@@ -44,7 +44,12 @@ func TestReadAndProveFromAnyIndex(t *testing.T) {
 }
 
 func TestIndexesGivenAnew(t *testing.T) {
-	for _, c := range []struct{ fork, checkpoint, first uint64 }{{700, 700, 1}, {plain, plain, 1}, {1500, 1500, 1}, {600, 900, 901}} {
+	for _, c := range []struct{ fork, checkpoint, first uint64 }{
+		{700, 700, 1},
+		{plain, plain, 1},
+		{1500, 1500, 1},
+		{600, 900, 901},
+	} {
 		old := newStream(t, small)
 		old.until(1500)
 		old.stores[0].flush(true)
@@ -104,7 +109,9 @@ func TestLimitOnAge(t *testing.T) {
 
 func TestHeldAndFullDisk(t *testing.T) {
 	held, free := uint64(1000), int64(1<<40)
-	s := newStream(t, Config{Size: 1 << 20, Held: func(*replica.Machine) uint64 { return held }, Free: func() int64 { return free }})
+	s := newStream(t, Config{
+		Size: 1 << 20, Held: func(*replica.Machine) uint64 { return held }, Free: func() int64 { return free },
+	})
 	store := s.stores[0]
 	s.until(10_000)
 	if store.flush(true); !store.Has(1000) || store.Has(1) {

@@ -17,7 +17,8 @@ func TestTheKeyOfAnotherCertificateIsNamed(t *testing.T) {
 	writePair(t, one)
 	writePair(t, other)
 	_, err := loadPair(filepath.Join(one, "cert.pem"), filepath.Join(other, "key.pem"), zap.NewNop())
-	if err == nil || !strings.Contains(err.Error(), "private key does not match") || !strings.Contains(err.Error(), other) {
+	if err == nil || !strings.Contains(err.Error(), "private key does not match") ||
+		!strings.Contains(err.Error(), other) {
 		t.Error(err)
 	}
 }

@@ -83,7 +83,8 @@ func (c *Config) adminCertificates() (*Certificates, error) {
 		CertFile: c.AdminTLSCertFile, KeyFile: c.AdminTLSKeyFile, Log: c.Log.Named("tls"),
 	})
 	if err != nil {
-		return nil, hint.With(err, "--admin-tls-cert-file and --admin-tls-key-file name a certificate and its key, as PEM files")
+		return nil, hint.With(err,
+			"--admin-tls-cert-file and --admin-tls-key-file name a certificate and its key, as PEM files")
 	}
 	return own, nil
 }

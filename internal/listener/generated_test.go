@@ -128,7 +128,9 @@ func TestOwnWithoutFiles(t *testing.T) {
 	if err := reaches(t, newOwn(t, filepath.Join(t.TempDir(), "nowhere"), key, "a"), pool, "a"); err != nil {
 		t.Error(err)
 	}
-	own, err := NewGenerated(GeneratedConfig{Dir: t.TempDir(), Key: key, NoFile: true, Names: []string{"a"}, Log: zap.NewNop()})
+	own, err := NewGenerated(GeneratedConfig{
+		Dir: t.TempDir(), Key: key, NoFile: true, Names: []string{"a"}, Log: zap.NewNop(),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

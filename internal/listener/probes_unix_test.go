@@ -14,7 +14,8 @@ import (
 
 // A client without an MQTT keep alive may be silent, so TCP's probes must detect that it has gone.
 func TestTCPProbesSilentClients(t *testing.T) {
-	l, err := (&Set{cfg: Config{Log: zap.NewNop(), Network: platform.System}}).listenTCP("clients", "test", "127.0.0.1:0")
+	l, err := (&Set{cfg: Config{Log: zap.NewNop(), Network: platform.System}}).listenTCP("clients",
+		"test", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +35,9 @@ func TestTCPProbesSilentClients(t *testing.T) {
 		t.Fatal(err)
 	}
 	probes := 0
-	err = raw.Control(func(fd uintptr) { probes, _ = syscall.GetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_KEEPALIVE) })
+	err = raw.Control(func(fd uintptr) {
+		probes, _ = syscall.GetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_KEEPALIVE)
+	})
 	if err != nil || probes == 0 {
 		t.Errorf("keep-alive probes %d, %v", probes, err)
 	}

@@ -37,20 +37,28 @@ func header(t *testing.T, command proxyproto.ProtocolVersionAndCommand, source, 
 func TestProxyHeaders(t *testing.T) {
 	long := strings.Repeat("x", 5000)
 	for name, test := range map[string]struct{ header, want string }{
-		"version 1":                         {"PROXY TCP4 192.0.2.7 192.0.2.8 4711 1883\r\n", "192.0.2.7:4711"},
-		"version 1, IPv6":                   {"PROXY TCP6 2001:db8::7 2001:db8::8 4711 1883\r\n", "[2001:db8::7]:4711"},
-		"version 1, unknown":                {"PROXY UNKNOWN\r\n", ""},
-		"version 2":                         {header(t, proxyproto.PROXY, "192.0.2.7:4711", "192.0.2.8:1883"), "192.0.2.7:4711"},
-		"version 2, IPv6":                   {header(t, proxyproto.PROXY, "[2001:db8::7]:4711", "[2001:db8::8]:1883"), "[2001:db8::7]:4711"},
-		"version 1 of nginx, IPv4 to IPv6":  {"PROXY TCP4 192.0.2.7 2001:db8::8 4711 1883\r\n", "192.0.2.7:4711"},
-		"version 1 of nginx, IPv6 to IPv4":  {"PROXY TCP6 2001:db8::7 192.0.2.8 4711 1883\r\n", "[2001:db8::7]:4711"},
-		"version 1 of nginx, both families": {"PROXY TCP6 ::ffff:192.0.2.7 ::ffff:192.0.2.8 4711 1883\r\n", "192.0.2.7:4711"},
+		"version 1":          {"PROXY TCP4 192.0.2.7 192.0.2.8 4711 1883\r\n", "192.0.2.7:4711"},
+		"version 1, IPv6":    {"PROXY TCP6 2001:db8::7 2001:db8::8 4711 1883\r\n", "[2001:db8::7]:4711"},
+		"version 1, unknown": {"PROXY UNKNOWN\r\n", ""},
+		"version 2": {
+			header(t, proxyproto.PROXY, "192.0.2.7:4711", "192.0.2.8:1883"), "192.0.2.7:4711",
+		},
+		"version 2, IPv6": {
+			header(t, proxyproto.PROXY, "[2001:db8::7]:4711", "[2001:db8::8]:1883"), "[2001:db8::7]:4711",
+		},
+		"version 1 of nginx, IPv4 to IPv6": {"PROXY TCP4 192.0.2.7 2001:db8::8 4711 1883\r\n", "192.0.2.7:4711"},
+		"version 1 of nginx, IPv6 to IPv4": {"PROXY TCP6 2001:db8::7 192.0.2.8 4711 1883\r\n", "[2001:db8::7]:4711"},
+		"version 1 of nginx, both families": {
+			"PROXY TCP6 ::ffff:192.0.2.7 ::ffff:192.0.2.8 4711 1883\r\n", "192.0.2.7:4711",
+		},
 		"version 2 of nginx, Unix sockets":  {"\r\n\r\n\x00\r\nQUIT\n\x21\x01\x00\x00", ""},
 		"version 2, unspecified, with more": {"\r\n\r\n\x00\r\nQUIT\n\x21\x00\x00\x04\x04\x00\x01\x00", ""},
 		"version 2, local":                  {header(t, proxyproto.LOCAL, "192.0.2.7:4711", "192.0.2.8:1883"), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l := NewProxyListener(listenTCP(t, "127.0.0.1"), ProxyConfig{Timeout: kit.Patience, Refused: func(net.Conn, error) {}})
+			l := NewProxyListener(listenTCP(t, "127.0.0.1"), ProxyConfig{
+				Timeout: kit.Patience, Refused: func(net.Conn, error) {},
+			})
 			defer l.Close()
 			client := dial(t, l.Addr())
 			if _, err := io.WriteString(client, test.header+long); err != nil {
@@ -98,9 +106,15 @@ func closes(t *testing.T, conn net.Conn) {
 func TestNoProxyHeader(t *testing.T) {
 	l, refused := refusals(t, ProxyConfig{Timeout: kit.Patience})
 	for _, bad := range []string{
-		"\x10\x10\x00\x04MQTT", "PROXY TCP4 here there 1 2\r\n", "PROXY " + strings.Repeat("x", 200),
-		"PROXYTCP4 192.0.2.7 192.0.2.8 4711 1883\r\n", "PROXY TCP4 192.0.2.7 192.0.2.8 65536 1883\r\n", "PROXY TCP4 192.0.2.7\r\n",
-		"\r\n\r\n\x00\r\nQUIT\n\x31\x11\x00\x00", "\r\n\r\n\x00\r\nQUIT\n\x21\x11\x00\x04\x7f\x00\x00\x01", "GET / HTTP/1.1\r\n",
+		"\x10\x10\x00\x04MQTT",
+		"PROXY TCP4 here there 1 2\r\n",
+		"PROXY " + strings.Repeat("x", 200),
+		"PROXYTCP4 192.0.2.7 192.0.2.8 4711 1883\r\n",
+		"PROXY TCP4 192.0.2.7 192.0.2.8 65536 1883\r\n",
+		"PROXY TCP4 192.0.2.7\r\n",
+		"\r\n\r\n\x00\r\nQUIT\n\x31\x11\x00\x00",
+		"\r\n\r\n\x00\r\nQUIT\n\x21\x11\x00\x04\x7f\x00\x00\x01",
+		"GET / HTTP/1.1\r\n",
 	} {
 		client := dial(t, l.Addr())
 		_, _ = io.WriteString(client, bad)
@@ -135,7 +149,9 @@ func TestStalledProxyHeader(t *testing.T) {
 }
 
 func TestUntrustedProxy(t *testing.T) {
-	l, refused := refusals(t, ProxyConfig{Timeout: kit.Patience, Trusted: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}})
+	l, refused := refusals(t, ProxyConfig{
+		Timeout: kit.Patience, Trusted: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")},
+	})
 	client := dial(t, l.Addr())
 	_, _ = io.WriteString(client, "PROXY TCP4 192.0.2.7 192.0.2.8 4711 1883\r\n")
 	if err := <-refused; !errors.Is(err, errUntrusted) {

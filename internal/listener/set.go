@@ -77,7 +77,9 @@ func (s *Set) openAll() (err error) {
 		}
 	}
 	if s.cfg.ProxyProtocol && len(s.cfg.TrustedProxies) == 0 {
-		s.cfg.Log.Named("mqtt::listener").Warn("no trusted proxies are named, so the PROXY protocol is believed from anybody")
+		s.cfg.Log.Named("mqtt::listener").Warn(
+			"no trusted proxies are named, so the PROXY protocol is believed from anybody",
+		)
 	}
 	cfg := &s.cfg
 	for _, kind := range []struct {
@@ -86,9 +88,24 @@ func (s *Set) openAll() (err error) {
 		wanted bool
 		open   func() error
 	}{
-		{"mqtt", "mqtt-addr", true, func() error { return s.openMQTT("MQTT clients", "mqtt::broker", cfg.MQTTAddr, nil) }},
-		{"mqtts", "mqtts-addr", cfg.MQTTS, func() error { return s.openMQTT("MQTT clients over TLS", "mqtt::tls", cfg.MQTTSAddr, s.certificates) }},
-		{"ws", "websockets-addr", cfg.WebSockets, func() error { return s.openWeb("WebSockets", "mqtt::websocket", cfg.WebSocketsAddr, nil) }},
+		{
+			"mqtt",
+			"mqtt-addr",
+			true,
+			func() error { return s.openMQTT("MQTT clients", "mqtt::broker", cfg.MQTTAddr, nil) },
+		},
+		{
+			"mqtts",
+			"mqtts-addr",
+			cfg.MQTTS,
+			func() error { return s.openMQTT("MQTT clients over TLS", "mqtt::tls", cfg.MQTTSAddr, s.certificates) },
+		},
+		{
+			"ws",
+			"websockets-addr",
+			cfg.WebSockets,
+			func() error { return s.openWeb("WebSockets", "mqtt::websocket", cfg.WebSocketsAddr, nil) },
+		},
 		{"wss", "secure-websockets-addr", cfg.SecureWebSockets, func() error {
 			return s.openWeb("WebSockets over TLS", "mqtt::websocket", cfg.SecureWebSocketsAddr, s.certificates)
 		}},
@@ -127,8 +144,13 @@ func (s *Set) loadCertificates() (err error) {
 			addresses = append(addresses, cfg.AdminAddr)
 		}
 		files.Generated, err = NewGenerated(GeneratedConfig{
-			Dir: cfg.KeyDir, Node: cfg.Node, Key: cfg.Key, NoFile: cfg.SecretKey != "",
-			Names: certificateNames(cfg.ServerName, addresses...), Machine: slices.ContainsFunc(addresses, bindsAll), Log: files.Log,
+			Dir:     cfg.KeyDir,
+			Node:    cfg.Node,
+			Key:     cfg.Key,
+			NoFile:  cfg.SecretKey != "",
+			Names:   certificateNames(cfg.ServerName, addresses...),
+			Machine: slices.ContainsFunc(addresses, bindsAll),
+			Log:     files.Log,
 		})
 		if err != nil {
 			return err
@@ -195,7 +217,9 @@ func (s *Set) openWeb(what, name, addr string, certificates *Certificates) error
 		Silent: s.cfg.Silent,
 	})
 	s.websockets = append(s.websockets, web)
-	s.open = append(s.open, s.cfg.Guard.Listen(web, func(conn net.Conn) bool { return conn.(*websocket.Conn).Forwarded() }))
+	s.open = append(s.open, s.cfg.Guard.Listen(web, func(conn net.Conn) bool {
+		return conn.(*websocket.Conn).Forwarded()
+	}))
 	return nil
 }
 
@@ -253,7 +277,8 @@ func (s *Set) Revoked(conn net.Conn) bool {
 }
 
 func (s *Set) allCertificates() []*Certificates {
-	return slices.DeleteFunc([]*Certificates{s.certificates, s.adminCertificates}, func(c *Certificates) bool { return c == nil })
+	return slices.DeleteFunc([]*Certificates{s.certificates, s.adminCertificates},
+		func(c *Certificates) bool { return c == nil })
 }
 
 // Addr returns the address of the listener mqtt, mqtts, ws, wss, quic or unix, or nil if that is
@@ -309,8 +334,11 @@ func (s *Set) openQUIC() error {
 		return fmt.Errorf("derive reset key: %w", err)
 	}
 	config := quic.Config{
-		TLS: s.certificates.TLS(quic.Protocol), HandshakeTimeout: s.cfg.ConnectTimeout,
-		IdleTimeout: quicIdleTimeout(s.cfg.MaxKeepAlive), ResetKey: (*[32]byte)(reset), Log: s.cfg.Log.Named("mqtt::quic"),
+		TLS:              s.certificates.TLS(quic.Protocol),
+		HandshakeTimeout: s.cfg.ConnectTimeout,
+		IdleTimeout:      quicIdleTimeout(s.cfg.MaxKeepAlive),
+		ResetKey:         (*[32]byte)(reset),
+		Log:              s.cfg.Log.Named("mqtt::quic"),
 	}
 	if s.cfg.TLSUsernameFromCert {
 		config.ClientName = tlsutil.ClientName

@@ -130,7 +130,10 @@ var handshakeNumbers atomic.Uint64
 
 func newGatedConn(conn net.Conn, permits *fair.Semaphore) *gatedConn {
 	c := &gatedConn{Conn: conn}
-	c.permit.Store(&permit{permits: permits, key: fair.Key{Address: fair.Host(iplimit.Address(conn)), Client: handshakeNumbers.Add(1)}})
+	c.permit.Store(&permit{
+		permits: permits,
+		key:     fair.Key{Address: fair.Host(iplimit.Address(conn)), Client: handshakeNumbers.Add(1)},
+	})
 	return c
 }
 

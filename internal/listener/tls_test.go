@@ -135,7 +135,8 @@ func TestReload(t *testing.T) {
 
 func TestCertificatesThatCannotBe(t *testing.T) {
 	dir := t.TempDir()
-	if _, err := NewCertificates(CertificateConfig{CertFile: "nowhere", KeyFile: "nowhere"}); !errors.Is(err, os.ErrNotExist) {
+	if _, err := NewCertificates(CertificateConfig{CertFile: "nowhere", KeyFile: "nowhere"}); !errors.Is(err,
+		os.ErrNotExist) {
 		t.Error(err)
 	}
 	writePair(t, dir)
@@ -143,7 +144,9 @@ func TestCertificatesThatCannotBe(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := NewCertificates(CertificateConfig{
-		CertFile: filepath.Join(dir, "cert.pem"), KeyFile: filepath.Join(dir, "key.pem"), AuthoritiesFile: filepath.Join(dir, "ca.pem"),
+		CertFile:        filepath.Join(dir, "cert.pem"),
+		KeyFile:         filepath.Join(dir, "key.pem"),
+		AuthoritiesFile: filepath.Join(dir, "ca.pem"),
 	})
 	if err == nil {
 		t.Error("a file without certificates is taken")
@@ -226,7 +229,8 @@ func TestSelfSigned(t *testing.T) {
 }
 
 func TestNames(t *testing.T) {
-	got := certificateNames("foxmq.local", "0.0.0.0:1", "[::]:2", ":3", "192.0.2.1:4", "[::1]:5", "host:6", "localhost:7")
+	got := certificateNames("foxmq.local", "0.0.0.0:1", "[::]:2", ":3",
+		"192.0.2.1:4", "[::1]:5", "host:6", "localhost:7")
 	want := []string{"foxmq.local", "192.0.2.1", "::1", "host", "localhost", "127.0.0.1"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

@@ -28,7 +28,8 @@ func (t *translation) addBridges() {
 		t.want(s.take("topic").value != "", o, "want at least one topic")
 		if bridge["in"] != nil || bridge["out"] != nil {
 			all = append(all, bridge)
-			t.note(o, "starts with foxmq bridge apply; it uses only the first address, QoS 1 at most, and sends no notifications")
+			t.note(o,
+				"starts with foxmq bridge apply; it uses only the first address, QoS 1 at most, and sends no notifications")
 		}
 	}
 	if all != nil {
@@ -48,16 +49,21 @@ func (t *translation) remote(s *section, name, label string) table {
 	// A URL escapes the % of a zone.
 	addr := net.JoinHostPort(strings.Replace(first[1], "%", "%25", 1), cmp.Or(first[2], "1883"))
 	r := table{
-		"url": "mqtt://" + addr, "keep-alive": cmp.Or(s.take("keepalive_interval").value, "60") + "s",
-		"client-id": s.take("remote_clientid", "clientid").value, "username": s.take("remote_username", "username").value,
-		"alpn": s.take("bridge_alpn").value,
+		"url":        "mqtt://" + addr,
+		"keep-alive": cmp.Or(s.take("keepalive_interval").value, "60") + "s",
+		"client-id":  s.take("remote_clientid", "clientid").value,
+		"username":   s.take("remote_username", "username").value,
+		"alpn":       s.take("bridge_alpn").value,
 	}
 	version := s.take("bridge_protocol_version")
-	t.want(slices.Contains([]string{"", "mqttv31", "mqttv311", "mqttv50"}, version.value), version, "want mqttv31, mqttv311 or mqttv50")
+	t.want(slices.Contains([]string{"", "mqttv31", "mqttv311", "mqttv50"}, version.value),
+		version, "want mqttv31, mqttv311 or mqttv50")
 	if private := s.take("try_private").value; version.value != "mqttv50" {
 		r["version"], r["bridge-bit"] = "3.1.1", private != "false"
 	}
-	hasAuthorities := slices.ContainsFunc(*s, func(o option) bool { return o.name == "bridge_cafile" || o.name == "bridge_capath" })
+	hasAuthorities := slices.ContainsFunc(*s, func(o option) bool {
+		return o.name == "bridge_cafile" || o.name == "bridge_capath"
+	})
 	if s.take("bridge_tls_use_os_certs").value == "true" || hasAuthorities {
 		r["url"] = "mqtts://" + addr
 	}
@@ -69,7 +75,9 @@ func (t *translation) remote(s *section, name, label string) table {
 		}
 	}
 	if password := s.take("remote_password", "password").value; password != "" {
-		r["password"] = table{"file": filepath.Base(t.addFile(filepath.Join(spec.SecretsDir, name+".password"), []byte(password)))}
+		r["password"] = table{
+			"file": filepath.Base(t.addFile(filepath.Join(spec.SecretsDir, name+".password"), []byte(password))),
+		}
 	}
 	return present(r)
 }
@@ -85,7 +93,8 @@ var topicLine = regexp.MustCompile(`(?i)^(?:""|"([^"{}]* [^"{}]*)"|([^\s"{}][^\s
 func (t *translation) addTopic(earlier []table, bridge table, o option) {
 	m := topicLine.FindStringSubmatch(o.value)
 	if m == nil {
-		t.want(false, o, "want PATTERN [in|out|both [QOS [LOCAL_PREFIX REMOTE_PREFIX]]], without braces; quote only a pattern with a space")
+		t.want(false, o,
+			"want PATTERN [in|out|both [QOS [LOCAL_PREFIX REMOTE_PREFIX]]], without braces; quote only a pattern with a space")
 		return
 	}
 	pattern := m[1] + m[2]
@@ -98,7 +107,12 @@ func (t *translation) addTopic(earlier []table, bridge table, o option) {
 		"out": {"filter": local + pattern, "to": remote + template(local, pattern), "max-qos": qos},
 		"in":  {"from": remote + pattern, "to": local + template(remote, pattern), "max-qos": qos},
 	}
-	for _, direction := range map[string][]string{"": {"out"}, "out": {"out"}, "in": {"in"}, "both": {"out", "in"}}[way] {
+	for _, direction := range map[string][]string{
+		"":     {"out"},
+		"out":  {"out"},
+		"in":   {"in"},
+		"both": {"out", "in"},
+	}[way] {
 		trial := maps.Clone(bridge)
 		accepted, _ := bridge[direction].([]table)
 		trial[direction] = append(accepted, rules[direction])

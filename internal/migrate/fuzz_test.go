@@ -19,8 +19,12 @@ import (
 // anonymous clients.
 func FuzzMosquitto(f *testing.F) {
 	f.Add("listener 1 0.0.0.0\npassword_file p\nlistener 2 ::1\nprotocol websockets\nlistener 0 s\nmax_packet_size 9")
-	f.Add("per_listener_settings true\nport 1\nallow_anonymous true\nlistener 2\nsocket_domain ipv6\ncertfile c\nacl_file a\nclientid_prefixes a")
-	f.Add("connection ../b\naddress ::1:2\nusername u\npassword p\ntopic \"a b/+/#\" both 2 l/ \"\"\nbridge_protocol_version mqttv50")
+	f.Add(
+		"per_listener_settings true\nport 1\nallow_anonymous true\nlistener 2\nsocket_domain ipv6\ncertfile c\nacl_file a\nclientid_prefixes a",
+	)
+	f.Add(
+		"connection ../b\naddress ::1:2\nusername u\npassword p\ntopic \"a b/+/#\" both 2 l/ \"\"\nbridge_protocol_version mqttv50",
+	)
 	f.Add("listener 1 0.0.0.0\nlistener 2 ::\ncertfile c")
 	path := filepath.Join(f.TempDir(), "m.conf")
 	readsFiles := regexp.MustCompile(`include_dir|bridge_\w+file`)

@@ -29,10 +29,13 @@ func (t *translation) addListeners() {
 	local := port.value+bind.value == "" && len(t.listeners) == 0
 	if local {
 		bind.value = "127.0.0.1"
-		t.note(option{}, "no listener, so only this machine can connect, as in Mosquitto 2; to change that, set mqtt-addr")
+		t.note(option{},
+			"no listener, so only this machine can connect, as in Mosquitto 2; to change that, set mqtt-addr")
 	}
 	if port.value+bind.value != "" {
-		first := append(t.unnamed, option{cmp.Or(port.label, bind.label), "listener", cmp.Or(port.value, "1883") + " " + bind.value})
+		first := append(t.unnamed, option{
+			cmp.Or(port.label, bind.label), "listener", cmp.Or(port.value, "1883") + " " + bind.value,
+		})
 		t.listeners, t.unnamed = slices.Insert(t.listeners, 0, &first), nil
 	}
 	shared := section{t.global.take("password_file"), t.global.take("acl_file"), t.global.take("allow_anonymous")}
@@ -47,7 +50,8 @@ func (t *translation) addListeners() {
 		t.addListener(s, logins[i], chosen)
 	}
 	if t.settings["mqtt-addr"] == nil {
-		t.want(t.settings["unix-socket"] == nil, option{label: "listener 0"}, "FoxMQ also listens on TCP; add a plain listener")
+		t.want(t.settings["unix-socket"] == nil, option{label: "listener 0"},
+			"FoxMQ also listens on TCP; add a plain listener")
 		t.note(option{}, "FoxMQ always has a plain listener; it gets a free port of 127.0.0.1, with the same logins")
 		t.settings["mqtt-addr"] = "127.0.0.1:0"
 	}
@@ -60,7 +64,8 @@ func (t *translation) takeLogin(s *section, local bool) login {
 	if o := s.take("require_certificate"); o.value == "true" {
 		authorities := abs(s.take("cafile").value)
 		named := s.take("use_identity_as_username").value == "true" && authorities != ""
-		t.want(named, o, "FoxMQ can require a certificate only as the login; that takes cafile and use_identity_as_username true")
+		t.want(named, o,
+			"FoxMQ can require a certificate only as the login; that takes cafile and use_identity_as_username true")
 		return login{acl: acl, authorities: authorities}
 	}
 	return login{passwords: passwords, acl: acl, anonymous: anonymous == "true"}
@@ -86,7 +91,8 @@ func (t *translation) addListener(s *section, own, chosen login) {
 	port, host := words[0], words[1] // Mosquitto ignores further words
 	_, err := strconv.ParseUint(port, 10, 16)
 	valid := port == "0" && host != "" || port[0] != '0' && (host == "" || isHost(host))
-	t.want(err == nil && valid, o, "want a port up to 65535 and an optional host without brackets, or 0 and a socket's path")
+	t.want(err == nil && valid, o,
+		"want a port up to 65535 and an optional host without brackets, or 0 and a socket's path")
 	domain := s.take("socket_domain")
 	anyHost, known := map[string]string{"": "", "ipv4": "0.0.0.0", "ipv6": "::"}[domain.value]
 	t.want(known, domain, "want ipv4 or ipv6")
@@ -105,7 +111,11 @@ func (t *translation) addListener(s *section, own, chosen login) {
 		t.settings[key], t.settings[kind] = addr, true
 		delete(t.settings, "mqtt") // the plain listener has no switch
 		if crl := s.take("crlfile").value; own.authorities != "" {
-			maps.Copy(t.settings, table{"tls-client-ca-file": own.authorities, "tls-client-crl-file": abs(crl), "tls-username-from-cert": true})
+			maps.Copy(t.settings, table{
+				"tls-client-ca-file":     own.authorities,
+				"tls-client-crl-file":    abs(crl),
+				"tls-username-from-cert": true,
+			})
 		}
 		maps.Copy(t.settings, present(table{"tls-cert-file": cert, "tls-key-file": abs(s.take("keyfile").value)}))
 		ip := net.ParseIP(host)
@@ -115,7 +125,8 @@ func (t *translation) addListener(s *section, own, chosen login) {
 			t.access = append(t.access, table{"action": "deny", "networks": unreached[ip.String()]})
 		}
 		shutOut := t.ipv4 && t.ipv6 && t.access != nil // the rule for one listener denies all clients of another
-		t.want(!shutOut, o, "FoxMQ cannot limit the IP version per listener; to serve both, import a copy without 0.0.0.0, :: and socket_domain")
+		t.want(!shutOut, o,
+			"FoxMQ cannot limit the IP version per listener; to serve both, import a copy without 0.0.0.0, :: and socket_domain")
 		return
 	}
 	*s = nil // its other options no longer matter
@@ -125,16 +136,24 @@ func (t *translation) addLogin(l login) {
 	others := "allow" // what a client may do that no source knows, such as one with a certificate
 	if l.acl != "" {
 		others = "deny"
-		t.note(option{label: l.acl}, `patterns are as strict as in Mosquitto 2.1; for 2.0, set version = "2.0" in foxmq.toml`)
+		t.note(option{label: l.acl},
+			`patterns are as strict as in Mosquitto 2.1; for 2.0, set version = "2.0" in foxmq.toml`)
 		if l.passwords == "" {
 			l.passwords = t.addFile("passwords", nil)
-			t.note(option{label: l.passwords}, "a user has no rights until mosquitto_passwd adds it here; with a certificate, use a random password")
+			t.note(option{label: l.passwords},
+				"a user has no rights until mosquitto_passwd adds it here; with a certificate, use a random password")
 		}
 	}
 	t.addFile(config.PermissionsFile, t.encode(table{"default": others}))
 	t.settings["allow-anonymous-login"] = l.anonymous && l.passwords == ""
 	if l.passwords != "" {
-		source := table{"type": "mosquitto", "version": "2.1", "password-file": l.passwords, "acl-file": l.acl, "allow-anonymous": l.anonymous}
+		source := table{
+			"type":            "mosquitto",
+			"version":         "2.1",
+			"password-file":   l.passwords,
+			"acl-file":        l.acl,
+			"allow-anonymous": l.anonymous,
+		}
 		t.settings[config.SourcesKey] = []table{present(source)}
 	}
 }

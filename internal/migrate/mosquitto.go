@@ -49,8 +49,10 @@ func Mosquitto(path, dir string, tell func(string)) ([]files.File, error) {
 	t.addLimits()
 	t.addBridges()
 	if prefix := t.global.take("clientid_prefixes"); prefix.value != "" {
-		t.want(!strings.Contains(prefix.value, "*"), prefix, "access rules cannot match a literal *; import a copy with another prefix")
-		t.access = append(t.access, table{"action": "allow", "clients": []string{prefix.value + "*"}}, table{"action": "deny"})
+		t.want(!strings.Contains(prefix.value, "*"), prefix,
+			"access rules cannot match a literal *; import a copy with another prefix")
+		t.access = append(t.access, table{"action": "allow", "clients": []string{prefix.value + "*"}},
+			table{"action": "deny"})
 	}
 	for _, s := range slices.Concat([]*section{&t.global, &t.unnamed}, t.listeners, t.bridges) {
 		t.reportRest(s)
@@ -69,7 +71,8 @@ func (t *translation) addLimits() {
 			digits := strings.TrimRight(o.value, "hdwmy")
 			unit := units[o.value[len(digits):]]
 			n, err := strconv.ParseInt(digits, 10, 33) // any uint32, or -1
-			t.want(err == nil && unit > 0 && (digits == o.value || l.name == "persistent_client_expiration"), o, "want a number")
+			t.want(err == nil && unit > 0 && (digits == o.value || l.name == "persistent_client_expiration"),
+				o, "want a number")
 			n *= unit
 			if n <= 0 && n < l.least {
 				n = l.most

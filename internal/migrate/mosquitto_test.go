@@ -25,18 +25,24 @@ const bridge = "connection b\naddress example.org\ntopic a\n"
 
 func TestWhatCannotBeEnforcedStopsTheImport(t *testing.T) {
 	for _, line := range []string{
-		"plugin auth.so", "auth_opt_password hunter2", "acl_fiel acl", "mount_point a/", "psk_hint h", "bind_interface lo",
+		"plugin auth.so", "auth_opt_password hunter2", "acl_fiel acl",
+		"mount_point a/", "psk_hint h", "bind_interface lo",
 		"require_certificate true", "use_username_as_clientid 1", "allow_anonymous False",
-		"password_file", "max_connections many", "include_dir missing", "bridge_psk hunter2", "bridge_capath own", "bridge_cafile missing",
+		"password_file", "max_connections many", "include_dir missing", "bridge_psk hunter2",
+		"bridge_capath own", "bridge_cafile missing",
 		"start_type manual", "topic a sideways", "topic {client}",
-		"socket_domain ip4", "clientid_prefixes a*", "max_packet_size 1m", "listener 70000", "listener mqtt", "# note\racl_file acl",
+		"socket_domain ip4", "clientid_prefixes a*", "max_packet_size 1m",
+		"listener 70000", "listener mqtt", "# note\racl_file acl",
 	} {
 		_, err := translate(t, "listener 1883\n"+bridge+line)
 		if err == nil || !strings.Contains(err.Error(), "m.conf:5:") || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: %v", line, err)
 		}
 	}
-	for _, text := range []string{"listener 0 socket", "certfile c\nlistener 8883", "connection b\ntopic a", "listener 1\nport 2\ncertfile c", bridge + bridge} {
+	for _, text := range []string{
+		"listener 0 socket", "certfile c\nlistener 8883", "connection b\ntopic a",
+		"listener 1\nport 2\ncertfile c", bridge + bridge,
+	} {
 		if _, err := translate(t, text); err == nil {
 			t.Errorf("%q is accepted", text)
 		}
@@ -51,7 +57,11 @@ func TestDifferencesAreTold(t *testing.T) {
 		{"retain_available false", "retain_available: no counterpart", "left out"},
 		{"listener 1\ntls_version tlsv1.3", "tls_version: no counterpart", "left out"},
 		{"listener 1\ncertfile cert.pem\ncafile chain.pem", "append them to certfile", "fullchain"},
-		{bridge + "start_type lazy\nbridge_bind_address ::1\nnotifications false", "start_type: no counterpart", "notifications:"},
+		{
+			bridge + "start_type lazy\nbridge_bind_address ::1\nnotifications false",
+			"start_type: no counterpart",
+			"notifications:",
+		},
 		{bridge + "topic $SYS/#", `:4: topic: the direction "out" is left out`, "'$SYS"},
 		{bridge + "topic $aws/# both", "filter = '$aws/#'", "from ="},
 		{bridge + "topic b in\ntopic b both", "an earlier rule has it", `"out" is left out`},

@@ -22,21 +22,27 @@ var (
 	ofLogin    = anyOf(`allow_anonymous password_file acl_file`)
 	ofListener = anyOf(`protocol socket_domain bind_interface mount_point (ca|cert|key|crl)file capath tls_.* psk_hint
 		require_certificate use_.* max(imum)?_qos listener_allow_anonymous`)
-	ofBridge = anyOf(`address(es)? topic bridge_.* (remote_)?(clientid|username|password) keepalive_interval start_type try_private`)
+	ofBridge = anyOf(
+		`address(es)? topic bridge_.* (remote_)?(clientid|username|password) keepalive_interval start_type try_private`,
+	)
 
 	// These keep their spaces and #.
 	isText = anyOf(`.*(file|path|_dir) (remote_)?(clientid|username|password) clientid_prefixes topic`)
 
-	isSwitch = anyOf(`.*allow_.* per_listener_settings require_certificate use_.* try_private retain_available bridge_(outgoing_retain|tls_use_os_certs)`)
+	isSwitch = anyOf(
+		`.*allow_.* per_listener_settings require_certificate use_.* try_private retain_available bridge_(outgoing_retain|tls_use_os_certs)`,
+	)
 	switches = map[string]string{"true": "true", "1": "true", "false": "false", "0": "false"}
 
 	// asFoxMQ matches NAME=VALUE where FoxMQ does the same without a setting.
-	asFoxMQ = anyOf(`(persistence|retain_available|allow_zero_length_clientid)=true (use_.*|require_certificate|allow_anonymous)=false
+	asFoxMQ = anyOf(
+		`(persistence|retain_available|allow_zero_length_clientid)=true (use_.*|require_certificate|allow_anonymous)=false
 		protocol=mqtt max(imum)?_qos=2 (bridge_)?tls_version=tlsv1.2 tls_keyform=pem start_type=automatic cleansession=false
 		notifications=false bridge_(insecure|require_ocsp)=false bridge_outgoing_retain=true bridge_capath=/etc/ssl/certs/?`)
 	// harmless matches NAME=VALUE where leaving the option out gives nobody access. An unknown
 	// option is not harmless.
-	harmless = anyOf(`(log_.* websockets_(log_level|headers_size) connection_messages pid_file user (retained_)?persistence.* autosave_.*
+	harmless = anyOf(
+		`(log_.* websockets_(log_level|headers_size) connection_messages pid_file user (retained_)?persistence.* autosave_.*
 		memory_limit set_tcp_nodelay http_dir include_dir psk_file capath dhparamfile (bridge_)?ciphers.* max_(queued|inflight)_.* max_topic_.*
 		queue_qos0_messages upgrade_outgoing_qos allow_(duplicate_messages|zero_length_clientid) auto_id_prefix check_retain_source .*_interval
 		packet_buffer_size cleansession local_.* notification.* (restart|idle)_timeout round_robin threshold max_qos
@@ -46,7 +52,10 @@ var (
 	// optional zone.
 	isHost = anyOf(`[\w.-]+ ([\w:]*::[\w:.]*|(\w+:){7}\w+)(%[\w.-]+)?`)
 	// kinds are FoxMQ's listeners for each protocol, by whether they use TLS.
-	kinds = map[string]map[bool]string{"mqtt": {false: "mqtt", true: "mqtts"}, "websockets": {false: "websockets", true: "secure-websockets"}}
+	kinds = map[string]map[bool]string{
+		"mqtt":       {false: "mqtt", true: "mqtts"},
+		"websockets": {false: "websockets", true: "secure-websockets"},
+	}
 	// unreached are the networks that cannot reach Mosquitto at an address where FoxMQ listens for
 	// both IPv4 and IPv6.
 	unreached = map[string][]string{"0.0.0.0": {"2000::/3", "8000::/1"}, "::": {"0.0.0.0/0"}}

@@ -69,7 +69,8 @@ func (t *translation) read(path string, included bool) error {
 			t.unnamed = append(t.unnamed, o)
 			ambiguous = listener != &t.unnamed
 		case ofListener(o.name), ofLogin(o.name) && t.perListener:
-			t.want(!ambiguous, o, "Mosquitto 2.0 and 2.1 give it to different listeners; move port and bind_address above all listeners")
+			t.want(!ambiguous, o,
+				"Mosquitto 2.0 and 2.1 give it to different listeners; move port and bind_address above all listeners")
 			*listener = append(*listener, o)
 		case ofBridge(o.name):
 			*bridge = append(*bridge, o)
@@ -87,7 +88,9 @@ func (t *translation) include(dir option) error {
 		return fmt.Errorf("%s: %w", dir.label, err)
 	}
 	byLetter := func(a, b rune) int { return cmp.Or(int(unicode.ToUpper(a)-unicode.ToUpper(b)), int(a-b)) }
-	slices.SortFunc(entries, func(a, b os.DirEntry) int { return slices.CompareFunc([]rune(a.Name()), []rune(b.Name()), byLetter) })
+	slices.SortFunc(entries, func(a, b os.DirEntry) int {
+		return slices.CompareFunc([]rune(a.Name()), []rune(b.Name()), byLetter)
+	})
 	for _, e := range entries {
 		if err == nil && e.Name() != ".conf" && filepath.Ext(e.Name()) == ".conf" {
 			err = t.read(filepath.Join(dir.value, e.Name()), true)

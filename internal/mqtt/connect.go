@@ -212,7 +212,8 @@ func (p *Connect) Append(dst []byte, _ Version) []byte {
 }
 
 func (p *Connect) flags() byte {
-	flags := bit(p.CleanStart, connectCleanStart) | bit(p.HasUsername, connectUsername) | bit(p.HasPassword, connectPassword)
+	flags := bit(p.CleanStart, connectCleanStart) | bit(p.HasUsername, connectUsername) |
+		bit(p.HasPassword, connectPassword)
 	if w := p.Will; w != nil {
 		flags |= connectWill | w.QoS&3*connectWillQoS1 | bit(w.Retain, connectWillRetain)
 	}

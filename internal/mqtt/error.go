@@ -33,15 +33,27 @@ func FromClient(p Packet) error {
 		return &Error{Code: ProtocolError, Packet: p.Type(), Detail: "only a server may send this packet"}
 	case *Publish:
 		if len(p.SubscriptionIDs) > 0 { // [MQTT-3.3.4-6]
-			return &Error{Code: ProtocolError, Packet: p.Type(), Detail: "a client's PUBLISH must not have a subscription identifier"}
+			return &Error{
+				Code:   ProtocolError,
+				Packet: p.Type(),
+				Detail: "a client's PUBLISH must not have a subscription identifier",
+			}
 		}
 	case *Disconnect:
 		if reasons[p.Code].where&byServerOnly != 0 || p.ServerReference != "" {
-			return &Error{Code: ProtocolError, Packet: p.Type(), Detail: "only a server may send this reason code or a server reference"}
+			return &Error{
+				Code:   ProtocolError,
+				Packet: p.Type(),
+				Detail: "only a server may send this reason code or a server reference",
+			}
 		}
 	case *Auth:
 		if p.Code == Success {
-			return &Error{Code: ProtocolError, Packet: p.Type(), Detail: "only a server may send AUTH with the reason code Success"}
+			return &Error{
+				Code:   ProtocolError,
+				Packet: p.Type(),
+				Detail: "only a server may send AUTH with the reason code Success",
+			}
 		}
 	}
 	return nil

@@ -31,9 +31,13 @@ func TestLenientReaderTakesWhatStrictOneRefuses(t *testing.T) {
 		"value that is not UTF-8": {publish(user + "\x26\x00\x01k\x00\x01\xff" + user), kept(user + user)},
 		"topic that is not UTF-8": {packet(0x30, "\x00\x01\xff\x00x"), &Publish{Topic: "\xff", Payload: []byte("x")}},
 		"wildcard topic":          {packet(0x30, "\x00\x01#\x00x"), &Publish{Topic: "#", Payload: []byte("x")}},
-		"DUP at QoS 0":            {packet(0x38, "\x00\x01t\x00x"), &Publish{Topic: "t", Dup: true, Payload: []byte("x")}},
-		"PUBACK 0x95":             {packet(0x40, "\x00\x07\x95"), &Puback{PacketID: 7, Code: PacketTooLarge}},
-		"bad reason string":       {packet(0x40, "\x00\x07\x87\x04\x1f\x00\x01\xff"), &Puback{PacketID: 7, Code: NotAuthorized}},
+		"DUP at QoS 0": {
+			packet(0x38, "\x00\x01t\x00x"), &Publish{Topic: "t", Dup: true, Payload: []byte("x")},
+		},
+		"PUBACK 0x95": {packet(0x40, "\x00\x07\x95"), &Puback{PacketID: 7, Code: PacketTooLarge}},
+		"bad reason string": {
+			packet(0x40, "\x00\x07\x87\x04\x1f\x00\x01\xff"), &Puback{PacketID: 7, Code: NotAuthorized},
+		},
 		"unknown SUBACK code":     {packet(0x90, "\x00\x07\x00\xfe"), &Suback{PacketID: 7, Codes: []ReasonCode{0xfe}}},
 		"unknown DISCONNECT code": {packet(0xe0, "\xfe"), &Disconnect{Code: 0xfe}},
 	} {

@@ -64,7 +64,9 @@ func TestTooManyFilters(t *testing.T) {
 			names[i] = string(binary.BigEndian.AppendUint16([]byte("x"), 0x4141))
 			filters[i].Filter = names[i]
 		}
-		for _, p := range []Packet{&Subscribe{PacketID: 1, Subscriptions: filters}, &Unsubscribe{PacketID: 1, Filters: names}} {
+		for _, p := range []Packet{
+			&Subscribe{PacketID: 1, Subscriptions: filters}, &Unsubscribe{PacketID: 1, Filters: names},
+		} {
 			wire := p.Append(nil, V5)
 			_, err := newReader(bytes.NewReader(wire), V5, len(wire)).Next()
 			var refusal *Error

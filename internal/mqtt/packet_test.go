@@ -70,15 +70,20 @@ func examples() []example {
 		{"session present", V311, `20 02 01 00`, &Connack{SessionPresent: true, ReceiveMaximum: 65535}},
 		{"refused", V311, `20 02 00 05`, &Connack{Code: NotAuthorized, ReceiveMaximum: 65535}},
 		{"the least", V5, `20 ~ 01 00 [ ]`, &Connack{SessionPresent: true, ReceiveMaximum: 65535}},
-		{"everything", V5, `20 ~ 00 9d [ 11 0000000a 21 0014 24 01 25 00 27 00010000 12 'new' 22 000a 1f 'why' 26 'k' 'v'
-			28 00 29 00 2a 00 13 003c 1a 'info' 1c 'other' 15 'SCRAM' 16 'data' ]`, &Connack{
-			Code: ServerMoved, HasSessionExpiry: true, SessionExpiry: 10, ReceiveMaximum: 20,
-			HasMaximumQoS: true, MaximumQoS: 1, RetainUnavailable: true, WildcardsUnavailable: true,
-			IDsUnavailable: true, SharedUnavailable: true, MaximumPacketSize: 65536, AssignedClientID: "new",
-			TopicAliasMaximum: 10, HasServerKeepAlive: true, ServerKeepAlive: 60, ResponseInfo: "info",
-			ServerReference: "other", ReasonString: "why", AuthMethod: "SCRAM", AuthData: []byte("data"),
-			UserProperties: props("k", "v"),
-		}},
+		{
+			"everything",
+			V5,
+			`20 ~ 00 9d [ 11 0000000a 21 0014 24 01 25 00 27 00010000 12 'new' 22 000a 1f 'why' 26 'k' 'v'
+			28 00 29 00 2a 00 13 003c 1a 'info' 1c 'other' 15 'SCRAM' 16 'data' ]`,
+			&Connack{
+				Code: ServerMoved, HasSessionExpiry: true, SessionExpiry: 10, ReceiveMaximum: 20,
+				HasMaximumQoS: true, MaximumQoS: 1, RetainUnavailable: true, WildcardsUnavailable: true,
+				IDsUnavailable: true, SharedUnavailable: true, MaximumPacketSize: 65536, AssignedClientID: "new",
+				TopicAliasMaximum: 10, HasServerKeepAlive: true, ServerKeepAlive: 60, ResponseInfo: "info",
+				ServerReference: "other", ReasonString: "why", AuthMethod: "SCRAM", AuthData: []byte("data"),
+				UserProperties: props("k", "v"),
+			},
+		},
 
 		{"QoS 0", V31, `30 ~ 'a/b' 6869`, &Publish{Topic: "a/b", Payload: []byte("hi")}},
 		{"QoS 1", V311, `3b ~ 'a' 000a`, &Publish{

@@ -46,7 +46,8 @@ func AppendProperty(dst []byte, words ...string) ([]byte, error) {
 	}
 	where, known := scopeNames[words[0]]
 	if !known {
-		return nil, fmt.Errorf("unknown packet %q: want connect, will, publish, subscribe, unsubscribe or disconnect", words[0])
+		return nil, fmt.Errorf("unknown packet %q: want connect, will, publish, subscribe, unsubscribe or disconnect",
+			words[0])
 	}
 	id, known := propertyNames[words[1]]
 	if !known || properties[id].where&where == 0 {
@@ -87,7 +88,12 @@ func appendValue(dst []byte, kind propertyKind, words []string) ([]byte, error) 
 		}
 		return dst, nil
 	}
-	most := map[propertyKind]uint64{kindBit: 1, kindUint16: math.MaxUint16, kindUint32: math.MaxUint32, kindVarint: 1<<28 - 1}[kind]
+	most := map[propertyKind]uint64{
+		kindBit:    1,
+		kindUint16: math.MaxUint16,
+		kindUint32: math.MaxUint32,
+		kindVarint: 1<<28 - 1,
+	}[kind]
 	n, err := strconv.ParseUint(words[0], 10, 32)
 	switch {
 	case err != nil || n > most:

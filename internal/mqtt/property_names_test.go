@@ -11,9 +11,16 @@ import (
 func TestNamedPropertiesAreWhatTheDecoderReads(t *testing.T) {
 	wire := map[string][]byte{}
 	for _, line := range []string{
-		"publish message-expiry-interval 60", "publish payload-format-indicator 1", "publish content-type text/plain",
-		"publish response-topic a/b", "publish correlation-data 7", "publish user-property k v", "publish user-property k w",
-		"subscribe subscription-identifier 268435455", "connect maximum-packet-size 70000", "connect user-property a b",
+		"publish message-expiry-interval 60",
+		"publish payload-format-indicator 1",
+		"publish content-type text/plain",
+		"publish response-topic a/b",
+		"publish correlation-data 7",
+		"publish user-property k v",
+		"publish user-property k w",
+		"subscribe subscription-identifier 268435455",
+		"connect maximum-packet-size 70000",
+		"connect user-property a b",
 	} {
 		words := strings.Fields(line)
 		var err error
@@ -31,7 +38,8 @@ func TestNamedPropertiesAreWhatTheDecoderReads(t *testing.T) {
 	}
 	p := read(&Publish{Topic: "t", Forward: wire["publish"]}).(*Publish)
 	f, err := ParseForward(p.Forward)
-	if err != nil || p.Expiry != 60 || !f.Text || f.ContentType != "text/plain" || f.ResponseTopic != "a/b" || string(f.CorrelationData) != "7" {
+	if err != nil || p.Expiry != 60 || !f.Text || f.ContentType != "text/plain" ||
+		f.ResponseTopic != "a/b" || string(f.CorrelationData) != "7" {
 		t.Errorf("publish: %+v, %+v, %v", p, f, err)
 	}
 	var pairs []string
@@ -41,7 +49,9 @@ func TestNamedPropertiesAreWhatTheDecoderReads(t *testing.T) {
 	if got := strings.Join(pairs, " "); got != "kv kw" {
 		t.Errorf("user properties: %s", got)
 	}
-	s := read(&Subscribe{PacketID: 1, Subscriptions: []Subscription{{Filter: "a"}}, UserProperties: wire["subscribe"]}).(*Subscribe)
+	s := read(&Subscribe{
+		PacketID: 1, Subscriptions: []Subscription{{Filter: "a"}}, UserProperties: wire["subscribe"],
+	}).(*Subscribe)
 	if s.SubscriptionID != 1<<28-1 {
 		t.Errorf("subscribe: %+v", s)
 	}

@@ -50,14 +50,16 @@ func withText(s string) map[string]Packet {
 		"pubcomp reason":        &Pubcomp{PacketID: 1, ReasonString: s},
 		"pubcomp value":         &Pubcomp{PacketID: 1, UserProperties: value},
 		"filter":                &Subscribe{PacketID: 1, Subscriptions: []Subscription{{Filter: "a"}, {Filter: s}}},
-		"subscribe name":        &Subscribe{PacketID: 1, Subscriptions: []Subscription{{Filter: "a"}}, UserProperties: name},
-		"unsubscribe filter":    &Unsubscribe{PacketID: 1, Filters: []string{"a", s}},
-		"unsubscribe value":     &Unsubscribe{PacketID: 1, Filters: []string{"a"}, UserProperties: value},
-		"disconnect reason":     &Disconnect{ReasonString: s},
-		"disconnect name":       &Disconnect{UserProperties: name},
-		"auth method":           &Auth{Code: ReAuthenticate, AuthMethod: s},
-		"auth reason":           &Auth{Code: ReAuthenticate, AuthMethod: "m", ReasonString: s},
-		"auth value":            &Auth{Code: ReAuthenticate, AuthMethod: "m", UserProperties: value},
+		"subscribe name": &Subscribe{
+			PacketID: 1, Subscriptions: []Subscription{{Filter: "a"}}, UserProperties: name,
+		},
+		"unsubscribe filter": &Unsubscribe{PacketID: 1, Filters: []string{"a", s}},
+		"unsubscribe value":  &Unsubscribe{PacketID: 1, Filters: []string{"a"}, UserProperties: value},
+		"disconnect reason":  &Disconnect{ReasonString: s},
+		"disconnect name":    &Disconnect{UserProperties: name},
+		"auth method":        &Auth{Code: ReAuthenticate, AuthMethod: s},
+		"auth reason":        &Auth{Code: ReAuthenticate, AuthMethod: "m", ReasonString: s},
+		"auth value":         &Auth{Code: ReAuthenticate, AuthMethod: "m", UserProperties: value},
 	}
 }
 

@@ -73,8 +73,13 @@ func (n applierNode) Vote(a *applier.Applier, s *applier.Stage) {
 	}
 	m := p.Meta(earlier)
 	j := checkpointJob{
-		segment: s.Segment, level: m.Level, base: s.Snapshot, meta: m.Append(nil), changes: a.TakeChanges(), full: n.cfg.Disk.Damaged(),
-		vote: checkpoint.OwnVote{Round: m.Round, Digest: m.Digest},
+		segment: s.Segment,
+		level:   m.Level,
+		base:    s.Snapshot,
+		meta:    m.Append(nil),
+		changes: a.TakeChanges(),
+		full:    n.cfg.Disk.Damaged(),
+		vote:    checkpoint.OwnVote{Round: m.Round, Digest: m.Digest},
 	}
 	if j.full {
 		a.Machine().EachRecord(func(key, value []byte) { j.changes[string(key)] = value })

@@ -29,7 +29,9 @@ func TestBackupOfALargeState(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.measure("write a backup", func() { err = d.members[0].node.Backup(t.Context(), backup.Source{Founding: book}, file) })
+	d.measure("write a backup", func() {
+		err = d.members[0].node.Backup(t.Context(), backup.Source{Founding: book}, file)
+	})
 	if err := errors.Join(err, file.Close()); err != nil {
 		t.Fatal(err)
 	}

@@ -41,7 +41,9 @@ func (c *cluster) awaitOverload(i, count int) {
 	c.t.Helper()
 	var tokens []replica.Token
 	eventually(c.t, "all commands", func() bool {
-		tokens = slices.DeleteFunc(slices.Clone(c.members[i].seen.own()), func(t replica.Token) bool { return t.PacketID == 0 })
+		tokens = slices.DeleteFunc(slices.Clone(c.members[i].seen.own()), func(t replica.Token) bool {
+			return t.PacketID == 0
+		})
 		return len(tokens) >= count
 	})
 

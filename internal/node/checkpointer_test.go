@@ -133,7 +133,8 @@ func TestCheckpointsTakeAPartOfTheTime(t *testing.T) {
 			early, _ := l.rotate(readyWith(t, n, 32))
 			time.Sleep(time.Millisecond)
 			if due, _ := l.rotate(readyWith(t, n, 64)); early != 0 || due == 0 {
-				t.Errorf("one took %v: the next is begun before %v: %v, and then: %v", x.takes, x.pause, early != 0, due != 0)
+				t.Errorf("one took %v: the next is begun before %v: %v, and then: %v",
+					x.takes, x.pause, early != 0, due != 0)
 			}
 		})
 	}
@@ -152,7 +153,9 @@ func TestFailingCheckpointIsTriedAgain(t *testing.T) {
 		var all sync.WaitGroup
 		all.Go(func() { c.run(ctx) })
 		n.checkpointer.busy.Store(true)
-		c.jobs <- checkpointJob{segment: 1, base: &driver.Snapshot{}, changes: map[string][]byte{"key": []byte("value")}}
+		c.jobs <- checkpointJob{
+			segment: 1, base: &driver.Snapshot{}, changes: map[string][]byte{"key": []byte("value")},
+		}
 		time.Sleep(10*retryCheckpoint + retryCheckpoint/2)
 		if tried, _ := disk.look(full); tried < 10 || tried > 12 || !n.checkpointer.busy.Load() {
 			t.Errorf("tried %d times", tried)

@@ -35,7 +35,8 @@ func TestCompareClocks(t *testing.T) {
 			got = ahead.String()
 		}
 		if got != step.want || logs.Len() != step.lines {
-			t.Errorf("step %d: %s ahead with %d lines in the log, want %s with %d", i, got, logs.Len(), step.want, step.lines)
+			t.Errorf("step %d: %s ahead with %d lines in the log, want %s with %d",
+				i, got, logs.Len(), step.want, step.lines)
 		}
 	}
 }

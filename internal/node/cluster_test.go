@@ -191,8 +191,11 @@ type packet struct {
 // open starts carrying messages to the peer and tells the node.
 func (n *network) open(peer int) {
 	l := &link{
-		from: n.cluster.members[n.self].node, to: n.cluster.members[peer].node,
-		jitter: mathrand.New(mathrand.NewPCG(uint64(n.self), uint64(peer))), queue: make(chan packet, 256), done: make(chan struct{}),
+		from:   n.cluster.members[n.self].node,
+		to:     n.cluster.members[peer].node,
+		jitter: mathrand.New(mathrand.NewPCG(uint64(n.self), uint64(peer))),
+		queue:  make(chan packet, 256),
+		done:   make(chan struct{}),
 	}
 	n.mu.Lock()
 	n.links[peer] = l

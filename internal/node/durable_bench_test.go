@@ -128,7 +128,10 @@ func publishWindow(b *testing.B, n *node.Node, publisher uint64, count int) {
 	slots := make(chan struct{}, benchInFlight)
 	topic := fmt.Sprintf("bench/%d/topic", publisher)
 	commands := []replica.Command{&replica.Connect{Connection: publisher + 1, ClientID: fmt.Sprint("p", publisher)}}
-	cmd := &replica.Publish{Connection: publisher + 1, Message: replica.Message{Topic: topic, QoS: 1, Payload: make([]byte, benchMessage)}}
+	cmd := &replica.Publish{
+		Connection: publisher + 1,
+		Message:    replica.Message{Topic: topic, QoS: 1, Payload: make([]byte, benchMessage)},
+	}
 	for range count {
 		commands = append(commands, cmd)
 	}

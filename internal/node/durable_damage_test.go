@@ -51,7 +51,9 @@ func TestDamageOnTheDiskIsRepaired(t *testing.T) {
 		d.boot(0, 1, 2, 3)
 		d.load(0, 100, 0, 1, 2, 3)
 		const needle = "what must not turn"
-		retain := &replica.Publish{Connection: 1, Message: replica.Message{Topic: "needle", Payload: []byte(needle), Retain: true}}
+		retain := &replica.Publish{
+			Connection: 1, Message: replica.Message{Topic: "needle", Payload: []byte(needle), Retain: true},
+		}
 		if err := d.members[2].node.Pool().TrySubmit(fair.Key{}, retain, replica.Token{}); err != nil {
 			t.Fatal(err)
 		}
@@ -90,7 +92,9 @@ func TestDamageOfALoneNodeIsMended(t *testing.T) {
 		d.boot(0)
 		const needle = "what must not turn"
 		d.load(0, 100, 0)
-		retain := &replica.Publish{Connection: 1, Message: replica.Message{Topic: "needle", Payload: []byte(needle), Retain: true}}
+		retain := &replica.Publish{
+			Connection: 1, Message: replica.Message{Topic: "needle", Payload: []byte(needle), Retain: true},
+		}
 		if err := d.members[0].node.Pool().TrySubmit(fair.Key{}, retain, replica.Token{}); err != nil {
 			t.Fatal(err)
 		}
@@ -147,7 +151,9 @@ func TestCheckpointOfTwoHalves(t *testing.T) {
 				}
 				return nil
 			})
-			err = errors.Join(err, s.Commit(store.Checkpoint{Segment: segment, Base: found.Base, Meta: found.Meta, Changes: changes}))
+			err = errors.Join(err, s.Commit(store.Checkpoint{
+				Segment: segment, Base: found.Base, Meta: found.Meta, Changes: changes,
+			}))
 		}
 		if err := errors.Join(err, s.Close()); err != nil {
 			t.Fatal(err)

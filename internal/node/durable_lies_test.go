@@ -123,15 +123,18 @@ func TestLiarsAreRefused(t *testing.T) {
 			{false, func(b []byte) []byte { return b[:len(b)-1] }, "consensus snapshot"},
 		}
 		var told []string
-		d.members[3].transport = &liars{network: d.members[3].net, lie: func(_ int, records bool, answer []byte) []byte {
-			if len(lies) == 0 || lies[0].records != records {
+		d.members[3].transport = &liars{
+			network: d.members[3].net,
+			lie: func(_ int, records bool, answer []byte) []byte {
+				if len(lies) == 0 || lies[0].records != records {
+					return answer
+				}
+				told = append(told, lies[0].said)
+				answer = lies[0].change(answer)
+				lies = lies[1:]
 				return answer
-			}
-			told = append(told, lies[0].said)
-			answer = lies[0].change(answer)
-			lies = lies[1:]
-			return answer
-		}}
+			},
+		}
 		d.boot(0, 1, 2, 3)
 		d.load(0, 200, 0, 1, 2, 3)
 		for i := range 4 {

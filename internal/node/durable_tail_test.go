@@ -118,7 +118,8 @@ func TestLogBehindACheckpoint(t *testing.T) {
 			return ready && asked > logs || d.members[3].ended()
 		})
 		if again, _, asked := g.asked(); again != offers || asked == logs {
-			t.Errorf("it asked for %d offers and then %d, for %d logs and then %d", offers, again-offers, logs, asked-logs)
+			t.Errorf("it asked for %d offers and then %d, for %d logs and then %d",
+				offers, again-offers, logs, asked-logs)
 		}
 		mark := d.agree(0, 0, 1, 2, 3)
 		d.load(1<<30, 50, 0, 1, 2, 3)

@@ -40,7 +40,11 @@ type durable struct {
 func newDurable(t testing.TB, n int) *durable {
 	t.Helper()
 	d := &durable{
-		dir: t.TempDir(), stores: make([]*store.Store, n), outages: make([]int, n), syncing: make([]context.CancelFunc, n), flight: 100,
+		dir:     t.TempDir(),
+		stores:  make([]*store.Store, n),
+		outages: make([]int, n),
+		syncing: make([]context.CancelFunc, n),
+		flight:  100,
 	}
 	d.cluster = newCluster(t, n, func(_ int, cfg *node.Config) { d.configs = append(d.configs, *cfg) })
 	d.latency = 15 * time.Millisecond
@@ -59,8 +63,14 @@ func (d *durable) boot(members ...int) {
 	d.t.Helper()
 	for _, i := range members {
 		disk := store.Config{
-			Dir: d.path(i), KeepBytes: d.keep, Replicated: true, StopOnDamage: len(d.members) > 3, ScrubInterval: time.Millisecond,
-			Level: level.Highest, Durability: d.durability, Boot: fmt.Sprint("boot ", d.outages[i]),
+			Dir:           d.path(i),
+			KeepBytes:     d.keep,
+			Replicated:    true,
+			StopOnDamage:  len(d.members) > 3,
+			ScrubInterval: time.Millisecond,
+			Level:         level.Highest,
+			Durability:    d.durability,
+			Boot:          fmt.Sprint("boot ", d.outages[i]),
 		}
 		if d.logs != nil {
 			disk.FS, disk.ScrubInterval = d.logs[i], 0
@@ -136,7 +146,9 @@ func (d *durable) load(from, count int, members ...int) {
 			ctx, cancel := context.WithTimeout(context.Background(), patience)
 			defer cancel()
 			connection := uint64(from + 1)
-			commands := []replica.Command{&replica.Connect{Connection: connection, ClientID: fmt.Sprintf("c%d", i), Expiry: 3600}}
+			commands := []replica.Command{&replica.Connect{
+				Connection: connection, ClientID: fmt.Sprintf("c%d", i), Expiry: 3600,
+			}}
 			for k := range count {
 				commands = append(commands, &replica.Publish{Connection: connection, Message: replica.Message{
 					Topic: fmt.Sprintf("%d/%d", i, k%50), Payload: fmt.Append(nil, from+k), Retain: k%3 == 0,

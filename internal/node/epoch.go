@@ -98,7 +98,8 @@ func (n *Node) enterNextEpoch(a *applier.Applier) error {
 	if err := n.writeEpochStart(a, p, base); err != nil {
 		return err
 	}
-	n.cfg.Logger.Info("epoch begun", zap.Uint64("epoch", p.Epoch), zap.Uint64("round", p.Round), zap.Uint64("index", p.Chain.Index))
+	n.cfg.Logger.Info("epoch begun",
+		zap.Uint64("epoch", p.Epoch), zap.Uint64("round", p.Round), zap.Uint64("index", p.Chain.Index))
 	return ErrEpoch
 }
 
@@ -135,10 +136,22 @@ type recoveryNode struct{ *Node }
 
 func (n *Node) newRecovery() *recovery.Coordinator {
 	return recovery.New(recovery.Config{
-		Node: recoveryNode{n}, Self: n.cfg.Self, List: n.list, Founders: n.founders, Key: n.cfg.Key, First: n.cfg.Domain, Epoch: n.epoch, Domain: n.domain,
-		Notes: n.notes, Durable: n.cfg.Disk != nil, Empty: n.recovered.Empty,
-		LacksState: n.lacksState(), Past: n.lostDataPath(), NewClusterRound: n.newClusterRound(),
-		Now: n.cfg.Now, Logger: n.cfg.Logger,
+		Node:            recoveryNode{n},
+		Self:            n.cfg.Self,
+		List:            n.list,
+		Founders:        n.founders,
+		Key:             n.cfg.Key,
+		First:           n.cfg.Domain,
+		Epoch:           n.epoch,
+		Domain:          n.domain,
+		Notes:           n.notes,
+		Durable:         n.cfg.Disk != nil,
+		Empty:           n.recovered.Empty,
+		LacksState:      n.lacksState(),
+		Past:            n.lostDataPath(),
+		NewClusterRound: n.newClusterRound(),
+		Now:             n.cfg.Now,
+		Logger:          n.cfg.Logger,
 	})
 }
 
@@ -176,7 +189,9 @@ func (n recoveryNode) NextEpochStart(ctx context.Context) (round uint64, state [
 	return round, state, ok
 }
 
-func (n recoveryNode) ExchangeReports(ctx context.Context, peer int, report []byte, limit int64) (answer []byte, old bool, err error) {
+func (n recoveryNode) ExchangeReports(
+	ctx context.Context, peer int, report []byte, limit int64,
+) (answer []byte, old bool, err error) {
 	answer, err = transfer.Short(ctx, n.transport, peer, append([]byte{transfer.AskReport}, report...), limit)
 	return answer, transfer.Refused(err, codec.ErrMalformed), err
 }

@@ -97,7 +97,8 @@ func TestCopiesOfDifferentTimes(t *testing.T) {
 			}
 			d.active(1, 0, 1, 2, 3)
 			if mark := d.agree(0, 0, 1, 2, 3); mark.Index < newest.Index {
-				t.Errorf("order %v: they go on from index %d, and the newest copy had %d", order, mark.Index, newest.Index)
+				t.Errorf("order %v: they go on from index %d, and the newest copy had %d",
+					order, mark.Index, newest.Index)
 			}
 			d.load(20_000, 100, 0, 1, 2, 3)
 			d.agree(0, 0, 1, 2, 3)
@@ -128,7 +129,8 @@ func TestOneOfTheCopiesIsGone(t *testing.T) {
 			d.boot(i)
 		}
 		for i := range copies {
-			d.awaitReason(i, "waiting for member 3: too many members have lost events that they signed"+recovery.HowToFound)
+			d.awaitReason(i,
+				"waiting for member 3: too many members have lost events that they signed"+recovery.HowToFound)
 		}
 		for i := range copies {
 			if without, err := d.members[i].node.Found(); err != nil || !slices.Equal(without, []int{3}) {

@@ -72,7 +72,8 @@ func TestWhoPublishesLittleWaitsLittle(t *testing.T) {
 				for i := range much {
 					clients.Go(func() {
 						message := replica.Message{Topic: "much", Payload: make([]byte, size)}
-						for n.Pool().Submit(ctx, client(i), &replica.Publish{Message: message}, replica.Token{}) == nil {
+						for n.Pool().Submit(ctx, client(i), &replica.Publish{Message: message},
+							replica.Token{}) == nil {
 						}
 					})
 				}

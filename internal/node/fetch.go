@@ -205,7 +205,12 @@ func (f *fetcher) fetchFrom(ctx context.Context, peer int) error {
 	if err := f.fetchRecords(ctx, peer, i, o.Records, p); err != nil {
 		return fmt.Errorf("fetch the records: %w", err)
 	}
-	return f.installOnLoop(ctx, &installation{target: i, position: p, base: base, proof: checkpoint.EncodeVotes(o.Votes)})
+	return f.installOnLoop(ctx, &installation{
+		target:   i,
+		position: p,
+		base:     base,
+		proof:    checkpoint.EncodeVotes(o.Votes),
+	})
 }
 
 // requestOffer asks a peer for an offer, and checks that it is certified.
@@ -242,7 +247,9 @@ func (f *fetcher) requestOffer(
 
 // fetchRecords fetches the records that the partly fetched checkpoint i lacks, and verifies all of
 // them. If they do not match the certificate, it deletes them.
-func (f *fetcher) fetchRecords(ctx context.Context, peer int, i *store.Import, records uint64, p *checkpoint.Position) error {
+func (f *fetcher) fetchRecords(
+	ctx context.Context, peer int, i *store.Import, records uint64, p *checkpoint.Position,
+) error {
 	_, have := i.Progress()
 	progress := &checkpoint.Progress{Total: max(1, records)}
 	progress.Done.Store(have)

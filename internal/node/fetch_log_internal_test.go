@@ -53,7 +53,9 @@ func (a *again) Read(b []byte) (n int, err error) {
 
 // lostNode returns a lost node whose peers answer as the function says, and a function that returns
 // the events given to its loop.
-func lostNode(t *testing.T, answer func(n *Node, peer int) (io.Reader, error)) (n *Node, peers *peersOf, heard func() []*event.Event) {
+func lostNode(
+	t *testing.T, answer func(n *Node, peer int) (io.Reader, error),
+) (n *Node, peers *peersOf, heard func() []*event.Event) {
 	t.Helper()
 	n = newTestNode(t, 5, nil)
 	peers = &peersOf{log: func(_ context.Context, peer int) (io.ReadCloser, error) {
@@ -91,13 +93,19 @@ func TestLogsOfLiars(t *testing.T) {
 		why    error
 	}{
 		{func(*Node) io.Reader { return bytes.NewReader(logOf(9, []byte("garbage"))) }, event.ErrMalformed},
-		{func(n *Node) io.Reader { return bytes.NewReader(logOf(9, append(wireEvent(t, n, 6), 1))) }, codec.ErrMalformed},
+		{
+			func(n *Node) io.Reader { return bytes.NewReader(logOf(9, append(wireEvent(t, n, 6), 1))) },
+			codec.ErrMalformed,
+		},
 		{func(*Node) io.Reader {
 			return bytes.NewReader(binary.AppendUvarint(logOf(9)[:1], transfer.MaxEventSize+1))
 		}, codec.ErrMalformed},
 		{func(n *Node) io.Reader { return bytes.NewReader(logOf(9, sealed(t, n, 6).Append(nil))) }, errForged},
 		{func(n *Node) io.Reader { return bytes.NewReader(logOf(9, wireEvent(t, n, 4))) }, errOld},
-		{func(n *Node) io.Reader { b := logOf(9, wireEvent(t, n, 6)); return bytes.NewReader(b[:len(b)-9]) }, io.ErrUnexpectedEOF},
+		{
+			func(n *Node) io.Reader { b := logOf(9, wireEvent(t, n, 6)); return bytes.NewReader(b[:len(b)-9]) },
+			io.ErrUnexpectedEOF,
+		},
 		{func(*Node) io.Reader { return bytes.NewReader(nil) }, io.EOF},
 	}
 	for i, lie := range lies {
@@ -180,7 +188,9 @@ func TestFollowEndsWithTheNode(t *testing.T) {
 	n := newTestNode(t, 2, nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	n.transport = &peersOf{log: func(context.Context, int) (io.ReadCloser, error) {
-		return io.NopCloser(io.MultiReader(bytes.NewReader([]byte{9}), &again{bytes: codec.AppendBlock(nil, wireEvent(t, n, 6))})), nil
+		return io.NopCloser(
+			io.MultiReader(bytes.NewReader([]byte{9}), &again{bytes: codec.AppendBlock(nil, wireEvent(t, n, 6))}),
+		), nil
 	}}
 	n.driverStatus.Store(&driver.Status{State: driver.Lost, Pending: 7, Ancient: 5})
 	go func() {

@@ -51,7 +51,12 @@ type shared struct {
 }
 
 func newShared(cfg *Config) *shared {
-	b := &shared{applied: applier.NewProgress(), calls: make(applier.Calls), wakes: pace.NewSignal(), done: make(chan struct{})}
+	b := &shared{
+		applied: applier.NewProgress(),
+		calls:   make(applier.Calls),
+		wakes:   pace.NewSignal(),
+		done:    make(chan struct{}),
+	}
 	b.pool = txpool.New(cfg.PoolBytes, b.wake)
 	b.graph = graph.NewRecorder(cfg.Self, b.wake)
 	b.level.Store(level.First)

@@ -16,9 +16,17 @@ func FuzzHostilePeer(f *testing.F) {
 		{},
 		{Boot: true, Answer: true},
 		{Events: []*event.Event{signed}},
-		{Events: []*event.Event{p.event(event.Event{Seq: 2, BirthRound: 1, Parents: []event.Parent{signed.AsParent()}})}, Outlines: true},
+		{
+			Events: []*event.Event{p.event(event.Event{
+				Seq: 2, BirthRound: 1, Parents: []event.Parent{signed.AsParent()},
+			})},
+			Outlines: true,
+		},
 		{Votes: []event.Vote{p.vote(64), p.vote(128)}},
-		{Want: []event.ID{signed.ID(), {1}}, Tips: []event.Tip{{Creator: 3, Seq: 1, ID: signed.ID()}, {Creator: 0, Seq: 9}}},
+		{
+			Want: []event.ID{signed.ID(), {1}},
+			Tips: []event.Tip{{Creator: 3, Seq: 1, ID: signed.ID()}, {Creator: 0, Seq: 9}},
+		},
 	} {
 		f.Add(m.Append(nil), true)
 		f.Add(m.Append(nil), false)

@@ -69,7 +69,8 @@ func (d *durable) measure(what string, f func()) {
 	d.t.Helper()
 	wall, cpu := time.Now(), processorTime()
 	f()
-	d.t.Logf("%s: %.1f s, %.1f s of the processors", what, time.Since(wall).Seconds(), (processorTime() - cpu).Seconds())
+	d.t.Logf("%s: %.1f s, %.1f s of the processors",
+		what, time.Since(wall).Seconds(), (processorTime() - cpu).Seconds())
 }
 
 // fill makes the members retain that many messages, and hold that many offline sessions, each with
@@ -94,7 +95,9 @@ func (d *durable) fill(retained, sessions int) {
 			for k := i; k < sessions; k += len(d.members) {
 				connection, client := uint64(2+k), fmt.Sprint("sleeper ", k)
 				submit(&replica.Connect{Connection: connection, ClientID: client, Expiry: replica.Never})
-				submit(&replica.Subscribe{Connection: connection, Subscriptions: []replica.Subscription{{Filter: client, QoS: 1}}})
+				submit(&replica.Subscribe{
+					Connection: connection, Subscriptions: []replica.Subscription{{Filter: client, QoS: 1}},
+				})
 				submit(&replica.End{Connection: connection})
 			}
 		})
@@ -104,7 +107,9 @@ func (d *durable) fill(retained, sessions int) {
 		d.atLast("all is applied", func() bool { return d.members[i].node.Status().PoolCount == 0 })
 	}
 	for i := range d.members { // also by the others
-		d.atLast("all agree", func() bool { return d.members[i].node.Status().Stream == d.members[0].node.Status().Stream })
+		d.atLast("all agree", func() bool {
+			return d.members[i].node.Status().Stream == d.members[0].node.Status().Stream
+		})
 	}
 }
 

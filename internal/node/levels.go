@@ -156,7 +156,8 @@ func (v *levels) proposeRise(ctx context.Context, next uint64) {
 			return // its promise is not needed, and an expired one would make the whole command invalid
 		}
 		if w, err := v.requestPromise(ctx, member, next, now); err != nil {
-			v.node.cfg.Logger.Debug("member does not confirm the next machine level", v.node.memberField(member), zap.Error(err))
+			v.node.cfg.Logger.Debug("member does not confirm the next machine level",
+				v.node.memberField(member), zap.Error(err))
 		} else {
 			promises[member] = w
 		}
@@ -181,7 +182,8 @@ func newRise(next uint64, promises []*event.LevelPromise) *replica.Rise {
 			rise.Promises, latest = append(rise.Promises, *w), max(latest, w.Time)
 		}
 	}
-	if !level.PromisesSuffice(len(promises), next, latest, rise.Promises, func(*event.LevelPromise) bool { return true }) {
+	if !level.PromisesSuffice(len(promises), next, latest, rise.Promises,
+		func(*event.LevelPromise) bool { return true }) {
 		return nil
 	}
 	return rise
@@ -217,7 +219,8 @@ func (v *levels) logProgress() {
 		message = "the cluster stays at its machine level until all members speak the next"
 	}
 	if message != "" && message != v.lastLogged {
-		v.node.cfg.Logger.Info(message, zap.Uint64("level", s.Level), zap.Duration("in", s.RisesIn), zap.Ints("waits_for", waits))
+		v.node.cfg.Logger.Info(message, zap.Uint64("level", s.Level),
+			zap.Duration("in", s.RisesIn), zap.Ints("waits_for", waits))
 	}
 	v.lastLogged = message
 }
@@ -274,11 +277,13 @@ func (n *Node) LeaveOut(members []int) error {
 	for i, m := range members {
 		members[i] = n.list.Slot(m)
 		if members[i] < 0 || members[i] == n.cfg.Self {
-			return fmt.Errorf("cannot leave out member %d: want another member, from 0 to %d", m, n.list.Members[len(n.peers)-1].Number)
+			return fmt.Errorf("cannot leave out member %d: want another member, from 0 to %d",
+				m, n.list.Members[len(n.peers)-1].Number)
 		}
 	}
 	if most := len(n.cfg.Keys) - n.quorum; len(members) > most {
-		return fmt.Errorf("a cluster of %d can leave out %d members at most, not %d", len(n.cfg.Keys), most, len(members))
+		return fmt.Errorf("a cluster of %d can leave out %d members at most, not %d",
+			len(n.cfg.Keys), most, len(members))
 	}
 	n.levels.mu.Lock()
 	defer n.levels.mu.Unlock()

@@ -40,7 +40,8 @@ func (v *levels) appendAnswer(dst []byte) []byte {
 	self := v.tracker.Self(now)
 	v.mu.Unlock()
 	for _, x := range []uint64{
-		v.node.Level(), self.Supports, self.Next, uint64(self.In), uint64(v.node.cfg.Clock.Wall()), uint64(len(self.Without)),
+		v.node.Level(), self.Supports, self.Next, uint64(self.In),
+		uint64(v.node.cfg.Clock.Wall()), uint64(len(self.Without)),
 	} {
 		dst = binary.AppendUvarint(dst, x)
 	}

@@ -110,7 +110,9 @@ func TestWordLapses(t *testing.T) {
 		d.halt(1)
 		d.configs[1].RiseAfter = 0 // so that member 0 gives no other word
 		d.boot(1)
-		eventually(t, "member 0 waits for member 1", func() bool { return len(d.members[0].node.Status().Level.WaitsFor) == 1 })
+		eventually(t, "member 0 waits for member 1", func() bool {
+			return len(d.members[0].node.Status().Level.WaitsFor) == 1
+		})
 		d.halt(0)
 		d.boot(0)
 		if got := d.version(0); got != secondVersion {

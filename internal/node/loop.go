@@ -164,7 +164,8 @@ func (l *loop) readInputs() {
 func (l *loop) updateHold() {
 	if l.node.cfg.Disk != nil {
 		p := l.node.driverStatus.Load()
-		l.driver.Hold(p == nil || !p.Ready || l.node.recovery.Forbids(p) || !l.node.member() || l.node.listIsOld() || l.node.lacksState())
+		l.driver.Hold(p == nil || !p.Ready || l.node.recovery.Forbids(p) ||
+			!l.node.member() || l.node.listIsOld() || l.node.lacksState())
 	}
 }
 
@@ -371,7 +372,9 @@ func (l *loop) nextDue() (next int64) {
 	if l.stuck {
 		return l.node.cfg.Now() + retryDisk
 	}
-	for _, at := range [...]int64{l.driver.NextTick(), l.nextTick(), l.absences.Next(), l.founding.due, l.answer.nextAt} {
+	for _, at := range [...]int64{
+		l.driver.NextTick(), l.nextTick(), l.absences.Next(), l.founding.due, l.answer.nextAt,
+	} {
 		if at != 0 && (next == 0 || at < next) {
 			next = at
 		}

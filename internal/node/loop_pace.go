@@ -89,5 +89,6 @@ func (l *loop) watchDelays(now int64) {
 // that work but takes more steps, so they must fit into longestCycle.
 func suitsRoundRobin(delays []time.Duration, verifyTime time.Duration, processors int) bool {
 	peers := time.Duration(len(delays))
-	return len(delays) >= processors && slices.Max(delays) < min(verifyTime*peers/time.Duration(processors), longestCycle/(peers+1)-verifyTime)
+	return len(delays) >= processors &&
+		slices.Max(delays) < min(verifyTime*peers/time.Duration(processors), longestCycle/(peers+1)-verifyTime)
 }

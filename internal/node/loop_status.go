@@ -108,7 +108,9 @@ func (l *loop) logFewJudges(rounds []consensus.Round) {
 // missing returns the members that are not connected.
 func (l *loop) missing() []int {
 	n := l.node
-	return n.list.Numbers(container.Indexes(len(n.peers), func(i int) bool { return i != n.cfg.Self && !n.peers[i].connected }))
+	return n.list.Numbers(container.Indexes(len(n.peers), func(i int) bool {
+		return i != n.cfg.Self && !n.peers[i].connected
+	}))
 }
 
 // publishDiskError records for Status whether the log can be written, and logs when that changes.

@@ -40,7 +40,8 @@ func (n *Node) listIsOld() bool {
 
 // wasMember reports whether the member with that key has left the cluster.
 func (n *Node) wasMember(key *ecdsa.PublicKey) bool {
-	return n.list.Find(key) < 0 && slices.ContainsFunc(n.lists, func(l *membership.List) bool { return l.Find(key) >= 0 })
+	return n.list.Find(key) < 0 &&
+		slices.ContainsFunc(n.lists, func(l *membership.List) bool { return l.Find(key) >= 0 })
 }
 
 // clusterTime returns what the consensus time would be if something were ordered now.
@@ -53,7 +54,8 @@ func (n *Node) whyOutside() string {
 	case n.left:
 		return fmt.Sprintf("removed by list %d; handing the state over to its members", n.list.Number)
 	case n.listIsOld():
-		return fmt.Sprintf("at list %d; waiting for a member of list %d of the address book", n.list.Number, n.cfg.Expected.Number)
+		return fmt.Sprintf("at list %d; waiting for a member of list %d of the address book",
+			n.list.Number, n.cfg.Expected.Number)
 	case n.learner() && n.connected.Load() == 0:
 		return "newcomer; no member lets it in yet, see foxmq members"
 	case n.learner():

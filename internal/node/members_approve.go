@@ -116,16 +116,20 @@ func (s *switcher) logProposals() {
 	for _, p := range all {
 		// Skip lists that may be approved only by faulty members, which could otherwise flood the
 		// log with ever new proposals.
-		if n.member() && !p.Decided && len(p.Approved) <= n.ballots.Faults && !slices.Contains(p.Approved, n.number()) ||
-			slices.ContainsFunc(s.lastLogged, func(logged membership.Proposal) bool { return reflect.DeepEqual(logged, p) }) {
+		if n.member() && !p.Decided && len(p.Approved) <= n.ballots.Faults &&
+			!slices.Contains(p.Approved, n.number()) ||
+			slices.ContainsFunc(s.lastLogged,
+				func(logged membership.Proposal) bool { return reflect.DeepEqual(logged, p) }) {
 			continue
 		}
-		log := n.cfg.Logger.With(zap.Uint64("list", n.list.Number+1), zap.String("id", p.ID), zap.Ints("members", p.Members),
+		log := n.cfg.Logger.With(zap.Uint64("list", n.list.Number+1),
+			zap.String("id", p.ID), zap.Ints("members", p.Members),
 			zap.Ints("leaving", p.Leaving))
 		if p.Decided {
 			log.Info("next list of members decided")
 		} else {
-			log.Info("next list of members proposed", zap.Ints("approved", p.Approved), zap.Ints("ready", p.Ready), zap.Ints("catching_up", p.CatchingUp),
+			log.Info("next list of members proposed",
+				zap.Ints("approved", p.Approved), zap.Ints("ready", p.Ready), zap.Ints("catching_up", p.CatchingUp),
 				zap.String("waits_for", p.WaitsFor))
 		}
 	}
@@ -140,7 +144,8 @@ func (s *switcher) admitLearners() {
 		return
 	}
 	lists := s.currentPoll().Admitted(n.list, n.number())
-	if !slices.EqualFunc(lists, n.peerSet.Load().admitted, func(a, b *membership.List) bool { return a.Digest() == b.Digest() }) {
+	if !slices.EqualFunc(lists, n.peerSet.Load().admitted,
+		func(a, b *membership.List) bool { return a.Digest() == b.Digest() }) {
 		n.peerSet.Store(n.newPeerSet(lists))
 		s.learners = n.network.SetPeers(n.peerSet.Load())
 	}

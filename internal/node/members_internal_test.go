@@ -77,7 +77,10 @@ func TestFormerMembersGetLinksOnly(t *testing.T) {
 	if r.Peers[former].Number != 1 || r.Dials(former) {
 		t.Fatalf("roster %+v", r)
 	}
-	for _, kind := range []byte{transfer.AskCheckpoint, transfer.AskLog, transfer.AskLevel, transfer.AskPromise, transfer.AskFeed, transfer.AskReady, '?'} {
+	for _, kind := range []byte{
+		transfer.AskCheckpoint, transfer.AskLog, transfer.AskLevel, transfer.AskPromise,
+		transfer.AskFeed, transfer.AskReady, '?',
+	} {
 		if err := r.Serve(t.Context(), former, []byte{kind}, io.Discard); !errors.Is(err, errNotAllowed) {
 			t.Errorf("request %d: %v", kind, err)
 		}
@@ -89,7 +92,8 @@ func TestFormerMembersGetLinksOnly(t *testing.T) {
 	}
 	n.restored.Store(true)
 	n.level.Store(level.Queues)
-	if err := n.switcher.mayApprove(&membership.List{Number: 3, Members: before.Members}); err == nil || !strings.Contains(err.Error(), "former member") {
+	if err := n.switcher.mayApprove(&membership.List{Number: 3, Members: before.Members}); err == nil ||
+		!strings.Contains(err.Error(), "former member") {
 		t.Errorf("its key returns: %v", err)
 	}
 }

@@ -87,7 +87,8 @@ func (r *feedReader) reachEnd(ctx context.Context) bool {
 
 // busy reports whether events or rounds are on their way to the state machine.
 func (r *feedReader) busy() bool {
-	return r.node.backlog.Bytes() > 0 || slices.ContainsFunc(r.node.peers, func(box *mailbox) bool { return len(box.mail) > 0 })
+	return r.node.backlog.Bytes() > 0 ||
+		slices.ContainsFunc(r.node.peers, func(box *mailbox) bool { return len(box.mail) > 0 })
 }
 
 // followFeeds reads the feed of one member after another until ctx is done. If the members are
@@ -164,7 +165,11 @@ func (n *Node) trimFeed() {
 func (r *feedReader) read(ctx context.Context, peer int) (tooFar bool, repeated time.Duration) {
 	n := r.node
 	p := n.driverStatus.Load()
-	answer, err := transfer.Long(ctx, n.transport, peer, &transfer.FeedRequest{Epoch: n.epoch, Birth: p.Ancient, Pending: p.Pending})
+	answer, err := transfer.Long(ctx, n.transport, peer, &transfer.FeedRequest{
+		Epoch:   n.epoch,
+		Birth:   p.Ancient,
+		Pending: p.Pending,
+	})
 	if err != nil {
 		return transfer.Refused(err, errGone), 0
 	}

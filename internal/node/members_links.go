@@ -151,7 +151,8 @@ func (l *links) serve(peer int, request []byte, answer io.Writer) error {
 	b := []byte{0}
 	n := l.node
 	leavers, former := n.Leavers(), peer-len(n.peers)
-	if n.epoch >= at && !n.lacksState() && (former < 0 || former >= len(leavers) || n.cfg.History.TakeOver(leavers[former])) {
+	if n.epoch >= at && !n.lacksState() &&
+		(former < 0 || former >= len(leavers) || n.cfg.History.TakeOver(leavers[former])) {
 		b[0] = 1
 	}
 	all := slices.Concat(n.notes.Links, l.known())

@@ -131,7 +131,8 @@ func (s *switcher) due() error {
 // longer need its state or history.
 func (s *switcher) checkRemoved() error {
 	n := s.node
-	if n.left && (n.recovered.Empty || len(n.links.known()) > 0 || len(n.peers)-len(n.links.notSwitched()) >= n.quorum) {
+	if n.left &&
+		(n.recovered.Empty || len(n.links.known()) > 0 || len(n.peers)-len(n.links.notSwitched()) >= n.quorum) {
 		return fmt.Errorf("%w: list %d does not have its key", membership.ErrRemoved, n.list.Number)
 	}
 	return nil
@@ -163,8 +164,10 @@ func (s *switcher) switchOver(ctx context.Context, a *applier.Applier) error {
 	next.levels.noteRequired(n.levels.required())
 	next.previousFeed.Store(n.feed)
 	n.next = next
-	n.cfg.Logger.Info("members changed", zap.Uint64("list", next.list.Number), zap.Ints("members", membership.Numbers(next.list.Members)),
-		zap.Uint64("round", link.Round()), zap.Uint64("index", p.Chain.Index), zap.Duration("took", time.Duration(next.switchedAt-began)))
+	n.cfg.Logger.Info("members changed",
+		zap.Uint64("list", next.list.Number), zap.Ints("members", membership.Numbers(next.list.Members)),
+		zap.Uint64("round", link.Round()), zap.Uint64("index", p.Chain.Index),
+		zap.Duration("took", time.Duration(next.switchedAt-began)))
 	return nil
 }
 

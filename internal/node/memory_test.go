@@ -67,12 +67,17 @@ func TestManyChangesAreWrittenSoon(t *testing.T) {
 		d.submit(&replica.Connect{Connection: 1, ClientID: "publisher"})
 		d.atLast("a checkpoint is begun", func() bool { d.submit(&replica.Tick{}); return disk.asked.Load() })
 		for i := range messages {
-			d.submit(&replica.Publish{Connection: 1, Message: replica.Message{Topic: fmt.Sprint(i), Payload: make([]byte, 62<<10), Retain: true}})
+			d.submit(&replica.Publish{
+				Connection: 1,
+				Message:    replica.Message{Topic: fmt.Sprint(i), Payload: make([]byte, 62<<10), Retain: true},
+			})
 		}
 		d.counts()
 		before := m.node.Status().Round
 		for range small {
-			d.submit(&replica.Publish{Connection: 1, Message: replica.Message{Topic: "passing", Payload: make([]byte, 1100)}})
+			d.submit(&replica.Publish{
+				Connection: 1, Message: replica.Message{Topic: "passing", Payload: make([]byte, 1100)},
+			})
 		}
 		if d.counts(); m.node.Status().Round-before < small/8 {
 			t.Errorf("%d messages took only %d rounds", small, m.node.Status().Round-before)
@@ -108,7 +113,9 @@ func TestWhatTheMachineCountsBoundsTheHeap(t *testing.T) {
 		"sessions with a subscription": {add: func(d *durable, i int) {
 			c := uint64(3 + i)
 			d.submit(&replica.Connect{Connection: c, ClientID: fmt.Sprint(i), Expiry: 3600})
-			d.submit(&replica.Subscribe{Connection: c, Subscriptions: []replica.Subscription{{Filter: fmt.Sprintf("eve/%d/in", i), QoS: 1}}})
+			d.submit(&replica.Subscribe{
+				Connection: c, Subscriptions: []replica.Subscription{{Filter: fmt.Sprintf("eve/%d/in", i), QoS: 1}},
+			})
 			d.submit(&replica.End{Connection: c})
 		}},
 	} {

@@ -119,7 +119,8 @@ func TestWithoutQuorumThePoolFills(t *testing.T) {
 			t.Error("a node that does not know yet where the stream stands says that it stands still")
 		}
 		withdrawn := replica.Token{PacketID: 9999}
-		if err := n.Pool().TrySubmit(fair.Key{}, &replica.Connect{Connection: 1, ClientID: "gone"}, withdrawn); err != nil {
+		if err := n.Pool().TrySubmit(fair.Key{}, &replica.Connect{Connection: 1, ClientID: "gone"},
+			withdrawn); err != nil {
 			t.Fatal(err)
 		}
 		connect := &replica.Connect{Connection: 2, ClientID: "stays"}
@@ -127,7 +128,8 @@ func TestWithoutQuorumThePoolFills(t *testing.T) {
 		var err error
 		for err = n.Pool().TrySubmit(fair.Key{}, connect, replica.Token{}); err == nil; count++ {
 			message := replica.Message{Topic: "t", Payload: fmt.Append(nil, count)}
-			err = n.Pool().TrySubmit(fair.Key{}, &replica.Publish{Connection: 2, Message: message}, replica.Token{PacketID: uint16(count + 1)})
+			err = n.Pool().TrySubmit(fair.Key{}, &replica.Publish{Connection: 2, Message: message},
+				replica.Token{PacketID: uint16(count + 1)})
 		}
 		if !errors.Is(err, txpool.ErrFull) || count < 100 || count > 200 {
 			t.Fatalf("after %d transactions: %v", count, err)
@@ -363,7 +365,9 @@ func TestADiskThatFails(t *testing.T) {
 		c.submit(1, 0, 9)
 		c.awaitAgreement(20, 1, 2, 3)
 		n := c.members[0].node
-		eventually(t, "it says so", func() bool { return n.Status().Disk == "write events: disk on fire" && !n.Quorum() })
+		eventually(t, "it says so", func() bool {
+			return n.Status().Disk == "write events: disk on fire" && !n.Quorum()
+		})
 		if ready, reason := n.Ready(); ready || reason != "disk: write events: disk on fire" {
 			t.Errorf("ready %v, %q", ready, reason)
 		}

@@ -108,10 +108,12 @@ func (l *loop) rotate(r *driver.Ready) (uint64, error) {
 	now := n.cfg.Now()
 	urgent := n.checkpointer.manyChanges.Load()
 	due := urgent || now >= l.checkpointed+n.checkpointer.pause() || l.logged >= checkpointBytes
-	if n.cfg.Disk == nil || n.recovery.Sealing() || len(r.Snapshots) == 0 || len(r.Persist) == 0 || !due || n.checkpointer.busy.Load() {
+	if n.cfg.Disk == nil || n.recovery.Sealing() || len(r.Snapshots) == 0 ||
+		len(r.Persist) == 0 || !due || n.checkpointer.busy.Load() {
 		return 0, nil
 	}
-	if !urgent && l.logged < min(baseShare*heavyBase(r), maxLogWithoutCheckpoint) && now < l.checkpointed+checkpointLongest {
+	if !urgent && l.logged < min(baseShare*heavyBase(r), maxLogWithoutCheckpoint) &&
+		now < l.checkpointed+checkpointLongest {
 		return 0, nil
 	}
 	segment, err := n.cfg.Disk.Rotate()

@@ -62,7 +62,8 @@ func (d *durable) publishUntil(ctx context.Context, life, i int) {
 	var cmd replica.Command = &replica.Connect{Connection: 1, ClientID: fmt.Sprint("p", i)}
 	m := d.members[i]
 	n := m.node
-	for k := 0; n.Pool().Submit(ctx, fair.Key{}, cmd, replica.Token{PacketID: uint16(k)}) == nil && ctx.Err() == nil; k++ {
+	for k := 0; n.Pool().Submit(ctx, fair.Key{}, cmd, replica.Token{PacketID: uint16(k)}) == nil &&
+		ctx.Err() == nil; k++ {
 		for k >= m.published()+d.flight && ctx.Err() == nil {
 			time.Sleep(time.Millisecond)
 		}

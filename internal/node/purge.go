@@ -104,7 +104,8 @@ func (p *purger) committed(base *driver.Snapshot) {
 	// event's number.
 	for _, e := range base.Last {
 		if old(e) && e.Transactions() > 0 {
-			p.node.cfg.Logger.Warn("last event of an absent member is kept, and may still contain erased payloads", p.node.memberField(e.Creator))
+			p.node.cfg.Logger.Warn("last event of an absent member is kept, and may still contain erased payloads",
+				p.node.memberField(e.Creator))
 		}
 	}
 }
@@ -132,9 +133,11 @@ func (p *purger) purge(ctx context.Context) error {
 
 func (p *purger) finish() {
 	n := p.node
-	n.cfg.Logger.Info("erased payloads are purged from log and state", zap.Uint64("index", p.erasure), zap.Duration("took", time.Since(p.began)))
+	n.cfg.Logger.Info("erased payloads are purged from log and state",
+		zap.Uint64("index", p.erasure), zap.Duration("took", time.Since(p.began)))
 	if aside := n.cfg.Disk.Aside(); len(aside) > 0 {
-		n.cfg.Logger.Warn("data that were set aside may still contain erased payloads; remove these directories", zap.Strings("directories", aside))
+		n.cfg.Logger.Warn("data that were set aside may still contain erased payloads; remove these directories",
+			zap.Strings("directories", aside))
 	}
 	*p = purger{node: n, done: p.erasure}
 }

@@ -91,7 +91,8 @@ func (l *loop) prove() {
 		return
 	}
 	p.submitted.Add(1)
-	if l.node.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{Owner: l.node.shared, Kind: tokenProof}) != nil {
+	if l.node.pool.TrySubmit(fair.Key{}, &replica.Tick{},
+		replica.Token{Owner: l.node.shared, Kind: tokenProof}) != nil {
 		p.submitted.Add(^uint32(0))
 		return
 	}

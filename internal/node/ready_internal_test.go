@@ -43,7 +43,11 @@ func TestReasons(t *testing.T) {
 		{"", &driver.Status{State: driver.Behind}, func(n *Node) { n.lagging.Store(now - readyPatience) }},
 		{"behind", &driver.Status{State: driver.Behind}, func(n *Node) { n.lagging.Store(now - readyPatience - 1) }},
 		{"", &active, func(n *Node) { n.waiting.Store(&oldestTransaction{0, now - readyPatience}) }},
-		{"nothing was ordered for 4 s", &active, func(n *Node) { n.waiting.Store(&oldestTransaction{0, now - int64(4*time.Second)}) }},
+		{
+			"nothing was ordered for 4 s",
+			&active,
+			func(n *Node) { n.waiting.Store(&oldestTransaction{0, now - int64(4*time.Second)}) },
+		},
 		{"", &active, func(*Node) {}},
 	} {
 		n := newTestNode(t, 4, func(cfg *Config) { cfg.Prove, cfg.Now = true, func() int64 { return now } })

@@ -26,7 +26,8 @@ func (h *Host) Reach(ctx context.Context, index uint64) error {
 		}
 	}
 	if at := h.level.Load(); at < level.Queues {
-		return fmt.Errorf("receipts need machine level %d, and the cluster is at level %d; see foxmq level", level.Queues, at)
+		return fmt.Errorf("receipts need machine level %d, and the cluster is at level %d; see foxmq level",
+			level.Queues, at)
 	}
 	return nil
 }
@@ -55,7 +56,12 @@ func (v *voter) certificateOver(index uint64) *receipt.Certificate {
 		}
 		if votes := n.ballots.AtLeast(n.quorum, p.Round, p.Digest()); votes != nil {
 			return &receipt.Certificate{
-				Head: p.Tree, State: p.StateDigest(), Domain: n.domain, Round: p.Round, Votes: votes[:n.quorum], Links: n.changesOfMembers(),
+				Head:   p.Tree,
+				State:  p.StateDigest(),
+				Domain: n.domain,
+				Round:  p.Round,
+				Votes:  votes[:n.quorum],
+				Links:  n.changesOfMembers(),
 			}
 		}
 	}

@@ -76,7 +76,8 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier.Applier) error {
 		own = last.Seq
 	}
 	n.cfg.Logger.Info("restored from disk", zap.Uint64("index", a.Machine().Index()),
-		zap.Uint64("level", a.Machine().Level()), zap.Uint64("round", l.driver.Status().Pending), zap.Uint64("own", own))
+		zap.Uint64("level", a.Machine().Level()), zap.Uint64("round", l.driver.Status().Pending),
+		zap.Uint64("own", own))
 	return ctx.Err()
 }
 
@@ -183,7 +184,9 @@ func (n *Node) replay(ctx context.Context, l *loop, a *applier.Applier) (events 
 
 // readBatches decodes the events that the function read yields and passes them to f in batches,
 // until ctx is done. The last batch may be empty.
-func (n *Node) readBatches(ctx context.Context, read func(func(record []byte) error) error, f func([]*event.Event)) error {
+func (n *Node) readBatches(
+	ctx context.Context, read func(func(record []byte) error) error, f func([]*event.Event),
+) error {
 	batch := make([]*event.Event, 0, replayBatch)
 	err := read(func(record []byte) error {
 		e, _, err := event.Decode(record, n.domain)

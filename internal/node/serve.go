@@ -181,7 +181,8 @@ func (s *server) openCertified(round uint64, votes int) (*certified, error) {
 	// This runs fifty times a second while a peer waits, possibly for a checkpoint that never
 	// comes. So check first without reading the disk.
 	k := n.checkpointer.last.Load()
-	if k != nil && (k.Round < round || k.Digest != n.epochDigest && n.ballots.AtLeast(votes, k.Round, k.Digest) == nil) {
+	if k != nil &&
+		(k.Round < round || k.Digest != n.epochDigest && n.ballots.AtLeast(votes, k.Round, k.Digest) == nil) {
 		return nil, nil
 	}
 	v, err := n.cfg.Disk.View()

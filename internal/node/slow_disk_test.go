@@ -79,7 +79,9 @@ func (d *durable) holdSyncs(outcome error, members ...int) (hung <-chan struct{}
 func (d *durable) awaitApplied() {
 	d.t.Helper()
 	for i, m := range d.members {
-		eventually(d.t, fmt.Sprintf("node %d has applied all", i), func() bool { return m.node.Status().PoolCount == 0 })
+		eventually(d.t, fmt.Sprintf("node %d has applied all", i), func() bool {
+			return m.node.Status().PoolCount == 0
+		})
 	}
 }
 

@@ -182,12 +182,21 @@ func (n *Node) peerStatus(of *driver.Status) (peers []PeerStatus) {
 	for i, p := range of.Peers {
 		if i != n.cfg.Self {
 			peers = append(peers, PeerStatus{
-				Member: n.list.Members[i].Number, Connected: p.Connected, Lag: p.Lag, Delay: time.Duration(p.Delay), Deaths: n.deaths(i),
-				Forks: p.Forks, BadSignatures: n.peers[i].bad.Load(), Slowed: time.Duration(n.peers[i].throttle.slowed.Load()),
-				Handed: p.Handed, Again: p.Again, Speaks: n.levels.supported(i), ClockAhead: offsets[i],
-				Late:         time.Duration(p.Late),
-				Unresponsive: p.Connected && n.unresponsive(i),
-				OverBudget:   n.applied.Skipped[n.list.Members[i].Number].Load(),
+				Member:        n.list.Members[i].Number,
+				Connected:     p.Connected,
+				Lag:           p.Lag,
+				Delay:         time.Duration(p.Delay),
+				Deaths:        n.deaths(i),
+				Forks:         p.Forks,
+				BadSignatures: n.peers[i].bad.Load(),
+				Slowed:        time.Duration(n.peers[i].throttle.slowed.Load()),
+				Handed:        p.Handed,
+				Again:         p.Again,
+				Speaks:        n.levels.supported(i),
+				ClockAhead:    offsets[i],
+				Late:          time.Duration(p.Late),
+				Unresponsive:  p.Connected && n.unresponsive(i),
+				OverBudget:    n.applied.Skipped[n.list.Members[i].Number].Load(),
 			})
 		}
 	}

@@ -86,7 +86,11 @@ func (l *loop) suspect(now int64) {
 		back := s.mine && l.node.peers[member].connected && !unresponsive
 		behind := unresponsive && !s.mine && now >= l.sparedUntil[member] && l.node.Quorum()
 		if back || behind || l.absences.TimedOut(member, now) {
-			l.submitSuspicion(member, now, &replica.Suspect{Member: l.node.list.Members[member].Number, Incarnation: s.incarnation, Withdraw: back})
+			l.submitSuspicion(member, now, &replica.Suspect{
+				Member:      l.node.list.Members[member].Number,
+				Incarnation: s.incarnation,
+				Withdraw:    back,
+			})
 		}
 	}
 }

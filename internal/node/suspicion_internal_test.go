@@ -28,13 +28,20 @@ func TestWhatIsSaidOfPeers(t *testing.T) {
 		"away":                     {alive, false, 2, driver.Active, "suspect 3@7"},
 		"away without connections": {memberState{incarnation: 7}, false, 2, driver.Active, ""},
 		"away and suspected":       {blamed, false, 2, driver.Active, ""},
-		"suspected by others":      {memberState{incarnation: 7, connections: true, suspected: true}, false, 2, driver.Active, "suspect 3@7"},
-		"without a quorum":         {alive, false, 1, driver.Active, ""},
-		"catching up":              {alive, false, 2, driver.Behind, ""},
-		"here":                     {alive, true, 3, driver.Active, ""},
-		"back":                     {blamed, true, 3, driver.Active, "withdraw 3@7"},
+		"suspected by others": {
+			memberState{incarnation: 7, connections: true, suspected: true}, false, 2, driver.Active, "suspect 3@7",
+		},
+		"without a quorum": {alive, false, 1, driver.Active, ""},
+		"catching up":      {alive, false, 2, driver.Behind, ""},
+		"here":             {alive, true, 3, driver.Active, ""},
+		"back":             {blamed, true, 3, driver.Active, "withdraw 3@7"},
 	} {
-		n := &Node{shared: newShared(&Config{PoolBytes: 1 << 20}), list: membership.Founding(make([]*ecdsa.PublicKey, 4)), cfg: Config{Keys: make([]*ecdsa.PublicKey, 4), NodeTimeout: 10 * time.Second}, quorum: 3}
+		n := &Node{
+			shared: newShared(&Config{PoolBytes: 1 << 20}),
+			list:   membership.Founding(make([]*ecdsa.PublicKey, 4)),
+			cfg:    Config{Keys: make([]*ecdsa.PublicKey, 4), NodeTimeout: 10 * time.Second},
+			quorum: 3,
+		}
 		for range n.cfg.Keys {
 			n.peers = append(n.peers, newMailbox())
 		}
@@ -55,7 +62,12 @@ func TestWhatIsSaidOfPeers(t *testing.T) {
 // A peer that has just admitted its first clients may have recovered before this node knows of it.
 func TestUnresponsivePeerIsSuspectedOnceItHasHadClientsForAWhile(t *testing.T) {
 	keys := make([]*ecdsa.PublicKey, 4)
-	n := &Node{shared: newShared(&Config{PoolBytes: 1 << 20}), list: membership.Founding(keys), cfg: Config{Keys: keys}, quorum: 3}
+	n := &Node{
+		shared: newShared(&Config{PoolBytes: 1 << 20}),
+		list:   membership.Founding(keys),
+		cfg:    Config{Keys: keys},
+		quorum: 3,
+	}
 	for range keys {
 		n.peers = append(n.peers, &mailbox{connected: true})
 	}
@@ -88,7 +100,8 @@ func suspicions(t *testing.T, n *Node) (all string) {
 			t.Fatal(err)
 		}
 		s := cmd.(*replica.Suspect)
-		all += fmt.Sprintf("%s %d@%d", map[bool]string{false: "suspect", true: "withdraw"}[s.Withdraw], s.Member, s.Incarnation)
+		all += fmt.Sprintf("%s %d@%d",
+			map[bool]string{false: "suspect", true: "withdraw"}[s.Withdraw], s.Member, s.Incarnation)
 	})
 	return all
 }

@@ -29,10 +29,18 @@ func TestNextTick(t *testing.T) {
 		{"on its way", 2, &deadline{at, 2, 0}, at + 5, true, driver.Active, 0},
 		{"a beat, the next one", 3, &deadline{at, 2, 1}, 0, false, driver.Active, at + beatStagger},
 		{"a short beat again", 2, &deadline{at, 2, 1}, at + 5, false, driver.Active, at + 5 + beatInterval},
-		{"a long beat again", 2, &deadline{at, 2, 10 * tickInterval}, at + 5, false, driver.Active, at + 5 + tickInterval},
+		{
+			"a long beat again", 2, &deadline{at, 2, 10 * tickInterval}, at + 5,
+			false, driver.Active, at + 5 + tickInterval,
+		},
 		{"behind", 2, &deadline{at, 2, 0}, 0, false, driver.Behind, 0},
 	} {
-		n := &Node{shared: newShared(&Config{PoolBytes: 1}), list: membership.Founding(make([]*ecdsa.PublicKey, 4)), cfg: Config{Self: test.self, Clock: clock.New(clock.Config{})}, peers: make([]*mailbox, 4)}
+		n := &Node{
+			shared: newShared(&Config{PoolBytes: 1}),
+			list:   membership.Founding(make([]*ecdsa.PublicKey, 4)),
+			cfg:    Config{Self: test.self, Clock: clock.New(clock.Config{})},
+			peers:  make([]*mailbox, 4),
+		}
 		n.driverStatus.Store(&driver.Status{State: test.state})
 		n.deadline.Store(test.wait)
 		n.ticking.Store(test.ticking)
@@ -58,7 +66,12 @@ func TestSuspicionDelaysNoTick(t *testing.T) {
 		{"a long beat", &deadline{ticked + 10*tickInterval, 0, 10 * tickInterval}, ticked + tickInterval},
 		{"a short beat", &deadline{ticked + beatInterval, 3, beatInterval}, ticked + beatInterval + beatStagger},
 	} {
-		n := &Node{shared: newShared(&Config{PoolBytes: 1}), list: membership.Founding(make([]*ecdsa.PublicKey, 4)), cfg: Config{Clock: clock.New(clock.Config{})}, peers: make([]*mailbox, 4)}
+		n := &Node{
+			shared: newShared(&Config{PoolBytes: 1}),
+			list:   membership.Founding(make([]*ecdsa.PublicKey, 4)),
+			cfg:    Config{Clock: clock.New(clock.Config{})},
+			peers:  make([]*mailbox, 4),
+		}
 		n.driverStatus.Store(&driver.Status{State: driver.Active})
 		n.memberStates.Store(&[]memberState{{suspected: true}})
 		n.deadline.Store(test.wait)

@@ -174,7 +174,8 @@ func (v *voter) restore(proof []byte) {
 		return // no certificate was stored, or another program wrote something else there
 	}
 	for _, vote := range m.Votes {
-		if vote.Creator < len(n.cfg.Keys) && vote.Creator != n.cfg.Self && vote.Verify(n.cfg.Keys[vote.Creator], n.domain) {
+		if vote.Creator < len(n.cfg.Keys) && vote.Creator != n.cfg.Self &&
+			vote.Verify(n.cfg.Keys[vote.Creator], n.domain) {
 			n.ballots.Add(vote)
 		}
 	}

@@ -57,7 +57,11 @@ func TestLostVoteIsSaidAgain(t *testing.T) {
 // the stream.
 func TestOutvotedNodeSaysWhere(t *testing.T) {
 	for index, want := range map[uint64]string{0: "round 32", 7: "round 32, at or before index 7"} {
-		n := &Node{shared: &shared{applied: applier.NewProgress()}, ballots: checkpoint.NewBallots(0, 4), fatal: make(chan error, 1)}
+		n := &Node{
+			shared:  &shared{applied: applier.NewProgress()},
+			ballots: checkpoint.NewBallots(0, 4),
+			fatal:   make(chan error, 1),
+		}
 		n.voter.node = n
 		for member, state := range []byte("ABBB") {
 			n.ballots.Add(event.Vote{Creator: member, Round: 32, Digest: [sha256.Size]byte{state}})

@@ -110,7 +110,8 @@ func (m *Machine) allows(e excess) bool {
 // exceedsSubscriptions checks whether the account's share and quota allow its subscriptions to grow
 // by cost bytes.
 func (m *Machine) exceedsSubscriptions(a *account, cost int) excess {
-	return m.exceeds(a, PoolSubscriptionBytes, bytePool(m.limits.SubscriptionBytes, m.sessions.subscriptionBytes), cost, cost)
+	return m.exceeds(a, PoolSubscriptionBytes,
+		bytePool(m.limits.SubscriptionBytes, m.sessions.subscriptionBytes), cost, cost)
 }
 
 // chargeSubscription charges cost bytes to a session's account: for a subscription, for a cursor (a

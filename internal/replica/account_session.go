@@ -40,8 +40,10 @@ func (m *Machine) exceedsConnect(a *account, c *Connect, node int, old *session,
 	}
 	own, wants := oneIf(old.heldBy(a)), c.cost()
 	return cmp.Or(
-		m.exceeds(a, PoolConnections, countPool(m.limits.Connections, len(m.members.nodes[node].connections)), 1-here, 1-own*connected),
-		m.exceeds(a, PoolSessions, countPool(m.limits.Sessions, m.counts.Sessions), oneIf(persistent)-wasPersistent, oneIf(persistent)-own*wasPersistent),
+		m.exceeds(a, PoolConnections, countPool(m.limits.Connections, len(m.members.nodes[node].connections)),
+			1-here, 1-own*connected),
+		m.exceeds(a, PoolSessions, countPool(m.limits.Sessions, m.counts.Sessions),
+			oneIf(persistent)-wasPersistent, oneIf(persistent)-own*wasPersistent),
 		m.exceeds(a, PoolWillBytes, m.willPool(), wants-had, wants-own*had))
 }
 
@@ -68,7 +70,8 @@ func (m *Machine) exceedsResume(a *account, s *session) excess {
 	count, bytes := m.waitingPools()
 	return cmp.Or(m.exceeds(a, PoolWaiting, count, 0, waiting), m.exceeds(a, PoolWaitingBytes, bytes, 0, size),
 		m.exceeds(a, PoolWillBytes, m.willPool(), 0, s.pageCost()),
-		m.exceeds(a, PoolSubscriptionBytes, bytePool(m.limits.SubscriptionBytes, m.sessions.subscriptionBytes), 0, s.subscriptionBytes))
+		m.exceeds(a, PoolSubscriptionBytes, bytePool(m.limits.SubscriptionBytes, m.sessions.subscriptionBytes),
+			0, s.subscriptionBytes))
 }
 
 // chargeSession adds a session and its contents to its account (sign 1), or subtracts them (sign

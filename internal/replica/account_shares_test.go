@@ -95,15 +95,21 @@ func (v visitor) leave() visitor {
 
 func (v visitor) ask(c replica.Subscribe, filter string) bool {
 	c.Connection, c.Subscriptions = v.number, []replica.Subscription{{Filter: filter, QoS: 1}}
-	return slices.ContainsFunc(v.do(&c).Effects, func(e replica.Effect) bool { return e.Kind == replica.Subscribed && e.Codes[0] == mqtt.ReasonCode(1) })
+	return slices.ContainsFunc(v.do(&c).Effects, func(e replica.Effect) bool {
+		return e.Kind == replica.Subscribed && e.Codes[0] == mqtt.ReasonCode(1)
+	})
 }
 
 func (v visitor) subscribe(filter string) bool {
-	return v.ask(replica.Subscribe{Queues: &replica.QueueTerms{Window: 1000, Settings: replica.QueueSettings{Attempts: 1}}}, filter)
+	return v.ask(replica.Subscribe{
+		Queues: &replica.QueueTerms{Window: 1000, Settings: replica.QueueSettings{Attempts: 1}},
+	}, filter)
 }
 
 func letter(name string, size int, retain bool) *replica.Message {
-	return &replica.Message{Topic: name, Payload: make([]byte, size), QoS: 1, Retain: retain, Direct: strings.HasPrefix(name, "$to/")}
+	return &replica.Message{
+		Topic: name, Payload: make([]byte, size), QoS: 1, Retain: retain, Direct: strings.HasPrefix(name, "$to/"),
+	}
 }
 
 func (v visitor) send(m *replica.Message) bool {
@@ -114,7 +120,8 @@ func (v visitor) publish(name string, size int) bool { return v.send(letter(name
 func (v visitor) retain(name string, size int) bool  { return v.send(letter(name, size, true)) }
 
 func (v visitor) publishOnce(id uint16) bool {
-	return v.do(&replica.Publish{Connection: v.number, PacketID: id, Message: replica.Message{Topic: "once", QoS: 2}}).Outcome == replica.Applied
+	return v.do(&replica.Publish{Connection: v.number, PacketID: id, Message: replica.Message{Topic: "once", QoS: 2}}).
+		Outcome == replica.Applied
 }
 
 // flood calls f often enough to fill any pool of a town, with sizes that get smaller so that no
@@ -161,9 +168,14 @@ var waysToWait = map[string]way{
 		v := w.guest(user)
 		v.subscribe("$queue/" + user + "/" + user)
 		w.flood(func(i, size int) {
-			for _, e := range w.do(&replica.Publish{Connection: v.number, Message: *letter(user, size, false)}).Effects {
+			for _, e := range w.do(&replica.Publish{Connection: v.number, Message: *letter(user, size, false)}).
+				Effects {
 				if e.Kind == replica.Assign {
-					w.do(&replica.Ack{Connection: v.number, Done: []uint64{e.Delivery.Number}, Refused: []uint64{e.Delivery.Number}})
+					w.do(&replica.Ack{
+						Connection: v.number,
+						Done:       []uint64{e.Delivery.Number},
+						Refused:    []uint64{e.Delivery.Number},
+					})
 				}
 			}
 		})
@@ -203,8 +215,15 @@ var waysToWait = map[string]way{
 		w.flood(func(_, size int) {
 			w.do(&replica.Tick{})
 			_, version := w.Reading(v.id)
-			past := replica.Past{Position: replica.Position{Index: w.Index()}, ClientID: "c", Message: letter(user, size, false)}
-			w.do(&replica.Recall{Connection: v.number, Version: version, To: replica.Start{Index: w.Index() + 1}, Messages: []replica.Past{past}})
+			past := replica.Past{
+				Position: replica.Position{Index: w.Index()}, ClientID: "c", Message: letter(user, size, false),
+			}
+			w.do(&replica.Recall{
+				Connection: v.number,
+				Version:    version,
+				To:         replica.Start{Index: w.Index() + 1},
+				Messages:   []replica.Past{past},
+			})
 		})
 	},
 }
@@ -217,7 +236,12 @@ var waysThroughTheOperator = map[string]way{
 		w.flood(func(_, size int) { v.publish(user+"/jobs", size) })
 	},
 	"wills beyond the limit of a queue that refuses": func(w *town, user string) {
-		w.do(&replica.SetQueue{Name: "wills-" + user, Filter: user + "/gone", AtLimit: replica.RefuseNew, Settings: replica.QueueSettings{Messages: 1}})
+		w.do(&replica.SetQueue{
+			Name:     "wills-" + user,
+			Filter:   user + "/gone",
+			AtLimit:  replica.RefuseNew,
+			Settings: replica.QueueSettings{Messages: 1},
+		})
 		w.flood(func(_, size int) { w.enter(user, replica.Connect{Will: letter(user+"/gone", size, false)}).leave() })
 	},
 }
@@ -275,7 +299,9 @@ func byConnecting(c func(user string, i, size int) replica.Connect, leaves bool)
 func byFilters(c replica.Subscribe, format string) way {
 	return func(w *town, user string) {
 		w.flood(func(i, size int) {
-			w.resident(user).ask(c, strings.NewReplacer("%u", user, "%i", fmt.Sprint(i), "%x", strings.Repeat("x", size/2+1)).Replace(format))
+			w.resident(user).ask(c,
+				strings.NewReplacer("%u", user, "%i", fmt.Sprint(i), "%x",
+					strings.Repeat("x", size/2+1)).Replace(format))
 		})
 	}
 }
@@ -296,7 +322,8 @@ func waits(w *town) bool {
 }
 
 func retains(w *town) bool {
-	return w.guest("bob").retain("bob/1", 1) && w.enter("", replica.Connect{ClientID: "$foxmq/admin"}).retain("notice", 1)
+	return w.guest("bob").retain("bob/1", 1) &&
+		w.enter("", replica.Connect{ClientID: "$foxmq/admin"}).retain("notice", 1)
 }
 
 // The anonymous clients fill a pool, and a greedy user after them: in each way alone, and in all
@@ -310,11 +337,22 @@ func TestAGreedyUserLeavesRoomInEveryPool(t *testing.T) {
 		modest func(*town) bool
 	}{
 		{replica.PoolWaiting, func(l *replica.Limits, scale int) { l.Queued = scale * 80 }, waysToWait, waits},
-		{replica.PoolWaitingBytes, func(l *replica.Limits, scale int) { l.QueuedBytes = scale << 17 }, waysToWait, waits},
+		{
+			replica.PoolWaitingBytes,
+			func(l *replica.Limits, scale int) { l.QueuedBytes = scale << 17 },
+			waysToWait,
+			waits,
+		},
 		{replica.PoolRetained, func(l *replica.Limits, scale int) { l.Retained = scale * 64 }, waysToRetain, retains},
-		{replica.PoolRetainedBytes, func(l *replica.Limits, scale int) { l.RetainedBytes = scale << 17 }, waysToRetain, retains},
+		{
+			replica.PoolRetainedBytes,
+			func(l *replica.Limits, scale int) { l.RetainedBytes = scale << 17 },
+			waysToRetain,
+			retains,
+		},
 		{replica.PoolConnections, func(l *replica.Limits, scale int) { l.Connections = scale * 64 }, map[string]way{
-			"local sessions":   byConnecting(func(string, int, int) replica.Connect { return replica.Connect{} }, false),
+			"local sessions": byConnecting(func(string, int, int) replica.Connect { return replica.Connect{} },
+				false),
 			"lasting sessions": byConnecting(lasting, false),
 		}, func(w *town) bool { return w.guest("bob").admitted }},
 		{replica.PoolSessions, func(l *replica.Limits, scale int) { l.Sessions = scale * 64 }, map[string]way{
@@ -352,34 +390,40 @@ func TestAGreedyUserLeavesRoomInEveryPool(t *testing.T) {
 			v := w.enter("bob", replica.Connect{Will: letter("bob/1", 1, false), Expiry: 9})
 			return v.admitted && v.publishOnce(1)
 		}},
-		{replica.PoolSubscriptionBytes, func(l *replica.Limits, scale int) { l.SubscriptionBytes, l.Replay = scale<<17, 1 }, map[string]way{
-			"filters":              byFilters(replica.Subscribe{}, "%u/%x"),
-			"shared subscriptions": byFilters(replica.Subscribe{}, "$share/g/%u/%x"),
-			"the history":          byFilters(replica.Subscribe{From: &replica.Start{}}, "%u/%x"),
-			"queues":               byFilters(asWorker, "$queue/%u%i/%x"),
-			"members of a queue": func(w *town, user string) {
-				for range 2 {
-					byFilters(asWorker, "$queue/%u/%u")(w, user)
-				}
+		{
+			replica.PoolSubscriptionBytes,
+			func(l *replica.Limits, scale int) { l.SubscriptionBytes, l.Replay = scale<<17, 1 },
+			map[string]way{
+				"filters":              byFilters(replica.Subscribe{}, "%u/%x"),
+				"shared subscriptions": byFilters(replica.Subscribe{}, "$share/g/%u/%x"),
+				"the history":          byFilters(replica.Subscribe{From: &replica.Start{}}, "%u/%x"),
+				"queues":               byFilters(asWorker, "$queue/%u%i/%x"),
+				"members of a queue": func(w *town, user string) {
+					for range 2 {
+						byFilters(asWorker, "$queue/%u/%u")(w, user)
+					}
+				},
+				"paused replays": func(w *town, user string) {
+					var all []visitor
+					for range 60 {
+						all = append(all, w.resident(user))
+						all[len(all)-1].subscribe(user + "/#")
+					}
+					all[0].retain(user+"/"+strings.Repeat("x", 2000), 1)
+					all[0].retain(user+"/y", 1)
+					for _, v := range all {
+						v.subscribe(user + "/#")
+					}
+				},
 			},
-			"paused replays": func(w *town, user string) {
-				var all []visitor
-				for range 60 {
-					all = append(all, w.resident(user))
-					all[len(all)-1].subscribe(user + "/#")
-				}
-				all[0].retain(user+"/"+strings.Repeat("x", 2000), 1)
-				all[0].retain(user+"/y", 1)
-				for _, v := range all {
-					v.subscribe(user + "/#")
-				}
-			},
-		}, func(w *town) bool { return w.resident("bob").subscribe("bob") }},
+			func(w *town) bool { return w.resident("bob").subscribe("bob") },
+		},
 		{
 			replica.PoolQueues, func(l *replica.Limits, scale int) { l.WorkQueues = scale * 64 },
 			map[string]way{"joining": byFilters(asWorker, "$queue/%u%i/%u")},
 			func(w *town) bool {
-				return w.guest("bob").subscribe("$queue/more/bob") && w.do(&replica.SetQueue{Name: "jobs", Filter: "jobs"}).Outcome == replica.Applied
+				return w.guest("bob").subscribe("$queue/more/bob") &&
+					w.do(&replica.SetQueue{Name: "jobs", Filter: "jobs"}).Outcome == replica.Applied
 			},
 		},
 	} {
@@ -468,7 +512,8 @@ func TestTheOperatorKeepsRoomThatUsersCannotTake(t *testing.T) {
 		t.Fatal("the users have not taken all that they can")
 	}
 	operator := w.enter("", replica.Connect{ClientID: "$foxmq/admin", Expiry: 9})
-	if !operator.admitted || !operator.retain("notice", 1) || w.do(&replica.SetQueue{Name: "jobs", Filter: "jobs"}).Outcome != replica.Applied {
+	if !operator.admitted || !operator.retain("notice", 1) ||
+		w.do(&replica.SetQueue{Name: "jobs", Filter: "jobs"}).Outcome != replica.Applied {
 		t.Errorf("the operator is refused: %v", w.drops[len(w.drops)-1])
 	}
 }
@@ -534,7 +579,8 @@ func TestARestoredStateKeepsHoldersAndQuotas(t *testing.T) {
 	w.Resettle(4)
 	w.reload()
 	got := w.twin.ViewAccount(replica.UserNamed("eve"))
-	if got != w.ViewAccount(got.Holder) || got.Quota[replica.PoolRetained] != 1 || got.Held[replica.PoolConnections] != 0 ||
+	if got != w.ViewAccount(got.Holder) || got.Quota[replica.PoolRetained] != 1 ||
+		got.Held[replica.PoolConnections] != 0 ||
 		got.Held[replica.PoolRetained] != 1 || got.Held[replica.PoolQueues] != 1 || got.Held[replica.PoolDirect] != 1 {
 		t.Errorf("the user has %+v", got)
 	}
@@ -585,7 +631,9 @@ func TestAStoredMessageDoesNotKeepItsConditionsInMemory(t *testing.T) {
 		m := newBencher()
 		m.Raise(level.Highest)
 		m.do(&replica.Connect{Connection: 1, ClientID: "c"})
-		in := &replica.Instructions{If: slices.Repeat([]replica.Condition{{Topic: strings.Repeat("x", length)}}, conditions)}
+		in := &replica.Instructions{
+			If: slices.Repeat([]replica.Condition{{Topic: strings.Repeat("x", length)}}, conditions),
+		}
 		before := int64(heap())
 		for i := range messages {
 			p := &replica.Publish{Connection: 1, Message: *letter(fmt.Sprint(i), 1, true), Instructions: in}
@@ -648,7 +696,11 @@ func TestACertificateWithoutRoomDeletesTheEarlierOne(t *testing.T) {
 	w := newTown(t, level.Highest, func(l *replica.Limits) { l.RetainedBytes = 10_000 })
 	w.do(&replica.Connect{Connection: 99, ClientID: "edge"})
 	for _, birth := range []struct{ size, retained int }{{10, 1}, {20, 1}, {20_000, 0}} {
-		w.do(&replica.Publish{Connection: 99, Message: *letter("spBv1.0/g/NBIRTH/e", birth.size, false), Instructions: &replica.Instructions{Certify: true}})
+		w.do(&replica.Publish{
+			Connection:   99,
+			Message:      *letter("spBv1.0/g/NBIRTH/e", birth.size, false),
+			Instructions: &replica.Instructions{Certify: true},
+		})
 		if got := w.Counts().Retained; got != birth.retained {
 			t.Errorf("after a birth of %d bytes, %d certificates are retained", birth.size, got)
 		}
@@ -665,7 +717,11 @@ func TestALateBirthIsCertifiedUnlessItHasOtherInstructions(t *testing.T) {
 		w := newTown(t, level.Highest, func(*replica.Limits) {})
 		w.do(&replica.Connect{Connection: 99, ClientID: "edge"})
 		w.apply(1, &replica.Connect{Connection: 99, ClientID: "edge"})
-		birth := w.do(&replica.Publish{Connection: 99, Message: replica.Message{Topic: "spBv1.0/g/NBIRTH/e", Payload: []byte("x")}, Instructions: in}).Outcome
+		birth := w.do(&replica.Publish{
+			Connection:   99,
+			Message:      replica.Message{Topic: "spBv1.0/g/NBIRTH/e", Payload: []byte("x")},
+			Instructions: in,
+		}).Outcome
 		data := w.do(&replica.Publish{Connection: 99, Message: replica.Message{Topic: "spBv1.0/g/NDATA/e"}}).Outcome
 		certified := w.Counts().Retained == 1
 		if birth != want || data != want || certified != (want == replica.Applied) {
@@ -688,7 +744,8 @@ func TestDirectMessagesTakeNoRoomFromOthers(t *testing.T) {
 		carol.publish("t", 1)
 	}
 	if got := w.holds("bob", replica.PoolWaiting); got != 32 || w.holds("eve", replica.PoolDirect) != 28 {
-		t.Errorf("the recipient has %d messages of its subscription, and the sender holds %d", got, w.holds("eve", replica.PoolDirect))
+		t.Errorf("the recipient has %d messages of its subscription, and the sender holds %d",
+			got, w.holds("eve", replica.PoolDirect))
 	}
 
 	// A client that never reads its replies uses up the sender's quota for those, but not for
@@ -713,11 +770,17 @@ func TestQuotasHoldAndWhatIsHeldCanBeReplaced(t *testing.T) {
 				v := w.guest("eve")
 				v.publish("t", 1)
 				v.publish("$to/eve", 1)
-				w.do(&replica.Publish{Connection: v.number, Message: *letter("t", 1, false), Instructions: &replica.Instructions{Once: "id"}})
+				w.do(&replica.Publish{
+					Connection:   v.number,
+					Message:      *letter("t", 1, false),
+					Instructions: &replica.Instructions{Once: "id"},
+				})
 				w.do(later(v.number, "t", replica.Timer{Delay: replica.MaxDelay}))
 				v.ask(replica.Subscribe{Lease: &replica.Lease{}}, "$foxmq/claim/name")
 			}
-			if w.holds("eve", p) > 0 || w.lost(loss.QuotaRefused, fmt.Sprintf(`pool %q of user "eve"`, p))+w.lost(loss.QuotaFull, `of user "eve"`) == 0 {
+			if w.holds("eve", p) > 0 ||
+				w.lost(loss.QuotaRefused, fmt.Sprintf(`pool %q of user "eve"`, p))+
+					w.lost(loss.QuotaFull, `of user "eve"`) == 0 {
 				t.Errorf("the user holds %d, and this is reported: %v", w.holds("eve", p), w.drops)
 			}
 			if w.do(quotaOf("eve", p, replica.NoQuota)); !all(w) {
@@ -742,7 +805,8 @@ func TestWhatWasStoredBelowTheLevelStays(t *testing.T) {
 	old.subscribe("eve/#")
 	old.subscribe("$queue/q/jobs")
 	waysToRetain["publishes"](w, "eve")
-	if w.do(quotaOf("eve", replica.PoolRetained, 1)).Outcome != replica.Invalid || w.enter("", replica.Connect{Bound: true}).admitted {
+	if w.do(quotaOf("eve", replica.PoolRetained, 1)).Outcome != replica.Invalid ||
+		w.enter("", replica.Connect{Bound: true}).admitted {
 		t.Error("a command of the next level has an effect")
 	}
 	w.raise(level.Highest)
@@ -774,7 +838,9 @@ func TestReadersOfOneUserLeaveOthersRoomToCatchUp(t *testing.T) {
 	w.every = 1000 // the state is large
 	near := func(v visitor) {
 		_, version := w.Reading(v.id)
-		w.do(&replica.Recall{Connection: v.number, Version: version, To: replica.Start{Index: w.Index() + 1}, Near: true})
+		w.do(&replica.Recall{
+			Connection: v.number, Version: version, To: replica.Start{Index: w.Index() + 1}, Near: true,
+		})
 	}
 	read := func(user string) visitor {
 		v := w.resident(user)
@@ -857,7 +923,8 @@ func TestTheFullestAccountsComeFirst(t *testing.T) {
 	}
 	w.do(quotaOf("user0", replica.PoolSessions, 2))
 	list, all := w.ViewAccounts(3)
-	if all != 20 || fmt.Sprint(list[0].Holder, list[1].Holder, list[2:][0].Holder, len(list)) != "user0 user19 user18 3" {
+	if all != 20 ||
+		fmt.Sprint(list[0].Holder, list[1].Holder, list[2:][0].Holder, len(list)) != "user0 user19 user18 3" {
 		t.Errorf("%d accounts: %v", all, list)
 	}
 }

@@ -93,7 +93,8 @@ func (m *Machine) exceedsWaiting(recipient *account, b *body, n, own int) excess
 	if a.quota == nil && count.Plenty(int64(n)) && bytes.Plenty(int64(size+own)) {
 		return excess{}
 	}
-	return cmp.Or(m.exceeds(a, p, count, n, n), m.exceeds(a, p+1, bytes, own+oneIf(b.uses == 0)*size, own+oneIf(!b.claims.has(a))*size))
+	return cmp.Or(m.exceeds(a, p, count, n, n),
+		m.exceeds(a, p+1, bytes, own+oneIf(b.uses == 0)*size, own+oneIf(!b.claims.has(a))*size))
 }
 
 // exceedsDelivery checks whether one more delivery to a session would exceed a share or quota. For

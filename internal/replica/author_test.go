@@ -124,7 +124,13 @@ func TestAuthorOfABridgeOutlastsSteering(t *testing.T) {
 		member    int
 		action    replica.BridgeAction
 		steeredBy int
-	}{{2, replica.Pause, 2}, {1, replica.Pause, 2}, {1, replica.Skip, 2}, {1, replica.Claim, 2}, {0, replica.Resume, 0}} {
+	}{
+		{2, replica.Pause, 2},
+		{1, replica.Pause, 2},
+		{1, replica.Skip, 2},
+		{1, replica.Claim, 2},
+		{0, replica.Resume, 0},
+	} {
 		res := r.apply(step.member, &replica.SteerBridge{Name: "b", Action: step.action, Index: 3})
 		if res.Outcome != replica.Applied {
 			t.Fatalf("%+v: %v", step, res.Outcome)

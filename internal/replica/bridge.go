@@ -121,7 +121,11 @@ type bridge struct {
 }
 
 func (s *bridges) add(name string) *bridge {
-	b := &bridge{offsets: map[string]Offset{}, replaced: map[uint64]replaced{}, publisher: session{client: BridgeClient(name)}}
+	b := &bridge{
+		offsets:   map[string]Offset{},
+		replaced:  map[uint64]replaced{},
+		publisher: session{client: BridgeClient(name)},
+	}
 	s.byName[name] = b
 	return b
 }
@@ -160,7 +164,8 @@ func (b *Bridge) OwnedBy(member int) bool { return b.Term != 0 && b.Owner == mem
 // Serves reports whether a member has client connections or owns bridges. Only such a member needs
 // to be declared dead when it fails, so that its connections end and its bridges get new owners.
 func (m *Machine) Serves(member int) bool {
-	return m.Connections(member) > 0 || slices.ContainsFunc(m.Bridges().All, func(b Bridge) bool { return b.OwnedBy(member) })
+	return m.Connections(member) > 0 ||
+		slices.ContainsFunc(m.Bridges().All, func(b Bridge) bool { return b.OwnedBy(member) })
 }
 
 // Bridges returns the bridges. It returns the same pointer until one of them changes.

@@ -97,7 +97,8 @@ func (d *decoder) bridgeSpec() BridgeSpec {
 	for range d.count(MaxBridgeFilters) {
 		filter := string(d.Block(MaxBridgeFilter))
 		s.Filters = append(s.Filters, filter)
-		d.check(s.Sends && topic.ValidFilter(filter), "invalid topic filter, or a filter in a bridge that does not send")
+		d.check(s.Sends && topic.ValidFilter(filter),
+			"invalid topic filter, or a filter in a bridge that does not send")
 	}
 	return s
 }
@@ -136,7 +137,8 @@ func (l *loader) bridge() record {
 
 	m := l.machine
 	spec := l.bridgeSpec()
-	if !l.check(m.level >= level.Queues && len(m.bridges.byName) < MaxBridges, "too many bridges, or a bridge below machine level 6") {
+	if !l.check(m.level >= level.Queues && len(m.bridges.byName) < MaxBridges,
+		"too many bridges, or a bridge below machine level 6") {
 		return nil
 	}
 	b := m.bridges.add(spec.Name)
@@ -149,8 +151,10 @@ func (l *loader) bridge() record {
 	b.Owner = l.node()
 	b.Position = l.Uvarint()
 	b.Lost = l.Uvarint()
-	l.check(b.Term <= m.index && (b.Term != 0 || b.Owner == 0), "a bridge's term is in the future, or it has an owner but no term")
-	l.check(b.Position <= m.index+1 && b.Sends == (b.Position != 0), "a bridge's position is in the future, or does not agree with whether it sends")
+	l.check(b.Term <= m.index && (b.Term != 0 || b.Owner == 0),
+		"a bridge's term is in the future, or it has an owner but no term")
+	l.check(b.Position <= m.index+1 && b.Sends == (b.Position != 0),
+		"a bridge's position is in the future, or does not agree with whether it sends")
 	for range l.count(maxLosses) {
 		b.Losses = append(b.Losses, Loss{l.pastIndex(), l.pastIndex(), l.lossCause()})
 	}

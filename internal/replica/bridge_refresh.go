@@ -134,7 +134,8 @@ func (l *loader) refresh(b *bridge) {
 		return
 	}
 	b.inStep, b.InStepAt = l.flags(2) != 0, l.Uvarint()
-	l.check(b.InStepAt <= l.machine.index && (b.InStepAt != 0 || !b.inStep), "the index at which a bridge was last up to date is missing or in the future")
+	l.check(b.InStepAt <= l.machine.index && (b.InStepAt != 0 || !b.inStep),
+		"the index at which a bridge was last up to date is missing or in the future")
 	for range l.count(MaxBridgeReplaced) {
 		name := l.Uvarint()
 		b.replaced[name] = replaced{l.Uvarint(), l.pastIndex()}

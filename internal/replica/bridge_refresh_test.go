@@ -21,7 +21,9 @@ func refreshed(t rapid.TB, level int) *bridged {
 
 func (b *bridged) value(bridge int, name, payload string, r replica.Refresh) *replica.Import {
 	s := b.live.Bridges().All[bridge]
-	c := &replica.Import{Name: s.Name, Term: s.Term, Message: replica.Message{Topic: name, Payload: []byte(payload), Retain: true}}
+	c := &replica.Import{
+		Name: s.Name, Term: s.Term, Message: replica.Message{Topic: name, Payload: []byte(payload), Retain: true},
+	}
 	if c.Refresh = r; r != 0 {
 		c.Since = s.InStepAt
 	}

@@ -48,7 +48,9 @@ func TestResendAgreesWithItsOracle(t *testing.T) {
 		b, o := newBridged(t, level.Highest), &resendOracle{retained: map[string]bool{}}
 		oneOf := func(texts ...string) string { return rapid.SampledFrom(texts).Draw(t, "") }
 		b.expect(replica.Applied, 1, &replica.Connect{Connection: 1, ClientID: "watcher", Expiry: 99})
-		b.expect(replica.Applied, 1, &replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "#"}, {Filter: "$foxmq/#"}}})
+		b.expect(replica.Applied, 1, &replica.Subscribe{
+			Connection: 1, Subscriptions: []replica.Subscription{{Filter: "#"}, {Filter: "$foxmq/#"}},
+		})
 		b.expect(replica.Applied, 0, &replica.Connect{Connection: 1, ClientID: "$foxmq/test", Clean: true})
 		for range 30 {
 			id := oneOf("1", "2", "3")
@@ -64,7 +66,9 @@ func TestResendAgreesWithItsOracle(t *testing.T) {
 				}
 			default:
 				c := &replica.Resend{Name: "b", ID: id, Message: replica.Message{
-					Topic: oneOf(replica.ResendPrefix+"b", "a", "b", "c", replica.ResendPrefix+"c", "$to/watcher"), Payload: []byte("x"), Retain: rapid.Bool().Draw(t, ""),
+					Topic:   oneOf(replica.ResendPrefix+"b", "a", "b", "c", replica.ResendPrefix+"c", "$to/watcher"),
+					Payload: []byte("x"),
+					Retain:  rapid.Bool().Draw(t, ""),
 				}}
 				var want, got []replica.Kind
 				outcome, res := o.resend(c), b.apply(2, c)
@@ -82,7 +86,10 @@ func TestResendAgreesWithItsOracle(t *testing.T) {
 			}
 			retained := map[string]bool{}
 			for _, filter := range []string{"#", "$foxmq/#"} {
-				b.live.Retained(filter, "", func(r replica.Retained) bool { retained[r.Message.Topic] = true; return true })
+				b.live.Retained(filter, "", func(r replica.Retained) bool {
+					retained[r.Message.Topic] = true
+					return true
+				})
 			}
 			if !maps.Equal(retained, o.retained) {
 				t.Fatalf("retained: %v, want %v", retained, o.retained)

@@ -44,7 +44,8 @@ func (b *bridged) apply(member int, cmd replica.Command) (res replica.Result) {
 	b.live.Apply(1, member, tx, &res)
 	b.twin.Flush(func(_, _ []byte) {})
 	err := b.disk.flush(b.live)
-	if b.live.Hash() != b.twin.Hash() || !reflect.DeepEqual(b.live.Bridges(), b.twin.Bridges()) || b.live.Bridged("a") != b.twin.Bridged("a") {
+	if b.live.Hash() != b.twin.Hash() || !reflect.DeepEqual(b.live.Bridges(), b.twin.Bridges()) ||
+		b.live.Bridged("a") != b.twin.Bridged("a") {
 		b.t.Fatalf("after %+v a loaded machine has %+v, not %+v", cmd, b.twin.Bridges(), b.live.Bridges())
 	}
 	if err == nil {
@@ -116,7 +117,13 @@ func TestBridgeImportsOnce(t *testing.T) {
 	b.expect(replica.Applied, 0, oneBridge)
 	b.expect(replica.Applied, 0, b.steer(replica.Claim, 0))
 	from := func(source string, offset ...uint64) *replica.Import {
-		return &replica.Import{Name: "b", Term: b.state().Term, Source: source, Offset: replica.Offset(offset), Message: replica.Message{Topic: "a"}}
+		return &replica.Import{
+			Name:    "b",
+			Term:    b.state().Term,
+			Source:  source,
+			Offset:  replica.Offset(offset),
+			Message: replica.Message{Topic: "a"},
+		}
 	}
 	b.expect(replica.Stale, 1, from("p", 0, 0))
 	b.expect(replica.Applied, 0, from("p", 0, 0))
@@ -146,12 +153,21 @@ func TestBridgeRecords(t *testing.T) {
 			case 7:
 				b.restart(member)
 			case 6:
-				specs := []replica.BridgeSpec{{Name: "b", Sends: below(3) < 2}, {Name: "c", Sends: below(3) < 2, Filters: []string{"+"}}}
+				specs := []replica.BridgeSpec{
+					{Name: "b", Sends: below(3) < 2},
+					{Name: "c", Sends: below(3) < 2, Filters: []string{"+"}},
+				}
 				b.apply(member, &replica.SetBridges{Specs: specs[:1+below(2)]})
 			case 5:
 				b.apply(member, &replica.Import{
-					Name: "b", Term: b.state().Term, Source: "ab"[below(3):], Offset: replica.Offset{uint64(below(4))}, IfAbsent: below(2) == 0,
-					Message: replica.Message{Topic: replica.RefusedTopics("b") + "x", Payload: []byte("x"), Retain: true},
+					Name:     "b",
+					Term:     b.state().Term,
+					Source:   "ab"[below(3):],
+					Offset:   replica.Offset{uint64(below(4))},
+					IfAbsent: below(2) == 0,
+					Message: replica.Message{
+						Topic: replica.RefusedTopics("b") + "x", Payload: []byte("x"), Retain: true,
+					},
 				})
 			default:
 				c := b.steer(replica.BridgeAction(below(9)), uint64(below(50)))

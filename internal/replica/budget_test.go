@@ -393,7 +393,9 @@ func TestMovingDeliveriesPastFullMembersIsBounded(t *testing.T) {
 func TestCommandsHaveALimitedNumberOfFilters(t *testing.T) {
 	for count, valid := range map[int]bool{replica.MaxFilters: true, replica.MaxFilters + 1: false} {
 		filters := slices.Repeat([]string{"t"}, count)
-		for _, cmd := range []replica.Command{subscription(1, filters...), &replica.Unsubscribe{Connection: 1, Filters: filters}} {
+		for _, cmd := range []replica.Command{
+			subscription(1, filters...), &replica.Unsubscribe{Connection: 1, Filters: filters},
+		} {
 			if _, err := replica.DecodeCommand(cmd.Append(nil)); (err == nil) != valid {
 				t.Errorf("%T with %d filters: %v", cmd, count, err)
 			}

@@ -111,7 +111,14 @@ func (l *line) holder() *ticket {
 }
 
 func (t *ticket) event(kind ClaimEventKind) ClaimEvent {
-	return ClaimEvent{Kind: kind, Name: t.line.name(), Conn: t.owner.conn, ClientID: t.owner.client, User: t.owner.user, Token: t.token}
+	return ClaimEvent{
+		Kind:     kind,
+		Name:     t.line.name(),
+		Conn:     t.owner.conn,
+		ClientID: t.owner.client,
+		User:     t.owner.user,
+		Token:    t.token,
+	}
 }
 
 // cost returns how much the claimant's client ID and user name count towards Limits.Claims. It is 0

@@ -97,7 +97,9 @@ func (l *loader) claimant() record {
 	c.client, c.user = l.client(), string(l.Block(MaxUser))
 	n := m.members.nodes[c.conn.Node]
 	s := n.connections[c.conn.Number]
-	l.check(c.conn == Conn{} || c.conn.Number > 0 && c.conn.Incarnation == n.incarnation && n.claimants[c.conn.Number] == nil, "claimant's connection")
+	l.check(c.conn == Conn{} ||
+		c.conn.Number > 0 && c.conn.Incarnation == n.incarnation && n.claimants[c.conn.Number] == nil,
+		"claimant's connection")
 	if !l.check(!c.connected || s != nil && s.client == c.client && s.user == c.user, "claimant without a connection") {
 		return nil
 	}
@@ -119,7 +121,13 @@ func (t *ticket) appendValue(dst []byte) []byte {
 
 func (l *loader) ticket() record {
 	m := l.machine
-	t := &ticket{serial: l.claimSerial(), owner: l.claimants[l.Uvarint()], token: l.AtMost(m.claims.token), index: l.AtMost(m.index), since: l.time()}
+	t := &ticket{
+		serial: l.claimSerial(),
+		owner:  l.claimants[l.Uvarint()],
+		token:  l.AtMost(m.claims.token),
+		index:  l.AtMost(m.index),
+		since:  l.time(),
+	}
 	until := l.time()
 	t.lease = l.lease()
 	name := string(l.Block(MaxClaimName))
@@ -130,7 +138,8 @@ func (l *loader) ticket() record {
 	m.addTicket(t, name)
 	l.check((t.token > 0) == (t.prev == nil), "a holder that is not first in line")
 	l.check(t.owner.connected && until == 0 || !t.owner.connected && until > 0 && t.token > 0, "lapse of a ticket")
-	l.check(m.claims.used <= m.limits.Claims && len(t.owner.tickets) <= m.limits.SessionSubscriptions, "too many claims")
+	l.check(m.claims.used <= m.limits.Claims && len(t.owner.tickets) <= m.limits.SessionSubscriptions,
+		"too many claims")
 	if until > 0 {
 		m.keepVacant(t, until)
 	} else if t.prev == nil {

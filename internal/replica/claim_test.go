@@ -67,7 +67,9 @@ func (w *claimModel) do(node int, cmd replica.Command) *replica.Result {
 		w.joined(conn, c, res)
 	case *replica.Unsubscribe:
 		conn.Number = c.Connection
-		w.remove(strings.TrimPrefix(c.Filters[0], topic.ClaimPrefix), func(p *place) bool { return p.conn == conn && !p.ended })
+		w.remove(strings.TrimPrefix(c.Filters[0], topic.ClaimPrefix), func(p *place) bool {
+			return p.conn == conn && !p.ended
+		})
 	}
 	for name := range w.lines {
 		w.check(name, res)
@@ -118,8 +120,11 @@ func (w *claimModel) check(name string, res *replica.Result) {
 		w.t.Fatalf("%s is %+v, but has %d in line", name, v, len(line))
 	}
 	if exists && line[0].token == 0 {
-		i := slices.IndexFunc(res.Claims, func(e replica.ClaimEvent) bool { return e.Kind == replica.HolderChanged && e.Name == name })
-		if i < 0 || res.Claims[i].Conn != line[0].conn || res.Claims[i].Token != v.Token || v.Token <= w.token || v.Token < uint64(w.now/1000) {
+		i := slices.IndexFunc(res.Claims, func(e replica.ClaimEvent) bool {
+			return e.Kind == replica.HolderChanged && e.Name == name
+		})
+		if i < 0 || res.Claims[i].Conn != line[0].conn || res.Claims[i].Token != v.Token ||
+			v.Token <= w.token || v.Token < uint64(w.now/1000) {
 			w.t.Fatalf("%s is %+v after token %d, and the events are %+v", name, v, w.token, res.Claims)
 		}
 		line[0].token = v.Token
@@ -130,7 +135,10 @@ func (w *claimModel) check(name string, res *replica.Result) {
 // records and the accounts.
 func TestClaimsFollowTheirModel(t *testing.T) {
 	for seed := range uint64(6) {
-		w := &claimModel{reloaded: newReloaded(t, []int{level.Shares, level.Highest}[seed%2], replica.DefaultLimits), lines: map[string][]*place{}}
+		w := &claimModel{
+			reloaded: newReloaded(t, []int{level.Shares, level.Highest}[seed%2], replica.DefaultLimits),
+			lines:    map[string][]*place{},
+		}
 		w.every = 7
 		r := rand.New(rand.NewPCG(seed, 1))
 		conns := make([]replica.Conn, 6)
@@ -145,11 +153,21 @@ func TestClaimsFollowTheirModel(t *testing.T) {
 			switch n := r.IntN(100); {
 			case n < 10:
 				conns[i] = replica.Conn{Node: r.IntN(4), Number: uint64(step + 1)}
-				res = w.do(conns[i].Node, &replica.Connect{Connection: conns[i].Number, ClientID: client, User: client[r.IntN(3):], Expiry: r.Uint32N(2) * 9})
+				res = w.do(conns[i].Node, &replica.Connect{
+					Connection: conns[i].Number,
+					ClientID:   client,
+					User:       client[r.IntN(3):],
+					Expiry:     r.Uint32N(2) * 9,
+				})
 			case n < 45:
-				res = w.do(c.Node, claimOf(c.Number, replica.Lease{Length: time.Duration(r.IntN(3)) * time.Second, Fixed: r.IntN(2) == 0}, name))
+				res = w.do(c.Node,
+					claimOf(c.Number, replica.Lease{
+						Length: time.Duration(r.IntN(3)) * time.Second, Fixed: r.IntN(2) == 0,
+					}, name))
 			case n < 60:
-				res = w.do(c.Node, &replica.Unsubscribe{Connection: c.Number, Filters: []string{topic.ClaimPrefix + name}})
+				res = w.do(c.Node, &replica.Unsubscribe{
+					Connection: c.Number, Filters: []string{topic.ClaimPrefix + name},
+				})
 			case n < 67:
 				closures := []*replica.Closure{nil, {}, {ByClient: true}, {Silence: 1500 * time.Millisecond}}
 				res = w.do(c.Node, &replica.End{Connection: c.Number, Closure: closures[r.IntN(4)]})
@@ -216,14 +234,16 @@ func TestANameStaysVacantUntilItsHolderMustHaveNoticed(t *testing.T) {
 		steps steps
 		least time.Duration
 	}{
-		"closed by the client":              {steps{end(replica.Closure{ByClient: true})}, 0},
-		"closed by the node":                {steps{end(replica.Closure{})}, lease},
-		"silence":                           {steps{end(replica.Closure{Silence: 1500 * time.Millisecond})}, lease / 4},
-		"takeover":                          {steps{takeover}, unreported},
-		"takeover that the node reports":    {steps{takeover, end(replica.Closure{})}, lease},
-		"takeover after the client left":    {steps{takeover, end(replica.Closure{ByClient: true})}, 0},
-		"report of another node":            {steps{takeover, liar}, unreported},
-		"operator":                          {steps{func(w *reloaded) { w.apply(0, &replica.Disconnect{ClientID: "first"}) }}, unreported},
+		"closed by the client":           {steps{end(replica.Closure{ByClient: true})}, 0},
+		"closed by the node":             {steps{end(replica.Closure{})}, lease},
+		"silence":                        {steps{end(replica.Closure{Silence: 1500 * time.Millisecond})}, lease / 4},
+		"takeover":                       {steps{takeover}, unreported},
+		"takeover that the node reports": {steps{takeover, end(replica.Closure{})}, lease},
+		"takeover after the client left": {steps{takeover, end(replica.Closure{ByClient: true})}, 0},
+		"report of another node":         {steps{takeover, liar}, unreported},
+		"operator": {
+			steps{func(w *reloaded) { w.apply(0, &replica.Disconnect{ClientID: "first"}) }}, unreported,
+		},
 		"death":                             {steps{death}, unreported},
 		"restart":                           {steps{restart}, unreported},
 		"the same number after a restart":   {steps{restart, end(replica.Closure{ByClient: true})}, unreported},
@@ -267,7 +287,8 @@ func TestAFencedPublishNeedsThePresentToken(t *testing.T) {
 	w, token := twoInLine(t)
 	fenced := func(name string, token uint64) bool {
 		in := &replica.Instructions{If: []replica.Condition{{Kind: replica.IfClaim, Topic: name, Token: token}}}
-		return w.apply(0, &replica.Publish{Connection: 1, Message: replica.Message{Topic: "t"}, Instructions: in}).Outcome == replica.Applied
+		return w.apply(0, &replica.Publish{Connection: 1, Message: replica.Message{Topic: "t"}, Instructions: in}).
+			Outcome == replica.Applied
 	}
 	if !fenced("x", token) || fenced("x", token+1) || fenced("x", 0) || fenced("y", token) || fenced("y", 0) {
 		t.Error("while the name is held, the wrong tokens work")
@@ -307,7 +328,9 @@ func TestClaimsHaveBounds(t *testing.T) {
 	}
 	old := newTown(t, level.Queues, func(*replica.Limits) {})
 	v := old.resident("bob")
-	for _, cmd := range []replica.Command{claimOf(v.number, replica.Lease{}, "x"), &replica.End{Connection: v.number, Closure: &replica.Closure{}}} {
+	for _, cmd := range []replica.Command{
+		claimOf(v.number, replica.Lease{}, "x"), &replica.End{Connection: v.number, Closure: &replica.Closure{}},
+	} {
 		if old.do(cmd).Outcome != replica.Invalid {
 			t.Errorf("%T has an effect below its level", cmd)
 		}

@@ -22,7 +22,10 @@ type ClaimView struct {
 
 func (m *Machine) viewLine(l *line) ClaimView {
 	t := l.first
-	v := ClaimView{l.name(), t.owner.client, t.owner.user, t.owner.conn.Node, t.token, t.index, t.since, 0, t.lease.Length, l.length - 1}
+	v := ClaimView{
+		l.name(), t.owner.client, t.owner.user, t.owner.conn.Node, t.token,
+		t.index, t.since, 0, t.lease.Length, l.length - 1,
+	}
 	if t.until != 0 {
 		v.Token, v.VacantUntil = 0, m.consensusTimeOf(t.until)
 	}

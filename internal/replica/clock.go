@@ -41,7 +41,8 @@ func (m *Machine) Gaps() int64 { return m.gaps }
 // false if nothing can expire. The time is a multiple of tickEvery, so it rarely changes, which
 // saves the caller from resetting its timer.
 func (m *Machine) nextTick() (at int64, ok bool) {
-	waits := len(m.sessions.urgentTimers) + len(m.sessions.otherTimers) + len(m.bans.ending) + len(m.retained.expiring) + len(m.work.idle) + m.counts.Queued
+	waits := len(m.sessions.urgentTimers) + len(m.sessions.otherTimers) + len(m.bans.ending) +
+		len(m.retained.expiring) + len(m.work.idle) + m.counts.Queued
 	return m.time - m.time%tickEvery + tickEvery, m.level >= level.Queues && waits > 0
 }
 

@@ -208,7 +208,8 @@ func (d *decoder) subscription() Subscription {
 		Order:             options&optionOrder != 0,
 		Sender:            options&optionSender != 0,
 	}
-	if s.Order && d.level < level.Queues || s.Sender && d.level < level.Shares || s.QoS == 3 || s.RetainHandling == 3 || s.NoLocal && shared {
+	if s.Order && d.level < level.Queues || s.Sender && d.level < level.Shares ||
+		s.QoS == 3 || s.RetainHandling == 3 || s.NoLocal && shared {
 		d.Fail("invalid subscription options")
 	}
 	return s

@@ -16,9 +16,18 @@ import (
 
 // commands are one of each shape.
 var commands = []replica.Command{
-	&replica.Publish{Connection: 1, Message: replica.Message{Topic: "t", Payload: []byte("p")}, Instructions: &replica.Instructions{
-		If: []replica.Condition{{Kind: replica.IfVersion, Index: 300, Number: 2}, {Kind: replica.IfClaim, Topic: "n", Token: 7}}, Once: "id", Quiet: true,
-	}},
+	&replica.Publish{
+		Connection: 1,
+		Message:    replica.Message{Topic: "t", Payload: []byte("p")},
+		Instructions: &replica.Instructions{
+			If: []replica.Condition{
+				{Kind: replica.IfVersion, Index: 300, Number: 2},
+				{Kind: replica.IfClaim, Topic: "n", Token: 7},
+			},
+			Once:  "id",
+			Quiet: true,
+		},
+	},
 	&replica.Publish{Connection: 1, Message: replica.Message{Topic: "t", Payload: []byte("p")}},
 	&replica.Publish{Connection: 1 << 40, Message: replica.Message{
 		Topic: "a/b/c", QoS: 2, Retain: true, HasExpiry: true, Expiry: 1<<32 - 1,
@@ -34,7 +43,9 @@ var commands = []replica.Command{
 	&replica.End{Connection: 9},
 	&replica.End{Connection: 9, PublishWill: true, HasExpiry: true, Expiry: 1 << 31},
 	&replica.End{Connection: 9, HasUnsent: true, Unsent: 1 << 40},
-	&replica.Publish{Connection: 1, PacketID: 65535, Message: replica.Message{Topic: "t", QoS: 2, Payload: []byte("p")}},
+	&replica.Publish{
+		Connection: 1, PacketID: 65535, Message: replica.Message{Topic: "t", QoS: 2, Payload: []byte("p")},
+	},
 	&replica.Release{Connection: 1, PacketID: 1},
 	&replica.Subscribe{Connection: 1, ID: 268_435_455, Subscriptions: []replica.Subscription{
 		{Filter: "a/+/#", QoS: 1, NoLocal: true, RetainAsPublished: true, RetainHandling: 2},
@@ -66,10 +77,19 @@ var sharesSetup = []replica.Command{
 	&replica.SetQueue{Name: "q", Filter: "t", Settings: replica.QueueSettings{Messages: 2}, AtLimit: replica.RefuseNew},
 	quotaOf("ann", 0, 2000),
 	&replica.Connect{
-		Connection: 1, ClientID: "c", User: "ann", Bound: true, Expiry: 9, Will: &replica.Message{Topic: "w", Retain: true},
-		WillInstructions: &replica.Instructions{If: []replica.Condition{{Kind: replica.IfAbsent}}, Timer: &replica.Timer{Delay: time.Second}},
+		Connection: 1,
+		ClientID:   "c",
+		User:       "ann",
+		Bound:      true,
+		Expiry:     9,
+		Will:       &replica.Message{Topic: "w", Retain: true},
+		WillInstructions: &replica.Instructions{
+			If: []replica.Condition{{Kind: replica.IfAbsent}}, Timer: &replica.Timer{Delay: time.Second},
+		},
 	},
-	&replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "#", QoS: 1, Order: true, Sender: true}}},
+	&replica.Subscribe{
+		Connection: 1, Subscriptions: []replica.Subscription{{Filter: "#", QoS: 1, Order: true, Sender: true}},
+	},
 	claimOf(1, replica.Lease{Length: time.Second, Fixed: true}, "n"),
 	&replica.Publish{Connection: 1, Message: replica.Message{Topic: "t", Payload: []byte("p"), QoS: 1, Retain: true}},
 	&replica.Publish{Connection: 1, Message: replica.Message{Topic: "t"}, Instructions: &replica.Instructions{
@@ -83,7 +103,13 @@ var fuzzSeeds = slices.Concat(commands, sharesSetup, []replica.Command{
 		Timer: &replica.Timer{Name: "n", Cancel: true},
 	}},
 	&replica.End{Connection: 1, Closure: &replica.Closure{ByClient: true, Silence: time.Second}},
-	&replica.Import{Name: "b", Term: 2, Refresh: 1, Since: 9, Message: replica.Message{Topic: "t", Payload: []byte("q"), Retain: true}},
+	&replica.Import{
+		Name:    "b",
+		Term:    2,
+		Refresh: 1,
+		Since:   9,
+		Message: replica.Message{Topic: "t", Payload: []byte("q"), Retain: true},
+	},
 	&replica.Resend{Name: "b", ID: "1", Message: replica.Message{Topic: "t"}},
 })
 
@@ -132,21 +158,23 @@ func TestDecodeRefuses(t *testing.T) {
 	filter := func(f string) []replica.Subscription { return []replica.Subscription{{Filter: f}} }
 	publish := func(m replica.Message) []byte { return (&replica.Publish{Connection: 1, Message: m}).Append(nil) }
 	for name, b := range map[string][]byte{
-		"nothing":                 {},
-		"unknown kind":            {9, 1},
-		"connection 0":            (&replica.End{}).Append(nil),
-		"long varint":             {3, 0x81, 0x00, 0},
-		"truncated":               {3, 1},
-		"bytes behind":            {3, 1, 0, 0},
-		"bytes behind a tick":     {8, 0},
-		"unknown end":             {3, 1, 4},
-		"unknown connect":         {2, 1, 4, 1, 'c', 0},
-		"packet id at QoS 1":      {9, 1, 7, 1, 1, 't'},
-		"packet id 0":             {9, 1, 0, 2, 1, 't'},
-		"packet id too large":     {4, 1, 0x80, 0x80, 4},
-		"release of nothing":      {4, 1, 0},
-		"no subscription":         {5, 1, 0},
-		"subscription id":         (&replica.Subscribe{Connection: 1, ID: 1 << 28, Subscriptions: filter("a")}).Append(nil),
+		"nothing":             {},
+		"unknown kind":        {9, 1},
+		"connection 0":        (&replica.End{}).Append(nil),
+		"long varint":         {3, 0x81, 0x00, 0},
+		"truncated":           {3, 1},
+		"bytes behind":        {3, 1, 0, 0},
+		"bytes behind a tick": {8, 0},
+		"unknown end":         {3, 1, 4},
+		"unknown connect":     {2, 1, 4, 1, 'c', 0},
+		"packet id at QoS 1":  {9, 1, 7, 1, 1, 't'},
+		"packet id 0":         {9, 1, 0, 2, 1, 't'},
+		"packet id too large": {4, 1, 0x80, 0x80, 4},
+		"release of nothing":  {4, 1, 0},
+		"no subscription":     {5, 1, 0},
+		"subscription id": (&replica.Subscribe{
+			Connection: 1, ID: 1 << 28, Subscriptions: filter("a"),
+		}).Append(nil),
 		"bad filter":              (&replica.Subscribe{Connection: 1, Subscriptions: filter("a#")}).Append(nil),
 		"group without a filter":  (&replica.Subscribe{Connection: 1, Subscriptions: filter("$share/g")}).Append(nil),
 		"subscription at QoS 3":   {5, 1, 0, 1, 'a', 3},
@@ -174,16 +202,26 @@ func TestDecodeRefuses(t *testing.T) {
 		"ban of no client":        {10, 1, 0, 0, 0},
 		"ban without a reason":    {10, 1, 1, 'a', 0},
 		"ban of an address":       (&replica.Unban{Target: replica.BanTarget{Kind: 3, Value: "192.0.2.7"}}).Append(nil),
-		"bits behind a prefix":    (&replica.Unban{Target: replica.BanTarget{Kind: 3, Value: "192.0.2.7/24"}}).Append(nil),
-		"target too long":         (&replica.Unban{Target: replica.BanTarget{Kind: 2, Value: strings.Repeat("a", 1025)}}).Append(nil),
-		"reason too long":         (&replica.Ban{Target: target(replica.BanUser, "a"), Reason: strings.Repeat("a", 257)}).Append(nil),
-		"reason with an escape":   (&replica.Ban{Target: target(replica.BanUser, "a"), Reason: "\x1b[2J"}).Append(nil),
-		"key without a space":     (&replica.Put{Key: "alice"}).Append(nil),
-		"key in capitals":         (&replica.Put{Key: "User/alice"}).Append(nil),
-		"key without a name":      (&replica.Put{Key: "user/"}).Append(nil),
-		"key with NUL":            (&replica.Put{Key: "user/a\x00"}).Append(nil),
-		"key too long":            (&replica.Put{Key: "user/" + strings.Repeat("a", replica.MaxEntryKey-4)}).Append(nil),
-		"value too long":          (&replica.Put{Key: "user/a", Value: make([]byte, replica.MaxEntryValue+1)}).Append(nil),
+		"bits behind a prefix": (&replica.Unban{
+			Target: replica.BanTarget{Kind: 3, Value: "192.0.2.7/24"},
+		}).Append(nil),
+		"target too long": (&replica.Unban{
+			Target: replica.BanTarget{Kind: 2, Value: strings.Repeat("a", 1025)},
+		}).Append(nil),
+		"reason too long": (&replica.Ban{
+			Target: target(replica.BanUser, "a"), Reason: strings.Repeat("a", 257),
+		}).Append(nil),
+		"reason with an escape": (&replica.Ban{Target: target(replica.BanUser, "a"), Reason: "\x1b[2J"}).Append(nil),
+		"key without a space":   (&replica.Put{Key: "alice"}).Append(nil),
+		"key in capitals":       (&replica.Put{Key: "User/alice"}).Append(nil),
+		"key without a name":    (&replica.Put{Key: "user/"}).Append(nil),
+		"key with NUL":          (&replica.Put{Key: "user/a\x00"}).Append(nil),
+		"key too long": (&replica.Put{
+			Key: "user/" + strings.Repeat("a", replica.MaxEntryKey-4),
+		}).Append(nil),
+		"value too long": (&replica.Put{
+			Key: "user/a", Value: make([]byte, replica.MaxEntryValue+1),
+		}).Append(nil),
 		"suspected boot 0":        {12, 0, 1, 0},
 		"unknown suspicion":       {12, 2, 1, 1},
 		"member too large":        {12, 0, 0x80, 0x80, 4, 1},
@@ -264,7 +302,9 @@ func applyAtShares(t *testing.T, node int, cmd replica.Command) {
 	}
 	m.every = 1
 	m.apply(node, cmd)
-	for _, later := range []replica.Command{&replica.End{Connection: 1, PublishWill: true}, &replica.Tick{}, &replica.Tick{}} {
+	for _, later := range []replica.Command{
+		&replica.End{Connection: 1, PublishWill: true}, &replica.Tick{}, &replica.Tick{},
+	} {
 		m.now += 5 * second
 		m.apply(0, later)
 	}

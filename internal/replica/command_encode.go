@@ -106,7 +106,8 @@ func (p *Publish) Append(dst []byte) []byte {
 // Append implements Command.
 func (c *Connect) Append(dst []byte) []byte {
 	dst = appendHead(c.WillInstructions.appendPrefix(dst), kindConnect, c.Connection)
-	dst = append(dst, bit(c.Clean, connectClean)|bit(c.Will != nil, connectWill)|bit(c.User != "", connectUser)|bit(c.Bound, connectBound))
+	dst = append(dst, bit(c.Clean, connectClean)|bit(c.Will != nil, connectWill)|
+		bit(c.User != "", connectUser)|bit(c.Bound, connectBound))
 	dst = appendUser(appendString(dst, c.ClientID), c.User)
 	dst = binary.AppendUvarint(dst, uint64(c.Expiry))
 	if c.Will == nil {
@@ -119,7 +120,8 @@ func (c *Connect) Append(dst []byte) []byte {
 // Append implements Command.
 func (e *End) Append(dst []byte) []byte {
 	dst = appendHead(dst, kindEnd, e.Connection)
-	flags := bit(e.PublishWill, endPublishWill) | bit(e.HasExpiry, endHasExpiry) | bit(e.HasUnsent, endHasUnsent) | bit(e.Failed, endFailed)
+	flags := bit(e.PublishWill, endPublishWill) | bit(e.HasExpiry, endHasExpiry) |
+		bit(e.HasUnsent, endHasUnsent) | bit(e.Failed, endFailed)
 	dst = append(dst, flags|bit(e.Closure != nil, endClosure))
 	if e.HasExpiry {
 		dst = binary.AppendUvarint(dst, uint64(e.Expiry))

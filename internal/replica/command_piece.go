@@ -24,7 +24,11 @@ type Piece struct {
 
 // PieceOf returns a piece of an encoded command.
 func PieceOf(command []byte, number int) Piece {
-	return Piece{Total: len(command), Number: number, Data: command[number*PieceSize : min((number+1)*PieceSize, len(command))]}
+	return Piece{
+		Total:  len(command),
+		Number: number,
+		Data:   command[number*PieceSize : min((number+1)*PieceSize, len(command))],
+	}
 }
 
 // Last reports whether the piece completes its command.
@@ -40,7 +44,8 @@ func (d *decoder) piece() *Piece {
 	d.require(level.Queues)
 	total, number := d.Uvarint(), d.uint16()
 	offset := uint64(number) * PieceSize
-	fits := total > PieceSize && total <= MaxCommand && offset < total && uint64(len(d.Rest)) == min(total-offset, PieceSize)
+	fits := total > PieceSize && total <= MaxCommand && offset < total &&
+		uint64(len(d.Rest)) == min(total-offset, PieceSize)
 	d.check(fits, "a piece of a long command has a wrong size or number")
 	p := &Piece{Total: int(total), Number: int(number), Data: d.Rest}
 	d.Rest = nil

@@ -23,7 +23,9 @@ func newCollector(t *testing.T, level int) *collector {
 	c.machine.Raise(level)
 	for member := range c.next {
 		c.next[member].Incarnation = 1
-		c.expect(replica.Applied, member, &replica.Connect{Connection: 1, Clean: true, ClientID: string(rune('a' + member))})
+		c.expect(replica.Applied, member, &replica.Connect{
+			Connection: 1, Clean: true, ClientID: string(rune('a' + member)),
+		})
 	}
 	return c
 }

@@ -67,9 +67,13 @@ func appendConditions(dst []byte, conditions []Condition) []byte {
 
 func (d *decoder) conditions() (conditions []Condition) {
 	for range d.count(MaxConditions) {
-		c := Condition{ConditionKind(d.flags(byte(conditionKinds))), string(d.Block(math.MaxUint16)), d.Uvarint(), d.uint32(), d.Uvarint()}
+		c := Condition{
+			ConditionKind(d.flags(byte(conditionKinds))), string(d.Block(math.MaxUint16)),
+			d.Uvarint(), d.uint32(), d.Uvarint(),
+		}
 		conditions = append(conditions, c)
-		d.check(topic.ValidName(c.Topic) || c.Topic == "" && c.Kind != IfClaim, "a condition's topic is missing or is not a valid topic name")
+		d.check(topic.ValidName(c.Topic) || c.Topic == "" && c.Kind != IfClaim,
+			"a condition's topic is missing or is not a valid topic name")
 	}
 	return conditions
 }

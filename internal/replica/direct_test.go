@@ -12,14 +12,17 @@ import (
 func (r *reloaded) expect(cmd replica.Command, outcome replica.Outcome, want ...replica.Kind) *replica.Result {
 	r.t.Helper()
 	res := r.apply(0, cmd)
-	if res.Outcome != outcome || !slices.EqualFunc(res.Effects, want, func(e replica.Effect, k replica.Kind) bool { return e.Kind == k }) {
+	if res.Outcome != outcome ||
+		!slices.EqualFunc(res.Effects, want, func(e replica.Effect, k replica.Kind) bool { return e.Kind == k }) {
 		r.t.Fatalf("%+v: outcome %d with %+v, want %d with %v", cmd, res.Outcome, res.Effects, outcome, want)
 	}
 	return res
 }
 
 func retainedTo(name string) *replica.Publish {
-	return &replica.Publish{Connection: 1, Message: replica.Message{Topic: name, Payload: []byte("p"), QoS: 2, Retain: true}}
+	return &replica.Publish{
+		Connection: 1, Message: replica.Message{Topic: name, Payload: []byte("p"), QoS: 2, Retain: true},
+	}
 }
 
 func directTo(name string, packetID uint16) *replica.Publish {
@@ -32,8 +35,12 @@ func TestDirectMessagesReachOneSession(t *testing.T) {
 	limits := replica.DefaultLimits
 	limits.Queue = 2
 	r := newReloaded(t, level.Queues, limits)
-	r.apply(0, &replica.Connect{Connection: 1, ClientID: "sender", Expiry: 9, Will: &directTo("$to/a%2Fb/will", 0).Message})
-	r.apply(0, &replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "$to/#"}, {Filter: "$share/g/$to/#"}}})
+	r.apply(0, &replica.Connect{
+		Connection: 1, ClientID: "sender", Expiry: 9, Will: &directTo("$to/a%2Fb/will", 0).Message,
+	})
+	r.apply(0, &replica.Subscribe{
+		Connection: 1, Subscriptions: []replica.Subscription{{Filter: "$to/#"}, {Filter: "$share/g/$to/#"}},
+	})
 	r.expect(directTo("$to/a%2Fb/x", 0), replica.Applied, replica.Undeliverable)
 	r.apply(1, &replica.Connect{Connection: 1, ClientID: "a/b", User: "ann", Expiry: 9})
 	r.expect(directTo("$to/a%2fb/x", 0), replica.Applied, replica.Undeliverable)
@@ -55,7 +62,8 @@ func TestDirectMessagesReachOneSession(t *testing.T) {
 		}
 	}
 	r.expect(directTo("$to/a%2Fb", 2), replica.Applied, replica.Direct, replica.Send)
-	r.expect(&replica.End{Connection: 1, PublishWill: true}, replica.Applied, replica.Ended, replica.Direct, replica.Send)
+	r.expect(&replica.End{Connection: 1, PublishWill: true}, replica.Applied,
+		replica.Ended, replica.Direct, replica.Send)
 	if c := r.Counts(); c.Retained != 0 || c.Direct != 4 || c.DirectUnknown != 2 || c.DirectDiscarded != 2 {
 		t.Errorf("the counts are %+v", c)
 	}
@@ -64,7 +72,10 @@ func TestDirectMessagesReachOneSession(t *testing.T) {
 func TestTheRiseKeepsWhatIsStoredOnReservedTopics(t *testing.T) {
 	r := newReloaded(t, level.First, replica.DefaultLimits)
 	r.apply(0, &replica.Connect{Connection: 1, ClientID: "x", Expiry: 9, Will: &retainedTo("$to/x").Message})
-	r.apply(0, &replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "$to/#", QoS: 1}, {Filter: "$queue/a/#", QoS: 1}}})
+	r.apply(0, &replica.Subscribe{
+		Connection:    1,
+		Subscriptions: []replica.Subscription{{Filter: "$to/#", QoS: 1}, {Filter: "$queue/a/#", QoS: 1}},
+	})
 	for _, name := range []string{"$to", "$to/y", "$queue/a/t"} {
 		r.expect(retainedTo(name), replica.Applied, replica.Deliver, replica.Send)
 	}

@@ -22,9 +22,13 @@ func TestASessionThatGoesBackToTheHistoryLosesNothing(t *testing.T) {
 		r := newReloaded(t, level.Queues, limits)
 		r.apply(0, &replica.Connect{Connection: 1, ClientID: "x", Expiry: 99})
 		r.apply(0, &replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "plain", QoS: 1}}})
-		r.apply(0, &replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "past", QoS: 1}}, From: &replica.Start{}})
+		r.apply(0, &replica.Subscribe{
+			Connection: 1, Subscriptions: []replica.Subscription{{Filter: "past", QoS: 1}}, From: &replica.Start{},
+		})
 		for reading, version := r.Reading("x"); len(reading) > 0; reading, version = r.Reading("x") {
-			r.apply(0, &replica.Recall{Connection: 1, Version: version, To: replica.Start{Index: r.Index() + 1}, Near: true})
+			r.apply(0, &replica.Recall{
+				Connection: 1, Version: version, To: replica.Start{Index: r.Index() + 1}, Near: true,
+			})
 		}
 		r.apply(0, sized(topic, 1))
 		if got := r.apply(0, sized(topic, 1)).Drops; !slices.Equal(got, want) || r.Counts().QueueRefused != 1 {
@@ -36,9 +40,12 @@ func TestASessionThatGoesBackToTheHistoryLosesNothing(t *testing.T) {
 func TestASessionEndsWithoutLosingWhatItsClientHasOrCanGetAgain(t *testing.T) {
 	r := newReloaded(t, level.Queues, replica.DefaultLimits)
 	r.apply(0, &replica.Connect{Connection: 1, ClientID: "x", Expiry: 99})
-	r.apply(0, &replica.Publish{Connection: 1, Message: replica.Message{Topic: "t", Payload: []byte("x"), QoS: 1, Retain: true}})
+	r.apply(0, &replica.Publish{
+		Connection: 1, Message: replica.Message{Topic: "t", Payload: []byte("x"), QoS: 1, Retain: true},
+	})
 	r.apply(0, &replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "t", QoS: 2}}})
-	sent := r.apply(0, &replica.Publish{Connection: 1, Message: replica.Message{Topic: "t", QoS: 2}}).Effects[1].Delivery
+	sent := r.apply(0,
+		&replica.Publish{Connection: 1, Message: replica.Message{Topic: "t", QoS: 2}}).Effects[1].Delivery
 	r.apply(0, &replica.Ack{Connection: 1, Received: []uint64{sent.Number}})
 	queued := r.Counts().Queued
 	got := r.apply(0, &replica.Connect{Connection: 2, ClientID: "x", Clean: true}).Drops

@@ -13,7 +13,11 @@ func manyEffects() (*replica.Result, *replica.Message, *replica.Delivery, *repli
 	message := &replica.Message{Topic: "t", Payload: []byte("p"), Properties: []byte("q"), QoS: 1}
 	delivery := &replica.Delivery{Message: message, Number: 7, Time: 8, IDs: []uint32{1, 2}, QoS: 1}
 	session := &replica.Session{
-		CreatedAt: 3, Next: 8, Offered: 7, Unfinished: []replica.Unfinished{{Delivery: delivery}}, Unreleased: []uint16{4},
+		CreatedAt:  3,
+		Next:       8,
+		Offered:    7,
+		Unfinished: []replica.Unfinished{{Delivery: delivery}},
+		Unreleased: []uint16{4},
 	}
 	conn := replica.Conn{Node: 1, Incarnation: 2, Number: 3}
 	return &replica.Result{Outcome: replica.Applied, Effects: []replica.Effect{
@@ -22,7 +26,10 @@ func manyEffects() (*replica.Result, *replica.Message, *replica.Delivery, *repli
 		{Kind: replica.Connected, Conn: conn, Session: session},
 		{Kind: replica.Subscribed, Conn: conn, Codes: []mqtt.ReasonCode{1, 2}},
 		{Kind: replica.Ended, Conn: conn},
-		{Kind: replica.Banned, Ban: &replica.BanEntry{BanTarget: target(replica.BanUser, "u"), Until: 9, Node: 1, Index: 5}},
+		{
+			Kind: replica.Banned,
+			Ban:  &replica.BanEntry{BanTarget: target(replica.BanUser, "u"), Until: 9, Node: 1, Index: 5},
+		},
 		{Kind: replica.Changed, KeyValue: &replica.KeyValue{Key: "user/a", Value: []byte("v"), Node: 1, Index: 5}},
 	}}, message, delivery, session
 }

@@ -95,7 +95,8 @@ func (m *Machine) Audit() error {
 		}
 	}
 	if !maps.Equal(got, want) || m.work.bytes != int64(jobBytes) || m.accounts.quotas != quotas {
-		return fmt.Errorf("accounts %v, want %v; jobs of %d bytes, want %d; %d quotas, want %d", got, want, m.work.bytes, jobBytes, m.accounts.quotas, quotas)
+		return fmt.Errorf("accounts %v, want %v; jobs of %d bytes, want %d; %d quotas, want %d",
+			got, want, m.work.bytes, jobBytes, m.accounts.quotas, quotas)
 	}
 	return nil
 }

@@ -14,7 +14,8 @@ import (
 func (m *Machine) Digest() [sha256.Size]byte {
 	d := stateDigest{hash: sha256.New()}
 	var bans []*BanEntry
-	d.numbers(m.index, uint64(m.time), m.bodies, m.level, uint64(m.gaps), uint64(m.sessions.subscriptionBytes), uint64(m.parking.bytes))
+	d.numbers(m.index, uint64(m.time), m.bodies, m.level, uint64(m.gaps),
+		uint64(m.sessions.subscriptionBytes), uint64(m.parking.bytes))
 	for i := range m.members.nodes {
 		d.numbers(m.members.nodes[i].incarnation, m.members.nodes[i].next, uint64(len(m.members.nodes[i].suspectedBy)))
 		for _, member := range m.members.nodes[i].suspectedBy {
@@ -62,7 +63,8 @@ func (m *Machine) Digest() [sha256.Size]byte {
 	}
 	d.numbers(uint64(m.running.now))
 	d.buffer = m.budgets.appendValue(d.buffer)
-	d.numbers(m.claims.serial, m.claims.token, uint64(m.claims.used), uint64(m.claims.tickets), uint64(len(m.claims.lapsed)))
+	d.numbers(m.claims.serial, m.claims.token, uint64(m.claims.used),
+		uint64(m.claims.tickets), uint64(len(m.claims.lapsed)))
 	for _, l := range m.claims.lines.All() {
 		d.numbers(l.announced, uint64(l.length))
 		for t := l.first; t != nil; t = t.next {

@@ -62,13 +62,18 @@ func appendPast(dst []byte, messages []Past) []byte {
 // before the stream position given by the argument end.
 func (d *decoder) past(end Start, most int) (messages []Past) {
 	for last := (Start{Number: math.MaxUint32}); d.Err == nil && len(d.Rest) > 0; {
-		p := Past{Position: Position{Index: d.Uvarint(), Number: d.uint32(), Gaps: int64(d.Uvarint())}, Time: int64(d.Uvarint()), Message: &Message{}}
+		p := Past{
+			Position: Position{Index: d.Uvarint(), Number: d.uint32(), Gaps: int64(d.Uvarint())},
+			Time:     int64(d.Uvarint()),
+			Message:  &Message{},
+		}
 		p.ClientID = string(d.Block(math.MaxUint16))
 		message := d.Block(MaxCommand)
 		rest := d.Rest
 		d.Rest = message
 		d.message(p.Message)
-		d.check(p.Start().after(last) && end.after(p.Start()) && len(messages) < most, "history messages are out of order, out of range or too many")
+		d.check(p.Start().after(last) && end.after(p.Start()) && len(messages) < most,
+			"history messages are out of order, out of range or too many")
 		d.Rest = rest
 		last = p.Start()
 		messages = append(messages, p)
@@ -102,7 +107,8 @@ func (b *bookmark) appendKey(dst []byte) []byte {
 }
 
 func (b *bookmark) appendValue(dst []byte) []byte {
-	dst = appendNumbers(dst, b.session.createdAt, b.version, b.parks, uint64(len(b.live)), uint64(len(b.live)+len(b.reading)))
+	dst = appendNumbers(dst, b.session.createdAt, b.version, b.parks,
+		uint64(len(b.live)), uint64(len(b.live)+len(b.reading)))
 	for _, filter := range b.live {
 		dst = appendString(dst, filter)
 	}
@@ -118,12 +124,14 @@ func (l *loader) bookmark() record {
 	parks := l.Uvarint()
 	live := l.Uvarint()
 	count := l.Uvarint()
-	if !l.check(m.level >= level.Queues && live <= count && count > 0 && count <= MaxBehind, "a bookmark has a wrong number of subscriptions, or is below machine level 6") {
+	if !l.check(m.level >= level.Queues && live <= count && count > 0 && count <= MaxBehind,
+		"a bookmark has a wrong number of subscriptions, or is below machine level 6") {
 		return nil
 	}
 	for i := range count {
 		h := b.session.subscriptions[string(l.Block(math.MaxUint16))]
-		if !l.check(h != nil && h.joined == 0 && !slices.Contains(b.live, h.filter), "a bookmark names a missing, shared or repeated subscription") {
+		if !l.check(h != nil && h.joined == 0 && !slices.Contains(b.live, h.filter),
+			"a bookmark names a missing, shared or repeated subscription") {
 			return nil
 		}
 		if i < live {

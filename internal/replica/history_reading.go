@@ -79,7 +79,9 @@ func (r Reading) Moved(to Start) Reading {
 // Begun reports whether every subscription's start has been reached: none lies after the next
 // transaction or the current consensus time.
 func (r Reading) Begun(m *Machine) bool {
-	return !slices.ContainsFunc(r, func(b Behind) bool { return b.From.after(Start{Index: m.index + 1}) || b.From.Time > m.Time() })
+	return !slices.ContainsFunc(r, func(b Behind) bool {
+		return b.From.after(Start{Index: m.index + 1}) || b.From.Time > m.Time()
+	})
 }
 
 // Match returns the delivery of a message from the history, if a subscription matches it. The
@@ -87,7 +89,8 @@ func (r Reading) Begun(m *Machine) bool {
 func (r Reading) Match(client string, p *Past) (d Delivery, ok bool) {
 	for i := range r {
 		b := &r[i]
-		if b.From.after(p.Start()) || b.From.Time > p.Time+p.Gaps || b.NoLocal && p.ClientID == client || !topic.Match(b.Filter, p.Message.Topic) {
+		if b.From.after(p.Start()) || b.From.Time > p.Time+p.Gaps || b.NoLocal && p.ClientID == client ||
+			!topic.Match(b.Filter, p.Message.Topic) {
 			continue
 		}
 		ok, d.QoS = true, max(d.QoS, min(b.QoS, p.Message.QoS))

@@ -198,7 +198,14 @@ func (m *Machine) sendPast(b *bookmark, messages []Past, by *recaller, res *Resu
 		if !ok {
 			continue
 		}
-		p := pending{body: m.newBody(d.Message, d.Time, d.Position), via: newVia("", d.IDs), qos: d.QoS, retain: d.Retain, order: d.Order, sender: d.Sender}
+		p := pending{
+			body:   m.newBody(d.Message, d.Time, d.Position),
+			via:    newVia("", d.IDs),
+			qos:    d.QoS,
+			retain: d.Retain,
+			order:  d.Order,
+			sender: d.Sender,
+		}
 		p.body.recalledBy = by
 		if p.qos > 0 && !m.fits(s, p.body, p.ownBytes()) {
 			b.reading = b.reading.Moved(messages[i].Start())
@@ -254,7 +261,8 @@ func (m *Machine) park(from *session, msg *Message) {
 		m.meter.countRehash(b.bytes)
 		msg = msg.Keep()
 		p := Past{m.position(), m.time, from.client, msg}
-		admitted := m.level < level.Shares || bytePool(maxParkedTotal, m.parking.bytes).Admits(int64(b.session.account.parked), int64(p.cost()))
+		admitted := m.level < level.Shares ||
+			bytePool(maxParkedTotal, m.parking.bytes).Admits(int64(b.session.account.parked), int64(p.cost()))
 		m.changes.touch(b)
 		if !admitted || !m.parking.add(b, p) {
 			m.stopParking(b)

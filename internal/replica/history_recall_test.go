@@ -48,7 +48,9 @@ func (r *recalling) applyAs(node int, h replica.Header, cmd replica.Command) rep
 		switch e.Kind {
 		case replica.Deliver:
 			at := replica.Position{Index: res.Index, Number: e.Number}
-			r.history = append(r.history, replica.Past{Position: at, Time: res.Time, ClientID: e.ClientID, Message: e.Message.Keep()})
+			r.history = append(r.history, replica.Past{
+				Position: at, Time: res.Time, ClientID: e.ClientID, Message: e.Message.Keep(),
+			})
 		case replica.Send:
 			r.got, r.unacked = append(r.got, e.Delivery.Position), append(r.unacked, e.Delivery.Number)
 		case replica.Connected:
@@ -82,7 +84,9 @@ func (r *recalling) next(connection uint64) *replica.Recall {
 	if len(reading) == 0 {
 		return nil
 	}
-	cmd := &replica.Recall{Connection: connection, Version: version, To: replica.Start{Index: r.m.Index() + 1}, Near: true}
+	cmd := &replica.Recall{
+		Connection: connection, Version: version, To: replica.Start{Index: r.m.Index() + 1}, Near: true,
+	}
 	for _, p := range r.history {
 		if len(cmd.Messages) == 8 {
 			cmd.To = p.Start()
@@ -97,7 +101,9 @@ func (r *recalling) next(connection uint64) *replica.Recall {
 
 func subscribeFrom(connection, index uint64) *replica.Subscribe {
 	return &replica.Subscribe{
-		Connection: connection, From: &replica.Start{Index: index}, Subscriptions: []replica.Subscription{{Filter: "t/#", QoS: 1}, {Filter: "+/1", QoS: 1}},
+		Connection:    connection,
+		From:          &replica.Start{Index: index},
+		Subscriptions: []replica.Subscription{{Filter: "t/#", QoS: 1}, {Filter: "+/1", QoS: 1}},
 	}
 }
 
@@ -106,7 +112,9 @@ func TestRecallsCatchUp(t *testing.T) {
 	for seed := range uint64(20) {
 		r, random, connection := newRecalling(t, level.Queues), rand.New(rand.NewPCG(seed, 0)), uint64(1)
 		publish := func() {
-			r.apply(0, &replica.Publish{Connection: 1, Message: replica.Message{Topic: fmt.Sprint("t/", random.IntN(2)), QoS: 1}})
+			r.apply(0, &replica.Publish{
+				Connection: 1, Message: replica.Message{Topic: fmt.Sprint("t/", random.IntN(2)), QoS: 1},
+			})
 		}
 		acknowledge := func() {
 			r.apply(1, &replica.Ack{Connection: connection, Done: r.unacked})
@@ -137,7 +145,8 @@ func TestRecallsCatchUp(t *testing.T) {
 		publish()
 		r.restart()
 		publish()
-		if !slices.EqualFunc(r.got, r.history[10:], func(got replica.Position, want replica.Past) bool { return got == want.Position }) {
+		if !slices.EqualFunc(r.got, r.history[10:],
+			func(got replica.Position, want replica.Past) bool { return got == want.Position }) {
 			t.Fatalf("seed %d: got %v", seed, r.got)
 		}
 	}
@@ -163,7 +172,8 @@ func TestFullQueueFallsBackOnTheHistory(t *testing.T) {
 		r.apply(1, &replica.Unsubscribe{Connection: 1, Filters: []string{filter}})
 		r.restart()
 	}
-	if !slices.EqualFunc(r.got, r.history, func(got replica.Position, want replica.Past) bool { return got == want.Position }) {
+	if !slices.EqualFunc(r.got, r.history,
+		func(got replica.Position, want replica.Past) bool { return got == want.Position }) {
 		t.Errorf("got %d of %d messages: %v", len(r.got), len(r.history), r.got)
 	}
 }
@@ -190,7 +200,9 @@ func TestRecallsThatNoCorrectNodeSubmits(t *testing.T) {
 		cmd := r.next(1)
 		cmd.To.Index = indexes[len(indexes)-1]
 		for _, index := range indexes[:len(indexes)-1] {
-			cmd.Messages = append(cmd.Messages, replica.Past{Position: replica.Position{Index: index}, Message: &replica.Message{Topic: "t/1"}})
+			cmd.Messages = append(cmd.Messages, replica.Past{
+				Position: replica.Position{Index: index}, Message: &replica.Message{Topic: "t/1"},
+			})
 		}
 		if got := r.apply(1, cmd); got != replica.Invalid {
 			t.Errorf("%v: outcome %d", indexes, got)

@@ -20,7 +20,9 @@ const (
 	CancelProperty = "foxmq-cancel"
 )
 
-var instructionNames = []string{IfProperty, OnceProperty, ReplyProperty, DelayProperty, AtProperty, TimerProperty, CancelProperty}
+var instructionNames = []string{
+	IfProperty, OnceProperty, ReplyProperty, DelayProperty, AtProperty, TimerProperty, CancelProperty,
+}
 
 // IsInstruction reports whether a user property with this name is an instruction.
 func IsInstruction(name string) bool { return slices.Contains(instructionNames, name) }
@@ -29,7 +31,9 @@ func IsInstruction(name string) bool { return slices.Contains(instructionNames, 
 // them, so it can err towards true.
 func MayInstruct(properties []byte) bool {
 	return bytes.Contains(properties, []byte("foxmq-")) &&
-		slices.ContainsFunc(instructionNames, func(name string) bool { return bytes.Contains(properties, []byte(name)) })
+		slices.ContainsFunc(instructionNames, func(name string) bool {
+			return bytes.Contains(properties, []byte(name))
+		})
 }
 
 // WithoutInstructions returns a message's properties without instructions.
@@ -102,7 +106,11 @@ func (m *Machine) follow(s *session, p *Publish, res *Result) Outcome {
 	}
 	res.Answer = &answer
 	if in.Once != "" {
-		m.remember(&onceEntry{onceKey: onceKey{s.namespace(), in.Once}, first: answer, until: m.running.now + int64(OnceWindow)})
+		m.remember(&onceEntry{
+			onceKey: onceKey{s.namespace(), in.Once},
+			first:   answer,
+			until:   m.running.now + int64(OnceWindow),
+		})
 	}
 	return Applied
 }
@@ -148,7 +156,8 @@ func (in *Instructions) appendPrefix(dst []byte) []byte {
 	if in == nil {
 		return dst
 	}
-	flags := bit(in.Quiet, instructionsQuiet) | bit(in.Timer != nil, instructionsTimer) | bit(in.Certify, instructionsCertify)
+	flags := bit(in.Quiet, instructionsQuiet) | bit(in.Timer != nil, instructionsTimer) |
+		bit(in.Certify, instructionsCertify)
 	dst = append(dst, kindInstructions, flags)
 	dst = appendConditions(appendString(dst, in.Once), in.If)
 	if in.Timer != nil {

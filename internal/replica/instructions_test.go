@@ -130,7 +130,15 @@ func TestInstructionsAreLikeTheModel(t *testing.T) {
 				if w != nil {
 					model.publish(w, w.Will, w.WillInstructions)
 				}
-				w = &writer{replica.Connect{Connection: step + 1, ClientID: fmt.Sprint(i), User: []string{"", "eve"}[i/2], Expiry: uint32(i % 2 * 100)}, x.IntN(2)}
+				w = &writer{
+					replica.Connect{
+						Connection: step + 1,
+						ClientID:   fmt.Sprint(i),
+						User:       []string{"", "eve"}[i/2],
+						Expiry:     uint32(i % 2 * 100),
+					},
+					x.IntN(2),
+				}
 				w.Will, w.WillInstructions = model.draw(x)
 				m.apply(w.node, &w.Connect)
 				writers[i] = w
@@ -155,7 +163,9 @@ func TestInstructionsAreLikeTheModel(t *testing.T) {
 }
 
 func sendOnce(m *reloaded, connection uint64, id string) replica.Outcome {
-	return m.apply(0, &replica.Publish{Connection: connection, Message: *letter("t", 1, false), Instructions: &replica.Instructions{Once: id}}).Outcome
+	return m.apply(0, &replica.Publish{
+		Connection: connection, Message: *letter("t", 1, false), Instructions: &replica.Instructions{Once: id},
+	}).Outcome
 }
 
 // tickFor submits the ticks that the running clock asks for, and returns their number.
@@ -215,7 +225,13 @@ func TestIDsHaveALimitAndShares(t *testing.T) {
 func TestAWillThatCannotBeRetainedDoesNotWin(t *testing.T) {
 	m := newReloaded(t, level.Highest, replica.DefaultLimits)
 	m.apply(0, quotaOf("eve", replica.PoolRetained, 0))
-	m.apply(0, &replica.Connect{Connection: 1, ClientID: "c", User: "eve", Will: letter("t", 1, true), WillInstructions: withInstruction(nil, "if=absent")})
+	m.apply(0, &replica.Connect{
+		Connection:       1,
+		ClientID:         "c",
+		User:             "eve",
+		Will:             letter("t", 1, true),
+		WillInstructions: withInstruction(nil, "if=absent"),
+	})
 	if got := show(m.apply(0, &replica.End{Connection: 1, PublishWill: true})); strings.Contains(got, "deliver") {
 		t.Error(got)
 	}
@@ -225,7 +241,9 @@ func TestIDsAndSendersSurviveARestoreIntoANewCluster(t *testing.T) {
 	m := newReloaded(t, level.Highest, replica.DefaultLimits)
 	connect := &replica.Connect{Connection: 1, ClientID: "c", User: "eve"}
 	write := func(word string) replica.Outcome {
-		return m.apply(0, &replica.Publish{Connection: 1, Message: *letter("t", 1, true), Instructions: withInstruction(nil, word)}).Outcome
+		return m.apply(0, &replica.Publish{
+			Connection: 1, Message: *letter("t", 1, true), Instructions: withInstruction(nil, word),
+		}).Outcome
 	}
 	m.apply(0, connect)
 	write("once=id")

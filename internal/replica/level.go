@@ -46,7 +46,8 @@ func (m *Machine) Trust(signed func(*event.LevelPromise) bool) { m.members.signe
 func (m *Machine) Level() uint64 { return m.level }
 
 func (r *Rise) apply(m *Machine, _ *Result) Outcome {
-	if m.members.signed == nil || r.Level <= m.level || !level.PromisesSuffice(len(m.members.list.Members), r.Level, m.Time(), r.Promises, m.members.signed) {
+	if m.members.signed == nil || r.Level <= m.level ||
+		!level.PromisesSuffice(len(m.members.list.Members), r.Level, m.Time(), r.Promises, m.members.signed) {
 		return Invalid
 	}
 	m.raise(r.Level)

@@ -80,7 +80,8 @@ func (s *level1Cluster) spoil(header, command wire) wire {
 			command = append(command, byte(s.next()))
 		}
 	case 3:
-		return pick(&s.dice, wire{}, header, wire{0}, header[:1], wire("\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff"), append(wire{0}, command...))
+		return pick(&s.dice, wire{}, header, wire{0}, header[:1],
+			wire("\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff"), append(wire{0}, command...))
 	default:
 		command = s.mutate(command)
 	}
@@ -92,7 +93,9 @@ func (s *level1Cluster) planDeath() {
 	dead := s.below(len(s.members))
 	for node, m := range s.members {
 		if node != dead && m.incarnation > 0 {
-			s.planned = append(s.planned, level1Transaction{Node: node, Bytes: s.suspect(dead, s.members[dead].incarnation)})
+			s.planned = append(s.planned, level1Transaction{
+				Node: node, Bytes: s.suspect(dead, s.members[dead].incarnation),
+			})
 		}
 	}
 }
@@ -173,7 +176,9 @@ func (s *level1Cluster) learn(res *replica.Result) {
 
 // follow brings what is known of the connections up to date.
 func (s *level1Cluster) follow(e *replica.Effect) {
-	at := slices.IndexFunc(s.live, func(c *level1Conn) bool { return c.node == e.Conn.Node && c.number == e.Conn.Number })
+	at := slices.IndexFunc(s.live, func(c *level1Conn) bool {
+		return c.node == e.Conn.Node && c.number == e.Conn.Number
+	})
 	switch e.Kind {
 	case replica.Connected:
 		c := &level1Conn{node: e.Conn.Node, number: e.Conn.Number}

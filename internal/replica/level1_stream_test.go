@@ -90,16 +90,37 @@ var level1Kinds = map[string]level1Kind{
 	"default": {seeds: 6, limits: releaseLimits, length: 1500, start: level1Start, steps: level1Steady},
 	"garbage": {seeds: 12, limits: tightLimits, length: 1500, garbage: 50, start: level1Start, steps: level1Steady},
 	"still":   {seeds: 4, limits: tightLimits, length: 600, start: 1, steps: []int64{0, 0, 0, 1, 1000, 1000, 2000}},
-	"jumps":   {seeds: 6, limits: releaseLimits, length: 600, start: 1, steps: []int64{0, 1000, second, 1000*second - 1, hour, 1000 * hour, 1_200_000 * hour}},
-	"end":     {seeds: 4, limits: tightLimits, length: 600, start: math.MaxInt64 - 1000*second, steps: []int64{1000, second, 2 * second}},
+	"jumps": {
+		seeds:  6,
+		limits: releaseLimits,
+		length: 600,
+		start:  1,
+		steps:  []int64{0, 1000, second, 1000*second - 1, hour, 1000 * hour, 1_200_000 * hour},
+	},
+	"end": {
+		seeds:  4,
+		limits: tightLimits,
+		length: 600,
+		start:  math.MaxInt64 - 1000*second,
+		steps:  []int64{1000, second, 2 * second},
+	},
 }
 
 // tightLimits draws limits that are met all the time.
 func tightLimits(d *dice) replica.Limits {
 	return replica.Limits{
-		Connections: 2 + d.below(4), Retained: 2 + d.below(6), RetainedBytes: 1000 + d.below(4000),
-		Sessions: 2 + d.below(5), SessionBytes: 600 + d.below(3000), SessionSubscriptions: 2 + d.below(5), SubscriptionBytes: 2000 + d.below(9000),
-		Queue: 2 + d.below(8), QueueBytes: 600 + d.below(4000), Queued: 4 + d.below(30), QueuedBytes: 1000 + d.below(8000), Bans: 1 + d.below(4),
+		Connections:          2 + d.below(4),
+		Retained:             2 + d.below(6),
+		RetainedBytes:        1000 + d.below(4000),
+		Sessions:             2 + d.below(5),
+		SessionBytes:         600 + d.below(3000),
+		SessionSubscriptions: 2 + d.below(5),
+		SubscriptionBytes:    2000 + d.below(9000),
+		Queue:                2 + d.below(8),
+		QueueBytes:           600 + d.below(4000),
+		Queued:               4 + d.below(30),
+		QueuedBytes:          1000 + d.below(8000),
+		Bans:                 1 + d.below(4),
 	}
 }
 
@@ -183,7 +204,9 @@ func level1Sizes() *level1Stream {
 		wire{10, 1}.text(text(1024)).bytes(0).text(text(256)),
 		wire{10, 1}.text(text(1025)).bytes(0).text(text(256)),
 		wire{10, 2}.text(text(1024)).bytes(0).text(text(257)),
-		wire{2}.numbers(2).bytes(2).text(text(65_535)).numbers(1000, 0).bytes(1).text("w").bytes(make([]byte, 1<<20)...),
+		wire{2}.numbers(2).bytes(2).text(text(65_535)).numbers(1000, 0).bytes(1).text("w").bytes(
+			make([]byte, 1<<20)...,
+		),
 		wire{1}.numbers(2).bytes(6).text(text(513)).bytes(make([]byte, 1<<20)...),
 		wire{3}.numbers(2).bytes(1),
 	} {

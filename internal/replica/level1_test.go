@@ -71,7 +71,8 @@ func (p level1Part) differs(was level1Part) (at int, what string) {
 		now, then := p.Steps[i*stepSize:][:stepSize], was.Steps[i*stepSize:][:stepSize]
 		switch flush := i / perFlush * stateSize; {
 		case now[0] != then[0]:
-			return i, fmt.Sprintf("the outcome is %s and was %s", outcomes[replica.Outcome(now[0])], outcomes[replica.Outcome(then[0])])
+			return i, fmt.Sprintf("the outcome is %s and was %s",
+				outcomes[replica.Outcome(now[0])], outcomes[replica.Outcome(then[0])])
 		case !bytes.Equal(now, then):
 			return i, "the effects are not what they were"
 		case i%perFlush == perFlush-1 && !bytes.Equal(p.States[flush:][:stateSize], was.States[flush:][:stateSize]):

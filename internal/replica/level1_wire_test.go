@@ -51,12 +51,14 @@ func (d *dice) flag(percent int, flag byte) byte {
 var (
 	level1Topics = []string{"a", "a/b", "a/c", "b", "b/c", "d", "/", "a//b", "$x/a", strings.Repeat("t", 600)}
 	oddTopics    = []string{
-		"", "a/#", "+", "a\x00", "\xff", "\ud7ff\uffff", "\xed\xa0\x80", "\ufeffa", strings.Repeat("a/", 300), strings.Repeat("x", 65_535),
+		"", "a/#", "+", "a\x00", "\xff", "\ud7ff\uffff", "\xed\xa0\x80", "\ufeffa",
+		strings.Repeat("a/", 300), strings.Repeat("x", 65_535),
 	}
 	level1Filters = []string{"a", "#", "a/+", "+/c", "b/#", "+/+", "$x/#", "/", "a//b", strings.Repeat("t", 600)}
 	level1Shared  = []string{"$share/g/#", "$share/g/a/#", "$share/h/#", "$share/g/" + strings.Repeat("t", 600)}
 	oddFilters    = []string{
-		"", "a#", "a/#/b", "+a", "\x00", "\xff", "$share/g", "$share//a", "$share/g+/a", "$share/g/", "$share", "$SHARE/g/a",
+		"", "a#", "a/#/b", "+a", "\x00", "\xff", "$share/g", "$share//a",
+		"$share/g+/a", "$share/g/", "$share", "$SHARE/g/a",
 		strings.Repeat("/", 199), strings.Repeat("/", 200), strings.Repeat("x", 65_535),
 	}
 	level1Clients = []string{"alice", "bob", "carol", "dave", "erin", "frank", strings.Repeat("c", 700)}
@@ -65,16 +67,19 @@ var (
 	// Properties in the form of MQTT 5; the odd ones are cut off, come twice, are not forwarded, or
 	// do not exist.
 	level1Properties = []string{
-		"\x01\x01", "\x01\x00", "\x03\x00\x01x", "\x08\x00\x03a/b", "\x09\x00\x02\x00\xff", "\x26\x00\x01k\x00\x01v", "\x26\x00\x00\x00\x00",
+		"\x01\x01", "\x01\x00", "\x03\x00\x01x", "\x08\x00\x03a/b", "\x09\x00\x02\x00\xff",
+		"\x26\x00\x01k\x00\x01v", "\x26\x00\x00\x00\x00",
 	}
 	oddProperties = []string{
-		"", "\x01\x02", "\x01", "\x23\x00\x01", "\x02\x00\x00\x00\x01", "\x08\x00\x03a/#", "\x08\x00\x00", "\x03\x00\x09x", "\x0b\x01",
+		"", "\x01\x02", "\x01", "\x23\x00\x01", "\x02\x00\x00\x00\x01", "\x08\x00\x03a/#",
+		"\x08\x00\x00", "\x03\x00\x09x", "\x0b\x01",
 		"\x26\x00\x01k", "\x26\x00\x01\x00\x00\x01v", "\x7f", "\x03\x00\x01\xff",
 	}
 
 	level1Prefixes = []string{"192.0.2.0/24", "0.0.0.0/0", "2001:db8::/32"}
 	oddPrefixes    = []string{
-		"192.0.2.7", "192.0.2.7/24", "192.0.2.0/024", "192.0.2.0/33", "::ffff:10.0.0.1/128", "2001:DB8::/32", "fe80::1%eth0/64", "", "a/8",
+		"192.0.2.7", "192.0.2.7/24", "192.0.2.0/024", "192.0.2.0/33", "::ffff:10.0.0.1/128",
+		"2001:DB8::/32", "fe80::1%eth0/64", "", "a/8",
 	}
 	level1Reasons = []string{"", "why", "sends nonsense", strings.Repeat("r", 256)}
 	oddReasons    = []string{"\x1b[2J", "\xff", "\u0085", "\u200b", strings.Repeat("r", 257)}

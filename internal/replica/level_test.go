@@ -14,7 +14,9 @@ import (
 func risen(m *replica.Machine, now, given int64, to uint64, number uint64) replica.Outcome {
 	r := &replica.Rise{Level: to}
 	for i := range 4 {
-		r.Promises = append(r.Promises, event.LevelPromise{Creator: i, Level: to, Time: given, Signature: event.Signature{byte(i)}})
+		r.Promises = append(r.Promises, event.LevelPromise{
+			Creator: i, Level: to, Time: given, Signature: event.Signature{byte(i)},
+		})
 	}
 	var res replica.Result
 	m.Apply(now, 1, r.Append(replica.Header{Incarnation: 1, Number: number}.Append(nil)), &res)

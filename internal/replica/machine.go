@@ -69,7 +69,12 @@ func New(members int, limits Limits) *Machine {
 	m.groups = groups{changes: &m.changes, meter: &m.meter, byName: map[string]*group{}}
 	m.retained = retained{changes: &m.changes, limits: limits, accounts: &m.accounts, replayed: map[version]*body{}}
 	m.retained.meter = &m.meter
-	m.bans = bans{changes: &m.changes, byTarget: map[BanTarget]*ban{}, networks: map[netip.Prefix]bool{}, aliases: map[string]bool{}}
+	m.bans = bans{
+		changes:  &m.changes,
+		byTarget: map[BanTarget]*ban{},
+		networks: map[netip.Prefix]bool{},
+		aliases:  map[string]bool{},
+	}
 	m.keyValues = keyValues{changes: &m.changes, byKey: map[string]*storedKeyValue{}}
 	m.bridges.byName = map[string]*bridge{}
 	m.work.byName = map[string]*workQueue{}
@@ -258,7 +263,8 @@ func (m *Machine) executeWithoutSession(cmd Command, res *Result) Outcome {
 	case *CancelTimer:
 		return m.cancelTimer(m.timers.byID[c.ID])
 	case *Approve:
-		return m.updatePoll(m.poll.Approve(m.members.list, membership.Approval{Member: res.Node, List: c.List, Until: c.Until}, m.Time()))
+		return m.updatePoll(m.poll.Approve(m.members.list,
+			membership.Approval{Member: res.Node, List: c.List, Until: c.Until}, m.Time()))
 	case *Confirm:
 		return m.updatePoll(m.poll.Confirm(m.members.list, c.List, &c.Promise, m.Time()))
 	case *Publish:

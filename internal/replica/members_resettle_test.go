@@ -33,8 +33,12 @@ func resettle(t *rapid.T, a, b *flushed) {
 func TestResettle(t *testing.T) {
 	s := script{machine: replica.New(4, replica.DefaultLimits)}
 	for _, line := range []string{
-		"3@9#0 connect 1 alice expiry=100", "3@9#1 subscribe 1 t:1", "3@9#2 connect 2 bob will=t:gone:1",
-		"3@9#3 publish 2 r:kept:retain", "3@9#4 ban client eve for=99", "0@1#0 connect 1 carol expiry=100 will=t:late:1 delay=50",
+		"3@9#0 connect 1 alice expiry=100",
+		"3@9#1 subscribe 1 t:1",
+		"3@9#2 connect 2 bob will=t:gone:1",
+		"3@9#3 publish 2 r:kept:retain",
+		"3@9#4 ban client eve for=99",
+		"0@1#0 connect 1 carol expiry=100 will=t:late:1 delay=50",
 	} {
 		if got := s.do(strings.Fields(line)); !strings.HasPrefix(got, "applied") {
 			t.Fatalf("%s: %s", line, got)

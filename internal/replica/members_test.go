@@ -30,10 +30,15 @@ func newChanging(t *testing.T, level int) (c *changing, next *membership.List, n
 	if err != nil {
 		t.Fatal(err)
 	}
-	c = &changing{t, replica.New(4, replica.DefaultLimits), membership.Founding(book.Keys()[:4]), map[int]replica.Header{}, map[string][]byte{}}
+	c = &changing{
+		t, replica.New(4, replica.DefaultLimits), membership.Founding(book.Keys()[:4]),
+		map[int]replica.Header{},
+		map[string][]byte{},
+	}
 	c.machine.Raise(level)
 	c.machine.SetMembers(c.list)
-	next, err = c.list.Next([]int{1}, []membership.Member{{Number: 3, Key: book.Keys()[4]}, {Number: -1, Key: book.Keys()[5]}})
+	next, err = c.list.Next([]int{1},
+		[]membership.Member{{Number: 3, Key: book.Keys()[4]}, {Number: -1, Key: book.Keys()[5]}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,8 +93,10 @@ func TestMembersChange(t *testing.T) {
 	delete(c.headers, 3)
 	c.apply(3, &replica.Tick{}, replica.Applied)
 	for member, want := range []int{1, 0, 1, 0} {
-		if c.machine.Connections(member) != want || !c.machine.Stored(strconv.Itoa(member)) || len(c.machine.Suspected(member)) > 0 {
-			t.Errorf("member %d has %d connections, is suspected, or its client's session is gone", member, c.machine.Connections(member))
+		if c.machine.Connections(member) != want || !c.machine.Stored(strconv.Itoa(member)) ||
+			len(c.machine.Suspected(member)) > 0 {
+			t.Errorf("member %d has %d connections, is suspected, or its client's session is gone",
+				member, c.machine.Connections(member))
 		}
 	}
 	c.apply(4, &replica.Connect{Connection: 1, ClientID: "1", Expiry: 60}, replica.Applied)
@@ -109,7 +116,9 @@ func TestMembersChange(t *testing.T) {
 
 func TestMembersStayBelowTheirLevel(t *testing.T) {
 	c, next, _ := newChanging(t, level.First)
-	for _, cmd := range []replica.Command{&replica.Approve{List: next, Until: 2e9}, &replica.Approve{}, &replica.Confirm{}} {
+	for _, cmd := range []replica.Command{
+		&replica.Approve{List: next, Until: 2e9}, &replica.Approve{}, &replica.Confirm{},
+	} {
 		c.apply(0, cmd, replica.Invalid)
 	}
 }

@@ -117,15 +117,20 @@ func (e *onceEntry) appendKey(dst []byte) []byte {
 }
 
 func (e *onceEntry) appendValue(dst []byte) []byte {
-	dst = appendNumbers(dst, e.first.Index, uint64(e.first.Gaps), uint64(e.first.Number), uint64(e.first.Time), uint64(e.until))
+	dst = appendNumbers(dst, e.first.Index, uint64(e.first.Gaps), uint64(e.first.Number),
+		uint64(e.first.Time), uint64(e.until))
 	return appendString(e.append(dst), e.id)
 }
 
 func (l *loader) once() record {
 	m := l.machine
-	e := &onceEntry{first: Answer{Position: Position{l.pastIndex(), l.time(), l.uint32()}, Time: l.time()}, until: l.time()}
+	e := &onceEntry{
+		first: Answer{Position: Position{l.pastIndex(), l.time(), l.uint32()}, Time: l.time()},
+		until: l.time(),
+	}
 	e.onceKey = onceKey{l.namespace(), string(l.Block(MaxOnce))}
-	if !l.check(m.level >= level.Shares && e.id != "" && m.once.byKey[e.onceKey] == nil && len(m.once.byKey) < m.limits.OnceIDs, "unexpected ID") {
+	if !l.check(m.level >= level.Shares && e.id != "" && m.once.byKey[e.onceKey] == nil &&
+		len(m.once.byKey) < m.limits.OnceIDs, "unexpected ID") {
 		return nil
 	}
 	m.remember(e)

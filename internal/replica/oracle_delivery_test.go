@@ -203,7 +203,9 @@ func (o *oracle) share(g *oracleGroup, m *replica.Message) {
 }
 
 // shareWith gives a message to a member of the group that has room and is connected, or is not.
-func (o *oracle) shareWith(g *oracleGroup, m *replica.Message, since int64, place replica.Position, connected bool) bool {
+func (o *oracle) shareWith(
+	g *oracleGroup, m *replica.Message, since int64, place replica.Position, connected bool,
+) bool {
 	for i := range g.members {
 		at := (g.turn + i) % len(g.members)
 		s := g.members[at]
@@ -231,7 +233,8 @@ func (o *oracle) handOn(s *oracleSession, ends bool) {
 		given := false
 		for _, g := range o.groups {
 			if g.name == d.group && d.QoS == 1 {
-				given = o.shareWith(g, d.Message, d.Time, d.Position, true) || ends && o.shareWith(g, d.Message, d.Time, d.Position, false)
+				given = o.shareWith(g, d.Message, d.Time, d.Position, true) ||
+					ends && o.shareWith(g, d.Message, d.Time, d.Position, false)
 			}
 		}
 		if given {

@@ -20,9 +20,11 @@ func erasesFirst(e *replica.KeyValue) bool {
 // drawPut draws a change of one of a few entries, often on the condition that it holds.
 func drawPut(t *rapid.T, o *oracle) replica.Command {
 	p := &replica.Put{
-		Key:   rapid.SampledFrom([]string{"user/alice", "user/bob", "bridge/a", "bridge/b"}).Draw(t, "key"),
-		Value: []byte(rapid.SampledFrom([]string{"", "x", "a longer value", "a value that is longer than others"}).Draw(t, "value")),
-		If:    replica.Always,
+		Key: rapid.SampledFrom([]string{"user/alice", "user/bob", "bridge/a", "bridge/b"}).Draw(t, "key"),
+		Value: []byte(rapid.SampledFrom([]string{"", "x", "a longer value", "a value that is longer than others"}).Draw(
+			t, "value",
+		)),
+		If: replica.Always,
 	}
 	if rapid.IntRange(0, 2).Draw(t, "erasure") == 0 {
 		p.Key = rapid.SampledFrom(append([]string{"erased/01.0", "erased/9999.0"}, firstErasures...)).Draw(t, "key")

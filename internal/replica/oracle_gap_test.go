@@ -62,7 +62,8 @@ func (o *oracle) showBan(b *replica.BanEntry) string {
 // stir returns when the next half hour of the machine's time is over, if something waits for a
 // time; else 0.
 func (o *oracle) stir() int64 {
-	waits := slices.ContainsFunc(o.sessions, func(s *oracleSession) bool { return s.willAt+s.endAt != 0 || len(s.queue) > 0 }) ||
+	waits := slices.ContainsFunc(o.sessions,
+		func(s *oracleSession) bool { return s.willAt+s.endAt != 0 || len(s.queue) > 0 }) ||
 		slices.ContainsFunc(o.retained, func(r oracleRetained) bool { return r.message.HasExpiry }) ||
 		slices.ContainsFunc(o.bans, func(b *replica.BanEntry) bool { return b.Until != math.MaxInt64 })
 	if o.level == level.First || !waits {

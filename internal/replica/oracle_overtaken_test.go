@@ -20,7 +20,8 @@ func (o *oracle) publishOvertaken(conn replica.Conn, p *replica.Publish) (outcom
 	for _, s := range o.sessions {
 		switch {
 		case s.overtaken != conn:
-		case p.Message.QoS > 0, p.Instructions != nil && !reflect.DeepEqual(*p.Instructions, replica.Instructions{Certify: true, Quiet: p.Instructions.Quiet}):
+		case p.Message.QoS > 0, p.Instructions != nil &&
+			!reflect.DeepEqual(*p.Instructions, replica.Instructions{Certify: true, Quiet: p.Instructions.Quiet}):
 			s.overtaken = replica.Conn{}
 		default:
 			return o.publish(&oracleSession{client: s.client, user: s.user, conn: conn}, p)

@@ -48,8 +48,14 @@ func (o *oracle) sendBatch(s *oracleSession, r *oracleReplay) bool {
 			kept.place = replica.Position{}
 		}
 		d := replica.Delivery{
-			Message: kept.message, Number: r.next, Time: kept.since, IDs: appendID(nil, r.id), QoS: min(r.QoS, kept.message.QoS),
-			Retain: true, Order: r.Order, Position: kept.place,
+			Message:  kept.message,
+			Number:   r.next,
+			Time:     kept.since,
+			IDs:      appendID(nil, r.id),
+			QoS:      min(r.QoS, kept.message.QoS),
+			Retain:   true,
+			Order:    r.Order,
+			Position: kept.place,
 		}
 		if d.QoS > 0 && !o.mayHave(s.user, replica.PoolWaiting, 1, 1) {
 			o.line("overflow", s, "")

@@ -79,7 +79,9 @@ func (o *oracle) setQuota(c *replica.SetQuota) (outcome string) {
 
 var (
 	oracleUsers = []string{"", "ann", "ben"}
-	oraclePools = []replica.Pool{replica.PoolConnections, replica.PoolSessions, replica.PoolRetained, replica.PoolWaiting}
+	oraclePools = []replica.Pool{
+		replica.PoolConnections, replica.PoolSessions, replica.PoolRetained, replica.PoolWaiting,
+	}
 )
 
 func quotaOf(user string, p replica.Pool, limit int64) *replica.SetQuota {

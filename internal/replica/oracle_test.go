@@ -33,7 +33,11 @@ type oracle struct {
 // newOracle returns the oracle of machines of that level.
 func newOracle(level int) *oracle {
 	return &oracle{
-		level: level, mostQueued: scriptLimits.Queued, counters: map[int][2]uint64{}, suspects: map[int][]int{}, quotas: map[string]map[replica.Pool]int64{},
+		level:      level,
+		mostQueued: scriptLimits.Queued,
+		counters:   map[int][2]uint64{},
+		suspects:   map[int][]int{},
+		quotas:     map[string]map[replica.Pool]int64{},
 	}
 }
 
@@ -235,7 +239,8 @@ func (o *oracle) connect(conn replica.Conn, c *replica.Connect) (outcome string)
 	if c.Bound && old != nil && old.user != "" && old.user != c.User {
 		return "refused"
 	}
-	present := old != nil && old.expiry > 0 && !c.Clean && (old.user == c.User || o.mayHave(c.User, replica.PoolWaiting, len(old.queue), 0))
+	present := old != nil && old.expiry > 0 && !c.Clean &&
+		(old.user == c.User || o.mayHave(c.User, replica.PoolWaiting, len(old.queue), 0))
 	replaces := o.level >= level.Shares && slices.Contains(neighbours, old)
 	if len(neighbours) == scriptLimits.Connections && !replaces ||
 		c.Expiry > 0 && !present && lasting == scriptLimits.Sessions || !o.mayConnect(c, old, present || c.Expiry > 0) {
@@ -411,11 +416,15 @@ func (o *oracle) retain(s *oracleSession, m *replica.Message) bool {
 		return r.message.Topic == m.Topic
 	})
 	if len(m.Payload) > 0 {
-		own := slices.ContainsFunc(o.retained, func(r oracleRetained) bool { return r.message.Topic == m.Topic && r.user == s.user })
+		own := slices.ContainsFunc(o.retained, func(r oracleRetained) bool {
+			return r.message.Topic == m.Topic && r.user == s.user
+		})
 		if len(others) == scriptLimits.Retained || !own && !o.mayHave(s.user, replica.PoolRetained, 1, 0) {
 			return false
 		}
-		others = append(others, oracleRetained{m, o.now, s.client, replica.Position{Index: o.index, Gaps: o.gaps}, s.user})
+		others = append(others, oracleRetained{
+			m, o.now, s.client, replica.Position{Index: o.index, Gaps: o.gaps}, s.user,
+		})
 	}
 	o.retained = others
 	return true
@@ -426,7 +435,8 @@ func (o *oracle) retain(s *oracleSession, m *replica.Message) bool {
 func (o *oracle) deadline() (first int64) {
 	first = o.stir()
 	for _, s := range o.sessions {
-		shares := slices.ContainsFunc(s.filters, func(f oracleFilter) bool { return strings.HasPrefix(f.Filter, "$share") }) ||
+		shares := slices.ContainsFunc(s.filters,
+			func(f oracleFilter) bool { return strings.HasPrefix(f.Filter, "$share") }) ||
 			s.fromGroup
 		for _, at := range []int64{s.willAt, s.endAt} {
 			if at != 0 && (at == s.willAt || shares) && (first == 0 || at < first) {

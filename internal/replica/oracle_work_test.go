@@ -131,7 +131,8 @@ func (o *slowWork) add(j *slowJob) {
 		o.jobs = append(o.jobs, j)
 	} else {
 		q.dropped++
-		o.lost[map[bool]string{true: "queue_full ", false: "dead_letters_full "}[j.lane == queueOf(j.lane)]+queueOf(j.lane)]++
+		o.lost[map[bool]string{true: "queue_full ", false: "dead_letters_full "}[j.lane == queueOf(j.lane)]+
+			queueOf(j.lane)]++
 	}
 }
 
@@ -176,7 +177,8 @@ func (o *slowWork) assign() (lines []string) {
 	for _, j := range waiting {
 		i := slices.IndexFunc(o.members, func(m *slowMember) bool {
 			load := len(where(o.held(m.client), func(other *slowJob) bool { return other.lane == j.lane }))
-			return m.lane == j.lane && m.client.conn != 0 && load < min(m.window, int(o.queues[queueOf(j.lane)].Prefetch))
+			return m.lane == j.lane && m.client.conn != 0 &&
+				load < min(m.window, int(o.queues[queueOf(j.lane)].Prefetch))
 		})
 		if i >= 0 {
 			m := o.members[i]

@@ -85,6 +85,7 @@ func (l *loader) gaps() int64 {
 	}
 	l.Uvarint()
 	gaps := l.time()
-	l.check(gaps > 0 && l.machine.level >= level.Queues, "a retained message's time of gaps is 0, or is stored below machine level 6")
+	l.check(gaps > 0 && l.machine.level >= level.Queues,
+		"a retained message's time of gaps is 0, or is stored below machine level 6")
 	return gaps
 }

@@ -70,7 +70,14 @@ func (m *Machine) addPublishEffect(kind Kind, from *session, msg *Message, res *
 // retain sets the retained message of the message's topic, or clears it if the payload is empty. It
 // returns false if that would exceed a limit or a share.
 func (m *Machine) retain(s *session, msg *Message) bool {
-	r := Retained{Message: msg, Index: m.index, Time: m.time, Gaps: m.position().Gaps, Number: m.position().Number, ClientID: s.client}
+	r := Retained{
+		Message:  msg,
+		Index:    m.index,
+		Time:     m.time,
+		Gaps:     m.position().Gaps,
+		Number:   m.position().Number,
+		ClientID: s.client,
+	}
 	old, _ := m.retained.topics.Get(msg.Topic)
 	if len(msg.Payload) == 0 {
 		m.noteReplaced(old, s.client)
@@ -183,7 +190,14 @@ func (m *Machine) deliverToSessions(from *session, msg *Message, res *Result) {
 	for _, s := range g.sessions {
 		h := &s.match
 		slices.Sort(h.ids)
-		p := pending{body: b, via: newVia("", h.ids), qos: min(h.qos, msg.QoS), retain: h.retain && msg.Retain, order: h.order, sender: h.sender}
+		p := pending{
+			body:   b,
+			via:    newVia("", h.ids),
+			qos:    min(h.qos, msg.QoS),
+			retain: h.retain && msg.Retain,
+			order:  h.order,
+			sender: h.sender,
+		}
 		if s.bookmark != nil && m.fallBehind(s, &p) {
 			m.overflow(s, res)
 		} else {
@@ -220,7 +234,12 @@ func (m *Machine) send(s *session, p pending, res *Result) {
 func (m *Machine) addSend(s *session, number uint64, p *pending, res *Result) {
 	if s.connected {
 		m.meter.count(1, effectPrice)
-		res.Effects = append(res.Effects, Effect{Kind: Send, Conn: s.conn, ClientID: s.client, Delivery: p.delivery(number)})
+		res.Effects = append(res.Effects, Effect{
+			Kind:     Send,
+			Conn:     s.conn,
+			ClientID: s.client,
+			Delivery: p.delivery(number),
+		})
 	}
 }
 
@@ -263,7 +282,8 @@ func (m *Machine) sendDirect(from *session, msg *Message, res *Result) (full *se
 	}
 	if to == nil {
 		m.counts.DirectUnknown++
-		m.lose(loss.RecipientAbsent, loss.Owner{Kind: loss.Client, Name: topic.Recipient(msg.Topic)}, uint64(oneIf(msg.QoS > 0)))
+		m.lose(loss.RecipientAbsent, loss.Owner{Kind: loss.Client, Name: topic.Recipient(msg.Topic)},
+			uint64(oneIf(msg.QoS > 0)))
 		m.addPublishEffect(Undeliverable, from, msg, res)
 		return nil, nil
 	}

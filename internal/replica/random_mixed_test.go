@@ -35,8 +35,12 @@ func (x *mixture) risen() bool      { return x.m.Level() >= level.Queues }
 
 func (x *mixture) message() *replica.Message {
 	m := &replica.Message{
-		Topic: oneOf(x, "t/1", "t/2", "t/3", "t/4", "t/5", "u", "$to/x", "$to/y/z"), Payload: []byte(oneOf(x, "", "a", "b", "cc")),
-		QoS: byte(x.IntN(3)), Retain: x.oneIn(2), HasExpiry: x.oneIn(4), Expiry: x.Uint32N(4),
+		Topic:     oneOf(x, "t/1", "t/2", "t/3", "t/4", "t/5", "u", "$to/x", "$to/y/z"),
+		Payload:   []byte(oneOf(x, "", "a", "b", "cc")),
+		QoS:       byte(x.IntN(3)),
+		Retain:    x.oneIn(2),
+		HasExpiry: x.oneIn(4),
+		Expiry:    x.Uint32N(4),
 	}
 	m.Direct = x.risen() && topic.IsDirect(m.Topic)
 	return m
@@ -47,7 +51,12 @@ func (x *mixture) filter() string {
 }
 
 func (x *mixture) connect(id string) replica.Command {
-	c := &replica.Connect{Connection: x.m.Index() + 1, ClientID: id, Clean: x.oneIn(12), Expiry: oneOf[uint32](x, 0, 2, 99, 99, 99, replica.Never)}
+	c := &replica.Connect{
+		Connection: x.m.Index() + 1,
+		ClientID:   id,
+		Clean:      x.oneIn(12),
+		Expiry:     oneOf[uint32](x, 0, 2, 99, 99, 99, replica.Never),
+	}
 	if x.oneIn(2) {
 		c.Will, c.WillDelay = x.message(), x.Uint32N(2)
 	}
@@ -65,8 +74,11 @@ func (x *mixture) subscribe(conn uint64) replica.Command {
 	s := &replica.Subscribe{Connection: conn, ID: x.Uint32N(3)}
 	for range 1 + x.IntN(3) {
 		s.Subscriptions = append(s.Subscriptions, replica.Subscription{
-			Filter: x.filter(), QoS: byte(x.IntN(3)), RetainHandling: oneOf[byte](x, 0, 0, 1, 2), Order: x.risen() && x.oneIn(2),
-			Sender: x.m.Level() >= level.Shares && x.oneIn(2),
+			Filter:         x.filter(),
+			QoS:            byte(x.IntN(3)),
+			RetainHandling: oneOf[byte](x, 0, 0, 1, 2),
+			Order:          x.risen() && x.oneIn(2),
+			Sender:         x.m.Level() >= level.Shares && x.oneIn(2),
 		})
 	}
 	switch {
@@ -74,7 +86,9 @@ func (x *mixture) subscribe(conn uint64) replica.Command {
 	case x.oneIn(6):
 		s.From, s.Subscriptions = &replica.Start{}, []replica.Subscription{{Filter: oneOf(x, "#", "t/#"), QoS: 1}}
 	default:
-		s.Queues = &replica.QueueTerms{Window: 2, Settings: replica.QueueSettings{Messages: 4, Expiry: 2, Attempts: 1 + x.Uint32N(2)}}
+		s.Queues = &replica.QueueTerms{
+			Window: 2, Settings: replica.QueueSettings{Messages: 4, Expiry: 2, Attempts: 1 + x.Uint32N(2)},
+		}
 	}
 	return s
 }
@@ -97,7 +111,11 @@ func (x *mixture) command(id string, c *mixedClient) replica.Command {
 		return x.claim(conn)
 	case n < 1:
 		e := &replica.End{
-			Connection: conn, PublishWill: true, HasUnsent: true, Unsent: oneOf(x, append(c.numbers, 0)...), Failed: x.risen() && x.oneIn(2),
+			Connection:  conn,
+			PublishWill: true,
+			HasUnsent:   true,
+			Unsent:      oneOf(x, append(c.numbers, 0)...),
+			Failed:      x.risen() && x.oneIn(2),
 		}
 		if x.m.Level() >= level.Shares && x.oneIn(2) {
 			e.Closure = &replica.Closure{ByClient: x.oneIn(2), Silence: time.Second}
@@ -108,22 +126,30 @@ func (x *mixture) command(id string, c *mixedClient) replica.Command {
 		return oneOf[replica.Command](x, dismiss, &replica.RemoveQueue{Name: oneOf(x, "a", "a.dead")})
 	case n < 3 && x.m.Level() >= level.Shares:
 		return &replica.SetQueue{
-			Name: "b", Filter: "t/+", Settings: replica.QueueSettings{Messages: 4}, AtLimit: oneOf(x, replica.DropNew, replica.RefuseNew),
+			Name:     "b",
+			Filter:   "t/+",
+			Settings: replica.QueueSettings{Messages: 4},
+			AtLimit:  oneOf(x, replica.DropNew, replica.RefuseNew),
 		}
 	case n < 4 && x.m.Level() >= level.Shares && x.oneIn(2):
-		return quotaOf(oneOf(x, oracleUsers...), replica.Pool(x.IntN(int(replica.Pools))), oneOf[int64](x, 2, 2000, replica.NoQuota))
+		return quotaOf(oneOf(x, oracleUsers...), replica.Pool(x.IntN(int(replica.Pools))),
+			oneOf[int64](x, 2, 2000, replica.NoQuota))
 	case n < 6:
 		return x.subscribe(conn)
 	case n < 8:
 		return &replica.Unsubscribe{Connection: conn, Filters: []string{x.filter()}}
 	case n < 10 && reading != nil:
-		return &replica.Recall{Connection: conn, Version: version, To: replica.Start{Index: x.m.Index() + 1}, Near: true}
+		return &replica.Recall{
+			Connection: conn, Version: version, To: replica.Start{Index: x.m.Index() + 1}, Near: true,
+		}
 	case n < 14 && len(c.paused) > 0:
 		return &replica.Replay{Connection: conn, Index: c.paused[0]}
 	case n < 19 && len(c.numbers) > 0:
 		return x.ack(c)
 	}
-	return &replica.Publish{Connection: conn, Message: *x.message(), Instructions: x.instructions(oneOf(x, "", "", "1", "2"))}
+	return &replica.Publish{
+		Connection: conn, Message: *x.message(), Instructions: x.instructions(oneOf(x, "", "", "1", "2")),
+	}
 }
 
 // instructions now and then returns instructions with the given ID, and perhaps a timer and
@@ -227,7 +253,9 @@ func TestAllFeaturesAcrossTheRise(t *testing.T) {
 		x.m.Resettle(4)
 		x.m.reload()
 	}
-	for _, kind := range []replica.Kind{replica.Overflow, replica.Continued, replica.Direct, replica.Undeliverable, replica.Assign} {
+	for _, kind := range []replica.Kind{
+		replica.Overflow, replica.Continued, replica.Direct, replica.Undeliverable, replica.Assign,
+	} {
 		if !seen[kind] {
 			t.Errorf("no effect of kind %d was drawn", kind)
 		}

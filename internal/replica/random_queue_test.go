@@ -35,8 +35,11 @@ func (r *trio) do(t *rapid.T, cmd replica.Command) {
 func TestQueuesAcrossTheRise(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := &trio{
-			oracle: newOracle(level.First), header: replica.Header{Incarnation: 1}, now: 1,
-			running: &flushed{replica.New(members, scriptLimits), records{}}, loaded: &flushed{replica.New(members, scriptLimits), records{}},
+			oracle:  newOracle(level.First),
+			header:  replica.Header{Incarnation: 1},
+			now:     1,
+			running: &flushed{replica.New(members, scriptLimits), records{}},
+			loaded:  &flushed{replica.New(members, scriptLimits), records{}},
 		}
 		r.raise(level.First)
 		connect := func(c uint64) { r.do(t, &replica.Connect{Connection: c, ClientID: fmt.Sprint(c), Expiry: 1000}) }
@@ -45,7 +48,9 @@ func TestQueuesAcrossTheRise(t *testing.T) {
 		r.do(t, &replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "#", QoS: 2}}})
 		for i := range rapid.Uint64Range(50, 63).Draw(t, "first number") {
 			name := []string{"a", "a/b", "a/c", "b/c"}[i%4]
-			r.do(t, &replica.Publish{Connection: 2, Message: replica.Message{Topic: name, Payload: []byte("x"), QoS: 2, Retain: true}})
+			r.do(t, &replica.Publish{
+				Connection: 2, Message: replica.Message{Topic: name, Payload: []byte("x"), QoS: 2, Retain: true},
+			})
 			r.do(t, &replica.Ack{Connection: 1, Done: []uint64{i}})
 		}
 		rise := rapid.IntRange(0, 30).Draw(t, "rise")

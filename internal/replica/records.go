@@ -187,13 +187,16 @@ func (s *session) appendValue(dst []byte) []byte {
 		bit(s.will != nil, sessionWill)|bit(s.endAt.urgent, sessionUrgent)|bit(s.hasOvertaken(), sessionOvertook)|
 		bit(s.user != "", sessionUser)|bit(s.anonymous, sessionAnonymous)|bit(s.connectedAt > 0, sessionConnectedAt))
 	dst = appendNumbers(dst, s.createdAt, uint64(s.conn.Node), s.conn.Incarnation, s.conn.Number,
-		uint64(s.expiry), uint64(s.willDelay), s.storedWillAt(), uint64(s.endAt.at), s.queue.next-s.queue.implied, s.queue.offered)
+		uint64(s.expiry), uint64(s.willDelay), s.storedWillAt(), uint64(s.endAt.at),
+		s.queue.next-s.queue.implied, s.queue.offered)
 	dst = appendUser(appendString(dst, s.client), s.user)
 	if s.hasOvertaken() {
 		dst = appendNumbers(dst, uint64(s.overtaken.Node), s.overtaken.Incarnation, s.overtaken.Number)
 	}
 	if s.connectedAt > 0 {
-		dst = s.willInstructions.appendPrefix(append(appendNumbers(dst, s.connectedAt), bit(s.willInstructions != nil, 1)))
+		dst = s.willInstructions.appendPrefix(
+			append(appendNumbers(dst, s.connectedAt), bit(s.willInstructions != nil, 1)),
+		)
 	}
 	if s.will != nil {
 		dst = s.will.append(dst)

@@ -87,7 +87,8 @@ func (l *loader) addToHash(r record, key, value []byte) error {
 // record reads the value of a record of the given kind. After a failure, the result must not
 // be used.
 func (l *loader) record(kind byte) record {
-	if !l.check(kind == recordMeta || l.machine.index > 0, "the first record is not the meta record") || !l.check(recordReaders[kind] != nil, "unknown kind") {
+	if !l.check(kind == recordMeta || l.machine.index > 0, "the first record is not the meta record") ||
+		!l.check(recordReaders[kind] != nil, "unknown kind") {
 		return nil
 	}
 	return recordReaders[kind](l)
@@ -188,7 +189,8 @@ func (l *loader) body() record {
 	sender := l.holder()
 	b := &body{position: l.position(), id: l.bodyID(), time: l.time(), message: l.newMessage()}
 	b.recalledBy = recalledBy
-	if sender.Kind != UnknownHolder && l.check(b.message.Direct, "a sender is stored for a message that is not a direct message") {
+	if sender.Kind != UnknownHolder &&
+		l.check(b.message.Direct, "a sender is stored for a message that is not a direct message") {
 		b.sender = l.machine.accounts.of(sender)
 	}
 	l.check(b.id > 0, "message ID 0 is invalid")
@@ -259,7 +261,13 @@ func (l *loader) group() record {
 
 func (l *loader) ban() record {
 	m := l.machine
-	e := &BanEntry{Index: l.pastIndex(), Node: l.node(), Until: l.time(), BanTarget: l.banTarget(), Reason: l.banReason()}
+	e := &BanEntry{
+		Index:     l.pastIndex(),
+		Node:      l.node(),
+		Until:     l.time(),
+		BanTarget: l.banTarget(),
+		Reason:    l.banReason(),
+	}
 	l.check(len(m.bans.byTarget) < m.limits.Bans, "too many bans")
 	if !l.check(m.bans.byTarget[e.BanTarget] == nil, "two bans of one target") {
 		return nil
@@ -270,7 +278,8 @@ func (l *loader) ban() record {
 func (l *loader) entry() record {
 	m := l.machine
 	e := &KeyValue{Index: l.pastIndex(), Node: l.node(), Key: l.entryKey(), Value: l.entryValue()}
-	if !l.check(m.level >= level.Queues && len(e.Value) > 0 && m.keyValues.byKey[e.Key] == nil, "empty, duplicate or unsupported entry") {
+	if !l.check(m.level >= level.Queues && len(e.Value) > 0 && m.keyValues.byKey[e.Key] == nil,
+		"empty, duplicate or unsupported entry") {
 		return nil
 	}
 	stored := m.keyValues.put(e, &m.limits)

@@ -71,7 +71,8 @@ func (l *loader) addDelivery(b *block, number uint64, p pending) bool {
 	i, _ := b.search(number)
 	ok := l.check(p.body != nil && p.body.recorded, "a delivery refers to a missing message") &&
 		l.check(i == len(b.list) && number < q.next, "a delivery's number is out of order or was never assigned") &&
-		l.check(m.roomInAll(p.body, p.ownBytes(), 0) && (p.replayed || m.roomInQueue(q, p.body, p.ownBytes())), "queued messages exceed their limit")
+		l.check(m.roomInAll(p.body, p.ownBytes(), 0) && (p.replayed || m.roomInQueue(q, p.body, p.ownBytes())),
+			"queued messages exceed their limit")
 	if ok {
 		l.unused -= oneIf(p.body.uses == 0)
 		m.addDelivery(b, number, p)

@@ -8,7 +8,11 @@ import (
 
 func (l *loader) session() record {
 	flags := l.Byte()
-	s := &session{connected: flags&sessionConnected != 0, persistent: flags&sessionPersistent != 0, createdAt: l.pastIndex()}
+	s := &session{
+		connected:  flags&sessionConnected != 0,
+		persistent: flags&sessionPersistent != 0,
+		createdAt:  l.pastIndex(),
+	}
 	s.conn.Node = l.node()
 	s.conn.Incarnation, s.conn.Number = l.Uvarint(), l.connection()
 	s.expiry, s.willDelay = l.uint32(), l.uint32()
@@ -23,18 +27,21 @@ func (l *loader) session() record {
 	if flags&sessionConnectedAt != 0 {
 		l.require(level.Shares)
 		s.connectedAt = l.pastIndex()
-		if l.flags(2) != 0 && l.check(l.Byte() == kindInstructions, "the will's instructions begin with a wrong kind byte") {
+		if l.flags(2) != 0 &&
+			l.check(l.Byte() == kindInstructions, "the will's instructions begin with a wrong kind byte") {
 			s.willInstructions = l.instructions()
 		}
 	}
 	if flags&sessionWill != 0 {
 		s.will = l.newMessage()
 	}
-	l.check(s.willInstructions == nil || s.willInstructions.suitWill(s.will), "will instructions without a will, or with foxmq-once")
+	l.check(s.willInstructions == nil || s.willInstructions.suitWill(s.will),
+		"will instructions without a will, or with foxmq-once")
 	l.check(s.queue.offered <= s.queue.next, "more deliveries were sent than queued")
 	unsettled := willAt == unsettledMark && l.machine.level >= level.Budgets
 	l.check(s.persistent || s.expiry == 0 && (s.connected || unsettled), "local session without a connection")
-	l.check(l.sessions[s.createdAt] == nil && l.machine.sessions.byClient[s.client] == nil, "two sessions with the same index or client id")
+	l.check(l.sessions[s.createdAt] == nil && l.machine.sessions.byClient[s.client] == nil,
+		"two sessions with the same index or client id")
 	if l.Err != nil {
 		return nil
 	}
@@ -86,7 +93,8 @@ func (l *loader) connect(s *session) {
 func (l *loader) overtake(s *session) {
 	m := l.machine
 	n := m.members.nodes[s.overtaken.Node]
-	l.check(m.level >= level.Queues && s.connected, "a session has a taken-over connection while disconnected, or below machine level 6")
+	l.check(m.level >= level.Queues && s.connected,
+		"a session has a taken-over connection while disconnected, or below machine level 6")
 	l.check(s.overtaken.Incarnation == n.incarnation, "a taken-over connection is not from its node's current run")
 	l.check(n.overtaken[s.overtaken.Number] == nil, "two sessions have taken over the same connection")
 	n.overtaken[s.overtaken.Number] = s
@@ -119,13 +127,15 @@ func (l *loader) subscription() record {
 	l.check(h.id <= maxSubscriptionID, "subscription identifier too large")
 	sub := l.decoder.subscription()
 	h.filter, h.subscriptionOptions = sub.Filter, sub.options(h.id)
-	l.check(shared(h.filter) == (h.joined > 0) && h.joined <= m.index, "a subscription's join index is in the future, or does not agree with whether it is shared")
+	l.check(shared(h.filter) == (h.joined > 0) && h.joined <= m.index,
+		"a subscription's join index is in the future, or does not agree with whether it is shared")
 	if l.Err != nil {
 		return nil
 	}
 	s := h.session
 	l.check(s.persistent || h.joined > 0, "a subscription that is not shared is stored for a local session")
-	if !l.check(s.subscriptions[h.filter] == nil && m.roomForSubscription(s, h.filter), "duplicate subscription, or too many subscriptions") {
+	if !l.check(s.subscriptions[h.filter] == nil && m.roomForSubscription(s, h.filter),
+		"duplicate subscription, or too many subscriptions") {
 		return nil
 	}
 	l.missingGroups += oneIf(h.joined > 0 && m.groups.byName[h.filter] == nil)

@@ -16,12 +16,28 @@ import (
 
 // everything makes a machine with records of all kinds.
 var everything = []string{
-	"0@1#0 connect 1 alice expiry=9 will=w:gone delay=3", "0@1#1 subscribe 1 t:2:published id=3", "0@1#2 connect 2 bob will=w:x",
-	"0@1#3 publish 2 t:x:2:retain:expiry=100", "0@1#4 subscribe 1 t/#:1", "0@1#5 publish 1 u:x:2 7", "1@1#0 connect 1 carol expiry=50",
-	"1@1#1 subscribe 1 $share/g/t:2 id=1", "0@1#6 subscribe 1 $share/g/t:2", "0@1#7 subscribe 2 $share/g/t:1",
-	"0@1#8 publish 2 t:y:2", "0@1#9 publish 2 t:z:1", "0@1#10 received 1 0", "1@1#2 publish 1 r:y:1:retain", "0@1#11 end 1",
-	"0@1#12 publish 2 t:q:2:expiry=2", "1@1#3 publish 1 t:last:1", "1@1#4 ban user eve for=99 why", "0@1#13 ban address 192.0.2.0/24",
-	"1@1#5 put user/alice x", "1@1#6 subscribe 1 #:1 id=2", "1@1#7 suspect 0@1",
+	"0@1#0 connect 1 alice expiry=9 will=w:gone delay=3",
+	"0@1#1 subscribe 1 t:2:published id=3",
+	"0@1#2 connect 2 bob will=w:x",
+	"0@1#3 publish 2 t:x:2:retain:expiry=100",
+	"0@1#4 subscribe 1 t/#:1",
+	"0@1#5 publish 1 u:x:2 7",
+	"1@1#0 connect 1 carol expiry=50",
+	"1@1#1 subscribe 1 $share/g/t:2 id=1",
+	"0@1#6 subscribe 1 $share/g/t:2",
+	"0@1#7 subscribe 2 $share/g/t:1",
+	"0@1#8 publish 2 t:y:2",
+	"0@1#9 publish 2 t:z:1",
+	"0@1#10 received 1 0",
+	"1@1#2 publish 1 r:y:1:retain",
+	"0@1#11 end 1",
+	"0@1#12 publish 2 t:q:2:expiry=2",
+	"1@1#3 publish 1 t:last:1",
+	"1@1#4 ban user eve for=99 why",
+	"0@1#13 ban address 192.0.2.0/24",
+	"1@1#5 put user/alice x",
+	"1@1#6 subscribe 1 #:1 id=2",
+	"1@1#7 suspect 0@1",
 }
 
 // allKinds returns a machine with records of all kinds, and those.
@@ -187,7 +203,8 @@ func FuzzLoad(f *testing.F) {
 		s := script{machine: m, now: m.Time()}
 		for i, line := range []string{
 			"connect 900 eve", "publish 900 t:x:2:retain", "publish 900 t::1:retain", "connect 901 alice expiry=1000",
-			"subscribe 901 $share/g/t:1 #:2", "publish 900 t:x:2 1", "done 901 0 1 2 3 4 5", "connect 902 bob clean", "connect 903 carol", "tick",
+			"subscribe 901 $share/g/t:1 #:2", "publish 900 t:x:2 1", "done 901 0 1 2 3 4 5",
+			"connect 902 bob clean", "connect 903 carol", "tick",
 		} {
 			s.do(strings.Fields(fmt.Sprintf("1@%d#%d %s", 1<<62, i, line)))
 			s.now += 20 * second

@@ -219,7 +219,8 @@ func flushing(t *testing.T, lines ...string) func(line string) (changed []string
 }
 
 var recordKinds = map[byte]string{
-	1: "meta", 2: "member", 3: "body", 4: "retained", 5: "session", 6: "subscription", 7: "page", 8: "queued", 9: "group", 10: "ban", 11: "entry",
+	1: "meta", 2: "member", 3: "body", 4: "retained", 5: "session", 6: "subscription",
+	7: "page", 8: "queued", 9: "group", 10: "ban", 11: "entry",
 	12: "block", 13: "cursor", 32: "tree", 55: "authors", 90: "budgets",
 }
 
@@ -230,7 +231,10 @@ func TestWhatChanges(t *testing.T) {
 		"0@1#3 subscribe 2 $share/g/s:2", "0@1#4 connect 3 carol expiry=9", "0@1#5 subscribe 3 $share/g/s:2")
 	for i, step := range []struct{ line, want string }{
 		{"0@1#6 publish 2 t:x:1", "+body +session +queued"},
-		{"0@1#7 publish 2 t:x:1, 0@1#8 publish 2 t:y:2, 0@1#9 publish 2 t:z:2", "+body +body +body +session +queued +queued +queued"},
+		{
+			"0@1#7 publish 2 t:x:1, 0@1#8 publish 2 t:y:2, 0@1#9 publish 2 t:z:2",
+			"+body +body +body +session +queued +queued +queued",
+		},
 		{"0@1#10 done 1 1", "-body -queued"},
 		{"0@1#11 received 1 2", "+queued"},
 		{"0@1#12 publish 2 t:x:1, 0@1#13 done 1 4", "+session"}, // came and went

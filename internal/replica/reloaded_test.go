@@ -23,7 +23,15 @@ type reloaded struct {
 }
 
 func newReloaded(t *testing.T, level int, limits replica.Limits) *reloaded {
-	r := &reloaded{Machine: replica.New(4, limits), t: t, limits: limits, twin: replica.New(4, limits), disk: records{}, now: 1e9, every: 1}
+	r := &reloaded{
+		Machine: replica.New(4, limits),
+		t:       t,
+		limits:  limits,
+		twin:    replica.New(4, limits),
+		disk:    records{},
+		now:     1e9,
+		every:   1,
+	}
 	r.raise(level)
 	for i := range r.headers {
 		r.headers[i].Incarnation = 1
@@ -51,7 +59,8 @@ func (r *reloaded) apply(node int, cmd replica.Command) *replica.Result {
 	r.Lend(space)
 	r.Apply(r.now, node, tx, &res)
 	r.twin.Apply(r.now, node, tx, &other)
-	if !bytes.Equal(res.AppendDigest(nil), other.AppendDigest(nil)) || r.Tree() != r.twin.Tree() || held(r.Machine) != held(r.twin) ||
+	if !bytes.Equal(res.AppendDigest(nil), other.AppendDigest(nil)) ||
+		r.Tree() != r.twin.Tree() || held(r.Machine) != held(r.twin) ||
 		!reflect.DeepEqual(r.ViewWorkQueues(), r.twin.ViewWorkQueues()) {
 		r.t.Fatalf("a loaded machine differs after %+v", cmd)
 	}

@@ -151,5 +151,7 @@ func (m *Machine) Retained(filter, after string, f func(Retained) bool) {
 // and subtracts their number from *steps. It returns the last topic, from which the caller can
 // continue, and whether there may be more.
 func (m *Machine) SomeRetained(filter, after string, steps *int, f func(Retained) bool) (last string, more bool) {
-	return m.retained.topics.MatchSome(filter, after, steps, func(_ string, e *retainedEntry) bool { return f(e.Retained) })
+	return m.retained.topics.MatchSome(filter, after, steps, func(_ string, e *retainedEntry) bool {
+		return f(e.Retained)
+	})
 }

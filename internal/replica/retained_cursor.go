@@ -90,7 +90,8 @@ func (l *loader) cursor() record {
 		return nil
 	}
 	c.sub = s.subscriptions[sub.Filter]
-	l.check(c.sub != nil && c.sub.joined == 0 && c.sub.cursor == nil, "a cursor's subscription is missing, shared, or has a cursor already")
+	l.check(c.sub != nil && c.sub.joined == 0 && c.sub.cursor == nil,
+		"a cursor's subscription is missing, shared, or has a cursor already")
 	unused := c.next
 	if last := s.lastCursor(); last != nil {
 		l.check(last.index <= c.index && last.end <= c.next, "cursors out of order")
@@ -102,7 +103,8 @@ func (l *loader) cursor() record {
 		l.check(number >= c.end, "a delivery has a number that a cursor has reserved")
 		break
 	}
-	if !l.check(c.next < c.end && c.end <= s.queue.next, "a cursor's range of delivery numbers is empty or was never assigned") {
+	if !l.check(c.next < c.end && c.end <= s.queue.next,
+		"a cursor's range of delivery numbers is empty or was never assigned") {
 		return nil
 	}
 	l.machine.addCursor(c)

@@ -117,23 +117,24 @@ func (m *Machine) replay(c *cursor, left *batch, res *Result) (more bool) {
 	}
 	s, via, refused := c.sub.session, c.options.via(""), false
 	steps := left.steps
-	c.after, more = m.retained.topics.MatchSome(c.sub.filter, c.after, &left.steps, func(_ string, e *retainedEntry) bool {
-		if e.Index > c.index || c.options.noLocal && e.ClientID == s.client { // [MQTT-3.8.3-3]
-			return true
-		}
-		p := pending{
-			body: m.bodyOf(e), via: via, qos: min(c.options.qos, e.Message.QoS), retain: true, replayed: true,
-			order: c.options.order, sender: c.options.sender,
-		}
-		sent := m.sendRetained(c, p, res)
-		if m.level < level.Queues {
-			return true
-		}
-		left.messages--
-		left.bytes -= e.Message.size()
-		refused = !sent
-		return sent && !left.spent() && c.next < c.end
-	})
+	c.after, more = m.retained.topics.MatchSome(c.sub.filter, c.after,
+		&left.steps, func(_ string, e *retainedEntry) bool {
+			if e.Index > c.index || c.options.noLocal && e.ClientID == s.client { // [MQTT-3.8.3-3]
+				return true
+			}
+			p := pending{
+				body: m.bodyOf(e), via: via, qos: min(c.options.qos, e.Message.QoS), retain: true, replayed: true,
+				order: c.options.order, sender: c.options.sender,
+			}
+			sent := m.sendRetained(c, p, res)
+			if m.level < level.Queues {
+				return true
+			}
+			left.messages--
+			left.bytes -= e.Message.size()
+			refused = !sent
+			return sent && !left.spent() && c.next < c.end
+		})
 
 	steps -= left.steps
 	m.meter.count(steps, deliveryPrice)

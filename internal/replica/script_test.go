@@ -300,15 +300,25 @@ func showMessage(m *replica.Message) string {
 var (
 	outcomes = map[replica.Outcome]string{
 		replica.Applied: "applied", replica.Stale: "stale", replica.Full: "full", replica.Invalid: "invalid",
-		replica.Ignored: "ignored", replica.Repeated: "repeated", replica.Unknown: "unknown", replica.Refused: "refused",
+		replica.Ignored: "ignored", replica.Repeated: "repeated",
+		replica.Unknown: "unknown", replica.Refused: "refused",
 		replica.Unmet: "unmet",
 	}
 	kinds = map[replica.Kind]string{
-		replica.Deliver: "deliver", replica.Connected: "connected", replica.Superseded: "superseded",
-		replica.Ended: "ended", replica.Send: "send", replica.Overflow: "overflow",
-		replica.Subscribed: "subscribed", replica.Unsubscribed: "unsubscribed",
-		replica.Banned: "banned", replica.Unbanned: "unbanned", replica.Paused: "paused", replica.Continued: "continued",
-		replica.Dismissed: "dismissed", replica.Changed: "changed",
+		replica.Deliver:      "deliver",
+		replica.Connected:    "connected",
+		replica.Superseded:   "superseded",
+		replica.Ended:        "ended",
+		replica.Send:         "send",
+		replica.Overflow:     "overflow",
+		replica.Subscribed:   "subscribed",
+		replica.Unsubscribed: "unsubscribed",
+		replica.Banned:       "banned",
+		replica.Unbanned:     "unbanned",
+		replica.Paused:       "paused",
+		replica.Continued:    "continued",
+		replica.Dismissed:    "dismissed",
+		replica.Changed:      "changed",
 	}
 )
 

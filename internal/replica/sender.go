@@ -36,7 +36,8 @@ func (s *Sender) size() int {
 }
 
 func (s *Sender) append(dst []byte) []byte {
-	return append(appendNumbers(appendString(appendString(dst, s.User), s.ClientID), s.Connected), bit(s.UserUnknown, 1))
+	return append(appendNumbers(appendString(appendString(dst, s.User), s.ClientID), s.Connected),
+		bit(s.UserUnknown, 1))
 }
 
 func (d *decoder) sender() *Sender {

@@ -79,7 +79,8 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 	a := m.accounts.pin(holderOf(c.ClientID, c.User))
 	defer m.accounts.unpin(a)
 	present := !c.Clean && m.Stored(c.ClientID) && m.allows(m.exceedsResume(a, old))
-	if !m.roomForConnection(old, res.Node) || c.Expiry > 0 && !present && !m.roomForSession(old) || !m.roomForWill(old, c) ||
+	if !m.roomForConnection(old, res.Node) || c.Expiry > 0 && !present && !m.roomForSession(old) ||
+		!m.roomForWill(old, c) ||
 		!m.allows(m.exceedsConnect(a, c, res.Node, old, present || c.Expiry > 0)) {
 		m.counts.ConnectsRefused++
 		return Full
@@ -235,5 +236,11 @@ func (m *Machine) publishOvertaken(s *session, p *Publish, res *Result) Outcome 
 		m.forgetOvertaken(s)
 		return Stale // all instructions but Certify need a live connection
 	}
-	return m.publish(&session{client: s.client, user: s.user, anonymous: s.anonymous, account: s.account, conn: s.overtaken}, p, res)
+	return m.publish(&session{
+		client:    s.client,
+		user:      s.user,
+		anonymous: s.anonymous,
+		account:   s.account,
+		conn:      s.overtaken,
+	}, p, res)
 }

@@ -43,7 +43,9 @@ func (b *block) search(number uint64) (i int, found bool) {
 	if n := len(b.list); n == 0 || b.number(n-1) < number {
 		return n, false
 	}
-	return slices.BinarySearchFunc(b.list, int(number-b.first), func(p pending, offset int) int { return int(p.offset) - offset })
+	return slices.BinarySearchFunc(b.list, int(number-b.first), func(p pending, offset int) int {
+		return int(p.offset) - offset
+	})
 }
 
 // insert adds a delivery and returns its index.

@@ -26,8 +26,15 @@ type numbered struct {
 func (p *pending) delivery(number uint64) *Delivery {
 	b := p.body
 	return &Delivery{
-		Message: b.message, Number: number, Time: b.time, IDs: p.ids(), QoS: p.qos, Retain: p.retain, Position: b.position,
-		Order: p.order, Sender: p.sender,
+		Message:  b.message,
+		Number:   number,
+		Time:     b.time,
+		IDs:      p.ids(),
+		QoS:      p.qos,
+		Retain:   p.retain,
+		Position: b.position,
+		Order:    p.order,
+		Sender:   p.sender,
 	}
 }
 

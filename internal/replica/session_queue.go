@@ -54,7 +54,8 @@ func (m *Machine) roomInQueue(q *queue, b *body, own int) bool {
 // argument overhead is the fixed number of bytes charged for each delivery.
 func (m *Machine) roomInAll(b *body, own, overhead int) bool {
 	fresh := oneIf(b.uses == 0)*b.message.size() + own
-	return m.counts.Queued < m.limits.Queued && m.counts.QueuedBytes+fresh <= m.limits.QueuedBytes-(m.counts.Queued+1)*overhead
+	return m.counts.Queued < m.limits.Queued &&
+		m.counts.QueuedBytes+fresh <= m.limits.QueuedBytes-(m.counts.Queued+1)*overhead
 }
 
 // reserve allocates the given number of consecutive delivery numbers in a session, and returns
@@ -163,7 +164,9 @@ func (q *queue) search(number uint64) (i int, found bool) {
 	if last := len(q.blocks) - 1; last >= 0 && q.blocks[last].first == first {
 		return last, true
 	}
-	return slices.BinarySearchFunc(q.blocks, first, func(b *block, first uint64) int { return cmp.Compare(b.first, first) })
+	return slices.BinarySearchFunc(q.blocks, first, func(b *block, first uint64) int {
+		return cmp.Compare(b.first, first)
+	})
 }
 
 // blockFor returns the block for a new delivery, and creates it if necessary. If the

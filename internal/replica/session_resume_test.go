@@ -161,7 +161,9 @@ func TestReplacementChecksWhatItsPredecessorRecalled(t *testing.T) {
 	cmd := subscription(1, "t")
 	cmd.From = &replica.Start{}
 	p.must(3, cmd)
-	past := []replica.Past{{Position: replica.Position{Index: 1}, ClientID: "own", Message: &replica.Message{Topic: "t", QoS: 1}}}
+	past := []replica.Past{{
+		Position: replica.Position{Index: 1}, ClientID: "own", Message: &replica.Message{Topic: "t", QoS: 1},
+	}}
 	p.must(3, &replica.Recall{Connection: 1, Version: p.Index(), To: replica.Start{Index: 2}, Messages: past})
 	if resume(2) {
 		t.Error("a node checks what it has read itself")

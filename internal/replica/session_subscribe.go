@@ -25,7 +25,14 @@ func (s *Subscription) options(id uint32) subscriptionOptions {
 
 // on returns the subscription that has these options and the given filter.
 func (o *subscriptionOptions) on(filter string) Subscription {
-	return Subscription{Filter: filter, QoS: o.qos, NoLocal: o.noLocal, RetainAsPublished: o.retainAsPublished, Order: o.order, Sender: o.sender}
+	return Subscription{
+		Filter:            filter,
+		QoS:               o.qos,
+		NoLocal:           o.noLocal,
+		RetainAsPublished: o.retainAsPublished,
+		Order:             o.order,
+		Sender:            o.sender,
+	}
 }
 
 // storedSubscription is a session's subscription in the state.
@@ -83,7 +90,9 @@ func (m *Machine) subscribe(s *session, c *Subscribe, res *Result) Outcome {
 // grant creates a subscription and sends the matching retained messages if the client requested
 // them. It refuses a subscription that exceeds a limit, or that requests retained messages although
 // mayReplay is false.
-func (m *Machine) grant(s *session, want *Subscription, id uint32, mayReplay bool, left *batch, res *Result) mqtt.ReasonCode {
+func (m *Machine) grant(
+	s *session, want *Subscription, id uint32, mayReplay bool, left *batch, res *Result,
+) mqtt.ReasonCode {
 	_, known := s.subscriptions[want.Filter]
 	replays := !shared(want.Filter) && (want.RetainHandling == 0 || want.RetainHandling == 1 && !known)
 	if !known && (m.taken(want.Filter) || !m.maySubscribe(s, want.Filter)) || replays && !mayReplay {
@@ -103,7 +112,9 @@ func shared(filter string) bool {
 }
 
 func (c *Subscribe) allShared() bool {
-	return !slices.ContainsFunc(c.Subscriptions, func(s Subscription) bool { return !shared(s.Filter) && !c.joins(s.Filter) && !c.claims(s.Filter) })
+	return !slices.ContainsFunc(c.Subscriptions, func(s Subscription) bool {
+		return !shared(s.Filter) && !c.joins(s.Filter) && !c.claims(s.Filter)
+	})
 }
 
 func (m *Machine) roomForSubscription(s *session, filter string) bool {

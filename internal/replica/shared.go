@@ -57,7 +57,9 @@ func (all *groups) join(h *storedSubscription) {
 // searchJoined returns the index of the first member in the list that joined at the given stream
 // index or later.
 func searchJoined(list []*storedSubscription, joined uint64) (index int, found bool) {
-	return slices.BinarySearchFunc(list, joined, func(h *storedSubscription, joined uint64) int { return cmp.Compare(h.joined, joined) })
+	return slices.BinarySearchFunc(list, joined, func(h *storedSubscription, joined uint64) int {
+		return cmp.Compare(h.joined, joined)
+	})
 }
 
 func (g *group) markOnline(h *storedSubscription) {

@@ -146,10 +146,18 @@ func (m *Machine) followTimer(s *session, in *Timer, msg *Message) (Outcome, Tim
 		return Applied, TimerCancelled
 	case in.Cancel:
 		return Applied, TimerAbsent
-	case (old == nil || old.message.Topic != msg.Topic) && s.connected && !msg.Direct && m.work.refusing.Len() > 0 && m.refuses(msg):
+	case (old == nil || old.message.Topic != msg.Topic) && s.connected &&
+		!msg.Direct && m.work.refusing.Len() > 0 && m.refuses(msg):
 		return Refused, 0
 	}
-	t := &delayed{id: all.lastID + 1, name: in.Name, at: m.running.now + int64(in.Delay), node: s.conn.Node, address: in.Address, message: msg.Keep()}
+	t := &delayed{
+		id:      all.lastID + 1,
+		name:    in.Name,
+		at:      m.running.now + int64(in.Delay),
+		node:    s.conn.Node,
+		address: in.Address,
+		message: msg.Keep(),
+	}
 	if !m.roomForTimer(s.account, old, t) {
 		m.counts.TimersRefused++
 		return Full, 0

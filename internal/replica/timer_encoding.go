@@ -23,7 +23,12 @@ func (t *Timer) append(dst []byte) []byte {
 }
 
 func (d *decoder) timer() *Timer {
-	t := &Timer{Cancel: d.flags(2) != 0, Name: string(d.Block(MaxTimerName)), Delay: time.Duration(d.AtMost(uint64(MaxDelay))), Address: d.address()}
+	t := &Timer{
+		Cancel:  d.flags(2) != 0,
+		Name:    string(d.Block(MaxTimerName)),
+		Delay:   time.Duration(d.AtMost(uint64(MaxDelay))),
+		Address: d.address(),
+	}
 	d.check(!t.Cancel || t.Name != "", "the timer to cancel has no name")
 	return t
 }
@@ -77,9 +82,16 @@ func (l *loader) timer() record {
 	m := l.machine
 	all, space := &m.timers, l.namespace()
 	t := &delayed{
-		id: l.Uvarint(), at: l.time(), turn: l.time(), node: l.node(), name: string(l.Block(MaxTimerName)), address: l.address(), message: l.newMessage(),
+		id:      l.Uvarint(),
+		at:      l.time(),
+		turn:    l.time(),
+		node:    l.node(),
+		name:    string(l.Block(MaxTimerName)),
+		address: l.address(),
+		message: l.newMessage(),
 	}
-	l.check(t.id > 0 && t.id <= all.lastID && t.message.Sender != nil && all.byName[timerKey{space, t.name}] == nil, "unexpected timer")
+	l.check(t.id > 0 && t.id <= all.lastID && t.message.Sender != nil && all.byName[timerKey{space, t.name}] == nil,
+		"unexpected timer")
 	if !l.check(len(all.byID) < m.limits.Timers && all.bytes+t.size() <= m.limits.TimerBytes, "too many timers") {
 		return nil
 	}

@@ -81,7 +81,12 @@ func (m *Machine) fireTimers(res *Result) {
 // the cost.
 func (m *Machine) fire(t *delayed, res *Result) int64 {
 	msg, before := t.message, len(res.Effects)+m.counts.Queued
-	from := &session{client: msg.Sender.ClientID, user: msg.Sender.User, conn: Conn{Node: t.node}, account: m.accounts.pin(t.line.Holder)}
+	from := &session{
+		client:  msg.Sender.ClientID,
+		user:    msg.Sender.User,
+		conn:    Conn{Node: t.node},
+		account: m.accounts.pin(t.line.Holder),
+	}
 	defer m.accounts.unpin(from.account)
 	m.removeTimer(t)
 	if m.bans.matches(from.client, from.user, t.address) {
@@ -90,5 +95,6 @@ func (m *Machine) fire(t *delayed, res *Result) int64 {
 	}
 	m.counts.TimersFired++
 	m.publishUnattended(from, msg, false, res)
-	return timerCost + byteCost*int64(msg.size()-messageOverhead) + recipientCost*int64(max(0, len(res.Effects)+m.counts.Queued-before-1))
+	return timerCost + byteCost*int64(msg.size()-messageOverhead) +
+		recipientCost*int64(max(0, len(res.Effects)+m.counts.Queued-before-1))
 }

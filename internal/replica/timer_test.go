@@ -65,7 +65,9 @@ func (x *timed) hasFired(want ...string) {
 
 func later(connection uint64, topic string, timer replica.Timer) *replica.Publish {
 	return &replica.Publish{
-		Connection: connection, Message: replica.Message{Topic: topic, Payload: []byte("p"), QoS: 1}, Instructions: &replica.Instructions{Timer: &timer},
+		Connection:   connection,
+		Message:      replica.Message{Topic: topic, Payload: []byte("p"), QoS: 1},
+		Instructions: &replica.Instructions{Timer: &timer},
 	}
 }
 
@@ -105,11 +107,16 @@ func TestTimersAgreeWithAList(t *testing.T) {
 			for ; len(list) > 0 && list[0].at <= x.now; list = list[1:] {
 				due = append(due, list[0].topic)
 			}
-			timer := replica.Timer{Name: []string{"", "", "x", "y"}[dice.IntN(4)], Delay: time.Duration(dice.IntN(30)) * 20 * time.Millisecond}
+			timer := replica.Timer{
+				Name:  []string{"", "", "x", "y"}[dice.IntN(4)],
+				Delay: time.Duration(dice.IntN(30)) * 20 * time.Millisecond,
+			}
 			e := entry{1 + dice.Uint64N(2), timer.Name, fmt.Sprint(step), x.now + int64(timer.Delay)}
 			want := replica.TimerSet
 			before := len(list)
-			list = slices.DeleteFunc(list, func(old entry) bool { return e.name != "" && old.name == e.name && old.connection == e.connection })
+			list = slices.DeleteFunc(list, func(old entry) bool {
+				return e.name != "" && old.name == e.name && old.connection == e.connection
+			})
 			if e.name != "" && dice.IntN(3) == 0 {
 				timer = replica.Timer{Name: e.name, Cancel: true}
 				want = []replica.TimerChange{replica.TimerAbsent, replica.TimerCancelled}[before-len(list)]
@@ -247,7 +254,8 @@ func TestBansApplyWhenATimerIsDue(t *testing.T) {
 		x.idle(1999 * time.Millisecond)
 		x.now += int64(time.Millisecond)
 		drops := x.do(&replica.Tick{}).Drops
-		if (len(x.fired) == 0) != c.dropped || (len(drops) == 1 && drops[0].Reason == loss.TimerDropped) != c.dropped || x.Counts().Timers > 0 {
+		if (len(x.fired) == 0) != c.dropped ||
+			(len(drops) == 1 && drops[0].Reason == loss.TimerDropped) != c.dropped || x.Counts().Timers > 0 {
 			t.Errorf("%+v: published %q, dropped %+v", c, x.fired, drops)
 		}
 	}
@@ -297,7 +305,8 @@ func TestATimerOutlivesItsCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	for h := (replica.Header{Incarnation: 1}); m.Counts().Timers > 0 && h.Number < 100; h.Number++ {
-		m.Apply(int64(time.Hour)+int64(h.Number)*int64(100*time.Millisecond), 0, (&replica.Tick{}).Append(h.Append(nil)), &replica.Result{})
+		m.Apply(int64(time.Hour)+int64(h.Number)*int64(100*time.Millisecond), 0,
+			(&replica.Tick{}).Append(h.Append(nil)), &replica.Result{})
 	}
 	if r, ok := m.RetainedFrom("t", ""); !ok || r.Message.Sender.User != "fay" || r.Index != m.Index() {
 		t.Errorf("%+v is retained", r)
@@ -316,7 +325,8 @@ func TestTimersThatNoNodeSubmitsAreMalformed(t *testing.T) {
 	old.apply(0, &replica.Connect{Connection: 1, ClientID: "a", Expiry: 9})
 	old.expect(later(1, "t", replica.Timer{}), replica.Invalid)
 	old.expect(&replica.CancelTimer{ID: 1}, replica.Invalid)
-	old.expect(&replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "t", Sender: true}}}, replica.Invalid)
+	old.expect(&replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "t", Sender: true}}},
+		replica.Invalid)
 }
 
 // BenchmarkMillionTimers sets a million timers of one user, and publishes them. It reports the time

@@ -29,7 +29,8 @@ func (l *loader) tree() record {
 	edge := m.tree.Edge()
 	rest, err := edge.Decode(l.Rest)
 	l.Rest = rest
-	l.check(err == nil && m.level >= level.Queues && edge.Size > 0 && edge.Size <= m.index, "invalid record of the Merkle tree")
+	l.check(err == nil && m.level >= level.Queues && edge.Size > 0 && edge.Size <= m.index,
+		"invalid record of the Merkle tree")
 	return &m.tree
 }
 
@@ -108,7 +109,11 @@ func (r *Result) Entry(e *leaf.Entry) {
 
 // itemKinds gives the kind of item for each kind of effect that an entry records.
 var itemKinds = [256]leaf.Kind{
-	Deliver: leaf.Message, Connected: leaf.Connected, Superseded: leaf.Superseded, Ended: leaf.Ended, Dismissed: leaf.Dismissed,
+	Deliver:    leaf.Message,
+	Connected:  leaf.Connected,
+	Superseded: leaf.Superseded,
+	Ended:      leaf.Ended,
+	Dismissed:  leaf.Dismissed,
 }
 
 // saltMark precedes the salt of a transaction: random bytes that keep a short payload from being

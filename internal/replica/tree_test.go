@@ -40,7 +40,9 @@ func TestTreeBeginsAtItsLevel(t *testing.T) {
 	b.header.Number--
 	b.Raise(level.Queues)
 	var want merkle.Edge
-	for _, cmd := range []replica.Command{connect, connect, &replica.Tick{}, &replica.Publish{Connection: 1, Message: replica.Message{Topic: "t"}}} {
+	for _, cmd := range []replica.Command{
+		connect, connect, &replica.Tick{}, &replica.Publish{Connection: 1, Message: replica.Message{Topic: "t"}},
+	} {
 		b.salted(1, 2, cmd)
 		want.Add(new(leaf.Hasher).Leaf(b.entry()), nil)
 		err := disk.flush(b.Machine)
@@ -104,7 +106,9 @@ func BenchmarkTree(b *testing.B) {
 				m, salts := newBencher(), rand.NewChaCha8([32]byte{})
 				m.Raise(at)
 				m.do(&replica.Connect{Connection: 1, ClientID: "some client's name"})
-				publish := &replica.Publish{Connection: 1, Message: replica.Message{Topic: "some/topic/here", Payload: make([]byte, size)}}
+				publish := &replica.Publish{
+					Connection: 1, Message: replica.Message{Topic: "some/topic/here", Payload: make([]byte, size)},
+				}
 				var digest []byte
 				b.ReportAllocs()
 				for b.Loop() {

@@ -24,8 +24,14 @@ type SessionView struct {
 
 func (s *session) view() SessionView {
 	v := SessionView{
-		ClientID: s.client, Node: s.conn.Node, Connected: s.connected, Persistent: s.persistent, Expiry: s.expiry, Will: s.will,
-		Subscriptions: len(s.subscriptions) + len(s.workers()), Unfinished: s.queue.live,
+		ClientID:      s.client,
+		Node:          s.conn.Node,
+		Connected:     s.connected,
+		Persistent:    s.persistent,
+		Expiry:        s.expiry,
+		Will:          s.will,
+		Subscriptions: len(s.subscriptions) + len(s.workers()),
+		Unfinished:    s.queue.live,
 	}
 	if !s.connected && s.expiry != Never {
 		v.Ends = s.endsAt()

@@ -28,20 +28,36 @@ type QueueSettings struct {
 
 // The default and the largest value of each setting.
 var (
-	DefaultQueueSettings = QueueSettings{Messages: 100_000, Bytes: 64 << 20, Expiry: 7 * 24 * 3600, Attempts: 5, Prefetch: 32}
-	MaxQueueSettings     = QueueSettings{Messages: 1 << 20, Bytes: 1 << 30, Expiry: Never, Attempts: 1_000_000, Prefetch: 1024}
+	DefaultQueueSettings = QueueSettings{
+		Messages: 100_000,
+		Bytes:    64 << 20,
+		Expiry:   7 * 24 * 3600,
+		Attempts: 5,
+		Prefetch: 32,
+	}
+	MaxQueueSettings = QueueSettings{
+		Messages: 1 << 20,
+		Bytes:    1 << 30,
+		Expiry:   Never,
+		Attempts: 1_000_000,
+		Prefetch: 1024,
+	}
 )
 
 // Valid reports whether no setting exceeds MaxQueueSettings.
 func (s QueueSettings) Valid() bool {
 	most := MaxQueueSettings
-	return s.Messages <= most.Messages && s.Bytes <= most.Bytes && s.Attempts <= most.Attempts && s.Prefetch <= most.Prefetch
+	return s.Messages <= most.Messages && s.Bytes <= most.Bytes &&
+		s.Attempts <= most.Attempts && s.Prefetch <= most.Prefetch
 }
 
 // or returns s with each zero field replaced by that field of t.
 func (s QueueSettings) or(t QueueSettings) QueueSettings {
 	return QueueSettings{
-		cmp.Or(s.Messages, t.Messages), cmp.Or(s.Bytes, t.Bytes), cmp.Or(s.Expiry, t.Expiry), cmp.Or(s.Attempts, t.Attempts),
+		cmp.Or(s.Messages, t.Messages),
+		cmp.Or(s.Bytes, t.Bytes),
+		cmp.Or(s.Expiry, t.Expiry),
+		cmp.Or(s.Attempts, t.Attempts),
 		cmp.Or(s.Prefetch, t.Prefetch),
 	}
 }
@@ -123,7 +139,8 @@ func (w *work) lane(name string) *lane {
 
 // roomForQueue reports whether the limits allow a new queue and its first member.
 func (m *Machine) roomForQueue(filter string) bool {
-	return len(m.work.byName) < m.limits.WorkQueues && m.sessions.subscriptionBytes+SubscriptionCost(filter)+workerCost <= m.limits.SubscriptionBytes
+	return len(m.work.byName) < m.limits.WorkQueues &&
+		m.sessions.subscriptionBytes+SubscriptionCost(filter)+workerCost <= m.limits.SubscriptionBytes
 }
 
 func (m *Machine) addQueue(name, filter string, settings QueueSettings, a *account) *workQueue {

@@ -107,7 +107,8 @@ func (t *QueueTerms) append(dst []byte) []byte {
 }
 
 func (s QueueSettings) append(dst []byte) []byte {
-	return appendNumbers(dst, uint64(s.Messages), uint64(s.Bytes), uint64(s.Expiry), uint64(s.Attempts), uint64(s.Prefetch))
+	return appendNumbers(dst, uint64(s.Messages), uint64(s.Bytes), uint64(s.Expiry),
+		uint64(s.Attempts), uint64(s.Prefetch))
 }
 
 func (d *decoder) workCommand(kind byte) Command {
@@ -121,7 +122,8 @@ func (d *decoder) workCommand(kind byte) Command {
 		return &RemoveQueue{Name: d.laneName()}
 	}
 	terms := &QueueTerms{Settings: d.queueSettings(), Window: d.uint16()}
-	d.check(terms.Window > 0 && d.Byte() == kindSubscribe, "a queue's terms have a window of 0, or no SUBSCRIBE follows them")
+	d.check(terms.Window > 0 && d.Byte() == kindSubscribe,
+		"a queue's terms have a window of 0, or no SUBSCRIBE follows them")
 	s := d.subscribe()
 	s.Queues = terms
 	return s
@@ -129,7 +131,8 @@ func (d *decoder) workCommand(kind byte) Command {
 
 func (d *decoder) setQueue() *SetQueue {
 	c := &SetQueue{Name: d.laneName(), Filter: string(d.Block(math.MaxUint16)), Settings: d.queueSettings()}
-	d.check(topic.ValidQueueName(c.Name) && (c.Filter == "" || topic.ValidQueueFilter(c.Filter)), "invalid queue name or filter")
+	d.check(topic.ValidQueueName(c.Name) && (c.Filter == "" || topic.ValidQueueFilter(c.Filter)),
+		"invalid queue name or filter")
 	return c
 }
 

@@ -270,7 +270,14 @@ func (m *Machine) assign(j *job, w *worker, res *Result) {
 	m.detachJob(j)
 	m.moveToBack(w)
 	m.giveJob(j, s, m.reserve(s, 1))
-	p := pending{body: j.body, via: w.via(""), qos: min(w.qos, msg.QoS), retain: w.retainAsPublished && msg.Retain, order: w.order, sender: w.sender}
+	p := pending{
+		body:   j.body,
+		via:    w.via(""),
+		qos:    min(w.qos, msg.QoS),
+		retain: w.retainAsPublished && msg.Retain,
+		order:  w.order,
+		sender: w.sender,
+	}
 	d := p.delivery(j.number)
 	d.Queue = j.lane.name
 	res.Effects = append(res.Effects, Effect{Kind: Assign, Conn: s.conn, ClientID: s.client, Delivery: d})

@@ -27,7 +27,8 @@ func (l *loader) workQueue() record {
 	m := l.machine
 	holder, c := l.holder(), l.setQueue()
 	l.check(len(m.work.byName) < m.limits.WorkQueues, "too many queues")
-	if !l.check(m.level >= level.Queues && c.Filter != "" && m.work.byName[c.Name] == nil, "invalid or duplicate queue") {
+	if !l.check(m.level >= level.Queues && c.Filter != "" && m.work.byName[c.Name] == nil,
+		"invalid or duplicate queue") {
 		return nil
 	}
 	q := m.addQueue(c.Name, c.Filter, c.Settings, m.accounts.of(holder))
@@ -35,7 +36,8 @@ func (l *loader) workQueue() record {
 	q.serial, q.dropped = l.Uvarint(), l.Uvarint()
 	m.watchIdle(q, l.time())
 	m.setPolicy(q, l.policy())
-	l.check(q.policy != RefuseNew || holder.Kind == OperatorHolder, "a queue refuses publishers, but does not belong to the operator")
+	l.check(q.policy != RefuseNew || holder.Kind == OperatorHolder,
+		"a queue refuses publishers, but does not belong to the operator")
 	return q
 }
 
@@ -53,18 +55,25 @@ func (w *worker) appendKey(dst []byte) []byte {
 
 func (w *worker) appendValue(dst []byte) []byte {
 	dst = appendNumbers(appendString(dst, w.lane.name), w.session.createdAt, w.servedAt, uint64(w.window), uint64(w.id))
-	return append(dst, w.qos|bit(w.retainAsPublished, workerRetainAsPublished)|bit(w.order, workerOrder)|bit(w.sender, workerSender))
+	return append(dst,
+		w.qos|bit(w.retainAsPublished, workerRetainAsPublished)|bit(w.order, workerOrder)|bit(w.sender, workerSender))
 }
 
 func (l *loader) worker() record {
 	w := &worker{lane: l.lane(), session: l.sessionRef(), servedAt: l.Uvarint(), window: l.uint16()}
 	id, flags := l.uint32(), l.flags(workerEnd)
 	w.subscriptionOptions = subscriptionOptions{
-		id: id, qos: flags & 1, retainAsPublished: flags&workerRetainAsPublished != 0, order: flags&workerOrder != 0, sender: flags&workerSender != 0,
+		id:                id,
+		qos:               flags & 1,
+		retainAsPublished: flags&workerRetainAsPublished != 0,
+		order:             flags&workerOrder != 0,
+		sender:            flags&workerSender != 0,
 	}
 	l.check(!w.sender || l.machine.level >= level.Shares, "senders are not supported at this machine level")
-	if !l.check(w.window > 0 && id <= maxSubscriptionID, "a queue's subscriber has a window of 0, or too large a subscription identifier") ||
-		!l.check(w.servedAt <= w.lane.queue.serial && w.lane.queue.idleSince == 0, "member is inconsistent with its queue") {
+	if !l.check(w.window > 0 && id <= maxSubscriptionID,
+		"a queue's subscriber has a window of 0, or too large a subscription identifier") ||
+		!l.check(w.servedAt <= w.lane.queue.serial && w.lane.queue.idleSince == 0,
+			"member is inconsistent with its queue") {
 		return nil
 	}
 	l.machine.addWorker(w)
@@ -89,7 +98,8 @@ func (l *loader) job() record {
 	in := l.lane()
 	serial := l.Uvarint()
 	b := l.bodies[l.Uvarint()]
-	if !l.check(b != nil && b.recorded && b.sender == nil, "a job refers to a missing or direct message") || !l.check(serial <= in.queue.serial, "a job's number was never assigned") ||
+	if !l.check(b != nil && b.recorded && b.sender == nil, "a job refers to a missing or direct message") ||
+		!l.check(serial <= in.queue.serial, "a job's number was never assigned") ||
 		!l.check(m.roomInAll(b, jobOverhead, 0), "queued messages exceed their limit") {
 		return nil
 	}
@@ -101,7 +111,8 @@ func (l *loader) job() record {
 		return j
 	}
 	s, number := l.sessionRef(), l.Uvarint()
-	if l.Err == nil && l.check(s.connected && number < s.queue.next && s.ensureWork().jobs[number] == nil, "a job is held by a disconnected session, or under an invalid delivery number") {
+	if l.Err == nil && l.check(s.connected && number < s.queue.next && s.ensureWork().jobs[number] == nil,
+		"a job is held by a disconnected session, or under an invalid delivery number") {
 		m.giveJob(j, s, number)
 	}
 	return j

@@ -118,5 +118,6 @@ func (m *Machine) RefusesImports(imports []Command) (full bool) {
 			full = full || q.refusing
 		})
 	}
-	return full || size > 0 && m.exceedsQueues(matched, &Message{}, len(matched), jobOverhead+size/len(matched)+1).found()
+	return full ||
+		size > 0 && m.exceedsQueues(matched, &Message{}, len(matched), jobOverhead+size/len(matched)+1).found()
 }

@@ -36,7 +36,11 @@ func TestARefusedMessageGoesNowhere(t *testing.T) {
 	if before.WorkRefusing != 1 || !r.RefusesImports(imports("t", 1, 1)) || r.RefusesImports(imports("u", 1, 1)) {
 		t.Errorf("the queue is not known to refuse: %+v", r.ViewWorkQueues())
 	}
-	once := &replica.Publish{Connection: 1, PacketID: 7, Message: replica.Message{Topic: "t", Payload: make([]byte, 500), QoS: 2, Retain: true}}
+	once := &replica.Publish{
+		Connection: 1,
+		PacketID:   7,
+		Message:    replica.Message{Topic: "t", Payload: make([]byte, 500), QoS: 2, Retain: true},
+	}
 	res := r.apply(0, once)
 	if res.Outcome != replica.Refused || len(res.Effects)+len(res.Drops) > 0 || r.Counts() != before {
 		t.Errorf("a message without room has the result %+v and the counts %+v", res, r.Counts())
@@ -64,7 +68,9 @@ func TestARefusingQueueLetsATimerBeReplacedOnlyOnItsTopic(t *testing.T) {
 	r.apply(0, later(1, "t", replica.Timer{Name: "same", Delay: time.Hour}))
 	r.apply(0, later(1, "u", replica.Timer{Name: "other", Delay: time.Hour}))
 	r.apply(0, sized("t", 1))
-	for name, want := range map[string]replica.Outcome{"same": replica.Applied, "other": replica.Refused, "new": replica.Refused} {
+	for name, want := range map[string]replica.Outcome{
+		"same": replica.Applied, "other": replica.Refused, "new": replica.Refused,
+	} {
 		if got := r.apply(0, later(1, "t", replica.Timer{Name: name, Delay: time.Minute})).Outcome; got != want {
 			t.Errorf("the timer %q has the outcome %v, want %v", name, got, want)
 		}

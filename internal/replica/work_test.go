@@ -27,7 +27,12 @@ func (d *workDraw) lane() string             { return d.of("a", "a", "b", "b", "
 func (d *workDraw) filter() string           { return d.of("t/#", "t/#", "t/#", "t/1") }
 
 func (d *workDraw) settings() replica.QueueSettings {
-	return replica.QueueSettings{Messages: 1 + d.Uint32N(8), Expiry: 1 + d.Uint32N(9), Attempts: 1 + d.Uint32N(3), Prefetch: 1 + d.Uint32N(3)}
+	return replica.QueueSettings{
+		Messages: 1 + d.Uint32N(8),
+		Expiry:   1 + d.Uint32N(9),
+		Attempts: 1 + d.Uint32N(3),
+		Prefetch: 1 + d.Uint32N(3),
+	}
 }
 
 func (d *workDraw) command(c *slowClient) replica.Command {
@@ -35,7 +40,9 @@ func (d *workDraw) command(c *slowClient) replica.Command {
 	case c.conn == 0 || n < 2:
 		return d.connect(c)
 	case n < 4:
-		e := &replica.End{Connection: c.conn, HasUnsent: true, Unsent: c.next - min(c.next, d.Uint64N(2)), Failed: n == 2}
+		e := &replica.End{
+			Connection: c.conn, HasUnsent: true, Unsent: c.next - min(c.next, d.Uint64N(2)), Failed: n == 2,
+		}
 		d.disconnect(c, map[bool]uint64{true: e.Unsent}[e.Failed])
 		return e
 	case n < 5:
@@ -68,7 +75,9 @@ func (d *workDraw) command(c *slowClient) replica.Command {
 	case n < 30 && len(d.held(c)) > 0:
 		return d.ack(c)
 	}
-	m := replica.Message{Topic: d.of("t/1", "t/2", "u"), Payload: fmt.Append(nil, d.m.Index()), QoS: byte(d.IntN(3)), Expiry: 4}
+	m := replica.Message{
+		Topic: d.of("t/1", "t/2", "u"), Payload: fmt.Append(nil, d.m.Index()), QoS: byte(d.IntN(3)), Expiry: 4,
+	}
 	m.HasExpiry = d.IntN(4) == 0
 	d.publish(m.Topic, string(m.Payload), map[bool]int64{true: d.now + 4}[m.HasExpiry])
 	return &replica.Publish{Connection: c.conn, Message: m}
@@ -100,7 +109,11 @@ func (d *workDraw) ack(c *slowClient) replica.Command {
 }
 
 func joining(conn uint64, filter string) *replica.Subscribe {
-	return &replica.Subscribe{Connection: conn, Subscriptions: []replica.Subscription{{Filter: filter, QoS: 2}}, Queues: &replica.QueueTerms{Window: 9}}
+	return &replica.Subscribe{
+		Connection:    conn,
+		Subscriptions: []replica.Subscription{{Filter: filter, QoS: 2}},
+		Queues:        &replica.QueueTerms{Window: 9},
+	}
 }
 
 func (d *workDraw) step() (got, want []string) {
@@ -131,7 +144,10 @@ func (d *workDraw) step() (got, want []string) {
 func TestWorkQueuesAgainstTheOracle(t *testing.T) {
 	dead, refused := 0, uint64(0)
 	for seed := range uint64(80) {
-		d := &workDraw{Rand: rand.New(rand.NewPCG(seed, 0)), m: newReloaded(t, levels[1+int(seed)%(len(levels)-1)], replica.DefaultLimits)}
+		d := &workDraw{
+			Rand: rand.New(rand.NewPCG(seed, 0)),
+			m:    newReloaded(t, levels[1+int(seed)%(len(levels)-1)], replica.DefaultLimits),
+		}
 		d.lost, d.reported = map[string]uint64{}, map[string]uint64{}
 		d.now = 1
 		d.queues = map[string]*slowQueue{}
@@ -209,8 +225,11 @@ func TestWorkQueuesWaitForTheirLevel(t *testing.T) {
 	r := newReloaded(t, level.First, replica.DefaultLimits)
 	r.apply(0, &replica.Connect{Connection: 1, ClientID: "x", Expiry: 9})
 	for _, cmd := range []replica.Command{
-		joining(1, "$queue/a/t"), &replica.SetQueue{Name: "a", Filter: "t"}, &replica.RemoveQueue{Name: "a"},
-		&replica.Ack{Connection: 1, Done: []uint64{0}, Refused: []uint64{0}}, &replica.End{Connection: 1, HasUnsent: true, Failed: true},
+		joining(1, "$queue/a/t"),
+		&replica.SetQueue{Name: "a", Filter: "t"},
+		&replica.RemoveQueue{Name: "a"},
+		&replica.Ack{Connection: 1, Done: []uint64{0}, Refused: []uint64{0}},
+		&replica.End{Connection: 1, HasUnsent: true, Failed: true},
 	} {
 		if got := r.apply(0, cmd).Outcome; got != replica.Invalid {
 			t.Errorf("%+v has the outcome %d", cmd, got)

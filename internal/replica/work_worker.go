@@ -65,8 +65,10 @@ func (m *Machine) joinQueue(s *session, want *Subscription, c *Subscribe) mqtt.R
 	switch {
 	case !ok || filter == "", l == nil && !topic.ValidQueueName(name), l != nil && l.queue.filter != filter:
 		return mqtt.TopicFilterInvalid
-	case l == nil && !m.roomForQueue(filter), w == nil && m.sessions.subscriptionBytes+workerCost > m.limits.SubscriptionBytes,
-		l == nil && !m.mayCreateQueue(s.account, filter), w == nil && !m.allows(m.exceedsSubscriptions(s.account, workerCost)):
+	case l == nil && !m.roomForQueue(filter),
+		w == nil && m.sessions.subscriptionBytes+workerCost > m.limits.SubscriptionBytes,
+		l == nil && !m.mayCreateQueue(s.account, filter),
+		w == nil && !m.allows(m.exceedsSubscriptions(s.account, workerCost)):
 		m.counts.SubscriptionsRefused++
 		return mqtt.QuotaExceeded
 	case l == nil:
@@ -82,7 +84,13 @@ func (m *Machine) joinQueue(s *session, want *Subscription, c *Subscribe) mqtt.R
 		w = &worker{lane: l, session: s}
 		m.addWorker(w)
 	}
-	w.subscriptionOptions = subscriptionOptions{id: c.ID, qos: min(want.QoS, 1), retainAsPublished: want.RetainAsPublished, order: want.Order, sender: want.Sender}
+	w.subscriptionOptions = subscriptionOptions{
+		id:                c.ID,
+		qos:               min(want.QoS, 1),
+		retainAsPublished: want.RetainAsPublished,
+		order:             want.Order,
+		sender:            want.Sender,
+	}
 	w.window = c.Queues.Window
 	m.moveToBack(w)
 	m.updateReady(w)

@@ -32,11 +32,17 @@ type strategy struct {
 var strategies = []strategy{
 	{"fork at first", "fork at first", 2, troubled, func(*World) scheme { return &equivocator{begins: atFirst} }},
 	{"fork at witness", "fork at witness", 3, troubled, func(*World) scheme { return &equivocator{begins: atWitness} }},
-	{"fork at vote", "fork at vote", 3, troubled, func(*World) scheme { return &equivocator{begins: atVote, differ: true} }},
+	{
+		"fork at vote", "fork at vote", 3, troubled,
+		func(*World) scheme { return &equivocator{begins: atVote, differ: true} },
+	},
 	{"fork bomb", "fork bomb", 2, troubled, func(*World) scheme { return &bomber{} }},
 	{"silent", "silent liar", 1, troubled, func(*World) scheme { return &withholder{lead: forever} }},
 	{"late vote", "late vote", 2, troubled, func(w *World) scheme { return &withholder{lead: 1, half: w.chance(0.5)} }},
-	{"late witness", "late witness", 2, troubled, func(w *World) scheme { return &withholder{lead: 2, half: w.chance(0.5)} }},
+	{
+		"late witness", "late witness", 2, troubled,
+		func(w *World) scheme { return &withholder{lead: 2, half: w.chance(0.5)} },
+	},
 	{"one peer", "one peer", 2, troubled, func(*World) scheme { return &onePeerSender{} }},
 	{"signatures", "signatures", 1, troubled, func(*World) scheme { return signer{} }},
 	{"fabricate", "fabricate", 2, troubled, func(*World) scheme { return &rewriter{alter: fabricate} }},

@@ -200,7 +200,8 @@ func (c *checker) create(l *nodeRecord, f *eventInfo) {
 	l.born = cmp.Or(l.born, e.Seq)
 	e.EachTransaction(func(_ int, b []byte) {
 		if tx, ok := decode(b); ok && tx.incarnation != driver.Incarnation(0, l.born) {
-			c.fail(Incarnation, "node %d uses incarnation %d, but its first event since the start was number %d", e.Creator, tx.incarnation, l.born)
+			c.fail(Incarnation, "node %d uses incarnation %d, but its first event since the start was number %d",
+				e.Creator, tx.incarnation, l.born)
 		}
 	})
 }
@@ -218,7 +219,8 @@ func (c *checker) chain(e *event.Event) {
 // sequence number.
 func (c *checker) checkNoFork(e *event.Event) {
 	if first, ok := c.sent[eventKey{e.Creator, e.Seq}]; ok && first != e.ID() {
-		c.fail(NoBranch, "node %d created events %v and %v, both with sequence number %d", e.Creator, first, e.ID(), e.Seq)
+		c.fail(NoBranch, "node %d created events %v and %v, both with sequence number %d",
+			e.Creator, first, e.ID(), e.Seq)
 	}
 }
 
@@ -258,7 +260,8 @@ func (c *checker) status(h *host) {
 	h.violates(EnoughJudges, s.Err)
 	recent := maxRecent*(n-c.w.sc.liars()) + maxLiar*c.w.sc.liars()
 	if s.Waiting > maxWaiting*n || s.Missing > maxMissing || s.Kept > maxKept+recent {
-		c.fail(BoundedMemory, "node %d holds %d events; %d more are waiting and %d are requested", h.index, s.Kept, s.Waiting, s.Missing)
+		c.fail(BoundedMemory, "node %d holds %d events; %d more are waiting and %d are requested",
+			h.index, s.Kept, s.Waiting, s.Missing)
 	}
 	engine := h.driver.Engine()
 

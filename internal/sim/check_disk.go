@@ -62,11 +62,14 @@ func (l *expected) reopened(f *diskEvents, from int, oldest uint64) error {
 	older := l.written[:from]
 	switch {
 	case len(f.tail) < len(l.written)-from:
-		return fmt.Errorf("%d events were written since the checkpoint, but the log has only %d", len(l.written)-from, len(f.tail))
+		return fmt.Errorf("%d events were written since the checkpoint, but the log has only %d",
+			len(l.written)-from, len(f.tail))
 	case len(f.tail) > len(wanted) || !slices.EqualFunc(f.tail, wanted[:len(f.tail)], isEvent):
-		return fmt.Errorf("the %d events after the checkpoint are not a prefix of the %d written", len(f.tail), len(wanted))
+		return fmt.Errorf("the %d events after the checkpoint are not a prefix of the %d written",
+			len(f.tail), len(wanted))
 	case len(f.older) > len(older) || !slices.EqualFunc(f.older, older[len(older)-len(f.older):], isEvent):
-		return fmt.Errorf("the %d events before the checkpoint are not a suffix of the %d written", len(f.older), len(older))
+		return fmt.Errorf("the %d events before the checkpoint are not a suffix of the %d written",
+			len(f.older), len(older))
 	case l.kept > 0 && oldest > l.kept:
 		return fmt.Errorf("the oldest segment is %d, but segment %d should still exist", oldest, l.kept)
 	}

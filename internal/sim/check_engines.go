@@ -29,7 +29,9 @@ const (
 // crossCheck checks the graph of a node that saw the whole run with the oracle and with engines
 // that receive it in another order.
 func (w *World) crossCheck() {
-	l := container.Find(w.check.logs, func(l *nodeRecord) bool { return !l.host.crashed && l.host.started && !l.forgot })
+	l := container.Find(w.check.logs, func(l *nodeRecord) bool {
+		return !l.host.crashed && l.host.started && !l.forgot
+	})
 	if l == nil || w.check.failure != nil {
 		return
 	}
@@ -57,7 +59,8 @@ func (w *World) compareWithReference(events []*event.Event) {
 			w.check.fail(MatchesReference, "event %d, %v: %v", i, e.ID(), err)
 		}
 		if !same || fast.Pending() != slow.Pending() {
-			w.check.fail(MatchesReference, "results differ after event %d (%v); the engine decided up to round %d, the reference up to %d",
+			w.check.fail(MatchesReference,
+				"results differ after event %d (%v); the engine decided up to round %d, the reference up to %d",
 				i, e.ID(), fast.Pending()-1, slow.Pending()-1)
 		}
 		w.compareRounds(fast, slow, events[max(0, i-oracleRecent):i+1])
@@ -74,7 +77,8 @@ func (w *World) compareRounds(fast *consensus.Engine, slow *reference.Oracle, ev
 	for _, e := range events {
 		id := e.ID()
 		if fast.RoundOf(id) != slow.RoundOf(id) || fast.Witness(id) != slow.Witness(id) {
-			w.check.fail(MatchesReference, "event %v: the engine says round %d, witness %t; the reference says round %d, witness %t",
+			w.check.fail(MatchesReference,
+				"event %v: the engine says round %d, witness %t; the reference says round %d, witness %t",
 				id, fast.RoundOf(id), fast.Witness(id), slow.RoundOf(id), slow.Witness(id))
 		}
 	}
@@ -142,7 +146,8 @@ func (s *shadow) follow(c *checker, r *driver.Ready) {
 		rounds = append(rounds, s.engine.Insert(e)...)
 	}
 	if !slices.EqualFunc(rounds, r.Ordered, equalRounds) {
-		c.fail(RestoredAlike, "node %d decides %d rounds from round %d on, which differ from the %d of an engine restored from its snapshot",
+		c.fail(RestoredAlike,
+			"node %d decides %d rounds from round %d on, which differ from the %d of an engine restored from its snapshot",
 			s.host.index, len(r.Ordered), s.host.driver.Engine().Pending()-uint64(len(r.Ordered)), len(rounds))
 	}
 	s.rounds -= len(rounds)

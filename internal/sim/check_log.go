@@ -20,7 +20,8 @@ func (c *checker) order(l *nodeRecord, r *consensus.Round) {
 		return
 	}
 	if want := c.decided[l.rounds]; !agree(*r, want) {
-		c.fail(Agreement, "node %d decides round %d with judges %v and %d events, but others with judges %v and %d events",
+		c.fail(Agreement,
+			"node %d decides round %d with judges %v and %d events, but others with judges %v and %d events",
 			l.host.index, r.Number, r.Judges, len(r.Events), want.Judges, len(want.Events))
 	}
 	l.rounds++
@@ -165,7 +166,8 @@ func (c *checker) rejoin(h *host, f *diskEvents) {
 	for _, e := range h.disk.all(f) {
 		switch {
 		case l.persisted[e.ID()]: // it is in the snapshot and in the log
-		case e.BirthRound >= c.ancientAfter(s.Round) && slices.ContainsFunc(s.Last, func(x *event.Event) bool { return x.ID() == e.ID() }):
+		case e.BirthRound >= c.ancientAfter(s.Round) &&
+			slices.ContainsFunc(s.Last, func(x *event.Event) bool { return x.ID() == e.ID() }):
 			l.persisted[e.ID()] = false
 		case !before[e.ID()]:
 			c.persist(l, e)

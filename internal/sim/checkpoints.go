@@ -106,7 +106,8 @@ func (c *checker) compares(h *host, round uint64) bool {
 func (w *World) checkpointSource(h *host) *host {
 	for _, i := range w.rng.Perm(len(w.check.logs)) {
 		g := w.check.logs[i].host
-		if len(w.check.voters[g.disk.round]) >= quorum(w.sc.Members) && g.up() && g.disk.round >= h.driver.Engine().Pending() {
+		if len(w.check.voters[g.disk.round]) >= quorum(w.sc.Members) && g.up() &&
+			g.disk.round >= h.driver.Engine().Pending() {
 			return g
 		}
 	}

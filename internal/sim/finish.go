@@ -76,7 +76,9 @@ func (w *World) drained() bool {
 		}
 		for _, o := range w.check.logs {
 			m := o.host.index
-			if !o.host.crashed && (o.host.source.waiting > 0 || l.host.state.sequences[m].effects != w.check.common.sequences[m].effects) {
+			if !o.host.crashed &&
+				(o.host.source.waiting > 0 ||
+					l.host.state.sequences[m].effects != w.check.common.sequences[m].effects) {
 				return false
 			}
 		}

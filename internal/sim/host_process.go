@@ -54,7 +54,8 @@ func (h *host) write(events []*event.Event) bool {
 		return true
 	}
 	// Only events that the node has just created must be synced at once.
-	urgent := h.driver.Started() && slices.ContainsFunc(events, func(e *event.Event) bool { return e.Creator == h.index })
+	urgent := h.driver.Started() &&
+		slices.ContainsFunc(events, func(e *event.Event) bool { return e.Creator == h.index })
 	if len(events) > 0 {
 		if !h.stored(h.disk.append(events, urgent)) {
 			return false

@@ -108,7 +108,8 @@ func (o observer) StronglySeen(pending uint64, round int64, w *event.Event) {
 	case !known:
 		c.strong[at] = id
 	case other != id:
-		c.fail(OneBranch, "node %d strongly sees witness %v of round %d, but %v was strongly seen before", o.h.index, id, round, other)
+		c.fail(OneBranch, "node %d strongly sees witness %v of round %d, but %v was strongly seen before",
+			o.h.index, id, round, other)
 	}
 }
 

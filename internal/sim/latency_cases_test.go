@@ -136,5 +136,6 @@ func (c Case) WriteRow(w io.Writer, l Latency) {
 		goal = inTime(c.Goal.P50) + ", " + inTime(c.Goal.P99)
 	}
 	fmt.Fprintf(w, "| %d | %d | %s | %s | %s | %s | %s | %s | %s | %s | %.2f |\n", c.Members, c.Down, c.Links,
-		inTime(c.Delay), inDelays(l.P50), inDelays(l.P99), inDelays(l.Mean), inTime(l.P50), inTime(l.P99), goal, l.Events)
+		inTime(c.Delay), inDelays(l.P50), inDelays(l.P99), inDelays(l.Mean),
+		inTime(l.P50), inTime(l.P99), goal, l.Events)
 }

@@ -244,7 +244,9 @@ func (w *World) deliver(from, to int, m *event.Message) {
 // of the same event, and consensus must not depend on that.
 func resign(w *World, m *event.Message) *event.Message {
 	c := *m
-	c.Events = container.Map(m.Events, func(e *event.Event) *event.Event { return withSignature(*e, byte(w.rng.Uint32())) })
+	c.Events = container.Map(m.Events, func(e *event.Event) *event.Event {
+		return withSignature(*e, byte(w.rng.Uint32()))
+	})
 	return &c
 }
 

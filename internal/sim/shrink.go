@@ -78,7 +78,9 @@ func lesser(name string, v reflect.Value) []any {
 	switch {
 	case name == "gap" && v.Int() < maxGap: // less load
 		return []any{2 * v.Int()}
-	case slices.Contains([]string{"seed", "kind", "mutation", "drivermutation", "members", "rounds", "delay", "safety", "scheme", "gap"}, name):
+	case slices.Contains([]string{
+		"seed", "kind", "mutation", "drivermutation", "members", "rounds", "delay", "safety", "scheme", "gap",
+	}, name):
 		return nil
 	case v.CanInt() && v.Int() > 1:
 		return []any{0, v.Int() / 2}
@@ -114,6 +116,7 @@ func (s Scenario) Resized(members int) Scenario {
 // reproduces it.
 func Report(s Scenario, f *Failure) string {
 	small, g := Shrink(s, f, ShrinkRuns)
-	return fmt.Sprintf("%v\n  found by seed %d of kind %s: %s\n  the simplified scenario fails with: %v\n  watch it with: "+
-		"make sim-watch REPLAY='%s'", f, s.Seed, s.Kind, s, g, small)
+	return fmt.Sprintf(
+		"%v\n  found by seed %d of kind %s: %s\n  the simplified scenario fails with: %v\n  watch it with: "+
+			"make sim-watch REPLAY='%s'", f, s.Seed, s.Kind, s, g, small)
 }

@@ -80,7 +80,9 @@ func (w *World) watchReady(h *host, r *driver.Ready) {
 			others = append(others, e)
 			continue
 		}
-		parents := container.Map(e.Parents, func(p event.Parent) string { return fmt.Sprint(" ", picture.Name(p.Creator), p.Seq) })
+		parents := container.Map(e.Parents, func(p event.Parent) string {
+			return fmt.Sprint(" ", picture.Name(p.Creator), p.Seq)
+		})
 		w.say("  %s makes %s, %s, on%s, with %d transactions", picture.Name(h.index), w.name(e),
 			rank(h.driver.Engine(), e), strings.Join(parents, ""), e.Transactions())
 	}

@@ -51,7 +51,8 @@ func rename(dir, to string) error {
 // damaged or a new directory, never as intact data. So the state file moves first, then the files
 // that a new directory must not have, and the file VERSION last.
 var contents = []string{
-	nameState, nameNotes, nameProofs, nameLog, nameUnsynced, nameUnused, nameFetch, nameInstall, HistoryDir, IdentityFile, nameVersion,
+	nameState, nameNotes, nameProofs, nameLog, nameUnsynced, nameUnused, nameFetch,
+	nameInstall, HistoryDir, IdentityFile, nameVersion,
 }
 
 // moveContents moves a store's files to a new directory within the data directory.
@@ -94,7 +95,8 @@ func pruneAside(path string) error {
 // created events, or "".
 func lastUsed(all []string) string {
 	for _, aside := range slices.Backward(all) {
-		if !exists(filepath.Join(aside, nameUnused)) && (exists(filepath.Join(aside, nameState)) || exists(filepath.Join(aside, nameLog))) {
+		if !exists(filepath.Join(aside, nameUnused)) &&
+			(exists(filepath.Join(aside, nameState)) || exists(filepath.Join(aside, nameLog))) {
 			return aside
 		}
 	}

@@ -298,7 +298,8 @@ func TestPowerCutAtEveryPoint(t *testing.T) {
 				h.runCut(80, point)
 				corrupt += h.corrupt
 			}
-			t.Logf("sync %v, seed %d: %d points, %d with whole records behind lost ones", sync, seed, probe.fs.Points(), corrupt)
+			t.Logf("sync %v, seed %d: %d points, %d with whole records behind lost ones",
+				sync, seed, probe.fs.Points(), corrupt)
 		}
 	}
 }

@@ -217,7 +217,13 @@ func (cfg LogConfig) path(segment uint64) string { return filepath.Join(cfg.Dir,
 
 // newLog returns a log that consists of the segments in found and appends after them.
 func newLog(cfg LogConfig, found []inspected, from uint64) *Log {
-	l := &Log{cfg: cfg, next: from, written: pace.NewSignal(), syncing: make(chan struct{}, 1), tails: map[*Tail]struct{}{}}
+	l := &Log{
+		cfg:     cfg,
+		next:    from,
+		written: pace.NewSignal(),
+		syncing: make(chan struct{}, 1),
+		tails:   map[*Tail]struct{}{},
+	}
 	l.tailSegments = maxTailSegments
 	for i := range found {
 		in := &found[i]

@@ -21,7 +21,9 @@ func TestPowerCutLeavesTheBeginning(t *testing.T) {
 	for seed := range uint64(2000) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		files := faultfs.New(seed)
-		cfg := LogConfig{FS: files, Dir: testDir, Sync: seed%2 == 0, Unsure: seed%2 == 1, SegmentBytes: 3000, Boot: "before"}
+		cfg := LogConfig{
+			FS: files, Dir: testDir, Sync: seed%2 == 0, Unsure: seed%2 == 1, SegmentBytes: 3000, Boot: "before",
+		}
 		l := opened(t, cfg, 0)
 		l.recordSynced()
 		files.CutAt(files.Points() + 1 + rng.IntN(60))

@@ -70,7 +70,9 @@ func TestPurge(t *testing.T) {
 	check(t, s.Close())
 	s = open(t, dir)
 	got := pictureOf(t, s)
-	if !got.equal(picture{Meta: "2", Base: "base", State: map[string]string{"a": string(kept)}, Log: []string{"later"}}) {
+	if !got.equal(
+		picture{Meta: "2", Base: "base", State: map[string]string{"a": string(kept)}, Log: []string{"later"}},
+	) {
 		t.Errorf("after the purge: %.200v", got)
 	}
 	if s.Purged() != 7 {

@@ -72,7 +72,11 @@ func TestForeignSegmentsAreCut(t *testing.T) {
 			put(t, s, record)
 			s.Close()
 		}
-		cfg := Config{Dir: dir, Replicated: replicated, Ours: func(r []byte) bool { return bytes.HasPrefix(r, []byte("ours")) }}
+		cfg := Config{
+			Dir:        dir,
+			Replicated: replicated,
+			Ours:       func(r []byte) bool { return bytes.HasPrefix(r, []byte("ours")) },
+		}
 		for range 2 {
 			s, err := Open(cfg)
 			if err != nil {

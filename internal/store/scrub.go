@@ -200,7 +200,10 @@ func (s *Store) scrubPeriodically(ctx context.Context) error {
 // state returns the damage of the state file, or nil.
 func (r *ScrubReport) state(path string) *CorruptError {
 	if len(r.Corrupt) > 0 {
-		return &CorruptError{Path: path, What: fmt.Sprintf("%d records are damaged; the first has key %q", len(r.Corrupt), brief(r.Corrupt[0]))}
+		return &CorruptError{
+			Path: path,
+			What: fmt.Sprintf("%d records are damaged; the first has key %q", len(r.Corrupt), brief(r.Corrupt[0])),
+		}
 	}
 	if damage, ok := errors.AsType[*CorruptError](r.Err); ok && damage.Path == path {
 		return damage // the state is scrubbed first, so its error would be the first

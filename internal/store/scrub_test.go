@@ -89,7 +89,9 @@ func TestFullCheckpointMends(t *testing.T) {
 		}
 		segment, err := s.Rotate()
 		if err == nil {
-			err = s.Commit(Checkpoint{Segment: segment, Base: []byte("base"), Meta: []byte("meta"), Changes: all, Full: true})
+			err = s.Commit(Checkpoint{
+				Segment: segment, Base: []byte("base"), Meta: []byte("meta"), Changes: all, Full: true,
+			})
 		}
 		if err != nil || s.Damaged() {
 			t.Fatalf("%.20q: damaged %v, %v", text, s.Damaged(), err)
@@ -228,7 +230,8 @@ func wantReport(t *testing.T, dir, want string) {
 			problems = append(problems, f.Name)
 		}
 	}
-	got := fmt.Sprintf("segment %d, %d records, corrupt %q, error %t, problems %q", r.Segment, r.Records, r.Corrupt, r.StateError != nil, problems)
+	got := fmt.Sprintf("segment %d, %d records, corrupt %q, error %t, problems %q",
+		r.Segment, r.Records, r.Corrupt, r.StateError != nil, problems)
 	if got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

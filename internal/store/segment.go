@@ -60,7 +60,10 @@ func (e *CorruptError) Hint() string {
 	if e.Segment == 0 {
 		return fmt.Sprintf("restore a backup of %s, or move it away to begin without it", dir)
 	}
-	return fmt.Sprintf("restore a backup of %s, or go on without what was written after the damage: foxmq log repair %s", dir, dir)
+	return fmt.Sprintf(
+		"restore a backup of %s, or go on without what was written after the damage: foxmq log repair %s",
+		dir, dir,
+	)
 }
 
 const (

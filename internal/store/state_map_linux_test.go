@@ -89,7 +89,8 @@ func TestAStateFileWithoutRoomIsNotTakenForDamaged(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, _, err := openState(path, false)
-	if err == nil || isContentError(err) || !strings.Contains(err.Error(), "raise the limit of address space (ulimit -v") {
+	if err == nil || isContentError(err) ||
+		!strings.Contains(err.Error(), "raise the limit of address space (ulimit -v") {
 		t.Errorf("a file that does not fit: %v", err)
 	}
 }

@@ -165,7 +165,8 @@ func TestNothingFromBeforeABeginning(t *testing.T) {
 	if err := tail.Records(func([]byte) error { return nil }); !errors.Is(err, ErrTailDropped) {
 		t.Errorf("a tail from before: %v", err)
 	}
-	if names, err := OS().List(filepath.Join(c.dir, nameLog)); err != nil || !slices.Equal(names, []string{baseName(segment)}) {
+	if names, err := OS().List(filepath.Join(c.dir, nameLog)); err != nil ||
+		!slices.Equal(names, []string{baseName(segment)}) {
 		t.Errorf("left are %q, %v", names, err)
 	}
 	s.stepped = func(string) {}

@@ -57,7 +57,8 @@ func TestOtherKindsAreDamage(t *testing.T) {
 	s.Close()
 	for _, name := range []string{
 		nameVersion, nameState, nameProofs, nameUnsynced, nameLog, nameFetch,
-		filepath.Join(nameLog, segmentName(1)), filepath.Join(nameLog, baseName(2)), filepath.Join(nameLog, segmentName(2)),
+		filepath.Join(nameLog, segmentName(1)), filepath.Join(nameLog, baseName(2)),
+		filepath.Join(nameLog, segmentName(2)),
 	} {
 		path := filepath.Join(dir, name)
 		os.Rename(path, path+".away") // some are not there
@@ -135,7 +136,8 @@ func TestOnlyDataDirectoriesAreVerified(t *testing.T) {
 			s.Close()
 		}
 		_, err := Verify(c.dir)
-		if (c.says == "") != (err == nil) || err != nil && (!errors.Is(err, ErrNoData) || !strings.Contains(err.Error(), c.says)) {
+		if (c.says == "") != (err == nil) ||
+			err != nil && (!errors.Is(err, ErrNoData) || !strings.Contains(err.Error(), c.says)) {
 			t.Errorf("%s: %v, want %q", c.dir, err, c.says)
 		}
 	}

@@ -59,7 +59,8 @@ func pictureOf(t testing.TB, s *Store) picture {
 }
 
 func (p picture) equal(o picture) bool {
-	return p.Meta == o.Meta && p.Base == o.Base && p.Proof == o.Proof && maps.Equal(p.State, o.State) && fmt.Sprint(p.Log) == fmt.Sprint(o.Log)
+	return p.Meta == o.Meta && p.Base == o.Base && p.Proof == o.Proof &&
+		maps.Equal(p.State, o.State) && fmt.Sprint(p.Log) == fmt.Sprint(o.Log)
 }
 
 // look opens a directory, takes the picture and closes it.
@@ -89,7 +90,9 @@ func checkpoint(t testing.TB, s *Store, base, meta string, changes map[string][]
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Commit(Checkpoint{Segment: segment, Base: []byte(base), Meta: []byte(meta), Changes: changes}); err != nil {
+	if err := s.Commit(
+		Checkpoint{Segment: segment, Base: []byte(base), Meta: []byte(meta), Changes: changes},
+	); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -85,7 +85,8 @@ func readVersion(dir string) (version, error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		if holds != "" {
-			return version{}, fmt.Errorf("%s holds %s but no file %s, so its format is not known; copy the directory whole, or use an empty one",
+			return version{}, fmt.Errorf(
+				"%s holds %s but no file %s, so its format is not known; copy the directory whole, or use an empty one",
 				dir, holds, nameVersion)
 		}
 		return version{}, errNoVersion
@@ -106,7 +107,8 @@ func readVersion(dir string) (version, error) {
 	if !ours {
 		return version{}, fmt.Errorf("%s was not written by foxmq: %q", path, brief(data))
 	}
-	return version{}, fmt.Errorf("%s is in data format %s, and this foxmq reads formats 1 and 2 only; use the foxmq that wrote it, or a newer one",
+	return version{}, fmt.Errorf(
+		"%s is in data format %s, and this foxmq reads formats 1 and 2 only; use the foxmq that wrote it, or a newer one",
 		dir, brief([]byte(format)))
 }
 
@@ -134,7 +136,10 @@ func (v version) admits(highest uint64, dir string) error {
 	if v.level <= highest {
 		return nil
 	}
-	return fmt.Errorf("%s belongs to a cluster at machine level %d, and this foxmq supports levels up to %d; use a newer one", dir, v.level, highest)
+	return fmt.Errorf(
+		"%s belongs to a cluster at machine level %d, and this foxmq supports levels up to %d; use a newer one",
+		dir, v.level, highest,
+	)
 }
 
 // CheckVersion returns the error that Open would return for a directory of a newer program. It

@@ -33,7 +33,16 @@ func (s *Store) View() (*View, error) {
 			done()
 			return nil, err
 		}
-		v := &View{Meta: h.Meta, Proof: s.proofs.find(h.Meta), Count: h.Records, state: s.state, tx: tx, log: s.log, segment: h.Segment, done: done}
+		v := &View{
+			Meta:    h.Meta,
+			Proof:   s.proofs.find(h.Meta),
+			Count:   h.Records,
+			state:   s.state,
+			tx:      tx,
+			log:     s.log,
+			segment: h.Segment,
+			done:    done,
+		}
 		if h.Segment == 0 {
 			v.Close()
 			return nil, ErrNoCheckpoint

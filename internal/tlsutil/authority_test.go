@@ -21,7 +21,9 @@ func TestIssuedCertificateIsTrustedByItsNames(t *testing.T) {
 	}
 	pool := x509.NewCertPool()
 	pool.AddCert(authority.Certificate)
-	for name, good := range map[string]bool{"foxmq.local": true, "192.0.2.1": true, "::1": true, "localhost": false, "192.0.2.2": false} {
+	for name, good := range map[string]bool{
+		"foxmq.local": true, "192.0.2.1": true, "::1": true, "localhost": false, "192.0.2.2": false,
+	} {
 		_, _, err, _ := shake(t, &tls.Config{RootCAs: pool, ServerName: name}, Server(*cert, nil))
 		if (err == nil) != good {
 			t.Errorf("%s: %v", name, err)

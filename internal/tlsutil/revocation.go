@@ -55,14 +55,17 @@ func (r Revoked) add(data, authorities []byte) error {
 	if err != nil {
 		return errors.New("is damaged or something else; want PEM blocks X509 CRL in UTF-8, or one list in DER")
 	}
-	unsigned := fmt.Errorf("is signed by none of the authorities in --tls-client-ca-file; add the certificate of %q there",
+	unsigned := fmt.Errorf(
+		"is signed by none of the authorities in --tls-client-ca-file; add the certificate of %q there",
 		list.TBSCertList.Issuer)
 	for block, rest := pem.Decode(authorities); block != nil; block, rest = pem.Decode(rest) {
 		if issuer, err := x509.ParseCertificate(block.Bytes); err == nil && issuer.CheckCRLSignature(list) == nil {
 			for _, entry := range list.TBSCertList.RevokedCertificates {
 				// [RFC 5280, section 5.3].
 				if slices.ContainsFunc(entry.Extensions, func(e pkix.Extension) bool { return e.Critical }) {
-					return errors.New("has an entry with a critical extension, as an indirect list does; use each authority's own list")
+					return errors.New(
+						"has an entry with a critical extension, as an indirect list does; use each authority's own list",
+					)
 				}
 				r[string(issuer.RawSubject)+entry.SerialNumber.String()] = true
 			}

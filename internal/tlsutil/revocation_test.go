@@ -30,7 +30,8 @@ func FuzzRevoked(f *testing.F) {
 	a, err := NewAuthority(key)
 	must(f, err)
 	path, authorities := filepath.Join(f.TempDir(), "crl.pem"), filepath.Join(f.TempDir(), "ca.pem")
-	must(f, os.WriteFile(authorities, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.Certificate.Raw}), 0o600))
+	must(f,
+		os.WriteFile(authorities, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.Certificate.Raw}), 0o600))
 	var lists []byte
 	want := Revoked{}
 	for _, n := range []*big.Int{big.NewInt(1), big.NewInt(2)} {

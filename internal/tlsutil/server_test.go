@@ -29,7 +29,12 @@ func selfSigned(t *testing.T, names ...string) (tls.Certificate, *x509.CertPool)
 func TestSelfSignedIsTrustedByItsNames(t *testing.T) {
 	cert, pool := selfSigned(t, "foxmq.local", "localhost", "127.0.0.1", "::1")
 	for name, good := range map[string]bool{
-		"foxmq.local": true, "localhost": true, "127.0.0.1": true, "::1": true, "example.org": false, "127.0.0.2": false,
+		"foxmq.local": true,
+		"localhost":   true,
+		"127.0.0.1":   true,
+		"::1":         true,
+		"example.org": false,
+		"127.0.0.2":   false,
 	} {
 		for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
 			client := &tls.Config{RootCAs: pool, ServerName: name, MaxVersion: version}
@@ -65,7 +70,8 @@ func TestSelfSignedIsTheSameEachTime(t *testing.T) {
 	if err != nil || other.SerialNumber.Cmp(cert.SerialNumber) == 0 {
 		t.Errorf("two certificates have one number (%v)", err)
 	}
-	if !Serves(cert, key, []string{"a"}) || Serves(cert, key, []string{"a", "c"}) || Serves(cert, newKey(t, elliptic.P256()), nil) {
+	if !Serves(cert, key, []string{"a"}) || Serves(cert, key, []string{"a", "c"}) ||
+		Serves(cert, newKey(t, elliptic.P256()), nil) {
 		t.Error("Serves is wrong")
 	}
 }

@@ -201,7 +201,10 @@ func TestNoSessionIsResumed(t *testing.T) {
 	client := Mutual(newCertificate(t, newKey(t, elliptic.P256()), ""), protocols, welcome)
 	client.ServerName, client.ClientSessionCache = "peer", tls.NewLRUClientSessionCache(8)
 	seen := 0
-	server := Mutual(newCertificate(t, newKey(t, elliptic.P256()), ""), protocols, func(Peer) error { seen++; return nil })
+	server := Mutual(newCertificate(t, newKey(t, elliptic.P256()), ""), protocols, func(Peer) error {
+		seen++
+		return nil
+	})
 	for range 3 {
 		conn, _, clientErr, serverErr := shake(t, client, server)
 		if clientErr != nil || serverErr != nil {

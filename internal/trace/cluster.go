@@ -123,7 +123,10 @@ func (t *Tracer) Read(ctx context.Context, name string, payloads bool) (Log, err
 			r.node = a.Node
 			reports = append(reports, r)
 		} else {
-			silent = append(silent, rpc.Silent{Node: a.Node, Reason: "the node missed the start of the trace, or has restarted"})
+			silent = append(silent, rpc.Silent{
+				Node:   a.Node,
+				Reason: "the node missed the start of the trace, or has restarted",
+			})
 		}
 	}
 	if reports == nil {

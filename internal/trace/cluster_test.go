@@ -42,7 +42,9 @@ func inPair(t *testing.T, script func(p *pair)) {
 			}
 			var g *graph.Recorder
 			g = graph.NewRecorder(self, func() { go g.Record(consensus.New(consensus.Config{Members: 1}), nil, nil) })
-			tracers[self] = New(rpc.New(rpc.Config{Self: self, Numbers: func() []int { return []int{0, 2, 5} }, Request: request}), g, pool)
+			tracers[self] = New(rpc.New(rpc.Config{
+				Self: self, Numbers: func() []int { return []int{0, 2, 5} }, Request: request,
+			}), g, pool)
 			go tracers[self].Run(t.Context())
 		}
 		p.a, p.b = tracers[0], tracers[2]

@@ -47,7 +47,9 @@ func merge(reports []*report, within time.Duration) []Message {
 // join combines several nodes' parts of one message. All times are converted to the clock of the
 // node that took the earliest step.
 func join(id string, parts []part, c *clocks) Message {
-	slices.SortFunc(parts, func(a, b part) int { return cmp.Or(a.Steps[0].Kind.rank()-b.Steps[0].Kind.rank(), a.of.node-b.of.node) })
+	slices.SortFunc(parts, func(a, b part) int {
+		return cmp.Or(a.Steps[0].Kind.rank()-b.Steps[0].Kind.rank(), a.of.node-b.of.node)
+	})
 	m, reference := Message{ID: id, Index: parts[0].Key.Index}, parts[0].of
 	for _, p := range parts {
 		clock, shift := Clock{Node: p.of.node}, time.Duration(0)

@@ -13,8 +13,11 @@ const ms = time.Millisecond
 // back. Node 1 has reported 30 ms later, and its clock is an hour ahead.
 func twoReports() []*report {
 	return []*report{{
-		node: 1, Now: int64(time.Hour + 30*ms), Trace: Trace{Spec: Spec{MaxMessages: 1}}, Sightings: sightings{5: {7: -127 * ms}, 1: {3: -126 * ms}},
-		Parts: []part{{Key: key{Index: 9}, Steps: []Step{{Kind: Arrived, At: -127 * ms}}}},
+		node:      1,
+		Now:       int64(time.Hour + 30*ms),
+		Trace:     Trace{Spec: Spec{MaxMessages: 1}},
+		Sightings: sightings{5: {7: -127 * ms}, 1: {3: -126 * ms}},
+		Parts:     []part{{Key: key{Index: 9}, Steps: []Step{{Kind: Arrived, At: -127 * ms}}}},
 	}, {
 		node: 5, Sightings: sightings{5: {7: -99 * ms}, 1: {3: -94 * ms}},
 		Parts: []part{{Key: key{Index: 9}, Steps: []Step{{Kind: Received, At: -100 * ms}, {Kind: Sent, At: -99 * ms}}}},
@@ -46,7 +49,11 @@ func TestUncertaintyCoversTheTruthWithoutEventsBack(t *testing.T) {
 func FuzzMerge(f *testing.F) {
 	honest := twoReports()[1]
 	long := part{Key: key{Index: 9}, Steps: make([]Step, 3*maxSteps)}
-	for _, r := range []*report{honest, {Now: 1<<63 - 1, Parts: slices.Repeat([]part{long}, 5)}, {Parts: []part{{}, {Steps: []Step{{At: -1 << 63}}}}}} {
+	for _, r := range []*report{
+		honest,
+		{Now: 1<<63 - 1, Parts: slices.Repeat([]part{long}, 5)},
+		{Parts: []part{{}, {Steps: []Step{{At: -1 << 63}}}}},
+	} {
 		seed, _ := json.Marshal(r)
 		f.Add(seed)
 	}
@@ -56,7 +63,8 @@ func FuzzMerge(f *testing.F) {
 			return
 		}
 		messages := merge([]*report{twoReports()[0], liar}, ms)
-		if len(messages) > 2 || slices.ContainsFunc(messages, func(m Message) bool { return len(m.Steps) > maxSteps+1 }) {
+		if len(messages) > 2 ||
+			slices.ContainsFunc(messages, func(m Message) bool { return len(m.Steps) > maxSteps+1 }) {
 			t.Errorf("%d messages, or too many steps", len(messages))
 		}
 	})

@@ -100,7 +100,12 @@ func steps(marks []mark, now time.Time) []Step {
 	slices.SortStableFunc(marks, func(a, b mark) int { return cmp.Or(a.at.Compare(b.at), a.kind.rank()-b.kind.rank()) })
 	list, last := make([]Step, len(marks)), map[*Delivery]time.Time{}
 	for i, m := range marks {
-		list[i] = Step{Kind: m.kind, At: m.at.Sub(now), Took: m.at.Sub(cmp.Or(last[m.delivery], last[nil], m.at)), Detail: m.detail}
+		list[i] = Step{
+			Kind:   m.kind,
+			At:     m.at.Sub(now),
+			Took:   m.at.Sub(cmp.Or(last[m.delivery], last[nil], m.at)),
+			Detail: m.detail,
+		}
 		if m.delivery != nil {
 			list[i].ClientID = m.delivery.receiver
 		}

@@ -128,7 +128,13 @@ func (t *Tracer) offer(p *Publication, c Client) {
 	w, m := p.Timeline, p.Message
 	w.carriedBy(carrier)
 	if w.content.Topic == "" || p.From.ID != "" { // a hook may have changed the message since it was received
-		w.content = Content{Topic: graph.Clip(m.Topic), ClientID: graph.Clip(p.From.ID), QoS: m.QoS, Retain: m.Retain, Size: len(m.Payload)}
+		w.content = Content{
+			Topic:    graph.Clip(m.Topic),
+			ClientID: graph.Clip(p.From.ID),
+			QoS:      m.QoS,
+			Retain:   m.Retain,
+			Size:     len(m.Payload),
+		}
 	}
 	for _, r := range t.actives() {
 		if (r.selectsTopic(m.Topic) || r.selectsClient(c)) && r.keep(w) && r.showsPayloads() {

@@ -55,7 +55,12 @@ func (t *Tracer) startHere(ctx context.Context, spec *Spec) (Trace, error) {
 		}
 		t.recordings = slices.Delete(t.recordings, oldest, oldest+1)
 	}
-	r := &recording{Spec: *spec, addresses: Network(spec.IPAddress), ordered: map[key]*Timeline{}, unordered: map[key]*Timeline{}}
+	r := &recording{
+		Spec:      *spec,
+		addresses: Network(spec.IPAddress),
+		ordered:   map[key]*Timeline{},
+		unordered: map[key]*Timeline{},
+	}
 	r.beginIn(2 * rpc.Timeout) // beginHere usually ends the warm-up earlier
 	t.recordings = append(t.recordings, r)
 	t.recentFull.Store(false)

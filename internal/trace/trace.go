@@ -123,7 +123,8 @@ const (
 )
 
 var kinds = []Kind{
-	Received, Pooled, Packed, Sent, Stored, Arrived, Decided, Applied, Answered, Queued, Written, Acknowledged, Completed, Refused, Dropped,
+	Received, Pooled, Packed, Sent, Stored, Arrived, Decided, Applied, Answered,
+	Queued, Written, Acknowledged, Completed, Refused, Dropped,
 }
 
 func (k Kind) rank() int { return slices.Index(kinds, k) }

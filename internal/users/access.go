@@ -51,7 +51,8 @@ func (r *accessRule) parse() error {
 func (s *Store) Access(user, client string, from netip.Addr) (denied, trusted bool) {
 	user, client = Normal(user), Normal(client)
 	for _, r := range s.accounts.Load().access {
-		inside := r.Networks == nil || slices.ContainsFunc(r.prefixes, func(p netip.Prefix) bool { return p.Contains(from) })
+		inside := r.Networks == nil ||
+			slices.ContainsFunc(r.prefixes, func(p netip.Prefix) bool { return p.Contains(from) })
 		if inside && matchesName(r.Users, user) && matchesName(r.Clients, client) {
 			return r.Action == "deny", r.Action == "trust"
 		}

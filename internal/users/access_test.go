@@ -106,7 +106,12 @@ func TestASecondSpellingDropsNoRule(t *testing.T) {
 	}
 	const secret = "[[permissions.bob.topic]]\nfilter = 'secret/#'\ndenied = ['subscribe']\n"
 	const other = "\nfilter = 'a'\nallowed = ['publish']\n"
-	for _, more := range []string{"[[permissions.bob.Topic]]" + other, "Denied = ['publish']\n", "Filter = 'a'\n", "exact = false\nExact = true\n"} {
+	for _, more := range []string{
+		"[[permissions.bob.Topic]]" + other,
+		"Denied = ['publish']\n",
+		"Filter = 'a'\n",
+		"exact = false\nExact = true\n",
+	} {
 		_, err := parsePermissions("permissions.toml", []byte(secret+more))
 		if err == nil || !strings.Contains(err.Error(), "other capitals") {
 			t.Errorf("%q: %v", more, err)
@@ -118,7 +123,9 @@ func TestADamagedFileKeepsItsAccessRules(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users.toml")
 	_, hash := NewSecret()
 	for text, kept := range map[string]bool{
-		"[[ Access ]]\r\naction = deny": true, "\u00a0[[access]]\naction = 'deny'": true, "[users.access]\npassword-hash = oops": false,
+		"[[ Access ]]\r\naction = deny":        true,
+		"\u00a0[[access]]\naction = 'deny'":    true,
+		"[users.access]\npassword-hash = oops": false,
 	} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)

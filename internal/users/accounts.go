@@ -152,7 +152,8 @@ func (k limitKeys) limits() (limits Limits, key string, err error) {
 		{"publish-bytes", k.PublishBytes, &limits.PublishBytes},
 	} {
 		if l.value < 0 || l.value > math.MaxInt32 {
-			return Limits{}, l.key, fmt.Errorf("%s = %d: want 0, which is no limit, to %d", l.key, l.value, math.MaxInt32)
+			return Limits{}, l.key, fmt.Errorf("%s = %d: want 0, which is no limit, to %d",
+				l.key, l.value, math.MaxInt32)
 		}
 		*l.into = int(l.value)
 	}

@@ -83,7 +83,12 @@ func BenchmarkLoad(b *testing.B) {
 		{"tables", "", "[users.device-%d]\npassword-hash = '" + hash + "'\n", accounts},
 		{"inline", "[users]\n", "device-%d = { password-hash = '" + hash + "' }\n", accounts},
 		{"dotted", "", "users.device-%d.password-hash = '" + hash + "'\n", accounts},
-		{"permissions", "", "[[permissions.device-%d.topic]]\nfilter = 'devices/%[1]d/#'\nallowed = ['publish', 'subscribe']\n", permissions},
+		{
+			"permissions",
+			"",
+			"[[permissions.device-%d.topic]]\nfilter = 'devices/%[1]d/#'\nallowed = ['publish', 'subscribe']\n",
+			permissions,
+		},
 	} {
 		b.Run(file.name, func(b *testing.B) {
 			data := []byte(file.head)

@@ -107,8 +107,10 @@ func Replace(path string, added ...Credential) error {
 	if err != nil {
 		return err
 	}
-	if old, err := parseAccounts(path, data); err == nil && len(old.access) > 0 || err != nil && accessLine.Match(data) {
-		return errors.Join(err, fmt.Errorf("%s has access rules, which would be lost; drop users with foxmq user remove", path))
+	if old, err := parseAccounts(path, data); err == nil && len(old.access) > 0 ||
+		err != nil && accessLine.Match(data) {
+		return errors.Join(err,
+			fmt.Errorf("%s has access rules, which would be lost; drop users with foxmq user remove", path))
 	}
 	return replace(path, appendRecords(nil, added))
 }

@@ -29,7 +29,8 @@ func (r *Rules) Explain(q *Question, name func(number int) string) (may bool, wh
 	case w.denied == &unnamed:
 		why = name(w.allowed.origin) + "; but some matching topics are withheld: no rule names them"
 	case v.Partly:
-		why = fmt.Sprintf("%s; but some matching topics are withheld: %s", name(w.allowed.origin), name(w.denied.origin))
+		why = fmt.Sprintf("%s; but some matching topics are withheld: %s",
+			name(w.allowed.origin), name(w.denied.origin))
 	case v.May && w.allowed == nil:
 		why = "no rule names " + topic.ReceiptPrefix
 	case v.May:

@@ -25,8 +25,10 @@ func TestClaimsAndPresenceNeedARuleThatNamesThem(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			may, why := r.Explain(&Question{Client: "me", Subscribe: true, Topic: prefix + "me"}, func(int) string { return "a rule" })
-			if may != c.may || r.MayReceive("", "me", prefix+"me") != c.may || c.rules == nil && !strings.Contains(why, prefix) {
+			may, why := r.Explain(&Question{Client: "me", Subscribe: true, Topic: prefix + "me"},
+				func(int) string { return "a rule" })
+			if may != c.may || r.MayReceive("", "me", prefix+"me") != c.may ||
+				c.rules == nil && !strings.Contains(why, prefix) {
 				t.Errorf("%s, %s: %v, because %s", prefix, name, may, why)
 			}
 		}

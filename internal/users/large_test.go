@@ -20,7 +20,10 @@ func TestManyUsers(t *testing.T) {
 			fmt.Fprintf(&permissions, "[[permissions.%s.topic]]\nfilter = \"%[1]s/#\"\nallowed = [\"publish\"]\n", name)
 		}
 	}
-	c := Config{UsersFile: filepath.Join(t.TempDir(), "users.toml"), PermissionsFile: filepath.Join(t.TempDir(), "permissions.toml")}
+	c := Config{
+		UsersFile:       filepath.Join(t.TempDir(), "users.toml"),
+		PermissionsFile: filepath.Join(t.TempDir(), "permissions.toml"),
+	}
 	for path, text := range map[string]string{c.UsersFile: accounts.String(), c.PermissionsFile: permissions.String()} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)

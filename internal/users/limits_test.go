@@ -7,8 +7,9 @@ func TestLimitsAreThoseOfTheUser(t *testing.T) {
 		if got := f.Limits("alice"); got != (Limits{}) {
 			t.Errorf("alice has no limits in the file, but %+v", got)
 		}
-		f.write("users.toml", Record("alice", cheap("a"))+"max-connections = 3\npublish-rate = 10\npublish-bytes = 1000\n"+
-			Record("bob", cheap("b"))+"publish-rate = 0\n")
+		f.write("users.toml",
+			Record("alice", cheap("a"))+"max-connections = 3\npublish-rate = 10\npublish-bytes = 1000\n"+
+				Record("bob", cheap("b"))+"publish-rate = 0\n")
 		f.look(1)
 		if got, want := f.Limits("alice"), (Limits{Connections: 3, PublishRate: 10, PublishBytes: 1000}); got != want {
 			t.Errorf("alice's limits are %+v, want %+v", got, want)

@@ -196,7 +196,9 @@ func (l *authenticator) checkOnce(
 }
 
 // check waits in the queue, and then computes the hash.
-func (l *authenticator) check(ctx context.Context, from netip.Addr, p Digest, h *passwords.Hash, password []byte) (right bool, err error) {
+func (l *authenticator) check(
+	ctx context.Context, from netip.Addr, p Digest, h *passwords.Hash, password []byte,
+) (right bool, err error) {
 	failed := l.failures.count(from)
 	if err := l.queue.enter(ctx, from, l.failures.allowance(from)); err != nil {
 		return false, err

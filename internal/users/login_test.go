@@ -204,7 +204,8 @@ func TestALoginStandsAsLongAsItsPassword(t *testing.T) {
 			return l
 		}
 		alice := log("alice", "a")
-		f.write("users.toml", "# moved\n"+readFile(t, f.path("users.toml"))+"max-connections = 1\n"+Record("bob", cheap("b")))
+		f.write("users.toml",
+			"# moved\n"+readFile(t, f.path("users.toml"))+"max-connections = 1\n"+Record("bob", cheap("b")))
 		if f.look(1); !alice.Stands() {
 			t.Error("a login ends though its user and password did not change")
 		}
@@ -343,7 +344,11 @@ func TestBadAccountsNameTheLine(t *testing.T) {
 
 func FuzzAccounts(f *testing.F) {
 	f.Add([]byte("[auth]\nallow-anonymous-login = true\n" + Record("alice", cheap("a"))))
-	f.Add([]byte("[[access]]\naction = 'deny'\nclients = ['x']\n[[access]]\naction = 'trust'\nusers = ['m*']\nnetworks = ['10.0.0.0/8', '::1']\n"))
+	f.Add(
+		[]byte(
+			"[[access]]\naction = 'deny'\nclients = ['x']\n[[access]]\naction = 'trust'\nusers = ['m*']\nnetworks = ['10.0.0.0/8', '::1']\n",
+		),
+	)
 	f.Add([]byte("[[access]]\naction = 'trust'\nnetworks = []\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		a, err := parseAccounts("f", data)
@@ -362,7 +367,9 @@ func FuzzAccounts(f *testing.F) {
 }
 
 // authenticate checks the password of a user in the accounts, as Store.Authenticate does.
-func (l *authenticator) authenticate(ctx context.Context, a *accounts, from netip.Addr, user string, password []byte) (*passwords.Hash, Digest, error) {
+func (l *authenticator) authenticate(
+	ctx context.Context, a *accounts, from netip.Addr, user string, password []byte,
+) (*passwords.Hash, Digest, error) {
 	h := a.hashes[user]
 	p, err := l.verify(ctx, a, from, user, h, h != nil, password)
 	return h, p, err

@@ -17,7 +17,8 @@ func (n names) fit(filter string) bool {
 	if strings.IndexByte(filter, '%') < 0 { // most filters
 		return true
 	}
-	return (!strings.Contains(filter, "%u") || FitsLevel(n.user)) && (!strings.Contains(filter, "%c") || FitsLevel(n.client))
+	return (!strings.Contains(filter, "%u") || FitsLevel(n.user)) &&
+		(!strings.Contains(filter, "%c") || FitsLevel(n.client))
 }
 
 // FitsLevel reports whether a name can replace a placeholder without changing the shape of

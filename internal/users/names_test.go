@@ -56,7 +56,9 @@ filter = "$SYS/#"
 	}
 	for _, bad := range []string{"", "#", "+", "a/b", "a/#", "a+", "b#", "/", "$SYS"} {
 		who := names{user: "ann", client: bad}
-		for _, topic := range []string{"a", "a/b", "a/b/c", bad, bad + "/x", "home/ann/x-" + bad, "home/ann/x-a", "$SYS/x"} {
+		for _, topic := range []string{
+			"a", "a/b", "a/b/c", bad, bad + "/x", "home/ann/x-" + bad, "home/ann/x-a", "$SYS/x",
+		} {
 			if topic != "" && publishes(p, who, topic) {
 				t.Errorf("client %q may publish to %q", bad, topic)
 			}

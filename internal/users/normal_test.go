@@ -54,7 +54,10 @@ func TestAUserInTwoSpellingsIsAnError(t *testing.T) {
 }
 
 func TestAnotherSpellingEvadesNoDenial(t *testing.T) {
-	r, err := NewRules([]Rule{{Filter: "reviews/%u"}, {Allow: true, Publish: true, Subscribe: true, Filter: "reviews/+"}}, false)
+	r, err := NewRules([]Rule{
+		{Filter: "reviews/%u"},
+		{Allow: true, Publish: true, Subscribe: true, Filter: "reviews/+"},
+	}, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +73,9 @@ func TestAnotherSpellingEvadesNoDenial(t *testing.T) {
 }
 
 func TestAnotherSpellingEvadesNoDenialOfAQueue(t *testing.T) {
-	for denied, queue := range map[string]string{"$queue/%u": composed, "$queue/%u/#": composed + ".dead", "$queue/q/jobs/%u": "q"} {
+	for denied, queue := range map[string]string{
+		"$queue/%u": composed, "$queue/%u/#": composed + ".dead", "$queue/q/jobs/%u": "q",
+	} {
 		r, err := NewRules([]Rule{{Filter: denied}}, true)
 		if err != nil {
 			t.Fatal(err)

@@ -53,7 +53,12 @@ func parsePermissions(path string, data []byte) (*permissions, error) {
 		wrong.add("default", errors.New(`default is "allow" or "deny"`))
 	}
 	otherwise := check{allow: f.Default.Value != "deny", origin: f.Default.Line}
-	p := &permissions{file: path, text: data, users: make(map[string]*Rules, len(f.Permissions)), others: &Rules{otherwise: otherwise}}
+	p := &permissions{
+		file:   path,
+		text:   data,
+		users:  make(map[string]*Rules, len(f.Permissions)),
+		others: &Rules{otherwise: otherwise},
+	}
 	p.others.unconfigured = f.Default.Value == "" && len(f.Permissions) == 0
 	for _, user := range slices.Sorted(maps.Keys(f.Permissions)) {
 		name := Normal(user)
@@ -69,7 +74,9 @@ func parsePermissions(path string, data []byte) (*permissions, error) {
 				_ = rules.add(&rule, rules.otherwise.origin) // its filter is valid
 			}
 			if len(entry.Topic) > 0 {
-				wrong.add(key+".superuser", fmt.Errorf("permissions of %q: a superuser may do everything; remove superuser or the topics", user))
+				wrong.add(key+".superuser",
+					fmt.Errorf("permissions of %q: a superuser may do everything; remove superuser or the topics",
+						user))
 			}
 		}
 		for i := range entry.Topic {

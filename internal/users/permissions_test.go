@@ -137,14 +137,18 @@ topic = [
 }
 
 func TestWhatIsNotAllowedIsDeniedByDefault(t *testing.T) {
-	p, err := parsePermissions("f", []byte("default = 'deny'\n[[permissions.'*'.topic]]\nfilter = 'a/#'\nallowed = ['subscribe', 'publish']\n[permissions.eve]"))
+	p, err := parsePermissions("f",
+		[]byte(
+			"default = 'deny'\n[[permissions.'*'.topic]]\nfilter = 'a/#'\nallowed = ['subscribe', 'publish']\n[permissions.eve]",
+		))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for user, want := range map[string]string{"bob": "true true false", "eve": "false false false"} {
 		who := names{user: user}
 		some, _ := p.of(user).MayRead(user, "", "#", 0)
-		got := fmt.Sprint(publishes(p, who, "a/b"), some, publishes(p, who, "b") || readsAll(p, who, "b") || readsAll(p, who, "#"))
+		got := fmt.Sprint(publishes(p, who, "a/b"), some,
+			publishes(p, who, "b") || readsAll(p, who, "b") || readsAll(p, who, "#"))
 		if got != want {
 			t.Errorf("%s: %s, want %s", user, got, want)
 		}
@@ -161,21 +165,48 @@ func TestWithoutPermissionsAllIsAllowed(t *testing.T) {
 func TestBadPermissionsNameTheLine(t *testing.T) {
 	for _, test := range []struct{ in, want string }{
 		{"[permissions.alice]\ntopics = []\n", `f:2: unknown key "permissions.alice.topics"`},
-		{"\n[[permissions.alice.topic]]\nfilter = 'a/#/b'\n", `f:3: permissions of "alice": "a/#/b" is not a topic filter`},
+		{
+			"\n[[permissions.alice.topic]]\nfilter = 'a/#/b'\n",
+			`f:3: permissions of "alice": "a/#/b" is not a topic filter`,
+		},
 		{"[[permissions.a.topic]]\nallowed = []\n", `f:1: permissions of "a": "" is not a topic filter`},
-		{"[[permissions.a.topic]]\nfilter = '$share/g/a'\n", `f:2: permissions of "a": "$share/g/a" is not a topic filter`},
+		{
+			"[[permissions.a.topic]]\nfilter = '$share/g/a'\n",
+			`f:2: permissions of "a": "$share/g/a" is not a topic filter`,
+		},
 		{
 			"[[permissions.a.topic]]\nfilter = 'a'\ndenied = ['all']\n",
 			`f:1: permissions of "a": allowed and denied are lists of "publish" and "subscribe"`,
 		},
 		{"\ndefault = 'denied'", `f:2: default is "allow" or "deny"`},
-		{"[permissions.a]\nsuperuser = true\ntopic = [{ filter = 'a' }]", `f:2: permissions of "a": a superuser may do everything`},
-		{"[permissions.a]\ntopic = [\n{ filter = 'a' },\n{ filter = 'a', allowed = ['publish'], qos = [3] }]", `f:4: permissions of "a": qos 3: want 0, 1 or 2`},
-		{"[[permissions.a.topic]]\nfilter = 'a'\nallowed = ['publish']\nqos = []", `f:4: permissions of "a": qos is an empty list`},
-		{"[permissions.b]\ntopic = [{ filter = '' }]\n[permissions.a]\ntopic = [{ filter = '' }]", "f:2: permissions of \"b\": \"\" is not a topic filter\nf:4: permissions of \"a\""},
-		{"default = 'no'\n[[permissions.a.topic]]\nfilter = 'a/#/b'", "f:1: default is \"allow\" or \"deny\"\nf:3: permissions of \"a\": \"a/#/b\" is not"},
-		{"[[permissions.a.topic]]\nfilter = 'a'\nretain = true", `f:2: permissions of "a": an entry with exact, qos or retain needs`},
-		{"[[permissions.a.topic]]\nfilter = 'a'\nretain = true\ndenied = ['subscribe']", `f:3: permissions of "a": retain is about "publish" only`},
+		{
+			"[permissions.a]\nsuperuser = true\ntopic = [{ filter = 'a' }]",
+			`f:2: permissions of "a": a superuser may do everything`,
+		},
+		{
+			"[permissions.a]\ntopic = [\n{ filter = 'a' },\n{ filter = 'a', allowed = ['publish'], qos = [3] }]",
+			`f:4: permissions of "a": qos 3: want 0, 1 or 2`,
+		},
+		{
+			"[[permissions.a.topic]]\nfilter = 'a'\nallowed = ['publish']\nqos = []",
+			`f:4: permissions of "a": qos is an empty list`,
+		},
+		{
+			"[permissions.b]\ntopic = [{ filter = '' }]\n[permissions.a]\ntopic = [{ filter = '' }]",
+			"f:2: permissions of \"b\": \"\" is not a topic filter\nf:4: permissions of \"a\"",
+		},
+		{
+			"default = 'no'\n[[permissions.a.topic]]\nfilter = 'a/#/b'",
+			"f:1: default is \"allow\" or \"deny\"\nf:3: permissions of \"a\": \"a/#/b\" is not",
+		},
+		{
+			"[[permissions.a.topic]]\nfilter = 'a'\nretain = true",
+			`f:2: permissions of "a": an entry with exact, qos or retain needs`,
+		},
+		{
+			"[[permissions.a.topic]]\nfilter = 'a'\nretain = true\ndenied = ['subscribe']",
+			`f:3: permissions of "a": retain is about "publish" only`,
+		},
 		{"permissions = 1", `f:1: "permissions" cannot be of the type integer`},
 	} {
 		if _, err := parsePermissions("f", []byte(test.in)); err == nil || !strings.HasPrefix(err.Error(), test.want) {
@@ -199,7 +230,8 @@ func FuzzPermissions(f *testing.F) {
 }
 
 func TestADelayIsExplainedByTheTopicBehindIt(t *testing.T) {
-	p, err := parsePermissions("permissions.toml", []byte("[[permissions.bob.topic]]\nfilter = 'secret'\ndenied = ['publish']\n"))
+	p, err := parsePermissions("permissions.toml",
+		[]byte("[[permissions.bob.topic]]\nfilter = 'secret'\ndenied = ['publish']\n"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -56,11 +56,13 @@ func (r *Rules) joining(who names, queue, filter string, in cases) (decides *che
 // MayTake reports whether the client may be sent a message on the topic from a queue.
 func (r *Rules) MayTake(user, client, queue, topic string) bool {
 	for qos := range byte(3) {
-		at, _ := r.queueRule(names{user, client}, queue, caseOf(qos, false), func(c *check, who names, part string) bool {
-			return (c.allow || !c.exact) && (part == "#" || who.covers(part, topic))
-		})
+		at, _ := r.queueRule(names{user, client}, queue, caseOf(qos, false),
+			func(c *check, who names, part string) bool {
+				return (c.allow || !c.exact) && (part == "#" || who.covers(part, topic))
+			})
 		allowed := at >= 0 && r.subscribe[at].allow
-		if (at < 0 || allowed) && r.MayReceive(user, client, topic) || allowed && r.before(at).MayReceive(user, client, topic) {
+		if (at < 0 || allowed) && r.MayReceive(user, client, topic) ||
+			allowed && r.before(at).MayReceive(user, client, topic) {
 			return true
 		}
 	}
@@ -76,7 +78,9 @@ func (r *Rules) before(at int) *Rules {
 // queueRule returns the index in r.subscribe and the PART of the first check that names the queue
 // and that `fits` accepts, or -1. A dead letter queue (NAME.dead) has the rules of its queue,
 // unless a rule names NAME.dead itself.
-func (r *Rules) queueRule(who names, queue string, in cases, fits func(c *check, who names, part string) bool) (at int, part string) {
+func (r *Rules) queueRule(
+	who names, queue string, in cases, fits func(c *check, who names, part string) bool,
+) (at int, part string) {
 	live := strings.TrimSuffix(queue, topic.DeadSuffix)
 	at = -1
 	for i := range r.subscribe {

@@ -48,7 +48,9 @@ func TestRemoveAndSetHashInEverySpelling(t *testing.T) {
 	bob := Entry{"bob", Limits{PublishRate: 4}}
 	carol := Entry{Name: "carol"}
 	for how := range spellings {
-		for removed, want := range map[string][]Entry{"alice": {bob, carol}, "bob": {alice, carol}, "carol": {alice, bob}} {
+		for removed, want := range map[string][]Entry{
+			"alice": {bob, carol}, "bob": {alice, carol}, "carol": {alice, bob},
+		} {
 			path, _ := spelled(t, how)
 			if err := Remove(path, removed); err != nil {
 				t.Errorf("%s: remove %s: %v", how, removed, err)

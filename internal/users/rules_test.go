@@ -17,7 +17,11 @@ func TestRules(t *testing.T) {
 		t.Fatal(err)
 	}
 	for topic, want := range map[string][2]bool{
-		"a/b": {true, true}, "a/secret": {false, true}, "of/alice": {false, true}, "of/bob": {false, false}, "b": {false, false},
+		"a/b":      {true, true},
+		"a/secret": {false, true},
+		"of/alice": {false, true},
+		"of/bob":   {false, false},
+		"b":        {false, false},
 	} {
 		_, reads := rules.MayRead("alice", "client", topic, 0)
 		if got := [2]bool{rules.MayPublish("alice", "client", topic, 0, false), reads}; got != want {
@@ -84,13 +88,18 @@ func TestRulesForSomeCases(t *testing.T) {
 		var got []string
 		for qos := range byte(3) {
 			some, all := rules.MayRead("alice", "c", test.filter, qos)
-			got = append(got, map[[2]bool]string{{true, true}: "all", {true, false}: "some", {false, false}: "none"}[[2]bool{some, all}])
+			got = append(got,
+				map[[2]bool]string{
+					{true, true}: "all", {true, false}: "some", {false, false}: "none",
+				}[[2]bool{some, all}])
 		}
 		if strings.Join(got, " ") != test.want {
 			t.Errorf("subscribe to %s: %v, want %s", test.filter, got, test.want)
 		}
 	}
-	for topic, want := range map[string]bool{"a/b": true, "a/kept": false, "b": false, "c/x/%u": true, "c/x/alice": false} {
+	for topic, want := range map[string]bool{
+		"a/b": true, "a/kept": false, "b": false, "c/x/%u": true, "c/x/alice": false,
+	} {
 		if got := rules.MayReceive("alice", "c", topic); got != want {
 			t.Errorf("receive on %s: %v", topic, got)
 		}
@@ -121,7 +130,12 @@ func TestARuleThatDeniesHolds(t *testing.T) {
 		for topic, want := range map[string]bool{test.denied: false, test.other: true} {
 			some, _ := rules.MayRead(test.user, test.client, topic, 0)
 			_, all := rules.MayRead(test.user, test.client, topic+"/#", 0)
-			got := [4]bool{rules.MayPublish(test.user, test.client, topic, 0, false), rules.MayReceive(test.user, test.client, topic), some, all}
+			got := [4]bool{
+				rules.MayPublish(test.user, test.client, topic, 0, false),
+				rules.MayReceive(test.user, test.client, topic),
+				some,
+				all,
+			}
 			if got != [4]bool{want, want, want, want} {
 				t.Errorf("%+v: publish, receive, read some and read all of %s: %v, want %v", test, topic, got, want)
 			}

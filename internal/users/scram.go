@@ -26,7 +26,9 @@ type SCRAM struct {
 
 // BeginSCRAM answers a client's first message, or returns ErrWrong. The function other returns the
 // hash of a user outside users.toml, or nil.
-func (s *Store) BeginSCRAM(first []byte, other func(user string) *passwords.Hash) (x *SCRAM, challenge []byte, err error) {
+func (s *Store) BeginSCRAM(
+	first []byte, other func(user string) *passwords.Hash,
+) (x *SCRAM, challenge []byte, err error) {
 	x = &SCRAM{store: s}
 	server, _ := scram.SHA256.NewServer(func(name string) (scram.StoredCredentials, error) { // never fails
 		x.User, name = name, Normal(name)

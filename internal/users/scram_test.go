@@ -45,7 +45,13 @@ func TestSCRAMHashes(t *testing.T) {
 			t.Errorf("the hash of %q does not check passwords: %v", password, err)
 		}
 	}
-	for _, change := range [][2]string{{"4096", "0"}, {"4096", "99999999999999999999"}, {"WG5d", ""}, {"wfPL", "!!!!"}, {"W22ZaJ0SNY7soEsU", ""}} {
+	for _, change := range [][2]string{
+		{"4096", "0"},
+		{"4096", "99999999999999999999"},
+		{"WG5d", ""},
+		{"wfPL", "!!!!"},
+		{"W22ZaJ0SNY7soEsU", ""},
+	} {
 		_, err := parseAccounts("f", []byte(Record("u", strings.Replace(hash, change[0], change[1], 1))))
 		if err == nil {
 			t.Errorf("accepted with %q", change)
@@ -56,7 +62,10 @@ func TestSCRAMHashes(t *testing.T) {
 // No proof can be right, since the server's nonce is random. NONCE in a proof stands for
 // that nonce.
 func FuzzSCRAM(f *testing.F) {
-	for _, first := range []string{"n,,n=ann,r=a", "y,a=ann,n=ann,r=a,x=y", "n,,n==2C=3D\xff,r=", "p=tls-unique,,n=ann,r=a", "n,,m=x,n=ann,r=a", ""} {
+	for _, first := range []string{
+		"n,,n=ann,r=a", "y,a=ann,n=ann,r=a,x=y", "n,,n==2C=3D\xff,r=",
+		"p=tls-unique,,n=ann,r=a", "n,,m=x,n=ann,r=a", "",
+	} {
 		f.Add(first, "c=biws,NONCE,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=")
 		f.Add(first, "c=biws,NONCE,p=")
 	}

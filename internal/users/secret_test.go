@@ -33,7 +33,8 @@ func TestOnlyGeneratedSecretsHaveQuickHashes(t *testing.T) {
 	secret, text := NewSecret()
 	other, _ := NewSecret()
 	h, err := passwords.Parse(text)
-	if err != nil || !h.OfSecret() || !h.Argon2id() || !h.Matches([]byte(secret)) || h.Matches([]byte(other)) || len(secret) < 26 {
+	if err != nil || !h.OfSecret() || !h.Argon2id() || !h.Matches([]byte(secret)) ||
+		h.Matches([]byte(other)) || len(secret) < 26 {
 		t.Errorf("secret %s, hash %s: %v", secret, text, err)
 	}
 	if passwords.New([]byte(secret)).OfSecret() {

@@ -52,7 +52,10 @@ func Open(c Config) (*Store, error) {
 	s := &Store{log: cmp.Or(c.Log, zap.NewNop()), config: c, auth: newAuthenticator(), watcher: files.NewWatcher()}
 	s.Live = func(user string) *Rules { return s.permissions.Load().of(user) }
 	s.accounts.Store(&accounts{})
-	s.permissions.Store(&permissions{file: c.PermissionsFile, others: &Rules{otherwise: check{allow: true}, unconfigured: true}})
+	s.permissions.Store(&permissions{
+		file:   c.PermissionsFile,
+		others: &Rules{otherwise: check{allow: true}, unconfigured: true},
+	})
 	s.files = []*files.ConfigFile{
 		files.NewUsersFile(c.UsersFile, s.log, func(data []byte) error {
 			a, err := parseAccounts(c.UsersFile, data)

@@ -34,7 +34,9 @@ func open(t *testing.T) *fixture {
 	f.write("users.toml", Record("alice", cheap("a")))
 	f.write("permissions.toml", "[[permissions.alice.topic]]\nfilter = 'a'\n")
 	var err error
-	f.Store, err = Open(Config{UsersFile: f.path("users.toml"), PermissionsFile: f.path("permissions.toml"), Log: zap.New(core)})
+	f.Store, err = Open(Config{
+		UsersFile: f.path("users.toml"), PermissionsFile: f.path("permissions.toml"), Log: zap.New(core),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +103,8 @@ func TestChangesComeIntoForce(t *testing.T) {
 		if !f.AllowAnonymous() || !f.SilentConnectErrors() || f.Users() != 1 {
 			t.Error("the old settings are in force")
 		}
-		if f.MayPublish("alice", "", "new", 0, false) || !f.MayPublish("alice", "", "a", 0, false) || readsAll(f.permissions.Load(), names{user: "alice"}, "new") {
+		if f.MayPublish("alice", "", "new", 0, false) || !f.MayPublish("alice", "", "a", 0, false) ||
+			readsAll(f.permissions.Load(), names{user: "alice"}, "new") {
 			t.Error("the old permissions are in force")
 		}
 	})

@@ -19,15 +19,19 @@ const maxNamed = 10
 func (s *Store) warn() {
 	p, a := s.permissions.Load(), s.accounts.Load()
 	if unknown := p.unknownUsers(a); len(unknown) > 0 && !s.config.Certified && !s.Trusts() {
-		s.log.Warn("permissions of unknown users have no effect", zap.String("file", p.file), zap.Int("count", len(unknown)),
+		s.log.Warn("permissions of unknown users have no effect",
+			zap.String("file", p.file), zap.Int("count", len(unknown)),
 			zap.Strings("users", unknown[:min(len(unknown), maxNamed)]))
 	}
-	s.warnOfFilters(p, unknownPlaceholder, "unknown placeholders in permissions; use %u for the user name, %c for the client id")
+	s.warnOfFilters(p, unknownPlaceholder,
+		"unknown placeholders in permissions; use %u for the user name, %c for the client id")
 	if s.config.EMQXTopics {
-		s.warnOfFilters(p, emqxPrefix, "permission has no effect: with --emqx-topics, name the topics without EMQX's prefix")
+		s.warnOfFilters(p, emqxPrefix,
+			"permission has no effect: with --emqx-topics, name the topics without EMQX's prefix")
 	}
 	for _, line := range p.shadowed() {
-		s.log.Warn("permission has no effect: those before it decide about all of its topics", zap.String("file", fmt.Sprintf("%s:%d", p.file, line)))
+		s.log.Warn("permission has no effect: those before it decide about all of its topics",
+			zap.String("file", fmt.Sprintf("%s:%d", p.file, line)))
 	}
 }
 
@@ -44,10 +48,12 @@ func (p *permissions) shadowed() []int {
 			for i := range list {
 				c := &list[i]
 				hides := func(earlier check) bool {
-					if strings.HasPrefix(c.filter, topic.ReceiptPrefix) && !strings.HasPrefix(earlier.filter, topic.ReceiptPrefix) {
+					if strings.HasPrefix(c.filter, topic.ReceiptPrefix) &&
+						!strings.HasPrefix(earlier.filter, topic.ReceiptPrefix) {
 						return false
 					}
-					return !earlier.exact && earlier.plain == c.plain && earlier.cases&c.cases == c.cases && earlier.covers(verbatim, c.filter)
+					return !earlier.exact && earlier.plain == c.plain && earlier.cases&c.cases == c.cases &&
+						earlier.covers(verbatim, c.filter)
 				}
 				effect[c.origin] = effect[c.origin] || !slices.ContainsFunc(list[:min(i, maxCompared)], hides)
 			}
@@ -78,6 +84,7 @@ func (s *Store) warnOfFilters(p *permissions, kind *regexp.Regexp, message strin
 	slices.Sort(filters)
 	filters = slices.DeleteFunc(slices.Compact(filters), func(f string) bool { return !kind.MatchString(f) })
 	if len(filters) > 0 {
-		s.log.Warn(message, zap.String("file", p.file), zap.Int("count", len(filters)), zap.Strings("filters", filters[:min(len(filters), maxNamed)]))
+		s.log.Warn(message, zap.String("file", p.file), zap.Int("count", len(filters)),
+			zap.Strings("filters", filters[:min(len(filters), maxNamed)]))
 	}
 }

@@ -22,7 +22,9 @@ topic = [{ filter = "%u/%c/100%" }]
 topic = [{ filter = "users/%U" }, { filter = "homes/${username}" }]
 [permissions.'*']
 `
-	for path, text := range map[string]string{c.UsersFile: Record("alice", cheap("a")), c.PermissionsFile: permissions} {
+	for path, text := range map[string]string{
+		c.UsersFile: Record("alice", cheap("a")), c.PermissionsFile: permissions,
+	} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -71,7 +71,11 @@ func awaitCalm(t *testing.T, c *cluster.Cluster, before cluster.Metrics) {
 		name string
 		more float64 // that may be there for other reasons
 	}{
-		{"broker_connections", 0}, {"machine_connections", 0}, {"logins_waiting", 0}, {"process_open_fds", 5}, {"go_goroutines", 20},
+		{"broker_connections", 0},
+		{"machine_connections", 0},
+		{"logins_waiting", 0},
+		{"process_open_fds", 5},
+		{"go_goroutines", 20},
 	} {
 		kit.Await(t, m.name+" to be as before", func() bool {
 			now = c.Metrics(0)

@@ -99,7 +99,9 @@ func (a *attacker) subscribeAll(client, n int) error {
 	defer g.Close()
 	p := &mqtt.Subscribe{PacketID: 1}
 	for i := range n {
-		p.Subscriptions = append(p.Subscriptions, mqtt.Subscription{Filter: fmt.Sprintf("many/%d/%d/#", client, i), QoS: 1})
+		p.Subscriptions = append(p.Subscriptions, mqtt.Subscription{
+			Filter: fmt.Sprintf("many/%d/%d/#", client, i), QoS: 1,
+		})
 	}
 	if err := g.Send(p); err != nil {
 		return err

@@ -39,7 +39,8 @@ func TestPayloads(t *testing.T) {
 			sent, cpu = total(c, "peer_sent_bytes_total")-sent, total(c, "process_cpu_seconds_total")-cpu
 			g.finish(t)
 			p50, p99 := g.latency()
-			fmt.Printf("| %d KiB | %.0f | %.1f | %.0f | %.0f, %.0f |\n", load.size>>10, bytes/1e6/took.Seconds(), sent/bytes, 1e9*cpu/bytes, p50, p99)
+			fmt.Printf("| %d KiB | %.0f | %.1f | %.0f | %.0f, %.0f |\n",
+				load.size>>10, bytes/1e6/took.Seconds(), sent/bytes, 1e9*cpu/bytes, p50, p99)
 		})
 	}
 }
@@ -49,7 +50,9 @@ func TestPayloads(t *testing.T) {
 func stream(t *testing.T, c *cluster.Cluster, size, inFlight int) *atomic.Int64 {
 	t.Helper()
 	var received atomic.Int64
-	to := kit.Dial(t, c.Nodes[3].MQTT, client.Options{OnMessage: func(p *mqtt.Publish) { received.Add(int64(len(p.Payload))) }})
+	to := kit.Dial(t, c.Nodes[3].MQTT, client.Options{OnMessage: func(p *mqtt.Publish) {
+		received.Add(int64(len(p.Payload)))
+	}})
 	kit.Subscribe(t, to, "large", 1)
 	from, payload := kit.Dial(t, c.Nodes[0].MQTT, client.Options{}), make([]byte, size)
 	var publishers sync.WaitGroup

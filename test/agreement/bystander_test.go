@@ -92,7 +92,8 @@ func standBy(addr string) error {
 		select {
 		case <-asked:
 			slices.Sort(waits)
-			fmt.Printf("median %v, 99%% %v, longest %v\n", waits[len(waits)/2], waits[len(waits)*99/100], slices.Max(waits))
+			fmt.Printf("median %v, 99%% %v, longest %v\n",
+				waits[len(waits)/2], waits[len(waits)*99/100], slices.Max(waits))
 			waits = nil
 		case <-time.After(5 * time.Millisecond):
 		}

@@ -51,7 +51,9 @@ func TestALockPassesBetweenClientsOfAllNodes(t *testing.T) {
 	var inside, last atomic.Uint64
 	var all sync.WaitGroup
 	for i := range 8 {
-		c := kit.Connect(t, cluster.Addr(i%4), mqtt.Connect{Version: []mqtt.Version{mqtt.V311, mqtt.V5}[i/4], ClientID: fmt.Sprint(i), KeepAlive: 600})
+		c := kit.Connect(t, cluster.Addr(i%4), mqtt.Connect{
+			Version: []mqtt.Version{mqtt.V311, mqtt.V5}[i/4], ClientID: fmt.Sprint(i), KeepAlive: 600,
+		})
 		all.Go(func() {
 			for range 10 {
 				_ = c.Send(claimPacket("x")) // the read shows an error

@@ -30,7 +30,9 @@ func valueOf(properties mqtt.UserProperties, name string) string {
 func readSnapshot(p *kit.Peer, name string) (payload, version string, err error) {
 	version = "absent"
 	err = p.Send(&mqtt.Subscribe{
-		PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: name}}, UserProperties: mqtt.UserProperties(nil).Add("foxmq-snapshot", "1"),
+		PacketID:       1,
+		Subscriptions:  []mqtt.Subscription{{Filter: name}},
+		UserProperties: mqtt.UserProperties(nil).Add("foxmq-snapshot", "1"),
 	})
 	for err == nil {
 		var packet mqtt.Packet
@@ -194,7 +196,9 @@ func TestAnIDOutlivesARestartAndALoserLeavesNoTrace(t *testing.T) {
 	reader := kit.Connect(t, c.Addr(0), mqtt.Connect{CleanStart: true})
 	reader.Expect("PUBACK", &mqtt.Publish{Topic: "k", Payload: []byte("end"), QoS: 1, PacketID: 1})
 	reader.Expect("SUBACK 00", &mqtt.Subscribe{
-		PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "#"}}, UserProperties: mqtt.UserProperties(nil).Add("foxmq-from", "0"),
+		PacketID:       1,
+		Subscriptions:  []mqtt.Subscription{{Filter: "#"}},
+		UserProperties: mqtt.UserProperties(nil).Add("foxmq-from", "0"),
 	})
 	if m := reader.Expect(`PUBLISH k "winner"`).(*mqtt.Publish); len(m.Forward) > 0 {
 		t.Errorf("the history has the properties %q", m.Forward)

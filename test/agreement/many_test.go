@@ -85,7 +85,11 @@ func TestManyTimersFallDueTogether(t *testing.T) {
 	setter, reader := newClient(t, n), newClient(t, n)
 	reader.Subscribe("t", 0)
 	other, due := newBystander(t, n), time.Now().Add(lead)
-	m := &mqtt.Publish{Topic: "t", Payload: []byte("x"), Forward: mqtt.UserProperties(nil).Add("foxmq-at", due.Format(time.RFC3339Nano))}
+	m := &mqtt.Publish{
+		Topic:   "t",
+		Payload: []byte("x"),
+		Forward: mqtt.UserProperties(nil).Add("foxmq-at", due.Format(time.RFC3339Nano)),
+	}
 	batch := append(slices.Repeat([]mqtt.Packet{m}, 1000), &mqtt.Publish{Topic: "sync", QoS: 1, PacketID: 1})
 	other.during("setting", func() (err error) {
 		for i := 0; i < timers/1000 && err == nil; i++ {
@@ -115,19 +119,21 @@ func TestManyClaims(t *testing.T) {
 	other, early, late := newBystander(t, n), newClient(t, n), newClient(t, n)
 	early.Subscribe(holders+"#", 0)
 	all := make(crowd, clients)
-	other.during("claiming", reads(early, holders, clients*each, false), all.connect("crowd-", dialer(n), func(number int, p *kit.Peer) error {
-		for i := range each {
-			if err := p.Send(claimPacket(fmt.Sprint(number, "/", i))); err != nil {
-				return err
+	other.during("claiming", reads(early, holders, clients*each, false),
+		all.connect("crowd-", dialer(n), func(number int, p *kit.Peer) error {
+			for i := range each {
+				if err := p.Send(claimPacket(fmt.Sprint(number, "/", i))); err != nil {
+					return err
+				}
+				if _, err := awaitClaim(p, "held"); err != nil {
+					return err
+				}
 			}
-			if _, err := awaitClaim(p, "held"); err != nil {
-				return err
-			}
-		}
-		return nil
-	}))
+			return nil
+		}))
 	other.during("listing", subscribes(late, holders+"#"), reads(late, holders, clients*each, false))
-	other.during("leaving", all.leave, reads(early, holders, clients*each, true), reads(late, holders, clients*each, true))
+	other.during("leaving", all.leave, reads(early, holders, clients*each, true),
+		reads(late, holders, clients*each, true))
 }
 
 // These clients connect as programs do, since others count against the limit on open files.
@@ -137,7 +143,8 @@ func TestPresenceOfManyClients(t *testing.T) {
 		clients = 100_000
 	}
 	n := lone.StartRisen(t)
-	make(crowd, clients).comeAndGo(t, n.Addr, "$foxmq/crowd-", func() (net.Conn, error) { return n.Dial(t.Context(), "crowd") }, 0)
+	make(crowd, clients).comeAndGo(t, n.Addr,
+		"$foxmq/crowd-", func() (net.Conn, error) { return n.Dial(t.Context(), "crowd") }, 0)
 }
 
 // With FOXMQ_LONG this needs 20,000 open files in each process, and is repeated with connections
@@ -167,14 +174,17 @@ func (c crowd) comeAndGo(t *testing.T, addr, idPrefix string, dial func() (net.C
 	present := topic.Presence(idPrefix)
 	other, early, late := newBystander(t, addr), newClient(t, addr), newClient(t, addr)
 	early.Subscribe(topic.PresencePrefix+"#", 0)
-	other.during("connecting", reads(early, present, len(c), false), c.connect(idPrefix, dial, func(int, *kit.Peer) error { return nil }))
+	other.during("connecting", reads(early, present, len(c), false),
+		c.connect(idPrefix, dial, func(int, *kit.Peer) error { return nil }))
 	other.during("listing", subscribes(late, topic.PresencePrefix+"#"), reads(late, present, len(c), false))
 	time.Sleep(silence)
 	other.during("leaving", c.leave, reads(early, present, len(c), true), reads(late, present, len(c), true))
 }
 
 // connect returns a job that connects all clients, some at a time, and calls then for each.
-func (c crowd) connect(idPrefix string, dial func() (net.Conn, error), then func(number int, p *kit.Peer) error) func() error {
+func (c crowd) connect(
+	idPrefix string, dial func() (net.Conn, error), then func(number int, p *kit.Peer) error,
+) func() error {
 	return func() error {
 		var connecting errgroup.Group
 		connecting.SetLimit(64)
@@ -184,7 +194,9 @@ func (c crowd) connect(idPrefix string, dial func() (net.Conn, error), then func
 				if err != nil {
 					return err
 				}
-				p, ack, err := kit.EnterThrough(conn, &mqtt.Connect{Version: mqtt.V5, ClientID: fmt.Sprint(idPrefix, i), CleanStart: true})
+				p, ack, err := kit.EnterThrough(conn, &mqtt.Connect{
+					Version: mqtt.V5, ClientID: fmt.Sprint(idPrefix, i), CleanStart: true,
+				})
 				if err != nil || ack.Code.Failed() {
 					return errors.Join(err, fmt.Errorf("client %d gets %+v", i, ack))
 				}

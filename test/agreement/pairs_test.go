@@ -26,20 +26,25 @@ func publishWith(topic, payload string, pairs ...string) *mqtt.Publish {
 }
 
 func subscribeWith(filter string, pairs ...string) *mqtt.Subscribe {
-	return &mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter}}, UserProperties: userProperties(pairs...)}
+	return &mqtt.Subscribe{
+		PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter}}, UserProperties: userProperties(pairs...),
+	}
 }
 
 func TestAQueueAndTheHistoryGetOnlyWhatTookEffect(t *testing.T) {
 	t.Parallel()
 	c := foxmqtest.Start(t, 1, func(o *foxmq.Options) { o.KeepStream = "1h" })
-	kit.Must(t, c.Server(0).SetQueue(kit.Context(t), "q", foxmq.QueueSettings{Filter: "job/#", MaxMessages: 2, AtLimit: "refuse"}))
+	kit.Must(t, c.Server(0).SetQueue(kit.Context(t), "q", foxmq.QueueSettings{
+		Filter: "job/#", MaxMessages: 2, AtLimit: "refuse",
+	}))
 	p, token := mustClaim(t, c.Addr(0), "p", "held")
 	p.Expect("PUBACK", delayed("job/late", "replaced", time.Hour, "foxmq-timer", "w"))
 	p.Expect("PUBACK", publishWith("$foxmq/first/job/1", "winner"))
 	p.Expect("PUBACK 83", publishWith("$foxmq/first/job/1", "loser"))
 	p.Expect("PUBACK 83", publishWith("job/2", "stale", "foxmq-if", fmt.Sprint("claim ", token-1, " x")))
 	for range 2 { // the first fills the queue
-		p.Expect("PUBACK", publishWith("job/2", "fenced", "foxmq-if", fmt.Sprint("claim ", token, " x"), "foxmq-once", "a"))
+		p.Expect("PUBACK",
+			publishWith("job/2", "fenced", "foxmq-if", fmt.Sprint("claim ", token, " x"), "foxmq-once", "a"))
 	}
 	refused := publishWith("$foxmq/first/job/3", "again", "foxmq-once", "b")
 	p.Expect("PUBACK 97", refused)
@@ -101,7 +106,8 @@ func TestAgreementOutlivesAChangeOfMembers(t *testing.T) {
 	back := kit.Connect(t, c.Nodes[3].MQTT, mqtt.Connect{ClientID: "holder", CleanStart: true})
 	back.Expect("PUBACK", bid)
 	back.Expect("PUBACK 83", publishWith("t", "", "foxmq-if", "mine task"))
-	back.Expect("PUBACK", publishWith("t", "", "foxmq-if", version+" task", "foxmq-if", fmt.Sprint("claim ", token, " x")))
+	back.Expect("PUBACK",
+		publishWith("t", "", "foxmq-if", version+" task", "foxmq-if", fmt.Sprint("claim ", token, " x")))
 	ack := back.Expect("PUBACK", publishWith("alarm", "", "foxmq-cancel", "w")).(*mqtt.Puback)
 	if valueOf(ack.UserProperties, "foxmq-cancelled") != "1" {
 		t.Error("the timer has gone with its node")

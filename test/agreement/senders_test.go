@@ -28,14 +28,19 @@ func TestSendersComeByEveryWayAndCannotBeForged(t *testing.T) {
 	c := foxmqtest.Start(t, 1, func(o *foxmq.Options) {
 		o.KeepStream = "1h"
 		o.Hooks = append(o.Hooks, foxmq.Hooks{
-			Authenticate: func(context.Context, *foxmq.Login) (*foxmq.Grant, error) { return &foxmq.Grant{Open: true}, nil },
+			Authenticate: func(context.Context, *foxmq.Login) (*foxmq.Grant, error) {
+				return &foxmq.Grant{Open: true}, nil
+			},
 		})
 	})
-	const forged, want = "foxmq-sender-user=root a=b foxmq-sender-client=x", "a=b foxmq-sender-user=ann foxmq-sender-client=robot"
+	const forged, want = "foxmq-sender-user=root a=b foxmq-sender-client=x",
+		"a=b foxmq-sender-user=ann foxmq-sender-client=robot"
 	asks := mqtt.UserProperties(nil).Add("foxmq-sender", "1")
 	subscribe := func(id, filter string, expiry uint32, properties mqtt.UserProperties) *kit.Raw {
 		r := kit.Connect(t, c.Addr(0), mqtt.Connect{ClientID: id, SessionExpiry: expiry})
-		r.MustSend(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter, QoS: 1}}, UserProperties: properties})
+		r.MustSend(&mqtt.Subscribe{
+			PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter, QoS: 1}}, UserProperties: properties,
+		})
 		if ack, ok := r.MustNext().(*mqtt.Suback); !ok || ack.Codes[0] != 1 {
 			t.Fatalf("%s: %+v", id, ack)
 		}
@@ -57,9 +62,13 @@ func TestSendersComeByEveryWayAndCannotBeForged(t *testing.T) {
 	plain, timer := subscribe("plain", "t", 0, nil), subscribe("timer", "later", 0, asks)
 	subscribe("away", "t", 600, asks).Close()
 
-	robot := kit.Connect(t, c.Addr(0), mqtt.Connect{ClientID: "robot", Username: "ann", Password: []byte("a long password"), CleanStart: true})
+	robot := kit.Connect(t, c.Addr(0), mqtt.Connect{
+		ClientID: "robot", Username: "ann", Password: []byte("a long password"), CleanStart: true,
+	})
 	own := mqtt.UserProperties(nil).Add("foxmq-sender-user", "root").Add("a", "b").Add("foxmq-sender-client", "x")
-	robot.Expect("PUBACK", &mqtt.Publish{Topic: "t", Payload: []byte("x"), QoS: 1, PacketID: 1, Retain: true, Forward: own})
+	robot.Expect("PUBACK", &mqtt.Publish{
+		Topic: "t", Payload: []byte("x"), QoS: 1, PacketID: 1, Retain: true, Forward: own,
+	})
 	robot.Expect("PUBACK", &mqtt.Publish{Topic: "$foxmq/delay/0/later", QoS: 1, PacketID: 1, Forward: own})
 	for way, r := range live {
 		check(way, r, want)

@@ -31,13 +31,17 @@ func TestATimerFiresAtOneIndexAfterItsNodeHasStopped(t *testing.T) {
 	for i := 1; i < 4; i++ {
 		s := kit.Connect(t, c.Addr(i), mqtt.Connect{CleanStart: true})
 		s.Expect("SUBACK 00", &mqtt.Subscribe{
-			PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "t"}}, UserProperties: mqtt.UserProperties(nil).Add("foxmq-order", "1"),
+			PacketID:       1,
+			Subscriptions:  []mqtt.Subscription{{Filter: "t"}},
+			UserProperties: mqtt.UserProperties(nil).Add("foxmq-order", "1"),
 		})
 		subscribers = append(subscribers, s)
 	}
 	old, sent := kit.Connect(t, c.Addr(0), mqtt.Connect{Version: mqtt.V311, CleanStart: true}), time.Now()
 	for _, seconds := range []string{"2", "1"} {
-		old.Expect("PUBACK", &mqtt.Publish{Topic: "$foxmq/delay/" + seconds + "/t", Payload: []byte(seconds), QoS: 1, PacketID: 1})
+		old.Expect("PUBACK", &mqtt.Publish{
+			Topic: "$foxmq/delay/" + seconds + "/t", Payload: []byte(seconds), QoS: 1, PacketID: 1,
+		})
 	}
 	c.Stop(0)
 	for seconds := 1; seconds <= 2; seconds++ {

@@ -20,16 +20,19 @@ func TestAgreement(t *testing.T) {
 	first := decode[admin.Published](t, a.expect("POST /v1/publish", bid+`, "once": "x"}`, 200, ""))
 	version := fmt.Sprint(first.Index)
 	equal(t, "the latest version", get[inspect.Message](b, "/v1/retained/bid?latest=true").Version, version)
-	equal(t, "a repetition", decode[admin.Published](t, b.expect("POST /v1/publish", bid+`, "once": "x"}`, 200, "")), first)
+	equal(t, "a repetition", decode[admin.Published](t, b.expect("POST /v1/publish", bid+`, "once": "x"}`, 200, "")),
+		first)
 	unmet := decode[admin.Error](t, b.expect("POST /v1/publish", bid+"}", 409, "CONDITION_FAILED"))
 	equal(t, "the refusal", unmet.Failed+" "+unmet.Version, "absent "+version)
 	b.expect("POST /v1/publish", `{"topic": "bid", "if": ["perhaps"]}`, 400, "want absent")
-	bulk := b.expect("POST /v1/publish/bulk", `[{"topic": "a"}, {"topic": "a", "if": ["perhaps"]}, {"topic": "a"}]`, 200, "want absent")
+	bulk := b.expect("POST /v1/publish/bulk", `[{"topic": "a"}, {"topic": "a", "if": ["perhaps"]}, {"topic": "a"}]`,
+		200, "want absent")
 	equal(t, "the messages around a refused one", strings.Count(string(bulk), `"index"`), 2)
 	b.expect("POST /v1/publish", `{"topic": "bid", "if": [""`+strings.Repeat(`, ""`, 16)+"]}", 400, "17 conditions")
 	b.expect("POST /v1/publish", `{"topic": "bid", "if": "absent"}`, 400, "if cannot be")
 	b.expect("POST /v1/publish", `{"topic": "bid", "delay": "soon"}`, 400, "delay: want")
-	b.expect("POST /v1/publish", `{"topic": "$foxmq/delay/0/$foxmq/durable/a", "payload": "free"}`, 400, "reserved for programs")
+	b.expect("POST /v1/publish", `{"topic": "$foxmq/delay/0/$foxmq/durable/a", "payload": "free"}`,
+		400, "reserved for programs")
 	b.expect("POST /v1/publish", `{"topic": "$foxmq/delay/0/a"}`, 200, "")
 	b.expect("GET /v1/retained/none?latest=true", "", 404, "")
 	m := b.watch("filter=bid&retained=true&sender=true")()
@@ -55,7 +58,8 @@ func TestAgreement(t *testing.T) {
 		t.Errorf("foxmq timers:\n%s", listed)
 	}
 
-	b.enter(mqtt.Connect{ClientID: "owner", KeepAlive: 600}, "$foxmq/claim/task/1", "$foxmq/claim/task/2", "$foxmq/claim/zone")
+	b.enter(mqtt.Connect{ClientID: "owner", KeepAlive: 600}, "$foxmq/claim/task/1",
+		"$foxmq/claim/task/2", "$foxmq/claim/zone")
 	a.enter(mqtt.Connect{ClientID: "heir", KeepAlive: 600}, "$foxmq/claim/task/1")
 	a.as(viewer).expect("GET /v1/messages?filter=$foxmq/claim/zone", "", 400, "")
 	for _, filter := range []string{"presence/#", "holder/+", "claim/zone", "result", "snapshot"} {
@@ -63,14 +67,16 @@ func TestAgreement(t *testing.T) {
 	}
 	page := get[inspect.ClaimList](a, "/v1/claims?prefix=task/&limit=1")
 	c := page.Claims[0]
-	if page.Total != 3 || c.Name != "task/1" || c.Holder != "owner" || c.Node != 3 || c.Waiting != 1 || c.Lease != 1200 {
+	if page.Total != 3 || c.Name != "task/1" || c.Holder != "owner" ||
+		c.Node != 3 || c.Waiting != 1 || c.Lease != 1200 {
 		t.Errorf("got %+v", page)
 	}
 	page = get[inspect.ClaimList](a, "/v1/claims?prefix=task/&cursor="+page.Cursor)
 	if len(page.Claims) != 1 || page.Claims[0].Name != "task/2" {
 		t.Errorf("the next page: %+v", page)
 	}
-	if listed := command(t, "claims", "z", "--admin-addr", a.Admin, "--admin-token", a.token); strings.Count(listed, "owner") != 1 {
+	if listed := command(t, "claims", "z", "--admin-addr", a.Admin,
+		"--admin-token", a.token); strings.Count(listed, "owner") != 1 {
 		t.Errorf("foxmq claims:\n%s", listed)
 	}
 }

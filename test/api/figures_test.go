@@ -66,14 +66,20 @@ func TestFigures(t *testing.T) {
 		}
 		defer resp.Body.Close()
 		body, _ := io.ReadAll(resp.Body)
-		if resp.StatusCode != http.StatusOK || resp.Request.URL.Path == "/login" || bytes.Contains(body, []byte(`"reason"`)) {
+		if resp.StatusCode != http.StatusOK || resp.Request.URL.Path == "/login" ||
+			bytes.Contains(body, []byte(`"reason"`)) {
 			t.Errorf("%s: %s %.300s", path, resp.Status, body)
 		}
 	}
-	fmt.Printf("| with %d connected and %d sleeping | median | longest | processor time of all nodes |\n|---|---:|---:|---:|\n", clients-asleep, asleep)
+	fmt.Printf(
+		"| with %d connected and %d sleeping | median | longest | processor time of all nodes |\n|---|---:|---:|---:|\n",
+		clients-asleep, asleep,
+	)
 	for _, path := range []string{
-		"/v1/clients", "/v1/clients?page=1000", "/v1/clients?sort=subscriptions_cnt", "/v1/clients?sort=send_rate&order=desc", "/v1/clients?limit=10000",
-		"/v1/subscriptions", "/v1/subscriptions?page=1000", "/v1/subscriptions?match_topic=robot/7/go", "/v1/retained?filter=%2B/%2B/none",
+		"/v1/clients", "/v1/clients?page=1000", "/v1/clients?sort=subscriptions_cnt",
+		"/v1/clients?sort=send_rate&order=desc", "/v1/clients?limit=10000",
+		"/v1/subscriptions", "/v1/subscriptions?page=1000", "/v1/subscriptions?match_topic=robot/7/go",
+		"/v1/retained?filter=%2B/%2B/none",
 		"/v1/topics?prefix=robot/", "/", "/nodes", "/clients", "/subscriptions",
 	} {
 		measure("`"+path+"`", 9, func() { look(path) })
@@ -127,5 +133,6 @@ func measure(what string, times int, f func()) {
 		took[i] = time.Since(start)
 	}
 	slices.Sort(took)
-	fmt.Printf("| %s | %d ms | %d ms | %d ms |\n", what, took[times/2].Milliseconds(), took[times-1].Milliseconds(), (used()-before).Milliseconds()/int64(times))
+	fmt.Printf("| %s | %d ms | %d ms | %d ms |\n",
+		what, took[times/2].Milliseconds(), took[times-1].Milliseconds(), (used()-before).Milliseconds()/int64(times))
 }

@@ -62,7 +62,8 @@ type content struct {
 func (c content) check(text []byte) error {
 	var schema jsonschema.Schema
 	var value any
-	if err := errors.Join(json.Unmarshal(c.Content["application/json"].Schema, &schema), json.Unmarshal(text, &value)); err != nil {
+	if err := errors.Join(json.Unmarshal(c.Content["application/json"].Schema, &schema),
+		json.Unmarshal(text, &value)); err != nil {
 		return err
 	}
 	resolved, err := schema.Resolve(nil)
@@ -100,8 +101,11 @@ const viewer, publisher = "the-viewer's-token", "the-publisher's-token"
 // start starts nodes, and returns an administrator of each.
 func start(t *testing.T, config cluster.Config) (*cluster.Cluster, []caller) {
 	t.Helper()
-	config.Files = map[string]string{"tokens.toml": fmt.Sprintf("[vera]\nrole = 'viewer'\nsha256 = '%x'\n[paul]\nrole = 'publisher'\nsha256 = '%x'\n",
-		sha256.Sum256([]byte(viewer)), sha256.Sum256([]byte(publisher)))}
+	config.Files = map[string]string{
+		"tokens.toml": fmt.Sprintf(
+			"[vera]\nrole = 'viewer'\nsha256 = '%x'\n[paul]\nrole = 'publisher'\nsha256 = '%x'\n",
+			sha256.Sum256([]byte(viewer)), sha256.Sum256([]byte(publisher))),
+	}
 	c := cluster.New(t, config)
 	var d document
 	_, text := c.Nodes[0].Request(viewer, "GET", "/v1/openapi.json", nil)
@@ -114,7 +118,10 @@ func start(t *testing.T, config cluster.Config) (*cluster.Cluster, []caller) {
 	}
 	var all []caller
 	for _, n := range c.Nodes {
-		n.Await("the highest level", func() bool { s, err := n.Status(); return err == nil && s.Node.Level.Level == s.Node.Level.Speaks })
+		n.Await("the highest level", func() bool {
+			s, err := n.Status()
+			return err == nil && s.Node.Level.Level == s.Node.Level.Speaks
+		})
 		all = append(all, caller{n, t, n.Token(), &d, routes})
 	}
 	return c, all

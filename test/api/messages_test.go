@@ -22,16 +22,25 @@ func TestPublishTellsThePlace(t *testing.T) {
 	t.Parallel()
 	_, nodes := start(t, cluster.Config{Nodes: 4, Flags: []string{"--max-packet-size=64KiB"}})
 	paul, watched := nodes[0].as(publisher), nodes[3].watch("filter=t/%23&rate=100000")
-	at := decode[admin.Published](t, paul.expect("POST /v1/publish", `{"topic": "t/1", "payload": "/wA=", "payload_encoding": "base64", "qos": 2,
-		"properties": {"content_type": "x/y", "response_topic": "r", "correlation_data": "7", "user_properties": {"k": "v"}}}`, 200, ""))
+	at := decode[admin.Published](t,
+		paul.expect("POST /v1/publish", `{"topic": "t/1", "payload": "/wA=", "payload_encoding": "base64", "qos": 2,
+		"properties": {"content_type": "x/y", "response_topic": "r", "correlation_data": "7", "user_properties": {"k": "v"}}}`,
+			200, ""))
 	equal(t, "on another node", watched(), inspect.Message{
 		Topic: "t/1", Size: 2, Payload: "/wA=", Encoding: "base64", Index: at.Index, Time: at.Time,
-		Properties: inspect.Properties{ContentType: "x/y", ResponseTopic: "r", Correlation: "7", User: map[string]string{"k": "v"}},
+		Properties: inspect.Properties{
+			ContentType: "x/y", ResponseTopic: "r", Correlation: "7", User: map[string]string{"k": "v"},
+		},
 	})
 	for fields, text := range map[string]string{
-		`"topic": "t/#"`: "topic", `"topic": "t", "qos": 3`: "qos", `"topic": "t", "qos": "1"`: "qos", `"topic": "t", "payload_encoding": "hex"`: "base64",
-		`"topic": "t", "payload": "?", "payload_encoding": "base64"`: "base64", `"topic": "t", "properties": {"content_type": "\u0000"}`: "U+0000",
-		`"topic": "$foxmq/x"`: "programs", `"topic": "t", "retained": true`: "retained",
+		`"topic": "t/#"`:                                             "topic",
+		`"topic": "t", "qos": 3`:                                     "qos",
+		`"topic": "t", "qos": "1"`:                                   "qos",
+		`"topic": "t", "payload_encoding": "hex"`:                    "base64",
+		`"topic": "t", "payload": "?", "payload_encoding": "base64"`: "base64",
+		`"topic": "t", "properties": {"content_type": "\u0000"}`:     "U+0000",
+		`"topic": "$foxmq/x"`:                                        "programs",
+		`"topic": "t", "retained": true`:                             "retained",
 	} {
 		paul.expect("POST /v1/publish", "{"+fields+"}", 400, text)
 		paul.expect("POST /v1/publish/bulk", `[{"topic": "t/never"}, {`+fields+"}]", 400, text)
@@ -92,13 +101,19 @@ func TestRetainedAndTheirTree(t *testing.T) {
 	for _, topic := range []string{"a", "a b", "a/x", "a/y/z", "a/", "a0", "/", "$x/1", "b/x"} {
 		n.expect("POST /v1/publish", fmt.Sprintf(`{"topic": %q, "payload": "aüü", "retain": true}`, topic), 200, "")
 	}
-	n.expect("POST /v1/publish", `{"topic": "brief", "payload": "x", "retain": true, "properties": {"message_expiry_interval": 1}}`, 200, "")
-	kit.Await(t, "a message to expire", func() bool { code, _ := n.send("GET /v1/retained/brief", ""); return code == 404 })
+	n.expect("POST /v1/publish",
+		`{"topic": "brief", "payload": "x", "retain": true, "properties": {"message_expiry_interval": 1}}`, 200, "")
+	kit.Await(t, "a message to expire", func() bool {
+		code, _ := n.send("GET /v1/retained/brief", "")
+		return code == 404
+	})
 	topic := func(m inspect.Message) string { return m.Topic }
 	equal(t, "all", scroll(n, "/v1/retained?", topic), []string{"/", "a", "a b", "a/", "a/x", "a/y/z", "a0", "b/x"})
 	equal(t, "+/x", scroll(n, "/v1/retained?filter=%2B/x", topic), []string{"a/x", "b/x"})
 	branch := func(b inspect.Branch) string { return fmt.Sprint(b.Name, ":", b.Below, b.Message != nil) }
-	equal(t, "the top", scroll(n, "/v1/topics?", branch), []string{"$x:1 false", ":1 false", "a:3 true", "a b:0 true", "a0:0 true", "b:1 false"})
+	equal(t, "the top", scroll(n, "/v1/topics?", branch), []string{
+		"$x:1 false", ":1 false", "a:3 true", "a b:0 true", "a0:0 true", "b:1 false",
+	})
 	equal(t, "below a", scroll(n, "/v1/topics?prefix=a/", branch), []string{":0 true", "x:0 true", "y:1 false"})
 	cut := get[inspect.Scroll[inspect.Message]](n, "/v1/retained?payload_limit=4").Data[0]
 	equal(t, "cut within a character", []any{cut.Payload, cut.Size, cut.Truncated}, []any{"aü", 5, true})
@@ -112,6 +127,9 @@ func TestLongestPayload(t *testing.T) {
 		n.expect("POST /v1/publish", `{"payload": "`+payload[:2<<20]+`"}`, 400, "topic")
 	}
 	body := admin.Publish{Topic: "t", Payload: payload, Encoding: "base64", Retain: true}
-	kit.Await(t, "it to be ordered", func() bool { code, _ := n.Request(n.token, "POST", "/v1/publish", body); return code == 200 })
+	kit.Await(t, "it to be ordered", func() bool {
+		code, _ := n.Request(n.token, "POST", "/v1/publish", body)
+		return code == 200
+	})
 	equal(t, "read back whole", get[inspect.Message](n, "/v1/retained/t").Payload == payload, true)
 }

@@ -51,7 +51,8 @@ func TestStreamsPassNginx(t *testing.T) {
 		t.Errorf("got %+v", m)
 	}
 	path := filepath.Join(t.TempDir(), "backup")
-	said, err := exec.Command(cluster.Binary(t), "backup", path, "--admin-addr", proxied.Admin, "--admin-token", proxied.token).CombinedOutput()
+	said, err := exec.Command(cluster.Binary(t), "backup", path, "--admin-addr", proxied.Admin,
+		"--admin-token", proxied.token).CombinedOutput()
 	if err != nil || !bytes.Contains(said, []byte("index")) {
 		t.Errorf("%v: %s", err, said)
 	}

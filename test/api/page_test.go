@@ -19,7 +19,8 @@ import (
 // writes it.
 func TestPageFollowsTheDocument(t *testing.T) {
 	t.Parallel()
-	const path, mark = "../../docs/reference/api.md", "<!-- What follows is written by: go test ./test/api -run TestPage -update -->\n"
+	const path, mark = "../../docs/reference/api.md",
+		"<!-- What follows is written by: go test ./test/api -run TestPage -update -->\n"
 	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

@@ -24,7 +24,8 @@ import (
 
 // firstRelease is what loopback has always had without a token.
 var firstRelease = []string{
-	"GET /healthz", "GET /readyz", "GET /status", "GET /metrics", "GET /v1/bans", "POST /v1/bans", "DELETE /v1/bans/x/x",
+	"GET /healthz", "GET /readyz", "GET /status", "GET /metrics", "GET /v1/bans",
+	"POST /v1/bans", "DELETE /v1/bans/x/x",
 }
 
 // request returns a request for the operation, about things named x.
@@ -39,11 +40,19 @@ func TestEveryRouteKnowsItsRole(t *testing.T) {
 	n := nodes[0]
 	n.expect("POST /v1/users", `{"name": "x", "password": "SECRET", "is_superuser": true}`, 200, "")
 	n.enter(mqtt.Connect{
-		ClientID: "x", HasUsername: true, Username: "x", HasPassword: true, Password: []byte("SECRET"), SessionExpiry: 60, ReceiveMaximum: 1,
-		Will: &mqtt.Will{Topic: "x", Payload: []byte("PAYLOAD")},
+		ClientID:       "x",
+		HasUsername:    true,
+		Username:       "x",
+		HasPassword:    true,
+		Password:       []byte("SECRET"),
+		SessionExpiry:  60,
+		ReceiveMaximum: 1,
+		Will:           &mqtt.Will{Topic: "x", Payload: []byte("PAYLOAD")},
 	}, "x")
 	for range 2 {
-		n.as(publisher).expect("POST /v1/publish", `{"topic": "x", "payload": "PAYLOAD", "qos": 1, "retain": true, "properties": {"correlation_data": "PAYLOAD"}}`, 200, "")
+		n.as(publisher).expect("POST /v1/publish",
+			`{"topic": "x", "payload": "PAYLOAD", "qos": 1, "retain": true, "properties": {"correlation_data": "PAYLOAD"}}`,
+			200, "")
 	}
 	secrets := regexp.MustCompile("SECRET|argon2|" + n.token + "|" + viewer)
 	for _, op := range n.document.operations() {
@@ -63,7 +72,9 @@ func TestEveryRouteKnowsItsRole(t *testing.T) {
 			n.as(viewer).expect(request, "", 403, "FORBIDDEN")
 		case op.path == "/v1/messages":
 			m := n.as(viewer).watch("retained=true")()
-			equal(t, "a viewer watches", m, inspect.Message{Topic: "x", Retain: true, Size: 7, Encoding: "hidden", Index: m.Index, Time: m.Time})
+			equal(t, "a viewer watches", m, inspect.Message{
+				Topic: "x", Retain: true, Size: 7, Encoding: "hidden", Index: m.Index, Time: m.Time,
+			})
 		default:
 			code, seen := n.as(viewer).send(request, "")
 			if code == 403 || code >= 500 || bytes.Contains(seen, []byte("PAYLOAD")) {
@@ -76,7 +87,11 @@ func TestEveryRouteKnowsItsRole(t *testing.T) {
 	}
 	n.as("").expect("POST /v1/bans", `{"kind": "client", "value": "eve"}`, 200, "eve")
 	n.as("").expect("DELETE /v1/bans/client/nobody", "", 404, `"error": "there is no such ban"`)
-	for _, line := range []string{`admin.*POST /v1/users.*done.*user\W+x`, `paul.*POST /v1/publish.*done`, `no token.*POST /v1/bans.*client eve`} {
+	for _, line := range []string{
+		`admin.*POST /v1/users.*done.*user\W+x`,
+		`paul.*POST /v1/publish.*done`,
+		`no token.*POST /v1/bans.*client eve`,
+	} {
 		n.Await("the log to have "+line, func() bool { return regexp.MustCompile(line).MatchString(n.Said()) })
 	}
 	if secrets.MatchString(n.Said()) || strings.Contains(n.Said(), "PAYLOAD") {
@@ -124,7 +139,8 @@ func TestTokensComeAndGo(t *testing.T) {
 	ada := n.as(command(t, "token", "add", "ada", c.Dir(), "--role", "administrator"))
 	known := func() bool { code, _ := ada.send("GET /v1/whoami", ""); return code == 200 }
 	kit.Await(t, "the token to hold", known)
-	equal(t, "list", command(t, "token", "list", c.Dir()), "NAME  ROLE\nada   administrator\npaul  publisher\nvera  viewer")
+	equal(t, "list", command(t, "token", "list", c.Dir()),
+		"NAME  ROLE\nada   administrator\npaul  publisher\nvera  viewer")
 	// Watches that announce a body take no room from large requests, and end when their token gets
 	// another role.
 	var watches []io.Reader
@@ -135,7 +151,9 @@ func TestTokensComeAndGo(t *testing.T) {
 		}
 		defer conn.Close()
 		_ = conn.SetDeadline(time.Now().Add(time.Minute))
-		fmt.Fprintf(conn, "GET /v1/messages?filter=a HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer %s\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", ada.token)
+		fmt.Fprintf(conn,
+			"GET /v1/messages?filter=a HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer %s\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
+			ada.token)
 		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		if err != nil || resp.StatusCode != http.StatusOK {
 			t.Fatal(resp, err)
@@ -146,7 +164,8 @@ func TestTokensComeAndGo(t *testing.T) {
 	ada.expect("POST /v1/publish", `{"topic": "b", "payload": "`+strings.Repeat("x", 1<<20)+`"}`, 200, "")
 	path := filepath.Join(c.Dir(), "tokens.toml")
 	text, err := os.ReadFile(path)
-	if err := errors.Join(err, os.WriteFile(path, bytes.ReplaceAll(text, []byte("administrator"), []byte("viewer")), 0o600)); err != nil {
+	if err := errors.Join(err,
+		os.WriteFile(path, bytes.ReplaceAll(text, []byte("administrator"), []byte("viewer")), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	for _, w := range watches {

@@ -26,7 +26,8 @@ func TestGeneratedSecrets(t *testing.T) {
 		}
 		return answer.Secret
 	}
-	n.expect("POST /v1/users", `{"name": "door", "generate-secret": true, "password": "mine"}`, 400, "takes the place of a password")
+	n.expect("POST /v1/users", `{"name": "door", "generate-secret": true, "password": "mine"}`,
+		400, "takes the place of a password")
 	n.expect("POST /v1/users", `{"name": "door", "secret": "mine"}`, 400, "cannot be chosen")
 	old := generate("POST", "/v1/users", map[string]any{"name": "door"})
 	kit.Dial(t, n.MQTT, client.Options{Username: "door", Password: old}).Close()
@@ -41,7 +42,8 @@ func TestGeneratedSecrets(t *testing.T) {
 	for i := range devices {
 		fmt.Fprintln(&names, "device", i)
 	}
-	add := exec.Command(cluster.Binary(t), "user", "add", "--cluster", "--names-file", "-", "--admin-addr", n.Admin, "--admin-token", n.Token())
+	add := exec.Command(cluster.Binary(t), "user", "add", "--cluster", "--names-file",
+		"-", "--admin-addr", n.Admin, "--admin-token", n.Token())
 	add.Stdin = strings.NewReader(names.String())
 	out, err := add.Output()
 	printed, _ := csv.NewReader(strings.NewReader(string(out))).ReadAll()

@@ -16,18 +16,26 @@ func TestLimitsChangeWhileItRuns(t *testing.T) {
 	n := nodes[0]
 	before, old := get[admin.SettingList](n, "/v1/settings"), n.enter(mqtt.Connect{}, "a")
 	for setting, text := range map[string]string{
-		`"admin-token": "SECRET-SECRET-SECRET"`: "cannot be changed", `"mqtt-addr": ":1"`: "cannot be changed", `"max-inflght": 1`: "unknown",
-		`"max-inflight": 0`: "from 1 to 65535", `"max-inflight": null`: "want a number", `"max-queued-bytes": "1KiB"`: "less than max-packet-size",
+		`"admin-token": "SECRET-SECRET-SECRET"`: "cannot be changed",
+		`"mqtt-addr": ":1"`:                     "cannot be changed",
+		`"max-inflght": 1`:                      "unknown",
+		`"max-inflight": 0`:                     "from 1 to 65535",
+		`"max-inflight": null`:                  "want a number",
+		`"max-queued-bytes": "1KiB"`:            "less than max-packet-size",
 	} {
 		n.expect("PATCH /v1/settings", `{"max-subscriptions": 5, `+setting+"}", 400, text)
 	}
 	equal(t, "after refusals", get[admin.SettingList](n, "/v1/settings"), before)
 	after := decode[admin.SettingList](t, n.expect("PATCH /v1/settings",
-		`{"max-subscriptions": 1, "max-packet-size": "2KiB", "max-keep-alive": 0, "max-publish-bytes": 100000000}`, 200, ""))
-	equal(t, "outlives a restart", []bool{before.OutlivesRestart, after.OutlivesRestart, after.Settings["max-inflight"].OutlivesRestart}, []bool{true, false, true})
+		`{"max-subscriptions": 1, "max-packet-size": "2KiB", "max-keep-alive": 0, "max-publish-bytes": 100000000}`,
+		200, ""))
+	equal(t, "outlives a restart", []bool{
+		before.OutlivesRestart, after.OutlivesRestart, after.Settings["max-inflight"].OutlivesRestart,
+	}, []bool{true, false, true})
 	_, ack := n.knock(mqtt.Connect{})
 	equal(t, "a new client", []any{ack.MaximumPacketSize, ack.HasServerKeepAlive}, []any{uint32(2048), false})
-	old.Send(&mqtt.Publish{Topic: "large", Payload: make([]byte, 4096)}, &mqtt.Subscribe{PacketID: 2, Subscriptions: []mqtt.Subscription{{Filter: "b"}}})
+	old.Send(&mqtt.Publish{Topic: "large", Payload: make([]byte, 4096)},
+		&mqtt.Subscribe{PacketID: 2, Subscriptions: []mqtt.Subscription{{Filter: "b"}}})
 	equal(t, "an old client", next[*mqtt.Suback](t, old).Codes, []mqtt.ReasonCode{mqtt.QuotaExceeded})
 	c.Terminate(0)
 	equal(t, "the log has the secret", strings.Contains(n.Said(), "SECRET"), false)
@@ -58,7 +66,8 @@ func TestDrain(t *testing.T) {
 	if out := command(t, "drain", "--wait=0", "--rate=2", "--admin-addr", n.Admin); !strings.Contains(out, "drained") {
 		t.Error(out)
 	}
-	equal(t, "MQTT 5", *next[*mqtt.Disconnect](t, told), mqtt.Disconnect{Code: mqtt.UseAnotherServer, ServerReference: "one:1883"})
+	equal(t, "MQTT 5", *next[*mqtt.Disconnect](t, told),
+		mqtt.Disconnect{Code: mqtt.UseAnotherServer, ServerReference: "one:1883"})
 	equal(t, "another", next[*mqtt.Disconnect](t, small).Code, mqtt.UseAnotherServer)
 	if p, err := old.Next(); err == nil {
 		t.Errorf("MQTT 3 gets %v", p)
@@ -94,8 +103,10 @@ func TestCrowdedNodeOffloads(t *testing.T) {
 	nodes[0].Await("a warning", func() bool { return strings.Contains(nodes[0].Said(), "near a limit") })
 	extra := nodes[0].enter(mqtt.Connect{}) // nobody has clearly more room
 	nodes[1].expect("PATCH /v1/settings", `{"max-connections": 100}`, 200, "")
-	equal(t, "one too many", *next[*mqtt.Disconnect](t, extra), mqtt.Disconnect{Code: mqtt.UseAnotherServer, ServerReference: "one:1883"})
+	equal(t, "one too many", *next[*mqtt.Disconnect](t, extra),
+		mqtt.Disconnect{Code: mqtt.UseAnotherServer, ServerReference: "one:1883"})
 	_, ack := nodes[0].knock(mqtt.Connect{})
 	equal(t, "at CONNECT", []any{ack.Code, ack.ServerReference}, []any{mqtt.UseAnotherServer, "one:1883"})
-	equal(t, "who cannot be told stays", get[inspect.List[inspect.Client]](nodes[2], "/v1/clients?node=0&proto_ver=4").Meta.Count, 18)
+	equal(t, "who cannot be told stays",
+		get[inspect.List[inspect.Client]](nodes[2], "/v1/clients?node=0&proto_ver=4").Meta.Count, 18)
 }

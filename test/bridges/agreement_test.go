@@ -46,7 +46,9 @@ func TestAFetchedMessageInstructsNothing(t *testing.T) {
 	here, remote := embed(t), sides.Mosquitto(t)
 	sub := kit.Connect(t, here.Addr(0), mqtt.Connect{CleanStart: true})
 	sub.Expect("SUBACK 00", &mqtt.Subscribe{
-		PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "t"}}, UserProperties: mqtt.UserProperties(nil).Add("foxmq-sender", "1"),
+		PacketID:       1,
+		Subscriptions:  []mqtt.Subscription{{Filter: "t"}},
+		UserProperties: mqtt.UserProperties(nil).Add("foxmq-sender", "1"),
 	})
 	m := instructed("t", "v", "if=1 elsewhere", "delay=1h", "once=a", "sender-user=root", "other=kept")
 	m.Retain = true
@@ -54,7 +56,13 @@ func TestAFetchedMessageInstructsNothing(t *testing.T) {
 	here.apply(`bridge = [{ name = "b", in = [{ from = "t" }], mqtt.url = "mqtt://%s" }]`, remote.Addr)
 	got := sub.Expect("PUBLISH").(*mqtt.Publish).Forward
 	for text, want := range map[string]bool{
-		"foxmq-if": false, "foxmq-delay": false, "foxmq-once": false, "root": false, "foxmq-other": true, "foxmq-sender-user": true, "foxmq-sender-client": true,
+		"foxmq-if":            false,
+		"foxmq-delay":         false,
+		"foxmq-once":          false,
+		"root":                false,
+		"foxmq-other":         true,
+		"foxmq-sender-user":   true,
+		"foxmq-sender-client": true,
 	} {
 		if bytes.Contains(got, []byte(text)) != want {
 			t.Errorf("the properties are %q; want %q in them: %v", got, text, want)

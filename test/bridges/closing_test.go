@@ -36,7 +36,8 @@ func startClosingBroker(t *testing.T, rules, settings string) *closingBroker {
 			go b.serve(conn)
 		}
 	}()
-	b.apply("[[bridge]]\nname = 'b'\nretry-min = '20ms'\nretry-max = '100ms'\n%s\n[bridge.mqtt]\nurl = 'mqtt://%s'\n%s", rules, listener.Addr(), settings)
+	b.apply("[[bridge]]\nname = 'b'\nretry-min = '20ms'\nretry-max = '100ms'\n%s\n[bridge.mqtt]\nurl = 'mqtt://%s'\n%s",
+		rules, listener.Addr(), settings)
 	return b
 }
 
@@ -65,7 +66,9 @@ func (b *closingBroker) serve(conn net.Conn) {
 				return
 			}
 			answer(&mqtt.Suback{PacketID: p.PacketID, Codes: []mqtt.ReasonCode{mqtt.GrantedQoS1}})
-			answer(&mqtt.Publish{Topic: p.Subscriptions[0].Filter, Payload: []byte("hello"), Forward: []byte("\x08\x00\x00")})
+			answer(&mqtt.Publish{
+				Topic: p.Subscriptions[0].Filter, Payload: []byte("hello"), Forward: []byte("\x08\x00\x00"),
+			})
 		case *mqtt.Publish:
 			if b.refuses(p.Topic + string(p.Payload)) {
 				return
@@ -100,7 +103,8 @@ func TestMessageThatClosesTheConnectionIsSetAside(t *testing.T) {
 	for _, version := range []string{"5", "3.1.1"} {
 		for qos := range 2 {
 			t.Run(fmt.Sprint(version, " QoS ", qos), func(t *testing.T) {
-				b := startClosingBroker(t, fmt.Sprintf("out = [{ filter = '#', max-qos = %d }]", qos), fmt.Sprintf("version = %q", version))
+				b := startClosingBroker(t, fmt.Sprintf("out = [{ filter = '#', max-qos = %d }]", qos),
+					fmt.Sprintf("version = %q", version))
 				refused := b.listen("$foxmq/refused/#")
 				b.say("one", "first")
 				b.passes("first")
@@ -151,7 +155,9 @@ func TestFilterThatClosesTheConnectionWaitsAlone(t *testing.T) {
 	b := startClosingBroker(t, "in = [{ from = 'private' }, { from = 'public' }]", "")
 	public, private := b.listen("public"), b.listen("private")
 	b.expect(public, "public", "hello") // again on each connection, and without its empty response topic
-	b.await("b", "the cause", func(got *bridge.Bridge) bool { return strings.Contains(got.Problem, "filter private: ") })
+	b.await("b", "the cause", func(got *bridge.Bridge) bool {
+		return strings.Contains(got.Problem, "filter private: ")
+	})
 	b.open.Store(true)
 	b.expect(private, "private", "hello")
 	b.setsAside(0)

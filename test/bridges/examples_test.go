@@ -27,7 +27,8 @@ func TestExamples(t *testing.T) {
 	broker.Secure(filepath.Dir(s.write("secrets/webhook-key", "secret\n")))
 	s.check(os.Link(filepath.Join(s.Dir(), "secrets/cert.pem"), filepath.Join(s.Dir(), "secrets/ca.pem")))
 	text := strings.NewReplacer(
-		"localhost:9092", kafka.Addr, "localhost:3000", hook.Addr, "localhost:8884", broker.Addr, "localhost:6379", redis.Addr,
+		"localhost:9092", kafka.Addr, "localhost:3000", hook.Addr,
+		"localhost:8884", broker.Addr, "localhost:6379", redis.Addr,
 	).Replace(config.String())
 	if strings.Contains(text, "localhost") {
 		t.Fatal("an example names a server that this test does not run")

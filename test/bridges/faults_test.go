@@ -40,7 +40,13 @@ var kinds = map[string]func(*testing.T) kind{
 	"mqtt": func(t *testing.T) kind {
 		s := sides.Mosquitto(t)
 		ready := func() bool { return s.Subscribes("inbound") > 0 }
-		return kind{Server: s, table: fmt.Sprintf(`mqtt.url = "mqtt://%s"`, s.Addr), to: "{topic}", put: s.Put, ready: ready}
+		return kind{
+			Server: s,
+			table:  fmt.Sprintf(`mqtt.url = "mqtt://%s"`, s.Addr),
+			to:     "{topic}",
+			put:    s.Put,
+			ready:  ready,
+		}
 	},
 	"webhook": func(t *testing.T) kind {
 		s := sides.Webhook(t)
@@ -91,7 +97,9 @@ func TestFaults(t *testing.T) {
 			r.freezeOwner()
 			r.killAll()
 			r.settle()
-			r.await("tested", "the refused messages", func(b *bridge.Bridge) bool { return b.Refused == r.refused && len(b.Skipped) == 0 })
+			r.await("tested", "the refused messages", func(b *bridge.Bridge) bool {
+				return b.Refused == r.refused && len(b.Skipped) == 0
+			})
 		})
 	}
 }
@@ -145,7 +153,9 @@ func (r *trial) stopSide() {
 	r.phase()
 	r.Server.Stop()
 	r.phase()
-	r.await("tested", "the bridge to fail", func(b *bridge.Bridge) bool { return b.State == "failing" && b.LagMessages > 0 && b.LagSeconds > 0 })
+	r.await("tested", "the bridge to fail", func(b *bridge.Bridge) bool {
+		return b.State == "failing" && b.LagMessages > 0 && b.LagSeconds > 0
+	})
 	time.Sleep(sized(0, time.Minute))
 	r.Start()
 	r.settle()

@@ -47,16 +47,21 @@ func TestLongOutage(t *testing.T) {
 		end := total / 4 * (quarter + 1)
 		s.publish(end-total/4, end, func(n int) (string, string) { return "out/a", fmt.Sprintf("%0*d", size, n) })
 		b := s.await("hook", "all to be counted", lags(end))
-		kit.Await(t, "the disk to have what the list says", func() bool { return max(s.disk()-b.Bytes, b.Bytes-s.disk()) < 2<<20 })
+		kit.Await(t, "the disk to have what the list says", func() bool {
+			return max(s.disk()-b.Bytes, b.Bytes-s.disk()) < 2<<20
+		})
 		m := s.Metrics(owner)
 		memory = append(memory, m.Memory())
-		t.Logf("%d wait: backlog %d MiB, files %d MiB, owner's memory %.0f MiB", end, b.Bytes>>20, s.disk()>>20, m.Memory())
+		t.Logf("%d wait: backlog %d MiB, files %d MiB, owner's memory %.0f MiB",
+			end, b.Bytes>>20, s.disk()>>20, m.Memory())
 	}
 	if *full && memory[3] > 1.5*memory[0] {
 		t.Errorf("the owner's memory grew with the backlog: %.0f MiB", memory)
 	}
 	back.Store(true)
-	s.await("hook", "all to arrive in order", func(b *bridge.Bridge) bool { return idle(b) && next.Load() == int64(total) })
+	s.await("hook", "all to arrive in order", func(b *bridge.Bridge) bool {
+		return idle(b) && next.Load() == int64(total)
+	})
 	kit.Await(t, "the disk to be freed", func() bool { return s.disk() < 4<<20 })
 }
 
@@ -97,6 +102,7 @@ func TestKafkaRate(t *testing.T) {
 	bridged := rate(func() {
 		s.await("b", "all to be sent", func(b *bridge.Bridge) bool { return b.Sent >= publishers*each })
 	})
-	t.Logf("ordered without a bridge: %.0f msg/s; ordered and committed in Kafka: %.0f msg/s, %.0f%%", alone, bridged, 100*bridged/alone)
+	t.Logf("ordered without a bridge: %.0f msg/s; ordered and committed in Kafka: %.0f msg/s, %.0f%%",
+		alone, bridged, 100*bridged/alone)
 	kit.Await(t, "a consumer to have all", func() bool { return len(kafka.Read()) == publishers*each })
 }

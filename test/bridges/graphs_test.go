@@ -40,7 +40,8 @@ func (e embedded) call(method, path string, body any) (answer []byte) {
 	e.t.Helper()
 	text, _ := json.Marshal(body)
 	kit.Await(e.t, path, func() bool {
-		request, _ := http.NewRequestWithContext(e.t.Context(), method, "http://"+e.Server(0).Addr("admin").String()+path, bytes.NewReader(text))
+		request, _ := http.NewRequestWithContext(e.t.Context(), method,
+			"http://"+e.Server(0).Addr("admin").String()+path, bytes.NewReader(text))
 		request.Header = http.Header{"Authorization": {"Bearer " + embeddedToken}, "Content-Type": {"application/json"}}
 		response, err := http.DefaultClient.Do(request)
 		if err != nil {
@@ -190,7 +191,10 @@ func (g graph) start(t *testing.T) (addrs []string) {
 			configs[l.owner] += fmt.Sprintf("out = [{ filter = 't/#', to = 't/%s{#}' }]\n", *l.out)
 		}
 		if l.in != nil {
-			configs[l.owner] += fmt.Sprintf("in = [{ from = 't/#', to = 't/%s{#}' }, { from = 'hello', to = 'ready/%d' }]\n", *l.in, i)
+			configs[l.owner] += fmt.Sprintf(
+				"in = [{ from = 't/#', to = 't/%s{#}' }, { from = 'hello', to = 'ready/%d' }]\n",
+				*l.in, i,
+			)
 			ready[l.owner] = append(ready[l.owner], fmt.Sprintf("ready/%d=1", i))
 		}
 	}
@@ -227,7 +231,8 @@ func TestRandomGraphs(t *testing.T) {
 					g.spread(from, name, nil, -1, func(site int, topic string) { most[site][topic+"="+kind]++ })
 					if kind == "will" {
 						will := &mqtt.Will{Topic: "t/" + name, Payload: []byte(kind), QoS: 1}
-						kit.Dial(t, addrs[from], client.Options{Prepare: func(p *mqtt.Connect) { p.Will = will }}).Close()
+						kit.Dial(t, addrs[from],
+							client.Options{Prepare: func(p *mqtt.Connect) { p.Will = will }}).Close()
 					} else {
 						kit.Publish(t, w.Client, "t/"+name, kind, 1, kind == "retained" || kind == "")
 					}

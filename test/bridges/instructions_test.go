@@ -26,9 +26,13 @@ func TestARefusedInstructionIsSetAside(t *testing.T) {
 			return nil
 		}}}
 	})
-	here.apply(`bridge = [{ name = "b", key = "client", out = [{ filter = "#", to = "$foxmq/{topic}" }], mqtt.url = "mqtt://%s" }]`, there.Addr(0))
+	here.apply(
+		`bridge = [{ name = "b", key = "client", out = [{ filter = "#", to = "$foxmq/{topic}" }], mqtt.url = "mqtt://%s" }]`,
+		there.Addr(0),
+	)
 	w := watch(t, there.Addr(0), "#")
-	retain(t, watch(t, here.Addr(0), "none").Client, "first/a=winner", "first/a=loser", "delay/soon/a=malformed", "first/b=last")
+	retain(t, watch(t, here.Addr(0), "none").Client, "first/a=winner",
+		"first/a=loser", "delay/soon/a=malformed", "first/b=last")
 	w.once("a=winner", "b=last")
 	kit.Await(t, "two dead letters with their reasons", func() bool {
 		list := string(here.call(http.MethodGet, "/v1/bridges/refused", nil))

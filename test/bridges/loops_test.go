@@ -21,7 +21,8 @@ func TestRingOfClusters(t *testing.T) {
 	t.Parallel()
 	ring := []*site{start(t, 1), start(t, 1), start(t, 1)}
 	for i, s := range ring {
-		s.apply(`bridge = [{ name = "next", out = [{ filter = "#" }], mqtt.url = "mqtt://%s" }]`, ring[(i+1)%len(ring)].Nodes[0].MQTT)
+		s.apply(`bridge = [{ name = "next", out = [{ filter = "#" }], mqtt.url = "mqtt://%s" }]`,
+			ring[(i+1)%len(ring)].Nodes[0].MQTT)
 	}
 	first, last := ring[0], ring[2]
 	atFirst, atLast := first.listen("#"), last.listen("#")
@@ -41,7 +42,8 @@ func TestBothWaysOnOneTopic(t *testing.T) {
 		kit.Publish(t, broker.Client, "both/new", "theirs", 1, true)
 		next := s.listen("both/#")
 		s.expect(next, "both/kept", "ours")
-		s.apply(`bridge = [{ name = "b", out = [{ filter = "both/#" }], in = [{ from = "both/#" }], mqtt = { url = "mqtt://%s", version = %q } }]`,
+		s.apply(
+			`bridge = [{ name = "b", out = [{ filter = "both/#" }], in = [{ from = "both/#" }], mqtt = { url = "mqtt://%s", version = %q } }]`,
 			broker.Addr, version)
 		s.expect(next, "both/new", "theirs")
 		s.say("both/new", "out")
@@ -103,7 +105,10 @@ func TestClustersShareAStream(t *testing.T) {
 			t.Parallel()
 			a, b, server := embed(t), embed(t), settings(t)
 			for _, c := range []embedded{a, b} {
-				c.apply(`bridge = [{ name = "o", out = [{ filter = "t/#", to = "shared" }], %s }, { name = "i", in = [{ from = "shared" }], %[1]s }]`, server)
+				c.apply(
+					`bridge = [{ name = "o", out = [{ filter = "t/#", to = "shared" }], %s }, { name = "i", in = [{ from = "shared" }], %[1]s }]`,
+					server,
+				)
 			}
 			exchange(t, a, b, 0)
 		})
@@ -130,7 +135,8 @@ func TestMarksThatPublishersWrite(t *testing.T) {
 	here.await("t/ready=1")
 	send := func(c *client.Client, name string, properties []byte) error {
 		answer := make(chan error, 1)
-		err := c.Send(&mqtt.Publish{Topic: "t/" + name, Payload: []byte(name), QoS: 1, Forward: properties}, func(err error) { answer <- err })
+		err := c.Send(&mqtt.Publish{Topic: "t/" + name, Payload: []byte(name), QoS: 1, Forward: properties},
+			func(err error) { answer <- err })
 		if err != nil {
 			return err
 		}

@@ -54,7 +54,10 @@ func start(t *testing.T, nodes int, flags ...string) *site {
 
 func siteOf(t *testing.T, c *cluster.Cluster) *site {
 	s := &site{Cluster: c, t: t}
-	s.Nodes[0].Await("the level for bridges", func() bool { status, _ := s.Status(0); return status.Node.Level.Level >= 6 })
+	s.Nodes[0].Await("the level for bridges", func() bool {
+		status, _ := s.Status(0)
+		return status.Node.Level.Level >= 6
+	})
 	return s
 }
 
@@ -74,7 +77,8 @@ func (s *site) write(name, text string) string {
 
 // try runs foxmq bridge.
 func (s *site) try(args ...string) (string, error) {
-	cmd := exec.Command(cluster.Binary(s.t), append(append([]string{"bridge"}, args...), "--admin-addr", s.Nodes[s.at].Admin)...)
+	cmd := exec.Command(cluster.Binary(s.t),
+		append(append([]string{"bridge"}, args...), "--admin-addr", s.Nodes[s.at].Admin)...)
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
@@ -207,5 +211,7 @@ func arrives(t *testing.T, server sides.Server, target, payload string) {
 }
 
 func has(server sides.Server, target, payload string) bool {
-	return slices.ContainsFunc(server.Read(), func(g sides.Got) bool { return g.Target == target && g.Payload == payload })
+	return slices.ContainsFunc(server.Read(), func(g sides.Got) bool {
+		return g.Target == target && g.Payload == payload
+	})
 }

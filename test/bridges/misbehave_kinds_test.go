@@ -64,8 +64,12 @@ func (r *rowRun) mosquittoSide(v mqtt.Version, name string) otherSide {
 	s := sides.Mosquitto(r.t)
 	refusal := (&mqtt.Connack{Code: mqtt.BadUserNameOrPassword}).Append(nil, v)
 	return otherSide{
-		relay: s.Relay, version: v, arrived: payloadsAt(s), put: func(source, payload string) { s.Put(source, payload) },
-		settings: fmt.Sprintf(`mqtt = { url = "mqtt://%s", version = %q, client-id = "NAME", keep-alive = "2s", timeout = "1s", %s }`,
+		relay:   s.Relay,
+		version: v,
+		arrived: payloadsAt(s),
+		put:     func(source, payload string) { s.Put(source, payload) },
+		settings: fmt.Sprintf(
+			`mqtt = { url = "mqtt://%s", version = %q, client-id = "NAME", keep-alive = "2s", timeout = "1s", %s }`,
 			s.Addr, name, bridgeLogin),
 		revoke: func() { s.Misbehave(sides.Fault{At: oldPassword, Answer: string(refusal)}) },
 	}
@@ -93,9 +97,14 @@ func (r *rowRun) kafkaSide(transactions bool) otherSide {
 		id = `transactional-id = "NAME",`
 	}
 	return otherSide{
-		relay: s.Relay, kafka: s, exact: transactions, arrived: payloadsAt(s), put: func(source, payload string) { s.Put(source, payload) },
+		relay:   s.Relay,
+		kafka:   s,
+		exact:   transactions,
+		arrived: payloadsAt(s),
+		put:     func(source, payload string) { s.Put(source, payload) },
 		// Without compression the relay sees the payloads.
-		settings: fmt.Sprintf(`kafka = { brokers = [%q], transactions = %t, %s compression = "none", timeout = "2s", %s }`,
+		settings: fmt.Sprintf(
+			`kafka = { brokers = [%q], transactions = %t, %s compression = "none", timeout = "2s", %s }`,
 			s.Addr, transactions, id, bridgeLogin),
 		revoke: func() { password.Store(newPassword) },
 	}
@@ -106,7 +115,11 @@ func (r *rowRun) redisSide(mode string) otherSide {
 	s := r.redis
 	r.allow("on", ">"+oldPassword, "+@all", "allkeys", "allchannels")
 	return otherSide{
-		relay: s.Relay, redis: s, exact: mode == "streams", arrived: payloadsAt(s), put: func(source, payload string) { s.Put(source, payload) },
+		relay:    s.Relay,
+		redis:    s,
+		exact:    mode == "streams",
+		arrived:  payloadsAt(s),
+		put:      func(source, payload string) { s.Put(source, payload) },
 		settings: fmt.Sprintf(`redis = { server = %q, mode = %q, timeout = "1s", %s }`, s.Addr, mode, bridgeLogin),
 		revoke:   func() { r.allow("resetpass", ">"+newPassword) },
 	}
@@ -161,7 +174,8 @@ func (r *rowRun) webhookSide(batch bool) otherSide {
 	s := sides.Webhook(r.t)
 	return otherSide{
 		relay: s.Relay, arrived: payloadsAt(s),
-		settings: fmt.Sprintf(`webhook = { url = "http://%s", batch = %t, secret-headers.Authorization.file = "password", timeout = "1s" }`,
+		settings: fmt.Sprintf(
+			`webhook = { url = "http://%s", batch = %t, secret-headers.Authorization.file = "password", timeout = "1s" }`,
 			s.Addr, batch),
 		revoke: func() { s.Misbehave(sides.Fault{At: oldPassword, Answer: httpAnswer("401 Unauthorized")}) },
 	}

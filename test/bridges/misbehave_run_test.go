@@ -78,9 +78,11 @@ func runRow(t *testing.T, kind string, row misbehaviour) {
 func (r *rowRun) configure(bridges []string, sources ...string) {
 	var file strings.Builder
 	for _, name := range bridges {
-		fmt.Fprintf(&file, "[[bridge]]\nname = %q\nretry-min = \"50ms\"\nretry-max = \"200ms\"\n%s\n", name, strings.ReplaceAll(r.settings, "NAME", name))
+		fmt.Fprintf(&file, "[[bridge]]\nname = %q\nretry-min = \"50ms\"\nretry-max = \"200ms\"\n%s\n",
+			name, strings.ReplaceAll(r.settings, "NAME", name))
 		if name == "both" {
-			fmt.Fprintf(&file, `out = [{ filter = "out/#", to = "out" }, { filter = "odd", to = %q }]`+"\n", cmp.Or(r.row.target, "odd"))
+			fmt.Fprintf(&file, `out = [{ filter = "out/#", to = "out" }, { filter = "odd", to = %q }]`+"\n",
+				cmp.Or(r.row.target, "odd"))
 		}
 		if r.put != nil && !r.replies {
 			for _, source := range append(sources, name) {
@@ -147,7 +149,9 @@ func hitsOne(r *rowRun) {
 	r.round()
 	r.arrive()
 	end()
-	r.until("the one message to arrive or be set aside", func() bool { return slices.Contains(append(r.arrived(), r.aside.all()...), odd) })
+	r.until("the one message to arrive or be set aside", func() bool {
+		return slices.Contains(append(r.arrived(), r.aside.all()...), odd)
+	})
 	if r.row.target != sides.Refused {
 		r.next("sent-after", func(payload string) { r.send("odd", payload) })
 	}
@@ -183,7 +187,8 @@ func hitsSource(r *rowRun) {
 func (r *rowRun) send(topic, payload string) {
 	request := mqtt.Forwarded{ResponseTopic: "in/both"} // workers get nothing else
 	done := make(chan error, 1)
-	r.check(r.client.Send(&mqtt.Publish{Topic: topic, Payload: []byte(payload), QoS: 1, Forward: request.Append(nil)}, func(err error) { done <- err }))
+	r.check(r.client.Send(&mqtt.Publish{Topic: topic, Payload: []byte(payload), QoS: 1, Forward: request.Append(nil)},
+		func(err error) { done <- err }))
 	r.check(<-done)
 }
 
@@ -217,7 +222,8 @@ func (r *rowRun) probe(sources ...string) {
 			if r.put != nil {
 				r.put(source, payload)
 			}
-			return r.put == nil || kit.Comes(200*time.Millisecond, func() bool { return slices.Contains(r.received.all(), payload) })
+			return r.put == nil ||
+				kit.Comes(200*time.Millisecond, func() bool { return slices.Contains(r.received.all(), payload) })
 		})
 	}
 }
@@ -239,7 +245,9 @@ func (r *rowRun) arrive() {
 					first = append(first, payload)
 				}
 			}
-			wrong := slices.DeleteFunc(r.aside.all(), func(payload string) bool { return !slices.Contains(want, payload) })
+			wrong := slices.DeleteFunc(r.aside.all(), func(payload string) bool {
+				return !slices.Contains(want, payload)
+			})
 			if len(wrong) > 0 {
 				r.t.Fatalf("%q were set aside\n%s", wrong, r.run("", "list"))
 			}

@@ -50,48 +50,170 @@ const (
 var misbehaviours = []misbehaviour{
 	{name: "all/is away", kinds: allKinds, hits: hitsAll, fault: goesAway, cause: "connection refused"},
 	{name: "all/closes", kinds: allKinds, hits: hitsAll, fault: closesAt(""), cause: saysClosed},
-	{name: "all/closes at each message", kinds: allKinds, hits: hitsAllSent, fault: closesAt(anyMessage), cause: saysClosed},
+	{
+		name:  "all/closes at each message",
+		kinds: allKinds,
+		hits:  hitsAllSent,
+		fault: closesAt(anyMessage),
+		cause: saysClosed,
+	},
 	{name: "all/hangs", kinds: allKinds, hits: hitsAll, fault: hangsAt(""), cause: saysSilent},
 	{name: "all/answers nonsense", kinds: allKinds, hits: hitsAll, fault: answersNonsenseAt(""), cause: saysNonsense},
-	{name: "all/changes the password", kinds: allKinds, hits: hitsAll, fault: changesPassword, cause: "password|SASL_AUTHENTICATION_FAILED|401"},
+	{
+		name:  "all/changes the password",
+		kinds: allKinds,
+		hits:  hitsAll,
+		fault: changesPassword,
+		cause: "password|SASL_AUTHENTICATION_FAILED|401",
+	},
 	{name: "all/refuses", kinds: brokerKinds, hits: hitsAll, fault: refusesConnect, cause: "server unavailable"},
-	{name: "all/refuses", kinds: kafkaKinds, hits: hitsAllSent, fault: failsProduce("out", kerr.NotEnoughReplicas), cause: "NOT_ENOUGH_REPLICAS"},
+	{
+		name:  "all/refuses",
+		kinds: kafkaKinds,
+		hits:  hitsAllSent,
+		fault: failsProduce("out", kerr.NotEnoughReplicas),
+		cause: "NOT_ENOUGH_REPLICAS",
+	},
 	{name: "all/refuses", kinds: "streams requests", hits: hitsAllSent, fault: runsOutOfMemory, cause: "OOM"},
-	{name: "all/refuses", kinds: webhookKinds, hits: hitsAll, fault: answersHTTP(anyMessage, "503 Service Unavailable"), cause: "503"},
-	{name: "all/is over quota", kinds: "mqtt5", hits: hitsAllSent, fault: refusesPublish(anyMessage, mqtt.QuotaExceeded), cause: "quota exceeded"},
-	{name: "all/forbids", kinds: kafkaKinds, hits: hitsAllSent, fault: failsProduce("out", kerr.TopicAuthorizationFailed), cause: "AUTHORIZATION_FAILED"},
+	{
+		name:  "all/refuses",
+		kinds: webhookKinds,
+		hits:  hitsAll,
+		fault: answersHTTP(anyMessage, "503 Service Unavailable"),
+		cause: "503",
+	},
+	{
+		name:  "all/is over quota",
+		kinds: "mqtt5",
+		hits:  hitsAllSent,
+		fault: refusesPublish(anyMessage, mqtt.QuotaExceeded),
+		cause: "quota exceeded",
+	},
+	{
+		name:  "all/forbids",
+		kinds: kafkaKinds,
+		hits:  hitsAllSent,
+		fault: failsProduce("out", kerr.TopicAuthorizationFailed),
+		cause: "AUTHORIZATION_FAILED",
+	},
 	{name: "all/forbids", kinds: redisKinds, hits: hitsAllSent, fault: forbids("-xadd", "-publish"), cause: "NOPERM"},
-	{name: "all/forbids", kinds: webhookKinds, hits: hitsAllSent, fault: answersHTTP(anyMessage, "403 Forbidden"), cause: "403"},
+	{
+		name:  "all/forbids",
+		kinds: webhookKinds,
+		hits:  hitsAllSent,
+		fault: answersHTTP(anyMessage, "403 Forbidden"),
+		cause: "403",
+	},
 	{name: "all/loses the session", kinds: brokerKinds, hits: hitsSession, fault: losesSession},
 	{name: "all/loses the session", kinds: kafkaKinds, hits: hitsSession, fault: losesProducer},
 	{name: "all/loses the session", kinds: redisKinds, hits: hitsSession, fault: losesRedisState},
 
 	{
-		name: "one/refuses", kinds: "mqtt5 streams " + kafkaKinds + webhookKinds, hits: hitsOne, fault: noFault, target: sides.Refused,
-		cause: "not authorized|WRONGTYPE|INVALID_RECORD|422",
+		name:   "one/refuses",
+		kinds:  "mqtt5 streams " + kafkaKinds + webhookKinds,
+		hits:   hitsOne,
+		fault:  noFault,
+		target: sides.Refused,
+		cause:  "not authorized|WRONGTYPE|INVALID_RECORD|422",
 	},
-	{name: "one/refuses for now", kinds: "mqtt5", hits: hitsOne, fault: refusesPublish(oneMessage, mqtt.QuotaExceeded), cause: "quota exceeded"},
-	{name: "one/refuses for now", kinds: webhookKinds, hits: hitsOne, fault: answersHTTP(oneMessage, "500 Internal Server Error"), cause: "500"},
-	{name: "one/is too large", kinds: "mqtt5", hits: hitsOne, fault: refusesPublish(oneMessage, mqtt.PacketTooLarge), cause: "too large"},
-	{name: "one/forbids", kinds: "mqtt5", hits: hitsOne, fault: disconnects(mqtt.NotAuthorized), cause: "not authorized"},
-	{name: "one/forbids", kinds: kafkaKinds, hits: hitsOne, fault: failsProduce("odd", kerr.TopicAuthorizationFailed), cause: "AUTHORIZATION_FAILED"},
-	{name: "one/forbids", kinds: "streams", hits: hitsOne, fault: forbids("resetkeys", "%R~*", "~out", "~foxmq-*"), cause: "NOPERM"},
-	{name: "one/forbids", kinds: "channels", hits: hitsOne, fault: forbids("resetchannels", "&out", "&both"), cause: "NOPERM"},
-	{name: "one/forbids", kinds: webhookKinds, hits: hitsOne, fault: answersHTTP(oneMessage, "403 Forbidden"), cause: "403"},
+	{
+		name:  "one/refuses for now",
+		kinds: "mqtt5",
+		hits:  hitsOne,
+		fault: refusesPublish(oneMessage, mqtt.QuotaExceeded),
+		cause: "quota exceeded",
+	},
+	{
+		name:  "one/refuses for now",
+		kinds: webhookKinds,
+		hits:  hitsOne,
+		fault: answersHTTP(oneMessage, "500 Internal Server Error"),
+		cause: "500",
+	},
+	{
+		name:  "one/is too large",
+		kinds: "mqtt5",
+		hits:  hitsOne,
+		fault: refusesPublish(oneMessage, mqtt.PacketTooLarge),
+		cause: "too large",
+	},
+	{
+		name:  "one/forbids",
+		kinds: "mqtt5",
+		hits:  hitsOne,
+		fault: disconnects(mqtt.NotAuthorized),
+		cause: "not authorized",
+	},
+	{
+		name:  "one/forbids",
+		kinds: kafkaKinds,
+		hits:  hitsOne,
+		fault: failsProduce("odd", kerr.TopicAuthorizationFailed),
+		cause: "AUTHORIZATION_FAILED",
+	},
+	{
+		name:  "one/forbids",
+		kinds: "streams",
+		hits:  hitsOne,
+		fault: forbids("resetkeys", "%R~*", "~out", "~foxmq-*"),
+		cause: "NOPERM",
+	},
+	{
+		name:  "one/forbids",
+		kinds: "channels",
+		hits:  hitsOne,
+		fault: forbids("resetchannels", "&out", "&both"),
+		cause: "NOPERM",
+	},
+	{
+		name:  "one/forbids",
+		kinds: webhookKinds,
+		hits:  hitsOne,
+		fault: answersHTTP(oneMessage, "403 Forbidden"),
+		cause: "403",
+	},
 	{name: "one/lacks the topic", kinds: kafkaKinds, hits: hitsOne, fault: hidesTopic("odd"), cause: "UNKNOWN_TOPIC"},
 	{name: "one/closes", kinds: allKinds, hits: hitsOne, fault: closesAt(oneMessage), cause: saysClosed},
 	{name: "one/hangs", kinds: allKinds, hits: hitsOne, fault: hangsAt(oneMessage), cause: saysSilent},
-	{name: "one/answers nonsense", kinds: allKinds, hits: hitsOne, fault: answersNonsenseAt(oneMessage), cause: saysNonsense},
-	{name: "one/is too large", kinds: "streams", hits: hitsOne, fault: limitsLength, padding: 1 << 20, cause: saysClosed + "|bulk length"},
 	{
-		name: "one/delivers too much", kinds: brokerKinds + kafkaKinds + "streams channels", hits: hitsOneReceived, cause: "large|bytes",
+		name:  "one/answers nonsense",
+		kinds: allKinds,
+		hits:  hitsOne,
+		fault: answersNonsenseAt(oneMessage),
+		cause: saysNonsense,
+	},
+	{
+		name:    "one/is too large",
+		kinds:   "streams",
+		hits:    hitsOne,
+		fault:   limitsLength,
+		padding: 1 << 20,
+		cause:   saysClosed + "|bulk length",
+	},
+	{
+		name:  "one/delivers too much",
+		kinds: brokerKinds + kafkaKinds + "streams channels",
+		hits:  hitsOneReceived,
+		cause: "large|bytes",
 		flags: []string{"--max-packet-size", "65536"},
 	},
 
 	{name: "source/refuses", kinds: brokerKinds, hits: hitsSource, fault: refusesFilter, cause: oneSource},
 	{name: "source/refuses", kinds: kafkaKinds, hits: hitsSource, fault: hidesTopic(oneSource), cause: oneSource},
-	{name: "source/refuses", kinds: "streams", hits: hitsSource, fault: forbids("resetkeys", "~out", "~both", "~foxmq-*"), cause: oneSource},
-	{name: "source/refuses", kinds: "channels", hits: hitsSource, fault: forbids("resetchannels", "&out", "&both"), cause: oneSource},
+	{
+		name:  "source/refuses",
+		kinds: "streams",
+		hits:  hitsSource,
+		fault: forbids("resetkeys", "~out", "~both", "~foxmq-*"),
+		cause: oneSource,
+	},
+	{
+		name:  "source/refuses",
+		kinds: "channels",
+		hits:  hitsSource,
+		fault: forbids("resetchannels", "&out", "&both"),
+		cause: oneSource,
+	},
 }
 
 // TestMisbehavingSides runs every kind of bridge against a side that misbehaves for all messages,
@@ -152,7 +274,9 @@ func answersHTTP(at, status string) rowFault {
 
 func refusesConnect(r *rowRun) func() {
 	defer goesAway(r)()
-	return r.relay.Misbehave(sides.Fault{At: "MQTT", Answer: string((&mqtt.Connack{Code: mqtt.ServerUnavailable}).Append(nil, r.version))})
+	return r.relay.Misbehave(sides.Fault{
+		At: "MQTT", Answer: string((&mqtt.Connack{Code: mqtt.ServerUnavailable}).Append(nil, r.version)),
+	})
 }
 
 // answerMQTT returns a fault that keeps MQTT packets containing the given text from the broker, and
@@ -198,7 +322,8 @@ func losesSession(r *rowRun) func() {
 
 func failsProduce(topic string, err *kerr.Error) rowFault {
 	return func(r *rowRun) func() {
-		return r.kafka.Cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: topic, Err: err, Count: -1}).Remove
+		return r.kafka.Cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: topic, Err: err, Count: -1}).
+			Remove
 	}
 }
 

@@ -40,7 +40,8 @@ func TestCommands(t *testing.T) {
 	s.apply("\ufeff"+strings.ReplaceAll(hookConfig, "\n", "\r\n"), hook.Addr, "")
 	s.run("unchanged hook", "apply", s.write("same.toml", s.run(hook.Addr, "config")))
 	s.fails("has no [[bridge]]", "apply", s.write("empty.toml", ""))
-	s.fails("--remove", "apply", s.write("other.toml", strings.Replace(fmt.Sprintf(hookConfig, hook.Addr, ""), "hook", "other", 1)))
+	s.fails("--remove", "apply",
+		s.write("other.toml", strings.Replace(fmt.Sprintf(hookConfig, hook.Addr, ""), "hook", "other", 1)))
 	s.fails("wrong.toml:6: ", "apply", s.write("wrong.toml", fmt.Sprintf(hookConfig, hook.Addr, "batch-size = 0")))
 	s.fails("no such bridge", "pause", "../nothing")
 	s.fails("the stream ends", "skip", "hook", "--to", "99999999")
@@ -77,11 +78,13 @@ func TestOnlyTheFailingKeyWaits(t *testing.T) {
 		return b.LagMessages == 2 && strings.Contains(b.Problem, "429") && b.Refused == 1
 	})
 	m := s.Metrics(0)
-	if has(hook, "stuck", "200") || m[`bridge_lag_messages{bridge="hook"}`] != 2 || m[`bridge_lag_seconds{bridge="hook"}`] <= 0 {
+	if has(hook, "stuck", "200") || m[`bridge_lag_messages{bridge="hook"}`] != 2 ||
+		m[`bridge_lag_seconds{bridge="hook"}`] <= 0 {
 		t.Errorf("the webhook got %v; metrics: %v", hook.Read(), m)
 	}
 	p := s.listen("$foxmq/refused/hook/+")()
-	if string(p.Payload) != "410" || !bytes.Contains(p.Forward, []byte(http.StatusText(http.StatusGone))) || !bytes.Contains(p.Forward, []byte("out/other")) {
+	if string(p.Payload) != "410" || !bytes.Contains(p.Forward, []byte(http.StatusText(http.StatusGone))) ||
+		!bytes.Contains(p.Forward, []byte("out/other")) {
 		t.Errorf("set aside: %q with %q", p.Payload, p.Forward)
 	}
 	s.run("", "skip", "hook")
@@ -92,9 +95,13 @@ func TestOnlyTheFailingKeyWaits(t *testing.T) {
 
 func TestARefusedMessageKeepsItsPermissions(t *testing.T) {
 	t.Parallel()
-	s, hook := siteOf(t, cluster.New(t, cluster.Config{Nodes: 1, Flags: []string{"--keep-stream", "1h"}, Files: map[string]string{
-		"permissions.toml": "[permissions.'*']\ntopic = [{filter = 'out/secret', allowed = ['publish']}]",
-	}})), sides.Webhook(t)
+	s, hook := siteOf(t, cluster.New(t, cluster.Config{
+		Nodes: 1,
+		Flags: []string{"--keep-stream", "1h"},
+		Files: map[string]string{
+			"permissions.toml": "[permissions.'*']\ntopic = [{filter = 'out/secret', allowed = ['publish']}]",
+		},
+	})), sides.Webhook(t)
 	hook.Answer(func(sides.Got) int { return http.StatusGone })
 	s.apply(hookConfig, hook.Addr, "")
 	live := s.listen("$foxmq/refused/#")
@@ -106,7 +113,9 @@ func TestARefusedMessageKeepsItsPermissions(t *testing.T) {
 		t.Errorf("got %q live and %q from the store", a, b)
 	}
 	receipts := make(chan bool, 100) // whether each has the secret
-	c := kit.Dial(t, s.Nodes[0].MQTT, client.Options{OnMessage: func(p *mqtt.Publish) { receipts <- bytes.Contains(p.Payload, []byte("secret")) }})
+	c := kit.Dial(t, s.Nodes[0].MQTT, client.Options{OnMessage: func(p *mqtt.Publish) {
+		receipts <- bytes.Contains(p.Payload, []byte("secret"))
+	}})
 	for index, granted := 1, 0; granted < 2; index++ { // out/open and its copy
 		if index > 1000 {
 			t.Fatalf("got %d receipts", granted)
@@ -154,7 +163,9 @@ func TestAMissingKafkaTopicSparesOthers(t *testing.T) {
 	s.say("late", "1", "2")
 	s.say("there", "a")
 	arrives(t, kafka, "there", "a")
-	s.await("b", "the cause", func(b *bridge.Bridge) bool { return strings.Contains(b.Problem, "topic late") && b.LagMessages == 2 })
+	s.await("b", "the cause", func(b *bridge.Bridge) bool {
+		return strings.Contains(b.Problem, "topic late") && b.LagMessages == 2
+	})
 	s.apply(config, "", kafka.Addr, "40s") // a new owner reads from the first message on
 	s.say("late", "3")
 	s.say("there", "b")
@@ -194,7 +205,9 @@ func TestOldestGoAtTheLimit(t *testing.T) {
 	s.say("out/a", "oldest")
 	s.publish(0, 100, func(int) (string, string) { return "out/a", bulk })
 	s.say("out/a", "newest")
-	b := s.await("hook", "the backlog to shrink", func(b *bridge.Bridge) bool { return len(b.Skipped) == 1 && b.Bytes <= b.Limit })
+	b := s.await("hook", "the backlog to shrink", func(b *bridge.Bridge) bool {
+		return len(b.Skipped) == 1 && b.Bytes <= b.Limit
+	})
 	s.run(fmt.Sprintf("skipped the indexes %d to %d (limit)", b.Skipped[0].First, b.Skipped[0].Last), "list")
 	s.run("node 0 cannot take it", "list")
 	s.awaitLog(0, "exceeds half of its limit")
@@ -231,12 +244,16 @@ func TestPublishersAreRefusedAtTheLimit(t *testing.T) {
 	kit.Publish(t, c, "elsewhere", "passes", 1, false)
 	watchdog.Expect("PUBACK 97", instructed("out/a", "later", "delay=1h"))
 	watchdog.Expect("PUBACK 97", instructed("out/a", "new", "delay=0s", "timer=other"))
-	for _, m := range []*mqtt.Publish{instructed("out/a", "alarm", "delay=1h", "timer=w"), instructed("out/a", "", "cancel=w")} {
+	for _, m := range []*mqtt.Publish{
+		instructed("out/a", "alarm", "delay=1h", "timer=w"), instructed("out/a", "", "cancel=w"),
+	} {
 		if ack := watchdog.Expect("PUBACK", m).(*mqtt.Puback); ack.Code.Failed() {
 			t.Errorf("a watchdog is refused with %v", ack.Code)
 		}
 	}
-	s.await("hook", "all that was taken to wait", func(b *bridge.Bridge) bool { return b.Refusing && b.LagMessages == taken })
+	s.await("hook", "all that was taken to wait", func(b *bridge.Bridge) bool {
+		return b.Refusing && b.LagMessages == taken
+	})
 	hook.Start()
 	kit.Await(t, "room", takes)
 	kit.Await(t, "all that was taken", func() bool { return len(hook.Read()) >= taken })
@@ -330,7 +347,9 @@ func TestAFailingKeyBeforeAGapSparesOthers(t *testing.T) {
 	hook.Answer(func(sides.Got) int { return http.StatusOK })
 	arrives(t, hook, "stuck", "before")
 	arrives(t, hook, "stuck", "after")
-	s.await("hook", "the gap to be recorded", func(b *bridge.Bridge) bool { return idle(b) && len(b.Skipped) == 1 && b.Skipped[0].Cause == "gone" })
+	s.await("hook", "the gap to be recorded", func(b *bridge.Bridge) bool {
+		return idle(b) && len(b.Skipped) == 1 && b.Skipped[0].Cause == "gone"
+	})
 }
 
 func TestGapInsideTheBacklogIsSkipped(t *testing.T) {

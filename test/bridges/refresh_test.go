@@ -20,14 +20,19 @@ type house struct {
 
 func newHouse(t *testing.T, version, rules string, config ...string) house {
 	h := house{embed(t), sides.Mosquitto(t, config...)}
-	h.apply("[[bridge]]\nname = 'b'\nretry-max = '100ms'\n%s\nmqtt = { url = 'mqtt://%s', version = %q, client-id = 'b' }", rules, h.broker.Addr, version)
+	h.apply(
+		"[[bridge]]\nname = 'b'\nretry-max = '100ms'\n%s\nmqtt = { url = 'mqtt://%s', version = %q, client-id = 'b' }",
+		rules, h.broker.Addr, version,
+	)
 	return h
 }
 
 // cut returns when the bridge has noticed that the broker is away.
 func (h house) cut() {
 	h.broker.Stop()
-	kit.Await(h.t, "the bridge to fail", func() bool { return bytes.Contains(h.call(http.MethodGet, "/v1/bridges", nil), []byte("failing")) })
+	kit.Await(h.t, "the bridge to fail", func() bool {
+		return bytes.Contains(h.call(http.MethodGet, "/v1/bridges", nil), []byte("failing"))
+	})
 }
 
 func eachVersion(t *testing.T, test func(t *testing.T, version string)) {
@@ -41,7 +46,8 @@ func eachVersion(t *testing.T, test func(t *testing.T, version string)) {
 func TestRetainedMessagesAfterOutages(t *testing.T) {
 	eachVersion(t, func(t *testing.T, version string) {
 		h := newHouse(t, version, "in = [{ from = 'there/#', to = 'here/{#}', qos = 0 }]")
-		retain(t, h.broker.Client, "there/same=0", "there/changed=0", "there/gone/0=0", "there/gone/1=0", "there/gone/2=0", "there/gone/3=0")
+		retain(t, h.broker.Client, "there/same=0", "there/changed=0", "there/gone/0=0",
+			"there/gone/1=0", "there/gone/2=0", "there/gone/3=0")
 		for n, outage := range []func(meanwhile func()){
 			func(meanwhile func()) { h.cut(); meanwhile(); h.broker.Start() },
 			func(meanwhile func()) { // the session is lost
@@ -52,10 +58,12 @@ func TestRetainedMessagesAfterOutages(t *testing.T) {
 			},
 			func(meanwhile func()) { h.broker.Stop(); h.Stop(0); meanwhile(); h.Restart(0) },
 		} {
-			watch(t, h.Addr(0), "#").await("here/gone/3=0", fmt.Sprint("here/changed=", n), fmt.Sprintf("here/gone/%d=0", n), "here/same=0")
+			watch(t, h.Addr(0), "#").await("here/gone/3=0", fmt.Sprint("here/changed=", n),
+				fmt.Sprintf("here/gone/%d=0", n), "here/same=0")
 			var w *watcher
 			outage(func() {
-				retain(t, h.broker.Client, fmt.Sprint("there/changed=", n+1), fmt.Sprintf("there/new/%d=x", n), fmt.Sprintf("there/gone/%d=", n))
+				retain(t, h.broker.Client, fmt.Sprint("there/changed=", n+1),
+					fmt.Sprintf("there/new/%d=x", n), fmt.Sprintf("there/gone/%d=", n))
 				if n < 2 {
 					w = watchNews(t, h.Addr(0))
 				}
@@ -135,7 +143,8 @@ func TestBothWaysAgreeAfterAnOutage(t *testing.T) {
 // Mosquitto drops the part of its store that exceeds its window and queue.
 func TestAValueThatWasNotSentIsNotDeleted(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, "3.1.1", "in = [{ from = 'v/#' }, { from = 'single' }]", "max_inflight_messages 2", "max_queued_messages 2")
+	h := newHouse(t, "3.1.1", "in = [{ from = 'v/#' }, { from = 'single' }]",
+		"max_inflight_messages 2", "max_queued_messages 2")
 	h.settle("single=0")
 	w := watch(t, h.Addr(0), "#")
 	for n := range 10 {
@@ -179,7 +188,8 @@ func TestLongTopicsDoNotStopDeletions(t *testing.T) {
 	publisher := kit.Dial(t, there.Addr(0), client.Options{})
 	retainAll := func(value string) {
 		for i := range 32 {
-			retain(t, publisher, fmt.Sprintf("v/a/%05000d=%s", i, value), fmt.Sprintf("v/b/%02d%s=%s", i, strings.Repeat("<", 506), value))
+			retain(t, publisher, fmt.Sprintf("v/a/%05000d=%s", i, value),
+				fmt.Sprintf("v/b/%02d%s=%s", i, strings.Repeat("<", 506), value))
 		}
 		retain(t, publisher, "v/gone="+value)
 	}

@@ -84,8 +84,15 @@ func TestRefusedMessagesAreSentAgainAsTheyWere(t *testing.T) {
 	]`, hook.addr, other.Addr)
 	local, inner := s.listen("#"), s.listen("$foxmq/#")
 	c := kit.Dial(t, s.Nodes[0].MQTT, client.Options{ClientID: "alice"})
-	f := mqtt.Forwarded{ContentType: "text/x", CorrelationData: []byte{0xff}, UserProperties: mqtt.UserProperties{}.Add("foxmq-topic", "forged")}
-	for _, p := range []*mqtt.Publish{{Topic: "out/a", Payload: []byte("first"), QoS: 2, Retain: true, Forward: f.Append(nil)}, {Topic: "out/b", QoS: 1}} {
+	f := mqtt.Forwarded{
+		ContentType:     "text/x",
+		CorrelationData: []byte{0xff},
+		UserProperties:  mqtt.UserProperties{}.Add("foxmq-topic", "forged"),
+	}
+	for _, p := range []*mqtt.Publish{
+		{Topic: "out/a", Payload: []byte("first"), QoS: 2, Retain: true, Forward: f.Append(nil)},
+		{Topic: "out/b", QoS: 1},
+	} {
 		s.check(c.Send(p, func(error) {}))
 		s.check(c.Flush(kit.Context(t)))
 		s.expect(local, p.Topic, string(p.Payload))
@@ -93,7 +100,9 @@ func TestRefusedMessagesAreSentAgainAsTheyWere(t *testing.T) {
 	c.Disconnect()
 	refused := hook.take(t, 3)
 	s.refusals(3)
-	s.await("hook", "the last reason", func(b *bridge.Bridge) bool { return idle(b) && b.Refused == 3 && b.LastRefusal != "" })
+	s.await("hook", "the last reason", func(b *bridge.Bridge) bool {
+		return idle(b) && b.Refused == 3 && b.LastRefusal != ""
+	})
 	s.run("hook: last set aside: ", "list")
 	s.run(`out/a                refused: HTTP 400 Bad Request: "about first"`, "refused", "list", "hook")
 
@@ -187,7 +196,8 @@ func TestWhatCameInIsPublishedAfterAll(t *testing.T) {
 	s, redis := start(t, 1, "--max-packet-size", "200000"), sides.Redis(t)
 	next, large := s.listen("#"), strings.Repeat("x", 100_000)
 	for _, entry := range [][2]string{{"$a", large}, {"wild/#", "wild"}, {"big", large + large + large}} {
-		s.check(redis.Client.Do(t.Context(), "XADD", "stream", "*", "mqtt-topic", entry[0], "payload", entry[1], "colour", "teal").Err())
+		s.check(redis.Client.Do(t.Context(), "XADD", "stream", "*", "mqtt-topic", entry[0],
+			"payload", entry[1], "colour", "teal").Err())
 	}
 	const config = `bridge = [{ name = "b", in = [{ from = "stream", to = %q }], redis.server = %q }]`
 	s.apply(config, "{topic}", redis.Addr)
@@ -196,7 +206,8 @@ func TestWhatCameInIsPublishedAfterAll(t *testing.T) {
 	s.apply(config, "in/{topic}", redis.Addr)
 	s.fails("sent again: 1", "refused", "resend", "b", "--all")
 	p := next()
-	if p.Topic != "in/$a" || string(p.Payload) != large || !bytes.Contains(p.Forward, []byte("teal")) || bytes.Contains(p.Forward, []byte("reason")) {
+	if p.Topic != "in/$a" || string(p.Payload) != large || !bytes.Contains(p.Forward, []byte("teal")) ||
+		bytes.Contains(p.Forward, []byte("reason")) {
 		t.Errorf("got %d bytes on %s with %q", len(p.Payload), p.Topic, p.Forward)
 	}
 	s.apply("")
@@ -223,8 +234,13 @@ func TestAViewerSeesNoPayloadThatIsQuoted(t *testing.T) {
 		return strings.Contains(b.Problem, "PAYLOAD") && strings.Contains(b.LastRefusal, "PAYLOAD")
 	})
 	for path, want := range map[string]string{
-		"/v1/bridges": "HTTP 500", "/v1/bridges/refused": "HTTP 400", "/status": "HTTP 500", "/v1/problems": "HTTP 500", "/v1/nodes": "HTTP 500",
-		"/metrics": "bridge_failing", "/v1/retained?filter=$foxmq/%23": "refused/hook",
+		"/v1/bridges":                    "HTTP 500",
+		"/v1/bridges/refused":            "HTTP 400",
+		"/status":                        "HTTP 500",
+		"/v1/problems":                   "HTTP 500",
+		"/v1/nodes":                      "HTTP 500",
+		"/metrics":                       "bridge_failing",
+		"/v1/retained?filter=$foxmq/%23": "refused/hook",
 	} {
 		kit.Await(t, want+" at "+path, func() bool {
 			_, answer := node.Request(viewer, http.MethodGet, path, nil)

@@ -122,8 +122,19 @@ func (a *adder) add(ctx context.Context) bool {
 // condition has failed.
 func (a *adder) replace(ctx context.Context, old *count) error {
 	a.attempts++
-	f := mqtt.Forwarded{UserProperties: mqtt.UserProperties{}.Add("foxmq-if", old.condition).Add("foxmq-once", strconv.Itoa(a.attempts))}
-	p := mqtt.Publish{Topic: "counter", Payload: []byte(strconv.Itoa(old.value + 1)), QoS: 1, Retain: true, Forward: f.Append(nil)}
+	f := mqtt.Forwarded{
+		UserProperties: mqtt.UserProperties{}.Add("foxmq-if", old.condition).Add(
+			"foxmq-once",
+			strconv.Itoa(a.attempts),
+		),
+	}
+	p := mqtt.Publish{
+		Topic:   "counter",
+		Payload: []byte(strconv.Itoa(old.value + 1)),
+		QoS:     1,
+		Retain:  true,
+		Forward: f.Append(nil),
+	}
 	for ; a.reconnect(ctx); a.resent.Add(1) {
 		answered := make(chan error, 1)
 		err := a.conn.Send(&p, func(err error) { answered <- err })
@@ -168,7 +179,10 @@ func (a *adder) connect(ctx context.Context) error {
 	}
 	context.AfterFunc(ctx, conn.Close)
 	snapshot := mqtt.UserProperties{}.Add("foxmq-snapshot", "1")
-	if err := conn.SubscribeTo(ctx, &mqtt.Subscribe{Subscriptions: []mqtt.Subscription{{Filter: "counter"}}, UserProperties: snapshot}); err != nil {
+	if err := conn.SubscribeTo(ctx,
+		&mqtt.Subscribe{
+			Subscriptions: []mqtt.Subscription{{Filter: "counter"}}, UserProperties: snapshot,
+		}); err != nil {
 		conn.Close()
 		return err
 	}

@@ -22,8 +22,9 @@ import (
 var (
 	chaosSeed    = flag.Uint64("seed", 0, "what everything random is drawn from; 0: FOXMQ_SEED")
 	chaosMinutes = flag.Float64("minutes", 1, "for how long random faults happen")
-	chaosWait    = flag.Duration("wait", 0, "how much longer than the node timeout work may wait; 0: that is only reported")
-	chaosFaults  = flag.String("faults", "", "the kinds of random faults; default: all that this machine allows")
+	chaosWait    = flag.Duration("wait", 0,
+		"how much longer than the node timeout work may wait; 0: that is only reported")
+	chaosFaults = flag.String("faults", "", "the kinds of random faults; default: all that this machine allows")
 )
 
 // Faults drawn from a seed befall the nodes one after the other, each when all nodes are ready

@@ -23,7 +23,8 @@ func TestRollingRestart(t *testing.T) {
 			s.AwaitProgress()
 		}
 		if r := s.Finish(); r.Refused > 0 || r.Count(verdict.TwiceAfter) > 0 {
-			t.Errorf("%d publishes were refused, %d messages at QoS 2 came twice", r.Refused, r.Count(verdict.TwiceAfter))
+			t.Errorf("%d publishes were refused, %d messages at QoS 2 came twice",
+				r.Refused, r.Count(verdict.TwiceAfter))
 		}
 	})
 }

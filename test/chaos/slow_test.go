@@ -51,7 +51,9 @@ func deaf(t *testing.T, addr, id string, qos byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := p.Send(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "flood", QoS: qos}}}); err != nil {
+	if err := p.Send(
+		&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "flood", QoS: qos}}},
+	); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -20,7 +20,9 @@ func TestBrokenDiskHoldsUpNobody(t *testing.T) {
 	if err := trial.CanMount(t); err != nil {
 		t.Skip(err)
 	}
-	s := trial.Start(t, trial.Config{Config: cluster.Config{Seed: seed(), Flags: []string{"--node-timeout", "2s"}}, Disks: true, Work: true})
+	s := trial.Start(t, trial.Config{
+		Config: cluster.Config{Seed: seed(), Flags: []string{"--node-timeout", "2s"}}, Disks: true, Work: true,
+	})
 	for _, kind := range trial.DiskKinds {
 		s.AwaitWork()
 		node := bridgeOwner(t, s)
@@ -63,7 +65,8 @@ func expectNoDrain(t *testing.T, n *cluster.Node) {
 	if err == nil || !strings.Contains(string(out), "cannot tell the cluster") {
 		t.Errorf("foxmq drain: %v\n%s", err, out)
 	}
-	if out, err := exec.Command(cluster.Binary(t), "drain", "--undo", "--admin-addr", n.Admin).CombinedOutput(); err != nil {
+	if out, err := exec.Command(cluster.Binary(t), "drain", "--undo",
+		"--admin-addr", n.Admin).CombinedOutput(); err != nil {
 		t.Fatalf("foxmq drain --undo: %v\n%s", err, out)
 	}
 }
@@ -89,7 +92,9 @@ func expectRefused(t *testing.T, n *cluster.Node) {
 // when it is back.
 func TestQuorumTimeout(t *testing.T) {
 	const node = 3
-	c := cluster.New(t, cluster.Config{Nodes: nodes, Behind: true, Seed: seed(), Flags: []string{"--quorum-timeout", "2s"}})
+	c := cluster.New(t, cluster.Config{
+		Nodes: nodes, Behind: true, Seed: seed(), Flags: []string{"--quorum-timeout", "2s"},
+	})
 	guest := kit.Dial(t, c.Nodes[node].MQTT, client.Options{})
 	c.Network.Partition(node)
 	awaitClosed(t, guest)

@@ -19,7 +19,9 @@ func TestBadNetwork(t *testing.T) {
 		{"doubled", func(n *cluster.Network) { n.SetAll(cluster.Link{Duplicate: 0.5, Jitter: 5 * time.Millisecond}) }},
 		{"one way", func(n *cluster.Network) { n.Set(0, 1, cluster.Link{Cut: true}) }},
 		{"all of it", func(n *cluster.Network) {
-			n.SetAll(cluster.Link{Loss: 0.05, Duplicate: 0.05, Delay: 10 * time.Millisecond, Jitter: 20 * time.Millisecond})
+			n.SetAll(cluster.Link{
+				Loss: 0.05, Duplicate: 0.05, Delay: 10 * time.Millisecond, Jitter: 20 * time.Millisecond,
+			})
 			n.Set(2, 3, cluster.Link{Cut: true})
 		}},
 	} {

@@ -40,7 +40,8 @@ var build = sync.OnceValues(func() (string, error) {
 // compile builds foxmq from the module in the given directory, with these build flags and those in
 // $FOXMQ_BUILD, such as -race.
 func compile(module, bin string, flags ...string) error {
-	_, err := output(module, "go", slices.Concat([]string{"build", "-o", bin}, flags, strings.Fields(os.Getenv("FOXMQ_BUILD")), []string{daemon})...)
+	_, err := output(module, "go", slices.Concat([]string{"build", "-o", bin}, flags,
+		strings.Fields(os.Getenv("FOXMQ_BUILD")), []string{daemon})...)
 	return err
 }
 
@@ -74,13 +75,15 @@ var binaries = sync.OnceValues(func() (string, error) {
 // touchSources visits the daemon's sources, so that Go's test cache notices when they change. The
 // cache only knows the files that a test imports or opens, not those of a program that it runs.
 func touchSources() error {
-	out, err := output("", "go", "list", "-f", `{{.Dir}}{{range .GoFiles}}{{"\n"}}{{.}}{{end}}`, "github.com/foxmq/foxmq")
+	out, err := output("", "go", "list", "-f", `{{.Dir}}{{range .GoFiles}}{{"\n"}}{{.}}{{end}}`,
+		"github.com/foxmq/foxmq")
 	if err != nil {
 		return err
 	}
 	lines := strings.Split(strings.TrimSpace(out), "\n") // the module's directory, then the root package's files
 	for _, name := range append(lines[1:], "cmd", "internal", "go.mod", "go.sum") {
-		err := filepath.WalkDir(filepath.Join(lines[0], name), func(_ string, _ fs.DirEntry, err error) error { return err })
+		err := filepath.WalkDir(filepath.Join(lines[0], name),
+			func(_ string, _ fs.DirEntry, err error) error { return err })
 		if err != nil {
 			return err
 		}

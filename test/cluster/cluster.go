@@ -152,7 +152,8 @@ func (c *Cluster) addr(port int) string {
 
 func (c *Cluster) writeAddressBook(ports []int) {
 	c.t.Helper()
-	args := append([]string{"address-book", "from-list", "--force", "--output-dir", c.dir}, container.Map(ports, c.addr)...)
+	args := append([]string{"address-book", "from-list", "--force", "--output-dir", c.dir},
+		container.Map(ports, c.addr)...)
 	if out, err := exec.Command(c.program(0).path(c.t), args...).CombinedOutput(); err != nil {
 		c.t.Fatalf("foxmq address-book: %v\n%s", err, out)
 	}

@@ -68,7 +68,9 @@ func newNetwork(t testing.TB, n int, seed uint64) *Network {
 		}
 		w.links = append(w.links, links)
 	}
-	w.private = container.Map(kit.FreePorts(t, n, "udp"), func(port int) *net.UDPAddr { return &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port} })
+	w.private = container.Map(kit.FreePorts(t, n, "udp"), func(port int) *net.UDPAddr {
+		return &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port}
+	})
 	for to := range w.public {
 		w.group.Go(func() { w.carry(to) })
 	}

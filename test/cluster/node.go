@@ -47,7 +47,11 @@ type Node struct {
 func NewNode(t testing.TB, dir string, p Program, flags ...string) *Node {
 	t.Helper()
 	n := &Node{
-		MQTT: kit.FreeAddr(t, "tcp"), Admin: kit.FreeAddr(t, "tcp"), t: t, program: p, log: filepath.Join(t.TempDir(), "log"),
+		MQTT:    kit.FreeAddr(t, "tcp"),
+		Admin:   kit.FreeAddr(t, "tcp"),
+		t:       t,
+		program: p,
+		log:     filepath.Join(t.TempDir(), "log"),
 	}
 	n.prepare(dir, flags...)
 	return n

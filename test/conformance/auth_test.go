@@ -18,7 +18,8 @@ const method = "SCRAM-SHA-256"
 func TestAuth(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 1)
-	printed, err := exec.Command(cluster.Binary(t), "user", "add", "alice", "--scram", "--generate-secret", "-O", c.Dir()+"/users.toml").Output()
+	printed, err := exec.Command(cluster.Binary(t), "user", "add", "alice", "--scram",
+		"--generate-secret", "-O", c.Dir()+"/users.toml").Output()
 	kit.Must(t, err)
 	secret := strings.TrimSpace(string(printed))
 	hangUp(t, c)
@@ -26,7 +27,9 @@ func TestAuth(t *testing.T) {
 		kit.Await(s, "the file to hold", func() bool { return s.tryAlice("wrong") == "CONNACK 86" })
 		// prove runs an exchange up to the proof, on a new connection if p is nil.
 		prove := func(p *peer, password string) (_ *peer, verify func(named string, signature []byte)) {
-			session, first, err := scram.Auth{User: "alice", Pass: password}.AsSha256Mechanism().Authenticate(t.Context(), "")
+			session, first, err := scram.Auth{User: "alice", Pass: password}.AsSha256Mechanism().Authenticate(
+				t.Context(), "",
+			)
 			kit.Must(t, err)
 			again := p != nil
 			if again {
@@ -85,11 +88,18 @@ func TestAuth(t *testing.T) {
 			p.send(packet)
 			p.gets("AUTH", "CONNACK "+want, "closed")
 		}
-		for _, bad := range []string{"", secret, "p=tls-unique,,n=alice,r=a", "n,a=root,n=alice,r=a", "n,,n=alice,r=" + strings.Repeat("a", 65_500)} {
+		for _, bad := range []string{
+			"", secret, "p=tls-unique,,n=alice,r=a", "n,a=root,n=alice,r=a",
+			"n,,n=alice,r=" + strings.Repeat("a", 65_500),
+		} {
 			s.connect(mqtt.Connect{AuthMethod: method, AuthData: []byte(bad)}).gets("CONNACK 86", "closed")
 		}
 		s.connect(mqtt.Connect{AuthMethod: method, AuthData: first, MaximumPacketSize: 50}).gets("CONNACK 95", "closed")
 		long := strings.Repeat("a", 65_000)
-		s.connect(mqtt.Connect{AuthMethod: method, AuthData: first, UserProperties: mqtt.UserProperties{}.Add(long, long).Add(long, long)}).gets("CONNACK 95", "closed")
+		s.connect(mqtt.Connect{
+			AuthMethod:     method,
+			AuthData:       first,
+			UserProperties: mqtt.UserProperties{}.Add(long, long).Add(long, long),
+		}).gets("CONNACK 95", "closed")
 	})
 }

@@ -41,7 +41,9 @@ var connectScripts = []script{
 		"1.5.4-3 3.1.3-2 3.1.3-4 3.1.3-5", "1.5.3-3 3.1.3-2 3.1.3-4 3.1.3-5",
 		inVersions(func(s *stage, v mqtt.Version) {
 			const letters = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
-			for _, id := range []string{"a", letters[:23], letters, strings.Repeat("x", 65535-100), "ü/#+$ 😀", "\ufeff"} {
+			for _, id := range []string{
+				"a", letters[:23], letters, strings.Repeat("x", 65535-100), "ü/#+$ 😀", "\ufeff",
+			} {
 				s.join(mqtt.Connect{Version: v, ClientID: "~" + id})
 			}
 		}),

@@ -72,7 +72,9 @@ var limitScripts = []script{
 		func(s *stage) {
 			for limit := 32; limit < 64; limit += 4 {
 				p := s.dialAt(s.node(), mqtt.V5, limit)
-				p.send(&mqtt.Connect{Version: mqtt.V5, ClientID: "~", MaximumPacketSize: uint32(limit), CleanStart: true})
+				p.send(&mqtt.Connect{
+					Version: mqtt.V5, ClientID: "~", MaximumPacketSize: uint32(limit), CleanStart: true,
+				})
 				p.accepted()
 				p.send(
 					&mqtt.Publish{Topic: "$SYS/~", QoS: 1, PacketID: 1},

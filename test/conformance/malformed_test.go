@@ -76,7 +76,8 @@ var samples = []sample{
 	{"connect", mqtt.V5, 0x10, []part{
 		words("MQTT"), hexa("05").flipped(level5Bits), hexa("ee").flipped(flags5),
 		hexa("00 3c").flipped(stranger8 + stranger8),
-		property("11 00 00 00 00 21 00 0a 26 00 01 61 00 01 62"), words("~"), property("18 00 00 00 05 01 01 03 00 01 61"),
+		property("11 00 00 00 00 21 00 0a 26 00 01 61 00 01 62"), words("~"),
+		property("18 00 00 00 05 01 01 03 00 01 61"),
 		words("will"), raw("gone"), words("user"), raw("secret"),
 	}},
 	{"connect", mqtt.V311, 0x10, []part{
@@ -88,7 +89,9 @@ var samples = []sample{
 		words("~/a"), hexa("00 07"), publishProperties, {kind: open, bytes: []byte("hi"), end: true},
 	}},
 	{"publish", mqtt.V311, 0x3d, []part{
-		{kind: str, bytes: []byte("~/a"), shorter: "served"}, hexa("00 07"), {kind: open, bytes: []byte("hi"), end: true},
+		{kind: str, bytes: []byte("~/a"), shorter: "served"},
+		hexa("00 07"),
+		{kind: open, bytes: []byte("hi"), end: true},
 	}},
 	{"puback", mqtt.V5, 0x40, ackParts},
 	{"pubrec", mqtt.V5, 0x50, ackParts},

@@ -33,8 +33,11 @@ func (s *spoiler) add(what, want string, b []byte) *broken {
 		want = "closed"
 	}
 	s.all = append(s.all, broken{
-		what: fmt.Sprintf("%s %v: %s", s.name, s.version, what), version: s.version, bytes: b, first: s.name == "connect",
-		want: want,
+		what:    fmt.Sprintf("%s %v: %s", s.name, s.version, what),
+		version: s.version,
+		bytes:   b,
+		first:   s.name == "connect",
+		want:    want,
 	})
 	return &s.all[len(s.all)-1]
 }
@@ -246,7 +249,9 @@ func misplaced() (all []broken) {
 			all = append(all, broken{what: what, version: v, bytes: p.Append(nil, v), want: "82"})
 		}
 		for first := range byte(16) {
-			all = append(all, broken{what: fmt.Sprintf("type 0 %v", v), version: v, bytes: []byte{first, 0}, want: "81"})
+			all = append(all, broken{
+				what: fmt.Sprintf("type 0 %v", v), version: v, bytes: []byte{first, 0}, want: "81",
+			})
 			if v != mqtt.V5 {
 				b := []byte{0xf0 | first, 0}
 				all = append(all, broken{what: fmt.Sprintf("type 15 %v", v), version: v, bytes: b, want: "81"})
@@ -255,11 +260,26 @@ func misplaced() (all []broken) {
 	}
 	return append(all,
 		broken{what: "AUTH without a method", version: mqtt.V5, bytes: unhex("f0 00"), want: "82"},
-		broken{what: "AUTH of no authentication", version: mqtt.V5, bytes: unhex("f0 06 19 04 15 00 01 61"), want: "82"},
+		broken{
+			what:    "AUTH of no authentication",
+			version: mqtt.V5,
+			bytes:   unhex("f0 06 19 04 15 00 01 61"),
+			want:    "82",
+		},
 		broken{what: "DUP at QoS 0", version: mqtt.V5, bytes: unhex("38 04 00 01 61 00"), want: "82"},
 		broken{what: "DUP at QoS 0", version: mqtt.V311, bytes: unhex("38 03 00 01 61"), want: "82"},
-		broken{what: "an expiry that CONNECT had not", version: mqtt.V5, bytes: unhex("e0 07 00 05 11 00 00 00 01"), want: "82"},
-		broken{what: "an alias that stands for nothing", version: mqtt.V5, bytes: unhex("30 06 00 00 03 23 00 05"), want: "82"},
+		broken{
+			what:    "an expiry that CONNECT had not",
+			version: mqtt.V5,
+			bytes:   unhex("e0 07 00 05 11 00 00 00 01"),
+			want:    "82",
+		},
+		broken{
+			what:    "an alias that stands for nothing",
+			version: mqtt.V5,
+			bytes:   unhex("30 06 00 00 03 23 00 05"),
+			want:    "82",
+		},
 		broken{what: "no topic and no alias", version: mqtt.V5, bytes: unhex("30 03 00 00 00"), want: "82"},
 		broken{what: "packet identifier 0", version: mqtt.V5, bytes: unhex("32 06 00 01 61 00 00 00"), want: "82"},
 		broken{what: "packet identifier 0", version: mqtt.V311, bytes: unhex("82 06 00 00 00 01 61 00"), want: "82"},

@@ -66,7 +66,9 @@ var propertyScripts = []script{
 	}},
 	{"a message's expiry is forwarded less the time it waited", "3.3.2-6", "", func(s *stage) {
 		sub, pub := s.subscriber(mqtt.V5, "~"), s.publisher(mqtt.V5)
-		pub.publishPacket(mqtt.Publish{Topic: "~", QoS: 1, HasExpiry: true, Expiry: 1000, Retain: true, Payload: []byte("x")})
+		pub.publishPacket(mqtt.Publish{
+			Topic: "~", QoS: 1, HasExpiry: true, Expiry: 1000, Retain: true, Payload: []byte("x"),
+		})
 		late := s.subscriber(mqtt.V5, "~")
 		for _, p := range []*peer{sub, late} {
 			p.message()
@@ -84,7 +86,9 @@ var propertyScripts = []script{
 	}},
 	{"what has expired is not sent", "3.3.2-5", "", func(s *stage) {
 		pub := s.publisher(mqtt.V5)
-		pub.publishPacket(mqtt.Publish{Topic: "~/r", QoS: 1, HasExpiry: true, Expiry: 1, Retain: true, Payload: []byte("x")})
+		pub.publishPacket(mqtt.Publish{
+			Topic: "~/r", QoS: 1, HasExpiry: true, Expiry: 1, Retain: true, Payload: []byte("x"),
+		})
 		slow := s.join(mqtt.Connect{ReceiveMaximum: 1})
 		slow.subscribe(mqtt.Subscription{Filter: "~/q", QoS: 1})
 		pub.publish("~/q", "first", 1)

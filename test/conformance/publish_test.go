@@ -106,7 +106,9 @@ var publishScripts = []script{
 			{1, "\xed\xa0\x80", 2, "PUBREC 99"},
 		} {
 			forward := []byte{1, c.format}
-			pub.send(&mqtt.Publish{Topic: "~", Payload: []byte(c.payload), QoS: c.qos, PacketID: pub.id(), Forward: forward})
+			pub.send(&mqtt.Publish{
+				Topic: "~", Payload: []byte(c.payload), QoS: c.qos, PacketID: pub.id(), Forward: forward,
+			})
 			pub.gets(c.answer)
 		}
 		s.receives(sub, `PUBLISH ~ "ü\x00" q1`, `PUBLISH ~ "\xff" q1`)

@@ -52,7 +52,10 @@ var connectCases = []connectCase{
 	{"will without its properties", mqtt.V5, "3.1.2-9", level5 + "06 00 00 00" + none, "81"},
 	{"will without its flag", mqtt.V5, "3.1.4-1", level5 + "02 00 00 00" + none + "00" + topicW + none, "81"},
 	{"will without its flag", mqtt.V311, "3.1.2-11", level4 + "02 00 00" + idA + topicW + none, ""},
-	{"will topic that is no text", mqtt.V5, "1.5.4-1 3.1.3-11", level5 + "06 00 00 00" + none + "00" + bad + none, "81"},
+	{
+		"will topic that is no text", mqtt.V5, "1.5.4-1 3.1.3-11",
+		level5 + "06 00 00 00" + none + "00" + bad + none, "81",
+	},
 	{"will topic that is no text", mqtt.V311, "1.5.3-1 3.1.3-10", level4 + "06 00 00" + idA + bad + none, ""},
 	{"will topic with a wildcard", mqtt.V5, "4.7.0-1", level5 + "06 00 00 00" + none + "00 00 01 23" + none, "90"},
 	{"will topic with a wildcard", mqtt.V311, "4.7.1-1", level4 + "06 00 00" + idA + "00 01 2b" + none, ""},

@@ -128,7 +128,9 @@ var refusePublishScripts = []script{
 		all := mqtt.UserProperties{}.Add("a", "b").Add("a", "b")
 		p := s.join(mqtt.Connect{UserProperties: all})
 		p.auto = false
-		p.send(&mqtt.Subscribe{PacketID: 1, UserProperties: all, Subscriptions: []mqtt.Subscription{{Filter: "~", QoS: 2}}})
+		p.send(&mqtt.Subscribe{
+			PacketID: 1, UserProperties: all, Subscriptions: []mqtt.Subscription{{Filter: "~", QoS: 2}},
+		})
 		p.gets("SUBACK 02")
 		p.send(&mqtt.Publish{Topic: "~", QoS: 2, PacketID: 1})
 		p.gets("PUBREC")

@@ -118,7 +118,9 @@ var underWayScripts = []script{
 		}),
 	},
 	{
-		"both directions have their own identifiers, across connections", "2.2.1-3 2.2.1-4 4.4.0-1", "2.3.1-3 2.3.1-4 4.4.0-1",
+		"both directions have their own identifiers, across connections",
+		"2.2.1-3 2.2.1-4 4.4.0-1",
+		"2.3.1-3 2.3.1-4 4.4.0-1",
 		recent(func(s *stage, v mqtt.Version) {
 			p := s.begins(lasting(v))
 			p.subscribe(mqtt.Subscription{Filter: "~", QoS: 2})

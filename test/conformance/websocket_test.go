@@ -34,16 +34,21 @@ var webSocketScripts = []script{
 			s.receives(web, `PUBLISH ~/tcp "y"`, `PUBLISH ~/tcp "y" q1`, `PUBLISH ~/tcp "y" q2`)
 		}),
 	},
-	{"a packet in a text frame ends the connection, with its will", "6.0.0-1", "6.0.0-1", inVersions(func(s *stage, v mqtt.Version) {
-		sub := s.subscriber(v, "~")
-		web, socket := s.joinWeb(withWill(v))
-		socket.frame(websocket.TextMessage, []byte{0xc0, 0})
-		web.gets("closed")
-		if code := socket.closed(); code != websocket.CloseUnsupportedData {
-			s.Errorf("the WebSocket is closed with %d", code)
-		}
-		sub.expect(`PUBLISH ~ "died"`)
-	})},
+	{
+		"a packet in a text frame ends the connection, with its will",
+		"6.0.0-1",
+		"6.0.0-1",
+		inVersions(func(s *stage, v mqtt.Version) {
+			sub := s.subscriber(v, "~")
+			web, socket := s.joinWeb(withWill(v))
+			socket.frame(websocket.TextMessage, []byte{0xc0, 0})
+			web.gets("closed")
+			if code := socket.closed(); code != websocket.CloseUnsupportedData {
+				s.Errorf("the WebSocket is closed with %d", code)
+			}
+			sub.expect(`PUBLISH ~ "died"`)
+		}),
+	},
 	{"no text frame before CONNECT either", "6.0.0-1", "6.0.0-1", func(s *stage) {
 		web, socket := s.web(mqtt.V5, "mqtt")
 		socket.frame(websocket.TextMessage, []byte("hello"))
@@ -72,16 +77,21 @@ var webSocketScripts = []script{
 			}
 		}),
 	},
-	{"a packet in many fragments, a ping between them", "6.0.0-2", "6.0.0-2", inVersions(func(s *stage, v mqtt.Version) {
-		web, socket := s.joinWeb(mqtt.Connect{Version: v})
-		web.subscribe(mqtt.Subscription{Filter: "~", QoS: 0})
-		payload := bytes.Repeat([]byte("long"), 5000)
-		packet := web.own(&mqtt.Publish{Topic: "~", Payload: payload}).Append(nil, v)
-		socket.fragments(packet[:9000], packet[9000:9001], packet[9001:])
-		if web.message(); !bytes.Equal(web.last.Payload, payload) {
-			s.Error("another message came")
-		}
-	})},
+	{
+		"a packet in many fragments, a ping between them",
+		"6.0.0-2",
+		"6.0.0-2",
+		inVersions(func(s *stage, v mqtt.Version) {
+			web, socket := s.joinWeb(mqtt.Connect{Version: v})
+			web.subscribe(mqtt.Subscription{Filter: "~", QoS: 0})
+			payload := bytes.Repeat([]byte("long"), 5000)
+			packet := web.own(&mqtt.Publish{Topic: "~", Payload: payload}).Append(nil, v)
+			socket.fragments(packet[:9000], packet[9000:9001], packet[9001:])
+			if web.message(); !bytes.Equal(web.last.Payload, payload) {
+				s.Error("another message came")
+			}
+		}),
+	},
 	{"the subprotocol", "6.0.0-3 6.0.0-4", "6.0.0-3 6.0.0-4", func(s *stage) {
 		for _, offers := range [][]string{{"mqtt"}, {"chat", "mqtt"}, {"mqttv3.1", "mqtt"}} {
 			web, socket := s.web(mqtt.V311, offers...)

@@ -22,7 +22,8 @@ func PostgreSQL(t testing.TB) *Server {
 		s.prepare("chown", "-R", "postgres:postgres", s.dir)
 		s.as = []string{"--reuid=postgres", "--regid=postgres", "--clear-groups"}
 	}
-	s.prepare(initdb, "-D", data, "-U", "foxmq", "--pwfile="+passwords, "-A", "scram-sha-256", "-E", "UTF8", "--no-locale", "-N")
+	s.prepare(initdb, "-D", data, "-U", "foxmq", "--pwfile="+passwords,
+		"-A", "scram-sha-256", "-E", "UTF8", "--no-locale", "-N")
 	_, port, _ := net.SplitHostPort(s.Addr)
 	s.command = []string{
 		filepath.Join(filepath.Dir(initdb), "postgres"), "-D", data, "-h", "127.0.0.1", "-p", port, "-k", "", "-F",
@@ -47,8 +48,9 @@ func MariaDB(t testing.TB) *Server {
 	s.prepare(append([]string{install, "--auth-root-authentication-method=normal", "--skip-test-db"}, common...)...)
 	_, port, _ := net.SplitHostPort(s.Addr)
 	socket := "--socket=" + filepath.Join(s.dir, "socket")
-	s.command = append([]string{"/usr/sbin/mariadbd"}, append(common, socket, "--bind-address=127.0.0.1", "--port="+port,
-		"--ssl-cert="+s.CAFile, "--ssl-key="+s.keyFile())...)
+	s.command = append([]string{"/usr/sbin/mariadbd"},
+		append(common, socket, "--bind-address=127.0.0.1", "--port="+port,
+			"--ssl-cert="+s.CAFile, "--ssl-key="+s.keyFile())...)
 	s.signal = os.Kill
 	s.client = []string{"mariadb", "--no-defaults", socket, "--user=root"}
 	s.Start()

@@ -68,7 +68,10 @@ func parse(page string) (blocks []*block, err error) {
 func newBlock(line int, info string) (*block, error) {
 	words := strings.Fields(info)
 	if len(words) == 0 || slices.Contains([]string{"bash", "console", "shell", "zsh"}, words[0]) {
-		return nil, fmt.Errorf("%d: mark commands with sh, their output with output, and other text with its language or with text", line)
+		return nil, fmt.Errorf(
+			"%d: mark commands with sh, their output with output, and other text with its language or with text",
+			line,
+		)
 	}
 	b := &block{line: line, language: words[0], options: map[string]string{}}
 	for _, word := range words[1:] {
@@ -143,7 +146,9 @@ func linePattern(line string, varies bool) *regexp.Regexp {
 }
 
 func TestMalformedBlocksAreRefused(t *testing.T) {
-	for _, page := range []string{"    foxmq run", "```\nls\n```", "```bash\nls\n```", "```sh skip\nls\n```", "```sh\nls", "```output\nok\n```"} {
+	for _, page := range []string{
+		"    foxmq run", "```\nls\n```", "```bash\nls\n```", "```sh skip\nls\n```", "```sh\nls", "```output\nok\n```",
+	} {
 		if _, err := parse(page); err == nil {
 			t.Errorf("accepted:\n%s", page)
 		}

@@ -39,7 +39,9 @@ var (
 	codeSpan     = regexp.MustCompile("`([^`]+)`")
 	foxmqCommand = regexp.MustCompile(`(?m)(?:^|[ (/])foxmq ([a-z][^|;&)>\n]*)`)
 	foxmqSpan    = regexp.MustCompile(`^(bin/|\./|/)?foxmq `)
-	otherProgram = regexp.MustCompile(`^(sudo|ssh|scp|curl|openssl|mosquitto\w*|docker-compose|helm|useradd|ulimit|sysctl|kill|cp|mv|rm|mkdir|chmod|chown|export) `)
+	otherProgram = regexp.MustCompile(
+		`^(sudo|ssh|scp|curl|openssl|mosquitto\w*|docker-compose|helm|useradd|ulimit|sysctl|kill|cp|mv|rm|mkdir|chmod|chown|export) `,
+	)
 	helpSection  = regexp.MustCompile("(?ms)^#+ foxmq ([a-z -]+)\n+```text\n(.*?)^```")
 	helpFlag     = regexp.MustCompile(`(?m)^ +(?:(-\w), )?(--[\w-]+)`)
 	settingsFlag = regexp.MustCompile("(?m)^\\| `(--[\\w-]+)`")
@@ -165,13 +167,15 @@ func (c *inlineChecker) checkFoxMQ(words []string) error {
 			return fmt.Errorf("foxmq %s has no flag %s", name, flag)
 		}
 	}
-	if slices.ContainsFunc(rest, func(word string) bool { return !slices.Contains(flags, word) && !placeholder.MatchString(word) }) {
+	if slices.ContainsFunc(rest,
+		func(word string) bool { return !slices.Contains(flags, word) && !placeholder.MatchString(word) }) {
 		return c.checkAsWritten("foxmq " + strings.Join(words, " "))
 	}
 	for _, m := range foxmqCommand.FindAllStringSubmatch(c.run, -1) {
 		runName, runRest := c.splitCommand(strings.Fields(m[1]))
 		runFlags := flagsOf(runRest)
-		if runName == name && !slices.ContainsFunc(flags, func(flag string) bool { return !slices.Contains(runFlags, flag) }) {
+		if runName == name &&
+			!slices.ContainsFunc(flags, func(flag string) bool { return !slices.Contains(runFlags, flag) }) {
 			return nil
 		}
 	}

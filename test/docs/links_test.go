@@ -53,7 +53,9 @@ func TestLinks(t *testing.T) {
 
 // TestPagesNamedInCode checks the pages to which comments, messages, scripts and packages refer.
 func TestPagesNamedInCode(t *testing.T) {
-	extensions := []string{"", ".go", ".sh", ".py", ".js", ".html", ".toml", ".yml", ".yaml", ".json", ".service", ".conf"}
+	extensions := []string{
+		"", ".go", ".sh", ".py", ".js", ".html", ".toml", ".yml", ".yaml", ".json", ".service", ".conf",
+	}
 	walk(t, extensions, func(path, text string) {
 		if !strings.Contains(text, "docs/") {
 			return

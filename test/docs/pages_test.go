@@ -99,7 +99,8 @@ func (s *sandbox) playBlock(b *block) error {
 		if b.has("append") {
 			redirect = ">>"
 		}
-		return s.run(b, fmt.Sprintf(`mkdir -p "$(dirname %s)"; cat %s %s%[1]s`, path, s.write(b, "txt", b.text), redirect))
+		return s.run(b,
+			fmt.Sprintf(`mkdir -p "$(dirname %s)"; cat %s %s%[1]s`, path, s.write(b, "txt", b.text), redirect))
 	case b.language == "output":
 		return retry(func() error { return compare(b, s.transcript()) })
 	case b.language != "sh":

@@ -25,7 +25,9 @@ const notFound = 127
 
 // namespaces are the arguments of unshare. The shell is the first process of its PID namespace, so
 // all that a page has started ends with it.
-var namespaces = []string{"--user", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child"}
+var namespaces = []string{
+	"--user", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child",
+}
 
 // sandbox is a shell with a network, processes and directories of its own, so that a page can use
 // default ports and real paths. testdata/lib/shell.sh sets it up. The test sends it one line at a
@@ -53,7 +55,8 @@ func newSandbox(t *testing.T, page string) *sandbox {
 		binary = cluster.Binary(t)
 	}
 	// Go's test cache only notices changes to files that the test itself has looked at.
-	for _, path := range glob(t, "test/docs/testdata/*", "test/docs/testdata/lib/*", "examples/*", "packaging/*", "foxmq.d.example/*") {
+	for _, path := range glob(t, "test/docs/testdata/*", "test/docs/testdata/lib/*",
+		"examples/*", "packaging/*", "foxmq.d.example/*") {
 		_, _ = os.Stat(filepath.Join(root, path))
 	}
 
@@ -73,7 +76,8 @@ func newSandbox(t *testing.T, page string) *sandbox {
 	s.commands, s.statuses = commands, bufio.NewScanner(statuses)
 
 	setup := &block{}
-	_, err := s.send(fmt.Sprintf("source test/docs/testdata/lib/shell.sh %q %q >%q 2>&1", s.dir, binary, s.path(setup, "out")))
+	_, err := s.send(fmt.Sprintf("source test/docs/testdata/lib/shell.sh %q %q >%q 2>&1",
+		s.dir, binary, s.path(setup, "out")))
 	if err == nil {
 		err = s.run(setup, fmt.Sprintf("if [ -f %s ]; then source %[1]s; fi", "/run/testdata/"+page+".sh"))
 	}

@@ -35,7 +35,8 @@ func scriptCommands(t *testing.T) (lines string) {
 	for _, path := range glob(t, scripts...) {
 		lines += shellLines(read(t, path))
 	}
-	for _, rule := range regexp.MustCompile(`(?m)^(test[\w-]*):([\w ]*)`).FindAllStringSubmatch(read(t, "Makefile"), -1) {
+	for _, rule := range regexp.MustCompile(`(?m)^(test[\w-]*):([\w ]*)`).FindAllStringSubmatch(read(t, "Makefile"),
+		-1) {
 		for target := range strings.FieldsSeq(rule[1] + " " + rule[2]) {
 			lines += "make " + target + "\n" // a test target, or one that it runs first
 		}

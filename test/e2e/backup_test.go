@@ -57,7 +57,8 @@ func TestBackup(t *testing.T) {
 
 	c.Kill(0, 1, 2, 3)
 	other := cluster.New(t, cluster.Config{Nodes: 3, Away: []int{0, 1, 2}})
-	if out, err := foxmq(t, other, 0, "restore", file); err == nil || !strings.Contains(out, "--new-cluster restores it on the nodes") {
+	if out, err := foxmq(t, other, 0, "restore", file); err == nil ||
+		!strings.Contains(out, "--new-cluster restores it on the nodes") {
 		t.Errorf("on a node of another cluster: %v, %s", err, out)
 	}
 	for i := range other.Nodes {

@@ -25,7 +25,9 @@ func TestComingAndGoingLosesNothing(t *testing.T) {
 		for i := range visits {
 			visit(t, nodes[i%len(nodes)].MQTT, &mqtt.Publish{Topic: "device", Payload: fmt.Append(nil, i)})
 		}
-		kit.Await(t, fmt.Sprintf("all messages through %d nodes", len(nodes)), func() bool { return got.Load() >= visits })
+		kit.Await(t, fmt.Sprintf("all messages through %d nodes", len(nodes)), func() bool {
+			return got.Load() >= visits
+		})
 	}
 }
 

@@ -23,7 +23,8 @@ func TestTwoNodesWithOneKey(t *testing.T) {
 		publishOn(t, publishers[i], 1)
 	}
 	double := c.StartDouble(0)
-	for ends := time.Now().Add(kit.Patience); !complains(c, 0) || !complains(c, double) || !stopped(c, 0) && !stopped(c, double); {
+	for ends := time.Now().Add(kit.Patience); !complains(c, 0) || !complains(c, double) ||
+		!stopped(c, 0) && !stopped(c, double); {
 		if publishOn(t, publishers[1], 1); time.Now().After(ends) {
 			t.Fatalf("node 0 complains: %t, stopped: %t; the other process: %t, %t",
 				complains(c, 0), stopped(c, 0), complains(c, double), stopped(c, double))

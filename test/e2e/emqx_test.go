@@ -37,8 +37,9 @@ type pahoClient struct {
 func connectPaho(t *testing.T, n *cluster.Node, id string, clean bool) *pahoClient {
 	t.Helper()
 	p := &pahoClient{t: t, got: make(chan paho.Message, 100)}
-	p.Client = paho.NewClient(paho.NewClientOptions().AddBroker(n.MQTT).SetClientID(id).SetCleanSession(clean).SetAutoReconnect(false).
-		SetDefaultPublishHandler(func(_ paho.Client, m paho.Message) { p.got <- m }))
+	p.Client = paho.NewClient(
+		paho.NewClientOptions().AddBroker(n.MQTT).SetClientID(id).SetCleanSession(clean).SetAutoReconnect(false).
+			SetDefaultPublishHandler(func(_ paho.Client, m paho.Message) { p.got <- m }))
 	p.await(p.Connect())
 	t.Cleanup(func() { p.Disconnect(0) })
 	return p
@@ -55,7 +56,8 @@ func (p *pahoClient) await(token paho.Token) paho.Token {
 // granted subscribes, and reports whether the broker agrees.
 func (p *pahoClient) granted(filter string) bool {
 	p.t.Helper()
-	return p.await(p.Subscribe(filter, 1, nil)).(*paho.SubscribeToken).Result()[strings.TrimPrefix(filter, "$queue/")] == 1
+	return p.await(p.Subscribe(filter, 1, nil)).(*paho.SubscribeToken).Result()[strings.TrimPrefix(filter,
+		"$queue/")] == 1
 }
 
 func (p *pahoClient) publish(topic, payload string) { p.await(p.Publish(topic, 1, false, payload)) }
@@ -140,7 +142,9 @@ func TestEMQXTopicsOutliveTheirNode(t *testing.T) {
 func TestEMQXTopicsFollowSessionsAndPermissions(t *testing.T) {
 	t.Parallel()
 	const permissions = "default = 'allow'\n[permissions.'*']\ntopic = [{ filter = 'secret', denied = ['publish', 'subscribe'] }]\n"
-	c := startRisen(t, cluster.Config{Nodes: 1, Flags: []string{"--emqx-topics"}, Files: map[string]string{"permissions.toml": permissions}})
+	c := startRisen(t, cluster.Config{
+		Nodes: 1, Flags: []string{"--emqx-topics"}, Files: map[string]string{"permissions.toml": permissions},
+	})
 	addr, session := c.Nodes[0].MQTT, mqtt.Connect{ClientID: "holder", SessionExpiry: 600}
 	subscribe := func(s mqtt.Subscription) *mqtt.Subscribe {
 		return &mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{s}}
@@ -156,11 +160,15 @@ func TestEMQXTopicsFollowSessionsAndPermissions(t *testing.T) {
 		other.Expect("SUBACK 8f", subscribe(mqtt.Subscription{Filter: prefix}))
 		other.Expect("SUBACK 87", subscribe(mqtt.Subscription{Filter: prefix + "secret"}))
 	}
-	for topic, want := range map[string]string{"1/secret": "87", "soon/door": "83", "1": "83", "1600000000/door": "83"} {
+	for topic, want := range map[string]string{
+		"1/secret": "87", "soon/door": "83", "1": "83", "1600000000/door": "83",
+	} {
 		other.Expect("PUBACK "+want, &mqtt.Publish{Topic: "$delayed/" + topic, QoS: 1, PacketID: 1})
 	}
 	other.Subscribe("door", 0)
-	kit.Connect(t, addr, mqtt.Connect{CleanStart: true, Will: &mqtt.Will{Topic: "$delayed/0/door", Payload: []byte("will"), QoS: 1}}).Close()
+	kit.Connect(t, addr, mqtt.Connect{
+		CleanStart: true, Will: &mqtt.Will{Topic: "$delayed/0/door", Payload: []byte("will"), QoS: 1},
+	}).Close()
 	other.Expect(`PUBLISH door "will"`)
 	timed := &mqtt.Will{Topic: fmt.Sprintf("$delayed/%d/door", time.Now().Add(time.Hour).Unix())}
 	code := kit.TryConnect(t, addr, mqtt.Connect{CleanStart: true, Will: timed}).Connack.Code
@@ -181,7 +189,8 @@ func TestEMQXTopicsAreOrdinaryWithoutTheFlag(t *testing.T) {
 	n := startRisen(t, cluster.Config{Nodes: 1}).Nodes[0]
 	for _, id := range []string{"first", "second"} {
 		p := connectPaho(t, n, id, true)
-		if !p.granted("$exclusive/door") || !p.granted("$delayed/#") || !p.granted("$SYS/brokers/#") || !p.granted("$queue/jobs/#") {
+		if !p.granted("$exclusive/door") || !p.granted("$delayed/#") ||
+			!p.granted("$SYS/brokers/#") || !p.granted("$queue/jobs/#") {
 			t.Fatal("a subscription is refused")
 		}
 		p.publish("$delayed/1/door", "x")

@@ -16,7 +16,8 @@ func TestFoundedByTheOperatorsWord(t *testing.T) {
 		c.WaitReason(i, "waiting for members 2, 3 to found the cluster; start every member, or see foxmq found --help")
 	}
 	out, err := found(t, c, 0)
-	if err == nil || !strings.Contains(out, "only 2 of 4 members are here, and 3 are needed: start members 2, 3 first") {
+	if err == nil ||
+		!strings.Contains(out, "only 2 of 4 members are here, and 3 are needed: start members 2, 3 first") {
 		t.Errorf("with two of four: %v, %s", err, out)
 	}
 	c.Restart(2)

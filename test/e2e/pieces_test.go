@@ -21,7 +21,9 @@ func TestLongMessagesSurviveARestart(t *testing.T) {
 	payload, random := make([]byte, 4<<20), rand.NewChaCha8([32]byte{})
 	for range messages {
 		random.Read(payload)
-		err := from.Send(&mqtt.Publish{Topic: "long", Payload: payload, QoS: 1, Retain: true}, func(err error) { acknowledged <- err })
+		err := from.Send(&mqtt.Publish{Topic: "long", Payload: payload, QoS: 1, Retain: true}, func(err error) {
+			acknowledged <- err
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -37,7 +39,9 @@ func TestLongMessagesSurviveARestart(t *testing.T) {
 	c.Restart(3)
 	c.WaitReady(3)
 	var whole atomic.Bool
-	to := kit.Dial(t, c.Nodes[3].MQTT, client.Options{OnMessage: func(p *mqtt.Publish) { whole.Store(bytes.Equal(p.Payload, payload)) }})
+	to := kit.Dial(t, c.Nodes[3].MQTT, client.Options{OnMessage: func(p *mqtt.Publish) {
+		whole.Store(bytes.Equal(p.Payload, payload))
+	}})
 	kit.Subscribe(t, to, "long", 1)
 	kit.Await(t, "the last message", whole.Load)
 }

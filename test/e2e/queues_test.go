@@ -41,7 +41,8 @@ func TestQueuesAndDirectMessages(t *testing.T) {
 // failsWith runs a client command of foxmq that must fail.
 func failsWith(t *testing.T, c *cluster.Cluster, want string, args ...string) {
 	t.Helper()
-	out, err := exec.CommandContext(kit.Context(t), cluster.Binary(t), append(args, "--server", c.Nodes[0].MQTT)...).CombinedOutput()
+	out, err := exec.CommandContext(kit.Context(t), cluster.Binary(t),
+		append(args, "--server", c.Nodes[0].MQTT)...).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), want) {
 		t.Errorf("foxmq %v: %v: %s; want %q", args, err, out, want)
 	}
@@ -63,7 +64,8 @@ func testDirect(t *testing.T, c *cluster.Cluster) {
 
 func testQueue(t *testing.T, c *cluster.Cluster) {
 	queue := func(args ...string) string {
-		out, err := exec.Command(cluster.Binary(t), append([]string{"queue"}, append(args, "--admin-addr", c.Nodes[0].Admin)...)...).CombinedOutput()
+		out, err := exec.Command(cluster.Binary(t),
+			append([]string{"queue"}, append(args, "--admin-addr", c.Nodes[0].Admin)...)...).CombinedOutput()
 		if err != nil {
 			t.Fatalf("foxmq queue %v: %v\n%s", args, err, out)
 		}

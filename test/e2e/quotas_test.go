@@ -15,9 +15,14 @@ import (
 )
 
 func TestQuotasHoldOnAllNodes(t *testing.T) {
-	c := cluster.New(t, cluster.Config{Nodes: 4, Flags: []string{"--bind-client-ids", "--allow-anonymous-login"}, Files: map[string]string{
-		"users.toml": fmt.Sprintf("[users.bob]\npassword-hash = %[1]q\n[users.eve]\npassword-hash = %[1]q\n", passwords.New([]byte("secret"))),
-	}})
+	c := cluster.New(t, cluster.Config{
+		Nodes: 4,
+		Flags: []string{"--bind-client-ids", "--allow-anonymous-login"},
+		Files: map[string]string{
+			"users.toml": fmt.Sprintf("[users.bob]\npassword-hash = %[1]q\n[users.eve]\npassword-hash = %[1]q\n",
+				passwords.New([]byte("secret"))),
+		},
+	})
 	kit.Await(t, "the level that has shares", func() bool {
 		s, err := c.Status(0)
 		return err == nil && s.Node.Level.Level >= level.Shares
@@ -31,7 +36,8 @@ func TestQuotasHoldOnAllNodes(t *testing.T) {
 				args = []string{line, "http://" + c.Nodes[node].Admin}
 			}
 			out, _ = exec.CommandContext(kit.Context(t), cluster.Binary(t), args...).CombinedOutput()
-			return strings.Contains(strings.Join(strings.Fields(string(out)), " "), want) && (want != "" || len(out) == 0)
+			return strings.Contains(strings.Join(strings.Fields(string(out)), " "), want) &&
+				(want != "" || len(out) == 0)
 		}) {
 			t.Fatalf("foxmq %s: %s; want %q", line, out, want)
 		}
@@ -55,7 +61,12 @@ func TestQuotasHoldOnAllNodes(t *testing.T) {
 	logIn := func(node int, user string, want mqtt.ReasonCode) {
 		t.Helper()
 		p, ack, err := kit.Enter(c.Nodes[node].MQTT, &mqtt.Connect{
-			ClientID: "truck", SessionExpiry: 600, HasUsername: true, Username: user, HasPassword: true, Password: []byte("secret"),
+			ClientID:      "truck",
+			SessionExpiry: 600,
+			HasUsername:   true,
+			Username:      user,
+			HasPassword:   true,
+			Password:      []byte("secret"),
 		})
 		if err != nil || ack.Code != want {
 			t.Fatalf("%s gets %+v, %v; want %v", user, ack, err, want)

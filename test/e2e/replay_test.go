@@ -31,9 +31,15 @@ func TestReplayContinuesOnAnotherNode(t *testing.T) {
 	kit.Publish(t, pub, "ready", "", 1, false)
 
 	got, ctx := make(chan mqtt.Publish, 2*retained), kit.Context(t)
-	options := client.Options{ClientID: "reader", Resume: true, SessionExpiry: 600, ManualAck: true, OnMessage: func(p *mqtt.Publish) {
-		got <- mqtt.Publish{Topic: strings.Clone(p.Topic), PacketID: p.PacketID, Retain: p.Retain, Dup: p.Dup}
-	}}
+	options := client.Options{
+		ClientID:      "reader",
+		Resume:        true,
+		SessionExpiry: 600,
+		ManualAck:     true,
+		OnMessage: func(p *mqtt.Publish) {
+			got <- mqtt.Publish{Topic: strings.Clone(p.Topic), PacketID: p.PacketID, Retain: p.Retain, Dup: p.Dup}
+		},
+	}
 	next := 0
 	readUpTo := func(sub *client.Client, end int) {
 		for next < end {

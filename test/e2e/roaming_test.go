@@ -163,7 +163,12 @@ func TestARoamingPublisherIsHeardOnce(t *testing.T) {
 		released := map[uint16]bool{} // those with PUBREC
 		for sent := 0; sent < messages || len(flying) > 0; {
 			for ; sent < messages && len(flying) < window; sent++ {
-				p := &mqtt.Publish{Topic: topicOf(sent), Payload: []byte(message(r.name, sent)), QoS: 2, PacketID: uint16(1 + sent%100)}
+				p := &mqtt.Publish{
+					Topic:    topicOf(sent),
+					Payload:  []byte(message(r.name, sent)),
+					QoS:      2,
+					PacketID: uint16(1 + sent%100),
+				}
 				flying = append(flying, p)
 				r.send(p)
 			}

@@ -17,11 +17,15 @@ func TestSparkplugBirthsAreRetainedAtTheirOwnIndex(t *testing.T) {
 		permissions = "default = 'allow'\n[permissions.'*']\ntopic = [{ filter = 'spBv1.0/secret/#', allowed = ['publish'] },\n" +
 			"{ filter = 'spBv1.0/closed/#', allowed = ['subscribe'] }]\n"
 	)
-	c := startRisen(t, cluster.Config{Nodes: 4, Flags: []string{"--sparkplug"}, Files: map[string]string{"permissions.toml": permissions}})
+	c := startRisen(t, cluster.Config{
+		Nodes: 4, Flags: []string{"--sparkplug"}, Files: map[string]string{"permissions.toml": permissions},
+	})
 	ordered := mqtt.UserProperties(nil).Add("foxmq-order", "1")
 	live := kit.Connect(t, c.Nodes[1].MQTT, mqtt.Connect{CleanStart: true, UserProperties: ordered})
 	live.Expect("SUBACK 00 00", &mqtt.Subscribe{
-		PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: node}, {Filter: prefix + node}}, UserProperties: ordered,
+		PacketID:       1,
+		Subscriptions:  []mqtt.Subscription{{Filter: node}, {Filter: prefix + node}},
+		UserProperties: ordered,
 	})
 	live.MustSend(&mqtt.Publish{Topic: node, Payload: []byte("old"), QoS: 1, PacketID: 1})
 	positions := map[string]map[string]string{}
@@ -40,7 +44,9 @@ func TestSparkplugBirthsAreRetainedAtTheirOwnIndex(t *testing.T) {
 	}
 
 	edge := connectPaho(t, c.Nodes[0], "edge", true)
-	for _, topic := range []string{node, dev, "spBv1.0/secret/NBIRTH/edge", node + "/x", "spBv1.0//NBIRTH/edge", "spBv1.0/plant/NDATA/edge"} {
+	for _, topic := range []string{
+		node, dev, "spBv1.0/secret/NBIRTH/edge", node + "/x", "spBv1.0//NBIRTH/edge", "spBv1.0/plant/NDATA/edge",
+	} {
 		edge.await(edge.Publish(topic, 0, false, "new"))
 	}
 	edge.publish("spBv1.0/plant/NDEATH/edge", "x")
@@ -58,15 +64,21 @@ func TestSparkplugBirthsAreRetainedAtTheirOwnIndex(t *testing.T) {
 	host.publish("end", "x")
 	host.expect("end")
 	forger := kit.Connect(t, c.Nodes[3].MQTT, mqtt.Connect{CleanStart: true})
-	forger.Expect("PUBACK 87", &mqtt.Publish{Topic: prefix + node, Payload: []byte("forged"), Retain: true, QoS: 1, PacketID: 1})
+	forger.Expect("PUBACK 87", &mqtt.Publish{
+		Topic: prefix + node, Payload: []byte("forged"), Retain: true, QoS: 1, PacketID: 1,
+	})
 	forger.Expect("PUBACK 87", &mqtt.Publish{Topic: prefix + node, QoS: 1, PacketID: 1})
 	forger.Expect("PUBACK", &mqtt.Publish{Topic: prefix + node, Retain: true, QoS: 1, PacketID: 1})
 
 	// All that concerns a certificate needs the same right to its birth.
-	forger.Expect("PUBACK 87", &mqtt.Publish{Topic: prefix + "spBv1.0/closed/NBIRTH/edge", Retain: true, QoS: 1, PacketID: 1})
+	forger.Expect("PUBACK 87", &mqtt.Publish{
+		Topic: prefix + "spBv1.0/closed/NBIRTH/edge", Retain: true, QoS: 1, PacketID: 1,
+	})
 	probe := mqtt.UserProperties(nil).Add("foxmq-if", "absent "+prefix+"spBv1.0/secret/NBIRTH/edge")
 	forger.Expect("PUBACK 87", &mqtt.Publish{Topic: "probe", Forward: probe, QoS: 1, PacketID: 1})
 	forger.Expect("SUBACK 87 87 00", &mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{
-		{Filter: "$share/g/" + prefix + "#"}, {Filter: "$share/g/$sparkplug/#"}, {Filter: "$share/g/" + prefix + "spBv1.0/plant/#"},
+		{Filter: "$share/g/" + prefix + "#"},
+		{Filter: "$share/g/$sparkplug/#"},
+		{Filter: "$share/g/" + prefix + "spBv1.0/plant/#"},
 	}})
 }

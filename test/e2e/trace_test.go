@@ -84,10 +84,13 @@ func TestTraceOnFourNodes(t *testing.T) {
 	publish := func() { kit.Publish(t, pub, "a/b", "secret", 2, false) }
 
 	byTopic := trace.Spec{Type: "topic", Topic: "a/+"}
-	for _, spec := range []trace.Spec{byTopic, {Type: "clientid", ClientID: "local"}, {Type: "ip_address", IPAddress: "127.0.0.1"}} {
+	for _, spec := range []trace.Spec{
+		byTopic, {Type: "clientid", ClientID: "local"}, {Type: "ip_address", IPAddress: "127.0.0.1"},
+	} {
 		path := startTrace(t, asks, spec, 0)
 		m := awaitWay(t, asks, path, publish, origin, passes, delivered+" completed", delivered)
-		if m.Content != (trace.Content{Topic: "a/b", ClientID: "pub", QoS: 2, Size: 6}) || m.Steps[0].Kind != trace.Received || len(m.Clocks) != 4 {
+		if m.Content != (trace.Content{Topic: "a/b", ClientID: "pub", QoS: 2, Size: 6}) ||
+			m.Steps[0].Kind != trace.Received || len(m.Clocks) != 4 {
 			t.Errorf("by %s: %+v", spec.Type, m)
 		}
 		e := asked[graph.Graph](t, c.Nodes[3], "GET", fmt.Sprint("/v1/graph?limit=1&index=", m.Index), nil).Events[0]
@@ -111,7 +114,8 @@ func TestTraceCommand(t *testing.T) {
 	n := c.Nodes[0]
 	device := kit.Dial(t, n.MQTT, client.Options{ClientID: "pump\u202e", OnMessage: func(*mqtt.Publish) {}})
 	kit.Subscribe(t, device, "#", 1)
-	cmd := exec.CommandContext(t.Context(), cluster.Binary(t), "trace", "topic", "#", "--payload", "text", "--admin-addr", n.Admin)
+	cmd := exec.CommandContext(t.Context(), cluster.Binary(t), "trace", "topic",
+		"#", "--payload", "text", "--admin-addr", n.Admin)
 	var out bytes.Buffer
 	cmd.Stdout = &out
 	said, _ := cmd.StderrPipe()
@@ -142,7 +146,9 @@ func TestTraceCommand(t *testing.T) {
 	if err := cmd.Wait(); err != nil {
 		t.Error(err)
 	}
-	for _, want := range []string{`"a" from "pump\u202e", QoS 0, 5 B`, `payload: "\x1b[2J\n"`, "of member 0", `ms to "pump\u202e": checks`} {
+	for _, want := range []string{
+		`"a" from "pump\u202e", QoS 0, 5 B`, `payload: "\x1b[2J\n"`, "of member 0", `ms to "pump\u202e": checks`,
+	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %s in\n%s", want, &out)
 		}

@@ -91,7 +91,9 @@ func addDocumentedUser(t *testing.T, admin string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	example := regexp.MustCompile("(?s)## Add users to the whole cluster\n.*?```sh[^\n]*\n(.*?)```\n\n```output\n(.*?)```").FindSubmatch(page)
+	example := regexp.MustCompile(
+		"(?s)## Add users to the whole cluster\n.*?```sh[^\n]*\n(.*?)```\n\n```output\n(.*?)```",
+	).FindSubmatch(page)
 	if example == nil {
 		t.Fatal("docs/users.md has no example that adds a user to the cluster")
 	}

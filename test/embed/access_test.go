@@ -52,9 +52,13 @@ func newDoor(t *testing.T, rules string) *door {
 		TLSClientCAFile: put(t, d.dir, "ca.crt", ca.pem()), TLSUsernameFromCert: true,
 	})
 	ready(t, d.Server)
-	user := fmt.Sprintf(`{"name": "cluster", "password": %q, "acl": [{"permission": "allow", "action": "all", "topic": "own"}]}`, secret)
+	user := fmt.Sprintf(
+		`{"name": "cluster", "password": %q, "acl": [{"permission": "allow", "action": "all", "topic": "own"}]}`,
+		secret,
+	)
 	kit.Await(t, "the cluster to take a user", func() bool {
-		request, _ := http.NewRequest(http.MethodPost, "http://"+d.Addr("admin").String()+"/v1/users", strings.NewReader(user))
+		request, _ := http.NewRequest(http.MethodPost, "http://"+d.Addr("admin").String()+"/v1/users",
+			strings.NewReader(user))
 		request.Header.Set("Authorization", "Bearer "+adminToken)
 		request.Header.Set("Content-Type", "application/json")
 		response, err := http.DefaultClient.Do(request)
@@ -110,7 +114,9 @@ func (c webConn) Read(p []byte) (int, error) {
 // enter sends CONNECT, and checks the answer.
 func enter(t *testing.T, conn net.Conn, id, user, password string, want mqtt.ReasonCode) *kit.Raw {
 	t.Helper()
-	c := kit.TryConnectThrough(t, conn, mqtt.Connect{ClientID: id, CleanStart: true, Username: user, Password: []byte(password)})
+	c := kit.TryConnectThrough(t, conn, mqtt.Connect{
+		ClientID: id, CleanStart: true, Username: user, Password: []byte(password),
+	})
 	if c.Connack.Code != want {
 		t.Fatalf("client %q of user %q is answered %v, want %v", id, user, c.Connack.Code, want)
 	}

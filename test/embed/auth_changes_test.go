@@ -64,7 +64,9 @@ func TestAPasswordIsSetDuringSCRAM(t *testing.T) {
 func TestSCRAMStaysRevocableIfAHookAccepts(t *testing.T) {
 	t.Parallel()
 	for _, grant := range []*foxmq.Grant{nil, {Open: true}, {User: "guest"}} {
-		s, set := scramUsers(t, foxmq.Hooks{Authenticate: func(context.Context, *foxmq.Login) (*foxmq.Grant, error) { return grant, nil }})
+		s, set := scramUsers(t, foxmq.Hooks{
+			Authenticate: func(context.Context, *foxmq.Login) (*foxmq.Grant, error) { return grant, nil },
+		})
 		for _, user := range []string{"cluster", "file"} {
 			c := byScram(t, dialTCP(t, s), user, "x", mqtt.Success)
 			if !c.subscribes("own") || c.subscribes("other") != (user == "file" || grant != nil) {
@@ -88,7 +90,8 @@ func TestSCRAMUsersWaitForTheLevel(t *testing.T) {
 func TestARenewalWithFewerRights(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	source := fmt.Sprintf("[[source]]\ntype = 'jwt'\nsecret = { file = '%s' }\nclaims = { email = '${username}' }\n", put(t, dir, "hmac", doorKey))
+	source := fmt.Sprintf("[[source]]\ntype = 'jwt'\nsecret = { file = '%s' }\nclaims = { email = '${username}' }\n",
+		put(t, dir, "hmac", doorKey))
 	s, _ := run(t, foxmq.Options{Dir: dir, SourcesFile: put(t, dir, "foxmq.toml", source)})
 	ready(t, s)
 	token := func(filters ...string) []byte {
@@ -102,7 +105,12 @@ func TestARenewalWithFewerRights(t *testing.T) {
 	defer own.Close()
 	const method, claim = "OAUTH2-JWT", "$foxmq/claim/job"
 	c := kit.TryConnectThrough(t, dialTCP(t, s), mqtt.Connect{
-		ClientID: "c", SessionExpiry: 60, KeepAlive: 30, Username: "ann@example.org", AuthMethod: method, AuthData: token("#"),
+		ClientID:      "c",
+		SessionExpiry: 60,
+		KeepAlive:     30,
+		Username:      "ann@example.org",
+		AuthMethod:    method,
+		AuthData:      token("#"),
 	})
 	renew := func(filters ...string) {
 		c.MustSend(&mqtt.Auth{Code: mqtt.ReAuthenticate, AuthMethod: method, AuthData: token(filters...)})
@@ -114,7 +122,8 @@ func TestARenewalWithFewerRights(t *testing.T) {
 	if p := c.MustNext(); p.Type() != mqtt.TypeAuth {
 		t.Fatalf("the renewal is answered %+v", p)
 	}
-	if _, err := s.PublishAs(kit.Context(t), "c", foxmq.Message{Topic: "old"}); !reflect.DeepEqual(err, &foxmq.ReasonError{Code: 0x87}) {
+	if _, err := s.PublishAs(kit.Context(t), "c", foxmq.Message{Topic: "old"}); !reflect.DeepEqual(err,
+		&foxmq.ReasonError{Code: 0x87}) {
 		t.Error("PublishAs has the old rights")
 	}
 	for _, topic := range []string{"old", "new"} {

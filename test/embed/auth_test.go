@@ -56,7 +56,9 @@ func connectBy(t *testing.T, conn net.Conn, method string, answer func(string) s
 	})
 	t.Cleanup(func() { conn.Close() })
 	var err error
-	d.ack, err = d.Connect(kit.Context(t), &paho.Connect{CleanStart: true, Properties: &paho.ConnectProperties{AuthMethod: method, AuthData: []byte(answer(""))}})
+	d.ack, err = d.Connect(kit.Context(t), &paho.Connect{
+		CleanStart: true, Properties: &paho.ConnectProperties{AuthMethod: method, AuthData: []byte(answer(""))},
+	})
 	if d.ack == nil || d.ack.ReasonCode != byte(want) {
 		t.Fatalf("%s is answered %+v, %v; want %v", method, d.ack, err, want)
 	}
@@ -154,7 +156,9 @@ func TestASilentNodeChallengesOnlyItsUsers(t *testing.T) {
 	byScram(t, d.dial("mqtt", "192.0.2.1"), "ann", "x", mqtt.Success)
 	conn := d.dial("mqtt", "192.0.2.1")
 	defer conn.Close()
-	conn.Write((&mqtt.Connect{Version: mqtt.V5, AuthMethod: "SCRAM-SHA-256", AuthData: []byte("n,,n=bob,r=a")}).Append(nil, mqtt.V5))
+	conn.Write((&mqtt.Connect{
+		Version: mqtt.V5, AuthMethod: "SCRAM-SHA-256", AuthData: []byte("n,,n=bob,r=a"),
+	}).Append(nil, mqtt.V5))
 	if n, _ := conn.Read(make([]byte, 1)); n > 0 {
 		t.Error("a stranger gets an answer")
 	}
@@ -175,7 +179,8 @@ func TestATokenIsRenewed(t *testing.T) {
 	}
 	first := token("ann", "old", time.Hour)
 	c := connect(first, mqtt.Success)
-	if !c.subscribes("old") || c.subscribes("new") || !c.renews(token("ann", "new", time.Hour)) || !c.subscribes("new") {
+	if !c.subscribes("old") || c.subscribes("new") ||
+		!c.renews(token("ann", "new", time.Hour)) || !c.subscribes("new") {
 		t.Fatal("the rules are not those of the latest token")
 	}
 	own, err := d.Client("program")
@@ -199,7 +204,9 @@ func TestAMethodOfOnesOwn(t *testing.T) {
 	dir := t.TempDir()
 	put(t, dir, "users.toml", users.Record("ann", passwords.NewSCRAM([]byte("x"))))
 	s, _ := run(t, foxmq.Options{Dir: dir, Hooks: []foxmq.Hooks{{
-		Authenticate: func(context.Context, *foxmq.Login) (*foxmq.Grant, error) { return nil, &foxmq.ReasonError{Code: 0x8A} },
+		Authenticate: func(context.Context, *foxmq.Login) (*foxmq.Grant, error) {
+			return nil, &foxmq.ReasonError{Code: 0x8A}
+		},
 		Auth: func(_ context.Context, x *foxmq.Exchange) (*foxmq.Grant, error) {
 			switch data := string(x.Data); {
 			case x.Method != "ECHO":
@@ -223,7 +230,8 @@ func TestAMethodOfOnesOwn(t *testing.T) {
 		return conn
 	}
 	c := connectBy(t, dial(), "ECHO", func(challenge string) string { return challenge + "!" }, mqtt.Success)
-	if string(c.ack.Properties.AuthData) != "welcome" || !c.renews("") || !c.subscribes("echo") || c.subscribes("other") {
+	if string(c.ack.Properties.AuthData) != "welcome" || !c.renews("") ||
+		!c.subscribes("echo") || c.subscribes("other") {
 		t.Errorf("the grant or the reply is lost: %+v", c.ack)
 	}
 	connectBy(t, dial(), "ECHO", says("wrong"), mqtt.BadUserNameOrPassword)
@@ -241,7 +249,9 @@ func TestAMethodOfOnesOwn(t *testing.T) {
 func TestATokenNeverLeadsToAnAnonymousLogin(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "ann", "acl": map[string]any{"all": []string{"own"}}}).
+	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{
+		"sub": "ann", "acl": map[string]any{"all": []string{"own"}},
+	}).
 		SignedString([]byte(doorKey))
 	kit.Must(t, err)
 	s, _ := run(t, foxmq.Options{Dir: dir, SourcesFile: put(t, dir, "foxmq.toml", fmt.Sprintf(

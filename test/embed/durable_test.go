@@ -26,14 +26,19 @@ func TestADurableSubscriptionMovesBetweenNodes(t *testing.T) {
 		}
 	}
 	publish := func(node int, payload string) foxmq.Place {
-		at, err := cluster.Client(node).Publish(kit.Context(t), foxmq.Message{Topic: "a", Payload: []byte(payload), QoS: 1})
+		at, err := cluster.Client(node).Publish(kit.Context(t), foxmq.Message{
+			Topic: "a", Payload: []byte(payload), QoS: 1,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return at
 	}
 	for i := range nodes {
-		listen(i, func(_ context.Context, m *foxmq.Delivery) error { got <- receipt{i, m.Place}; return nil }, foxmq.Durable("ledger"))
+		listen(i, func(_ context.Context, m *foxmq.Delivery) error {
+			got <- receipt{i, m.Place}
+			return nil
+		}, foxmq.Durable("ledger"))
 	}
 	listen(0, func(_ context.Context, m *foxmq.Delivery) error { plain <- m; return nil })
 	for i := range 20 {

@@ -52,7 +52,8 @@ func TestErrorsCarryTheCauseOfAFailedRun(t *testing.T) {
 		"Serve":             s.Serve(own),
 	}
 	for method, err := range errs {
-		if !errors.Is(err, foxmq.ErrStopped) || !errors.Is(err, syscall.EADDRINUSE) || !strings.Contains(err.Error(), busy.Addr().String()) {
+		if !errors.Is(err, foxmq.ErrStopped) || !errors.Is(err, syscall.EADDRINUSE) ||
+			!strings.Contains(err.Error(), busy.Addr().String()) {
 			t.Errorf("%s: %v", method, err)
 		}
 	}
@@ -69,7 +70,10 @@ func TestARequestEndsWithTheServer(t *testing.T) {
 	}
 	defer c.Close()
 	asked := make(chan struct{}, 1)
-	if _, err := c.Subscribe(kit.Context(t), "a", func(context.Context, *foxmq.Delivery) error { asked <- struct{}{}; return nil }); err != nil {
+	if _, err := c.Subscribe(kit.Context(t), "a", func(context.Context, *foxmq.Delivery) error {
+		asked <- struct{}{}
+		return nil
+	}); err != nil {
 		t.Fatal(err)
 	}
 	ended := make(chan error)

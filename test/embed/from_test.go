@@ -16,7 +16,9 @@ func TestSubscribeFromThePast(t *testing.T) {
 	cluster := foxmqtest.Start(t, 1, func(o *foxmq.Options) { o.KeepStream = "1h,1MiB" })
 	var places []foxmq.Place
 	publish := func(size int) {
-		at, err := cluster.Client(0).Publish(kit.Context(t), foxmq.Message{Topic: "bid", QoS: 2, Retain: true, Payload: make([]byte, size)})
+		at, err := cluster.Client(0).Publish(kit.Context(t), foxmq.Message{
+			Topic: "bid", QoS: 2, Retain: true, Payload: make([]byte, size),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

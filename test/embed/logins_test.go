@@ -42,7 +42,8 @@ func register(t testing.TB) (s *foxmq.Server, asked *atomic.Int64) {
 
 // visit logs a user in through TCP, and out.
 func visit(ctx context.Context, s *foxmq.Server, user string) error {
-	c, err := client.Dial(ctx, s.Addr("mqtt").String(), client.Options{ClientID: user, Username: user, Password: "secret"})
+	c, err := client.Dial(ctx, s.Addr("mqtt").String(),
+		client.Options{ClientID: user, Username: user, Password: "secret"})
 	if err == nil {
 		c.Close()
 	}

@@ -54,14 +54,22 @@ func TestHooksObserveTheCluster(t *testing.T) {
 		kit.Must(t, err)
 	}
 	for expiry := range uint32(2) { // a session of the node that leaves politely, then one of the cluster that does not
-		c := paho.NewClient(paho.ClientConfig{Conn: packets.NewThreadSafeConn(dialTCP(t, cluster.Server(0))), EnableManualAcknowledgment: true, PacketTimeout: kit.Patience})
+		c := paho.NewClient(paho.ClientConfig{
+			Conn:                       packets.NewThreadSafeConn(dialTCP(t, cluster.Server(0))),
+			EnableManualAcknowledgment: true,
+			PacketTimeout:              kit.Patience,
+		})
 		id := fmt.Sprint("c", expiry)
 		_, err := c.Connect(ctx, &paho.Connect{
 			ClientID: id, WillMessage: &paho.WillMessage{Topic: "will", Payload: []byte("x"), Retain: true},
 			Properties: &paho.ConnectProperties{SessionExpiryInterval: &expiry},
 		})
 		kit.Must(t, err)
-		c.Subscribe(ctx, &paho.Subscribe{Subscriptions: []paho.SubscribeOptions{{Topic: "a"}, {Topic: "#/bad"}, {Topic: id, QoS: 1}}})
+		c.Subscribe(ctx, &paho.Subscribe{Subscriptions: []paho.SubscribeOptions{
+			{Topic: "a"},
+			{Topic: "#/bad"},
+			{Topic: id, QoS: 1},
+		}})
 		c.Unsubscribe(ctx, &paho.Unsubscribe{Topics: []string{"never", "a"}})
 		expect(t, own, id+" +{a 0}", id+" +{"+id+" 1}", id+" -a")
 		publish(foxmq.Message{Topic: "c1", QoS: 1})
@@ -119,17 +127,24 @@ func TestAProgramManagesItsServer(t *testing.T) {
 	t.Parallel()
 	s, stop := run(t, foxmq.Options{Dir: t.TempDir()})
 	ctx := kit.Context(t)
-	ann := foxmq.User{Name: "ann", Password: "x", SCRAM: true, Rules: []foxmq.Rule{{Allow: true, Publish: true, Subscribe: true, Filter: "jobs/#"}}}
+	ann := foxmq.User{
+		Name:     "ann",
+		Password: "x",
+		SCRAM:    true,
+		Rules:    []foxmq.Rule{{Allow: true, Publish: true, Subscribe: true, Filter: "jobs/#"}},
+	}
 	kit.Must(t, s.SetUser(ctx, ann))
 	kit.Must(t, s.SetQueue(ctx, "jobs", foxmq.QueueSettings{Filter: "jobs/#", MaxMessages: 1, AtLimit: "refuse"}))
 	c := byScram(t, dialTCP(t, s), "ann", "x", mqtt.Success)
 	kit.Must(t, s.SetUser(ctx, ann)) // the same password keeps the connection
-	if all, err := s.Users(ctx); err != nil || !reflect.DeepEqual(all, []foxmq.User{{Name: "ann", SCRAM: true, Rules: ann.Rules}}) {
+	if all, err := s.Users(ctx); err != nil ||
+		!reflect.DeepEqual(all, []foxmq.User{{Name: "ann", SCRAM: true, Rules: ann.Rules}}) {
 		t.Errorf("users: %+v, %v", all, err)
 	}
 
 	c.AddOnPublishReceived(func(p paho.PublishReceived) (bool, error) {
-		c.events <- p.Packet.Properties.User.Get("foxmq-sender-user") + " " + p.Packet.Properties.User.Get("foxmq-sender-client")
+		c.events <- p.Packet.Properties.User.Get("foxmq-sender-user") + " " +
+			p.Packet.Properties.User.Get("foxmq-sender-client")
 		return true, nil
 	})
 	_, err := c.Subscribe(ctx, &paho.Subscribe{
@@ -141,7 +156,9 @@ func TestAProgramManagesItsServer(t *testing.T) {
 	at, err := s.PublishAs(ctx, id, foxmq.Message{Topic: "jobs/1", QoS: 1})
 	kit.Must(t, err)
 	expect(t, c.events, "jobs/1", "ann "+id)
-	for topic, code := range map[string]byte{"other": 0x87, "$SYS/x": 0x87, "$queue/jobs": 0x90, "#": 0x90, "jobs/full": 0x97} {
+	for topic, code := range map[string]byte{
+		"other": 0x87, "$SYS/x": 0x87, "$queue/jobs": 0x90, "#": 0x90, "jobs/full": 0x97,
+	} {
 		_, err := s.PublishAs(ctx, id, foxmq.Message{Topic: topic, QoS: 1})
 		if !reflect.DeepEqual(err, &foxmq.ReasonError{Code: code}) {
 			t.Errorf("%s: %v", topic, err)
@@ -165,8 +182,11 @@ func TestAProgramManagesItsServer(t *testing.T) {
 	kit.Must(t, s.RemoveQueue(ctx, "jobs"))
 	_, delayed := s.PublishAs(ctx, id, foxmq.Message{Topic: "jobs/2", Delay: time.Hour})
 	for i, err := range []error{
-		delayed, s.SetUser(ctx, foxmq.User{}), s.SetUser(ctx, foxmq.User{Name: "u", Rules: []foxmq.Rule{{Filter: "#"}}}),
-		s.SetQueue(ctx, "a/b", foxmq.QueueSettings{Filter: "a"}), s.SetUser(ctx, foxmq.User{Name: "u", SCRAM: true}),
+		delayed,
+		s.SetUser(ctx, foxmq.User{}),
+		s.SetUser(ctx, foxmq.User{Name: "u", Rules: []foxmq.Rule{{Filter: "#"}}}),
+		s.SetQueue(ctx, "a/b", foxmq.QueueSettings{Filter: "a"}),
+		s.SetUser(ctx, foxmq.User{Name: "u", SCRAM: true}),
 	} {
 		if err == nil {
 			t.Errorf("bad request %d is accepted", i)
@@ -189,7 +209,10 @@ func TestAProgramManagesItsServer(t *testing.T) {
 func TestABackupIsRestoredAndEventsAreNotRepeated(t *testing.T) {
 	t.Parallel()
 	ctx, seen := kit.Context(t), make(chan string, 16)
-	o := foxmq.Options{Dir: t.TempDir(), Hooks: []foxmq.Hooks{{Retained: func(_ context.Context, m *foxmq.Message) { seen <- m.Topic }}}}
+	o := foxmq.Options{
+		Dir:   t.TempDir(),
+		Hooks: []foxmq.Hooks{{Retained: func(_ context.Context, m *foxmq.Message) { seen <- m.Topic }}},
+	}
 	s, stop := run(t, o)
 	retain := func(topic string) {
 		id := byScram(t, dialTCP(t, s), "ann", "x", mqtt.Success).ack.Properties.AssignedClientID
@@ -237,7 +260,9 @@ func TestHooksMayCallTheServer(t *testing.T) {
 	}}})
 	server.Store(s)
 	ready(t, s)
-	enter(t, dialTCP(t, s), "c", "", "", mqtt.Success).MustSend(&mqtt.Publish{Topic: "r", Payload: []byte("x"), Retain: true})
+	enter(t, dialTCP(t, s), "c", "", "", mqtt.Success).MustSend(&mqtt.Publish{
+		Topic: "r", Payload: []byte("x"), Retain: true,
+	})
 	expect(t, results, "<nil>", "<nil>", "<nil>")
 	_, err := s.PublishAs(kit.Context(t), "c", foxmq.Message{Topic: "$delayed/1/t"})
 	if !reflect.DeepEqual(err, &foxmq.ReasonError{Code: 0x90}) {
@@ -255,7 +280,8 @@ func TestManagingWithoutAQuorum(t *testing.T) {
 	go func() { removed <- s.RemoveUser(ctx, "ann") }()
 	brief, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
 	defer cancel()
-	if _, err := s.PublishAs(brief, "c", foxmq.Message{Topic: "t"}); !errors.Is(err, foxmq.ErrUncertain) || !errors.Is(err, context.DeadlineExceeded) {
+	if _, err := s.PublishAs(brief, "c", foxmq.Message{Topic: "t"}); !errors.Is(err, foxmq.ErrUncertain) ||
+		!errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("a message that waits: %v", err)
 	}
 	_, err := s.Queues(ctx)

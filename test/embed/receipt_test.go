@@ -41,7 +41,13 @@ func startWithReceipts(t *testing.T, nodes int, hooks ...foxmq.Hooks) (*foxmqtes
 func TestReceiptsOfEveryNode(t *testing.T) {
 	t.Parallel()
 	c, book := startWithReceipts(t, 4)
-	bid := foxmq.Message{Topic: "bid", Payload: []byte("100"), QoS: 1, Expiry: time.Hour, Properties: []foxmq.Property{{Name: "a", Value: "b"}}}
+	bid := foxmq.Message{
+		Topic:      "bid",
+		Payload:    []byte("100"),
+		QoS:        1,
+		Expiry:     time.Hour,
+		Properties: []foxmq.Property{{Name: "a", Value: "b"}},
+	}
 	at, err := c.Client(0).Publish(kit.Context(t), bid)
 	if err != nil {
 		t.Fatal(err)
@@ -53,7 +59,8 @@ func TestReceiptsOfEveryNode(t *testing.T) {
 			t.Fatal(err)
 		}
 		r, err := foxmq.VerifyReceipt(encoded, book, payload)
-		if err != nil || !reflect.DeepEqual(r.Message, bid) || r.Index != at.Index || !r.Time.Equal(at.Time) || len(r.Signers) != 3 {
+		if err != nil || !reflect.DeepEqual(r.Message, bid) || r.Index != at.Index ||
+			!r.Time.Equal(at.Time) || len(r.Signers) != 3 {
 			t.Fatalf("the receipt for %+v proves %+v, %v", at, r, err)
 		}
 		return encoded
@@ -80,7 +87,10 @@ func TestWhoGetsAReceipt(t *testing.T) {
 	c, book := startWithReceipts(t, 2, foxmq.Hooks{
 		Authenticate: func(_ context.Context, l *foxmq.Login) (*foxmq.Grant, error) {
 			bids := l.User == "alice" || l.User == "bob" || l.User == ""
-			rules := []foxmq.Rule{{Allow: l.ID != "sensor", Filter: "bid", Publish: bids, Subscribe: !bids}, {Filter: "$SYS/#"}}
+			rules := []foxmq.Rule{
+				{Allow: l.ID != "sensor", Filter: "bid", Publish: bids, Subscribe: !bids},
+				{Filter: "$SYS/#"},
+			}
 			if l.ID == "kiosk" {
 				rules = append(rules, foxmq.Rule{Filter: "$SYS/receipts/#", Subscribe: true})
 			}
@@ -114,7 +124,8 @@ func TestWhoGetsAReceipt(t *testing.T) {
 		}
 		for who, may := range map[[2]string]bool{
 			{bidder, "desk"}: true, {bidder, "phone"}: bidder != "", {bidder, "sensor"}: false, {"bob", "desk"}: false,
-			{"judge", "j"}: true, {"refused", "r"}: false, {"tenant", "t"}: false, {bidder, "kiosk"}: false, {"judge", "kiosk"}: false,
+			{"judge", "j"}: true, {"refused", "r"}: false, {"tenant", "t"}: false,
+			{bidder, "kiosk"}: false, {"judge", "kiosk"}: false,
 		} {
 			encoded, err := client.Fetch(kit.Context(t), link(1, who[0], who[1]), fmt.Sprint(receipt.Topics, at.Index))
 			if denied, ok := errors.AsType[*client.RefusedError](err); !may && ok && denied.Code == mqtt.NotAuthorized {

@@ -40,8 +40,12 @@ func (a *authority) issue(name string, serial int64, signs bool) tls.Certificate
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	kit.Must(a.t, err)
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(serial), Subject: pkix.Name{CommonName: name}, NotAfter: time.Now().Add(time.Hour),
-		IsCA: signs, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
+		SerialNumber:          big.NewInt(serial),
+		Subject:               pkix.Name{CommonName: name},
+		NotAfter:              time.Now().Add(time.Hour),
+		IsCA:                  signs,
+		BasicConstraintsValid: true,
+		KeyUsage:              x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
 	parent, signer := a.own.Leaf, a.own.PrivateKey
 	if parent == nil {
@@ -63,9 +67,14 @@ func asPEM(kind, der string) string {
 // list returns a revocation list in DER. It is outdated, which must not matter.
 func (a *authority) list(serial int64, extensions ...pkix.Extension) string {
 	past := time.Now().Add(-time.Hour)
-	entry := x509.RevocationListEntry{SerialNumber: big.NewInt(serial), RevocationTime: past, ExtraExtensions: extensions}
+	entry := x509.RevocationListEntry{
+		SerialNumber: big.NewInt(serial), RevocationTime: past, ExtraExtensions: extensions,
+	}
 	der, err := x509.CreateRevocationList(rand.Reader, &x509.RevocationList{
-		Number: big.NewInt(1), ThisUpdate: past, NextUpdate: past, RevokedCertificateEntries: []x509.RevocationListEntry{entry},
+		Number:                    big.NewInt(1),
+		ThisUpdate:                past,
+		NextUpdate:                past,
+		RevokedCertificateEntries: []x509.RevocationListEntry{entry},
 	}, a.own.Leaf, a.own.PrivateKey.(crypto.Signer))
 	kit.Must(a.t, err)
 	return string(der)
@@ -78,15 +87,25 @@ func TestRevokedCertificatesAreKeptOut(t *testing.T) {
 			t.Parallel()
 			dir, root, other := t.TempDir(), newAuthority(t, "root", nil), newAuthority(t, "other", nil)
 			s, _ := run(t, foxmq.Options{
-				Dir: dir, MQTTS: true, MQTTSAddr: "127.0.0.1:0", QUIC: true, QUICAddr: "127.0.0.1:0", AllowAnonymousLogin: true,
+				Dir:                      dir,
+				MQTTS:                    true,
+				MQTTSAddr:                "127.0.0.1:0",
+				QUIC:                     true,
+				QUICAddr:                 "127.0.0.1:0",
+				AllowAnonymousLogin:      true,
 				MaxConnectionsPerAddress: 100, // which wraps the connections
-				TLSClientCAFile:          put(t, dir, "ca.crt", root.pem()+other.pem()), TLSClientCRLFile: put(t, dir, "crl", root.list(2)),
+				TLSClientCAFile:          put(t, dir, "ca.crt", root.pem()+other.pem()),
+				TLSClientCRLFile:         put(t, dir, "crl", root.list(2)),
 			})
 			ready(t, s)
 			server, err := endpoint.Parse(listener + "://" + s.Addr(listener).String())
 			kit.Must(t, err)
 			device := func(certificates ...tls.Certificate) *tls.Config {
-				return &tls.Config{InsecureSkipVerify: true, Certificates: certificates, ClientSessionCache: tls.NewLRUClientSessionCache(1)}
+				return &tls.Config{
+					InsecureSkipVerify: true,
+					Certificates:       certificates,
+					ClientSessionCache: tls.NewLRUClientSessionCache(1),
+				}
 			}
 			dial := func(config *tls.Config) net.Conn {
 				server.TLS = config
@@ -114,14 +133,16 @@ func TestRevokedCertificatesAreKeptOut(t *testing.T) {
 			sameSerial := device(other.issue("other device", 3, false))
 			stay := []*kit.Raw{enter(t, dial(sameSerial), "c", "", "", 0), enter(t, dial(device()), "d", "", "", 0)}
 
-			put(t, dir, "crl", asPEM("X509 CRL", root.list(3))+asPEM("X509 CRL", root.list(100))+asPEM("X509 CRL", other.list(9)))
+			put(t, dir, "crl",
+				asPEM("X509 CRL", root.list(3))+asPEM("X509 CRL", root.list(100))+asPEM("X509 CRL", other.list(9)))
 			for _, c := range leave {
 				c.Expect("DISCONNECT 87")
 			}
 			for _, c := range stay {
 				c.Expect("PINGRESP", &mqtt.Pingreq{})
 			}
-			if _, ack, err := kit.EnterThrough(early, &mqtt.Connect{CleanStart: true}); err == nil && !ack.Code.Failed() {
+			if _, ack, err := kit.EnterThrough(early, &mqtt.Connect{CleanStart: true}); err == nil &&
+				!ack.Code.Failed() {
 				t.Error("a client gets in by a handshake from before the revocation")
 			}
 			refused(stolen) // it would resume its session if it could
@@ -147,7 +168,11 @@ func TestRevocationListsAreChecked(t *testing.T) {
 		{"of another key", newAuthority(t, "ca", nil).list(2), `add the certificate of "CN=ca"`},
 		{"indirect", ca.list(2, certificateIssuer), "critical extension"},
 	} {
-		o := foxmq.Options{MQTTS: true, TLSClientCAFile: put(t, dir, "ca.crt", ca.pem()), TLSClientCRLFile: put(t, dir, "crl", c.content)}
+		o := foxmq.Options{
+			MQTTS:            true,
+			TLSClientCAFile:  put(t, dir, "ca.crt", ca.pem()),
+			TLSClientCRLFile: put(t, dir, "crl", c.content),
+		}
 		err := o.Check(t.Context())
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", c.what, err, c.want)

@@ -103,7 +103,9 @@ func TestOneOrder(t *testing.T) {
 	for i, c := range clients {
 		publishers.Go(func() {
 			for j := range each {
-				at, err := c.Publish(t.Context(), foxmq.Message{Topic: fmt.Sprint("bid/", i), Payload: fmt.Append(nil, j)})
+				at, err := c.Publish(t.Context(), foxmq.Message{
+					Topic: fmt.Sprint("bid/", i), Payload: fmt.Append(nil, j),
+				})
 				if err != nil || at.Index == 0 {
 					t.Errorf("published at %+v, %v", at, err)
 				}

@@ -17,7 +17,8 @@ import (
 	"github.com/foxmq/foxmq/internal/config"
 )
 
-var update = flag.Bool("update", false, "write what is made from the code: testdata/api.txt and foxmq.d.example/foxmq.toml")
+var update = flag.Bool("update", false,
+	"write what is made from the code: testdata/api.txt and foxmq.d.example/foxmq.toml")
 
 const exampleDir = "../../foxmq.d.example"
 
@@ -36,7 +37,8 @@ func TestExampleSettings(t *testing.T) {
 		}
 	}
 	if got, err := os.ReadFile(path); err != nil || string(got) != want {
-		t.Errorf("%s is not what options.go says (%v): go test ./test/embed -run TestExampleSettings -update", path, err)
+		t.Errorf("%s is not what options.go says (%v): go test ./test/embed -run TestExampleSettings -update",
+			path, err)
 	}
 }
 

@@ -60,7 +60,9 @@ func withSources(t testing.TB, settings string) *foxmq.Server {
 			t.Fatal(err)
 		}
 	}
-	s, _ := run(t, foxmq.Options{Dir: dir, SourcesFile: filepath.Join(dir, "foxmq.toml"), AdminAddr: "127.0.0.1:0", AdminToken: adminToken})
+	s, _ := run(t, foxmq.Options{
+		Dir: dir, SourcesFile: filepath.Join(dir, "foxmq.toml"), AdminAddr: "127.0.0.1:0", AdminToken: adminToken,
+	})
 	ready(t, s)
 	return s
 }
@@ -113,7 +115,10 @@ func TestUsersFromHTTP(t *testing.T) {
 		t.Fatalf("bob gets %v", code)
 	}
 	for filter, want := range map[string]mqtt.ReasonCode{
-		"bids/#": mqtt.Success, "users/bob/#": mqtt.Success, "users/alice/#": mqtt.NotAuthorized, "other": mqtt.NotAuthorized,
+		"bids/#":        mqtt.Success,
+		"users/bob/#":   mqtt.Success,
+		"users/alice/#": mqtt.NotAuthorized,
+		"other":         mqtt.NotAuthorized,
 	} {
 		if got := subscribe(bob, filter); got != want {
 			t.Errorf("bob subscribes to %s: %v, want %v", filter, got, want)
@@ -136,7 +141,8 @@ func TestUsersWithTokens(t *testing.T) {
 		t.Fatal(err)
 	}
 	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintf(w, `{"keys": [{"kty": "OKP", "crv": "Ed25519", "x": %q}]}`, base64.RawURLEncoding.EncodeToString(public))
+		fmt.Fprintf(w, `{"keys": [{"kty": "OKP", "crv": "Ed25519", "x": %q}]}`,
+			base64.RawURLEncoding.EncodeToString(public))
 	}))
 	defer provider.Close()
 	example := documented(t, usersGuide, "Log in with a JWT (OAuth 2.0, OpenID Connect)", "toml")[0]
@@ -155,20 +161,25 @@ func TestUsersWithTokens(t *testing.T) {
 	if code != mqtt.Success {
 		t.Fatalf("bob gets %v", code)
 	}
-	for filter, want := range map[string]mqtt.ReasonCode{"users/bob": mqtt.Success, "users/somebody": mqtt.NotAuthorized} {
+	for filter, want := range map[string]mqtt.ReasonCode{
+		"users/bob": mqtt.Success, "users/somebody": mqtt.NotAuthorized,
+	} {
 		if got := subscribe(bob, filter); got != want {
 			t.Errorf("bob subscribes to %s: %v, want %v", filter, got, want)
 		}
 	}
 	for what, claims := range map[string]jwt.MapClaims{
-		"for another service": {"sub": "bob", "aud": "web"}, "for a user of users.toml": {"sub": "alice", "aud": "mqtt"},
+		"for another service":      {"sub": "bob", "aud": "web"},
+		"for a user of users.toml": {"sub": "alice", "aud": "mqtt"},
 	} {
 		if _, code := login(t, s, "", token(claims)); code != mqtt.BadUserNameOrPassword {
 			t.Errorf("a token %s gets %v", what, code)
 		}
 	}
 	for within := 2 * time.Second; ; within *= 2 { // a busy machine may take longer than that for a login
-		brief, code := login(t, s, "", token(jwt.MapClaims{"sub": "bob", "aud": "mqtt", "exp": time.Now().Add(within).Unix()}))
+		brief, code := login(t, s, "", token(jwt.MapClaims{
+			"sub": "bob", "aud": "mqtt", "exp": time.Now().Add(within).Unix(),
+		}))
 		if code != mqtt.Success {
 			continue
 		}
@@ -206,7 +217,8 @@ func TestUsersOfTheClusterHaveADefault(t *testing.T) {
 // TestLoadHasSources shows that programs get the sources of foxmq.toml as foxmq run does.
 func TestLoadHasSources(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "foxmq.toml"), []byte("max-inflight = 9\n[[source]]\ntype = 'none'\n"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "foxmq.toml"),
+		[]byte("max-inflight = 9\n[[source]]\ntype = 'none'\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	o, err := foxmq.Load(dir)
@@ -275,13 +287,17 @@ func TestUsersFromRedis(t *testing.T) {
 	server, _ := databases.Redis(t)
 	server.Run(documented(t, sourcesReference, "Redis", "redis")[0])
 	t.Setenv("USERS_PASSWORD", "secret")
-	s := withSources(t, strings.Replace(documented(t, sourcesReference, "Redis", "toml")[0], "redis.example.org", server.Addr, 1))
+	s := withSources(t,
+		strings.Replace(documented(t, sourcesReference, "Redis", "toml")[0], "redis.example.org", server.Addr, 1))
 	bob, code := login(t, s, "bob", "secret")
 	if code != mqtt.Success {
 		t.Fatalf("bob gets %v", code)
 	}
 	for filter, want := range map[string]mqtt.ReasonCode{
-		"bids/#": mqtt.Success, "users/bob/in": mqtt.Success, "users/alice/in": mqtt.NotAuthorized, "other": mqtt.NotAuthorized,
+		"bids/#":         mqtt.Success,
+		"users/bob/in":   mqtt.Success,
+		"users/alice/in": mqtt.NotAuthorized,
+		"other":          mqtt.NotAuthorized,
 	} {
 		if got := subscribe(bob, filter); got != want {
 			t.Errorf("bob subscribes to %s: %v, want %v", filter, got, want)

@@ -25,9 +25,13 @@ func TestUsersFromDatabases(t *testing.T) {
 			INSERT INTO mqtt_user VALUES (1, 'bob', 'f84fa2149dbb62ed4e0cf1f550d2949b33a6513d3a7707e08502511c79ccb0ee', 'salt', false);
 			CREATE TABLE mqtt_acl (id serial, username text, permission text, action text, topic text, qos smallint, retain smallint);
 			INSERT INTO mqtt_acl VALUES (1, 'bob', 'allow', 'subscribe', 'users/${username}/#')`, "users/bob/in"},
-		{databases.MariaDB, `
+		{
+			databases.MariaDB,
+			`
 			CREATE TABLE devices (name varchar(100), bcrypt varchar(100), site integer);
-			INSERT INTO devices VALUES ('bob', '$2b$05$abcdefghijklmnopqrstuuOQiyCxlgf/oeuTqixKmWdcYUh4Hjl0a', 7)`, "sites/7/in"},
+			INSERT INTO devices VALUES ('bob', '$2b$05$abcdefghijklmnopqrstuuOQiyCxlgf/oeuTqixKmWdcYUh4Hjl0a', 7)`,
+			"sites/7/in",
+		},
 	} {
 		server := test.start(t)
 		server.Run(test.tables)

@@ -31,7 +31,8 @@ func Compare(t testing.TB, path, got string) {
 		for at < min(len(gotLines), len(wantLines)) && gotLines[at] == wantLines[at] {
 			at++
 		}
-		t.Errorf("%s:%d (write it anew with -update): got\n%s\nwant\n%s", path, at+1, excerpt(gotLines[at:]), excerpt(wantLines[at:]))
+		t.Errorf("%s:%d (write it anew with -update): got\n%s\nwant\n%s",
+			path, at+1, excerpt(gotLines[at:]), excerpt(wantLines[at:]))
 	}
 }
 

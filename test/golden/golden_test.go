@@ -22,7 +22,9 @@ func TestCompare(t *testing.T) {
 	if err := os.WriteFile(path, []byte("a\nb\nc\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for got, want := range map[string]string{"a\nb\nc\n": "", "a\nB\nc\n": "B\nc\n", "a\nb\n": "", "a\nb\nc\nd\n": "d\n"} {
+	for got, want := range map[string]string{
+		"a\nb\nc\n": "", "a\nB\nc\n": "B\nc\n", "a\nb\n": "", "a\nb\nc\nd\n": "d\n",
+	} {
 		f := &failures{TB: t}
 		Compare(f, path, got)
 		if same := got == "a\nb\nc\n"; same != (len(f.errors) == 0) || strings.Join(f.errors, "") != want {

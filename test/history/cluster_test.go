@@ -52,13 +52,15 @@ func newLoad(t *testing.T, c *cluster.Cluster) *load {
 		}
 	}})
 	must(t, live.SubscribeTo(kit.Context(t), &mqtt.Subscribe{
-		Subscriptions: []mqtt.Subscription{{Filter: "load"}}, UserProperties: mqtt.UserProperties(nil).Add("foxmq-order", "1"),
+		Subscriptions:  []mqtt.Subscription{{Filter: "load"}},
+		UserProperties: mqtt.UserProperties(nil).Add("foxmq-order", "1"),
 	}))
 	return l
 }
 
 func (l *load) publish(qos byte) error {
-	payload := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(l.sent)), uint64(time.Since(l.began)))
+	payload := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(l.sent)),
+		uint64(time.Since(l.began)))
 	l.sent++
 	return l.publisher.PublishAsync("load", payload, qos, nil)
 }
@@ -167,7 +169,8 @@ func TestTwentyReaders(t *testing.T) {
 		if i >= readers-2 {
 			o.SessionExpiry = 3600
 		}
-		s := subscribe(t, slices.Concat(c.Nodes[i%4:], c.Nodes[:i%4]), o, mqtt.Subscription{Filter: "load", QoS: 1}, from)
+		s := subscribe(t, slices.Concat(c.Nodes[i%4:], c.Nodes[:i%4]), o,
+			mqtt.Subscription{Filter: "load", QoS: 1}, from)
 		subscribers = append(subscribers, s)
 		all[i].next.Store(int64(first(i)))
 		go func() { all[i].failed.Store(new(all[i].follow(t.Context(), l, s))) }()
@@ -185,10 +188,12 @@ func TestTwentyReaders(t *testing.T) {
 	awaitFollowers(t, all, func(int) int { return l.sent })
 	m := c.Metrics(3)
 	if m["history_fetched_indexes_total"] < float64(messages/4) || m["history_missing_indexes"] > 0 {
-		t.Errorf("node 3 has fetched %.0f indexes and lacks %.0f", m["history_fetched_indexes_total"], m["history_missing_indexes"])
+		t.Errorf("node 3 has fetched %.0f indexes and lacks %.0f",
+			m["history_fetched_indexes_total"], m["history_missing_indexes"])
 	}
 	t.Logf("%d readers of %d messages took %v; node 3 fetched %.0f indexes, keeps %.0f MiB and uses %.0f MiB of memory",
-		readers, l.sent, time.Since(began).Round(time.Second), m["history_fetched_indexes_total"], m["history_bytes"]/(1<<20), m.Memory())
+		readers, l.sent, time.Since(began).Round(time.Second), m["history_fetched_indexes_total"],
+		m["history_bytes"]/(1<<20), m.Memory())
 	if *full {
 		for _, s := range subscribers {
 			s.Close()
@@ -217,7 +222,8 @@ func (l *load) measure() (result func() []time.Duration) {
 // compared describes the live subscriber's latencies without and with readers.
 func compared(without, with []time.Duration) string {
 	p99 := func(all []time.Duration) time.Duration { slices.Sort(all); return all[len(all)*99/100] }
-	return fmt.Sprintf("live p99 %v without readers, %v with %d (%.2f times)", p99(without), p99(with), readers, float64(p99(with))/float64(p99(without)))
+	return fmt.Sprintf("live p99 %v without readers, %v with %d (%.2f times)",
+		p99(without), p99(with), readers, float64(p99(with))/float64(p99(without)))
 }
 
 // TestLiveLatency measures with and without readers in turn.
@@ -250,10 +256,15 @@ func liveLatency(t *testing.T, nodes, rate int) {
 		without = append(without, measure()...)
 		var all []*client.Client
 		for i := range readers {
-			all = append(all, kit.Dial(t, c.Nodes[i%nodes].MQTT, client.Options{OnMessage: func(*mqtt.Publish) { read.Add(1) }}))
+			all = append(all, kit.Dial(t, c.Nodes[i%nodes].MQTT, client.Options{
+				OnMessage: func(*mqtt.Publish) { read.Add(1) },
+			}))
 			must(t, all[i].SubscribeTo(kit.Context(t), &mqtt.Subscribe{
-				Subscriptions:  []mqtt.Subscription{{Filter: "load"}},
-				UserProperties: mqtt.UserProperties(nil).Add("foxmq-from", fmt.Sprint(1+i*10_000)).Add("foxmq-order", "1"),
+				Subscriptions: []mqtt.Subscription{{Filter: "load"}},
+				UserProperties: mqtt.UserProperties(nil).Add("foxmq-from", fmt.Sprint(1+i*10_000)).Add(
+					"foxmq-order",
+					"1",
+				),
 			}))
 		}
 		with = append(with, measure()...)
@@ -261,5 +272,6 @@ func liveLatency(t *testing.T, nodes, rate int) {
 			r.Close()
 		}
 	}
-	t.Logf("%s, which read %.0f messages a second", compared(without, with), float64(read.Load())/(rounds*window).Seconds())
+	t.Logf("%s, which read %.0f messages a second",
+		compared(without, with), float64(read.Load())/(rounds*window).Seconds())
 }

@@ -37,7 +37,10 @@ func awaitGone(t *testing.T, c *cluster.Cluster, text string, nodes ...int) {
 	t.Helper()
 	for _, i := range nodes {
 		var found []string
-		if !kit.Comes(2*kit.Patience, func() bool { found = filesWith(t, c.DataDir(i), text); return len(found) == 0 }) {
+		if !kit.Comes(2*kit.Patience, func() bool {
+			found = filesWith(t, c.DataDir(i), text)
+			return len(found) == 0
+		}) {
 			t.Fatalf("the payload is still in %v", found)
 		}
 	}

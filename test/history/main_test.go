@@ -34,13 +34,16 @@ func start(t *testing.T, config cluster.Config, flags ...string) *cluster.Cluste
 }
 
 // subscribe returns a subscriber that uses the nodes in turn, and ends with the test.
-func subscribe(t *testing.T, nodes []*cluster.Node, o client.Options, s mqtt.Subscription, from string) *client.Subscriber {
+func subscribe(
+	t *testing.T, nodes []*cluster.Node, o client.Options, s mqtt.Subscription, from string,
+) *client.Subscriber {
 	turn := -1
 	dial := func(ctx context.Context) (net.Conn, error) {
 		turn++
 		return new(net.Dialer).DialContext(ctx, "tcp", nodes[turn%len(nodes)].MQTT)
 	}
-	subscriber := client.NewSubscriber(client.Link{Dial: dial, Options: o}, client.Feed{Filters: []mqtt.Subscription{s}, Positions: true, From: from})
+	subscriber := client.NewSubscriber(client.Link{Dial: dial, Options: o},
+		client.Feed{Filters: []mqtt.Subscription{s}, Positions: true, From: from})
 	t.Cleanup(subscriber.Close)
 	return subscriber
 }

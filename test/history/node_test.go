@@ -31,7 +31,9 @@ func enter(t *testing.T, c *cluster.Cluster, name string) reader {
 
 func (r reader) subscribe(filter, from string) {
 	must(r.t, r.Send(&mqtt.Subscribe{
-		PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter, QoS: 1}}, UserProperties: mqtt.UserProperties(nil).Add("foxmq-from", from),
+		PacketID:       1,
+		Subscriptions:  []mqtt.Subscription{{Filter: filter, QoS: 1}},
+		UserProperties: mqtt.UserProperties(nil).Add("foxmq-from", from),
 	}))
 }
 
@@ -66,9 +68,13 @@ func (r reader) expect(beginnings ...string) {
 
 func TestWhatIsLeftOut(t *testing.T) {
 	t.Parallel()
-	c := start(t, cluster.Config{Nodes: 1, Flags: []string{"--keep-stream", "1h", "--keep-stream-except", "t/camera"}, Files: map[string]string{
-		"permissions.toml": "[permissions.'*']\ntopic = [{filter = 't/secret', allowed = ['publish']}, {filter = '#', allowed = ['publish', 'subscribe']}]",
-	}})
+	c := start(t, cluster.Config{
+		Nodes: 1,
+		Flags: []string{"--keep-stream", "1h", "--keep-stream-except", "t/camera"},
+		Files: map[string]string{
+			"permissions.toml": "[permissions.'*']\ntopic = [{filter = 't/secret', allowed = ['publish']}, {filter = '#', allowed = ['publish', 'subscribe']}]",
+		},
+	})
 	n := c.Nodes[0]
 	p := kit.Dial(t, n.MQTT, client.Options{})
 	must(t, p.Send(&mqtt.Publish{Topic: "t/expired", HasExpiry: true, Expiry: 1}, nil))
@@ -78,7 +84,9 @@ func TestWhatIsLeftOut(t *testing.T) {
 	time.Sleep(1500 * time.Millisecond)
 	line, err := run(t, "sub", "t/erased", "--server", n.MQTT, "--from", "1h", "--order", "-C", "1")
 	must(t, err)
-	for place, exists := range map[string]bool{strings.Fields(line)[0]: true, strings.Fields(line)[0] + ".1": false, "1000000": false, "x": false} {
+	for place, exists := range map[string]bool{
+		strings.Fields(line)[0]: true, strings.Fields(line)[0] + ".1": false, "1000000": false, "x": false,
+	} {
 		out, err := run(t, "history", "erase", place, "--admin-addr", n.Admin, "--admin-token", n.Token())
 		if (err == nil) != exists {
 			t.Fatalf("erase %s: %v: %s", place, err, out)
@@ -149,7 +157,8 @@ func TestOvertakenReadersAreTold(t *testing.T) {
 			t.Errorf("got %q", got)
 		}
 	}
-	if out, err := run(t, "sub", "#", "--server", c.Nodes[0].MQTT, "--from", "1"); err == nil || !strings.Contains(out, "begins after the gap") {
+	if out, err := run(t, "sub", "#", "--server", c.Nodes[0].MQTT, "--from", "1"); err == nil ||
+		!strings.Contains(out, "begins after the gap") {
 		t.Errorf("%v: %s", err, out)
 	}
 	late := enter(t, c, "")
@@ -190,7 +199,8 @@ func TestResumeWithinAnIndex(t *testing.T) {
 
 func TestLastingReaderWithLittleRoomToOrder(t *testing.T) {
 	t.Parallel()
-	c := start(t, cluster.Config{Nodes: 1}, "--keep-stream", "1h", "--max-packet-size", "32KiB", "--max-pending-bytes", "64KiB")
+	c := start(t, cluster.Config{Nodes: 1}, "--keep-stream", "1h",
+		"--max-packet-size", "32KiB", "--max-pending-bytes", "64KiB")
 	p := kit.Dial(t, c.Nodes[0].MQTT, client.Options{})
 	topics := strings.Fields("t/0 t/1 t/2 t/3 t/4 t/5")
 	for _, name := range topics {
@@ -203,7 +213,10 @@ func TestLastingReaderWithLittleRoomToOrder(t *testing.T) {
 
 func TestOnlyOffRemovesTheHistory(t *testing.T) {
 	t.Parallel()
-	c := start(t, cluster.Config{Nodes: 1, Programs: []cluster.Program{{Flags: []string{"--keep-stream", "1h", "--keep-stream-except", "t/camera"}}}})
+	c := start(t, cluster.Config{
+		Nodes:    1,
+		Programs: []cluster.Program{{Flags: []string{"--keep-stream", "1h", "--keep-stream-except", "t/camera"}}},
+	})
 	restart := func(flags ...string) {
 		c.Stop(0)
 		c.Use(0, cluster.Program{Flags: flags})

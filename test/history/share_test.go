@@ -33,13 +33,18 @@ func anonymousHold(t *testing.T, n *cluster.Node, pool string) int64 {
 func TestGreedyReadersLeaveRoom(t *testing.T) {
 	t.Parallel()
 	t.Run("local", func(t *testing.T) { greedyReadersLeaveRoom(t, func(int) string { return "" }) })
-	t.Run("persistent", func(t *testing.T) { greedyReadersLeaveRoom(t, func(i int) string { return fmt.Sprint("eve", i) }) })
+	t.Run("persistent", func(t *testing.T) {
+		greedyReadersLeaveRoom(t, func(i int) string { return fmt.Sprint("eve", i) })
+	})
 }
 
 func greedyReadersLeaveRoom(t *testing.T, clientID func(int) string) {
 	const batches, large, slow, places = 16 << 20, 256 << 10, 80, 1024
-	files := map[string]string{"users.toml": fmt.Sprintf("[users.bob]\npassword-hash = %q\n", users.Hash([]byte("secret")))}
-	c := start(t, cluster.Config{Nodes: 1, Files: files}, "--keep-stream", "1h", "--max-queued-bytes-total", fmt.Sprint(2*batches))
+	files := map[string]string{
+		"users.toml": fmt.Sprintf("[users.bob]\npassword-hash = %q\n", users.Hash([]byte("secret"))),
+	}
+	c := start(t, cluster.Config{Nodes: 1, Files: files}, "--keep-stream", "1h",
+		"--max-queued-bytes-total", fmt.Sprint(2*batches))
 	n, p := c.Nodes[0], kit.Dial(t, c.Nodes[0].MQTT, client.Options{})
 	kit.Publish(t, p, "bob/short", "hello", 1, false)
 	for _, topic := range []string{"bob/large", "eve/1", "eve/2", "eve/3"} {
@@ -55,15 +60,21 @@ func greedyReadersLeaveRoom(t *testing.T, clientID func(int) string) {
 		}
 	}
 	join(slow, "0")
-	kit.Await(t, "the batches to fill their share", func() bool { return anonymousHold(t, n, "node_history_bytes") > batches/8*7-2*large })
+	kit.Await(t, "the batches to fill their share", func() bool {
+		return anonymousHold(t, n, "node_history_bytes") > batches/8*7-2*large
+	})
 	join(places-slow, "2200-01-01T00:00:00Z")
-	kit.Await(t, "the readers to fill their share", func() bool { return anonymousHold(t, n, "node_history_readers") == places })
+	kit.Await(t, "the readers to fill their share", func() bool {
+		return anonymousHold(t, n, "node_history_readers") == places
+	})
 	late := enter(t, c, "")
 	late.subscribe("eve/#", "0")
 	late.expect("SUBACK 83 too many")
 
 	for _, expiry := range []uint32{0, 60} {
-		bob := kit.Connect(t, n.MQTT, mqtt.Connect{ClientID: "bob", SessionExpiry: expiry, Username: "bob", Password: []byte("secret")})
+		bob := kit.Connect(t, n.MQTT, mqtt.Connect{
+			ClientID: "bob", SessionExpiry: expiry, Username: "bob", Password: []byte("secret"),
+		})
 		r := reader{bob, t}
 		r.subscribe("bob/#", "0")
 		r.expect("bob/short", "bob/large")

@@ -18,7 +18,8 @@ func TestNobodyHasTheData(t *testing.T) {
 	s.stop()
 	s.startElsewhere()
 	for i, m := range s.machines {
-		was := "all members have lost their data: node " + strconv.Itoa(i) + "'s was in " + m.path("data", strconv.Itoa(i))
+		was := "all members have lost their data: node " + strconv.Itoa(i) +
+			"'s was in " + m.path("data", strconv.Itoa(i))
 		m.Await("says that there was data", func() bool { _, why := m.Ready(); return strings.Contains(why, was) })
 	}
 	s.stop()
@@ -39,7 +40,8 @@ func TestNobodyHasTheData(t *testing.T) {
 	late.start()
 	late.WaitEnd()
 	said := late.Said()
-	if !strings.Contains(said, "this node has data from before") || !strings.Contains(said, "hint: to keep this node's data") {
+	if !strings.Contains(said, "this node has data from before") ||
+		!strings.Contains(said, "hint: to keep this node's data") {
 		t.Errorf("with the old data a node says %s", said)
 	}
 	for _, m := range s.machines[:3] {

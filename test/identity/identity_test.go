@@ -59,7 +59,9 @@ func TestMachineMoves(t *testing.T) {
 	kit.ExpectRetained(t, mover.MQTT, "state", "kept")
 
 	s.give(strings.Replace(s.bookAt(s.nowhere()), "[[addresses]]", "[[addresses.x]]", 1), others[0])
-	others[0].Await("refuses a book that does not parse", func() bool { return strings.Contains(others[0].Said(), "not reloaded") })
+	others[0].Await("refuses a book that does not parse", func() bool {
+		return strings.Contains(others[0].Said(), "not reloaded")
+	})
 	if got := others[0].status().Peers[2]; got.Addr != mover.cluster || !got.Connected {
 		t.Errorf("after a book that does not parse: %+v", got)
 	}

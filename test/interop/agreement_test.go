@@ -168,7 +168,8 @@ func TestMosquittoAgrees(t *testing.T) {
 		var bidders []*running
 		early := launch(t, sub, on(0, "-t", "task/7", "-C", "1")...)
 		for i := range 8 {
-			bidders = append(bidders, launch(t, pub, on(i%4, "-t", "$foxmq/first/task/7", "-m", fmt.Sprint("agent-", i))...))
+			bidders = append(bidders,
+				launch(t, pub, on(i%4, "-t", "$foxmq/first/task/7", "-m", fmt.Sprint("agent-", i))...))
 		}
 		for _, b := range bidders {
 			if b.rest(); b.cmd.Wait() != nil {

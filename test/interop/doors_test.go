@@ -55,7 +55,9 @@ func testMosquittoTLS(t *testing.T, c *cluster.Cluster) {
 	for _, host := range []string{"localhost", "127.0.0.1"} {
 		for _, version := range []string{"tlsv1.2", "tlsv1.3"} {
 			tls := func(n *cluster.Node) []string {
-				return []string{"--cafile", n.Certificate, "--tls-version", version, "-h", host, "-p", port(n.MQTTS), "-q", "1"}
+				return []string{
+					"--cafile", n.Certificate, "--tls-version", version, "-h", host, "-p", port(n.MQTTS), "-q", "1",
+				}
 			}
 			topic := "tls/" + host + "/" + version
 			command(t, nil, pub, append(tls(c.Nodes[0]), "-r", "-t", topic, "-m", "hello")...)
@@ -94,7 +96,8 @@ func testOpenSSL(t *testing.T, c *cluster.Cluster) {
 		t.Fatal(err)
 	}
 	command(t, nil, openssl, "verify", "-x509_strict", "-purpose", "sslserver", "-CAfile", authority, shown)
-	if out := command(t, nil, openssl, "x509", "-in", authority, "-noout", "-ext", "basicConstraints"); !strings.Contains(out, "CA:TRUE") {
+	if out := command(t, nil, openssl, "x509", "-in", authority, "-noout",
+		"-ext", "basicConstraints"); !strings.Contains(out, "CA:TRUE") {
 		t.Errorf("the authority has %s", out)
 	}
 }
@@ -105,7 +108,9 @@ func testPahoCertificate(t *testing.T, c *cluster.Cluster, ca *authority) {
 	needPaho(t)
 	n := c.Nodes[0]
 	stranger := newAuthority(t, t.TempDir())
-	args := []string{"testdata/paho_certificate.py", port(n.MQTTS), n.Certificate, ca.issue("alice"), stranger.issue("alice")}
+	args := []string{
+		"testdata/paho_certificate.py", port(n.MQTTS), n.Certificate, ca.issue("alice"), stranger.issue("alice"),
+	}
 	out := command(t, []string{"PYTHONDONTWRITEBYTECODE=1"}, debianPython, args...)
 	if !strings.HasSuffix(out, "ok\n") {
 		t.Errorf("got %q", out)
@@ -141,8 +146,13 @@ func newAuthority(t *testing.T, dir string) *authority {
 	t.Helper()
 	a := &authority{t: t, dir: dir}
 	a.cert = &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "authority"}, IsCA: true, BasicConstraintsValid: true,
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), KeyUsage: x509.KeyUsageCertSign,
+		SerialNumber:          big.NewInt(1),
+		Subject:               pkix.Name{CommonName: "authority"},
+		IsCA:                  true,
+		BasicConstraintsValid: true,
+		NotBefore:             time.Now().Add(-time.Hour),
+		NotAfter:              time.Now().Add(time.Hour),
+		KeyUsage:              x509.KeyUsageCertSign,
 	}
 	a.key = a.sign("ca", a.cert, nil)
 	return a
@@ -152,8 +162,12 @@ func newAuthority(t *testing.T, dir string) *authority {
 func (a *authority) issue(name string) string {
 	a.t.Helper()
 	a.sign(name, &x509.Certificate{
-		SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: name}, KeyUsage: x509.KeyUsageDigitalSignature,
-		NotBefore: a.cert.NotBefore, NotAfter: a.cert.NotAfter, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+		SerialNumber: big.NewInt(2),
+		Subject:      pkix.Name{CommonName: name},
+		KeyUsage:     x509.KeyUsageDigitalSignature,
+		NotBefore:    a.cert.NotBefore,
+		NotAfter:     a.cert.NotAfter,
+		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}, a.key)
 	return filepath.Join(a.dir, name)
 }
@@ -262,7 +276,8 @@ func TestIPv6(t *testing.T) {
 			t.Fatalf("a node listens on %s", n.MQTT)
 		}
 	}
-	command(t, nil, need(t, "mosquitto_pub"), "-h", "::1", "-p", port(c.Nodes[0].MQTT), "-q", "1", "-r", "-t", "six", "-m", "hello")
+	command(t, nil, need(t, "mosquitto_pub"), "-h", "::1", "-p", port(c.Nodes[0].MQTT),
+		"-q", "1", "-r", "-t", "six", "-m", "hello")
 	n := c.Nodes[3]
 	args := []string{"-h", "::1", "-p", port(n.MQTTS), "--cafile", n.Certificate, "-C", "1", "-W", "60", "-t", "six"}
 	if got := command(t, nil, need(t, "mosquitto_sub"), args...); got != "hello\n" {

@@ -57,7 +57,10 @@ func testFoxMQSub(t *testing.T, c *cluster.Cluster) {
 		{"-C", "4", "-F", "%20p|%-20p|"},
 		{"-C", "4", "-F", "@Y @m @@"},
 		{"-C", "4", "-F", "%j"},
-		{"-q", "1", "-F", "%J", "-T", "own/text", "-T", "own/properties", "-T", "own/empty/#", "-t", "own/x", "-C", "1"},
+		{
+			"-q", "1", "-F", "%J", "-T", "own/text", "-T", "own/properties",
+			"-T", "own/empty/#", "-t", "own/x", "-C", "1",
+		},
 		{"-W", "1", "-R"},
 		{"-W", "1", "--retained-only"},
 		{"-E"},
@@ -74,7 +77,10 @@ func testFoxMQSub(t *testing.T, c *cluster.Cluster) {
 // A session loses a subscription with -U and keeps another, whichever program asks.
 func testFoxMQUnsubscribe(t *testing.T, c *cluster.Cluster) {
 	for i, sub := range [][]string{{need(t, "mosquitto_sub")}, {cluster.Binary(t), "sub"}} {
-		session := slices.Concat(sub, []string{"-V", "mqttv5", "-p", port(c.Nodes[i].MQTT), "-q", "1", "-c", "-x", "600", "-i", fmt.Sprint("unsubscribe", i)})
+		session := slices.Concat(sub, []string{
+			"-V", "mqttv5", "-p", port(c.Nodes[i].MQTT), "-q", "1", "-c", "-x",
+			"600", "-i", fmt.Sprint("unsubscribe", i),
+		})
 		outcome(t, "", slices.Concat(session, []string{"-t", "leave/a", "-t", "leave/b", "-E"})...)
 		outcome(t, "", slices.Concat(session, []string{"-t", "leave/c", "-U", "leave/a", "-W", "1"})...)
 		for _, topic := range []string{"a", "b", "c"} {
@@ -101,7 +107,8 @@ func testFoxMQPub(t *testing.T, c *cluster.Cluster) {
 		{"-f", "testdata/paho_client.py"},
 		{"-m", "again", "--repeat", "3", "--repeat-delay", "0.01", "-q", "1"},
 		{
-			"-m", "p", "-D", "publish", "content-type", "a/b", "-D", "publish", "user-property", "k", "v", "-D", "PUBLISH",
+			"-m", "p", "-D", "publish", "content-type", "a/b", "-D", "publish",
+			"user-property", "k", "v", "-D", "PUBLISH",
 			"message-expiry-interval", "1000", "-D", "connect", "user-property", "a", "b",
 		},
 	} {
@@ -109,7 +116,8 @@ func testFoxMQPub(t *testing.T, c *cluster.Cluster) {
 		for j, program := range programs {
 			topic := fmt.Sprintf("own/pub/%d/%d", i, j)
 			watcher := subscriber(t, c, 3, "-q", "2", "--retain-as-published", "-t", topic, "-F", "%q %r %l %p|%C %P")
-			outcome(t, input, slices.Concat(program, []string{"-V", "mqttv5", "-p", port(c.Nodes[j].MQTT), "-t", topic}, args)...)
+			outcome(t, input,
+				slices.Concat(program, []string{"-V", "mqttv5", "-p", port(c.Nodes[j].MQTT), "-t", topic}, args)...)
 			publish(t, c, j, "-t", topic, "-m", "end")
 			var all strings.Builder
 			for line := ""; !strings.Contains(line, " 3 end|"); {
@@ -127,7 +135,8 @@ func testFoxMQPub(t *testing.T, c *cluster.Cluster) {
 func testFoxMQWill(t *testing.T, c *cluster.Cluster) {
 	watcher := subscriber(t, c, 1, "-q", "2", "-t", "own/will", "-F", "%p %C")
 	publish(t, c, 0, "-r", "-t", "own/victim", "-m", "ready")
-	victim := start(t, cluster.Binary(t), "sub", "-p", port(c.Nodes[2].MQTT), "-t", "own/victim", "--will-topic", "own/will",
+	victim := start(t, cluster.Binary(t), "sub", "-p", port(c.Nodes[2].MQTT),
+		"-t", "own/victim", "--will-topic", "own/will",
 		"--will-payload", "gone", "--will-qos", "2", "-D", "will", "content-type", "x/y")
 	victim.prints("ready")
 	if err := victim.cmd.Process.Kill(); err != nil {
@@ -173,7 +182,8 @@ func testFoxMQOrder(t *testing.T, c *cluster.Cluster) {
 	publish(t, c, 0, "-r", "-t", "order/begins", "-m", "order begins")
 	var watchers [2]*process
 	for i := range watchers {
-		watchers[i] = start(t, cluster.Binary(t), "sub", "#", "--order", "-p", port(c.Nodes[i].MQTT), "-T", "ready/#", "-T", "own/#")
+		watchers[i] = start(t, cluster.Binary(t), "sub", "#", "--order",
+			"-p", port(c.Nodes[i].MQTT), "-T", "ready/#", "-T", "own/#")
 		for line := ""; !strings.HasSuffix(line, " order begins"); {
 			line = watchers[i].line()
 		}
@@ -182,7 +192,8 @@ func testFoxMQOrder(t *testing.T, c *cluster.Cluster) {
 	var group sync.WaitGroup
 	for i, n := range c.Nodes {
 		group.Go(func() {
-			outcome(t, strings.Repeat(fmt.Sprintln("from", i), each), cluster.Binary(t), "pub", "-l", "-q", "1", fmt.Sprint("order/", i), "-p", port(n.MQTT))
+			outcome(t, strings.Repeat(fmt.Sprintln("from", i), each), cluster.Binary(t), "pub",
+				"-l", "-q", "1", fmt.Sprint("order/", i), "-p", port(n.MQTT))
 		})
 	}
 	group.Wait()
@@ -206,7 +217,8 @@ func testFoxMQOrder(t *testing.T, c *cluster.Cluster) {
 // A request on one node is replied to on another, by a command.
 func testFoxMQRequest(t *testing.T, c *cluster.Cluster) {
 	bin := cluster.Binary(t)
-	start(t, bin, "reply", "own/request", "--command", `printf '%s: ' "$MQTT_TOPIC"; tr a-z A-Z`, "-p", port(c.Nodes[0].MQTT))
+	start(t, bin, "reply", "own/request", "--command", `printf '%s: ' "$MQTT_TOPIC"; tr a-z A-Z`,
+		"-p", port(c.Nodes[0].MQTT))
 	// The reply may not be subscribed yet: then nobody answers.
 	for code := 27; code == 27; {
 		var got string
@@ -221,12 +233,17 @@ func testFoxMQRequest(t *testing.T, c *cluster.Cluster) {
 func testFoxMQDoors(t *testing.T, c *cluster.Cluster) {
 	bin, n := cluster.Binary(t), c.Nodes[0]
 	for _, url := range []string{
-		"mqtt://" + n.MQTT, "mqtts://localhost:" + port(n.MQTTS), "ws://" + n.WebSockets, "wss://localhost:" + port(n.SecureWebSockets) + "/mqtt",
-		"quic://" + n.QUIC.String(), "unix://" + n.UnixSocket,
+		"mqtt://" + n.MQTT,
+		"mqtts://localhost:" + port(n.MQTTS),
+		"ws://" + n.WebSockets,
+		"wss://localhost:" + port(n.SecureWebSockets) + "/mqtt",
+		"quic://" + n.QUIC.String(),
+		"unix://" + n.UnixSocket,
 	} {
 		scheme, _, _ := strings.Cut(url, ":")
 		command(t, nil, bin, "pub", "own/doors/"+scheme, "hello", "-r", "--server", url, "--cafile", n.Certificate)
-		got := command(t, nil, bin, "sub", "own/doors/"+scheme, "-C", "1", "-W", "60", "--server", url, "--cafile", n.Certificate)
+		got := command(t, nil, bin, "sub", "own/doors/"+scheme, "-C", "1", "-W", "60",
+			"--server", url, "--cafile", n.Certificate)
 		if got != "hello\n" {
 			t.Errorf("%s: got %q", url, got)
 		}

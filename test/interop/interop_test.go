@@ -141,8 +141,10 @@ func testMosquitto(t *testing.T, c *cluster.Cluster) {
 		for qos := range 3 {
 			topic := fmt.Sprintf("mosquitto/%s/%d", version, qos)
 			q := fmt.Sprint(qos)
-			command(t, nil, pub, "-V", version, "-p", port(c.Nodes[qos].MQTT), "-q", q, "-r", "-t", topic, "-m", "hello "+q)
-			got := command(t, nil, sub, "-V", version, "-p", port(c.Nodes[3].MQTT), "-q", q, "-C", "1", "-W", "60", "-t", topic, "-v")
+			command(t, nil, pub, "-V", version, "-p", port(c.Nodes[qos].MQTT),
+				"-q", q, "-r", "-t", topic, "-m", "hello "+q)
+			got := command(t, nil, sub, "-V", version, "-p", port(c.Nodes[3].MQTT),
+				"-q", q, "-C", "1", "-W", "60", "-t", topic, "-v")
 			if want := topic + " hello " + q + "\n"; got != want {
 				t.Errorf("%s qos %d: got %q, want %q", version, qos, got, want)
 			}
@@ -179,7 +181,8 @@ func testMosquittoOrder(t *testing.T, c *cluster.Cluster, pub, sub string) {
 			t.Fatalf("node %d: %q, %v", i, line, err)
 		}
 	}
-	cmd := exec.CommandContext(ctx, pub, "-V", "mqttv5", "-p", port(c.Nodes[1].MQTT), "-q", "2", "-t", "mosquitto/burst", "-l")
+	cmd := exec.CommandContext(ctx, pub, "-V", "mqttv5", "-p", port(c.Nodes[1].MQTT),
+		"-q", "2", "-t", "mosquitto/burst", "-l")
 	cmd.Stdin = strings.NewReader(want.String())
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("mosquitto_pub -l: %v\n%s", err, out)

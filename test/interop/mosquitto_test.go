@@ -87,7 +87,8 @@ func testMosquittoWill(t *testing.T, c *cluster.Cluster) {
 // has left.
 func testMosquittoExpiry(t *testing.T, c *cluster.Cluster) {
 	for topic, seconds := range map[string]string{"brief": "1", "long": "1000"} {
-		publish(t, c, 0, "-r", "-t", "mosquitto/expiry/"+topic, "-m", topic, "-D", "publish", "message-expiry-interval", seconds)
+		publish(t, c, 0, "-r", "-t", "mosquitto/expiry/"+topic, "-m", topic,
+			"-D", "publish", "message-expiry-interval", seconds)
 	}
 	time.Sleep(2 * time.Second)
 	publish(t, c, 0, "-r", "-t", "mosquitto/expiry/marker", "-m", "marker")

@@ -80,7 +80,8 @@ func (a *agent) expect(payload string, qos byte, retain bool) *paho.Publish {
 	a.t.Helper()
 	p := receive(a.t, a.got)
 	if string(p.Payload) != payload || p.QoS != qos || p.Retain != retain {
-		a.t.Errorf("got %q at QoS %d, retain %v; want %q at QoS %d, retain %v", p.Payload, p.QoS, p.Retain, payload, qos, retain)
+		a.t.Errorf("got %q at QoS %d, retain %v; want %q at QoS %d, retain %v",
+			p.Payload, p.QoS, p.Retain, payload, qos, retain)
 	}
 	return p
 }
@@ -152,7 +153,9 @@ func testPahoGolangAlias(t *testing.T, c *cluster.Cluster) {
 	for i := range 30 {
 		alias := uint16(1 + i%3)
 		topic := fmt.Sprintf("paho5-alias/%d", alias)
-		p := paho.Publish{Topic: topic, QoS: 1, Payload: []byte("x"), Properties: &paho.PublishProperties{TopicAlias: &alias}}
+		p := paho.Publish{
+			Topic: topic, QoS: 1, Payload: []byte("x"), Properties: &paho.PublishProperties{TopicAlias: &alias},
+		}
 		if ours[alias] == topic {
 			p.Topic = ""
 		}
@@ -179,13 +182,23 @@ func testPahoGolangRequest(t *testing.T, c *cluster.Cluster) {
 	responder := connect(t, c.Nodes[3].MQTT, paho.Connect{ClientID: "paho-5-responder"})
 	asker.subscribe("paho5-answer", 2)
 	responder.subscribe("paho5-question", 2)
-	asker.publish(paho.Publish{Topic: "paho5-question", QoS: 2, Payload: []byte("?"), Properties: &paho.PublishProperties{
-		ResponseTopic: "paho5-answer", CorrelationData: []byte{0, 255},
-	}})
+	asker.publish(paho.Publish{
+		Topic:   "paho5-question",
+		QoS:     2,
+		Payload: []byte("?"),
+		Properties: &paho.PublishProperties{
+			ResponseTopic: "paho5-answer", CorrelationData: []byte{0, 255},
+		},
+	})
 	asked := responder.expect("?", 2, false).Properties
-	responder.publish(paho.Publish{Topic: asked.ResponseTopic, QoS: 2, Payload: []byte("!"), Properties: &paho.PublishProperties{
-		CorrelationData: asked.CorrelationData,
-	}})
+	responder.publish(paho.Publish{
+		Topic:   asked.ResponseTopic,
+		QoS:     2,
+		Payload: []byte("!"),
+		Properties: &paho.PublishProperties{
+			CorrelationData: asked.CorrelationData,
+		},
+	})
 	if data := asker.expect("!", 2, false).Properties.CorrelationData; string(data) != "\x00\xff" {
 		t.Errorf("correlation data % x", data)
 	}
@@ -194,7 +207,9 @@ func testPahoGolangRequest(t *testing.T, c *cluster.Cluster) {
 // A session goes on, on another node, with what came while its client was away.
 func testPahoGolangLasting(t *testing.T, c *cluster.Cluster) {
 	expiry := uint32(600)
-	session := paho.Connect{ClientID: "paho-5-lasting", Properties: &paho.ConnectProperties{SessionExpiryInterval: &expiry}}
+	session := paho.Connect{
+		ClientID: "paho-5-lasting", Properties: &paho.ConnectProperties{SessionExpiryInterval: &expiry},
+	}
 	first := connect(t, c.Nodes[0].MQTT, session)
 	first.subscribe("paho5-lasting", 2)
 	first.conn.Close()

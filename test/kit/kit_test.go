@@ -28,7 +28,8 @@ func TestFreePorts(t *testing.T) {
 
 func TestComes(t *testing.T) {
 	looks := 0
-	if !Comes(time.Minute, func() bool { looks++; return looks == 3 }) || Comes(time.Millisecond, func() bool { return false }) {
+	if !Comes(time.Minute, func() bool { looks++; return looks == 3 }) ||
+		Comes(time.Millisecond, func() bool { return false }) {
 		t.Errorf("looked %d times", looks)
 	}
 }
@@ -43,7 +44,15 @@ func TestDescribe(t *testing.T) {
 		{&mqtt.Pubrec{PacketID: 7, Code: mqtt.QuotaExceeded}, "PUBREC 97", "PUBREC #7 97"},
 		{&mqtt.Suback{PacketID: 7, Codes: []mqtt.ReasonCode{0, 1}}, "SUBACK 00 01", "SUBACK #7 00 01"},
 		{
-			&mqtt.Publish{Topic: "a", Payload: []byte("b"), QoS: 1, PacketID: 7, Retain: true, Dup: true, SubscriptionIDs: []uint32{3}},
+			&mqtt.Publish{
+				Topic:           "a",
+				Payload:         []byte("b"),
+				QoS:             1,
+				PacketID:        7,
+				Retain:          true,
+				Dup:             true,
+				SubscriptionIDs: []uint32{3},
+			},
 			`PUBLISH a "b" q1 retain dup id=3`, `PUBLISH a "b" q1 #7 retain dup id=3`,
 		},
 	} {

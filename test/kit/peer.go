@@ -167,5 +167,8 @@ func (r *Raw) ExpectMessage(want string, send ...mqtt.Packet) uint16 {
 // Subscribe subscribes to a filter, and fails the test unless that QoS is granted.
 func (r *Raw) Subscribe(filter string, qos byte) {
 	r.t.Helper()
-	r.Expect(fmt.Sprintf("SUBACK %02x", qos), &mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter, QoS: qos}}})
+	r.Expect(fmt.Sprintf("SUBACK %02x", qos), &mqtt.Subscribe{
+		PacketID:      1,
+		Subscriptions: []mqtt.Subscription{{Filter: filter, QoS: qos}},
+	})
 }

@@ -15,7 +15,8 @@ const module = "github.com/foxmq/foxmq"
 
 // folders are those of internal/. Each may import only those before it.
 var folders = []string{
-	"util", "mqtt", "tlsutil", "consensus", "store", "platform", "config", "listener", "addressbook", "client", "cluster", "gossip",
+	"util", "mqtt", "tlsutil", "consensus", "store", "platform", "config",
+	"listener", "addressbook", "client", "cluster", "gossip",
 	"replica", "sim", "users", "trace", "history", "node", "bridge", "broker", "admin", "migrate",
 }
 
@@ -82,12 +83,16 @@ func TestFoldersImportOnlyThoseBeforeThem(t *testing.T) {
 	for name, imported := range imports(t) {
 		own := folder(name)
 		if own != "" && !slices.Contains(folders, own) {
-			t.Errorf("%s is in no folder of the list: move it, or add its folder here and to docs/internals/architecture.md", name)
+			t.Errorf(
+				"%s is in no folder of the list: move it, or add its folder here and to docs/internals/architecture.md",
+				name,
+			)
 		}
 		for _, other := range imported {
 			later := other == "" || slices.Index(folders, folder(other)) > slices.Index(folders, own)
 			// An entry that ends in a slash allows the packages below that folder.
-			kept := slices.Contains(apart[own], folder(other)) || slices.Contains(apart[own], strings.TrimPrefix(other, "internal/")+"/")
+			kept := slices.Contains(apart[own], folder(other)) ||
+				slices.Contains(apart[own], strings.TrimPrefix(other, "internal/")+"/")
 			if own != "" && (later || kept) || strings.HasPrefix(other, "test/") && !strings.HasPrefix(name, "test/") {
 				t.Errorf("%s may not import %q", name, other)
 			}

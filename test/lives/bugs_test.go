@@ -27,7 +27,9 @@ var plantedBugs = []struct {
 }{
 	// Members make events although too many of them have lost some, so that the epoch has to end.
 	{"begins anyhow", []substitution{{
-		"internal/node/recovery/recovery.go", "c.waits.Load() || p.Memory == driver.Forgotten && !c.mayBegin.Load() || ", "",
+		"internal/node/recovery/recovery.go",
+		"c.waits.Load() || p.Memory == driver.Forgotten && !c.mayBegin.Load() || ",
+		"",
 	}}},
 	// A member that the others have given up begins the next epoch with its own state instead
 	// of theirs.
@@ -37,23 +39,31 @@ var plantedBugs = []struct {
 	// The domain of a graph depends only on its members. The list's number, a second defence, is
 	// left out too.
 	{"a domain that returns", []substitution{{
-		"internal/cluster/membership/list.go", "sha256.Sum256(next.Append(b))", "sha256.Sum256((&List{Members: next.Members}).Append(nil))",
+		"internal/cluster/membership/list.go",
+		"sha256.Sum256(next.Append(b))",
+		"sha256.Sum256((&List{Members: next.Members}).Append(nil))",
 	}}},
 	// A member stops gossiping once it has applied the last round, and a removed member does not
 	// stay to hand out the state. Lives find the second half. The first alone does harm only if
 	// connections break between the ends of two members.
 	{"lets go at once", []substitution{{
-		"internal/node/loop.go", "(lost []int) {\n\tif !l.node.member() {", "(lost []int) {\n\tif !l.node.member() || l.node.ended() {",
+		"internal/node/loop.go",
+		"(lost []int) {\n\tif !l.node.member() {",
+		"(lost []int) {\n\tif !l.node.member() || l.node.ended() {",
 	}, {
 		"internal/node/members_switch.go", " >= n.quorum) {", " >= 0) {",
 	}}},
 	// A member applies nothing after the transaction that decides the next list.
 	{"switches at the index", []substitution{{
-		"internal/node/applier/applier.go", "\t\tif a.LevelUnsupported() {", "\t\tif a.LevelUnsupported() || a.machine.Poll().Decided != nil {",
+		"internal/node/applier/applier.go",
+		"\t\tif a.LevelUnsupported() {",
+		"\t\tif a.LevelUnsupported() || a.machine.Poll().Decided != nil {",
 	}}},
 	// A member without data takes part in the graph of a later list with an empty state.
 	{"joins without the state", []substitution{{
-		"internal/node/epoch.go", "\treturn n.staleData || n.recovered.Empty &&", "\treturn n.staleData || n.recovered.Empty && !(n.member() && n.list.Number > 1) &&",
+		"internal/node/epoch.go",
+		"\treturn n.staleData || n.recovered.Empty &&",
+		"\treturn n.staleData || n.recovered.Empty && !(n.member() && n.list.Number > 1) &&",
 	}, {
 		"internal/node/restore.go", "\tif n.lacksState() {\n", `	if r.Empty && n.member() && n.list.Number > 1 {
 			base := driver.Beginning(n.notes.Links[n.epoch-1].Round()+snapshotEvery, 0)
@@ -68,7 +78,9 @@ var plantedBugs = []struct {
 	{"no sync at the switch", []substitution{{
 		"internal/node/members_switch.go", "n.cfg.Disk.Sync()", "n.cfg.Disk.Append(nil, true)",
 	}, {
-		"internal/store/log_base.go", "\treturn l.WriteBase(segment, base)\n", `	f, err := l.cfg.FS.Open(filepath.Join(l.cfg.Dir, baseName(segment)), os.O_RDWR|os.O_CREATE|os.O_TRUNC)
+		"internal/store/log_base.go",
+		"\treturn l.WriteBase(segment, base)\n",
+		`	f, err := l.cfg.FS.Open(filepath.Join(l.cfg.Dir, baseName(segment)), os.O_RDWR|os.O_CREATE|os.O_TRUNC)
 		if err != nil {
 			return err
 		}
@@ -82,13 +94,19 @@ var plantedBugs = []struct {
 	// Only members without a connection are reported as dead, so one whose disk hangs keeps
 	// its work.
 	{"a connected node is never suspected", []substitution{{
-		"internal/node/suspicion.go", "unresponsive := l.node.unresponsive(member)", "unresponsive := l.node.unresponsive(member) && !l.node.peers[member].connected",
+		"internal/node/suspicion.go",
+		"unresponsive := l.node.unresponsive(member)",
+		"unresponsive := l.node.unresponsive(member) && !l.node.peers[member].connected",
 	}}},
 	// A node moves to the next machine level when it promises it, not at the agreed index.
 	{"rises early", []substitution{{
-		"internal/replica/level.go", "func (r *Rise) apply(", "func (m *Machine) RiseNow(to uint64) { m.raise(to) }\n\nfunc (r *Rise) apply(",
+		"internal/replica/level.go",
+		"func (r *Rise) apply(",
+		"func (m *Machine) RiseNow(to uint64) { m.raise(to) }\n\nfunc (r *Rise) apply(",
 	}, {
-		"internal/node/levels_promise.go", "\tp.given, p.latest = at, w\n", "\tp.given, p.latest = at, w\n\tgo n.Do(func(m *replica.Machine) { m.RiseNow(next) })\n",
+		"internal/node/levels_promise.go",
+		"\tp.given, p.latest = at, w\n",
+		"\tp.given, p.latest = at, w\n\tgo n.Do(func(m *replica.Machine) { m.RiseNow(next) })\n",
 	}, {
 		"internal/node/levels_promise.go", "import (\n", "import (\n\t\"github.com/foxmq/foxmq/internal/replica\"\n",
 	}}},
@@ -103,7 +121,9 @@ var plantedBugs = []struct {
 		"internal/replica/condition.go", "func (m *Machine) unmet(",
 		"func (m *Machine) Holds(all []Condition, msg *Message) bool { return m.unmet(nil, all, msg) == nil }\n\nfunc (m *Machine) unmet(",
 	}, {
-		"internal/broker/publish.go", "\tu.publish.Instructions = instructed.instructions()\n", `	if instructed != nil {
+		"internal/broker/publish.go",
+		"\tu.publish.Instructions = instructed.instructions()\n",
+		`	if instructed != nil {
 			c.source.Pause()
 			_ = c.broker.config.State.Do(func(m *replica.Machine) {
 				if m.Holds(instructed.If, &u.publish.Message) {
@@ -181,7 +201,8 @@ func TestBugsAreFound(t *testing.T) {
 			if *minutes > 0 {
 				limit = *minutes
 			}
-			lives := exec.CommandContext(t.Context(), program, "-test.run=^TestLives$", "-test.v", "-test.failfast", "-storm="+*onlyStorm,
+			lives := exec.CommandContext(t.Context(), program, "-test.run=^TestLives$",
+				"-test.v", "-test.failfast", "-storm="+*onlyStorm,
 				"-seed="+strconv.FormatUint(*firstSeed, 10), "-minutes="+strconv.FormatFloat(limit, 'f', -1, 64))
 			lives.Env = append(os.Environ(), "TMPDIR="+dir)
 			began := time.Now()
@@ -196,7 +217,8 @@ func TestBugsAreFound(t *testing.T) {
 				t.Fatalf("the lives have ended without a verdict: %v\n%s", err, out)
 			}
 			used := lives.ProcessState.UserTime() + lives.ProcessState.SystemTime()
-			t.Logf("found after %d lives and %v (%v of processor time): %.500s", count, took, used.Round(time.Second), failure[1])
+			t.Logf("found after %d lives and %v (%v of processor time): %.500s",
+				count, took, used.Round(time.Second), failure[1])
 		})
 	}
 }
@@ -222,7 +244,8 @@ func buildWith(t *testing.T, files map[string]string) string {
 		t.Fatal(err)
 	}
 	program := filepath.Join(dir, "lives.test")
-	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-overlay", write("overlay.json", overlay), "-o", program, ".")
+	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off",
+		"-overlay", write("overlay.json", overlay), "-o", program, ".")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}

@@ -93,7 +93,8 @@ func (l *life) startClients() *clients {
 		c.crowd.Publishers = append(c.crowd.Publishers, roam.NewPublisher(config, i, c.every))
 	}
 	for i := range 2 {
-		c.crowd.Subscribers = append(c.crowd.Subscribers, roam.NewSubscriber(c.config(fmt.Sprint("subscriber", i)), byte(1+i)))
+		c.crowd.Subscribers = append(c.crowd.Subscribers,
+			roam.NewSubscriber(c.config(fmt.Sprint("subscriber", i)), byte(1+i)))
 		c.crowd.Members = append(c.crowd.Members, roam.NewMember(c.config(fmt.Sprint("member", i)), "$share/"+c.name))
 	}
 	start(&c.crowd)
@@ -114,8 +115,13 @@ func (l *life) startClients() *clients {
 func (c *clients) config(name string) roam.Config {
 	rng := c.life.rng
 	return roam.Config{
-		Name: c.name + "-" + name, World: c.world, Load: c.load, Version: pick(rng, mqtt.V5, mqtt.V311), Seed: rng.Uint64(),
-		Hop: 40 * time.Second, Home: rng.IntN(slots),
+		Name:    c.name + "-" + name,
+		World:   c.world,
+		Load:    c.load,
+		Version: pick(rng, mqtt.V5, mqtt.V311),
+		Seed:    rng.Uint64(),
+		Hop:     40 * time.Second,
+		Home:    rng.IntN(slots),
 	}
 }
 
@@ -190,7 +196,9 @@ func (r *record) complain(text string) {
 func (r *record) history() verdict.Subscriber {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return verdict.Subscriber{Name: r.got.Name, QoS: 2, Got: slices.Clone(r.got.Got), Complaints: slices.Clone(r.got.Complaints)}
+	return verdict.Subscriber{
+		Name: r.got.Name, QoS: 2, Got: slices.Clone(r.got.Got), Complaints: slices.Clone(r.got.Complaints),
+	}
 }
 
 func (r *record) hasAll(messages []verdict.Message) bool {
@@ -242,7 +250,8 @@ func (h *host) index() (index uint64) {
 
 const (
 	webhookAddr = "10.0.1.1:80"
-	bridgeFile  = "[[bridge]]\nname = 'hook'\nout = [{ filter = 'life/#' }]\nwebhook = { url = 'http://" + webhookAddr + "', batch = true }\n"
+	bridgeFile  = "[[bridge]]\nname = 'hook'\nout = [{ filter = 'life/#' }]\nwebhook = { url = 'http://" +
+		webhookAddr + "', batch = true }\n"
 )
 
 // webhook is the remote system of the cluster's bridge.
@@ -375,7 +384,8 @@ func (c *clients) drain() {
 	}
 	draining.Wait()
 	promised := c.crowd.History().Promised()
-	if !kit.Comes(kit.Patience, func() bool { return c.worked(promised) && (c.reader == nil || c.reader.hasAll(promised)) }) {
+	if !kit.Comes(kit.Patience,
+		func() bool { return c.worked(promised) && (c.reader == nil || c.reader.hasAll(promised)) }) {
 		l.describe()
 	}
 	l.sleep(time.Second) // for duplicates, and for messages that were not acknowledged
@@ -391,7 +401,9 @@ func (c *clients) drain() {
 	})
 	if c.reader != nil {
 		c.judge("queue", &verdict.History{Publishers: h.Publishers, Members: c.workers.History().Members})
-		c.judge("bridge", &verdict.History{Publishers: h.Publishers, Members: []verdict.Subscriber{c.bridged.history()}})
+		c.judge("bridge", &verdict.History{
+			Publishers: h.Publishers, Members: []verdict.Subscriber{c.bridged.history()},
+		})
 		c.judge("direct", c.direct.History())
 	}
 	c.judge("clients", h)
@@ -413,7 +425,8 @@ func (c *clients) finish(earlier ...verdict.Publisher) {
 	}
 	l.check(c.sleeper.Start(l.ctx))
 	promised, sleeper := h.Promised(), c.sleeper.Subscribers[0]
-	if !kit.Comes(kit.Patience, func() bool { return c.sleeper.Received(promised) && (c.bridged == nil || c.bridged.hasAll(promised)) }) {
+	if !kit.Comes(kit.Patience,
+		func() bool { return c.sleeper.Received(promised) && (c.bridged == nil || c.bridged.hasAll(promised)) }) {
 		l.describe()
 	}
 
@@ -434,7 +447,9 @@ func (c *clients) finish(earlier ...verdict.Publisher) {
 	h.Subscribers = append([]verdict.Subscriber{sleeper.History()}, h.Subscribers...)
 	c.judge("sleeper", h)
 	if c.bridged != nil {
-		c.judge("bridge", &verdict.History{Publishers: h.Publishers, Members: []verdict.Subscriber{c.bridged.history()}})
+		c.judge("bridge", &verdict.History{
+			Publishers: h.Publishers, Members: []verdict.Subscriber{c.bridged.history()},
+		})
 	}
 }
 

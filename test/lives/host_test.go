@@ -127,7 +127,9 @@ func (h *host) start() {
 	machine := platform.Platform{
 		Network: p.sockets, FS: processFS{vfs.OS(), h.disk, &h.processor, alive}, Boot: boot,
 		Clock: func() clock.Moment {
-			return clock.Moment{Wall: time.Now().UnixNano() + h.skew.Load(), Boot: boot, Uptime: int64(time.Since(booted))}
+			return clock.Moment{
+				Wall: time.Now().UnixNano() + h.skew.Load(), Boot: boot, Uptime: int64(time.Since(booted)),
+			}
 		},
 	}
 	o := h.life.options

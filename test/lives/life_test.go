@@ -82,13 +82,19 @@ func newLife(t *testing.T, dir string, seed uint64, only string) *life {
 	if l.log, err = os.Create(filepath.Join(dir, "life.log")); err != nil {
 		t.Fatal(err)
 	}
-	l.network = newNetwork(l.newRand(), time.Millisecond*pick[time.Duration](l.rng, 1, 20, 50, 50, 80, 80, 80, 100, 100, 120))
+	l.network = newNetwork(l.newRand(),
+		time.Millisecond*pick[time.Duration](l.rng, 1, 20, 50, 50, 80, 80, 80, 100, 100, 120))
 	l.outside = &sockets{network: l.network, ip: netip.MustParseAddr("10.0.1.1")}
 	l.operator = &http.Client{Transport: &http.Transport{DialContext: l.outside.DialContext}}
 	l.options = foxmq.Options{
-		AllowAnonymousLogin: true, AdminToken: adminToken, KeepStream: "30d", LevelDelay: 2 * time.Second,
-		Durability: pick(l.rng, "flush", "flush", "sync"), NodeTimeout: pick(l.rng, 2*time.Second, 4*time.Second, 10*time.Second),
-		ConnectTimeout: 3 * time.Second, QuorumTimeout: pick(l.rng, 0, 0, 5*time.Second),
+		AllowAnonymousLogin: true,
+		AdminToken:          adminToken,
+		KeepStream:          "30d",
+		LevelDelay:          2 * time.Second,
+		Durability:          pick(l.rng, "flush", "flush", "sync"),
+		NodeTimeout:         pick(l.rng, 2*time.Second, 4*time.Second, 10*time.Second),
+		ConnectTimeout:      3 * time.Second,
+		QuorumTimeout:       pick(l.rng, 0, 0, 5*time.Second),
 	}
 	return l
 }
@@ -114,7 +120,8 @@ func (l *life) live() {
 	}
 	l.finishClients()
 	l.awaitOneStream()
-	l.t.Logf("%d nodes, %v virtual: %s", len(l.founding.Members), time.Since(l.began).Round(time.Second), strings.Join(l.storms, ", "))
+	l.t.Logf("%d nodes, %v virtual: %s",
+		len(l.founding.Members), time.Since(l.began).Round(time.Second), strings.Join(l.storms, ", "))
 }
 
 // found starts a new cluster that suits its first storm.
@@ -127,9 +134,12 @@ func (l *life) found(first *stormKind) {
 	for range size {
 		h := l.newHost(supports)
 		h.number = len(l.founding.Members)
-		l.founding.Members = append(l.founding.Members, addressbook.Member{Key: &h.key.PublicKey, Addr: h.addr(gossipPort)})
+		l.founding.Members = append(l.founding.Members, addressbook.Member{
+			Key: &h.key.PublicKey, Addr: h.addr(gossipPort),
+		})
 	}
-	l.logf("seed %d: %d members at level %d, %v apart, durability %s, node timeout %v, quorum timeout %v", l.seed, size, supports,
+	l.logf("seed %d: %d members at level %d, %v apart, durability %s, node timeout %v, quorum timeout %v",
+		l.seed, size, supports,
 		l.network.delay, l.options.Durability, l.options.NodeTimeout, l.options.QuorumTimeout)
 	l.list = identity.ListOf(l.founding)
 	l.members.Store(new(l.hosts))
@@ -198,7 +208,9 @@ func (l *life) awaitStatus(what string, holds func(cluster.Status) bool) {
 }
 
 func (l *life) awaitLevel(want uint64) {
-	l.awaitStatus(fmt.Sprint("the cluster is at level ", want), func(s cluster.Status) bool { return s.Node.Level.Level == want })
+	l.awaitStatus(fmt.Sprint("the cluster is at level ", want), func(s cluster.Status) bool {
+		return s.Node.Level.Level == want
+	})
 	l.level = want
 }
 
@@ -214,7 +226,8 @@ func (l *life) awaitOneStream() {
 			}
 			at := s.Node.Stream
 			if other, ok := hashes[at.Index]; ok && other != at.Hash || at.Hash == "" {
-				l.fatalf("the stream of %s has the hash %q at index %d, that of another node %q", h, at.Hash, at.Index, other)
+				l.fatalf("the stream of %s has the hash %q at index %d, that of another node %q",
+					h, at.Hash, at.Index, other)
 			}
 			hashes[at.Index] = at.Hash
 			for _, p := range s.Peers {

@@ -71,7 +71,8 @@ func TestLives(t *testing.T) {
 	}
 	workers.Wait()
 	took := time.Since(began)
-	t.Logf("%d lives in %v, %.0f an hour; %d failed", started.Load(), took.Round(time.Second), float64(started.Load())/took.Hours(), failed.Load())
+	t.Logf("%d lives in %v, %.0f an hour; %d failed",
+		started.Load(), took.Round(time.Second), float64(started.Load())/took.Hours(), failed.Load())
 }
 
 // runLife runs one life in a bubble of virtual time. If it fails, its directory is kept: runs do

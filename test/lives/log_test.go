@@ -41,7 +41,11 @@ func withoutTime(groups []string, a slog.Attr) slog.Attr {
 
 // divergence lists what a node logs if its state differs from that of another one. Counters would
 // not do: a restart resets them.
-var divergence = []string{"members disagree about the state", "the state differs from that of the other members", "this node's state is wrong"}
+var divergence = []string{
+	"members disagree about the state",
+	"the state differs from that of the other members",
+	"this node's state is wrong",
+}
 
 // More lines of the nodes on which checks depend.
 const (

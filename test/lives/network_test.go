@@ -170,7 +170,9 @@ func (s *sockets) Listen(_ context.Context, _, addr string) (net.Listener, error
 	if err != nil {
 		return nil, err
 	}
-	l := &listener{owner: s, addr: net.TCPAddrFromAddrPort(at), backlog: make(chan net.Conn, 128), closed: make(chan struct{})}
+	l := &listener{
+		owner: s, addr: net.TCPAddrFromAddrPort(at), backlog: make(chan net.Conn, 128), closed: make(chan struct{}),
+	}
 	s.network.mu.Lock()
 	s.network.listeners[addr] = l
 	s.network.mu.Unlock()

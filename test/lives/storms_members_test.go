@@ -62,23 +62,28 @@ func (s *storm) missChange() {
 	stays, join := old[0], []membership.Member{s.newMember(), s.newMember(), s.newMember()}
 	approves, first := s.rng.IntN(3) > 0, s.list.Number == 1
 	s.rescued = false
-	s.change(s.nextList(membership.Numbers(s.list.Members[1:]), join), trouble{latest: 3 * time.Second, disturb: func(*storm, []*host) {
-		s.running.Go(func() {
-			defer stays.lock()()
-			if approves && !kit.Comes(readyWithin, func() bool { return knowsNewcomers(stays) }) {
-				s.fatalf("%s does not approve", stays)
-			}
-			s.logf("%s misses the change", stays)
-			stays.terminate()
-			// After an earlier change the newcomers cannot begin without this member, so the others
-			// may not leave.
-			left := func() bool { return !slices.ContainsFunc(old[1:], func(h *host) bool { return !h.removed.Load() }) }
-			if !kit.Comes(readyWithin, left) && first {
-				s.fatalf("the members do not change without %s", stays)
-			}
-			stays.start()
-		})
-	}})
+	s.change(s.nextList(membership.Numbers(s.list.Members[1:]), join), trouble{
+		latest: 3 * time.Second,
+		disturb: func(*storm, []*host) {
+			s.running.Go(func() {
+				defer stays.lock()()
+				if approves && !kit.Comes(readyWithin, func() bool { return knowsNewcomers(stays) }) {
+					s.fatalf("%s does not approve", stays)
+				}
+				s.logf("%s misses the change", stays)
+				stays.terminate()
+				// After an earlier change the newcomers cannot begin without this member, so the
+				// others may not leave.
+				left := func() bool {
+					return !slices.ContainsFunc(old[1:], func(h *host) bool { return !h.removed.Load() })
+				}
+				if !kit.Comes(readyWithin, left) && first {
+					s.fatalf("the members do not change without %s", stays)
+				}
+				stays.start()
+			})
+		},
+	})
 	if approves && s.rescued {
 		s.fatalf("%s needed the address book, although it had approved the list", stays)
 	}
@@ -89,7 +94,8 @@ func (s *storm) missChange() {
 func knowsNewcomers(h *host) bool {
 	st, err := h.status()
 	return err == nil && slices.ContainsFunc(st.Node.List.Proposals, func(p membership.Proposal) bool {
-		return p.Decided || slices.Contains(p.Approved, h.number) || len(p.Approved) > tolerated(len(st.Node.List.Members))
+		return p.Decided || slices.Contains(p.Approved, h.number) ||
+			len(p.Approved) > tolerated(len(st.Node.List.Members))
 	})
 }
 
@@ -116,7 +122,9 @@ func (s *storm) rescue(staying []*host, next *membership.List) {
 
 // faultsAtSwitch lets random faults strike old members and newcomers.
 func (s *storm) faultsAtSwitch(everybody []*host) {
-	s.moments = []string{"next list of members proposed", "next list of members decided", membersChanged, membersChanged}
+	s.moments = []string{
+		"next list of members proposed", "next list of members decided", membersChanged, membersChanged,
+	}
 	s.addFaults(pick(s.rng, 0, 1, 1, 2, 3), everybody)
 	if s.options.Durability == "sync" && s.rng.IntN(4) == 0 {
 		f := &fault{s, s.newRand(), everybody, between(s.rng, 0, time.Second)}
@@ -209,7 +217,9 @@ func (s *storm) change(next *membership.List, w trouble) {
 		})
 	}
 	s.rescue(slices.DeleteFunc(slices.Clone(old), func(h *host) bool { return h.leaving.Load() }), next)
-	s.awaitStatus("all members have the list", func(st cluster.Status) bool { return st.Node.List.Number == next.Number })
+	s.awaitStatus("all members have the list", func(st cluster.Status) bool {
+		return st.Node.List.Number == next.Number
+	})
 }
 
 // drawList returns a random next list of members.
@@ -248,7 +258,8 @@ func (s *storm) nextList(leave []int, join []membership.Member) *membership.List
 
 func (s *storm) hostsOf(list *membership.List) (hosts []*host) {
 	for _, m := range list.Members {
-		hosts = append(hosts, s.hosts[slices.IndexFunc(s.hosts, func(h *host) bool { return h.key.PublicKey.Equal(m.Key) })])
+		hosts = append(hosts,
+			s.hosts[slices.IndexFunc(s.hosts, func(h *host) bool { return h.key.PublicKey.Equal(m.Key) })])
 	}
 	return hosts
 }

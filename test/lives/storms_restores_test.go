@@ -159,7 +159,9 @@ func (s *storm) restoreBackup() {
 	s.judgeRestored(known)
 }
 
-var blackoutFault = faultKind{"blackout", false, func(f *fault) { f.takeDown(f.hosts, func(h ...*host) { f.losePower(f.rng, h...) }) }}
+var blackoutFault = faultKind{
+	"blackout", false, func(f *fault) { f.takeDown(f.hosts, func(h ...*host) { f.losePower(f.rng, h...) }) },
+}
 
 // blackout takes the power from all machines while they order a message. With --durability=sync the
 // clients notice only a pause.

@@ -144,7 +144,8 @@ var faultKinds = []faultKind{
 func (s *storm) addFaults(count int, hosts []*host) {
 	for range count {
 		kind, order := pick(s.rng, faultKinds...), shuffled(s.rng, hosts)
-		if kind.forgets && (kind.name != "power loss" || s.options.Durability != "sync") && !s.allowForgetting(order[0]) {
+		if kind.forgets && (kind.name != "power loss" || s.options.Durability != "sync") &&
+			!s.allowForgetting(order[0]) {
 			kind = killFault
 		}
 		lasts := between(s.rng, 0, pick(s.rng, 0, time.Second, 4*time.Second, 8*time.Second, 16*time.Second))
@@ -192,7 +193,8 @@ func (f *fault) strike(kind faultKind) {
 // lockAll locks hosts, always in the same order.
 func lockAll(hosts []*host) (unlock func()) {
 	var unlocks []func()
-	for _, h := range slices.SortedFunc(slices.Values(hosts), func(a, b *host) int { return strings.Compare(a.name, b.name) }) {
+	for _, h := range slices.SortedFunc(slices.Values(hosts),
+		func(a, b *host) int { return strings.Compare(a.name, b.name) }) {
 		unlocks = append(unlocks, h.lock())
 	}
 	return func() {
@@ -280,7 +282,8 @@ func (s *storm) outage() {
 	stranded := kind.name == cutFault.name && s.options.QuorumTimeout == 0 // the victim then keeps its clients
 	if !c.worked(promised) || !stranded && !c.crowd.Received(promised) {
 		s.describe()
-		s.fatalf("messages wait for %s: clients have all: %v, workers: %v", victim, c.crowd.Received(promised), c.workers.Received(promised))
+		s.fatalf("messages wait for %s: clients have all: %v, workers: %v",
+			victim, c.crowd.Received(promised), c.workers.Received(promised))
 	}
 }
 

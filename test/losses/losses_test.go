@@ -58,7 +58,8 @@ func (w way) awaitCount(n *node) {
 		got = n.lost()
 		return slices.ContainsFunc(got, func(t loss.Total) bool { return t.Count >= w.count })
 	})
-	if len(got) != 1 || got[0].Reason != w.reason.String() || len(got[0].Owners) != 1 || got[0].Owners[0].Owner != w.owner ||
+	if len(got) != 1 || got[0].Reason != w.reason.String() || len(got[0].Owners) != 1 ||
+		got[0].Owners[0].Owner != w.owner ||
 		got[0].Count < w.count || got[0].Count > w.count && !w.reason.Describe().AtMost {
 		n.t.Fatalf("the node has lost %+v; want %d of %s for %s", got, w.count, w.owner, w.reason)
 	}
@@ -71,7 +72,8 @@ func (w way) findReports(n *node) {
 		found := kit.Comes(kit.Patience, func() bool {
 			text = read()
 			for line = range strings.Lines(text) {
-				if strings.Contains(strings.ToLower(line), w.owner.String()) && strings.Contains(line, w.reason.String()) {
+				if strings.Contains(strings.ToLower(line), w.owner.String()) &&
+					strings.Contains(line, w.reason.String()) {
 					return true
 				}
 			}
@@ -112,15 +114,29 @@ func (w way) alertTest(before, after string) any {
 		if strings.HasPrefix(name, "foxmq_") && strings.Contains(name, w.reason.String()+`"`) {
 			_, rest, _ := strings.Cut(before, "\n"+name+"} ")
 			was, _, _ := strings.Cut(rest, "\n")
-			series = append(series, map[string]any{"series": name + `,job="foxmq"}`, "values": fmt.Sprintf("%s+0x5 %s+0x5", cmp.Or(was, "0"), value)})
+			series = append(series, map[string]any{
+				"series": name + `,job="foxmq"}`, "values": fmt.Sprintf("%s+0x5 %s+0x5", cmp.Or(was, "0"), value),
+			})
 		}
 	}
 	severity := map[bool]string{true: "warning", false: "info"}[w.reason.Describe().Fault]
-	firing := fmt.Sprintf(`count(ALERTS{alertstate="firing", severity=%q, kind=~"(dropped|discarded)_%s"}) or vector(0)`, severity, w.reason)
+	firing := fmt.Sprintf(
+		`count(ALERTS{alertstate="firing", severity=%q, kind=~"(dropped|discarded)_%s"}) or vector(0)`,
+		severity, w.reason,
+	)
 	at := func(time string, alerts int) any {
-		return map[string]any{"expr": firing, "eval_time": time, "exp_samples": []any{map[string]any{"labels": "{}", "value": alerts}}}
+		return map[string]any{
+			"expr":        firing,
+			"eval_time":   time,
+			"exp_samples": []any{map[string]any{"labels": "{}", "value": alerts}},
+		}
 	}
-	return map[string]any{"name": w.name, "interval": "1m", "input_series": series, "promql_expr_test": []any{at("5m", 0), at("7m", 1)}}
+	return map[string]any{
+		"name":             w.name,
+		"interval":         "1m",
+		"input_series":     series,
+		"promql_expr_test": []any{at("5m", 0), at("7m", 1)},
+	}
 }
 
 // runAlertTests has Prometheus evaluate the project's rules.

@@ -125,7 +125,8 @@ func (n *node) overview() string {
 // run runs a command of foxmq that asks the node.
 func (n *node) run(args ...string) (string, error) {
 	command := exec.CommandContext(n.t.Context(), cluster.Binary(n.t), args...)
-	command.Env = append(os.Environ(), "FOXMQ_ADMIN_TOKEN="+token, "FOXMQ_ADMIN_ADDR="+n.Server(0).Addr("admin").String())
+	command.Env = append(os.Environ(), "FOXMQ_ADMIN_TOKEN="+token,
+		"FOXMQ_ADMIN_ADDR="+n.Server(0).Addr("admin").String())
 	out, err := command.CombinedOutput()
 	return string(out), err
 }
@@ -149,7 +150,9 @@ func (n *node) queue(s admin.QueueSettings) {
 
 // bridge applies the bridge "link", given without its name.
 func (n *node) bridge(format string, args ...any) {
-	n.ask("PUT", "/v1/bridges/config", admin.BridgeConfig{TOML: "[[bridge]]\nname = \"link\"\n" + fmt.Sprintf(format, args...)})
+	n.ask("PUT", "/v1/bridges/config", admin.BridgeConfig{
+		TOML: "[[bridge]]\nname = \"link\"\n" + fmt.Sprintf(format, args...),
+	})
 }
 
 // client is a raw client of the node.
@@ -178,7 +181,9 @@ func (c client) leave() {
 	c.Close()
 	kit.Await(c.node.t, "the end of a connection", func() bool {
 		var list struct{ Data []json.RawMessage }
-		c.node.must(json.Unmarshal([]byte(c.node.ask("GET", "/v1/clients?conn_state=connected&clientid="+c.id, nil)), &list))
+		c.node.must(
+			json.Unmarshal([]byte(c.node.ask("GET", "/v1/clients?conn_state=connected&clientid="+c.id, nil)), &list),
+		)
 		return len(list.Data) == 0
 	})
 }

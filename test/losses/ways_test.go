@@ -90,20 +90,32 @@ var ways = []way{
 		n.queue(admin.QueueSettings{})
 		n.publish(2, message("t"))
 	}},
-	{"a queue at its owner's share", loss.ShareFull, loss.Owner{Kind: loss.Queue, Name: "jobs", User: "(queue jobs)"}, 2, func(n *node) {
-		n.queue(admin.QueueSettings{})
-		n.publish(queuesHold+2, message("t"))
-	}},
+	{
+		"a queue at its owner's share",
+		loss.ShareFull,
+		loss.Owner{Kind: loss.Queue, Name: "jobs", User: "(queue jobs)"},
+		2,
+		func(n *node) {
+			n.queue(admin.QueueSettings{})
+			n.publish(queuesHold+2, message("t"))
+		},
+	},
 	{"a session at its user's quota", loss.QuotaFull, truck, 2, func(n *node) {
 		n.ask("PUT", "/v1/quotas", admin.QuotaChange{User: truck.User, Quota: map[string]int64{"waiting": 1}})
 		n.connect(persistent).subscribe("t", 1).leave()
 		n.publish(3, message("t"))
 	}},
-	{"a shared subscription at its user's quota", loss.QuotaFull, loss.Owner{Kind: loss.Group, Name: workers.Name, User: truck.User}, 2, func(n *node) {
-		n.ask("PUT", "/v1/quotas", admin.QuotaChange{User: truck.User, Quota: map[string]int64{"waiting": 1}})
-		n.connect(persistent).subscribe(workers.Name, 1).leave()
-		n.publish(3, message("t"))
-	}},
+	{
+		"a shared subscription at its user's quota",
+		loss.QuotaFull,
+		loss.Owner{Kind: loss.Group, Name: workers.Name, User: truck.User},
+		2,
+		func(n *node) {
+			n.ask("PUT", "/v1/quotas", admin.QuotaChange{User: truck.User, Quota: map[string]int64{"waiting": 1}})
+			n.connect(persistent).subscribe(workers.Name, 1).leave()
+			n.publish(3, message("t"))
+		},
+	},
 	{"a session in a full cluster", loss.ClusterFull, truck, 2, func(n *node) {
 		n.fillCluster()
 		n.connect(persistent).subscribe("t", 1).leave()
@@ -117,7 +129,9 @@ var ways = []way{
 	{"a retained message for a session in a full cluster", loss.ClusterFull, truck, 1, func(n *node) {
 		n.fillCluster()
 		n.retain(1)
-		n.must(n.connect(persistent).Send(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "t", QoS: 1}}}))
+		n.must(n.connect(persistent).Send(&mqtt.Subscribe{
+			PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "t", QoS: 1}},
+		}))
 	}},
 	{"a will that is not retained", loss.RetainedFull, truck, 1, func(n *node) {
 		dying := persistent
@@ -126,10 +140,14 @@ var ways = []way{
 	}},
 	{"a bridge's message that is not retained", loss.RetainedFull, link, 1, func(n *node) {
 		n.retain(1)
-		n.publish(1, &mqtt.Publish{Topic: "ballast", Payload: make([]byte, retainedBytes/2), QoS: 1, PacketID: 1, Retain: true})
+		n.publish(1, &mqtt.Publish{
+			Topic: "ballast", Payload: make([]byte, retainedBytes/2), QoS: 1, PacketID: 1, Retain: true,
+		})
 		other := start(n.t)
 		n.bridge("in = [{from = 't'}]\n[bridge.mqtt]\nurl = 'mqtt://%s'", other.Addr(0))
-		kit.Await(n.t, "the bridge's subscription", func() bool { return other.status().Node.Machine.Subscriptions > 0 })
+		kit.Await(n.t, "the bridge's subscription", func() bool {
+			return other.status().Node.Machine.Subscriptions > 0
+		})
 		other.retain(1) // the bridge may take the first one for an old one, and leave it out
 		other.retain(retainedBytes / 2)
 	}},
@@ -154,7 +172,9 @@ var ways = []way{
 		n.publish(2, &mqtt.Publish{Topic: "t", Payload: make([]byte, 300), QoS: 1, PacketID: 1})
 	}},
 	{"a forbidden message of Mosquitto's bridge", loss.PublishDenied, guest, 1, func(n *node) {
-		n.connect(mqtt.Connect{Version: mqtt.V311, Bridge: true, CleanStart: true, ClientID: "truck", Username: "guest"}).Expect("PUBACK", message("t"))
+		n.connect(mqtt.Connect{
+			Version: mqtt.V311, Bridge: true, CleanStart: true, ClientID: "truck", Username: "guest",
+		}).Expect("PUBACK", message("t"))
 	}},
 	{"another user of a client id", loss.RecipientChanged, truck, 2, func(n *node) {
 		n.connect(persistent).leave()
@@ -253,7 +273,9 @@ var ways = []way{
 		n.publish(sessionHolds+1, message("t"))
 		c := n.connect(persistent)
 		c.Expect("SUBACK 01", &mqtt.Subscribe{
-			PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "t", QoS: 1}}, UserProperties: mqtt.UserProperties(nil).Add("foxmq-from", "1"),
+			PacketID:       1,
+			Subscriptions:  []mqtt.Subscription{{Filter: "t", QoS: 1}},
+			UserProperties: mqtt.UserProperties(nil).Add("foxmq-from", "1"),
 		})
 		c.takes()
 		c.leave()
@@ -287,7 +309,9 @@ func (n *node) passSecond() {
 
 // webhook bridges the topic t to a server that always answers with the status.
 func (n *node) webhook(status int) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(status)
+	}))
 	n.t.Cleanup(server.Close)
 	n.bridge("limit = '4MiB'\nout = [{filter = 't'}]\n[bridge.webhook]\nurl = '%s'", server.URL)
 }

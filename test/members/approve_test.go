@@ -23,7 +23,8 @@ func TestWhatAChangeWaitsFor(t *testing.T) {
 	expectSays(t, c, all, "is also the address of", "add", addrs[0], addrs[0])
 
 	book := c.Propose(all, add...)
-	expectSays(t, c, all, "approved by members 0, 1, 2, 3 (3 needed); new and not started or catching up: members 4, 5, 6")
+	expectSays(t, c, all,
+		"approved by members 0, 1, 2, 3 (3 needed); new and not started or catching up: members 4, 5, 6")
 	retain(t, c.Nodes[0], "goes on")
 	_, metrics, _ := c.Nodes[0].Get("/metrics")
 	for _, line := range []string{"foxmq_members_list 1", "foxmq_members_approvals 4", "foxmq_members_catching_up 3"} {
@@ -40,7 +41,9 @@ func TestWhatAChangeWaitsFor(t *testing.T) {
 	})
 	c.WaitReason(4, "newcomer")
 	learner := c.Nodes[4]
-	for path, text := range map[string]string{"/v1/nodes": "this node is not a member", "/v1/graph": "creator", "/v1/members": "proposals"} {
+	for path, text := range map[string]string{
+		"/v1/nodes": "this node is not a member", "/v1/graph": "creator", "/v1/members": "proposals",
+	} {
 		learner.Await(path, func() bool {
 			_, answer := learner.Request(learner.Token(), http.MethodGet, path, nil)
 			return strings.Contains(string(answer), text)

@@ -108,7 +108,9 @@ func TestRestoreAfterAChange(t *testing.T) {
 		c.Terminate(i)
 	}
 	for _, i := range stay {
-		node := []string{c.Dir(), "--data-dir", c.DataDir(i), "--secret-key-file", filepath.Join(c.Dir(), addressbook.KeyFile(i))}
+		node := []string{
+			c.Dir(), "--data-dir", c.DataDir(i), "--secret-key-file", filepath.Join(c.Dir(), addressbook.KeyFile(i)),
+		}
 		foxmq("", append([]string{"check", "--allow-anonymous-login"}, node...)...)
 		foxmq("", "log", "verify", c.DataDir(i))
 		foxmq("the backup was not made under member list 2", append([]string{"restore", before}, node...)...)

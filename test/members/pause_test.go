@@ -56,7 +56,9 @@ func TestSwitchesUnderLoad(t *testing.T) {
 	var watchers [3]watcher
 	for i := range clients {
 		watchers[i].next = map[string]int{}
-		clients[i] = kit.Dial(t, c.Nodes[i].MQTT, client.Options{OnMessage: func(p *mqtt.Publish) { watchers[i].receive(t, p) }})
+		clients[i] = kit.Dial(t, c.Nodes[i].MQTT, client.Options{OnMessage: func(p *mqtt.Publish) {
+			watchers[i].receive(t, p)
+		}})
 		kit.Subscribe(t, clients[i], "load/+", 1)
 	}
 	var sent atomic.Int64

@@ -51,7 +51,9 @@ func TestKeyChangeWhileOneIsDown(t *testing.T) {
 	}
 
 	out, err = c.Members(up, "replace", "2", "-O", dir, "--force")
-	if err != nil || !regexp.MustCompile(`(?s)keep the old member 2 running.*start member 2.*waits for.*member 3 can approve`).MatchString(out) {
+	if err != nil ||
+		!regexp.MustCompile(`(?s)keep the old member 2 running.*start member 2.*waits for.*member 3 can approve`).
+			MatchString(out) {
 		t.Fatalf("forced: %v\n%s", err, out)
 	}
 

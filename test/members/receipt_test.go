@@ -39,7 +39,9 @@ func TestReceiptAcrossAChange(t *testing.T) {
 	founding, _ := os.ReadFile(filepath.Join(c.Dir(), "address-book.toml"))
 	write("founding", founding)
 	write("payload", []byte("bid 100"))
-	index := strings.Fields(expect(true, "Z\n", "pub", "lot", "bid 100", "-q", "1", "--order", "--server", c.Nodes[0].MQTT))[0]
+	index := strings.Fields(
+		expect(true, "Z\n", "pub", "lot", "bid 100", "-q", "1", "--order", "--server", c.Nodes[0].MQTT),
+	)[0]
 	old := []byte(expect(true, "bid 100", "receipt", "get", index, "-V", "311", "--server", c.Nodes[1].MQTT))
 	write("old", old)
 	write("forged", bytes.Replace(old, []byte("bid 100"), []byte("bid 900"), 1))

@@ -95,7 +95,8 @@ func (s *site) start(machine, dir string) {
 	if old := s.nodes[machine]; old != nil {
 		old.WaitEnd()
 	}
-	s.nodes[machine] = cluster.NewNode(s.t, filepath.Join(s.root, machine, dir), cluster.Program{}, "--cluster-addr", s.addr(machine+":19793"))
+	s.nodes[machine] = cluster.NewNode(s.t, filepath.Join(s.root, machine, dir),
+		cluster.Program{}, "--cluster-addr", s.addr(machine+":19793"))
 	s.nodes[machine].Start()
 }
 
@@ -112,7 +113,9 @@ func (s *site) command(machine string, args []string) []byte {
 	for i := range args {
 		args[i] = regexp.MustCompile(`\w:19793`).ReplaceAllStringFunc(args[i], s.addr)
 		if i > 0 && args[i-1] == "--admin" {
-			args[i] = regexp.MustCompile(`\w`).ReplaceAllStringFunc(args[i], func(name string) string { return s.nodes[name].Admin })
+			args[i] = regexp.MustCompile(`\w`).ReplaceAllStringFunc(args[i], func(name string) string {
+				return s.nodes[name].Admin
+			})
 		}
 	}
 	cmd := exec.Command(cluster.Binary(s.t), args...)

@@ -64,11 +64,13 @@ func TestTerminalIsAskedBeforeAKeyIsErased(t *testing.T) {
 		t.Fatalf("newcomers: %v\n%s", err, out)
 	}
 
-	if out, err := onTerminal(t, c, "y\n", "remove", "2"); err != nil || !strings.Contains(out, "waiting for") || !strings.Contains(out, "is in force") {
+	if out, err := onTerminal(t, c, "y\n", "remove", "2"); err != nil ||
+		!strings.Contains(out, "waiting for") || !strings.Contains(out, "is in force") {
 		t.Fatalf("yes: %v\n%s", err, out)
 	}
 	c.AwaitRemoved(2)
-	if out, err := onTerminal(t, c, "", "remove", "1", "--yes"); err != nil || strings.Contains(out, "erases the private key") {
+	if out, err := onTerminal(t, c, "", "remove", "1", "--yes"); err != nil ||
+		strings.Contains(out, "erases the private key") {
 		t.Fatalf("--yes: %v\n%s", err, out)
 	}
 }

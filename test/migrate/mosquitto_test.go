@@ -43,8 +43,9 @@ var configurations = map[string]struct {
 	"includes": {
 		text: "# Local settings go into conf.d\npid_file DIR/pid\ninclude_dir DIR/conf.d",
 		more: map[string]string{
-			"conf.d/a.conf": "listener P1 127.0.0.1\nallow_anonymous true\n", "conf.d/z.conf.bak": "allow_anonymous true\n",
-			"conf.d/B.conf": "allow_anonymous false # at last\r\npassword_file  passwd\r\n",
+			"conf.d/a.conf":     "listener P1 127.0.0.1\nallow_anonymous true\n",
+			"conf.d/z.conf.bak": "allow_anonymous true\n",
+			"conf.d/B.conf":     "allow_anonymous false # at last\r\npassword_file  passwd\r\n",
 		},
 		yes: []string{"ann:secret@HOST:P1 c a 1"},
 		no:  []string{"HOST:P1 c a 1", "ann:wrong@HOST:P1 c a 1", "eve:secret@HOST:P1 c a 1"},
@@ -53,8 +54,12 @@ var configurations = map[string]struct {
 		text: "port P1\nbind_address 127.0.0.1\nallow_anonymous 1\npassword_file passwd\nacl_file acl",
 		yes:  []string{"HOST:P1 c public/a 1", "ann:secret@HOST:P1 c home/a 1", "ann:secret@HOST:P1 c devices/ann/a 1"},
 		no: []string{
-			"HOST:P1 c home/a 1", "HOST:P1 c inbox 1", "ann:secret@HOST:P1 c home/safe 1", "ann:secret@HOST:P1 c devices/bob/a 1",
-			"eve:x@HOST:P1 c public/a 1", "ann@HOST:P1 c home/a 1",
+			"HOST:P1 c home/a 1",
+			"HOST:P1 c inbox 1",
+			"ann:secret@HOST:P1 c home/safe 1",
+			"ann:secret@HOST:P1 c devices/bob/a 1",
+			"eve:x@HOST:P1 c public/a 1",
+			"ann@HOST:P1 c home/a 1",
 		},
 	},
 	"no passwords": {
@@ -63,9 +68,12 @@ var configurations = map[string]struct {
 		lost: map[string]string{"ann:x@HOST:P1 c home/a 1": "no rights until mosquitto_passwd"},
 	},
 	"web": {
-		text: "password_file passwd\nlistener P1 127.0.0.1\nlistener P2 127.0.0.1" + serverTLS + "tls_version tlsv1.2\nlistener P3 127.0.0.1\nprotocol websockets\nsocket_domain ipv4" + serverTLS,
-		yes:  []string{"ann:secret@HOST:P1 c a 1", "mqtts://ann:secret@HOST:P2 c a 1", "wss://ann:secret@HOST:P3 c a 1"},
-		no:   []string{"mqtts://HOST:P2 cert a 1", "wss://HOST:P3 c a 1", "ann:secret@HOST:P2 c a 1"},
+		text: "password_file passwd\nlistener P1 127.0.0.1\nlistener P2 127.0.0.1" + serverTLS +
+			"tls_version tlsv1.2\nlistener P3 127.0.0.1\nprotocol websockets\nsocket_domain ipv4" + serverTLS,
+		yes: []string{
+			"ann:secret@HOST:P1 c a 1", "mqtts://ann:secret@HOST:P2 c a 1", "wss://ann:secret@HOST:P3 c a 1",
+		},
+		no: []string{"mqtts://HOST:P2 cert a 1", "wss://HOST:P3 c a 1", "ann:secret@HOST:P2 c a 1"},
 	},
 	"certificates": {
 		text: "allow_anonymous true\nlistener P1 127.0.0.1\nlistener P2 127.0.0.1" + mutualTLS,
@@ -148,7 +156,11 @@ func (s *site) credentials() *tls.Config {
 	kit.Must(s, err)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	kit.Must(s, err)
-	ann := &x509.Certificate{Subject: pkix.Name{CommonName: "ann"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour)}
+	ann := &x509.Certificate{
+		Subject:   pkix.Name{CommonName: "ann"},
+		NotBefore: time.Now().Add(-time.Hour),
+		NotAfter:  time.Now().Add(time.Hour),
+	}
 	der, err := x509.CreateCertificate(rand.Reader, ann, ann, key.Public(), key)
 	kit.Must(s, err)
 	kit.Must(s, os.WriteFile(s.dir+"/ann.crt", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600))
@@ -162,7 +174,9 @@ func (s *site) allows(attempt string, trust *tls.Config) bool {
 	if words[1] != "cert" {
 		trust.Certificates = nil
 	}
-	c, err := s.connect(words[0], trust, client.Options{ClientID: words[1], OnMessage: func(p *mqtt.Publish) { got <- p.Topic }})
+	c, err := s.connect(words[0], trust, client.Options{
+		ClientID: words[1], OnMessage: func(p *mqtt.Publish) { got <- p.Topic },
+	})
 	if err != nil {
 		return false
 	}
@@ -197,7 +211,8 @@ func TestSameBridge(t *testing.T) {
 		t.Run(broker, func(t *testing.T) {
 			s := newSite(t)
 			s.credentials()
-			s.mosquitto("cloud.conf", "password_file passwd\nlistener P2 127.0.0.1"+serverTLS+"listener P3 127.0.0.1", "P3")
+			s.mosquitto("cloud.conf", "password_file passwd\nlistener P2 127.0.0.1"+serverTLS+"listener P3 127.0.0.1",
+				"P3")
 			if broker == "Mosquitto" {
 				s.mosquitto("edge.conf", text, "P1")
 			} else {
@@ -211,11 +226,15 @@ func TestSameBridge(t *testing.T) {
 			var seen sync.Map
 			clients := map[string]*client.Client{}
 			for side, addr := range map[string]string{"edge": "127.0.0.1:P1", "cloud": "127.0.0.1:P3"} {
-				clients[side] = kit.Dial(t, s.fill(addr), client.Options{Username: "ann", Password: "secret", OnMessage: func(p *mqtt.Publish) {
-					if !strings.HasPrefix(string(p.Payload), side) {
-						seen.Store(string(p.Payload), p.Topic)
-					}
-				}})
+				clients[side] = kit.Dial(t, s.fill(addr), client.Options{
+					Username: "ann",
+					Password: "secret",
+					OnMessage: func(p *mqtt.Publish) {
+						if !strings.HasPrefix(string(p.Payload), side) {
+							seen.Store(string(p.Payload), p.Topic)
+						}
+					},
+				})
 				kit.Subscribe(t, clients[side], "#", 1)
 			}
 			crossing := map[string]string{
@@ -251,7 +270,8 @@ func TestCertbotsChainIsSent(t *testing.T) {
 	kit.Must(t, err)
 	kit.Must(t, os.WriteFile(s.dir+"/fullchain.pem", full, 0o600))
 	const publish = "mosquitto_pub -h 127.0.0.1 -p P1 --cafile root.pem -q 1 -t a -n"
-	stop := s.mosquitto("m.conf", "allow_anonymous true\nlistener P1 127.0.0.1\ncertfile cert.pem\ncafile chain.pem\nkeyfile privkey.pem", "P1")
+	stop := s.mosquitto("m.conf",
+		"allow_anonymous true\nlistener P1 127.0.0.1\ncertfile cert.pem\ncafile chain.pem\nkeyfile privkey.pem", "P1")
 	s.run(publish, 0)
 	stop()
 	s.run("foxmq import mosquitto m.conf", 0)

@@ -16,7 +16,9 @@ import (
 )
 
 func TestWaitingCopyIsInterrupted(t *testing.T) {
-	for side, args := range map[string]string{"source": "127.0.0.1:P2 --server 127.0.0.1:P1", "target": "127.0.0.1:P1 --server 127.0.0.1:P2"} {
+	for side, args := range map[string]string{
+		"source": "127.0.0.1:P2 --server 127.0.0.1:P1", "target": "127.0.0.1:P1 --server 127.0.0.1:P2",
+	} {
 		t.Run(side, func(t *testing.T) {
 			s := newSite(t)
 			s.mosquitto("m.conf", "listener P1 127.0.0.1\nallow_anonymous true", "P1")
@@ -56,20 +58,25 @@ func TestRetainedAreCopied(t *testing.T) {
 	})
 	old := kit.Dial(t, s.fill("127.0.0.1:P1"), client.Options{Username: "ann", Password: "secret"})
 	for i := range 1500 { // more than Mosquitto queues for a client
-		kit.Must(t, old.Send(&mqtt.Publish{Topic: fmt.Sprint("many/", i), Payload: []byte("old"), QoS: 1, Retain: true}, nil))
+		kit.Must(t,
+			old.Send(&mqtt.Publish{Topic: fmt.Sprint("many/", i), Payload: []byte("old"), QoS: 1, Retain: true}, nil))
 	}
 	kit.Publish(t, old, "large", strings.Repeat("x", 3000), 1, true)
-	s.run(`mosquitto_pub -h 127.0.0.1 -p P1 -u ann -P secret -V 5 -r -q 2 -t rich -m hello -D publish content-type text/plain
-		-D publish user-property unit K -D publish user-property foxmq-delay 1h -D publish message-expiry-interval 98999`, 0)
+	s.run(
+		`mosquitto_pub -h 127.0.0.1 -p P1 -u ann -P secret -V 5 -r -q 2 -t rich -m hello -D publish content-type text/plain
+		-D publish user-property unit K -D publish user-property foxmq-delay 1h -D publish message-expiry-interval 98999`,
+		0)
 
-	const command, login = "foxmq import retained 127.0.0.1:P1 --server 127.0.0.1:P2 --wait 100ms", " --from-username ann --from-password secret"
+	const command, login = "foxmq import retained 127.0.0.1:P1 --server 127.0.0.1:P2 --wait 100ms",
+		" --from-username ann --from-password secret"
 	stranger := s.command(command)
 	stranger.Env = []string{"FOXMQ_USERNAME=ann", "FOXMQ_PASSWORD=secret"}
 	if out, _ := stranger.CombinedOutput(); !strings.Contains(string(out), s.fill("P1: connect: refused")) {
 		t.Errorf("the other broker must not get the login for FoxMQ: %s", out)
 	}
 	s.run(command+login, 1, "copied 1500 of 1502", "1 topics already", "warning: large:", "publish and subscribe")
-	s.run("mosquitto_sub -h 127.0.0.1 -p P2 -V 5 -q 2 -t rich -C 1 -W 60 -F %p,%q,%C,%E,%P", 0, "hello,1,text/plain,98", "unit:K")
+	s.run("mosquitto_sub -h 127.0.0.1 -p P2 -V 5 -q 2 -t rich -C 1 -W 60 -F %p,%q,%C,%E,%P",
+		0, "hello,1,text/plain,98", "unit:K")
 	kit.ExpectRetained(t, s.fill("127.0.0.1:P2"), "many/7", "new")
 	kit.ExpectRetained(t, s.fill("127.0.0.1:P2"), "many/1499", "old")
 	s.run(command+login+" many/# --from-protocol-version 311", 0, "copied 0 of 1500")

@@ -46,13 +46,18 @@ func TestExamples(t *testing.T) {
 	}
 	cache := strings.TrimSpace(run(t, root, nil, "go", "env", "GOMODCACHE"))
 	env := []string{
-		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://" + clone + ".insteadOf", "GIT_CONFIG_VALUE_0=https://" + module,
-		"GOPRIVATE=" + module, "GOPROXY=file://" + filepath.Join(cache, "cache", "download"), "GOSUMDB=off",
+		"GIT_CONFIG_COUNT=1",
+		"GIT_CONFIG_KEY_0=url.file://" + clone + ".insteadOf",
+		"GIT_CONFIG_VALUE_0=https://" + module,
+		"GOPRIVATE=" + module,
+		"GOPROXY=file://" + filepath.Join(cache, "cache", "download"),
+		"GOSUMDB=off",
 		"GOMODCACHE=" + filepath.Join(work, "modules"),
 		// Go doc needs it if it cannot list all modules.
 		"GOROOT=" + strings.TrimSpace(run(t, root, nil, "go", "env", "GOROOT")),
 		// As make build, which has compiled much of it.
-		"GOFLAGS=-modcacherw -mod=mod -trimpath", "CGO_ENABLED=0",
+		"GOFLAGS=-modcacherw -mod=mod -trimpath",
+		"CGO_ENABLED=0",
 	}
 	run(t, program, env, "go", "mod", "init", "example.com/program")
 	run(t, program, env, "go", "get", module+"@"+commit)
@@ -69,7 +74,8 @@ func TestExamples(t *testing.T) {
 	t.Run("hooks", func(t *testing.T) { testHook(t, filepath.Join(program, "bin", "hooks")) })
 	t.Run("disputed_bid", func(t *testing.T) {
 		out := run(t, program, nil, "bin/disputed_bid")
-		if strings.Count(out, "proven in") != 2 || strings.Count(out, "rejected:") != 1 || !strings.Contains(out, "first:") {
+		if strings.Count(out, "proven in") != 2 || strings.Count(out, "rejected:") != 1 ||
+			!strings.Contains(out, "first:") {
 			t.Error(out)
 		}
 	})

@@ -19,12 +19,17 @@ func (b tour) login() {
 	b.fill("token", "wrong")
 	b.follow("Log in")
 	b.sees("does not know that token")
-	kit.Await(b.t, "the refusal is logged", func() bool { return strings.Contains(b.c.Nodes[0].Said(), "admin request denied") })
+	kit.Await(b.t, "the refusal is logged", func() bool {
+		return strings.Contains(b.c.Nodes[0].Said(), "admin request denied")
+	})
 	token := b.c.Nodes[0].Token()
 	b.fill("token", token)
 	b.follow("Log in")
 	b.sees("Links from this node")
-	b.await(`!(location + document.documentElement.outerHTML).includes(%s) && !document.cookie && !localStorage.length && !sessionStorage.length`, token)
+	b.await(
+		`!(location + document.documentElement.outerHTML).includes(%s) && !document.cookie && !localStorage.length && !sessionStorage.length`,
+		token,
+	)
 
 	first := b.base
 	b.base = "http://" + b.c.Nodes[1].Admin
@@ -39,7 +44,8 @@ func (b tour) login() {
 func (b tour) otherSites() {
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, `<!doctype html><form method="post" action="%s/bans/add">
-			<input name="kind" value="user"><input name="value" value="forged"><input name="seconds" value="0"><button>Send</button>`, b.base)
+			<input name="kind" value="user"><input name="value" value="forged"><input name="seconds" value="0"><button>Send</button>`,
+			b.base)
 	}))
 	defer other.Close()
 	b.open("/v1/clients", "UNAUTHORIZED") // the cookie opens pages only
@@ -61,7 +67,9 @@ func (b tour) roles() {
 		code, _ := b.c.Nodes[0].Request(publisher, "GET", "/v1/whoami", nil)
 		return code == http.StatusOK
 	})
-	kit.Dial(b.t, b.c.Nodes[0].MQTT, client.Options{ClientID: "archive", Resume: true, SessionExpiry: 600, ManualAck: true})
+	kit.Dial(b.t, b.c.Nodes[0].MQTT, client.Options{
+		ClientID: "archive", Resume: true, SessionExpiry: 600, ManualAck: true,
+	})
 
 	paths := []string{
 		"/client?id=archive", "/retained?at=plant/graz/oven/state/", "/bans", "/traces", "/trace?name=markup",

@@ -16,7 +16,10 @@ func (b tour) bridges() {
 	hook := sides.Webhook(b.t)
 	hook.Stop()
 	b.api("PUT", "/v1/bridges/config", admin.BridgeConfig{
-		TOML: fmt.Sprintf(`bridge = [{ name = "archive", out = [{ filter = "plant/#" }], webhook.url = "http://%s" }]`, hook.Addr),
+		TOML: fmt.Sprintf(
+			`bridge = [{ name = "archive", out = [{ filter = "plant/#" }], webhook.url = "http://%s" }]`,
+			hook.Addr,
+		),
 	})
 	b.open("/bridges", "archive", "Failing", "connection refused", "Changed by")
 	b.inspect("bridges")
@@ -38,7 +41,10 @@ func TestRefusedMessages(t *testing.T) {
 		hook.Answer(func(sides.Got) int { return http.StatusUnprocessableEntity })
 		b.logIn(b.c.Nodes[0].Token())
 		b.api("PUT", "/v1/bridges/config", admin.BridgeConfig{
-			TOML: fmt.Sprintf(`bridge = [{ name = "archive", out = [{ filter = "plant/#" }], webhook.url = "http://%s" }]`, hook.Addr),
+			TOML: fmt.Sprintf(
+				`bridge = [{ name = "archive", out = [{ filter = "plant/#" }], webhook.url = "http://%s" }]`,
+				hook.Addr,
+			),
 		})
 		for _, name := range []string{"plant/graz/oven", "plant/lyon/press", "plant/turku/robot", "plant/" + markup} {
 			b.api("POST", "/v1/publish", admin.Publish{Topic: name, Payload: "hot"})

@@ -112,12 +112,15 @@ func script(format string, values ...any) string {
 	for i, v := range values {
 		literals[i], _ = json.Marshal(v)
 	}
-	return "(($, $$) => (" + fmt.Sprintf(format, literals...) + "))(s => document.querySelector(s), s => [...document.querySelectorAll(s)])"
+	return "(($, $$) => (" + fmt.Sprintf(format, literals...) +
+		"))(s => document.querySelector(s), s => [...document.querySelectorAll(s)])"
 }
 
 func (b *browser) eval(format string, values ...any) string {
 	b.t.Helper()
-	return do(b, chromedp.Evaluate[string]("Promise.resolve("+script(format, values...)+").then(String)", chromedp.EvalAwaitPromise))
+	return do(b,
+		chromedp.Evaluate[string]("Promise.resolve("+script(format, values...)+").then(String)",
+			chromedp.EvalAwaitPromise))
 }
 
 // await waits until an expression holds. Errors do not count, since the page may be loading.
@@ -127,7 +130,8 @@ func (b *browser) await(format string, values ...any) {
 		holds, _ := try(b, chromedp.Evaluate[bool](`document.readyState == "complete" && !!`+script(format, values...)))
 		return holds
 	}) {
-		b.t.Fatalf("never true: %s\nthe page says: %.3000s", fmt.Sprintf(format, values...), b.eval(`document.body.innerText`))
+		b.t.Fatalf("never true: %s\nthe page says: %.3000s",
+			fmt.Sprintf(format, values...), b.eval(`document.body.innerText`))
 	}
 }
 
@@ -202,14 +206,16 @@ func (b *browser) inspect(name string) {
 			"cuts off a card":          `$$(".card").some(e => e.scrollWidth > e.clientWidth + 1)`,
 			"has a client's markup":    `!!(window.injected || $("#injected"))`,
 			"has an unlabelled field":  `$$("input, select, textarea").some(e => !e.labels.length && !e.ariaLabel)`,
-			"has the wrong colours": script(`getComputedStyle(document.body).backgroundColor.match(/\d+/)[0] < 128 != %s`,
+			"has the wrong colours": script(
+				`getComputedStyle(document.body).backgroundColor.match(/\d+/)[0] < 128 != %s`,
 				l.scheme == "dark"),
 		} {
 			if b.eval(expression) != "false" {
 				b.t.Errorf("%s, %s: the page %s", name, l.name, fault)
 			}
 		}
-		shot, err := chromedp.Call(b.ctx, page.CaptureScreenshot, page.CaptureScreenshotParams{OptimizeForSpeed: new(true)})
+		shot, err := chromedp.Call(b.ctx, page.CaptureScreenshot,
+			page.CaptureScreenshotParams{OptimizeForSpeed: new(true)})
 		b.must(err)
 		b.must(os.WriteFile(filepath.Join(screenshots, name+"-"+l.name+".png"), shot.Data, 0o644))
 	}

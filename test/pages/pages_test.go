@@ -149,7 +149,9 @@ func (b tour) publishAndSubscribe() {
 	b.sees("Ordered at index", "Shift ends\nat six", "17 B")
 	b.inspect("console")
 
-	b.eval(`Object.defineProperty(document, "hidden", {value: true}), document.dispatchEvent(new Event("visibilitychange"))`)
+	b.eval(
+		`Object.defineProperty(document, "hidden", {value: true}), document.dispatchEvent(new Event("visibilitychange"))`,
+	)
 	b.await(`$("#subscribe output").textContent == ""`)
 }
 
@@ -179,7 +181,8 @@ func (b tour) graph() {
 	b.inspect("graph")
 	b.eval(`$$("#order button").at(-1).focus()`)
 	do(b.browser, chromedp.KeyEvent(kb.Enter))
-	b.sees("Published by", "Ordered by round", "Index "+b.eval(`document.activeElement.closest("tr").cells[0].textContent`)+" on every node")
+	b.sees("Published by", "Ordered by round",
+		"Index "+b.eval(`document.activeElement.closest("tr").cells[0].textContent`)+" on every node")
 	b.await(`$(".place.followed") && $(".judge.marked")`)
 	b.inspect("graph-followed")
 
@@ -238,9 +241,15 @@ func TestLoneNode(t *testing.T) {
 		b.sees("All is well", "This node runs alone")
 		b.inspect("alone")
 		for path, text := range map[string]string{
-			"/members": "runs alone", "/nodes": "Ready", "/graph": "No new events", "/clients": "No clients",
-			"/subscriptions": "No subscriptions", "/retained": "Nothing is retained", "/queues": "No queues", "/users": "No users",
-			"/history": "keeps no history",
+			"/members":       "runs alone",
+			"/nodes":         "Ready",
+			"/graph":         "No new events",
+			"/clients":       "No clients",
+			"/subscriptions": "No subscriptions",
+			"/retained":      "Nothing is retained",
+			"/queues":        "No queues",
+			"/users":         "No users",
+			"/history":       "keeps no history",
 		} {
 			b.open(path, text)
 		}

@@ -62,7 +62,9 @@ func runPlant(t *testing.T, c *cluster.Cluster) {
 	load.Go(func() {
 		for n := 0; t.Context().Err() == nil; n++ {
 			if reports[n%len(reports)](n); n%16 == 0 {
-				time.Sleep(time.Duration(280+60*math.Sin(float64(n)/900)+30*math.Sin(float64(n)/270)) * time.Millisecond)
+				time.Sleep(
+					time.Duration(280+60*math.Sin(float64(n)/900)+30*math.Sin(float64(n)/270)) * time.Millisecond,
+				)
 			}
 		}
 	})

@@ -33,7 +33,8 @@ func (b tour) queues() {
 	b.sees("Refusing", "2 queues")
 	b.inspect("queues")
 
-	b.open("/", "Needs attention", fmt.Sprintf("Queue %q lost 42 messages", name), `Queue "mail" is full`, "100 % full", "seen by nodes 0, 1, 2, 3")
+	b.open("/", "Needs attention", fmt.Sprintf("Queue %q lost 42 messages", name), `Queue "mail" is full`, "100 % full",
+		"seen by nodes 0, 1, 2, 3")
 	b.await(`$$("[data-kind=dropped_queue_full]").length == 1`)
 	b.inspect("problems")
 
@@ -68,11 +69,17 @@ func (b tour) users() {
 	b.click("Add")
 	b.await(`$("output.bad")`)
 
-	b.api("POST", "/v1/users", map[string]any{"name": "..", "password": secret, "publish-rate": 50, "acl": []map[string]any{
-		{"permission": "deny", "action": "publish", "topic": "bids/" + name, "retain": false, "qos": []int{2}},
-		{"permission": "allow", "topic": "bids/#"},
-	}})
-	b.open("/users", "carol"+markup, "deny publish bids/"+name, "QoS 2 not retained", "allow all bids/#", "50 messages a second")
+	b.api("POST", "/v1/users", map[string]any{
+		"name":         "..",
+		"password":     secret,
+		"publish-rate": 50,
+		"acl": []map[string]any{
+			{"permission": "deny", "action": "publish", "topic": "bids/" + name, "retain": false, "qos": []int{2}},
+			{"permission": "allow", "topic": "bids/#"},
+		},
+	})
+	b.open("/users", "carol"+markup, "deny publish bids/"+name, "QoS 2 not retained",
+		"allow all bids/#", "50 messages a second")
 	b.await(`!/secret|argon|pbkdf|bcrypt|\$\w+\$/i.test(document.documentElement.outerHTML)`)
 	b.inspect("users")
 	b.open("/users?after=..", "carol", "First")

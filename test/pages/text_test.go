@@ -23,7 +23,9 @@ func (b tour) markup() {
 	}
 	b.api("POST", "/v1/traces", trace.Spec{Name: "markup", Type: "clientid", ClientID: id, PayloadEncode: "text"})
 	b.api("POST", "/v1/bans", admin.BanRequest{Kind: "user", Value: "banned" + markup, Reason: "reason" + markup})
-	c := kit.Dial(b.t, b.c.Nodes[1].MQTT, client.Options{ClientID: id, Username: user, Password: password, SessionExpiry: 60, ManualAck: true})
+	c := kit.Dial(b.t, b.c.Nodes[1].MQTT, client.Options{
+		ClientID: id, Username: user, Password: password, SessionExpiry: 60, ManualAck: true,
+	})
 	kit.Subscribe(b.t, c, topic, 1)
 	b.open("/console")
 	b.fill("filter", topic)
@@ -57,7 +59,11 @@ func (b tour) markup() {
 func (b tour) oddNames() {
 	long := strings.Repeat("?/", 32767) + "x"
 	for name, shown := range map[string]string{
-		"..": "..", "/": "/", "/a//b/../%2F?c=d&": "/a//b/../%2F?c=d&", "\u202egnp\n": "‹U+202E›gnp‹U+000A›", long: long[:120] + "…",
+		"..":                "..",
+		"/":                 "/",
+		"/a//b/../%2F?c=d&": "/a//b/../%2F?c=d&",
+		"\u202egnp\n":       "‹U+202E›gnp‹U+000A›",
+		long:                long[:120] + "…",
 	} {
 		c := kit.Dial(b.t, b.c.Nodes[0].MQTT, client.Options{ClientID: name})
 		kit.Publish(b.t, c, name, strings.Repeat("\xff\x00", 100_000), 1, true)

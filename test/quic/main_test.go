@@ -61,7 +61,9 @@ func (s *server) open(ctx context.Context, transport *quic.Transport) (*conn, er
 }
 
 // connect connects a client.
-func (s *server) connect(ctx context.Context, transport *quic.Transport, o client.Options) (*client.Client, *conn, error) {
+func (s *server) connect(
+	ctx context.Context, transport *quic.Transport, o client.Options,
+) (*client.Client, *conn, error) {
 	c, err := s.open(ctx, transport)
 	if err != nil {
 		return nil, nil, err

@@ -70,7 +70,8 @@ func testQualities(t *testing.T, s *server, dial dialer) {
 	for _, version := range []mqtt.Version{mqtt.V311, mqtt.V5} {
 		quic, tcp := make(inbox, 10), make(inbox, 10)
 		over := dial(t, client.Options{Version: version, ClientID: "quic", OnMessage: quic.add})
-		beside, err := client.Dial(kit.Context(t), s.Nodes[0].MQTT, client.Options{Version: version, OnMessage: tcp.add})
+		beside, err := client.Dial(kit.Context(t), s.Nodes[0].MQTT,
+			client.Options{Version: version, OnMessage: tcp.add})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,8 +12,13 @@ import (
 func TestAgreementIsRestored(t *testing.T) {
 	t.Parallel()
 	old := operator{cluster.Start(t, 1), t}
-	old.Nodes[0].Await("the level for conditions", func() bool { s, _ := old.Status(0); return s.Node.Level.Level >= level.Shares })
-	write := []string{"pub", "-i", "writer", "-q", "1", "--order", "-r", "--if", "absent", "--once", "a", "task", "first"}
+	old.Nodes[0].Await("the level for conditions", func() bool {
+		s, _ := old.Status(0)
+		return s.Node.Level.Level >= level.Shares
+	})
+	write := []string{
+		"pub", "-i", "writer", "-q", "1", "--order", "-r", "--if", "absent", "--once", "a", "task", "first",
+	}
 	version := strings.Fields(old.client(0, write...))[0]
 	old.client(0, "pub", "-i", "writer", "-q", "1", "--delay", "1h", "--timer", "watchdog", "silent", "old")
 	old.client(0, "pub", "-i", "writer", "-q", "1", "-r", "--delay", "3s", "due", "fired")

@@ -22,13 +22,16 @@ func withBacklog(t *testing.T, nodes int, flags ...string) (o operator, hook *si
 	o.Nodes[0].Await("the level for bridges", func() bool { s, _ := o.Status(0); return s.Node.Level.Level >= 6 })
 	first = strings.Fields(o.client(0, "pub", "-q", "1", "--order", "news", "first"))[0]
 	file := filepath.Join(t.TempDir(), "bridges.toml")
-	text := fmt.Sprintf("[[bridge]]\nname = 'alarms'\nout = [{ filter = 'alarms/#' }]\nwebhook.url = 'http://%s/'\n", hook.Addr)
+	text := fmt.Sprintf("[[bridge]]\nname = 'alarms'\nout = [{ filter = 'alarms/#' }]\nwebhook.url = 'http://%s/'\n",
+		hook.Addr)
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	o.steer("apply", file)
 	o.steer("pause", "alarms")
-	kit.Await(t, "the bridge to have no owner", func() bool { return strings.Contains(o.run(0, "bridge", "list"), "paused") })
+	kit.Await(t, "the bridge to have no owner", func() bool {
+		return strings.Contains(o.run(0, "bridge", "list"), "paused")
+	})
 	o.client(0, "pub", "-q", "1", "alarms/1", "fire")
 	return o, hook, first
 }
@@ -36,7 +39,10 @@ func withBacklog(t *testing.T, nodes int, flags ...string) (o operator, hook *si
 // steer runs foxmq bridge, again if a busy machine has not ordered it in time.
 func (o operator) steer(args ...string) {
 	o.t.Helper()
-	kit.Await(o.t, "foxmq bridge "+args[0], func() bool { _, err := o.try(0, append([]string{"bridge"}, args...)...); return err == nil })
+	kit.Await(o.t, "foxmq bridge "+args[0], func() bool {
+		_, err := o.try(0, append([]string{"bridge"}, args...)...)
+		return err == nil
+	})
 }
 
 // expectFire resumes the bridge, which then has to send the waiting message and nothing else.
@@ -60,7 +66,8 @@ func (o operator) expectHistory(node int, first string) {
 	}
 	receipt := filepath.Join(o.t.TempDir(), "receipt")
 	o.client(node, "receipt", "get", first, "-o", receipt)
-	expectSaid(o.t, o.run(node, "receipt", "verify", receipt, "--address-book", filepath.Join(o.Dir(), "address-book.toml")), `"first"`)
+	expectSaid(o.t, o.run(node, "receipt", "verify", receipt,
+		"--address-book", filepath.Join(o.Dir(), "address-book.toml")), `"first"`)
 }
 
 // TestIntactDisk: the history on the disk stays up to the backup's index, though the backup has
@@ -124,7 +131,8 @@ func TestRecoverKeepsTheBacklog(t *testing.T) {
 	old, hook, _ := withBacklog(t, 1, "--keep-stream", "1h")
 	old.Kill(0)
 	dir := filepath.Join(t.TempDir(), "recovered.d")
-	expectSaid(t, old.run(0, "members", "recover", old.Dir(), "-O", dir), "\nbacklog of bridge alarms", "history: indexes 1 to", "left out: users.toml")
+	expectSaid(t, old.run(0, "members", "recover", old.Dir(), "-O", dir), "\nbacklog of bridge alarms",
+		"history: indexes 1 to", "left out: users.toml")
 	n := cluster.NewNode(t, dir, cluster.Program{})
 	n.Start()
 	n.WaitReady()
@@ -138,7 +146,9 @@ func TestRecoverKeepsTheBacklog(t *testing.T) {
 // whatever parameters it is asked with.
 func TestEarlierRelease(t *testing.T) {
 	t.Parallel()
-	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, "testdata/0058777.backup") }))
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.ServeFile(w, r, "testdata/0058777.backup")
+	}))
 	defer node.Close()
 	o := unstarted(t, 1)
 	file, out := o.backup("--history", "--admin-addr", node.Listener.Addr().String())

@@ -15,7 +15,9 @@ func (o operator) claim(id string) *kit.Raw {
 	o.t.Helper()
 	c := kit.Connect(o.t, o.Nodes[0].MQTT, mqtt.Connect{Version: mqtt.V5, ClientID: id, CleanStart: true})
 	c.Expect("SUBACK 00", &mqtt.Subscribe{
-		PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "$foxmq/claim/x"}}, UserProperties: mqtt.UserProperties(nil).Add("foxmq-lease", "1ms"),
+		PacketID:       1,
+		Subscriptions:  []mqtt.Subscription{{Filter: "$foxmq/claim/x"}},
+		UserProperties: mqtt.UserProperties(nil).Add("foxmq-lease", "1ms"),
 	})
 	return c
 }

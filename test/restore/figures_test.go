@@ -58,7 +58,9 @@ func fill(t *testing.T, c *cluster.Cluster) {
 			}
 			defer p.Disconnect()
 			for k := i; k < retained; k += len(c.Nodes) {
-				m := mqtt.Publish{Topic: fmt.Sprint("state/", k%1000, "/", k), Payload: []byte("is kept"), QoS: 1, Retain: true}
+				m := mqtt.Publish{
+					Topic: fmt.Sprint("state/", k%1000, "/", k), Payload: []byte("is kept"), QoS: 1, Retain: true,
+				}
 				if err := p.Submit(t.Context(), &m, nil); err != nil {
 					return err
 				}

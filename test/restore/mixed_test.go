@@ -24,7 +24,9 @@ func TestMixedBackups(t *testing.T) {
 	}
 	const different, tooFew = "restored from different backups", "too few nodes were restored"
 	// Each letter is a node's backup; - has none.
-	for backups, cause := range map[string]string{"aaab": different, "aaxx": different, "ab-": different, "ax": different, "aa--": tooFew} {
+	for backups, cause := range map[string]string{
+		"aaab": different, "aaxx": different, "ab-": different, "ax": different, "aa--": tooFew,
+	} {
 		t.Run(backups, func(t *testing.T) {
 			t.Parallel()
 			o := unstarted(t, len(backups))

@@ -35,7 +35,9 @@ func draw(seed uint64, longest time.Duration) plan {
 	p := plan{seed: seed, nodes: sizes[rng.IntN(len(sizes))], running: -1, lost: -1, killed: -1}
 	steps := func() (all []step) {
 		for _, node := range rng.Perm(p.nodes) {
-			all = append(all, step{time.Duration(rng.Int64N(int64(longest))) * time.Duration(min(1, rng.IntN(4))), node})
+			all = append(all, step{
+				time.Duration(rng.Int64N(int64(longest))) * time.Duration(min(1, rng.IntN(4))), node,
+			})
 		}
 		return all
 	}

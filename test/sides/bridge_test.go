@@ -46,7 +46,10 @@ type bridge struct {
 func newBridge(t *testing.T, kind, settings string, in ...string) *bridge {
 	t.Helper()
 	b := &bridge{t: t, settings: map[string]connector.Settings{
-		"kafka": &kafka.Settings{}, "webhook": &webhook.Settings{}, "mqtt": &mqttbridge.Settings{}, "redis": &redis.Settings{},
+		"kafka":   &kafka.Settings{},
+		"webhook": &webhook.Settings{},
+		"mqtt":    &mqttbridge.Settings{},
+		"redis":   &redis.Settings{},
 	}[kind]}
 	b.Bridge = connector.Bridge{Name: "b", Cluster: "c1", Dir: t.TempDir(), Out: true, Note: b}
 	b.set(settings)
@@ -162,8 +165,12 @@ func (b *bridge) receive() (conn connector.Conn, stop func()) {
 func record(n int) connector.Record {
 	key := fmt.Sprint("k/", n%7)
 	return connector.Record{
-		Message: connector.Message{Topic: key, Payload: []byte(strconv.Itoa(n)), QoS: 1},
-		ID:      connector.RecordID{Index: uint64(n), Event: [8]byte{0xab}}, Time: time.Now(), Key: key, Target: "out", ClientID: "alice",
+		Message:  connector.Message{Topic: key, Payload: []byte(strconv.Itoa(n)), QoS: 1},
+		ID:       connector.RecordID{Index: uint64(n), Event: [8]byte{0xab}},
+		Time:     time.Now(),
+		Key:      key,
+		Target:   "out",
+		ClientID: "alice",
 	}
 }
 

@@ -226,7 +226,9 @@ func TestThereAndBack(t *testing.T) {
 		here.from("back")
 		first, _ := here.receive()
 		second, _ := there.receive()
-		f := mqtt.Forwarded{Text: true, ContentType: "text/plain", ResponseTopic: "re", CorrelationData: []byte{0, 0xff}}
+		f := mqtt.Forwarded{
+			Text: true, ContentType: "text/plain", ResponseTopic: "re", CorrelationData: []byte{0, 0xff},
+		}
 		f.UserProperties = f.UserProperties.Add("z", "1").Add("payload", "2").Add("mqtt-topic", "3").Add("z", "")
 		r := record(1)
 		r.Topic, r.Properties, r.Retain, r.HasExpiry, r.Expiry = "out", f.Append(nil), true, true, 3600
@@ -244,7 +246,8 @@ func TestThereAndBack(t *testing.T) {
 }
 
 func TestMistakesInSettings(t *testing.T) {
-	const kafka, hook, broker, redis = `brokers = ["127.0.0.1"]; `, `url = "http://127.0.0.1"; `, `url = "127.0.0.1"; `, `server = "::1"; `
+	const kafka, hook, broker, redis = `brokers = ["127.0.0.1"]; `, `url = "http://127.0.0.1"; `,
+		`url = "127.0.0.1"; `, `server = "::1"; `
 	for _, c := range []struct{ kind, settings, in, want string }{
 		{"kafka", ``, "", "brokers: want"},
 		{"kafka", `brokers = ["a:1,b:2"]`, "", "brokers: want"},

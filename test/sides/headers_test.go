@@ -39,7 +39,10 @@ func (r *reports) await(subject, text string) {
 		text = "<nil>"
 	}
 	var got any
-	if !kit.Comes(kit.Patience, func() bool { got, _ = r.Load(subject); return got != nil && strings.Contains(got.(string), text) }) {
+	if !kit.Comes(kit.Patience, func() bool {
+		got, _ = r.Load(subject)
+		return got != nil && strings.Contains(got.(string), text)
+	}) {
 		r.t.Fatalf("%s: got %v, want %s", subject, got, text)
 	}
 }
@@ -59,8 +62,12 @@ func TestHeadersThatAreNoTextAreEncoded(t *testing.T) {
 		return m, f
 	}
 	for raw, want := range map[string]string{
-		"5%\r\n\tä": "5%25%0D%0A%09ä", "\x00\x7f": "%00%7F", "\u0085": "%C2%85", "\ufdd0\U0010ffff": "%EF%B7%90%F4%8F%BF%BF",
-		"\xff\ufffd\xc3": "%FF\ufffd%C3", "\xed\xa0\x80": "%ED%A0%80",
+		"5%\r\n\tä":        "5%25%0D%0A%09ä",
+		"\x00\x7f":         "%00%7F",
+		"\u0085":           "%C2%85",
+		"\ufdd0\U0010ffff": "%EF%B7%90%F4%8F%BF%BF",
+		"\xff\ufffd\xc3":   "%FF\ufffd%C3",
+		"\xed\xa0\x80":     "%ED%A0%80",
 	} {
 		decoded, _ := url.PathUnescape(want)
 		equal(t, decoded, raw)
@@ -82,7 +89,10 @@ func TestHeadersThatAreNoTextAreEncoded(t *testing.T) {
 func TestKafkaKeyThatIsNoText(t *testing.T) {
 	each(t, "kafka", func(t *testing.T, s *KafkaServer, b *bridge) {
 		b.from("in")
-		kit.Must(t, s.Client.ProduceSync(kit.Context(t), &kgo.Record{Topic: "in", Key: []byte("a\n"), Value: []byte("1")}).FirstErr())
+		kit.Must(t,
+			s.Client.ProduceSync(kit.Context(t), &kgo.Record{
+				Topic: "in", Key: []byte("a\n"), Value: []byte("1"),
+			}).FirstErr())
 		b.receive()
 		equal(t, b.expect("1")[0].Key, "a%0A")
 	})

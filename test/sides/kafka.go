@@ -34,7 +34,8 @@ func Kafka(t testing.TB, options ...kfake.Opt) *KafkaServer {
 	s := &KafkaServer{Relay: newRelay(t, listener.Addr().String())}
 	front, err := net.ResolveTCPAddr("tcp", s.Addr)
 	kit.Must(t, err)
-	s.Cluster, err = kfake.NewCluster(append(options, kfake.NumBrokers(1), kfake.AllowAutoTopicCreation(), kfake.DefaultNumPartitions(4),
+	s.Cluster, err = kfake.NewCluster(append(options, kfake.NumBrokers(1),
+		kfake.AllowAutoTopicCreation(), kfake.DefaultNumPartitions(4),
 		kfake.ListenFn(func(string, string) (net.Listener, error) { return advertised{listener, front}, nil }))...)
 	kit.Must(t, err)
 	t.Cleanup(s.Cluster.Close)
@@ -46,7 +47,12 @@ func Kafka(t testing.TB, options ...kfake.Opt) *KafkaServer {
 // Hide makes the broker answer that the topic does not exist, until the caller removes the
 // returned fault.
 func (s *KafkaServer) Hide(topic string) *kfake.FaultHandle {
-	return s.Cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: topic, Err: kerr.UnknownTopicOrPartition, Count: -1})
+	return s.Cluster.Fault(kfake.Fault{
+		Keys:  []kmsg.Key{kmsg.Metadata},
+		Topic: topic,
+		Err:   kerr.UnknownTopicOrPartition,
+		Count: -1,
+	})
 }
 
 // advertised is a listener that reports the relay's address as its own, so that the broker's
@@ -60,7 +66,9 @@ func (a advertised) Addr() net.Addr { return a.addr }
 
 func (s *KafkaServer) client(options ...kgo.Opt) *kgo.Client {
 	direct := func(context.Context, string, string) (net.Conn, error) { return net.Dial("tcp", s.Direct) }
-	c, err := kgo.NewClient(append(options, kgo.SeedBrokers(s.Direct), kgo.Dialer(direct), kgo.MetadataMinAge(50*time.Millisecond))...)
+	c, err := kgo.NewClient(
+		append(options, kgo.SeedBrokers(s.Direct), kgo.Dialer(direct), kgo.MetadataMinAge(50*time.Millisecond))...,
+	)
 	kit.Must(s.t, err)
 	s.t.Cleanup(c.Close)
 	return c
@@ -86,11 +94,18 @@ func (s *KafkaServer) arrive(r *kgo.Record) {
 	for _, h := range r.Headers {
 		headers[h.Key] = string(h.Value)
 	}
-	s.arrivals.add(Got{Target: r.Topic, Topic: headers["mqtt-topic"], ID: headers["foxmq-id"], Payload: string(r.Value)})
+	s.arrivals.add(Got{
+		Target:  r.Topic,
+		Topic:   headers["mqtt-topic"],
+		ID:      headers["foxmq-id"],
+		Payload: string(r.Value),
+	})
 }
 
 // Put writes records with the key "key".
 func (s *KafkaServer) Put(topic string, payloads ...string) {
-	records := container.Map(payloads, func(p string) *kgo.Record { return &kgo.Record{Topic: topic, Key: []byte("key"), Value: []byte(p)} })
+	records := container.Map(payloads, func(p string) *kgo.Record {
+		return &kgo.Record{Topic: topic, Key: []byte("key"), Value: []byte(p)}
+	})
 	kit.Must(s.t, s.Client.ProduceSync(kit.Context(s.t), records...).FirstErr())
 }

@@ -40,12 +40,14 @@ func TestKcatAgrees(t *testing.T) {
 		batch := records(1, 2)
 		batch[0].Time, batch[1].Target = time.Unix(4e9, 5), Refused // which leaves aborted transactions behind
 		send(t, conn, batch...)
-		equal(t, kcat("", "-C", "-e", "-t", "out", "-f", "%k %s %T %h"), "k/1 1 4000000000000 foxmq-id=1-0-ab00000000000000,"+
-			"foxmq-index=1,foxmq-time=2096-10-02T07:06:40.000000005Z,foxmq-via=c1,mqtt-client-id=alice,mqtt-topic=k/1,mqtt-qos=1")
+		equal(t, kcat("", "-C", "-e", "-t", "out", "-f", "%k %s %T %h"),
+			"k/1 1 4000000000000 foxmq-id=1-0-ab00000000000000,"+
+				"foxmq-index=1,foxmq-time=2096-10-02T07:06:40.000000005Z,foxmq-via=c1,mqtt-client-id=alice,mqtt-topic=k/1,mqtt-qos=1")
 
 		kcat("lamp:on\n", "-P", "-t", "in", "-K:", "-H", "mqtt-topic=a/b", "-H", "binary=\xff", "-H", "mqtt-qos=9")
 		m := b.expect("on")[0]
-		equal(t, []any{m.Key, m.Topic, m.QoS, userProperties(&m.Message)}, []any{"lamp", "a/b", byte(1), []string{"binary=%FF", "foxmq-encoded=binary"}})
+		equal(t, []any{m.Key, m.Topic, m.QoS, userProperties(&m.Message)},
+			[]any{"lamp", "a/b", byte(1), []string{"binary=%FF", "foxmq-encoded=binary"}})
 	})
 }
 
@@ -64,7 +66,9 @@ func TestKafkaPassesAMissingTopic(t *testing.T) {
 	each(t, "kafka plain-kafka", func(t *testing.T, s *KafkaServer, b *bridge) {
 		batch := records(1, 3)
 		batch[0].Target, batch[2].Target = "missing", "forbidden" // as by brokers that do not list a user's rights
-		forbidden := s.Cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "forbidden", Err: kerr.TopicAuthorizationFailed, Count: -1})
+		forbidden := s.Cluster.Fault(kfake.Fault{
+			Keys: []kmsg.Key{kmsg.Produce}, Topic: "forbidden", Err: kerr.TopicAuthorizationFailed, Count: -1,
+		})
 		hidden, conn := s.Hide("missing"), b.dial()
 		_, err := trySend(t, conn, batch...)
 		fails(t, err, "topic missing")
@@ -86,7 +90,8 @@ func TestKafkaStoresThePlacesOfTopicsThatPass(t *testing.T) {
 		fails(t, err, "topic missing")
 		conn = b.dial()
 		equal(t, conn.Committed(), batch[0].ID)
-		equal(t, conn.(connector.PartialCommitter).TargetPositions(), map[string]connector.RecordID{"out": batch[3].ID, "other": batch[4].ID})
+		equal(t, conn.(connector.PartialCommitter).TargetPositions(),
+			map[string]connector.RecordID{"out": batch[3].ID, "other": batch[4].ID})
 		b.Rules = "by which the record that waits goes to out"
 		equal(t, len(b.dial().(connector.PartialCommitter).TargetPositions()), 0)
 	})
@@ -95,13 +100,22 @@ func TestKafkaStoresThePlacesOfTopicsThatPass(t *testing.T) {
 func TestKafkaPassesForbiddenTopics(t *testing.T) {
 	t.Parallel()
 	acl := func(resource kmsg.ACLResourceType, name string, right kmsg.ACLOperation) kfake.ACL {
-		return kfake.ACL{Resource: resource, Name: name, Pattern: kmsg.ACLResourcePatternTypeLiteral, Operation: right, Allow: true}
+		return kfake.ACL{
+			Resource:  resource,
+			Name:      name,
+			Pattern:   kmsg.ACLResourcePatternTypeLiteral,
+			Operation: right,
+			Allow:     true,
+		}
 	}
 	const topic, everything = kmsg.ACLResourceTypeTopic, kmsg.ACLOperationAll
-	s := Kafka(t, kfake.EnableSASL(), kfake.EnableACLs(), kfake.SeedTopics(1, "out", "readable", "writable", "hidden"), kfake.User("PLAIN", "u", "p",
-		acl(topic, "out", everything), acl(topic, "readable", kmsg.ACLOperationRead), acl(topic, "writable", kmsg.ACLOperationWrite),
-		acl(kmsg.ACLResourceTypeGroup, "*", everything), acl(kmsg.ACLResourceTypeTransactionalId, "*", everything)))
-	b := newBridge(t, "kafka", fmt.Sprintf(`brokers = [%q]; username = "u"; password.file = "p"`, s.Addr), "hidden", "writable", "out")
+	s := Kafka(t, kfake.EnableSASL(), kfake.EnableACLs(),
+		kfake.SeedTopics(1, "out", "readable", "writable", "hidden"), kfake.User("PLAIN", "u", "p",
+			acl(topic, "out", everything), acl(topic, "readable", kmsg.ACLOperationRead),
+			acl(topic, "writable", kmsg.ACLOperationWrite),
+			acl(kmsg.ACLResourceTypeGroup, "*", everything), acl(kmsg.ACLResourceTypeTransactionalId, "*", everything)))
+	b := newBridge(t, "kafka", fmt.Sprintf(`brokers = [%q]; username = "u"; password.file = "p"`, s.Addr),
+		"hidden", "writable", "out")
 	b.file("p", "p")
 	b.Cluster = "c2"
 	told := b.listen()
@@ -154,7 +168,8 @@ func TestKafkaBeginsToReportTopicIDs(t *testing.T) {
 						release = kversion.V2_7_0()
 					}
 					release.EachMaxKeyVersion(func(key, most int16) {
-						response.ApiKeys = append(response.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key, MaxVersion: most})
+						response.ApiKeys = append(response.ApiKeys,
+							kmsg.ApiVersionsResponseApiKey{ApiKey: key, MaxVersion: most})
 					})
 					return response, nil, true
 				})
@@ -169,7 +184,8 @@ func TestKafkaBeginsToReportTopicIDs(t *testing.T) {
 				for i, step := range steps {
 					version.Store(int32(step))
 					if read(); i == 0 {
-						equal(t, strings.HasPrefix(b.inbox()[0].Source, fmt.Sprintf("in/%x/", [16]byte{})), step == without)
+						equal(t, strings.HasPrefix(b.inbox()[0].Source, fmt.Sprintf("in/%x/", [16]byte{})),
+							step == without)
 					}
 					if i == 0 && older {
 						b.note = ""
@@ -194,7 +210,12 @@ func TestKafkaSinceInTheFuture(t *testing.T) {
 		b.receive()
 		kit.Await(t, "a fetch", func() bool { return fetches.Hits() > 1 })
 		s.Put("in", "today")
-		then := &kgo.Record{Topic: "in", Key: []byte("key"), Value: []byte("then"), Timestamp: time.Date(2090, 1, 1, 0, 0, 0, 0, time.UTC)}
+		then := &kgo.Record{
+			Topic:     "in",
+			Key:       []byte("key"),
+			Value:     []byte("then"),
+			Timestamp: time.Date(2090, 1, 1, 0, 0, 0, 0, time.UTC),
+		}
 		kit.Must(t, s.Client.ProduceSync(kit.Context(t), then).FirstErr())
 		s.Put("in", "after")
 		b.expect("then", "after")
@@ -235,9 +256,11 @@ func TestKafkaRefusesTheCompression(t *testing.T) {
 func TestKafkaRefusesTheUserAndNoRecord(t *testing.T) {
 	each(t, "kafka", func(t *testing.T, s *KafkaServer, b *bridge) {
 		for key, code := range map[kmsg.Key]*kerr.Error{
-			kmsg.Metadata: kerr.TopicAuthorizationFailed, kmsg.AddPartitionsToTxn: kerr.TopicAuthorizationFailed,
-			kmsg.Produce: kerr.ClusterAuthorizationFailed, kmsg.AddOffsetsToTxn: kerr.TransactionalIDAuthorizationFailed,
-			kmsg.TxnOffsetCommit: kerr.GroupAuthorizationFailed,
+			kmsg.Metadata:           kerr.TopicAuthorizationFailed,
+			kmsg.AddPartitionsToTxn: kerr.TopicAuthorizationFailed,
+			kmsg.Produce:            kerr.ClusterAuthorizationFailed,
+			kmsg.AddOffsetsToTxn:    kerr.TransactionalIDAuthorizationFailed,
+			kmsg.TxnOffsetCommit:    kerr.GroupAuthorizationFailed,
 		} {
 			conn := b.dial()
 			fault := s.Cluster.Fault(kfake.Fault{Keys: []kmsg.Key{key}, Err: code, Count: -1})
@@ -255,7 +278,9 @@ func TestKafkaNamesWhyItRepeatsRecords(t *testing.T) {
 	each(t, "plain-kafka", func(t *testing.T, s *KafkaServer, b *bridge) {
 		s.Cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.NotEnoughReplicas, Count: -1})
 		b.set(`timeout = "500ms"`)
-		kit.Await(t, "the code", func() bool { return strings.Contains(fmt.Sprint(b.attempt()), "NOT_ENOUGH_REPLICAS") })
+		kit.Await(t, "the code", func() bool {
+			return strings.Contains(fmt.Sprint(b.attempt()), "NOT_ENOUGH_REPLICAS")
+		})
 	})
 }
 
@@ -272,7 +297,8 @@ func TestLibrdkafkaMock(t *testing.T) {
 			}
 			send(t, b.dial(), batch[:2]...)
 			send(t, b.dial(), batch[2])
-			out, err := exec.CommandContext(kit.Context(t), "kcat", "-q", "-b", addr, "-C", "-c", "3", "-t", "out").Output()
+			out, err := exec.CommandContext(kit.Context(t), "kcat", "-q", "-b", addr,
+				"-C", "-c", "3", "-t", "out").Output()
 			kit.Must(t, err)
 			equal(t, string(out), "1\n2\n3\n")
 			b.from("out")
@@ -357,7 +383,8 @@ func TestKafkaLogin(t *testing.T) {
 	t.Parallel()
 	for _, mechanism := range []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"} {
 		s := Kafka(t, kfake.EnableSASL(), kfake.Superuser(mechanism, "u", "right"))
-		b := newBridge(t, "kafka", fmt.Sprintf(`brokers = [%q]; sasl = %q; username = "u"; password.file = "p"`, s.Addr, mechanism))
+		b := newBridge(t,
+			"kafka", fmt.Sprintf(`brokers = [%q]; sasl = %q; username = "u"; password.file = "p"`, s.Addr, mechanism))
 		b.file("p", "wrong")
 		fails(t, b.attempt(), "")
 		b.file("p", "\ufeffright\r\n")

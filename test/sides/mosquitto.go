@@ -42,7 +42,9 @@ func Mosquitto(t testing.TB, lines ...string) *MosquittoServer {
 	acl := filepath.Join(dir, "acl")
 	log := filepath.Join(dir, "log")
 	kit.Must(t, os.WriteFile(acl, []byte("pattern deny "+Refused+"/#\npattern readwrite #\n"), 0o600))
-	kit.Must(t, os.WriteFile(config, append(fmt.Appendf(nil, mosquittoConfig, port, acl, log), strings.Join(lines, "\n")+"\n"...), 0o600))
+	kit.Must(t,
+		os.WriteFile(config,
+			append(fmt.Appendf(nil, mosquittoConfig, port, acl, log), strings.Join(lines, "\n")+"\n"...), 0o600))
 	run(t, addr, "/usr/sbin/mosquitto", "-c", config)
 	s := &MosquittoServer{Relay: newRelay(t, addr), log: log}
 	s.Client = kit.Dial(t, addr, client.Options{ClientID: "test", KeepAlive: 600, Ping: true, OnMessage: s.arrive})

@@ -19,7 +19,8 @@ func (b *bridge) settled(filter string) {
 	b.t.Helper()
 	kit.Await(b.t, "the session to settle", func() bool {
 		note := b.Get()
-		return strings.Contains(note, `"`+filter+`"`) && !strings.Contains(note, "unsure") && !strings.Contains(note, "replaying")
+		return strings.Contains(note, `"`+filter+`"`) && !strings.Contains(note, "unsure") &&
+			!strings.Contains(note, "replaying")
 	})
 }
 
@@ -104,7 +105,8 @@ func TestARepetitionKeepsItsID(t *testing.T) {
 func TestTextsThatWouldCloseTheConnection(t *testing.T) {
 	each(t, "mqtt", func(t *testing.T, s *MosquittoServer, b *bridge) {
 		conn, batch := b.dial(), records(1, 5)
-		batch[0].Target, batch[1].Target, batch[2].Properties = "a\tb", "\uffff", mqtt.UserProperties{}.Add("lines", "a\nb")
+		batch[0].Target, batch[1].Target, batch[2].Properties = "a\tb", "\uffff",
+			mqtt.UserProperties{}.Add("lines", "a\nb")
 		equal(t, send(t, conn, batch[:4]...), []uint64{1, 2, 3})
 		arrived(t, s, batch[3])
 		batch[4].Target = strings.Repeat("a/", 300) // too many levels

@@ -65,7 +65,8 @@ func TestRedisStoresThePlacesOfStreamsThatPass(t *testing.T) {
 		kit.Must(t, err)
 		conn = b.dial()
 		equal(t, conn.Committed(), record(1).ID)
-		equal(t, conn.(connector.PartialCommitter).TargetPositions(), map[string]connector.RecordID{"out": batch[1].ID, "other": batch[2].ID})
+		equal(t, conn.(connector.PartialCommitter).TargetPositions(),
+			map[string]connector.RecordID{"out": batch[1].ID, "other": batch[2].ID})
 		b.Rules = "others"
 		equal(t, len(b.dial().(connector.PartialCommitter).TargetPositions()), 0)
 	})
@@ -207,7 +208,8 @@ func TestRedisWorkers(t *testing.T) {
 		send(t, conn, batch...)
 		request, err := worker.ReceiveMessage(ctx)
 		kit.Must(t, err)
-		equal(t, request.Payload, `{"correlation_id":"`+id+`","payload_b64":"Mg==","topic":"out","response_topic":"re"}`)
+		equal(t, request.Payload,
+			`{"correlation_id":"`+id+`","payload_b64":"Mg==","topic":"out","response_topic":"re"}`)
 		equal(t, s.do("TTL", "mqttd:request:"+id).(int64) > 0, true)
 
 		conn.Close()
@@ -216,7 +218,9 @@ func TestRedisWorkers(t *testing.T) {
 		for _, response := range []string{"junk", `{"correlation_id":"unknown"}`, answer, answer} {
 			s.do("PUBLISH", "mqttd:mcp:responses", response)
 		}
-		kit.Await(t, "the request to be deleted", func() bool { return s.do("EXISTS", "mqttd:request:"+id) == int64(0) })
+		kit.Await(t, "the request to be deleted", func() bool {
+			return s.do("EXISTS", "mqttd:request:"+id) == int64(0)
+		})
 		m := b.expect("ok")[0]
 		f, _ := m.Forwarded("")
 		equal(t, []any{m.Topic, f.CorrelationData}, []any{"re", []byte{0xff}})

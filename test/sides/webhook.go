@@ -53,7 +53,13 @@ func (s *WebhookServer) handle(w http.ResponseWriter, r *http.Request) {
 	}
 	var all []Got
 	for _, o := range objects {
-		got := Got{Target: o.Topic, Topic: o.Topic, ID: o.ID, Origin: o.Properties.User["foxmq-origin"], Payload: o.Payload}
+		got := Got{
+			Target:  o.Topic,
+			Topic:   o.Topic,
+			ID:      o.ID,
+			Origin:  o.Properties.User["foxmq-origin"],
+			Payload: o.Payload,
+		}
 		if o.Event != "message.publish" {
 			got.Target, got.Payload = o.Event, o.ClientID
 		}

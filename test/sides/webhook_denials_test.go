@@ -65,8 +65,13 @@ func TestWebhookFindsWhatIsForbidden(t *testing.T) {
 func TestWebhookRetryAfter(t *testing.T) {
 	t.Parallel()
 	for header, want := range map[string]time.Duration{
-		"30": 30 * time.Second, "Thu, 01 Jan 2015 00:00:40 GMT": 40 * time.Second, "99999999999999999999": 5 * time.Minute,
-		"Fri, 01 Jan 2100 00:00:00 GMT": 5 * time.Minute, "Wed, 31 Dec 2014 00:00:00 GMT": 0, "-1": 0, "soon": 0,
+		"30":                            30 * time.Second,
+		"Thu, 01 Jan 2015 00:00:40 GMT": 40 * time.Second,
+		"99999999999999999999":          5 * time.Minute,
+		"Fri, 01 Jan 2100 00:00:00 GMT": 5 * time.Minute,
+		"Wed, 31 Dec 2014 00:00:00 GMT": 0,
+		"-1":                            0,
+		"soon":                          0,
 	} {
 		var requests atomic.Int64
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -76,7 +81,8 @@ func TestWebhookRetryAfter(t *testing.T) {
 			w.WriteHeader(http.StatusTooManyRequests)
 		}))
 		t.Cleanup(s.Close)
-		outcomes, err := newBridge(t, "webhook", `url = "`+s.URL+`"; max-requests = 1`).dial().Send(t.Context(), records(1, 7), connector.RecordID{})
+		outcomes, err := newBridge(t, "webhook", `url = "`+s.URL+`"; max-requests = 1`).dial().Send(t.Context(),
+			records(1, 7), connector.RecordID{})
 		kit.Must(t, err)
 		wait, waits := errors.AsType[*connector.Wait](outcomes[0])
 		if waits != (want > 0) || waits && (wait.For != want || requests.Load() != 1) {

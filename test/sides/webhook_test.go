@@ -26,7 +26,8 @@ func TestWebhookRequests(t *testing.T) {
 	}))
 	defer s.Close()
 	t.Setenv("BRIDGE_TOKEN", "Bearer t")
-	b := newBridge(t, "webhook", `url = "`+s.URL+`"; secret.file = "s"; secret-headers.Authorization.variable = "BRIDGE_TOKEN"`)
+	b := newBridge(t, "webhook",
+		`url = "`+s.URL+`"; secret.file = "s"; secret-headers.Authorization.variable = "BRIDGE_TOKEN"`)
 	b.file("s", "sesame\n")
 	text, binary, event := record(1), record(1), record(1)
 	binary.Payload = []byte{0xff}
@@ -34,8 +35,9 @@ func TestWebhookRequests(t *testing.T) {
 	binary.Properties = mqtt.UserProperties{}.Add("a", "1").Add("a", "2")
 	event.Event, event.Reason = connector.Disconnected, "normal"
 	const (
-		id      = "1-0-ab00000000000000"
-		common  = `{"id":"` + id + `","index":1,"timestamp":7000,"via":["c1"],"node":"2","clientid":"alice","username":"u","metadata":{"rule_id":"b"},`
+		id     = "1-0-ab00000000000000"
+		common = `{"id":"` + id +
+			`","index":1,"timestamp":7000,"via":["c1"],"node":"2","clientid":"alice","username":"u","metadata":{"rule_id":"b"},`
 		message = common + `"event":"message.publish","publish_received_at":7000,"topic":"out","qos":1,`
 	)
 	for object, r := range map[string]connector.Record{
@@ -62,7 +64,9 @@ func TestWebhookRequests(t *testing.T) {
 func TestWebhookStatuses(t *testing.T) {
 	each(t, "webhook", func(t *testing.T, s *WebhookServer, b *bridge) {
 		conn := b.dial()
-		for status, final := range map[int]bool{302: false, 400: true, 404: true, 408: false, 425: false, 429: false, 499: true, 503: false} {
+		for status, final := range map[int]bool{
+			302: false, 400: true, 404: true, 408: false, 425: false, 429: false, 499: true, 503: false,
+		} {
 			s.Answer(func(g Got) int {
 				if g.Payload == "1" {
 					return status

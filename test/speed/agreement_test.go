@@ -25,8 +25,10 @@ import (
 
 var (
 	peerDelay  = flag.Duration("delay", 5*time.Millisecond, "one-way `time` between the nodes of OF=agreement")
-	peerJitter = flag.Duration("jitter", 0, "mean of an exponentially distributed `time` that is added to -delay; packets keep their order")
-	peerLoss   = flag.Float64("loss", 0, "`share` of the packets between the nodes of OF=agreement that are lost, such as 0.01")
+	peerJitter = flag.Duration("jitter", 0,
+		"mean of an exponentially distributed `time` that is added to -delay; packets keep their order")
+	peerLoss = flag.Float64("loss", 0,
+		"`share` of the packets between the nodes of OF=agreement that are lost, such as 0.01")
 )
 
 // TestAgreement is make bench OF=agreement. Four nodes of FoxMQ and three members of etcd are the
@@ -164,7 +166,11 @@ func handovers(t *testing.T, b broker) (s sample) {
 	for from := range b.Addrs {
 		for to := range b.Addrs {
 			if from != to {
-				c := &contest{name: fmt.Sprintf("lock-%d-%d", from, to), holder: b.coordinator(t, from), waiter: b.coordinator(t, to)}
+				c := &contest{
+					name:   fmt.Sprintf("lock-%d-%d", from, to),
+					holder: b.coordinator(t, from),
+					waiter: b.coordinator(t, to),
+				}
 				check(t, c.holder.lock(kit.Context(t), c.name))
 				locks = append(locks, c)
 			}
@@ -262,7 +268,13 @@ func (c *foxmqClient) write(ctx context.Context, key string, value []byte, previ
 	if previous.Index != 0 {
 		condition = previous.String()
 	}
-	p := &mqtt.Publish{Topic: key, Payload: value, QoS: 1, Retain: true, Forward: mqtt.UserProperties(nil).Add("foxmq-if", condition)}
+	p := &mqtt.Publish{
+		Topic:   key,
+		Payload: value,
+		QoS:     1,
+		Retain:  true,
+		Forward: mqtt.UserProperties(nil).Add("foxmq-if", condition),
+	}
 	type result struct {
 		at  revision
 		err error

@@ -115,7 +115,9 @@ func visit(ctx context.Context, addr string, number int) error {
 		return err
 	}
 	defer c.Close()
-	for _, filter := range []string{name + "/#", "$share/" + name + "/" + name, topic.ClaimPrefix + name, topic.Presence(name)} {
+	for _, filter := range []string{
+		name + "/#", "$share/" + name + "/" + name, topic.ClaimPrefix + name, topic.Presence(name),
+	} {
 		if err := c.Subscribe(ctx, filter, 1); err != nil {
 			return fmt.Errorf("subscribe to %s: %w", filter, err)
 		}

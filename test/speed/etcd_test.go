@@ -34,9 +34,11 @@ func (l *lan) etcd() target {
 		}
 		for i, h := range hosts {
 			addr, peer := h.forClients+":2379", "http://"+h.forPeers+":2380"
-			b.spawn(t, addr, h.program, "--name", fmt.Sprint("m", i), "--data-dir", t.TempDir(), "--logger", "zap", "--log-level", "error",
+			b.spawn(t, addr, h.program, "--name", fmt.Sprint("m", i), "--data-dir", t.TempDir(),
+				"--logger", "zap", "--log-level", "error",
 				"--listen-client-urls", "http://"+addr, "--advertise-client-urls", "http://"+addr,
-				"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", strings.Join(members, ","))
+				"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+				"--initial-cluster", strings.Join(members, ","))
 		}
 		for _, addr := range b.Addrs {
 			kit.Await(t, "etcd at "+addr, func() bool {

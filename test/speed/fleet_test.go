@@ -28,9 +28,11 @@ func TestFleet(t *testing.T) {
 	needFigures(t)
 	targets := []target{foxmq("four", "four nodes", *program, 4), foxmq("one", "one node", *program, 1)}
 	if mosquittoPath() != "" {
-		targets = append(targets, target{mosquitto.name, mosquitto.title, mosquitto.storage, func(*testing.T, link) broker {
-			return broker{} // it needs its password file first
-		}})
+		targets = append(targets, target{
+			mosquitto.name, mosquitto.title, mosquitto.storage, func(*testing.T, link) broker {
+				return broker{} // it needs its password file first
+			},
+		})
 	}
 	report("one run", compare(t, fleetTrials, targets))
 }
@@ -43,7 +45,11 @@ var (
 
 var fleetTrials = []trial{
 	{name: "secrets", run: fleet{devices: 15_000, secrets: true}.restart, once: true, rows: []row{
-		{"15,000 devices with generated secrets: from a kill until all are back", allBack, []goal{{"one", atMost, 10, ""}, {"four", atMost, 10, ""}}},
+		{
+			"15,000 devices with generated secrets: from a kill until all are back",
+			allBack,
+			[]goal{{"one", atMost, 10, ""}, {"four", atMost, 10, ""}},
+		},
 		{"… refused logins", refusals, nil},
 		{"… CPU of the restarted process", loginCPU, nil},
 	}},

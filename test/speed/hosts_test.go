@@ -25,7 +25,9 @@ func TestHosts(t *testing.T) {
 	needFigures(t)
 	limitGenerator(t)
 	lan := newLAN(t)
-	targets := []target{lan.foxmq("one", "one node", 1), lan.foxmq("four", "four nodes", 4), lan.foxmq("seven", "seven nodes", 7)}
+	targets := []target{
+		lan.foxmq("one", "one node", 1), lan.foxmq("four", "four nodes", 4), lan.foxmq("seven", "seven nodes", 7),
+	}
 	targets = slices.Concat(targets, lan.others("one", 1), lan.others("four", 4))
 	setup := fmt.Sprintf("medians of %d × %v", *rounds, *duration)
 	if mosquittoPath() != "" {
@@ -37,7 +39,11 @@ func TestHosts(t *testing.T) {
 var hostTrials = []trial{
 	steadyTrial("low", 100),
 	steadyTrial("high", 10_000),
-	{name: "pairs", run: load(pairs), rows: []row{{"10 → 10, QoS 1, 256 B", rate, nil}, {"… peak memory of all nodes", memory, nil}}},
+	{
+		name: "pairs",
+		run:  load(pairs),
+		rows: []row{{"10 → 10, QoS 1, 256 B", rate, nil}, {"… peak memory of all nodes", memory, nil}},
+	},
 	{name: "fan-out", run: load(fanOut), without: []string{"seven"}, rows: []row{{"1 → 100, QoS 0, 64 B", rate, nil}}},
 	idleTrial(0.15),
 }
@@ -50,7 +56,9 @@ var (
 
 // steadyTrial publishes at a fixed rate, and measures what a message costs the average node.
 func steadyTrial(name string, perSecond int) trial {
-	w := bench.Workload{Publishers: 10, Subscribers: 10, QoS: 1, Size: 256, Window: 10_000, Inflight: 1000, Rate: perSecond}
+	w := bench.Workload{
+		Publishers: 10, Subscribers: 10, QoS: 1, Size: 256, Window: 10_000, Inflight: 1000, Rate: perSecond,
+	}
 	run := func(t *testing.T, b broker) sample {
 		r, used := measureUsage(t, w, b, *warmup, *duration)
 		s := sampleOf(w, r)
@@ -110,7 +118,9 @@ func measureUsage(t *testing.T, w bench.Workload, b broker, warmup, duration tim
 		time.Sleep(duration)
 		after = b.usage()
 	}})
-	return r, usage{after.sent - before.sent, after.packets - before.packets, after.written - before.written, after.resident}
+	return r, usage{
+		after.sent - before.sent, after.packets - before.packets, after.written - before.written, after.resident,
+	}
 }
 
 // lan is two Ethernet bridges in the test's network namespace: 10.1.0.0/16 carries the clients'
@@ -267,7 +277,8 @@ func (l *lan) foxmqAt(program, name, title string, size int, flags ...string) ta
 			node.Await("all peers and the highest machine level", func() bool {
 				var s cluster.Status
 				_, body := node.Request(lanToken, http.MethodGet, "/status", nil)
-				return json.Unmarshal(body, &s) == nil && s.Node.Connected == size-1 && s.Node.Level.Level == s.Node.Level.Speaks
+				return json.Unmarshal(body, &s) == nil && s.Node.Connected == size-1 &&
+					s.Node.Level.Level == s.Node.Level.Speaks
 			})
 		}
 		b.nodes = c.Nodes
@@ -279,7 +290,9 @@ func (l *lan) nats() target {
 	return target{nats.name, nats.title, nats.storage, func(t *testing.T, between link) broker {
 		var servers []natsServer
 		for _, h := range l.hosts(t, natsPath(), 3, between) {
-			servers = append(servers, natsServer{h.program, h.forClients + ":1883", h.forClients + ":8222", h.forPeers + ":6222"})
+			servers = append(servers, natsServer{
+				h.program, h.forClients + ":1883", h.forClients + ":8222", h.forPeers + ":6222",
+			})
 		}
 		return startNATS(t, servers)
 	}}

@@ -12,7 +12,9 @@ import (
 
 // The loads.
 var (
-	light    = bench.Workload{Publishers: 1, Subscribers: 1, QoS: 1, Size: 64, Window: 10_000, Inflight: 1000, Rate: 1000}
+	light = bench.Workload{
+		Publishers: 1, Subscribers: 1, QoS: 1, Size: 64, Window: 10_000, Inflight: 1000, Rate: 1000,
+	}
 	pairs    = bench.Workload{Publishers: 10, Subscribers: 10, QoS: 1, Size: 256, Window: 10_000, Inflight: 100}
 	fanIn    = bench.Workload{Publishers: 100, Subscribers: 1, QoS: 1, Size: 64, Window: 10_000, Inflight: 100}
 	oneToOne = bench.Workload{Publishers: 1, Subscribers: 1, Size: 64, Window: 10_000}

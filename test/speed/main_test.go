@@ -23,8 +23,9 @@ var (
 	duration    = flag.Duration("duration", 2*time.Second, "`time` that a run measures")
 	warmup      = flag.Duration("warmup", 500*time.Millisecond, "`time` that a run goes before it measures")
 	program     = flag.String("foxmq", "", "absolute `path` of the foxmq to measure (default: build it)")
-	other       = flag.String("other", "", "absolute `path` of another foxmq to compare it with; OF=hosts and OF=networks take several, as in $PATH")
-	binDir      = flag.String("bin", "../../bin", "`directory` with mochi and nats-server, and for profiles")
+	other       = flag.String("other", "",
+		"absolute `path` of another foxmq to compare it with; OF=hosts and OF=networks take several, as in $PATH")
+	binDir = flag.String("bin", "../../bin", "`directory` with mochi and nats-server, and for profiles")
 )
 
 func TestMain(m *testing.M) {

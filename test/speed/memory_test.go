@@ -30,9 +30,24 @@ var memoryTrials = []trial{
 		{"a node without clients", atStart, nil},
 		{"each of 10,000 TCP connections with a subscription", perItem, nil},
 	}},
-	{name: "tls", run: connections(10_000, true), once: true, rows: []row{{"each of 10,000 TLS connections with a subscription", perItem, nil}}},
-	{name: "sessions", run: offlineSessions(25_000), once: true, rows: []row{{"each of 25,000 offline sessions with a subscription", perItem, nil}}},
-	{name: "retained", run: retained(500_000), once: true, rows: []row{{"each of 500,000 retained messages of 64 B", perItem, nil}}},
+	{
+		name: "tls",
+		run:  connections(10_000, true),
+		once: true,
+		rows: []row{{"each of 10,000 TLS connections with a subscription", perItem, nil}},
+	},
+	{
+		name: "sessions",
+		run:  offlineSessions(25_000),
+		once: true,
+		rows: []row{{"each of 25,000 offline sessions with a subscription", perItem, nil}},
+	},
+	{
+		name: "retained",
+		run:  retained(500_000),
+		once: true,
+		rows: []row{{"each of 500,000 retained messages of 64 B", perItem, nil}},
+	},
 }
 
 func connections(n int, secure bool) func(*testing.T, broker) sample {
@@ -46,7 +61,9 @@ func connections(n int, secure bool) func(*testing.T, broker) sample {
 			dial = dialTLS
 		}
 		return growth(b, n, func() {
-			subscribeDevices(t, dial, addr, n, client.Options{}, func(c *client.Client) { t.Cleanup(func() { c.Disconnect() }) })
+			subscribeDevices(t, dial, addr, n, client.Options{}, func(c *client.Client) {
+				t.Cleanup(func() { c.Disconnect() })
+			})
 		})
 	}
 }
@@ -91,7 +108,9 @@ func dialTLS(ctx context.Context, addr string, o client.Options) (*client.Client
 
 // subscribeDevices connects n clients, subscribes each to a topic of its own, and passes it
 // to then.
-func subscribeDevices(t *testing.T, dial dialer, addr string, n int, options client.Options, then func(*client.Client)) {
+func subscribeDevices(
+	t *testing.T, dial dialer, addr string, n int, options client.Options, then func(*client.Client),
+) {
 	var group errgroup.Group
 	group.SetLimit(50)
 	for i := range n {

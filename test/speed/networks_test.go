@@ -25,8 +25,10 @@ func TestNetworks(t *testing.T) {
 	}
 	trials := slices.Concat(networkTrials, thinTrials(notFour))
 
-	setup := fmt.Sprintf("medians of %d × %v (%v at %d msg/s); QoS 1; NATS %s; radio is %v one way, mean jitter %v, loss %g %%",
-		*rounds, *duration, durationOf(quiet), quiet.Rate, version(t, "nats-server"), radio.Delay, radio.Jitter, 100*radio.Loss)
+	setup := fmt.Sprintf(
+		"medians of %d × %v (%v at %d msg/s); QoS 1; NATS %s; radio is %v one way, mean jitter %v, loss %g %%",
+		*rounds, *duration, durationOf(quiet), quiet.Rate, version(t, "nats-server"),
+		radio.Delay, radio.Jitter, 100*radio.Loss)
 	report(setup, compare(t, trials, targets))
 }
 
@@ -35,7 +37,9 @@ var (
 
 	// quiet has one publisher, because several would publish at the same moments, and their
 	// messages would share events.
-	quiet       = bench.Workload{Publishers: 1, Subscribers: 1, QoS: 1, Size: 64, Window: 10_000, Inflight: 1000, Rate: 20}
+	quiet = bench.Workload{
+		Publishers: 1, Subscribers: 1, QoS: 1, Size: 64, Window: 10_000, Inflight: 1000, Rate: 20,
+	}
 	narrowFanIn = bench.Workload{Publishers: 100, Subscribers: 1, QoS: 1, Size: 64, Window: 10_000, Inflight: 5}
 
 	notSeven = []string{"seven"}

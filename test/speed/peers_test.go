@@ -16,14 +16,16 @@ func TestPeers(t *testing.T) {
 	needFigures(t)
 	limitGenerator(t)
 	targets := []target{foxmq("four", "four nodes", *program, 4), nats, foxmq("one", "one node", *program, 1), mochi}
-	setup := fmt.Sprintf("medians of %d × %v; NATS %s, Mochi %s", *rounds, *duration, version(t, "nats-server"), version(t, "mochi"))
+	setup := fmt.Sprintf("medians of %d × %v; NATS %s, Mochi %s",
+		*rounds, *duration, version(t, "nats-server"), version(t, "mochi"))
 	if mosquittoPath() != "" {
 		targets, setup = append(targets, mosquitto), setup+", Mosquitto "+mosquittoVersion()
 	} else {
 		setup += ", Mosquitto is not installed"
 	}
 	if *other != "" {
-		targets = append(targets, foxmq("other-four", "other, four nodes", *other, 4), foxmq("other-one", "other, one node", *other, 1))
+		targets = append(targets, foxmq("other-four", "other, four nodes", *other, 4),
+			foxmq("other-one", "other, one node", *other, 1))
 	}
 	report(setup, compare(t, peerTrials, targets))
 }

@@ -77,7 +77,9 @@ type stack struct {
 var printedStack = regexp.MustCompile(`(?m)^ +(\d+) ((?: +.+\n)+)`)
 
 func readStacks(t *testing.T, file string) (stacks []stack) {
-	for _, m := range printedStack.FindAllStringSubmatch(pprof(t, "-traces", "-filefunctions", "-sample_index=samples", file), -1) {
+	for _, m := range printedStack.FindAllStringSubmatch(
+		pprof(t, "-traces", "-filefunctions", "-sample_index=samples", file), -1,
+	) {
 		samples, err := strconv.ParseFloat(m[1], 64)
 		check(t, err)
 		stacks = append(stacks, stack{samples, strings.Split(m[2], "\n")})

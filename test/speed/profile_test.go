@@ -54,10 +54,13 @@ func TestProfile(t *testing.T) {
 			merge(t, file+".allocs", allocations)
 			merge(t, file+".cpu", profiles)
 			cpu = cpu.withColumn(s.title, stageCells(readStacks(t, file+".cpu"), r.CPU.Seconds()/float64(r.Delivered)))
-			waiting = waiting.withColumn(s.title, append(legCells(ways), cell{"p50 that clients see, without tracing", bench.ShortTime(r.P50)}))
+			waiting = waiting.withColumn(s.title, append(legCells(ways), cell{
+				"p50 that clients see, without tracing", bench.ShortTime(r.P50),
+			}))
 			work = work.withColumn(s.title, counterCells(before, after, s.nodes, r))
 			fmt.Printf("%s: profiles are in %s.cpu and .allocs\n", s.name, file)
 		})
 	}
-	report(fmt.Sprintf("profiles of %v, traces of %d × 500 messages", length, *rounds), fmt.Sprintf("%s\n%s\n%s", waiting, cpu, work))
+	report(fmt.Sprintf("profiles of %v, traces of %d × 500 messages", length, *rounds),
+		fmt.Sprintf("%s\n%s\n%s", waiting, cpu, work))
 }

@@ -38,9 +38,15 @@ func quietRaces(name, network string, delay time.Duration) trial {
 		nodes := rng.Perm(4)
 		return nodes[0], nodes[1]
 	})
-	return trial{name: name, link: link{Delay: delay}, once: true, rows: raceRows(network, races), run: func(t *testing.T, b broker) sample {
-		return runRaces(t, b, races, 40*time.Millisecond)
-	}}
+	return trial{
+		name: name,
+		link: link{Delay: delay},
+		once: true,
+		rows: raceRows(network, races),
+		run: func(t *testing.T, b broker) sample {
+			return runRaces(t, b, races, 40*time.Millisecond)
+		},
+	}
 }
 
 // busyRaces are run between node 0, which has a steady load, and another node.
@@ -48,13 +54,21 @@ func busyRaces(name, network string, delay time.Duration) trial {
 	races := append(
 		racesOf(", the earlier on a busy node", func(rng *rand.Rand) (int, int) { return 0, 1 + rng.IntN(3) }),
 		racesOf(", the later on a busy node", func(rng *rand.Rand) (int, int) { return 1 + rng.IntN(3), 0 })...)
-	steady := bench.Workload{Publishers: 2, Subscribers: 2, QoS: 1, Size: 256, Window: 10_000, Inflight: 1000, Rate: 5000}
-	return trial{name: name, link: link{Delay: delay}, once: true, rows: raceRows(network, races), run: func(t *testing.T, b broker) (s sample) {
-		busy := broker{Broker: bench.Broker{Addrs: b.Addrs[:1]}}
-		result := beside(t, steady, busy, func() { s = runRaces(t, b, races, 4*time.Millisecond) })
-		s.problem = result.Note
-		return s
-	}}
+	steady := bench.Workload{
+		Publishers: 2, Subscribers: 2, QoS: 1, Size: 256, Window: 10_000, Inflight: 1000, Rate: 5000,
+	}
+	return trial{
+		name: name,
+		link: link{Delay: delay},
+		once: true,
+		rows: raceRows(network, races),
+		run: func(t *testing.T, b broker) (s sample) {
+			busy := broker{Broker: bench.Broker{Addrs: b.Addrs[:1]}}
+			result := beside(t, steady, busy, func() { s = runRaces(t, b, races, 4*time.Millisecond) })
+			s.problem = result.Note
+			return s
+		},
+	}
 }
 
 func raceRows(network string, races []race) (rows []row) {

@@ -172,7 +172,11 @@ func (r *relay) pass(from, to, size int, now time.Duration) (passed time.Duratio
 
 // relayWith has two hosts, of which the second is 10.2.0.2.
 func relayWith(between link) relay {
-	return relay{Link: between, Hosts: []netip.Addr{{}, netip.MustParseAddr("10.2.0.2")}, lastDue: map[[2]int]time.Duration{}}
+	return relay{
+		Link:    between,
+		Hosts:   []netip.Addr{{}, netip.MustParseAddr("10.2.0.2")},
+		lastDue: map[[2]int]time.Duration{},
+	}
 }
 
 func TestRelayDelaysAndDrops(t *testing.T) {

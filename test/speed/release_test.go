@@ -63,8 +63,21 @@ var releaseTrials = []trial{
 		{"a node hangs: until all peers have disconnected it", disconnected, noMore},
 		{"… until its client's will arrives", willSent, noMore},
 	}},
-	{name: "pause", run: afterPauses, once: true, together: true, rows: []row{{"first message after a pause, loopback", p50, noMore}}},
-	{name: "far-pause", link: link{Delay: far}, run: afterPauses, once: true, together: true, rows: []row{{"… 40 ms delay", p50, noMore}}},
+	{
+		name:     "pause",
+		run:      afterPauses,
+		once:     true,
+		together: true,
+		rows:     []row{{"first message after a pause, loopback", p50, noMore}},
+	},
+	{
+		name:     "far-pause",
+		link:     link{Delay: far},
+		run:      afterPauses,
+		once:     true,
+		together: true,
+		rows:     []row{{"… 40 ms delay", p50, noMore}},
+	},
 }
 
 // farLoad is load with more time for QUIC's windows to open.

@@ -39,10 +39,26 @@ var (
 )
 
 var sessionTrials = []trial{
-	{name: "retained", run: replay(1_000_000), once: true, without: []string{"four", "mosquitto"}, rows: replayRows("1,000,000", "one")},
-	{name: "retained-four", run: replay(100_000), once: true, without: []string{"one", "mosquitto"}, rows: replayRows("100,000", "four")},
+	{
+		name:    "retained",
+		run:     replay(1_000_000),
+		once:    true,
+		without: []string{"four", "mosquitto"},
+		rows:    replayRows("1,000,000", "one"),
+	},
+	{
+		name:    "retained-four",
+		run:     replay(100_000),
+		once:    true,
+		without: []string{"one", "mosquitto"},
+		rows:    replayRows("100,000", "four"),
+	},
 	{name: "sleeping", run: sleeping, once: true, rows: []row{
-		{"50 msg/s to 1,000 sleeping sessions: cores a node", cores, []goal{{"one", atMost, 2, "mosquitto"}, {"four", atMost, 2, "mosquitto"}}},
+		{
+			"50 msg/s to 1,000 sleeping sessions: cores a node",
+			cores,
+			[]goal{{"one", atMost, 2, "mosquitto"}, {"four", atMost, 2, "mosquitto"}},
+		},
 		{"… longest wait for PUBACK", longestWait, nil},
 	}},
 	{name: "waiting", run: waiting, once: true, without: []string{"four", "mosquitto"}, rows: []row{
@@ -144,7 +160,9 @@ func waiting(t *testing.T, b broker) (s sample) {
 	b.cluster.Restart(0)
 	b.cluster.WaitReady(0)
 	s.add(restart, time.Since(start).Seconds())
-	kit.Await(t, "all deliveries to be there", func() bool { return b.cluster.Metrics(0)["machine_queued_deliveries"] == deliveries })
+	kit.Await(t, "all deliveries to be there", func() bool {
+		return b.cluster.Metrics(0)["machine_queued_deliveries"] == deliveries
+	})
 	return s
 }
 
@@ -160,7 +178,9 @@ func (b *broker) risenPublisher(t *testing.T) *client.Client {
 }
 
 func (b *broker) lasting(t *testing.T, id string, on func(*mqtt.Publish)) *client.Client {
-	return kit.Dial(t, b.Addrs[len(b.Addrs)-1], client.Options{ClientID: id, Resume: true, SessionExpiry: 3600, OnMessage: on})
+	return kit.Dial(t, b.Addrs[len(b.Addrs)-1], client.Options{
+		ClientID: id, Resume: true, SessionExpiry: 3600, OnMessage: on,
+	})
 }
 
 // putToSleep leaves sessions behind that subscribe to everything.
@@ -183,14 +203,19 @@ func (b *broker) putToSleep(t *testing.T, sessions int) {
 func fill(t *testing.T, pub *client.Client, topics int, retain bool) {
 	payload := make([]byte, 64)
 	for i := range topics {
-		check(t, pub.Send(&mqtt.Publish{Topic: fmt.Sprintf("devices/%07d", i), Payload: payload, QoS: 1, Retain: retain}, nil))
+		check(t,
+			pub.Send(&mqtt.Publish{
+				Topic: fmt.Sprintf("devices/%07d", i), Payload: payload, QoS: 1, Retain: retain,
+			}, nil))
 	}
 	check(t, pub.Flush(kit.Context(t)))
 }
 
 // publishEvery publishes at a steady rate until ctx ends, and returns the longest wait for
 // an acknowledgement.
-func publishEvery(ctx context.Context, t *testing.T, pub *client.Client, topic string, every time.Duration) time.Duration {
+func publishEvery(
+	ctx context.Context, t *testing.T, pub *client.Client, topic string, every time.Duration,
+) time.Duration {
 	var longest atomic.Int64
 	for next := time.Now(); ctx.Err() == nil; next = next.Add(every) {
 		time.Sleep(time.Until(next))

@@ -59,7 +59,10 @@ var rules = [][]rule{{
 
 // across are costs that several stages have.
 var across = []rule{
-	{"… of this in system calls", regexp.MustCompile(`Syscall| runtime\.(futex|usleep|osyield|madvise|tgkill|write1|read) `)},
+	{
+		"… of this in system calls",
+		regexp.MustCompile(`Syscall| runtime\.(futex|usleep|osyield|madvise|tgkill|write1|read) `),
+	},
 	{"… in P-256", regexp.MustCompile(`nistec|ecdsa|[pP]256`)},
 	{"… in SHA-256", regexp.MustCompile(`sha256|util/merkle`)},
 	{"… in copying and allocating", regexp.MustCompile(` runtime\.(memmove|mallocgc)`)},

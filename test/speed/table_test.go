@@ -38,6 +38,7 @@ func (lines table) withColumn(title string, cells []cell) table {
 // report prints the tables of a measurement, below a line that says how they were measured.
 func report(setup, tables string) {
 	commit, _ := exec.Command("git", "rev-parse", "--short", "HEAD").Output()
-	fmt.Printf("\nCommit %s, %s, %s/%s, %d processors; %s.\n\n%s\n", cmp.Or(strings.TrimSpace(string(commit)), "unknown"),
+	fmt.Printf("\nCommit %s, %s, %s/%s, %d processors; %s.\n\n%s\n",
+		cmp.Or(strings.TrimSpace(string(commit)), "unknown"),
 		runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), setup, strings.TrimSpace(tables))
 }

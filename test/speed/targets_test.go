@@ -56,7 +56,8 @@ func foxmq(name, title, path string, nodes int, flags ...string) target {
 			node.WaitReady()
 			node.Await("all peers and the highest machine level", func() bool {
 				status, err := node.Status()
-				return err == nil && status.Node.Connected == nodes-1 && status.Node.Level.Level == status.Node.Level.Speaks
+				return err == nil && status.Node.Connected == nodes-1 &&
+					status.Node.Level.Level == status.Node.Level.Speaks
 			})
 		}
 		return b
@@ -111,13 +112,17 @@ cluster { name: bench, listen: %q, routes: [%s] }
 mqtt { listen: %q, stream_replicas: 3, max_ack_pending: 1024 }
 `
 
-var nats = target{"nats", "NATS, three nodes", "JetStream files, R3, sync every 2 min", func(t *testing.T, _ link) broker {
-	var servers []natsServer
-	for _, port := range kit.FreePorts(t, 3, "tcp") {
-		servers = append(servers, natsServer{natsPath(), kit.FreeAddr(t, "tcp"), kit.FreeAddr(t, "tcp"), kit.Loopback(port)})
-	}
-	return startNATS(t, servers)
-}}
+var nats = target{
+	"nats", "NATS, three nodes", "JetStream files, R3, sync every 2 min", func(t *testing.T, _ link) broker {
+		var servers []natsServer
+		for _, port := range kit.FreePorts(t, 3, "tcp") {
+			servers = append(servers, natsServer{
+				natsPath(), kit.FreeAddr(t, "tcp"), kit.FreeAddr(t, "tcp"), kit.Loopback(port),
+			})
+		}
+		return startNATS(t, servers)
+	},
+}
 
 func natsPath() string { return filepath.Join(*binDir, "nats-server") }
 
@@ -130,7 +135,8 @@ func startNATS(t *testing.T, servers []natsServer) (b broker) {
 		routes = append(routes, `"nats://`+s.route+`"`)
 	}
 	for i, s := range servers {
-		b.spawn(t, s.mqtt, s.program, "-c", configFile(t, natsConfig, i, s.admin, t.TempDir(), s.route, strings.Join(routes, ", "), s.mqtt))
+		b.spawn(t, s.mqtt, s.program,
+			"-c", configFile(t, natsConfig, i, s.admin, t.TempDir(), s.route, strings.Join(routes, ", "), s.mqtt))
 		b.Admins = append(b.Admins, s.admin)
 	}
 

@@ -27,11 +27,17 @@ func TestVersions(t *testing.T) {
 		if w.Rate > 0 {
 			first = row{w.Title + ": p50", p50, against(atMost)}
 		}
-		trials = append(trials, trial{name: w.Name, rows: []row{first, {"… CPU per 100,000", cost, nil}}, run: func(t *testing.T, b broker) sample {
-			r, err := bench.Measure(t.Context(), w, b.Broker, bench.Config{Warmup: 2 * *warmup, Duration: *duration})
-			check(t, err)
-			return sampleOf(w, r)
-		}})
+		trials = append(trials, trial{
+			name: w.Name,
+			rows: []row{first, {"… CPU per 100,000", cost, nil}},
+			run: func(t *testing.T, b broker) sample {
+				r, err := bench.Measure(t.Context(), w, b.Broker, bench.Config{
+					Warmup: 2 * *warmup, Duration: *duration,
+				})
+				check(t, err)
+				return sampleOf(w, r)
+			},
+		})
 	}
 	trials = append(trials, trial{name: "broadcast", run: broadcast, rows: []row{
 		{"a message to 100,000 sleeping sessions: median", oneBroadcast, against(atMost)},

@@ -42,7 +42,9 @@ func traceWays(t *testing.T, b broker) (ways []way) {
 		return answer
 	}
 	for range *rounds {
-		request(http.MethodPost, "", trace.Spec{Name: "ways", Type: "topic", Topic: "foxmq-bench/+/0", MaxMessages: 500})
+		request(http.MethodPost, "", trace.Spec{
+			Name: "ways", Type: "topic", Topic: "foxmq-bench/+/0", MaxMessages: 500,
+		})
 		time.Sleep(time.Second)
 		var log trace.Log
 		check(t, json.Unmarshal(request(http.MethodGet, "/ways", nil), &log))

@@ -28,8 +28,16 @@ func TestWhoDoesNotComeThroughADoor(t *testing.T) {
 		{plain, upgrade, "websocket_refused_connections_total"},
 		{secure, upgrade, "websocket_refused_connections_total"},
 		{plain, string(hello) + "\r\n\r\n", "websocket_refused_connections_total"},
-		{func(n *node, from net.IP) (conn, error) { return n.tcp(from, n.MQTTS) }, string(hello), "tls_failed_handshakes_total"},
-		{func(n *node, from net.IP) (conn, error) { return n.tcp(from, n.SecureWebSockets) }, upgrade, "tls_failed_handshakes_total"},
+		{
+			func(n *node, from net.IP) (conn, error) { return n.tcp(from, n.MQTTS) },
+			string(hello),
+			"tls_failed_handshakes_total",
+		},
+		{
+			func(n *node, from net.IP) (conn, error) { return n.tcp(from, n.SecureWebSockets) },
+			upgrade,
+			"tls_failed_handshakes_total",
+		},
 	} {
 		before := n.counter(t, k.metric)
 		got, err := n.knock(way{dial: k.dial}, net.IPv4(127, 0, 0, 40), []byte(k.says))

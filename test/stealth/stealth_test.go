@@ -48,7 +48,11 @@ var refusals = []struct {
 	{"will to a topic too deep", connect(func(p *mqtt.Connect) {
 		p.Will = &mqtt.Will{Topic: strings.Repeat("/", 200)}
 	}), mqtt.TopicNameInvalid},
-	{"protocol level 6", []byte{0x10, 13, 0, 4, 'M', 'Q', 'T', 'T', 6, 2, 0, 60, 0, 0, 0}, mqtt.UnsupportedProtocolVersion},
+	{
+		"protocol level 6",
+		[]byte{0x10, 13, 0, 4, 'M', 'Q', 'T', 'T', 6, 2, 0, 60, 0, 0, 0},
+		mqtt.UnsupportedProtocolVersion,
+	},
 	{"malformed CONNECT", []byte{0x10, 13, 0, 4, 'M', 'Q', 'T', 'T', 5, 3, 0, 60, 0, 0, 0}, mqtt.MalformedPacket},
 	{"no CONNECT", []byte{0xc0, 0}, 0},
 	{"no MQTT", []byte{0xff, 0xff, 0xff, 0xff, 0xff}, 0},

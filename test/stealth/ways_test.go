@@ -35,7 +35,10 @@ var ways = []way{
 	{"TLS", func(n *node, from net.IP) (conn, error) { return n.tls(from, n.MQTTS) }},
 	{"Unix", func(n *node, _ net.IP) (conn, error) { return net.Dial("unix", n.UnixSocket) }},
 	{"WebSocket", func(n *node, from net.IP) (conn, error) { return n.web(from, "ws://"+n.WebSockets) }},
-	{"WebSocket over TLS", func(n *node, from net.IP) (conn, error) { return n.web(from, "wss://"+n.SecureWebSockets) }},
+	{
+		"WebSocket over TLS",
+		func(n *node, from net.IP) (conn, error) { return n.web(from, "wss://"+n.SecureWebSockets) },
+	},
 	{"QUIC", (*node).overQUIC},
 }
 

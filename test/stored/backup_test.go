@@ -35,7 +35,8 @@ func restoreBackups(t *testing.T, r release) {
 			recorded, reported := unpack(t, r.archive(name))
 			// The old members are gone, so the new cluster's only member counts as the author of
 			// all bans.
-			reported.Pages["/v1/bans"] = regexp.MustCompile(`"node":\d`).ReplaceAll(reported.Pages["/v1/bans"], []byte(`"node":0`))
+			reported.Pages["/v1/bans"] = regexp.MustCompile(`"node":\d`).ReplaceAll(reported.Pages["/v1/bans"],
+				[]byte(`"node":0`))
 			dir := t.TempDir()
 			s := newScript(t, r, cluster.Binary(t), dir, []string{""})
 			s.foxmq(append([]string{"restore", filepath.Join(recorded, backupFile), dir}, flags...)...)
@@ -59,7 +60,8 @@ func (s *script) checkReceipts(reported report) {
 	expect := func(file string, flags ...string) {
 		var got any
 		proven := s.verify(file, flags...)
-		if json.Unmarshal(proven, &got) != nil || !includes(got, want) || got.(map[string]any)["index"] != want["index"] {
+		if json.Unmarshal(proven, &got) != nil || !includes(got, want) ||
+			got.(map[string]any)["index"] != want["index"] {
 			s.t.Errorf("%s proves\n%s\nwant\n%s", file, proven, reported.Receipt)
 		}
 	}
@@ -80,5 +82,6 @@ func (s *script) verify(file string, flags ...string) []byte {
 		alone, _ := filepath.Glob(filepath.Join(s.dir, "data", "*", "alone", "address-book.toml"))
 		book = append(alone, book)[0]
 	}
-	return s.foxmq(append([]string{"receipt", "verify", filepath.Join(s.dir, file), "--json", "--address-book", book}, flags...)...)
+	return s.foxmq(append([]string{"receipt", "verify", filepath.Join(s.dir, file), "--json", "--address-book", book},
+		flags...)...)
 }

@@ -39,7 +39,8 @@ func (r release) pages() (paths []string) {
 // beginLevel6 makes what the checkpoint holds at level 6.
 func (s *script) beginLevel6() {
 	s.foxmq("user", "add", "--cluster", "alice", "secret", "--admin-addr", s.node(0).Admin)
-	s.foxmq("user", "permit", "--cluster", "alice", "deny publish lot/closed", "all lot/#", "publish $to/#", "--admin-addr", s.node(1).Admin)
+	s.foxmq("user", "permit", "--cluster", "alice", "deny publish lot/closed",
+		"all lot/#", "publish $to/#", "--admin-addr", s.node(1).Admin)
 	s.foxmq("user", "add", "--cluster", "bob", "secret", "--admin-addr", s.node(2).Admin)
 
 	// The bridge sends the first bid. Then it is paused, so that it has a backlog and connects to
@@ -62,7 +63,9 @@ func (s *script) beginLevel6() {
 
 	// jobs/1 fails three times and becomes a dead letter. jobs/2 fails once, because its
 	// worker leaves.
-	s.request(2, http.MethodPut, "/v1/queues/jobs", map[string]any{"filter": "jobs/#", "expiry": uint32(never), "max_attempts": 3, "prefetch": 1})
+	s.request(2, http.MethodPut, "/v1/queues/jobs", map[string]any{
+		"filter": "jobs/#", "expiry": uint32(never), "max_attempts": 3, "prefetch": 1,
+	})
 	worker := s.session(1, "worker", mqtt.Subscription{Filter: "$queue/jobs", QoS: 1})
 	s.publish(message("jobs/1", "", 1), message("jobs/2", "", 1), everything("jobs/3", "", 1))
 	worker.refuse(3, `PUBLISH jobs/1 "" q1 id=7`)
@@ -98,8 +101,12 @@ func shelf(i int) string { return fmt.Sprintf("shelf/%02d", i) }
 // readOneAndLeave leaves a persistent session that has got one message of its subscription and has
 // not acknowledged it.
 func (s *script) readOneAndLeave(client, filter string, properties mqtt.UserProperties) {
-	p, _ := connect(s.t, s.node(3), mqtt.Connect{ClientID: client, SessionExpiry: never, ReceiveMaximum: 1, Will: &mqtt.Will{Topic: "gone"}})
-	p.Expect("SUBACK 01", &mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter, QoS: 1}}, UserProperties: properties})
+	p, _ := connect(s.t, s.node(3), mqtt.Connect{
+		ClientID: client, SessionExpiry: never, ReceiveMaximum: 1, Will: &mqtt.Will{Topic: "gone"},
+	})
+	p.Expect("SUBACK 01", &mqtt.Subscribe{
+		PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter, QoS: 1}}, UserProperties: properties,
+	})
 	p.Expect("PUBLISH")
 	s.leave(p)
 }
@@ -133,7 +140,8 @@ func (s *script) checkPages(reported map[string]json.RawMessage) {
 		for _, path := range s.pages() {
 			answer := s.request(i, http.MethodGet, path, nil)
 			var got, want any
-			if json.Unmarshal(answer, &got) != nil || json.Unmarshal(reported[path], &want) != nil || !includes(got, want) {
+			if json.Unmarshal(answer, &got) != nil || json.Unmarshal(reported[path], &want) != nil ||
+				!includes(got, want) {
 				s.t.Errorf("node %d answers %s with\n%s\nwant all of\n%s", i, path, answer, reported[path])
 			}
 		}
@@ -204,7 +212,9 @@ func (s *script) checkHistory() {
 	historian := s.resume(1, "historian")
 	newcomer, _ := connect(s.t, s.node(2), mqtt.Connect{CleanStart: true})
 	newcomer.Expect("SUBACK 01", &mqtt.Subscribe{
-		PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "bid/#", QoS: 1}}, UserProperties: mqtt.UserProperties(nil).Add("foxmq-from", "0"),
+		PacketID:       1,
+		Subscriptions:  []mqtt.Subscription{{Filter: "bid/#", QoS: 1}},
+		UserProperties: mqtt.UserProperties(nil).Add("foxmq-from", "0"),
 	})
 	for number := 1; number <= bidCount; number++ {
 		m := bid(number)

@@ -23,7 +23,8 @@ func newScript(t *testing.T, r release, program, dir string, addrs []string) *sc
 			flags = append(flags, "--keep-stream", "1GiB") // no time limit, or the history would expire
 		}
 		if udp != "" {
-			flags = append(flags, "--cluster-addr", udp, "--secret-key-file", filepath.Join(dir, fmt.Sprintf("key_%d.pem", i)))
+			flags = append(flags, "--cluster-addr", udp,
+				"--secret-key-file", filepath.Join(dir, fmt.Sprintf("key_%d.pem", i)))
 		}
 		s.nodes = append(s.nodes, cluster.NewNode(t, dir, cluster.Program{Path: program}, flags...))
 	}

@@ -71,7 +71,11 @@ func record(t *testing.T, r release, name string, members int) {
 		version = s.goOnLevel7()
 	}
 	s.awaitOneStream()
-	said := report{Stream: stream(s.nodes[0]), Bans: string(get(t, s.nodes[0], "/v1/bans")), Pages: map[string]json.RawMessage{}}
+	said := report{
+		Stream: stream(s.nodes[0]),
+		Bans:   string(get(t, s.nodes[0], "/v1/bans")),
+		Pages:  map[string]json.RawMessage{},
+	}
 	said.Version = version
 	for _, path := range r.pages() {
 		said.Pages[path] = s.request(0, http.MethodGet, path, nil)
@@ -113,7 +117,9 @@ func (s *script) recordBackupAndReceipts(addrs []string) (proven []byte) {
 		backup = append(backup, "--history")
 	}
 	s.foxmq(backup...)
-	position := strings.Fields(string(s.foxmq("sub", "bid/2", "--from", "0", "--order", "-C", "1", "--server", n.MQTT)))[0]
+	position := strings.Fields(
+		string(s.foxmq("sub", "bid/2", "--from", "0", "--order", "-C", "1", "--server", n.MQTT)),
+	)[0]
 	s.foxmq("receipt", "get", position, "--server", n.MQTT, "-o", filepath.Join(s.dir, receiptFile))
 	s.foxmq("receipt", "get", position, "--server", n.MQTT, "-o", filepath.Join(s.dir, detachedFile), "--detached")
 	return s.verify(receiptFile)

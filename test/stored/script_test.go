@@ -94,21 +94,26 @@ func (s *script) begin() {
 		retained(message("retained/"+strings.Repeat("long", 200), "long", 1)),
 	)
 	reader := s.session(1, "reader", mqtt.Subscription{Filter: "queue/#", QoS: 2, RetainAsPublished: true})
-	s.publish(message("queue/1", "acknowledged", 1), message("queue/2", "sent", 1), message("queue/3", "received", 2), message("queue/4", "sent", 2))
+	s.publish(message("queue/1", "acknowledged", 1), message("queue/2", "sent", 1),
+		message("queue/3", "received", 2), message("queue/4", "sent", 2))
 	for range 4 {
 		reader.MustNext()
 	}
 	reader.MustSend(&mqtt.Puback{PacketID: 1}, &mqtt.Pubrec{PacketID: 3})
 	reader.MustNext() // PUBREL
 	s.leave(reader)
-	s.publish(message("queue/5", "nobody waits for this", 0), message("queue/6", "waits", 1), retained(everything("queue/7", "waits", 2)))
+	s.publish(message("queue/5", "nobody waits for this", 0), message("queue/6", "waits", 1),
+		retained(everything("queue/7", "waits", 2)))
 
 	writer := s.session(2, "writer")
-	writer.ask(&mqtt.Publish{Topic: "written/1", Payload: []byte("x"), QoS: 2, PacketID: 11}, &mqtt.Publish{Topic: "written/2", Payload: []byte("x"), QoS: 2, PacketID: 300})
+	writer.ask(&mqtt.Publish{Topic: "written/1", Payload: []byte("x"), QoS: 2, PacketID: 11},
+		&mqtt.Publish{Topic: "written/2", Payload: []byte("x"), QoS: 2, PacketID: 300})
 	s.leave(writer)
 
 	ghost, _ := connect(s.t, s.node(3), mqtt.Connect{
-		ClientID: "ghost", SessionExpiry: never, Will: &mqtt.Will{Topic: "will", Payload: []byte("boo"), QoS: 1, Delay: never},
+		ClientID:      "ghost",
+		SessionExpiry: never,
+		Will:          &mqtt.Will{Topic: "will", Payload: []byte("boo"), QoS: 1, Delay: never},
 	})
 	ghost.Close()
 

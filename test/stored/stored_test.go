@@ -46,7 +46,9 @@ func TestCluster(t *testing.T) {
 		s := newScript(t, r, cluster.Binary(t), dir, addrs)
 		s.start()
 		for i, n := range s.nodes {
-			n.Await(fmt.Sprintf("node %d to have the stream up to %v", i, reported.Stream), func() bool { return stream(n) == reported.Stream })
+			n.Await(fmt.Sprintf("node %d to have the stream up to %v", i, reported.Stream), func() bool {
+				return stream(n) == reported.Stream
+			})
 		}
 		move(t, book, moves)
 		s.waitReady()
@@ -173,7 +175,9 @@ func (s *script) checkSessions() {
 		{"beta", mqtt.V5, []string{`PUBLISH work/2 "" q1 #1 id=7`, `PUBLISH work/5 "" q1 #2 id=7`}},
 		{"gamma", mqtt.V5, []string{`PUBLISH work/3 "" q1 #1 id=7`, `PUBLISH work/6 "" q1 #2 id=7`}},
 	} {
-		p, answer := connect(s.t, s.node(i), mqtt.Connect{Version: client.version, ClientID: client.id, SessionExpiry: never})
+		p, answer := connect(s.t, s.node(i), mqtt.Connect{
+			Version: client.version, ClientID: client.id, SessionExpiry: never,
+		})
 		s.want(client.id, answer, "CONNACK present")
 		p.MustSend(
 			&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "end"}}},

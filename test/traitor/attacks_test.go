@@ -16,21 +16,33 @@ import (
 // it has for itself only: that it is read slowly then is for the tests of internal/node to show, in
 // virtual time.
 var attacks = map[string]attack{
-	"garbage":                              {run: once(frame([]byte{0xff, 1, 2, 3})), told: []string{"peer_malformed_total"}, cut: true},
-	"oversize frames":                      {run: once([]byte{0xff, 0xff, 0xff, 0xff}), told: []string{"peer_malformed_total"}, cut: true},
-	"claimed lengths":                      {run: claimLengths},
-	"forged events":                        {run: forge, told: []string{"peer_breaches_total", "node_peer_bad_signatures_total"}, cut: true},
-	"votes of others":                      {run: voteForOthers, told: []string{"peer_breaches_total", "node_peer_bad_signatures_total"}, cut: true},
-	"own votes":                            {run: vote},
-	"empty messages":                       {run: sayNothing, told: []string{"node_peer_slowed_seconds"}},
-	"questions":                            {run: ask, told: []string{"node_peer_handed_again_bytes_total", "node_peer_slowed_seconds"}},
+	"garbage": {
+		run: once(frame([]byte{0xff, 1, 2, 3})), told: []string{"peer_malformed_total"}, cut: true,
+	},
+	"oversize frames": {
+		run: once([]byte{0xff, 0xff, 0xff, 0xff}), told: []string{"peer_malformed_total"}, cut: true,
+	},
+	"claimed lengths": {run: claimLengths},
+	"forged events": {
+		run: forge, told: []string{"peer_breaches_total", "node_peer_bad_signatures_total"}, cut: true,
+	},
+	"votes of others": {
+		run: voteForOthers, told: []string{"peer_breaches_total", "node_peer_bad_signatures_total"}, cut: true,
+	},
+	"own votes":      {run: vote},
+	"empty messages": {run: sayNothing, told: []string{"node_peer_slowed_seconds"}},
+	"questions": {
+		run: ask, told: []string{"node_peer_handed_again_bytes_total", "node_peer_slowed_seconds"},
+	},
 	"questions whose answers are not read": {run: askAndNotRead, told: []string{"node_peer_handed_bytes_total"}},
 	"tips of what there is not":            {run: lieAboutTips},
 	"events of far-off rounds":             {run: lieAboutRounds},
 	"forks":                                {run: fork, told: []string{"node_peer_forks_total"}},
 	"replays":                              {run: replay},
 	"connections":                          {run: leave, told: []string{"peer_crowdings_total"}, cut: true},
-	"requests":                             {run: request, told: []string{"peer_requests_refused_total", "peer_requests_delayed_total"}},
+	"requests": {
+		run: request, told: []string{"peer_requests_refused_total", "peer_requests_delayed_total"},
+	},
 }
 
 // once says something and waits for what comes of it.

@@ -22,6 +22,8 @@ func TestAMemberThatOnlyKeepsItsConnectionLosesItsClients(t *testing.T) {
 	kit.Publish(t, witness, "other", "", 1, false) // its last report may have been up to date
 	kit.Await(t, "the will", func() bool { return len(wills) == 1 })
 	for _, node := range honest {
-		kit.Await(t, "it to be connected and unresponsive", func() bool { return c.Metrics(node).Of("node_peer_unresponsive", self) == 1 })
+		kit.Await(t, "it to be connected and unresponsive", func() bool {
+			return c.Metrics(node).Of("node_peer_unresponsive", self) == 1
+		})
 	}
 }

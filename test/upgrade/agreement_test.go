@@ -22,16 +22,29 @@ type feature struct {
 // its own.
 func features() map[string]feature {
 	publish := func(topic string, properties ...string) mqtt.Packet {
-		return &mqtt.Publish{Topic: topic, Payload: []byte("x"), QoS: 1, PacketID: 1, Retain: true, Forward: userProperties(properties)}
+		return &mqtt.Publish{
+			Topic:    topic,
+			Payload:  []byte("x"),
+			QoS:      1,
+			PacketID: 1,
+			Retain:   true,
+			Forward:  userProperties(properties),
+		}
 	}
 	subscribe := func(filter string, properties ...string) mqtt.Packet {
-		return &mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter}}, UserProperties: userProperties(properties)}
+		return &mqtt.Subscribe{
+			PacketID:       1,
+			Subscriptions:  []mqtt.Subscription{{Filter: filter}},
+			UserProperties: userProperties(properties),
+		}
 	}
 	return map[string]feature{
-		"if":       {publish("t/if", "foxmq-if", "absent"), []string{"PUBACK;"}},
-		"first":    {publish("$foxmq/first/t/first"), []string{"PUBACK;"}},
-		"once":     {publish("t/once", "foxmq-once", "id"), []string{"PUBACK;"}},
-		"reply":    {publish("t/reply", "foxmq-reply", "1"), []string{"PUBACK;", `PUBLISH $foxmq/result "{\"ok\":true`}},
+		"if":    {publish("t/if", "foxmq-if", "absent"), []string{"PUBACK;"}},
+		"first": {publish("$foxmq/first/t/first"), []string{"PUBACK;"}},
+		"once":  {publish("t/once", "foxmq-once", "id"), []string{"PUBACK;"}},
+		"reply": {
+			publish("t/reply", "foxmq-reply", "1"), []string{"PUBACK;", `PUBLISH $foxmq/result "{\"ok\":true`},
+		},
 		"delay":    {publish("t/delay", "foxmq-delay", "10ms", "foxmq-timer", "name"), []string{"PUBACK;"}},
 		"at":       {publish("t/at", "foxmq-at", "2020-01-02T15:04:05Z"), []string{"PUBACK;"}},
 		"form":     {publish("$foxmq/delay/0/t/form"), []string{"PUBACK;"}},
@@ -40,7 +53,10 @@ func features() map[string]feature {
 		"sender":   {subscribe("nothing", "foxmq-sender", "1"), []string{"SUBACK 00"}},
 		"claim":    {subscribe("$foxmq/claim/a"), []string{"SUBACK 00", `PUBLISH $foxmq/claim/a "{\"state\":\"held\"`}},
 		"holder":   {subscribe("$foxmq/holder/b"), []string{"SUBACK 00"}},
-		"presence": {subscribe("$foxmq/presence/old"), []string{"SUBACK 00", `PUBLISH $foxmq/presence/old "{\"client\":\"old\"`}},
+		"presence": {
+			subscribe("$foxmq/presence/old"),
+			[]string{"SUBACK 00", `PUBLISH $foxmq/presence/old "{\"client\":\"old\"`},
+		},
 	}
 }
 
@@ -57,10 +73,15 @@ func userProperties(pairs []string) (all mqtt.UserProperties) {
 func TestAgreementWaitsForTheRise(t *testing.T) {
 	t.Parallel()
 	today := cluster.Program{Flags: []string{"--level-delay", "1s"}}
-	c := cluster.New(t, cluster.Config{Nodes: 4, Programs: []cluster.Program{today, today, today, {Path: cluster.SecondRelease(t)}}})
+	c := cluster.New(t, cluster.Config{
+		Nodes: 4, Programs: []cluster.Program{today, today, today, {Path: cluster.SecondRelease(t)}},
+	})
 	n := c.Nodes[0]
 	awaitLevel := func(want uint64) {
-		n.Await("the machine level", func() bool { s, err := n.Status(); return err == nil && s.Node.Level.Level == want })
+		n.Await("the machine level", func() bool {
+			s, err := n.Status()
+			return err == nil && s.Node.Level.Level == want
+		})
 	}
 	latest := func(status int, want string) {
 		t.Helper()
@@ -89,7 +110,8 @@ func TestAgreementWaitsForTheRise(t *testing.T) {
 	claim := &mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "$foxmq/claim/b"}}}
 	old := kit.Connect(t, n.MQTT, mqtt.Connect{Version: mqtt.V311, ClientID: "old", KeepAlive: 600})
 	old.Expect("SUBACK 80", claim)
-	kit.Connect(t, n.MQTT, mqtt.Connect{Version: mqtt.V311, ClientID: "bidder"}).Expect("closed", features()["first"].request)
+	kit.Connect(t, n.MQTT, mqtt.Connect{Version: mqtt.V311, ClientID: "bidder"}).Expect("closed",
+		features()["first"].request)
 	latest(http.StatusConflict, "LEVEL_TOO_LOW")
 	watcher.Expect(`PUBLISH t/ordinary ""`, &mqtt.Publish{Topic: "t/ordinary"}) // so no refused message came before it
 
@@ -106,7 +128,9 @@ func TestAgreementWaitsForTheRise(t *testing.T) {
 			}
 		}
 	}
-	missing := map[string]bool{"if": true, "first": true, "once": true, "reply": true, "delay": true, "at": true, "form": true}
+	missing := map[string]bool{
+		"if": true, "first": true, "once": true, "reply": true, "delay": true, "at": true, "form": true,
+	}
 	for len(missing) > 0 {
 		name := strings.TrimPrefix(watcher.Expect("PUBLISH").(*mqtt.Publish).Topic, "t/")
 		if !missing[name] {

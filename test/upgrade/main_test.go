@@ -29,11 +29,19 @@ type release struct {
 func eachRelease(t *testing.T, test func(*testing.T, release)) {
 	t.Run("2afcfe3", func(t *testing.T) {
 		t.Parallel()
-		test(t, release{cluster.Program{Path: cluster.Release(t)}, 1, "this foxmq reads format 1 only; use the foxmq that wrote it"})
+		test(t, release{
+			cluster.Program{Path: cluster.Release(t)},
+			1,
+			"this foxmq reads format 1 only; use the foxmq that wrote it",
+		})
 	})
 	t.Run("0058777", func(t *testing.T) {
 		t.Parallel()
-		test(t, release{cluster.Program{Path: cluster.SecondRelease(t)}, level.Queues, "this foxmq speaks up to 6; use a newer one"})
+		test(t, release{
+			cluster.Program{Path: cluster.SecondRelease(t)},
+			level.Queues,
+			"this foxmq speaks up to 6; use a newer one",
+		})
 	})
 	t.Run("f535a69e", func(t *testing.T) {
 		t.Parallel()

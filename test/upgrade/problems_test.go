@@ -30,13 +30,17 @@ func TestProblemsBesideTheSecondRelease(t *testing.T) {
 	hook.Stop()
 	first.Await("the bridge is set up", func() bool {
 		return ask(first, http.MethodPut, "/v1/bridges/config", admin.BridgeConfig{
-			TOML: fmt.Sprintf(`bridge = [{ name = "archive", out = [{ filter = "a" }], webhook.url = "http://%s" }]`, hook.Addr),
+			TOML: fmt.Sprintf(
+				`bridge = [{ name = "archive", out = [{ filter = "a" }], webhook.url = "http://%s" }]`,
+				hook.Addr,
+			),
 		}, nil)
 	})
 	kit.Publish(t, kit.Dial(t, first.MQTT, client.Options{ClientID: "pub"}), "a", "x", 1, false)
 	var list bridge.Overview
 	first.Await("the bridge has an owner", func() bool {
-		return ask(first, http.MethodGet, "/v1/bridges", nil, &list) && len(list.Bridges) == 1 && list.Bridges[0].Owner != nil
+		return ask(first, http.MethodGet, "/v1/bridges", nil, &list) &&
+			len(list.Bridges) == 1 && list.Bridges[0].Owner != nil
 	})
 	owner := *list.Bridges[0].Owner
 	upgraded, draining := (owner+1)%4, (owner+2)%4

@@ -21,7 +21,8 @@ func TestTraceBesideTheRelease(t *testing.T) {
 	var log trace.Log
 	n.Await("the message, and the node of the release", func() bool {
 		_, text := n.Request(n.Token(), "GET", "/v1/traces/t", nil)
-		return json.Unmarshal(text, &log) == nil && log.Count == 1 && len(log.Silent) > 0 && strings.Contains(log.Silent[0].Reason, "older release")
+		return json.Unmarshal(text, &log) == nil && log.Count == 1 && len(log.Silent) > 0 &&
+			strings.Contains(log.Silent[0].Reason, "older release")
 	})
 	if m := log.Messages[0]; m.Event.Creator != 1 || m.Steps[0].Kind != trace.Arrived {
 		t.Errorf("%+v", m)

@@ -35,7 +35,10 @@ func (c changes) Book() (admin.Book, error) {
 	}
 	text, err := book.Text()
 	return admin.Book{
-		Text: string(text), Founding: base64.StdEncoding.EncodeToString(c.ID.Founding.Encode()), Alone: c.Alone(), Level: c.Node.Level(),
+		Text:     string(text),
+		Founding: base64.StdEncoding.EncodeToString(c.ID.Founding.Encode()),
+		Alone:    c.Alone(),
+		Level:    c.Node.Level(),
 	}, err
 }
 
@@ -45,7 +48,8 @@ func (c changes) Approve(ctx context.Context, text string, lasts time.Duration) 
 	case err != nil:
 		return fmt.Errorf("%w: %w", admin.ErrBadList, err)
 	case book.Later == nil || book.Origin().Hash() != c.ID.Founding.Hash():
-		return fmt.Errorf("%w: its table [cluster] does not name this cluster; foxmq members writes one", admin.ErrBadList)
+		return fmt.Errorf("%w: its table [cluster] does not name this cluster; foxmq members writes one",
+			admin.ErrBadList)
 	}
 	return changeError(c.Node.Approve(ctx, identity.ListOf(book), lasts))
 }
@@ -55,7 +59,8 @@ func (c changes) Withdraw(ctx context.Context) error {
 }
 
 func changeError(err error) error {
-	if err == nil || errors.Is(err, node.ErrLevel) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, node.ErrStopped) {
+	if err == nil || errors.Is(err, node.ErrLevel) || errors.Is(err, context.DeadlineExceeded) ||
+		errors.Is(err, node.ErrStopped) {
 		return admin.LevelError(err)
 	}
 	return fmt.Errorf("%w: %w", admin.ErrNoChange, err)

@@ -91,7 +91,8 @@ func applyRequest(u *replicated.User, request *admin.User) (secret string, err e
 	case request.Password != "" && request.Hash != "":
 		return "", fmt.Errorf("%w: give a password or a hash, not both", replicated.ErrInvalid)
 	case request.Secret != "":
-		return "", fmt.Errorf("%w: a secret cannot be chosen; give a password, or generate-secret", replicated.ErrInvalid)
+		return "", fmt.Errorf("%w: a secret cannot be chosen; give a password, or generate-secret",
+			replicated.ErrInvalid)
 	case request.GenerateSecret && request.Password+request.Hash != "":
 		return "", fmt.Errorf("%w: generate-secret takes the place of a password or a hash", replicated.ErrInvalid)
 	case request.GenerateSecret:
@@ -106,7 +107,11 @@ func applyRequest(u *replicated.User, request *admin.User) (secret string, err e
 		u.Password++
 	}
 	u.Superuser = request.Superuser
-	u.Limits = users.Limits{Connections: request.MaxConnections, PublishRate: request.PublishRate, PublishBytes: request.PublishBytes}
+	u.Limits = users.Limits{
+		Connections:  request.MaxConnections,
+		PublishRate:  request.PublishRate,
+		PublishBytes: request.PublishBytes,
+	}
 
 	// Unchanged rules are not checked again: an earlier release accepted more.
 	if bytes.Equal(request.ACL, sources.WriteACL(u.Rules)) {
@@ -128,7 +133,8 @@ func userError(err error) error {
 		return fmt.Errorf("%w: %w", admin.ErrBadUser, err)
 	case errors.Is(err, replicated.ErrLevel):
 		return fmt.Errorf("%w: %w", admin.ErrLevel, err)
-	case errors.Is(err, replicated.ErrExists), errors.Is(err, replicated.ErrChanged), errors.Is(err, replicated.ErrFull):
+	case errors.Is(err, replicated.ErrExists), errors.Is(err, replicated.ErrChanged),
+		errors.Is(err, replicated.ErrFull):
 		return fmt.Errorf("%w: %w", admin.ErrUserConflict, err)
 	}
 	return admin.LevelError(err)

@@ -128,7 +128,8 @@ func (o *Offloader) Run(ctx context.Context, n Node) {
 			cancel()
 		}
 		if isCrowded && !wasCrowded {
-			n.Log.Warn("near a limit; sending MQTT 5 clients to nodes with more room", zap.Int("nodes", len(targetsOf(others))))
+			n.Log.Warn("near a limit; sending MQTT 5 clients to nodes with more room",
+				zap.Int("nodes", len(targetsOf(others))))
 		}
 		if most := o.plan(&own, isCrowded, others); most > 0 {
 			o.shed(ctx, n, most)

@@ -27,7 +27,13 @@ func TestWhoLeavesAndWhereTo(t *testing.T) {
 		want   string // connections after 1, 3 and 60 s, and where the others went
 	}{
 		{"room enough", load("me", 899), []Load{load("a", 0)}, 0, "[899 899 899] map[]"},
-		{"crowded", load("me", 1000), []Load{load("a", 700), load("b", 701), load("", 0), load("\x00", 0), unready, clogged}, 0, "[990 972 900] map[a:100]"},
+		{
+			"crowded",
+			load("me", 1000),
+			[]Load{load("a", 700), load("b", 701), load("", 0), load("\x00", 0), unready, clogged},
+			0,
+			"[990 972 900] map[a:100]",
+		},
 		{"no reference", load("", 1000), []Load{load("a", 0)}, 0, "[1000 1000 1000] map[]"},
 		{"nobody has room", load("me", 1000), []Load{load("a", 800)}, 0, "[1000 1000 1000] map[]"},
 		{"drained", load("", 100), []Load{load("a", 0), load("b", 0)}, 10, "[100 80 0] map[a:50 b:50]"},

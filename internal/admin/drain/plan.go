@@ -23,7 +23,8 @@ type Load struct {
 
 // use returns the used fraction of the limit that is nearest to being reached.
 func (l *Load) use() float64 {
-	return max(float64(l.Connections)/float64(max(l.MaxConnections, 1)), float64(l.QueuedBytes)/float64(max(l.MaxQueuedBytes, 1)))
+	return max(float64(l.Connections)/float64(max(l.MaxConnections, 1)),
+		float64(l.QueuedBytes)/float64(max(l.MaxQueuedBytes, 1)))
 }
 
 // excess returns how many connections to close in a second: those above the fraction "crowded" of

@@ -58,7 +58,12 @@ func (c *Cluster) Claims(ctx context.Context, q *ClaimQuery) (ClaimList, error) 
 // showClaim subtracts the gaps from the consensus times of v, because SystemTime adds them.
 func (c *Cluster) showClaim(v *replica.ClaimView, gaps int64) Claim {
 	if v.Token == 0 {
-		return Claim{Name: v.Name, Node: -1, VacantUntil: c.cfg.State.SystemTime(v.VacantUntil - gaps), Waiting: v.Waiting}
+		return Claim{
+			Name:        v.Name,
+			Node:        -1,
+			VacantUntil: c.cfg.State.SystemTime(v.VacantUntil - gaps),
+			Waiting:     v.Waiting,
+		}
 	}
 	return Claim{
 		Name: v.Name, Holder: v.ClientID, User: v.User, Node: v.Node, Token: v.Token,

@@ -106,7 +106,11 @@ func (c *Cluster) connectedClient(_ context.Context, q *DetailQuery) (d *ClientD
 
 func newDetail(m *replica.Machine, q *DetailQuery, row *Client) *ClientDetail {
 	d := &ClientDetail{
-		Client: *row, SubscriptionList: []Subscription{}, Queue: []Message{}, Flights: []Flight{}, Meta: Origin{m.Index(), []rpc.Silent{}},
+		Client:           *row,
+		SubscriptionList: []Subscription{},
+		Queue:            []Message{},
+		Flights:          []Flight{},
+		Meta:             Origin{m.Index(), []rpc.Silent{}},
 	}
 	d.addSubscriptions(m.ViewSubscriptions(q.ClientID), row.Lasting)
 	if s, _ := m.ViewSession(q.ClientID); s.Will != nil {

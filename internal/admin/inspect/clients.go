@@ -76,12 +76,14 @@ func (q ClientQuery) Check() error {
 }
 
 func (q *ClientQuery) matches(id string, node int, connected bool) bool {
-	return matchesOptional(q.Node, node) && matchesOptional(q.ClientID, id) && strings.Contains(id, q.LikeClientID) && !strings.HasPrefix(id, OwnClients) &&
+	return matchesOptional(q.Node, node) && matchesOptional(q.ClientID, id) &&
+		strings.Contains(id, q.LikeClientID) && !strings.HasPrefix(id, OwnClients) &&
 		(q.ConnState == "" || connected == (q.ConnState == "connected"))
 }
 
 func (q *ConnectionQuery) matchesConnection(v broker.View, network netip.Prefix) bool {
-	return matchesOptional(q.Username, v.User()) && strings.Contains(v.User(), q.LikeUsername) && (q.IPAddress == "" || network.Contains(v.Address())) &&
+	return matchesOptional(q.Username, v.User()) && strings.Contains(v.User(), q.LikeUsername) &&
+		(q.IPAddress == "" || network.Contains(v.Address())) &&
 		matchesOptional(q.CleanStart, v.CleanStart()) && matchesOptional(q.ProtoVer, int(v.Version())) &&
 		(q.Since == nil || !v.Since().Before(*q.Since)) && (q.Until == nil || !v.Since().After(*q.Until))
 }
@@ -123,7 +125,8 @@ func (c *Cluster) connectedClients() source[ClientQuery, Client] {
 func (c *Cluster) storedClients(answered []int) source[ClientQuery, Client] {
 	return source[ClientQuery, Client]{
 		scan: func(m *replica.Machine, q *ClientQuery, goOn func() bool, found func(key)) {
-			if q.ConnectionQuery != (ConnectionQuery{}) || m.Disconnected() == 0 && len(answered) == len(c.cfg.Members.Numbers()) {
+			if q.ConnectionQuery != (ConnectionQuery{}) ||
+				m.Disconnected() == 0 && len(answered) == len(c.cfg.Members.Numbers()) {
 				return
 			}
 			for s := range m.ViewSessions() {
@@ -207,11 +210,25 @@ func (c *Cluster) describeConnected(m *replica.Machine, v broker.View) *Client {
 	s, _ := m.ViewSession(v.ID()) // zero if the client was admitted without a quorum
 	in, out := v.Received(), v.Sent()
 	row := &Client{
-		ClientID: v.ID(), Node: c.cfg.Members.Self(), Connected: true, Lasting: s.Persistent, ExpiryInterval: s.Expiry,
-		Subscriptions: s.Subscriptions + v.SubscriptionCount(), ConnectedAt: v.Since(), Username: v.User(), ProtoVer: int(v.Version()),
-		KeepAlive: v.KeepAlive(), CleanStart: v.CleanStart(), Bridge: v.Bridge(), Dropped: v.Dropped(),
-		Received: in.Messages, BytesReceived: in.Bytes, ReceiveRate: round(in.Rate),
-		Sent: out.Messages, BytesSent: out.Bytes, SendRate: round(out.Rate),
+		ClientID:       v.ID(),
+		Node:           c.cfg.Members.Self(),
+		Connected:      true,
+		Lasting:        s.Persistent,
+		ExpiryInterval: s.Expiry,
+		Subscriptions:  s.Subscriptions + v.SubscriptionCount(),
+		ConnectedAt:    v.Since(),
+		Username:       v.User(),
+		ProtoVer:       int(v.Version()),
+		KeepAlive:      v.KeepAlive(),
+		CleanStart:     v.CleanStart(),
+		Bridge:         v.Bridge(),
+		Dropped:        v.Dropped(),
+		Received:       in.Messages,
+		BytesReceived:  in.Bytes,
+		ReceiveRate:    round(in.Rate),
+		Sent:           out.Messages,
+		BytesSent:      out.Bytes,
+		SendRate:       round(out.Rate),
 	}
 	row.Queued, row.InFlight = v.Load()
 	if v.Address().IsValid() {

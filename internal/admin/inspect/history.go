@@ -42,7 +42,8 @@ func (p *recentStats) add(r Reading) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if n := len(p.readings); n > 0 {
-		p.history = last(append(p.history, Point{r.at.UTC(), r.Node.Connections, r.since(&p.readings[n-1])}), keptPoints)
+		p.history = last(append(p.history, Point{r.at.UTC(), r.Node.Connections, r.since(&p.readings[n-1])}),
+			keptPoints)
 	}
 	p.readings = last(append(p.readings, r), rateReadings)
 }
@@ -94,7 +95,8 @@ func (p *Point) add(other *Point) {
 	// Bounded, since JSON cannot encode infinity.
 	sum := func(a, b float64) float64 { return round(a + min(max(b, 0), 1e12)) }
 	p.Connections += other.Connections
-	p.Received, p.Sent, p.Dropped = sum(p.Received, other.Received), sum(p.Sent, other.Sent), sum(p.Dropped, other.Dropped)
+	p.Received, p.Sent, p.Dropped = sum(p.Received, other.Received), sum(p.Sent,
+		other.Sent), sum(p.Dropped, other.Dropped)
 	p.Rounds = max(p.Rounds, other.Rounds)
 	p.OrderP50, p.OrderP99 = max(p.OrderP50, other.OrderP50), max(p.OrderP99, other.OrderP99)
 	p.DeliveryP50, p.DeliveryP99 = max(p.DeliveryP50, other.DeliveryP50), max(p.DeliveryP99, other.DeliveryP99)

@@ -72,7 +72,8 @@ func TestStreamDoesNotWaitForAWalk(t *testing.T) {
 				time.Sleep(time.Microsecond)
 			}
 		}, nil)
-		if !errors.Is(err, context.DeadlineExceeded) || visited < 100_000 || state.longest > stepTime+stride*time.Microsecond {
+		if !errors.Is(err, context.DeadlineExceeded) || visited < 100_000 ||
+			state.longest > stepTime+stride*time.Microsecond {
 			t.Errorf("%d visited, in steps of up to %v: %v", visited, state.longest, err)
 		}
 	})

@@ -105,7 +105,9 @@ type keptSelection struct {
 	keys   []key
 }
 
-func newLister[Q query, R any](c *Cluster, name string, local source[Q, R], stored func([]int) source[Q, R]) *lister[Q, R] {
+func newLister[Q query, R any](
+	c *Cluster, name string, local source[Q, R], stored func([]int) source[Q, R],
+) *lister[Q, R] {
 	l := &lister[Q, R]{cluster: c, local: local, stored: stored}
 	l.keys = rpc.Define(c.cfg.Members, name, l.selectKeys)
 	l.rows = rpc.Define(c.cfg.Members, name+"/rows", l.readRows)
@@ -177,7 +179,9 @@ func (l *lister[Q, R]) scan(ctx context.Context, s source[Q, R], q *Q) (keys []k
 
 // read returns the rows that e selects from keys, and the stream's index at the time when the last
 // row was read.
-func (l *lister[Q, R]) read(ctx context.Context, s source[Q, R], keys []key, e *excerpt) (rows []*R, index uint64, err error) {
+func (l *lister[Q, R]) read(
+	ctx context.Context, s source[Q, R], keys []key, e *excerpt,
+) (rows []*R, index uint64, err error) {
 	if e.Skip < 0 || e.Take < 0 || e.Take > maxLimit || e.Skip > len(keys)-e.Take {
 		return nil, 0, errors.New("too many list requests are in progress; try again")
 	}

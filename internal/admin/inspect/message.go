@@ -59,7 +59,8 @@ func (p Payloads) Show(m *replica.Message) Message {
 	head := m.Payload[:min(len(m.Payload), max(p.PayloadLimit, 0))]
 	shown.Truncated = len(head) < len(m.Payload)
 	text := head // without a last character that the limit has cut in two
-	for shown.Truncated && len(text) > 0 && len(head)-len(text) < utf8.UTFMax-1 && !utf8.RuneStart(m.Payload[len(text)]) {
+	for shown.Truncated && len(text) > 0 && len(head)-len(text) < utf8.UTFMax-1 &&
+		!utf8.RuneStart(m.Payload[len(text)]) {
 		text = text[:len(text)-1]
 	}
 	if utf8.Valid(text) {
@@ -77,7 +78,12 @@ func (p Payloads) Show(m *replica.Message) Message {
 
 func propertiesOf(m *replica.Message) Properties {
 	f, _ := mqtt.ParseForward(m.Properties) // the decoder has checked them
-	p := Properties{PayloadFormat: bit(f.Text), Expiry: m.Expiry, ContentType: f.ContentType, ResponseTopic: f.ResponseTopic}
+	p := Properties{
+		PayloadFormat: bit(f.Text),
+		Expiry:        m.Expiry,
+		ContentType:   f.ContentType,
+		ResponseTopic: f.ResponseTopic,
+	}
 	if utf8.Valid(f.CorrelationData) {
 		p.Correlation = string(f.CorrelationData)
 	} else {

@@ -83,8 +83,13 @@ func (r *Reading) since(old *Reading) Rates {
 	ms := func(h histogram.Histogram, q float64) float64 { return float64(h.Quantile(q).Microseconds()) / 1000 }
 	order, delivery := r.Order.Sub(old.Order), r.Delivery.Sub(old.Delivery)
 	rates := Rates{
-		Received: rate(r.Received, old.Received), Sent: rate(r.Sent, old.Sent), Dropped: rate(r.Dropped, old.Dropped),
-		OrderP50: ms(order, 0.5), OrderP99: ms(order, 0.99), DeliveryP50: ms(delivery, 0.5), DeliveryP99: ms(delivery, 0.99),
+		Received:    rate(r.Received, old.Received),
+		Sent:        rate(r.Sent, old.Sent),
+		Dropped:     rate(r.Dropped, old.Dropped),
+		OrderP50:    ms(order, 0.5),
+		OrderP99:    ms(order, 0.99),
+		DeliveryP50: ms(delivery, 0.5),
+		DeliveryP99: ms(delivery, 0.99),
 	}
 	if old.Node.Round > 0 { // do not count the rounds that were read from the disk at the start
 		rates.Rounds = rate(r.Node.Round, old.Node.Round)

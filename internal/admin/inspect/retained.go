@@ -93,7 +93,8 @@ func (c *Cluster) Retained(ctx context.Context, q *RetainedQuery) (Scroll[Messag
 // rowBytes returns how much a retained message counts towards maxPageBytes.
 func (p Payloads) rowBytes(r *replica.Retained) int {
 	user := cmp.Or(r.Message.Sender, &replica.Sender{}).User
-	return len(r.Message.Topic) + len(r.ClientID) + len(user) + len(r.Message.Properties) + min(len(r.Message.Payload), p.PayloadLimit)
+	return len(r.Message.Topic) + len(r.ClientID) + len(user) + len(r.Message.Properties) +
+		min(len(r.Message.Payload), p.PayloadLimit)
 }
 
 // RetainedMessage returns the retained message of a topic, whole, or ErrNotFound.

@@ -29,7 +29,9 @@ func TestLongClientIDsShortenAPageOfTopics(t *testing.T) {
 	}
 	apply(&replica.Connect{Connection: 1, ClientID: id})
 	for i := range messages {
-		apply(&replica.Publish{Connection: 1, Message: replica.Message{Topic: strconv.Itoa(i), Payload: []byte("x"), Retain: true}})
+		apply(&replica.Publish{
+			Connection: 1, Message: replica.Message{Topic: strconv.Itoa(i), Payload: []byte("x"), Retain: true},
+		})
 	}
 	c := New(Config{State: machineState{machine: m}, Members: rpc.New(rpc.Config{})})
 	q, listed := &TopicQuery{Scrolling: Scrolling{Limit: maxLimit}}, 0

@@ -50,7 +50,8 @@ func (q *SubscriptionQuery) matches(s replica.Subscription) bool {
 	if strings.HasPrefix(filter, "$") { // call Parse only if needed: it costs more than the rest of this function
 		group, filter, _ = topic.Parse(filter)
 	}
-	return (matchesOptional(q.Topic, s.Filter) || matchesOptional(q.Topic, filter)) && matchesOptional(q.QoS, s.QoS) && matchesOptional(q.ShareGroup, group) &&
+	return (matchesOptional(q.Topic, s.Filter) || matchesOptional(q.Topic, filter)) &&
+		matchesOptional(q.QoS, s.QoS) && matchesOptional(q.ShareGroup, group) &&
 		(q.MatchTopic == "" || topic.Match(filter, q.MatchTopic))
 }
 
@@ -61,7 +62,9 @@ func (c *Cluster) Subscriptions(ctx context.Context, q *SubscriptionQuery) (List
 
 // candidates returns the clients that may have matching subscriptions: all, unless the query names
 // a topic or a client.
-func candidates[V any](q *SubscriptionQuery, all iter.Seq[V], subscribers func(string) []string, one func(string) (V, bool)) iter.Seq[V] {
+func candidates[V any](
+	q *SubscriptionQuery, all iter.Seq[V], subscribers func(string) []string, one func(string) (V, bool),
+) iter.Seq[V] {
 	var ids []string
 	switch {
 	case q.ClientID != nil:
@@ -84,7 +87,9 @@ func candidates[V any](q *SubscriptionQuery, all iter.Seq[V], subscribers func(s
 
 // visit passes the keys of a client's matching subscriptions to found. It reports whether the scan
 // may continue.
-func (q *SubscriptionQuery) visit(client string, all iter.Seq[replica.Subscription], goOn func() bool, found func(key)) bool {
+func (q *SubscriptionQuery) visit(
+	client string, all iter.Seq[replica.Subscription], goOn func() bool, found func(key),
+) bool {
 	for s := range all {
 		if q.matches(s) {
 			found(key{text: s.Filter, client: client})

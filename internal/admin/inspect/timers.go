@@ -70,7 +70,9 @@ func (c *Cluster) Timers(ctx context.Context, q *TimerQuery) (TimerList, error) 
 			break
 		}
 		msg, from := t.Message, t.Message.Sender
-		list.Timers = append(list.Timers, Timer{t.ID, t.Name, c.cfg.State.SystemTime(t.Due), msg.Topic, len(msg.Payload), from.User, from.ClientID})
+		list.Timers = append(list.Timers, Timer{
+			t.ID, t.Name, c.cfg.State.SystemTime(t.Due), msg.Topic, len(msg.Payload), from.User, from.ClientID,
+		})
 		bytes += len(t.Name) + len(msg.Topic) + len(from.User) + len(from.ClientID)
 	}
 	return list, err

@@ -26,7 +26,9 @@ func newRisen(t *testing.T) *risen {
 	m := replica.New(1, replica.DefaultLimits)
 	m.Trust(func(*event.LevelPromise) bool { return true })
 	r := &risen{New(Config{State: machineState{machine: m}, Members: rpc.New(rpc.Config{})}), t, m, time.Unix(1, 0)}
-	r.apply(&replica.Rise{Level: level.Highest, Promises: []event.LevelPromise{{Level: level.Highest, Time: r.now.UnixNano()}}})
+	r.apply(&replica.Rise{
+		Level: level.Highest, Promises: []event.LevelPromise{{Level: level.Highest, Time: r.now.UnixNano()}},
+	})
 	r.apply(&replica.Connect{Connection: 1, ClientID: "c"})
 	return r
 }
@@ -34,14 +36,19 @@ func newRisen(t *testing.T) *risen {
 func (r *risen) apply(cmd replica.Command) {
 	r.t.Helper()
 	var res replica.Result
-	r.machine.Apply(r.now.UnixNano(), 0, cmd.Append(replica.Header{Incarnation: 1, Number: r.machine.Index()}.Append(nil)), &res)
+	r.machine.Apply(r.now.UnixNano(), 0,
+		cmd.Append(replica.Header{Incarnation: 1, Number: r.machine.Index()}.Append(nil)), &res)
 	if res.Outcome != replica.Applied {
 		r.t.Fatalf("%T: %v", cmd, res.Outcome)
 	}
 }
 
 func (r *risen) setTimer(delay time.Duration) {
-	r.apply(&replica.Publish{Connection: 1, Message: replica.Message{Topic: "t"}, Instructions: &replica.Instructions{Timer: &replica.Timer{Delay: delay}}})
+	r.apply(&replica.Publish{
+		Connection:   1,
+		Message:      replica.Message{Topic: "t"},
+		Instructions: &replica.Instructions{Timer: &replica.Timer{Delay: delay}},
+	})
 }
 
 func TestListedTimesCountALongPauseOnce(t *testing.T) {
@@ -52,7 +59,11 @@ func TestListedTimesCountALongPauseOnce(t *testing.T) {
 	if err != nil || list.Timers[0].DueAt.Sub(r.now) != time.Minute {
 		t.Errorf("at %v: %+v, %v", r.now, list, err)
 	}
-	r.apply(&replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "$foxmq/claim/x"}}, Lease: &replica.Lease{Length: time.Minute}})
+	r.apply(&replica.Subscribe{
+		Connection:    1,
+		Subscriptions: []replica.Subscription{{Filter: "$foxmq/claim/x"}},
+		Lease:         &replica.Lease{Length: time.Minute},
+	})
 	since, q := r.now, &ClaimQuery{Scrolling: Scrolling{Limit: 1}}
 	r.now = r.now.Add(2 * time.Hour)
 	r.setTimer(time.Minute)
@@ -60,7 +71,8 @@ func TestListedTimesCountALongPauseOnce(t *testing.T) {
 		t.Errorf("held since %v: %+v, %v", since, list, err)
 	}
 	r.apply(&replica.Disconnect{ClientID: "c"})
-	if list, err := r.Claims(t.Context(), q); err != nil || list.Claims[0].VacantUntil.Sub(r.now).Truncate(time.Minute) != time.Minute {
+	if list, err := r.Claims(t.Context(), q); err != nil ||
+		list.Claims[0].VacantUntil.Sub(r.now).Truncate(time.Minute) != time.Minute {
 		t.Errorf("vacant at %v: %+v, %v", r.now, list, err)
 	}
 }
@@ -77,7 +89,9 @@ func TestAllTimersCanBeListed(t *testing.T) {
 	want, q := slices.Concat(byDelay[:]...), &TimerQuery{Scrolling: Scrolling{Limit: 1000}}
 	for {
 		list, err := r.Timers(t.Context(), q)
-		if err != nil || !slices.EqualFunc(list.Timers, want[:min(len(want), q.Limit)], func(m Timer, id uint64) bool { return m.ID == id }) {
+		if err != nil ||
+			!slices.EqualFunc(list.Timers, want[:min(len(want), q.Limit)],
+				func(m Timer, id uint64) bool { return m.ID == id }) {
 			t.Fatalf("the page at %q has the wrong timers: %v", q.Cursor, err)
 		}
 		want, q.Cursor = want[len(list.Timers):], list.Cursor

@@ -24,13 +24,17 @@ const rulesFile = "packaging/monitoring/alerts.yml"
 // a kind.
 func TestRulesAndKindsMatch(t *testing.T) {
 	rules := map[string]inspect.Severity{}
-	for _, m := range regexp.MustCompile(`(?s)- alert: (\w+).*?severity: (\w+)`).FindAllStringSubmatch(projectFile(t, rulesFile), -1) {
+	for _, m := range regexp.MustCompile(`(?s)- alert: (\w+).*?severity: (\w+)`).FindAllStringSubmatch(
+		projectFile(t, rulesFile), -1,
+	) {
 		rules[m[1]] = inspect.Severity(m[2])
 	}
 	// These released rules are more severe than the overview, which says only whether clients are
 	// served well now.
 	higher := map[string]inspect.Severity{
-		"FoxMQDown": inspect.Critical, "FoxMQNodeDeclaredDead": inspect.Warning, "FoxMQLoginsThrottled": inspect.Warning,
+		"FoxMQDown":             inspect.Critical,
+		"FoxMQNodeDeclaredDead": inspect.Warning,
+		"FoxMQLoginsThrottled":  inspect.Warning,
 	}
 	unused := maps.Clone(rules)
 	for _, k := range kinds {
@@ -61,17 +65,24 @@ func TestEveryKindFiresItsAlert(t *testing.T) {
 	type object = map[string]any
 	var series, checks []object
 	expect := func(expr string, want int) {
-		checks = append(checks, object{"expr": expr + " or vector(0)", "eval_time": "45m", "exp_samples": []object{{"labels": "{}", "value": want}}})
+		checks = append(checks, object{
+			"expr":        expr + " or vector(0)",
+			"eval_time":   "45m",
+			"exp_samples": []object{{"labels": "{}", "value": want}},
+		})
 	}
 	scrape := func(job string, fault func(*scene), earlier bool) {
 		for name, values := range scrapes(t, fault) {
 			if !earlier || !strings.HasPrefix(name, "foxmq_problems") {
-				series = append(series, object{"series": fmt.Sprintf(`%sjob=%q,instance="a"}`, name, job), "values": strings.Join(values, " ")})
+				series = append(series, object{
+					"series": fmt.Sprintf(`%sjob=%q,instance="a"}`, name, job), "values": strings.Join(values, " "),
+				})
 			}
 		}
 	}
 	fires := func(job, alert string) {
-		expect(fmt.Sprintf(`group(count_over_time(ALERTS{job=%q,alertname=%q,alertstate="firing"}[1h]))`, job, alert), 1)
+		expect(fmt.Sprintf(`group(count_over_time(ALERTS{job=%q,alertname=%q,alertstate="firing"}[1h]))`, job, alert),
+			1)
 	}
 	scrape("healthy", func(*scene) {}, false)
 	expect(`count(count_over_time(ALERTS{job="healthy",alertstate="firing"}[1h]))`, 0)

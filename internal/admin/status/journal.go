@@ -50,7 +50,8 @@ func (j *journal) update(problems []inspect.Problem, now time.Time) {
 			e.last, e.seen = p, now
 			// Log the problem again if more messages were lost, at growing intervals: the node may
 			// stop before it logs the final total.
-			if p.Lost > e.lost && p.Severity != inspect.Info && now.Sub(e.logged) >= max(debounce, e.logged.Sub(e.began)) {
+			if p.Lost > e.lost && p.Severity != inspect.Info &&
+				now.Sub(e.logged) >= max(debounce, e.logged.Sub(e.began)) {
 				j.write(e, now)
 			}
 		case (!k.brief || now.Sub(p.Since) >= debounce) && j.mayLog(k, now):
@@ -61,7 +62,8 @@ func (j *journal) update(problems []inspect.Problem, now time.Time) {
 	for id, e := range j.open {
 		if now.Sub(e.seen) >= debounce {
 			delete(j.open, id)
-			j.log.Info("problem ended: "+kindOf(&e.last).title, logFields(&e.last, zap.Duration("lasted", e.seen.Sub(e.began).Round(time.Second)))...)
+			j.log.Info("problem ended: "+kindOf(&e.last).title,
+				logFields(&e.last, zap.Duration("lasted", e.seen.Sub(e.began).Round(time.Second)))...)
 		}
 	}
 }
@@ -84,7 +86,12 @@ func (j *journal) mayLog(k *kind, now time.Time) bool {
 }
 
 func logFields(p *inspect.Problem, last zap.Field) []zap.Field {
-	return []zap.Field{zap.String("kind", p.Kind), optional("subject", hideTokens(p.Subject)), zap.String("detail", hideTokens(p.Text)), last}
+	return []zap.Field{
+		zap.String("kind", p.Kind),
+		optional("subject", hideTokens(p.Subject)),
+		zap.String("detail", hideTokens(p.Text)),
+		last,
+	}
 }
 
 // ownerName matches a client id or user name in the text of a loss.Owner.

@@ -29,7 +29,8 @@ type kind struct {
 // kinds lists all kinds of problems. The overview page, foxmq status and the log all use it, and
 // tests compare the alert rules and docs/reference/problems.md with it. Problems of equal severity
 // are shown in this order, which puts causes before their effects.
-var kinds = slices.Concat(diskKinds, loadKinds, nodeKinds, memberKinds, queueKinds, bridgeKinds, lossKinds(), clientKinds)
+var kinds = slices.Concat(diskKinds, loadKinds, nodeKinds, memberKinds,
+	queueKinds, bridgeKinds, lossKinds(), clientKinds)
 
 // kindIndex returns the index of a kind in kinds, or -1 if only a later release knows it.
 func kindIndex(name string) int {
@@ -80,7 +81,8 @@ func (l *check) all() []inspect.Problem {
 			l.kind.find(l)
 		}
 		if l.unnamed > 0 {
-			l.found = append(l.found, l.kind.problem(l.Member, "others", fmt.Sprintf("%s: %d more of this kind", l.kind.title, l.unnamed)))
+			l.found = append(l.found,
+				l.kind.problem(l.Member, "others", fmt.Sprintf("%s: %d more of this kind", l.kind.title, l.unnamed)))
 		}
 	}
 	return l.found

@@ -30,7 +30,8 @@ var memberKinds = []kind{{
 	title: "a member is connected but takes no part in consensus", remedy: "check its disk, processor and log",
 	find: func(l *check) {
 		for _, p := range l.Node.Peers {
-			l.report(p.Unresponsive, member(p.Member), "member %d is connected but does not keep up, so the other members take over its work", p.Member)
+			l.report(p.Unresponsive, member(p.Member),
+				"member %d is connected but does not keep up, so the other members take over its work", p.Member)
 		}
 	},
 }, {
@@ -60,9 +61,13 @@ var memberKinds = []kind{{
 		}
 	},
 }, {
-	name: "state_disputed", alert: "FoxMQStateDisputed", severity: inspect.Critical, cluster: true,
-	title: "members disagree about the state", remedy: "compare the hashes in foxmq status: some node has a wrong state, or lies",
-	find: func(l *check) { l.reportGrowth("", l.Node.Disputes, 0, "votes on the state have differed") },
+	name:     "state_disputed",
+	alert:    "FoxMQStateDisputed",
+	severity: inspect.Critical,
+	cluster:  true,
+	title:    "members disagree about the state",
+	remedy:   "compare the hashes in foxmq status: some node has a wrong state, or lies",
+	find:     func(l *check) { l.reportGrowth("", l.Node.Disputes, 0, "votes on the state have differed") },
 }, {
 	name: "declared_dead", alert: "FoxMQNodeDeclaredDead", severity: inspect.Info, cluster: true,
 	title: "a member was declared dead", remedy: "if it was not down, find out why it hung or was cut off",

@@ -18,7 +18,8 @@ var queueKinds = []kind{{
 	find: func(l *check) {
 		for i := range l.queues {
 			if q := &l.queues[i]; q.Refusing && l.mayName() {
-				l.report(true, queue(q), "%s is full, so publishers of its topics are refused (workers: %d)", queue(q), q.Live.Members)
+				l.report(true, queue(q), "%s is full, so publishers of its topics are refused (workers: %d)",
+					queue(q), q.Live.Members)
 			}
 		}
 	},
@@ -35,8 +36,12 @@ var queueKinds = []kind{{
 		}
 	},
 }, {
-	name: "dead_letters_nearly_full", alert: "FoxMQDeadLettersNearlyFull", severity: inspect.Warning, cluster: true,
-	title: "a queue has little room for dead letters", remedy: "read them from $queue/NAME.dead, or run foxmq queue remove NAME.dead",
+	name:     "dead_letters_nearly_full",
+	alert:    "FoxMQDeadLettersNearlyFull",
+	severity: inspect.Warning,
+	cluster:  true,
+	title:    "a queue has little room for dead letters",
+	remedy:   "read them from $queue/NAME.dead, or run foxmq queue remove NAME.dead",
 	find: func(l *check) {
 		for i := range l.queues {
 			q := &l.queues[i]
@@ -46,12 +51,17 @@ var queueKinds = []kind{{
 		}
 	},
 }, {
-	name: "cluster_limit_near", alert: "FoxMQLimitNear", severity: inspect.Warning, cluster: true,
-	title: "a limit of the cluster is nearly reached", remedy: "reduce the usage, which foxmq quota list shows; this limit cannot be raised",
+	name:     "cluster_limit_near",
+	alert:    "FoxMQLimitNear",
+	severity: inspect.Warning,
+	cluster:  true,
+	title:    "a limit of the cluster is nearly reached",
+	remedy:   "reduce the usage, which foxmq quota list shows; this limit cannot be raised",
 	find: func(l *check) {
 		for _, limit := range l.Limits {
 			used := percent(limit.Used, limit.Max)
-			l.report(limit.Cluster && used >= nearLimit, limit.Name, "the cluster's limit on %s is %d %% used", limit.Name, used)
+			l.report(limit.Cluster && used >= nearLimit, limit.Name, "the cluster's limit on %s is %d %% used",
+				limit.Name, used)
 		}
 	},
 }, {
@@ -94,7 +104,8 @@ var bridgeKinds = []kind{{
 	find: eachBridge(func(l *check, b *bridge.Status, subject string) {
 		lag := time.Duration(b.LagSeconds) * time.Second
 		l.report(!b.Paused && b.Failing, subject, "%s fails: %s", subject, b.Problem)
-		l.report(!b.Paused && !b.Failing && lag > time.Minute, subject, "%s is behind: its oldest message has waited for %v", subject, lag)
+		l.report(!b.Paused && !b.Failing && lag > time.Minute, subject,
+			"%s is behind: its oldest message has waited for %v", subject, lag)
 	}),
 }, {
 	name: "bridge_unowned", alert: "FoxMQBridgeCannotRun", severity: inspect.Warning, cluster: true, brief: true,
@@ -112,7 +123,8 @@ var bridgeKinds = []kind{{
 	name: "bridge_half_full", alert: "FoxMQBridgeHalfFull", severity: inspect.Warning, cluster: true,
 	title: "a bridge's backlog is large", remedy: "restore the remote system, or raise the limit",
 	find: eachBridge(func(l *check, b *bridge.Status, subject string) {
-		l.report(b.Limit > 0 && b.Bytes > b.Limit/2, subject, "the backlog of %s takes %d %% of its limit", subject, percent(b.Bytes, b.Limit))
+		l.report(b.Limit > 0 && b.Bytes > b.Limit/2, subject, "the backlog of %s takes %d %% of its limit",
+			subject, percent(b.Bytes, b.Limit))
 	}),
 }, {
 	name: "bridge_refuses", alert: "FoxMQBridgeLoses", severity: inspect.Critical, cluster: true,
@@ -121,10 +133,15 @@ var bridgeKinds = []kind{{
 		l.report(b.Refusing, subject, "%s is at its limit, so publishers of its topics are refused", subject)
 	}),
 }, {
-	name: "bridge_set_aside", alert: "FoxMQBridgeRefused", severity: inspect.Warning, cluster: true,
-	title: "a bridge has set messages aside", remedy: "see foxmq bridge refused list; they are kept below $foxmq/refused/ for 7 days",
+	name:     "bridge_set_aside",
+	alert:    "FoxMQBridgeRefused",
+	severity: inspect.Warning,
+	cluster:  true,
+	title:    "a bridge has set messages aside",
+	remedy:   "see foxmq bridge refused list; they are kept below $foxmq/refused/ for 7 days",
 	find: eachBridge(func(l *check, b *bridge.Status, subject string) {
-		l.report(b.DeadLetters > 0, subject, "%s has set aside messages that the remote system refused: %d", subject, b.DeadLetters)
+		l.report(b.DeadLetters > 0, subject, "%s has set aside messages that the remote system refused: %d",
+			subject, b.DeadLetters)
 	}),
 }}
 
@@ -142,8 +159,11 @@ var clientKinds = []kind{{
 		}
 	},
 }, {
-	name: "connections_near_limit", alert: "FoxMQLimitNear", severity: inspect.Warning,
-	title: "the node is near its limit on connections", remedy: "raise --max-connections, or send clients to other nodes",
+	name:     "connections_near_limit",
+	alert:    "FoxMQLimitNear",
+	severity: inspect.Warning,
+	title:    "the node is near its limit on connections",
+	remedy:   "raise --max-connections, or send clients to other nodes",
 	find: func(l *check) {
 		used := l.use(limitConnections)
 		l.report(used >= nearLimit, "", "--%s is %d %% used", limitConnections, used)
@@ -153,14 +173,18 @@ var clientKinds = []kind{{
 	title: "a limit of the node is reached", remedy: "see docs/reference/limits.md",
 	find: func(l *check) {
 		l.reportGrowth("connections", l.Broker.RefusedConnections, 0, "connections were refused at --"+limitConnections)
-		l.reportGrowth("publishes", l.Broker.RefusedPublishes, 0, "publishes were refused with 0x97 because a limit was reached")
+		l.reportGrowth("publishes", l.Broker.RefusedPublishes, 0,
+			"publishes were refused with 0x97 because a limit was reached")
 		if l.QUIC != nil {
 			l.reportGrowth("QUIC", l.QUIC.Refused, 0, "QUIC connections were refused because a limit was reached")
 		}
 	},
 }, {
-	name: "client_queues_nearly_full", alert: "FoxMQQueuesNearlyFull", severity: inspect.Warning,
-	title: "the clients' queues are nearly full", remedy: "sort the clients by the length of their queues to find those that read too slowly",
+	name:     "client_queues_nearly_full",
+	alert:    "FoxMQQueuesNearlyFull",
+	severity: inspect.Warning,
+	title:    "the clients' queues are nearly full",
+	remedy:   "sort the clients by the length of their queues to find those that read too slowly",
 	find: func(l *check) {
 		used := l.use(limitQueued)
 		l.report(used >= nearLimit, "", "--%s is %d %% used", limitQueued, used)
@@ -174,10 +198,14 @@ var clientKinds = []kind{{
 		l.reportGrowth("connections", l.Broker.SlowReaders, 0, "clients were closed because they did not read")
 	},
 }, {
-	name: "logins_refused", alert: "FoxMQLoginsThrottled", severity: inspect.Warning,
-	title: "too many logins wait", remedy: "find out whether passwords are guessed, or very many clients log in at once",
+	name:     "logins_refused",
+	alert:    "FoxMQLoginsThrottled",
+	severity: inspect.Warning,
+	title:    "too many logins wait",
+	remedy:   "find out whether passwords are guessed, or very many clients log in at once",
 	find: func(l *check) {
-		l.reportGrowth("", l.Users.Refused, 0, "logins were refused without a password check because too many were waiting")
+		l.reportGrowth("", l.Users.Refused, 0,
+			"logins were refused without a password check because too many were waiting")
 	},
 }, {
 	// Only Info: anybody can cause it, and it does no harm.
@@ -187,11 +215,15 @@ var clientKinds = []kind{{
 		l.reportGrowth("", l.Users.Slowed, 0, "failed logins were answered late because many came from one address")
 	},
 }, {
-	name: "handshakes_fail", alert: "FoxMQHandshakesFail", severity: inspect.Warning,
-	title: "many connections end before MQTT begins", remedy: "check the certificate and --trusted-proxies; health checks and port scans count too",
+	name:     "handshakes_fail",
+	alert:    "FoxMQHandshakesFail",
+	severity: inspect.Warning,
+	title:    "many connections end before MQTT begins",
+	remedy:   "check the certificate and --trusted-proxies; health checks and port scans count too",
 	find: func(l *check) {
 		l.reportGrowth("TLS", l.Doors.TLS.Failed, toleratedHandshakes, "TLS handshakes have failed")
-		l.reportGrowth("PROXY", l.Doors.Proxy.Refused, toleratedHandshakes, "connections were refused for their PROXY header")
+		l.reportGrowth("PROXY", l.Doors.Proxy.Refused, toleratedHandshakes,
+			"connections were refused for their PROXY header")
 		l.reportGrowth("WebSocket", l.Doors.Web.Refused, toleratedHandshakes, "connections did not become WebSockets")
 	},
 }, {
@@ -199,7 +231,8 @@ var clientKinds = []kind{{
 	title: "the node is being probed", remedy: "the log has the addresses",
 	find: func(l *check) {
 		l.reportGrowth("logins", l.Broker.BadLogins, 10, "logins had a wrong user or password")
-		l.reportGrowth("bans", l.Broker.BannedConnects+l.Broker.BannedConnections, 10, "banned clients tried to connect")
+		l.reportGrowth("bans", l.Broker.BannedConnects+l.Broker.BannedConnections,
+			10, "banned clients tried to connect")
 		l.reportGrowth("signatures", l.Node.BadSignatures, 0, "events and votes had bad signatures")
 	},
 }}
@@ -207,8 +240,16 @@ var clientKinds = []kind{{
 // lossMetrics are the metrics that are exported for each reason to drop a message. The label
 // "reason" has the reason's name.
 var lossMetrics = []metric{
-	{"Count", "lost_messages_total", "Acknowledged messages that were dropped. Most losses are counted on every node: take the maximum, not the sum."},
-	{"Last", "lost_message_timestamp_seconds", "When an acknowledged message was last dropped for this reason; 0 if none was."},
+	{
+		"Count",
+		"lost_messages_total",
+		"Acknowledged messages that were dropped. Most losses are counted on every node: take the maximum, not the sum.",
+	},
+	{
+		"Last",
+		"lost_message_timestamp_seconds",
+		"When an acknowledged message was last dropped for this reason; 0 if none was.",
+	},
 }
 
 // lossKinds returns a kind of problem for each reason to drop an acknowledged message. The kind's

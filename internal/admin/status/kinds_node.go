@@ -38,7 +38,8 @@ var diskKinds = []kind{{
 	title: "the disk is nearly full", remedy: "free some space: a node that cannot write takes no part in the cluster",
 	find: func(l *check) {
 		if l.Store != nil {
-			l.report(l.Store.DiskFree >= 0 && l.Store.DiskFree < lowDisk, "", "only %d MiB are free on the disk", l.Store.DiskFree>>20)
+			l.report(l.Store.DiskFree >= 0 && l.Store.DiskFree < lowDisk, "", "only %d MiB are free on the disk",
+				l.Store.DiskFree>>20)
 		}
 	},
 }, {
@@ -54,7 +55,8 @@ var diskKinds = []kind{{
 	title: "parts of the history are lost", remedy: "check the disk; foxmq history show says what is left",
 	find: func(l *check) {
 		l.report(l.History.Low, "space", "old history is deleted early because the disk is nearly full")
-		l.reportGrowth("segments", l.History.Lost, 0, "segments of the history were damaged, or the disk did not keep up with them")
+		l.reportGrowth("segments", l.History.Lost, 0,
+			"segments of the history were damaged, or the disk did not keep up with them")
 	},
 }}
 
@@ -87,11 +89,15 @@ var nodeKinds = []kind{{
 	find: func(l *check) {
 		reached, needed := l.Node.Connected+1, event.Members(l.Node.Members).Quorum()
 		l.report(l.Reason == reasonNoQuorum || l.Node.Withdrawn != "" && reached < needed && !l.Node.Quorum, "",
-			"the node reaches %d of %d members, itself included, and ordering needs %d, so publishes wait", reached, l.Node.Members, needed)
+			"the node reaches %d of %d members, itself included, and ordering needs %d, so publishes wait",
+			reached, l.Node.Members, needed)
 	},
 }, {
-	name: "withdrawn", alert: "FoxMQNodeWithdrawn", severity: inspect.Critical,
-	title: "the node serves no clients", remedy: "check its disk, processor and network; it admits clients again by itself",
+	name:     "withdrawn",
+	alert:    "FoxMQNodeWithdrawn",
+	severity: inspect.Critical,
+	title:    "the node serves no clients",
+	remedy:   "check its disk, processor and network; it admits clients again by itself",
 	find: func(l *check) {
 		l.report(l.Node.Withdrawn != "", "", "the node has closed its clients and admits none: %s", l.Node.Withdrawn)
 	},
@@ -105,7 +111,8 @@ var nodeKinds = []kind{{
 	name: "not_ready", alert: "FoxMQNotReady", severity: inspect.Critical, brief: true,
 	title: "the node is not ready", remedy: "if that lasts, see docs/troubleshooting.md",
 	find: func(l *check) {
-		told := l.Reason == reasonNoQuorum || l.Reason == reasonBehind || strings.HasPrefix(l.Reason, recovery.AllLost) ||
+		told := l.Reason == reasonNoQuorum || l.Reason == reasonBehind ||
+			strings.HasPrefix(l.Reason, recovery.AllLost) ||
 			l.Node.Disk != "" || l.Node.Withdrawn != ""
 		l.report(l.Reason != "" && !told, "", "the node is not ready: %s", l.Reason)
 	},
@@ -126,7 +133,8 @@ var nodeKinds = []kind{{
 	title: "publishers are slowed", remedy: "publish less, or find out what slows the cluster",
 	find: func(l *check) {
 		used := l.use(limitPending)
-		l.report(used >= nearLimit, "", "clients publish more than the cluster orders: --%s is %d %% used", limitPending, used)
+		l.report(used >= nearLimit, "", "clients publish more than the cluster orders: --%s is %d %% used",
+			limitPending, used)
 	},
 }, {
 	name: "clock_wrong", alert: "FoxMQClockWrong", severity: inspect.Warning,
@@ -142,6 +150,7 @@ var nodeKinds = []kind{{
 	name: "key_used_twice", alert: "FoxMQKeyUsedTwice", severity: inspect.Critical,
 	title: "the node's key is used twice", remedy: "stop the other process, then restart this node",
 	find: func(l *check) {
-		l.report(l.Node.Double > 0 || l.Gossip != nil && l.Gossip.Doubles > 0, "", "another process uses this node's key")
+		l.report(l.Node.Double > 0 || l.Gossip != nil && l.Gossip.Doubles > 0,
+			"", "another process uses this node's key")
 	},
 }}

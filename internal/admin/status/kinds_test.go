@@ -40,14 +40,17 @@ func healthy(now time.Time) *scene {
 	return &scene{now: now, count: count, Status: Status{
 		Ready: true, Gossip: &gossip.Stats{}, Peers: []gossip.PeerStatus{{Member: 1, Connected: true}},
 		Node: node.Status{
-			Members: 4, Connected: 3, Quorum: true, State: "active", Round: count, Index: count, PoolCount: 5, ClockAhead: new(time.Second),
+			Members: 4, Connected: 3, Quorum: true, State: "active", Round: count,
+			Index: count, PoolCount: 5, ClockAhead: new(time.Second),
 			Peers: []node.PeerStatus{{Member: 1, Connected: true, Deaths: 7}},
 		},
 		Store:   SummarizeStore(store.Stats{DiskFree: lowDisk, CheckpointTime: now}),
 		Sources: []sources.Status{{Name: "ldap"}},
 		Bridges: []bridge.Status{{Name: "lake", Owned: true, Running: true, Limit: 100, Bytes: 50, Lost: 9}},
 	}, queue: replica.QueueView{
-		Name: "jobs", QueueSettings: replica.QueueSettings{Messages: 100, Bytes: 1000}, Live: replica.LaneView{Waiting: 79, Bytes: 799},
+		Name:          "jobs",
+		QueueSettings: replica.QueueSettings{Messages: 100, Bytes: 1000},
+		Live:          replica.LaneView{Waiting: 79, Bytes: 799},
 	}}
 }
 
@@ -64,7 +67,9 @@ func faults() map[string]func(*scene) {
 		"processor_too_slow": func(s *scene) { s.shortage.processor = "the node uses 2.00 of 2 cores" },
 		"link_too_slow":      func(s *scene) { s.shortage.link = "the node sends 1.0 Mbit/s" },
 
-		"no_quorum":        func(s *scene) { s.Ready, s.Reason, s.Node.Quorum, s.Node.Connected = false, "no quorum", false, 1 },
+		"no_quorum": func(s *scene) {
+			s.Ready, s.Reason, s.Node.Quorum, s.Node.Connected = false, "no quorum", false, 1
+		},
 		"withdrawn":        func(s *scene) { s.Ready, s.Reason, s.Node.Withdrawn = false, "too slow", "too slow" },
 		"data_lost":        unready(recovery.AllLost + "; restore them"),
 		"not_ready":        unready("draining"),
@@ -76,11 +81,13 @@ func faults() map[string]func(*scene) {
 
 		"member_missing":      func(s *scene) { s.Peers[0].Connected = false },
 		"member_unresponsive": func(s *scene) { s.Node.Peers[0].Unresponsive = true },
-		"member_misbehaves":   func(s *scene) { s.Node.Peers[0].BadSignatures, s.Peers[0].KeptAway = s.count, time.Minute },
-		"member_throttled":    func(s *scene) { s.Peers[0].Crowdings = s.count },
-		"state_disputed":      func(s *scene) { s.Node.Disputes = s.count },
-		"declared_dead":       func(s *scene) { s.Node.Peers[0].Deaths = s.count },
-		"strangers":           func(s *scene) { s.Gossip.Strangers = s.count },
+		"member_misbehaves": func(s *scene) {
+			s.Node.Peers[0].BadSignatures, s.Peers[0].KeptAway = s.count, time.Minute
+		},
+		"member_throttled": func(s *scene) { s.Peers[0].Crowdings = s.count },
+		"state_disputed":   func(s *scene) { s.Node.Disputes = s.count },
+		"declared_dead":    func(s *scene) { s.Node.Peers[0].Deaths = s.count },
+		"strangers":        func(s *scene) { s.Gossip.Strangers = s.count },
 
 		"queue_refuses":            func(s *scene) { s.queue.Refusing, s.queue.Live.Waiting = true, 100 },
 		"queue_nearly_full":        func(s *scene) { s.queue.Live.Assigned = 1 },
@@ -169,7 +176,8 @@ func TestEveryKindIsFoundAndLogged(t *testing.T) {
 			t.Errorf("%s is over, but there is %+v", k.name, found)
 		}
 		lines := w.logs.FilterField(zap.String("kind", k.name)).All()
-		if len(lines) != 2 || lines[0].Message != "problem: "+k.title || lines[1].Message != "problem ended: "+k.title ||
+		if len(lines) != 2 || lines[0].Message != "problem: "+k.title ||
+			lines[1].Message != "problem ended: "+k.title ||
 			(lines[0].Level == zap.InfoLevel) != (k.severity == inspect.Info) {
 			t.Errorf("%s: the log has %+v", k.name, lines)
 		}
@@ -201,10 +209,12 @@ func TestWhatHappenedIsAProblemForTenMinutes(t *testing.T) {
 	at := w.now
 	once := func(s *scene) {
 		s.Broker.SlowReaders = 3
-		s.ledger.Add(loss.Drop{Reason: loss.QueueFull, Owner: loss.Owner{Kind: loss.Queue, Name: "jobs"}, Count: 40}, at)
+		s.ledger.Add(loss.Drop{Reason: loss.QueueFull, Owner: loss.Owner{Kind: loss.Queue, Name: "jobs"}, Count: 40},
+			at)
 	}
 	want := []string{
-		`queue "jobs" lost 40 messages (queue_full): a full queue dropped new messages`, "clients were closed because they did not read: 3 lately",
+		`queue "jobs" lost 40 messages (queue_full): a full queue dropped new messages`,
+		"clients were closed because they did not read: 3 lately",
 	}
 	for minute := 1; minute <= 12; minute++ {
 		got := texts(w.after(time.Minute, once).Problems)
@@ -242,7 +252,9 @@ func TestTheLogStaysQuiet(t *testing.T) {
 	for second := range seconds {
 		w.after(time.Second, func(s *scene) {
 			for client := range 20 {
-				s.ledger.Add(loss.Drop{Reason: loss.ClientSlow, Owner: loss.Owner{Name: fmt.Sprint(second, "-", client)}, Count: 1}, s.now)
+				s.ledger.Add(loss.Drop{
+					Reason: loss.ClientSlow, Owner: loss.Owner{Name: fmt.Sprint(second, "-", client)}, Count: 1,
+				}, s.now)
 			}
 		})
 	}
@@ -262,7 +274,9 @@ func TestAGrowingLossIsLoggedAgain(t *testing.T) {
 	w, counts := watch(), []string{}
 	for second := range uint64(200) {
 		w.after(time.Second, func(s *scene) {
-			s.ledger.Add(loss.Drop{Reason: loss.QueueFull, Owner: loss.Owner{Kind: loss.Queue, Name: "jobs"}, Count: min(1+second, 42)}, s.now)
+			s.ledger.Add(loss.Drop{
+				Reason: loss.QueueFull, Owner: loss.Owner{Kind: loss.Queue, Name: "jobs"}, Count: min(1+second, 42),
+			}, s.now)
 		})
 	}
 	for _, line := range w.logs.All() {
@@ -303,7 +317,8 @@ func TestManySubjectsAreCounted(t *testing.T) {
 			s.ledger.Add(loss.Drop{Reason: loss.ClientSlow, Owner: loss.Owner{Name: fmt.Sprint(i)}, Count: 2}, s.now)
 		}
 	}).Problems)
-	if len(found) != maxSubjects+1+loss.MaxOwners+1 || found[maxSubjects] != "no node runs a bridge: 980 more of this kind" ||
+	if len(found) != maxSubjects+1+loss.MaxOwners+1 ||
+		found[maxSubjects] != "no node runs a bridge: 980 more of this kind" ||
 		!strings.HasPrefix(found[len(found)-1], "others lost 1968 messages") {
 		t.Errorf("found %q", found)
 	}
@@ -314,8 +329,11 @@ func TestManyFullQueuesAreCountedWithoutATextEach(t *testing.T) {
 	s.queue.Live.Waiting, s.queue.Dead.Waiting = 100, 100
 	queues := slices.Repeat([]replica.QueueView{s.queue}, 10_000)
 	var found []inspect.Problem
-	allocations := testing.AllocsPerRun(1, func() { found = (&check{Status: &s.Status, queues: queues, now: s.now}).all() })
-	if !slices.Contains(texts(found), "a queue is full or nearly full: 9980 more of this kind") || int(allocations) > len(queues) {
+	allocations := testing.AllocsPerRun(1, func() {
+		found = (&check{Status: &s.Status, queues: queues, now: s.now}).all()
+	})
+	if !slices.Contains(texts(found), "a queue is full or nearly full: 9980 more of this kind") ||
+		int(allocations) > len(queues) {
 		t.Errorf("%v allocations for %q", allocations, texts(found))
 	}
 }

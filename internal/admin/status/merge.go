@@ -35,7 +35,8 @@ func Merge(nodes []*Status) []inspect.Problem {
 		}
 		for _, p := range reported[:min(len(reported), maxProblems)] {
 			// A faulty peer may send any text or severity.
-			p.Nodes, p.Kind, p.Subject, p.Text, p.Remedy = []int{s.Member}, printable(p.Kind), printable(p.Subject), printable(p.Text), printable(p.Remedy)
+			p.Nodes, p.Kind, p.Subject, p.Text, p.Remedy = []int{s.Member}, printable(p.Kind),
+				printable(p.Subject), printable(p.Text), printable(p.Remedy)
 			if !slices.Contains(severities, p.Severity) {
 				p.Severity = inspect.Warning
 			}
@@ -89,8 +90,10 @@ func ClusterProblems(self int, nodes inspect.Nodes, bridges func() bridge.Overvi
 	}
 	for _, silent := range nodes.Meta.Silent {
 		subject := member(silent.Node)
-		if !slices.ContainsFunc(own.Problems, func(p inspect.Problem) bool { return p.Kind == kindMissing && p.Subject == subject }) {
-			own.Problems = append(own.Problems, kinds[kindIndex(kindNoAnswer)].problem(self, subject, subject+" did not answer: "+silent.Reason))
+		if !slices.ContainsFunc(own.Problems,
+			func(p inspect.Problem) bool { return p.Kind == kindMissing && p.Subject == subject }) {
+			own.Problems = append(own.Problems,
+				kinds[kindIndex(kindNoAnswer)].problem(self, subject, subject+" did not answer: "+silent.Reason))
 		}
 	}
 	return Merge(append([]*Status{own}, all...))

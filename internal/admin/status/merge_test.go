@@ -27,12 +27,24 @@ func TestProblemsOfTheCluster(t *testing.T) {
 			reports(2, "queue_nearly_full", "history_incomplete", "member_missing"),
 			// These are of an earlier release.
 			{Node: 3, Reason: "behind", Rates: inspect.Rates{Dropped: 0.5}},
-			{Node: 4, Ready: true, Limits: []inspect.Limit{{Name: "max-connections", Used: 8, Max: 10}, {Name: "none", Used: 9, Cluster: true}}},
+			{
+				Node:  4,
+				Ready: true,
+				Limits: []inspect.Limit{
+					{Name: "max-connections", Used: 8, Max: 10},
+					{Name: "none", Used: 9, Cluster: true},
+				},
+			},
 			{Node: 5, Reason: "disk: no space left"},
 		},
-		Meta: inspect.Origin{Silent: []rpc.Silent{{Node: 1, Reason: "not connected"}, {Node: 6, Reason: "no answer within 3s"}}},
+		Meta: inspect.Origin{Silent: []rpc.Silent{
+			{Node: 1, Reason: "not connected"},
+			{Node: 6, Reason: "no answer within 3s"},
+		}},
 	}
-	bridges := bridge.Overview{Bridges: []bridge.Bridge{{Name: "lake", Owner: new(4), State: "failing", Problem: "refused"}}}
+	bridges := bridge.Overview{Bridges: []bridge.Bridge{{
+		Name: "lake", Owner: new(4), State: "failing", Problem: "refused",
+	}}}
 	var got []string
 	for _, p := range ClusterProblems(2, nodes, func() bridge.Overview { return bridges }) {
 		got = append(got, p.Reporters()+": "+p.Text)
@@ -61,7 +73,9 @@ func TestALyingNodeHidesNothing(t *testing.T) {
 	reworded.Text, reworded.Nodes = "all is well", nil
 	liar := Status{Member: 3, Problems: []inspect.Problem{softened, reworded}}
 	for i := range 2 * maxProblems {
-		liar.Problems = append(liar.Problems, inspect.Problem{Kind: fmt.Sprint(i), Severity: "odd", Text: strings.Repeat("\x1b", 1000)})
+		liar.Problems = append(liar.Problems, inspect.Problem{
+			Kind: fmt.Sprint(i), Severity: "odd", Text: strings.Repeat("\x1b", 1000),
+		})
 	}
 	all := Merge([]*Status{&honest, &liar})
 	if len(all) > maxProblems || !slices.Contains(texts(all), honest.Problems[0].Text) {

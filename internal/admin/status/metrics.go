@@ -49,7 +49,8 @@ func NewCollector(of func() Status) prometheus.Collector {
 	return &collector{
 		status: of,
 		build:  prometheus.NewDesc("foxmq_build_info", "Version of the program; always 1.", []string{"version"}, nil),
-		wrong:  prometheus.NewDesc("foxmq_problems", "Problems of this kind that the node reports; foxmq status describes them.", []string{"kind"}, nil),
+		wrong: prometheus.NewDesc("foxmq_problems",
+			"Problems of this kind that the node reports; foxmq status describes them.", []string{"kind"}, nil),
 		fields: columns(reflect.TypeFor[Status](), metrics),
 		peers:  columns(reflect.TypeFor[gossip.PeerStatus](), peerMetrics, "peer"),
 		seen:   columns(reflect.TypeFor[node.PeerStatus](), nodePeerMetrics, "peer"),

@@ -152,7 +152,8 @@ func TestMetricsShowTheirFields(t *testing.T) {
 	expect(s.Sources[0], sourceMetrics, `{source="http"}`)
 	expect(s.Bridges[0], bridgeMetrics, `{bridge="lake"}`)
 	expect(s.Losses[0], lossMetrics, `{reason="queue_full"}`)
-	fmt.Fprintln(&want, "# HELP foxmq_problems Problems of this kind that the node reports; foxmq status describes them.\n# TYPE foxmq_problems gauge")
+	fmt.Fprintln(&want,
+		"# HELP foxmq_problems Problems of this kind that the node reports; foxmq status describes them.\n# TYPE foxmq_problems gauge")
 	for _, k := range kinds {
 		if k.name != kindNoAnswer {
 			fmt.Fprintf(&want, "foxmq_problems{kind=%q} %d\n", k.name, map[string]int{kindMissing: 2}[k.name])

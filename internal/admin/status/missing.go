@@ -48,5 +48,6 @@ func missing(s node.Status, l *membership.List) string {
 	if s.Connected == 0 {
 		verb = "is"
 	}
-	return fmt.Sprintf("%d of %d nodes %s up, %d are needed; missing: %s", s.Connected+1, s.Members, verb, needed, strings.Join(absent, ", "))
+	return fmt.Sprintf("%d of %d nodes %s up, %d are needed; missing: %s",
+		s.Connected+1, s.Members, verb, needed, strings.Join(absent, ", "))
 }

@@ -48,7 +48,8 @@ func TestMonitoringFollowsTheTable(t *testing.T) {
 		t.Fatal("docs/reference/status.md has no table of alarms")
 	}
 	table, _, _ = strings.Cut(table, "\n\n")
-	rules := regexp.MustCompile(`(?s)expr:.*?labels:`).FindAllString(projectFile(t, "packaging/monitoring/alerts.yml"), -1)
+	rules := regexp.MustCompile(`(?s)expr:.*?labels:`).FindAllString(projectFile(t, "packaging/monitoring/alerts.yml"),
+		-1)
 	dashboard := projectFile(t, "packaging/monitoring/dashboard.json")
 	if !json.Valid([]byte(dashboard)) {
 		t.Error("the dashboard is not JSON")

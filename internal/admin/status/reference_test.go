@@ -25,8 +25,16 @@ func TestMetricsPage(t *testing.T) {
 		{"Each user source", "source", sourceMetrics},
 		{"Each bridge", "bridge", bridgeMetrics},
 		{"Dropped messages", "reason", lossMetrics},
-		{"Problems", "kind", []metric{{name: "problems", help: "Number of current [problems](problems.md) of this kind."}}},
-		{"Version", "version", []metric{{name: "build_info", help: "Always 1; the label has the version of the program."}}},
+		{
+			"Problems",
+			"kind",
+			[]metric{{name: "problems", help: "Number of current [problems](problems.md) of this kind."}},
+		},
+		{
+			"Version",
+			"version",
+			[]metric{{name: "build_info", help: "Always 1; the label has the version of the program."}},
+		},
 	} {
 		page += fmt.Sprintf("\n## %s\n\n| metric | type | meaning |\n|---|---|---|\n", section.title)
 		for _, m := range section.metrics {

@@ -126,16 +126,38 @@ const (
 func (s *Status) Reading(keepStream string, uptime time.Duration) inspect.Reading {
 	b := &s.Broker
 	n := inspect.Node{
-		Node: s.Member, Version: s.Version, Ready: s.Ready, Reason: s.Reason, Uptime: uptime.Milliseconds(), Index: s.Node.Index,
-		Round: s.Node.Round, Level: s.Node.Level.Level, Peers: s.Node.Connected, Connections: b.Clients,
-		Memory: s.Memory.Resident, DiskFree: s.Store.DiskFree, Limits: s.Limits, Problems: s.Problems, Load: s.Load,
-		History: &inspect.Stream{Keep: keepStream, Bytes: s.History.Bytes, First: s.History.First, Missing: s.History.Missing},
+		Node:        s.Member,
+		Version:     s.Version,
+		Ready:       s.Ready,
+		Reason:      s.Reason,
+		Uptime:      uptime.Milliseconds(),
+		Index:       s.Node.Index,
+		Round:       s.Node.Round,
+		Level:       s.Node.Level.Level,
+		Peers:       s.Node.Connected,
+		Connections: b.Clients,
+		Memory:      s.Memory.Resident,
+		DiskFree:    s.Store.DiskFree,
+		Limits:      s.Limits,
+		Problems:    s.Problems,
+		Load:        s.Load,
+		History: &inspect.Stream{
+			Keep:    keepStream,
+			Bytes:   s.History.Bytes,
+			First:   s.History.First,
+			Missing: s.History.Missing,
+		},
 	}
 	if n.Memory < 0 {
 		n.Memory = s.Memory.Heap
 	}
 	return inspect.Reading{
-		Node: n, Received: b.Received, Sent: b.Delivered, Dropped: b.QueueDropped, Order: s.Node.OrderLatency, Delivery: b.DeliveryLatency,
+		Node:     n,
+		Received: b.Received,
+		Sent:     b.Delivered,
+		Dropped:  b.QueueDropped,
+		Order:    s.Node.OrderLatency,
+		Delivery: b.DeliveryLatency,
 	}
 }
 
@@ -195,7 +217,12 @@ func (s *Status) member(number int) admin.Member {
 		return admin.Member{Node: number, Self: true, Connected: true, Speaks: s.Node.Level.Speaks}
 	}
 	link := container.Find(s.Peers, func(p gossip.PeerStatus) bool { return p.Member == number })
-	m := admin.Member{Node: number, Connected: link.Connected, Seconds: int64(link.For.Seconds()), RTT: milliseconds(link.RTT)}
+	m := admin.Member{
+		Node:      number,
+		Connected: link.Connected,
+		Seconds:   int64(link.For.Seconds()),
+		RTT:       milliseconds(link.RTT),
+	}
 	p := s.PeerView(number)
 	m.Lag = p.Lag
 	m.Speaks = p.Speaks

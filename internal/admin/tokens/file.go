@@ -87,7 +87,8 @@ func write(path string, entries map[string]entry) error {
 // List returns the names and roles of the tokens in a file, sorted by name.
 func List(path string) ([]Caller, error) {
 	entries, err := read(path)
-	return container.Map(slices.Sorted(maps.Keys(entries)), func(name string) Caller { return Caller{name, entries[name].Role} }), err
+	return container.Map(slices.Sorted(maps.Keys(entries)),
+		func(name string) Caller { return Caller{name, entries[name].Role} }), err
 }
 
 // Add generates a token, adds its hash to a file, and returns the token.

@@ -38,13 +38,16 @@ func TestOnlyTheNodesOwnTokenIsFound(t *testing.T) {
 
 func TestFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "tokens.toml")
-	os.WriteFile(path, []byte("\uFEFF[vera]\r\nrole = 'viewer'\r\nsha256 = '"+strings.ToUpper(hash("hers"))+"'\r\n"), 0o600)
+	os.WriteFile(path, []byte("\uFEFF[vera]\r\nrole = 'viewer'\r\nsha256 = '"+strings.ToUpper(hash("hers"))+"'\r\n"),
+		0o600)
 	his, err := Add(path, Caller{"jörg@example.org", Publisher})
 	s, openErr := Open("own", path, zap.NewNop())
 	if err != nil || openErr != nil {
 		t.Fatal(err, openErr)
 	}
-	for token, want := range map[string]Caller{"own": Owner, "hers": {"vera", Viewer}, his: {"jörg@example.org", Publisher}, "": {}, hash(his): {}} {
+	for token, want := range map[string]Caller{
+		"own": Owner, "hers": {"vera", Viewer}, his: {"jörg@example.org", Publisher}, "": {}, hash(his): {},
+	} {
 		if got, ok := s.Identify(token); got != want || ok != (want != Caller{}) {
 			t.Errorf("%q is held by %v", token, got)
 		}
@@ -54,7 +57,8 @@ func TestFile(t *testing.T) {
 			t.Errorf("%v is added", c)
 		}
 	}
-	_, err = parse("f", fmt.Appendf(nil, "[a]\nrole = 'king'\nsha256 = %[1]q\n[b]\nrole = 'viewer'\nsha256 = %[1]q\n[c]\nsha256 = 'SECRET'", hash("")))
+	_, err = parse("f", fmt.Appendf(nil,
+		"[a]\nrole = 'king'\nsha256 = %[1]q\n[b]\nrole = 'viewer'\nsha256 = %[1]q\n[c]\nsha256 = 'SECRET'", hash("")))
 	if !regexp.MustCompile(`^f:1.*king.*\nf:4.*same token.*\nf:7.*sha256[^S]*$`).MatchString(fmt.Sprint(err)) {
 		t.Error(err)
 	}

@@ -75,7 +75,9 @@ func roundUp(f float64) float64 {
 		return 1
 	}
 	power := math.Pow(10, math.Floor(math.Log10(f)))
-	return power * cmp.Or(container.Find([]float64{1, 1.5, 2, 2.5, 3, 4, 5, 6, 8}, func(m float64) bool { return f <= m*power }), 10)
+	return power * cmp.Or(
+		container.Find([]float64{1, 1.5, 2, 2.5, 3, 4, 5, 6, 8}, func(m float64) bool { return f <= m*power }), 10,
+	)
 }
 
 func (s *series) draw(top float64, format func(any) string) line {
@@ -114,7 +116,8 @@ func colour(member int) string { return fmt.Sprint("c", member) }
 var extraColours = sync.OnceValue(func() (css []byte) {
 	for n := chosenColours; n < memberColours; n++ {
 		hue, lightness := math.Mod(137.508*float64(n), 360), 44+6*(2*n%5)
-		css = fmt.Appendf(css, ".%s { --tone: light-dark(oklch(%d%% 0.13 %.1f), oklch(%d%% 0.11 %.1[3]f)); }\n", colour(n), lightness, hue, lightness+16)
+		css = fmt.Appendf(css, ".%s { --tone: light-dark(oklch(%d%% 0.13 %.1f), oklch(%d%% 0.11 %.1[3]f)); }\n",
+			colour(n), lightness, hue, lightness+16)
 	}
 	return css
 })

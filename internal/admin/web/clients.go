@@ -15,7 +15,8 @@ func list[Row any](v *visit, path string, filters ...string) (any, error) {
 	if v.pageNumber() > 1 {
 		v.Every = noRefresh // later pages cost more
 	}
-	return get[inspect.List[Row]](v, path, append(v.parameters(filters...), "page", v.pageNumber(), "limit", pageRows)...)
+	return get[inspect.List[Row]](v, path,
+		append(v.parameters(filters...), "page", v.pageNumber(), "limit", pageRows)...)
 }
 
 // paginate returns the current page of a list that the API returns whole.
@@ -28,7 +29,8 @@ func paginate[Row any](v *visit, all []Row, rows int) inspect.List[Row] {
 }
 
 func clients(v *visit) (any, error) {
-	return list[inspect.Client](v, "/v1/clients", "like_clientid", "like_username", "ip_address", "node", "conn_state", "sort", "order")
+	return list[inspect.Client](v, "/v1/clients", "like_clientid", "like_username",
+		"ip_address", "node", "conn_state", "sort", "order")
 }
 
 func subscriptions(v *visit) (any, error) {
@@ -45,12 +47,15 @@ func disconnect(v *visit) (next, outcome string, err error) {
 	if v.Query.Has("session") {
 		outcome = "Ended the session of " + short(id) + "."
 	}
-	return "/clients", outcome, v.call(http.MethodDelete, link("/v1/clients/"+segment(id), "session", v.Query.Has("session")), nil, nil)
+	return "/clients", outcome, v.call(http.MethodDelete,
+		link("/v1/clients/"+segment(id), "session", v.Query.Has("session")), nil, nil)
 }
 
 func bans(v *visit) (any, error) {
 	all, err := get[admin.BanList](v, "/v1/bans")
-	found := slices.DeleteFunc(all.Bans, func(b admin.Ban) bool { return !strings.Contains(b.Value, v.Query.Get("like")) })
+	found := slices.DeleteFunc(all.Bans, func(b admin.Ban) bool {
+		return !strings.Contains(b.Value, v.Query.Get("like"))
+	})
 	return paginate(v, found, pageRows), err
 }
 
@@ -60,6 +65,11 @@ func addBan(v *visit) (next, outcome string, err error) {
 		return "", "", err
 	}
 	form := v.r.PostForm
-	ban := admin.BanRequest{Kind: form.Get("kind"), Value: form.Get("value"), Seconds: uint32(seconds), Reason: form.Get("reason")}
+	ban := admin.BanRequest{
+		Kind:    form.Get("kind"),
+		Value:   form.Get("value"),
+		Seconds: uint32(seconds),
+		Reason:  form.Get("reason"),
+	}
 	return "/bans", "Banned " + short(ban.Value) + ".", v.call(http.MethodPost, "/v1/bans", ban, nil)
 }

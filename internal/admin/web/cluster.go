@@ -125,7 +125,8 @@ func (c *cluster) Fullest() (fullest []meter) {
 	}
 	slices.SortStableFunc(all, func(a, b meter) int { return cmp.Compare(b.Percent(), a.Percent()) })
 	for _, m := range all {
-		if len(fullest) < shown && !slices.ContainsFunc(fullest, func(other meter) bool { return other.Name == m.Name }) {
+		if len(fullest) < shown &&
+			!slices.ContainsFunc(fullest, func(other meter) bool { return other.Name == m.Name }) {
 			fullest = append(fullest, m)
 		}
 	}
@@ -143,5 +144,6 @@ func history(v *visit) (any, error) {
 
 func erase(v *visit) (next, outcome string, err error) {
 	place := v.r.PostForm.Get("place")
-	return "/history", "Erased the payload at " + short(place) + ".", v.call(http.MethodDelete, "/v1/stream/"+segment(place), nil, nil)
+	return "/history", "Erased the payload at " + short(place) + ".", v.call(http.MethodDelete,
+		"/v1/stream/"+segment(place), nil, nil)
 }

@@ -26,7 +26,11 @@ func publish(v *visit) (next, outcome string, err error) {
 	form := v.r.PostForm
 	var done admin.Published
 	err = v.call(http.MethodPost, "/v1/publish", admin.Publish{
-		Topic: form.Get("topic"), Payload: form.Get("payload"), Encoding: form.Get("encoding"), QoS: byte(qos), Retain: form.Has("retain"),
+		Topic:    form.Get("topic"),
+		Payload:  form.Get("payload"),
+		Encoding: form.Get("encoding"),
+		QoS:      byte(qos),
+		Retain:   form.Has("retain"),
 	}, &done)
 	return "/console", fmt.Sprintf("Ordered at index %s, %s.", count(done.Index), clock(done.Time)), err
 }
@@ -37,7 +41,9 @@ func (s *site) watch(v *visit) {
 	v.w.Header().Set("Content-Type", "text/event-stream")
 	v.w.Header().Set("X-Accel-Buffering", "no") // tells nginx not to buffer the events
 	f := &feed{site: s, visit: v}
-	v.api.ServeHTTP(f, request(v.r, http.MethodGet, link("/v1/messages", append(v.parameters("filter", "retained"), "rate", feedRate)...), nil))
+	v.api.ServeHTTP(f,
+		request(v.r, http.MethodGet,
+			link("/v1/messages", append(v.parameters("filter", "retained"), "rate", feedRate)...), nil))
 	if err := f.apiError(); err != nil {
 		f.send("refused", sentence(err.Error()))
 	}

@@ -98,10 +98,28 @@ func clock(t time.Time) string { return t.UTC().Format("15:04:05.000 UTC") }
 // formats are the functions that templates may call. None returns markup, so all their results
 // are escaped.
 var formats = template.FuncMap{
-	"count": count, "plural": plural, "compact": compact, "size": size, "span": span, "seconds": seconds, "when": when,
-	"clock": clock, "colour": colour, "short": short, "preview": preview, "dump": dump, "digest": digest,
-	"long": long, "millis": millis, "link": link, "lasted": lasted, "sentence": sentence, "tone": tone, "above": above, "room": room,
-	"list": func(items ...any) []any { return items },
+	"count":    count,
+	"plural":   plural,
+	"compact":  compact,
+	"size":     size,
+	"span":     span,
+	"seconds":  seconds,
+	"when":     when,
+	"clock":    clock,
+	"colour":   colour,
+	"short":    short,
+	"preview":  preview,
+	"dump":     dump,
+	"digest":   digest,
+	"long":     long,
+	"millis":   millis,
+	"link":     link,
+	"lasted":   lasted,
+	"sentence": sentence,
+	"tone":     tone,
+	"above":    above,
+	"room":     room,
+	"list":     func(items ...any) []any { return items },
 }
 
 // How many characters are shown of a text that comes from a client.
@@ -153,7 +171,8 @@ func payload(m *inspect.Message, inHex func([]byte) string) string {
 		raw, _ = base64.StdEncoding.DecodeString(m.Payload) // if a faulty peer sends bad base64, show the valid part
 	}
 	var shown string
-	if utf8.Valid(raw) && !bytes.ContainsFunc(raw, func(r rune) bool { return r < ' ' && !strings.ContainsRune(blanks, r) }) {
+	if utf8.Valid(raw) &&
+		!bytes.ContainsFunc(raw, func(r rune) bool { return r < ' ' && !strings.ContainsRune(blanks, r) }) {
 		shown = legible(string(raw), longText, blanks)
 	} else {
 		shown = inHex(raw[:min(len(raw), longText)])

@@ -15,9 +15,16 @@ func FuzzForms(f *testing.F) {
 	f.Add("name=<fuzz>&value=<fuzz>&pool=sessions&quota=<fuzz>&seconds=1")
 	f.Add("name=%zz")
 	routes := map[string]string{
-		"/console/publish": "/v1/publish", "/traces/start": "/v1/traces", "/history/erase": "/v1/stream/*",
-		"/bans/add": "/v1/bans", "/bans/lift": "/v1/bans/*/*", "/queues/set": "/v1/queues/*", "/quotas/set": "/v1/quotas",
-		"/timers/cancel": "/v1/timers/*", "/users/add": "/v1/users", "/users/remove": "/v1/users/*",
+		"/console/publish": "/v1/publish",
+		"/traces/start":    "/v1/traces",
+		"/history/erase":   "/v1/stream/*",
+		"/bans/add":        "/v1/bans",
+		"/bans/lift":       "/v1/bans/*/*",
+		"/queues/set":      "/v1/queues/*",
+		"/quotas/set":      "/v1/quotas",
+		"/timers/cancel":   "/v1/timers/*",
+		"/users/add":       "/v1/users",
+		"/users/remove":    "/v1/users/*",
 	}
 	api := &fakeAPI{}
 	h := New(api, &Sessions{})

@@ -30,7 +30,12 @@ func cookieName(r *http.Request) string {
 
 func setCookie(w http.ResponseWriter, r *http.Request, value string, seconds int) {
 	http.SetCookie(w, &http.Cookie{
-		Name: cookieName(r), Value: value, Path: "/", MaxAge: seconds, HttpOnly: true, SameSite: http.SameSiteStrictMode,
+		Name:     cookieName(r),
+		Value:    value,
+		Path:     "/",
+		MaxAge:   seconds,
+		HttpOnly: true,
+		SameSite: http.SameSiteStrictMode,
 		// A proxy in front of the node may terminate TLS.
 		Secure: r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https:"),
 	})
@@ -73,7 +78,11 @@ func nextPage(r *http.Request) string {
 }
 
 func showLogin(w http.ResponseWriter, r *http.Request, status int) {
-	render(w, status, "login", map[string]any{"Section": "Log in", "Next": nextPage(r), "Refused": status != http.StatusOK})
+	render(w, status, "login", map[string]any{
+		"Section": "Log in",
+		"Next":    nextPage(r),
+		"Refused": status != http.StatusOK,
+	})
 }
 
 func (s *site) logIn(w http.ResponseWriter, r *http.Request) {

@@ -57,7 +57,8 @@ func TestLifeOfASession(t *testing.T) {
 		api, sessions := &fakeAPI{}, &Sessions{}
 		h := New(api, sessions)
 		c, _ := logIn(h, "secret", "")
-		if !c.HttpOnly || !c.Secure || c.SameSite != http.SameSiteStrictMode || c.MaxAge != 8*3600 || strings.Contains(c.Value, "secret") {
+		if !c.HttpOnly || !c.Secure || c.SameSite != http.SameSiteStrictMode ||
+			c.MaxAge != 8*3600 || strings.Contains(c.Value, "secret") {
 			t.Errorf("cookie: %v", c)
 		}
 		time.Sleep(8*time.Hour - time.Second)
@@ -97,7 +98,11 @@ func TestSessionsAreBounded(t *testing.T) {
 func TestLoginLeadsToOwnPagesOnly(t *testing.T) {
 	h := New(&fakeAPI{}, &Sessions{})
 	for next, want := range map[string]string{
-		"/client?id=a%2Fb": "/client?id=a%2Fb", "//example.org": "/", `/\example.org`: "/", "https://example.org": "/", "/a/..//b": "/",
+		"/client?id=a%2Fb":    "/client?id=a%2Fb",
+		"//example.org":       "/",
+		`/\example.org`:       "/",
+		"https://example.org": "/",
+		"/a/..//b":            "/",
 	} {
 		if _, got := logIn(h, "secret", next); got != want {
 			t.Errorf("%q leads to %q, want %q", next, got, want)

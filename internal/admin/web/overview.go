@@ -82,7 +82,8 @@ type verdict struct{ Tone, Title, Detail string }
 func (c *cluster) verdict(problems []inspect.Problem) verdict {
 	const found = "The list below says what is wrong, and what to do."
 	switch {
-	case slices.ContainsFunc(problems, func(p inspect.Problem) bool { return p.Kind == "no_quorum" && slices.Contains(p.Nodes, c.Self.Node) }):
+	case slices.ContainsFunc(problems,
+		func(p inspect.Problem) bool { return p.Kind == "no_quorum" && slices.Contains(p.Nodes, c.Self.Node) }):
 		return verdict{"bad", "No quorum", "This node reaches too few members, so its clients’ publishes wait."}
 	case c.Ready == 0:
 		return verdict{"bad", "No node is ready", found}
@@ -93,5 +94,9 @@ func (c *cluster) verdict(problems []inspect.Problem) verdict {
 	case len(c.Nodes) == c.Quorum:
 		return verdict{"good", "All is well", "All nodes are ready, but ordering stops if any one of them fails."}
 	}
-	return verdict{"good", "All is well", fmt.Sprintf("All nodes are ready. Ordering survives the loss of %s.", plural(len(c.Nodes)-c.Quorum, "node"))}
+	return verdict{
+		"good",
+		"All is well",
+		fmt.Sprintf("All nodes are ready. Ordering survives the loss of %s.", plural(len(c.Nodes)-c.Quorum, "node")),
+	}
 }

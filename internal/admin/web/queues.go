@@ -14,8 +14,19 @@ import (
 // room returns the meter for the number or the size of the queue's messages, whichever is nearer to
 // its limit.
 func room(q admin.Queue) meter {
-	messages := meter{Limit: inspect.Limit{Name: "messages", Used: int64(q.Waiting + q.InFlight), Max: int64(q.MaxMessages), Cluster: true}}
-	bytes := meter{Limit: inspect.Limit{Name: "size", Used: int64(q.Bytes), Max: int64(q.MaxBytes), Bytes: true, Cluster: true}}
+	messages := meter{Limit: inspect.Limit{
+		Name:    "messages",
+		Used:    int64(q.Waiting + q.InFlight),
+		Max:     int64(q.MaxMessages),
+		Cluster: true,
+	}}
+	bytes := meter{Limit: inspect.Limit{
+		Name:    "size",
+		Used:    int64(q.Bytes),
+		Max:     int64(q.MaxBytes),
+		Bytes:   true,
+		Cluster: true,
+	}}
 	if bytes.Percent() > messages.Percent() {
 		return bytes
 	}
@@ -24,7 +35,9 @@ func room(q admin.Queue) meter {
 
 func queues(v *visit) (any, error) {
 	all, err := get[admin.QueueList](v, "/v1/queues")
-	found := slices.DeleteFunc(all.Queues, func(q admin.Queue) bool { return !strings.Contains(q.Name, v.Query.Get("like")) })
+	found := slices.DeleteFunc(all.Queues, func(q admin.Queue) bool {
+		return !strings.Contains(q.Name, v.Query.Get("like"))
+	})
 	return paginate(v, found, pageRows), err
 }
 
@@ -37,5 +50,6 @@ func setQueue(v *visit) (next, outcome string, err error) {
 	}
 	settings.MaxMessages = uint32(most)
 	name := form.Get("name")
-	return "/queues", "Saved the queue " + short(name) + ".", v.call(http.MethodPut, "/v1/queues/"+segment(name), settings, nil)
+	return "/queues", "Saved the queue " + short(name) + ".", v.call(http.MethodPut,
+		"/v1/queues/"+segment(name), settings, nil)
 }

@@ -35,11 +35,13 @@ func tree(v *visit, prefix string) (top *level, err error) {
 	cursor := v.Query.Get("from")
 	for range treeLevels {
 		top = &level{Prefix: prefix, Open: top}
-		top.Scroll, err = get[inspect.Scroll[inspect.Branch]](v, "/v1/topics", "prefix", prefix, "cursor", cursor, "limit", pageRows, "payload_limit", 0)
+		top.Scroll, err = get[inspect.Scroll[inspect.Branch]](v, "/v1/topics", "prefix", prefix,
+			"cursor", cursor, "limit", pageRows, "payload_limit", 0)
 		if top.Open != nil {
 			// The expanded branch may be missing from this page of the list.
 			open := strings.TrimSuffix(top.Open.Prefix, "/")
-			if top.Meta.HasNext && !slices.ContainsFunc(top.Data, func(b inspect.Branch) bool { return b.Topic == open }) {
+			if top.Meta.HasNext &&
+				!slices.ContainsFunc(top.Data, func(b inspect.Branch) bool { return b.Topic == open }) {
 				top.Data = append(top.Data, inspect.Branch{Name: open[len(prefix):], Topic: open})
 			}
 		}

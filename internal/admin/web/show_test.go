@@ -80,7 +80,8 @@ func TestVerdict(t *testing.T) {
 
 func TestAnUnresponsiveMemberIsNotCalledWell(t *testing.T) {
 	h := New(&fakeAPI{serve: func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(w, `{"members": [{"node": 3, "connected": true, "unresponsive": true}], "data": [{"node": 3, "ready": true}]}`)
+		fmt.Fprint(w,
+			`{"members": [{"node": 3, "connected": true, "unresponsive": true}], "data": [{"node": 3, "ready": true}]}`)
 	}}, &Sessions{})
 	cookie, _ := logIn(h, "token", "/")
 	for _, path := range []string{"/members", "/nodes"} {
@@ -93,12 +94,18 @@ func TestAnUnresponsiveMemberIsNotCalledWell(t *testing.T) {
 
 func TestAChangeOfMembersIsShown(t *testing.T) {
 	list := admin.MemberList{Quorum: 3, List: membership.Status{
-		Number: 7, NotSwitched: []int{5}, Proposals: []membership.Proposal{{Members: []int{0, 2}, Approved: []int{0, 3}, CatchingUp: []int{2}}},
+		Number:      7,
+		NotSwitched: []int{5},
+		Proposals:   []membership.Proposal{{Members: []int{0, 2}, Approved: []int{0, 3}, CatchingUp: []int{2}}},
 	}}
-	h := New(&fakeAPI{serve: func(w http.ResponseWriter, _ *http.Request) { json.NewEncoder(w).Encode(list) }}, &Sessions{})
+	h := New(&fakeAPI{serve: func(w http.ResponseWriter, _ *http.Request) { json.NewEncoder(w).Encode(list) }},
+		&Sessions{})
 	cookie, _ := logIn(h, "token", "/")
 	page := send(h, cookie, http.MethodGet, "/members").Body.String()
-	for _, text := range []string{"as list 7", "this list yet: 5.", "has members 0, 2.", "Approved by 0, 3; 3 approvals are needed.", "catching up: 2."} {
+	for _, text := range []string{
+		"as list 7", "this list yet: 5.", "has members 0, 2.",
+		"Approved by 0, 3; 3 approvals are needed.", "catching up: 2.",
+	} {
 		if !strings.Contains(page, text) {
 			t.Errorf("the page does not say %q", text)
 		}

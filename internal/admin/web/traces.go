@@ -38,7 +38,12 @@ func startTrace(v *visit) (next, outcome string, err error) {
 		return "", "", err
 	}
 	form := v.r.PostForm
-	spec := trace.Spec{Name: form.Get("name"), Type: form.Get("type"), Seconds: int(seconds), PayloadEncode: form.Get("payloads")}
+	spec := trace.Spec{
+		Name:          form.Get("name"),
+		Type:          form.Get("type"),
+		Seconds:       int(seconds),
+		PayloadEncode: form.Get("payloads"),
+	}
 	switch value := form.Get("value"); spec.Type {
 	case "clientid":
 		spec.ClientID = value
@@ -53,7 +58,8 @@ func startTrace(v *visit) (next, outcome string, err error) {
 }
 
 func stopTrace(v *visit) (next, outcome string, err error) {
-	return link("/trace", v.parameters("name")...), "Stopped the trace.", v.call(http.MethodPut, v.path("/v1/traces/$name/stop"), nil, nil)
+	return link("/trace", v.parameters("name")...), "Stopped the trace.", v.call(http.MethodPut,
+		v.path("/v1/traces/$name/stop"), nil, nil)
 }
 
 // waterfall shows the steps of a message on one time axis, grouped by node.

@@ -82,7 +82,10 @@ func accountRows(accounts []admin.Account, pools []admin.Pool) []account {
 				most = p.Size
 			}
 			if held := a.Held[p.Name]; held > 0 || limited {
-				a.Pools = append(a.Pools, holding{meter{Limit: inspect.Limit{Name: p.Name, Used: held, Max: most, Bytes: p.Bytes, Cluster: true}}, limited})
+				a.Pools = append(a.Pools, holding{
+					meter{Limit: inspect.Limit{Name: p.Name, Used: held, Max: most, Bytes: p.Bytes, Cluster: true}},
+					limited,
+				})
 			}
 		}
 	}

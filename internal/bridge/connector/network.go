@@ -52,7 +52,8 @@ func (n *Network) Encrypts(choice *bool, servers ...string) bool {
 func (n *Network) CheckTLS(encrypted bool) error {
 	return cmp.Or(
 		Want((n.CertFile == "") == (n.KeyFile == ""), "cert-file: set both cert-file and key-file, or neither"),
-		Want(encrypted || !n.namesTLS(), "ca-file, cert-file, server-name: the connection has no TLS; turn it on or remove them"),
+		Want(encrypted || !n.namesTLS(),
+			"ca-file, cert-file, server-name: the connection has no TLS; turn it on or remove them"),
 		checkFile("ca-file", n.CAFile), checkFile("cert-file", n.CertFile), checkFile("key-file", n.KeyFile),
 	)
 }
@@ -111,7 +112,9 @@ func Address(server, defaultPort string) string {
 
 // Dialer returns a function that opens connections which check the lease (see Guard). They use TLS
 // unless encryption is nil.
-func (n *Network) Dialer(lease Lease, encryption *tls.Config) func(ctx context.Context, network, addr string) (net.Conn, error) {
+func (n *Network) Dialer(
+	lease Lease, encryption *tls.Config,
+) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	how := "connect"
 	if encryption != nil {
 		how = "connect with TLS"

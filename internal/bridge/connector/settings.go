@@ -47,13 +47,15 @@ func (s *Secret) Check(key string) error {
 	}
 	return cmp.Or(
 		Want((s.File == "") != (s.Variable == ""), `%s: want { file = "NAME" } or { variable = "BRIDGE_NAME" }`, key),
-		Want(s.Variable == "" || strings.HasPrefix(s.Variable, "BRIDGE_"), "%s: the variable's name must begin with BRIDGE_", key),
+		Want(s.Variable == "" || strings.HasPrefix(s.Variable, "BRIDGE_"),
+			"%s: the variable's name must begin with BRIDGE_", key),
 		checkFile(key, s.File),
 	)
 }
 
 func checkFile(key, name string) error {
-	return Want(name == "" || filepath.IsLocal(name), `%s: want the name of a file in the node's directory "secrets"`, key)
+	return Want(name == "" || filepath.IsLocal(name), `%s: want the name of a file in the node's directory "secrets"`,
+		key)
 }
 
 // Read returns the secret without its line end, or "" if s is nil. Errors begin with the

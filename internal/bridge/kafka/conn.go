@@ -116,10 +116,12 @@ func (c *conn) watch(lease connector.Lease) connector.Lease {
 func (c *conn) open(ctx context.Context) (_ connector.Conn, err error) {
 	s, b := c.settings, c.bridge
 	options := append(slices.Clone(c.options),
-		kgo.ProducerBatchCompression(codecs[s.Compression]()), kgo.ProducerBatchMaxBytes(s.maxBytes()), kgo.AllowAutoTopicCreation(),
+		kgo.ProducerBatchCompression(codecs[s.Compression]()),
+		kgo.ProducerBatchMaxBytes(s.maxBytes()), kgo.AllowAutoTopicCreation(),
 		// Buffer the whole batch before sending any of it, so that a failed record also stops all
 		// later records of its partition.
-		kgo.ManualFlushing(), kgo.MaxBufferedRecords(math.MaxInt32), kgo.WithLogger(&c.failure), kgo.WithHooks(&c.failure),
+		kgo.ManualFlushing(), kgo.MaxBufferedRecords(math.MaxInt32),
+		kgo.WithLogger(&c.failure), kgo.WithHooks(&c.failure),
 	)
 	if b.Out && s.transactional() {
 		c.id = cmp.Or(s.TransactionalID, b.ID())

@@ -89,7 +89,13 @@ func (c *conn) storePositions(ctx context.Context, positions map[string]string) 
 		return err
 	}
 	c.serial++
-	commit := &kmsg.TxnOffsetCommitRequest{TransactionalID: c.id, Group: c.id, ProducerID: producer, ProducerEpoch: epoch, Generation: -1}
+	commit := &kmsg.TxnOffsetCommitRequest{
+		TransactionalID: c.id,
+		Group:           c.id,
+		ProducerID:      producer,
+		ProducerEpoch:   epoch,
+		Generation:      -1,
+	}
 	for topic, position := range positions {
 		offset := []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: c.serial, LeaderEpoch: -1, Metadata: &position}}
 		commit.Topics = append(commit.Topics, kmsg.TxnOffsetCommitRequestTopic{Topic: topic, Partitions: offset})

@@ -50,7 +50,8 @@ func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
 		return err
 	}
 	reader, err := kgo.NewClient(append(c.options,
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxBytes(fetchBytes), kgo.FetchMaxWait(500*time.Millisecond),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxBytes(fetchBytes),
+		kgo.FetchMaxWait(500*time.Millisecond),
 		// Else their offsets would look like lost records.
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.KeepControlRecords(),
 	)...)
@@ -207,7 +208,11 @@ func (c *consumer) advance(t *topic, k *kgo.Record, start int64) bool {
 func (c *consumer) incoming(t *topic, k *kgo.Record) connector.Incoming {
 	m := connector.Incoming{
 		Message: connector.Message{Topic: k.Topic, Payload: k.Value, QoS: c.bridge.In[t.from].QoS},
-		From:    t.from, Name: k.Topic, Key: connector.Text(string(k.Key)), Source: t.sources[k.Partition], Offset: connector.Offset{uint64(k.Offset)},
+		From:    t.from,
+		Name:    k.Topic,
+		Key:     connector.Text(string(k.Key)),
+		Source:  t.sources[k.Partition],
+		Offset:  connector.Offset{uint64(k.Offset)},
 	}
 	m.SetHeaders(func(yield func(name, value string) bool) {
 		for _, h := range k.Headers {

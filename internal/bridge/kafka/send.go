@@ -92,14 +92,16 @@ func (c *conn) check(k *kgo.Record) error {
 func rejected(err error) bool {
 	code, _ := errors.AsType[*kerr.Error](err)
 	return slices.Contains([]*kerr.Error{
-		kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidRecord, kerr.InvalidTimestamp, kerr.InvalidTopicException,
+		kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidRecord,
+		kerr.InvalidTimestamp, kerr.InvalidTopicException,
 	}, code)
 }
 
 // refusesCompression reports whether Kafka objects to the codec. Azure Event Hubs answers with the
 // first of the error codes below.
 func (c *conn) refusesCompression(err error) bool {
-	return c.settings.Compression != "none" && (errors.Is(err, kerr.UnsupportedForMessageFormat) || errors.Is(err, kerr.UnsupportedCompressionType))
+	return c.settings.Compression != "none" &&
+		(errors.Is(err, kerr.UnsupportedForMessageFormat) || errors.Is(err, kerr.UnsupportedCompressionType))
 }
 
 // sendTransaction commits the batch with its position, or finds the records that Kafka rejects.

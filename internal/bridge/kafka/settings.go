@@ -41,11 +41,15 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 		traits.Exclusive = fmt.Sprintf("transactional-id: %q", s.TransactionalID)
 	}
 	return traits, cmp.Or(
-		connector.Want(len(s.Brokers) > 0 && !slices.ContainsFunc(s.Brokers, invalid), `brokers: want a list such as ["HOST:9092"]`),
-		connector.Want(slices.Contains([]string{"", "plain", "scram-sha-256", "scram-sha-512"}, strings.ToLower(s.SASL)),
+		connector.Want(len(s.Brokers) > 0 && !slices.ContainsFunc(s.Brokers, invalid),
+			`brokers: want a list such as ["HOST:9092"]`),
+		connector.Want(slices.Contains(
+			[]string{"", "plain", "scram-sha-256", "scram-sha-512"}, strings.ToLower(s.SASL),
+		),
 			"sasl: want plain, scram-sha-256 or scram-sha-512"),
 		connector.Want(s.SASL == "" || s.Username != "", "sasl: needs username and password"),
-		connector.Want((s.Username == "") == (s.Password == nil), "username: set both username and password, or neither"),
+		connector.Want((s.Username == "") == (s.Password == nil),
+			"username: set both username and password, or neither"),
 		connector.Want(slices.Contains([]string{"", "payload", "json"}, s.Format), "format: want payload or json"),
 		connector.Want(slices.Contains([]string{"", "none", "snappy", "gzip", "lz4", "zstd"}, s.Compression),
 			"compression: want none, snappy, gzip, lz4 or zstd"),

@@ -32,7 +32,9 @@ type conn struct {
 	arrived, acknowledged atomic.Uint64 // numbers of messages received from the broker, and acknowledged to it
 }
 
-func open(ctx context.Context, s *Settings, b connector.Bridge, socket net.Conn, o client.Options) (connector.Conn, error) {
+func open(
+	ctx context.Context, s *Settings, b connector.Bridge, socket net.Conn, o client.Options,
+) (connector.Conn, error) {
 	life, stop := context.WithCancel(context.Background())
 	c := &conn{settings: s, bridge: b, queue: connector.NewQueue[delivery](), stop: stop}
 	o.OnMessage = func(p *mqtt.Publish) { c.arrive(life, p) }

@@ -90,11 +90,14 @@ func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
 // take passes a batch to the inbox, and then acknowledges it. It leaves out duplicates and messages
 // that have been in this cluster before. If `mirrors` is set, the inbox gets the broker's stored
 // retained messages even if they have been here, to compare them with ours.
-func (c *conn) take(ctx context.Context, inbox connector.Inbox, mirrors bool, seen deduplicator, batch []delivery) error {
+func (c *conn) take(
+	ctx context.Context, inbox connector.Inbox, mirrors bool, seen deduplicator, batch []delivery,
+) error {
 	var messages []connector.Incoming
 	cluster := c.cluster()
 	for _, d := range batch {
-		if (d.From >= 0 || d.Invalid != nil) && (mirrors && d.Stored || !connector.Passed(d.Properties, c.bridge.Cluster)) && seen.admit(&d) {
+		if (d.From >= 0 || d.Invalid != nil) &&
+			(mirrors && d.Stored || !connector.Passed(d.Properties, c.bridge.Cluster)) && seen.admit(&d) {
 			d.Cluster = cluster
 			messages = append(messages, d.Incoming)
 		}

@@ -118,7 +118,9 @@ func (c *conn) probe(ctx context.Context, names []string) (asked []string, _ err
 		err = c.catchUp(ctx)
 	}
 	if err == nil {
-		err = c.request(ctx, probes, func(ctx context.Context, from connector.From) error { return c.client.Unsubscribe(ctx, from.Name) })
+		err = c.request(ctx, probes, func(ctx context.Context, from connector.From) error {
+			return c.client.Unsubscribe(ctx, from.Name)
+		})
 	}
 	if err != nil {
 		return nil, err
@@ -127,7 +129,9 @@ func (c *conn) probe(ctx context.Context, names []string) (asked []string, _ err
 }
 
 // request calls send for each filter, and ignores refusals.
-func (c *conn) request(ctx context.Context, filters []connector.From, send func(context.Context, connector.From) error) error {
+func (c *conn) request(
+	ctx context.Context, filters []connector.From, send func(context.Context, connector.From) error,
+) error {
 	ctx, cancel := c.settings.withTimeout(ctx)
 	defer cancel()
 	for _, from := range filters {

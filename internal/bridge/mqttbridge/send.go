@@ -21,7 +21,8 @@ import (
 func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector.RecordID) ([]error, error) {
 	outcomes, window := connector.Unsent(len(records)), c.settings.window()
 	failed := func(i int) bool { return !connector.Finished(outcomes[i]) }
-	for groups, began := connector.ByKey(records), time.Now(); len(groups) > 0 && time.Since(began) < connector.SendSlice; {
+	for groups, began := connector.ByKey(records), time.Now(); len(groups) > 0 &&
+		time.Since(began) < connector.SendSlice; {
 		var round []int
 		for _, group := range groups {
 			round = append(round, group[:min(window, len(group))]...)
@@ -88,7 +89,12 @@ func (c *conn) publish(ctx context.Context, records []connector.Record, round []
 // such an ID as a duplicate.
 func (c *conn) packet(r *connector.Record) *mqtt.Publish {
 	broker := c.client.Connack()
-	p := &mqtt.Publish{Topic: r.Target, Payload: r.Payload, QoS: min(r.QoS, 1), Retain: r.Retain && !broker.RetainUnavailable}
+	p := &mqtt.Publish{
+		Topic:   r.Target,
+		Payload: r.Payload,
+		QoS:     min(r.QoS, 1),
+		Retain:  r.Retain && !broker.RetainUnavailable,
+	}
 	if broker.HasMaximumQoS {
 		p.QoS = min(p.QoS, broker.MaximumQoS)
 	}
@@ -106,7 +112,9 @@ var (
 	// final lists the PUBACK reason codes after which retrying the message is pointless.
 	final = []mqtt.ReasonCode{mqtt.NotAuthorized, mqtt.TopicNameInvalid, mqtt.PacketTooLarge, mqtt.PayloadFormatInvalid}
 	// fatal lists the DISCONNECT reason codes which show that a sent message caused the disconnect.
-	fatal = []mqtt.ReasonCode{mqtt.MalformedPacket, mqtt.ProtocolError, mqtt.TopicNameInvalid, mqtt.PacketTooLarge, mqtt.PayloadFormatInvalid}
+	fatal = []mqtt.ReasonCode{
+		mqtt.MalformedPacket, mqtt.ProtocolError, mqtt.TopicNameInvalid, mqtt.PacketTooLarge, mqtt.PayloadFormatInvalid,
+	}
 )
 
 // refusalOf returns a *connector.Refusal if the broker has answered with one of the codes or

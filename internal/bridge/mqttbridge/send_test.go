@@ -24,14 +24,18 @@ func TestWhichImplementationSpecificErrorsAreFinal(t *testing.T) {
 		near, far := net.Pipe()
 		go func() {
 			_, _ = far.Read(make([]byte, 1024))
-			_, _ = far.Write((&mqtt.Connack{UserProperties: mqtt.UserProperties(nil).Add(test.property, "7")}).Append(nil, mqtt.V5))
+			_, _ = far.Write(
+				(&mqtt.Connack{UserProperties: mqtt.UserProperties(nil).Add(test.property, "7")}).Append(nil, mqtt.V5),
+			)
 			_, _ = io.Copy(io.Discard, far)
 		}()
 		remote, err := client.Connect(t.Context(), near, client.Options{Version: mqtt.V5})
 		if err != nil {
 			t.Fatal(err)
 		}
-		refused := &client.RefusedError{Packet: test.packet, Code: mqtt.ImplementationSpecificError, Reason: test.reason}
+		refused := &client.RefusedError{
+			Packet: test.packet, Code: mqtt.ImplementationSpecificError, Reason: test.reason,
+		}
 		if got := (&conn{client: remote}).refusalOf(refused, final); (got != nil) != test.want {
 			t.Errorf("%+v: got %v", test, got)
 		}

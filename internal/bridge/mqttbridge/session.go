@@ -115,7 +115,9 @@ func (c *conn) subscribe(ctx context.Context, again bool) error {
 			}
 		}
 	}
-	s.Filters = slices.DeleteFunc(s.Filters, func(old connector.From) bool { return s.Unsure || !slices.Contains(c.bridge.In, old) })
+	s.Filters = slices.DeleteFunc(s.Filters, func(old connector.From) bool {
+		return s.Unsure || !slices.Contains(c.bridge.In, old)
+	})
 	s.Failed = without(s.Failed, without(s.Failed, c.bridge.In))
 	missing := without(without(c.bridge.In, s.Filters), s.Failed)
 	if again {
@@ -150,7 +152,12 @@ func (c *conn) add(ctx context.Context, from connector.From) error {
 	s := &c.session
 	v5 := c.settings.v5()
 	it := []connector.From{from}
-	err := c.client.SubscribeWith(ctx, mqtt.Subscription{Filter: from.Name, QoS: from.QoS, NoLocal: v5 && group == "", RetainAsPublished: v5})
+	err := c.client.SubscribeWith(ctx, mqtt.Subscription{
+		Filter:            from.Name,
+		QoS:               from.QoS,
+		NoLocal:           v5 && group == "",
+		RetainAsPublished: v5,
+	})
 	_, refused := errors.AsType[*client.RefusedError](err)
 	if err != nil && !refused {
 		err = cmp.Or(c.lost(), context.Cause(ctx), err)

@@ -69,7 +69,9 @@ func (c *channels) subscribeAllowed(ctx context.Context) (added bool, _ error) {
 	return true, c.subscription.PSubscribe(ctx, allowed...)
 }
 
-func (c *channels) Send(ctx context.Context, records []connector.Record, _ connector.RecordID) (outcomes []error, err error) {
+func (c *channels) Send(
+	ctx context.Context, records []connector.Record, _ connector.RecordID,
+) (outcomes []error, err error) {
 	defer c.closeOnCancel(ctx)()
 	pipe := c.client.Pipeline()
 	for i := range records {
@@ -113,7 +115,11 @@ func (c *channels) Receive(ctx context.Context, inbox connector.Inbox) error {
 		var messages []connector.Incoming
 		for _, m := range batch {
 			if from := slices.Index(c.patterns, m.Pattern); from >= 0 {
-				message := connector.Message{Topic: connector.Text(m.Channel), Payload: []byte(m.Payload), QoS: c.bridge.In[from].QoS}
+				message := connector.Message{
+					Topic:   connector.Text(m.Channel),
+					Payload: []byte(m.Payload),
+					QoS:     c.bridge.In[from].QoS,
+				}
 				messages = append(messages, connector.Incoming{Message: message, From: from, Name: message.Topic})
 			}
 		}

@@ -42,10 +42,20 @@ func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
 	}
 	return func(ctx context.Context, lease connector.Lease) (connector.Conn, error) {
 		c := &conn{settings: s, bridge: b, client: redis.NewClient(&redis.Options{
-			Addr: s.address(), Username: s.Username, Password: password, DB: s.Database, Dialer: s.Dialer(lease, encryption),
-			DialTimeout: s.AnswerTimeout(), WriteTimeout: s.AnswerTimeout(), ReadTimeout: s.AnswerTimeout() + blockTime, PoolSize: 4,
-			DialerRetries: 1, MaxRetries: -1, // a write whose answer was lost must not be repeated blindly
-			Protocol: 2, DisableIdentity: true, MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
+			Addr:                     s.address(),
+			Username:                 s.Username,
+			Password:                 password,
+			DB:                       s.Database,
+			Dialer:                   s.Dialer(lease, encryption),
+			DialTimeout:              s.AnswerTimeout(),
+			WriteTimeout:             s.AnswerTimeout(),
+			ReadTimeout:              s.AnswerTimeout() + blockTime,
+			PoolSize:                 4,
+			DialerRetries:            1,
+			MaxRetries:               -1, // a write whose answer was lost must not be repeated blindly
+			Protocol:                 2,
+			DisableIdentity:          true,
+			MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 		})}
 		return c.open(ctx)
 	}, nil
@@ -91,7 +101,9 @@ func (c *conn) subscribe(ctx context.Context, s *redis.PubSub) error {
 
 // listen calls take with batches of the subscription's messages, until something fails. Meanwhile
 // it runs `beside`, unless that is nil.
-func (c *conn) listen(ctx context.Context, beside func(context.Context) error, take func([]*redis.Message) error) error {
+func (c *conn) listen(
+	ctx context.Context, beside func(context.Context) error, take func([]*redis.Message) error,
+) error {
 	group, ctx := errgroup.WithContext(ctx)
 	defer c.closeOnCancel(ctx)()
 	queue := connector.NewQueue[*redis.Message]()
@@ -135,7 +147,8 @@ func whyAborted(queued []redis.Cmder, err error) error {
 // outcome turns a Redis error about one key or channel (wrong type, no access) into a
 // connector.Refusal. Other errors stay as they are.
 func outcome(err error) error {
-	if redis.HasErrorPrefix(err, "WRONGTYPE") || redis.HasErrorPrefix(err, "NOPERM") && strings.Contains(err.Error(), "to access") {
+	if redis.HasErrorPrefix(err, "WRONGTYPE") ||
+		redis.HasErrorPrefix(err, "NOPERM") && strings.Contains(err.Error(), "to access") {
 		return &connector.Refusal{Reason: err.Error()}
 	}
 	return err

@@ -34,7 +34,12 @@ func (c *streams) Receive(ctx context.Context, inbox connector.Inbox) error {
 	}
 	all := make([]*streamCursor, len(c.bridge.In))
 	for i, from := range c.bridge.In {
-		s := &streamCursor{from: i, name: from.Name, source: fmt.Sprintf("%d/%s", c.settings.Database, from.Name), count: -1}
+		s := &streamCursor{
+			from:   i,
+			name:   from.Name,
+			source: fmt.Sprintf("%d/%s", c.settings.Database, from.Name),
+			count:  -1,
+		}
 		s.last, s.begun = offsets[s.source]
 		if !s.begun && c.settings.Since.UnixMilli() > 0 {
 			s.last = connector.Offset{uint64(c.settings.Since.UnixMilli() - 1), math.MaxUint64}
@@ -118,7 +123,13 @@ func (c *streams) read(ctx context.Context, streams []*streamCursor, inbox conne
 				if err != nil {
 					return fmt.Errorf("stream %s: %.60q is not the ID of an entry", name, id)
 				}
-				m := connector.Incoming{Message: message(c.bridge.In[s.from], fields), From: s.from, Name: name, Source: s.source, Offset: read[i]}
+				m := connector.Incoming{
+					Message: message(c.bridge.In[s.from], fields),
+					From:    s.from,
+					Name:    name,
+					Source:  s.source,
+					Offset:  read[i],
+				}
 				if !connector.Passed(m.Properties, c.bridge.Cluster) {
 					messages = append(messages, m)
 				}

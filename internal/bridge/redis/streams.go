@@ -111,7 +111,13 @@ func (c *streams) check(ctx context.Context, tx *redis.Tx, records []connector.R
 	return nil
 }
 
-func (c *streams) commit(ctx context.Context, tx *redis.Tx, records []connector.Record, outcomes []error, through connector.RecordID) error {
+func (c *streams) commit(
+	ctx context.Context,
+	tx *redis.Tx,
+	records []connector.Record,
+	outcomes []error,
+	through connector.RecordID,
+) error {
 	pipe := tx.TxPipeline()
 	for i := range records {
 		r := &records[i]

@@ -17,7 +17,8 @@ func (p *Plan) checkLoops(before []*Plan) (err error) {
 	for _, other := range before {
 		if p.Traits.Unmarked != "" && p.Traits.Unmarked == other.Traits.Unmarked {
 			err = cmp.Or(err, p.checkReturn(other), other.checkReturn(p))
-		} else if p.MQTT != nil && p.Traits.Unmarked+other.Traits.Unmarked != "" && slices.Equal(p.Traits.Servers, other.Traits.Servers) {
+		} else if p.MQTT != nil && p.Traits.Unmarked+other.Traits.Unmarked != "" &&
+			slices.Equal(p.Traits.Servers, other.Traits.Servers) {
 			err = cmp.Or(err, p.checkCircle(other), other.checkCircle(p))
 		}
 	}
@@ -28,7 +29,9 @@ func (p *Plan) checkLoops(before []*Plan) (err error) {
 // topic that p would send again.
 func (p *Plan) checkCircle(back *Plan) error {
 	again := slices.DeleteFunc(slices.Clone(back.In), func(in In) bool {
-		return !slices.ContainsFunc(p.Out, func(out Out) bool { return topicsOverlap(in.template.pattern(in.filter()), out.Filter) })
+		return !slices.ContainsFunc(p.Out, func(out Out) bool {
+			return topicsOverlap(in.template.pattern(in.filter()), out.Filter)
+		})
 	})
 	return p.checkReturn(&Plan{Table: Table{Name: back.Name, In: again}})
 }
@@ -43,7 +46,8 @@ func (p *Plan) checkReturn(back *Plan) error {
 	for _, out := range p.Out {
 		for _, in := range back.In {
 			if overlap(out.template.pattern(out.Filter), in.filter()) {
-				return fmt.Errorf("%q would come back as %q of %s, and could not be recognized as a loop; give the in and out rules different prefixes with `to`",
+				return fmt.Errorf(
+					"%q would come back as %q of %s, and could not be recognized as a loop; give the in and out rules different prefixes with `to`",
 					out.Filter, in.From, back.Name)
 			}
 		}

@@ -19,7 +19,8 @@ func TestCirclesWithBothVersions(t *testing.T) {
 		{marked, marked, "a/{#}", false},
 		{old, "mqtt.url = 'mqtt://localhost:1'\n", "a/{#}", false},
 	} {
-		_, err := parse(fmt.Sprintf("%sout = [{ filter = 'a/#' }]\n%s%sin = [{ from = 'a/#', to = %q }]", c.out, second, c.in, c.to))
+		_, err := parse(fmt.Sprintf("%sout = [{ filter = 'a/#' }]\n%s%sin = [{ from = 'a/#', to = %q }]",
+			c.out, second, c.in, c.to))
 		if (err != nil) != c.circles || c.circles && !strings.Contains(err.Error(), "would come back") {
 			t.Errorf("%+v: %v", c, err)
 		}

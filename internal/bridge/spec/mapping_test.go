@@ -18,7 +18,11 @@ func TestRulesCapQoSAndClearRetain(t *testing.T) {
 	if capped.RetainOf(true) || !free.RetainOf(true) || free.RetainOf(false) {
 		t.Error("a retain flag is wrong")
 	}
-	for keys, want := range map[string]string{"max-qos = 3": "max-qos: want", "max-qos = 1, qos = 1": "no qos in the same rule", "retain = true": "retain: want false"} {
+	for keys, want := range map[string]string{
+		"max-qos = 3":          "max-qos: want",
+		"max-qos = 1, qos = 1": "no qos in the same rule",
+		"retain = true":        "retain: want false",
+	} {
 		_, err := parse(named + "in = [{ from = 'a', " + keys + " }]")
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", keys, err, want)

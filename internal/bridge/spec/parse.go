@@ -52,13 +52,20 @@ func Parse(file string, data []byte) ([]*Plan, error) {
 		return nil, withRemedy(err)
 	}
 	if len(typed.Bridges) > replica.MaxBridges {
-		return nil, &tomlfile.Error{File: file, Err: fmt.Errorf("%d bridges: want at most %d", len(typed.Bridges), replica.MaxBridges)}
+		return nil, &tomlfile.Error{
+			File: file,
+			Err:  fmt.Errorf("%d bridges: want at most %d", len(typed.Bridges), replica.MaxBridges),
+		}
 	}
 	var plans []*Plan
 	for i := range typed.Bridges {
 		p := &Plan{Table: typed.Bridges[i]}
 		if err := p.complete(plain.Bridges[i], plans); err != nil {
-			return nil, &tomlfile.Error{File: file, Line: lineOf(data, i, err), Err: fmt.Errorf("bridge %.70q: %w", p.Name, err)}
+			return nil, &tomlfile.Error{
+				File: file,
+				Line: lineOf(data, i, err),
+				Err:  fmt.Errorf("bridge %.70q: %w", p.Name, err),
+			}
 		}
 		plans = append(plans, p)
 	}
@@ -109,7 +116,8 @@ func (p *Plan) complete(written map[string]any, before []*Plan) error {
 	// the bridge.
 	text, err := toml.Marshal(document[map[string]any]{[]map[string]any{written}})
 	if err != nil || len(text) > replica.MaxBridgeConfig {
-		return cmp.Or(err, fmt.Errorf("its settings take %d bytes; want at most %d", len(text), replica.MaxBridgeConfig))
+		return cmp.Or(err,
+			fmt.Errorf("its settings take %d bytes; want at most %d", len(text), replica.MaxBridgeConfig))
 	}
 	p.Spec.Name = p.Name
 	p.Spec.Config = string(text)
@@ -127,13 +135,17 @@ func (p *Plan) checkKeys() error {
 	p.RetryMin = cmp.Or(p.RetryMin, Delay{min(defaultRetryMin, p.RetryMax.Duration())})
 	return cmp.Or(
 		connector.Want(replica.ValidBridgeName(p.Name),
-			"name: want up to %d lower-case letters, digits, - and _, beginning with a letter or digit", replica.MaxBridgeName),
+			"name: want up to %d lower-case letters, digits, - and _, beginning with a letter or digit",
+			replica.MaxBridgeName),
 		connector.Want(p.Key == ByTopic || p.Key == ByClient, "key: want %q or %q", ByTopic, ByClient),
 		connector.Want(p.AtLimit == DropOldest || p.AtLimit == Refuse, "at-limit: want %q or %q", DropOldest, Refuse),
-		connector.Want(*p.BatchSize >= 1 && *p.BatchSize <= maxBatch, "batch-size: want a number from 1 to %d", maxBatch),
+		connector.Want(*p.BatchSize >= 1 && *p.BatchSize <= maxBatch, "batch-size: want a number from 1 to %d",
+			maxBatch),
 		connector.Want(p.RetryMin.Duration() <= p.RetryMax.Duration(), "retry-min: want at most retry-max"),
-		connector.Want(len(p.Out)+len(p.In)+len(p.Events) > 0, "it has nothing to do; add [[bridge.out]] or [[bridge.in]]"),
-		connector.Want(max(len(p.Out), len(p.In)) <= replica.MaxBridgeFilters, "it has more than %d rules in one direction", replica.MaxBridgeFilters),
+		connector.Want(len(p.Out)+len(p.In)+len(p.Events) > 0,
+			"it has nothing to do; add [[bridge.out]] or [[bridge.in]]"),
+		connector.Want(max(len(p.Out), len(p.In)) <= replica.MaxBridgeFilters,
+			"it has more than %d rules in one direction", replica.MaxBridgeFilters),
 	)
 }
 
@@ -162,7 +174,8 @@ func (p *Plan) checkConnector() (err error) {
 
 func (p *Plan) checkEvents() error {
 	switch {
-	case slices.ContainsFunc(p.Events, func(e string) bool { return e != connector.Connected && e != connector.Disconnected }):
+	case slices.ContainsFunc(p.Events,
+		func(e string) bool { return e != connector.Connected && e != connector.Disconnected }):
 		return fmt.Errorf("events: want %q or %q", connector.Connected, connector.Disconnected)
 	case len(p.Events) > 0 && !p.Traits.Events:
 		return errors.New("events: this kind of bridge takes no client events")
@@ -190,7 +203,8 @@ func (p *Plan) checkOut() error {
 
 func (o *Out) checkFilter() error {
 	if group, _, ok := topic.Parse(o.Filter); !ok || group != "" || len(o.Filter) > replica.MaxBridgeFilter {
-		return fmt.Errorf(`filter: want a topic filter such as "sensors/#", not shared, of up to %d bytes`, replica.MaxBridgeFilter)
+		return fmt.Errorf(`filter: want a topic filter such as "sensors/#", not shared, of up to %d bytes`,
+			replica.MaxBridgeFilter)
 	}
 	if strings.HasPrefix(o.Filter, "$SYS/") || topic.IsDirect(o.Filter) || topic.IsQueue(o.Filter) {
 		return errors.New("filter: topics below $SYS/, $queue/ and $to/ cannot be bridged")
@@ -202,7 +216,9 @@ func (o *Out) checkFilter() error {
 func (p *Plan) checkTarget(o *Out) error {
 	switch sample := o.template.sample(o.Filter); {
 	case p.Kafka != nil && (o.To == "" || kafka.CheckTopic(sample) != nil):
-		return errors.New("to: want the name of a Kafka topic: letters, digits, '.', '_' and '-', and no / from {topic}")
+		return errors.New(
+			"to: want the name of a Kafka topic: letters, digits, '.', '_' and '-', and no / from {topic}",
+		)
 	case p.MQTT != nil && !topic.ValidName(sample):
 		return errors.New("to: want a topic without wildcards; {#} stands for what # has matched")
 	}
@@ -213,7 +229,8 @@ func (p *Plan) checkIn() error {
 	for i := range p.In {
 		in := &p.In[i]
 		if in.From == "" || len(in.From) > maxFrom {
-			return fmt.Errorf("in[%d].from: want the topic, filter, stream or channel to receive, in up to %d bytes", i, maxFrom)
+			return fmt.Errorf("in[%d].from: want the topic, filter, stream or channel to receive, in up to %d bytes",
+				i, maxFrom)
 		}
 		if slices.ContainsFunc(p.In[:i], func(earlier In) bool { return earlier.From == in.From }) {
 			return fmt.Errorf("in[%d].from: an earlier rule has it, and only the first applies", i)
@@ -252,12 +269,18 @@ func (m *Mapping) check(filter string, fields ...string) (err error) {
 
 // remedies add advice to the TOML decoder's errors for common mistakes.
 var remedies = []struct{ mistake, remedy string }{
-	{`\.(password|secret|secret-headers.*)" cannot`, `a secret must not be written in this file: write { file = "NAME" } or { variable = "BRIDGE_NAME" }`},
+	{
+		`\.(password|secret|secret-headers.*)" cannot`,
+		`a secret must not be written in this file: write { file = "NAME" } or { variable = "BRIDGE_NAME" }`,
+	},
 	{`\.(brokers|events)" cannot`, `write a list: ["…"]`},
 	{`\.version" cannot`, `write "5" or "3.1.1", with the quotes`},
 	{`\.out" cannot`, `write rules such as [{ filter = "sensors/#" }]`},
 	{`\.in" cannot`, `write rules such as [{ from = "commands" }]`},
-	{`key "bridge\.\w+\.(key|events|events-to|batch-size|retry-m..|limit|at-limit|out|in)"$`, "move it up, directly below [[bridge]]"},
+	{
+		`key "bridge\.\w+\.(key|events|events-to|batch-size|retry-m..|limit|at-limit|out|in)"$`,
+		"move it up, directly below [[bridge]]",
+	},
 }
 
 // withRemedy adds a remedy to an error of the decoder, if there is one.

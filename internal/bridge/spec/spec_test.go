@@ -88,7 +88,8 @@ func TestMistakes(t *testing.T) {
 
 func TestAllowedServers(t *testing.T) {
 	dir := t.TempDir()
-	err := os.WriteFile(filepath.Join(dir, serversFile), []byte("\ufefflocalhost # both\r\n\r\n http://localhost\r\n#mqtt://localhost"), 0o600)
+	err := os.WriteFile(filepath.Join(dir, serversFile),
+		[]byte("\ufefflocalhost # both\r\n\r\n http://localhost\r\n#mqtt://localhost"), 0o600)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +127,8 @@ func TestLoops(t *testing.T) {
 		{channels, "a", "", "*", true},
 		{channels, "#", "up:{topic}", "down:*", false},
 	} {
-		_, err := parse(fmt.Sprintf("%sout = [{ filter = %q, to = %q }]\nin = [{ from = %q }]", c.side, c.filter, c.to, c.from))
+		_, err := parse(fmt.Sprintf("%sout = [{ filter = %q, to = %q }]\nin = [{ from = %q }]",
+			c.side, c.filter, c.to, c.from))
 		if (err != nil) != c.loops || c.loops && !strings.Contains(err.Error(), "would come back") {
 			t.Errorf("%+v: %v", c, err)
 		}
@@ -134,11 +136,14 @@ func TestLoops(t *testing.T) {
 }
 
 func TestMapping(t *testing.T) {
-	plans, err := parse(hook + `out = [{ filter = "a/+/#", to = "x/{2}/{#}" }, { filter = "c/#", to = "{client}:{3}" }, { filter = "#" }]`)
+	plans, err := parse(hook +
+		`out = [{ filter = "a/+/#", to = "x/{2}/{#}" }, { filter = "c/#", to = "{client}:{3}" }, { filter = "#" }]`)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for topic, want := range map[string]string{"a/b/c/d": "x/b/c/d", "a/b": "x/b", "a/b/": "x/b/", "c": "i%2F%23:", "{client}": "{client}"} {
+	for topic, want := range map[string]string{
+		"a/b/c/d": "x/b/c/d", "a/b": "x/b", "a/b/": "x/b/", "c": "i%2F%23:", "{client}": "{client}",
+	} {
 		if got := plans[0].Match(topic).Map(Fields{Topic: topic, Client: "i/#"}); got != want {
 			t.Errorf("%s becomes %s, want %s", topic, got, want)
 		}

@@ -48,7 +48,8 @@ func parseTemplate(text, filter string, fields []string) (t template, err error)
 		case number >= 1 && number <= topic.MaxLevels:
 			p.field, p.skip = levelField, number-1
 		default:
-			return nil, fmt.Errorf("unknown placeholder %.40q: want {topic}, {#}, {%s} or a level such as {2}", p.field, strings.Join(fields, "}, {"))
+			return nil, fmt.Errorf("unknown placeholder %.40q: want {topic}, {#}, {%s} or a level such as {2}",
+				p.field, strings.Join(fields, "}, {"))
 		}
 		t = append(t, p)
 	}

@@ -75,13 +75,17 @@ func (d *denials) accepted(began time.Time, records []connector.Record) {
 // If the server is repaired between the request for a denied record and the request for the next
 // record, the denied one needlessly becomes a dead letter. To make that rare, the records after a
 // denied one are tried only once a minute.
-func (d *denials) classify(records []connector.Record, key []int, before int, lastAccepted time.Time, cause error) (outcome error, tryNext bool) {
+func (d *denials) classify(
+	records []connector.Record, key []int, before int, lastAccepted time.Time, cause error,
+) (outcome error, tryNext bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	r, now := &records[key[0]], time.Now()
 	first := d.records[r.ID].first
 	ahead := key[1:min(len(key), connector.MaxDenied-before)]
-	untried := slices.ContainsFunc(ahead, func(i int) bool { return now.Sub(d.records[records[i].ID].last) > rememberFor })
+	untried := slices.ContainsFunc(ahead, func(i int) bool {
+		return now.Sub(d.records[records[i].ID].last) > rememberFor
+	})
 	proven := !first.IsZero() && lastAccepted.After(first)
 	if before == 0 && (proven || now.Sub(d.barred[r.Key]) < rememberFor) {
 		if proven && !untried && len(ahead) == connector.MaxDenied-1 {

@@ -68,7 +68,8 @@ func (c *conn) sendEach(ctx context.Context, records []connector.Record, outcome
 		requests.Go(func() (err error) {
 			var denied []int // records denied since the key's last accepted one
 			for n, i := range group {
-				if failed.Err() != nil || c.waits.Load() || i > 0 && len(denied) == 0 && time.Since(began) > connector.SendSlice {
+				if failed.Err() != nil || c.waits.Load() ||
+					i > 0 && len(denied) == 0 && time.Since(began) > connector.SendSlice {
 					return ctx.Err()
 				}
 				lastAccepted := c.denials.latest()

@@ -90,8 +90,16 @@ type Call struct {
 
 // NewCall returns a Call for the goroutine that reads from source. The argument number identifies
 // the connection.
-func (w *Watcher) NewCall(ctx context.Context, timeout time.Duration, client Client, source *netio.Source, number uint64) *Call {
-	return &Call{LazyContext: LazyContext{Parent: ctx, Timeout: timeout}, watcher: w, client: client, source: source, number: number}
+func (w *Watcher) NewCall(
+	ctx context.Context, timeout time.Duration, client Client, source *netio.Source, number uint64,
+) *Call {
+	return &Call{
+		LazyContext: LazyContext{Parent: ctx, Timeout: timeout},
+		watcher:     w,
+		client:      client,
+		source:      source,
+		number:      number,
+	}
 }
 
 // Run calls a hook in the reader's turn. It returns the hook's error, or ErrFailed after a panic.

@@ -26,7 +26,9 @@ func TestAReaderSleepsUntilEarlierInputIsHandled(t *testing.T) {
 	kit.Await(t, "the input", func() bool { return !early.Silent() })
 
 	synctest.Test(t, func(t *testing.T) {
-		for name, release := range map[string]func(){"the packet": early.Handled, "the grace": func() { time.Sleep(arrivalGrace) }} {
+		for name, release := range map[string]func(){
+			"the packet": early.Handled, "the grace": func() { time.Sleep(arrivalGrace) },
+		} {
 			passed := make(chan bool, 1)
 			go func() {
 				a.LetOthersGo(&late)

@@ -16,8 +16,10 @@ func TestDepartures(t *testing.T) {
 		then    func(ctx context.Context, stop func(), d *Departures)
 		crowded bool // most of the crowd still waits afterwards
 	}{
-		"a crowd waits":          {func(context.Context, func(), *Departures) {}, true},
-		"another user passes it": {func(ctx context.Context, _ func(), d *Departures) { d.Wait(ctx, fair.Key{User: 2}, 0) }, true},
+		"a crowd waits": {func(context.Context, func(), *Departures) {}, true},
+		"another user passes it": {
+			func(ctx context.Context, _ func(), d *Departures) { d.Wait(ctx, fair.Key{User: 2}, 0) }, true,
+		},
 		"a stop ends the pauses": {func(ctx context.Context, stop func(), d *Departures) {
 			stop()
 			d.Wait(ctx, fair.Key{User: 2}, 0)

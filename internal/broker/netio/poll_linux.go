@@ -30,7 +30,8 @@ func (p poll) close() {
 
 // add reports whether the socket is watched now. The system limits how many may be.
 func (p poll) add(fd int) bool {
-	err := syscall.EpollCtl(p.fd, syscall.EPOLL_CTL_ADD, fd, &syscall.EpollEvent{Events: syscall.EPOLLIN, Fd: int32(fd)})
+	err := syscall.EpollCtl(p.fd, syscall.EPOLL_CTL_ADD, fd,
+		&syscall.EpollEvent{Events: syscall.EPOLLIN, Fd: int32(fd)})
 	return err == nil || errors.Is(err, syscall.EEXIST)
 }
 

@@ -25,7 +25,8 @@ func (s *Source) AllowRest() { s.mayRest = s.plain && canRest }
 // timedOutEarly reports whether a read has failed only because the connection may rest. If so, it
 // restores the keep alive's deadline.
 func (s *Source) timedOutEarly(err error) bool {
-	return s.mayRest && errors.Is(err, os.ErrDeadlineExceeded) && time.Now().Before(s.deadline) && s.Deadlines.setRead(s.deadline)
+	return s.mayRest && errors.Is(err, os.ErrDeadlineExceeded) &&
+		time.Now().Before(s.deadline) && s.Deadlines.setRead(s.deadline)
 }
 
 // Rest lets a connection rest after ErrSilent. If it returns true, the reader must end without

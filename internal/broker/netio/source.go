@@ -87,7 +87,11 @@ func (s *Source) Init(conn net.Conn, owner Owner, maxPacket int, turns *fair.Tur
 
 // beginReading allocates what a resting connection does without.
 func (s *Source) beginReading() {
-	s.buffer = &readBuffer{packets: *mqtt.NewReader(nil, s.version, int(s.maxPacket)).Lending(), fill: s.fillBuffer, more: s.readMore}
+	s.buffer = &readBuffer{
+		packets: *mqtt.NewReader(nil, s.version, int(s.maxPacket)).Lending(),
+		fill:    s.fillBuffer,
+		more:    s.readMore,
+	}
 }
 
 // Read implements io.Reader for the packet reader. It fails when the client has been silent for

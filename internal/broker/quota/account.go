@@ -32,7 +32,8 @@ const (
 )
 
 var poolNames = [Pools]string{
-	"node_connections", "node_subscription_bytes", "node_queued_bytes", "node_history_readers", "node_history_bytes", "node_receipts",
+	"node_connections", "node_subscription_bytes", "node_queued_bytes",
+	"node_history_readers", "node_history_bytes", "node_receipts",
 	"node_incoming_bytes",
 }
 

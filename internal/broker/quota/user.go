@@ -98,7 +98,11 @@ func (t *Users) Enter(user replica.Holder, shown, client string, granted Limits)
 	defer t.mu.Unlock()
 	a := t.byUser[user]
 	if a == nil {
-		a = &User{user: user, Account: Account{ledger: t.ledger, Holder: replica.Holder{Kind: user.Kind, Name: shown}}, clients: map[string]int{}}
+		a = &User{
+			user:    user,
+			Account: Account{ledger: t.ledger, Holder: replica.Holder{Kind: user.Kind, Name: shown}},
+			clients: map[string]int{},
+		}
 	}
 	a.granted = granted
 	a.limits.Store(t.limitsOf(user.Name, granted))

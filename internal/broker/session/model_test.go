@@ -96,7 +96,8 @@ func (m *model) pop(t *rapid.T) {
 	}
 	m.waiting = m.waiting[1:]
 	if got.Withheld {
-		m.skipped, m.open, m.done = append(m.skipped, got.Number), append(m.open, got.Number), append(m.done, got.Number)
+		m.skipped, m.open, m.done = append(m.skipped, got.Number), append(m.open,
+			got.Number), append(m.done, got.Number)
 		return
 	}
 	_, inUse := m.inflight[got.PacketID]

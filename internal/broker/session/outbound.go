@@ -95,7 +95,8 @@ func (s *Session[M]) Report() Report {
 // Unreported returns how many messages the next Report marks as done, and whether it is urgent
 // because a packet or job waits for it.
 func (s *Session[M]) Unreported() (done int, urgent bool) {
-	return len(s.report.Done), len(s.report.Received) > 0 || s.urgent || s.isWorker && len(s.report.Done) > 0 || s.blockedByReport()
+	return len(s.report.Done), len(s.report.Received) > 0 || s.urgent ||
+		s.isWorker && len(s.report.Done) > 0 || s.blockedByReport()
 }
 
 // blockedByReport reports whether the client has acknowledged everything, but the next message must

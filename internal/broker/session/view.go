@@ -56,7 +56,12 @@ type Flight struct {
 	Numbered bool
 }
 
-var awaited = map[progress]string{awaitsAck: "PUBACK", awaitsRec: "PUBREC", awaitsOrder: "PUBREL", awaitsComp: "PUBCOMP"}
+var awaited = map[progress]string{
+	awaitsAck:   "PUBACK",
+	awaitsRec:   "PUBREC",
+	awaitsOrder: "PUBREL",
+	awaitsComp:  "PUBCOMP",
+}
 
 // Flights returns the messages that the client has not acknowledged.
 func (s *Session[M]) Flights() iter.Seq[Flight] {

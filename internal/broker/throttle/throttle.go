@@ -62,7 +62,9 @@ func (t *Throttle) clock() int64 {
 // Scan calls the function scan as soon as the limit allows it, unless ctx ends first. That function
 // returns how many messages and bytes it has found. The function idle reports whether the node is
 // idle. The argument persistent says whether the client's session is persistent.
-func (t *Throttle) Scan(ctx context.Context, idle func() bool, l *Lag, persistent bool, scan func() (messages, bytes int)) {
+func (t *Throttle) Scan(
+	ctx context.Context, idle func() bool, l *Lag, persistent bool, scan func() (messages, bytes int),
+) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var budget *pace.Meter

@@ -38,14 +38,18 @@ type EventCounter func(context.Context, Broker) (uint64, error)
 // Idle starts a target, waits until it is idle, and measures its processor time and consensus
 // events for the duration d.
 func Idle(ctx context.Context, t Target, d time.Duration, countEvents EventCounter) (*Idleness, error) {
-	idle, err := withTarget(ctx, t, func(b Broker) (*Idleness, error) { return watchIdle(ctx, t.Name, b, d, countEvents) })
+	idle, err := withTarget(ctx, t, func(b Broker) (*Idleness, error) {
+		return watchIdle(ctx, t.Name, b, d, countEvents)
+	})
 	if err != nil {
 		return nil, fmt.Errorf("measure %s idle: %w", t.Name, err)
 	}
 	return idle, nil
 }
 
-func watchIdle(ctx context.Context, name string, b Broker, d time.Duration, countEvents EventCounter) (*Idleness, error) {
+func watchIdle(
+	ctx context.Context, name string, b Broker, d time.Duration, countEvents EventCounter,
+) (*Idleness, error) {
 	before, err := awaitIdle(ctx, b, countEvents)
 	if err != nil {
 		return nil, err

@@ -192,10 +192,15 @@ func (c *Connection) options(resume bool) (client.Options, error) {
 		return client.Options{}, err
 	}
 	o := client.Options{
-		Version: versions[s.Version], ClientID: cmp.Or(s.ID, "foxmq"+rand.Text()[:16]), Username: username, Password: password,
-		KeepAlive: uint16(s.KeepAlive / time.Second), Inflight: 1024, SessionExpiry: uint32(s.Expiry / time.Second),
-		Resume:  s.Keep,
-		Goodbye: mqtt.Disconnect{UserProperties: c.Properties.Of("disconnect")},
+		Version:       versions[s.Version],
+		ClientID:      cmp.Or(s.ID, "foxmq"+rand.Text()[:16]),
+		Username:      username,
+		Password:      password,
+		KeepAlive:     uint16(s.KeepAlive / time.Second),
+		Inflight:      1024,
+		SessionExpiry: uint32(s.Expiry / time.Second),
+		Resume:        s.Keep,
+		Goodbye:       mqtt.Disconnect{UserProperties: c.Properties.Of("disconnect")},
 		Prepare: func(p *mqtt.Connect) {
 			p.UserProperties = c.Properties.Of("connect")
 			p.HasPassword, p.Password = password != "", []byte(password)
@@ -203,7 +208,11 @@ func (c *Connection) options(resume bool) (client.Options, error) {
 	}
 	if s.WillTopic != "" {
 		o.Will = &mqtt.Will{
-			Topic: s.WillTopic, Payload: []byte(s.WillPayload), QoS: byte(s.WillQoS), Retain: s.WillRetain, Forward: c.Properties.Of("will"),
+			Topic:   s.WillTopic,
+			Payload: []byte(s.WillPayload),
+			QoS:     byte(s.WillQoS),
+			Retain:  s.WillRetain,
+			Forward: c.Properties.Of("will"),
 		}
 	}
 	switch {

@@ -85,7 +85,8 @@ func remedy(err error) string {
 
 func refusalRemedy(refused *client.RefusedError) string {
 	if refused.First > 0 {
-		return fmt.Sprintf("--from %d begins after the gap, and --from 0 with the oldest message that is kept", refused.First)
+		return fmt.Sprintf("--from %d begins after the gap, and --from 0 with the oldest message that is kept",
+			refused.First)
 	}
 	switch refused.Code {
 	case mqtt.BadUserNameOrPassword:

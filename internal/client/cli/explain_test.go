@@ -22,12 +22,22 @@ func TestErrorsSayWhatMendsThem(t *testing.T) {
 	}
 	c := &Connection{reach: &servers{all: []*endpoint.Endpoint{e}}}
 	for want, err := range map[string]error{
-		"no such host; check the host's name":         &net.OpError{Op: "dial", Err: &net.DNSError{Err: "no such host", Name: "broker.example"}},
-		"TLS handshake; this port speaks no TLS":      tls.RecordHeaderError{Msg: "first record does not look like a TLS handshake"},
-		`; connect to a name that the certificate ha`: x509.HostnameError{Certificate: &x509.Certificate{DNSNames: []string{"a"}}, Host: "b"},
-		`"\x15\x03\x01"; this port speaks TLS`:        &client.ForeignError{Answer: []byte("\x15\x03\x01")},
-		"; this port speaks HTTP":                     &client.ForeignError{Answer: []byte("HTTP/1.1 400 Bad Request\r\n")},
-		"; another client has the same --id":          &client.RefusedError{Packet: mqtt.TypeDisconnect, Code: mqtt.SessionTakenOver},
+		"no such host; check the host's name": &net.OpError{
+			Op: "dial", Err: &net.DNSError{Err: "no such host", Name: "broker.example"},
+		},
+		"TLS handshake; this port speaks no TLS": tls.RecordHeaderError{
+			Msg: "first record does not look like a TLS handshake",
+		},
+		`; connect to a name that the certificate ha`: x509.HostnameError{
+			Certificate: &x509.Certificate{DNSNames: []string{"a"}}, Host: "b",
+		},
+		`"\x15\x03\x01"; this port speaks TLS`: &client.ForeignError{Answer: []byte("\x15\x03\x01")},
+		"; this port speaks HTTP": &client.ForeignError{
+			Answer: []byte("HTTP/1.1 400 Bad Request\r\n"),
+		},
+		"; another client has the same --id": &client.RefusedError{
+			Packet: mqtt.TypeDisconnect, Code: mqtt.SessionTakenOver,
+		},
 	} {
 		short := c.Explain(fmt.Errorf("connect: %w", err))
 		got := short.Error() + "; " + hint.Of(short)

@@ -37,7 +37,16 @@ const maxWidth = 10_000
 var errIncomplete = errors.New("it ends within a directive")
 
 // escapes maps the letter after a backslash to its character.
-var escapes = map[byte]string{'\\': "\\", '0': "\x00", 'a': "\a", 'e': "\x1b", 'n': "\n", 'r': "\r", 't': "\t", 'v': "\v"}
+var escapes = map[byte]string{
+	'\\': "\\",
+	'0':  "\x00",
+	'a':  "\a",
+	'e':  "\x1b",
+	'n':  "\n",
+	'r':  "\r",
+	't':  "\t",
+	'v':  "\v",
+}
 
 // ParseFormat reads a format.
 func ParseFormat(s string) (Format, error) {

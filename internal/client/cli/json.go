@@ -68,8 +68,15 @@ func encode(v any) []byte {
 func (m *Message) JSON(embed bool) []byte {
 	p := m.properties()
 	o := object{
-		Time: m.Time.Format("2006-01-02T15:04:05.000000-0700"), Index: m.Index, Number: m.Within, Topic: m.Topic, QoS: m.QoS,
-		Retain: flag(m.Retain), Length: len(m.Payload), PacketID: m.PacketID, Properties: properties{
+		Time:     m.Time.Format("2006-01-02T15:04:05.000000-0700"),
+		Index:    m.Index,
+		Number:   m.Within,
+		Topic:    m.Topic,
+		QoS:      m.QoS,
+		Retain:   flag(m.Retain),
+		Length:   len(m.Payload),
+		PacketID: m.PacketID,
+		Properties: properties{
 			Format: flag(p.Text), Expiry: m.Expiry, ContentType: p.ContentType, ResponseTopic: p.ResponseTopic,
 			CorrelationData: string(p.CorrelationData), User: userJSON(p.UserProperties),
 		},

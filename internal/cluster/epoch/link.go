@@ -62,7 +62,8 @@ func (l *Link) Verify(keys []*ecdsa.PublicKey, domain event.Domain) error {
 		for ; len(missing) > 0 && missing[0] == expected; expected++ {
 			missing = missing[1:]
 		}
-		if s.Creator != expected || expected >= len(keys) || s.Next != first.Next || !sameState(s, first) || !s.Verify(keys[expected], domain) {
+		if s.Creator != expected || expected >= len(keys) || s.Next != first.Next ||
+			!sameState(s, first) || !s.Verify(keys[expected], domain) {
 			return ErrLink
 		}
 		expected++

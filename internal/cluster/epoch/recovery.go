@@ -73,8 +73,12 @@ type Self struct {
 // random is a value that the member chose at random when it started.
 func New(self, members int, domain event.Domain, ending bool, random [16]byte) *Recovery {
 	a := &Recovery{
-		self: self, bound: event.Members(members).Faulty(), domain: domain, others: make([]peer, members), ending: ending,
-		own: event.RecoveryReport{Creator: self, Random: random},
+		self:   self,
+		bound:  event.Members(members).Faulty(),
+		domain: domain,
+		others: make([]peer, members),
+		ending: ending,
+		own:    event.RecoveryReport{Creator: self, Random: random},
 	}
 
 	// So small a cluster needs all members to run, so one intact member can tell the others which
@@ -151,9 +155,11 @@ func (a *Recovery) Report(me Self, now int64) event.RecoveryReport {
 	s.Round = me.Round
 	s.State = me.State
 	forgotten, _ := a.count(now)
-	s.Waits = a.ending || (max(forgotten, a.waiting()) > a.bound || me.Founding && forgotten > 0 || me.Restored) && !a.anyOld()
+	s.Waits = a.ending ||
+		(max(forgotten, a.waiting()) > a.bound || me.Founding && forgotten > 0 || me.Restored) && !a.anyOld()
 	switch {
-	case !s.Waits || s.State == [sha256.Size]byte{} || len(a.Awaited(now)) > 0 || len(a.others)-len(s.Without) < event.Members(len(a.others)).Quorum(),
+	case !s.Waits || s.State == [sha256.Size]byte{} || len(a.Awaited(now)) > 0 ||
+		len(a.others)-len(s.Without) < event.Members(len(a.others)).Quorum(),
 		me.Founding && !s.Anew:
 		a.agreedSince = 0
 	case a.agreedSince == 0:
@@ -194,7 +200,8 @@ func (a *Recovery) reports(own *event.RecoveryReport) (reports []event.RecoveryR
 // more rounds or has restarted.
 func (a *Recovery) sealOutdated(now int64) bool {
 	changed := a.where(now, func(member int, s *event.RecoveryReport, known bool) bool {
-		return known && member != a.self && !a.GivenUp(member) && (s.Round > a.own.Round || s.Random != a.others[member].randomAtSeal)
+		return known && member != a.self && !a.GivenUp(member) &&
+			(s.Round > a.own.Round || s.Random != a.others[member].randomAtSeal)
 	})
 	return len(changed) > 0
 }
@@ -271,7 +278,9 @@ func (a *Recovery) adoptRestart(now int64) {
 			anew, gone = true, append(gone, s.Without...)
 		}
 	}
-	without := container.Indexes(len(a.others), func(m int) bool { return m != a.self && a.others[m].since == 0 && slices.Contains(gone, m) })
+	without := container.Indexes(len(a.others), func(m int) bool {
+		return m != a.self && a.others[m].since == 0 && slices.Contains(gone, m)
+	})
 	if anew && (!a.own.Anew || !slices.Equal(a.own.Without, without)) {
 		a.AllowEmpty(without)
 	}
@@ -280,7 +289,9 @@ func (a *Recovery) adoptRestart(now int64) {
 // MayFound reports whether this member may start a new, empty cluster: every connected member has
 // sent a report, and no new epoch is needed.
 func (a *Recovery) MayFound(now int64) bool {
-	silent := a.where(now, func(m int, _ *event.RecoveryReport, known bool) bool { return !known && a.others[m].since > 0 })
+	silent := a.where(now, func(m int, _ *event.RecoveryReport, known bool) bool {
+		return !known && a.others[m].since > 0
+	})
 	return len(silent) == 0 && !a.own.Waits
 }
 
@@ -312,7 +323,8 @@ func (a *Recovery) Concerned(now int64) bool {
 // operator has excluded a member since that report was signed.
 func (a *Recovery) Link(own *event.RecoveryReport) *Link {
 	l := &Link{Seals: a.reports(own)}
-	if !own.Sealed() || own.Next != a.own.Next || slices.ContainsFunc(l.Seals, func(s event.RecoveryReport) bool { return s.Next != own.Next }) {
+	if !own.Sealed() || own.Next != a.own.Next ||
+		slices.ContainsFunc(l.Seals, func(s event.RecoveryReport) bool { return s.Next != own.Next }) {
 		return nil
 	}
 	return l

@@ -31,8 +31,9 @@ type noteFile struct {
 
 func (n *note) encode() []byte {
 	var b bytes.Buffer
-	b.WriteString("# The cluster to which this directory belongs, and its node. FoxMQ reads this file; leave it as it is.\n" +
-		"# The cluster was founded with these nodes. Where they are now, address-book.toml says.\n#\n")
+	b.WriteString(
+		"# The cluster to which this directory belongs, and its node. FoxMQ reads this file; leave it as it is.\n" +
+			"# The cluster was founded with these nodes. Where they are now, address-book.toml says.\n#\n")
 	for i, m := range n.founding.Members {
 		fmt.Fprintf(&b, "#   node %-3d  key %s  %s\n", i, addressbook.Fingerprint(m.Key), m.Addr)
 	}
@@ -91,8 +92,9 @@ type usageFile struct {
 
 func (h *usageFile) encode() []byte {
 	var b bytes.Buffer
-	b.WriteString("# This node has been part of a cluster. If its data are lost, it waits for an operator before it starts a new one.\n" +
-		"# To start a new cluster without that, remove this file and the data on all nodes.\n\n")
+	b.WriteString(
+		"# This node has been part of a cluster. If its data are lost, it waits for an operator before it starts a new one.\n" +
+			"# To start a new cluster without that, remove this file and the data on all nodes.\n\n")
 	fmt.Fprintf(&b, "node = %d\ncluster = %q\ndata-dir = %q\nsince = %q\n", h.Node, h.Cluster, h.DataDir, h.Since)
 	return b.Bytes()
 }

@@ -70,7 +70,8 @@ func Load(cfg *Config) (*Identity, error) {
 		return nil, err
 	}
 	if _, ok := book.Find(&key.PublicKey); !ok && book.Later != nil {
-		return nil, refuse("if this node was removed, "+HowToReturn, "%s: the key from %s is not in list %d", path, source, book.Later.List)
+		return nil, refuse("if this node was removed, "+HowToReturn, "%s: the key from %s is not in list %d",
+			path, source, book.Later.List)
 	} else if !ok {
 		return nil, refuse("each key_N.pem belongs to the address book that was written with it",
 			"%s: this address book does not list the key from %s", path, source)

@@ -140,7 +140,8 @@ func (n *node) refused(what string) error {
 		n.t.Fatalf("%s: it says %v", what, err)
 	}
 	if after := filesIn(n.t, n.cfg.Dir); !maps.Equal(before, after) {
-		n.t.Errorf("%s: there were %v and are %v", what, slices.Sorted(maps.Keys(before)), slices.Sorted(maps.Keys(after)))
+		n.t.Errorf("%s: there were %v and are %v",
+			what, slices.Sorted(maps.Keys(before)), slices.Sorted(maps.Keys(after)))
 	}
 	return err
 }

@@ -130,7 +130,8 @@ func (id *Identity) Follow(lists []*membership.List, log *zap.Logger) error {
 		return nil
 	}
 	if err := id.writeBook(l); err != nil {
-		log.Warn("the address book has an earlier list of members and cannot be rewritten", zap.Uint64("list", l.Number),
+		log.Warn("the address book has an earlier list of members and cannot be rewritten",
+			zap.Uint64("list", l.Number),
 			zap.String("hint", "foxmq members book prints the present one"), zap.Error(err))
 	}
 	if number := l.Members[slot].Number; number != id.Self {

@@ -24,7 +24,8 @@ func TestForeignDirectoriesAreRefused(t *testing.T) {
 		"another node's":    {c, 1, []string{"belongs to node 0", "this is node 1"}},
 		"another cluster's": {newCluster(t, "a:1", "b:1", "c:1"), 0, []string{"belongs to another cluster"}},
 		"a key replaced": {replaced, 0, []string{
-			"node 2 (" + addressbook.Fingerprint(c.book.Members[2].Key), "adds " + addressbook.Fingerprint(replaced.book.Members[2].Key),
+			"node 2 (" + addressbook.Fingerprint(c.book.Members[2].Key),
+			"adds " + addressbook.Fingerprint(replaced.book.Members[2].Key),
 		}},
 		"a member left out": {c.moved(0, 1), 0, []string{"lacks the key of node 2"}},
 	} {

@@ -31,10 +31,19 @@ func TestBookIsReadAgain(t *testing.T) {
 	}{
 		{"nothing happened", func() {}, false, nil, "", "a:1"},
 		{"SIGHUP", func() {}, true, nil, "configuration file reloaded", "a:1"},
-		{"it cannot be put in force", func() { n.give(moved, c.keys[1]) }, false, full, "configuration file not reloaded", "a:1"},
+		{
+			"it cannot be put in force", func() { n.give(moved, c.keys[1]) }, false,
+			full, "configuration file not reloaded", "a:1",
+		},
 		{"SIGHUP when it can", func() {}, true, nil, "configuration file reloaded", "moved-0:2"},
-		{"other keys", func() { n.give(newCluster(t, "x:1", "y:1"), c.keys[1]) }, false, nil, "configuration file not reloaded", "moved-0:2"},
-		{"no TOML", func() { _ = os.WriteFile(path, []byte("["), 0o600) }, false, nil, "configuration file not reloaded", "moved-0:2"},
+		{
+			"other keys", func() { n.give(newCluster(t, "x:1", "y:1"), c.keys[1]) }, false,
+			nil, "configuration file not reloaded", "moved-0:2",
+		},
+		{
+			"no TOML", func() { _ = os.WriteFile(path, []byte("["), 0o600) }, false,
+			nil, "configuration file not reloaded", "moved-0:2",
+		},
 		{"gone", func() { n.remove(path) }, false, nil, "configuration file is gone", "moved-0:2"},
 		{"still gone", func() {}, false, nil, "", "moved-0:2"},
 		{"back", func() { n.give(c, c.keys[1]) }, false, nil, "configuration file reloaded", "a:1"},

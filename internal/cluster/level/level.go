@@ -63,7 +63,13 @@ const Lifetime = int64(time.Minute)
 // A member's promise may be missing only if a supermajority of the members has signed promises that
 // each exclude all missing members. Every member that is not excluded must have signed a promise,
 // because it must support the level.
-func PromisesSuffice(members int, level uint64, now int64, promises []event.LevelPromise, signed func(*event.LevelPromise) bool) bool {
+func PromisesSuffice(
+	members int,
+	level uint64,
+	now int64,
+	promises []event.LevelPromise,
+	signed func(*event.LevelPromise) bool,
+) bool {
 	quorum := event.Members(members).Quorum()
 	if len(promises) < quorum || len(promises) > members {
 		return false

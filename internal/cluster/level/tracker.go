@@ -46,7 +46,11 @@ type received struct {
 // upgrades to a level once all members have supported it for the delay.
 func NewTracker(self, members int, highest uint64, delay time.Duration) *Tracker {
 	r := &Tracker{
-		self: self, reports: make([]received, members), delay: int64(delay), next: First, quorum: event.Members(members).Quorum(),
+		self:    self,
+		reports: make([]received, members),
+		delay:   int64(delay),
+		next:    First,
+		quorum:  event.Members(members).Quorum(),
 	}
 	r.reports[self].Supports = highest
 	return r
@@ -155,7 +159,9 @@ func (r *Tracker) Promise(level uint64, now int64) bool {
 
 // Silent returns the members, other than excluded ones, that are not known to support the level.
 func (r *Tracker) Silent(level uint64, now int64) (members []int) {
-	return container.Indexes(len(r.reports), func(m int) bool { return !r.leftOut(m, now) && r.Supports(m, now) < level })
+	return container.Indexes(len(r.reports), func(m int) bool {
+		return !r.leftOut(m, now) && r.Supports(m, now) < level
+	})
 }
 
 // LeftOut returns the members that a supermajority excludes from the upgrade.

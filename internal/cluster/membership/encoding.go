@@ -98,7 +98,9 @@ func DecodePoll(b []byte) (*Poll, []byte, error) {
 				p.Approvals = append(p.Approvals, a)
 			}
 		})
-		d.Each(event.MaxMembers*event.MaxMembers, func() { p.Ready = append(p.Ready, Ready{d.member(), d.digest(), d.time()}) })
+		d.Each(event.MaxMembers*event.MaxMembers, func() {
+			p.Ready = append(p.Ready, Ready{d.member(), d.digest(), d.time()})
+		})
 	}
 	return p, d.Rest, d.Err
 }

@@ -195,7 +195,8 @@ func End(domain event.Domain, next *List, round uint64, state [sha256.Size]byte)
 // Proves reports whether enough members of the old list have voted for the change, in the graph
 // with that domain.
 func (c *Change) Proves(old *List, domain event.Domain) bool {
-	if len(c.Votes) < old.Size().Certifying() || c.List.Follows(old) != nil || c.Next != End(domain, c.List, c.Round, c.State).Next {
+	if len(c.Votes) < old.Size().Certifying() || c.List.Follows(old) != nil ||
+		c.Next != End(domain, c.List, c.Round, c.State).Next {
 		return false
 	}
 	last := -1

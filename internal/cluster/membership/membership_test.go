@@ -71,7 +71,8 @@ func TestNumbers(t *testing.T) {
 	if !slices.Equal(got, []int{0, 2, 3, 4}) || c.present.Find(&c.keys[5].PublicKey) != 1 {
 		t.Errorf("a freed number is used at once, or a replacement gets another: %v", got)
 	}
-	if got := Numbers(c.next(nil, c.member(-1, 6), c.member(-1, 7)).Members); !slices.Equal(got, []int{0, 1, 2, 3, 4, 5}) {
+	if got := Numbers(c.next(nil, c.member(-1, 6), c.member(-1, 7)).Members); !slices.Equal(got,
+		[]int{0, 1, 2, 3, 4, 5}) {
 		t.Errorf("a change later: %v", got)
 	}
 	for why, change := range map[string]struct {
@@ -109,14 +110,16 @@ func TestApprovals(t *testing.T) {
 		}
 	}
 	p := c.approve(two, l, 2, 2)
-	if p.Decided != l || !slices.Equal(p.Leaving, []int{3}) || c.approve(p, rival, 3, 3) != nil || c.approve(p, nil, 3, 0) != nil {
+	if p.Decided != l || !slices.Equal(p.Leaving, []int{3}) ||
+		c.approve(p, rival, 3, 3) != nil || c.approve(p, nil, 3, 0) != nil {
 		t.Errorf("three approvals are not final: %+v", p)
 	}
 	if c.approve(two, &List{Number: 3, Members: l.Members}, 2, 2) != nil {
 		t.Error("a list of another number is approved")
 	}
 	one := c.approve(&Poll{}, l, 1, 0)
-	if len(one.Admitted(c.present, 0)) != 1 || len(one.Admitted(c.present, 1)) != 0 || len(two.Admitted(c.present, 3)) != 1 {
+	if len(one.Admitted(c.present, 0)) != 1 || len(one.Admitted(c.present, 1)) != 0 ||
+		len(two.Admitted(c.present, 3)) != 1 {
 		t.Error("newcomers must be let in by the own word or by more than f others")
 	}
 }
@@ -129,9 +132,12 @@ func TestNewcomersMustBeReady(t *testing.T) {
 	forged := c.ready(l, 4, now)
 	forged.Creator = 5
 	for what, w := range map[string]*event.LevelPromise{
-		"again": c.ready(l, 4, now), "of one that lags": c.ready(l, 5, now-ReadyFor), "of the future": c.ready(l, 5, now+1),
-		"of a member": c.ready(l, 0, now), "with another's key": forged,
-		"for another list": c.ready(c.next(nil, c.member(-1, 4), c.member(-1, 5)), 5, now),
+		"again":              c.ready(l, 4, now),
+		"of one that lags":   c.ready(l, 5, now-ReadyFor),
+		"of the future":      c.ready(l, 5, now+1),
+		"of a member":        c.ready(l, 0, now),
+		"with another's key": forged,
+		"for another list":   c.ready(c.next(nil, c.member(-1, 4), c.member(-1, 5)), 5, now),
 	} {
 		if p.Confirm(c.present, l.Digest(), w, now) != nil {
 			t.Errorf("a word %s counts", what)
@@ -181,7 +187,9 @@ func FuzzDecode(f *testing.F) {
 	_, public := newKeys(f)
 	l := Founding(public[:2])
 	f.Add((&Poll{Decided: l, Leaving: []int{3}}).Append(nil))
-	f.Add((&Poll{Approvals: []Approval{{Member: 1, List: l, Until: 5}}, Ready: []Ready{{Member: 2, Until: 7}}}).Append(nil))
+	f.Add((&Poll{
+		Approvals: []Approval{{Member: 1, List: l, Until: 5}}, Ready: []Ready{{Member: 2, Until: 7}},
+	}).Append(nil))
 	f.Add((&Change{List: l, Votes: make([]event.Vote, 2)}).Append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if p, rest, err := DecodePoll(b); err == nil && !bytes.Equal(append(p.Append(nil), rest...), b) {

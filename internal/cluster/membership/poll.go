@@ -96,7 +96,9 @@ func (p *Poll) At(now int64) *Poll {
 	for _, a := range next.Approvals {
 		approved[a.digest] = true
 	}
-	next.Ready = slices.DeleteFunc(slices.Clone(p.Ready), func(r Ready) bool { return r.Until <= now || !approved[r.List] })
+	next.Ready = slices.DeleteFunc(slices.Clone(p.Ready), func(r Ready) bool {
+		return r.Until <= now || !approved[r.List]
+	})
 	return &next
 }
 

@@ -96,7 +96,8 @@ func (s *Status) WaitsFor(p *Proposal) string {
 	case len(staying) == 0:
 		ofNext = some(able, p.CatchingUp) + " to start and catch up"
 	default:
-		ofNext = fmt.Sprintf("%d more of its members: %s can approve, and the new %s can start and catch up", able, Name(staying), Name(p.CatchingUp))
+		ofNext = fmt.Sprintf("%d more of its members: %s can approve, and the new %s can start and catch up",
+			able, Name(staying), Name(p.CatchingUp))
 	}
 	if approvals > 0 {
 		return ofPresent + ", and for " + ofNext

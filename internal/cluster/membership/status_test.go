@@ -16,14 +16,27 @@ func TestWhatAProposalWaitsFor(t *testing.T) {
 		{remove, []int{0}, "the approval of members 1, 2"},
 		{c.next([]int{1, 2, 3}), []int{1}, "the approval of 2 of members 0, 2, 3, among them member 0"},
 		{remove, []int{0, 1, 2}, "the members to switch to it"},
-		{c.next(nil, c.member(-1, 4)), []int{0, 1, 2}, "1 more of its members: member 3 can approve, and the new member 4 can start and catch up"},
-		{replace, []int{0, 2}, "the approval of 1 of members 1, 3, and for 2 more of its members: members 1, 3 can approve, and the new member 2 can start and catch up"},
-		{replace, []int{0, 1, 2}, "1 more of its members: member 3 can approve, and the new member 2 can start and catch up"},
+		{
+			c.next(nil, c.member(-1, 4)),
+			[]int{0, 1, 2},
+			"1 more of its members: member 3 can approve, and the new member 4 can start and catch up",
+		},
+		{
+			replace,
+			[]int{0, 2},
+			"the approval of 1 of members 1, 3, and for 2 more of its members: members 1, 3 can approve, and the new member 2 can start and catch up",
+		},
+		{
+			replace,
+			[]int{0, 1, 2},
+			"1 more of its members: member 3 can approve, and the new member 2 can start and catch up",
+		},
 		{grow, []int{0, 1, 2, 3}, "1 of members 4, 5, 6 to start and catch up"},
 	} {
 		s := c.approve(&Poll{}, test.list, 1, test.approved...).Status(c.present, nil)
 		if p, _ := s.Proposal(test.list.ID()); p.WaitsFor != test.want {
-			t.Errorf("%v approved by %v waits for %q, want %q", Numbers(test.list.Members), test.approved, p.WaitsFor, test.want)
+			t.Errorf("%v approved by %v waits for %q, want %q",
+				Numbers(test.list.Members), test.approved, p.WaitsFor, test.want)
 		}
 	}
 

@@ -70,7 +70,8 @@ func TestLiesAboutASnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(want.Events) == len(honest.Events) || len(want.Last) != 1 {
-		t.Fatalf("%d of %d events are certified, and %d last ones", len(want.Events), len(honest.Events), len(want.Last))
+		t.Fatalf("%d of %d events are certified, and %d last ones",
+			len(want.Events), len(honest.Events), len(want.Last))
 	}
 	judge := slices.IndexFunc(honest.Events, func(e *event.Event) bool { return e.ID() == honest.Judges[0] })
 	stranger := makeEvent(t, event.Event{Creator: 9, Seq: 1, BirthRound: honest.Round, Time: 1})
@@ -123,7 +124,12 @@ func TestLiesAboutASnapshot(t *testing.T) {
 
 func TestAddLast(t *testing.T) {
 	s := &Snapshot{}
-	for _, e := range []event.Event{{Creator: 2, Seq: 1}, {Creator: 0, Seq: 1}, {Creator: 2, Seq: 2}, {Creator: 2, Seq: 1}} {
+	for _, e := range []event.Event{
+		{Creator: 2, Seq: 1},
+		{Creator: 0, Seq: 1},
+		{Creator: 2, Seq: 2},
+		{Creator: 2, Seq: 1},
+	} {
 		s.AddLast(&e)
 	}
 	if len(s.Last) != 2 || s.Last[0].Creator != 0 || s.Last[1].Seq != 2 {

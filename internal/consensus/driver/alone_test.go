@@ -33,7 +33,8 @@ func TestALoneNodeSignsOnce(t *testing.T) {
 		reader.handleReady()
 		submit(reader, 300*ms)
 		if len(read) <= len(written) || !reflect.DeepEqual(read[:len(written)], written) {
-			t.Errorf("alone %v: the %d rounds of the replay do not continue the %d of the log", alone, len(read), len(written))
+			t.Errorf("alone %v: the %d rounds of the replay do not continue the %d of the log",
+				alone, len(read), len(written))
 		}
 	}
 }

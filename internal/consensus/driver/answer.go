@@ -97,7 +97,9 @@ func mayHaveSome(tips []event.Tip, unknown members, events []*vertex) bool {
 	for _, t := range tips {
 		highest[t.Creator] = max(highest[t.Creator], t.Seq)
 	}
-	return slices.ContainsFunc(events, func(v *vertex) bool { return unknown.has(v.event.Creator) && v.event.Seq <= highest[v.event.Creator] })
+	return slices.ContainsFunc(events, func(v *vertex) bool {
+		return unknown.has(v.event.Creator) && v.event.Seq <= highest[v.event.Creator]
+	})
 }
 
 // byNeed sorts the events that the current request names first, from old to new, and then all other

@@ -122,7 +122,8 @@ func TestUnknownTipsHideNoChain(t *testing.T) {
 		c.connect(0)
 		c.run(3e9)
 		if lacks := c.lacks(log, 3, 0); (lacks > 0) != (test.bug == OldestFirst) {
-			t.Errorf("with events of %v that nobody else has, and bug %d, it still lacks %d", test.unknown, test.bug, lacks)
+			t.Errorf("with events of %v that nobody else has, and bug %d, it still lacks %d",
+				test.unknown, test.bug, lacks)
 		}
 		if _, again := c.nodes[0].Handed(3); again > 0 && test.bug == NoMutation {
 			t.Errorf("with events of %v that nobody else has it is handed %d bytes twice", test.unknown, again)
@@ -137,7 +138,9 @@ func TestOldCopyIsHandedAllOnce(t *testing.T) {
 		t.Skip("left to make test-system")
 	}
 	log := logOf(t, 300)
-	c := newCluster(Config{Members: 4, Limits: Limits{MessageEvents: longAnswerEvents, WaitingEvents: 2 * longAnswerEvents}}, 5*ms)
+	c := newCluster(Config{
+		Members: 4, Limits: Limits{MessageEvents: longAnswerEvents, WaitingEvents: 2 * longAnswerEvents},
+	}, 5*ms)
 	c.cut = []bool{false, true, true, false}
 	replay(c.nodes[0], log)
 	replay(c.nodes[3], log[:len(log)/10])
@@ -159,7 +162,9 @@ func TestOldCopyIsHandedAllOnce(t *testing.T) {
 // events, and be sent again and again.
 func TestDroppedTipsDoNotReverseAnswers(t *testing.T) {
 	log := logOf(t, 100)
-	c := newCluster(Config{Members: 4, Limits: Limits{MessageEvents: longAnswerEvents, WaitingEvents: 2 * longAnswerEvents}}, 5*ms)
+	c := newCluster(Config{
+		Members: 4, Limits: Limits{MessageEvents: longAnswerEvents, WaitingEvents: 2 * longAnswerEvents},
+	}, 5*ms)
 	c.cut = []bool{false, true, true, false}
 	shared, ahead := log[:len(log)/10], c.nodes[0].window
 	replay(c.nodes[0], log)
@@ -172,6 +177,7 @@ func TestDroppedTipsDoNotReverseAnswers(t *testing.T) {
 	c.run(20e9)
 	_, again := c.nodes[0].Handed(3)
 	if lacks, dropped := c.lacks(log, 3, 0), c.nodes[3].Dropped(); lacks > 0 || dropped > 0 || again > 0 {
-		t.Errorf("it lacks %d of %d events, has dropped %d, and was handed %d bytes again", lacks, len(log), dropped, again)
+		t.Errorf("it lacks %d of %d events, has dropped %d, and was handed %d bytes again",
+			lacks, len(log), dropped, again)
 	}
 }

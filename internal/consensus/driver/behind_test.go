@@ -72,7 +72,12 @@ func TestFarBehindForLongIsLost(t *testing.T) {
 		gap      uint64 // by how many rounds they are ahead
 		progress uint64 // how many more rounds the node has decided since it fell behind
 		want     State
-	}{{[]int{1, 2}, far, 0, Lost}, {[]int{1}, far, 0, Behind}, {[]int{1, 2}, lostRounds - 1, 0, Behind}, {[]int{1, 2}, far, far, Behind}} {
+	}{
+		{[]int{1, 2}, far, 0, Lost},
+		{[]int{1}, far, 0, Behind},
+		{[]int{1, 2}, lostRounds - 1, 0, Behind},
+		{[]int{1, 2}, far, far, Behind},
+	} {
 		c := startClusterWith(t, Config{Members: 4}, 5*ms)
 		n := c.nodes[0]
 		c.submit(1, 1)
@@ -91,7 +96,8 @@ func TestFarBehindForLongIsLost(t *testing.T) {
 				n.peers[peer].reached = n.engine.Pending() + test.gap
 			}
 			if got := n.State(); got != want || n.engine.Pending() == before {
-				t.Errorf("%+v: state %d in round %d after round %d, want %d", test, got, n.engine.Pending(), before, want)
+				t.Errorf("%+v: state %d in round %d after round %d, want %d",
+					test, got, n.engine.Pending(), before, want)
 			}
 		}
 	}

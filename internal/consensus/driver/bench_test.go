@@ -27,7 +27,8 @@ func BenchmarkCluster(b *testing.B) {
 			b.ResetTimer()
 			rounds := c.nodes[0].Status().Pending
 			work(b.N)
-			b.ReportMetric(float64(b.N)/float64(members*members)/float64(c.nodes[0].Status().Pending-rounds), "events/round/member")
+			b.ReportMetric(float64(b.N)/float64(members*members)/float64(c.nodes[0].Status().Pending-rounds),
+				"events/round/member")
 		})
 	}
 }

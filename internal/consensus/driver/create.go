@@ -71,7 +71,8 @@ func (d *Driver) create() {
 // (it will never be ordered), the caller must first submit that event's transactions again, or
 // newer transactions would overtake them.
 func (d *Driver) mayCreate() bool {
-	return d.boot.active && !d.held && len(d.ready.Stale) == 0 && d.engine.Err() == nil && !d.mustCatchUp() && d.double.Seq == 0
+	return d.boot.active && !d.held && len(d.ready.Stale) == 0 &&
+		d.engine.Err() == nil && !d.mustCatchUp() && d.double.Seq == 0
 }
 
 // plan plans the next own event and reports whether there is a reason to create it

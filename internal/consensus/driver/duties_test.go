@@ -16,7 +16,8 @@ func wantBounded(t *testing.T, c *cluster) {
 	const recent = 40 * 6 * 4 // rounds that are not ancient, events of a member in a round, members
 	for i, n := range c.nodes {
 		s := n.Status()
-		if s.Kept > n.limits.KeptEvents+recent || s.Waiting > n.limits.WaitingEvents || s.Missing > maxWants*len(c.nodes) {
+		if s.Kept > n.limits.KeptEvents+recent || s.Waiting > n.limits.WaitingEvents ||
+			s.Missing > maxWants*len(c.nodes) {
 			t.Fatalf("node %d holds %d events, %d wait, %d are asked for", i, s.Kept, s.Waiting, s.Missing)
 		}
 		for p := range n.peers {
@@ -150,7 +151,9 @@ func TestFloodOfOrphansDoesNotSilenceOthers(t *testing.T) {
 	for i := range defaultWaitingEvents {
 		e := event.Event{Creator: 1, Seq: 2, BirthRound: 1, Time: int64(i)}
 		for _, creator := range []int{1, 0, 2, 3} {
-			made := event.Parent{Creator: creator, Seq: 1, BirthRound: 1, ID: event.ID{byte(i), byte(i >> 8), byte(creator), 1}}
+			made := event.Parent{
+				Creator: creator, Seq: 1, BirthRound: 1, ID: event.ID{byte(i), byte(i >> 8), byte(creator), 1},
+			}
 			e.Parents = append(e.Parents, made)
 		}
 		n.hand(1, makeEvent(t, e))

@@ -17,7 +17,14 @@ type race struct {
 // busy node nor the quiet one may win nearly always.
 func TestTheEarlierTransactionTendsToComeFirst(t *testing.T) {
 	const tries, busy = 200, 0
-	races := []race{{ms, true, 33}, {ms, false, 55}, {5 * ms, true, 60}, {5 * ms, false, 78}, {20 * ms, true, 95}, {20 * ms, false, 95}}
+	races := []race{
+		{ms, true, 33},
+		{ms, false, 55},
+		{5 * ms, true, 60},
+		{5 * ms, false, 78},
+		{20 * ms, true, 95},
+		{20 * ms, false, 95},
+	}
 	c, rng := startCluster(t, 4, 40*ms, Limits{}), rand.New(rand.NewPCG(1, 1))
 	position := map[string]int{}
 	c.nodes[3].told = func(r Ready) {

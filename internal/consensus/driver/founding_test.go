@@ -141,7 +141,9 @@ func TestFoundedAndIdle(t *testing.T) {
 // fourth, whether it is up or starts last, and whether or not all of them had created events.
 func TestNoSecondHistory(t *testing.T) {
 	for name, lone := range map[string]struct{ away, silent bool }{
-		"the fourth stays": {}, "the fourth comes last": {away: true}, "one had made nothing": {away: true, silent: true},
+		"the fourth stays":      {},
+		"the fourth comes last": {away: true},
+		"one had made nothing":  {away: true, silent: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := startClusterWith(t, Config{Members: 4, Limits: Limits{KeptEvents: 100}}, 10*ms)
@@ -166,7 +168,8 @@ func TestNoSecondHistory(t *testing.T) {
 			}
 			for i, n := range c.nodes[:3] {
 				if s := n.Status(); s.Pending > 1 || s.State != Lost || s.Own > 0 && !lone.silent {
-					t.Errorf("node %d decides round %d and has made %d events; its state is %d", i, s.Pending, s.Own, s.State)
+					t.Errorf("node %d decides round %d and has made %d events; its state is %d",
+						i, s.Pending, s.Own, s.State)
 				}
 			}
 		})

@@ -42,7 +42,14 @@ type level1Parent struct {
 func (g *level1Graph) events(t *testing.T) []*event.Event {
 	var all []*event.Event
 	for _, e := range g.Events {
-		ev := &event.Event{Creator: e.Creator, Seq: e.Seq, BirthRound: e.BirthRound, Time: e.Time, Coin: e.Coin, Payload: e.Payload}
+		ev := &event.Event{
+			Creator:    e.Creator,
+			Seq:        e.Seq,
+			BirthRound: e.BirthRound,
+			Time:       e.Time,
+			Coin:       e.Coin,
+			Payload:    e.Payload,
+		}
 		for _, p := range e.Parents {
 			if p.Claim == nil {
 				of := all[p.Place-1]
@@ -78,12 +85,16 @@ type level1Round struct {
 
 // rounds has a member read the graph as from its log.
 func (g *level1Graph) rounds(t *testing.T, alone bool) (all []level1Round) {
-	d := driver.New(driver.Config{Members: g.Members, Source: idle{}, Engine: consensus.Config{SnapshotEvery: 32, Alone: alone}})
+	d := driver.New(driver.Config{
+		Members: g.Members, Source: idle{}, Engine: consensus.Config{SnapshotEvery: 32, Alone: alone},
+	})
 	for i, ev := range g.events(t) {
 		d.Replay([]*event.Event{ev}, 1)
 		ready := d.Ready()
 		for _, r := range ready.Ordered {
-			all = append(all, level1Round{Number: r.Number, By: i + 1, Ordered: len(r.Events), Ancient: r.Ancient, Hash: hashRound(&r)})
+			all = append(all, level1Round{
+				Number: r.Number, By: i + 1, Ordered: len(r.Events), Ancient: r.Ancient, Hash: hashRound(&r),
+			})
 			if n := len(r.Events); n > 0 {
 				all[len(all)-1].Last = r.Events[n-1].Time
 			}

@@ -35,8 +35,10 @@ func TestMemory(t *testing.T) {
 		"handed out soon":          {handed: soon, want: Forgotten},
 		"an earlier one of a fork": {handed: fork, others: 2, want: Whole},
 		"lost with the power":      {cfg: Config{Unsure: true}, told: tips(soon), handed: soon, others: 2, want: Whole},
-		"lost before":              {cfg: Config{Unsure: true}, told: tips(later), handed: later, others: 2, want: Forgotten},
-		"known from the start":     {cfg: Config{Forgotten: true}, others: 3, want: Forgotten},
+		"lost before": {
+			cfg: Config{Unsure: true}, told: tips(later), handed: later, others: 2, want: Forgotten,
+		},
+		"known from the start": {cfg: Config{Forgotten: true}, others: 3, want: Forgotten},
 	} {
 		n := &node{}
 		c.cfg.Members, c.cfg.Source = 4, &n.load
@@ -172,7 +174,8 @@ func TestHeldNodesComeToTheSame(t *testing.T) {
 			if s := n.Status(); s.Memory != want[i] || s.State != Observing {
 				t.Errorf("seed %d: memory of node %d: %d, not %d; its state is %d", seed, i, s.Memory, want[i], s.State)
 			}
-			if !slices.Equal(n.window.allTips(), o.nodes[0].window.allTips()) || n.engine.Pending() != o.nodes[0].engine.Pending() {
+			if !slices.Equal(n.window.allTips(), o.nodes[0].window.allTips()) ||
+				n.engine.Pending() != o.nodes[0].engine.Pending() {
 				t.Errorf("seed %d: node %d and node 0 do not come to the same; rounds %d", seed, i, o.pending())
 			}
 		}

@@ -25,7 +25,8 @@ const (
 func (d *Driver) takesOutline(peer int, e *event.Event) bool {
 	p := &d.peers[peer]
 	old := func(p event.Parent) bool { return p.BirthRound+oldParent < e.BirthRound }
-	return len(e.Payload) <= event.MaxOutlinePayload && !p.booting && e.Seq <= p.echo+maxOutlines && d.window.forked() == 0 &&
+	return len(e.Payload) <= event.MaxOutlinePayload && !p.booting &&
+		e.Seq <= p.echo+maxOutlines && d.window.forked() == 0 &&
 		!slices.ContainsFunc(e.Parents, old)
 }
 
@@ -72,7 +73,9 @@ func (d *Driver) fillInOutlines() {
 		before := d.changes
 		for from := range d.peers {
 			p := &d.peers[from]
-			p.outlines = slices.DeleteFunc(p.outlines, func(o *outline) bool { return d.fillIn(from, o) || d.has(o.ID()) })
+			p.outlines = slices.DeleteFunc(p.outlines, func(o *outline) bool {
+				return d.fillIn(from, o) || d.has(o.ID())
+			})
 		}
 		again = d.changes > before
 	}

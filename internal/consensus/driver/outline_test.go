@@ -10,7 +10,8 @@ import (
 // handOutline gives a node the outline of an event, as it comes from the wire.
 func (n *node) handOutline(t *testing.T, from int, e *event.Event) Ready {
 	t.Helper()
-	m, err := event.DecodeMessage((&event.Message{Events: []*event.Event{e}, Outlines: true}).Append(nil), event.Domain{})
+	m, err := event.DecodeMessage((&event.Message{Events: []*event.Event{e}, Outlines: true}).Append(nil),
+		event.Domain{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,7 +91,8 @@ func TestAnOutlineThatCannotBeFilledInIsRequested(t *testing.T) {
 		}
 		got := idsOf(n.hand(1, c1, b1).Persist...)
 		if !slices.Equal(got, idsOf(c1, b1)) || len(n.peers[1].outlines) > 0 {
-			t.Errorf("%s; after the answer it has inserted %v, and %d outlines wait", name, got, len(n.peers[1].outlines))
+			t.Errorf("%s; after the answer it has inserted %v, and %d outlines wait",
+				name, got, len(n.peers[1].outlines))
 		}
 	}
 }
@@ -144,7 +146,9 @@ func TestAnAncientForkDoesNotSpoilOutlines(t *testing.T) {
 	invented := event.Parent{Creator: 1, Seq: 1 << 40, BirthRound: 1, ID: event.ID{1}}
 	c.keepBusy(1000 * ms)
 	n := c.nodes[3]
-	fork := makeEvent(t, event.Event{Creator: 1, Seq: 1<<40 + 1, BirthRound: n.engine.Pending(), Parents: []event.Parent{invented}})
+	fork := makeEvent(t, event.Event{
+		Creator: 1, Seq: 1<<40 + 1, BirthRound: n.engine.Pending(), Parents: []event.Parent{invented},
+	})
 	n.window.add(fork, n.self) // only here, since its creator would take it for a lost event
 	c.keepBusy(2000 * ms)
 	asked := 0
@@ -158,10 +162,13 @@ func TestUnfitOutlinesAreChargedToTheirSender(t *testing.T) {
 	n := startIdle()
 	c1, other := child(t, 2), makeEvent(t, event.Event{Creator: 2, Seq: 1, BirthRound: 1, Time: 7})
 	for i := range int64(maxOutlines) {
-		n.handOutline(t, 1, makeEvent(t, event.Event{Creator: 1, Seq: 1, BirthRound: 1, Time: 2 + i, Parents: []event.Parent{other.AsParent()}}))
+		n.handOutline(t, 1, makeEvent(t, event.Event{
+			Creator: 1, Seq: 1, BirthRound: 1, Time: 2 + i, Parents: []event.Parent{other.AsParent()},
+		}))
 	}
 	if n.handOutline(t, 2, c1); n.Dropped() > 0 || !n.peers[1].outlines[0].unfit {
-		t.Errorf("%d are dropped with the message of another peer; the first is %+v", n.Dropped(), n.peers[1].outlines[0])
+		t.Errorf("%d are dropped with the message of another peer; the first is %+v",
+			n.Dropped(), n.peers[1].outlines[0])
 	}
 	if n.handOutline(t, 1, child(t, 1, other)); n.Dropped() != 1 {
 		t.Errorf("%d are dropped with the sender's next one", n.Dropped())

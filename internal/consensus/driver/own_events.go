@@ -44,7 +44,8 @@ func (d *Driver) ownEventsStatus() Memory {
 // but not created an event yet, it starts to observe again.
 func (d *Driver) detectLostEvents(events []*event.Event) {
 	b, c := &d.boot, &d.creator
-	if b.active && c.seq < c.first && slices.ContainsFunc(events, func(e *event.Event) bool { return e.Creator == d.self && e.Seq > c.seq }) {
+	if b.active && c.seq < c.first &&
+		slices.ContainsFunc(events, func(e *event.Event) bool { return e.Creator == d.self && e.Seq > c.seq }) {
 		*b = boot{founded: true, due: never}
 	}
 	if b.active || len(events) == 0 {

@@ -30,7 +30,10 @@ type Snapshot struct {
 // Beginning returns the snapshot of an empty graph that starts after the given round and consensus
 // time, in ns since 1970.
 func Beginning(round uint64, time int64) Snapshot {
-	return Snapshot{Snapshot: consensus.Snapshot{Round: round, Time: time}, Thresholds: slices.Repeat([]uint64{round + 1}, margin)}
+	return Snapshot{
+		Snapshot:   consensus.Snapshot{Round: round, Time: time},
+		Thresholds: slices.Repeat([]uint64{round + 1}, margin),
+	}
 }
 
 // begins reports whether the snapshot is of a graph that follows an earlier one and has no decided

@@ -28,7 +28,8 @@ func (d *Driver) SetRoundRobinWait(ns int64) { d.policy.RoundRobinWait = ns }
 // usual rules apply.
 func (d *Driver) nextCreator() (lowest *vertex) {
 	t, own := &d.roundRobin, d.creator.own
-	if d.policy.RoundRobinWait == 0 || d.creator.err != nil || own == nil || own.ancient || own.skipped || d.creator.undecided > maxUndecided ||
+	if d.policy.RoundRobinWait == 0 || d.creator.err != nil || own == nil || own.ancient ||
+		own.skipped || d.creator.undecided > maxUndecided ||
 		t.span == d.engine.Pending()/spanRounds && t.misses >= maxMisses {
 		return nil
 	}

@@ -16,7 +16,9 @@ func TestLowEventsDoNotHoldUpRoundRobin(t *testing.T) {
 	gone := event.Parent{Creator: 3, Seq: 1 << 20, BirthRound: 1, ID: event.ID{1}}
 	before, rounds := c.ordered[0], c.nodes[0].engine.Pending()
 	for range 1000 {
-		e := makeEvent(t, event.Event{Creator: 3, Seq: gone.Seq + 1, BirthRound: c.nodes[0].engine.Pending(), Parents: []event.Parent{gone}})
+		e := makeEvent(t, event.Event{
+			Creator: 3, Seq: gone.Seq + 1, BirthRound: c.nodes[0].engine.Pending(), Parents: []event.Parent{gone},
+		})
 		gone = e.AsParent()
 		for i := range 3 {
 			c.nodes[i].Receive(3, &event.Message{Events: []*event.Event{e}}, c.now)

@@ -120,7 +120,8 @@ func (d *Driver) State() State {
 		return Observing
 	case d.double.Seq > 0:
 		return Doubled
-	case d.behindAt > 0 && d.time >= d.behindAt+lostTimeout && (d.time >= d.lastProgress(d.behindAt)+lostTimeout || d.gainsTooSlowly()):
+	case d.behindAt > 0 && d.time >= d.behindAt+lostTimeout &&
+		(d.time >= d.lastProgress(d.behindAt)+lostTimeout || d.gainsTooSlowly()):
 		return Lost
 	case d.behind():
 		return Behind
@@ -171,7 +172,8 @@ func (d *Driver) peersAhead(rounds uint64) bool {
 // longer count: a node that is nearly as fast as the cluster decides many, although the gap does
 // not shrink.
 func (d *Driver) gainsTooSlowly() bool {
-	return d.peersAhead(lostRounds) && (d.time >= d.behindAt+longestCatchUp || d.peersAhead(d.engine.Pending()-d.behindFrom))
+	return d.peersAhead(lostRounds) &&
+		(d.time >= d.behindAt+longestCatchUp || d.peersAhead(d.engine.Pending()-d.behindFrom))
 }
 
 // updateBehind records since when the node is behind, and whether it has been behind for a while

@@ -69,7 +69,8 @@ func (r *RecoveryReport) hash(domain Domain) [sha256.Size]byte {
 }
 
 func (r *RecoveryReport) appendSigned(dst []byte) []byte {
-	flags := flagIf(r.Forgotten, flagForgotten) | flagIf(r.Unsettled, flagUnsettled) | flagIf(r.Waits, flagWaits) | flagIf(r.Anew, flagAnew)
+	flags := flagIf(r.Forgotten, flagForgotten) | flagIf(r.Unsettled, flagUnsettled) |
+		flagIf(r.Waits, flagWaits) | flagIf(r.Anew, flagAnew)
 	dst = binary.AppendUvarint(dst, uint64(r.Creator))
 	dst = append(dst, flags)
 	dst = binary.AppendUvarint(dst, r.Round)

@@ -14,7 +14,15 @@ func TestRecoveryReportSignature(t *testing.T) {
 		t.Fatal(err)
 	}
 	domain := Domain{1}
-	s := RecoveryReport{Creator: 2, Forgotten: true, Round: 300, State: [32]byte{4}, Random: [16]byte{5}, Next: Domain{6}, Without: []int{0, 5}}
+	s := RecoveryReport{
+		Creator:   2,
+		Forgotten: true,
+		Round:     300,
+		State:     [32]byte{4},
+		Random:    [16]byte{5},
+		Next:      Domain{6},
+		Without:   []int{0, 5},
+	}
 	if err := s.Sign(key, domain); err != nil {
 		t.Fatal(err)
 	}

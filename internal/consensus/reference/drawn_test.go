@@ -26,7 +26,8 @@ func TestDrawnGraphs(t *testing.T) {
 // TestDrawingsAreChecked shows that a typo in a drawing is an error, not a different graph.
 func TestDrawingsAreChecked(t *testing.T) {
 	for _, drawing := range []string{
-		"a1\na3", "a1\na2:b", "a1\na1", "a1 b1\na2:b7", "a1@x", "a1!", "a1 b1\na2:bb", "a1\na2@0", "kept\na1", "coins 3\na1",
+		"a1\na3", "a1\na2:b", "a1\na1", "a1 b1\na2:b7", "a1@x", "a1!",
+		"a1 b1\na2:bb", "a1\na2@0", "kept\na1", "coins 3\na1",
 	} {
 		if story, err := narrate(drawing); err == nil {
 			t.Errorf("%q passes for a graph:\n%s", drawing, story)

@@ -12,7 +12,8 @@ import (
 
 var (
 	seedFlag   = flag.Uint64("seed", 0, "run the graph of this seed only")
-	graphsFlag = flag.Int("graphs", 0, "run the graphs of the seeds 1 to this; 0 means as many as fit into a quarter of a minute")
+	graphsFlag = flag.Int("graphs", 0,
+		"run the graphs of the seeds 1 to this; 0 means as many as fit into a quarter of a minute")
 )
 
 // graphs is how many seeds the tests of this package run.
@@ -35,7 +36,8 @@ func forEachGraph(t *testing.T, last int, check func(*graphtest.Graph) error) {
 	run := func(t *testing.T, seed uint64) {
 		g := graph(seed)
 		if err := check(g); err != nil {
-			t.Errorf("seed %d (%s, %d members): %v\nrepeat: go test ./internal/consensus/reference -run '^%s$' -seed=%d",
+			t.Errorf(
+				"seed %d (%s, %d members): %v\nrepeat: go test ./internal/consensus/reference -run '^%s$' -seed=%d",
 				seed, g.Kind, g.Members, err, name, seed)
 		}
 	}

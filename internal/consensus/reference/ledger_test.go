@@ -144,7 +144,8 @@ func (l *ledger) order(o consensus.Ordered) error {
 // truly reports whether parent is what child claims it to be.
 func truly(child, parent *event.Event) bool {
 	for i, p := range child.Parents {
-		if p.ID == parent.ID() && p.Creator == parent.Creator && p.Seq == parent.Seq && p.BirthRound == parent.BirthRound {
+		if p.ID == parent.ID() && p.Creator == parent.Creator && p.Seq == parent.Seq &&
+			p.BirthRound == parent.BirthRound {
 			return child.Seq == 1 || i > 0 || child.Time > parent.Time
 		}
 	}

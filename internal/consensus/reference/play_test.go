@@ -31,11 +31,19 @@ type author struct {
 }
 
 func newPlay(g *graphtest.Graph, liars byte, open graphtest.Open) *play {
-	p := &play{Graph: g, byID: map[event.ID]*event.Event{}, observer: graphtest.NewIntake(open(g.Members, g.CoinPeriod, g.RoundsKept))}
+	p := &play{
+		Graph:    g,
+		byID:     map[event.ID]*event.Event{},
+		observer: graphtest.NewIntake(open(g.Members, g.CoinPeriod, g.RoundsKept)),
+	}
 	for m := range g.Members {
 		view := open(g.Members, g.CoinPeriod, g.RoundsKept)
 		p.authors = append(p.authors, &author{
-			Intake: graphtest.NewIntake(view), view: view, creator: m, offered: map[event.ID]bool{}, mayLie: named(liars&15, m) || named(liars>>4, m),
+			Intake:  graphtest.NewIntake(view),
+			view:    view,
+			creator: m,
+			offered: map[event.ID]bool{},
+			mayLie:  named(liars&15, m) || named(liars>>4, m),
 		})
 	}
 	return p

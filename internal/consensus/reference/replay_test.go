@@ -30,7 +30,8 @@ func anyOrderGivesOneLog(g *graphtest.Graph) error {
 		}
 		for k := range log {
 			if err := sameRound(log[k], other[k]); err != nil {
-				return fmt.Errorf("any topological shuffle gives one log: shuffle %d, round %d: %w", i, log[k].Number, err)
+				return fmt.Errorf("any topological shuffle gives one log: shuffle %d, round %d: %w",
+					i, log[k].Number, err)
 			}
 		}
 	}

@@ -84,7 +84,8 @@ func (o *Oracle) lastSeen(x *vertex) []*vertex {
 	for m := range seen {
 		for _, p := range x.parents {
 			if c, best := lastSee(p, m), seen[m]; c != nil && (best == nil || c.round > best.round ||
-				c.round == best.round && c.generation > best.generation && firstSelfWitness(c) == firstSelfWitness(best)) {
+				c.round == best.round && c.generation > best.generation &&
+					firstSelfWitness(c) == firstSelfWitness(best)) {
 				seen[m] = c
 			}
 		}

@@ -55,7 +55,8 @@ func (p pair) accepts(hash, r, s *big.Int) bool {
 	sig := event.Signature(append(bytesOf(r), bytesOf(s)...))
 	want := new(big.Int).Lsh(s, 1).Cmp(order) < 0 && ecdsa.Verify(p.key, bytesOf(hash), r, s)
 	if got := p.table.verify(event.ID(bytesOf(hash)), &sig); got != want {
-		p.t.Fatalf("width %d, key %x, hash %x, r %x, s %x: %v, want %v", p.table.width, must(p.key.Bytes()), hash, r, s, got, want)
+		p.t.Fatalf("width %d, key %x, hash %x, r %x, s %x: %v, want %v",
+			p.table.width, must(p.key.Bytes()), hash, r, s, got, want)
 	}
 	return want
 }
@@ -120,7 +121,9 @@ func TestTableAgreesOnEdgeValues(t *testing.T) {
 			}
 		}
 	}
-	for _, point := range []*nistec.P256Point{nearest(zero, 1), nearest(order, -1), nearest(order, 1), nearest(elliptic.P256().Params().P, -1)} {
+	for _, point := range []*nistec.P256Point{
+		nearest(zero, 1), nearest(order, -1), nearest(order, 1), nearest(elliptic.P256().Params().P, -1),
+	} {
 		r := reduced(xOf(point))
 		for _, hash := range edges {
 			for _, s := range []*big.Int{one, halfOrder} {
@@ -150,7 +153,8 @@ func TestTableAgreesOnExceptionalSums(t *testing.T) {
 			p := newPair(t, timesG(d), width)
 			half := power(width - 1)
 			for _, u2 := range []*big.Int{
-				one, half, plus(half, 1), plus(power(width), 1), power(255), plus(power(255), -1), plus(order, -1), scalar(random),
+				one, half, plus(half, 1), plus(power(width), 1), power(255),
+				plus(power(255), -1), plus(order, -1), scalar(random),
 			} {
 				for _, u1 := range []*big.Int{big.NewInt(0), d, negative(d), times(u2, d), negative(times(u2, d))} {
 					want := timesG(reduced(new(big.Int).Add(u1, times(u2, d))))

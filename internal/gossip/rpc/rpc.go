@@ -160,7 +160,9 @@ func (q *Question[Q, A]) All(ctx context.Context, args *Q) (answers []Answer[A],
 
 // Each asks the given members at once, each with its own arguments. The results are in the order of
 // members, and silent is never nil.
-func (q *Question[Q, A]) Each(ctx context.Context, members []int, args func(member int) *Q) (answers []Answer[A], silent []Silent) {
+func (q *Question[Q, A]) Each(
+	ctx context.Context, members []int, args func(member int) *Q,
+) (answers []Answer[A], silent []Silent) {
 	values, errs := make([]A, len(members)), make([]error, len(members))
 	pace.Parallel(members, func(i, member int) { values[i], errs[i] = q.One(ctx, member, args(member)) })
 	silent = []Silent{}

@@ -84,10 +84,13 @@ func TestUrgentQuestionPassesASlowOneAndKnowsItsAsker(t *testing.T) {
 		who := func(ctx context.Context, _ *struct{}) (int, error) { return Asker(ctx), nil }
 		peer, _ := doubling(Config{})
 		DefineUrgent(peer, "who", who)
-		m, slow := doubling(Config{Self: 5, Request: func(ctx context.Context, _ int, request []byte) (io.ReadCloser, error) {
-			var answer bytes.Buffer
-			return io.NopCloser(&answer), peer.Serve(ctx, 5, request, &answer)
-		}})
+		m, slow := doubling(Config{
+			Self: 5,
+			Request: func(ctx context.Context, _ int, request []byte) (io.ReadCloser, error) {
+				var answer bytes.Buffer
+				return io.NopCloser(&answer), peer.Serve(ctx, 5, request, &answer)
+			},
+		})
 		urgent, done := DefineUrgent(m, "who", who), make(chan struct{})
 		go func() { defer close(done); slow.One(t.Context(), 1, new(2000)) }()
 		synctest.Wait()

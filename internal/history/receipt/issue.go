@@ -116,7 +116,13 @@ func (s *Issuer) find(q Request) (r *Receipt, err error) {
 	if at < 0 {
 		return nil, fmt.Errorf("index %d has no message with number %d", q.Index, q.Number)
 	}
-	r = &Receipt{Detached: q.Detached && len(e.Items[at].Payload) > 0, Index: q.Index, Entry: *e, Item: uint64(at), Items: uint64(len(e.Items))}
+	r = &Receipt{
+		Detached: q.Detached && len(e.Items[at].Payload) > 0,
+		Index:    q.Index,
+		Entry:    *e,
+		Item:     uint64(at),
+		Items:    uint64(len(e.Items)),
+	}
 	r.Entry.Items = []leaf.Item{e.Items[at]}
 	var h leaf.Hasher
 	items := container.Map(e.Items, func(it leaf.Item) merkle.Hash { return h.Item(&it) })
@@ -128,7 +134,8 @@ func (s *Issuer) find(q Request) (r *Receipt, err error) {
 // the receipt.
 func (s *Issuer) complete(r *Receipt) (encoded []byte, err error) {
 	if r.Index < r.Head.First {
-		return nil, fmt.Errorf("index %d was ordered before machine level %d; receipts begin at index %d", r.Index, level.Queues, r.Head.First)
+		return nil, fmt.Errorf("index %d was ordered before machine level %d; receipts begin at index %d",
+			r.Index, level.Queues, r.Head.First)
 	}
 	s.working.Lock()
 	defer s.working.Unlock()

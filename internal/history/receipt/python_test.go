@@ -17,7 +17,9 @@ import (
 // python is Debian's, which has the package cryptography.
 const python = "/usr/bin/python3"
 
-var pythonLacks = sync.OnceValue(func() error { return exec.Command(python, "-c", "import tomllib, cryptography").Run() })
+var pythonLacks = sync.OnceValue(func() error {
+	return exec.Command(python, "-c", "import tomllib, cryptography").Run()
+})
 
 // verdict is what a verifier says about a receipt.
 type verdict struct {
@@ -44,7 +46,10 @@ func expect(t *testing.T, book *addressbook.Book, payload []byte, valid, invalid
 		}
 		if err == nil {
 			m := p.Message()
-			ours[i] = verdict{true, p.Index, p.List.Number, m.Number, p.Entry.Time, m.ClientID, m.User, m.Topic, append([]byte{}, m.Payload...), p.Signers}
+			ours[i] = verdict{
+				true, p.Index, p.List.Number, m.Number, p.Entry.Time, m.ClientID, m.User,
+				m.Topic, append([]byte{}, m.Payload...), p.Signers,
+			}
 		}
 	}
 	t.Run("python", func(t *testing.T) {

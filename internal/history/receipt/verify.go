@@ -56,7 +56,8 @@ func Verify(encoded, payload []byte, book *addressbook.Book) (*Proven, error) {
 	// stolen. So more than f signers must still be in the address book's list, which ensures that
 	// at least one of them is correct.
 	if list.Number < trusted.Number && len(signers.Members)-len(signers.Without(trusted)) <= trusted.Size().Faulty() {
-		return nil, hint.With(fmt.Errorf("list %d signed the receipt, and too few of the signers are still in list %d", list.Number, trusted.Number),
+		return nil, hint.With(fmt.Errorf("list %d signed the receipt, and too few of the signers are still in list %d",
+			list.Number, trusted.Number),
 			"get a new receipt, or use the address book of list %d if you still trust its keys", list.Number)
 	}
 	return &Proven{r, list, membership.Numbers(signers.Members)}, nil
@@ -104,7 +105,9 @@ func (c *Certificate) follow(list, trusted *membership.List) (*membership.List, 
 func (c *Certificate) signers(list *membership.List) (*membership.List, error) {
 	const remedy = "use the address book of the cluster that issued the receipt"
 	if want := list.Size().Quorum(); len(c.Votes) != want {
-		return nil, hint.With(fmt.Errorf("the receipt has %d signatures, want %d of %d members", len(c.Votes), want, list.Size()), remedy)
+		return nil, hint.With(
+			fmt.Errorf("the receipt has %d signatures, want %d of %d members", len(c.Votes), want, list.Size()), remedy,
+		)
 	}
 	signers, last := &membership.List{}, -1
 	for _, v := range c.Votes {

@@ -71,9 +71,15 @@ func (w *world) order(items int) {
 	r := w.random
 	e, number := leaf.Entry{Time: r.Int64(), Gaps: r.Int64N(300), Event: [8]byte(w.bytes(8))}, uint32(0)
 	for range items {
-		it := leaf.Item{Kind: leaf.Ended, Node: r.IntN(200), ClientID: fmt.Sprint("größe ", r.IntN(9)), User: "alice"[:r.IntN(6)]}
+		it := leaf.Item{
+			Kind:     leaf.Ended,
+			Node:     r.IntN(200),
+			ClientID: fmt.Sprint("größe ", r.IntN(9)),
+			User:     "alice"[:r.IntN(6)],
+		}
 		if r.IntN(4) > 0 {
-			it.Kind, it.Number, it.Topic, it.Salt = leaf.Message, number, fmt.Sprint("bid/", r.Int()), leaf.Salt(w.bytes(16))
+			it.Kind, it.Number, it.Topic, it.Salt = leaf.Message, number,
+				fmt.Sprint("bid/", r.Int()), leaf.Salt(w.bytes(16))
 			it.QoS, it.Retain, it.HasExpiry, it.Expiry = byte(r.IntN(3)), r.IntN(2) == 0, r.IntN(2) == 0, r.Uint32()
 			it.Properties, it.Payload = w.bytes(r.IntN(3)), w.bytes([]int{0, 5, 5, 40, 1100}[r.IntN(5)])
 			w.places = append(w.places, Request{Index: firstIndex + uint64(len(w.entries)), Number: number})
@@ -118,7 +124,13 @@ func (w *world) Certify(_ context.Context, index uint64) (*Certificate, error) {
 	for _, leaf := range w.leaves[:last-firstIndex+1] {
 		tree.Add(leaf, nil)
 	}
-	c := &Certificate{Head: leaf.HeadOf(&tree, last), State: merkle.Hash(w.bytes(32)), Domain: w.domain, Round: 32 * last, Links: w.links}
+	c := &Certificate{
+		Head:   leaf.HeadOf(&tree, last),
+		State:  merkle.Hash(w.bytes(32)),
+		Domain: w.domain,
+		Round:  32 * last,
+		Links:  w.links,
+	}
 	c.Votes = w.votes(w.list.Size().Quorum(), c.Round, c.Head.Digest(c.State))
 	return c, nil
 }

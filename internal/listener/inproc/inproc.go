@@ -25,7 +25,11 @@ type Ordered = func(code mqtt.ReasonCode, index uint64, number uint32, at time.T
 func New(program string) (*ProgramEnd, *BrokerEnd) {
 	up, down := newStream(), newStream()
 	ours := &ProgramEnd{conn: conn{in: down, out: up, remote: addr("broker"), local: addr(program)}}
-	return ours, &BrokerEnd{conn: conn{in: up, out: down, remote: addr(program), local: addr("broker")}, program: program, peer: ours}
+	return ours, &BrokerEnd{
+		conn:    conn{in: up, out: down, remote: addr(program), local: addr("broker")},
+		program: program,
+		peer:    ours,
+	}
 }
 
 // ProgramEnd is the end that the program's MQTT client holds.

@@ -150,7 +150,8 @@ func TestBansAreLoggedButNotAllOfMany(t *testing.T) {
 	clock.pass(2 * time.Second)
 	offend(g, "192.0.2.200", 3)
 	all := lines.All()
-	if len(all) != 2 || all[0].ContextMap()["address"] != "192.0.2.0/32" || all[1].ContextMap()["not_logged_before"] != int64(99) {
+	if len(all) != 2 || all[0].ContextMap()["address"] != "192.0.2.0/32" ||
+		all[1].ContextMap()["not_logged_before"] != int64(99) {
 		t.Errorf("%+v", all)
 	}
 }

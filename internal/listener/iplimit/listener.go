@@ -41,7 +41,8 @@ func (g *Guard) enter(who netip.Prefix) bool {
 		return false
 	case most > 0 && g.open[who] >= most:
 		g.stats.Crowded++
-		g.refusals.Info("connection refused, too many from its address", zap.Stringer("address", who), zap.Int("connections", most))
+		g.refusals.Info("connection refused, too many from its address",
+			zap.Stringer("address", who), zap.Int("connections", most))
 		return false
 	}
 	g.open[who]++

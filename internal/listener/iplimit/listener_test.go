@@ -120,7 +120,9 @@ func TestABannedAddressIsNotLetIn(t *testing.T) {
 
 func TestWhoIsNotWatchedComesIn(t *testing.T) {
 	g := iplimit.New(iplimit.Config{MaxConnections: 1})
-	d := open(t, g, "tcp", "127.0.0.1:0", func(c net.Conn) bool { return iplimit.Address(c) != netip.MustParseAddr("127.0.0.9") })
+	d := open(t, g, "tcp", "127.0.0.1:0", func(c net.Conn) bool {
+		return iplimit.Address(c) != netip.MustParseAddr("127.0.0.9")
+	})
 	for range 3 {
 		d.from("127.0.0.9")
 		d.accepted()

@@ -44,7 +44,8 @@ func TestFurtherStreamsAreRefused(t *testing.T) {
 		}
 		say(t, second, "me too")
 		var refusal *quic.StreamError
-		if _, err := second.Read(make([]byte, 1)); !errors.As(err, &refusal) || !refusal.Remote || refusal.ErrorCode != 0x97 {
+		if _, err := second.Read(make([]byte, 1)); !errors.As(err, &refusal) ||
+			!refusal.Remote || refusal.ErrorCode != 0x97 {
 			t.Errorf("the answer is %v", err)
 		}
 		<-second.Context().Done()

@@ -197,7 +197,9 @@ func TestABrokenConfigurationIsAnError(t *testing.T) {
 }
 
 func TestABrokenSocketIsAnError(t *testing.T) {
-	l, err := Listen("127.0.0.1:0", Config{TLS: &tls.Config{Certificates: []tls.Certificate{newCertificate(t, "server")}}})
+	l, err := Listen("127.0.0.1:0", Config{
+		TLS: &tls.Config{Certificates: []tls.Certificate{newCertificate(t, "server")}},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -42,7 +42,9 @@ func FuzzConn(f *testing.F) {
 	binaryFrame, text, ping, closing := byte(0x82), byte(0x81), byte(0x89), byte(0x88)
 	for _, seed := range [][]byte{
 		frame(binaryFrame, "\xc0\x00"),
-		bytes.Join([][]byte{frame(0x02, "a"), frame(ping, "p"), frame(0x00, ""), frame(0x80, "b"), frame(binaryFrame, "c")}, nil),
+		bytes.Join([][]byte{
+			frame(0x02, "a"), frame(ping, "p"), frame(0x00, ""), frame(0x80, "b"), frame(binaryFrame, "c"),
+		}, nil),
 		append(frame(binaryFrame, "a"), frame(text, "b")...),
 		append(frame(binaryFrame, "a"), frame(closing, "\x03\xe8")...),
 		frame(binaryFrame, string(make([]byte, 300))),

@@ -55,7 +55,9 @@ func say(t *testing.T, l net.Listener, handshake string) string {
 
 func TestASilentListenerAnswersNoBadHandshake(t *testing.T) {
 	var silent atomic.Bool
-	l := serveTCP(t, Config{Silent: silent.Load, HandshakeTimeout: time.Second, Origins: []string{"https://good.example"}})
+	l := serveTCP(t, Config{
+		Silent: silent.Load, HandshakeTimeout: time.Second, Origins: []string{"https://good.example"},
+	})
 	for _, want := range []bool{false, true} {
 		silent.Store(want)
 		t.Run(map[bool]string{false: "loud", true: "silent"}[want], func(t *testing.T) {

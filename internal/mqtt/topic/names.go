@@ -136,7 +136,9 @@ func (n *Names[V]) Match(filter, after string, f func(name string, value V) bool
 // MatchSome calls f with matching names greater than the argument after, but examines at most
 // *steps names, and subtracts their number from *steps. It returns the name to continue from, and
 // whether there may be more.
-func (n *Names[V]) MatchSome(filter, after string, steps *int, f func(name string, value V) bool) (last string, more bool) {
+func (n *Names[V]) MatchSome(
+	filter, after string, steps *int, f func(name string, value V) bool,
+) (last string, more bool) {
 	p, found := n.find(after)
 	if found {
 		p.at++

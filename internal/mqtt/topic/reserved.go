@@ -64,7 +64,8 @@ func Recipient(name string) string {
 
 // ValidQueueName reports whether a queue may have the name.
 func ValidQueueName(name string) bool {
-	return ValidName(name) && len(name) <= MaxQueueName && !strings.Contains(name, "/") && !strings.HasSuffix(name, DeadSuffix)
+	return ValidName(name) && len(name) <= MaxQueueName && !strings.Contains(name, "/") &&
+		!strings.HasSuffix(name, DeadSuffix)
 }
 
 // ParseQueue parses $queue/name/filter, or $queue/name, whose filter is empty. The name may end
@@ -72,12 +73,14 @@ func ValidQueueName(name string) bool {
 func ParseQueue(s string) (name, filter string, ok bool) {
 	rest, ok := strings.CutPrefix(s, QueuePrefix)
 	name, filter, filtered := strings.Cut(rest, "/")
-	return name, filter, ok && ValidQueueName(strings.TrimSuffix(name, DeadSuffix)) && (!filtered || ValidQueueFilter(filter))
+	return name, filter, ok && ValidQueueName(strings.TrimSuffix(name, DeadSuffix)) &&
+		(!filtered || ValidQueueFilter(filter))
 }
 
 // ValidQueueFilter reports whether a queue may have the filter. It must fit after any $queue/name/,
 // and not begin with $to/ or $queue/.
 func ValidQueueFilter(filter string) bool {
 	const longest = 65_000
-	return len(filter) <= longest && ValidFilter(filter) && strings.Count(filter, "/")+2 < MaxLevels && !IsDirect(filter) && !IsQueue(filter)
+	return len(filter) <= longest && ValidFilter(filter) && strings.Count(filter, "/")+2 < MaxLevels &&
+		!IsDirect(filter) && !IsQueue(filter)
 }

@@ -19,12 +19,16 @@ func TestRecipient(t *testing.T) {
 }
 
 func TestParseQueue(t *testing.T) {
-	for s, want := range map[string]string{"$queue/a": "a ", "$queue/a/b/#": "a b/#", "$queue/a.dead": "a.dead ", "$queue/a//": "a /"} {
+	for s, want := range map[string]string{
+		"$queue/a": "a ", "$queue/a/b/#": "a b/#", "$queue/a.dead": "a.dead ", "$queue/a//": "a /",
+	} {
 		if name, filter, ok := topic.ParseQueue(s); !ok || name+" "+filter != want {
 			t.Errorf("%s: %q, %q, %t", s, name, filter, ok)
 		}
 	}
-	for _, rest := range []string{"", "/t", "a/", "#", "+/t", "a/#/t", ".dead", "a.dead.dead", "a/$to/#", strings.Repeat("n", 257)} {
+	for _, rest := range []string{
+		"", "/t", "a/", "#", "+/t", "a/#/t", ".dead", "a.dead.dead", "a/$to/#", strings.Repeat("n", 257),
+	} {
 		if _, _, ok := topic.ParseQueue("$queue/" + rest); ok {
 			t.Errorf("$queue/%s is accepted", rest)
 		}

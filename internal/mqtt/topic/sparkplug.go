@@ -13,7 +13,8 @@ const CertificatePrefix = "$sparkplug/certificates/"
 // spBv1.0/GROUP/DBIRTH/NODE/DEVICE, and has room for the prefix.
 func IsBirth(name string) bool {
 	rest, ok := strings.CutPrefix(name, "spBv1.0/")
-	if !ok || len(CertificatePrefix)+len(name) > math.MaxUint16 || strings.Contains(name, "//") || strings.HasSuffix(name, "/") {
+	if !ok || len(CertificatePrefix)+len(name) > math.MaxUint16 ||
+		strings.Contains(name, "//") || strings.HasSuffix(name, "/") {
 		return false
 	}
 	_, rest, _ = strings.Cut(rest, "/")

@@ -99,7 +99,9 @@ func TestTrieChangesNothingOnFailure(t *testing.T) {
 	var trie Trie[string, int]
 	trie.Subscribe("a/+/b", "key", 1)
 	trie.Subscribe("+/+/+/+", "key", 2)
-	for _, filter := range []string{"a", "a/+", "a/#", "a/+/b/c", "a/+/b/#", "a/x/b", "#", "+", "+/+/+/+/+", "+/+/+/+/#"} {
+	for _, filter := range []string{
+		"a", "a/+", "a/#", "a/+/b/c", "a/+/b/#", "a/x/b", "#", "+", "+/+/+/+/+", "+/+/+/+/#",
+	} {
 		if trie.Unsubscribe(filter, "key") {
 			t.Errorf("unsubscribed from %q", filter)
 		}

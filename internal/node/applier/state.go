@@ -70,8 +70,13 @@ func longLivedRecords(c *replica.Counts) int {
 // consensus snapshot base. Call Collect first, unless the state machine has just been loaded.
 func (a *Applier) Position(epoch uint64, base *driver.Snapshot) *checkpoint.Position {
 	return &checkpoint.Position{
-		Epoch: epoch, Level: a.machine.Level(), Round: base.Round, Chain: *a.cfg.Progress.Chain.Load(), State: a.machine.Hash(),
-		Base: base.Anchor(), Tree: a.machine.TreeHead(),
+		Epoch: epoch,
+		Level: a.machine.Level(),
+		Round: base.Round,
+		Chain: *a.cfg.Progress.Chain.Load(),
+		State: a.machine.Hash(),
+		Base:  base.Anchor(),
+		Tree:  a.machine.TreeHead(),
 	}
 }
 

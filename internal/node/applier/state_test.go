@@ -22,9 +22,16 @@ func (bystander) Applied([]replica.Result)                 {}
 func TestBurstsAreCollectedBeforeTheVote(t *testing.T) {
 	const clients = 5 * manyRecords
 	a := New(Config{
-		List: &membership.List{Number: 1, Members: make([]membership.Member, 1)}, Self: -1, Durable: true,
-		Backlog: NewBacklog(func() {}), Progress: NewProgress(), Pool: txpool.New(1<<20, func() {}), Graph: &graph.Recorder{},
-		Node: bystander{}, History: bystander{}, Consumer: bystander{},
+		List:     &membership.List{Number: 1, Members: make([]membership.Member, 1)},
+		Self:     -1,
+		Durable:  true,
+		Backlog:  NewBacklog(func() {}),
+		Progress: NewProgress(),
+		Pool:     txpool.New(1<<20, func() {}),
+		Graph:    &graph.Recorder{},
+		Node:     bystander{},
+		History:  bystander{},
+		Consumer: bystander{},
 	}, replica.New(1, replica.DefaultLimits))
 	header := replica.Header{Incarnation: 1}
 	burst := func(what string, command func(connection uint64) replica.Command) {
@@ -44,6 +51,8 @@ func TestBurstsAreCollectedBeforeTheVote(t *testing.T) {
 			t.Errorf("%s: %d records are collected early, and %d at the vote", what, early, late)
 		}
 	}
-	burst("connecting", func(c uint64) replica.Command { return &replica.Connect{Connection: c, ClientID: fmt.Sprint(c)} })
+	burst("connecting", func(c uint64) replica.Command {
+		return &replica.Connect{Connection: c, ClientID: fmt.Sprint(c)}
+	})
 	burst("leaving", func(c uint64) replica.Command { return &replica.End{Connection: c} })
 }

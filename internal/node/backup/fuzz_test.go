@@ -58,5 +58,6 @@ func certified(from io.Reader) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("epoch %v, index %d at %v: %q", b.position.Epoch, b.Index, b.Time, records), b.InstallHistory("", "")
+	return fmt.Sprintf("epoch %v, index %d at %v: %q",
+		b.position.Epoch, b.Index, b.Time, records), b.InstallHistory("", "")
 }

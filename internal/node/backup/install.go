@@ -77,7 +77,9 @@ func Resettle(s *store.Store, machine *replica.Machine, p checkpoint.Position, t
 }
 
 // install writes the records into the store as its first checkpoint.
-func install(s *store.Store, p *checkpoint.Position, base *driver.Snapshot, proof []byte, records checkpoint.Records) (err error) {
+func install(
+	s *store.Store, p *checkpoint.Position, base *driver.Snapshot, proof []byte, records checkpoint.Records,
+) (err error) {
 	digest := p.Digest()
 	i, err := s.NewImport(digest[:])
 	if err != nil {
@@ -115,7 +117,8 @@ func (f *File) Restore(r *store.Replacement, id *identity.Identity, newCluster b
 			return "", err
 		}
 	}
-	if err := f.InstallHistory(filepath.Join(id.DataDir, store.HistoryDir), filepath.Join(r.Dir(), store.HistoryDir)); err != nil {
+	if err := f.InstallHistory(filepath.Join(id.DataDir, store.HistoryDir),
+		filepath.Join(r.Dir(), store.HistoryDir)); err != nil {
 		return "", err
 	}
 	return r.Finish()

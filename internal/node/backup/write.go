@@ -36,7 +36,9 @@ type Source struct {
 // Write writes a backup of a checkpoint. The parameter links has the signed proofs that lead from
 // the cluster's first epoch to the checkpoint's. After an error the backup lacks its end marker, so
 // readers refuse it.
-func (s Source) Write(ctx context.Context, to io.Writer, links []epoch.Link, o *checkpoint.Offer, records checkpoint.Records) error {
+func (s Source) Write(
+	ctx context.Context, to io.Writer, links []epoch.Link, o *checkpoint.Offer, records checkpoint.Records,
+) error {
 	version := uint32(versionHistory)
 	if s.History == nil || s.History.Empty() {
 		version = versionState

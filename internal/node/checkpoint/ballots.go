@@ -53,7 +53,9 @@ func (b *Ballots) Add(v event.Vote) {
 
 // search returns the index at which the vote on a round is, or would be inserted.
 func search(votes []event.Vote, round uint64) (at int, found bool) {
-	return slices.BinarySearchFunc(votes, round, func(v event.Vote, round uint64) int { return cmp.Compare(v.Round, round) })
+	return slices.BinarySearchFunc(votes, round, func(v event.Vote, round uint64) int {
+		return cmp.Compare(v.Round, round)
+	})
 }
 
 // Has reports whether the same vote is stored.

@@ -15,7 +15,9 @@ import (
 
 func someMeta() *Meta {
 	m := &Meta{Round: 96, Chain: Chain{Index: 7}, Votes: []OwnVote{{Round: 32}, {Round: 64}}}
-	for i, hash := range [][]byte{m.Chain.Hash[:], m.State[:], m.Digest[:], m.Votes[0].Digest[:], m.Votes[1].Digest[:]} {
+	for i, hash := range [][]byte{
+		m.Chain.Hash[:], m.State[:], m.Digest[:], m.Votes[0].Digest[:], m.Votes[1].Digest[:],
+	} {
 		hash[i] = 0xff
 	}
 	return m

@@ -300,7 +300,9 @@ func TestSlowClusterBlamesNobody(t *testing.T) {
 		w.change(func() {
 			w.latency = 2 * timeout
 			for i, m := range w.members {
-				m.applied = func(now time.Time) time.Time { return since.Add(now.Sub(since)/4 - time.Duration(i)*time.Second/4) }
+				m.applied = func(now time.Time) time.Time {
+					return since.Add(now.Sub(since)/4 - time.Duration(i)*time.Second/4)
+				}
 			}
 		})
 		w.publish(30 * timeout)

@@ -79,7 +79,8 @@ func (c *Coordinator) mismatch(p *driver.Status) string {
 	s := c.groupByBackup(p)
 	switch {
 	case slices.ContainsFunc(s.other, func(member int) bool { return !c.rules.GivenUp(member) }):
-		why := fmt.Sprintf("restored from different backups: the data of %s and of %s differ; "+sameBackup, c.name(s.same), c.name(s.other))
+		why := fmt.Sprintf("restored from different backups: the data of %s and of %s differ; "+sameBackup,
+			c.name(s.same), c.name(s.other))
 		if len(s.same) >= c.members.Quorum() {
 			why += fmt.Sprintf(", or run foxmq found on %s to go on from theirs", c.name(s.same))
 		} else if len(s.other) >= c.members.Quorum() {
@@ -97,9 +98,11 @@ func (c *Coordinator) mismatch(p *driver.Status) string {
 func (c *Coordinator) refuse(s *backupGroups) error {
 	switch {
 	case len(s.same) > 0 && len(s.same) < c.members.Quorum() && len(s.other)+len(s.empty) > 0:
-		return fmt.Errorf("%d members must have the same backup, but this one is only on %s: "+sameBackup, c.members.Quorum(), c.name(s.same))
+		return fmt.Errorf("%d members must have the same backup, but this one is only on %s: "+sameBackup,
+			c.members.Quorum(), c.name(s.same))
 	case slices.Contains(s.empty, c.cfg.Self):
-		return fmt.Errorf("this node has no data, and fetches the backup that is on %s: run the command there", c.name(s.same))
+		return fmt.Errorf("this node has no data, and fetches the backup that is on %s: run the command there",
+			c.name(s.same))
 	}
 	return nil
 }

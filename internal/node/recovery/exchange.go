@@ -50,7 +50,8 @@ func (c *Coordinator) ask(ctx context.Context, peer int, own *event.RecoveryRepo
 		c.cfg.Node.ReceiveLinks(peer, links)
 	case len(links) > 0:
 		if err := c.leave(links); err != nil {
-			c.cfg.Logger.Warn("cannot follow peer to a later epoch", zap.Int("member", c.cfg.List.Members[peer].Number), zap.Error(err))
+			c.cfg.Logger.Warn("cannot follow peer to a later epoch",
+				zap.Int("member", c.cfg.List.Members[peer].Number), zap.Error(err))
 		}
 	case s != nil:
 		c.rules.Record(s, c.cfg.Now())

@@ -15,7 +15,9 @@ var (
 	// ErrNotFounding means that the node waits for nobody.
 	ErrNotFounding = errors.New("this node is not waiting to found a cluster")
 
-	errAllHere     = errors.New("no member is missing: the members will continue by themselves; if one does not catch up, stop it")
+	errAllHere = errors.New(
+		"no member is missing: the members will continue by themselves; if one does not catch up, stop it",
+	)
 	errNoReportYet = errors.New("a connected member has not reported yet whether it has data; try again in a moment")
 )
 
@@ -36,7 +38,8 @@ func (c *Coordinator) Found() (without []int, err error) {
 	if err := c.enough(p.Absent); err != nil {
 		return nil, err
 	}
-	c.cfg.Logger.Warn("founding the cluster without missing members, as the operator asked", zap.Ints("missing_members", p.Absent))
+	c.cfg.Logger.Warn("founding the cluster without missing members, as the operator asked",
+		zap.Ints("missing_members", p.Absent))
 	c.founded.Store(true)
 	c.cfg.Node.Wake()
 	return p.Absent, nil
@@ -67,7 +70,8 @@ func (c *Coordinator) giveUp(p *driver.Status) (without []int, err error) {
 	if err := c.enough(without); err != nil {
 		return nil, err
 	}
-	c.cfg.Logger.Warn("continuing without missing members or data, as the operator asked", zap.Ints("without_members", c.cfg.List.Numbers(without)),
+	c.cfg.Logger.Warn("continuing without missing members or data, as the operator asked",
+		zap.Ints("without_members", c.cfg.List.Numbers(without)),
 		zap.Bool("with_nothing", nothing))
 	if nothing {
 		c.rules.AllowEmpty(without)

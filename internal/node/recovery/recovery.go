@@ -126,7 +126,11 @@ type Coordinator struct {
 // New returns a Coordinator. Run starts it.
 func New(cfg Config) *Coordinator {
 	c := &Coordinator{
-		cfg: cfg, members: cfg.List.Size(), notes: cfg.Notes, news: pace.NewSignal(), acknowledged: make([]event.Domain, cfg.List.Size()),
+		cfg:          cfg,
+		members:      cfg.List.Size(),
+		notes:        cfg.Notes,
+		news:         pace.NewSignal(),
+		acknowledged: make([]event.Domain, cfg.List.Size()),
 	}
 	var random [16]byte
 	rand.Read(random[:]) // never fails
@@ -216,8 +220,12 @@ func (c *Coordinator) self(ctx context.Context) (me epoch.Self) {
 		return epoch.Self{Forgotten: forgotten || lost, Unsettled: true, Founding: lost}
 	}
 	me = epoch.Self{
-		Forgotten: p.Memory == driver.Forgotten || c.cfg.LacksState && c.cfg.List.Number == 1 && c.cfg.Epoch > 0 || forgotten && p.Memory == driver.Unsettled,
-		Unsettled: p.Memory == driver.Unsettled, Founding: c.hasNothing(p), Restored: c.JustRestored(), Round: p.Pending - 1,
+		Forgotten: p.Memory == driver.Forgotten || c.cfg.LacksState && c.cfg.List.Number == 1 && c.cfg.Epoch > 0 ||
+			forgotten && p.Memory == driver.Unsettled,
+		Unsettled: p.Memory == driver.Unsettled,
+		Founding:  c.hasNothing(p),
+		Restored:  c.JustRestored(),
+		Round:     p.Pending - 1,
 	}
 	if !waits || c.cfg.LacksState {
 		return me

@@ -58,8 +58,14 @@ func allSealed(t *testing.T) (*Coordinator, *lonely, event.RecoveryReport) {
 	}
 	node := &lonely{}
 	a := New(Config{
-		Node: node, Founders: public, List: membership.Founding(public), Key: keys[0], Notes: epoch.Notes{Forgotten: true}, Durable: true,
-		Now: func() int64 { return time.Now().UnixNano() }, Logger: zap.NewNop(),
+		Node:     node,
+		Founders: public,
+		List:     membership.Founding(public),
+		Key:      keys[0],
+		Notes:    epoch.Notes{Forgotten: true},
+		Durable:  true,
+		Now:      func() int64 { return time.Now().UnixNano() },
+		Logger:   zap.NewNop(),
 	})
 	var s event.RecoveryReport
 	me := epoch.Self{Forgotten: true, Round: 7, State: [32]byte{1}}
@@ -67,7 +73,9 @@ func allSealed(t *testing.T) (*Coordinator, *lonely, event.RecoveryReport) {
 	// All tell how they stand until this one has sealed, and then that they have, too.
 	for now := int64(1); now < 3e9; now += 1e9 {
 		for i := 1; i < len(keys); i++ {
-			s = event.RecoveryReport{Creator: i, Forgotten: true, Waits: true, Round: me.Round, State: me.State, Next: a.report.Next}
+			s = event.RecoveryReport{
+				Creator: i, Forgotten: true, Waits: true, Round: me.Round, State: me.State, Next: a.report.Next,
+			}
 			if err := s.Sign(keys[i], a.cfg.Domain); err != nil {
 				t.Fatal(err)
 			}

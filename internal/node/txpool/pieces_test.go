@@ -82,7 +82,8 @@ func TestPiecesReachTheMachine(t *testing.T) {
 		}
 	}
 	const level = level.Queues
-	p.TrySubmit(fair.Key{}, &replica.Rise{Level: level, Promises: []event.LevelPromise{{Level: level, Time: now}}}, replica.Token{})
+	p.TrySubmit(fair.Key{}, &replica.Rise{Level: level, Promises: []event.LevelPromise{{Level: level, Time: now}}},
+		replica.Token{})
 	for i := range uint64(clients) {
 		p.TrySubmit(fair.Key{}, &replica.Connect{Connection: i + 1, ClientID: fmt.Sprint(i)}, replica.Token{})
 	}

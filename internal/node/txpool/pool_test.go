@@ -428,7 +428,8 @@ func TestTimersFillTheWindowSoonerThanMessages(t *testing.T) {
 	inFlight := func(in *replica.Instructions) int {
 		p := testPool(1 << 20)
 		for range 1000 {
-			err := p.TrySubmit(fair.Key{}, &replica.Publish{Message: replica.Message{Topic: "t"}, Instructions: in}, replica.Token{})
+			err := p.TrySubmit(fair.Key{}, &replica.Publish{Message: replica.Message{Topic: "t"}, Instructions: in},
+				replica.Token{})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -43,7 +43,15 @@ func (p *Pool) submit(from fair.Key, cmd replica.Command, token replica.Token, a
 	}
 	_, connect := cmd.(*replica.Connect)
 	_, end := cmd.(*replica.End)
-	p.add(from, &transaction{command: b.keep(from, b.scratch), token: token, connect: connect, end: end, cost: int32(cost), work: work(cmd), since: since})
+	p.add(from, &transaction{
+		command: b.keep(from, b.scratch),
+		token:   token,
+		connect: connect,
+		end:     end,
+		cost:    int32(cost),
+		work:    work(cmd),
+		since:   since,
+	})
 	return nil
 }
 
@@ -61,7 +69,9 @@ func work(cmd replica.Command) int32 {
 
 // submitLarge adds a publish of at most size bytes. It reserves the bytes in the pool before it
 // encodes the publish, so that a publish that waits for room is not held in memory twice.
-func (p *Pool) submitLarge(from fair.Key, cmd replica.Command, token replica.Token, size int, acquire func(cost int64) error) error {
+func (p *Pool) submitLarge(
+	from fair.Key, cmd replica.Command, token replica.Token, size int, acquire func(cost int64) error,
+) error {
 	since := time.Since(p.start)
 	cost := size + transactionOverhead
 	if int64(cost) > p.room.size {
@@ -92,7 +102,8 @@ func publishSize(cmd replica.Command) int {
 	if !ok {
 		return 0
 	}
-	return publishHead + p.Instructions.Size() + len(p.Message.Topic) + len(p.Message.Properties) + len(p.Message.Payload)
+	return publishHead + p.Instructions.Size() + len(p.Message.Topic) +
+		len(p.Message.Properties) + len(p.Message.Payload)
 }
 
 // Submit submits a command for the client that the argument from identifies; the node's own

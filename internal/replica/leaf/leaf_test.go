@@ -12,12 +12,18 @@ import (
 
 func someEntries() []Entry {
 	short := Item{
-		Kind: Message, Node: 2, ClientID: "c", User: "u", Topic: "t", QoS: 2, Retain: true, HasExpiry: true, Expiry: 300, Salt: Salt{1},
+		Kind: Message, Node: 2, ClientID: "c", User: "u", Topic: "t", QoS: 2,
+		Retain: true, HasExpiry: true, Expiry: 300, Salt: Salt{1},
 		Properties: []byte{1, 1}, Payload: []byte("bid"),
 	}
 	long := Item{Kind: Message, ClientID: "d", Number: 1, Topic: "t", Payload: make([]byte, copied+1)}
 	ended := Item{Kind: Ended, Node: 1, ClientID: "c"}
-	return []Entry{{Time: 5, Gaps: 2, Event: [8]byte{3}}, {Items: []Item{short}}, {Items: []Item{ended}}, {Items: []Item{ended, short, long}}}
+	return []Entry{
+		{Time: 5, Gaps: 2, Event: [8]byte{3}},
+		{Items: []Item{short}},
+		{Items: []Item{ended}},
+		{Items: []Item{ended, short, long}},
+	}
 }
 
 // TestLeafCoversEveryBit: a peer cannot alter a stored entry without changing its leaf, except by

@@ -63,15 +63,21 @@ var descriptions = [...]Description{
 		Remedy: "Add workers, or use `foxmq queue set` with --max-messages, --max-bytes or --at-limit refuse.",
 	},
 	DeadLettersFull: {
-		Name: "dead_letters_full", Fault: true, Cause: "A queue had no room for more dead letters, and dropped messages that had failed.",
+		Name:   "dead_letters_full",
+		Fault:  true,
+		Cause:  "A queue had no room for more dead letters, and dropped messages that had failed.",
 		Remedy: "Read the dead letters from $queue/NAME.dead, or discard them with `foxmq queue remove NAME.dead`.",
 	},
 	QueueExpired: {
-		Name: "queue_expired", Fault: true, Cause: "A queue had no subscriber for too long, and was removed with its messages.",
+		Name:   "queue_expired",
+		Fault:  true,
+		Cause:  "A queue had no subscriber for too long, and was removed with its messages.",
 		Remedy: "Keep a worker subscribed, or use `foxmq queue set` with a longer --expiry.",
 	},
 	SessionFull: {
-		Name: "session_full", Fault: true, Cause: "A persistent session was full, and new messages for it were dropped.",
+		Name:   "session_full",
+		Fault:  true,
+		Cause:  "A persistent session was full, and new messages for it were dropped.",
 		Remedy: "Connect the client more often, or let it read the history instead of queuing messages.",
 	},
 	GroupFull: {
@@ -79,11 +85,15 @@ var descriptions = [...]Description{
 		Remedy: "Add subscribers, or use a queue, which keeps messages until a subscriber can take them.",
 	},
 	ClusterFull: {
-		Name: "cluster_full", Fault: true, Cause: "All sessions and queues together were at the cluster's limit, and new messages were dropped.",
+		Name:   "cluster_full",
+		Fault:  true,
+		Cause:  "All sessions and queues together were at the cluster's limit, and new messages were dropped.",
 		Remedy: "Find the largest sessions and queues, and empty or remove them.",
 	},
 	RetainedFull: {
-		Name: "retained_full", Fault: true, Cause: "Wills or messages from a bridge were not retained, because retained messages were at their limit.",
+		Name:   "retained_full",
+		Fault:  true,
+		Cause:  "Wills or messages from a bridge were not retained, because retained messages were at their limit.",
 		Remedy: "Delete retained messages that are no longer needed.",
 	},
 	ClientSlow: {
@@ -91,35 +101,54 @@ var descriptions = [...]Description{
 		Remedy: "Use a persistent session at QoS 1, or raise --max-queued-messages, --max-queued-bytes or --max-queued-bytes-total.",
 	},
 	TooLarge: {
-		Name: "too_large", Fault: true, Cause: "Messages exceeded a subscriber's Maximum Packet Size, and were not sent.",
+		Name:   "too_large",
+		Fault:  true,
+		Cause:  "Messages exceeded a subscriber's Maximum Packet Size, and were not sent.",
 		Remedy: "Raise the client's Maximum Packet Size, or publish smaller messages.",
 	},
 	PublishDenied: {
-		Name: "publish_denied", Fault: true, Cause: "Another broker's MQTT 3 bridge sent forbidden messages, which were acknowledged and dropped.",
+		Name:   "publish_denied",
+		Fault:  true,
+		Cause:  "Another broker's MQTT 3 bridge sent forbidden messages, which were acknowledged and dropped.",
 		Remedy: "Allow that bridge's user to publish on these topics, or remove the topics from the bridge.",
 	},
 	RecipientChanged: {
-		Name: "recipient_changed", Fault: true, Cause: "Another user took over a client id, and the $to messages queued for that id were dropped.",
+		Name:   "recipient_changed",
+		Fault:  true,
+		Cause:  "Another user took over a client id, and the $to messages queued for that id were dropped.",
 		Remedy: "Do not let different users connect with the same client id.",
 	},
 	BridgeFull: {
-		Name: "bridge_full", Fault: true, AtMost: true, Cause: "A bridge's backlog reached its limit, and the oldest messages were not sent.",
+		Name:   "bridge_full",
+		Fault:  true,
+		AtMost: true,
+		Cause:  "A bridge's backlog reached its limit, and the oldest messages were not sent.",
 		Remedy: "Repair the remote system, raise the bridge's limit, or set at-limit = \"refuse\".",
 	},
 	BridgeGap: {
-		Name: "bridge_gap", Fault: true, AtMost: true, Cause: "A bridge skipped messages that no node had on its disk any more.",
+		Name:   "bridge_gap",
+		Fault:  true,
+		AtMost: true,
+		Cause:  "A bridge skipped messages that no node had on its disk any more.",
 		Remedy: "Keep enough disk space free, and let bridges catch up before you replace or restore all nodes.",
 	},
 	BridgeRefused: {
-		Name: "bridge_refused", Fault: true, Cause: "A bridge set aside messages that it could not deliver; they are deleted after 7 days.",
+		Name:   "bridge_refused",
+		Fault:  true,
+		Cause:  "A bridge set aside messages that it could not deliver; they are deleted after 7 days.",
 		Remedy: "Find the cause with `foxmq bridge refused list`, fix it, then run `foxmq bridge refused resend`.",
 	},
 	HistoryGap: {
-		Name: "history_gap", Fault: true, AtMost: true, Cause: "Messages were no longer in the history when a subscriber tried to read them.",
+		Name:   "history_gap",
+		Fault:  true,
+		AtMost: true,
+		Cause:  "Messages were no longer in the history when a subscriber tried to read them.",
 		Remedy: "Raise --keep-stream, or make the client read faster.",
 	},
 	ShareFull: {
-		Name: "share_full", Fault: true, Cause: "A user's queued messages reached its share of the cluster's limit, and new ones were dropped.",
+		Name:   "share_full",
+		Fault:  true,
+		Cause:  "A user's queued messages reached its share of the cluster's limit, and new ones were dropped.",
 		Remedy: "Find the user with `foxmq quota list`, and empty or remove its sessions and queues.",
 	},
 	QuotaFull: {
@@ -127,12 +156,18 @@ var descriptions = [...]Description{
 		Remedy: "Let the user's clients read their queued messages, or raise the quota with `foxmq quota set`.",
 	},
 	ShareRefused: {
-		Name: "share_reached", Fault: true, Refusal: true, Cause: "Requests were refused because a user had reached its share of a limit.",
-		Remedy: "Check the usage with `foxmq quota list`, and remove unused sessions, queues or retained messages.",
+		Name:    "share_reached",
+		Fault:   true,
+		Refusal: true,
+		Cause:   "Requests were refused because a user had reached its share of a limit.",
+		Remedy:  "Check the usage with `foxmq quota list`, and remove unused sessions, queues or retained messages.",
 	},
 	QuotaRefused: {
-		Name: "quota_reached", Fault: true, Refusal: true, Cause: "Requests were refused because a user had reached its quota.",
-		Remedy: "Reduce the user's usage, or raise the quota with `foxmq quota set`.",
+		Name:    "quota_reached",
+		Fault:   true,
+		Refusal: true,
+		Cause:   "Requests were refused because a user had reached its quota.",
+		Remedy:  "Reduce the user's usage, or raise the quota with `foxmq quota set`.",
 	},
 
 	MessageExpired: {
@@ -144,7 +179,8 @@ var descriptions = [...]Description{
 		Remedy: "Connect with a longer Session Expiry Interval, up to --max-session-expiry.",
 	},
 	SessionEnded: {
-		Name: "session_ended", Cause: "A connection ended, or a client started a clean session, while messages waited for it.",
+		Name:   "session_ended",
+		Cause:  "A connection ended, or a client started a clean session, while messages waited for it.",
 		Remedy: "Subscribe at QoS 1 in a persistent session, or use a queue.",
 	},
 	RecipientAbsent: {
@@ -152,7 +188,8 @@ var descriptions = [...]Description{
 		Remedy: "Give the recipient a persistent session. MQTT 5 senders are told with reason code 0x10.",
 	},
 	ReadDenied: {
-		Name: "read_denied", Cause: "Messages that were queued for a client were dropped because it may not read their topics.",
+		Name:   "read_denied",
+		Cause:  "Messages that were queued for a client were dropped because it may not read their topics.",
 		Remedy: "Allow the user to read these topics, or subscribe only to topics that it may read.",
 	},
 	ClientRefused: {
@@ -168,7 +205,8 @@ var descriptions = [...]Description{
 		Remedy: "Let a bridge catch up before you remove it.",
 	},
 	TimerDropped: {
-		Name: "timer_dropped", Cause: "Delayed messages were dropped: their publisher was banned, or a delayed will found no room.",
+		Name:   "timer_dropped",
+		Cause:  "Delayed messages were dropped: their publisher was banned, or a delayed will found no room.",
 		Remedy: "Lift a ban before its client's timers are due, and cancel timers that are no longer needed.",
 	},
 }

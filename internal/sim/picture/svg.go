@@ -96,8 +96,9 @@ func (d *drawing) open() {
 	w, h := d.width(), d.bottom()+margin+legend
 	d.printf(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" width="%d" height="%d" `+
 		`font-family="Helvetica,Arial,sans-serif" font-size="11" text-anchor="middle">`, w, h, w, h)
-	d.printf(`<style>.e{stroke:#9aa3ab;stroke-width:1}.s{stroke:#4d565e;stroke-width:1.8}.n{font-size:10px;fill:#333;paint-order:stroke;stroke:#fff;stroke-width:4}` +
-		`.w{stroke-width:3}.c{font-size:14px;font-weight:bold;fill:#333}.l{text-anchor:start;fill:#333}</style>`)
+	d.printf(
+		`<style>.e{stroke:#9aa3ab;stroke-width:1}.s{stroke:#4d565e;stroke-width:1.8}.n{font-size:10px;fill:#333;paint-order:stroke;stroke:#fff;stroke-width:4}` +
+			`.w{stroke-width:3}.c{font-size:14px;font-weight:bold;fill:#333}.l{text-anchor:start;fill:#333}</style>`)
 	d.printf(`<rect width="%d" height="%d" fill="#fff"/>`, w, h)
 }
 

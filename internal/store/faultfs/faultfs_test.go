@@ -67,7 +67,8 @@ func TestLossOfPower(t *testing.T) {
 		}
 	}
 	if none == 0 || all == 0 || torn == 0 || holes == 0 || gone == 0 || gone == 200 {
-		t.Errorf("%d lost nothing, %d all, %d torn, %d with holes, %d lost the other file's name", all, none, torn, holes, gone)
+		t.Errorf("%d lost nothing, %d all, %d torn, %d with holes, %d lost the other file's name",
+			all, none, torn, holes, gone)
 	}
 }
 
@@ -181,7 +182,8 @@ func TestTwoLayersAgree(t *testing.T) {
 			t.Fatal(err)
 		}
 		write(t, f, 2, []byte("abc"))
-		if err := errors.Join(f.Truncate(4), f.Sync(), files.SyncDir(dir), files.Rename(dir+"/a", dir+"/b")); err != nil {
+		if err := errors.Join(f.Truncate(4), f.Sync(), files.SyncDir(dir),
+			files.Rename(dir+"/a", dir+"/b")); err != nil {
 			t.Fatal(err)
 		}
 		buf := make([]byte, 8)

@@ -36,7 +36,9 @@ func (r *ring) grow(t testing.TB, events int) {
 		}
 		for _, p := range []*event.Event{r.tips[e.Creator], r.tips[(e.Creator+3)%4]} {
 			if p != nil {
-				e.Parents = append(e.Parents, event.Parent{Creator: p.Creator, Seq: p.Seq, BirthRound: p.BirthRound, ID: p.ID()})
+				e.Parents = append(e.Parents, event.Parent{
+					Creator: p.Creator, Seq: p.Seq, BirthRound: p.BirthRound, ID: p.ID(),
+				})
 			}
 		}
 		if err := e.Seal(event.Domain{}); err != nil {
@@ -91,7 +93,8 @@ func TestRoundsAndBounds(t *testing.T) {
 		r.look(t, 1, 0)
 		r.grow(t, keptEvents+100)
 		if len(r.byID) != keptEvents || r.applied.Len() != keptEvents || len(r.open) > 50 || len(r.arrived) > 0 {
-			t.Errorf("%d by ID, %d applied, %d open, %d arrived", len(r.byID), r.applied.Len(), len(r.open), len(r.arrived))
+			t.Errorf("%d by ID, %d applied, %d open, %d arrived",
+				len(r.byID), r.applied.Len(), len(r.open), len(r.arrived))
 		}
 		if _, err := r.Look(t.Context(), 1, 1); !errors.Is(err, ErrNotRecorded) {
 			t.Errorf("the oldest index: %v", err)
@@ -102,7 +105,8 @@ func TestRoundsAndBounds(t *testing.T) {
 		}
 		for i, e := range events[4:] {
 			self := events[i]
-			if e.Parents[0] != self.Ref || e.Witness != (e.Round > self.Round) || e.Judge != e.Witness || e.OrderedIn < e.Round {
+			if e.Parents[0] != self.Ref || e.Witness != (e.Round > self.Round) ||
+				e.Judge != e.Witness || e.OrderedIn < e.Round {
 				t.Fatalf("%+v\nafter %+v", e, self)
 			}
 		}

@@ -21,7 +21,9 @@ const (
 // Errors of Look.
 var (
 	ErrNotRunning  = errors.New("the node is starting or cannot write its log; see /status")
-	ErrNotRecorded = errors.New("no recorded event has this index; only the latest are kept, and only while the graph is viewed or a trace runs")
+	ErrNotRecorded = errors.New(
+		"no recorded event has this index; only the latest are kept, and only while the graph is viewed or a trace runs",
+	)
 )
 
 // Watch keeps the recorder on for a while. The returned channel is closed when recording has begun.
@@ -29,7 +31,11 @@ func (r *Recorder) Watch() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.on.Swap(true) {
-		r.recording = recording{begun: make(chan struct{}), arrived: map[event.ID]*Vertex{}, byID: map[event.ID]*Vertex{}}
+		r.recording = recording{
+			begun:   make(chan struct{}),
+			arrived: map[event.ID]*Vertex{},
+			byID:    map[event.ID]*Vertex{},
+		}
 		r.wake()
 	}
 	r.until = time.Now().Add(stayOn)

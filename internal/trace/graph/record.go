@@ -204,7 +204,9 @@ func (r *Recorder) findRounds(engine *consensus.Engine, some []*Vertex) {
 		}
 	}
 	r.pending = engine.Pending()
-	r.open = slices.DeleteFunc(r.open[max(0, len(r.open)-keptEvents):], func(v *Vertex) bool { return v.Round < r.pending })
+	r.open = slices.DeleteFunc(r.open[max(0, len(r.open)-keptEvents):], func(v *Vertex) bool {
+		return v.Round < r.pending
+	})
 }
 
 // inheritRound estimates the round of an event that arrived when its round was already being

@@ -160,7 +160,8 @@ func hasPlaceholder(s string) bool { return strings.Contains(s, "%u") || strings
 // partial returns the first allowing pattern in which a placeholder is only part of a topic level,
 // or "".
 func (a *acl) partial() string {
-	return container.Find(a.patterns.allowed, func(r users.Rule) bool { return !fillsWholeLevels(r.Filter, "user", "client") }).Filter
+	return container.Find(a.patterns.allowed,
+		func(r users.Rule) bool { return !fillsWholeLevels(r.Filter, "user", "client") }).Filter
 }
 
 // literal prepares a rule whose placeholders have been filled in, and reports whether the rule

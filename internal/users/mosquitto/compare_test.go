@@ -89,7 +89,11 @@ type broker struct {
 }
 
 func newBroker(t *testing.T, addr string) *broker {
-	return &broker{t, addr, kit.Dial(t, addr, client.Options{ClientID: "admin", Username: "admin", Password: "secret", Ping: true})}
+	return &broker{
+		t,
+		addr,
+		kit.Dial(t, addr, client.Options{ClientID: "admin", Username: "admin", Password: "secret", Ping: true}),
+	}
 }
 
 func startFoxMQ(t *testing.T) *broker {

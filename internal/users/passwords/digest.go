@@ -125,7 +125,10 @@ func pluginForm(digest string) func(text, rest string) (*Hash, error) {
 		case errWritten != nil:
 			return decoded, err
 		}
-		return &Hash{text: text, check: func(password []byte) bool { return decoded.check(password) || written.check(password) }}, nil
+		return &Hash{
+			text:  text,
+			check: func(password []byte) bool { return decoded.check(password) || written.check(password) },
+		}, nil
 	}
 }
 

@@ -8,15 +8,31 @@ import (
 // Each is the hash of "secret" by another program: mosquitto_passwd, crypt(3), or Python's hashlib
 // in the form of the program named.
 var foreign = []struct{ what, text, weak string }{
-	{"Mosquitto", "$7$101$2Voip+mhjOYPj7xD$AIYsjRoQjuyB+p/v56RbKdpzVMh5+LjZDLVq7xMqoqZY+2QgtSjAUraIByTVc1tZCy7yimhUloV8Dxe0lz3xkw==", ""},
-	{"Mosquitto 1", "$6$b7UKNZBAVyZ7n/pc$WGfoYg+8n57i3vyyVQDGy4IXxwYdeOIl2VFwDBtXkf8NgIc/wNj2UNso/kdBifR4znbTMPrmjXLbJGhs6Ardbg==", ""},
+	{
+		"Mosquitto",
+		"$7$101$2Voip+mhjOYPj7xD$AIYsjRoQjuyB+p/v56RbKdpzVMh5+LjZDLVq7xMqoqZY+2QgtSjAUraIByTVc1tZCy7yimhUloV8Dxe0lz3xkw==",
+		"",
+	},
+	{
+		"Mosquitto 1",
+		"$6$b7UKNZBAVyZ7n/pc$WGfoYg+8n57i3vyyVQDGy4IXxwYdeOIl2VFwDBtXkf8NgIc/wNj2UNso/kdBifR4znbTMPrmjXLbJGhs6Ardbg==",
+		"",
+	},
 	{"bcrypt", "$2b$05$abcdefghijklmnopqrstuuOQiyCxlgf/oeuTqixKmWdcYUh4Hjl0a", ""},
 	{"bcrypt of PHP", "$2y$05$abcdefghijklmnopqrstuuOQiyCxlgf/oeuTqixKmWdcYUh4Hjl0a", ""},
 	{"Passlib, SHA-1", "$pbkdf2$1000$MDEyMzQ1Njc4OWFiY2RlZg$21EupWTmSOvnK3Sp99FL7THUyuQ", ""},
 	{"Passlib, SHA-256", "$pbkdf2-sha256$1000$MDEyMzQ1Njc4OWFiY2RlZg$tiKWHy4FAGCWE8gn6GtKhaxD2OeeAUUWXFT/p1aaNl8", ""},
-	{"Passlib, SHA-512", "$pbkdf2-sha512$1000$MDEyMzQ1Njc4OWFiY2RlZg$vgFvU7zWIDgDAUi7d8ayt.cfRiPWVVWfv8iQRsGZaZviWzsSNgWYXEE5PmvI/VELMsOmEbqLz0PKuePNjOk41A", ""},
+	{
+		"Passlib, SHA-512",
+		"$pbkdf2-sha512$1000$MDEyMzQ1Njc4OWFiY2RlZg$vgFvU7zWIDgDAUi7d8ayt.cfRiPWVVWfv8iQRsGZaZviWzsSNgWYXEE5PmvI/VELMsOmEbqLz0PKuePNjOk41A",
+		"",
+	},
 	{"Django", "pbkdf2_sha256$1000$seasalt$+hs9qSCcGyNSGDNojIEbomuX9WI/mzTF5yfwAXqyKOo=", ""},
-	{"mosquitto-go-auth", "PBKDF2$sha512$1000$MDEyMzQ1Njc4OWFiY2RlZg==$vgFvU7zWIDgDAUi7d8ayt+cfRiPWVVWfv8iQRsGZaZviWzsSNgWYXEE5PmvI/VELMsOmEbqLz0PKuePNjOk41A==", ""},
+	{
+		"mosquitto-go-auth",
+		"PBKDF2$sha512$1000$MDEyMzQ1Njc4OWFiY2RlZg==$vgFvU7zWIDgDAUi7d8ayt+cfRiPWVVWfv8iQRsGZaZviWzsSNgWYXEE5PmvI/VELMsOmEbqLz0PKuePNjOk41A==",
+		"",
+	},
 	{"mosquitto-auth-plug", "PBKDF2$sha256$901$dHdlbHZlIGJ5dGVz$fHxcwg0qTJHkU+ZwhIBoXM1uQaTOAA3r", ""},
 	{"mosquitto-go-auth, salt as text", "PBKDF2$sha256$901$sea salt!$rVfPQD6AqSAqd7tf1s1WjLwG6JSR9YL9", ""},
 	{"LDAP, MD5", "{MD5}Xr4ilOzQ4PCOq3aQ0qbuaQ==", "MD5"},
@@ -25,7 +41,11 @@ var foreign = []struct{ what, text, weak string }{
 	{"LDAP, salted SHA-1", "{SSHA}FTtLy4UHGF6CE6rK0obse+lIYuYwMTIzNDU2Nzg5YWJjZGVm", "SHA-1"},
 	{"LDAP, SHA-256", "{SHA256}K7gNU3sdo+OL0wNhqoVWhr3g6s1xYv72ol/pe/Unols=", "unsalted"},
 	{"LDAP, salted SHA-256", "{SSHA256}s6Cg+woK9jB5WED62wgbWPiwfW/BXES96rk7oBGXqjgwMTIzNDU2Nzg5YWJjZGVm", ""},
-	{"LDAP, salted SHA-512", "{SSHA512}veVOCoSwGP72Xht1aILusDwsSUHyefI11yC6xJHBHZsnVJg6s2+oRchFr/YJLsRuAM0iTVMjwQpm2iqyxIn43DAxMjM0NTY3ODlhYmNkZWY=", ""},
+	{
+		"LDAP, salted SHA-512",
+		"{SSHA512}veVOCoSwGP72Xht1aILusDwsSUHyefI11yC6xJHBHZsnVJg6s2+oRchFr/YJLsRuAM0iTVMjwQpm2iqyxIn43DAxMjM0NTY3ODlhYmNkZWY=",
+		"",
+	},
 }
 
 func TestParse(t *testing.T) {
@@ -65,18 +85,48 @@ func TestColumns(t *testing.T) {
 		{Algorithm{Name: "plain", SaltFirst: true}, "saltsecret", "salt", "plain"},
 		{Algorithm{Name: "plain", SaltFirst: true}, "secret", "salt", "plain"},
 		{Algorithm{Name: "plain", Unsalted: true}, "secret", "ret", "plain"},
-		{Algorithm{Name: "pbkdf2-sha384", Iterations: 9}, "428d398c1bda77c6cf5aa663c428d3d8f487eefadff37a88c1cd6112eae950f0fbdcdd02384d7ecfd8b6bde5adfc676e", "salt", ""},
+		{
+			Algorithm{Name: "pbkdf2-sha384", Iterations: 9},
+			"428d398c1bda77c6cf5aa663c428d3d8f487eefadff37a88c1cd6112eae950f0fbdcdd02384d7ecfd8b6bde5adfc676e",
+			"salt",
+			"",
+		},
 		{Algorithm{Name: "md5"}, "5EBE2294ECD0E0F08EAB7690D2A6EE69", "", "MD5"},
 		{Algorithm{Name: "md5", SaltFirst: true}, "d42a0f742ffc1be4e1cc0845c2429c97", "salt", "MD5"},
 		{Algorithm{Name: "sha1"}, "8152bc582f58c854f580cb101d3182813dec4afe", "salt", "SHA-1"},
 		{Algorithm{Name: "sha256"}, "K7gNU3sdo+OL0wNhqoVWhr3g6s1xYv72ol/pe/Unols=", "", "unsalted"},
-		{Algorithm{Name: "sha256", SaltFirst: true}, "bede90386d450cea8b77b822f8887065e4e5abf132c2f9dccfcc7fbd4cba5e35", "salt", ""},
+		{
+			Algorithm{Name: "sha256", SaltFirst: true},
+			"bede90386d450cea8b77b822f8887065e4e5abf132c2f9dccfcc7fbd4cba5e35",
+			"salt",
+			"",
+		},
 		{Algorithm{Name: "sha256"}, "f84fa2149dbb62ed4e0cf1f550d2949b33a6513d3a7707e08502511c79ccb0ee", "salt", ""},
-		{Algorithm{Name: "sha512", SaltFirst: true}, "9901847ff8c76bd5fb473b7bd2e4f4ddd110332a52a888fd69deb276613885ddf382e5cf1210ed0decdb8010ae3994331a9e0639c3ca7e9e8b110dd50978ce76", "salt", ""},
-		{Algorithm{Name: "pbkdf2-sha256", Iterations: 1000}, "a8df899f3c4f204d967e0ad63c092987c10055ebb017b3d9d28add218d4f7aad", "salt", ""},
-		{Algorithm{Name: "hmac-sha256", Key: "key"}, "25cf3c44c8f39313e8cbf7c23e22fe8b2ee8b288ee5206b0a6397583a1f7f0ef", "", "unsalted"},
+		{
+			Algorithm{Name: "sha512", SaltFirst: true},
+			"9901847ff8c76bd5fb473b7bd2e4f4ddd110332a52a888fd69deb276613885ddf382e5cf1210ed0decdb8010ae3994331a9e0639c3ca7e9e8b110dd50978ce76",
+			"salt",
+			"",
+		},
+		{
+			Algorithm{Name: "pbkdf2-sha256", Iterations: 1000},
+			"a8df899f3c4f204d967e0ad63c092987c10055ebb017b3d9d28add218d4f7aad",
+			"salt",
+			"",
+		},
+		{
+			Algorithm{Name: "hmac-sha256", Key: "key"},
+			"25cf3c44c8f39313e8cbf7c23e22fe8b2ee8b288ee5206b0a6397583a1f7f0ef",
+			"",
+			"unsalted",
+		},
 		{Algorithm{Name: "bcrypt"}, foreign[2].text, foreign[2].text, ""},
-		{Algorithm{Name: "sha256", Unsalted: true}, "K7gNU3sdo+OL0wNhqoVWhr3g6s1xYv72ol/pe/Unols=", "ignored", "unsalted"},
+		{
+			Algorithm{Name: "sha256", Unsalted: true},
+			"K7gNU3sdo+OL0wNhqoVWhr3g6s1xYv72ol/pe/Unols=",
+			"ignored",
+			"unsalted",
+		},
 	} {
 		h, err := test.how.Hash(test.digest, test.salt)
 		if err != nil {
@@ -110,7 +160,11 @@ func TestColumnsAreChecked(t *testing.T) {
 		{Algorithm{Name: "hmac-sha256"}, digest, "HMAC needs its key"},
 		{Algorithm{Name: "plain"}, "", "the stored password is empty"},
 		{Algorithm{Name: "plain"}, "salt", "the stored password is empty"},
-		{Algorithm{Name: "plain"}, "$2b$31$abcdefghijklmnopqrstuuOQiyCxlgf/oeuTqixKmWdcYUh4Hjl0a", "the bcrypt hash's cost 31"},
+		{
+			Algorithm{Name: "plain"},
+			"$2b$31$abcdefghijklmnopqrstuuOQiyCxlgf/oeuTqixKmWdcYUh4Hjl0a",
+			"the bcrypt hash's cost 31",
+		},
 		{Algorithm{Name: "plain"}, "$5$salt$" + digest, "not a password hash of a known form"},
 		{Algorithm{Name: "sha512"}, digest, "the password hash is not a digest of that algorithm"},
 		{Algorithm{Name: "sha256"}, "", "the password hash is not a digest of that algorithm"},
@@ -130,7 +184,10 @@ func TestHashesOfOthersAreBounded(t *testing.T) {
 	for _, test := range []struct{ text, want string }{
 		{"secret", "not a password hash of a known form"},
 		{"", "not a password hash of a known form"},
-		{"$2b$31$abcdefghijklmnopqrstuuOQiyCxlgf/oeuTqixKmWdcYUh4Hjl0a", "the bcrypt hash's cost 31 is over the limit of 15"},
+		{
+			"$2b$31$abcdefghijklmnopqrstuuOQiyCxlgf/oeuTqixKmWdcYUh4Hjl0a",
+			"the bcrypt hash's cost 31 is over the limit of 15",
+		},
 		{"$2b$32$abcdefghijklmnopqrstuuOQiyCxlgf/oeuTqixKmWdcYUh4Hjl0a", "not a bcrypt hash"},
 		{"$2b$05$abcdefghijklmnopqrstuu", "not a bcrypt hash"},
 		{"$2b$", "not a bcrypt hash"},

@@ -20,7 +20,8 @@ const scramIterations = 4096
 
 var scramForm = regexp.MustCompile(`^(\d+):([^$]+)\$(.{43}=):(.{43}=)$`)
 
-var errSCRAMForm = fmt.Errorf("not a hash of the form %siterations:salt$key:key with 1 to %d iterations", SCRAMPrefix, maxIterations)
+var errSCRAMForm = fmt.Errorf("not a hash of the form %siterations:salt$key:key with 1 to %d iterations",
+	SCRAMPrefix, maxIterations)
 
 // NewSCRAM returns the text of a password's SCRAM hash, with a new salt.
 func NewSCRAM(password []byte) string {

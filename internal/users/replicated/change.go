@@ -52,7 +52,8 @@ func (s *Store) update(ctx context.Context, name string, create bool, change fun
 		if known := s.find(name); known != nil {
 			a = s.account(known)
 			if a == nil {
-				return fmt.Errorf("%w: this program cannot read the user's stored data; a newer release may be able to", ErrInvalid)
+				return fmt.Errorf("%w: this program cannot read the user's stored data; a newer release may be able to",
+					ErrInvalid)
 			}
 			u, index = a.User, a.index
 		} else if !create {
@@ -102,9 +103,11 @@ func (s *Store) put(ctx context.Context, name string, u *User, index uint64) err
 func (s *Store) submit(ctx context.Context, cmd *replica.Put) error {
 	switch {
 	case len(cmd.Key) > replica.MaxEntryKey:
-		return fmt.Errorf("%w: a user of the cluster has a name of at most %d bytes", ErrInvalid, replica.MaxEntryKey-len(Space))
+		return fmt.Errorf("%w: a user of the cluster has a name of at most %d bytes",
+			ErrInvalid, replica.MaxEntryKey-len(Space))
 	case len(cmd.Value) > replica.MaxEntryValue:
-		return fmt.Errorf("%w: the user has too many rules: %d bytes, and at most %d fit", ErrInvalid, len(cmd.Value), replica.MaxEntryValue)
+		return fmt.Errorf("%w: the user has too many rules: %d bytes, and at most %d fit",
+			ErrInvalid, len(cmd.Value), replica.MaxEntryValue)
 	}
 	outcome, err := s.config.Put(ctx, cmd)
 	if err != nil {

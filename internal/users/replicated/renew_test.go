@@ -33,7 +33,9 @@ func TestHashesAreReplaced(t *testing.T) {
 		running.Go(func() { _ = n.Run(ctx) })
 	}
 	c.login("carol", "secret") // behind the others in the queue
-	kit.Await(t, "the last hash to be replaced", func() bool { return strings.HasPrefix(c.hash("carol"), "$argon2id$") })
+	kit.Await(t, "the last hash to be replaced", func() bool {
+		return strings.HasPrefix(c.hash("carol"), "$argon2id$")
+	})
 	if !strings.HasPrefix(c.hash("alice"), "$argon2id$") || !l.Stands() || !may(l, "a/b") {
 		t.Errorf("alice's hash is %s, and the login stands %v", c.hash("alice"), l.Stands())
 	}

@@ -42,7 +42,9 @@ type Config struct {
 
 // Passwords checks passwords. users.Store implements it.
 type Passwords interface {
-	Check(ctx context.Context, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte) (leave func(), err error)
+	Check(
+		ctx context.Context, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte,
+	) (leave func(), err error)
 }
 
 // Store has the users of the cluster as of the last transaction that this node has applied.
@@ -186,7 +188,8 @@ func (s *Store) read(u *user, r *record) *account {
 		var err error
 		r.account, err = readAccount(r.entry)
 		if err != nil {
-			s.config.Log.Error("user of the cluster is not understood and may do nothing; an older program may be the cause",
+			s.config.Log.Error(
+				"user of the cluster is not understood and may do nothing; an older program may be the cause",
 				zap.String("user", u.name), zap.Error(err))
 		}
 	})

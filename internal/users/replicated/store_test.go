@@ -32,7 +32,9 @@ type cluster struct {
 func newCluster(t *testing.T, open bool) *cluster {
 	c := &cluster{t: t, entries: map[string]*replica.KeyValue{}}
 	for range 2 {
-		c.nodes = append(c.nodes, replicated.New(replicated.Config{Passwords: checker{}, Put: c.put, Open: func() bool { return open }, Log: zap.NewNop()}))
+		c.nodes = append(c.nodes, replicated.New(replicated.Config{
+			Passwords: checker{}, Put: c.put, Open: func() bool { return open }, Log: zap.NewNop(),
+		}))
 	}
 	return c
 }
@@ -193,8 +195,12 @@ func TestWhatIsNotUnderstoodAllowsNothing(t *testing.T) {
 	c := newCluster(t, true)
 	c.add("alice", "secret", both)
 	l := c.login("alice", "secret")
-	for _, value := range []string{`{"hash": "` + cheap(t, "secret") + `", "hours": "9-17"}`, `{"hash": "$later$"}`, "nonsense"} {
-		o, err := c.put(t.Context(), &replica.Put{Key: replicated.Space + "alice", Value: []byte(value), If: replica.Always})
+	for _, value := range []string{
+		`{"hash": "` + cheap(t, "secret") + `", "hours": "9-17"}`, `{"hash": "$later$"}`, "nonsense",
+	} {
+		o, err := c.put(t.Context(), &replica.Put{
+			Key: replicated.Space + "alice", Value: []byte(value), If: replica.Always,
+		})
 		if o != replica.Applied {
 			t.Fatal(o, err)
 		}
@@ -202,7 +208,8 @@ func TestWhatIsNotUnderstoodAllowsNothing(t *testing.T) {
 			t.Errorf("with %s the login stands", value)
 		}
 		c.refuses("alice", "secret", users.ErrWrong)
-		if err := c.nodes[0].Change(t.Context(), "alice", func(*replicated.User) error { return nil }); !errors.Is(err, replicated.ErrInvalid) {
+		if err := c.nodes[0].Change(t.Context(), "alice", func(*replicated.User) error { return nil }); !errors.Is(err,
+			replicated.ErrInvalid) {
 			t.Errorf("with %s a change is answered %v", value, err)
 		}
 	}
@@ -220,12 +227,16 @@ func TestChangesThatAreRefused(t *testing.T) {
 		user replicated.User
 		want error
 	}{
-		"a name that is taken":                  {"alice", replicated.User{}, replicated.ErrExists},
-		"no name":                               {"", replicated.User{}, replicated.ErrInvalid},
-		"a long name":                           {string(make([]byte, 2000)), replicated.User{}, replicated.ErrInvalid},
-		"a hash of no known form":               {"bob", replicated.User{Hash: "secret"}, replicated.ErrInvalid},
-		"a filter that is none":                 {"bob", replicated.User{Rules: []users.Rule{{Filter: "a#"}}}, replicated.ErrInvalid},
-		"a limit below 0":                       {"bob", replicated.User{Limits: users.Limits{Connections: -1}}, replicated.ErrInvalid},
+		"a name that is taken":    {"alice", replicated.User{}, replicated.ErrExists},
+		"no name":                 {"", replicated.User{}, replicated.ErrInvalid},
+		"a long name":             {string(make([]byte, 2000)), replicated.User{}, replicated.ErrInvalid},
+		"a hash of no known form": {"bob", replicated.User{Hash: "secret"}, replicated.ErrInvalid},
+		"a filter that is none": {
+			"bob", replicated.User{Rules: []users.Rule{{Filter: "a#"}}}, replicated.ErrInvalid,
+		},
+		"a limit below 0": {
+			"bob", replicated.User{Limits: users.Limits{Connections: -1}}, replicated.ErrInvalid,
+		},
 		"more rules than an entry has room for": {"bob", replicated.User{Rules: long}, replicated.ErrInvalid},
 	} {
 		if err := c.nodes[0].Add(t.Context(), test.name, &test.user); !errors.Is(err, test.want) {

@@ -102,7 +102,11 @@ func (g *Grant) readRights(acl json.RawMessage, who *subject) error {
 			return err
 		}
 		g.Closed = true
-		for _, e := range []entry{{Action: "pub", Topics: l.Publish}, {Action: "sub", Topics: l.Subscribe}, {Action: "all", Topics: l.All}} {
+		for _, e := range []entry{
+			{Action: "pub", Topics: l.Publish},
+			{Action: "sub", Topics: l.Subscribe},
+			{Action: "all", Topics: l.All},
+		} {
 			e.Permission = "allow"
 			if e.Topics != nil {
 				list = append(list, e)
@@ -130,7 +134,12 @@ func decodeStrictly(acl []byte, into any) error {
 
 // addEntry appends a rule for each topic of an entry, if the client meets its conditions.
 func (g *Grant) addEntry(e *entry, who *subject) error {
-	r, err := ruleOf(fields{"permission": e.Permission, "action": e.Action, "qos": asField(e.QoS), "retain": asField(e.Retain)})
+	r, err := ruleOf(fields{
+		"permission": e.Permission,
+		"action":     e.Action,
+		"qos":        asField(e.QoS),
+		"retain":     asField(e.Retain),
+	})
 	if err != nil {
 		return err
 	}

@@ -14,8 +14,11 @@ func TestAnAccessListIsReadAsWritten(t *testing.T) {
 		rules := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) users.Rule {
 			flag := func(name string) bool { return rapid.Bool().Draw(t, name) }
 			r := users.Rule{
-				Allow: flag("allow"), Publish: flag("publish"), Exact: flag("exact"), QoS: [3]bool{flag("0"), flag("1"), flag("2")},
-				Filter: rapid.SampledFrom([]string{"#", "a b/+", "users/%u"}).Draw(t, "filter"),
+				Allow:   flag("allow"),
+				Publish: flag("publish"),
+				Exact:   flag("exact"),
+				QoS:     [3]bool{flag("0"), flag("1"), flag("2")},
+				Filter:  rapid.SampledFrom([]string{"#", "a b/+", "users/%u"}).Draw(t, "filter"),
 			}
 			r.Subscribe = !r.Publish || flag("subscribe")
 			if flag("retain matters") {
@@ -31,7 +34,9 @@ func TestAnAccessListIsReadAsWritten(t *testing.T) {
 }
 
 func TestAStoredListCannotDependOnALogin(t *testing.T) {
-	for _, entry := range []string{`"topic": "${client_attrs.site}"`, `"topic": "a", "ipaddr": "10.0.0.0/8"`, `"topic": "a", "clientid": "c"`} {
+	for _, entry := range []string{
+		`"topic": "${client_attrs.site}"`, `"topic": "a", "ipaddr": "10.0.0.0/8"`, `"topic": "a", "clientid": "c"`,
+	} {
 		if rules, err := ReadACL([]byte(`[{"permission": "allow", ` + entry + `}]`)); err == nil {
 			t.Errorf("%s becomes %+v", entry, rules)
 		}

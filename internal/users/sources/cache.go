@@ -29,7 +29,8 @@ type answer struct {
 func newCache(keep time.Duration) *cache { return &cache{users.NewRecent[*Grant](maxCached), keep} }
 
 func (c *cache) key(l *Login) users.Digest {
-	return c.Digest(strconv.AppendBool(nil, l.Certified), l.Address.AsSlice(), []byte(l.ClientID), []byte(l.User), l.Password)
+	return c.Digest(strconv.AppendBool(nil, l.Certified), l.Address.AsSlice(),
+		[]byte(l.ClientID), []byte(l.User), l.Password)
 }
 
 // answer wraps a grant that the source has just given, so that it can be remembered.

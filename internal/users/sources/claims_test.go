@@ -34,7 +34,8 @@ func observed(t *testing.T, text string) (*Sources, func() string) {
 }
 
 func secretTable(t *testing.T, name, secret string) string {
-	return fmt.Sprintf("[[source]]\ntype = 'jwt'\nname = '%s'\nsecret = { file = '%s' }\n", name, write(t, "secret", secret))
+	return fmt.Sprintf("[[source]]\ntype = 'jwt'\nname = '%s'\nsecret = { file = '%s' }\n",
+		name, write(t, "secret", secret))
 }
 
 func TestTheLogSaysWhichClaimFailed(t *testing.T) {
@@ -63,14 +64,23 @@ claims = { serial = "${username}", level = 3, verified = true, scope = "mqtt", r
 	} {
 		s, logged := observed(t, table)
 		claims := jwt.MapClaims{
-			"user": map[string]any{"name": "bob"}, "serial": 9007199254740993, "level": 3, "verified": true, "scope": "openid mqtt",
-			"realm": map[string]any{"roles": []string{"other", "device"}}, "https://a.example/t": "x",
+			"user":                map[string]any{"name": "bob"},
+			"serial":              9007199254740993,
+			"level":               3,
+			"verified":            true,
+			"scope":               "openid mqtt",
+			"realm":               map[string]any{"roles": []string{"other", "device"}},
+			"https://a.example/t": "x",
 		}
 		maps.Copy(claims, test.change)
-		l := &Login{User: "9007199254740993", Password: []byte(sign(t, jwt.SigningMethodHS256, []byte(testSecret), claims, nil))}
+		l := &Login{
+			User:     "9007199254740993",
+			Password: []byte(sign(t, jwt.SigningMethodHS256, []byte(testSecret), claims, nil)),
+		}
 		_, err := s.Authenticate(t.Context(), l, func(user string) bool { return user == "local" })
 		log := logged()
-		if test.reason == "" && (err != nil || log != "") || test.reason != "" && (outcome(err) != "wrong" || !strings.Contains(log, test.reason)) {
+		if test.reason == "" && (err != nil || log != "") ||
+			test.reason != "" && (outcome(err) != "wrong" || !strings.Contains(log, test.reason)) {
 			t.Errorf("%v: %v, and the log has %q, want %q", test.change, err, log, test.reason)
 		}
 		if strings.Contains(log, l.User) || strings.Contains(log, string(l.Password)) {
@@ -86,7 +96,8 @@ claims = { serial = "${username}", level = 3, verified = true, scope = "mqtt", r
 func TestTheLogNamesTheKeyOnlyIfNoSourceHasIt(t *testing.T) {
 	s, logged := observed(t, secretTable(t, "first", testSecret+"1")+secretTable(t, "second", testSecret))
 	for secret, want := range map[string]int{testSecret: 0, testSecret + "2": 2} {
-		token := sign(t, jwt.SigningMethodHS256, []byte(secret), jwt.MapClaims{"sub": "bob"}, map[string]any{"kid": "k7"})
+		token := sign(t, jwt.SigningMethodHS256, []byte(secret),
+			jwt.MapClaims{"sub": "bob"}, map[string]any{"kid": "k7"})
 		_, err := s.Authenticate(t.Context(), bearer(token), nobody)
 		if log := logged(); strings.Count(log, `the signature is not that of key "k7"`) != want {
 			t.Errorf("%v, and the log has %q", err, log)
@@ -112,7 +123,9 @@ func TestAnUncheckedAudienceIsWarnedOfOnce(t *testing.T) {
 func TestATokenHasAttributes(t *testing.T) {
 	token := sign(t, jwt.SigningMethodHS256, []byte(testSecret), jwt.MapClaims{
 		"sub": "bob", "client_attrs": map[string]any{"site": "north"},
-		"acl": []map[string]any{{"permission": "deny", "topic": "${client_attrs.site}/#", "qos": 1, "username_re": "^bob$"}},
+		"acl": []map[string]any{{
+			"permission": "deny", "topic": "${client_attrs.site}/#", "qos": 1, "username_re": "^bob$",
+		}},
 	}, nil)
 	got := shown(withSecret(t, "default = 'allow'").Authenticate(t.Context(), bearer(token), nobody))
 	if got != "deny ps north/# at [false true false]" {
@@ -129,8 +142,10 @@ func TestKeysAreTakenOrNamed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	set := fmt.Sprintf(`{"keys": [{"kty": "EC", "kid": "padded", "crv": "P-256", "x": %q, "y": %q}, {"kty": "RSA", "n": "!", "kid": "broken"}]}`,
-		base64.URLEncoding.EncodeToString(point[1:33]), base64.StdEncoding.EncodeToString(append([]byte{0}, point[33:]...)))
+	set := fmt.Sprintf(
+		`{"keys": [{"kty": "EC", "kid": "padded", "crv": "P-256", "x": %q, "y": %q}, {"kty": "RSA", "n": "!", "kid": "broken"}]}`,
+		base64.URLEncoding.EncodeToString(point[1:33]),
+		base64.StdEncoding.EncodeToString(append([]byte{0}, point[33:]...)))
 	s, logged := observed(t, "[[source]]\ntype = 'jwt'\nurl = '"+serve(t, answering(200, set)).URL+"'\n")
 	for _, test := range []struct{ id, want, log string }{
 		{"padded", "in", `key 2, "broken": illegal base64`},

@@ -29,14 +29,25 @@ func TestTheClusterIsAskedFirst(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cluster := replicated.New(replicated.Config{Passwords: files, Open: func() bool { return false }, Log: zap.NewNop()})
+	cluster := replicated.New(replicated.Config{
+		Passwords: files, Open: func() bool { return false }, Log: zap.NewNop(),
+	})
 	hash, err := bcrypt.GenerateFromPassword([]byte("1"), bcrypt.MinCost)
 	if err != nil {
 		t.Fatal(err)
 	}
-	cluster.Changed(&replica.KeyValue{Key: replicated.Space + "alice", Value: []byte(`{"hash": "` + string(hash) + `"}`), Index: 1})
+	cluster.Changed(&replica.KeyValue{
+		Key: replicated.Space + "alice", Value: []byte(`{"hash": "` + string(hash) + `"}`), Index: 1,
+	})
 	source := func(kind string, s Source) *managed {
-		return &managed{kind: kind, source: s, timeout: time.Minute, requests: fair.NewSemaphore(2, 1), cache: newCache(0), log: zap.NewNop()}
+		return &managed{
+			kind:     kind,
+			source:   s,
+			timeout:  time.Minute,
+			requests: fair.NewSemaphore(2, 1),
+			cache:    newCache(0),
+			log:      zap.NewNop(),
+		}
 	}
 	first, last := &Sources{}, &Sources{}
 	first.list.Store(&[]*managed{source("jwt", issuer{})})
@@ -54,7 +65,8 @@ func TestTheClusterIsAskedFirst(t *testing.T) {
 		"first, another's token": {first, "bob", "1", "wrong", false},
 		"last":                   {last, "alice", "2", "in", false},
 	} {
-		g, err := test.sources.Authenticate(t.Context(), &Login{User: test.user, Password: []byte(test.password), Cluster: cluster}, nobody)
+		g, err := test.sources.Authenticate(t.Context(),
+			&Login{User: test.user, Password: []byte(test.password), Cluster: cluster}, nobody)
 		if outcome(err) != test.want || (g != nil && g.Login != nil) != test.kept {
 			t.Errorf("%s: %+v, %v", what, g, err)
 		}
@@ -64,7 +76,9 @@ func TestTheClusterIsAskedFirst(t *testing.T) {
 // waitingPasswords lets the password "quick" in, and has all others wait.
 type waitingPasswords struct{}
 
-func (waitingPasswords) Check(ctx context.Context, _ netip.Addr, _ string, _ *passwords.Hash, _ bool, password []byte) (func(), error) {
+func (waitingPasswords) Check(
+	ctx context.Context, _ netip.Addr, _ string, _ *passwords.Hash, _ bool, password []byte,
+) (func(), error) {
 	if string(password) != "quick" {
 		<-ctx.Done()
 	}
@@ -75,7 +89,9 @@ func TestATableOfTheClusterAddsNoLimitToLogins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := replicated.New(replicated.Config{Passwords: waitingPasswords{}, Log: zap.NewNop()})
 		_, hash := users.NewSecret()
-		cluster.Changed(&replica.KeyValue{Key: replicated.Space + "alice", Value: []byte(`{"hash": "` + hash + `"}`), Index: 1})
+		cluster.Changed(&replica.KeyValue{
+			Key: replicated.Space + "alice", Value: []byte(`{"hash": "` + hash + `"}`), Index: 1,
+		})
 		m, err := (&table{data: []byte("[[source]]\ntype = 'cluster'"), log: zap.NewNop()}).build()
 		if err != nil {
 			t.Fatal(err)
@@ -95,7 +111,9 @@ func TestTheClusterSharesItsTimeWithNoSourceBehindIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := replicated.New(replicated.Config{Passwords: waitingPasswords{}, Log: zap.NewNop()})
 		_, hash := users.NewSecret()
-		cluster.Changed(&replica.KeyValue{Key: replicated.Space + "alice", Value: []byte(`{"hash": "` + hash + `"}`), Index: 1})
+		cluster.Changed(&replica.KeyValue{
+			Key: replicated.Space + "alice", Value: []byte(`{"hash": "` + hash + `"}`), Index: 1,
+		})
 		s := mustLoad(t, "[[source]]\ntype = 'cluster'\n[[source]]\ntype = 'http'\nurl = 'http://127.0.0.1:1'\n")
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer cancel()

@@ -31,7 +31,9 @@ var postgreSQL = dialect{
 func connectPostgreSQL(c *sqlTable, at *endpoint) (driver.Connector, error) {
 	// These dummy values keep pgx from reading the PG* environment variables for them. The values
 	// that matter are replaced below.
-	config, err := pgx.ParseConfig("host=localhost port=5432 user=foxmq passfile='' sslmode=disable target_session_attrs=any")
+	config, err := pgx.ParseConfig(
+		"host=localhost port=5432 user=foxmq passfile='' sslmode=disable target_session_attrs=any",
+	)
 	if err != nil {
 		return nil, err
 	}

@@ -21,11 +21,18 @@ type Directory interface {
 // Explain reports whether a user may publish or subscribe as q describes, and names the deciding
 // rule. It asks the sources in the same order as Authenticate, and uses the first one that knows
 // the user. The error is ErrUnknown if no source knows the user.
-func (s *Sources) Explain(ctx context.Context, cluster *replicated.Store, q *users.Question) (may bool, why string, err error) {
+func (s *Sources) Explain(
+	ctx context.Context, cluster *replicated.Store, q *users.Question,
+) (may bool, why string, err error) {
 	l := &Login{User: q.User, ClientID: q.Client, Cluster: cluster}
 	list := s.all()
 	if !s.asksCluster() {
-		first := &managed{name: ofCluster, source: clusterSource{}, timeout: defaultTimeout, requests: fair.NewSemaphore(1, 1)}
+		first := &managed{
+			name:     ofCluster,
+			source:   clusterSource{},
+			timeout:  defaultTimeout,
+			requests: fair.NewSemaphore(1, 1),
+		}
 		list = slices.Concat([]*managed{first}, list)
 	}
 	for _, m := range list {

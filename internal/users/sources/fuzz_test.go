@@ -15,8 +15,10 @@ import (
 // access list is overlooked. It also reads the body as the other things that a source may send: an
 // access list, a database row and a key set.
 func FuzzReply(f *testing.F) {
-	f.Add(jsonType, `{"result":"allow","expire_at":1900000000000,"is_superuser":"0","acl":{"pub":["a/${clientid}"],"all":[]}}`)
-	f.Add(jsonType, `{"result":"allow","acl":[{"permission":"deny","topics":["$share/g/${zone}"],"ipaddr":"::/0","username_re":"^a"}]}`)
+	f.Add(jsonType,
+		`{"result":"allow","expire_at":1900000000000,"is_superuser":"0","acl":{"pub":["a/${clientid}"],"all":[]}}`)
+	f.Add(jsonType,
+		`{"result":"allow","acl":[{"permission":"deny","topics":["$share/g/${zone}"],"ipaddr":"::/0","username_re":"^a"}]}`)
 	f.Add(jsonType+"; charset=utf-8", `{"result":"deny"}`)
 	f.Add(formType, "result=allow&expire_at=-1&is_superuser=true\n")
 	f.Add(formType, "result=allow&acl%5B0%5D%5Bpermission%5D=deny&acl[0][topic]=a") // as PHP writes a list
@@ -28,9 +30,11 @@ func FuzzReply(f *testing.F) {
 	f.Add("", `[{"permission":"deny","topic":"${$}{username}"}]`)
 	f.Add("", "permission=deny&action=all&topic=$share/g/${zone}&qos=0,1&retain=all")
 	f.Add("", "access=0&topic=a/${username}")
-	f.Add("", `{"keys":[{"kty":"RSA","alg":"PS256","e":"AQAB","n":"`+strings.Repeat("_", 344)+`"},{"kty":"oct","alg":"HS256","k":"AA"}]}`)
+	f.Add("", `{"keys":[{"kty":"RSA","alg":"PS256","e":"AQAB","n":"`+strings.Repeat("_", 344)+
+		`"},{"kty":"oct","alg":"HS256","k":"AA"}]}`)
 	f.Add("", `{"keys":[{"kty":"OKP","crv":"Ed25519","use":"sig","kid":"a","x":"`+strings.Repeat("B", 43)+`="}]}`)
-	f.Add("", `{"keys":[{"kty":"EC","crv":"P-256","x":"axfR8uEsQkf4vOblY6RA8ncDfYEt6zOg9KE5RdiYwpY","y":"T-NC4v4af5uO5-tKfA-eFivOM1drMV7Oy7ZAaDe_UfU"}]}`)
+	f.Add("",
+		`{"keys":[{"kty":"EC","crv":"P-256","x":"axfR8uEsQkf4vOblY6RA8ncDfYEt6zOg9KE5RdiYwpY","y":"T-NC4v4af5uO5-tKfA-eFivOM1drMV7Oy7ZAaDe_UfU"}]}`)
 	f.Fuzz(func(t *testing.T, contentType, body string) {
 		checkACL(t, body)
 		checkRow(t, body)
@@ -94,7 +98,8 @@ func checkKeySet(t *testing.T, text string) {
 		}
 		for _, name := range k.algorithms {
 			err := jwt.GetSigningMethod(name).Verify("text", nil, k.key)
-			if err == nil || errors.Is(err, jwt.ErrInvalidKeyType) || errors.Is(err, jwt.ErrInvalidKey) || strings.HasPrefix(name, "HS") {
+			if err == nil || errors.Is(err, jwt.ErrInvalidKeyType) ||
+				errors.Is(err, jwt.ErrInvalidKey) || strings.HasPrefix(name, "HS") {
 				t.Errorf("%s with a %T and no signature: %v", name, k.key, err)
 			}
 		}

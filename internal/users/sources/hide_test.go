@@ -36,8 +36,11 @@ func TestAnErrorDoesNotQuoteCredentials(t *testing.T) {
 func TestANameThatIsSentAsATokenIsMarked(t *testing.T) {
 	for _, answer := range []http.HandlerFunc{answering(200, `{"result": "allow"}`), answering(204, "")} {
 		server := serve(t, answer)
-		for field, want := range map[string]bool{"username": false, "token_owner": false, "token": true, "accessToken": true, "password": true} {
-			s := mustLoad(t, fmt.Sprintf("[[source]]\ntype = 'http'\nurl = '%s'\nbody = { %s = '${username}' }\n", server.URL, field))
+		for field, want := range map[string]bool{
+			"username": false, "token_owner": false, "token": true, "accessToken": true, "password": true,
+		} {
+			s := mustLoad(t, fmt.Sprintf("[[source]]\ntype = 'http'\nurl = '%s'\nbody = { %s = '${username}' }\n",
+				server.URL, field))
 			if g, err := s.Authenticate(t.Context(), alice(""), nobody); err != nil || g.NameIsToken != want {
 				t.Errorf("%s: %+v, %v", field, g, err)
 			}
@@ -47,7 +50,9 @@ func TestANameThatIsSentAsATokenIsMarked(t *testing.T) {
 
 func TestARuleThatIsNotUnderstoodIsNoFailureOfTheSource(t *testing.T) {
 	const token = "x7Kq9Lm2Zp4RwT8bN3vY"
-	for _, rule := range []string{`"topic": "${what}"`, `"topic": "a", "listener": "tcp"`, `"topic": "a/#/` + token + `"`} {
+	for _, rule := range []string{
+		`"topic": "${what}"`, `"topic": "a", "listener": "tcp"`, `"topic": "a/#/` + token + `"`,
+	} {
 		server := serve(t, answering(200, `{"result": "allow", "acl": [{"permission": "deny", `+rule+`}]}`))
 		s := mustLoad(t, "[[source]]\ntype = 'http'\nurl = '"+server.URL+"'\n")
 		core, logs := observer.New(zap.WarnLevel)
@@ -57,14 +62,17 @@ func TestARuleThatIsNotUnderstoodIsNoFailureOfTheSource(t *testing.T) {
 		if g != nil || err == nil || status.Failing || status.Unanswered != 0 || status.Refused != 1 {
 			t.Errorf("%s: %+v, %v, %+v", rule, g, err, status)
 		}
-		if logs.Len() != 1 || !strings.Contains(logs.All()[0].Message, "not understood") || strings.Contains(fmt.Sprint(logs.All()[0].ContextMap()), token) {
+		if logs.Len() != 1 || !strings.Contains(logs.All()[0].Message, "not understood") ||
+			strings.Contains(fmt.Sprint(logs.All()[0].ContextMap()), token) {
 			t.Errorf("%s: the log is %v", rule, logs.All())
 		}
 	}
 }
 
 func TestAnUnreadableUserIsNoFailureOfTheSource(t *testing.T) {
-	for field, value := range map[string]string{"password_hash": "2bb80d53", "is_superuser": "maybe", "allow": "maybe"} {
+	for field, value := range map[string]string{
+		"password_hash": "2bb80d53", "is_superuser": "maybe", "allow": "maybe",
+	} {
 		s := mustLoad(t, "[[source]]\ntype = 'cluster'\n")
 		s.all()[0].source = &stored{database: &shelf{alice: fields{field: value}}, log: zap.NewNop()}
 		l := alice("secret")
@@ -78,9 +86,12 @@ func TestAnUnreadableUserIsNoFailureOfTheSource(t *testing.T) {
 }
 
 func TestADSNIsRefusedWithoutBeingQuoted(t *testing.T) {
-	for _, dsn := range []string{"postgres://u:hunter22@localhost/db", "u:hunter22@tcp(localhost:1)/db", "host=localhost password=hunter22"} {
+	for _, dsn := range []string{
+		"postgres://u:hunter22@localhost/db", "u:hunter22@tcp(localhost:1)/db", "host=localhost password=hunter22",
+	} {
 		_, err := load(t, "[[source]]\ntype = 'postgresql'\npreset = 'emqx'\nserver = '"+dsn+"'\n")
-		if err == nil || !strings.HasSuffix(err.Error(), "want HOST or HOST:PORT") || strings.Contains(err.Error(), "hunter22") {
+		if err == nil || !strings.HasSuffix(err.Error(), "want HOST or HOST:PORT") ||
+			strings.Contains(err.Error(), "hunter22") {
 			t.Errorf("%s: %v", dsn, err)
 		}
 	}

@@ -64,7 +64,8 @@ func newHTTP(t *table, c *httpTable) (_ Source, err error) {
 			return nil, t.fail("body."+name, "%w", err)
 		}
 		h.certified = h.certified || strings.Contains(string(h.body[name]), certificateName)
-		h.nameIsToken = h.nameIsToken || secretField.MatchString(name) && strings.Contains(string(h.body[name]), "${username}")
+		h.nameIsToken = h.nameIsToken ||
+			secretField.MatchString(name) && strings.Contains(string(h.body[name]), "${username}")
 	}
 	if err := t.readHeaders(h.header, c); err != nil {
 		return nil, err
@@ -74,7 +75,8 @@ func newHTTP(t *table, c *httpTable) (_ Source, err error) {
 		kind := mediaType(h.header.Get("Content-Type"))
 		h.form = kind == formType
 		if !h.form && !strings.HasSuffix(kind, "json") {
-			t.log.Warn("Content-Type of a user source is neither JSON nor a form; the body is JSON", zap.String("host", h.at.Host))
+			t.log.Warn("Content-Type of a user source is neither JSON nor a form; the body is JSON",
+				zap.String("host", h.at.Host))
 		}
 	}
 	return h, nil
@@ -138,7 +140,8 @@ func (h *httpSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 	case status == http.StatusRequestTimeout, status == http.StatusTooManyRequests, status/100 != 4:
 		return nil, fmt.Errorf("the answer has status %d", status)
 	}
-	h.log.Info("user source's status counts as an unknown user", zap.Int("status", response.StatusCode), zap.String("host", h.at.Host))
+	h.log.Info("user source's status counts as an unknown user",
+		zap.Int("status", response.StatusCode), zap.String("host", h.at.Host))
 	return nil, ErrUnknown
 }
 

@@ -38,8 +38,14 @@ func TestWhatHTTPAnswersMean(t *testing.T) {
 		"expired":           {200, `{"result": "allow", "expire_at": 1}`, "wrong"},
 		"huge":              {200, `{"result": "allow", "x": "` + strings.Repeat("x", maxAnswer) + `"}`, "no answer"},
 		"bad list":          {200, `{"result": "allow", "acl": [{"permission": "maybe", "topic": "a"}]}`, "no answer"},
-		"bad filter":        {200, `{"result": "allow", "acl": [{"permission": "allow", "topic": "a/#/b"}]}`, "no answer"},
-		"unknown condition": {200, `{"result": "allow", "acl": [{"permission": "allow", "topic": "a", "country": "fr"}]}`, "no answer"},
+		"bad filter": {
+			200, `{"result": "allow", "acl": [{"permission": "allow", "topic": "a/#/b"}]}`, "no answer",
+		},
+		"unknown condition": {
+			200,
+			`{"result": "allow", "acl": [{"permission": "allow", "topic": "a", "country": "fr"}]}`,
+			"no answer",
+		},
 		"milliseconds":      {200, `{"result": "allow", "expire_at": 4100000000000}`, "in"},
 		"past milliseconds": {200, `{"result": "allow", "expire_at": 1600000000000}`, "wrong"},
 		"never":             {200, `{"result": "allow", "expire_at": 9223372036854775807}`, "in"},
@@ -48,7 +54,8 @@ func TestWhatHTTPAnswersMean(t *testing.T) {
 		"no attributes":     {200, `{"result": "allow", "client_attrs": []}`, "in"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := mustLoad(t, fmt.Sprintf("[[source]]\ntype = 'http'\nurl = '%s'\n", serve(t, answering(test.status, test.body)).URL))
+			s := mustLoad(t,
+				fmt.Sprintf("[[source]]\ntype = 'http'\nurl = '%s'\n", serve(t, answering(test.status, test.body)).URL))
 			if _, err := s.Authenticate(t.Context(), alice("secret"), nobody); outcome(err) != test.want {
 				t.Errorf("got %v, want %s", err, test.want)
 			}
@@ -59,7 +66,8 @@ func TestWhatHTTPAnswersMean(t *testing.T) {
 func TestSpellingsOfSuperuser(t *testing.T) {
 	for value, want := range map[string]bool{
 		`true`: true, `"true"`: true, `1`: true, `"1"`: true, `2`: true,
-		`false`: false, `"false"`: false, `0`: false, `"0"`: false, `-1`: false, `""`: false, `null`: false, `"yes"`: false, `[1]`: false,
+		`false`: false, `"false"`: false, `0`: false, `"0"`: false, `-1`: false,
+		`""`: false, `null`: false, `"yes"`: false, `[1]`: false,
 	} {
 		r, err := readReply(jsonType, []byte(`{"result": "allow", "is_superuser": `+value+`}`))
 		if err != nil {
@@ -80,7 +88,8 @@ func TestAServiceThatSpeaksInForms(t *testing.T) {
 			_, _ = io.WriteString(w, "result=deny")
 		}
 	})
-	s := mustLoad(t, "[[source]]\ntype = 'http'\nurl = '"+server.URL+"?tenant=7'\nheaders = { content-type = '"+formType+"; charset=utf-8' }\n")
+	s := mustLoad(t, "[[source]]\ntype = 'http'\nurl = '"+server.URL+
+		"?tenant=7'\nheaders = { content-type = '"+formType+"; charset=utf-8' }\n")
 	if g, err := s.Authenticate(t.Context(), alice("a&b c"), nobody); err != nil || !g.Superuser {
 		t.Errorf("with the right password: %+v, %v", g, err)
 	}
@@ -102,7 +111,10 @@ func TestHTMLIsNoAnswer(t *testing.T) {
 
 func TestRedirectsAreNotFollowed(t *testing.T) {
 	var asked atomic.Bool
-	other := serve(t, func(w http.ResponseWriter, _ *http.Request) { asked.Store(true); w.WriteHeader(http.StatusNoContent) })
+	other := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		asked.Store(true)
+		w.WriteHeader(http.StatusNoContent)
+	})
 	server := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, other.URL, http.StatusTemporaryRedirect)
 	})
@@ -117,7 +129,9 @@ func TestCertificatesAreChecked(t *testing.T) {
 	server.Config.ErrorLog = log.New(io.Discard, "", 0) // it would tell of the client that hangs up
 	server.StartTLS()
 	defer server.Close()
-	trusted := write(t, "ca", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
+	trusted := write(t, "ca", string(pem.EncodeToMemory(&pem.Block{
+		Type: "CERTIFICATE", Bytes: server.Certificate().Raw,
+	})))
 	for keys, want := range map[string]string{"": "no answer", "ca-file = '" + trusted + "'\n": "in"} {
 		s := mustLoad(t, "[[source]]\ntype = 'http'\nurl = '"+server.URL+"'\n"+keys)
 		if _, err := s.Authenticate(t.Context(), alice("secret"), nobody); outcome(err) != want {
@@ -172,7 +186,8 @@ func TestRequests(t *testing.T) {
 type = "http"
 url = "` + server.URL + `/mqtt?tenant=7"
 headers = { X-Site = "a" }
-secret-headers = { Authorization = { variable = "TOKEN_OF_A_TEST" }, X-Key = { file = "` + write(t, "key", "5678\n") + `" } }
+secret-headers = { Authorization = { variable = "TOKEN_OF_A_TEST" }, X-Key = { file = "` +
+		write(t, "key", "5678\n") + `" } }
 body = { user = "${username}", pass = "<${password}>", from = "${peerhost}", id = "${clientid}", cert = "${cert_common_name}" }
 `
 	login := alice("a&b=${username}")
@@ -232,7 +247,10 @@ func TestRightsAndExpiry(t *testing.T) {
 	server := serve(t, answering(200, fmt.Sprintf(`{"result": "allow", "expire_at": %d, "acl": [
 		{"permission": "deny", "action": "publish", "topic": "a/secret"},
 		{"permission": "allow", "topic": "a/${username}/${clientid}"}]}`, at.Unix())))
-	want := []users.Rule{{Publish: true, Filter: "a/secret"}, {Allow: true, Publish: true, Subscribe: true, Filter: "a/%u/%c"}}
+	want := []users.Rule{
+		{Publish: true, Filter: "a/secret"},
+		{Allow: true, Publish: true, Subscribe: true, Filter: "a/%u/%c"},
+	}
 	for given, closed := range map[string]bool{"deny": true, "allow": false} {
 		s := mustLoad(t, fmt.Sprintf("[[source]]\ntype = 'http'\nurl = '%s'\ndefault = '%s'\n", server.URL, given))
 		g, err := s.Authenticate(t.Context(), alice("x"), nobody)

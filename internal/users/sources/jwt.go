@@ -128,7 +128,11 @@ func (j *jwtSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 		return nil, because(ErrWrong, "claim %s is missing or is not a user name; see user-claim", j.user)
 	}
 	j.warnOfAudience(claims["aud"])
-	p := profile{Superuser: claims["is_superuser"], Attributes: claims["client_attrs"], ClientID: claims["clientid_override"]}
+	p := profile{
+		Superuser:  claims["is_superuser"],
+		Attributes: claims["client_attrs"],
+		ClientID:   claims["clientid_override"],
+	}
 	p.ACL, _ = json.Marshal(claims["acl"]) // cannot fail: the value was decoded from JSON
 	if err := p.addTo(g, l); err != nil {
 		return nil, fmt.Errorf("token of %q: %w", g.User, err)
@@ -161,7 +165,8 @@ func (j *jwtSource) verify(ctx context.Context, text string) (map[string]any, er
 	case noKey != nil:
 		return nil, noKey
 	case errors.Is(err, jwt.ErrTokenSignatureInvalid):
-		return nil, because(ErrUnknown, "the signature is not that of key %.64q with algorithm %s", id, token.Method.Alg())
+		return nil, because(ErrUnknown, "the signature is not that of key %.64q with algorithm %s",
+			id, token.Method.Alg())
 	case errors.Is(err, jwt.ErrTokenUnverifiable):
 		return nil, because(ErrUnknown, "the token's algorithm is unknown")
 	}
@@ -173,7 +178,8 @@ func (j *jwtSource) verify(ctx context.Context, text string) (map[string]any, er
 func (j *jwtSource) warnOfAudience(audience any) {
 	if audience != nil && !slices.ContainsFunc(j.requirements, func(d requirement) bool { return d.name() == "aud" }) {
 		j.warn.Do(func() {
-			j.log.Warn("tokens for any audience are accepted; require yours with claims.aud", zap.String("aud", asField(audience)))
+			j.log.Warn("tokens for any audience are accepted; require yours with claims.aud",
+				zap.String("aud", asField(audience)))
 		})
 	}
 }

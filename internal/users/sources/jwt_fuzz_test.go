@@ -17,7 +17,9 @@ import (
 // under the name in the token, and with the token's expiry.
 func FuzzClaims(f *testing.F) {
 	f.Add(`{"user":{"name":"bob"},"scope":"openid mqtt","exp":9e9,"nbf":"0","is_superuser":1}`)
-	f.Add(`{"user.name":"bob","scope":[7,"mqtt"],"exp":1e300,"client_attrs":{"a":"b"},"acl":{"pub":["${client_attrs.a}/#"]}}`)
+	f.Add(
+		`{"user.name":"bob","scope":[7,"mqtt"],"exp":1e300,"client_attrs":{"a":"b"},"acl":{"pub":["${client_attrs.a}/#"]}}`,
+	)
 	f.Add(`{"user.name":"bob","scope":"mqtt:read"}`)
 	f.Add(`{"user.name":"bob","scope":"mqtt","exp":null}`)
 	f.Add(`{"user.name":"bob","scope":"mqtt","exp":0}`)

@@ -58,9 +58,11 @@ func TestClaims(t *testing.T) {
 		change jwt.MapClaims
 		want   string
 	}{
-		"good":             {nil, "in"},
-		"in a list":        {jwt.MapClaims{"aud": []string{"web", "mqtt"}}, "in"},
-		"still valid":      {jwt.MapClaims{"exp": now.Add(time.Hour).Unix(), "nbf": now.Unix(), "iat": now.Unix()}, "in"},
+		"good":      {nil, "in"},
+		"in a list": {jwt.MapClaims{"aud": []string{"web", "mqtt"}}, "in"},
+		"still valid": {
+			jwt.MapClaims{"exp": now.Add(time.Hour).Unix(), "nbf": now.Unix(), "iat": now.Unix()}, "in",
+		},
 		"expired":          {jwt.MapClaims{"exp": now.Add(-time.Second).Unix()}, "wrong"},
 		"bad expiry":       {jwt.MapClaims{"exp": "never"}, "wrong"},
 		"not yet valid":    {jwt.MapClaims{"nbf": now.Add(time.Hour).Unix()}, "wrong"},
@@ -88,8 +90,10 @@ func TestClaims(t *testing.T) {
 func TestRightsInATokenAndAnotherClaimForTheUser(t *testing.T) {
 	s := withSecret(t, "user-claim = 'name'\n")
 	claims := jwt.MapClaims{"sub": "7", "name": "bob", "acl": map[string]any{"pub": []string{"a/${username}"}}}
-	g, err := s.Authenticate(t.Context(), bearer(sign(t, jwt.SigningMethodHS256, []byte(testSecret), claims, nil)), nobody)
-	if err != nil || g.User != "bob" || !reflect.DeepEqual(g.Rules, []users.Rule{{Allow: true, Publish: true, Filter: "a/%u"}}) {
+	g, err := s.Authenticate(t.Context(),
+		bearer(sign(t, jwt.SigningMethodHS256, []byte(testSecret), claims, nil)), nobody)
+	if err != nil || g.User != "bob" ||
+		!reflect.DeepEqual(g.Rules, []users.Rule{{Allow: true, Publish: true, Filter: "a/%u"}}) {
 		t.Errorf("%+v, %v", g, err)
 	}
 }
@@ -114,13 +118,20 @@ func TestKeysDecideTheAlgorithm(t *testing.T) {
 	}
 	claims := jwt.MapClaims{"sub": "bob"}
 	for name, test := range map[string]struct{ token, want string }{
-		"RS256":               {sign(t, jwt.SigningMethodRS256, private, claims, nil), "in"},
-		"PS512":               {sign(t, jwt.SigningMethodPS512, private, claims, nil), "in"},
-		"none":                {sign(t, jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType, claims, nil), "unknown"},
-		"public key as HMAC":  {sign(t, jwt.SigningMethodHS256, public, claims, nil), "unknown"},
-		"another key":         {sign(t, jwt.SigningMethodRS256, other, claims, map[string]any{"jku": elsewhere.URL, "x5u": elsewhere.URL}), "unknown"},
-		"critical extensions": {sign(t, jwt.SigningMethodRS256, private, claims, map[string]any{"crit": []string{"x"}}), "unknown"},
-		"a password":          {"secret", "unknown"},
+		"RS256": {sign(t, jwt.SigningMethodRS256, private, claims, nil), "in"},
+		"PS512": {sign(t, jwt.SigningMethodPS512, private, claims, nil), "in"},
+		"none": {
+			sign(t, jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType, claims, nil), "unknown",
+		},
+		"public key as HMAC": {sign(t, jwt.SigningMethodHS256, public, claims, nil), "unknown"},
+		"another key": {
+			sign(t, jwt.SigningMethodRS256, other, claims, map[string]any{"jku": elsewhere.URL, "x5u": elsewhere.URL}),
+			"unknown",
+		},
+		"critical extensions": {
+			sign(t, jwt.SigningMethodRS256, private, claims, map[string]any{"crit": []string{"x"}}), "unknown",
+		},
+		"a password": {"secret", "unknown"},
 	} {
 		if _, err := s.Authenticate(t.Context(), bearer(test.token), nobody); outcome(err) != test.want {
 			t.Errorf("%s: %v, want %s", name, err, test.want)
@@ -151,7 +162,13 @@ func TestKeySets(t *testing.T) {
 		t.Fatal(err)
 	}
 	set, err := json.Marshal(map[string]any{"keys": []map[string]string{
-		{"kty": "RSA", "kid": "r", "alg": "RS256", "n": encoded(rsaKey.N.Bytes()), "e": encoded(big.NewInt(int64(rsaKey.E)).Bytes())},
+		{
+			"kty": "RSA",
+			"kid": "r",
+			"alg": "RS256",
+			"n":   encoded(rsaKey.N.Bytes()),
+			"e":   encoded(big.NewInt(int64(rsaKey.E)).Bytes()),
+		},
 		{"kty": "EC", "kid": "e", "use": "sig", "crv": "P-256", "x": encoded(point[1:33]), "y": encoded(point[33:])},
 		{"kty": "OKP", "kid": "o", "crv": "Ed25519", "x": encoded(edPublic)},
 		{"kty": "oct", "kid": "s", "k": encoded([]byte(testSecret))},
@@ -215,7 +232,9 @@ func TestKeySetsAreRefreshed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &provider{id: "1", key: public}
 		s := &Sources{}
-		table := &table{file: "f", data: []byte("[[source]]\ntype = 'jwt'\nurl = 'http://127.0.0.1:1/'\n"), log: zap.NewNop()}
+		table := &table{
+			file: "f", data: []byte("[[source]]\ntype = 'jwt'\nurl = 'http://127.0.0.1:1/'\n"), log: zap.NewNop(),
+		}
 		m, err := table.build()
 		if err != nil {
 			t.Fatal(err)

@@ -179,7 +179,8 @@ func parseKey(data []byte) (key, error) {
 		public = &rsa.PublicKey{N: new(big.Int).SetBytes(j.N), E: int(new(big.Int).SetBytes(j.E).Int64())}
 	case j.Type == "EC" && curves[j.Curve] != nil:
 		curve := curves[j.Curve]
-		k, err := ecdsa.ParseUncompressedPublicKey(curve, slices.Concat([]byte{4}, j.X.coordinate(curve), j.Y.coordinate(curve)))
+		k, err := ecdsa.ParseUncompressedPublicKey(curve,
+			slices.Concat([]byte{4}, j.X.coordinate(curve), j.Y.coordinate(curve)))
 		if err != nil {
 			return key{}, err
 		}

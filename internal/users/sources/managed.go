@@ -115,7 +115,8 @@ func (m *managed) ask(ctx context.Context, l *Login) (answer, error) {
 		m.logRefusal(l, err)
 	case errors.As(err, new(badEntry)):
 		m.refused.Add(1)
-		m.log.Warn("entry of a user source is not understood; login refused", zap.String("source", m.name), zap.Error(err))
+		m.log.Warn("entry of a user source is not understood; login refused",
+			zap.String("source", m.name), zap.Error(err))
 	case errors.Is(err, users.ErrBusy), errors.Is(ctx.Err(), context.Canceled):
 		// This node is busy or the client has gone; the source is not at fault.
 		return answer{}, err
@@ -134,14 +135,17 @@ func (m *managed) ask(ctx context.Context, l *Login) (answer, error) {
 // logRefusal logs why the source has not admitted a client, if the error has a reason.
 func (m *managed) logRefusal(l *Login, err error) {
 	if e, ok := errors.AsType[*explained](err); ok {
-		m.log.Info("user source refused a login", zap.String("source", m.name), zap.Stringer("address", l.Address), zap.String("reason", l.redact(e.reason)))
+		m.log.Info("user source refused a login",
+			zap.String("source", m.name), zap.Stringer("address", l.Address), zap.String("reason", l.redact(e.reason)))
 	}
 }
 
 // request asks the source, within the limit on concurrent requests. A request stops counting
 // against that limit when its password check begins, since the check may take long and has its
 // own queue.
-func (m *managed) request(ctx context.Context, l *Login, ask func(context.Context, *Login) (*Grant, error)) (*Grant, error) {
+func (m *managed) request(
+	ctx context.Context, l *Login, ask func(context.Context, *Login) (*Grant, error),
+) (*Grant, error) {
 	m.asking.Add(1)
 	defer m.asking.Add(-1)
 	ctx, cancel := context.WithTimeout(ctx, m.timeout)
@@ -152,7 +156,9 @@ func (m *managed) request(ctx context.Context, l *Login, ask func(context.Contex
 	release := sync.OnceFunc(func() { m.requests.Release(1) })
 	defer release()
 	asked := *l
-	asked.Verify = func(ctx context.Context, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte) error {
+	asked.Verify = func(
+		ctx context.Context, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte,
+	) error {
 		release()
 		return l.Verify(ctx, from, user, h, known, password)
 	}

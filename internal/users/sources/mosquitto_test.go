@@ -17,7 +17,8 @@ func TestMosquitto(t *testing.T) {
 		t.Fatal(err)
 	}
 	table := fmt.Sprintf("[[source]]\ntype = 'mosquitto'\npassword-file = '%s'\nacl-file = '%s'\n",
-		write(t, "passwords", secretOfAlice+"bob:$7$\n"), write(t, "acl", "topic read news\nuser alice\ntopic home/#\n"))
+		write(t, "passwords", secretOfAlice+"bob:$7$\n"),
+		write(t, "acl", "topic read news\nuser alice\ntopic home/#\n"))
 	closed, open := mustLoad(t, table), mustLoad(t, table+"allow-anonymous = true\n")
 	for _, test := range []struct {
 		sources                    *Sources
@@ -34,7 +35,13 @@ func TestMosquitto(t *testing.T) {
 		{open, "", "ignored", "in", "news", false},
 		{open, "carol", "secret", "unknown", "", false},
 	} {
-		l := &Login{ClientID: "c", User: test.user, Password: []byte(test.password), Certified: test.certified, Verify: store.Verify}
+		l := &Login{
+			ClientID:  "c",
+			User:      test.user,
+			Password:  []byte(test.password),
+			Certified: test.certified,
+			Verify:    store.Verify,
+		}
 		g, err := test.sources.Authenticate(t.Context(), l, nobody)
 		if outcome(err) != test.want {
 			t.Errorf("%+v: %v", test, err)

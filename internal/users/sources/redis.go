@@ -75,13 +75,25 @@ func newRedis(t *table, c *redisTable) (_ Source, err error) {
 	}
 	most := cmp.Or(c.MaxRequests, defaultRequests)
 	options := &redis.Options{
-		Addr: at.address(), Username: c.Username, Password: at.password, DB: c.Database, TLSConfig: at.tls,
+		Addr:      at.address(),
+		Username:  c.Username,
+		Password:  at.password,
+		DB:        c.Database,
+		TLSConfig: at.tls,
 		// Firewalls silently drop idle connections.
-		PoolSize: most, MaxActiveConns: most, ConnMaxIdleTime: 30 * time.Second,
+		PoolSize:        most,
+		MaxActiveConns:  most,
+		ConnMaxIdleTime: 30 * time.Second,
 		// Retry at once, since all idle connections may be dead.
-		MaxRetries: most, MinRetryBackoff: -1, MaxRetryBackoff: -1,
-		DialTimeout: maxTimeout, DialerRetries: 1, ContextTimeoutEnabled: true,
-		Protocol: 2, DisableIdentity: true, MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
+		MaxRetries:               most,
+		MinRetryBackoff:          -1,
+		MaxRetryBackoff:          -1,
+		DialTimeout:              maxTimeout,
+		DialerRetries:            1,
+		ContextTimeoutEnabled:    true,
+		Protocol:                 2,
+		DisableIdentity:          true,
+		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 	}
 	dial := redis.NewDialer(options)
 	options.Dialer = func(ctx context.Context, network, addr string) (net.Conn, error) {

@@ -40,10 +40,13 @@ func TestRedis(t *testing.T) {
 		if !strings.Contains(keys, "server = ") {
 			keys += "\nserver = '" + server.Addr + "'"
 		}
-		return mustLoad(t, "[[source]]\ntype = 'redis'\ncache = '0'\nusername = 'foxmq'\npassword = { variable = 'PASSWORD_OF_A_TEST' }\n"+keys)
+		return mustLoad(t,
+			"[[source]]\ntype = 'redis'\ncache = '0'\nusername = 'foxmq'\npassword = { variable = 'PASSWORD_OF_A_TEST' }\n"+
+				keys)
 	}
 	login := func(s *Sources, user string) (*Grant, error) {
-		return s.Authenticate(t.Context(), &Login{ClientID: "c", User: user, Password: []byte("secret"), Verify: store.Verify}, nobody)
+		return s.Authenticate(t.Context(),
+			&Login{ClientID: "c", User: user, Password: []byte("secret"), Verify: store.Verify}, nobody)
 	}
 	const (
 		emqx   = "preset = 'emqx'\npassword-hash-algorithm = { name = 'sha256', salt-position = 'suffix' }"
@@ -71,12 +74,18 @@ func TestRedis(t *testing.T) {
 		{emqx + "\ntls = true\nca-file = '" + server.CAFile + "'\nserver = '" + encrypted + "'", "alice", "in", nil},
 	} {
 		g, err := login(open(test.keys), test.user)
-		if outcome(err) != test.want || err == nil && (test.rules != nil && !reflect.DeepEqual(g.Rules, test.rules) || g.Superuser != (test.user == "root")) {
+		if outcome(err) != test.want ||
+			err == nil &&
+				(test.rules != nil && !reflect.DeepEqual(g.Rules, test.rules) || g.Superuser != (test.user == "root")) {
 			t.Errorf("%s: %q gets %+v, %v", test.keys, test.user, g, err)
 		}
 	}
 	for _, test := range []struct{ keys, user, want string }{
-		{emqx + "\ntls = true\nserver = '" + encrypted + "'", "alice", "source: server: tls: failed to verify certificate: x509: certificate signed by unknown authority; see ca-file"},
+		{
+			emqx + "\ntls = true\nserver = '" + encrypted + "'",
+			"alice",
+			"source: server: tls: failed to verify certificate: x509: certificate signed by unknown authority; see ca-file",
+		},
 		{emqx + "\ndatabase = 99", "alice", "source: server: ERR DB index is out of range"},
 		{emqx, "text", "source: server: WRONGTYPE"},
 		{emqx, "huge", "source: server: the answer has more than 1048576 bytes"},
@@ -96,7 +105,8 @@ func TestRedis(t *testing.T) {
 		t.Errorf("a user that is not understood gives %v, %+v", err, s.Status())
 	}
 	s = open(emqx)
-	if _, err := login(s, "carol"); err == nil || err.Error() != `rule for "a": action is neither publish, subscribe nor all` || s.Status()[0].Failing {
+	if _, err := login(s, "carol"); err == nil ||
+		err.Error() != `rule for "a": action is neither publish, subscribe nor all` || s.Status()[0].Failing {
 		t.Errorf("a right that is not understood gives %v, %+v", err, s.Status())
 	}
 	for _, step := range []struct {

@@ -116,7 +116,8 @@ func (s *Sources) warnOfChangedSettings(settings map[string]any) {
 		return reflect.DeepEqual(s.settings[key], settings[key])
 	})
 	if len(changed) > 0 && !slices.Equal(changed, s.loggedChanges) {
-		s.log.Warn("settings have changed; restart the node to put them in force", zap.String("file", s.file.Path()), zap.Strings("settings", changed))
+		s.log.Warn("settings have changed; restart the node to put them in force",
+			zap.String("file", s.file.Path()), zap.Strings("settings", changed))
 	}
 	s.loggedChanges = changed
 }

@@ -113,19 +113,28 @@ func TestSourcesAreReadAgain(t *testing.T) {
 		}{
 			{"nothing", "max-inflight = 9\n" + fromMosquitto, "", 1, "mosquitto 1"},
 			{
-				"a mistake", fromMosquitto + "colour = 'red'\n",
-				"configuration file not reloaded; the old contents stay in force: DIR/foxmq.toml:5: unknown key \"source.colour\"", 0, "mosquitto 1",
+				"a mistake",
+				fromMosquitto + "colour = 'red'\n",
+				"configuration file not reloaded; the old contents stay in force: DIR/foxmq.toml:5: unknown key \"source.colour\"",
+				0,
+				"mosquitto 1",
 			},
 			{
 				"a name that is there twice", fromMosquitto + fromMosquitto,
 				"configuration file not reloaded; the old contents stay in force: DIR/foxmq.toml:5: source: name: another source is called \"mosquitto\"; give each a name of its own",
 				0, "mosquitto 1",
 			},
-			{"another source before it", "max-inflight = 9\n\n" + fromTokens + "# old\n" + fromMosquitto, "", 1, "jwt 0, mosquitto 1"},
+			{
+				"another source before it", "max-inflight = 9\n\n" + fromTokens + "# old\n" + fromMosquitto,
+				"", 1, "jwt 0, mosquitto 1",
+			},
 			{"its settings", "max-inflight = 9\n" + fromMosquitto + "max-requests = 9\n", "", 1, "mosquitto 0"},
 			{
-				"other settings", "max-inflight = 10\nlog = 'json'\n" + fromMosquitto, "settings have changed; restart the node to put them in force: [log max-inflight]",
-				1, "mosquitto 0",
+				"other settings",
+				"max-inflight = 10\nlog = 'json'\n" + fromMosquitto,
+				"settings have changed; restart the node to put them in force: [log max-inflight]",
+				1,
+				"mosquitto 0",
 			},
 			{"them once more", "max-inflight = 11\nlog = 'json'\n" + fromMosquitto, "", 1, "mosquitto 0"},
 			{"them back", "max-inflight = 9\n", "", 1, ""},
@@ -187,7 +196,8 @@ func TestAccountsHaveTheRightsOfToday(t *testing.T) {
 			s.look()
 			a, b := alice.MayPublish("alice", "c1", "a", 0, false), alice.MayPublish("alice", "c1", "b", 0, false)
 			if stands := alice.Stands(); stands != step.stands || a != step.a || b != step.b {
-				t.Errorf("with %s in %s alice stands %v, and may publish to a %v, to b %v", step.text, step.file, stands, a, b)
+				t.Errorf("with %s in %s alice stands %v, and may publish to a %v, to b %v",
+					step.text, step.file, stands, a, b)
 			}
 		}
 	})

@@ -104,14 +104,16 @@ func TestPlaceholdersInRules(t *testing.T) {
 		{"a/${username", "", "error", "error"},
 	} {
 		for permission, want := range map[string]string{"allow": test.allowed, "deny": test.denied} {
-			got := answered(fmt.Sprintf(`%s%s, "acl": [{"permission": %q, "topic": %q}]`, attributes, test.more, permission, test.topic))
+			got := answered(fmt.Sprintf(`%s%s, "acl": [{"permission": %q, "topic": %q}]`,
+				attributes, test.more, permission, test.topic))
 			if got != want {
 				t.Errorf("%s %s is %q, want %q", permission, test.topic, got, want)
 			}
 		}
 	}
 	var g Grant
-	err := g.readRights([]byte(`{"pub": ["a/${cert_common_name}"]}`), &subject{Login: &Login{User: "ann", Certified: true}})
+	err := g.readRights([]byte(`{"pub": ["a/${cert_common_name}"]}`),
+		&subject{Login: &Login{User: "ann", Certified: true}})
 	if got := shown(&g, err); got != "allow p a/ann; closed" {
 		t.Errorf("with a certificate: %s", got)
 	}

@@ -174,9 +174,11 @@ func (t *table) query(key, text string, parameter func(n int) string, columns []
 	})
 	switch {
 	case len(q.parameters) == 0:
-		return nil, t.fail(key, "the query has no placeholder such as ${username}, and would be the same for every client")
+		return nil, t.fail(key,
+			"the query has no placeholder such as ${username}, and would be the same for every client")
 	case slices.Contains(q.parameters, "${password}"):
-		return nil, t.fail(key, "the password is never sent to the database; select password_hash, and the node compares them")
+		return nil, t.fail(key,
+			"the password is never sent to the database; select password_hash, and the node compares them")
 	}
 	return q, nil
 }
@@ -222,7 +224,8 @@ func (q *query) check(columns []string) error {
 	for i := range columns {
 		columns[i] = strings.ToLower(columns[i])
 		if !slices.Contains(q.columns, columns[i]) {
-			return fmt.Errorf("the result has a column %s; the allowed columns are %s", columns[i], strings.Join(q.columns, ", "))
+			return fmt.Errorf("the result has a column %s; the allowed columns are %s",
+				columns[i], strings.Join(q.columns, ", "))
 		}
 	}
 	if !slices.Contains(columns, q.columns[0]) {

@@ -42,7 +42,9 @@ func TestMariaDB(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
 	}
-	testSQL(t, databases.MariaDB(t), &sqlTest{kind: "mariadb", capitals: "in", sleep: "sleep(9)", hangUp: "KILL USER foxmq"})
+	testSQL(t, databases.MariaDB(t), &sqlTest{
+		kind: "mariadb", capitals: "in", sleep: "sleep(9)", hangUp: "KILL USER foxmq",
+	})
 }
 
 // sqlTest is what databases differ in.
@@ -63,7 +65,12 @@ func testSQL(t *testing.T, server *databases.Server, d *sqlTest) {
 	open := func(t *testing.T, keys string) *Sources {
 		t.Helper()
 		text := fmt.Sprintf("[[source]]\ntype = '%s'\ncache = '0'\n%s\n", d.kind, keys)
-		for _, other := range []string{"server = '" + server.Addr + "'", "database = 'mqtt'", "username = 'foxmq'", "password = { variable = 'PASSWORD_OF_A_TEST' }"} {
+		for _, other := range []string{
+			"server = '" + server.Addr + "'",
+			"database = 'mqtt'",
+			"username = 'foxmq'",
+			"password = { variable = 'PASSWORD_OF_A_TEST' }",
+		} {
 			if key, _, _ := strings.Cut(other, " "); !strings.Contains(text, "\n"+key+" ") {
 				text += other + "\n"
 			}
@@ -78,7 +85,8 @@ func testSQL(t *testing.T, server *databases.Server, d *sqlTest) {
 		return s
 	}
 	login := func(s *Sources, user string) (*Grant, error) {
-		return s.Authenticate(t.Context(), &Login{ClientID: "c", User: user, Password: []byte("secret"), Verify: store.Verify}, nobody)
+		return s.Authenticate(t.Context(),
+			&Login{ClientID: "c", User: user, Password: []byte("secret"), Verify: store.Verify}, nobody)
 	}
 	const (
 		emqx   = "preset = 'emqx'\npassword-hash-algorithm = { name = 'sha256', salt-position = 'suffix' }"
@@ -89,20 +97,35 @@ func testSQL(t *testing.T, server *databases.Server, d *sqlTest) {
 		keys, user, want string
 		rules            []users.Rule
 	}{
-		{emqx, "alice", "in", []users.Rule{{Publish: true, Subscribe: true, Filter: "a/b"}, {Allow: true, Publish: true, Subscribe: true, Filter: "a/#"}}},
+		{
+			emqx,
+			"alice",
+			"in",
+			[]users.Rule{
+				{Publish: true, Subscribe: true, Filter: "a/b"},
+				{Allow: true, Publish: true, Subscribe: true, Filter: "a/#"},
+			},
+		},
 		{emqx, "root", "in", users.SuperuserRules()},
 		{emqx, "ROOT", d.capitals, users.SuperuserRules()},
 		{emqx, "bob", "unknown", nil},
 		{emqx, "' OR '1' = '1", "unknown", nil},
 		{emqx, `\' OR 1 = 1 -- `, "unknown", nil},
 		{emqx, "🦊\x00", "unknown", nil},
-		{comqtt, "alice", "in", []users.Rule{{Allow: true, Subscribe: true, Filter: "a"}, {Allow: true, Publish: true, Filter: "a"}}},
+		{
+			comqtt,
+			"alice",
+			"in",
+			[]users.Rule{{Allow: true, Subscribe: true, Filter: "a"}, {Allow: true, Publish: true, Filter: "a"}},
+		},
 		{comqtt, "bob", "wrong", nil},
 		{people, "7", "in", []users.Rule{}},
 		{people, "a number", "unknown", nil},
 	} {
 		g, err := login(open(t, test.keys), test.user)
-		if outcome(err) != test.want || err == nil && (!reflect.DeepEqual(g.Rules, test.rules) || g.Superuser != strings.EqualFold(test.user, "root")) {
+		if outcome(err) != test.want ||
+			err == nil &&
+				(!reflect.DeepEqual(g.Rules, test.rules) || g.Superuser != strings.EqualFold(test.user, "root")) {
 			t.Errorf("%s: %q gets %+v, %v", test.keys, test.user, g, err)
 		}
 		if err == nil && g.User != "" && g.User != strings.ToLower(test.user) {
@@ -116,9 +139,19 @@ func testSQL(t *testing.T, server *databases.Server, d *sqlTest) {
 		{"username = 'nobody'\n" + emqx, "source: server: "},
 		{"database = 'none'\n" + emqx, "source: server: "},
 		{"user-query = 'SELECT hash FROM none WHERE hash <> ${username}'", ":4: source: user-query: "},
-		{"user-query = 'SELECT hash FROM people WHERE hash <> ${username}'", ":4: source: user-query: the result has a column hash; the allowed columns are password_hash,"},
-		{"user-query = 'SELECT hash AS salt FROM people WHERE hash <> ${username}'", ":4: source: user-query: the result has no column password_hash"},
-		{"timeout = '100ms'\nuser-query = 'SELECT " + d.sleep + " AS password_hash FROM people WHERE ${username} = ${username}'", "no answer within 100ms"},
+		{
+			"user-query = 'SELECT hash FROM people WHERE hash <> ${username}'",
+			":4: source: user-query: the result has a column hash; the allowed columns are password_hash,",
+		},
+		{
+			"user-query = 'SELECT hash AS salt FROM people WHERE hash <> ${username}'",
+			":4: source: user-query: the result has no column password_hash",
+		},
+		{
+			"timeout = '100ms'\nuser-query = 'SELECT " + d.sleep +
+				" AS password_hash FROM people WHERE ${username} = ${username}'",
+			"no answer within 100ms",
+		},
 	} {
 		s := open(t, test.keys)
 		_, err := login(s, "alice")

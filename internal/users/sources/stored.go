@@ -95,7 +95,8 @@ func (s *stored) check(ctx context.Context, l *Login, u fields) (err error) {
 		}
 		if weakness := h.Weakness(); weakness != "" {
 			s.warn.Do(func() {
-				s.log.Warn("password hashes of a user source are weak: who reads them may soon have the passwords", zap.String("weakness", weakness))
+				s.log.Warn("password hashes of a user source are weak: who reads them may soon have the passwords",
+					zap.String("weakness", weakness))
 			})
 		}
 	}
@@ -179,7 +180,12 @@ type HashAlgorithm struct {
 }
 
 func (h *HashAlgorithm) read(t *table) (a passwords.Algorithm, err error) {
-	a = passwords.Algorithm{Name: h.Name, SaltFirst: h.SaltPosition != "suffix", Unsalted: h.SaltPosition == "disable", Iterations: h.Iterations}
+	a = passwords.Algorithm{
+		Name:       h.Name,
+		SaltFirst:  h.SaltPosition != "suffix",
+		Unsalted:   h.SaltPosition == "disable",
+		Iterations: h.Iterations,
+	}
 	if !slices.Contains([]string{"", "prefix", "suffix", "disable"}, h.SaltPosition) {
 		return a, errors.New("salt-position is neither prefix, suffix nor disable")
 	}

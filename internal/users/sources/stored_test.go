@@ -43,13 +43,18 @@ func TestWhatDatabasesHave(t *testing.T) {
 		"superuser":             {fields{"password_hash": hash, "is_superuser": "true"}, "in"},
 		"superuser as a bit":    {fields{"password_hash": hash, "is_superuser": "\x01"}, "in"},
 		"superuser as a number": {fields{"password_hash": hash, "is_superuser": "2"}, "in"},
-		"superuser or not":      {fields{"password_hash": hash, "is_superuser": "maybe"}, "is_superuser is neither 0 nor 1"},
-		"not allowed":           {fields{"password_hash": hash, "allow": "0"}, "wrong"},
-		"allowed is null":       {fields{"password_hash": hash, "allow": ""}, "wrong"},
-		"no hash":               {fields{"password_hash": ""}, "wrong"},
-		"a bare digest":         {fields{"password_hash": "2bb80d53"}, `password hash of "alice": not a password hash of a known form; see password-hash-algorithm`},
-		"another's password":    {fields{"password_hash": "{SHA256}" + strings.Repeat("A", 43) + "="}, "wrong"},
-		"a name in lowercase":   {fields{"password_hash": hash, "username": "Alice"}, "in"},
+		"superuser or not": {
+			fields{"password_hash": hash, "is_superuser": "maybe"}, "is_superuser is neither 0 nor 1",
+		},
+		"not allowed":     {fields{"password_hash": hash, "allow": "0"}, "wrong"},
+		"allowed is null": {fields{"password_hash": hash, "allow": ""}, "wrong"},
+		"no hash":         {fields{"password_hash": ""}, "wrong"},
+		"a bare digest": {
+			fields{"password_hash": "2bb80d53"},
+			`password hash of "alice": not a password hash of a known form; see password-hash-algorithm`,
+		},
+		"another's password":  {fields{"password_hash": "{SHA256}" + strings.Repeat("A", 43) + "="}, "wrong"},
+		"a name in lowercase": {fields{"password_hash": hash, "username": "Alice"}, "in"},
 	} {
 		s := &stored{database: &shelf{alice: test.alice}, log: zap.NewNop()}
 		l := alice("secret")
@@ -72,8 +77,21 @@ func TestRightsInDatabases(t *testing.T) {
 	}{
 		{nil, nil, ""},
 		{
-			[]fields{{"permission": "deny", "action": "publish", "topic": "b"}, {"permission": "allow", "action": "all", "topic": "a/${username}", "qos": "0, 1", "retain": "0"}},
-			[]users.Rule{{Publish: true, Filter: "b"}, {Allow: true, Publish: true, Subscribe: true, Filter: "a/%u", QoS: [3]bool{true, true, false}, Unretained: true}},
+			[]fields{
+				{"permission": "deny", "action": "publish", "topic": "b"},
+				{"permission": "allow", "action": "all", "topic": "a/${username}", "qos": "0, 1", "retain": "0"},
+			},
+			[]users.Rule{
+				{Publish: true, Filter: "b"},
+				{
+					Allow:      true,
+					Publish:    true,
+					Subscribe:  true,
+					Filter:     "a/%u",
+					QoS:        [3]bool{true, true, false},
+					Unretained: true,
+				},
+			},
 			"",
 		},
 		{
@@ -89,18 +107,35 @@ func TestRightsInDatabases(t *testing.T) {
 			"",
 		},
 		{[]fields{{"topic": "$share/g/a", "permission": "allow", "action": "sub"}}, nil, ""},
-		{[]fields{{"topic": "a/${site}", "permission": "deny", "action": "pub"}}, nil, `rule for "a/${site}": unknown placeholder ${site}`},
+		{
+			[]fields{{"topic": "a/${site}", "permission": "deny", "action": "pub"}},
+			nil,
+			`rule for "a/${site}": unknown placeholder ${site}`,
+		},
 		{[]fields{{"topic": "a/${site}", "access": "0"}}, nil, `rule for "a/${site}": unknown placeholder ${site}`},
-		{[]fields{{"topic": "a", "access": "3", "permission": "deny"}}, nil, `rule for "a": access cannot be combined with permission, action, qos or retain`},
+		{
+			[]fields{{"topic": "a", "access": "3", "permission": "deny"}},
+			nil,
+			`rule for "a": access cannot be combined with permission, action, qos or retain`,
+		},
 		{[]fields{{"topic": "a", "access": "4"}}, nil, `rule for "a": access is not a number from 0 to 3`},
 		{[]fields{{"topic": "a", "permission": "allow"}}, nil, `rule for "a": it has no action`},
-		{[]fields{{"topic": "a", "permission": "allow", "action": "all", "qos": "x"}}, nil, `rule for "a": qos is not a list such as 0,1`},
-		{[]fields{{"topic": "a", "permission": "allow", "action": "all", "retain": "x"}}, nil, `rule for "a": retain is neither 0 nor 1`},
+		{
+			[]fields{{"topic": "a", "permission": "allow", "action": "all", "qos": "x"}},
+			nil,
+			`rule for "a": qos is not a list such as 0,1`,
+		},
+		{
+			[]fields{{"topic": "a", "permission": "allow", "action": "all", "retain": "x"}},
+			nil,
+			`rule for "a": retain is neither 0 nor 1`,
+		},
 		{[]fields{{"topic": "a"}}, nil, `rule for "a": it has no action`},
 	} {
 		var g Grant
 		err := g.addStored(test.rights, &subject{Login: alice("")})
-		if err != nil && err.Error() != test.err || err == nil && (test.err != "" || !reflect.DeepEqual(g.Rules, test.want)) {
+		if err != nil && err.Error() != test.err ||
+			err == nil && (test.err != "" || !reflect.DeepEqual(g.Rules, test.want)) {
 			t.Errorf("%v gives %+v, %v", test.rights, g.Rules, err)
 		}
 	}

@@ -154,7 +154,8 @@ const certificateName = "${cert_common_name}"
 func (t template) check() error {
 	for _, name := range placeholder.FindAllString(string(t), -1) {
 		if values[name] == nil {
-			return fmt.Errorf("unknown placeholder %s; there are %s", name, strings.Join(slices.Sorted(maps.Keys(values)), ", "))
+			return fmt.Errorf("unknown placeholder %s; there are %s",
+				name, strings.Join(slices.Sorted(maps.Keys(values)), ", "))
 		}
 	}
 	return nil

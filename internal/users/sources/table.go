@@ -100,7 +100,11 @@ func decoded[T any](open func(*table, *T) (Source, error)) func(*table) (Source,
 func (t *table) fail(key, format string, args ...any) error {
 	lines := tomlfile.Lines(t.data)
 	line := cmp.Or(lines["source[0]."+key], lines["source[0]"])
-	return &tomlfile.Error{File: t.file, Line: line, Err: fmt.Errorf("source: %s: %w", key, fmt.Errorf(format, args...))}
+	return &tomlfile.Error{
+		File: t.file,
+		Line: line,
+		Err:  fmt.Errorf("source: %s: %w", key, fmt.Errorf(format, args...)),
+	}
 }
 
 // split returns the source tables of a file, and its other settings. Each table keeps its line
@@ -120,7 +124,11 @@ func split(file string, data []byte) (all []*table, others map[string]any, err e
 		if !misspelled && len(e.Path) == 1 && bytes.HasPrefix(bytes.TrimSpace(lines[e.First-1]), []byte("[[")) {
 			all, copied = append(all, &table{file: file}), 0
 		} else if misspelled || len(e.Path) == 1 || len(all) == 0 {
-			return nil, nil, &tomlfile.Error{File: file, Line: e.First, Err: errors.New("write [[source]] above the settings of each source")}
+			return nil, nil, &tomlfile.Error{
+				File: file,
+				Line: e.First,
+				Err:  errors.New("write [[source]] above the settings of each source"),
+			}
 		}
 		t := all[len(all)-1]
 		t.data = append(t.data, bytes.Repeat([]byte{'\n'}, e.First-1-copied)...)

@@ -43,7 +43,10 @@ func (m *machine) run() *Clock {
 	core, logs := observer.New(zap.DebugLevel)
 	m.logs = logs
 	return New(Config{
-		Dir: m.dir, Logger: zap.New(core), ReadMachine: m.look, Steady: func() int64 { return int64(m.passed - m.suspended) },
+		Dir:         m.dir,
+		Logger:      zap.New(core),
+		ReadMachine: m.look,
+		Steady:      func() int64 { return int64(m.passed - m.suspended) },
 	})
 }
 
@@ -298,7 +301,12 @@ func TestSlowStartDoesNotPutTheClockBehind(t *testing.T) {
 		m.passed += time.Second
 		return nil
 	})
-	c := New(Config{Dir: m.dir, Logger: zap.New(core, slow), ReadMachine: m.look, Steady: func() int64 { return int64(m.passed) }})
+	c := New(Config{
+		Dir:         m.dir,
+		Logger:      zap.New(core, slow),
+		ReadMachine: m.look,
+		Steady:      func() int64 { return int64(m.passed) },
+	})
 	if m.passed == 0 {
 		t.Fatal("no time has passed")
 	}

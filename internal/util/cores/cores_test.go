@@ -16,7 +16,15 @@ func TestProcessorsFollowTheLoad(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		steps := []struct{ peers, percent, want int }{
-			{3, 90, all}, {3, 30, all}, {3, 10, 1}, {3, 30, 1}, {3, 60, all}, {3, 30, all}, {3, 0, 1}, {0, 1, all}, {1, 0, 1},
+			{3, 90, all},
+			{3, 30, all},
+			{3, 10, 1},
+			{3, 30, 1},
+			{3, 60, all},
+			{3, 30, all},
+			{3, 0, 1},
+			{0, 1, all},
+			{1, 0, 1},
 		}
 		const step = 2500 * time.Millisecond
 		began := time.Now()

@@ -43,7 +43,14 @@ func TestOrder(t *testing.T) {
 		{"one client", []push{{1, 1, "a", 9}, {1, 1, "b", 1}, {1, 1, "c", 5}}, "a b c"},
 		{
 			"clients of an address take turns",
-			[]push{{1, 1, "a1", 1}, {1, 1, "a2", 1}, {1, 1, "a3", 1}, {1, 2, "b1", 1}, {1, 2, "b2", 1}, {1, 3, "c1", 1}},
+			[]push{
+				{1, 1, "a1", 1},
+				{1, 1, "a2", 1},
+				{1, 1, "a3", 1},
+				{1, 2, "b1", 1},
+				{1, 2, "b2", 1},
+				{1, 3, "c1", 1},
+			},
 			"a1 b1 c1 a2 b2 a3",
 		},
 		{
@@ -53,7 +60,15 @@ func TestOrder(t *testing.T) {
 		},
 		{
 			"what is large is dear",
-			[]push{{1, 1, "A1", 4}, {1, 1, "A2", 4}, {2, 1, "x1", 1}, {2, 1, "x2", 1}, {2, 1, "x3", 1}, {2, 1, "x4", 1}, {2, 1, "x5", 1}},
+			[]push{
+				{1, 1, "A1", 4},
+				{1, 1, "A2", 4},
+				{2, 1, "x1", 1},
+				{2, 1, "x2", 1},
+				{2, 1, "x3", 1},
+				{2, 1, "x4", 1},
+				{2, 1, "x5", 1},
+			},
 			"A1 x1 x2 x3 x4 A2 x5",
 		},
 	} {
@@ -195,7 +210,10 @@ func TestManyPassBy(t *testing.T) {
 
 func TestHost(t *testing.T) {
 	for from, want := range map[string]string{
-		"1.2.3.4": "1.2.3.4", "::ffff:1.2.3.4": "1.2.3.4", "2001:db8:1:2:3:4:5:6": "2001:db8:1:2::", "fe80::1%eth0": "fe80::",
+		"1.2.3.4":              "1.2.3.4",
+		"::ffff:1.2.3.4":       "1.2.3.4",
+		"2001:db8:1:2:3:4:5:6": "2001:db8:1:2::",
+		"fe80::1%eth0":         "fe80::",
 	} {
 		if got := Host(netip.MustParseAddr(from)); got.String() != want {
 			t.Errorf("%s: %s, want %s", from, got, want)

@@ -25,7 +25,11 @@ type Turns struct {
 // NewTurns allows n turns at a time. The argument length is the work (see Spend) after which a turn
 // should end if other goroutines wait.
 func NewTurns(n int, length int64) *Turns {
-	t := &Turns{length: length, waiting: NewQueue[chan struct{}](length), spare: sync.Pool{New: func() any { return make(chan struct{}, 1) }}}
+	t := &Turns{
+		length:  length,
+		waiting: NewQueue[chan struct{}](length),
+		spare:   sync.Pool{New: func() any { return make(chan struct{}, 1) }},
+	}
 	t.free.Store(int64(n))
 	return t
 }

@@ -121,7 +121,10 @@ func ReadPEM(path string) ([]byte, error) {
 	}
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == "ENCRYPTED PRIVATE KEY" || strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED") {
-			return nil, fmt.Errorf("%s: the key is encrypted; `openssl pkey -in %[1]s -out FILE` writes it without a passphrase", path)
+			return nil, fmt.Errorf(
+				"%s: the key is encrypted; `openssl pkey -in %[1]s -out FILE` writes it without a passphrase",
+				path,
+			)
 		}
 	}
 	return data, nil

@@ -17,9 +17,12 @@ func TestOldContentStaysIfTheFileCannotBeReadWhole(t *testing.T) {
 		replace func(path string) error
 		want    string
 	}{
-		"a large file": {func(path string) error { return os.WriteFile(path, []byte(strings.Repeat("#", 16<<20+1)), 0o600) }, "larger than 16 MiB"},
-		"a device":     {func(path string) error { return os.Symlink("/dev/zero", path) }, "larger than 16 MiB"},
-		"a pipe":       {func(path string) error { return syscall.Mkfifo(path, 0o600) }, "is a pipe"},
+		"a large file": {
+			func(path string) error { return os.WriteFile(path, []byte(strings.Repeat("#", 16<<20+1)), 0o600) },
+			"larger than 16 MiB",
+		},
+		"a device": {func(path string) error { return os.Symlink("/dev/zero", path) }, "larger than 16 MiB"},
+		"a pipe":   {func(path string) error { return syscall.Mkfifo(path, 0o600) }, "is a pipe"},
 	} {
 		path, inForce := filepath.Join(t.TempDir(), "file"), ""
 		core, logged := observer.New(zap.ErrorLevel)

@@ -102,7 +102,8 @@ func TestReloadWaitsForThePoll(t *testing.T) {
 			takes.Store(int64(poll))
 			start := time.Now()
 			if w.Reload(t.Context()); time.Since(start) != want || reloads.Load() != done {
-				t.Errorf("Reload returns after %v and %d reloads, want %v and %d", time.Since(start), reloads.Load(), want, done)
+				t.Errorf("Reload returns after %v and %d reloads, want %v and %d",
+					time.Since(start), reloads.Load(), want, done)
 			}
 		}
 		reload(time.Second, time.Second, 1)

@@ -13,7 +13,9 @@ import (
 func TestLimitLeavesOutWhatComesTooOften(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
-		log := Limit(New(Config{Format: "compact", Filter: Filter{level: zapcore.InfoLevel}, Out: &out})).With(zap.Int("a", 1))
+		log := Limit(New(Config{Format: "compact", Filter: Filter{level: zapcore.InfoLevel}, Out: &out})).With(
+			zap.Int("a", 1),
+		)
 		lines := func() int { return strings.Count(out.String(), "\n") }
 		for range 1000 {
 			log.Info("often")

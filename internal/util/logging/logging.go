@@ -28,10 +28,14 @@ type Config struct {
 // New returns a logger without a buffer.
 func New(c Config) *zap.Logger {
 	out, format := zapcore.Lock(zapcore.AddSync(c.Out)), formatter(c.Format, c.Colour)
-	return zap.New(&core{enabled: c.Filter.any, allows: c.Filter.allows, write: func(e zapcore.Entry, fields []zapcore.Field) error {
-		_, err := out.Write(format(nil, &e, fields))
-		return err
-	}})
+	return zap.New(&core{
+		enabled: c.Filter.any,
+		allows:  c.Filter.allows,
+		write: func(e zapcore.Entry, fields []zapcore.Field) error {
+			_, err := out.Write(format(nil, &e, fields))
+			return err
+		},
+	})
 }
 
 // core is an immutable zapcore.Core, safe for concurrent use.

@@ -124,7 +124,8 @@ func RedactField(f zapcore.Field, secrets ...string) zapcore.Field {
 	switch f.Type {
 	case zapcore.StringType:
 		text = f.String
-	case zapcore.ErrorType, zapcore.ByteStringType, zapcore.StringerType, zapcore.ArrayMarshalerType, zapcore.ObjectMarshalerType,
+	case zapcore.ErrorType, zapcore.ByteStringType, zapcore.StringerType,
+		zapcore.ArrayMarshalerType, zapcore.ObjectMarshalerType,
 		zapcore.ReflectType:
 		text = fmt.Sprint(value(f))
 	default:

@@ -24,13 +24,19 @@ func TestNoFieldShowsACredential(t *testing.T) {
 		logging.Zap(slog.New(slog.NewTextHandler(&out, nil))),
 	} {
 		for _, text := range []string{
-			"eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJhbm4ifQ.SECRET", "devices/eyJhbGciOiJIUzI1NiJ9.e30.SECRET/state", "ewogICJhbGciOiAiSFMyNTYiCn0.eyJzdWIiOiJhbm4ifQ.SECRET",
-			"dial mqtt://ann:SECRET@host:1883", "redis://:SEC@RET@host", "GET /mqtt?a=1&access_token=SECRET&b=2", "got Bearer SECRETSECRETSECRET",
+			"eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJhbm4ifQ.SECRET",
+			"devices/eyJhbGciOiJIUzI1NiJ9.e30.SECRET/state",
+			"ewogICJhbGciOiAiSFMyNTYiCn0.eyJzdWIiOiJhbm4ifQ.SECRET",
+			"dial mqtt://ann:SECRET@host:1883",
+			"redis://:SEC@RET@host",
+			"GET /mqtt?a=1&access_token=SECRET&b=2",
+			"got Bearer SECRETSECRETSECRET",
 			"host=db password=SECRET dbname=mqtt",
 		} {
 			out.Reset()
 			log.With(zap.String("with", text)).Info("line", zap.String("string", text), zap.Error(errors.New(text)),
-				zap.Strings("list", []string{text}), zap.ByteString("bytes", []byte(text)), zap.Any("any", struct{ Text string }{text}))
+				zap.Strings("list", []string{text}), zap.ByteString("bytes", []byte(text)),
+				zap.Any("any", struct{ Text string }{text}))
 			if got := out.String(); strings.Contains(got, "RET") || !strings.Contains(got, "bytes") {
 				t.Errorf("%s is logged as %s", text, got)
 			}
@@ -40,7 +46,8 @@ func TestNoFieldShowsACredential(t *testing.T) {
 
 func TestOrdinaryTextIsNotRedacted(t *testing.T) {
 	for _, text := range []string{
-		"ann@example.org", "https://example.org:8443/a?b=c", "keyboard.eye", "want a Bearer token", "key=value", "surveyJobProcessor.eu",
+		"ann@example.org", "https://example.org:8443/a?b=c", "keyboard.eye",
+		"want a Bearer token", "key=value", "surveyJobProcessor.eu",
 	} {
 		if got := logging.Redact(text); got != text {
 			t.Errorf("%s becomes %s", text, got)
@@ -57,8 +64,13 @@ func TestWithout(t *testing.T) {
 
 func TestLooksRandom(t *testing.T) {
 	for name, want := range map[string]bool{
-		"A1_TEST": false, "sensor-building-12-floor-3": false, "ann.example@example.org": false, "KitchenThermostat": false,
-		"0123456789abcdef0123456789abcdef": true, "f47ac10b-58cc-4372-a567-0e02b2c3d479": true, "tok_x7Kq9-Lm2Zp4Rw": true,
+		"A1_TEST":                              false,
+		"sensor-building-12-floor-3":           false,
+		"ann.example@example.org":              false,
+		"KitchenThermostat":                    false,
+		"0123456789abcdef0123456789abcdef":     true,
+		"f47ac10b-58cc-4372-a567-0e02b2c3d479": true,
+		"tok_x7Kq9-Lm2Zp4Rw":                   true,
 	} {
 		if logging.LooksRandom(name) != want {
 			t.Errorf("%s: want %v", name, want)

@@ -18,7 +18,12 @@ func TestAgreesWithTheStandardLibrary(t *testing.T) {
 	var b Batch
 	var sums []Hash
 	for size := range 2200 {
-		for _, sizes := range [][]int{{}, {size}, {size, size}, {random.IntN(200), size, random.IntN(200), size + 1, size, random.IntN(200)}} {
+		for _, sizes := range [][]int{
+			{},
+			{size},
+			{size, size},
+			{random.IntN(200), size, random.IntN(200), size + 1, size, random.IntN(200)},
+		} {
 			var want []Hash
 			for _, size := range sizes {
 				message := make([]byte, size)
@@ -34,7 +39,8 @@ func TestAgreesWithTheStandardLibrary(t *testing.T) {
 			}
 			for i := range want {
 				if sums[i] != want[i] || each[i] != want[i] {
-					t.Fatalf("sizes %v, message %d: got %x, and %x one by one; want %x", sizes, i, sums[i], each[i], want[i])
+					t.Fatalf("sizes %v, message %d: got %x, and %x one by one; want %x",
+						sizes, i, sums[i], each[i], want[i])
 				}
 			}
 		}

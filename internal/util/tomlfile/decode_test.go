@@ -39,16 +39,47 @@ type settings struct {
 // FuzzDecodeAgreesWithTheLibrary compares what is accepted, and the values.
 func FuzzDecodeAgreesWithTheLibrary(f *testing.F) {
 	for _, text := range []string{
-		"", document, "TITLE = \"a\\tb\"\nwhen = 2020-01-02T03:04:05Z\nlevel = 'abc'\n[auth]", "skipped = 'x'", "when = 2020-13-02",
+		"",
+		document,
+		"TITLE = \"a\\tb\"\nwhen = 2020-01-02T03:04:05Z\nlevel = 'abc'\n[auth]",
+		"skipped = 'x'",
+		"when = 2020-13-02",
 		"[users.a]\nrate = 0x10\nfull-name = 'A'\n[[users.a.topic]]\nqos = [1]\n[users.b]\n[[users.a.topic]]\nqos = []",
-		"users = { a = { topic = [{ qos = [1, 2] }, {}] }, b.rate = 1 }", "[users]\na.rate = 1\na.topic.qos = [1]\n[users.b.topic]",
-		"users.a.rate = 300", "users.a.rate = 1.5", "users.a.topic = {}", "[[auth]]", "[title]", "title.a = 1", "title = []",
-		"other = [1, 1e3, true, 1979-05-27, 07:32:00, [{ a.b = 'c' }], []]", "[[other.a]]\n[other.a.b]\n[[other.a]]\n[other.a.b]",
-		"[a]\n[a]", "[a.b]\n[a]\n[a]", "a.b = 1\n[a]", "a.b = 1\n[a.c]", "[a.b]\n[a]\nb.c = 1", "[[a]]\n[a]", "[a]\n[[a]]", "a = []\n[[a]]",
-		"a = {}\n[a]", "a = {}\n[a.b]", "a = {}\na.b = 1", "a = { b = 1, b = 2 }", "a = [{ b = 1 }, { b = 2 }]", "a.b = 1\na = 2", "a = 1__0",
-		"[users]", "users = {}", "a = 1\n\n[b", "a = [\n1,\n", "'' = 1\n\"\" = 2",
+		"users = { a = { topic = [{ qos = [1, 2] }, {}] }, b.rate = 1 }",
+		"[users]\na.rate = 1\na.topic.qos = [1]\n[users.b.topic]",
+		"users.a.rate = 300",
+		"users.a.rate = 1.5",
+		"users.a.topic = {}",
+		"[[auth]]",
+		"[title]",
+		"title.a = 1",
+		"title = []",
+		"other = [1, 1e3, true, 1979-05-27, 07:32:00, [{ a.b = 'c' }], []]",
+		"[[other.a]]\n[other.a.b]\n[[other.a]]\n[other.a.b]",
+		"[a]\n[a]",
+		"[a.b]\n[a]\n[a]",
+		"a.b = 1\n[a]",
+		"a.b = 1\n[a.c]",
+		"[a.b]\n[a]\nb.c = 1",
+		"[[a]]\n[a]",
+		"[a]\n[[a]]",
+		"a = []\n[[a]]",
+		"a = {}\n[a]",
+		"a = {}\n[a.b]",
+		"a = {}\na.b = 1",
+		"a = { b = 1, b = 2 }",
+		"a = [{ b = 1 }, { b = 2 }]",
+		"a.b = 1\na = 2",
+		"a = 1__0",
+		"[users]",
+		"users = {}",
+		"a = 1\n\n[b",
+		"a = [\n1,\n",
+		"'' = 1\n\"\" = 2",
 		"[users.a]\nrate = 1\n[Users.a]\nfull-name = 'A'",
-		"[[other]]\n[[Other.a]]", "other.a = 1\nOther.b = 2", "[[users.a.topic]]\nqos = [1]\n[[users.a.topic]]\n[users.a.Topic]\nqos = [2]",
+		"[[other]]\n[[Other.a]]",
+		"other.a = 1\nOther.b = 2",
+		"[[users.a.topic]]\nqos = [1]\n[[users.a.topic]]\n[users.a.Topic]\nqos = [2]",
 	} {
 		f.Add([]byte(text))
 	}
@@ -84,7 +115,8 @@ func TestAKeyInTwoSpellings(t *testing.T) {
 	for key, again := range map[string]string{"other": "Other", "users.a.topic": "users.a.Topic"} {
 		for _, first := range forms {
 			for _, second := range forms {
-				agreesWithTheLibrary(t, []byte(strings.ReplaceAll(first, "K", key)+"\n"+strings.ReplaceAll(second, "K", again)))
+				agreesWithTheLibrary(t,
+					[]byte(strings.ReplaceAll(first, "K", key)+"\n"+strings.ReplaceAll(second, "K", again)))
 			}
 		}
 	}

@@ -14,7 +14,8 @@ func TestExpressionsAndTheirLines(t *testing.T) {
 	}
 	want := []string{
 		"1-1 title", "3-3 auth", "4-4 auth|on", "5-5 auth|dotted|key", "7-7 node", "8-10 node|key", "11-11 node|addr",
-		"14-14 node", "15-15 node|addr", "16-16 node|sub", "17-18 node|sub|inner", "20-20 users|a b", "21-21 users|a b|hash",
+		"14-14 node", "15-15 node|addr", "16-16 node|sub", "17-18 node|sub|inner",
+		"20-20 users|a b", "21-21 users|a b|hash",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("the document has\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))

@@ -44,7 +44,10 @@ type Group struct {
 
 // Start starts the agents. The caller must call Stop or Finish.
 func (g *Group) Start() {
-	g.began, g.firstTurn, g.history = time.Now(), sync.OnceValue(g.now), History{Ops: map[string][]*Op{}, Seen: map[string]Op{}}
+	g.began, g.firstTurn, g.history = time.Now(), sync.OnceValue(g.now), History{
+		Ops:  map[string][]*Op{},
+		Seen: map[string]Op{},
+	}
 	g.ctx, g.stop = context.WithCancel(context.Background())
 	g.working, g.finish = context.WithCancel(g.ctx)
 	for i := range size {
@@ -59,7 +62,8 @@ func (g *Group) Finish() *History {
 	overdue := time.AfterFunc(kit.Patience, g.stop)
 	g.running.Wait()
 	if !overdue.Stop() {
-		g.history.Faults = append(g.history.Faults, "stuck: a line does not move, a timer does not fire, or an agent gets no answer")
+		g.history.Faults = append(g.history.Faults,
+			"stuck: a line does not move, a timer does not fire, or an agent gets no answer")
 	}
 	return g.Stop()
 }
@@ -121,7 +125,11 @@ func (a *agent) begin(op Op) *Op {
 func (a *agent) read(key string) {
 	op, snapshot := a.begin(Op{Kind: read, Key: key}), mqtt.UserProperties{}.Add("foxmq-snapshot", "1")
 	delete(a.latest, key)
-	if a.ask(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: a.Root + "/" + key}}, UserProperties: snapshot}, answerWithin) != nil {
+	if a.ask(&mqtt.Subscribe{
+		PacketID:       1,
+		Subscriptions:  []mqtt.Subscription{{Filter: a.Root + "/" + key}},
+		UserProperties: snapshot,
+	}, answerWithin) != nil {
 		op.Value, op.Version, op.Return = a.latest[key].Value, cmp.Or(a.latest[key].Version, absent), a.now()
 	}
 }
@@ -138,7 +146,14 @@ func (a *agent) publish(draft Op) *Op {
 		name, value = "foxmq-delay", op.Delay.String()
 	}
 	f := mqtt.Forwarded{UserProperties: mqtt.UserProperties{}.Add("foxmq-once", op.Value).Add(name, value)}
-	p := &mqtt.Publish{Topic: a.Root + "/" + op.Key, Payload: []byte(op.Value), QoS: 1, PacketID: 1, Retain: true, Forward: f.Append(nil)}
+	p := &mqtt.Publish{
+		Topic:    a.Root + "/" + op.Key,
+		Payload:  []byte(op.Value),
+		QoS:      1,
+		PacketID: 1,
+		Retain:   true,
+		Forward:  f.Append(nil),
+	}
 	for again := true; again; again = a.rng.IntN(4) > 0 && a.connect() && a.now()-op.Call < time.Minute {
 		ack, ok := a.ask(p, answerWithin).(*mqtt.Puback)
 		if ok && a.rng.IntN(40) > 0 && ordered(ack.Code) { // some answers are ignored

@@ -48,7 +48,13 @@ func (a *agent) connect() bool {
 			context.AfterFunc(a.ctx, func() { conn.Close() })
 			a.conn, a.in, a.pinged, a.heard, a.latest = conn, bufio.NewReader(conn), a.now(), a.now()-1, map[string]Op{}
 		}
-		p := &mqtt.Connect{Version: mqtt.V5, ClientID: fmt.Sprint(a.Root, a.number), CleanStart: true, KeepAlive: keepAlive, ReceiveMaximum: 1}
+		p := &mqtt.Connect{
+			Version:        mqtt.V5,
+			ClientID:       fmt.Sprint(a.Root, a.number),
+			CleanStart:     true,
+			KeepAlive:      keepAlive,
+			ReceiveMaximum: 1,
+		}
 		if ack, ok := a.ask(p, never).(*mqtt.Connack); !ok || ack.Code.Failed() {
 			a.drop()
 			pace.Sleep(a.ctx, 100*time.Millisecond)

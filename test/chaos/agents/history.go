@@ -47,7 +47,8 @@ func (h *History) Check(floor uint64, skew time.Duration) []string {
 	for key, ops := range h.Ops {
 		var holder Op
 		calls := []porcupine.Operation{{Input: &Op{Kind: end}, Call: int64(never - 1), Return: int64(never - 1)}}
-		for _, op := range slices.SortedFunc(slices.Values(ops), func(a, b *Op) int { return cmp.Compare(a.Return, b.Return) }) {
+		for _, op := range slices.SortedFunc(slices.Values(ops),
+			func(a, b *Op) int { return cmp.Compare(a.Return, b.Return) }) {
 			switch seen, delivered := h.Seen[op.Value]; {
 			case op.Until > op.Return && op.Return < holder.Until:
 				h.Faults = append(h.Faults, fmt.Sprintf("two holders: %+v and %+v", holder, *op))
@@ -73,7 +74,8 @@ func (h *History) Check(floor uint64, skew time.Duration) []string {
 			return possible && steps < maxSteps, after
 		}
 		if !porcupine.CheckOperations(model, calls) {
-			h.Faults = append(h.Faults, fmt.Sprintf("not linearizable: key %s (the search was complete: %v)", key, steps < maxSteps))
+			h.Faults = append(h.Faults,
+				fmt.Sprintf("not linearizable: key %s (the search was complete: %v)", key, steps < maxSteps))
 		}
 	}
 	return h.Faults

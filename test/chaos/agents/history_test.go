@@ -26,7 +26,12 @@ func TestCheck(t *testing.T) {
 		want string // the beginning of the only fault
 	}{
 		{"one winner", []*Op{at(1, 4, first), at(1, 2, lost), at(5, 6, readFirst)}, "a", ""},
-		{"two winners", []*Op{at(1, 4, first), at(1, 4, Op{Kind: write, If: absent, Value: "b", Version: "8"})}, "", "not linearizable"},
+		{
+			"two winners",
+			[]*Op{at(1, 4, first), at(1, 4, Op{Kind: write, If: absent, Value: "b", Version: "8"})},
+			"",
+			"not linearizable",
+		},
 		{"no winner", []*Op{at(1, 2, lost)}, "", "not linearizable"},
 		{"stale read", []*Op{at(1, 2, first), at(3, 4, readNothing)}, "", "not linearizable"},
 		{"unknown, without effect", []*Op{at(1, never, unknown), at(8, 9, readNothing)}, "", ""},
@@ -34,13 +39,33 @@ func TestCheck(t *testing.T) {
 		{"unknown, delivered and undone", []*Op{at(1, never, unknown), at(8, 9, readNothing)}, "a", "not linearizable"},
 		{"delivered although refused", []*Op{at(1, 2, first), at(3, 4, lost)}, "b", "refused but published"},
 		{"handover", []*Op{at(1, 2, held), at(3, 4, fenced), at(10, 13, released), at(1, 12, next)}, "", ""},
-		{"handover without release", []*Op{at(1, 2, held), at(20, 21, released), at(1, 12, next)}, "", "not linearizable"},
+		{
+			"handover without release",
+			[]*Op{at(1, 2, held), at(20, 21, released), at(1, 12, next)},
+			"",
+			"not linearizable",
+		},
 		{"handover within the lease", []*Op{at(1, 2, held), at(1, never, released), at(1, 9, next)}, "", "two holders"},
-		{"old token", []*Op{at(1, 2, held), at(1, never, released), at(1, 12, next), at(13, 14, fenced)}, "", "not linearizable"},
-		{"token of an earlier connection", []*Op{at(1, 2, held), at(1, 14, released), at(13, 14, late)}, "", "published with a lost claim"},
+		{
+			"old token",
+			[]*Op{at(1, 2, held), at(1, never, released), at(1, 12, next), at(13, 14, fenced)},
+			"",
+			"not linearizable",
+		},
+		{
+			"token of an earlier connection",
+			[]*Op{at(1, 2, held), at(1, 14, released), at(13, 14, late)},
+			"",
+			"published with a lost claim",
+		},
 		{"repeated token", []*Op{at(1, 2, held), at(10, 11, released), at(12, 13, held)}, "", "not linearizable"},
 		{"token below the floor", []*Op{at(1, 2, Op{Kind: grant, Token: 4})}, "", "not linearizable"},
-		{"timer", []*Op{at(1, 2, Op{Kind: timer, Value: "a", Delay: 4}), at(3, 4, readNothing), at(6, 7, readFirst)}, "a", ""},
+		{
+			"timer",
+			[]*Op{at(1, 2, Op{Kind: timer, Value: "a", Delay: 4}), at(3, 4, readNothing), at(6, 7, readFirst)},
+			"a",
+			"",
+		},
 		{"early timer", []*Op{at(1, 2, Op{Kind: timer, Value: "a", Delay: 5})}, "a", "fired early"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -96,7 +96,8 @@ func (c *Crowd) Stop() {
 // wills follow those of their messages.
 func (c *Crowd) History() *verdict.History {
 	return &verdict.History{
-		Publishers:  append(container.Map(c.Publishers, (*Publisher).History), container.Map(c.Publishers, (*Publisher).Wills)...),
+		Publishers: append(container.Map(c.Publishers, (*Publisher).History),
+			container.Map(c.Publishers, (*Publisher).Wills)...),
 		Subscribers: container.Map(c.Subscribers, (*Subscriber).History),
 		Members:     container.Map(c.Members, (*Subscriber).History),
 	}

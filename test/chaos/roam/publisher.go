@@ -226,6 +226,9 @@ func (p *Publisher) History() verdict.Publisher {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return verdict.Publisher{
-		Name: p.cfg.Name, Conns: slices.Clone(p.conns), Sent: slices.Clone(p.sent), Complaints: slices.Clone(p.complaints),
+		Name:       p.cfg.Name,
+		Conns:      slices.Clone(p.conns),
+		Sent:       slices.Clone(p.sent),
+		Complaints: slices.Clone(p.complaints),
 	}
 }

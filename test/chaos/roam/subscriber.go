@@ -29,8 +29,12 @@ type Subscriber struct {
 // NewSubscriber returns a subscriber at a QoS of 1 or 2.
 func NewSubscriber(cfg Config, qos byte) *Subscriber {
 	return &Subscriber{
-		roamer: newRoamer(cfg), qos: qos, filter: cfg.Load.Filter(), held: map[uint16]bool{}, ready: make(chan struct{}),
-		seen: map[verdict.Message]bool{},
+		roamer: newRoamer(cfg),
+		qos:    qos,
+		filter: cfg.Load.Filter(),
+		held:   map[uint16]bool{},
+		ready:  make(chan struct{}),
+		seen:   map[verdict.Message]bool{},
 	}
 }
 

@@ -31,7 +31,11 @@ type World struct {
 
 // NewWorld returns a World of nodes that listen on these addresses.
 func NewWorld(addrs []string) *World {
-	return &World{Dial: (&net.Dialer{Timeout: dialWithin}).DialContext, addrs: addrs, boots: make([]atomic.Int32, len(addrs))}
+	return &World{
+		Dial:  (&net.Dialer{Timeout: dialWithin}).DialContext,
+		addrs: addrs,
+		boots: make([]atomic.Int32, len(addrs)),
+	}
 }
 
 // Booted records that a node's process has ended, so that later connections are attributed to the

@@ -108,7 +108,8 @@ func (s *Trial) AwaitOneStream() {
 			seen[mark.Index] = hashes
 			for other, hash := range hashes {
 				if hash != mark.Hash {
-					s.t.Fatalf("the streams of nodes %d and %d differ at index %d: %s, %s", i, other, mark.Index, mark.Hash, hash)
+					s.t.Fatalf("the streams of nodes %d and %d differ at index %d: %s, %s",
+						i, other, mark.Index, mark.Hash, hash)
 				}
 				if _, ok := hashes[nodes[0]]; ok {
 					compared[other] = true

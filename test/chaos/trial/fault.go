@@ -65,7 +65,10 @@ type Fault struct {
 // except for faults of disks.
 func draw(rng *rand.Rand, kinds []string, nodes []int, longest time.Duration) Fault {
 	f := Fault{
-		Kind: kinds[rng.IntN(len(kinds))], way: cuts[rng.IntN(len(cuts))], Order: rng.Perm(len(nodes)), copy: rng.IntN(2) == 0,
+		Kind:  kinds[rng.IntN(len(kinds))],
+		way:   cuts[rng.IntN(len(cuts))],
+		Order: rng.Perm(len(nodes)),
+		copy:  rng.IntN(2) == 0,
 	}
 	f.Order = container.Map(f.Order, func(i int) int { return nodes[i] })
 	switch {

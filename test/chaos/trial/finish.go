@@ -47,8 +47,9 @@ func (s *Trial) Finish() *verdict.Report {
 func (s *Trial) summarize(r *verdict.Report) {
 	s.t.Helper()
 	slices.Sort(s.waits)
-	s.t.Logf("%d messages acknowledged, %d refused, %d lost; %d wills; %d delivered, of these at QoS 1 %d again, at QoS 2 %d "+
-		"again after a kill, %d without DUP; %d shared; %d kills; all nodes ready after %.1fs (median), %.1fs (longest); goodbyes: %v",
+	s.t.Logf(
+		"%d messages acknowledged, %d refused, %d lost; %d wills; %d delivered, of these at QoS 1 %d again, at QoS 2 %d "+
+			"again after a kill, %d without DUP; %d shared; %d kills; all nodes ready after %.1fs (median), %.1fs (longest); goodbyes: %v",
 		r.Acknowledged, r.Refused, r.Count(verdict.Lost), r.Wills, r.Delivered, r.Repeated, r.Count(verdict.TwiceAfter),
 		r.Count(verdict.Unmarked), r.Shared, len(s.killed), s.waits[len(s.waits)/2].Seconds(),
 		s.waits[len(s.waits)-1].Seconds(), s.Goodbyes())
@@ -80,7 +81,12 @@ func (s *Trial) AssertSound() {
 
 // unsound lists the texts that a node logs if it crashes or its state differs. Counters are not
 // enough, as a restart resets them.
-var unsound = []string{"panic:", "fatal error:", "members disagree about the state", "the state differs from that of the other members"}
+var unsound = []string{
+	"panic:",
+	"fatal error:",
+	"members disagree about the state",
+	"the state differs from that of the other members",
+}
 
 // history returns what the clients have seen.
 func (s *Trial) history() *verdict.History {

@@ -88,7 +88,8 @@ var reconnects = []string{"server unavailable", "server shutting down", "session
 func (s *Trial) Goodbyes() map[string]int {
 	all := map[string]int{}
 	for _, some := range slices.Concat(
-		container.Map(s.crowd.Publishers, (*roam.Publisher).Goodbyes), container.Map(s.crowd.Receivers(), (*roam.Subscriber).Goodbyes),
+		container.Map(s.crowd.Publishers, (*roam.Publisher).Goodbyes),
+		container.Map(s.crowd.Receivers(), (*roam.Subscriber).Goodbyes),
 	) {
 		for reason, n := range some {
 			all[reason] += n

@@ -92,7 +92,8 @@ func (s *Trial) startClients() {
 	s.t.Helper()
 	c := &s.crowd
 	for i := range s.config.Subscribers {
-		c.Subscribers = append(c.Subscribers, roam.NewSubscriber(s.client("subscriber", i), byte(2-(i+i/s.config.Nodes)%2)))
+		c.Subscribers = append(c.Subscribers,
+			roam.NewSubscriber(s.client("subscriber", i), byte(2-(i+i/s.config.Nodes)%2)))
 	}
 	for i := range members {
 		c.Members = append(c.Members, roam.NewMember(s.client("member", i), "$share/group"))
@@ -115,7 +116,13 @@ func (s *Trial) client(kind string, i int) roam.Config {
 		version = mqtt.V311
 	}
 	return roam.Config{
-		Name: fmt.Sprintf("%s-%d", kind, i), World: s.world, Load: s.load, Version: version,
-		Seed: s.config.Seed<<8 + uint64(len(kind)*100+i), Hop: 10 * time.Second, Home: i % s.config.Nodes, Stay: s.config.Stay,
+		Name:    fmt.Sprintf("%s-%d", kind, i),
+		World:   s.world,
+		Load:    s.load,
+		Version: version,
+		Seed:    s.config.Seed<<8 + uint64(len(kind)*100+i),
+		Hop:     10 * time.Second,
+		Home:    i % s.config.Nodes,
+		Stay:    s.config.Stay,
 	}
 }

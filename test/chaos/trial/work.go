@@ -63,7 +63,10 @@ func (s *Trial) startWork(addrs []string) {
 	w := &work{addrs: addrs, done: map[[2]string]time.Time{}}
 	hook := sides.Webhook(s.t)
 	hook.Answer(func(g sides.Got) int { w.finish(byBridge, g.Payload); return http.StatusOK })
-	s.applyBridges(fmt.Sprintf("[[bridge]]\nname = 'work'\nout = [{ filter = 'work/#' }]\nwebhook = { url = 'http://%s', batch = true }\n", hook.Addr))
+	s.applyBridges(fmt.Sprintf(
+		"[[bridge]]\nname = 'work'\nout = [{ filter = 'work/#' }]\nwebhook = { url = 'http://%s', batch = true }\n",
+		hook.Addr,
+	))
 
 	var working sync.WaitGroup
 	ctx, cancel := context.WithCancel(context.Background())
@@ -92,7 +95,8 @@ func (s *Trial) applyBridges(config string) {
 	var out []byte
 	if !kit.Comes(kit.Patience, func() bool {
 		var err error
-		out, err = exec.Command(cluster.Binary(s.t), "bridge", "apply", "--remove", file, "--admin-addr", s.Nodes[s.Present()[0]].Admin).CombinedOutput()
+		out, err = exec.Command(cluster.Binary(s.t), "bridge", "apply", "--remove", file,
+			"--admin-addr", s.Nodes[s.Present()[0]].Admin).CombinedOutput()
 		return err == nil
 	}) {
 		s.t.Fatalf("foxmq bridge apply: %s", out)
@@ -230,13 +234,15 @@ func (s *Trial) LongestWait() (longest time.Duration) {
 			done := w.done[[2]string{way, j.name}]
 			wait := done.Sub(j.acknowledged)
 			for _, o := range s.outages {
-				wait -= max(0, min(done.Sub(j.acknowledged), done.Sub(o.from), o.to.Sub(j.acknowledged), o.to.Sub(o.from)))
+				wait -= max(0,
+					min(done.Sub(j.acknowledged), done.Sub(o.from), o.to.Sub(j.acknowledged), o.to.Sub(o.from)))
 			}
 			if wait > most {
 				most, since = wait, j.acknowledged
 			}
 		}
-		s.t.Logf("%d jobs done by %s; the longest wait was %.1fs, from %.3fs on", len(w.jobs), way, most.Seconds(), since.Sub(s.began).Seconds())
+		s.t.Logf("%d jobs done by %s; the longest wait was %.1fs, from %.3fs on",
+			len(w.jobs), way, most.Seconds(), since.Sub(s.began).Seconds())
 		longest = max(longest, most)
 	}
 	return longest

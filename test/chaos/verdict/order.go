@@ -102,7 +102,8 @@ func (h *History) checkSequence(r *Report, firsts []first) {
 		next := make([]uint32, len(h.Publishers))
 		for _, m := range firsts[i].order {
 			if m.Number < next[m.Publisher] && !h.Publishers[m.Publisher].Wills {
-				r.fault(Sequence, "%s received %s after number %d of the same publisher", h.Subscribers[i].Name, m, next[m.Publisher]-1)
+				r.fault(Sequence, "%s received %s after number %d of the same publisher",
+					h.Subscribers[i].Name, m, next[m.Publisher]-1)
 			}
 			next[m.Publisher] = max(next[m.Publisher], m.Number+1)
 		}

@@ -59,7 +59,8 @@ func (h *History) checkRetained(r *Report, firsts []first) {
 		for _, topic := range topics(kept, h.Retained[0]) {
 			want, expected := h.Retained[0][topic]
 			if got, present := kept[topic]; got != want || present != expected {
-				r.fault(Retained, "on %s node 0 has %s (present: %v), node %d has %s (present: %v)", topic, want, expected, i, got, present)
+				r.fault(Retained, "on %s node 0 has %s (present: %v), node %d has %s (present: %v)",
+					topic, want, expected, i, got, present)
 			}
 		}
 	}
@@ -83,7 +84,8 @@ func (h *History) checkKept(r *Report, f *first) {
 		got, kept := h.Retained[0][topic]
 		repeated := kept && h.sent(got) != nil && h.sent(got).QoS == 1 && h.sent(got).Times > 1
 		if !expected || !kept || got != want && !repeated {
-			r.fault(Retained, "topic %s retains %s (present: %v), but its last message was %s (present: %v)", topic, got, kept, want, expected)
+			r.fault(Retained, "topic %s retains %s (present: %v), but its last message was %s (present: %v)",
+				topic, got, kept, want, expected)
 		}
 	}
 }

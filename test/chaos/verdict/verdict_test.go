@@ -162,8 +162,18 @@ func TestPlantedFaultsAreFound(t *testing.T) {
 		{"one node alone retains message p0#0", func(h *History) {
 			h.Retained[1] = map[string]Message{"kept/p0": {0, 8}, "kept/p1": {1, 8}, "kept/p2": {0, 0}}
 		}, Retained, 1},
-		{"all nodes with an old retained message", func(h *History) { h.Retained[0]["kept/p1"] = Message{1, 4} }, Retained, 1},
-		{"a retained message that was none", func(h *History) { h.Retained[0]["kept/p2"] = Message{1, 5} }, Retained, 1},
+		{
+			"all nodes with an old retained message",
+			func(h *History) { h.Retained[0]["kept/p1"] = Message{1, 4} },
+			Retained,
+			1,
+		},
+		{
+			"a retained message that was none",
+			func(h *History) { h.Retained[0]["kept/p2"] = Message{1, 5} },
+			Retained,
+			1,
+		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			h := sane()
@@ -217,7 +227,10 @@ func TestWhatIsNoFault(t *testing.T) {
 		plant func(*History)
 	}{
 		{"nothing", func(*History) {}},
-		{"a message at two members", func(h *History) { h.Members[1].Got = append(h.Members[1].Got, h.Members[0].Got[2]) }},
+		{
+			"a message at two members",
+			func(h *History) { h.Members[1].Got = append(h.Members[1].Got, h.Members[0].Got[2]) },
+		},
 		{"QoS 1 again with DUP", func(h *History) { h.repeat(1, Message{0, 6}, true, 0) }},
 		{"QoS 1 again, published again", func(h *History) {
 			h.Publishers[0].Sent[6].Times = 2
