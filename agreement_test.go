@@ -15,7 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/lone"
+	"github.com/foxmq/foxmq/test/kit/singlenode"
 )
 
 func increment(m *foxmq.Message) error {
@@ -70,7 +70,7 @@ func TestConditionsAndGet(t *testing.T) {
 }
 
 func TestUpdatesSurviveRestarts(t *testing.T) {
-	n := lone.StartRisen(t)
+	n := singlenode.StartRisen(t)
 	const each = 150
 	var agents sync.WaitGroup
 	progress := make(chan struct{}, 2*each)
@@ -97,7 +97,7 @@ func TestUpdatesSurviveRestarts(t *testing.T) {
 }
 
 func TestUpdateReturnsWhatItCannotRetry(t *testing.T) {
-	c, ctx := join(t, lone.StartRisen(t), "a"), kit.Context(t)
+	c, ctx := join(t, singlenode.StartRisen(t), "a"), kit.Context(t)
 	own := errors.New("no")
 	if _, err := c.Update(ctx, "a", func(*foxmq.Message) error { return own }); !errors.Is(err, own) {
 		t.Errorf("got %v", err)
@@ -126,7 +126,7 @@ func TestUpdateDropsStoredInstructions(t *testing.T) {
 }
 
 func TestAClaimEnds(t *testing.T) {
-	n, ctx := lone.StartRisen(t), kit.Context(t)
+	n, ctx := singlenode.StartRisen(t), kit.Context(t)
 	a, b := join(t, n, "a"), join(t, n, "b")
 	first := must(a.Claim(ctx, "lock"))
 	brief, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
@@ -159,7 +159,7 @@ func TestAClaimEnds(t *testing.T) {
 
 // Close waits for handlers, so it must end the context that they work under before it waits.
 func TestCloseEndsAHandlerThatWorksUnderAClaim(t *testing.T) {
-	c, ctx := join(t, lone.StartRisen(t), "a"), kit.Context(t)
+	c, ctx := join(t, singlenode.StartRisen(t), "a"), kit.Context(t)
 	working := make(chan struct{})
 	c.mustSubscribe(t, "task", func(context.Context, *foxmq.Delivery) error {
 		claim := must(c.Claim(ctx, "task"))
@@ -178,7 +178,7 @@ func TestCloseEndsAHandlerThatWorksUnderAClaim(t *testing.T) {
 }
 
 func TestSendersAndTimers(t *testing.T) {
-	c, ctx := join(t, lone.StartRisen(t), "a"), kit.Context(t)
+	c, ctx := join(t, singlenode.StartRisen(t), "a"), kit.Context(t)
 	with, without := make(inbox, 9), make(inbox, 9)
 	c.mustSubscribe(t, "a", with.handle, foxmq.WithSender())
 	c.mustSubscribe(t, "a", without.handle)
@@ -204,7 +204,7 @@ func TestSendersAndTimers(t *testing.T) {
 }
 
 func TestAgreementNeedsItsLevel(t *testing.T) {
-	c, ctx := join(t, lone.Start(t), "a"), kit.Context(t)
+	c, ctx := join(t, singlenode.Start(t), "a"), kit.Context(t)
 	_, published := c.Publish(ctx, foxmq.Message{Topic: "a", Once: "x"})
 	_, got := c.Get(ctx, "a")
 	_, claimed := c.Claim(ctx, "a")

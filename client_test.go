@@ -21,14 +21,14 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/lone"
+	"github.com/foxmq/foxmq/test/kit/singlenode"
 )
 
 // program is a client with shorthands.
 type program struct{ *foxmq.Client }
 
 // join connects a program with the node until the test ends.
-func join(t testing.TB, n *lone.Node, name string) program {
+func join(t testing.TB, n *singlenode.Node, name string) program {
 	t.Helper()
 	c, err := foxmq.NewClient(name, func(ctx context.Context) (net.Conn, error) { return n.Dial(ctx, name) }, nil)
 	if err != nil {
@@ -84,7 +84,7 @@ func (c program) mustPublish(t testing.TB, topic, payload string) foxmq.Place {
 }
 
 func TestADirectMessageWithoutRecipientIsReported(t *testing.T) {
-	n := lone.StartRisen(t)
+	n := singlenode.StartRisen(t)
 	kit.Dial(t, n.Addr, client.Options{ClientID: "here"})
 	c := join(t, n, "dispatcher")
 	for qos := range byte(3) {
@@ -101,7 +101,7 @@ func TestADirectMessageWithoutRecipientIsReported(t *testing.T) {
 }
 
 func TestAMessageArrivesAsItWasPublished(t *testing.T) {
-	n := lone.Start(t)
+	n := singlenode.Start(t)
 	c, got := join(t, n, "pricing"), make(inbox, 9)
 	c.mustSubscribe(t, "bid/#", got.handle)
 	for _, m := range []foxmq.Message{
@@ -136,7 +136,7 @@ func TestAMessageArrivesAsItWasPublished(t *testing.T) {
 
 // TestEachSubscriptionGetsItsMessageOnce: filters may overlap, or be the same.
 func TestEachSubscriptionGetsItsMessageOnce(t *testing.T) {
-	n := lone.Start(t)
+	n := singlenode.Start(t)
 	c := join(t, n, "p")
 	var all []inbox
 	for _, filter := range []string{"a/b", "a/+", "#", "a/b"} {
@@ -154,7 +154,7 @@ func TestEachSubscriptionGetsItsMessageOnce(t *testing.T) {
 }
 
 func TestNoLocal(t *testing.T) {
-	n := lone.Start(t)
+	n := singlenode.Start(t)
 	c, other, got := join(t, n, "p"), join(t, n, "p"), make(inbox, 9)
 	s := c.mustSubscribe(t, "a/+", got.handle, foxmq.NoLocal())
 	c.mustSubscribe(t, "#", got.handle, foxmq.NoLocal())
@@ -184,7 +184,7 @@ func TestNoLocal(t *testing.T) {
 }
 
 func TestSendKeepsTheOrder(t *testing.T) {
-	n := lone.Start(t)
+	n := singlenode.Start(t)
 	c, got := join(t, n, "p"), make(inbox)
 	c.mustSubscribe(t, "a", got.handle)
 	const count = 5000
@@ -213,7 +213,7 @@ func TestSendKeepsTheOrder(t *testing.T) {
 }
 
 func TestAMessageComesAgainUntilItIsHandled(t *testing.T) {
-	n := lone.Start(t)
+	n := singlenode.Start(t)
 	c, got, tries := join(t, n, "p"), make(inbox, 9), 0
 	c.mustSubscribe(t, "a", func(ctx context.Context, m *foxmq.Delivery) error {
 		tries++
@@ -239,7 +239,7 @@ func TestAMessageComesAgainUntilItIsHandled(t *testing.T) {
 }
 
 func TestAClosedSubscriptionCallsItsHandlerNoMore(t *testing.T) {
-	c, calls := join(t, lone.Start(t), "p"), make(chan struct{}, 9)
+	c, calls := join(t, singlenode.Start(t), "p"), make(chan struct{}, 9)
 	s, err := c.Subscribe(kit.Context(t), "a", func(ctx context.Context, _ *foxmq.Delivery) error {
 		calls <- struct{}{}
 		<-ctx.Done()
@@ -259,7 +259,7 @@ func TestAClosedSubscriptionCallsItsHandlerNoMore(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
-	n := lone.Start(t)
+	n := singlenode.Start(t)
 	c := join(t, n, "p")
 	for _, m := range []foxmq.Message{
 		{},
@@ -292,7 +292,7 @@ func TestRefusals(t *testing.T) {
 }
 
 func TestADurableSubscriptionGoesOn(t *testing.T) {
-	n := lone.StartRisen(t)
+	n := singlenode.StartRisen(t)
 	pub := join(t, n, "pub")
 	first, got := join(t, n, "ledger"), make(inbox, 9)
 	s := first.mustSubscribe(t, "a", got.handle, foxmq.Durable("ledger"), foxmq.ManualAck())
@@ -338,7 +338,7 @@ func TestADurableSubscriptionGoesOn(t *testing.T) {
 // TestOneOfSeveralIsServed: the others stand by, and one takes over when the first leaves. During
 // the handover a message may reach more than one of them, but none is missed.
 func TestOneOfSeveralIsServed(t *testing.T) {
-	n := lone.StartRisen(t)
+	n := singlenode.StartRisen(t)
 	type receipt struct {
 		member int
 		index  uint64
@@ -387,7 +387,7 @@ func TestOneOfSeveralIsServed(t *testing.T) {
 // TestSubscriptionsSurviveARestart: a durable subscription misses nothing, and any other reports a
 // possible gap.
 func TestSubscriptionsSurviveARestart(t *testing.T) {
-	n := lone.Start(t)
+	n := singlenode.Start(t)
 	c, plain, durable := join(t, n, "p"), make(inbox, 9), make(inbox, 9)
 	c.mustSubscribe(t, "a", plain.handle)
 	c.mustSubscribe(t, "a", durable.handle, foxmq.Durable("d"))
@@ -416,7 +416,7 @@ func TestSubscriptionsSurviveARestart(t *testing.T) {
 }
 
 func TestRequest(t *testing.T) {
-	n := lone.Start(t)
+	n := singlenode.Start(t)
 	server, c := join(t, n, "server"), join(t, n, "p")
 	server.mustSubscribe(t, "price/get", func(ctx context.Context, m *foxmq.Delivery) error {
 		return m.Reply(ctx, foxmq.Message{Payload: append([]byte("price of "), m.Payload...)})
@@ -454,7 +454,7 @@ func TestRequest(t *testing.T) {
 }
 
 func TestTheEndOfTheServer(t *testing.T) {
-	n := lone.Start(t)
+	n := singlenode.Start(t)
 	c, got := join(t, n, "p"), make(inbox, 9)
 	s := c.mustSubscribe(t, "a", got.handle)
 	if s.Err() != nil {
@@ -585,7 +585,7 @@ func TestQuietSubscriptionSurvivesARestart(t *testing.T) {
 
 // BenchmarkSend publishes 100 bytes as fast as a lone node orders them, with one subscriber.
 func BenchmarkSend(b *testing.B) {
-	n := lone.Start(b)
+	n := singlenode.Start(b)
 	c, last := join(b, n, "p"), make(chan struct{})
 	count, total := 0, 0
 	c.mustSubscribe(b, "a", func(context.Context, *foxmq.Delivery) error {
@@ -607,7 +607,7 @@ func BenchmarkSend(b *testing.B) {
 
 // BenchmarkPublish waits until each message is ordered.
 func BenchmarkPublish(b *testing.B) {
-	n := lone.Start(b)
+	n := singlenode.Start(b)
 	c := join(b, n, "p")
 	for b.Loop() {
 		if _, err := c.Publish(b.Context(), foxmq.Message{Topic: "a", QoS: 1}); err != nil {

@@ -21,11 +21,11 @@ import (
 	"github.com/foxmq/foxmq/foxmqtest"
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/lone"
+	"github.com/foxmq/foxmq/test/kit/singlenode"
 )
 
 // against runs a client command against a node, and returns its exit code with all that it prints.
-func against(ctx context.Context, n *lone.Node, command string, args ...string) (code int, printed string) {
+func against(ctx context.Context, n *singlenode.Node, command string, args ...string) (code int, printed string) {
 	var b bytes.Buffer
 	out := zapcore.Lock(zapcore.AddSync(&b))
 	code = run(ctx, append([]string{command, "--server", n.Addr}, args...), stdio{strings.NewReader(""), out, out})
@@ -33,7 +33,7 @@ func against(ctx context.Context, n *lone.Node, command string, args ...string) 
 }
 
 func TestAgreementCommands(t *testing.T) {
-	n := lone.StartRisen(t)
+	n := singlenode.StartRisen(t)
 	expect := func(code int, text, command string, args ...string) string {
 		t.Helper()
 		got, printed := against(kit.Context(t), n, command, args...)
@@ -87,7 +87,7 @@ func TestARefusedConditionIsExplained(t *testing.T) {
 			return &foxmq.Grant{Rules: []foxmq.Rule{{Allow: true, Publish: true, Filter: "a"}}}, nil
 		}}}
 	})
-	code, printed := against(kit.Context(t), &lone.Node{Addr: nodes.Addr(0)}, "pub", "a", "x", "--first")
+	code, printed := against(kit.Context(t), &singlenode.Node{Addr: nodes.Addr(0)}, "pub", "a", "x", "--first")
 	if code != exitFailed || !strings.Contains(printed, "needs the right to subscribe") {
 		t.Errorf("exit %d, %q", code, printed)
 	}
@@ -102,7 +102,7 @@ func TestGetHasTimeToTryASecondServer(t *testing.T) {
 }
 
 func TestALostClaimEndsItsCommand(t *testing.T) {
-	n, file := lone.StartRisen(t), filepath.Join(t.TempDir(), "started")
+	n, file := singlenode.StartRisen(t), filepath.Join(t.TempDir(), "started")
 	ended := make(chan int)
 	go func() {
 		// The inner shell ignores SIGTERM and holds the output open, so the command returns only if
@@ -123,7 +123,7 @@ func TestALostClaimEndsItsCommand(t *testing.T) {
 
 // A script takes the exit code 0 for a won bid, a value that was read, or a command that has run.
 func TestAnInterruptionIsNoSuccess(t *testing.T) {
-	n, file := lone.StartRisen(t), filepath.Join(t.TempDir(), "started")
+	n, file := singlenode.StartRisen(t), filepath.Join(t.TempDir(), "started")
 	ctx, interrupt := context.WithCancel(kit.Context(t))
 	defer interrupt()
 	ended := make(chan int)
@@ -148,7 +148,7 @@ func TestAHangUpStopsTheCommand(t *testing.T) {
 	if signal.Ignored(syscall.SIGHUP) {
 		t.Skip("the test runs under nohup")
 	}
-	code, printed := against(kit.Context(t), lone.StartRisen(t), "claim", "lock",
+	code, printed := against(kit.Context(t), singlenode.StartRisen(t), "claim", "lock",
 		"--", "sh", "-c", "kill -HUP $PPID; sleep 3600")
 	if code != 128+15 {
 		t.Errorf("exit %d, %q", code, printed)
@@ -156,7 +156,7 @@ func TestAHangUpStopsTheCommand(t *testing.T) {
 }
 
 func TestNoOtherSignalEndsAHolder(t *testing.T) {
-	n := lone.StartRisen(t)
+	n := singlenode.StartRisen(t)
 	for script, want := range map[string]int{
 		"kill -QUIT $PPID; sleep 3600":                                           128 + 15,
 		`trap "" TERM; kill -TERM $PPID; sleep .2; kill -TERM $PPID; sleep 3600`: 128 + 9,
@@ -171,7 +171,7 @@ func TestWhatACommandLeavesRunningIsStopped(t *testing.T) {
 	const script = `(trap 'touch "$0/stopped"; exit' TERM; touch "$0/started"; sleep 30 & wait) >/dev/null 2>&1 &
 		until [ -e "$0/started" ]; do sleep .01; done`
 	dir := t.TempDir()
-	code, printed := against(kit.Context(t), lone.StartRisen(t), "claim", "lock", "--", "sh", "-c", script, dir)
+	code, printed := against(kit.Context(t), singlenode.StartRisen(t), "claim", "lock", "--", "sh", "-c", script, dir)
 	if _, err := os.Stat(filepath.Join(dir, "stopped")); code != 0 || err != nil {
 		t.Errorf("exit %d, %q: %v", code, printed, err)
 	}
@@ -183,7 +183,7 @@ func TestCtrlZDoesNotStopAHolder(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("the test needs /proc")
 	}
-	_, printed := against(kit.Context(t), lone.StartRisen(t), "claim", "lock",
+	_, printed := against(kit.Context(t), singlenode.StartRisen(t), "claim", "lock",
 		"--", "sh", "-c", "grep SigCgt /proc/$PPID/status")
 	handled, err := strconv.ParseUint(strings.TrimSpace(strings.TrimPrefix(printed, "SigCgt:")), 16, 64)
 	if err != nil || handled&(1<<(syscall.SIGTSTP-1)) == 0 {
@@ -192,7 +192,7 @@ func TestCtrlZDoesNotStopAHolder(t *testing.T) {
 }
 
 func TestReplyWarnsOfAResponseTopicThatItSkips(t *testing.T) {
-	n, ctx := lone.StartRisen(t), kit.Context(t)
+	n, ctx := singlenode.StartRisen(t), kit.Context(t)
 	replying, stop := context.WithCancel(ctx)
 	printed := make(chan string, 1)
 	go func() {

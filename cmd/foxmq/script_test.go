@@ -20,7 +20,7 @@ import (
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/internal/store"
-	"github.com/foxmq/foxmq/test/lone"
+	"github.com/foxmq/foxmq/test/kit/singlenode"
 )
 
 // The scripts in testdata show what a person types and sees, each in an empty directory. A line
@@ -173,7 +173,7 @@ func (s *shell) do(command []string) string {
 	case "server":
 		s.nodes[args[0]] = s.server(len(args) > 1)
 	case "broker":
-		s.nodes[args[0]] = lone.Start(s.t).Addr
+		s.nodes[args[0]] = singlenode.Start(s.t).Addr
 	case "tls":
 		server := httptest.NewTLSServer(http.NotFoundHandler())
 		s.t.Cleanup(server.Close)

@@ -13,7 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/listener/inproc"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/test/lone"
+	"github.com/foxmq/foxmq/test/kit/singlenode"
 )
 
 // losing is a connection that ends instead of passing on the first PUBACK of a test.
@@ -33,7 +33,7 @@ func (l losing) Read(p []byte) (int, error) {
 // A conditional message whose acknowledgement is lost is sent again, and must not be reported as
 // having lost against itself.
 func TestAResentConditionIsNoConflict(t *testing.T) {
-	n := lone.StartRisen(t)
+	n := singlenode.StartRisen(t)
 	for _, c := range []struct {
 		topic string
 		in    client.Instructions

@@ -13,7 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/listener/inproc"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/test/lone"
+	"github.com/foxmq/foxmq/test/kit/singlenode"
 )
 
 // cutter cuts the connections of a Link.
@@ -93,12 +93,14 @@ func (c *cutter) harass(times int) (done func()) {
 // may be sent twice at QoS 1 or, without a persistent session, be uncertain at QoS 2, nor on the
 // way from it in a persistent session.
 func TestNothingIsLostOrDoubledWhenConnectionsAreCut(t *testing.T) {
-	for name, link := range map[string]func(*lone.Node, string) client.Link{
+	for name, link := range map[string]func(*singlenode.Node, string) client.Link{
 		"in process": inside, "TCP": overTCP, "lasting": overTCP,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n := lone.Start(t) // of its own: the persistent session of one case would collect the messages of the next
+			n := singlenode.Start(
+				t,
+			) // of its own: the persistent session of one case would collect the messages of the next
 			var up, down cutter
 			lasting := link(n, "lasting")
 			lasting.Options.SessionExpiry = 3600

@@ -12,7 +12,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/test/lone"
+	"github.com/foxmq/foxmq/test/kit/singlenode"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -27,7 +27,7 @@ func within(t testing.TB) context.Context {
 }
 
 // inside links to the node as a program.
-func inside(n *lone.Node, id string) client.Link {
+func inside(n *singlenode.Node, id string) client.Link {
 	return client.Link{
 		Dial:    func(ctx context.Context) (net.Conn, error) { return n.Dial(ctx, "test") },
 		Options: client.Options{ClientID: "$foxmq/" + id},
@@ -35,7 +35,7 @@ func inside(n *lone.Node, id string) client.Link {
 }
 
 // overTCP links to the node as anybody.
-func overTCP(n *lone.Node, id string) client.Link {
+func overTCP(n *singlenode.Node, id string) client.Link {
 	return client.Link{
 		Dial: func(ctx context.Context) (net.Conn, error) {
 			var d net.Dialer
@@ -110,8 +110,10 @@ func expect(t testing.TB, s *client.Subscriber, payload string) *client.Received
 }
 
 func TestMessagesArriveInOrderWithTheirPlaces(t *testing.T) {
-	n := lone.Start(t)
-	for name, link := range map[string]func(*lone.Node, string) client.Link{"in process": inside, "TCP": overTCP} {
+	n := singlenode.Start(t)
+	for name, link := range map[string]func(*singlenode.Node, string) client.Link{
+		"in process": inside, "TCP": overTCP,
+	} {
 		t.Run(name, func(t *testing.T) {
 			s, p := subscriber(t, link(n, "sub"), to("a", 2)), publisher(t, link(n, "pub"))
 			const count = 3000
@@ -149,7 +151,7 @@ func TestMessagesArriveInOrderWithTheirPlaces(t *testing.T) {
 // TestPublishesSurviveARestart: whatever is under way at QoS 1 arrives, and what was told to be
 // ordered arrives once at any QoS.
 func TestPublishesSurviveARestart(t *testing.T) {
-	n := lone.Start(t)
+	n := singlenode.Start(t)
 	for _, link := range []client.Link{inside(n, "pub"), overTCP(n, "pub")} {
 		p, s := publisher(t, link), subscriber(t, client.Link{
 			Dial: inside(n, "").Dial, Options: client.Options{ClientID: "$foxmq/lasting", SessionExpiry: 3600},
@@ -191,7 +193,7 @@ func TestPublishesSurviveARestart(t *testing.T) {
 }
 
 func TestARefusalIsTheMessagesOwn(t *testing.T) {
-	n := lone.Start(t)
+	n := singlenode.Start(t)
 	p := publisher(t, inside(n, "pub"))
 	for qos := range byte(3) {
 		bad, err := p.Send(within(t), mqtt.Publish{Topic: "$SYS/x", QoS: qos})
@@ -213,7 +215,7 @@ func TestARefusalIsTheMessagesOwn(t *testing.T) {
 }
 
 func TestTheEndOfTheServerIsTheEnd(t *testing.T) {
-	n := lone.Start(t)
+	n := singlenode.Start(t)
 	p, s := publisher(t, inside(n, "pub")), subscriber(t, inside(n, "sub"), to("a", 1))
 	if _, err := result(t, send(t, p, "x", 1)); err != nil {
 		t.Fatal(err)

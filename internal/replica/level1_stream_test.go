@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/test/level1"
+	"github.com/foxmq/foxmq/test/kit/level1"
 )
 
 // level1Transaction is one as consensus hands it to the machine.

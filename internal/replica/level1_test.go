@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/test/level1"
+	"github.com/foxmq/foxmq/test/kit/level1"
 )
 
 // level1Part is what the machine of level 1 made of a part of a stream.

@@ -10,7 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/test/level1"
+	"github.com/foxmq/foxmq/test/kit/level1"
 )
 
 // releasedStream is the input of one machine. testdata/released/README.md says where it is from.

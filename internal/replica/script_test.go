@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/test/golden"
+	"github.com/foxmq/foxmq/test/kit/golden"
 )
 
 const second = 1_000_000_000

@@ -3,8 +3,8 @@ package abuse
 import (
 	"testing"
 
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // maxMemory in MiB is what a node may occupy through all attacks of TestAttacks: what may wait to

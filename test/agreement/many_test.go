@@ -19,9 +19,9 @@ import (
 	"github.com/foxmq/foxmq/internal/broker/netio"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/lone"
+	"github.com/foxmq/foxmq/test/kit/cluster"
+	"github.com/foxmq/foxmq/test/kit/singlenode"
 )
 
 var long = os.Getenv("FOXMQ_LONG") != ""
@@ -142,7 +142,7 @@ func TestPresenceOfManyClients(t *testing.T) {
 	if long {
 		clients = 100_000
 	}
-	n := lone.StartRisen(t)
+	n := singlenode.StartRisen(t)
 	make(crowd, clients).comeAndGo(t, n.Addr,
 		"$foxmq/crowd-", func() (net.Conn, error) { return n.Dial(t.Context(), "crowd") }, 0)
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/foxmqtest"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // userProperties takes pairs of name and value.

@@ -9,16 +9,16 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/sides"
+	"github.com/foxmq/foxmq/test/kit/cluster"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 const nginx = "/usr/sbin/nginx"
 
 // behindNginx returns the caller whose requests go through an nginx with default settings.
 func (c caller) behindNginx() caller {
-	sides.Need(c.t, nginx)
+	remotes.Need(c.t, nginx)
 	dir, addr := c.t.TempDir(), kit.FreeAddr(c.t, "tcp")
 	config := fmt.Sprintf(`daemon off; master_process off; pid pid; events {}
 		http {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/google/jsonschema-go/jsonschema"
 
-	"github.com/foxmq/foxmq/test/cluster"
-	"github.com/foxmq/foxmq/test/golden"
+	"github.com/foxmq/foxmq/test/kit/cluster"
+	"github.com/foxmq/foxmq/test/kit/golden"
 )
 
 // TestPageFollowsTheDocument holds the reference in docs/reference/api.md to OpenAPI; -update

@@ -7,7 +7,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/sides"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 // instructed returns a message at QoS 1 with user properties such as "if=absent", which stands
@@ -43,7 +43,7 @@ func TestABridgeSendsOnlyMessagesThatTookEffect(t *testing.T) {
 // Mosquitto forwards instructions as ordinary properties.
 func TestAFetchedMessageInstructsNothing(t *testing.T) {
 	t.Parallel()
-	here, remote := embed(t), sides.Mosquitto(t)
+	here, remote := embed(t), remotes.Mosquitto(t)
 	sub := kit.Connect(t, here.Addr(0), mqtt.Connect{CleanStart: true})
 	sub.Expect("SUBACK 00", &mqtt.Subscribe{
 		PacketID:       1,

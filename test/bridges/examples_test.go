@@ -10,14 +10,15 @@ import (
 
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/sides"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 // TestExamples runs the examples of docs/bridges.md. It changes nothing in them but the
 // servers' ports.
 func TestExamples(t *testing.T) {
 	t.Parallel()
-	s, kafka, hook, broker, redis := start(t, 1), sides.Kafka(t), sides.Webhook(t), sides.Mosquitto(t), sides.Redis(t)
+	s, kafka, hook, broker, redis := start(t,
+		1), remotes.Kafka(t), remotes.Webhook(t), remotes.Mosquitto(t), remotes.Redis(t)
 	page, err := os.ReadFile("../../docs/bridges.md")
 	s.check(err)
 	var config strings.Builder
@@ -44,7 +45,7 @@ func TestExamples(t *testing.T) {
 	c.Disconnect()
 	arrives(t, kafka, "sensors", "180")
 	kit.Await(t, "the login", func() bool {
-		return slices.ContainsFunc(kafka.Read(), func(g sides.Got) bool {
+		return slices.ContainsFunc(kafka.Read(), func(g remotes.Got) bool {
 			return g.Target == "logins" && strings.Contains(g.Payload, `"clientid":"oven"`)
 		})
 	})

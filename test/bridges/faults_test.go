@@ -12,12 +12,12 @@ import (
 
 	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/sides"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 // kind is a server, and how a bridge reaches it.
 type kind struct {
-	sides.Server
+	remotes.Server
 	table string
 	to    string
 	put   func(name string, payloads ...string) // nil: the bridge only sends
@@ -30,15 +30,15 @@ type kind struct {
 
 var kinds = map[string]func(*testing.T) kind{
 	"kafka": func(t *testing.T) kind {
-		s := sides.Kafka(t)
+		s := remotes.Kafka(t)
 		return kind{Server: s, table: fmt.Sprintf("kafka.brokers = [%q]", s.Addr), to: "out", put: s.Put, exact: true}
 	},
 	"redis": func(t *testing.T) kind {
-		s := sides.Redis(t)
+		s := remotes.Redis(t)
 		return kind{Server: s, table: fmt.Sprintf("redis.server = %q", s.Addr), to: "out", put: s.Put, exact: true}
 	},
 	"mqtt": func(t *testing.T) kind {
-		s := sides.Mosquitto(t)
+		s := remotes.Mosquitto(t)
 		ready := func() bool { return s.Subscribes("inbound") > 0 }
 		return kind{
 			Server: s,
@@ -49,7 +49,7 @@ var kinds = map[string]func(*testing.T) kind{
 		}
 	},
 	"webhook": func(t *testing.T) kind {
-		s := sides.Webhook(t)
+		s := remotes.Webhook(t)
 		return kind{Server: s, table: fmt.Sprintf(`webhook.url = "http://%s"`, s.Addr), to: "{topic}", late: 2}
 	},
 }
@@ -79,7 +79,7 @@ const (
 type trial struct {
 	*site
 	kind
-	witness       sides.Server
+	witness       remotes.Server
 	sent, refused int
 }
 
@@ -105,7 +105,7 @@ func TestFaults(t *testing.T) {
 }
 
 func newTrial(t *testing.T, k kind) *trial {
-	witness, in := sides.Webhook(t), ""
+	witness, in := remotes.Webhook(t), ""
 	r := &trial{site: start(t, 4, "--node-timeout", sized("3s", "10s")), kind: k, witness: witness}
 	if k.put != nil {
 		in = `{ from = "inbound", to = "in" }`
@@ -225,7 +225,7 @@ func (r *trial) settle() {
 type verdict struct{ distinct, repeated, doubled int }
 
 // judge fails the test if the first arrivals of a key are not in order.
-func judge(t *testing.T, all []sides.Got, prefix string, keys int) (v verdict) {
+func judge(t *testing.T, all []remotes.Got, prefix string, keys int) (v verdict) {
 	t.Helper()
 	payloads, next := map[string]string{}, make([]int, keys)
 	for _, got := range all {

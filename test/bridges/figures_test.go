@@ -16,7 +16,7 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/sides"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 // TestLongOutage lets more wait than fits into memory: with -full, an hour's messages at 1,000
@@ -84,7 +84,7 @@ func TestKafkaRate(t *testing.T) {
 		t.Skip("make bench OF=bridges")
 	}
 	const publishers, each = 8, 75_000
-	s, kafka, payload := start(t, 4), sides.Kafka(t), fmt.Sprintf("%0100d", 0)
+	s, kafka, payload := start(t, 4), remotes.Kafka(t), fmt.Sprintf("%0100d", 0)
 	rate := func(then func()) float64 {
 		began := time.Now()
 		var all sync.WaitGroup

@@ -18,7 +18,7 @@ import (
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/sides"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 // embedded is a cluster of one node in the test's process.
@@ -182,7 +182,7 @@ func (g graph) start(t *testing.T) (addrs []string) {
 		addrs = append(addrs, clusters[len(addrs)].Addr(0))
 	}
 	if g.sites > g.clusters {
-		addrs = append(addrs, sides.Mosquitto(t).Direct)
+		addrs = append(addrs, remotes.Mosquitto(t).Direct)
 	}
 	configs, ready := make([]string, g.clusters), make([][]string, g.clusters)
 	for i, l := range g.links {

@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/sides"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 // Each cluster sends everything to the next one. An echo would come before the message from the
@@ -36,7 +36,7 @@ func TestRingOfClusters(t *testing.T) {
 func TestBothWaysOnOneTopic(t *testing.T) {
 	t.Parallel()
 	for _, version := range []string{"5", "3.1.1"} {
-		s, broker := start(t, 1), sides.Mosquitto(t)
+		s, broker := start(t, 1), remotes.Mosquitto(t)
 		kit.Publish(t, kit.Dial(t, s.Nodes[0].MQTT, client.Options{}), "both/kept", "ours", 1, true)
 		kit.Publish(t, broker.Client, "both/kept", "theirs", 1, true)
 		kit.Publish(t, broker.Client, "both/new", "theirs", 1, true)
@@ -59,7 +59,7 @@ func TestBothWaysOnOneTopic(t *testing.T) {
 
 func TestInvalidTopicIsSetAside(t *testing.T) {
 	t.Parallel()
-	s, redis := start(t, 1), sides.Redis(t)
+	s, redis := start(t, 1), remotes.Redis(t)
 	good, aside := s.listen("#"), s.listen("$foxmq/refused/b/+")
 	topics := []string{"wild/#", "$SYS/x", "fine"}
 	for _, topic := range topics {
@@ -97,9 +97,9 @@ func TestClustersShareAStream(t *testing.T) {
 	t.Parallel()
 	for kind, settings := range map[string]func(*testing.T) string{
 		"kafka": func(t *testing.T) string {
-			return fmt.Sprintf("kafka.brokers = [%q]", sides.Kafka(t, kfake.SeedTopics(1, "shared")).Addr)
+			return fmt.Sprintf("kafka.brokers = [%q]", remotes.Kafka(t, kfake.SeedTopics(1, "shared")).Addr)
 		},
-		"redis": func(t *testing.T) string { return fmt.Sprintf("redis.server = %q", sides.Redis(t).Addr) },
+		"redis": func(t *testing.T) string { return fmt.Sprintf("redis.server = %q", remotes.Redis(t).Addr) },
 	} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
@@ -128,7 +128,7 @@ func TestRingWithOneUnmarkedLink(t *testing.T) {
 
 func TestMarksThatPublishersWrite(t *testing.T) {
 	t.Parallel()
-	s, broker := embed(t), sides.Mosquitto(t)
+	s, broker := embed(t), remotes.Mosquitto(t)
 	retain(t, broker.Client, "t/ready=1")
 	s.apply(`bridge = [{ name = "b", in = [{ from = "t/#" }], mqtt.url = "mqtt://%s" }]`, broker.Addr)
 	here, aside := watch(t, s.Addr(0), "t/#"), watch(t, s.Addr(0), "$foxmq/refused/b/+")

@@ -19,9 +19,9 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/sides"
+	"github.com/foxmq/foxmq/test/kit/cluster"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 var full = flag.Bool("full", false, "100,000 messages for each kind, long outages, and the figures")
@@ -205,13 +205,13 @@ func (s *site) expect(next func() mqtt.Publish, topic, payload string) {
 }
 
 // arrives waits until a server has a payload at a target.
-func arrives(t *testing.T, server sides.Server, target, payload string) {
+func arrives(t *testing.T, server remotes.Server, target, payload string) {
 	t.Helper()
 	kit.Await(t, payload+" at "+target, func() bool { return has(server, target, payload) })
 }
 
-func has(server sides.Server, target, payload string) bool {
-	return slices.ContainsFunc(server.Read(), func(g sides.Got) bool {
+func has(server remotes.Server, target, payload string) bool {
+	return slices.ContainsFunc(server.Read(), func(g remotes.Got) bool {
 		return g.Target == target && g.Payload == payload
 	})
 }

@@ -13,13 +13,13 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/sides"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 // otherSide is the server of a row, and what the table has to know about its kind. Bridges log in
 // as "bridge".
 type otherSide struct {
-	relay    *sides.Relay
+	relay    *remotes.Relay
 	settings string                       // the bridge's table; NAME stands for the bridge's name
 	arrived  func() []string              // the payloads so far
 	put      func(source, payload string) // nil: nothing comes in
@@ -29,8 +29,8 @@ type otherSide struct {
 	replies  bool                         // what comes in has no rule
 
 	version mqtt.Version
-	kafka   *sides.KafkaServer
-	redis   *sides.RedisServer
+	kafka   *remotes.KafkaServer
+	redis   *remotes.RedisServer
 }
 
 const (
@@ -51,7 +51,7 @@ var otherSides = map[string]func(*rowRun) otherSide{
 	"batch-webhook": func(r *rowRun) otherSide { return r.webhookSide(true) },
 }
 
-func payloadsAt(s sides.Server) func() []string {
+func payloadsAt(s remotes.Server) func() []string {
 	return func() (payloads []string) {
 		for _, got := range s.Read() {
 			payloads = append(payloads, got.Payload)
@@ -61,7 +61,7 @@ func payloadsAt(s sides.Server) func() []string {
 }
 
 func (r *rowRun) mosquittoSide(v mqtt.Version, name string) otherSide {
-	s := sides.Mosquitto(r.t)
+	s := remotes.Mosquitto(r.t)
 	refusal := (&mqtt.Connack{Code: mqtt.BadUserNameOrPassword}).Append(nil, v)
 	return otherSide{
 		relay:   s.Relay,
@@ -71,14 +71,14 @@ func (r *rowRun) mosquittoSide(v mqtt.Version, name string) otherSide {
 		settings: fmt.Sprintf(
 			`mqtt = { url = "mqtt://%s", version = %q, client-id = "NAME", keep-alive = "2s", timeout = "1s", %s }`,
 			s.Addr, name, bridgeLogin),
-		revoke: func() { s.Misbehave(sides.Fault{At: oldPassword, Answer: string(refusal)}) },
+		revoke: func() { s.Misbehave(remotes.Fault{At: oldPassword, Answer: string(refusal)}) },
 	}
 }
 
 // kafkaSide answers the logins itself. kfake's passwords cannot change, and it closes the
 // connection where Kafka names the error.
 func (r *rowRun) kafkaSide(transactions bool) otherSide {
-	s := sides.Kafka(r.t)
+	s := remotes.Kafka(r.t)
 	var password atomic.Value
 	password.Store(oldPassword)
 	login := func(request kmsg.Request) (kmsg.Response, error, bool) {
@@ -111,7 +111,7 @@ func (r *rowRun) kafkaSide(transactions bool) otherSide {
 }
 
 func (r *rowRun) redisSide(mode string) otherSide {
-	r.redis = sides.Redis(r.t)
+	r.redis = remotes.Redis(r.t)
 	s := r.redis
 	r.allow("on", ">"+oldPassword, "+@all", "allkeys", "allchannels")
 	return otherSide{
@@ -171,13 +171,13 @@ func (r *rowRun) overhear(pattern string, payload func(*redis.Message) string) f
 }
 
 func (r *rowRun) webhookSide(batch bool) otherSide {
-	s := sides.Webhook(r.t)
+	s := remotes.Webhook(r.t)
 	return otherSide{
 		relay: s.Relay, arrived: payloadsAt(s),
 		settings: fmt.Sprintf(
 			`webhook = { url = "http://%s", batch = %t, secret-headers.Authorization.file = "password", timeout = "1s" }`,
 			s.Addr, batch),
-		revoke: func() { s.Misbehave(sides.Fault{At: oldPassword, Answer: httpAnswer("401 Unauthorized")}) },
+		revoke: func() { s.Misbehave(remotes.Fault{At: oldPassword, Answer: httpAnswer("401 Unauthorized")}) },
 	}
 }
 

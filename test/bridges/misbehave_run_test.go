@@ -14,7 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/sides"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 // rowRun runs one row of TestMisbehavingSides with one kind of side, on a node and a server of
@@ -152,7 +152,7 @@ func hitsOne(r *rowRun) {
 	r.until("the one message to arrive or be set aside", func() bool {
 		return slices.Contains(append(r.arrived(), r.aside.all()...), odd)
 	})
-	if r.row.target != sides.Refused {
+	if r.row.target != remotes.Refused {
 		r.next("sent-after", func(payload string) { r.send("odd", payload) })
 	}
 	r.finish(odd)

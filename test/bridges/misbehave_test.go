@@ -17,7 +17,7 @@ import (
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/sides"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 // misbehaviour is a row of the table.
@@ -113,7 +113,7 @@ var misbehaviours = []misbehaviour{
 		kinds:  "mqtt5 streams " + kafkaKinds + webhookKinds,
 		hits:   hitsOne,
 		fault:  noFault,
-		target: sides.Refused,
+		target: remotes.Refused,
 		cause:  "not authorized|WRONGTYPE|INVALID_RECORD|422",
 	},
 	{
@@ -238,7 +238,7 @@ func TestMisbehavingSides(t *testing.T) {
 
 func noFault(*rowRun) func() { return func() {} }
 
-func relays(f sides.Fault) rowFault {
+func relays(f remotes.Fault) rowFault {
 	return func(r *rowRun) func() {
 		f := f
 		if r.replies { // requests have their payloads in Base64, where a multiple of three bytes always looks the same
@@ -248,12 +248,12 @@ func relays(f sides.Fault) rowFault {
 	}
 }
 
-func closesAt(at string) rowFault { return relays(sides.Fault{At: at}) }
+func closesAt(at string) rowFault { return relays(remotes.Fault{At: at}) }
 
-func hangsAt(at string) rowFault { return relays(sides.Fault{At: at, Hang: true}) }
+func hangsAt(at string) rowFault { return relays(remotes.Fault{At: at, Hang: true}) }
 
 func answersNonsenseAt(at string) rowFault {
-	return relays(sides.Fault{At: at, Answer: "SSH-2.0-OpenSSH_9.6\r\n", Hang: true})
+	return relays(remotes.Fault{At: at, Answer: "SSH-2.0-OpenSSH_9.6\r\n", Hang: true})
 }
 
 func goesAway(r *rowRun) func() {
@@ -269,20 +269,20 @@ func changesPassword(r *rowRun) func() {
 }
 
 func answersHTTP(at, status string) rowFault {
-	return relays(sides.Fault{At: at, Answer: httpAnswer(status)})
+	return relays(remotes.Fault{At: at, Answer: httpAnswer(status)})
 }
 
 func refusesConnect(r *rowRun) func() {
 	defer goesAway(r)()
-	return r.relay.Misbehave(sides.Fault{
+	return r.relay.Misbehave(remotes.Fault{
 		At: "MQTT", Answer: string((&mqtt.Connack{Code: mqtt.ServerUnavailable}).Append(nil, r.version)),
 	})
 }
 
 // answerMQTT returns a fault that keeps MQTT packets containing the given text from the broker, and
 // replies to each with answer(packet).
-func answerMQTT(v mqtt.Version, at string, answer func(mqtt.Packet) mqtt.Packet) sides.Fault {
-	return sides.Fault{At: at, Reply: func(data []byte) (answers, rest []byte) {
+func answerMQTT(v mqtt.Version, at string, answer func(mqtt.Packet) mqtt.Packet) remotes.Fault {
+	return remotes.Fault{At: at, Reply: func(data []byte) (answers, rest []byte) {
 		for packets := mqtt.NewReader(bufio.NewReader(bytes.NewReader(data)), v, len(data)); ; {
 			p, err := packets.Next()
 			if err != nil {
@@ -310,7 +310,7 @@ func refusesFilter(r *rowRun) func() {
 }
 
 func disconnects(code mqtt.ReasonCode) rowFault {
-	return relays(sides.Fault{At: oneMessage, Answer: string((&mqtt.Disconnect{Code: code}).Append(nil, mqtt.V5))})
+	return relays(remotes.Fault{At: oneMessage, Answer: string((&mqtt.Disconnect{Code: code}).Append(nil, mqtt.V5))})
 }
 
 // losesSession connects with the bridge's client ID and a clean start.

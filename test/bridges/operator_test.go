@@ -16,9 +16,9 @@ import (
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/store"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/sides"
+	"github.com/foxmq/foxmq/test/kit/cluster"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 // hookConfig takes the address of a webhook, and more keys.
@@ -35,7 +35,7 @@ func lags(messages int) func(*bridge.Bridge) bool {
 
 func TestCommands(t *testing.T) {
 	t.Parallel()
-	s, hook := start(t, 1), sides.Webhook(t)
+	s, hook := start(t, 1), remotes.Webhook(t)
 	s.say("out/a", "before")
 	s.apply("\ufeff"+strings.ReplaceAll(hookConfig, "\n", "\r\n"), hook.Addr, "")
 	s.run("unchanged hook", "apply", s.write("same.toml", s.run(hook.Addr, "config")))
@@ -65,8 +65,8 @@ func TestCommands(t *testing.T) {
 
 func TestOnlyTheFailingKeyWaits(t *testing.T) {
 	t.Parallel()
-	s, hook := start(t, 1), sides.Webhook(t)
-	hook.Answer(func(got sides.Got) int {
+	s, hook := start(t, 1), remotes.Webhook(t)
+	hook.Answer(func(got remotes.Got) int {
 		code, _ := strconv.Atoi(got.Payload)
 		return code
 	})
@@ -101,8 +101,8 @@ func TestARefusedMessageKeepsItsPermissions(t *testing.T) {
 		Files: map[string]string{
 			"permissions.toml": "[permissions.'*']\ntopic = [{filter = 'out/secret', allowed = ['publish']}]",
 		},
-	})), sides.Webhook(t)
-	hook.Answer(func(sides.Got) int { return http.StatusGone })
+	})), remotes.Webhook(t)
+	hook.Answer(func(remotes.Got) int { return http.StatusGone })
 	s.apply(hookConfig, hook.Addr, "")
 	live := s.listen("$foxmq/refused/#")
 	s.say("out/secret", "secret")
@@ -132,8 +132,8 @@ func TestAMessageThatIsRefusedTwiceKeepsItsPermissions(t *testing.T) {
 	t.Parallel()
 	s, hook := siteOf(t, cluster.New(t, cluster.Config{Nodes: 1, Files: map[string]string{
 		"permissions.toml": "[permissions.'*']\ntopic = [{filter = 'out/secret', allowed = ['publish']}]",
-	}})), sides.Webhook(t)
-	hook.Answer(func(sides.Got) int { return http.StatusGone })
+	}})), remotes.Webhook(t)
+	hook.Answer(func(remotes.Got) int { return http.StatusGone })
 	const second = "[[bridge]]\nname = 'second'\nout = [{ filter = '$foxmq/refused/hook/#', to = 'x' }]\nwebhook.url = 'http://%s'"
 	s.apply(hookConfig, hook.Addr, fmt.Sprintf(second, hook.Addr))
 	live := s.listen("$foxmq/refused/second/#")
@@ -147,7 +147,7 @@ func TestAMessageThatIsRefusedTwiceKeepsItsPermissions(t *testing.T) {
 
 func TestAMissingKafkaTopicSparesOthers(t *testing.T) {
 	t.Parallel()
-	s, kafka := start(t, 1), sides.Kafka(t)
+	s, kafka := start(t, 1), remotes.Kafka(t)
 	late := kafka.Hide("late")
 	kafka.Hide("never")
 	const config = `bridge = [{ name = "b", retry-max = "200ms", out = [%s{ filter = "+", to = "{1}" }], kafka = { brokers = [%q], timeout = %q } }]`
@@ -189,7 +189,7 @@ var bulk = strings.Repeat("x", 64<<10)
 // The lease is too long to move the place.
 func TestOtherTrafficIsNoBacklogOfAnIdleBridge(t *testing.T) {
 	t.Parallel()
-	s, hook := start(t, 1, "--keep-stream", "16MiB", "--node-timeout", "1h"), sides.Webhook(t)
+	s, hook := start(t, 1, "--keep-stream", "16MiB", "--node-timeout", "1h"), remotes.Webhook(t)
 	s.apply(hookConfig, hook.Addr, `limit = "16MiB"`)
 	before := s.await("hook", "an owner", idle).Place
 	s.publish(0, 100, func(int) (string, string) { return "other", bulk })
@@ -199,7 +199,7 @@ func TestOtherTrafficIsNoBacklogOfAnIdleBridge(t *testing.T) {
 // The limit holds although no node has the secret.
 func TestOldestGoAtTheLimit(t *testing.T) {
 	t.Parallel()
-	s, hook := start(t, 1), sides.Webhook(t)
+	s, hook := start(t, 1), remotes.Webhook(t)
 	s.apply(hookConfig, hook.Addr, "limit = \"4MiB\"\nwebhook.secret.file = \"key\"")
 	s.awaitLog(0, "this node cannot take the bridge")
 	s.say("out/a", "oldest")
@@ -225,7 +225,7 @@ func TestOldestGoAtTheLimit(t *testing.T) {
 
 func TestPublishersAreRefusedAtTheLimit(t *testing.T) {
 	t.Parallel()
-	s, hook := start(t, 1), sides.Webhook(t)
+	s, hook := start(t, 1), remotes.Webhook(t)
 	hook.Stop()
 	s.apply(hookConfig, hook.Addr, "limit = \"4MiB\"\nat-limit = \"refuse\"")
 	c, taken := kit.Dial(t, s.Nodes[0].MQTT, client.Options{}), 0
@@ -262,7 +262,7 @@ func TestPublishersAreRefusedAtTheLimit(t *testing.T) {
 // A node that stops hands its bridge over, although nobody would ever declare it dead.
 func TestHandOver(t *testing.T) {
 	t.Parallel()
-	s, hook := start(t, 4, "--node-timeout", "0"), sides.Webhook(t)
+	s, hook := start(t, 4, "--node-timeout", "0"), remotes.Webhook(t)
 	s.apply(hookConfig, hook.Addr, "")
 	s.Terminate(s.avoidOwner("hook"))
 	s.say("out/a", "after")
@@ -272,7 +272,7 @@ func TestHandOver(t *testing.T) {
 // A backup has the bridges and their places, but not the stream.
 func TestStreamIsGone(t *testing.T) {
 	t.Parallel()
-	s, hook := start(t, 1), sides.Webhook(t)
+	s, hook := start(t, 1), remotes.Webhook(t)
 	hook.Stop()
 	s.apply(hookConfig, hook.Addr, "")
 	s.say("out/a", "lost")
@@ -294,8 +294,8 @@ func TestStreamIsGone(t *testing.T) {
 
 // backlogWithGap runs a node whose stopped webhook is due "before" and "after" on each topic. The
 // stream between them is lost.
-func backlogWithGap(t *testing.T, topics ...string) (*site, *sides.WebhookServer) {
-	s, hook := start(t, 1), sides.Webhook(t)
+func backlogWithGap(t *testing.T, topics ...string) (*site, *remotes.WebhookServer) {
+	s, hook := start(t, 1), remotes.Webhook(t)
 	hook.Stop()
 	s.apply(hookConfig, hook.Addr, "")
 	var segments []string
@@ -332,7 +332,7 @@ func backlogWithGap(t *testing.T, topics ...string) (*site, *sides.WebhookServer
 func TestAFailingKeyBeforeAGapSparesOthers(t *testing.T) {
 	t.Parallel()
 	s, hook := backlogWithGap(t, "out/stuck", "out/other")
-	hook.Answer(func(got sides.Got) int {
+	hook.Answer(func(got remotes.Got) int {
 		if got.Target == "stuck" && got.Payload == "before" {
 			return http.StatusTooManyRequests
 		}
@@ -344,7 +344,7 @@ func TestAFailingKeyBeforeAGapSparesOthers(t *testing.T) {
 	if has(hook, "stuck", "after") || len(b.Skipped) > 0 {
 		t.Errorf("the webhook got %v; skipped: %v", hook.Read(), b.Skipped)
 	}
-	hook.Answer(func(sides.Got) int { return http.StatusOK })
+	hook.Answer(func(remotes.Got) int { return http.StatusOK })
 	arrives(t, hook, "stuck", "before")
 	arrives(t, hook, "stuck", "after")
 	s.await("hook", "the gap to be recorded", func(b *bridge.Bridge) bool {
@@ -364,7 +364,7 @@ func TestGapInsideTheBacklogIsSkipped(t *testing.T) {
 // Member 0 has lost its history, and cannot store what it fetches until member 1 has been removed.
 func TestRemovedMemberHandsOverTheBacklog(t *testing.T) {
 	t.Parallel()
-	s, hook := start(t, 2), sides.Webhook(t)
+	s, hook := start(t, 2), remotes.Webhook(t)
 	hook.Stop()
 	s.apply(hookConfig, hook.Addr, "")
 	s.say("out/a", "kept")
@@ -395,7 +395,7 @@ func TestNewcomerFetchesTheBacklog(t *testing.T) {
 	if !*full {
 		t.Skip("make bench OF=bridges")
 	}
-	s, hook := start(t, 4), sides.Webhook(t)
+	s, hook := start(t, 4), remotes.Webhook(t)
 	hook.Stop()
 	s.apply(hookConfig, hook.Addr, "")
 	owner := s.avoidOwner("hook")

@@ -9,17 +9,17 @@ import (
 
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/sides"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 // house is a cluster with a bridge to a Mosquitto.
 type house struct {
 	embedded
-	broker *sides.MosquittoServer
+	broker *remotes.MosquittoServer
 }
 
 func newHouse(t *testing.T, version, rules string, config ...string) house {
-	h := house{embed(t), sides.Mosquitto(t, config...)}
+	h := house{embed(t), remotes.Mosquitto(t, config...)}
 	h.apply(
 		"[[bridge]]\nname = 'b'\nretry-max = '100ms'\n%s\nmqtt = { url = 'mqtt://%s', version = %q, client-id = 'b' }",
 		rules, h.broker.Addr, version,

@@ -16,9 +16,9 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/sides"
+	"github.com/foxmq/foxmq/test/kit/cluster"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 // refusals waits until so many messages are set aside, and returns them.
@@ -77,7 +77,7 @@ func (e *echo) take(t *testing.T, count int) (all []map[string]any) {
 
 func TestRefusedMessagesAreSentAgainAsTheyWere(t *testing.T) {
 	t.Parallel()
-	s, hook, other := start(t, 1), newEcho(t, http.StatusBadRequest), sides.Webhook(t)
+	s, hook, other := start(t, 1), newEcho(t, http.StatusBadRequest), remotes.Webhook(t)
 	s.apply(`bridge = [
 		{ name = "hook", key = "client", events = ["client.disconnected"], out = [{ filter = "out/#", to = "{client}/{#}" }], webhook.url = "http://%s" },
 		{ name = "other", out = [{ filter = "#" }, { filter = "$foxmq/resend/#" }], webhook.url = "http://%s" },
@@ -134,9 +134,9 @@ func TestRefusedMessagesAreSentAgainAsTheyWere(t *testing.T) {
 
 func TestAMessageThatIsSentAgainOutlivesItsNode(t *testing.T) {
 	t.Parallel()
-	s, redis := start(t, 4), sides.Redis(t)
+	s, redis := start(t, 4), remotes.Redis(t)
 	const config = `bridge = [{ name = "b", out = [{ filter = "out/#", to = %q }], redis.server = %q }]`
-	s.apply(config, sides.Refused, redis.Addr)
+	s.apply(config, remotes.Refused, redis.Addr)
 	s.say("out/a", "1", "2", "3")
 	s.refusals(3)
 	s.apply(config, "stream", redis.Addr)
@@ -193,7 +193,7 @@ func TestRefusedMessagesOutliveTheirBridge(t *testing.T) {
 
 func TestWhatCameInIsPublishedAfterAll(t *testing.T) {
 	t.Parallel()
-	s, redis := start(t, 1, "--max-packet-size", "200000"), sides.Redis(t)
+	s, redis := start(t, 1, "--max-packet-size", "200000"), remotes.Redis(t)
 	next, large := s.listen("#"), strings.Repeat("x", 100_000)
 	for _, entry := range [][2]string{{"$a", large}, {"wild/#", "wild"}, {"big", large + large + large}} {
 		s.check(redis.Client.Do(t.Context(), "XADD", "stream", "*", "mqtt-topic", entry[0],

@@ -9,12 +9,12 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/sides"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 func TestMessageForAMissingTopicDoesNotFillTheBacklog(t *testing.T) {
 	t.Parallel()
-	s, kafka := start(t, 1), sides.Kafka(t)
+	s, kafka := start(t, 1), remotes.Kafka(t)
 	kafka.Hide("missing")
 	s.apply(
 		"[[bridge]]\nname = 'b'\nlimit = '8MiB'\nretry-max = '100ms'\nout = [{ filter = '+', to = '{1}' }]\nkafka.brokers = [%q]",

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/test/chaos/trial"
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // Yesterday's data directory of a node is put back. It learns from its peers how far it has come

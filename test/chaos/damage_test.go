@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/test/chaos/trial"
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // The log of a node that was killed is damaged behind its last checkpoint: a byte has changed with

@@ -12,8 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/chaos/trial"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // The disk of one node is full, for real. It says that it is not ready, refuses publishes or lets

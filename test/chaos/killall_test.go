@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/test/chaos/trial"
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // chaosTimes is how often all nodes are killed: make chaos-killall gives it.

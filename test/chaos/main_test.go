@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 func TestMain(m *testing.M) {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/foxmq/foxmq/test/chaos/agents"
 	"github.com/foxmq/foxmq/test/chaos/trial"
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // What the run of random faults is like: make chaos gives these.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/foxmq/foxmq/test/chaos/trial"
 	"github.com/foxmq/foxmq/test/chaos/verdict"
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // Each node is stopped in good order under load and started again, as when a new version is rolled

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // Datagrams are lost, late, doubled, out of order, or pass in one direction only. Order goes on all

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/test/chaos/trial"
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // nodes is the size of most clusters: one may fail, three are a supermajority.

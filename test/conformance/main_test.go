@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 func TestMain(m *testing.M) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/test/golden"
+	"github.com/foxmq/foxmq/test/kit/golden"
 )
 
 const registerFile = "../../docs/reference/conformance.md"

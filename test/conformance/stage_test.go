@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // stage is where one script plays. In all that a script sends, ~ stands for a word that no other

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/text/message"
 
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/test/golden"
+	"github.com/foxmq/foxmq/test/kit/golden"
 )
 
 // TestClusterLimits fills in the values of replica.DefaultLimits on the page of limits. Each

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // root is the top of the repository. Paths in this package are relative to it.

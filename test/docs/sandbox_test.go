@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // pageTimeout ends a page that hangs.

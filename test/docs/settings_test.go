@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/test/golden"
+	"github.com/foxmq/foxmq/test/kit/golden"
 )
 
 // setting is a field of foxmq.Options that has a flag.

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // TestBansHoldOnAllNodes bans at node 0 whom nodes 1 to 3 then keep out, through the end of all

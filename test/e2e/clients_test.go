@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/client"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // TestCommandsGoOnAtAnotherNode kills the node that foxmq pub and foxmq sub use: every message at

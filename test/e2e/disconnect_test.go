@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // TestDisconnect closes a client at node 2 by asking node 0.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/client"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // TestTwoNodesWithOneKey: a second process runs with the key of node 0. Both say so, and who is

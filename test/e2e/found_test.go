@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // TestFoundedByTheOperatorsWord: three of four fresh nodes wait for the fourth, and say so, until

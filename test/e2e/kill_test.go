@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/client"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // One of four nodes is killed at a random moment while eight publishers publish, so that events of

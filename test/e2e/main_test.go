@@ -5,7 +5,7 @@ package e2e
 import (
 	"testing"
 
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 func TestMain(m *testing.M) {

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/client"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // Eight publishers spread over four nodes publish numbered messages at mixed QoS to topics that

@@ -19,8 +19,8 @@ import (
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/test/databases"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/databases"
 )
 
 // The pages that have examples of user sources.

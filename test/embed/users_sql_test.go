@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/test/databases"
+	"github.com/foxmq/foxmq/test/kit/databases"
 )
 
 // TestUsersFromDatabases runs the examples of docs/users.md.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/client"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // filesWith returns the files below a directory that contain the text. A file that vanishes

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // TestNobodyHasTheData: a cluster whose nodes are given other data directories knows that it had

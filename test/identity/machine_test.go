@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/client"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 func TestMain(m *testing.M) {

@@ -15,8 +15,8 @@ import (
 	"os/exec"
 	"testing"
 
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 //go:embed testdata/browser.html

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // onlyAlice keeps a topic for the user alice.

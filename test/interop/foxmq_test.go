@@ -13,8 +13,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // outcome returns what a program prints to standard output, and its exit code.

@@ -34,8 +34,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 func TestMain(m *testing.M) {

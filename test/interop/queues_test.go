@@ -3,8 +3,8 @@ package interop
 import (
 	"testing"
 
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 func testMosquittoQueue(t *testing.T, c *cluster.Cluster) {

@@ -100,6 +100,18 @@ func TestFoldersImportOnlyThoseBeforeThem(t *testing.T) {
 	}
 }
 
+func TestSupportPackagesImportNoSuite(t *testing.T) {
+	inKit := func(name string) bool { return strings.HasPrefix(name+"/", "test/kit/") }
+
+	for name, imported := range imports(t) {
+		for _, other := range imported {
+			if inKit(name) && strings.HasPrefix(other, "test/") && other != "test/kit" {
+				t.Errorf("%s imports %q, but of test/ it may import only test/kit", name, other)
+			}
+		}
+	}
+}
+
 func TestTheArchitecturePageListsTheFoldersInOrder(t *testing.T) {
 	page, err := os.ReadFile("../../docs/internals/architecture.md")
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 const adminToken = "the-token-of-all-lives"

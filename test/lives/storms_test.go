@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // stormKind is something that happens to a cluster that works, after which it must work again.

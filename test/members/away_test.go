@@ -15,8 +15,8 @@ import (
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/store"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // A node sleeps through five changes, by which two of its peers get other keys. It comes back with

@@ -12,9 +12,9 @@ import (
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/cluster/level"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/sides"
+	"github.com/foxmq/foxmq/test/kit/cluster"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 // administer sends a request, such as "GET /v1/users", that must succeed.
@@ -40,7 +40,7 @@ func startWithChanges(t *testing.T) *cluster.Cluster {
 	}
 
 	const bridge = `bridge = [{ name = "leak", out = [{ filter = "t" }], webhook.url = "http://%s" }]`
-	bridges := admin.BridgeConfig{TOML: fmt.Sprintf(bridge, sides.Webhook(t).Addr)}
+	bridges := admin.BridgeConfig{TOML: fmt.Sprintf(bridge, remotes.Webhook(t).Addr)}
 	administer(t, c.Nodes[3], "POST /v1/users", admin.User{Name: "root", Superuser: true})
 	administer(t, c.Nodes[3], "POST /v1/bans", admin.BanRequest{Kind: "client", Value: "a\x1b[2J"})
 	for _, n := range []*cluster.Node{c.Nodes[3], c.Nodes[0]} {

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // Three of four approve that one of these three leaves. That is enough of the old list, and too few

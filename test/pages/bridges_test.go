@@ -6,14 +6,14 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/admin"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/sides"
+	"github.com/foxmq/foxmq/test/kit/cluster"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 func (b tour) bridges() {
 	b.open("/bridges", "No bridges")
-	hook := sides.Webhook(b.t)
+	hook := remotes.Webhook(b.t)
 	hook.Stop()
 	b.api("PUT", "/v1/bridges/config", admin.BridgeConfig{
 		TOML: fmt.Sprintf(
@@ -35,10 +35,10 @@ func (b tour) bridges() {
 }
 
 func TestRefusedMessages(t *testing.T) {
-	b, hook := tour{newBrowser(t), cluster.Start(t, 1)}, sides.Webhook(t)
+	b, hook := tour{newBrowser(t), cluster.Start(t, 1)}, remotes.Webhook(t)
 	b.base = "http://" + b.c.Nodes[0].Admin
 	b.step("refused", func() {
-		hook.Answer(func(sides.Got) int { return http.StatusUnprocessableEntity })
+		hook.Answer(func(remotes.Got) int { return http.StatusUnprocessableEntity })
 		b.logIn(b.c.Nodes[0].Token())
 		b.api("PUT", "/v1/bridges/config", admin.BridgeConfig{
 			TOML: fmt.Sprintf(
@@ -53,7 +53,7 @@ func TestRefusedMessages(t *testing.T) {
 		b.follow("4 →")
 		b.sees("plant/lyon/press", "HTTP 422")
 		b.inspect("refused")
-		hook.Answer(func(sides.Got) int { return http.StatusOK })
+		hook.Answer(func(remotes.Got) int { return http.StatusOK })
 		b.follow("Send again")
 		b.sees("Sent again: 1.")
 		b.open("/refused", "archive")

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // A new cluster gets the versions, IDs, senders and timers of the backup.

@@ -10,15 +10,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/sides"
+	"github.com/foxmq/foxmq/test/kit/cluster"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 // withBacklog starts a cluster that has "first" on the topic news, and in which "fire" waits for a
 // paused webhook bridge. It returns the index of "first", too.
-func withBacklog(t *testing.T, nodes int, flags ...string) (o operator, hook *sides.WebhookServer, first string) {
-	o, hook = operator{cluster.Start(t, nodes, flags...), t}, sides.Webhook(t)
+func withBacklog(t *testing.T, nodes int, flags ...string) (o operator, hook *remotes.WebhookServer, first string) {
+	o, hook = operator{cluster.Start(t, nodes, flags...), t}, remotes.Webhook(t)
 	o.Nodes[0].Await("the level for bridges", func() bool { s, _ := o.Status(0); return s.Node.Level.Level >= 6 })
 	first = strings.Fields(o.client(0, "pub", "-q", "1", "--order", "news", "first"))[0]
 	file := filepath.Join(t.TempDir(), "bridges.toml")
@@ -46,12 +46,12 @@ func (o operator) steer(args ...string) {
 }
 
 // expectFire resumes the bridge, which then has to send the waiting message and nothing else.
-func (o operator) expectFire(hook *sides.WebhookServer) {
+func (o operator) expectFire(hook *remotes.WebhookServer) {
 	o.t.Helper()
 	before := len(hook.Read())
 	o.steer("resume", "alarms")
 	kit.Await(o.t, "the backlog to be sent", func() bool { return len(hook.Read()) > before })
-	if got := hook.Read()[before:]; slices.ContainsFunc(got, func(g sides.Got) bool { return g.Payload != "fire" }) {
+	if got := hook.Read()[before:]; slices.ContainsFunc(got, func(g remotes.Got) bool { return g.Payload != "fire" }) {
 		o.t.Errorf("the bridge sent %+v", got)
 	}
 }

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/test/chaos/verdict"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // live lets a life happen, and returns how long it took from the last start until all nodes

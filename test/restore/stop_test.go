@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/client"
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // TestStop: what a node leaves in its directory that is stopped in good order has everything that

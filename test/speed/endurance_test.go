@@ -12,8 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/client/bench"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 var enduranceMinutes = flag.Int("minutes", 60, "`number` of minutes that OF=endurance runs")

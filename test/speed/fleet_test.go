@@ -19,8 +19,8 @@ import (
 	"github.com/foxmq/foxmq/internal/client/bench"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/users"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // TestFleet is make bench OF=fleet.

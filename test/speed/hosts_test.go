@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/client/bench"
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // TestHosts is make bench OF=hosts. Every broker process runs in a network namespace with addresses

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 var (

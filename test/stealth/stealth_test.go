@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // connect returns a CONNECT of MQTT 5.

@@ -13,8 +13,8 @@ import (
 	"github.com/gorilla/websocket"
 	"github.com/quic-go/quic-go"
 
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // conn is a connection that has come as far as MQTT.

@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // From the second release on, these files of an archive are beside its data directories.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/sides"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 // This file has the part of the script that needs machine level 6, and the checks of what that
@@ -45,7 +45,7 @@ func (s *script) beginLevel6() {
 
 	// The bridge sends the first bid. Then it is paused, so that it has a backlog and connects to
 	// nothing when the data is opened.
-	hook := sides.Webhook(s.t)
+	hook := remotes.Webhook(s.t)
 	s.request(0, http.MethodPut, "/v1/bridges/config", map[string]any{"toml": fmt.Sprintf(bridgeTOML, hook.Addr)})
 	s.publish(bid(1))
 	kit.Await(s.t, "the bridge to store its position behind the first bid", func() bool {
@@ -222,7 +222,7 @@ func (s *script) checkHistory() {
 		newcomer.accept(kit.Describe(&m))
 	}
 
-	hook := sides.Webhook(s.t)
+	hook := remotes.Webhook(s.t)
 	s.request(0, http.MethodPut, "/v1/bridges/config", map[string]any{"toml": fmt.Sprintf(bridgeTOML, hook.Addr)})
 	s.request(0, http.MethodPut, "/v1/bridges/archive/resume", nil)
 	kit.Await(s.t, "the bridge's backlog", func() bool { return len(hook.Read()) >= bidCount-1 })

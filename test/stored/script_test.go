@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // never is the longest interval that MQTT knows, and as the expiry of a session none.

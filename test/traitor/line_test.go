@@ -19,7 +19,7 @@ import (
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/tlsutil"
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // self is the member that the test plays.

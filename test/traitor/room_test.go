@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // TestATraitorKeepsNobodyOut: a member opens connections and says no hello on them, as many as each

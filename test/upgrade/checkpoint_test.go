@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/admin"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // A node that has lost its data fetches a checkpoint from nodes of the other program: one of the

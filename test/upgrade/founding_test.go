@@ -3,7 +3,7 @@ package upgrade
 import (
 	"testing"
 
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // A member that runs the release founds a cluster without waiting for all. Those with today's

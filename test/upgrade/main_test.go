@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 func TestMain(m *testing.M) {

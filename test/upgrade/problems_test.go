@@ -12,9 +12,9 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/client"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/sides"
+	"github.com/foxmq/foxmq/test/kit/cluster"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 // Nodes of the second release report no problems. The one node with today's program finds them in
@@ -26,7 +26,7 @@ func TestProblemsBesideTheSecondRelease(t *testing.T) {
 		code, answer := n.Request(n.Token(), method, path, body)
 		return code < http.StatusMultipleChoices && (into == nil || json.Unmarshal(answer, into) == nil)
 	}
-	hook, first := sides.Webhook(t), c.Nodes[0]
+	hook, first := remotes.Webhook(t), c.Nodes[0]
 	hook.Stop()
 	first.Await("the bridge is set up", func() bool {
 		return ask(first, http.MethodPut, "/v1/bridges/config", admin.BridgeConfig{

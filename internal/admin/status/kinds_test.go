@@ -21,7 +21,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/loss"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/users/sources"
-	"github.com/foxmq/foxmq/test/golden"
+	"github.com/foxmq/foxmq/test/kit/golden"
 )
 
 // scene is a node's status at one moment.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/test/golden"
+	"github.com/foxmq/foxmq/test/kit/golden"
 )
 
 // TestMetricsPage generates the reference of metrics from the tables that the collector uses.

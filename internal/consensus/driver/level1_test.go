@@ -10,7 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
-	"github.com/foxmq/foxmq/test/level1"
+	"github.com/foxmq/foxmq/test/kit/level1"
 )
 
 // level1Graph is a hashgraph that a member of a simulated cluster took in, in that order.

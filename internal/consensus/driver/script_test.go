@@ -11,7 +11,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/event"
-	"github.com/foxmq/foxmq/test/golden"
+	"github.com/foxmq/foxmq/test/kit/golden"
 )
 
 // TestScripts runs the dialogues in testdata, which list the inputs of drivers and their expected

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/test/golden"
+	"github.com/foxmq/foxmq/test/kit/golden"
 )
 
 // divider parts a drawing from what is expected of it.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/users"
-	"github.com/foxmq/foxmq/test/databases"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/databases"
 )
 
 // records are those of EMQX and Comqtt, and devices of an operator. All passwords are secret.

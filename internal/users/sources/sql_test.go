@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/users"
-	"github.com/foxmq/foxmq/test/databases"
+	"github.com/foxmq/foxmq/test/kit/databases"
 )
 
 // tables are those of EMQX and Comqtt, and people of an operator. All passwords are secret.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/test/chaos/roam"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // catchUpWithin is how long a node may take to become ready. It is long because a node may have to

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/util/container"
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // The kinds of faults.

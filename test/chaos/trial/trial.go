@@ -18,8 +18,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/test/chaos/roam"
 	"github.com/foxmq/foxmq/test/chaos/verdict"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // NodeTimeout is the --node-timeout of a trial's nodes, unless Config.Flags sets another.

@@ -14,9 +14,9 @@ import (
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/util/pace"
-	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
-	"github.com/foxmq/foxmq/test/sides"
+	"github.com/foxmq/foxmq/test/kit/cluster"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 // A job is a test message that must arrive at least once by each of three routes, called ways: a
@@ -61,8 +61,8 @@ type outage struct{ from, to time.Time }
 func (s *Trial) startWork(addrs []string) {
 	s.t.Helper()
 	w := &work{addrs: addrs, done: map[[2]string]time.Time{}}
-	hook := sides.Webhook(s.t)
-	hook.Answer(func(g sides.Got) int { w.finish(byBridge, g.Payload); return http.StatusOK })
+	hook := remotes.Webhook(s.t)
+	hook.Answer(func(g remotes.Got) int { w.finish(byBridge, g.Payload); return http.StatusOK })
 	s.applyBridges(fmt.Sprintf(
 		"[[bridge]]\nname = 'work'\nout = [{ filter = 'work/#' }]\nwebhook = { url = 'http://%s', batch = true }\n",
 		hook.Addr,

@@ -1,4 +1,4 @@
-package sides
+package connectors
 
 import (
 	"crypto/hmac"
@@ -15,6 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 func TestWebhookRequests(t *testing.T) {
@@ -62,12 +63,12 @@ func TestWebhookRequests(t *testing.T) {
 }
 
 func TestWebhookStatuses(t *testing.T) {
-	each(t, "webhook", func(t *testing.T, s *WebhookServer, b *bridge) {
+	each(t, "webhook", func(t *testing.T, s *remotes.WebhookServer, b *bridge) {
 		conn := b.dial()
 		for status, final := range map[int]bool{
 			302: false, 400: true, 404: true, 408: false, 425: false, 429: false, 499: true, 503: false,
 		} {
-			s.Answer(func(g Got) int {
+			s.Answer(func(g remotes.Got) int {
 				if g.Payload == "1" {
 					return status
 				}

@@ -1,4 +1,4 @@
-package sides
+package remotes
 
 import (
 	"context"
@@ -40,7 +40,7 @@ func Kafka(t testing.TB, options ...kfake.Opt) *KafkaServer {
 	kit.Must(t, err)
 	t.Cleanup(s.Cluster.Close)
 	s.Cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: Refused, Err: kerr.InvalidRecord, Count: -1})
-	s.Client = s.client(kgo.AllowAutoTopicCreation())
+	s.Client = s.NewClient(kgo.AllowAutoTopicCreation())
 	return s
 }
 
@@ -64,7 +64,8 @@ type advertised struct {
 
 func (a advertised) Addr() net.Addr { return a.addr }
 
-func (s *KafkaServer) client(options ...kgo.Opt) *kgo.Client {
+// NewClient returns another client of the server.
+func (s *KafkaServer) NewClient(options ...kgo.Opt) *kgo.Client {
 	direct := func(context.Context, string, string) (net.Conn, error) { return net.Dial("tcp", s.Direct) }
 	c, err := kgo.NewClient(
 		append(options, kgo.SeedBrokers(s.Direct), kgo.Dialer(direct), kgo.MetadataMinAge(50*time.Millisecond))...,
@@ -78,7 +79,7 @@ func (s *KafkaServer) client(options ...kgo.Opt) *kgo.Client {
 // the consumer.
 func (s *KafkaServer) Read() []Got {
 	s.reading.Do(func() {
-		c := s.client(kgo.ConsumeRegex(), kgo.ConsumeTopics(".*"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		c := s.NewClient(kgo.ConsumeRegex(), kgo.ConsumeTopics(".*"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 			kgo.MetadataMaxAge(200*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond))
 		go func() {
 			for ctx := s.t.Context(); ctx.Err() == nil; {

@@ -1,4 +1,4 @@
-package sides
+package remotes
 
 import (
 	"context"
@@ -104,3 +104,6 @@ func (r *Relay) Secure(dir string) {
 	certificate := kit.WriteCertificate(r.t, filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem"))
 	r.encryption.Store(&tls.Config{Certificates: []tls.Certificate{certificate}, ClientAuth: tls.RequireAnyClientCert})
 }
+
+// Address returns Addr, for tests that hold servers of several kinds in an interface.
+func (r *Relay) Address() string { return r.Addr }

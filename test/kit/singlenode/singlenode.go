@@ -1,6 +1,6 @@
-// Package lone runs a single node in the test's own process, for tests of clients. The node can be
-// restarted on its stored data while the clients keep running.
-package lone
+// Package singlenode runs a single node in the test's own process, for tests of clients. The node
+// can be restarted on its stored data while the clients keep running.
+package singlenode
 
 import (
 	"context"

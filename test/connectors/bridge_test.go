@@ -1,4 +1,4 @@
-package sides
+package connectors
 
 import (
 	"context"
@@ -24,6 +24,7 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/webhook"
 	"github.com/foxmq/foxmq/internal/util/tomlfile"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 func TestMain(m *testing.M) {
@@ -215,7 +216,7 @@ func send(t *testing.T, conn connector.Conn, batch ...connector.Record) (refused
 
 // arrived waits until the server has the records, each once and those of a key in order, and
 // nothing else.
-func arrived(t *testing.T, s Server, batch ...connector.Record) {
+func arrived(t *testing.T, s remotes.Server, batch ...connector.Record) {
 	t.Helper()
 	kit.Await(t, fmt.Sprint(len(batch), " records to arrive"), func() bool { return len(s.Read()) >= len(batch) })
 	got, want := map[string][]int{}, map[string][]int{}

@@ -1,4 +1,4 @@
-package sides
+package connectors
 
 import (
 	"errors"
@@ -22,11 +22,12 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/bridge/kafka"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 func TestKcatAgrees(t *testing.T) {
-	Need(t, "kcat")
-	each(t, "kafka", func(t *testing.T, s *KafkaServer, b *bridge) {
+	remotes.Need(t, "kcat")
+	each(t, "kafka", func(t *testing.T, s *remotes.KafkaServer, b *bridge) {
 		kcat := func(input string, args ...string) string {
 			cmd := exec.CommandContext(kit.Context(t), "kcat", append(args, "-q", "-b", s.Addr)...)
 			cmd.Stdin, cmd.Stderr = strings.NewReader(input), t.Output()
@@ -38,7 +39,7 @@ func TestKcatAgrees(t *testing.T) {
 		b.from("in")
 		conn, _ := b.receive()
 		batch := records(1, 2)
-		batch[0].Time, batch[1].Target = time.Unix(4e9, 5), Refused // which leaves aborted transactions behind
+		batch[0].Time, batch[1].Target = time.Unix(4e9, 5), remotes.Refused // which leaves aborted transactions behind
 		send(t, conn, batch...)
 		equal(t, kcat("", "-C", "-e", "-t", "out", "-f", "%k %s %T %h"),
 			"k/1 1 4000000000000 foxmq-id=1-0-ab00000000000000,"+
@@ -52,7 +53,7 @@ func TestKcatAgrees(t *testing.T) {
 }
 
 func TestKafkaSizes(t *testing.T) {
-	each(t, "kafka plain-kafka", func(t *testing.T, s *KafkaServer, b *bridge) {
+	each(t, "kafka plain-kafka", func(t *testing.T, s *remotes.KafkaServer, b *bridge) {
 		kit.Must(t, s.Cluster.CreateTopic("out", 1, map[string]string{"max.message.bytes": "1000"}))
 		b.set(`compression = "none"`)
 		batch := records(1, 30) // too large together
@@ -63,7 +64,7 @@ func TestKafkaSizes(t *testing.T) {
 }
 
 func TestKafkaPassesAMissingTopic(t *testing.T) {
-	each(t, "kafka plain-kafka", func(t *testing.T, s *KafkaServer, b *bridge) {
+	each(t, "kafka plain-kafka", func(t *testing.T, s *remotes.KafkaServer, b *bridge) {
 		batch := records(1, 3)
 		batch[0].Target, batch[2].Target = "missing", "forbidden" // as by brokers that do not list a user's rights
 		forbidden := s.Cluster.Fault(kfake.Fault{
@@ -81,7 +82,7 @@ func TestKafkaPassesAMissingTopic(t *testing.T) {
 }
 
 func TestKafkaStoresThePlacesOfTopicsThatPass(t *testing.T) {
-	each(t, "kafka", func(t *testing.T, s *KafkaServer, b *bridge) {
+	each(t, "kafka", func(t *testing.T, s *remotes.KafkaServer, b *bridge) {
 		s.Hide("missing")
 		conn, batch := b.dial(), records(1, 5)
 		batch[1].Target, batch[4].Target = "missing", "other"
@@ -109,7 +110,7 @@ func TestKafkaPassesForbiddenTopics(t *testing.T) {
 		}
 	}
 	const topic, everything = kmsg.ACLResourceTypeTopic, kmsg.ACLOperationAll
-	s := Kafka(t, kfake.EnableSASL(), kfake.EnableACLs(),
+	s := remotes.Kafka(t, kfake.EnableSASL(), kfake.EnableACLs(),
 		kfake.SeedTopics(1, "out", "readable", "writable", "hidden"), kfake.User("PLAIN", "u", "p",
 			acl(topic, "out", everything), acl(topic, "readable", kmsg.ACLOperationRead),
 			acl(topic, "writable", kmsg.ACLOperationWrite),
@@ -135,7 +136,7 @@ func TestKafkaPassesForbiddenTopics(t *testing.T) {
 }
 
 func TestKafkaReadsATopicWhenItAppears(t *testing.T) {
-	each(t, "kafka", func(t *testing.T, s *KafkaServer, b *bridge) {
+	each(t, "kafka", func(t *testing.T, s *remotes.KafkaServer, b *bridge) {
 		b.from("late", "in")
 		s.Put("late", "b")
 		s.Put("in", "a")
@@ -157,7 +158,7 @@ func TestKafkaBeginsToReportTopicIDs(t *testing.T) {
 		for _, older := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, older), func(t *testing.T) {
 				t.Parallel()
-				s := Kafka(t)
+				s := remotes.Kafka(t)
 				b := newBridge(t, "kafka", fmt.Sprintf("brokers = [%q]", s.Addr), "in")
 				b.Out = false
 				var version atomic.Int32
@@ -193,7 +194,7 @@ func TestKafkaBeginsToReportTopicIDs(t *testing.T) {
 				}
 				kit.Must(t, s.Cluster.DeleteTopic("in"))
 				kit.Must(t, s.Cluster.CreateTopic("in", 4, nil))
-				s.Client = s.client()
+				s.Client = s.NewClient()
 				read()
 				equal(t, b.inbox()[0].Source != b.inbox()[len(steps)].Source, true)
 			})
@@ -202,7 +203,7 @@ func TestKafkaBeginsToReportTopicIDs(t *testing.T) {
 }
 
 func TestKafkaSinceInTheFuture(t *testing.T) {
-	each(t, "kafka", func(t *testing.T, s *KafkaServer, b *bridge) {
+	each(t, "kafka", func(t *testing.T, s *remotes.KafkaServer, b *bridge) {
 		b.from("in")
 		b.set("since = 2090-01-01T00:00:00Z")
 		s.Put("in", "before")
@@ -223,7 +224,7 @@ func TestKafkaSinceInTheFuture(t *testing.T) {
 }
 
 func TestKafkaTellsOfDeletedRecords(t *testing.T) {
-	each(t, "kafka", func(t *testing.T, s *KafkaServer, b *bridge) {
+	each(t, "kafka", func(t *testing.T, s *remotes.KafkaServer, b *bridge) {
 		kit.Must(t, s.Cluster.CreateTopic("in", 1, nil))
 		b.from("in")
 		told := b.listen()
@@ -242,7 +243,7 @@ func TestKafkaTellsOfDeletedRecords(t *testing.T) {
 }
 
 func TestKafkaRefusesTheCompression(t *testing.T) {
-	each(t, "kafka plain-kafka", func(t *testing.T, s *KafkaServer, b *bridge) {
+	each(t, "kafka plain-kafka", func(t *testing.T, s *remotes.KafkaServer, b *bridge) {
 		for _, code := range []*kerr.Error{kerr.UnsupportedForMessageFormat, kerr.UnsupportedCompressionType} {
 			fault := s.Cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: code, Count: -1})
 			outcomes, err := b.dial().Send(kit.Context(t), records(1, 1), record(1).ID)
@@ -254,7 +255,7 @@ func TestKafkaRefusesTheCompression(t *testing.T) {
 }
 
 func TestKafkaRefusesTheUserAndNoRecord(t *testing.T) {
-	each(t, "kafka", func(t *testing.T, s *KafkaServer, b *bridge) {
+	each(t, "kafka", func(t *testing.T, s *remotes.KafkaServer, b *bridge) {
 		for key, code := range map[kmsg.Key]*kerr.Error{
 			kmsg.Metadata:           kerr.TopicAuthorizationFailed,
 			kmsg.AddPartitionsToTxn: kerr.TopicAuthorizationFailed,
@@ -275,7 +276,7 @@ func TestKafkaRefusesTheUserAndNoRecord(t *testing.T) {
 }
 
 func TestKafkaNamesWhyItRepeatsRecords(t *testing.T) {
-	each(t, "plain-kafka", func(t *testing.T, s *KafkaServer, b *bridge) {
+	each(t, "plain-kafka", func(t *testing.T, s *remotes.KafkaServer, b *bridge) {
 		s.Cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.NotEnoughReplicas, Count: -1})
 		b.set(`timeout = "500ms"`)
 		kit.Await(t, "the code", func() bool {
@@ -317,7 +318,7 @@ func TestLibrdkafkaMock(t *testing.T) {
 // librdkafka runs the mock broker of that library, which listens on loopback, and returns
 // its address.
 func librdkafka(t *testing.T) (addr string) {
-	Need(t, "kcat")
+	remotes.Need(t, "kcat")
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	kit.Must(t, err)
 	defer log.Close()
@@ -339,7 +340,7 @@ func librdkafka(t *testing.T) (addr string) {
 }
 
 func TestKafkaIsNotReadyAtOnce(t *testing.T) {
-	each(t, "kafka", func(t *testing.T, s *KafkaServer, b *bridge) {
+	each(t, "kafka", func(t *testing.T, s *remotes.KafkaServer, b *bridge) {
 		for key, err := range map[kmsg.Key]*kerr.Error{
 			kmsg.InitProducerID: kerr.ConcurrentTransactions, kmsg.AddOffsetsToTxn: kerr.ConcurrentTransactions,
 			kmsg.TxnOffsetCommit: kerr.CoordinatorLoadInProgress, kmsg.Produce: kerr.NotEnoughReplicasAfterAppend,
@@ -354,7 +355,7 @@ func TestKafkaIsNotReadyAtOnce(t *testing.T) {
 }
 
 func TestKafkaTopicCreatedAgain(t *testing.T) {
-	each(t, "kafka", func(t *testing.T, s *KafkaServer, b *bridge) {
+	each(t, "kafka", func(t *testing.T, s *remotes.KafkaServer, b *bridge) {
 		b.from("in")
 		s.Put("in", "a", "b")
 		_, stop := b.receive()
@@ -362,7 +363,7 @@ func TestKafkaTopicCreatedAgain(t *testing.T) {
 		stop()
 		kit.Must(t, s.Cluster.DeleteTopic("in"))
 		kit.Must(t, s.Cluster.CreateTopic("in", 4, nil))
-		s.Client = s.client()
+		s.Client = s.NewClient()
 		s.Put("in", "c")
 		b.receive()
 		b.expect("a", "b", "c")
@@ -373,7 +374,7 @@ func TestKafkaWithoutTransactions(t *testing.T) {
 	t.Parallel()
 	versions := kversion.V3_0_0()
 	versions.SetMaxKeyVersion(kmsg.EndTxn.Int16(), -1)
-	b := newBridge(t, "kafka", fmt.Sprintf("brokers = [%q]", Kafka(t, kfake.MaxVersions(versions)).Addr))
+	b := newBridge(t, "kafka", fmt.Sprintf("brokers = [%q]", remotes.Kafka(t, kfake.MaxVersions(versions)).Addr))
 	fails(t, b.attempt(), "set transactions = false")
 	b.set("transactions = false")
 	kit.Must(t, b.attempt())
@@ -382,7 +383,7 @@ func TestKafkaWithoutTransactions(t *testing.T) {
 func TestKafkaLogin(t *testing.T) {
 	t.Parallel()
 	for _, mechanism := range []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"} {
-		s := Kafka(t, kfake.EnableSASL(), kfake.Superuser(mechanism, "u", "right"))
+		s := remotes.Kafka(t, kfake.EnableSASL(), kfake.Superuser(mechanism, "u", "right"))
 		b := newBridge(t,
 			"kafka", fmt.Sprintf(`brokers = [%q]; sasl = %q; username = "u"; password.file = "p"`, s.Addr, mechanism))
 		b.file("p", "wrong")
@@ -394,7 +395,7 @@ func TestKafkaLogin(t *testing.T) {
 
 // BenchmarkKafka commits transactions of 1,000 records. The broker's work is included.
 func BenchmarkKafka(b *testing.B) {
-	dial, err := (&kafka.Settings{Brokers: []string{Kafka(b).Addr}}).Load(connector.Bridge{Out: true})
+	dial, err := (&kafka.Settings{Brokers: []string{remotes.Kafka(b).Addr}}).Load(connector.Bridge{Out: true})
 	kit.Must(b, err)
 	conn, err := dial(b.Context(), always)
 	kit.Must(b, err)

@@ -1,4 +1,4 @@
-package sides
+package connectors
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 // settled waits until the bridge has subscribed to a filter and has its retained messages.
@@ -25,7 +26,7 @@ func (b *bridge) settled(filter string) {
 }
 
 func TestStoredAndNewRetainedMessages(t *testing.T) {
-	each(t, "mqtt mqtt3", func(t *testing.T, s *MosquittoServer, b *bridge) {
+	each(t, "mqtt mqtt3", func(t *testing.T, s *remotes.MosquittoServer, b *bridge) {
 		want := slices.Repeat([]string{"stored"}, 100) // more than Mosquitto sends at once in MQTT 3
 		for n := range want {
 			kit.Publish(t, s.Client, fmt.Sprint("in/", n), "stored", 1, true)
@@ -50,7 +51,7 @@ func TestStoredAndNewRetainedMessages(t *testing.T) {
 }
 
 func TestTheSessionFollowsTheFilters(t *testing.T) {
-	each(t, "mqtt", func(t *testing.T, s *MosquittoServer, b *bridge) {
+	each(t, "mqtt", func(t *testing.T, s *remotes.MosquittoServer, b *bridge) {
 		b.from("kept", "removed")
 		_, stop := b.receive()
 		b.settled("removed")
@@ -68,7 +69,7 @@ func TestTheSessionFollowsTheFilters(t *testing.T) {
 
 // An owner dies after its CONNECT, which has replaced a lost session with an empty one.
 func TestAnEmptySessionIsNoticed(t *testing.T) {
-	each(t, "mqtt", func(t *testing.T, s *MosquittoServer, b *bridge) {
+	each(t, "mqtt", func(t *testing.T, s *remotes.MosquittoServer, b *bridge) {
 		b.from("in")
 		b.dial().Close()
 		b.dial().Close()
@@ -88,7 +89,7 @@ func (d dyingInbox) Take(ctx context.Context, messages []connector.Incoming) err
 }
 
 func TestARepetitionKeepsItsID(t *testing.T) {
-	each(t, "mqtt mqtt3", func(t *testing.T, s *MosquittoServer, b *bridge) {
+	each(t, "mqtt mqtt3", func(t *testing.T, s *remotes.MosquittoServer, b *bridge) {
 		b.from("in")
 		conn := b.dial()
 		s.Put("in", "same")
@@ -103,7 +104,7 @@ func TestARepetitionKeepsItsID(t *testing.T) {
 }
 
 func TestTextsThatWouldCloseTheConnection(t *testing.T) {
-	each(t, "mqtt", func(t *testing.T, s *MosquittoServer, b *bridge) {
+	each(t, "mqtt", func(t *testing.T, s *remotes.MosquittoServer, b *bridge) {
 		conn, batch := b.dial(), records(1, 5)
 		batch[0].Target, batch[1].Target, batch[2].Properties = "a\tb", "\uffff",
 			mqtt.UserProperties{}.Add("lines", "a\nb")
@@ -118,7 +119,7 @@ func TestTextsThatWouldCloseTheConnection(t *testing.T) {
 }
 
 func TestALargeStoreBeforeTheNextFilter(t *testing.T) {
-	each(t, "mqtt", func(t *testing.T, s *MosquittoServer, b *bridge) {
+	each(t, "mqtt", func(t *testing.T, s *remotes.MosquittoServer, b *bridge) {
 		want := slices.Repeat([]string{"stored"}, connector.BatchSize+1)
 		for n := range want {
 			kit.Publish(t, s.Client, fmt.Sprint("in/", n), "stored", 0, true)

@@ -1,4 +1,4 @@
-package sides
+package connectors
 
 import (
 	"fmt"
@@ -13,6 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 // reports has the troubles that a side has told, by subject, and its losses as "losses".
@@ -87,7 +88,7 @@ func TestHeadersThatAreNoTextAreEncoded(t *testing.T) {
 }
 
 func TestKafkaKeyThatIsNoText(t *testing.T) {
-	each(t, "kafka", func(t *testing.T, s *KafkaServer, b *bridge) {
+	each(t, "kafka", func(t *testing.T, s *remotes.KafkaServer, b *bridge) {
 		b.from("in")
 		kit.Must(t,
 			s.Client.ProduceSync(kit.Context(t), &kgo.Record{
@@ -99,11 +100,11 @@ func TestKafkaKeyThatIsNoText(t *testing.T) {
 }
 
 func TestRedisChannelThatIsNoText(t *testing.T) {
-	each(t, "redis", func(t *testing.T, s *RedisServer, b *bridge) {
+	each(t, "redis", func(t *testing.T, s *remotes.RedisServer, b *bridge) {
 		b.set(`mode = "channels"`)
 		b.from("a*")
 		b.receive()
-		s.do("PUBLISH", "a\n", "1")
+		s.Do("PUBLISH", "a\n", "1")
 		m := b.expect("1")[0]
 		equal(t, []string{m.Topic, m.Name}, []string{"a%0A", "a%0A"})
 	})

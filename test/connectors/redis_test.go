@@ -1,4 +1,4 @@
-package sides
+package connectors
 
 import (
 	"context"
@@ -7,48 +7,42 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
-func (s *RedisServer) do(command ...any) any {
-	s.t.Helper()
-	reply, err := s.Client.Do(s.t.Context(), command...).Result()
-	kit.Must(s.t, err)
-	return reply
-}
-
 func TestRedisRightsAndMemory(t *testing.T) {
-	each(t, "redis", func(t *testing.T, s *RedisServer, b *bridge) {
-		s.do("ACL", "SETUSER", "u", "on", ">p", "+@all", "~out", "~foxmq-*")
+	each(t, "redis", func(t *testing.T, s *remotes.RedisServer, b *bridge) {
+		s.Do("ACL", "SETUSER", "u", "on", ">p", "+@all", "~out", "~foxmq-*")
 		b.set(`username = "u"; password.file = "p"`)
 		b.file("p", "p")
 		conn, batch := b.dial(), records(1, 3)
 		batch[1].Target = "forbidden"
 		equal(t, send(t, conn, batch...), []uint64{2})
-		s.do("CONFIG", "SET", "maxmemory", 1)
+		s.Do("CONFIG", "SET", "maxmemory", 1)
 		_, err := trySend(t, conn, record(4))
 		fails(t, err, "OOM")
-		s.do("CONFIG", "SET", "maxmemory", 0)
+		s.Do("CONFIG", "SET", "maxmemory", 0)
 		equal(t, b.dial().Committed(), batch[2].ID)
 		arrived(t, s, batch[0], batch[2])
 	})
 }
 
-// login gives the bridge a user with these rules.
-func (s *RedisServer) login(b *bridge, rules ...any) {
-	s.do(append([]any{"ACL", "SETUSER", "u", "on", ">p", "+@all", "resetchannels"}, rules...)...)
+// redisLogin gives the bridge a user with these rules.
+func redisLogin(s *remotes.RedisServer, b *bridge, rules ...any) {
+	s.Do(append([]any{"ACL", "SETUSER", "u", "on", ">p", "+@all", "resetchannels"}, rules...)...)
 	b.set(`username = "u"; password.file = "p"`)
 	b.file("p", "p")
 }
 
 func TestRedisPassesAKeyThatMayOnlyBeRead(t *testing.T) {
-	each(t, "redis", func(t *testing.T, s *RedisServer, b *bridge) {
-		s.login(b, "~out", "~foxmq-*", "%R~readable")
+	each(t, "redis", func(t *testing.T, s *remotes.RedisServer, b *bridge) {
+		redisLogin(s, b, "~out", "~foxmq-*", "%R~readable")
 		conn, batch := b.dial(), records(1, 3)
 		batch[1].Target = "readable"
 		equal(t, send(t, conn, batch...), []uint64{2})
 		arrived(t, s, batch[0], batch[2])
 		for _, rules := range [][]any{{"resetkeys", "%R~*"}, {"resetkeys"}, {"allkeys", "-xadd"}} {
-			s.login(b, rules...)
+			redisLogin(s, b, rules...)
 			outcomes, err := conn.Send(kit.Context(t), records(4, 4), record(4).ID)
 			fails(t, err, "NOPERM")
 			equal(t, outcomes, connector.Unsent(1))
@@ -57,7 +51,7 @@ func TestRedisPassesAKeyThatMayOnlyBeRead(t *testing.T) {
 }
 
 func TestRedisStoresThePlacesOfStreamsThatPass(t *testing.T) {
-	each(t, "redis", func(t *testing.T, _ *RedisServer, b *bridge) {
+	each(t, "redis", func(t *testing.T, _ *remotes.RedisServer, b *bridge) {
 		conn, batch := b.dial(), records(3, 5)
 		batch[2].Target = "other"
 		send(t, conn, record(1))
@@ -73,8 +67,8 @@ func TestRedisStoresThePlacesOfStreamsThatPass(t *testing.T) {
 }
 
 func TestRedisReadsTheStreamsThatItCan(t *testing.T) {
-	each(t, "redis", func(t *testing.T, s *RedisServer, b *bridge) {
-		s.login(b, "~in", "~changed", "~foxmq-*", "%W~forbidden")
+	each(t, "redis", func(t *testing.T, s *remotes.RedisServer, b *bridge) {
+		redisLogin(s, b, "~in", "~changed", "~foxmq-*", "%W~forbidden")
 		b.from("forbidden", "changed", "in")
 		told := b.listen()
 		s.Put("forbidden", "c")
@@ -82,19 +76,19 @@ func TestRedisReadsTheStreamsThatItCan(t *testing.T) {
 		b.receive()
 		b.expect("a")
 		told.await("stream forbidden", "NOPERM")
-		s.do("SET", "changed", "not a stream")
+		s.Do("SET", "changed", "not a stream")
 		s.Put("in", "b")
 		told.await("stream changed", "WRONGTYPE")
 		b.expect("a", "b")
-		s.do("ACL", "SETUSER", "u", "allkeys")
+		s.Do("ACL", "SETUSER", "u", "allkeys")
 		b.expect("a", "b", "c")
 		told.await("stream forbidden", "")
 	})
 }
 
 func TestRedisForbiddenChannels(t *testing.T) {
-	each(t, "redis", func(t *testing.T, s *RedisServer, b *bridge) {
-		s.login(b, "&out")
+	each(t, "redis", func(t *testing.T, s *remotes.RedisServer, b *bridge) {
+		redisLogin(s, b, "&out")
 		b.set(`mode = "channels"`)
 		b.from("late", "out")
 		told, batch := b.listen(), records(1, 2)
@@ -108,23 +102,23 @@ func TestRedisForbiddenChannels(t *testing.T) {
 		send(t, conn, batch[1])
 		equal(t, send(t, conn, batch[0]), []uint64{1})
 		b.expect("2")
-		s.do("ACL", "SETUSER", "u", "&late")
+		s.Do("ACL", "SETUSER", "u", "&late")
 		told.await("channel late", "")
-		kit.Await(t, "the subscription", func() bool { return s.do("PUBSUB", "NUMPAT") == int64(2) })
-		s.do("PUBLISH", "late", "3")
+		kit.Await(t, "the subscription", func() bool { return s.Do("PUBSUB", "NUMPAT") == int64(2) })
+		s.Do("PUBLISH", "late", "3")
 		b.expect("2", "3")
 	})
 }
 
 func TestRedisChannelsNoticeAChangedPassword(t *testing.T) {
-	each(t, "redis", func(t *testing.T, s *RedisServer, b *bridge) {
-		s.login(b, "&out")
+	each(t, "redis", func(t *testing.T, s *remotes.RedisServer, b *bridge) {
+		redisLogin(s, b, "&out")
 		b.set(`mode = "channels"`)
 		conn, _ := b.receive()
 		batch := records(1, 2)
 		send(t, conn, batch[0])
-		s.do("ACL", "SETUSER", "u", "resetpass", ">other")
-		s.do("CLIENT", "KILL", "USER", "u")
+		s.Do("ACL", "SETUSER", "u", "resetpass", ">other")
+		s.Do("CLIENT", "KILL", "USER", "u")
 		for range 2 { // the first may still find the old connection
 			if _, err := trySend(t, conn, batch[1]); err == nil {
 				t.Fatal("a message counts as sent without a login")
@@ -145,12 +139,12 @@ func (g gate) Take(ctx context.Context, messages []connector.Incoming) error {
 }
 
 func TestRedisTellsOfTrimmedEntries(t *testing.T) {
-	each(t, "redis", func(t *testing.T, s *RedisServer, b *bridge) {
+	each(t, "redis", func(t *testing.T, s *remotes.RedisServer, b *bridge) {
 		b.from("in")
 		told := b.listen()
 		keepLast := func(payloads ...string) {
 			s.Put("in", payloads...)
-			s.do("XTRIM", "in", "MAXLEN", 1)
+			s.Do("XTRIM", "in", "MAXLEN", 1)
 		}
 		keepLast("old", "a")
 		ctx, cancel := context.WithCancel(kit.Context(t))
@@ -165,18 +159,18 @@ func TestRedisTellsOfTrimmedEntries(t *testing.T) {
 }
 
 func TestRedisEntryWithoutPayload(t *testing.T) {
-	each(t, "redis", func(t *testing.T, s *RedisServer, b *bridge) {
+	each(t, "redis", func(t *testing.T, s *remotes.RedisServer, b *bridge) {
 		b.from("in")
 		b.set("since = 1970-01-01T00:00:05Z")
-		s.do("XADD", "in", "4999-9", "payload", "early")
-		s.do("XADD", "in", "5000-0", "celsius", "21")
+		s.Do("XADD", "in", "4999-9", "payload", "early")
+		s.Do("XADD", "in", "5000-0", "celsius", "21")
 		b.receive()
 		equal(t, b.expect(`{"celsius":"21"}`)[0].Offset, connector.Offset{5000, 0})
 	})
 }
 
 func TestRedisChannels(t *testing.T) {
-	each(t, "redis", func(t *testing.T, s *RedisServer, b *bridge) {
+	each(t, "redis", func(t *testing.T, s *remotes.RedisServer, b *bridge) {
 		b.set(`mode = "channels"`)
 		b.from("idle", "o*")
 		conn, stop := b.receive()
@@ -193,7 +187,7 @@ func TestRedisChannels(t *testing.T) {
 }
 
 func TestRedisWorkers(t *testing.T) {
-	each(t, "redis", func(t *testing.T, s *RedisServer, b *bridge) {
+	each(t, "redis", func(t *testing.T, s *remotes.RedisServer, b *bridge) {
 		const id = "2-0-ab00000000000000"
 		b.set(`mode = "requests"`)
 		ctx, conn, batch := kit.Context(t), b.dial(), records(1, 2)
@@ -210,16 +204,16 @@ func TestRedisWorkers(t *testing.T) {
 		kit.Must(t, err)
 		equal(t, request.Payload,
 			`{"correlation_id":"`+id+`","payload_b64":"Mg==","topic":"out","response_topic":"re"}`)
-		equal(t, s.do("TTL", "mqttd:request:"+id).(int64) > 0, true)
+		equal(t, s.Do("TTL", "mqttd:request:"+id).(int64) > 0, true)
 
 		conn.Close()
 		b.receive() // another owner
 		const answer = `{"correlation_id":"` + id + `","payload_b64":"b2s="}`
 		for _, response := range []string{"junk", `{"correlation_id":"unknown"}`, answer, answer} {
-			s.do("PUBLISH", "mqttd:mcp:responses", response)
+			s.Do("PUBLISH", "mqttd:mcp:responses", response)
 		}
 		kit.Await(t, "the request to be deleted", func() bool {
-			return s.do("EXISTS", "mqttd:request:"+id) == int64(0)
+			return s.Do("EXISTS", "mqttd:request:"+id) == int64(0)
 		})
 		m := b.expect("ok")[0]
 		f, _ := m.Forwarded("")

@@ -1,4 +1,5 @@
-package sides
+// Package connectors tests the connectors of bridges against their remote systems, without a node.
+package connectors
 
 import (
 	"context"
@@ -16,6 +17,7 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/webhook"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 const all = "kafka plain-kafka webhook batches mqtt mqtt3 redis"
@@ -31,37 +33,35 @@ var variants = map[string]struct{ kind, settings string }{
 }
 
 type source interface {
-	Server
+	remotes.Server
 	Put(name string, payloads ...string)
 }
 
-func (r *Relay) address() string { return r.Addr }
-
 // each runs a test with a server and a bridge of each variant that is named.
-func each[S Server](t *testing.T, names string, test func(*testing.T, S, *bridge)) {
+func each[S remotes.Server](t *testing.T, names string, test func(*testing.T, S, *bridge)) {
 	t.Parallel()
 	for name := range strings.FieldsSeq(names) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			var s interface{ address() string }
+			var s interface{ Address() string }
 			v := variants[name]
 			switch v.kind {
 			case "kafka":
-				s = Kafka(t)
+				s = remotes.Kafka(t)
 			case "webhook":
-				s = Webhook(t)
+				s = remotes.Webhook(t)
 			case "mqtt":
-				s = Mosquitto(t)
+				s = remotes.Mosquitto(t)
 			case "redis":
-				s = Redis(t)
+				s = remotes.Redis(t)
 			}
-			test(t, s.(S), newBridge(t, v.kind, fmt.Sprintf(v.settings, s.address())))
+			test(t, s.(S), newBridge(t, v.kind, fmt.Sprintf(v.settings, s.Address())))
 		})
 	}
 }
 
 func TestKeysKeepTheirOrder(t *testing.T) {
-	each(t, all, func(t *testing.T, s Server, b *bridge) {
+	each(t, all, func(t *testing.T, s remotes.Server, b *bridge) {
 		conn, batch := b.dial(), records(1, 1500)
 		batch[1499].QoS, batch[5].QoS = 0, 2
 		for part := range slices.Chunk(batch, 1499) {
@@ -72,9 +72,9 @@ func TestKeysKeepTheirOrder(t *testing.T) {
 }
 
 func TestARefusalSparesOtherRecords(t *testing.T) {
-	each(t, "kafka plain-kafka webhook batches mqtt redis", func(t *testing.T, s Server, b *bridge) {
+	each(t, "kafka plain-kafka webhook batches mqtt redis", func(t *testing.T, s remotes.Server, b *bridge) {
 		batch := records(1, 40)
-		batch[0].Target, batch[19].Target, batch[39].Target = Refused, Refused, Refused
+		batch[0].Target, batch[19].Target, batch[39].Target = remotes.Refused, remotes.Refused, remotes.Refused
 		equal(t, send(t, b.dial(), batch...), []uint64{1, 20, 40})
 		arrived(t, s, slices.Concat(batch[1:19], batch[20:39])...)
 		for _, got := range s.Read() {
@@ -84,7 +84,7 @@ func TestARefusalSparesOtherRecords(t *testing.T) {
 }
 
 func TestNothingLeavesWithoutTheLease(t *testing.T) {
-	each(t, all, func(t *testing.T, s Server, b *bridge) {
+	each(t, all, func(t *testing.T, s remotes.Server, b *bridge) {
 		var expired atomic.Bool
 		conn, err := b.tryDial(func() bool { return !expired.Load() })
 		kit.Must(t, err)
@@ -98,7 +98,7 @@ func TestNothingLeavesWithoutTheLease(t *testing.T) {
 }
 
 func TestANewOwnerShutsOutTheOld(t *testing.T) {
-	each(t, "kafka mqtt mqtt3 redis", func(t *testing.T, s Server, b *bridge) {
+	each(t, "kafka mqtt mqtt3 redis", func(t *testing.T, s remotes.Server, b *bridge) {
 		old := b.dial()
 		send(t, old, record(1))
 		next := b.dial()
@@ -112,7 +112,7 @@ func TestANewOwnerShutsOutTheOld(t *testing.T) {
 // The owner dies at its first write, the next at its second, and so on. Each goes on from the place
 // that the server has.
 func TestThePlaceIsCommittedWithTheRecords(t *testing.T) {
-	each(t, "kafka redis", func(t *testing.T, s Server, b *bridge) {
+	each(t, "kafka redis", func(t *testing.T, s remotes.Server, b *bridge) {
 		n := 0
 		for writes := int64(0); n < 30; writes++ {
 			var left atomic.Int64
@@ -139,7 +139,7 @@ func TestThePlaceIsCommittedWithTheRecords(t *testing.T) {
 }
 
 func TestAnAbsentServerIsNoRefusal(t *testing.T) {
-	each(t, all, func(t *testing.T, s Server, b *bridge) {
+	each(t, all, func(t *testing.T, s remotes.Server, b *bridge) {
 		conn := b.dial()
 		s.Slow(time.Hour)
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
@@ -164,7 +164,7 @@ func (b *bridge) attempt() error {
 }
 
 func TestCertificates(t *testing.T) {
-	each(t, "kafka webhook mqtt redis", func(t *testing.T, s Server, b *bridge) {
+	each(t, "kafka webhook mqtt redis", func(t *testing.T, s remotes.Server, b *bridge) {
 		s.Secure(b.Dir)
 		switch settings := b.settings.(type) {
 		case *webhook.Settings:

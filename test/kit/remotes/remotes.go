@@ -1,6 +1,6 @@
-// Package sides runs the remote systems of bridges for tests: Kafka, a webhook, Mosquitto
+// Package remotes runs the remote systems of bridges for tests: Kafka, a webhook, Mosquitto
 // and Redis.
-package sides
+package remotes
 
 import (
 	"net"

@@ -1,4 +1,4 @@
-package sides
+package remotes
 
 import (
 	"cmp"
@@ -64,4 +64,12 @@ func (s *RedisServer) Put(stream string, payloads ...string) {
 	}
 	_, err := pipe.Exec(s.t.Context())
 	kit.Must(s.t, err)
+}
+
+// Do runs a command and returns its reply. An error fails the test.
+func (s *RedisServer) Do(command ...any) any {
+	s.t.Helper()
+	reply, err := s.Client.Do(s.t.Context(), command...).Result()
+	kit.Must(s.t, err)
+	return reply
 }

@@ -1,4 +1,4 @@
-package sides
+package connectors
 
 import (
 	"errors"
@@ -11,19 +11,20 @@ import (
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
 func TestWebhookThatDeniesAllRefusesNothing(t *testing.T) {
-	each(t, "webhook batches", func(t *testing.T, s *WebhookServer, b *bridge) {
+	each(t, "webhook batches", func(t *testing.T, s *remotes.WebhookServer, b *bridge) {
 		for _, status := range []int{401, 403, 404, 405, 407} {
 			conn, batch := b.dial(), records(1, 300)
 			for i := range batch[50:] {
 				batch[50+i].Key = string(batch[50+i].Payload)
 			}
-			s.Answer(func(Got) int { return http.StatusOK })
+			s.Answer(func(remotes.Got) int { return http.StatusOK })
 			send(t, conn, record(1000))
 			var requests atomic.Int64
-			s.Answer(func(Got) int { requests.Add(1); return status })
+			s.Answer(func(remotes.Got) int { requests.Add(1); return status })
 			for range 3 {
 				outcomes, err := conn.Send(t.Context(), batch, connector.RecordID{})
 				kit.Must(t, err)
@@ -36,9 +37,9 @@ func TestWebhookThatDeniesAllRefusesNothing(t *testing.T) {
 }
 
 func TestWebhookFindsWhatIsForbidden(t *testing.T) {
-	each(t, "webhook batches", func(t *testing.T, s *WebhookServer, b *bridge) {
+	each(t, "webhook batches", func(t *testing.T, s *remotes.WebhookServer, b *bridge) {
 		conn := b.dial()
-		s.Answer(func(g Got) int {
+		s.Answer(func(g remotes.Got) int {
 			if g.Target == "forbidden" {
 				return http.StatusForbidden
 			}
