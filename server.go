@@ -198,7 +198,7 @@ func (s *Server) Ready(ctx context.Context) error { return s.await(ctx, (*instan
 func (s *Server) awaitAgreement(ctx context.Context) error {
 	return s.await(ctx, func(i *instance) (bool, string) {
 		// The level is known before the users are loaded.
-		if i.node.Restored() && i.node.Node().Level() >= level.Shares {
+		if i.node.Restored() && i.node.Node().Level() >= level.Instructions {
 			return true, ""
 		}
 		return i.Ready()

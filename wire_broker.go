@@ -39,7 +39,7 @@ func (i *instance) brokerConfig() broker.Config {
 		Accounts:    i.askSources,
 		Entries:     i.keyValueChanged,
 		Alone:       func() bool { return !i.gossip.hasPeers() },
-		NamesUsers:  func() bool { return i.node.Node().Level() >= level.Queues },
+		NamesUsers:  func() bool { return i.node.Node().Level() >= level.UserNames },
 
 		Level:          func() uint64 { return i.node.Node().Level() },
 		UserLimits:     i.userLimits,

@@ -181,7 +181,7 @@ func (c *change) begin(cmd *cobra.Command, nodes admins) (*presentList, error) {
 				asked.addr, cmp.Or(errors.Unwrap(present.failures[i]), errEarlierList))
 		}
 	}
-	if present.Level < level.Queues {
+	if present.Level < level.MemberChanges {
 		return nil, node.ErrLevel
 	}
 	return present, nil

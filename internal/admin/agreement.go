@@ -22,18 +22,18 @@ func (s *Server) agreementRoutes() []route {
 }
 
 func (s *Server) cancelTimer(ctx context.Context, in *timerID) (none, error) {
-	outcome, err := s.orderAtShares(ctx, &replica.CancelTimer{ID: in.ID})
+	outcome, err := s.orderIfSupported(ctx, level.Timers, &replica.CancelTimer{ID: in.ID})
 	if err == nil && outcome != replica.Applied {
 		err = notFound("there is no such timer; it may have fired")
 	}
 	return none{}, err
 }
 
-// orderAtShares submits a command and returns its outcome. It returns ErrLevel instead if the
-// machine level is below level.Shares (7).
-func (s *Server) orderAtShares(ctx context.Context, cmd replica.Command) (replica.Outcome, error) {
-	if s.cfg.Host.Node().Level() < level.Shares {
-		return 0, fmt.Errorf("%w: this needs machine level %d; see `foxmq level`", ErrLevel, level.Shares)
+// orderIfSupported submits a command and returns its outcome. It returns ErrLevel instead if the
+// machine level lacks the feature.
+func (s *Server) orderIfSupported(ctx context.Context, feature uint64, cmd replica.Command) (replica.Outcome, error) {
+	if s.cfg.Host.Node().Level() < feature {
+		return 0, fmt.Errorf("%w: this needs machine level %d; see `foxmq level`", ErrLevel, feature)
 	}
 	return order(ctx, s.cfg.Broker, cmd)
 }

@@ -165,14 +165,14 @@ func (q Queues) change(ctx context.Context, cmd replica.Command) (replica.Outcom
 	if current < level.Queues {
 		return 0, LevelError(broker.ErrLevel)
 	}
-	if set, ok := cmd.(*replica.SetQueue); ok && current < level.Shares {
+	if set, ok := cmd.(*replica.SetQueue); ok && current < level.RefusingQueues {
 		if set.AtLimit == replica.RefuseNew {
 			return 0, fmt.Errorf("%w: a queue can refuse from machine level %d on; see `foxmq level`",
-				ErrLevel, level.Shares)
+				ErrLevel, level.RefusingQueues)
 		}
 
-		// Below level.Shares every full queue drops messages, and the state machine does not know
-		// this setting.
+		// Below level.RefusingQueues every full queue drops messages, and the state machine does
+		// not know this setting.
 		set.AtLimit = 0
 	}
 	return order(ctx, q.Broker, cmd)

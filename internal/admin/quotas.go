@@ -87,7 +87,7 @@ func (s *Server) listAccounts(_ context.Context, in *accountQuery) (AccountList,
 	list := AccountList{Pools: Pools()}
 	var views []replica.AccountView
 	err := s.cfg.Host.Do(func(m *replica.Machine) {
-		list.Enforced = m.Level() >= level.Shares
+		list.Enforced = m.Level() >= level.Quotas
 		if in.User == "" {
 			views, list.Count = m.ViewAccounts(maxAccounts)
 		} else {
@@ -167,8 +167,8 @@ func (s *Server) setQuota(ctx context.Context, in *quotaChange) (none, error) {
 	}
 	addLogField(ctx, "user", logging.HideRandom(holder.String()))
 	addLogField(ctx, "quota", fmt.Sprint(b.Quota))
-	if s.cfg.Host.Node().Level() < level.Shares {
-		return none{}, fmt.Errorf("%w: quotas need machine level %d; see `foxmq level`", ErrLevel, level.Shares)
+	if s.cfg.Host.Node().Level() < level.Quotas {
+		return none{}, fmt.Errorf("%w: quotas need machine level %d; see `foxmq level`", ErrLevel, level.Quotas)
 	}
 	outcome, err := order(ctx, s.cfg.Broker, cmd)
 	if outcome == replica.Full {

@@ -67,7 +67,7 @@ func (b *Bridges) catchUp(ctx context.Context) error {
 	supported := false
 	_, err := b.order(ctx, &replica.Tick{})
 	if err == nil {
-		err = b.cfg.Node.Do(func(m *replica.Machine) { supported = m.Level() >= level.Queues })
+		err = b.cfg.Node.Do(func(m *replica.Machine) { supported = m.Level() >= level.Bridges })
 	}
 	if err == nil && !supported {
 		return ErrLevel

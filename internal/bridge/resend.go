@@ -52,7 +52,7 @@ func (b *Bridges) Resend(ctx context.Context, name, id, to string) (done Resent,
 	switch {
 	case err != nil:
 		return done, err
-	case current < level.Shares:
+	case current < level.BridgeResends:
 		return done, ErrResendLevel
 	case found == nil && (id != "+" || b.state(name).Name == ""):
 		return done, ErrNoDeadLetter

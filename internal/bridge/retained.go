@@ -24,7 +24,7 @@ var seed = maphash.MakeSeed()
 // retainedSync tracks how a new connection brings our copies of the remote broker's retained
 // messages up to date. inbox.ordering guards it.
 type retainedSync struct {
-	began uint64 // the stream index at the last Begin; 0 while the machine level is below level.Shares
+	began uint64 // the stream index at the last Begin; 0 while the machine level is below level.BridgeRefreshes
 
 	// The last index at which our copies of the remote retained messages were current, as of the
 	// first Begin.
@@ -48,7 +48,7 @@ func (in *inbox) Begin() bool {
 		in.position, _ = in.window.progress()
 	}
 	_ = in.cfg.Node.Do(func(m *replica.Machine) { // fails only if the node has stopped
-		if m.Level() >= level.Shares {
+		if m.Level() >= level.BridgeRefreshes {
 			in.began, in.confirmed = m.Index(), map[uint64]bool{}
 		}
 	})

@@ -56,7 +56,7 @@ func (b *Broker) Disconnect(ctx context.Context, clientID string) error {
 }
 
 func (b *Broker) dismiss(ctx context.Context, cmd *replica.Disconnect) error {
-	if err := b.requireLevel(level.Queues); err != nil {
+	if err := b.requireLevel(level.Disconnects); err != nil {
 		return err
 	}
 	outcomes, err := b.Order(ctx, fair.Key{}, cmd)
@@ -68,7 +68,7 @@ func (b *Broker) dismiss(ctx context.Context, cmd *replica.Disconnect) error {
 
 // EndSession disconnects a client if it is connected, and deletes its session.
 func (b *Broker) EndSession(ctx context.Context, clientID string) error {
-	if b.hasShares() {
+	if b.supports(level.EndSessions) {
 		return b.dismiss(ctx, &replica.Disconnect{ClientID: clientID, EndSession: true})
 	}
 	absent := b.Disconnect(ctx, clientID) // once Disconnect returns, this node has applied all earlier commands
@@ -116,7 +116,7 @@ func (b *Broker) requireLevel(least uint64) error {
 // has applied the change and passed it to Config.Entries. If ctx ends first, the change may
 // still happen.
 func (b *Broker) Put(ctx context.Context, cmd *replica.Put) (replica.Outcome, error) {
-	if err := b.requireLevel(level.Queues); err != nil {
+	if err := b.requireLevel(level.Entries); err != nil {
 		return 0, err
 	}
 	d, err := b.command(ctx, cmd)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -57,7 +58,7 @@ func (c *client) mayPublish(name string, qos byte, retain, empty bool) bool {
 	if c.broker.config.Sparkplug && (!empty || !retain) && strings.HasPrefix(name, topic.CertificatePrefix) {
 		return false
 	}
-	plain := isReserved(name) && !c.broker.hasQueues()
+	plain := isReserved(name) && !c.broker.supports(level.Queues)
 	return c.decide(&users.Question{Topic: name, QoS: qos, Retain: retain, Empty: empty, Plain: plain}).May
 }
 
@@ -188,7 +189,7 @@ func (c *client) mayReceiveOriginal(name string, properties []byte) bool {
 	// A client's message from before the topic was reserved; the broker's own notices skip
 	// this check.
 	if topic.IsNotice(name) {
-		return !c.broker.hasShares()
+		return !c.broker.supports(level.Notices)
 	}
 	if !strings.HasPrefix(name, replica.RefusedPrefix) {
 		return !strings.HasPrefix(name, replica.ResendPrefix)

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -72,7 +73,7 @@ func (c *client) claims() map[string]*claim {
 
 // claims reports whether the filter asks for a claim, and the state machine's level supports those.
 func (q *request) claims(filter string) bool {
-	return strings.HasPrefix(filter, topic.ClaimPrefix) && q.client.broker.hasShares()
+	return strings.HasPrefix(filter, topic.ClaimPrefix) && q.client.broker.supports(level.Claims)
 }
 
 // wantClaims checks the claims in a SUBSCRIBE, and sets q.lease if any is left. It may refuse

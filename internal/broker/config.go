@@ -112,12 +112,12 @@ type Config struct {
 	// anonymous. That is the case when no users are configured. Nil means no.
 	IgnoreNames func() bool
 	// BindClientIDs refuses a client whose id belongs to another user's session (0x85), once the
-	// state machine's level is level.Shares or higher.
+	// state machine's level is level.BoundClientIDs or higher.
 	BindClientIDs bool
 	// EMQXTopics gives network clients the special topics of EMQX (emqx.go).
 	EMQXTopics bool
 	// Sparkplug retains the birth messages of Sparkplug B below topic.CertificatePrefix, once the
-	// level is level.Shares or higher.
+	// level is level.Sparkplug or higher.
 	Sparkplug bool
 	// Silent reports whether refused connections are closed without a CONNACK; nil means no.
 	Silent func() bool

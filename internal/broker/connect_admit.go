@@ -27,7 +27,7 @@ func (h *handshake) orderConnect(p *mqtt.Connect) error {
 	if c.broker.config.NamesUsers() && len(c.shownUser()) <= replica.MaxUser {
 		cmd.User = c.shownUser()
 	}
-	cmd.Bound = c.broker.config.BindClientIDs && c.broker.hasShares()
+	cmd.Bound = c.broker.config.BindClientIDs && c.broker.supports(level.BoundClientIDs)
 
 	timeout := time.After(c.broker.config.ConnectTimeout)
 	order := func() error {
@@ -38,10 +38,6 @@ func (h *handshake) orderConnect(p *mqtt.Connect) error {
 		return h.inTurn(timeout, order)
 	}
 	return order()
-}
-
-func (b *Broker) hasShares() bool {
-	return b.config.Level != nil && b.config.Level() >= level.Shares
 }
 
 // errIDBound refuses a client because of Config.BindClientIDs.

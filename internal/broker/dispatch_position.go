@@ -89,7 +89,7 @@ func withoutPosition(properties []byte) []byte {
 // machine's level is too low to give their messages the positions that foxmq-order asks for.
 func (c *client) refuseWithoutPositions(q *request, p *mqtt.Subscribe) error {
 	c.source.Pause()
-	if err := c.broker.requireLevel(level.Queues); !errors.Is(err, ErrLevel) {
+	if err := c.broker.requireLevel(level.Positions); !errors.Is(err, ErrLevel) {
 		return err
 	}
 	for _, i := range q.ordered {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -26,7 +27,7 @@ const (
 // from all its messages. Direct messages always lose them: they may precede the SUBSCRIBE.
 func (c *client) withSender(properties []byte, m *replica.Message, named bool) []byte {
 	if (named || m.Direct || c.wantsSenders.Load()) &&
-		bytes.Contains(properties, []byte(senderProperty)) && c.broker.hasShares() {
+		bytes.Contains(properties, []byte(senderProperty)) && c.broker.supports(level.Senders) {
 		properties = mqtt.CutUserProperties(properties, func(name, _ string) bool {
 			return name == senderUserProperty || name == senderClientProperty
 		})

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -78,8 +79,8 @@ func (c *client) fromEMQXFilter(filter string) string {
 func (c *client) checkExclusive(s *mqtt.Subscription) error {
 	switch {
 	case !c.broker.config.EMQXTopics || !strings.HasPrefix(s.Filter, topic.ExclusivePrefix):
-	case !c.broker.hasShares():
-		return needsLevel(emqxExclusive)
+	case !c.broker.supports(level.ExclusiveFilters):
+		return needsLevel(level.ExclusiveFilters, emqxExclusive)
 	case s.NoLocal:
 		return errExclusiveNoLocal
 	}

@@ -116,7 +116,7 @@ func (c *client) findKnown(wanted []mqtt.Subscription, known []bool) (failure er
 	failure = c.awaitSnapshots(0) // earlier requests may still change the subscriptions
 	for done := 0; done < len(wanted) && failure == nil; done += chunkFilters {
 		err := c.broker.config.State.Do(func(m *replica.Machine) {
-			if c.persistent && m.Level() < level.Queues {
+			if c.persistent && m.Level() < level.History {
 				failure = errNoRecalls
 				return
 			}

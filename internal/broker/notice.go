@@ -20,11 +20,6 @@ import (
 // levelProperty is the user property of CONNACK that names the state machine's level.
 const levelProperty = "foxmq-level"
 
-// needsLevel returns the error for a feature that the state machine's level does not have yet.
-func needsLevel(feature string) error {
-	return fmt.Errorf("%.200s needs machine level %d; upgrade all nodes", feature, level.Shares)
-}
-
 // announceLevel adds the level to a successful CONNACK, unless that would exceed the client's
 // Maximum Packet Size.
 func (c *client) announceLevel(ack *mqtt.Connack) {
@@ -72,8 +67,8 @@ func (q *request) checkNotice(s *mqtt.Subscription) (code mqtt.ReasonCode, decid
 	switch {
 	case !topic.IsNotice(filter):
 		return 0, false
-	case !q.client.broker.hasShares():
-		return q.refusal(mqtt.ImplementationSpecificError, needsLevel(filter)), true
+	case !q.client.broker.supports(level.Notices):
+		return q.refusal(mqtt.ImplementationSpecificError, needsLevel(level.Notices, filter)), true
 	case filter != s.Filter:
 		return q.refusal(mqtt.TopicFilterInvalid, errSharedNotice), true
 	}
@@ -83,14 +78,14 @@ func (q *request) checkNotice(s *mqtt.Subscription) (code mqtt.ReasonCode, decid
 }
 
 // switchedOn reports whether a SUBSCRIBE has the user property with the value 1. It refuses all
-// subscriptions if the property has another value, or if the level is below level.Shares.
-func (q *request) switchedOn(p *mqtt.Subscribe, property string) (on bool) {
+// subscriptions if the property has another value, or if the level lacks the feature.
+func (q *request) switchedOn(p *mqtt.Subscribe, property string, feature uint64) (on bool) {
 	var err error
 	for name, value := range p.UserProperties.All() {
 		switch {
 		case name != property:
-		case !q.client.broker.hasShares():
-			err = needsLevel(name)
+		case !q.client.broker.supports(feature):
+			err = needsLevel(feature, name)
 		case value != "1":
 			err = fmt.Errorf("%s has a value other than 1; set it to 1 or leave it out", name)
 		default:

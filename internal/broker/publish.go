@@ -9,6 +9,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/broker/netio"
 	"github.com/foxmq/foxmq/internal/broker/quota"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -324,7 +325,7 @@ func (u *publisher) answerUnadmitted(token replica.Token, code mqtt.ReasonCode) 
 
 // markBirth has the state machine retain a copy of a Sparkplug birth message.
 func (b *Broker) markBirth(p *replica.Publish) {
-	if b.config.Sparkplug && topic.IsBirth(p.Message.Topic) && b.hasShares() {
+	if b.config.Sparkplug && topic.IsBirth(p.Message.Topic) && b.supports(level.Sparkplug) {
 		p.Instructions = cmp.Or(p.Instructions, &replica.Instructions{})
 		p.Instructions.Certify = true
 	}

@@ -14,15 +14,12 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// hasQueues reports whether the state machine's level supports $to/ and $queue/ (docs/queues.md).
-func (b *Broker) hasQueues() bool {
-	return b.config.Level != nil && b.config.Level() >= level.Queues
-}
-
 // isDirect reports whether a message on the topic goes to one client only ($to/). Call it before
 // mayPublish: if the machine level rises between the two calls, a message that was permitted as an
 // ordinary message must not be delivered as a direct message.
-func (b *Broker) isDirect(name string) bool { return topic.IsDirect(name) && b.hasQueues() }
+func (b *Broker) isDirect(name string) bool {
+	return topic.IsDirect(name) && b.supports(level.DirectMessages)
+}
 
 func isReserved(s string) bool { return topic.IsDirect(s) || topic.IsQueue(s) }
 
@@ -40,7 +37,7 @@ func (c *client) warnReserved(s string) {
 func (c *client) checkTopicName(name string, clears bool) bool {
 	switch {
 	case !isReserved(name):
-	case !c.broker.hasQueues():
+	case !c.broker.supports(level.Queues):
 		c.warnReserved(name)
 	case clears:
 	case topic.IsQueue(name):

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
@@ -68,8 +69,8 @@ func (c *client) readInstructions(m *replica.Message) (*instructed, error) {
 	switch {
 	case found == "":
 		return nil, nil
-	case !c.broker.hasShares():
-		return &instructed{}, needsLevel(found)
+	case !c.broker.supports(level.Instructions):
+		return &instructed{}, needsLevel(level.Instructions, found)
 	case in.reply:
 		f, _ := mqtt.ParseForward(rest) // the packet decoder has checked the properties
 		in.topic, in.correlation = m.Topic, slices.Clone(f.CorrelationData)

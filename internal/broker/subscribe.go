@@ -4,6 +4,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/broker/quota"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -45,7 +46,7 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 		codes:    make([]mqtt.ReasonCode, len(p.Subscriptions)),
 		order:    wantsOrder(p),
 	}
-	q.queues, q.size = c.broker.hasQueues(), len(p.UserProperties)
+	q.queues, q.size = c.broker.supports(level.Queues), len(p.UserProperties)
 	q.noteFilters(p)
 	for i := range p.Subscriptions {
 		s := &p.Subscriptions[i]
@@ -59,7 +60,7 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 		}
 		q.codes[i] = code
 	}
-	q.sender = q.switchedOn(p, senderProperty)
+	q.sender = q.switchedOn(p, senderProperty, level.Senders)
 	if q.sender {
 		c.wantsSenders.Store(true)
 	}
@@ -237,7 +238,7 @@ func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 		packetID:      p.PacketID,
 		codes:         make([]mqtt.ReasonCode, len(p.Filters)),
 		isUnsubscribe: true,
-		queues:        c.broker.hasQueues(),
+		queues:        c.broker.supports(level.Queues),
 	}
 	q.size = len(p.UserProperties)
 	for i, sent := range p.Filters {

@@ -3,6 +3,7 @@ package broker
 import (
 	"time"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -92,7 +93,8 @@ func (q *request) classify(index int, filter string) (ordered bool) {
 	if shared && !q.isUnsubscribe {
 		q.shared = append(q.shared, filter)
 	}
-	if !q.client.persistent && !shared && !q.claims(filter) || isWatch(filter) && q.client.broker.hasShares() {
+	if !q.client.persistent && !shared && !q.claims(filter) ||
+		isWatch(filter) && q.client.broker.supports(level.Notices) {
 		q.local = append(q.local, index)
 		return false
 	}

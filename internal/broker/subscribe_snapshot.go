@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/broker/session"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -50,7 +51,7 @@ func (q *request) noteFilters(p *mqtt.Subscribe) {
 // wantSnapshots handles the snapshotProperty of a SUBSCRIBE. It may refuse subscriptions that were
 // granted so far.
 func (q *request) wantSnapshots(p *mqtt.Subscribe) error {
-	if q.snapshots == nil || !q.switchedOn(p, snapshotProperty) {
+	if q.snapshots == nil || !q.switchedOn(p, snapshotProperty, level.Snapshots) {
 		q.snapshots = nil
 		return nil
 	}

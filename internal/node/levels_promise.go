@@ -154,8 +154,10 @@ func (v *levels) setLevel(to uint64) {
 	if n.level.Swap(to) == to {
 		return
 	}
-	if to >= level.Queues {
+	if to >= level.Receipts {
 		n.pool.Salt()
+	}
+	if to >= level.Pieces {
 		n.pool.Split()
 	}
 	if to >= level.Fragments {

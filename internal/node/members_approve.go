@@ -39,7 +39,7 @@ func (s *switcher) watchPoll(m *replica.Machine) {
 }
 
 // ErrLevel means that the state machine's level is too low for a change of members.
-var ErrLevel = fmt.Errorf("members can change from machine level %d on; see foxmq level", level.Queues)
+var ErrLevel = fmt.Errorf("members can change from machine level %d on; see foxmq level", level.MemberChanges)
 
 // mayApprove returns why this node cannot approve the list, or nil if it can. A nil list stands for
 // withdrawing the approval.
@@ -48,7 +48,7 @@ func (s *switcher) mayApprove(l *membership.List) error {
 	switch {
 	case n.whyOutside() != "" || !n.Restored():
 		return fmt.Errorf("this node cannot approve lists now: %s", cmp.Or(n.whyOutside(), "starting"))
-	case n.Level() < level.Queues:
+	case n.Level() < level.MemberChanges:
 		return ErrLevel
 	case l == nil:
 		return nil

@@ -112,7 +112,7 @@ func (l *links) watchPeer(ctx context.Context, peer int) {
 	n := l.node
 	for pause := time.Duration(0); l.asks[peer].Wait(ctx, pause); {
 		later := n.list.Number > 1
-		if later || !n.member() || n.listIsOld() || n.Level() >= level.Queues {
+		if later || !n.member() || n.listIsOld() || n.Level() >= level.MemberChanges {
 			l.ask(ctx, n.transport, peer)
 		}
 		pause = pace.Next(askEvery)

@@ -25,9 +25,9 @@ func (h *Host) Reach(ctx context.Context, index uint64) error {
 			return fmt.Errorf("index %d has not been ordered yet", index)
 		}
 	}
-	if at := h.level.Load(); at < level.Queues {
+	if at := h.level.Load(); at < level.Receipts {
 		return fmt.Errorf("receipts need machine level %d, and the cluster is at level %d; see foxmq level",
-			level.Queues, at)
+			level.Receipts, at)
 	}
 	return nil
 }

@@ -58,7 +58,7 @@ func appendQuota(dst []byte, user string, limits *Amounts, omitted int64) []byte
 }
 
 func (d *decoder) setQuota() *SetQuota {
-	d.require(level.Shares)
+	d.require(level.Quotas)
 	c := &SetQuota{User: string(d.Block(maxHolderName)), Limits: AllAmounts(SameQuota)}
 	for least := uint64(0); d.Err == nil && len(d.Rest) > 0; {
 		p, limit := d.Uvarint(), d.Uvarint()

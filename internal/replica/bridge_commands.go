@@ -44,7 +44,7 @@ const (
 	// Remember is an Advance that also sets Bridge.Note, the data left for the next owner.
 	Remember
 	// InStep is an Advance that also reports that the bridge has copied the remote system's
-	// retained messages and now receives every change to them. It needs level.Shares.
+	// retained messages and now receives every change to them. It needs level.BridgeRefreshes.
 	InStep
 	// OutOfStep is an Advance that also reports that those copies are no longer kept up to date. A
 	// Claim implies the same.

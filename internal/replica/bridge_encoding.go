@@ -55,9 +55,9 @@ func appendOffset(dst []byte, source string, o Offset) []byte {
 }
 
 func (d *decoder) bridgeCommand(kind byte) Command {
-	d.require(level.Queues)
+	d.require(level.Bridges)
 	actions, conditions := bridgeActions, byte(OwnOnly+1)<<1
-	if d.level < level.Shares {
+	if d.level < level.BridgeRefreshes {
 		actions, conditions = InStep, 2
 	}
 	switch kind {
@@ -137,7 +137,7 @@ func (l *loader) bridge() record {
 
 	m := l.machine
 	spec := l.bridgeSpec()
-	if !l.check(m.level >= level.Queues && len(m.bridges.byName) < MaxBridges,
+	if !l.check(m.level >= level.Bridges && len(m.bridges.byName) < MaxBridges,
 		"too many bridges, or a bridge below machine level 6") {
 		return nil
 	}

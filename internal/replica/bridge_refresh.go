@@ -51,7 +51,7 @@ func shortHash(b []byte) uint64 {
 // noteReplaced remembers the remote value when a client replaces or deletes a retained message that
 // a bridge has imported. The argument old is the previous retained message, or nil.
 func (m *Machine) noteReplaced(old *retainedEntry, client string) {
-	if old == nil || old.ClientID == client || m.level < level.Shares {
+	if old == nil || old.ClientID == client || m.level < level.BridgeRefreshes {
 		return
 	}
 	if name, ok := strings.CutPrefix(old.ClientID, BridgeClient("")); ok && m.bridges.byName[name] != nil {
@@ -116,8 +116,8 @@ func (m *Machine) refreshes(b *bridge, c *Import) bool {
 	return !known || last.payload != shortHash(theirs.Payload) || c.Refresh == TwoWay && published >= last.index
 }
 
-// appendRefresh appends the fields that level.Shares adds to a bridge's record. If they are unused
-// it appends nothing, so the record is the same as at lower levels.
+// appendRefresh appends the fields that level.BridgeRefreshes adds to a bridge's record. If they
+// are unused it appends nothing, so the record is the same as at lower levels.
 func (b *bridge) appendRefresh(dst []byte) []byte {
 	if b.InStepAt == 0 && len(b.replaced) == 0 {
 		return dst
@@ -130,7 +130,7 @@ func (b *bridge) appendRefresh(dst []byte) []byte {
 }
 
 func (l *loader) refresh(b *bridge) {
-	if len(l.Rest) == 0 || l.level < level.Shares {
+	if len(l.Rest) == 0 || l.level < level.BridgeRefreshes {
 		return
 	}
 	b.inStep, b.InStepAt = l.flags(2) != 0, l.Uvarint()

@@ -30,7 +30,7 @@ func (c *Resend) Append(dst []byte) []byte {
 func (c *Resend) outgoing() bool { return c.Message.Topic == ResendPrefix+c.Name }
 
 func (d *decoder) resend() *Resend {
-	d.require(level.Shares)
+	d.require(level.BridgeResends)
 	const longestID = 256
 	c := &Resend{Name: d.bridgeName(), ID: string(d.Block(longestID))}
 	d.message(&c.Message)

@@ -22,7 +22,7 @@ func (l *Lease) append(dst []byte) []byte {
 }
 
 func (d *decoder) lease() Lease {
-	d.require(level.Shares)
+	d.require(level.Claims)
 	return Lease{Fixed: d.flags(2) != 0, Length: time.Duration(d.AtMost(uint64(MaxLease)))}
 }
 
@@ -48,7 +48,7 @@ func (c *Closure) append(dst []byte) []byte {
 }
 
 func (d *decoder) closure() *Closure {
-	d.require(level.Shares)
+	d.require(level.Claims)
 	return &Closure{ByClient: d.flags(2) != 0, Silence: time.Duration(d.AtMost(uint64(MaxLease)))}
 }
 
@@ -69,7 +69,7 @@ func (all *claimTable) appendValue(dst []byte) []byte {
 func (l *loader) claims() record {
 	all := &l.machine.claims
 	all.serial, all.token = l.Uvarint(), l.Uvarint()
-	l.check(l.machine.level >= level.Shares && all.serial > 0, "claims")
+	l.check(l.machine.level >= level.Claims && all.serial > 0, "claims")
 	l.claimants = map[uint64]*claimant{}
 	return all
 }

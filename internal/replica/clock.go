@@ -8,7 +8,7 @@ import (
 )
 
 // Consensus time jumps forward after the cluster was down for long, or when clocks that were behind
-// are corrected. Sessions and bans should not expire because of such a gap. So from level.Queues
+// are corrected. Sessions and bans should not expire because of such a gap. So from level.Outages
 // on, the state machine measures durations by its own time, which is consensus time minus all gaps.
 // A gap is a pause between two transactions that is longer than shortestGap. Idle periods are not
 // gaps: while anything can expire, members submit transactions often enough that no gap is detected
@@ -24,7 +24,7 @@ func (m *Machine) advance(now int64) {
 	if passed > 0 && m.needsClock() {
 		m.run(passed)
 	}
-	if passed > shortestGap && m.level >= level.Queues {
+	if passed > shortestGap && m.level >= level.Outages {
 		m.gaps += passed
 	}
 	m.time = now - m.gaps
@@ -43,7 +43,7 @@ func (m *Machine) Gaps() int64 { return m.gaps }
 func (m *Machine) nextTick() (at int64, ok bool) {
 	waits := len(m.sessions.urgentTimers) + len(m.sessions.otherTimers) + len(m.bans.ending) +
 		len(m.retained.expiring) + len(m.work.idle) + m.counts.Queued
-	return m.time - m.time%tickEvery + tickEvery, m.level >= level.Queues && waits > 0
+	return m.time - m.time%tickEvery + tickEvery, m.level >= level.Outages && waits > 0
 }
 
 // timer triggers a session's will or end; it is unrelated to delayed messages (timer.go). The zero
@@ -166,7 +166,7 @@ func (m *Machine) runTimer(t *timer, res *Result) {
 // Deadline returns the consensus time, in ns, at which the next transaction is needed. Timers only
 // run when a transaction is applied, and clients may be waiting for one: for a will, for a message
 // of a shared subscription to move to another session, or for a ban or queue to expire. The result
-// node is the member that had the connection or submitted the ban. From level.Queues on, a
+// node is the member that had the connection or submitted the ban. From level.Outages on, a
 // transaction may also be needed so that idle time does not count as a gap (see shortestGap). Ok is
 // false if no transaction is needed.
 func (m *Machine) Deadline() (at int64, node int, ok bool) {

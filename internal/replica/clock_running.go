@@ -64,6 +64,6 @@ func (c *runningClock) appendValue(dst []byte) []byte { return appendNumbers(dst
 func (l *loader) runningClock() record {
 	c := &l.machine.running
 	c.now = l.time()
-	l.check(l.machine.level >= level.Shares && c.now > 0, "running clock")
+	l.check(l.machine.level >= level.RunningClock && c.now > 0, "running clock")
 	return c
 }

@@ -49,10 +49,10 @@ const Never = 1<<32 - 1
 type Connect struct {
 	Connection uint64 // number of the connection, not used before in this run of the node
 	ClientID   string // never empty; the broker assigns one if the client did not
-	User       string // the name with which the client logged in; only from level.Queues on
+	User       string // the name with which the client logged in; only from level.UserNames on
 
 	// The CONNECT is Refused if another user has a session with the client ID; only from
-	// level.Shares on.
+	// level.BoundClientIDs on.
 	Bound bool
 
 	Clean     bool     // discard an existing session of the client ID [MQTT-3.1.2-4]
@@ -131,8 +131,8 @@ type Subscription struct {
 	QoS               byte // maximum QoS
 	NoLocal           bool // not allowed for a shared subscription [MQTT-3.8.3-4]
 	RetainAsPublished bool
-	Order             bool // send each message with its Position; only from level.Queues on
-	Sender            bool // send each message with its Sender; only from level.Shares on
+	Order             bool // send each message with its Position; only from level.Positions on
+	Sender            bool // send each message with its Sender; only from level.Senders on
 	RetainHandling    byte // 0: send retained messages; 1: only if the subscription is new; 2: do not
 }
 

@@ -152,7 +152,7 @@ func (d *decoder) connect() *Connect {
 	flags := d.flags(connectEnd)
 	c.Clean = flags&connectClean != 0
 	c.Bound = flags&connectBound != 0
-	d.check(!c.Bound || d.level >= level.Shares, "unknown flags")
+	d.check(!c.Bound || d.level >= level.BoundClientIDs, "unknown flags")
 	c.ClientID, c.User = string(d.clientID()), d.user(flags&connectUser != 0)
 	c.Expiry = d.uint32()
 	if flags&connectWill != 0 {
@@ -208,7 +208,7 @@ func (d *decoder) subscription() Subscription {
 		Order:             options&optionOrder != 0,
 		Sender:            options&optionSender != 0,
 	}
-	if s.Order && d.level < level.Queues || s.Sender && d.level < level.Shares ||
+	if s.Order && d.level < level.Positions || s.Sender && d.level < level.Senders ||
 		s.QoS == 3 || s.RetainHandling == 3 || s.NoLocal && shared {
 		d.Fail("invalid subscription options")
 	}
@@ -297,7 +297,7 @@ func (d *decoder) message(m *Message) {
 	m.HasExpiry = flags&flagExpiry != 0
 	m.Topic = d.topic()
 	m.Direct = flags&flagDirect != 0
-	d.check(!m.Direct || d.level >= level.Queues && topic.IsDirect(m.Topic), "unknown flags")
+	d.check(!m.Direct || d.level >= level.DirectMessages && topic.IsDirect(m.Topic), "unknown flags")
 	if flags&flagSender != 0 {
 		m.Sender = d.sender()
 	}
@@ -375,7 +375,7 @@ func (d *decoder) user(present bool) string {
 		return ""
 	}
 	name := d.Block(MaxUser)
-	d.check(len(name) > 0 && d.level >= level.Queues, "empty user name, or a user name below machine level 6")
+	d.check(len(name) > 0 && d.level >= level.UserNames, "empty user name, or a user name below machine level 6")
 	return string(name)
 }
 

@@ -41,7 +41,7 @@ func (p *Piece) Append(dst []byte) []byte {
 }
 
 func (d *decoder) piece() *Piece {
-	d.require(level.Queues)
+	d.require(level.Pieces)
 	total, number := d.Uvarint(), d.uint16()
 	offset := uint64(number) * PieceSize
 	fits := total > PieceSize && total <= MaxCommand && offset < total &&

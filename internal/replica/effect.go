@@ -215,6 +215,6 @@ type Result struct {
 	Token Token
 
 	Event  [8]byte // start of the ID of the event that carried the transaction
-	InTree bool    // the transaction has a leaf in the stream's Merkle tree; always true from level.Queues on
+	InTree bool    // the transaction has a leaf in the stream's Merkle tree; always true from level.Receipts on
 	salt   leaf.Salt
 }

@@ -14,7 +14,7 @@ func (s Start) append(dst []byte) []byte {
 }
 
 func (d *decoder) start() Start {
-	d.check(d.level >= level.Queues, "history is not supported at this machine level")
+	d.check(d.level >= level.History, "history is not supported at this machine level")
 	return Start{d.Uvarint(), d.uint32(), int64(d.Uvarint())}
 }
 
@@ -124,7 +124,7 @@ func (l *loader) bookmark() record {
 	parks := l.Uvarint()
 	live := l.Uvarint()
 	count := l.Uvarint()
-	if !l.check(m.level >= level.Queues && live <= count && count > 0 && count <= MaxBehind,
+	if !l.check(m.level >= level.History && live <= count && count > 0 && count <= MaxBehind,
 		"a bookmark has a wrong number of subscriptions, or is below machine level 6") {
 		return nil
 	}

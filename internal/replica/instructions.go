@@ -44,7 +44,8 @@ func WithoutInstructions(properties []byte) []byte {
 	return mqtt.CutUserProperties(properties, func(name, _ string) bool { return IsInstruction(name) })
 }
 
-// Instructions say under which conditions and when a message is published. They need level.Shares.
+// Instructions say under which conditions and when a message is published. They need
+// level.Instructions.
 type Instructions struct {
 	If []Condition // unless all of them hold, the outcome is Unmet
 
@@ -168,7 +169,7 @@ func (in *Instructions) appendPrefix(dst []byte) []byte {
 
 // instructions reads what appendPrefix wrote after the kind.
 func (d *decoder) instructions() *Instructions {
-	d.require(level.Shares)
+	d.require(level.Instructions)
 	flags := d.flags(instructionsEnd)
 	in := &Instructions{Quiet: flags&instructionsQuiet != 0, Once: string(d.Block(MaxOnce)), If: d.conditions()}
 	in.Certify = flags&instructionsCertify != 0

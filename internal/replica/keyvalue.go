@@ -50,7 +50,7 @@ func (c *Put) Append(dst []byte) []byte {
 }
 
 func (d *decoder) put() *Put {
-	d.require(level.Queues)
+	d.require(level.Entries)
 	return &Put{Key: d.entryKey(), If: d.Uvarint() - 1, Value: d.entryValue()}
 }
 

@@ -56,7 +56,7 @@ func (r *Rise) apply(m *Machine, _ *Result) Outcome {
 
 // raise sets the level, and prepares the existing state for it. No message or session is lost.
 func (m *Machine) raise(to uint64) {
-	if m.level < level.Queues && to >= level.Queues {
+	if m.level < level.Positions && to >= level.Positions {
 		m.resetRetainedBodies()
 	}
 	if m.level < level.Authors && to >= level.Authors {

@@ -33,7 +33,7 @@ type Limits struct {
 	QueuedBytes int
 
 	// Maximum number of retained messages that one transaction sends to new subscriptions, from
-	// level.Queues on.
+	// level.Blocks on.
 	Replay int
 
 	WorkQueues int // number of work queues; their messages count towards Queued and QueuedBytes
@@ -87,7 +87,7 @@ const messageOverhead = 256
 const deliveryOverhead = 96
 
 // overhead returns the bytes that each delivery adds to Limits.QueuedBytes at the current level.
-func (m *Machine) overhead() int { return oneIf(m.level >= level.Queues) * deliveryOverhead }
+func (m *Machine) overhead() int { return oneIf(m.level >= level.Blocks) * deliveryOverhead }
 
 // freeClientID is the length up to which a client ID or user name does not count towards
 // Limits.SessionBytes. Limits.Sessions already bounds the memory that such short names take.

@@ -160,7 +160,7 @@ func (m *Machine) runCommand(tx []byte, res *Result) {
 	m.meter.count(1, transactionPrice)
 
 	d := newDecoder(tx, m.level, &m.topics)
-	res.Event, res.InTree = [8]byte(m.tree.event[:]), m.level >= level.Queues
+	res.Event, res.InTree = [8]byte(m.tree.event[:]), m.level >= level.Receipts
 	if res.InTree {
 		res.salt = d.salt()
 	}

@@ -85,7 +85,7 @@ func (c *Confirm) Append(dst []byte) []byte {
 }
 
 func (d *decoder) approve() *Approve {
-	d.require(level.Queues)
+	d.require(level.MemberChanges)
 	if d.Err != nil || len(d.Rest) == 0 {
 		return &Approve{}
 	}
@@ -97,7 +97,7 @@ func (d *decoder) approve() *Approve {
 }
 
 func (d *decoder) confirm() *Confirm {
-	d.require(level.Queues)
+	d.require(level.MemberChanges)
 	promise, rest, err := event.DecodeLevelPromise(d.Rest)
 	d.Rest = nil
 	if err != nil || len(rest) != len(event.Domain{}) {
@@ -201,7 +201,8 @@ func (l *loader) members() {
 	m := l.machine
 	switches, width := l.Uvarint(), l.Uvarint()
 	poll, rest, err := membership.DecodePoll(l.Rest)
-	if !l.check(err == nil && m.level >= level.Queues && width <= event.MaxMembers, "invalid record of the members") {
+	if !l.check(err == nil && m.level >= level.MemberChanges && width <= event.MaxMembers,
+		"invalid record of the members") {
 		return
 	}
 	m.grow(int(width))

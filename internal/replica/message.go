@@ -14,8 +14,8 @@ type Message struct {
 	// length, in the publisher's order: payload format, content type, response topic, correlation
 	// data, user properties.
 	Properties []byte
-	// Sender is set by the state machine when it publishes the message, from level.Shares on. It is
-	// nil in older messages.
+	// Sender is set by the state machine when it publishes the message, from level.Senders on. It
+	// is nil in older messages.
 	Sender *Sender
 	// Expiry is the message expiry interval in seconds, counted from the message's consensus time.
 	// It is only valid if HasExpiry is true.

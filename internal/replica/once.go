@@ -129,7 +129,7 @@ func (l *loader) once() record {
 		until: l.time(),
 	}
 	e.onceKey = onceKey{l.namespace(), string(l.Block(MaxOnce))}
-	if !l.check(m.level >= level.Shares && e.id != "" && m.once.byKey[e.onceKey] == nil &&
+	if !l.check(m.level >= level.Instructions && e.id != "" && m.once.byKey[e.onceKey] == nil &&
 		len(m.once.byKey) < m.limits.OnceIDs, "unexpected ID") {
 		return nil
 	}

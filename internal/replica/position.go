@@ -4,7 +4,7 @@ import "github.com/foxmq/foxmq/internal/cluster/level"
 
 // Position is the position in the stream at which a message was published. Index is 0 if
 // the position is unknown, because the message was queued before the state machine
-// reached level.Queues.
+// reached level.Positions.
 type Position struct {
 	Index  uint64
 	Gaps   int64  // total length of the cluster's long outages up to that index, in ns (Result.Gaps)
@@ -13,20 +13,20 @@ type Position struct {
 
 // position returns the position of the next message of the transaction being applied.
 func (m *Machine) position() Position {
-	if m.level < level.Queues {
+	if m.level < level.Positions {
 		return Position{}
 	}
 	return Position{m.index, m.gaps, m.messages}
 }
 
 func (m *Machine) positionOf(r *Retained) Position {
-	if m.level < level.Queues {
+	if m.level < level.Positions {
 		return Position{}
 	}
 	return Position{r.Index, r.Gaps, r.Number}
 }
 
-// resetRetainedBodies runs at the upgrade to level.Queues. It unlinks each retained message from
+// resetRetainedBodies runs at the upgrade to level.Positions. It unlinks each retained message from
 // its copy for session queues (see bodyOf), because a copy made before the upgrade has no position.
 // Messages that are already queued do not change.
 func (m *Machine) resetRetainedBodies() {
@@ -59,7 +59,7 @@ func appendNumber(dst []byte, number uint32) []byte {
 
 // number reads what appendNumber wrote, and returns 0 if it wrote nothing.
 func (l *loader) number() uint32 {
-	if len(l.Rest) < 2 || l.Rest[0] != 0 || l.Rest[1] != 0 || l.machine.level < level.Queues {
+	if len(l.Rest) < 2 || l.Rest[0] != 0 || l.Rest[1] != 0 || l.machine.level < level.Positions {
 		return 0
 	}
 	l.Rest = l.Rest[2:]
@@ -74,7 +74,7 @@ func (l *loader) position() (p Position) {
 	}
 	l.Uvarint()
 	p = Position{l.pastIndex(), l.time(), number}
-	l.check(l.machine.level >= level.Queues, "positions are not supported at this machine level")
+	l.check(l.machine.level >= level.Positions, "positions are not supported at this machine level")
 	return p
 }
 
@@ -85,7 +85,7 @@ func (l *loader) gaps() int64 {
 	}
 	l.Uvarint()
 	gaps := l.time()
-	l.check(gaps > 0 && l.machine.level >= level.Queues,
+	l.check(gaps > 0 && l.machine.level >= level.Outages,
 		"a retained message's time of gaps is 0, or is stored below machine level 6")
 	return gaps
 }

@@ -258,8 +258,8 @@ func (m *Machine) overflow(s *session, res *Result) {
 // effect, so no subscription, history, bridge or receipt ever sees it.
 //
 // The publisher's node sets Message.Direct when it checks the permission to send direct messages.
-// So a message or will that was accepted below level.Queues stays an ordinary message, even if its
-// topic begins with $to/ and it is published after the upgrade.
+// So a message or will that was accepted below level.DirectMessages stays an ordinary message, even
+// if its topic begins with $to/ and it is published after the upgrade.
 
 // sendDirect sends a direct message. If the recipient's queue has no room, sendDirect returns the
 // recipient and the message, and otherwise nil. Such a recipient is not disconnected with an
@@ -277,7 +277,8 @@ func (m *Machine) sendDirect(from *session, msg *Message, res *Result) (full *se
 		m.counts.QueueRefused++
 		return to, b
 	}
-	if msg.Retain && len(msg.Payload) == 0 { // deletes a message that was retained on the topic below level.Queues
+	if msg.Retain &&
+		len(msg.Payload) == 0 { // deletes a message that was retained on the topic below level.DirectMessages
 		m.retain(from, msg)
 	}
 	if to == nil {

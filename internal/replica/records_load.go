@@ -278,7 +278,7 @@ func (l *loader) ban() record {
 func (l *loader) entry() record {
 	m := l.machine
 	e := &KeyValue{Index: l.pastIndex(), Node: l.node(), Key: l.entryKey(), Value: l.entryValue()}
-	if !l.check(m.level >= level.Queues && len(e.Value) > 0 && m.keyValues.byKey[e.Key] == nil,
+	if !l.check(m.level >= level.Entries && len(e.Value) > 0 && m.keyValues.byKey[e.Key] == nil,
 		"empty, duplicate or unsupported entry") {
 		return nil
 	}

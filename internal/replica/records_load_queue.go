@@ -23,7 +23,7 @@ func (l *loader) single() record {
 
 func (l *loader) block() record {
 	s, first := l.sessionRef(), l.Uvarint()
-	if !l.check(l.machine.level >= level.Queues, "blocks are not supported at this machine level") {
+	if !l.check(l.machine.level >= level.Blocks, "blocks are not supported at this machine level") {
 		return nil
 	}
 	b := s.blockFor(first, false)
@@ -54,18 +54,18 @@ func (l *loader) deliveryFlags() pending {
 		qos: flags & 3, retain: flags&queuedRetain != 0, order: flags&queuedOrder != 0, sender: flags&queuedSender != 0,
 		received: flags&queuedReceived != 0, replayed: flags&queuedReplayed != 0,
 	}
-	l.check(!p.order || l.machine.level >= level.Queues, "positions are not supported at this machine level")
-	l.check(!p.sender || l.machine.level >= level.Shares, "senders are not supported at this machine level")
+	l.check(!p.order || l.machine.level >= level.Positions, "positions are not supported at this machine level")
+	l.check(!p.sender || l.machine.level >= level.Senders, "senders are not supported at this machine level")
 	l.check(p.qos == 1 && !p.received || p.qos == 2, "a delivery's QoS is invalid, or does not fit its state")
 	return p
 }
 
 // addDelivery appends a delivery to its block, and reports whether it is valid. It checks the
 // limits without the fixed charge for each delivery (deliveryOverhead), because deliveries that
-// were queued below level.Queues were accepted without that charge.
+// were queued below level.Blocks were accepted without that charge.
 func (l *loader) addDelivery(b *block, number uint64, p pending) bool {
 	m, q := l.machine, &b.session.queue
-	if number == q.next && !b.session.connected && m.level >= level.Queues {
+	if number == q.next && !b.session.connected && m.level >= level.Blocks {
 		m.reserve(b.session, 1)
 	}
 	i, _ := b.search(number)

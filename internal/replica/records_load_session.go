@@ -25,7 +25,7 @@ func (l *loader) session() record {
 		s.overtaken = Conn{Node: l.node(), Incarnation: l.Uvarint(), Number: l.connection()}
 	}
 	if flags&sessionConnectedAt != 0 {
-		l.require(level.Shares)
+		l.require(level.Presence)
 		s.connectedAt = l.pastIndex()
 		if l.flags(2) != 0 &&
 			l.check(l.Byte() == kindInstructions, "the will's instructions begin with a wrong kind byte") {
@@ -93,7 +93,7 @@ func (l *loader) connect(s *session) {
 func (l *loader) overtake(s *session) {
 	m := l.machine
 	n := m.members.nodes[s.overtaken.Node]
-	l.check(m.level >= level.Queues && s.connected,
+	l.check(m.level >= level.LateMessages && s.connected,
 		"a session has a taken-over connection while disconnected, or below machine level 6")
 	l.check(s.overtaken.Incarnation == n.incarnation, "a taken-over connection is not from its node's current run")
 	l.check(n.overtaken[s.overtaken.Number] == nil, "two sessions have taken over the same connection")

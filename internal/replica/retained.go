@@ -12,7 +12,7 @@ type Retained struct {
 	Message *Message
 	Index   uint64
 	Time    int64  // start of the expiry interval, on the clock of Result.Time
-	Gaps    int64  // total length of the cluster's long outages (Result.Gaps) from level.Queues on; 0 at lower levels
+	Gaps    int64  // total length of the cluster's long outages (Result.Gaps) from level.Outages on; 0 at lower levels
 	Number  uint32 // see Position.Number
 	// ClientID is the publisher's client ID. It is needed for No Local [MQTT-3.8.3-3].
 	ClientID string
@@ -43,7 +43,7 @@ type retainedEntry struct {
 	heapPlace // in retained.expiring; valid only if the message expires
 
 	// The copy for session queues (see bodyOf); nil unless it was sent to a new subscription
-	// below level.Queues.
+	// below level.Positions.
 	body *body
 }
 

@@ -86,7 +86,7 @@ func (l *loader) cursor() record {
 	c.options = subscriptionOptions{id: id, qos: sub.QoS, noLocal: sub.NoLocal, order: sub.Order, sender: sub.Sender}
 	c.after = string(l.Block(math.MaxUint16))
 	l.check(id <= maxSubscriptionID, "subscription identifier too large")
-	if !l.check(l.machine.level >= level.Queues, "cursors are not supported at this machine level") {
+	if !l.check(l.machine.level >= level.SlicedReplays, "cursors are not supported at this machine level") {
 		return nil
 	}
 	c.sub = s.subscriptions[sub.Filter]

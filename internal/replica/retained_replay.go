@@ -8,9 +8,9 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// A new subscription may match a million retained messages. From level.Queues on, a transaction
-// sends only one batch of them and stores a cursor that records how far it got. The connection's
-// node asks for the next batch when it has sent the last one.
+// A new subscription may match a million retained messages. From level.SlicedReplays on, a
+// transaction sends only one batch of them and stores a cursor that records how far it got. The
+// connection's node asks for the next batch when it has sent the last one.
 
 // Limits of a batch in addition to Limits.Replay: the size of its messages, and the number of
 // topics examined.
@@ -35,7 +35,7 @@ func (r *Replay) Append(dst []byte) []byte {
 }
 
 func (d *decoder) replay() *Replay {
-	d.require(level.Queues)
+	d.require(level.SlicedReplays)
 	return &Replay{Connection: d.connection(), Index: d.Uvarint()}
 }
 
@@ -43,7 +43,7 @@ func (d *decoder) replay() *Replay {
 type batch struct{ messages, bytes, steps int }
 
 func (m *Machine) newBatch() batch {
-	if m.level < level.Queues {
+	if m.level < level.SlicedReplays {
 		return batch{math.MaxInt, math.MaxInt, math.MaxInt}
 	}
 	return batch{m.limits.Replay, replayBytes, replaySteps}
@@ -127,7 +127,7 @@ func (m *Machine) replay(c *cursor, left *batch, res *Result) (more bool) {
 				order: c.options.order, sender: c.options.sender,
 			}
 			sent := m.sendRetained(c, p, res)
-			if m.level < level.Queues {
+			if m.level < level.SlicedReplays {
 				return true
 			}
 			left.messages--
@@ -171,10 +171,10 @@ type version struct {
 }
 
 // bodyOf returns the queued copy (body) that all deliveries of a retained message to new
-// subscriptions share. Below level.Queues the retained message's record contains the body's ID, so
-// that record changes too.
+// subscriptions share. Below level.SlicedReplays the retained message's record contains the body's
+// ID, so that record changes too.
 func (m *Machine) bodyOf(e *retainedEntry) *body {
-	if e.body == nil && m.level < level.Queues {
+	if e.body == nil && m.level < level.SlicedReplays {
 		e.body = m.newBody(e.Message, e.Time, m.positionOf(&e.Retained))
 		m.changes.touch(e)
 	}

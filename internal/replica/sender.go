@@ -17,9 +17,9 @@ type Sender struct {
 	UserUnknown bool
 }
 
-// senderOf returns the Sender for the messages of a session, or nil below level.Shares.
+// senderOf returns the Sender for the messages of a session, or nil below level.Senders.
 func (m *Machine) senderOf(s *session) *Sender {
-	if s.sender == nil && m.level >= level.Shares {
+	if s.sender == nil && m.level >= level.Senders {
 		unknown := s.user == "" && !s.anonymous && s.account.Kind == UserHolder
 		s.sender = &Sender{User: s.user, ClientID: s.client, Connected: s.connectedAt, UserUnknown: unknown}
 	}
@@ -41,7 +41,7 @@ func (s *Sender) append(dst []byte) []byte {
 }
 
 func (d *decoder) sender() *Sender {
-	d.require(level.Shares)
+	d.require(level.Senders)
 	user, client := d.Block(MaxUser), d.Block(math.MaxUint16)
 	d.check(validClientID(client), "the sender's client ID is empty, is not UTF-8 or contains U+0000")
 	return &Sender{User: string(user), ClientID: string(client), Connected: d.Uvarint(), UserUnknown: d.flags(2) != 0}

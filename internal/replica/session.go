@@ -40,7 +40,7 @@ type session struct {
 	peak       int32  // of the map subscriptions, for container.Delete
 
 	willInstructions *Instructions // nil unless the will has some
-	connectedAt      uint64        // index of the CONNECT of conn; 0 if that was below level.Shares
+	connectedAt      uint64        // index of the CONNECT of conn; 0 if that was below level.Presence
 	sender           *Sender       // see senderOf
 
 	subscriptions map[string]*storedSubscription // by filter, shared ones included
@@ -116,7 +116,7 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 		m.changeUser(s, c.User, a)
 	}
 	s.anonymous = c.User == "" && m.level >= level.Shares
-	if m.level >= level.Shares {
+	if m.level >= level.Presence {
 		s.connectedAt, s.sender = m.index, nil
 	}
 	m.setWill(s, c.Will, c.WillInstructions)
@@ -140,7 +140,7 @@ func (m *Machine) roomForConnection(old *session, node int) bool {
 		return false
 	}
 
-	replaces := m.level >= level.Shares && old != nil && old.connected && old.conn.Node == node
+	replaces := m.level >= level.FullTakeovers && old != nil && old.connected && old.conn.Node == node
 	return len(m.members.nodes[node].connections)-oneIf(replaces) < m.limits.Connections
 }
 
@@ -198,13 +198,13 @@ func (m *Machine) Stored(client string) bool {
 
 // When a client disconnects from one node and connects to another, its CONNECT may be ordered
 // before the last messages of the old connection. The client resends messages at QoS 1 and 2, but
-// not at QoS 0. So from level.Queues on, late messages at QoS 0 are still published, as long as the
-// client's messages stay in order.
+// not at QoS 0. So from level.LateMessages on, late messages at QoS 0 are still published, as long
+// as the client's messages stay in order.
 
 // overtake records that the session's connection has taken over from conn, whose late messages at
 // QoS 0 are still accepted.
 func (m *Machine) overtake(s *session, conn Conn) {
-	if m.level < level.Queues {
+	if m.level < level.LateMessages {
 		return
 	}
 	overtaken := m.members.nodes[conn.Node].overtaken

@@ -10,7 +10,7 @@ import (
 const blockSize = 64
 
 // block holds a session's unfinished deliveries within a range of blockSize delivery numbers. It is
-// stored and hashed as one record, except in the old format used below level.Queues, which has a
+// stored and hashed as one record, except in the old format used below level.Blocks, which has a
 // record for each delivery (see single). An empty block is deleted.
 type block struct {
 	recordState

@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// Below level.Queues each delivery has a record of its own. Converting millions of them at once to
+// Below level.Blocks each delivery has a record of its own. Converting millions of them at once to
 // blocks, which store up to 64 deliveries in one record, would stop all nodes for many seconds, so
 // each transaction after the upgrade converts only a few blocks.
 const (
@@ -57,7 +57,7 @@ func (s *single) appendValue(dst []byte) []byte {
 // has risen, and after Load.
 func (m *Machine) findUnconverted() {
 	m.sessions.unconverted = nil
-	if m.level < level.Queues {
+	if m.level < level.Blocks {
 		return
 	}
 	for _, s := range m.sessions.byClient {

@@ -182,7 +182,7 @@ func (m *Machine) publishUnattended(s *session, msg *Message, conditional bool, 
 type Disconnect struct {
 	ClientID string
 	// EndSession also deletes the client's session, even if the client is not connected. It exists
-	// from level.Shares on.
+	// from level.EndSessions on.
 	EndSession bool
 }
 
@@ -196,9 +196,9 @@ func (c *Disconnect) Append(dst []byte) []byte {
 }
 
 func (d *decoder) disconnect() *Disconnect {
-	d.require(level.Queues)
+	d.require(level.Disconnects)
 	id := d.clientID()
-	c := &Disconnect{ClientID: string(id), EndSession: len(d.Rest) > 0 && d.level >= level.Shares}
+	c := &Disconnect{ClientID: string(id), EndSession: len(d.Rest) > 0 && d.level >= level.EndSessions}
 	d.check(!c.EndSession || d.Byte() == 1, "unknown flags")
 	return c
 }

@@ -6,7 +6,7 @@ import "github.com/foxmq/foxmq/internal/mqtt/topic"
 type Presence struct {
 	ClientID, User string
 	Node           int
-	Index          uint64 // the index of its CONNECT; 0 if that was below level.Shares
+	Index          uint64 // the index of its CONNECT; 0 if that was below level.Presence
 }
 
 // indexPresence updates sessions.present after a session's connection has begun or ended.

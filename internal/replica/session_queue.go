@@ -66,7 +66,7 @@ func (m *Machine) reserve(s *session, count uint64) uint64 {
 	switch {
 	case s.connected:
 		q.offered = q.next
-	case m.level >= level.Queues:
+	case m.level >= level.Blocks:
 		q.implied += count
 	}
 	if q.implied == 0 && s.changeIndex == 0 { // checking here saves a call of touch for each delivery
@@ -80,7 +80,7 @@ func (m *Machine) reserve(s *session, count uint64) uint64 {
 
 // enqueue queues a delivery under a number that was reserved for it.
 func (m *Machine) enqueue(s *session, number uint64, p pending) {
-	m.addDelivery(s.blockFor(number, m.level < level.Queues), number, p)
+	m.addDelivery(s.blockFor(number, m.level < level.Blocks), number, p)
 }
 
 // addDelivery adds a delivery to its block, and counts it.
@@ -170,7 +170,7 @@ func (q *queue) search(number uint64) (i int, found bool) {
 }
 
 // blockFor returns the block for a new delivery, and creates it if necessary. If the
-// argument single is true, a new block uses the format from below level.Queues, with a
+// argument single is true, a new block uses the format from below level.Blocks, with a
 // record for each delivery.
 func (s *session) blockFor(number uint64, single bool) *block {
 	q := &s.queue

@@ -34,7 +34,8 @@ type group struct {
 
 // taken reports whether a filter is that of an exclusive subscription that has its one member.
 func (m *Machine) taken(filter string) bool {
-	return m.level >= level.Shares && strings.HasPrefix(filter, topic.ExclusivePrefix) && m.groups.byName[filter] != nil
+	return m.level >= level.ExclusiveFilters && strings.HasPrefix(filter, topic.ExclusivePrefix) &&
+		m.groups.byName[filter] != nil
 }
 
 // join adds a subscription to its group, and creates the group if necessary.

@@ -46,7 +46,7 @@ func (d *decoder) address() netip.Addr {
 func (c *CancelTimer) Append(dst []byte) []byte { return appendHead(dst, kindCancelTimer, c.ID) }
 
 func (d *decoder) cancelTimer() *CancelTimer {
-	d.require(level.Shares)
+	d.require(level.Timers)
 	return &CancelTimer{ID: d.Uvarint()}
 }
 
@@ -62,7 +62,7 @@ func (l *loader) timers() record {
 	s.heldUntil = l.time()
 	s.busyUntil = l.time()
 	s.behind = l.flags(2) != 0
-	l.check(l.machine.level >= level.Shares && s.lastID > 0, "timers")
+	l.check(l.machine.level >= level.Timers && s.lastID > 0, "timers")
 	return s
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 // tree is the Merkle tree over the stream. It has a leaf for each transaction that was applied at
-// level.Queues or above.
+// level.Receipts or above.
 type tree struct {
 	recordState
 	leaf.Tree
@@ -29,7 +29,7 @@ func (l *loader) tree() record {
 	edge := m.tree.Edge()
 	rest, err := edge.Decode(l.Rest)
 	l.Rest = rest
-	l.check(err == nil && m.level >= level.Queues && edge.Size > 0 && edge.Size <= m.index,
+	l.check(err == nil && m.level >= level.Receipts && edge.Size > 0 && edge.Size <= m.index,
 		"invalid record of the Merkle tree")
 	return &m.tree
 }
@@ -49,7 +49,7 @@ const keptItems = 64
 
 // add adds the leaf of a transaction.
 func (t *tree) add(res *Result) {
-	// A sender below level.Queues sends no salt; derive it from event ID bytes that clients
+	// A sender below level.Receipts sends no salt; derive it from event ID bytes that clients
 	// never see.
 	if res.salt == (leaf.Salt{}) {
 		res.salt = deriveSalt(leaf.Salt(t.event[16:]), res.Index)
@@ -120,7 +120,7 @@ var itemKinds = [256]leaf.Kind{
 // guessed from its hash. No header starts with it, because incarnations count from 1.
 const saltMark = 0
 
-// AppendSalt appends the 16 random bytes that may precede a Header from level.Queues on.
+// AppendSalt appends the 16 random bytes that may precede a Header from level.Receipts on.
 func AppendSalt(dst []byte, high, low uint64) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(append(dst, saltMark), high), low)
 }

@@ -21,7 +21,7 @@ type SetQueue struct {
 	Name     string
 	Filter   string // may be empty for an existing queue
 	Settings QueueSettings
-	AtLimit  QueuePolicy // must be zero below level.Shares
+	AtLimit  QueuePolicy // must be zero below level.RefusingQueues
 }
 
 // RemoveQueue removes a work queue with its messages and memberships. If the name ends with

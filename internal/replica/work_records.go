@@ -69,7 +69,7 @@ func (l *loader) worker() record {
 		order:             flags&workerOrder != 0,
 		sender:            flags&workerSender != 0,
 	}
-	l.check(!w.sender || l.machine.level >= level.Shares, "senders are not supported at this machine level")
+	l.check(!w.sender || l.machine.level >= level.Senders, "senders are not supported at this machine level")
 	if !l.check(w.window > 0 && id <= maxSubscriptionID,
 		"a queue's subscriber has a window of 0, or too large a subscription identifier") ||
 		!l.check(w.servedAt <= w.lane.queue.serial && w.lane.queue.idleSince == 0,

@@ -55,7 +55,7 @@ func (m *Machine) setPolicy(q *workQueue, p QueuePolicy) {
 // policy reads the optional policy at the end of a SetQueue or of a queue's record. It returns 0 if
 // there is none.
 func (d *decoder) policy() QueuePolicy {
-	if len(d.Rest) == 0 || d.level < level.Shares {
+	if len(d.Rest) == 0 || d.level < level.RefusingQueues {
 		return 0
 	}
 	p := QueuePolicy(d.Byte())

@@ -23,32 +23,6 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// The machine levels. docs/internals/disk.md lists what each one adds. No release has used the
-// levels 2 to 5.
-const (
-	First = 1 // the level of release 2afcfe3
-
-	// The level of release 0058777: queues, direct messages, history, receipts, bridges, users of
-	// the cluster.
-	Queues = 6
-
-	Shares = 7 // the level of release f535a69e: shares and quotas, conditions, claims, timers
-	Bounds = 8 // not released: bounds on what one member can make the others do
-
-	Highest = Bounds // the highest level that this program supports
-)
-
-// The features of level Bounds. A check of the level names the feature that it enables.
-const (
-	Budgets        = Bounds // the work that each member causes is limited
-	ShortSteps     = Bounds // a transaction advances the time by 1 ns
-	ShortResumes   = Bounds // resuming a session does not list its queue
-	OwnRecalls     = Bounds // a node sends only those messages of the history that it has read itself
-	CheckedEntries = Bounds // only users and erasures can be stored as entries
-	Authors        = Bounds // quotas, queues and bridges name the member that last changed them
-	Fragments      = Bounds // any command can be cut to fit into events of any size
-)
-
 // ErrUnsupported means that the cluster has risen to a machine level that this program does
 // not support.
 var ErrUnsupported = errors.New("the cluster is at a higher machine level than this foxmq supports; use a newer one")

@@ -135,7 +135,7 @@ func (s *Issuer) find(q Request) (r *Receipt, err error) {
 func (s *Issuer) complete(r *Receipt) (encoded []byte, err error) {
 	if r.Index < r.Head.First {
 		return nil, fmt.Errorf("index %d was ordered before machine level %d; receipts begin at index %d",
-			r.Index, level.Queues, r.Head.First)
+			r.Index, level.Receipts, r.Head.First)
 	}
 	s.working.Lock()
 	defer s.working.Unlock()

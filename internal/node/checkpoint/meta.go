@@ -19,7 +19,7 @@ type Meta struct {
 	Round  uint64
 	Chain  Chain
 	State  [sha256.Size]byte
-	Tree   leaf.Head         // head of the Merkle tree; stored only from level.Queues on
+	Tree   leaf.Head         // head of the Merkle tree; stored only from level.Receipts on
 	Digest [sha256.Size]byte // digest of the checkpoint's Position
 	Votes  []OwnVote         // this node's votes on earlier rounds
 }
@@ -52,7 +52,7 @@ func (m *Meta) Append(dst []byte) []byte {
 	default:
 		dst = binary.BigEndian.AppendUint64(append(dst, metaLevel), m.Level)
 	}
-	if m.Level >= level.Queues {
+	if m.Level >= level.Receipts {
 		dst = m.Tree.Append(dst)
 	}
 	dst = binary.BigEndian.AppendUint64(dst, m.Round)
@@ -88,7 +88,7 @@ func DecodeMeta(b []byte) (*Meta, error) {
 	if m.Level > level.Highest {
 		return nil, fmt.Errorf("checkpoint metadata: %w: %w", store.ErrVersion, level.ErrUnsupported)
 	}
-	if m.Level >= level.Queues {
+	if m.Level >= level.Receipts {
 		m.Tree = leaf.DecodeHead([leaf.HeadSize]byte(d.Fixed(leaf.HeadSize)))
 	}
 	m.Round = number()

@@ -256,14 +256,14 @@ func (m *Monitor) exchange(ctx context.Context, member int, own report) {
 }
 
 // reports returns the peers' reports by member number. Peers that run older programs send none and
-// are left out. From level.Shares on, no such program can be a member, so a peer that claims to run
-// one is lying, and is included.
+// are left out. From level.LivenessReports on, no such program can be a member, so a peer that
+// claims to run one is lying, and is included.
 func (m *Monitor) reports(members []int) map[int]report {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	reports := map[int]report{}
 	for _, member := range members {
-		if p := m.peers[member]; p != nil && (!p.older || m.cfg.Node.Level() >= level.Shares) {
+		if p := m.peers[member]; p != nil && (!p.older || m.cfg.Node.Level() >= level.LivenessReports) {
 			reports[member] = p.report
 		}
 	}

@@ -40,7 +40,7 @@ type Item struct {
 	Kind     Kind
 	Node     int // the member that had the client's connection
 	ClientID string
-	User     string // empty if the client was anonymous, or connected below level.Queues
+	User     string // empty if the client was anonymous, or connected below level.UserNames
 
 	// The other fields belong to messages.
 	Number    uint32 // the message's number among the messages of the entry, from 0

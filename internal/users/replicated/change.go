@@ -17,7 +17,7 @@ var (
 	ErrExists  = errors.New("the cluster has a user of that name already")
 	ErrChanged = errors.New("others are changing the user at the same time")
 	ErrFull    = errors.New("the cluster has no space for more users")
-	ErrLevel   = fmt.Errorf("SCRAM for a user of the cluster needs machine level %d; see `foxmq level`", level.Shares)
+	ErrLevel   = fmt.Errorf("SCRAM for a user of the cluster needs machine level %d; see `foxmq level`", level.SCRAM)
 )
 
 // Add adds a user. Like all changes, it returns when the change is in force on this node.
@@ -90,7 +90,7 @@ func (s *Store) put(ctx context.Context, name string, u *User, index uint64) err
 	}
 	if a, err := newAccount(u); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
-	} else if a.hash != nil && a.hash.SCRAM != nil && s.config.Level() < level.Shares {
+	} else if a.hash != nil && a.hash.SCRAM != nil && s.config.Level() < level.SCRAM {
 		return ErrLevel // an older program would refuse all logins of this user
 	}
 	value, err := json.Marshal(u)

@@ -88,7 +88,7 @@ func (n *Node) AwaitList(number uint64) {
 	n.t.Helper()
 	n.Await(fmt.Sprintf("list %d", number), func() bool {
 		s, err := n.Status()
-		return err == nil && s.Node.List.Number == number && s.Node.Quorum && s.Node.Level.Level >= level.Queues
+		return err == nil && s.Node.List.Number == number && s.Node.Quorum && s.Node.Level.Level >= level.MemberChanges
 	})
 	n.WaitReady()
 }

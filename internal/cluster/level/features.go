@@ -1,0 +1,67 @@
+package level
+
+// The machine levels, each named after one of its features. docs/internals/disk.md lists what each
+// one adds. No release has used the levels 2 to 5.
+//
+// A check of the level names the feature that it enables, with one of the constants below. It says
+// Queues or Shares only if it means queues or shares.
+const (
+	First  = 1 // release 0.1.0
+	Queues = 6 // release 0.2.0; $queue/ hands each job to one worker
+	Shares = 7 // release 0.3.0; each user has a share of the state's limits
+	Bounds = 8 // not released; bounds on what one member can make the others do
+
+	Highest = Bounds // the highest level that this program supports
+)
+
+// The other features of level Queues.
+const (
+	Blocks         = Queues // a session's deliveries are stored in blocks
+	Bridges        = Queues // the state has the bridges and their progress
+	DirectMessages = Queues // $to/ addresses one client
+	Disconnects    = Queues // an operator can disconnect a client of any node
+	Entries        = Queues // the state has keys and values, such as the users of the cluster
+	History        = Queues // persistent sessions can read the history
+	LateMessages   = Queues // QoS 0 messages of a taken-over connection are still published
+	MemberChanges  = Queues // the list of members can change
+	Outages        = Queues // sessions and bans do not expire because the cluster was down
+	Pieces         = Queues // a large message can be cut into several transactions
+	Positions      = Queues // messages keep their position in the stream
+	Receipts       = Queues // the stream has a Merkle tree
+	SlicedReplays  = Queues // a subscription gets its retained messages over several transactions
+	UserNames      = Queues // a connection names its user
+)
+
+// The other features of level Shares.
+const (
+	BoundClientIDs   = Shares // only a session's user can take it over
+	BridgeRefreshes  = Shares // a bridge keeps its copies of retained messages current
+	BridgeResends    = Shares // messages that a bridge has set aside can be sent again
+	Claims           = Shares // one client at a time holds a name
+	EndSessions      = Shares // one command disconnects a client and ends its session
+	ExclusiveFilters = Shares // $exclusive/ admits one subscriber
+	FullTakeovers    = Shares // a node at its limit of connections still accepts a takeover
+	Instructions     = Shares // a publish can have conditions, an ID against repeats, or a delay
+	LivenessReports  = Shares // every member reports which peers it hears
+	Notices          = Shares // clients can watch presence and the holders of claims
+	Presence         = Shares // a session records when it connected
+	Quotas           = Shares // an operator can limit a user
+	RefusingQueues   = Shares // a full queue can refuse a job instead of dropping one
+	RunningClock     = Shares // the state has a clock that stops while the cluster stalls
+	SCRAM            = Shares // users of the cluster can have SCRAM credentials
+	Senders          = Shares // messages keep their sender
+	Snapshots        = Shares // retained messages can be read as of one position
+	Sparkplug        = Shares // Sparkplug births are retained as certificates
+	Timers           = Shares // messages can wait for their time
+)
+
+// The features of level Bounds.
+const (
+	Budgets        = Bounds // the work that each member causes is limited
+	ShortSteps     = Bounds // a transaction advances the time by 1 ns
+	ShortResumes   = Bounds // resuming a session does not list its queue
+	OwnRecalls     = Bounds // a node sends only those messages of the history that it has read itself
+	CheckedEntries = Bounds // only users and erasures can be stored as entries
+	Authors        = Bounds // quotas, queues and bridges name the member that last changed them
+	Fragments      = Bounds // any command can be cut to fit into events of any size
+)
