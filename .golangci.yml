@@ -9,6 +9,7 @@ linters:
     - errorlint
     - govet
     - ineffassign
+    - lll
     - misspell
     - nolintlint
     - revive
@@ -35,6 +36,9 @@ linters:
         - fmt.Fprintf
         - fmt.Fprintln
         - fmt.Fprint
+    lll:
+      line-length: 120
+      tab-width: 4
     misspell:
       ignore-rules: [mosquitto]
     nolintlint:
@@ -56,6 +60,12 @@ linters:
     rules:
       - path: _test\.go
         linters: [errcheck]
+      # A struct tag cannot be broken.
+      - linters: [lll]
+        source: '^\s*\w+ +\S+ +`\w+:"[^`]*"`$'
+      # A single string stays whole, so that a search finds the message.
+      - linters: [lll]
+        source: '^\s*((const |var )?[\w.]+ *(:|=|:=|\+=) +|return )?("([^"\\]|\\.)*"|`[^`]*`)[ +,)]*$'
 formatters:
   enable:
     - gofumpt
