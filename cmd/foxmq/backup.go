@@ -19,13 +19,16 @@ import (
 
 const backupLong = `Write a backup of the whole cluster to FILE, or to standard output if FILE is -.
 
-One node writes the backup while the cluster keeps running. It contains everything that was acknowledged before the command:
-sessions, queues and their messages, retained messages, bans, the cluster's users, and bridges with their unsent messages.
-The backup is verified while it is downloaded, and FILE appears only when it is complete. foxmq restore reads it.
+One node writes the backup while the cluster keeps running. It contains everything that was
+acknowledged before the command: sessions, queues and their messages, retained messages, bans, the
+cluster's users, and bridges with their unsent messages. The backup is verified while it is
+downloaded, and FILE appears only when it is complete. foxmq restore reads it.
 
---history adds the message history that the node keeps with --keep-stream, which serves readers of the past and receipts.
+--history adds the message history that the node keeps with --keep-stream, which serves readers of
+the past and receipts.
 
-Keep the configuration directory of each node as well: its key, users.toml, secrets and settings are not in the backup.
+Keep the configuration directory of each node as well: its key, users.toml, secrets and settings are
+not in the backup.
 
 --admin-addr also reads FOXMQ_ADMIN_ADDR, and the token may be in FOXMQ_ADMIN_TOKEN.`
 

@@ -13,11 +13,12 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-const banLong = `Ban clients from the whole cluster. Send the command to any one node; then all nodes close the banned connections and refuse
-new ones, also after a restart.
+const banLong = `Ban clients from the whole cluster. Send the command to any one node; then all nodes close the
+banned connections and refuse new ones, also after a restart.
 
-KIND is client (VALUE is a client id), user (a user name) or address (an address such as 192.0.2.7, or a prefix such as
-192.0.2.0/24). --admin-addr also reads FOXMQ_ADMIN_ADDR, and the token may be in FOXMQ_ADMIN_TOKEN.`
+KIND is client (VALUE is a client id), user (a user name) or address (an address such as 192.0.2.7,
+or a prefix such as 192.0.2.0/24). --admin-addr also reads FOXMQ_ADMIN_ADDR, and the token may be in
+FOXMQ_ADMIN_TOKEN.`
 
 func newBan() *cobra.Command {
 	group := newGroup("ban", "Ban clients from the cluster", newBanAdd(), newBanList(), newBanRemove())
@@ -89,8 +90,8 @@ func banEnd(b *admin.Ban, never string) string {
 
 func newDisconnect() *cobra.Command {
 	cmd := newCommand("disconnect CLIENT_ID", "Close a client's connection, whichever node it is connected to")
-	cmd.Long = `Close a client's connection, whichever node it is connected to. Its will is published, its session is kept, and it may
-connect again. To prevent that, use foxmq ban.
+	cmd.Long = `Close a client's connection, whichever node it is connected to. Its will is published, its session
+is kept, and it may connect again. To prevent that, use foxmq ban.
 
 --admin-addr also reads FOXMQ_ADMIN_ADDR, and the token may be in FOXMQ_ADMIN_TOKEN.`
 	session := cmd.Flags().Bool("session", false,

@@ -17,14 +17,15 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-const benchLong = `Measure throughput, latency and resource use on loopback, with a built-in load generator. Each run starts a
-fresh broker: a single FoxMQ node (target one), a cluster of four with publishers and subscribers on different nodes
-(target four), or Mosquitto if it is installed. Each workload runs once on every target per round, and the table shows
-the medians of the rounds. With --addr, brokers that are already running are measured instead: publishers connect to
-the first half of the addresses and subscribers to the rest.
+const benchLong = `Measure throughput, latency and resource use on loopback, with a built-in load generator. Each run
+starts a fresh broker: a single FoxMQ node (target one), a cluster of four with publishers and
+subscribers on different nodes (target four), or Mosquitto if it is installed. Each workload runs
+once on every target per round, and the table shows the medians of the rounds. With --addr, brokers
+that are already running are measured instead: publishers connect to the first half of the addresses
+and subscribers to the rest.
 
-The table goes to standard output, progress to standard error. The exit code is 0 if everything could be measured,
-whatever the figures are.`
+The table goes to standard output, progress to standard error. The exit code is 0 if everything
+could be measured, whatever the figures are.`
 
 // benchmark holds the flags of foxmq bench.
 type benchmark struct {

@@ -31,8 +31,8 @@ func newCheck() *cobra.Command {
 	var o foxmq.Options
 	settings := bindSettings(&o)
 	cmd := newCommand("check [CONFIG_DIR]", "Report all errors and warnings in a configuration")
-	cmd.Long = `Read a configuration as foxmq run would with the same arguments, and report all errors and warnings. The command changes
-nothing, and does not disturb a running node.
+	cmd.Long = `Read a configuration as foxmq run would with the same arguments, and report all errors and warnings.
+The command changes nothing, and does not disturb a running node.
 
 The exit code is 1 if the node would not start, and 0 otherwise, even if there are warnings.`
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

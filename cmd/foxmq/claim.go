@@ -17,14 +17,17 @@ import (
 	"github.com/foxmq/foxmq/internal/config"
 )
 
-const claimLong = `Wait in line for a name, and run a command while holding it. A name has at most one holder in the cluster.
+const claimLong = `Wait in line for a name, and run a command while holding it. A name has at most one holder in the
+cluster.
 
-The command finds the name in FOXMQ_CLAIM_NAME and the token in FOXMQ_CLAIM_TOKEN. When it ends, the next in line holds the name,
-and foxmq exits with the command's code. The command cannot read from a terminal.
+The command finds the name in FOXMQ_CLAIM_NAME and the token in FOXMQ_CLAIM_TOKEN. When it ends, the
+next in line holds the name, and foxmq exits with the command's code. The command cannot read from a
+terminal.
 
-If the claim is lost, the command and the processes that it has started get SIGTERM, and after half the keep alive SIGKILL. The exit
-code is then 6. If the connection has gone silent, the cluster waits until these processes have ended. If it was closed, for example by
-a proxy, the next holder may begin while they still run. If foxmq is interrupted, it stops the command in the same way. So it
+If the claim is lost, the command and the processes that it has started get SIGTERM, and after half
+the keep alive SIGKILL. The exit code is then 6. If the connection has gone silent, the cluster
+waits until these processes have ended. If it was closed, for example by a proxy, the next holder
+may begin while they still run. If foxmq is interrupted, it stops the command in the same way. So it
 does with processes that the command leaves running.
 
     foxmq claim leader -- ./coordinate.sh

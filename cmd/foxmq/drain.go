@@ -13,14 +13,17 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-const drainLong = `Move a node's clients to the other nodes, before you stop or remove the node. It keeps taking part in consensus.
+const drainLong = `Move a node's clients to the other nodes, before you stop or remove the node. It keeps taking part
+in consensus.
 
-First /readyz reports "draining", so that load balancers stop using the node. After --wait, the node refuses new clients and
-disconnects the connected ones at --rate, with reason code 0x9C (use another server) and another node's --server-reference.
-Their wills are published, and they can resume their sessions on any node.
+First /readyz reports "draining", so that load balancers stop using the node. After --wait, the node
+refuses new clients and disconnects the connected ones at --rate, with reason code 0x9C (use another
+server) and another node's --server-reference. Their wills are published, and they can resume their
+sessions on any node.
 
-The command returns when no client is left and the cluster has recorded the disconnections. It fails if the node cannot record them,
-as with a full disk or without a quorum. The node stays in draining mode after the command ends, until --undo or a restart.`
+The command returns when no client is left and the cluster has recorded the disconnections. It fails
+if the node cannot record them, as with a full disk or without a quorum. The node stays in draining
+mode after the command ends, until --undo or a restart.`
 
 func newDrain() *cobra.Command {
 	var o struct {

@@ -14,16 +14,17 @@ import (
 
 const foundLong = `Start a cluster whose nodes are waiting for missing members or missing data.
 
-In three cases nodes wait for all members, since a missing one may have the newest data. This command ends the wait, and
-data that only missing members have is lost:
+In three cases nodes wait for all members, since a missing one may have the newest data. This
+command ends the wait, and data that only missing members have is lost:
 
-- No node has data. The cluster starts empty. Run the command on one node; the others follow. If the cluster had data
-  before, nodes wait for this command even when all are connected: first try to restore the data or a backup. A node
-  that gets its old data back later refuses to start.
-- Too many nodes were started from old copies of their data, or without data. The cluster continues from the newest state
-  that any of the running nodes has. Run the command on every node.
-- Nodes were restored with --new-cluster from different backups. If more than two thirds of the nodes have the same backup,
-  run the command on each of those. The other nodes move their data aside and fetch that backup's state.
+- No node has data. The cluster starts empty. Run the command on one node; the others follow. If the
+  cluster had data before, nodes wait for this command even when all are connected: first try to
+  restore the data or a backup. A node that gets its old data back later refuses to start.
+- Too many nodes were started from old copies of their data, or without data. The cluster continues
+  from the newest state that any of the running nodes has. Run the command on every node.
+- Nodes were restored with --new-cluster from different backups. If more than two thirds of the
+  nodes have the same backup, run the command on each of those. The other nodes move their data
+  aside and fetch that backup's state.
 
 A missing member can join later, with an empty data directory.
 

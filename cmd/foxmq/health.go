@@ -18,11 +18,13 @@ import (
 
 func newHealth() *cobra.Command {
 	cmd := newCommand("health [CONFIG_DIR]", "Tell by the exit code whether the node on this machine is ready")
-	cmd.Long = `Ask a running node whether it is ready for clients: the exit code is 0 if it is, and 1 if not. With --live, ask only whether
-its process answers. Restart a node only if --live fails, since a node that is not ready is often just waiting for other nodes.
+	cmd.Long = `Ask a running node whether it is ready for clients: the exit code is 0 if it is, and 1 if not. With
+--live, ask only whether its process answers. Restart a node only if --live fails, since a node that
+is not ready is often just waiting for other nodes.
 
-Without --admin-addr, the address comes from FOXMQ_ADMIN_ADDR, or from admin-addr in foxmq.toml of CONFIG_DIR (default foxmq.d). If
-neither is set and the node has fallen back to a free port because the default port was in use, that port is used.`
+Without --admin-addr, the address comes from FOXMQ_ADMIN_ADDR, or from admin-addr in foxmq.toml of
+CONFIG_DIR (default foxmq.d). If neither is set and the node has fallen back to a free port because
+the default port was in use, that port is used.`
 	readAccess := bindAccess(cmd)
 	addr := cmd.Flags().String("admin-addr", admin.DefaultAddr, "`host:port` of the node's admin listener")
 	timeout := cmd.Flags().Duration("timeout", 2*time.Second, "how long to wait for the answer")

@@ -37,13 +37,16 @@ func newHistoryShow() *cobra.Command {
 
 func newHistoryErase() *cobra.Command {
 	cmd := newCommand("erase PLACE", "Erase a message's payload from the history of all nodes")
-	cmd.Long = `Erase a message's payload and properties from the disks of all nodes, including nodes that are down now. This cannot be undone.
-PLACE is the message's position as foxmq sub --order prints it, such as 1234 or 1234.1.
+	cmd.Long = `Erase a message's payload and properties from the disks of all nodes, including nodes that are down
+now. This cannot be undone. PLACE is the message's position as foxmq sub --order prints it, such as
+1234 or 1234.1.
 
-If the cluster has a quorum, each running node removes the payload from its data directory within a minute, and logs when it is done.
+If the cluster has a quorum, each running node removes the payload from its data directory within a
+minute, and logs when it is done.
 
-A retained or queued copy of the message is not erased: clear or consume it, then erase again. Backups, and data directories that
-were moved aside, keep their copies. Receipts of other messages stay valid.`
+A retained or queued copy of the message is not erased: clear or consume it, then erase again.
+Backups, and data directories that were moved aside, keep their copies. Receipts of other messages
+stay valid.`
 	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		return node.call(cmd.Context(), http.MethodDelete, "/v1/stream/"+pathSegment(args[0]), nil, nil)
 	})

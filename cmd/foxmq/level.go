@@ -12,13 +12,15 @@ import (
 	"github.com/foxmq/foxmq/internal/node"
 )
 
-const levelLong = `Show the cluster's machine level (the version of its replicated state), and which members must be upgraded before it can rise.
+const levelLong = `Show the cluster's machine level (the version of its replicated state), and which members must be
+upgraded before it can rise.
 
-Upgrade nodes one by one. New behaviour takes effect on all nodes at once, when all of them run the new program. After
-that, the old program can no longer be used.
+Upgrade nodes one by one. New behaviour takes effect on all nodes at once, when all of them run the
+new program. After that, the old program can no longer be used.
 
-A member that will never return blocks the new level. --without tells one node to ignore such members for an hour. Once more than
-two thirds of the nodes have been told, the level rises without those members; they can return later with the new program.`
+A member that will never return blocks the new level. --without tells one node to ignore such
+members for an hour. Once more than two thirds of the nodes have been told, the level rises without
+those members; they can return later with the new program.`
 
 func newLevel() *cobra.Command {
 	cmd := newCommand("level", "Show the machine level of the cluster, and what keeps it from rising")

@@ -17,13 +17,15 @@ func newLog() *cobra.Command {
 
 func newLogVerify() *cobra.Command {
 	cmd := newCommand("verify DIR", "Check the data directory of a stopped node")
-	cmd.Long = `Check every record of the event log and of the state in a stopped node's data directory, such as foxmq.d/data/0, or in a
-copy of such a directory. Nothing is changed. Damage is reported with file and offset.
+	cmd.Long = `Check every record of the event log and of the state in a stopped node's data directory, such as
+foxmq.d/data/0, or in a copy of such a directory. Nothing is changed. Damage is reported with file
+and offset.
 
-An incomplete record at the end of the log, as a crash leaves it, is reported but harmless: the next start removes it.
+An incomplete record at the end of the log, as a crash leaves it, is reported but harmless: the next
+start removes it.
 
-The exit code is 0 if everything is intact, 1 if something is damaged or missing, and 3 if DIR could not be checked: it is
-not a data directory, a running node uses it, or it needs a newer foxmq.`
+The exit code is 0 if everything is intact, 1 if something is damaged or missing, and 3 if DIR could
+not be checked: it is not a data directory, a running node uses it, or it needs a newer foxmq.`
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		report, err := store.Verify(args[0])
 		if err != nil {
@@ -36,9 +38,10 @@ not a data directory, a running node uses it, or it needs a newer foxmq.`
 
 func newLogRepair() *cobra.Command {
 	cmd := newCommand("repair DIR", "Truncate a damaged log, so that a node without peers can start")
-	cmd.Long = `Truncate the event log in a data directory at the first damaged or missing record, so that the node can start with the
-records before it. The later records are lost to the node; a copy of them is kept in DIR/log/corrupt. First run
-foxmq log verify to see the damage. If you have a backup that is newer than the damage, restore that instead.
+	cmd.Long = `Truncate the event log in a data directory at the first damaged or missing record, so that the node
+can start with the records before it. The later records are lost to the node; a copy of them is kept
+in DIR/log/corrupt. First run foxmq log verify to see the damage. If you have a backup that is newer
+than the damage, restore that instead.
 
 A node with peers needs no repair: it fetches the missing data from them.`
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

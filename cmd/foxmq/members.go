@@ -24,12 +24,14 @@ import (
 
 const membersLong = `Show the members of the cluster, and the changes that are under way.
 
-Members can change while the cluster runs. Each change is a complete new member list, which more than two thirds of the members
-must approve: name their admin listeners with --admin, or have each operator run foxmq members approve on the new address book.
-The list takes effect once more than two thirds of its own members are ready, too: existing members that have approved, and new
-members that have caught up. Clients of the members that stay are not disconnected.
+Members can change while the cluster runs. Each change is a complete new member list, which more
+than two thirds of the members must approve: name their admin listeners with --admin, or have each
+operator run foxmq members approve on the new address book. The list takes effect once more than two
+thirds of its own members are ready, too: existing members that have approved, and new members that
+have caught up. Clients of the members that stay are not disconnected.
 
-STATE is asked (the node that answered), connected, missing, or unresponsive (connected but not keeping up, as with a full disk).`
+STATE is asked (the node that answered), connected, missing, or unresponsive (connected but not
+keeping up, as with a full disk).`
 
 func newMembers() *cobra.Command {
 	cmd := newMembersCommand(&cobra.Command{

@@ -19,14 +19,17 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-const recoverLong = `Create a new cluster from a stopped node's data, when so many members are permanently lost that there is no quorum.
+const recoverLong = `Create a new cluster from a stopped node's data, when so many members are permanently lost that
+there is no quorum.
 
-Stop all surviving nodes, and run this command with --dry-run on each: it shows the last index that the node has. Then run it
-without --dry-run on the node with the highest index. It writes the configuration directory of a single node, with a new key,
-the survivor's state, the bridges' backlog and the history. The old data stays where it is. Copy users, secrets and settings to
-the new directory, start the node, and add the other machines with foxmq members add.
+Stop all surviving nodes, and run this command with --dry-run on each: it shows the last index that
+the node has. Then run it without --dry-run on the node with the highest index. It writes the
+configuration directory of a single node, with a new key, the survivor's state, the bridges' backlog
+and the history. The old data stays where it is. Copy users, secrets and settings to the new
+directory, start the node, and add the other machines with foxmq members add.
 
-Data that only the missing members had is lost. If they come back, they cannot connect to the new cluster.`
+Data that only the missing members had is lost. If they come back, they cannot connect to the new
+cluster.`
 
 func newMembersRecover() *cobra.Command {
 	var o foxmq.Options

@@ -26,16 +26,17 @@ import (
 
 const pubLong = `Publish messages to a server. If several servers are given, the command fails over between them.
 
-The options are those of mosquitto_pub, so -h is the host. Messages at QoS 1 and 2 are sent again until the server has
-acknowledged them.
+The options are those of mosquitto_pub, so -h is the host. Messages at QoS 1 and 2 are sent again
+until the server has acknowledged them.
 
     foxmq pub swarm/hello 'first!'
     foxmq pub -t log -l -q 1 < lines.txt
     foxmq pub task/7/winner agent-3 --first
     foxmq pub alarm 'robot 7 is silent' --delay 10s --timer robot-7
 
-With a condition, --once or a timer, the QoS is at least 1. The ID of --once and the name of a timer belong to the user. Without
-a user name they belong to the client id, so give the same --id each time.
+With a condition, --once or a timer, the QoS is at least 1. The ID of --once and the name of a timer
+belong to the user. Without a user name they belong to the client id, so give the same --id each
+time.
 
 User name, password and servers may also be in FOXMQ_USERNAME, FOXMQ_PASSWORD and FOXMQ_SERVER.`
 

@@ -20,11 +20,12 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-const replyLong = `Reply to requests from foxmq request or other MQTT 5 clients. The reply is TEXT, the output of --command, or else the
-request's own payload.
+const replyLong = `Reply to requests from foxmq request or other MQTT 5 clients. The reply is TEXT, the output of
+--command, or else the request's own payload.
 
-The shell runs --command for one request at a time, with the request on standard input and its topic in the variable MQTT_TOPIC.
-If several processes reply on the same $share/GROUP/FILTER, each request goes to only one of them.
+The shell runs --command for one request at a time, with the request on standard input and its topic
+in the variable MQTT_TOPIC. If several processes reply on the same $share/GROUP/FILTER, each request
+goes to only one of them.
 
     foxmq reply swarm/time --command date`
 
@@ -132,8 +133,8 @@ func (r *replier) output(ctx context.Context, cmd *cobra.Command, request *mqtt.
 
 const requestLong = `Publish a request and print the reply.
 
-Any subscriber of the topic may reply: foxmq reply, or any MQTT 5 client that publishes to the request's response topic with
-the request's correlation data.
+Any subscriber of the topic may reply: foxmq reply, or any MQTT 5 client that publishes to the
+request's response topic with the request's correlation data.
 
     foxmq request swarm/time now`
 

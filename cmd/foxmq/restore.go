@@ -16,18 +16,21 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-const restoreLong = `Restore a file written by foxmq backup into the data directory of a stopped node. FILE may be -, for standard input. The
-address book, the key and the data directory are found in the same way as by foxmq run.
+const restoreLong = `Restore a file written by foxmq backup into the data directory of a stopped node. FILE may be -,
+for standard input. The address book, the key and the data directory are found in the same way as by
+foxmq run.
 
-The whole backup is verified before anything is replaced, and the old contents of the data directory are kept.
-Message history that is already in the data directory is kept where it provably belongs to the restored stream. The command
-prints which data it leaves out.
+The whole backup is verified before anything is replaced, and the old contents of the data directory
+are kept. Message history that is already in the data directory is kept where it provably belongs to
+the restored stream. The command prints which data it leaves out.
 
-A node of a running cluster needs no backup: it fetches everything from the others. If all nodes have lost their data, or
-to return to an earlier state, stop all nodes, restore the same FILE on each, and start them.
+A node of a running cluster needs no backup: it fetches everything from the others. If all nodes
+have lost their data, or to return to an earlier state, stop all nodes, restore the same FILE on
+each, and start them.
 
---new-cluster restores the backup into a different cluster, of any size, with its own address book and keys. Restore the same
-FILE on each of its nodes before the first one starts. Clients keep their sessions.`
+--new-cluster restores the backup into a different cluster, of any size, with its own address book
+and keys. Restore the same FILE on each of its nodes before the first one starts. Clients keep their
+sessions.`
 
 func newRestore() *cobra.Command {
 	var o foxmq.Options

@@ -24,12 +24,14 @@ import (
 
 const runLong = `Run one node of a cluster.
 
-CONFIG_DIR (default foxmq.d) holds address-book.toml, this node's key_N.pem, users.toml, and optionally permissions.toml
-and foxmq.toml. A node that has neither an address book nor a key runs alone. CONFIG_DIR need not exist.
+CONFIG_DIR (default foxmq.d) holds address-book.toml, this node's key_N.pem, users.toml, and
+optionally permissions.toml and foxmq.toml. A node that has neither an address book nor a key runs
+alone. CONFIG_DIR need not exist.
 
-Each flag can also be given as an environment variable (--mqtt-addr as FOXMQ_MQTT_ADDR) or as a key of foxmq.toml (mqtt-addr).
-A flag overrides a variable, which overrides the file. FOXMQ_LOG or RUST_LOG sets the log level: off, error, warn, info,
-debug, trace, or a list like info,foxmq::gossip=debug. The variable for the log format (--log) is FOXMQ_LOG_FORMAT.
+Each flag can also be given as an environment variable (--mqtt-addr as FOXMQ_MQTT_ADDR) or as a key
+of foxmq.toml (mqtt-addr). A flag overrides a variable, which overrides the file. FOXMQ_LOG or
+RUST_LOG sets the log level: off, error, warn, info, debug, trace, or a list like
+info,foxmq::gossip=debug. The variable for the log format (--log) is FOXMQ_LOG_FORMAT.
 
 The first Ctrl-C stops the node cleanly; a second one ends it at once.`
 

@@ -19,21 +19,25 @@ func newStatus() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status [ADMIN_ADDR...]",
 		Short: "Show the state of the cluster, as reported by one or more nodes",
-		Long: `Ask the admin listeners of running nodes for their state, and show one line for each. The exit code is 1 if a node does
-not answer. Without an address, the command asks the node on this machine (FOXMQ_ADMIN_ADDR, or else 127.0.0.1:9883). The
-same token, if any, is sent to all nodes; it may also be in FOXMQ_ADMIN_TOKEN.
+		Long: `Ask the admin listeners of running nodes for their state, and show one line for each. The exit code
+is 1 if a node does not answer. Without an address, the command asks the node on this machine
+(FOXMQ_ADMIN_ADDR, or else 127.0.0.1:9883). The same token, if any, is sent to all nodes; it may
+also be in FOXMQ_ADMIN_TOKEN.
 
-A second table shows the members that were not asked, as the other nodes see them: whether they are connected and for how long,
-how far their clocks are ahead, and the highest machine level that they support.
+A second table shows the members that were not asked, as the other nodes see them: whether they are
+connected and for how long, how far their clocks are ahead, and the highest machine level that they
+support.
 
-Below the tables is each node's load in the last 5 seconds; --verbose adds its traffic with each peer. A node that is catching
-up shows its progress and the time left.
+Below the tables is each node's load in the last 5 seconds; --verbose adds its traffic with each
+peer. A node that is catching up shows its progress and the time left.
 
-Then follows a line for each problem that a node reports, with its remedy. With --json they are in the field "problems".
+Then follows a line for each problem that a node reports, with its remedy. With --json they are in
+the field "problems".
 
-LAG is how many transactions a node is behind the most advanced node that was asked. Nodes with the same INDEX must have the
-same HASH. With --verbose, UNANSWERED is how many of the node's events the peer has not acknowledged yet, and DELAY is the
-node's estimate of how long a message takes to reach the peer.`,
+LAG is how many transactions a node is behind the most advanced node that was asked. Nodes with the
+same INDEX must have the same HASH. With --verbose, UNANSWERED is how many of the node's events the
+peer has not acknowledged yet, and DELAY is the node's estimate of how long a message takes to reach
+the peer.`,
 	}
 	readAccess := bindAccess(cmd, tokenSettings...)
 	verbose := cmd.Flags().BoolP("verbose", "v", false, "show each node's peers too")

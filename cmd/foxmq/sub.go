@@ -15,10 +15,12 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-const subLong = `Subscribe to topics and print their messages. If several servers are given, the command fails over between them.
+const subLong = `Subscribe to topics and print their messages. If several servers are given, the command fails over
+between them.
 
-The options are those of mosquitto_sub, so -h is the host. With --order each line begins with the message's position and time in
-the cluster's order, which are the same on every node. --from starts with past messages, if the node runs with --keep-stream.
+The options are those of mosquitto_sub, so -h is the host. With --order each line begins with the
+message's position and time in the cluster's order, which are the same on every node. --from starts
+with past messages, if the node runs with --keep-stream.
 
     foxmq sub 'swarm/#' -v
     foxmq sub '#' --order --server node0:1883,node1:1883

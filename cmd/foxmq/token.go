@@ -17,9 +17,10 @@ import (
 
 const tokenLong = `Manage the tokens that give access to the admin listener: its API and its web pages.
 
-Each node has its own administrator token: the one from --admin-token-file, or else one that it generates in its data directory.
-Further tokens have a name and a role, and their hashes are stored in tokens.toml in the configuration directory. A running node
-reads that file when it changes. Copy it to the other nodes to make the tokens valid there too.`
+Each node has its own administrator token: the one from --admin-token-file, or else one that it
+generates in its data directory. Further tokens have a name and a role, and their hashes are stored
+in tokens.toml in the configuration directory. A running node reads that file when it changes. Copy
+it to the other nodes to make the tokens valid there too.`
 
 func newToken() *cobra.Command {
 	group := newGroup("token", "Manage tokens for the admin API and the web pages", newTokenShow(),

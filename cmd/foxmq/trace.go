@@ -21,8 +21,9 @@ import (
 
 const traceLong = `Follow messages through all nodes, and print how long each step took.
 
-KIND is client (VALUE is a client id), topic (a topic filter) or address (an address such as 192.0.2.7, or a prefix such as
-192.0.2.0/24). A client's trace covers the messages that it publishes or receives. Ctrl-C ends the trace.
+KIND is client (VALUE is a client id), topic (a topic filter) or address (an address such as
+192.0.2.7, or a prefix such as 192.0.2.0/24). A client's trace covers the messages that it publishes
+or receives. Ctrl-C ends the trace.
 
 --admin-addr also reads FOXMQ_ADMIN_ADDR, and the token may be in FOXMQ_ADMIN_TOKEN.`
 

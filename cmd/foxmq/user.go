@@ -27,13 +27,15 @@ func newUserAdd() *cobra.Command {
 	var path, mode string
 	var secrets secretFlags
 	cmd := newCommand("add [USERNAME] [PASSWORD]", "Add a user to users.toml, or to the whole cluster")
-	cmd.Long = `Add a user to users.toml, or with --cluster to the whole cluster. The command prompts for missing arguments. Other users
-can see a password on the command line while the command runs. If standard input is not a terminal, its first line is the
-password. Only the password's hash leaves this machine.
+	cmd.Long = `Add a user to users.toml, or with --cluster to the whole cluster. The command prompts for missing
+arguments. Other users can see a password on the command line while the command runs. If standard
+input is not a terminal, its first line is the password. Only the password's hash leaves this
+machine.
 
-Give devices generated secrets: a node checks thousands of those per second, but only about 50 passwords per second and processor.
---generate-secret prints the secret of one user. --names-file adds many users, and prints NAME,SECRET for each as CSV; existing
-users are skipped. A secret cannot be shown again later.`
+Give devices generated secrets: a node checks thousands of those per second, but only about 50
+passwords per second and processor. --generate-secret prints the secret of one user. --names-file
+adds many users, and prints NAME,SECRET for each as CSV; existing users are skipped. A secret cannot
+be shown again later.`
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if mode != "append" && mode != "truncate" {
 			return usagef("--write-mode %q: want append or truncate", mode)
@@ -73,8 +75,8 @@ users are skipped. A secret cannot be shown again later.`
 
 func newUserGenerate() *cobra.Command {
 	cmd := newCommand("generate USERNAME [PASSWORD]", "Print the record of a user for users.toml")
-	cmd.Long = `Print the record of a user for users.toml. Without PASSWORD, the command prompts for it or, if standard input is not a
-terminal, reads it from the first line.`
+	cmd.Long = `Print the record of a user for users.toml. Without PASSWORD, the command prompts for it or, if
+standard input is not a terminal, reads it from the first line.`
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return new(secretFlags).setPassword(cmd, args, users.CheckNewName, func(name, hash string) error {
 			fmt.Fprint(cmd.OutOrStdout(), users.Record(name, hash))

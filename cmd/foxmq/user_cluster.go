@@ -144,8 +144,9 @@ func clusterUsers(ctx context.Context, node *adminClient) ([]admin.User, error) 
 
 func newUserImport() *cobra.Command {
 	cmd := newCommand("import FILE", "Add the users of a password file to the whole cluster")
-	cmd.Long = `Add the users of a password file to the whole cluster. Each line is NAME:HASH, as in Mosquitto's password_file. Users
-that already exist in the cluster are not changed, so an import can be repeated.`
+	cmd.Long = `Add the users of a password file to the whole cluster. Each line is NAME:HASH, as in Mosquitto's
+password_file. Users that already exist in the cluster are not changed, so an import can be
+repeated.`
 	cmd.RunE = func(*cobra.Command, []string) error {
 		return usagef("import adds users to the whole cluster: confirm that with --cluster")
 	}

@@ -18,15 +18,17 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-const permitLong = `Set the permissions of a user of the cluster. The rules replace the user's earlier ones. The first matching rule decides:
+const permitLong = `Set the permissions of a user of the cluster. The rules replace the user's earlier ones. The first
+matching rule decides:
 
   foxmq user permit --cluster alice 'deny publish bids/closed' 'all bids/#' 'subscribe users/%u/#'
 
-A rule is publish, subscribe or all, followed by a topic filter, in which %u and %c stand for the client's user name and id. A
-rule that starts with deny forbids the action. An action that matches no rule is forbidden, unless foxmq.toml says otherwise.
+A rule is publish, subscribe or all, followed by a topic filter, in which %u and %c stand for the
+client's user name and id. A rule that starts with deny forbids the action. An action that matches
+no rule is forbidden, unless foxmq.toml says otherwise.
 
-The rules of the special user * apply to all users that have no rules of their own. Without a RULE, the command removes the
-user's own rules. Changes apply to connected clients at once.`
+The rules of the special user * apply to all users that have no rules of their own. Without a RULE,
+the command removes the user's own rules. Changes apply to connected clients at once.`
 
 func newUserPermit() *cobra.Command {
 	cmd := newCommand("permit USERNAME [RULE...]", "Set the permissions of a user of the cluster")
@@ -119,11 +121,12 @@ func newUserMay() *cobra.Command {
 	var path string
 	cmd := newCommand("may USERNAME publish|subscribe TOPIC",
 		"Show whether a user may publish or subscribe, and which rule decides")
-	cmd.Long = `Show whether a user may publish or subscribe, and which rule decides. The exit code is 0 for yes, 1 for no, and 3 if the
-command cannot find out. USERNAME '' stands for an anonymous client.
+	cmd.Long = `Show whether a user may publish or subscribe, and which rule decides. The exit code is 0 for yes, 1
+for no, and 3 if the command cannot find out. USERNAME '' stands for an anonymous client.
 
-For a user in users.toml, the command reads permissions.toml in the same directory. For other users it asks the running node.
-It also asks the node about a topic $queue/<name> if the answer depends on that queue's topic filter.`
+For a user in users.toml, the command reads permissions.toml in the same directory. For other users
+it asks the running node. It also asks the node about a topic $queue/<name> if the answer depends on
+that queue's topic filter.`
 	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		if args[1] != "publish" && args[1] != "subscribe" {
 			return usagef("%q: want publish or subscribe", args[1])
