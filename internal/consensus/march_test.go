@@ -130,11 +130,11 @@ func (m *march) make(i, row, branch int) {
 
 // tip returns the event that a branch goes on from. The second one begins at some event of the
 // first, or at none.
-func (who *marcher) tip(branch, row int) *step {
-	if b := who.branches[branch]; len(b) > 0 {
+func (m *marcher) tip(branch, row int) *step {
+	if b := m.branches[branch]; len(b) > 0 {
 		return b[len(b)-1]
 	}
-	for _, s := range slices.Backward(who.branches[0]) {
+	for _, s := range slices.Backward(m.branches[0]) {
 		if s.row < row {
 			return s
 		}

@@ -26,9 +26,10 @@ func TestMemory(t *testing.T) {
 	}
 }
 
-// TestForever inserts many events into one engine, ten million in a long run. A round takes two
-// events of each member, which bounds what the engine may hold. The time per event is only logged.
-func TestForever(t *testing.T) {
+// TestEngineMemoryStaysBounded inserts many events into one engine, ten million in a long run. A
+// round takes two events of each member, which bounds what the engine may hold. The time per event
+// is only logged.
+func TestEngineMemoryStaysBounded(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
 	}

@@ -33,10 +33,10 @@ func (r *recorder) Insert(ev *event.Event) []consensus.Round {
 	return rounds
 }
 
-// TestCaptured shows that the snapshot of a round is that of an engine that had decided no further
-// round, also when one event decided several: an engine restored from it decides the others at once
-// and then what the first one does.
-func TestCaptured(t *testing.T) {
+// TestSnapshotExcludesLaterRounds shows that the snapshot of a round is that of an engine that had
+// decided no further round, also when one event decided several: an engine restored from it decides
+// the others at once and then what the first one does.
+func TestSnapshotExcludesLaterRounds(t *testing.T) {
 	several := 0
 	for seed := range uint64(60) {
 		g := graphtest.Random(seed, open)
@@ -76,8 +76,8 @@ func goesOn(cfg consensus.Config, ran *recorder, i, k int) error {
 	return nil
 }
 
-// TestCapturedEvery shows which rounds come with a snapshot.
-func TestCapturedEvery(t *testing.T) {
+// TestSnapshotEverySelectsRounds shows which rounds come with a snapshot.
+func TestSnapshotEverySelectsRounds(t *testing.T) {
 	rounds := insertAll(consensus.New(consensus.Config{Members: 4, SnapshotEvery: 3}), gossip(t, 4, 300, 2, 1))
 	for _, r := range rounds {
 		if (r.Snapshot != nil) != (r.Number%3 == 0) || r.Snapshot != nil && r.Snapshot.Round != r.Number {
@@ -98,9 +98,9 @@ func certified(s *consensus.Snapshot) consensus.Snapshot {
 	return c
 }
 
-// TestCertified shows that members to which events come in different orders agree on the snapshot
-// of a round, but for events that are no ancestors of its judges.
-func TestCertified(t *testing.T) {
+// TestMembersAgreeOnSnapshots shows that members to which events come in different orders agree on
+// the snapshot of a round, but for events that are no ancestors of its judges.
+func TestMembersAgreeOnSnapshots(t *testing.T) {
 	rounds := 0
 	for seed := range uint64(150) {
 		g := graphtest.Random(seed, open)
@@ -121,9 +121,9 @@ func TestCertified(t *testing.T) {
 	}
 }
 
-// TestCommonIsEnough shows that an engine that is restored with the common events alone decides the
-// same as all others when the rest comes to it, in whichever order.
-func TestCommonIsEnough(t *testing.T) {
+// TestRestoreNeedsOnlyCommonEvents shows that an engine that is restored with the common events
+// alone decides the same as all others when the rest comes to it, in whichever order.
+func TestRestoreNeedsOnlyCommonEvents(t *testing.T) {
 	compared := 0
 	for seed := range uint64(80) {
 		g := graphtest.Random(seed, open)

@@ -133,7 +133,7 @@ func TestUnknownTipsHideNoChain(t *testing.T) {
 
 // A node started from an old copy, with an event that no other node has, is sent each missing event
 // once, even if they are far more than its buffer for waiting events.
-func TestOldCopyIsHandedAllOnce(t *testing.T) {
+func TestOldCopyGetsEachMissingEventOnce(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
 	}

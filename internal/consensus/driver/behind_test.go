@@ -32,7 +32,7 @@ func startAtWork() *node {
 
 // Events of others that one peer forwards only show that their creators were ahead. They may have
 // lost them since.
-func TestEventsOfOthersHoldBackForAWhile(t *testing.T) {
+func TestForwardedEventsStopCreationForAWhile(t *testing.T) {
 	n := startAtWork()
 	n.Receive(1, fromAhead(t), 2e9)
 	if n.handleReady(); len(n.made) > 0 || n.State() != Behind {
@@ -49,7 +49,7 @@ func TestEventsOfOthersHoldBackForAWhile(t *testing.T) {
 }
 
 // Events sent by more than f peers show how far those are. A peer that restarts may have lost them.
-func TestPeersAheadHoldBack(t *testing.T) {
+func TestPeersAheadStopCreation(t *testing.T) {
 	n := startAtWork()
 	n.Receive(1, fromAhead(t), 2e9)
 	n.Receive(2, fromAhead(t), 2e9)
@@ -65,7 +65,7 @@ func TestPeersAheadHoldBack(t *testing.T) {
 
 // A node that decides rounds but stays far behind gives up on gossip, unless it has decided more
 // rounds than it lacks. One faulty peer cannot make it do so.
-func TestFarBehindForLongIsLost(t *testing.T) {
+func TestANodeThatStaysFarBehindIsLost(t *testing.T) {
 	const far = 4 * lostRounds
 	for _, test := range []struct {
 		senders  []int  // the peers that have sent events of later rounds

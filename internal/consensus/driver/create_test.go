@@ -4,7 +4,7 @@ import "testing"
 
 // An own event comes at least two average intervals after the last but one. NextTick must not
 // be earlier.
-func TestNextTickWaitsForBreath(t *testing.T) {
+func TestNextTickKeepsTheAverageInterval(t *testing.T) {
 	n := start(4, 0)
 	n.load.waiting = 1
 	n.Submitted(ms)

@@ -61,7 +61,7 @@ func TestTwoProcessesWithOneKey(t *testing.T) {
 // A node is restored from a backup, and only one peer has its later events. That peer sends
 // them after the node has reused their sequence numbers. They must not be taken for those of a
 // second process.
-func TestForgottenEventsAreNoDouble(t *testing.T) {
+func TestForgottenEventsDoNotProveASecondProcess(t *testing.T) {
 	c := startClusterWith(t, Config{Members: 4, Exclusive: true}, 10*ms)
 	const witness, restored = 2, 3
 	var log []*event.Event

@@ -154,7 +154,7 @@ func TestUnsureBootWaitsForAll(t *testing.T) {
 }
 
 // The node also waits for an own event that is reported at the last moment.
-func TestUnsureBootWaitsForWhatIsToldLate(t *testing.T) {
+func TestUnsureBootWaitsForAnEventReportedLate(t *testing.T) {
 	n := &node{}
 	n.Driver = New(Config{Members: 4, Source: &n.load, Unsure: true})
 	n.load.waiting = 1
@@ -175,7 +175,7 @@ func TestUnsureBootWaitsForWhatIsToldLate(t *testing.T) {
 
 // An observing node sets Boot in its answers, and an answer is never answered. A message without
 // tips says nothing about whether its sender observes.
-func TestBootTalk(t *testing.T) {
+func TestObservingNodeSetsBootInItsAnswers(t *testing.T) {
 	n := start(4, 0)
 	n.Connected(1, ms)
 	n.handleReady()
@@ -214,7 +214,7 @@ func TestBootGoesOnFromTheLastOwnEvent(t *testing.T) {
 }
 
 // A node that was away for longer than its peers remember cannot follow them any more, and says so.
-func TestLostWhenNobodyHandsOutWhatItLacks(t *testing.T) {
+func TestANodeIsLostIfNoPeerHasWhatItLacks(t *testing.T) {
 	n := start(4, 0)
 	n.Connected(1, ms)
 	n.answerBoot(ms, nil, 1, 2, 3)
@@ -264,7 +264,7 @@ func TestWithoutQuorumFewEventsAreMade(t *testing.T) {
 	}
 }
 
-func TestNothingToDoIsNothingDone(t *testing.T) {
+func TestIdleClusterCreatesNoEvents(t *testing.T) {
 	n := start(4, 0)
 	n.Connected(1, ms)
 	n.answerBoot(ms, nil, 1, 2, 3)
@@ -305,7 +305,7 @@ func TestChildWaitsForItsParent(t *testing.T) {
 	}
 }
 
-func TestFarthestFutureIsForgotten(t *testing.T) {
+func TestWaitingEventsOfTheFarthestRoundAreDropped(t *testing.T) {
 	n := &node{}
 	n.Driver = New(Config{Members: 4, Source: &n.load, Limits: Limits{WaitingEvents: 3}})
 	for round := uint64(2); round < 10; round++ {

@@ -176,7 +176,7 @@ func TestFloodOfOrphansDoesNotSilenceOthers(t *testing.T) {
 }
 
 // Requests that exceeded the limit are sent when there is room again.
-func TestTooMuchIsAskedForLater(t *testing.T) {
+func TestRequestsBeyondTheLimitAreSentLater(t *testing.T) {
 	n := &node{}
 	n.Driver = New(Config{Members: 4, Source: &n.load, Limits: Limits{WaitingEvents: maxWants}})
 	n.Connected(1, ms)
@@ -208,7 +208,7 @@ func TestTooMuchIsAskedForLater(t *testing.T) {
 
 // A node that lacks many events learns of more with every push. It does not send a request for
 // each: it asks a peer again after its answer, or else at growing intervals.
-func TestOneQuestionAtATime(t *testing.T) {
+func TestAPeerGetsOneRequestAtATime(t *testing.T) {
 	n := start(4, 0)
 	n.Connected(1, ms)
 	n.handleReady()
@@ -248,7 +248,7 @@ func TestOneQuestionAtATime(t *testing.T) {
 
 // A peer that pushes events with invented parents and never answers hardly delays requests to
 // other peers.
-func TestALiarDelaysNoTrueQuestion(t *testing.T) {
+func TestALiarHardlyDelaysOtherRequests(t *testing.T) {
 	for _, delay := range []int64{2 * ms, 10 * ms, 50 * ms} {
 		n := start(4, 0)
 		for p := 1; p < 4; p++ {
@@ -317,7 +317,7 @@ func TestANewPeerIsAskedAtOnce(t *testing.T) {
 }
 
 // A few large events count as a long answer too, so the next ones are requested at once.
-func TestLargeEventsAreAskedOnFor(t *testing.T) {
+func TestLargeEventsCountAsALongAnswer(t *testing.T) {
 	n := start(4, 0)
 	n.Connected(1, ms)
 	n.handleReady()
@@ -349,7 +349,7 @@ func TestLargeEventsAreAskedOnFor(t *testing.T) {
 
 // After a long answer, the events still missing are requested at once from another peer. So a peer
 // cannot keep a request by sending other events.
-func TestAnotherIsAskedOn(t *testing.T) {
+func TestTheRestOfAnAnswerIsRequestedFromAnotherPeer(t *testing.T) {
 	n := start(4, 0)
 	for p := 1; p < 4; p++ {
 		n.Connected(p, ms)
@@ -388,7 +388,7 @@ func TestAnotherIsAskedOn(t *testing.T) {
 }
 
 // An event that had to be forgotten and that another waits for is asked for again.
-func TestForgottenIsAskedForAgain(t *testing.T) {
+func TestDroppedParentIsRequestedAgain(t *testing.T) {
 	n := &node{}
 	n.Driver = New(Config{Members: 4, Source: &n.load, Limits: Limits{WaitingEvents: 1}})
 	n.Connected(1, ms)
@@ -418,7 +418,7 @@ func TestForgottenIsAskedForAgain(t *testing.T) {
 
 // A branch beyond the cap is refused, but taken in when an event of a member that has not forked
 // builds on it.
-func TestBranchThatOthersBuildOn(t *testing.T) {
+func TestBranchIsAcceptedIfOthersBuildOnIt(t *testing.T) {
 	n := start(4, 0)
 	branch := func(i int) *event.Event {
 		return makeEvent(t, event.Event{Creator: 1, Seq: 1, BirthRound: 1, Time: int64(i)})
@@ -442,7 +442,7 @@ func TestBranchThatOthersBuildOn(t *testing.T) {
 // A peer may have decided a round by means of a branch that this node refuses, and have no reason
 // to create an event that shows it. So while ordering is stalled, a branch is accepted if a member
 // other than its creator sends it. Found by the simulation "fork at vote", seed 9.
-func TestBranchThatAPeerDecidedBy(t *testing.T) {
+func TestVouchedBranchIsAcceptedDuringAStall(t *testing.T) {
 	n := start(4, 0)
 	branch := func(i int) *event.Event {
 		return makeEvent(t, event.Event{Creator: 1, Seq: 1, BirthRound: 1, Time: int64(i)})
@@ -486,7 +486,7 @@ func TestVouchedBranchesAreBounded(t *testing.T) {
 // A long answer from which nothing is inserted must not trigger another request at once. Otherwise
 // requests and answers never end, and each duplicated message doubles them. Found by the simulation
 // "fork bomb", seed 9.
-func TestRefusedAnswerIsNotAskedOn(t *testing.T) {
+func TestRefusedAnswerCausesNoImmediateRequest(t *testing.T) {
 	n := start(4, 0)
 	n.Connected(2, ms)
 	var branches []*event.Event
@@ -533,7 +533,7 @@ func TestChainIsBounded(t *testing.T) {
 }
 
 // The memory of what came too late is bounded: the oldest is forgotten first.
-func TestExpiredIsBounded(t *testing.T) {
+func TestExpiredIDsAreBounded(t *testing.T) {
 	r := newRecentIDs()
 	name := func(i int) event.ID { return event.ID{byte(i), byte(i >> 8), 1} }
 	const many = 3*expiredLimit + 5

@@ -52,7 +52,7 @@ func (c *cluster) expectOrdered(t *testing.T, count int) {
 	}
 }
 
-func TestAllFoundACluster(t *testing.T) {
+func TestFoundingNeedsAllMembers(t *testing.T) {
 	for _, members := range []int{1, 2, 4, 7} {
 		c := emptyNodes(members)
 		for i := range members {
@@ -72,7 +72,7 @@ func TestAllFoundACluster(t *testing.T) {
 }
 
 // A member that answered but has disconnected again does not count for founding.
-func TestWhoLeavesDoesNotFound(t *testing.T) {
+func TestDisconnectedMemberDoesNotCountForFounding(t *testing.T) {
 	c := emptyNodes(4)
 	for i := range 3 {
 		c.connect(i)
@@ -107,7 +107,7 @@ func TestFoundedWithoutTheAbsent(t *testing.T) {
 }
 
 // A member that runs an older program begins with n−f. The others follow it.
-func TestWhoBeginsIsFollowed(t *testing.T) {
+func TestMembersFollowAnEarlyFounder(t *testing.T) {
 	c := emptyNodes(4)
 	n := c.nodes[1]
 	n.empty = false
@@ -120,7 +120,7 @@ func TestWhoBeginsIsFollowed(t *testing.T) {
 
 // A cluster that was founded and has had nothing to do has no event. One of its nodes starts again
 // while another is away.
-func TestFoundedAndIdle(t *testing.T) {
+func TestNodeRejoinsAClusterWithoutEvents(t *testing.T) {
 	c := newCluster(Config{Members: 4, Durable: true}, 10*ms)
 	for i := range c.nodes {
 		c.cut[i] = true

@@ -142,7 +142,7 @@ func history(t *testing.T, others int) (log []*event.Event) {
 
 // Nodes that are started from copies of different times and held hand each other all that any of
 // them has. They come to the same round, and those that have forgotten own events know it.
-func TestHeldNodesComeToTheSame(t *testing.T) {
+func TestHeldNodesReachTheSameRound(t *testing.T) {
 	for seed := range uint64(12) {
 		o := &outage{rng: rand.New(rand.NewPCG(seed, 5)), judges: make([]map[uint64][]event.ID, 4)}
 		logs := o.logs()

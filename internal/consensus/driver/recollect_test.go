@@ -39,7 +39,7 @@ func recollected(t *testing.T, limits Limits) (*node, []*event.Event) {
 }
 
 // A peer that lags asks for what is older than the snapshot.
-func TestRecollectedEventsAreHandedOut(t *testing.T) {
+func TestRestoredAncientEventsAreHandedOut(t *testing.T) {
 	n, older := recollected(t, Limits{})
 	n.Connected(1, 1e12)
 	n.handleReady()
@@ -63,7 +63,7 @@ func TestRecollectedEventsAreHandedOut(t *testing.T) {
 }
 
 // Beyond the limits, the oldest events are dropped.
-func TestRecollectKeepsToItsLimits(t *testing.T) {
+func TestRestoreAncientKeepsToItsLimits(t *testing.T) {
 	n, older := recollected(t, Limits{KeptEvents: 10})
 	if s := n.Status(); s.Kept > n.Engine().Held()+10+4 {
 		t.Errorf("%d events are held, %d of them not ancient", s.Kept, n.Engine().Held())

@@ -121,7 +121,7 @@ func TestOwnLastEventOutsideTheSnapshot(t *testing.T) {
 
 // A peer that lags tells of an own event that this node does not hold any more. There is nothing to
 // wait for.
-func TestEarlierOwnTipIsMet(t *testing.T) {
+func TestBootDoesNotWaitForAnEarlierOwnTip(t *testing.T) {
 	before := event.Parent{Seq: 8, BirthRound: 1, ID: event.ID{8}}
 	last := makeEvent(t, event.Event{Seq: 9, BirthRound: 1, Time: 5, Parents: []event.Parent{before}})
 	n := &node{}
@@ -139,7 +139,7 @@ func TestEarlierOwnTipIsMet(t *testing.T) {
 
 // Events inserted after the last own event still count as new after a restart. Otherwise nodes that
 // have all reached the limit of unechoed events would wait for each other.
-func TestNewsOutlivesARestart(t *testing.T) {
+func TestUnseenEventsStayUnseenAfterARestart(t *testing.T) {
 	n := start(4, 0)
 	var log []*event.Event
 	for creator := range 3 {

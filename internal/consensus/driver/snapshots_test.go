@@ -33,8 +33,8 @@ func recordRun(t testing.TB) recordedRun {
 
 // after returns the events written from the i-th Ready on, and the rounds above number
 // ordered then.
-func (d *recordedRun) after(i int, number uint64) (log []*event.Event, rounds []consensus.Round) {
-	for _, r := range d.ready[i:] {
+func (run *recordedRun) after(i int, number uint64) (log []*event.Event, rounds []consensus.Round) {
+	for _, r := range run.ready[i:] {
 		log = append(log, r.Persist...)
 		for _, o := range r.Ordered {
 			if o.Number > number {
@@ -77,11 +77,11 @@ func TestReplayFromARoundsSnapshot(t *testing.T) {
 }
 
 // again restores a driver from the snapshot and lets it read the log.
-func (d *recordedRun) again(t *testing.T, s *Snapshot, log []*event.Event) (rounds []consensus.Round, end Snapshot) {
+func (run *recordedRun) again(t *testing.T, s *Snapshot, log []*event.Event) (rounds []consensus.Round, end Snapshot) {
 	n := &node{}
 	var err error
-	d.cfg.Source = &n.load
-	if n.Driver, err = Restore(d.cfg, *s, 1e12); err != nil {
+	run.cfg.Source = &n.load
+	if n.Driver, err = Restore(run.cfg, *s, 1e12); err != nil {
 		t.Fatal(err)
 	}
 	rounds, wrote := replay(n, log)

@@ -15,13 +15,15 @@ const (
 // The first three bytes describe the cluster:
 //
 //	0  members, 1 to 7
-//	1  consensus.Config.CoinPeriod, 3 to 6; consensus.Config.RoundsKept; the duration of a step (one event is created per step)
+//	1  consensus.Config.CoinPeriod, 3 to 6; consensus.Config.RoundsKept; the duration of a step
+//	   (one event is created per step)
 //	2  two members that may be faulty, 4 bits each; 15 means all members
 //
 // Each event is described by six bytes:
 //
-//	0  low 4 bits: how many members the rotation skips; high 4 bits: the delay, in steps, until the event reaches the observer,
-//	   an extra node whose order of insertion becomes the order of Graph.Events
+//	0  low 4 bits: how many members the rotation skips; high 4 bits: the delay, in steps, until the
+//	   event reaches the observer, an extra node whose order of insertion becomes the order
+//	   of Graph.Events
 //	1  a bit for each member of which the event takes no parent
 //	2  a bit for each member of which the event takes an older event than the latest as a parent
 //	3  how much older; whether the creator's clock is right, stopped, slow or fast; the number of transactions

@@ -93,57 +93,57 @@ type tally struct {
 	graphs, events, rounds, large, aged, stale, long, coins, late, sound, unsound, twins int
 }
 
-func (y *tally) count(g *graphtest.Graph) {
-	y.graphs++
-	y.events += len(g.Events)
+func (t *tally) count(g *graphtest.Graph) {
+	t.graphs++
+	t.events += len(g.Events)
 	if len(g.Faulty) > 0 && g.Sound() {
-		y.sound++
+		t.sound++
 	} else if len(g.Faulty) > 0 {
-		y.unsound++
+		t.unsound++
 	}
 	oracle := reference.New(g.Members, g.CoinPeriod, g.RoundsKept)
 	var minutes []reference.Explanation
 	oracle.Watch(func(m reference.Explanation) { minutes = append(minutes, m) })
 	for _, ev := range g.Events {
 		for i, r := range oracle.Insert(ev) {
-			y.round(g, r)
-			y.election(g, r, minutes[i])
+			t.round(g, r)
+			t.election(g, r, minutes[i])
 		}
 		minutes = nil
 	}
 }
 
-func (y *tally) round(g *graphtest.Graph, r consensus.Round) {
-	y.rounds++
-	y.stale += len(r.Stale)
+func (t *tally) round(g *graphtest.Graph, r consensus.Round) {
+	t.rounds++
+	t.stale += len(r.Stale)
 	if g.Members > 3 {
-		y.large++
+		t.large++
 	}
 	if r.Ancient > 1 {
-		y.aged++
+		t.aged++
 	}
 }
 
-func (y *tally) election(g *graphtest.Graph, r consensus.Round, m reference.Explanation) {
+func (t *tally) election(g *graphtest.Graph, r consensus.Round, m reference.Explanation) {
 	famous := 0
 	for _, c := range m.Candidates {
 		if c.Late {
-			y.late++
+			t.late++
 		}
 		if c.Fame == reference.Famous {
 			famous++
 		}
 	}
 	if famous > len(r.Judges) {
-		y.twins++
+		t.twins++
 	}
 	for _, v := range m.Voters {
 		if v.Distance >= int64(g.CoinPeriod) {
-			y.long++
+			t.long++
 		}
 		for _, vote := range v.Votes {
 			if vote.Coin {
-				y.coins++
+				t.coins++
 			}
 		}
 	}

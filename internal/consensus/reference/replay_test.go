@@ -38,8 +38,8 @@ func anyOrderGivesOneLog(g *graphtest.Graph) error {
 	return nil
 }
 
-// TestRestoredGoesOnAlike starts nodes from the snapshots of each graph.
-func TestRestoredGoesOnAlike(t *testing.T) {
+// TestRestoredNodesDecideTheSame starts nodes from the snapshots of each graph.
+func TestRestoredNodesDecideTheSame(t *testing.T) {
 	forEachGraph(t, graphs()/10, restoredGoesOnAlike)
 }
 

@@ -140,19 +140,19 @@ type cache[K comparable] struct {
 	older  map[K]bool // guarded by mu
 }
 
-func (m *cache[K]) has(key K) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.recent[key] || m.older[key]
+func (c *cache[K]) has(key K) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.recent[key] || c.older[key]
 }
 
 // add adds a key. If the map recent is full, it first becomes the map older, whose keys
 // are dropped.
-func (m *cache[K]) add(key K) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if len(m.recent) >= cacheSize || m.recent == nil {
-		m.older, m.recent = m.recent, map[K]bool{}
+func (c *cache[K]) add(key K) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.recent) >= cacheSize || c.recent == nil {
+		c.older, c.recent = c.recent, map[K]bool{}
 	}
-	m.recent[key] = true
+	c.recent[key] = true
 }

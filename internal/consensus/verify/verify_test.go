@@ -89,7 +89,7 @@ func idBytes(e *event.Event) []byte {
 }
 
 // A large batch keeps its order, and forged events are removed from any position.
-func TestManyAtOnce(t *testing.T) {
+func TestLargeBatchKeepsItsOrder(t *testing.T) {
 	key := newKey(t)
 	v := NewVerifier([]*ecdsa.PublicKey{&key.PublicKey})
 	var events, want []*event.Event
