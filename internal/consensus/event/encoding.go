@@ -27,8 +27,10 @@ func (e *Event) Seal(domain Domain) error {
 	if err := e.checkAndCount(); err != nil {
 		return err
 	}
+
 	e.digest = sha256.Sum256(e.Payload)
-	e.id = hashID(domain, e.appendHashed(make([]byte, 0, usualHead+usualParent*len(e.Parents))))
+	buf := make([]byte, 0, usualHead+usualParent*len(e.Parents))
+	e.id = hashID(domain, e.appendHashed(buf))
 	return nil
 }
 
@@ -66,7 +68,10 @@ func (p *Parent) append(dst []byte) []byte {
 
 // Append appends the wire form: the canonical encoding, followed by the signature and the payload.
 // The event must be sealed or decoded.
-func (e *Event) Append(dst []byte) []byte { return append(e.appendHead(dst), e.Payload...) }
+func (e *Event) Append(dst []byte) []byte {
+	dst = e.appendHead(dst)
+	return append(dst, e.Payload...)
+}
 
 // appendHead appends the wire form up to the payload.
 func (e *Event) appendHead(dst []byte) []byte {
@@ -85,10 +90,11 @@ func (e *Event) Size() int {
 // The event keeps references into b.
 func Decode(b []byte, domain Domain) (*Event, []byte, error) {
 	d := newDecoder(b)
-	e := &Event{}
 	if d.Byte() != version {
 		d.Fail("unknown version")
 	}
+
+	e := &Event{}
 	e.Creator = d.member()
 	e.Seq = d.Uvarint()
 	e.BirthRound = d.Uvarint()
@@ -97,17 +103,20 @@ func Decode(b []byte, domain Domain) (*Event, []byte, error) {
 	e.Coin = d.Byte()
 	copy(e.digest[:], d.Fixed(sha256.Size))
 	hashed := b[:len(b)-len(d.Rest)]
+
 	copy(e.Signature[:], d.Fixed(len(e.Signature)))
 	e.Payload = d.Block(MaxPayload)
 	if d.Err != nil {
 		return nil, nil, d.Err
 	}
+
 	if sha256.Sum256(e.Payload) != e.digest {
 		return nil, nil, malformed("payload does not match its hash")
 	}
 	if err := e.checkAndCount(); err != nil {
 		return nil, nil, err
 	}
+
 	e.id = hashID(domain, hashed)
 	return e, d.Rest, nil
 }
@@ -118,8 +127,9 @@ func BirthRound(b []byte) (uint64, error) {
 	if d.Byte() != version {
 		d.Fail("unknown version")
 	}
-	d.member()
-	d.Uvarint()
+
+	d.member()  // Creator
+	d.Uvarint() // Seq
 	round := d.Uvarint()
 	return round, d.Err
 }
@@ -141,9 +151,11 @@ func (e *Event) check() error {
 	case e.Seq > 1 && len(e.Parents) == 0:
 		return malformed("no self-parent")
 	}
+
 	for i := range e.Parents {
 		p := &e.Parents[i]
-		if p.Creator < 0 || p.Creator >= MaxMembers || p.Seq == 0 || p.BirthRound == 0 || p.ID == (ID{}) {
+		validCreator := p.Creator >= 0 && p.Creator < MaxMembers
+		if !validCreator || p.Seq == 0 || p.BirthRound == 0 || p.ID == (ID{}) {
 			return malformed("parent out of range")
 		}
 		if p.BirthRound > e.BirthRound {
@@ -153,6 +165,7 @@ func (e *Event) check() error {
 	if sp := e.SelfParent(); sp != nil && (sp.Creator != e.Creator || sp.Seq != e.Seq-1) {
 		return malformed("self-parent does not precede the event")
 	}
+
 	last := -1
 	for _, p := range e.OtherParents() {
 		if p.Creator <= last || p.Creator == e.Creator {
@@ -170,6 +183,7 @@ func AppendTransaction(payload []byte, parts ...[]byte) []byte {
 	for _, part := range parts {
 		size += len(part)
 	}
+
 	payload = binary.AppendUvarint(payload, uint64(size))
 	for _, part := range parts {
 		payload = append(payload, part...)
@@ -190,7 +204,8 @@ func (e *Event) EachTransaction(f func(i int, tx []byte)) {
 func (e *Event) AllTransactions(yield func(i int, tx []byte) bool) {
 	d := newDecoder(e.Payload)
 	for i := 0; len(d.Rest) > 0 && d.Err == nil; i++ {
-		if !yield(i, d.Block(MaxPayload)) {
+		tx := d.Block(MaxPayload)
+		if !yield(i, tx) {
 			return
 		}
 	}
@@ -201,9 +216,12 @@ func (e *Event) checkAndCount() error {
 	if err := e.check(); err != nil {
 		return err
 	}
+
 	d := newDecoder(e.Payload)
-	for e.txs = 0; len(d.Rest) > 0 && d.Err == nil; e.txs++ {
+	e.txs = 0
+	for len(d.Rest) > 0 && d.Err == nil {
 		d.Block(MaxPayload)
+		e.txs++
 	}
 	return d.Err
 }
@@ -221,17 +239,33 @@ func (d *decoder) member() int { return d.count(MaxMembers - 1) }
 func (d *decoder) id() ID { return ID(d.Fixed(len(ID{}))) }
 
 func (d *decoder) parent() Parent {
-	return Parent{Creator: d.member(), Seq: d.Uvarint(), BirthRound: d.Uvarint(), ID: d.id()}
+	return Parent{
+		Creator:    d.member(),
+		Seq:        d.Uvarint(),
+		BirthRound: d.Uvarint(),
+		ID:         d.id(),
+	}
+}
+
+func (d *decoder) tip() Tip {
+	return Tip{
+		Creator: d.member(),
+		Seq:     d.Uvarint(),
+		ID:      d.id(),
+	}
 }
 
 func (d *decoder) parents() []Parent {
+	// A short input must not cause a large allocation.
+	const leastParent = 3 + len(ID{}) // three varints and an ID
 	n := d.count(MaxMembers)
-	if n*(len(ID{})+3) > len(d.Rest) {
+	if n*leastParent > len(d.Rest) {
 		d.Fail("truncated")
 	}
 	if d.Err != nil || n == 0 {
 		return nil
 	}
+
 	parents := make([]Parent, n)
 	for i := range parents {
 		parents[i] = d.parent()

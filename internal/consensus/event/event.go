@@ -51,8 +51,8 @@ type Event struct {
 	Seq        uint64 // 1 for a creator's first event, then one more each
 	BirthRound uint64 // the creator's first undecided round at creation, 1 at the start; never below a parent's
 
-	// The creator's previous event (self-parent; none if Seq is 1), then at most one per other
-	// creator, ascending.
+	// Parents has the creator's previous event (self-parent; none if Seq is 1), then at most one
+	// event of each other creator, in ascending order.
 	Parents []Parent
 
 	Time      int64  // when the creator got the newest parent or transaction, by its own clock, ns since 1970

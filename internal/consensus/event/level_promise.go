@@ -50,17 +50,21 @@ func (p *LevelPromise) appendSigned(dst []byte) []byte {
 
 // Append appends the wire form.
 func (p *LevelPromise) Append(dst []byte) []byte {
-	return append(p.appendSigned(dst), p.Signature[:]...)
+	dst = p.appendSigned(dst)
+	return append(dst, p.Signature[:]...)
 }
 
 // DecodeLevelPromise reads a promise in wire form from the start of b and returns it with the
 // remaining bytes. It does not verify the signature, and keeps no reference into b.
 func DecodeLevelPromise(b []byte) (LevelPromise, []byte, error) {
 	d := newDecoder(b)
-	p := LevelPromise{Creator: d.member(), Level: d.Uvarint()}
+	var p LevelPromise
+	p.Creator = d.member()
+	p.Level = d.Uvarint()
 	p.Time = int64(binary.BigEndian.Uint64(d.Fixed(8)))
 	p.Without = d.members()
 	copy(p.Signature[:], d.Fixed(len(p.Signature)))
+
 	if p.Time < 0 {
 		d.Fail("time before 1970")
 	}

@@ -106,9 +106,14 @@ func (m *Message) Parts(dst []byte, least int) (parts [][]byte) {
 }
 
 func (m *Message) flags() byte {
-	return flagIf(m.Boot, flagBoot) | flagIf(m.Answer, flagAnswer) | flagIf(len(m.Votes) > 0, flagVotes) |
-		flagIf(m.Outlines, flagOutlines) | flagIf(m.Reply, flagReply) | flagIf(m.NoPush, flagNoPush) |
-		flagIf(m.Limit > 0 || m.Capacity > 0 || m.Stalled, flagSizes)
+	hasSizes := m.Limit > 0 || m.Capacity > 0 || m.Stalled
+	return flagIf(m.Boot, flagBoot) |
+		flagIf(m.Answer, flagAnswer) |
+		flagIf(len(m.Votes) > 0, flagVotes) |
+		flagIf(m.Outlines, flagOutlines) |
+		flagIf(m.Reply, flagReply) |
+		flagIf(m.NoPush, flagNoPush) |
+		flagIf(hasSizes, flagSizes)
 }
 
 func (m *Message) append(dst []byte, appendPayload func(dst, payload []byte) []byte) []byte {
@@ -135,10 +140,13 @@ func (m *Message) append(dst []byte, appendPayload func(dst, payload []byte) []b
 		dst = append(dst, t.ID[:]...)
 	}
 	dst = AppendIDs(dst, m.Want)
+
 	dst = binary.AppendUvarint(dst, uint64(len(m.Events)))
 	for _, e := range m.Events {
-		dst = appendPayload(appendHead(e, dst), e.Payload)
+		dst = appendHead(e, dst)
+		dst = appendPayload(dst, e.Payload)
 	}
+
 	if flags&flagVotes != 0 {
 		dst = binary.AppendUvarint(dst, uint64(len(m.Votes)))
 		for i := range m.Votes {
@@ -164,9 +172,13 @@ func DecodeMessage(b []byte, domain Domain) (*Message, error) {
 	if flags&^allFlags != 0 {
 		d.Fail("unknown message flags")
 	}
+
 	m := &Message{
-		Boot: flags&flagBoot != 0, Answer: flags&flagAnswer != 0, Outlines: flags&flagOutlines != 0,
-		Reply: flags&flagReply != 0, NoPush: flags&flagNoPush != 0,
+		Boot:     flags&flagBoot != 0,
+		Answer:   flags&flagAnswer != 0,
+		Outlines: flags&flagOutlines != 0,
+		Reply:    flags&flagReply != 0,
+		NoPush:   flags&flagNoPush != 0,
 	}
 	if flags&flagSizes != 0 {
 		m.Limit = d.count(MaxMessage)
@@ -177,6 +189,9 @@ func DecodeMessage(b []byte, domain Domain) (*Message, error) {
 		}
 	}
 
+	d.Each(MaxMessageIDs, func() { m.Tips = append(m.Tips, d.tip()) })
+	d.Each(MaxMessageIDs, func() { m.Want = append(m.Want, d.id()) })
+
 	decode, most := Decode, uint64(MaxMessageEvents)
 	switch {
 	case m.Outlines:
@@ -184,9 +199,6 @@ func DecodeMessage(b []byte, domain Domain) (*Message, error) {
 	case m.Reply:
 		decode, most = newPacker().decode, MaxReplyEvents
 	}
-
-	d.Each(MaxMessageIDs, func() { m.Tips = append(m.Tips, Tip{Creator: d.member(), Seq: d.Uvarint(), ID: d.id()}) })
-	d.Each(MaxMessageIDs, func() { m.Want = append(m.Want, d.id()) })
 	for n := d.count(most); n > 0 && d.Err == nil; n-- {
 		e, rest, err := decode(d.Rest, domain)
 		if err != nil {
@@ -198,9 +210,11 @@ func DecodeMessage(b []byte, domain Domain) (*Message, error) {
 		m.Events = append(m.Events, e)
 		d.Rest = rest
 	}
+
 	if flags&flagVotes != 0 {
 		m.Votes = d.votes()
 	}
+
 	if len(d.Rest) > 0 {
 		d.Fail("extra bytes after the message")
 	}

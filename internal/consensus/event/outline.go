@@ -14,25 +14,42 @@ const MaxOutlinePayload = 2 << 10
 
 // appendOutline appends the outline up to the payload.
 func (e *Event) appendOutline(dst []byte) []byte {
-	for _, n := range [...]uint64{uint64(e.Creator), e.Seq, e.BirthRound, uint64(len(e.Parents))} {
-		dst = binary.AppendUvarint(dst, n)
-	}
+	dst = binary.AppendUvarint(dst, uint64(e.Creator))
+	dst = binary.AppendUvarint(dst, e.Seq)
+	dst = binary.AppendUvarint(dst, e.BirthRound)
+
+	dst = binary.AppendUvarint(dst, uint64(len(e.Parents)))
 	for i := range e.Parents {
-		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(e.Parents[i].Creator)), e.Parents[i].Seq)
+		dst = binary.AppendUvarint(dst, uint64(e.Parents[i].Creator))
+		dst = binary.AppendUvarint(dst, e.Parents[i].Seq)
 	}
-	dst = append(binary.BigEndian.AppendUint64(dst, uint64(e.Time)), e.Coin)
-	dst = append(append(dst, e.id[:]...), e.Signature[:]...)
+
+	dst = binary.BigEndian.AppendUint64(dst, uint64(e.Time))
+	dst = append(dst, e.Coin)
+	dst = append(dst, e.id[:]...)
+	dst = append(dst, e.Signature[:]...)
 	return binary.AppendUvarint(dst, uint64(len(e.Payload)))
 }
 
 func decodeOutline(b []byte, _ Domain) (*Event, []byte, error) {
 	d := newDecoder(b)
-	e := &Event{Creator: d.member(), Seq: d.Uvarint(), BirthRound: d.Uvarint()}
-	d.Each(MaxMembers, func() { e.Parents = append(e.Parents, Parent{Creator: d.member(), Seq: d.Uvarint()}) })
+	e := &Event{}
+	e.Creator = d.member()
+	e.Seq = d.Uvarint()
+	e.BirthRound = d.Uvarint()
+
+	d.Each(MaxMembers, func() {
+		var p Parent
+		p.Creator = d.member()
+		p.Seq = d.Uvarint()
+		e.Parents = append(e.Parents, p)
+	})
+
 	e.Time = int64(binary.BigEndian.Uint64(d.Fixed(8)))
 	e.Coin = d.Byte()
 	e.id = d.id()
-	e.Signature, e.Payload = Signature(d.Fixed(len(e.Signature))), d.Block(MaxOutlinePayload)
+	e.Signature = Signature(d.Fixed(len(e.Signature)))
+	e.Payload = d.Block(MaxOutlinePayload)
 	return e, d.Rest, d.Err
 }
 
@@ -41,7 +58,8 @@ func decodeOutline(b []byte, _ Domain) (*Event, []byte, error) {
 func (e *Event) FillIn(parents []Parent, domain Domain) *Event {
 	whole := *e
 	whole.Parents = parents
-	if whole.Seal(domain) != nil || whole.id != e.id {
+	err := whole.Seal(domain)
+	if err != nil || whole.id != e.id {
 		return nil
 	}
 	return &whole

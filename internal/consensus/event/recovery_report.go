@@ -16,12 +16,11 @@ type RecoveryReport struct {
 	Waits     bool // the member creates no events, because too many members have lost some
 	Anew      bool // the member's operator allows the cluster to start again with an empty state
 
-	Round uint64 // the last round that the member decided
-
-	// Digest of the state that a new epoch would begin with; zero while the member still
-	// decides rounds.
+	// Round is the last round that the member decided.
+	Round uint64
+	// State is the digest of the state that a new epoch would begin with. It is zero while the
+	// member still decides rounds.
 	State [sha256.Size]byte
-
 	// Random makes the next epoch's [Domain] differ from all earlier ones. The member chooses a new
 	// value at each start.
 	Random [16]byte
@@ -71,6 +70,7 @@ func (r *RecoveryReport) hash(domain Domain) [sha256.Size]byte {
 func (r *RecoveryReport) appendSigned(dst []byte) []byte {
 	flags := flagIf(r.Forgotten, flagForgotten) | flagIf(r.Unsettled, flagUnsettled) |
 		flagIf(r.Waits, flagWaits) | flagIf(r.Anew, flagAnew)
+
 	dst = binary.AppendUvarint(dst, uint64(r.Creator))
 	dst = append(dst, flags)
 	dst = binary.AppendUvarint(dst, r.Round)
@@ -82,20 +82,26 @@ func (r *RecoveryReport) appendSigned(dst []byte) []byte {
 
 // Append appends the wire form.
 func (r *RecoveryReport) Append(dst []byte) []byte {
-	return append(r.appendSigned(dst), r.Signature[:]...)
+	dst = r.appendSigned(dst)
+	return append(dst, r.Signature[:]...)
 }
 
 // DecodeRecoveryReport reads a report in wire form from the start of b and returns it with the
 // remaining bytes. It does not verify the signature, and keeps no reference into b.
 func DecodeRecoveryReport(b []byte) (RecoveryReport, []byte, error) {
 	d := newDecoder(b)
-	r := RecoveryReport{Creator: d.member()}
+	var r RecoveryReport
+	r.Creator = d.member()
+
 	flags := d.Byte()
 	if flags&^allReportFlags != 0 {
 		d.Fail("unknown flags in a recovery report")
 	}
-	r.Forgotten, r.Unsettled = flags&flagForgotten != 0, flags&flagUnsettled != 0
-	r.Waits, r.Anew = flags&flagWaits != 0, flags&flagAnew != 0
+	r.Forgotten = flags&flagForgotten != 0
+	r.Unsettled = flags&flagUnsettled != 0
+	r.Waits = flags&flagWaits != 0
+	r.Anew = flags&flagAnew != 0
+
 	r.Round = d.Uvarint()
 	copy(r.State[:], d.Fixed(len(r.State)))
 	copy(r.Random[:], d.Fixed(len(r.Random)))

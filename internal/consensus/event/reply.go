@@ -34,12 +34,15 @@ func (p *packer) distance(parent *Parent) int {
 
 // appendHead appends the packed form up to the payload.
 func (p *packer) appendHead(e *Event, dst []byte) []byte {
-	for _, n := range [...]uint64{uint64(e.Creator), e.Seq, e.BirthRound, uint64(len(e.Parents))} {
-		dst = binary.AppendUvarint(dst, n)
-	}
+	dst = binary.AppendUvarint(dst, uint64(e.Creator))
+	dst = binary.AppendUvarint(dst, e.Seq)
+	dst = binary.AppendUvarint(dst, e.BirthRound)
+
+	dst = binary.AppendUvarint(dst, uint64(len(e.Parents)))
 	for i := range e.Parents {
 		dst = p.appendParent(dst, &e.Parents[i])
 	}
+
 	dst = binary.BigEndian.AppendUint64(dst, uint64(e.Time))
 	dst = append(dst, e.Coin)
 	dst = append(dst, e.Signature[:]...)
@@ -60,11 +63,17 @@ func (p *packer) appendParent(dst []byte, parent *Parent) []byte {
 // decode reads the next event.
 func (p *packer) decode(b []byte, domain Domain) (*Event, []byte, error) {
 	d := newDecoder(b)
-	e := &Event{Creator: d.member(), Seq: d.Uvarint(), BirthRound: d.Uvarint()}
-	e.Parents = make([]Parent, d.count(uint64(min(MaxMembers, MaxReplyParents-p.parents))))
+	e := &Event{}
+	e.Creator = d.member()
+	e.Seq = d.Uvarint()
+	e.BirthRound = d.Uvarint()
+
+	mostParents := min(MaxMembers, MaxReplyParents-p.parents)
+	e.Parents = make([]Parent, d.count(uint64(mostParents)))
 	for i := range e.Parents {
 		e.Parents[i] = p.decodeParent(&d)
 	}
+
 	e.Time = int64(binary.BigEndian.Uint64(d.Fixed(8)))
 	e.Coin = d.Byte()
 	e.Signature = Signature(d.Fixed(len(e.Signature)))

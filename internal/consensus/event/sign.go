@@ -34,6 +34,7 @@ func sign(key *ecdsa.PrivateKey, hash [sha256.Size]byte) (sig Signature, err err
 	if err != nil {
 		return sig, fmt.Errorf("sign: %w", err)
 	}
+
 	var pair cryptobyte.String
 	input := cryptobyte.String(der)
 	r := new(big.Int)
@@ -41,6 +42,7 @@ func sign(key *ecdsa.PrivateKey, hash [sha256.Size]byte) (sig Signature, err err
 	if !input.ReadASN1(&pair, asn1.SEQUENCE) || !pair.ReadASN1Integer(r) || !pair.ReadASN1Integer(s) {
 		return sig, errors.New("sign: crypto/ecdsa returned invalid ASN.1")
 	}
+
 	if s.Cmp(halfOrder) > 0 {
 		s.Sub(elliptic.P256().Params().N, s)
 	}
