@@ -18,13 +18,16 @@ import (
 func (d *Driver) answer(peer int, m *event.Message) {
 	unknown := d.unknownChains(peer, m.Tips)
 	list := d.eventsToAnswer(peer, m)
+
 	limit := min(cmp.Or(m.Limit, event.MaxMessage), d.limits.MessageBytes, event.MaxReplyParents*parentSize)
 	part := d.fitMessage(list, limit)
-	if len(part) < len(list) && (mayHaveSome(m.Tips, unknown, part) || part[0].handed.has(peer)) {
+	truncated := len(part) < len(list)
+	if truncated && (mayHaveSome(m.Tips, unknown, part) || part[0].handed.has(peer)) {
 		slices.SortFunc(list, d.byNeed)
 		part = d.fitMessage(list, limit)
 		slices.SortFunc(part, byIndex)
 	}
+
 	d.recordAnswer(peer, part, m.Limit > 0)
 	if m.Limit == 0 { // the peer's program knows no replies
 		d.sendEvents(peer, part)
@@ -46,21 +49,24 @@ func (d *Driver) eventsToAnswer(peer int, m *event.Message) (list []*vertex) {
 	for _, id := range m.Want {
 		if v := d.window.byID[id]; v != nil {
 			wanted = append(wanted, v)
-			v.wanted = d.visit + 1
+			v.wanted = d.visit + 1 // the number of the walk below
 		}
 	}
 	if slices.ContainsFunc(wanted, func(v *vertex) bool { return v.known.has(peer) }) {
 		d.window.resetKnown(peer, m.Tips)
 	}
+
 	// Events that went stale on their way are not known to the peer, but are of no use to it
 	// any more.
 	keepsUp := slices.ContainsFunc(m.Tips, func(t event.Tip) bool {
 		v := d.window.byID[t.ID]
 		return v != nil && v.event.BirthRound+behindRounds >= d.engine.Pending()
 	})
+
 	d.walk(wanted, func(v *vertex) bool {
 		explicit := v.wanted == d.visit
-		if !explicit && (v.known.has(peer) || keepsUp && v.ancient) {
+		needless := v.known.has(peer) || keepsUp && v.ancient
+		if needless && !explicit {
 			return false
 		}
 		if (explicit || !d.wasSent(v, peer)) && !d.stillPushing(v, peer) {
@@ -68,6 +74,7 @@ func (d *Driver) eventsToAnswer(peer int, m *event.Message) (list []*vertex) {
 		}
 		return true
 	})
+
 	slices.SortFunc(list, byIndex)
 	return list
 }
@@ -105,12 +112,13 @@ func mayHaveSome(tips []event.Tip, unknown members, events []*vertex) bool {
 // byNeed sorts the events that the current request names first, from old to new, and then all other
 // events, from new to old.
 func (d *Driver) byNeed(a, b *vertex) int {
-	switch x, y := a.wanted == d.visit, b.wanted == d.visit; {
-	case x && y:
+	aWanted, bWanted := a.wanted == d.visit, b.wanted == d.visit
+	switch {
+	case aWanted && bWanted:
 		return byIndex(a, b)
-	case x:
+	case aWanted:
 		return -1
-	case y:
+	case bWanted:
 		return 1
 	}
 	return byIndex(b, a)

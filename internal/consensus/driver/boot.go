@@ -44,24 +44,29 @@ type boot struct {
 // new cluster needs all members.
 func (d *Driver) observe() {
 	b := &d.boot
-	b.ready, b.due = false, never
+	b.ready = false
+	b.due = never
 	if b.active || len(d.absent()) > 0 {
 		return
 	}
+
 	answered, met := d.answers()
 	need := d.answersNeeded(answered)
 	if !d.hasLastOwn() {
 		met = 0
 	}
+
 	b.answeredAt = since(b.answeredAt, answered >= need, d.time)
 	b.enough = since(b.enough, met >= need, d.time)
 	giveUp := d.lastProgress(b.answeredAt) + bootTimeout
 	b.lost = met < need && b.answeredAt > 0 && d.time >= giveUp
+
 	start := max(b.enough+d.startDelay(answered, met), d.ownEventsDeadline(met))
 	if met < answered { // only a peer's first answer counts, so that no peer can delay the start for long
 		start = max(start, b.lastAnswerAt+bootGrace)
 	}
 	b.ready = met >= need && d.time >= start
+
 	switch {
 	case b.ready && !d.held:
 		d.start()
@@ -119,7 +124,8 @@ func (d *Driver) hasLastOwn() bool {
 	e := d.boot.last
 	if e != nil && e.BirthRound < d.window.ancient {
 		d.window.addAsLast(e)
-		d.boot.last, e = nil, nil
+		d.boot.last = nil
+		e = nil
 	}
 	return e == nil || d.window.byID[e.ID()] != nil
 }
@@ -140,7 +146,10 @@ func since(was int64, holds bool, now int64) int64 {
 // precede this node's last one.
 func (d *Driver) lacksOwn(t event.Tip) bool {
 	own := d.Own()
-	return d.window.byID[t.ID] == nil && (own == nil || t.Seq >= own.Seq && t.ID != own.ID())
+	if d.window.byID[t.ID] != nil {
+		return false
+	}
+	return own == nil || t.Seq >= own.Seq && t.ID != own.ID()
 }
 
 // start ends the observation phase. The node's chain continues from its own event with the highest
@@ -149,14 +158,17 @@ func (d *Driver) start() {
 	c := &d.creator
 	c.own = d.lastOwn()
 	d.boot = boot{active: true, due: never}
+
 	if c.own != nil {
-		c.seq, c.ownEvent = c.own.event.Seq, c.own.event
+		c.seq = c.own.event.Seq
+		c.ownEvent = c.own.event
 		for _, p := range c.own.parents {
 			if !p.gone && p.event.Creator != d.self {
 				c.seen[p.event.Creator] = p
 			}
 		}
 	}
+
 	c.first = c.seq + 1
 	c.changed = true
 	c.unseen = d.unseen()
@@ -164,12 +176,13 @@ func (d *Driver) start() {
 
 // unseen returns the creators of events that are not ancestors of the last own event.
 func (d *Driver) unseen() members {
-	var creators members
 	var own []*vertex
 	if d.creator.own != nil {
 		own = append(own, d.creator.own)
 	}
-	d.walk(own, func(*vertex) bool { return true })
+	d.walk(own, func(*vertex) bool { return true }) // marks the ancestors as visited
+
+	var creators members
 	for c, tips := range d.window.tips {
 		for _, t := range tips {
 			if c != d.self && !t.ancient && t.visited != d.visit {

@@ -21,21 +21,18 @@ type creator struct {
 	last     int64           // when the last own event was created, in the driver's own time
 	made     [madeKept]int64 // creation times of own events, by sequence number modulo madeKept
 
-	// By creator: the last of that creator's events that an own event has used as a parent.
-	seen []*vertex
-
+	seen          []*vertex // by creator: its last event that an own event has used as a parent
 	others        []*vertex // the last result of otherParents
 	unseen        members   // creators of events that were inserted since the last own event
 	unseenMatters bool      // one of these events has transactions or is a witness
 	changed       bool      // events were inserted since plan last checked for an urgent reason to create an event
 	echoRound     int64     // highest round in which an own event sees witnesses of a supermajority
 	submitted     int64     // when the latest transaction was submitted, by this node's clock
-	opening       int64     // the latest round that an own event could open, that is, be this node's witness of
-	openAt        int64     // when opening that round became possible, in the driver's own time
 
-	// Until when the event that opens that round has to wait (see linger), in the driver's
-	// own time.
-	lingerTill int64
+	// These fields belong to Driver.linger. Times are in the driver's own time.
+	opening    int64 // the latest round that an own event could open, that is, be this node's witness of
+	openAt     int64 // when opening that round became possible
+	lingerTill int64 // until when the event that opens that round has to wait
 
 	undecided  int   // number of own events since a round was last decided
 	batch      int   // transactions in the last own event that had any
@@ -59,7 +56,12 @@ func (d *Driver) create() {
 			return
 		}
 		p, reason := d.plan()
-		if !reason || !d.makeEvent(p) {
+		if !reason {
+			return
+		}
+
+		made := d.makeEvent(p)
+		if !made {
 			return
 		}
 		d.insertArrivals()
@@ -71,8 +73,9 @@ func (d *Driver) create() {
 // (it will never be ordered), the caller must first submit that event's transactions again, or
 // newer transactions would overtake them.
 func (d *Driver) mayCreate() bool {
-	return d.boot.active && !d.held && len(d.ready.Stale) == 0 &&
-		d.engine.Err() == nil && !d.mustCatchUp() && d.double.Seq == 0
+	allowed := d.boot.active && !d.held
+	stopped := d.engine.Err() != nil || d.double.Seq > 0
+	return allowed && !stopped && len(d.ready.Stale) == 0 && !d.mustCatchUp()
 }
 
 // plan plans the next own event and reports whether there is a reason to create it
@@ -87,18 +90,27 @@ func (d *Driver) plan() (plan, bool) {
 	if d.time < d.earliestCreation() {
 		return plan{}, false
 	}
-	payload, work := d.wantsEvent(), d.window.unorderedEvents > 0
+
+	payload := d.wantsEvent()
+	work := d.window.unorderedEvents > 0
 	due := d.time >= c.last+d.spacing()
-	if !payload && !work || !due && (!work || !c.changed) {
+	mayBeUrgent := work && c.changed
+	mayBeRegular := due && (payload || work)
+	if !mayBeUrgent && !mayBeRegular {
 		return plan{}, false
 	}
+
 	p := plan{others: d.otherParents()}
 	unseen := len(p.others) > 0
-	if due && !d.capped() && (payload || work && unseen) { // reasons (c), (d)
+
+	// Reasons (c) and (d).
+	if due && !d.capped() && (payload || work && unseen) {
 		p.preview = d.preview(p.others)
 		return p, !d.linger(p.preview)
 	}
-	if !work || !c.changed {
+
+	// Reasons (a) and (b).
+	if !mayBeUrgent {
 		return plan{}, false
 	}
 	p.preview = d.preview(p.others)
@@ -107,8 +119,8 @@ func (d *Driver) plan() (plan, bool) {
 	}
 	c.changed = false
 
-	// Reasons (a), (b).
-	return p, p.preview.Advances || unseen && p.preview.Echoes >= d.quorum && p.preview.Round > c.echoRound
+	firstToSeeQuorum := unseen && p.preview.Echoes >= d.quorum && p.preview.Round > c.echoRound
+	return p, p.preview.Advances || firstToSeeQuorum
 }
 
 // capped reports whether events that are not urgent (reasons (c) and (d); see Driver.plan) must
@@ -122,10 +134,15 @@ func (d *Driver) plan() (plan, bool) {
 //     other for ever.
 func (d *Driver) capped() bool {
 	limit := uint64(d.policy.MaxUnechoed)
-	if d.decidedAt > d.idleAt && d.time < d.decidedAt+4*d.creator.median && d.hasPayload() { // a round takes two delays
-		limit *= 3 // a busy member needs about nine events in a round trip, or later transactions overtake its own
+	deciding := d.decidedAt > d.idleAt && d.time < d.decidedAt+4*d.creator.median // a round takes two delays
+	if deciding && d.hasPayload() {
+		// A busy member needs about nine events in a round trip, or later transactions overtake
+		// its own.
+		limit *= 3
 	}
-	return d.window.unorderedEvents > 0 && d.creator.unseen.count()+1 < d.quorum && d.unechoed() >= limit
+
+	exempt := d.window.unorderedEvents == 0 || d.creator.unseen.count()+1 >= d.quorum
+	return !exempt && d.unechoed() >= limit
 }
 
 // unechoed counts the own events after the last one that a supermajority, this node included,
@@ -144,7 +161,8 @@ func (d *Driver) otherParents() []*vertex {
 		if c == d.self {
 			continue
 		}
-		if t := d.tipOf(c); t != nil && (afresh || t != d.creator.seen[c]) {
+		t := d.chooseParent(c)
+		if t != nil && (afresh || t != d.creator.seen[c]) {
 			others = append(others, t)
 		}
 	}
@@ -152,15 +170,16 @@ func (d *Driver) otherParents() []*vertex {
 	return others
 }
 
-// tipOf chooses which of a creator's newest events to use as a parent. A creator that has forked
-// has several, one on each branch. tipOf stays on the branch that it chose before, because
+// chooseParent chooses which of a creator's newest events to use as a parent. A creator that has
+// forked has several, one on each branch. The choice stays on the same branch as before, because
 // consensus lets a chain see another branch only from a new round on. It does switch if no round
 // is decided for a while: the creator may have lost the chosen branch in a power failure, and if
 // too few members build on the other branch, no round would be decided and neither branch would
 // become ancient.
-func (d *Driver) tipOf(creator int) *vertex {
+func (d *Driver) chooseParent(creator int) *vertex {
 	seen := d.creator.seen[creator]
 	onBranch := seen != nil && !seen.ancient && !d.stalled()
+
 	var best *vertex
 	for _, t := range d.window.tips[creator] {
 		if t.ancient || onBranch && !t.descends(seen) {
@@ -190,9 +209,14 @@ func (d *Driver) tipOf(creator int) *vertex {
 // two nodes that return from a partition could otherwise wait for each other. If more than f
 // creators have forked, t is then returned whoever created it.
 func (d *Driver) latestInsertable(t, seen *vertex) *vertex {
-	if d.gapsExpired(t) || d.time >= d.decidedAt+d.gapTimeout() && d.mayBuildOn(t.event.Creator) {
+	if d.gapsExpired(t) {
 		return t
 	}
+	timedOut := d.time >= d.decidedAt+d.gapTimeout()
+	if timedOut && d.mayBuildOn(t.event.Creator) {
+		return t
+	}
+
 	for t != nil && t != seen && !t.gone && !d.gapsExpired(t) {
 		t = t.selfParent
 	}
@@ -244,22 +268,28 @@ func (d *Driver) makeEvent(p plan) bool {
 		}
 		return false
 	}
+
 	c.err = nil
 	c.seq = e.Seq
 	c.undecided++
 	c.batch = cmp.Or(e.Transactions(), c.batch)
 	c.made[e.Seq%uint64(len(c.made))] = d.time
+
 	for _, o := range p.others {
 		c.seen[o.event.Creator] = o
 	}
 	if p.preview.Echoes >= d.quorum {
 		c.echoRound = max(c.echoRound, p.preview.Round)
 	}
-	c.unseen, c.unseenMatters = members{}, false
+	c.unseen = members{}
+	c.unseenMatters = false
+
 	d.setPause()
 	d.pacing.charge(d.window.added, d.time)
 	d.launch(e)
-	c.own, c.ownEvent = d.insert(e), e
+
+	c.own = d.insert(e)
+	c.ownEvent = e
 	c.own.mine = true
 	d.push(c.own)
 	return true
@@ -275,6 +305,7 @@ func (d *Driver) compose(others []*vertex) *event.Event {
 	if d.engine.Alone() {
 		e.BirthRound = max(e.BirthRound-1, d.engine.Ancient())
 	}
+
 	learned := int64(0) // when the newest parent or transaction arrived, by this node's clock
 	if c.own != nil {
 		e.Parents = append(e.Parents, c.ownEvent.AsParent())
@@ -286,10 +317,12 @@ func (d *Driver) compose(others []*vertex) *event.Event {
 		learned = max(learned, o.learned)
 		e.BirthRound = max(e.BirthRound, o.event.BirthRound)
 	}
+
 	if d.hasPayload() {
 		e.Payload = d.cfg.Source.Fill(nil, Incarnation(d.cfg.Epoch, c.first), d.payloadLimit())
 		learned = max(learned, c.submitted)
 	}
+
 	if d.cfg.Ahead != nil {
 		learned += d.cfg.Ahead()
 	}
@@ -315,7 +348,9 @@ func (d *Driver) seal(e *event.Event) error {
 func (d *Driver) createDue() int64 {
 	c := &d.creator
 	work := d.window.unorderedEvents > 0
-	switch next := d.nextCreator(); {
+	next := d.nextCreator()
+
+	switch {
 	case len(d.ready.Stale) > 0:
 		return d.time
 	case !d.mayCreate():

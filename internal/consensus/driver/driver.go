@@ -264,30 +264,33 @@ type Driver struct {
 	wall int64 // the latest time passed by the caller
 	time int64 // the driver's own monotonic time in ns
 
-	peers       []peer // by member; peers[self] is unused
-	window      *window
-	waiting     *waiting
-	arrivals    []arrival // events that can be inserted now
-	sweep       bool      // a round was decided, so waiting events have to be checked again
-	expired     *recentIDs
-	wants       wants
+	peers    []peer // by member; peers[self] is unused
+	window   *window
+	waiting  *waiting
+	arrivals []arrival // events that can be inserted now
+	sweep    bool      // a round was decided, so waiting events have to be checked again
+	expired  *recentIDs
+	wants    wants
+
+	// The progress of ordering. Times are in the driver's own time.
 	ahead       []uint64 // by creator: the highest birth round of any of its events
-	decidedAt   int64    // when a round was last decided, in the driver's own time
+	decidedAt   int64    // when a round was last decided
 	retriedFor  int64    // the value of decidedAt when refused events were last requested again
-	behindAt    int64    // since when the node is behind, in the driver's own time; 0 if it is not
+	behindAt    int64    // since when the node is behind; 0 if it is not
 	behindFrom  uint64   // the pending round when the node was last not behind
 	stuckBehind bool     // the node has been behind for a while without deciding a round
-	held        bool     // the caller forbids creating events
-	progressAt  int64    // last time at which an event was inserted or none was waiting, in the driver's own time
+	progressAt  int64    // last time at which an event was inserted or none was waiting
+	idleAt      int64    // last time at which there was no payload to order
 
-	// For each of the latest decided rounds, oldest first: the birth round below which events
-	// are ancient.
+	// thresholds has, for each of the latest decided rounds, oldest first, the birth round below
+	// which events are ancient.
 	thresholds [margin]uint64
 
-	idleAt   int64  // last time at which there was no payload to order, in the driver's own time
-	changes  uint64 // number of inserted events
-	visit    uint64 // number of traversals of the window
-	dropped  uint64
+	changes uint64 // number of inserted events
+	visit   uint64 // number of traversals of the window
+	dropped uint64 // see Driver.Dropped
+
+	held     bool   // the caller forbids creating events
 	empty    bool   // this node's disk was empty or held only a peer's checkpoint
 	foreign  Double // the latest event received that has this node's signature but that this process did not create
 	double   Double // the first such event that is known to come from another running process
@@ -327,6 +330,7 @@ func newDriver(cfg Config, engine *consensus.Engine) *Driver {
 		empty:   cfg.Durable,
 		uplink:  uplink{limit: firstInFlight},
 	}
+
 	d.window = newWindow(cfg.Members, &d.limits)
 	d.waiting = newWaiting(cfg.Members, &d.limits)
 	d.boot.forgotten = cfg.Forgotten
@@ -361,6 +365,7 @@ func (d *Driver) Connected(peer int, now int64) {
 		received: meter{since: d.time},
 	}
 	d.setIntervals()
+
 	d.window.unmark(peer, false)
 	d.restartStrandedTimer(peer)
 	d.allowRequests(peer)
@@ -371,10 +376,12 @@ func (d *Driver) Connected(peer int, now int64) {
 
 // Disconnected tells the driver that messages can no longer be sent to the peer.
 func (d *Driver) Disconnected(peer int) {
-	d.peers[peer].connected = false
-	d.peers[peer].empty = false // the peer must report again that it has no events
-	d.peers[peer].out = nil
-	d.peers[peer].connection = connection{}
+	p := &d.peers[peer]
+	p.connected = false
+	p.empty = false // the peer must report again that it has no events
+	p.out = nil
+	p.connection = connection{}
+
 	d.setPause()
 	d.wants.due = min(d.wants.due, d.time) // another peer may be asked in its place
 	d.setIntervals()
@@ -403,6 +410,7 @@ func (d *Driver) Receive(from int, m *event.Message, now int64) {
 		d.confirmTips(from, m)
 	}
 	d.recordFounding(from, m)
+
 	if m.Outlines {
 		for _, o := range m.Events {
 			d.receiveOutline(from, o)
@@ -410,6 +418,7 @@ func (d *Driver) Receive(from int, m *event.Message, now int64) {
 	} else {
 		d.receiveEvents(from, m)
 	}
+
 	if len(m.Tips) > 0 || m.Answer {
 		d.receiveTips(from, m)
 	}
@@ -422,6 +431,7 @@ func (d *Driver) Receive(from int, m *event.Message, now int64) {
 		d.peers[from].handed += uint64(len(answer.Tips) * tipSize)
 		d.send(from, answer)
 	}
+
 	d.afterInput()
 }
 

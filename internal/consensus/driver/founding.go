@@ -21,8 +21,10 @@ import (
 // founding reports whether this node has started with an empty disk, creates no events yet, and has
 // not heard of an existing cluster.
 func (d *Driver) founding() bool {
-	return d.empty && !d.boot.active && !d.boot.founded && len(d.window.byID) == 0 &&
-		(!consensus.MutationsBuilt || d.cfg.Mutation != FoundsWithQuorum)
+	if consensus.MutationsBuilt && d.cfg.Mutation == FoundsWithQuorum {
+		return false
+	}
+	return d.empty && !d.boot.active && !d.boot.founded && len(d.window.byID) == 0
 }
 
 // recordFounding records whether a peer's message shows that the cluster exists, or that the peer

@@ -21,33 +21,36 @@ const (
 // peer is this node's knowledge of a peer. An "own" event is one that this node has created.
 type peer struct {
 	connected bool
-	booting   bool        // its last message said that it has just started and creates no events yet
-	answered  bool        // it has answered the question for this node's last event (event.Message.Boot)
-	empty     bool        // it reported on this connection that it knows no events
-	ownTips   []event.Tip // the newest own events that the peer had at its last report
-	reached   uint64      // highest birth round of the events that it sent; it has reached that round
-	wants     int         // outstanding requests for events that it reported
-	unasked   bool        // some events that it reported were not requested because of maxWants
-	asked     int         // requests to it since its last answer
+	booting   bool         // its last message said that it has just started and creates no events yet
+	answered  bool         // it has answered the question for this node's last event (event.Message.Boot)
+	empty     bool         // it reported on this connection that it knows no events
+	ownTips   []event.Tip  // the newest own events that the peer had at its last report
+	reached   uint64       // highest birth round of the events that it sent; it has reached that round
+	forks     uint64       // number of forks in its chain
+	latest    event.Parent // the last of its own events that it has sent
+	outlines  []*outline   // outlines of its events that wait for their parents, oldest first
 
-	// When the next request is allowed even without an answer, in the driver's own time.
-	nextRequest int64
+	// Requests to the peer, and from it.
+	wants        int    // outstanding requests for events that it reported
+	unasked      bool   // some events that it reported were not requested because of maxWants
+	asked        int    // requests to it since its last answer
+	nextRequest  int64  // when the next request is allowed even without an answer, in the driver's own time
+	timerResetAt uint64 // 1 + Driver.changes when restartStrandedTimer last took effect for this peer
+	handed       uint64 // bytes sent to it on request
+	repeated     uint64 // the part of those bytes that it had been sent before
 
-	echo            uint64           // highest sequence number of an own event that the peer's events descend from
-	measured        uint64           // value of echo when the delay was last measured
-	delay           int64            // estimated one-way delay in ns
-	forks           uint64           // number of forks in its chain
-	handed          uint64           // bytes sent to it on request
-	repeated        uint64           // the part of those bytes that it had been sent before
-	timerResetAt    uint64           // 1 + Driver.changes when restartStrandedTimer last took effect for this peer
+	// How own events reach the peer.
+	echo      uint64 // highest sequence number of an own event that the peer's events descend from
+	confirmed uint64 // like echo, but the peer's tips count too
+	measured  uint64 // value of echo when the delay was last measured
+	delay     int64  // estimated one-way delay in ns
+
+	// Messages to the peer.
 	tipsSentAt      int64            // when tips were last sent to it, in the driver's own time
 	tipsSentChanges uint64           // the value of Driver.changes at that time
-	latest          event.Parent     // the last of its own events that it has sent
-	outlines        []*outline       // outlines of its events that wait for their parents, oldest first
 	out             []*event.Message // messages to send; events may still be added to the last one
 	outEvents       int              // number of events in the last message
 	outBytes        int              // approximate size of the last message
-	confirmed       uint64           // like echo, but the peer's tips count too
 
 	connection
 }
@@ -69,7 +72,10 @@ func (d *Driver) send(to int, m *event.Message) {
 	p := &d.peers[to]
 	if to != d.self && p.connected {
 		p.out = append(p.out, m)
-		p.outEvents, p.outBytes = d.limits.MessageEvents, 0
+
+		// The message counts as full, so that sendEvents adds nothing to it.
+		p.outEvents = d.limits.MessageEvents
+		p.outBytes = 0
 	}
 }
 
@@ -79,12 +85,15 @@ func (d *Driver) sendEvents(to int, list []*vertex) {
 	if to == d.self || !p.connected {
 		return
 	}
+
 	for _, v := range list {
 		size := sizeOf(v.event)
-		if len(p.out) == 0 || p.outEvents >= d.limits.MessageEvents || p.outBytes+size > d.limits.MessageBytes {
+		full := p.outEvents >= d.limits.MessageEvents || p.outBytes+size > d.limits.MessageBytes
+		if len(p.out) == 0 || full {
 			d.send(to, &event.Message{})
 			p.outEvents, p.outBytes = 0, 0
 		}
+
 		m := p.out[len(p.out)-1]
 		m.Events = append(m.Events, v.event)
 		p.outEvents++
@@ -118,13 +127,17 @@ func (d *Driver) push(own *vertex) {
 		if p == d.self || !d.peers[p].connected || d.peers[p].noPush {
 			continue
 		}
-		if missed := d.missedBy(p, own); len(missed) > 0 || !d.takesOutline(p, own.event) {
+
+		missed := d.missedBy(p, own)
+		if len(missed) > 0 || !d.takesOutline(p, own.event) {
 			d.sendEvents(p, append(missed, own))
 		} else {
 			d.send(p, &event.Message{Events: []*event.Event{own.event}, Outlines: true})
 			d.noteSent(own, p)
 		}
-		if d.time >= d.tipsDue(p)-d.policy.BusyTips/8 { // tips that are nearly due can share the event's datagram
+
+		// Tips that are nearly due can share the event's datagram.
+		if d.time >= d.tipsDue(p)-d.policy.BusyTips/8 {
 			d.sendTips(p)
 		}
 	}
@@ -136,6 +149,7 @@ func (d *Driver) push(own *vertex) {
 func (d *Driver) missedBy(peer int, own *vertex) []*vertex {
 	limit := 16 * len(d.peers)
 	old := d.time - 2*d.lossTimeout(peer)
+
 	var missed []*vertex
 	visited := 0
 	d.walk(own.parents, func(v *vertex) bool {
@@ -148,6 +162,7 @@ func (d *Driver) missedBy(peer int, own *vertex) []*vertex {
 		}
 		return true
 	})
+
 	if visited > limit {
 		return nil
 	}
@@ -189,9 +204,11 @@ func byIndex(a, b *vertex) int { return cmp.Compare(a.index, b.index) }
 func (d *Driver) receiveTips(from int, m *event.Message) {
 	p := &d.peers[from]
 	if (m.Answer || d.empty) && !p.answered {
-		p.answered, d.boot.lastAnswerAt = true, d.time
+		p.answered = true
+		d.boot.lastAnswerAt = d.time
 	}
 	d.wantUnasked(from)
+
 	p.ownTips = p.ownTips[:0]
 	for _, t := range m.Tips {
 		if t.Creator == d.self && len(p.ownTips) < d.limits.Branches {
@@ -211,7 +228,8 @@ func (d *Driver) receiveTips(from int, m *event.Message) {
 // also asks for the peer's tips.
 func (d *Driver) sendTips(to int) {
 	p := &d.peers[to]
-	p.tipsSentAt, p.tipsSentChanges = d.time, d.changes
+	p.tipsSentAt = d.time
+	p.tipsSentChanges = d.changes
 	d.send(to, d.tipsFor(to))
 }
 
@@ -221,10 +239,15 @@ func (d *Driver) tipsDue(to int) int64 {
 	if to == d.self || !p.connected {
 		return never
 	}
+
 	period := d.policy.IdleTips
-	if p.tipsSentChanges != d.changes || d.window.unorderedEvents > 0 || len(d.wants.list) > 0 || !d.boot.active {
+	changed := p.tipsSentChanges != d.changes
+	busy := d.window.unorderedEvents > 0 || len(d.wants.list) > 0
+	if changed || busy || !d.boot.active {
 		period = d.policy.BusyTips
 	}
+
+	// The timers are offset by up to a quarter of the period, depending on sender and receiver.
 	spread := int64((d.self*7 + to*3) % 16)
 	return p.tipsSentAt + period + period*spread/64
 }

@@ -17,9 +17,11 @@ func (d *Driver) receiveEvents(from int, m *event.Message) {
 	before := d.changes
 	d.detectLostEvents(m.Events)
 	mayGoOn := d.recordAnswered(from, m)
+
 	for _, e := range m.Events {
 		d.receiveEvent(from, e)
 	}
+
 	if d.changes > before && mayGoOn {
 		d.requestRest(from)
 	}
@@ -32,17 +34,19 @@ func (d *Driver) receiveEvent(from int, e *event.Event) {
 		d.dropped++
 		return
 	}
+
 	d.ahead[e.Creator] = max(d.ahead[e.Creator], e.BirthRound)
 	d.peers[from].reached = max(d.peers[from].reached, e.BirthRound)
 	if e.Creator == from {
 		d.peers[from].latest = e.AsParent()
 	}
 	d.notePassed(from, e.Creator, e.Seq)
+
 	id := e.ID()
 	switch v := d.window.byID[id]; {
 	case v != nil:
 		d.window.mark(v, from)
-		fallthrough
+		d.dropResigned(e)
 	case d.waiting.byID[id] != nil:
 		d.dropResigned(e)
 	case e.BirthRound < d.window.ancient:
@@ -51,6 +55,7 @@ func (d *Driver) receiveEvent(from int, e *event.Event) {
 	default:
 		d.enqueue(arrival{e, from})
 	}
+
 	d.insertArrivals()
 }
 
@@ -58,7 +63,9 @@ func (d *Driver) receiveEvent(from int, e *event.Event) {
 // since each new one had to be verified.
 func (d *Driver) dropResigned(e *event.Event) {
 	v, w := d.window.byID[e.ID()], d.waiting.byID[e.ID()]
-	if (v == nil || v.event.Signature != e.Signature) && (w == nil || w.event.Signature != e.Signature) {
+	sameAsInserted := v != nil && v.event.Signature == e.Signature
+	sameAsWaiting := w != nil && w.event.Signature == e.Signature
+	if !sameAsInserted && !sameAsWaiting {
 		d.dropped++
 	}
 }
@@ -71,7 +78,9 @@ func (d *Driver) enqueue(a arrival) {
 		d.arrivals = append(d.arrivals, a)
 		return
 	}
-	for _, e := range d.waiting.add(a.event, a.from, missing) {
+
+	dropped := d.waiting.add(a.event, a.from, missing)
+	for _, e := range dropped {
 		d.recordDropped(e)
 	}
 	if d.waiting.byID[a.event.ID()] != nil {
@@ -92,8 +101,9 @@ func (d *Driver) recordDropped(e *event.Event) {
 func (d *Driver) missing(e *event.Event) []event.ID {
 	var ids []event.ID
 	for i := range e.Parents {
-		if id := e.Parents[i].ID; d.blocks(&e.Parents[i]) && !slices.Contains(ids, id) {
-			ids = append(ids, id)
+		p := &e.Parents[i]
+		if d.blocks(p) && !slices.Contains(ids, p.ID) {
+			ids = append(ids, p.ID)
 		}
 	}
 	return ids
@@ -127,6 +137,7 @@ func (d *Driver) insertArrivals() {
 				d.release(a.event.ID())
 			}
 		}
+
 		if !d.sweep {
 			d.arrivals = nil
 			return
@@ -138,6 +149,7 @@ func (d *Driver) insertArrivals() {
 
 // release moves the events for which id was the last missing parent to the arrivals.
 func (d *Driver) release(id event.ID) {
+	// The list is cloned because releasing an event removes it from the list.
 	for _, c := range slices.Clone(d.waiting.children[id]) {
 		d.releaseIfReady(c)
 	}
@@ -155,7 +167,7 @@ func (d *Driver) releaseIfReady(w *waiter) {
 func (d *Driver) sweepWaiting() {
 	for _, w := range d.waiting.all() {
 		switch {
-		case w.index < 0:
+		case w.index < 0: // it was released earlier in this loop
 		case w.event.BirthRound < d.window.ancient:
 			d.waiting.remove(w)
 			d.expire(w.event.ID())
@@ -187,6 +199,7 @@ func (d *Driver) refuses(a arrival) bool {
 	if !tooMany && (!tooForked || d.vouched(a)) {
 		return false
 	}
+
 	wanters := d.waiting.descendantCreators(e.ID(), e.Creator)
 	for c := range d.peers {
 		if wanters.has(c) && d.window.branches(c) <= 1 && d.window.recent[c] < d.limits.CreatorEvents {
@@ -202,7 +215,11 @@ func (d *Driver) refuses(a arrival) bool {
 // events descends from it, and the two nodes would wait for each other. Each member can vouch for
 // as many branches as a correct member may hold.
 func (d *Driver) vouched(a arrival) bool {
-	return a.from != a.event.Creator && d.window.vouched[a.from] < d.limits.Branches*len(d.peers) && d.stalled()
+	if a.from == a.event.Creator {
+		return false
+	}
+	hasRoom := d.window.vouched[a.from] < d.limits.Branches*len(d.peers)
+	return hasRoom && d.stalled()
 }
 
 // stalled reports whether no round was decided for a while although there are transactions to order
@@ -237,20 +254,24 @@ const stallTimeout = 1e9
 
 // accept inserts an arrival and updates what is known about its creator and sender.
 func (d *Driver) accept(a arrival) {
-	branch := !d.window.extendsTip(a.event)
+	startsBranch := !d.window.extendsTip(a.event)
 	v := d.insert(a.event)
-	if branches := d.window.branches(a.event.Creator); branch && branches > 1 {
+
+	branches := d.window.branches(a.event.Creator)
+	if startsBranch && branches > 1 {
 		d.peers[a.event.Creator].forks++
 		if branches > d.limits.Branches {
 			d.window.vouch(v, a.from)
 		}
 	}
+
 	d.window.mark(v, a.from)
 	d.noteTransit(a)
 	if a.event.Creator == d.self {
 		d.boot.eventSeenAt = d.time
 		d.checkAuthor(v, a.from)
 	}
+
 	d.creator.unseen.add(a.event.Creator)
 	d.creator.unseenMatters = d.creator.unseenMatters || len(a.event.Payload) > 0 || d.engine.Witness(a.event.ID())
 	d.echo(a.event.Creator, v.own)
@@ -267,14 +288,17 @@ func (d *Driver) insert(e *event.Event) *vertex {
 
 // admit adds an event to the window.
 func (d *Driver) admit(e *event.Event) *vertex {
-	next, idle := d.nextCreator(), d.window.unorderedEvents == 0
+	next := d.nextCreator()
+	idle := d.window.unorderedEvents == 0
 	awaited := next != nil && next.event.Creator == e.Creator
 	v := d.window.add(e, d.self)
+
 	// In a busy round robin, only an event of the awaited member that is higher than ours restarts
 	// the wait, so nobody can prolong it.
 	if next == nil || idle || awaited && v.height > d.creator.own.height {
 		d.roundRobin.begun = d.time
 	}
+
 	v.learned = d.wall
 	v.since = d.time
 	d.progressAt = d.time
@@ -283,17 +307,21 @@ func (d *Driver) admit(e *event.Event) *vertex {
 	return v
 }
 
+// handleDecided passes the rounds that the engine has decided, and their snapshots, on to Ready.
 func (d *Driver) handleDecided(rounds []consensus.Round) {
 	for _, r := range rounds {
 		s := r.Snapshot
 		r.Snapshot = nil
 		d.decided(r)
+
 		copy(d.thresholds[:], d.thresholds[1:])
 		d.thresholds[len(d.thresholds)-1] = r.Ancient
 		if s != nil {
 			d.ready.Snapshots = append(d.ready.Snapshots, d.complete(*s, r.Ancient))
 		}
 	}
+
+	// This comes last, because complete needs the events that were not ancient in its round.
 	d.window.expireAncient(d.engine.Ancient())
 }
 
@@ -303,13 +331,16 @@ func (d *Driver) decided(r consensus.Round) {
 	d.decidedAt = d.time
 	d.creator.undecided = 0
 	d.ready.Ordered = append(d.ready.Ordered, r)
+
 	for i := range r.Events {
 		if v := d.window.byID[r.Events[i].Event.ID()]; v != nil {
 			d.window.markDone(v)
 		}
 	}
+
 	for _, e := range r.Stale {
-		if e.Creator == d.self && e.Transactions() > 0 && d.boot.active && e.Seq >= d.creator.first {
+		ofThisRun := e.Creator == d.self && d.boot.active && e.Seq >= d.creator.first
+		if ofThisRun && e.Transactions() > 0 {
 			d.ready.Stale = append(d.ready.Stale, e)
 			d.uplink.wentStale(d.time)
 		}

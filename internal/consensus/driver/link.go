@@ -49,7 +49,8 @@ func (m *meter) update(total uint64, now, span int64) {
 	if now >= m.since+span {
 		m.earlier = m.rate
 		m.rate = perSecond(m.bytes, now-m.since)
-		m.since, m.bytes = now, 0
+		m.since = now
+		m.bytes = 0
 	}
 }
 
@@ -97,9 +98,11 @@ func (d *Driver) readLinks() {
 		if p.link.Received > p.received.total {
 			p.heardAt = d.time
 		}
-		if p.link.Reading > blockingMessage && p.heardAt == d.time { // its confirmations wait behind that
+		// The peer's confirmations wait behind a message that takes long to arrive.
+		if p.link.Reading > blockingMessage && p.heardAt == d.time {
 			d.measureLateness(i, p.late.has)
 		}
+
 		total += p.link.Received - min(p.received.total, p.link.Received)
 		p.received.update(p.link.Received, d.time, rateSpan)
 		queues = append(queues, p.link.Queue)

@@ -14,14 +14,13 @@ type Mutation uint8
 const (
 	NoMutation Mutation = iota
 
-	// After a start the chain continues from the own event that was reported last, not from
-	// the highest.
+	// OwnTipByArrival continues the chain after a start from the own event that was reported last,
+	// not from the highest.
 	OwnTipByArrival
-
-	FoundsWithQuorum // n−f members are enough to found a cluster
-
-	// A peer that reports a newest event (tip) unknown here is always sent that creator's
-	// oldest events.
+	// FoundsWithQuorum lets n−f members found a cluster.
+	FoundsWithQuorum
+	// OldestFirst always sends a creator's oldest events to a peer that reports a newest event
+	// (tip) of that creator which is unknown here.
 	OldestFirst
 )
 
@@ -32,12 +31,14 @@ func (d *Driver) unknownChains(peer int, tips []event.Tip) members {
 	if !consensus.MutationsBuilt || d.cfg.Mutation != OldestFirst {
 		return d.creatorsOfUnknownTips(tips)
 	}
+
 	var unknown members
 	for _, t := range tips {
 		if t.Creator < len(d.peers) && d.window.byID[t.ID] == nil {
 			unknown.add(t.Creator)
 		}
 	}
+
 	for _, v := range d.window.byID { // the order does not matter: each is changed independently
 		if unknown.has(v.event.Creator) {
 			v.known.remove(peer)

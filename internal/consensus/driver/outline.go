@@ -24,10 +24,13 @@ const (
 // takesOutline reports whether the peer can probably fill in the outline of a new own event.
 func (d *Driver) takesOutline(peer int, e *event.Event) bool {
 	p := &d.peers[peer]
-	old := func(p event.Parent) bool { return p.BirthRound+oldParent < e.BirthRound }
-	return len(e.Payload) <= event.MaxOutlinePayload && !p.booting &&
-		e.Seq <= p.echo+maxOutlines && d.window.forked() == 0 &&
-		!slices.ContainsFunc(e.Parents, old)
+	keepsUp := !p.booting && e.Seq <= p.echo+maxOutlines
+	if !keepsUp || len(e.Payload) > event.MaxOutlinePayload {
+		return false
+	}
+
+	old := func(parent event.Parent) bool { return parent.BirthRound+oldParent < e.BirthRound }
+	return d.window.forked() == 0 && !slices.ContainsFunc(e.Parents, old)
 }
 
 // outline is an outline that waits for its parents or, if they did not fit, for the whole event.
@@ -41,21 +44,25 @@ type outline struct {
 // outline that cannot be filled in counts as dropped only here, so that the caller charges its cost
 // to the peer that has sent it.
 func (d *Driver) receiveOutline(from int, e *event.Event) {
-	p, stranger := &d.peers[from], func(p event.Parent) bool { return p.Creator >= len(d.peers) }
+	stranger := func(parent event.Parent) bool { return parent.Creator >= len(d.peers) }
 	if e.Creator != from || len(e.Parents) > len(d.peers) || slices.ContainsFunc(e.Parents, stranger) {
 		d.dropped++
 		return
 	}
+
+	p := &d.peers[from]
 	p.reached = max(p.reached, e.BirthRound)
 	d.notePassed(from, e.Creator, e.Seq)
 	if d.has(e.ID()) {
 		d.dropResigned(e)
 	}
+
 	p.outlines = append(p.outlines, &outline{Event: e, found: make([]event.Parent, 0, len(e.Parents))})
 	if len(p.outlines) > maxOutlines {
 		p.outlines = slices.Delete(p.outlines, 0, 1)
 		d.dropped++
 	}
+
 	d.fillInOutlines()
 	if !d.has(e.ID()) {
 		d.want(tipOf(e), from, true)
@@ -74,9 +81,12 @@ func (d *Driver) fillInOutlines() {
 		for from := range d.peers {
 			p := &d.peers[from]
 			p.outlines = slices.DeleteFunc(p.outlines, func(o *outline) bool {
-				return d.fillIn(from, o) || d.has(o.ID())
+				filled := d.fillIn(from, o)
+				return filled || d.has(o.ID())
 			})
 		}
+
+		// An inserted event may be the parent that another outline waits for.
 		again = d.changes > before
 	}
 }
@@ -86,6 +96,7 @@ func (d *Driver) fillIn(from int, o *outline) bool {
 	if o.unfit {
 		return false
 	}
+
 	for _, p := range o.Parents[len(o.found):] {
 		parent := d.findParent(p.Creator, p.Seq)
 		if parent.Seq != p.Seq {
@@ -93,12 +104,14 @@ func (d *Driver) fillIn(from int, o *outline) bool {
 		}
 		o.found = append(o.found, parent)
 	}
+
 	e := o.FillIn(o.found, d.cfg.Domain)
-	o.unfit = e == nil
-	if !o.unfit {
-		d.receiveEvent(from, e)
+	if e == nil {
+		o.unfit = true
+		return false
 	}
-	return !o.unfit
+	d.receiveEvent(from, e)
+	return true
 }
 
 // findParent describes a creator's event with this sequence number, on its highest branch that is
@@ -111,7 +124,11 @@ func (d *Driver) findParent(creator int, seq uint64) event.Parent {
 			v = t
 		}
 	}
-	for ; v != nil && !v.gone && v.event.Seq >= seq && v.event.Seq-seq <= 2*maxOutlines; v = v.selfParent {
+
+	for ; v != nil && !v.gone; v = v.selfParent {
+		if v.event.Seq < seq || v.event.Seq-seq > 2*maxOutlines {
+			break
+		}
 		if v.event.Seq == seq {
 			return v.event.AsParent()
 		}

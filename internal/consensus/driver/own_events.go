@@ -13,12 +13,14 @@ type Memory int
 
 // Values of Memory.
 const (
-	// Too few members have reported the node's last event, or one reported an event that no peer
-	// has sent yet.
+	// Unsettled means that too few members have reported the node's last event, or that one has
+	// reported an event that no peer has sent yet.
 	Unsettled Memory = iota
-
-	Whole     // the node has all own events known to n−f members (it counts as one), or it already creates events
-	Forgotten // a peer sent an event that the node created and has lost
+	// Whole means that the node has all own events known to n−f members (it counts as one), or
+	// that it already creates events.
+	Whole
+	// Forgotten means that a peer has sent an event that the node created and has lost.
+	Forgotten
 )
 
 // unsynced is the length, in ns, of the period before a power failure in which own events may have
@@ -44,17 +46,22 @@ func (d *Driver) ownEventsStatus() Memory {
 // but not created an event yet, it starts to observe again.
 func (d *Driver) detectLostEvents(events []*event.Event) {
 	b, c := &d.boot, &d.creator
-	if b.active && c.seq < c.first &&
-		slices.ContainsFunc(events, func(e *event.Event) bool { return e.Creator == d.self && e.Seq > c.seq }) {
+	justStarted := b.active && c.seq < c.first
+	laterOwn := func(e *event.Event) bool { return e.Creator == d.self && e.Seq > c.seq }
+	if justStarted && slices.ContainsFunc(events, laterOwn) {
 		*b = boot{founded: true, due: never}
 	}
 	if b.active || len(events) == 0 {
 		return
 	}
+
 	b.kept = cmp.Or(b.kept, d.Own(), &event.Event{})
 	for _, e := range events {
+		lost := e.Creator == d.self && e.Seq > b.kept.Seq
 		excused := d.cfg.Unsure && e.Time <= b.kept.Time+unsynced
-		b.forgotten = b.forgotten || e.Creator == d.self && e.Seq > b.kept.Seq && !excused
+		if lost && !excused {
+			b.forgotten = true
+		}
 	}
 }
 
@@ -62,7 +69,8 @@ func (d *Driver) detectLostEvents(events []*event.Event) {
 // next Tick on. All other work continues.
 func (d *Driver) Hold(held bool) {
 	if held != d.held {
-		d.held, d.boot.due = held, d.time
+		d.held = held
+		d.boot.due = d.time
 	}
 }
 
@@ -71,7 +79,8 @@ func (d *Driver) Hold(held bool) {
 // peer that keeps restarting would keep this node waiting for ever.
 func (d *Driver) restartStrandedTimer(peer int) {
 	if p := &d.peers[peer]; p.timerResetAt != d.changes+1 {
-		p.timerResetAt, d.progressAt = d.changes+1, d.time
+		p.timerResetAt = d.changes + 1
+		d.progressAt = d.time
 	}
 }
 
@@ -83,6 +92,7 @@ func (d *Driver) stranded() bool {
 	if !d.held || d.time < d.progressAt+bootTimeout {
 		return false
 	}
+
 	var creators members
 	for _, w := range d.waiting.byID {
 		creators.add(w.event.Creator)
@@ -123,6 +133,7 @@ func (d *Driver) checkAuthor(v *vertex, from int) {
 	if !d.cfg.Exclusive || !d.boot.active || d.double.Seq > 0 {
 		return
 	}
+
 	d.foreign = Double{v.event.Seq, from}
 	if v.mine || d.keyInUse {
 		d.double = d.foreign

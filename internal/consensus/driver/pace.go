@@ -26,11 +26,14 @@ const (
 // that next event.
 func (d *Driver) measure(peer int, own uint64) {
 	p, c := &d.peers[peer], &d.creator
-	if own <= p.measured || own > c.seq || c.seq-own >= madeKept || own < c.first {
+	timeKnown := own >= c.first && own <= c.seq && c.seq-own < madeKept
+	if own <= p.measured || !timeKnown {
 		return
 	}
 	p.measured = own
-	made, next := c.made[own%madeKept], d.time
+
+	made := c.made[own%madeKept]
+	next := d.time
 	if own < c.seq {
 		next = c.made[(own+1)%madeKept]
 	}
@@ -39,6 +42,8 @@ func (d *Driver) measure(peer int, own uint64) {
 	if made < d.idleAt {
 		least = (d.time - next) / 2
 	}
+
+	// The estimate falls at once, but rises slowly.
 	switch {
 	case most < p.delay:
 		p.delay = most
@@ -65,10 +70,11 @@ func (d *Driver) setIntervals() {
 	median, longest := int64(0), int64(0)
 	for i := range d.peers {
 		p := &d.peers[i]
-		if p.connected {
-			delays = append(delays, p.delay)
+		if !p.connected {
+			continue
 		}
-		if p.connected && !p.late.far(d.time) { // the events of a peer that catches up go stale anyway
+		delays = append(delays, p.delay)
+		if !p.late.far(d.time) { // the events of a peer that catches up go stale anyway
 			longest = max(longest, p.delay)
 		}
 	}
@@ -76,6 +82,7 @@ func (d *Driver) setIntervals() {
 		slices.Sort(delays)
 		median = delays[len(delays)/2]
 	}
+
 	d.creator.median = median
 	d.creator.interval = min(max(median*45/100, d.policy.MinInterval), d.policy.MaxInterval)
 	d.creator.minAverage = min(longest/slowPeerDivisor, d.policy.MaxAverageInterval)
@@ -89,7 +96,8 @@ func (d *Driver) earliestCreation() int64 {
 	c := &d.creator
 	at := c.made[(c.seq-1)%madeKept] + 2*c.minAverage
 	if c.undecided > maxUndecided {
-		at = max(at, c.last+min((c.last-max(d.decidedAt, d.idleAt))/16, maxSlowInterval))
+		undecidedFor := c.last - max(d.decidedAt, d.idleAt)
+		at = max(at, c.last+min(undecidedFor/16, maxSlowInterval))
 	}
 	return max(at, d.pacing.end(d.window.added), d.blockedTill())
 }
@@ -114,11 +122,15 @@ func (d *Driver) linger(p consensus.Preview) bool {
 	if !p.Advances || p.Round <= 1 {
 		return false
 	}
+
 	if c.opening != p.Round {
 		c.opening, c.openAt = p.Round, d.time
 	}
+
+	active := d.activeMembers()
+	longElection := p.Round > int64(d.engine.Pending())+2
 	c.lingerTill = c.openAt
-	if others := d.activeMembers(); p.Near < others || p.Round > int64(d.engine.Pending())+2 && p.Electors < others {
+	if p.Near < active || longElection && p.Electors < active {
 		c.lingerTill += min(c.median/2, d.policy.MaxInterval)
 	}
 	return d.time < c.lingerTill
@@ -128,7 +140,8 @@ func (d *Driver) linger(p consensus.Preview) bool {
 func (d *Driver) activeMembers() int {
 	n := 1
 	for p, round := range d.ahead {
-		if p != d.self && d.peers[p].connected && round > 0 && round+2 >= d.engine.Pending() {
+		tookPart := round > 0 && round+2 >= d.engine.Pending()
+		if p != d.self && d.peers[p].connected && tookPart {
 			n++
 		}
 	}
@@ -140,13 +153,18 @@ func (d *Driver) activeMembers() int {
 // for several transactions.
 func (d *Driver) spacing() int64 {
 	c := &d.creator
-	if len(d.peers) == 1 && (c.batch < fewTransactions || c.batch >= manyTransactions) && c.err == nil {
+	worthBatching := c.batch >= fewTransactions && c.batch < manyTransactions
+	if len(d.peers) == 1 && !worthBatching && c.err == nil {
 		return 0
 	}
+
 	interval := c.interval
 	switch {
-	case c.err != nil, len(d.peers) == 1: // signing is tried again, or a lone node collects a batch
-	case d.hasPayload(): // a busy member's transactions would be overtaken by later ones of members that send at once
+	case c.err != nil, len(d.peers) == 1:
+		// Signing is tried again, or a single node collects a batch.
+	case d.hasPayload():
+		// A busy member's transactions would be overtaken by later ones of members that send
+		// at once.
 		interval /= 2
 	case !c.unseenMatters:
 		// There are neither transactions nor witnesses to pass on, and an urgent event usually

@@ -96,7 +96,8 @@ func (d *Driver) confirm(peer int, own uint64) {
 func (d *Driver) confirmTips(peer int, m *event.Message) {
 	p := &d.peers[peer]
 	p.late.capacity = int64(m.Capacity)
-	p.noPush, p.stalled = m.NoPush, m.Stalled
+	p.noPush = m.NoPush
+	p.stalled = m.Stalled
 
 	own := uint64(0)
 	for _, t := range m.Tips {
@@ -128,7 +129,8 @@ func (d *Driver) measureLateness(peer int, own uint64) {
 	l.average = l.averageAt(d.time)
 
 	l.has = max(l.has, own) // an event that another member passes on may overtake the peer's tips
-	l.last, l.at = min(d.lateBy(peer), farLateness), d.time
+	l.last = min(d.lateBy(peer), farLateness)
+	l.at = d.time
 	l.since = since(l.since, l.last > usualLateness, d.time)
 	d.setPause()
 }
@@ -165,7 +167,9 @@ func (d *Driver) pauseFor(peer int) int64 {
 	// pause could have filled its link for many seconds.
 	late := l.averageAt(d.time)
 	weak := d.time < l.weakTill || l.stays(d.time)
-	if weak && d.time < l.at+2*d.policy.BusyTips && d.creator.seq > l.has+2*queuedEvents {
+	heardLately := d.time < l.at+2*d.policy.BusyTips
+	fallsBehind := d.creator.seq > l.has+2*queuedEvents
+	if weak && heardLately && fallsBehind {
 		late = max(late, d.lateBy(peer))
 	}
 
@@ -215,5 +219,6 @@ func (p *pacing) charge(added uint64, now int64) {
 	}
 
 	p.debt = min(max(0, p.debt-paid)+worthwhilePayload, unpausedEvents*worthwhilePayload)
-	p.at, p.added = now, added
+	p.at = now
+	p.added = added
 }

@@ -46,6 +46,7 @@ func (s *Snapshot) begins() bool { return s.Round > 0 && len(s.Judges) == 0 && l
 func (d *Driver) complete(of consensus.Snapshot, ancient uint64) Snapshot {
 	s := Snapshot{Snapshot: of, Thresholds: slices.Clone(d.thresholds[:])}
 	s.Gaps = container.Map(s.Events, func(e *event.Event) uint64 { return d.window.byID[e.ID()].gap })
+
 	for creator := range d.peers {
 		last := d.window.highest(creator)
 		switch own := d.boot.last; {
@@ -67,6 +68,7 @@ func Restore(cfg Config, s Snapshot, now int64) (*Driver, error) {
 	if err != nil {
 		return nil, fmt.Errorf("restore driver: %w", err)
 	}
+
 	d := newDriver(cfg, engine)
 	d.setTime(now)
 	d.empty = d.empty && !s.begins()
@@ -75,6 +77,7 @@ func Restore(cfg Config, s Snapshot, now int64) (*Driver, error) {
 		d.thresholds[i] = engine.Ancient()
 	}
 	copy(d.thresholds[:], s.Thresholds)
+
 	for i, e := range s.Events {
 		if engine.Get(e.ID()) == nil || d.window.byID[e.ID()] != nil {
 			continue
@@ -87,6 +90,7 @@ func Restore(cfg Config, s Snapshot, now int64) (*Driver, error) {
 			d.window.markDone(v)
 		}
 	}
+
 	d.handleDecided(engine.Resume())
 	for _, e := range s.Last {
 		d.restoreLast(e)
@@ -119,6 +123,7 @@ func (d *Driver) restoreLast(e *event.Event) {
 func (d *Driver) Replay(events []*event.Event, now int64) {
 	d.setTime(now)
 	d.empty = d.empty && len(events) == 0
+
 	for _, e := range events {
 		id := e.ID()
 		if e.Creator >= len(d.peers) || e.BirthRound < d.window.ancient || d.window.byID[id] != nil {
@@ -164,6 +169,7 @@ func (w *window) addOlder(e *event.Event) {
 			v.selfParent = p
 		}
 	}
+
 	w.byID[e.ID()] = v
 	w.bytes += len(e.Payload)
 	if t := w.highest(e.Creator); t == nil || t.event.Seq < e.Seq {

@@ -51,7 +51,8 @@ func (d *Driver) ask(peer int, ids []event.ID, landmarks []event.Tip) {
 	}
 	d.send(peer, m)
 
-	p.request.open, p.request.at = true, d.time
+	p.request.open = true
+	p.request.at = d.time
 	p.nextRequest = d.time + silence
 	p.asked++
 	d.wants.askedPeer = peer
@@ -60,7 +61,8 @@ func (d *Driver) ask(peer int, ids []event.ID, landmarks []event.Tip) {
 // closeRequest stops waiting for the reply to a request that has brought no event.
 func (d *Driver) closeRequest(peer int) {
 	if p := &d.peers[peer]; p.request.open {
-		p.request.open, p.nextRequest = false, p.request.retryAt
+		p.request.open = false
+		p.nextRequest = p.request.retryAt
 		d.wants.due = min(d.wants.due, d.time)
 	}
 }
@@ -110,7 +112,8 @@ func (d *Driver) recordReply(from int, events []*event.Event) {
 	bytes := container.Sum(events, d.sizeIfNew)
 	p := &d.peers[from]
 	r := &p.request
-	took, allowed := d.time-r.at, replyTime+2*d.roundTrip(from)
+	took := d.time - r.at
+	allowed := replyTime + 2*d.roundTrip(from)
 	fits := int(min(scale(int64(bytes), allowed, took), replyGrowth*int64(bytes), int64(d.limits.MessageBytes)))
 	if took > allowed || fits >= d.replyLimit(from)/2 {
 		r.limit, r.limitAt = fits, d.time
@@ -122,8 +125,11 @@ func (d *Driver) recordReply(from int, events []*event.Event) {
 		d.closeRequest(from)
 	}
 
+	if took <= allowed {
+		return
+	}
 	for other := range d.peers {
-		if took > allowed && d.replyLimit(other) >= slowerFactor*d.replyLimit(from) {
+		if d.replyLimit(other) >= slowerFactor*d.replyLimit(from) {
 			p.nextRequest = d.time + maxAskTimeout
 		}
 	}

@@ -69,6 +69,7 @@ func (d *Driver) want(e event.Tip, peer int, tip bool) {
 		d.peers[peer].unasked = true
 		return
 	}
+
 	d.peers[peer].wants++
 	due := d.time + min(d.lossTimeout(peer), maxAskDelay)
 	w := &want{Tip: e, from: peer, tip: tip, next: peer, last: -1, due: due}
@@ -108,6 +109,7 @@ func (d *Driver) wantUnasked(peer int) {
 	if !p.unasked || p.wants >= maxWants {
 		return
 	}
+
 	p.unasked = false
 	for _, w := range d.waiting.peers[peer].list {
 		d.wantParents(w.event, peer)
@@ -144,55 +146,68 @@ func (d *Driver) sendRequests() {
 	if d.time < d.wants.due {
 		return
 	}
+
 	d.readLinks()
 	if d.awaitsReply() {
 		d.wants.due = d.time + busyCheck
 		return
 	}
-	askable, reading := d.askablePeers(), d.reading() || d.busy()
+	askable := d.askablePeers()
+	reading := d.reading() || d.busy()
 	if askable <= 0 {
 		d.wants.due = d.nextRequestTime()
 		return
 	}
-	due, late := make([]batch, len(d.peers)), false
+
+	due := make([]batch, len(d.peers))
+	late := false // a request is due, but waits until a peer may be asked
 	d.wants.due = never
 	d.wants.list = slices.DeleteFunc(d.wants.list, func(w *want) bool {
-		if w.due <= d.time {
-			if !d.needed(w) {
-				delete(d.wants.byID, w.ID)
-				d.peers[w.from].wants--
-				return true
-			}
-			if at := d.requestTime(w); at > d.time {
-				d.wants.due = min(d.wants.due, at)
-				return false
-			}
-			if end := d.transitEnd(w.due, reading); end > d.time && d.mayBeInTransit(w) {
-				d.wants.due = min(d.wants.due, end, d.time+busyCheck)
-				return false
-			}
-			if d.waitsForReporter(w) {
-				late = true
-				d.wants.due = min(d.wants.due, w.due+maxSilence)
-				return false
-			}
-			if !d.assignRequest(w, due, askable) {
-				late = true
-				return false
-			}
+		if w.due > d.time {
+			d.wants.due = min(d.wants.due, w.due)
+			return false
 		}
-		d.wants.due = min(d.wants.due, w.due)
+		if !d.needed(w) {
+			delete(d.wants.byID, w.ID)
+			d.peers[w.from].wants--
+			return true
+		}
+
+		// The event may still arrive without a request.
+		if at := d.requestTime(w); at > d.time {
+			d.wants.due = min(d.wants.due, at)
+			return false
+		}
+		if end := d.transitEnd(w.due, reading); end > d.time && d.mayBeInTransit(w) {
+			d.wants.due = min(d.wants.due, end, d.time+busyCheck)
+			return false
+		}
+
+		if d.waitsForReporter(w) {
+			late = true
+			d.wants.due = min(d.wants.due, w.due+maxSilence)
+			return false
+		}
+		assigned := d.assignRequest(w, due, askable)
+		if assigned {
+			d.wants.due = min(d.wants.due, w.due)
+		} else {
+			late = true
+		}
 		return false
 	})
+
 	var landmarks []event.Tip // computed once for all requests
 	for p, b := range due {
-		if len(b.ids) > 0 {
-			if landmarks == nil {
-				landmarks = d.window.landmarks()
-			}
-			d.ask(p, b.ids, landmarks)
+		if len(b.ids) == 0 {
+			continue
 		}
+		if landmarks == nil {
+			landmarks = d.window.landmarks()
+		}
+		d.ask(p, b.ids, landmarks)
 	}
+
 	if late {
 		d.wants.due = min(d.wants.due, d.nextRequestTime(), d.time+maxSilence)
 	}
@@ -205,11 +220,13 @@ func (d *Driver) askablePeers() int {
 	if d.asksOneAtATime() {
 		return 1
 	}
+
 	most := d.connectedPeers()
 	if d.peersAhead(farRounds) {
 		most = min(most, d.faults+1)
 	}
-	return most - container.Count(d.peers, func(p peer) bool { return p.connected && d.time < p.nextRequest })
+	awaited := container.Count(d.peers, func(p peer) bool { return p.connected && d.time < p.nextRequest })
+	return most - awaited
 }
 
 // nextRequestTime returns when the next connected peer that has not answered may be asked again, in
@@ -272,6 +289,7 @@ func (d *Driver) assignRequest(w *want, due []batch, askable int) bool {
 		w.next %= len(d.peers)
 		to := w.next
 		w.next++
+
 		room := d.hasRoom(&due[to], to, w) && (len(due[to].ids) > 0 || askable > 0)
 		helped := w.asked == 0 && d.peers[to].link.Replies // see requestRest
 		if d.mayAsk(to, w) && room && (to != w.last || helped || d.connectedPeers() == 1) {
@@ -297,7 +315,8 @@ func (d *Driver) connectedPeers() int {
 func (d *Driver) requestRest(peer int) {
 	for _, w := range d.wants.list {
 		if w.last == peer {
-			w.asked, w.due = 0, d.time
+			w.asked = 0
+			w.due = d.time
 			d.wants.due = d.time
 		}
 	}

@@ -24,32 +24,52 @@ type roundRobin struct {
 // SetRoundRobinWait changes Policy.RoundRobinWait.
 func (d *Driver) SetRoundRobinWait(ns int64) { d.policy.RoundRobinWait = ns }
 
+// roundRobinApplies reports whether this node's own state allows round robin now.
+func (d *Driver) roundRobinApplies() bool {
+	if d.policy.RoundRobinWait == 0 {
+		return false
+	}
+
+	c, r := &d.creator, &d.roundRobin
+	takesPart := c.err == nil && inRotation(c.own)
+	stalls := c.undecided > maxUndecided
+	tooManyMisses := r.span == d.engine.Pending()/spanRounds && r.misses >= maxMisses
+	if !takesPart || stalls || tooManyMisses {
+		return false
+	}
+
+	// Round robin is off while own events wait for a late peer or a thin link.
+	slowedDown := d.pacing.interval > 0 || d.blockedTill() > c.last
+	return !slowedDown
+}
+
+// inRotation reports whether a member with this latest event, which may be nil, gets a turn.
+func inRotation(latest *vertex) bool { return latest != nil && !latest.ancient && !latest.skipped }
+
 // nextCreator returns the latest event of the member that is to create the next one, or nil if the
 // usual rules apply.
 func (d *Driver) nextCreator() (lowest *vertex) {
-	t, own := &d.roundRobin, d.creator.own
-	if d.policy.RoundRobinWait == 0 || d.creator.err != nil || own == nil || own.ancient ||
-		own.skipped || d.creator.undecided > maxUndecided ||
-		t.span == d.engine.Pending()/spanRounds && t.misses >= maxMisses {
+	if !d.roundRobinApplies() {
 		return nil
 	}
-	if d.pacing.interval > 0 || d.blockedTill() > d.creator.last {
-		return nil
-	}
+
 	present := 0
 	for member := range d.peers {
 		latest := d.window.highest(member)
 		if member == d.self {
-			latest = own
+			latest = d.creator.own
 		}
-		if latest == nil || latest.ancient || latest.skipped || member != d.self && !d.peers[member].connected {
+		reachable := member == d.self || d.peers[member].connected
+		if !reachable || !inRotation(latest) {
 			continue
 		}
+
 		present++
 		if lowest == nil || latest.height < lowest.height {
 			lowest = latest
 		}
 	}
+
 	if present < d.quorum {
 		return nil
 	}
@@ -76,8 +96,11 @@ func (d *Driver) planRoundRobin() (p plan, reason, enabled bool) {
 		if d.time < d.roundRobinDue(next) {
 			return plan{}, false, true
 		}
+
 		p.others = d.otherParents()
-		if d.window.unorderedEvents == 0 || next == d.creator.own && len(p.others) > 0 {
+		idle := d.window.unorderedEvents == 0
+		ownTurn := next == d.creator.own && len(p.others) > 0
+		if idle || ownTurn {
 			p.preview = d.preview(p.others)
 			return p, true, true
 		}
@@ -88,10 +111,13 @@ func (d *Driver) planRoundRobin() (p plan, reason, enabled bool) {
 
 // skipCreator skips a member that is late.
 func (d *Driver) skipCreator(next *vertex) {
-	t := &d.roundRobin
-	if span := d.engine.Pending() / spanRounds; span != t.span {
-		t.span, t.misses = span, 0
+	r := &d.roundRobin
+	if span := d.engine.Pending() / spanRounds; span != r.span {
+		r.span = span
+		r.misses = 0
 	}
-	t.misses++
-	t.begun, next.skipped = d.time, true
+
+	r.misses++
+	r.begun = d.time
+	next.skipped = true
 }

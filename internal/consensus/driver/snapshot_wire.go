@@ -35,16 +35,20 @@ func bad(format string, args ...any) error {
 //	the number of Events, then for each its entry in Gaps and its wire form
 //	the number of events in Last, then the wire form of each
 func (s *Snapshot) Append(dst []byte) []byte {
-	dst = append(slices.Grow(dst, s.estimateSize()), snapshotVersion)
+	dst = slices.Grow(dst, s.estimateSize())
+	dst = append(dst, snapshotVersion)
 	dst = s.appendAnchored(dst)
+
 	dst = binary.AppendUvarint(dst, uint64(len(s.Events)))
 	for i, e := range s.Events {
 		gap := uint64(0)
 		if i < len(s.Gaps) {
 			gap = s.Gaps[i]
 		}
-		dst = e.Append(binary.AppendUvarint(dst, gap))
+		dst = binary.AppendUvarint(dst, gap)
+		dst = e.Append(dst)
 	}
+
 	dst = binary.AppendUvarint(dst, uint64(len(s.Last)))
 	for _, e := range s.Last {
 		dst = e.Append(dst)
@@ -84,23 +88,27 @@ func DecodeSnapshot(b []byte, domain event.Domain) (*Snapshot, error) {
 	case b[0] != snapshotVersion:
 		return nil, bad("%w %d", ErrVersion, b[0])
 	}
+
 	d := codec.NewDecoder(b[1:], ErrSnapshot)
 	readEvent := func() *event.Event {
 		e, rest, err := event.Decode(d.Rest, domain)
 		d.Resume(rest, err)
 		return e
 	}
+
 	s := &Snapshot{}
 	s.Round = d.Uvarint()
 	s.Time = int64(d.Uvarint())
 	d.Each(maxBirths, func() { s.Births = append(s.Births, d.Uvarint()) })
 	d.Each(margin, func() { s.Thresholds = append(s.Thresholds, d.Uvarint()) })
 	d.Each(event.MaxMembers, func() { s.Judges = append(s.Judges, event.ID(d.Fixed(len(event.ID{})))) })
+
 	d.Each(maxEvents, func() {
 		s.Gaps = append(s.Gaps, d.Uvarint())
 		s.Events = append(s.Events, readEvent())
 	})
 	d.Each(event.MaxMembers, func() { s.Last = append(s.Last, readEvent()) })
+
 	if len(d.Rest) > 0 {
 		d.Fail("extra bytes after the snapshot")
 	}

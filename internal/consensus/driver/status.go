@@ -8,31 +8,27 @@ import (
 
 // Status is a snapshot of a driver's state for monitoring.
 type Status struct {
-	Pending   uint64 // the round that is being decided
-	Ancient   uint64 // events with a birth round below this are ancient (too old to be ordered)
-	Own       uint64 // sequence number of the last event that this node created ("own event"), 0 if none
-	State     State
-	Err       error        // if not nil, ordering has stopped for good
-	Peers     []PeerStatus // by member; this node's own entry is zero
-	Unordered int          // payload bytes that are not ordered yet
-	Kept      int          // number of events held, including ancient ones
-	KeptBytes int          // payload bytes of the events held
-	Waiting   int          // events that wait for a parent or a round
-	Missing   int          // events that were requested from peers
-	Dropped   uint64       // see Driver.Dropped
-	Double    Double       // the first event that another process signed with this node's key
-	Foreign   bool         // a peer sent an event of this node that an earlier run or another process created
-	Memory    Memory       // whether the node has all its own events
-	Ready     bool         // the node creates events, or would if Hold did not stop it
-	Founding  bool         // the node creates no events yet, has no data, and knows of no existing cluster
-
-	// Members that must connect before the cluster can be founded; nil if the node does not wait
-	// for any.
-	Absent []int
-
-	Reached    uint64 // the highest round that a correct member is known to have reached; at least Pending
-	WindowFull int64  // total ns for which transactions have waited because the peers had not received earlier ones
-	Pause      int64  // average ns that this node now keeps between its events, so that a slow peer keeps up
+	Pending    uint64 // the round that is being decided
+	Ancient    uint64 // events with a birth round below this are ancient (too old to be ordered)
+	Own        uint64 // sequence number of the last event that this node created ("own event"), 0 if none
+	State      State
+	Err        error        // if not nil, ordering has stopped for good
+	Peers      []PeerStatus // by member; this node's own entry is zero
+	Unordered  int          // payload bytes that are not ordered yet
+	Kept       int          // number of events held, including ancient ones
+	KeptBytes  int          // payload bytes of the events held
+	Waiting    int          // events that wait for a parent or a round
+	Missing    int          // events that were requested from peers
+	Dropped    uint64       // see Driver.Dropped
+	Double     Double       // the first event that another process signed with this node's key
+	Foreign    bool         // a peer sent an event of this node that an earlier run or another process created
+	Memory     Memory       // whether the node has all its own events
+	Ready      bool         // the node creates events, or would if Hold did not stop it
+	Founding   bool         // the node creates no events yet, has no data, and knows of no existing cluster
+	Absent     []int        // members that must connect before the cluster can be founded; nil if none
+	Reached    uint64       // the highest round that a correct member is known to have reached; at least Pending
+	WindowFull int64        // total ns that transactions have waited because the peers had not received earlier ones
+	Pause      int64        // average ns that this node now keeps between its events, so that a slow peer keeps up
 }
 
 // State reports whether a node creates events.
@@ -41,14 +37,11 @@ type State int
 // States of a driver.
 const (
 	Observing State = iota // waiting for peers to report the node's last event
-
-	// Like Observing or Behind, but gossip cannot catch it up: it needs a peer's log or a snapshot.
-	Lost
-
-	Behind  // peers are several rounds ahead; fetching missing events
-	Active  // creating events
-	Doubled // another process signs with this node's key; not creating events until restarted
-	Waiting // ready to create events, but stopped by Hold
+	Lost                   // like Observing or Behind, but gossip is not enough: it needs a peer's log or a snapshot
+	Behind                 // peers are several rounds ahead; fetching missing events
+	Active                 // creating events
+	Doubled                // another process signs with this node's key; not creating events until restarted
+	Waiting                // ready to create events, but stopped by Hold
 )
 
 // A node that has been behind for lostTimeout ns is Lost if it has decided no round in that time,
@@ -93,6 +86,7 @@ func (d *Driver) Status() Status {
 		WindowFull: d.uplink.fullFor,
 		Pause:      d.pacing.interval,
 	}
+
 	for i := range d.peers {
 		if p := &d.peers[i]; i != d.self {
 			s.Peers[i] = PeerStatus{
@@ -120,8 +114,7 @@ func (d *Driver) State() State {
 		return Observing
 	case d.double.Seq > 0:
 		return Doubled
-	case d.behindAt > 0 && d.time >= d.behindAt+lostTimeout &&
-		(d.time >= d.lastProgress(d.behindAt)+lostTimeout || d.gainsTooSlowly()):
+	case d.cannotCatchUp():
 		return Lost
 	case d.behind():
 		return Behind
@@ -129,6 +122,17 @@ func (d *Driver) State() State {
 		return Waiting
 	}
 	return Active
+}
+
+// cannotCatchUp reports whether a node that is behind should give up on gossip; see lostTimeout.
+func (d *Driver) cannotCatchUp() bool {
+	behindForLong := d.behindAt > 0 && d.time >= d.behindAt+lostTimeout
+	if !behindForLong {
+		return false
+	}
+
+	noProgress := d.time >= d.lastProgress(d.behindAt)+lostTimeout
+	return noProgress || d.gainsTooSlowly()
 }
 
 // reached returns the highest round that this node, or more than f creators, have reached.
@@ -172,8 +176,12 @@ func (d *Driver) peersAhead(rounds uint64) bool {
 // longer count: a node that is nearly as fast as the cluster decides many, although the gap does
 // not shrink.
 func (d *Driver) gainsTooSlowly() bool {
-	return d.peersAhead(lostRounds) &&
-		(d.time >= d.behindAt+longestCatchUp || d.peersAhead(d.engine.Pending()-d.behindFrom))
+	if !d.peersAhead(lostRounds) {
+		return false
+	}
+
+	decided := d.engine.Pending() - d.behindFrom
+	return d.time >= d.behindAt+longestCatchUp || d.peersAhead(decided)
 }
 
 // updateBehind records since when the node is behind, and whether it has been behind for a while
@@ -183,9 +191,11 @@ func (d *Driver) updateBehind() {
 	if len(d.waiting.byID) == 0 {
 		d.progressAt = d.time
 	}
+
 	switch {
 	case d.behindAt == 0:
-		d.stuckBehind, d.behindFrom = false, d.engine.Pending()
+		d.stuckBehind = false
+		d.behindFrom = d.engine.Pending()
 	case d.time >= max(d.behindAt, d.decidedAt)+stallTimeout:
 		d.stuckBehind = true
 	}

@@ -85,8 +85,12 @@ func (d *Driver) stillPushing(v *vertex, peer int) bool {
 
 // mayBeInTransit reports whether a wanted event may become complete without a request.
 func (d *Driver) mayBeInTransit(w *want) bool {
+	if d.awaitsPush(w) {
+		return true
+	}
+
 	itsOutline := func(o *outline) bool { return !o.unfit && o.ID() == w.ID }
-	return d.awaitsPush(w) || w.Creator < len(d.peers) && slices.ContainsFunc(d.peers[w.Creator].outlines, itsOutline)
+	return w.Creator < len(d.peers) && slices.ContainsFunc(d.peers[w.Creator].outlines, itsOutline)
 }
 
 // transitEnd returns until when something that was expected at the given time may still be on its

@@ -88,13 +88,16 @@ func (u *uplink) land(f flight, now int64) {
 
 	if took > u.allowed() {
 		u.shrinkFor(f, now)
-		u.probing = u.probing || !f.alone && u.limit == leastInFlight && now >= u.probeAt
+		if !f.alone && u.limit == leastInFlight && now >= u.probeAt {
+			u.probing = true
+		}
 		return
 	}
 
 	fits := int(min(u.fits(f, now), flightGrowth*int64(f.queued), mostInFlight))
 	if fits >= u.limit/2 {
-		u.limit, u.limitAt = max(u.limit, fits), now
+		u.limit = max(u.limit, fits)
+		u.limitAt = now
 	}
 }
 
@@ -106,7 +109,8 @@ func (u *uplink) fits(f flight, now int64) int64 {
 // shrinkFor lowers the limit if a flight is overdue.
 func (u *uplink) shrinkFor(f flight, now int64) {
 	if now > f.at+u.allowed() {
-		u.limit, u.limitAt = max(leastInFlight, min(u.limit, int(u.fits(f, now)))), now
+		u.limit = max(leastInFlight, min(u.limit, int(u.fits(f, now))))
+		u.limitAt = now
 	}
 }
 
@@ -124,7 +128,10 @@ func (u *uplink) advance(now, passed int64) {
 }
 
 // wentStale keeps the transactions of a stale event from being sent again behind their old copies.
-func (u *uplink) wentStale(now int64) { u.limit, u.limitAt = leastInFlight, now }
+func (u *uplink) wentStale(now int64) {
+	u.limit = leastInFlight
+	u.limitAt = now
+}
 
 // hasPayload reports whether transactions wait, and may go into an event now.
 func (d *Driver) hasPayload() bool { return !d.uplink.full() && d.cfg.Source.Waiting() }

@@ -48,20 +48,22 @@ func newWaiting(members int, limits *Limits) *waiting {
 
 // add adds an event that waits for the missing parents, and returns the events that were dropped to
 // make room. The new event itself may be among them.
-func (w *waiting) add(e *event.Event, from int, missing []event.ID) (forgotten []*event.Event) {
+func (w *waiting) add(e *event.Event, from int, missing []event.ID) (dropped []*event.Event) {
 	x := &waiter{event: e, from: from}
 	w.byID[e.ID()] = x
 	for _, id := range missing {
 		w.children[id] = append(w.children[id], x)
 	}
+
 	h := &w.peers[from]
 	h.list.Push(x)
 	h.bytes += len(e.Payload)
+
 	for len(h.list) > w.limits.WaitingEvents || h.bytes > w.limits.WaitingBytes {
-		forgotten = append(forgotten, h.list[0].event)
+		dropped = append(dropped, h.list[0].event)
 		w.remove(h.list[0])
 	}
-	return forgotten
+	return dropped
 }
 
 // remove removes x from its peer's heap and from both maps.
@@ -70,6 +72,7 @@ func (w *waiting) remove(x *waiter) {
 	h.list.Remove(x.index)
 	h.bytes -= len(x.event.Payload)
 	delete(w.byID, x.event.ID())
+
 	for i := range x.event.Parents {
 		id := x.event.Parents[i].ID
 		list := slices.DeleteFunc(w.children[id], func(c *waiter) bool { return c == x })
@@ -130,6 +133,7 @@ func (r *recentIDs) add(id event.ID) {
 	if r.set[id] {
 		return
 	}
+
 	if r.order.Len() == expiredLimit {
 		delete(r.set, *r.order.First())
 		r.order.Pop()

@@ -29,14 +29,14 @@ type vertex struct {
 	done       bool      // ordered or ancient
 	ancient    bool
 	mine       bool // this process created it or an ancestor of it
+	last       bool // it is kept only because it is its creator's last event
+	gone       bool // removed from the window
 
-	// It starts a branch of a fork beyond Limits.Branches, and was accepted because another member
-	// sent it.
+	// vouched means that the event starts a branch of a fork beyond Limits.Branches, and was
+	// accepted because another member, the voucher, sent it.
 	vouched bool
+	voucher int
 
-	voucher int     // the member that sent it, if vouched is true
-	last    bool    // it is kept only because it is its creator's last event
-	gone    bool    // removed from the window
 	known   members // peers known to have it
 	sent    members // peers to which it was sent recently
 	sentAt  int64   // when it was last sent, in the driver's own time
@@ -75,9 +75,7 @@ type window struct {
 	tips    [][]*vertex          // by creator: the last event of each branch, by sequence number, then by ID
 	recent  []int                // by creator: number of its events that are not ancient
 	payload []int                // by creator: payload bytes of those events
-
-	// By member: number of events that it has vouched for (see vouch) and that are not ancient.
-	vouched []int
+	vouched []int                // by member: number of non-ancient events that it has vouched for; see vouch
 
 	next    uint64 // index of the next vertex
 	earlier uint64 // index of the next vertex added by addOlder
@@ -130,6 +128,7 @@ const firstIndex = 1 << 62
 func (w *window) add(e *event.Event, self int) *vertex {
 	v := &vertex{event: e, index: w.next, parents: make([]*vertex, 0, len(e.Parents))}
 	w.next++
+
 	for i := range e.Parents {
 		p := w.byID[e.Parents[i].ID]
 		if p == nil {
@@ -150,6 +149,7 @@ func (w *window) add(e *event.Event, self int) *vertex {
 	if e.Creator == self {
 		v.own = max(v.own, e.Seq)
 	}
+
 	w.byID[e.ID()] = v
 	w.byRound[e.BirthRound] = append(w.byRound[e.BirthRound], v)
 	w.recent[e.Creator]++
@@ -157,6 +157,7 @@ func (w *window) add(e *event.Event, self int) *vertex {
 	w.added += uint64(len(e.Payload))
 	w.bytes += len(e.Payload)
 	w.addTip(v)
+
 	switch {
 	case w.branches(e.Creator) <= 1:
 		w.confirm(v)
@@ -172,6 +173,7 @@ func (w *window) addAsLast(e *event.Event) {
 	if t := w.highest(e.Creator); t != nil && t.event.Seq >= e.Seq {
 		return
 	}
+
 	v := &vertex{event: e, index: w.next, done: true, ancient: true, last: true}
 	w.next++
 	w.byID[e.ID()] = v
@@ -199,6 +201,7 @@ func (w *window) confirm(v *vertex) {
 		if v.gone || v.confirmed {
 			continue
 		}
+
 		v.confirmed = true
 		stack = append(stack, v.parents...)
 		if v.event.Transactions() > 0 && !v.done {
@@ -240,11 +243,14 @@ func (w *window) addTip(v *vertex) {
 			kept = append(kept, t)
 		}
 	}
+
 	kept = append(kept, v)
 	slices.SortFunc(kept, func(a, b *vertex) int {
 		x, y := a.event.ID(), b.event.ID()
 		return cmp.Or(cmp.Compare(a.event.Seq, b.event.Seq), bytes.Compare(x[:], y[:]))
 	})
+
+	// Beyond manyTips, the lowest ancient tip is given up, but never the highest tip.
 	lowest := slices.IndexFunc(kept[:len(kept)-1], func(t *vertex) bool { return t.ancient && !t.last })
 	if lowest >= 0 && len(kept) > manyTips {
 		kept = slices.Delete(kept, lowest, lowest+1)
@@ -272,9 +278,9 @@ func (w *window) highest(creator int) *vertex {
 // allTips returns all tips in the form in which messages contain them.
 func (w *window) allTips() []event.Tip {
 	all := make([]event.Tip, 0, len(w.tips))
-	for creator, tips := range w.tips {
+	for _, tips := range w.tips {
 		for _, t := range tips {
-			all = append(all, event.Tip{Creator: creator, Seq: t.event.Seq, ID: t.event.ID()})
+			all = append(all, tipOf(t.event))
 		}
 	}
 	return all
@@ -291,9 +297,10 @@ func (w *window) landmarks() []event.Tip {
 		if v == nil {
 			continue
 		}
+
 		for down := 1; down <= farthestLandmark && v.selfParent != nil && !v.selfParent.gone; down++ {
 			v = v.selfParent
-			if down&(down-1) == 0 {
+			if down&(down-1) == 0 { // a power of two
 				all = append(all, event.Tip{Creator: creator, Seq: v.event.Seq, ID: v.event.ID()})
 			}
 		}
@@ -329,6 +336,7 @@ func (w *window) expireAncient(ancient uint64) {
 		}
 		delete(w.byRound, w.ancient)
 	}
+
 	w.trim()
 }
 
@@ -338,6 +346,7 @@ func (w *window) trim() {
 		return len(w.older.list)+len(w.old.list) > events || w.older.bytes+w.old.bytes > size
 	}
 	peersHaveOldest := func() bool { return len(w.old.list) > 0 && w.old.list[0].known.count() >= len(w.tips)-1 }
+
 	for exceeds(w.limits.KeptEvents, w.limits.KeptBytes) || exceeds(spareEvents, spareBytes) && peersHaveOldest() {
 		if len(w.older.list) > 0 {
 			w.retire(w.older.pop())
@@ -359,6 +368,7 @@ func (w *window) retire(v *vertex) {
 		v.last = true
 		return
 	}
+
 	w.tips[creator] = slices.DeleteFunc(w.tips[creator], func(t *vertex) bool { return t == v })
 	w.forget(v)
 }
@@ -378,6 +388,7 @@ func (w *window) mark(v *vertex, peer int) {
 	if v.known.has(peer) {
 		return
 	}
+
 	v.known.add(peer)
 	stack := append(make([]*vertex, 0, stackSize), v)
 	for len(stack) > 0 {
