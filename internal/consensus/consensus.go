@@ -99,10 +99,12 @@ type Preview struct {
 	Round    int64 // the event's round, or NegInf if it would have none
 	Advances bool  // its round is above that of its self-parent, or it has no self-parent
 
-	// Number of members, the creator included, whose witness (first event) of that round the event
-	// would see.
+	// Echoes counts the members, the creator included, whose witness (first event) of that round
+	// the event would see.
 	Echoes int
-
-	Near     int // like Echoes, but a witness of the previous round counts too
-	Electors int // if Advances: number of members whose witness of the previous round the event would strongly see
+	// Near is like Echoes, but a witness of the previous round counts too.
+	Near int
+	// Electors counts the members whose witness of the previous round the event would strongly see.
+	// It is 0 unless Advances is true.
+	Electors int
 }

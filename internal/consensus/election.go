@@ -15,10 +15,9 @@ type election struct {
 	voters     int32 // number of witnesses of later rounds so far
 	highest    int64 // highest round of any witness so far
 
-	// By member: its voters in the round after the pending one; their votes are called first votes.
-	first [][]int32
-
-	firstVoters int // members with at least one first vote
+	// The votes of witnesses of the round after the pending one are called first votes.
+	first       [][]int32 // by member: its voters that have cast first votes
+	firstVoters int       // members with at least one first vote
 }
 
 // candidate is a witness of the pending round.
@@ -36,40 +35,41 @@ const (
 	notFamous
 )
 
-func (l *election) reset(round uint64) {
-	for m := range l.first {
-		l.first[m] = l.first[m][:0]
+func (el *election) reset(round uint64) {
+	for m := range el.first {
+		el.first[m] = el.first[m][:0]
 	}
-	*l = election{round: int64(round), candidates: l.candidates[:0], highest: NegInf, first: l.first}
+	*el = election{round: int64(round), candidates: el.candidates[:0], highest: NegInf, first: el.first}
 }
 
 // decided reports whether the round is decided: it has candidates, and the fame of all of them
 // is known.
-func (l *election) decided() bool { return len(l.candidates) > 0 && l.undecided == 0 }
+func (el *election) decided() bool { return len(el.candidates) > 0 && el.undecided == 0 }
 
 // addCandidate adds a candidate. A candidate that is inserted after a witness two rounds above
 // it cannot be famous: neither that witness nor the witnesses that it strongly sees descend
 // from the candidate.
-func (l *election) addCandidate(h handle) {
-	i := len(l.candidates)
-	l.candidates = slices.Grow(l.candidates, 1)[:i+1] // keeps the bitset of an earlier election for reuse
-	c := &l.candidates[i]
+func (el *election) addCandidate(h handle) {
+	i := len(el.candidates)
+	el.candidates = slices.Grow(el.candidates, 1)[:i+1] // keeps the bitset of an earlier election for reuse
+	c := &el.candidates[i]
 	c.vertex = h
 	c.fame = undecided
 	c.yes = c.yes[:0]
-	if l.highest >= l.round+2 {
+
+	if el.highest >= el.round+2 {
 		c.fame = notFamous
 		return
 	}
-	l.undecided++
+	el.undecided++
 }
 
-func (l *election) setFame(c *candidate, yes bool) {
+func (el *election) setFame(c *candidate, yes bool) {
 	c.fame = notFamous
 	if yes {
 		c.fame = famous
 	}
-	l.undecided--
+	el.undecided--
 }
 
 // addToElection adds a vertex whose round was just computed to the election, as a candidate or as a
@@ -78,35 +78,37 @@ func (e *Engine) addToElection(h handle) {
 	if !e.witness(h) {
 		return
 	}
-	l := &e.election
+
+	el := &e.election
 	v := &e.vertices[h]
 	switch {
-	case v.round == l.round:
-		l.addCandidate(h)
-		c := &l.candidates[len(l.candidates)-1]
+	case v.round == el.round:
+		el.addCandidate(h)
+		c := &el.candidates[len(el.candidates)-1]
 		if e.Alone() && c.fame == undecided {
-			l.setFame(c, true)
+			el.setFame(c, true)
 		}
 		e.observeFame(c, 0)
 		e.decideUnanimous()
-	case v.round > l.round:
-		v.voter = l.voters
-		l.voters++
+	case v.round > el.round:
+		v.voter = el.voters
+		el.voters++
 		e.vote(h)
-		if v.round == l.round+1 {
-			l.addFirstVoter(v)
+		if v.round == el.round+1 {
+			el.addFirstVoter(v)
 			e.decideUnanimous()
 		}
 	}
-	l.highest = max(l.highest, v.round)
+
+	el.highest = max(el.highest, v.round)
 }
 
 // addFirstVoter records a voter that has cast first votes.
-func (l *election) addFirstVoter(v *vertex) {
-	if len(l.first[v.creator]) == 0 {
-		l.firstVoters++
+func (el *election) addFirstVoter(v *vertex) {
+	if len(el.first[v.creator]) == 0 {
+		el.firstVoters++
 	}
-	l.first[v.creator] = append(l.first[v.creator], v.voter)
+	el.first[v.creator] = append(el.first[v.creator], v.voter)
 }
 
 // decideUnanimous decides the candidates on which every member's first vote is the same. No later
@@ -118,18 +120,20 @@ func (l *election) addFirstVoter(v *vertex) {
 // its next events get a higher birth round. A member that knows the fork could not insert those
 // events before it has decided the round too, and so would never get the votes that it waits for.
 func (e *Engine) decideUnanimous() {
-	l := &e.election
+	el := &e.election
 	needed := e.members
 	if MutationsBuilt && e.cfg.Mutation == UnanimousButOne {
 		needed--
 	}
-	if l.firstVoters < needed || e.cfg.TallyOnly {
+	if el.firstVoters < needed || e.cfg.TallyOnly {
 		return
 	}
-	for i := range l.candidates {
+
+	for i := range el.candidates {
+		c := &el.candidates[i]
 		for _, vote := range []bool{true, false} {
-			if c := &l.candidates[i]; c.fame == undecided && l.countFirstVotes(c, vote) >= needed {
-				l.setFame(c, vote)
+			if c.fame == undecided && el.countFirstVotes(c, vote) >= needed {
+				el.setFame(c, vote)
 				e.observeFame(c, 1)
 			}
 		}
@@ -137,8 +141,8 @@ func (e *Engine) decideUnanimous() {
 }
 
 // countFirstVotes counts the members that have cast this first vote on the candidate.
-func (l *election) countFirstVotes(c *candidate, vote bool) (n int) {
-	for _, voters := range l.first {
+func (el *election) countFirstVotes(c *candidate, vote bool) (n int) {
+	for _, voters := range el.first {
 		if slices.ContainsFunc(voters, func(v int32) bool { return c.yes.has(v) == vote }) {
 			n++
 		}
@@ -149,15 +153,16 @@ func (l *election) countFirstVotes(c *candidate, vote bool) (n int) {
 // vote records a voter's votes on all undecided candidates. A candidate that is inserted after a
 // voter is not among the voter's ancestors, so the missing vote correctly counts as NO.
 func (e *Engine) vote(h handle) {
-	l := &e.election
+	el := &e.election
 	v := &e.vertices[h]
-	distance := v.round - l.round
+	distance := v.round - el.round
 	if distance > 1 {
 		e.findElectors(h)
 		e.observeTally(h)
 	}
-	for i := range l.candidates {
-		c := &l.candidates[i]
+
+	for i := range el.candidates {
+		c := &el.candidates[i]
 		switch {
 		case c.fame != undecided:
 			continue
@@ -181,14 +186,16 @@ func (e *Engine) voteByTally(v *vertex, c *candidate, distance int64) {
 		}
 	}
 	no := len(e.scratch.voters) - yes
-	clear := max(yes, no) >= e.quorum
-	coin := distance%int64(e.cfg.CoinPeriod) == 0
+
+	hasQuorum := max(yes, no) >= e.quorum
+	coinRound := distance%int64(e.cfg.CoinPeriod) == 0
 	vote := yes >= no
-	if coin && !clear {
+	if coinRound && !hasQuorum {
 		vote = e.coin(v)
 	}
 	c.yes.set(v.voter, vote)
-	if clear && !coin {
+
+	if hasQuorum && !coinRound {
 		e.election.setFame(c, vote)
 		e.observeFame(c, distance)
 	}
@@ -205,6 +212,7 @@ func (e *Engine) coin(v *vertex) bool {
 // witnesses of the previous round that the voter's firstWitness strongly sees. An event is its own
 // firstWitness if its round is higher than those of all its parents. Otherwise it has the
 // firstWitness of its first parent in the same round.
+//
 // With forks the voter itself may strongly see other witnesses; if it counted those, two voters
 // could decide one candidate differently.
 func (e *Engine) findElectors(h handle) {
@@ -212,6 +220,7 @@ func (e *Engine) findElectors(h handle) {
 	if MutationsBuilt && e.cfg.Mutation == TallyAtVoter {
 		opener = h
 	}
+
 	voters := e.scratch.voters[:0]
 	for _, w := range e.row(opener, stronglySee) {
 		if w != 0 {
@@ -226,7 +235,8 @@ func (e *Engine) findElectors(h handle) {
 // candidate's creator, the vote is YES only if that witness is the candidate, whichever branch h
 // sees. Otherwise a single member that forks could more easily leave a round with few judges.
 func (e *Engine) firstVote(h, candidate handle) bool {
-	opener, m := e.vertices[h].firstWitness, e.vertices[candidate].creator
+	opener := e.vertices[h].firstWitness
+	m := e.vertices[candidate].creator
 	if w := e.row(opener, stronglySee)[m]; w != 0 {
 		return w == candidate
 	}
@@ -238,6 +248,8 @@ func (e *Engine) firstVote(h, candidate handle) bool {
 func (e *Engine) sees(h, candidate handle) bool {
 	c := &e.vertices[candidate]
 	w := e.row(h, firstSee)[c.creator]
+
+	// What h sees of that creator may be in a later round, so go down its chain, a round at a time.
 	for e.vertices[w].round > c.round {
 		w = e.vertices[e.vertices[w].self].firstSelfWitness
 	}
@@ -254,6 +266,7 @@ func (e *Engine) electJudges() []handle {
 			judges = append(judges, c.vertex)
 		}
 	}
+
 	slices.SortFunc(judges, func(a, b handle) int {
 		x, y := &e.vertices[a], &e.vertices[b]
 		if x.creator != y.creator {

@@ -6,19 +6,16 @@ type Mutation uint8
 
 // Available mutations.
 const (
-	NoMutation             Mutation = iota
-	TallyAtVoter                    // a voter counts the witnesses that it strongly sees itself; see findElectors
-	ParentlessAlwaysRound1          // an event without parents has round 1 even after round 1 was decided
-	SignatureTieBreak               // the last tie-break is the signature, which may differ between nodes
-
-	// A voter's random vote is "byte is not 0" instead of one bit, so it is nearly always YES.
-	CoinByteTest
-
-	RetainedGeneration       // the tie-break by depth in the graph counts ancestors that some nodes no longer hold
-	RecomputeSparesAllJudges // the judges' rounds are not recomputed after a round is decided
-	TwoThirdsNotMore         // a supermajority is at least 2n/3 instead of more than 2n/3
-	UnanimousButOne          // decideUnanimous decides although one member's first vote is missing or differs
-	QuorumOfJudges           // ordering stops at a round with fewer judges than a supermajority
+	NoMutation               Mutation = iota
+	TallyAtVoter                      // a voter counts the witnesses that it strongly sees itself; see findElectors
+	ParentlessAlwaysRound1            // an event without parents has round 1 even after round 1 was decided
+	SignatureTieBreak                 // the last tie-break is the signature, which may differ between nodes
+	CoinByteTest                      // a random vote is "byte is not 0" instead of one bit, so nearly always YES
+	RetainedGeneration                // the tie-break by generation counts ancestors that some nodes no longer hold
+	RecomputeSparesAllJudges          // the judges' rounds are not recomputed after a round is decided
+	TwoThirdsNotMore                  // a supermajority is at least 2n/3 instead of more than 2n/3
+	UnanimousButOne                   // decideUnanimous decides although one member's first vote is missing or differs
+	QuorumOfJudges                    // ordering stops at a round with fewer judges than a supermajority
 )
 
 // stopsBelowQuorum implements QuorumOfJudges.

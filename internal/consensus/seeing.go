@@ -14,6 +14,7 @@ func (e *Engine) computeVertex(h handle) {
 		e.see(h)
 		strong = e.seeStrongly(h)
 	}
+
 	v := &e.vertices[h]
 	v.round = e.round(v, strong)
 	if v.round == NegInf {
@@ -23,11 +24,13 @@ func (e *Engine) computeVertex(h handle) {
 		v.firstWitness = 0
 		return
 	}
+
 	e.findWitnesses(h)
 	e.row(h, lastSee)[v.creator] = h
 	e.row(h, firstSee)[v.creator] = v.firstSelfWitness
 }
 
+// mergeParents computes a vertex's fields parentRound, generation and descends.
 func (e *Engine) mergeParents(h handle) {
 	v := &e.vertices[h]
 	v.parentRound = NegInf
@@ -83,6 +86,7 @@ func (e *Engine) see(h handle) {
 			}
 		}
 	}
+
 	v := &e.vertices[h]
 	last[v.creator] = v.self
 	first := e.row(h, firstSee)
@@ -92,6 +96,7 @@ func (e *Engine) see(h handle) {
 	last[v.creator] = h
 }
 
+// later reports whether a replaces b as the latest event that is seen of their creator.
 func (e *Engine) later(a, b handle) bool {
 	x, y := &e.vertices[a], &e.vertices[b]
 	return x.round > y.round ||
@@ -107,6 +112,7 @@ func (e *Engine) later(a, b handle) bool {
 func (e *Engine) seeStrongly(h handle) (strong int) {
 	e.inherit(h)
 	e.countThrough(h)
+
 	first, strongly := e.row(h, firstSee), e.row(h, stronglySee)
 	for i, m := range e.scratch.members {
 		if e.scratch.through[i] >= e.quorum {
@@ -114,6 +120,7 @@ func (e *Engine) seeStrongly(h handle) (strong int) {
 			e.observeStrong(h, first[m])
 		}
 	}
+
 	for _, w := range strongly {
 		if w != 0 {
 			strong++
@@ -148,9 +155,11 @@ func (e *Engine) countThrough(h handle) {
 	members, through := e.scratch.members[:0], e.scratch.through[:0]
 	for m, w := range first {
 		if w != 0 && strongly[m] == 0 && e.vertices[w].round == v.parentRound {
-			members, through = append(members, m), append(through, 0)
+			members = append(members, m)
+			through = append(through, 0)
 		}
 	}
+
 	for _, k := range e.row(h, lastSee) {
 		row := e.row(k, firstSee)
 		for i, m := range members {
@@ -171,6 +180,7 @@ func (e *Engine) findWitnesses(h handle) {
 	if self := &e.vertices[v.self]; self.round == v.round {
 		v.firstSelfWitness = self.firstSelfWitness
 	}
+
 	v.firstWitness = h
 	if v.round > v.parentRound {
 		return
@@ -194,6 +204,7 @@ func (e *Engine) Preview(creator int, parents []event.ID) Preview {
 			e.addParent(h, p)
 		}
 	}
+
 	e.computeVertex(h)
 	v := &e.vertices[h]
 	p := Preview{Round: v.round, Advances: v.round > e.vertices[v.self].round}
@@ -201,6 +212,7 @@ func (e *Engine) Preview(creator int, parents []event.ID) Preview {
 	return p
 }
 
+// countSeen fills in the counts of a Preview.
 func (e *Engine) countSeen(h handle, p *Preview) {
 	strong := e.row(h, stronglySee)
 	for m, w := range e.row(h, firstSee) {

@@ -67,9 +67,11 @@ func (s *slab) alloc() handle {
 		s.free = s.free[:last]
 		return h
 	}
+
 	h := handle(len(s.vertices))
 	s.vertices = append(s.vertices, vertex{})
-	s.rows = slices.Grow(s.rows, rowKinds*s.members)[:len(s.vertices)*rowKinds*s.members]
+	size := rowKinds * s.members
+	s.rows = slices.Grow(s.rows, size)[:len(s.vertices)*size]
 	return h
 }
 

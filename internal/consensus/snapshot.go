@@ -18,8 +18,8 @@ type Snapshot struct {
 	Round  uint64     // the latest decided round, in this graph or an earlier one; 0 if there is none
 	Judges []event.ID // the judges of that round
 
-	// For each of this graph's last Config.RoundsKept rounds: the lowest event.Event.BirthRound of
-	// its judges.
+	// Births has, for each of this graph's last Config.RoundsKept rounds, the lowest
+	// event.Event.BirthRound of its judges.
 	Births []uint64
 
 	Time   int64          // chained time (see Ordered) of the last transaction, ns since 1970
@@ -47,12 +47,15 @@ func (s *Snapshot) Common() []*event.Event {
 	for i, ev := range s.Events {
 		indexOf[ev.ID()] = i
 	}
+
 	common := make([]bool, len(s.Events))
 	for _, id := range s.Judges {
 		if i, held := indexOf[id]; held {
 			common[i] = true
 		}
 	}
+
+	// Parents come before their children, so one pass backwards reaches all ancestors.
 	list := make([]*event.Event, 0, len(s.Events))
 	for i, ev := range slices.Backward(s.Events) {
 		if !common[i] {
@@ -81,11 +84,13 @@ func Restore(cfg Config, s Snapshot) (*Engine, error) {
 	if len(s.Births) > 0 {
 		e.ancient = s.Births[0]
 	}
+
 	for _, ev := range s.Events {
 		if ev.Creator < cfg.Members && ev.BirthRound >= e.ancient && e.Get(ev.ID()) == nil {
 			e.add(ev)
 		}
 	}
+
 	judges, err := e.find(s.Judges)
 	if err != nil {
 		return nil, fmt.Errorf("restore consensus at round %d: %w", s.Round, err)
@@ -94,6 +99,7 @@ func Restore(cfg Config, s Snapshot) (*Engine, error) {
 		e.markOrdered(judges)
 		e.setJudges(judges)
 	}
+
 	e.recompute()
 	return e, nil
 }
@@ -104,6 +110,7 @@ func (e *Engine) find(ids []event.ID) ([]handle, error) {
 		return nil, fmt.Errorf("%d judges, but %d birth rounds; either both or neither must be 0",
 			len(ids), len(e.births))
 	}
+
 	judges := make([]handle, len(ids))
 	for i, id := range ids {
 		judges[i] = e.held[id].vertex

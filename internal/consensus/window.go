@@ -12,13 +12,16 @@ func (e *Engine) add(ev *event.Event) handle {
 	h := e.alloc()
 	e.vertices[h] = vertex{event: ev, creator: ev.Creator, birth: ev.BirthRound}
 	for i := range ev.Parents {
-		if p := e.parent(ev, &ev.Parents[i]); p.vertex != 0 {
-			e.addParent(h, p.vertex)
-			if MutationsBuilt {
-				e.vertices[h].depth = max(e.vertices[h].depth, e.vertices[p.vertex].depth+1)
-			}
+		p := e.parent(ev, &ev.Parents[i])
+		if p.vertex == 0 {
+			continue
+		}
+		e.addParent(h, p.vertex)
+		if MutationsBuilt {
+			e.vertices[h].depth = max(e.vertices[h].depth, e.vertices[p.vertex].depth+1)
 		}
 	}
+
 	e.active = append(e.active, h)
 	e.window = append(e.window, ev)
 	e.held[ev.ID()] = heldEvent{ev, h}
@@ -64,6 +67,7 @@ func (e *Engine) expireAncient() (stale []*event.Event) {
 		return nil
 	}
 	e.ancient = e.births[0]
+
 	old := func(ev *event.Event) bool { return ev.BirthRound < e.ancient }
 	for _, ev := range e.window {
 		if !old(ev) {
