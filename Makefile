@@ -2,7 +2,7 @@
 
 GO      ?= go
 TOOL    := $(GO) tool -modfile=tools/go.mod
-VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
+VERSION := $(shell sh packaging/version.sh)
 LDFLAGS := -s -w -X main.version=$(VERSION)
 SEED    ?= 1
 MINUTES ?= 60
@@ -129,19 +129,27 @@ steer: ## a search for few judges and long elections among N members, for MINUTE
 
 ##@ Packages
 
-image: ## the container image foxmq:latest
+RELEASE = $(firstword $(subst +, ,$(VERSION)))
+ROOTS  := golang.org/x/crypto/x509roots/fallback
+
+image: ## the container image foxmq:latest, also tagged with the release's number
 	CGO_ENABLED=0 GOOS=linux $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/linux/foxmq ./cmd/foxmq
 	$(GO) run -C packaging ./roots >bin/linux/ca-certificates.crt
-	docker build -q -t foxmq:latest .
+	mkdir -p bin/linux/licenses
+	cp LICENSE bin/linux/licenses
+	$(GO) run -C packaging ./licenses ../cmd/foxmq linux/$$($(GO) env GOARCH) >bin/linux/licenses/THIRD-PARTY-LICENSES.txt
+	cat packaging/roots/NOTICE "$$($(GO) list -C packaging -m -f '{{.Dir}}' $(ROOTS))/LICENSE" \
+	  >bin/linux/licenses/CA-CERTIFICATES.txt
+	docker build -q --build-arg VERSION='$(VERSION)' -t foxmq:latest -t foxmq:$(RELEASE) .
 
-manifest: ## packaging/kubernetes.yaml, from the Helm chart
-	cd packaging && $(GO) test -count=1 -timeout 30m -run '^TestTheManifestIsCurrent$$' . -update
+manifest: ## the Helm chart's version, and packaging/kubernetes.yaml from the chart
+	cd packaging && $(GO) test -count=1 -timeout 30m -run '^TestThe(ChartVersion|Manifest)IsCurrent$$' . -update
 
 DIST ?= $(CURDIR)/dist
 release: ## archives, .deb and .rpm packages with their sums, into DIST; of TARGETS, such as linux/amd64, or all
 	@GO='$(GO)' VERSION='$(VERSION)' LDFLAGS='$(LDFLAGS)' DIST='$(DIST)' sh packaging/release.sh $(TARGETS)
 
-test-docker: image ## four containers, each stopped in turn while the others serve; then the Helm chart, and its pods
+test-docker: image ## four containers, each stopped in turn while the others serve; then the Helm chart, its pods, and the packages
 	sh test/docker/docker.sh
 	cd packaging && $(GO) test -count=1 -timeout 30m ./...
 

@@ -32,6 +32,16 @@ contents:
   - {src: "${STAGE}/completions/_foxmq", dst: /usr/share/zsh/vendor-completions/_foxmq, expand: true, packager: deb}
   - {src: "${STAGE}/completions/_foxmq", dst: /usr/share/zsh/site-functions/_foxmq, expand: true, packager: rpm}
   - {src: ../LICENSE, dst: /usr/share/doc/foxmq/copyright}
+  # Minimal systems drop most of /usr/share/doc, so the licences are elsewhere. Only an .rpm has a type for them.
+  - &license {src: ../LICENSE, dst: /usr/share/licenses/foxmq/LICENSE, packager: deb}
+  - &third-party
+    src: ${STAGE}/THIRD-PARTY-LICENSES.txt
+    dst: /usr/share/licenses/foxmq/THIRD-PARTY-LICENSES.txt
+    expand: true
+    packager: deb
+  - {<<: *license, packager: rpm, type: license}
+  - {<<: *third-party, packager: rpm, type: license}
+  - {dst: /usr/share/licenses/foxmq, type: dir}
   - {src: ../README.md, dst: /usr/share/doc/foxmq/README.md}
   - {src: ../docs, dst: /usr/share/doc/foxmq/docs, type: tree}
   - {src: "../foxmq.d.example/*", dst: /usr/share/doc/foxmq/foxmq.d.example/}

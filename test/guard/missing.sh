@@ -25,6 +25,7 @@ want curl command -v curl
 want jq command -v jq
 want iproute2 command -v ip
 want prometheus command -v promtool
+want rpm command -v rpm
 
 if [ "${1:-}" = needs ]; then
   echo "$missing"

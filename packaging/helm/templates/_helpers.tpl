@@ -1,4 +1,4 @@
-{{/* The only label, and so the selector. It cannot change: Kubernetes refuses another selector for a StatefulSet that exists. */}}
+{{/* The common label, and the selector. It cannot change: Kubernetes refuses another selector for a StatefulSet that exists. */}}
 {{- define "foxmq.labels" -}}
 {app.kubernetes.io/name: {{ quote .Release.Name }}}
 {{- end }}

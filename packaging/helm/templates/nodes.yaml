@@ -6,7 +6,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ quote $name }}
-  labels: {{ include "foxmq.labels" . }}
+  labels: {app.kubernetes.io/name: {{ quote $name }}, app.kubernetes.io/version: {{ quote .Chart.AppVersion }}}
 spec:
   replicas: {{ .Values.members }}
   serviceName: {{ $name }}-nodes
