@@ -123,7 +123,7 @@ func TestAllSpellingsOfAUserCountForItsQuota(t *testing.T) {
 	}
 }
 
-// Release 0058777 stored the name as it was sent. Under another name, the client would count as
+// Release 0.2.0 stored the name as it was sent. Under another name, the client would count as
 // another user of its session.
 func TestAUserWithoutAQuotaKeepsItsSpelling(t *testing.T) {
 	playWithQuotas(t, withUserInFile(t, "p"), func(k *kit) {

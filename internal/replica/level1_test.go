@@ -91,8 +91,8 @@ func (p level1Part) differs(was level1Part) (at int, what string) {
 	return 0, ""
 }
 
-// TestLevel1 feeds the machine streams of bytes and compares what it does with what that of commit
-// 2afcfe3 did, and has it go on from the states which that one stored. A difference here would tear
+// TestLevel1 feeds the machine streams of bytes and compares what it does with what that of release
+// 0.1.0 did, and has it go on from the states which that one stored. A difference here would tear
 // a cluster in which both run.
 func TestLevel1(t *testing.T) {
 	for _, name := range []string{"scripts", "tight", "default", "garbage", "still", "jumps", "end", "sizes"} {

@@ -52,7 +52,7 @@ func TestReleasedLevels(t *testing.T) {
 	streams := level1.Load[[]releasedStream](t, "testdata/released/streams.json.gz", nil)
 
 	for highest, commit := range map[int]string{6: "0058777", 7: "f535a69e"} {
-		t.Run(commit, func(t *testing.T) {
+		t.Run(fmt.Sprint("level", highest), func(t *testing.T) {
 			file := "testdata/released/" + commit + ".json.gz"
 			want := level1.LoadOf(t, commit, file, func() (all []releasedResult) {
 				for _, s := range streams {

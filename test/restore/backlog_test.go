@@ -141,7 +141,7 @@ func TestRecoverKeepsTheBacklog(t *testing.T) {
 	expectSaid(t, old.client(0, "sub", "news", "--from", "1", "-C", "1"), "first")
 }
 
-// TestEarlierRelease: its backup restores, and the commands say what it lacks. Commit 0058777 wrote
+// TestEarlierRelease: its backup restores, and the commands say what it lacks. Release 0.2.0 wrote
 // the file, of a node with a retained message and a paused bridge; it gives the same answer
 // whatever parameters it is asked with.
 func TestEarlierRelease(t *testing.T) {

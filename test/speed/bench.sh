@@ -33,7 +33,7 @@ endurance) ## whether memory, goroutines, files and disk of four nodes stay leve
 peers) ## one and four nodes beside Mosquitto, Mochi and three NATS servers; 6 minutes
   CGO_ENABLED=0 "$go" build -C test/speed/peers -trimpath -o "$PWD/bin/" ./mochi tool
   speed TestPeers foxmq "$@" ;;
-versions) ## the workloads of plain `make bench` beside release 2afcfe3; 4 minutes
+versions) ## the workloads of plain `make bench` beside release 0.1.0; 4 minutes
   speed TestVersions foxmq "$@" ;;
 release) ## four nodes beside those of that release: 40 ms apart, who comes first, silence; 3 minutes
   speed TestRelease foxmq "$@" ;;

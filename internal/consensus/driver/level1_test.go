@@ -136,7 +136,7 @@ func hashRound(r *consensus.Round) []byte {
 	return h.Sum(nil)[:8]
 }
 
-// TestLevel1 compares the rounds of graphs with those that the program of commit 2afcfe3 decided.
+// TestLevel1 compares the rounds of graphs with those that the program of release 0.1.0 decided.
 // Among them are elections that went on until coins were flipped, members that forked and lied, and
 // events that went ancient.
 func TestLevel1(t *testing.T) {

@@ -16,8 +16,8 @@ import (
 // all returns a hash that consists of one byte.
 func all(b byte) [sha256.Size]byte { return [sha256.Size]byte(bytes.Repeat([]byte{b}, sha256.Size)) }
 
-// TestLevel1Votes: at the first level, digests and checkpoint metadata are the same as in commit
-// 2afcfe3, so both programs can certify and fetch each other's states.
+// TestLevel1Votes: at the first level, digests and checkpoint metadata are the same as in release
+// 0.1.0, so both programs can certify and fetch each other's states.
 func TestLevel1Votes(t *testing.T) {
 	p := Position{Level: level.First, Round: 64, Chain: Chain{Index: 1000, Hash: all(1)}, State: all(2), Base: all(3)}
 	const wantDigest = "ee7ea994d225eddffa98de089c5bceeddb25d438e9f27c42b86f49a8db2ec07f"
@@ -38,7 +38,7 @@ func TestLevel1Votes(t *testing.T) {
 	}
 }
 
-// TestLevel1Stream: the hash of the stream is computed as in commit 2afcfe3.
+// TestLevel1Stream: the hash of the stream is computed as in release 0.1.0.
 func TestLevel1Stream(t *testing.T) {
 	ev := &event.Event{Seq: 1, BirthRound: 1, Time: 5}
 	if err := ev.Seal(event.Domain{}); err != nil {
