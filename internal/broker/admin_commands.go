@@ -101,17 +101,6 @@ func (b *Broker) EndSession(ctx context.Context, clientID string) error {
 	}
 }
 
-// requireLevel returns ErrLevel if the machine level (the version of the state machine's behaviour)
-// is lower than least.
-func (b *Broker) requireLevel(least uint64) error {
-	supported := false
-	err := b.config.State.Do(func(m *replica.Machine) { supported = m.Level() >= least })
-	if err == nil && !supported {
-		return ErrLevel
-	}
-	return err
-}
-
 // Put changes a key-value entry in the cluster's state. It returns the outcome once this node
 // has applied the change and passed it to Config.Entries. If ctx ends first, the change may
 // still happen.

@@ -34,7 +34,9 @@ func (c *client) decide(q *users.Question) users.Verdict {
 	q.Client = c.id
 	q.Program = c.program != nil
 	v := q.Decide(c.standing().rights)
-	if v.May && c.broker.config.Sparkplug { // whatever concerns a certificate needs the same right to its birth
+
+	// A right to a Sparkplug certificate needs the same right to the birth that it copies.
+	if v.May && c.broker.config.Sparkplug {
 		q.Topic = topic.Births(q.Topic)
 		if q.Topic != "" {
 			v.May = q.Decide(c.standing().rights).May
@@ -46,18 +48,22 @@ func (c *client) decide(q *users.Question) users.Verdict {
 // mayPublish reports whether the client may publish a message. The argument empty is true if the
 // message has no payload.
 func (c *client) mayPublish(name string, qos byte, retain, empty bool) bool {
-	// Most publishes; only the rules decide, and a Question would cost more than they do.
+	// For most publishes only the rules decide, and a Question would cost more than they do.
 	if !strings.HasPrefix(name, "$") {
 		return c.standing().rights.MayPublish(c.user, c.id, name, qos, retain)
 	}
+
+	// On the topic of a notice, a program may only delete a message from before it was reserved.
 	if empty && c.program != nil && topic.IsNotice(name) && !c.stillRetained(name) {
 		return false
 	}
 
-	// Only a birth may set one.
-	if c.broker.config.Sparkplug && (!empty || !retain) && strings.HasPrefix(name, topic.CertificatePrefix) {
+	// A client may clear a Sparkplug certificate, but only a birth may set one.
+	clears := empty && retain
+	if c.broker.config.Sparkplug && !clears && strings.HasPrefix(name, topic.CertificatePrefix) {
 		return false
 	}
+
 	plain := isReserved(name) && !c.broker.supports(level.Queues)
 	return c.decide(&users.Question{Topic: name, QoS: qos, Retain: retain, Empty: empty, Plain: plain}).May
 }
@@ -72,12 +78,13 @@ func (c *client) mayJoin(filter string, qos byte, exists bool) bool {
 // work queue, or "".
 func (c *client) mayGet(m *replica.Message, queue string) bool {
 	if queue == "" {
-		// Most deliveries; this saves them three calls.
+		// Most deliveries need no check, and this saves them three calls.
 		unchecked := !c.checkDeliveries.Load() && !strings.HasPrefix(m.Topic, "$")
 		return unchecked || m.Direct || c.mayReceive(m.Topic, m.Properties)
 	}
-	if (!c.checkDeliveries.Load() || c.standing().rights.MayTake(c.user, c.id, queue, m.Topic)) &&
-		c.mayReceiveOriginal(m.Topic, m.Properties) {
+
+	permitted := !c.checkDeliveries.Load() || c.standing().rights.MayTake(c.user, c.id, queue, m.Topic)
+	if permitted && c.mayReceiveOriginal(m.Topic, m.Properties) {
 		return true
 	}
 	c.broker.counters.DeniedDeliveries.Add(1)
@@ -170,8 +177,8 @@ func (c *client) unsubscribe(filters []string) {
 // only if checkDeliveries is set: when one of the client's filters also matches topics that the
 // client may not read, or permissions have changed since it subscribed.
 func (c *client) mayReceive(name string, properties []byte) bool {
-	if (!c.checkDeliveries.Load() || c.standing().rights.MayReceive(c.user, c.id, name)) &&
-		c.mayReceiveOriginal(name, properties) {
+	permitted := !c.checkDeliveries.Load() || c.standing().rights.MayReceive(c.user, c.id, name)
+	if permitted && c.mayReceiveOriginal(name, properties) {
 		return true
 	}
 	c.broker.counters.DeniedDeliveries.Add(1)
@@ -200,10 +207,10 @@ func (c *client) mayReceiveOriginal(name string, properties []byte) bool {
 		if key != replica.RefusedFrom {
 			continue
 		}
+
+		// If the original was refused too, by another bridge, the next match names its topic.
 		may := c.standing().rights.MayReceive(c.user, c.id, original) && c.mayReceiveBirth(original)
 		if !may || !strings.HasPrefix(original, replica.RefusedPrefix) {
-			// Otherwise a second bridge has failed to pass on such a message, and the next match is
-			// the first bridge's.
 			return may
 		}
 	}

@@ -52,9 +52,7 @@ type Broker struct {
 
 	usersChanged pace.Signal // wakes the goroutine followUsers after users or permissions have changed
 
-	// The number of goroutines that pass events to observing hooks, not counting those stuck in
-	// a hook.
-	observers atomic.Int64
+	observers atomic.Int64 // goroutines that pass events to observing hooks, less those stuck in one
 
 	dispatcher
 
@@ -69,22 +67,37 @@ func New(config Config) (*Broker, error) {
 	if err := config.validate(); err != nil {
 		return nil, err
 	}
+
 	b := &Broker{
-		config: config, refusals: logging.Limit(config.Log), started: time.Now(), bans: ban.NewTable(),
-		conns:    connTable{open: map[*client]struct{}{}, newest: map[string]*client{}, evictable: map[*client]int64{}},
-		arrivals: netio.NewArrivals(), usersChanged: pace.NewSignal(),
+		config:       config,
+		refusals:     logging.Limit(config.Log),
+		bans:         ban.NewTable(),
+		started:      time.Now(),
+		checking:     make(chan struct{}, 1),
+		turns:        fair.NewTurns(config.Readers, netio.TurnWork),
+		departures:   netio.NewDepartures(),
+		releases:     netio.NewDepartures(),
+		arrivals:     netio.NewArrivals(),
+		calls:        hookcall.NewWatcher(config.Readers),
+		usersChanged: pace.NewSignal(),
+		proof:        claimProof{wanted: pace.NewSignal(), untold: map[*claim]*client{}},
+		queued: queueTotal{
+			limit: int64(config.MaxQueuedBytesTotal),
+			large: map[*replica.Message]*sharedBody{},
+		},
+		conns: connTable{
+			open:      map[*client]struct{}{},
+			newest:    map[string]*client{},
+			evictable: map[*client]int64{},
+		},
 	}
-	b.checking = make(chan struct{}, 1)
-	b.turns = fair.NewTurns(config.Readers, netio.TurnWork)
-	b.departures, b.releases = netio.NewDepartures(), netio.NewDepartures()
-	b.calls = hookcall.NewWatcher(config.Readers)
-	b.queued.limit, b.queued.large = int64(config.MaxQueuedBytesTotal), map[*replica.Message]*sharedBody{}
-	b.proof.wanted, b.proof.untold = pace.NewSignal(), map[*claim]*client{}
 	b.losses.Observe = config.Hooks.Dropped
+	b.quit, b.cancel = context.WithCancel(context.Background())
+
+	// These parts refer to the broker itself.
 	b.limits.Store(&b.config)
 	b.shares = quota.NewLedger(b.poolState)
 	b.userQuotas = quota.NewUsers(b.shares, b.limitsOf)
-	b.quit, b.cancel = context.WithCancel(context.Background())
 	b.dispatcher = dispatcher{
 		broker:  b,
 		byID:    map[string]*client{},
@@ -115,6 +128,7 @@ func (b *Broker) Run(ctx context.Context, listeners ...net.Listener) error {
 		defer watcher.Wait()
 		defer stop()
 	}
+
 	group, ctx := errgroup.WithContext(ctx)
 	for _, l := range listeners {
 		group.Go(func() error { return b.accept(ctx, l) })
@@ -130,6 +144,7 @@ func (b *Broker) Run(ctx context.Context, listeners ...net.Listener) error {
 		b.closeAll()
 		return nil
 	})
+
 	err := group.Wait()
 	b.clients.Wait()
 	b.awaitObservers()
@@ -165,6 +180,7 @@ func (b *Broker) Handle(conn net.Conn) {
 		conn.Close()
 		return
 	}
+
 	if !b.enter(c) {
 		conn.Close()
 		return

@@ -83,6 +83,7 @@ func (q *request) wantClaims(p *mqtt.Subscribe) {
 	if !slices.ContainsFunc(p.Subscriptions, func(s mqtt.Subscription) bool { return q.claims(s.Filter) }) {
 		return
 	}
+
 	lease, err := c.readLease(p)
 	for i, s := range p.Subscriptions {
 		switch {
@@ -92,12 +93,14 @@ func (q *request) wantClaims(p *mqtt.Subscribe) {
 		case err != nil:
 			q.refuse(i, err)
 		case q.lease == nil:
-			q.lease, q.began = &lease, time.Now()
+			q.lease = &lease
+			q.began = time.Now()
 			c.claiming.CompareAndSwap(nil, &claiming{byName: map[string]*claim{}, lastActive: c.broker.elapsed()})
 		}
 	}
 }
 
+// readLease returns the lease that a SUBSCRIBE asks for, or else the client's default lease.
 func (c *client) readLease(p *mqtt.Subscribe) (lease replica.Lease, err error) {
 	for name, value := range p.UserProperties.All() {
 		if name != replica.LeaseProperty {
@@ -109,9 +112,11 @@ func (c *client) readLease(p *mqtt.Subscribe) (lease replica.Lease, err error) {
 		}
 		lease = replica.Lease{Length: length, Fixed: true}
 	}
+
 	switch {
 	case lease.Fixed:
-	case c.askedKeepAlive > 0: // not the granted keep alive: that is never longer, and some libraries keep to their own
+	case c.askedKeepAlive > 0:
+		// The granted keep alive may be shorter, but some libraries keep to their own.
 		lease.Length = 2 * time.Duration(c.askedKeepAlive) * time.Second
 	case c.program != nil:
 		lease = replica.Lease{Length: programLease, Fixed: true}
@@ -126,8 +131,12 @@ func (c *client) readLease(p *mqtt.Subscribe) (lease replica.Lease, err error) {
 func (d *dispatcher) forgetLeft(r *replica.Result) {
 	for i := range r.Claims {
 		e := &r.Claims[i]
-		if c := d.clientNamed(e.ClientID, e.Conn); e.Kind == replica.Left && c != nil && c.claims()[e.Name] != nil {
-			d.forgetClaim(c, c.claims()[e.Name])
+		c := d.clientNamed(e.ClientID, e.Conn)
+		if e.Kind != replica.Left || c == nil {
+			continue
+		}
+		if k := c.claims()[e.Name]; k != nil {
+			d.forgetClaim(c, k)
 		}
 	}
 }
@@ -148,12 +157,14 @@ func (d *dispatcher) tellClaimants(r *replica.Result) {
 	if q, ok := r.Token.Owner.(*request); ok && r.Own && q.lease != nil {
 		d.proved(q.began)
 	}
+
 	for i := range r.Claims {
 		e := &r.Claims[i]
 		c := d.clientNamed(e.ClientID, e.Conn)
 		if c == nil {
 			continue
 		}
+
 		switch k := c.claims()[e.Name]; {
 		case e.Kind == replica.Joined:
 			d.joined(c, e)
@@ -170,11 +181,14 @@ func (d *dispatcher) joined(c *client, e *replica.ClaimEvent) {
 	if k == nil {
 		k = &claim{name: e.Name}
 		c.claims()[e.Name] = k
-		if d.broker.proof.claims.Add(1) == 1 {
+		claims := d.broker.proof.claims.Add(1)
+		if claims == 1 {
 			d.broker.proof.wanted.Raise()
 		}
 	}
-	k.id, k.token = e.ID, e.Token
+
+	k.id = e.ID
+	k.token = e.Token
 	if c.recheckClaim(e.Name) {
 		d.tellClaim(c, k)
 	}
@@ -190,14 +204,17 @@ func (d *dispatcher) tellClaim(c *client, k *claim) {
 			d.broker.proof.untold[k] = c
 			return
 		}
-		notice.State, notice.Token = "held", k.token
+		notice.State = "held"
+		notice.Token = k.token
 		if !k.told {
 			k.told = true
 			c.claiming.Load().held.Add(1)
 		}
 	}
+
 	payload, _ := json.Marshal(notice) // cannot fail for this type
-	if e, ok := c.noticeEntry(&replica.Message{Topic: topic.ClaimPrefix + k.name, Payload: payload}, idList(k.id)); ok {
+	m := &replica.Message{Topic: topic.ClaimPrefix + k.name, Payload: payload}
+	if e, ok := c.noticeEntry(m, idList(k.id)); ok {
 		e.Message.extras.claim = k
 		d.push(c, &e)
 	}
@@ -228,12 +245,15 @@ var endsByClient = []error{
 // decides, unless the socket has failed: it reports a time-out to either the reader or the writer,
 // and the other one, which may be faster, sees a close by the client.
 func (c *client) noteEnd(err error) {
-	if all := c.claiming.Load(); all != nil {
-		byClient := slices.ContainsFunc(endsByClient, func(end error) bool { return errors.Is(err, end) })
-		all.ending.Do(func() { all.byClient = byClient })
-		if _, ofSocket := errors.AsType[syscall.Errno](err); ofSocket && !byClient {
-			all.broken.Store(true)
-		}
+	all := c.claiming.Load()
+	if all == nil {
+		return
+	}
+
+	byClient := slices.ContainsFunc(endsByClient, func(end error) bool { return errors.Is(err, end) })
+	all.ending.Do(func() { all.byClient = byClient })
+	if _, ofSocket := errors.AsType[syscall.Errno](err); ofSocket && !byClient {
+		all.broken.Store(true)
 	}
 }
 
@@ -252,6 +272,7 @@ func (c *client) closure() *replica.Closure {
 		return nil
 	}
 	report := &replica.Closure{ByClient: all.byClient && !all.broken.Load(), Held: int(all.held.Load())}
+
 	o := &c.outbox
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -16,7 +16,6 @@ import (
 	"github.com/foxmq/foxmq/internal/broker/quota"
 	"github.com/foxmq/foxmq/internal/listener/iplimit"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
@@ -75,10 +74,7 @@ type client struct {
 	endSubmitted  atomic.Bool // the command that reports the connection's end is submitted, or is not needed
 	endedInStream atomic.Bool // the state machine has ended the connection
 
-	// The client reads the history and must miss nothing: a full queue disconnects it, even at
-	// QoS 0.
-	gapless atomic.Bool
-
+	gapless         atomic.Bool // the client reads the history, so a full queue disconnects it even at QoS 0
 	isWorker        atomic.Bool // the client has received jobs from a work queue
 	checkDeliveries atomic.Bool // a subscription may match forbidden topics, so each delivery is checked
 	wantsSenders    atomic.Bool // the connection or its resumed session has asked who published each message
@@ -110,19 +106,28 @@ func newClient(b *Broker, conn net.Conn) *client {
 		since:         b.elapsed(),
 		initialLimits: b.limits.Load(),
 	}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+
+	c.handshake.client = c
 	c.handshake.admission = &admission{admitted: make(chan struct{})}
 	c.handshake.ctx, c.handshake.cancel = context.WithCancel(context.Background())
-	c.handshake.client, c.publisher.client, c.releaser.client = c, c, c
+
+	c.publisher.client = c
 	c.publisher.publish.Connection = c.number
-	c.outbox.client, c.outbox.change.L = c, &c.outbox.mu
-	c.backlog.client, c.backlog.change.L = c, &c.backlog.mu
-	c.source.Init(conn, c, c.initialLimits.MaxPacketSize, b.turns,
-		fair.Key{Address: fair.Host(c.address), Client: c.number})
-	c.program, c.first.rights = programOf(conn), b.config.Permissions
+	c.releaser.client = c
+	c.outbox.client = c
+	c.outbox.change.L = &c.outbox.mu
+	c.backlog.client = c
+	c.backlog.change.L = &c.backlog.mu
+
+	turnKey := fair.Key{Address: fair.Host(c.address), Client: c.number}
+	c.source.Init(conn, c, c.initialLimits.MaxPacketSize, b.turns, turnKey)
+
+	c.program = programOf(conn)
+	c.first.rights = b.config.Permissions
 	if c.program != nil {
 		c.first.rights = everythingAllowed{}
 	}
-	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
 }
 
@@ -133,24 +138,30 @@ func (c *client) serve() {
 		c.cleanUp(err)
 		return
 	}
+
 	c.served = true
 	c.broker.counters.Clients.Add(1)
 	c.log("client connected")
 	c.observer.connected()
+
 	c.source.AllowRest()
 	c.Resume()
 }
 
 // Resume handles the client's packets until the connection ends, or rests because it is silent.
 func (c *client) Resume() {
-	err := c.receive()
-	for ; errors.Is(err, netio.ErrSilent); err = c.receive() {
+	for {
+		err := c.receive()
+		if !errors.Is(err, netio.ErrSilent) {
+			c.cleanUp(err)
+			return
+		}
+
 		c.outbox.releaseControl()
 		if c.broker.arrivals.Rest(&c.source) {
 			return
 		}
 	}
-	c.cleanUp(err)
 }
 
 // cleanUp ends the connection and releases its resources. The reader calls it, or another goroutine
@@ -158,18 +169,22 @@ func (c *client) Resume() {
 func (c *client) cleanUp(err error) {
 	defer c.broker.leave(c)
 	defer c.cancel()
+
 	if c.served {
 		c.reportOffence(c.isOffence(err))
 		c.broker.counters.Clients.Add(-1)
 	}
+
 	c.expireAt(time.Time{})
 	c.source.Turn.End()
 	c.source.EndWatch()
 	c.log("client disconnected", zap.Error(err))
+
 	c.leaveQuota()
 	if login := c.standing().login; login != nil {
 		login.Leave()
 	}
+
 	c.end(err)
 	if c.served {
 		c.observer.disconnected(err, c.outbox.reason())
@@ -180,22 +195,13 @@ func (c *client) log(message string, more ...zap.Field) {
 	c.logTo(c.broker.config.Log, zap.DebugLevel, message, more...)
 }
 
-// connectToken returns the token that identifies the client's CONNECT in the stream.
-func (h *handshake) connectToken() replica.Token { return replica.Token{Owner: h} }
-
 // input is state that only a client's reader goroutine uses.
 type input struct {
-	postponed bool // commands may still wait in the client's backlog for room in the stream
-
-	// Acknowledgements have made room for more messages in flight, and the writer was not
-	// woken yet.
-	acked bool
-
-	replied   bool // answers are queued, and the writer was not woken yet
-	submitted bool // a command other than CONNECT has been submitted
-
-	// Bytes of the current packet that count against the user's memory limit (PoolIncomingBytes).
-	packet int32
+	postponed bool  // commands may still wait in the client's backlog for room in the stream
+	acked     bool  // acknowledgements have made room for more messages, and the writer was not woken yet
+	replied   bool  // answers are queued, and the writer was not woken yet
+	submitted bool  // a command other than CONNECT has been submitted
+	packet    int32 // bytes of the current packet that count against the user's PoolIncomingBytes
 
 	call       *hookcall.Call // reused for hook calls; nil before the first call
 	lastExpiry *uint32        // the session expiry interval in DISCONNECT; nil if it had none

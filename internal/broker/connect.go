@@ -32,8 +32,8 @@ type handshake struct {
 	client     *client
 	*admission // nil once the reader has seen that the client is admitted
 
-	// The streamKey of an older connection, so that CONNECT follows its commands; else the
-	// client's own.
+	// connectKey is the streamKey of an older connection, so that CONNECT follows its commands. If
+	// there is none, it is the client's own.
 	connectKey *fair.Key
 
 	claimed     *string // a network client's user name before a token or hook replaces it; a pointer keeps client small
@@ -79,6 +79,7 @@ func (h *handshake) run() error {
 		c.reportOffence(offence)
 		return errRefused
 	}
+
 	c.source.Pause()
 	c.source.ReleaseEmptyBuffer() // many clients may wait to be admitted at once
 	h.prepare(p)
@@ -86,9 +87,11 @@ func (h *handshake) run() error {
 		c.refuse(&mqtt.Error{Code: mqtt.PacketTooLarge})
 		return errRefused
 	}
+
 	if err := h.orderConnect(p); err != nil {
 		return err
 	}
+
 	h.admission = nil
 	c.recheckLogin()
 	if c.checkDeliveries.Load() {
@@ -108,10 +111,12 @@ func (h *handshake) readConnect() (*mqtt.Connect, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	p, ok := packet.(*mqtt.Connect)
 	if !ok {
 		return nil, errNoConnect
 	}
+
 	c.version = p.Version
 	c.maxPacket = int(p.MaximumPacketSize)
 	c.terse = p.NoProblemInfo
@@ -134,6 +139,7 @@ func (h *handshake) check(p *mqtt.Connect) error {
 			Detail: "this node does not take part in the cluster",
 		}}
 	}
+
 	c.bridge = h.isBridge(p)
 	h.noteSecrets(p, false) // a failed login is logged, so find out first which names the log must hide
 	if err := h.logIn(p); err != nil {
@@ -141,6 +147,7 @@ func (h *handshake) check(p *mqtt.Connect) error {
 	}
 	h.noteSecrets(p, true)
 	h.normalized = h.spellingEvadesQuota()
+
 	if c.isBarred(c.user) { // a token or a hook may have named another user than CONNECT
 		return errBarred
 	}
@@ -151,6 +158,7 @@ func (h *handshake) check(p *mqtt.Connect) error {
 	if err := h.redirect(); err != nil {
 		return err
 	}
+
 	c.prepareHooks()
 	if err := h.checkWill(p); err != nil {
 		return err
@@ -165,11 +173,14 @@ func (h *handshake) checkWill(p *mqtt.Connect) error {
 	if w == nil {
 		return nil
 	}
-	c, m := h.client, willMessage(w)
+
+	c := h.client
+	m := willMessage(w)
 	in, err := h.readWill(m)
 	if err != nil {
 		return err
 	}
+
 	m.Direct = c.broker.isDirect(m.Topic)
 	switch {
 	case !c.checkTopicName(m.Topic, false):
@@ -185,14 +196,17 @@ func (h *handshake) checkWill(p *mqtt.Connect) error {
 		c.broker.counters.InvalidPayloads.Add(1)
 		return &mqtt.Error{Code: mqtt.PayloadFormatInvalid}
 	}
+
 	own := m.Topic
 	if err := h.callWillHook(m); err != nil {
 		return err
 	}
+
 	m.Detach() // from the CONNECT, which may be far longer, and is no longer counted after the login
 	h.command.Will = m
 	h.command.WillInstructions = in.instructions()
 	h.command.WillDelay = w.Delay
+
 	if in == nil {
 		return nil
 	}
@@ -217,6 +231,7 @@ func (h *handshake) identify(p *mqtt.Connect) error {
 			Detail: "client ids that begin with " + programIDs + " are reserved for programs that embed a node",
 		}
 	}
+
 	if p.Version == mqtt.V31 || p.Version == mqtt.V311 && !p.CleanStart {
 		return &mqtt.Error{Code: mqtt.ClientIdentifierNotValid}
 	}
@@ -229,8 +244,10 @@ func (h *handshake) identify(p *mqtt.Connect) error {
 
 // lateRefusals maps codes of CONNACK to those of DISCONNECT, which lacks some of them.
 var lateRefusals = map[mqtt.ReasonCode]mqtt.ReasonCode{
-	mqtt.QuotaExceeded: mqtt.QuotaExceeded, mqtt.Banned: mqtt.AdministrativeAction,
-	mqtt.NotAuthorized: mqtt.NotAuthorized, mqtt.ClientIdentifierNotValid: mqtt.NotAuthorized,
+	mqtt.QuotaExceeded:            mqtt.QuotaExceeded,
+	mqtt.Banned:                   mqtt.AdministrativeAction,
+	mqtt.NotAuthorized:            mqtt.NotAuthorized,
+	mqtt.ClientIdentifierNotValid: mqtt.NotAuthorized,
 }
 
 // refuse answers CONNECT with the error's reason code and starts to close the connection. It sends
@@ -242,17 +259,19 @@ func (c *client) refuse(err error) {
 	if !hasGone(err) {
 		c.logRefusal("connection refused", zap.Error(err))
 	}
-	var answer *mqtt.Error
 
-	// It was admitted without a quorum, and has its CONNACK already.
+	// A client that was admitted without a quorum has its CONNACK already, so it gets DISCONNECT.
+	var answer *mqtt.Error
 	if errors.As(err, &answer) && c.outbox.isConnected() {
 		c.close(lateRefusals[answer.Code])
 	}
+
 	known := answer != nil && c.version != 0 && !c.broker.config.Silent()
 	c.outbox.finish(func(dst []byte, p phase) []byte {
 		if !known || p != connecting {
 			return dst
 		}
+
 		refusal := mqtt.Connack{Code: answer.Code, ServerReference: c.handshake.reference}
 		connack := refusal.Append(nil, c.version)
 		if _, explained := errors.AsType[willRefusal](err); explained {
@@ -261,6 +280,7 @@ func (c *client) refuse(err error) {
 				connack = long
 			}
 		}
+
 		if !c.outbox.fits(len(connack)) {
 			return dst
 		}
@@ -274,17 +294,22 @@ func (h *handshake) prepare(p *mqtt.Connect) {
 	c.streamKey = streamKey(c)
 	h.connectKey = &c.streamKey
 	config := c.initialLimits
-	keepAlive := p.KeepAlive
+
 	// Only MQTT 5 clients can be told a different keep alive. An MQTT 3 client with keep alive 0
 	// may be silent for ever; TCP's keep-alive probes detect when it has gone. An in-process
 	// connection needs no keep alive, since the broker always notices its end.
+	keepAlive := p.KeepAlive
 	limit := uint16((config.MaxKeepAlive + time.Second - 1) / time.Second)
-	if c.version == mqtt.V5 && c.program == nil && limit > 0 && (keepAlive == 0 || keepAlive > limit) {
+	limited := c.version == mqtt.V5 && c.program == nil && limit > 0
+	if limited && (keepAlive == 0 || keepAlive > limit) {
 		keepAlive = limit
 	}
-	c.keepAlive, c.askedKeepAlive = keepAlive, p.KeepAlive
+	c.keepAlive = keepAlive
+	c.askedKeepAlive = p.KeepAlive
+
 	// The client may be silent for one and a half times the keep alive [MQTT-3.1.2-22].
 	c.source.SetIdleTimeout(time.Duration(keepAlive) * 1500 * time.Millisecond)
+
 	h.limits = session.Limits{
 		Send:          config.SendMaximum,
 		QueueMessages: config.MaxQueuedMessages,
@@ -298,11 +323,15 @@ func (h *handshake) prepare(p *mqtt.Connect) {
 	if most := min(int(p.TopicAliasMaximum), config.MaxTopicAliases); most > 0 {
 		c.outbox.aliases = &alias.Table{Max: most}
 	}
-	h.clean, c.expiry, c.mayExtendSession = p.CleanStart, h.grantedExpiry(p), p.SessionExpiry > 0
+
+	h.clean = p.CleanStart
+	c.expiry = h.grantedExpiry(p)
+	c.mayExtendSession = p.SessionExpiry > 0
 	c.endMatters = p.Will != nil || c.expiry > 0
 	if c.endMatters {
 		c.endWaiter = &endWaiter{ordered: pace.NewSignal()}
 	}
+
 	h.connack = h.buildConnack(p, keepAlive)
 }
 
@@ -338,6 +367,7 @@ func (h *handshake) buildConnack(p *mqtt.Connect, keepAlive uint16) *mqtt.Connac
 		HasServerKeepAlive: keepAlive != p.KeepAlive,
 		ServerKeepAlive:    keepAlive,
 	}
+
 	if p.ClientID == "" {
 		ack.AssignedClientID = c.id
 	}

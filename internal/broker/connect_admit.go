@@ -19,6 +19,7 @@ func (h *handshake) orderConnect(p *mqtt.Connect) error {
 	if p.ClientID != "" && !c.broker.config.Alone() {
 		h.awaitElsewhere()
 	}
+
 	cmd := &h.command
 	cmd.Connection = c.number
 	cmd.ClientID = c.id
@@ -46,10 +47,14 @@ var errIDBound = &mqtt.Error{
 	Detail: "the client id belongs to another user's session",
 }
 
+// connectToken returns the token that identifies the client's CONNECT in the stream.
+func (h *handshake) connectToken() replica.Token { return replica.Token{Owner: h} }
+
+// submitConnect submits the CONNECT, or puts it into the backlog if the stream is full.
 func (h *handshake) submitConnect(cmd *replica.Connect) {
 	c := h.client
 	c.announced.Store(true)
-	if c.broker.config.Stream.TrySubmit(*h.connectKey, cmd, h.connectToken()) != nil {
+	if err := c.broker.config.Stream.TrySubmit(*h.connectKey, cmd, h.connectToken()); err != nil {
 		c.backlog.add(postponed{
 			cmd:   cmd,
 			token: h.connectToken(),
@@ -77,9 +82,13 @@ func (h *handshake) awaitAdmission(cmd *replica.Connect, timeout <-chan time.Tim
 	c := h.client
 	poll := time.Tick(quorumPoll)
 	for h.ctx.Err() == nil && !pace.Closed(h.admitted) {
-		if c.expiry == 0 && c.broker.config.State.Stalled() && h.startClean(cmd) {
-			c.broker.admitUnordered(c, cmd)
+		if c.expiry == 0 && c.broker.config.State.Stalled() {
+			clean := h.startClean(cmd)
+			if clean {
+				c.broker.admitUnordered(c, cmd)
+			}
 		}
+
 		select {
 		case <-h.admitted:
 		case <-h.ctx.Done():
@@ -113,9 +122,15 @@ func (h *handshake) startClean(cmd *replica.Connect) bool {
 	if cmd.Clean {
 		return true
 	}
+
 	stored := true
 	err := c.broker.config.State.Do(func(m *replica.Machine) { stored = m.Stored(c.id) })
-	if err != nil || stored || !c.broker.config.Stream.Withdraw(*h.connectKey, h.connectToken()) {
+	if err != nil || stored {
+		return false
+	}
+
+	withdrawn := c.broker.config.Stream.Withdraw(*h.connectKey, h.connectToken())
+	if !withdrawn {
 		return false
 	}
 	cmd.Clean = true
@@ -133,15 +148,18 @@ func (o *outbox) admit(stored *replica.Session, resumed []session.Entry[outgoing
 	if o.phase != connecting {
 		return false
 	}
+
 	o.phase = connected
 	o.session = session.New[outgoing](c.handshake.limits)
 	if stored != nil {
-		c.persistent, c.handshake.connack.SessionPresent = true, stored.Present
+		c.persistent = true
+		c.handshake.connack.SessionPresent = stored.Present
 		o.session = session.NewPersistent[outgoing](c.handshake.limits, stored.Offered)
 		for _, e := range resumed {
 			o.session.Push(e)
 		}
 	}
+
 	c.announceLevel(c.handshake.connack)
 	o.control = c.handshake.connack.Append(o.control, c.version)
 	o.wakeWriter()

@@ -13,7 +13,8 @@ type Redirect func(v5 bool) (reference string, leave bool)
 
 // redirect returns the error that sends a new client elsewhere, or nil.
 func (h *handshake) redirect() error {
-	c, redirect := h.client, h.client.broker.config.Redirect
+	c := h.client
+	redirect := c.broker.config.Redirect
 	if redirect == nil || c.program != nil {
 		return nil
 	}
@@ -21,8 +22,10 @@ func (h *handshake) redirect() error {
 	if !leave {
 		return nil
 	}
+
 	c.broker.counters.Redirected.Add(1)
-	if c.outbox.fits(len((&mqtt.Connack{ServerReference: reference}).Append(nil, c.version))) {
+	refusal := mqtt.Connack{ServerReference: reference}
+	if c.outbox.fits(len(refusal.Append(nil, c.version))) {
 		h.reference = reference
 	}
 	return &mqtt.Error{Code: mqtt.UseAnotherServer}
@@ -53,7 +56,12 @@ func (b *Broker) Shed(most int, redirect Redirect) (stay int) {
 // goroutine that applies ordered commands hangs.
 func (b *Broker) Dismiss(embedded bool) {
 	for _, c := range b.conns.all() {
-		if (embedded || c.program == nil) && c.close(mqtt.ServerShuttingDown) {
+		if c.program != nil && !embedded {
+			continue
+		}
+
+		wasOpen := c.close(mqtt.ServerShuttingDown)
+		if wasOpen {
 			// Normally the connection's own goroutine closes the socket, but it may be waiting for
 			// the goroutine that hangs.
 			time.AfterFunc(closeTimeout+linger, func() { c.conn.Close() })

@@ -28,6 +28,7 @@ func (h *handshake) awaitOldConnection() {
 		return
 	}
 	h.connectKey = new(old.streamKey) // a copy, so that the old client can be freed
+
 	giveUp := time.Now().Add(oldConnectionGrace)
 	for !old.endSubmitted.Load() && !old.source.Silent() && (old.source.Pollable() || old.endMatters) {
 		if !pace.Sleep(h.ctx, time.Millisecond) || !time.Now().Before(giveUp) {
@@ -60,8 +61,8 @@ const elsewhereGrace = 500 * time.Millisecond
 func (h *handshake) awaitElsewhere() {
 	c := h.client
 	var ended pace.Signal
-	if c.broker.config.State.Do(func(m *replica.Machine) { ended = c.broker.endElsewhere(m, c.id) }) != nil ||
-		ended == nil {
+	err := c.broker.config.State.Do(func(m *replica.Machine) { ended = c.broker.endElsewhere(m, c.id) })
+	if err != nil || ended == nil {
 		return
 	}
 	ended.Wait(h.ctx, elsewhereGrace)

@@ -32,13 +32,10 @@ type dispatcher struct {
 	newBans  bool      // the batch has added a ban
 	newUsers bool      // the batch has changed users, so Broker.UsersChanged must be called
 
-	// The deliveries being handled are retained or past messages that the client has asked for.
-	replay bool
+	replay  bool    // the current deliveries are retained or past messages that the client has asked for
+	lazy    *replay // if set, retained messages at QoS 0 are not queued; this placeholder fetches them later
+	skipped bool    // a retained message was skipped because lazy is set
 
-	// If set, retained messages at QoS 0 are not queued; this placeholder fetches them later.
-	lazy *replay
-
-	skipped bool                        // a retained message was skipped because lazy is set
 	work    int                         // messages queued plus subscriptions matched since the writers were last woken
 	onMatch func(*client, subscription) // the method match, bound once to avoid allocations
 	woken   []*client                   // the clients whose writers wakeAll will wake
@@ -55,14 +52,12 @@ type dispatcher struct {
 
 // routes is the part of a client that the apply goroutine owns.
 type routes struct {
-	// The connection's name in the state machine; zero until the CONNECT is applied.
-	name replica.Conn
-
+	name          replica.Conn            // the connection's name in the state machine; zero until CONNECT is applied
 	subscriptions map[string]subscription // by filter
 	reading       replica.Reading         // local subscriptions that still read the history; not yet in the map above
 
-	// Chunks of snapshots (subscribe_snapshot.go) without a marker yet; meanwhile nothing may
-	// be dropped.
+	// snapshots counts the chunks of snapshots (subscribe_snapshot.go) that have no marker yet.
+	// While there are any, no message may be dropped.
 	snapshots int32
 
 	readsHistory bool // a historyReader is running
@@ -101,11 +96,15 @@ func (d *dispatcher) Applied(results []replica.Result) {
 		if r.Claims != nil {
 			d.forgetLeft(r)
 		}
+
+		// The submitter of an own command handles its effects, and also answers the client.
 		if s, ok := r.Token.Owner.(submitter); ok && r.Own {
 			s.applied(d, r)
 		} else {
 			d.effects(r, r.Effects)
 		}
+
+		// Jobs and notices follow the command's answer and messages.
 		if n := len(withoutJobs(r.Effects)); n < len(r.Effects) {
 			d.sendJobs(r.Effects[n:])
 		}
@@ -118,6 +117,7 @@ func (d *dispatcher) Applied(results []replica.Result) {
 		if d.broker.config.EMQXTopics {
 			d.publishEvents(r)
 		}
+
 		if d.work >= wakeEvery {
 			d.wakeAll()
 			// Let the writers run before their queues grow further. This never waits for a slow
@@ -125,6 +125,7 @@ func (d *dispatcher) Applied(results []replica.Result) {
 			runtime.Gosched()
 		}
 	}
+
 	d.broker.throttle.Published.Store(d.published)
 	if d.newBans {
 		d.closeBanned()
@@ -174,7 +175,8 @@ func (d *dispatcher) effect(r *replica.Result, e *replica.Effect) {
 	case replica.Unbanned:
 		d.unbanned(e.Ban)
 	case replica.Changed:
-		d.newUsers = d.broker.config.Entries(e.KeyValue) || d.newUsers
+		usersChanged := d.broker.config.Entries(e.KeyValue)
+		d.newUsers = d.newUsers || usersChanged
 	}
 }
 
@@ -196,8 +198,10 @@ func (d *dispatcher) closeEnded(e *replica.Effect, reason mqtt.ReasonCode) {
 	if c == nil {
 		return
 	}
+
 	c.endedInStream.Store(true)
-	if c.close(reason) && e.Kind == replica.Superseded {
+	wasOpen := c.close(reason)
+	if wasOpen && e.Kind == replica.Superseded {
 		d.broker.counters.Superseded.Add(1)
 	}
 }
@@ -214,13 +218,22 @@ func (d *dispatcher) admit(c *client, stored *replica.Session) {
 		d.broker.counters.Expelled.Add(1)
 		c.refuse(&mqtt.Error{Code: mqtt.NotAuthorized})
 		return
-	case !c.outbox.admit(stored, d.resume(c, stored)):
+	}
+
+	resumed := d.resume(c, stored)
+	admitted := c.outbox.admit(stored, resumed)
+	if !admitted {
 		return
 	}
-	if old := d.byID[c.id]; old != nil && old.close(mqtt.SessionTakenOver) {
-		d.broker.counters.Superseded.Add(1)
+
+	if old := d.byID[c.id]; old != nil {
+		wasOpen := old.close(mqtt.SessionTakenOver)
+		if wasOpen {
+			d.broker.counters.Superseded.Add(1)
+		}
 	}
 	d.byID[c.id] = c
+
 	if stored != nil && stored.Reads {
 		c.startHistoryReader()
 	}
@@ -230,7 +243,8 @@ func (d *dispatcher) admit(c *client, stored *replica.Session) {
 // belong to another user.
 func (b *Broker) admitUnordered(c *client, cmd *replica.Connect) {
 	_ = b.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
-		if old := b.byID[c.id]; m.Bars(cmd) || old != nil && cmd.BarredBy(old.shownUser()) {
+		old := b.byID[c.id]
+		if m.Bars(cmd) || old != nil && cmd.BarredBy(old.shownUser()) {
 			c.refuse(errIDBound)
 			return
 		}
@@ -269,22 +283,28 @@ func (d *dispatcher) matchLocal(topic, from string) {
 	d.trie.Match(topic, d.onMatch)
 }
 
+// deliverToHits queues a message for the clients in d.hits.
 func (d *dispatcher) deliverToHits(m *replica.Message, at position, now int64) {
 	if len(d.hits) == 0 {
 		return
 	}
-	m = m.Keep()
+
+	m = m.Keep()                  // it may be borrowed from its event, and the queues outlive the batch
 	var e session.Entry[outgoing] // reused, since making and copying one for each client is slow
-	e.Message.message, e.Message.body, e.Message.applied = m, d.broker.queued.share(m, len(d.hits)), now
+	e.Message.message = m
+	e.Message.body = d.broker.queued.share(m, len(d.hits))
+	e.Message.applied = now
 	if m.HasExpiry {
 		e.Expires = now + int64(m.Expiry)*second
 	}
+
 	var positioned []byte // the message's properties with its position added
 	for _, c := range d.hits {
 		h := &c.routes.hit
 		if h.gotEarly && c.routes.snapshots == 0 { // during a snapshot, the client needs the ordered copy too
 			continue
 		}
+
 		var properties []byte
 		if h.order {
 			if positioned == nil {
@@ -292,6 +312,7 @@ func (d *dispatcher) deliverToHits(m *replica.Message, at position, now int64) {
 			}
 			properties = positioned
 		}
+
 		e.Message.extras = extras(h.ids, properties, h.sender)
 		e.QoS = min(h.qos, m.QoS)
 		e.Retain = m.Retain && h.retain
@@ -300,6 +321,7 @@ func (d *dispatcher) deliverToHits(m *replica.Message, at position, now int64) {
 			d.push(c, &e)
 		}
 	}
+
 	d.broker.queued.unref(e.Message.body)
 	clear(d.hits)
 }
@@ -313,14 +335,17 @@ func (d *dispatcher) match(c *client, s subscription) {
 	if d.localOnly && c.persistent {
 		return
 	}
+
 	h := &c.routes.hit
 	if h.serial != d.serial {
 		*h = hit{serial: d.serial}
 		d.hits = append(d.hits, c)
 	}
+
 	h.qos = max(h.qos, s.qos)
 	h.retain = h.retain || s.retainAsPublished
-	h.order, h.sender = h.order || s.order, h.sender || s.sender
+	h.order = h.order || s.order
+	h.sender = h.sender || s.sender
 	h.gotEarly = h.gotEarly || d.gotEarly(c, s)
 	if s.id != 0 {
 		h.ids = append(h.ids, s.id)
@@ -342,15 +367,19 @@ func (d *dispatcher) wakeLater(c *client) {
 	}
 }
 
+// wakeAll ends a batch: it publishes the batch's counts, and wakes the writers that have new work.
 func (d *dispatcher) wakeAll() {
 	d.run.moveTo(nil)
 	d.broker.queued.flush()
+
 	for _, c := range d.woken {
 		c.routes.woken = false
 		c.outbox.wake()
 	}
+
 	clear(d.woken)
-	d.woken, d.work = d.woken[:0], 0
+	d.woken = d.woken[:0]
+	d.work = 0
 	d.traced = trace.Publication{}
 }
 

@@ -16,18 +16,21 @@ func (d *dispatcher) sendTo(effect *replica.Effect, now int64) {
 		d.skipped = true
 		return
 	}
+
 	e := d.deliveryEntry(c, effect.Delivery, now)
 	e.Free = e.Numbered || d.replay
 	if !d.replay {
 		e.Message.applied = now
 	}
-	if c.shouldQueue(&e, effect.Delivery.Position.Index) {
-		if !e.Free {
-			e.Message.body = d.broker.queued.shareLarge(e.Message.message)
-		}
-		d.push(c, &e)
-		d.broker.queued.unref(e.Message.body)
+	if !c.shouldQueue(&e, effect.Delivery.Position.Index) {
+		return
 	}
+
+	if !e.Free {
+		e.Message.body = d.broker.queued.shareLarge(e.Message.message)
+	}
+	d.push(c, &e)
+	d.broker.queued.unref(e.Message.body)
 }
 
 func (d *dispatcher) deliveryEntry(c *client, delivery *replica.Delivery, now int64) session.Entry[outgoing] {
@@ -38,7 +41,8 @@ func (d *dispatcher) deliveryEntry(c *client, delivery *replica.Delivery, now in
 	sender := delivery.Sender || m.Direct && c.wantsSenders.Load()
 	e := entry(outgoing{message: m, extras: extrasOf(delivery, sender)}, delivery.QoS, expires)
 	e.Retain = delivery.Retain
-	e.Number, e.Numbered = delivery.Number, delivery.QoS > 0
+	e.Number = delivery.Number
+	e.Numbered = delivery.QoS > 0
 	return e
 }
 

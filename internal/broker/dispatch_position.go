@@ -66,11 +66,12 @@ func (p position) properties(m *replica.Message) []byte {
 	if p.index == 0 {
 		return all
 	}
+
 	if p.number > 0 {
 		all = all.Add(numberProperty, strconv.FormatUint(uint64(p.number), 10))
 	}
-	return all.Add(indexProperty, strconv.FormatUint(p.index, 10)).Add(timeProperty,
-		orderTime(p.time).Format(timeFormat))
+	all = all.Add(indexProperty, strconv.FormatUint(p.index, 10))
+	return all.Add(timeProperty, orderTime(p.time).Format(timeFormat))
 }
 
 // withoutPosition returns a copy of a message's properties without foxmq-index, foxmq-time
@@ -81,6 +82,7 @@ func withoutPosition(properties []byte) []byte {
 			return name == indexProperty || name == timeProperty || name == numberProperty
 		})
 	}
+
 	const more = 3 * (5 + len(timeFormat)) // room for the position that the caller adds
 	return append(make([]byte, 0, len(properties)+more), properties...)
 }
@@ -92,6 +94,7 @@ func (c *client) refuseWithoutPositions(q *request, p *mqtt.Subscribe) error {
 	if err := c.broker.requireLevel(level.Positions); !errors.Is(err, ErrLevel) {
 		return err
 	}
+
 	for _, i := range q.ordered {
 		q.codes[i] = mqtt.ImplementationSpecificError
 	}
@@ -114,6 +117,7 @@ func (c *client) ackPosition(r *replica.Result) mqtt.UserProperties {
 	if !c.ownPositions || r.Outcome != replica.Applied {
 		return nil
 	}
+
 	ack := mqtt.Puback{PacketID: r.Token.PacketID, UserProperties: positionOfPublish(r).properties(&replica.Message{})}
 	if !c.outbox.fits(len(ack.Append(nil, c.version))) { // [MQTT-3.4.2-3]
 		return nil

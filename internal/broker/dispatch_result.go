@@ -2,7 +2,6 @@ package broker
 
 import (
 	"slices"
-	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -18,6 +17,7 @@ type submitter interface {
 
 func (h *handshake) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects)
+
 	c := h.client
 	switch r.Outcome {
 	case replica.Stale:
@@ -41,6 +41,7 @@ func (u *publisher) applied(d *dispatcher, r *replica.Result) {
 func (u *publisher) done(d *dispatcher, r *replica.Result) {
 	d.run.moveTo(u)
 	d.run.results++
+
 	switch {
 	case r.Outcome == replica.Stale:
 	case r.Outcome != replica.Applied && r.Outcome != replica.Repeated:
@@ -71,16 +72,22 @@ func (r *resultRun) moveTo(u *publisher) {
 func (f *trackedPublish) applied(d *dispatcher, r *replica.Result) {
 	f.ordered = true
 	own := ownEffect(r)
-	d.effects(r, r.Effects[:own]) // effects of timers that were due, such as wills; they are not part of this publish
-	d.earlySerial, d.tracked = f.serial, f
+
+	// The first effects come from timers that were due, such as wills, and not from this publish.
+	d.effects(r, r.Effects[:own])
+	d.earlySerial = f.serial
+	d.tracked = f
 	d.effects(r, r.Effects[own:])
-	d.earlySerial, d.tracked = 0, nil
+	d.earlySerial = 0
+	d.tracked = nil
 	f.traceResult(r)
+
 	if f.instructed == nil {
 		reportOrdered(f, r)
 		f.client.publisher.done(d, r)
 		return
 	}
+
 	f.instructed.decide(r)
 	reportOrdered(f, r)
 	d.answerInstructed(f.client, f.instructed, r)
@@ -95,11 +102,17 @@ func (s *releaser) applied(d *dispatcher, r *replica.Result) {
 	if r.Outcome == replica.Stale {
 		return
 	}
-	o, answer := &s.client.outbox, &mqtt.Pubcomp{PacketID: r.Token.PacketID}
+
+	o := &s.client.outbox
+	answer := &mqtt.Pubcomp{PacketID: r.Token.PacketID}
+
 	// Only the state machine knows a PUBLISH of an earlier connection, and only this connection
 	// knows one that was not ordered.
 	known := r.Outcome != replica.Unknown
-	o.whileConnected(func() { known = o.session.Release(answer.PacketID) == nil || known })
+	o.whileConnected(func() {
+		err := o.session.Release(answer.PacketID)
+		known = known || err == nil
+	})
 	if !known {
 		d.broker.counters.UnknownAcks.Add(1)
 		answer.Code = mqtt.PacketIdentifierNotFound
@@ -112,7 +125,9 @@ func (s *releaser) applied(d *dispatcher, r *replica.Result) {
 // Subscribed effect are the retained messages for the chunk's subscriptions.
 func (q *request) applied(d *dispatcher, r *replica.Result) {
 	decided := max(indexOf(r.Effects, replica.Subscribed), indexOf(r.Effects, replica.Unsubscribed))
-	chunk, paused := q.undecided, indexOf(r.Effects, replica.Paused) >= 0
+	chunk := q.undecided
+	paused := indexOf(r.Effects, replica.Paused) >= 0
+
 	if decided < 0 {
 		d.effects(r, r.Effects)
 	} else {
@@ -120,7 +135,9 @@ func (q *request) applied(d *dispatcher, r *replica.Result) {
 		codes := r.Effects[decided].Codes
 		q.beginSnapshots()
 		q.decided(codes)
-		d.replay, d.lazy = true, q.lazyReplay(codes, r.Index)
+
+		d.replay = true
+		d.lazy = q.lazyReplay(codes, r.Index)
 		if paused {
 			d.lazy = nil
 		}
@@ -130,16 +147,14 @@ func (q *request) applied(d *dispatcher, r *replica.Result) {
 			d.wakeLater(q.client)
 		}
 	}
-	if r.Outcome != replica.Stale && q.isLast() {
-		q.answer()
-		d.replaySystemAll(q)
-		q.recheck()
-		q.client.publisher.snapshots.Add(-q.kept)
-		q.client.publisher.caughtUp.Raise()
-		if q.from != nil {
-			q.client.startHistoryReader()
+
+	if r.Outcome != replica.Stale {
+		q.unapplied--
+		if q.unapplied == 0 {
+			q.finish(d)
 		}
 	}
+
 	if d.skipped {
 		q.client.outbox.push(new(d.lazy.mark()))
 		d.wakeLater(q.client)
@@ -147,9 +162,23 @@ func (q *request) applied(d *dispatcher, r *replica.Result) {
 	if decided >= 0 {
 		d.awaitReplay(q, chunk[:len(chunk)-len(q.undecided)], paused)
 	}
+
 	d.replay = false
 	d.lazy = nil
 	d.skipped = false
+}
+
+// finish answers a request whose last chunk has been applied, and starts what has waited for that.
+func (q *request) finish(d *dispatcher) {
+	q.answer()
+	d.replaySystemAll(q)
+	q.recheck()
+
+	q.client.publisher.snapshots.Add(-q.kept)
+	q.client.publisher.caughtUp.Raise()
+	if q.from != nil {
+		q.client.startHistoryReader()
+	}
 }
 
 func (g *endWaiter) applied(d *dispatcher, r *replica.Result) {
@@ -163,7 +192,8 @@ func (o *adminCommand) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects)
 	o.outcome = r.Outcome
 	if r.Outcome == replica.Applied {
-		o.ban, o.at = r.Effects[len(withoutJobs(r.Effects))-1].Ban, positionOfPublish(r)
+		o.ban = r.Effects[len(withoutJobs(r.Effects))-1].Ban
+		o.at = positionOfPublish(r)
 	}
 	close(o.ordered)
 }
@@ -175,10 +205,14 @@ func indexOf(effects []replica.Effect, kind replica.Kind) int {
 // ownEffect returns the index of the first effect that the publish itself has caused. Earlier
 // effects come from timers, such as those of wills.
 func ownEffect(r *replica.Result) int {
-	for i := len(r.Effects) - 1; i >= 0 && r.Outcome == replica.Applied && r.Timer == 0; i-- {
+	if r.Outcome != replica.Applied || r.Timer != 0 {
+		return len(r.Effects)
+	}
+
+	for i := len(r.Effects) - 1; i >= 0; i-- {
 		e := &r.Effects[i]
 
-		// The copy of a Sparkplug birth.
+		// Skip the copy of a Sparkplug birth.
 		if e.Kind == replica.Deliver && r.Answer != nil && e.Number != r.Answer.Number {
 			continue
 		}
@@ -192,12 +226,9 @@ func ownEffect(r *replica.Result) int {
 // successCode returns the reason code for a publish that was applied or repeated.
 func successCode(r *replica.Result) mqtt.ReasonCode {
 	own := withoutJobs(r.Effects)
-	if len(own) > 0 && own[len(own)-1].Kind == replica.Undeliverable && r.Outcome == replica.Applied && r.Timer == 0 {
+	undeliverable := len(own) > 0 && own[len(own)-1].Kind == replica.Undeliverable
+	if undeliverable && r.Outcome == replica.Applied && r.Timer == 0 {
 		return mqtt.NoMatchingSubscribers
 	}
 	return mqtt.Success
 }
-
-// maxThrottled is how long a client may continuously exceed its publish rate before it
-// is disconnected.
-const maxThrottled = time.Minute

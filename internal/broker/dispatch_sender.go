@@ -26,18 +26,21 @@ const (
 // message came by. So once the client has asked for senders, the publisher's copies are removed
 // from all its messages. Direct messages always lose them: they may precede the SUBSCRIBE.
 func (c *client) withSender(properties []byte, m *replica.Message, named bool) []byte {
-	if (named || m.Direct || c.wantsSenders.Load()) &&
-		bytes.Contains(properties, []byte(senderProperty)) && c.broker.supports(level.Senders) {
+	trustsSenders := named || m.Direct || c.wantsSenders.Load()
+	if trustsSenders && bytes.Contains(properties, []byte(senderProperty)) && c.broker.supports(level.Senders) {
 		properties = mqtt.CutUserProperties(properties, func(name, _ string) bool {
 			return name == senderUserProperty || name == senderClientProperty
 		})
 	}
+
 	s := m.Sender
 	if !named || s == nil {
 		return properties
 	}
+
 	const framing = 2*5 + len(senderUserProperty) + len(senderClientProperty)
 	all := mqtt.UserProperties(slices.Grow(slices.Clip(properties), framing+len(s.User)+len(s.ClientID)))
+
 	// A login hook or a faulty node may name a user that MQTT cannot carry.
 	if !s.UserUnknown && utf8.ValidString(s.User) && !strings.Contains(s.User, "\x00") {
 		all = all.Add(senderUserProperty, s.User)

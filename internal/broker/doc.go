@@ -12,16 +12,19 @@
 // # Files, by prefix
 //
 //	broker, config  the Broker, its listeners, its table of connections and its settings
-//	client          one connection: its state, its end, its log lines, clients of an embedding program
-//	connect         CONNECT: checks, takeover of an older connection, admission, resuming a session, redirection
+//	level           which features the state machine's level has
+//	client          one connection: its state, end and log lines; clients of an embedding program
+//	connect         CONNECT: checks, takeover, admission, resuming a session, redirection
 //	auth            logins, authentication methods (AUTH), permissions, bans, offences
 //	receive         the reader's loop, and acknowledgements from the client
-//	publish         PUBLISH on its way into the stream, its instructions (conditions, timers), and the result that the publisher gets
+//	publish         PUBLISH on its way into the stream, its instructions (conditions, timers), and
+//	                the result that the publisher gets
 //	notice          messages from the cluster to one connection
-//	claim           claims on names; a node that is cut off from the cluster disconnects the clients that hold one
-//	subscribe       SUBSCRIBE and UNSUBSCRIBE: retained messages and the marker after the last one (foxmq-snapshot), the topics
-//	                that show who holds a claim and who is connected, work queues, receipts, $SYS
-//	history         subscriptions that read old messages, and the check of those that another node has read
+//	claim           claims on names; a node that is cut off disconnects their holders
+//	subscribe       SUBSCRIBE and UNSUBSCRIBE: retained messages and the marker after the last one
+//	                (foxmq-snapshot), the topics that show who holds a claim and who is connected,
+//	                work queues, receipts, $SYS
+//	history         subscriptions that read old messages; checks of what another node has read
 //	dispatch        results of the stream on their way into clients' queues
 //	outbox          a client's queue and its writer, and the limit on all queues together
 //	limits          users' shares of the node, and memory for long packets

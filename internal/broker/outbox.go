@@ -19,27 +19,20 @@ type outbox struct {
 
 	mu     sync.Mutex
 	change sync.Cond // uses mu; signals any change that the client's other goroutines may wait for
-	phase  phase     // guarded by mu
 
-	// The reason code with which the broker closed the connection, if any; guarded by mu.
-	closedFor mqtt.ReasonCode
+	// These fields are guarded by mu.
+	phase      phase
+	closedFor  mqtt.ReasonCode            // the reason code with which the broker closed the connection, if any
+	slow       bool                       // the connection is closed because the client does not read
+	writing    bool                       // a writer goroutine runs
+	delayed    bool                       // a report of acknowledgements is scheduled
+	session    *session.Session[outgoing] // set before phase becomes connected
+	control    []byte                     // packets other than PUBLISH that wait to be sent
+	leaving    int                        // bytes that the writer has taken from the queue and is writing
+	lastReport int64                      // when acknowledgements were last reported to the stream
+	traced     map[uint16]*trace.Delivery // traced deliveries in flight, by packet identifier
 
-	slow    bool                       // the connection is closed because the client does not read; guarded by mu
-	writing bool                       // a writer goroutine runs; guarded by mu
-	delayed bool                       // a report of acknowledgements is scheduled; guarded by mu
-	session *session.Session[outgoing] // guarded by mu; set before phase becomes connected
-
-	// The state machine's number of the first delivery never sent; constant once phase is closing.
-	unsent uint64
-
-	control []byte // packets other than PUBLISH that wait to be sent; guarded by mu
-
-	// Bytes that the writer has taken from the queue and is writing; guarded by mu.
-	leaving int
-
-	lastReport int64                      // when acknowledgements were last reported to the stream; guarded by mu
-	traced     map[uint16]*trace.Delivery // traced deliveries in flight, by packet identifier; guarded by mu
-
+	unsent  uint64       // the number of the first delivery never sent; constant once phase is closing
 	aliases *alias.Table // nil if the client accepts none; owned by the writer
 }
 
@@ -96,7 +89,8 @@ func (o *outbox) sendControl(p mqtt.Packet) { o.sendOrClose(p, true) }
 // sendOrClose queues a packet. If it exceeds the client's Maximum Packet Size, the client is
 // disconnected, since it waits for an answer [MQTT-3.1.2-24].
 func (o *outbox) sendOrClose(p mqtt.Packet, now bool) {
-	if !o.queueControl(p, now) {
+	fits := o.queueControl(p, now)
+	if !fits {
 		o.client.broker.counters.Oversized.Add(1)
 		o.client.close(mqtt.PacketTooLarge)
 	}
@@ -110,12 +104,14 @@ func (o *outbox) queueControl(p mqtt.Packet, now bool) bool {
 	if o.phase == closing || o.phase == connecting && p.Type() != mqtt.TypeAuth {
 		return true
 	}
+
 	before := len(o.control)
 	o.control = p.Append(o.control, o.client.version)
 	if !o.fits(len(o.control) - before) {
 		o.control = o.control[:before]
 		return false
 	}
+
 	if now {
 		o.wakeWriter()
 	}
@@ -142,8 +138,16 @@ func (o *outbox) awaitControl() error {
 func (o *outbox) awaitEmpty(within time.Duration, written bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	late := false
-	defer time.AfterFunc(within, func() { o.whileConnected(func() { late = true; o.change.Broadcast() }) }).Stop()
+	timer := time.AfterFunc(within, func() {
+		o.whileConnected(func() {
+			late = true
+			o.change.Broadcast()
+		})
+	})
+	defer timer.Stop()
+
 	empty := func() bool { return o.drained() && (!written || !o.writing) }
 	for o.phase == connected && !empty() && !late {
 		o.change.Wait()

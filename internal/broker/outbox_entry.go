@@ -14,8 +14,8 @@ type outgoing struct {
 	body    *sharedBody  // counts the message's bytes once for all queues; if nil, they count for this client alone
 	extras  *entryExtras // nil for most entries
 
-	// When the message was applied, on the broker's clock; 0 if that was before the client
-	// connected or subscribed.
+	// applied is when the message was applied, on the broker's clock. It is 0 if that was before
+	// the client connected or subscribed.
 	applied int64
 }
 
@@ -78,9 +78,12 @@ func (o *outbox) push(e *session.Entry[outgoing]) {
 		e.Message.trace().Mark(trace.Dropped, droppedAtEnd)
 	}
 	o.mu.Unlock()
+
+	// The history, notices and snapshots promise that nothing is missing, even at QoS 0.
 	if verdict == session.Dropped && (c.gapless.Load() || e.Message.isNotice() || c.routes.snapshots > 0) {
 		verdict = session.Overflow
 	}
+
 	switch verdict {
 	case session.Dropped:
 		c.broker.counters.QueueDropped.Add(1)
@@ -115,15 +118,21 @@ func messageSize(m *replica.Message) int { return len(m.Topic) + len(m.Propertie
 // [MQTT-3.1.2-25]. The argument index is the message's index in the stream, for traces, or 0.
 func (o *outbox) accepts(e *session.Entry[outgoing], index uint64) bool {
 	why, withheld := o.withholds(e, index, "")
+	if !withheld {
+		return true
+	}
+
 	// A subscription may match topics that the client may not read. A message on such a topic
 	// counts as lost only if the state machine had queued it for the client.
-	if withheld && (why != loss.ReadDenied || e.Numbered) {
+	if why != loss.ReadDenied || e.Numbered {
 		o.client.recordLostEntry(why, e)
 	}
-	if withheld && why == loss.TooLarge && o.client.routes.snapshots > 0 {
+
+	// A snapshot's marker would promise that no message is missing.
+	if why == loss.TooLarge && o.client.routes.snapshots > 0 {
 		o.client.close(mqtt.PacketTooLarge)
 	}
-	return !withheld
+	return false
 }
 
 // withholds reports whether the message must not be sent to the client, and why. It records no
@@ -133,6 +142,7 @@ func (o *outbox) withholds(e *session.Entry[outgoing], index uint64, queue strin
 	if c.broker.config.Tracer.On() {
 		c.broker.traceDelivery(c, &e.Message, index)
 	}
+
 	if !c.mayGet(e.Message.message, queue) {
 		e.Message.trace().Mark(trace.Dropped, "the client may not read the topic")
 		return loss.ReadDenied, true
@@ -140,6 +150,7 @@ func (o *outbox) withholds(e *session.Entry[outgoing], index uint64, queue strin
 	if c.maxPacket == 0 || o.fitsEntry(e) {
 		return 0, false
 	}
+
 	c.broker.counters.Oversized.Add(1)
 	e.Message.trace().Mark(trace.Dropped, "it exceeds the client's Maximum Packet Size")
 	return loss.TooLarge, true
@@ -168,19 +179,22 @@ func (o *outbox) packet(p *mqtt.Publish, s *session.Sending[outgoing], now int64
 	if o.client.version != mqtt.V5 {
 		return
 	}
+
 	p.Forward = m.Properties
-	r := s.Message.extras
-	if r != nil {
-		p.SubscriptionIDs = r.ids
-		if r.properties != nil {
-			p.Forward = r.properties
+	extras := s.Message.extras
+	if extras != nil {
+		p.SubscriptionIDs = extras.ids
+		if extras.properties != nil {
+			p.Forward = extras.properties
 		}
 	}
-	if named := r != nil && r.sender; named || len(p.Forward) > 0 {
+	if named := extras != nil && extras.sender; named || len(p.Forward) > 0 {
 		p.Forward = o.client.withSender(p.Forward, m, named)
 	}
+
 	if s.Expires != 0 { // the remaining lifetime [MQTT-3.3.2-6]
-		p.HasExpiry, p.Expiry = true, uint32(max(0, s.Expires-now+second-1)/second)
+		p.HasExpiry = true
+		p.Expiry = uint32(max(0, s.Expires-now+second-1) / second)
 	}
 }
 

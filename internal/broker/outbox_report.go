@@ -31,6 +31,7 @@ func (o *outbox) reportDue() {
 	if done == 0 && !urgent {
 		return
 	}
+
 	wait := reportDelay - time.Duration(o.client.broker.elapsed()-o.lastReport)
 	switch {
 	case urgent, done >= maxUnreported, wait <= 0:
@@ -57,9 +58,12 @@ func (o *outbox) reportAfter(wait time.Duration) {
 // keeps the report ahead of the connection's End command.
 func (o *outbox) report() {
 	c := o.client
-	if done, urgent := o.session.Unreported(); done == 0 && !urgent || c.endedInStream.Load() {
+	done, urgent := o.session.Unreported()
+	nothingNew := done == 0 && !urgent
+	if nothingNew || c.endedInStream.Load() {
 		return
 	}
+
 	o.lastReport = c.broker.elapsed()
 	r := &ackReport{client: c, report: o.session.Report()}
 	c.backlog.add(postponed{
@@ -80,6 +84,7 @@ func (r *ackReport) applied(d *dispatcher, result *replica.Result) {
 	if result.Outcome == replica.Stale {
 		return
 	}
+
 	o := &r.client.outbox
 	o.whileConnected(func() {
 		for _, id := range o.session.Reported(r.report) {

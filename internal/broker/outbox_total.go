@@ -68,18 +68,25 @@ func (t *queueTotal) admit(c *client, held int, e *session.Entry[outgoing]) (ok,
 	if size <= half-taken {
 		return true, false
 	}
+
+	// A long queue must fit its user's room in the first half, or an equal share of the second.
 	own := a.Queued()
-	if !short && size > half-min(own, taken) && size > half/max(1, a.Held[quota.PoolConnections].Load()) {
+	exceedsRoom := !short && size > half-min(own, taken)
+	if exceedsRoom && size > half/max(1, a.Held[quota.PoolConnections].Load()) {
 		return false, false
 	}
+
 	wants := ownCost(e)
 	if a.Admits(share.Of(t.limit, taken-t.overdraft.Load()), own+more-wants, wants) {
 		return true, false
 	}
+
+	// The user has used up its share, so only an overdraft is left.
 	if short {
 		return more <= largeMessage || taken <= t.limit, true
 	}
-	return size <= half/max(1, c.broker.counters.Clients.Load()) && taken+more <= t.limit, true
+	equalShare := half / max(1, c.broker.counters.Clients.Load())
+	return size <= equalShare && taken+more <= t.limit, true
 }
 
 // take counts an entry that has been queued for the client.
@@ -87,8 +94,14 @@ func (t *queueTotal) take(c *client, e *session.Entry[outgoing]) {
 	t.unpublished += ownCost(e)
 	c.userQuota.Enqueued += int64(e.Size)
 
-	// The count was 0 only for a body made by the function overdrawn.
-	if b := e.Message.body; b != nil && b.holders.Add(1) == 1 {
+	b := e.Message.body
+	if b == nil {
+		return
+	}
+
+	// Only a body made by the function overdrawn has no holder yet, and is not counted yet.
+	holders := b.holders.Add(1)
+	if holders == 1 {
 		t.unpublished += b.size
 		t.overdraft.Add(b.size)
 	}
@@ -114,6 +127,7 @@ func (o *outbox) enter(e *session.Entry[outgoing]) session.Verdict {
 			e = overdrawn(*e)
 		}
 	}
+
 	verdict := o.session.Push(*e)
 	if verdict == session.Queued {
 		if !e.Free {
@@ -133,12 +147,14 @@ func (t *queueTotal) countRetained(c *client, e *session.Entry[outgoing]) bool {
 		return true
 	}
 	defer t.unref(b)
+
 	e.Message.body = b
 	ok, overdraft := t.admit(c, 0, e)
 	if !ok {
 		c.broker.counters.QueueTotalFull.Add(1)
 		return false
 	}
+
 	if overdraft {
 		*e = *overdrawn(*e)
 	}
@@ -184,11 +200,16 @@ func (t *queueTotal) shareLarge(m *replica.Message) *sharedBody {
 	if size <= largeMessage {
 		return nil
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if b := t.large[m]; b != nil && b.holders.Add(1) > 1 { // otherwise its last holder has just released it
-		return b
+	if b := t.large[m]; b != nil {
+		holders := b.holders.Add(1)
+		if holders > 1 { // otherwise its last holder has just released it
+			return b
+		}
 	}
+
 	b := &sharedBody{size: int64(size), message: m}
 	b.holders.Store(1)
 	t.unpublished += b.size
@@ -198,13 +219,19 @@ func (t *queueTotal) shareLarge(m *replica.Message) *sharedBody {
 
 // unref releases one reference to a sharedBody, which may be nil.
 func (t *queueTotal) unref(b *sharedBody) {
-	if b == nil || b.holders.Add(-1) > 0 {
+	if b == nil {
 		return
 	}
+	holders := b.holders.Add(-1)
+	if holders > 0 {
+		return
+	}
+
 	t.taken.Add(-b.size)
 	if b.overdraft {
 		t.overdraft.Add(-b.size)
 	}
+
 	if b.message != nil {
 		t.mu.Lock()
 		defer t.mu.Unlock()
@@ -247,6 +274,7 @@ func (t *queueTotal) release(user *quota.User, c *queueCost) {
 	if c.bytes == 0 {
 		return
 	}
+
 	user.Dequeued.Add(int64(c.bytes))
 	if c.own != 0 {
 		t.taken.Add(-c.own)
@@ -254,6 +282,7 @@ func (t *queueTotal) release(user *quota.User, c *queueCost) {
 	for _, b := range c.bodies {
 		t.unref(b)
 	}
+
 	clear(c.bodies)
 	c.bytes = 0
 	c.own = 0
@@ -263,10 +292,12 @@ func (t *queueTotal) release(user *quota.User, c *queueCost) {
 // abandon records the loss of a queue that will not be sent, and subtracts its bytes from the
 // total. The caller holds mu. Another goroutine does the work, since the queue may be long.
 func (o *outbox) abandon(s *session.Session[outgoing]) {
-	c, slow := o.client, o.slow
+	c := o.client
+	slow := o.slow
 	if queued, inFlight := s.Load(); queued+inFlight == 0 {
 		return
 	}
+
 	c.helpers.Go(func() {
 		c.recordLostSession(s, slow)
 		var left queueCost

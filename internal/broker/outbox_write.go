@@ -39,7 +39,8 @@ func (o *output) release() {
 	if cap(o.buf) > 2*writeBuffer {
 		o.buf = nil
 	}
-	o.packet, o.replay = mqtt.Publish{}, nil
+	o.packet = mqtt.Publish{}
+	o.replay = nil
 	outputs.Put(o)
 }
 
@@ -86,32 +87,40 @@ func (o *outbox) gather(out *output) bool {
 	out.now = o.client.broker.elapsed()
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	out.buf = append(out.buf[:0], o.control...)
 	o.control = o.control[:0]
 	if cap(o.control) > keptControl {
 		o.control = nil
 	}
-	out.batch, out.replay = out.batch[:0], nil
+
+	out.batch = out.batch[:0]
+	out.replay = nil
 	for o.phase == connected && len(out.batch) < writeBatch && out.replay == nil {
+		// Pop writes straight into the next element, which joins the batch unless it is a mark.
 		out.batch = slices.Grow(out.batch, 1)
 		sending := &out.batch[:len(out.batch)+1][len(out.batch)]
 		if !o.session.Pop(out.now, sending) {
 			break
 		}
+
 		out.cost.add(&sending.Entry)
 		if sending.Message.trace() != nil {
 			o.traceSending(sending)
 		}
 		if sending.Mark {
-			out.replay, sending.Message = sending.Message.extras.replay, outgoing{}
+			out.replay = sending.Message.extras.replay
+			sending.Message = outgoing{}
 		} else {
 			out.batch = out.batch[:len(out.batch)+1]
 		}
 	}
+
 	if o.phase == connected {
 		o.noteActive()
 		o.reportDue() // tells the state machine about messages that have expired
 	}
+
 	o.leaving = out.cost.bytes
 	o.writing = len(out.buf) > 0 || len(out.batch) > 0 || out.replay != nil
 	o.change.Broadcast()
@@ -127,6 +136,7 @@ func (o *outbox) send(out *output) error {
 	if c.closeUnproven() {
 		return nil
 	}
+
 	sent := uint64(0)
 	for i := range out.batch {
 		s := &out.batch[i]
@@ -144,8 +154,10 @@ func (o *outbox) send(out *output) error {
 			out.buf = (&mqtt.Pubrel{PacketID: s.PacketID}).Append(out.buf, c.version)
 			continue
 		}
+
 		o.packet(&out.packet, s, out.now)
 		o.aliases.Apply(&out.packet, o.fits)
+
 		// Large properties and payloads are written straight from the message. Otherwise each slow
 		// client would hold a copy of a message that the limit on all queues counts only once.
 		out.buf = out.packet.AppendHead(out.buf, c.version)
@@ -157,6 +169,7 @@ func (o *outbox) send(out *output) error {
 				return err
 			}
 		}
+
 		payload := out.packet.Payload
 		copied := min(len(payload), writeBuffer)
 		out.buf = append(out.buf, payload[:copied]...)
@@ -167,11 +180,13 @@ func (o *outbox) send(out *output) error {
 			}
 		}
 	}
+
 	c.broker.counters.Delivered.Add(sent)
 	c.sent.add(sent, out.now)
 	if err := o.flush(out, nil); err != nil {
 		return err
 	}
+
 	o.written(out.batch)
 	c.observer.delivered(c.ctx, out)
 	if out.replay == nil {
@@ -185,8 +200,10 @@ func (o *outbox) written(batch []session.Sending[outgoing]) {
 	if len(batch) == 0 {
 		return
 	}
+
 	b := o.client.broker
-	now, waits := b.elapsed(), b.counters.DeliveryLatency.Batch()
+	now := b.elapsed()
+	waits := b.counters.DeliveryLatency.Batch()
 	for i := range batch {
 		s := &batch[i]
 		s.Message.trace().Mark(trace.Written, "")
@@ -229,6 +246,7 @@ func (o *outbox) writePiece(piece []byte) (int, error) {
 	if n == len(piece) || err != nil {
 		return n, err
 	}
+
 	c.source.Deadlines.SetWrite(time.Now().Add(c.broker.config.WriteTimeout))
 	more, err := c.conn.Write(piece[n:])
 	return n + more, err
@@ -243,6 +261,7 @@ func (o *outbox) closeAfterError(err error) {
 	} else {
 		o.client.close(0)
 	}
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.control = nil

@@ -23,7 +23,8 @@ type publisher struct {
 	client    *client
 	unapplied atomic.Int32 // publishes that are submitted or wait to be, and have no result yet
 
-	// Bytes of snapshots and other requests that wait to be ordered, beyond what the stream counts.
+	// snapshots counts the bytes of snapshots and other requests that wait to be ordered, beyond
+	// what the stream counts.
 	snapshots atomic.Int32
 
 	caughtUp pace.LazySignal // raised when unapplied falls to 0, and when a snapshot is ordered
@@ -41,6 +42,7 @@ func (u *publisher) receive(p *mqtt.Publish) error {
 	if f == nil {
 		return u.process(p, token)
 	}
+
 	token.Owner = f
 	err := u.process(p, token)
 	if err != nil {
@@ -62,11 +64,13 @@ func (u *publisher) track(p *mqtt.Publish) (f *trackedPublish) {
 	return f
 }
 
+// process checks a PUBLISH, and then submits or refuses it. An error ends the connection.
 func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
 	c := u.client
-	if c.ctx.Err() != nil { // the connection may have been closed while this goroutine waited to be allowed to run
+	if c.ctx.Err() != nil { // the connection may have been closed while the reader waited for its turn
 		return errClosing
 	}
+
 	c.broker.counters.Received.Add(1)
 	c.received.messages.Add(1)
 	if err := u.limitRate(p); err != nil {
@@ -75,6 +79,7 @@ func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
 	if err := u.resolveAlias(p); err != nil {
 		return err
 	}
+
 	if p.QoS > 0 {
 		fresh, err := c.outbox.isFresh(p)
 		if err != nil {
@@ -85,22 +90,27 @@ func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
 			return nil
 		}
 	}
-	var bad error
+
+	// Translate and read instructions first: limits and permissions apply to the resulting topic.
 	p.Topic = c.fromEMQXTopic(p.Topic)
-	if topic.IsForm(p.Topic) || len(p.Forward) > 0 && replica.MayInstruct(p.Forward) {
+	var bad error
+	mayInstruct := len(p.Forward) > 0 && replica.MayInstruct(p.Forward)
+	if topic.IsForm(p.Topic) || mayInstruct {
 		bad = u.readInstructions(p, &token)
 	}
+
 	if u.isDuplicate(p) {
 		c.outbox.answer(token, u.notOrdered(token, mqtt.Success))
 		return nil
 	}
-	counters, direct := &c.broker.counters, c.broker.isDirect(p.Topic)
+
+	counters := &c.broker.counters
+	direct := c.broker.isDirect(p.Topic) // must precede mayPublish
 	switch {
 	case bad != nil:
 		in := instructedBy(token)
-
-		// Clear Once, so that a bad value is refused even in a repeated publish.
-		in.Once, in.verdict.reason = "", bad.Error()
+		in.Once = "" // so that a bad value is refused even in a repeated publish
+		in.verdict.reason = bad.Error()
 		return u.refuseInstructed(token, mqtt.ImplementationSpecificError)
 	case !c.checkTopicName(p.Topic, p.Retain && len(p.Payload) == 0):
 		counters.RefusedTopics.Add(1)
@@ -113,6 +123,7 @@ func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
 		counters.InvalidPayloads.Add(1)
 		return u.refuse(token, mqtt.PayloadFormatInvalid)
 	}
+
 	return u.submit(p, direct, token)
 }
 
@@ -133,6 +144,7 @@ func (u *publisher) resolveAlias(p *mqtt.Publish) error {
 	if alias > u.client.initialLimits.MaxTopicAliases {
 		return &mqtt.Error{Code: mqtt.TopicAliasInvalid}
 	}
+
 	for len(u.aliases) < alias {
 		u.aliases = append(u.aliases, "")
 	}
@@ -140,6 +152,7 @@ func (u *publisher) resolveAlias(p *mqtt.Publish) error {
 		u.aliases[alias-1] = p.Topic
 		return nil
 	}
+
 	p.Topic = u.aliases[alias-1]
 	if p.Topic == "" {
 		return &mqtt.Error{Code: mqtt.ProtocolError}
@@ -156,6 +169,7 @@ func (u *publisher) deny(token replica.Token, code mqtt.ReasonCode) error {
 	if c.version != mqtt.V5 && !c.bridge {
 		return errDenied
 	}
+
 	code = u.notOrdered(token, code)
 	if c.version != mqtt.V5 {
 		code = mqtt.Success
@@ -202,34 +216,50 @@ func (u *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) er
 	if err := c.callPublishHook(&u.publish.Message); err != nil {
 		return u.refusedByHook(token, err)
 	}
+
+	// The hook may have changed the message, so its conditions are checked only now.
 	instructed := instructedBy(token)
 	if instructed != nil {
-		if code, err := instructed.check(c, &u.publish.Message, p.Topic); err != nil {
+		code, err := instructed.check(c, &u.publish.Message, p.Topic)
+		if err != nil {
 			return err
-		} else if code.Failed() {
+		}
+		if code.Failed() {
 			return u.refuseInstructed(token, code)
 		}
 	}
 	u.publish.Instructions = instructed.instructions()
 	c.broker.markBirth(&u.publish)
+
 	if admit := c.broker.config.Admit; admit != nil {
 		code, order := admit(&u.publish.Message)
-		if !order && (code != mqtt.QuotaExceeded || !c.holdsBackTimer(instructed, u.publish.Message.Topic)) {
+		if !order && code == mqtt.QuotaExceeded {
+			order = c.holdsBackTimer(instructed, u.publish.Message.Topic)
+		}
+		if !order {
 			return u.answerUnadmitted(token, code)
 		}
 	}
-	in.submitted = true
+
+	// The state machine needs the packet identifier to recognize a repeat on a later connection.
 	u.publish.PacketID = 0
 	if c.persistent && p.QoS == 2 {
 		u.publish.PacketID = p.PacketID
 	}
+	in.submitted = true
 	u.unapplied.Add(1)
+
+	// The publish must not overtake commands that still wait in the backlog.
 	stream := c.broker.config.Stream
 	in.postponed = in.postponed && c.backlog.exceeds(0)
 	early := u.trackEarly(&token)
-	if !in.postponed && stream.TrySubmit(c.streamKey, &u.publish, token) == nil {
-		return u.deliverEarly(early)
+	if !in.postponed {
+		if err := stream.TrySubmit(c.streamKey, &u.publish, token); err == nil {
+			return u.deliverEarly(early)
+		}
 	}
+
+	// The publish has to wait: in the backlog, or here.
 	if c.version == mqtt.V5 && p.QoS > 0 {
 		u.postpone(token)
 		return nil
@@ -250,9 +280,12 @@ func (c *client) submitCommand(cmd replica.Command, token replica.Token, size in
 	in := &c.input
 	in.submitted = true
 	in.postponed = in.postponed && c.backlog.exceeds(0)
-	if !in.postponed && c.broker.config.Stream.TrySubmit(c.streamKey, cmd, token) == nil {
-		return
+	if !in.postponed {
+		if err := c.broker.config.Stream.TrySubmit(c.streamKey, cmd, token); err == nil {
+			return
+		}
 	}
+
 	in.postponed = true
 	c.backlog.add(postponed{cmd: cmd, token: token, size: size})
 	c.awaitBacklog(c.backlogLimit())
@@ -261,7 +294,8 @@ func (c *client) submitCommand(cmd replica.Command, token replica.Token, size in
 // countResults records that n publishes have been applied or abandoned, and wakes awaitAll if no
 // other is outstanding.
 func (u *publisher) countResults(n int32) {
-	if u.unapplied.Add(-n) <= 0 {
+	left := u.unapplied.Add(-n)
+	if left <= 0 {
 		u.caughtUp.Raise()
 	}
 }
@@ -273,6 +307,7 @@ func (u *publisher) awaitAll() error {
 	if u.unapplied.Load() == 0 {
 		return nil
 	}
+
 	c.source.Pause()
 	for u.unapplied.Load() > 0 && !c.broker.config.State.Stalled() {
 		if !u.caughtUp.Signal().Wait(c.ctx, quorumPoll) {
@@ -289,6 +324,7 @@ func (u *publisher) postpone(token replica.Token) {
 	cmd := u.publish
 	m := &cmd.Message
 	u.detach(m)
+
 	c.backlog.add(postponed{
 		cmd:      &cmd,
 		token:    token,
@@ -310,7 +346,8 @@ func (u *publisher) detach(m *replica.Message) {
 // ForgetMessage drops the reference to the client's last published message, so that its memory can
 // be freed.
 func (c *client) ForgetMessage() {
-	c.publisher.publish.Message, c.publisher.publish.Instructions = replica.Message{}, nil
+	c.publisher.publish.Message = replica.Message{}
+	c.publisher.publish.Instructions = nil
 }
 
 // answerUnadmitted answers a publish that Config.Admit keeps out of the stream.

@@ -34,6 +34,7 @@ func (in *instructed) decide(r *replica.Result) {
 	v.code = codeOfOutcome(r.Outcome)
 	v.at = positionOfAnswer(r.Answer)
 	v.repeated = r.Outcome == replica.Repeated
+
 	switch r.Outcome {
 	case replica.Applied:
 		v.code = successCode(r)
@@ -59,7 +60,11 @@ func (v *verdict) explanation() explanation {
 		properties = properties.Add(failedProperty, v.failed)
 	}
 	if v.cancelled != nil {
-		properties = properties.Add(cancelledProperty, map[bool]string{false: "0", true: "1"}[*v.cancelled])
+		cancelled := "0"
+		if *v.cancelled {
+			cancelled = "1"
+		}
+		properties = properties.Add(cancelledProperty, cancelled)
 	}
 	return explanation{v.reason, append(properties, v.at.properties(&replica.Message{})...)}
 }
@@ -70,12 +75,15 @@ func (c *client) explainAck(v *verdict) explanation {
 	if c.terse || c.version != mqtt.V5 {
 		return explanation{}
 	}
+
 	full := v.explanation()
+	if c.maxPacket == 0 {
+		return full
+	}
+
 	for _, e := range []explanation{full, {properties: full.properties}} {
-		if c.maxPacket == 0 ||
-			c.outbox.fits(
-				len((&mqtt.Puback{ReasonString: e.reason, UserProperties: e.properties}).Append(nil, c.version)),
-			) {
+		ack := mqtt.Puback{ReasonString: e.reason, UserProperties: e.properties}
+		if c.outbox.fits(len(ack.Append(nil, c.version))) {
 			return e
 		}
 	}
@@ -97,6 +105,7 @@ func (d *dispatcher) answerInstructed(c *client, in *instructed, r *replica.Resu
 	default:
 		c.outbox.acknowledge(r.Token, v.code, c.explainAck(v))
 	}
+
 	d.wakeLater(c)
 	if in.reply {
 		d.tell(c, in.result())
@@ -118,8 +127,15 @@ func (in *instructed) result() *replica.Message {
 		Repeated  bool   `json:"repeated,omitzero"`
 		Cancelled *bool  `json:"cancelled,omitzero"`
 	}{
-		!v.code.Failed(), byte(v.code), in.topic, "", v.at.index, v.at.number,
-		v.failed, v.reason, v.repeated, v.cancelled,
+		OK:        !v.code.Failed(),
+		Code:      byte(v.code),
+		Topic:     in.topic,
+		Index:     v.at.index,
+		Number:    v.at.number,
+		Failed:    v.failed,
+		Reason:    v.reason,
+		Repeated:  v.repeated,
+		Cancelled: v.cancelled,
 	}
 	if v.at.index > 0 {
 		result.Version = history.MessageID{Index: v.at.index, Number: v.at.number}.String()
@@ -127,6 +143,7 @@ func (in *instructed) result() *replica.Message {
 	if !result.OK && result.Reason == "" {
 		result.Reason = v.code.String()
 	}
+
 	payload, _ := json.Marshal(result) // cannot fail for these types
 	f := mqtt.Forwarded{CorrelationData: in.correlation, UserProperties: v.explanation().properties}
 	return &replica.Message{Topic: topic.Result, Payload: payload, Properties: f.Append(nil)}
@@ -137,10 +154,12 @@ func (in *instructed) result() *replica.Message {
 // whatever the code, since a refusal would hide that the first try succeeded. The call waits for
 // the apply goroutine, so never call it from there.
 func (c *client) decideUnordered(in *instructed, code mqtt.ReasonCode) {
-	in.verdict.code, in.verdict.repeated = code, code == mqtt.Success
+	in.verdict.code = code
+	in.verdict.repeated = code == mqtt.Success
 	if in.Once == "" && !in.reply {
 		return
 	}
+
 	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
 		if first := m.FirstAnswer(c.routes.name, in.Once); first != nil {
 			in.verdict = verdict{at: positionOfAnswer(first), repeated: true}
@@ -154,12 +173,14 @@ func (c *client) decideUnordered(in *instructed, code mqtt.ReasonCode) {
 
 // refuseInstructed refuses a publish because of its instructions. The verdict has the reason.
 func (u *publisher) refuseInstructed(token replica.Token, code mqtt.ReasonCode) error {
-	c, in := u.client, instructedBy(token)
+	c := u.client
+	in := instructedBy(token)
 	c.logRefusal("publish refused", zap.String("reason", in.verdict.reason))
 	if code == mqtt.NotAuthorized {
 		c.broker.counters.DeniedPublishes.Add(1)
 		return u.deny(token, code)
 	}
+
 	if !getsAnswer(token) {
 		c.closeExplained(code, in.verdict.explanation())
 	}

@@ -20,13 +20,22 @@ type Ordered struct {
 // permissions, and waits until it is ordered. The error is ErrNotConnected if the node has no such
 // client, and an *mqtt.Error for a refusal.
 func (b *Broker) PublishAs(ctx context.Context, clientID string, m replica.Message) (Ordered, error) {
-	var c *client
-	if err := cmp.Or(b.Check(&m), b.config.State.Do(func(*replica.Machine) { c = b.byID[clientID] })); err != nil ||
-		c == nil {
-		return Ordered{}, cmp.Or(err, ErrNotConnected)
+	if err := b.Check(&m); err != nil {
+		return Ordered{}, err
 	}
-	code, empty := mqtt.Success, len(m.Payload) == 0
-	switch m.Direct = b.isDirect(m.Topic); {
+
+	var c *client
+	if err := b.config.State.Do(func(*replica.Machine) { c = b.byID[clientID] }); err != nil {
+		return Ordered{}, err
+	}
+	if c == nil {
+		return Ordered{}, ErrNotConnected
+	}
+
+	code := mqtt.Success
+	empty := len(m.Payload) == 0
+	m.Direct = b.isDirect(m.Topic)
+	switch {
 	case !c.checkTopicName(m.Topic, m.Retain && empty), c.fromEMQXTopic(m.Topic) != m.Topic:
 		code = mqtt.TopicNameInvalid
 	case !c.mayPublish(m.Topic, m.QoS, m.Retain, empty):
@@ -39,6 +48,7 @@ func (b *Broker) PublishAs(ctx context.Context, clientID string, m replica.Messa
 	if code != mqtt.Success {
 		return Ordered{}, &mqtt.Error{Code: code}
 	}
+
 	cmd := &replica.Publish{Connection: c.number, Message: m}
 	b.markBirth(cmd)
 

@@ -38,6 +38,7 @@ type postponed struct {
 func (b *backlog) add(p postponed) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	b.waiting = append(b.waiting, p)
 	b.resize(p.size)
 	if len(b.waiting) == 1 {
@@ -47,8 +48,9 @@ func (b *backlog) add(p postponed) {
 
 // run submits the waiting commands, of which head is the oldest, until none is left.
 func (b *backlog) run(head postponed) {
-	for more := true; more; head, more = b.next() {
+	for more := true; more; {
 		b.client.submitOne(head)
+		head, more = b.next()
 	}
 }
 
@@ -56,10 +58,12 @@ func (b *backlog) run(head postponed) {
 func (b *backlog) next() (postponed, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	b.resize(-b.waiting[0].size)
 	b.waiting[0] = postponed{}
 	b.waiting = b.waiting[1:]
 	b.change.Broadcast()
+
 	if len(b.waiting) == 0 {
 		b.waiting = nil
 		return postponed{}, false
@@ -93,16 +97,20 @@ func (c *client) submitOne(p postponed) {
 	if !c.announced.Load() {
 		return // the client's CONNECT was never submitted, so its other commands would have no effect
 	}
-	ctx, from := c.broker.quit, c.streamKey
+
+	ctx := c.broker.quit
+	from := c.streamKey
 	switch {
 	case p.token.Owner == &c.handshake:
-		ctx, from = c.ctx, *c.handshake.connectKey
+		ctx = c.ctx
+		from = *c.handshake.connectKey
 	case !p.deadline.IsZero():
 		var cancel context.CancelFunc
 		ctx, cancel = c.whileOrdering(p.deadline)
 		defer cancel()
 	}
-	if c.broker.config.Stream.Submit(ctx, from, p.cmd, p.token) != nil {
+
+	if err := c.broker.config.Stream.Submit(ctx, from, p.cmd, p.token); err != nil {
 		c.giveUpOn(p)
 	}
 }

@@ -52,6 +52,10 @@ func (c *client) checkTopicName(name string, clears bool) bool {
 	return c.broker.topicWithinLimits(name)
 }
 
+// maxThrottled is how long a client may continuously exceed its publish rate before it
+// is disconnected.
+const maxThrottled = time.Minute
+
 // errTooFast disconnects a client that does not slow down.
 var errTooFast = errors.New("the client publishes too fast")
 
@@ -61,11 +65,14 @@ var errTooFast = errors.New("the client publishes too fast")
 func (u *publisher) limitRate(p *mqtt.Publish) error {
 	c := u.client
 	config := c.broker.limits.Load()
-	if c.program != nil || config.MaxPublishRate == 0 && config.MaxPublishBytes == 0 && !c.userQuota.LimitsRate() {
+	nodeLimitsRate := config.MaxPublishRate != 0 || config.MaxPublishBytes != 0
+	if c.program != nil || !nodeLimitsRate && !c.userQuota.LimitsRate() {
 		u.throttledSince = 0
 		return nil
 	}
-	now, size := c.broker.elapsed(), len(p.Topic)+len(p.Payload)+len(p.Forward)
+
+	now := c.broker.elapsed()
+	size := len(p.Topic) + len(p.Payload) + len(p.Forward)
 	wait := u.rate.Count(size, config.MaxPublishRate, config.MaxPublishBytes, now)
 	longest := max(0, maxThrottled-time.Duration(now-cmp.Or(u.throttledSince, now)))
 	wait = c.userQuota.CountPublish(size, now, wait, longest)
@@ -73,6 +80,7 @@ func (u *publisher) limitRate(p *mqtt.Publish) error {
 		u.throttledSince = 0
 		return nil
 	}
+
 	if u.throttledSince == 0 {
 		u.throttledSince = now
 		c.broker.counters.HeldUp.Add(1)
@@ -80,6 +88,7 @@ func (u *publisher) limitRate(p *mqtt.Publish) error {
 	if wait > longest {
 		return errTooFast
 	}
+
 	c.source.Pause()
 	if !pace.Sleep(c.ctx, wait) {
 		return errClosing
@@ -89,6 +98,10 @@ func (u *publisher) limitRate(p *mqtt.Publish) error {
 
 func (b *Broker) topicWithinLimits(s string) bool {
 	limits := b.limits.Load()
-	return len(s) <= limits.MaxTopicLength && // a topic has at most len(s)+1 levels, so short topics need no counting
-		(len(s) < limits.MaxTopicLevels || strings.Count(s, "/") < limits.MaxTopicLevels)
+	if len(s) > limits.MaxTopicLength {
+		return false
+	}
+
+	// A topic has at most len(s)+1 levels, so short topics need no counting.
+	return len(s) < limits.MaxTopicLevels || strings.Count(s, "/") < limits.MaxTopicLevels
 }

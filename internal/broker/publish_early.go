@@ -34,8 +34,10 @@ var unorderedProperty = mqtt.UserProperties(nil).Add("foxmq-unordered", "1")
 // in t.Owner, so that it receives the result of the publish. It returns nil for other publishes.
 func (u *publisher) trackEarly(t *replica.Token) *trackedPublish {
 	c := u.client
-	if !c.broker.config.StallDispatchLocal || !c.broker.config.State.Stalled() ||
-		u.publish.Message.Direct || u.publish.Instructions != nil {
+	if !c.broker.config.StallDispatchLocal || !c.broker.config.State.Stalled() {
+		return nil
+	}
+	if u.publish.Message.Direct || u.publish.Instructions != nil {
 		return nil
 	}
 	return u.tracked(t)
@@ -59,10 +61,13 @@ func (u *publisher) deliverEarly(f *trackedPublish) error {
 	if f == nil {
 		return nil
 	}
+
 	m := u.publish.Message
 	u.detach(&m)
-	m.QoS, m.Sender = 0, &replica.Sender{User: c.shownUser(), ClientID: c.id}
+	m.QoS = 0
+	m.Sender = &replica.Sender{User: c.shownUser(), ClientID: c.id}
 	m.Properties = slices.Concat(m.Properties, unorderedProperty)
+
 	c.source.Pause()
 	return c.broker.config.State.Do(func(*replica.Machine) { c.broker.deliverUnordered(f, &m) })
 }
@@ -75,6 +80,7 @@ func (d *dispatcher) deliverUnordered(f *trackedPublish, m *replica.Message) {
 	}
 	d.earlyCount++
 	f.serial = d.earlyCount
+
 	d.localOnly = true
 	d.traced = trace.Publication{Message: m, From: f.client.traced(), Timeline: f.way}
 	d.deliver(m, f.client.id, position{}, d.broker.elapsed())

@@ -47,25 +47,26 @@ var (
 func (c *client) readInstructions(m *replica.Message) (*instructed, error) {
 	in := &instructed{Instructions: replica.Instructions{Quiet: c.version != mqtt.V5}}
 
-	// An instruction that was found; the error names it if the machine level is too low
-	// for instructions.
-	var found string
+	var found string // an instruction, for the error if the machine level is too low
 	var err error
 	sent := m.Topic
 	if topic.IsForm(m.Topic) {
 		found = m.Topic
 		err = in.readTopic(m)
 	}
+
 	rest := mqtt.CutUserProperties(m.Properties, func(name, value string) bool {
 		if !replica.IsInstruction(name) {
 			return false
 		}
-		if bad := in.readProperty(name, value); err == nil {
+		bad := in.readProperty(name, value)
+		if err == nil {
 			err = bad
 		}
 		found = name
 		return true
 	})
+
 	switch {
 	case found == "":
 		return nil, nil
@@ -73,8 +74,10 @@ func (c *client) readInstructions(m *replica.Message) (*instructed, error) {
 		return &instructed{}, needsLevel(level.Instructions, found)
 	case in.reply:
 		f, _ := mqtt.ParseForward(rest) // the packet decoder has checked the properties
-		in.topic, in.correlation = m.Topic, slices.Clone(f.CorrelationData)
+		in.topic = m.Topic
+		in.correlation = slices.Clone(f.CorrelationData)
 	}
+
 	m.Properties = rest
 	if err == nil {
 		err = in.completeTimer(c, sent)
@@ -92,7 +95,9 @@ func (in *instructed) readTopic(m *replica.Message) error {
 	case len(m.Payload) == 0:
 		return errFirstEmpty
 	}
-	m.Topic, m.Retain = name, true
+
+	m.Topic = name
+	m.Retain = true
 	return in.readProperty(replica.IfProperty, "absent")
 }
 
@@ -106,7 +111,8 @@ func (in *instructed) readProperty(name, value string) error {
 		if err != nil {
 			return fmt.Errorf("%s %.200q: %w", name, value, err)
 		}
-		in.If, in.texts = append(in.If, c), append(in.texts, value)
+		in.If = append(in.If, c)
+		in.texts = append(in.texts, value)
 	case replica.OnceProperty:
 		if in.Once != "" || value == "" || len(value) > replica.MaxOnce {
 			return errOnce
@@ -134,7 +140,8 @@ func parseCondition(text string) (c replica.Condition, err error) {
 		c.Kind = replica.IfMine
 	case "claim":
 		word, name, _ = strings.Cut(name, " ")
-		c.Kind, named = replica.IfClaim, true
+		c.Kind = replica.IfClaim
+		named = true
 		c.Token, err = strconv.ParseUint(word, 10, 64)
 	default:
 		version, ok := history.ParseMessageID(word)
@@ -145,6 +152,7 @@ func parseCondition(text string) (c replica.Condition, err error) {
 		c.Index = version.Index
 		c.Number = version.Number
 	}
+
 	if err != nil || named && !topic.ValidName(name) {
 		return c, errCondition
 	}
@@ -167,7 +175,8 @@ func neverRetained(name string) bool {
 func (in *instructed) check(c *client, m *replica.Message, own string) (mqtt.ReasonCode, error) {
 	for i := range in.If {
 		cond := &in.If[i]
-		prefix, name := "", cond.Topic
+		prefix := ""
+		name := cond.Topic
 		switch {
 		case cond.Kind == replica.IfClaim && c.readQoS(topic.ClaimPrefix+name) >= 0:
 			prefix = topic.ClaimPrefix
@@ -179,6 +188,7 @@ func (in *instructed) check(c *client, m *replica.Message, own string) (mqtt.Rea
 		case name == "":
 			name = own
 		}
+
 		if !c.broker.topicWithinLimits(prefix + name) {
 			return in.refusal(mqtt.TopicNameInvalid, i, "its topic is too long or has too many levels"), nil
 		}
@@ -186,6 +196,7 @@ func (in *instructed) check(c *client, m *replica.Message, own string) (mqtt.Rea
 		if qos < 0 {
 			return in.refusal(mqtt.NotAuthorized, i, "a condition needs the right to subscribe to its topic"), nil
 		}
+
 		s := mqtt.Subscription{Filter: prefix + name, QoS: byte(qos)}
 		err := c.callSubscribeHook(&s)
 		if errors.Is(err, errHook) {
@@ -195,6 +206,7 @@ func (in *instructed) check(c *client, m *replica.Message, own string) (mqtt.Rea
 		if err != nil || !kept || !topic.ValidName(name) {
 			return in.refusal(mqtt.NotAuthorized, i, "a hook refuses a subscription to its topic"), nil
 		}
+
 		if prefix == "" && neverRetained(name) {
 			return in.refusal(mqtt.ImplementationSpecificError, i, "nothing is ever retained on its topic"), nil
 		}
@@ -230,11 +242,13 @@ func (in *instructed) instructions() *replica.Instructions {
 // that comes back with the publish's result.
 func (u *publisher) readInstructions(p *mqtt.Publish, token *replica.Token) error {
 	c := u.client
-	if c.program != nil && topic.IsForm(p.Topic) && p.Retain && len(p.Payload) == 0 && c.stillRetained(p.Topic) {
+	clears := p.Retain && len(p.Payload) == 0
+	if clears && c.program != nil && topic.IsForm(p.Topic) && c.stillRetained(p.Topic) {
 		return nil
 	}
+
 	m := replica.Message{Topic: p.Topic, Payload: p.Payload, Properties: p.Forward, Retain: p.Retain}
-	in, err := u.client.readInstructions(&m)
+	in, err := c.readInstructions(&m)
 	if in != nil {
 		p.Topic = m.Topic
 		p.Forward = m.Properties
@@ -265,6 +279,7 @@ func (h *handshake) readWill(m *replica.Message) (*instructed, error) {
 	} else if in != nil && (atTime || in.delayedBy == replica.AtProperty) {
 		err = errWillAt
 	}
+
 	if err != nil {
 		return nil, willRefusal{&mqtt.Error{Code: mqtt.ImplementationSpecificError, Detail: err.Error()}}
 	}
@@ -284,7 +299,10 @@ func (e willRefusal) Unwrap() error { return benignError(e) }
 func (c *client) stillRetained(name string) (found bool) {
 	c.source.Pause()
 	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
-		m.Retained(name, "", func(replica.Retained) bool { found = true; return false })
+		m.Retained(name, "", func(replica.Retained) bool {
+			found = true
+			return false
+		})
 	})
 	return found
 }

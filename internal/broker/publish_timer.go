@@ -48,6 +48,7 @@ func (in *instructed) readDelayTopic(m *replica.Message) error {
 	case topic.IsForm(name):
 		return errTwoDelays
 	}
+
 	m.Topic = name
 	return in.setDelay(topic.DelayPrefix, time.Duration(seconds)*time.Second)
 }
@@ -68,11 +69,13 @@ func (in *instructed) readTimerProperty(name, value string) error {
 		}
 		return in.setDelay(name, max(0, time.Until(at)))
 	}
+
 	t := in.timer()
 	if t.Name != "" || value == "" || len(value) > replica.MaxTimerName {
 		return errTimerName
 	}
-	t.Name, t.Cancel = value, name == replica.CancelProperty
+	t.Name = value
+	t.Cancel = name == replica.CancelProperty
 	return nil
 }
 
@@ -90,7 +93,8 @@ func (in *instructed) setDelay(by string, delay time.Duration) error {
 	case delay > replica.MaxDelay:
 		return errLongDelay
 	}
-	in.timer().Delay, in.delayedBy = delay, by
+	in.timer().Delay = delay
+	in.delayedBy = by
 	return nil
 }
 
@@ -112,13 +116,22 @@ func (in *instructed) completeTimer(c *client, sent string) error {
 }
 
 // holdsBackTimer reports whether a publish cancels a timer, or replaces one on the same topic. If a
-// full bridge refused that, it would fire.
+// full bridge refused that publish, the timer would fire.
 func (c *client) holdsBackTimer(in *instructed, to string) (does bool) {
-	if in != nil && in.Timer != nil && in.Timer.Name != "" && (in.Timer.Cancel || c.publisher.awaitAll() == nil) {
-		c.source.Pause()
-		_ = c.broker.config.State.Do(func(m *replica.Machine) {
-			does = in.Timer.Cancel || m.HasTimer(c.routes.name, in.Timer.Name, to)
-		})
+	if in == nil || in.Timer == nil || in.Timer.Name == "" {
+		return false
 	}
+
+	// The publish that sets the timer may not be applied yet.
+	if !in.Timer.Cancel {
+		if err := c.publisher.awaitAll(); err != nil {
+			return false
+		}
+	}
+
+	c.source.Pause()
+	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
+		does = in.Timer.Cancel || m.HasTimer(c.routes.name, in.Timer.Name, to)
+	})
 	return does
 }

@@ -29,11 +29,13 @@ func (c *client) receive() error {
 		if err != nil {
 			return afterConnect(err)
 		}
+
 		_, publishes := packet.(*mqtt.Publish)
 		if publishes && c.source.Woken && c.publisher.unapplied.Load() < streaming {
 			c.broker.arrivals.LetOthersGo(&c.source)
 		}
 		c.source.Woken = false
+
 		if err := c.handle(packet); err != nil {
 			return err
 		}
@@ -45,8 +47,11 @@ func (c *client) receive() error {
 // a DISCONNECT [MQTT-3.14.2-1]. A second CONNECT [MQTT-3.1.0-2] and an AUTH without a method become
 // protocol errors, unless they are malformed.
 func afterConnect(err error) error {
-	if bad, ok := errors.AsType[*mqtt.Error](err); ok && bad.Code != mqtt.MalformedPacket &&
-		(bad.Packet == mqtt.TypeConnect || bad.Code == mqtt.BadAuthenticationMethod) {
+	bad, ok := errors.AsType[*mqtt.Error](err)
+	if !ok || bad.Code == mqtt.MalformedPacket {
+		return err
+	}
+	if bad.Packet == mqtt.TypeConnect || bad.Code == mqtt.BadAuthenticationMethod {
 		return &mqtt.Error{Code: mqtt.ProtocolError, Packet: bad.Packet, Detail: bad.Detail}
 	}
 	return err
@@ -59,6 +64,7 @@ func (c *client) handle(packet mqtt.Packet) error {
 	case *mqtt.Pubcomp:
 		return c.onPubcomp(p)
 	}
+
 	c.WakeAcked() // wake the writer first, since handling the other packet types may block
 	switch p := packet.(type) {
 	case *mqtt.Publish:
@@ -93,6 +99,7 @@ func (c *client) onDisconnect(p *mqtt.Disconnect) error {
 		}
 		c.input.lastExpiry = new(c.broker.limitExpiry(p.SessionExpiry))
 	}
+
 	if p.Code == mqtt.NormalDisconnection {
 		return errDisconnect
 	}

@@ -18,7 +18,8 @@ func (o *outbox) acknowledge(token replica.Token, code mqtt.ReasonCode, why expl
 	if o.phase != connected {
 		return
 	}
-	o.session.Answer(token.PacketID, token.Kind, code >= 0x80)
+
+	o.session.Answer(token.PacketID, token.Kind, code.Failed())
 	ack := mqtt.Ack{PacketID: token.PacketID, Code: code, ReasonString: why.reason, UserProperties: why.properties}
 	if token.Kind == 1 {
 		o.control = (*mqtt.Puback)(&ack).Append(o.control, c.version)
@@ -31,14 +32,16 @@ func (o *outbox) acknowledge(token replica.Token, code mqtt.ReasonCode, why expl
 // answer acknowledges a publish that does not go through the stream, unless it is at QoS 0, and
 // wakes the writer.
 func (o *outbox) answer(token replica.Token, code mqtt.ReasonCode) {
-	if token.Kind > 0 {
-		var why explanation
-		if in := instructedBy(token); in != nil {
-			why = o.client.explainAck(&in.verdict)
-		}
-		o.acknowledge(token, code, why)
-		o.wake()
+	if token.Kind == 0 {
+		return
 	}
+
+	var why explanation
+	if in := instructedBy(token); in != nil {
+		why = o.client.explainAck(&in.verdict)
+	}
+	o.acknowledge(token, code, why)
+	o.wake()
 }
 
 // applyAck passes a client's acknowledgement to the session. An unknown packet identifier
@@ -50,6 +53,7 @@ func (o *outbox) applyAck(take func(*session.Session[outgoing]) error) error {
 	if o.phase != connected {
 		return errClosing
 	}
+
 	err := take(o.session)
 	o.client.input.acked = true
 	switch {
@@ -67,6 +71,7 @@ func (c *client) WakeAcked() {
 	if !c.input.acked {
 		return
 	}
+
 	c.input.acked = false
 	c.outbox.whileConnected(func() {
 		c.outbox.reportDue()
@@ -88,6 +93,7 @@ func (c *client) onPuback(p *mqtt.Puback) error {
 		if !p.Code.Failed() {
 			return s.PubAck(p.PacketID)
 		}
+
 		err := s.Refuse(p.PacketID)
 		if err == nil && !c.isWorker.Load() { // a message from a work queue is not lost: it returns to the queue
 			c.recordLoss(loss.ClientRefused, 1)
@@ -110,6 +116,7 @@ func (c *client) onPubrec(p *mqtt.Pubrec) error {
 	if err := c.outbox.awaitControl(); err != nil {
 		return err
 	}
+
 	err := c.outbox.applyAck(func(s *session.Session[outgoing]) error {
 		c.outbox.traceAck(p.Type(), p.PacketID, p.Code)
 		next, err := s.PubRec(p.PacketID, p.Code.Failed())
@@ -129,6 +136,7 @@ func (c *client) onPubrec(p *mqtt.Pubrec) error {
 		}
 		return err
 	})
+
 	if errors.Is(err, session.ErrUnknownID) {
 		return c.reply(&mqtt.Pubrel{PacketID: p.PacketID, Code: mqtt.PacketIdentifierNotFound})
 	}
@@ -145,10 +153,12 @@ func (c *client) onPubrel(p *mqtt.Pubrel) error {
 		if err := c.outbox.awaitControl(); err != nil {
 			return err
 		}
+
 		token := replica.Token{Owner: &c.releaser, PacketID: p.PacketID}
 		c.submitCommand(&replica.Release{Connection: c.number, PacketID: p.PacketID}, token, entryOverhead)
 		return nil
 	}
+
 	err := c.outbox.applyAck(func(s *session.Session[outgoing]) error { return s.Release(p.PacketID) })
 	answer := &mqtt.Pubcomp{PacketID: p.PacketID}
 	if errors.Is(err, session.ErrUnknownID) {
@@ -170,10 +180,12 @@ func (o *outbox) isFresh(p *mqtt.Publish) (fresh bool, err error) {
 	if o.phase != connected {
 		return false, errClosing
 	}
+
 	arrival, err := o.session.Receive(p.PacketID, p.QoS)
 	if err != nil {
 		return false, &mqtt.Error{Code: mqtt.ReceiveMaximumExceeded}
 	}
+
 	if arrival == session.Repeated {
 		o.control = (&mqtt.Pubrec{PacketID: p.PacketID}).Append(o.control, o.client.version)
 		o.wakeWriter()

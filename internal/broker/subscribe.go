@@ -21,8 +21,7 @@ type subscription struct {
 	order             bool // messages come with their position in the stream
 	sender            bool // messages come with their sender
 
-	// How many messages the node had delivered before ordering (for lack of a quorum) when
-	// this began.
+	// earlyCount is the value of dispatcher.earlyCount when the subscription began.
 	earlyCount uint64
 }
 
@@ -34,25 +33,29 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 	if wantsReceipt(p) {
 		return c.sendReceipt(p)
 	}
+
 	for i := range p.Subscriptions {
 		p.Subscriptions[i].Filter = c.fromEMQXFilter(p.Subscriptions[i].Filter)
 	}
 	if c.bridge {
 		forBridge(p.Subscriptions)
 	}
+
 	q := &request{
 		client:   c,
 		packetID: p.PacketID,
 		codes:    make([]mqtt.ReasonCode, len(p.Subscriptions)),
 		order:    wantsOrder(p),
+		queues:   c.broker.supports(level.Queues),
+		size:     len(p.UserProperties),
 	}
-	q.queues, q.size = c.broker.supports(level.Queues), len(p.UserProperties)
 	q.noteFilters(p)
+
 	for i := range p.Subscriptions {
 		s := &p.Subscriptions[i]
 		q.size += len(s.Filter) + entryOverhead
 		code, err := q.check(p, s)
-		if err == nil && code < 0x80 {
+		if err == nil && !code.Failed() {
 			code, err = c.applySubscribeHook(s)
 		}
 		if err != nil {
@@ -60,6 +63,8 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 		}
 		q.codes[i] = code
 	}
+
+	// The user properties may refuse subscriptions that were granted so far.
 	q.sender = q.switchedOn(p, senderProperty, level.Senders)
 	if q.sender {
 		c.wantsSenders.Store(true)
@@ -69,8 +74,15 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 		return err
 	}
 	q.wantClaims(p)
+
+	// Each granted subscription is kept either by this node or by the state machine.
 	for i, code := range q.codes {
-		if s := &p.Subscriptions[i]; code < 0x80 && q.classify(i, s.Filter) {
+		if code.Failed() {
+			continue
+		}
+		s := &p.Subscriptions[i]
+		ordered := q.classify(i, s.Filter)
+		if ordered {
 			q.addPending(s, p.SubscriptionID)
 		}
 	}
@@ -79,25 +91,30 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 			return err
 		}
 	}
+
 	if len(q.local) > 0 && q.snapshots == nil {
 		if err := c.publisher.awaitAll(); err != nil {
 			return err
 		}
 	}
 	return c.perform(q, requestSteps{
-		filter: func(i int) string { return p.Subscriptions[i].Filter },
-		local:  func(indexes []int, index uint64) { c.broker.subscribe(q, p, indexes, index) },
-		replicated: func(indexes []int) replica.Command {
-			cmd := &replica.Subscribe{Connection: c.number, ID: p.SubscriptionID, From: q.from, Lease: q.lease}
-			for _, i := range indexes {
-				cmd.Subscriptions = append(cmd.Subscriptions, q.toReplica(&p.Subscriptions[i]))
-				if q.joins(p.Subscriptions[i].Filter) && q.from == nil {
-					cmd.Queues = q.readTerms(p)
-				}
-			}
-			return cmd
-		},
+		filter:     func(i int) string { return p.Subscriptions[i].Filter },
+		local:      func(indexes []int, index uint64) { c.broker.subscribe(q, p, indexes, index) },
+		replicated: func(indexes []int) replica.Command { return q.subscribeCommand(p, indexes) },
 	})
+}
+
+// subscribeCommand returns the command for the packet's subscriptions at the given indexes.
+func (q *request) subscribeCommand(p *mqtt.Subscribe, indexes []int) *replica.Subscribe {
+	cmd := &replica.Subscribe{Connection: q.client.number, ID: p.SubscriptionID, From: q.from, Lease: q.lease}
+	for _, i := range indexes {
+		s := &p.Subscriptions[i]
+		cmd.Subscriptions = append(cmd.Subscriptions, q.toReplica(s))
+		if q.joins(s.Filter) && q.from == nil {
+			cmd.Queues = q.readTerms(p)
+		}
+	}
+	return cmd
 }
 
 // toReplica converts a subscription for the state machine.
@@ -127,6 +144,7 @@ func (q *request) check(p *mqtt.Subscribe, s *mqtt.Subscription) (mqtt.ReasonCod
 	if err := c.checkExclusive(s); err != nil {
 		return q.refusal(mqtt.ImplementationSpecificError, err), nil
 	}
+
 	group, filter, valid := topic.Parse(s.Filter)
 	permitted := c.maySubscribe
 	if q.joins(s.Filter) {
@@ -141,6 +159,7 @@ func (q *request) check(p *mqtt.Subscribe, s *mqtt.Subscription) (mqtt.ReasonCod
 		_, filter, valid = topic.ParseQueue(s.Filter)
 		permitted = func(queue string, qos byte) bool { return c.mayJoin(queue, qos, exists) }
 	}
+
 	switch {
 	case !valid || len(s.Filter) > c.broker.limits.Load().MaxTopicLength || !c.broker.topicWithinLimits(filter):
 		c.broker.counters.RefusedFilters.Add(1)
@@ -181,11 +200,13 @@ func (q *request) subscription(s *mqtt.Subscription, id uint32) subscription {
 // subscribe makes local subscriptions for the packet's filters at the given indexes. The last
 // argument, index, is the current position in the ordered stream.
 func (d *dispatcher) subscribe(q *request, p *mqtt.Subscribe, indexes []int, index uint64) {
-	c, replay := q.client, &replay{index: index}
+	c := q.client
+	replay := &replay{index: index}
 	for _, i := range indexes {
 		if d.subscribeHistory(q, p, i) {
 			continue
 		}
+
 		s := &p.Subscriptions[i]
 		fresh, ok := d.add(c, s.Filter, q.subscription(s, p.SubscriptionID))
 		if !ok {
@@ -193,8 +214,9 @@ func (d *dispatcher) subscribe(q *request, p *mqtt.Subscribe, indexes []int, ind
 			q.codes[i] = mqtt.QuotaExceeded
 			continue
 		}
+
 		switch {
-		case s.RetainHandling == 2 || s.RetainHandling == 1 && !fresh:
+		case s.RetainHandling == 2 || s.RetainHandling == 1 && !fresh: // no retained messages are wanted
 		case isWatch(s.Filter):
 			q.replays = append(q.replays, d.replayWatch(c, s.Filter, index))
 		default:
@@ -202,6 +224,7 @@ func (d *dispatcher) subscribe(q *request, p *mqtt.Subscribe, indexes []int, ind
 			d.replaySystem(c, s.Filter, c.routes.subscriptions[s.Filter])
 		}
 	}
+
 	if len(replay.rest) > 0 {
 		q.replays = append(q.replays, replay)
 	}
@@ -211,19 +234,21 @@ func (d *dispatcher) subscribe(q *request, p *mqtt.Subscribe, indexes []int, ind
 // too many.
 func (d *dispatcher) add(c *client, filter string, made subscription) (fresh, ok bool) {
 	old, known := c.routes.subscriptions[filter]
-	if !known && len(c.routes.subscriptions) >= d.broker.limits.Load().MaxSubscriptions {
-		return false, false
-	}
-	if !known && !c.account().Take(quota.PoolSubscriptionBytes, replica.SubscriptionCost(filter)) {
-		c.recordShareRefusal(quota.PoolSubscriptionBytes)
-		return false, false
-	}
-	if c.routes.subscriptions == nil {
-		c.routes.subscriptions = map[string]subscription{}
-	}
 	made.earlyCount = old.earlyCount
 	if !known {
+		if len(c.routes.subscriptions) >= d.broker.limits.Load().MaxSubscriptions {
+			return false, false
+		}
+		taken := c.account().Take(quota.PoolSubscriptionBytes, replica.SubscriptionCost(filter))
+		if !taken {
+			c.recordShareRefusal(quota.PoolSubscriptionBytes)
+			return false, false
+		}
 		made.earlyCount = d.earlyCount
+	}
+
+	if c.routes.subscriptions == nil {
+		c.routes.subscriptions = map[string]subscription{}
 	}
 	c.routes.subscriptions[filter] = made
 	return d.trieFor(filter).Subscribe(filter, c, made), true
@@ -239,8 +264,9 @@ func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 		codes:         make([]mqtt.ReasonCode, len(p.Filters)),
 		isUnsubscribe: true,
 		queues:        c.broker.supports(level.Queues),
+		size:          len(p.UserProperties),
 	}
-	q.size = len(p.UserProperties)
+
 	for i, sent := range p.Filters {
 		filter := c.fromEMQXFilter(sent)
 		q.size += len(sent) + entryOverhead
@@ -248,27 +274,34 @@ func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 			q.codes[i] = mqtt.TopicFilterInvalid
 			continue
 		}
+
 		var err error
 		p.Filters[i], err = c.rewrittenFilter(filter)
 		if err != nil {
 			return err
 		}
+		ordered := q.classify(i, p.Filters[i])
+
 		// A persistent session may have subscribed before the filter was translated or became a
 		// watch. Remove that subscription too.
-		if ordered := q.classify(i, p.Filters[i]); c.persistent && (filter != sent || !ordered) {
+		if c.persistent && (filter != sent || !ordered) {
 			sent, err = c.rewrittenFilter(sent)
 			if err != nil {
 				return err
 			}
-			q.ordered, q.addedFor = append(q.ordered, len(p.Filters)), append(q.addedFor, i)
-			p.Filters, q.codes = append(p.Filters, sent), append(q.codes, mqtt.Success)
+			q.ordered = append(q.ordered, len(p.Filters))
+			q.addedFor = append(q.addedFor, i)
+			p.Filters = append(p.Filters, sent)
+			q.codes = append(q.codes, mqtt.Success)
 		}
 	}
+
 	if c.resumed != nil {
 		for _, filter := range p.Filters {
 			c.resumed.unsubscribing(filter)
 		}
 	}
+
 	filterAt := func(i int) string { return p.Filters[i] }
 	return c.perform(q, requestSteps{
 		filter: filterAt,
@@ -281,12 +314,16 @@ func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 
 // unsubscribe removes local subscriptions.
 func (d *dispatcher) unsubscribe(q *request, p *mqtt.Unsubscribe, indexes []int) {
+	routes := &q.client.routes
 	for _, i := range indexes {
-		if _, known := q.client.routes.subscriptions[p.Filters[i]]; known {
-			d.drop(q.client, p.Filters[i])
-		} else if r := &q.client.routes; r.reading.Find(p.Filters[i]) >= 0 {
-			r.reading = r.reading.Without(p.Filters[i])
-		} else {
+		filter := p.Filters[i]
+		_, live := routes.subscriptions[filter]
+		switch {
+		case live:
+			d.drop(q.client, filter)
+		case routes.reading.Find(filter) >= 0:
+			routes.reading = routes.reading.Without(filter)
+		default:
 			q.codes[i] = mqtt.NoSubscriptionExisted
 		}
 	}
@@ -313,6 +350,7 @@ func (d *dispatcher) removeChunk(c *client) (more bool) {
 	if d.byID[c.id] == c {
 		delete(d.byID, c.id)
 	}
+
 	var chunk filterChunk
 	for filter := range c.routes.subscriptions {
 		if !chunk.add(filter) {
@@ -320,6 +358,7 @@ func (d *dispatcher) removeChunk(c *client) (more bool) {
 		}
 		d.drop(c, filter)
 	}
+
 	for _, k := range c.claims() {
 		d.forgetClaim(c, k)
 	}

@@ -18,8 +18,14 @@ import (
 	"github.com/foxmq/foxmq/internal/users"
 )
 
-var errReceiptDenied = errors.New(
-	"a receipt is only for the message's publisher and for clients that may subscribe to its topic",
+// These errors say why a client gets no receipt.
+var (
+	errReceiptRule   = errors.New("a rule denies this client the receipt")
+	errNoReceipts    = errors.New("this node keeps no history; receipts need --keep-stream")
+	errReceiptSize   = errors.New("the receipt exceeds the client's Maximum Packet Size; ask for a detached one")
+	errReceiptDenied = errors.New(
+		"a receipt is only for the message's publisher and for clients that may subscribe to its topic",
+	)
 )
 
 // wantsReceipt reports whether a SUBSCRIBE is a request for a receipt: a proof that a message
@@ -39,6 +45,7 @@ func (c *client) sendReceipt(p *mqtt.Subscribe) error {
 	if errors.Is(err, errHook) {
 		return err
 	}
+
 	q := &request{client: c, packetID: p.PacketID, codes: []mqtt.ReasonCode{code}}
 	if err != nil {
 		c.logRefusal("receipt refused", zap.Error(err))
@@ -47,8 +54,10 @@ func (c *client) sendReceipt(p *mqtt.Subscribe) error {
 		return nil
 	}
 	q.answer()
+
 	m := &replica.Message{Topic: message.Topic, Payload: message.Payload}
 	e := entry(outgoing{message: m, extras: extras(message.SubscriptionIDs, nil, false)}, 0, 0)
+
 	// Only the goroutine that applies ordered commands may add to the count of bytes in all
 	// clients' queues (queueTotal).
 	return c.broker.config.State.Do(func(*replica.Machine) {
@@ -67,16 +76,16 @@ func (c *client) receipt(p *mqtt.Subscribe) (*mqtt.Publish, mqtt.ReasonCode, err
 	}
 	if !c.decide(&users.Question{Subscribe: true, Topic: message.Topic, QoS: p.Subscriptions[0].QoS}).May {
 		c.broker.counters.DeniedSubscriptions.Add(1)
-		return nil, mqtt.NotAuthorized, errors.New("a rule denies this client the receipt")
+		return nil, mqtt.NotAuthorized, errReceiptRule
 	}
 	issuer := c.broker.config.Receipts
 	if issuer == nil {
-		return nil, mqtt.ImplementationSpecificError, errors.New(
-			"this node keeps no history; receipts need --keep-stream",
-		)
+		return nil, mqtt.ImplementationSpecificError, errNoReceipts
 	}
+
 	c.source.Pause()
-	switch message.Payload, err = c.issueWithinShare(issuer, q); {
+	message.Payload, err = c.issueWithinShare(issuer, q)
+	switch {
 	case errors.Is(err, errReceiptDenied):
 		c.broker.counters.DeniedSubscriptions.Add(1)
 		return nil, mqtt.NotAuthorized, err
@@ -85,9 +94,7 @@ func (c *client) receipt(p *mqtt.Subscribe) (*mqtt.Publish, mqtt.ReasonCode, err
 	case err != nil:
 		return nil, mqtt.ImplementationSpecificError, err
 	case !c.outbox.fits(message.Size(c.version)):
-		return nil, mqtt.QuotaExceeded, errors.New(
-			"the receipt exceeds the client's Maximum Packet Size; ask for a detached one",
-		)
+		return nil, mqtt.QuotaExceeded, errReceiptSize
 	}
 	return message, mqtt.Success, nil
 }
@@ -97,23 +104,29 @@ func (c *client) permitReceipt(m *leaf.Item) error {
 	if c.program != nil || c.published(m) {
 		return nil
 	}
+
 	qos := slices.IndexFunc([]byte{0, 1, 2}, func(qos byte) bool {
 		_, all := c.standing().rights.MayRead(c.user, c.id, m.Topic, qos)
 		return all
 	})
-	if qos < 0 || !c.standing().rights.MayReceive(c.user, c.id, m.Topic) ||
-		!c.mayReceiveOriginal(m.Topic, m.Properties) ||
-		topic.IsDirect(m.Topic) { // no subscription matches a direct message
+	mayRead := qos >= 0 &&
+		c.standing().rights.MayReceive(c.user, c.id, m.Topic) &&
+		c.mayReceiveOriginal(m.Topic, m.Properties)
+	if !mayRead || topic.IsDirect(m.Topic) { // no subscription matches a direct message
 		return errReceiptDenied
 	}
+
 	s := mqtt.Subscription{Filter: m.Topic, QoS: byte(qos)}
 	c.source.TakeTurn() // a hook may run only while this client is scheduled to handle packets
 	err := c.callSubscribeHook(&s)
 	c.source.Pause()
-	if !errors.Is(err, errHook) && (err != nil || !topic.Match(s.Filter, m.Topic)) {
+	switch {
+	case errors.Is(err, errHook):
+		return err
+	case err != nil || !topic.Match(s.Filter, m.Topic):
 		return errReceiptDenied
 	}
-	return err
+	return nil
 }
 
 // published reports whether the client counts as the publisher of a message. The client id alone

@@ -28,26 +28,21 @@ type request struct {
 	shared        []string          // the shared subscriptions and work queues in a SUBSCRIBE
 	from          *replica.Start    // the start that the user property foxmq-from asks for; nil if there is none
 	progress      bool              // the user property foxmq-progress asks for progress messages; only with foxmq-from
-
-	// One for each filter if the user property foxmq-snapshot asks for them; otherwise nil.
-	snapshots []snapshot
+	snapshots     []snapshot        // one for each filter if the user property foxmq-snapshot asks for them, or nil
 
 	observed    []string // all filters, if Hooks.Subscription wants them
 	explanation explanation
 	replays     []*replay // the retained messages to send for the current chunk
 
-	// The subscriptions in q.ordered; owned by the apply goroutine once a chunk is submitted.
+	// pending has the subscriptions in q.ordered. The apply goroutine owns it once a chunk
+	// is submitted.
 	pending []pendingSubscription
 
 	lease *replica.Lease // the lease for the claims in a SUBSCRIBE (claim.go); nil if it has none
 	began time.Time      // a time before the claims were submitted
 
-	queues bool // the state machine's level supports work queues
-
-	// A work queue was not found, and the request has already waited once for this node to
-	// catch up.
-	caughtUp bool
-
+	queues   bool                // the state machine's level supports work queues
+	caughtUp bool                // a queue was not found, and the request has waited for this node to catch up
 	terms    *replica.QueueTerms // the queue settings in the user properties; nil until readTerms has parsed them
 	badTerms error
 }
@@ -57,17 +52,11 @@ type request struct {
 func (q *request) decided(codes []mqtt.ReasonCode) {
 	for i, index := range q.undecided[:len(codes)] {
 		q.codes[index] = codes[i]
-		if codes[i] >= 0x80 {
+		if codes[i].Failed() {
 			q.client.broker.counters.RefusedFilters.Add(1)
 		}
 	}
 	q.undecided = q.undecided[len(codes):]
-}
-
-// isLast counts a chunk that was applied, and reports whether it was the last one.
-func (q *request) isLast() bool {
-	q.unapplied--
-	return q.unapplied == 0
 }
 
 // answer queues SUBACK or UNSUBACK.
@@ -93,8 +82,9 @@ func (q *request) classify(index int, filter string) (ordered bool) {
 	if shared && !q.isUnsubscribe {
 		q.shared = append(q.shared, filter)
 	}
-	if !q.client.persistent && !shared && !q.claims(filter) ||
-		isWatch(filter) && q.client.broker.supports(level.Notices) {
+
+	replicated := q.client.persistent || shared || q.claims(filter)
+	if !replicated || isWatch(filter) && q.client.broker.supports(level.Notices) {
 		q.local = append(q.local, index)
 		return false
 	}
@@ -133,6 +123,7 @@ func (c *client) perform(q *request, w requestSteps) error {
 		q.answer()
 		return nil
 	}
+
 	c.source.Pause()
 	if o := c.observer; o != nil && o.hooks.Subscription != nil {
 		o.awaitRoom(c.ctx)
@@ -140,11 +131,14 @@ func (c *client) perform(q *request, w requestSteps) error {
 			q.observed = append(q.observed, w.filter(i))
 		}
 	}
-	if q.snapshots != nil || c.publisher.snapshots.Load() > 0 { // requests take effect in the order of their packets
+
+	// Snapshots begin when they are ordered. Later requests must not overtake them.
+	if q.snapshots != nil || c.publisher.snapshots.Load() > 0 {
 		err := c.orderLocal(q, w)
 		c.submitReplicated(q, w)
 		return err
 	}
+
 	for left := filterChunks(q.local, w.filter); len(left) > 0; left = left[1:] {
 		err := c.broker.config.State.Do(func(m *replica.Machine) {
 			w.local(left[0], m.Index())
@@ -158,16 +152,22 @@ func (c *client) perform(q *request, w requestSteps) error {
 	return nil
 }
 
+// submitReplicated submits one command for each chunk of the request's replicated subscriptions.
 func (c *client) submitReplicated(q *request, w requestSteps) {
 	rest := filterChunks(q.ordered, w.filter)
-	q.undecided, q.unapplied = q.ordered, len(rest)
+	q.undecided = q.ordered
+	q.unapplied = len(rest)
+
 	// The stream does not count the request's other filters. One byte at least is counted, so that
 	// historyReading waits for the request.
-	if len(rest) > 0 && (q.snapshots != nil || c.persistent && (c.gapless.Load() || len(q.ordered) < len(q.codes))) {
+	hasOthers := len(q.ordered) < len(q.codes)
+	counts := q.snapshots != nil || c.persistent && (c.gapless.Load() || hasOthers)
+	if len(rest) > 0 && counts {
 		q.kept = int32(min(max(q.size-w.size(q.ordered), 1), maxUnorderedSnapshots+1))
 		c.publisher.snapshots.Add(q.kept)
 		defer c.awaitSnapshots(maxUnorderedSnapshots) //nolint:errcheck // fails only if the connection is closing
 	}
+
 	for _, indexes := range rest {
 		c.submitCommand(w.replicated(indexes), replica.Token{Owner: q}, w.size(indexes))
 	}
@@ -180,10 +180,12 @@ func (d *dispatcher) localDone(q *request, last bool) {
 	if last && len(q.ordered) == 0 {
 		q.answer()
 	}
-	for _, r := range q.replays {
-		q.client.outbox.push(new(r.mark()))
+
+	for _, replay := range q.replays {
+		q.client.outbox.push(new(replay.mark()))
 	}
 	q.replays = nil
+
 	if last && len(q.client.routes.reading) > 0 {
 		q.client.startHistoryReader()
 	}
@@ -216,12 +218,16 @@ func filterChunks(indexes []int, filter func(index int) string) (chunks [][]int)
 	var chunk filterChunk
 	begin := 0
 	for i, index := range indexes {
-		if f := filter(index); !chunk.add(f) {
+		f := filter(index)
+		added := chunk.add(f)
+		if !added {
 			chunks = append(chunks, indexes[begin:i])
-			begin, chunk = i, filterChunk{}
+			begin = i
+			chunk = filterChunk{}
 			chunk.add(f)
 		}
 	}
+
 	if begin < len(indexes) {
 		chunks = append(chunks, indexes[begin:])
 	}

@@ -31,6 +31,7 @@ type replay struct {
 	resumes    bool // the placeholder stands for the unread deliveries of client.resumed instead
 
 	end *replayEnd // if set, nothing is fetched: the placeholder marks the end of a snapshot's retained messages
+
 	// feed, if set, returns the next messages instead of the retained ones, and whether there may
 	// be more. It runs on the apply goroutine.
 	feed func(*replica.Machine) (batch []session.Entry[outgoing], more bool)
@@ -56,6 +57,7 @@ func (o *outbox) continueReplay(r *replay) error {
 		o.requestReplay(r.index)
 		return nil
 	}
+
 	c := o.client
 	return c.broker.config.State.Do(func(m *replica.Machine) {
 		if r.resumes {
@@ -66,7 +68,10 @@ func (o *outbox) continueReplay(r *replay) error {
 			r.end.reached(&c.broker.dispatcher, c, m)
 			return
 		}
-		if refused := o.prependRetained(c.broker.fetch(c, r, m)); refused != nil {
+
+		batch := c.broker.fetch(c, r, m)
+		refused := o.prependRetained(batch)
+		if refused != nil {
 			c.recordLostEntry(loss.ClientSlow, refused)
 			c.closeSlow(mqtt.QuotaExceeded)
 		}
@@ -79,8 +84,13 @@ func (o *outbox) continueReplay(r *replay) error {
 func (o *outbox) prependRetained(batch []session.Entry[outgoing]) (refused *session.Entry[outgoing]) {
 	o.whileConnected(func() {
 		for i := range batch {
-			if !batch[i].Mark && !o.client.broker.queued.countRetained(o.client, &batch[i]) {
-				batch, refused = batch[:i], &batch[i]
+			if batch[i].Mark {
+				continue
+			}
+			fits := o.client.broker.queued.countRetained(o.client, &batch[i])
+			if !fits {
+				refused = &batch[i]
+				batch = batch[:i]
 				break
 			}
 		}
@@ -98,16 +108,19 @@ func (d *dispatcher) fetch(c *client, r *replay, m *replica.Machine) []session.E
 		}
 		return batch
 	}
+
 	var batch []session.Entry[outgoing]
 	now := d.broker.elapsed()
 	bytes := 0
 	steps := replaySteps
 	for len(r.rest) > 0 && len(batch) < replayBatch && bytes < replayBytes && steps > 0 {
-		s, more := r.rest[0], false
+		s := r.rest[0]
+		more := false
 		known := r.persistent && m.Subscribed(c.id, s.filter)
 		if !r.persistent {
 			_, known = c.routes.subscriptions[s.filter]
 		}
+
 		if known { // otherwise the client has unsubscribed meanwhile
 			r.after, more = m.SomeRetained(s.filter, r.after, &steps, func(kept replica.Retained) bool {
 				own := s.noLocal && kept.ClientID == c.id // [MQTT-3.8.3-3]
@@ -120,10 +133,13 @@ func (d *dispatcher) fetch(c *client, r *replay, m *replica.Machine) []session.E
 				return len(batch) < replayBatch && bytes < replayBytes
 			})
 		}
+
 		if !more {
-			r.rest, r.after = r.rest[1:], ""
+			r.rest = r.rest[1:]
+			r.after = ""
 		}
 	}
+
 	if len(r.rest) > 0 {
 		batch = append(batch, r.mark())
 	}
@@ -134,8 +150,8 @@ func (d *dispatcher) fetch(c *client, r *replay, m *replica.Machine) []session.E
 func (d *dispatcher) retained(s subscription, kept replica.Retained, now int64) session.Entry[outgoing] {
 	m := kept.Message
 	expires := d.clock.expires(m, kept.Time, now)
-	e := entry(outgoing{message: m, extras: s.extras(m, position{kept.Index, kept.Time + kept.Gaps, kept.Number})},
-		min(s.qos, m.QoS), expires)
+	at := position{kept.Index, kept.Time + kept.Gaps, kept.Number}
+	e := entry(outgoing{message: m, extras: s.extras(m, at)}, min(s.qos, m.QoS), expires)
 	e.Retain = true
 	return e
 }
@@ -167,19 +183,20 @@ func (q *request) lazyReplay(codes []mqtt.ReasonCode, index uint64) *replay {
 	if len(q.pending) == 0 {
 		return nil // the request is an UNSUBSCRIBE
 	}
+
 	end := len(q.ordered) - len(q.undecided) // q.decided has just counted the chunk
 	chunk := q.pending[end-len(codes) : end]
-	r := &replay{index: index, persistent: true}
+	lazy := &replay{index: index, persistent: true}
 	for i := range chunk {
 		switch a := &chunk[i]; {
-		case codes[i] >= 0x80 || isShared(a.filter) || q.joins(a.filter) || q.claims(a.filter):
+		case codes[i].Failed() || isShared(a.filter) || q.joins(a.filter) || q.claims(a.filter):
 		case !a.always:
 			return nil
 		default:
-			r.add(a.filter, a.subscription)
+			lazy.add(a.filter, a.subscription)
 		}
 	}
-	return r
+	return lazy
 }
 
 // wants reports whether a retained message belongs to the replay.
@@ -220,7 +237,8 @@ func (o *outbox) requestReplay(index uint64) {
 
 // applied puts the batch at the front of the queue.
 func (q *replayRequest) applied(d *dispatcher, r *replica.Result) {
-	c, continued := q.client, false
+	c := q.client
+	continued := false
 	batch := make([]session.Entry[outgoing], 0, len(r.Effects))
 	for i := range r.Effects {
 		switch effect := &r.Effects[i]; {
@@ -229,7 +247,8 @@ func (q *replayRequest) applied(d *dispatcher, r *replica.Result) {
 		case effect.Kind == replica.Paused:
 			batch = append(batch, pausedMark(q.index))
 		case effect.Kind == replica.Send && continued:
-			if e := d.deliveryEntry(c, effect.Delivery, d.now); c.shouldQueue(&e, effect.Delivery.Position.Index) {
+			e := d.deliveryEntry(c, effect.Delivery, d.now)
+			if c.shouldQueue(&e, effect.Delivery.Position.Index) {
 				traceQueued(&e)
 				batch = append(batch, e)
 			}
@@ -237,6 +256,7 @@ func (q *replayRequest) applied(d *dispatcher, r *replica.Result) {
 			d.effect(r, effect)
 		}
 	}
+
 	if continued {
 		c.outbox.whileConnected(func() { c.outbox.session.Prepend(batch) })
 		d.work += len(batch)

@@ -51,15 +51,21 @@ func (q *request) noteFilters(p *mqtt.Subscribe) {
 // wantSnapshots handles the snapshotProperty of a SUBSCRIBE. It may refuse subscriptions that were
 // granted so far.
 func (q *request) wantSnapshots(p *mqtt.Subscribe) error {
-	if q.snapshots == nil || !q.switchedOn(p, snapshotProperty, level.Snapshots) {
+	if q.snapshots == nil {
+		return nil
+	}
+	wanted := q.switchedOn(p, snapshotProperty, level.Snapshots)
+	if !wanted {
 		q.snapshots = nil
 		return nil
 	}
+
 	reading, err := q.client.historyReading()
 	q.order = true
 	for i := range p.Subscriptions {
 		s := &p.Subscriptions[i]
-		s.RetainHandling, q.snapshots[i].filter = 0, s.Filter
+		s.RetainHandling = 0
+		q.snapshots[i].filter = s.Filter
 		switch {
 		case isShared(s.Filter) || q.joins(s.Filter) || topic.IsSystem(s.Filter):
 			q.refuse(i, errSnapshotShared)
@@ -76,9 +82,8 @@ func (c *client) historyReading() (reading replica.Reading, err error) {
 		return nil, nil
 	}
 
-	// Earlier requests may still change the subscriptions; it fails only if the connection
-	// is closing.
-	_ = c.awaitSnapshots(0)
+	// Earlier requests may still change the subscriptions.
+	_ = c.awaitSnapshots(0) // fails only if the connection is closing
 	c.source.Pause()
 	err = c.broker.config.State.Do(func(m *replica.Machine) { reading, _ = c.reading(m) })
 	return reading, err
@@ -97,13 +102,20 @@ type orderedChunk struct {
 // orderLocal submits a Tick for each chunk of the request's local subscriptions. The reader does
 // not wait for them.
 func (c *client) orderLocal(q *request, w requestSteps) error {
-	// They keep the whole packet in memory, so each counts at least its part of that.
 	chunks := filterChunks(q.local, w.filter)
 	for i, indexes := range chunks {
 		if err := c.awaitSnapshots(maxUnorderedSnapshots); err != nil {
 			return err
 		}
-		chunk := &orderedChunk{q, indexes, w.local, int32(max(w.size(indexes), q.size/len(chunks))), i == len(chunks)-1}
+
+		// The chunks keep the whole packet in memory, so each counts at least its part of that.
+		chunk := &orderedChunk{
+			request: q,
+			indexes: indexes,
+			make:    w.local,
+			size:    int32(max(w.size(indexes), q.size/len(chunks))),
+			last:    i == len(chunks)-1,
+		}
 		c.publisher.snapshots.Add(chunk.size)
 		c.submitCommand(&replica.Tick{}, replica.Token{Owner: chunk}, int(chunk.size))
 	}
@@ -125,13 +137,15 @@ func (o *orderedChunk) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects)
 	c := o.request.client
 
-	// Otherwise its subscriptions may have been removed already, and these would stay for ever.
+	// If the client has left, its subscriptions may be removed already, and new ones would stay
+	// for ever.
 	if c.outbox.isConnected() {
 		o.request.beginSnapshots()
 		o.make(o.indexes, r.Index)
 		d.localDone(o.request, o.last)
 		d.awaitReplay(o.request, o.indexes, false)
 	}
+
 	c.publisher.snapshots.Add(-o.size)
 	c.publisher.caughtUp.Raise()
 }
@@ -152,6 +166,7 @@ func (d *dispatcher) awaitReplay(q *request, indexes []int, paused bool) {
 	if q.snapshots == nil {
 		return
 	}
+
 	end := &replayEnd{batched: paused}
 	for _, i := range indexes {
 		if !q.codes[i].Failed() {
@@ -187,9 +202,11 @@ func (end *replayEnd) reached(d *dispatcher, c *client, m *replica.Machine) {
 		return
 	}
 	c.routes.snapshots--
+
 	// The markers wait for all earlier PUBRELs, because many libraries hand a message at QoS 2 to
 	// the application only then.
 	c.outbox.push(new(session.Fence(outgoing{extras: &entryExtras{}}, entryOverhead)))
+
 	for _, s := range end.snapshots {
 		name, isClaim := strings.CutPrefix(s.filter, topic.ClaimPrefix)
 		_, local := c.routes.subscriptions[s.filter]

@@ -26,9 +26,10 @@ func (b *Broker) runSystemTopics(ctx context.Context) {
 	if b.config.SysInterval == 0 {
 		return
 	}
+
 	ticks := time.Tick(b.config.SysInterval)
 	for pace.Await(ctx, ticks) {
-		if b.config.State.Do(b.publishSystem) != nil {
+		if err := b.config.State.Do(b.publishSystem); err != nil {
 			return // the node has stopped
 		}
 	}
@@ -63,10 +64,12 @@ func (d *dispatcher) replaySystem(c *client, filter string, s subscription) {
 	if d.broker.config.SysInterval == 0 || !topic.IsSystem(filter) {
 		return
 	}
+
 	for _, v := range d.systemValues() {
 		if !topic.Match(filter, systemRoot+v.Name) {
 			continue
 		}
+
 		m := v.message()
 		e := entry(outgoing{message: m, extras: s.extras(m, position{})}, 0, 0)
 		e.Retain = true

@@ -74,6 +74,7 @@ func (d *dispatcher) tellWatchers(r *replica.Result) {
 			d.matchWatches(&watched{topic: topic.Presence(e.ClientID), at: at})
 		}
 	}
+
 	for i := range r.Claims {
 		if e := &r.Claims[i]; e.Kind == replica.HolderChanged {
 			w := &watched{topic: topic.HolderPrefix + e.Name, at: at}
@@ -83,6 +84,7 @@ func (d *dispatcher) tellWatchers(r *replica.Result) {
 			d.matchWatches(w)
 		}
 	}
+
 	for c, updates := range d.updates {
 		d.queueUpdates(c, updates)
 	}
@@ -94,9 +96,12 @@ func (d *dispatcher) matchWatches(w *watched) {
 	if w.topic == "" {
 		return
 	}
+
 	d.serial++
-	d.hits, d.from = d.hits[:0], ""
+	d.hits = d.hits[:0]
+	d.from = ""
 	d.watches.Match(w.topic, d.onMatch)
+
 	if len(d.hits) > 0 && d.updates == nil {
 		d.updates = map[*client][]update{}
 	}
@@ -119,15 +124,18 @@ func (d *dispatcher) queueUpdates(c *client, updates []update) {
 		}
 		return
 	}
-	mark := (&replay{feed: func(*replica.Machine) (batch []session.Entry[outgoing], more bool) {
+
+	feed := func(*replica.Machine) (batch []session.Entry[outgoing], more bool) {
 		for bytes, steps := 0, replayBatch; len(updates) > 0 && bytes < replayBytes && steps > 0; steps-- {
 			if e, ok := updates[0].entry(c); ok {
-				batch, bytes = append(batch, e), bytes+e.Size
+				batch = append(batch, e)
+				bytes += e.Size
 			}
 			updates = updates[1:]
 		}
 		return batch, len(updates) > 0
-	}}).mark()
+	}
+	mark := (&replay{feed: feed}).mark()
 	mark.Size += len(updates) * updateSize
 	c.outbox.push(&mark)
 }
@@ -138,6 +146,7 @@ func (u update) entry(c *client) (e session.Entry[outgoing], ok bool) {
 		c.broker.counters.DeniedDeliveries.Add(1)
 		return e, false
 	}
+
 	if u.value != nil && u.payload == nil {
 		u.payload, _ = json.Marshal(u.value) // cannot fail for these types
 	}
@@ -156,25 +165,32 @@ func (d *dispatcher) replayWatch(c *client, filter string, index uint64) *replay
 	after := ""
 	began := d.clock.time
 	u := update{ids: idList(s.id), order: s.order, retain: true}
+
 	return &replay{feed: func(m *replica.Machine) (batch []session.Entry[outgoing], more bool) {
 		if _, known := c.routes.subscriptions[filter]; !known { // the client has unsubscribed meanwhile
 			return nil, false
 		}
-		bytes, steps := 0, replaySteps
+
+		bytes := 0
+		steps := replaySteps
 		add := func(name string, value any, since uint64) bool {
 			if since > index {
 				return true
 			}
 			u.watched = &watched{topic: name, value: value, at: position{index: index, time: began + m.Gaps()}}
 			if e, ok := u.entry(c); ok {
-				batch, bytes = append(batch, e), bytes+e.Size
+				batch = append(batch, e)
+				bytes += e.Size
 			}
 			return len(batch) < replayBatch && bytes < replayBytes
 		}
+
 		if strings.HasPrefix(filter, topic.HolderPrefix) {
 			after, more = m.SomeClaims(filter, after, &steps, func(v replica.ClaimView) bool {
-				return v.Token == 0 ||
-					add(topic.HolderPrefix+v.Name, holderPayload{v.Name, v.ClientID, v.User, v.Token}, v.Index)
+				if v.Token == 0 { // the name is vacant
+					return true
+				}
+				return add(topic.HolderPrefix+v.Name, holderPayload{v.Name, v.ClientID, v.User, v.Token}, v.Index)
 			})
 		} else {
 			after, more = m.SomePresent(filter, after, &steps, func(p replica.Presence) bool {

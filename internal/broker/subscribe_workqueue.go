@@ -50,6 +50,7 @@ func (q *request) complete(s *mqtt.Subscription) (exists bool, err error) {
 	if !ok || s.NoLocal {
 		return false, errQueueForm
 	}
+
 	exists, err = c.matchQueue(s, name, filter)
 	missed := err != nil || !exists && !c.mayJoin(s.Filter, s.QoS, false) && c.mayJoin(s.Filter, s.QoS, true)
 	if missed && !q.caughtUp { // this node may not have applied the queue's creation or removal yet
@@ -64,10 +65,14 @@ func (q *request) complete(s *mqtt.Subscription) (exists bool, err error) {
 	return exists, err
 }
 
+// matchQueue compares a subscription with this node's present state of its work queue, and adds
+// the queue's filter if it is missing.
 func (c *client) matchQueue(s *mqtt.Subscription, name, filter string) (exists bool, err error) {
 	c.source.Pause()
 	var queue replica.QueueView
-	switch err = c.broker.config.State.Do(func(m *replica.Machine) { queue, exists = m.ViewWorkQueue(name) }); {
+	err = c.broker.config.State.Do(func(m *replica.Machine) { queue, exists = m.ViewWorkQueue(name) })
+
+	switch {
 	case err != nil:
 	case !exists && (filter == "" || !topic.ValidQueueName(name)):
 		err = errQueueUnknown
@@ -85,6 +90,7 @@ func (q *request) readTerms(p *mqtt.Subscribe) *replica.QueueTerms {
 	if q.terms != nil {
 		return q.terms
 	}
+
 	q.terms = &replica.QueueTerms{Window: q.client.sendMaximum}
 	for name, value := range p.UserProperties.All() {
 		if name == fromProperty {
@@ -120,6 +126,7 @@ func (c *client) setQueue(s *replica.QueueSettings, key, value string) error {
 		return fmt.Errorf("unknown property %.60q: want max-messages, max-bytes, expiry, max-attempts or prefetch",
 			settingPrefix+key)
 	}
+
 	n, err := strconv.ParseUint(value, 10, 32)
 	if err != nil || n == 0 || n > uint64(most) {
 		return fmt.Errorf("%s%s: want a number from 1 to %d", settingPrefix, key, most)
@@ -141,17 +148,22 @@ func withoutJobs(effects []replica.Effect) []replica.Effect {
 // that jobs follow CONNACK and SUBACK.
 func (d *dispatcher) sendJobs(assigns []replica.Effect) {
 	for i := range assigns {
-		c, job := d.clientOf(&assigns[i]), assigns[i].Delivery
+		c := d.clientOf(&assigns[i])
+		job := assigns[i].Delivery
 		if c == nil {
 			continue
 		}
-		if !c.isWorker.Swap(true) {
+
+		wasWorker := c.isWorker.Swap(true)
+		if !wasWorker {
 			c.outbox.whileConnected(func() { c.outbox.session.Work() })
 		}
+
 		e := d.deliveryEntry(c, job, d.now)
 		e.Numbered = true
 		e.Free = true
 		e.Message.applied = d.now
+
 		_, e.Withheld = c.outbox.withholds(&e, job.Position.Index, job.Queue)
 		if e.Withheld && strings.HasSuffix(job.Queue, topic.DeadSuffix) {
 			// A dead letter that the client may not read stays assigned to it; if refused, it would
@@ -168,6 +180,7 @@ func (c *client) endedByClient() bool {
 	if !c.isWorker.Load() || c.broker.quit.Err() != nil || c.broker.config.State.Stalled() {
 		return false
 	}
+
 	switch c.outbox.reason() {
 	case mqtt.ServerShuttingDown, mqtt.ServerBusy, mqtt.UseAnotherServer,
 		mqtt.AdministrativeAction, mqtt.NotAuthorized, mqtt.MaximumConnectTime:

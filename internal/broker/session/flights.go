@@ -65,8 +65,10 @@ func (f *flights) at(number uint64) *progress {
 func (f *flights) remove(number uint64) progress {
 	before := idle
 	if state := f.at(number); state != nil {
-		before, *state = *state, idle
+		before = *state
+		*state = idle
 	}
+
 	for f.list.Len() > 0 && f.list.First().state == idle {
 		f.list.Pop()
 	}

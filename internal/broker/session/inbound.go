@@ -11,6 +11,7 @@ var ErrReceiveMaximum = errors.New("receive maximum exceeded")
 type inbound struct {
 	atLeast1 int // messages at QoS 1 awaiting PUBACK
 	pending2 int // messages at QoS 2 awaiting PUBREC
+
 	// exactly2 has the packet identifiers of messages at QoS 2 that wait for PUBREL. The value is
 	// true once PUBREC was sent.
 	exactly2 map[uint16]bool
@@ -35,6 +36,7 @@ func (s *Session[M]) Receive(id uint16, qos byte) (Arrival, error) {
 		}
 		return Pending, nil
 	}
+
 	if s.limits.Receive > 0 && in.atLeast1+len(in.exactly2) >= s.limits.Receive {
 		return 0, ErrReceiveMaximum
 	}
@@ -42,6 +44,7 @@ func (s *Session[M]) Receive(id uint16, qos byte) (Arrival, error) {
 		in.atLeast1++
 		return Fresh, nil
 	}
+
 	if in.exactly2 == nil {
 		in.exactly2 = make(map[uint16]bool)
 	}
@@ -57,6 +60,7 @@ func (s *Session[M]) Answer(id uint16, qos byte, refused bool) {
 		in.atLeast1--
 		return
 	}
+
 	in.pending2--
 	if refused {
 		delete(in.exactly2, id)

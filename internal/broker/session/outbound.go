@@ -10,14 +10,9 @@ type Receipt uint8
 
 // Results of PubRec.
 const (
-	// Send no PUBREL now: the message was refused, or an earlier PUBREC for it is not ordered yet.
-	Done Receipt = iota + 1
-
-	Release // answer with PUBREL
-
-	// Do not answer yet. The PUBREC is in the next Report, which must be ordered before PUBREL
-	// is sent.
-	Record
+	Done    Receipt = iota + 1 // no PUBREL now: the message was refused, or an earlier PUBREC is not ordered yet
+	Release                    // answer with PUBREL
+	Record                     // no PUBREL until the next Report, which has this PUBREC, is ordered
 )
 
 // PubRec records that the client has received a message at QoS 2. If it refused the message (reason
@@ -76,16 +71,14 @@ func (s *Session[M]) finish(id uint16, state *progress) {
 type Report struct {
 	Received []uint64 // the client has sent PUBREC
 	Done     []uint64 // the client has sent its last acknowledgement, or the message was skipped
-
-	// The part of Done that the client refused or was not allowed to get; empty unless Work
-	// was called.
-	Refused []uint64
+	Refused  []uint64 // the part of Done that the client refused or may not get; empty unless Work was called
 }
 
 // Report returns the progress since the last call. Call Reported when it has been ordered.
 func (s *Session[M]) Report() Report {
 	r := s.report
-	s.report, s.urgent = Report{}, false
+	s.report = Report{}
+	s.urgent = false
 	slices.Sort(r.Received)
 	slices.Sort(r.Done)
 	slices.Sort(r.Refused)
@@ -95,8 +88,10 @@ func (s *Session[M]) Report() Report {
 // Unreported returns how many messages the next Report marks as done, and whether it is urgent
 // because a packet or job waits for it.
 func (s *Session[M]) Unreported() (done int, urgent bool) {
-	return len(s.report.Done), len(s.report.Received) > 0 || s.urgent ||
-		s.isWorker && len(s.report.Done) > 0 || s.blockedByReport()
+	done = len(s.report.Done)
+	pubrelWaits := len(s.report.Received) > 0
+	jobWaits := s.isWorker && done > 0
+	return done, pubrelWaits || jobWaits || s.urgent || s.blockedByReport()
 }
 
 // blockedByReport reports whether the client has acknowledged everything, but the next message must
@@ -104,7 +99,8 @@ func (s *Session[M]) Unreported() (done int, urgent bool) {
 // in flight.
 func (s *Session[M]) blockedByReport() bool {
 	head := s.head()
-	return len(s.report.Done) > 0 && s.out.used == 0 && head != nil && head.Numbered && !s.out.covers(head.Number)
+	allAcknowledged := len(s.report.Done) > 0 && s.out.used == 0
+	return allAcknowledged && head != nil && head.Numbered && !s.out.covers(head.Number)
 }
 
 // Reported records that a report has been ordered: the packet identifiers of its completed messages
@@ -114,14 +110,17 @@ func (s *Session[M]) Reported(r Report) (release []uint16) {
 	if !s.out.persistent() {
 		return nil
 	}
+
 	for _, number := range r.Received {
 		if state := s.out.flights.at(number); state != nil && *state == awaitsOrder {
 			*state = awaitsComp
 			release = append(release, PacketID(number))
 		}
 	}
+
 	for _, number := range r.Done {
-		if s.out.flights.remove(number) == skipped {
+		last := s.out.flights.remove(number)
+		if last == skipped {
 			s.out.skipped--
 		}
 	}

@@ -40,7 +40,8 @@ type Session[M any] struct {
 	queued int // entries in queue that count towards the limits
 	bytes  int // total size of the entries that count towards the limits
 	extra  int // entries in queue that are Free and not Numbered
-	front  []Entry[M]
+
+	front []Entry[M] // entries from Prepend, which are sent before those in queue
 
 	out      window
 	unsent   uint64 // in a persistent session, no delivery from this number on has been sent
@@ -140,6 +141,7 @@ func (s *Session[M]) Push(e Entry[M]) Verdict {
 		s.queued++
 		s.bytes += e.Size
 	}
+
 	s.queue.Push(e)
 	return Queued
 }
@@ -159,7 +161,11 @@ func (s *Session[M]) Pause() { s.paused = true }
 // broker uses it for the retained messages of a new subscription, which it fetches a few at a time.
 func (s *Session[M]) Prepend(entries []Entry[M]) {
 	s.paused = false
-	s.front = append(append(make([]Entry[M], 0, len(entries)+len(s.front)), entries...), s.front...)
+
+	front := make([]Entry[M], 0, len(entries)+len(s.front))
+	front = append(front, entries...)
+	front = append(front, s.front...)
+	s.front = front
 	for i := range entries {
 		s.front[i].Free = true
 	}
@@ -180,10 +186,12 @@ func (s *Session[M]) Pop(now int64, sending *Sending[M]) bool {
 	if !s.Ready(now) {
 		return false
 	}
+
 	head := s.head()
 	sending.Entry = *head
 	sending.PacketID = 0
 	sending.Expired = head.expired(now)
+
 	switch {
 	case head.QoS == 0 || head.Mark:
 	case !head.unsendable(now):
@@ -193,8 +201,10 @@ func (s *Session[M]) Pop(now int64, sending *Sending[M]) bool {
 		}
 	case head.Numbered:
 		s.out.skip(head.Number)
-		s.report.Done, s.urgent = append(s.report.Done, head.Number), s.out.persistent()
+		s.report.Done = append(s.report.Done, head.Number)
+		s.urgent = s.out.persistent()
 	}
+
 	if s.isWorker && head.Numbered {
 		s.popped(head)
 	}
@@ -207,17 +217,24 @@ func (s *Session[M]) Ready(now int64) bool {
 	if s.paused {
 		return false
 	}
+
 	head := s.head()
-	if head == nil || head.unsendable(now) {
-		return head != nil
+	switch {
+	case head == nil:
+		return false
+	case head.unsendable(now): // Pop only discards it
+		return true
+	case s.out.skipped != 0: // the report of a skipped message must be ordered first
+		return false
+	case head.Mark && head.QoS == 2: // a Fence
+		return s.out.released()
+	case head.Received: // PUBREL is not limited by the receive maximum [MQTT-3.3.4-10]
+		return s.out.covers(head.Number)
+	case head.QoS == 0:
+		return true
+	default:
+		return s.out.used < s.limits.Send && s.out.covers(head.Number)
 	}
-	if head.Mark && head.QoS == 2 {
-		return s.out.skipped == 0 && s.out.released()
-	}
-	if head.Received { // PUBREL is not limited by the receive maximum [MQTT-3.3.4-10]
-		return s.out.skipped == 0 && s.out.covers(head.Number)
-	}
-	return s.out.skipped == 0 && (head.QoS == 0 || s.out.used < s.limits.Send && s.out.covers(head.Number))
 }
 
 func (e *Entry[M]) unsendable(now int64) bool { return e.Withheld || e.expired(now) }
@@ -240,6 +257,7 @@ func (s *Session[M]) dropHead() {
 		}
 		return
 	}
+
 	switch head := s.queue.First(); {
 	case head.Free && head.Numbered:
 	case head.Free:

@@ -10,7 +10,9 @@ func (s *Session[M]) Load() (queued, inFlight int) { return len(s.front) + s.que
 // out messages with a delivery number, which the state machine keeps track of.
 func (s *Session[M]) Unconfirmed() (count int) {
 	for _, cell := range s.out.cells.taken {
-		if _, numbered := s.out.numbers[cell.id]; !numbered && (cell.state == awaitsAck || cell.state == awaitsRec) {
+		_, numbered := s.out.numbers[cell.id]
+		unconfirmed := cell.state == awaitsAck || cell.state == awaitsRec
+		if unconfirmed && !numbered {
 			count++
 		}
 	}
@@ -73,6 +75,7 @@ func (s *Session[M]) Flights() iter.Seq[Flight] {
 				return
 			}
 		}
+
 		for _, cell := range w.cells.taken {
 			number, numbered := w.numbers[cell.id]
 			if cell.state != idle && !yield(Flight{cell.id, awaited[cell.state], number, numbered}) {

@@ -18,19 +18,15 @@ var (
 // progress is the state of a message to the client.
 type progress uint8
 
+// The states awaitsOrder, finished and skipped occur only in a persistent session.
 const (
-	// The message is done, and needs no report to the cluster, or that report has been ordered.
-	idle progress = iota
-
-	awaitsAck // QoS 1: PUBLISH sent
-	awaitsRec // QoS 2: PUBLISH sent
-
-	// QoS 2 in a persistent session: PUBREC has arrived, and must be ordered before PUBREL is sent.
-	awaitsOrder
-
-	awaitsComp // QoS 2: PUBREL sent
-	finished   // in a persistent session: the message is complete, but the report of that is not ordered yet
-	skipped    // in a persistent session: the message was not sent, but the report of that is not ordered yet
+	idle        progress = iota // done, and any report of that has been ordered
+	awaitsAck                   // QoS 1: PUBLISH sent
+	awaitsRec                   // QoS 2: PUBLISH sent
+	awaitsOrder                 // QoS 2: PUBREC has arrived, and must be ordered before PUBREL is sent
+	awaitsComp                  // QoS 2: PUBREL sent
+	finished                    // complete, but the report of that is not ordered yet
+	skipped                     // not sent, but the report of that is not ordered yet
 )
 
 // begin returns the first state of an entry that is taken from the queue.
@@ -66,6 +62,7 @@ func (w *window) released() bool {
 	if w.used == 0 {
 		return true
 	}
+
 	for i := 0; w.persistent() && i < w.flights.list.Len(); i++ {
 		if state := w.flights.list.At(i).state; state == awaitsRec || state == awaitsOrder {
 			return false
@@ -81,6 +78,7 @@ func (w *window) open(number uint64, numbered bool, state progress) (id uint16) 
 		w.flights.push(number, state)
 		return PacketID(number)
 	}
+
 	id = w.cells.open(w.used, state)
 	if numbered {
 		if w.numbers == nil {
@@ -106,6 +104,7 @@ func (w *window) close(id uint16, state *progress) (number uint64, numbered bool
 		*state = finished
 		return w.flights.number(id), true
 	}
+
 	*state = idle
 	number, numbered = w.numbers[id]
 	delete(w.numbers, id)
@@ -149,6 +148,7 @@ func (s *cells) open(used int, state progress) uint16 {
 	for s.next == 0 || s.at(s.next).state != idle {
 		s.next++
 	}
+
 	id := s.next
 	s.next++
 	*s.at(id) = cell{id: id, state: state}
