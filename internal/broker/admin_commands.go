@@ -141,11 +141,11 @@ type commandBatch struct {
 	ordered  chan struct{}     // closed when the last command is applied
 }
 
-func (s *commandBatch) applied(d *dispatcher, r *replica.Result) {
+func (b *commandBatch) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects)
-	s.outcomes = append(s.outcomes, r.Outcome)
-	if len(s.outcomes) == cap(s.outcomes) {
-		close(s.ordered)
+	b.outcomes = append(b.outcomes, r.Outcome)
+	if len(b.outcomes) == cap(b.outcomes) {
+		close(b.ordered)
 	}
 }
 

@@ -145,12 +145,12 @@ func (c *client) leaveGroups() {
 
 // recheck removes the shared subscriptions of a SUBSCRIBE if the client has lost its permission
 // while the request was being ordered.
-func (q *request) recheck() {
-	c := q.client
-	if q.isUnsubscribe || !c.checkDeliveries.Load() {
+func (r *request) recheck() {
+	c := r.client
+	if r.isUnsubscribe || !c.checkDeliveries.Load() {
 		return
 	}
-	denied := slices.DeleteFunc(q.shared, c.mayShare)
+	denied := slices.DeleteFunc(r.shared, c.mayShare)
 	c.unsubscribe(denied)
 }
 

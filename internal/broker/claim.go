@@ -72,29 +72,29 @@ func (c *client) claims() map[string]*claim {
 }
 
 // claims reports whether the filter asks for a claim, and the state machine's level supports those.
-func (q *request) claims(filter string) bool {
-	return strings.HasPrefix(filter, topic.ClaimPrefix) && q.client.broker.supports(level.Claims)
+func (r *request) claims(filter string) bool {
+	return strings.HasPrefix(filter, topic.ClaimPrefix) && r.client.broker.supports(level.Claims)
 }
 
-// wantClaims checks the claims in a SUBSCRIBE, and sets q.lease if any is left. It may refuse
+// wantClaims checks the claims in a SUBSCRIBE, and sets r.lease if any is left. It may refuse
 // subscriptions that were granted so far.
-func (q *request) wantClaims(p *mqtt.Subscribe) {
-	c := q.client
-	if !slices.ContainsFunc(p.Subscriptions, func(s mqtt.Subscription) bool { return q.claims(s.Filter) }) {
+func (r *request) wantClaims(p *mqtt.Subscribe) {
+	c := r.client
+	if !slices.ContainsFunc(p.Subscriptions, func(s mqtt.Subscription) bool { return r.claims(s.Filter) }) {
 		return
 	}
 
 	lease, err := c.readLease(p)
 	for i, s := range p.Subscriptions {
 		switch {
-		case q.codes[i].Failed() || !q.claims(s.Filter):
+		case r.codes[i].Failed() || !r.claims(s.Filter):
 		case !replica.ValidClaimName(s.Filter[len(topic.ClaimPrefix):]):
-			q.codes[i] = q.refusal(mqtt.TopicFilterInvalid, errClaimName)
+			r.codes[i] = r.refusal(mqtt.TopicFilterInvalid, errClaimName)
 		case err != nil:
-			q.refuse(i, err)
-		case q.lease == nil:
-			q.lease = &lease
-			q.began = time.Now()
+			r.refuse(i, err)
+		case r.lease == nil:
+			r.lease = &lease
+			r.began = time.Now()
 			c.claiming.CompareAndSwap(nil, &claiming{byName: map[string]*claim{}, lastActive: c.broker.elapsed()})
 		}
 	}
@@ -154,8 +154,8 @@ func (d *dispatcher) forgetClaim(c *client, k *claim) {
 // tellClaimants tells this node's clients about the claims that a transaction has given them, or
 // put them in line for.
 func (d *dispatcher) tellClaimants(r *replica.Result) {
-	if q, ok := r.Token.Owner.(*request); ok && r.Own && q.lease != nil {
-		d.proved(q.began)
+	if req, ok := r.Token.Owner.(*request); ok && r.Own && req.lease != nil {
+		d.proved(req.began)
 	}
 
 	for i := range r.Claims {

@@ -166,20 +166,20 @@ func codeOfOutcome(outcome replica.Outcome) mqtt.ReasonCode {
 func orderTime(at int64) time.Time { return time.Unix(0, at).UTC() }
 
 // notOrdered is reportUnordered for the goroutine that reads the client's connection.
-func (u *publisher) notOrdered(token replica.Token, code mqtt.ReasonCode) mqtt.ReasonCode {
+func (pub *publisher) notOrdered(token replica.Token, code mqtt.ReasonCode) mqtt.ReasonCode {
 	if _, p := trackedBy(token); p != nil || instructedBy(token) != nil {
-		u.client.source.Pause()
+		pub.client.source.Pause()
 	}
-	return u.reportUnordered(token, code)
+	return pub.reportUnordered(token, code)
 }
 
 // reportUnordered tells the message tracer and the embedding program that a publish was refused, or
 // repeats an earlier one. It returns the code for the acknowledgement. It waits for the apply
 // goroutine, so never call it from there.
-func (u *publisher) reportUnordered(token replica.Token, code mqtt.ReasonCode) mqtt.ReasonCode {
+func (pub *publisher) reportUnordered(token replica.Token, code mqtt.ReasonCode) mqtt.ReasonCode {
 	to := publishResult{code: code}
 	if in := instructedBy(token); in != nil {
-		u.client.decideUnordered(in, code)
+		pub.client.decideUnordered(in, code)
 		if in.verdict.at.index > 0 {
 			to = publishResult{mqtt.Success, in.verdict.at.index, in.verdict.at.number, orderTime(in.verdict.at.time)}
 		}
@@ -187,7 +187,7 @@ func (u *publisher) reportUnordered(token replica.Token, code mqtt.ReasonCode) m
 	traceRefused(token, to.code)
 	if f, p := trackedBy(token); p != nil && p.setResult(f, to) {
 		// Fails only if the node has stopped.
-		_ = u.client.broker.config.State.Do(func(*replica.Machine) { p.reportResults() })
+		_ = pub.client.broker.config.State.Do(func(*replica.Machine) { p.reportResults() })
 	}
 	return to.code
 }

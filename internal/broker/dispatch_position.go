@@ -89,19 +89,19 @@ func withoutPosition(properties []byte) []byte {
 
 // refuseWithoutPositions refuses the request's persistent and shared subscriptions if the state
 // machine's level is too low to give their messages the positions that foxmq-order asks for.
-func (c *client) refuseWithoutPositions(q *request, p *mqtt.Subscribe) error {
+func (c *client) refuseWithoutPositions(r *request, p *mqtt.Subscribe) error {
 	c.source.Pause()
 	if err := c.broker.requireLevel(level.Positions); !errors.Is(err, ErrLevel) {
 		return err
 	}
 
-	for _, i := range q.ordered {
-		q.codes[i] = mqtt.ImplementationSpecificError
+	for _, i := range r.ordered {
+		r.codes[i] = mqtt.ImplementationSpecificError
 	}
-	c.broker.counters.RefusedFilters.Add(uint64(len(q.ordered)))
+	c.broker.counters.RefusedFilters.Add(uint64(len(r.ordered)))
 	c.logRefusal("subscription refused: foxmq-order needs a higher machine level",
-		zap.String("filter", p.Subscriptions[q.ordered[0]].Filter))
-	q.ordered = nil
+		zap.String("filter", p.Subscriptions[r.ordered[0]].Filter))
+	r.ordered = nil
 	return nil
 }
 

@@ -32,23 +32,23 @@ func (h *handshake) applied(d *dispatcher, r *replica.Result) {
 	}
 }
 
-func (u *publisher) applied(d *dispatcher, r *replica.Result) {
+func (pub *publisher) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects)
-	u.done(d, r)
+	pub.done(d, r)
 }
 
 // done answers a publish, unless a newer connection has taken over the client id.
-func (u *publisher) done(d *dispatcher, r *replica.Result) {
-	d.run.moveTo(u)
+func (pub *publisher) done(d *dispatcher, r *replica.Result) {
+	d.run.moveTo(pub)
 	d.run.results++
 
 	switch {
 	case r.Outcome == replica.Stale:
 	case r.Outcome != replica.Applied && r.Outcome != replica.Repeated:
-		d.refused(u.client, r)
+		d.refused(pub.client, r)
 	case r.Token.Kind > 0:
-		u.client.outbox.acknowledge(r.Token, successCode(r), explanation{properties: u.client.ackPosition(r)})
-		d.wakeLater(u.client)
+		pub.client.outbox.acknowledge(r.Token, successCode(r), explanation{properties: pub.client.ackPosition(r)})
+		d.wakeLater(pub.client)
 	}
 }
 
@@ -59,51 +59,51 @@ type resultRun struct {
 	results int32
 }
 
-// moveTo reports the counted results and begins a run for u, unless the current run is already u's.
+// moveTo reports the counted results and begins a run for pub, unless the current run is already pub's.
 // With nil it only reports.
-func (r *resultRun) moveTo(u *publisher) {
-	if r.of != u && r.of != nil {
+func (r *resultRun) moveTo(pub *publisher) {
+	if r.of != pub && r.of != nil {
 		r.of.countResults(r.results)
 		r.results = 0
 	}
-	r.of = u
+	r.of = pub
 }
 
-func (f *trackedPublish) applied(d *dispatcher, r *replica.Result) {
-	f.ordered = true
+func (t *trackedPublish) applied(d *dispatcher, r *replica.Result) {
+	t.ordered = true
 	own := ownEffect(r)
 
 	// The first effects come from timers that were due, such as wills, and not from this publish.
 	d.effects(r, r.Effects[:own])
-	d.earlySerial = f.serial
-	d.tracked = f
+	d.earlySerial = t.serial
+	d.tracked = t
 	d.effects(r, r.Effects[own:])
 	d.earlySerial = 0
 	d.tracked = nil
-	f.traceResult(r)
+	t.traceResult(r)
 
-	if f.instructed == nil {
-		reportOrdered(f, r)
-		f.client.publisher.done(d, r)
+	if t.instructed == nil {
+		reportOrdered(t, r)
+		t.client.publisher.done(d, r)
 		return
 	}
 
-	f.instructed.decide(r)
-	reportOrdered(f, r)
-	d.answerInstructed(f.client, f.instructed, r)
+	t.instructed.decide(r)
+	reportOrdered(t, r)
+	d.answerInstructed(t.client, t.instructed, r)
 }
 
 // releaser receives the results of a client's Release commands (PUBREL).
 type releaser struct{ client *client }
 
 // applied sends PUBCOMP for a PUBREL that the cluster has ordered, and frees its packet identifier.
-func (s *releaser) applied(d *dispatcher, r *replica.Result) {
+func (rel *releaser) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects)
 	if r.Outcome == replica.Stale {
 		return
 	}
 
-	o := &s.client.outbox
+	o := &rel.client.outbox
 	answer := &mqtt.Pubcomp{PacketID: r.Token.PacketID}
 
 	// Only the state machine knows a PUBLISH of an earlier connection, and only this connection
@@ -123,44 +123,44 @@ func (s *releaser) applied(d *dispatcher, r *replica.Result) {
 // applied handles the result of one chunk of a SUBSCRIBE's or UNSUBSCRIBE's filters (each chunk is
 // one command), and sends SUBACK or UNSUBACK after the last chunk. The effects that follow the
 // Subscribed effect are the retained messages for the chunk's subscriptions.
-func (q *request) applied(d *dispatcher, r *replica.Result) {
-	decided := max(indexOf(r.Effects, replica.Subscribed), indexOf(r.Effects, replica.Unsubscribed))
-	chunk := q.undecided
-	paused := indexOf(r.Effects, replica.Paused) >= 0
+func (r *request) applied(d *dispatcher, result *replica.Result) {
+	decided := max(indexOf(result.Effects, replica.Subscribed), indexOf(result.Effects, replica.Unsubscribed))
+	chunk := r.undecided
+	paused := indexOf(result.Effects, replica.Paused) >= 0
 
 	if decided < 0 {
-		d.effects(r, r.Effects)
+		d.effects(result, result.Effects)
 	} else {
-		d.effects(r, r.Effects[:decided])
-		codes := r.Effects[decided].Codes
-		q.beginSnapshots()
-		q.decided(codes)
+		d.effects(result, result.Effects[:decided])
+		codes := result.Effects[decided].Codes
+		r.beginSnapshots()
+		r.decided(codes)
 
 		d.replay = true
-		d.lazy = q.lazyReplay(codes, r.Index)
+		d.lazy = r.lazyReplay(codes, result.Index)
 		if paused {
 			d.lazy = nil
 		}
-		d.effects(r, r.Effects[decided+1:])
+		d.effects(result, result.Effects[decided+1:])
 		if paused {
-			q.client.outbox.push(new(pausedMark(r.Index)))
-			d.wakeLater(q.client)
+			r.client.outbox.push(new(pausedMark(result.Index)))
+			d.wakeLater(r.client)
 		}
 	}
 
-	if r.Outcome != replica.Stale {
-		q.unapplied--
-		if q.unapplied == 0 {
-			q.finish(d)
+	if result.Outcome != replica.Stale {
+		r.unapplied--
+		if r.unapplied == 0 {
+			r.finish(d)
 		}
 	}
 
 	if d.skipped {
-		q.client.outbox.push(new(d.lazy.mark()))
-		d.wakeLater(q.client)
+		r.client.outbox.push(new(d.lazy.mark()))
+		d.wakeLater(r.client)
 	}
 	if decided >= 0 {
-		d.awaitReplay(q, chunk[:len(chunk)-len(q.undecided)], paused)
+		d.awaitReplay(r, chunk[:len(chunk)-len(r.undecided)], paused)
 	}
 
 	d.replay = false
@@ -169,33 +169,33 @@ func (q *request) applied(d *dispatcher, r *replica.Result) {
 }
 
 // finish answers a request whose last chunk has been applied, and starts what has waited for that.
-func (q *request) finish(d *dispatcher) {
-	q.answer()
-	d.replaySystemAll(q)
-	q.recheck()
+func (r *request) finish(d *dispatcher) {
+	r.answer()
+	d.replaySystemAll(r)
+	r.recheck()
 
-	q.client.publisher.snapshots.Add(-q.kept)
-	q.client.publisher.caughtUp.Raise()
-	if q.from != nil {
-		q.client.startHistoryReader()
+	r.client.publisher.snapshots.Add(-r.kept)
+	r.client.publisher.caughtUp.Raise()
+	if r.from != nil {
+		r.client.startHistoryReader()
 	}
 }
 
-func (g *endWaiter) applied(d *dispatcher, r *replica.Result) {
+func (w *endWaiter) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects)
-	g.ordered.Raise()
+	w.ordered.Raise()
 }
 
 // applied passes the result to the waiting caller. Of the result's effects, the last is the one
 // that the command itself has caused.
-func (o *adminCommand) applied(d *dispatcher, r *replica.Result) {
+func (cmd *adminCommand) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects)
-	o.outcome = r.Outcome
+	cmd.outcome = r.Outcome
 	if r.Outcome == replica.Applied {
-		o.ban = r.Effects[len(withoutJobs(r.Effects))-1].Ban
-		o.at = positionOfPublish(r)
+		cmd.ban = r.Effects[len(withoutJobs(r.Effects))-1].Ban
+		cmd.at = positionOfPublish(r)
 	}
-	close(o.ordered)
+	close(cmd.ordered)
 }
 
 func indexOf(effects []replica.Effect, kind replica.Kind) int {

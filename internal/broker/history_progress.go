@@ -38,16 +38,16 @@ type progressClients map[*client]history.MessageID
 
 // startProgress enables progress messages if the client has asked for them. Call it after the
 // request's subscriptions have taken effect.
-func (q *request) startProgress() {
-	if !q.progress || !slices.ContainsFunc(q.codes, func(code mqtt.ReasonCode) bool { return !code.Failed() }) {
+func (r *request) startProgress() {
+	if !r.progress || !slices.ContainsFunc(r.codes, func(code mqtt.ReasonCode) bool { return !code.Failed() }) {
 		return
 	}
-	b := q.client.broker
+	b := r.client.broker
 	if len(b.progress) == 0 {
 		b.progress = progressClients{}
 		go b.sendProgress(b.config.History.Last())
 	}
-	b.progress[q.client] = history.MessageID{}
+	b.progress[r.client] = history.MessageID{}
 }
 
 // sendProgress sends progress messages until no client wants them, or the broker stops.

@@ -60,7 +60,7 @@ func startAt(at time.Time) replica.Start {
 
 // wantHistory handles the user property foxmq-from of a SUBSCRIBE, if it has one. It may refuse
 // subscriptions that passed earlier checks.
-func (q *request) wantHistory(p *mqtt.Subscribe) {
+func (r *request) wantHistory(p *mqtt.Subscribe) {
 	text := ""
 	seen := ""
 	found := false
@@ -75,7 +75,7 @@ func (q *request) wantHistory(p *mqtt.Subscribe) {
 	if !found {
 		return
 	}
-	c := q.client
+	c := r.client
 	c.source.Pause()
 	from, failure := parseStart(text)
 	known := make([]bool, len(p.Subscriptions))
@@ -85,8 +85,8 @@ func (q *request) wantHistory(p *mqtt.Subscribe) {
 			failure = c.checkHistoryStart(from, seen)
 		}
 	}
-	q.from, q.explanation.properties = from, q.explanation.properties.Add(fromProperty, text)
-	q.progress = wantsProgress(p) && c.broker.config.History != nil
+	r.from, r.explanation.properties = from, r.explanation.properties.Add(fromProperty, text)
+	r.progress = wantsProgress(p) && c.broker.config.History != nil
 	for i := range p.Subscriptions {
 		s, err := &p.Subscriptions[i], failure
 		s.RetainHandling = 2
@@ -97,11 +97,11 @@ func (q *request) wantHistory(p *mqtt.Subscribe) {
 		} else if known[i] {
 			err = nil
 		}
-		if q.codes[i].Failed() {
+		if r.codes[i].Failed() {
 			continue
 		}
 		if err != nil {
-			q.codes[i], q.explanation = mqtt.ImplementationSpecificError, explain(err)
+			r.codes[i], r.explanation = mqtt.ImplementationSpecificError, explain(err)
 			c.broker.counters.RefusedFilters.Add(1)
 			c.logRefusal("subscription to the history refused", zap.Error(err))
 		} else {
@@ -198,14 +198,14 @@ func explain(err error) explanation {
 
 // suback returns the answer to a SUBSCRIBE, with the explanation if the client accepts it
 // [MQTT-3.1.2-29] [MQTT-3.9.2-1].
-func (q *request) suback() *mqtt.Suback {
+func (r *request) suback() *mqtt.Suback {
 	p := &mqtt.Suback{
-		PacketID:       q.packetID,
-		Codes:          q.codes,
-		ReasonString:   q.explanation.reason,
-		UserProperties: q.explanation.properties,
+		PacketID:       r.packetID,
+		Codes:          r.codes,
+		ReasonString:   r.explanation.reason,
+		UserProperties: r.explanation.properties,
 	}
-	if c := q.client; c.terse || c.maxPacket > 0 && !c.outbox.fits(len(p.Append(nil, c.version))) {
+	if c := r.client; c.terse || c.maxPacket > 0 && !c.outbox.fits(len(p.Append(nil, c.version))) {
 		p.ReasonString, p.UserProperties = "", nil
 	}
 	return p
@@ -213,21 +213,22 @@ func (q *request) suback() *mqtt.Suback {
 
 // subscribeHistory makes or replaces a local subscription that reads the history. It returns false,
 // and does nothing, for a subscription to live messages.
-func (d *dispatcher) subscribeHistory(q *request, p *mqtt.Subscribe, index int) bool {
-	c, s := q.client, &p.Subscriptions[index]
-	r, b := &c.routes, replica.Behind{Subscription: q.toReplica(s), ID: p.SubscriptionID}
-	switch _, live := r.subscriptions[s.Filter]; {
-	case r.reading.Find(s.Filter) >= 0:
-	case live || q.from == nil:
+func (d *dispatcher) subscribeHistory(r *request, p *mqtt.Subscribe, index int) bool {
+	c, s := r.client, &p.Subscriptions[index]
+	routes := &c.routes
+	b := replica.Behind{Subscription: r.toReplica(s), ID: p.SubscriptionID}
+	switch _, live := routes.subscriptions[s.Filter]; {
+	case routes.reading.Find(s.Filter) >= 0:
+	case live || r.from == nil:
 		return false
-	case len(r.reading) == replica.MaxBehind ||
-		len(r.reading)+len(r.subscriptions) >= d.broker.limits.Load().MaxSubscriptions:
+	case len(routes.reading) == replica.MaxBehind ||
+		len(routes.reading)+len(routes.subscriptions) >= d.broker.limits.Load().MaxSubscriptions:
 		d.broker.counters.RefusedFilters.Add(1)
-		q.codes[index] = mqtt.QuotaExceeded
+		r.codes[index] = mqtt.QuotaExceeded
 		return true
 	default:
-		b.From = *q.from
+		b.From = *r.from
 	}
-	r.reading = r.reading.With(b)
+	routes.reading = routes.reading.With(b)
 	return true
 }

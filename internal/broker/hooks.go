@@ -145,13 +145,13 @@ func (h *handshake) callWillHook(m *replica.Message) error {
 
 // refusedByHook answers a publish that the hook has refused, in the same way as one that is
 // not permitted.
-func (u *publisher) refusedByHook(token replica.Token, err error) error {
+func (pub *publisher) refusedByHook(token replica.Token, err error) error {
 	code, err := refusalOf(err, publishRefusals)
 	if err != nil {
 		return err
 	}
-	u.client.broker.counters.DeniedPublishes.Add(1)
-	return u.deny(token, code)
+	pub.client.broker.counters.DeniedPublishes.Add(1)
+	return pub.deny(token, code)
 }
 
 // applySubscribeHook calls the hook for a permitted subscription, and returns the reason code

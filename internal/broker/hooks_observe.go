@@ -73,9 +73,9 @@ func (o *observer) delivered(ctx context.Context, out *output) {
 
 // answered queues a call of the Subscription hook for each filter that the request has added
 // or removed.
-func (o *observer) answered(q *request) {
-	for i, filter := range q.observed {
-		if code, ended := q.codes[i], q.isUnsubscribe; code <= 2 { // the granted QoS, or Success
+func (o *observer) answered(r *request) {
+	for i, filter := range r.observed {
+		if code, ended := r.codes[i], r.isUnsubscribe; code <= 2 { // the granted QoS, or Success
 			o.add(func(ctx context.Context, h *Hooks, c *ClientInfo) {
 				h.Subscription(ctx, c, filter, byte(code), ended)
 			})

@@ -59,18 +59,18 @@ var errSharedNotice = errors.New("this topic is for one connection only; subscri
 
 // checkNotice refuses or grants a subscription to notices where permissions do not matter.
 // Otherwise decided is false.
-func (q *request) checkNotice(s *mqtt.Subscription) (code mqtt.ReasonCode, decided bool) {
+func (r *request) checkNotice(s *mqtt.Subscription) (code mqtt.ReasonCode, decided bool) {
 	_, filter, _ := topic.Parse(s.Filter)
-	if q.joins(s.Filter) {
+	if r.joins(s.Filter) {
 		_, filter, _ = topic.ParseQueue(s.Filter)
 	}
 	switch {
 	case !topic.IsNotice(filter):
 		return 0, false
-	case !q.client.broker.supports(level.Notices):
-		return q.refusal(mqtt.ImplementationSpecificError, needsLevel(level.Notices, filter)), true
+	case !r.client.broker.supports(level.Notices):
+		return r.refusal(mqtt.ImplementationSpecificError, needsLevel(level.Notices, filter)), true
 	case filter != s.Filter:
-		return q.refusal(mqtt.TopicFilterInvalid, errSharedNotice), true
+		return r.refusal(mqtt.TopicFilterInvalid, errSharedNotice), true
 	}
 	// Results and snapshot markers are sent without a subscription. Grant one anyway: some
 	// libraries drop messages that match none.
@@ -79,12 +79,12 @@ func (q *request) checkNotice(s *mqtt.Subscription) (code mqtt.ReasonCode, decid
 
 // switchedOn reports whether a SUBSCRIBE has the user property with the value 1. It refuses all
 // subscriptions if the property has another value, or if the level lacks the feature.
-func (q *request) switchedOn(p *mqtt.Subscribe, property string, feature uint64) (on bool) {
+func (r *request) switchedOn(p *mqtt.Subscribe, property string, feature uint64) (on bool) {
 	var err error
 	for name, value := range p.UserProperties.All() {
 		switch {
 		case name != property:
-		case !q.client.broker.supports(feature):
+		case !r.client.broker.supports(feature):
 			err = needsLevel(feature, name)
 		case value != "1":
 			err = fmt.Errorf("%s has a value other than 1; set it to 1 or leave it out", name)
@@ -92,24 +92,24 @@ func (q *request) switchedOn(p *mqtt.Subscribe, property string, feature uint64)
 			on = true
 		}
 	}
-	for i := 0; i < len(q.codes) && err != nil; i++ {
-		q.refuse(i, err)
+	for i := 0; i < len(r.codes) && err != nil; i++ {
+		r.refuse(i, err)
 	}
 	return on && err == nil
 }
 
 // refuse refuses the subscription at an index of the packet with 0x83, unless it is
 // refused already.
-func (q *request) refuse(index int, why error) {
-	if !q.codes[index].Failed() {
-		q.codes[index] = q.refusal(mqtt.ImplementationSpecificError, why)
+func (r *request) refuse(index int, why error) {
+	if !r.codes[index].Failed() {
+		r.codes[index] = r.refusal(mqtt.ImplementationSpecificError, why)
 	}
 }
 
 // refusal counts and explains the refusal of a subscription, and returns its code.
-func (q *request) refusal(code mqtt.ReasonCode, why error) mqtt.ReasonCode {
-	q.client.broker.counters.RefusedFilters.Add(1)
-	q.client.logRefusal("subscription refused", zap.Error(why))
-	q.explanation = explain(why)
+func (r *request) refusal(code mqtt.ReasonCode, why error) mqtt.ReasonCode {
+	r.client.broker.counters.RefusedFilters.Add(1)
+	r.client.logRefusal("subscription refused", zap.Error(why))
+	r.explanation = explain(why)
 	return code
 }

@@ -36,47 +36,47 @@ type publisher struct {
 }
 
 // receive handles a PUBLISH from the client.
-func (u *publisher) receive(p *mqtt.Publish) error {
-	token := replica.Token{Owner: &u.client.publisher, PacketID: p.PacketID, Kind: p.QoS}
-	f := u.track(p)
+func (pub *publisher) receive(p *mqtt.Publish) error {
+	token := replica.Token{Owner: &pub.client.publisher, PacketID: p.PacketID, Kind: p.QoS}
+	f := pub.track(p)
 	if f == nil {
-		return u.process(p, token)
+		return pub.process(p, token)
 	}
 
 	token.Owner = f
-	err := u.process(p, token)
+	err := pub.process(p, token)
 	if err != nil {
-		u.notOrdered(token, codeOf(err))
+		pub.notOrdered(token, codeOf(err))
 	}
 	return err
 }
 
 // track returns a trackedPublish if an embedding program or a trace wants the result of the
 // publish, and otherwise nil.
-func (u *publisher) track(p *mqtt.Publish) (f *trackedPublish) {
-	c := u.client
+func (pub *publisher) track(p *mqtt.Publish) (f *trackedPublish) {
+	c := pub.client
 	if c.program != nil && c.program.ordered != nil {
 		f = c.program.track(c)
 	}
 	if c.broker.config.Tracer.On() {
-		f = u.traceReceived(p, f)
+		f = pub.traceReceived(p, f)
 	}
 	return f
 }
 
 // process checks a PUBLISH, and then submits or refuses it. An error ends the connection.
-func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
-	c := u.client
+func (pub *publisher) process(p *mqtt.Publish, token replica.Token) error {
+	c := pub.client
 	if c.ctx.Err() != nil { // the connection may have been closed while the reader waited for its turn
 		return errClosing
 	}
 
 	c.broker.counters.Received.Add(1)
 	c.received.messages.Add(1)
-	if err := u.limitRate(p); err != nil {
+	if err := pub.limitRate(p); err != nil {
 		return err
 	}
-	if err := u.resolveAlias(p); err != nil {
+	if err := pub.resolveAlias(p); err != nil {
 		return err
 	}
 
@@ -86,7 +86,7 @@ func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
 			return err
 		}
 		if !fresh {
-			u.notOrdered(token, mqtt.Success)
+			pub.notOrdered(token, mqtt.Success)
 			return nil
 		}
 	}
@@ -96,11 +96,11 @@ func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
 	var bad error
 	mayInstruct := len(p.Forward) > 0 && replica.MayInstruct(p.Forward)
 	if topic.IsForm(p.Topic) || mayInstruct {
-		bad = u.readInstructions(p, &token)
+		bad = pub.readInstructions(p, &token)
 	}
 
-	if u.isDuplicate(p) {
-		c.outbox.answer(token, u.notOrdered(token, mqtt.Success))
+	if pub.isDuplicate(p) {
+		c.outbox.answer(token, pub.notOrdered(token, mqtt.Success))
 		return nil
 	}
 
@@ -111,49 +111,49 @@ func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
 		in := instructedBy(token)
 		in.Once = "" // so that a bad value is refused even in a repeated publish
 		in.verdict.reason = bad.Error()
-		return u.refuseInstructed(token, mqtt.ImplementationSpecificError)
+		return pub.refuseInstructed(token, mqtt.ImplementationSpecificError)
 	case !c.checkTopicName(p.Topic, p.Retain && len(p.Payload) == 0):
 		counters.RefusedTopics.Add(1)
-		return u.refuse(token, mqtt.TopicNameInvalid)
+		return pub.refuse(token, mqtt.TopicNameInvalid)
 	case !c.mayPublish(p.Topic, p.QoS, p.Retain, len(p.Payload) == 0):
 		counters.DeniedPublishes.Add(1)
 		c.logRefusal("publish denied, the topic is not permitted", zap.String("topic", p.Topic))
-		return u.deny(token, mqtt.NotAuthorized)
+		return pub.deny(token, mqtt.NotAuthorized)
 	case !mqtt.FitsPayload(p.Forward, p.Payload):
 		counters.InvalidPayloads.Add(1)
-		return u.refuse(token, mqtt.PayloadFormatInvalid)
+		return pub.refuse(token, mqtt.PayloadFormatInvalid)
 	}
 
-	return u.submit(p, direct, token)
+	return pub.submit(p, direct, token)
 }
 
 // isDuplicate reports whether the state machine already has this message at QoS 2, from an earlier
 // connection. The answer is then PUBREC, even if permissions or limits have changed since
 // [MQTT-4.3.3-10]. A refusal would let the client reuse a packet identifier that the state machine
 // still holds, and its next message with that identifier would be dropped as a duplicate.
-func (u *publisher) isDuplicate(p *mqtt.Publish) bool {
-	return p.QoS == 2 && u.client.resumed != nil && u.client.resumed.unreleased.Has(p.PacketID)
+func (pub *publisher) isDuplicate(p *mqtt.Publish) bool {
+	return p.QoS == 2 && pub.client.resumed != nil && pub.client.resumed.unreleased.Has(p.PacketID)
 }
 
 // resolveAlias sets the topic that an alias stands for, or defines the alias [MQTT-3.3.2-8].
-func (u *publisher) resolveAlias(p *mqtt.Publish) error {
+func (pub *publisher) resolveAlias(p *mqtt.Publish) error {
 	if p.TopicAlias == 0 {
 		return nil
 	}
 	alias := int(p.TopicAlias)
-	if alias > u.client.initialLimits.MaxTopicAliases {
+	if alias > pub.client.initialLimits.MaxTopicAliases {
 		return &mqtt.Error{Code: mqtt.TopicAliasInvalid}
 	}
 
-	for len(u.aliases) < alias {
-		u.aliases = append(u.aliases, "")
+	for len(pub.aliases) < alias {
+		pub.aliases = append(pub.aliases, "")
 	}
 	if p.Topic != "" {
-		u.aliases[alias-1] = p.Topic
+		pub.aliases[alias-1] = p.Topic
 		return nil
 	}
 
-	p.Topic = u.aliases[alias-1]
+	p.Topic = pub.aliases[alias-1]
 	if p.Topic == "" {
 		return &mqtt.Error{Code: mqtt.ProtocolError}
 	}
@@ -164,13 +164,13 @@ func (u *publisher) resolveAlias(p *mqtt.Publish) error {
 // or acknowledge the message and drop it [MQTT-3.3.5-2]. An MQTT 3 client is disconnected, unless
 // it is another broker (a bridge). That one gets the acknowledgement, since it would otherwise
 // resend the message on every connection and block all messages behind it.
-func (u *publisher) deny(token replica.Token, code mqtt.ReasonCode) error {
-	c := u.client
+func (pub *publisher) deny(token replica.Token, code mqtt.ReasonCode) error {
+	c := pub.client
 	if c.version != mqtt.V5 && !c.bridge {
 		return errDenied
 	}
 
-	code = u.notOrdered(token, code)
+	code = pub.notOrdered(token, code)
 	if c.version != mqtt.V5 {
 		code = mqtt.Success
 		c.recordLoss(loss.PublishDenied, uint64(min(token.Kind, 1)))
@@ -189,21 +189,21 @@ func getsAnswer(token replica.Token) bool {
 
 // refuse refuses an invalid publish. Without an answer, and always in MQTT 3, that is only possible
 // by closing the connection.
-func (u *publisher) refuse(token replica.Token, code mqtt.ReasonCode) error {
-	if !getsAnswer(token) || u.client.version != mqtt.V5 {
+func (pub *publisher) refuse(token replica.Token, code mqtt.ReasonCode) error {
+	if !getsAnswer(token) || pub.client.version != mqtt.V5 {
 		return benignError{&mqtt.Error{Code: code}}
 	}
-	u.client.outbox.answer(token, u.notOrdered(token, code))
+	pub.client.outbox.answer(token, pub.notOrdered(token, code))
 	return nil
 }
 
 // submit submits a publish. While the stream is full, publishes at QoS 1 and 2 of MQTT 5 clients
 // wait in the client's backlog, from which another goroutine submits them; reading from any other
 // client pauses (docs/reference/semantics.md, "Publishing").
-func (u *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) error {
-	c := u.client
+func (pub *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) error {
+	c := pub.client
 	in := &c.input
-	u.publish.Message = replica.Message{
+	pub.publish.Message = replica.Message{
 		Topic:      p.Topic,
 		Payload:    p.Payload,
 		Properties: p.Forward,
@@ -213,61 +213,61 @@ func (u *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) er
 		Retain:     p.Retain,
 		Direct:     direct,
 	}
-	if err := c.callPublishHook(&u.publish.Message); err != nil {
-		return u.refusedByHook(token, err)
+	if err := c.callPublishHook(&pub.publish.Message); err != nil {
+		return pub.refusedByHook(token, err)
 	}
 
 	// The hook may have changed the message, so its conditions are checked only now.
 	instructed := instructedBy(token)
 	if instructed != nil {
-		code, err := instructed.check(c, &u.publish.Message, p.Topic)
+		code, err := instructed.check(c, &pub.publish.Message, p.Topic)
 		if err != nil {
 			return err
 		}
 		if code.Failed() {
-			return u.refuseInstructed(token, code)
+			return pub.refuseInstructed(token, code)
 		}
 	}
-	u.publish.Instructions = instructed.instructions()
-	c.broker.markBirth(&u.publish)
+	pub.publish.Instructions = instructed.instructions()
+	c.broker.markBirth(&pub.publish)
 
 	if admit := c.broker.config.Admit; admit != nil {
-		code, order := admit(&u.publish.Message)
+		code, order := admit(&pub.publish.Message)
 		if !order && code == mqtt.QuotaExceeded {
-			order = c.holdsBackTimer(instructed, u.publish.Message.Topic)
+			order = c.holdsBackTimer(instructed, pub.publish.Message.Topic)
 		}
 		if !order {
-			return u.answerUnadmitted(token, code)
+			return pub.answerUnadmitted(token, code)
 		}
 	}
 
 	// The state machine needs the packet identifier to recognize a repeat on a later connection.
-	u.publish.PacketID = 0
+	pub.publish.PacketID = 0
 	if c.persistent && p.QoS == 2 {
-		u.publish.PacketID = p.PacketID
+		pub.publish.PacketID = p.PacketID
 	}
 	in.submitted = true
-	u.unapplied.Add(1)
+	pub.unapplied.Add(1)
 
 	// The publish must not overtake commands that still wait in the backlog.
 	stream := c.broker.config.Stream
 	in.postponed = in.postponed && c.backlog.exceeds(0)
-	early := u.trackEarly(&token)
+	early := pub.trackEarly(&token)
 	if !in.postponed {
-		if err := stream.TrySubmit(c.streamKey, &u.publish, token); err == nil {
-			return u.deliverEarly(early)
+		if err := stream.TrySubmit(c.streamKey, &pub.publish, token); err == nil {
+			return pub.deliverEarly(early)
 		}
 	}
 
 	// The publish has to wait: in the backlog, or here.
 	if c.version == mqtt.V5 && p.QoS > 0 {
-		u.postpone(token)
+		pub.postpone(token)
 		return nil
 	}
 	c.awaitBacklog(0)
 	in.postponed = false
 	c.source.Pause()
-	if err := stream.Submit(c.ctx, c.streamKey, &u.publish, token); err != nil {
+	if err := stream.Submit(c.ctx, c.streamKey, &pub.publish, token); err != nil {
 		return errUnavailable
 	}
 	return nil
@@ -293,24 +293,24 @@ func (c *client) submitCommand(cmd replica.Command, token replica.Token, size in
 
 // countResults records that n publishes have been applied or abandoned, and wakes awaitAll if no
 // other is outstanding.
-func (u *publisher) countResults(n int32) {
-	left := u.unapplied.Add(-n)
+func (pub *publisher) countResults(n int32) {
+	left := pub.unapplied.Add(-n)
 	if left <= 0 {
-		u.caughtUp.Raise()
+		pub.caughtUp.Raise()
 	}
 }
 
 // awaitAll waits until the client's earlier publishes are applied, so that its next request sees
 // them. Without a quorum it stops waiting.
-func (u *publisher) awaitAll() error {
-	c := u.client
-	if u.unapplied.Load() == 0 {
+func (pub *publisher) awaitAll() error {
+	c := pub.client
+	if pub.unapplied.Load() == 0 {
 		return nil
 	}
 
 	c.source.Pause()
-	for u.unapplied.Load() > 0 && !c.broker.config.State.Stalled() {
-		if !u.caughtUp.Signal().Wait(c.ctx, quorumPoll) {
+	for pub.unapplied.Load() > 0 && !c.broker.config.State.Stalled() {
+		if !pub.caughtUp.Signal().Wait(c.ctx, quorumPoll) {
 			return errClosing
 		}
 	}
@@ -318,12 +318,12 @@ func (u *publisher) awaitAll() error {
 }
 
 // postpone puts the publish into the backlog. It blocks only while the backlog is too large.
-func (u *publisher) postpone(token replica.Token) {
-	c := u.client
+func (pub *publisher) postpone(token replica.Token) {
+	c := pub.client
 	c.input.postponed = true
-	cmd := u.publish
+	cmd := pub.publish
 	m := &cmd.Message
-	u.detach(m)
+	pub.detach(m)
 
 	c.backlog.add(postponed{
 		cmd:      &cmd,
@@ -337,8 +337,8 @@ func (u *publisher) postpone(token replica.Token) {
 
 // detach copies a message that may point into the read buffer. A message larger than that buffer
 // needs no copy, unless a hook changed it.
-func (u *publisher) detach(m *replica.Message) {
-	if u.client.broker.config.Hooks.Publish != nil || len(m.Payload)+len(m.Properties) <= netio.BufferSize {
+func (pub *publisher) detach(m *replica.Message) {
+	if pub.client.broker.config.Hooks.Publish != nil || len(m.Payload)+len(m.Properties) <= netio.BufferSize {
 		m.Detach()
 	}
 }
@@ -351,12 +351,12 @@ func (c *client) ForgetMessage() {
 }
 
 // answerUnadmitted answers a publish that Config.Admit keeps out of the stream.
-func (u *publisher) answerUnadmitted(token replica.Token, code mqtt.ReasonCode) error {
+func (pub *publisher) answerUnadmitted(token replica.Token, code mqtt.ReasonCode) error {
 	if code != mqtt.Success {
-		u.client.broker.counters.RefusedPublishes.Add(1)
-		return u.refuse(token, code)
+		pub.client.broker.counters.RefusedPublishes.Add(1)
+		return pub.refuse(token, code)
 	}
-	u.client.outbox.answer(token, u.notOrdered(token, code))
+	pub.client.outbox.answer(token, pub.notOrdered(token, code))
 	return nil
 }
 

@@ -172,19 +172,19 @@ func (c *client) decideUnordered(in *instructed, code mqtt.ReasonCode) {
 }
 
 // refuseInstructed refuses a publish because of its instructions. The verdict has the reason.
-func (u *publisher) refuseInstructed(token replica.Token, code mqtt.ReasonCode) error {
-	c := u.client
+func (pub *publisher) refuseInstructed(token replica.Token, code mqtt.ReasonCode) error {
+	c := pub.client
 	in := instructedBy(token)
 	c.logRefusal("publish refused", zap.String("reason", in.verdict.reason))
 	if code == mqtt.NotAuthorized {
 		c.broker.counters.DeniedPublishes.Add(1)
-		return u.deny(token, code)
+		return pub.deny(token, code)
 	}
 
 	if !getsAnswer(token) {
 		c.closeExplained(code, in.verdict.explanation())
 	}
-	return u.refuse(token, code)
+	return pub.refuse(token, code)
 }
 
 // closeExplained closes the connection with a reason string and user properties, as far as the

@@ -62,27 +62,27 @@ var errTooFast = errors.New("the client publishes too fast")
 // limitRate delays reading from a client that exceeds its own publish rate or its user's. No
 // message is lost, and the delay does not count against the keep alive. A client that stays above
 // the rate for maxThrottled is disconnected.
-func (u *publisher) limitRate(p *mqtt.Publish) error {
-	c := u.client
+func (pub *publisher) limitRate(p *mqtt.Publish) error {
+	c := pub.client
 	config := c.broker.limits.Load()
 	nodeLimitsRate := config.MaxPublishRate != 0 || config.MaxPublishBytes != 0
 	if c.program != nil || !nodeLimitsRate && !c.userQuota.LimitsRate() {
-		u.throttledSince = 0
+		pub.throttledSince = 0
 		return nil
 	}
 
 	now := c.broker.elapsed()
 	size := len(p.Topic) + len(p.Payload) + len(p.Forward)
-	wait := u.rate.Count(size, config.MaxPublishRate, config.MaxPublishBytes, now)
-	longest := max(0, maxThrottled-time.Duration(now-cmp.Or(u.throttledSince, now)))
+	wait := pub.rate.Count(size, config.MaxPublishRate, config.MaxPublishBytes, now)
+	longest := max(0, maxThrottled-time.Duration(now-cmp.Or(pub.throttledSince, now)))
 	wait = c.userQuota.CountPublish(size, now, wait, longest)
 	if wait == 0 {
-		u.throttledSince = 0
+		pub.throttledSince = 0
 		return nil
 	}
 
-	if u.throttledSince == 0 {
-		u.throttledSince = now
+	if pub.throttledSince == 0 {
+		pub.throttledSince = now
 		c.broker.counters.HeldUp.Add(1)
 	}
 	if wait > longest {

@@ -32,22 +32,22 @@ var unorderedProperty = mqtt.UserProperties(nil).Add("foxmq-unordered", "1")
 
 // trackEarly returns the trackedPublish for a publish that is to be delivered early, and stores it
 // in t.Owner, so that it receives the result of the publish. It returns nil for other publishes.
-func (u *publisher) trackEarly(t *replica.Token) *trackedPublish {
-	c := u.client
+func (pub *publisher) trackEarly(t *replica.Token) *trackedPublish {
+	c := pub.client
 	if !c.broker.config.StallDispatchLocal || !c.broker.config.State.Stalled() {
 		return nil
 	}
-	if u.publish.Message.Direct || u.publish.Instructions != nil {
+	if pub.publish.Message.Direct || pub.publish.Instructions != nil {
 		return nil
 	}
-	return u.tracked(t)
+	return pub.tracked(t)
 }
 
 // tracked returns the trackedPublish that owns a token, and makes one if there is none.
-func (u *publisher) tracked(t *replica.Token) *trackedPublish {
+func (pub *publisher) tracked(t *replica.Token) *trackedPublish {
 	f, ok := t.Owner.(*trackedPublish)
 	if !ok {
-		f = &trackedPublish{client: u.client}
+		f = &trackedPublish{client: pub.client}
 		t.Owner = f
 	}
 	return f
@@ -56,14 +56,14 @@ func (u *publisher) tracked(t *replica.Token) *trackedPublish {
 // deliverEarly delivers the submitted publish to this node's local sessions before it is ordered.
 // It does nothing if f is nil. Publishes that found no room in the stream are not delivered early,
 // since they may still be refused.
-func (u *publisher) deliverEarly(f *trackedPublish) error {
-	c := u.client
+func (pub *publisher) deliverEarly(f *trackedPublish) error {
+	c := pub.client
 	if f == nil {
 		return nil
 	}
 
-	m := u.publish.Message
-	u.detach(&m)
+	m := pub.publish.Message
+	pub.detach(&m)
 	m.QoS = 0
 	m.Sender = &replica.Sender{User: c.shownUser(), ClientID: c.id}
 	m.Properties = slices.Concat(m.Properties, unorderedProperty)

@@ -240,8 +240,8 @@ func (in *instructed) instructions() *replica.Instructions {
 
 // readInstructions takes the instructions out of a PUBLISH. It stores them in token, the handle
 // that comes back with the publish's result.
-func (u *publisher) readInstructions(p *mqtt.Publish, token *replica.Token) error {
-	c := u.client
+func (pub *publisher) readInstructions(p *mqtt.Publish, token *replica.Token) error {
+	c := pub.client
 	clears := p.Retain && len(p.Payload) == 0
 	if clears && c.program != nil && topic.IsForm(p.Topic) && c.stillRetained(p.Topic) {
 		return nil
@@ -253,7 +253,7 @@ func (u *publisher) readInstructions(p *mqtt.Publish, token *replica.Token) erro
 		p.Topic = m.Topic
 		p.Forward = m.Properties
 		p.Retain = m.Retain
-		u.tracked(token).instructed = in
+		pub.tracked(token).instructed = in
 	}
 	return err
 }

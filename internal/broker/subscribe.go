@@ -41,7 +41,7 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 		forBridge(p.Subscriptions)
 	}
 
-	q := &request{
+	r := &request{
 		client:   c,
 		packetID: p.PacketID,
 		codes:    make([]mqtt.ReasonCode, len(p.Subscriptions)),
@@ -49,112 +49,112 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 		queues:   c.broker.supports(level.Queues),
 		size:     len(p.UserProperties),
 	}
-	q.noteFilters(p)
+	r.noteFilters(p)
 
 	for i := range p.Subscriptions {
 		s := &p.Subscriptions[i]
-		q.size += len(s.Filter) + entryOverhead
-		code, err := q.check(p, s)
+		r.size += len(s.Filter) + entryOverhead
+		code, err := r.check(p, s)
 		if err == nil && !code.Failed() {
 			code, err = c.applySubscribeHook(s)
 		}
 		if err != nil {
 			return err
 		}
-		q.codes[i] = code
+		r.codes[i] = code
 	}
 
 	// The user properties may refuse subscriptions that were granted so far.
-	q.sender = q.switchedOn(p, senderProperty, level.Senders)
-	if q.sender {
+	r.sender = r.switchedOn(p, senderProperty, level.Senders)
+	if r.sender {
 		c.wantsSenders.Store(true)
 	}
-	q.wantHistory(p)
-	if err := q.wantSnapshots(p); err != nil {
+	r.wantHistory(p)
+	if err := r.wantSnapshots(p); err != nil {
 		return err
 	}
-	q.wantClaims(p)
+	r.wantClaims(p)
 
 	// Each granted subscription is kept either by this node or by the state machine.
-	for i, code := range q.codes {
+	for i, code := range r.codes {
 		if code.Failed() {
 			continue
 		}
 		s := &p.Subscriptions[i]
-		ordered := q.classify(i, s.Filter)
+		ordered := r.classify(i, s.Filter)
 		if ordered {
-			q.addPending(s, p.SubscriptionID)
+			r.addPending(s, p.SubscriptionID)
 		}
 	}
-	if q.order && len(q.ordered) > 0 {
-		if err := c.refuseWithoutPositions(q, p); err != nil {
+	if r.order && len(r.ordered) > 0 {
+		if err := c.refuseWithoutPositions(r, p); err != nil {
 			return err
 		}
 	}
 
-	if len(q.local) > 0 && q.snapshots == nil {
+	if len(r.local) > 0 && r.snapshots == nil {
 		if err := c.publisher.awaitAll(); err != nil {
 			return err
 		}
 	}
-	return c.perform(q, requestSteps{
+	return c.perform(r, requestSteps{
 		filter:     func(i int) string { return p.Subscriptions[i].Filter },
-		local:      func(indexes []int, index uint64) { c.broker.subscribe(q, p, indexes, index) },
-		replicated: func(indexes []int) replica.Command { return q.subscribeCommand(p, indexes) },
+		local:      func(indexes []int, index uint64) { c.broker.subscribe(r, p, indexes, index) },
+		replicated: func(indexes []int) replica.Command { return r.subscribeCommand(p, indexes) },
 	})
 }
 
 // subscribeCommand returns the command for the packet's subscriptions at the given indexes.
-func (q *request) subscribeCommand(p *mqtt.Subscribe, indexes []int) *replica.Subscribe {
-	cmd := &replica.Subscribe{Connection: q.client.number, ID: p.SubscriptionID, From: q.from, Lease: q.lease}
+func (r *request) subscribeCommand(p *mqtt.Subscribe, indexes []int) *replica.Subscribe {
+	cmd := &replica.Subscribe{Connection: r.client.number, ID: p.SubscriptionID, From: r.from, Lease: r.lease}
 	for _, i := range indexes {
 		s := &p.Subscriptions[i]
-		cmd.Subscriptions = append(cmd.Subscriptions, q.toReplica(s))
-		if q.joins(s.Filter) && q.from == nil {
-			cmd.Queues = q.readTerms(p)
+		cmd.Subscriptions = append(cmd.Subscriptions, r.toReplica(s))
+		if r.joins(s.Filter) && r.from == nil {
+			cmd.Queues = r.readTerms(p)
 		}
 	}
 	return cmd
 }
 
 // toReplica converts a subscription for the state machine.
-func (q *request) toReplica(s *mqtt.Subscription) replica.Subscription {
+func (r *request) toReplica(s *mqtt.Subscription) replica.Subscription {
 	return replica.Subscription{
 		Filter:            s.Filter,
 		QoS:               s.QoS,
 		NoLocal:           s.NoLocal,
 		RetainAsPublished: s.RetainAsPublished,
 		RetainHandling:    s.RetainHandling,
-		Order:             q.order,
-		Sender:            q.sender,
+		Order:             r.order,
+		Sender:            r.sender,
 	}
 }
 
 // check checks a subscription and the permission for it. It returns the reason code for SUBACK,
 // which on success is the granted QoS. If the subscription has only a work queue's name, it adds
 // the queue's filter.
-func (q *request) check(p *mqtt.Subscribe, s *mqtt.Subscription) (mqtt.ReasonCode, error) {
-	c := q.client
-	if !q.queues && isReserved(s.Filter) {
+func (r *request) check(p *mqtt.Subscribe, s *mqtt.Subscription) (mqtt.ReasonCode, error) {
+	c := r.client
+	if !r.queues && isReserved(s.Filter) {
 		c.warnReserved(s.Filter)
 	}
-	if code, decided := q.checkNotice(s); decided {
+	if code, decided := r.checkNotice(s); decided {
 		return code, nil
 	}
 	if err := c.checkExclusive(s); err != nil {
-		return q.refusal(mqtt.ImplementationSpecificError, err), nil
+		return r.refusal(mqtt.ImplementationSpecificError, err), nil
 	}
 
 	group, filter, valid := topic.Parse(s.Filter)
 	permitted := c.maySubscribe
-	if q.joins(s.Filter) {
-		q.readTerms(p)
-		if q.badTerms != nil {
-			return q.refuseQueue(s, mqtt.ImplementationSpecificError, q.badTerms), nil
+	if r.joins(s.Filter) {
+		r.readTerms(p)
+		if r.badTerms != nil {
+			return r.refuseQueue(s, mqtt.ImplementationSpecificError, r.badTerms), nil
 		}
-		exists, err := q.complete(s)
+		exists, err := r.complete(s)
 		if err != nil {
-			return q.refuseQueue(s, mqtt.TopicFilterInvalid, err), nil
+			return r.refuseQueue(s, mqtt.TopicFilterInvalid, err), nil
 		}
 		_, filter, valid = topic.ParseQueue(s.Filter)
 		permitted = func(queue string, qos byte) bool { return c.mayJoin(queue, qos, exists) }
@@ -186,39 +186,39 @@ func (c *client) maySubscribe(filter string, qos byte) bool {
 	return v.May
 }
 
-func (q *request) subscription(s *mqtt.Subscription, id uint32) subscription {
+func (r *request) subscription(s *mqtt.Subscription, id uint32) subscription {
 	return subscription{
 		id:                id,
 		qos:               s.QoS,
 		noLocal:           s.NoLocal,
 		retainAsPublished: s.RetainAsPublished,
-		order:             q.order,
-		sender:            q.sender,
+		order:             r.order,
+		sender:            r.sender,
 	}
 }
 
 // subscribe makes local subscriptions for the packet's filters at the given indexes. The last
 // argument, index, is the current position in the ordered stream.
-func (d *dispatcher) subscribe(q *request, p *mqtt.Subscribe, indexes []int, index uint64) {
-	c := q.client
+func (d *dispatcher) subscribe(r *request, p *mqtt.Subscribe, indexes []int, index uint64) {
+	c := r.client
 	replay := &replay{index: index}
 	for _, i := range indexes {
-		if d.subscribeHistory(q, p, i) {
+		if d.subscribeHistory(r, p, i) {
 			continue
 		}
 
 		s := &p.Subscriptions[i]
-		fresh, ok := d.add(c, s.Filter, q.subscription(s, p.SubscriptionID))
+		fresh, ok := d.add(c, s.Filter, r.subscription(s, p.SubscriptionID))
 		if !ok {
 			d.broker.counters.RefusedFilters.Add(1)
-			q.codes[i] = mqtt.QuotaExceeded
+			r.codes[i] = mqtt.QuotaExceeded
 			continue
 		}
 
 		switch {
 		case s.RetainHandling == 2 || s.RetainHandling == 1 && !fresh: // no retained messages are wanted
 		case isWatch(s.Filter):
-			q.replays = append(q.replays, d.replayWatch(c, s.Filter, index))
+			r.replays = append(r.replays, d.replayWatch(c, s.Filter, index))
 		default:
 			replay.add(s.Filter, c.routes.subscriptions[s.Filter])
 			d.replaySystem(c, s.Filter, c.routes.subscriptions[s.Filter])
@@ -226,7 +226,7 @@ func (d *dispatcher) subscribe(q *request, p *mqtt.Subscribe, indexes []int, ind
 	}
 
 	if len(replay.rest) > 0 {
-		q.replays = append(q.replays, replay)
+		r.replays = append(r.replays, replay)
 	}
 }
 
@@ -258,7 +258,7 @@ func (d *dispatcher) add(c *client, filter string, made subscription) (fresh, ok
 // more [MQTT-3.10.4-2].
 func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 	c.source.Turn.Spend(filterWork * len(p.Filters))
-	q := &request{
+	r := &request{
 		client:        c,
 		packetID:      p.PacketID,
 		codes:         make([]mqtt.ReasonCode, len(p.Filters)),
@@ -269,9 +269,9 @@ func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 
 	for i, sent := range p.Filters {
 		filter := c.fromEMQXFilter(sent)
-		q.size += len(sent) + entryOverhead
+		r.size += len(sent) + entryOverhead
 		if _, _, valid := topic.Parse(filter); !valid {
-			q.codes[i] = mqtt.TopicFilterInvalid
+			r.codes[i] = mqtt.TopicFilterInvalid
 			continue
 		}
 
@@ -280,7 +280,7 @@ func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 		if err != nil {
 			return err
 		}
-		ordered := q.classify(i, p.Filters[i])
+		ordered := r.classify(i, p.Filters[i])
 
 		// A persistent session may have subscribed before the filter was translated or became a
 		// watch. Remove that subscription too.
@@ -289,10 +289,10 @@ func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 			if err != nil {
 				return err
 			}
-			q.ordered = append(q.ordered, len(p.Filters))
-			q.addedFor = append(q.addedFor, i)
+			r.ordered = append(r.ordered, len(p.Filters))
+			r.addedFor = append(r.addedFor, i)
 			p.Filters = append(p.Filters, sent)
-			q.codes = append(q.codes, mqtt.Success)
+			r.codes = append(r.codes, mqtt.Success)
 		}
 	}
 
@@ -303,9 +303,9 @@ func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 	}
 
 	filterAt := func(i int) string { return p.Filters[i] }
-	return c.perform(q, requestSteps{
+	return c.perform(r, requestSteps{
 		filter: filterAt,
-		local:  func(indexes []int, _ uint64) { c.broker.unsubscribe(q, p, indexes) },
+		local:  func(indexes []int, _ uint64) { c.broker.unsubscribe(r, p, indexes) },
 		replicated: func(indexes []int) replica.Command {
 			return &replica.Unsubscribe{Connection: c.number, Filters: container.Map(indexes, filterAt)}
 		},
@@ -313,18 +313,18 @@ func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 }
 
 // unsubscribe removes local subscriptions.
-func (d *dispatcher) unsubscribe(q *request, p *mqtt.Unsubscribe, indexes []int) {
-	routes := &q.client.routes
+func (d *dispatcher) unsubscribe(r *request, p *mqtt.Unsubscribe, indexes []int) {
+	routes := &r.client.routes
 	for _, i := range indexes {
 		filter := p.Filters[i]
 		_, live := routes.subscriptions[filter]
 		switch {
 		case live:
-			d.drop(q.client, filter)
+			d.drop(r.client, filter)
 		case routes.reading.Find(filter) >= 0:
 			routes.reading = routes.reading.Without(filter)
 		default:
-			q.codes[i] = mqtt.NoSubscriptionExisted
+			r.codes[i] = mqtt.NoSubscriptionExisted
 		}
 	}
 }

@@ -46,14 +46,14 @@ func (c *client) sendReceipt(p *mqtt.Subscribe) error {
 		return err
 	}
 
-	q := &request{client: c, packetID: p.PacketID, codes: []mqtt.ReasonCode{code}}
+	r := &request{client: c, packetID: p.PacketID, codes: []mqtt.ReasonCode{code}}
 	if err != nil {
 		c.logRefusal("receipt refused", zap.Error(err))
-		q.explanation.reason = err.Error()
-		q.answer()
+		r.explanation.reason = err.Error()
+		r.answer()
 		return nil
 	}
-	q.answer()
+	r.answer()
 
 	m := &replica.Message{Topic: message.Topic, Payload: message.Payload}
 	e := entry(outgoing{message: m, extras: extras(message.SubscriptionIDs, nil, false)}, 0, 0)

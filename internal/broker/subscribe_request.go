@@ -17,11 +17,11 @@ type request struct {
 	codes         []mqtt.ReasonCode // one for each filter
 	local         []int             // indexes of the filters whose subscriptions only this node keeps
 	ordered       []int             // indexes of the filters whose subscriptions the state machine keeps
-	undecided     []int             // the indexes in q.ordered that have no result yet; owned by the apply goroutine
+	undecided     []int             // the indexes in r.ordered that have no result yet; owned by the apply goroutine
 	addedFor      []int             // for each filter that onUnsubscribe has appended, the index of the client's filter
-	unapplied     int               // commands for q.ordered that were not applied yet; owned by the apply goroutine
+	unapplied     int               // commands for r.ordered that were not applied yet; owned by the apply goroutine
 	size          int               // the bytes that all filters and user properties of the packet count while it waits
-	kept          int32             // the bytes that publisher.snapshots counts until q.ordered is applied
+	kept          int32             // the bytes that publisher.snapshots counts until r.ordered is applied
 	isUnsubscribe bool              // the packet is an UNSUBSCRIBE
 	order         bool              // the user property foxmq-order asks for the position of each message
 	sender        bool              // the user property foxmq-sender asks for the publisher of each message
@@ -34,7 +34,7 @@ type request struct {
 	explanation explanation
 	replays     []*replay // the retained messages to send for the current chunk
 
-	// pending has the subscriptions in q.ordered. The apply goroutine owns it once a chunk
+	// pending has the subscriptions in r.ordered. The apply goroutine owns it once a chunk
 	// is submitted.
 	pending []pendingSubscription
 
@@ -49,46 +49,46 @@ type request struct {
 
 // decided stores the reason codes that the state machine has returned for the next chunk
 // of filters.
-func (q *request) decided(codes []mqtt.ReasonCode) {
-	for i, index := range q.undecided[:len(codes)] {
-		q.codes[index] = codes[i]
+func (r *request) decided(codes []mqtt.ReasonCode) {
+	for i, index := range r.undecided[:len(codes)] {
+		r.codes[index] = codes[i]
 		if codes[i].Failed() {
-			q.client.broker.counters.RefusedFilters.Add(1)
+			r.client.broker.counters.RefusedFilters.Add(1)
 		}
 	}
-	q.undecided = q.undecided[len(codes):]
+	r.undecided = r.undecided[len(codes):]
 }
 
 // answer queues SUBACK or UNSUBACK.
-func (q *request) answer() {
-	q.client.observer.answered(q)
-	if q.isUnsubscribe {
-		sent := len(q.codes) - len(q.addedFor)
-		for i, index := range q.addedFor {
-			q.codes[index] = min(q.codes[index], q.codes[sent+i]) // Success if either subscription existed
+func (r *request) answer() {
+	r.client.observer.answered(r)
+	if r.isUnsubscribe {
+		sent := len(r.codes) - len(r.addedFor)
+		for i, index := range r.addedFor {
+			r.codes[index] = min(r.codes[index], r.codes[sent+i]) // Success if either subscription existed
 		}
-		q.client.outbox.sendControl(&mqtt.Unsuback{PacketID: q.packetID, Codes: q.codes[:sent]})
+		r.client.outbox.sendControl(&mqtt.Unsuback{PacketID: r.packetID, Codes: r.codes[:sent]})
 	} else {
-		q.client.outbox.sendControl(q.suback())
-		q.startProgress()
+		r.client.outbox.sendControl(r.suback())
+		r.startProgress()
 	}
 }
 
-// classify adds a filter's index to q.local or q.ordered, and reports whether the subscription is
+// classify adds a filter's index to r.local or r.ordered, and reports whether the subscription is
 // replicated. Shared subscriptions, claims and the subscriptions of persistent sessions are
 // replicated (docs/reference/semantics.md, "Sessions"), except watches (isWatch).
-func (q *request) classify(index int, filter string) (ordered bool) {
-	shared := isShared(filter) || q.joins(filter)
-	if shared && !q.isUnsubscribe {
-		q.shared = append(q.shared, filter)
+func (r *request) classify(index int, filter string) (ordered bool) {
+	shared := isShared(filter) || r.joins(filter)
+	if shared && !r.isUnsubscribe {
+		r.shared = append(r.shared, filter)
 	}
 
-	replicated := q.client.persistent || shared || q.claims(filter)
-	if !replicated || isWatch(filter) && q.client.broker.supports(level.Notices) {
-		q.local = append(q.local, index)
+	replicated := r.client.persistent || shared || r.claims(filter)
+	if !replicated || isWatch(filter) && r.client.broker.supports(level.Notices) {
+		r.local = append(r.local, index)
 		return false
 	}
-	q.ordered = append(q.ordered, index)
+	r.ordered = append(r.ordered, index)
 	return true
 }
 
@@ -106,90 +106,90 @@ type requestSteps struct {
 }
 
 // size returns how many bytes a chunk of filters counts while it waits.
-func (w *requestSteps) size(indexes []int) (size int) {
+func (steps *requestSteps) size(indexes []int) (size int) {
 	for _, index := range indexes {
-		size += len(w.filter(index)) + entryOverhead
+		size += len(steps.filter(index)) + entryOverhead
 	}
 	return size
 }
 
 // perform changes the local subscriptions, each chunk in one call on the apply goroutine, and
 // submits the replicated ones.
-func (c *client) perform(q *request, w requestSteps) error {
+func (c *client) perform(r *request, steps requestSteps) error {
 	if err := c.outbox.awaitControl(); err != nil {
 		return err
 	}
-	if len(q.local)+len(q.ordered) == 0 {
-		q.answer()
+	if len(r.local)+len(r.ordered) == 0 {
+		r.answer()
 		return nil
 	}
 
 	c.source.Pause()
 	if o := c.observer; o != nil && o.hooks.Subscription != nil {
 		o.awaitRoom(c.ctx)
-		for i := range q.codes {
-			q.observed = append(q.observed, w.filter(i))
+		for i := range r.codes {
+			r.observed = append(r.observed, steps.filter(i))
 		}
 	}
 
 	// Snapshots begin when they are ordered. Later requests must not overtake them.
-	if q.snapshots != nil || c.publisher.snapshots.Load() > 0 {
-		err := c.orderLocal(q, w)
-		c.submitReplicated(q, w)
+	if r.snapshots != nil || c.publisher.snapshots.Load() > 0 {
+		err := c.orderLocal(r, steps)
+		c.submitReplicated(r, steps)
 		return err
 	}
 
-	for left := filterChunks(q.local, w.filter); len(left) > 0; left = left[1:] {
+	for left := filterChunks(r.local, steps.filter); len(left) > 0; left = left[1:] {
 		err := c.broker.config.State.Do(func(m *replica.Machine) {
-			w.local(left[0], m.Index())
-			c.broker.localDone(q, len(left) == 1)
+			steps.local(left[0], m.Index())
+			c.broker.localDone(r, len(left) == 1)
 		})
 		if err != nil {
 			return err
 		}
 	}
-	c.submitReplicated(q, w)
+	c.submitReplicated(r, steps)
 	return nil
 }
 
 // submitReplicated submits one command for each chunk of the request's replicated subscriptions.
-func (c *client) submitReplicated(q *request, w requestSteps) {
-	rest := filterChunks(q.ordered, w.filter)
-	q.undecided = q.ordered
-	q.unapplied = len(rest)
+func (c *client) submitReplicated(r *request, steps requestSteps) {
+	rest := filterChunks(r.ordered, steps.filter)
+	r.undecided = r.ordered
+	r.unapplied = len(rest)
 
 	// The stream does not count the request's other filters. One byte at least is counted, so that
 	// historyReading waits for the request.
-	hasOthers := len(q.ordered) < len(q.codes)
-	counts := q.snapshots != nil || c.persistent && (c.gapless.Load() || hasOthers)
+	hasOthers := len(r.ordered) < len(r.codes)
+	counts := r.snapshots != nil || c.persistent && (c.gapless.Load() || hasOthers)
 	if len(rest) > 0 && counts {
-		q.kept = int32(min(max(q.size-w.size(q.ordered), 1), maxUnorderedSnapshots+1))
-		c.publisher.snapshots.Add(q.kept)
+		r.kept = int32(min(max(r.size-steps.size(r.ordered), 1), maxUnorderedSnapshots+1))
+		c.publisher.snapshots.Add(r.kept)
 		defer c.awaitSnapshots(maxUnorderedSnapshots) //nolint:errcheck // fails only if the connection is closing
 	}
 
 	for _, indexes := range rest {
-		c.submitCommand(w.replicated(indexes), replica.Token{Owner: q}, w.size(indexes))
+		c.submitCommand(steps.replicated(indexes), replica.Token{Owner: r}, steps.size(indexes))
 	}
 }
 
 // localDone completes a chunk of local subscriptions. After the last chunk it answers the request,
 // unless some subscriptions are replicated. It queues the chunk's retained messages now, so that
 // they come before newer messages.
-func (d *dispatcher) localDone(q *request, last bool) {
-	if last && len(q.ordered) == 0 {
-		q.answer()
+func (d *dispatcher) localDone(r *request, last bool) {
+	if last && len(r.ordered) == 0 {
+		r.answer()
 	}
 
-	for _, replay := range q.replays {
-		q.client.outbox.push(new(replay.mark()))
+	for _, replay := range r.replays {
+		r.client.outbox.push(new(replay.mark()))
 	}
-	q.replays = nil
+	r.replays = nil
 
-	if last && len(q.client.routes.reading) > 0 {
-		q.client.startHistoryReader()
+	if last && len(r.client.routes.reading) > 0 {
+		r.client.startHistoryReader()
 	}
-	q.client.outbox.wake()
+	r.client.outbox.wake()
 }
 
 // A packet with many filters is handled in chunks, as if several packets had come [MQTT-3.8.4-5].

@@ -166,11 +166,11 @@ type pendingSubscription struct {
 // addPending records the next requested subscription. It must be called before the first chunk of
 // filters is submitted, because from then on the goroutine that applies ordered commands reads
 // the list.
-func (q *request) addPending(s *mqtt.Subscription, id uint32) {
-	q.pending = append(q.pending, pendingSubscription{
+func (r *request) addPending(s *mqtt.Subscription, id uint32) {
+	r.pending = append(r.pending, pendingSubscription{
 		filter:       s.Filter,
 		always:       s.RetainHandling == 0,
-		subscription: q.subscription(s, id),
+		subscription: r.subscription(s, id),
 	})
 }
 
@@ -179,17 +179,17 @@ func (q *request) addPending(s *mqtt.Subscription, id uint32) {
 // persistent session gets, but those at QoS 0 need not wait in the queue: they can be fetched as
 // the client reads. It returns nil if a subscription's Retain Handling is not 0, since it may then
 // get no retained messages.
-func (q *request) lazyReplay(codes []mqtt.ReasonCode, index uint64) *replay {
-	if len(q.pending) == 0 {
+func (r *request) lazyReplay(codes []mqtt.ReasonCode, index uint64) *replay {
+	if len(r.pending) == 0 {
 		return nil // the request is an UNSUBSCRIBE
 	}
 
-	end := len(q.ordered) - len(q.undecided) // q.decided has just counted the chunk
-	chunk := q.pending[end-len(codes) : end]
+	end := len(r.ordered) - len(r.undecided) // r.decided has just counted the chunk
+	chunk := r.pending[end-len(codes) : end]
 	lazy := &replay{index: index, persistent: true}
 	for i := range chunk {
 		switch a := &chunk[i]; {
-		case codes[i].Failed() || isShared(a.filter) || q.joins(a.filter) || q.claims(a.filter):
+		case codes[i].Failed() || isShared(a.filter) || r.joins(a.filter) || r.claims(a.filter):
 		case !a.always:
 			return nil
 		default:
@@ -236,16 +236,16 @@ func (o *outbox) requestReplay(index uint64) {
 }
 
 // applied puts the batch at the front of the queue.
-func (q *replayRequest) applied(d *dispatcher, r *replica.Result) {
-	c := q.client
+func (r *replayRequest) applied(d *dispatcher, result *replica.Result) {
+	c := r.client
 	continued := false
-	batch := make([]session.Entry[outgoing], 0, len(r.Effects))
-	for i := range r.Effects {
-		switch effect := &r.Effects[i]; {
+	batch := make([]session.Entry[outgoing], 0, len(result.Effects))
+	for i := range result.Effects {
+		switch effect := &result.Effects[i]; {
 		case effect.Kind == replica.Continued:
 			continued = true
 		case effect.Kind == replica.Paused:
-			batch = append(batch, pausedMark(q.index))
+			batch = append(batch, pausedMark(r.index))
 		case effect.Kind == replica.Send && continued:
 			e := d.deliveryEntry(c, effect.Delivery, d.now)
 			if c.shouldQueue(&e, effect.Delivery.Position.Index) {
@@ -253,7 +253,7 @@ func (q *replayRequest) applied(d *dispatcher, r *replica.Result) {
 				batch = append(batch, e)
 			}
 		default:
-			d.effect(r, effect)
+			d.effect(result, effect)
 		}
 	}
 

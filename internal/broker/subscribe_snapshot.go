@@ -40,9 +40,9 @@ type snapshot struct {
 
 // noteFilters remembers the filters of a SUBSCRIBE that may ask for snapshots, before a hook
 // rewrites them.
-func (q *request) noteFilters(p *mqtt.Subscribe) {
+func (r *request) noteFilters(p *mqtt.Subscribe) {
 	if bytes.Contains(p.UserProperties, []byte(snapshotProperty)) {
-		q.snapshots = container.Map(p.Subscriptions, func(s mqtt.Subscription) snapshot {
+		r.snapshots = container.Map(p.Subscriptions, func(s mqtt.Subscription) snapshot {
 			return snapshot{asked: s.Filter}
 		})
 	}
@@ -50,27 +50,27 @@ func (q *request) noteFilters(p *mqtt.Subscribe) {
 
 // wantSnapshots handles the snapshotProperty of a SUBSCRIBE. It may refuse subscriptions that were
 // granted so far.
-func (q *request) wantSnapshots(p *mqtt.Subscribe) error {
-	if q.snapshots == nil {
+func (r *request) wantSnapshots(p *mqtt.Subscribe) error {
+	if r.snapshots == nil {
 		return nil
 	}
-	wanted := q.switchedOn(p, snapshotProperty, level.Snapshots)
+	wanted := r.switchedOn(p, snapshotProperty, level.Snapshots)
 	if !wanted {
-		q.snapshots = nil
+		r.snapshots = nil
 		return nil
 	}
 
-	reading, err := q.client.historyReading()
-	q.order = true
+	reading, err := r.client.historyReading()
+	r.order = true
 	for i := range p.Subscriptions {
 		s := &p.Subscriptions[i]
 		s.RetainHandling = 0
-		q.snapshots[i].filter = s.Filter
+		r.snapshots[i].filter = s.Filter
 		switch {
-		case isShared(s.Filter) || q.joins(s.Filter) || topic.IsSystem(s.Filter):
-			q.refuse(i, errSnapshotShared)
-		case q.from != nil || reading.Find(s.Filter) >= 0:
-			q.refuse(i, errSnapshotHistory)
+		case isShared(s.Filter) || r.joins(s.Filter) || topic.IsSystem(s.Filter):
+			r.refuse(i, errSnapshotShared)
+		case r.from != nil || reading.Find(s.Filter) >= 0:
+			r.refuse(i, errSnapshotHistory)
 		}
 	}
 	return err
@@ -101,8 +101,8 @@ type orderedChunk struct {
 
 // orderLocal submits a Tick for each chunk of the request's local subscriptions. The reader does
 // not wait for them.
-func (c *client) orderLocal(q *request, w requestSteps) error {
-	chunks := filterChunks(q.local, w.filter)
+func (c *client) orderLocal(r *request, steps requestSteps) error {
+	chunks := filterChunks(r.local, steps.filter)
 	for i, indexes := range chunks {
 		if err := c.awaitSnapshots(maxUnorderedSnapshots); err != nil {
 			return err
@@ -110,10 +110,10 @@ func (c *client) orderLocal(q *request, w requestSteps) error {
 
 		// The chunks keep the whole packet in memory, so each counts at least its part of that.
 		chunk := &orderedChunk{
-			request: q,
+			request: r,
 			indexes: indexes,
-			make:    w.local,
-			size:    int32(max(w.size(indexes), q.size/len(chunks))),
+			make:    steps.local,
+			size:    int32(max(steps.size(indexes), r.size/len(chunks))),
 			last:    i == len(chunks)-1,
 		}
 		c.publisher.snapshots.Add(chunk.size)
@@ -153,27 +153,27 @@ func (o *orderedChunk) applied(d *dispatcher, r *replica.Result) {
 // beginSnapshots is called before the retained messages of a chunk of subscriptions are queued. If
 // these are snapshots, from now on a message that does not fit the queue or the client's packet
 // size closes the connection, since the marker promises that none is missing.
-func (q *request) beginSnapshots() {
-	if q.snapshots != nil {
-		q.client.routes.snapshots++
+func (r *request) beginSnapshots() {
+	if r.snapshots != nil {
+		r.client.routes.snapshots++
 	}
 }
 
 // awaitReplay queues a placeholder behind the retained messages of a chunk of subscriptions,
 // if these are snapshots. The argument paused says that the state machine sends the messages
 // in batches.
-func (d *dispatcher) awaitReplay(q *request, indexes []int, paused bool) {
-	if q.snapshots == nil {
+func (d *dispatcher) awaitReplay(r *request, indexes []int, paused bool) {
+	if r.snapshots == nil {
 		return
 	}
 
 	end := &replayEnd{batched: paused}
 	for _, i := range indexes {
-		if !q.codes[i].Failed() {
-			end.snapshots = append(end.snapshots, q.snapshots[i])
+		if !r.codes[i].Failed() {
+			end.snapshots = append(end.snapshots, r.snapshots[i])
 		}
 	}
-	end.queue(d, q.client)
+	end.queue(d, r.client)
 }
 
 // replayEnd is a placeholder in a client's queue. When the writer reaches it, the retained messages

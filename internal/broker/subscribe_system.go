@@ -81,11 +81,11 @@ func (d *dispatcher) replaySystem(c *client, filter string, s subscription) {
 
 // replaySystemAll sends the current $SYS values for those subscriptions of a SUBSCRIBE that the
 // state machine keeps, after SUBACK.
-func (d *dispatcher) replaySystemAll(q *request) {
-	for i, s := range q.pending {
-		if topic.IsSystem(s.filter) && s.always && !q.codes[q.ordered[i]].Failed() {
-			d.replaySystem(q.client, s.filter, subscription{id: s.id})
-			d.wakeLater(q.client)
+func (d *dispatcher) replaySystemAll(r *request) {
+	for i, s := range r.pending {
+		if topic.IsSystem(s.filter) && s.always && !r.codes[r.ordered[i]].Failed() {
+			d.replaySystem(r.client, s.filter, subscription{id: s.id})
+			d.wakeLater(r.client)
 		}
 	}
 }

@@ -32,19 +32,19 @@ var (
 
 // joins reports whether the filter names a work queue, and the machine level is high enough for
 // work queues.
-func (q *request) joins(filter string) bool { return q.queues && topic.IsQueue(filter) }
+func (r *request) joins(filter string) bool { return r.queues && topic.IsQueue(filter) }
 
-func (q *request) refuseQueue(s *mqtt.Subscription, code mqtt.ReasonCode, why error) mqtt.ReasonCode {
-	q.client.broker.counters.RefusedFilters.Add(1)
-	q.client.logRefusal("subscription to a queue refused", zap.Error(fmt.Errorf("%.200q: %w", s.Filter, why)))
-	q.explanation = explain(why)
+func (r *request) refuseQueue(s *mqtt.Subscription, code mqtt.ReasonCode, why error) mqtt.ReasonCode {
+	r.client.broker.counters.RefusedFilters.Add(1)
+	r.client.logRefusal("subscription to a queue refused", zap.Error(fmt.Errorf("%.200q: %w", s.Filter, why)))
+	r.explanation = explain(why)
 	return code
 }
 
 // complete checks a subscription to a work queue, adds the queue's filter if it is missing, and
 // reports whether the queue exists.
-func (q *request) complete(s *mqtt.Subscription) (exists bool, err error) {
-	c := q.client
+func (r *request) complete(s *mqtt.Subscription) (exists bool, err error) {
+	c := r.client
 	name, filter, ok := topic.ParseQueue(s.Filter)
 	s.NoLocal = s.NoLocal && !c.bridge
 	if !ok || s.NoLocal {
@@ -53,8 +53,8 @@ func (q *request) complete(s *mqtt.Subscription) (exists bool, err error) {
 
 	exists, err = c.matchQueue(s, name, filter)
 	missed := err != nil || !exists && !c.mayJoin(s.Filter, s.QoS, false) && c.mayJoin(s.Filter, s.QoS, true)
-	if missed && !q.caughtUp { // this node may not have applied the queue's creation or removal yet
-		q.caughtUp = true
+	if missed && !r.caughtUp { // this node may not have applied the queue's creation or removal yet
+		r.caughtUp = true
 		ctx, cancel := context.WithTimeout(c.ctx, c.broker.config.ConnectTimeout)
 		defer cancel()
 
@@ -86,20 +86,20 @@ func (c *client) matchQueue(s *mqtt.Subscription, name, filter string) (exists b
 
 // readTerms returns the settings with which the request joins or creates queues, and sets badTerms
 // if a property is not valid.
-func (q *request) readTerms(p *mqtt.Subscribe) *replica.QueueTerms {
-	if q.terms != nil {
-		return q.terms
+func (r *request) readTerms(p *mqtt.Subscribe) *replica.QueueTerms {
+	if r.terms != nil {
+		return r.terms
 	}
 
-	q.terms = &replica.QueueTerms{Window: q.client.sendMaximum}
+	r.terms = &replica.QueueTerms{Window: r.client.sendMaximum}
 	for name, value := range p.UserProperties.All() {
 		if name == fromProperty {
-			q.badTerms = errQueueHistory
-		} else if key, ok := strings.CutPrefix(name, settingPrefix); ok && q.badTerms == nil {
-			q.badTerms = q.client.setQueue(&q.terms.Settings, key, value)
+			r.badTerms = errQueueHistory
+		} else if key, ok := strings.CutPrefix(name, settingPrefix); ok && r.badTerms == nil {
+			r.badTerms = r.client.setQueue(&r.terms.Settings, key, value)
 		}
 	}
-	return q.terms
+	return r.terms
 }
 
 // setQueue parses one queue setting from a user property. The expiry is limited to the maximum

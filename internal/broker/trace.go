@@ -24,11 +24,11 @@ func (c *client) traced() trace.Client { return trace.Client{ID: c.id, Address: 
 
 // traceReceived starts to trace a PUBLISH if a trace selects it. It returns f, or a new
 // trackedPublish if f is nil and the PUBLISH is traced.
-func (u *publisher) traceReceived(p *mqtt.Publish, f *trackedPublish) *trackedPublish {
-	c := u.client
+func (pub *publisher) traceReceived(p *mqtt.Publish, f *trackedPublish) *trackedPublish {
+	c := pub.client
 	m := replica.Message{Topic: p.Topic, Payload: p.Payload, QoS: p.QoS, Retain: p.Retain}
-	if alias := int(p.TopicAlias); m.Topic == "" && alias > 0 && alias <= len(u.aliases) {
-		m.Topic = u.aliases[alias-1]
+	if alias := int(p.TopicAlias); m.Topic == "" && alias > 0 && alias <= len(pub.aliases) {
+		m.Topic = pub.aliases[alias-1]
 	}
 	if way := c.broker.config.Tracer.Received(&m, c.traced()); way != nil {
 		f = cmp.Or(f, &trackedPublish{client: c})
@@ -39,11 +39,11 @@ func (u *publisher) traceReceived(p *mqtt.Publish, f *trackedPublish) *trackedPu
 
 // Pooled implements txpool.Follower: it records that the publish has entered the pool of
 // transactions that wait to be ordered.
-func (f *trackedPublish) Pooled() { f.way.Mark(trace.Pooled, "") }
+func (t *trackedPublish) Pooled() { t.way.Mark(trace.Pooled, "") }
 
 // Packed implements txpool.Follower: it records that the publish was put into the consensus event
 // with this ID.
-func (f *trackedPublish) Packed(id hashgraph.ID) { f.way.Packed(id) }
+func (t *trackedPublish) Packed(id hashgraph.ID) { t.way.Packed(id) }
 
 // traceRefused records that a publish has no effect. The code is Success if the publish is a
 // duplicate of an earlier one.
@@ -62,14 +62,14 @@ func traceRefused(token replica.Token, code mqtt.ReasonCode) {
 }
 
 // traceResult records how a publish is answered.
-func (f *trackedPublish) traceResult(r *replica.Result) {
+func (t *trackedPublish) traceResult(r *replica.Result) {
 	switch {
 	case r.Outcome != replica.Applied:
 		traceRefused(r.Token, codeOfOutcome(r.Outcome))
 	case r.Token.Kind == 1:
-		f.way.Mark(trace.Answered, "PUBACK")
+		t.way.Mark(trace.Answered, "PUBACK")
 	case r.Token.Kind == 2:
-		f.way.Mark(trace.Answered, "PUBREC")
+		t.way.Mark(trace.Answered, "PUBREC")
 	}
 }
 

@@ -30,16 +30,16 @@ type cell struct {
 // Apply sets the alias in a packet, and removes the topic if the client knows the alias
 // [MQTT-3.3.2-12]. Defining an alias makes the packet three bytes longer; if it then exceeds the
 // client's Maximum Packet Size, which the function fits checks, it is sent without an alias.
-func (a *Table) Apply(p *mqtt.Publish, fits func(size int) bool) {
-	if a == nil || a.Max == 0 || len(p.Topic) < minTopicLength {
+func (t *Table) Apply(p *mqtt.Publish, fits func(size int) bool) {
+	if t == nil || t.Max == 0 || len(p.Topic) < minTopicLength {
 		return
 	}
-	if alias, ok := a.known[p.Topic]; ok {
-		a.cells[alias-1].used = true
+	if alias, ok := t.known[p.Topic]; ok {
+		t.cells[alias-1].used = true
 		p.Topic, p.TopicAlias = "", alias
 		return
 	}
-	i, ok := a.free()
+	i, ok := t.free()
 	if !ok {
 		return
 	}
@@ -48,29 +48,29 @@ func (a *Table) Apply(p *mqtt.Publish, fits func(size int) bool) {
 		p.TopicAlias = 0
 		return
 	}
-	a.assign(i, p.Topic)
+	t.assign(i, p.Topic)
 }
 
 // free returns a cell for a new topic. The index may be len(a.cells), which means a new cell.
-func (a *Table) free() (i int, ok bool) {
-	if len(a.cells) < a.Max {
-		return len(a.cells), true
+func (t *Table) free() (i int, ok bool) {
+	if len(t.cells) < t.Max {
+		return len(t.cells), true
 	}
-	i = a.hand
-	a.hand = (a.hand + 1) % len(a.cells)
-	used := a.cells[i].used
-	a.cells[i].used = false
+	i = t.hand
+	t.hand = (t.hand + 1) % len(t.cells)
+	used := t.cells[i].used
+	t.cells[i].used = false
 	return i, !used
 }
 
-func (a *Table) assign(i int, topic string) {
-	if a.known == nil {
-		a.known = map[string]uint16{}
+func (t *Table) assign(i int, topic string) {
+	if t.known == nil {
+		t.known = map[string]uint16{}
 	}
-	if i == len(a.cells) {
-		a.cells = append(a.cells, cell{})
+	if i == len(t.cells) {
+		t.cells = append(t.cells, cell{})
 	}
-	delete(a.known, a.cells[i].topic)
-	a.cells[i] = cell{topic: topic}
-	a.known[topic] = uint16(i + 1)
+	delete(t.known, t.cells[i].topic)
+	t.cells[i] = cell{topic: topic}
+	t.known[topic] = uint16(i + 1)
 }

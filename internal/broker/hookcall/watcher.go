@@ -104,64 +104,64 @@ func (w *Watcher) NewCall(
 
 // Run calls a hook in the reader's turn. It returns the hook's error, or ErrFailed after a panic.
 // If the reader was abandoned meanwhile, Run does not return.
-func (k *Call) Run(f func(context.Context) error) error {
-	if !k.watcher.register(k) {
-		return k.RunBlocking(f)
+func (c *Call) Run(f func(context.Context) error) error {
+	if !c.watcher.register(c) {
+		return c.RunBlocking(f)
 	}
-	return k.run(f)
+	return c.run(f)
 }
 
 // RunBlocking ends the reader's turn, and then calls a hook that is expected to block. Its results
 // are the same as those of Run.
-func (k *Call) RunBlocking(f func(context.Context) error) error {
-	k.watcher.mu.Lock()
-	k.watcher.begin(k)
-	k.watcher.mu.Unlock()
-	return k.run(f)
+func (c *Call) RunBlocking(f func(context.Context) error) error {
+	c.watcher.mu.Lock()
+	c.watcher.begin(c)
+	c.watcher.mu.Unlock()
+	return c.run(f)
 }
 
-func (k *Call) run(f func(context.Context) error) (err error) {
-	defer k.returned(&err)
-	k.finished = false
-	err = f(k)
-	k.finished = true
+func (c *Call) run(f func(context.Context) error) (err error) {
+	defer c.returned(&err)
+	c.finished = false
+	err = f(c)
+	c.finished = true
 	return err
 }
 
 // returned cleans up after a hook. It is deferred, so that it also runs after a panic or
 // runtime.Goexit in the hook.
-func (k *Call) returned(err *error) {
+func (c *Call) returned(err *error) {
 	cause := recover()
 	if cause != nil {
-		k.client.HookPanicked(cause)
+		c.client.HookPanicked(cause)
 		*err = ErrFailed
 	}
-	if k.cell == nil || !k.cell.call.CompareAndSwap(k, nil) {
-		if !k.watcher.finish(k) { // the reader was abandoned
+	if c.cell == nil || !c.cell.call.CompareAndSwap(c, nil) {
+		if !c.watcher.finish(c) { // the reader was abandoned
 			runtime.Goexit()
 		}
-		k.stop()
-		k.source.TakeTurn()
+		c.stop()
+		c.source.TakeTurn()
 	}
-	k.Cancel()
-	if cause == nil && !k.finished {
-		go k.client.EndWithoutReader()
+	c.Cancel()
+	if cause == nil && !c.finished {
+		go c.client.EndWithoutReader()
 	}
 }
 
 // register puts a call into a free cell, or returns false if there is none.
-func (w *Watcher) register(k *Call) bool {
-	first := int(k.number % uint64(len(w.cells)))
+func (w *Watcher) register(c *Call) bool {
+	first := int(c.number % uint64(len(w.cells)))
 	for i := range w.cells {
-		k.cell = &w.cells[(first+i)%len(w.cells)]
-		if k.cell.call.CompareAndSwap(nil, k) {
+		c.cell = &w.cells[(first+i)%len(w.cells)]
+		if c.cell.call.CompareAndSwap(nil, c) {
 			if w.asleep.Load() {
 				w.wake.Raise()
 			}
 			return true
 		}
 	}
-	k.cell = nil
+	c.cell = nil
 	return false
 }
 
@@ -194,47 +194,47 @@ func (w *Watcher) Watch(ctx context.Context) {
 // for one slow call; that is rare and harmless.
 func (w *Watcher) check(seen []*Call) (some, slow bool) {
 	for i := range w.cells {
-		k := w.cells[i].call.Load()
-		some = some || k != nil
-		if k != nil && k == seen[i] {
-			w.evict(&w.cells[i], k)
+		c := w.cells[i].call.Load()
+		some = some || c != nil
+		if c != nil && c == seen[i] {
+			w.evict(&w.cells[i], c)
 			slow = true
 		}
-		seen[i] = k
+		seen[i] = c
 	}
 	return some, slow
 }
 
-func (w *Watcher) evict(c *cell, k *Call) {
+func (w *Watcher) evict(from *cell, c *Call) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if c.call.CompareAndSwap(k, nil) { // if the hook returns now, its reader waits for mu in Watcher.finish
-		w.begin(k)
+	if from.call.CompareAndSwap(c, nil) { // if the hook returns now, its reader waits for mu in Watcher.finish
+		w.begin(c)
 	}
 }
 
 // begin ends the reader's turn and limits the duration of the call. The caller holds mu.
-func (w *Watcher) begin(k *Call) {
-	k.source.Pause()
-	k.blocking = true
-	k.stop = context.AfterFunc(k.get(), func() { time.AfterFunc(Grace, func() { w.abandon(k) }) })
+func (w *Watcher) begin(c *Call) {
+	c.source.Pause()
+	c.blocking = true
+	c.stop = context.AfterFunc(c.get(), func() { time.AfterFunc(Grace, func() { w.abandon(c) }) })
 }
 
 // finish marks a call whose reader has no turn as over, and reports whether it was still in
 // progress. Both the hook's return and its time-out call finish, and only the first of them
 // gets true.
-func (w *Watcher) finish(k *Call) bool {
+func (w *Watcher) finish(c *Call) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	first := k.blocking
-	k.blocking = false
+	first := c.blocking
+	c.blocking = false
 	return first
 }
 
 // abandon ends the connection without its reader, if the hook has still not returned.
-func (w *Watcher) abandon(k *Call) {
-	if w.finish(k) {
-		k.client.HookStuck()
-		k.client.EndWithoutReader()
+func (w *Watcher) abandon(c *Call) {
+	if w.finish(c) {
+		c.client.HookStuck()
+		c.client.EndWithoutReader()
 	}
 }

@@ -53,25 +53,25 @@ type User struct {
 }
 
 // LimitsRate reports whether the user's publishes are limited.
-func (a *User) LimitsRate() bool {
-	limits := a.limits.Load()
+func (u *User) LimitsRate() bool {
+	limits := u.limits.Load()
 	return limits.PublishRate != 0 || limits.PublishBytes != 0
 }
 
 // CountPublish counts a publish against the user's rates, and returns how long to pause reading
 // from its client, at least shortest. If that exceeds longest, the publish is not counted: its
 // client is disconnected instead, and the debt would lock the user out.
-func (a *User) CountPublish(size int, now int64, shortest, longest time.Duration) time.Duration {
-	if !a.LimitsRate() {
+func (u *User) CountPublish(size int, now int64, shortest, longest time.Duration) time.Duration {
+	if !u.LimitsRate() {
 		return shortest
 	}
-	limits := a.limits.Load()
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	rate := a.rate
+	limits := u.limits.Load()
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	rate := u.rate
 	wait := max(shortest, rate.Count(size, limits.PublishRate, limits.PublishBytes, now))
 	if wait <= longest {
-		a.rate = rate
+		u.rate = rate
 	}
 	return wait
 }
@@ -93,64 +93,64 @@ func NewUsers(ledger *Ledger, limitsOf func(user string, granted Limits) *Limits
 
 // Enter counts a connection, unless its user has too many. The argument shown is the user's name as
 // operators may see it.
-func (t *Users) Enter(user replica.Holder, shown, client string, granted Limits) (*User, bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	a := t.byUser[user]
-	if a == nil {
-		a = &User{
+func (us *Users) Enter(user replica.Holder, shown, client string, granted Limits) (*User, bool) {
+	us.mu.Lock()
+	defer us.mu.Unlock()
+	u := us.byUser[user]
+	if u == nil {
+		u = &User{
 			user:    user,
-			Account: Account{ledger: t.ledger, Holder: replica.Holder{Kind: user.Kind, Name: shown}},
+			Account: Account{ledger: us.ledger, Holder: replica.Holder{Kind: user.Kind, Name: shown}},
 			clients: map[string]int{},
 		}
 	}
-	a.granted = granted
-	a.limits.Store(t.limitsOf(user.Name, granted))
-	if most := a.limits.Load().Connections; most > 0 && a.clients[client] == 0 && len(a.clients) >= most {
+	u.granted = granted
+	u.limits.Store(us.limitsOf(user.Name, granted))
+	if most := u.limits.Load().Connections; most > 0 && u.clients[client] == 0 && len(u.clients) >= most {
 		return nil, false
 	}
-	a.open++
+	u.open++
 	if user.Name != "" {
-		a.clients[client]++
+		u.clients[client]++
 	}
-	t.byUser[user] = a
-	return a, true
+	us.byUser[user] = u
+	return u, true
 }
 
 // Leave stops counting a connection that Enter has counted.
-func (t *Users) Leave(a *User, client string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if a.clients[client] > 1 {
-		a.clients[client]--
+func (us *Users) Leave(u *User, client string) {
+	us.mu.Lock()
+	defer us.mu.Unlock()
+	if u.clients[client] > 1 {
+		u.clients[client]--
 	} else {
-		delete(a.clients, client)
+		delete(u.clients, client)
 	}
 	forget := func() {
-		a.open--
-		if a.open == 0 {
-			delete(t.byUser, a.user)
+		u.open--
+		if u.open == 0 {
+			delete(us.byUser, u.user)
 		}
 	}
-	if a.LimitsRate() { // the rate must outlast the connection, or each reconnect would allow another burst
-		time.AfterFunc(burst, func() { t.mu.Lock(); defer t.mu.Unlock(); forget() })
+	if u.LimitsRate() { // the rate must outlast the connection, or each reconnect would allow another burst
+		time.AfterFunc(burst, func() { us.mu.Lock(); defer us.mu.Unlock(); forget() })
 	} else {
 		forget()
 	}
 }
 
 // Refresh reloads the limits of all users by calling limitsOf.
-func (t *Users) Refresh() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for user, a := range t.byUser {
-		a.limits.Store(t.limitsOf(user.Name, a.granted))
+func (us *Users) Refresh() {
+	us.mu.Lock()
+	defer us.mu.Unlock()
+	for user, u := range us.byUser {
+		u.limits.Store(us.limitsOf(user.Name, u.granted))
 	}
 }
 
 // All returns the users, in no order.
-func (t *Users) All() []*User {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return slices.Collect(maps.Values(t.byUser))
+func (us *Users) All() []*User {
+	us.mu.Lock()
+	defer us.mu.Unlock()
+	return slices.Collect(maps.Values(us.byUser))
 }

@@ -141,39 +141,39 @@ type cells struct {
 
 // open assigns an identifier. The argument used is the number of messages in flight, including
 // this one.
-func (s *cells) open(used int, state progress) uint16 {
-	if used > len(s.taken) {
-		s.grow()
+func (c *cells) open(used int, state progress) uint16 {
+	if used > len(c.taken) {
+		c.grow()
 	}
-	for s.next == 0 || s.at(s.next).state != idle {
-		s.next++
+	for c.next == 0 || c.at(c.next).state != idle {
+		c.next++
 	}
 
-	id := s.next
-	s.next++
-	*s.at(id) = cell{id: id, state: state}
+	id := c.next
+	c.next++
+	*c.at(id) = cell{id: id, state: state}
 	return id
 }
 
-func (s *cells) at(id uint16) *cell { return &s.taken[int(id)&(len(s.taken)-1)] }
+func (c *cells) at(id uint16) *cell { return &c.taken[int(id)&(len(c.taken)-1)] }
 
 // find returns the state that is stored for a packet identifier, or nil if its cell holds
 // another identifier.
-func (s *cells) find(id uint16) *progress {
-	if len(s.taken) == 0 || s.at(id).id != id {
+func (c *cells) find(id uint16) *progress {
+	if len(c.taken) == 0 || c.at(id).id != id {
 		return nil
 	}
-	return &s.at(id).state
+	return &c.at(id).state
 }
 
 // grow doubles the number of cells. Identifiers that were in different cells before are in
 // different cells afterwards.
-func (s *cells) grow() {
-	old := s.taken
-	s.taken = make([]cell, max(16, 2*len(old)))
+func (c *cells) grow() {
+	old := c.taken
+	c.taken = make([]cell, max(16, 2*len(old)))
 	for _, o := range old {
 		if o.state != idle {
-			*s.at(o.id) = o
+			*c.at(o.id) = o
 		}
 	}
 }
