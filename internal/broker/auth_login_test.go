@@ -170,7 +170,7 @@ func TestALoginWaitsForItsTurnWithinTheTimeout(t *testing.T) {
 	}
 }
 
-func TestALoginThatWaitedGoesOnAsAnyOther(t *testing.T) {
+func TestAClientIsServedNormallyAfterASlowLogin(t *testing.T) {
 	play(t, newTown("patient", "p").config(), func(k *kit) {
 		quiet, eager, silent := k.dial("quiet", mqtt.V5), k.dial("eager", mqtt.V5), k.dial("silent", mqtt.V5)
 		quiet.connect(as("patient", "p"))
@@ -238,7 +238,7 @@ func TestARemovedUserIsClosed(t *testing.T) {
 	})
 }
 
-func TestANewPasswordClosesWhoCameWithTheOld(t *testing.T) {
+func TestANewPasswordClosesClientsThatUsedTheOld(t *testing.T) {
 	inTown(t, func(k *kit, town *town, alice, bob, _ *peer) {
 		town.change(k, func() { maps.Copy(town.passwords, map[string]string{"bob": "new", "carol": "c"}) })
 		bob.gets(goodbye(bob.version, "DISCONNECT 87")...)
@@ -274,7 +274,7 @@ func TestAUserWhoIsRemovedWhileConnectingIsClosed(t *testing.T) {
 	})
 }
 
-func TestWhatIsDeniedIsNoLongerSent(t *testing.T) {
+func TestADeniedTopicIsNoLongerDelivered(t *testing.T) {
 	inTown(t, func(k *kit, town *town, alice, bob, _ *peer) {
 		bob.subscribe("#")
 		last := k.begin("lasting", alice.version, as("bob", "b"))
@@ -321,7 +321,7 @@ func TestWhatIsDeniedIsNoLongerSent(t *testing.T) {
 
 // What a member of a group may no longer have goes to another, at once and when the member
 // comes back.
-func TestWhoIsDeniedLeavesTheGroup(t *testing.T) {
+func TestADeniedClientLeavesItsSharedSubscription(t *testing.T) {
 	inTown(t, func(k *kit, town *town, alice, bob, _ *peer) {
 		last := k.begin("lasting", alice.version, as("bob", "b"))
 		last.subscribe("$share/g/a/b", "$share/g/a/c")
@@ -352,9 +352,9 @@ func TestWhoIsDeniedLeavesTheGroup(t *testing.T) {
 	})
 }
 
-// TestASubscriptionOfAGroupThatComesTooLateIsLeft: it was asked for when the client still might,
-// and is made when it may no more.
-func TestASubscriptionOfAGroupThatComesTooLateIsLeft(t *testing.T) {
+// TestASharedSubscriptionDeniedWhileBeingOrderedIsRemoved: it was asked for when the client still
+// might, and is made when it may no more.
+func TestASharedSubscriptionDeniedWhileBeingOrderedIsRemoved(t *testing.T) {
 	inTown(t, func(k *kit, town *town, _, bob, _ *peer) {
 		k.stream.stall()
 		bob.ask(7, mqtt.Subscription{Filter: "$share/g/a/c", QoS: 1})
@@ -382,8 +382,8 @@ func (c *counting) MayRead(_, _, _ string, _ byte) (some, all bool) {
 	return true, true
 }
 
-// TestASubscriptionIsLookedAtAlone: with what the session shares besides it has nothing to do.
-func TestASubscriptionIsLookedAtAlone(t *testing.T) {
+// A SUBSCRIBE does not check the permissions of the session's other shared subscriptions.
+func TestSubscribeRechecksOnlyItsOwnFilters(t *testing.T) {
 	const many = 200
 	permissions := &counting{Authorizer: allBut()}
 	config := generous

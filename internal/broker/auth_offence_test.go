@@ -101,7 +101,7 @@ func TestOffences(t *testing.T) {
 	}
 }
 
-func TestABanForOffencesClosesWhoHasNotComeIn(t *testing.T) {
+func TestABanForOffencesClosesConnectionsWithoutALogin(t *testing.T) {
 	play(t, broker.Config{Watch: &sheriff{after: 2}}, func(k *kit) {
 		inside := k.dialFrom("192.0.2.1", "inside", mqtt.V5)
 		inside.connect()

@@ -97,7 +97,7 @@ func TestARuleThatNamesAQueueLetsItsUserJoin(t *testing.T) {
 	})
 }
 
-func TestWhoIsDeniedAQueueLeavesItsJobsToOthers(t *testing.T) {
+func TestADeniedWorkerLeavesItsJobsToOthers(t *testing.T) {
 	for _, away := range []bool{false, true} {
 		playWithWorker(t, only(reads("jobs/#")), func(k *kit, pub *peer, account *changing) {
 			worker := k.begin("worker", mqtt.V5)
@@ -192,9 +192,9 @@ func (p *peer) tries(q *users.Question, id uint16) (granted bool, answer string)
 	return code < "80" || code == "83" && strings.HasPrefix(q.Topic, topic.ReceiptPrefix), answer
 }
 
-// TestTheBrokerDoesWhatUserMaySays compares the broker's answers with those of Rules.Explain, for
-// random rules and packets.
-func TestTheBrokerDoesWhatUserMaySays(t *testing.T) {
+// TestPermissionsAgreeWithTheUserMayCommand compares the broker's answers with those of
+// Rules.Explain, for random rules and packets.
+func TestPermissionsAgreeWithTheUserMayCommand(t *testing.T) {
 	for seed := range uint64(150) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		list, open, queues := randomRules(random), random.IntN(3) == 0, seed%5 > 0

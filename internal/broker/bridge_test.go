@@ -57,7 +57,7 @@ func TestABridgesState(t *testing.T) {
 }
 
 // What a bridge may not publish does not keep back what comes behind it.
-func TestADeniedPublishKeepsNoBridgeOut(t *testing.T) {
+func TestADeniedPublishDoesNotDisconnectABridge(t *testing.T) {
 	config := generous
 	config.Permissions = reserved
 	for _, clean := range []bool{true, false} {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestWhichHoldersWaitBehindOthersThatLeave(t *testing.T) {
+func TestAHoldersDepartureIsUrgentDependingOnItsCause(t *testing.T) {
 	for name, test := range map[string]struct {
 		ends                     []error
 		will, disconnect, urgent bool

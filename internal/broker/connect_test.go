@@ -15,7 +15,7 @@ import (
 // usual is a broker that lets everybody in.
 var usual = broker.Config{}
 
-func TestEveryVersionIsLetIn(t *testing.T) {
+func TestEveryVersionCanConnect(t *testing.T) {
 	play(t, usual, func(k *kit) {
 		for _, v := range []mqtt.Version{mqtt.V31, mqtt.V311, mqtt.V5} {
 			k.join(v.String(), v)
@@ -101,7 +101,7 @@ func TestEmptyClientIDs(t *testing.T) {
 	}
 }
 
-func TestWhatTheClientIsToldAtConnect(t *testing.T) {
+func TestConnackAnnouncesLimits(t *testing.T) {
 	play(t, broker.Config{MaxKeepAlive: 100 * time.Second}, func(k *kit) {
 		p := k.dial("demanding", mqtt.V5)
 		p.connect(func(c *mqtt.Connect) { c.KeepAlive, c.SessionExpiry, c.CleanStart = 1000, 3600, false })
@@ -130,7 +130,7 @@ func TestConnectIsATransaction(t *testing.T) {
 	})
 }
 
-func TestConnectThatIsNotOrderedInTime(t *testing.T) {
+func TestConnectIsRefusedUnlessOrderedInTime(t *testing.T) {
 	inVersions(t, func(k *kit, v mqtt.Version) {
 		k.stream.freeze()
 		p := k.dial("client", v)
@@ -146,7 +146,7 @@ func TestConnectThatIsNotOrderedInTime(t *testing.T) {
 
 // A client that was refused has nobody who would want its will, even if its CONNECT is
 // ordered later.
-func TestNoWillOfAClientThatWasRefused(t *testing.T) {
+func TestARefusedClientLeavesNoWill(t *testing.T) {
 	inVersions(t, func(k *kit, v mqtt.Version) {
 		sub := k.join("heir", v, silent)
 		sub.subscribe("will")
@@ -179,7 +179,7 @@ func (k *kit) connections(want int) {
 	}
 }
 
-func TestWithoutQuorumLocalSessionsAreLetIn(t *testing.T) {
+func TestLocalSessionsConnectWithoutQuorum(t *testing.T) {
 	inVersionsPersistent(t, func(k *kit, v mqtt.Version) {
 		k.stream.stall()
 		p := k.join("local", v)
@@ -342,9 +342,9 @@ func TestTheClusterHasNoRoomForAConnection(t *testing.T) {
 	})
 }
 
-// TestASecondConnectIsAProtocolError whatever is in it [MQTT-3.1.0-2], and an AUTH that names no
-// method, too: other reasons there are for CONNACK only [MQTT-3.14.2-1].
-func TestASecondConnectIsAProtocolError(t *testing.T) {
+// A second CONNECT is a protocol error whatever it contains [MQTT-3.1.0-2], and so is an AUTH
+// without a method. The more specific reason codes are for CONNACK only [MQTT-3.14.2-1].
+func TestAnUnsupportedSecondConnectIsAProtocolError(t *testing.T) {
 	for name, raw := range map[string][]byte{
 		"another version":  {0x10, 13, 0, 4, 'M', 'Q', 'T', 'T', 6, 2, 0, 60, 0, 0, 0},
 		"another protocol": {0x10, 13, 0, 4, 'M', 'Q', 'T', 'X', 5, 2, 0, 60, 0, 0, 0},

@@ -6,10 +6,10 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// TestDeclaredDead: a node that the others took to be dead closes the clients that it had then,
-// and answers nothing that they sent behind their end. They can come back at once, and find their
-// wills gone.
-func TestDeclaredDead(t *testing.T) {
+// TestANodeDeclaredDeadDisconnectsItsClients: a node that the others took to be dead closes the
+// clients that it had then, and answers nothing that they sent behind their end. They can come back
+// at once, and find their wills gone.
+func TestANodeDeclaredDeadDisconnectsItsClients(t *testing.T) {
 	for _, v := range versions {
 		t.Run(v.String(), func(t *testing.T) {
 			play(t, usual, func(k *kit) {

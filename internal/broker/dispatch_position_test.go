@@ -18,7 +18,7 @@ func (p *peer) wantOrder(id uint16, subscriptions ...mqtt.Subscription) {
 	})
 }
 
-func TestWhoAsksIsToldThePositionOfEachMessage(t *testing.T) {
+func TestPositionsAreSentOnRequest(t *testing.T) {
 	play(t, usual, func(k *kit) {
 		pub, sub, other := k.join("pub", mqtt.V5), k.join("sub", mqtt.V5), k.join("other", mqtt.V5)
 		other.subscribe("#")
@@ -40,7 +40,7 @@ func TestWhoAsksIsToldThePositionOfEachMessage(t *testing.T) {
 	})
 }
 
-func TestNobodyMakesUpAPosition(t *testing.T) {
+func TestPositionsCannotBeForged(t *testing.T) {
 	play(t, usual, func(k *kit) {
 		pub, sub, other := k.join("pub", mqtt.V5), k.join("sub", mqtt.V5), k.join("other", mqtt.V5)
 		sub.wantOrder(1, mqtt.Subscription{Filter: "#"})
@@ -130,7 +130,7 @@ func TestASharedSubscriptionIsToldPositionsToo(t *testing.T) {
 	})
 }
 
-func TestPositionsNeedAHigherLevelWhereTheStreamDecides(t *testing.T) {
+func TestPositionsOfReplicatedSubscriptionsNeedTheirLevel(t *testing.T) {
 	play(t, usual, func(k *kit) {
 		pub, sub := k.join("pub", mqtt.V5), k.join("sub", mqtt.V5)
 		sub.wantOrder(1, mqtt.Subscription{Filter: "$share/g/a"}, mqtt.Subscription{Filter: "b"})

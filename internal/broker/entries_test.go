@@ -12,9 +12,9 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// TestAUserWhoIsGoneByAnEntry has the user alice for as long as there is an entry: then her
-// connections end, also one that is only being made.
-func TestAUserWhoIsGoneByAnEntry(t *testing.T) {
+// The user alice exists as long as her entry does. Then her connections end, also one that is
+// still connecting.
+func TestDeletingAUsersEntryClosesItsClients(t *testing.T) {
 	town := newTown("alice", "a")
 	config := town.config()
 	config.Entries = func(e *replica.KeyValue) (usersChanged bool) {

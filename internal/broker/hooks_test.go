@@ -80,7 +80,7 @@ func TestAHookRefusesMessages(t *testing.T) {
 	})
 }
 
-func TestWhatAHookMakesMustBeMQTT(t *testing.T) {
+func TestAHooksResultMustBeValidMQTT(t *testing.T) {
 	config := onPublish(func(_ context.Context, from *broker.ClientInfo, m *replica.Message) error {
 		switch from.ID {
 		case "wildcard":
@@ -317,9 +317,9 @@ func TestHooksAreShownWhatHappens(t *testing.T) {
 	})
 }
 
-// TestAClientWhoseDeliveriesAreNotSeen is sent no more than a hook may lag behind, and is
+// TestAStuckDeliveredHookDisconnectsItsClient is sent no more than a hook may lag behind, and is
 // disconnected in the end.
-func TestAClientWhoseDeliveriesAreNotSeen(t *testing.T) {
+func TestAStuckDeliveredHookDisconnectsItsClient(t *testing.T) {
 	var hook stuck
 	config := broker.Config{
 		Hooks: broker.Hooks{Delivered: func(ctx context.Context, to *broker.ClientInfo, _ broker.Delivered) {

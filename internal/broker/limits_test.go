@@ -148,7 +148,7 @@ func TestAReaderThatNeverReadsIsGivenUp(t *testing.T) {
 	})
 }
 
-func TestAClientThatDoesNotReadItsAnswersIsNotReadOn(t *testing.T) {
+func TestReadingPausesForAClientThatIgnoresItsAnswers(t *testing.T) {
 	play(t, usual, func(k *kit) {
 		p := k.join("flood", mqtt.V5)
 		p.set(func() { p.deaf = true })
@@ -282,10 +282,10 @@ func TestTheLongestClientIDs(t *testing.T) {
 	})
 }
 
-// TestNoExplanationsForWhoWantsNone plays what is refused to a client that asked for no problem
+// TestExplanationsAreLeftOutOnRequest plays what is refused to a client that asked for no problem
 // information: none of the answers may explain itself [MQTT-3.1.2-29]. To one that asked for
 // response information nothing is promised, for there is no part of the topics that is its own.
-func TestNoExplanationsForWhoWantsNone(t *testing.T) {
+func TestExplanationsAreLeftOutOnRequest(t *testing.T) {
 	play(t, broker.Config{Permissions: reserved}, func(k *kit) {
 		p := k.dial("terse", mqtt.V5)
 		p.connect(func(c *mqtt.Connect) { c.NoProblemInfo, c.RequestResponseInfo = true, true })

@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-func TestWhatTheBrokerCountsBoundsTheHeap(t *testing.T) {
+func TestCountedBytesBoundTheHeap(t *testing.T) {
 	if testing.Short() {
 		t.Skip("the race detector, with which the short tests are run, takes memory of its own")
 	}

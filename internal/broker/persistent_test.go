@@ -67,7 +67,7 @@ func TestASessionOutlivesItsConnection(t *testing.T) {
 	})
 }
 
-func TestWhatIsUnfinishedComesAgainInOrder(t *testing.T) {
+func TestUnfinishedDeliveriesAreResentInOrder(t *testing.T) {
 	inVersionsPersistent(t, func(k *kit, v mqtt.Version) {
 		p, pub := k.begin("client", v), k.join("pub", v)
 		p.subscribe("a")
@@ -222,7 +222,7 @@ func TestAcknowledgementsAreReportedInBatches(t *testing.T) {
 }
 
 // A client that waits for us to close the connection may go to any node then.
-func TestAGoodbyeIsOrderedBeforeTheConnectionIsClosed(t *testing.T) {
+func TestDisconnectIsOrderedBeforeTheConnectionIsClosed(t *testing.T) {
 	inVersionsPersistent(t, func(k *kit, v mqtt.Version) {
 		p := k.begin("client", v)
 		k.stream.freeze()
@@ -314,7 +314,7 @@ func TestAllRetainedMessagesForAPersistentSession(t *testing.T) {
 	})
 }
 
-func TestTakeoverOfALastingSession(t *testing.T) {
+func TestTakeoverOfAPersistentSession(t *testing.T) {
 	inVersionsPersistent(t, func(k *kit, v mqtt.Version) {
 		first, pub := k.begin("me", v), k.join("pub", v)
 		first.subscribe("a")
@@ -333,7 +333,7 @@ func TestTakeoverOfALastingSession(t *testing.T) {
 	})
 }
 
-func TestCleanStartEndsWhatIsStored(t *testing.T) {
+func TestCleanStartEndsTheStoredSession(t *testing.T) {
 	inVersionsPersistent(t, func(k *kit, v mqtt.Version) {
 		p := k.begin("client", v)
 		p.subscribe("a")
@@ -413,7 +413,7 @@ func TestTheClientIsToldItsSessionExpiry(t *testing.T) {
 }
 
 // A session without expiry that goes on ends with this connection.
-func TestTheLastConnectionOfASession(t *testing.T) {
+func TestASessionResumedWithoutExpiryEndsWithItsConnection(t *testing.T) {
 	play(t, generous, func(k *kit) {
 		p := k.begin("client", mqtt.V5)
 		p.subscribe("a")
@@ -470,7 +470,7 @@ func TestAQueueThatIsFullClosesTheConnection(t *testing.T) {
 	})
 }
 
-func TestWhatAPersistentSessionIsNotSentIsFinished(t *testing.T) {
+func TestSkippedDeliveriesOfAPersistentSessionAreFinished(t *testing.T) {
 	play(t, generous, func(k *kit) {
 		small := func(c *mqtt.Connect) { c.MaximumPacketSize = 30; c.ReceiveMaximum = 1 }
 		p, pub := k.begin("client", mqtt.V5, small), k.join("pub", mqtt.V5)
@@ -559,7 +559,7 @@ func TestAPersistentSessionWhileTheStreamIsFull(t *testing.T) {
 }
 
 // Without a quorum a client without clean start is let in if nothing is stored for it.
-func TestWithoutQuorumAndWithoutCleanStart(t *testing.T) {
+func TestConnectWithoutQuorumOrCleanStart(t *testing.T) {
 	local := func(c *mqtt.Connect) { c.CleanStart = false }
 	play(t, generous, func(k *kit) {
 		k.begin("stored", mqtt.V5).hangUp()

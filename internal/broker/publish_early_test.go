@@ -49,7 +49,7 @@ func TestAStallDispatchesLocally(t *testing.T) {
 	})
 }
 
-func TestWhatIsOrderedIsNotDispatchedBefore(t *testing.T) {
+func TestEarlyDeliveryNeedsAStall(t *testing.T) {
 	play(t, local, func(k *kit) {
 		pub, sub := k.join("pub", mqtt.V5), k.join("sub", mqtt.V5)
 		sub.subscribe("#")
@@ -92,7 +92,7 @@ func TestSharedSubscriptionsWaitForTheOrder(t *testing.T) {
 	})
 }
 
-func TestWhoComesLaterGetsTheOrderedMessage(t *testing.T) {
+func TestALateSubscriberGetsTheOrderedMessage(t *testing.T) {
 	play(t, local, func(k *kit) {
 		pub := k.join("pub", mqtt.V5)
 		k.stream.stall()
@@ -121,7 +121,7 @@ func TestNoLocalHoldsDuringAStall(t *testing.T) {
 	})
 }
 
-func TestWhatFindsNoRoomInTheStreamIsNotDispatched(t *testing.T) {
+func TestEarlyDeliveryNeedsRoomInTheStream(t *testing.T) {
 	play(t, local, func(k *kit) {
 		pub, sub := k.join("pub", mqtt.V5), k.join("sub", mqtt.V5)
 		sub.subscribe("#")
@@ -183,9 +183,9 @@ func TestEachMessageOfAStallComesOnce(t *testing.T) {
 	}
 }
 
-// TestWhoHandsOverHasNoTurn: the apply goroutine may be busy then, and nobody else is to wait
-// for it.
-func TestWhoHandsOverHasNoTurn(t *testing.T) {
+// TestEarlyDeliveryGivesUpTheReadersTurn: the apply goroutine may be busy then, and nobody else is
+// to wait for it.
+func TestEarlyDeliveryGivesUpTheReadersTurn(t *testing.T) {
 	play(t, broker.Config{StallDispatchLocal: true, Readers: 1}, func(k *kit) {
 		pub, good := k.join("pub", mqtt.V5), k.join("good", mqtt.V5)
 		k.stream.stall()
@@ -203,9 +203,9 @@ func TestWhoHandsOverHasNoTurn(t *testing.T) {
 	})
 }
 
-// TestAWillThatIsDueWithAHandedOverMessageComes in the result of the first transaction after
+// TestAWillThatIsDueWithAnEarlyMessageIsDelivered in the result of the first transaction after
 // the stall.
-func TestAWillThatIsDueWithAHandedOverMessageComes(t *testing.T) {
+func TestAWillThatIsDueWithAnEarlyMessageIsDelivered(t *testing.T) {
 	config := local
 	config.MaxSessionExpiry = time.Hour
 	play(t, config, func(k *kit) {

@@ -146,7 +146,7 @@ func TestInstructionsThatDoNotParseAreRefused(t *testing.T) {
 	})
 }
 
-func TestBelowItsLevelAgreementIsRefused(t *testing.T) {
+func TestAgreementIsRefusedBelowItsLevel(t *testing.T) {
 	play(t, withQueues(broker.Config{}), func(k *kit) {
 		p := k.join("p", mqtt.V5)
 		for _, property := range []string{"if=absent", "once=x", "reply=1"} {
@@ -167,7 +167,7 @@ func TestBelowItsLevelAgreementIsRefused(t *testing.T) {
 	})
 }
 
-func TestALoserWithMQTT3IsNotTestedAgain(t *testing.T) {
+func TestAFailedConditionIsNotRetestedWhenMQTT3Resends(t *testing.T) {
 	playAgreement(t, broker.Config{}, func(k *kit) {
 		winner, loser := k.join("winner", mqtt.V311), k.join("loser", mqtt.V311, resuming)
 		winner.publish("$foxmq/first/task", "winner", 1, 1)

@@ -65,7 +65,7 @@ func TestAKeepAliveStandsStillWhileAPublisherWaits(t *testing.T) {
 	})
 }
 
-func TestWhoNeverSlowsDownIsClosed(t *testing.T) {
+func TestAPublisherThatNeverSlowsDownIsClosed(t *testing.T) {
 	for _, v := range versions {
 		play(t, broker.Config{MaxPublishRate: 1}, func(k *kit) {
 			p := k.join("client", v, withWill("w"))
@@ -86,7 +86,7 @@ func TestWhoNeverSlowsDownIsClosed(t *testing.T) {
 	}
 }
 
-func TestAPauseForgivesHaste(t *testing.T) {
+func TestAPauseResetsTheThrottledTime(t *testing.T) {
 	play(t, broker.Config{MaxPublishRate: 1}, func(k *kit) {
 		p := k.join("client", mqtt.V5, silent)
 		for range 10 { // as many as take 40 s, then a pause

@@ -146,7 +146,7 @@ func TestOurReceiveMaximum(t *testing.T) {
 	})
 }
 
-func TestAnOldClientIsNotReadOnAboveTheReceiveMaximum(t *testing.T) {
+func TestReadingPausesForMQTT3AtTheReceiveMaximum(t *testing.T) {
 	play(t, broker.Config{MaxInflight: 2}, func(k *kit) {
 		p := k.join("client", mqtt.V311)
 		k.stream.freeze()
@@ -242,7 +242,7 @@ func TestPropertiesAreForwarded(t *testing.T) {
 	})
 }
 
-func TestWhileTheStreamIsFullOnlyNewClientsAboveQoS0AreReadOn(t *testing.T) {
+func TestAFullStreamPausesReadingExceptForMQTT5AboveQoS0(t *testing.T) {
 	for _, c := range []struct {
 		version mqtt.Version
 		qos     byte
@@ -289,7 +289,7 @@ func TestPublishersKeepTheirOrderWhileTheStreamIsFull(t *testing.T) {
 	})
 }
 
-func TestAPublishThatFindsNoPlaceInTimeIsRefused(t *testing.T) {
+func TestAPublishThatFindsNoRoomInTimeIsRefused(t *testing.T) {
 	play(t, usual, func(k *kit) {
 		p := k.join("client", mqtt.V5)
 		p.subscribe("#")
@@ -327,7 +327,7 @@ func TestAConnectionThatLeavesWhileTheStreamIsFull(t *testing.T) {
 	})
 }
 
-func TestWhatASupersededConnectionPublishedIsNotAcknowledged(t *testing.T) {
+func TestPublishesOfASupersededConnectionAreNotAcknowledged(t *testing.T) {
 	play(t, usual, func(k *kit) {
 		p, sub := k.join("me", mqtt.V5), k.join("sub", mqtt.V5)
 		sub.subscribe("#")
@@ -432,7 +432,7 @@ func TestAPayloadThatIsNotTheTextItClaimsToBe(t *testing.T) {
 	})
 }
 
-func TestTheSystemsTopicsAreNotForClients(t *testing.T) {
+func TestSystemTopicsRefusePublishesAndWills(t *testing.T) {
 	for _, name := range []string{"$SYS", "$SYS/", "$SYS/broker/version"} {
 		play(t, usual, func(k *kit) {
 			p := k.join("client", mqtt.V5)

@@ -155,7 +155,7 @@ func TestTimersThatDoNotParseAreRefused(t *testing.T) {
 	})
 }
 
-func TestBelowTheirLevelTimersAndSendersAreRefused(t *testing.T) {
+func TestTimersAndSendersAreRefusedBelowTheirLevel(t *testing.T) {
 	play(t, withQueues(broker.Config{}), func(k *kit) {
 		p, old := k.join("p", mqtt.V5), k.join("old", mqtt.V311)
 		p.instruct("k", "v", 1, "delay=1s")

@@ -10,7 +10,7 @@ import (
 
 // A client that has been silent for long is read like any other: its next packets come in pieces,
 // and many at once.
-func TestAfterASilence(t *testing.T) {
+func TestPacketsAreReadAfterALongSilence(t *testing.T) {
 	play(t, usual, func(k *kit) {
 		p := k.join("client", mqtt.V5)
 		for range 3 {
@@ -34,7 +34,7 @@ func TestAfterASilence(t *testing.T) {
 
 // The keep alive holds for a client that has never sent anything but CONNECT, and for one that
 // stops in a packet.
-func TestSilenceEnds(t *testing.T) {
+func TestKeepAliveClosesASilentClient(t *testing.T) {
 	play(t, broker.Config{MaxKeepAlive: 10 * time.Second}, func(k *kit) {
 		silent, halting := k.dial("silent", mqtt.V5), k.dial("halting", mqtt.V5)
 		for _, p := range k.peers {

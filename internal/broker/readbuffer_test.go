@@ -86,7 +86,7 @@ func awaitReceived(t *testing.T, b *broker.Broker, n uint64) {
 }
 
 // A silent client is found out on a socket, too.
-func TestSilenceEndsOverTCP(t *testing.T) {
+func TestKeepAliveClosesASilentClientOverTCP(t *testing.T) {
 	address, stop := listen(t, broker.Config{MaxKeepAlive: 1 * time.Second})
 	defer stop()
 	if words := lastWords(t, address, nil); len(words) != 2 || words[1] != "DISCONNECT 8d" {

@@ -10,7 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-func TestWhoIsRefusedIsInTheLog(t *testing.T) {
+func TestRefusalsAreLogged(t *testing.T) {
 	core, logs := observer.New(zap.InfoLevel)
 	users := newTown("alice", "secret")
 	users.denied = []string{"no"}

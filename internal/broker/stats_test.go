@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestRateIsOfTheLastSeconds(t *testing.T) {
+func TestRateCoversTheLastSeconds(t *testing.T) {
 	var sent traffic
 	now := int64(0)
 	for _, rate := range []uint64{1000, 100, 0, 300} {

@@ -56,7 +56,7 @@ func TestBatchesAtQoS0ComeOnceAndBeforeLaterMessages(t *testing.T) {
 	})
 }
 
-func TestACursorOutlivesItsConnection(t *testing.T) {
+func TestAPausedReplayOutlivesItsConnection(t *testing.T) {
 	inBatches(t, func(k *kit, pub *peer) {
 		sub := k.begin("sub", mqtt.V5, receiveMaximum(1))
 		sub.ask(1, mqtt.Subscription{Filter: "#", QoS: 1})
@@ -76,7 +76,7 @@ func TestACursorOutlivesItsConnection(t *testing.T) {
 	})
 }
 
-func TestUnsubscribingEndsTheCursor(t *testing.T) {
+func TestUnsubscribingEndsAPausedReplay(t *testing.T) {
 	inBatches(t, func(k *kit, pub *peer) {
 		sub := k.begin("sub", mqtt.V5, receiveMaximum(1))
 		sub.ask(1, mqtt.Subscription{Filter: "#", QoS: 1})

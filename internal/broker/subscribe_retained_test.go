@@ -168,7 +168,7 @@ func TestTheRemainingExpiryIsForwarded(t *testing.T) {
 	})
 }
 
-func TestWhatExpiresInTheQueueIsNotSent(t *testing.T) {
+func TestAMessageThatExpiresInTheQueueIsNotSent(t *testing.T) {
 	play(t, usual, func(k *kit) {
 		p, sub := k.join("pub", mqtt.V5), k.join("sub", mqtt.V5, receiveMaximum(1))
 		sub.subscribe("#")

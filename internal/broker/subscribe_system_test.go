@@ -28,7 +28,7 @@ func (p *peer) tells(name string, want ...string) {
 	}
 }
 
-func TestTheSystemIsTold(t *testing.T) {
+func TestSystemTopicsArePublished(t *testing.T) {
 	for _, v := range versions {
 		play(t, telling(broker.SystemValue{Name: "version", Value: "1"}), func(k *kit) {
 			k.settle()
@@ -48,7 +48,7 @@ func TestTheSystemIsTold(t *testing.T) {
 	}
 }
 
-func TestWhatTheSystemCounts(t *testing.T) {
+func TestSystemTopicsShowCounters(t *testing.T) {
 	for name, want := range map[string]string{
 		"clients/connected":   "2",
 		"subscriptions/local": "2",
@@ -78,7 +78,7 @@ func TestWhatTheSystemCounts(t *testing.T) {
 	}
 }
 
-func TestTheSystemMatchesNoWildcardAlone(t *testing.T) {
+func TestSystemTopicsMatchNoLeadingWildcard(t *testing.T) {
 	play(t, telling(), func(k *kit) {
 		p := k.join("client", mqtt.V5, silent)
 		p.subscribe("#", "+/#", "+/broker/uptime")
@@ -87,7 +87,7 @@ func TestTheSystemMatchesNoWildcardAlone(t *testing.T) {
 	})
 }
 
-func TestOptionsOfASubscriptionToTheSystem(t *testing.T) {
+func TestSystemTopicsFollowSubscriptionOptions(t *testing.T) {
 	play(t, telling(broker.SystemValue{Name: "x", Value: "1"}), func(k *kit) {
 		k.settle()
 		p := k.join("client", mqtt.V5, silent)
@@ -109,8 +109,8 @@ func TestOptionsOfASubscriptionToTheSystem(t *testing.T) {
 	})
 }
 
-// TestTheSystemGoesAroundTheStream: it is told without a quorum, and an idle cluster stays idle.
-func TestTheSystemGoesAroundTheStream(t *testing.T) {
+// TestSystemTopicsBypassTheStream: it is told without a quorum, and an idle cluster stays idle.
+func TestSystemTopicsBypassTheStream(t *testing.T) {
 	play(t, telling(), func(k *kit) {
 		p := k.join("client", mqtt.V5, silent)
 		p.ask(1, mqtt.Subscription{Filter: "$SYS/broker/uptime"})
@@ -127,7 +127,7 @@ func TestTheSystemGoesAroundTheStream(t *testing.T) {
 	})
 }
 
-func TestTheSystemIsNotToldUnlessAskedFor(t *testing.T) {
+func TestSystemTopicsAreOffWithoutAnInterval(t *testing.T) {
 	play(t, usual, func(k *kit) {
 		p := k.join("client", mqtt.V5, silent)
 		p.subscribe("$SYS/#")
@@ -136,7 +136,7 @@ func TestTheSystemIsNotToldUnlessAskedFor(t *testing.T) {
 	})
 }
 
-func TestPersistentSessionsAreToldOfTheSystem(t *testing.T) {
+func TestPersistentSessionsGetSystemTopics(t *testing.T) {
 	config := telling(broker.SystemValue{Name: "x", Value: "1"})
 	config.MaxSessionExpiry = time.Hour
 	play(t, config, func(k *kit) {

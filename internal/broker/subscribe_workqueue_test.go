@@ -49,7 +49,7 @@ func TestAStallDoesNotLeakDirectMessages(t *testing.T) {
 	})
 }
 
-func TestAMemberAtQoS0GetsMoreThanItsPrefetch(t *testing.T) {
+func TestAWorkerAtQoS0GetsMoreThanItsPrefetch(t *testing.T) {
 	play(t, withQueues(broker.Config{}), func(k *kit) {
 		k.stream.rise(t)
 		pub, member := k.join("pub", mqtt.V5), k.join("member", mqtt.V311)
@@ -67,7 +67,7 @@ func TestAMemberAtQoS0GetsMoreThanItsPrefetch(t *testing.T) {
 	})
 }
 
-func TestWhatWasAcceptedBeforeTheRiseStaysOrdinary(t *testing.T) {
+func TestMessagesAcceptedBeforeAnUpgradeStayOrdinary(t *testing.T) {
 	var current atomic.Uint64
 	play(t, broker.Config{Level: current.Load}, func(k *kit) {
 		pub, to, other := k.join("pub", mqtt.V5), k.join("to", mqtt.V5), k.join("other", mqtt.V5)

@@ -161,8 +161,8 @@ func (g gate) MayPublish(_, _, topic string, _ byte, _ bool) bool {
 	return true
 }
 
-// TestWhoIsBannedWhileItWaitsForItsTurnPublishesNothing: not even at QoS 0.
-func TestWhoIsBannedWhileItWaitsForItsTurnPublishesNothing(t *testing.T) {
+// TestAClientBannedBeforeItsTurnPublishesNothing: not even at QoS 0.
+func TestAClientBannedBeforeItsTurnPublishesNothing(t *testing.T) {
 	slow, stream := gate{allBut(), make(chan struct{}), make(chan struct{})}, newFakeStream()
 	address, stop := listenOn(t, stream, broker.Config{Readers: 1, Permissions: slow})
 	defer stop()

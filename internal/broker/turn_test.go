@@ -42,8 +42,8 @@ var whoWaits = []struct {
 	{"for memory", mqtt.V311, func(_ *kit, p *peer) { p.publish("a", "", 0, 0) }},
 }
 
-// TestWhoWaitsHasNoTurn lets one client's packets be handled at a time.
-func TestWhoWaitsHasNoTurn(t *testing.T) {
+// TestAWaitingClientGivesUpItsTurn lets one client's packets be handled at a time.
+func TestAWaitingClientGivesUpItsTurn(t *testing.T) {
 	config := newTown("user", "secret").config()
 	config.Readers, config.MaxPublishRate, config.MaxInflight = 1, 1, 1
 	play(t, config, func(k *kit) {

@@ -13,8 +13,9 @@ func withWill(topic string) func(*mqtt.Connect) {
 	return func(c *mqtt.Connect) { c.Will = &mqtt.Will{Topic: topic, Payload: []byte("gone"), QoS: 1} }
 }
 
-// TestWhenTheWillGoes plays each end of a connection and looks whether the will follows.
-func TestWhenTheWillGoes(t *testing.T) {
+// TestTheWillDependsOnHowTheConnectionEnds plays each end of a connection and looks whether the
+// will follows.
+func TestTheWillDependsOnHowTheConnectionEnds(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		end  func(k *kit, p *peer)
@@ -102,7 +103,7 @@ func TestTheWillFollowsWhatTheClientPublished(t *testing.T) {
 
 // The apply goroutine is busy, so that nothing that waits for it can be done between goodbye and
 // the next CONNECT.
-func TestNoWillAfterGoodbyeAndBackAtOnce(t *testing.T) {
+func TestDisconnectAndAQuickReconnectPublishNoWill(t *testing.T) {
 	inVersions(t, func(k *kit, v mqtt.Version) {
 		p, sub := k.join("mortal", v, withWill("a")), k.join("heir", v)
 		sub.subscribe("a")

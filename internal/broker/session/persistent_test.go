@@ -118,7 +118,7 @@ func TestAReleaseThatIsSentAgainTakesRoomInTheWindow(t *testing.T) {
 	equal(t, "then", names, []string{"b1"})
 }
 
-func TestWhatIsNotSentIsFinished(t *testing.T) {
+func TestSkippedDeliveriesAreFinished(t *testing.T) {
 	expired, large, begun := numbered("a1", 3), numbered("b2", 5), numbered("c1", 6)
 	expired.Expires, large.Withheld, begun.Expires, begun.Again = 1, true, 1, true
 	s := persistent(t, small(), expired, large, begun)
@@ -164,7 +164,7 @@ func TestFreeEntriesDoNotCount(t *testing.T) {
 	}
 }
 
-func TestALocalSessionReportsWhatHasANumber(t *testing.T) {
+func TestALocalSessionReportsNumberedDeliveries(t *testing.T) {
 	large := numbered("d2", 9)
 	large.Withheld = true
 	s := session.New[string](session.Limits{Send: 10, QueueMessages: 10, QueueBytes: 1000})
@@ -192,7 +192,7 @@ func TestALocalSessionReportsWhatHasANumber(t *testing.T) {
 	}
 }
 
-func TestWhatWaitsForTheWindowIsUnsent(t *testing.T) {
+func TestADeliveryThatWaitsForTheWindowIsUnsent(t *testing.T) {
 	limits := small()
 	limits.Send = 2
 	s := persistent(t, limits, numbered("a1", 5), numbered("b1", 6), numbered("c1", 8))
