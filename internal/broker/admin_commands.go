@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
@@ -151,15 +152,36 @@ func (b *commandBatch) applied(d *dispatcher, r *replica.Result) {
 
 // Check returns an error if a message is not valid in MQTT, or exceeds the limits for clients.
 func (b *Broker) Check(m *replica.Message) error {
+	if err := b.checkTopic(m.Topic); err != nil {
+		return err
+	}
+
 	switch size := messageSize(m); {
-	case !topic.ValidName(m.Topic) || !b.topicWithinLimits(m.Topic):
-		return errors.New("the topic is empty, too long, not UTF-8, or has a wildcard")
-	case topic.IsNotice(m.Topic) || topic.IsForm(m.Topic):
-		return errors.New("the topic is reserved")
-	case m.QoS > 2 || !mqtt.CheckForward(m.Properties) || !mqtt.FitsPayload(m.Properties, m.Payload):
-		return errors.New("the QoS or the properties are not valid")
+	case m.QoS > 2:
+		return fmt.Errorf("the QoS is %d; want 0, 1 or 2", m.QoS)
+	case !mqtt.CheckForward(m.Properties):
+		return errors.New("the properties are not valid")
+	case !mqtt.FitsPayload(m.Properties, m.Payload):
+		return errors.New("the payload is not UTF-8, although its Payload Format Indicator says so")
 	case size > b.limits.Load().MaxPacketSize:
 		return fmt.Errorf("its %d bytes exceed max-packet-size", size)
+	}
+	return nil
+}
+
+// checkTopic is the part of Check that concerns the topic.
+func (b *Broker) checkTopic(name string) error {
+	switch {
+	case name == "":
+		return errors.New("the topic is empty")
+	case !b.topicWithinLimits(name):
+		return errors.New("the topic exceeds " + b.exceededTopicLimit(name))
+	case strings.ContainsAny(name, "+#"):
+		return errors.New("the topic has a wildcard")
+	case !topic.ValidName(name):
+		return errors.New("the topic is not UTF-8, or contains U+0000")
+	case topic.IsNotice(name) || topic.IsForm(name):
+		return errors.New("the topic is reserved")
 	}
 	return nil
 }

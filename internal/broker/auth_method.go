@@ -33,6 +33,7 @@ var (
 		Code:   mqtt.ProtocolError,
 		Detail: "the packet does not fit this step of the authentication",
 	}
+	errAuthSteps  = &mqtt.Error{Code: mqtt.ProtocolError, Detail: "the authentication has too many steps"}
 	errAuthMethod = &mqtt.Error{Code: mqtt.BadAuthenticationMethod}
 	errOtherUser  = &mqtt.Error{
 		Code:   mqtt.NotAuthorized,
@@ -97,7 +98,7 @@ func (c *client) authStep(data []byte) (*Grant, error) {
 	x, a := c.exchange, c.exchange.attempt
 	x.steps++
 	if x.steps > maxAuthSteps {
-		return nil, errAuthOutOfTurn
+		return nil, errAuthSteps
 	}
 	a.Method = x.method
 	a.Data = bytes.Clone(data)

@@ -34,7 +34,8 @@ var (
 		replica.MaxClaimName)
 	errLease = fmt.Errorf("%s: want one duration from 1ms to %dh, such as 2s",
 		replica.LeaseProperty, replica.MaxLease/time.Hour)
-	errNoLease = fmt.Errorf("a claim needs a keep alive above 0, or %s", replica.LeaseProperty)
+	errTwoLeases = fmt.Errorf("a SUBSCRIBE may have only one %s", replica.LeaseProperty)
+	errNoLease   = fmt.Errorf("a claim needs a keep alive above 0, or %s", replica.LeaseProperty)
 )
 
 // ClaimNotice is the payload of a message on $foxmq/claim/NAME.
@@ -106,8 +107,12 @@ func (c *client) readLease(p *mqtt.Subscribe) (lease replica.Lease, err error) {
 		if name != replica.LeaseProperty {
 			continue
 		}
+		if lease.Fixed {
+			return lease, errTwoLeases
+		}
+
 		length, err := time.ParseDuration(value)
-		if err != nil || lease.Fixed || length < time.Millisecond || length > replica.MaxLease {
+		if err != nil || length < time.Millisecond || length > replica.MaxLease {
 			return lease, errLease
 		}
 		lease = replica.Lease{Length: length, Fixed: true}

@@ -105,3 +105,11 @@ func (b *Broker) topicWithinLimits(s string) bool {
 	// A topic has at most len(s)+1 levels, so short topics need no counting.
 	return len(s) < limits.MaxTopicLevels || strings.Count(s, "/") < limits.MaxTopicLevels
 }
+
+// exceededTopicLimit names the setting because of which topicWithinLimits has refused a topic.
+func (b *Broker) exceededTopicLimit(s string) string {
+	if len(s) > b.limits.Load().MaxTopicLength {
+		return "max-topic-length"
+	}
+	return "max-topic-levels"
+}

@@ -35,9 +35,13 @@ var (
 		"$foxmq/first/ needs a payload: an empty message is not retained, so every publisher would win",
 	)
 	errCondition  = errors.New("want absent [TOPIC], VERSION [TOPIC], mine [TOPIC] or claim TOKEN NAME")
+	errIfToken    = errors.New("want claim TOKEN NAME, where TOKEN is a number")
+	errIfTopic    = errors.New("want a topic or name that is not empty and has no wildcard")
 	errConditions = fmt.Errorf("a message may have at most %d conditions", replica.MaxConditions)
-	errNotStored  = errors.New("a condition must name a topic if the message has no RETAIN flag or is sent to $to/")
+	errNotStored  = errors.New("a condition must name a topic if the message has no RETAIN flag")
+	errDirectIf   = errors.New("a condition must name a topic if the message is sent to $to/")
 	errOnce       = fmt.Errorf("%s: want one ID of 1 to %d bytes", replica.OnceProperty, replica.MaxOnce)
+	errOnceTwice  = fmt.Errorf("a message may have only one %s", replica.OnceProperty)
 	errWill       = fmt.Errorf("a will cannot have %s or %s", replica.OnceProperty, replica.ReplyProperty)
 )
 
@@ -114,7 +118,10 @@ func (in *instructed) readProperty(name, value string) error {
 		in.If = append(in.If, c)
 		in.texts = append(in.texts, value)
 	case replica.OnceProperty:
-		if in.Once != "" || value == "" || len(value) > replica.MaxOnce {
+		if in.Once != "" {
+			return errOnceTwice
+		}
+		if value == "" || len(value) > replica.MaxOnce {
 			return errOnce
 		}
 		in.Once = value
@@ -143,6 +150,9 @@ func parseCondition(text string) (c replica.Condition, err error) {
 		c.Kind = replica.IfClaim
 		named = true
 		c.Token, err = strconv.ParseUint(word, 10, 64)
+		if err != nil {
+			return c, errIfToken
+		}
 	default:
 		version, ok := history.ParseMessageID(word)
 		if !ok {
@@ -153,8 +163,8 @@ func parseCondition(text string) (c replica.Condition, err error) {
 		c.Number = version.Number
 	}
 
-	if err != nil || named && !topic.ValidName(name) {
-		return c, errCondition
+	if named && !topic.ValidName(name) {
+		return c, errIfTopic
 	}
 	c.Topic = name
 	return c, nil
@@ -182,7 +192,10 @@ func (in *instructed) check(c *client, m *replica.Message, own string) (mqtt.Rea
 			prefix = topic.ClaimPrefix
 		case cond.Kind == replica.IfClaim:
 			prefix = topic.HolderPrefix
-		case name == "" && (!m.Retain || m.Direct):
+		case name == "" && m.Direct:
+			in.verdict.reason = errDirectIf.Error()
+			return mqtt.ImplementationSpecificError, nil
+		case name == "" && !m.Retain:
 			in.verdict.reason = errNotStored.Error()
 			return mqtt.ImplementationSpecificError, nil
 		case name == "":
@@ -190,7 +203,8 @@ func (in *instructed) check(c *client, m *replica.Message, own string) (mqtt.Rea
 		}
 
 		if !c.broker.topicWithinLimits(prefix + name) {
-			return in.refusal(mqtt.TopicNameInvalid, i, "its topic is too long or has too many levels"), nil
+			limit := c.broker.exceededTopicLimit(prefix + name)
+			return in.refusal(mqtt.TopicNameInvalid, i, "its topic exceeds "+limit), nil
 		}
 		qos := c.readQoS(prefix + name)
 		if qos < 0 {
@@ -202,11 +216,14 @@ func (in *instructed) check(c *client, m *replica.Message, own string) (mqtt.Rea
 		if errors.Is(err, errHook) {
 			return 0, err
 		}
-		name, kept := strings.CutPrefix(s.Filter, prefix)
-		if err != nil || !kept || !topic.ValidName(name) {
+		if err != nil {
 			return in.refusal(mqtt.NotAuthorized, i, "a hook refuses a subscription to its topic"), nil
 		}
 
+		name, kept := strings.CutPrefix(s.Filter, prefix)
+		if !kept || !topic.ValidName(name) {
+			return in.refusal(mqtt.NotAuthorized, i, "a hook turns its topic into one that a condition cannot use"), nil
+		}
 		if prefix == "" && neverRetained(name) {
 			return in.refusal(mqtt.ImplementationSpecificError, i, "nothing is ever retained on its topic"), nil
 		}

@@ -18,13 +18,13 @@ const cancelledProperty = "foxmq-cancelled"
 
 // These errors say why the instructions for a timer are refused.
 var (
-	errDelayTopic = errors.New("want $foxmq/delay/SECONDS/TOPIC, with a whole number of seconds")
-	errDelay      = errors.New("want a duration with a unit, such as 500ms, 90s or 1h30m")
-	errAt         = errors.New("want a time as in RFC 3339, such as 2026-01-02T15:04:05Z")
-	errLongDelay  = errors.New("a message may wait for ten years at most")
-	errTwoDelays  = errors.New("a message may have only one of foxmq-delay, foxmq-at and $foxmq/delay/")
-	errTimerName  = fmt.Errorf("want one foxmq-timer or one foxmq-cancel, with a name of 1 to %d bytes",
-		replica.MaxTimerName)
+	errDelayTopic   = errors.New("want $foxmq/delay/SECONDS/TOPIC, with a whole number of seconds")
+	errDelay        = errors.New("want a duration with a unit, such as 500ms, 90s or 1h30m")
+	errAt           = errors.New("want a time as in RFC 3339, such as 2026-01-02T15:04:05Z")
+	errLongDelay    = errors.New("a message may wait for ten years at most")
+	errTwoDelays    = errors.New("a message may have only one of foxmq-delay, foxmq-at and $foxmq/delay/")
+	errTwoTimers    = errors.New("a message may have only one foxmq-timer or foxmq-cancel")
+	errTimerName    = fmt.Errorf("want a name of 1 to %d bytes", replica.MaxTimerName)
 	errNoDelay      = errors.New("foxmq-timer needs foxmq-delay, foxmq-at or $foxmq/delay/")
 	errCancelDelay  = errors.New("foxmq-cancel cannot have a delay; foxmq-timer replaces a timer")
 	errFirstDelayed = errors.New(
@@ -71,8 +71,11 @@ func (in *instructed) readTimerProperty(name, value string) error {
 	}
 
 	t := in.timer()
-	if t.Name != "" || value == "" || len(value) > replica.MaxTimerName {
-		return errTimerName
+	if t.Name != "" {
+		return errTwoTimers
+	}
+	if value == "" || len(value) > replica.MaxTimerName {
+		return fmt.Errorf("%s: %w", name, errTimerName)
 	}
 	t.Name = value
 	t.Cancel = name == replica.CancelProperty

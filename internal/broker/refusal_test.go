@@ -1,13 +1,17 @@
 package broker_test
 
 import (
+	"context"
 	"fmt"
+	"strings"
 	"testing"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
 )
 
 func TestRefusalsAreLogged(t *testing.T) {
@@ -62,5 +66,96 @@ func TestRefusalsAreLogged(t *testing.T) {
 		line("subscription denied, the topic is not permitted: d alice filter=no")
 		k.dial("a health check", mqtt.V5).hangUp()
 		line("")
+	})
+}
+
+func TestCheckNamesTheCause(t *testing.T) {
+	isText := []byte{0x01, 1} // Payload Format Indicator
+	play(t, broker.Config{MaxTopicLength: 20, MaxTopicLevels: 3}, func(k *kit) {
+		for want, m := range map[string]*replica.Message{
+			"the topic is empty":                 {},
+			"the topic exceeds max-topic-length": {Topic: strings.Repeat("x", 21)},
+			"the topic exceeds max-topic-levels": {Topic: "a/b/c/d"},
+			"the topic has a wildcard":           {Topic: "a/+"},
+			"the topic is not UTF-8":             {Topic: "\xff"},
+			"the topic is reserved":              {Topic: "$foxmq/first/a"},
+			"the QoS is 3":                       {Topic: "a", QoS: 3},
+			"the properties are not valid":       {Topic: "a", Properties: []byte{0xff}},
+			"the payload is not UTF-8":           {Topic: "a", Properties: isText, Payload: []byte{0xff}},
+		} {
+			if err := k.broker.Check(m); err == nil || !strings.HasPrefix(err.Error(), want) {
+				t.Errorf("got %v, want %q", err, want)
+			}
+		}
+	})
+}
+
+func TestARefusedInstructionNamesTheCause(t *testing.T) {
+	hooks := broker.Hooks{Subscribe: func(_ context.Context, _ *broker.ClientInfo, s *mqtt.Subscription) error {
+		if s.Filter == "secret" {
+			return refusing(mqtt.NotAuthorized)
+		}
+		s.Filter += "/#"
+		return nil
+	}}
+	playAgreement(t, broker.Config{Hooks: hooks, MaxTopicLength: 10, MaxTopicLevels: 3}, func(k *kit) {
+		p := k.join("p", mqtt.V5)
+		for _, test := range []struct{ topic, properties, want string }{
+			{"k", "once=", "83 foxmq-once: want one ID…"},
+			{"k", "once=a,once=b", "83 a message may have only one foxmq-once"},
+			{"k", "cancel=", "83 foxmq-cancel: want a name…"},
+			{"k", "cancel=x,timer=x", "83 a message may have only one foxmq-timer…"},
+			{"k", "if=claim x y", `83 foxmq-if "claim x y": want claim TOKEN NAME…`},
+			{"k", "if=mine a/#", `83 foxmq-if "mine a/#": want a topic or name…`},
+			{"k", "if=mine", "83 a condition must name a topic if the message has no RETAIN flag"},
+			{"$to/p", "if=mine", "83 a condition must name a topic if the message is sent to $to/"},
+			{"k", "if=mine a/b/c/d", `90 foxmq-if "mine a/b/c/d": its topic exceeds max-topic-levels`},
+			{"k", "if=mine much-too-long", `90 foxmq-if "mine much-too-long": its topic exceeds max-topic-length`},
+			{"k", "if=mine secret", `87 foxmq-if "mine secret": a hook refuses…`},
+			{"k", "if=mine a", `87 foxmq-if "mine a": a hook turns its topic…`},
+		} {
+			p.instruct(test.topic, "v", 1, strings.Split(test.properties, ",")...)
+			p.getsUntimed("PUBACK #1 " + test.want)
+		}
+	})
+}
+
+func TestARefusedSubscriptionNamesTheCause(t *testing.T) {
+	playAgreement(t, broker.Config{}, func(k *kit) {
+		p := k.join("p", mqtt.V5)
+		for want, s := range map[string]mqtt.Subscription{
+			"want $queue/<name>, with a name…":        {Filter: "$queue/+/t"},
+			"the filter after $queue/<name>/ is not…": {Filter: "$queue/a/t/#/x"},
+			"$queue/ does not support No Local":       {Filter: "$queue/a/t", NoLocal: true},
+			"there is no such queue;…":                {Filter: "$queue/a"},
+			"there is no such queue of dead letters…": {Filter: "$queue/a.dead/t"},
+		} {
+			p.ask(1, s)
+			p.getsUntimed("SUBACK #1 8f " + want)
+		}
+
+		p.claim("x", "lease=1s", "lease=1s")
+		p.getsUntimed("SUBACK #1 83 a SUBSCRIBE may have only one foxmq-lease")
+	})
+}
+
+func TestAnEndlessAuthenticationIsLoggedWithItsCause(t *testing.T) {
+	core, logs := observer.New(zap.InfoLevel)
+	hooks := broker.Hooks{Auth: func(context.Context, *broker.Attempt) (*broker.Grant, error) {
+		return nil, broker.ErrContinue
+	}}
+	play(t, broker.Config{Hooks: hooks, Log: zap.New(core)}, func(k *kit) {
+		p := k.dial("p", mqtt.V5)
+		p.connect(func(c *mqtt.Connect) { c.AuthMethod = "m" })
+		for range 16 {
+			p.gets("AUTH")
+			p.send(&mqtt.Auth{Code: mqtt.ContinueAuthentication, AuthMethod: "m"})
+		}
+		p.gets("CONNACK 82", "closed")
+
+		refusals := logs.FilterMessage("connection refused").All()
+		if len(refusals) != 1 || !strings.Contains(fmt.Sprint(refusals[0].ContextMap()), "too many steps") {
+			t.Errorf("logged %v", refusals)
+		}
 	})
 }

@@ -24,10 +24,14 @@ const settingPrefix = "foxmq-queue-"
 
 // These errors say why a client cannot join a queue.
 var (
-	errQueueForm    = errors.New("want $queue/<name>/<filter> or $queue/<name>, without No Local")
-	errQueueUnknown = errors.New("there is no such queue; $queue/<name>/<filter> creates one")
-	errQueueFilter  = errors.New("the queue has another filter; $queue/<name> joins it")
-	errQueueHistory = errors.New("a SUBSCRIBE with foxmq-from cannot join a queue")
+	errQueueName = fmt.Errorf("want $queue/<name>, with a name of 1 to %d bytes and no wildcard",
+		topic.MaxQueueName)
+	errQueueBadFilter = errors.New("the filter after $queue/<name>/ is not valid for a queue")
+	errQueueNoLocal   = errors.New("$queue/ does not support No Local")
+	errNoDeadLetters  = errors.New("there is no such queue of dead letters, and subscribing does not create one")
+	errQueueUnknown   = errors.New("there is no such queue; $queue/<name>/<filter> creates one")
+	errQueueFilter    = errors.New("the queue has another filter; $queue/<name> joins it")
+	errQueueHistory   = errors.New("a SUBSCRIBE with foxmq-from cannot join a queue")
 )
 
 // joins reports whether the filter names a work queue, and the machine level is high enough for
@@ -47,8 +51,13 @@ func (r *request) complete(s *mqtt.Subscription) (exists bool, err error) {
 	c := r.client
 	name, filter, ok := topic.ParseQueue(s.Filter)
 	s.NoLocal = s.NoLocal && !c.bridge
-	if !ok || s.NoLocal {
-		return false, errQueueForm
+	switch {
+	case !topic.ValidQueueName(strings.TrimSuffix(name, topic.DeadSuffix)):
+		return false, errQueueName
+	case !ok:
+		return false, errQueueBadFilter
+	case s.NoLocal:
+		return false, errQueueNoLocal
 	}
 
 	exists, err = c.matchQueue(s, name, filter)
@@ -74,7 +83,9 @@ func (c *client) matchQueue(s *mqtt.Subscription, name, filter string) (exists b
 
 	switch {
 	case err != nil:
-	case !exists && (filter == "" || !topic.ValidQueueName(name)):
+	case !exists && strings.HasSuffix(name, topic.DeadSuffix):
+		err = errNoDeadLetters
+	case !exists && filter == "":
 		err = errQueueUnknown
 	case filter == "":
 		s.Filter += "/" + queue.Filter
