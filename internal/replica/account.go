@@ -148,15 +148,21 @@ func appendHolder(dst []byte, a *account) []byte {
 	if a == nil || a.Kind == UnknownHolder {
 		return dst
 	}
-	return appendString(append(append(dst, holderMark...), byte(a.Kind)), a.Name)
+	dst = append(dst, holderMark...)
+	dst = append(dst, byte(a.Kind))
+	return appendString(dst, a.Name)
 }
 
 // holder reads the prefix that appendHolder wrote. If there is none, it returns the unknown holder.
 func (l *loader) holder() (h Holder) {
-	if rest, named := bytes.CutPrefix(l.Rest, holderMark); named && l.machine.level >= level.Shares {
-		l.Rest = rest
-		h = Holder{HolderKind(l.Byte()), string(l.Block(max(maxHolderName, topic.MaxQueueName)))}
-		l.check(h.Kind >= UserHolder && h.Kind <= BridgeHolder, "unknown kind of holder")
+	rest, named := bytes.CutPrefix(l.Rest, holderMark)
+	if !named || l.machine.level < level.Shares {
+		return Holder{}
 	}
+
+	l.Rest = rest
+	h.Kind = HolderKind(l.Byte())
+	h.Name = string(l.Block(max(maxHolderName, topic.MaxQueueName)))
+	l.check(h.Kind >= UserHolder && h.Kind <= BridgeHolder, "unknown kind of holder")
 	return h
 }

@@ -42,7 +42,8 @@ type quota struct {
 
 // Append implements Command.
 func (c *SetQuota) Append(dst []byte) []byte {
-	return appendQuota(append(dst, kindSetQuota), c.User, &c.Limits, SameQuota)
+	dst = append(dst, kindSetQuota)
+	return appendQuota(dst, c.User, &c.Limits, SameQuota)
 }
 
 // appendQuota appends a user name, and then each pool's number and limit. It skips the pools whose
@@ -59,14 +60,23 @@ func appendQuota(dst []byte, user string, limits *Amounts, omitted int64) []byte
 
 func (d *decoder) setQuota() *SetQuota {
 	d.require(level.Quotas)
+
 	c := &SetQuota{User: string(d.Block(maxHolderName)), Limits: AllAmounts(SameQuota)}
-	for least := uint64(0); d.Err == nil && len(d.Rest) > 0; {
-		p, limit := d.Uvarint(), d.Uvarint()
-		if p < least || p >= uint64(Pools) || limit > NoQuota {
-			d.Fail("invalid pool or limit in a quota")
+
+	least := uint64(0)
+	for d.more() {
+		p := d.Uvarint()
+		limit := d.Uvarint()
+
+		d.check(p >= least, "the pools of a quota are out of order")
+		d.check(p < uint64(Pools), "a quota names an unknown pool")
+		d.check(limit <= NoQuota, "a quota's limit is too large")
+		if d.Err != nil {
 			break
 		}
-		c.Limits[p], least = int64(limit), p+1
+
+		c.Limits[p] = int64(limit)
+		least = p + 1
 	}
 	return c
 }
@@ -104,20 +114,31 @@ func (m *Machine) setQuota(c *SetQuota, by Author) Outcome {
 	return Applied
 }
 
-func (q *quota) appendKey(dst []byte) []byte { return append(append(dst, recordQuota), q.user...) }
+func (q *quota) appendKey(dst []byte) []byte {
+	dst = append(dst, recordQuota)
+	return append(dst, q.user...)
+}
 
 func (q *quota) appendValue(dst []byte) []byte {
-	return appendQuota(appendAuthors(dst, q.author), q.user, &q.limits, NoQuota)
+	dst = appendAuthors(dst, q.author)
+	return appendQuota(dst, q.user, &q.limits, NoQuota)
 }
 
 func (l *loader) quota() record {
 	var author Author
 	l.authors(&author)
 
-	c, m := l.setQuota(), l.machine
-	if l.Err != nil || !l.check(m.setQuota(c, author) == Applied, "too many quotas") {
+	c := l.setQuota()
+	if l.Err != nil {
 		return nil
 	}
+
+	m := l.machine
+	outcome := m.setQuota(c, author)
+	if !l.check(outcome == Applied, "too many quotas") {
+		return nil
+	}
+
 	a := m.accounts.byHolder[Holder{UserHolder, c.User}]
 	if !l.check(a != nil && a.quota != nil, "quota record without any limit") {
 		return nil

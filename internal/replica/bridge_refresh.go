@@ -122,9 +122,14 @@ func (b *bridge) appendRefresh(dst []byte) []byte {
 	if b.InStepAt == 0 && len(b.replaced) == 0 {
 		return dst
 	}
-	dst = appendNumbers(append(dst, bit(b.inStep, 1)), b.InStepAt, uint64(len(b.replaced)))
+	dst = append(dst, bit(b.inStep, 1))
+	dst = appendNumbers(dst, b.InStepAt, uint64(len(b.replaced)))
 	for _, name := range slices.Sorted(maps.Keys(b.replaced)) {
-		dst = appendNumbers(dst, name, b.replaced[name].payload, b.replaced[name].index)
+		dst = appendNumbers(dst,
+			name,
+			b.replaced[name].payload,
+			b.replaced[name].index,
+		)
 	}
 	return dst
 }
@@ -133,11 +138,17 @@ func (l *loader) refresh(b *bridge) {
 	if len(l.Rest) == 0 || l.level < level.BridgeRefreshes {
 		return
 	}
-	b.inStep, b.InStepAt = l.flags(2) != 0, l.Uvarint()
-	l.check(b.InStepAt <= l.machine.index && (b.InStepAt != 0 || !b.inStep),
-		"the index at which a bridge was last up to date is missing or in the future")
+
+	b.inStep = l.bool()
+	b.InStepAt = l.Uvarint()
+	l.check(b.InStepAt <= l.machine.index, "the index at which a bridge was last up to date is in the future")
+	l.check(b.InStepAt != 0 || !b.inStep, "a bridge is up to date, but does not say since which index")
+
 	for range l.count(MaxBridgeReplaced) {
 		name := l.Uvarint()
-		b.replaced[name] = replaced{l.Uvarint(), l.pastIndex()}
+		b.replaced[name] = replaced{
+			payload: l.Uvarint(),
+			index:   l.pastIndex(),
+		}
 	}
 }

@@ -24,16 +24,24 @@ type Resend struct {
 
 // Append implements Command.
 func (c *Resend) Append(dst []byte) []byte {
-	return c.Message.append(appendString(appendString(append(dst, kindResend), c.Name), c.ID))
+	dst = append(dst, kindResend)
+	dst = appendString(dst, c.Name)
+	dst = appendString(dst, c.ID)
+	return c.Message.append(dst)
 }
 
 func (c *Resend) outgoing() bool { return c.Message.Topic == ResendPrefix+c.Name }
 
 func (d *decoder) resend() *Resend {
 	d.require(level.BridgeResends)
+
 	const longestID = 256
-	c := &Resend{Name: d.bridgeName(), ID: string(d.Block(longestID))}
+	c := &Resend{
+		Name: d.bridgeName(),
+		ID:   string(d.Block(longestID)),
+	}
 	d.message(&c.Message)
+
 	if strings.HasPrefix(c.Message.Topic, "$") && (!c.outgoing() || c.Message.Retain) {
 		d.Fail("reserved topic")
 	}

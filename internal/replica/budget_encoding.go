@@ -12,7 +12,12 @@ const maxCaughtUp = 24
 
 // Append implements Command.
 func (c *CaughtUp) Append(dst []byte) []byte {
-	return appendNumbers(append(dst, kindCaughtUp), c.Check, uint64(c.Answer), uint64(c.Latency))
+	dst = append(dst, kindCaughtUp)
+	return appendNumbers(dst,
+		c.Check,
+		uint64(c.Answer),
+		uint64(c.Latency),
+	)
 }
 
 // atCaughtUp reports whether the rest of the input looks like a CaughtUp.
@@ -27,7 +32,9 @@ func (d *decoder) caughtUp() *CaughtUp {
 	c.Check = d.Uvarint()
 	c.Answer = d.checkAnswer()
 	c.Latency = d.latency()
-	d.check(c.Check > 0 && c.Answer != NoAnswer, "the answer to a check is empty, or names no check")
+
+	d.check(c.Check > 0, "an answer names no check")
+	d.check(c.Answer != NoAnswer, "the answer to a check is empty")
 	return c
 }
 
@@ -37,7 +44,11 @@ func (d *decoder) latency() time.Duration   { return time.Duration(d.AtMost(uint
 func (*budgets) appendKey(dst []byte) []byte { return append(dst, recordBudgets) }
 
 func (b *budgets) appendValue(dst []byte) []byte {
-	dst = appendNumbers(dst, b.check, uint64(b.latency), uint64(b.hashing))
+	dst = appendNumbers(dst,
+		b.check,
+		uint64(b.latency),
+		uint64(b.hashing),
+	)
 
 	for _, n := range b.members.nodes {
 		dst = n.budget.append(dst)

@@ -14,27 +14,35 @@ func (l *Lease) appendPrefix(dst []byte) []byte {
 	if l == nil {
 		return dst
 	}
-	return l.append(append(dst, kindClaim))
+	dst = append(dst, kindClaim)
+	return l.append(dst)
 }
 
 func (l *Lease) append(dst []byte) []byte {
-	return appendNumbers(append(dst, bit(l.Fixed, 1)), uint64(l.Length))
+	dst = append(dst, bit(l.Fixed, 1))
+	return appendNumbers(dst, uint64(l.Length))
 }
 
 func (d *decoder) lease() Lease {
 	d.require(level.Claims)
-	return Lease{Fixed: d.flags(2) != 0, Length: time.Duration(d.AtMost(uint64(MaxLease)))}
+	return Lease{
+		Fixed:  d.bool(),
+		Length: time.Duration(d.AtMost(uint64(MaxLease))),
+	}
 }
 
 // claiming reads a lease and the Subscribe that it belongs to.
 func (d *decoder) claiming() Command {
 	lease := d.lease()
-	if kind := d.Byte(); kind == kindSubscribe || kind == kindJoin {
-		if s, ok := d.fields(kind).(*Subscribe); ok && d.Err == nil {
+	kind := d.Byte()
+	if kind == kindSubscribe || kind == kindJoin {
+		s, ok := d.fields(kind).(*Subscribe)
+		if ok && d.Err == nil {
 			s.Lease = &lease
 			return s
 		}
 	}
+
 	d.Fail("a lease is not followed by a subscription")
 	return nil
 }
@@ -44,12 +52,16 @@ func (c *Closure) append(dst []byte) []byte {
 	if c == nil {
 		return dst
 	}
-	return appendNumbers(append(dst, bit(c.ByClient, 1)), uint64(c.Silence))
+	dst = append(dst, bit(c.ByClient, 1))
+	return appendNumbers(dst, uint64(c.Silence))
 }
 
 func (d *decoder) closure() *Closure {
 	d.require(level.Claims)
-	return &Closure{ByClient: d.flags(2) != 0, Silence: time.Duration(d.AtMost(uint64(MaxLease)))}
+	return &Closure{
+		ByClient: d.bool(),
+		Silence:  time.Duration(d.AtMost(uint64(MaxLease))),
+	}
 }
 
 // claimEvent adds a checksum of the event.
@@ -68,8 +80,12 @@ func (all *claimTable) appendValue(dst []byte) []byte {
 
 func (l *loader) claims() record {
 	all := &l.machine.claims
-	all.serial, all.token = l.Uvarint(), l.Uvarint()
-	l.check(l.machine.level >= level.Claims && all.serial > 0, "claims")
+	all.serial = l.Uvarint()
+	all.token = l.Uvarint()
+
+	l.require(level.Claims)
+	l.check(all.serial > 0, "the record of claims is stored although no claim was ever made")
+
 	l.claimants = map[uint64]*claimant{}
 	return all
 }
@@ -78,31 +94,53 @@ func (l *loader) claims() record {
 // claimant (a connection that has tickets).
 func (l *loader) claimSerial() uint64 {
 	serial := l.Uvarint()
-	l.check(serial > 0 && serial <= l.machine.claims.serial, "number of a claim")
+	l.check(serial > 0 && serial <= l.machine.claims.serial, "the number of a ticket or claimant was never assigned")
 	return serial
 }
 
 func (c *claimant) appendKey(dst []byte) []byte {
-	return binary.BigEndian.AppendUint64(append(dst, recordClaimant), c.serial)
+	dst = append(dst, recordClaimant)
+	return binary.BigEndian.AppendUint64(dst, c.serial)
 }
 
 func (c *claimant) appendValue(dst []byte) []byte {
-	dst = appendNumbers(dst, c.serial, uint64(c.conn.Node), c.conn.Incarnation, c.conn.Number)
-	return appendString(appendString(append(dst, bit(c.connected, 1)), c.client), c.user)
+	dst = appendNumbers(dst,
+		c.serial,
+		uint64(c.conn.Node),
+		c.conn.Incarnation,
+		c.conn.Number,
+	)
+	dst = append(dst, bit(c.connected, 1))
+	dst = appendString(dst, c.client)
+	return appendString(dst, c.user)
 }
 
 func (l *loader) claimant() record {
 	m := l.machine
-	c := &claimant{serial: l.claimSerial(), conn: Conn{l.node(), l.Uvarint(), l.Uvarint()}, connected: l.flags(2) != 0}
-	c.client, c.user = l.client(), string(l.Block(MaxUser))
+	c := &claimant{}
+	c.serial = l.claimSerial()
+	c.conn.Node = l.node()
+	c.conn.Incarnation = l.Uvarint()
+	c.conn.Number = l.Uvarint()
+	c.connected = l.bool()
+	c.client = l.client()
+	c.user = string(l.Block(MaxUser))
+
 	n := m.members.nodes[c.conn.Node]
-	s := n.connections[c.conn.Number]
-	l.check(c.conn == Conn{} ||
-		c.conn.Number > 0 && c.conn.Incarnation == n.incarnation && n.claimants[c.conn.Number] == nil,
-		"claimant's connection")
-	if !l.check(!c.connected || s != nil && s.client == c.client && s.user == c.user, "claimant without a connection") {
+	if (c.conn != Conn{}) {
+		l.check(c.conn.Number > 0, "connection number 0 is invalid")
+		l.check(c.conn.Incarnation == n.incarnation, "a claimant's connection is not from its node's current run")
+		l.check(n.claimants[c.conn.Number] == nil, "two claimants on one connection")
+	}
+	if c.connected {
+		s := n.connections[c.conn.Number]
+		hasSession := s != nil && s.client == c.client && s.user == c.user
+		l.check(hasSession, "a connected claimant has no session on its connection")
+	}
+	if l.Err != nil {
 		return nil
 	}
+
 	m.addClaimant(c)
 	l.claimants[c.serial] = c
 	l.unused++
@@ -111,12 +149,21 @@ func (l *loader) claimant() record {
 
 // appendKey appends the ticket's number, so that Load reads each line in order.
 func (t *ticket) appendKey(dst []byte) []byte {
-	return binary.BigEndian.AppendUint64(append(dst, recordTicket), t.serial)
+	dst = append(dst, recordTicket)
+	return binary.BigEndian.AppendUint64(dst, t.serial)
 }
 
 func (t *ticket) appendValue(dst []byte) []byte {
-	dst = appendNumbers(dst, t.serial, t.owner.serial, t.token, t.index, uint64(t.since), uint64(t.until))
-	return appendString(t.lease.append(dst), t.line.name())
+	dst = appendNumbers(dst,
+		t.serial,
+		t.owner.serial,
+		t.token,
+		t.index,
+		uint64(t.since),
+		uint64(t.until),
+	)
+	dst = t.lease.append(dst)
+	return appendString(dst, t.line.name())
 }
 
 func (l *loader) ticket() record {
@@ -131,15 +178,28 @@ func (l *loader) ticket() record {
 	until := l.time()
 	t.lease = l.lease()
 	name := string(l.Block(MaxClaimName))
-	if !l.check(t.owner != nil && ValidClaimName(name) && t.owner.tickets[name] == nil, "ticket") {
+
+	l.check(ValidClaimName(name), "a ticket is for an invalid name")
+	if !l.check(t.owner != nil, "a ticket refers to a missing claimant") {
 		return nil
 	}
+	if !l.check(t.owner.tickets[name] == nil, "a claimant has two tickets for one name") {
+		return nil
+	}
+
 	l.unused -= oneIf(len(t.owner.tickets) == 0)
 	m.addTicket(t, name)
-	l.check((t.token > 0) == (t.prev == nil), "a holder that is not first in line")
-	l.check(t.owner.connected && until == 0 || !t.owner.connected && until > 0 && t.token > 0, "lapse of a ticket")
-	l.check(m.claims.used <= m.limits.Claims && len(t.owner.tickets) <= m.limits.SessionSubscriptions,
-		"too many claims")
+
+	l.check((t.token > 0) == (t.prev == nil), "the ticket that holds a name is not the first in its line")
+	if t.owner.connected {
+		l.check(until == 0, "a connected claimant's ticket has an expiry time")
+	} else {
+		l.check(until > 0, "a disconnected claimant's ticket has no expiry time")
+		l.check(t.token > 0, "a disconnected claimant still waits for a name")
+	}
+	l.check(m.claims.used <= m.limits.Claims, "too many claims")
+	l.check(len(t.owner.tickets) <= m.limits.SessionSubscriptions, "a claimant has too many tickets")
+
 	if until > 0 {
 		m.keepVacant(t, until)
 	} else if t.prev == nil {
@@ -151,6 +211,7 @@ func (l *loader) ticket() record {
 // claims passes all records of claims to f.
 func (w *walk) claims(all *claimTable) {
 	w.emit(all)
+
 	seen := map[*claimant]bool{}
 	for _, l := range all.lines.All() {
 		for t := l.first; t != nil; t = t.next {

@@ -64,6 +64,8 @@ func (c *runningClock) appendValue(dst []byte) []byte { return appendNumbers(dst
 func (l *loader) runningClock() record {
 	c := &l.machine.running
 	c.now = l.time()
-	l.check(l.machine.level >= level.RunningClock && c.now > 0, "running clock")
+
+	l.require(level.RunningClock)
+	l.check(c.now > 0, "the running clock's time is not positive")
 	return c
 }

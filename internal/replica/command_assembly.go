@@ -75,15 +75,18 @@ func (m *Machine) dropMessageFragments(n *node) {
 }
 
 func (r *assemblyRecord) appendKey(dst []byte) []byte {
-	dst = binary.BigEndian.AppendUint64(append(dst, recordAssembly), uint64(r.of.member))
-	return binary.BigEndian.AppendUint64(append(dst, byte(r.of.lane)), uint64(r.offset))
+	dst = append(dst, recordAssembly)
+	dst = binary.BigEndian.AppendUint64(dst, uint64(r.of.member))
+	dst = append(dst, byte(r.of.lane))
+	return binary.BigEndian.AppendUint64(dst, uint64(r.offset))
 }
 
 func (r *assemblyRecord) appendValue(dst []byte) []byte {
 	a := r.of
 	end := min(r.offset+PieceSize, a.filled)
 	span := Span{Total: len(a.command), Offset: r.offset, Data: a.command[r.offset:end]}
-	return span.append(appendNumbers(dst, uint64(a.member), uint64(a.lane)))
+	dst = appendNumbers(dst, uint64(a.member), uint64(a.lane))
+	return span.append(dst)
 }
 
 func (l *loader) assembly() record {

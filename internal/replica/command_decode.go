@@ -51,10 +51,15 @@ func (d *decoder) check(holds bool, what string) bool {
 
 // require fails if the state machine is below the given level. Older releases of FoxMQ reject such
 // a command as unknown, and all nodes must reach the same result.
-func (d *decoder) require(level uint64) { d.check(d.level >= level, "unknown kind") }
+func (d *decoder) require(level uint64) {
+	d.check(d.level >= level, "not supported at this machine level")
+}
 
 func (d *decoder) header() Header {
-	h := Header{Incarnation: d.Uvarint(), Number: d.Uvarint()}
+	h := Header{
+		Incarnation: d.Uvarint(),
+		Number:      d.Uvarint(),
+	}
 	if !d.check(h.Incarnation > 0, "incarnation 0 is invalid") {
 		return Header{}
 	}
@@ -80,7 +85,10 @@ func (d *decoder) fields(kind byte) Command {
 	case kindEnd:
 		return d.end()
 	case kindRelease:
-		return &Release{Connection: d.connection(), PacketID: d.packetID()}
+		return &Release{
+			Connection: d.connection(),
+			PacketID:   d.packetID(),
+		}
 	case kindSubscribe:
 		return d.subscribe()
 	case kindSubscribeFrom:
@@ -98,7 +106,11 @@ func (d *decoder) fields(kind byte) Command {
 	case kindPublishOnce:
 		return d.publishOnce()
 	case kindBan:
-		return &Ban{Target: d.banTarget(), Seconds: d.uint32(), Reason: d.banReason()}
+		return &Ban{
+			Target:  d.banTarget(),
+			Seconds: d.uint32(),
+			Reason:  d.banReason(),
+		}
 	case kindUnban:
 		return &Unban{Target: d.banTarget()}
 	case kindSuspect:
@@ -141,7 +153,10 @@ func (d *decoder) fields(kind byte) Command {
 }
 
 func (d *decoder) publishOnce() *Publish {
-	p := &Publish{Connection: d.connection(), PacketID: d.packetID()}
+	p := &Publish{
+		Connection: d.connection(),
+		PacketID:   d.packetID(),
+	}
 	d.message(&p.Message)
 	d.check(p.Message.QoS == 2, "packet identifier in a message whose QoS is not 2")
 	return p
@@ -152,9 +167,12 @@ func (d *decoder) connect() *Connect {
 	flags := d.flags(connectEnd)
 	c.Clean = flags&connectClean != 0
 	c.Bound = flags&connectBound != 0
-	d.check(!c.Bound || d.level >= level.BoundClientIDs, "unknown flags")
-	c.ClientID, c.User = string(d.clientID()), d.user(flags&connectUser != 0)
+	d.check(!c.Bound || d.level >= level.BoundClientIDs, "bound client IDs are not supported at this machine level")
+
+	c.ClientID = string(d.clientID())
+	c.User = d.user(flags&connectUser != 0)
 	c.Expiry = d.uint32()
+
 	if flags&connectWill != 0 {
 		c.WillDelay = d.uint32()
 		c.Will = &Message{}
@@ -168,15 +186,19 @@ func (d *decoder) end() *End {
 	flags := d.flags(endEnd)
 	e.PublishWill = flags&endPublishWill != 0
 	e.HasExpiry = flags&endHasExpiry != 0
+	e.HasUnsent = flags&endHasUnsent != 0
+	e.Failed = flags&endFailed != 0
+	if e.Failed {
+		d.require(level.Queues)
+		d.check(e.HasUnsent, "the end of a failed connection does not say which deliveries were not sent")
+	}
+
 	if e.HasExpiry {
 		e.Expiry = d.uint32()
 	}
-	e.HasUnsent = flags&endHasUnsent != 0
 	if e.HasUnsent {
 		e.Unsent = d.Uvarint()
 	}
-	e.Failed = flags&endFailed != 0
-	d.check(!e.Failed || d.level >= level.Queues && e.HasUnsent, "unknown flags")
 	if flags&endClosure != 0 {
 		e.Closure = d.closure()
 	}
@@ -184,9 +206,13 @@ func (d *decoder) end() *End {
 }
 
 func (d *decoder) subscribe() *Subscribe {
-	s := &Subscribe{Connection: d.connection(), ID: d.uint32()}
+	s := &Subscribe{
+		Connection: d.connection(),
+		ID:         d.uint32(),
+	}
 	d.check(s.ID <= maxSubscriptionID, "subscription identifier too large")
-	for more := true; more; more = d.Err == nil && len(d.Rest) > 0 {
+
+	for len(s.Subscriptions) == 0 || d.more() { // there must be at least one
 		s.Subscriptions = append(s.Subscriptions, d.subscription())
 		d.checkFilters(len(s.Subscriptions))
 	}
@@ -208,16 +234,18 @@ func (d *decoder) subscription() Subscription {
 		Order:             options&optionOrder != 0,
 		Sender:            options&optionSender != 0,
 	}
-	if s.Order && d.level < level.Positions || s.Sender && d.level < level.Senders ||
-		s.QoS == 3 || s.RetainHandling == 3 || s.NoLocal && shared {
-		d.Fail("invalid subscription options")
-	}
+
+	d.check(!s.Order || d.level >= level.Positions, "positions are not supported at this machine level")
+	d.check(!s.Sender || d.level >= level.Senders, "senders are not supported at this machine level")
+	d.check(s.QoS != 3, "QoS 3 is invalid")
+	d.check(s.RetainHandling != 3, "retain handling 3 is invalid")
+	d.check(!s.NoLocal || !shared, "a shared subscription has the option No Local")
 	return s
 }
 
 func (d *decoder) unsubscribe() *Unsubscribe {
 	u := &Unsubscribe{Connection: d.connection()}
-	for more := true; more; more = d.Err == nil && len(d.Rest) > 0 {
+	for len(u.Filters) == 0 || d.more() { // there must be at least one
 		filter, _ := d.filter()
 		u.Filters = append(u.Filters, filter)
 		d.checkFilters(len(u.Filters))
@@ -239,7 +267,12 @@ func (d *decoder) filter() (filter string, shared bool) {
 }
 
 func (d *decoder) ack() *Ack {
-	a := &Ack{Connection: d.connection(), Received: d.ascending(), Done: d.ascending(), Refused: d.refusals()}
+	a := &Ack{
+		Connection: d.connection(),
+		Received:   d.ascending(),
+		Done:       d.ascending(),
+		Refused:    d.refusals(),
+	}
 	d.check(len(a.Received)+len(a.Done) > 0, "empty list of acknowledgements")
 	return a
 }
@@ -251,6 +284,7 @@ func (d *decoder) ascending() []uint64 {
 	if d.Err != nil || count == 0 {
 		return nil
 	}
+
 	list := make([]uint64, count)
 	least := uint64(0)
 	for i := range list {
@@ -263,9 +297,13 @@ func (d *decoder) ascending() []uint64 {
 }
 
 func (d *decoder) banTarget() BanTarget {
-	read := BanTarget{Kind: BanKind(d.Byte()), Value: string(d.Block(MaxBanValue))}
+	read := BanTarget{
+		Kind:  BanKind(d.Byte()),
+		Value: string(d.Block(MaxBanValue)),
+	}
 	t, err := NewBanTarget(read.Kind, read.Value)
-	d.check(err == nil && t == read, "invalid ban target")
+	d.check(err == nil, "invalid ban target")
+	d.check(t == read, "a ban's target is not in its canonical form")
 	return read
 }
 
@@ -276,7 +314,11 @@ func (d *decoder) banReason() string {
 }
 
 func (d *decoder) suspect() *Suspect {
-	s := &Suspect{Withdraw: d.flags(suspectEnd) != 0, Member: int(d.uint16()), Incarnation: d.Uvarint()}
+	s := &Suspect{
+		Withdraw:    d.flags(suspectEnd) != 0,
+		Member:      int(d.uint16()),
+		Incarnation: d.Uvarint(),
+	}
 	d.check(s.Incarnation > 0, "incarnation 0 is invalid")
 	return s
 }
@@ -295,9 +337,14 @@ func (d *decoder) message(m *Message) {
 	m.QoS = flags & 3
 	m.Retain = flags&flagRetain != 0
 	m.HasExpiry = flags&flagExpiry != 0
-	m.Topic = d.topic()
 	m.Direct = flags&flagDirect != 0
-	d.check(!m.Direct || d.level >= level.DirectMessages && topic.IsDirect(m.Topic), "unknown flags")
+
+	m.Topic = d.topic()
+	if m.Direct {
+		d.require(level.DirectMessages)
+		d.check(topic.IsDirect(m.Topic), "a direct message has an ordinary topic")
+	}
+
 	if flags&flagSender != 0 {
 		m.Sender = d.sender()
 	}
@@ -311,6 +358,7 @@ func (d *decoder) message(m *Message) {
 	if d.Err != nil {
 		return
 	}
+
 	m.Properties = properties
 	m.Payload = d.Rest
 	d.Rest = nil
@@ -324,9 +372,12 @@ func (d *decoder) topic() string {
 	if d.Err != nil {
 		return ""
 	}
+
+	// Only valid names are interned, so a known one needs no check.
 	if s, ok := d.topics.lookup(name); ok {
 		return s
 	}
+
 	s := string(name)
 	if !d.check(topic.ValidName(s), "invalid topic name") {
 		return ""
@@ -341,6 +392,12 @@ func (d *decoder) properties() []byte {
 	d.check(mqtt.CheckForward(b), "invalid properties")
 	return b
 }
+
+// more reports whether input remains to be read, and there was no failure so far.
+func (d *decoder) more() bool { return len(d.Rest) > 0 && d.Err == nil }
+
+// bool reads a byte that must be 0 or 1.
+func (d *decoder) bool() bool { return d.flags(2) == 1 }
 
 // flags reads a byte of flags, whose value must be less than the argument end.
 func (d *decoder) flags(end byte) byte {
@@ -374,8 +431,10 @@ func (d *decoder) user(present bool) string {
 	if !present {
 		return ""
 	}
+
+	d.require(level.UserNames)
 	name := d.Block(MaxUser)
-	d.check(len(name) > 0 && d.level >= level.UserNames, "empty user name, or a user name below machine level 6")
+	d.check(len(name) > 0, "the flag for a user name is set, but the name is empty")
 	return string(name)
 }
 

@@ -96,33 +96,45 @@ func (h Header) Append(dst []byte) []byte {
 func (p *Publish) Append(dst []byte) []byte {
 	dst = p.Instructions.appendPrefix(dst)
 	if p.PacketID == 0 {
-		return p.Message.append(appendHead(dst, kindPublish, p.Connection))
+		dst = appendHead(dst, kindPublish, p.Connection)
+	} else {
+		dst = appendHead(dst, kindPublishOnce, p.Connection)
+		dst = binary.AppendUvarint(dst, uint64(p.PacketID))
 	}
-	dst = appendHead(dst, kindPublishOnce, p.Connection)
-	dst = binary.AppendUvarint(dst, uint64(p.PacketID))
 	return p.Message.append(dst)
 }
 
 // Append implements Command.
 func (c *Connect) Append(dst []byte) []byte {
-	dst = appendHead(c.WillInstructions.appendPrefix(dst), kindConnect, c.Connection)
-	dst = append(dst, bit(c.Clean, connectClean)|bit(c.Will != nil, connectWill)|
-		bit(c.User != "", connectUser)|bit(c.Bound, connectBound))
-	dst = appendUser(appendString(dst, c.ClientID), c.User)
+	flags := bit(c.Clean, connectClean) |
+		bit(c.Will != nil, connectWill) |
+		bit(c.User != "", connectUser) |
+		bit(c.Bound, connectBound)
+
+	dst = c.WillInstructions.appendPrefix(dst)
+	dst = appendHead(dst, kindConnect, c.Connection)
+	dst = append(dst, flags)
+	dst = appendString(dst, c.ClientID)
+	dst = appendUser(dst, c.User)
 	dst = binary.AppendUvarint(dst, uint64(c.Expiry))
 	if c.Will == nil {
 		return dst
 	}
+
 	dst = binary.AppendUvarint(dst, uint64(c.WillDelay))
 	return c.Will.append(dst)
 }
 
 // Append implements Command.
 func (e *End) Append(dst []byte) []byte {
+	flags := bit(e.PublishWill, endPublishWill) |
+		bit(e.HasExpiry, endHasExpiry) |
+		bit(e.HasUnsent, endHasUnsent) |
+		bit(e.Failed, endFailed) |
+		bit(e.Closure != nil, endClosure)
+
 	dst = appendHead(dst, kindEnd, e.Connection)
-	flags := bit(e.PublishWill, endPublishWill) | bit(e.HasExpiry, endHasExpiry) |
-		bit(e.HasUnsent, endHasUnsent) | bit(e.Failed, endFailed)
-	dst = append(dst, flags|bit(e.Closure != nil, endClosure))
+	dst = append(dst, flags)
 	if e.HasExpiry {
 		dst = binary.AppendUvarint(dst, uint64(e.Expiry))
 	}
@@ -140,7 +152,8 @@ func (r *Release) Append(dst []byte) []byte {
 
 // Append implements Command.
 func (s *Subscribe) Append(dst []byte) []byte {
-	dst = s.Queues.append(s.Lease.appendPrefix(dst))
+	dst = s.Lease.appendPrefix(dst)
+	dst = s.Queues.append(dst)
 	dst = s.appendHead(dst)
 	dst = binary.AppendUvarint(dst, uint64(s.ID))
 	for i := range s.Subscriptions {
@@ -150,10 +163,15 @@ func (s *Subscribe) Append(dst []byte) []byte {
 }
 
 func (s *Subscription) append(dst []byte) []byte {
+	options := s.QoS |
+		bit(s.NoLocal, optionNoLocal) |
+		bit(s.RetainAsPublished, optionRetainAsPublished) |
+		s.RetainHandling*optionRetainHandling |
+		bit(s.Order, optionOrder) |
+		bit(s.Sender, optionSender)
+
 	dst = appendString(dst, s.Filter)
-	return append(dst, s.QoS|s.RetainHandling*optionRetainHandling|
-		bit(s.NoLocal, optionNoLocal)|bit(s.RetainAsPublished, optionRetainAsPublished)|
-		bit(s.Order, optionOrder)|bit(s.Sender, optionSender))
+	return append(dst, options)
 }
 
 // Append implements Command.
@@ -168,7 +186,8 @@ func (u *Unsubscribe) Append(dst []byte) []byte {
 // Append implements Command.
 func (a *Ack) Append(dst []byte) []byte {
 	dst = appendHead(dst, kindAck, a.Connection)
-	dst = appendAscending(appendAscending(dst, a.Received), a.Done)
+	dst = appendAscending(dst, a.Received)
+	dst = appendAscending(dst, a.Done)
 	if len(a.Refused) > 0 {
 		dst = appendAscending(dst, a.Refused)
 	}
@@ -179,6 +198,7 @@ func (a *Ack) Append(dst []byte) []byte {
 // then for each further number the difference number - previous - 1.
 func appendAscending(dst []byte, list []uint64) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(list)))
+
 	least := uint64(0)
 	for _, n := range list {
 		dst = binary.AppendUvarint(dst, n-least)
@@ -189,16 +209,21 @@ func appendAscending(dst []byte, list []uint64) []byte {
 
 // Append implements Command.
 func (c *Ban) Append(dst []byte) []byte {
-	dst = c.Target.appendTarget(append(dst, kindBan))
+	dst = append(dst, kindBan)
+	dst = c.Target.appendTarget(dst)
 	dst = binary.AppendUvarint(dst, uint64(c.Seconds))
 	return appendString(dst, c.Reason)
 }
 
 // Append implements Command.
-func (c *Unban) Append(dst []byte) []byte { return c.Target.appendTarget(append(dst, kindUnban)) }
+func (c *Unban) Append(dst []byte) []byte {
+	dst = append(dst, kindUnban)
+	return c.Target.appendTarget(dst)
+}
 
 func (t *BanTarget) appendTarget(dst []byte) []byte {
-	return appendString(append(dst, byte(t.Kind)), t.Value)
+	dst = append(dst, byte(t.Kind))
+	return appendString(dst, t.Value)
 }
 
 // Append implements Command.
@@ -213,8 +238,13 @@ func (*Tick) Append(dst []byte) []byte { return append(dst, kindTick) }
 // append appends the message's encoding. The payload comes last and has no length, as it extends to
 // the end of the command.
 func (m *Message) append(dst []byte) []byte {
-	flags := m.QoS | bit(m.Retain, flagRetain) | bit(m.HasExpiry, flagExpiry) |
-		bit(len(m.Properties) > 0, flagProperties) | bit(m.Direct, flagDirect) | bit(m.Sender != nil, flagSender)
+	flags := m.QoS |
+		bit(m.Retain, flagRetain) |
+		bit(m.HasExpiry, flagExpiry) |
+		bit(len(m.Properties) > 0, flagProperties) |
+		bit(m.Direct, flagDirect) |
+		bit(m.Sender != nil, flagSender)
+
 	dst = append(dst, flags)
 	dst = appendString(dst, m.Topic)
 	if m.Sender != nil {
@@ -231,7 +261,8 @@ func (m *Message) append(dst []byte) []byte {
 }
 
 func appendHead(dst []byte, kind byte, connection uint64) []byte {
-	return binary.AppendUvarint(append(dst, kind), connection)
+	dst = append(dst, kind)
+	return binary.AppendUvarint(dst, connection)
 }
 
 func appendString(dst []byte, s string) []byte {

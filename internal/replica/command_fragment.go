@@ -41,13 +41,20 @@ func LaneOf(length int) int {
 }
 
 // Append implements Command.
-func (f *Fragment) Append(dst []byte) []byte { return f.append(append(dst, kindFragment)) }
+func (f *Fragment) Append(dst []byte) []byte {
+	dst = append(dst, kindFragment)
+	return f.append(dst)
+}
 
 // Append implements Command.
-func (p *Part) Append(dst []byte) []byte { return p.append(append(dst, kindPart)) }
+func (p *Part) Append(dst []byte) []byte {
+	dst = append(dst, kindPart)
+	return p.append(dst)
+}
 
 func (s *Span) append(dst []byte) []byte {
-	return append(appendNumbers(dst, uint64(s.Total), uint64(s.Offset)), s.Data...)
+	dst = appendNumbers(dst, uint64(s.Total), uint64(s.Offset))
+	return append(dst, s.Data...)
 }
 
 func (s *Span) end() int { return s.Offset + len(s.Data) }
@@ -61,7 +68,8 @@ func (d *decoder) span() Span {
 	s.Data = d.Rest
 	d.Rest = nil
 
-	d.check(len(s.Data) > 0 && s.end() <= s.Total, "a fragment or part is empty, or ends after its command")
+	d.check(len(s.Data) > 0, "a fragment or part is empty")
+	d.check(s.end() <= s.Total, "a fragment or part ends after its command")
 	return s
 }
 

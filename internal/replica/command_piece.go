@@ -36,17 +36,23 @@ func (p *Piece) Last() bool { return (p.Number+1)*PieceSize >= p.Total }
 
 // Append implements Command.
 func (p *Piece) Append(dst []byte) []byte {
-	dst = appendNumbers(append(dst, kindPiece), uint64(p.Total), uint64(p.Number))
+	dst = append(dst, kindPiece)
+	dst = appendNumbers(dst, uint64(p.Total), uint64(p.Number))
 	return append(dst, p.Data...)
 }
 
 func (d *decoder) piece() *Piece {
 	d.require(level.Pieces)
-	total, number := d.Uvarint(), d.uint16()
+
+	total := d.Uvarint()
+	number := d.uint16()
+
 	offset := uint64(number) * PieceSize
-	fits := total > PieceSize && total <= MaxCommand && offset < total &&
-		uint64(len(d.Rest)) == min(total-offset, PieceSize)
-	d.check(fits, "a piece of a long command has a wrong size or number")
+	d.check(total > PieceSize, "a command that fits into one piece is cut into pieces")
+	d.check(total <= MaxCommand, "command too long")
+	d.check(offset < total, "a piece begins after the end of its command")
+	d.check(uint64(len(d.Rest)) == min(total-offset, PieceSize), "a piece of a long command has a wrong size")
+
 	p := &Piece{Total: int(total), Number: int(number), Data: d.Rest}
 	d.Rest = nil
 	return p
@@ -61,20 +67,24 @@ type partial struct {
 // apply collects the piece, and executes the command if that completes it.
 func (p *Piece) apply(m *Machine, res *Result) Outcome {
 	n := m.members.nodes[res.Node]
-	if m.collect(n, p) == nil {
+	stored := m.collect(n, p)
+	if stored == nil {
 		return Stale
 	}
 	if !p.Last() {
 		return Applied
 	}
+
 	d := newDecoder(n.partial.command, m.level, &m.topics)
 	d.owned = true
 	m.dropPieces(n)
+
 	m.meter.countDecoding(d.Rest)
 	publish, ok := d.command().(*Publish)
 	if !ok || d.Err != nil {
 		return Invalid
 	}
+
 	publish.Message.detachIfSmall(p.Total)
 	return m.execute(publish, res)
 }
@@ -123,19 +133,27 @@ type storedPiece struct {
 }
 
 func (s *storedPiece) appendKey(dst []byte) []byte {
-	dst = binary.BigEndian.AppendUint64(append(dst, recordPiece), uint64(s.member))
+	dst = append(dst, recordPiece)
+	dst = binary.BigEndian.AppendUint64(dst, uint64(s.member))
 	return binary.BigEndian.AppendUint64(dst, uint64(s.Number))
 }
 
 func (s *storedPiece) appendValue(dst []byte) []byte {
-	return append(appendNumbers(dst, uint64(s.member), uint64(s.Total), uint64(s.Number)), s.Data...)
+	dst = appendNumbers(dst,
+		uint64(s.member),
+		uint64(s.Total),
+		uint64(s.Number),
+	)
+	return append(dst, s.Data...)
 }
 
 func (l *loader) piece() record {
-	member, p := l.node(), l.decoder.piece()
+	member := l.node()
+	p := l.decoder.piece()
 	if !l.check(!p.Last(), "the last piece of a long command is stored instead of applied") {
 		return nil
 	}
+
 	s := l.machine.collect(l.machine.members.nodes[member], p)
 	l.check(s != nil, "a piece of a long command is stored without the previous piece")
 	return s

@@ -60,7 +60,13 @@ func (m *Machine) unmet(s *session, conditions []Condition, msg *Message) *Answe
 func appendConditions(dst []byte, conditions []Condition) []byte {
 	dst = append(dst, byte(len(conditions)))
 	for _, c := range conditions {
-		dst = appendNumbers(appendString(append(dst, byte(c.Kind)), c.Topic), c.Index, uint64(c.Number), c.Token)
+		dst = append(dst, byte(c.Kind))
+		dst = appendString(dst, c.Topic)
+		dst = appendNumbers(dst,
+			c.Index,
+			uint64(c.Number),
+			c.Token,
+		)
 	}
 	return dst
 }
@@ -68,12 +74,19 @@ func appendConditions(dst []byte, conditions []Condition) []byte {
 func (d *decoder) conditions() (conditions []Condition) {
 	for range d.count(MaxConditions) {
 		c := Condition{
-			ConditionKind(d.flags(byte(conditionKinds))), string(d.Block(math.MaxUint16)),
-			d.Uvarint(), d.uint32(), d.Uvarint(),
+			Kind:   ConditionKind(d.flags(byte(conditionKinds))),
+			Topic:  string(d.Block(math.MaxUint16)),
+			Index:  d.Uvarint(),
+			Number: d.uint32(),
+			Token:  d.Uvarint(),
 		}
 		conditions = append(conditions, c)
-		d.check(topic.ValidName(c.Topic) || c.Topic == "" && c.Kind != IfClaim,
-			"a condition's topic is missing or is not a valid topic name")
+
+		if c.Topic == "" {
+			d.check(c.Kind != IfClaim, "a condition on a claim does not name the claim")
+		} else {
+			d.check(topic.ValidName(c.Topic), "a condition's topic is not a valid topic name")
+		}
 	}
 	return conditions
 }

@@ -105,7 +105,8 @@ func (d *digest) session(s *Session) {
 func (d *digest) ban(b *BanEntry) {
 	start := len(d.buffer)
 	d.numbers(b.Index, uint64(b.Node), uint64(b.Until))
-	d.buffer = appendString(b.appendTarget(d.buffer), b.Reason)
+	d.buffer = b.appendTarget(d.buffer)
+	d.buffer = appendString(d.buffer, b.Reason)
 	sum := crc32.Update(0, castagnoli, d.buffer[start:])
 	d.buffer = binary.BigEndian.AppendUint32(d.buffer[:start], sum)
 }

@@ -10,12 +10,20 @@ import (
 )
 
 func (s Start) append(dst []byte) []byte {
-	return appendNumbers(dst, s.Index, uint64(s.Number), uint64(s.Time))
+	return appendNumbers(dst,
+		s.Index,
+		uint64(s.Number),
+		uint64(s.Time),
+	)
 }
 
 func (d *decoder) start() Start {
 	d.check(d.level >= level.History, "history is not supported at this machine level")
-	return Start{d.Uvarint(), d.uint32(), int64(d.Uvarint())}
+	return Start{
+		Index:  d.Uvarint(),
+		Number: d.uint32(),
+		Time:   int64(d.Uvarint()),
+	}
 }
 
 // appendHead appends the part of a Subscribe's encoding that comes before the
@@ -24,12 +32,16 @@ func (s *Subscribe) appendHead(dst []byte) []byte {
 	if s.From == nil {
 		return appendHead(dst, kindSubscribe, s.Connection)
 	}
-	return appendNumbers(s.From.append(append(dst, kindSubscribeFrom)), s.Connection)
+	dst = append(dst, kindSubscribeFrom)
+	dst = s.From.append(dst)
+	return appendNumbers(dst, s.Connection)
 }
 
 func (d *decoder) subscribeFrom() *Subscribe {
-	from, s := d.start(), d.subscribe()
+	from := d.start()
+	s := d.subscribe()
 	s.From = &from
+
 	if slices.ContainsFunc(s.Subscriptions, func(one Subscription) bool { return shared(one.Filter) }) {
 		d.Fail("a shared subscription cannot read the history")
 	}
@@ -38,12 +50,20 @@ func (d *decoder) subscribeFrom() *Subscribe {
 
 // Append implements Command.
 func (r *Recall) Append(dst []byte) []byte {
-	dst = r.To.append(appendNumbers(appendHead(dst, kindRecall, r.Connection), r.Version))
-	return appendPast(append(dst, bit(r.Near, 1)), r.Messages)
+	dst = appendHead(dst, kindRecall, r.Connection)
+	dst = appendNumbers(dst, r.Version)
+	dst = r.To.append(dst)
+	dst = append(dst, bit(r.Near, 1))
+	return appendPast(dst, r.Messages)
 }
 
 func (d *decoder) recall() *Recall {
-	r := &Recall{Connection: d.connection(), Version: d.Uvarint(), To: d.start(), Near: d.flags(2) != 0}
+	r := &Recall{
+		Connection: d.connection(),
+		Version:    d.Uvarint(),
+		To:         d.start(),
+		Near:       d.bool(),
+	}
 	r.Messages = d.past(r.To, MaxRecall)
 	return r
 }
@@ -52,8 +72,15 @@ func appendPast(dst []byte, messages []Past) []byte {
 	var message []byte
 	for _, p := range messages {
 		message = p.Message.append(message[:0])
-		dst = appendString(appendNumbers(dst, p.Index, uint64(p.Number), uint64(p.Gaps), uint64(p.Time)), p.ClientID)
-		dst = append(binary.AppendUvarint(dst, uint64(len(message))), message...)
+		dst = appendNumbers(dst,
+			p.Index,
+			uint64(p.Number),
+			uint64(p.Gaps),
+			uint64(p.Time),
+		)
+		dst = appendString(dst, p.ClientID)
+		dst = binary.AppendUvarint(dst, uint64(len(message)))
+		dst = append(dst, message...)
 	}
 	return dst
 }
@@ -61,20 +88,26 @@ func appendPast(dst []byte, messages []Past) []byte {
 // past reads the rest of the input as messages of the history. They must be in ascending order, and
 // before the stream position given by the argument end.
 func (d *decoder) past(end Start, most int) (messages []Past) {
-	for last := (Start{Number: math.MaxUint32}); d.Err == nil && len(d.Rest) > 0; {
-		p := Past{
-			Position: Position{Index: d.Uvarint(), Number: d.uint32(), Gaps: int64(d.Uvarint())},
-			Time:     int64(d.Uvarint()),
-			Message:  &Message{},
-		}
+	last := Start{Number: math.MaxUint32} // before the first message of index 1
+	for d.more() {
+		p := Past{Message: &Message{}}
+		p.Index = d.Uvarint()
+		p.Number = d.uint32()
+		p.Gaps = int64(d.Uvarint())
+		p.Time = int64(d.Uvarint())
 		p.ClientID = string(d.Block(math.MaxUint16))
 		message := d.Block(MaxCommand)
+
+		// A message extends to the end of the input, so narrow the input to its block.
 		rest := d.Rest
 		d.Rest = message
 		d.message(p.Message)
-		d.check(p.Start().after(last) && end.after(p.Start()) && len(messages) < most,
-			"history messages are out of order, out of range or too many")
 		d.Rest = rest
+
+		d.check(p.Start().after(last), "history messages are out of order")
+		d.check(end.after(p.Start()), "a history message is beyond the end of its range")
+		d.check(len(messages) < most, "too many history messages")
+
 		last = p.Start()
 		messages = append(messages, p)
 	}
@@ -89,7 +122,8 @@ func appendRecalledBy(dst []byte, by *recaller) []byte {
 	if by == nil {
 		return dst
 	}
-	return appendNumbers(append(dst, recalledMark...), uint64(by.member), by.switches)
+	dst = append(dst, recalledMark...)
+	return appendNumbers(dst, uint64(by.member), by.switches)
 }
 
 // recalledBy reads what appendRecalledBy wrote, and returns nil if it wrote nothing.
@@ -98,8 +132,12 @@ func (l *loader) recalledBy() *recaller {
 	if !marked || l.machine.level < level.OwnRecalls {
 		return nil
 	}
+
 	l.Rest = rest
-	return &recaller{member: l.node(), switches: l.AtMost(l.machine.switches)}
+	return &recaller{
+		member:   l.node(),
+		switches: l.AtMost(l.machine.switches),
+	}
 }
 
 func (b *bookmark) appendKey(dst []byte) []byte {
@@ -107,33 +145,53 @@ func (b *bookmark) appendKey(dst []byte) []byte {
 }
 
 func (b *bookmark) appendValue(dst []byte) []byte {
-	dst = appendNumbers(dst, b.session.createdAt, b.version, b.parks,
-		uint64(len(b.live)), uint64(len(b.live)+len(b.reading)))
+	dst = appendNumbers(dst,
+		b.session.createdAt,
+		b.version,
+		b.parks,
+		uint64(len(b.live)),
+		uint64(len(b.live)+len(b.reading)),
+	)
+
 	for _, filter := range b.live {
 		dst = appendString(dst, filter)
 	}
 	for _, one := range b.reading {
-		dst = one.From.append(appendString(dst, one.Filter))
+		dst = appendString(dst, one.Filter)
+		dst = one.From.append(dst)
 	}
 	return appendPast(dst, b.parked)
 }
 
 func (l *loader) bookmark() record {
 	m := l.machine
-	b := &bookmark{session: l.sessionRef(), version: l.pastIndex()}
+	b := &bookmark{
+		session: l.sessionRef(),
+		version: l.pastIndex(),
+	}
 	parks := l.Uvarint()
 	live := l.Uvarint()
 	count := l.Uvarint()
-	if !l.check(m.level >= level.History && live <= count && count > 0 && count <= MaxBehind,
-		"a bookmark has a wrong number of subscriptions, or is below machine level 6") {
+
+	l.require(level.History)
+	l.check(count > 0, "a bookmark has no subscriptions")
+	l.check(count <= MaxBehind, "a bookmark has too many subscriptions")
+	l.check(live <= count, "a bookmark has more live subscriptions than subscriptions")
+	if l.Err != nil {
 		return nil
 	}
+
 	for i := range count {
 		h := b.session.subscriptions[string(l.Block(math.MaxUint16))]
-		if !l.check(h != nil && h.joined == 0 && !slices.Contains(b.live, h.filter),
-			"a bookmark names a missing, shared or repeated subscription") {
+		if !l.check(h != nil, "a bookmark names a missing subscription") {
 			return nil
 		}
+		l.check(h.joined == 0, "a bookmark names a shared subscription")
+		l.check(!slices.Contains(b.live, h.filter), "a bookmark names a subscription twice")
+		if l.Err != nil {
+			return nil
+		}
+
 		if i < live {
 			b.live = append(b.live, h.filter)
 			continue
@@ -142,10 +200,13 @@ func (l *loader) bookmark() record {
 		m.sessions.filters.Unsubscribe(h.filter, b.session)
 	}
 	b.session.bookmark = b
+
 	if parks > 0 {
 		m.startParking(b, parks)
-		for _, p := range l.past(Start{Index: m.index + 1}, maxParked/levelOverhead) {
-			l.check(m.parking.add(b, p), "too many bytes of buffered messages")
+		parked := l.past(Start{Index: m.index + 1}, maxParked/levelOverhead)
+		for _, p := range parked {
+			added := m.parking.add(b, p)
+			l.check(added, "too many bytes of buffered messages")
 		}
 	}
 	return b

@@ -30,10 +30,12 @@ func IsInstruction(name string) bool { return slices.Contains(instructionNames, 
 // MayInstruct reports whether a message's properties may have an instruction. It does not parse
 // them, so it can err towards true.
 func MayInstruct(properties []byte) bool {
-	return bytes.Contains(properties, []byte("foxmq-")) &&
-		slices.ContainsFunc(instructionNames, func(name string) bool {
-			return bytes.Contains(properties, []byte(name))
-		})
+	if !bytes.Contains(properties, []byte("foxmq-")) {
+		return false
+	}
+	return slices.ContainsFunc(instructionNames, func(name string) bool {
+		return bytes.Contains(properties, []byte(name))
+	})
 }
 
 // WithoutInstructions returns a message's properties without instructions.
@@ -47,17 +49,21 @@ func WithoutInstructions(properties []byte) []byte {
 // Instructions say under which conditions and when a message is published. They need
 // level.Instructions.
 type Instructions struct {
-	If []Condition // unless all of them hold, the outcome is Unmet
+	// If lists conditions. Unless all of them hold, the outcome is Unmet.
+	If []Condition
 
-	// The outcome is Repeated if a message with this ID took effect within OnceWindow; "" for none,
-	// and for a will.
+	// Once is the message's ID. The outcome is Repeated if a message with this ID took effect
+	// within OnceWindow. It is "" if there is no ID, and always for a will.
 	Once string
 
 	// Quiet says that the client gets a successful acknowledgement even if the outcome is Unmet,
 	// because MQTT 3 cannot report a failure. At QoS 2 the client then sends PUBREL, so the packet
 	// identifier is kept until that Release.
 	Quiet bool
-	Timer *Timer // if set, the message is not published now
+
+	// Timer, if not nil, sets or cancels a timer. The message is not published now.
+	Timer *Timer
+
 	// Certify says that a birth message of Sparkplug is published once more, retained, below
 	// topic.CertificatePrefix. A timer ignores it.
 	Certify bool
@@ -70,8 +76,11 @@ type Answer struct {
 	// the same ID. Unmet: the retained message that the failed condition found; they are zero if it
 	// found none.
 	Position
-	Time   int64 // like Result.Time: consensus time minus the cluster's long pauses
-	Failed int   // if the outcome is Unmet, the index in Instructions.If of the first condition that does not hold
+	Time int64 // like Result.Time: consensus time minus the cluster's long pauses
+
+	// Failed is the index in Instructions.If of the first condition that does not hold, if the
+	// outcome is Unmet.
+	Failed int
 }
 
 // follow publishes a message as its instructions say. It checks for a repeated ID before it tests
@@ -83,6 +92,7 @@ func (m *Machine) follow(s *session, p *Publish, res *Result) Outcome {
 	if res.Answer != nil {
 		return Repeated
 	}
+
 	res.Answer = m.unmet(s, in.If, &p.Message)
 	if res.Answer != nil {
 		m.counts.ConditionsFailed++
@@ -91,8 +101,13 @@ func (m *Machine) follow(s *session, p *Publish, res *Result) Outcome {
 	if in.Once != "" && !m.mayRemember(s.account) {
 		return Full
 	}
+
+	// Take the position first, because publishing advances it.
 	answer := Answer{Position: m.position(), Time: m.time}
-	msg := new(p.Message) // a stored pointer into p would keep the conditions in memory, where no limit counts them
+
+	// A stored pointer into p would keep the conditions in memory, where no limit counts them.
+	msg := new(p.Message)
+
 	var outcome Outcome
 	if in.Timer == nil {
 		outcome = m.publishMessage(s, msg, res)
@@ -105,6 +120,7 @@ func (m *Machine) follow(s *session, p *Publish, res *Result) Outcome {
 	if outcome != Applied {
 		return outcome
 	}
+
 	res.Answer = &answer
 	if in.Once != "" {
 		m.remember(&onceEntry{
@@ -121,11 +137,16 @@ func (m *Machine) certify(s *session, birth *Message, res *Result) {
 	if !topic.IsBirth(birth.Topic) {
 		return
 	}
+
 	certificate := *birth
-	certificate.Topic, certificate.Retain = topic.CertificatePrefix+birth.Topic, true
+	certificate.Topic = topic.CertificatePrefix + birth.Topic
+	certificate.Retain = true
 	m.publishUnattended(s, certificate.Keep(), false, res)
-	if old, _ := m.retained.topics.Get(certificate.Topic); old != nil && old.Index != m.index {
-		m.retained.remove(old) // the new one found no room, and hosts must not take the old one for current
+
+	// If the new certificate found no room, hosts must not take the old one for current.
+	old, _ := m.retained.topics.Get(certificate.Topic)
+	if old != nil && old.Index != m.index {
+		m.retained.remove(old)
 	}
 }
 
@@ -143,6 +164,7 @@ func (in *Instructions) Size() int {
 	if in == nil {
 		return 0
 	}
+
 	const fixed = 64
 	size := fixed + len(in.Once) + in.Timer.size()
 	for i := range in.If {
@@ -157,10 +179,13 @@ func (in *Instructions) appendPrefix(dst []byte) []byte {
 	if in == nil {
 		return dst
 	}
-	flags := bit(in.Quiet, instructionsQuiet) | bit(in.Timer != nil, instructionsTimer) |
+
+	flags := bit(in.Quiet, instructionsQuiet) |
+		bit(in.Timer != nil, instructionsTimer) |
 		bit(in.Certify, instructionsCertify)
 	dst = append(dst, kindInstructions, flags)
-	dst = appendConditions(appendString(dst, in.Once), in.If)
+	dst = appendString(dst, in.Once)
+	dst = appendConditions(dst, in.If)
 	if in.Timer != nil {
 		dst = in.Timer.append(dst)
 	}
@@ -170,9 +195,14 @@ func (in *Instructions) appendPrefix(dst []byte) []byte {
 // instructions reads what appendPrefix wrote after the kind.
 func (d *decoder) instructions() *Instructions {
 	d.require(level.Instructions)
+
 	flags := d.flags(instructionsEnd)
-	in := &Instructions{Quiet: flags&instructionsQuiet != 0, Once: string(d.Block(MaxOnce)), If: d.conditions()}
-	in.Certify = flags&instructionsCertify != 0
+	in := &Instructions{
+		Quiet:   flags&instructionsQuiet != 0,
+		Certify: flags&instructionsCertify != 0,
+		Once:    string(d.Block(MaxOnce)),
+		If:      d.conditions(),
+	}
 	if flags&instructionsTimer != 0 {
 		in.Timer = d.timer()
 	}
@@ -182,7 +212,9 @@ func (d *decoder) instructions() *Instructions {
 // instructed reads instructions and the command that they belong to.
 func (d *decoder) instructed() Command {
 	in := d.instructions()
-	switch kind := d.Byte(); kind {
+	kind := d.Byte()
+
+	switch kind {
 	case kindPublish, kindPublishOnce:
 		p := d.fields(kind).(*Publish)
 		p.Instructions = in
@@ -190,12 +222,16 @@ func (d *decoder) instructed() Command {
 	case kindConnect:
 		c := d.connect()
 		c.WillInstructions = in
-		d.check(in.suitWill(c.Will), "a CONNECT has instructions but no will, or its will has a deduplication ID")
+		d.checkWillInstructions(in, c.Will)
 		return c
 	}
+
 	d.Fail("a command has instructions but no message")
 	return nil
 }
 
-// suitWill reports whether a will, which may be nil, can have the instructions.
-func (in *Instructions) suitWill(will *Message) bool { return will != nil && in.Once == "" }
+// checkWillInstructions fails unless a will, which may be nil, can have the instructions.
+func (d *decoder) checkWillInstructions(in *Instructions, will *Message) {
+	d.check(will != nil, "there are instructions for a will, but no will")
+	d.check(in.Once == "", "a will has a deduplication ID")
+}

@@ -44,14 +44,19 @@ const Always = math.MaxUint64
 
 // Append implements Command.
 func (c *Put) Append(dst []byte) []byte {
-	dst = appendString(append(dst, kindPut), c.Key)
+	dst = append(dst, kindPut)
+	dst = appendString(dst, c.Key)
 	dst = binary.AppendUvarint(dst, c.If+1) // Always becomes 0
 	return append(dst, c.Value...)
 }
 
 func (d *decoder) put() *Put {
 	d.require(level.Entries)
-	return &Put{Key: d.entryKey(), If: d.Uvarint() - 1, Value: d.entryValue()}
+	return &Put{
+		Key:   d.entryKey(),
+		If:    d.Uvarint() - 1,
+		Value: d.entryValue(),
+	}
 }
 
 func (d *decoder) entryKey() string {

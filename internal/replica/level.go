@@ -17,7 +17,8 @@ type Rise struct {
 
 // Append implements Command.
 func (r *Rise) Append(dst []byte) []byte {
-	dst = binary.AppendUvarint(append(dst, kindRise), r.Level)
+	dst = append(dst, kindRise)
+	dst = binary.AppendUvarint(dst, r.Level)
 	for i := range r.Promises {
 		dst = r.Promises[i].Append(dst)
 	}
@@ -26,13 +27,16 @@ func (r *Rise) Append(dst []byte) []byte {
 
 func (d *decoder) rise() *Rise {
 	r := &Rise{Level: d.Uvarint()}
-	for d.Err == nil && len(d.Rest) > 0 {
+	for d.more() {
 		promise, rest, err := event.DecodeLevelPromise(d.Rest)
-		if err != nil || len(r.Promises) == event.MaxMembers {
-			d.Fail("malformed level promise, or too many of them")
+		d.check(err == nil, "malformed level promise")
+		d.check(len(r.Promises) < event.MaxMembers, "too many level promises")
+		if d.Err != nil {
 			break
 		}
-		r.Promises, d.Rest = append(r.Promises, promise), rest
+
+		r.Promises = append(r.Promises, promise)
+		d.Rest = rest
 	}
 	return r
 }

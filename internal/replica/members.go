@@ -76,32 +76,42 @@ func (a *Approve) Append(dst []byte) []byte {
 	if a.List == nil {
 		return dst
 	}
-	return a.List.Append(binary.AppendUvarint(dst, uint64(a.Until)))
+	dst = binary.AppendUvarint(dst, uint64(a.Until))
+	return a.List.Append(dst)
 }
 
 // Append implements Command.
 func (c *Confirm) Append(dst []byte) []byte {
-	return append(c.Promise.Append(append(dst, kindConfirm)), c.List[:]...)
+	dst = append(dst, kindConfirm)
+	dst = c.Promise.Append(dst)
+	return append(dst, c.List[:]...)
 }
 
 func (d *decoder) approve() *Approve {
 	d.require(level.MemberChanges)
+
 	if d.Err != nil || len(d.Rest) == 0 {
 		return &Approve{}
 	}
+
 	until := d.Uvarint()
 	list, rest, err := membership.DecodeList(d.Rest)
 	d.Rest = rest
-	d.check(err == nil && until <= math.MaxInt64, "malformed approval of a member list")
+
+	d.check(err == nil, "an approval has a malformed member list")
+	d.check(until <= math.MaxInt64, "an approval's deadline is too large")
 	return &Approve{List: list, Until: int64(until)}
 }
 
 func (d *decoder) confirm() *Confirm {
 	d.require(level.MemberChanges)
+
 	promise, rest, err := event.DecodeLevelPromise(d.Rest)
 	d.Rest = nil
-	if err != nil || len(rest) != len(event.Domain{}) {
-		d.Fail("malformed level promise")
+
+	d.check(err == nil, "malformed level promise")
+	d.check(len(rest) == len(event.Domain{}), "a confirmation does not end with the ID of a member list")
+	if d.Err != nil {
 		return nil
 	}
 	return &Confirm{List: event.Domain(rest), Promise: promise}
@@ -193,22 +203,29 @@ func (m *meta) appendMembers(dst []byte) []byte {
 	if m.switches == 0 && m.poll.Empty() {
 		return dst
 	}
-	return m.poll.Append(appendNumbers(dst, m.switches, uint64(m.width)))
+	dst = appendNumbers(dst, m.switches, uint64(m.width))
+	return m.poll.Append(dst)
 }
 
 // members reads what appendMembers wrote.
 func (l *loader) members() {
 	m := l.machine
-	switches, width := l.Uvarint(), l.Uvarint()
+	switches := l.Uvarint()
+	width := l.Uvarint()
 	poll, rest, err := membership.DecodePoll(l.Rest)
-	if !l.check(err == nil && m.level >= level.MemberChanges && width <= event.MaxMembers,
-		"invalid record of the members") {
+
+	l.check(err == nil, "malformed vote on a member list")
+	l.check(m.level >= level.MemberChanges, "member changes are not supported at this machine level")
+	l.check(width <= event.MaxMembers, "too many members")
+	if l.Err != nil {
 		return
 	}
+
 	m.grow(int(width))
 	for _, member := range poll.Leaving {
 		l.check(member < m.width, "unknown member")
 	}
+
 	m.switches = switches
 	m.poll = poll
 	l.Rest = rest

@@ -113,26 +113,41 @@ func (o *onceIDs) due(now int64) int64 {
 
 // appendKey appends the index of the message, so that Load reads the oldest ID first.
 func (e *onceEntry) appendKey(dst []byte) []byte {
-	return binary.BigEndian.AppendUint64(append(dst, recordOnce), e.first.Index)
+	dst = append(dst, recordOnce)
+	return binary.BigEndian.AppendUint64(dst, e.first.Index)
 }
 
 func (e *onceEntry) appendValue(dst []byte) []byte {
-	dst = appendNumbers(dst, e.first.Index, uint64(e.first.Gaps), uint64(e.first.Number),
-		uint64(e.first.Time), uint64(e.until))
-	return appendString(e.append(dst), e.id)
+	dst = appendNumbers(dst,
+		e.first.Index,
+		uint64(e.first.Gaps),
+		uint64(e.first.Number),
+		uint64(e.first.Time),
+		uint64(e.until),
+	)
+	dst = e.append(dst)
+	return appendString(dst, e.id)
 }
 
 func (l *loader) once() record {
 	m := l.machine
-	e := &onceEntry{
-		first: Answer{Position: Position{l.pastIndex(), l.time(), l.uint32()}, Time: l.time()},
-		until: l.time(),
-	}
-	e.onceKey = onceKey{l.namespace(), string(l.Block(MaxOnce))}
-	if !l.check(m.level >= level.Instructions && e.id != "" && m.once.byKey[e.onceKey] == nil &&
-		len(m.once.byKey) < m.limits.OnceIDs, "unexpected ID") {
+	e := &onceEntry{}
+	e.first.Index = l.pastIndex()
+	e.first.Gaps = l.time()
+	e.first.Number = l.uint32()
+	e.first.Time = l.time()
+	e.until = l.time()
+	e.namespace = l.namespace()
+	e.id = string(l.Block(MaxOnce))
+
+	l.require(level.Instructions)
+	l.check(e.id != "", "a deduplication ID is empty")
+	l.check(m.once.byKey[e.onceKey] == nil, "a deduplication ID is stored twice")
+	l.check(len(m.once.byKey) < m.limits.OnceIDs, "too many deduplication IDs")
+	if l.Err != nil {
 		return nil
 	}
+
 	m.remember(e)
 	return e
 }

@@ -43,7 +43,8 @@ func (m *Machine) resetRetainedBodies() {
 // tell whether there is a position.
 func appendWithPosition(dst []byte, p Position, numbers ...uint64) []byte {
 	if (p != Position{}) {
-		dst = appendNumbers(appendNumber(dst, p.Number), 0, p.Index, uint64(p.Gaps))
+		dst = appendNumber(dst, p.Number)
+		dst = appendNumbers(dst, 0, p.Index, uint64(p.Gaps))
 	}
 	return appendNumbers(dst, numbers...)
 }
@@ -72,8 +73,13 @@ func (l *loader) position() (p Position) {
 	if rest := l.Rest; len(rest) == 0 || rest[0] != 0 {
 		return Position{}
 	}
-	l.Uvarint()
-	p = Position{l.pastIndex(), l.time(), number}
+
+	l.Uvarint() // the 0 that marks a position
+	p = Position{
+		Index:  l.pastIndex(),
+		Gaps:   l.time(),
+		Number: number,
+	}
 	l.check(l.machine.level >= level.Positions, "positions are not supported at this machine level")
 	return p
 }
@@ -83,9 +89,10 @@ func (l *loader) gaps() int64 {
 	if rest := l.Rest; len(rest) == 0 || rest[0] != 0 {
 		return 0
 	}
-	l.Uvarint()
+
+	l.Uvarint() // the 0 that marks this field
 	gaps := l.time()
-	l.check(gaps > 0 && l.machine.level >= level.Outages,
-		"a retained message's time of gaps is 0, or is stored below machine level 6")
+	l.require(level.Outages)
+	l.check(gaps > 0, "a retained message's time of gaps is not positive")
 	return gaps
 }

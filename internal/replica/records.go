@@ -11,37 +11,55 @@ import (
 // kind. Records only refer to records of lower kinds, so that Load can process them in one pass.
 //
 //	kind          rest of the key        value
-//	meta          -                      index, time, number of bodies created; above level 1 also the level and the gaps;
-//	                                     once a list of members was approved, the number of member changes and the current vote
-//	member        number                 incarnation, next transaction number, the members that consider it down
+//	meta          -                      index, time, number of bodies created; above level 1 also
+//	                                     the level and the gaps; once a list of members was
+//	                                     approved, the number of member changes and the current vote
+//	member        number                 incarnation, next transaction number, the members that
+//	                                     consider it down
 //	body          id                     a queued message, shared by all its deliveries
 //	retained      topic                  a retained message
 //	session       client id              the session's fields that are in no other record
-//	subscription  session, filter        options; for a shared subscription also the index at which the session joined it
-//	page          session, page number   packet identifiers that wait for PUBREL, up to 256 in a record
-//	queued        session, number        an unfinished delivery, with the ID of its body, from below level 6 (session_block_upgrade.go)
+//	subscription  session, filter        options; for a shared subscription also the index at which
+//	                                     the session joined it
+//	page          session, page number   packet identifiers that wait for PUBREL, up to 256 in a
+//	                                     record
+//	queued        session, number        an unfinished delivery, with the ID of its body, from below
+//	                                     level 6 (session_block_upgrade.go)
 //	group         $share/group/filter    the next member in the round robin
 //	ban           kind, value            an active ban: expiry, reason, submitting member, index
 //	entry         key                    the entry: index, submitting member, key, value
-//	block         session, first number  up to 64 unfinished deliveries, in ranges (session_block.go)
-//	cursor        session, end number    the retained messages that a subscription has yet to get (retained_cursor.go)
+//	block         session, first number  up to 64 unfinished deliveries, in ranges
+//	                                     (session_block.go)
+//	cursor        session, end number    the retained messages that a subscription has yet to get
+//	                                     (retained_cursor.go)
 //	bridge        name                   its configuration, owner, position, losses and offsets
-//	bookmark      session                its position in the history, and the new messages buffered for it (history_recall.go)
+//	bookmark      session                its position in the history, and the new messages buffered
+//	                                     for it (history_recall.go)
 //	tree          -                      the right edge of the Merkle tree over the stream (tree.go)
-//	piece         member, number         a part of the Publish that the member is sending (command_piece.go)
-//	assembly      member, lane, offset   up to 128 KiB of a command that arrives in fragments or parts
+//	piece         member, number         a part of the Publish that the member is sending
+//	                                     (command_piece.go)
+//	assembly      member, lane, offset   up to 128 KiB of a command that arrives in fragments or
+//	                                     parts
 //	work queue    name                   its filter and settings (work_records.go)
 //	worker        session, name          a session's membership in a work queue
-//	job           name, serial           a message in a work queue, with the ID of its body, its failures and its assigned session
-//	quota         user                   the limits that an operator has set for the user (account_quota.go)
+//	job           name, serial           a message in a work queue, with the ID of its body, its
+//	                                     failures and its assigned session
+//	quota         user                   the limits that an operator has set for the user
+//	                                     (account_quota.go)
 //	clock         -                      the time on the running clock (clock_running.go)
-//	once          index                  the ID of the message at that index, and until when it is remembered (once.go)
-//	claims        -                      the last token, and the last number of a claimant or ticket (claim_encoding.go)
+//	once          index                  the ID of the message at that index, and until when it is
+//	                                     remembered (once.go)
+//	claims        -                      the last token, and the last number of a claimant or ticket
+//	                                     (claim_encoding.go)
 //	claimant      number                 a connection that has tickets, with its client ID and user
-//	ticket        number                 a claimant's place in the line for a name: lease, token, and until when it keeps the name vacant
-//	timers        -                      the last timer's ID, and the budget for publishing timers (timer_fire.go)
-//	timer         ID                     a delayed message, with its namespace, deadline, name and publisher (timer_encoding.go)
-//	budgets       -                      the open check, and each member's outstanding work and answer (budget_encoding.go)
+//	ticket        number                 a claimant's place in the line for a name: lease, token,
+//	                                     and until when it keeps the name vacant
+//	timers        -                      the last timer's ID, and the budget for publishing timers
+//	                                     (timer_fire.go)
+//	timer         ID                     a delayed message, with its namespace, deadline, name and
+//	                                     publisher (timer_encoding.go)
+//	budgets       -                      the open check, and each member's outstanding work and
+//	                                     answer (budget_encoding.go)
 //
 // From level 7 on, a retained message, a work queue and the body of a direct message begin with the
 // user, operator or bridge that is charged for them (account.go). From level 8 on, the body of a
@@ -114,13 +132,16 @@ func appendName(dst []byte, name string) []byte {
 	if len(name) <= maxName {
 		return append(dst, name...)
 	}
+
 	sum := sha256.Sum256([]byte(name))
 	dst = append(dst, name[:maxName]...)
-	return append(append(dst, 0), sum[:]...)
+	dst = append(dst, 0)
+	return append(dst, sum[:]...)
 }
 
 func appendSessionKey(dst []byte, kind byte, s *session) []byte {
-	return binary.BigEndian.AppendUint64(append(dst, kind), s.createdAt)
+	dst = append(dst, kind)
+	return binary.BigEndian.AppendUint64(dst, s.createdAt)
 }
 
 func appendNumbers(dst []byte, numbers ...uint64) []byte {
@@ -133,7 +154,11 @@ func appendNumbers(dst []byte, numbers ...uint64) []byte {
 func (m *meta) appendKey(dst []byte) []byte { return append(dst, recordMeta) }
 
 func (m *meta) appendValue(dst []byte) []byte {
-	dst = appendNumbers(dst, m.index, uint64(m.time), m.bodies)
+	dst = appendNumbers(dst,
+		m.index,
+		uint64(m.time),
+		m.bodies,
+	)
 	if m.level > level.First { // the record at level 1 has neither the level nor the gaps field
 		dst = appendNumbers(dst, m.level, uint64(m.gaps))
 	}
@@ -141,11 +166,16 @@ func (m *meta) appendValue(dst []byte) []byte {
 }
 
 func (n *node) appendKey(dst []byte) []byte {
-	return binary.BigEndian.AppendUint64(append(dst, recordMember), uint64(n.member))
+	dst = append(dst, recordMember)
+	return binary.BigEndian.AppendUint64(dst, uint64(n.member))
 }
 
 func (n *node) appendValue(dst []byte) []byte {
-	dst = appendNumbers(dst, uint64(n.member), n.incarnation, n.next)
+	dst = appendNumbers(dst,
+		uint64(n.member),
+		n.incarnation,
+		n.next,
+	)
 	for _, member := range n.suspectedBy {
 		dst = binary.AppendUvarint(dst, uint64(member))
 	}
@@ -153,16 +183,20 @@ func (n *node) appendValue(dst []byte) []byte {
 }
 
 func (b *body) appendKey(dst []byte) []byte {
-	return binary.BigEndian.AppendUint64(append(dst, recordBody), b.id)
+	dst = append(dst, recordBody)
+	return binary.BigEndian.AppendUint64(dst, b.id)
 }
 
 func (b *body) appendValue(dst []byte) []byte {
 	dst = appendRecalledBy(dst, b.recalledBy)
-	return b.message.append(appendWithPosition(appendHolder(dst, b.sender), b.position, b.id, uint64(b.time)))
+	dst = appendHolder(dst, b.sender)
+	dst = appendWithPosition(dst, b.position, b.id, uint64(b.time))
+	return b.message.append(dst)
 }
 
 func (e *retainedEntry) appendKey(dst []byte) []byte {
-	return appendName(append(dst, recordRetained), e.Message.Topic)
+	dst = append(dst, recordRetained)
+	return appendName(dst, e.Message.Topic)
 }
 
 func (e *retainedEntry) appendValue(dst []byte) []byte {
@@ -170,33 +204,63 @@ func (e *retainedEntry) appendValue(dst []byte) []byte {
 	if e.body != nil {
 		id = e.body.id
 	}
-	dst = appendNumber(appendHolder(dst, e.account), e.Number)
+
+	dst = appendHolder(dst, e.account)
+	dst = appendNumber(dst, e.Number)
 	if e.Gaps > 0 { // a leading 0 marks this field, since Index is never 0
 		dst = appendNumbers(dst, 0, uint64(e.Gaps))
 	}
-	dst = appendNumbers(dst, e.Index, uint64(e.Time), id)
-	return e.Message.append(appendString(dst, e.ClientID))
+	dst = appendNumbers(dst,
+		e.Index,
+		uint64(e.Time),
+		id,
+	)
+	dst = appendString(dst, e.ClientID)
+	return e.Message.append(dst)
 }
 
 func (s *session) appendKey(dst []byte) []byte {
-	return appendName(append(dst, recordSession), s.client)
+	dst = append(dst, recordSession)
+	return appendName(dst, s.client)
 }
 
 func (s *session) appendValue(dst []byte) []byte {
-	dst = append(dst, bit(s.connected, sessionConnected)|bit(s.persistent, sessionPersistent)|
-		bit(s.will != nil, sessionWill)|bit(s.endAt.urgent, sessionUrgent)|bit(s.hasOvertaken(), sessionOvertook)|
-		bit(s.user != "", sessionUser)|bit(s.anonymous, sessionAnonymous)|bit(s.connectedAt > 0, sessionConnectedAt))
-	dst = appendNumbers(dst, s.createdAt, uint64(s.conn.Node), s.conn.Incarnation, s.conn.Number,
-		uint64(s.expiry), uint64(s.willDelay), s.storedWillAt(), uint64(s.endAt.at),
-		s.queue.next-s.queue.implied, s.queue.offered)
-	dst = appendUser(appendString(dst, s.client), s.user)
+	flags := bit(s.connected, sessionConnected) |
+		bit(s.persistent, sessionPersistent) |
+		bit(s.will != nil, sessionWill) |
+		bit(s.endAt.urgent, sessionUrgent) |
+		bit(s.hasOvertaken(), sessionOvertook) |
+		bit(s.user != "", sessionUser) |
+		bit(s.anonymous, sessionAnonymous) |
+		bit(s.connectedAt > 0, sessionConnectedAt)
+
+	dst = append(dst, flags)
+	dst = appendNumbers(dst,
+		s.createdAt,
+		uint64(s.conn.Node),
+		s.conn.Incarnation,
+		s.conn.Number,
+		uint64(s.expiry),
+		uint64(s.willDelay),
+		s.storedWillAt(),
+		uint64(s.endAt.at),
+		s.queue.next-s.queue.implied,
+		s.queue.offered,
+	)
+	dst = appendString(dst, s.client)
+	dst = appendUser(dst, s.user)
+
 	if s.hasOvertaken() {
-		dst = appendNumbers(dst, uint64(s.overtaken.Node), s.overtaken.Incarnation, s.overtaken.Number)
+		dst = appendNumbers(dst,
+			uint64(s.overtaken.Node),
+			s.overtaken.Incarnation,
+			s.overtaken.Number,
+		)
 	}
 	if s.connectedAt > 0 {
-		dst = s.willInstructions.appendPrefix(
-			append(appendNumbers(dst, s.connectedAt), bit(s.willInstructions != nil, 1)),
-		)
+		dst = appendNumbers(dst, s.connectedAt)
+		dst = append(dst, bit(s.willInstructions != nil, 1))
+		dst = s.willInstructions.appendPrefix(dst)
 	}
 	if s.will != nil {
 		dst = s.will.append(dst)
@@ -205,20 +269,27 @@ func (s *session) appendValue(dst []byte) []byte {
 }
 
 func (h *storedSubscription) appendKey(dst []byte) []byte {
-	return appendName(appendSessionKey(dst, recordSubscription, h.session), h.filter)
+	dst = appendSessionKey(dst, recordSubscription, h.session)
+	return appendName(dst, h.filter)
 }
 
 func (h *storedSubscription) appendValue(dst []byte) []byte {
-	dst = appendNumbers(dst, h.session.createdAt, h.joined, uint64(h.id))
+	dst = appendNumbers(dst,
+		h.session.createdAt,
+		h.joined,
+		uint64(h.id),
+	)
 	return new(h.view()).append(dst)
 }
 
 func (p *page) appendKey(dst []byte) []byte {
-	return append(appendSessionKey(dst, recordPage, p.session), p.number)
+	dst = appendSessionKey(dst, recordPage, p.session)
+	return append(dst, p.number)
 }
 
 func (p *page) appendValue(dst []byte) []byte {
-	dst = append(appendNumbers(dst, p.session.createdAt), p.number)
+	dst = appendNumbers(dst, p.session.createdAt)
+	dst = append(dst, p.number)
 	for _, word := range p.ids {
 		dst = binary.BigEndian.AppendUint64(dst, word)
 	}
@@ -226,8 +297,12 @@ func (p *page) appendValue(dst []byte) []byte {
 }
 
 func (p *pending) flags() byte {
-	return p.qos | bit(p.retain, queuedRetain) | bit(p.received, queuedReceived) | bit(p.replayed, queuedReplayed) |
-		bit(p.order, queuedOrder) | bit(p.sender, queuedSender)
+	return p.qos |
+		bit(p.retain, queuedRetain) |
+		bit(p.received, queuedReceived) |
+		bit(p.replayed, queuedReplayed) |
+		bit(p.order, queuedOrder) |
+		bit(p.sender, queuedSender)
 }
 
 func (p *pending) appendIDs(dst []byte) []byte {
@@ -237,25 +312,38 @@ func (p *pending) appendIDs(dst []byte) []byte {
 	return dst
 }
 
-func (g *group) appendKey(dst []byte) []byte { return appendName(append(dst, recordGroup), g.name) }
+func (g *group) appendKey(dst []byte) []byte {
+	dst = append(dst, recordGroup)
+	return appendName(dst, g.name)
+}
 
 func (g *group) appendValue(dst []byte) []byte {
-	return appendString(appendNumbers(dst, uint64(g.next)), g.name)
+	dst = appendNumbers(dst, uint64(g.next))
+	return appendString(dst, g.name)
 }
 
 func (b *ban) appendKey(dst []byte) []byte {
-	return appendName(append(dst, recordBan, byte(b.Kind)), b.Value)
+	dst = append(dst, recordBan, byte(b.Kind))
+	return appendName(dst, b.Value)
 }
 
 func (b *ban) appendValue(dst []byte) []byte {
-	dst = appendNumbers(dst, b.Index, uint64(b.Node), uint64(b.Until))
-	return appendString(b.appendTarget(dst), b.Reason)
+	dst = appendNumbers(dst,
+		b.Index,
+		uint64(b.Node),
+		uint64(b.Until),
+	)
+	dst = b.appendTarget(dst)
+	return appendString(dst, b.Reason)
 }
 
 func (e *storedKeyValue) appendKey(dst []byte) []byte {
-	return appendName(append(dst, recordEntry), e.Key)
+	dst = append(dst, recordEntry)
+	return appendName(dst, e.Key)
 }
 
 func (e *storedKeyValue) appendValue(dst []byte) []byte {
-	return append(appendString(appendNumbers(dst, e.Index, uint64(e.Node)), e.Key), e.Value...)
+	dst = appendNumbers(dst, e.Index, uint64(e.Node))
+	dst = appendString(dst, e.Key)
+	return append(dst, e.Value...)
 }

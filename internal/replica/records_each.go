@@ -15,17 +15,19 @@ func (m *Machine) EachRecord(f func(key, value []byte)) {
 	emitAll(w, m.once.byKey)
 	w.emit(&m.timers.timerState)
 	emitAll(w, m.timers.byID)
-	for i := range m.members.nodes {
-		w.emit(m.members.nodes[i])
-		for _, p := range m.members.nodes[i].partial.pieces {
+
+	for _, n := range m.members.nodes {
+		w.emit(n)
+		for _, p := range n.partial.pieces {
 			w.emit(p)
 		}
-		for _, a := range &m.members.nodes[i].assemblies {
+		for _, a := range &n.assemblies {
 			for _, r := range a.records {
 				w.emit(r)
 			}
 		}
 	}
+
 	for _, e := range m.retained.topics.All() {
 		w.emit(e)
 	}
@@ -35,6 +37,7 @@ func (m *Machine) EachRecord(f func(key, value []byte)) {
 	for _, q := range m.work.byName {
 		w.workQueue(q)
 	}
+
 	emitAll(w, m.groups.byName)
 	emitAll(w, m.bans.byTarget)
 	emitAll(w, m.bridges.byName)

@@ -65,6 +65,7 @@ func (c *changes) forget(k *recordState) {
 	moved := (*c)[last]
 	(*c)[k.changeIndex-1] = moved
 	moved.tracked().changeIndex = k.changeIndex
+
 	(*c)[last] = nil
 	*c = (*c)[:last]
 	k.changeIndex = 0
@@ -85,6 +86,7 @@ func (c *changes) reset() {
 // regularly to limit memory use.
 func (m *Machine) Flush(f func(key, value []byte)) {
 	m.addUntracked()
+
 	list := make([]change, 0, len(m.changes))
 	for _, r := range m.changes {
 		if k := r.tracked(); k.recorded || !k.deleted {
@@ -92,15 +94,22 @@ func (m *Machine) Flush(f func(key, value []byte)) {
 		}
 	}
 	m.changes.reset()
+
 	slices.SortFunc(list, change.compare)
 	for i := range list {
 		c := &list[i]
-		if i+1 < len(list) && bytes.Equal(c.key, list[i+1].key) {
+		recreated := i+1 < len(list) && bytes.Equal(c.key, list[i+1].key)
+		if recreated {
 			list[i+1].replace(c.recordState)
-		} else if m.hasher.rehash(c) {
+			continue
+		}
+
+		differs := m.hasher.rehash(c)
+		if differs {
 			f(c.key, c.value)
 		}
 	}
+
 	m.hasher.sum = m.hasher.hash.Sum()
 }
 
@@ -121,11 +130,12 @@ func (m *Machine) addUntracked() {
 	if m.tree.Edge().Size > 0 {
 		m.changes.touch(&m.tree)
 	}
-	for i := range m.members.nodes {
-		if m.members.nodes[i].incarnation > 0 {
-			m.changes.touch(m.members.nodes[i])
+	for _, n := range m.members.nodes {
+		if n.incarnation > 0 {
+			m.changes.touch(n)
 		}
 	}
+
 	for _, r := range m.changes {
 		if p, ok := r.(*page); ok && p.deleted {
 			p.session.forgetPage(p)
@@ -150,6 +160,7 @@ func (h *stateHasher) encode(r record) change {
 	c := change{recordState: r.tracked()}
 	h.scratch = appendElement(h.scratch[:0], r)
 	c.element = bytes.Clone(h.scratch)
+
 	length, n := binary.Uvarint(c.element)
 	end := n + int(length)
 	c.key = c.element[n:end:end]
@@ -162,10 +173,14 @@ func (h *stateHasher) encode(r record) change {
 // appendElement appends the bytes that are hashed for a record: key length, key and value. A
 // deleted record has no value.
 func appendElement(dst []byte, r record) []byte {
-	var length [binary.MaxVarintLen16]byte
 	start := len(dst)
 	dst = r.appendKey(dst)
-	dst = slices.Insert(dst, start, binary.AppendUvarint(length[:0], uint64(len(dst)-start))...)
+
+	// The key's length is known only now.
+	var buffer [binary.MaxVarintLen16]byte
+	length := binary.AppendUvarint(buffer[:0], uint64(len(dst)-start))
+	dst = slices.Insert(dst, start, length...)
+
 	if r.tracked().deleted {
 		return dst
 	}
@@ -175,7 +190,8 @@ func appendElement(dst []byte, r record) []byte {
 // Seed returns the SHA-256 value (lthash.Seed) that represents a record in the hash of a state.
 func Seed(key, value []byte) lthash.Seed {
 	element := make([]byte, 0, binary.MaxVarintLen64+len(key)+len(value))
-	element = append(binary.AppendUvarint(element, uint64(len(key))), key...)
+	element = binary.AppendUvarint(element, uint64(len(key)))
+	element = append(element, key...)
 	return lthash.SeedOf(append(element, value...))
 }
 
@@ -188,7 +204,8 @@ func (c change) compare(other change) int {
 // replace lets a new record take over the hash contribution of a deleted record with the same key,
 // so that rehash sees an update.
 func (k *recordState) replace(old *recordState) {
-	k.seed, k.recorded = old.seed, true
+	k.seed = old.seed
+	k.recorded = true
 	old.recorded = false
 }
 
@@ -202,6 +219,7 @@ func (h *stateHasher) rehash(c *change) bool {
 	if c.recorded && !c.deleted && c.seed == old {
 		return false
 	}
+
 	if c.recorded {
 		h.hash.Remove(&old)
 	}

@@ -28,10 +28,15 @@ func Load(members int, limits Limits, records iter.Seq2[[]byte, []byte]) (*Machi
 			return nil, fmt.Errorf("load record %.32x: %w", key, err)
 		}
 	}
-	if l.unused > 0 || l.missingGroups > 0 {
-		return nil, fmt.Errorf("load records: %w: %d messages that no queue refers to, %d groups without record",
-			ErrMalformed, l.unused, l.missingGroups)
+
+	if l.unused > 0 {
+		return nil, fmt.Errorf("load records: %w: %d messages or claimants that no other record refers to",
+			ErrMalformed, l.unused)
 	}
+	if l.missingGroups > 0 {
+		return nil, fmt.Errorf("load records: %w: %d groups without record", ErrMalformed, l.missingGroups)
+	}
+
 	m.findUnconverted()
 	m.changes.reset() // the loaded records are already stored, so the next Flush must not return them
 	m.hasher.sum = m.hasher.hash.Sum()
@@ -50,18 +55,19 @@ type loader struct {
 	sessions  map[uint64]*session  // by createdAt
 	claimants map[uint64]*claimant // by serial
 
-	// Loaded messages (bodies) and connections with claims that no other record refers to yet.
-	unused int
-
+	unused        int // messages (bodies) and claimants that no other record refers to yet
 	missingGroups int // shared subscriptions that have members, but whose own record has not been read yet
 }
 
 func (l *loader) load(key, value []byte) error {
 	l.decoder = newDecoder(value, l.machine.level, &l.machine.topics)
-	if !l.check(len(key) > 0 && bytes.Compare(key, l.last) > 0, "key out of order") {
+	l.check(len(key) > 0, "empty key")
+	l.check(bytes.Compare(key, l.last) > 0, "key out of order")
+	if l.Err != nil {
 		return l.Err
 	}
 	l.last = append(l.last[:0], key...)
+
 	r := l.record(key[0])
 	if !l.check(len(l.Rest) == 0, "extra bytes after the record") {
 		return l.Err
@@ -74,12 +80,15 @@ func (l *loader) load(key, value []byte) error {
 func (l *loader) addToHash(r record, key, value []byte) error {
 	l.element = appendElement(l.element[:0], r)
 	l.read = binary.AppendUvarint(l.read[:0], uint64(len(key)))
-	l.read = append(append(l.read, key...), value...)
+	l.read = append(l.read, key...)
+	l.read = append(l.read, value...)
 	if !l.check(bytes.Equal(l.element, l.read), "the record is not in its canonical encoding") {
 		return l.Err
 	}
+
 	k := r.tracked()
-	k.seed, k.recorded = lthash.SeedOf(l.element), true
+	k.seed = lthash.SeedOf(l.element)
+	k.recorded = true
 	l.machine.hasher.hash.Add(&k.seed)
 	return nil
 }
@@ -87,8 +96,9 @@ func (l *loader) addToHash(r record, key, value []byte) error {
 // record reads the value of a record of the given kind. After a failure, the result must not
 // be used.
 func (l *loader) record(kind byte) record {
-	if !l.check(kind == recordMeta || l.machine.index > 0, "the first record is not the meta record") ||
-		!l.check(recordReaders[kind] != nil, "unknown kind") {
+	l.check(kind == recordMeta || l.machine.index > 0, "the first record is not the meta record")
+	l.check(recordReaders[kind] != nil, "unknown kind")
+	if l.Err != nil {
 		return nil
 	}
 	return recordReaders[kind](l)
@@ -150,8 +160,10 @@ func (l *loader) meta() record {
 	m.time = l.time()
 	m.bodies = l.Uvarint()
 	l.check(m.index > 0, "the meta record has stream index 0")
+
 	if len(l.Rest) > 0 {
-		m.level, m.gaps = l.Uvarint(), l.time()
+		m.level = l.Uvarint()
+		m.gaps = l.time()
 		l.check(m.level > level.First && m.level <= level.Highest, "unsupported machine level")
 	}
 	if len(l.Rest) > 0 {
@@ -165,12 +177,17 @@ func (l *loader) member() record {
 	if l.Err != nil {
 		return nil
 	}
+
 	n := l.machine.members.nodes[number]
-	n.incarnation, n.next = l.Uvarint(), l.Uvarint()
+	n.incarnation = l.Uvarint()
+	n.next = l.Uvarint()
 	l.check(n.incarnation > 0, "incarnation 0 is invalid")
-	for last := -1; l.Err == nil && len(l.Rest) > 0; {
+
+	last := -1
+	for l.more() {
 		by := l.node()
-		l.check(by > last && by != n.member, "invalid list of suspecting members")
+		l.check(by > last, "suspecting members are out of order")
+		l.check(by != n.member, "a member suspects itself")
 		n.suspectedBy = append(n.suspectedBy, by)
 		last = by
 	}
@@ -187,13 +204,21 @@ func (l *loader) bodyID() uint64 {
 func (l *loader) body() record {
 	recalledBy := l.recalledBy()
 	sender := l.holder()
-	b := &body{position: l.position(), id: l.bodyID(), time: l.time(), message: l.newMessage()}
+	b := &body{
+		position: l.position(),
+		id:       l.bodyID(),
+		time:     l.time(),
+		message:  l.newMessage(),
+	}
 	b.recalledBy = recalledBy
-	if sender.Kind != UnknownHolder &&
-		l.check(b.message.Direct, "a sender is stored for a message that is not a direct message") {
+
+	hasSender := sender.Kind != UnknownHolder
+	l.check(!hasSender || b.message.Direct, "a sender is stored for a message that is not a direct message")
+	if hasSender && l.Err == nil {
 		b.sender = l.machine.accounts.of(sender)
 	}
 	l.check(b.id > 0, "message ID 0 is invalid")
+
 	l.bodies[b.id] = b
 	l.unused++
 	return b
@@ -202,15 +227,22 @@ func (l *loader) body() record {
 func (l *loader) retained() record {
 	s := &l.machine.retained
 	holder := l.holder()
-	r := Retained{Number: l.number(), Gaps: l.gaps(), Index: l.pastIndex(), Time: l.time()}
+	r := Retained{
+		Number: l.number(),
+		Gaps:   l.gaps(),
+		Index:  l.pastIndex(),
+		Time:   l.time(),
+	}
 	id := l.bodyID()
 	r.ClientID = l.client()
 	r.Message = l.newMessage()
+
 	l.check(len(r.Message.Payload) > 0, "empty retained message")
 	old, _ := s.topics.Get(r.Message.Topic)
 	if l.Err != nil || !l.check(s.hasRoom(old, &r), "too many retained messages") {
 		return nil
 	}
+
 	e := s.put(old, r, s.accounts.of(holder))
 	if id > 0 {
 		e.body = l.share(id, e)
@@ -224,6 +256,7 @@ func (l *loader) client() string {
 	if s, ok := l.clients.lookup(b); ok {
 		return s
 	}
+
 	s := string(b)
 	l.clients.keep(s)
 	return s
@@ -232,11 +265,13 @@ func (l *loader) client() string {
 // share returns a retained message's copy for session queues (body) by its ID. If that copy is
 // already loaded, it must be the same message.
 func (l *loader) share(id uint64, e *retainedEntry) *body {
-	b, position := l.bodies[id], l.machine.positionOf(&e.Retained)
+	position := l.machine.positionOf(&e.Retained)
+	b := l.bodies[id]
 	if b == nil {
 		b = &body{id: id, message: e.Message, time: e.Time, position: position}
 		l.bodies[id] = b
 	}
+
 	same := b.time == e.Time && b.position == position && bytes.Equal(b.message.append(nil), e.Message.append(nil))
 	l.check(same, "queued copy differs from its retained message")
 	e.Message = b.message
@@ -249,12 +284,16 @@ func (l *loader) group() record {
 	if !l.check(g != nil, "group without members") {
 		return nil
 	}
+
 	l.check(next < uint64(len(g.members)), "next member of a group is out of range")
 	g.next = int(next)
+
+	// The subscriptions were loaded in the order of their sessions, not in that of joining.
 	slices.SortFunc(g.members, func(a, b *storedSubscription) int { return cmp.Compare(a.joined, b.joined) })
 	for i, h := range g.members[1:] {
 		l.check(h.joined > g.members[i].joined, "two members joined a group at the same index")
 	}
+
 	l.missingGroups--
 	return g
 }
@@ -268,6 +307,7 @@ func (l *loader) ban() record {
 		BanTarget: l.banTarget(),
 		Reason:    l.banReason(),
 	}
+
 	l.check(len(m.bans.byTarget) < m.limits.Bans, "too many bans")
 	if !l.check(m.bans.byTarget[e.BanTarget] == nil, "two bans of one target") {
 		return nil
@@ -277,11 +317,20 @@ func (l *loader) ban() record {
 
 func (l *loader) entry() record {
 	m := l.machine
-	e := &KeyValue{Index: l.pastIndex(), Node: l.node(), Key: l.entryKey(), Value: l.entryValue()}
-	if !l.check(m.level >= level.Entries && len(e.Value) > 0 && m.keyValues.byKey[e.Key] == nil,
-		"empty, duplicate or unsupported entry") {
+	e := &KeyValue{
+		Index: l.pastIndex(),
+		Node:  l.node(),
+		Key:   l.entryKey(),
+		Value: l.entryValue(),
+	}
+
+	l.require(level.Entries)
+	l.check(len(e.Value) > 0, "an entry has no value")
+	l.check(m.keyValues.byKey[e.Key] == nil, "two entries have the same key")
+	if l.Err != nil {
 		return nil
 	}
+
 	stored := m.keyValues.put(e, &m.limits)
 	l.check(stored != nil, "too many entries")
 	return stored

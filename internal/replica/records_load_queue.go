@@ -8,33 +8,46 @@ import (
 
 func (l *loader) single() record {
 	p := l.deliveryFlags()
-	s, number := l.sessionRef(), l.Uvarint()
+	s := l.sessionRef()
+	number := l.Uvarint()
 	p.body = l.bodies[l.Uvarint()]
-	p.via = newVia(l.groupName(), l.ids(math.MaxUint64))
+	group := l.groupName()
+	ids := l.ids(math.MaxUint64)
+	p.via = newVia(group, ids)
 	if l.Err != nil {
 		return nil
 	}
+
 	b := s.blockFor(number, true)
-	if !l.addDelivery(b, number, p) {
+	added := l.addDelivery(b, number, p)
+	if !added {
 		return nil
 	}
 	return b.single(len(b.list) - 1)
 }
 
 func (l *loader) block() record {
-	s, first := l.sessionRef(), l.Uvarint()
+	s := l.sessionRef()
+	first := l.Uvarint()
 	if !l.check(l.machine.level >= level.Blocks, "blocks are not supported at this machine level") {
 		return nil
 	}
+
 	b := s.blockFor(first, false)
 	l.check(len(b.list) == 0 && b == s.queue.blocks[len(s.queue.blocks)-1], "blocks of deliveries are out of order")
 	b.list = make([]pending, 0, min(len(l.Rest), blockSize))
-	for id := uint64(0); l.Err == nil && len(l.Rest) > 0; {
+
+	id := uint64(0) // each message's ID is stored as the difference from the previous one
+	for l.more() {
 		offset := uint64(l.Byte())
 		length := uint64(l.Byte())
 		p := l.deliveryFlags()
-		p.via = newVia(l.groupName(), l.ids(l.Uvarint()))
+		group := l.groupName()
+		idCount := l.Uvarint()
+		ids := l.ids(idCount)
+		p.via = newVia(group, ids)
 		l.check(offset+length <= blockSize, "a range of deliveries extends beyond its block")
+
 		for i := range length {
 			step := l.Uvarint()
 			id += step>>1 ^ -(step & 1) // zigzag decoding, as in binary.Varint
@@ -42,6 +55,7 @@ func (l *loader) block() record {
 			l.addDelivery(b, b.first+offset+i, p)
 		}
 	}
+
 	b.list = shrunk(b.list)
 	l.check(len(b.list) > 0, "a block has no deliveries")
 	return b
@@ -51,12 +65,18 @@ func (l *loader) block() record {
 func (l *loader) deliveryFlags() pending {
 	flags := l.flags(queuedEnd)
 	p := pending{
-		qos: flags & 3, retain: flags&queuedRetain != 0, order: flags&queuedOrder != 0, sender: flags&queuedSender != 0,
-		received: flags&queuedReceived != 0, replayed: flags&queuedReplayed != 0,
+		qos:      flags & 3,
+		retain:   flags&queuedRetain != 0,
+		received: flags&queuedReceived != 0,
+		replayed: flags&queuedReplayed != 0,
+		order:    flags&queuedOrder != 0,
+		sender:   flags&queuedSender != 0,
 	}
+
 	l.check(!p.order || l.machine.level >= level.Positions, "positions are not supported at this machine level")
 	l.check(!p.sender || l.machine.level >= level.Senders, "senders are not supported at this machine level")
-	l.check(p.qos == 1 && !p.received || p.qos == 2, "a delivery's QoS is invalid, or does not fit its state")
+	l.check(p.qos == 1 || p.qos == 2, "a queued delivery's QoS is neither 1 nor 2")
+	l.check(!p.received || p.qos == 2, "a delivery at QoS 1 has received a PUBREC")
 	return p
 }
 
@@ -64,20 +84,29 @@ func (l *loader) deliveryFlags() pending {
 // limits without the fixed charge for each delivery (deliveryOverhead), because deliveries that
 // were queued below level.Blocks were accepted without that charge.
 func (l *loader) addDelivery(b *block, number uint64, p pending) bool {
-	m, q := l.machine, &b.session.queue
+	m := l.machine
+	q := &b.session.queue
 	if number == q.next && !b.session.connected && m.level >= level.Blocks {
 		m.reserve(b.session, 1)
 	}
+
 	i, _ := b.search(number)
-	ok := l.check(p.body != nil && p.body.recorded, "a delivery refers to a missing message") &&
-		l.check(i == len(b.list) && number < q.next, "a delivery's number is out of order or was never assigned") &&
-		l.check(m.roomInAll(p.body, p.ownBytes(), 0) && (p.replayed || m.roomInQueue(q, p.body, p.ownBytes())),
-			"queued messages exceed their limit")
-	if ok {
-		l.unused -= oneIf(p.body.uses == 0)
-		m.addDelivery(b, number, p)
+	l.check(p.body != nil && p.body.recorded, "a delivery refers to a missing message")
+	l.check(i == len(b.list), "deliveries are out of order")
+	l.check(number < q.next, "a delivery's number was never assigned")
+	if l.Err != nil {
+		return false
 	}
-	return ok
+
+	l.check(m.roomInAll(p.body, p.ownBytes(), 0), "queued messages exceed their limit")
+	l.check(p.replayed || m.roomInQueue(q, p.body, p.ownBytes()), "a session's queue exceeds its limit")
+	if l.Err != nil {
+		return false
+	}
+
+	l.unused -= oneIf(p.body.uses == 0)
+	m.addDelivery(b, number, p)
+	return true
 }
 
 // groupName reads the name of a shared subscription, which may no longer exist; empty means none.
@@ -92,9 +121,11 @@ func (l *loader) groupName() string {
 // ids reads subscription identifiers until the record ends. The argument most is the maximum number
 // to read.
 func (l *loader) ids(most uint64) (ids []uint32) {
-	for least := uint32(1); l.Err == nil && len(l.Rest) > 0 && uint64(len(ids)) < most; {
+	least := uint32(1)
+	for l.more() && uint64(len(ids)) < most {
 		id := l.uint32()
-		l.check(id >= least && id <= maxSubscriptionID, "subscription identifiers are out of order or too large")
+		l.check(id >= least, "subscription identifiers do not ascend from 1")
+		l.check(id <= maxSubscriptionID, "subscription identifier too large")
 		ids = append(ids, id)
 		least = id
 	}

@@ -11,40 +11,49 @@ func (l *loader) session() record {
 	s := &session{
 		connected:  flags&sessionConnected != 0,
 		persistent: flags&sessionPersistent != 0,
-		createdAt:  l.pastIndex(),
+		anonymous:  flags&sessionAnonymous != 0,
 	}
+
+	s.createdAt = l.pastIndex()
 	s.conn.Node = l.node()
-	s.conn.Incarnation, s.conn.Number = l.Uvarint(), l.connection()
-	s.expiry, s.willDelay = l.uint32(), l.uint32()
-	willAt, endAt := l.time(), l.time()
-	s.queue.next, s.queue.offered = l.Uvarint(), l.Uvarint()
-	s.client, s.user = l.client(), l.user(flags&sessionUser != 0)
-	s.anonymous = flags&sessionAnonymous != 0
-	l.check(!s.anonymous || s.user == "" && l.machine.level >= level.Shares, "unknown flags")
+	s.conn.Incarnation = l.Uvarint()
+	s.conn.Number = l.connection()
+	s.expiry = l.uint32()
+	s.willDelay = l.uint32()
+	willAt := l.time()
+	endAt := l.time()
+	s.queue.next = l.Uvarint()
+	s.queue.offered = l.Uvarint()
+	s.client = l.client()
+	s.user = l.user(flags&sessionUser != 0)
+
 	if flags&sessionOvertook != 0 {
-		s.overtaken = Conn{Node: l.node(), Incarnation: l.Uvarint(), Number: l.connection()}
+		s.overtaken = Conn{
+			Node:        l.node(),
+			Incarnation: l.Uvarint(),
+			Number:      l.connection(),
+		}
 	}
 	if flags&sessionConnectedAt != 0 {
 		l.require(level.Presence)
 		s.connectedAt = l.pastIndex()
-		if l.flags(2) != 0 &&
-			l.check(l.Byte() == kindInstructions, "the will's instructions begin with a wrong kind byte") {
+		hasInstructions := l.bool()
+		if hasInstructions {
+			kind := l.Byte()
+			l.check(kind == kindInstructions, "the will's instructions begin with a wrong kind byte")
 			s.willInstructions = l.instructions()
 		}
 	}
 	if flags&sessionWill != 0 {
 		s.will = l.newMessage()
 	}
-	l.check(s.willInstructions == nil || s.willInstructions.suitWill(s.will),
-		"will instructions without a will, or with foxmq-once")
-	l.check(s.queue.offered <= s.queue.next, "more deliveries were sent than queued")
+
 	unsettled := willAt == unsettledMark && l.machine.level >= level.Budgets
-	l.check(s.persistent || s.expiry == 0 && (s.connected || unsettled), "local session without a connection")
-	l.check(l.sessions[s.createdAt] == nil && l.machine.sessions.byClient[s.client] == nil,
-		"two sessions with the same index or client id")
+	l.checkSession(s, unsettled)
 	if l.Err != nil {
 		return nil
 	}
+
 	l.addSession(s)
 	if s.hasOvertaken() {
 		l.overtake(s)
@@ -58,6 +67,25 @@ func (l *loader) session() record {
 		l.disconnect(s, willAt, endAt, flags&sessionUrgent != 0)
 	}
 	return s
+}
+
+// checkSession fails if a session's fields contradict each other, or a session that is loaded.
+func (l *loader) checkSession(s *session, unsettled bool) {
+	if s.anonymous {
+		l.require(level.Shares)
+		l.check(s.user == "", "an anonymous session has a user")
+	}
+	if s.willInstructions != nil {
+		l.checkWillInstructions(s.willInstructions, s.will)
+	}
+	if !s.persistent {
+		l.check(s.expiry == 0, "a local session has an expiry interval")
+		l.check(s.connected || unsettled, "local session without a connection")
+	}
+	l.check(s.queue.offered <= s.queue.next, "more deliveries were sent than queued")
+
+	l.check(l.sessions[s.createdAt] == nil, "two sessions were created at the same index")
+	l.check(l.machine.sessions.byClient[s.client] == nil, "two sessions have the same client id")
 }
 
 // node reads a member number.
@@ -75,6 +103,7 @@ func (l *loader) addSession(s *session) {
 	m.sessions.byClient[s.client] = s
 	s.account = m.accounts.of(holderOf(s.client, s.user))
 	m.chargeSession(s, 1)
+
 	l.check(m.counts.SessionBytes <= m.limits.SessionBytes, "sessions exceed their size limit")
 	l.check(m.counts.Sessions <= m.limits.Sessions, "too many sessions")
 }
@@ -85,6 +114,7 @@ func (l *loader) connect(s *session) {
 	l.check(s.conn.Incarnation == n.incarnation, "a session's connection is not from its node's current run")
 	l.check(n.connections[s.conn.Number] == nil, "two sessions on one connection")
 	l.check(len(n.connections) < m.limits.Connections, "too many connections")
+
 	n.connections[s.conn.Number] = s
 	m.sessions.indexPresence(s)
 	m.chargeConnection(s, 1)
@@ -93,15 +123,17 @@ func (l *loader) connect(s *session) {
 func (l *loader) overtake(s *session) {
 	m := l.machine
 	n := m.members.nodes[s.overtaken.Node]
-	l.check(m.level >= level.LateMessages && s.connected,
-		"a session has a taken-over connection while disconnected, or below machine level 6")
+	l.require(level.LateMessages)
+	l.check(s.connected, "a disconnected session has a taken-over connection")
 	l.check(s.overtaken.Incarnation == n.incarnation, "a taken-over connection is not from its node's current run")
 	l.check(n.overtaken[s.overtaken.Number] == nil, "two sessions have taken over the same connection")
+
 	n.overtaken[s.overtaken.Number] = s
 }
 
 func (l *loader) disconnect(s *session, willAt, endAt int64, urgent bool) {
 	l.check(s.expiry > 0, "disconnected session with expiry 0")
+
 	if s.will != nil {
 		s.willAt = timer{session: s, at: willAt, urgent: true}
 		l.machine.sessions.startTimer(&s.willAt)
@@ -122,22 +154,30 @@ func (l *loader) sessionRef() *session {
 
 func (l *loader) subscription() record {
 	m := l.machine
-	h := &storedSubscription{session: l.sessionRef(), joined: l.Uvarint()}
+	h := &storedSubscription{
+		session: l.sessionRef(),
+		joined:  l.Uvarint(),
+	}
 	h.id = l.uint32()
 	l.check(h.id <= maxSubscriptionID, "subscription identifier too large")
 	sub := l.decoder.subscription()
-	h.filter, h.subscriptionOptions = sub.Filter, sub.options(h.id)
-	l.check(shared(h.filter) == (h.joined > 0) && h.joined <= m.index,
-		"a subscription's join index is in the future, or does not agree with whether it is shared")
+	h.filter = sub.Filter
+	h.subscriptionOptions = sub.options(h.id)
+
+	l.check(shared(h.filter) == (h.joined > 0), "a subscription's join index does not agree with whether it is shared")
+	l.check(h.joined <= m.index, "a subscription's join index is in the future")
 	if l.Err != nil {
 		return nil
 	}
+
 	s := h.session
 	l.check(s.persistent || h.joined > 0, "a subscription that is not shared is stored for a local session")
-	if !l.check(s.subscriptions[h.filter] == nil && m.roomForSubscription(s, h.filter),
-		"duplicate subscription, or too many subscriptions") {
+	l.check(s.subscriptions[h.filter] == nil, "duplicate subscription")
+	l.check(m.roomForSubscription(s, h.filter), "too many subscriptions")
+	if l.Err != nil {
 		return nil
 	}
+
 	l.missingGroups += oneIf(h.joined > 0 && m.groups.byName[h.filter] == nil)
 	m.addSubscription(h)
 	if h.joined == 0 {
@@ -147,13 +187,17 @@ func (l *loader) subscription() record {
 }
 
 func (l *loader) page() record {
-	p := &page{session: l.sessionRef(), number: l.Byte()}
+	p := &page{
+		session: l.sessionRef(),
+		number:  l.Byte(),
+	}
 	for i := range p.ids {
 		p.ids[i] = binary.BigEndian.Uint64(l.Fixed(8))
 	}
 	if !l.check(!p.empty(), "a record of packet identifiers that wait for PUBREL is empty") {
 		return nil
 	}
+
 	l.machine.chargePage(p.session, 1)
 	if p.session.unreleased == nil {
 		p.session.unreleased = map[byte]*page{}

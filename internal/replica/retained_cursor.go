@@ -69,29 +69,48 @@ func (s *session) pauses() (list []PausedReplay) {
 }
 
 func (c *cursor) appendKey(dst []byte) []byte {
-	return binary.BigEndian.AppendUint64(appendSessionKey(dst, recordCursor, c.sub.session), c.end)
+	dst = appendSessionKey(dst, recordCursor, c.sub.session)
+	return binary.BigEndian.AppendUint64(dst, c.end)
 }
 
 func (c *cursor) appendValue(dst []byte) []byte {
 	o := c.options
-	dst = appendNumbers(dst, c.sub.session.createdAt, c.index, c.next, c.end, uint64(o.id))
+	dst = appendNumbers(dst,
+		c.sub.session.createdAt,
+		c.index,
+		c.next,
+		c.end,
+		uint64(o.id),
+	)
 	s := Subscription{Filter: c.sub.filter, QoS: o.qos, NoLocal: o.noLocal, Order: o.order, Sender: o.sender}
-	return appendString(s.append(dst), c.after)
+	dst = s.append(dst)
+	return appendString(dst, c.after)
 }
 
 func (l *loader) cursor() record {
 	s := l.sessionRef()
-	c := &cursor{index: l.pastIndex(), next: l.Uvarint(), end: l.Uvarint()}
-	id, sub := l.uint32(), l.decoder.subscription()
+	c := &cursor{
+		index: l.pastIndex(),
+		next:  l.Uvarint(),
+		end:   l.Uvarint(),
+	}
+	id := l.uint32()
+	sub := l.decoder.subscription()
 	c.options = subscriptionOptions{id: id, qos: sub.QoS, noLocal: sub.NoLocal, order: sub.Order, sender: sub.Sender}
 	c.after = string(l.Block(math.MaxUint16))
+
 	l.check(id <= maxSubscriptionID, "subscription identifier too large")
 	if !l.check(l.machine.level >= level.SlicedReplays, "cursors are not supported at this machine level") {
 		return nil
 	}
+
 	c.sub = s.subscriptions[sub.Filter]
-	l.check(c.sub != nil && c.sub.joined == 0 && c.sub.cursor == nil,
-		"a cursor's subscription is missing, shared, or has a cursor already")
+	if !l.check(c.sub != nil, "a cursor refers to a missing subscription") {
+		return nil
+	}
+	l.check(c.sub.joined == 0, "a shared subscription has a cursor")
+	l.check(c.sub.cursor == nil, "a subscription has two cursors")
+
 	unused := c.next
 	if last := s.lastCursor(); last != nil {
 		l.check(last.index <= c.index && last.end <= c.next, "cursors out of order")
@@ -103,10 +122,13 @@ func (l *loader) cursor() record {
 		l.check(number >= c.end, "a delivery has a number that a cursor has reserved")
 		break
 	}
-	if !l.check(c.next < c.end && c.end <= s.queue.next,
-		"a cursor's range of delivery numbers is empty or was never assigned") {
+
+	l.check(c.next < c.end, "a cursor's range of delivery numbers is empty")
+	l.check(c.end <= s.queue.next, "a cursor's delivery numbers were never assigned")
+	if l.Err != nil {
 		return nil
 	}
+
 	l.machine.addCursor(c)
 	return c
 }

@@ -31,12 +31,16 @@ func (r *Replay) connection() uint64 { return r.Connection }
 
 // Append implements Command.
 func (r *Replay) Append(dst []byte) []byte {
-	return binary.AppendUvarint(appendHead(dst, kindReplay, r.Connection), r.Index)
+	dst = appendHead(dst, kindReplay, r.Connection)
+	return binary.AppendUvarint(dst, r.Index)
 }
 
 func (d *decoder) replay() *Replay {
 	d.require(level.SlicedReplays)
-	return &Replay{Connection: d.connection(), Index: d.Uvarint()}
+	return &Replay{
+		Connection: d.connection(),
+		Index:      d.Uvarint(),
+	}
 }
 
 // batch is the remaining budget of a transaction for sending retained messages.

@@ -36,15 +36,25 @@ func (s *Sender) size() int {
 }
 
 func (s *Sender) append(dst []byte) []byte {
-	return append(appendNumbers(appendString(appendString(dst, s.User), s.ClientID), s.Connected),
-		bit(s.UserUnknown, 1))
+	dst = appendString(dst, s.User)
+	dst = appendString(dst, s.ClientID)
+	dst = appendNumbers(dst, s.Connected)
+	return append(dst, bit(s.UserUnknown, 1))
 }
 
 func (d *decoder) sender() *Sender {
 	d.require(level.Senders)
-	user, client := d.Block(MaxUser), d.Block(math.MaxUint16)
-	d.check(validClientID(client), "the sender's client ID is empty, is not UTF-8 or contains U+0000")
-	return &Sender{User: string(user), ClientID: string(client), Connected: d.Uvarint(), UserUnknown: d.flags(2) != 0}
+
+	user := d.Block(MaxUser)
+	client := d.Block(math.MaxUint16)
+	d.check(validClientID(client), "a sender has an invalid client id")
+
+	return &Sender{
+		User:        string(user),
+		ClientID:    string(client),
+		Connected:   d.Uvarint(),
+		UserUnknown: d.bool(),
+	}
 }
 
 // namespace is the scope of names that clients choose, such as the ID in foxmq-once. Each user has
@@ -64,12 +74,18 @@ func (s *session) namespace() namespace {
 }
 
 func (n namespace) append(dst []byte) []byte {
-	return appendString(appendString(append(dst, byte(n.Kind)), n.Name), n.client)
+	dst = append(dst, byte(n.Kind))
+	dst = appendString(dst, n.Name)
+	return appendString(dst, n.client)
 }
 
 func (l *loader) namespace() namespace {
-	n := namespace{Holder{HolderKind(l.Byte()), string(l.Block(maxHolderName))}, string(l.Block(maxHolderName))}
-	l.check(n.Kind == UserHolder || n.Kind == OperatorHolder, "namespace")
+	var n namespace
+	n.Kind = HolderKind(l.Byte())
+	n.Name = string(l.Block(maxHolderName))
+	n.client = string(l.Block(maxHolderName))
+
+	l.check(n.Kind == UserHolder || n.Kind == OperatorHolder, "a namespace belongs to neither a user nor the operator")
 	return n
 }
 

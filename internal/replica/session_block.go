@@ -104,7 +104,8 @@ func shrunk[T any](list []T) []T {
 }
 
 func (b *block) appendKey(dst []byte) []byte {
-	return binary.BigEndian.AppendUint64(appendSessionKey(dst, recordBlock, b.session), b.first)
+	dst = appendSessionKey(dst, recordBlock, b.session)
+	return binary.BigEndian.AppendUint64(dst, b.first)
 }
 
 // appendValue encodes the block as ranges of consecutive deliveries that differ only in their
@@ -112,11 +113,15 @@ func (b *block) appendKey(dst []byte) []byte {
 // follows as the difference from the previous ID, which usually takes one byte.
 func (b *block) appendValue(dst []byte) []byte {
 	dst = appendNumbers(dst, b.session.createdAt, b.first)
+
 	id := uint64(0)
 	for rest := b.list; len(rest) > 0; {
-		p, n := &rest[0], rangeLength(rest)
-		dst = appendString(append(dst, p.offset, byte(n), p.flags()), p.group())
-		dst = p.appendIDs(binary.AppendUvarint(dst, uint64(len(p.ids()))))
+		p := &rest[0]
+		n := rangeLength(rest)
+		dst = append(dst, p.offset, byte(n), p.flags())
+		dst = appendString(dst, p.group())
+		dst = binary.AppendUvarint(dst, uint64(len(p.ids())))
+		dst = p.appendIDs(dst)
 		for i := range n {
 			dst = binary.AppendVarint(dst, int64(rest[i].body.id-id))
 			id = rest[i].body.id

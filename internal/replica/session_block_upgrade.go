@@ -43,14 +43,21 @@ func (s singles) drop(offset uint8, c *changes) {
 func (s *single) number() uint64 { return s.block.first + uint64(s.offset) }
 
 func (s *single) appendKey(dst []byte) []byte {
-	return binary.BigEndian.AppendUint64(appendSessionKey(dst, recordQueued, s.block.session), s.number())
+	dst = appendSessionKey(dst, recordQueued, s.block.session)
+	return binary.BigEndian.AppendUint64(dst, s.number())
 }
 
 func (s *single) appendValue(dst []byte) []byte {
 	i, _ := s.block.search(s.number())
 	p := &s.block.list[i]
-	dst = appendNumbers(append(dst, p.flags()), s.block.session.createdAt, s.number(), p.body.id)
-	return p.appendIDs(appendString(dst, p.group()))
+	dst = append(dst, p.flags())
+	dst = appendNumbers(dst,
+		s.block.session.createdAt,
+		s.number(),
+		p.body.id,
+	)
+	dst = appendString(dst, p.group())
+	return p.appendIDs(dst)
 }
 
 // findUnconverted lists the blocks that are still in the old format. It is called after the level

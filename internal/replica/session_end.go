@@ -188,7 +188,8 @@ type Disconnect struct {
 
 // Append implements Command.
 func (c *Disconnect) Append(dst []byte) []byte {
-	dst = appendString(append(dst, kindDisconnect), c.ClientID)
+	dst = append(dst, kindDisconnect)
+	dst = appendString(dst, c.ClientID)
 	if c.EndSession {
 		return append(dst, 1)
 	}
@@ -197,9 +198,13 @@ func (c *Disconnect) Append(dst []byte) []byte {
 
 func (d *decoder) disconnect() *Disconnect {
 	d.require(level.Disconnects)
-	id := d.clientID()
-	c := &Disconnect{ClientID: string(id), EndSession: len(d.Rest) > 0 && d.level >= level.EndSessions}
-	d.check(!c.EndSession || d.Byte() == 1, "unknown flags")
+
+	c := &Disconnect{ClientID: string(d.clientID())}
+	if len(d.Rest) > 0 && d.level >= level.EndSessions {
+		c.EndSession = true
+		flags := d.Byte()
+		d.check(flags == 1, "unknown flags")
+	}
 	return c
 }
 

@@ -18,13 +18,15 @@ func (t *Timer) size() int {
 }
 
 func (t *Timer) append(dst []byte) []byte {
-	dst = appendString(append(dst, bit(t.Cancel, 1)), t.Name)
-	return appendAddress(appendNumbers(dst, uint64(t.Delay)), t.Address)
+	dst = append(dst, bit(t.Cancel, 1))
+	dst = appendString(dst, t.Name)
+	dst = appendNumbers(dst, uint64(t.Delay))
+	return appendAddress(dst, t.Address)
 }
 
 func (d *decoder) timer() *Timer {
 	t := &Timer{
-		Cancel:  d.flags(2) != 0,
+		Cancel:  d.bool(),
 		Name:    string(d.Block(MaxTimerName)),
 		Delay:   time.Duration(d.AtMost(uint64(MaxDelay))),
 		Address: d.address(),
@@ -53,7 +55,12 @@ func (d *decoder) cancelTimer() *CancelTimer {
 func (*timerState) appendKey(dst []byte) []byte { return append(dst, recordTimers) }
 
 func (s *timerState) appendValue(dst []byte) []byte {
-	return append(appendNumbers(dst, s.lastID, uint64(s.heldUntil), uint64(s.busyUntil)), bit(s.behind, 1))
+	dst = appendNumbers(dst,
+		s.lastID,
+		uint64(s.heldUntil),
+		uint64(s.busyUntil),
+	)
+	return append(dst, bit(s.behind, 1))
 }
 
 func (l *loader) timers() record {
@@ -61,8 +68,10 @@ func (l *loader) timers() record {
 	s.lastID = l.Uvarint()
 	s.heldUntil = l.time()
 	s.busyUntil = l.time()
-	s.behind = l.flags(2) != 0
-	l.check(l.machine.level >= level.Timers && s.lastID > 0, "timers")
+	s.behind = l.bool()
+
+	l.require(level.Timers)
+	l.check(s.lastID > 0, "the record of timers is stored although no timer was ever set")
 	return s
 }
 
@@ -70,17 +79,27 @@ func (l *loader) timers() record {
 // between two old keys in one array, and growing a very long one holds up the garbage collector,
 // and with it all clients.
 func (t *delayed) appendKey(dst []byte) []byte {
-	return binary.BigEndian.AppendUint64(append(dst, recordTimer, byte(t.id%32)), t.id)
+	dst = append(dst, recordTimer, byte(t.id%32))
+	return binary.BigEndian.AppendUint64(dst, t.id)
 }
 
 func (t *delayed) appendValue(dst []byte) []byte {
-	dst = appendNumbers(t.line.append(dst), t.id, uint64(t.at), uint64(t.turn), uint64(t.node))
-	return t.message.append(appendAddress(appendString(dst, t.name), t.address))
+	dst = t.line.append(dst)
+	dst = appendNumbers(dst,
+		t.id,
+		uint64(t.at),
+		uint64(t.turn),
+		uint64(t.node),
+	)
+	dst = appendString(dst, t.name)
+	dst = appendAddress(dst, t.address)
+	return t.message.append(dst)
 }
 
 func (l *loader) timer() record {
 	m := l.machine
-	all, space := &m.timers, l.namespace()
+	all := &m.timers
+	space := l.namespace()
 	t := &delayed{
 		id:      l.Uvarint(),
 		at:      l.time(),
@@ -90,11 +109,16 @@ func (l *loader) timer() record {
 		address: l.address(),
 		message: l.newMessage(),
 	}
-	l.check(t.id > 0 && t.id <= all.lastID && t.message.Sender != nil && all.byName[timerKey{space, t.name}] == nil,
-		"unexpected timer")
-	if !l.check(len(all.byID) < m.limits.Timers && all.bytes+t.size() <= m.limits.TimerBytes, "too many timers") {
+
+	l.check(t.id > 0 && t.id <= all.lastID, "a timer's ID was never assigned")
+	l.check(t.message.Sender != nil, "a timer's message has no sender")
+	l.check(all.byName[timerKey{space, t.name}] == nil, "two timers have the same name")
+	l.check(len(all.byID) < m.limits.Timers, "too many timers")
+	l.check(all.bytes+t.size() <= m.limits.TimerBytes, "timers exceed their size limit")
+	if l.Err != nil {
 		return nil
 	}
+
 	m.addTimer(space, t)
 	return t
 }

@@ -29,8 +29,11 @@ func (l *loader) tree() record {
 	edge := m.tree.Edge()
 	rest, err := edge.Decode(l.Rest)
 	l.Rest = rest
-	l.check(err == nil && m.level >= level.Receipts && edge.Size > 0 && edge.Size <= m.index,
-		"invalid record of the Merkle tree")
+
+	l.require(level.Receipts)
+	l.check(err == nil, "malformed edge of the Merkle tree")
+	l.check(edge.Size > 0, "an empty Merkle tree is stored")
+	l.check(edge.Size <= m.index, "the Merkle tree has more leaves than the stream has transactions")
 	return &m.tree
 }
 
@@ -122,13 +125,16 @@ const saltMark = 0
 
 // AppendSalt appends the 16 random bytes that may precede a Header from level.Receipts on.
 func AppendSalt(dst []byte, high, low uint64) []byte {
-	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(append(dst, saltMark), high), low)
+	dst = append(dst, saltMark)
+	dst = binary.BigEndian.AppendUint64(dst, high)
+	return binary.BigEndian.AppendUint64(dst, low)
 }
 
 // salt reads the salt before a Header. It returns zeros if there is none.
 func (d *decoder) salt() (s leaf.Salt) {
 	if len(d.Rest) > len(s) && d.Rest[0] == saltMark {
-		s, d.Rest = leaf.Salt(d.Rest[1:]), d.Rest[1+len(s):]
+		s = leaf.Salt(d.Rest[1:])
+		d.Rest = d.Rest[1+len(s):]
 	}
 	return s
 }
@@ -136,6 +142,9 @@ func (d *decoder) salt() (s leaf.Salt) {
 // deriveSalt derives the nth salt from a secret. No derived salt reveals the secret or
 // another salt.
 func deriveSalt(secret leaf.Salt, n uint64) leaf.Salt {
-	sum := sha256.Sum256(binary.BigEndian.AppendUint64(append(make([]byte, 0, len(secret)+8), secret[:]...), n))
+	b := make([]byte, 0, len(secret)+8)
+	b = append(b, secret[:]...)
+	b = binary.BigEndian.AppendUint64(b, n)
+	sum := sha256.Sum256(b)
 	return leaf.Salt(sum[:])
 }

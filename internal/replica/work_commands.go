@@ -86,7 +86,10 @@ func (c *RemoveQueue) apply(m *Machine, _ *Result) Outcome {
 
 // Append implements Command.
 func (c *SetQueue) Append(dst []byte) []byte {
-	dst = c.Settings.append(appendString(appendString(append(dst, kindSetQueue), c.Name), c.Filter))
+	dst = append(dst, kindSetQueue)
+	dst = appendString(dst, c.Name)
+	dst = appendString(dst, c.Filter)
+	dst = c.Settings.append(dst)
 	if c.AtLimit != 0 {
 		dst = append(dst, byte(c.AtLimit))
 	}
@@ -95,7 +98,8 @@ func (c *SetQueue) Append(dst []byte) []byte {
 
 // Append implements Command.
 func (c *RemoveQueue) Append(dst []byte) []byte {
-	return appendString(append(dst, kindRemoveQueue), c.Name)
+	dst = append(dst, kindRemoveQueue)
+	return appendString(dst, c.Name)
 }
 
 // append appends t as a prefix of a Subscribe's encoding. It appends nothing if t is nil.
@@ -103,16 +107,24 @@ func (t *QueueTerms) append(dst []byte) []byte {
 	if t == nil {
 		return dst
 	}
-	return appendNumbers(t.Settings.append(append(dst, kindJoin)), uint64(t.Window))
+	dst = append(dst, kindJoin)
+	dst = t.Settings.append(dst)
+	return appendNumbers(dst, uint64(t.Window))
 }
 
 func (s QueueSettings) append(dst []byte) []byte {
-	return appendNumbers(dst, uint64(s.Messages), uint64(s.Bytes), uint64(s.Expiry),
-		uint64(s.Attempts), uint64(s.Prefetch))
+	return appendNumbers(dst,
+		uint64(s.Messages),
+		uint64(s.Bytes),
+		uint64(s.Expiry),
+		uint64(s.Attempts),
+		uint64(s.Prefetch),
+	)
 }
 
 func (d *decoder) workCommand(kind byte) Command {
 	d.require(level.Queues)
+
 	switch kind {
 	case kindSetQueue:
 		c := d.setQueue()
@@ -121,18 +133,29 @@ func (d *decoder) workCommand(kind byte) Command {
 	case kindRemoveQueue:
 		return &RemoveQueue{Name: d.laneName()}
 	}
-	terms := &QueueTerms{Settings: d.queueSettings(), Window: d.uint16()}
-	d.check(terms.Window > 0 && d.Byte() == kindSubscribe,
-		"a queue's terms have a window of 0, or no SUBSCRIBE follows them")
+
+	terms := &QueueTerms{
+		Settings: d.queueSettings(),
+		Window:   d.uint16(),
+	}
+	d.check(terms.Window > 0, "a queue's terms have a window of 0")
+
+	next := d.Byte()
+	d.check(next == kindSubscribe, "a queue's terms are not followed by a subscription")
 	s := d.subscribe()
 	s.Queues = terms
 	return s
 }
 
 func (d *decoder) setQueue() *SetQueue {
-	c := &SetQueue{Name: d.laneName(), Filter: string(d.Block(math.MaxUint16)), Settings: d.queueSettings()}
-	d.check(topic.ValidQueueName(c.Name) && (c.Filter == "" || topic.ValidQueueFilter(c.Filter)),
-		"invalid queue name or filter")
+	c := &SetQueue{
+		Name:     d.laneName(),
+		Filter:   string(d.Block(math.MaxUint16)),
+		Settings: d.queueSettings(),
+	}
+
+	d.check(topic.ValidQueueName(c.Name), "invalid queue name")
+	d.check(c.Filter == "" || topic.ValidQueueFilter(c.Filter), "invalid queue filter")
 	return c
 }
 
@@ -141,7 +164,13 @@ func (d *decoder) laneName() string {
 }
 
 func (d *decoder) queueSettings() QueueSettings {
-	s := QueueSettings{d.uint32(), d.uint32(), d.uint32(), d.uint32(), d.uint32()}
+	s := QueueSettings{
+		Messages: d.uint32(),
+		Bytes:    d.uint32(),
+		Expiry:   d.uint32(),
+		Attempts: d.uint32(),
+		Prefetch: d.uint32(),
+	}
 	d.check(s.Valid(), "invalid queue settings")
 	return s
 }

@@ -7,13 +7,21 @@ import (
 )
 
 func (q *workQueue) appendKey(dst []byte) []byte {
-	return append(append(dst, recordWorkQueue), q.live.name...)
+	dst = append(dst, recordWorkQueue)
+	return append(dst, q.live.name...)
 }
 
 func (q *workQueue) appendValue(dst []byte) []byte {
 	dst = appendAuthors(dst, q.author)
-	dst = q.append(appendString(appendString(appendHolder(dst, q.account), q.live.name), q.filter))
-	dst = appendNumbers(dst, q.serial, q.dropped, uint64(q.idleSince))
+	dst = appendHolder(dst, q.account)
+	dst = appendString(dst, q.live.name)
+	dst = appendString(dst, q.filter)
+	dst = q.append(dst)
+	dst = appendNumbers(dst,
+		q.serial,
+		q.dropped,
+		uint64(q.idleSince),
+	)
 	if q.policy == RefuseNew {
 		dst = append(dst, byte(q.policy))
 	}
@@ -25,15 +33,21 @@ func (l *loader) workQueue() record {
 	l.authors(&author)
 
 	m := l.machine
-	holder, c := l.holder(), l.setQueue()
+	holder := l.holder()
+	c := l.setQueue()
+
+	l.require(level.Queues)
 	l.check(len(m.work.byName) < m.limits.WorkQueues, "too many queues")
-	if !l.check(m.level >= level.Queues && c.Filter != "" && m.work.byName[c.Name] == nil,
-		"invalid or duplicate queue") {
+	l.check(c.Filter != "", "a queue has no filter")
+	l.check(m.work.byName[c.Name] == nil, "two queues have the same name")
+	if l.Err != nil {
 		return nil
 	}
+
 	q := m.addQueue(c.Name, c.Filter, c.Settings, m.accounts.of(holder))
 	q.author = author
-	q.serial, q.dropped = l.Uvarint(), l.Uvarint()
+	q.serial = l.Uvarint()
+	q.dropped = l.Uvarint()
 	m.watchIdle(q, l.time())
 	m.setPolicy(q, l.policy())
 	l.check(q.policy != RefuseNew || holder.Kind == OperatorHolder,
@@ -50,18 +64,35 @@ const (
 )
 
 func (w *worker) appendKey(dst []byte) []byte {
-	return append(appendSessionKey(dst, recordWorker, w.session), w.lane.name...)
+	dst = appendSessionKey(dst, recordWorker, w.session)
+	return append(dst, w.lane.name...)
 }
 
 func (w *worker) appendValue(dst []byte) []byte {
-	dst = appendNumbers(appendString(dst, w.lane.name), w.session.createdAt, w.servedAt, uint64(w.window), uint64(w.id))
-	return append(dst,
-		w.qos|bit(w.retainAsPublished, workerRetainAsPublished)|bit(w.order, workerOrder)|bit(w.sender, workerSender))
+	flags := w.qos |
+		bit(w.retainAsPublished, workerRetainAsPublished) |
+		bit(w.order, workerOrder) |
+		bit(w.sender, workerSender)
+
+	dst = appendString(dst, w.lane.name)
+	dst = appendNumbers(dst,
+		w.session.createdAt,
+		w.servedAt,
+		uint64(w.window),
+		uint64(w.id),
+	)
+	return append(dst, flags)
 }
 
 func (l *loader) worker() record {
-	w := &worker{lane: l.lane(), session: l.sessionRef(), servedAt: l.Uvarint(), window: l.uint16()}
-	id, flags := l.uint32(), l.flags(workerEnd)
+	w := &worker{
+		lane:     l.lane(),
+		session:  l.sessionRef(),
+		servedAt: l.Uvarint(),
+		window:   l.uint16(),
+	}
+	id := l.uint32()
+	flags := l.flags(workerEnd)
 	w.subscriptionOptions = subscriptionOptions{
 		id:                id,
 		qos:               flags & 1,
@@ -69,24 +100,38 @@ func (l *loader) worker() record {
 		order:             flags&workerOrder != 0,
 		sender:            flags&workerSender != 0,
 	}
+
 	l.check(!w.sender || l.machine.level >= level.Senders, "senders are not supported at this machine level")
-	if !l.check(w.window > 0 && id <= maxSubscriptionID,
-		"a queue's subscriber has a window of 0, or too large a subscription identifier") ||
-		!l.check(w.servedAt <= w.lane.queue.serial && w.lane.queue.idleSince == 0,
-			"member is inconsistent with its queue") {
+	l.check(w.window > 0, "a queue's subscriber has a window of 0")
+	l.check(id <= maxSubscriptionID, "subscription identifier too large")
+	if l.Err != nil {
+		return nil // the lane may be nil
+	}
+
+	l.check(w.servedAt <= w.lane.queue.serial, "a queue's subscriber has a turn that was never assigned")
+	l.check(w.lane.queue.idleSince == 0, "an idle queue has a subscriber")
+	if l.Err != nil {
 		return nil
 	}
+
 	l.machine.addWorker(w)
 	l.machine.updateReady(w)
 	return w
 }
 
 func (j *job) appendKey(dst []byte) []byte {
-	return binary.BigEndian.AppendUint64(appendString(append(dst, recordJob), j.lane.name), j.serial)
+	dst = append(dst, recordJob)
+	dst = appendString(dst, j.lane.name)
+	return binary.BigEndian.AppendUint64(dst, j.serial)
 }
 
 func (j *job) appendValue(dst []byte) []byte {
-	dst = appendNumbers(appendString(dst, j.lane.name), j.serial, j.body.id, uint64(j.failures))
+	dst = appendString(dst, j.lane.name)
+	dst = appendNumbers(dst,
+		j.serial,
+		j.body.id,
+		uint64(j.failures),
+	)
 	if j.holder != nil {
 		dst = appendNumbers(dst, j.holder.createdAt, j.number)
 	}
@@ -98,11 +143,17 @@ func (l *loader) job() record {
 	in := l.lane()
 	serial := l.Uvarint()
 	b := l.bodies[l.Uvarint()]
-	if !l.check(b != nil && b.recorded && b.sender == nil, "a job refers to a missing or direct message") ||
-		!l.check(serial <= in.queue.serial, "a job's number was never assigned") ||
-		!l.check(m.roomInAll(b, jobOverhead, 0), "queued messages exceed their limit") {
+	if !l.check(b != nil && b.recorded, "a job refers to a missing message") {
 		return nil
 	}
+
+	l.check(b.sender == nil, "a job refers to a direct message")
+	l.check(serial <= in.queue.serial, "a job's number was never assigned")
+	l.check(m.roomInAll(b, jobOverhead, 0), "queued messages exceed their limit")
+	if l.Err != nil {
+		return nil
+	}
+
 	l.unused -= oneIf(b.uses == 0)
 	j := m.newJob(in, serial, b)
 	j.failures = l.uint32()
@@ -110,9 +161,18 @@ func (l *loader) job() record {
 		m.queueJob(j)
 		return j
 	}
-	s, number := l.sessionRef(), l.Uvarint()
-	if l.Err == nil && l.check(s.connected && number < s.queue.next && s.ensureWork().jobs[number] == nil,
-		"a job is held by a disconnected session, or under an invalid delivery number") {
+
+	s := l.sessionRef()
+	number := l.Uvarint()
+	if l.Err != nil {
+		return nil
+	}
+
+	l.check(s.connected, "a job is held by a disconnected session")
+	l.check(number < s.queue.next, "a job's delivery number was never assigned")
+	held := s.ensureWork().jobs
+	l.check(held[number] == nil, "two jobs have the same delivery number")
+	if l.Err == nil {
 		m.giveJob(j, s, number)
 	}
 	return j

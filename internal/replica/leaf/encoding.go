@@ -32,13 +32,19 @@ func (e *Entry) Append(dst []byte) []byte {
 	dst = e.appendStamp(dst, uint64(len(e.Items)))
 	for i := range e.Items {
 		it := &e.Items[i]
-		switch dst = it.appendEnvelope(dst); {
-		case it.Kind != Message:
-		case it.Erased:
-			dst = append(append(dst, formErased), it.Content[:]...)
-		default:
-			dst = append(append(dst, formWhole), it.Salt[:]...)
-			dst = appendBlock(appendBlock(dst, it.Properties), it.Payload)
+		dst = it.appendEnvelope(dst)
+		if it.Kind != Message {
+			continue
+		}
+
+		if it.Erased {
+			dst = append(dst, formErased)
+			dst = append(dst, it.Content[:]...)
+		} else {
+			dst = append(dst, formWhole)
+			dst = append(dst, it.Salt[:]...)
+			dst = appendBlock(dst, it.Properties)
+			dst = appendBlock(dst, it.Payload)
 		}
 	}
 	return dst
@@ -46,8 +52,10 @@ func (e *Entry) Append(dst []byte) []byte {
 
 // appendStamp appends the start of an entry's encoding: time, event, gaps and the number of items.
 func (e *Entry) appendStamp(dst []byte, count uint64) []byte {
-	dst = append(binary.BigEndian.AppendUint64(dst, uint64(e.Time)), e.Event[:]...)
-	return binary.AppendUvarint(binary.AppendUvarint(dst, uint64(e.Gaps)), count)
+	dst = binary.BigEndian.AppendUint64(dst, uint64(e.Time))
+	dst = append(dst, e.Event[:]...)
+	dst = binary.AppendUvarint(dst, uint64(e.Gaps))
+	return binary.AppendUvarint(dst, count)
 }
 
 // appendEnvelope appends an item's metadata, such as client ID and topic. This is the part of an
@@ -60,12 +68,17 @@ func (it *Item) appendEnvelope(dst []byte) []byte {
 	if it.HasExpiry {
 		flags |= flagExpiry
 	}
-	dst = binary.AppendUvarint(append(dst, flags), uint64(it.Node))
-	dst = appendBlock(appendBlock(dst, it.ClientID), it.User)
+
+	dst = append(dst, flags)
+	dst = binary.AppendUvarint(dst, uint64(it.Node))
+	dst = appendBlock(dst, it.ClientID)
+	dst = appendBlock(dst, it.User)
 	if it.Kind != Message {
 		return dst
 	}
-	dst = appendBlock(binary.AppendUvarint(dst, uint64(it.Number)), it.Topic)
+
+	dst = binary.AppendUvarint(dst, uint64(it.Number))
+	dst = appendBlock(dst, it.Topic)
 	if it.HasExpiry {
 		dst = binary.AppendUvarint(dst, uint64(it.Expiry))
 	}
@@ -73,7 +86,8 @@ func (it *Item) appendEnvelope(dst []byte) []byte {
 }
 
 func appendBlock[T string | []byte](dst []byte, b T) []byte {
-	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
+	dst = binary.AppendUvarint(dst, uint64(len(b)))
+	return append(dst, b...)
 }
 
 // HeadSize is the length of an encoded Head in bytes.
@@ -81,12 +95,18 @@ const HeadSize = 8 + 8 + len(merkle.Hash{})
 
 // Append appends the head's encoding.
 func (h Head) Append(dst []byte) []byte {
-	return append(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, h.First), h.Last), h.Root[:]...)
+	dst = binary.BigEndian.AppendUint64(dst, h.First)
+	dst = binary.BigEndian.AppendUint64(dst, h.Last)
+	return append(dst, h.Root[:]...)
 }
 
 // DecodeHead reads a head.
 func DecodeHead(b [HeadSize]byte) Head {
-	return Head{First: binary.BigEndian.Uint64(b[:]), Last: binary.BigEndian.Uint64(b[8:]), Root: merkle.Hash(b[16:])}
+	return Head{
+		First: binary.BigEndian.Uint64(b[:]),
+		Last:  binary.BigEndian.Uint64(b[8:]),
+		Root:  merkle.Hash(b[16:]),
+	}
 }
 
 // ErrMalformed is the error of Decode.
@@ -107,8 +127,11 @@ func (e *Entry) DecodeMessage(b []byte) ([]byte, error) {
 
 func (e *Entry) decode(b []byte, maxItems uint64) ([]byte, error) {
 	d := newDecoder(b)
+	count := d.stamp(e, maxItems)
+
+	// The items are not cleared, so that their strings can be reused.
 	e.Items = e.Items[:0]
-	for count := d.stamp(e, maxItems); count > 0 && d.Err == nil; count-- {
+	for ; count > 0 && d.Err == nil; count-- {
 		e.Items = slices.Grow(e.Items, 1)[:len(e.Items)+1]
 		d.item(&e.Items[len(e.Items)-1])
 	}
@@ -130,37 +153,54 @@ func (d *decoder) stamp(e *Entry, maxItems uint64) uint64 {
 
 // item decodes the next item, and overwrites all fields of its argument.
 func (d *decoder) item(it *Item) {
-	flags, topic := byte(d.AtMost(flagsEnd-1)), it.Topic
-	*it = Item{Node: int(d.AtMost(math.MaxUint16)), ClientID: d.text(it.ClientID), User: d.text(it.User)}
+	previousTopic := it.Topic
+	flags := byte(d.AtMost(flagsEnd - 1))
+	*it = Item{
+		Node:     int(d.AtMost(math.MaxUint16)),
+		ClientID: d.text(it.ClientID),
+		User:     d.text(it.User),
+	}
+
+	// The start or end of a connection has no flags and no further fields.
 	it.Kind = Kind(flags)
 	if it.Kind > Message && it.Kind <= Dismissed {
 		return
 	}
+
 	it.Kind = Kind(flags & kindMask)
 	it.QoS = flags >> qosShift & 3
 	it.Retain = flags&flagRetain != 0
 	it.HasExpiry = flags&flagExpiry != 0
-	if it.Kind != Message || it.QoS == 3 {
-		d.Fail("invalid message flags")
+	if it.Kind != Message {
+		d.Fail("unknown kind of item")
 	}
-	it.Number, it.Topic = uint32(d.AtMost(math.MaxUint32)), d.text(topic)
+	if it.QoS == 3 {
+		d.Fail("QoS 3 is invalid")
+	}
+
+	it.Number = uint32(d.AtMost(math.MaxUint32))
+	it.Topic = d.text(previousTopic)
 	if it.HasExpiry {
 		it.Expiry = uint32(d.AtMost(math.MaxUint32))
 	}
+
 	it.Erased = d.AtMost(formErased) == formErased
 	if it.Erased {
 		d.fill(it.Content[:])
 		return
 	}
+
 	d.fill(it.Salt[:])
-	it.Properties, it.Payload = d.block(), d.block()
+	it.Properties = d.block()
+	it.Payload = d.block()
 }
 
 func (d *decoder) fill(b []byte) { copy(b, d.Fixed(len(b))) }
 
 // block reads bytes that are preceded by their length. It returns nil if the length is 0.
 func (d *decoder) block() []byte {
-	if b := d.Block(math.MaxInt32); len(b) > 0 {
+	b := d.Block(math.MaxInt32)
+	if len(b) > 0 {
 		return b
 	}
 	return nil
@@ -169,7 +209,8 @@ func (d *decoder) block() []byte {
 // text reads a string. If it equals the argument previous, which is common, text returns previous
 // and does not allocate.
 func (d *decoder) text(previous string) string {
-	if b := d.block(); string(b) != previous {
+	b := d.block()
+	if string(b) != previous {
 		return string(b)
 	}
 	return previous

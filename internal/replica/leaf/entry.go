@@ -8,14 +8,18 @@ import "github.com/foxmq/foxmq/internal/util/merkle"
 // Entry records what happened at one index of the stream. The index is not stored, since it follows
 // from the position in the tree.
 type Entry struct {
-	Time int64 // consensus time, ns since 1970
+	// Time is the consensus time, in ns since 1970.
+	Time int64
 
-	// Total length of the cluster's long outages so far, in ns; this time does not count towards
-	// message expiry.
+	// Gaps is the total length of the cluster's long outages so far, in ns. That time does not
+	// count towards message expiry.
 	Gaps int64
 
-	Event [8]byte // start of the ID of the event that carried the transaction
-	Items []Item  // in the order in which they happened
+	// Event is the start of the ID of the event that carried the transaction.
+	Event [8]byte
+
+	// Items are in the order in which they happened.
+	Items []Item
 }
 
 // Kind is the kind of an Item.

@@ -31,6 +31,7 @@ func (h *Hasher) leafData(e *Entry) []byte {
 		}
 		return h.leafDataOver(e, items.Size, items.Root())
 	}
+
 	h.begin(e, uint64(len(e.Items)))
 	if len(e.Items) == 1 {
 		h.add(&e.Items[0])
@@ -44,6 +45,7 @@ func (h *Hasher) LeafOfEncoded(b []byte) (merkle.Hash, error) {
 	d := newDecoder(b)
 	e := Entry{}
 	it := &h.decoded[0]
+
 	count := d.stamp(&e, math.MaxUint32)
 	if count == 1 {
 		d.item(it)
@@ -52,6 +54,7 @@ func (h *Hasher) LeafOfEncoded(b []byte) (merkle.Hash, error) {
 	if count <= 1 {
 		return h.Leaf(&e), d.Err
 	}
+
 	var items merkle.Edge
 	for items.Size < count && d.Err == nil {
 		d.item(it)
@@ -80,7 +83,8 @@ func (h *Hasher) Item(it *Item) merkle.Hash {
 }
 
 func (h *Hasher) begin(e *Entry, count uint64) {
-	h.buffer = e.appendStamp(append(h.buffer[:0], merkle.LeafPrefix), count)
+	h.buffer = append(h.buffer[:0], merkle.LeafPrefix)
+	h.buffer = e.appendStamp(h.buffer, count)
 }
 
 func (h *Hasher) add(it *Item) {
@@ -115,7 +119,8 @@ func (it *Item) short() bool {
 // appendContentHead appends the bytes that are hashed before a message's properties and payload:
 // the salt and the properties' length.
 func (it *Item) appendContentHead(dst []byte) []byte {
-	return binary.AppendUvarint(append(dst, it.Salt[:]...), uint64(len(it.Properties)))
+	dst = append(dst, it.Salt[:]...)
+	return binary.AppendUvarint(dst, uint64(len(it.Properties)))
 }
 
 // content returns the hash of the part of a message that can be erased. It preserves the bytes that
@@ -124,10 +129,12 @@ func (h *Hasher) content(it *Item) (sum merkle.Hash) {
 	if it.Erased {
 		return it.Content
 	}
+
 	kept := len(h.buffer)
 	b := it.appendContentHead(h.buffer)
 	if it.short() {
-		b = append(append(b, it.Properties...), it.Payload...)
+		b = append(b, it.Properties...)
+		b = append(b, it.Payload...)
 		sum = sha256.Sum256(b[kept:])
 	} else {
 		s := sha256.New()
@@ -136,6 +143,7 @@ func (h *Hasher) content(it *Item) (sum merkle.Hash) {
 		s.Write(it.Payload)
 		s.Sum(sum[:0])
 	}
+
 	h.buffer = b[:kept]
 	return sum
 }
@@ -143,7 +151,10 @@ func (h *Hasher) content(it *Item) (sum merkle.Hash) {
 // Digest returns the hash on which members vote. It combines the head of the stream's Merkle tree
 // with the digest of the rest of the replicated state.
 func (h Head) Digest(state merkle.Hash) merkle.Hash {
-	return sha256.Sum256(append(h.Append([]byte("foxmq stream 1\n")), state[:]...))
+	b := []byte("foxmq stream 1\n")
+	b = h.Append(b)
+	b = append(b, state[:]...)
+	return sha256.Sum256(b)
 }
 
 // batchEntries is how many entries are hashed together. Their bytes should fit into the processor's
@@ -167,14 +178,22 @@ type Tree struct {
 func (t *Tree) Add(e *Entry) {
 	if len(e.Items) == 1 && e.Items[0].short() {
 		it := &e.Items[0]
-		t.contents.Buffer = append(append(it.appendContentHead(t.contents.Buffer), it.Properties...), it.Payload...)
+		content := it.appendContentHead(t.contents.Buffer)
+		content = append(content, it.Properties...)
+		t.contents.Buffer = append(content, it.Payload...)
 		t.contents.End()
-		b := it.appendEnvelope(e.appendStamp(append(t.leaves.Buffer, merkle.LeafPrefix), 1))
-		t.holes, t.leaves.Buffer = append(t.holes, len(b)), append(b, make([]byte, len(merkle.Hash{}))...)
+
+		// The leaf ends with a hole, which Edge fills with the hash of the content.
+		b := append(t.leaves.Buffer, merkle.LeafPrefix)
+		b = e.appendStamp(b, 1)
+		b = it.appendEnvelope(b)
+		t.holes = append(t.holes, len(b))
+		t.leaves.Buffer = append(b, make([]byte, len(merkle.Hash{}))...)
 	} else {
 		t.leaves.Buffer = append(t.leaves.Buffer, t.hasher.leafData(e)...)
 	}
 	t.leaves.End()
+
 	if t.leaves.Len() == batchEntries || len(t.leaves.Buffer) > batchEntries*copied {
 		t.Edge()
 	}
@@ -187,7 +206,9 @@ func (t *Tree) Edge() *merkle.Edge {
 	for i, at := range t.holes {
 		*(*merkle.Hash)(t.leaves.Buffer[at:]) = t.sums[i]
 	}
-	t.sums, t.holes = t.leaves.Sum(t.sums), t.holes[:0]
+	t.holes = t.holes[:0]
+
+	t.sums = t.leaves.Sum(t.sums)
 	t.edge.AddAll(t.sums, &t.leaves)
 	return &t.edge
 }
