@@ -10,14 +10,18 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
+// publish executes a Publish of the session.
 func (m *Machine) publish(s *session, p *Publish, res *Result) Outcome {
-	once := p.PacketID != 0 && s.persistent
-	if once && s.isUnreleased(p.PacketID) {
+	// The client of a persistent session may resend a message at QoS 2 to any node, so the state
+	// keeps its packet identifier until PUBREL.
+	keepsID := p.PacketID != 0 && s.persistent
+	if keepsID && s.isUnreleased(p.PacketID) {
 		return Repeated
 	}
-	if once && !m.mayAddUnreleased(s, p.PacketID) {
+	if keepsID && !m.mayAddUnreleased(s, p.PacketID) {
 		return Full
 	}
+
 	p.Message.Sender = m.senderOf(s)
 	var outcome Outcome
 	if p.Instructions == nil {
@@ -26,8 +30,13 @@ func (m *Machine) publish(s *session, p *Publish, res *Result) Outcome {
 		outcome = m.follow(s, p, res)
 	}
 
-	// The client gets a successful PUBREC.
-	if once && (outcome == Applied || outcome == Repeated || outcome == Unmet && p.Instructions.Quiet) {
+	if !keepsID {
+		return outcome
+	}
+
+	// PUBREL follows only if the client gets a successful PUBREC.
+	quietlyUnmet := outcome == Unmet && p.Instructions.Quiet
+	if outcome == Applied || outcome == Repeated || quietlyUnmet {
 		m.addUnreleased(s, p.PacketID)
 	}
 	return outcome
@@ -35,23 +44,27 @@ func (m *Machine) publish(s *session, p *Publish, res *Result) Outcome {
 
 // publishMessage retains and delivers a message, or refuses it without any effect.
 func (m *Machine) publishMessage(s *session, msg *Message, res *Result) Outcome {
-	switch {
-	case msg.Direct:
-		if to, b := m.sendDirect(s, msg, res); to != nil {
-			m.allows(m.exceedsDelivery(to, b, 0))
+	if msg.Direct {
+		full, b := m.sendDirect(s, msg, res)
+		if full != nil {
+			m.allows(m.exceedsDelivery(full, b, 0)) // counts the refusal if a share or quota caused it
 			return Full
 		}
-	case m.work.refusing.Len() > 0 && m.refuses(msg):
-		return Refused
-	case msg.Retain:
-		msg = msg.Keep()
-		if !m.retain(s, msg) {
-			return Full
-		}
-		fallthrough
-	default:
-		m.deliver(s, msg, res)
+		return Applied
 	}
+
+	if m.work.refusing.Len() > 0 && m.refuses(msg) {
+		return Refused
+	}
+	if msg.Retain {
+		msg = msg.Keep()
+		stored := m.retain(s, msg)
+		if !stored {
+			return Full
+		}
+	}
+
+	m.deliver(s, msg, res)
 	return Applied
 }
 
@@ -78,16 +91,19 @@ func (m *Machine) retain(s *session, msg *Message) bool {
 		Number:   m.position().Number,
 		ClientID: s.client,
 	}
+
 	old, _ := m.retained.topics.Get(msg.Topic)
 	if len(msg.Payload) == 0 {
 		m.noteReplaced(old, s.client)
 		m.retained.remove(old)
 		return true
 	}
+
 	if !m.retained.hasRoom(old, &r) || !m.allows(m.exceedsRetained(s.account, old, &r)) {
 		m.counts.RetainedRefused++
 		return false
 	}
+
 	m.noteReplaced(old, s.client)
 	m.retained.put(old, r, m.owner(s.account))
 	return true
@@ -131,14 +147,17 @@ func (g *matching) session(s *session, sub subscriptionOptions) {
 	if sub.noLocal && s.client == g.publisher { // [MQTT-3.8.3-3]
 		return
 	}
+
 	h := &s.match
 	if h.serial != g.serial {
 		*h = match{serial: g.serial}
 		g.sessions = append(g.sessions, s)
 	}
+
 	h.qos = max(h.qos, sub.qos)
 	h.retain = h.retain || sub.retainAsPublished
-	h.order, h.sender = h.order || sub.order, h.sender || sub.sender
+	h.order = h.order || sub.order
+	h.sender = h.sender || sub.sender
 	if sub.id != 0 {
 		h.ids = append(h.ids, sub.id)
 	}
@@ -153,8 +172,8 @@ func (m *Machine) deliver(from *session, msg *Message, res *Result) {
 	at := len(res.Effects)
 	m.addPublishEffect(Deliver, from, msg, res)
 
-	// Publish found room in the queues that refuse when full; fill them before sessions use up
-	// that room.
+	// publishMessage found room in the queues that refuse when full. Fill them before sessions use
+	// up that room.
 	if m.work.refusing.Len() > 0 {
 		m.deliverToQueues(&res.Effects[at], &m.work.refusing)
 	}
@@ -167,6 +186,7 @@ func (m *Machine) deliver(from *session, msg *Message, res *Result) {
 	if m.parking.filters.Len() > 0 {
 		m.park(from, res.Effects[at].Message)
 	}
+
 	m.messages++
 }
 
@@ -183,9 +203,12 @@ func (m *Machine) deliverToSessions(from *session, msg *Message, res *Result) {
 	if len(g.sessions) == 0 && len(g.groups) == 0 {
 		return
 	}
+
 	msg = msg.Keep()
 	res.Effects[len(res.Effects)-1].Message = msg // the Deliver effect shares the copy
 	b := m.newBody(msg, m.time, m.position())
+
+	// All nodes must serve the recipients in the same order: a limit may leave room for only some.
 	slices.SortFunc(g.sessions, func(a, b *session) int { return cmp.Compare(a.createdAt, b.createdAt) })
 	for _, s := range g.sessions {
 		h := &s.match
@@ -198,20 +221,25 @@ func (m *Machine) deliverToSessions(from *session, msg *Message, res *Result) {
 			order:  h.order,
 			sender: h.sender,
 		}
-		if s.bookmark != nil && m.fallBehind(s, &p) {
+
+		fellBehind := s.bookmark != nil && m.fallBehind(s, &p)
+		if fellBehind {
 			m.overflow(s, res)
 		} else {
 			m.send(s, p, res)
 		}
 		h.ids = nil // the delivery owns the slice now
 	}
+
 	slices.SortFunc(g.groups, func(a, b *group) int { return strings.Compare(a.name, b.name) })
 	for _, to := range g.groups {
 		m.sendToGroup(to, b, res)
 	}
+
 	clear(g.sessions)
 	clear(g.groups)
-	g.sessions, g.groups = g.sessions[:0], g.groups[:0]
+	g.sessions = g.sessions[:0]
+	g.groups = g.groups[:0]
 }
 
 // send queues a delivery for a session if its QoS is 1 or 2, and sends it if the session
@@ -266,28 +294,33 @@ func (m *Machine) overflow(s *session, res *Result) {
 // Overflow effect, because it did not ask for the message.
 func (m *Machine) sendDirect(from *session, msg *Message, res *Result) (full *session, b *body) {
 	msg = msg.Keep()
-	to, b := m.sessions.byClient[topic.Recipient(msg.Topic)], m.newBody(msg, m.time, m.position())
-	if to != nil && m.hasEnded(to) {
-		to = nil
-	}
+	b = m.newBody(msg, m.time, m.position())
 	if m.level >= level.Shares {
 		b.sender = from.account
+	}
+
+	recipient := topic.Recipient(msg.Topic)
+	to := m.sessions.byClient[recipient]
+	if to != nil && m.hasEnded(to) {
+		to = nil
 	}
 	if to != nil && msg.QoS > 0 && !m.fits(to, b, 0) {
 		m.counts.QueueRefused++
 		return to, b
 	}
-	if msg.Retain &&
-		len(msg.Payload) == 0 { // deletes a message that was retained on the topic below level.DirectMessages
+
+	// A message that was retained on the topic below level.DirectMessages can still be deleted.
+	if msg.Retain && len(msg.Payload) == 0 {
 		m.retain(from, msg)
 	}
+
 	if to == nil {
 		m.counts.DirectUnknown++
-		m.lose(loss.RecipientAbsent, loss.Owner{Kind: loss.Client, Name: topic.Recipient(msg.Topic)},
-			uint64(oneIf(msg.QoS > 0)))
+		m.lose(loss.RecipientAbsent, loss.Owner{Kind: loss.Client, Name: recipient}, uint64(oneIf(msg.QoS > 0)))
 		m.addPublishEffect(Undeliverable, from, msg, res)
 		return nil, nil
 	}
+
 	m.counts.Direct++
 	m.addPublishEffect(Direct, from, msg, res)
 	m.send(to, pending{body: b, qos: msg.QoS}, res)

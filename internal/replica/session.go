@@ -46,9 +46,7 @@ type session struct {
 	subscriptions map[string]*storedSubscription // by filter, shared ones included
 	queue         queue
 	bookmark      *bookmark // position in the history; nil unless subscriptions began there
-
-	// Each new subscription's progress through the retained messages, sorted by delivery number.
-	cursors []*cursor
+	cursors       []*cursor // new subscriptions' progress through the retained messages, by delivery number
 
 	work       *sessionWork   // nil unless it has joined a work queue
 	unreleased map[byte]*page // packet identifiers of publishes at QoS 2 that wait for PUBREL
@@ -71,20 +69,22 @@ func (m *Machine) Connected(client string) bool {
 
 // connect makes the connection the current one of its client ID.
 func (m *Machine) connect(c *Connect, res *Result) Outcome {
-	n := m.members.nodes[res.Node]
-	old := m.sessions.byClient[c.ClientID]
 	if m.Bars(c) {
 		return Refused
 	}
+
 	a := m.accounts.pin(holderOf(c.ClientID, c.User))
 	defer m.accounts.unpin(a)
-	present := !c.Clean && m.Stored(c.ClientID) && m.allows(m.exceedsResume(a, old))
-	if !m.roomForConnection(old, res.Node) || c.Expiry > 0 && !present && !m.roomForSession(old) ||
-		!m.roomForWill(old, c) ||
-		!m.allows(m.exceedsConnect(a, c, res.Node, old, present || c.Expiry > 0)) {
+
+	// A session that would exceed the user's share or quota is replaced instead of resumed.
+	old := m.sessions.byClient[c.ClientID]
+	wantsResume := !c.Clean && m.Stored(c.ClientID)
+	present := wantsResume && m.allows(m.exceedsResume(a, old))
+	if !m.mayConnect(a, c, res.Node, old, present) {
 		m.counts.ConnectsRefused++
 		return Full
 	}
+
 	var overtaken Conn
 	if old != nil {
 		// The old connection's late messages get the session's user, so it must not change.
@@ -99,12 +99,15 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 		}
 		m.takeOver(old, present, res)
 	}
+
 	s := old
 	if !present {
 		s = &session{client: c.ClientID, user: c.User, account: a, createdAt: m.index, persistent: c.Expiry > 0}
 		m.sessions.byClient[c.ClientID] = s
 		m.chargeSession(s, 1)
 	}
+
+	n := m.members.nodes[res.Node]
 	s.conn = Conn{Node: res.Node, Incarnation: n.incarnation, Number: c.Connection}
 	s.connected = true
 	s.expiry = c.Expiry
@@ -117,20 +120,41 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 	}
 	s.anonymous = c.User == "" && m.level >= level.Shares
 	if m.level >= level.Presence {
-		s.connectedAt, s.sender = m.index, nil
+		s.connectedAt = m.index
+		s.sender = nil // the cached sender names the previous connection
 	}
 	m.setWill(s, c.Will, c.WillInstructions)
+
+	// Tell the other parts of the state that the session is connected.
 	m.groups.eachMembership(s, (*group).markOnline)
 	m.updateWorkers(s)
 	m.changes.touch(s)
 	n.connections[c.Connection] = s
 	m.sessions.indexPresence(s)
 	m.chargeConnection(s, 1)
+
 	res.effect(Connected, s)
 	if s.persistent {
 		res.Effects[len(res.Effects)-1].Session = m.resume(s, present)
 	}
 	return Applied
+}
+
+// mayConnect checks the limits, and then the user's shares and quotas, for a connection to the node.
+// It resumes the session old if present is true. Otherwise it replaces old, which may be nil.
+func (m *Machine) mayConnect(a *account, c *Connect, node int, old *session, present bool) bool {
+	if !m.roomForConnection(old, node) {
+		return false
+	}
+
+	persistent := present || c.Expiry > 0
+	if persistent && !present && !m.roomForSession(old) {
+		return false
+	}
+	if !m.roomForWill(old, c) {
+		return false
+	}
+	return m.allows(m.exceedsConnect(a, c, node, old, persistent))
 }
 
 // roomForConnection reports whether the limits allow the node a new connection that replaces the
@@ -153,7 +177,8 @@ func (m *Machine) roomForSession(old *session) bool {
 // roomForWill reports whether the limits allow the CONNECT's will and client ID to replace those of
 // the session old, which may be nil. A CONNECT that needs no more space is never refused.
 func (m *Machine) roomForWill(old *session, c *Connect) bool {
-	had, wants := 0, c.cost()
+	wants := c.cost()
+	had := 0
 	if old != nil {
 		had = old.cost()
 	}
@@ -163,7 +188,8 @@ func (m *Machine) roomForWill(old *session, c *Connect) bool {
 // setWill replaces the session's will. Nil removes it.
 func (m *Machine) setWill(s *session, will *Message, in *Instructions) {
 	had := s.cost()
-	s.will, s.willInstructions = will, in
+	s.will = will
+	s.willInstructions = in
 	m.chargeWill(s, s.cost()-had)
 }
 
@@ -182,6 +208,7 @@ func (m *Machine) takeOver(old *session, goesOn bool, res *Result) {
 		m.endSession(old, res)
 		return
 	}
+
 	if old.willDelay == 0 {
 		m.publishWill(old, res)
 	}
@@ -207,6 +234,7 @@ func (m *Machine) overtake(s *session, conn Conn) {
 	if m.level < level.LateMessages {
 		return
 	}
+
 	overtaken := m.members.nodes[conn.Node].overtaken
 	if other := overtaken[conn.Number]; other != nil { // only a faulty node uses a number twice
 		m.forgetOvertaken(other)
@@ -231,16 +259,22 @@ func (m *Machine) forgetOvertaken(s *session) {
 // message at QoS 1 or 2, no more are accepted: the client will resend that message, and later
 // messages at QoS 0 must not be published before it.
 func (m *Machine) publishOvertaken(s *session, p *Publish, res *Result) Outcome {
+	// All instructions but Certify need a live connection.
 	in := p.Instructions
-	if p.Message.QoS > 0 || in != nil && (!in.Certify || len(in.If) > 0 || in.Once != "" || in.Timer != nil) {
+	onlyCertifies := in != nil && in.Certify && len(in.If) == 0 && in.Once == "" && in.Timer == nil
+	needsConnection := in != nil && !onlyCertifies
+	if p.Message.QoS > 0 || needsConnection {
 		m.forgetOvertaken(s)
-		return Stale // all instructions but Certify need a live connection
+		return Stale
 	}
-	return m.publish(&session{
+
+	// The effects must name the old connection, not the session's current one.
+	publisher := &session{
 		client:    s.client,
 		user:      s.user,
 		anonymous: s.anonymous,
 		account:   s.account,
 		conn:      s.overtaken,
-	}, p, res)
+	}
+	return m.publish(publisher, p, res)
 }

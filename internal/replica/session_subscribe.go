@@ -20,7 +20,14 @@ type subscriptionOptions struct {
 
 // options returns the options of the subscription with the given subscription identifier.
 func (s *Subscription) options(id uint32) subscriptionOptions {
-	return subscriptionOptions{id, s.QoS, s.NoLocal, s.RetainAsPublished, s.Order, s.Sender}
+	return subscriptionOptions{
+		id:                id,
+		qos:               s.QoS,
+		noLocal:           s.NoLocal,
+		retainAsPublished: s.RetainAsPublished,
+		order:             s.Order,
+		sender:            s.Sender,
+	}
 }
 
 // on returns the subscription that has these options and the given filter.
@@ -55,16 +62,23 @@ func SubscriptionCost(filter string) int {
 	return 2*len(filter) + levelOverhead*(2+strings.Count(filter, "/"))
 }
 
+// subscribe executes a Subscribe. Each of its filters is granted or refused on its own.
 func (m *Machine) subscribe(s *session, c *Subscribe, res *Result) Outcome {
+	// The ordinary subscriptions of a local session are kept by its node.
 	if !s.persistent && !c.allShared() {
 		return Invalid
 	}
+
+	// This effect precedes those of the retained messages. The loop fills in its codes.
 	codes := make([]mqtt.ReasonCode, len(c.Subscriptions))
 	res.effect(Subscribed, s)
 	res.Effects[len(res.Effects)-1].Codes = codes
-	first, left := len(res.Effects), m.newBatch()
+
+	first := len(res.Effects)
+	left := m.newBatch()
 	for i := range c.Subscriptions {
-		switch want := &c.Subscriptions[i]; {
+		want := &c.Subscriptions[i]
+		switch {
 		case c.From != nil:
 			codes[i] = m.grantFrom(s, want, c.ID, *c.From)
 		case c.claims(want.Filter):
@@ -81,6 +95,8 @@ func (m *Machine) subscribe(s *session, c *Subscribe, res *Result) Outcome {
 			codes[i] = m.grant(s, want, c.ID, mayReplay, &left, res)
 		}
 	}
+
+	// A cursor remains if the retained messages did not fit into this transaction's batch.
 	if last := s.lastCursor(); last != nil && last.index == m.index {
 		res.effect(Paused, s)
 	}
@@ -94,11 +110,15 @@ func (m *Machine) grant(
 	s *session, want *Subscription, id uint32, mayReplay bool, left *batch, res *Result,
 ) mqtt.ReasonCode {
 	_, known := s.subscriptions[want.Filter]
-	replays := !shared(want.Filter) && (want.RetainHandling == 0 || want.RetainHandling == 1 && !known)
-	if !known && (m.taken(want.Filter) || !m.maySubscribe(s, want.Filter)) || replays && !mayReplay {
+	wantsRetained := want.RetainHandling == 0 || want.RetainHandling == 1 && !known
+	replays := wantsRetained && !shared(want.Filter)
+
+	admitted := known || !m.taken(want.Filter) && m.maySubscribe(s, want.Filter)
+	if !admitted || replays && !mayReplay {
 		m.counts.SubscriptionsRefused++
 		return mqtt.QuotaExceeded
 	}
+
 	m.setSubscription(s, want.Filter, want.options(id))
 	if replays {
 		m.startReplay(s.subscriptions[want.Filter], left, res)
@@ -106,11 +126,13 @@ func (m *Machine) grant(
 	return mqtt.ReasonCode(want.QoS)
 }
 
+// shared reports whether the filter is that of a shared subscription.
 func shared(filter string) bool {
 	group, _, _ := topic.Parse(filter)
 	return group != ""
 }
 
+// allShared reports whether each filter is that of a shared subscription, a work queue or a claim.
 func (c *Subscribe) allShared() bool {
 	return !slices.ContainsFunc(c.Subscriptions, func(s Subscription) bool {
 		return !shared(s.Filter) && !c.joins(s.Filter) && !c.claims(s.Filter)
@@ -139,9 +161,15 @@ func (m *Machine) setSubscription(s *session, filter string, sub subscriptionOpt
 		}
 		m.addSubscription(h)
 	}
+
 	h.subscriptionOptions = sub
 	m.changes.touch(h)
-	if h.joined == 0 && !m.updateBookmark(h) {
+	if h.joined > 0 {
+		return // messages are matched against its group's filter
+	}
+
+	readsHistory := m.updateBookmark(h)
+	if !readsHistory {
 		m.sessions.filters.Subscribe(filter, s, sub)
 	}
 }
@@ -150,6 +178,7 @@ func (m *Machine) setSubscription(s *session, filter string, sub subscriptionOpt
 func (m *Machine) addSubscription(h *storedSubscription) {
 	m.counts.Subscriptions++
 	m.chargeSubscription(h.session, SubscriptionCost(h.filter))
+
 	if h.session.subscriptions == nil {
 		h.session.subscriptions = map[string]*storedSubscription{}
 	}
@@ -166,11 +195,13 @@ func (m *Machine) removeSubscription(s *session, filter string) {
 
 	m.counts.Subscriptions--
 	m.chargeSubscription(s, -SubscriptionCost(filter))
+
 	h := s.subscriptions[filter]
 	m.dropCursor(h)
 	m.stopReading(h)
 	m.changes.drop(h)
 	s.subscriptions = container.Delete(s.subscriptions, filter, &s.peak)
+
 	if h.joined > 0 {
 		m.groups.leave(h)
 	} else {
@@ -181,15 +212,16 @@ func (m *Machine) removeSubscription(s *session, filter string) {
 func (m *Machine) unsubscribe(s *session, c *Unsubscribe, res *Result) Outcome {
 	codes := make([]mqtt.ReasonCode, len(c.Filters))
 	for i, filter := range c.Filters {
-		left := m.unclaim(s, filter, res)
+		unclaimed := m.unclaim(s, filter, res)
 		if w := m.workerOf(s, filter); w != nil {
 			m.removeWorker(w)
 		} else if _, known := s.subscriptions[filter]; known {
 			m.removeSubscription(s, filter)
-		} else if !left {
+		} else if !unclaimed {
 			codes[i] = mqtt.NoSubscriptionExisted
 		}
 	}
+
 	res.effect(Unsubscribed, s)
 	res.Effects[len(res.Effects)-1].Codes = codes
 	return Applied
@@ -207,6 +239,7 @@ func (m *Machine) Shares(client string) (filters []string) {
 	if s == nil {
 		return nil
 	}
+
 	for filter, h := range s.subscriptions {
 		if h.joined > 0 {
 			filters = append(filters, filter)
