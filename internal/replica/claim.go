@@ -27,6 +27,9 @@ func ValidClaimName(name string) bool { return len(name) <= MaxClaimName && topi
 // claimants have their own records.
 type claimTable struct {
 	recordState
+	changes *changes
+	meter   *meter
+
 	serial uint64 // the last number that was given to a ticket or claimant
 	token  uint64 // the last token
 
@@ -130,14 +133,15 @@ func (c *claimant) sorted() []*ticket {
 	return slices.SortedFunc(maps.Values(c.tickets), func(a, b *ticket) int { return cmp.Compare(a.serial, b.serial) })
 }
 
-func (m *Machine) lineOf(name string) *line {
-	l, _ := m.claims.lines.Get(topic.HolderPrefix + name)
+// lineOf returns the line for a name, or nil if there is none.
+func (all *claimTable) lineOf(name string) *line {
+	l, _ := all.lines.Get(topic.HolderPrefix + name)
 	return l
 }
 
 // heldWith reports whether the name is held with the token.
 func (m *Machine) heldWith(name string, token uint64) bool {
-	t := m.lineOf(name).holder()
+	t := m.claims.lineOf(name).holder()
 	return t != nil && t.token == token
 }
 
@@ -238,7 +242,7 @@ func (m *Machine) chargeClaims(c *claimant, n int) {
 func (m *Machine) addTicket(t *ticket, name string) {
 	m.meter.count(1, recordPrice)
 
-	l := m.lineOf(name)
+	l := m.claims.lineOf(name)
 	if l == nil {
 		l = &line{topic: topic.HolderPrefix + name}
 		m.claims.lines.Set(l.topic, l)

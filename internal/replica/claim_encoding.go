@@ -201,7 +201,7 @@ func (l *loader) ticket() record {
 	l.check(len(t.owner.tickets) <= m.limits.SessionSubscriptions, "a claimant has too many tickets")
 
 	if until > 0 {
-		m.keepVacant(t, until)
+		m.claims.keepVacant(t, until)
 	} else if t.prev == nil {
 		t.line.announced = t.token
 	}

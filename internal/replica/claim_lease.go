@@ -66,21 +66,21 @@ func (m *Machine) lapseClaims(s *session) {
 			m.removeTicket(t)
 			continue
 		}
-		m.keepVacant(t, m.surelyAfter(ClaimProofPeriod+t.lease.Length))
+		m.claims.keepVacant(t, m.surelyAfter(ClaimProofPeriod+t.lease.Length))
 		m.claims.unsettled = append(m.claims.unsettled, t.line)
 	}
 }
 
 // keepVacant sets the time until which nobody else can get the name that t held.
-func (m *Machine) keepVacant(t *ticket, until int64) {
-	m.meter.count(1, recordPrice)
+func (all *claimTable) keepVacant(t *ticket, until int64) {
+	all.meter.count(1, recordPrice)
 
 	if t.until != 0 {
-		m.claims.lapsed.Remove(t.heapIndex)
+		all.lapsed.Remove(t.heapIndex)
 	}
 	t.until = until
-	m.claims.lapsed.Push(t)
-	m.changes.touch(t)
+	all.lapsed.Push(t)
+	all.changes.touch(t)
 }
 
 // noteClosure uses the Closure in an End command to free the connection's names sooner. It returns
@@ -96,9 +96,9 @@ func (m *Machine) noteClosure(e *End, res *Result) bool {
 		case e.Closure.ByClient:
 			m.removeTicket(t)
 		case t.lease.Fixed:
-			m.keepVacant(t, min(t.until, m.surelyAfter(t.lease.Length)))
+			m.claims.keepVacant(t, min(t.until, m.surelyAfter(t.lease.Length)))
 		default:
-			m.keepVacant(t, min(t.until, m.surelyAfter(max(0, t.lease.Length-e.Closure.Silence))))
+			m.claims.keepVacant(t, min(t.until, m.surelyAfter(max(0, t.lease.Length-e.Closure.Silence))))
 		}
 	}
 	return true
@@ -119,7 +119,7 @@ func (m *Machine) expireClaims() {
 	for left := expireMost; left > 0 && m.claims.due() <= m.running.now; left-- {
 		t := m.claims.lapsed[0]
 		if m.owesWill(t.owner.client) { // it must not overwrite what the next holder publishes
-			m.keepVacant(t, m.running.now+int64(ClaimProofPeriod))
+			m.claims.keepVacant(t, m.running.now+int64(ClaimProofPeriod))
 			continue
 		}
 

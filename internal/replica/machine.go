@@ -64,11 +64,17 @@ type meta struct {
 func New(members int, limits Limits) *Machine {
 	m := &Machine{meta: meta{level: level.First}, limits: limits}
 	m.resetMembers(members)
+
 	m.sessions.byClient = map[string]*session{}
 	m.accounts.byHolder = map[Holder]*account{}
 	m.groups = groups{changes: &m.changes, meter: &m.meter, byName: map[string]*group{}}
-	m.retained = retained{changes: &m.changes, limits: limits, accounts: &m.accounts, replayed: map[version]*body{}}
-	m.retained.meter = &m.meter
+	m.retained = retained{
+		changes:  &m.changes,
+		meter:    &m.meter,
+		limits:   limits,
+		accounts: &m.accounts,
+		replayed: map[version]*body{},
+	}
 	m.bans = bans{
 		changes:  &m.changes,
 		byTarget: map[BanTarget]*ban{},
@@ -77,7 +83,9 @@ func New(members int, limits Limits) *Machine {
 	}
 	m.keyValues = keyValues{changes: &m.changes, byKey: map[string]*storedKeyValue{}}
 	m.bridges.byName = map[string]*bridge{}
-	m.work.byName = map[string]*workQueue{}
+	m.work = work{changes: &m.changes, meter: &m.meter, byName: map[string]*workQueue{}}
+	m.claims = claimTable{changes: &m.changes, meter: &m.meter}
+
 	m.hasher.sum = m.hasher.hash.Sum()
 	m.matching.init(&m.meter)
 	return m
@@ -89,11 +97,15 @@ func (m *Machine) Index() uint64 { return m.index }
 // Apply applies the next transaction of the stream and stores the result in res. The argument node
 // is the number of the member that submitted it, and the argument now is its consensus time in ns.
 // Apply reuses the memory of res.Effects and does not keep tx. The caller must ask Admits first.
+//
+// The order of its phases is part of the machine level: nodes that ran them in another order would
+// compute another state.
 func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	m.index++
 	m.messages = 0
 	m.meter = meter{}
 
+	// Advance the time.
 	before := m.time
 	m.advance(now)
 	m.running.submitter = node
@@ -101,8 +113,9 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 		m.convert(before)
 	}
 
+	// Clearing the result and filling it field by field is faster than copying a struct literal.
 	effects := res.Effects[:0]
-	*res = Result{} // cleared and then filled field by field, which is faster than copying a struct literal
+	*res = Result{}
 	res.Index = m.index
 	res.Time = m.time
 	res.Gaps = m.gaps
@@ -110,24 +123,31 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	res.Outcome = Ignored
 	res.Effects = effects
 
-	// The order of the following phases is part of the machine level.
+	// Expire and fire what is due. The submitter has not caused that work, and is not billed for it.
 	m.runDue(res)
-	m.meter.take() // the submitter has not caused that work
+	m.meter.take()
 
+	// Decode and execute the command.
 	m.runCommand(tx, res)
+
+	// Assign the jobs and claims that either of those phases has made available.
 	if len(m.work.due) > 0 {
 		m.assignJobs(res)
 	}
 	if m.claims.unsettled != nil {
 		m.settleClaims(res)
 	}
+
+	// Account for the transaction.
 	submitter := m.members.nodes[node]
 	m.bill(submitter, &submitter.budget.balance)
-
 	if m.drops != nil {
-		res.Drops, m.drops = m.drops, nil
+		res.Drops = m.drops
+		m.drops = nil
 	}
 	m.outcomes[res.Outcome]++
+
+	// Hash the result into the stream's tree, now that it has all its effects.
 	if res.InTree {
 		m.tree.add(res)
 	}
@@ -143,10 +163,12 @@ func (m *Machine) runDue(res *Result) {
 		m.expireClaims()
 	}
 	m.expireBans(res)
+
 	m.runTimers(res)
 	if len(m.timers.next) > 0 {
 		m.fireTimers(res)
 	}
+
 	if len(m.work.expiring)+len(m.work.idle) > 0 {
 		m.expireWork()
 	}
@@ -159,8 +181,10 @@ func (m *Machine) runDue(res *Result) {
 func (m *Machine) runCommand(tx []byte, res *Result) {
 	m.meter.count(1, transactionPrice)
 
+	res.Event = [8]byte(m.tree.event[:])
+	res.InTree = m.level >= level.Receipts
+
 	d := newDecoder(tx, m.level, &m.topics)
-	res.Event, res.InTree = [8]byte(m.tree.event[:]), m.level >= level.Receipts
 	if res.InTree {
 		res.salt = d.salt()
 	}
@@ -182,10 +206,11 @@ func (m *Machine) runCommand(tx []byte, res *Result) {
 
 	m.meter.countDecoding(d.Rest)
 	cmd := m.decode(&d)
-	res.Outcome = Invalid
-	if d.Err == nil {
-		res.Outcome = m.execute(cmd, res)
+	if d.Err != nil {
+		res.Outcome = Invalid
+		return
 	}
+	res.Outcome = m.execute(cmd, res)
 }
 
 // isNext reports whether the transaction is the next one expected from its node. The first
@@ -200,9 +225,11 @@ func (m *Machine) isNext(res *Result) bool {
 		if res.Header.Number != 0 {
 			return false
 		}
+
 		m.releaseMember(n, res)
 		m.dropAssemblies(n)
-		n.incarnation, n.next = res.Header.Incarnation, 0
+		n.incarnation = res.Header.Incarnation
+		n.next = 0
 	}
 	return res.Header.Number == n.next
 }
@@ -217,6 +244,7 @@ func (m *Machine) useNumber(n *node) {
 	}
 }
 
+// execute executes a decoded command, with the session of its connection if that is live.
 func (m *Machine) execute(cmd Command, res *Result) Outcome {
 	var s *session
 	if c, ok := cmd.(connectionCommand); ok {
@@ -225,6 +253,7 @@ func (m *Machine) execute(cmd Command, res *Result) Outcome {
 	if s == nil {
 		return m.executeWithoutSession(cmd, res)
 	}
+
 	switch c := cmd.(type) {
 	case *Publish:
 		m.forgetOvertaken(s)
@@ -263,8 +292,8 @@ func (m *Machine) executeWithoutSession(cmd Command, res *Result) Outcome {
 	case *CancelTimer:
 		return m.cancelTimer(m.timers.byID[c.ID])
 	case *Approve:
-		return m.updatePoll(m.poll.Approve(m.members.list,
-			membership.Approval{Member: res.Node, List: c.List, Until: c.Until}, m.Time()))
+		approval := membership.Approval{Member: res.Node, List: c.List, Until: c.Until}
+		return m.updatePoll(m.poll.Approve(m.members.list, approval, m.Time()))
 	case *Confirm:
 		return m.updatePoll(m.poll.Confirm(m.members.list, c.List, &c.Promise, m.Time()))
 	case *Publish:
@@ -281,6 +310,7 @@ func (m *Machine) executeWithoutSession(cmd Command, res *Result) Outcome {
 	return Stale
 }
 
+// effect adds an effect that concerns the session's connection.
 func (r *Result) effect(kind Kind, s *session) {
 	r.Effects = append(r.Effects, Effect{Kind: kind, Conn: s.conn, ClientID: s.client, User: s.user})
 }

@@ -213,7 +213,7 @@ func (m *Machine) unsubscribe(s *session, c *Unsubscribe, res *Result) Outcome {
 	codes := make([]mqtt.ReasonCode, len(c.Filters))
 	for i, filter := range c.Filters {
 		unclaimed := m.unclaim(s, filter, res)
-		if w := m.workerOf(s, filter); w != nil {
+		if w := m.work.workerOf(s, filter); w != nil {
 			m.removeWorker(w)
 		} else if _, known := s.subscriptions[filter]; known {
 			m.removeSubscription(s, filter)

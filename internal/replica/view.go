@@ -65,7 +65,7 @@ func (h *storedSubscription) view() Subscription { return h.on(h.filter) }
 
 // ViewSubscription returns a subscription of a session, if there is one.
 func (m *Machine) ViewSubscription(client, filter string) (v Subscription, ok bool) {
-	if w := m.workerOf(m.sessions.byClient[client], filter); w != nil {
+	if w := m.work.workerOf(m.sessions.byClient[client], filter); w != nil {
 		return w.view(), true
 	}
 	if !m.Subscribed(client, filter) {

@@ -64,6 +64,9 @@ func (s QueueSettings) or(t QueueSettings) QueueSettings {
 
 // work holds all work queues.
 type work struct {
+	changes *changes
+	meter   *meter
+
 	byName   map[string]*workQueue
 	dropping topic.Trie[*workQueue, struct{}] // filters of the queues with the policy DropNew
 	refusing topic.Trie[*workQueue, struct{}] // filters of the queues with the policy RefuseNew
@@ -129,9 +132,9 @@ func (q *workQueue) Before(other *workQueue) bool { return q.ends() < other.ends
 
 // lane returns a queue's jobs by the queue's name, or its dead letters if the name ends with
 // topic.DeadSuffix. It returns nil if there is no queue.
-func (w *work) lane(name string) *lane {
+func (all *work) lane(name string) *lane {
 	name, dead := strings.CutSuffix(name, topic.DeadSuffix)
-	if q := w.byName[name]; q != nil {
+	if q := all.byName[name]; q != nil {
 		return q.lanes()[oneIf(dead)]
 	}
 	return nil
@@ -155,13 +158,13 @@ func (m *Machine) addQueue(name, filter string, settings QueueSettings, a *accou
 }
 
 // watchIdle starts a queue's expiry timer at the given time, or stops it if the queue has members.
-func (m *Machine) watchIdle(q *workQueue, since int64) {
-	removeFromHeap(&m.work.idle, q.heapIndex)
-	m.changes.touch(q)
+func (all *work) watchIdle(q *workQueue, since int64) {
+	removeFromHeap(&all.idle, q.heapIndex)
+	all.changes.touch(q)
 	q.idleSince = 0
 	if q.members() == 0 && q.Expiry != Never {
 		q.idleSince = since
-		m.work.idle.Push(q)
+		all.idle.Push(q)
 	}
 }
 

@@ -63,10 +63,10 @@ func (c *SetQueue) apply(m *Machine, res *Result) Outcome {
 		q.author = m.author(res.Node)
 	}
 
-	m.watchIdle(q, m.time)
+	m.work.watchIdle(q, m.time)
 	for _, l := range q.lanes() {
 		for _, w := range l.workers {
-			m.updateReady(w)
+			m.work.updateReady(w)
 		}
 	}
 	return Applied

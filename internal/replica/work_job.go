@@ -78,7 +78,7 @@ func (m *Machine) offerJob(l *lane, b *body) {
 		m.dropJob(q, over.reason)
 	default:
 		q.serial++
-		m.queueJob(m.newJob(l, q.serial, b))
+		m.work.queueJob(m.newJob(l, q.serial, b))
 	}
 }
 
@@ -138,13 +138,13 @@ func (m *Machine) countJob(j *job, sign int) {
 }
 
 // queueJob adds a job to the waiting jobs of its lane.
-func (m *Machine) queueJob(j *job) {
+func (all *work) queueJob(j *job) {
 	j.lane.waiting.Push(j)
 	if j.expiry != nil {
-		m.work.expiring.Push(j.expiry)
+		all.expiring.Push(j.expiry)
 	}
-	m.changes.touch(j)
-	m.work.wake(j.lane)
+	all.changes.touch(j)
+	all.wake(j.lane)
 }
 
 func (m *Machine) giveJob(j *job, s *session, number uint64) {
@@ -153,7 +153,7 @@ func (m *Machine) giveJob(j *job, s *session, number uint64) {
 	s.ensureWork().jobs[number] = j
 	s.work.load[j.lane]++
 	m.changes.touch(j)
-	m.updateReady(j.lane.workers[s])
+	m.work.updateReady(j.lane.workers[s])
 }
 
 // detachJob removes a job from the waiting jobs, or from the session that it is assigned to.
@@ -175,7 +175,7 @@ func (m *Machine) detachJob(j *job) {
 		delete(s.work.load, l)
 	}
 	j.holder, j.number = nil, 0
-	m.updateReady(l.workers[s])
+	m.work.updateReady(l.workers[s])
 }
 
 // purge removes all jobs of a lane.
@@ -207,7 +207,7 @@ func (m *Machine) requeue(j *job, failed bool) {
 		}
 	}
 	m.detachJob(j)
-	m.queueJob(j)
+	m.work.queueJob(j)
 }
 
 func (m *Machine) acknowledgeJobs(s *session, a *Ack) {
@@ -242,9 +242,9 @@ func (m *Machine) failOldestJobs(s *session, unsent uint64) {
 }
 
 // wake schedules a lane for assignJobs if it has both waiting jobs and ready workers.
-func (w *work) wake(l *lane) {
+func (all *work) wake(l *lane) {
 	if !l.due && len(l.waiting) > 0 && len(l.ready) > 0 {
-		l.due, w.due = true, append(w.due, l)
+		l.due, all.due = true, append(all.due, l)
 	}
 }
 

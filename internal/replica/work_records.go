@@ -48,7 +48,7 @@ func (l *loader) workQueue() record {
 	q.author = author
 	q.serial = l.Uvarint()
 	q.dropped = l.Uvarint()
-	m.watchIdle(q, l.time())
+	m.work.watchIdle(q, l.time())
 	m.setPolicy(q, l.policy())
 	l.check(q.policy != RefuseNew || holder.Kind == OperatorHolder,
 		"a queue refuses publishers, but does not belong to the operator")
@@ -115,7 +115,7 @@ func (l *loader) worker() record {
 	}
 
 	l.machine.addWorker(w)
-	l.machine.updateReady(w)
+	l.machine.work.updateReady(w)
 	return w
 }
 
@@ -158,7 +158,7 @@ func (l *loader) job() record {
 	j := m.newJob(in, serial, b)
 	j.failures = l.uint32()
 	if len(l.Rest) == 0 {
-		m.queueJob(j)
+		m.work.queueJob(j)
 		return j
 	}
 

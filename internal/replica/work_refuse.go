@@ -35,11 +35,11 @@ func (p QueuePolicy) String() string {
 }
 
 // filtersOf returns the trie that holds the queue's filter. There is one trie for each policy.
-func (w *work) filtersOf(q *workQueue) *topic.Trie[*workQueue, struct{}] {
+func (all *work) filtersOf(q *workQueue) *topic.Trie[*workQueue, struct{}] {
 	if q.policy == RefuseNew {
-		return &w.refusing
+		return &all.refusing
 	}
-	return &w.dropping
+	return &all.dropping
 }
 
 // setPolicy changes a queue's policy. Zero changes nothing.

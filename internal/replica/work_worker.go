@@ -93,18 +93,18 @@ func (m *Machine) joinQueue(s *session, want *Subscription, c *Subscribe) mqtt.R
 	}
 	w.window = c.Queues.Window
 	m.moveToBack(w)
-	m.updateReady(w)
+	m.work.updateReady(w)
 	return mqtt.ReasonCode(w.qos)
 }
 
 // workerOf returns the session's membership in the queue that is given as $queue/name or
 // $queue/name/filter, or nil.
-func (m *Machine) workerOf(s *session, subscribed string) *worker {
+func (all *work) workerOf(s *session, subscribed string) *worker {
 	if s == nil || s.work == nil {
 		return nil
 	}
 	name, filter, ok := topic.ParseQueue(subscribed)
-	if w := s.work.workers[m.work.lane(name)]; ok && w != nil && (filter == "" || filter == w.lane.queue.filter) {
+	if w := s.work.workers[all.lane(name)]; ok && w != nil && (filter == "" || filter == w.lane.queue.filter) {
 		return w
 	}
 	return nil
@@ -116,7 +116,7 @@ func (m *Machine) addWorker(w *worker) {
 	w.lane.workers[w.session], w.session.ensureWork().workers[w.lane] = w, w
 	m.counts.Subscriptions++
 	m.chargeSubscription(w.session, workerCost)
-	m.watchIdle(w.lane.queue, m.time)
+	m.work.watchIdle(w.lane.queue, m.time)
 }
 
 func (m *Machine) removeWorker(w *worker) {
@@ -127,7 +127,7 @@ func (m *Machine) removeWorker(w *worker) {
 	w.session.work.workers = container.Delete(w.session.work.workers, w.lane, &w.session.work.peak)
 	m.counts.Subscriptions--
 	m.chargeSubscription(w.session, -workerCost)
-	m.watchIdle(w.lane.queue, m.time)
+	m.work.watchIdle(w.lane.queue, m.time)
 	m.changes.drop(w)
 }
 
@@ -143,11 +143,11 @@ func (m *Machine) moveToBack(w *worker) {
 
 // updateReady adds a worker to its lane's ready workers or removes it, depending on whether it can
 // take a job. The worker may be nil.
-func (m *Machine) updateReady(w *worker) {
+func (all *work) updateReady(w *worker) {
 	if w == nil {
 		return
 	}
-	m.meter.count(1, recipientPrice)
+	all.meter.count(1, recipientPrice)
 
 	s, l := w.session, w.lane
 	switch {
@@ -155,7 +155,7 @@ func (m *Machine) updateReady(w *worker) {
 		removeFromHeap(&l.ready, w.heapIndex)
 	case w.heapIndex == 0:
 		l.ready.Push(w)
-		m.work.wake(l)
+		all.wake(l)
 	}
 }
 
@@ -170,6 +170,6 @@ func (m *Machine) updateWorkers(s *session) {
 	}
 	s.work.jobs, s.work.load = map[uint64]*job{}, map[*lane]int{} // they are empty now, but a map never shrinks
 	for _, w := range s.work.workers {
-		m.updateReady(w)
+		m.work.updateReady(w)
 	}
 }
