@@ -518,7 +518,7 @@ func TestTheOperatorKeepsRoomThatUsersCannotTake(t *testing.T) {
 	}
 }
 
-func TestAUserAtItsQuotaHandsOnWhatItsMembersLeave(t *testing.T) {
+func TestSharedDeliveriesMoveWithinAUserAtItsQuota(t *testing.T) {
 	w := newTown(t, level.Highest, func(*replica.Limits) {})
 	first, second := w.guest("bob"), w.guest("bob")
 	first.subscribe("$share/g/t")
@@ -757,7 +757,7 @@ func TestDirectMessagesTakeNoRoomFromOthers(t *testing.T) {
 	}
 }
 
-func TestQuotasHoldAndWhatIsHeldCanBeReplaced(t *testing.T) {
+func TestQuotasRefuseGrowthButAllowReplacement(t *testing.T) {
 	all := func(w *town) (ok bool) {
 		v := w.enter("eve", replica.Connect{ClientID: "eve", Expiry: 1000, Will: letter("will", 9, false)})
 		return v.admitted && v.subscribe("t") && v.subscribe("$queue/q/jobs") && v.retain("state", 9)
@@ -799,7 +799,7 @@ func TestQuotasHoldAndWhatIsHeldCanBeReplaced(t *testing.T) {
 	}
 }
 
-func TestWhatWasStoredBelowTheLevelStays(t *testing.T) {
+func TestStateFromBeforeSharesSurvivesTheUpgrade(t *testing.T) {
 	w := newTown(t, level.Queues, func(l *replica.Limits) { l.Retained, l.Queued, l.Sessions = 64, 64, 1 })
 	old := w.enter("", replica.Connect{ClientID: "old", Expiry: 1000}) // as from a level without users
 	old.subscribe("eve/#")
@@ -861,7 +861,7 @@ func TestReadersOfOneUserLeaveOthersRoomToCatchUp(t *testing.T) {
 	}
 }
 
-func TestNobodyInheritsMoreThanItsQuota(t *testing.T) {
+func TestSessionAboveTheNewUsersQuotaIsNotResumed(t *testing.T) {
 	w := newTown(t, level.Highest, func(*replica.Limits) {})
 	w.do(quotaOf("bob", replica.PoolWaiting, 10))
 	eve := w.enter("eve", replica.Connect{ClientID: "bobs", Expiry: 1000})
@@ -872,7 +872,7 @@ func TestNobodyInheritsMoreThanItsQuota(t *testing.T) {
 	}
 }
 
-func TestAQueueThatRefusesIsTheOperators(t *testing.T) {
+func TestRefusingQueueBelongsToTheOperator(t *testing.T) {
 	w := newTown(t, level.Highest, func(l *replica.Limits) { l.Queued = 64 })
 	eve := w.guest("eve")
 	eve.subscribe("$queue/q/jobs")

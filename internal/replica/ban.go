@@ -126,38 +126,38 @@ func (b *ban) Before(other *ban) bool {
 }
 
 // put adds a ban, replacing an older one of the same target, and returns it.
-func (s *bans) put(e *BanEntry) *ban {
-	b := s.byTarget[e.BanTarget]
+func (all *bans) put(e *BanEntry) *ban {
+	b := all.byTarget[e.BanTarget]
 	if b == nil {
 		b = &ban{}
-		s.byTarget[e.BanTarget] = b
-		s.index(e.BanTarget, true)
+		all.byTarget[e.BanTarget] = b
+		all.index(e.BanTarget, true)
 	} else if b.ends() {
-		s.ending.Remove(b.heapIndex)
+		all.ending.Remove(b.heapIndex)
 	}
 	b.BanEntry = e
 	if b.ends() {
-		s.ending.Push(b)
+		all.ending.Push(b)
 	}
-	s.changes.touch(b)
+	all.changes.touch(b)
 	return b
 }
 
-func (s *bans) remove(b *ban) {
+func (all *bans) remove(b *ban) {
 	if b.ends() {
-		s.ending.Remove(b.heapIndex)
+		all.ending.Remove(b.heapIndex)
 	}
-	delete(s.byTarget, b.BanTarget)
-	s.index(b.BanTarget, false)
-	s.changes.drop(b)
+	delete(all.byTarget, b.BanTarget)
+	all.index(b.BanTarget, false)
+	all.changes.drop(b)
 }
 
 // first returns the ban that expires first, or nil if none does.
-func (s *bans) first() *ban {
-	if len(s.ending) == 0 {
+func (all *bans) first() *ban {
+	if len(all.ending) == 0 {
 		return nil
 	}
-	return s.ending[0]
+	return all.ending[0]
 }
 
 func (c *Ban) apply(m *Machine, res *Result) Outcome {

@@ -20,12 +20,12 @@ func aliasOf(user string) string {
 
 // index adds a ban to the lookup tables of the method matches if the argument on is true, and
 // removes the ban from them otherwise.
-func (s *bans) index(t BanTarget, on bool) {
+func (all *bans) index(t BanTarget, on bool) {
 	switch {
 	case t.Kind == BanAddress:
-		include(s.networks, netip.MustParsePrefix(t.Value), on)
+		include(all.networks, netip.MustParsePrefix(t.Value), on)
 	case t.Kind == BanUser && len(t.Value) >= shortestAliased:
-		include(s.aliases, aliasOf(t.Value), on)
+		include(all.aliases, aliasOf(t.Value), on)
 	}
 }
 
@@ -39,16 +39,19 @@ func include[K comparable](set map[K]bool, key K, on bool) {
 // matches reports whether the publisher of a timer is banned. Nodes replace a user name that may
 // be secret by an alias, so either the ban or the timer may have the alias where the other has
 // the name.
-func (s *bans) matches(client, user string, from netip.Addr) bool {
+func (all *bans) matches(client, user string, from netip.Addr) bool {
 	switch {
-	case len(s.byTarget) == 0:
+	case len(all.byTarget) == 0:
 		return false
-	case s.byTarget[BanTarget{BanClient, client}] != nil, s.byTarget[BanTarget{BanUser, user}] != nil, s.aliases[user],
-		len(user) >= shortestAliased && s.byTarget[BanTarget{BanUser, aliasOf(user)}] != nil:
+	case all.byTarget[BanTarget{BanClient, client}] != nil,
+		all.byTarget[BanTarget{BanUser, user}] != nil,
+		all.aliases[user],
+		len(user) >= shortestAliased && all.byTarget[BanTarget{BanUser, aliasOf(user)}] != nil:
 		return true
 	}
-	for bits := from.BitLen(); bits >= 0 && len(s.networks) > 0; bits-- {
-		if prefix, err := from.Prefix(bits); err == nil && s.networks[prefix] {
+
+	for bits := from.BitLen(); bits >= 0 && len(all.networks) > 0; bits-- {
+		if prefix, err := from.Prefix(bits); err == nil && all.networks[prefix] {
 			return true
 		}
 	}

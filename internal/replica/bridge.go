@@ -120,20 +120,20 @@ type bridge struct {
 	publisher session // a session without a client, used as the publisher of imported messages
 }
 
-func (s *bridges) add(name string) *bridge {
+func (all *bridges) add(name string) *bridge {
 	b := &bridge{
 		offsets:   map[string]Offset{},
 		replaced:  map[uint64]replaced{},
 		publisher: session{client: BridgeClient(name)},
 	}
-	s.byName[name] = b
+	all.byName[name] = b
 	return b
 }
 
-func (s *bridges) specify(b *bridge, spec *BridgeSpec) {
+func (all *bridges) specify(b *bridge, spec *BridgeSpec) {
 	b.BridgeSpec = *spec
 	for _, filter := range spec.Filters {
-		s.filters.Subscribe(filter, b, struct{}{})
+		all.filters.Subscribe(filter, b, struct{}{})
 	}
 }
 

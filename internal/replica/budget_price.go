@@ -38,38 +38,38 @@ type meter struct {
 	unbilled time.Duration
 }
 
-func (t *meter) count(steps int, price time.Duration) { t.unbilled += time.Duration(steps) * price }
+func (m *meter) count(steps int, price time.Duration) { m.unbilled += time.Duration(steps) * price }
 
 // countRehash counts a change of a record of the given size in bytes.
-func (t *meter) countRehash(size int) { t.count(size/rehashDivisor, bytePrice) }
+func (m *meter) countRehash(size int) { m.count(size/rehashDivisor, bytePrice) }
 
 // countDecoding counts the decoding of a command, and the checks that grow with its size.
-func (t *meter) countDecoding(command []byte) {
+func (m *meter) countDecoding(command []byte) {
 	if len(command) == 0 {
 		return
 	}
 
 	switch command[0] {
 	case kindPublish, kindPublishOnce, kindPiece, kindFragment, kindPart, kindImport, kindResend, kindInstructions:
-		t.count(len(command), bytePrice)
+		m.count(len(command), bytePrice)
 	case kindRise, kindApprove, kindConfirm:
-		t.count(len(command), keyBytePrice)
+		m.count(len(command), keyBytePrice)
 	case kindBan, kindUnban:
-		t.count(len(command), parsePrice)
-		t.count(1, logPrice)
+		m.count(len(command), parsePrice)
+		m.count(1, logPrice)
 	case kindPut, kindSetQuota, kindSetQueue:
-		t.count(len(command), parsePrice)
-		t.count(1, recordPrice)
+		m.count(len(command), parsePrice)
+		m.count(1, recordPrice)
 	default:
-		t.count(len(command), parsePrice)
+		m.count(len(command), parsePrice)
 	}
 }
 
 // take returns the work that was counted since the last call.
-func (t *meter) take() time.Duration {
-	price := t.unbilled
-	t.billed += price
-	t.unbilled = 0
+func (m *meter) take() time.Duration {
+	price := m.unbilled
+	m.billed += price
+	m.unbilled = 0
 	return price
 }
 
@@ -99,9 +99,9 @@ func (m *Machine) countConnection(s *session) {
 func (m *Machine) countRecheck() { m.meter.count(m.counts.Connections, recipientPrice/2) }
 
 // countFilter counts a subscription or queue that is added or removed.
-func (t *meter) countFilter(filter string) {
-	t.count(1, recordPrice)
-	t.count(len(filter), parsePrice)
+func (m *meter) countFilter(filter string) {
+	m.count(1, recordPrice)
+	m.count(len(filter), parsePrice)
 }
 
 // touchBridge marks a bridge's record as changed, and counts that.

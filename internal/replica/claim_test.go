@@ -40,92 +40,93 @@ type claimModel struct {
 	lapses int
 }
 
-func (w *claimModel) remove(name string, which func(*place) bool) {
-	w.lines[name] = slices.DeleteFunc(w.lines[name], which)
+func (cm *claimModel) remove(name string, which func(*place) bool) {
+	cm.lines[name] = slices.DeleteFunc(cm.lines[name], which)
 }
 
-func (w *claimModel) do(node int, cmd replica.Command) *replica.Result {
-	res := w.apply(node, cmd)
+func (cm *claimModel) do(node int, cmd replica.Command) *replica.Result {
+	res := cm.apply(node, cmd)
 	for _, e := range res.Effects {
 		if e.Kind != replica.Ended && e.Kind != replica.Superseded && e.Kind != replica.Dismissed {
 			continue
 		}
-		for name, line := range w.lines {
+		for name, line := range cm.lines {
 			if len(line) > 0 && line[0].conn == e.Conn {
-				line[0].ended, line[0].believes = true, w.now+int64(replica.ClaimProofPeriod+line[0].lease.Length)
+				line[0].ended, line[0].believes = true, cm.now+int64(replica.ClaimProofPeriod+line[0].lease.Length)
 			}
-			w.remove(name, func(p *place) bool { return p.conn == e.Conn && p.token == 0 })
+			cm.remove(name, func(p *place) bool { return p.conn == e.Conn && p.token == 0 })
 		}
 	}
-	conn := replica.Conn{Node: node, Incarnation: w.headers[node].Incarnation}
+	conn := replica.Conn{Node: node, Incarnation: cm.headers[node].Incarnation}
 	switch c := cmd.(type) {
 	case *replica.End:
 		conn.Number = c.Connection
-		w.closed(conn, c.Closure, res)
+		cm.closed(conn, c.Closure, res)
 	case *replica.Subscribe:
 		conn.Number = c.Connection
-		w.joined(conn, c, res)
+		cm.joined(conn, c, res)
 	case *replica.Unsubscribe:
 		conn.Number = c.Connection
-		w.remove(strings.TrimPrefix(c.Filters[0], topic.ClaimPrefix), func(p *place) bool {
+		cm.remove(strings.TrimPrefix(c.Filters[0], topic.ClaimPrefix), func(p *place) bool {
 			return p.conn == conn && !p.ended
 		})
 	}
-	for name := range w.lines {
-		w.check(name, res)
+	for name := range cm.lines {
+		cm.check(name, res)
 	}
 	return res
 }
 
-func (w *claimModel) closed(conn replica.Conn, c *replica.Closure, res *replica.Result) {
-	for name, line := range w.lines {
+func (cm *claimModel) closed(conn replica.Conn, c *replica.Closure, res *replica.Result) {
+	for name, line := range cm.lines {
 		switch {
 		case c == nil || res.Outcome != replica.Applied || len(line) == 0 || line[0].conn != conn:
 		case c.ByClient:
-			w.lines[name] = line[1:]
+			cm.lines[name] = line[1:]
 		case line[0].lease.Fixed:
-			line[0].believes = min(line[0].believes, w.now+int64(line[0].lease.Length))
+			line[0].believes = min(line[0].believes, cm.now+int64(line[0].lease.Length))
 		default:
-			line[0].believes = min(line[0].believes, w.now+int64(line[0].lease.Length-c.Silence))
+			line[0].believes = min(line[0].believes, cm.now+int64(line[0].lease.Length-c.Silence))
 		}
 	}
 }
 
-func (w *claimModel) joined(conn replica.Conn, c *replica.Subscribe, res *replica.Result) {
+func (cm *claimModel) joined(conn replica.Conn, c *replica.Subscribe, res *replica.Result) {
 	if res.Outcome != replica.Applied {
 		return
 	}
 	name := strings.TrimPrefix(c.Subscriptions[0].Filter, topic.ClaimPrefix)
-	if i := slices.IndexFunc(w.lines[name], func(p *place) bool { return p.conn == conn }); i >= 0 {
-		w.lines[name][i].lease = *c.Lease
+	if i := slices.IndexFunc(cm.lines[name], func(p *place) bool { return p.conn == conn }); i >= 0 {
+		cm.lines[name][i].lease = *c.Lease
 	} else {
-		w.lines[name] = append(w.lines[name], &place{conn: conn, lease: *c.Lease})
+		cm.lines[name] = append(cm.lines[name], &place{conn: conn, lease: *c.Lease})
 	}
 	if e := res.Claims[0]; e.Kind != replica.Joined || e.Conn != conn || e.Name != name {
-		w.t.Fatalf("a claim has the events %+v", res.Claims)
+		cm.t.Fatalf("a claim has the events %+v", res.Claims)
 	}
 }
 
-func (w *claimModel) check(name string, res *replica.Result) {
-	v, exists := w.ViewClaim(name)
-	line := w.lines[name]
+func (cm *claimModel) check(name string, res *replica.Result) {
+	v, exists := cm.ViewClaim(name)
+	line := cm.lines[name]
 	if len(line) > 0 && line[0].ended && v.VacantUntil == 0 {
-		if w.now < line[0].believes {
-			w.t.Fatalf("%s is passed on %v before its holder has noticed", name, time.Duration(line[0].believes-w.now))
+		if cm.now < line[0].believes {
+			early := time.Duration(line[0].believes - cm.now)
+			cm.t.Fatalf("%s is passed on %v before its holder has noticed", name, early)
 		}
 		line = line[1:]
-		w.lines[name], w.lapses = line, w.lapses+1
+		cm.lines[name], cm.lapses = line, cm.lapses+1
 	}
 	if exists != (len(line) > 0) || exists && (v.Waiting != len(line)-1 || (v.Token == 0) != line[0].ended) {
-		w.t.Fatalf("%s is %+v, but has %d in line", name, v, len(line))
+		cm.t.Fatalf("%s is %+v, but has %d in line", name, v, len(line))
 	}
 	if exists && line[0].token == 0 {
 		i := slices.IndexFunc(res.Claims, func(e replica.ClaimEvent) bool {
 			return e.Kind == replica.HolderChanged && e.Name == name
 		})
 		if i < 0 || res.Claims[i].Conn != line[0].conn || res.Claims[i].Token != v.Token ||
-			v.Token <= w.token || v.Token < uint64(w.now/1000) {
-			w.t.Fatalf("%s is %+v after token %d, and the events are %+v", name, v, w.token, res.Claims)
+			v.Token <= cm.token || v.Token < uint64(cm.now/1000) {
+			cm.t.Fatalf("%s is %+v after token %d, and the events are %+v", name, v, cm.token, res.Claims)
 		}
 		line[0].token = v.Token
 	}

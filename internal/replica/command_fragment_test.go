@@ -92,7 +92,7 @@ func TestPartsTakeEffectOnce(t *testing.T) {
 	c.part(replica.Ignored, command, 30, 100)
 }
 
-func TestFragmentsOfALiar(t *testing.T) {
+func TestFragmentsOfAFaultyMemberAreRefused(t *testing.T) {
 	command := encodedPublish(1000)
 	old := newCollector(t, level.Shares)
 	old.expect(replica.Invalid, 0, fragmentOf(command, 0, 1))

@@ -88,7 +88,7 @@ func TestPiecesOfSeveralMembers(t *testing.T) {
 	}
 }
 
-func TestPiecesOfALiar(t *testing.T) {
+func TestPiecesOfAFaultyMemberAreRefused(t *testing.T) {
 	payload, pieces := threePieces(1)
 	_, others := threePieces(2)
 	newCollector(t, level.First).expect(replica.Invalid, 0, pieces[0])

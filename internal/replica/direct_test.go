@@ -69,7 +69,7 @@ func TestDirectMessagesReachOneSession(t *testing.T) {
 	}
 }
 
-func TestTheRiseKeepsWhatIsStoredOnReservedTopics(t *testing.T) {
+func TestUpgradeKeepsMessagesOnReservedTopics(t *testing.T) {
 	r := newReloaded(t, level.First, replica.DefaultLimits)
 	r.apply(0, &replica.Connect{Connection: 1, ClientID: "x", Expiry: 9, Will: &retainedTo("$to/x").Message})
 	r.apply(0, &replica.Subscribe{

@@ -37,7 +37,7 @@ func TestASessionThatGoesBackToTheHistoryLosesNothing(t *testing.T) {
 	}
 }
 
-func TestASessionEndsWithoutLosingWhatItsClientHasOrCanGetAgain(t *testing.T) {
+func TestSessionEndCountsNoLossForReceivedOrRetainedMessages(t *testing.T) {
 	r := newReloaded(t, level.Queues, replica.DefaultLimits)
 	r.apply(0, &replica.Connect{Connection: 1, ClientID: "x", Expiry: 99})
 	r.apply(0, &replica.Publish{

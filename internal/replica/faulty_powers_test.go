@@ -21,9 +21,9 @@ func newIntrusion(t *testing.T) intrusion {
 	return intrusion{r}
 }
 
-func (r intrusion) publish() *replica.Result {
+func (in intrusion) publish() *replica.Result {
 	bid := replica.Message{Topic: "bids", QoS: 1, Payload: []byte("100")}
-	return r.apply(0, &replica.Publish{Connection: 1, Message: bid})
+	return in.apply(0, &replica.Publish{Connection: 1, Message: bid})
 }
 
 func TestOneMemberCanActAsAnyClient(t *testing.T) {

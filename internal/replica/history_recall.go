@@ -86,7 +86,7 @@ func (m *Machine) Reading(client string) (r Reading, version uint64) {
 	return nil, 0
 }
 
-func (h *storedSubscription) behind(from Start) Behind { return Behind{h.view(), h.id, from} }
+func (sub *storedSubscription) behind(from Start) Behind { return Behind{sub.view(), sub.id, from} }
 
 // grantFrom creates a subscription that begins in the history, and returns its reason code. An
 // existing subscription keeps its position.
@@ -271,8 +271,8 @@ func (m *Machine) park(from *session, msg *Message) {
 }
 
 // add parks a message, and reports whether that is within the limits.
-func (g *parking) add(b *bookmark, p Past) bool {
-	b.parked, b.bytes, g.bytes = append(b.parked, p), b.bytes+p.cost(), g.bytes+p.cost()
+func (all *parking) add(b *bookmark, p Past) bool {
+	b.parked, b.bytes, all.bytes = append(b.parked, p), b.bytes+p.cost(), all.bytes+p.cost()
 	b.session.account.parked += p.cost()
-	return b.bytes <= maxParked && g.bytes <= maxParkedTotal
+	return b.bytes <= maxParked && all.bytes <= maxParkedTotal
 }

@@ -190,7 +190,7 @@ func TestBookmarkEndsWithItsSession(t *testing.T) {
 	}
 }
 
-func TestRecallsThatNoCorrectNodeSubmits(t *testing.T) {
+func TestRecallsOfAFaultyMemberAreRefused(t *testing.T) {
 	if got := newRecalling(t, level.First).apply(1, subscribeFrom(1, 1)); got != replica.Invalid {
 		t.Errorf("below the level: outcome %d", got)
 	}

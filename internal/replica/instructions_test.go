@@ -104,7 +104,7 @@ func (r *registers) draw(x *rand.Rand) (*replica.Message, *replica.Instructions)
 
 // Connections with wills come and go, and publish under conditions. After each transaction, a twin
 // is loaded from the machine's records.
-func TestInstructionsAreLikeTheModel(t *testing.T) {
+func TestInstructionsAgreeWithTheModel(t *testing.T) {
 	seen := map[string]int{}
 	for seed := range uint64(10) {
 		x := rand.New(rand.NewPCG(seed, 0))

@@ -101,21 +101,21 @@ type storedKeyValue struct {
 func (e *KeyValue) size() int { return len(e.Key) + len(e.Value) }
 
 // count adds an entry to the totals if sign is 1, and subtracts it if sign is -1.
-func (s *keyValues) count(e *KeyValue, sign int) {
-	s.bytes += sign * e.size()
+func (all *keyValues) count(e *KeyValue, sign int) {
+	all.bytes += sign * e.size()
 	switch {
 	case e.isUser():
-		s.users += sign
-		s.userBytes += sign * e.size()
+		all.users += sign
+		all.userBytes += sign * e.size()
 	case e.isErasure():
-		s.erasures[e.Node] += sign
+		all.erasures[e.Node] += sign
 	}
 }
 
 // fits reports whether there is room for an entry, given the number and size of the stored entries
 // with which it shares the limits.
-func (s *keyValues) fits(e *KeyValue, count, size int, limits *Limits) bool {
-	if old := s.byKey[e.Key]; old != nil {
+func (all *keyValues) fits(e *KeyValue, count, size int, limits *Limits) bool {
+	if old := all.byKey[e.Key]; old != nil {
 		count--
 		size -= old.size()
 	}
@@ -125,41 +125,41 @@ func (s *keyValues) fits(e *KeyValue, count, size int, limits *Limits) bool {
 // put stores an entry, replacing an older one with the same key. It returns nil if there is no room
 // for a user. Only Put checks the other limits, since a valid state may exceed them: entries
 // outlive their level, and Resettle gives all erasures to one member.
-func (s *keyValues) put(e *KeyValue, limits *Limits) *storedKeyValue {
-	if e.isUser() && !s.fits(e, s.users, s.userBytes, limits) {
+func (all *keyValues) put(e *KeyValue, limits *Limits) *storedKeyValue {
+	if e.isUser() && !all.fits(e, all.users, all.userBytes, limits) {
 		return nil
 	}
 
-	stored := s.byKey[e.Key]
+	stored := all.byKey[e.Key]
 	if stored == nil {
 		stored = &storedKeyValue{}
-		s.byKey[e.Key] = stored
+		all.byKey[e.Key] = stored
 	} else {
-		s.count(stored.KeyValue, -1)
+		all.count(stored.KeyValue, -1)
 	}
 
 	stored.KeyValue = e
-	s.count(e, 1)
-	s.changes.touch(stored)
+	all.count(e, 1)
+	all.changes.touch(stored)
 	return stored
 }
 
-func (s *keyValues) remove(e *storedKeyValue) {
-	delete(s.byKey, e.Key)
-	s.count(e.KeyValue, -1)
-	s.changes.drop(e)
+func (all *keyValues) remove(e *storedKeyValue) {
+	delete(all.byKey, e.Key)
+	all.count(e.KeyValue, -1)
+	all.changes.drop(e)
 }
 
 // resettle gives all entries to member 0; see Machine.Resettle.
-func (s *keyValues) resettle() {
-	for _, stored := range s.byKey {
+func (all *keyValues) resettle() {
+	for _, stored := range all.byKey {
 		e := *stored.KeyValue
-		s.count(&e, -1)
+		all.count(&e, -1)
 		e.Node = 0
-		s.count(&e, 1)
+		all.count(&e, 1)
 
 		stored.KeyValue = &e
-		s.changes.touch(stored)
+		all.changes.touch(stored)
 	}
 }
 

@@ -82,7 +82,7 @@ func TestOnlyUsersAndErasuresAreStored(t *testing.T) {
 }
 
 // Nodes have acted on erasures in any form, so those from before the rise must stay too.
-func TestErasuresFromBeforeTheRiseStay(t *testing.T) {
+func TestErasuresSurviveAnUpgrade(t *testing.T) {
 	r := withFewEntries(t, level.Shares)
 	keys := []string{"erased/1.0", "erased/01.1", "erased/6.0"}
 	for _, key := range keys {

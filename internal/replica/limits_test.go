@@ -40,9 +40,9 @@ func TestWillsAreBounded(t *testing.T) {
 	}
 }
 
-// TestWillsAreGivenBack: whatever becomes of wills, and of sessions with long client ids, in the
+// TestWillsFreeTheirBytes: whatever becomes of wills, and of sessions with long client ids, in the
 // end they count nothing.
-func TestWillsAreGivenBack(t *testing.T) {
+func TestWillsFreeTheirBytes(t *testing.T) {
 	m := newBencher()
 	will, long := &replica.Message{Topic: "t", Payload: make([]byte, 100)}, strings.Repeat("x", 1000)
 	for i := uint64(1); i <= 60; i += 6 {
@@ -58,9 +58,9 @@ func TestWillsAreGivenBack(t *testing.T) {
 	}
 }
 
-// TestWhatComesWithADeliveryCounts: subscription identifiers, and the name of a shared
-// subscription, may be much more than the message, and are in each delivery.
-func TestWhatComesWithADeliveryCounts(t *testing.T) {
+// TestDeliverySizeIncludesIdentifiersAndGroupName: subscription identifiers, and the name of a
+// shared subscription, may be much more than the message, and are in each delivery.
+func TestDeliverySizeIncludesIdentifiersAndGroupName(t *testing.T) {
 	limits := replica.DefaultLimits
 	limits.QueueBytes = 100_000
 	levels := strings.Split("a/b/c/d/e/f/g/h/i/j", "/")

@@ -29,8 +29,9 @@ func resettle(t *rapid.T, a, b *flushed) {
 	a.same(t, loaded)
 }
 
-// TestResettle: connections have ended as if their nodes were gone, and everything else is there.
-func TestResettle(t *testing.T) {
+// TestResettleEndsConnectionsAndKeepsTheRest: connections have ended as if their nodes were gone,
+// and everything else is there.
+func TestResettleEndsConnectionsAndKeepsTheRest(t *testing.T) {
 	s := script{machine: replica.New(4, replica.DefaultLimits)}
 	for _, line := range []string{
 		"3@9#0 connect 1 alice expiry=100",

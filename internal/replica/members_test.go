@@ -114,7 +114,7 @@ func TestMembersChange(t *testing.T) {
 	}
 }
 
-func TestMembersStayBelowTheirLevel(t *testing.T) {
+func TestMemberChangesWaitForTheirLevel(t *testing.T) {
 	c, next, _ := newChanging(t, level.First)
 	for _, cmd := range []replica.Command{
 		&replica.Approve{List: next, Until: 2e9}, &replica.Approve{}, &replica.Confirm{},

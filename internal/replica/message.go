@@ -101,20 +101,20 @@ const (
 )
 
 // lookup returns the cached string that equals b.
-func (t *interner) lookup(b []byte) (string, bool) {
-	if t == nil || len(b) == 0 || len(b) > internLength {
+func (in *interner) lookup(b []byte) (string, bool) {
+	if in == nil || len(b) == 0 || len(b) > internLength {
 		return "", false
 	}
-	s := t.slots[internSlot(b)]
+	s := in.slots[internSlot(b)]
 	return s, s == string(b)
 }
 
 // keep caches s, replacing the string in the same slot.
-func (t *interner) keep(s string) {
-	if t == nil || len(s) == 0 || len(s) > internLength {
+func (in *interner) keep(s string) {
+	if in == nil || len(s) == 0 || len(s) > internLength {
 		return
 	}
-	t.slots[internSlot([]byte(s))] = s
+	in.slots[internSlot([]byte(s))] = s
 }
 
 // internSlot hashes eight bytes at a time. Colliding topics only make the cache less effective.

@@ -7,7 +7,7 @@ import (
 
 // Topics mostly differ in a few digits, anywhere. A thousand thrown into the slots at random would
 // take about 790.
-func TestSimilarTopicsSpread(t *testing.T) {
+func TestInternerSpreadsSimilarTopics(t *testing.T) {
 	for _, pattern := range []string{
 		"%d", "robot/%d", "robot/%d/position", "factory/hall/7/%04d/temperature", "%04d/a/long/way/to/go",
 	} {

@@ -134,32 +134,32 @@ type match struct {
 	ids    []uint32
 }
 
-func (g *matching) init(meter *meter) {
-	g.meter = meter
-	g.onSession = g.session
-	g.onGroup = func(to *group, _ struct{}) { g.groups = append(g.groups, to) }
+func (m *matching) init(meter *meter) {
+	m.meter = meter
+	m.onSession = m.session
+	m.onGroup = func(to *group, _ struct{}) { m.groups = append(m.groups, to) }
 }
 
 // session adds a matching subscription of a session.
-func (g *matching) session(s *session, sub subscriptionOptions) {
-	g.meter.count(1, recipientPrice)
+func (m *matching) session(s *session, sub subscriptionOptions) {
+	m.meter.count(1, recipientPrice)
 
-	if sub.noLocal && s.client == g.publisher { // [MQTT-3.8.3-3]
+	if sub.noLocal && s.client == m.publisher { // [MQTT-3.8.3-3]
 		return
 	}
 
-	h := &s.match
-	if h.serial != g.serial {
-		*h = match{serial: g.serial}
-		g.sessions = append(g.sessions, s)
+	merged := &s.match
+	if merged.serial != m.serial {
+		*merged = match{serial: m.serial}
+		m.sessions = append(m.sessions, s)
 	}
 
-	h.qos = max(h.qos, sub.qos)
-	h.retain = h.retain || sub.retainAsPublished
-	h.order = h.order || sub.order
-	h.sender = h.sender || sub.sender
+	merged.qos = max(merged.qos, sub.qos)
+	merged.retain = merged.retain || sub.retainAsPublished
+	merged.order = merged.order || sub.order
+	merged.sender = merged.sender || sub.sender
 	if sub.id != 0 {
-		h.ids = append(h.ids, sub.id)
+		merged.ids = append(merged.ids, sub.id)
 	}
 }
 
@@ -195,12 +195,12 @@ func (m *Machine) deliver(from *session, msg *Message, res *Result) {
 // their identifiers [MQTT-3.3.4-2] [MQTT-3.3.4-4]. A shared subscription may send the session
 // another copy.
 func (m *Machine) deliverToSessions(from *session, msg *Message, res *Result) {
-	g := &m.matching
-	g.publisher = from.client
-	g.serial++
-	m.sessions.filters.Match(msg.Topic, g.onSession)
-	m.groups.filters.Match(msg.Topic, g.onGroup)
-	if len(g.sessions) == 0 && len(g.groups) == 0 {
+	found := &m.matching
+	found.publisher = from.client
+	found.serial++
+	m.sessions.filters.Match(msg.Topic, found.onSession)
+	m.groups.filters.Match(msg.Topic, found.onGroup)
+	if len(found.sessions) == 0 && len(found.groups) == 0 {
 		return
 	}
 
@@ -209,17 +209,17 @@ func (m *Machine) deliverToSessions(from *session, msg *Message, res *Result) {
 	b := m.newBody(msg, m.time, m.position())
 
 	// All nodes must serve the recipients in the same order: a limit may leave room for only some.
-	slices.SortFunc(g.sessions, func(a, b *session) int { return cmp.Compare(a.createdAt, b.createdAt) })
-	for _, s := range g.sessions {
-		h := &s.match
-		slices.Sort(h.ids)
+	slices.SortFunc(found.sessions, func(a, b *session) int { return cmp.Compare(a.createdAt, b.createdAt) })
+	for _, s := range found.sessions {
+		merged := &s.match
+		slices.Sort(merged.ids)
 		p := pending{
 			body:   b,
-			via:    newVia("", h.ids),
-			qos:    min(h.qos, msg.QoS),
-			retain: h.retain && msg.Retain,
-			order:  h.order,
-			sender: h.sender,
+			via:    newVia("", merged.ids),
+			qos:    min(merged.qos, msg.QoS),
+			retain: merged.retain && msg.Retain,
+			order:  merged.order,
+			sender: merged.sender,
 		}
 
 		fellBehind := s.bookmark != nil && m.fallBehind(s, &p)
@@ -228,18 +228,18 @@ func (m *Machine) deliverToSessions(from *session, msg *Message, res *Result) {
 		} else {
 			m.send(s, p, res)
 		}
-		h.ids = nil // the delivery owns the slice now
+		merged.ids = nil // the delivery owns the slice now
 	}
 
-	slices.SortFunc(g.groups, func(a, b *group) int { return strings.Compare(a.name, b.name) })
-	for _, to := range g.groups {
+	slices.SortFunc(found.groups, func(a, b *group) int { return strings.Compare(a.name, b.name) })
+	for _, to := range found.groups {
 		m.sendToGroup(to, b, res)
 	}
 
-	clear(g.sessions)
-	clear(g.groups)
-	g.sessions = g.sessions[:0]
-	g.groups = g.groups[:0]
+	clear(found.sessions)
+	clear(found.groups)
+	found.sessions = found.sessions[:0]
+	found.groups = found.groups[:0]
 }
 
 // send queues a delivery for a session if its QoS is 1 or 2, and sends it if the session

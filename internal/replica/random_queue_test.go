@@ -17,22 +17,22 @@ type trio struct {
 	now             int64
 }
 
-func (r *trio) raise(to int) {
-	r.oracle.level = to
-	r.running.Raise(to)
-	r.loaded.Raise(to)
+func (tr *trio) raise(to int) {
+	tr.oracle.level = to
+	tr.running.Raise(to)
+	tr.loaded.Raise(to)
 }
 
-func (r *trio) do(t *rapid.T, cmd replica.Command) {
-	compare(t, int(r.header.Number), r.loaded.Machine, r.oracle, r.now, 0, r.header, cmd)
-	r.running.applyLent(r.now, 0, cmd.Append(r.header.Append(nil)))
-	r.header.Number++
+func (tr *trio) do(t *rapid.T, cmd replica.Command) {
+	compare(t, int(tr.header.Number), tr.loaded.Machine, tr.oracle, tr.now, 0, tr.header, cmd)
+	tr.running.applyLent(tr.now, 0, cmd.Append(tr.header.Append(nil)))
+	tr.header.Number++
 }
 
-// TestQueuesAcrossTheRise draws what is rare in the other random tests: sessions that last, with
+// TestQueuesAcrossAnUpgrade draws what is rare in the other random tests: sessions that last, with
 // numbers around the end of a block and more retained messages than a batch has, while the machine
 // rises from single records to blocks.
-func TestQueuesAcrossTheRise(t *testing.T) {
+func TestQueuesAcrossAnUpgrade(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := &trio{
 			oracle:  newOracle(level.First),

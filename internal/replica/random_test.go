@@ -210,15 +210,15 @@ func drawHeader(t *rapid.T, last [2]uint64) replica.Header {
 	return h
 }
 
-// TestLikeTheOracle feeds random transactions to two machines and the oracle: all say the same,
-// and the machines' digests agree all along. In the end all sessions expire, and nothing is left
-// of them.
-func TestLikeTheOracle(t *testing.T) {
-	t.Run("any level", func(t *testing.T) { likeTheOracle(t, 1) })
-	t.Run("with shares", func(t *testing.T) { likeTheOracle(t, level.Shares) })
+// TestMachineAgreesWithTheOracle feeds random transactions to two machines and the oracle: all say
+// the same, and the machines' digests agree all along. In the end all sessions expire, and nothing
+// is left of them.
+func TestMachineAgreesWithTheOracle(t *testing.T) {
+	t.Run("any level", func(t *testing.T) { agreesWithTheOracle(t, 1) })
+	t.Run("with shares", func(t *testing.T) { agreesWithTheOracle(t, level.Shares) })
 }
 
-func likeTheOracle(t *testing.T, least int) {
+func agreesWithTheOracle(t *testing.T, least int) {
 	rapid.Check(t, func(t *rapid.T) {
 		o := newOracle(rapid.SampledFrom(levels[slices.Index(levels, least):]).Draw(t, "level"))
 		a, b := replica.New(members, o.tighten()), replica.New(members, o.tighten())

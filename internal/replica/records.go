@@ -268,18 +268,18 @@ func (s *session) appendValue(dst []byte) []byte {
 	return dst
 }
 
-func (h *storedSubscription) appendKey(dst []byte) []byte {
-	dst = appendSessionKey(dst, recordSubscription, h.session)
-	return appendName(dst, h.filter)
+func (sub *storedSubscription) appendKey(dst []byte) []byte {
+	dst = appendSessionKey(dst, recordSubscription, sub.session)
+	return appendName(dst, sub.filter)
 }
 
-func (h *storedSubscription) appendValue(dst []byte) []byte {
+func (sub *storedSubscription) appendValue(dst []byte) []byte {
 	dst = appendNumbers(dst,
-		h.session.createdAt,
-		h.joined,
-		uint64(h.id),
+		sub.session.createdAt,
+		sub.joined,
+		uint64(sub.id),
 	)
-	return new(h.view()).append(dst)
+	return new(sub.view()).append(dst)
 }
 
 func (p *page) appendKey(dst []byte) []byte {

@@ -60,7 +60,7 @@ type walk struct {
 // emit passes a record to f. It skips parts of the state that are not stored, such as a member that
 // has not submitted anything.
 func (w *walk) emit(r record) {
-	if k := r.tracked(); k.recorded && !k.deleted {
+	if state := r.tracked(); state.recorded && !state.deleted {
 		c := w.machine.hasher.encode(r)
 		w.f(c.key, c.value)
 	}

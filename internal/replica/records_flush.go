@@ -27,7 +27,7 @@ type recordState struct {
 	deleted     bool        // the record was deleted
 }
 
-func (k *recordState) tracked() *recordState { return k }
+func (s *recordState) tracked() *recordState { return s }
 
 // changes lists the records that changed since the last Flush, each once. Records that were created
 // and deleted since then are not listed.
@@ -35,22 +35,22 @@ type changes []record
 
 // touch marks a record as new or changed.
 func (c *changes) touch(r record) {
-	if k := r.tracked(); k.changeIndex == 0 && !k.deleted {
+	if state := r.tracked(); state.changeIndex == 0 && !state.deleted {
 		*c = append(*c, r)
-		k.changeIndex = int32(len(*c))
+		state.changeIndex = int32(len(*c))
 	}
 }
 
 // drop marks a record as deleted.
 func (c *changes) drop(r record) {
-	k := r.tracked()
+	state := r.tracked()
 	switch {
-	case k.recorded:
+	case state.recorded:
 		c.touch(r)
-	case k.changeIndex > 0:
-		c.forget(k)
+	case state.changeIndex > 0:
+		c.forget(state)
 	}
-	k.deleted = true
+	state.deleted = true
 }
 
 // revive marks a record as changed, and undoes an earlier deletion.
@@ -60,15 +60,15 @@ func (c *changes) revive(r record) {
 }
 
 // forget removes a record from the list by moving the last one to its index.
-func (c *changes) forget(k *recordState) {
+func (c *changes) forget(state *recordState) {
 	last := len(*c) - 1
 	moved := (*c)[last]
-	(*c)[k.changeIndex-1] = moved
-	moved.tracked().changeIndex = k.changeIndex
+	(*c)[state.changeIndex-1] = moved
+	moved.tracked().changeIndex = state.changeIndex
 
 	(*c)[last] = nil
 	*c = (*c)[:last]
-	k.changeIndex = 0
+	state.changeIndex = 0
 }
 
 func (c *changes) reset() {
@@ -89,7 +89,7 @@ func (m *Machine) Flush(f func(key, value []byte)) {
 
 	list := make([]change, 0, len(m.changes))
 	for _, r := range m.changes {
-		if k := r.tracked(); k.recorded || !k.deleted {
+		if state := r.tracked(); state.recorded || !state.deleted {
 			list = append(list, m.hasher.encode(r))
 		}
 	}
@@ -203,9 +203,9 @@ func (c change) compare(other change) int {
 
 // replace lets a new record take over the hash contribution of a deleted record with the same key,
 // so that rehash sees an update.
-func (k *recordState) replace(old *recordState) {
-	k.seed = old.seed
-	k.recorded = true
+func (s *recordState) replace(old *recordState) {
+	s.seed = old.seed
+	s.recorded = true
 	old.recorded = false
 }
 

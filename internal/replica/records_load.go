@@ -86,10 +86,10 @@ func (l *loader) addToHash(r record, key, value []byte) error {
 		return l.Err
 	}
 
-	k := r.tracked()
-	k.seed = lthash.SeedOf(l.element)
-	k.recorded = true
-	l.machine.hasher.hash.Add(&k.seed)
+	state := r.tracked()
+	state.seed = lthash.SeedOf(l.element)
+	state.recorded = true
+	l.machine.hasher.hash.Add(&state.seed)
 	return nil
 }
 

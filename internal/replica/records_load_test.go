@@ -71,9 +71,9 @@ func allKinds(t testing.TB) (*replica.Machine, records) {
 	return s.machine, disk
 }
 
-// TestNothingAlteredPasses takes each record away, and changes each of its bits: Load refuses, or
-// the hash tells.
-func TestNothingAlteredPasses(t *testing.T) {
+// TestAlteredRecordFailsToLoadOrChangesTheHash takes each record away, and changes each of its
+// bits: Load refuses, or the hash tells.
+func TestAlteredRecordFailsToLoadOrChangesTheHash(t *testing.T) {
 	m, disk := allKinds(t)
 	refused, told := 0, 0
 	try := func(what string, key string) {

@@ -224,8 +224,8 @@ var recordKinds = map[byte]string{
 	12: "block", 13: "cursor", 32: "tree", 55: "authors", 90: "budgets",
 }
 
-// TestWhatChanges: only the records that a transaction is about change.
-func TestWhatChanges(t *testing.T) {
+// TestFlushReturnsOnlyAffectedRecords: only the records that a transaction is about change.
+func TestFlushReturnsOnlyAffectedRecords(t *testing.T) {
 	do := flushing(t,
 		"0@1#0 connect 1 alice expiry=9", "0@1#1 subscribe 1 t:2", "0@1#2 connect 2 bob",
 		"0@1#3 subscribe 2 $share/g/s:2", "0@1#4 connect 3 carol expiry=9", "0@1#5 subscribe 3 $share/g/s:2")

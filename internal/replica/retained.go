@@ -59,9 +59,9 @@ func (r *Retained) growth(old *retainedEntry) (count, bytes int) {
 }
 
 // hasRoom reports whether the limits allow a message to replace the entry old, which may be nil.
-func (s *retained) hasRoom(old *retainedEntry, r *Retained) bool {
+func (all *retained) hasRoom(old *retainedEntry, r *Retained) bool {
 	count, bytes := r.growth(old)
-	return s.topics.Len()+count <= s.limits.Retained && s.bytes+bytes <= s.limits.RetainedBytes
+	return all.topics.Len()+count <= all.limits.Retained && all.bytes+bytes <= all.limits.RetainedBytes
 }
 
 // exceedsRetained checks whether a new retained message would exceed the account's share or quota.
@@ -78,65 +78,65 @@ func (m *Machine) exceedsRetained(a *account, old *retainedEntry, r *Retained) e
 }
 
 // charge counts a message that is added (sign 1) or removed (sign -1).
-func (s *retained) charge(a *account, r *Retained, sign int) {
-	s.meter.count(1, recordPrice/2) // a message that replaces another is counted twice
+func (all *retained) charge(a *account, r *Retained, sign int) {
+	all.meter.count(1, recordPrice/2) // a message that replaces another is counted twice
 
-	s.bytes += sign * r.size()
+	all.bytes += sign * r.size()
 	a.add(PoolRetained, sign)
 	a.add(PoolRetainedBytes, sign*r.size())
-	s.accounts.removeIfUnused(a)
+	all.accounts.removeIfUnused(a)
 }
 
 // put stores a message and charges it to an account. It replaces old, the topic's present entry,
 // which may be nil.
-func (s *retained) put(old *retainedEntry, r Retained, a *account) *retainedEntry {
-	s.charge(a, &r, 1)
+func (all *retained) put(old *retainedEntry, r Retained, a *account) *retainedEntry {
+	all.charge(a, &r, 1)
 	e := old
 	if e == nil {
 		e = &retainedEntry{}
-		s.topics.Set(r.Message.Topic, e)
+		all.topics.Set(r.Message.Topic, e)
 	} else {
-		s.forgetExpiry(e)
-		s.charge(e.account, &e.Retained, -1)
+		all.forgetExpiry(e)
+		all.charge(e.account, &e.Retained, -1)
 	}
 	e.Retained = r
 	e.account = a
 	e.body = nil
 	if r.Message.HasExpiry {
-		s.expiring.Push(e)
+		all.expiring.Push(e)
 	}
-	s.changes.touch(e)
-	if s.observe != nil {
-		s.observe(r.Message)
+	all.changes.touch(e)
+	if all.observe != nil {
+		all.observe(r.Message)
 	}
 	return e
 }
 
 // remove removes the entry, which may be nil.
-func (s *retained) remove(e *retainedEntry) {
+func (all *retained) remove(e *retainedEntry) {
 	if e == nil {
 		return
 	}
-	s.forgetExpiry(e)
-	s.changes.drop(e)
-	if s.observe != nil {
-		s.observe(&Message{Topic: e.Message.Topic, Retain: true})
+	all.forgetExpiry(e)
+	all.changes.drop(e)
+	if all.observe != nil {
+		all.observe(&Message{Topic: e.Message.Topic, Retain: true})
 	}
-	s.topics.Delete(e.Message.Topic)
-	s.charge(e.account, &e.Retained, -1)
+	all.topics.Delete(e.Message.Topic)
+	all.charge(e.account, &e.Retained, -1)
 }
 
 // forgetExpiry removes the entry from the heap if its message expires.
-func (s *retained) forgetExpiry(e *retainedEntry) {
+func (all *retained) forgetExpiry(e *retainedEntry) {
 	if e.Message.HasExpiry {
-		s.expiring.Remove(e.heapIndex)
+		all.expiring.Remove(e.heapIndex)
 	}
 }
 
 // expire removes the messages that have expired by now.
-func (s *retained) expire(now int64) {
-	for len(s.expiring) > 0 && s.expiring[0].deadline() <= now {
-		s.remove(s.expiring[0])
+func (all *retained) expire(now int64) {
+	for len(all.expiring) > 0 && all.expiring[0].deadline() <= now {
+		all.remove(all.expiring[0])
 	}
 }
 

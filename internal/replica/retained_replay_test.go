@@ -34,8 +34,9 @@ func (b *bencher) batches(connection uint64, filter string) (sizes []int) {
 	return append(sizes, len(b.res.Effects)-1)
 }
 
-// TestWhereBatchesEnd: that is part of level 6, including how package topic counts its steps.
-func TestWhereBatchesEnd(t *testing.T) {
+// TestReplayBatchesEndAtFixedLimits: that is part of level 6, including how package topic counts
+// its steps.
+func TestReplayBatchesEndAtFixedLimits(t *testing.T) {
 	for name, c := range map[string]struct {
 		messages, size int
 		filter         string

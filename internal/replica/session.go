@@ -140,8 +140,8 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 	return Applied
 }
 
-// mayConnect checks the limits, and then the user's shares and quotas, for a connection to the node.
-// It resumes the session old if present is true. Otherwise it replaces old, which may be nil.
+// mayConnect checks the limits, and then the user's shares and quotas. The new connection resumes
+// the session old if present is true. Otherwise it replaces old, which may be nil.
 func (m *Machine) mayConnect(a *account, c *Connect, node int, old *session, present bool) bool {
 	if !m.roomForConnection(old, node) {
 		return false
@@ -194,17 +194,17 @@ func (m *Machine) setWill(s *session, will *Message, in *Instructions) {
 }
 
 // takeOver prepares the existing session of a client ID for a new connection. The session continues
-// if goesOn is true, otherwise it ends.
+// if resumed is true, otherwise it ends.
 //
 // The will of the old connection is published for all protocol versions: in MQTT 5 because the
 // connection or the session ends [MQTT-3.1.2-8], in 3.1.1 because the server closes the connection
 // without a DISCONNECT. The exception is a will with a delay if the session continues, because the
 // client has reconnected before the delay is over [MQTT-3.1.3-9].
-func (m *Machine) takeOver(old *session, goesOn bool, res *Result) {
+func (m *Machine) takeOver(old *session, resumed bool, res *Result) {
 	if old.connected {
 		m.endConnection(old, Superseded, res)
 	}
-	if !goesOn {
+	if !resumed {
 		m.endSession(old, res)
 		return
 	}

@@ -36,9 +36,9 @@ func (s *script) reload(t *testing.T, limits replica.Limits, disk records) {
 	s.machine = loaded
 }
 
-// TestWhatWaitsAboveTheNewBoundStays also follows the conversion of its records, with a restart
-// after each step.
-func TestWhatWaitsAboveTheNewBoundStays(t *testing.T) {
+// TestDeliveriesAboveTheNewLimitSurviveTheUpgrade also follows the conversion of its records, with
+// a restart after each step.
+func TestDeliveriesAboveTheNewLimitSurviveTheUpgrade(t *testing.T) {
 	limits, disk := replica.DefaultLimits, records{}
 	limits.QueuedBytes = 100_000
 	s := sleepers(limits, 10)
@@ -71,9 +71,9 @@ func liveHeap() int {
 	return int(stats.HeapAlloc)
 }
 
-// TestTheBoundBoundsMemory fills the queues up to their bound. Half of it is left to the
+// TestQueuedBytesLimitBoundsMemory fills the queues up to their bound. Half of it is left to the
 // garbage collector.
-func TestTheBoundBoundsMemory(t *testing.T) {
+func TestQueuedBytesLimitBoundsMemory(t *testing.T) {
 	limits := replica.DefaultLimits
 	limits.QueuedBytes = 20 << 20
 	for _, message := range []string{"t:x:1", "t:x:1:expiry=100000"} {
@@ -92,7 +92,7 @@ func TestTheBoundBoundsMemory(t *testing.T) {
 	}
 }
 
-func TestAMessageChangesOneRecordOfASleepingSession(t *testing.T) {
+func TestMessageChangesOneRecordOfADisconnectedSession(t *testing.T) {
 	s, changed := sleepers(replica.DefaultLimits, 10), records{}
 	s.machine.Raise(level.Queues)
 	s.machine.Flush(func(_, _ []byte) {})

@@ -54,11 +54,11 @@ func newVia(group string, ids []uint32) *via {
 }
 
 // via returns the via for a delivery that only this subscription has caused.
-func (s *subscriptionOptions) via(group string) *via {
-	if s.id == 0 {
+func (o *subscriptionOptions) via(group string) *via {
+	if o.id == 0 {
 		return newVia(group, nil)
 	}
-	return newVia(group, []uint32{s.id})
+	return newVia(group, []uint32{o.id})
 }
 
 func (v *via) equal(other *via) bool {

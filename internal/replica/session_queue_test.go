@@ -54,9 +54,9 @@ func TestAcksInAnyOrder(t *testing.T) {
 	}
 }
 
-// TestQueuesTogether: in the bound on all queues a message counts once for its bytes, and for each
-// session by number.
-func TestQueuesTogether(t *testing.T) {
+// TestSessionQueuesShareTheirTotalLimits: in the bound on all queues a message counts once for its
+// bytes, and for each session by number.
+func TestSessionQueuesShareTheirTotalLimits(t *testing.T) {
 	message := "t:" + strings.Repeat("x", 1000) + ":1"
 	limits := replica.DefaultLimits
 	limits.QueuedBytes = 10_000

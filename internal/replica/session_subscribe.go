@@ -153,38 +153,38 @@ func (m *Machine) maySubscribe(s *session, filter string) bool {
 func (m *Machine) setSubscription(s *session, filter string, sub subscriptionOptions) {
 	m.meter.countFilter(filter)
 
-	h := s.subscriptions[filter]
-	if h == nil {
-		h = &storedSubscription{session: s, filter: filter}
+	stored := s.subscriptions[filter]
+	if stored == nil {
+		stored = &storedSubscription{session: s, filter: filter}
 		if shared(filter) {
-			h.joined = m.index
+			stored.joined = m.index
 		}
-		m.addSubscription(h)
+		m.addSubscription(stored)
 	}
 
-	h.subscriptionOptions = sub
-	m.changes.touch(h)
-	if h.joined > 0 {
+	stored.subscriptionOptions = sub
+	m.changes.touch(stored)
+	if stored.joined > 0 {
 		return // messages are matched against its group's filter
 	}
 
-	readsHistory := m.updateBookmark(h)
+	readsHistory := m.updateBookmark(stored)
 	if !readsHistory {
 		m.sessions.filters.Subscribe(filter, s, sub)
 	}
 }
 
 // addSubscription adds a new subscription to its session and, if it is shared, to the group.
-func (m *Machine) addSubscription(h *storedSubscription) {
+func (m *Machine) addSubscription(stored *storedSubscription) {
 	m.counts.Subscriptions++
-	m.chargeSubscription(h.session, SubscriptionCost(h.filter))
+	m.chargeSubscription(stored.session, SubscriptionCost(stored.filter))
 
-	if h.session.subscriptions == nil {
-		h.session.subscriptions = map[string]*storedSubscription{}
+	if stored.session.subscriptions == nil {
+		stored.session.subscriptions = map[string]*storedSubscription{}
 	}
-	h.session.subscriptions[h.filter] = h
-	if h.joined > 0 {
-		m.groups.join(h)
+	stored.session.subscriptions[stored.filter] = stored
+	if stored.joined > 0 {
+		m.groups.join(stored)
 	}
 }
 
@@ -196,14 +196,14 @@ func (m *Machine) removeSubscription(s *session, filter string) {
 	m.counts.Subscriptions--
 	m.chargeSubscription(s, -SubscriptionCost(filter))
 
-	h := s.subscriptions[filter]
-	m.dropCursor(h)
-	m.stopReading(h)
-	m.changes.drop(h)
+	stored := s.subscriptions[filter]
+	m.dropCursor(stored)
+	m.stopReading(stored)
+	m.changes.drop(stored)
 	s.subscriptions = container.Delete(s.subscriptions, filter, &s.peak)
 
-	if h.joined > 0 {
-		m.groups.leave(h)
+	if stored.joined > 0 {
+		m.groups.leave(stored)
 	} else {
 		m.sessions.filters.Unsubscribe(filter, s)
 	}
@@ -240,8 +240,8 @@ func (m *Machine) Shares(client string) (filters []string) {
 		return nil
 	}
 
-	for filter, h := range s.subscriptions {
-		if h.joined > 0 {
+	for filter, stored := range s.subscriptions {
+		if stored.joined > 0 {
 			filters = append(filters, filter)
 		}
 	}

@@ -158,7 +158,7 @@ func TestAStallDoesNotFireAWatchdog(t *testing.T) {
 	}
 }
 
-func TestAnOldStallHoldsNoNewTimer(t *testing.T) {
+func TestTimerIsNotDelayedByAnEarlierStall(t *testing.T) {
 	x := newTimed(t, replica.DefaultLimits)
 	x.do(later(1, "old", replica.Timer{Name: "w", Delay: time.Minute}))
 	x.now += int64(time.Minute)
@@ -169,7 +169,7 @@ func TestAnOldStallHoldsNoNewTimer(t *testing.T) {
 	x.hasFired("new")
 }
 
-func TestAnOldTimersCostHoldsNoNewTimer(t *testing.T) {
+func TestTimerIsNotDelayedByAnEarlierTimersCost(t *testing.T) {
 	x := newTimed(t, replica.DefaultLimits)
 	x.every = 100
 	large := later(1, "old", replica.Timer{})

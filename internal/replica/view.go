@@ -61,7 +61,7 @@ func (m *Machine) ViewSessions() iter.Seq[SessionView] {
 // Disconnected returns the number of sessions without a connection.
 func (m *Machine) Disconnected() int { return len(m.sessions.byClient) - m.counts.Connections }
 
-func (h *storedSubscription) view() Subscription { return h.on(h.filter) }
+func (sub *storedSubscription) view() Subscription { return sub.on(sub.filter) }
 
 // ViewSubscription returns a subscription of a session, if there is one.
 func (m *Machine) ViewSubscription(client, filter string) (v Subscription, ok bool) {

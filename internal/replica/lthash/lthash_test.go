@@ -36,9 +36,9 @@ func (n *naive) sum() [sha256.Size]byte {
 	return sha256.Sum256(b)
 }
 
-// TestLikeTheNaive changes a set at random and compares with the naive hash; then it takes all
-// out again.
-func TestLikeTheNaive(t *testing.T) {
+// TestHashAgreesWithTheNaiveHash changes a set at random and compares with the naive hash; then it
+// takes all out again.
+func TestHashAgreesWithTheNaiveHash(t *testing.T) {
 	const seed = 1
 	random := rand.New(rand.NewPCG(seed, 0))
 	var h Hash
@@ -73,9 +73,9 @@ func TestLikeTheNaive(t *testing.T) {
 	}
 }
 
-// TestOrderDoesNotMatter: the hash of {a, b, c} is the same in any order, and not that of {a, a, b,
+// TestHashIgnoresOrder: the hash of {a, b, c} is the same in any order, and not that of {a, a, b,
 // c} or {a, b}.
-func TestOrderDoesNotMatter(t *testing.T) {
+func TestHashIgnoresOrder(t *testing.T) {
 	sum := func(elements ...string) [sha256.Size]byte {
 		var h Hash
 		for _, e := range elements {
