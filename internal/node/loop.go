@@ -20,52 +20,62 @@ import (
 // the driver, and then handles the driver's output: it logs events, sends them, and puts decided
 // rounds into the applier's backlog.
 type loop struct {
-	node          *Node
-	transport     Transport
-	driver        *driver.Driver
+	node      *Node
+	transport Transport
+	driver    *driver.Driver
+
+	// What is due when.
 	timer         *time.Timer
-	verifyTime    time.Duration     // how long this computer takes to verify an event
-	due           int64             // when the timer fires; 0: it is not set
-	newest        uint64            // sequence number of the newest own event
-	ticked        int64             // when the last replica.Tick was submitted
-	absences      liveness.Absences // how long peers have been unreachable
-	sparedUntil   []int64           // by slot: this node does not report the member as unresponsive before this time
-	founding      foundingLog
+	due           int64         // when the timer fires; 0: it is not set
+	ticked        int64         // when the last replica.Tick was submitted
+	inputsRead    int64         // when readInputs last ran
+	delaysChecked int64         // when the loop last checked the delays to the peers
+	verifyTime    time.Duration // how long this computer takes to verify an event
+
+	// This node's events and transactions.
+	newest        uint64        // sequence number of the newest own event
+	resubmittedAt uint64        // the value of the field newest when the pool last resubmitted its transactions
+	orphans       bool          // the state has connections from before this node's restart, or of members that left
+	memory        driver.Memory // whether this node has lost own events, as of the driver's last published status
+	ready         bool          // the field Ready of the driver's last published status
 	answer        checkAnswer
-	resubmittedAt uint64         // the value of the field newest when the pool last resubmitted its transactions
+
+	// The log on disk.
 	records       []store.Record // reused buffer for the events being written
 	logged        int            // bytes written since the last checkpoint
+	checkpointed  int64          // when the last checkpoint was asked for
 	segment       uint64         // the log segment begun for a checkpoint of the driver's pending output; 0: none
 	syncedForSeal bool           // the log was synced after recovery began to sign the next epoch's first state
 	stuck         bool           // the events in the driver's pending output cannot be written to the log
-	silent        bool           // outgoing messages were dropped during a transfer from a peer (see mute)
 
-	// The state machine has connections from before this node's restart, or of members that left.
-	orphans bool
+	// The peers.
+	absences     liveness.Absences // how long peers have been unreachable
+	sparedUntil  []int64           // by slot: this node does not report the member as unresponsive before this time
+	silent       bool              // outgoing messages were dropped during a transfer from a peer (see mute)
+	joined       bool              // a peer connected in this iteration
+	peersChanged bool              // a peer connected or disconnected since loop.prove last submitted a no-op
+	tooFewActive bool              // in the last iteration, too few peers reported that they create events
 
-	failed  bool          // it has been logged that ordering has stopped
-	doubled bool          // it has been logged that another process uses this node's key
-	memory  driver.Memory // whether this node has lost own events, as of the driver's last published status
-	ready   bool          // the field Ready of the driver's last published status
-
-	inputsRead    int64  // when readInputs last ran
-	checkpointed  int64  // when the last checkpoint was asked for
-	delaysChecked int64  // when the loop last checked the delays to the peers
-	joined        bool   // a peer connected in this iteration
-	peersChanged  bool   // a peer connected or disconnected since loop.prove last submitted a no-op
-	tooFewActive  bool   // in the last iteration, too few peers reported that they create events
-	lost          bool   // the last log line said that the node is too far behind for gossip to catch it up
-	quorum        bool   // the last log line said that there is a quorum
-	forked        []bool // by slot: it was logged that this member signed two events with one number
-
+	// What log lines have told the operator, so that they are not repeated.
+	founding  foundingLog
+	failed    bool           // ordering has stopped
+	doubled   bool           // another process uses this node's key
+	lost      bool           // the node is too far behind for gossip to catch it up
+	quorum    bool           // there is a quorum
+	forked    []bool         // by slot: this member signed two events with one number
 	fewJudges logging.Budget // limits the warnings of logFewJudges
 }
 
 func newLoop(n *Node, t Transport) *loop {
-	l := &loop{node: n, transport: t, timer: time.NewTimer(time.Hour), forked: make([]bool, len(n.peers))}
-	l.timer.Stop()
-	l.absences = liveness.NewAbsences(n.cfg.NodeTimeout, len(n.cfg.Keys))
-	l.sparedUntil = make([]int64, len(n.cfg.Keys))
+	l := &loop{
+		node:        n,
+		transport:   t,
+		timer:       time.NewTimer(time.Hour),
+		absences:    liveness.NewAbsences(n.cfg.NodeTimeout, len(n.cfg.Keys)),
+		sparedUntil: make([]int64, len(n.cfg.Keys)),
+		forked:      make([]bool, len(n.peers)),
+	}
+	l.timer.Stop() // setTimer starts it
 	l.driver = driver.New(l.config())
 	return l
 }
@@ -114,12 +124,15 @@ func (l *loop) run(ctx context.Context) error {
 	if err := l.calibratePace(); err != nil {
 		return err
 	}
+
 	for ctx.Err() == nil {
 		if !l.stuck {
 			l.readInputs()
 		}
 		l.handleReady()
-		if l.sleep(ctx) {
+
+		installed := l.sleep(ctx)
+		if installed {
 			return ErrInstalled
 		}
 	}
@@ -130,11 +143,14 @@ func (l *loop) run(ctx context.Context) error {
 func (l *loop) readInputs() {
 	now := l.node.cfg.Now()
 	l.notePause(now)
+
 	l.resubmitSkipped()
 	l.tick(now)
 	l.endOrphans()
+
 	l.resyncAfterMute(now)
 	l.resendDropped(now)
+
 	l.checkKeyInUse()
 	l.dropPurged()
 	l.updateHold()
@@ -143,6 +159,8 @@ func (l *loop) readInputs() {
 	if l.node.recovery.Founded() {
 		l.driver.Found(now)
 	}
+
+	// While the applier is far behind, the mailboxes fill up, and flow control slows the peers.
 	if l.node.backlog.Bytes() < applier.HardBacklog {
 		for peer, box := range l.node.peers {
 			for range len(box.mail) {
@@ -151,8 +169,13 @@ func (l *loop) readInputs() {
 		}
 	}
 	l.answerCheck(now)
-	if l.node.backlog.Bytes() < applier.SoftBacklog && l.node.pool.News() {
-		l.driver.Submitted(now) // the driver may now make an event from the pool; handleReady then logs and sends it
+
+	// The driver may now make an event from the pool; handleReady then logs and sends it.
+	if l.node.backlog.Bytes() < applier.SoftBacklog {
+		news := l.node.pool.News()
+		if news {
+			l.driver.Submitted(now)
+		}
 	}
 	if next := l.driver.NextTick(); next != 0 && next <= now {
 		l.driver.Tick(now)
@@ -162,27 +185,35 @@ func (l *loop) readInputs() {
 // updateHold tells the driver whether to stop making events, for example until the node knows which
 // of its own events its disk has lost.
 func (l *loop) updateHold() {
-	if l.node.cfg.Disk != nil {
-		p := l.node.driverStatus.Load()
-		l.driver.Hold(p == nil || !p.Ready || l.node.recovery.Forbids(p) ||
-			!l.node.member() || l.node.listIsOld() || l.node.lacksState())
+	n := l.node
+	if n.cfg.Disk == nil {
+		return
 	}
+
+	status := n.driverStatus.Load()
+	recovering := status == nil || !status.Ready || n.recovery.Forbids(status)
+	l.driver.Hold(recovering || !n.member() || n.listIsOld() || n.lacksState())
 }
 
 // endOrphans submits a no-op (replica.Tick) as soon as the node may make events, if the state
 // machine still has client connections from before the node's restart. The node's first transaction
 // after a restart ends those connections.
 func (l *loop) endOrphans() {
-	p := l.node.driverStatus.Load()
-	if !l.orphans || p == nil || p.State != driver.Active {
+	status := l.node.driverStatus.Load()
+	if !l.orphans || status == nil || status.State != driver.Active {
 		return
 	}
-	l.orphans = l.node.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{}) != nil
+
+	err := l.node.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{})
+	l.orphans = err != nil // the next iteration tries again
 }
 
+// handleMail handles a message of a peer, or the news that it has connected or disconnected.
 func (l *loop) handleMail(peer int, m mail, now int64) {
 	switch box := l.node.peers[peer]; {
-	case m.message != nil && l.node.lacksState(): // dropped: the events build on a state that this node does not have
+	case m.message != nil && l.node.lacksState():
+		// Drop it: the events build on a state that this node does not have.
+
 	case m.message != nil:
 		// The peer ignored our messages until it switched lists.
 		if !box.gotMessage && l.node.list.Number > 1 && l.node.member() {
@@ -191,6 +222,7 @@ func (l *loop) handleMail(peer int, m mail, now int64) {
 			l.node.links.asks[peer].Raise()
 		}
 		l.receive(peer, m, now)
+
 	case m.connected && !box.connected:
 		box.connected = true
 		l.joined = true
@@ -202,8 +234,10 @@ func (l *loop) handleMail(peer int, m mail, now int64) {
 		}
 		l.node.voter.send(peer)
 		l.node.recovery.Connected(peer)
+
 	case !m.connected && box.connected:
-		box.connected, l.peersChanged = false, true
+		box.connected = false
+		l.peersChanged = true
 		l.node.connected.Add(-1)
 		l.driver.Disconnected(peer)
 		l.node.recovery.Disconnected(peer)
@@ -216,14 +250,19 @@ func (l *loop) receive(peer int, m mail, now int64) {
 	start := l.node.cfg.Now()
 	handed, again := l.driver.Handed(peer)
 	dropped := l.driver.Dropped()
+
 	if !m.message.Outlines {
 		l.node.graph.Seen(m.message.Events...)
 	}
 	l.driver.Receive(peer, m.message, now)
+
 	nowHanded, nowAgain := l.driver.Handed(peer)
 	cost := sentCost*int64(nowHanded-handed) + (resentCost-sentCost)*int64(nowAgain-again)
 	cost += verifyCost * int64(min(l.driver.Dropped()-dropped, uint64(m.fresh)))
-	if msg := m.message; len(msg.Events) == 0 || len(msg.Want) > 0 || len(msg.Tips) > 0 || msg.Boot || msg.Answer {
+
+	msg := m.message
+	onlyEvents := len(msg.Events) > 0 && len(msg.Want) == 0 && len(msg.Tips) == 0 && !msg.Boot && !msg.Answer
+	if !onlyEvents {
 		cost += min(l.node.cfg.Now()-start, maxAnswerCost)
 	}
 	l.node.peers[peer].throttle.asked.Add(cost)
@@ -234,6 +273,7 @@ func (l *loop) receive(peer int, m mail, now int64) {
 func (l *loop) handleReady() {
 	r := l.driver.Ready()
 	l.node.graph.Seen(r.Persist...) // those that came as outlines
+
 	err := l.syncAndVoteEnd()
 	if err == nil {
 		err = l.persist(&r)
@@ -243,18 +283,22 @@ func (l *loop) handleReady() {
 	if l.stuck {
 		return
 	}
+
 	l.node.graph.Record(l.driver.Engine(), r.Persist, r.Ordered)
 	l.logFewJudges(r.Ordered)
+
 	lost := l.send(r.Send)
 	l.node.feed.Add(r.Persist)
 	l.node.backlog.Put(applier.Stages(&r, l.segment))
 	l.segment = 0
 	l.resubmitStale(r.Stale)
 	l.driver.Advance()
+
 	l.reportStarved()
 	for _, peer := range lost {
 		l.resync(peer, l.node.cfg.Now())
 	}
+
 	l.publishStatus()
 	l.node.trimFeed()
 	l.suspect(l.node.cfg.Now())
@@ -279,8 +323,10 @@ func (l *loop) send(messages []driver.Send) (lost []int) {
 		l.silent = true
 		messages = mutedReports(messages)
 	}
+
 	for _, s := range messages {
-		if !l.transport.Send(s.To, s.Message) {
+		sent := l.transport.Send(s.To, s.Message)
+		if !sent {
 			lost = append(lost, s.To)
 		}
 	}
@@ -303,7 +349,8 @@ func mutedReports(messages []driver.Send) (reports []driver.Send) {
 // resendDropped resynchronizes the peers for which the transport dropped votes.
 func (l *loop) resendDropped(now int64) {
 	for peer, box := range l.node.peers {
-		if box.dropped.Swap(false) && box.connected {
+		dropped := box.dropped.Swap(false)
+		if dropped && box.connected {
 			l.resync(peer, now)
 		}
 	}
@@ -325,6 +372,7 @@ func (l *loop) resubmitStale(stale []*event.Event) {
 	if len(stale) == 0 || stale[len(stale)-1].Seq <= l.resubmittedAt {
 		return
 	}
+
 	oldest, _ := l.node.pool.Oldest()
 	l.node.staleNumber.Store(oldest + 1)
 	l.node.pool.Resubmit()
@@ -358,6 +406,7 @@ func (l *loop) setTimer() {
 	if next == l.due {
 		return
 	}
+
 	l.due = next
 	if next == 0 {
 		l.timer.Stop()
@@ -372,9 +421,9 @@ func (l *loop) nextDue() (next int64) {
 	if l.stuck {
 		return l.node.cfg.Now() + retryDisk
 	}
-	for _, at := range [...]int64{
-		l.driver.NextTick(), l.nextTick(), l.absences.Next(), l.founding.due, l.answer.nextAt,
-	} {
+
+	times := [...]int64{l.driver.NextTick(), l.nextTick(), l.absences.Next(), l.founding.due, l.answer.nextAt}
+	for _, at := range times {
 		if at != 0 && (next == 0 || at < next) {
 			next = at
 		}

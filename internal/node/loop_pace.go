@@ -24,12 +24,14 @@ func (l *loop) calibratePace() error {
 	if err := cmp.Or(e.Seal(l.node.domain), e.Sign(l.node.cfg.Key)); err != nil {
 		return fmt.Errorf("measure signature verification: %w", err)
 	}
+
 	l.verifyTime = time.Hour
 	for range 8 {
 		start := time.Now()
 		e.Verify(&l.node.cfg.Key.PublicKey)
 		l.verifyTime = min(l.verifyTime, time.Since(start))
 	}
+
 	others := len(l.node.cfg.Keys) - 1
 	l.driver.SetPace(extraShare * int64(l.verifyTime) * int64(others) / int64(cores.Count()))
 	return nil
@@ -66,10 +68,12 @@ func (l *loop) links() func(peer int) driver.Link {
 // watchDelays has the driver make events in round-robin order while that suits the network.
 func (l *loop) watchDelays(now int64) {
 	peers, ok := l.transport.(measurer)
-	if !ok || now >= l.delaysChecked && now < l.delaysChecked+delaysEvery {
+	checkedRecently := now >= l.delaysChecked && now < l.delaysChecked+delaysEvery
+	if !ok || checkedRecently {
 		return
 	}
 	l.delaysChecked = now
+
 	var delays []time.Duration
 	for peer := range l.node.peers {
 		if link, connected := peers.Link(peer); connected {
@@ -88,7 +92,12 @@ func (l *loop) watchDelays(now int64) {
 // longer to verify one event of each peer than any event needs to arrive. Round robin saves half of
 // that work but takes more steps, so they must fit into longestCycle.
 func suitsRoundRobin(delays []time.Duration, verifyTime time.Duration, processors int) bool {
+	if len(delays) < processors {
+		return false
+	}
+
 	peers := time.Duration(len(delays))
-	return len(delays) >= processors &&
-		slices.Max(delays) < min(verifyTime*peers/time.Duration(processors), longestCycle/(peers+1)-verifyTime)
+	verifyAll := verifyTime * peers / time.Duration(processors)
+	longestStep := longestCycle / (peers + 1)
+	return slices.Max(delays) < min(verifyAll, longestStep-verifyTime)
 }

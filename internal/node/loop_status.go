@@ -19,6 +19,7 @@ func (l *loop) publishStatus() {
 		s.Absent = nil // a node that is not a current member does not wait for others to start a new cluster
 	}
 	l.node.driverStatus.Store(&s)
+
 	l.trackProgress(&s)
 	l.prove()
 	l.logKeyInUse(s.Double)
@@ -28,10 +29,17 @@ func (l *loop) publishStatus() {
 		l.failed = true
 		l.node.cfg.Logger.Error("ordering has stopped for good", zap.Error(s.Err))
 	}
+
 	lost := l.node.fetcher.lost()
 	l.logLost(lost && !l.node.fetcher.readingLog.Load()) // no warning while a peer's log supplies the missing events
 	l.wakeFetcher(lost)
+
 	l.logForks(&s)
+	l.logQuorum()
+}
+
+// logQuorum logs when the node reaches or loses its quorum.
+func (l *loop) logQuorum() {
 	quorum := l.node.Quorum()
 	switch {
 	case quorum && !l.quorum:
@@ -46,7 +54,8 @@ func (l *loop) publishStatus() {
 // whether this node has lost own events.
 func (l *loop) notifyRecovery(s *driver.Status) {
 	if s.Memory != l.memory || s.Ready != l.ready {
-		l.memory, l.ready = s.Memory, s.Ready
+		l.memory = s.Memory
+		l.ready = s.Ready
 		l.node.recovery.Wake()
 		l.node.wake()
 	}
@@ -117,8 +126,7 @@ func (l *loop) missing() []int {
 func (l *loop) publishDiskError(err error) {
 	switch {
 	case err != nil && !l.stuck:
-		l.node.cfg.Logger.Error("cannot write log; not participating in consensus",
-			zap.Error(err))
+		l.node.cfg.Logger.Error("cannot write log; not participating in consensus", zap.Error(err))
 		l.node.diskErr.Store(new(err.Error()))
 		l.node.proof.revoke()
 	case err == nil && l.stuck:
@@ -135,8 +143,12 @@ const keyInUse = "another process signs with this node's key"
 // transport has seen such a process, and the driver has received an event with this node's
 // signature that it did not make.
 func (l *loop) checkKeyInUse() {
-	p := l.node.driverStatus.Load()
-	if p != nil && p.Foreign && p.State != driver.Doubled && l.node.cfg.KeyInUse != nil && l.node.cfg.KeyInUse() {
+	status := l.node.driverStatus.Load()
+	if status == nil || !status.Foreign || status.State == driver.Doubled {
+		return
+	}
+
+	if l.node.cfg.KeyInUse != nil && l.node.cfg.KeyInUse() {
 		l.driver.KeyInUse()
 	}
 }
@@ -146,6 +158,7 @@ func (l *loop) logKeyInUse(d driver.Double) {
 	if d.Seq == 0 || l.doubled {
 		return
 	}
+
 	l.doubled = true
 	l.node.cfg.Logger.Error(keyInUse+"; this node makes no more events until it restarts",
 		zap.Int("shown_by", l.node.list.Members[d.Member].Number), zap.Uint64("event", d.Seq))

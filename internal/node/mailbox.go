@@ -46,14 +46,18 @@ func (n *Node) Message(from int, m *event.Message) error {
 	if err := n.voter.receive(from, m.Votes); err != nil {
 		return err
 	}
+
 	waste, fresh := n.wastedCost(m.Events)
 	n.throttlePeer(from, waste)
 	if n.fetcher.fetching.Load() {
 		return nil
 	}
-	if !n.verify(from, m) {
+
+	valid := n.verify(from, m)
+	if !valid {
 		return errForgedEvent
 	}
+
 	n.awaitRoom(from, m.Events)
 	n.deliver(from, mail{message: m, fresh: fresh}, n.stopped)
 	return nil

@@ -67,17 +67,12 @@ type Node struct {
 	list      *membership.List   // the current list of members
 	left      bool               // this node was a member of an earlier list, and is not in this one
 	recovered store.Recovered    // what was found on the disk at the start; zero after a change of members
+	staleData bool               // the disk has data of an earlier list, from which this state cannot be rebuilt
 
-	// The data on disk belongs to an earlier list, and this list's state cannot be rebuilt from it.
-	staleData bool
-
-	notes  epoch.Notes  // what the disk recorded about past epochs at the start
-	epoch  uint64       // the current epoch
-	domain event.Domain // covered by each event's signature, so that events of other epochs are invalid
-
-	// Digest of the state with which the members agreed to begin the epoch; zero in the
-	// first epoch.
-	epochDigest [sha256.Size]byte
+	notes       epoch.Notes       // what the disk recorded about past epochs at the start
+	epoch       uint64            // the current epoch
+	domain      event.Domain      // covered by each event's signature, so that events of other epochs are invalid
+	epochDigest [sha256.Size]byte // of the state with which the members began the epoch; zero in the first epoch
 
 	quorum  int // size of a supermajority
 	backlog *applier.Backlog
@@ -96,10 +91,8 @@ type Node struct {
 	levels       *levels
 	recovery     *recovery.Coordinator
 
-	feed *transfer.Feed
-
-	// The previous hashgraph's last events, for late peers; nil once it is dropped.
-	previousFeed atomic.Pointer[transfer.Feed]
+	feed         *transfer.Feed
+	previousFeed atomic.Pointer[transfer.Feed] // the previous hashgraph's last events, for late peers; nil: dropped
 
 	peerSet      atomic.Pointer[PeerSet]
 	transportSet chan struct{} // closed when transport is set
@@ -116,13 +109,14 @@ type Node struct {
 	connected    atomic.Int32                  // how many peers are connected
 	driverStatus atomic.Pointer[driver.Status] // as of the loop's last iteration; nil before the first
 
-	// When the pool's oldest transaction began to wait; nil: the pool is empty.
+	// waiting says when the pool's oldest transaction began to wait. It is nil if there is none.
 	waiting atomic.Pointer[oldestTransaction]
 
-	// When the node fell behind its peers, or the applier behind the loop; 0: no lag.
+	// lagging is when the node fell behind its peers, or the applier behind the loop, or else 0.
 	lagging atomic.Int64
 
-	// By slot, as of the applier's last batch; nil before the state is restored.
+	// memberStates has each slot's state as of the applier's last batch. It is nil until the state
+	// is restored.
 	memberStates atomic.Pointer[[]memberState]
 
 	budgetCheck atomic.Pointer[replica.BudgetCheck] // as of the applier's last batch; nil: none is open
@@ -137,6 +131,7 @@ func New(cfg Config) (*Node, error) {
 		return nil, fmt.Errorf("make node: %w", err)
 	}
 	cfg.defaults()
+
 	n := &Node{shared: newShared(&cfg), cfg: cfg, founders: cfg.Keys}
 	if err := n.openEpoch(); err != nil {
 		return nil, fmt.Errorf("make node: %w", err)
@@ -147,36 +142,54 @@ func New(cfg Config) (*Node, error) {
 
 // init sets up the fields that depend on the node's epoch.
 func (n *Node) init() {
-	n.lists, n.domain = n.notes.Lists(n.founders)[:n.epoch+1], n.notes.Domains(n.cfg.Domain)[n.epoch]
+	n.lists = n.notes.Lists(n.founders)[:n.epoch+1]
+	n.domain = n.notes.Domains(n.cfg.Domain)[n.epoch]
 	n.list = n.lists[n.epoch]
 	if n.epoch > 0 {
 		n.epochDigest = n.notes.Links[n.epoch-1].State()
 	}
+
 	key := &n.cfg.Key.PublicKey
-	n.cfg.Keys, n.cfg.Self, n.left = n.list.Keys(), n.list.Find(key), n.wasMember(key)
-	n.quorum, n.peers = n.list.Size().Quorum(), make([]*mailbox, n.list.Size())
+	n.cfg.Keys = n.list.Keys()
+	n.cfg.Self = n.list.Find(key)
+	n.left = n.wasMember(key)
+	n.quorum = n.list.Size().Quorum()
+	n.peers = make([]*mailbox, n.list.Size())
 	for i := range n.peers {
 		n.peers[i] = newMailbox()
 	}
+
 	n.stopped = make(chan struct{})
 	n.transportSet = make(chan struct{})
 	n.fatal = make(chan error, 1)
-	n.voter.node, n.feedReader.node = n, n
-	n.checkpointer.node, n.checkpointer.jobs = n, make(chan checkpointJob, 1)
+
+	n.voter.node = n
+	n.feedReader.node = n
+	n.checkpointer.node = n
+	n.checkpointer.jobs = make(chan checkpointJob, 1)
+
 	n.fetcher.node = n
 	n.fetcher.wanted = pace.NewSignal()
 	n.fetcher.installs = make(chan *installation)
-	n.server.node, n.server.offered.Keep, n.server.tails.Keep = n, servedFor, tailKept
-	n.switcher.node, n.switcher.news = n, pace.NewSignal()
+
+	n.server.node = n
+	n.server.offered.Keep = servedFor
+	n.server.tails.Keep = tailKept
+
+	n.switcher.node = n
+	n.switcher.news = pace.NewSignal()
+
 	n.verifier = verify.NewVerifier(n.cfg.Keys)
 	n.ballots = checkpoint.NewBallots(n.cfg.Self, len(n.peers))
 	n.backlog = applier.NewBacklog(n.wake)
 	n.levels = newLevels(n)
 	n.recovery = n.newRecovery()
+
 	n.graph.SetMembers(n.number(), membership.Numbers(n.list.Members))
 	n.switcher.poll.Store(&membership.Poll{})
 	n.peerSet.Store(n.newPeerSet(nil))
-	n.feed, n.links = &transfer.Feed{}, newLinks(n, len(n.peerSet.Load().Peers))
+	n.feed = &transfer.Feed{}
+	n.links = newLinks(n, len(n.peerSet.Load().Peers))
 }
 
 // Run restores the data on disk, and then runs the node until ctx is done, which is not an error,
@@ -184,20 +197,24 @@ func (n *Node) init() {
 // ended. Under a Host, the Network provides the transport.
 func (n *Node) Run(ctx context.Context, transport Transport, consumer Consumer) error {
 	defer n.stop()
+
 	n.transport = transport
 	if n.network != nil {
 		n.transport = n.network.SetPeers(n.peerSet.Load())
 	}
 	close(n.transportSet)
 	n.fetcher.firstPeer = rand.IntN(len(n.peers))
+
 	l := newLoop(n, n.transport)
 	a := n.newApplier(consumer)
-	switch err := n.restore(ctx, l, a); {
+	err := n.restore(ctx, l, a)
+	switch {
 	case ctx.Err() != nil:
 		return nil
 	case err != nil:
 		return fmt.Errorf("run node: %w", err)
 	}
+
 	n.levels.setLevel(a.Machine().Level())
 	n.watchMembers(a.Machine())
 	n.watchBudgets(a.Machine())
@@ -207,10 +224,12 @@ func (n *Node) Run(ctx context.Context, transport Transport, consumer Consumer) 
 		consumer.Restored(a.Machine())
 		n.restored.Store(true)
 	}
-	err := n.work(ctx, l, a)
+
+	err = n.work(ctx, l, a)
 	n.feed.Close()
 	n.server.offered.Close()
 	n.server.tails.Close()
+
 	if errors.Is(err, errSwitch) {
 		n.checkpointer.returnUnwritten(a.Changes())
 		err = n.switcher.switchOver(ctx, a)
@@ -230,14 +249,16 @@ func (n *Node) work(ctx context.Context, l *loop, a *applier.Applier) error {
 	group.Go(func() error { return n.fetcher.run(ctx) })
 	group.Go(func() error { return n.awaitFatal(ctx) })
 	group.Go(func() error { return n.cfg.Clock.Run(ctx, n.wake) })
+
 	if n.member() {
 		group.Go(func() error { return n.levels.run(ctx) })
 		group.Go(func() error { return n.recovery.Run(ctx) })
 	}
+
 	if n.network != nil {
-		r := n.peerSet.Load()
-		for peer := range r.Peers {
-			if peer != n.cfg.Self && (peer < r.Members || r.Dials(peer)) {
+		set := n.peerSet.Load()
+		for peer := range set.Peers {
+			if peer != n.cfg.Self && (peer < set.Members || set.Dials(peer)) {
 				group.Go(func() error { n.links.watchPeer(ctx, peer); return nil })
 			}
 		}
@@ -253,6 +274,7 @@ func (n *Node) awaitFatal(ctx context.Context) error { return cmp.Or(pace.Receiv
 // fail makes Run return the error.
 func (n *Node) fail(err error) { pace.TrySend(n.fatal, err) }
 
+// stop marks the end of Run. The pool stays open if a successor takes it over.
 func (n *Node) stop() {
 	close(n.stopped)
 	if n.next == nil {

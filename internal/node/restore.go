@@ -33,6 +33,7 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier.Applier) error {
 	if n.handover != nil {
 		return n.takeOver(l, a)
 	}
+
 	r := n.recovered
 	n.levels.noteRequired(r.Level)
 	if n.lacksState() {
@@ -44,12 +45,14 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier.Applier) error {
 	if err := n.logDamage(&r); err != nil {
 		return err
 	}
+
 	if r.Base != nil {
 		if err := n.restoreCheckpoint(ctx, l, a, &r); err != nil {
 			return fmt.Errorf("restore the checkpoint: %w", err)
 		}
 	}
 	n.cfg.History.Resume(a.Machine())
+
 	events, err := n.replay(ctx, l, a)
 	if err == nil && a.LevelUnsupported() {
 		err = level.ErrUnsupported
@@ -63,14 +66,17 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier.Applier) error {
 
 	// An empty log means that the checkpoint came from a peer.
 	n.fetcher.installed.Store(r.Base != nil && events == 0 && n.member())
+
 	// The driver keeps older events for peers that lag.
 	if err := n.readBatches(ctx, n.cfg.Disk.Old, l.driver.RestoreAncient); err != nil {
 		n.cfg.Logger.Warn("older part of the log cannot be read", zap.Error(err))
 	}
+
 	l.orphans = n.member() && (a.Machine().Serves(n.number()) || n.list.Number > 1)
 	n.applied.Update(a.Machine())
 	n.cfg.Clock.Agreed(a.Machine().Time())
 	n.watchDeadline(a.Machine())
+
 	own := uint64(0)
 	if last := n.lastOwn.Load(); last != nil {
 		own = last.Seq
@@ -90,6 +96,7 @@ func (n *Node) logDamage(r *store.Recovered) error {
 	if r.Unsure {
 		n.cfg.Logger.Warn("unclean shutdown: last events may be lost; waiting up to 10s for members")
 	}
+
 	if r.Corrupt == nil {
 		return nil
 	}
@@ -115,6 +122,7 @@ func (n *Node) restoreCheckpoint(ctx context.Context, l *loop, a *applier.Applie
 	if err != nil {
 		return corrupt(err)
 	}
+
 	machine, err := n.load(ctx)
 	if err != nil {
 		return err
@@ -125,6 +133,7 @@ func (n *Node) restoreCheckpoint(ctx context.Context, l *loop, a *applier.Applie
 	if a.Position(m.Epoch, base).Digest() != m.Digest {
 		return corrupt(errors.New("state, log position and consensus snapshot do not match"))
 	}
+
 	for _, e := range base.AllEvents() {
 		n.trackOwnEvent(e)
 	}
@@ -149,9 +158,11 @@ func corrupt(err error) error {
 
 // load loads the state machine from the disk.
 func (n *Node) load(ctx context.Context) (*replica.Machine, error) {
-	m, err := checkpoint.Records(func(f func(key, value []byte) error) error {
+	records := checkpoint.Records(func(f func(key, value []byte) error) error {
 		return n.cfg.Disk.State(func(key, value []byte) error { return errors.Join(f(key, value), ctx.Err()) })
-	}).Machine(len(n.founders))
+	})
+
+	m, err := records.Machine(len(n.founders))
 	if errors.Is(err, replica.ErrMalformed) {
 		err = corrupt(err)
 	}
@@ -167,14 +178,19 @@ func (n *Node) replay(ctx context.Context, l *loop, a *applier.Applier) (events 
 			n.trackOwnEvent(e)
 		}
 		n.feed.Add(batch)
+
 		l.driver.Replay(batch, n.cfg.Now())
 		r := l.driver.Ready()
 		l.logFewJudges(r.Ordered)
 		for _, s := range applier.Stages(&r, 0) {
 			// Later rounds are not carried into the next epoch.
-			if !n.ended() && (!n.outdated() || s.Number <= n.notes.Links[n.epoch].Round()) {
-				a.Replay(&s)
+			if n.ended() {
+				continue
 			}
+			if n.outdated() && s.Number > n.notes.Links[n.epoch].Round() {
+				continue
+			}
+			a.Replay(&s)
 		}
 		l.driver.Advance()
 		n.replayed.Store(a.Machine().Index())
@@ -193,6 +209,7 @@ func (n *Node) readBatches(
 		if err != nil {
 			return corrupt(err)
 		}
+
 		batch = append(batch, e)
 		if len(batch) == replayBatch {
 			f(batch)
@@ -208,7 +225,9 @@ func (n *Node) readBatches(
 
 // trackOwnEvent records the event if it is this node's newest.
 func (n *Node) trackOwnEvent(e *event.Event) {
-	if last := n.lastOwn.Load(); e.Creator == n.cfg.Self && (last == nil || e.Seq > last.Seq) {
+	last := n.lastOwn.Load()
+	newer := last == nil || e.Seq > last.Seq
+	if e.Creator == n.cfg.Self && newer {
 		n.lastOwn.Store(e)
 	}
 }
@@ -235,9 +254,11 @@ func ReadSalvage(ctx context.Context, cfg Config) (*Salvage, error) {
 	} else {
 		n.epoch = 0
 	}
-	n.notes, n.staleData = epoch.Notes{Links: n.notes.Links[:n.epoch]}, false
+	n.notes = epoch.Notes{Links: n.notes.Links[:n.epoch]}
+	n.staleData = false
 	n.init()
 	n.cfg.Self = -1 // as a non-member, the node casts no votes
+
 	a := n.newApplier(nil)
 	if err := n.restore(ctx, newLoop(n, nil), a); err != nil {
 		return nil, err
@@ -245,6 +266,7 @@ func ReadSalvage(ctx context.Context, cfg Config) (*Salvage, error) {
 	if a.Machine().Index() == 0 {
 		return nil, errors.New("the node has no data")
 	}
+
 	p, base := n.nextEpochStart(a)
 	return &Salvage{List: n.list, Machine: a.Machine(), Position: *p, Time: base.Time}, nil
 }

@@ -32,6 +32,7 @@ func Stages(r *driver.Ready, segment uint64) []Stage {
 		if len(snapshots) == 0 || snapshots[0].Round != list[i].Number {
 			continue
 		}
+
 		snapshot := snapshots[0] // copied, because the driver reuses the slice
 		list[i].Snapshot = &snapshot
 		snapshots = snapshots[1:]
@@ -67,14 +68,17 @@ func (b *Backlog) Put(stages []Stage) {
 	if len(stages) == 0 {
 		return
 	}
+
 	size := 0
 	for i := range stages {
 		size += stages[i].weight()
 	}
+
 	b.mu.Lock()
 	b.stages = append(b.stages, stages...)
 	b.bytes += size
 	b.mu.Unlock()
+
 	b.ready.Raise()
 }
 
@@ -94,6 +98,7 @@ func (b *Backlog) Done(weight int) {
 	b.bytes -= weight
 	after := b.bytes
 	b.mu.Unlock()
+
 	for _, bound := range [...]int{SoftBacklog, HardBacklog} {
 		if before >= bound && after < bound {
 			b.wake()

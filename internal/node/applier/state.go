@@ -15,6 +15,7 @@ func (a *Applier) Adopt(m *replica.Machine, round uint64, time int64) {
 	a.machine = m
 	a.round = round
 	a.time = time
+
 	m.Trust(a.cfg.Signed)
 	m.Lend(a.loans[:])
 	m.SetMembers(a.cfg.List)
@@ -35,15 +36,18 @@ const changeOverhead = 96
 // Changes returns.
 func (a *Applier) Collect() {
 	a.records = longLivedRecords(new(a.machine.Counts()))
+
 	a.machine.Flush(func(key, value []byte) {
-		if a.cfg.Durable {
-			old, known := a.changes[string(key)]
-			a.changed += len(value) - len(old)
-			if !known {
-				a.changed += len(key) + changeOverhead
-			}
-			a.changes[string(key)] = value
+		if !a.cfg.Durable {
+			return
 		}
+
+		old, known := a.changes[string(key)]
+		a.changed += len(value) - len(old)
+		if !known {
+			a.changed += len(key) + changeOverhead
+		}
+		a.changes[string(key)] = value
 	})
 }
 
@@ -54,7 +58,8 @@ const manyRecords = 1024
 // collectIfMany collects between two votes, so that the next vote does not hold up all clients
 // while it hashes many new or deleted records.
 func (a *Applier) collectIfMany() {
-	if grown := longLivedRecords(a.cfg.Progress.Counts.Load()) - a.records; max(grown, -grown) >= manyRecords {
+	grown := longLivedRecords(a.cfg.Progress.Counts.Load()) - a.records
+	if max(grown, -grown) >= manyRecords {
 		a.Collect()
 	}
 }
@@ -91,21 +96,19 @@ func (a *Applier) ChangedBytes() int { return a.changed }
 // TakeChanges returns the changed records for a checkpoint, and starts a new, empty map of changes.
 func (a *Applier) TakeChanges() map[string][]byte {
 	taken := a.changes
-	a.changes, a.changed = map[string][]byte{}, 0
+	a.changes = map[string][]byte{}
+	a.changed = 0
 	return taken
 }
 
 // Progress says how far the stream has been applied. It is handed from one Applier to the next, and
 // any goroutine may read it.
 type Progress struct {
-	Chain atomic.Pointer[checkpoint.Chain] // identifies the stream up to the last applied event
-	Index atomic.Uint64                    // index of the last transaction that the Consumer has seen
-	Time  atomic.Int64                     // consensus time of that transaction
-
-	// Total length of the cluster's long pauses until then, in ns (Machine.Gaps).
-	Gaps atomic.Int64
-
-	Counts atomic.Pointer[replica.Counts] // Machine.Counts at that time
+	Chain  atomic.Pointer[checkpoint.Chain] // identifies the stream up to the last applied event
+	Index  atomic.Uint64                    // index of the last transaction that the Consumer has seen
+	Time   atomic.Int64                     // consensus time of that transaction
+	Gaps   atomic.Int64                     // Machine.Gaps at that time: the cluster's long pauses, in ns
+	Counts atomic.Pointer[replica.Counts]   // Machine.Counts at that time
 
 	Skipped [event.MaxMembers]atomic.Uint64 // by member number: events that exceeded the member's budget
 }

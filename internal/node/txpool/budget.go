@@ -67,6 +67,7 @@ func (p *Pool) appendAnswer(payload []byte, incarnation uint64) []byte {
 	}
 	p.budget.answerDue = false
 
-	header := replica.Header{Incarnation: incarnation}.Append(p.appendSalt(nil))
+	header := p.appendSalt(nil)
+	header = replica.Header{Incarnation: incarnation}.Append(header)
 	return event.AppendTransaction(payload, header, p.budget.answer.Append(nil))
 }

@@ -67,7 +67,11 @@ func (p *Pool) FillSlowly(payload []byte, incarnation uint64, limit, enough int)
 
 	for {
 		first := p.next
-		for p.waits() && p.takeNext(&s, now) {
+		for p.waits() {
+			taken := p.takeNext(&s, now)
+			if !taken {
+				break
+			}
 			p.next++
 		}
 
@@ -103,8 +107,11 @@ func (p *Pool) newSpace(limit, enough int) space {
 // takeNext reserves space for the whole flying transaction at p.next, and reports whether there was
 // enough. It launches a new transaction if none has to be sent again. The caller holds mu.
 func (p *Pool) takeNext(s *space, now time.Duration) bool {
-	if p.next == p.flying.Len() && !p.launch(s, now) {
-		return false
+	if p.next == p.flying.Len() {
+		launched := p.launch(s, now)
+		if !launched {
+			return false
+		}
 	}
 
 	size := p.flying.At(p.next).size()
@@ -121,7 +128,8 @@ func (p *Pool) launch(s *space, now time.Duration) bool {
 	t, _ := p.waiting.Front()
 	switch {
 	case t.form != whole || t.split || len(t.command) > s.most():
-		if !p.launchPiece(t, s) {
+		launched := p.launchPiece(t, s)
+		if !launched {
 			return false
 		}
 	case len(t.command) > s.free():
@@ -161,7 +169,8 @@ func (p *Pool) appendFlying(payload []byte, first int) []byte {
 // appendHeader appends salt and header for the flying transaction at an index. The caller holds mu.
 func (p *Pool) appendHeader(dst []byte, index int) []byte {
 	header := replica.Header{Incarnation: p.incarnation.Load(), Number: p.first + uint64(index)}
-	return header.Append(p.appendSalt(dst))
+	dst = p.appendSalt(dst)
+	return header.Append(dst)
 }
 
 // follow remembers the transaction's Follower, if it has one, for Packed.

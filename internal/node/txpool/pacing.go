@@ -131,5 +131,8 @@ func (p *Pool) takeReserve(from fair.Key, cost int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	_, waiting := p.waiting.Costs(from)
-	return waiting+cost <= lightCost && p.room.all.Overdraw(cost, p.room.size/reserveShare)
+	if waiting+cost > lightCost {
+		return false
+	}
+	return p.room.all.Overdraw(cost, p.room.size/reserveShare)
 }

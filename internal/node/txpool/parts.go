@@ -39,7 +39,9 @@ func (p *Pool) appendPart(payload []byte, length int) []byte {
 		part.Data = head
 	}
 	data := t.command[max(part.Offset-len(head), 0) : end-len(head)]
-	payload = event.AppendTransaction(payload, part.Append(p.appendHeader(nil, p.next)), data)
+	header := p.appendHeader(nil, p.next)
+	header = part.Append(header)
+	payload = event.AppendTransaction(payload, header, data)
 
 	p.parts.sent = end
 	if end == part.Total {

@@ -28,6 +28,7 @@ func encodeLarge(p replica.Publish, size int) []byte {
 	payload := p.Message.Payload
 	p.Message.Payload = nil
 	command := p.Append(make([]byte, 0, size))
+
 	for step := range slices.Chunk(payload, replica.PieceSize) {
 		command = append(command, step...)
 		if len(step) == replica.PieceSize {

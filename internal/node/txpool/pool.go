@@ -52,23 +52,22 @@ type Pool struct {
 	pacing      pacing
 	filled      []Follower // the Followers of the last Fill; only the goroutine that calls Fill uses it
 
-	mu      sync.Mutex
-	waiting *fair.Queue[transaction]    // guarded by mu
-	flying  container.FIFO[transaction] // guarded by mu
-	first   uint64                      // number of the oldest flying transaction; guarded by mu
+	mu      sync.Mutex // guards all fields below
+	waiting *fair.Queue[transaction]
+	flying  container.FIFO[transaction]
+	first   uint64 // number of the oldest flying transaction
+	next    int    // how many flying transactions are in events that are not stale
+	news    bool   // a transaction began to wait since News was last called
+	bytes   int    // size of all transactions in the pool, with overhead
 
-	// How many flying transactions are in events that are not stale; guarded by mu.
-	next int
+	window window     // bounds the small transactions in flight
+	bulk   bulkWindow // bounds the large transactions in flight
+	budget budget
 
-	news      bool                    // a transaction began to wait since News was last called; guarded by mu
-	bytes     int                     // size of all transactions in the pool, with overhead; guarded by mu
-	window    window                  // bounds the small transactions in flight; guarded by mu
-	bulk      bulkWindow              // bounds the large transactions in flight; guarded by mu
-	fragments bool                    // commands are cut to fit the limit of Fill; guarded by mu
-	lanes     [replica.Lanes + 1]lane // see laneOf; guarded by mu
-	parts     parts                   // guarded by mu
-	budget    budget                  // guarded by mu
-	salts     *rand.ChaCha8           // source of the transactions' salts; nil until Salt is called; guarded by mu
+	fragments bool                    // commands are cut to fit the limit of Fill
+	lanes     [replica.Lanes + 1]lane // see laneOf
+	parts     parts
+	salts     *rand.ChaCha8 // source of the transactions' salts; nil until Salt is called
 }
 
 // transaction is a command in the pool, or a piece of one.
@@ -112,6 +111,7 @@ func New(bytes int, wake func()) *Pool {
 func (p *Pool) Withdraw(from fair.Key, token replica.Token) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	t, ok := p.waiting.Remove(from, func(t *transaction) bool {
 		return t.connect && t.token == token && t.form == whole
 	})
@@ -130,12 +130,16 @@ func (p *Pool) waits() bool {
 	if p.budget.exceeded {
 		return false
 	}
+
+	// A transaction that is sent again already counts in its window.
 	if p.next < p.flying.Len() {
 		return true
 	}
 	if p.window.shut == p.bulk.shut() {
 		return p.waiting.Len() > 0 && !p.window.shut
 	}
+
+	// Only one of the two windows is open. It must be the one for the next transaction's size.
 	t, _ := p.waiting.Front()
 	return t != nil && t.large != p.bulk.shut()
 }
@@ -151,9 +155,11 @@ func (p *Pool) Waiting() bool {
 func (p *Pool) News() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if p.waiting.Len() > 0 && !p.waits() {
 		return false // p.news stays set; wake is called once the limits allow more transactions in flight
 	}
+
 	news := p.news
 	p.news = false
 	return news && p.waits()
@@ -164,6 +170,7 @@ func (p *Pool) News() bool {
 func (p *Pool) Resubmit() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	p.next = 0
 	p.parts.sent = p.parts.collected
 	p.budget.resubmit()
@@ -173,19 +180,24 @@ func (p *Pool) Resubmit() {
 // Complete finds the results of transactions that this node submitted since its start. It marks
 // them as Own, sets their tokens, and removes the transactions from the pool.
 func (p *Pool) Complete(results []replica.Result, self int) {
-	if p.complete(results, self) {
+	opened := p.complete(results, self)
+	if opened {
 		p.wake()
 	}
 }
 
 // complete does the work of Complete under the lock. It reports whether a limit on the bytes in
 // flight, which was reached, has room again.
-func (p *Pool) complete(results []replica.Result, self int) (news bool) {
-	now, waits := time.Since(p.start), p.latency.Batch()
-	defer waits.Flush()
+func (p *Pool) complete(results []replica.Result, self int) (opened bool) {
+	now := time.Since(p.start)
+	latencies := p.latency.Batch()
+	defer latencies.Flush()
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	incarnation, held := p.incarnation.Load(), p.bulk.shut()
+
+	incarnation := p.incarnation.Load()
+	bulkWasShut := p.bulk.shut()
 	var freed share
 	for i := range results {
 		r := &results[i]
@@ -193,22 +205,25 @@ func (p *Pool) complete(results []replica.Result, self int) (news bool) {
 		if !mine || r.Header.Number != p.first || p.flying.Len() == 0 {
 			continue
 		}
-		if r.Collected > 0 {
+		if r.Collected > 0 { // only a part was applied, so the transaction stays in flight
 			r.Own = true
 			p.partApplied(r.Collected)
 			continue
 		}
 
 		t := p.flying.First()
-		r.Own, r.Token = true, t.token
+		r.Own = true
+		r.Token = t.token
+
 		p.bulk.observe(now - t.flown)
 		if t.large {
 			p.bulk.give(t.size(), t.flown, now)
 		} else {
 			p.window.give(t.weight())
 		}
+
 		if t.cost > 0 { // of a split command, only the last piece has a cost
-			waits.Observe(now - t.since)
+			latencies.Observe(now - t.since)
 			p.bytes -= int(t.cost)
 			freed.add(p.room, int64(t.cost))
 		}
@@ -216,8 +231,13 @@ func (p *Pool) complete(results []replica.Result, self int) (news bool) {
 	}
 	p.room.giveAll(freed)
 	p.updateCrowded()
-	opened := p.window.opens() || held && !p.bulk.shut()
-	p.news = p.news || opened && held
+
+	windowOpened := p.window.opens()
+	bulkOpened := bulkWasShut && !p.bulk.shut()
+	opened = windowOpened || bulkOpened
+	if opened && bulkWasShut {
+		p.news = true
+	}
 	return opened
 }
 
@@ -248,6 +268,7 @@ func (p *Pool) grow(by func(*window) bool) {
 	p.mu.Lock()
 	opened := by(&p.window)
 	p.mu.Unlock()
+
 	if opened {
 		p.wake()
 	}
@@ -295,6 +316,7 @@ func (p *Pool) Packed(id event.ID) {
 func (p *Pool) Salt() {
 	var seed [32]byte
 	_, _ = crand.Read(seed[:]) // never fails
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.salts = rand.NewChaCha8(seed)

@@ -32,10 +32,12 @@ func (r *room) take(ctx context.Context, from fair.Key, cost int64) error {
 	if cost < largeCost {
 		return r.all.Acquire(ctx, from, cost)
 	}
+
 	large := min(cost, r.most)
 	if err := r.large.Acquire(ctx, from, large); err != nil {
 		return err
 	}
+
 	err := r.all.Acquire(ctx, from, cost)
 	if err != nil {
 		r.large.Release(large)
@@ -48,11 +50,14 @@ func (r *room) tryTake(from fair.Key, cost int64) bool {
 	if cost < largeCost {
 		return r.all.TryAcquire(from, cost)
 	}
+
 	large := min(cost, r.most)
-	if !r.large.TryAcquire(from, large) {
+	ok := r.large.TryAcquire(from, large)
+	if !ok {
 		return false
 	}
-	ok := r.all.TryAcquire(from, cost)
+
+	ok = r.all.TryAcquire(from, cost)
 	if !ok {
 		r.large.Release(large)
 	}

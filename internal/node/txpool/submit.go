@@ -30,10 +30,12 @@ func (p *Pool) submit(from fair.Key, cmd replica.Command, token replica.Token, a
 	if size := publishSize(cmd); size >= largeCost {
 		return p.submitLarge(from, cmd, token, size, acquire)
 	}
+
 	since := time.Since(p.start)
 	b := buffers.Get().(*buffer)
 	defer buffers.Put(b)
 	b.scratch = cmd.Append(b.scratch[:0])
+
 	cost := len(b.scratch) + transactionOverhead
 	if len(b.scratch) > replica.MaxCommand || int64(cost) > p.room.size {
 		return tooLarge(len(b.scratch))
@@ -41,6 +43,7 @@ func (p *Pool) submit(from fair.Key, cmd replica.Command, token replica.Token, a
 	if err := acquire(int64(cost)); err != nil {
 		return err
 	}
+
 	_, connect := cmd.(*replica.Connect)
 	_, end := cmd.(*replica.End)
 	p.add(from, &transaction{
@@ -80,11 +83,13 @@ func (p *Pool) submitLarge(
 	if err := acquire(int64(cost)); err != nil {
 		return err
 	}
+
 	command := encodeLarge(*cmd.(*replica.Publish), size)
 	if len(command) > replica.MaxCommand {
 		p.room.give(int64(cost))
 		return tooLarge(len(command))
 	}
+
 	split := len(command) > replica.PieceSize && p.splits.Load()
 	p.add(from, &transaction{command: command, split: split, token: token, cost: int32(cost), since: since})
 	return nil
@@ -102,8 +107,9 @@ func publishSize(cmd replica.Command) int {
 	if !ok {
 		return 0
 	}
-	return publishHead + p.Instructions.Size() + len(p.Message.Topic) +
-		len(p.Message.Properties) + len(p.Message.Payload)
+
+	content := len(p.Message.Topic) + len(p.Message.Properties) + len(p.Message.Payload)
+	return publishHead + p.Instructions.Size() + content
 }
 
 // Submit submits a command for the client that the argument from identifies; the node's own
@@ -117,7 +123,8 @@ func (p *Pool) Submit(ctx context.Context, from fair.Key, cmd replica.Command, t
 	}
 
 	return p.submit(from, cmd, token, func(cost int64) error {
-		if p.takeReserve(from, cost) {
+		taken := p.takeReserve(from, cost)
+		if taken {
 			return nil
 		}
 		return p.room.take(ctx, from, cost)
@@ -130,7 +137,12 @@ func (p *Pool) TrySubmit(from fair.Key, cmd replica.Command, token replica.Token
 		if p.holdBack(from, cmd) != nil {
 			return ErrFull
 		}
-		if !p.room.tryTake(from, cost) && !p.takeReserve(from, cost) {
+
+		taken := p.room.tryTake(from, cost)
+		if !taken {
+			taken = p.takeReserve(from, cost)
+		}
+		if !taken {
 			return ErrFull
 		}
 		return nil
@@ -147,7 +159,9 @@ func (p *Pool) add(from fair.Key, t *transaction) {
 	if f, ok := t.token.Owner.(Follower); ok {
 		f.Pooled()
 	}
-	if p.put(from, t) {
+
+	mustWake := p.put(from, t)
+	if mustWake {
 		p.wake()
 	}
 }
@@ -156,16 +170,20 @@ func (p *Pool) add(from fair.Key, t *transaction) {
 func (p *Pool) put(from fair.Key, t *transaction) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	p.bytes += int(t.cost)
 	p.updateCrowded()
+
 	held := p.bulk.shut() && !p.waits()
 	if t.end && t.work > 0 {
 		p.waiting.Spread(from, int64(t.cost))
 	}
 	p.waiting.Push(from, *t, int64(t.cost+t.work))
-	idle := !p.news || held && p.waits() // a small transaction may overtake a large one that is held back
+
+	// A small transaction may overtake a large one that is held back.
+	mustWake := !p.news || held && p.waits()
 	p.news = true
-	return idle
+	return mustWake
 }
 
 // maxBlock is the largest size of a block of memory that holds several encoded commands.
@@ -188,11 +206,15 @@ var buffers = sync.Pool{New: func() any { return new(buffer) }}
 // keep returns a copy of a client's command.
 func (b *buffer) keep(from fair.Key, command []byte) []byte {
 	if from != b.owner {
-		b.owner, b.block = from, nil
+		b.owner = from
+		b.block = nil
 	}
 	if len(command) > cap(b.block)-len(b.block) {
 		b.block = make([]byte, 0, max(len(command), min(2*cap(b.block), maxBlock)))
 	}
+
+	start := len(b.block)
 	b.block = append(b.block, command...)
-	return b.block[len(b.block)-len(command) : len(b.block) : len(b.block)]
+	end := len(b.block)
+	return b.block[start:end:end]
 }

@@ -29,7 +29,9 @@ func (w *window) take(cost int) {
 	if w.used < w.size {
 		return
 	}
-	w.shut, w.tight = true, true
+
+	w.shut = true
+	w.tight = true
 	w.size = max(leastWindow, w.size-w.size/128)
 }
 
@@ -57,12 +59,20 @@ func (w *window) idle() bool { return w.grow(plentyWindow) }
 
 // starved grows a shut window, up to the given size, because the applier waits for transactions in
 // flight. It reports whether that opened it.
-func (w *window) starved(most int) bool { return w.shut && w.grow(most) }
+func (w *window) starved(most int) bool {
+	if !w.shut {
+		return false
+	}
+	return w.grow(most)
+}
 
+// grow doubles a window that has been full, up to the given size, and reports whether that
+// opened it.
 func (w *window) grow(most int) bool {
 	if !w.tight || w.size >= most {
 		return false
 	}
+
 	w.size = min(2*w.size, most)
 	w.tight = false
 	return w.opens()
@@ -73,8 +83,9 @@ const (
 	// bulkWindow is floorRate, in bytes per second, times the shortest flight, but between
 	// leastFloor and mostFloor. A busy computer delays transactions of any size, so a smaller
 	// window would only cost throughput.
-	floorRate             = 1 << 30
-	leastFloor, mostFloor = 256 << 10, 2 << 20
+	floorRate  = 1 << 30
+	leastFloor = 256 << 10
+	mostFloor  = 2 << 20
 	// mostDelay bounds the delay that large transactions may add to a flight, on top of half the
 	// shortest flight.
 	mostDelay = 40 * time.Millisecond
@@ -116,8 +127,11 @@ func (w *bulkWindow) floor() int {
 // take counts bytes that are put into an event.
 func (w *bulkWindow) take(bytes int, now time.Duration) {
 	if w.size == 0 {
-		w.size, w.probed = max(w.floor(), int(min(w.shortest.Seconds()*firstRate, firstBulk))), now
+		initial := int(min(w.shortest.Seconds()*firstRate, firstBulk))
+		w.size = max(w.floor(), initial)
+		w.probed = now
 	}
+
 	w.used += bytes
 	if w.used >= w.size {
 		w.filled = now
@@ -138,15 +152,19 @@ func (w *bulkWindow) give(bytes int, start, now time.Duration) {
 	w.used -= bytes
 	flight := now - start
 	allowed := w.shortest + w.shortest/2 + min(delayFactor*w.shortest, mostDelay)
+
 	switch {
-	case w.probing && start >= w.probed:
-		w.shortest, w.probing = flight, false
+	case w.probing && start >= w.probed: // this transaction was the probe
+		w.shortest = flight
+		w.probing = false
 	case w.probing, w.filled < start: // the window was not the bottleneck
 	case flight < allowed:
 		w.size += int(float64(bytes/2) * float64(allowed-flight) / float64(allowed-w.shortest))
-	case now >= w.probed+probeEvery:
-		w.probing, w.probed = true, now
+	case now >= w.probed+probeEvery: // the network itself may have become slower
+		w.probing = true
+		w.probed = now
 	default:
-		w.size = max(w.floor(), w.size-int(float64(bytes/4)*float64(flight-allowed)/float64(flight+1)))
+		shrink := int(float64(bytes/4) * float64(flight-allowed) / float64(flight+1))
+		w.size = max(w.floor(), w.size-shrink)
 	}
 }
