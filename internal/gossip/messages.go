@@ -49,17 +49,20 @@ func (p *peer) useLink() {
 	}
 	cores.Peers.Add(1)
 	defer cores.Peers.Add(-1)
+
 	p.connects.Add(1)
 	p.t.bookAnswers.forget(p.number())
 	p.notices.connected.info(p.log(), "peer connected", zap.Stringer("remote_addr", l.conn.RemoteAddr()),
 		zap.Bool("dialled", l.dialler == 0))
 	p.announce()
-	defer p.watchLosses(l)()
+	stopWatching := p.watchLosses(l)
+	defer stopWatching()
 
 	var others sync.WaitGroup
 	others.Go(func() { p.send(l, q) })
 	others.Go(func() { p.serveRequests(l) })
 	err := p.receive(l)
+
 	how := p.closeAfter(l, err)
 	p.checkOwnDouble(l, err)
 	p.end(l)
@@ -67,6 +70,7 @@ func (p *peer) useLink() {
 
 	p.notices.disconnected.info(p.log(), "peer disconnected", zap.NamedError("reason", err))
 	p.announceEnd()
+
 	select {
 	case <-p.lost: // drop an older ending that nobody has read
 	default:
@@ -82,7 +86,9 @@ func (p *peer) begin() (*link, *queue) {
 	if p.link == nil {
 		return nil, nil
 	}
-	p.queue, p.changed = newQueue(p.t.cfg.QueueMessages, p.t.cfg.QueueBytes), time.Now()
+
+	p.queue = newQueue(p.t.cfg.QueueMessages, p.t.cfg.QueueBytes)
+	p.changed = time.Now()
 	l := p.link
 	p.queue.protocol = l.protocol
 	p.queue.direct = func(o *outgoing) bool { return p.tryWrite(l, o) }
@@ -92,9 +98,11 @@ func (p *peer) begin() (*link, *queue) {
 // end closes the link, and forgets it unless another has replaced it.
 func (p *peer) end(l *link) {
 	l.close(codeLost, "stream ended")
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.queue, p.changed = nil, time.Now()
+	p.queue = nil
+	p.changed = time.Now()
 	if p.link == l {
 		p.link = nil
 	}
@@ -112,9 +120,10 @@ func (p *peer) receive(l *link) error {
 		if err != nil {
 			return err
 		}
-		s := p.announce()
 
-		// Drop it; members learn each other's epoch from an event.RecoveryReport instead.
+		// Messages of other epochs are dropped. Members learn each other's epoch from an
+		// event.RecoveryReport instead.
+		s := p.announce()
 		if epoch != s.Epoch || !s.member() {
 			continue
 		}
@@ -122,9 +131,10 @@ func (p *peer) receive(l *link) error {
 		if err != nil {
 			return err
 		}
+
 		p.messagesIn.Add(1)
 		p.bytesIn.Add(uint64(frameHeader + len(frame)))
-		if err = s.Handler.Message(s.index, m); err != nil {
+		if err := s.Handler.Message(s.index, m); err != nil {
 			return &breachError{err}
 		}
 	}
@@ -157,7 +167,8 @@ func (p *peer) closeAfter(l *link, err error) ending {
 		return endedBlamed
 	case errors.As(err, new(*breachError)):
 		p.breaches.Add(1)
-		p.notices.breach.warn(p.log(), "peer misbehaves", zap.Error(err), zap.Duration("penalty", p.block()))
+		penalty := p.block()
+		p.notices.breach.warn(p.log(), "peer misbehaves", zap.Error(err), zap.Duration("penalty", penalty))
 		l.close(codeMisbehaved, "misbehaviour")
 		return endedBlamed
 	case errors.Is(err, &quic.ApplicationError{ErrorCode: codeMalformed}): // closed by this node
@@ -174,7 +185,8 @@ func (p *peer) closeAfter(l *link, err error) ending {
 // punishMalformed counts and logs a malformed message, and blocks the peer for a while.
 func (p *peer) punishMalformed(err error) {
 	p.malformedIn.Add(1)
-	p.notices.malformed.warn(p.log(), "malformed message from peer", zap.Error(err), zap.Duration("penalty", p.block()))
+	penalty := p.block()
+	p.notices.malformed.warn(p.log(), "malformed message from peer", zap.Error(err), zap.Duration("penalty", penalty))
 }
 
 // send writes queued messages until the link ends.
@@ -196,10 +208,15 @@ func (p *peer) send(l *link, q *queue) {
 
 // tryWrite writes a small message, unless that would mean waiting.
 func (p *peer) tryWrite(l *link, o *outgoing) bool {
-	if o.size > directSize || l.stream.TryWriteAll(o.encoded()) != nil {
+	if o.size > directSize {
 		return false
 	}
-	p.bytesOut.Add(uint64(len(o.encoded())))
+
+	frame := o.encoded()
+	if err := l.stream.TryWriteAll(frame); err != nil {
+		return false
+	}
+	p.bytesOut.Add(uint64(len(frame)))
 	p.messagesOut.Add(1)
 	return true
 }
@@ -210,7 +227,9 @@ func (p *peer) write(l *link, messages []*outgoing, buffer *[]byte) error {
 	if o := messages[0]; o.long() {
 		return p.writeLong(l, o)
 	}
-	joined, count := (*buffer)[:0], uint64(0)
+
+	joined := (*buffer)[:0]
+	count := uint64(0)
 	for _, o := range messages {
 		frame := o.encoded()
 		switch {
@@ -226,6 +245,7 @@ func (p *peer) write(l *link, messages []*outgoing, buffer *[]byte) error {
 		}
 		count++
 	}
+
 	n, err := l.write(joined)
 	p.bytesOut.Add(uint64(n))
 	if err == nil {

@@ -26,7 +26,10 @@ func newOutgoing(m *event.Message, epoch uint64) *outgoing {
 // encoded returns the message's frame, which must not be modified.
 func (o *outgoing) encoded() []byte {
 	if o.frame == nil {
-		o.frame = endFrame(o.message.Append(appendEpoch(beginFrame(make([]byte, 0, o.size)), o.epoch)))
+		frame := beginFrame(make([]byte, 0, o.size))
+		frame = appendEpoch(frame, o.epoch)
+		frame = o.message.Append(frame)
+		o.frame = endFrame(frame)
 	}
 	return o.frame
 }
@@ -46,8 +49,8 @@ const (
 
 // frameSize returns an upper bound of the frame's length without encoding the message.
 func frameSize(m *event.Message) int {
-	size := frameHeader + epochSize + 1 + 4*shortVarint + len(m.Tips)*tipSize +
-		len(m.Want)*idSize + len(m.Votes)*voteSize
+	size := frameHeader + epochSize + 1 + 4*shortVarint
+	size += len(m.Tips)*tipSize + len(m.Want)*idSize + len(m.Votes)*voteSize
 	size += 2*longVarint + 1 // Limit, Capacity and Stalled
 	for _, e := range m.Events {
 		size += eventSize + len(e.Parents)*parentSize + len(e.Payload)
@@ -62,12 +65,17 @@ func (o *outgoing) long() bool { return o.size > batchSize && o.size <= event.Ma
 // writeLong writes a long message. QUIC reads large payloads directly from their events, so no
 // frame is built.
 func (p *peer) writeLong(l *link, o *outgoing) error {
-	parts := o.message.Parts(appendEpoch(beginFrame(nil), o.epoch), batchSize/2)
+	head := beginFrame(nil)
+	head = appendEpoch(head, o.epoch)
+	parts := o.message.Parts(head, batchSize/2)
+
+	// The first part begins with the frame's header, which holds the length of all that follows.
 	length := -frameHeader
 	for _, part := range parts {
 		length += len(part)
 	}
 	binary.BigEndian.PutUint32(parts[0], uint32(length))
+
 	for _, part := range parts {
 		n, err := l.write(part)
 		p.bytesOut.Add(uint64(n))
@@ -110,18 +118,27 @@ func newQueue(maxMessages, maxBytes int) *queue {
 func (q *queue) push(o *outgoing) (dropped int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.direct != nil && !q.taken && q.items.Len() == 0 && q.written < directTotal && q.direct(o) {
-		q.written += o.size
-		return 0
+
+	// A direct write must not overtake a message that is queued or being written.
+	idle := !q.taken && q.items.Len() == 0
+	if idle && q.direct != nil && q.written < directTotal {
+		sent := q.direct(o)
+		if sent {
+			q.written += o.size
+			return 0
+		}
 	}
 
 	o.queued = time.Now()
 	waiting := q.items.Len()
 	overdue := waiting > 0 && o.queued.Sub((*q.items.First()).queued) > longestQueue
-	if overdue || waiting == q.maxMessages || q.bytes+o.size > q.maxBytes {
-		q.items, q.bytes = container.FIFO[*outgoing]{}, 0
+	full := waiting == q.maxMessages || q.bytes+o.size > q.maxBytes
+	if overdue || full {
+		q.items = container.FIFO[*outgoing]{}
+		q.bytes = 0
 		return waiting + 1
 	}
+
 	q.items.Push(o)
 	q.bytes += o.size
 	q.ready.Raise()
@@ -133,8 +150,12 @@ func (q *queue) push(o *outgoing) (dropped int) {
 func (q *queue) take(dst []*outgoing, limit int) []*outgoing {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.taken, q.written = q.items.Len() > 0, 0
-	for total := 0; q.items.Len() > 0; {
+
+	q.taken = q.items.Len() > 0
+	q.written = 0
+
+	total := 0
+	for q.items.Len() > 0 {
 		o := *q.items.First()
 		total += o.size
 		if total > limit && len(dst) > 0 {

@@ -94,21 +94,27 @@ func New(cfg Config) (*Transport, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("gossip configuration: %w", err)
 	}
+
 	t := &Transport{cfg: cfg.withDefaults(), instance: rand.Uint64(), created: time.Now()}
-	t.log, t.book = t.cfg.Log, t.cfg.Cluster.Hash()
+	t.log = t.cfg.Log
+	t.book = t.cfg.Cluster.Hash()
+	t.bookHex = hex.EncodeToString(t.book[:])
+
 	t.failed = make(chan error, 1)
 	t.serving = make(chan struct{}, moreRequests)
-	t.pacer.rate, t.pacer.start = t.cfg.ServeRate, t.created
+	t.pacer.rate = t.cfg.ServeRate
+	t.pacer.start = t.created
 	t.entrance.init()
 	t.doubles.reported = map[int]time.Time{}
 	t.bookAnswers.answers = map[int]bookAnswer{}
-	t.bookHex = hex.EncodeToString(t.book[:])
+
 	// The certificate's name has the book's hash, so that a peer that refuses the key can log it.
 	var err error
 	t.cert, err = tlsutil.Certificate(cfg.Key, t.bookHex)
 	if err != nil {
 		return nil, err
 	}
+
 	t.home.Store(&membership.Member{})
 	t.view.Store(&View{})
 	return t, nil
@@ -128,6 +134,7 @@ func (t *Transport) Run(ctx context.Context) error {
 		}
 	}
 	defer func() { _ = conn.Close() }()
+
 	// Stateless resets (RFC 9000 §10.3) let a restarted node tell its peers that their old
 	// connections are dead. That needs the same reset key in every run, so the key is derived from
 	// the node's own.
@@ -135,6 +142,7 @@ func (t *Transport) Run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("derive reset key: %w", err)
 	}
+
 	t.quic = &quic.Transport{
 		Conn:                socket.Offload(conn, t.sendsTwice),
 		StatelessResetKey:   (*quic.StatelessResetKey)(resetKey),
@@ -152,6 +160,7 @@ func (t *Transport) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	t.start(ctx, listener)
+
 	select {
 	case <-ctx.Done():
 	case err = <-t.failed:
@@ -161,13 +170,16 @@ func (t *Transport) Run(ctx context.Context) error {
 	return err
 }
 
+// start starts the goroutines of Run.
 func (t *Transport) start(ctx context.Context, listener *quic.Listener) {
 	t.wg.Go(func() {
-		if err := t.accept(ctx, listener); ctx.Err() == nil {
+		err := t.accept(ctx, listener)
+		if ctx.Err() == nil {
 			t.fail(fmt.Errorf("accept peers: %w", err)) // the socket has failed
 		}
 	})
 	t.wg.Go(func() { t.checkHome(ctx) })
+
 	t.rosterMu.Lock()
 	defer t.rosterMu.Unlock()
 	t.running = ctx
@@ -185,6 +197,7 @@ func (t *Transport) stop(listener *quic.Listener) {
 		p.stop()
 	}
 	t.rosterMu.Unlock()
+
 	_ = listener.Close()
 	_ = t.quic.Close()
 	t.wg.Wait()
@@ -230,7 +243,10 @@ func (t *Transport) quicConfig(streams int64) *quic.Config {
 // writes it. At the other end, peer.receive passes it to the Handler. Both are in messages.go.
 func (v *View) Send(to int, m *event.Message) bool {
 	p := v.peer(to)
-	return p != nil && p.push(newOutgoing(m, v.roster.Epoch))
+	if p == nil {
+		return false
+	}
+	return p.push(newOutgoing(m, v.roster.Epoch))
 }
 
 // ErrSocket is wrapped by the error of a socket that cannot be opened.
