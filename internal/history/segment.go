@@ -58,14 +58,17 @@ func (g *segment) inTree() bool { return bytes.HasPrefix(g.data, []byte(magicTre
 // frame appends the output of the function encode, preceded by its length.
 func (g *segment) frame(encode func([]byte) []byte) {
 	start := len(g.data)
-	g.data = encode(append(g.data, 0, 0, 0, 0))
+	g.data = append(g.data, 0, 0, 0, 0) // room for the length
+	g.data = encode(g.data)
 	binary.BigEndian.PutUint32(g.data[start:], uint32(len(g.data)-start-4))
 }
 
 // add appends the next entry. The function edge must return the tree's edge after that entry.
 func (g *segment) add(e *leaf.Entry, edge func() merkle.Edge) {
 	g.frame(e.Append)
-	g.last, g.until = g.last+1, max(g.until, e.Time)
+	g.last++
+	g.until = max(g.until, e.Time)
+
 	if (g.last+1-g.first)%stride == 0 {
 		g.frame(new(edge()).Append)
 	}
@@ -87,7 +90,9 @@ func (g *segment) seek(index uint64) *scanner {
 	if !g.inTree() && !bytes.HasPrefix(g.data, []byte(magicPlain)) {
 		c.err = errMalformed
 	}
-	for c.edge = c.nextFrame(); c.index < index && c.err == nil; {
+
+	c.edge = c.nextFrame()
+	for c.index < index && c.err == nil {
 		c.skip()
 	}
 	return c
@@ -97,11 +102,13 @@ func (c *scanner) nextFrame() []byte {
 	if c.err != nil {
 		return nil
 	}
+
 	rest := c.data[c.offset:]
 	if len(rest) < 4 || uint64(binary.BigEndian.Uint32(rest)) > uint64(len(rest)-4) {
 		c.err = errMalformed
 		return nil
 	}
+
 	end := 4 + int(binary.BigEndian.Uint32(rest))
 	c.offset += end
 	return rest[4:end:end]
@@ -123,7 +130,9 @@ func (c *scanner) next(e *leaf.Entry) bool {
 	if c.index > c.last {
 		return false
 	}
-	if frame := c.skip(); c.err == nil {
+
+	frame := c.skip()
+	if c.err == nil {
 		_, c.err = e.Decode(frame)
 	}
 	return c.err == nil
@@ -162,7 +171,9 @@ func (g *segment) rebuild(r Range, edit func(index uint64, e *leaf.Entry)) (*seg
 	if err != nil {
 		return nil, err
 	}
-	made, c := newSegment(r.First, g.after, g.inTree(), &edge), g.seek(r.First)
+
+	made := newSegment(r.First, g.after, g.inTree(), &edge)
+	c := g.seek(r.First)
 	var e leaf.Entry
 	var hasher leaf.Hasher
 	for c.index <= r.Last && c.next(&e) {

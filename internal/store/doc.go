@@ -8,7 +8,8 @@
 //
 //	LOCK          locked by the process that has it open
 //	VERSION       the format
-//	state.db      the records of the last checkpoint, its description (Meta) and the segment from which the log continues
+//	state.db      the records of the last checkpoint, its description (Meta) and the segment from
+//	              which the log continues
 //	log/          the segments, and the base of the checkpoint
 //	CERTIFICATES  the proof of the last checkpoint, which peers verify
 //	EPOCH         notes that outlive checkpoints (SetNotes)

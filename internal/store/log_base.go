@@ -38,7 +38,10 @@ func baseHeader(version uint32, segment uint64, base []byte) []byte {
 	head = binary.BigEndian.AppendUint32(head, version)
 	head = binary.BigEndian.AppendUint64(head, segment)
 	head = binary.BigEndian.AppendUint64(head, uint64(len(base)))
-	return binary.BigEndian.AppendUint32(head, crc32.Update(crc32.Checksum(head, castagnoli), castagnoli, base))
+
+	sum := crc32.Checksum(head, castagnoli)
+	sum = crc32.Update(sum, castagnoli, base)
+	return binary.BigEndian.AppendUint32(head, sum)
 }
 
 // ReadBase returns the base of a segment. Damage is a *CorruptError; if there is no base, the error
@@ -57,11 +60,14 @@ func readBase(files FS, path string, segment uint64) (base []byte, first bool, e
 	if len(all) < baseHeaderSize || string(all[:len(baseMagic)]) != baseMagic {
 		return nil, false, &CorruptError{Path: path, What: "no header"}
 	}
+
 	base = all[baseHeaderSize:]
-	sum := crc32.Update(crc32.Checksum(all[:baseHeaderSize-4], castagnoli), castagnoli, base)
+	sum := crc32.Checksum(all[:baseHeaderSize-4], castagnoli)
+	sum = crc32.Update(sum, castagnoli, base)
 	if sum != binary.BigEndian.Uint32(all[baseHeaderSize-4:]) {
 		return nil, false, &CorruptError{Path: path, What: "wrong checksum"}
 	}
+
 	version := binary.BigEndian.Uint32(all[8:])
 	if version != baseVersion && version != baseOfFirst {
 		return nil, false, fmt.Errorf("%s: %w %d: this program reads versions %d and %d only",

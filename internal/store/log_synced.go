@@ -25,7 +25,7 @@ type syncedEnd struct {
 	boot    string // ID that changes whenever the computer restarts; "": unknown
 }
 
-// powerLossExplains reports whether a power loss after m was recorded can have caused the damage.
+// powerLossExplains reports whether a power loss after e was recorded can have caused the damage.
 // If unsure is true, the computer is known to have restarted while the log was not synced.
 func (m syncedEnd) powerLossExplains(damage *CorruptError, boot string, unsure bool) bool {
 	rebooted := !m.at.IsZero() && (boot == "" || m.boot != boot)
@@ -40,6 +40,7 @@ func (m syncedEnd) after(segment uint64, offset int64) bool {
 func (l *Log) synced() syncedEnd {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	m := syncedEnd{at: time.Now(), boot: l.cfg.Boot}
 	for _, s := range l.segments {
 		if s.failed || !s.named {
@@ -60,7 +61,9 @@ func (l *Log) recordSynced() {
 	b := binary.BigEndian.AppendUint64(nil, m.segment)
 	b = binary.BigEndian.AppendUint64(b, uint64(m.offset))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.at.UnixNano()))
-	_ = writeSummed(l.cfg.FS, filepath.Join(l.cfg.Dir, nameSynced), append(b, m.boot...))
+	b = append(b, m.boot...)
+
+	_ = writeSummed(l.cfg.FS, filepath.Join(l.cfg.Dir, nameSynced), b)
 }
 
 // readSynced returns the content of SYNCED, or the zero value.
@@ -69,9 +72,12 @@ func readSynced(files FS, dir string) (m syncedEnd) {
 	if err != nil || len(b) < 24 {
 		return m
 	}
+
 	return syncedEnd{
-		segment: binary.BigEndian.Uint64(b), offset: int64(binary.BigEndian.Uint64(b[8:])),
-		at: time.Unix(0, int64(binary.BigEndian.Uint64(b[16:]))), boot: string(b[24:]),
+		segment: binary.BigEndian.Uint64(b),
+		offset:  int64(binary.BigEndian.Uint64(b[8:])),
+		at:      time.Unix(0, int64(binary.BigEndian.Uint64(b[16:]))),
+		boot:    string(b[24:]),
 	}
 }
 

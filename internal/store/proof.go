@@ -86,8 +86,12 @@ func decodeProofs(b []byte) (all []proof) {
 		if uint64(size) > uint64(len(b)-head) {
 			break
 		}
+
 		end := head + int(size)
-		all = append(all, proof{[sha256.Size]byte(b), b[head:end:end]})
+		all = append(all, proof{
+			of:    [sha256.Size]byte(b),
+			bytes: b[head:end:end],
+		})
 		b = b[end:]
 	}
 	return all

@@ -105,12 +105,14 @@ func parseHeader(b []byte, number uint64) (prior int64, err error) {
 	if crc32.Checksum(b[:headerSize-4], castagnoli) != binary.BigEndian.Uint32(b[headerSize-4:]) {
 		return 0, errors.New("the header's checksum is wrong")
 	}
+
 	if v := binary.BigEndian.Uint32(b[8:]); v != segmentVersion {
 		return 0, fmt.Errorf("%w %d: this program reads version %d only", ErrVersion, v, segmentVersion)
 	}
 	if n := binary.BigEndian.Uint64(b[12:]); n != number {
 		return 0, fmt.Errorf("the header is that of segment %d", n)
 	}
+
 	prior = int64(binary.BigEndian.Uint64(b[20:]))
 	if prior < 0 {
 		return 0, errors.New("the previous segment's size in the header is out of range")
@@ -122,7 +124,10 @@ func parseHeader(b []byte, number uint64) (prior int64, err error) {
 // given segment and offset.
 func appendRecord(dst []byte, number uint64, offset int64, record Record) []byte {
 	start := len(dst)
-	dst = record.Append(append(dst, make([]byte, frameSize)...))
+	dst = append(dst, make([]byte, frameSize)...)
+	dst = record.Append(dst)
+
+	// Fill in the length first, because the checksum covers it.
 	binary.BigEndian.PutUint32(dst[start+4:], uint32(len(dst)-start-frameSize))
 	binary.BigEndian.PutUint32(dst[start:], checksum(number, offset, dst[start+4:]))
 	return dst

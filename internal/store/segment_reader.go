@@ -35,6 +35,7 @@ func (r *segmentReader) next() ([]byte, error) {
 	if r.end-r.at < frameSize {
 		return nil, fmt.Errorf("%w: torn frame", errBad)
 	}
+
 	frame, err := r.bytes(frameSize)
 	if err != nil {
 		return nil, err
@@ -46,6 +47,7 @@ func (r *segmentReader) next() ([]byte, error) {
 	case length > r.end-r.at-frameSize:
 		return nil, fmt.Errorf("%w: torn record", errBad)
 	}
+
 	framed, err := r.bytes(frameSize + length)
 	if err != nil {
 		return nil, err
@@ -53,6 +55,7 @@ func (r *segmentReader) next() ([]byte, error) {
 	if checksum(r.number, r.at, framed[4:]) != binary.BigEndian.Uint32(framed) {
 		return nil, fmt.Errorf("%w: wrong checksum", errBad)
 	}
+
 	r.at += frameSize + length
 	return framed[frameSize:], nil
 }
@@ -65,7 +68,9 @@ func (r *segmentReader) bytes(n int64) ([]byte, error) {
 		if int64(cap(r.window)) < size {
 			r.window = make([]byte, size)
 		}
-		r.window, r.from = r.window[:size], r.at
+
+		r.window = r.window[:size]
+		r.from = r.at
 		if _, err := r.file.ReadAt(r.window, r.at); err != nil {
 			r.window = r.window[:0]
 			return nil, fmt.Errorf("read segment %s at byte %d: %w", segmentName(r.number), r.at, err)
@@ -91,6 +96,7 @@ func (r *segmentReader) search() (bool, error) {
 			}
 		}
 	}
+
 	budget := int64(searchBudget)
 	for r.at = bad + 1; r.end-r.at > frameSize && budget > 0; r.at++ {
 		frame, err := r.bytes(frameSize)
@@ -101,6 +107,7 @@ func (r *segmentReader) search() (bool, error) {
 		if length == 0 || length > min(maxRecord, r.end-r.at-frameSize) {
 			continue
 		}
+
 		budget -= length
 		if found, err := r.whole(); found || err != nil {
 			return found, err

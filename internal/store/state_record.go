@@ -19,8 +19,11 @@ func storedKey(key []byte) []byte {
 	if len(key) <= keyPrefix {
 		return key
 	}
+
 	sum := sha256.Sum256(key)
-	return append(append(make([]byte, 0, keyPrefix+len(sum)), key[:keyPrefix]...), sum[:]...)
+	stored := make([]byte, 0, keyPrefix+len(sum))
+	stored = append(stored, key[:keyPrefix]...)
+	return append(stored, sum[:]...)
 }
 
 // storedSize returns an upper bound on the number of bytes that appendStored appends.
@@ -36,12 +39,13 @@ func storedSize(key, value []byte) int {
 // the CRC.
 func appendStored(b, key, value []byte) []byte {
 	start := len(b)
-	b = append(b, 0, 0, 0, 0)
+	b = append(b, 0, 0, 0, 0) // room for the CRC
 	if len(key) > keyPrefix {
 		b = binary.AppendUvarint(b, uint64(len(key)))
 		b = append(b, key...)
 	}
 	b = append(b, value...)
+
 	binary.BigEndian.PutUint32(b[start:], recordChecksum(storedKey(key), b[start+4:]))
 	return b
 }
@@ -51,16 +55,20 @@ func appendStored(b, key, value []byte) []byte {
 // The results point into the arguments.
 func splitStored(stored, b []byte) (key, value []byte, ok bool) {
 	if len(b) >= 4 {
-		value, ok = b[4:], binary.BigEndian.Uint32(b) == recordChecksum(stored, b[4:])
+		value = b[4:]
+		ok = binary.BigEndian.Uint32(b) == recordChecksum(stored, b[4:])
 	}
 	if len(stored) <= keyPrefix {
 		return stored, value, ok
 	}
+
+	// A long key is stored in full before the value.
 	size, n := binary.Uvarint(value)
 	if n <= 0 || size > uint64(len(value)-n) {
 		return nil, nil, false
 	}
-	key, value = value[n:n+int(size)], value[n+int(size):]
+	key = value[n : n+int(size)]
+	value = value[n+int(size):]
 	if !ok && !bytes.Equal(storedKey(key), stored) {
 		return nil, nil, false
 	}
@@ -85,6 +93,7 @@ func (h header) encode() []byte {
 	b = binary.BigEndian.AppendUint64(b, h.Segment)
 	b = binary.BigEndian.AppendUint64(b, h.Records)
 	b = append(b, h.Meta...)
+
 	binary.BigEndian.PutUint32(b, crc32.Checksum(b[4:], castagnoli))
 	return b
 }
@@ -94,6 +103,7 @@ func decodeHeader(b []byte) (header, bool) {
 	if len(b) < 20 || binary.BigEndian.Uint32(b) != crc32.Checksum(b[4:], castagnoli) {
 		return header{}, false
 	}
+
 	return header{
 		Segment: binary.BigEndian.Uint64(b[4:]),
 		Records: binary.BigEndian.Uint64(b[12:]),

@@ -55,19 +55,26 @@ func (l *Link) Verify(keys []*ecdsa.PublicKey, domain event.Domain) error {
 	if len(l.Seals) == 0 || len(l.Seals) < event.Members(len(keys)).Quorum() || l.Next() != next(domain, l.Seals) {
 		return ErrLink
 	}
+
+	// Each member, in order, must either have signed the next seal or be listed as excluded.
 	first := &l.Seals[0]
-	missing, expected := first.Without, 0
+	missing := first.Without
+	expected := 0
 	for i := range l.Seals {
 		s := &l.Seals[i]
-		for ; len(missing) > 0 && missing[0] == expected; expected++ {
+		for len(missing) > 0 && missing[0] == expected {
 			missing = missing[1:]
+			expected++
 		}
-		if s.Creator != expected || expected >= len(keys) || s.Next != first.Next ||
-			!sameState(s, first) || !s.Verify(keys[expected], domain) {
+
+		inOrder := s.Creator == expected && expected < len(keys)
+		agrees := s.Next == first.Next && sameState(s, first)
+		if !inOrder || !agrees || !s.Verify(keys[expected], domain) {
 			return ErrLink
 		}
 		expected++
 	}
+
 	if expected+len(missing) != len(keys) {
 		return ErrLink
 	}
@@ -109,6 +116,8 @@ func (l *Link) Append(dst []byte) []byte {
 // decodeLink decodes a link from the start of b and returns the remaining bytes.
 func decodeLink(b []byte) (l Link, rest []byte, err error) {
 	count, n := binary.Uvarint(b)
+
+	// A link without seals is a change of members.
 	if n == 1 && count == 0 {
 		l.Change, rest, err = membership.DecodeChange(b[n:])
 		if err != nil {
@@ -116,10 +125,13 @@ func decodeLink(b []byte) (l Link, rest []byte, err error) {
 		}
 		return l, rest, nil
 	}
+
 	if n <= 0 || count == 0 || count > event.MaxMembers {
 		return l, nil, ErrLink
 	}
-	for b = b[n:]; count > 0; count-- {
+
+	b = b[n:]
+	for range count {
 		var s event.RecoveryReport
 		s, b, err = event.DecodeRecoveryReport(b)
 		if err != nil {

@@ -94,7 +94,10 @@ func (n *Notes) Append(dst []byte) []byte {
 			flags |= 1 << bit
 		}
 	}
-	return AppendLinks(append(dst, notesVersion, flags), n.Links)
+
+	dst = append(dst, notesVersion)
+	dst = append(dst, flags)
+	return AppendLinks(dst, n.Links)
 }
 
 // ErrNotes is returned if encoded notes are corrupt or were written by a newer program.
@@ -108,6 +111,7 @@ func DecodeNotes(b []byte) (n Notes, err error) {
 	if len(b) < 2 || b[0] != notesVersion || b[1]>>len(n.flags()) != 0 {
 		return n, ErrNotes
 	}
+
 	for bit, set := range n.flags() {
 		*set = b[1]>>bit&1 == 1
 	}

@@ -23,11 +23,14 @@ func appendInt[T int | int64](dst []byte, n T) []byte { return binary.AppendUvar
 
 // Append appends the list's encoding.
 func (l *List) Append(dst []byte) []byte {
-	dst = appendInt(binary.AppendUvarint(dst, l.Number), len(l.Members))
+	dst = binary.AppendUvarint(dst, l.Number)
+	dst = appendInt(dst, len(l.Members))
 	for _, m := range l.Members {
 		point, _ := m.Key.Bytes() // cannot fail for a key that was parsed or generated
-		dst = append(appendInt(dst, m.Number), point...)
-		dst = append(appendInt(dst, len(m.Addr)), m.Addr...)
+		dst = appendInt(dst, m.Number)
+		dst = append(dst, point...)
+		dst = appendInt(dst, len(m.Addr))
+		dst = append(dst, m.Addr...)
 	}
 	return dst
 }
@@ -41,11 +44,15 @@ func DecodeList(b []byte) (*List, []byte, error) {
 
 // Append appends the change's encoding.
 func (c *Change) Append(dst []byte) []byte {
-	dst = binary.AppendUvarint(c.List.Append(dst), c.Round)
-	dst = append(append(dst, c.State[:]...), c.Next[:]...)
+	dst = c.List.Append(dst)
+	dst = binary.AppendUvarint(dst, c.Round)
+	dst = append(dst, c.State[:]...)
+	dst = append(dst, c.Next[:]...)
+
 	dst = appendInt(dst, len(c.Votes))
 	for _, v := range c.Votes {
-		dst = append(appendInt(dst, v.Creator), v.Signature[:]...)
+		dst = appendInt(dst, v.Creator)
+		dst = append(dst, v.Signature[:]...)
 	}
 	return dst
 }
@@ -53,7 +60,13 @@ func (c *Change) Append(dst []byte) []byte {
 // DecodeChange decodes a change. It verifies no signature.
 func DecodeChange(b []byte) (*Change, []byte, error) {
 	d := newDecoder(b)
-	c := &Change{List: d.list(), Round: d.Uvarint(), State: d.digest(), Next: d.digest()}
+	c := &Change{
+		List:  d.list(),
+		Round: d.Uvarint(),
+		State: d.digest(),
+		Next:  d.digest(),
+	}
+
 	d.Each(event.MaxMembers, func() {
 		v := event.Vote{Creator: d.member(), Round: c.Round, Digest: c.Next}
 		copy(v.Signature[:], d.Fixed(len(v.Signature)))
@@ -68,40 +81,63 @@ func (p *Poll) Empty() bool { return len(p.Approvals) == 0 && p.Decided == nil }
 // Append appends the poll's encoding.
 func (p *Poll) Append(dst []byte) []byte {
 	if p.Decided != nil {
-		dst = appendInt(p.Decided.Append(append(dst, 1)), len(p.Leaving))
+		dst = append(dst, 1) // decided
+		dst = p.Decided.Append(dst)
+		dst = appendInt(dst, len(p.Leaving))
 		for _, member := range p.Leaving {
 			dst = appendInt(dst, member)
 		}
 		return dst
 	}
-	dst = appendInt(append(dst, 0), len(p.Approvals))
+
+	dst = append(dst, 0) // not decided
+	dst = appendInt(dst, len(p.Approvals))
 	for _, a := range p.Approvals {
-		dst = appendInt(a.List.Append(appendInt(dst, a.Member)), a.Until)
+		dst = appendInt(dst, a.Member)
+		dst = a.List.Append(dst)
+		dst = appendInt(dst, a.Until)
 	}
+
 	dst = appendInt(dst, len(p.Ready))
 	for _, r := range p.Ready {
-		dst = appendInt(append(appendInt(dst, r.Member), r.List[:]...), r.Until)
+		dst = appendInt(dst, r.Member)
+		dst = append(dst, r.List[:]...)
+		dst = appendInt(dst, r.Until)
 	}
 	return dst
 }
 
 // DecodePoll decodes a poll.
 func DecodePoll(b []byte) (*Poll, []byte, error) {
-	d, p := newDecoder(b), &Poll{}
-	if d.AtMost(1) == 1 {
+	d := newDecoder(b)
+	p := &Poll{}
+
+	decided := d.AtMost(1) == 1
+	if decided {
 		p.Decided = d.list()
 		d.Each(event.MaxMembers, func() { p.Leaving = append(p.Leaving, d.member()) })
-	} else {
-		d.Each(event.MaxMembers, func() {
-			if a := (Approval{Member: d.member(), List: d.list(), Until: d.time()}); d.Err == nil {
-				a.digest = a.List.Digest()
-				p.Approvals = append(p.Approvals, a)
-			}
-		})
-		d.Each(event.MaxMembers*event.MaxMembers, func() {
-			p.Ready = append(p.Ready, Ready{d.member(), d.digest(), d.time()})
-		})
+		return p, d.Rest, d.Err
 	}
+
+	d.Each(event.MaxMembers, func() {
+		a := Approval{
+			Member: d.member(),
+			List:   d.list(),
+			Until:  d.time(),
+		}
+		if d.Err == nil {
+			a.digest = a.List.Digest()
+			p.Approvals = append(p.Approvals, a)
+		}
+	})
+
+	d.Each(event.MaxMembers*event.MaxMembers, func() {
+		p.Ready = append(p.Ready, Ready{
+			Member: d.member(),
+			List:   d.digest(),
+			Until:  d.time(),
+		})
+	})
 	return p, d.Rest, d.Err
 }
 
@@ -123,8 +159,10 @@ func (d *decoder) list() *List {
 		if err != nil {
 			d.Fail("key")
 		}
-		l.Members = append(l.Members, Member{number, key, string(d.Block(maxAddr))})
+		addr := string(d.Block(maxAddr))
+		l.Members = append(l.Members, Member{Number: number, Key: key, Addr: addr})
 	})
+
 	if d.Err == nil && l.check() != nil {
 		d.Fail("list")
 	}

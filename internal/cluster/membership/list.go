@@ -188,8 +188,10 @@ type Change struct {
 // a hash of the old domain, the round and the state, so no domain occurs twice.
 func End(domain event.Domain, next *List, round uint64, state [sha256.Size]byte) *Change {
 	b := append([]byte("foxmq change of members\n"), domain[:]...)
-	b = append(binary.BigEndian.AppendUint64(b, round), state[:]...)
-	return &Change{List: next, Round: round, State: state, Next: sha256.Sum256(next.Append(b))}
+	b = binary.BigEndian.AppendUint64(b, round)
+	b = append(b, state[:]...)
+	b = next.Append(b)
+	return &Change{List: next, Round: round, State: state, Next: sha256.Sum256(b)}
 }
 
 // Proves reports whether enough members of the old list have voted for the change, in the graph

@@ -26,22 +26,37 @@ var (
 
 // Encode returns the receipt's encoding. Each receipt has exactly one valid encoding.
 func (r *Receipt) Encode() []byte {
-	entry, detached := r.Entry, byte(0)
+	entry := r.Entry
+	detached := byte(0)
 	if r.Detached {
-		entry.Items, detached = []leaf.Item{*r.Message()}, 1
+		entry.Items = []leaf.Item{*r.Message()}
+		detached = 1
 		entry.Items[0].Payload = nil
 	}
-	b := entry.Append(binary.AppendUvarint(append([]byte(magic), detached), r.Index))
-	b = binary.AppendUvarint(binary.AppendUvarint(b, r.Item), r.Items)
-	b = appendPath(appendPath(b, r.ItemPath), r.Path)
-	b = append(append(r.Head.Append(b), r.State[:]...), r.Domain[:]...)
-	b = appendInt(binary.AppendUvarint(b, r.Round), len(r.Votes))
+
+	b := []byte(magic)
+	b = append(b, detached)
+	b = binary.AppendUvarint(b, r.Index)
+	b = entry.Append(b)
+	b = binary.AppendUvarint(b, r.Item)
+	b = binary.AppendUvarint(b, r.Items)
+	b = appendPath(b, r.ItemPath)
+	b = appendPath(b, r.Path)
+
+	b = r.Head.Append(b)
+	b = append(b, r.State[:]...)
+	b = append(b, r.Domain[:]...)
+	b = binary.AppendUvarint(b, r.Round)
+	b = appendInt(b, len(r.Votes))
 	for _, v := range r.Votes {
-		b = append(appendInt(b, v.Creator), v.Signature[:]...)
+		b = appendInt(b, v.Creator)
+		b = append(b, v.Signature[:]...)
 	}
+
 	b = appendInt(b, len(r.Links))
 	for _, l := range r.Links {
-		b = l.Change.Append(append(b, l.Domain[:]...))
+		b = append(b, l.Domain[:]...)
+		b = l.Change.Append(b)
 	}
 	return b
 }
@@ -62,28 +77,35 @@ func decode(b []byte) (*Receipt, error) {
 	if !ok || len(b) > MaxSize {
 		return nil, errForeign
 	}
+
 	d := decoder{codec.NewDecoder(rest, codec.ErrMalformed)}
-	r := &Receipt{Detached: d.AtMost(1) == 1, Index: d.Uvarint()}
+	r := &Receipt{}
+	r.Detached = d.AtMost(1) == 1
+	r.Index = d.Uvarint()
 	d.Resume(r.Entry.DecodeMessage(d.Rest))
 	r.Item = d.Uvarint()
 	r.Items = d.Uvarint()
 	r.ItemPath = d.path()
 	r.Path = d.path()
+
 	r.Head = leaf.DecodeHead([leaf.HeadSize]byte(d.Fixed(leaf.HeadSize)))
 	r.State = d.hash()
 	r.Domain = d.hash()
 	r.Round = d.Uvarint()
 	d.Each(event.MaxMembers, func() {
-		v := event.Vote{Creator: int(d.AtMost(event.MaxMembers - 1)), Round: r.Round, Digest: r.Head.Digest(r.State)}
+		v := event.Vote{Round: r.Round, Digest: r.Head.Digest(r.State)}
+		v.Creator = int(d.AtMost(event.MaxMembers - 1))
 		v.Signature = event.Signature(d.Fixed(len(v.Signature)))
 		r.Votes = append(r.Votes, v)
 	})
+
 	d.Each(math.MaxUint64, func() {
 		domain := d.hash()
 		change, rest, err := membership.DecodeChange(d.Rest)
 		d.Resume(rest, err)
 		r.Links = append(r.Links, Link{domain, change})
 	})
+
 	if d.Err != nil || !bytes.Equal(r.Encode(), b) { // the comparison refuses trailing bytes
 		return nil, errMalformed
 	}

@@ -58,6 +58,7 @@ func Open(from io.Reader) (*File, error) {
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil, err
 	}
+
 	v := binary.BigEndian.Uint32(head[len(magic):])
 	if string(head[:len(magic)]) != magic || v == 0 { // 0: the file ends before its version
 		return nil, errors.New("not a foxmq backup")
@@ -65,6 +66,7 @@ func Open(from io.Reader) (*File, error) {
 	if v != versionState && v != versionHistory {
 		return nil, fmt.Errorf("backup of %w %d: use a newer foxmq", store.ErrVersion, v)
 	}
+
 	f := &File{HasHistory: v == versionHistory, in: bufio.NewReaderSize(codec.NewChunkReader(from), 64<<10)}
 	if err := f.open(); err != nil {
 		return nil, err
@@ -72,6 +74,8 @@ func Open(from io.Reader) (*File, error) {
 	return f, nil
 }
 
+// open reads the founding book, the links between the epochs, and the offer. The links lead from
+// the founders' keys to those that must have signed the offer.
 func (f *File) open() error {
 	book, err := codec.ReadBlock(f.in, maxBook)
 	if err != nil {
@@ -81,6 +85,7 @@ func (f *File) open() error {
 	if err != nil {
 		return err
 	}
+
 	encoded, err := codec.ReadBlock(f.in, maxNotes)
 	if err != nil {
 		return err
@@ -89,12 +94,16 @@ func (f *File) open() error {
 	if err != nil {
 		return err
 	}
-	keys, domain := f.Founding.Keys(), f.Founding.Domain()
+
+	keys := f.Founding.Keys()
+	domain := f.Founding.Domain()
 	if _, err := (&epoch.Notes{}).Follow(notes.Links, keys, domain); err != nil {
 		return err
 	}
 	f.List = notes.List(keys)
-	keys, domain = f.List.Keys(), notes.Domain(domain)
+
+	keys = f.List.Keys()
+	domain = notes.Domain(domain)
 	o, err := checkpoint.ReadOffer(f.in, domain)
 	if err != nil {
 		return err
@@ -104,9 +113,13 @@ func (f *File) open() error {
 	if err != nil {
 		return err
 	}
+
 	f.position.Epoch = notes.Number() // the votes were verified for this epoch; the number in the file is not signed
-	f.Index, f.Time, f.Records = f.position.Chain.Index, time.Unix(0, f.base.Time), o.Records
-	f.links, f.votes = notes.Links, o.Votes
+	f.Index = f.position.Chain.Index
+	f.Time = time.Unix(0, f.base.Time)
+	f.Records = o.Records
+	f.links = notes.Links
+	f.votes = o.Votes
 	f.progress = &checkpoint.Progress{Total: max(1, o.Records)}
 	return nil
 }
@@ -163,6 +176,7 @@ func (f *File) InstallHistory(old, dir string) error {
 			return err
 		}
 	}
+
 	if _, err := f.in.ReadByte(); !errors.Is(err, io.EOF) {
 		return errors.Join(codec.ErrMalformed, err)
 	}

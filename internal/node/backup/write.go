@@ -43,14 +43,18 @@ func (s Source) Write(
 	if s.History == nil || s.History.Empty() {
 		version = versionState
 	}
+
 	to = &pacedWriter{to: to, start: time.Now()}
 	if _, err := to.Write(binary.BigEndian.AppendUint32([]byte(magic), version)); err != nil {
 		return err
 	}
+
 	chunks := codec.NewChunkWriter(to)
 	head := codec.AppendBlock(nil, s.Founding.Encode())
 	head = codec.AppendBlock(head, (&epoch.Notes{Links: links}).Append(nil))
-	_, _ = chunks.Write(o.Append(head)) // if this fails, later writes return the error
+	head = o.Append(head)
+	_, _ = chunks.Write(head) // if this fails, later writes return the error
+
 	w := codec.NewBlockWriter(chunks)
 	var outline history.Outline
 	err := records(func(key, value []byte) error {
@@ -60,9 +64,11 @@ func (s Source) Write(
 	if err != nil {
 		return err
 	}
-	if err = w.End(); err != nil || version == versionState {
+	err = w.End()
+	if err != nil || version == versionState {
 		return errors.Join(err, chunks.Close())
 	}
+
 	m, err := outline.Machine(len(s.Founding.Members))
 	if err == nil {
 		err = s.History.Write(ctx, w, m)

@@ -45,13 +45,16 @@ const (
 func (m *Meta) Append(dst []byte) []byte {
 	switch {
 	case m.Epoch > 0:
-		dst = binary.BigEndian.AppendUint64(append(dst, metaEpoch), m.Epoch)
+		dst = append(dst, metaEpoch)
+		dst = binary.BigEndian.AppendUint64(dst, m.Epoch)
 		dst = binary.BigEndian.AppendUint64(dst, m.Level)
 	case m.Level == level.First:
 		dst = append(dst, metaFirst)
 	default:
-		dst = binary.BigEndian.AppendUint64(append(dst, metaLevel), m.Level)
+		dst = append(dst, metaLevel)
+		dst = binary.BigEndian.AppendUint64(dst, m.Level)
 	}
+
 	if m.Level >= level.Receipts {
 		dst = m.Tree.Append(dst)
 	}
@@ -59,6 +62,7 @@ func (m *Meta) Append(dst []byte) []byte {
 	dst = m.Chain.append(dst)
 	dst = append(dst, m.State[:]...)
 	dst = append(dst, m.Digest[:]...)
+
 	for _, v := range m.Votes {
 		dst = binary.BigEndian.AppendUint64(dst, v.Round)
 		dst = append(dst, v.Digest[:]...)
@@ -71,23 +75,28 @@ var errMeta = errors.New("malformed checkpoint metadata")
 // DecodeMeta decodes the output of Append. The error wraps store.ErrVersion if a newer program
 // is needed.
 func DecodeMeta(b []byte) (*Meta, error) {
-	m, d := &Meta{Level: level.First}, codec.NewDecoder(b, errMeta)
+	d := codec.NewDecoder(b, errMeta)
 	number := func() uint64 { return binary.BigEndian.Uint64(d.Fixed(8)) }
 	hash := func() [sha256.Size]byte { return [sha256.Size]byte(d.Fixed(sha256.Size)) }
-	switch version := d.Byte(); version {
+
+	m := &Meta{Level: level.First}
+	version := d.Byte()
+	switch version {
 	case 0:
 		return nil, errMeta
 	case metaFirst:
 	case metaLevel:
 		m.Level = number()
 	case metaEpoch:
-		m.Epoch, m.Level = number(), number()
+		m.Epoch = number()
+		m.Level = number()
 	default:
 		return nil, fmt.Errorf("checkpoint metadata: %w %d", store.ErrVersion, version)
 	}
 	if m.Level > level.Highest {
 		return nil, fmt.Errorf("checkpoint metadata: %w: %w", store.ErrVersion, level.ErrUnsupported)
 	}
+
 	if m.Level >= level.Receipts {
 		m.Tree = leaf.DecodeHead([leaf.HeadSize]byte(d.Fixed(leaf.HeadSize)))
 	}
@@ -96,12 +105,20 @@ func DecodeMeta(b []byte) (*Meta, error) {
 	m.Chain.Hash = hash()
 	m.State = hash()
 	m.Digest = hash()
+
 	for d.Err == nil && len(d.Rest) > 0 && len(m.Votes) < VotesKept {
-		m.Votes = append(m.Votes, OwnVote{Round: number(), Digest: hash()})
+		m.Votes = append(m.Votes, OwnVote{
+			Round:  number(),
+			Digest: hash(),
+		})
+	}
+
+	if d.Err != nil || len(d.Rest) > 0 {
+		return nil, errMeta
 	}
 
 	// The version must be the one for this level and epoch.
-	if d.Err != nil || len(d.Rest) > 0 || m.Append(nil)[0] != b[0] {
+	if m.Append(nil)[0] != b[0] {
 		return nil, errMeta
 	}
 	return m, nil

@@ -63,10 +63,12 @@ func ReadOffer(r *bufio.Reader, domain event.Domain) (*Offer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("metadata: %w", err)
 	}
+
 	o.Records, err = binary.ReadUvarint(r)
 	if err != nil {
 		return nil, fmt.Errorf("number of records: %w", err)
 	}
+
 	votes, err := codec.ReadBlock(r, maxVotes)
 	if err != nil {
 		return nil, fmt.Errorf("certificate: %w", err)
@@ -76,6 +78,7 @@ func ReadOffer(r *bufio.Reader, domain event.Domain) (*Offer, error) {
 		return nil, fmt.Errorf("certificate: %w", err)
 	}
 	o.Votes = m.Votes
+
 	if err := o.readBase(r); err != nil {
 		return nil, fmt.Errorf("consensus snapshot: %w", err)
 	}
@@ -134,11 +137,13 @@ func (v *Voters) Check(o *Offer) (*Position, *driver.Snapshot, error) {
 	if base.Round != p.Round || !v.certify(o.Votes, p) { // votes are signed for v.Domain; p.Epoch stays unchecked
 		return nil, nil, errUnsigned
 	}
+
 	base, err = base.Adopt(len(v.Keys), p.Base)
 	if err != nil {
 		return nil, nil, err
 	}
-	if events := slices.Concat(base.Events, base.Last); len(v.Events.Valid(events)) < len(events) {
+	events := slices.Concat(base.Events, base.Last)
+	if len(v.Events.Valid(events)) < len(events) {
 		return nil, nil, errors.New("an event is not signed by its creator")
 	}
 	return p, base, nil
@@ -180,11 +185,13 @@ func (v *Voters) certify(votes []event.Vote, p *Position) bool {
 	if digest == v.Begun {
 		return true
 	}
+
 	voted := map[int]bool{}
 	for i := range votes {
 		vote := &votes[i]
-		if vote.Creator < len(v.Keys) && vote.Round == p.Round && vote.Digest == digest && !voted[vote.Creator] &&
-			vote.Verify(v.Keys[vote.Creator], v.Domain) {
+		matches := vote.Round == p.Round && vote.Digest == digest
+		newVoter := vote.Creator < len(v.Keys) && !voted[vote.Creator]
+		if matches && newVoter && vote.Verify(v.Keys[vote.Creator], v.Domain) {
 			voted[vote.Creator] = true
 		}
 	}

@@ -39,7 +39,8 @@ const (
 // ReadRecords calls f with each record, up to the empty block that ends them. It fails if there are
 // more than progress.Total.
 func ReadRecords(in *bufio.Reader, progress *Progress, f func(key, value []byte) error) error {
-	for bytes := int64(0); bytes < maxRecords; progress.Done.Add(1) {
+	var bytes int64
+	for bytes < maxRecords {
 		key, err := codec.ReadBlock(in, maxKey)
 		if err != nil || len(key) == 0 {
 			return err
@@ -51,10 +52,12 @@ func ReadRecords(in *bufio.Reader, progress *Progress, f func(key, value []byte)
 		if err != nil {
 			return err
 		}
+
 		if err := f(key, value); err != nil {
 			return err
 		}
 		bytes += int64(len(key) + len(value))
+		progress.Done.Add(1)
 	}
 	return fmt.Errorf("%w: more than %d bytes", codec.ErrMalformed, maxRecords)
 }

@@ -123,11 +123,16 @@ const (
 // ReadEvents reads the events that have arrived, waiting for at least one, and reports whether more
 // may follow.
 func ReadEvents(in *bufio.Reader, domain event.Domain) (events []*event.Event, more bool, err error) {
-	for size := 0; len(events) < MaxEvents && size < maxBytes && (size == 0 || in.Buffered() > 0); {
+	size := 0
+	for len(events) < MaxEvents && size < maxBytes {
+		if size > 0 && in.Buffered() == 0 {
+			break // wait only for the first event
+		}
 		b, err := codec.ReadBlock(in, MaxEventSize)
 		if err != nil || len(b) == 0 {
 			return events, false, err
 		}
+
 		e, rest, err := event.Decode(b, domain)
 		switch {
 		case err != nil:
@@ -135,6 +140,7 @@ func ReadEvents(in *bufio.Reader, domain event.Domain) (events []*event.Event, m
 		case len(rest) > 0:
 			return nil, false, fmt.Errorf("%w: extra bytes after an event", codec.ErrMalformed)
 		}
+
 		events = append(events, e)
 		size += len(b)
 	}

@@ -57,9 +57,12 @@ func DecodeCheckpointRequest(b []byte) (*CheckpointRequest, error) {
 	if len(b) < fixed || b[0] != AskCheckpoint {
 		return nil, codec.ErrMalformed
 	}
-	r := &CheckpointRequest{Round: binary.BigEndian.Uint64(b[1+sha256.Size:]), After: b[fixed:]}
-	copy(r.Digest[:], b[1:])
-	return r, nil
+
+	return &CheckpointRequest{
+		Digest: [sha256.Size]byte(b[1:]),
+		Round:  binary.BigEndian.Uint64(b[1+sha256.Size:]),
+		After:  b[fixed:],
+	}, nil
 }
 
 // LogRequest asks for the events of the peer's log that were created in round Birth or later.
@@ -67,7 +70,8 @@ type LogRequest struct{ Birth uint64 }
 
 // Append appends the request's encoding.
 func (r *LogRequest) Append(dst []byte) []byte {
-	return binary.BigEndian.AppendUint64(append(dst, AskLog), r.Birth)
+	dst = append(dst, AskLog)
+	return binary.BigEndian.AppendUint64(dst, r.Birth)
 }
 
 // DecodeLogRequest decodes the output of LogRequest.Append.
@@ -87,6 +91,7 @@ type FeedRequest struct {
 
 // Append appends the request's encoding.
 func (r *FeedRequest) Append(dst []byte) []byte {
-	dst, _ = binary.Append(append(dst, AskFeed), binary.BigEndian, r) // fails only for types without a fixed size
+	dst = append(dst, AskFeed)
+	dst, _ = binary.Append(dst, binary.BigEndian, r) // fails only for types without a fixed size
 	return dst
 }
