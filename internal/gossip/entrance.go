@@ -52,13 +52,13 @@ type capacity struct {
 	rate  *rate.Limiter
 }
 
-// enter counts a new connection and returns r, or nil if the limits do not allow it.
-func (r *capacity) enter(now time.Time, most int) *capacity {
-	if r.taken >= most || !r.rate.AllowN(now, 1) {
+// enter counts a new connection and returns c, or nil if the limits do not allow it.
+func (c *capacity) enter(now time.Time, most int) *capacity {
+	if c.taken >= most || !c.rate.AllowN(now, 1) {
 		return nil
 	}
-	r.taken++
-	return r
+	c.taken++
+	return c
 }
 
 func (e *entrance) init() {

@@ -193,11 +193,11 @@ type bookAnswer struct {
 }
 
 // add records a member's answer, and returns how many members with events have named the same book.
-func (f *bookAnswers) add(member int, w bookAnswer) (holders int) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.answers[member] = w
-	for _, other := range f.answers {
+func (b *bookAnswers) add(member int, w bookAnswer) (holders int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.answers[member] = w
+	for _, other := range b.answers {
 		if other.hasEvents && other.book == w.book {
 			holders++
 		}
@@ -208,12 +208,12 @@ func (f *bookAnswers) add(member int, w bookAnswer) (holders int) {
 // count returns how many of the members have named the book, how many of those have events, and how
 // many have events under another book. The result complete is true if the slice members is not
 // empty and all in it have answered.
-func (f *bookAnswers) count(members []int, book [sha256.Size]byte) (same, holders, others int, complete bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+func (b *bookAnswers) count(members []int, book [sha256.Size]byte) (same, holders, others int, complete bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	complete = len(members) > 0
 	for _, m := range members {
-		w, ok := f.answers[m]
+		w, ok := b.answers[m]
 		complete = complete && ok
 		switch {
 		case w.book == book && w.hasEvents:
@@ -229,8 +229,8 @@ func (f *bookAnswers) count(members []int, book [sha256.Size]byte) (same, holder
 }
 
 // forget drops the answer of a member that has now connected with this node's founding book.
-func (f *bookAnswers) forget(member int) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	delete(f.answers, member)
+func (b *bookAnswers) forget(member int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	delete(b.answers, member)
 }

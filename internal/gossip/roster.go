@@ -46,7 +46,7 @@ type role struct {
 	index int
 }
 
-func (s *role) member() bool { return s.index < s.Members }
+func (r *role) member() bool { return r.index < r.Members }
 
 // SetRoster replaces the roster, before or during Run. Connections to peers that are in both
 // rosters stay open. If the handler changes, the new handler's Connected is called for those

@@ -28,21 +28,21 @@ type spreader struct {
 }
 
 // step returns how many of the wanted bytes to write next, and how long to wait before that.
-func (p *spreader) step(now time.Time, s quic.ConnectionStats, wanted int) (bytes int, pause time.Duration) {
-	if s.BytesLost > p.lost {
-		p.until = now.Add(spreadFor)
+func (s *spreader) step(now time.Time, stats quic.ConnectionStats, wanted int) (bytes int, pause time.Duration) {
+	if stats.BytesLost > s.lost {
+		s.until = now.Add(spreadFor)
 	}
-	p.lost = s.BytesLost
+	s.lost = stats.BytesLost
 
 	// A quarter faster than the congestion window, which grows only while it is used up.
-	gap := s.SmoothedRTT * spreadStep / time.Duration(max(1, s.CongestionWindow*5/4))
-	if gap < leastSpread || now.After(p.until) {
+	gap := stats.SmoothedRTT * spreadStep / time.Duration(max(1, stats.CongestionWindow*5/4))
+	if gap < leastSpread || now.After(s.until) {
 		return wanted, 0
 	}
 
 	bytes = min(wanted, spreadStep)
-	pause = max(p.next.Sub(now), -leastSpread) // a late timer must not lower the rate
-	p.next = now.Add(pause + gap*time.Duration(bytes)/spreadStep)
+	pause = max(s.next.Sub(now), -leastSpread) // a late timer must not lower the rate
+	s.next = now.Add(pause + gap*time.Duration(bytes)/spreadStep)
 	return bytes, pause
 }
 

@@ -65,19 +65,19 @@ func (f *Filler) check(o *answers, p *segmentAnswer) (*segment, error) {
 
 // prove verifies a member's segment. It returns the first index from which the segment is known to
 // be correct, or 0 if there is none.
-func (o *answers) prove(g *segment) (first uint64, err error) {
-	first = max(o.gap.First, g.first)
+func (a *answers) prove(g *segment) (first uint64, err error) {
+	first = max(a.gap.First, g.first)
 	if !g.inTree() {
-		o.unproven = append(o.unproven, g)
-		first = o.common(o.unproven)
+		a.unproven = append(a.unproven, g)
+		first = a.common(a.unproven)
 	}
 	edge, err := g.recompute(first)
 	switch {
 	case err != nil:
 		return 0, err
-	case g.inTree() && edge != o.edge:
+	case g.inTree() && edge != a.edge:
 		return 0, errors.New("the segment does not match the hash that the members voted on")
-	case !g.inTree() && !o.agree(o.unproven, func(other *segment) bool {
+	case !g.inTree() && !a.agree(a.unproven, func(other *segment) bool {
 		theirs, err := other.recompute(first)
 		return err == nil && theirs == edge
 	}):
@@ -102,28 +102,28 @@ func (g *segment) recompute(from uint64) (merkle.Edge, error) {
 // bestPartial returns a segment that lacks payloads if enough members lack the same ones, or else
 // nil. Correct members lack a payload if its topic was excluded from the history when it was
 // published, even if a bridge or a changed setting needs the payload now.
-func (o *answers) bestPartial() *segment {
-	common := Range{o.common(o.partial), o.gap.Last}
-	for i, g := range o.partial {
-		o.partial[i], _ = g.rebuild(common, unchanged) // cannot fail: check has built g
+func (a *answers) bestPartial() *segment {
+	common := Range{a.common(a.partial), a.gap.Last}
+	for i, g := range a.partial {
+		a.partial[i], _ = g.rebuild(common, unchanged) // cannot fail: check has built g
 	}
-	return container.Find(o.partial, func(g *segment) bool {
-		return o.agree(o.partial, func(other *segment) bool { return bytes.Equal(other.data, g.data) })
+	return container.Find(a.partial, func(g *segment) bool {
+		return a.agree(a.partial, func(other *segment) bool { return bytes.Equal(other.data, g.data) })
 	})
 }
 
 // common returns the first index of the gap that all the segments have.
-func (o *answers) common(segments []*segment) uint64 {
-	first := o.gap.First
+func (a *answers) common(segments []*segment) uint64 {
+	first := a.gap.First
 	for _, g := range segments {
 		first = max(first, g.first)
 	}
 	return first
 }
 
-// agree reports whether the function same returns true for at least o.enough of the segments.
-func (o *answers) agree(segments []*segment, same func(*segment) bool) bool {
-	return container.Count(segments, same) >= o.enough
+// agree reports whether the function same returns true for at least a.enough of the segments.
+func (a *answers) agree(segments []*segment, same func(*segment) bool) bool {
+	return container.Count(segments, same) >= a.enough
 }
 
 // needed reports for each topic in a segment, starting at the given index, whether this node stores

@@ -87,23 +87,23 @@ func newVerifier(m *replica.Machine) verifier {
 
 // reach returns the highest index up to limit after which the tree's edge is known, and that edge.
 // The index is 0 if there is none. An edge lists the roots of the tree's full subtrees, so dropping
-// the last roots from t.edge gives earlier edges. If entries are missing between limit and t.next,
+// the last roots from v.edge gives earlier edges. If entries are missing between limit and v.next,
 // only those edges are known.
-func (t *verifier) reach(limit uint64) (uint64, merkle.Edge) {
-	if limit+1 >= t.next {
-		return t.next - 1, t.edge
+func (v *verifier) reach(limit uint64) (uint64, merkle.Edge) {
+	if limit+1 >= v.next {
+		return v.next - 1, v.edge
 	}
-	edge := t.edge.Within(t.edge.Size - min(t.edge.Size, t.next-1-limit))
+	edge := v.edge.Within(v.edge.Size - min(v.edge.Size, v.next-1-limit))
 	if edge.Size == 0 {
 		return 0, edge
 	}
-	return t.next - 1 - (t.edge.Size - edge.Size), edge
+	return v.next - 1 - (v.edge.Size - edge.Size), edge
 }
 
 // prove returns a copy of the provable part of a segment from the given index on, or nil. The
 // function edit may erase messages in the copy.
-func (t *verifier) prove(g *segment, from uint64, edit func(MessageID, *leaf.Item)) *segment {
-	last, edge := t.reach(g.last)
+func (v *verifier) prove(g *segment, from uint64, edit func(MessageID, *leaf.Item)) *segment {
+	last, edge := v.reach(g.last)
 	from = max(from, g.first)
 	if from > last || g.inTree() != (edge.Size > 0) {
 		return nil
@@ -125,7 +125,7 @@ func (t *verifier) prove(g *segment, from uint64, edit func(MessageID, *leaf.Ite
 	if from > g.first || g.after == 0 && from > 1 {
 		made.dateByFirst()
 	}
-	t.next = from
-	t.edge, _ = made.tree(from, nil) // cannot fail: rebuild has written the edge
+	v.next = from
+	v.edge, _ = made.tree(from, nil) // cannot fail: rebuild has written the edge
 	return made
 }

@@ -126,11 +126,11 @@ type MessageID struct {
 }
 
 // String returns the form that ParseMessageID reads.
-func (p MessageID) String() string {
-	if p.Number == 0 {
-		return strconv.FormatUint(p.Index, 10)
+func (id MessageID) String() string {
+	if id.Number == 0 {
+		return strconv.FormatUint(id.Index, 10)
 	}
-	return fmt.Sprintf("%d.%d", p.Index, p.Number)
+	return fmt.Sprintf("%d.%d", id.Index, id.Number)
 }
 
 // ParseMessageID parses INDEX or INDEX.NUMBER.

@@ -86,56 +86,56 @@ type scanner struct {
 
 // seek returns a scanner that reads the given index next. The index may be at most last + 1.
 func (g *segment) seek(index uint64) *scanner {
-	c := &scanner{segment: *g, index: g.first, offset: len(magicTree)}
+	sc := &scanner{segment: *g, index: g.first, offset: len(magicTree)}
 	if !g.inTree() && !bytes.HasPrefix(g.data, []byte(magicPlain)) {
-		c.err = errMalformed
+		sc.err = errMalformed
 	}
 
-	c.edge = c.nextFrame()
-	for c.index < index && c.err == nil {
-		c.skip()
+	sc.edge = sc.nextFrame()
+	for sc.index < index && sc.err == nil {
+		sc.skip()
 	}
-	return c
+	return sc
 }
 
-func (c *scanner) nextFrame() []byte {
-	if c.err != nil {
+func (sc *scanner) nextFrame() []byte {
+	if sc.err != nil {
 		return nil
 	}
 
-	rest := c.data[c.offset:]
+	rest := sc.data[sc.offset:]
 	if len(rest) < 4 || uint64(binary.BigEndian.Uint32(rest)) > uint64(len(rest)-4) {
-		c.err = errMalformed
+		sc.err = errMalformed
 		return nil
 	}
 
 	end := 4 + int(binary.BigEndian.Uint32(rest))
-	c.offset += end
+	sc.offset += end
 	return rest[4:end:end]
 }
 
 // skip returns the next entry without decoding it.
-func (c *scanner) skip() []byte {
-	frame := c.nextFrame()
-	c.index++
-	if (c.index-c.first)%stride == 0 {
-		c.edge = c.nextFrame()
+func (sc *scanner) skip() []byte {
+	frame := sc.nextFrame()
+	sc.index++
+	if (sc.index-sc.first)%stride == 0 {
+		sc.edge = sc.nextFrame()
 	}
 	return frame
 }
 
 // next decodes the next entry, and reports whether there was one. Its payloads are part of the
 // segment's data.
-func (c *scanner) next(e *leaf.Entry) bool {
-	if c.index > c.last {
+func (sc *scanner) next(e *leaf.Entry) bool {
+	if sc.index > sc.last {
 		return false
 	}
 
-	frame := c.skip()
-	if c.err == nil {
-		_, c.err = e.Decode(frame)
+	frame := sc.skip()
+	if sc.err == nil {
+		_, sc.err = e.Decode(frame)
 	}
-	return c.err == nil
+	return sc.err == nil
 }
 
 // tree returns the Merkle tree's edge before an index, which may be at most last + 1. If the
@@ -152,11 +152,11 @@ func (g *segment) tree(index uint64, seen func(merkle.Node, merkle.Hash)) (edge 
 }
 
 // extend reads entries and adds their leaves to the edge. It stops before the given index.
-func (c *scanner) extend(edge *merkle.Edge, index uint64, seen func(merkle.Node, merkle.Hash)) {
+func (sc *scanner) extend(edge *merkle.Edge, index uint64, seen func(merkle.Node, merkle.Hash)) {
 	var hasher leaf.Hasher
-	for c.index < index && c.err == nil {
-		leaf, err := hasher.LeafOfEncoded(c.skip())
-		c.err = cmp.Or(c.err, err)
+	for sc.index < index && sc.err == nil {
+		leaf, err := hasher.LeafOfEncoded(sc.skip())
+		sc.err = cmp.Or(sc.err, err)
 		if seen != nil {
 			seen(merkle.Node{Number: edge.Size}, leaf)
 		}

@@ -12,16 +12,16 @@ import (
 // Do runs f on the goroutine that owns the state machine, between two transactions: every result up
 // to Machine.Index has been given to the Consumer, and no later one. It waits for f to return. If
 // the node stops before f runs, it returns ErrStopped.
-func (b *shared) Do(f func(*replica.Machine)) error {
-	if !b.calls.Do(context.Background(), b.done, func(a *applier.Applier) { f(a.Machine()) }) {
+func (s *shared) Do(f func(*replica.Machine)) error {
+	if !s.calls.Do(context.Background(), s.done, func(a *applier.Applier) { f(a.Machine()) }) {
 		return ErrStopped
 	}
 	return nil
 }
 
 // Queues returns the work queues, sorted by name.
-func (b *shared) Queues() (list []replica.QueueView, err error) {
-	err = b.Do(func(m *replica.Machine) { list = m.ViewWorkQueues() })
+func (s *shared) Queues() (list []replica.QueueView, err error) {
+	err = s.Do(func(m *replica.Machine) { list = m.ViewWorkQueues() })
 	return list, err
 }
 

@@ -51,17 +51,17 @@ type shared struct {
 }
 
 func newShared(cfg *Config) *shared {
-	b := &shared{
+	s := &shared{
 		applied: applier.NewProgress(),
 		calls:   make(applier.Calls),
 		wakes:   pace.NewSignal(),
 		done:    make(chan struct{}),
 	}
-	b.pool = txpool.New(cfg.PoolBytes, b.wake)
-	b.graph = graph.NewRecorder(cfg.Self, b.wake)
-	b.level.Store(level.First)
-	b.verdict.Store(&liveness.Verdict{})
-	return b
+	s.pool = txpool.New(cfg.PoolBytes, s.wake)
+	s.graph = graph.NewRecorder(cfg.Self, s.wake)
+	s.level.Store(level.First)
+	s.verdict.Store(&liveness.Verdict{})
+	return s
 }
 
 // Host runs one Node after another as the members change. Its methods pass calls on to the
@@ -154,10 +154,10 @@ func (h *Host) Backup(ctx context.Context, of backup.Source, to io.Writer) error
 }
 
 // wake makes the loop run another iteration.
-func (b *shared) wake() { b.wakes.Raise() }
+func (s *shared) wake() { s.wakes.Raise() }
 
 // Pool returns the pool to which commands are submitted. The Consumer receives their results.
-func (b *shared) Pool() *txpool.Pool { return b.pool }
+func (s *shared) Pool() *txpool.Pool { return s.pool }
 
 // Graph returns the recorder of the hashgraph as this node sees it.
-func (b *shared) Graph() *graph.Recorder { return b.graph }
+func (s *shared) Graph() *graph.Recorder { return s.graph }

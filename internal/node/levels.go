@@ -55,41 +55,41 @@ type levels struct {
 }
 
 func newLevels(n *Node) *levels {
-	v := &levels{
+	l := &levels{
 		node: n, holdsBack: n.cfg.RiseAfter == 0, promise: promiseState{required: level.First},
 		clocks: make([]*time.Duration, len(n.cfg.Keys)),
 	}
 	supports := n.cfg.Highest
-	if v.holdsBack {
+	if l.holdsBack {
 		supports = n.Level()
 	}
 	delay := n.cfg.RiseAfter
-	v.startedEmpty = !v.holdsBack && n.recovered.Empty
-	if v.startedEmpty {
+	l.startedEmpty = !l.holdsBack && n.recovered.Empty
+	if l.startedEmpty {
 		delay = 0
 	}
-	v.tracker = level.NewTracker(max(0, n.cfg.Self), len(n.cfg.Keys), supports, delay)
-	return v
+	l.tracker = level.NewTracker(max(0, n.cfg.Self), len(n.cfg.Keys), supports, delay)
+	return l
 }
 
 // run asks the peers which levels they support, raises the level when all are ready, and lets older
 // releases open the data directory again when this node's promise (its signed consent to the next
 // level) has expired.
-func (v *levels) run(ctx context.Context) error {
-	v.begun, v.promise.since = v.node.cfg.Now(), v.node.applied.Index.Load()
+func (l *levels) run(ctx context.Context) error {
+	l.begun, l.promise.since = l.node.cfg.Now(), l.node.applied.Index.Load()
 	every := askEvery
-	if !v.holdsBack {
-		every = min(askEvery, max(askSoonest, v.node.cfg.RiseAfter/4))
+	if !l.holdsBack {
+		every = min(askEvery, max(askSoonest, l.node.cfg.RiseAfter/4))
 	}
-	for pause := time.Duration(0); pace.Sleep(ctx, pause); pause = v.pause(every) {
-		if err := v.pollPeers(ctx); err != nil {
+	for pause := time.Duration(0); pace.Sleep(ctx, pause); pause = l.pause(every) {
+		if err := l.pollPeers(ctx); err != nil {
 			return err
 		}
-		v.skew.compare(v.clockOffsets(), v.node.quorum, v.node.cfg.Logger)
-		v.releaseExpired()
-		v.logProgress()
-		if next, ok := v.due(); ok {
-			v.proposeRise(ctx, next)
+		l.skew.compare(l.clockOffsets(), l.node.quorum, l.node.cfg.Logger)
+		l.releaseExpired()
+		l.logProgress()
+		if next, ok := l.due(); ok {
+			l.proposeRise(ctx, next)
 		}
 	}
 	return nil
@@ -98,16 +98,16 @@ func (v *levels) run(ctx context.Context) error {
 // askAll asks all peers at once for their levels. It returns an error if the cluster is at a
 // level that this program does not support. It believes that only if more peers report it than
 // can be faulty.
-func (v *levels) askAll(ctx context.Context) error {
+func (l *levels) askAll(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	var tooNew atomic.Int32
-	pace.Parallel(v.node.peers, func(peer int, _ *mailbox) {
-		if peer != v.node.cfg.Self && v.ask(ctx, peer) {
+	pace.Parallel(l.node.peers, func(peer int, _ *mailbox) {
+		if peer != l.node.cfg.Self && l.ask(ctx, peer) {
 			tooNew.Add(1)
 		}
 	})
-	if int(tooNew.Load()) > v.node.ballots.Faults {
+	if int(tooNew.Load()) > l.node.ballots.Faults {
 		return level.ErrUnsupported
 	}
 	return nil
@@ -115,62 +115,62 @@ func (v *levels) askAll(ctx context.Context) error {
 
 // ask asks a peer for its levels, and reports whether the peer is at a level that this program does
 // not support.
-func (v *levels) ask(ctx context.Context, peer int) (tooNew bool) {
-	s, err := v.requestLevel(ctx, peer)
-	v.mu.Lock()
-	defer v.mu.Unlock()
+func (l *levels) ask(ctx context.Context, peer int) (tooNew bool) {
+	s, err := l.requestLevel(ctx, peer)
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	if err != nil {
-		v.clocks[peer] = nil
+		l.clocks[peer] = nil
 		return false // the peer's earlier answer expires by itself
 	}
-	v.tracker.Record(peer, s.Report, v.node.cfg.Now())
-	v.clocks[peer] = s.clock
-	return s.level > v.node.cfg.Highest
+	l.tracker.Record(peer, s.Report, l.node.cfg.Now())
+	l.clocks[peer] = s.clock
+	return s.level > l.node.cfg.Highest
 }
 
 // due returns the level to which this node should raise the cluster now, if any. The member in the
 // first slot tries first; the next one tries a little later if nothing has happened.
-func (v *levels) due() (next uint64, ok bool) {
-	now := v.node.cfg.Now()
-	v.mu.Lock()
-	next, at := v.tracker.Next(now)
-	v.mu.Unlock()
-	p := v.node.driverStatus.Load()
-	able := p != nil && p.State == driver.Active && v.node.Quorum()
-	return next, able && next > v.node.Level() && now >= at+int64(v.node.cfg.Self)*raiseStagger
+func (l *levels) due() (next uint64, ok bool) {
+	now := l.node.cfg.Now()
+	l.mu.Lock()
+	next, at := l.tracker.Next(now)
+	l.mu.Unlock()
+	p := l.node.driverStatus.Load()
+	able := p != nil && p.State == driver.Active && l.node.Quorum()
+	return next, able && next > l.node.Level() && now >= at+int64(l.node.cfg.Self)*raiseStagger
 }
 
 // proposeRise collects the level promises of all members that are not left out, and submits them.
 // If one is missing, run tries again later.
-func (v *levels) proposeRise(ctx context.Context, next uint64) {
+func (l *levels) proposeRise(ctx context.Context, next uint64) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	if !v.advanceTime(ctx) {
+	if !l.advanceTime(ctx) {
 		return
 	}
-	now := v.node.applied.Time.Load()
-	promises := make([]*event.LevelPromise, len(v.node.peers))
-	without := v.status().Without
-	pace.Parallel(v.node.peers, func(member int, _ *mailbox) {
-		if slices.Contains(without, v.node.list.Members[member].Number) {
+	now := l.node.applied.Time.Load()
+	promises := make([]*event.LevelPromise, len(l.node.peers))
+	without := l.status().Without
+	pace.Parallel(l.node.peers, func(member int, _ *mailbox) {
+		if slices.Contains(without, l.node.list.Members[member].Number) {
 			return // its promise is not needed, and an expired one would make the whole command invalid
 		}
-		if w, err := v.requestPromise(ctx, member, next, now); err != nil {
-			v.node.cfg.Logger.Debug("member does not confirm the next machine level",
-				v.node.memberField(member), zap.Error(err))
+		if w, err := l.requestPromise(ctx, member, next, now); err != nil {
+			l.node.cfg.Logger.Debug("member does not confirm the next machine level",
+				l.node.memberField(member), zap.Error(err))
 		} else {
 			promises[member] = w
 		}
 	})
 	var lacks []int
 	if rise := newRise(next, promises); rise != nil {
-		_ = v.node.pool.TrySubmit(fair.Key{}, rise, replica.Token{}) // fails if the pool is full; run tries again
+		_ = l.node.pool.TrySubmit(fair.Key{}, rise, replica.Token{}) // fails if the pool is full; run tries again
 	} else {
 		lacks = container.Indexes(len(promises), func(member int) bool { return promises[member] == nil })
 	}
-	v.mu.Lock()
-	v.unpromised = lacks
-	v.mu.Unlock()
+	l.mu.Lock()
+	l.unpromised = lacks
+	l.mu.Unlock()
 }
 
 // newRise builds the command that raises the level. The promises must have been verified. It
@@ -191,10 +191,10 @@ func newRise(next uint64, promises []*event.LevelPromise) *replica.Rise {
 
 // advanceTime submits no-ops (replica.Tick) until a transaction is applied. Promises need a current
 // consensus time, and that time does not advance in an idle cluster.
-func (v *levels) advanceTime(ctx context.Context) bool {
-	before := v.node.applied.Index.Load()
-	for v.node.applied.Index.Load() == before {
-		v.node.submitTick()
+func (l *levels) advanceTime(ctx context.Context) bool {
+	before := l.node.applied.Index.Load()
+	for l.node.applied.Index.Load() == before {
+		l.node.submitTick()
 		if !pace.Sleep(ctx, tickEvery) {
 			return false
 		}
@@ -203,26 +203,26 @@ func (v *levels) advanceTime(ctx context.Context) bool {
 }
 
 // logProgress logs the progress towards the next level whenever it changes.
-func (v *levels) logProgress() {
-	s := v.status()
-	v.mu.Lock()
-	defer v.mu.Unlock()
+func (l *levels) logProgress() {
+	s := l.status()
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	message, waits := "", s.WaitsFor
 	switch {
-	case len(s.WaitsFor) > 0 && v.node.cfg.Now() < v.begun+startupGrace: // the peers may not have answered yet
-	case s.Held || s.Level >= v.node.cfg.Highest || v.node.whyOutside() != "":
-	case s.Next > s.Level && len(v.unpromised) > 0:
-		message, waits = "cannot raise the machine level yet; retrying", v.node.list.Numbers(v.unpromised)
+	case len(s.WaitsFor) > 0 && l.node.cfg.Now() < l.begun+startupGrace: // the peers may not have answered yet
+	case s.Held || s.Level >= l.node.cfg.Highest || l.node.whyOutside() != "":
+	case s.Next > s.Level && len(l.unpromised) > 0:
+		message, waits = "cannot raise the machine level yet; retrying", l.node.list.Numbers(l.unpromised)
 	case s.Next > s.Level:
 		message = fmt.Sprintf("all members speak machine level %d; the cluster will rise to it", s.Next)
 	default:
 		message = "the cluster stays at its machine level until all members speak the next"
 	}
-	if message != "" && message != v.lastLogged {
-		v.node.cfg.Logger.Info(message, zap.Uint64("level", s.Level),
+	if message != "" && message != l.lastLogged {
+		l.node.cfg.Logger.Info(message, zap.Uint64("level", s.Level),
 			zap.Duration("in", s.RisesIn), zap.Ints("waits_for", waits))
 	}
-	v.lastLogged = message
+	l.lastLogged = message
 }
 
 // LevelStatus describes the state machine's level and the progress towards the next one.
@@ -238,37 +238,37 @@ type LevelStatus struct {
 	Without []int `json:"without,omitempty"`
 }
 
-func (v *levels) status() LevelStatus {
-	s := LevelStatus{Level: v.node.Level(), Speaks: v.node.cfg.Highest, Held: v.holdsBack}
-	now := v.node.cfg.Now()
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if next, at := v.tracker.Next(now); next > s.Level {
+func (l *levels) status() LevelStatus {
+	s := LevelStatus{Level: l.node.Level(), Speaks: l.node.cfg.Highest, Held: l.holdsBack}
+	now := l.node.cfg.Now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if next, at := l.tracker.Next(now); next > s.Level {
 		s.Next, s.RisesIn = next, time.Duration(max(0, at-now))
-	} else if s.Level < v.node.cfg.Highest {
-		s.WaitsFor = v.node.list.Numbers(v.tracker.Silent(s.Level+1, now))
+	} else if s.Level < l.node.cfg.Highest {
+		s.WaitsFor = l.node.list.Numbers(l.tracker.Silent(s.Level+1, now))
 	}
-	s.Without = v.node.list.Numbers(v.tracker.LeftOut(now))
+	s.Without = l.node.list.Numbers(l.tracker.LeftOut(now))
 	return s
 }
 
 // supported returns the highest machine level that a member's program supports, or 0 if that
 // is unknown.
-func (v *levels) supported(member int) uint64 {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return v.tracker.Supports(member, v.node.cfg.Now())
+func (l *levels) supported(member int) uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.tracker.Supports(member, l.node.cfg.Now())
 }
 
 // clockOffsets returns, by slot, how far each member's clock is ahead of this node's.
-func (v *levels) clockOffsets() []*time.Duration {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return slices.Clone(v.clocks)
+func (l *levels) clockOffsets() []*time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.clocks)
 }
 
 // Level returns the level of the state machine.
-func (b *shared) Level() uint64 { return b.level.Load() }
+func (s *shared) Level() uint64 { return s.level.Load() }
 
 // LeaveOut records that the operator agrees to raise the level without these members. The agreement
 // lasts an hour, and takes effect once the operators of a supermajority of nodes have given it.

@@ -34,38 +34,38 @@ type newCluster struct {
 
 // pollPeers asks all peers for their levels. For a new cluster it also records whether all were
 // connected when the asking began.
-func (v *levels) pollPeers(ctx context.Context) error {
-	p := v.node.driverStatus.Load()
-	whole := int(v.node.connected.Load())+1 >= len(v.node.peers)
-	founded := whole || p != nil && !p.Founding && v.node.Quorum()
-	err := v.askAll(ctx)
-	if v.startedEmpty && founded {
-		v.askedAll.CompareAndSwap(false, whole)
-		v.firstAsked.CompareAndSwap(0, v.node.cfg.Now())
+func (l *levels) pollPeers(ctx context.Context) error {
+	p := l.node.driverStatus.Load()
+	whole := int(l.node.connected.Load())+1 >= len(l.node.peers)
+	founded := whole || p != nil && !p.Founding && l.node.Quorum()
+	err := l.askAll(ctx)
+	if l.startedEmpty && founded {
+		l.askedAll.CompareAndSwap(false, whole)
+		l.firstAsked.CompareAndSwap(0, l.node.cfg.Now())
 	}
 	return err
 }
 
 // rising reports whether the level of a new cluster is about to be raised.
-func (v *levels) rising() bool {
-	if !v.startedEmpty || v.node.Level() >= v.node.cfg.Highest {
+func (l *levels) rising() bool {
+	if !l.startedEmpty || l.node.Level() >= l.node.cfg.Highest {
 		return false
 	}
-	first, now := v.firstAsked.Load(), v.node.cfg.Now()
+	first, now := l.firstAsked.Load(), l.node.cfg.Now()
 	if first == 0 || now >= first+newClusterWait {
 		return first == 0
 	}
-	awaited := !v.askedAll.Load() && now < first+newClusterConnectWait
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	next, _ := v.tracker.Next(now)
-	return next > v.node.Level() || awaited
+	awaited := !l.askedAll.Load() && now < first+newClusterConnectWait
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	next, _ := l.tracker.Next(now)
+	return next > l.node.Level() || awaited
 }
 
 // pause returns the time until the peers are asked again: the usual pause, or less in a
 // new cluster.
-func (v *levels) pause(otherwise time.Duration) time.Duration {
-	if v.rising() {
+func (l *levels) pause(otherwise time.Duration) time.Duration {
+	if l.rising() {
 		return min(otherwise, newClusterAskEvery)
 	}
 	return pace.Next(otherwise)

@@ -24,21 +24,21 @@ const renewEvery = level.Lifetime / 4
 // signPromise returns this node's signed promise to move to a level. It waits until the consensus
 // time has reached the parameter now. Before it signs, it locks older programs out of the data
 // directory; they stay locked out until the promise expires.
-func (v *levels) signPromise(ctx context.Context, next uint64, now int64) (*event.LevelPromise, error) {
-	n := v.node
+func (l *levels) signPromise(ctx context.Context, next uint64, now int64) (*event.LevelPromise, error) {
+	n := l.node
 	for n.applied.Time.Load() < now {
 		if !pace.Sleep(ctx, tickEvery) {
 			return nil, ctx.Err()
 		}
 	}
-	p := &v.promise
+	p := &l.promise
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	v.mu.Lock()
+	l.mu.Lock()
 	local := n.cfg.Now()
-	without, ready := v.tracker.Self(local).Without, v.tracker.Promise(next, local)
-	v.mu.Unlock()
-	if !n.member() || next <= n.Level() || !ready || v.requireLocked(next) != nil {
+	without, ready := l.tracker.Self(local).Without, l.tracker.Promise(next, local)
+	l.mu.Unlock()
+	if !n.member() || next <= n.Level() || !ready || l.requireLocked(next) != nil {
 		return nil, errNotReady
 	}
 	at := n.applied.Time.Load()
@@ -69,21 +69,21 @@ type promiseState struct {
 
 // requireLocked locks programs that do not support the level out of the data directory. The caller
 // holds promise.mu.
-func (v *levels) requireLocked(least uint64) error {
-	if v.promise.required >= least {
+func (l *levels) requireLocked(least uint64) error {
+	if l.promise.required >= least {
 		return nil
 	}
-	return v.storeRequired(least)
+	return l.storeRequired(least)
 }
 
 // storeRequired stores the level that a program must support to open the data directory. It logs
 // only the first of several failures in a row. The caller holds promise.mu.
-func (v *levels) storeRequired(least uint64) error {
-	p := &v.promise
-	if v.node.cfg.Disk != nil {
-		err := v.node.cfg.Disk.SetLevel(least)
+func (l *levels) storeRequired(least uint64) error {
+	p := &l.promise
+	if l.node.cfg.Disk != nil {
+		err := l.node.cfg.Disk.SetLevel(least)
 		if err != nil && !p.failed {
-			v.node.cfg.Logger.Warn("cannot write machine level to the data directory; retrying",
+			l.node.cfg.Logger.Warn("cannot write machine level to the data directory; retrying",
 				zap.Uint64("level", least), zap.Error(err))
 		}
 		p.failed = err != nil
@@ -100,8 +100,8 @@ func (v *levels) storeRequired(least uint64) error {
 // disk may have lost the end of the stream; its lifetime then counts from the first new
 // transaction. Until the promise has expired, no-ops (replica.Tick) are submitted to advance
 // consensus time.
-func (v *levels) releaseExpired() {
-	n, p := v.node, &v.promise
+func (l *levels) releaseExpired() {
+	n, p := l.node, &l.promise
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	is := n.Level()
@@ -116,41 +116,41 @@ func (v *levels) releaseExpired() {
 		n.submitTick()
 		return
 	}
-	_ = v.storeRequired(is) // a failure is retried
+	_ = l.storeRequired(is) // a failure is retried
 }
 
 // noteRequired records the level that the data directory already requires of programs.
-func (v *levels) noteRequired(least uint64) {
-	v.promise.mu.Lock()
-	defer v.promise.mu.Unlock()
-	v.promise.required = max(v.promise.required, least)
+func (l *levels) noteRequired(least uint64) {
+	l.promise.mu.Lock()
+	defer l.promise.mu.Unlock()
+	l.promise.required = max(l.promise.required, least)
 }
 
 // required returns the level that the data directory requires of programs.
-func (v *levels) required() uint64 {
-	v.promise.mu.Lock()
-	defer v.promise.mu.Unlock()
-	return v.promise.required
+func (l *levels) required() uint64 {
+	l.promise.mu.Lock()
+	defer l.promise.mu.Unlock()
+	return l.promise.required
 }
 
 // require locks programs that do not support the level out of the data directory. It must succeed
 // before anything is written that only programs of that level can read.
-func (v *levels) require(least uint64) error {
-	v.promise.mu.Lock()
-	defer v.promise.mu.Unlock()
-	return v.requireLocked(least)
+func (l *levels) require(least uint64) error {
+	l.promise.mu.Lock()
+	defer l.promise.mu.Unlock()
+	return l.requireLocked(least)
 }
 
 // verifyPromise reports whether a level promise is signed by its creator. The state machine
 // calls it.
-func (v *levels) verifyPromise(w *event.LevelPromise) bool {
-	return v.node.verifier.ValidPromise(w, v.node.domain)
+func (l *levels) verifyPromise(w *event.LevelPromise) bool {
+	return l.node.verifier.ValidPromise(w, l.node.domain)
 }
 
 // setLevel records the level of the state machine. The applier calls it after a start and after
 // each batch.
-func (v *levels) setLevel(to uint64) {
-	n := v.node
+func (l *levels) setLevel(to uint64) {
+	n := l.node
 	if n.level.Swap(to) == to {
 		return
 	}
@@ -166,10 +166,10 @@ func (v *levels) setLevel(to uint64) {
 	if to >= level.ShortSteps {
 		n.graph.UseShortSteps()
 	}
-	_ = v.require(to) // on failure, the next checkpoint tries again
-	v.mu.Lock()
-	v.tracker.Support(to)
-	v.mu.Unlock()
+	_ = l.require(to) // on failure, the next checkpoint tries again
+	l.mu.Lock()
+	l.tracker.Support(to)
+	l.mu.Unlock()
 	if n.cfg.Risen != nil {
 		n.cfg.Risen(to)
 	}

@@ -34,14 +34,14 @@ type levelAnswer struct {
 }
 
 // appendAnswer appends this node's answer to a transfer.AskLevel request.
-func (v *levels) appendAnswer(dst []byte) []byte {
-	now := v.node.cfg.Now()
-	v.mu.Lock()
-	self := v.tracker.Self(now)
-	v.mu.Unlock()
+func (l *levels) appendAnswer(dst []byte) []byte {
+	now := l.node.cfg.Now()
+	l.mu.Lock()
+	self := l.tracker.Self(now)
+	l.mu.Unlock()
 	for _, x := range []uint64{
-		v.node.Level(), self.Supports, self.Next, uint64(self.In),
-		uint64(v.node.cfg.Clock.Wall()), uint64(len(self.Without)),
+		l.node.Level(), self.Supports, self.Next, uint64(self.In),
+		uint64(l.node.cfg.Clock.Wall()), uint64(len(self.Without)),
 	} {
 		dst = binary.AppendUvarint(dst, x)
 	}
@@ -64,40 +64,40 @@ func decodeLevelAnswer(b []byte, members int) (s levelAnswer, clock int64, err e
 }
 
 // requestLevel asks a peer which levels it supports.
-func (v *levels) requestLevel(ctx context.Context, peer int) (levelAnswer, error) {
-	asked := v.node.cfg.Clock.Wall()
-	b, err := transfer.Short(ctx, v.node.transport, peer, []byte{transfer.AskLevel}, maxLevelAnswer)
+func (l *levels) requestLevel(ctx context.Context, peer int) (levelAnswer, error) {
+	asked := l.node.cfg.Clock.Wall()
+	b, err := transfer.Short(ctx, l.node.transport, peer, []byte{transfer.AskLevel}, maxLevelAnswer)
 	if transfer.Refused(err, codec.ErrMalformed) {
 		return levelAnswer{Report: level.Report{Supports: level.First}, level: level.First}, nil
 	}
 	if err != nil {
 		return levelAnswer{}, err
 	}
-	s, clock, err := decodeLevelAnswer(b, len(v.node.peers))
-	s.clock = new(time.Duration(clock - asked - (v.node.cfg.Clock.Wall()-asked)/2))
+	s, clock, err := decodeLevelAnswer(b, len(l.node.peers))
+	s.clock = new(time.Duration(clock - asked - (l.node.cfg.Clock.Wall()-asked)/2))
 	return s, err
 }
 
 // requestPromise asks a member, or this node, for its level promise. It answers once its consensus
 // time has reached the parameter now.
-func (v *levels) requestPromise(ctx context.Context, peer int, next uint64, now int64) (*event.LevelPromise, error) {
-	if peer == v.node.cfg.Self {
-		return v.signPromise(ctx, next, now)
+func (l *levels) requestPromise(ctx context.Context, peer int, next uint64, now int64) (*event.LevelPromise, error) {
+	if peer == l.node.cfg.Self {
+		return l.signPromise(ctx, next, now)
 	}
 	request := binary.AppendUvarint(binary.AppendUvarint([]byte{transfer.AskPromise}, next), uint64(now))
-	b, err := transfer.Short(ctx, v.node.transport, peer, request, maxLevelAnswer)
+	b, err := transfer.Short(ctx, l.node.transport, peer, request, maxLevelAnswer)
 	if err != nil {
 		return nil, err
 	}
 	w, _, err := event.DecodeLevelPromise(b)
-	if err == nil && (w.Creator != peer || w.Level != next || !v.verifyPromise(&w)) {
+	if err == nil && (w.Creator != peer || w.Level != next || !l.verifyPromise(&w)) {
 		err = fmt.Errorf("%w: not a valid level promise of member %d", codec.ErrMalformed, peer)
 	}
 	return &w, err
 }
 
 // servePromise answers a peer that asks for this node's level promise.
-func (v *levels) servePromise(ctx context.Context, request []byte, answer io.Writer) error {
+func (l *levels) servePromise(ctx context.Context, request []byte, answer io.Writer) error {
 	in := bytes.NewReader(request[1:])
 	next, err1 := binary.ReadUvarint(in)
 	now, err2 := binary.ReadUvarint(in)
@@ -106,7 +106,7 @@ func (v *levels) servePromise(ctx context.Context, request []byte, answer io.Wri
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	w, err := v.signPromise(ctx, next, int64(now))
+	w, err := l.signPromise(ctx, next, int64(now))
 	if err != nil {
 		return err
 	}

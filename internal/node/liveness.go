@@ -51,9 +51,9 @@ func (h *Host) Quorum() bool { return h.Node().Quorum() }
 
 // Judge implements liveness.Node. It stores the verdict, from which the loop reports unresponsive
 // peers to the cluster as possibly dead.
-func (b *shared) Judge(v *liveness.Verdict) {
-	if last := b.verdict.Swap(v); len(v.Unresponsive)+len(last.Unresponsive) > 0 || v.Behind != last.Behind {
-		b.wake()
+func (s *shared) Judge(v *liveness.Verdict) {
+	if last := s.verdict.Swap(v); len(v.Unresponsive)+len(last.Unresponsive) > 0 || v.Behind != last.Behind {
+		s.wake()
 	}
 }
 

@@ -44,7 +44,7 @@ func (n *Node) newPeerSet(admitted []*membership.List) *PeerSet {
 	for i := len(n.lists) - 2; i >= 0 && len(all.Members) < len(n.peers)+maxFormer; i-- {
 		all.Members = append(all.Members, n.lists[i].Without(all)...)
 	}
-	r := &PeerSet{Node: n, Members: len(n.peers), Former: len(all.Members) - len(n.peers), admitted: admitted}
+	s := &PeerSet{Node: n, Members: len(n.peers), Former: len(all.Members) - len(n.peers), admitted: admitted}
 	if e := n.cfg.Expected; e != nil && e.Number > n.list.Number {
 		all.Members = append(all.Members, e.Without(all)...)
 	}
@@ -54,17 +54,17 @@ func (n *Node) newPeerSet(admitted []*membership.List) *PeerSet {
 			all.Members[n.cfg.Self] = l.Members[own] // a node that ran alone has no address in the current list
 		}
 	}
-	r.Peers = all.Members
-	return r
+	s.Peers = all.Members
+	return s
 }
 
 // Dials reports whether this node should dial the peer. It does not dial former members, or members
 // that a newer address book omits.
-func (r *PeerSet) Dials(peer int) bool {
-	if peer < r.Members {
-		return !r.Node.listIsOld() || r.Node.cfg.Expected.Find(r.Peers[peer].Key) >= 0
+func (s *PeerSet) Dials(peer int) bool {
+	if peer < s.Members {
+		return !s.Node.listIsOld() || s.Node.cfg.Expected.Find(s.Peers[peer].Key) >= 0
 	}
-	return peer >= r.Members+r.Former
+	return peer >= s.Members+s.Former
 }
 
 // errNotAllowed is the answer to a request that the peer is not allowed to send.
@@ -77,19 +77,19 @@ var learnerRequests = []byte{
 }
 
 // Serve answers a peer's request if that peer is allowed to send it.
-func (r *PeerSet) Serve(ctx context.Context, peer int, request []byte, answer io.Writer) error {
-	learns := slices.ContainsFunc(r.admitted, func(l *membership.List) bool { return l.Find(r.Peers[peer].Key) >= 0 })
+func (s *PeerSet) Serve(ctx context.Context, peer int, request []byte, answer io.Writer) error {
+	learns := slices.ContainsFunc(s.admitted, func(l *membership.List) bool { return l.Find(s.Peers[peer].Key) >= 0 })
 	switch kind := request[0]; {
-	case kind == transfer.AskReady && (peer < r.Members || !learns):
+	case kind == transfer.AskReady && (peer < s.Members || !learns):
 		return errNotAllowed
-	case peer < r.Members, kind == transfer.AskLinks, kind == transfer.AskReport:
+	case peer < s.Members, kind == transfer.AskLinks, kind == transfer.AskReport:
 	case !learns || !slices.Contains(learnerRequests, kind):
 		return errNotAllowed
 	}
-	if !pace.Await(ctx, r.Node.transportSet) {
+	if !pace.Await(ctx, s.Node.transportSet) {
 		return ctx.Err()
 	}
-	return r.Node.Serve(ctx, peer, request, answer)
+	return s.Node.Serve(ctx, peer, request, answer)
 }
 
 func (n *Node) memberField(peer int) zap.Field {

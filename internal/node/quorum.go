@@ -57,9 +57,9 @@ func (n *Node) relayed(p *driver.Status) int {
 }
 
 // SetRelays implements liveness.Node.
-func (b *shared) SetRelays(relays liveness.Relays) {
-	b.relays.Store(&relays)
-	b.wake()
+func (s *shared) SetRelays(relays liveness.Relays) {
+	s.relays.Store(&relays)
+	s.wake()
 }
 
 // lateDecisions is for how long, in ns, after a change of connections rounds may still be decided

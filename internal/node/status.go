@@ -204,11 +204,11 @@ func (n *Node) peerStatus(of *driver.Status) (peers []PeerStatus) {
 }
 
 // Index returns the index of the last transaction that the Consumer has seen.
-func (b *shared) Index() uint64 { return b.applied.Index.Load() }
+func (s *shared) Index() uint64 { return s.applied.Index.Load() }
 
 // Restored reports whether the data on disk has been read. Before that, nothing is served and
 // submissions have no effect yet.
-func (b *shared) Restored() bool { return b.restored.Load() }
+func (s *shared) Restored() bool { return s.restored.Load() }
 
 // Stalled reports whether nothing more is ordered, because too few members are reached, the log
 // cannot be written, or ordering has stopped for good. A starting node that makes no events yet is

@@ -27,14 +27,14 @@ type syncedEnd struct {
 
 // powerLossExplains reports whether a power loss after e was recorded can have caused the damage.
 // If unsure is true, the computer is known to have restarted while the log was not synced.
-func (m syncedEnd) powerLossExplains(damage *CorruptError, boot string, unsure bool) bool {
-	rebooted := !m.at.IsZero() && (boot == "" || m.boot != boot)
-	return (unsure || rebooted) && !m.after(damage.Segment, damage.Offset)
+func (e syncedEnd) powerLossExplains(damage *CorruptError, boot string, unsure bool) bool {
+	rebooted := !e.at.IsZero() && (boot == "" || e.boot != boot)
+	return (unsure || rebooted) && !e.after(damage.Segment, damage.Offset)
 }
 
 // after reports whether the synced end lies after an offset of a segment.
-func (m syncedEnd) after(segment uint64, offset int64) bool {
-	return m.segment > segment || m.segment == segment && m.offset > offset
+func (e syncedEnd) after(segment uint64, offset int64) bool {
+	return e.segment > segment || e.segment == segment && e.offset > offset
 }
 
 func (l *Log) synced() syncedEnd {

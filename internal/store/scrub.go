@@ -38,19 +38,19 @@ type ScrubReport struct {
 // reads at most rate bytes per second; 0 means no limit. If ctx ends, it returns the context's
 // error. Data in the operating system's cache is not read from the disk again.
 func (s *Store) Scrub(ctx context.Context, rate int64) (ScrubReport, error) {
-	r := &scrub{ctx: ctx, rate: rate, store: s, report: ScrubReport{Started: time.Now()}}
-	err := errors.Join(r.state(s.state), r.log(s.log, s.segment.Load()))
-	r.report.Took = time.Since(r.report.Started)
-	if r.report.state(s.state.path) != nil {
+	sc := &scrub{ctx: ctx, rate: rate, store: s, report: ScrubReport{Started: time.Now()}}
+	err := errors.Join(sc.state(s.state), sc.log(s.log, s.segment.Load()))
+	sc.report.Took = time.Since(sc.report.Started)
+	if sc.report.state(s.state.path) != nil {
 		s.damaged.Store(true)
 	}
 	if err == nil {
 		s.mu.Lock()
-		s.stats.Scrub = r.report
+		s.stats.Scrub = sc.report
 		s.stats.Scrubs++
 		s.mu.Unlock()
 	}
-	return r.report, err
+	return sc.report, err
 }
 
 // Damaged reports whether a scrub has found the state damaged, and no full checkpoint was
@@ -67,14 +67,14 @@ type scrub struct {
 
 // state reads the state in chunks. Each chunk has its own transaction, since an open transaction
 // keeps commits from reusing pages.
-func (r *scrub) state(s *state) error {
+func (sc *scrub) state(s *state) error {
 	var last []byte
 	for {
-		read, err := r.chunk(s, &last)
+		read, err := sc.chunk(s, &last)
 		if err != nil || read == 0 {
 			return err
 		}
-		if err := r.pause(read); err != nil {
+		if err := sc.pause(read); err != nil {
 			return err
 		}
 	}
@@ -82,31 +82,31 @@ func (r *scrub) state(s *state) error {
 
 // chunk reads the records after the key *last, advances *last, and returns the number of bytes
 // read. It adds any damage to the report.
-func (r *scrub) chunk(s *state, last *[]byte) (read int, err error) {
-	if r.store != nil {
-		defer r.store.use()()
+func (sc *scrub) chunk(s *state, last *[]byte) (read int, err error) {
+	if sc.store != nil {
+		defer sc.store.use()()
 	}
 	tx, _, err := s.begin()
 	if err != nil {
-		return 0, r.damage(err)
+		return 0, sc.damage(err)
 	}
 	defer func() { _ = tx.Rollback() }()
 	c := &reader{state: s, tx: tx, last: *last}
 	if err := c.next(); err != nil {
-		return 0, r.damage(err)
+		return 0, sc.damage(err)
 	}
 	for _, rec := range c.records {
-		r.record(s, rec)
+		sc.record(s, rec)
 	}
 	*last = bytes.Clone(c.last)
 	return len(c.buf), nil
 }
 
 // log reads the base of the last checkpoint and the complete segments.
-func (r *scrub) log(l *Log, checkpoint uint64) error {
+func (sc *scrub) log(l *Log, checkpoint uint64) error {
 	if checkpoint > 0 {
 		base, err := l.ReadBase(checkpoint)
-		if err := r.fileDone(len(base), err); err != nil {
+		if err := sc.fileDone(len(base), err); err != nil {
 			return err
 		}
 	}
@@ -115,11 +115,11 @@ func (r *scrub) log(l *Log, checkpoint uint64) error {
 		err := l.readSegment(&s, func(record []byte) (err error) {
 			read += len(record)
 			if read >= chunkBytes {
-				err, read = r.pause(read), 0
+				err, read = sc.pause(read), 0
 			}
 			return err
 		})
-		if err := r.fileDone(read, err); err != nil {
+		if err := sc.fileDone(read, err); err != nil {
 			return err
 		}
 	}
@@ -128,11 +128,11 @@ func (r *scrub) log(l *Log, checkpoint uint64) error {
 
 // fileDone handles the result of reading a file of the log. A file that was removed meanwhile is
 // not an error.
-func (r *scrub) fileDone(rest int, err error) error {
-	if !errors.Is(err, fs.ErrNotExist) && r.damage(err) != nil {
+func (sc *scrub) fileDone(rest int, err error) error {
+	if !errors.Is(err, fs.ErrNotExist) && sc.damage(err) != nil {
 		return err
 	}
-	return r.pause(rest)
+	return sc.pause(rest)
 }
 
 // sealedSegments returns copies of the complete segments.
@@ -147,33 +147,33 @@ func (l *Log) sealedSegments() (all []segment) {
 	return all
 }
 
-func (r *scrub) record(s *state, rec record) {
-	r.report.Records++
+func (sc *scrub) record(s *state, rec record) {
+	sc.report.Records++
 	switch {
 	case rec.ok:
 	case rec.key == nil:
-		r.report.Err = errors.Join(r.report.Err, s.corruptRecord(rec))
-	case len(r.report.Corrupt) < maxCorrupt:
-		r.report.Corrupt = append(r.report.Corrupt, bytes.Clone(rec.key))
+		sc.report.Err = errors.Join(sc.report.Err, s.corruptRecord(rec))
+	case len(sc.report.Corrupt) < maxCorrupt:
+		sc.report.Corrupt = append(sc.report.Corrupt, bytes.Clone(rec.key))
 	}
 }
 
 // damage adds a *CorruptError to the report and returns nil. It returns any other error unchanged.
-func (r *scrub) damage(err error) error {
+func (sc *scrub) damage(err error) error {
 	if !isCorrupt(err) {
 		return err
 	}
-	r.report.Err = errors.Join(r.report.Err, err)
+	sc.report.Err = errors.Join(sc.report.Err, err)
 	return nil
 }
 
 // pause waits as long as reading the given number of bytes takes at the scrub's rate.
-func (r *scrub) pause(read int) error {
-	r.report.Bytes += int64(read)
-	if r.rate > 0 {
-		pace.Sleep(r.ctx, time.Duration(float64(read)/float64(r.rate)*float64(time.Second)))
+func (sc *scrub) pause(read int) error {
+	sc.report.Bytes += int64(read)
+	if sc.rate > 0 {
+		pace.Sleep(sc.ctx, time.Duration(float64(read)/float64(sc.rate)*float64(time.Second)))
 	}
-	return r.ctx.Err()
+	return sc.ctx.Err()
 }
 
 // scrubPeriodically scrubs until the context ends, which is not an error. With StopOnDamage it

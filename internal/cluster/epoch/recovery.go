@@ -72,7 +72,7 @@ type Self struct {
 // argument ending tells whether the member has already sealed a state in this epoch. The argument
 // random is a value that the member chose at random when it started.
 func New(self, members int, domain event.Domain, ending bool, random [16]byte) *Recovery {
-	a := &Recovery{
+	r := &Recovery{
 		self:   self,
 		bound:  event.Members(members).Faulty(),
 		domain: domain,
@@ -83,46 +83,46 @@ func New(self, members int, domain event.Domain, ending bool, random [16]byte) *
 
 	// So small a cluster needs all members to run, so one intact member can tell the others which
 	// events they lost.
-	if a.bound == 0 {
-		a.bound = members - 1
+	if r.bound == 0 {
+		r.bound = members - 1
 	}
-	return a
+	return r
 }
 
 // Connected records that a member has connected. If the operator had excluded that member with
 // GiveUp, it is included again.
-func (a *Recovery) Connected(member int, now int64) {
-	a.others[member].since = max(now, 1)
-	if a.GivenUp(member) {
-		a.GiveUp(slices.DeleteFunc(slices.Clone(a.own.Without), func(m int) bool { return m == member }))
+func (r *Recovery) Connected(member int, now int64) {
+	r.others[member].since = max(now, 1)
+	if r.GivenUp(member) {
+		r.GiveUp(slices.DeleteFunc(slices.Clone(r.own.Without), func(m int) bool { return m == member }))
 	}
 }
 
 // Disconnected records that a member has disconnected. Its latest report is kept: if the member
 // reported that it lost events or sealed a state, that stays true until it reports otherwise.
-func (a *Recovery) Disconnected(member int) {
-	o := &a.others[member]
+func (r *Recovery) Disconnected(member int) {
+	o := &r.others[member]
 	*o = peer{report: o.report, randomAtSeal: o.randomAtSeal}
 }
 
 // Outdate marks a member's latest report as out of date, and reports whether it was valid
 // until now.
-func (a *Recovery) Outdate(member int) bool {
-	held := a.others[member].at > 0
-	a.others[member].at = 0
+func (r *Recovery) Outdate(member int) bool {
+	held := r.others[member].at > 0
+	r.others[member].at = 0
 	return held
 }
 
 // MarkOld records that a member's program does not support epochs. While such a member is
 // connected, the current epoch continues even if events were lost, because the old program would
 // continue it too.
-func (a *Recovery) MarkOld(member int) {
-	a.others[member].old, a.others[member].report = true, event.RecoveryReport{}
+func (r *Recovery) MarkOld(member int) {
+	r.others[member].old, r.others[member].report = true, event.RecoveryReport{}
 }
 
 // Record stores another member's report. The caller must have verified its signature.
-func (a *Recovery) Record(s *event.RecoveryReport, now int64) {
-	o := &a.others[s.Creator]
+func (r *Recovery) Record(s *event.RecoveryReport, now int64) {
+	o := &r.others[s.Creator]
 	o.report = *s
 	o.at = max(now, 1)
 	o.old = false
@@ -130,23 +130,23 @@ func (a *Recovery) Record(s *event.RecoveryReport, now int64) {
 
 // GiveUp sets the members, in ascending order, that the local operator no longer waits for. An
 // empty list includes all members again.
-func (a *Recovery) GiveUp(members []int) { a.own.Without, a.own.Next = members, event.Domain{} }
+func (r *Recovery) GiveUp(members []int) { r.own.Without, r.own.Next = members, event.Domain{} }
 
 // AllowEmpty excludes the listed members, and lets the cluster restart with an empty state. It is
 // used when no remaining member has data.
-func (a *Recovery) AllowEmpty(without []int) {
-	a.GiveUp(without)
-	a.own.Anew = true
+func (r *Recovery) AllowEmpty(without []int) {
+	r.GiveUp(without)
+	r.own.Anew = true
 }
 
 // Report returns this member's report, which the caller signs and sends. If the report says that a
 // state is sealed, the caller must store that fact durably before sending the report.
-func (a *Recovery) Report(me Self, now int64) event.RecoveryReport {
-	s := &a.own
+func (r *Recovery) Report(me Self, now int64) event.RecoveryReport {
+	s := &r.own
 	if me.Founding {
-		a.adoptRestart(now)
+		r.adoptRestart(now)
 	}
-	if s.Sealed() && !a.sealOutdated(now) {
+	if s.Sealed() && !r.sealOutdated(now) {
 		return *s
 	}
 	s.Next = event.Domain{}
@@ -154,43 +154,43 @@ func (a *Recovery) Report(me Self, now int64) event.RecoveryReport {
 	s.Unsettled = me.Unsettled
 	s.Round = me.Round
 	s.State = me.State
-	forgotten, _ := a.count(now)
-	s.Waits = a.ending ||
-		(max(forgotten, a.waiting()) > a.bound || me.Founding && forgotten > 0 || me.Restored) && !a.anyOld()
+	forgotten, _ := r.count(now)
+	s.Waits = r.ending ||
+		(max(forgotten, r.waiting()) > r.bound || me.Founding && forgotten > 0 || me.Restored) && !r.anyOld()
 	switch {
-	case !s.Waits || s.State == [sha256.Size]byte{} || len(a.Awaited(now)) > 0 ||
-		len(a.others)-len(s.Without) < event.Members(len(a.others)).Quorum(),
+	case !s.Waits || s.State == [sha256.Size]byte{} || len(r.Awaited(now)) > 0 ||
+		len(r.others)-len(s.Without) < event.Members(len(r.others)).Quorum(),
 		me.Founding && !s.Anew:
-		a.agreedSince = 0
-	case a.agreedSince == 0:
-		a.agreedSince = max(now, 1)
-	case now >= a.agreedSince+agreementDelay:
-		a.seal()
+		r.agreedSince = 0
+	case r.agreedSince == 0:
+		r.agreedSince = max(now, 1)
+	case now >= r.agreedSince+agreementDelay:
+		r.seal()
 	}
 	return *s
 }
 
 // seal ends the epoch with the state that all members report.
-func (a *Recovery) seal() {
-	a.ending, a.own.Next = true, next(a.domain, a.reports(&a.own))
-	for member := range a.others {
-		a.others[member].randomAtSeal = a.others[member].report.Random
+func (r *Recovery) seal() {
+	r.ending, r.own.Next = true, next(r.domain, r.reports(&r.own))
+	for member := range r.others {
+		r.others[member].randomAtSeal = r.others[member].report.Random
 	}
 }
 
 // Sealing reports whether this member has sealed a state, or is about to seal one unless a
 // report changes.
-func (a *Recovery) Sealing() bool { return a.agreedSince > 0 }
+func (r *Recovery) Sealing() bool { return r.agreedSince > 0 }
 
 // reports returns the reports of all members that are not excluded, by ascending slot. The argument
 // own is this member's report.
-func (a *Recovery) reports(own *event.RecoveryReport) (reports []event.RecoveryReport) {
-	for member := range a.others {
+func (r *Recovery) reports(own *event.RecoveryReport) (reports []event.RecoveryReport) {
+	for member := range r.others {
 		switch {
-		case member == a.self:
+		case member == r.self:
 			reports = append(reports, *own)
-		case !a.GivenUp(member):
-			reports = append(reports, a.others[member].report)
+		case !r.GivenUp(member):
+			reports = append(reports, r.others[member].report)
 		}
 	}
 	return reports
@@ -198,26 +198,26 @@ func (a *Recovery) reports(own *event.RecoveryReport) (reports []event.RecoveryR
 
 // sealOutdated reports whether this member's seal is outdated because another member has decided
 // more rounds or has restarted.
-func (a *Recovery) sealOutdated(now int64) bool {
-	changed := a.where(now, func(member int, s *event.RecoveryReport, known bool) bool {
-		return known && member != a.self && !a.GivenUp(member) &&
-			(s.Round > a.own.Round || s.Random != a.others[member].randomAtSeal)
+func (r *Recovery) sealOutdated(now int64) bool {
+	changed := r.where(now, func(member int, s *event.RecoveryReport, known bool) bool {
+		return known && member != r.self && !r.GivenUp(member) &&
+			(s.Round > r.own.Round || s.Random != r.others[member].randomAtSeal)
 	})
 	return len(changed) > 0
 }
 
 // GivenUp reports whether the operator has excluded a member with GiveUp.
-func (a *Recovery) GivenUp(member int) bool { return slices.Contains(a.own.Without, member) }
+func (r *Recovery) GivenUp(member int) bool { return slices.Contains(r.own.Without, member) }
 
 // count returns how many members have lost events, and how many more may have lost some. Both
 // numbers include this member. A member that reported a loss counts even if its report has expired.
-func (a *Recovery) count(now int64) (forgotten, unsettled int) {
-	for member := range a.others {
-		s, known := a.Known(member, now)
+func (r *Recovery) count(now int64) (forgotten, unsettled int) {
+	for member := range r.others {
+		s, known := r.Known(member, now)
 		switch {
 		case s.Forgotten:
 			forgotten++
-		case known && s.Unsettled, !known && a.others[member].since > max(0, now-reportLifetime):
+		case known && s.Unsettled, !known && r.others[member].since > max(0, now-reportLifetime):
 			unsettled++
 		}
 	}
@@ -227,103 +227,103 @@ func (a *Recovery) count(now int64) (forgotten, unsettled int) {
 // waiting returns how many other members wait for a new epoch. If that is more than the number of
 // faulty members tolerated, at least one of them is correct, so a new epoch is really needed. This
 // member then waits too, even if it lacks reports from members that lost events.
-func (a *Recovery) waiting() int {
-	return container.Count(a.others, func(o peer) bool { return o.report.Waits })
+func (r *Recovery) waiting() int {
+	return container.Count(r.others, func(o peer) bool { return o.report.Waits })
 }
 
 // Known returns a member's latest report, and whether it is still valid.
-func (a *Recovery) Known(member int, now int64) (*event.RecoveryReport, bool) {
-	o := &a.others[member]
-	if member == a.self {
-		return &a.own, true
+func (r *Recovery) Known(member int, now int64) (*event.RecoveryReport, bool) {
+	o := &r.others[member]
+	if member == r.self {
+		return &r.own, true
 	}
 	return &o.report, o.old || o.at > 0 && now-o.at <= reportLifetime
 }
 
 // where returns the members for which f returns true. It passes f the results of Known.
-func (a *Recovery) where(now int64, f func(member int, s *event.RecoveryReport, known bool) bool) []int {
-	return container.Indexes(len(a.others), func(member int) bool {
-		s, known := a.Known(member, now)
+func (r *Recovery) where(now int64, f func(member int, s *event.RecoveryReport, known bool) bool) []int {
+	return container.Indexes(len(r.others), func(member int) bool {
+		s, known := r.Known(member, now)
 		return f(member, s, known)
 	})
 }
 
 // Awaited returns the members that keep this one from sealing its state: they are unreachable, or
 // report another state.
-func (a *Recovery) Awaited(now int64) (members []int) {
-	return a.where(now, func(member int, s *event.RecoveryReport, known bool) bool {
-		here := known && s.Waits && sameState(s, &a.own)
-		return member != a.self && !a.GivenUp(member) && !here
+func (r *Recovery) Awaited(now int64) (members []int) {
+	return r.where(now, func(member int, s *event.RecoveryReport, known bool) bool {
+		here := known && s.Waits && sameState(s, &r.own)
+		return member != r.self && !r.GivenUp(member) && !here
 	})
 }
 
 // Unasked returns the members whose operators have not yet excluded the same members as the
 // local operator.
-func (a *Recovery) Unasked(now int64) (members []int) {
-	if len(a.own.Without) == 0 || a.own.Anew {
+func (r *Recovery) Unasked(now int64) (members []int) {
+	if len(r.own.Without) == 0 || r.own.Anew {
 		return nil
 	}
-	return a.where(now, func(member int, s *event.RecoveryReport, known bool) bool {
-		return known && !a.GivenUp(member) && !slices.Equal(s.Without, a.own.Without)
+	return r.where(now, func(member int, s *event.RecoveryReport, known bool) bool {
+		return known && !r.GivenUp(member) && !slices.Equal(s.Without, r.own.Without)
 	})
 }
 
 // adoptRestart adopts the decision of another member's operator that the cluster may restart with
 // an empty state. One operator's decision is enough, as when a new cluster is founded. Of the
 // members that this operator excluded, only those still disconnected stay excluded.
-func (a *Recovery) adoptRestart(now int64) {
+func (r *Recovery) adoptRestart(now int64) {
 	anew, gone := false, []int(nil)
-	for member := range a.others {
-		if s, known := a.Known(member, now); known && s.Anew {
+	for member := range r.others {
+		if s, known := r.Known(member, now); known && s.Anew {
 			anew, gone = true, append(gone, s.Without...)
 		}
 	}
-	without := container.Indexes(len(a.others), func(m int) bool {
-		return m != a.self && a.others[m].since == 0 && slices.Contains(gone, m)
+	without := container.Indexes(len(r.others), func(m int) bool {
+		return m != r.self && r.others[m].since == 0 && slices.Contains(gone, m)
 	})
-	if anew && (!a.own.Anew || !slices.Equal(a.own.Without, without)) {
-		a.AllowEmpty(without)
+	if anew && (!r.own.Anew || !slices.Equal(r.own.Without, without)) {
+		r.AllowEmpty(without)
 	}
 }
 
 // MayFound reports whether this member may start a new, empty cluster: every connected member has
 // sent a report, and no new epoch is needed.
-func (a *Recovery) MayFound(now int64) bool {
-	silent := a.where(now, func(m int, _ *event.RecoveryReport, known bool) bool {
-		return !known && a.others[m].since > 0
+func (r *Recovery) MayFound(now int64) bool {
+	silent := r.where(now, func(m int, _ *event.RecoveryReport, known bool) bool {
+		return !known && r.others[m].since > 0
 	})
-	return len(silent) == 0 && !a.own.Waits
+	return len(silent) == 0 && !r.own.Waits
 }
 
 // MayBegin reports whether the latest reports allow this member to create events. A member that
 // lost events needs the reports of a supermajority first, because a member that is cut off cannot
 // tell how many others lost events too.
-func (a *Recovery) MayBegin(now int64) bool {
-	forgotten, unsettled := a.count(now)
-	reported := a.where(now, func(_ int, _ *event.RecoveryReport, known bool) bool { return known })
-	enough := len(reported) >= event.Members(len(a.others)).Quorum() && forgotten+unsettled <= a.bound
-	return !a.own.Waits && (!a.own.Forgotten || enough || a.anyOld())
+func (r *Recovery) MayBegin(now int64) bool {
+	forgotten, unsettled := r.count(now)
+	reported := r.where(now, func(_ int, _ *event.RecoveryReport, known bool) bool { return known })
+	enough := len(reported) >= event.Members(len(r.others)).Quorum() && forgotten+unsettled <= r.bound
+	return !r.own.Waits && (!r.own.Forgotten || enough || r.anyOld())
 }
 
-func (a *Recovery) anyOld() bool {
-	return slices.ContainsFunc(a.others, func(o peer) bool { return o.old })
+func (r *Recovery) anyOld() bool {
+	return slices.ContainsFunc(r.others, func(o peer) bool { return o.old })
 }
 
 // Concerned reports whether this member has to send reports. That is so if some member may have
 // lost events or waits for a new epoch, or if a connected member has not reported yet and may be in
 // another epoch.
-func (a *Recovery) Concerned(now int64) bool {
-	forgotten, unsettled := a.count(now)
-	silent := slices.ContainsFunc(a.others, func(o peer) bool { return o.since > 0 && o.at == 0 && !o.old })
-	return a.own.Waits || forgotten+unsettled > 0 || silent
+func (r *Recovery) Concerned(now int64) bool {
+	forgotten, unsettled := r.count(now)
+	silent := slices.ContainsFunc(r.others, func(o peer) bool { return o.since > 0 && o.at == 0 && !o.old })
+	return r.own.Waits || forgotten+unsettled > 0 || silent
 }
 
 // Link returns the link to the next epoch if all members have sealed the same state as this member,
 // or else nil. The argument own is this member's signed report. The result is also nil if the
 // operator has excluded a member since that report was signed.
-func (a *Recovery) Link(own *event.RecoveryReport) *Link {
-	l := &Link{Seals: a.reports(own)}
-	if !own.Sealed() || own.Next != a.own.Next ||
+func (r *Recovery) Link(own *event.RecoveryReport) *Link {
+	l := &Link{Seals: r.reports(own)}
+	if !own.Sealed() || own.Next != r.own.Next ||
 		slices.ContainsFunc(l.Seals, func(s event.RecoveryReport) bool { return s.Next != own.Next }) {
 		return nil
 	}

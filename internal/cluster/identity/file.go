@@ -90,12 +90,12 @@ type usageFile struct {
 	Since   string `toml:"since"`
 }
 
-func (h *usageFile) encode() []byte {
+func (u *usageFile) encode() []byte {
 	var b bytes.Buffer
 	b.WriteString(
 		"# This node has been part of a cluster. If its data are lost, it waits for an operator before it starts a new one.\n" +
 			"# To start a new cluster without that, remove this file and the data on all nodes.\n\n")
-	fmt.Fprintf(&b, "node = %d\ncluster = %q\ndata-dir = %q\nsince = %q\n", h.Node, h.Cluster, h.DataDir, h.Since)
+	fmt.Fprintf(&b, "node = %d\ncluster = %q\ndata-dir = %q\nsince = %q\n", u.Node, u.Cluster, u.DataDir, u.Since)
 	return b.Bytes()
 }
 

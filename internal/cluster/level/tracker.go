@@ -45,35 +45,35 @@ type received struct {
 // NewTracker returns the Tracker of a member that supports the levels up to highest. The cluster
 // upgrades to a level once all members have supported it for the delay.
 func NewTracker(self, members int, highest uint64, delay time.Duration) *Tracker {
-	r := &Tracker{
+	t := &Tracker{
 		self:    self,
 		reports: make([]received, members),
 		delay:   int64(delay),
 		next:    First,
 		quorum:  event.Members(members).Quorum(),
 	}
-	r.reports[self].Supports = highest
-	return r
+	t.reports[self].Supports = highest
+	return t
 }
 
 // Record stores another member's report.
-func (r *Tracker) Record(member int, s Report, now int64) {
-	r.reports[member] = received{s, max(now, 1)}
-	r.update(now)
+func (t *Tracker) Record(member int, s Report, now int64) {
+	t.reports[member] = received{s, max(now, 1)}
+	t.update(now)
 }
 
 // LeaveOut records that the local operator agrees to exclude members. An empty list withdraws
 // the consent.
-func (r *Tracker) LeaveOut(members []int, now int64) {
-	r.reports[r.self].Without, r.consentUntil = members, now+Agreement
-	r.update(now)
+func (t *Tracker) LeaveOut(members []int, now int64) {
+	t.reports[t.self].Without, t.consentUntil = members, now+Agreement
+	t.update(now)
 }
 
 // Self returns this member's own report.
-func (r *Tracker) Self(now int64) Report {
-	r.update(now)
-	s := r.reports[r.self].Report
-	s.Next, s.In, s.Without = r.next, time.Duration(max(0, r.since+r.delay-now)), r.without(r.self, now)
+func (t *Tracker) Self(now int64) Report {
+	t.update(now)
+	s := t.reports[t.self].Report
+	s.Next, s.In, s.Without = t.next, time.Duration(max(0, t.since+t.delay-now)), t.without(t.self, now)
 	return s
 }
 
@@ -81,96 +81,96 @@ func (r *Tracker) Self(now int64) Report {
 // this member's first promise, the member stops signing promises, and the delay starts again once
 // they have all expired. A valid promise keeps older releases from starting, so these pauses let an
 // operator go back to an older release even if some member keeps the upgrade from ever completing.
-func (r *Tracker) update(now int64) {
-	if r.promisedAt > 0 && now-r.promisedAt > Lifetime {
-		r.since, r.promisedAt = now+Lifetime, 0
+func (t *Tracker) update(now int64) {
+	if t.promisedAt > 0 && now-t.promisedAt > Lifetime {
+		t.since, t.promisedAt = now+Lifetime, 0
 	}
-	next := r.reports[r.self].Supports
-	for member := range r.reports {
-		if member == r.self || r.leftOut(member, now) {
+	next := t.reports[t.self].Supports
+	for member := range t.reports {
+		if member == t.self || t.leftOut(member, now) {
 			continue
 		}
-		next = min(next, max(First, r.Supports(member, now)))
+		next = min(next, max(First, t.Supports(member, now)))
 	}
-	if next != r.next {
-		r.next = next
-		r.since = now
-		r.promisedAt = 0
+	if next != t.next {
+		t.next = next
+		t.since = now
+		t.promisedAt = 0
 	}
 }
 
 // Supports returns the highest level that a member supports, or 0 if its report is missing
 // or expired.
-func (r *Tracker) Supports(member int, now int64) uint64 {
-	if h := r.reports[member]; member == r.self || h.at > 0 && now-h.at <= reportLifetime {
+func (t *Tracker) Supports(member int, now int64) uint64 {
+	if h := t.reports[member]; member == t.self || h.at > 0 && now-h.at <= reportLifetime {
 		return h.Supports
 	}
 	return 0
 }
 
 // leftOut reports whether a supermajority of the members excludes the member.
-func (r *Tracker) leftOut(member int, now int64) bool {
+func (t *Tracker) leftOut(member int, now int64) bool {
 	excludes := func(other int) bool {
-		return r.Supports(other, now) > 0 && slices.Contains(r.without(other, now), member)
+		return t.Supports(other, now) > 0 && slices.Contains(t.without(other, now), member)
 	}
-	return len(container.Indexes(len(r.reports), excludes)) >= r.quorum
+	return len(container.Indexes(len(t.reports), excludes)) >= t.quorum
 }
 
-func (r *Tracker) without(member int, now int64) []int {
-	if member == r.self && now >= r.consentUntil {
+func (t *Tracker) without(member int, now int64) []int {
+	if member == t.self && now >= t.consentUntil {
 		return nil
 	}
-	return r.reports[member].Without
+	return t.reports[member].Without
 }
 
 // Next returns the highest level that all members except the excluded ones support, and the time at
 // which the last of them will sign its promise.
-func (r *Tracker) Next(now int64) (level uint64, at int64) {
-	r.update(now)
-	at = r.since + r.delay
-	for member := range r.reports {
-		if member != r.self && !r.leftOut(member, now) {
-			at = max(at, r.promiseTime(member, now))
+func (t *Tracker) Next(now int64) (level uint64, at int64) {
+	t.update(now)
+	at = t.since + t.delay
+	for member := range t.reports {
+		if member != t.self && !t.leftOut(member, now) {
+			at = max(at, t.promiseTime(member, now))
 		}
 	}
-	return r.next, at
+	return t.next, at
 }
 
 // promiseTime returns when another member will sign its promise for the next level. If that member
 // does not know yet that all members support the level, its whole delay still lies ahead.
-func (r *Tracker) promiseTime(member int, now int64) int64 {
-	h := &r.reports[member]
-	if h.Next < r.next {
-		return now + max(r.delay, 1)
+func (t *Tracker) promiseTime(member int, now int64) int64 {
+	h := &t.reports[member]
+	if h.Next < t.next {
+		return now + max(t.delay, 1)
 	}
 	return h.at + int64(h.In)
 }
 
 // Promise reports whether this member may sign a promise for the level. If so, it records that the
 // promise is made.
-func (r *Tracker) Promise(level uint64, now int64) bool {
-	r.update(now)
-	if level > r.next || now < r.since+r.delay {
+func (t *Tracker) Promise(level uint64, now int64) bool {
+	t.update(now)
+	if level > t.next || now < t.since+t.delay {
 		return false
 	}
-	r.promisedAt = cmp.Or(r.promisedAt, now)
+	t.promisedAt = cmp.Or(t.promisedAt, now)
 	return true
 }
 
 // Silent returns the members, other than excluded ones, that are not known to support the level.
-func (r *Tracker) Silent(level uint64, now int64) (members []int) {
-	return container.Indexes(len(r.reports), func(m int) bool {
-		return !r.leftOut(m, now) && r.Supports(m, now) < level
+func (t *Tracker) Silent(level uint64, now int64) (members []int) {
+	return container.Indexes(len(t.reports), func(m int) bool {
+		return !t.leftOut(m, now) && t.Supports(m, now) < level
 	})
 }
 
 // LeftOut returns the members that a supermajority excludes from the upgrade.
-func (r *Tracker) LeftOut(now int64) (members []int) {
-	return container.Indexes(len(r.reports), func(m int) bool { return r.leftOut(m, now) })
+func (t *Tracker) LeftOut(now int64) (members []int) {
+	return container.Indexes(len(t.reports), func(m int) bool { return t.leftOut(m, now) })
 }
 
 // Support records that this member supports at least the level, because its state machine has
 // reached that level.
-func (r *Tracker) Support(level uint64) {
-	r.reports[r.self].Supports = max(r.reports[r.self].Supports, level)
+func (t *Tracker) Support(level uint64) {
+	t.reports[t.self].Supports = max(t.reports[t.self].Supports, level)
 }

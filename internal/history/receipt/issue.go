@@ -64,51 +64,51 @@ func NewIssuer(c Cluster, h History) *Issuer {
 }
 
 // Issue returns an encoded receipt, unless the function permit returns an error for the message.
-func (s *Issuer) Issue(ctx context.Context, q Request, permit func(*leaf.Item) error) ([]byte, error) {
+func (iss *Issuer) Issue(ctx context.Context, q Request, permit func(*leaf.Item) error) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, issueWithin)
 	defer cancel()
-	encoded, err := s.issue(ctx, q, permit)
+	encoded, err := iss.issue(ctx, q, permit)
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = ErrTimeout
 	}
 	return encoded, err
 }
 
-func (s *Issuer) issue(ctx context.Context, q Request, permit func(*leaf.Item) error) ([]byte, error) {
-	if err := s.cluster.Reach(ctx, q.Index); err != nil {
+func (iss *Issuer) issue(ctx context.Context, q Request, permit func(*leaf.Item) error) ([]byte, error) {
+	if err := iss.cluster.Reach(ctx, q.Index); err != nil {
 		return nil, err
 	}
-	if err := s.requests.Acquire(ctx, 1); err != nil {
+	if err := iss.requests.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
-	defer s.requests.Release(1)
-	r, err := s.find(q)
+	defer iss.requests.Release(1)
+	r, err := iss.find(q)
 	if err != nil {
 		return nil, err
 	}
 	if err := permit(r.Message()); err != nil {
 		return nil, err
 	}
-	if s.history.Withholds(q.Index, r.Message()) {
+	if iss.history.Withholds(q.Index, r.Message()) {
 		return nil, errWithheld
 	}
-	c, err := s.cluster.Certify(ctx, q.Index)
+	c, err := iss.cluster.Certify(ctx, q.Index)
 	if err != nil {
 		return nil, err
 	}
-	if s.history.Withholds(q.Index, r.Message()) { // check again: it may have been erased while the members voted
+	if iss.history.Withholds(q.Index, r.Message()) { // check again: it may have been erased while the members voted
 		return nil, errWithheld
 	}
 	r.Certificate = *c
-	return s.complete(r)
+	return iss.complete(r)
 }
 
 // find returns an incomplete receipt. It has the message and its Merkle path within its entry, but
 // no path to the stream's root.
-func (s *Issuer) find(q Request) (r *Receipt, err error) {
-	s.working.Lock()
-	defer s.working.Unlock()
-	e, err := s.history.Entry(q.Index)
+func (iss *Issuer) find(q Request) (r *Receipt, err error) {
+	iss.working.Lock()
+	defer iss.working.Unlock()
+	e, err := iss.history.Entry(q.Index)
 	if err != nil {
 		return nil, err
 	}
@@ -132,14 +132,14 @@ func (s *Issuer) find(q Request) (r *Receipt, err error) {
 
 // complete adds the Merkle path from the entry to the root that the members signed, and encodes
 // the receipt.
-func (s *Issuer) complete(r *Receipt) (encoded []byte, err error) {
+func (iss *Issuer) complete(r *Receipt) (encoded []byte, err error) {
 	if r.Index < r.Head.First {
 		return nil, fmt.Errorf("index %d was ordered before machine level %d; receipts begin at index %d",
 			r.Index, level.Receipts, r.Head.First)
 	}
-	s.working.Lock()
-	defer s.working.Unlock()
-	r.Path, err = s.history.Prove(r.Index, r.Head.Last)
+	iss.working.Lock()
+	defer iss.working.Unlock()
+	r.Path, err = iss.history.Prove(r.Index, r.Head.Last)
 	if err != nil {
 		return nil, fmt.Errorf("this node lacks a part of the proof; try again, or ask another node: %w", err)
 	}

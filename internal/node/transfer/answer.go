@@ -48,18 +48,18 @@ func Short(ctx context.Context, via Requester, peer int, request []byte, limit i
 // Long sends a request to a peer, and returns the answer as a stream. The answer is aborted when it
 // is more than Patience behind MinRate.
 func Long(ctx context.Context, via Requester, peer int, r Request) (*Answer, error) {
-	p := &Answer{left: Patience}
-	p.ctx, p.cancel = context.WithCancelCause(ctx)
-	p.timer = time.AfterFunc(p.left, func() { p.cancel(ErrStalled) })
+	a := &Answer{left: Patience}
+	a.ctx, a.cancel = context.WithCancelCause(ctx)
+	a.timer = time.AfterFunc(a.left, func() { a.cancel(ErrStalled) })
 
-	answer, err := via.Request(p.ctx, peer, r.Append(nil))
-	p.timer.Stop()
+	answer, err := via.Request(a.ctx, peer, r.Append(nil))
+	a.timer.Stop()
 	if err != nil {
-		p.cancel(nil)
-		return nil, p.reason(err)
+		a.cancel(nil)
+		return nil, a.reason(err)
 	}
-	p.answer = answer
-	return p, nil
+	a.answer = answer
+	return a, nil
 }
 
 // Answer reads a peer's answer with a time budget. Waiting for the peer uses it up, each byte
@@ -74,39 +74,39 @@ type Answer struct {
 }
 
 // Read implements io.Reader.
-func (p *Answer) Read(b []byte) (int, error) {
+func (a *Answer) Read(b []byte) (int, error) {
 	start := time.Now()
-	p.timer.Reset(p.left)
-	n, err := p.answer.Read(b)
-	p.timer.Stop()
+	a.timer.Reset(a.left)
+	n, err := a.answer.Read(b)
+	a.timer.Stop()
 
 	waited := time.Since(start)
-	p.left = min(Patience, p.left-waited+time.Duration(n)*time.Second/MinRate)
-	if p.race != nil {
-		p.race.count(n, waited)
+	a.left = min(Patience, a.left-waited+time.Duration(n)*time.Second/MinRate)
+	if a.race != nil {
+		a.race.count(n, waited)
 	}
-	return n, p.reason(err)
+	return n, a.reason(err)
 }
 
 // reason returns why this package has aborted the answer, or else the error.
-func (p *Answer) reason(err error) error {
+func (a *Answer) reason(err error) error {
 	if err == nil || errors.Is(err, io.EOF) {
 		return err
 	}
-	if cause := context.Cause(p.ctx); errors.Is(cause, ErrStalled) {
+	if cause := context.Cause(a.ctx); errors.Is(cause, ErrStalled) {
 		return cause
 	}
 	return err
 }
 
 // Close aborts the answer.
-func (p *Answer) Close() error {
-	p.timer.Stop()
-	p.cancel(nil)
-	if p.race != nil {
-		p.race.sampling.Wait()
+func (a *Answer) Close() error {
+	a.timer.Stop()
+	a.cancel(nil)
+	if a.race != nil {
+		a.race.sampling.Wait()
 	}
-	return p.answer.Close()
+	return a.answer.Close()
 }
 
 const (
