@@ -190,8 +190,7 @@ func End(domain event.Domain, next *List, round uint64, state [sha256.Size]byte)
 	b := append([]byte("foxmq change of members\n"), domain[:]...)
 	b = binary.BigEndian.AppendUint64(b, round)
 	b = append(b, state[:]...)
-	b = next.Append(b)
-	return &Change{List: next, Round: round, State: state, Next: sha256.Sum256(b)}
+	return &Change{List: next, Round: round, State: state, Next: sha256.Sum256(next.Append(b))}
 }
 
 // Proves reports whether enough members of the old list have voted for the change, in the graph
