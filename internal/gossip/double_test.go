@@ -130,9 +130,9 @@ func TestOnePeerAloneCannotInventADouble(t *testing.T) {
 	}
 }
 
-// TestAnOldProgramGivesASignToo: an old program also reports a double, but without the
+// TestOldProgramReportsADouble: an old program also reports a double, but without the
 // double's address.
-func TestAnOldProgramGivesASignToo(t *testing.T) {
+func TestOldProgramReportsADouble(t *testing.T) {
 	n, members := besieged(t, setup{})
 	for i := range uint64(chanceBurst + 1) {
 		if s := n.Stats(); s.Doubles > 0 {

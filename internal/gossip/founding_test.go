@@ -107,9 +107,9 @@ func TestANodeWithoutDataLearnsWhatItsClusterIs(t *testing.T) {
 	}
 }
 
-// TestWhoCannotBeReachedLearnsToo: a node that cannot dial its peers learns the founding book when
-// they dial it.
-func TestWhoCannotBeReachedLearnsToo(t *testing.T) {
+// TestNodeThatCannotDialLearnsTheFoundingBook: a node that cannot dial its peers learns the
+// founding book when they dial it.
+func TestNodeThatCannotDialLearnsTheFoundingBook(t *testing.T) {
 	c := newTown(t, 2)
 	c.last.Book = at(c.now, 0, deadAddr(t))
 	s := seek(t, c.last)
@@ -142,9 +142,9 @@ func TestOneLiarDoesNotMislead(t *testing.T) {
 	}
 }
 
-// TestWhoHoldsNothingCountsForNobody: answers of members without events do not count until these
+// TestMembersWithoutEventsDoNotCount: answers of members without events do not count until these
 // have some. Another member is missing.
-func TestWhoHoldsNothingCountsForNobody(t *testing.T) {
+func TestMembersWithoutEventsDoNotCount(t *testing.T) {
 	c := newTown(t, 3)
 	s := seek(t, c.last)
 	var holds atomic.Bool
@@ -161,9 +161,9 @@ func TestWhoHoldsNothingCountsForNobody(t *testing.T) {
 	}
 }
 
-// TestBeforeTheFirstEventOneFollowsAllOthers: a node with an edited book restarts in a new cluster
-// without events.
-func TestBeforeTheFirstEventOneFollowsAllOthers(t *testing.T) {
+// TestNodeOfANewClusterAdoptsTheBookOfAllOthers: a node with an edited book restarts in a new
+// cluster without events.
+func TestNodeOfANewClusterAdoptsTheBookOfAllOthers(t *testing.T) {
 	c := newTown(t, 4)
 	s := seek(t, c.last)
 	for i := range 3 {
@@ -181,9 +181,9 @@ func TestBeforeTheFirstEventOneFollowsAllOthers(t *testing.T) {
 	}
 }
 
-// TestOfTwoWithoutEventsOneStays: of two nodes without events, only one adopts the other's book;
-// otherwise they would swap clusters.
-func TestOfTwoWithoutEventsOneStays(t *testing.T) {
+// TestTwoNodesWithoutEventsDoNotSwapBooks: of two nodes without events, only one adopts the other's
+// book; otherwise they would swap clusters.
+func TestTwoNodesWithoutEventsDoNotSwapBooks(t *testing.T) {
 	c := newTown(t, 2)
 	cfg := c.config(0)
 	nodes := []*seeker{seek(t, c.last), seek(t, cfg)}
@@ -258,9 +258,9 @@ func TestTwoHalvesWithoutEventsAgree(t *testing.T) {
 	}
 }
 
-// TestWhoHoldsEventsIsNotMovedToAnotherCluster: a node with events keeps its founding book,
+// TestNodeWithEventsKeepsItsCluster: a node with events keeps its founding book,
 // whatever the others say.
-func TestWhoHoldsEventsIsNotMovedToAnotherCluster(t *testing.T) {
+func TestNodeWithEventsKeepsItsCluster(t *testing.T) {
 	c := newTown(t, 2)
 	c.last.Holds = func() bool { return true }
 	s := seek(t, c.last)

@@ -363,8 +363,8 @@ func FuzzAnswerStatus(f *testing.F) {
 	})
 }
 
-// TestWhoAsksTooOftenIsHeardLater uses virtual time, so a busy machine does not matter.
-func TestWhoAsksTooOftenIsHeardLater(t *testing.T) {
+// TestFrequentRequestsAreDelayed uses virtual time, so a busy machine does not matter.
+func TestFrequentRequestsAreDelayed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, members := newWorld(time.Millisecond), simulatedMembers(t, 2)
 		nodes := []*node{w.start(t, members, 0), w.start(t, members, 1)}

@@ -58,7 +58,7 @@ func TestLargeMessageArrives(t *testing.T) {
 	}
 }
 
-func TestNothingIsSentToWhomThereIsNot(t *testing.T) {
+func TestSendToAnAbsentPeerFails(t *testing.T) {
 	members, sockets := newMembers(t, 2)
 	sockets[1].Close()
 	n := run(t, setup{Book: newBook(members), Self: 0, Config: Config{Key: members[0].key, Conn: sockets[0]}})

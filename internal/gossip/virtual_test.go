@@ -206,7 +206,7 @@ func TestKilledPeerIsBackAtOnce(t *testing.T) {
 }
 
 // With a delay of 200 ms, both nodes dial before either sees the other's attempt.
-func TestOfTwoCrossingConnectionsBothEndsKeepOne(t *testing.T) {
+func TestBothEndsKeepOneOfTwoCrossingConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, members := newWorld(200*time.Millisecond), simulatedMembers(t, 4)
 		var nodes []*node

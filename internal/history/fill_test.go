@@ -203,7 +203,7 @@ func TestEveryAlteredByteOfAPieceIsRefused(t *testing.T) {
 	}
 }
 
-func TestWhatAllLeftOutIsNotWaitedFor(t *testing.T) {
+func TestPayloadsThatAllLeftOutAreNotAwaited(t *testing.T) {
 	before := Config{Size: 1 << 20, Except: []string{"t/1"}}
 	s := newStream(t, before, before, before, small)
 	s.until(100)

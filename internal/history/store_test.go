@@ -43,7 +43,7 @@ func TestReadAndProveFromAnyIndex(t *testing.T) {
 	}
 }
 
-func TestIndexesGivenAnew(t *testing.T) {
+func TestReusedIndexesReplaceOldEntries(t *testing.T) {
 	for _, c := range []struct{ fork, checkpoint, first uint64 }{
 		{700, 700, 1},
 		{plain, plain, 1},

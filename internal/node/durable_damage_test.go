@@ -126,9 +126,9 @@ func TestDamageOfALoneNodeIsMended(t *testing.T) {
 	})
 }
 
-// TestCheckpointOfTwoHalves: a checkpoint is refused if its state and its snapshot do not
-// belong together.
-func TestCheckpointOfTwoHalves(t *testing.T) {
+// TestCheckpointWithAnotherSnapshotIsRefused: a checkpoint is refused if its state and its snapshot
+// do not belong together.
+func TestCheckpointWithAnotherSnapshotIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDurable(t, 1)
 		d.boot(0)
@@ -175,8 +175,9 @@ func (brokenDisk) View() (*store.View, error) {
 	return nil, &store.CorruptError{Path: "/home/somebody/data/0/state.db", What: "a page"}
 }
 
-// TestPeersAreNotToldOfTheDisk: the error that a peer gets reveals nothing about this node's disk.
-func TestPeersAreNotToldOfTheDisk(t *testing.T) {
+// TestDiskErrorsAreHiddenFromPeers: the error that a peer gets reveals nothing about this
+// node's disk.
+func TestDiskErrorsAreHiddenFromPeers(t *testing.T) {
 	c := newCluster(t, 4, func(_ int, cfg *node.Config) { cfg.Disk = brokenDisk{} })
 	offer := append([]byte{1}, make([]byte, 40)...)
 	err := c.members[0].node.Serve(t.Context(), 1, offer, io.Discard)

@@ -38,9 +38,9 @@ func (m *muffled) Request(ctx context.Context, peer int, request []byte) (io.Rea
 	return m.network.Request(ctx, peer, request)
 }
 
-// TestWipedNodeOfFew: a small idle cluster gives a wiped member its state back, even if the votes
-// on that state were lost.
-func TestWipedNodeOfFew(t *testing.T) {
+// TestSmallClusterRestoresAWipedNode: a small idle cluster gives a wiped member its state back,
+// even if the votes on that state were lost.
+func TestSmallClusterRestoresAWipedNode(t *testing.T) {
 	for _, c := range []struct {
 		members int
 		lose    bool

@@ -169,9 +169,9 @@ func TestLiarsAreRefused(t *testing.T) {
 	})
 }
 
-// TestOffersOfOthers: a peer gets the records of the checkpoint that it was offered, even if
-// another peer has since been offered a later one.
-func TestOffersOfOthers(t *testing.T) {
+// TestOfferOutlivesALaterOffer: a peer gets the records of the checkpoint that it was offered, even
+// if another peer has since been offered a later one.
+func TestOfferOutlivesALaterOffer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDurable(t, 4)
 		d.boot(0, 1, 2, 3)

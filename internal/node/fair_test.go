@@ -53,10 +53,10 @@ func client(i int) fair.Key {
 	return fair.Key{Address: netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), Client: uint64(i)}
 }
 
-// TestWhoPublishesLittleWaitsLittle keeps the pool full, with at least 40 ms of work from clients
+// TestLightPublisherWaitsLittle keeps the pool full, with at least 40 ms of work from clients
 // that publish as fast as they can. Another client's messages are still applied soon, and the
 // applier is never idle.
-func TestWhoPublishesLittleWaitsLittle(t *testing.T) {
+func TestLightPublisherWaitsLittle(t *testing.T) {
 	for _, size := range []int{64, 10_000} {
 		t.Run(fmt.Sprint(size, " bytes"), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -160,9 +160,9 @@ func TestSlowPeerIsWaitedFor(t *testing.T) {
 	}
 }
 
-// TestPeerWithoutEndIsLeft: a peer whose answer keeps the minimum rate but never ends is given up
+// TestEndlessAnswerIsGivenUp: a peer whose answer keeps the minimum rate but never ends is given up
 // for the next.
-func TestPeerWithoutEndIsLeft(t *testing.T) {
+func TestEndlessAnswerIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk, err := store.Open(store.Config{Dir: t.TempDir()})
 		if err != nil {

@@ -204,8 +204,9 @@ func TestFollowEndsWithTheNode(t *testing.T) {
 	}
 }
 
-// TestFollowGoesOn: a peer is asked again for what it wrote while a long log was read.
-func TestFollowGoesOn(t *testing.T) { synctest.Test(t, followGoesOn) }
+// TestFollowAsksAgainAfterALongLog: a peer is asked again for what it wrote while a long log
+// was read.
+func TestFollowAsksAgainAfterALongLog(t *testing.T) { synctest.Test(t, followGoesOn) }
 
 func followGoesOn(t *testing.T) {
 	n, peers, heard := lostNode(t, func(n *Node, peer int) (io.Reader, error) {
@@ -251,9 +252,9 @@ func followAfterAnInstall(t *testing.T) {
 	}
 }
 
-// TestFollowUntilItIsProved: a node that looks active keeps reading as long as none of its
-// transactions is ordered.
-func TestFollowUntilItIsProved(t *testing.T) {
+// TestFollowLastsUntilAnOwnTransactionIsOrdered: a node that looks active keeps reading as long as
+// none of its transactions is ordered.
+func TestFollowLastsUntilAnOwnTransactionIsOrdered(t *testing.T) {
 	now := int64(1)
 	n := newTestNode(t, 4, func(cfg *Config) { cfg.Prove, cfg.Now = true, func() int64 { return now } })
 	f := &logReader{node: n, pending: 8, target: 100}

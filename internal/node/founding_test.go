@@ -87,9 +87,9 @@ func (d *durable) found(i int) {
 	})
 }
 
-// TestFoundedByTheOperatorsWord: the operator's command is only accepted if enough members are
+// TestOperatorFoundsTheCluster: the operator's command is only accepted if enough members are
 // connected, and the node is waiting to found the cluster.
-func TestFoundedByTheOperatorsWord(t *testing.T) {
+func TestOperatorFoundsTheCluster(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
 	}

@@ -102,9 +102,9 @@ func TestDataAreFoundAgain(t *testing.T) {
 	})
 }
 
-// TestOneMemoryIsEnough: if one member knows that there was data, the others wait too, although
-// they do not know it.
-func TestOneMemoryIsEnough(t *testing.T) {
+// TestMembersWaitIfOneKnowsOfLostData: if one member knows that there was data, the others wait
+// too, although they do not know it.
+func TestMembersWaitIfOneKnowsOfLostData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDurable(t, 4)
 		d.boot(0, 1, 3)

@@ -181,9 +181,9 @@ func id(i int) event.ID {
 	return event.ID(sha256.Sum256(binary.BigEndian.AppendUint64(nil, uint64(i))))
 }
 
-// TestClaimsThatNeverComeAreGivenUp: a peer names thousands of events that do not exist. On one
+// TestInventedEventsAreGivenUp: a peer names thousands of events that do not exist. On one
 // peer's claim, the node asks for no more than fit into a message.
-func TestClaimsThatNeverComeAreGivenUp(t *testing.T) {
+func TestInventedEventsAreGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const honest = 64 // events that the honest ones may have told of meanwhile
 		p := newPuppet(t)

@@ -67,9 +67,9 @@ func TestSlowDiskHidesNoStatus(t *testing.T) {
 	}
 }
 
-// TestNoWordWithoutTheDisk: a node that cannot lock older programs out gives no level promise. It
-// logs that once, and does not pass the disk's error to a peer.
-func TestNoWordWithoutTheDisk(t *testing.T) {
+// TestLevelPromiseNeedsAWorkingDisk: a node that cannot lock older programs out gives no level
+// promise. It logs that once, and does not pass the disk's error to a peer.
+func TestLevelPromiseNeedsAWorkingDisk(t *testing.T) {
 	core, logs := observer.New(zap.WarnLevel)
 	disk := &versionFile{hook: func(uint64) error { return errors.New("/data/VERSION: no space") }}
 	n := promising(t, disk, zap.New(core))
@@ -88,9 +88,9 @@ func TestNoWordWithoutTheDisk(t *testing.T) {
 	}
 }
 
-// TestRiseWhileTheWayBackOpens: if the level is raised without this member just as its promise
-// expires, older programs are locked out again.
-func TestRiseWhileTheWayBackOpens(t *testing.T) {
+// TestRiseAsAPromiseExpiresLocksOlderProgramsOut: if the level is raised without this member just
+// as its promise expires, older programs are locked out again.
+func TestRiseAsAPromiseExpiresLocksOlderProgramsOut(t *testing.T) {
 	disk := &versionFile{}
 	n := promising(t, disk, nil)
 	n.applied.Time.Store(1)
@@ -105,9 +105,10 @@ func TestRiseWhileTheWayBackOpens(t *testing.T) {
 	}
 }
 
-// TestPromiseOfBeforeTheStart: a starting node does not know when it gave its promise. Its applied
-// state may be older than the promise, because the disk may have lost the end of the stream.
-func TestPromiseOfBeforeTheStart(t *testing.T) {
+// TestLevelPromiseOutlivesARestart: a starting node does not know when it gave its promise.
+// Its applied state may be older than the promise, because the disk may have lost the end of
+// the stream.
+func TestLevelPromiseOutlivesARestart(t *testing.T) {
 	disk := &versionFile{}
 	n := promising(t, disk, nil)
 	n.applied.Time.Store(1)
@@ -126,9 +127,9 @@ func TestPromiseOfBeforeTheStart(t *testing.T) {
 	}
 }
 
-// TestFewWordsAreVerified: however often this node is asked, it signs few promises, and each is
-// verified once.
-func TestFewWordsAreVerified(t *testing.T) {
+// TestFewPromisesAreSignedAndVerified: however often this node is asked, it signs few promises, and
+// each is verified once.
+func TestFewPromisesAreSignedAndVerified(t *testing.T) {
 	n := promising(t, &versionFile{}, nil)
 	words := map[int64]*event.LevelPromise{}
 	for at := int64(1); at <= level.Lifetime; at += level.Lifetime / 1000 {
@@ -154,8 +155,9 @@ func TestFewWordsAreVerified(t *testing.T) {
 	}
 }
 
-// TestStartIsNoRise: a node that starts at a higher level does not log that the level was raised.
-func TestStartIsNoRise(t *testing.T) {
+// TestStartIsNotLoggedAsARise: a node that starts at a higher level does not log that the level
+// was raised.
+func TestStartIsNotLoggedAsARise(t *testing.T) {
 	for _, running := range []bool{false, true} {
 		core, logs := observer.New(zap.InfoLevel)
 		n := promising(t, &versionFile{}, zap.New(core))

@@ -34,9 +34,9 @@ const firstVersion = "foxmq data 1\n"
 
 var secondVersion = fmt.Sprintf("foxmq data 2, level %d\n", level.Highest)
 
-// TestClusterRisesWhenAllSpeakTheLevel simulates an upgrade of the last of four members. Then a
+// TestClusterRisesWhenAllSupportTheLevel simulates an upgrade of the last of four members. Then a
 // member that lost its disk fetches a state of the new level.
-func TestClusterRisesWhenAllSpeakTheLevel(t *testing.T) {
+func TestClusterRisesWhenAllSupportTheLevel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDurable(t, 4)
 		var risen atomic.Int64
@@ -93,9 +93,9 @@ func (s speechless) Request(ctx context.Context, peer int, request []byte) (io.R
 	return s.network.Request(ctx, peer, request)
 }
 
-// TestWordLapses lets members give promises that raise no level, and checks that older programs are
-// let in again.
-func TestWordLapses(t *testing.T) {
+// TestLevelPromiseExpires lets members give promises that raise no level, and checks that older
+// programs are let in again.
+func TestLevelPromiseExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDurable(t, 2)
 		var later atomic.Int64
@@ -200,9 +200,10 @@ func TestLeftOutMemberCannotBlockTheRise(t *testing.T) {
 	})
 }
 
-// TestNoWordsInVain: the level is not raised, because one member must wait longer or gives no
-// promise. The others then neither lock older programs out for long nor keep an idle cluster busy.
-func TestNoWordsInVain(t *testing.T) {
+// TestBlockedRiseCausesFewPromises: the level is not raised, because one member must wait longer or
+// gives no promise. The others then neither lock older programs out for long nor keep an idle
+// cluster busy.
+func TestBlockedRiseCausesFewPromises(t *testing.T) {
 	for name, c := range map[string]struct {
 		delay     time.Duration // of member 3
 		refuses   bool          // its word

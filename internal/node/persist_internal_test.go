@@ -20,9 +20,9 @@ func (u *urgency) Append(_ []store.Record, urgent bool) error {
 	return nil
 }
 
-// TestOwnEventsOfBeforeAreNotUrgent: the first urgent write tells the disk that this node knows all
-// its own events. An own event that a peer returns while the node observes must not do that.
-func TestOwnEventsOfBeforeAreNotUrgent(t *testing.T) {
+// TestOwnEventsFromPeersAreNotUrgent: the first urgent write tells the disk that this node knows
+// all its own events. An own event that a peer returns while the node observes must not do that.
+func TestOwnEventsFromPeersAreNotUrgent(t *testing.T) {
 	for members, urgent := range map[int]bool{4: false, 1: true} {
 		disk := &urgency{}
 		n := newTestNode(t, members, func(cfg *Config) { cfg.Disk = disk })

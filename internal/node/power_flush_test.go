@@ -49,11 +49,11 @@ func TestAllLosePowerUnsynced(t *testing.T) {
 	})
 }
 
-// TestOneKeepsMore: all computers lose power at once. One loses nothing, but comes back after the
-// others have continued from what they had synced. It gives up its extra events, and all end with
-// one stream. At first it gets the events from the beginning; after some power failures the others
-// have dropped those, and it fetches a checkpoint.
-func TestOneKeepsMore(t *testing.T) {
+// TestLateMemberGivesUpEventsThatOthersLost: all computers lose power at once. One loses nothing,
+// but comes back after the others have continued from what they had synced. It gives up its extra
+// events, and all end with one stream. At first it gets the events from the beginning; after some
+// power failures the others have dropped those, and it fetches a checkpoint.
+func TestLateMemberGivesUpEventsThatOthersLost(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// TestWhatIsSaidOfPeers: node 0 of 4 suspects node 3 when it has been away for the timeout of 10 s,
-// and withdraws that when it is back.
-func TestWhatIsSaidOfPeers(t *testing.T) {
+// TestAbsentPeerIsSuspectedUntilItReturns: node 0 of 4 suspects node 3 when it has been away for
+// the timeout of 10 s, and withdraws that when it is back.
+func TestAbsentPeerIsSuspectedUntilItReturns(t *testing.T) {
 	alive := memberState{incarnation: 7, connections: true}
 	blamed := memberState{incarnation: 7, connections: true, suspected: true, mine: true}
 	for name, test := range map[string]struct {

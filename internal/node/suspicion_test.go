@@ -61,9 +61,9 @@ func (c *cluster) suspected(member, knows int) (by string) {
 	return by
 }
 
-// TestTheDeadLeaveTheirWills: when a node is gone for the time-out, the others end its connections,
-// and nobody else's.
-func TestTheDeadLeaveTheirWills(t *testing.T) {
+// TestConnectionsOfADeadNodeEnd: when a node is gone for the time-out, the others end its
+// connections, and nobody else's.
+func TestConnectionsOfADeadNodeEnd(t *testing.T) {
 	withNodeTimeout(t, 4, func(t *testing.T, c *cluster) {
 		c.enter(0, 3)
 		c.kill(3)
@@ -104,9 +104,9 @@ func TestTwoOfSevenDie(t *testing.T) {
 	})
 }
 
-// TestAFalseVerdict: a node that was only cut off learns that it was declared dead, and goes on
-// with new connections.
-func TestAFalseVerdict(t *testing.T) {
+// TestNodeWronglyDeclaredDeadGoesOn: a node that was only cut off learns that it was declared dead,
+// and goes on with new connections.
+func TestNodeWronglyDeclaredDeadGoesOn(t *testing.T) {
 	withNodeTimeout(t, 4, func(t *testing.T, c *cluster) {
 		c.enter(0, 1, 2, 3)
 		for i := range 3 {
@@ -141,9 +141,9 @@ func TestAFalseVerdict(t *testing.T) {
 	})
 }
 
-// TestAloneNobodyIsBelieved: a node that only one peer cannot reach stays alive, and that peer does
-// not keep repeating its suspicion.
-func TestAloneNobodyIsBelieved(t *testing.T) {
+// TestOneSuspicionDeclaresNoNodeDead: a node that only one peer cannot reach stays alive, and that
+// peer does not keep repeating its suspicion.
+func TestOneSuspicionDeclaresNoNodeDead(t *testing.T) {
 	withNodeTimeout(t, 4, func(t *testing.T, c *cluster) {
 		c.enter(0, 3)
 		before := c.members[1].node.Status().Index
@@ -158,9 +158,9 @@ func TestAloneNobodyIsBelieved(t *testing.T) {
 	})
 }
 
-// TestBackInTime: a node that was away for less than the timeout is never suspected. A node that
-// too few have suspected is cleared when it is back.
-func TestBackInTime(t *testing.T) {
+// TestNodeThatReturnsInTimeStaysAlive: a node that was away for less than the timeout is never
+// suspected. A node that too few have suspected is cleared when it is back.
+func TestNodeThatReturnsInTimeStaysAlive(t *testing.T) {
 	withNodeTimeout(t, 4, func(t *testing.T, c *cluster) {
 		c.enter(3)
 		before := c.members[1].node.Status().Index

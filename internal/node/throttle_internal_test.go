@@ -39,9 +39,9 @@ func TestThrottleChargesWhatIsBeyondTheShare(t *testing.T) {
 	}
 }
 
-// TestQuestionsAreMeasuredWhateverElseIsSaid: the time that the loop takes to answer a peer is
+// TestQuestionsAreChargedEvenWithEvents: the time that the loop takes to answer a peer is
 // charged even if the message also has an event.
-func TestQuestionsAreMeasuredWhateverElseIsSaid(t *testing.T) {
+func TestQuestionsAreChargedEvenWithEvents(t *testing.T) {
 	now := int64(0)
 	n := newTestNode(t, 4, func(cfg *Config) {
 		cfg.Now = func() int64 { now += int64(time.Millisecond); return now }

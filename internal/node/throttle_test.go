@@ -26,7 +26,7 @@ func (p *puppet) grownOld() {
 // A node that was away for long asks several peers for the missing events, and asks again if that
 // takes long. The duplicates are old when they arrive. The node must not throttle the peers for
 // them, or it would keep asking for events that are on their way.
-func TestAnswersThatComeAgainAreReadOn(t *testing.T) {
+func TestRepeatedAnswersAreNotThrottled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPuppet(t)
 		own := p.event(event.Event{Seq: 1, BirthRound: 1})

@@ -28,8 +28,8 @@ func (f *full) Send(to int, m *event.Message) bool {
 	return !f.on
 }
 
-// TestLostVoteIsSaidAgain: a dropped vote, and what was dropped with it, still reach the peer.
-func TestLostVoteIsSaidAgain(t *testing.T) {
+// TestLostVoteIsSentAgain: a dropped vote, and what was dropped with it, still reach the peer.
+func TestLostVoteIsSentAgain(t *testing.T) {
 	n := newTestNode(t, 4, nil)
 	transport := &full{on: true}
 	n.transport = transport

@@ -54,9 +54,9 @@ func TestTimePassesWithoutTheOwner(t *testing.T) {
 	})
 }
 
-// TestIdleUntilItIsTime: a will that is due in an hour causes no events before then, and is
-// published on time.
-func TestIdleUntilItIsTime(t *testing.T) {
+// TestClusterIsIdleUntilAWillIsDue: a will that is due in an hour causes no events before then, and
+// is published on time.
+func TestClusterIsIdleUntilAWillIsDue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 4, nil)
 		c.start(0, 1, 2, 3)

@@ -67,9 +67,9 @@ func TestPowerCutLeavesTheBeginning(t *testing.T) {
 	}
 }
 
-// TestDamageIsNoPowerCut: a log without replicas in which a synced record is damaged does not open
-// until it is repaired on purpose.
-func TestDamageIsNoPowerCut(t *testing.T) {
+// TestDamagedSyncedRecordNeedsARepair: a log without replicas in which a synced record is damaged
+// does not open until it is repaired on purpose.
+func TestDamagedSyncedRecordNeedsARepair(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir)
 	put(t, s, "first", "second", "third")
@@ -100,9 +100,9 @@ func TestDamageIsNoPowerCut(t *testing.T) {
 	}
 }
 
-// TestMissingEndIsTold: a log without its last segment opens, since a copied directory may lack it,
-// but that is reported.
-func TestMissingEndIsTold(t *testing.T) {
+// TestMissingEndIsReported: a log without its last segment opens, since a copied directory may lack
+// it, but that is reported.
+func TestMissingEndIsReported(t *testing.T) {
 	files := faultfs.New(1)
 	cfg := LogConfig{FS: files, Dir: testDir}
 	l := opened(t, cfg, 0)

@@ -125,9 +125,9 @@ func TestInstallIsWholeAfterACrash(t *testing.T) {
 	}
 }
 
-// TestNothingFromBeforeABeginning: nothing is left of the log before a checkpoint that begins a
+// TestLogBeforeANewGraphIsRemoved: nothing is left of the log before a checkpoint that begins a
 // graph, whatever the limits and wherever the process dies.
-func TestNothingFromBeforeABeginning(t *testing.T) {
+func TestLogBeforeANewGraphIsRemoved(t *testing.T) {
 	c := &crashes{t: t, dir: t.TempDir()}
 	s := open(t, c.dir)
 	put(t, s, "one")

@@ -44,8 +44,8 @@ func TestStateOfAnyLengthIsDamage(t *testing.T) {
 	damaged(t, dir, "overwritten, and the log removed")
 }
 
-// TestOtherKindsAreDamage replaces each file by a directory, and each directory by a file.
-func TestOtherKindsAreDamage(t *testing.T) {
+// TestWrongFileTypeIsDamage replaces each file by a directory, and each directory by a file.
+func TestWrongFileTypeIsDamage(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir)
 	put(t, s, "one")

@@ -115,8 +115,9 @@ func TestTailOfManySegments(t *testing.T) {
 	}
 }
 
-// TestTailOfTheLate: an old checkpoint has a Tail only if another one has kept its log.
-func TestTailOfTheLate(t *testing.T) {
+// TestTailOfAnOldCheckpointNeedsItsLog: an old checkpoint has a Tail only if another one has kept
+// its log.
+func TestTailOfAnOldCheckpointNeedsItsLog(t *testing.T) {
 	s := open(t, t.TempDir())
 	checkpoint(t, s, "base", "meta", map[string][]byte{"a": {1}})
 	v, err := s.View()

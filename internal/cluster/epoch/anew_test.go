@@ -13,9 +13,9 @@ func (c *cluster) empty(remember int) {
 	}
 }
 
-// TestNothingBeginsAtAWord: members that have lost everything begin anew when the operator of any
-// of them says so, and not before, whoever starts again or comes late.
-func TestNothingBeginsAtAWord(t *testing.T) {
+// TestEmptyEpochNeedsAnOperator: members that have lost everything begin anew when the operator of
+// any of them says so, and not before, whoever starts again or comes late.
+func TestEmptyEpochNeedsAnOperator(t *testing.T) {
 	for seed := range uint64(60) {
 		size := []int{1, 2, 3, 4, 5, 7}[seed%6]
 		t.Run(fmt.Sprintf("%d members, seed %d", size, seed), func(t *testing.T) {
@@ -52,9 +52,9 @@ func TestNothingBeginsAtAWord(t *testing.T) {
 	}
 }
 
-// TestNewMembersFound: where nobody has forgotten anything, a member founds a cluster as soon as
-// all that are connected have said so.
-func TestNewMembersFound(t *testing.T) {
+// TestNewMembersFoundACluster: where nobody has forgotten anything, a member founds a cluster as
+// soon as all that are connected have said so.
+func TestNewMembersFoundACluster(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.empty(0)
 	if c.members[0].Report(c.me[0], c.now); c.members[0].MayFound(c.now) {

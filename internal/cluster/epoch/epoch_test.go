@@ -159,7 +159,7 @@ func (c *cluster) linked() (domain event.Domain, ok bool) {
 	return domain, ok
 }
 
-func TestFewWhoForgotGoOn(t *testing.T) {
+func TestEpochContinuesIfFewMembersForgot(t *testing.T) {
 	for _, size := range []int{2, 3, 4, 7} {
 		c := newCluster(t, size, 1)
 		c.forget(max(1, (size-1)/3))
@@ -175,8 +175,8 @@ func TestFewWhoForgotGoOn(t *testing.T) {
 	}
 }
 
-// TestWhoIsCutOffDoesNotBegin: others may have forgotten something, too, and cannot say so.
-func TestWhoIsCutOffDoesNotBegin(t *testing.T) {
+// TestCutOffMemberDoesNotBegin: others may have forgotten something, too, and cannot say so.
+func TestCutOffMemberDoesNotBegin(t *testing.T) {
 	a := New(0, 4, first, false, [16]byte{})
 	a.Connected(1, 1)
 	a.Disconnected(1)
@@ -185,9 +185,9 @@ func TestWhoIsCutOffDoesNotBegin(t *testing.T) {
 	}
 }
 
-// TestManyWhoForgotEndTheEpoch with restarts at any time: no member makes events, and all begin
+// TestEpochEndsIfManyMembersForgot with restarts at any time: no member makes events, and all begin
 // anew from the furthest.
-func TestManyWhoForgotEndTheEpoch(t *testing.T) {
+func TestEpochEndsIfManyMembersForgot(t *testing.T) {
 	for seed := range uint64(60) {
 		size := []int{1, 2, 3, 4, 5, 7}[seed%6]
 		t.Run(fmt.Sprintf("%d members, seed %d", size, seed), func(t *testing.T) {
@@ -222,7 +222,7 @@ func TestManyWhoForgotEndTheEpoch(t *testing.T) {
 	}
 }
 
-func TestNobodyIsLeftBehindWithoutAWord(t *testing.T) {
+func TestAbsentMemberIsAwaitedUntilAllGiveItUp(t *testing.T) {
 	c := newCluster(t, 4, 3)
 	c.forget(2)
 	c.stop(3)
@@ -246,7 +246,7 @@ func TestNobodyIsLeftBehindWithoutAWord(t *testing.T) {
 	}
 }
 
-func TestWhoComesBackIsWaitedForAgain(t *testing.T) {
+func TestReturningMemberIsAwaitedAgain(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	c.forget(2)
 	c.stop(3)
@@ -280,8 +280,9 @@ func TestOldProgramsKeepTheEpoch(t *testing.T) {
 	}
 }
 
-// TestALateNewcomerIsFurther: a member comes back with the newest copy when the others have sealed.
-func TestALateNewcomerIsFurther(t *testing.T) {
+// TestLateMemberHasTheNewestState: a member comes back with the newest copy when the others
+// have sealed.
+func TestLateMemberHasTheNewestState(t *testing.T) {
 	c := newCluster(t, 4, 5)
 	c.forget(3)
 	c.stop(3)
@@ -378,9 +379,9 @@ func TestNotesAreReadAsWritten(t *testing.T) {
 	}
 }
 
-// TestWhoForgotIsRemembered: too many have forgotten what they signed, also when one of them is
-// away or silent for a while.
-func TestWhoForgotIsRemembered(t *testing.T) {
+// TestMemberThatForgotIsRemembered: too many have forgotten what they signed, also when one of them
+// is away or silent for a while.
+func TestMemberThatForgotIsRemembered(t *testing.T) {
 	c := newCluster(t, 4, 10)
 	c.forget(2)
 	c.run(2 * time.Second) // they know of each other
@@ -406,8 +407,8 @@ func TestWhoForgotIsRemembered(t *testing.T) {
 	}
 }
 
-// TestWhoSaysNothingIsAskedOn: it may be in a later epoch and unable to say so yet.
-func TestWhoSaysNothingIsAskedOn(t *testing.T) {
+// TestSilentMemberIsAskedAgain: it may be in a later epoch and unable to say so yet.
+func TestSilentMemberIsAskedAgain(t *testing.T) {
 	a := New(0, 4, first, false, [16]byte{})
 	a.Connected(1, 1)
 	now := int64(time.Minute)

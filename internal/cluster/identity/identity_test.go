@@ -104,8 +104,8 @@ func TestEarlierReleasesWroteNoIdentity(t *testing.T) {
 	}
 }
 
-// TestEventsDecide: an identity file that contradicts the events is ignored.
-func TestEventsDecide(t *testing.T) {
+// TestEventsOverrideTheIdentityFile: an identity file that contradicts the events is ignored.
+func TestEventsOverrideTheIdentityFile(t *testing.T) {
 	c, other := newCluster(t, "a:1", "b:1"), newCluster(t, "a:1", "b:1")
 	n, foreign := newNode(t), newNode(t)
 	foreign.give(other, other.keys[0])
@@ -153,9 +153,9 @@ func TestLearnTakesNumberAndAddresses(t *testing.T) {
 	}
 }
 
-// TestCheckpointTells: if there are no events after the last checkpoint, those in its base identify
-// the cluster.
-func TestCheckpointTells(t *testing.T) {
+// TestCheckpointIdentifiesTheCluster: if there are no events after the last checkpoint, those in
+// its base identify the cluster.
+func TestCheckpointIdentifiesTheCluster(t *testing.T) {
 	c := newCluster(t, "a:1", "b:1")
 	n := newNode(t)
 	n.give(c, c.keys[0])

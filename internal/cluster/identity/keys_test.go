@@ -9,7 +9,7 @@ import (
 )
 
 // A node's next key waits beside the present one. The address book decides which is used.
-func TestOfSeveralKeysTheOneInTheBookCounts(t *testing.T) {
+func TestKeyInTheBookIsChosenAmongSeveral(t *testing.T) {
 	present, next := newCluster(t, "a:1", "b:1"), newCluster(t, "a:1", "b:1")
 	n := newNode(t)
 	n.give(present, present.keys[1])

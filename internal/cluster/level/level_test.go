@@ -10,15 +10,15 @@ import (
 
 const second = int64(time.Second)
 
-// words returns words of those members for level 6, given ten seconds ago.
-func words(now int64, members ...int) (all []event.LevelPromise) {
+// promises returns promises of those members for level 6, given ten seconds ago.
+func promises(now int64, members ...int) (all []event.LevelPromise) {
 	for _, m := range members {
 		all = append(all, event.LevelPromise{Creator: m, Level: Queues, Time: now - 10*second})
 	}
 	return all
 }
 
-func TestCarried(t *testing.T) {
+func TestPromisesSuffice(t *testing.T) {
 	const now = 1_700_000_000 * second
 	genuine := func(*event.LevelPromise) bool { return true }
 	without := func(all []event.LevelPromise, left ...int) []event.LevelPromise {
@@ -32,68 +32,73 @@ func TestCarried(t *testing.T) {
 		return all
 	}
 	for _, c := range []struct {
-		what    string
-		members int
-		words   []event.LevelPromise
-		carried bool
+		what     string
+		members  int
+		promises []event.LevelPromise
+		suffice  bool
 	}{
-		{"all four", 4, words(now, 0, 1, 2, 3), true},
-		{"alone", 1, words(now, 0), true},
-		{"three of four", 4, words(now, 0, 1, 2), false},
-		{"one of four twice", 4, words(now, 0, 1, 2, 2), false},
-		{"out of order", 4, words(now, 0, 2, 1, 3), false},
-		{"somebody else's", 4, words(now, 0, 1, 2, 4), false},
+		{"all four", 4, promises(now, 0, 1, 2, 3), true},
+		{"alone", 1, promises(now, 0), true},
+		{"three of four", 4, promises(now, 0, 1, 2), false},
+		{"one of four twice", 4, promises(now, 0, 1, 2, 2), false},
+		{"out of order", 4, promises(now, 0, 2, 1, 3), false},
+		{"somebody else's", 4, promises(now, 0, 1, 2, 4), false},
 		{
 			"another level's",
 			4,
-			changed(words(now, 0, 1, 2, 3), func(w *event.LevelPromise) { w.Level = Shares }),
+			changed(promises(now, 0, 1, 2, 3), func(w *event.LevelPromise) { w.Level = Shares }),
 			false,
 		},
 		{
 			"lapsed",
 			4,
-			changed(words(now, 0, 1, 2, 3), func(w *event.LevelPromise) { w.Time = now - Lifetime - 1 }),
+			changed(promises(now, 0, 1, 2, 3), func(w *event.LevelPromise) { w.Time = now - Lifetime - 1 }),
 			false,
 		},
 		{
 			"at its end",
 			4,
-			changed(words(now, 0, 1, 2, 3), func(w *event.LevelPromise) { w.Time = now - Lifetime }),
+			changed(promises(now, 0, 1, 2, 3), func(w *event.LevelPromise) { w.Time = now - Lifetime }),
 			true,
 		},
-		{"of the future", 4, changed(words(now, 0, 1, 2, 3), func(w *event.LevelPromise) { w.Time = now + 1 }), false},
-		{"one left out", 4, without(words(now, 0, 1, 3), 2), true},
-		{"another left out", 4, without(words(now, 0, 1, 3), 1), false},
+		{
+			"of the future",
+			4,
+			changed(promises(now, 0, 1, 2, 3), func(w *event.LevelPromise) { w.Time = now + 1 }),
+			false,
+		},
+		{"one left out", 4, without(promises(now, 0, 1, 3), 2), true},
+		{"another left out", 4, without(promises(now, 0, 1, 3), 1), false},
 		{
 			"one does not agree",
 			4,
-			changed(without(words(now, 0, 1, 3), 2), func(w *event.LevelPromise) { w.Without = nil }),
+			changed(without(promises(now, 0, 1, 3), 2), func(w *event.LevelPromise) { w.Without = nil }),
 			false,
 		},
 		{
 			"one of seven does not agree", 7,
-			changed(without(words(now, 0, 1, 2, 3, 4, 5), 6), func(w *event.LevelPromise) { w.Without = nil }), true,
+			changed(without(promises(now, 0, 1, 2, 3, 4, 5), 6), func(w *event.LevelPromise) { w.Without = nil }), true,
 		},
-		{"two of four left out", 4, without(words(now, 0, 1), 2, 3), false},
-		{"one of three left out", 3, without(words(now, 0, 1), 2), false},
+		{"two of four left out", 4, without(promises(now, 0, 1), 2, 3), false},
+		{"one of three left out", 3, without(promises(now, 0, 1), 2), false},
 	} {
-		if got := PromisesSuffice(c.members, Queues, now, c.words, genuine); got != c.carried {
+		if got := PromisesSuffice(c.members, Queues, now, c.promises, genuine); got != c.suffice {
 			t.Errorf("%s: %v", c.what, got)
 		}
 	}
 	forged := func(w *event.LevelPromise) bool { return w.Creator != 2 }
-	if PromisesSuffice(4, Queues, now, words(now, 0, 1, 2, 3), forged) {
-		t.Error("a forged word counts")
+	if PromisesSuffice(4, Queues, now, promises(now, 0, 1, 2, 3), forged) {
+		t.Error("a forged promise counts")
 	}
 }
 
-func TestRosterIsReadyWhenAllHaveSpokenForLong(t *testing.T) {
+func TestTrackerIsReadyWhenAllHaveLongSupportedTheLevel(t *testing.T) {
 	r := NewTracker(0, 4, Queues, 5*time.Minute)
 	ready := func(now int64) bool { next, at := r.Next(now); return next == Queues && now >= at }
 	now := second
-	hear := func(speaks uint64, members ...int) {
+	hear := func(supports uint64, members ...int) {
 		for _, m := range members {
-			r.Record(m, Report{Supports: speaks, Next: speaks}, now)
+			r.Record(m, Report{Supports: supports, Next: supports}, now)
 		}
 	}
 	hear(Queues, 1, 2)
@@ -122,7 +127,7 @@ func TestRosterIsReadyWhenAllHaveSpokenForLong(t *testing.T) {
 	}
 }
 
-func TestRosterLeavesOutWhomASupermajorityLeavesOut(t *testing.T) {
+func TestTrackerLeavesOutMembersWithASupermajority(t *testing.T) {
 	r := NewTracker(0, 4, Queues, 0)
 	now := second
 	r.LeaveOut([]int{3}, now)
@@ -144,9 +149,9 @@ func TestRosterLeavesOutWhomASupermajorityLeavesOut(t *testing.T) {
 	}
 }
 
-// TestRosterWaitsForTheLongestDelay: nobody promises anything as long as another member would
+// TestTrackerWaitsForTheLongestDelay: nobody promises anything as long as another member would
 // not rise.
-func TestRosterWaitsForTheLongestDelay(t *testing.T) {
+func TestTrackerWaitsForTheLongestDelay(t *testing.T) {
 	r := NewTracker(0, 2, Queues, time.Minute)
 	now := second
 	for _, said := range []struct {
@@ -167,9 +172,9 @@ func TestRosterWaitsForTheLongestDelay(t *testing.T) {
 	}
 }
 
-// TestRosterGivesWordsForAMinute: a member that gives no word of its own must not keep the others'
-// ways back closed.
-func TestRosterGivesWordsForAMinute(t *testing.T) {
+// TestTrackerPromisesForAMinute: a member that gives no promise of its own must not keep the
+// others' ways back closed.
+func TestTrackerPromisesForAMinute(t *testing.T) {
 	r := NewTracker(0, 2, Queues, 5*time.Minute)
 	given := 0
 	for now := second; now <= 3600*second; now += second {
@@ -179,6 +184,6 @@ func TestRosterGivesWordsForAMinute(t *testing.T) {
 		}
 	}
 	if given < 300 || given > 600 {
-		t.Errorf("gives its word in %d of 3600 s", given)
+		t.Errorf("gives its promise in %d of 3600 s", given)
 	}
 }

@@ -24,7 +24,7 @@ func doubling(cfg Config) (*Members, *Question[int, []int]) {
 	})
 }
 
-func TestWhoDoesNotAnswerIsNamed(t *testing.T) {
+func TestSilentPeerIsNamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		good, _ := doubling(Config{})
 		refusals := 0

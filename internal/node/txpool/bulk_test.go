@@ -33,7 +33,7 @@ func (p *path) run(latency time.Duration, rate float64, length time.Duration) (r
 
 // The window fills the bottleneck with a bounded queue, also after many probes, and after the
 // latency has grown.
-func TestBulkFollowsThePath(t *testing.T) {
+func TestBulkWindowAdaptsToTheNetwork(t *testing.T) {
 	const rate = 100e6
 	var p path
 	for _, latency := range []time.Duration{3 * time.Millisecond, 200 * time.Millisecond} {

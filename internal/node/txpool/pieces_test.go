@@ -21,7 +21,7 @@ func submitSized(t *testing.T, p *Pool, client int, payload []byte, token replic
 	}
 }
 
-func TestSmallOnesPassLargeOnes(t *testing.T) {
+func TestSmallTransactionsPassLargeOnes(t *testing.T) {
 	for split, passed := range map[bool]string{false: "1:2", true: "2:2"} {
 		woken := false
 		p := New(32<<20, func() { woken = true })

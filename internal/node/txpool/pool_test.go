@@ -100,9 +100,9 @@ func TestPoolNumbersInSubmissionOrder(t *testing.T) {
 	}
 }
 
-// TestPoolFliesAgain: after an event went stale, everything from the first unapplied transaction on
+// TestPoolResubmits: after an event went stale, everything from the first unapplied transaction on
 // goes into events again, with its number, before what is new.
-func TestPoolFliesAgain(t *testing.T) {
+func TestPoolResubmits(t *testing.T) {
 	p := testPool(1 << 20)
 	mustSubmit(t, p, 1, 2, 3)
 	pull(t, p, 1<<20)
@@ -118,9 +118,9 @@ func TestPoolFliesAgain(t *testing.T) {
 	want(t, "tokens", complete(p, 1, 2, 3, 4), "2 3 4 5")
 }
 
-// TestPoolCompletesWhileFlyingAgain: a transaction that is applied between Resubmit and the next
+// TestPoolCompletesWhileResubmitting: a transaction that is applied between Resubmit and the next
 // event is not sent again.
-func TestPoolCompletesWhileFlyingAgain(t *testing.T) {
+func TestPoolCompletesWhileResubmitting(t *testing.T) {
 	p := testPool(1 << 20)
 	mustSubmit(t, p, 1, 2, 3, 4)
 	pull(t, p, 1<<20)
@@ -160,9 +160,9 @@ func TestPoolKeepsToThePayloadLimit(t *testing.T) {
 	want(t, "the rest", pull(t, p, 1<<20), "2:3")
 }
 
-// TestLargeOnesKeepTheirContent: later submissions do not change earlier ones, of any size
+// TestLargeTransactionsKeepTheirContent: later submissions do not change earlier ones, of any size
 // and kind.
-func TestLargeOnesKeepTheirContent(t *testing.T) {
+func TestLargeTransactionsKeepTheirContent(t *testing.T) {
 	p := testPool(16 << 20)
 	var want []string
 	for size := largeCost - 2*publishHead; size <= largeCost+publishHead; size += 8 {
@@ -345,9 +345,9 @@ func TestNewsWaitsForTheWindow(t *testing.T) {
 	}
 }
 
-// TestWhoWaitsKeepsNoMemory: waiting transactions use only the memory that the pool reports, and do
-// not keep that of applied ones alive.
-func TestWhoWaitsKeepsNoMemory(t *testing.T) {
+// TestWaitingTransactionsKeepNoOthersInMemory: waiting transactions use only the memory that the
+// pool reports, and do not keep that of applied ones alive.
+func TestWaitingTransactionsKeepNoOthersInMemory(t *testing.T) {
 	p := testPool(64 << 20)
 	const count, size = 200, 64 << 10
 	patient, other := fair.Key{Client: 1}, fair.Key{Client: 2}

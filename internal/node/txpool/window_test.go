@@ -33,9 +33,9 @@ func TestWindowGrows(t *testing.T) {
 	}
 }
 
-// TestWindowAlone: if transactions are applied as soon as they are in an event, the window grows no
-// further than plentyWindow.
-func TestWindowAlone(t *testing.T) {
+// TestWindowStaysSmallWithoutPeers: if transactions are applied as soon as they are in an event,
+// the window grows no further than plentyWindow.
+func TestWindowStaysSmallWithoutPeers(t *testing.T) {
 	w := &window{size: leastWindow}
 	for range 100 {
 		for !w.shut {
