@@ -1,14 +1,11 @@
 package main
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
-	"io"
-	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,26 +13,15 @@ import (
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/tlsutil"
 )
 
-// adminAccess holds the token and the TLS settings for all requests of a command. The zero value
-// has no token, and trusts the system's certificate authorities.
-type adminAccess struct {
-	token    string       // from a flag or an environment variable; may be empty
-	secure   *http.Client // trusts the authorities in --admin-ca-file; nil if that flag is not set
-	warnings io.Writer    // receives warnings; if nil, they are dropped
-}
-
-func (a adminAccess) client(addr string) *adminClient {
-	return &adminClient{adminAccess: a, addr: addr}
-}
-
 // localClient returns a client for the node on this machine whose configuration directory is dir.
-func (a adminAccess) localClient(dir string) *adminClient {
-	c := a.client(localAdmin(dir))
-	c.local = true
+func localClient(access apiclient.Access, dir string) *apiclient.Client {
+	c := access.Client(localAdmin(dir))
+	c.Local = true
 	return c
 }
 
@@ -66,7 +52,7 @@ var tokenSettings = []string{"admin-token-file", "admin-token"}
 // bindAccess adds --admin-ca-file to a command, and a flag for each of the named node settings. The
 // returned function reads the token and the TLS settings from these flags. For a flag that is not
 // set it reads the environment.
-func bindAccess(cmd *cobra.Command, settings ...string) func() (adminAccess, error) {
+func bindAccess(cmd *cobra.Command, settings ...string) func() (apiclient.Access, error) {
 	var o foxmq.Options
 	flags := pflag.NewFlagSet("access", pflag.ContinueOnError)
 	if len(settings) > 0 {
@@ -74,20 +60,22 @@ func bindAccess(cmd *cobra.Command, settings ...string) func() (adminAccess, err
 	}
 	caFile := flags.String("admin-ca-file", "", "connect with TLS, and trust the certificates in this PEM `file`")
 	cmd.Flags().AddFlagSet(flags)
-	return func() (a adminAccess, err error) {
-		a.warnings = cmd.ErrOrStderr()
+
+	return func() (a apiclient.Access, err error) {
+		a.Warn = func(text string) { warn(cmd.ErrOrStderr(), text) }
 		if err := config.MergeEnv(flags, os.Getenv); err != nil {
 			return a, err
 		}
-		a.token, err = config.Token(o.AdminToken, o.AdminTokenFile)
+		a.Token, err = config.Token(o.AdminToken, o.AdminTokenFile)
 		if err != nil || *caFile == "" {
 			return a, err
 		}
+
 		roots, err := tlsutil.ReadAuthorities(*caFile)
 		if err != nil {
 			return a, fmt.Errorf("--admin-ca-file: %w", err)
 		}
-		a.secure = newHTTPClient(&tls.Config{RootCAs: roots})
+		a.Secure = apiclient.NewHTTPClient(&tls.Config{RootCAs: roots})
 		return a, nil
 	}
 }
@@ -97,7 +85,7 @@ func bindAccess(cmd *cobra.Command, settings ...string) func() (adminAccess, err
 const adminTimeout = 10 * time.Second
 
 // adminFunc is the body of a command that sends requests to a node's admin listener.
-type adminFunc func(cmd *cobra.Command, node *adminClient, args []string) error
+type adminFunc func(cmd *cobra.Command, node *apiclient.Client, args []string) error
 
 // newAdminCommand adds the flags for an admin listener to cmd, and makes it call run with a client
 // for that listener.
@@ -105,36 +93,34 @@ func newAdminCommand(cmd *cobra.Command, run adminFunc) *cobra.Command {
 	readAccess := bindAccess(cmd, tokenSettings...)
 	addr := cmd.Flags().String("admin-addr", admin.DefaultAddr, "`host:port` of a node's admin listener")
 	timeout := cmd.Flags().Duration("timeout", adminTimeout, "how long to wait for the answer")
+
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		access, err := readAccess()
 		if err != nil {
 			return err
 		}
-		node := access.client(*addr)
+
+		node := access.Client(*addr)
 		if !cmd.Flags().Changed("admin-addr") {
-			node = access.localClient(config.DefaultDir)
+			node = localClient(access, config.DefaultDir)
 		}
-		node.timeout = *timeout
+		node.Timeout = *timeout
 		return run(cmd, node, args)
 	}
 	return cmd
 }
 
-// newListCommand completes a command that gets a list from a node. The command prints the list with
-// the function write, or unchanged with --json. If path ends in "NAME=", the command's optional
-// argument becomes the value of that query parameter.
+// newListCommand completes a command that gets a list from a node with the function fetch. The
+// command prints the list with the function write, or unchanged with --json.
 func newListCommand[T any](
-	cmd *cobra.Command, path, jsonHelp string, write func(*cobra.Command, *T) error,
+	cmd *cobra.Command,
+	jsonHelp string,
+	fetch func(*apiclient.Client, context.Context) (apiclient.Raw[T], error),
+	write func(*cobra.Command, *T) error,
 ) *cobra.Command {
 	asJSON := cmd.Flags().Bool("json", false, jsonHelp)
-	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
-		target := path
-		if len(args) > 0 {
-			target += url.QueryEscape(args[0])
-		} else if strings.HasSuffix(path, "=") {
-			target = path[:strings.LastIndexAny(path, "?&")]
-		}
-		answer, err := node.ask(cmd.Context(), http.MethodGet, target, nil)
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *apiclient.Client, _ []string) error {
+		answer, err := fetch(node, cmd.Context())
 		if err != nil {
 			return err
 		}
@@ -142,8 +128,9 @@ func newListCommand[T any](
 			_, err := cmd.OutOrStdout().Write(answer)
 			return err
 		}
-		var list T
-		if err := decodeAnswer(answer, &list); err != nil {
+
+		list, err := answer.Decode()
+		if err != nil {
 			return err
 		}
 		return write(cmd, &list)

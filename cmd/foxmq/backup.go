@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/node/backup"
 	"github.com/foxmq/foxmq/internal/util/container"
@@ -40,7 +42,7 @@ func newBackup() *cobra.Command {
 	cmd := newCommand("backup FILE", "Write a backup of the running cluster to a file")
 	cmd.Long = backupLong
 	history := cmd.Flags().Bool("history", false, "include the history that the node keeps")
-	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
+	newAdminCommand(cmd, func(cmd *cobra.Command, node *apiclient.Client, args []string) error {
 		out, summary := cmd.OutOrStdout(), cmd.OutOrStdout()
 		write := func(to io.Writer) error { return saveBackup(cmd, node, *history, to, summary) }
 		if args[0] != "-" {
@@ -56,6 +58,7 @@ func newBackup() *cobra.Command {
 		summary = cmd.ErrOrStderr()
 		return write(out)
 	})
+
 	timeout := cmd.Flags().Lookup("timeout")
 	timeout.DefValue = backupTimeout.String()
 	_ = timeout.Value.Set(timeout.DefValue) // cannot fail: the value is a valid duration
@@ -64,9 +67,10 @@ func newBackup() *cobra.Command {
 
 // saveBackup downloads a backup from a node into the writer "to", and prints a one-line description
 // of it to summary.
-func saveBackup(cmd *cobra.Command, from *adminClient, history bool, to, summary io.Writer) error {
+func saveBackup(cmd *cobra.Command, from *apiclient.Client, history bool, to, summary io.Writer) error {
 	ctx, stop := interruptible(cmd.Context())
 	defer stop()
+
 	var reading atomic.Pointer[backup.File]
 	progress := func() string {
 		if b := reading.Load(); b != nil {
@@ -74,12 +78,14 @@ func saveBackup(cmd *cobra.Command, from *adminClient, history bool, to, summary
 		}
 		return "waiting for a checkpoint"
 	}
+
 	err := withProgress(cmd.ErrOrStderr(), progress, func() error {
-		answer, err := from.stream(ctx, fmt.Sprint("/v1/backup?backlog=true&history=", history))
+		answer, err := from.Backup(ctx, admin.BackupParts{Backlog: true, History: history})
 		if err != nil {
 			return err
 		}
 		defer answer.Close()
+
 		// The backup is parsed while it is written, to verify that it is complete.
 		b, err := backup.Open(bufio.NewReaderSize(io.TeeReader(answer, to), 256<<10))
 		if err == nil {
@@ -87,13 +93,14 @@ func saveBackup(cmd *cobra.Command, from *adminClient, history bool, to, summary
 			err = b.Skip()
 		}
 		if err != nil {
-			return fmt.Errorf("the backup is incomplete: %w", from.withAddr(err))
+			return fmt.Errorf("the backup is incomplete: %w", from.WithAddr(err))
 		}
 		return nil
 	})
 	if err != nil {
 		return err
 	}
+
 	b, notes := reading.Load(), cmd.ErrOrStderr()
 	fmt.Fprintln(summary, "saved", describeBackup(b))
 	describeSaved(notes, b.History)

@@ -2,13 +2,12 @@ package main
 
 import (
 	"fmt"
-	"net/http"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -33,22 +32,24 @@ func newBanAdd() *cobra.Command {
 	var reason string
 	cmd := newCommand("add KIND VALUE", "Ban a client, a user or an address")
 	cmd.Long = banLong + "\n\nAn existing ban of the same VALUE is replaced."
-	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
+	newAdminCommand(cmd, func(cmd *cobra.Command, node *apiclient.Client, args []string) error {
 		if replica.ParseBanKind(args[0]) == 0 {
 			return usagef("KIND %q: want client, user or address", args[0])
 		}
 		if o.For%time.Second != 0 {
 			return usagef("--for %v: want whole seconds", o.For)
 		}
+
 		request := admin.BanRequest{Kind: args[0], Value: args[1], Seconds: uint32(o.For / time.Second), Reason: reason}
-		var ban admin.Ban
-		if err := node.call(cmd.Context(), http.MethodPost, "/v1/bans", request, &ban); err != nil {
+		ban, err := node.AddBan(cmd.Context(), request)
+		if err != nil {
 			return err
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "banned %s %s, until %s\n",
 			ban.Kind, printable(ban.Value), banEnd(&ban, "lifted"))
 		return nil
 	})
+
 	config.Bind(cmd.Flags(), &o)
 	cmd.Flags().SortFlags = true
 	cmd.Flags().StringVar(&reason, "reason", "", "`text` to show in the list of bans")
@@ -58,16 +59,17 @@ func newBanAdd() *cobra.Command {
 func newBanRemove() *cobra.Command {
 	cmd := newCommand("remove KIND VALUE", "Remove a ban")
 	cmd.Long = banLong
-	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *apiclient.Client, args []string) error {
 		if replica.ParseBanKind(args[0]) == 0 {
 			return usagef("KIND %q: want client, user or address", args[0])
 		}
-		return node.call(cmd.Context(), http.MethodDelete, "/v1/bans/"+args[0]+"/"+pathSegment(args[1]), nil, nil)
+		return node.RemoveBan(cmd.Context(), args[0], args[1])
 	})
 }
 
 func newBanList() *cobra.Command {
-	return newListCommand(newCommand("list", "List the active bans"), "/v1/bans", "show them as JSON", writeBans)
+	cmd := newCommand("list", "List the active bans")
+	return newListCommand(cmd, "show them as JSON", (*apiclient.Client).Bans, writeBans)
 }
 
 func writeBans(cmd *cobra.Command, list *admin.BanList) error {
@@ -96,8 +98,7 @@ is kept, and it may connect again. To prevent that, use foxmq ban.
 --admin-addr also reads FOXMQ_ADMIN_ADDR, and the token may be in FOXMQ_ADMIN_TOKEN.`
 	session := cmd.Flags().Bool("session", false,
 		"also delete its session with its subscriptions and queued messages, even if it is not connected")
-	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
-		return node.call(cmd.Context(), http.MethodDelete,
-			"/v1/clients/"+pathSegment(args[0])+"?session="+strconv.FormatBool(*session), nil, nil)
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *apiclient.Client, args []string) error {
+		return node.Disconnect(cmd.Context(), args[0], *session)
 	})
 }

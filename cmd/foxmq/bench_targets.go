@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/client/bench"
 	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/hint"
@@ -60,7 +61,7 @@ func clusterTarget(name string, nodes int) bench.Target {
 
 // countEvents is a bench.EventCounter. It adds up the sequence numbers of the nodes' last events.
 func countEvents(ctx context.Context, b bench.Broker) (uint64, error) {
-	answers, err := askAll(ctx, container.Map(b.Admins, adminAccess{}.client), readyWithin)
+	answers, err := askAll(ctx, container.Map(b.Admins, apiclient.Access{}.Client), readyWithin)
 	return container.Sum(answers, func(a answer) uint64 { return a.status.Node.Own }), err
 }
 

@@ -22,7 +22,6 @@ func TestIdleCountsEvents(t *testing.T) {
 		fmt.Fprintf(w, `{"node": {"own": %d}}`, own)
 	}))
 	defer admin.Close()
-	defer plainClient.CloseIdleConnections()
 	target := bench.Target{Name: "stub", Start: func(context.Context) (bench.Broker, func() error, error) {
 		return bench.Broker{Addrs: []string{""}, Admins: []string{admin.Listener.Addr().String()}}, nil, nil
 	}}

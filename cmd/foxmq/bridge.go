@@ -1,15 +1,16 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
-	"net/http"
 	"path/filepath"
 	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/bridge/spec"
 	"github.com/foxmq/foxmq/internal/config"
@@ -19,8 +20,8 @@ import (
 func newBridge() *cobra.Command {
 	return newGroup("bridge", "Connect the cluster to Kafka, webhooks, other brokers and Redis",
 		newBridgeApply(), newBridgeConfig(), newBridgeList(), newBridgeSkip(), newBridgeRefused(),
-		newBridgeSwitch("pause", "Stop sending and receiving; messages wait"),
-		newBridgeSwitch("resume", "Continue after a pause"),
+		newBridgeSwitch("pause", "Stop sending and receiving; messages wait", (*apiclient.Client).PauseBridge),
+		newBridgeSwitch("resume", "Continue after a pause", (*apiclient.Client).ResumeBridge),
 	)
 }
 
@@ -30,7 +31,7 @@ func newBridgeApply() *cobra.Command {
 	cmd.Long = "Configure the cluster's bridges from a file, on all nodes at once. FILE is " +
 		config.DefaultDir + "/" + spec.File + " by default.\n\n" +
 		"A new bridge sends the messages published from now on. A bridge whose name is unchanged continues where it was."
-	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
+	newAdminCommand(cmd, func(cmd *cobra.Command, node *apiclient.Client, args []string) error {
 		file := append(args, filepath.Join(config.DefaultDir, spec.File))[0]
 		text, err := files.ReadText(file)
 		if err != nil {
@@ -43,11 +44,13 @@ func newBridgeApply() *cobra.Command {
 		if len(plans) == 0 && !request.Remove {
 			return fmt.Errorf("%s has no [[bridge]]; add one, or remove all bridges with --remove", file)
 		}
+
 		request.TOML = string(text)
-		var applied bridge.Applied
-		if err := node.call(cmd.Context(), http.MethodPut, "/v1/bridges/config", request, &applied); err != nil {
+		applied, err := node.ApplyBridges(cmd.Context(), request)
+		if err != nil {
 			return err
 		}
+
 		say := func(what string, names []string) {
 			for _, name := range names {
 				fmt.Fprintln(cmd.OutOrStdout(), what, name)
@@ -59,6 +62,7 @@ func newBridgeApply() *cobra.Command {
 		say("removed", applied.Removed)
 		return nil
 	})
+
 	cmd.Flags().BoolVar(&request.Remove, "remove", false,
 		"remove the bridges that are not in the file, and drop their unsent messages")
 	return cmd
@@ -66,20 +70,20 @@ func newBridgeApply() *cobra.Command {
 
 func newBridgeConfig() *cobra.Command {
 	cmd := newCommand("config", "Print the configuration of the cluster's bridges, in the format of "+spec.File)
-	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, _ []string) error {
-		var answer admin.BridgeConfig
-		if err := node.call(cmd.Context(), http.MethodGet, "/v1/bridges/config", nil, &answer); err != nil {
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *apiclient.Client, _ []string) error {
+		answer, err := node.BridgeConfig(cmd.Context())
+		if err != nil {
 			return err
 		}
-		_, err := io.WriteString(cmd.OutOrStdout(), answer.TOML)
+		_, err = io.WriteString(cmd.OutOrStdout(), answer.TOML)
 		return err
 	})
 }
 
-func newBridgeSwitch(verb, short string) *cobra.Command {
+func newBridgeSwitch(verb, short string, send func(*apiclient.Client, context.Context, string) error) *cobra.Command {
 	return newAdminCommand(newCommand(verb+" NAME", short),
-		func(cmd *cobra.Command, node *adminClient, args []string) error {
-			return node.call(cmd.Context(), http.MethodPut, "/v1/bridges/"+pathSegment(args[0])+"/"+verb, nil, nil)
+		func(cmd *cobra.Command, node *apiclient.Client, args []string) error {
+			return send(node, cmd.Context(), args[0])
 		})
 }
 
@@ -89,20 +93,26 @@ func newBridgeSkip() *cobra.Command {
 	all := cmd.Flags().Bool("all", false, "skip all unsent messages")
 	refused := cmd.Flags().Bool("refused", false,
 		"delete the stored messages that the bridge could not deliver (see foxmq bridge refused)")
-	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
-		path, query := "/v1/bridges/"+pathSegment(args[0]), fmt.Sprint("all=", *all)
-		switch indexed := cmd.Flags().Changed("to"); {
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *apiclient.Client, args []string) error {
+		name := args[0]
+		indexed := cmd.Flags().Changed("to")
+
+		var loss bridge.Loss
+		var err error
+		switch {
 		case indexed && *all || *refused && (indexed || *all):
 			return usagef("give only one of --to, --all and --refused")
 		case *refused:
-			return node.call(cmd.Context(), http.MethodDelete, path+"/refused", nil, nil)
+			return node.DeleteRefused(cmd.Context(), name, "")
 		case indexed:
-			query = fmt.Sprint("to=", *to)
+			loss, err = node.SkipBacklogTo(cmd.Context(), name, *to)
+		default:
+			loss, err = node.SkipBacklog(cmd.Context(), name, *all)
 		}
-		var loss bridge.Loss
-		if err := node.call(cmd.Context(), http.MethodPost, path+"/skip?"+query, nil, &loss); err != nil {
+		if err != nil {
 			return err
 		}
+
 		fmt.Fprintf(cmd.OutOrStdout(), "skipped the indexes %d to %d\n", loss.First, loss.Last)
 		return nil
 	})
@@ -111,9 +121,9 @@ func newBridgeSkip() *cobra.Command {
 func newBridgeList() *cobra.Command {
 	cmd := newCommand("list", "List the bridges with the node that runs each, and how far behind it is")
 	asJSON := cmd.Flags().Bool("json", false, "show them as JSON")
-	return newAdminCommand(withAuthors(cmd), func(cmd *cobra.Command, node *adminClient, _ []string) error {
-		var list bridge.Overview
-		if err := node.call(cmd.Context(), http.MethodGet, "/v1/bridges", nil, &list); err != nil {
+	return newAdminCommand(withAuthors(cmd), func(cmd *cobra.Command, node *apiclient.Client, _ []string) error {
+		list, err := node.Bridges(cmd.Context())
+		if err != nil {
 			return err
 		}
 		if !*asJSON {

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/pace"
@@ -184,9 +185,9 @@ func waitReady(ctx context.Context, nodes []devNode) error {
 // pages returns the URL of a node's web pages.
 func (d *dev) pages(n devNode) string {
 	if d.adminTLS {
-		return strings.Replace(adminURL(n.admin), "http:", "https:", 1)
+		return strings.Replace(apiclient.BaseURL(n.admin), "http:", "https:", 1)
 	}
-	return adminURL(n.admin)
+	return apiclient.BaseURL(n.admin)
 }
 
 // welcome prints how to use the cluster. dir is its configuration directory.
@@ -201,7 +202,7 @@ func (d *dev) welcome(dir string, nodes []devNode) {
 	}
 	fmt.Fprintf(&b, "%d MQTT nodes are ready, for %s:\n", len(nodes), audience)
 	for _, n := range nodes {
-		fmt.Fprintf(&b, "    %s   %s/readyz", n.mqtt, d.pages(n))
+		fmt.Fprintf(&b, "    %s   %s%s", n.mqtt, d.pages(n), apiclient.ReadyPath)
 		for i, addr := range n.listeners {
 			fmt.Fprintf(&b, "   %s %s", d.listeners[i].name, addr)
 		}

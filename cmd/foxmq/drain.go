@@ -3,12 +3,11 @@ package main
 import (
 	"errors"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/foxmq/foxmq/internal/admin/drain"
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
@@ -33,13 +32,13 @@ func newDrain() *cobra.Command {
 	}
 	cmd := newCommand("drain", "Send a node's clients to the other nodes")
 	cmd.Long = drainLong
-	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, _ []string) error {
+	newAdminCommand(cmd, func(cmd *cobra.Command, node *apiclient.Client, _ []string) error {
 		if o.Undo {
-			return node.call(cmd.Context(), http.MethodDelete, "/v1/drain", nil, nil)
+			return node.UndoDrain(cmd.Context())
 		}
-		wait := (max(o.Wait, 0) + time.Second - 1) / time.Second
-		_, err := node.ask(cmd.Context(), http.MethodPost, fmt.Sprintf("/v1/drain?rate=%d&wait=%d", o.Rate, wait), nil)
-		if err != nil {
+
+		wait := int((max(o.Wait, 0) + time.Second - 1) / time.Second)
+		if err := node.StartDrain(cmd.Context(), o.Rate, wait); err != nil {
 			return err
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "draining: clients leave in %d s, %d a second\n", wait, o.Rate)
@@ -53,14 +52,14 @@ func newDrain() *cobra.Command {
 // report that to the cluster.
 const drainReportTimeout = 5 * time.Second
 
-func awaitDrained(cmd *cobra.Command, node *adminClient) error {
+func awaitDrained(cmd *cobra.Command, node *apiclient.Client) error {
 	lastHealthy := time.Now() // when the node last had no problem
 	for printed := 0; ; time.Sleep(250 * time.Millisecond) {
-		var p drain.Progress
-		err := node.call(cmd.Context(), http.MethodGet, "/v1/drain", nil, &p)
+		p, err := node.DrainProgress(cmd.Context())
 		if p.Problem == "" {
 			lastHealthy = time.Now()
 		}
+
 		switch {
 		case err != nil:
 			return err

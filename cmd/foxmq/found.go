@@ -3,12 +3,11 @@ package main
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/node/recovery"
 )
 
@@ -33,20 +32,22 @@ A missing member can join later, with an empty data directory.
 func newFound() *cobra.Command {
 	cmd := newCommand("found", "Start the cluster without missing members")
 	cmd.Long = foundLong
-	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, _ []string) error {
-		var founded admin.Founded
-		if err := node.call(cmd.Context(), http.MethodPost, "/v1/found", nil, &founded); err != nil {
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *apiclient.Client, _ []string) error {
+		founded, err := node.Found(cmd.Context())
+		if err != nil {
 			return err
 		}
 		if len(founded.Without) == 0 {
 			fmt.Fprintln(cmd.OutOrStdout(), "starting empty")
 			return nil
 		}
+
 		missing := strings.Join(strings.Fields(strings.Trim(fmt.Sprint(founded.Without), "[]")), ", ")
 		fmt.Fprintf(cmd.OutOrStdout(), "beginning without these members: %s\n", missing)
-		ctx, cancel := context.WithTimeout(cmd.Context(), node.timeout)
+
+		ctx, cancel := context.WithTimeout(cmd.Context(), node.Timeout)
 		defer cancel()
-		if _, err := node.probe(ctx, "/readyz"); err != nil {
+		if _, err := node.Ready(ctx); err != nil {
 			if _, others, waits := strings.Cut(err.Error(), recovery.AwaitsFound); waits {
 				fmt.Fprintln(cmd.ErrOrStderr(), "the cluster starts when you have run foxmq found on", others, "too")
 			}

@@ -2,17 +2,14 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/config"
 )
 
@@ -29,6 +26,7 @@ the default port was in use, that port is used.`
 	addr := cmd.Flags().String("admin-addr", admin.DefaultAddr, "`host:port` of the node's admin listener")
 	timeout := cmd.Flags().Duration("timeout", 2*time.Second, "how long to wait for the answer")
 	live := cmd.Flags().Bool("live", false, "check only that the process answers, to decide whether to restart it")
+
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		named := cmd.Flags().Changed("admin-addr")
 		if err := config.MergeEnv(cmd.Flags(), os.Getenv); err != nil {
@@ -38,16 +36,19 @@ the default port was in use, that port is used.`
 		if err != nil {
 			return err
 		}
-		node, path := access.client(*addr), "/readyz"
+
+		node := access.Client(*addr)
 		if !named {
-			node = access.localClient(append(args, config.DefaultDir)[0])
+			node = localClient(access, append(args, config.DefaultDir)[0])
 		}
+		probe := node.Ready
 		if *live {
-			path = "/healthz"
+			probe = node.Live
 		}
+
 		ctx, cancel := context.WithTimeout(cmd.Context(), *timeout)
 		defer cancel()
-		answer, err := node.probe(ctx, path)
+		answer, err := probe(ctx)
 		if err != nil {
 			return err
 		}
@@ -59,24 +60,5 @@ the default port was in use, that port is used.`
 
 // askReady asks a node on this machine whether it is ready.
 func askReady(ctx context.Context, adminAddr string) (string, error) {
-	return (&adminClient{addr: adminAddr, local: true}).probe(ctx, "/readyz")
-}
-
-// probe requests /readyz or /healthz, and returns the first line of the answer. Any status but 200
-// is an error.
-func (c *adminClient) probe(ctx context.Context, path string) (string, error) {
-	resp, err := c.do(ctx, http.MethodGet, path, nil, "")
-	if err != nil {
-		return "", fmt.Errorf("ask for readiness: %w", err)
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, 4<<10))
-	if err != nil {
-		return "", fmt.Errorf("ask for readiness: %w", err)
-	}
-	answer, _, _ := strings.Cut(strings.TrimSpace(string(body)), "\n")
-	if resp.StatusCode != http.StatusOK {
-		return "", errors.New("not ready: " + answer)
-	}
-	return answer, nil
+	return (&apiclient.Client{Addr: adminAddr, Local: true}).Ready(ctx)
 }

@@ -3,13 +3,12 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"net/http"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/history"
 )
@@ -21,11 +20,12 @@ func newHistory() *cobra.Command {
 
 func newHistoryShow() *cobra.Command {
 	cmd := newCommand("show", "Show the ranges of indexes in a node's history")
-	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, _ []string) error {
-		var kept admin.Kept
-		if err := node.call(cmd.Context(), http.MethodGet, "/v1/stream", nil, &kept); err != nil {
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *apiclient.Client, _ []string) error {
+		kept, err := node.History(cmd.Context())
+		if err != nil {
 			return err
 		}
+
 		fmt.Fprintf(cmd.OutOrStdout(), "keep-stream %s, %.1f MiB in use\n",
 			cmp.Or(kept.Keep, "off"), float64(kept.Bytes)/(1<<20))
 		for _, r := range kept.Ranges {
@@ -47,8 +47,8 @@ minute, and logs when it is done.
 A retained or queued copy of the message is not erased: clear or consume it, then erase again.
 Backups, and data directories that were moved aside, keep their copies. Receipts of other messages
 stay valid.`
-	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
-		return node.call(cmd.Context(), http.MethodDelete, "/v1/stream/"+pathSegment(args[0]), nil, nil)
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *apiclient.Client, args []string) error {
+		return node.Erase(cmd.Context(), args[0])
 	})
 }
 

@@ -2,12 +2,11 @@ package main
 
 import (
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/node"
 )
@@ -26,15 +25,18 @@ func newLevel() *cobra.Command {
 	cmd := newCommand("level", "Show the machine level of the cluster, and what keeps it from rising")
 	cmd.Long = levelLong
 	without := cmd.Flags().IntSlice("without", nil, "`members` not to wait for, by number, such as 2 or 2,5")
-	return newAdminCommand(cmd, func(cmd *cobra.Command, asked *adminClient, _ []string) error {
-		method, body := http.MethodGet, any(nil)
-		if cmd.Flags().Changed("without") {
-			method, body = http.MethodPost, admin.LevelRequest{Without: *without}
-		}
+	return newAdminCommand(cmd, func(cmd *cobra.Command, asked *apiclient.Client, _ []string) error {
 		var s node.LevelStatus
-		if err := asked.call(cmd.Context(), method, "/v1/level", body, &s); err != nil {
+		var err error
+		if cmd.Flags().Changed("without") {
+			s, err = asked.RaiseLevelWithout(cmd.Context(), *without)
+		} else {
+			s, err = asked.Level(cmd.Context())
+		}
+		if err != nil {
 			return err
 		}
+
 		fmt.Fprintln(cmd.OutOrStdout(), describeLevel(&s))
 		return nil
 	})

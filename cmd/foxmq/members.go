@@ -4,17 +4,16 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/event"
@@ -74,7 +73,7 @@ func newMembersBook() *cobra.Command {
 func newMembersWithdraw() *cobra.Command {
 	return newMembersCommand(newCommand("withdraw", "Withdraw the approval of a member list that is not decided yet"),
 		func(cmd *cobra.Command, nodes admins, _ []string) error {
-			err := nodes.sendApproval(cmd.Context(), http.MethodDelete, nil)
+			err := nodes.all(func(node *apiclient.Client) error { return node.WithdrawApproval(cmd.Context()) })
 			if err == nil {
 				fmt.Fprintln(cmd.OutOrStdout(), "withdrawn")
 			}
@@ -83,17 +82,17 @@ func newMembersWithdraw() *cobra.Command {
 }
 
 // admins holds the clients for the admin listeners of several members.
-type admins []*adminClient
+type admins []*apiclient.Client
 
 // newMembersCommand completes a command that sends requests to the nodes in --admin or, without
 // that flag, to one node.
 func newMembersCommand(cmd *cobra.Command, run func(*cobra.Command, admins, []string) error) *cobra.Command {
 	addrs := cmd.Flags().StringSlice("admin", nil,
 		"admin addresses of several members, instead of --admin-addr, as `A,B,C`")
-	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *apiclient.Client, args []string) error {
 		var nodes admins
 		for _, addr := range *addrs {
-			nodes = append(nodes, &adminClient{adminAccess: node.adminAccess, addr: addr, timeout: node.timeout})
+			nodes = append(nodes, &apiclient.Client{Access: node.Access, Addr: addr, Timeout: node.Timeout})
 		}
 		if nodes == nil {
 			nodes = admins{node}
@@ -103,35 +102,32 @@ func newMembersCommand(cmd *cobra.Command, run func(*cobra.Command, admins, []st
 }
 
 // each calls f for all nodes at once, and returns the error of each.
-func (a admins) each(f func(i int, node *adminClient) error) []error {
+func (a admins) each(f func(i int, node *apiclient.Client) error) []error {
 	errs := make([]error, len(a))
-	pace.Parallel(a, func(i int, node *adminClient) { errs[i] = f(i, node) })
+	pace.Parallel(a, func(i int, node *apiclient.Client) { errs[i] = f(i, node) })
 	return errs
 }
 
-// sendApproval asks all nodes to give (PUT) or withdraw (DELETE) their approval of a change
-// of members.
-func (a admins) sendApproval(ctx context.Context, method string, body any) error {
-	return errors.Join(a.each(func(_ int, node *adminClient) error {
-		return node.call(ctx, method, "/v1/members/approval", body, nil)
-	})...)
+// all calls f for all nodes at once, and joins their errors.
+func (a admins) all(f func(node *apiclient.Client) error) error {
+	errs := a.each(func(_ int, node *apiclient.Client) error { return f(node) })
+	return errors.Join(errs...)
 }
 
-// gather sends a GET request for path to all nodes. For a node that fails, the answer is nil and
-// failures has the reason. It returns an error only if all nodes fail.
-func gather[T any](ctx context.Context, a admins, path string) (answers []*T, failures []error, _ error) {
+// gather calls fetch for all nodes at once. For a node that fails, the answer is nil and failures
+// has the reason. It returns an error only if all nodes fail.
+func gather[T any](
+	ctx context.Context, a admins, fetch func(*apiclient.Client, context.Context) (T, error),
+) (answers []*T, failures []error, _ error) {
 	answers = make([]*T, len(a))
-	failures = a.each(func(i int, node *adminClient) error {
-		var answer T
-		b, err := node.ask(ctx, http.MethodGet, path, nil)
-		if err == nil {
-			err = node.withAddr(json.Unmarshal(b, &answer))
-		}
+	failures = a.each(func(i int, node *apiclient.Client) error {
+		answer, err := fetch(node, ctx)
 		if err == nil {
 			answers[i] = &answer
 		}
 		return err
 	})
+
 	if slices.Contains(failures, nil) {
 		return answers, failures, nil
 	}
@@ -140,16 +136,20 @@ func gather[T any](ctx context.Context, a admins, path string) (answers []*T, fa
 
 // members returns the member list of the most up-to-date node.
 func (a admins) members(ctx context.Context) (furthest *admin.MemberList, _ error) {
-	answers, _, err := gather[admin.MemberList](ctx, a, "/v1/members")
+	answers, _, err := gather(ctx, a, (*apiclient.Client).Members)
 	for _, list := range answers {
-		if list != nil &&
-			(furthest == nil ||
-				cmp.Or(cmp.Compare(list.List.Number, furthest.List.Number),
-					cmp.Compare(list.Index, furthest.Index)) > 0) {
+		if list != nil && (furthest == nil || isAhead(list, furthest)) {
 			furthest = list
 		}
 	}
 	return furthest, err
+}
+
+func isAhead(a, b *admin.MemberList) bool {
+	if a.List.Number != b.List.Number {
+		return a.List.Number > b.List.Number
+	}
+	return a.Index > b.Index
 }
 
 // presentList is the cluster's current member list, from which a change starts.
@@ -167,13 +167,13 @@ type presentList struct {
 
 // present returns the newest member list that any of the nodes reports.
 func (a admins) present(ctx context.Context) (*presentList, error) {
-	answers, failures, err := gather[admin.Book](ctx, a, "/v1/members/book")
+	answers, failures, err := gather(ctx, a, (*apiclient.Client).Book)
 	var p *presentList
 	for i, answer := range answers {
 		if answer == nil {
 			continue
 		}
-		book, err := addressbook.Parse("the answer of "+a[i].addr, []byte(answer.Text))
+		book, err := addressbook.Parse("the answer of "+a[i].Addr, []byte(answer.Text))
 
 		// If this fails, Decode rejects the partial result.
 		encoded, _ := base64.StdEncoding.DecodeString(answer.Founding)
@@ -181,16 +181,18 @@ func (a admins) present(ctx context.Context) (*presentList, error) {
 		if err := cmp.Or(err, foundingErr); err != nil {
 			return nil, err
 		}
+
 		switch l := identity.ListOf(book); {
 		case p != nil &&
 			(p.Founding != answer.Founding ||
 				l.Number == p.Number && !slices.EqualFunc(l.Members, p.Members, sameMember)):
-			return nil, hint.With(fmt.Errorf("%s and %s report different members", p.known[0].addr, a[i].addr),
+			return nil, hint.With(fmt.Errorf("%s and %s report different members", p.known[0].Addr, a[i].Addr),
 				"give --admin only members of one cluster")
 		case p == nil || l.Number > p.Number:
 			p = &presentList{*answer, l, founding, admins{a[i]}, failures}
 		case l.Number == p.Number:
-			p.known, p.Level = append(p.known, a[i]), max(p.Level, answer.Level)
+			p.known = append(p.known, a[i])
+			p.Level = max(p.Level, answer.Level)
 		}
 	}
 	return p, err

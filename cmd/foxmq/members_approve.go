@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/util/hint"
@@ -60,8 +60,7 @@ func (a admins) poll(
 // of the nodes right now. Without this, a member that has just crashed or hung would look connected
 // for some seconds. If no node answers, the list stays as it is.
 func (a admins) refreshConnected(ctx context.Context, seen *admin.MemberList) {
-	type nodes struct{ Data []struct{ Node int } }
-	answers, _, _ := gather[nodes](ctx, a, "/v1/nodes")
+	answers, _, _ := gather(ctx, a, (*apiclient.Client).Nodes)
 	answering := map[int]bool{}
 	for _, answer := range answers {
 		if answer == nil {
@@ -74,6 +73,7 @@ func (a admins) refreshConnected(ctx context.Context, seen *admin.MemberList) {
 	if len(answering) == 0 {
 		return
 	}
+
 	for i, m := range seen.Members {
 		seen.Members[i].Connected = answering[m.Node]
 	}
@@ -118,7 +118,7 @@ func (c *change) review(cmd *cobra.Command, present *presentList, next *membersh
 // or --dry-run.
 func (c *change) check(cmd *cobra.Command, present *presentList, next *membership.List) (o *quorumForecast, _ error) {
 	var refused error
-	_, err := present.known.poll(cmd, min(reconnectWithin, present.known[0].timeout),
+	_, err := present.known.poll(cmd, min(reconnectWithin, present.known[0].Timeout),
 		func(seen *admin.MemberList) string {
 			present.known.refreshConnected(cmd.Context(), seen)
 			o, refused = newQuorumForecast(present.List, next, seen), nil
@@ -145,19 +145,19 @@ func (c *change) approve(cmd *cobra.Command, present *presentList, book *address
 	out := cmd.OutOrStdout()
 	next := identity.ListOf(book)
 	nodes := present.known
-	refused := withProgress(cmd.ErrOrStderr(),
-		func() string { return "waiting for the approvals to be ordered" }, func() error {
-			return nodes.sendApproval(cmd.Context(), http.MethodPut, admin.Approval{
-				Text:    string(text),
-				Seconds: uint32(c.approvalTTL.Seconds()),
-			})
-		})
+
+	approval := admin.Approval{Text: string(text), Seconds: uint32(c.approvalTTL.Seconds())}
+	progress := func() string { return "waiting for the approvals to be ordered" }
+	refused := withProgress(cmd.ErrOrStderr(), progress, func() error {
+		return nodes.all(func(node *apiclient.Client) error { return node.Approve(cmd.Context(), approval) })
+	})
 	if leaving := membership.Numbers(present.Without(next)); len(leaving) > 0 {
 		defer fmt.Fprintf(out,
 			"after the change erase all copies of the old key of %s; running nodes erase theirs and stop\n",
 			membership.Name(leaving))
 	}
-	seen, err := nodes.poll(cmd, cmp.Or(c.wait, nodes[0].timeout), func(seen *admin.MemberList) string {
+
+	seen, err := nodes.poll(cmd, cmp.Or(c.wait, nodes[0].Timeout), func(seen *admin.MemberList) string {
 		if p, open := seen.List.Proposal(next.ID()); p.Decided || open && c.wait > 0 {
 			return seen.List.WaitsFor(&p)
 		}
@@ -177,6 +177,7 @@ func (c *change) approve(cmd *cobra.Command, present *presentList, book *address
 	case seen.List.Number >= next.Number:
 		return hint.With(errors.New("the cluster has changed to another list meanwhile"), "foxmq members shows it")
 	}
+
 	writeChanges(out, &seen.List)
 	p, open := seen.List.Proposal(next.ID())
 	if open && !p.Decided && len(p.Approved) < len(seen.Members) {

@@ -180,7 +180,7 @@ func (c *change) begin(cmd *cobra.Command, nodes admins) (*presentList, error) {
 	for i, asked := range nodes {
 		if !slices.Contains(present.known, asked) {
 			fmt.Fprintf(cmd.ErrOrStderr(), "%s is left out: %v\n",
-				asked.addr, cmp.Or(errors.Unwrap(present.failures[i]), errEarlierList))
+				asked.Addr, cmp.Or(errors.Unwrap(present.failures[i]), errEarlierList))
 		}
 	}
 	if present.Level < level.MemberChanges {

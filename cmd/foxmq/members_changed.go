@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
@@ -27,13 +26,13 @@ func newMembersChangedBy() *cobra.Command {
 	asJSON := cmd.Flags().Bool("json", false, "show them as JSON")
 	after := cmd.Flags().String("after", "", "list only the names that sort after this `name`")
 
-	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *apiclient.Client, args []string) error {
 		member, err := parseMember(args[0])
 		if err != nil {
 			return &usageError{err}
 		}
 
-		changed, err := node.changedBy(cmd.Context(), member, "after="+url.QueryEscape(*after))
+		changed, err := node.ChangedBy(cmd.Context(), member, *after, 0)
 		if err != nil {
 			return err
 		}
@@ -44,15 +43,9 @@ func newMembersChangedBy() *cobra.Command {
 		if *asJSON {
 			return writeIndented(cmd.OutOrStdout(), changed)
 		}
-		writeChanged(cmd.OutOrStdout(), changed)
+		writeChanged(cmd.OutOrStdout(), &changed)
 		return nil
 	})
-}
-
-func (c *adminClient) changedBy(ctx context.Context, member int, query string) (*admin.Changed, error) {
-	changed := &admin.Changed{}
-	err := c.call(ctx, http.MethodGet, fmt.Sprintf("/v1/members/%d/changed?%s", member, query), nil, changed)
-	return changed, err
 }
 
 // reportLeaving prints what the members that leave with the next list last changed. It only warns
@@ -69,8 +62,8 @@ func reportLeaving(cmd *cobra.Command, present *presentList, next *membership.Li
 
 	nodes := present.known
 	reports := make([]string, len(nodes))
-	failures := nodes.each(func(i int, node *adminClient) (err error) {
-		reports[i], err = node.describeLeaving(cmd.Context(), leaving, list)
+	failures := nodes.each(func(i int, node *apiclient.Client) (err error) {
+		reports[i], err = describeLeaving(cmd.Context(), node, leaving, list)
 		return err
 	})
 
@@ -78,7 +71,7 @@ func reportLeaving(cmd *cobra.Command, present *presentList, next *membership.Li
 	sources := map[string][]string{}
 	for i, report := range reports {
 		if failures[i] == nil {
-			sources[report] = append(sources[report], nodes[i].addr)
+			sources[report] = append(sources[report], nodes[i].Addr)
 		}
 	}
 	out := cmd.OutOrStdout()
@@ -99,22 +92,22 @@ func reportLeaving(cmd *cobra.Command, present *presentList, next *membership.Li
 
 // describeLeaving returns as text what the leaving members last changed. It waits until the node
 // has reached the given list of members, since it could miss their last changes before that.
-func (c *adminClient) describeLeaving(ctx context.Context, leaving []int, list uint64) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+func describeLeaving(ctx context.Context, node *apiclient.Client, leaving []int, list uint64) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, node.Timeout)
 	defer cancel()
 
 	var text strings.Builder
 	for rest := leaving; len(rest) > 0; {
-		changed, err := c.changedBy(ctx, rest[0], "limit="+strconv.Itoa(changedShown))
+		changed, err := node.ChangedBy(ctx, rest[0], "", changedShown)
 		switch {
 		case err != nil:
 			return "", err
 		case changed.AnsweredBy < 0 || slices.Contains(leaving, changed.AnsweredBy):
-			return "", c.withAddr(errors.New("it is not one of the members that stay"))
+			return "", node.WithAddr(errors.New("it is not one of the members that stay"))
 		case changed.List < list:
 			pace.Sleep(ctx, membersEvery)
 		default:
-			writeChanged(&text, changed)
+			writeChanged(&text, &changed)
 			rest = rest[1:]
 		}
 	}

@@ -12,13 +12,14 @@ import (
 
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
 // answeringChanged returns a node that gives the answers in turn, and then no longer knows
 // the route.
-func answeringChanged(t *testing.T, answers ...admin.Changed) *adminClient {
+func answeringChanged(t *testing.T, answers ...admin.Changed) *apiclient.Client {
 	var asked atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if i := int(asked.Add(1)) - 1; i < len(answers) {
@@ -28,7 +29,7 @@ func answeringChanged(t *testing.T, answers ...admin.Changed) *adminClient {
 		}
 	}))
 	t.Cleanup(server.Close)
-	return &adminClient{addr: server.URL, timeout: time.Minute}
+	return &apiclient.Client{Addr: server.URL, Timeout: time.Minute}
 }
 
 func TestReportOfALeavingMember(t *testing.T) {

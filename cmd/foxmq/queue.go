@@ -2,17 +2,15 @@ package main
 
 import (
 	"fmt"
-	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 func newQueue() *cobra.Command {
@@ -21,8 +19,8 @@ func newQueue() *cobra.Command {
 }
 
 func newQueueList() *cobra.Command {
-	return newListCommand(withAuthors(newCommand("list", "List the queues with their members and messages")),
-		"/v1/queues", "show them as JSON, with all settings", writeQueues)
+	cmd := withAuthors(newCommand("list", "List the queues with their members and messages"))
+	return newListCommand(cmd, "show them as JSON, with all settings", (*apiclient.Client).Queues, writeQueues)
 }
 
 // writeQueues writes a table of queues. It has the column AT LIMIT only if some queue is set to
@@ -68,7 +66,7 @@ type queueSettings struct {
 func newQueueSet() *cobra.Command {
 	var s queueSettings
 	cmd := newCommand("set NAME [FILTER]", "Create a queue, or change its settings")
-	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
+	newAdminCommand(cmd, func(cmd *cobra.Command, node *apiclient.Client, args []string) error {
 		request := admin.QueueSettings{
 			Filter:      append(args, "")[1],
 			MaxMessages: uint32(s.Messages),
@@ -80,6 +78,7 @@ func newQueueSet() *cobra.Command {
 		if s.AtLimit != "" && replica.QueuePolicies[s.AtLimit] == 0 {
 			return usagef("--at-limit: want drop or refuse")
 		}
+
 		if s.Expiry == "never" {
 			request.Expiry = replica.Never
 		} else if s.Expiry != "" {
@@ -89,11 +88,8 @@ func newQueueSet() *cobra.Command {
 			}
 			request.Expiry = uint32(expiry / time.Second)
 		}
-		_, err := node.ask(cmd.Context(), http.MethodPut, "/v1/queues/"+pathSegment(args[0]), request)
-		if err != nil && strings.Contains(err.Error(), `unknown field "at_limit"`) {
-			return hint.With(err, "that node runs an older foxmq, whose queues always drop; upgrade all nodes first")
-		}
-		return err
+
+		return node.SetQueue(cmd.Context(), args[0], request)
 	})
 	config.Bind(cmd.Flags(), &s)
 	return cmd
@@ -101,7 +97,7 @@ func newQueueSet() *cobra.Command {
 
 func newQueueRemove() *cobra.Command {
 	cmd := newCommand("remove NAME", "Remove a queue and its messages; give NAME.dead to remove only its dead letters")
-	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
-		return node.call(cmd.Context(), http.MethodDelete, "/v1/queues/"+pathSegment(args[0]), nil, nil)
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *apiclient.Client, args []string) error {
+		return node.RemoveQueue(cmd.Context(), args[0])
 	})
 }

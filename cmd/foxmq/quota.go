@@ -1,8 +1,8 @@
 package main
 
 import (
+	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 )
 
 func newQuota() *cobra.Command {
@@ -19,8 +20,12 @@ func newQuota() *cobra.Command {
 
 func newQuotaList() *cobra.Command {
 	cmd := newCommand("list [USER]", "List users' resource use and quotas, largest users first")
-	return newListCommand(withAuthors(cmd),
-		"/v1/quotas?user=", "show them as JSON", func(cmd *cobra.Command, list *admin.AccountList) error {
+	fetch := func(node *apiclient.Client, ctx context.Context) (apiclient.Raw[admin.AccountList], error) {
+		return node.Quotas(ctx, cmd.Flags().Arg(0))
+	}
+
+	return newListCommand(withAuthors(cmd), "show them as JSON", fetch,
+		func(cmd *cobra.Command, list *admin.AccountList) error {
 			if !list.Enforced {
 				cmd.PrintErrln("Shares and quotas do not apply yet; see `foxmq level`.")
 			}
@@ -102,7 +107,7 @@ func newQuotaChange(
 ) *cobra.Command {
 	change := admin.QuotaChange{Quota: map[string]int64{}}
 	cmd := newCommand(name+" [USER]", short)
-	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) (err error) {
+	newAdminCommand(cmd, func(cmd *cobra.Command, node *apiclient.Client, args []string) (err error) {
 		change.User = append(args, "")[0]
 		if change.Anonymous == (change.User != "") {
 			return usagef("give either a user or --anonymous")
@@ -118,8 +123,10 @@ func newQuotaChange(
 		if len(change.Quota) == 0 {
 			return usagef("give at least one quota, such as --sessions 100")
 		}
-		return node.call(cmd.Context(), http.MethodPut, "/v1/quotas", change, nil)
+
+		return node.SetQuotas(cmd.Context(), change)
 	})
+
 	cmd.Flags().BoolVar(&change.Anonymous, "anonymous", false,
 		"apply to all anonymous clients together, instead of a user")
 	return cmd

@@ -5,11 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"net/http"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/admin/status"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/util/container"
@@ -44,15 +44,17 @@ the peer.`,
 	again := cmd.Flags().BoolP("watch", "w", false, "refresh every second, until Ctrl-C")
 	asJSON := cmd.Flags().Bool("json", false, "print the nodes' complete status as JSON")
 	timeout := cmd.Flags().Duration("timeout", 2*time.Second, "how long to wait for the answers")
+
 	cmd.RunE = func(cmd *cobra.Command, addrs []string) error {
 		access, err := readAccess()
 		if err != nil {
 			return err
 		}
-		nodes := container.Map(addrs, access.client)
+		nodes := container.Map(addrs, access.Client)
 		if len(nodes) == 0 {
-			nodes = append(nodes, access.localClient(config.DefaultDir))
+			nodes = append(nodes, localClient(access, config.DefaultDir))
 		}
+
 		show := func(ctx context.Context, w io.Writer) error {
 			answers, err := askAll(ctx, nodes, *timeout)
 			if *asJSON {
@@ -68,7 +70,7 @@ the peer.`,
 	return cmd
 }
 
-// answer is one node's response to GET /status. Its exported fields are the output of --json.
+// answer is one node's status. Its exported fields are the output of --json.
 type answer struct {
 	Addr  string `json:"addr"`
 	Error string `json:"error,omitempty"` // why there is no answer; empty if the node answered
@@ -84,18 +86,15 @@ type answer struct {
 func askAll(ctx context.Context, nodes admins, timeout time.Duration) ([]answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	answers := make([]answer, len(nodes))
-	failures := nodes.each(func(i int, node *adminClient) error {
-		a := &answers[i]
-		body, err := node.exchange(ctx, http.MethodGet, "/status", nil)
-		if err == nil {
-			err = json.Unmarshal(body, &a.status)
-		}
-		a.Addr, a.Body = node.addr, body
+	failures := nodes.each(func(i int, node *apiclient.Client) error {
+		s, body, err := node.Status(ctx)
+		answers[i] = answer{Addr: node.Addr, Body: body, status: s}
 		if err != nil {
-			a.Error, a.Body = err.Error(), nil
+			answers[i].Error = err.Error()
 		}
-		return node.withAddr(err)
+		return node.WithAddr(err)
 	})
 	return answers, errors.Join(failures...)
 }

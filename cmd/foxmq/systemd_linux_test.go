@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 )
 
 func TestSystemdDoesNotWaitForAQuorum(t *testing.T) {
@@ -32,7 +33,7 @@ func TestSystemdDoesNotWaitForAQuorum(t *testing.T) {
 	if err != nil || string(message[:n]) != "READY=1" {
 		t.Errorf("systemd is told %q, %v", message[:n], err)
 	}
-	if _, err := (&adminClient{addr: d.admin}).probe(t.Context(), "/healthz"); err != nil {
+	if _, err := (&apiclient.Client{Addr: d.admin}).Live(t.Context()); err != nil {
 		t.Errorf("the node does not listen: %v", err)
 	}
 	if _, err := askReady(t.Context(), d.admin); err == nil {

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/http"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/util/files"
@@ -31,10 +31,10 @@ func newToken() *cobra.Command {
 
 func newTokenShow() *cobra.Command {
 	cmd := newCommand("show", "Print the token of a node that runs on this machine")
-	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, _ []string) error {
-		_, err := node.ask(cmd.Context(), http.MethodGet, "/v1/whoami", nil)
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *apiclient.Client, _ []string) error {
+		token, err := node.AcceptedToken(cmd.Context())
 		if err == nil {
-			fmt.Fprintln(cmd.OutOrStdout(), node.bearer())
+			fmt.Fprintln(cmd.OutOrStdout(), token)
 		}
 		return err
 	})

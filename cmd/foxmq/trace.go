@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/trace"
 	"github.com/foxmq/foxmq/internal/util/pace"
@@ -43,7 +43,7 @@ func newTrace() *cobra.Command {
 	cmd.Long = traceLong
 	cmd.Example = "  foxmq trace topic 'sensors/#' -C 1\n  foxmq trace client pump-7 --payload text"
 	cmd.ValidArgs = []string{"client", "topic", "address"}
-	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
+	newAdminCommand(cmd, func(cmd *cobra.Command, node *apiclient.Client, args []string) error {
 		spec, err := o.spec(args[0], args[1])
 		if err != nil {
 			return &usageError{err}
@@ -84,7 +84,7 @@ func (o *traceOptions) spec(kind, value string) (*trace.Spec, error) {
 // tracing holds the state of one run of foxmq trace.
 type tracing struct {
 	cmd   *cobra.Command
-	node  *adminClient
+	node  *apiclient.Client
 	spec  *trace.Spec
 	print func(io.Writer, *trace.Message) error
 
@@ -98,15 +98,18 @@ func (t *tracing) run() error {
 	interrupted, stop := interruptible(t.cmd.Context())
 	defer stop()
 	ctx := context.WithoutCancel(interrupted)
-	if _, err := t.node.ask(ctx, http.MethodPost, "/v1/traces", t.spec); err != nil {
+
+	if err := t.node.StartTrace(ctx, t.spec); err != nil {
 		return err
 	}
 	t.cmd.PrintErrf("foxmq: trace %s is on; Ctrl-C ends it\n", t.spec.Name)
+
 	var err error
 	for done := false; !done && err == nil; {
 		done, err = t.show(ctx, !pace.Sleep(interrupted, traceEvery))
 	}
-	_, deleteErr := t.node.ask(ctx, http.MethodDelete, "/v1/traces/"+t.spec.Name, nil)
+
+	deleteErr := t.node.DeleteTrace(ctx, t.spec.Name)
 	return cmp.Or(err, deleteErr)
 }
 
@@ -114,21 +117,23 @@ func (t *tracing) run() error {
 // probably complete. If "last" is true it prints the incomplete ones too. A message that gets more
 // steps later is printed again.
 func (t *tracing) show(ctx context.Context, last bool) (done bool, err error) {
-	var log trace.Log
-	err = t.node.call(ctx, http.MethodGet, "/v1/traces/"+t.spec.Name, nil, &log)
+	log, err := t.node.Trace(ctx, t.spec.Name)
 	for _, s := range log.Silent {
 		if !t.silent[s.Node] {
 			t.silent[s.Node] = true
 			t.cmd.PrintErrf("foxmq: the steps of node %d are missing: %s\n", s.Node, escapeControls(s.Reason))
 		}
 	}
+
 	done = last || log.Status == trace.Stopped
 	for _, m := range log.Messages {
 		switch steps := len(m.Steps); {
 		case steps > t.seen[m.ID] && !last:
-			t.seen[m.ID], done = steps, false
+			t.seen[m.ID] = steps
+			done = false
 		case steps > t.printed[m.ID] && err == nil:
-			t.printed[m.ID], err = steps, t.print(t.cmd.OutOrStdout(), &m)
+			t.printed[m.ID] = steps
+			err = t.print(t.cmd.OutOrStdout(), &m)
 		}
 	}
 	return done, err

@@ -1,11 +1,8 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
 	"strings"
 	"sync/atomic"
 
@@ -13,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/passwords"
 	"github.com/foxmq/foxmq/internal/util/files"
@@ -51,32 +49,31 @@ func orCluster(cmd *cobra.Command, ask adminFunc, fileFlags ...string) *cobra.Co
 	return cmd
 }
 
-func addClusterUser(cmd *cobra.Command, node *adminClient, name, hash string) error {
-	return sendUser(cmd, node, http.MethodPost, usersPath, admin.User{Name: name, Hash: hash}, "added")
-}
-
-// changeClusterPassword sends the request of "user passwd --cluster".
-func changeClusterPassword(cmd *cobra.Command, node *adminClient, name, hash string) error {
-	return sendUser(cmd, node, http.MethodPatch, userPath(name),
-		map[string]string{"hash": hash}, "changed the password of")
-}
-
-// usersPath is the API route for the users of the cluster.
-const usersPath = "/v1/users"
-
-func userPath(name string) string { return usersPath + "/" + pathSegment(name) }
-
-// sendUser sends a request that adds or changes a user, and prints the user's resulting
-// permissions. The verb in done starts the line.
-func sendUser(cmd *cobra.Command, node *adminClient, method, path string, body any, done string) error {
-	var u admin.User
-	if err := node.call(cmd.Context(), method, path, body, &u); err != nil {
-		return err
-	}
-	may, err := describePermissions(&u)
+func addClusterUser(cmd *cobra.Command, node *apiclient.Client, name, hash string) error {
+	u, err := node.AddUser(cmd.Context(), name, hash)
 	if err != nil {
 		return err
 	}
+	return reportUser(cmd, &u, "added")
+}
+
+// changeClusterPassword sends the request of "user passwd --cluster".
+func changeClusterPassword(cmd *cobra.Command, node *apiclient.Client, name, hash string) error {
+	u, err := node.SetPassword(cmd.Context(), name, hash)
+	if err != nil {
+		return err
+	}
+	return reportUser(cmd, &u, "changed the password of")
+}
+
+// reportUser prints the permissions of a user that was added or changed. The verb in done starts
+// the line.
+func reportUser(cmd *cobra.Command, u *admin.User, done string) error {
+	may, err := describePermissions(u)
+	if err != nil {
+		return err
+	}
+
 	fmt.Fprintf(cmd.ErrOrStderr(), "%s user %q of the cluster; may do: %s\n", done, u.Name, may)
 	if u.MayNothing {
 		fmt.Fprintf(cmd.ErrOrStderr(), "foxmq: hint: foxmq user permit --cluster %s 'all TOPIC' allows something\n",
@@ -93,8 +90,8 @@ func shellWord(s string) string {
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
-func removeClusterUser(cmd *cobra.Command, node *adminClient, args []string) error {
-	if _, err := node.ask(cmd.Context(), http.MethodDelete, userPath(args[0]), nil); err != nil {
+func removeClusterUser(cmd *cobra.Command, node *apiclient.Client, args []string) error {
+	if err := node.RemoveUser(cmd.Context(), args[0]); err != nil {
 		return err
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "removed user %q from the cluster\n", args[0])
@@ -102,14 +99,15 @@ func removeClusterUser(cmd *cobra.Command, node *adminClient, args []string) err
 }
 
 func listClusterUsers(asJSON *bool) adminFunc {
-	return func(cmd *cobra.Command, node *adminClient, _ []string) error {
-		all, err := clusterUsers(cmd.Context(), node)
+	return func(cmd *cobra.Command, node *apiclient.Client, _ []string) error {
+		all, err := node.Users(cmd.Context())
 		if err != nil {
 			return err
 		}
 		if *asJSON {
 			return writeIndented(cmd.OutOrStdout(), all)
 		}
+
 		t := newTable(cmd.OutOrStdout(), "USER\tMAY DO"+authorCell(cmd, "CHANGED BY"))
 		for i := range all {
 			may, err := describePermissions(&all[i])
@@ -128,20 +126,6 @@ func listClusterUsers(asJSON *bool) adminFunc {
 	}
 }
 
-func clusterUsers(ctx context.Context, node *adminClient) ([]admin.User, error) {
-	all := []admin.User{}
-	for after := ""; ; after = all[len(all)-1].Name {
-		var page admin.UserList
-		if err := node.call(ctx, http.MethodGet, usersPath+"?after="+url.QueryEscape(after), nil, &page); err != nil {
-			return nil, err
-		}
-		all = append(all, page.Users...)
-		if !page.More || len(page.Users) == 0 {
-			return all, nil
-		}
-	}
-}
-
 func newUserImport() *cobra.Command {
 	cmd := newCommand("import FILE", "Add the users of a password file to the whole cluster")
 	cmd.Long = `Add the users of a password file to the whole cluster. Each line is NAME:HASH, as in Mosquitto's
@@ -153,25 +137,26 @@ repeated.`
 	return orCluster(cmd, importUsers)
 }
 
-func importUsers(cmd *cobra.Command, node *adminClient, args []string) error {
+func importUsers(cmd *cobra.Command, node *apiclient.Client, args []string) error {
 	file, weak, err := readPasswordFile(args[0])
 	if err != nil {
 		return err
 	}
-	known, err := clusterUsers(cmd.Context(), node)
+
+	known, err := node.Users(cmd.Context())
 	if err != nil {
 		return err
 	}
 	for i := range known {
 		delete(file, known[i].Name)
 	}
+
 	group, ctx := errgroup.WithContext(cmd.Context())
-	group.SetLimit(requestsAtATime)
+	group.SetLimit(apiclient.RequestsAtATime)
 	var added atomic.Int64
 	for name, hash := range file {
 		group.Go(func() error {
-			_, err := node.ask(ctx, http.MethodPost, usersPath, admin.User{Name: name, Hash: hash})
-			if err != nil {
+			if _, err := node.AddUser(ctx, name, hash); err != nil {
 				return fmt.Errorf("add user %q: %w", name, err)
 			}
 			added.Add(1)
@@ -179,6 +164,7 @@ func importUsers(cmd *cobra.Command, node *adminClient, args []string) error {
 		})
 	}
 	err = group.Wait()
+
 	fmt.Fprintf(cmd.ErrOrStderr(), "added %d users to the cluster\n", added.Load())
 	if weak > 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "foxmq: warning: %d hashes are weak; each is replaced when its user logs in\n",

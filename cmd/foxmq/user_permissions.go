@@ -4,15 +4,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/util/container"
@@ -40,8 +38,8 @@ func newUserPermit() *cobra.Command {
 		)
 	}
 	superuser := cmd.Flags().Bool("superuser", false, "the user may do everything, whatever the rules say")
-	return orCluster(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
-		rights := make([]aclRule, len(args)-1)
+	return orCluster(cmd, func(cmd *cobra.Command, node *apiclient.Client, args []string) error {
+		rights := make([]apiclient.Rule, len(args)-1)
 		for i, rule := range args[1:] {
 			var err error
 			rights[i], err = parseRule(rule)
@@ -49,23 +47,18 @@ func newUserPermit() *cobra.Command {
 				return err
 			}
 		}
-		change := map[string]any{"acl": rights, "is_superuser": *superuser}
-		return sendUser(cmd, node, http.MethodPatch, userPath(args[0]), change, "changed")
+
+		u, err := node.SetPermissions(cmd.Context(), args[0], rights, *superuser)
+		if err != nil {
+			return err
+		}
+		return reportUser(cmd, &u, "changed")
 	})
 }
 
-// aclRule is a rule in the list that the JSON API calls acl.
-type aclRule struct {
-	Permission string `json:"permission"`
-	Action     string `json:"action"`
-	Topic      string `json:"topic"`
-	QoS        []int  `json:"qos,omitempty"`
-	Retain     any    `json:"retain,omitempty"`
-}
-
 // parseRule reads [allow|deny] publish|subscribe|all FILTER.
-func parseRule(rule string) (aclRule, error) {
-	r := aclRule{Permission: "allow"}
+func parseRule(rule string) (apiclient.Rule, error) {
+	r := apiclient.Rule{Permission: "allow"}
 	r.Action, r.Topic, _ = strings.Cut(rule, " ")
 	if r.Action == "allow" || r.Action == "deny" {
 		r.Permission = r.Action
@@ -80,7 +73,7 @@ func parseRule(rule string) (aclRule, error) {
 	return r, nil
 }
 
-func (r aclRule) String() string {
+func describeRule(r apiclient.Rule) string {
 	s := r.Action + " " + printable(r.Topic)
 	if r.Permission != "allow" {
 		s = r.Permission + " " + s
@@ -95,7 +88,7 @@ func (r aclRule) String() string {
 }
 
 func describePermissions(u *admin.User) (string, error) {
-	var rights []aclRule
+	var rights []apiclient.Rule
 	if len(u.ACL) > 0 {
 		if err := json.Unmarshal(u.ACL, &rights); err != nil {
 			return "", fmt.Errorf("read the rights of %q: %w", u.Name, err)
@@ -109,7 +102,7 @@ func describePermissions(u *admin.User) (string, error) {
 	case len(rights) == 0:
 		return "the same as others", nil
 	}
-	return strings.Join(container.Map(rights, aclRule.String), ", "), nil
+	return strings.Join(container.Map(rights, describeRule), ", "), nil
 }
 
 // errNo makes the command "foxmq user may" exit with 1. It has no text, because the answer has been
@@ -127,7 +120,7 @@ for no, and 3 if the command cannot find out. USERNAME '' stands for an anonymou
 For a user in users.toml, the command reads permissions.toml in the same directory. For other users
 it asks the running node. It also asks the node about a topic $queue/<name> if the answer depends on
 that queue's topic filter.`
-	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
+	newAdminCommand(cmd, func(cmd *cobra.Command, node *apiclient.Client, args []string) error {
 		if args[1] != "publish" && args[1] != "subscribe" {
 			return usagef("%q: want publish or subscribe", args[1])
 		}
@@ -137,6 +130,7 @@ that queue's topic filter.`
 		if err := q.Check(); err != nil {
 			return &usageError{err}
 		}
+
 		store, err := users.Open(users.Config{
 			UsersFile:       path,
 			PermissionsFile: filepath.Join(filepath.Dir(path), config.PermissionsFile),
@@ -144,15 +138,16 @@ that queue's topic filter.`
 		if err != nil {
 			return unchecked(err)
 		}
+
 		var a admin.Answer
 		switch {
 		case !store.Knows(q.User):
-			a, err = askMay(cmd, node, &q)
+			a, err = node.May(cmd.Context(), &q)
 			if err != nil {
 				return unchecked(fmt.Errorf("%q is not in %s: %w", q.User, path, err))
 			}
 		case !store.CanExplain(&q):
-			a, err = askMay(cmd, node, &q)
+			a, err = node.May(cmd.Context(), &q)
 			if err != nil {
 				return unchecked(fmt.Errorf(
 					"the queue's filter matters; ask about $queue/<name>/<filter>, or a running node: %w",
@@ -162,6 +157,7 @@ that queue's topic filter.`
 		default:
 			a.May, a.Why = store.Explain(&q)
 		}
+
 		if !a.May {
 			fmt.Fprintln(cmd.OutOrStdout(), "no:", a.Why)
 			return errNo
@@ -169,18 +165,9 @@ that queue's topic filter.`
 		fmt.Fprintln(cmd.OutOrStdout(), "yes:", a.Why)
 		return nil
 	})
+
 	cmd.Flags().Uint8Var(&q.QoS, "qos", 0, "QoS of the publish or subscription")
 	cmd.Flags().BoolVar(&q.Retain, "retain", false, "ask about a retained publish")
 	cmd.Flags().StringVar(&q.Client, "client-id", "", "client `id`, for rules with %c")
 	return usersFile(cmd, &path)
-}
-
-// askMay asks a running node whether a user has a permission.
-func askMay(cmd *cobra.Command, node *adminClient, q *users.Question) (a admin.Answer, err error) {
-	query := url.Values{
-		"user": {q.User}, "client": {q.Client}, "action": {cmd.Flags().Arg(1)}, "topic": {q.Topic},
-		"qos": {strconv.Itoa(int(q.QoS))}, "retain": {strconv.FormatBool(q.Retain)},
-	}
-	err = node.call(cmd.Context(), http.MethodGet, "/v1/may?"+query.Encode(), nil, &a)
-	return a, err
 }

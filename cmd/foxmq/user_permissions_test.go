@@ -3,13 +3,10 @@ package main
 import (
 	"bytes"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/foxmqtest"
@@ -104,16 +101,5 @@ func TestADenialWithAStraySpaceIsRefused(t *testing.T) {
 		if r, err := parseRule(rule); (err == nil) != valid {
 			t.Errorf("%q: %+v, %v", rule, r, err)
 		}
-	}
-}
-
-func TestAnEmptyPageEndsTheListOfUsers(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(w, `{"more":true}`)
-	}))
-	defer server.Close()
-	all, err := clusterUsers(t.Context(), &adminClient{addr: server.URL, timeout: time.Minute})
-	if len(all) > 0 || err != nil {
-		t.Errorf("got %v, %v", all, err)
 	}
 }

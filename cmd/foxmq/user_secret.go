@@ -6,7 +6,6 @@ import (
 	"encoding/csv"
 	"fmt"
 	"io"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -15,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/passwords"
 	"github.com/foxmq/foxmq/internal/util/files"
@@ -67,9 +67,9 @@ func (f *secretFlags) check(cmd *cobra.Command, args []string) error {
 // onCluster returns the function that a command runs with --cluster. With --names-file, that
 // function adds many users. Otherwise it calls send with the user's name and hash.
 func (f *secretFlags) onCluster(
-	checkName func(string) error, send func(cmd *cobra.Command, node *adminClient, name, hash string) error,
+	checkName func(string) error, send func(cmd *cobra.Command, node *apiclient.Client, name, hash string) error,
 ) adminFunc {
-	return func(cmd *cobra.Command, node *adminClient, args []string) error {
+	return func(cmd *cobra.Command, node *apiclient.Client, args []string) error {
 		if err := f.check(cmd, args); err != nil {
 			return err
 		}
@@ -232,30 +232,31 @@ func (f *secretFlags) addDevicesToFile(cmd *cobra.Command, path string, truncate
 // addDevicesToCluster adds a user with a new secret for each name, and prints the secret once the
 // cluster has stored the user. After an error it sends no more requests, but waits for those under
 // way, whose secrets would otherwise be lost.
-func (f *secretFlags) addDevicesToCluster(cmd *cobra.Command, node *adminClient) error {
+func (f *secretFlags) addDevicesToCluster(cmd *cobra.Command, node *apiclient.Client) error {
 	names, err := readNames(cmd, f.namesFile)
 	if err != nil {
 		return err
 	}
-	list, err := clusterUsers(cmd.Context(), node)
+	list, err := node.Users(cmd.Context())
 	if err != nil {
 		return err
 	}
+
 	var (
 		mu     sync.Mutex // guards standard output, added and failed
 		added  int
 		failed []string
 	)
 	group, ctx := errgroup.WithContext(cmd.Context())
-	group.SetLimit(requestsAtATime)
+	group.SetLimit(apiclient.RequestsAtATime)
 	for _, name := range withoutKnown(cmd, names, list, func(u admin.User) string { return u.Name }) {
 		group.Go(func() error {
 			if ctx.Err() != nil {
 				return nil
 			}
 			secret, hash := f.newSecret()
-			_, err := node.ask(context.WithoutCancel(ctx), http.MethodPost,
-				usersPath, admin.User{Name: name, Hash: hash})
+			_, err := node.AddUser(context.WithoutCancel(ctx), name, hash)
+
 			mu.Lock()
 			defer mu.Unlock()
 			if err == nil {
@@ -269,6 +270,7 @@ func (f *secretFlags) addDevicesToCluster(cmd *cobra.Command, node *adminClient)
 			return nil
 		})
 	}
+
 	err = cmp.Or(group.Wait(), cmd.Context().Err())
 	fmt.Fprintf(cmd.ErrOrStderr(), "added %d users to the cluster\n", added)
 	if len(failed) > 0 {

@@ -1,18 +1,15 @@
 package main
 
 import (
-	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
-	"net"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/foxmq/foxmq"
@@ -67,7 +64,7 @@ func TestCommandsAskByTLS(t *testing.T) {
 
 	_, token := typed(t, "token show")
 	client := http.Client{
-		Transport:     unverifiedClient.Transport,
+		Transport:     &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	resp, err := client.PostForm("https://"+addr+"/login", url.Values{"token": {token}})
@@ -112,56 +109,4 @@ func TestAdminCertificateIsCheckedAndReadAgain(t *testing.T) {
 	expectTyped(t, health, 1, "use a host name that is in the certificate")
 	writeAdminPair(t, "127.0.0.1")
 	kit.Await(t, "the new certificate", func() bool { code, _ := typed(t, health); return code == 0 })
-}
-
-func TestTokenForAnotherMachine(t *testing.T) {
-	var tokens atomic.Int32
-	count := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("Authorization") != "" {
-			tokens.Add(1)
-		}
-		_, _ = w.Write([]byte("{}"))
-	})
-	plain, secure := httptest.NewServer(count), httptest.NewTLSServer(count)
-	defer plain.Close()
-	defer secure.Close()
-	var sent strings.Builder // to the listener with TLS
-	usual := plainClient
-	defer func() { plainClient = usual }()
-	plainClient = &http.Client{
-		Transport: &http.Transport{DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			if addr != "secure.example:9883" {
-				return new(net.Dialer).DialContext(ctx, network, plain.Listener.Addr().String())
-			}
-			conn, err := new(net.Dialer).DialContext(ctx, network, secure.Listener.Addr().String())
-			return overheard{conn, &sent}, err
-		}},
-	}
-
-	const token, warning = " --admin-token 0123456789abcdef", "in clear text"
-	for args, warnings := range map[string]int{
-		"plain.example" + token: 1, "plain.example": 0, "localhost" + token: 0, "[::1]" + token: 0,
-	} {
-		if code, said := typed(t, "level --admin-addr "+args); code != 0 || strings.Count(said, warning) != warnings {
-			t.Errorf("%s: exit code %d, and %s", args, code, said)
-		}
-	}
-	if tokens.Load() != 3 {
-		t.Errorf("%d of 3 tokens have arrived", tokens.Load())
-	}
-	expectTyped(t, "level --admin-addr secure.example"+token, 1, "the admin listener speaks TLS")
-	if sent.Len() == 0 || strings.Contains(sent.String(), "0123456789abcdef") {
-		t.Errorf("an eavesdropper reads %q", sent.String())
-	}
-}
-
-// overheard is a connection that keeps what is written to it.
-type overheard struct {
-	net.Conn
-	sent *strings.Builder
-}
-
-func (c overheard) Write(b []byte) (int, error) {
-	c.sent.Write(b)
-	return c.Conn.Write(b)
 }

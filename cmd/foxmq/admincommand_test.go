@@ -7,6 +7,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 // proxied is a transport as the environment sets it up, with a proxy that would read the token.
@@ -21,9 +23,6 @@ func TestNodesAreAskedWithoutAProxy(t *testing.T) {
 	usual := http.DefaultTransport
 	http.DefaultTransport = proxied{t}
 	defer func() { http.DefaultTransport = usual }()
-	if plainClient.Transport.(*http.Transport).Proxy != nil {
-		t.Error("the client has a proxy")
-	}
 	asked := 0
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		asked++
@@ -42,23 +41,15 @@ func TestNodesAreAskedWithoutAProxy(t *testing.T) {
 	}
 }
 
-func TestAdminListenersAreFoundAsPeopleNameThem(t *testing.T) {
-	for typed, want := range map[string]string{
-		"192.0.2.1:9000":               "http://192.0.2.1:9000",
-		"192.0.2.1":                    "http://192.0.2.1:9883",
-		"node1":                        "http://node1:9883",
-		"::1":                          "http://[::1]:9883",
-		"[2001:db8::1]":                "http://[2001:db8::1]:9883",
-		":9000":                        "http://127.0.0.1:9000",
-		"0.0.0.0:9000":                 "http://127.0.0.1:9000",
-		"[::]:9000":                    "http://[::1]:9000",
-		"http://node1:9883/status":     "http://node1:9883",
-		"http://192.0.2.1":             "http://192.0.2.1:9883",
-		"https://proxy.example/readyz": "https://proxy.example",
-		"https://proxy.example:8443/":  "https://proxy.example:8443",
-	} {
-		if got := adminURL(typed); got != want {
-			t.Errorf("%s: got %s, want %s", typed, got, want)
-		}
+func TestAccessPrintsWarnings(t *testing.T) {
+	var printed strings.Builder
+	cmd := newCommand("test", "")
+	cmd.SetErr(&printed)
+	access, err := bindAccess(cmd)()
+	kit.Must(t, err)
+
+	access.Warn("in clear text")
+	if got := printed.String(); got != "foxmq: warning: in clear text\n" {
+		t.Errorf("got %q", got)
 	}
 }

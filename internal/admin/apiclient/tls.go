@@ -1,4 +1,4 @@
-package main
+package apiclient
 
 import (
 	"bytes"
@@ -17,15 +17,16 @@ import (
 )
 
 // plainClient is an HTTP client that ignores HTTP_PROXY, because a proxy could read the token.
-var plainClient = newHTTPClient(nil)
+var plainClient = NewHTTPClient(nil)
 
 // unverifiedClient does not check certificates. It is used only on loopback, where a node's
 // certificate may not match because it has the names that other machines use. Nobody can intercept
 // loopback, so this is as safe as the default of plain HTTP.
-var unverifiedClient = newHTTPClient(&tls.Config{InsecureSkipVerify: true})
+var unverifiedClient = NewHTTPClient(&tls.Config{InsecureSkipVerify: true})
 
-func newHTTPClient(config *tls.Config) *http.Client {
-	return &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: requestsAtATime, TLSClientConfig: config}}
+// NewHTTPClient returns an HTTP client that uses no proxy, for Access.Secure.
+func NewHTTPClient(config *tls.Config) *http.Client {
+	return &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: RequestsAtATime, TLSClientConfig: config}}
 }
 
 var (
@@ -36,20 +37,21 @@ var (
 )
 
 // route returns the base URL of the listener, and the HTTP client to use.
-func (c *adminClient) route() (string, *http.Client) {
-	base := adminURL(c.addr)
-	switch secured := strings.Replace(base, "http://", "https://", 1); {
+func (c *Client) route() (string, *http.Client) {
+	base := BaseURL(c.Addr)
+	secured := strings.Replace(base, "http://", "https://", 1)
+	switch {
 	case c.localTLS.Load():
 		return secured, unverifiedClient
-	case c.secure != nil && !strings.Contains(c.addr, "://"):
-		return secured, c.secure
+	case c.Secure != nil && !strings.Contains(c.Addr, "://"):
+		return secured, c.Secure
 	}
-	return base, cmp.Or(c.secure, plainClient)
+	return base, cmp.Or(c.Secure, plainClient)
 }
 
 // do sends a request, with the token if there is one, and returns the answer whatever its
 // status is.
-func (c *adminClient) do(ctx context.Context, method, path string, body []byte, token string) (*http.Response, error) {
+func (c *Client) do(ctx context.Context, method, path string, body []byte, token string) (*http.Response, error) {
 	base, client := c.route()
 	req, err := http.NewRequestWithContext(ctx, method, base+path, bytes.NewReader(body))
 	if err != nil {
@@ -62,6 +64,7 @@ func (c *adminClient) do(ctx context.Context, method, path string, body []byte, 
 		}
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
+
 	resp, err := client.Do(req)
 	if err != nil {
 		return nil, explainTLS(err)
@@ -69,8 +72,9 @@ func (c *adminClient) do(ctx context.Context, method, path string, body []byte, 
 	if req.URL.Scheme != "http" || !wantsTLS(resp) {
 		return resp, nil
 	}
+
 	_ = resp.Body.Close()
-	if !c.local || !isLoopback(req.URL) || strings.Contains(c.addr, "://") {
+	if !c.Local || !isLoopback(req.URL) || strings.Contains(c.Addr, "://") {
 		return nil, errNeedsTLS
 	}
 	c.localTLS.Store(true)
@@ -80,16 +84,19 @@ func (c *adminClient) do(ctx context.Context, method, path string, body []byte, 
 // warnOfClearText prints a warning, once, before the token leaves this machine in plain HTTP. It
 // first sends a request without the token. If the listener requires TLS, that request fails, so a
 // user who forgot to select TLS does not leak the token to the network.
-func (c *adminClient) warnOfClearText(ctx context.Context, to *url.URL) error {
+func (c *Client) warnOfClearText(ctx context.Context, to *url.URL) error {
 	if to.Scheme != "http" || isLoopback(to) || c.warned.Load() {
 		return nil
 	}
-	resp, err := c.do(ctx, http.MethodGet, "/healthz", nil, "")
+
+	resp, err := c.do(ctx, http.MethodGet, livePath, nil, "")
 	if err != nil {
 		return err
 	}
-	if !c.warned.Swap(true) && c.warnings != nil {
-		warn(c.warnings, "the token goes to "+to.Host+" in clear text; start that node with --admin-tls")
+
+	alreadyWarned := c.warned.Swap(true)
+	if !alreadyWarned && c.Warn != nil {
+		c.Warn("the token goes to " + to.Host + " in clear text; start that node with --admin-tls")
 	}
 	return resp.Body.Close()
 }
@@ -122,6 +129,7 @@ func explainTLS(err error) error {
 	if !ok {
 		return err
 	}
+
 	if _, ok := errors.AsType[x509.HostnameError](err); ok {
 		return hint.With(invalid,
 			"use a host name that is in the certificate; --server-name adds one to a node's own certificate")

@@ -1,0 +1,21 @@
+package apiclient
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+)
+
+// Claims lists the first 10,000 claims whose names begin with prefix.
+func (c *Client) Claims(ctx context.Context, prefix string) (Raw[inspect.ClaimList], error) {
+	return c.ask(ctx, http.MethodGet, withParam("/v1/claims?limit=10000", "prefix", prefix), nil)
+}
+
+// Timers lists the 10,000 earliest delayed messages.
+func (c *Client) Timers(ctx context.Context) (Raw[inspect.TimerList], error) {
+	return c.ask(ctx, http.MethodGet, "/v1/timers?limit=10000", nil)
+}
+
+// NextTimersRequest returns the request that continues a list of timers, as text for the user.
+func NextTimersRequest(cursor string) string { return "GET /v1/timers?cursor=" + cursor }

@@ -1,0 +1,26 @@
+package apiclient
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/foxmq/foxmq/internal/admin"
+)
+
+// History returns which part of the ordered stream the node keeps.
+func (c *Client) History(ctx context.Context) (admin.Kept, error) {
+	return call[admin.Kept](ctx, c, http.MethodGet, "/v1/stream", nil)
+}
+
+// Erase erases the message at a position such as 1234 or 1234.1 from the history of all nodes.
+func (c *Client) Erase(ctx context.Context, position string) error {
+	return c.change(ctx, http.MethodDelete, "/v1/stream/"+pathSegment(position), nil)
+}
+
+// Backup starts to download a backup, which the caller closes. The client's Timeout applies only
+// until the download begins.
+func (c *Client) Backup(ctx context.Context, parts admin.BackupParts) (io.ReadCloser, error) {
+	return c.stream(ctx, fmt.Sprintf("/v1/backup?backlog=%t&history=%t", parts.Backlog, parts.History))
+}

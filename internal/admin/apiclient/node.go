@@ -1,0 +1,87 @@
+package apiclient
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/admin/drain"
+	"github.com/foxmq/foxmq/internal/admin/status"
+)
+
+// The paths of the health checks, which need no token.
+const (
+	ReadyPath = "/readyz"
+	livePath  = "/healthz"
+)
+
+// Ready returns the first line of the node's answer if it is ready for clients, or else an error
+// with the reason.
+func (c *Client) Ready(ctx context.Context) (string, error) { return c.probe(ctx, ReadyPath) }
+
+// Live returns the first line of the node's answer if its process runs, ready or not.
+func (c *Client) Live(ctx context.Context) (string, error) { return c.probe(ctx, livePath) }
+
+// probe requests /readyz or /healthz, and returns the first line of the answer. Any status but 200
+// is an error.
+func (c *Client) probe(ctx context.Context, path string) (string, error) {
+	resp, err := c.do(ctx, http.MethodGet, path, nil, "")
+	if err != nil {
+		return "", fmt.Errorf("ask for readiness: %w", err)
+	}
+	defer resp.Body.Close()
+
+	body, err := io.ReadAll(io.LimitReader(resp.Body, 4<<10))
+	if err != nil {
+		return "", fmt.Errorf("ask for readiness: %w", err)
+	}
+
+	answer, _, _ := strings.Cut(strings.TrimSpace(string(body)), "\n")
+	if resp.StatusCode != http.StatusOK {
+		return "", errors.New("not ready: " + answer)
+	}
+	return answer, nil
+}
+
+// Status returns all that the node reports about itself, both decoded and as it was sent. Its
+// errors do not name the node, so that they can be shown next to the address.
+func (c *Client) Status(ctx context.Context) (status.Status, json.RawMessage, error) {
+	var s status.Status
+	raw, err := c.exchange(ctx, http.MethodGet, "/status", nil)
+	if err != nil {
+		return s, nil, err
+	}
+
+	if err := json.Unmarshal(raw, &s); err != nil {
+		return s, nil, err
+	}
+	return s, raw, nil
+}
+
+// AcceptedToken returns the client's token, given or found, after checking that the node takes it.
+func (c *Client) AcceptedToken(ctx context.Context) (string, error) {
+	if _, err := c.ask(ctx, http.MethodGet, "/v1/whoami", nil); err != nil {
+		return "", err
+	}
+	return c.bearer(), nil
+}
+
+// StartDrain makes the node wait, and then send its clients to other nodes.
+func (c *Client) StartDrain(ctx context.Context, clientsPerSecond, waitSeconds int) error {
+	path := fmt.Sprintf("/v1/drain?rate=%d&wait=%d", clientsPerSecond, waitSeconds)
+	return c.change(ctx, http.MethodPost, path, nil)
+}
+
+// DrainProgress returns whether the node is draining, and how many clients are left.
+func (c *Client) DrainProgress(ctx context.Context) (drain.Progress, error) {
+	return call[drain.Progress](ctx, c, http.MethodGet, "/v1/drain", nil)
+}
+
+// UndoDrain makes the node accept clients again.
+func (c *Client) UndoDrain(ctx context.Context) error {
+	return c.change(ctx, http.MethodDelete, "/v1/drain", nil)
+}

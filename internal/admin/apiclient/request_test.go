@@ -1,0 +1,79 @@
+package apiclient
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+// serve returns a client of a listener that runs the handler.
+func serve(t *testing.T, handler http.HandlerFunc) *Client {
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+	return &Client{Addr: server.URL, Timeout: time.Minute}
+}
+
+// answering returns a client of a listener that always gives the same answer.
+func answering(t *testing.T, code int, body string) *Client {
+	return serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(code)
+		fmt.Fprint(w, body)
+	})
+}
+
+func TestOversizedAnswerIsAnError(t *testing.T) {
+	answer, err := answering(t, http.StatusOK, strings.Repeat(" ", maxAnswer+1)).Bans(t.Context())
+	if err == nil || !strings.Contains(err.Error(), "larger than 64 MiB") {
+		t.Errorf("got %d bytes and the error %v", len(answer), err)
+	}
+}
+
+func TestRawKeepsUnknownKeys(t *testing.T) {
+	const sent = `{"queues": [{"name": "jobs", "future": 1}]}`
+	raw, err := answering(t, http.StatusOK, sent).Queues(t.Context())
+	kit.Must(t, err)
+
+	list, err := raw.Decode()
+	if err != nil || string(raw) != sent || len(list.Queues) != 1 {
+		t.Errorf("got %s, decoded as %+v, %v", raw, list, err)
+	}
+}
+
+func TestRefusalNamesNodeAndCause(t *testing.T) {
+	for body, want := range map[string]string{
+		`{"message": "no such ban"}`:    "no such ban",
+		`{"error": "as 0.1.0 says it"}`: "as 0.1.0 says it",
+		"<html>":                        "404 Not Found",
+	} {
+		c := answering(t, http.StatusNotFound, body)
+		err := c.RemoveBan(t.Context(), "user", "eve")
+		if _, ok := errors.AsType[*admin.Error](err); !ok || err.Error() != "ask "+c.Addr+": "+want {
+			t.Errorf("%s: got %v", body, err)
+		}
+	}
+}
+
+func TestTokenOfALocalNodeIsFound(t *testing.T) {
+	dir := t.TempDir()
+	token := tokens.New()
+	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "Bearer "+token {
+			w.WriteHeader(http.StatusUnauthorized)
+			fmt.Fprintf(w, `{"token_file": %q}`, filepath.Join(dir, tokens.OwnFile))
+		}
+	})
+	kit.Must(t, tokens.Save(dir, token, strings.TrimPrefix(c.Addr, "http://")))
+
+	if got, err := c.AcceptedToken(t.Context()); got != token || err != nil {
+		t.Errorf("got %q, %v", got, err)
+	}
+}

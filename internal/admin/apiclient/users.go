@@ -1,0 +1,90 @@
+package apiclient
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/users"
+)
+
+// Rule is a rule in the list that the JSON API calls acl.
+type Rule struct {
+	Permission string `json:"permission"`
+	Action     string `json:"action"`
+	Topic      string `json:"topic"`
+	QoS        []int  `json:"qos,omitempty"`
+	Retain     any    `json:"retain,omitempty"`
+}
+
+func userPath(name string) string { return "/v1/users/" + pathSegment(name) }
+
+// Users lists all users that the cluster stores.
+func (c *Client) Users(ctx context.Context) ([]admin.User, error) {
+	all := []admin.User{}
+	after := ""
+	for {
+		page, err := call[admin.UserList](ctx, c, http.MethodGet, withParam("/v1/users", "after", after), nil)
+		if err != nil {
+			return nil, err
+		}
+
+		all = append(all, page.Users...)
+		if !page.More || len(page.Users) == 0 {
+			return all, nil
+		}
+		after = all[len(all)-1].Name
+	}
+}
+
+// AddUser adds a user with the hash of a password.
+func (c *Client) AddUser(ctx context.Context, name, hash string) (admin.User, error) {
+	return call[admin.User](ctx, c, http.MethodPost, "/v1/users", admin.User{Name: name, Hash: hash})
+}
+
+// SetPassword replaces the hash of a user's password.
+func (c *Client) SetPassword(ctx context.Context, name, hash string) (admin.User, error) {
+	return call[admin.User](ctx, c, http.MethodPatch, userPath(name), admin.User{Hash: hash})
+}
+
+// SetPermissions replaces a user's rules, and sets whether it is a superuser.
+func (c *Client) SetPermissions(ctx context.Context, name string, rules []Rule, superuser bool) (admin.User, error) {
+	// An admin.User would omit false, and the node would keep the old value.
+	change := map[string]any{"acl": rules, "is_superuser": superuser}
+	return call[admin.User](ctx, c, http.MethodPatch, userPath(name), change)
+}
+
+// RemoveUser removes a user from the cluster.
+func (c *Client) RemoveUser(ctx context.Context, name string) error {
+	return c.change(ctx, http.MethodDelete, userPath(name), nil)
+}
+
+// May asks whether a user may publish or subscribe, and why.
+func (c *Client) May(ctx context.Context, q *users.Question) (admin.Answer, error) {
+	action := "publish"
+	if q.Subscribe {
+		action = "subscribe"
+	}
+
+	query := url.Values{
+		"user":   {q.User},
+		"client": {q.Client},
+		"action": {action},
+		"topic":  {q.Topic},
+		"qos":    {strconv.Itoa(int(q.QoS))},
+		"retain": {strconv.FormatBool(q.Retain)},
+	}
+	return call[admin.Answer](ctx, c, http.MethodGet, "/v1/may?"+query.Encode(), nil)
+}
+
+// Quotas lists the resource use and quotas of a user, or of the largest users if user is "".
+func (c *Client) Quotas(ctx context.Context, user string) (Raw[admin.AccountList], error) {
+	return c.ask(ctx, http.MethodGet, withParam("/v1/quotas", "user", user), nil)
+}
+
+// SetQuotas sets or removes quotas of a user.
+func (c *Client) SetQuotas(ctx context.Context, change admin.QuotaChange) error {
+	return c.change(ctx, http.MethodPut, "/v1/quotas", change)
+}
