@@ -53,7 +53,7 @@ func TestLettersOfLevel6AreRead(t *testing.T) {
 func TestViewersSeeNoQuotation(t *testing.T) {
 	for text, want := range map[string]string{
 		`HTTP 500 Internal Server Error: "cannot parse \"bid\""`:          "HTTP 500 Internal Server Error",
-		`malformed HTTP response "bid"`:                                   "malformed HTTP response",
+		`malformed HTTP response "bid"`:                                   "malformed HTTP response [hidden]",
 		`ERR unknown command 'PUBLISH', with args beginning with: 'bid' `: "ERR unknown command 'PUBLISH'",
 		"connect: connection refused":                                     "connect: connection refused",
 	} {

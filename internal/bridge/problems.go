@@ -121,16 +121,38 @@ func (o *owner) ReportLoss(subject string, count uint64) {
 	}
 }
 
+// targetClause introduces the quoted target of the message that an error is about.
+const targetClause = "; the message was for "
+
+// withTarget adds a message's target to an error, if it has one.
+func withTarget(err error, target string) error {
+	if target == "" {
+		return err
+	}
+	return fmt.Errorf("%w%s%.80q", err, targetClause, target)
+}
+
 // Redact truncates an error text where a quotation begins. It serves users who may not see
 // payloads, since the remote system may quote a message in its error. A quotation begins with a
 // double quote or, in errors of Redis, with "with args beginning with".
+//
+// A clause that only introduces the quotation goes with it. A cut within a sentence is marked
+// "[hidden]". So put quotations last in errors, after a colon.
 func Redact(text string) string {
-	for _, quotation := range []string{`"`, "with args beginning with"} {
-		if before, _, found := strings.Cut(text, quotation); found {
-			text = strings.TrimRight(before, ":, ")
-		}
+	kept := text
+	for _, quotation := range []string{targetClause, `"`, "with args beginning with"} {
+		kept, _, _ = strings.Cut(kept, quotation)
 	}
-	return text
+	if kept == text {
+		return text
+	}
+
+	sentence := strings.TrimRight(kept, ":;, ")
+	removed := text[len(sentence):]
+	if sentence != "" && strings.IndexAny(removed, ":;,") == 0 {
+		return sentence
+	}
+	return kept + "[hidden]"
 }
 
 // RedactedStatus returns Status with the remote system's texts redacted.

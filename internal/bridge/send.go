@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"time"
 
@@ -112,7 +111,7 @@ func (o *owner) sendBatch(ctx context.Context, conn connector.Conn, batch []*con
 			refused = append(refused, open)
 		}
 		if err != nil && len(records) == 1 {
-			err = fmt.Errorf("%w; the message was for %.80q", err, batch[open].Target)
+			err = withTarget(err, batch[open].Target)
 		}
 	}
 	if connErr == nil {

@@ -48,6 +48,15 @@ func (k *kind) problem(node int, subject, text string) inspect.Problem {
 	}
 }
 
+// withCause joins a text and its cause. A cause that comes from another node or from a remote
+// system may be empty.
+func withCause(text, cause string) string {
+	if cause == "" {
+		return text
+	}
+	return text + ": " + cause
+}
+
 // printable makes a text safe for a terminal and limits its length. Parts of it may come from
 // clients, peers or remote systems.
 func printable(text string) string { return bridge.Printable(text, 600) }

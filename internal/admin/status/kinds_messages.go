@@ -103,7 +103,7 @@ var bridgeKinds = []kind{{
 	title: "a bridge fails or is behind", remedy: "check the remote system",
 	find: eachBridge(func(l *check, b *bridge.Status, subject string) {
 		lag := time.Duration(b.LagSeconds) * time.Second
-		l.report(!b.Paused && b.Failing, subject, "%s fails: %s", subject, b.Problem)
+		l.report(!b.Paused && b.Failing, subject, "%s", withCause(subject+" fails", b.Problem))
 		l.report(!b.Paused && !b.Failing && lag > time.Minute, subject,
 			"%s is behind: its oldest message has waited for %v", subject, lag)
 	}),
@@ -117,7 +117,7 @@ var bridgeKinds = []kind{{
 	name: "bridge_unfit", alert: "FoxMQBridgeCannotRun", severity: inspect.Warning, brief: true,
 	title: "the node cannot run a bridge", remedy: "fix the cause on this node; foxmq bridge list names it",
 	find: eachBridge(func(l *check, b *bridge.Status, subject string) {
-		l.report(b.Unfit, subject, "the node cannot take %s: %s", subject, b.Problem)
+		l.report(b.Unfit, subject, "%s", withCause("the node cannot take "+subject, b.Problem))
 	}),
 }, {
 	name: "bridge_half_full", alert: "FoxMQBridgeHalfFull", severity: inspect.Warning, cluster: true,
@@ -155,7 +155,7 @@ var clientKinds = []kind{{
 	find: func(l *check) {
 		for _, s := range l.Sources {
 			subject := "user source " + s.Name
-			l.report(s.Failing, subject, "%s does not answer: %s", subject, s.Problem)
+			l.report(s.Failing, subject, "%s", withCause(subject+" does not answer", s.Problem))
 		}
 	},
 }, {

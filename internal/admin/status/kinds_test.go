@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -335,5 +336,25 @@ func TestManyFullQueuesAreCountedWithoutATextEach(t *testing.T) {
 	if !slices.Contains(texts(found), "a queue is full or nearly full: 9980 more of this kind") ||
 		int(allocations) > len(queues) {
 		t.Errorf("%v allocations for %q", allocations, texts(found))
+	}
+}
+
+func TestProblemTextsHaveNoEmptyPart(t *testing.T) {
+	gap := regexp.MustCompile(`^$|^[ :;,]|[ :;,]$| [ :;,)]|\(\)`)
+	for name, fault := range faults() {
+		withoutCause := func(s *scene) {
+			fault(s)
+			s.Bridges[0].Problem = ""
+			s.Sources[0].Problem = ""
+		}
+
+		w := watch()
+		for range 8 {
+			for _, p := range w.after(time.Minute, withoutCause).Problems {
+				if gap.MatchString(p.Text) {
+					t.Errorf("%s: %q", name, p.Text)
+				}
+			}
+		}
 	}
 }

@@ -33,7 +33,7 @@ func ParseRecordID(s string) (p RecordID, err error) {
 	_, err = fmt.Sscanf(s, "%d-%d-%x", &p.Index, &p.Number, &event)
 	copy(p.Event[:], event)
 	if err != nil || p.String() != s {
-		return RecordID{}, fmt.Errorf("%.60q is not a position in the stream", s)
+		return RecordID{}, fmt.Errorf("not a position in the stream: %.60q", s)
 	}
 	return p, nil
 }

@@ -70,7 +70,7 @@ func CheckTopic(name string) error {
 		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("._-", r)
 	}
 	if name == "" || name == "." || name == ".." || len(name) > 249 || strings.ContainsFunc(name, illegal) {
-		return fmt.Errorf("%.60q is not a Kafka topic: want up to 249 letters, digits, '.', '_' and '-'", name)
+		return fmt.Errorf("not a Kafka topic (want up to 249 letters, digits, '.', '_' and '-'): %.60q", name)
 	}
 	return nil
 }

@@ -138,7 +138,7 @@ func (c *conn) refusesInstruction(e *client.RefusedError) bool {
 // check refuses a message for which the broker would close the connection at every attempt.
 func check(p *mqtt.Publish) error {
 	if !topic.ValidName(p.Topic) {
-		return &connector.Refusal{Reason: fmt.Sprintf("%.60q is not a topic name", p.Topic)}
+		return &connector.Refusal{Reason: fmt.Sprintf("not a topic name: %.60q", p.Topic)}
 	}
 	f, _ := mqtt.ParseForward(p.Forward) // cannot fail: the bridge itself encoded the properties
 	texts := []string{p.Topic, f.ContentType, f.ResponseTopic}
@@ -147,7 +147,7 @@ func check(p *mqtt.Publish) error {
 	}
 	for _, text := range texts {
 		if strings.ContainsFunc(text, connector.Disallowed) {
-			return &connector.Refusal{Reason: fmt.Sprintf("%.60q has a control character or a noncharacter", text)}
+			return &connector.Refusal{Reason: fmt.Sprintf("text with a control character or noncharacter: %.60q", text)}
 		}
 	}
 	return nil

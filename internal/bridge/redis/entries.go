@@ -121,7 +121,7 @@ func (c *streams) read(ctx context.Context, streams []*streamCursor, inbox conne
 				id, fields := named(entry)
 				read[i], err = parseID(id)
 				if err != nil {
-					return fmt.Errorf("stream %s: %.60q is not the ID of an entry", name, id)
+					return fmt.Errorf("stream %s: not the ID of an entry: %.60q", name, id)
 				}
 				m := connector.Incoming{
 					Message: message(c.bridge.In[s.from], fields),
