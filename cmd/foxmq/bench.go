@@ -72,9 +72,17 @@ func workloadNames() []string {
 
 // run runs the benchmark and prints the report. After an error it still prints the results so far.
 func (b *benchmark) run(ctx context.Context) (err error) {
-	if b.config.Rounds < 1 || b.config.Duration <= 0 || b.config.Warmup <= 0 || b.idle < 0 {
-		return usagef("rounds, duration and warmup must be more than 0")
+	switch {
+	case b.config.Rounds < 1:
+		return usagef("--rounds %d: want 1 or more", b.config.Rounds)
+	case b.config.Duration <= 0:
+		return usagef("--duration %v: want more than 0", b.config.Duration)
+	case b.config.Warmup <= 0:
+		return usagef("--warmup %v: want more than 0", b.config.Warmup)
+	case b.idle < 0:
+		return usagef("--idle %v: want 0 or more", b.idle)
 	}
+
 	b.config.Workloads, err = b.chooseWorkloads()
 	if err != nil {
 		return err

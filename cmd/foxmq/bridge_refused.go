@@ -48,9 +48,15 @@ func newRefusedChange(
 	cmd := newCommand(verb+" NAME [ID]", short)
 	all := cmd.Flags().Bool("all", false, "all messages that the bridge has set aside")
 	return newAdminCommand(cmd, func(cmd *cobra.Command, node *apiclient.Client, args []string) error {
-		if *all != (len(args) == 1) || args[len(args)-1] == "" {
-			return usagef("give the bridge's name, and either an ID or --all")
+		switch {
+		case args[0] == "":
+			return usagef("the bridge's name is empty")
+		case *all != (len(args) == 1):
+			return usagef("give either an ID or --all")
+		case !*all && args[1] == "":
+			return usagef("the ID is empty; foxmq bridge refused list shows the IDs")
 		}
+
 		return run(cmd, node, args[0], cmd.Flags().Arg(1))
 	})
 }

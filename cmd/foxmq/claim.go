@@ -46,9 +46,13 @@ func newClaim() *cobra.Command {
 	config.Bind(cmd.Flags(), &settings)
 	withConnection(cmd, &connection, func(ctx context.Context, cmd *cobra.Command, args []string) error {
 		words := cmd.Flags().NArg() - cmd.ArgsLenAtDash()
-		if cmd.ArgsLenAtDash() < 0 || words == 0 || len(args) != words+1 {
-			return usagef("want a name and a command: foxmq claim NAME -- COMMAND")
+		switch {
+		case cmd.ArgsLenAtDash() < 0 || words == 0:
+			return usagef("want a command after --: foxmq claim NAME -- COMMAND")
+		case len(args) != words+1:
+			return usagef("want one name before --: foxmq claim NAME -- COMMAND")
 		}
+
 		if err := checkTopic(args[0]); err != nil {
 			return err
 		}

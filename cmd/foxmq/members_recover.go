@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
@@ -48,9 +49,18 @@ func newMembersRecover() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if _, err := os.Stat(id.DataDir); err != nil || id.Key == nil {
-			return hint.With(fmt.Errorf("there are no data in %s", id.DataDir), "name the directories as for foxmq run")
+
+		const remedy = "name the directories as for foxmq run"
+		_, err = os.Stat(id.DataDir)
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+			return hint.With(fmt.Errorf("there are no data in %s", id.DataDir), remedy)
+		case err != nil:
+			return fmt.Errorf("read the data directory: %w", err)
+		case id.Key == nil:
+			return hint.With(fmt.Errorf("found no key of the node in %s", id.DataDir), remedy)
 		}
+
 		if *dryRun {
 			_, err = salvage(cmd, id, nil)
 			return err

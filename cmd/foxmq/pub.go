@@ -80,9 +80,13 @@ func (p *publication) run(ctx context.Context, cmd *cobra.Command, args []string
 	link.Options.Agreement = !p.instructions.IsZero()
 	p.connection.MustFinish = link.Options.Agreement
 	link.Options.Positions = p.Order
-	if p.Order && (p.QoS == 0 || link.Options.Version != mqtt.V5) {
-		return usagef("--order needs MQTT 5 and -q 1 or 2, because the position comes with the acknowledgement")
+	switch {
+	case p.Order && link.Options.Version != mqtt.V5:
+		return usagef("--order needs MQTT 5, because the position comes in a property")
+	case p.Order && p.QoS == 0:
+		return usagef("--order needs -q 1 or 2, because the position comes with the acknowledgement")
 	}
+
 	messages, err := p.messages(cmd, args)
 	if err != nil {
 		return err
@@ -201,9 +205,13 @@ func (p *publication) messages(cmd *cobra.Command, args []string) (iter.Seq2[[]b
 	if sources == 0 && p.instructions.Cancel != "" {
 		sources++ // --cancel needs no message
 	}
-	if len(args) > 0 || sources != 1 {
+	switch {
+	case len(args) > 0:
+		return nil, usagef("too many arguments: give one message, in quotes if it has spaces")
+	case sources != 1:
 		return nil, usagef("want one message: foxmq pub TOPIC MESSAGE, or one of -m, -f, -l, -s and -n")
 	}
+
 	if err := checkTopic(p.Topic); err != nil {
 		return nil, err
 	}

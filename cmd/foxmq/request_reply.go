@@ -53,9 +53,15 @@ func (r *replier) run(ctx context.Context, cmd *cobra.Command, args []string) er
 	if err != nil {
 		return err
 	}
-	if len(args) < 1 || len(args) > 2 || len(args) == 2 && r.Command != "" {
+	switch {
+	case len(args) == 0:
 		return usagef("want foxmq reply FILTER, and TEXT or --command if you like")
+	case len(args) > 2:
+		return usagef("too many arguments: give one TEXT, in quotes if it has spaces")
+	case len(args) == 2 && r.Command != "":
+		return usagef("give either TEXT or --command")
 	}
+
 	if _, _, ok := topic.Parse(args[0]); !ok {
 		return errFilter(args[0])
 	}

@@ -64,8 +64,11 @@ func parseRule(rule string) (apiclient.Rule, error) {
 		r.Permission = r.Action
 		r.Action, r.Topic, _ = strings.Cut(r.Topic, " ")
 	}
-	if r.Action != "publish" && r.Action != "subscribe" && r.Action != "all" || r.Topic == "" {
+	if r.Action != "publish" && r.Action != "subscribe" && r.Action != "all" {
 		return r, usagef("rule %q: want publish, subscribe or all, and a topic, such as 'publish bids/#'", rule)
+	}
+	if r.Topic == "" {
+		return r, usagef("rule %q: want a topic after %s, such as bids/#", rule, r.Action)
 	}
 	if r.Permission == "deny" && r.Topic != strings.TrimSpace(r.Topic) {
 		return r, usagef("rule %q would deny only %q: remove the space around the topic", rule, r.Topic)

@@ -50,8 +50,10 @@ func (f *secretFlags) newSecret() (secret, hash string) {
 // check rejects arguments and flags that conflict with these flags.
 func (f *secretFlags) check(cmd *cobra.Command, args []string) error {
 	switch {
-	case cmd.Flags().Changed("names-file") && (f.namesFile == "" || len(args) > 0):
-		return usagef("--names-file wants a file, and takes the place of USERNAME and PASSWORD")
+	case cmd.Flags().Changed("names-file") && f.namesFile == "":
+		return usagef("--names-file: want a file, or - for standard input")
+	case f.namesFile != "" && len(args) > 0:
+		return usagef("--names-file takes the place of USERNAME and PASSWORD")
 	case f.namesFile == "" && f.generate && len(args) != 1:
 		return usagef("--generate-secret takes the place of PASSWORD: want a USERNAME only")
 	case (f.generate || f.namesFile != "") && cmd.Flags().Changed("hash"):
