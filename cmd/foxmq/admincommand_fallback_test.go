@@ -16,7 +16,7 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-func TestTheDefaultAdminPortIsTaken(t *testing.T) {
+func TestAdminListenerFallsBackOnlyFromTheDefaultPort(t *testing.T) {
 	first, err := net.Listen("tcp", admin.DefaultAddr)
 	if err != nil {
 		t.Skip("the test must not ask a listener that is not its own: ", err)

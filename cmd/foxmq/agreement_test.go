@@ -122,7 +122,7 @@ func TestALostClaimEndsItsCommand(t *testing.T) {
 }
 
 // A script takes the exit code 0 for a won bid, a value that was read, or a command that has run.
-func TestAnInterruptionIsNoSuccess(t *testing.T) {
+func TestInterruptedCommandsFail(t *testing.T) {
 	n, file := singlenode.StartRisen(t), filepath.Join(t.TempDir(), "started")
 	ctx, interrupt := context.WithCancel(kit.Context(t))
 	defer interrupt()
@@ -155,7 +155,7 @@ func TestAHangUpStopsTheCommand(t *testing.T) {
 	}
 }
 
-func TestNoOtherSignalEndsAHolder(t *testing.T) {
+func TestClaimOutlivesItsCommandOnQuitAndRepeatedTerm(t *testing.T) {
 	n := singlenode.StartRisen(t)
 	for script, want := range map[string]int{
 		"kill -QUIT $PPID; sleep 3600":                                           128 + 15,
@@ -167,7 +167,7 @@ func TestNoOtherSignalEndsAHolder(t *testing.T) {
 	}
 }
 
-func TestWhatACommandLeavesRunningIsStopped(t *testing.T) {
+func TestClaimStopsLeftoverProcesses(t *testing.T) {
 	const script = `(trap 'touch "$0/stopped"; exit' TERM; touch "$0/started"; sleep 30 & wait) >/dev/null 2>&1 &
 		until [ -e "$0/started" ]; do sleep .01; done`
 	dir := t.TempDir()

@@ -11,9 +11,9 @@ import (
 	"testing"
 )
 
-// TestNoHalfBackup: when a node breaks off, refuses or answers something else, the file stays as it
+// TestBackupLeavesNoPartialFile: when a node breaks off, refuses or answers something else, the file stays as it
 // was, or does not appear.
-func TestNoHalfBackup(t *testing.T) {
+func TestBackupLeavesNoPartialFile(t *testing.T) {
 	for name, c := range map[string]struct {
 		answer http.HandlerFunc
 		says   string

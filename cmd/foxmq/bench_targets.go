@@ -190,8 +190,8 @@ type outputTail struct{ text []byte }
 const maxOutputTail = 4 << 10
 
 // Write implements io.Writer.
-func (l *outputTail) Write(b []byte) (int, error) {
-	l.text = append(l.text, b...)
-	l.text = l.text[max(0, len(l.text)-maxOutputTail):]
+func (t *outputTail) Write(b []byte) (int, error) {
+	t.text = append(t.text, b...)
+	t.text = t.text[max(0, len(t.text)-maxOutputTail):]
 	return len(b), nil
 }

@@ -37,7 +37,7 @@ func TestBenchMeasuresOurNodes(t *testing.T) {
 	}
 }
 
-func TestBenchRefusesWhatItDoesNotKnow(t *testing.T) {
+func TestBenchRefusesInvalidFlags(t *testing.T) {
 	for _, args := range [][]string{
 		{"--target", "five"}, {"--workload", "none"}, {"--rounds", "0"}, {"--duration", "-1s"},
 	} {

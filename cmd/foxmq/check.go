@@ -60,21 +60,21 @@ The exit code is 1 if the node would not start, and 0 otherwise, even if there a
 // command's warnings.
 type warningHandler struct{ w io.Writer }
 
-func (w *warningHandler) print(text, remedy string) {
-	warn(w.w, text)
+func (h *warningHandler) print(text, remedy string) {
+	warn(h.w, text)
 	if remedy != "" {
-		fmt.Fprintln(w.w, "foxmq: hint:", remedy)
+		fmt.Fprintln(h.w, "foxmq: hint:", remedy)
 	}
 }
 
 // Enabled implements slog.Handler.
-func (w *warningHandler) Enabled(_ context.Context, level slog.Level) bool {
+func (h *warningHandler) Enabled(_ context.Context, level slog.Level) bool {
 	return level >= slog.LevelWarn
 }
 
 // Handle implements slog.Handler. It prints the file first, then the message, the error and the
 // other attributes.
-func (w *warningHandler) Handle(_ context.Context, r slog.Record) error {
+func (h *warningHandler) Handle(_ context.Context, r slog.Record) error {
 	var file, remedy, cause string
 	var details []string
 	r.Attrs(func(a slog.Attr) bool {
@@ -99,16 +99,16 @@ func (w *warningHandler) Handle(_ context.Context, r slog.Record) error {
 	if len(details) > 0 {
 		text += " (" + strings.Join(details, ", ") + ")"
 	}
-	w.print(text, remedy)
+	h.print(text, remedy)
 	return nil
 }
 
 // WithAttrs implements slog.Handler. It is never called, because package logging passes all
 // attributes with each record.
-func (w *warningHandler) WithAttrs([]slog.Attr) slog.Handler { return w }
+func (h *warningHandler) WithAttrs([]slog.Attr) slog.Handler { return h }
 
 // WithGroup implements slog.Handler.
-func (w *warningHandler) WithGroup(string) slog.Handler { return w }
+func (h *warningHandler) WithGroup(string) slog.Handler { return h }
 
 // checkAccess returns the errors in the node's identity and users. It logs a warning if the
 // configuration lets no client log in.

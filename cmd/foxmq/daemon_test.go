@@ -103,7 +103,7 @@ func (d *daemonProcess) waitReady() {
 	}
 }
 
-func TestTheReaderOfTheLogMayGoAway(t *testing.T) {
+func TestNodeSurvivesAClosedLogPipe(t *testing.T) {
 	d := startDaemon(t, t.TempDir(), "--allow-anonymous-login")
 	d.log.Close() // before the node has logged all about its start
 	d.waitReady()

@@ -162,7 +162,7 @@ func TestAChildHasNoSettingsFromTheEnvironment(t *testing.T) {
 	}
 }
 
-func TestPrefixesStandBeforeWholeLines(t *testing.T) {
+func TestPrefixerWritesWholeLines(t *testing.T) {
 	var out bytes.Buffer
 	p := &prefixer{out: &out, prefix: "> "}
 	long := strings.Repeat("x", maxLine)

@@ -85,12 +85,12 @@ func (c *change) review(cmd *cobra.Command, present *presentList, next *membersh
 	if err := writeChange(cmd.OutOrStdout(), present.List, next); err != nil {
 		return nil, err
 	}
-	o, err := c.check(cmd, present, next)
+	forecast, err := c.check(cmd, present, next)
 	if err != nil {
 		return nil, err
 	}
-	warnings := o.absences()
-	if refused := o.refusal(); refused != nil {
+	warnings := forecast.absences()
+	if refused := forecast.refusal(); refused != nil {
 		warnings = strings.Split(refused.Error(), "\n")
 	}
 	for _, warning := range warnings {
@@ -102,7 +102,7 @@ func (c *change) review(cmd *cobra.Command, present *presentList, next *membersh
 
 	leaving := membership.Numbers(present.Without(next))
 	if len(leaving) == 0 || c.dryRun || c.yes || !isTerminal(cmd.InOrStdin()) || !isTerminal(cmd.ErrOrStderr()) {
-		return o, nil
+		return forecast, nil
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "This erases the private key of %s for good. Go on? [y/N] ",
 		membership.Name(leaving))
@@ -116,22 +116,24 @@ func (c *change) review(cmd *cobra.Command, present *presentList, next *membersh
 
 // check assesses a change. It fails if the change would lose the quorum, except with --force
 // or --dry-run.
-func (c *change) check(cmd *cobra.Command, present *presentList, next *membership.List) (o *quorumForecast, _ error) {
+func (c *change) check(cmd *cobra.Command, present *presentList, next *membership.List) (*quorumForecast, error) {
+	var forecast *quorumForecast
 	var refused error
 	_, err := present.known.poll(cmd, min(reconnectWithin, present.known[0].Timeout),
 		func(seen *admin.MemberList) string {
 			present.known.refreshConnected(cmd.Context(), seen)
-			o, refused = newQuorumForecast(present.List, next, seen), nil
+			forecast = newQuorumForecast(present.List, next, seen)
+			refused = nil
 			p, _ := seen.List.Proposal(next.ID())
 			if !c.force && !c.dryRun && !p.Decided && seen.List.Number <= present.Number {
-				refused = o.refusal()
+				refused = forecast.refusal()
 			}
-			if refused == nil || len(o.absences()) == 0 {
+			if refused == nil || len(forecast.absences()) == 0 {
 				return ""
 			}
-			return "members to come back; " + strings.Join(o.absences(), "; ")
+			return "members to come back; " + strings.Join(forecast.absences(), "; ")
 		})
-	return o, cmp.Or(err, refused)
+	return forecast, cmp.Or(err, refused)
 }
 
 // approve asks the nodes to approve an address book, and prints the result. Without --wait, it

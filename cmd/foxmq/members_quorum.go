@@ -73,66 +73,66 @@ func newQuorumForecast(present, next *membership.List, seen *admin.MemberList) *
 
 // mustStop returns how many members must stop and free their addresses for newcomers before the
 // next list has a quorum.
-func (o *quorumForecast) mustStop() int { return max(0, o.next.Size().Quorum()-o.available) }
+func (f *quorumForecast) mustStop() int { return max(0, f.next.Size().Quorum()-f.available) }
 
 // absences returns one line for the missing members and one for the unresponsive ones, if there
 // are any.
-func (o *quorumForecast) absences() (sentences []string) {
-	if len(o.missing) > 0 {
-		sentences = append(sentences, "missing: "+membership.Name(o.missing))
+func (f *quorumForecast) absences() (sentences []string) {
+	if len(f.missing) > 0 {
+		sentences = append(sentences, "missing: "+membership.Name(f.missing))
 	}
-	if len(o.unresponsive) > 0 {
-		sentences = append(sentences, "connected, but unresponsive: "+membership.Name(o.unresponsive))
+	if len(f.unresponsive) > 0 {
+		sentences = append(sentences, "connected, but unresponsive: "+membership.Name(f.unresponsive))
 	}
 	return sentences
 }
 
 // refusal returns why the change cannot be made without losing the quorum, or nil.
-func (o *quorumForecast) refusal() error {
-	mayStop := min(o.spare, len(o.blocking))
-	if o.mustStop() <= mayStop {
+func (f *quorumForecast) refusal() error {
+	mayStop := min(f.spare, len(f.blocking))
+	if f.mustStop() <= mayStop {
 		return nil
 	}
-	if o.spare < 0 {
+	if f.spare < 0 {
 		return hint.With(errors.New(strings.Join(
-			append([]string{"the cluster has no quorum, so it can approve nothing"}, o.absences()...), "\n",
+			append([]string{"the cluster has no quorum, so it can approve nothing"}, f.absences()...), "\n",
 		)),
 			"bring members back; if they are gone for good, see foxmq members recover --help")
 	}
 	why := append([]string{
 		fmt.Sprintf("this change would lose the quorum: list %d needs %d members, and only %d can run",
-			o.next.Number, o.next.Size().Quorum(), o.available+mayStop),
-	}, o.absences()...)
+			f.next.Number, f.next.Size().Quorum(), f.available+mayStop),
+	}, f.absences()...)
 	var remedies []string
-	if absent := slices.Concat(o.missing, o.unresponsive); len(absent) > 0 {
+	if absent := slices.Concat(f.missing, f.unresponsive); len(absent) > 0 {
 		remedies = append(remedies, "first bring back or replace "+membership.Name(absent))
 	}
-	if o.staleApproval {
+	if f.staleApproval {
 		why = append(why, "the approval of an inactive member would make the list take effect too early")
 		remedies = append(remedies, "start the newcomers, if there are any, before further members approve")
 	}
-	if len(o.blocking) > 0 {
+	if len(f.blocking) > 0 {
 		why = append(why,
 			fmt.Sprintf("%s cannot stop before a newcomer has caught up, which would need the same address",
-				membership.Name(o.blocking)))
+				membership.Name(f.blocking)))
 		remedies = append(remedies,
-			fmt.Sprintf("run the newcomer at another address: foxmq members replace %d=HOST:PORT", o.blocking[0]))
+			fmt.Sprintf("run the newcomer at another address: foxmq members replace %d=HOST:PORT", f.blocking[0]))
 	}
 	return hint.With(errors.New(strings.Join(why, "\n")), "%s", strings.Join(remedies, "; or "))
 }
 
 // writeCaution prints which old members must keep running or must stop. Call it before printing how
 // to start the new members.
-func (o *quorumForecast) writeCaution(w io.Writer) {
+func (f *quorumForecast) writeCaution(w io.Writer) {
 	switch {
-	case o.mustStop() > 0 && o.refusal() == nil:
+	case f.mustStop() > 0 && f.refusal() == nil:
 		fmt.Fprintf(w, "once enough members have approved, stop %d of %s, and no more, to make way for newcomers\n",
-			o.mustStop(), membership.Name(o.blocking))
-		fmt.Fprintf(w, "keep the others running, and overwrite no old key before list %d is in force\n", o.next.Number)
-	case len(o.leaving) > 0:
+			f.mustStop(), membership.Name(f.blocking))
+		fmt.Fprintf(w, "keep the others running, and overwrite no old key before list %d is in force\n", f.next.Number)
+	case len(f.leaving) > 0:
 		fmt.Fprintf(w, "keep the old %s running, with all files as they are: a member that leaves stops by itself\n",
-			membership.Name(o.leaving))
-		if len(o.blocking) > 0 {
+			membership.Name(f.leaving))
+		if len(f.blocking) > 0 {
 			fmt.Fprintln(w, "only after that, copy files to its machine and start the newcomer there")
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 )
 
-func TestOutlookOfAChange(t *testing.T) {
+func TestQuorumForecast(t *testing.T) {
 	member := func(number int, addr string) membership.Member {
 		key, err := addressbook.NewKey()
 		if err != nil {

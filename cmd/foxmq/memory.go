@@ -80,17 +80,17 @@ type gcTuner struct {
 
 // check returns the value for GOGC, and whether to return memory to the system now, which happens
 // once after each burst of allocation.
-func (w *gcTuner) check(live, allocated uint64) (percent int, release bool) {
-	quiet := allocated-w.allocated < idleBytes
-	w.still++
-	if allocated-w.allocated >= stillBytes {
-		w.still = 0
+func (t *gcTuner) check(live, allocated uint64) (percent int, release bool) {
+	quiet := allocated-t.allocated < idleBytes
+	t.still++
+	if allocated-t.allocated >= stillBytes {
+		t.still = 0
 	}
-	w.allocated = allocated
-	burst := allocated - w.released
-	release = quiet && live > allowedGarbage && burst > allowedGarbage || w.still == stillChecks && burst > smallBurst
+	t.allocated = allocated
+	burst := allocated - t.released
+	release = quiet && live > allowedGarbage && burst > allowedGarbage || t.still == stillChecks && burst > smallBurst
 	if release {
-		w.released = allocated
+		t.released = allocated
 	}
 	return int(min(max(100*allowedGarbage/max(live, 1), minGCPercent), 100)), release
 }

@@ -89,16 +89,16 @@ func newReceiptVerify() *cobra.Command {
 	return cmd
 }
 
-func (o *verifySettings) verify(cmd *cobra.Command, args []string) error {
-	book, err := addressbook.Load(o.Book)
+func (s *verifySettings) verify(cmd *cobra.Command, args []string) error {
+	book, err := addressbook.Load(s.Book)
 	if err != nil {
 		return hint.On(err, fs.ErrNotExist,
 			"name the cluster's address book with --address-book; a node that runs alone has alone/address-book.toml in its data directory")
 	}
 	encoded, err := readReceiptInput(cmd.InOrStdin(), args[0])
 	var payload []byte
-	if err == nil && o.Payload != "" {
-		payload, err = readReceiptInput(cmd.InOrStdin(), o.Payload)
+	if err == nil && s.Payload != "" {
+		payload, err = readReceiptInput(cmd.InOrStdin(), s.Payload)
 	}
 	if err != nil {
 		return err
@@ -107,7 +107,7 @@ func (o *verifySettings) verify(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return hint.On(err, receipt.ErrDetached, "name a file with the payload by --payload")
 	}
-	return o.print(cmd.OutOrStdout(), p)
+	return s.print(cmd.OutOrStdout(), p)
 }
 
 // readReceiptInput reads a receipt or a payload. It stops one byte past the size limit, so that
@@ -134,9 +134,9 @@ client:   %q, user %q, at member %d
 payload:  %.1024q (%d bytes)
 `
 
-func (o *verifySettings) print(w io.Writer, p *receipt.Proven) error {
+func (s *verifySettings) print(w io.Writer, p *receipt.Proven) error {
 	m, at := p.Message(), time.Unix(0, p.Entry.Time).UTC().Format(timeLayout)
-	if o.JSON {
+	if s.JSON {
 		return json.NewEncoder(w).Encode(map[string]any{
 			"index":     p.Index,
 			"number":    m.Number,

@@ -9,8 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/node/backup"
 )
 
-// TestWhoTakesABackup: a node of another cluster has to be told to, unless neither had other nodes.
-func TestWhoTakesABackup(t *testing.T) {
+// A node of another cluster needs --new-cluster, unless both clusters have only one node.
+func TestRestoreDecidesWhetherTheClusterIsNew(t *testing.T) {
 	book := func(addrs ...string) (*addressbook.Book, *identity.Identity) {
 		t.Helper()
 		cfg := identity.Config{Dir: t.TempDir()}

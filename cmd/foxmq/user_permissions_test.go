@@ -16,7 +16,8 @@ import (
 func TestUserMay(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for name, text := range map[string]string{
-		"foxmq.d/users.toml": "[users.alice]\npassword-hash = '$argon2id$v=19$m=8,t=1,p=1$c2FsdHNhbHQ$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA'\n",
+		"foxmq.d/users.toml": "[users.alice]\n" +
+			"password-hash = '$argon2id$v=19$m=8,t=1,p=1$c2FsdHNhbHQ$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA'\n",
 		"foxmq.d/permissions.toml": "default = 'deny'\n[permissions.alice]\ntopic = [\n" +
 			"{ filter = 'a/b', denied = ['subscribe', 'publish'], qos = [2] },\n" +
 			"{ filter = 'a/%c', allowed = ['publish', 'subscribe'] },\n" +
@@ -24,8 +25,9 @@ func TestUserMay(t *testing.T) {
 			"{ filter = '$queue/mail', denied = ['subscribe'] },\n" +
 			"{ filter = '$SYS/receipts/+', denied = ['subscribe'] }\n]\n",
 		"foxmq.d/foxmq.toml": "[[source]]\ntype = 'mosquitto'\npassword-file = 'passwords'\nacl-file = 'acl'\n",
-		"passwords":          "bob:$7$101$2Voip+mhjOYPj7xD$AIYsjRoQjuyB+p/v56RbKdpzVMh5+LjZDLVq7xMqoqZY+2QgtSjAUraIByTVc1tZCy7yimhUloV8Dxe0lz3xkw==\n",
-		"acl":                "user bob\ntopic read news/#\n",
+		"passwords": "bob:$7$101$2Voip+mhjOYPj7xD$" +
+			"AIYsjRoQjuyB+p/v56RbKdpzVMh5+LjZDLVq7xMqoqZY+2QgtSjAUraIByTVc1tZCy7yimhUloV8Dxe0lz3xkw==\n",
+		"acl": "user bob\ntopic read news/#\n",
 	} {
 		if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 			t.Fatal(err)

@@ -70,8 +70,7 @@ func TestFailures(t *testing.T) {
 	}
 }
 
-// TestMistakes makes some on the command line.
-func TestMistakes(t *testing.T) {
+func TestInvalidFlagsAreRefused(t *testing.T) {
 	for _, args := range [][]string{
 		{"-kind", "none"},
 		{"-replay", "members=0"},
