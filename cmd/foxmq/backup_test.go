@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// TestBackupLeavesNoPartialFile: when a node breaks off, refuses or answers something else, the file stays as it
-// was, or does not appear.
+// TestBackupLeavesNoPartialFile: when a node breaks off, refuses or answers something else, the
+// file stays as it was, or does not appear.
 func TestBackupLeavesNoPartialFile(t *testing.T) {
 	for name, c := range map[string]struct {
 		answer http.HandlerFunc
