@@ -33,6 +33,7 @@ if [ "${1:-}" = needs ]; then
 fi
 [ -z "$missing" ] || echo "left out: the tests that need these Debian packages:$missing"
 unshare --user --map-root-user true 2>/dev/null || echo "left out: the commands of the manual, which need Linux with user namespaces"
-for release in 2afcfe3 0058777 f535a69e; do
-  git cat-file -e "$release^{commit}" 2>/dev/null || echo "left out: the upgrade from $release, which this clone lacks; \`git fetch --unshallow\` brings it"
+grep '^[0-9]' test/kit/cluster/releases.txt | while read -r release commit; do
+  git cat-file -e "$commit^{commit}" 2>/dev/null ||
+    echo "left out: the upgrade from $release, which this clone lacks; \`git fetch --unshallow\` brings it"
 done

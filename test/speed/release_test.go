@@ -27,7 +27,7 @@ func releaseProgram(t *testing.T) string {
 	if *other != "" {
 		return *other
 	}
-	return cluster.Release(t)
+	return cluster.Release(t, "0.1.0")
 }
 
 // far is the one-way delay of a wide-area network.

@@ -30,7 +30,7 @@ func TestBackups(t *testing.T) {
 
 func restoreBackups(t *testing.T, r release) {
 	for name, flags := range map[string][]string{"alone": nil, "cluster": {"--new-cluster"}} {
-		t.Run(r.commit+"/"+name, func(t *testing.T) {
+		t.Run(r.number+"/"+name, func(t *testing.T) {
 			t.Parallel()
 			recorded, reported := unpack(t, r.archive(name))
 			// The old members are gone, so the new cluster's only member counts as the author of

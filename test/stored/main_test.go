@@ -16,33 +16,32 @@ func TestMain(m *testing.M) {
 
 // release is a released program whose data is in testdata.
 type release struct {
-	commit  string
-	program func(testing.TB) string // builds it; only TestRecord needs that
-	level6  bool                    // it has queues, users, bridges, a history and receipts
-	level7  bool                    // it has quotas, conditions, claims, timers, and backups with the history
+	number string
+	folder string // in testdata
+	level6 bool   // it has queues, users, bridges, a history and receipts
+	level7 bool   // it has quotas, conditions, claims, timers, and backups with the history
 
 	// firstPort is the UDP port of the first member in the recorded address book; the others have
 	// the next ones. These ports are privileged, so that no other test takes them.
 	firstPort int
 }
 
-var (
-	first    = release{commit: "2afcfe3", program: cluster.Release, firstPort: 1011}
-	second   = release{commit: "0058777", program: cluster.SecondRelease, level6: true, firstPort: 1015}
-	third    = release{commit: "f535a69e", program: cluster.ThirdRelease, level6: true, level7: true, firstPort: 1019}
-	releases = []release{first, second, third}
-)
+var releases = []release{
+	{number: "0.1.0", folder: "2afcfe3", firstPort: 1011},
+	{number: "0.2.0", folder: "0058777", level6: true, firstPort: 1015},
+	{number: "0.3.0", folder: "f535a69e", level6: true, level7: true, firstPort: 1019},
+}
 
 // archive returns the path of one of the release's archives: alone or cluster.
 func (r release) archive(name string) string {
-	return filepath.Join("testdata", r.commit, name+".tar.gz")
+	return filepath.Join("testdata", r.folder, name+".tar.gz")
 }
 
 // eachRelease runs a test for all releases in parallel.
 func eachRelease(t *testing.T, test func(*testing.T, release)) {
 	t.Parallel()
 	for _, r := range releases {
-		t.Run(r.commit, func(t *testing.T) {
+		t.Run(r.number, func(t *testing.T) {
 			t.Parallel()
 			test(t, r)
 		})

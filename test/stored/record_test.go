@@ -24,7 +24,7 @@ func TestRecord(t *testing.T) {
 	for _, r := range releases {
 		for name, members := range map[string]int{"alone": 1, "cluster": 4} {
 			if _, err := os.Stat(r.archive(name)); os.IsNotExist(err) {
-				t.Run(r.commit+"/"+name, func(t *testing.T) {
+				t.Run(r.number+"/"+name, func(t *testing.T) {
 					t.Parallel()
 					record(t, r, name, members)
 				})
@@ -43,7 +43,7 @@ func record(t *testing.T, r release, name string, members int) {
 	if members > 1 {
 		addrs = r.addrs()
 	}
-	s := newScript(t, r, r.program(t), dir, addrs)
+	s := newScript(t, r, cluster.Release(t, r.number), dir, addrs)
 	if members > 1 {
 		s.foxmq(append([]string{"address-book", "from-list", "--force", "--output-dir", dir}, addrs...)...)
 	}

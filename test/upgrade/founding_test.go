@@ -10,7 +10,7 @@ import (
 // program follow it.
 func TestWhoFoundsIsFollowed(t *testing.T) {
 	t.Parallel()
-	release := cluster.Program{Path: cluster.Release(t)}
+	release := cluster.Program{Path: cluster.Release(t, "0.1.0")}
 	c := cluster.New(t, cluster.Config{Nodes: 4, Away: []int{3}, Programs: []cluster.Program{{}, release}})
 	for i := range 3 {
 		c.WaitReady(i)

@@ -8,7 +8,6 @@ package upgrade
 import (
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
@@ -27,25 +26,15 @@ type release struct {
 // eachRelease runs a test for all releases in parallel. It skips a release that cannot be built, as
 // in a shallow clone.
 func eachRelease(t *testing.T, test func(*testing.T, release)) {
-	t.Run("2afcfe3", func(t *testing.T) {
-		t.Parallel()
-		test(t, release{
-			cluster.Program{Path: cluster.Release(t)},
-			1,
-			"this foxmq reads format 1 only; use the foxmq that wrote it",
+	for number, r := range map[string]release{
+		"0.1.0": {level: 1, refusal: "this foxmq reads format 1 only; use the foxmq that wrote it"},
+		"0.2.0": {level: 6, refusal: "this foxmq speaks up to 6; use a newer one"},
+		"0.3.0": {level: 7, refusal: "this foxmq supports levels up to 7; use a newer one"},
+	} {
+		t.Run(number, func(t *testing.T) {
+			t.Parallel()
+			r.Path = cluster.Release(t, number)
+			test(t, r)
 		})
-	})
-	t.Run("0058777", func(t *testing.T) {
-		t.Parallel()
-		test(t, release{
-			cluster.Program{Path: cluster.SecondRelease(t)},
-			level.Queues,
-			"this foxmq speaks up to 6; use a newer one",
-		})
-	})
-	t.Run("f535a69e", func(t *testing.T) {
-		t.Parallel()
-		refusal := "this foxmq supports levels up to 7; use a newer one"
-		test(t, release{cluster.Program{Path: cluster.ThirdRelease(t)}, level.Shares, refusal})
-	})
+	}
 }

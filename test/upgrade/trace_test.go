@@ -14,7 +14,7 @@ import (
 // What is published at a node of the release is traced from where it arrives, and the trace names
 // that node.
 func TestTraceBesideTheRelease(t *testing.T) {
-	c := cluster.New(t, cluster.Config{Nodes: 4, Programs: []cluster.Program{{}, {Path: cluster.Release(t)}}})
+	c := cluster.New(t, cluster.Config{Nodes: 4, Programs: []cluster.Program{{}, {Path: cluster.Release(t, "0.1.0")}}})
 	n := c.Nodes[0]
 	n.Request(n.Token(), "POST", "/v1/traces", trace.Spec{Name: "t", Type: "clientid", ClientID: "pub"})
 	kit.Publish(t, kit.Dial(t, c.Nodes[1].MQTT, client.Options{ClientID: "pub"}), "a", "x", 1, false)

@@ -3,6 +3,7 @@ package cluster
 import (
 	"archive/zip"
 	"crypto/sha256"
+	_ "embed" // for releases.txt
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,33 +15,30 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Release returns the path of the program of the first release, which supports machine level 1.
-func Release(t testing.TB) string {
-	t.Helper()
-	return released(t, "2afcfe38d7d61de58c60b0993f02977e7a365dcd")
-}
+//go:embed releases.txt
+var releases string
 
-// SecondRelease returns the path of the program of the second release, which supports machine
-// level 6.
-func SecondRelease(t testing.TB) string {
+// commitOf returns the commit of the release with the given number.
+func commitOf(t testing.TB, number string) string {
 	t.Helper()
-	return released(t, "005877746456cb0f24cc58f3d1601aa692d592fa")
-}
-
-// ThirdRelease returns the path of the program of the third release, which supports machine
-// level 7.
-func ThirdRelease(t testing.TB) string {
-	t.Helper()
-	return released(t, "f535a69efc74d05a01bc739019e9dfc3f11849ab")
+	for line := range strings.Lines(releases) {
+		if commit, ok := strings.CutPrefix(line, number+" "); ok {
+			return strings.TrimSpace(commit)
+		}
+	}
+	t.Fatalf("release %s is not in releases.txt", number)
+	return ""
 }
 
 // buildingRelease ensures that a process builds each release only once.
 var buildingRelease sync.Mutex
 
-// released returns the path of a commit's program, which it builds from the repository's history.
-// It skips the test if git, the commit or a module is missing.
-func released(t testing.TB, release string) string {
+// Release returns the path of the program of a release, such as "0.3.0", which it builds from the
+// repository's history. It skips the test if git, the commit or a module is missing.
+func Release(t testing.TB, number string) string {
 	t.Helper()
+	commit := commitOf(t, number)
+
 	buildingRelease.Lock()
 	defer buildingRelease.Unlock()
 	dir, err := binaries()
@@ -48,13 +46,14 @@ func released(t testing.TB, release string) string {
 	made := sha256.Sum256([]byte(runtime.Version() + " " + os.Getenv("FOXMQ_BUILD")))
 
 	// Cached between test runs.
-	kept := filepath.Join(filepath.Dir(dir), fmt.Sprintf("release-%.7s-%x", release, made[:8]))
+	kept := filepath.Join(filepath.Dir(dir), fmt.Sprintf("release-%.7s-%x", commit, made[:8]))
 	if _, err := os.Stat(kept); err == nil {
 		return kept
 	}
+
 	source, bin := t.TempDir(), filepath.Join(dir, "foxmq-release")
-	if err := checkOut(t, release, source); err != nil {
-		t.Skipf("left out: %s needs the program of release %.7s: %v", t.Name(), release, err)
+	if err := checkOut(t, commit, source); err != nil {
+		t.Skipf("left out: %s needs the program of release %s: %v", t.Name(), number, err)
 	}
 	kit.Must(t, compile(source, bin, "-trimpath"))
 	kit.Must(t, os.Rename(bin, kept))
