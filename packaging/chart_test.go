@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-var update = flag.Bool("update", false, "write kubernetes.yaml from the chart")
+var update = flag.Bool("update", false, "write the chart's version, and kubernetes.yaml from the chart")
 
 const chart = "./helm"
 
@@ -53,6 +53,19 @@ const everything = "testdata/everything.yaml"
 func TestHelmFindsNoFault(t *testing.T) {
 	helm(t, "lint", "--strict", chart)
 	helm(t, "lint", "--strict", chart, "-f", everything)
+}
+
+// This test comes before the manifest's, so that -update renders the chart with its new version.
+func TestTheChartVersionIsCurrent(t *testing.T) {
+	const file = chart + "/Chart.yaml"
+	old := readText(t, file)
+	text := regexp.MustCompile(`(?m)^(version|appVersion): .*`).ReplaceAllString(old, "$1: "+releaseNumber(t))
+
+	if *update {
+		must(t, os.WriteFile(file, []byte(text), 0o644))
+	} else if text != old {
+		t.Error("Chart.yaml lacks the release's number: make manifest")
+	}
 }
 
 func TestTheManifestIsCurrent(t *testing.T) {

@@ -44,6 +44,31 @@ func TestTheImageHasThePublicAuthorities(t *testing.T) {
 	}
 }
 
+func TestTheImageHasTheLicenses(t *testing.T) {
+	needImage(t)
+	container := strings.TrimSpace(docker(t, "create", image))
+	defer docker(t, "rm", "-v", container)
+
+	dir := t.TempDir()
+	docker(t, "cp", container+":/foxmq", dir)
+	docker(t, "cp", container+":"+licenseDir+"/.", dir)
+
+	checkLicenses(t, filepath.Join(dir, "foxmq"), dir)
+	if !strings.Contains(readText(t, filepath.Join(dir, "CA-CERTIFICATES.txt")), "Mozilla Public License") {
+		t.Error("the certificates' licence is missing")
+	}
+}
+
+func TestTheImageIsLabeledWithItsVersion(t *testing.T) {
+	needImage(t)
+	const format = `{{index .Config.Labels "org.opencontainers.image.version"}}`
+	label := strings.TrimSpace(docker(t, "image", "inspect", "-f", format, image))
+
+	if line := docker(t, "run", "--rm", image, "version"); !strings.Contains(line, "foxmq "+label+" ") {
+		t.Errorf("the label is %q, and the program says %q", label, line)
+	}
+}
+
 func TestAPromptWithoutATerminalNamesTheRemedy(t *testing.T) {
 	needImage(t)
 	out, err := exec.Command("docker", "run", "--rm", image, "user", "add", "alice").CombinedOutput()
