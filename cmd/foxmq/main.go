@@ -16,7 +16,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/buildinfo"
 )
 
-// version is set by the linker. If it is empty, the module's version is used.
+// version is set by the linker. If it is empty, the release's number is used.
 var version string
 
 const (

@@ -113,7 +113,7 @@ var random = []struct {
 	{regexp.MustCompile(`\$argon2id\$v=19\$m=8,t=1,p=1\$[A-Za-z0-9+/]{38}\$[A-Za-z0-9+/]{43}`), "<quick hash>"},
 	{regexp.MustCompile(`(?m)\b[A-Z2-7]{26}$`), "<secret>"},
 	{regexp.MustCompile(`M[A-Za-z0-9+/]{63}\n([A-Za-z0-9+/]{64}\n)*[A-Za-z0-9+/]+={0,2}\n`), "<key>\n"},
-	{regexp.MustCompile(`foxmq \(devel\) \S+ \S+`), "foxmq <version> <system> <go>"},
+	{regexp.MustCompile(`foxmq \d+\.\d+\.\d+\S* \S+ \S+`), "foxmq <version> <system> <go>"},
 	{regexp.MustCompile(`\S+ \(process \d+\)`), "<program> (process <number>)"},
 	{regexp.MustCompile(`\d+ records, index \d+, of \S+`), "<backup>"},
 	{regexp.MustCompile(`expires [\d-]+`), "expires <date>"},

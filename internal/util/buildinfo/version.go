@@ -3,7 +3,9 @@ package buildinfo
 
 import (
 	"cmp"
+	"regexp"
 	"runtime/debug"
+	"strings"
 	"sync"
 )
 
@@ -13,19 +15,44 @@ const module = "github.com/foxmq/foxmq"
 // be set before the first call of Version.
 var Stamped string
 
-// Version returns the stamped version, or else the version of the FoxMQ module that the program was
-// built from.
-func Version() string { return cmp.Or(Stamped, ofModule()) }
+// Version returns the stamped version, or else Release with the commit if that is known, as in
+// 1.2.3+0123abcd. Uncommitted changes add ".dirty".
+func Version() string { return cmp.Or(Stamped, unstamped()) }
 
-var ofModule = sync.OnceValue(func() string {
+var unstamped = sync.OnceValue(func() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
-		return "unknown"
+		return Release
 	}
+	return versionOf(info)
+})
+
+// versionOf takes the commit from the version that Go gave the FoxMQ module. The build's VCS
+// settings are of no use: where FoxMQ is a library, they describe the embedding program.
+func versionOf(info *debug.BuildInfo) string {
+	version, dirty := strings.CutSuffix(moduleVersion(info), "+dirty")
+
+	// A commit without a tag has a pseudo-version, which ends in its time and 12 digits of its hash.
+	var details []string
+	if match := regexp.MustCompile(`\d{14}-([0-9a-f]{12})$`).FindStringSubmatch(version); match != nil {
+		details = append(details, match[1][:8])
+	}
+	if dirty {
+		details = append(details, "dirty")
+	}
+
+	if len(details) == 0 {
+		return Release
+	}
+	return Release + "+" + strings.Join(details, ".")
+}
+
+// moduleVersion returns the version of the FoxMQ module or of its replacement, or "".
+func moduleVersion(info *debug.BuildInfo) string {
 	for _, m := range append(info.Deps, &info.Main) {
-		if m.Path == module && m.Version != "" {
-			return m.Version
+		if m.Path == module {
+			return cmp.Or(m.Replace, m).Version
 		}
 	}
-	return "unknown"
-})
+	return ""
+}
