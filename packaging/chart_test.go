@@ -93,8 +93,8 @@ func TestValuesReachTheObjects(t *testing.T) {
 	)
 	objects := m.objects("no") // which YAML takes for false, unless it is quoted
 	objects["batch/v1 Job no-keys"], objects["v1 ServiceAccount no-keys"] = &job, new(any)
-	objects["rbac.authorization.k8s.io/v1 Role no-keys"], objects["rbac.authorization.k8s.io/v1 RoleBinding no-keys"] = &role,
-		&binding
+	objects["rbac.authorization.k8s.io/v1 Role no-keys"] = &role
+	objects["rbac.authorization.k8s.io/v1 RoleBinding no-keys"] = &binding
 	objects["monitoring.coreos.com/v1 PodMonitor no"], objects["monitoring.coreos.com/v1 PrometheusRule no"] = &monitor,
 		&rules
 	objects["v1 Secret no-files"] = new(any)

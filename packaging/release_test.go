@@ -74,8 +74,8 @@ func checkUpgrades(t *testing.T, version string, isNewerThan func(earlier string
 	}
 }
 
-// checkLicenses checks that dir has the licences of FoxMQ, of Go, and of each module that the linker
-// has recorded in the program.
+// checkLicenses checks that dir has the licences of FoxMQ, of Go, and of each module that the
+// linker has recorded in the program.
 func checkLicenses(t *testing.T, program, dir string) {
 	t.Helper()
 	if readText(t, filepath.Join(dir, "LICENSE")) != readText(t, "../LICENSE") {

@@ -24,7 +24,7 @@ type component struct {
 	subdirs  []string // relative to root; their licences apply to something in the program
 }
 
-// use records that the program contains files of dir. The licences of its parents apply to them too.
+// use records that the program contains files of dir. The licences of its parents apply too.
 func (c *component) use(dir string) {
 	for dir != "." && !slices.Contains(c.subdirs, dir) {
 		c.subdirs = append(c.subdirs, dir)
@@ -50,7 +50,7 @@ func (c *component) legalFiles() ([]string, error) {
 	return files, nil
 }
 
-// topFiles returns the licences and notices of the whole component. It fails if there is no licence.
+// topFiles returns the licences and notices of the whole component. It fails without a licence.
 func (c *component) topFiles() ([]string, error) {
 	if c.own {
 		return nil, nil

@@ -32,7 +32,7 @@ var unstamped = sync.OnceValue(func() string {
 func versionOf(info *debug.BuildInfo) string {
 	version, dirty := strings.CutSuffix(moduleVersion(info), "+dirty")
 
-	// A commit without a tag has a pseudo-version, which ends in its time and 12 digits of its hash.
+	// An untagged commit has a pseudo-version, which ends in its time and 12 digits of its hash.
 	var details []string
 	if match := regexp.MustCompile(`\d{14}-([0-9a-f]{12})$`).FindStringSubmatch(version); match != nil {
 		details = append(details, match[1][:8])
