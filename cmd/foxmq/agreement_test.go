@@ -68,7 +68,7 @@ func TestAgreementCommands(t *testing.T) {
 	expect(exitOK, "", "pub", "b", "late", "-r", "--delay", "50ms")
 	expect(exitOK, "late", "sub", "b", "-C", "1")
 	expect(exitOK, "a three\nb late\n", "get", "#", "-v")
-	expect(exitUsage, "no shared subscription, queue or claim", "get", "$foxmq/claim/a")
+	expect(exitUsage, "reading a claim would take it", "get", "$foxmq/claim/a")
 
 	expect(exitUsage, "cannot resume a session", "get", "a", "-c", "-i", "kept")
 	expect(exitUsage, "cannot resume a session", "claim", "lock", "-c", "-i", "kept", "--", "true")

@@ -267,9 +267,15 @@ func TestRange(t *testing.T) {
 	if err != nil || strings.Join(got, " ") != "[2001:db8::1]:65534 [2001:db8::1]:65535" {
 		t.Errorf("Range: %v, %v", got, err)
 	}
-	for _, ports := range [][2]uint16{{0, 3}, {5, 4}, {1, 257}} {
-		if _, err := Range(netip.MustParseAddr("192.0.2.1"), ports[0], ports[1]); err == nil {
-			t.Errorf("from %d to %d is a range", ports[0], ports[1])
+
+	for ports, want := range map[[2]uint16]string{
+		{0, 3}:   "port 0 cannot be reached",
+		{5, 4}:   "give the lower port first",
+		{1, 257}: "257 ports are too many",
+	} {
+		_, err := Range(netip.MustParseAddr("192.0.2.1"), ports[0], ports[1])
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("from %d to %d: got %v, want %q", ports[0], ports[1], err, want)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
@@ -119,9 +120,16 @@ func Generate(addrs []string) (*Book, []*ecdsa.PrivateKey, error) {
 // given IP address.
 func Range(ip netip.Addr, start, end uint16) ([]string, error) {
 	n := int(end) - int(start) + 1
-	if start == 0 || n < 1 || n > event.MaxMembers {
-		return nil, fmt.Errorf("from port %d to %d: want 1 to %d ports, upwards", start, end, event.MaxMembers)
+	switch {
+	case start == 0:
+		return nil, errors.New("port 0 cannot be reached; start at a port from 1 to 65535")
+	case end < start:
+		return nil, fmt.Errorf("from port %d to %d: the range is empty; give the lower port first", start, end)
+	case n > event.MaxMembers:
+		return nil, fmt.Errorf("from port %d to %d: %d ports are too many; a cluster has at most %d members",
+			start, end, n, event.MaxMembers)
 	}
+
 	addrs := make([]string, n)
 	for i := range addrs {
 		addrs[i] = netip.AddrPortFrom(ip, start+uint16(i)).String()

@@ -224,18 +224,23 @@ func encodeProperties(p *inspect.Properties) ([]byte, error) {
 	if p.Correlation != "" {
 		f.CorrelationData = []byte(p.Correlation)
 	}
+
 	longest := max(len(f.ContentType), len(f.CorrelationData))
 	for _, name := range slices.Sorted(maps.Keys(p.User)) {
 		longest = max(longest, len(name), len(p.User[name]))
 		f.UserProperties = f.UserProperties.Add(name, p.User[name])
 	}
-	switch encoded := f.Append(nil); {
+
+	encoded := f.Append(nil)
+	switch {
 	case p.PayloadFormat > 1:
 		return nil, errors.New("payload_format_indicator: want 0 or 1")
 	case p.ResponseTopic != "" && !topic.ValidName(p.ResponseTopic):
 		return nil, errors.New("response_topic: want at most 65,535 bytes without +, # and U+0000")
-	case longest > math.MaxUint16 || !mqtt.CheckForward(encoded):
-		return nil, errors.New("properties: want at most 65,535 bytes each, without U+0000")
+	case longest > math.MaxUint16:
+		return nil, fmt.Errorf("properties: one has %d bytes; want at most 65,535 bytes each", longest)
+	case !mqtt.CheckForward(encoded):
+		return nil, errors.New("properties: want UTF-8 without U+0000")
 	default:
 		return encoded, nil
 	}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -109,7 +110,10 @@ func (q Queues) List() (QueueList, error) {
 
 // Set creates a queue, or changes its settings.
 func (q Queues) Set(ctx context.Context, name string, b QueueSettings) error {
-	most := replica.MaxQueueSettings
+	if err := cmp.Or(checkQueueName(name), checkQueueFilter(b.Filter), b.checkLimits()); err != nil {
+		return err
+	}
+
 	set := replica.QueueSettings{
 		Messages: b.MaxMessages,
 		Bytes:    b.MaxBytes,
@@ -118,26 +122,13 @@ func (q Queues) Set(ctx context.Context, name string, b QueueSettings) error {
 		Prefetch: b.Prefetch,
 	}
 	policy := replica.QueuePolicies[b.AtLimit]
-	switch {
-	case !topic.ValidQueueName(name):
-		return badRequest("name: want up to %d bytes without / + #, not ending with %s",
-			topic.MaxQueueName, topic.DeadSuffix)
-	case b.Filter != "" && !topic.ValidQueueFilter(b.Filter), topic.IsNotice(b.Filter):
-		return badRequest(
-			"filter: want one such as jobs/#, without $queue/ or $to/; only subscribers get presence and other notices",
-		)
-	case b.AtLimit != "" && policy == 0:
-		return badRequest("at_limit: want drop or refuse")
-	case !set.Valid():
-		return badRequest("want max_messages up to %d, max_bytes up to %d, max_attempts up to %d and prefetch up to %d",
-			most.Messages, most.Bytes, most.Attempts, most.Prefetch)
-	}
 	addLogField(ctx, "settings", fmt.Sprintf("%+v", set))
 	if policy != 0 {
 		addLogField(ctx, "at_limit", b.AtLimit)
 	}
-	switch outcome, err := q.change(ctx,
-		&replica.SetQueue{Name: name, Filter: b.Filter, Settings: set, AtLimit: policy}); outcome {
+
+	outcome, err := q.change(ctx, &replica.SetQueue{Name: name, Filter: b.Filter, Settings: set, AtLimit: policy})
+	switch outcome {
 	case replica.Unknown:
 		return notFound("there is no such queue; give a filter to create it")
 	case replica.Stale:
@@ -147,6 +138,59 @@ func (q Queues) Set(ctx context.Context, name string, b QueueSettings) error {
 	default:
 		return err
 	}
+}
+
+func checkQueueName(name string) error {
+	switch {
+	case topic.ValidQueueName(name):
+		return nil
+	case len(name) > topic.MaxQueueName:
+		return badRequest("name: it has %d bytes; want at most %d", len(name), topic.MaxQueueName)
+	case strings.HasSuffix(name, topic.DeadSuffix):
+		return badRequest("name: the ending %s is reserved for a queue's dead letters; leave it out", topic.DeadSuffix)
+	default:
+		return badRequest("name: want one such as jobs, without / + #")
+	}
+}
+
+// checkQueueFilter accepts an empty filter, which keeps that of an existing queue.
+func checkQueueFilter(filter string) error {
+	const maxLevels = topic.MaxLevels - 2 // a subscriber puts $queue/NAME/ before the filter
+	levels := strings.Count(filter, "/") + 1
+
+	switch {
+	case topic.IsNotice(filter):
+		return badRequest("filter: only subscribers get presence and other notices; subscribe without a queue")
+	case filter == "" || topic.ValidQueueFilter(filter):
+		return nil
+	case topic.IsQueue(filter):
+		return badRequest("filter: $queue/ is for subscribing to a queue; give the topics to collect, such as jobs/#")
+	case topic.IsDirect(filter):
+		return badRequest("filter: a message below $to/ goes only to its recipient; collect other topics")
+	case levels > maxLevels:
+		return badRequest("filter: it has %d levels; want at most %d", levels, maxLevels)
+	case len(filter) <= math.MaxUint16 && !topic.ValidFilter(filter):
+		return badRequest("filter: %.60q is not a topic filter; + and # must fill a level, and # must be last", filter)
+	default:
+		return badRequest("filter: it has %d bytes; want at most 65,000", len(filter))
+	}
+}
+
+func (s QueueSettings) checkLimits() error {
+	most := replica.MaxQueueSettings
+	switch {
+	case s.AtLimit != "" && replica.QueuePolicies[s.AtLimit] == 0:
+		return badRequest("at_limit: want drop or refuse")
+	case s.MaxMessages > most.Messages:
+		return badRequest("max_messages: want at most %d", most.Messages)
+	case s.MaxBytes > most.Bytes:
+		return badRequest("max_bytes: want at most %d", most.Bytes)
+	case s.MaxAttempts > most.Attempts:
+		return badRequest("max_attempts: want at most %d", most.Attempts)
+	case s.Prefetch > most.Prefetch:
+		return badRequest("prefetch: want at most %d", most.Prefetch)
+	}
+	return nil
 }
 
 // Remove removes a queue, or only its dead letters.

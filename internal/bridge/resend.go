@@ -124,11 +124,15 @@ func (b *Bridges) republish(p *spec.Plan, l *deadLetter, to string) (m replica.M
 			to = p.In[i].Map(spec.Fields{Topic: string(l.Topic), Name: string(l.Name), Key: string(l.Key)})
 		}
 	}
-	switch m.Topic = to; {
+	m.Topic = to
+
+	switch {
 	case l.Cut:
 		return m, errors.New("only a part of the message was kept when it was set aside, so it cannot be published")
-	case to == "" || to[0] == '$':
-		return m, errors.New("no rule gives it a topic that does not begin with $; change the rule, or name a topic")
+	case to == "":
+		return m, errors.New("no rule gives it a topic; add a rule, or name a topic")
+	case to[0] == '$':
+		return m, fmt.Errorf("the topic %.100q begins with $; change the rule, or name another topic", to)
 	case b.refuses(to, nil):
 		return m, fmt.Errorf("a bridge that forwards the topic %.100q has a full backlog; try again later", to)
 	}

@@ -43,12 +43,16 @@ func (in *Instructions) IsZero() bool {
 func (in *Instructions) AddTo(p *mqtt.Publish) (err error) {
 	p.Forward = slices.Clip(p.Forward)
 	add := func(name, value string, set bool) {
-		if len(value) > math.MaxUint16 || !mqtt.CheckForward(mqtt.UserProperties(nil).Add(name, value)) {
-			err = fmt.Errorf("%s: want at most 65,535 bytes of UTF-8 without U+0000", name)
-		} else if set {
+		switch {
+		case len(value) > math.MaxUint16:
+			err = fmt.Errorf("%s: it has %d bytes; want at most 65,535", name, len(value))
+		case !mqtt.CheckForward(mqtt.UserProperties(nil).Add(name, value)):
+			err = fmt.Errorf("%s: want UTF-8 without U+0000", name)
+		case set:
 			p.Forward = mqtt.UserProperties(p.Forward).Add(name, value)
 		}
 	}
+
 	for _, condition := range in.If {
 		add("foxmq-if", condition, true)
 	}

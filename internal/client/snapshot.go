@@ -43,8 +43,15 @@ type reading struct {
 // from others.
 func CheckReadable(filter string) error {
 	group, _, ok := topic.Parse(filter)
-	if !ok || group != "" || topic.IsQueue(filter) || strings.HasPrefix(filter, topic.ClaimPrefix) {
-		return fmt.Errorf("%.100q: want a topic filter, and no shared subscription, queue or claim", filter)
+	switch {
+	case !ok:
+		return fmt.Errorf("%.100q: want a topic filter; + and # must fill a level, and # must be last", filter)
+	case group != "":
+		return fmt.Errorf("%.100q: a shared subscription cannot be read; leave out $share/GROUP/", filter)
+	case topic.IsQueue(filter):
+		return fmt.Errorf("%.100q: reading a queue would take its messages; subscribe to it instead", filter)
+	case strings.HasPrefix(filter, topic.ClaimPrefix):
+		return fmt.Errorf("%.100q: reading a claim would take it; %sNAME shows its holder", filter, topic.HolderPrefix)
 	}
 	return nil
 }

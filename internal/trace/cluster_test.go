@@ -221,14 +221,18 @@ func TestBoundsOnTraces(t *testing.T) {
 
 func TestMistakesInASpec(t *testing.T) {
 	for want, s := range map[string]Spec{
-		"name:": {Name: "../x"}, "type:": {Topic: "a"}, "clientid:": {Type: "clientid", Topic: "a"},
-		"want only one":   {Type: "topic", Topic: "a", ClientID: "b"},
-		"topic:":          {Type: "topic", Topic: "a/#/b"},
-		"ip_address:":     {Type: "ip_address", IPAddress: "192.0.2.7:1883"},
-		"seconds:":        {Type: "topic", Topic: "a", Seconds: maxSeconds + 1},
-		"max_messages:":   {Type: "topic", Topic: "a", MaxMessages: -1},
-		"payload_encode:": {Type: "topic", Topic: "a", PayloadEncode: "yes"},
-		"payload_limit:":  {Type: "topic", Topic: "a", PayloadLimit: -1},
+		"name:":                   {Name: "../x"},
+		"type:":                   {Topic: "a"},
+		"clientid: it is missing": {Type: "clientid", Topic: "a"},
+		"clientid: it has":        {Type: "clientid", ClientID: strings.Repeat("a", maxSelector+1)},
+		"topic: a trace selects":  {Type: "topic", Topic: "$share/g/a"},
+		"want only one":           {Type: "topic", Topic: "a", ClientID: "b"},
+		"topic: want a filter":    {Type: "topic", Topic: "a/#/b"},
+		"ip_address:":             {Type: "ip_address", IPAddress: "192.0.2.7:1883"},
+		"seconds:":                {Type: "topic", Topic: "a", Seconds: maxSeconds + 1},
+		"max_messages:":           {Type: "topic", Topic: "a", MaxMessages: -1},
+		"payload_encode:":         {Type: "topic", Topic: "a", PayloadEncode: "yes"},
+		"payload_limit:":          {Type: "topic", Topic: "a", PayloadLimit: -1},
 	} {
 		if err := s.Check(); err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)

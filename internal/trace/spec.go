@@ -26,20 +26,27 @@ var validName = regexp.MustCompile(`^[\w-]{1,64}$`)
 // Check fills in the defaults and reports the first mistake.
 func (s *Spec) Check() error {
 	s.Name = cmp.Or(s.Name, strings.ToLower(rand.Text()[:8]))
-	s.Seconds, s.MaxMessages = cmp.Or(s.Seconds, 600), cmp.Or(s.MaxMessages, 100)
-	s.PayloadEncode, s.PayloadLimit = cmp.Or(s.PayloadEncode, "hidden"), cmp.Or(s.PayloadLimit, maxPayload)
+	s.Seconds = cmp.Or(s.Seconds, 600)
+	s.MaxMessages = cmp.Or(s.MaxMessages, 100)
+	s.PayloadEncode = cmp.Or(s.PayloadEncode, "hidden")
+	s.PayloadLimit = cmp.Or(s.PayloadLimit, maxPayload)
+
 	selector, known := map[string]string{"clientid": s.ClientID, "topic": s.Topic, "ip_address": s.IPAddress}[s.Type]
 	switch {
 	case !validName.MatchString(s.Name):
 		return errors.New("name: want up to 64 letters, digits, - and _")
 	case !known:
 		return errors.New("type: want clientid, topic or ip_address")
-	case selector == "" || len(selector) > maxSelector:
-		return fmt.Errorf("%s: want 1 to %d bytes", s.Type, maxSelector)
+	case selector == "":
+		return fmt.Errorf("%s: it is missing; say what to trace", s.Type)
+	case len(selector) > maxSelector:
+		return fmt.Errorf("%s: it has %d bytes; want at most %d", s.Type, len(selector), maxSelector)
 	case selector != s.ClientID+s.Topic+s.IPAddress:
 		return errors.New("want only one of clientid, topic and ip_address")
-	case s.Topic != "" && (!topic.ValidFilter(s.Topic) || strings.HasPrefix(s.Topic, "$share/")):
-		return errors.New("topic: want a filter such as sensors/+/temperature or sensors/#, without $share")
+	case s.Topic != "" && !topic.ValidFilter(s.Topic):
+		return errors.New("topic: want a filter such as sensors/+/temperature or sensors/#")
+	case strings.HasPrefix(s.Topic, topic.SharePrefix):
+		return errors.New("topic: a trace selects messages by their topic; leave out $share/GROUP/")
 	case s.IPAddress != "" && !Network(s.IPAddress).IsValid():
 		return errors.New("ip_address: want an address such as 10.1.2.3, or a network such as 10.0.0.0/8")
 	case s.Seconds < 0 || s.Seconds > maxSeconds:

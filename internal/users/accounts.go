@@ -110,9 +110,17 @@ const Everyone = "*"
 
 // CheckName checks that a name is valid in MQTT, and not Everyone.
 func CheckName(name string) error {
-	if name == "" || name == Everyone || len(name) > 65535 || !utf8.ValidString(name) ||
-		strings.ContainsFunc(name, unicode.IsControl) {
-		return errors.New("a user name has 1 to 65535 bytes of UTF-8 without control characters, and is not *")
+	switch {
+	case name == "":
+		return errors.New("the user name is empty; want at least one character")
+	case name == Everyone:
+		return errors.New("the user name * stands for all users; choose another name")
+	case len(name) > math.MaxUint16:
+		return fmt.Errorf("the user name has %d bytes; want at most 65,535", len(name))
+	case !utf8.ValidString(name):
+		return errors.New("the user name is not valid UTF-8; check its encoding")
+	case strings.ContainsFunc(name, unicode.IsControl):
+		return errors.New("the user name has a control character, such as a tab or line break; remove it")
 	}
 	return nil
 }

@@ -329,7 +329,7 @@ func TestBadAccountsNameTheLine(t *testing.T) {
 		{good + good, `f:3: `},
 		{good + "[users.bob]\n\n", `f:3: user "bob": not a hash`},
 		{good + "[users.bob]\npassword-hash = 'x'\n", `f:4: user "bob": not a hash`},
-		{good + "[users.'*']\npassword-hash = 'x'\n", `f:3: a user name has`},
+		{good + "[users.'*']\npassword-hash = 'x'\n", `f:3: the user name * stands for all users`},
 		{"[auth]\nallow-anonymous-login = 'yes'\n", `f:2: "auth.allow-anonymous-login" cannot be of the type string`},
 		{good + "max-connections = -1\n", `f:3: user "alice": max-connections = -1: want 0`},
 		{good + "\npublish-bytes = 1_000_000_000_000\n", `f:4: user "alice": publish-bytes = 1000000000000: want 0`},

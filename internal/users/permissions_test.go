@@ -172,7 +172,7 @@ func TestBadPermissionsNameTheLine(t *testing.T) {
 		{"[[permissions.a.topic]]\nallowed = []\n", `f:1: permissions of "a": "" is not a topic filter`},
 		{
 			"[[permissions.a.topic]]\nfilter = '$share/g/a'\n",
-			`f:2: permissions of "a": "$share/g/a" is not a topic filter`,
+			`f:2: permissions of "a": "$share/g/a" is a shared subscription; leave out $share/GROUP/`,
 		},
 		{
 			"[[permissions.a.topic]]\nfilter = 'a'\ndenied = ['all']\n",

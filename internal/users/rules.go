@@ -87,9 +87,13 @@ func NewRules(list []Rule, open bool) (*Rules, error) {
 }
 
 func (r *Rules) add(one *Rule, origin int) error {
-	if !topic.ValidFilter(one.Filter) || strings.HasPrefix(one.Filter, "$share/") {
+	if !topic.ValidFilter(one.Filter) {
 		return fmt.Errorf("%q is not a topic filter", one.Filter)
 	}
+	if strings.HasPrefix(one.Filter, topic.SharePrefix) {
+		return fmt.Errorf("%q is a shared subscription; leave out $share/GROUP/", one.Filter)
+	}
+
 	c := check{filter: one.Filter, allow: one.Allow, plain: one.Exact, cases: one.cases(), origin: origin}
 
 	// Without wildcards, exact and normal matching are the same.
@@ -100,6 +104,7 @@ func (r *Rules) add(one *Rule, origin int) error {
 	if !one.Allow && !one.Exact && strings.Contains(c.filter, foreignPlaceholder) {
 		c.filter = Widen(c.filter, foreignPlaceholder)
 	}
+
 	both := !one.Allow && !one.Publish && !one.Subscribe // a denial that names no action applies to both
 	if (one.Publish || both) && !c.exact {
 		r.publish = append(r.publish, c)

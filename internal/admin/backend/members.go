@@ -47,10 +47,13 @@ func (c changes) Approve(ctx context.Context, text string, lasts time.Duration) 
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w: %w", admin.ErrBadList, err)
-	case book.Later == nil || book.Origin().Hash() != c.ID.Founding.Hash():
-		return fmt.Errorf("%w: its table [cluster] does not name this cluster; foxmq members writes one",
+	case book.Later == nil:
+		return fmt.Errorf("%w: it has no table [cluster]; foxmq members writes one", admin.ErrBadList)
+	case book.Origin().Hash() != c.ID.Founding.Hash():
+		return fmt.Errorf("%w: its table [cluster] names another cluster; run foxmq members with a node of this one",
 			admin.ErrBadList)
 	}
+
 	return changeError(c.Node.Approve(ctx, identity.ListOf(book), lasts))
 }
 

@@ -20,7 +20,7 @@ func TestRulesCapQoSAndClearRetain(t *testing.T) {
 	}
 	for keys, want := range map[string]string{
 		"max-qos = 3":          "max-qos: want",
-		"max-qos = 1, qos = 1": "no qos in the same rule",
+		"max-qos = 1, qos = 1": "the rule also has qos",
 		"retain = true":        "retain: want false",
 	} {
 		_, err := parse(named + "in = [{ from = 'a', " + keys + " }]")

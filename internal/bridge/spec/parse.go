@@ -108,17 +108,22 @@ func (p *Plan) complete(written map[string]any, before []*Plan) error {
 			return err
 		}
 	}
+
 	id := p.Traits.Exclusive
 	if id != "" && slices.ContainsFunc(before, func(other *Plan) bool { return other.Traits.Exclusive == id }) {
 		return fmt.Errorf("%s.%s is also that of another bridge; give each its own", p.Kind, id)
 	}
+
 	// The stored text has no comments and sorted keys, so that only a real change restarts
 	// the bridge.
 	text, err := toml.Marshal(document[map[string]any]{[]map[string]any{written}})
-	if err != nil || len(text) > replica.MaxBridgeConfig {
-		return cmp.Or(err,
-			fmt.Errorf("its settings take %d bytes; want at most %d", len(text), replica.MaxBridgeConfig))
+	if err != nil {
+		return err
 	}
+	if len(text) > replica.MaxBridgeConfig {
+		return fmt.Errorf("its settings take %d bytes; want at most %d", len(text), replica.MaxBridgeConfig)
+	}
+
 	p.Spec.Name = p.Name
 	p.Spec.Config = string(text)
 	p.Spec.Sends = len(p.Out)+len(p.Events) > 0
@@ -155,7 +160,7 @@ func (p *Plan) checkConnector() (err error) {
 		if present {
 			p.Kind = kind
 			p.Connector = settings
-			given = given + 1
+			given++
 		}
 	}
 	take("kafka", p.Kafka, p.Kafka != nil)
@@ -165,6 +170,7 @@ func (p *Plan) checkConnector() (err error) {
 	if given != 1 {
 		return errors.New("want exactly one of [bridge.kafka], [bridge.webhook], [bridge.mqtt] and [bridge.redis]")
 	}
+
 	p.Traits, err = p.Connector.Check(p.bridge())
 	if err != nil {
 		return fmt.Errorf("%s.%w", p.Kind, err)
@@ -173,15 +179,16 @@ func (p *Plan) checkConnector() (err error) {
 }
 
 func (p *Plan) checkEvents() error {
+	unknown := func(e string) bool { return e != connector.Connected && e != connector.Disconnected }
 	switch {
-	case slices.ContainsFunc(p.Events,
-		func(e string) bool { return e != connector.Connected && e != connector.Disconnected }):
+	case slices.ContainsFunc(p.Events, unknown):
 		return fmt.Errorf("events: want %q or %q", connector.Connected, connector.Disconnected)
 	case len(p.Events) > 0 && !p.Traits.Events:
 		return errors.New("events: this kind of bridge takes no client events")
 	case p.EventsTo != "" && p.Kafka == nil && p.Redis == nil:
 		return errors.New("events-to: only for Kafka and Redis")
 	}
+
 	p.EventsTo = cmp.Or(p.EventsTo, defaultEventsTo)
 	if err := kafka.CheckTopic(p.EventsTo); err != nil && p.Kafka != nil {
 		return fmt.Errorf("events-to: %w", err)
@@ -202,11 +209,15 @@ func (p *Plan) checkOut() error {
 }
 
 func (o *Out) checkFilter() error {
-	if group, _, ok := topic.Parse(o.Filter); !ok || group != "" || len(o.Filter) > replica.MaxBridgeFilter {
-		return fmt.Errorf(`filter: want a topic filter such as "sensors/#", not shared, of up to %d bytes`,
-			replica.MaxBridgeFilter)
-	}
-	if strings.HasPrefix(o.Filter, "$SYS/") || topic.IsDirect(o.Filter) || topic.IsQueue(o.Filter) {
+	group, _, ok := topic.Parse(o.Filter)
+	switch {
+	case len(o.Filter) > replica.MaxBridgeFilter:
+		return fmt.Errorf("filter: it has %d bytes; want at most %d", len(o.Filter), replica.MaxBridgeFilter)
+	case !ok:
+		return fmt.Errorf(`filter: %.60q is not a topic filter; want one such as "sensors/#"`, o.Filter)
+	case group != "":
+		return errors.New("filter: a bridge's filter is not shared; leave out $share/GROUP/")
+	case strings.HasPrefix(o.Filter, "$SYS/") || topic.IsDirect(o.Filter) || topic.IsQueue(o.Filter):
 		return errors.New("filter: topics below $SYS/, $queue/ and $to/ cannot be bridged")
 	}
 	return nil
@@ -215,7 +226,9 @@ func (o *Out) checkFilter() error {
 // checkTarget refuses a rule whose `to` yields only names that are invalid in the remote system.
 func (p *Plan) checkTarget(o *Out) error {
 	switch sample := o.template.sample(o.Filter); {
-	case p.Kafka != nil && (o.To == "" || kafka.CheckTopic(sample) != nil):
+	case p.Kafka != nil && o.To == "":
+		return errors.New("to: it is missing; want the name of a Kafka topic")
+	case p.Kafka != nil && kafka.CheckTopic(sample) != nil:
 		return errors.New(
 			"to: want the name of a Kafka topic: letters, digits, '.', '_' and '-', and no / from {topic}",
 		)
@@ -228,18 +241,25 @@ func (p *Plan) checkTarget(o *Out) error {
 func (p *Plan) checkIn() error {
 	for i := range p.In {
 		in := &p.In[i]
-		if in.From == "" || len(in.From) > maxFrom {
-			return fmt.Errorf("in[%d].from: want the topic, filter, stream or channel to receive, in up to %d bytes",
-				i, maxFrom)
-		}
-		if slices.ContainsFunc(p.In[:i], func(earlier In) bool { return earlier.From == in.From }) {
+		switch {
+		case in.From == "":
+			return fmt.Errorf("in[%d].from: it is missing; want the topic, filter, stream or channel to receive", i)
+		case len(in.From) > maxFrom:
+			return fmt.Errorf("in[%d].from: it has %d bytes; want at most %d", i, len(in.From), maxFrom)
+		case slices.ContainsFunc(p.In[:i], func(earlier In) bool { return earlier.From == in.From }):
 			return fmt.Errorf("in[%d].from: an earlier rule has it, and only the first applies", i)
 		}
+
 		if err := in.check(in.filter(), "name", "key"); err != nil {
 			return fmt.Errorf("in[%d].%w", i, err)
 		}
-		if sample := in.template.sample(cmp.Or(in.filter(), in.From)); !topic.ValidName(sample) || sample[0] == '$' {
-			return fmt.Errorf("in[%d].to: want a topic that has no wildcards and does not begin with $", i)
+
+		sample := in.template.sample(cmp.Or(in.filter(), in.From))
+		switch {
+		case !topic.ValidName(sample):
+			return fmt.Errorf("in[%d].to: want a topic without wildcards; {#} stands for what # has matched", i)
+		case sample[0] == '$':
+			return fmt.Errorf("in[%d].to: want a topic that does not begin with $", i)
 		}
 	}
 	return nil
@@ -255,11 +275,14 @@ func (m *Mapping) check(filter string, fields ...string) (err error) {
 	switch {
 	case m.QoS != nil && (*m.QoS < 0 || *m.QoS > 2):
 		return errors.New("qos: want 0, 1 or 2")
-	case m.MaxQoS != nil && (*m.MaxQoS < 0 || *m.MaxQoS > 2 || m.QoS != nil):
-		return errors.New("max-qos: want 0, 1 or 2, and no qos in the same rule")
+	case m.MaxQoS != nil && (*m.MaxQoS < 0 || *m.MaxQoS > 2):
+		return errors.New("max-qos: want 0, 1 or 2")
+	case m.MaxQoS != nil && m.QoS != nil:
+		return errors.New("max-qos: the rule also has qos; remove one of them")
 	case m.Retain != nil && *m.Retain:
 		return errors.New("retain: want false, which clears the flag; without the key a message keeps its own")
 	}
+
 	m.template, err = parseTemplate(cmp.Or(m.To, "{topic}"), filter, fields)
 	if err != nil {
 		return fmt.Errorf("to: %w", err)

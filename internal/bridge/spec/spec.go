@@ -3,6 +3,7 @@
 package spec
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"sync"
@@ -143,8 +144,11 @@ func (s Size) Bytes() int64 { return s.bytes }
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (s *Size) UnmarshalText(text []byte) (err error) {
 	s.bytes, err = config.ParseSize(string(text))
-	if err != nil || s.bytes < minLimit {
-		return fmt.Errorf(`want a size of at least %dMiB, such as "500MiB" or "20GiB"`, minLimit>>20)
+	switch {
+	case err != nil:
+		return errors.New(`want a size such as "500MiB" or "20GiB"`)
+	case s.bytes < minLimit:
+		return fmt.Errorf("want a size of at least %dMiB", minLimit>>20)
 	}
 	return nil
 }

@@ -58,7 +58,7 @@ func TestMistakes(t *testing.T) {
 		all + hook + "[[bridge]]\nname = 'b'":               "f:6: bridge \"b\": name: another",
 		all + hook + "[[bridge]]\nname = 'a/b'":             "name: want",
 		all + "webhook.url = 'x'":                           "f:4: bridge \"b\": webhook.url:",
-		all + "kafka.brokers = ['localhost']":               "out[0].to: want the name of a Kafka topic",
+		all + "kafka.brokers = ['localhost']":               "out[0].to: it is missing; want the name of a Kafka",
 		hook + "[[bridge.out]]\nfilter = 'a/#/b'":           "f:5: bridge \"b\": out[0].filter:",
 		hook + "out = [{ filter = '$share/g/a' }]":          "not shared",
 		hook + "out = [{ filter = 'a', qos = 3 }]":          "qos: want",
@@ -164,4 +164,25 @@ func FuzzParse(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestParseErrorsNameTheCause(t *testing.T) {
+	for _, test := range []struct{ in, want string }{
+		{"limit = 'much'", "want a size such as"},
+		{"limit = '1KiB'", "want a size of at least"},
+		{hook + "out = [{ filter = 'a/#/b' }]", `filter: "a/#/b" is not a topic filter`},
+		{hook + "out = [{ filter = '$share/g/a' }]", "leave out $share/GROUP/"},
+		{hook + "out = [{ filter = '" + strings.Repeat("a", 9999) + "' }]", "filter: it has 9999 bytes"},
+		{channels + "in = [{ to = 'a' }]", "from: it is missing"},
+		{old + "in = [{ from = '" + strings.Repeat("a", 9999) + "' }]", "from: it has 9999 bytes"},
+		{old + "in = [{ from = 'a', to = 'b/+' }]", "to: want a topic without wildcards"},
+		{old + "in = [{ from = 'a', to = '$b' }]", "to: want a topic that does not begin with $"},
+		{all + hook + "webhook.headers = { 'a b' = 'c' }", `"a b" is not a valid header name`},
+		{all + hook + `webhook.headers = { a = "b\nc" }`, "a: not a valid header value"},
+	} {
+		_, err := parse(test.in)
+		if err == nil || !strings.Contains(err.Error(), test.want) {
+			t.Errorf("%.60q: got %v, want %q", test.in, err, test.want)
+		}
+	}
 }

@@ -52,16 +52,19 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 
 func (s *Settings) checkHeaders() error {
 	for _, name := range slices.Sorted(maps.Keys(s.Headers)) {
-		if !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(s.Headers[name]) {
-			return fmt.Errorf("headers: %q is not a valid header", name)
-		}
-		if slices.Contains(credentials, http.CanonicalHeaderKey(name)) {
+		switch {
+		case !httpguts.ValidHeaderFieldName(name):
+			return fmt.Errorf("headers: %q is not a valid header name; use letters, digits and -", name)
+		case !httpguts.ValidHeaderFieldValue(s.Headers[name]):
+			return fmt.Errorf("headers: %s: not a valid header value; remove line breaks and control characters", name)
+		case slices.Contains(credentials, http.CanonicalHeaderKey(name)):
 			return fmt.Errorf(`headers: %s is a secret; write secret-headers = { %[1]s = { file = "NAME" } }`, name)
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(s.SecretHeaders)) {
 		if !httpguts.ValidHeaderFieldName(name) {
-			return fmt.Errorf("secret-headers: %q is not a valid header", name)
+			return fmt.Errorf("secret-headers: %q is not a valid header name; use letters, digits and -", name)
 		}
 		if err := s.SecretHeaders[name].Check("secret-headers." + name); err != nil {
 			return err

@@ -20,8 +20,7 @@ const scramIterations = 4096
 
 var scramForm = regexp.MustCompile(`^(\d+):([^$]+)\$(.{43}=):(.{43}=)$`)
 
-var errSCRAMForm = fmt.Errorf("not a hash of the form %siterations:salt$key:key with 1 to %d iterations",
-	SCRAMPrefix, maxIterations)
+var errSCRAMForm = fmt.Errorf("not a hash of the form %siterations:salt$key:key", SCRAMPrefix)
 
 // NewSCRAM returns the text of a password's SCRAM hash, with a new salt.
 func NewSCRAM(password []byte) string {
@@ -51,16 +50,21 @@ func parseSCRAM(text, rest string) (*Hash, error) {
 	if parts == nil {
 		return nil, errSCRAMForm
 	}
+
 	iterations, _ := strconv.Atoi(parts[1]) // too large a number gives the largest int
 	salt, err1 := decodeAdapted(parts[2])
 	stored, err2 := decodeAdapted(parts[3])
 	server, err3 := decodeAdapted(parts[4])
-	if err1 != nil || err2 != nil || err3 != nil || iterations < 1 || iterations > maxIterations {
+	if err1 != nil || err2 != nil || err3 != nil {
 		return nil, errSCRAMForm
+	}
+	if iterations < 1 || iterations > maxIterations {
+		return nil, fmt.Errorf("the hash has %d iterations, want 1 to %d", iterations, maxIterations)
 	}
 	if err := checkSizes(salt, stored, minSalt); err != nil {
 		return nil, err
 	}
+
 	factors := scram.KeyFactors{Salt: string(salt), Iters: iterations}
 	h := derived(text, stored, func(password []byte) []byte { return scramKeys(password, factors).StoredKey })
 	h.SCRAM = &scram.StoredCredentials{KeyFactors: factors, StoredKey: stored, ServerKey: server}

@@ -90,20 +90,33 @@ func (t *table) readHeaders(to http.Header, c *httpTable) error {
 			return t.fail("headers."+name, `write it as secret-headers = { %s = { file = "PATH" } }`, name)
 		case placeholder.MatchString(value):
 			return t.fail("headers."+name, "a header must not contain placeholders; use body")
-		case !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value):
-			return t.fail("headers."+name, "not a header")
+		}
+		if err := checkHeader(name, value); err != nil {
+			return t.fail("headers."+name, "%w", err)
 		}
 		to.Set(name, value)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(c.SecretHeaders)) {
 		value, err := t.secret(c.SecretHeaders[name])
-		if err == nil && (!httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value)) {
-			err = errors.New("not a header; is the secret one line?")
+		if err == nil {
+			err = checkHeader(name, value)
 		}
 		if err != nil {
 			return t.fail("secret-headers."+name, "%w", err)
 		}
 		to.Set(name, value)
+	}
+	return nil
+}
+
+// checkHeader never quotes the value, which may be a secret.
+func checkHeader(name, value string) error {
+	switch {
+	case !httpguts.ValidHeaderFieldName(name):
+		return errors.New("not a valid header name; use letters, digits and -")
+	case !httpguts.ValidHeaderFieldValue(value):
+		return errors.New("not a valid header value; remove line breaks and control characters")
 	}
 	return nil
 }

@@ -252,7 +252,9 @@ func TestMistakesInTheFile(t *testing.T) {
 			"password-hash-algorithm = { name = 'pbkdf2', mac-fun = 'sha' }\n": ":4: source: password-hash-algorithm: PBKDF2 needs",
 		sql +
 			"password-hash-algorithm = { name = 'md5', salt-position = 'x' }\n": ":4: source: password-hash-algorithm: salt-position is neither",
-		head + "ca-file = '/none'\n": ":6: source: ca-file: open /none",
+		head + "headers = { 'a!(' = 'x' }\n":   ":6: source: headers.a!(: not a valid header name",
+		head + "headers = { a = \"x\\ny\" }\n": ":6: source: headers.a: not a valid header value",
+		head + "ca-file = '/none'\n":           ":6: source: ca-file: open /none",
 		head +
 			"[[source]]\ntype = 'http'\nurl = 'http://[::1]'": `:6: source: name: another source is called "http"`,
 

@@ -109,12 +109,17 @@ func (c *conditions) metBy(s *subject) (bool, error) {
 		if one.pattern == nil {
 			continue
 		}
+		if *one.pattern == "" {
+			return false, errors.New("a regular expression is empty; leave it out, or write .* to match everything")
+		}
+
 		matches, err := regexp.MatchString(*one.pattern, one.text)
-		if err != nil || *one.pattern == "" {
+		if err != nil {
 			return false, fmt.Errorf("%q is not a regular expression in Go's syntax", *one.pattern)
 		}
 		met = met && matches
 	}
+
 	if c.Network == nil {
 		return met, nil
 	}
