@@ -35,7 +35,7 @@ func (s *Server) kept(context.Context, *none) (Kept, error) {
 func (s *Server) erase(ctx context.Context, in *erasure) (none, error) {
 	p, ok := history.ParseMessageID(in.Place)
 	if !ok || p.Index == 0 {
-		return none{}, badRequest("place: want an index such as 1234 or 1234.1")
+		return none{}, badRequest("want a position such as 1234 or 1234.1")
 	}
 	if !s.cfg.History.MayExist(p) {
 		return none{}, notFound("there is no message at that position")

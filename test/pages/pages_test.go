@@ -83,7 +83,7 @@ func (b tour) overview() {
 	b.await(`document.activeElement == link && getSelection() == "Node 0" && scrollY > 200`)
 	b.dress(looks[0])
 
-	b.open("/nodes", "Node 3", "max-pending-bytes", "lasting sessions")
+	b.open("/nodes", "Node 3", "max-pending-bytes", "persistent sessions")
 	b.await(`$$(".tag.good").length == 4`)
 	b.inspect("nodes")
 	b.open("/members", "This node", "127.0.0.1:")

@@ -48,6 +48,17 @@ type Limit struct {
 	Cluster bool   `json:"cluster,omitzero" jsonschema:"the limit applies to the replicated state, and is the same on all nodes"`
 }
 
+// SessionsLimit is the name of the limit on persistent sessions. It is a released JSON value.
+const SessionsLimit = "lasting sessions"
+
+// Label returns the name that is shown to people.
+func (l Limit) Label() string {
+	if l.Name == SessionsLimit {
+		return "persistent sessions"
+	}
+	return l.Name
+}
+
 // Rates holds the rates and latencies over a span of time.
 type Rates struct {
 	Received    float64 `json:"received_msg_rate" jsonschema:"messages a second from clients"`

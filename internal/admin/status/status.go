@@ -173,7 +173,7 @@ func (s *Status) SetLimits(own Limits) {
 		{Name: limitQueued, Used: s.Broker.QueuedBytes, Max: int64(own.MaxQueuedBytesTotal), Bytes: true},
 		replicated("retained messages", used.Retained, most.Retained, false),
 		replicated("size of retained messages", used.RetainedBytes, most.RetainedBytes, true),
-		replicated("lasting sessions", used.Sessions, most.Sessions, false),
+		replicated(inspect.SessionsLimit, used.Sessions, most.Sessions, false),
 		replicated("size of wills", used.SessionBytes, most.SessionBytes, true),
 		replicated("waiting deliveries", used.Queued, most.Queued, false),
 		replicated("size of waiting deliveries", used.QueuedBytes, most.QueuedBytes, true),

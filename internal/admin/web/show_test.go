@@ -19,6 +19,7 @@ func TestFormats(t *testing.T) {
 	for _, c := range [][2]string{
 		{count(uint64(1234567)), "1,234,567"},
 		{count(-123), "-123"},
+		{meter{Limit: inspect.Limit{Name: "lasting sessions"}}.Label(), "persistent sessions"},
 		{compact(999.6), "1k"},
 		{size(3 << 19), "1.5 MiB"},
 		{millis(-0.25), "-250 µs"},

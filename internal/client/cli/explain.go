@@ -65,7 +65,7 @@ func remedy(err error) string {
 		return "check the host's name, or use its address"
 	}
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
-		return "this port speaks no TLS: use mqtt:// without --cafile, or the port for TLS, by default 8883"
+		return "this port does not support TLS: use mqtt:// without --cafile, or the port for TLS, by default 8883"
 	}
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return "--cafile takes the certificate to trust; a FoxMQ node writes its own to key_N.crt in its configuration directory"
@@ -111,9 +111,9 @@ func foreignRemedy(answer []byte) string {
 	const alert = 21 // the type of a TLS alert record, RFC 8446 §5.1
 	switch {
 	case answer[0] == alert:
-		return "this port speaks TLS: use mqtts:// or --cafile"
+		return "this port expects TLS: use mqtts:// or --cafile"
 	case bytes.HasPrefix(answer, []byte("HTTP/")):
-		return "this port speaks HTTP: use the MQTT port, by default 1883, or ws:// if it is for WebSockets"
+		return "this port expects HTTP: use the MQTT port, by default 1883, or ws:// if it is for WebSockets"
 	}
 	return "MQTT has another port, by default 1883"
 }

@@ -25,14 +25,14 @@ func TestErrorsSayWhatMendsThem(t *testing.T) {
 		"no such host; check the host's name": &net.OpError{
 			Op: "dial", Err: &net.DNSError{Err: "no such host", Name: "broker.example"},
 		},
-		"TLS handshake; this port speaks no TLS": tls.RecordHeaderError{
+		"TLS handshake; this port does not support TLS": tls.RecordHeaderError{
 			Msg: "first record does not look like a TLS handshake",
 		},
 		`; connect to a name that the certificate ha`: x509.HostnameError{
 			Certificate: &x509.Certificate{DNSNames: []string{"a"}}, Host: "b",
 		},
-		`"\x15\x03\x01"; this port speaks TLS`: &client.ForeignError{Answer: []byte("\x15\x03\x01")},
-		"; this port speaks HTTP": &client.ForeignError{
+		`"\x15\x03\x01"; this port expects TLS`: &client.ForeignError{Answer: []byte("\x15\x03\x01")},
+		"; this port expects HTTP": &client.ForeignError{
 			Answer: []byte("HTTP/1.1 400 Bad Request\r\n"),
 		},
 		"; another client has the same --id": &client.RefusedError{
