@@ -93,20 +93,31 @@ func (t *translation) addListener(s *section, own, chosen login) {
 	valid := port == "0" && host != "" || port[0] != '0' && (host == "" || isHost(host))
 	t.want(err == nil && valid, o,
 		"want a port up to 65535 and an optional host without brackets, or 0 and a socket's path")
+
 	domain := s.take("socket_domain")
 	anyHost, known := map[string]string{"": "", "ipv4": "0.0.0.0", "ipv6": "::"}[domain.value]
 	t.want(known, domain, "want ipv4 or ipv6")
 	host = cmp.Or(host, anyHost)
+
 	kind := kinds[cmp.Or(s.take("protocol").value, "mqtt")][cert != ""]
 	key, addr := kind+"-addr", net.JoinHostPort(host, port)
 	if port == "0" {
 		key, addr = "unix-socket", abs(host)
 	}
+
 	switch earlierCert := t.settings["tls-cert-file"]; {
-	case kind == "", port == "0" && kind != "mqtt", own.authorities != "" && kind != "mqtts":
-		t.note(o, "left out: FoxMQ has no such listener")
-	case own != chosen, t.settings[key] != nil, cert != "" && earlierCert != nil && earlierCert != cert:
-		t.note(o, "left out: FoxMQ has one listener of each kind, and all share their logins and certificate")
+	case kind == "":
+		t.note(o, "left out: FoxMQ supports only the protocols mqtt and websockets")
+	case port == "0" && kind != "mqtt":
+		t.note(o, "left out: FoxMQ's Unix socket supports neither TLS nor WebSockets")
+	case own.authorities != "" && kind != "mqtts":
+		t.note(o, "left out: client certificates are imported only for MQTT over TLS")
+	case own != chosen:
+		t.note(o, "left out: its logins differ from another listener's, and FoxMQ's listeners share theirs")
+	case t.settings[key] != nil:
+		t.note(o, "left out: FoxMQ has one listener of each kind, and an earlier one is of this kind")
+	case cert != "" && earlierCert != nil && earlierCert != cert:
+		t.note(o, "left out: an earlier listener has another certificate, and FoxMQ's listeners share one")
 	default:
 		t.settings[key], t.settings[kind] = addr, true
 		delete(t.settings, "mqtt") // the plain listener has no switch
@@ -118,6 +129,7 @@ func (t *translation) addListener(s *section, own, chosen login) {
 			})
 		}
 		maps.Copy(t.settings, present(table{"tls-cert-file": cert, "tls-key-file": abs(s.take("keyfile").value)}))
+
 		ip := net.ParseIP(host)
 		t.ipv4, t.ipv6 = t.ipv4 || ip.To4() != nil, t.ipv6 || strings.Contains(host, ":") && !ip.IsLoopback()
 		if ip.IsUnspecified() {

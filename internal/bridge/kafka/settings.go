@@ -34,19 +34,19 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 			return connector.Traits{}, fmt.Errorf("in: %w", err)
 		}
 	}
-	invalid := func(broker string) bool { return connector.Address(broker, "9092") == "" }
+
 	traits := connector.Traits{Servers: s.Brokers, Commits: s.transactional(), EndsLoops: true, Events: true}
 	traits.Encrypted = s.Encrypts(s.TLS, s.Brokers...)
 	if s.TransactionalID != "" {
 		traits.Exclusive = fmt.Sprintf("transactional-id: %q", s.TransactionalID)
 	}
+
+	invalid := slices.IndexFunc(s.Brokers, func(broker string) bool { return connector.Address(broker, "9092") == "" })
+	knownSASL := slices.Contains([]string{"", "plain", "scram-sha-256", "scram-sha-512"}, strings.ToLower(s.SASL))
 	return traits, cmp.Or(
-		connector.Want(len(s.Brokers) > 0 && !slices.ContainsFunc(s.Brokers, invalid),
-			`brokers: want a list such as ["HOST:9092"]`),
-		connector.Want(slices.Contains(
-			[]string{"", "plain", "scram-sha-256", "scram-sha-512"}, strings.ToLower(s.SASL),
-		),
-			"sasl: want plain, scram-sha-256 or scram-sha-512"),
+		connector.Want(len(s.Brokers) > 0, `brokers: want a list such as ["HOST:9092"]`),
+		connector.Want(invalid < 0, "brokers: want HOST or HOST:PORT in entry %d", invalid+1),
+		connector.Want(knownSASL, "sasl: want plain, scram-sha-256 or scram-sha-512"),
 		connector.Want(s.SASL == "" || s.Username != "", "sasl: needs username and password"),
 		connector.Want((s.Username == "") == (s.Password == nil),
 			"username: set both username and password, or neither"),

@@ -168,6 +168,9 @@ func FuzzParse(f *testing.F) {
 
 func TestParseErrorsNameTheCause(t *testing.T) {
 	for _, test := range []struct{ in, want string }{
+		{all + "kafka.brokers = []", "brokers: want a list"},
+		{all + "kafka.brokers = ['localhost', '']", "brokers: want HOST or HOST:PORT in entry 2"},
+		{all + "redis = { server = 'localhost', mode = 'channels', max-length = 1 }", "redis.max-length: only with"},
 		{"limit = 'much'", "want a size such as"},
 		{"limit = '1KiB'", "want a size of at least"},
 		{hook + "out = [{ filter = 'a/#/b' }]", `filter: "a/#/b" is not a topic filter`},
