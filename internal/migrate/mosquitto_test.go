@@ -97,7 +97,8 @@ func TestValues(t *testing.T) {
 		"sys_interval 0":                        "sys-interval = 0\n",
 		bridge + "username u\npassword a  #b":   "a  #b",
 		bridge + "bridge_capath /etc/ssl/certs": "mqtts://example.org:1883",
-		"port 1\ncertfile c\ncafile a\ncrlfile r\nrequire_certificate 1\nuse_identity_as_username 1": "tls-client-crl-file",
+		"port 1\ncertfile c\ncafile a\ncrlfile r\n" +
+			"require_certificate 1\nuse_identity_as_username 1": "tls-client-crl-file",
 	} {
 		if got, err := translate(t, text); err != nil || !strings.Contains(got, want) {
 			t.Errorf("%q: want %q: %v\n%s", text, want, err, got)

@@ -11,9 +11,9 @@ import (
 // white space.
 func anyOf(list string) func(string) bool {
 	alternatives := strings.Join(strings.Fields(list), "|")
-	compiled := sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile("^(" + alternatives + ")$") })
 
-	// compiled late, so that a node does not pay for it.
+	// The expression is compiled on first use, so that a node does not pay for it.
+	compiled := sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile("^(" + alternatives + ")$") })
 	return func(text string) bool { return compiled().MatchString(text) }
 }
 
@@ -29,36 +29,44 @@ var (
 	// These keep their spaces and #.
 	isText = anyOf(`.*(file|path|_dir) (remote_)?(clientid|username|password) clientid_prefixes topic`)
 
-	isSwitch = anyOf(
-		`.*allow_.* per_listener_settings require_certificate use_.* try_private retain_available bridge_(outgoing_retain|tls_use_os_certs)`,
-	)
+	isSwitch = anyOf(`
+		.*allow_.* per_listener_settings require_certificate use_.* try_private retain_available
+		bridge_(outgoing_retain|tls_use_os_certs)`)
 	switches = map[string]string{"true": "true", "1": "true", "false": "false", "0": "false"}
 
 	// asFoxMQ matches NAME=VALUE where FoxMQ does the same without a setting.
-	asFoxMQ = anyOf(
-		`(persistence|retain_available|allow_zero_length_clientid)=true (use_.*|require_certificate|allow_anonymous)=false
-		protocol=mqtt max(imum)?_qos=2 (bridge_)?tls_version=tlsv1.2 tls_keyform=pem start_type=automatic cleansession=false
-		notifications=false bridge_(insecure|require_ocsp)=false bridge_outgoing_retain=true bridge_capath=/etc/ssl/certs/?`)
+	asFoxMQ = anyOf(`
+		(persistence|retain_available|allow_zero_length_clientid)=true
+		(use_.*|require_certificate|allow_anonymous)=false protocol=mqtt max(imum)?_qos=2
+		(bridge_)?tls_version=tlsv1.2 tls_keyform=pem start_type=automatic cleansession=false notifications=false
+		bridge_(insecure|require_ocsp)=false bridge_outgoing_retain=true bridge_capath=/etc/ssl/certs/?`)
+
 	// harmless matches NAME=VALUE where leaving the option out gives nobody access. An unknown
 	// option is not harmless.
-	harmless = anyOf(
-		`(log_.* websockets_(log_level|headers_size) connection_messages pid_file user (retained_)?persistence.* autosave_.*
-		memory_limit set_tcp_nodelay http_dir include_dir psk_file capath dhparamfile (bridge_)?ciphers.* max_(queued|inflight)_.* max_topic_.*
-		queue_qos0_messages upgrade_outgoing_qos allow_(duplicate_messages|zero_length_clientid) auto_id_prefix check_retain_source .*_interval
+	harmless = anyOf(`
+		(log_.* websockets_(log_level|headers_size) connection_messages pid_file user (retained_)?persistence.*
+		autosave_.* memory_limit set_tcp_nodelay http_dir include_dir psk_file capath dhparamfile (bridge_)?ciphers.*
+		max_(queued|inflight)_.* max_topic_.* queue_qos0_messages upgrade_outgoing_qos
+		allow_(duplicate_messages|zero_length_clientid) auto_id_prefix check_retain_source .*_interval
 		packet_buffer_size cleansession local_.* notification.* (restart|idle)_timeout round_robin threshold max_qos
-		retain_available bridge_(insecure|attempt_unsubscribe|bind_address|outgoing_retain|max_.*|tcp_.*|receive_maximum|reload_type))=.*
+		retain_available
+		bridge_(insecure|attempt_unsubscribe|bind_address|outgoing_retain|max_.*|tcp_.*|receive_maximum|reload_type))=.*
 		(bridge_)?tls_version=tlsv1(.[13])? start_type=(lazy|once) allow_anonymous=true`)
+
 	// isHost matches the form of a name or IPv4 address, or of a short or full IPv6 address with an
 	// optional zone.
 	isHost = anyOf(`[\w.-]+ ([\w:]*::[\w:.]*|(\w+:){7}\w+)(%[\w.-]+)?`)
+
 	// kinds are FoxMQ's listeners for each protocol, by whether they use TLS.
 	kinds = map[string]map[bool]string{
 		"mqtt":       {false: "mqtt", true: "mqtts"},
 		"websockets": {false: "websockets", true: "secure-websockets"},
 	}
+
 	// unreached are the networks that cannot reach Mosquitto at an address where FoxMQ listens for
 	// both IPv4 and IPv6.
 	unreached = map[string][]string{"0.0.0.0": {"2000::/3", "8000::/1"}, "::": {"0.0.0.0/0"}}
+
 	// limits are the numbers that have a setting, with the range that FoxMQ allows. Below that
 	// range, 0 and -1 mean no limit.
 	limits = []struct {

@@ -49,7 +49,10 @@ func ReadRevoked(path, authoritiesFile string) (Revoked, error) {
 	return revoked, nil
 }
 
-//nolint:staticcheck // x509.ParseRevocationList refuses lists of version 1, which `openssl ca` writes unless it is told to number them
+// add uses the deprecated x509.ParseCRL, because x509.ParseRevocationList refuses lists of version
+// 1, which `openssl ca` writes unless it is told to number them.
+//
+//nolint:staticcheck // see above
 func (r Revoked) add(data, authorities []byte) error {
 	list, err := x509.ParseCRL(data)
 	if err != nil {

@@ -76,11 +76,12 @@ func TestPermissionsCostNoAllocation(t *testing.T) {
 		t.Fatal(err)
 	}
 	name := strings.Repeat("level/", 20) + "end"
-	if n := testing.AllocsPerRun(100, func() {
+	n := testing.AllocsPerRun(100, func() {
 		rules.MayPublish("alice", "c", name, 1, true)
 		rules.MayRead("alice", "c", "a/b/+", 1)
 		rules.MayReceive("alice", "c", name)
-	}); n > 0 {
+	})
+	if n > 0 {
 		t.Errorf("%v allocations", n)
 	}
 }

@@ -81,7 +81,10 @@ filter = "a/b"
 func TestPermissionsForTranslatedPrefixesAreWarnedOf(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "permissions.toml")
 	const permissions = `[permissions.'*']
-topic = [{ filter = "$delayed/#" }, { filter = "$exclusive/a" }, { filter = "$queue/#" }, { filter = "$SYS/brokers/#" }, { filter = "a/$queue/b" }]
+topic = [
+	{ filter = "$delayed/#" }, { filter = "$exclusive/a" }, { filter = "$queue/#" },
+	{ filter = "$SYS/brokers/#" }, { filter = "a/$queue/b" },
+]
 `
 	if err := os.WriteFile(path, []byte(permissions), 0o600); err != nil {
 		t.Fatal(err)

@@ -19,21 +19,26 @@ import (
 // Send publishes in rounds of at most Settings.Window records per Record.Key. After a record fails,
 // its key gets no further round.
 func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector.RecordID) ([]error, error) {
-	outcomes, window := connector.Unsent(len(records)), c.settings.window()
+	outcomes := connector.Unsent(len(records))
+	window := c.settings.window()
 	failed := func(i int) bool { return !connector.Finished(outcomes[i]) }
-	for groups, began := connector.ByKey(records), time.Now(); len(groups) > 0 &&
-		time.Since(began) < connector.SendSlice; {
+
+	groups := connector.ByKey(records)
+	began := time.Now()
+	for len(groups) > 0 && time.Since(began) < connector.SendSlice {
 		var round []int
 		for _, group := range groups {
 			round = append(round, group[:min(window, len(group))]...)
 		}
 		slices.Sort(round)
+
 		if err := c.publish(ctx, records, round, outcomes); err != nil {
 			if refusal := c.refusalOf(err, fatal); refusal != nil && len(round) == 1 && failed(round[0]) {
 				outcomes[round[0]] = refusal // the bridge halves its batch until the offending record is sent alone
 			}
 			return outcomes, err
 		}
+
 		rest := groups[:0]
 		for _, group := range groups {
 			if len(group) > window && !slices.ContainsFunc(group[:window], failed) {

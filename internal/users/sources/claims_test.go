@@ -40,7 +40,8 @@ func secretTable(t *testing.T, name, secret string) string {
 
 func TestTheLogSaysWhichClaimFailed(t *testing.T) {
 	table := secretTable(t, "jwt", testSecret) + `user-claim = "user.name"
-claims = { serial = "${username}", level = 3, verified = true, scope = "mqtt", realm.roles = "device", "https://a.example/t" = "x" }`
+claims = { serial = "${username}", level = 3, verified = true, scope = "mqtt", ` +
+		`realm.roles = "device", "https://a.example/t" = "x" }`
 	for _, test := range []struct {
 		change jwt.MapClaims
 		reason string // "": the client gets in

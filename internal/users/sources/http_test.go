@@ -188,7 +188,8 @@ url = "` + server.URL + `/mqtt?tenant=7"
 headers = { X-Site = "a" }
 secret-headers = { Authorization = { variable = "TOKEN_OF_A_TEST" }, X-Key = { file = "` +
 		write(t, "key", "5678\n") + `" } }
-body = { user = "${username}", pass = "<${password}>", from = "${peerhost}", id = "${clientid}", cert = "${cert_common_name}" }
+body = { user = "${username}", pass = "<${password}>", from = "${peerhost}", ` +
+		`id = "${clientid}", cert = "${cert_common_name}" }
 `
 	login := alice("a&b=${username}")
 	if _, err := mustLoad(t, text).Authenticate(t.Context(), login, nobody); err != nil {

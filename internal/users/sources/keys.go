@@ -55,9 +55,10 @@ func newKey(public any) (key, error) {
 		}
 		return key{key: k, algorithms: rsaMethods}, nil
 	case *ecdsa.PublicKey:
-		if algorithm := map[elliptic.Curve]string{
+		algorithms := map[elliptic.Curve]string{
 			elliptic.P256(): "ES256", elliptic.P384(): "ES384", elliptic.P521(): "ES512",
-		}[k.Curve]; algorithm != "" {
+		}
+		if algorithm := algorithms[k.Curve]; algorithm != "" {
 			return key{key: k, algorithms: []string{algorithm}}, nil
 		}
 	case ed25519.PublicKey:

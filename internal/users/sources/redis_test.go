@@ -13,12 +13,15 @@ import (
 // records are those of EMQX and Comqtt, and devices of an operator. All passwords are secret.
 const records = `
 HSET mqtt_user:alice password_hash f84fa2149dbb62ed4e0cf1f550d2949b33a6513d3a7707e08502511c79ccb0ee salt salt
-HSET mqtt_acl:alice a/# all b publish c '{"action": "subscribe"}' d '{"action": "publish", "qos": [1, 2], "retain": false}'
-HSET mqtt_user:root password_hash f84fa2149dbb62ed4e0cf1f550d2949b33a6513d3a7707e08502511c79ccb0ee salt salt is_superuser 1
+HSET mqtt_acl:alice a/# all b publish c '{"action": "subscribe"}'
+HSET mqtt_acl:alice d '{"action": "publish", "qos": [1, 2], "retain": false}'
+HSET mqtt_user:root password_hash f84fa2149dbb62ed4e0cf1f550d2949b33a6513d3a7707e08502511c79ccb0ee salt salt
+HSET mqtt_user:root is_superuser 1
 HSET mqtt_user:carol password_hash f84fa2149dbb62ed4e0cf1f550d2949b33a6513d3a7707e08502511c79ccb0ee salt salt
 HSET mqtt_acl:carol a read
 HSET mqtt_user:dave salt salt
-HSET comqtt-auth alice '{"username": "alice", "password": "secret", "allow": true}' bob '{"password": "secret", "allow": false}' carol secret
+HSET comqtt-auth alice '{"username": "alice", "password": "secret", "allow": true}'
+HSET comqtt-auth bob '{"password": "secret", "allow": false}' carol secret
 HSET comqtt-acl:alice a 3
 HSET device:c password_hash $2b$05$abcdefghijklmnopqrstuuOQiyCxlgf/oeuTqixKmWdcYUh4Hjl0a
 SET mqtt_user:text x

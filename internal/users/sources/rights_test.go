@@ -7,26 +7,38 @@ import (
 )
 
 func TestAccessLists(t *testing.T) {
-	for acl, want := range map[string]string{
-		``:     "",
-		`null`: "",
-		`[{"permission":"allow","action":"publish","topic":"a"},{"permission":"deny","action":"subscribe","topic":"b"}]`: "allow p a, deny s b",
-		`[{"permission":"allow","topic":"eq a/${clientid}/#"},{"permission":"deny","topic":"a/${clientid}/#"}]`:          "allow ps exactly a/${clientid}/#, deny ps a/%c/#",
-		`[{"permission":"allow","topic":"a","qos":[0,1]},{"permission":"deny","topic":"b","qos":[2]}]`:                   "allow ps a at [true true false], deny ps b at [false false true]",
-		`[{"permission":"allow","topic":"a","retain":"all"},{"permission":"allow","topic":"a","retain":false}]`:          "allow ps a, allow ps a unretained",
-		`[{"permission":"deny","topic":"a","retain":true}]`:                                                              "deny ps a retained",
-		`{"pub":["a"],"sub":["b"],"all":["c/${clientid}"]}`:                                                              "allow p a, allow s b, allow ps c/%c; closed",
-		`{"publish":["a"]}`: "error",
-		`[{"topic":"a"}]`:   "error",
-		`"a"`:               "error",
-		`[{"permission":"allow","action":"drop"}]`:             "error",
-		`[{"permission":"allow","topic":"a","qos":[3]}]`:       "error",
-		`[{"permission":"allow","topic":"a","qos":[]}]`:        "error",
-		`[{"permission":"allow","topic":"a","retain":"none"}]`: "error",
+	for _, test := range []struct{ acl, want string }{
+		{``, ""},
+		{`null`, ""},
+		{
+			`[{"permission":"allow","action":"publish","topic":"a"},{"permission":"deny","action":"subscribe","topic":"b"}]`,
+			"allow p a, deny s b",
+		},
+		{
+			`[{"permission":"allow","topic":"eq a/${clientid}/#"},{"permission":"deny","topic":"a/${clientid}/#"}]`,
+			"allow ps exactly a/${clientid}/#, deny ps a/%c/#",
+		},
+		{
+			`[{"permission":"allow","topic":"a","qos":[0,1]},{"permission":"deny","topic":"b","qos":[2]}]`,
+			"allow ps a at [true true false], deny ps b at [false false true]",
+		},
+		{
+			`[{"permission":"allow","topic":"a","retain":"all"},{"permission":"allow","topic":"a","retain":false}]`,
+			"allow ps a, allow ps a unretained",
+		},
+		{`[{"permission":"deny","topic":"a","retain":true}]`, "deny ps a retained"},
+		{`{"pub":["a"],"sub":["b"],"all":["c/${clientid}"]}`, "allow p a, allow s b, allow ps c/%c; closed"},
+		{`{"publish":["a"]}`, "error"},
+		{`[{"topic":"a"}]`, "error"},
+		{`"a"`, "error"},
+		{`[{"permission":"allow","action":"drop"}]`, "error"},
+		{`[{"permission":"allow","topic":"a","qos":[3]}]`, "error"},
+		{`[{"permission":"allow","topic":"a","qos":[]}]`, "error"},
+		{`[{"permission":"allow","topic":"a","retain":"none"}]`, "error"},
 	} {
 		var g Grant
-		if got := shown(&g, g.readRights([]byte(acl), &subject{Login: alice("")})); got != want {
-			t.Errorf("%s is %q, want %q", acl, got, want)
+		if got := shown(&g, g.readRights([]byte(test.acl), &subject{Login: alice("")})); got != test.want {
+			t.Errorf("%s is %q, want %q", test.acl, got, test.want)
 		}
 	}
 }

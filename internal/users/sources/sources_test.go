@@ -197,74 +197,80 @@ func TestASlowSourceLeavesTimeForTheNext(t *testing.T) {
 func TestMistakesInTheFile(t *testing.T) {
 	const head = "max-inflight = 9\n\n[[source]]\ntype = 'http'\nurl = 'http://127.0.0.1:1/'\n"
 	const sql = "[[source]]\ntype = 'postgresql'\nuser-query = 'SELECT ${username}'\n"
-	for text, want := range map[string]string{
-		"[[source]]\ntype = 'jwt'\n":                            ":2: source: type: a source of type jwt has one of secret,",
-		"[[source]]\ntype = 'jwt'\nsecret = { file = '/none' }": ":3: source: secret: open /none",
-		"[[source]]\ntype = 'jwt'\npublic-key-file = '/none'":   ":3: source: public-key-file: open /none",
-		"[[source]]\nurl = 'x'\n":                               ":1: source: type: want one of cluster, http",
-		"[[source]]\ntype = 'ldap'\n":                           ":2: source: type: want one of cluster, http",
-		"[source]\ntype = 'http'\n":                             ":1: write [[source]] above",
-		"source = [{ type = 'http' }]\n":                        ":1: write [[source]] above",
-		"source = 1\n":                                          ":1: write [[source]] above",
-		"[[source]]\ntype = 'http'\n":                           ":1: source: url: want an address such as",
-		"[[source]]\ntype = 'http'\nurl = 'http://a:b@c'\n":     ":3: source: url: the address must not contain a password",
-		"[[source]]\ntype = 'http'\nurl = 'http://c/${user}'\n": ":3: source: url: the address must not contain placeholders",
-		head + "colour = 'red'\n":                               `:6: unknown key "source.colour"`,
-		head +
-			"default = 'maybe'\n": `:6: source: default: want "allow" or "deny"`,
-		head +
-			"timeout = '9s'\n": ":6: source: timeout: want a time from 100ms to 4s",
-		head + "cache = '2d'\n": ":6: want a time from 0s to 1d",
-		head +
-			"max-requests = 5000\n": ":6: source: max-requests: want a number from 1 to 1024",
-		head +
-			"method = 'put'\n": `:6: source: method: want "post" or "get"`,
-		head +
-			"[source.body]\n\na = '${x}'\n": ":8: source: body.a: unknown placeholder ${x}; there are ${cert_common_name}",
-		head +
-			"headers = { Authorization = 'x' }\n": ":6: source: headers.Authorization: write it as secret-headers",
-		head +
-			"headers = { a = '${username}' }\n": ":6: source: headers.a: a header must not contain placeholders",
-		head +
-			"secret-headers = { a = {} }\n": ":6: source: secret-headers.a: want { file =",
-		head +
-			"secret-headers = { a = { file = '/none' } }\n": ":6: source: secret-headers.a: open /none",
-		"[[source]]\ntype = 'mysql'\n": ":1: source: user-query: want a query, or a preset",
-		sql +
-			"": ":1: source: server: want HOST or HOST:PORT",
-		sql +
-			"server = 'http://a'\n": ":4: source: server: want HOST or HOST:PORT",
-		sql +
-			"server = 'a:b'\n": ":4: source: server: want HOST or HOST:PORT",
-		sql +
-			"preset = 'mosquitto'\n": ":4: source: preset: want emqx or comqtt",
-		sql +
-			"rights-query = 'SELECT 1'\n": ":4: source: rights-query: the query has no placeholder",
-		sql +
-			"rights-query = \"SELECT '${username}'\"\n": ":4: source: rights-query: write ${username} without quotes",
-		sql +
-			"rights-query = 'SELECT ${password}'\n": ":4: source: rights-query: the password is never sent to the database",
-		sql +
-			"rights-query = 'SELECT ${user}'\n": ":4: source: rights-query: unknown placeholder ${user}",
-		sql +
-			"password-hash-algorithm = { name = 'rot13' }\n": `:4: source: password-hash-algorithm: unknown password algorithm "rot13"`,
-		sql +
-			"password-hash-algorithm = { name = 'pbkdf2', mac-fun = 'sha' }\n": ":4: source: password-hash-algorithm: PBKDF2 needs",
-		sql +
-			"password-hash-algorithm = { name = 'md5', salt-position = 'x' }\n": ":4: source: password-hash-algorithm: salt-position is neither",
-		head + "headers = { 'a!(' = 'x' }\n":   ":6: source: headers.a!(: not a valid header name",
-		head + "headers = { a = \"x\\ny\" }\n": ":6: source: headers.a: not a valid header value",
-		head + "ca-file = '/none'\n":           ":6: source: ca-file: open /none",
-		head +
-			"[[source]]\ntype = 'http'\nurl = 'http://[::1]'": `:6: source: name: another source is called "http"`,
+	for _, test := range []struct{ text, want string }{
+		{"[[source]]\ntype = 'jwt'\n", ":2: source: type: a source of type jwt has one of secret,"},
+		{"[[source]]\ntype = 'jwt'\nsecret = { file = '/none' }", ":3: source: secret: open /none"},
+		{"[[source]]\ntype = 'jwt'\npublic-key-file = '/none'", ":3: source: public-key-file: open /none"},
+		{"[[source]]\nurl = 'x'\n", ":1: source: type: want one of cluster, http"},
+		{"[[source]]\ntype = 'ldap'\n", ":2: source: type: want one of cluster, http"},
+		{"[source]\ntype = 'http'\n", ":1: write [[source]] above"},
+		{"source = [{ type = 'http' }]\n", ":1: write [[source]] above"},
+		{"source = 1\n", ":1: write [[source]] above"},
+		{"[[source]]\ntype = 'http'\n", ":1: source: url: want an address such as"},
+		{
+			"[[source]]\ntype = 'http'\nurl = 'http://a:b@c'\n",
+			":3: source: url: the address must not contain a password",
+		},
+		{
+			"[[source]]\ntype = 'http'\nurl = 'http://c/${user}'\n",
+			":3: source: url: the address must not contain placeholders",
+		},
+		{head + "colour = 'red'\n", `:6: unknown key "source.colour"`},
+		{head + "default = 'maybe'\n", `:6: source: default: want "allow" or "deny"`},
+		{head + "timeout = '9s'\n", ":6: source: timeout: want a time from 100ms to 4s"},
+		{head + "cache = '2d'\n", ":6: want a time from 0s to 1d"},
+		{head + "max-requests = 5000\n", ":6: source: max-requests: want a number from 1 to 1024"},
+		{head + "method = 'put'\n", `:6: source: method: want "post" or "get"`},
+		{
+			head + "[source.body]\n\na = '${x}'\n",
+			":8: source: body.a: unknown placeholder ${x}; there are ${cert_common_name}",
+		},
+		{head + "headers = { Authorization = 'x' }\n", ":6: source: headers.Authorization: write it as secret-headers"},
+		{head + "headers = { a = '${username}' }\n", ":6: source: headers.a: a header must not contain placeholders"},
+		{head + "secret-headers = { a = {} }\n", ":6: source: secret-headers.a: want { file ="},
+		{head + "secret-headers = { a = { file = '/none' } }\n", ":6: source: secret-headers.a: open /none"},
+		{"[[source]]\ntype = 'mysql'\n", ":1: source: user-query: want a query, or a preset"},
+		{sql, ":1: source: server: want HOST or HOST:PORT"},
+		{sql + "server = 'http://a'\n", ":4: source: server: want HOST or HOST:PORT"},
+		{sql + "server = 'a:b'\n", ":4: source: server: want HOST or HOST:PORT"},
+		{sql + "preset = 'mosquitto'\n", ":4: source: preset: want emqx or comqtt"},
+		{sql + "rights-query = 'SELECT 1'\n", ":4: source: rights-query: the query has no placeholder"},
+		{
+			sql + "rights-query = \"SELECT '${username}'\"\n",
+			":4: source: rights-query: write ${username} without quotes",
+		},
+		{
+			sql + "rights-query = 'SELECT ${password}'\n",
+			":4: source: rights-query: the password is never sent to the database",
+		},
+		{sql + "rights-query = 'SELECT ${user}'\n", ":4: source: rights-query: unknown placeholder ${user}"},
+		{
+			sql + "password-hash-algorithm = { name = 'rot13' }\n",
+			`:4: source: password-hash-algorithm: unknown password algorithm "rot13"`,
+		},
+		{
+			sql + "password-hash-algorithm = { name = 'pbkdf2', mac-fun = 'sha' }\n",
+			":4: source: password-hash-algorithm: PBKDF2 needs",
+		},
+		{
+			sql + "password-hash-algorithm = { name = 'md5', salt-position = 'x' }\n",
+			":4: source: password-hash-algorithm: salt-position is neither",
+		},
+		{head + "headers = { 'a!(' = 'x' }\n", ":6: source: headers.a!(: not a valid header name"},
+		{head + "headers = { a = \"x\\ny\" }\n", ":6: source: headers.a: not a valid header value"},
+		{head + "ca-file = '/none'\n", ":6: source: ca-file: open /none"},
+		{head + "[[source]]\ntype = 'http'\nurl = 'http://[::1]'", `:6: source: name: another source is called "http"`},
 
-		"[[Source]]\ntype = 'http'\n":                                 ":1: write [[source]] above",
-		head + "[[sources]]\ntype = 'http'\n":                         ":6: write [[source]] above",
-		head + "[Source.body]\na = 'b'\n":                             ":6: write [[source]] above",
-		"[[source]]\ntype = 'redis'\nmax-requests = -1\nserver = 'a'": ":3: source: max-requests: want a number from 1 to 1024",
+		{"[[Source]]\ntype = 'http'\n", ":1: write [[source]] above"},
+		{head + "[[sources]]\ntype = 'http'\n", ":6: write [[source]] above"},
+		{head + "[Source.body]\na = 'b'\n", ":6: write [[source]] above"},
+		{
+			"[[source]]\ntype = 'redis'\nmax-requests = -1\nserver = 'a'",
+			":3: source: max-requests: want a number from 1 to 1024",
+		},
 	} {
-		if _, err := load(t, text); err == nil || !strings.Contains(err.Error(), "foxmq.toml"+want) {
-			t.Errorf("%s\ngives %v\nwant %s", text, err, want)
+		if _, err := load(t, test.text); err == nil || !strings.Contains(err.Error(), "foxmq.toml"+test.want) {
+			t.Errorf("%s\ngives %v\nwant %s", test.text, err, test.want)
 		}
 	}
 }

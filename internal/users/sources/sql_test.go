@@ -13,13 +13,15 @@ import (
 
 // tables are those of EMQX and Comqtt, and people of an operator. All passwords are secret.
 const tables = `
-CREATE TABLE mqtt_user (id serial PRIMARY KEY, username varchar(100), password_hash varchar(100), salt varchar(40), is_superuser boolean);
+CREATE TABLE mqtt_user (id serial PRIMARY KEY, username varchar(100), password_hash varchar(100), salt varchar(40),
+	is_superuser boolean);
 INSERT INTO mqtt_user (username, password_hash, salt, is_superuser) VALUES
 	('alice', 'f84fa2149dbb62ed4e0cf1f550d2949b33a6513d3a7707e08502511c79ccb0ee', 'salt', false),
 	('root', 'f84fa2149dbb62ed4e0cf1f550d2949b33a6513d3a7707e08502511c79ccb0ee', 'salt', true);
-CREATE TABLE mqtt_acl (id serial PRIMARY KEY, username varchar(100), permission varchar(5), action varchar(9), topic varchar(100),
-	qos smallint, retain smallint);
-INSERT INTO mqtt_acl (username, permission, action, topic) VALUES ('alice', 'deny', 'all', 'a/b'), ('alice', 'allow', 'all', 'a/#');
+CREATE TABLE mqtt_acl (id serial PRIMARY KEY, username varchar(100), permission varchar(5), action varchar(9),
+	topic varchar(100), qos smallint, retain smallint);
+INSERT INTO mqtt_acl (username, permission, action, topic) VALUES
+	('alice', 'deny', 'all', 'a/b'), ('alice', 'allow', 'all', 'a/#');
 CREATE TABLE auth (id serial PRIMARY KEY, username varchar(100), password varchar(100), allow smallint);
 INSERT INTO auth (username, password, allow) VALUES ('alice', 'secret', 1), ('bob', 'secret', 0);
 CREATE TABLE acl (id serial PRIMARY KEY, username varchar(100), topic varchar(100), access smallint);

@@ -116,13 +116,14 @@ func TestSemaphoreUnderLoad(t *testing.T) {
 
 func TestWhereNobodyWaitsNothingIsAllocated(t *testing.T) {
 	s, k := NewSemaphore(3, 0), key(1, 1)
-	if n := testing.AllocsPerRun(100, func() {
+	n := testing.AllocsPerRun(100, func() {
 		if s.Acquire(t.Context(), k, 1) != nil || !s.TryAcquire(k, 1) {
 			t.Fatal("no room")
 		}
 		s.Charge(k, 1)
 		s.Release(2)
-	}); n > 0 {
+	})
+	if n > 0 {
 		t.Errorf("%v allocations", n)
 	}
 }

@@ -124,13 +124,14 @@ func TestAKeyInTwoSpellings(t *testing.T) {
 
 func TestErrorsOfValuesAndTables(t *testing.T) {
 	for in, want := range map[string]string{
-		"[users.a]\n\n[users.a]":                     "f:3: table a already exists",
-		"[[users.a.topic]]\nqos = [\n1,\n'two']":     `f:4: "users.a.topic.qos" cannot be of the type string`,
-		"[users]\na = { rate = 300 }":                "f:2: integer value 300 cannot be stored in int8",
-		"[users]\na = { nick = 1 }\nb.c.d = 2":       "f:2: unknown key \"users.a.nick\"\nf:3: unknown key \"users.b.c.d\"",
-		"[[other]]\n[Other.a]\n[[other]]":            "f:2: Other is also written with other capitals",
-		"title = {}":                                 `f:1: "title" cannot be of the type table`,
-		"\n[[auth]]":                                 "f:2: cannot store an array table in a struct",
+		"[users.a]\n\n[users.a]":                 "f:3: table a already exists",
+		"[[users.a.topic]]\nqos = [\n1,\n'two']": `f:4: "users.a.topic.qos" cannot be of the type string`,
+		"[users]\na = { rate = 300 }":            "f:2: integer value 300 cannot be stored in int8",
+		"[users]\na = { nick = 1 }\nb.c.d = 2": "f:2: unknown key \"users.a.nick\"\n" +
+			"f:3: unknown key \"users.b.c.d\"",
+		"[[other]]\n[Other.a]\n[[other]]": "f:2: Other is also written with other capitals",
+		"title = {}":                      `f:1: "title" cannot be of the type table`,
+		"\n[[auth]]":                      "f:2: cannot store an array table in a struct",
 		"\n" + strings.Repeat("a.", 1000) + "a = 1":  "f:2: " + errDepth.Error(),
 		"[" + strings.Repeat("a.", 1000) + "a]":      "f:1: " + errDepth.Error(),
 		"other = " + nested("[", "", "]", 1000):      "f:1: " + errDepth.Error(),
