@@ -64,16 +64,16 @@ type routeHandler struct {
 	server *Server
 }
 
-func (m routeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	err := m.server.authorize(w, r, m.route)
+func (h routeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	err := h.server.authorize(w, r, h.route)
 	if err == nil {
-		defer m.server.limitLargeBodies(w, r)()
-		if err = m.serve(w, r); m.changes() {
-			m.server.audit(r, err)
+		defer h.server.limitLargeBodies(w, r)()
+		if err = h.serve(w, r); h.changes() {
+			h.server.audit(r, err)
 		}
 	}
 	if err != nil {
-		refuse(w, err, m.firstRelease)
+		refuse(w, err, h.firstRelease)
 	}
 }
 

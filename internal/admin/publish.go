@@ -72,8 +72,8 @@ func (l *publishList) UnmarshalJSON(text []byte) error {
 	return decodeList(text, decodeJSON, (*[]Publish)(l), maxBulk, "messages")
 }
 
-func (l *conditions) UnmarshalJSON(text []byte) error {
-	return decodeList(text, json.Unmarshal, (*[]string)(l), replica.MaxConditions, "conditions")
+func (c *conditions) UnmarshalJSON(text []byte) error {
+	return decodeList(text, json.Unmarshal, (*[]string)(c), replica.MaxConditions, "conditions")
 }
 
 // decodeList counts the elements first, so that a list that is too long is refused before memory is
@@ -157,46 +157,46 @@ func publishError(err error) error {
 
 // packet converts the message to a PUBLISH. It refuses a message that is invalid in MQTT, since the
 // broker would close the connection.
-func (m *Publish) packet() (p mqtt.Publish, err error) {
+func (pub *Publish) packet() (p mqtt.Publish, err error) {
 	p = mqtt.Publish{
-		Topic:     m.Topic,
-		Payload:   []byte(m.Payload),
-		QoS:       m.QoS,
-		Retain:    m.Retain,
-		Expiry:    m.Properties.Expiry,
-		HasExpiry: m.Properties.Expiry > 0,
+		Topic:     pub.Topic,
+		Payload:   []byte(pub.Payload),
+		QoS:       pub.QoS,
+		Retain:    pub.Retain,
+		Expiry:    pub.Properties.Expiry,
+		HasExpiry: pub.Properties.Expiry > 0,
 	}
-	switch m.Encoding {
+	switch pub.Encoding {
 	case "", "plain":
 	case "base64":
-		p.Payload, err = base64.StdEncoding.DecodeString(m.Payload)
+		p.Payload, err = base64.StdEncoding.DecodeString(pub.Payload)
 		if err != nil {
 			return p, errors.New("payload: want base64 with padding, as payload_encoding says")
 		}
 	default:
 		return p, errors.New("payload_encoding: want plain or base64")
 	}
-	if _, err := time.ParseDuration(cmp.Or(m.Delay, "0")); err != nil {
+	if _, err := time.ParseDuration(cmp.Or(pub.Delay, "0")); err != nil {
 		return p, errors.New("delay: want a duration such as 90s or 1h30m")
 	}
-	switch p.Forward, err = encodeProperties(&m.Properties); {
+	switch p.Forward, err = encodeProperties(&pub.Properties); {
 	case err != nil:
-	case !topic.ValidName(m.Topic):
+	case !topic.ValidName(pub.Topic):
 		err = errors.New("topic: want 1 to 65,535 bytes without +, # and U+0000")
-	case m.isForPrograms():
+	case pub.isForPrograms():
 		err = errors.New("topic: topics below $foxmq/ are reserved for programs that embed a node")
-	case m.QoS > 2:
+	case pub.QoS > 2:
 		err = errors.New("qos: want 0, 1 or 2")
 	case !mqtt.FitsPayload(p.Forward, p.Payload):
 		err = errors.New("payload: want UTF-8, as payload_format_indicator says")
 	default:
 		err = (&client.Instructions{
-			If:     m.If,
-			Once:   m.Once,
-			Delay:  m.Delay,
-			At:     m.At,
-			Timer:  m.Timer,
-			Cancel: m.Cancel,
+			If:     pub.If,
+			Once:   pub.Once,
+			Delay:  pub.Delay,
+			At:     pub.At,
+			Timer:  pub.Timer,
+			Cancel: pub.Cancel,
 		}).AddTo(&p)
 	}
 	return p, err
@@ -205,8 +205,8 @@ func (m *Publish) packet() (p mqtt.Publish, err error) {
 // isForPrograms reports whether the message would be published below $foxmq/, which is reserved for
 // programs that embed a node. The API must refuse such a message itself, because the broker trusts
 // the API's connection. $foxmq/first/TOPIC is open to all, and does not count.
-func (m *Publish) isForPrograms() bool {
-	name := m.Topic
+func (pub *Publish) isForPrograms() bool {
+	name := pub.Topic
 	if rest, delayed := strings.CutPrefix(name, topic.DelayPrefix); delayed {
 		_, name, _ = strings.Cut(rest, "/")
 	}

@@ -42,20 +42,20 @@ func messageSize(m *replica.Message) int { return len(m.Topic) + len(m.Propertie
 
 // reserve adds m to the usage and returns true, or returns false if the bridge has no room for
 // another dead letter.
-func (a *deadLetterUsage) reserve(m *replica.Message) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.count >= maxDeadLetters || a.bytes >= maxDeadLetterBytes {
+func (u *deadLetterUsage) reserve(m *replica.Message) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.count >= maxDeadLetters || u.bytes >= maxDeadLetterBytes {
 		return false
 	}
-	a.count, a.bytes = a.count+1, a.bytes+messageSize(m)
+	u.count, u.bytes = u.count+1, u.bytes+messageSize(m)
 	return true
 }
 
-func (a *deadLetterUsage) get() (count int, latest string) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.count, a.latest
+func (u *deadLetterUsage) get() (count int, latest string) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.count, u.latest
 }
 
 // watchDeadLetters recounts the dead letters every second, since they expire and operators

@@ -172,8 +172,8 @@ func (o *owner) loadTargetPositions(conn connector.Conn) (positions targetPositi
 }
 
 // has reports whether the remote system has already committed the record.
-func (a targetPositions) has(r *connector.Record) bool {
-	last, ok := a[r.Target]
+func (p targetPositions) has(r *connector.Record) bool {
+	last, ok := p[r.Target]
 	return ok && !before(last, r.ID)
 }
 

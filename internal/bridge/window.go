@@ -322,30 +322,30 @@ type bucket struct {
 }
 
 // add counts a record. The index must not be lower than that of the previous call.
-func (t *recordCounter) add(index uint64) {
-	if n := t.buckets.Len(); n == 0 || index >= t.buckets.At(n-1).first+bucketSpan {
-		t.buckets.Push(bucket{first: index})
+func (c *recordCounter) add(index uint64) {
+	if n := c.buckets.Len(); n == 0 || index >= c.buckets.At(n-1).first+bucketSpan {
+		c.buckets.Push(bucket{first: index})
 	}
-	b := t.buckets.At(t.buckets.Len() - 1)
+	b := c.buckets.At(c.buckets.Len() - 1)
 	b.last = index
 	b.count = b.count + 1
-	t.total = t.total + 1
+	c.total = c.total + 1
 }
 
 // remove takes the oldest record, whose stream index is given, out of the count. It does nothing if
 // that record was never counted.
-func (t *recordCounter) remove(index uint64) {
-	t.trim(index)
-	if t.buckets.Len() > 0 && t.buckets.First().first <= index {
-		t.buckets.First().count--
-		t.total--
+func (c *recordCounter) remove(index uint64) {
+	c.trim(index)
+	if c.buckets.Len() > 0 && c.buckets.First().first <= index {
+		c.buckets.First().count--
+		c.total--
 	}
 }
 
 // trim forgets the buckets before an index.
-func (t *recordCounter) trim(index uint64) {
-	for ; t.buckets.Len() > 0 && t.buckets.First().last < index; t.buckets.Pop() {
-		t.total -= t.buckets.First().count
+func (c *recordCounter) trim(index uint64) {
+	for ; c.buckets.Len() > 0 && c.buckets.First().last < index; c.buckets.Pop() {
+		c.total -= c.buckets.First().count
 	}
 }
 

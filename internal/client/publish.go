@@ -231,30 +231,30 @@ type results struct {
 	why mqtt.Ack
 }
 
-func (o *results) explain(reason string, properties mqtt.UserProperties) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.why = mqtt.Ack{ReasonString: reason, UserProperties: properties}
+func (r *results) explain(reason string, properties mqtt.UserProperties) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.why = mqtt.Ack{ReasonString: reason, UserProperties: properties}
 }
 
-func (o *results) push(done func(Position, error)) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.queue.Push(done)
+func (r *results) push(done func(Position, error)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.queue.Push(done)
 }
 
 // next passes a result to the callback of the oldest publish that has none yet.
-func (o *results) next(code mqtt.ReasonCode, index uint64, number uint32, at time.Time) {
-	o.mu.Lock()
-	if o.queue.Len() == 0 {
-		o.mu.Unlock()
+func (r *results) next(code mqtt.ReasonCode, index uint64, number uint32, at time.Time) {
+	r.mu.Lock()
+	if r.queue.Len() == 0 {
+		r.mu.Unlock()
 		return // Abandon has already ended the publish
 	}
-	done, why := *o.queue.First(), o.why
-	o.queue.Pop()
-	o.why = mqtt.Ack{}
-	o.mu.Unlock()
-	o.onResult()
+	done, why := *r.queue.First(), r.why
+	r.queue.Pop()
+	r.why = mqtt.Ack{}
+	r.mu.Unlock()
+	r.onResult()
 	switch {
 	case done == nil:
 	case code.Failed():

@@ -119,45 +119,45 @@ func (r *Reader) Close() {
 
 // read subscribes, collects retained messages until the server marks their end with a message on
 // topic.Snapshot, and unsubscribes.
-func (c *reading) read(ctx context.Context, filter string, qos byte) ([]*Received, error) {
+func (r *reading) read(ctx context.Context, filter string, qos byte) ([]*Received, error) {
 	const maxID = 1<<28 - 1
 	found := map[string]*Received{}
-	c.mu.Lock()
-	c.id, c.found = c.id%maxID+1, found
+	r.mu.Lock()
+	r.id, r.found = r.id%maxID+1, found
 	p := &mqtt.Subscribe{
-		SubscriptionID: c.id, Subscriptions: []mqtt.Subscription{{Filter: filter, QoS: qos, RetainAsPublished: true}},
+		SubscriptionID: r.id, Subscriptions: []mqtt.Subscription{{Filter: filter, QoS: qos, RetainAsPublished: true}},
 		UserProperties: mqtt.UserProperties(nil).Add("foxmq-snapshot", "1").Add(senderProperty, "1"),
 	}
-	c.mu.Unlock()
-	if err := c.conn.SubscribeTo(ctx, p); err != nil {
+	r.mu.Unlock()
+	if err := r.conn.SubscribeTo(ctx, p); err != nil {
 		return nil, err
 	}
 	select {
-	case <-c.complete:
-	case <-c.conn.Done():
-		return nil, c.conn.Err()
+	case <-r.complete:
+	case <-r.conn.Done():
+		return nil, r.conn.Err()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 	byTopic := func(a, b *Received) int { return strings.Compare(a.Topic, b.Topic) }
-	return slices.SortedFunc(maps.Values(found), byTopic), c.conn.Unsubscribe(ctx, filter)
+	return slices.SortedFunc(maps.Values(found), byTopic), r.conn.Unsubscribe(ctx, filter)
 }
 
 // receive keeps the last retained message of each topic.
-func (c *reading) receive(p *mqtt.Publish) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (r *reading) receive(p *mqtt.Publish) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	switch {
-	case c.found == nil:
+	case r.found == nil:
 	case p.Topic == topic.Snapshot:
-		c.found = nil
-		c.complete <- struct{}{}
-	case !slices.Contains(p.SubscriptionIDs, c.id) || !p.Retain:
+		r.found = nil
+		r.complete <- struct{}{}
+	case !slices.Contains(p.SubscriptionIDs, r.id) || !p.Retain:
 	case len(p.Payload) == 0:
-		delete(c.found, p.Topic)
+		delete(r.found, p.Topic)
 	default:
 		p.SubscriptionIDs = nil
-		c.found[p.Topic] = &Received{Publish: *p}
-		c.found[p.Topic].takeSender()
+		r.found[p.Topic] = &Received{Publish: *p}
+		r.found[p.Topic].takeSender()
 	}
 }

@@ -152,9 +152,9 @@ func publish(path string, certificates [][]byte, log *zap.Logger) {
 }
 
 // names returns the names for the issued certificate.
-func (o *Generated) names() []string {
-	names := slices.Clone(o.config.Names)
-	if o.config.Machine {
+func (g *Generated) names() []string {
+	names := slices.Clone(g.config.Names)
+	if g.config.Machine {
 		names = append(names, machineAddresses()...)
 	}
 	return unique(names)
@@ -178,29 +178,29 @@ func machineAddresses() []string {
 
 // renew issues a new certificate if the old one is due for renewal or the machine's addresses have
 // changed, and reports whether it did.
-func (o *Generated) renew(now time.Time) bool {
-	if since := now.Sub(o.checked); o.authority == nil || since >= 0 && since < renewCheckEvery {
+func (g *Generated) renew(now time.Time) bool {
+	if since := now.Sub(g.checked); g.authority == nil || since >= 0 && since < renewCheckEvery {
 		return false
 	}
-	o.checked = now
-	issued, err := o.authority.Issue(o.config.Key, o.names(), now)
+	g.checked = now
+	issued, err := g.authority.Issue(g.config.Key, g.names(), now)
 	if err != nil {
-		o.config.Log.Error("certificate not renewed; the old one stays in force", zap.Error(err))
+		g.config.Log.Error("certificate not renewed; the old one stays in force", zap.Error(err))
 		return false
 	}
-	if bytes.Equal(issued.Certificate[0], o.issued.Certificate[0]) {
+	if bytes.Equal(issued.Certificate[0], g.issued.Certificate[0]) {
 		return false
 	}
-	o.issued = issued
-	o.config.Log.Info("certificate renewed", zap.Time("valid_until", issued.Leaf.NotAfter))
+	g.issued = issued
+	g.config.Log.Info("certificate renewed", zap.Time("valid_until", issued.Leaf.NotAfter))
 	return true
 }
 
 // tls returns the TLS configuration with the present certificates.
-func (o *Generated) tls(authorities *x509.CertPool) *tls.Config {
-	selfSigned := o.selfSigned
-	issued := o.issued
-	names := o.config.Names
+func (g *Generated) tls(authorities *x509.CertPool) *tls.Config {
+	selfSigned := g.selfSigned
+	issued := g.issued
+	names := g.config.Names
 	if selfSigned == nil || issued == nil {
 		return tlsutil.Server(*cmp.Or(selfSigned, issued), authorities)
 	}
@@ -209,7 +209,7 @@ func (o *Generated) tls(authorities *x509.CertPool) *tls.Config {
 	config.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 		name := requestedName(hello)
 		given := slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, name) })
-		if given && !tlsutil.Serves(selfSigned.Leaf, o.config.Key, []string{name}) {
+		if given && !tlsutil.Serves(selfSigned.Leaf, g.config.Key, []string{name}) {
 			return issued, nil
 		}
 		return selfSigned, nil

@@ -22,18 +22,18 @@ func NewHandoff() *Handoff {
 }
 
 // Close makes waiting and future calls of Offer fail, and ends Serve.
-func (i *Handoff) Close() { i.close() }
+func (h *Handoff) Close() { h.close() }
 
 // Offer waits until the broker has accepted the connection from a listener that Listen returned.
 // After an error the connection is closed.
-func (i *Handoff) Offer(ctx context.Context, conn net.Conn) error {
+func (h *Handoff) Offer(ctx context.Context, conn net.Conn) error {
 	var err error
 	select {
-	case i.conns <- conn:
+	case h.conns <- conn:
 		return nil
 	case <-ctx.Done():
 		err = ctx.Err()
-	case <-i.open.Done():
+	case <-h.open.Done():
 		err = net.ErrClosed
 	}
 	conn.Close()
@@ -42,15 +42,15 @@ func (i *Handoff) Offer(ctx context.Context, conn net.Conn) error {
 
 // Serve passes every connection that l accepts to the broker (see Offer), until l fails or the
 // Handoff is closed. It returns nil if the Handoff was closed, and always closes l.
-func (i *Handoff) Serve(l net.Listener) error {
+func (h *Handoff) Serve(l net.Listener) error {
 	defer l.Close()
-	defer context.AfterFunc(i.open, func() { l.Close() })()
+	defer context.AfterFunc(h.open, func() { l.Close() })()
 	for {
 		conn, err := l.Accept()
 		if err == nil {
-			err = i.Offer(i.open, conn)
+			err = h.Offer(h.open, conn)
 		}
-		if i.open.Err() != nil {
+		if h.open.Err() != nil {
 			return nil
 		}
 		if err != nil {
@@ -60,9 +60,9 @@ func (i *Handoff) Serve(l net.Listener) error {
 }
 
 // Listen returns a listener that accepts the offered connections until it is closed.
-func (i *Handoff) Listen() net.Listener {
+func (h *Handoff) Listen() net.Listener {
 	open, cancel := context.WithCancel(context.Background())
-	return &handoffListener{conns: i.conns, open: open, close: cancel}
+	return &handoffListener{conns: h.conns, open: open, close: cancel}
 }
 
 // handoffListener shares the connections of a Handoff, but is closed separately.

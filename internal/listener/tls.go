@@ -189,44 +189,44 @@ func (c *gatedConn) limitWait(d time.Time) {
 }
 
 // acquire waits for the permit, at most until the deadline.
-func (t *permit) acquire() error {
-	if !t.permits.TryAcquire(t.key, 1) {
-		t.waited = true
-		ctx := t.waitContext()
-		defer t.giveUp()
-		if t.permits.Acquire(ctx, t.key, 1) != nil {
+func (p *permit) acquire() error {
+	if !p.permits.TryAcquire(p.key, 1) {
+		p.waited = true
+		ctx := p.waitContext()
+		defer p.giveUp()
+		if p.permits.Acquire(ctx, p.key, 1) != nil {
 			return errNoPermit
 		}
 	}
-	t.held = true
+	p.held = true
 	return nil
 }
 
-func (t *permit) waitContext() (ctx context.Context) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.deadline.IsZero() {
-		ctx, t.giveUp = context.WithCancel(context.Background())
+func (p *permit) waitContext() (ctx context.Context) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.deadline.IsZero() {
+		ctx, p.giveUp = context.WithCancel(context.Background())
 	} else {
-		ctx, t.giveUp = context.WithDeadline(context.Background(), t.deadline)
+		ctx, p.giveUp = context.WithDeadline(context.Background(), p.deadline)
 	}
 	return ctx
 }
 
 // setDeadline sets the deadline. A deadline in the past cancels the current wait; any other
 // deadline applies to the next wait.
-func (t *permit) setDeadline(d time.Time) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.deadline = d
-	if t.giveUp != nil && !d.IsZero() && !d.After(time.Now()) {
-		t.giveUp()
+func (p *permit) setDeadline(d time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.deadline = d
+	if p.giveUp != nil && !d.IsZero() && !d.After(time.Now()) {
+		p.giveUp()
 	}
 }
 
-func (t *permit) release() {
-	if t.held {
-		t.held = false
-		t.permits.Release(1)
+func (p *permit) release() {
+	if p.held {
+		p.held = false
+		p.permits.Release(1)
 	}
 }

@@ -24,34 +24,34 @@ type equivocator struct {
 	sides  []bool // by member: true if that member is sent the second branch
 }
 
-func (q *equivocator) made(l *liar, e *event.Event) {
+func (eq *equivocator) made(l *liar, e *event.Event) {
 	var f *event.Event
 	switch {
-	case q.second != nil && e.Seq >= q.end:
-		q.second = nil
+	case eq.second != nil && e.Seq >= eq.end:
+		eq.second = nil
 		return
-	case q.second != nil:
-		f = l.forge(e, func(f *event.Event) { setSelfParent(f, q.second); l.randomPayload(f) })
-	case q.begins(l, e):
-		q.start, q.end = e.Seq, e.Seq+1+l.w.rng.Uint64N(12)
-		q.sides, q.branch = l.splitMembers(), make(map[event.ID]bool)
-		f = q.fork(l, e)
+	case eq.second != nil:
+		f = l.forge(e, func(f *event.Event) { setSelfParent(f, eq.second); l.randomPayload(f) })
+	case eq.begins(l, e):
+		eq.start, eq.end = e.Seq, e.Seq+1+l.w.rng.Uint64N(12)
+		eq.sides, eq.branch = l.splitMembers(), make(map[event.ID]bool)
+		f = eq.fork(l, e)
 	}
 	if f == nil {
 		return
 	}
-	q.second = f
-	q.branch[f.ID()] = true
+	eq.second = f
+	eq.branch[f.ID()] = true
 	l.adopt(f)
-	l.tellAll(func(to int) bool { return q.sides[to] }, f)
+	l.tellAll(func(to int) bool { return eq.sides[to] }, f)
 }
 
 // fork creates the first event of the second branch, which has the same sequence number as e. If
 // the branches are to vote differently, it omits one of e's parents from other members, provided
 // that the round stays the same.
-func (q *equivocator) fork(l *liar, e *event.Event) *event.Event {
+func (eq *equivocator) fork(l *liar, e *event.Event) *event.Event {
 	others := e.OtherParents()
-	if !q.differ {
+	if !eq.differ {
 		return l.forge(e, l.randomPayload)
 	}
 	for _, skip := range l.w.rng.Perm(len(others)) {
@@ -64,8 +64,8 @@ func (q *equivocator) fork(l *liar, e *event.Event) *event.Event {
 	return l.forge(e, l.randomPayload)
 }
 
-func (q *equivocator) show(_ *liar, e *event.Event, to int) *event.Event {
-	if q.second != nil && e.Seq >= q.start && q.branch[e.ID()] != q.sides[to] {
+func (eq *equivocator) show(_ *liar, e *event.Event, to int) *event.Event {
+	if eq.second != nil && e.Seq >= eq.start && eq.branch[e.ID()] != eq.sides[to] {
 		return nil
 	}
 	return e
@@ -127,31 +127,31 @@ type withholder struct {
 // forever is a lead that is never reached, so events are withheld for ever.
 const forever = 1 << 40
 
-func (h *withholder) made(l *liar, e *event.Event) {
-	if len(h.held) == 0 {
+func (w *withholder) made(l *liar, e *event.Event) {
+	if len(w.held) == 0 {
 		if !l.isWitness(e) {
 			return
 		}
-		h.round = l.roundOf(e)
+		w.round = l.roundOf(e)
 	}
-	h.held = append(h.held, e)
+	w.held = append(w.held, e)
 }
 
-func (h *withholder) received(l *liar, e *event.Event) {
-	if len(h.held) == 0 || l.roundOf(e) < h.round+h.lead || !l.isWitness(e) {
+func (w *withholder) received(l *liar, e *event.Event) {
+	if len(w.held) == 0 || l.roundOf(e) < w.round+w.lead || !l.isWitness(e) {
 		return
 	}
 	chosen := everyone
-	if h.half {
+	if w.half {
 		sides := l.splitMembers()
 		chosen = func(to int) bool { return sides[to] }
 	}
-	l.tellAll(chosen, h.held...)
-	h.held = nil
+	l.tellAll(chosen, w.held...)
+	w.held = nil
 }
 
-func (h *withholder) show(_ *liar, e *event.Event, _ int) *event.Event {
-	if len(h.held) > 0 && e.Seq >= h.held[0].Seq {
+func (w *withholder) show(_ *liar, e *event.Event, _ int) *event.Event {
+	if len(w.held) > 0 && e.Seq >= w.held[0].Seq {
 		return nil
 	}
 	return e
@@ -163,14 +163,14 @@ type onePeerSender struct {
 	confidant int
 }
 
-func (c *onePeerSender) made(l *liar, _ *event.Event) {
-	if c.confidant == l.index || l.w.chance(0.05) {
-		c.confidant = (l.index + 1 + l.w.rng.IntN(len(l.w.members)-1)) % len(l.w.members)
+func (s *onePeerSender) made(l *liar, _ *event.Event) {
+	if s.confidant == l.index || l.w.chance(0.05) {
+		s.confidant = (l.index + 1 + l.w.rng.IntN(len(l.w.members)-1)) % len(l.w.members)
 	}
 }
 
-func (c *onePeerSender) show(_ *liar, e *event.Event, to int) *event.Event {
-	if to != c.confidant {
+func (s *onePeerSender) show(_ *liar, e *event.Event, to int) *event.Event {
+	if to != s.confidant {
 		return nil
 	}
 	return e
@@ -202,15 +202,15 @@ type rewriter struct {
 	last  *event.Event                     // the last event of the chain that it sends
 }
 
-func (m *rewriter) made(l *liar, e *event.Event) {
+func (r *rewriter) made(l *liar, e *event.Event) {
 	f := l.forge(e, func(f *event.Event) {
-		setSelfParent(f, m.last)
-		m.alter(l, e, f)
+		setSelfParent(f, r.last)
+		r.alter(l, e, f)
 	})
 	if f == nil {
 		return
 	}
-	m.last = f
+	r.last = f
 	l.adopt(f)
 	l.tellAll(everyone, f)
 }
@@ -309,10 +309,10 @@ type flooder struct {
 // flood is the number of events that a flooder adds for each valid one.
 const flood = 10
 
-func (d *flooder) made(l *liar, e *event.Event) {
+func (fl *flooder) made(l *liar, e *event.Event) {
 	events := make([]*event.Event, 0, flood)
 	for range flood {
-		f := l.forge(e, func(f *event.Event) { d.spoil(l, f); l.randomPayload(f) })
+		f := l.forge(e, func(f *event.Event) { fl.spoil(l, f); l.randomPayload(f) })
 		if f != nil {
 			events = append(events, f)
 		}

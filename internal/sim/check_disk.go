@@ -22,61 +22,61 @@ type expected struct {
 }
 
 // done records that the events in begun have been appended.
-func (l *expected) done(synced bool) {
-	l.written = append(l.written, l.begun...)
-	l.begun = l.begun[:0]
+func (e *expected) done(synced bool) {
+	e.written = append(e.written, e.begun...)
+	e.begun = e.begun[:0]
 	if synced {
-		l.safe = len(l.written)
+		e.safe = len(e.written)
 	}
 }
 
 // flushed records the result of a sync.
-func (l *expected) flushed(err error) {
-	l.doubtful = l.doubtful || err != nil
-	if !l.doubtful {
-		l.safe = len(l.written)
+func (e *expected) flushed(err error) {
+	e.doubtful = e.doubtful || err != nil
+	if !e.doubtful {
+		e.safe = len(e.written)
 	}
 }
 
-func (l *expected) powerLost() { l.unsure(l.safe) }
+func (e *expected) powerLost() { e.unsure(e.safe) }
 
 // corrupted records that any byte may have been corrupted, so that the entries of written from the
 // given index on may be lost.
-func (l *expected) corrupted(from int) {
-	l.unsure(from)
-	l.kept = 0
+func (e *expected) corrupted(from int) {
+	e.unsure(from)
+	e.kept = 0
 }
 
-// unsure moves the records from the given index on out of l.written into l.begun, because they may
+// unsure moves the records from the given index on out of e.written into e.begun, because they may
 // have been lost.
-func (l *expected) unsure(from int) {
-	l.begun = slices.Concat(l.written[from:], l.begun)
-	l.written = l.written[:from]
+func (e *expected) unsure(from int) {
+	e.begun = slices.Concat(e.written[from:], e.begun)
+	e.written = e.written[:from]
 }
 
 // reopened checks the events found in a log that was opened, and expects those from now on. The
 // argument from is the index in written at which the checkpoint's segment starts, and oldest is the
 // number of the log's oldest segment.
-func (l *expected) reopened(f *diskEvents, from int, oldest uint64) error {
-	wanted := slices.Concat(l.written[from:], l.begun)
-	older := l.written[:from]
+func (e *expected) reopened(f *diskEvents, from int, oldest uint64) error {
+	wanted := slices.Concat(e.written[from:], e.begun)
+	older := e.written[:from]
 	switch {
-	case len(f.tail) < len(l.written)-from:
+	case len(f.tail) < len(e.written)-from:
 		return fmt.Errorf("%d events were written since the checkpoint, but the log has only %d",
-			len(l.written)-from, len(f.tail))
+			len(e.written)-from, len(f.tail))
 	case len(f.tail) > len(wanted) || !slices.EqualFunc(f.tail, wanted[:len(f.tail)], isEvent):
 		return fmt.Errorf("the %d events after the checkpoint are not a prefix of the %d written",
 			len(f.tail), len(wanted))
 	case len(f.older) > len(older) || !slices.EqualFunc(f.older, older[len(older)-len(f.older):], isEvent):
 		return fmt.Errorf("the %d events before the checkpoint are not a suffix of the %d written",
 			len(f.older), len(older))
-	case l.kept > 0 && oldest > l.kept:
-		return fmt.Errorf("the oldest segment is %d, but segment %d should still exist", oldest, l.kept)
+	case e.kept > 0 && oldest > e.kept:
+		return fmt.Errorf("the oldest segment is %d, but segment %d should still exist", oldest, e.kept)
 	}
-	l.written = append(l.written[:from:from], wanted[:len(f.tail)]...)
-	l.begun = nil
-	l.safe = len(l.written)
-	l.doubtful = false
+	e.written = append(e.written[:from:from], wanted[:len(f.tail)]...)
+	e.begun = nil
+	e.safe = len(e.written)
+	e.doubtful = false
 	return nil
 }
 

@@ -147,9 +147,9 @@ type elections map[ballot]int
 
 // distances returns a histogram: element d is the number of rounds whose last candidate was decided
 // by a vote d rounds later.
-func (l elections) distances() map[int]int {
+func (e elections) distances() map[int]int {
 	last, count := map[uint64]int{}, map[int]int{}
-	for on, d := range l {
+	for on, d := range e {
 		last[on.round] = max(last[on.round], d)
 	}
 	for _, d := range last {

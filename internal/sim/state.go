@@ -75,14 +75,14 @@ func (s *state) apply(r *consensus.Round, effect func(transaction)) {
 }
 
 // take reports whether a transaction takes effect, and if so counts it.
-func (t *sequence) take(tx *transaction) bool {
-	if tx.incarnation > t.incarnation {
-		t.incarnation, t.number = tx.incarnation, 0
+func (s *sequence) take(tx *transaction) bool {
+	if tx.incarnation > s.incarnation {
+		s.incarnation, s.number = tx.incarnation, 0
 	}
-	if tx.incarnation < t.incarnation || tx.number != t.number {
+	if tx.incarnation < s.incarnation || tx.number != s.number {
 		return false
 	}
-	t.number++
-	t.effects++
+	s.number++
+	s.effects++
 	return true
 }

@@ -42,31 +42,31 @@ type mark struct {
 }
 
 // Mark records a step on the publisher's node.
-func (w *Timeline) Mark(kind Kind, detail string) {
-	if w == nil {
+func (t *Timeline) Mark(kind Kind, detail string) {
+	if t == nil {
 		return
 	}
-	w.tracer.mu.Lock()
-	defer w.tracer.mu.Unlock()
-	w.marks = append(w.marks, mark{kind, time.Now(), detail, nil})
+	t.tracer.mu.Lock()
+	defer t.tracer.mu.Unlock()
+	t.marks = append(t.marks, mark{kind, time.Now(), detail, nil})
 }
 
 // Packed records that an event of this node carries the message.
-func (w *Timeline) Packed(id event.ID) {
-	if w == nil {
+func (t *Timeline) Packed(id event.ID) {
+	if t == nil {
 		return
 	}
-	v := w.tracer.graph.Find(id)
-	w.tracer.mu.Lock()
-	defer w.tracer.mu.Unlock()
-	w.carriedBy(v)
+	v := t.tracer.graph.Find(id)
+	t.tracer.mu.Lock()
+	defer t.tracer.mu.Unlock()
+	t.carriedBy(v)
 }
 
 // carriedBy records that an event carries the message, unless the event is nil or already recorded.
 // The caller holds tracer.mu.
-func (w *Timeline) carriedBy(v *graph.Vertex) {
-	if v != nil && !slices.Contains(w.events, v) {
-		w.events = append(w.events[max(0, len(w.events)+1-maxEvents):], v)
+func (t *Timeline) carriedBy(v *graph.Vertex) {
+	if v != nil && !slices.Contains(t.events, v) {
+		t.events = append(t.events[max(0, len(t.events)+1-maxEvents):], v)
 	}
 }
 
@@ -79,18 +79,18 @@ type Delivery struct {
 }
 
 // deliver returns a new Delivery, or nil if the timeline already has the given number of receivers.
-func (w *Timeline) deliver(receiver string, most int) *Delivery {
-	if w == nil {
+func (t *Timeline) deliver(receiver string, most int) *Delivery {
+	if t == nil {
 		return nil
 	}
-	w.tracer.mu.Lock()
-	defer w.tracer.mu.Unlock()
-	if w.receivers >= most {
-		w.omitted++
+	t.tracer.mu.Lock()
+	defer t.tracer.mu.Unlock()
+	if t.receivers >= most {
+		t.omitted++
 		return nil
 	}
-	w.receivers++
-	return &Delivery{timeline: w, receiver: graph.Clip(receiver)}
+	t.receivers++
+	return &Delivery{timeline: t, receiver: graph.Clip(receiver)}
 }
 
 // Mark records a step, unless the delivery has already reached that step or a later one.

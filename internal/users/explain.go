@@ -55,37 +55,37 @@ type tracer struct {
 }
 
 // MayPublish implements Rights.
-func (w *tracer) MayPublish(user, client, topic string, qos byte, retain bool) bool {
-	w.allowed = w.publishing(names{user, client}, topic, caseOf(qos, retain))
-	w.denied = w.allowed
-	return w.Rules.MayPublish(user, client, topic, qos, retain)
+func (t *tracer) MayPublish(user, client, topic string, qos byte, retain bool) bool {
+	t.allowed = t.publishing(names{user, client}, topic, caseOf(qos, retain))
+	t.denied = t.allowed
+	return t.Rules.MayPublish(user, client, topic, qos, retain)
 }
 
 // MayAddress implements Rights.
-func (w *tracer) MayAddress(user, client, topic string, qos byte, retain bool) bool {
-	w.MayPublish(user, client, topic, qos, retain)
-	w.unaddressed = w.denied == &w.otherwise
-	return w.Rules.MayAddress(user, client, topic, qos, retain)
+func (t *tracer) MayAddress(user, client, topic string, qos byte, retain bool) bool {
+	t.MayPublish(user, client, topic, qos, retain)
+	t.unaddressed = t.denied == &t.otherwise
+	return t.Rules.MayAddress(user, client, topic, qos, retain)
 }
 
 // MayRead implements Rights.
-func (w *tracer) MayRead(user, client, filter string, qos byte) (some, all bool) {
-	w.allowed, w.denied = w.reading(names{user, client}, filter, caseOf(qos, false))
-	return w.Rules.MayRead(user, client, filter, qos)
+func (t *tracer) MayRead(user, client, filter string, qos byte) (some, all bool) {
+	t.allowed, t.denied = t.reading(names{user, client}, filter, caseOf(qos, false))
+	return t.Rules.MayRead(user, client, filter, qos)
 }
 
 // MayJoin implements Rights.
-func (w *tracer) MayJoin(user, client, queue, filter string, qos byte) (join, create bool) {
-	w.allowed, _ = w.joining(names{user, client}, queue, filter, caseOf(qos, false))
-	w.denied = w.allowed
-	return w.Rules.MayJoin(user, client, queue, filter, qos)
+func (t *tracer) MayJoin(user, client, queue, filter string, qos byte) (join, create bool) {
+	t.allowed, _ = t.joining(names{user, client}, queue, filter, caseOf(qos, false))
+	t.denied = t.allowed
+	return t.Rules.MayJoin(user, client, queue, filter, qos)
 }
 
 // MayAskReceipt implements Rights.
-func (w *tracer) MayAskReceipt(user, client, request string, qos byte) bool {
-	w.allowed = w.receiptRule(names{user, client}, request, caseOf(qos, false))
-	w.denied = w.allowed
-	return w.Rules.MayAskReceipt(user, client, request, qos)
+func (t *tracer) MayAskReceipt(user, client, request string, qos byte) bool {
+	t.allowed = t.receiptRule(names{user, client}, request, caseOf(qos, false))
+	t.denied = t.allowed
+	return t.Rules.MayAskReceipt(user, client, request, qos)
 }
 
 // Explain answers a question according to permissions.toml, and names the line that decides.

@@ -77,9 +77,9 @@ func (l *Login) Leave() {
 // decoy returns another user's slow hash, chosen by the given name. Checking against it takes as
 // long as a real check, so timing does not reveal which users exist. It returns nil if there is no
 // slow hash, since all answers are quick then.
-func (l *authenticator) decoy(a *accounts, user string) *passwords.Hash {
-	n := maphash.String(l.seed, user)
-	if h := l.foreign.Load(); len(a.slow) == 0 || h != nil && n%2 == 0 {
+func (auth *authenticator) decoy(a *accounts, user string) *passwords.Hash {
+	n := maphash.String(auth.seed, user)
+	if h := auth.foreign.Load(); len(a.slow) == 0 || h != nil && n%2 == 0 {
 		return h
 	}
 	return a.slow[n/2%uint64(len(a.slow))]
@@ -91,21 +91,21 @@ func (l *authenticator) decoy(a *accounts, user string) *passwords.Hash {
 // A correct generated secret (see NewSecret) and a remembered login succeed at once. Every failure
 // takes the same steps, whether the user has a secret, has a password or does not exist: one quick
 // check, and one slow check after waiting in the queue.
-func (l *authenticator) verify(
+func (auth *authenticator) verify(
 	ctx context.Context, a *accounts, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte,
 ) (Digest, error) {
 	from = fair.Host(from)
-	quick := l.noSecret
+	quick := auth.noSecret
 	if known && h.OfSecret() {
 		quick = h
 	}
 	if h == nil || h.OfSecret() {
-		h, known = l.decoy(a, user), false
+		h, known = auth.decoy(a, user), false
 	}
 	var p Digest
 	if h != nil {
-		p = l.successes.Digest([]byte(user), []byte(h.String()), password)
-		if known && l.recall(p) {
+		p = auth.successes.Digest([]byte(user), []byte(h.String()), password)
+		if known && auth.recall(p) {
 			return p, nil
 		}
 	}
@@ -113,19 +113,19 @@ func (l *authenticator) verify(
 		return Digest{}, nil // there is nothing to remember
 	}
 	if h == nil {
-		return Digest{}, l.fail(ctx, from)
+		return Digest{}, auth.fail(ctx, from)
 	}
-	right, err := l.checkOnce(ctx, from, p, h, password)
+	right, err := auth.checkOnce(ctx, from, p, h, password)
 	switch {
 	case err != nil:
-		l.counters.refused.Add(1)
+		auth.counters.refused.Add(1)
 		return Digest{}, err
 	case !right || !known:
-		l.queue.setSpare(l.processors.spareAfter(false))
-		return Digest{}, l.fail(ctx, from)
+		auth.queue.setSpare(auth.processors.spareAfter(false))
+		return Digest{}, auth.fail(ctx, from)
 	}
-	l.queue.setSpare(l.processors.spareAfter(true))
-	l.remember(p)
+	auth.queue.setSpare(auth.processors.spareAfter(true))
+	auth.remember(p)
 	return p, nil
 }
 
@@ -135,24 +135,25 @@ const (
 	maxRemembered = 1 << 17
 )
 
-func (l *authenticator) remember(p Digest) {
-	l.successes.Put(p, struct{}{}, time.Now().Add(rememberFor+time.Nanosecond)) // the end of rememberFor still counts
+func (auth *authenticator) remember(p Digest) {
+	// The extra nanosecond lets the end of rememberFor still count.
+	auth.successes.Put(p, struct{}{}, time.Now().Add(rememberFor+time.Nanosecond))
 }
 
 // recall reports whether the login is remembered, and if so extends its expiry.
-func (l *authenticator) recall(p Digest) bool {
-	_, ok := l.successes.Get(p)
+func (auth *authenticator) recall(p Digest) bool {
+	_, ok := auth.successes.Get(p)
 	if ok {
-		l.remember(p)
+		auth.remember(p)
 	}
 	return ok
 }
 
 // fail counts a failed login, waits if the address has too many failures, and returns ErrWrong.
-func (l *authenticator) fail(ctx context.Context, from netip.Addr) error {
-	l.counters.failed.Add(1)
-	if l.failures.slow(ctx, from) {
-		l.counters.slowed.Add(1)
+func (auth *authenticator) fail(ctx context.Context, from netip.Addr) error {
+	auth.counters.failed.Add(1)
+	if auth.failures.slow(ctx, from) {
+		auth.counters.slowed.Add(1)
 	}
 	return ErrWrong
 }
@@ -171,12 +172,12 @@ type checkKey struct {
 
 // checkOnce runs one check for all simultaneous logins with the same credentials and address. If
 // the login that runs the check is cancelled, another one takes over.
-func (l *authenticator) checkOnce(
+func (auth *authenticator) checkOnce(
 	ctx context.Context, from netip.Addr, p Digest, h *passwords.Hash, password []byte,
 ) (right bool, err error) {
 	key, mine := checkKey{p, from}, &sharedCheck{done: make(chan struct{})}
 	for {
-		stored, follows := l.checks.LoadOrStore(key, mine)
+		stored, follows := auth.checks.LoadOrStore(key, mine)
 		if !follows {
 			break
 		}
@@ -189,28 +190,28 @@ func (l *authenticator) checkOnce(
 		}
 	}
 	defer close(mine.done)
-	defer l.checks.Delete(key)
-	right, err = l.check(ctx, from, p, h, password)
+	defer auth.checks.Delete(key)
+	right, err = auth.check(ctx, from, p, h, password)
 	mine.checked, mine.right = err == nil, right
 	return right, err
 }
 
 // check waits in the queue, and then computes the hash.
-func (l *authenticator) check(
+func (auth *authenticator) check(
 	ctx context.Context, from netip.Addr, p Digest, h *passwords.Hash, password []byte,
 ) (right bool, err error) {
-	failed := l.failures.count(from)
-	if err := l.queue.enter(ctx, from, l.failures.allowance(from)); err != nil {
+	failed := auth.failures.count(from)
+	if err := auth.queue.enter(ctx, from, auth.failures.allowance(from)); err != nil {
 		return false, err
 	}
-	defer l.queue.leave(from)
-	if l.recall(p) { // the same login from another address has succeeded meanwhile
+	defer auth.queue.leave(from)
+	if auth.recall(p) { // the same login from another address has succeeded meanwhile
 		return true, nil
 	}
-	if l.failures.count(from)-failed >= maxFailuresWhileWaiting {
+	if auth.failures.count(from)-failed >= maxFailuresWhileWaiting {
 		return false, ErrBusy
 	}
-	l.counters.checking.Add(1)
-	defer l.counters.checking.Add(-1)
+	auth.counters.checking.Add(1)
+	defer auth.counters.checking.Add(-1)
 	return h.Matches(password), nil
 }

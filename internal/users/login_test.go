@@ -367,10 +367,10 @@ func FuzzAccounts(f *testing.F) {
 }
 
 // authenticate checks the password of a user in the accounts, as Store.Authenticate does.
-func (l *authenticator) authenticate(
+func (auth *authenticator) authenticate(
 	ctx context.Context, a *accounts, from netip.Addr, user string, password []byte,
 ) (*passwords.Hash, Digest, error) {
 	h := a.hashes[user]
-	p, err := l.verify(ctx, a, from, user, h, h != nil, password)
+	p, err := auth.verify(ctx, a, from, user, h, h != nil, password)
 	return h, p, err
 }

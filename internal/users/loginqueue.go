@@ -43,8 +43,8 @@ func newLoginQueue(permits int) *loginQueue {
 
 // enter waits for a permit. It returns ErrBusy if the queue is full, if the address already has
 // `limit` logins in it, or if ctx ends first. After success the caller must call leave.
-func (r *loginQueue) enter(ctx context.Context, from netip.Addr, limit int) error {
-	t, err := r.enqueue(from, limit)
+func (q *loginQueue) enter(ctx context.Context, from netip.Addr, limit int) error {
+	t, err := q.enqueue(from, limit)
 	if err != nil {
 		return err
 	}
@@ -52,36 +52,36 @@ func (r *loginQueue) enter(ctx context.Context, from netip.Addr, limit int) erro
 	case err := <-t:
 		return err
 	case <-ctx.Done():
-		r.giveUp(t, from)
+		q.giveUp(t, from)
 		return ErrBusy
 	}
 }
 
 // enqueue adds a login to the address's line, and gives it a permit if one is free.
-func (r *loginQueue) enqueue(from netip.Addr, limit int) (ticket, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	l := cmp.Or(r.lines[from], &line{})
-	if l.queued >= limit || r.queued >= maxQueued && !r.makeRoom(l) {
+func (q *loginQueue) enqueue(from netip.Addr, limit int) (ticket, error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	l := cmp.Or(q.lines[from], &line{})
+	if l.queued >= limit || q.queued >= maxQueued && !q.makeRoom(l) {
 		return nil, ErrBusy
 	}
-	r.lines[from] = l
+	q.lines[from] = l
 	l.queued++
-	r.queued++
+	q.queued++
 	t := make(ticket, 1)
 	l.waiting = append(l.waiting, t)
 	if len(l.waiting) == 1 {
-		r.order = append(r.order, l)
+		q.order = append(q.order, l)
 	}
-	r.grantPermits()
+	q.grantPermits()
 	return t, nil
 }
 
 // makeRoom removes the last login of the longest line, if that line is longer than the given one.
-func (r *loginQueue) makeRoom(than *line) bool {
+func (q *loginQueue) makeRoom(than *line) bool {
 	longest := than
 	var from netip.Addr
-	for addr, l := range r.lines {
+	for addr, l := range q.lines {
 		if len(l.waiting) > len(longest.waiting) {
 			longest, from = l, addr
 		}
@@ -91,81 +91,81 @@ func (r *loginQueue) makeRoom(than *line) bool {
 	}
 	last := longest.waiting[len(longest.waiting)-1]
 	last <- ErrBusy
-	r.remove(last, from)
+	q.remove(last, from)
 	return true
 }
 
-func (r *loginQueue) grantPermits() {
-	for r.free > 0 && len(r.order) > 0 {
-		l := r.order[0]
-		r.order = slices.Delete(r.order, 0, 1)
+func (q *loginQueue) grantPermits() {
+	for q.free > 0 && len(q.order) > 0 {
+		l := q.order[0]
+		q.order = slices.Delete(q.order, 0, 1)
 		next := l.waiting[0]
 		l.waiting = slices.Delete(l.waiting, 0, 1)
 		if len(l.waiting) > 0 {
-			r.order = append(r.order, l)
+			q.order = append(q.order, l)
 		}
-		r.free--
+		q.free--
 		next <- nil
 	}
 }
 
 // setSpare sets how many permits there are in addition to those given to newLoginQueue.
-func (r *loginQueue) setSpare(n int) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.free, r.spare = r.free+n-r.spare, n
-	r.grantPermits()
+func (q *loginQueue) setSpare(n int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.free, q.spare = q.free+n-q.spare, n
+	q.grantPermits()
 }
 
 // leave returns a permit.
-func (r *loginQueue) leave(from netip.Addr) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.free++
-	r.uncount(from)
-	r.grantPermits()
+func (q *loginQueue) leave(from netip.Addr) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.free++
+	q.uncount(from)
+	q.grantPermits()
 }
 
 // giveUp withdraws a ticket, which may have got a permit meanwhile.
-func (r *loginQueue) giveUp(t ticket, from netip.Addr) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+func (q *loginQueue) giveUp(t ticket, from netip.Addr) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
 	select {
 	case err := <-t:
 		if err == nil {
-			r.free++
-			r.uncount(from)
-			r.grantPermits()
+			q.free++
+			q.uncount(from)
+			q.grantPermits()
 		}
 	default:
-		r.remove(t, from)
+		q.remove(t, from)
 	}
 }
 
-func (r *loginQueue) remove(t ticket, from netip.Addr) {
-	l := r.lines[from]
+func (q *loginQueue) remove(t ticket, from netip.Addr) {
+	l := q.lines[from]
 	at := slices.Index(l.waiting, t)
 	l.waiting = slices.Delete(l.waiting, at, at+1)
 	if len(l.waiting) == 0 {
-		at = slices.Index(r.order, l)
-		r.order = slices.Delete(r.order, at, at+1)
+		at = slices.Index(q.order, l)
+		q.order = slices.Delete(q.order, at, at+1)
 	}
-	r.uncount(from)
+	q.uncount(from)
 }
 
-func (r *loginQueue) uncount(from netip.Addr) {
-	r.queued--
-	if l := r.lines[from]; l.queued > 1 {
+func (q *loginQueue) uncount(from netip.Addr) {
+	q.queued--
+	if l := q.lines[from]; l.queued > 1 {
 		l.queued--
 	} else {
-		delete(r.lines, from)
+		delete(q.lines, from)
 	}
 }
 
-func (r *loginQueue) waiting() (n int) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, l := range r.order {
+func (q *loginQueue) waiting() (n int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, l := range q.order {
 		n += len(l.waiting)
 	}
 	return n

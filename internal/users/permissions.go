@@ -140,22 +140,22 @@ type errorList struct {
 
 // add adds an error with the line of the key, or of the nearest enclosing table if the key
 // is missing.
-func (m *errorList) add(key string, err error) {
-	if len(m.errs) == maxNamed {
+func (l *errorList) add(key string, err error) {
+	if len(l.errs) == maxNamed {
 		return
 	}
-	if m.lines == nil {
-		m.lines = tomlfile.Lines(m.data)
+	if l.lines == nil {
+		l.lines = tomlfile.Lines(l.data)
 	}
-	for m.lines[key] == 0 && strings.Contains(key, ".") {
+	for l.lines[key] == 0 && strings.Contains(key, ".") {
 		key = key[:strings.LastIndexByte(key, '.')]
 	}
-	m.errs = append(m.errs, &tomlfile.Error{File: m.path, Line: m.lines[key], Err: err})
+	l.errs = append(l.errs, &tomlfile.Error{File: l.path, Line: l.lines[key], Err: err})
 }
 
 // err returns all errors joined into one, sorted by line, or nil.
-func (m *errorList) err() error {
-	slices.SortStableFunc(m.errs, func(a, b *tomlfile.Error) int { return a.Line - b.Line })
-	all := container.Map(m.errs, func(err *tomlfile.Error) error { return err })
+func (l *errorList) err() error {
+	slices.SortStableFunc(l.errs, func(a, b *tomlfile.Error) int { return a.Line - b.Line })
+	all := container.Map(l.errs, func(err *tomlfile.Error) error { return err })
 	return errors.Join(all...)
 }

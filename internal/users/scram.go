@@ -52,16 +52,16 @@ func (s *Store) BeginSCRAM(
 
 // Finish checks the client's proof, with the queue, delays and errors of Authenticate, and returns
 // the server's signature. The Login stands only for a user of users.toml.
-func (x *SCRAM) Finish(ctx context.Context, from netip.Addr, proof []byte) (_ *Login, signature []byte, err error) {
-	l, from := x.store.auth, fair.Host(from)
+func (s *SCRAM) Finish(ctx context.Context, from netip.Addr, proof []byte) (_ *Login, signature []byte, err error) {
+	l, from := s.store.auth, fair.Host(from)
 	if err := l.queue.enter(ctx, from, l.failures.allowance(from)); err != nil {
 		l.counters.refused.Add(1)
 		return nil, nil, err
 	}
-	answer, err := x.conversation.Step(string(proof))
+	answer, err := s.conversation.Step(string(proof))
 	l.queue.leave(from)
-	if err != nil || x.Hash == nil {
+	if err != nil || s.Hash == nil {
 		return nil, nil, l.fail(ctx, from)
 	}
-	return &Login{store: x.store, user: Normal(x.User), hash: x.Hash}, []byte(answer), nil
+	return &Login{store: s.store, user: Normal(s.User), hash: s.Hash}, []byte(answer), nil
 }

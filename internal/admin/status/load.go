@@ -29,17 +29,17 @@ func (r *reading) peer(member int) gossip.PeerStatus {
 // readings are the latest readings, oldest first. Its methods need at least one.
 type readings []*reading
 
-func (w readings) ends() (first, last *reading) { return w[0], w[len(w)-1] }
+func (rs readings) ends() (first, last *reading) { return rs[0], rs[len(rs)-1] }
 
 // perSecond returns the rate of something that has grown by so much during the readings.
-func (w readings) perSecond(growth float64) float64 {
-	first, last := w.ends()
+func (rs readings) perSecond(growth float64) float64 {
+	first, last := rs.ends()
 	return max(0, growth) / max(checkInterval, last.at.Sub(first.at)).Seconds()
 }
 
 // mostly reports whether a condition holds in more than half of a full set of readings.
-func (w readings) mostly(holds func(*reading) bool) bool {
-	return container.Count(w, holds) > loadReadings/2
+func (rs readings) mostly(holds func(*reading) bool) bool {
+	return container.Count(rs, holds) > loadReadings/2
 }
 
 // loadMeter turns a node's counters into its present load.
@@ -77,8 +77,8 @@ func (m *loadMeter) mayLackProcessor(wokeLate bool) bool {
 	return now.Gap.By != "" || now.Round > before.Round && (wokeLate || waits)
 }
 
-func (w readings) processor() *inspect.Processor {
-	first, last := w.ends()
+func (rs readings) processor() *inspect.Processor {
+	first, last := rs.ends()
 	before, now := first.processor, last.processor
 	if now.Used == 0 {
 		return nil
@@ -86,33 +86,33 @@ func (w readings) processor() *inspect.Processor {
 	return &inspect.Processor{
 		Cores:   cores.Count(),
 		Seconds: now.Used.Seconds(),
-		Used:    w.perSecond((now.Used - before.Used).Seconds()),
-		Queued:  w.perSecond((now.Queued - before.Queued).Seconds()),
-		Stopped: min(1, w.perSecond((now.Stopped - before.Stopped).Seconds())),
+		Used:    rs.perSecond((now.Used - before.Used).Seconds()),
+		Queued:  rs.perSecond((now.Queued - before.Queued).Seconds()),
+		Stopped: min(1, rs.perSecond((now.Stopped - before.Stopped).Seconds())),
 	}
 }
 
-func (w readings) traffic() []inspect.Traffic {
-	first, last := w.ends()
+func (rs readings) traffic() []inspect.Traffic {
+	first, last := rs.ends()
 	return container.Map(last.peers, func(now gossip.PeerStatus) inspect.Traffic {
 		before := first.peer(now.Member)
 		return inspect.Traffic{
 			Member: now.Member,
-			In:     inspect.ByteRate(w.perSecond(float64(now.Wire.In) - float64(before.Wire.In))),
-			Out:    inspect.ByteRate(w.perSecond(float64(now.Wire.Out) - float64(before.Wire.Out))),
+			In:     inspect.ByteRate(rs.perSecond(float64(now.Wire.In) - float64(before.Wire.In))),
+			Out:    inspect.ByteRate(rs.perSecond(float64(now.Wire.Out) - float64(before.Wire.Out))),
 		}
 	})
 }
 
 // pause returns the average seconds that the node keeps between its events, and for which members.
-func (w readings) pause() (seconds float64, members []int) {
+func (rs readings) pause() (seconds float64, members []int) {
 	var pause, latest time.Duration
 	late := map[int]time.Duration{}
-	for i, r := range w[1:] {
-		if r.node.Own == w[i].node.Own { // without events, the figures are old
+	for i, r := range rs[1:] {
+		if r.node.Own == rs[i].node.Own { // without events, the figures are old
 			continue
 		}
-		pause += r.node.Pause / time.Duration(len(w)-1)
+		pause += r.node.Pause / time.Duration(len(rs)-1)
 		for _, p := range r.node.Peers {
 			if p.Connected && p.Late > r.node.Pause { // otherwise the pause is for somebody else, such as a newcomer
 				late[p.Member] += p.Late

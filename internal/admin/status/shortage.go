@@ -34,34 +34,34 @@ type symptoms struct {
 
 // shortage finds out whether the node suffers from its load, and why. The processor comes first,
 // since a process that cannot run also measures long round trips.
-func (w readings) shortage(load *inspect.Load) shortage {
-	_, last := w.ends()
+func (rs readings) shortage(load *inspect.Load) shortage {
+	_, last := rs.ends()
 	catchesUp := load.CatchUp != nil && last.node.Connected > 0
-	if len(w) < loadReadings || !last.node.Quorum && !catchesUp {
+	if len(rs) < loadReadings || !last.node.Quorum && !catchesUp {
 		return shortage{}
 	}
 
-	s := w.symptoms(load)
+	s := rs.symptoms(load)
 	if p := load.Processor; p != nil && s.lacksProcessor(p) {
 		return shortage{processor: "the node uses " + p.String()}
 	}
-	return shortage{link: w.slowLink(s, load.Total())}
+	return shortage{link: rs.slowLink(s, load.Total())}
 }
 
-func (w readings) symptoms(load *inspect.Load) symptoms {
-	first, last := w.ends()
+func (rs readings) symptoms(load *inspect.Load) symptoms {
+	first, last := rs.ends()
 	orders := last.node.Round > first.node.Round
-	lags := w.mostly(func(r *reading) bool { return r.node.Gap.Lag >= longLag || r.node.Gap.By != "" })
+	lags := rs.mostly(func(r *reading) bool { return r.node.Gap.Lag >= longLag || r.node.Gap.By != "" })
 	gains := load.CatchUp != nil && load.CatchUp.Seconds != nil
 
-	waits := orders && w.mostly(func(r *reading) bool { return r.node.PoolCount > 0 })
+	waits := orders && rs.mostly(func(r *reading) bool { return r.node.PoolCount > 0 })
 	applied := last.node.OrderLatency.Sub(first.node.OrderLatency)
 	return symptoms{
 		behind:     lags && !gains && (load.CatchUp != nil || last.node.Gap.Lag >= longLag),
 		gains:      gains,
-		windowFull: waits && w.perSecond((last.node.WindowFull-first.node.WindowFull).Seconds()) >= 0.5,
+		windowFull: waits && rs.perSecond((last.node.WindowFull-first.node.WindowFull).Seconds()) >= 0.5,
 		slow:       waits && !lags && applied.Seconds >= slowOrder.Seconds()*float64(applied.Count()),
-		inputWaits: w.mostly(func(r *reading) bool { return r.node.Unread > 0 || r.node.BacklogBytes > 0 }),
+		inputWaits: rs.mostly(func(r *reading) bool { return r.node.Unread > 0 || r.node.BacklogBytes > 0 }),
 	}
 }
 
@@ -82,13 +82,13 @@ func (s symptoms) lacksProcessor(p *inspect.Processor) bool {
 }
 
 // slowLink describes the node's link if it explains the symptoms, and otherwise returns "".
-func (w readings) slowLink(s symptoms, total inspect.Traffic) string {
+func (rs readings) slowLink(s symptoms, total inspect.Traffic) string {
 	if s.inputWaits || max(total.In, total.Out) < leastTraffic {
 		return ""
 	}
 
-	queues, congested := w.congestion(longQueue)
-	bloated, _ := w.congestion(slowOrder) // then even the reports that would show a lag are late
+	queues, congested := rs.congestion(longQueue)
+	bloated, _ := rs.congestion(slowOrder) // then even the reports that would show a lag are late
 	delayed := s.slow && queues || bloated && !s.gains
 	switch {
 	case s.behind && total.In > total.Out:
@@ -103,14 +103,14 @@ func (w readings) slowLink(s symptoms, total inspect.Traffic) string {
 
 // congestion reports whether the paths to all connected peers have a queue of at least that length,
 // and whether all have one or losses. If one path is free, the bottleneck is not at this node.
-func (w readings) congestion(least time.Duration) (queues, congested bool) {
-	first, last := w.ends()
+func (rs readings) congestion(least time.Duration) (queues, congested bool) {
+	first, last := rs.ends()
 	queues, congested = true, true
 	for _, now := range last.peers {
 		if !now.Connected {
 			continue
 		}
-		queue := w.mostly(func(r *reading) bool {
+		queue := rs.mostly(func(r *reading) bool {
 			p := r.peer(now.Member)
 			return p.RTT-p.MinRTT >= max(least, p.MinRTT/4) // long paths have more jitter
 		})

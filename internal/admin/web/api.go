@@ -56,17 +56,17 @@ type recorder struct {
 	body   bytes.Buffer
 }
 
-func (a *recorder) Header() http.Header         { return http.Header{} }
-func (a *recorder) WriteHeader(status int)      { a.status = status }
-func (a *recorder) Write(p []byte) (int, error) { return a.body.Write(p) }
+func (r *recorder) Header() http.Header         { return http.Header{} }
+func (r *recorder) WriteHeader(status int)      { r.status = status }
+func (r *recorder) Write(p []byte) (int, error) { return r.body.Write(p) }
 
 // apiError returns the error that the API has answered with, or nil.
-func (a *recorder) apiError() error {
-	if a.status < http.StatusMultipleChoices {
+func (r *recorder) apiError() error {
+	if r.status < http.StatusMultipleChoices {
 		return nil
 	}
-	err := &admin.Error{Status: max(a.status, http.StatusBadRequest), Message: "the link is incomplete"}
-	_ = json.Unmarshal(a.body.Bytes(), err) // fails only for a redirect, which the mux sends if a path segment is empty
+	err := &admin.Error{Status: max(r.status, http.StatusBadRequest), Message: "the link is incomplete"}
+	_ = json.Unmarshal(r.body.Bytes(), err) // fails only for a redirect, which the mux sends if a path segment is empty
 	return err
 }
 

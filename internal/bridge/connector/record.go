@@ -21,10 +21,10 @@ type RecordID struct {
 }
 
 // String returns INDEX-NUMBER-EVENT, the record's idempotency key.
-func (p RecordID) String() string {
-	b := strconv.AppendUint(make([]byte, 0, 48), p.Index, 10)
-	b = strconv.AppendUint(append(b, '-'), uint64(p.Number), 10)
-	return string(hex.AppendEncode(append(b, '-'), p.Event[:]))
+func (id RecordID) String() string {
+	b := strconv.AppendUint(make([]byte, 0, 48), id.Index, 10)
+	b = strconv.AppendUint(append(b, '-'), uint64(id.Number), 10)
+	return string(hex.AppendEncode(append(b, '-'), id.Event[:]))
 }
 
 // ParseRecordID is the inverse of RecordID.String.

@@ -149,18 +149,18 @@ type deduplicator struct {
 
 // admit gives a message its ID. It returns false if the message is certainly a duplicate of one
 // that the cluster has imported.
-func (r deduplicator) admit(d *delivery) bool {
+func (dedup deduplicator) admit(d *delivery) bool {
 	if d.QoS == 0 {
 		return true
 	}
-	bucket, hash := strconv.Itoa(int(d.packetID%buckets)), r.hash(d)
-	id := r.offsets[bucket]
+	bucket, hash := strconv.Itoa(int(d.packetID%buckets)), dedup.hash(d)
+	id := dedup.offsets[bucket]
 	if !d.dup || id[1] != hash {
 		id = connector.Offset{id[0] + 1, hash}
 		d.Source = bucket
 		d.Offset = id
-		r.offsets[bucket] = id
-	} else if r.countsUp(d.packetID) {
+		dedup.offsets[bucket] = id
+	} else if dedup.countsUp(d.packetID) {
 		return false
 	}
 	d.Identify(fmt.Sprintf("in-%d-%016x", id[0], id[1]))
@@ -171,15 +171,15 @@ func (r deduplicator) admit(d *delivery) bool {
 // bucket before it reuses an ID, so an equal hash proves a duplicate. Other brokers take the lowest
 // free ID, which never exceeds the number of buckets. They may reuse an ID for a new message with
 // the same content, which must not be dropped.
-func (r deduplicator) countsUp(packetID uint16) bool {
-	return packetID > buckets || uint16(r.offsets["1"][1]) > buckets
+func (dedup deduplicator) countsUp(packetID uint16) bool {
+	return packetID > buckets || uint16(dedup.offsets["1"][1]) > buckets
 }
 
 // hash hashes a message's topic and payload, and puts the packet ID in the low 16 bits. It omits
 // properties, which a broker may reorder.
-func (r deduplicator) hash(d *delivery) uint64 {
+func (dedup deduplicator) hash(d *delivery) uint64 {
 	h := sha256.New()
-	fmt.Fprintf(h, "%s %s\x00", r.bridge, d.Topic)
+	fmt.Fprintf(h, "%s %s\x00", dedup.bridge, d.Topic)
 	h.Write(d.Payload)
 	return binary.BigEndian.Uint64(h.Sum(nil))<<16 | uint64(d.packetID)
 }

@@ -22,9 +22,9 @@ import (
 // their size in bytes.
 const readCount = 256
 
-func (c *streams) Receive(ctx context.Context, inbox connector.Inbox) error {
-	defer c.closeOnCancel(ctx)()
-	if len(c.bridge.In) == 0 {
+func (st *streams) Receive(ctx context.Context, inbox connector.Inbox) error {
+	defer st.closeOnCancel(ctx)()
+	if len(st.bridge.In) == 0 {
 		<-ctx.Done()
 		return ctx.Err()
 	}
@@ -32,24 +32,24 @@ func (c *streams) Receive(ctx context.Context, inbox connector.Inbox) error {
 	if err != nil {
 		return err
 	}
-	all := make([]*streamCursor, len(c.bridge.In))
-	for i, from := range c.bridge.In {
+	all := make([]*streamCursor, len(st.bridge.In))
+	for i, from := range st.bridge.In {
 		s := &streamCursor{
 			from:   i,
 			name:   from.Name,
-			source: fmt.Sprintf("%d/%s", c.settings.Database, from.Name),
+			source: fmt.Sprintf("%d/%s", st.settings.Database, from.Name),
 			count:  -1,
 		}
 		s.last, s.begun = offsets[s.source]
-		if !s.begun && c.settings.Since.UnixMilli() > 0 {
-			s.last = connector.Offset{uint64(c.settings.Since.UnixMilli() - 1), math.MaxUint64}
+		if !s.begun && st.settings.Since.UnixMilli() > 0 {
+			s.last = connector.Offset{uint64(st.settings.Since.UnixMilli() - 1), math.MaxUint64}
 		}
 		all[i] = s
 	}
 	var readable []*streamCursor
 	for probed := (time.Time{}); err == nil; {
 		if len(readable) < len(all) && time.Since(probed) >= blockTime {
-			readable, err = c.probe(ctx, all)
+			readable, err = st.probe(ctx, all)
 			if err != nil {
 				return err
 			}
@@ -58,7 +58,7 @@ func (c *streams) Receive(ctx context.Context, inbox connector.Inbox) error {
 		if readable == nil {
 			pace.Sleep(ctx, blockTime)
 			err = ctx.Err()
-		} else if err = c.read(ctx, readable, inbox); connector.Refused(outcome(err)) {
+		} else if err = st.read(ctx, readable, inbox); connector.Refused(outcome(err)) {
 			// Redis does not name the bad stream; probe again.
 			readable, err = nil, nil
 		}
@@ -83,29 +83,29 @@ func parseID(id string) (o connector.Offset, err error) {
 }
 
 // probe returns the streams that can be read, and reports the others as problems.
-func (c *streams) probe(ctx context.Context, all []*streamCursor) (readable []*streamCursor, _ error) {
+func (st *streams) probe(ctx context.Context, all []*streamCursor) (readable []*streamCursor, _ error) {
 	for _, s := range all {
-		err := c.client.Do(ctx, "XREAD", "STREAMS", s.name, "$").Err()
+		err := st.client.Do(ctx, "XREAD", "STREAMS", s.name, "$").Err()
 		if err == nil || errors.Is(err, redis.Nil) {
 			readable, err = append(readable, s), nil
-			c.findLoss(ctx, s, nil)
+			st.findLoss(ctx, s, nil)
 		} else if !connector.Refused(outcome(err)) {
 			return nil, err
 		}
-		c.bridge.ReportProblem("stream "+s.name, err)
+		st.bridge.ReportProblem("stream "+s.name, err)
 	}
 	return readable, nil
 }
 
 // read passes the streams' next entries to the inbox. It avoids the library's XRead, which loses
 // the order of an entry's fields.
-func (c *streams) read(ctx context.Context, streams []*streamCursor, inbox connector.Inbox) error {
+func (st *streams) read(ctx context.Context, streams []*streamCursor, inbox connector.Inbox) error {
 	command := []any{"XREAD", "COUNT", readCount, "BLOCK", blockTime.Milliseconds(), "STREAMS"}
 	var ids []any
 	for _, s := range streams {
 		command, ids = append(command, s.name), append(ids, entryID(s.last))
 	}
-	reply, err := c.client.Do(ctx, append(command, ids...)...).Slice()
+	reply, err := st.client.Do(ctx, append(command, ids...)...).Slice()
 	if err != nil && !errors.Is(err, redis.Nil) {
 		return err
 	}
@@ -124,17 +124,17 @@ func (c *streams) read(ctx context.Context, streams []*streamCursor, inbox conne
 					return fmt.Errorf("stream %s: not the ID of an entry: %.60q", name, id)
 				}
 				m := connector.Incoming{
-					Message: message(c.bridge.In[s.from], fields),
+					Message: message(st.bridge.In[s.from], fields),
 					From:    s.from,
 					Name:    name,
 					Source:  s.source,
 					Offset:  read[i],
 				}
-				if !connector.Passed(m.Properties, c.bridge.Cluster) {
+				if !connector.Passed(m.Properties, st.bridge.Cluster) {
 					messages = append(messages, m)
 				}
 			}
-			c.findLoss(ctx, s, read)
+			st.findLoss(ctx, s, read)
 		}
 	}
 	if messages == nil {
@@ -186,7 +186,7 @@ func text(reply any) string {
 // findLoss advances the cursor past the entries just read, and reports a loss if earlier ones were
 // deleted unread. Entry IDs do not reveal gaps, so it uses Redis 7's count of all entries ever
 // added. Without that count, it presumes a loss if the last entry read before is gone.
-func (c *streams) findLoss(ctx context.Context, s *streamCursor, read []connector.Offset) {
+func (st *streams) findLoss(ctx context.Context, s *streamCursor, read []connector.Offset) {
 	begun := s.begun
 	counted := s.count >= 0
 	n := int64(len(read))
@@ -196,7 +196,7 @@ func (c *streams) findLoss(ctx context.Context, s *streamCursor, read []connecto
 	if counted {
 		s.count += n
 	}
-	info, err := c.client.XInfoStream(ctx, s.name).Result()
+	info, err := st.client.XInfoStream(ctx, s.name).Result()
 	if err != nil { // the Redis user may not be allowed to run XINFO; any other error will also hit the next read
 		return
 	}
@@ -210,9 +210,9 @@ func (c *streams) findLoss(ctx context.Context, s *streamCursor, read []connecto
 		count = info.EntriesAdded - info.Length + n
 	}
 	if counted && count > s.count {
-		c.bridge.ReportLoss("stream "+s.name, uint64(count-s.count))
+		st.bridge.ReportLoss("stream "+s.name, uint64(count-s.count))
 	} else if !counted && begun && n > 0 && slices.Compare(first[:], read[0][:]) >= 0 {
-		c.bridge.ReportLoss("stream "+s.name, 0)
+		st.bridge.ReportLoss("stream "+s.name, 0)
 	}
 	s.count = count
 }

@@ -55,12 +55,12 @@ func openRequests(ctx context.Context, c *conn) (connector.Conn, error) {
 	return requests{c}, c.subscribe(ctx, c.client.Subscribe(ctx, responseChannel))
 }
 
-func (c requests) Send(ctx context.Context, records []connector.Record, _ connector.RecordID) ([]error, error) {
-	defer c.closeOnCancel(ctx)()
-	pipe := c.client.TxPipeline() // one transaction: a worker gets all requests or none, so retries keep their order
+func (rq requests) Send(ctx context.Context, records []connector.Record, _ connector.RecordID) ([]error, error) {
+	defer rq.closeOnCancel(ctx)()
+	pipe := rq.client.TxPipeline() // one transaction: a worker gets all requests or none, so retries keep their order
 	heard := map[int]*redis.IntCmd{}
 	for i, r := range records {
-		f, _ := r.Forwarded(c.bridge.Cluster)
+		f, _ := r.Forwarded(rq.bridge.Cluster)
 		if f.ResponseTopic == "" {
 			continue
 		}
@@ -68,8 +68,8 @@ func (c requests) Send(ctx context.Context, records []connector.Record, _ connec
 		// A nil payload would be null in JSON.
 		q := request{response{r.ID.String(), append([]byte{}, r.Payload...)}, r.Target, f.ResponseTopic}
 		sent, _ := json.Marshal(q)
-		kept, _ := json.Marshal(openRequest{q, c.bridge.ID(), f.CorrelationData, r.QoS})
-		pipe.Set(ctx, requestPrefix+q.ID, kept, c.settings.RequestTTL.Or(5*time.Minute))
+		kept, _ := json.Marshal(openRequest{q, rq.bridge.ID(), f.CorrelationData, r.QoS})
+		pipe.Set(ctx, requestPrefix+q.ID, kept, rq.settings.RequestTTL.Or(5*time.Minute))
 		heard[i] = pipe.Publish(ctx, requestChannel, sent)
 	}
 	if queued, err := pipe.Exec(ctx); err != nil {
@@ -84,18 +84,18 @@ func (c requests) Send(ctx context.Context, records []connector.Record, _ connec
 	return outcomes, nil
 }
 
-func (c requests) Receive(ctx context.Context, inbox connector.Inbox) error {
-	return c.listen(ctx, nil, func(batch []*redis.Message) error { return c.respond(ctx, inbox, batch) })
+func (rq requests) Receive(ctx context.Context, inbox connector.Inbox) error {
+	return rq.listen(ctx, nil, func(batch []*redis.Message) error { return rq.respond(ctx, inbox, batch) })
 }
 
 // respond publishes the first response to each open request of this bridge, and ignores
 // everything else.
-func (c requests) respond(ctx context.Context, inbox connector.Inbox, batch []*redis.Message) error {
+func (rq requests) respond(ctx context.Context, inbox connector.Inbox, batch []*redis.Message) error {
 	keys, payloads := firstResponses(batch)
 	if keys == nil {
 		return nil
 	}
-	kept, err := c.client.MGet(ctx, keys...).Result()
+	kept, err := rq.client.MGet(ctx, keys...).Result()
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (c requests) respond(ctx context.Context, inbox connector.Inbox, batch []*r
 	var answered []string
 	for _, value := range kept {
 		var q openRequest
-		if json.Unmarshal([]byte(text(value)), &q) != nil || q.Bridge != c.bridge.ID() {
+		if json.Unmarshal([]byte(text(value)), &q) != nil || q.Bridge != rq.bridge.ID() {
 			continue
 		}
 		f := mqtt.Forwarded{CorrelationData: q.CorrelationData}
@@ -117,7 +117,7 @@ func (c requests) respond(ctx context.Context, inbox connector.Inbox, batch []*r
 	if err := inbox.Take(ctx, messages); err != nil {
 		return err
 	}
-	return c.client.Del(ctx, answered...).Err()
+	return rq.client.Del(ctx, answered...).Err()
 }
 
 // firstResponses returns the Redis keys of the requests that the batch answers, and the first

@@ -65,17 +65,17 @@ func openStreams(ctx context.Context, base *conn) (connector.Conn, error) {
 	return c, err
 }
 
-func (c *streams) TargetPositions() map[string]connector.RecordID { return c.targetPositions }
+func (st *streams) TargetPositions() map[string]connector.RecordID { return st.targetPositions }
 
-func (c *streams) Send(ctx context.Context, records []connector.Record, through connector.RecordID) ([]error, error) {
-	defer c.closeOnCancel(ctx)()
+func (st *streams) Send(ctx context.Context, records []connector.Record, through connector.RecordID) ([]error, error) {
+	defer st.closeOnCancel(ctx)()
 	outcomes := connector.Unsent(len(records))
-	err := c.client.Watch(ctx, func(tx *redis.Tx) error {
-		if err := c.check(ctx, tx, records, outcomes); err != nil || slices.ContainsFunc(outcomes, connector.Refused) {
+	err := st.client.Watch(ctx, func(tx *redis.Tx) error {
+		if err := st.check(ctx, tx, records, outcomes); err != nil || slices.ContainsFunc(outcomes, connector.Refused) {
 			return err
 		}
-		return c.commit(ctx, tx, records, outcomes, through)
-	}, c.bridge.ID())
+		return st.commit(ctx, tx, records, outcomes, through)
+	}, st.bridge.ID())
 	if errors.Is(err, redis.TxFailedErr) {
 		err = errFenced
 	}
@@ -85,9 +85,9 @@ func (c *streams) Send(ctx context.Context, records []connector.Record, through 
 // check makes sure that this is the newest connection, and refuses records whose target key cannot
 // be a stream. It must run before the transaction, because Redis does not roll back a transaction
 // in which a command fails.
-func (c *streams) check(ctx context.Context, tx *redis.Tx, records []connector.Record, outcomes []error) error {
+func (st *streams) check(ctx context.Context, tx *redis.Tx, records []connector.Record, outcomes []error) error {
 	pipe := tx.Pipeline()
-	owner := pipe.HGet(ctx, c.bridge.ID(), ownerField)
+	owner := pipe.HGet(ctx, st.bridge.ID(), ownerField)
 	probes := map[string]*redis.IntCmd{}
 	for i := range records {
 		if target := records[i].Target; probes[target] == nil {
@@ -98,7 +98,7 @@ func (c *streams) check(ctx context.Context, tx *redis.Tx, records []connector.R
 	if err := owner.Err(); err != nil && !errors.Is(err, redis.Nil) {
 		return err
 	}
-	if owner.Val() != c.token {
+	if owner.Val() != st.token {
 		return errFenced
 	}
 	for i := range records {
@@ -111,7 +111,7 @@ func (c *streams) check(ctx context.Context, tx *redis.Tx, records []connector.R
 	return nil
 }
 
-func (c *streams) commit(
+func (st *streams) commit(
 	ctx context.Context,
 	tx *redis.Tx,
 	records []connector.Record,
@@ -121,19 +121,19 @@ func (c *streams) commit(
 	pipe := tx.TxPipeline()
 	for i := range records {
 		r := &records[i]
-		fields := []any{connector.PayloadField, r.Body(c.bridge)}
-		r.Headers(c.bridge.Cluster, func(name, value string) { fields = append(fields, name, value) })
-		pipe.XAdd(ctx, &redis.XAddArgs{Stream: r.Target, MaxLen: c.settings.MaxLength, Approx: true, Values: fields})
+		fields := []any{connector.PayloadField, r.Body(st.bridge)}
+		r.Headers(st.bridge.Cluster, func(name, value string) { fields = append(fields, name, value) })
+		pipe.XAdd(ctx, &redis.XAddArgs{Stream: r.Target, MaxLen: st.settings.MaxLength, Approx: true, Values: fields})
 	}
 	positions := map[string]string{positionField: through.String()}
 	if through == (connector.RecordID{}) {
 		clear(positions)
-		rules := " " + c.bridge.RulesHash()
+		rules := " " + st.bridge.RulesHash()
 		for i := range records {
 			positions[targetPositionField+records[i].Target] = records[i].ID.String() + rules
 		}
 	}
-	store := []any{"HSET", c.bridge.ID()}
+	store := []any{"HSET", st.bridge.ID()}
 	for field, position := range positions {
 		store = append(store, field, position)
 	}

@@ -48,25 +48,25 @@ func open(t *testing.T, g *iplimit.Guard, network, addr string, watched func(net
 }
 
 // from connects from an address.
-func (d *testListener) from(ip string) net.Conn {
-	d.t.Helper()
+func (l *testListener) from(ip string) net.Conn {
+	l.t.Helper()
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(ip)}}
-	c, err := dialer.Dial("tcp", d.Addr().String())
+	c, err := dialer.Dial("tcp", l.Addr().String())
 	if err != nil {
-		d.t.Fatal(err)
+		l.t.Fatal(err)
 	}
-	d.t.Cleanup(func() { c.Close() })
+	l.t.Cleanup(func() { c.Close() })
 	return c
 }
 
 // accepted returns the server's side of a connection that is let in.
-func (d *testListener) accepted() net.Conn {
-	d.t.Helper()
+func (l *testListener) accepted() net.Conn {
+	l.t.Helper()
 	select {
-	case c := <-d.conns:
+	case c := <-l.conns:
 		return c
 	case <-time.After(10 * time.Second):
-		d.t.Fatal("nobody is let in")
+		l.t.Fatal("nobody is let in")
 		return nil
 	}
 }

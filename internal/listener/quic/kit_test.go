@@ -104,9 +104,9 @@ func run(t testing.TB, l *Listener, client *tls.Config) *testListener {
 }
 
 // dial opens a QUIC connection from a socket of its own.
-func (d *testListener) dial(t testing.TB, config *quic.Config) *quic.Conn {
+func (l *testListener) dial(t testing.TB, config *quic.Config) *quic.Conn {
 	t.Helper()
-	return dialAt(t, d.Addr().String(), d.client, config)
+	return dialAt(t, l.Addr().String(), l.client, config)
 }
 
 func dialAt(t testing.TB, addr string, client *tls.Config, config *quic.Config) *quic.Conn {
@@ -123,7 +123,7 @@ func dialAt(t testing.TB, addr string, client *tls.Config, config *quic.Config) 
 
 // open opens the stream of a connection and returns what the listener accepts of it. The client has
 // said "hello".
-func (d *testListener) open(t testing.TB, client *quic.Conn) (*quic.Stream, net.Conn) {
+func (l *testListener) open(t testing.TB, client *quic.Conn) (*quic.Stream, net.Conn) {
 	t.Helper()
 	stream, err := client.OpenStream()
 	if err != nil {
@@ -131,7 +131,7 @@ func (d *testListener) open(t testing.TB, client *quic.Conn) (*quic.Stream, net.
 	}
 	_ = stream.SetDeadline(time.Now().Add(kit.Patience))
 	say(t, stream, "hello")
-	conn, err := d.Accept()
+	conn, err := l.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -142,9 +142,9 @@ func (d *testListener) open(t testing.TB, client *quic.Conn) (*quic.Stream, net.
 }
 
 // pair returns a client's stream and what the listener accepts of it.
-func (d *testListener) pair(t testing.TB) (*quic.Stream, net.Conn) {
+func (l *testListener) pair(t testing.TB) (*quic.Stream, net.Conn) {
 	t.Helper()
-	return d.open(t, d.dial(t, nil))
+	return l.open(t, l.dial(t, nil))
 }
 
 func say(t testing.TB, w io.Writer, words string) {

@@ -146,24 +146,24 @@ type deadlineConn struct {
 
 // SetWriteDeadline sets the deadline of a control frame; the zero time restores the deadline of
 // the Conn.
-func (s *deadlineConn) SetWriteDeadline(t time.Time) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (c *deadlineConn) SetWriteDeadline(t time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if t.IsZero() {
-		t = s.deadline
+		t = c.deadline
 	}
-	return s.Conn.SetWriteDeadline(t)
+	return c.Conn.SetWriteDeadline(t)
 }
 
-func (s *deadlineConn) RemoteAddr() net.Addr {
-	if s.client != nil {
-		return s.client
+func (c *deadlineConn) RemoteAddr() net.Addr {
+	if c.client != nil {
+		return c.client
 	}
-	return s.Conn.RemoteAddr()
+	return c.Conn.RemoteAddr()
 }
 
 // Forwarded reports whether RemoteAddr comes from a trusted proxy.
-func (s *deadlineConn) Forwarded() bool { return s.client != nil }
+func (c *deadlineConn) Forwarded() bool { return c.client != nil }
 
 // hijacker wraps the connection in a deadlineConn when gorilla/websocket takes it over
 // from net/http.

@@ -218,20 +218,20 @@ func (t *table) readRequirements(path []string, claims map[string]any) (all []re
 	return all, nil
 }
 
-func (d *requirement) name() string { return strings.Join(d.path, ".") }
+func (r *requirement) name() string { return strings.Join(r.path, ".") }
 
 // check returns ErrWrong unless the claim has the wanted value, or is a list that contains it. The
 // error quotes the unfilled template, since the filled one may contain a credential.
-func (d *requirement) check(claims map[string]any, l *Login) error {
+func (r *requirement) check(claims map[string]any, l *Login) error {
 	var claim any = claims
-	for _, name := range d.path {
+	for _, name := range r.path {
 		claim = claimIn(claim, name)
 	}
 	list, several := claim.([]any)
 	if !several {
 		list = []any{claim}
 	}
-	want, scope := d.want.fill(l), d.name() == "scope" || d.name() == "scp"
+	want, scope := r.want.fill(l), r.name() == "scope" || r.name() == "scp"
 	for _, one := range list {
 		// A scope is a list of words in one text [RFC 8693, section 4.2].
 		if text, ok := textOf(one); ok && (text == want || scope && slices.Contains(strings.Fields(text), want)) {
@@ -239,9 +239,9 @@ func (d *requirement) check(claims map[string]any, l *Login) error {
 		}
 	}
 	if claim == nil {
-		return because(ErrWrong, "claim %s is missing", d.name())
+		return because(ErrWrong, "claim %s is missing", r.name())
 	}
-	return because(ErrWrong, "claim %s does not match %q", d.name(), d.want)
+	return because(ErrWrong, "claim %s does not match %q", r.name(), r.want)
 }
 
 // claimIn returns a field of an object, or nil. A name with dots, such as a URL, is read as a path

@@ -113,17 +113,17 @@ type limitedConn struct {
 	read int // bytes read since the last request
 }
 
-func (b *limitedConn) Write(p []byte) (int, error) {
-	b.read = 0
-	return b.Conn.Write(p)
+func (c *limitedConn) Write(p []byte) (int, error) {
+	c.read = 0
+	return c.Conn.Write(p)
 }
 
-func (b *limitedConn) Read(p []byte) (int, error) {
-	if b.read > maxAnswer {
+func (c *limitedConn) Read(p []byte) (int, error) {
+	if c.read > maxAnswer {
 		return 0, errTooLong
 	}
-	n, err := b.Conn.Read(p)
-	b.read += n
+	n, err := c.Conn.Read(p)
+	c.read += n
 	return n, err
 }
 

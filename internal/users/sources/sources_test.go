@@ -29,31 +29,31 @@ type town struct {
 }
 
 // count counts the requests at a time.
-func (s *town) count(more int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.now += more
-	s.most = max(s.most, s.now)
-	s.asked += max(more, 0)
+func (tw *town) count(more int) {
+	tw.mu.Lock()
+	defer tw.mu.Unlock()
+	tw.now += more
+	tw.most = max(tw.most, tw.now)
+	tw.asked += max(more, 0)
 }
 
-func (s *town) Ask(ctx context.Context, l *Login) (*Grant, error) {
-	s.count(1)
-	defer s.count(-1)
+func (tw *town) Ask(ctx context.Context, l *Login) (*Grant, error) {
+	tw.count(1)
+	defer tw.count(-1)
 	select {
-	case <-time.After(s.takes):
+	case <-time.After(tw.takes):
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	switch password, known := s.users[l.User]; {
-	case s.away:
+	switch password, known := tw.users[l.User]; {
+	case tw.away:
 		return nil, errors.New("away")
 	case !known:
 		return nil, ErrUnknown
 	case password != string(l.Password):
 		return nil, ErrWrong
 	}
-	return &Grant{Expires: s.expires}, nil
+	return &Grant{Expires: tw.expires}, nil
 }
 
 func sourcesOf(towns ...*town) *Sources {

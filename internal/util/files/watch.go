@@ -30,33 +30,33 @@ type Watched struct {
 func Watch(path string) *Watched { return &Watched{path: path} }
 
 // Path returns the file's path.
-func (f *Watched) Path() string { return f.path }
+func (w *Watched) Path() string { return w.path }
 
 // Poll reports whether the file's identity, size or modification time has changed since the last
 // Poll. The first Poll of an existing file reports a change. An error, such as fs.ErrNotExist,
 // means that the file cannot be read. That counts as a change if the last Poll found the file.
-func (f *Watched) Poll() (changed bool, err error) {
-	before := f.seen
-	now, err := os.Stat(f.path)
+func (w *Watched) Poll() (changed bool, err error) {
+	before := w.seen
+	now, err := os.Stat(w.path)
 	if err != nil {
-		f.seen = nil
+		w.seen = nil
 		return before != nil, err
 	}
-	f.seen = now
-	f.warnIfReplaced()
+	w.seen = now
+	w.warnIfReplaced()
 	return before == nil || !os.SameFile(before, now) ||
 		!before.ModTime().Equal(now.ModTime()) || before.Size() != now.Size(), nil
 }
 
 // warnIfReplaced logs once that a file mounted into a container was replaced on the host. The
 // container keeps seeing the old file.
-func (f *Watched) warnIfReplaced() {
-	lost := unlinked(f.seen)
-	if lost && !f.warned && f.Log != nil {
-		f.Log.Warn("mounted file was replaced on the host; restart the container, or mount its directory",
-			zap.String("file", f.path))
+func (w *Watched) warnIfReplaced() {
+	lost := unlinked(w.seen)
+	if lost && !w.warned && w.Log != nil {
+		w.Log.Warn("mounted file was replaced on the host; restart the container, or mount its directory",
+			zap.String("file", w.path))
 	}
-	f.warned = lost && f.Log != nil
+	w.warned = lost && w.Log != nil
 }
 
 // Watcher calls a function that polls files: periodically, and on request.

@@ -83,16 +83,16 @@ type Recorder struct {
 }
 
 // Read returns what was counted so far.
-func (m *Recorder) Read() Histogram {
-	h := Histogram{Seconds: float64(m.micros.Load()) / 1e6}
-	for i := range m.counts {
-		h.Counts[i] = m.counts[i].Load()
+func (r *Recorder) Read() Histogram {
+	h := Histogram{Seconds: float64(r.micros.Load()) / 1e6}
+	for i := range r.counts {
+		h.Counts[i] = r.counts[i].Load()
 	}
 	return h
 }
 
 // Batch returns an empty batch. The caller must flush it.
-func (m *Recorder) Batch() Batch { return Batch{recorder: m} }
+func (r *Recorder) Batch() Batch { return Batch{recorder: r} }
 
 // Batch counts durations on one goroutine. Consecutive durations, such as the latencies of messages
 // that are handled together, mostly fall into the same bucket. Counting them then needs neither a
