@@ -52,7 +52,7 @@ func TestABookOfFoxMQ03LoadsUnchanged(t *testing.T) {
 	}
 }
 
-func TestWhatIsWrittenLoads(t *testing.T) {
+func TestWrittenBookLoads(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "made")
 	b, keys := generate(t, "192.0.2.1:1", "[2001:db8::1]:2", "node-3.example:3")
 	if err := Write(dir, b, keys, false); err != nil {
@@ -106,7 +106,7 @@ func TestExistingFilesAreKept(t *testing.T) {
 	}
 }
 
-func TestTheHashIsOfWhatMatters(t *testing.T) {
+func TestBookHashIgnoresIrrelevantDifferences(t *testing.T) {
 	b, keys := generate(t, "[2001:db8::1]:1", "b.example:2", "192.0.2.3:3")
 	written := text(t, b, keys)
 	for what, same := range map[string]string{

@@ -32,7 +32,7 @@ func TestAPublisherCannotForgeNotes(t *testing.T) {
 	}
 }
 
-func TestLettersOfLevel6AreRead(t *testing.T) {
+func TestDeadLettersOfLevel6AreRead(t *testing.T) {
 	notes := func(topic string) mqtt.UserProperties {
 		return mqtt.UserProperties(nil).Add("foxmq-reason", "no").Add("foxmq-topic", topic).Add("foxmq-client", "c")
 	}

@@ -25,7 +25,7 @@ func record(index uint64, key string) *connector.Record {
 }
 
 // The model is the list of records that are neither sent nor skipped.
-func TestWindowKeepsOrderAndPlace(t *testing.T) {
+func TestWindowKeepsOrderAndPosition(t *testing.T) {
 	for seed := range uint64(300) {
 		random, now, next := rand.New(rand.NewPCG(seed, 0)), time.Unix(1, 0), uint64(1)
 		w := newWindow(next, testRetry, seed%3 == 0)

@@ -109,7 +109,7 @@ func expect(t testing.TB, s *client.Subscriber, payload string) *client.Received
 	return r
 }
 
-func TestMessagesArriveInOrderWithTheirPlaces(t *testing.T) {
+func TestMessagesArriveInOrderWithTheirPositions(t *testing.T) {
 	n := singlenode.Start(t)
 	for name, link := range map[string]func(*singlenode.Node, string) client.Link{
 		"in process": inside, "TCP": overTCP,
@@ -192,7 +192,7 @@ func TestPublishesSurviveARestart(t *testing.T) {
 	}
 }
 
-func TestARefusalIsTheMessagesOwn(t *testing.T) {
+func TestRefusalAffectsOnlyItsMessage(t *testing.T) {
 	n := singlenode.Start(t)
 	p := publisher(t, inside(n, "pub"))
 	for qos := range byte(3) {
@@ -214,7 +214,7 @@ func TestARefusalIsTheMessagesOwn(t *testing.T) {
 	}
 }
 
-func TestTheEndOfTheServerIsTheEnd(t *testing.T) {
+func TestClientsCloseWhenTheServerStops(t *testing.T) {
 	n := singlenode.Start(t)
 	p, s := publisher(t, inside(n, "pub")), subscriber(t, inside(n, "sub"), to("a", 1))
 	if _, err := result(t, send(t, p, "x", 1)); err != nil {

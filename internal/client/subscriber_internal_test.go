@@ -6,9 +6,9 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// TestWhatAnEndedConnectionHasReadChangesNothing: its goroutine may still deliver when the next
+// TestPacketsOfAnEndedConnectionChangeNothing: its goroutine may still deliver when the next
 // connection does so, too.
-func TestWhatAnEndedConnectionHasReadChangesNothing(t *testing.T) {
+func TestPacketsOfAnEndedConnectionChangeNothing(t *testing.T) {
 	s := &Subscriber{
 		persistent: true,
 		arrived:    make(chan struct{}, 1),

@@ -23,7 +23,7 @@ func TestTheKeyOfAnotherCertificateIsNamed(t *testing.T) {
 	}
 }
 
-func TestACertificateOutOfItsTimeIsNamed(t *testing.T) {
+func TestCertificateOutsideItsValidityIsNamed(t *testing.T) {
 	begin := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	pair := &tls.Certificate{Leaf: &x509.Certificate{NotBefore: begin, NotAfter: begin.Add(time.Hour)}}
 	for now, want := range map[time.Time]string{

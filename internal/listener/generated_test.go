@@ -113,7 +113,7 @@ func TestSelfSignedCertificateOfEarlierReleaseStays(t *testing.T) {
 
 // If the authority's key cannot be written, the node has only its self-signed certificate, which is
 // always the same.
-func TestOwnWithoutFiles(t *testing.T) {
+func TestGeneratedCertificateWorksWithoutFiles(t *testing.T) {
 	key := newKey(t)
 	der, err := tlsutil.SelfSigned(key, []string{"a"})
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 
 // The process that has the port is named for each network, whether or not one side listens on
 // all addresses.
-func TestWhoHasThePort(t *testing.T) {
+func TestPortInUseNamesTheProcess(t *testing.T) {
 	want := "stop the program that uses it, or"
 	if runtime.GOOS == "linux" {
 		want = fmt.Sprintf(" (process %d), or choose another port with --mqtt-addr", os.Getpid())

@@ -164,7 +164,7 @@ func TestUntrustedProxy(t *testing.T) {
 }
 
 // Close ends the connections that wait for their header or for Accept.
-func TestCloseEndsWhatWaits(t *testing.T) {
+func TestCloseEndsWaitingConnections(t *testing.T) {
 	l, _ := refusals(t, ProxyConfig{Timeout: time.Hour})
 	waiting, ready := dial(t, l.Addr()), dial(t, l.Addr())
 	_, _ = io.WriteString(ready, "PROXY UNKNOWN\r\n")

@@ -62,7 +62,7 @@ func TestStalledHandshakesHoldUpNobody(t *testing.T) {
 }
 
 // A wait for a permit ends at its deadline, and when the connection is closed.
-func TestTheWaitForATurnEnds(t *testing.T) {
+func TestWaitForAPermitEnds(t *testing.T) {
 	for name, end := range map[string]func(net.Conn){
 		"deadline before": func(net.Conn) {},
 		"deadline":        func(conn net.Conn) { _ = conn.SetReadDeadline(time.Unix(0, 1)) },
@@ -137,7 +137,7 @@ func (f far) Read(p []byte) (int, error) {
 }
 
 // If only the wait for a permit made a handshake late, the error says so.
-func TestLateForWantOfATurn(t *testing.T) {
+func TestLateHandshakeBlamesTheWaitForAPermit(t *testing.T) {
 	dir := t.TempDir()
 	writePair(t, dir)
 	h, done := busy(t)

@@ -133,7 +133,7 @@ func TestReload(t *testing.T) {
 	kit.Await(t, "the new certificate", func() bool { return c.current.Load() != before })
 }
 
-func TestCertificatesThatCannotBe(t *testing.T) {
+func TestInvalidCertificatesAreRefused(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := NewCertificates(CertificateConfig{CertFile: "nowhere", KeyFile: "nowhere"}); !errors.Is(err,
 		os.ErrNotExist) {

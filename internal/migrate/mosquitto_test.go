@@ -23,7 +23,7 @@ func translate(t *testing.T, text string) (written string, err error) {
 
 const bridge = "connection b\naddress example.org\ntopic a\n"
 
-func TestWhatCannotBeEnforcedStopsTheImport(t *testing.T) {
+func TestUnenforceableOptionStopsTheImport(t *testing.T) {
 	for _, line := range []string{
 		"plugin auth.so", "auth_opt_password hunter2", "acl_fiel acl",
 		"mount_point a/", "psk_hint h", "bind_interface lo",
@@ -49,7 +49,7 @@ func TestWhatCannotBeEnforcedStopsTheImport(t *testing.T) {
 	}
 }
 
-func TestDifferencesAreTold(t *testing.T) {
+func TestDifferencesAreReported(t *testing.T) {
 	for _, c := range []struct{ text, want, not string }{
 		{"password_file p", "only this machine can connect", "no counterpart"},
 		{"per_listener_settings true\nallow_anonymous true\nlistener 1", "follows no listener", "login = true"},

@@ -79,7 +79,7 @@ func (p *pair) read(name string, payloads bool) Log {
 	return log
 }
 
-func TestWhatOneNodeSelectsAllKeep(t *testing.T) {
+func TestAllNodesKeepWhatOneSelects(t *testing.T) {
 	for spec, want := range map[Spec]int{
 		{Type: "topic", Topic: "a/+"}: 2, {Type: "topic", Topic: "b"}: 0,
 		{Type: "clientid", ClientID: "pub"}: 2, {Type: "clientid", ClientID: "sub"}: 1,

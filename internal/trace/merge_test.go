@@ -24,7 +24,7 @@ func twoReports() []*report {
 	}}
 }
 
-func TestClocksAreTakenOff(t *testing.T) {
+func TestMergeSubtractsClockOffsets(t *testing.T) {
 	m := merge(twoReports(), time.Second)[0]
 	round := func(d time.Duration) time.Duration { return d.Round(ms / 100) }
 	if s := m.Steps[2]; s.Node != 1 || round(s.At) != 3*ms || round(s.Took) != 2*ms {

@@ -58,7 +58,7 @@ func TestOneWrongPasswordASecondIsNotSlowed(t *testing.T) {
 	})
 }
 
-func TestWhoIsSlowedMayNotFillTheLine(t *testing.T) {
+func TestSlowedAddressCannotFillTheQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFailures()
 		for range 10 {
@@ -89,7 +89,7 @@ func TestWhoIsSlowedMayNotFillTheLine(t *testing.T) {
 	})
 }
 
-func TestWhatIsKnownOfFailuresIsBounded(t *testing.T) {
+func TestFailureRecordsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFailures()
 		for range 11 {

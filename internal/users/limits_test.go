@@ -22,7 +22,7 @@ func TestLimitsAreThoseOfTheUser(t *testing.T) {
 	})
 }
 
-func TestChangesAreTold(t *testing.T) {
+func TestValidChangesAreAnnounced(t *testing.T) {
 	running(t, func(t *testing.T, f *fixture) {
 		for _, step := range []struct {
 			text string

@@ -115,9 +115,9 @@ func TestVerify(t *testing.T) {
 	}
 }
 
-// TestNobodyTakesAsMuchWork: nearly all memory of a login is that of the hash, so it shows whether
-// one was computed.
-func TestNobodyTakesAsMuchWork(t *testing.T) {
+// TestUnknownUserTakesAsMuchWork: nearly all memory of a login is that of the hash, so it shows
+// whether one was computed.
+func TestUnknownUserTakesAsMuchWork(t *testing.T) {
 	const size = 4 << 20
 	a, err := parseAccounts("f", []byte(Record("alice", costing(size>>10, "a"))))
 	if err != nil {
@@ -219,7 +219,7 @@ func TestALoginStandsAsLongAsItsPassword(t *testing.T) {
 
 // A client that was connected for hours reconnects after a network failure, together with
 // all others.
-func TestWhoWasConnectedIsRemembered(t *testing.T) {
+func TestLoginIsRememberedAfterALongConnection(t *testing.T) {
 	running(t, func(t *testing.T, f *fixture) {
 		alice, err := f.Authenticate(t.Context(), netip.Addr{}, "alice", []byte("a"))
 		if err != nil {
@@ -239,7 +239,7 @@ func TestWhoWasConnectedIsRemembered(t *testing.T) {
 	})
 }
 
-func TestWhatIsRememberedIsBounded(t *testing.T) {
+func TestRememberedLoginsAreBounded(t *testing.T) {
 	l := newAuthenticator()
 	for i := range maxRemembered + 10 {
 		l.remember(l.successes.Digest([]byte(strconv.Itoa(i))))
@@ -251,7 +251,7 @@ func TestWhatIsRememberedIsBounded(t *testing.T) {
 
 // Many clients with the same name and password behind one address need a single check; if it fails,
 // each counts as a failure.
-func TestAHerdIsCheckedOnce(t *testing.T) {
+func TestConcurrentEqualLoginsAreCheckedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := accountsOf(t, map[string]string{"alice": "a"})
 		l := newAuthenticator()

@@ -66,7 +66,7 @@ func TestAddressesTakeTurns(t *testing.T) {
 	})
 }
 
-func TestWhoGivesUpIsPassedOver(t *testing.T) {
+func TestLoginQueueSkipsCancelledLogins(t *testing.T) {
 	at(t, func(e *entrance) {
 		ctx, cancel := context.WithCancel(e.t.Context())
 		e.come(e.t.Context(), "a0", address(1), 10)
@@ -95,7 +95,7 @@ func TestASlotIsNotLost(t *testing.T) {
 	}
 }
 
-func TestTheRoomIsBounded(t *testing.T) {
+func TestLoginQueueIsBounded(t *testing.T) {
 	at(t, func(e *entrance) {
 		ctx, cancel := context.WithCancel(e.t.Context())
 		for i := range maxQueued { // of two addresses
@@ -114,7 +114,7 @@ func TestTheRoomIsBounded(t *testing.T) {
 	})
 }
 
-func TestALineIsBounded(t *testing.T) {
+func TestLoginQueueIsBoundedPerAddress(t *testing.T) {
 	at(t, func(e *entrance) {
 		for range 5 {
 			e.come(e.t.Context(), "a", address(1), 3)

@@ -73,7 +73,7 @@ func TestASecretWaitsForNoFlood(t *testing.T) {
 	})
 }
 
-// As in TestNobodyTakesAsMuchWork, memory shows whether a slow hash was computed.
+// As in TestUnknownUserTakesAsMuchWork, memory shows whether a slow hash was computed.
 func TestAWrongSecretTakesAsMuchWorkAsAWrongPassword(t *testing.T) {
 	const size = 4 << 20
 	s, secret := withDevice(t, size>>10)

@@ -71,7 +71,7 @@ func TestAFleetBehindOneAddressWaitsAndIsNotRefused(t *testing.T) {
 	})
 }
 
-func TestWhoSharesACheckMayGiveUp(t *testing.T) {
+func TestLoginThatSharesACheckCanBeCancelled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, l := accountsOf(t, map[string]string{"alice": "a"}), newAuthenticator()
 		l.queue = newLoginQueue(0)

@@ -198,7 +198,7 @@ func TestTheFilesNeedNotBeThere(t *testing.T) {
 }
 
 // Without permissions everything is allowed, so an empty file is worth a warning.
-func TestAnEmptyFileAtTheStartIsTold(t *testing.T) {
+func TestEmptyFileAtTheStartIsReported(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "permissions.toml")
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		t.Fatal(err)

@@ -16,7 +16,7 @@ func load(reference string, connections int64) Load {
 	return Load{Reference: reference, Ready: true, Connections: connections, MaxConnections: 1000, MaxQueuedBytes: 100}
 }
 
-func TestWhoLeavesAndWhereTo(t *testing.T) {
+func TestDrainChoosesClientsAndTargets(t *testing.T) {
 	unready, clogged := load("unready", 0), load("clogged", 0)
 	unready.Ready, clogged.QueuedBytes = false, 80
 	for _, c := range []struct {

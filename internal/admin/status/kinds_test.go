@@ -204,7 +204,7 @@ func TestTheManualListsEveryKind(t *testing.T) {
 	golden.Compare(t, "../../../docs/reference/problems.md", text)
 }
 
-func TestWhatHappenedIsAProblemForTenMinutes(t *testing.T) {
+func TestPastEventIsAProblemForTenMinutes(t *testing.T) {
 	w := watch()
 	w.after(time.Hour)
 	at := w.now

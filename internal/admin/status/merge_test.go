@@ -88,7 +88,7 @@ func TestALyingNodeHidesNothing(t *testing.T) {
 	}
 }
 
-func TestAHigherCountReplacesNoWords(t *testing.T) {
+func TestMergeKeepsTheTextDespiteAHigherCount(t *testing.T) {
 	honest := watch().after(time.Hour, faults()["dropped_queue_full"])
 	lie := honest.Problems[0]
 	lie.Text, lie.Remedy, lie.Lost = "all is well", "do nothing", 1000

@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/node"
 )
 
-func TestWhoIsMissing(t *testing.T) {
+func TestMissingMembersAreNamed(t *testing.T) {
 	book, _, err := addressbook.Generate([]string{"a:1", "b:2", "c:3", "d:4"})
 	if err != nil {
 		t.Fatal(err)

@@ -7,7 +7,7 @@ import (
 )
 
 // One bridge without marks is enough to lose them, whichever way it goes.
-func TestCirclesWithBothVersions(t *testing.T) {
+func TestLoopsWithBothVersions(t *testing.T) {
 	const marked = "mqtt.url = 'mqtt://localhost'\n"
 	for _, c := range []struct {
 		out, in, to string

@@ -74,7 +74,7 @@ func TestABurstIsCountedExactly(t *testing.T) {
 	}
 }
 
-func TestLossIsRemarked(t *testing.T) {
+func TestLossIsReported(t *testing.T) {
 	once := func(nth int) bool { return nth == 100 }
 	for _, w := range []Workload{Workloads[0], Workloads[2]} {
 		t.Run(w.Name, func(t *testing.T) {

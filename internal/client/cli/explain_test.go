@@ -15,7 +15,7 @@ import (
 )
 
 // What a test can provoke on this machine is in cmd/foxmq/testdata/clients.txt.
-func TestErrorsSayWhatMendsThem(t *testing.T) {
+func TestErrorsNameTheirRemedy(t *testing.T) {
 	e, err := endpoint.Parse("mqtt://alice:secret@broker.example")
 	if err != nil {
 		t.Fatal(err)

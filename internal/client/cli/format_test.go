@@ -42,7 +42,7 @@ func TestFormat(t *testing.T) {
 	}
 }
 
-func TestATerminalIsNotUpset(t *testing.T) {
+func TestOutputIsSafeForATerminal(t *testing.T) {
 	f, err := ParseFormat(`%p\e[0m`)
 	if err != nil {
 		t.Fatal(err)

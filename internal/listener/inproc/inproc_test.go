@@ -50,7 +50,7 @@ func TestBytesArriveInOrder(t *testing.T) {
 	all.Wait()
 }
 
-func TestWhatWasWrittenBeforeCloseIsRead(t *testing.T) {
+func TestBytesWrittenBeforeCloseAreRead(t *testing.T) {
 	program, broker := inproc.New("test")
 	if _, err := broker.Write([]byte("last words")); err != nil {
 		t.Fatal(err)
@@ -71,7 +71,7 @@ func TestWhatWasWrittenBeforeCloseIsRead(t *testing.T) {
 	}
 }
 
-func TestCloseEndsWhoWaits(t *testing.T) {
+func TestCloseEndsBlockedCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		program, broker := inproc.New("test")
 		var all sync.WaitGroup

@@ -66,7 +66,7 @@ func TestOffencesWithinAMinuteBan(t *testing.T) {
 	}
 }
 
-func TestWhoCountsAsOne(t *testing.T) {
+func TestBanCoversEquivalentAddresses(t *testing.T) {
 	for _, c := range []struct {
 		a, b string
 		one  bool
@@ -85,7 +85,7 @@ func TestWhoCountsAsOne(t *testing.T) {
 	}
 }
 
-func TestWhoHasNoAddressIsNeverBanned(t *testing.T) {
+func TestClientWithoutAddressIsNeverBanned(t *testing.T) {
 	g, _ := watch(t, nil)
 	for range 10 {
 		if g.Offend(netip.Addr{}) {
@@ -94,7 +94,7 @@ func TestWhoHasNoAddressIsNeverBanned(t *testing.T) {
 	}
 }
 
-func TestNobodyIsBannedUnlessAskedFor(t *testing.T) {
+func TestBansAreOffByDefault(t *testing.T) {
 	g := iplimit.New(iplimit.Config{})
 	if offend(g, "192.0.2.1", 100_000) || g.Banned(ip("192.0.2.1")) {
 		t.Fatal("banned")

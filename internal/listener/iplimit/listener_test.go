@@ -118,7 +118,7 @@ func TestABannedAddressIsNotLetIn(t *testing.T) {
 	}
 }
 
-func TestWhoIsNotWatchedComesIn(t *testing.T) {
+func TestExemptAddressIsNotLimited(t *testing.T) {
 	g := iplimit.New(iplimit.Config{MaxConnections: 1})
 	d := open(t, g, "tcp", "127.0.0.1:0", func(c net.Conn) bool {
 		return iplimit.Address(c) != netip.MustParseAddr("127.0.0.9")
@@ -142,7 +142,7 @@ func TestUnixSocketsHaveNoAddress(t *testing.T) {
 	}
 }
 
-func TestAGuardedConnectionIsAsItWas(t *testing.T) {
+func TestGuardedConnectionSupportsCloseWrite(t *testing.T) {
 	d := open(t, iplimit.New(iplimit.Config{MaxConnections: 1}), "tcp", "127.0.0.1:0", nil)
 	client := d.from("127.0.0.2")
 	server := d.accepted()

@@ -73,7 +73,7 @@ func TestACrowdIsAcceptedOnABusyMachine(t *testing.T) {
 
 // A goroutine whose connection failed waits for the next one, so there are never more than
 // concurrent connections.
-func TestWhoWaitedInVainWaitsOn(t *testing.T) {
+func TestAcceptorIsReusedAfterAFailedHandshake(t *testing.T) {
 	d := serve(t, Config{})
 	stranger := d.client.Clone()
 	stranger.NextProtos = []string{"h3"}

@@ -15,7 +15,7 @@ import (
 // noProtocol is how a handshake ends without a common ALPN protocol (RFC 9001 §8.1).
 const noProtocol = 0x100 + 120
 
-func TestOnlyMQTTIsSpoken(t *testing.T) {
+func TestOnlyMQTTIsSupported(t *testing.T) {
 	d := serve(t, Config{})
 	for _, offers := range [][]string{{"h3"}, {"MQTT"}, {"mqtt/5"}, nil} {
 		client := d.client.Clone()
@@ -32,7 +32,7 @@ func TestOnlyMQTTIsSpoken(t *testing.T) {
 }
 
 // GetConfigForClient may return another configuration, with the ALPN protocols of TCP.
-func TestAChosenConfiguration(t *testing.T) {
+func TestListenerUsesGetConfigForClient(t *testing.T) {
 	cert := newCertificate(t, "chosen")
 	chosen := &tls.Config{Certificates: []tls.Certificate{cert}, NextProtos: []string{"h2"}}
 	d := serve(t, Config{TLS: &tls.Config{
@@ -214,7 +214,7 @@ func TestABrokenSocketIsAnError(t *testing.T) {
 
 // A restarted listener tells its clients that their connections are dead; otherwise they would wait
 // for their idle timeout.
-func TestAClientLearnsOfAnotherLife(t *testing.T) {
+func TestRestartedListenerResetsItsClients(t *testing.T) {
 	key := [32]byte{1, 2, 3}
 	d := serve(t, Config{ResetKey: &key})
 	stream, _ := d.pair(t)

@@ -105,7 +105,7 @@ func TestSubprotocols(t *testing.T) {
 	}
 }
 
-func TestWhoAsksForNoWebSocket(t *testing.T) {
+func TestPlainHTTPRequestIsAnsweredAndClosed(t *testing.T) {
 	l := serveTCP(t, Config{})
 	for method, want := range map[string]int{"GET": 200, "HEAD": 200, "POST": 405} {
 		request, err := http.NewRequestWithContext(t.Context(), method, "http://"+l.Addr().String()+"/any", http.NoBody)
@@ -123,9 +123,9 @@ func TestWhoAsksForNoWebSocket(t *testing.T) {
 	}
 }
 
-// TestWhoIsNotUpgradedIsCounted: every connection that ends without an upgrade counts, and
+// TestConnectionWithoutUpgradeIsCounted: every connection that ends without an upgrade counts, and
 // no other.
-func TestWhoIsNotUpgradedIsCounted(t *testing.T) {
+func TestConnectionWithoutUpgradeIsCounted(t *testing.T) {
 	l := serveTCP(t, Config{})
 	pair(t, l)
 	for i, said := range []string{"GET / HTTP/1.1\r\nHost: a\r\n\r\n", "no HTTP\r\n\r\n"} {

@@ -79,7 +79,7 @@ func TestSpellingsOfSuperuser(t *testing.T) {
 	}
 }
 
-func TestAServiceThatSpeaksInForms(t *testing.T) {
+func TestServiceMayUseForms(t *testing.T) {
 	server := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", formType)
 		if r.PostFormValue("password") == "a&b c" && len(r.PostForm) == 3 && r.FormValue("tenant") == "7" {
@@ -213,7 +213,7 @@ body = { user = "${username}", pass = "<${password}>", from = "${peerhost}", ` +
 	}
 }
 
-func TestWhoHTTPIsNotAskedAbout(t *testing.T) {
+func TestHTTPIsNotAskedAboutUnsuitableLogins(t *testing.T) {
 	var got request
 	s := mustLoad(t, "[[source]]\ntype = 'http'\nurl = '"+serve(t, recorder(t, &got)).URL+"'\n")
 	for name, test := range map[string]struct {

@@ -224,9 +224,9 @@ func TestDamagedFile(t *testing.T) {
 	m.expect(t, m.run(), 0)
 }
 
-// TestNobodyDrivesTheOthers: members that follow the median of their clocks never overtake the
-// fastest correct one, whatever a liar says.
-func TestNobodyDrivesTheOthers(t *testing.T) {
+// TestLyingMemberCannotAdvanceOtherClocks: members that follow the median of their clocks never
+// overtake the fastest correct one, whatever a liar says.
+func TestLyingMemberCannotAdvanceOtherClocks(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))

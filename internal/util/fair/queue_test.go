@@ -82,9 +82,9 @@ func TestOrder(t *testing.T) {
 	}
 }
 
-// TestWhoWantsLittleGoesFirst: a client with occasional requests is served before others that
-// always have requests waiting.
-func TestWhoWantsLittleGoesFirst(t *testing.T) {
+// TestQueueServesOccasionalClientsFirst: a client with occasional requests is served before others
+// that always have requests waiting.
+func TestQueueServesOccasionalClientsFirst(t *testing.T) {
 	q := NewQueue[string](1000)
 	for i := range 10 {
 		for range 100 {
@@ -184,9 +184,9 @@ func TestShares(t *testing.T) {
 	}
 }
 
-// TestManyPassBy: many clients that come only once are forgotten, and do not starve the
-// waiting ones.
-func TestManyPassBy(t *testing.T) {
+// TestQueueForgetsOneTimeClients: many clients that come only once are forgotten, and do not starve
+// the waiting ones.
+func TestQueueForgetsOneTimeClients(t *testing.T) {
 	q := NewQueue[string](1000)
 	q.Push(key(1, 0), "first", 1)
 	q.Push(key(1, 0), "waits", 1)

@@ -70,9 +70,9 @@ func TestSemaphoreServesInTurns(t *testing.T) {
 	})
 }
 
-// TestWhoGivesUpLeavesRoom cancels a request that blocks another, and one at the moment when it
-// is granted.
-func TestWhoGivesUpLeavesRoom(t *testing.T) {
+// TestCancelledRequestLeavesRoom cancels a request that blocks another, and one at the moment when
+// it is granted.
+func TestCancelledRequestLeavesRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := desk{Semaphore: NewSemaphore(2, 0)}
 		d.TryAcquire(key(1, 1), 1)
@@ -114,7 +114,7 @@ func TestSemaphoreUnderLoad(t *testing.T) {
 	}
 }
 
-func TestWhereNobodyWaitsNothingIsAllocated(t *testing.T) {
+func TestUncontendedSemaphoreDoesNotAllocate(t *testing.T) {
 	s, k := NewSemaphore(3, 0), key(1, 1)
 	n := testing.AllocsPerRun(100, func() {
 		if s.Acquire(t.Context(), k, 1) != nil || !s.TryAcquire(k, 1) {
@@ -140,8 +140,8 @@ func BenchmarkSemaphore(b *testing.B) {
 	}
 }
 
-// TestNobodyWaitsForRoomThatIsThere: after a request is granted, the next one may fit as well.
-func TestNobodyWaitsForRoomThatIsThere(t *testing.T) {
+// TestSemaphoreGrantsFreeRoom: after a request is granted, the next one may fit as well.
+func TestSemaphoreGrantsFreeRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := desk{Semaphore: NewSemaphore(10, 100)}
 		d.TryAcquire(key(9, 0), 10)

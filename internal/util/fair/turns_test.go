@@ -9,9 +9,9 @@ import (
 
 const turnLength = 100
 
-// TestTheQuietWaitForOneTurn: a client with occasional work gets the next turn, though a hundred
-// clients of one address, and one of another, want turn after turn.
-func TestTheQuietWaitForOneTurn(t *testing.T) {
+// TestQuietClientGetsTheNextTurn: a client with occasional work gets the next turn, though a
+// hundred clients of one address, and one of another, want turn after turn.
+func TestQuietClientGetsTheNextTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := NewTurns(1, turnLength)
 		quiet := turns.Turn(key(3, 1))
@@ -94,9 +94,9 @@ func TestTurnsAreTakenAndEnded(t *testing.T) {
 	}
 }
 
-// TestNobodyIsDueWhomNobodyWaitsFor: a turn without waiters never ends, and its earlier work does
+// TestTurnWithoutWaitersIsNeverDue: a turn without waiters never ends, and its earlier work does
 // not count later.
-func TestNobodyIsDueWhomNobodyWaitsFor(t *testing.T) {
+func TestTurnWithoutWaitersIsNeverDue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := NewTurns(1, turnLength)
 		turn := turns.Turn(key(1, 1))

@@ -11,7 +11,7 @@ import (
 )
 
 // Under /proc, an open file that was removed looks like a mounted file that was replaced.
-func TestAFileThatWasReplacedOutsideIsToldOnce(t *testing.T) {
+func TestFileReplacedOutsideIsReportedOnce(t *testing.T) {
 	open, err := os.Create(filepath.Join(t.TempDir(), "file"))
 	if err != nil {
 		t.Fatal(err)

@@ -20,7 +20,7 @@ func write(t *testing.T, path, content string) {
 	}
 }
 
-func TestLook(t *testing.T) {
+func TestPollReportsEachChangeOnce(t *testing.T) {
 	dir := t.TempDir()
 	path, other := filepath.Join(dir, "file"), filepath.Join(dir, "other")
 	f := Watch(path)

@@ -2,7 +2,7 @@ package hint
 
 import "testing"
 
-func TestTheClosestNameIsMeant(t *testing.T) {
+func TestHintSuggestsTheClosestName(t *testing.T) {
 	words := []string{"status", "address-book", "mqtt-addr", "mqtts-addr", "mqtts", "log", "add"}
 	for typed, want := range map[string]string{
 		"status": "status", "statsu": "status", "STATUS": "status", "stat": "status", "address-bok": "address-book",

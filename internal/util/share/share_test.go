@@ -49,7 +49,7 @@ func TestTheOperatorHasRoomWhenNoUserHas(t *testing.T) {
 	}
 }
 
-func TestWhoHoldsMoreIsRefusedFirst(t *testing.T) {
+func TestLargerHolderIsRefusedFirst(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		size := rapid.Int64Range(0, 1<<40).Draw(t, "size")
 		p := share.Of(size, size-rapid.Int64Range(-1, size/4).Draw(t, "free"))
