@@ -45,6 +45,7 @@ func (p *Ack) append(dst []byte, t Type, v Version) []byte {
 		dst = append(dst, 2)
 		return binary.BigEndian.AppendUint16(dst, p.PacketID)
 	}
+
 	body := len(dst)
 	dst = binary.BigEndian.AppendUint16(dst, p.PacketID)
 	dst = append(dst, byte(p.Code))

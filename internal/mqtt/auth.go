@@ -19,6 +19,7 @@ func (d *decoder) auth() *Auth {
 	if len(d.rest) == 0 {
 		return p
 	}
+
 	p.Code = d.reason()
 	var list propertyList
 	list.decode(d, in(TypeAuth))
@@ -26,6 +27,7 @@ func (d *decoder) auth() *Auth {
 	p.AuthData = list.data[propAuthData]
 	p.ReasonString = list.text(propReasonString)
 	p.UserProperties = list.user
+
 	if p.AuthMethod == "" {
 		d.fail(ProtocolError, "no authentication method")
 	}
@@ -37,6 +39,7 @@ func (p *Auth) Append(dst []byte, v Version) []byte {
 	if v != V5 {
 		return dst
 	}
+
 	dst = begin(dst, TypeAuth)
 	body := len(dst)
 	if p.Code != Success || p.AuthMethod != "" {

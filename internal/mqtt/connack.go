@@ -44,10 +44,12 @@ func (d *decoder) connack() *Connack {
 			d.malformed("reserved acknowledge flags are set")
 		}
 	}
+
 	p.Code = d.connackCode()
 	if p.SessionPresent && p.Code != Success {
 		d.fail(ProtocolError, "session present in spite of an error")
 	}
+
 	d.connackProperties(p)
 	return p
 }
@@ -68,16 +70,20 @@ func (d *decoder) connackProperties(p *Connack) {
 	var list propertyList
 	list.decode(d, inConnack)
 	unavailable := func(id propertyID) bool { return d.has(id) && list.number[id] == 0 }
-	p.SessionExpiry, p.HasSessionExpiry = list.number[propSessionExpiry], d.has(propSessionExpiry)
+
+	p.HasSessionExpiry = d.has(propSessionExpiry)
+	p.SessionExpiry = list.number[propSessionExpiry]
 	p.ReceiveMaximum = cmp.Or(uint16(list.number[propReceiveMaximum]), defaultReceiveMaximum)
-	p.MaximumQoS, p.HasMaximumQoS = byte(list.number[propMaximumQoS]), d.has(propMaximumQoS)
+	p.HasMaximumQoS = d.has(propMaximumQoS)
+	p.MaximumQoS = byte(list.number[propMaximumQoS])
 	p.RetainUnavailable = unavailable(propRetainAvailable)
 	p.WildcardsUnavailable = unavailable(propWildcardsAvailable)
 	p.IDsUnavailable = unavailable(propIDsAvailable)
 	p.SharedUnavailable = unavailable(propSharedAvailable)
 	p.MaximumPacketSize = list.number[propMaximumPacketSize]
 	p.TopicAliasMaximum = uint16(list.number[propTopicAliasMaximum])
-	p.ServerKeepAlive, p.HasServerKeepAlive = uint16(list.number[propServerKeepAlive]), d.has(propServerKeepAlive)
+	p.HasServerKeepAlive = d.has(propServerKeepAlive)
+	p.ServerKeepAlive = uint16(list.number[propServerKeepAlive])
 	p.AssignedClientID = list.text(propAssignedClientID)
 	p.ResponseInfo = list.text(propResponseInfo)
 	p.ServerReference = list.text(propServerReference)
@@ -94,7 +100,8 @@ func (p *Connack) Append(dst []byte, v Version) []byte {
 	switch v {
 	case V31, V311:
 		if code, ok := p.Code.ReturnCode(); ok {
-			return append(begin(dst, TypeConnack), 2, present, code)
+			dst = begin(dst, TypeConnack)
+			return append(dst, 2, present, code)
 		}
 	case V5:
 		dst = begin(dst, TypeConnack)

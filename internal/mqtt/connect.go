@@ -75,16 +75,19 @@ func (d *decoder) connect() *Connect {
 		return p
 	}
 	d.version = p.Version
+
 	flags := d.byte()
 	d.checkConnectFlags(flags)
 	p.CleanStart = flags&connectCleanStart != 0
 	p.KeepAlive = d.uint16()
 	d.connectProperties(p)
+
 	p.ClientID = d.string()
 	if flags&connectWill != 0 {
 		p.Will = d.will(flags)
 	}
 	d.credentials(p, flags)
+
 	d.end()
 	if d.err != nil {
 		d.err.Version = p.Version
@@ -96,13 +99,16 @@ func (d *decoder) connect() *Connect {
 // not use MQTT, so it gets no answer [MQTT-3.1.2-1]. An unknown level is refused with a
 // CONNACK [MQTT-3.1.2-2].
 func (d *decoder) protocol() (v Version, bridge bool) {
-	name, level := string(d.text()), d.byte()
+	name := d.string()
+	level := d.byte()
+
 	v = Version(level &^ bridgeFlag)
 	if v == V31 || v == V311 {
 		bridge = level&bridgeFlag != 0
 	} else {
 		v = Version(level)
 	}
+
 	switch {
 	case d.err != nil:
 	case name == "MQIsdp" && v == V31, name == "MQTT" && (v == V311 || v == V5):
@@ -135,6 +141,7 @@ func (d *decoder) checkConnectFlags(flags byte) {
 func (d *decoder) connectProperties(p *Connect) {
 	var list propertyList
 	list.decode(d, in(TypeConnect))
+
 	p.SessionExpiry = list.number[propSessionExpiry]
 	p.ReceiveMaximum = cmp.Or(uint16(list.number[propReceiveMaximum]), defaultReceiveMaximum)
 	p.MaximumPacketSize = list.number[propMaximumPacketSize]
@@ -144,6 +151,7 @@ func (d *decoder) connectProperties(p *Connect) {
 	p.AuthMethod = list.text(propAuthMethod)
 	p.AuthData = list.data[propAuthData]
 	p.UserProperties = list.user
+
 	if d.has(propAuthData) && !d.has(propAuthMethod) {
 		d.fail(ProtocolError, "authentication data without a method")
 	}
@@ -151,6 +159,7 @@ func (d *decoder) connectProperties(p *Connect) {
 
 func (d *decoder) will(flags byte) *Will {
 	w := &Will{QoS: flags & connectWillQoS / connectWillQoS1, Retain: flags&connectWillRetain != 0}
+
 	var forward collector
 	d.properties(inWill)
 	for d.next() {
@@ -158,11 +167,13 @@ func (d *decoder) will(flags byte) *Will {
 		case propWillDelay:
 			w.Delay = d.prop.number
 		case propMessageExpiry:
-			w.Expiry, w.HasExpiry = d.prop.number, true
+			w.HasExpiry = true
+			w.Expiry = d.prop.number
 		default:
 			forward.add(d)
 		}
 	}
+
 	w.Forward = forward.properties()
 	w.Topic = d.topicName()
 	w.Payload = d.binary()
@@ -176,11 +187,14 @@ func (d *decoder) credentials(p *Connect, flags byte) {
 	follows := func(flag byte) bool {
 		return flags&flag != 0 && (d.version != V31 || len(d.rest) > 0)
 	}
+
 	if follows(connectUsername) {
-		p.HasUsername, p.Username = true, d.string()
+		p.HasUsername = true
+		p.Username = d.string()
 	}
 	if follows(connectPassword) {
-		p.HasPassword, p.Password = true, d.binary()
+		p.HasPassword = true
+		p.Password = d.binary()
 	}
 }
 
@@ -188,6 +202,7 @@ func (d *decoder) credentials(p *Connect, flags byte) {
 func (p *Connect) Append(dst []byte, _ Version) []byte {
 	dst = begin(dst, TypeConnect)
 	body := len(dst)
+
 	name := "MQTT"
 	if p.Version == V31 {
 		name = "MQIsdp"
@@ -198,6 +213,7 @@ func (p *Connect) Append(dst []byte, _ Version) []byte {
 	if p.Version == V5 {
 		dst = p.appendProperties(dst)
 	}
+
 	dst = appendBlock(dst, p.ClientID)
 	if p.Will != nil {
 		dst = p.Will.append(dst, p.Version)
@@ -215,7 +231,7 @@ func (p *Connect) flags() byte {
 	flags := bit(p.CleanStart, connectCleanStart) | bit(p.HasUsername, connectUsername) |
 		bit(p.HasPassword, connectPassword)
 	if w := p.Will; w != nil {
-		flags |= connectWill | w.QoS&3*connectWillQoS1 | bit(w.Retain, connectWillRetain)
+		flags |= connectWill | (w.QoS&3)*connectWillQoS1 | bit(w.Retain, connectWillRetain)
 	}
 	return flags
 }
@@ -244,6 +260,7 @@ func (w *Will) append(dst []byte, v Version) []byte {
 		dst = append(dst, w.Forward...)
 		dst = finish(dst, start)
 	}
+
 	dst = appendBlock(dst, w.Topic)
 	return appendBlock(dst, w.Payload)
 }

@@ -30,7 +30,9 @@ func (d *decoder) disconnect() *Disconnect {
 func (d *decoder) disconnectProperties(p *Disconnect) {
 	var list propertyList
 	list.decode(d, inDisconnect)
-	p.SessionExpiry, p.HasSessionExpiry = list.number[propSessionExpiry], d.has(propSessionExpiry)
+
+	p.HasSessionExpiry = d.has(propSessionExpiry)
+	p.SessionExpiry = list.number[propSessionExpiry]
 	p.ReasonString = list.text(propReasonString)
 	p.ServerReference = list.text(propServerReference)
 	p.UserProperties = list.user
@@ -49,6 +51,8 @@ func (p *Disconnect) Append(dst []byte, v Version) []byte {
 		dst = appendOptional(dst, propReasonString, p.ReasonString)
 		dst = append(dst, p.UserProperties...)
 		dst = appendOptional(dst, propServerReference, p.ServerReference)
+
+		// Without properties, leave out their length, and also the code if it is the default.
 		if len(dst) > start {
 			dst = finish(dst, start)
 		} else if p.Code == NormalDisconnection {

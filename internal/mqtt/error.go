@@ -30,31 +30,23 @@ func (e *Error) Error() string {
 func FromClient(p Packet) error {
 	switch p := p.(type) {
 	case *Connack, *Suback, *Unsuback, *Pingresp:
-		return &Error{Code: ProtocolError, Packet: p.Type(), Detail: "only a server may send this packet"}
+		return protocolError(p, "only a server may send this packet")
 	case *Publish:
 		if len(p.SubscriptionIDs) > 0 { // [MQTT-3.3.4-6]
-			return &Error{
-				Code:   ProtocolError,
-				Packet: p.Type(),
-				Detail: "a client's PUBLISH must not have a subscription identifier",
-			}
+			return protocolError(p, "a client's PUBLISH must not have a subscription identifier")
 		}
 	case *Disconnect:
 		if reasons[p.Code].where&byServerOnly != 0 || p.ServerReference != "" {
-			return &Error{
-				Code:   ProtocolError,
-				Packet: p.Type(),
-				Detail: "only a server may send this reason code or a server reference",
-			}
+			return protocolError(p, "only a server may send this reason code or a server reference")
 		}
 	case *Auth:
 		if p.Code == Success {
-			return &Error{
-				Code:   ProtocolError,
-				Packet: p.Type(),
-				Detail: "only a server may send AUTH with the reason code Success",
-			}
+			return protocolError(p, "only a server may send AUTH with the reason code Success")
 		}
 	}
 	return nil
+}
+
+func protocolError(p Packet, detail string) error {
+	return &Error{Code: ProtocolError, Packet: p.Type(), Detail: detail}
 }

@@ -32,6 +32,7 @@ func ParseForward(b []byte) (Forwarded, error) {
 			user.add(&d)
 		}
 	}
+
 	f.UserProperties = user.properties()
 	if d.err != nil {
 		return Forwarded{}, d.err
@@ -53,6 +54,7 @@ func FitsPayload(forward, payload []byte) bool {
 	if len(forward) == 0 || len(payload) < len(forward) && utf8.Valid(payload) {
 		return true // no need to decode the properties: there are none, or the payload is valid UTF-8 anyway
 	}
+
 	d := forwardDecoder(forward)
 	for d.next() {
 		if d.prop.id == propPayloadFormat {
@@ -76,7 +78,8 @@ func (f *Forwarded) Append(dst []byte) []byte {
 // CutUserProperties returns a copy of valid forwarded properties without the user properties for
 // which cut returns true. The others keep their order.
 func CutUserProperties(forward []byte, cut func(name, value string) bool) (rest []byte) {
-	for d := forwardDecoder(forward); d.next(); {
+	d := forwardDecoder(forward)
+	for d.next() {
 		if d.prop.id != propUserProperty {
 			rest = append(rest, d.prop.raw...)
 			continue

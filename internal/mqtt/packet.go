@@ -79,6 +79,7 @@ var fixedFlags = [16]byte{TypePubrel: 2, TypeSubscribe: 2, TypeUnsubscribe: 2}
 // or UNSUBSCRIBE.
 const dupFlag = 8
 
+// checkFirst checks the first byte of a packet: its type and its flags.
 func (d *decoder) checkFirst(first byte) {
 	flags := first & 0x0f
 	switch {
@@ -89,6 +90,7 @@ func (d *decoder) checkFirst(first byte) {
 	case d.packet == TypePublish:
 		d.checkPublishFlags(flags)
 	case d.version == V31 && fixedFlags[d.packet] != 0 && flags == fixedFlags[d.packet]|dupFlag:
+		// MQTT 3.1 allows DUP on these packets.
 	case flags != fixedFlags[d.packet]:
 		d.malformed("wrong reserved flags in the fixed header")
 	}

@@ -110,24 +110,28 @@ type property struct {
 // properties starts to decode a property list in the given scope. MQTT 3 has none. The caller then
 // calls next until it returns false.
 func (d *decoder) properties(where scope) {
+	var section []byte
 	if d.version == V5 {
-		section := d.bytes(int(d.varint()))
+		section = d.bytes(int(d.varint()))
 		if d.lenient {
 			section = validProperties(section, where)
 		}
-		d.after, d.rest = d.rest, section
-	} else {
-		d.after, d.rest = d.rest, nil
 	}
-	d.where, d.seen = where, 0
+
+	d.after = d.rest
+	d.rest = section
+	d.where = where
+	d.seen = 0
 }
 
 // next decodes and checks a property. It returns false at the end of the list, and after an error.
 func (d *decoder) next() bool {
 	if len(d.rest) == 0 {
-		d.rest, d.after = d.after, nil
+		d.rest = d.after
+		d.after = nil
 		return false
 	}
+
 	id := propertyID(d.rest[0])
 	switch {
 	case id >= propEnd || properties[id].where&d.where == 0:
@@ -149,7 +153,8 @@ func (d *decoder) has(id propertyID) bool { return d.seen&(1<<id) != 0 }
 
 // value decodes the property at the start of d.rest, including its identifier.
 func (d *decoder) value(kind propertyKind) {
-	d.byte()
+	d.byte() // the identifier
+
 	p := &d.prop
 	switch kind & kindMask {
 	case kindBit:
@@ -167,6 +172,7 @@ func (d *decoder) value(kind propertyKind) {
 	case kindPair:
 		d.pairs()
 	}
+
 	if d.err == nil {
 		d.checkValue(kind)
 	}
@@ -175,9 +181,10 @@ func (d *decoder) value(kind propertyKind) {
 // pairs decodes a string pair [MQTT-1.5.7-1] and all user properties that directly follow it. One
 // tight loop is faster than a call of next for each, and a packet may have a million of them.
 func (d *decoder) pairs() {
-	b, at := d.rest, 0
+	b := d.rest
+	at := 0
 	for {
-		for range 2 {
+		for range 2 { // the name and the value
 			end := at + 2
 			if end <= len(b) && b[at]|b[at+1] != 0 {
 				end += int(binary.BigEndian.Uint16(b[at:]))
@@ -189,6 +196,7 @@ func (d *decoder) pairs() {
 			}
 			at = end
 		}
+
 		if at == len(b) || propertyID(b[at]) != propUserProperty {
 			d.rest = b[at:]
 			return
@@ -228,7 +236,8 @@ func (l *propertyList) decode(d *decoder, where scope) {
 		if p := &d.prop; p.id == propUserProperty {
 			user.add(d)
 		} else {
-			l.number[p.id], l.data[p.id] = p.number, orNil(p.data)
+			l.number[p.id] = p.number
+			l.data[p.id] = orNil(p.data)
 		}
 	}
 	l.user = user.properties()
@@ -245,15 +254,17 @@ type collector struct {
 
 // add appends the property that d has just decoded.
 func (c *collector) add(d *decoder) {
-	n, raw := len(c.wire), d.prop.raw
+	n := len(c.wire)
+	raw := d.prop.raw
 	switch {
 	case n == 0:
 		c.wire = raw
-	case !c.copied && c.following == len(raw)+len(d.rest):
+	case !c.copied && c.following == len(raw)+len(d.rest): // raw directly follows c.wire
 		c.wire = c.wire[:n+len(raw)]
 	default:
 		if !c.copied {
-			c.wire, c.copied = slices.Clip(c.wire), true
+			c.wire = slices.Clip(c.wire) // append must copy, and not overwrite the packet
+			c.copied = true
 		}
 		c.wire = append(c.wire, raw...)
 	}
@@ -299,11 +310,13 @@ func (u UserProperties) All() iter.Seq2[string, string] {
 }
 
 func appendUint16(dst []byte, id propertyID, v uint16) []byte {
-	return binary.BigEndian.AppendUint16(append(dst, byte(id)), v)
+	dst = append(dst, byte(id))
+	return binary.BigEndian.AppendUint16(dst, v)
 }
 
 func appendUint32(dst []byte, id propertyID, v uint32) []byte {
-	return binary.BigEndian.AppendUint32(append(dst, byte(id)), v)
+	dst = append(dst, byte(id))
+	return binary.BigEndian.AppendUint32(dst, v)
 }
 
 // The following functions append a property unless it has its default value.
@@ -326,7 +339,8 @@ func appendOptional[T string | []byte](dst []byte, id propertyID, v T) []byte {
 	if len(v) == 0 {
 		return dst
 	}
-	return appendBlock(append(dst, byte(id)), v)
+	dst = append(dst, byte(id))
+	return appendBlock(dst, v)
 }
 
 func appendUnless(dst []byte, id propertyID, v, absent bool) []byte {

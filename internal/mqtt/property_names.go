@@ -33,8 +33,12 @@ var propertyNames = map[string]propertyID{
 // scopeNames has the packets to which AppendProperty can add properties, and the will, whose
 // properties are in CONNECT.
 var scopeNames = map[string]scope{
-	"connect": in(TypeConnect), "will": inWill, "publish": in(TypePublish), "subscribe": in(TypeSubscribe),
-	"unsubscribe": in(TypeUnsubscribe), "disconnect": inDisconnect,
+	"connect":     in(TypeConnect),
+	"will":        inWill,
+	"publish":     in(TypePublish),
+	"subscribe":   in(TypeSubscribe),
+	"unsubscribe": in(TypeUnsubscribe),
+	"disconnect":  inDisconnect,
 }
 
 // AppendProperty appends a property in wire form, for Publish.Forward or a packet's UserProperties.
@@ -44,6 +48,7 @@ func AppendProperty(dst []byte, words ...string) ([]byte, error) {
 	if len(words) < 3 {
 		return nil, errors.New("want a packet, a property and its value, such as publish content-type text/plain")
 	}
+
 	where, known := scopeNames[words[0]]
 	if !known {
 		return nil, fmt.Errorf("unknown packet %q: want connect, will, publish, subscribe, unsubscribe or disconnect",
@@ -56,11 +61,15 @@ func AppendProperty(dst []byte, words ...string) ([]byte, error) {
 	if want := PropertyValues(words[1]); len(words) != 2+want {
 		return nil, fmt.Errorf("%s takes %d values", words[1], want)
 	}
+
 	start := len(dst)
-	dst, err := appendValue(append(dst, byte(id)), properties[id].kind, words[2:])
+	dst = append(dst, byte(id))
+	dst, err := appendValue(dst, properties[id].kind, words[2:])
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", words[1], err)
 	}
+
+	// Decode the property again, to apply the rules for its value.
 	d := decoder{rest: dst[start:], version: V5, where: where}
 	d.next()
 	if d.err != nil {
@@ -78,8 +87,8 @@ func PropertyValues(name string) int {
 }
 
 func appendValue(dst []byte, kind propertyKind, words []string) ([]byte, error) {
-	switch kind &= kindMask; kind {
-	case kindBinary, kindText, kindPair:
+	kind &= kindMask
+	if kind == kindBinary || kind == kindText || kind == kindPair {
 		for _, word := range words {
 			if len(word) > math.MaxUint16 {
 				return nil, errors.New("longer than 65,535 bytes")
@@ -88,6 +97,7 @@ func appendValue(dst []byte, kind propertyKind, words []string) ([]byte, error) 
 		}
 		return dst, nil
 	}
+
 	most := map[propertyKind]uint64{
 		kindBit:    1,
 		kindUint16: math.MaxUint16,

@@ -54,15 +54,19 @@ func (d *decoder) publish(p *Publish, first byte) {
 	p.QoS = first & publishQoS / publishQoS1
 	p.Dup = first&dupFlag != 0
 	p.Retain = first&publishRetain != 0
+
 	topic := d.binary()
 	known := len(topic) > 0 && p.Topic == string(topic) // the previous packet's topic was checked already
 	if !known {
 		topic = d.checkText(topic)
 	}
+
 	if p.QoS > 0 {
 		p.PacketID = d.packetID()
 	}
 	d.publishProperties(p)
+
+	// Only the properties show whether an alias stands for an empty topic.
 	if !known {
 		d.checkTopic(topic, p.TopicAlias)
 		p.Topic = string(topic)
@@ -87,7 +91,8 @@ func (d *decoder) publishProperties(p *Publish) {
 	for d.next() {
 		switch d.prop.id {
 		case propMessageExpiry:
-			p.Expiry, p.HasExpiry = d.prop.number, true
+			p.HasExpiry = true
+			p.Expiry = d.prop.number
 		case propTopicAlias:
 			p.TopicAlias = uint16(d.prop.number)
 		case propSubscriptionID:
@@ -104,7 +109,8 @@ func (d *decoder) publishProperties(p *Publish) {
 
 // Append implements Packet.
 func (p *Publish) Append(dst []byte, v Version) []byte {
-	return append(p.AppendHead(dst, v), p.Payload...)
+	dst = p.AppendHead(dst, v)
+	return append(dst, p.Payload...)
 }
 
 // AppendHead appends all of the packet that comes before the payload.
@@ -112,6 +118,7 @@ func (p *Publish) AppendHead(dst []byte, v Version) []byte {
 	remaining, properties := p.lengths(v)
 	dst = append(dst, p.first())
 	dst = appendVarint(dst, remaining)
+
 	dst = appendBlock(dst, p.Topic)
 	if p.QoS > 0 {
 		dst = binary.BigEndian.AppendUint16(dst, p.PacketID)
@@ -124,7 +131,7 @@ func (p *Publish) AppendHead(dst []byte, v Version) []byte {
 }
 
 func (p *Publish) first() byte {
-	first := byte(TypePublish)<<4 | p.QoS&3*publishQoS1
+	first := byte(TypePublish)<<4 | (p.QoS&3)*publishQoS1
 	if p.Dup {
 		first |= dupFlag
 	}
@@ -173,7 +180,8 @@ func (p *Publish) appendProperties(dst []byte) []byte {
 	}
 	dst = appendOptional16(dst, propTopicAlias, p.TopicAlias)
 	for _, id := range p.SubscriptionIDs {
-		dst = appendVarint(append(dst, byte(propSubscriptionID)), id)
+		dst = append(dst, byte(propSubscriptionID))
+		dst = appendVarint(dst, id)
 	}
 	return append(dst, p.Forward...)
 }

@@ -62,12 +62,15 @@ func (r *Reader) Next() (Packet, error) {
 		}
 		return nil, fmt.Errorf("read packet: %w", err)
 	}
+
 	d := decoder{version: r.version, packet: Type(first >> 4)}
 	size, err := r.header(&d, first)
 	if err != nil {
 		return nil, err
 	}
-	if d.packet == TypePublish && !r.lending || d.packet == TypeConnect || size > r.src.Size() {
+
+	outlivesNext := d.packet == TypePublish && !r.lending || d.packet == TypeConnect
+	if outlivesNext || size > r.src.Size() {
 		return r.keep(&d, first, size)
 	}
 	return r.borrow(&d, first, size)
@@ -83,6 +86,7 @@ func (r *Reader) header(d *decoder, first byte) (size int, err error) {
 	if d.err != nil {
 		return 0, d.err
 	}
+
 	n := 0
 	for more := true; more && n < len(r.field); n++ {
 		r.field[n], err = r.src.ReadByte()
@@ -91,6 +95,7 @@ func (r *Reader) header(d *decoder, first byte) (size int, err error) {
 		}
 		more = r.field[n] >= 0x80
 	}
+
 	d.rest = r.field[:n]
 	size = int(d.varint())
 	if 1+n+size > r.limit {
@@ -108,6 +113,7 @@ func (r *Reader) borrow(d *decoder, first byte, size int) (Packet, error) {
 	if err != nil {
 		return nil, readError(err)
 	}
+
 	p, err := r.decode(d, first, body)
 	if err != nil {
 		return nil, err
@@ -144,13 +150,16 @@ func (r *Reader) decode(d *decoder, first byte, body []byte) (Packet, error) {
 		p = d.control()
 		d.end()
 	}
+
 	if d.err != nil {
-		if r.lenient && !d.lenient { // lenient decoding is a second attempt, so valid packets are not slowed down
+		// Lenient decoding is a second attempt, so valid packets are not slowed down.
+		if r.lenient && !d.lenient {
 			r.publish = Publish{}
 			return r.decode(&decoder{version: r.version, packet: d.packet, lenient: true}, first, body)
 		}
 		return nil, d.err
 	}
+
 	r.version = d.version // set by a CONNECT
 	return p, nil
 }
@@ -158,10 +167,13 @@ func (r *Reader) decode(d *decoder, first byte, body []byte) (Packet, error) {
 // body reads size bytes. Its memory grows with the data received; otherwise a few bytes from many
 // clients could exhaust the memory.
 func (r *Reader) body(size int) ([]byte, error) {
-	steps := 0 // each step quadruples the buffer and the last ends at size, so at most a third of size is copied
+	// Each step quadruples the buffer and the last ends at size, so at most a third of size
+	// is copied.
+	steps := 0
 	for size>>(2*steps) > firstPiece {
 		steps++
 	}
+
 	body := make([]byte, size>>(2*steps))
 	for read := 0; ; {
 		n, err := io.ReadFull(r.src, body[read:])
@@ -172,6 +184,7 @@ func (r *Reader) body(size int) ([]byte, error) {
 		if read == size {
 			return body, nil
 		}
+
 		steps--
 		grown := make([]byte, size>>(2*steps))
 		copy(grown, body)
@@ -199,14 +212,18 @@ func (r *Reader) Lenient() *Reader {
 // scope. The length of an unknown property is unknown too, so the properties after it are dropped.
 func validProperties(list []byte, where scope) (valid []byte) {
 	var seen uint64
-	for all := (decoder{rest: list}); len(all.rest) > 0; {
+	all := decoder{rest: list}
+	for len(all.rest) > 0 {
 		start := all.rest
 		if !all.skipProperty() {
 			break
 		}
+
 		raw := start[:len(start)-len(all.rest)]
-		if one := (decoder{rest: raw, where: where, seen: seen}); one.next() {
-			valid, seen = append(valid, raw...), one.seen
+		one := decoder{rest: raw, where: where, seen: seen}
+		if one.next() {
+			valid = append(valid, raw...)
+			seen = one.seen
 		}
 	}
 	return valid
@@ -218,6 +235,7 @@ func (d *decoder) skipProperty() bool {
 	if id >= propEnd {
 		return false
 	}
+
 	switch properties[id].kind & kindMask {
 	case kindBit:
 		d.byte()

@@ -37,6 +37,7 @@ func (*Subscribe) Type() Type { return TypeSubscribe }
 
 func (d *decoder) subscribe() *Subscribe {
 	p := &Subscribe{PacketID: d.packetID()}
+
 	var user collector
 	d.properties(in(TypeSubscribe))
 	for d.next() {
@@ -50,6 +51,7 @@ func (d *decoder) subscribe() *Subscribe {
 		}
 	}
 	p.UserProperties = user.properties()
+
 	if len(d.rest) == 0 { // [MQTT-3.8.3-2]
 		d.fail(ProtocolError, "no topic filter")
 	}
@@ -79,6 +81,7 @@ func (d *decoder) subscription() Subscription {
 	s.NoLocal = options&optionNoLocal != 0
 	s.RetainAsPublished = options&optionRetainPublished != 0
 	s.RetainHandling = options & optionRetainHandling / optionRetainHandling1
+
 	switch {
 	case options&optionReserved != 0, d.version != V5 && options > optionQoS: // [MQTT-3.8.3-5], [MQTT-3.8.3-4 of 3.1.1]
 		d.malformed("reserved bits of the subscription options are set")
@@ -99,14 +102,17 @@ func (p *Subscribe) Append(dst []byte, v Version) []byte {
 	dst = begin(dst, TypeSubscribe)
 	body := len(dst)
 	dst = binary.BigEndian.AppendUint16(dst, p.PacketID)
+
 	if v == V5 {
 		start := len(dst)
 		if p.SubscriptionID != 0 {
-			dst = appendVarint(append(dst, byte(propSubscriptionID)), p.SubscriptionID)
+			dst = append(dst, byte(propSubscriptionID))
+			dst = appendVarint(dst, p.SubscriptionID)
 		}
 		dst = append(dst, p.UserProperties...)
 		dst = finish(dst, start)
 	}
+
 	for i := range p.Subscriptions {
 		s := &p.Subscriptions[i]
 		dst = appendBlock(dst, s.Filter)
@@ -121,7 +127,7 @@ func (s *Subscription) options(v Version) byte {
 		return options
 	}
 	options |= bit(s.NoLocal, optionNoLocal) | bit(s.RetainAsPublished, optionRetainPublished)
-	return options | s.RetainHandling&3*optionRetainHandling1
+	return options | (s.RetainHandling&3)*optionRetainHandling1
 }
 
 // Suback answers a SUBSCRIBE.
@@ -139,6 +145,7 @@ func (d *decoder) suback() *Suback {
 	p := &Suback{PacketID: d.packetID()}
 	p.ReasonString, p.UserProperties = d.explanation()
 	p.Codes = d.reasons()
+
 	for _, c := range p.Codes {
 		if d.version != V5 && c.Failed() && c != UnspecifiedError && !d.lenient { // [MQTT-3.9.3-2 of 3.1.1]
 			d.malformed("unknown return code")
@@ -170,6 +177,7 @@ func (p *Suback) append(dst []byte, t Type, v Version) []byte {
 	if v == V5 {
 		dst = appendExplanation(dst, p.ReasonString, p.UserProperties)
 	}
+
 	for _, c := range p.Codes {
 		if v != V5 && c.Failed() {
 			c = UnspecifiedError

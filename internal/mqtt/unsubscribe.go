@@ -15,6 +15,7 @@ func (*Unsubscribe) Type() Type { return TypeUnsubscribe }
 func (d *decoder) unsubscribe() *Unsubscribe {
 	p := &Unsubscribe{PacketID: d.packetID()}
 	_, p.UserProperties = d.explanation()
+
 	if len(d.rest) == 0 { // [MQTT-3.10.3-2]
 		d.fail(ProtocolError, "no topic filter")
 	}
@@ -33,6 +34,7 @@ func (p *Unsubscribe) Append(dst []byte, v Version) []byte {
 	if v == V5 {
 		dst = appendExplanation(dst, "", p.UserProperties)
 	}
+
 	for _, filter := range p.Filters {
 		dst = appendBlock(dst, filter)
 	}

@@ -83,6 +83,7 @@ func (d *decoder) varint() uint32 {
 		if d.err != nil {
 			return 0
 		}
+
 		v |= uint32(b&0x7f) << shift
 		if b < 0x80 {
 			if b == 0 && shift > 0 {
@@ -91,6 +92,7 @@ func (d *decoder) varint() uint32 {
 			return v
 		}
 	}
+
 	d.malformed("variable byte integer of more than four bytes")
 	return 0
 }
@@ -128,7 +130,7 @@ const shortText = 16
 // plainText reports whether b is ASCII without U+0000.
 func plainText(b []byte) bool {
 	for _, c := range b {
-		if c-1 >= utf8.RuneSelf-1 {
+		if c-1 >= utf8.RuneSelf-1 { // 0 wraps around to 255
 			return false
 		}
 	}
@@ -216,6 +218,8 @@ func begin(dst []byte, t Type) []byte { return append(dst, byte(t)<<4|fixedFlags
 func finish(dst []byte, start int) []byte {
 	n := len(dst) - start
 	size := varintSize(uint32(n))
+
+	// Move the data to make room, and write the length into the gap.
 	dst = append(dst, 0, 0, 0, 0)[:len(dst)+size]
 	copy(dst[start+size:], dst[start:start+n])
 	appendVarint(dst[:start], uint32(n))

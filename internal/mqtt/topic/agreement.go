@@ -8,10 +8,8 @@ import (
 // Prefixes of topic forms. A form puts an instruction into the topic of a PUBLISH, for clients that
 // cannot send properties.
 const (
-	// $foxmq/first/TOPIC retains the message on TOPIC if nothing is retained there.
-	FirstPrefix = ProgramPrefix + "first/"
-
-	DelayPrefix = ProgramPrefix + "delay/" // $foxmq/delay/SECONDS/TOPIC publishes the message on TOPIC later
+	FirstPrefix = ProgramPrefix + "first/" // first/TOPIC retains the message on TOPIC if nothing is retained there
+	DelayPrefix = ProgramPrefix + "delay/" // delay/SECONDS/TOPIC publishes the message on TOPIC later
 )
 
 // Topics and prefixes of notices. A notice is a message from the cluster to one connection.
@@ -31,8 +29,11 @@ func IsForm(name string) bool {
 // IsNotice reports whether a name is that of a notice, or whether a filter asks for notices. A
 // wider filter, such as $foxmq/#, does not.
 func IsNotice(s string) bool {
-	return strings.HasPrefix(s, ProgramPrefix) && (s == Result || s == Snapshot ||
-		strings.HasPrefix(s, ClaimPrefix) || strings.HasPrefix(s, HolderPrefix) || strings.HasPrefix(s, PresencePrefix))
+	if !strings.HasPrefix(s, ProgramPrefix) {
+		return false
+	}
+	return s == Result || s == Snapshot ||
+		strings.HasPrefix(s, ClaimPrefix) || strings.HasPrefix(s, HolderPrefix) || strings.HasPrefix(s, PresencePrefix)
 }
 
 // Presence returns the topic that says whether a client is connected. The result is "" if the ID is

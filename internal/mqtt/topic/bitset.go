@@ -19,6 +19,7 @@ func (b *bitset) add(i int) {
 // remove removes a number, which must be in the set.
 func (b *bitset) remove(i int) {
 	(*b)[i/64] &^= 1 << (i % 64)
+
 	end := len(*b)
 	for end > 0 && (*b)[end-1] == 0 {
 		end--
@@ -48,54 +49,58 @@ type numberSet struct {
 	size int
 }
 
-func (m *numberSet) add(i int) {
-	m.size++
+func (s *numberSet) add(i int) {
+	s.size++
 	switch {
-	case m.many == nil:
-		m.few = append(m.few, i)
-		m.pack()
-	case i/64 < 2*m.size:
-		m.many.add(i)
+	case s.many == nil:
+		s.few = append(s.few, i)
+		s.pack()
+	case i/64 < 2*s.size:
+		s.many.add(i)
 	default:
-		m.unpack()
-		m.few = append(m.few, i)
+		s.unpack()
+		s.few = append(s.few, i)
 	}
 }
 
 // remove removes a number, which must be in the set.
-func (m *numberSet) remove(i int) {
-	m.size--
-	if m.many != nil {
-		m.many.remove(i)
-		if len(m.many) > 2*m.size {
-			m.unpack()
+func (s *numberSet) remove(i int) {
+	s.size--
+	if s.many != nil {
+		s.many.remove(i)
+		if len(s.many) > 2*s.size {
+			s.unpack()
 		}
 		return
 	}
-	at := slices.Index(m.few, i)
-	m.few = slices.Delete(m.few, at, at+1)
-	if cap(m.few) > 4*len(m.few) {
-		m.few = slices.Clip(slices.Clone(m.few))
+
+	at := slices.Index(s.few, i)
+	s.few = slices.Delete(s.few, at, at+1)
+	if cap(s.few) > 4*len(s.few) {
+		s.few = slices.Clip(slices.Clone(s.few))
 	}
 }
 
 // pack converts a list to a bitset once the bitset is no larger than the list. It checks only when
 // the list has doubled.
-func (m *numberSet) pack() {
-	if m.size < 16 || m.size&(m.size-1) != 0 || slices.Max(m.few)/64 >= m.size {
+func (s *numberSet) pack() {
+	doubled := s.size >= 16 && s.size&(s.size-1) == 0 // a power of two
+	if !doubled || slices.Max(s.few)/64 >= s.size {
 		return
 	}
-	for _, i := range m.few {
-		m.many.add(i)
+
+	for _, i := range s.few {
+		s.many.add(i)
 	}
-	m.few = nil
+	s.few = nil
 }
 
 // unpack converts a bitset to a list.
-func (m *numberSet) unpack() {
-	few := make([]int, 0, m.size+1)
-	m.many.each(func(i int) { few = append(few, i) })
-	m.few, m.many = few, nil
+func (s *numberSet) unpack() {
+	few := make([]int, 0, s.size+1)
+	s.many.each(func(i int) { few = append(few, i) })
+	s.few = few
+	s.many = nil
 }
 
 // include adds to b the numbers that are in both left and other. b must be at least as long
@@ -119,6 +124,7 @@ func (b bitset) intersect(x, y bitset) bitset {
 	if len(x) < len(y) {
 		x, y = y, x
 	}
+
 	b = b[:min(len(b), len(x))]
 	both := min(len(b), len(y))
 	for i, word := range y[:both] {
@@ -127,6 +133,7 @@ func (b bitset) intersect(x, y bitset) bitset {
 	for i := both; i < len(b); i++ {
 		b[i] &= x[i]
 	}
+
 	for len(b) > 0 && b[len(b)-1] == 0 {
 		b = b[:len(b)-1]
 	}

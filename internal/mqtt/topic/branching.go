@@ -89,6 +89,7 @@ func (b *branching[K, V]) remove(filter string, key K) bool {
 	if b.filters[number].len() > 0 {
 		return true
 	}
+
 	b.each(filter, func(c *column, level string) { c.remove(level, number) }, func(c *column) { c.end.remove(number) })
 	delete(b.numbers, filter)
 	if len(b.numbers) == 0 {
@@ -160,6 +161,7 @@ func (b *branching[K, V]) match(name string, f func(K, V)) {
 	if len(b.numbers) == 0 {
 		return
 	}
+
 	b.start(name)
 	rest, more := name, true
 	for i := range b.columns {
@@ -169,6 +171,7 @@ func (b *branching[K, V]) match(name string, f func(K, V)) {
 			b.found.include(b.left, c.end)
 			break
 		}
+
 		var level string
 		level, rest, more = strings.Cut(rest, "/")
 		b.narrow(c, level)
@@ -176,6 +179,7 @@ func (b *branching[K, V]) match(name string, f func(K, V)) {
 			break
 		}
 	}
+
 	b.found.each(func(number int) { b.filters[number].each(f) })
 }
 
@@ -183,11 +187,13 @@ func (b *branching[K, V]) match(name string, f func(K, V)) {
 // clears b.found.
 func (b *branching[K, V]) start(name string) {
 	words := (len(b.filters) + 63) / 64
-	b.left, b.found = slices.Grow(b.left[:0], words)[:words], slices.Grow(b.found[:0], words)[:words]
+	b.left = slices.Grow(b.left[:0], words)[:words]
+	b.found = slices.Grow(b.found[:0], words)[:words]
 	for i := range b.left {
 		b.left[i] = ^uint64(0)
 	}
 	clear(b.found)
+
 	if hidden(name) {
 		b.left.exclude(b.columns[0].plus)
 		b.left.exclude(b.columns[0].all)
@@ -206,12 +212,16 @@ func (b *branching[K, V]) narrow(c *column, level string) {
 		b.left = b.left.intersect(c.plus, m.many)
 		return
 	}
+
+	// The filters with this level are in a list. Note those that are left, and add them again after
+	// the intersection.
 	keep := b.keep[:0]
 	for _, number := range m.few {
 		if b.left.has(number) {
 			keep = append(keep, number)
 		}
 	}
+
 	room := b.left
 	left := room.intersect(c.plus, nil)
 	for _, number := range keep {
@@ -221,7 +231,8 @@ func (b *branching[K, V]) narrow(c *column, level string) {
 		}
 		left.add(number)
 	}
-	b.left, b.keep = left, keep
+	b.left = left
+	b.keep = keep
 }
 
 // A shape records which levels of a filter are +: a leading 1 bit, then one bit for each level. So

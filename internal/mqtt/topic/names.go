@@ -38,6 +38,7 @@ func (n *Names[V]) find(name string) (cursor, bool) {
 	if c == len(n.chunks) {
 		return cursor{chunk: c}, false
 	}
+
 	at, found := slices.BinarySearchFunc(n.chunks[c], name, func(e named[V], name string) int {
 		return strings.Compare(e.name, name)
 	})
@@ -67,6 +68,7 @@ func (n *Names[V]) From(name string) (value V, ok bool) {
 func (n *Names[V]) Below(name string) int {
 	from, _ := n.find(name + "/")
 	to, _ := n.find(name + afterSlash)
+
 	count := to.at - from.at
 	for _, chunk := range n.chunks[from.chunk:to.chunk] {
 		count += len(chunk)
@@ -81,13 +83,15 @@ func (n *Names[V]) Set(name string, value V) bool {
 		n.chunks[p.chunk][p.at].value = value
 		return false
 	}
+
 	n.size++
 	if len(n.chunks) == 0 {
 		n.chunks = [][]named[V]{nil}
 	}
-	if p.chunk == len(n.chunks) {
+	if p.chunk == len(n.chunks) { // the greatest name goes to the end of the last chunk
 		p = cursor{p.chunk - 1, len(n.chunks[p.chunk-1])}
 	}
+
 	chunk := slices.Insert(n.chunks[p.chunk], p.at, named[V]{name, value})
 	n.chunks[p.chunk] = chunk
 	if len(chunk) >= maxChunk {
@@ -104,6 +108,7 @@ func (n *Names[V]) Delete(name string) bool {
 	if !found {
 		return false
 	}
+
 	n.size--
 	n.chunks[p.chunk] = slices.Delete(n.chunks[p.chunk], p.at, p.at+1)
 	n.merge(p.chunk)
@@ -143,6 +148,7 @@ func (n *Names[V]) MatchSome(
 	if found {
 		p.at++
 	}
+
 	for *steps > 0 {
 		*steps--
 		e := n.entry(&p)
@@ -153,6 +159,7 @@ func (n *Names[V]) MatchSome(
 		if !ok {
 			return after, false
 		}
+
 		after = e.name
 		switch {
 		case bound != e.name:
@@ -182,7 +189,8 @@ func (n *Names[V]) All() iter.Seq2[string, V] {
 // entry returns the entry at p, or nil past the end. It moves p to the next chunk if necessary.
 func (n *Names[V]) entry(p *cursor) *named[V] {
 	if p.chunk < len(n.chunks) && p.at == len(n.chunks[p.chunk]) {
-		p.chunk, p.at = p.chunk+1, 0
+		p.chunk++
+		p.at = 0
 	}
 	if p.chunk == len(n.chunks) {
 		return nil

@@ -10,11 +10,12 @@ const (
 
 // Other prefixes that the broker reserves.
 const (
-	// Begins the cluster's own topics (agreement.go), and topics and client IDs of
+	// ProgramPrefix begins the cluster's own topics (agreement.go), and topics and client IDs of
 	// embedding programs.
 	ProgramPrefix = "$foxmq/"
 
-	ReceiptPrefix = "$SYS/receipts/" // begins a topic that requests a receipt, the proof that a message was ordered
+	// ReceiptPrefix begins a topic that requests a receipt, the proof that a message was ordered.
+	ReceiptPrefix = "$SYS/receipts/"
 )
 
 // IsSystem reports whether a name or filter is $SYS or below it.
@@ -52,6 +53,7 @@ func Recipient(name string) string {
 	if !direct {
 		return ""
 	}
+
 	level, _, _ := strings.Cut(rest, "/")
 	if !strings.Contains(level, "%") {
 		return level
@@ -73,14 +75,14 @@ func ValidQueueName(name string) bool {
 func ParseQueue(s string) (name, filter string, ok bool) {
 	rest, ok := strings.CutPrefix(s, QueuePrefix)
 	name, filter, filtered := strings.Cut(rest, "/")
-	return name, filter, ok && ValidQueueName(strings.TrimSuffix(name, DeadSuffix)) &&
-		(!filtered || ValidQueueFilter(filter))
+	ok = ok && ValidQueueName(strings.TrimSuffix(name, DeadSuffix)) && (!filtered || ValidQueueFilter(filter))
+	return name, filter, ok
 }
 
 // ValidQueueFilter reports whether a queue may have the filter. It must fit after any $queue/name/,
 // and not begin with $to/ or $queue/.
 func ValidQueueFilter(filter string) bool {
 	const longest = 65_000
-	return len(filter) <= longest && ValidFilter(filter) && strings.Count(filter, "/")+2 < MaxLevels &&
-		!IsDirect(filter) && !IsQueue(filter)
+	fits := len(filter) <= longest && strings.Count(filter, "/")+2 < MaxLevels
+	return fits && ValidFilter(filter) && !IsDirect(filter) && !IsQueue(filter)
 }

@@ -13,10 +13,13 @@ const CertificatePrefix = "$sparkplug/certificates/"
 // spBv1.0/GROUP/DBIRTH/NODE/DEVICE, and has room for the prefix.
 func IsBirth(name string) bool {
 	rest, ok := strings.CutPrefix(name, "spBv1.0/")
-	if !ok || len(CertificatePrefix)+len(name) > math.MaxUint16 ||
-		strings.Contains(name, "//") || strings.HasSuffix(name, "/") {
+	if !ok || len(CertificatePrefix)+len(name) > math.MaxUint16 {
 		return false
 	}
+	if strings.Contains(name, "//") || strings.HasSuffix(name, "/") { // an empty level
+		return false
+	}
+
 	_, rest, _ = strings.Cut(rest, "/")
 	levels := strings.Count(rest, "/")
 	return strings.HasPrefix(rest, "NBIRTH/") && levels == 1 || strings.HasPrefix(rest, "DBIRTH/") && levels == 2
@@ -29,6 +32,7 @@ func Births(filter string) string {
 	if parts := strings.SplitAfterN(filter, "/", 3); parts[0] == SharePrefix || parts[0] == QueuePrefix {
 		group = parts[0] + parts[1]
 	}
+
 	levels, ok := strings.CutPrefix(filter[len(group):], "$sparkplug/")
 	second, births, _ := strings.Cut(levels, "/")
 	switch {

@@ -45,6 +45,7 @@ func (s *subscribers[K, V]) set(key K, value V) bool {
 		s.list[i].value = value
 		return false
 	}
+
 	s.list = append(s.list, subscriber[K, V]{key, value})
 	switch {
 	case s.index != nil:
@@ -64,6 +65,7 @@ func (s *subscribers[K, V]) remove(key K) bool {
 	if i < 0 {
 		return false
 	}
+
 	last := len(s.list) - 1
 	s.list[i] = s.list[last]
 	s.list[last] = subscriber[K, V]{}
@@ -74,10 +76,13 @@ func (s *subscribers[K, V]) remove(key K) bool {
 		}
 		delete(s.index, key)
 	}
+
 	if last == 0 {
 		*s = subscribers[K, V]{}
-	} else if 3*last < cap(s.list) && s.index != nil { // neither shrinks by itself
-		s.list, s.index = slices.Clone(s.list), maps.Collect(maps.All(s.index))
+	} else if 3*last < cap(s.list) && s.index != nil {
+		// Neither a slice nor a map shrinks by itself.
+		s.list = slices.Clone(s.list)
+		s.index = maps.Collect(maps.All(s.index))
 	}
 	return true
 }

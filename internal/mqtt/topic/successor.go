@@ -18,6 +18,7 @@ func successor(filter, name string) (string, bool) {
 	if hidden(name) && wild(filter) {
 		return afterDollar, true
 	}
+
 	start := 0 // offset of the current level in name
 	plus := -1 // end of the last level in name that was compared with a +
 	for {
@@ -25,6 +26,7 @@ func successor(filter, name string) (string, bool) {
 		if want == "#" {
 			return name, true
 		}
+
 		end := levelEnd(name, start)
 		switch {
 		case want == "+":
@@ -32,6 +34,7 @@ func successor(filter, name string) (string, bool) {
 		case want != name[start:end]:
 			return mismatch(name, start, plus, want, more)
 		}
+
 		switch {
 		case end == len(name) && (!more || rest == "#"):
 			return name, true
@@ -43,7 +46,9 @@ func successor(filter, name string) (string, bool) {
 		case !more:
 			return skip(name, plus)
 		}
-		start, filter = end+1, rest
+
+		start = end + 1
+		filter = rest
 	}
 }
 

@@ -31,6 +31,7 @@ func ValidFilter(s string) bool {
 	if !validText(s) || strings.Count(s, "/") >= MaxLevels {
 		return false
 	}
+
 	for more := true; more; {
 		var level string
 		level, s, more = strings.Cut(s, "/")
@@ -66,6 +67,7 @@ func Parse(s string) (group, filter string, ok bool) {
 	if !shared {
 		return "", s, ValidFilter(s)
 	}
+
 	group, filter, ok = strings.Cut(rest, "/")
 	ok = ok && ValidName(group) && len(s) <= math.MaxUint16 && ValidFilter(filter)
 	return group, filter, ok
@@ -77,6 +79,7 @@ func Match(filter, name string) bool {
 	if hidden(name) && wild(filter) {
 		return false
 	}
+
 	wanted, levels := strings.Split(filter, "/"), strings.Split(name, "/")
 	for i, level := range wanted {
 		if level == "#" { // # includes the parent level
@@ -93,6 +96,7 @@ func Match(filter, name string) bool {
 // match it.
 func hidden(name string) bool { return strings.HasPrefix(name, "$") }
 
+// wild reports whether the filter begins with a wildcard.
 func wild(filter string) bool {
 	return strings.HasPrefix(filter, "+") || strings.HasPrefix(filter, "#")
 }

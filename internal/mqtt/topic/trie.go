@@ -65,6 +65,7 @@ func (t *Trie[K, V]) Subscribe(filter string, key K, value V) bool {
 			t.shapes.add(shapeOf(filter))
 		}
 	}
+
 	if added {
 		t.size++
 		t.withPlus += min(1, strings.Count(filter, "+"))
@@ -77,12 +78,14 @@ func (n *node[K, V]) at(filter string) *subscribers[K, V] {
 	if filter == "#" {
 		return &n.below
 	}
+
 	level, rest := head(filter)
 	n, rest = n.next(level, rest)
 	for rest != "" && rest != anyBelow {
 		level, rest = head(rest[1:])
 		n, rest = n.next(level, rest)
 	}
+
 	if rest == anyBelow {
 		return &n.below
 	}
@@ -104,6 +107,7 @@ func (n *node[K, V]) next(level, rest string) (*node[K, V], string) {
 		n.set(level, child)
 		return child, rest[len(child.path):]
 	}
+
 	common := commonLevels(child.path, rest)
 	if common < len(child.path) {
 		child = child.split(common)
@@ -143,7 +147,8 @@ func (n *node[K, V]) set(level string, child *node[K, V]) {
 func commonLevels(a, b string) int {
 	common := 0
 	for i := 0; ; i++ {
-		aEnds, bEnds := i == len(a) || a[i] == '/', i == len(b) || b[i] == '/'
+		aEnds := i == len(a) || a[i] == '/'
+		bEnds := i == len(b) || b[i] == '/'
 		if aEnds && bEnds {
 			common = i
 		}
@@ -176,6 +181,7 @@ func (t *Trie[K, V]) Unsubscribe(filter string, key K) bool {
 			t.shapes.remove(shapeOf(filter))
 		}
 	}
+
 	if removed {
 		t.size--
 		t.withPlus -= min(1, strings.Count(filter, "+"))
@@ -190,6 +196,7 @@ func (n *node[K, V]) remove(filter string, key K) bool {
 	if child == nil || commonLevels(child.path, rest) < len(child.path) {
 		return false
 	}
+
 	rest = rest[len(child.path):]
 	var removed bool
 	switch rest {
@@ -200,6 +207,7 @@ func (n *node[K, V]) remove(filter string, key K) bool {
 	default:
 		removed = child.remove(rest[1:], key)
 	}
+
 	if removed && child.here.len() == 0 && child.below.len() == 0 {
 		n.prune(level, child)
 	}
@@ -243,11 +251,13 @@ func (n *node[K, V]) match(rest string, f func(K, V)) {
 	if !ok {
 		return
 	}
+
 	n.below.each(f)
 	if rest == "" {
 		n.here.each(f)
 		return
 	}
+
 	level, rest := head(rest[1:])
 	n.plus.match(rest, f)
 	n.exact[level].match(rest, f)

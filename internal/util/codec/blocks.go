@@ -13,7 +13,8 @@ var ErrMalformed = errors.New("malformed")
 
 // AppendBlock appends a block: the length of b as an unsigned varint, and b.
 func AppendBlock(dst, b []byte) []byte {
-	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
+	dst = binary.AppendUvarint(dst, uint64(len(b)))
+	return append(dst, b...)
 }
 
 // firstAlloc limits the bytes that are allocated for a block before its data has arrived, since the
@@ -45,6 +46,7 @@ func ReadAnnounced(r io.Reader, length, first int) ([]byte, error) {
 		if have == length {
 			return b, nil
 		}
+
 		grown := make([]byte, min(length, 2*have))
 		copy(grown, b)
 		b = grown

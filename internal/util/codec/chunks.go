@@ -36,7 +36,8 @@ func NewChunkWriter(to io.Writer) *ChunkWriter {
 // Write implements io.Writer.
 func (w *ChunkWriter) Write(b []byte) (n int, err error) {
 	for n < len(b) && w.err == nil {
-		piece := b[n:min(len(b), n+cap(w.chunk)-len(w.chunk))]
+		room := cap(w.chunk) - len(w.chunk)
+		piece := b[n:min(len(b), n+room)]
 		w.chunk = append(w.chunk, piece...)
 		n += len(piece)
 		if len(w.chunk) == cap(w.chunk) {
@@ -51,7 +52,7 @@ func (w *ChunkWriter) Close() error {
 	if len(w.chunk) > headSize {
 		w.flush()
 	}
-	w.flush()
+	w.flush() // an empty chunk is the end mark
 	return w.err
 }
 
@@ -59,10 +60,13 @@ func (w *ChunkWriter) flush() {
 	if w.err != nil {
 		return
 	}
+
 	length, bytes := w.chunk[:4], w.chunk[headSize:]
 	binary.BigEndian.PutUint32(length, uint32(len(bytes)))
-	w.sum = crc32.Update(crc32.Update(w.sum, castagnoli, length), castagnoli, bytes)
+	w.sum = crc32.Update(w.sum, castagnoli, length)
+	w.sum = crc32.Update(w.sum, castagnoli, bytes)
 	binary.BigEndian.PutUint32(w.chunk[4:], w.sum)
+
 	_, w.err = w.to.Write(w.chunk)
 	w.chunk = w.chunk[:headSize]
 }
@@ -92,11 +96,13 @@ func (r *ChunkReader) Read(b []byte) (int, error) {
 	if len(r.rest) == 0 {
 		return 0, r.err
 	}
+
 	n := copy(b, r.rest)
 	r.rest = r.rest[n:]
 	return n, nil
 }
 
+// next reads and verifies a chunk, and sets r.rest to its data.
 func (r *ChunkReader) next() error {
 	head := r.chunk[:headSize]
 	if _, err := io.ReadFull(r.from, head); err != nil {
@@ -106,14 +112,17 @@ func (r *ChunkReader) next() error {
 	if length > chunkSize {
 		return r.damage("wrong length")
 	}
+
 	bytes := r.chunk[headSize : headSize+length]
 	if _, err := io.ReadFull(r.from, bytes); err != nil {
 		return r.short(err)
 	}
-	r.sum = crc32.Update(crc32.Update(r.sum, castagnoli, head[:4]), castagnoli, bytes)
+	r.sum = crc32.Update(r.sum, castagnoli, head[:4])
+	r.sum = crc32.Update(r.sum, castagnoli, bytes)
 	if r.sum != binary.BigEndian.Uint32(head[4:]) {
 		return r.damage("wrong checksum")
 	}
+
 	r.at += headSize + int64(length)
 	if length == 0 {
 		return r.end()

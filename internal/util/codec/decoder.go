@@ -67,7 +67,8 @@ func (d *Decoder) Fixed(n int) []byte {
 // one encoding.
 func (d *Decoder) Uvarint() uint64 {
 	v, n := binary.Uvarint(d.Rest)
-	if d.Err != nil || n <= 0 || (n > 1 && d.Rest[n-1] == 0) {
+	padded := n > 1 && d.Rest[n-1] == 0
+	if d.Err != nil || n <= 0 || padded {
 		d.Fail("bad varint")
 		return 0
 	}
