@@ -74,6 +74,7 @@ func (c *Client) Get(ctx context.Context, name string) (Retained, error) {
 	if !topic.ValidName(name) || topic.IsForm(name) {
 		return Retained{}, &ReasonError{Code: byte(mqtt.TopicNameInvalid)}
 	}
+
 	var found []*client.Received
 	err := c.withAgreement(ctx, func(ctx context.Context) (err error) {
 		found, err = c.reader.Read(ctx, name, 2)
@@ -82,6 +83,7 @@ func (c *Client) Get(ctx context.Context, name string) (Retained, error) {
 	if err != nil {
 		return Retained{}, fmt.Errorf("foxmq: get %.100q: %w", name, err)
 	}
+
 	r := Retained{Message: Message{Topic: name}}
 	if len(found) > 0 {
 		r.Sender = (*Sender)(found[0].Sender)
@@ -96,6 +98,7 @@ func (c *Client) withAgreement(ctx context.Context, f func(context.Context) erro
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
+
 	err := cmp.Or(c.ctx.Err(), c.awaitAgreement(ctx))
 	if err == nil {
 		err = f(ctx)
@@ -121,7 +124,8 @@ func (c *Client) Update(ctx context.Context, name string, change func(*Message) 
 		if err != nil {
 			return Place{}, err
 		}
-		m, unchanged := r.Message, IfUnchanged("", r.Place)
+
+		m := r.Message
 		// Earlier releases stored properties such as foxmq-delay like any others. The cluster would
 		// follow them if they were published again.
 		m.Properties = slices.DeleteFunc(m.Properties, func(p Property) bool { return replica.IsInstruction(p.Name) })
@@ -131,11 +135,20 @@ func (c *Client) Update(ctx context.Context, name string, change func(*Message) 
 		if m.Topic != name || m.Delay != 0 || !m.At.IsZero() || m.Cancel != "" {
 			return Place{}, errors.New("foxmq: an update cannot change the topic or use a timer")
 		}
-		m.QoS, m.Retain, m.Once, m.If = 1, true, cmp.Or(m.Once, rand.Text()), append([]Condition{unchanged}, m.If...)
+
+		unchanged := IfUnchanged("", r.Place)
+		m.If = append([]Condition{unchanged}, m.If...)
+		m.QoS = 1
+		m.Retain = true
+		m.Once = cmp.Or(m.Once, rand.Text()) // a resent message must not take effect twice
+
 		window, cancel := context.WithTimeout(ctx, client.ResendWindow)
 		at, err := c.Publish(window, m)
 		cancel()
-		if conflict, ok := errors.AsType[*ConflictError](err); !ok || conflict.Condition != unchanged {
+
+		// Begin again only if somebody else has changed the topic.
+		conflict, ok := errors.AsType[*ConflictError](err)
+		if !ok || conflict.Condition != unchanged {
 			return at, err
 		}
 	}
@@ -167,6 +180,7 @@ func (c *Client) Claim(ctx context.Context, name string) (*Claim, error) {
 	if err != nil {
 		return nil, fmt.Errorf("foxmq: claim %.100q: %w", name, err)
 	}
+
 	var cancel context.CancelFunc
 	claim.ctx, cancel = context.WithCancel(claim.held.Context)
 
@@ -177,6 +191,7 @@ func (c *Client) Claim(ctx context.Context, name string) (*Claim, error) {
 		claim.held.Release()
 		c.claims.Delete(claim)
 	})
+
 	c.claims.Store(claim, nil)
 	if c.ctx.Err() != nil { // Close may have missed this claim
 		claim.Release()

@@ -55,10 +55,15 @@ func newClient(name string, dial func(ctx context.Context) (net.Conn, error), lo
 	if err := checkName("client name", name); err != nil {
 		return nil, err
 	}
+
 	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	c := &Client{
-		name: name, dial: dial, log: log.With("client", name), id: programIDs + "client/" + name + "/" + rand.Text(),
-		subscriptions: map[*Subscription]struct{}{}, replies: replies{lock: make(chan struct{}, 1)},
+		name:          name,
+		dial:          dial,
+		log:           log.With("client", name),
+		id:            programIDs + "client/" + name + "/" + rand.Text(),
+		subscriptions: map[*Subscription]struct{}{},
+		replies:       replies{lock: make(chan struct{}, 1)},
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.awaitAgreement = func(context.Context) error { return nil }
@@ -93,12 +98,16 @@ type Pending struct {
 // The program may reuse the payload when Send returns.
 func (c *Client) Send(ctx context.Context, m Message) (*Pending, error) {
 	p, err := m.packet()
-	if in := m.instructions(); err == nil && !in.IsZero() {
-		err = c.withAgreement(ctx, func(context.Context) error { return in.AddTo(&p) })
-	}
 	if err != nil {
 		return nil, err
 	}
+	if in := m.instructions(); !in.IsZero() {
+		err := c.withAgreement(ctx, func(context.Context) error { return in.AddTo(&p) })
+		if err != nil {
+			return nil, err
+		}
+	}
+
 	publisher, err := c.getPublisher()
 	if err != nil {
 		return nil, err
@@ -114,6 +123,7 @@ func (c *Client) Send(ctx context.Context, m Message) (*Pending, error) {
 func (c *Client) getPublisher() (*client.Publisher, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.closed {
 		return nil, ErrClosed
 	}
@@ -136,7 +146,10 @@ func (p *Pending) Wait(ctx context.Context) (Place, error) {
 	if err != nil && errors.Is(err, ctx.Err()) {
 		return Place{}, fmt.Errorf("%w: %w", ErrUncertain, err)
 	}
-	if gone := p.client.gone.Load(); gone != nil && gone.cause != nil && errors.Is(err, client.ErrUncertain) {
+
+	gone := p.client.gone.Load()
+	serverFailed := gone != nil && gone.cause != nil
+	if serverFailed && errors.Is(err, client.ErrUncertain) {
 		// Do not return ErrStopped: a program could wrongly conclude from that error that its
 		// message was not sent.
 		return Place{}, fmt.Errorf("%w: the server has failed: %w", ErrUncertain, gone.cause)
@@ -187,10 +200,12 @@ func (c *Client) Close() error {
 	open := slices.Collect(maps.Keys(c.subscriptions))
 	publisher := c.publisher
 	c.mu.Unlock()
+
 	c.cancel()
 	for _, s := range open {
 		<-s.Done()
 	}
+
 	if publisher != nil {
 		publisher.Close()
 	}
@@ -209,15 +224,21 @@ func (c *Client) Request(ctx context.Context, m Message) (*Message, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, answer := rand.Text(), make(chan *Message, 1)
+
+	key := rand.Text()
+	answer := make(chan *Message, 1)
 	c.replies.waiting.Store(key, answer)
 	defer c.replies.waiting.Delete(key)
-	m.ResponseTopic, m.CorrelationData = c.replyTopic(), []byte(key)
+
+	m.ResponseTopic = c.replyTopic()
+	m.CorrelationData = []byte(key)
 	sent, err := c.Send(ctx, m)
 	if err != nil {
 		return nil, err
 	}
-	for ordered := sent.sent.Done(); ; ordered = nil {
+
+	ordered := sent.sent.Done()
+	for {
 		select {
 		case reply := <-answer:
 			return reply, nil
@@ -232,6 +253,7 @@ func (c *Client) Request(ctx context.Context, m Message) (*Message, error) {
 		case <-ctx.Done():
 			return nil, fmt.Errorf("foxmq: no reply from %.100s: %w", m.Topic, ctx.Err())
 		}
+		ordered = nil // a closed channel would be selected again
 	}
 }
 
@@ -247,7 +269,9 @@ func (m *Delivery) Reply(ctx context.Context, reply Message) error {
 	if topic.IsForm(m.ResponseTopic) || strings.HasPrefix(m.ResponseTopic, durableID("")) {
 		return fmt.Errorf("foxmq: %.100s is not a topic for replies", m.ResponseTopic)
 	}
-	reply.Topic, reply.CorrelationData = m.ResponseTopic, m.CorrelationData
+
+	reply.Topic = m.ResponseTopic
+	reply.CorrelationData = m.CorrelationData
 	_, err := m.client.Publish(ctx, reply)
 	return err
 }
@@ -268,9 +292,11 @@ func (r *replies) listen(ctx context.Context, c *Client) (*Subscription, error) 
 		return nil, ctx.Err()
 	}
 	defer func() { <-r.lock }()
+
 	if r.active != nil && r.active.Err() == nil {
 		return r.active, nil
 	}
+
 	var err error
 	r.active, err = c.Subscribe(ctx, c.replyTopic(), r.take)
 	return r.active, err
@@ -279,7 +305,8 @@ func (r *replies) listen(ctx context.Context, c *Client) (*Subscription, error) 
 // take handles a message on the reply topic: it passes the message to the request with the same
 // correlation data, if one waits.
 func (r *replies) take(_ context.Context, m *Delivery) error {
-	if answer, ok := r.waiting.LoadAndDelete(string(m.CorrelationData)); ok {
+	answer, ok := r.waiting.LoadAndDelete(string(m.CorrelationData))
+	if ok {
 		answer.(chan *Message) <- &m.Message
 	}
 	return nil

@@ -33,6 +33,7 @@ func Load(dir string) (Options, error) {
 	if err := config.Merge(flags, os.Getenv, o.SourcesFile); err != nil {
 		return Options{}, err
 	}
+
 	o.AdminFallback = !flags.Changed("admin-addr")
 	return o, nil
 }
@@ -44,6 +45,7 @@ func LocalCluster(dir string, n int) ([]Options, error) {
 	if n < 1 {
 		return nil, fmt.Errorf("foxmq: a cluster needs at least 1 node, not %d", n)
 	}
+
 	book, err := addressbook.Load(filepath.Join(dir, config.AddressBookFile))
 	if errors.Is(err, os.ErrNotExist) {
 		book, err = createLocalBook(dir, n)
@@ -54,6 +56,7 @@ func LocalCluster(dir string, n int) ([]Options, error) {
 	if len(book.Members) != n {
 		return nil, fmt.Errorf("foxmq: %s has a cluster of %d nodes, not %d", dir, len(book.Members), n)
 	}
+
 	all := make([]Options, n)
 	for i := range all {
 		all[i] = Options{Dir: dir, SecretKeyFile: filepath.Join(dir, addressbook.KeyFile(i))}
@@ -72,6 +75,7 @@ func createLocalBook(dir string, n int) (*addressbook.Book, error) {
 		defer l.Close() // keep all ports open until the end, so that none is chosen twice
 		addrs[i] = l.LocalAddr().String()
 	}
+
 	book, keys, err := addressbook.Generate(addrs)
 	if err != nil {
 		return nil, err
@@ -88,10 +92,12 @@ func (o *Options) Check(ctx context.Context) error {
 	if o.Dir != "" {
 		dirErr = i.checkDir(ctx)
 	}
+
 	found, sourcesErr := sources.Load(o.SourcesFile, i.log.Named("sources"))
 	found.Close()
 	_, tokenErr := o.adminToken()
-	return errors.Join(dirErr, sourcesErr, tokenErr, listener.CheckCertificates(o.listenerConfig(i.log)))
+	certErr := listener.CheckCertificates(o.listenerConfig(i.log))
+	return errors.Join(dirErr, sourcesErr, tokenErr, certErr)
 }
 
 func (i *instance) checkDir(ctx context.Context) error {
@@ -104,6 +110,7 @@ func (i *instance) checkDir(ctx context.Context) error {
 		i.warnUnreachable(ctx)
 		err = store.CheckVersion(i.id.DataDir, level.Highest)
 	}
+
 	_, usersErr := i.openUsers()
 	_, tokensErr := tokens.List(filepath.Join(i.options.Dir, config.TokensFile))
 	return errors.Join(err, usersErr, tokensErr, i.checkBridges())
@@ -120,11 +127,14 @@ func (i *instance) warnUnreachable(ctx context.Context) {
 		}
 		return err
 	}
-	if book, err := addressbook.Load(path); err == nil { // load it again to have the members in the file's order
+
+	// Load the book again, to have the members in the file's order.
+	if book, err := addressbook.Load(path); err == nil {
 		for _, doubt := range book.Unreachable(lookup) {
 			i.log.Warn("other nodes cannot reach a member", zap.Error(addressbook.Locate(path, doubt)))
 		}
 	}
+
 	if i.id.Alone || i.id.Book().Later != nil {
 		return
 	}
@@ -143,6 +153,7 @@ func (i *instance) checkBridges() error {
 	if err != nil {
 		return files.UnlessMissing(err)
 	}
+
 	plans, err := spec.Parse(file, text)
 	for _, p := range plans {
 		if _, err := p.Load("", i.secretsDir(), nil); err != nil {

@@ -65,7 +65,8 @@ type Hooks struct {
 	WillSent       func(ctx context.Context, clientID string, will *Message)
 	SessionExpired func(ctx context.Context, clientID string)
 
-	// Without a payload, the topic's retained message was removed or has expired.
+	// Retained is the last of those hooks. A message without a payload means that the topic's
+	// retained message was removed or has expired.
 	Retained func(ctx context.Context, m *Message)
 }
 
@@ -139,7 +140,8 @@ type SubscribeRequest struct {
 // brokerHooks combines several Hooks into one broker.Hooks. A function that is nil in all of them
 // stays nil, so the broker skips it.
 func brokerHooks(sets []Hooks) broker.Hooks {
-	all, to := hookList(slices.Clone(sets)), broker.Hooks{Timeout: HookTimeout}
+	all := hookList(slices.Clone(sets))
+	to := broker.Hooks{Timeout: HookTimeout}
 	for _, h := range all {
 		if h.Authenticate != nil {
 			to.Authenticate = all.authenticate
@@ -180,7 +182,9 @@ func (all hookList) authenticate(ctx context.Context, a *broker.Attempt) (*broke
 		Password:   a.Password,
 		Method:     a.Method,
 	}
-	g, err := (*Grant)(nil), ErrPass
+
+	var g *Grant
+	err := ErrPass
 	for _, h := range all {
 		if h.Authenticate != nil && errors.Is(err, ErrPass) {
 			g, err = h.Authenticate(ctx, login)
@@ -191,13 +195,17 @@ func (all hookList) authenticate(ctx context.Context, a *broker.Attempt) (*broke
 
 func (all hookList) auth(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {
 	x := &Exchange{ClientInfo: ClientInfo(a.ClientInfo), Method: a.Method, Data: a.Data, State: a.State}
-	g, err := (*Grant)(nil), ErrPass
+
+	var g *Grant
+	err := ErrPass
 	for _, h := range all {
 		if h.Auth != nil && errors.Is(err, ErrPass) {
 			g, err = h.Auth(ctx, x)
 		}
 	}
-	a.Reply, a.State = x.Reply, x.State
+
+	a.Reply = x.Reply
+	a.State = x.State
 	if errors.Is(err, ErrContinue) {
 		return nil, broker.ErrContinue
 	}
@@ -212,8 +220,11 @@ func toBrokerGrant(g *Grant, err error) (*broker.Grant, error) {
 	if err != nil || g == nil {
 		return nil, toBrokerError(err)
 	}
+
 	granted := &broker.Grant{
-		User: g.User, Open: g.Open, Expires: g.Expires,
+		User:    g.User,
+		Open:    g.Open,
+		Expires: g.Expires,
 		Limits: broker.UserLimits{
 			Connections:  g.MaxConnections,
 			PublishRate:  g.PublishRate,
@@ -237,6 +248,7 @@ func (all hookList) publish(ctx context.Context, from *broker.ClientInfo, r *rep
 	if len(r.Properties) > 0 || r.HasExpiry {
 		before, _ = messageOf(&mqtt.Publish{HasExpiry: r.HasExpiry, Expiry: r.Expiry, Forward: r.Properties})
 	}
+
 	m := messages.Get().(*Message)
 	defer messages.Put(m)
 	*m = before
@@ -244,6 +256,7 @@ func (all hookList) publish(ctx context.Context, from *broker.ClientInfo, r *rep
 	m.Payload = r.Payload
 	m.QoS = r.QoS
 	m.Retain = r.Retain
+
 	for i := range all {
 		if hook := all[i].Publish; hook != nil {
 			if err := hook(ctx, (*ClientInfo)(from), m); err != nil {
@@ -254,12 +267,14 @@ func (all hookList) publish(ctx context.Context, from *broker.ClientInfo, r *rep
 	if in := m.instructions(); !in.IsZero() {
 		return errors.New("a publish hook cannot set If, Once, Delay, At, Timer or Cancel")
 	}
+
 	r.Payload = m.Payload
 	r.Topic = m.Topic
 	r.Retain = m.Retain
 	if m.sameProperties(&before) && m.Expiry == before.Expiry {
 		return nil
 	}
+
 	p, err := m.packet()
 	if err != nil {
 		return err
@@ -288,7 +303,9 @@ func (all hookList) subscribe(ctx context.Context, from *broker.ClientInfo, s *m
 			err = h.Subscribe(ctx, (*ClientInfo)(from), &request)
 		}
 	}
-	s.Filter, s.QoS = request.Filter, request.QoS
+
+	s.Filter = request.Filter
+	s.QoS = request.QoS
 	return toBrokerError(err)
 }
 

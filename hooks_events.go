@@ -24,7 +24,10 @@ type Drop struct {
 }
 
 // Limits on the events that wait for their hooks.
-const maxEvents, maxEventBytes = 1 << 16, 64 << 20
+const (
+	maxEvents     = 1 << 16
+	maxEventBytes = 64 << 20
+)
 
 // events calls the hooks that observe the whole node, on one goroutine. The node never waits
 // for it.
@@ -59,6 +62,7 @@ func newEvents(all hookList, to *broker.Hooks, log *zap.Logger) *events {
 			to.Retained = chain(to.Retained, func(m *replica.Message) { e.addMessage(m, h.Retained) })
 		}
 	}
+
 	if to.Dropped != nil || to.WillSent != nil || to.SessionExpired != nil || to.Retained != nil {
 		e.waiting = make(chan func(context.Context), maxEvents)
 	}
@@ -70,11 +74,14 @@ func chain[T any](first, second func(T)) func(T) {
 	if first == nil {
 		return second
 	}
-	return func(v T) { first(v); second(v) }
+	return func(v T) {
+		first(v)
+		second(v)
+	}
 }
 
 func (e *events) addMessage(r *replica.Message, hook func(context.Context, *Message)) {
-	r = r.Keep()
+	r = r.Keep() // the hook runs later, when a borrowed message is no longer valid
 	e.add(len(r.Topic)+len(r.Payload)+len(r.Properties), func(ctx context.Context) {
 		m, _ := messageOf(&mqtt.Publish{
 			Topic:     r.Topic,
@@ -89,9 +96,14 @@ func (e *events) addMessage(r *replica.Message, hook func(context.Context, *Mess
 	})
 }
 
+// add queues a call whose arguments hold size bytes, or skips it if the queue is full.
 func (e *events) add(size int, call func(context.Context)) {
 	if e.bytes.TryAcquire(int64(size)) {
-		if pace.TrySend(e.waiting, func(ctx context.Context) { e.bytes.Release(int64(size)); call(ctx) }) {
+		queued := pace.TrySend(e.waiting, func(ctx context.Context) {
+			e.bytes.Release(int64(size))
+			call(ctx)
+		})
+		if queued {
 			return
 		}
 		e.bytes.Release(int64(size))
@@ -104,17 +116,22 @@ func (e *events) start() (stop func()) {
 	if e.waiting == nil {
 		return func() {}
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
 		for ctx.Err() == nil {
-			if call, err := pace.Receive(ctx, e.waiting, context.Canceled); err == nil {
+			call, err := pace.Receive(ctx, e.waiting, context.Canceled)
+			if err == nil {
 				e.call(ctx, call)
 			}
 		}
 	}()
+
 	return func() {
-		defer time.AfterFunc(HookTimeout, cancel).Stop()
-		e.add(0, func(context.Context) { cancel() })
+		timeout := time.AfterFunc(HookTimeout, cancel)
+		defer timeout.Stop()
+
+		e.add(0, func(context.Context) { cancel() }) // runs after the events that wait
 		<-ctx.Done()
 	}
 }

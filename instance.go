@@ -80,9 +80,12 @@ func (s *Server) open(id *identity.Identity, machine platform.Platform) (*instan
 	i := &instance{server: s, options: &s.options, log: s.log, id: id, machine: machine, sources: s.sources}
 	i.running, i.stopped = context.WithCancel(context.Background())
 	i.guard = iplimit.New(iplimit.Config{
-		MaxConnections: i.options.MaxConnectionsPerAddress, BanAfter: i.options.BanAfter, BanTime: i.options.BanTime,
-		Log: i.log.Named("mqtt::guard"),
+		MaxConnections: i.options.MaxConnectionsPerAddress,
+		BanAfter:       i.options.BanAfter,
+		BanTime:        i.options.BanTime,
+		Log:            i.log.Named("mqtt::guard"),
 	})
+
 	var err error
 	i.users, err = i.openUsers()
 	if err != nil {
@@ -90,11 +93,14 @@ func (s *Server) open(id *identity.Identity, machine platform.Platform) (*instan
 	}
 	i.clusterUsers = i.newClusterUsers()
 	i.warnAlone()
+
 	i.store, err = i.openStore()
 	if err != nil {
 		return nil, err
 	}
-	if err = i.connectParts(); err == nil {
+
+	err = i.connectParts()
+	if err == nil {
 		err = i.listen()
 	}
 	if err != nil {
@@ -117,6 +123,7 @@ func (i *instance) connectParts() error {
 	i.gossip = &peers{id: id, log: i.log, firstPeer: make(chan struct{}), lists: make(chan []*membership.List, 1)}
 	now := clock.New(clock.Config{Dir: id.DataDir, Logger: i.log.Named("clock"), ReadMachine: i.machine.Clock})
 	i.history = i.openHistory(now.Time)
+
 	var err error
 	i.node, err = node.NewHost(node.Config{
 		Self:        -1,
@@ -142,9 +149,11 @@ func (i *instance) connectParts() error {
 	if err != nil {
 		return err
 	}
+
 	i.members = i.newMembers()
 	i.filler = history.NewFiller(i.history, i.members, func() []int { return i.node.Node().Leavers() }, i.node.Do)
 	i.tracer = trace.New(i.members, i.node.Graph(), i.poolCounts)
+
 	listen := i.options.ClusterAddr
 	if listen == "" && id.Book() != nil {
 		listen = id.Locate([]membership.Member{{Key: &id.Key.PublicKey}})[0].Addr
@@ -162,17 +171,23 @@ func (i *instance) connectParts() error {
 	if err != nil {
 		return err
 	}
+
 	i.broker, err = broker.New(i.brokerConfig())
 	if err != nil {
 		return err
 	}
 	i.bridges = i.newBridges()
 	i.liveness = liveness.New(liveness.Config{
-		NodeTimeout: i.options.NodeTimeout, QuorumTimeout: i.options.QuorumTimeout,
-		Node: i.node, Members: i.members, Dismiss: i.broker.Dismiss, Log: i.log.Named("node"),
+		NodeTimeout:   i.options.NodeTimeout,
+		QuorumTimeout: i.options.QuorumTimeout,
+		Node:          i.node,
+		Members:       i.members,
+		Dismiss:       i.broker.Dismiss,
+		Log:           i.log.Named("node"),
 	})
 	i.server.limits.apply(i.options, i.broker)
 	i.createAdminParts()
+
 	i.log.Info("starting node", zap.Int("node", id.Self), zap.Int("members", len(i.backend.MemberList().Members)),
 		zap.String("version", buildinfo.Version()), zap.String("data_dir", id.DataDir))
 	return nil
@@ -188,11 +203,13 @@ func (i *instance) listen() error {
 	c.Silent = i.silent
 	c.Network = i.machine.Network
 	c.Recheck = i.broker.UsersChanged
+
 	var err error
 	i.listeners, err = listener.Open(c)
 	if err != nil {
 		return err
 	}
+
 	if i.options.AdminAddr != "" {
 		i.admin, err = i.openAdmin()
 		if err != nil {
@@ -212,6 +229,8 @@ func (i *instance) run(ctx context.Context, inside *listener.Handoff) error {
 	core, stopCore := context.WithCancel(groupCtx)
 	defer stopCore()
 	context.AfterFunc(core, i.stopped)
+
+	// The front, which serves clients, stops before the core, which orders their last commands.
 	front, stopFront := context.WithCancel(groupCtx)
 	defer context.AfterFunc(ctx, func() {
 		stopFront()
@@ -236,19 +255,25 @@ func (i *instance) run(ctx context.Context, inside *listener.Handoff) error {
 	group.Go(func() error { return i.gossip.updateBook(core) })
 	group.Go(func() error { status.LogMissing(core, i.node, i.backend.MemberList(), i.log); return nil })
 	if i.admin != nil {
-		group.Go(func() error { defer tokens.RemoveAddr(i.id.DataDir); return i.admin.Run(core) })
+		group.Go(func() error {
+			defer tokens.RemoveAddr(i.id.DataDir)
+			return i.admin.Run(core)
+		})
 		group.Go(func() error { i.tokens.Run(core); return nil })
 	}
 	i.listeners.Run(core, group)
+
 	group.Go(func() error {
 		defer stopCore()
 		err := i.broker.Run(front, append(i.listeners.All(), inside.Listen())...)
 		i.bridges.Leave()
+
 		drain, cancel := context.WithTimeout(core, drainTimeout)
 		defer cancel()
 		i.node.Drain(drain)
 		return err
 	})
+
 	err := group.Wait()
 	i.log.Info("stopped")
 	return errors.Join(err, i.store.Close())

@@ -88,25 +88,33 @@ func (m *Message) packet() (p mqtt.Publish, err error) {
 	case m.Expiry < 0:
 		return p, errors.New("foxmq: a message's expiry is negative")
 	}
+
 	f := mqtt.Forwarded{
 		Text: m.Text, ContentType: m.ContentType, ResponseTopic: m.ResponseTopic, CorrelationData: m.CorrelationData,
 	}
-	long := max(len(m.ContentType), len(m.CorrelationData))
+	longest := max(len(m.ContentType), len(m.CorrelationData))
 	for _, property := range m.Properties {
-		long = max(long, len(property.Name), len(property.Value))
+		longest = max(longest, len(property.Name), len(property.Value))
 		f.UserProperties = f.UserProperties.Add(property.Name, property.Value)
 	}
+
 	forward := f.Append(nil)
-	if long > math.MaxUint16 || !mqtt.CheckForward(forward) {
+	if longest > math.MaxUint16 || !mqtt.CheckForward(forward) {
 		return p, errors.New("foxmq: a message's property is longer than 65,535 bytes, or not UTF-8 without U+0000")
 	}
 	if !mqtt.FitsPayload(forward, m.Payload) {
 		return p, &ReasonError{Code: byte(mqtt.PayloadFormatInvalid)}
 	}
+
 	seconds := (m.Expiry + time.Second - 1) / time.Second
 	return mqtt.Publish{
-		Topic: m.Topic, Payload: m.Payload, QoS: m.QoS, Retain: m.Retain, Forward: forward,
-		HasExpiry: seconds > 0, Expiry: uint32(min(seconds, math.MaxUint32)),
+		Topic:     m.Topic,
+		Payload:   m.Payload,
+		QoS:       m.QoS,
+		Retain:    m.Retain,
+		Forward:   forward,
+		HasExpiry: seconds > 0,
+		Expiry:    uint32(min(seconds, math.MaxUint32)),
 	}, nil
 }
 
@@ -118,8 +126,9 @@ func messageOf(p *mqtt.Publish) (m Message, at Place) {
 		m.Payload = slices.Clone(p.Payload)
 	}
 	if p.HasExpiry {
-		m.Expiry = max(time.Duration(p.Expiry), 1) * time.Second
+		m.Expiry = max(time.Duration(p.Expiry), 1) * time.Second // 0 would mean no limit
 	}
+
 	if len(p.Forward) == 0 {
 		return m, at
 	}
@@ -127,6 +136,7 @@ func messageOf(p *mqtt.Publish) (m Message, at Place) {
 	if err != nil {
 		return m, at // impossible: the decoder has checked the properties
 	}
+
 	m.Text = f.Text
 	m.ContentType = f.ContentType
 	m.ResponseTopic = f.ResponseTopic

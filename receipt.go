@@ -17,14 +17,11 @@ import (
 type Receipt struct {
 	Message
 	Place
-	ClientID string // the publisher's client id, as reported by the member with the number Node
 
-	// The publisher's user name, reported by the same member; empty for anonymous clients and
-	// embedding programs.
-	User string
-
-	Node    int
-	Signers []int // the member numbers of the signers
+	ClientID string // the publisher's client id
+	User     string // the publisher's user name; empty for anonymous clients and embedding programs
+	Node     int    // the number of the member that has reported ClientID and User
+	Signers  []int  // the member numbers of the signers
 }
 
 // Receipt returns a proof that the cluster ordered the message at the given position; VerifyReceipt
@@ -44,6 +41,7 @@ func (c *Client) receipt(ctx context.Context, at Place, detached bool) ([]byte, 
 	if c.ctx.Err() != nil {
 		return nil, ErrClosed
 	}
+
 	q := receipt.Request{Index: at.Index, Number: at.Number, Detached: detached}
 	encoded, err := client.Fetch(ctx, c.link(c.id+"/receipt/"+rand.Text()), q.Topic())
 	return encoded, publicError(err)
@@ -61,6 +59,7 @@ func VerifyReceipt(encoded, addressBook, payload []byte) (*Receipt, error) {
 	if err != nil {
 		return nil, fmt.Errorf("foxmq: invalid receipt: %w", err)
 	}
+
 	m := p.Message()
 	r := &Receipt{ClientID: m.ClientID, User: m.User, Node: m.Node, Signers: p.Signers}
 	r.Place = Place{Index: p.Index, Number: m.Number, Time: time.Unix(0, p.Entry.Time).UTC()}

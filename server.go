@@ -94,6 +94,7 @@ func New(o Options) (*Server, error) {
 	if err := o.resolve(); err != nil {
 		return nil, fmt.Errorf("foxmq: %w", err)
 	}
+
 	s := &Server{
 		options:   o,
 		log:       logging.Zap(o.Logger),
@@ -103,6 +104,7 @@ func New(o Options) (*Server, error) {
 	}
 	s.hooks = brokerHooks(o.Hooks)
 	s.events = newEvents(o.Hooks, &s.hooks, s.log.Named("hooks"))
+
 	if o.SourcesFile != "" {
 		var err error
 		s.sources, err = sources.Load(o.SourcesFile, s.log.Named("sources"))
@@ -119,6 +121,7 @@ func (s *Server) Run(ctx context.Context) error {
 	if s.ran.Swap(true) {
 		return errors.New("foxmq: Run was called twice")
 	}
+
 	stopEvents := s.events.start()
 	defer stopEvents()
 	err := s.runInstances(ctx)
@@ -126,9 +129,11 @@ func (s *Server) Run(ctx context.Context) error {
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		err = nil
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.finished, s.runErr = true, err
+	s.finished = true
+	s.runErr = err
 	s.inside.Close()
 	s.notifyChange()
 	return err
@@ -212,6 +217,7 @@ func (s *Server) await(ctx context.Context, test func(*instance) (bool, string))
 		if err != nil {
 			return err
 		}
+
 		reason := "starting"
 		if i != nil {
 			ready, why := test(i)
@@ -220,6 +226,7 @@ func (s *Server) await(ctx context.Context, test func(*instance) (bool, string))
 			}
 			reason = why
 		}
+
 		if !pace.Sleep(ctx, readyPoll) {
 			return fmt.Errorf("foxmq: not ready: %s: %w", reason, ctx.Err())
 		}
@@ -257,7 +264,8 @@ func (s *Server) Dial(ctx context.Context) (net.Conn, error) { return s.dial(ctx
 // needs no login, or "" for any other.
 func (s *Server) dial(ctx context.Context, program string) (net.Conn, error) {
 	ours, theirs := inproc.New(program)
-	switch err := s.inside.Offer(ctx, theirs); {
+	err := s.inside.Offer(ctx, theirs)
+	switch {
 	case errors.Is(err, net.ErrClosed):
 		return nil, &dialError{s.failure()}
 	case err != nil:
@@ -269,22 +277,27 @@ func (s *Server) dial(ctx context.Context, program string) (net.Conn, error) {
 // Client returns a client for the program itself, which is trusted and needs no socket. The name
 // appears in the log and in the client id. Client can be called before Run and Ready.
 func (s *Server) Client(name string) (*Client, error) {
-	c, err := newClient(name, func(ctx context.Context) (net.Conn, error) { return s.dial(ctx, name) },
-		s.options.Logger)
-	if err == nil {
-		c.awaitAgreement = s.awaitAgreement
+	dial := func(ctx context.Context) (net.Conn, error) { return s.dial(ctx, name) }
+	c, err := newClient(name, dial, s.options.Logger)
+	if err != nil {
+		return nil, err
 	}
-	return c, err
+
+	c.awaitAgreement = s.awaitAgreement
+	return c, nil
 }
 
 // Serve accepts MQTT clients from a listener that the program has opened. It returns when the
 // listener fails, or when the node stops, which closes the listener. It returns nil after a
 // clean stop.
 func (s *Server) Serve(l net.Listener) error {
-	if err := s.inside.Serve(l); err != nil || s.failure() == nil {
+	if err := s.inside.Serve(l); err != nil {
 		return err
 	}
-	return stoppedError(s.failure())
+	if cause := s.failure(); cause != nil {
+		return stoppedError(cause)
+	}
+	return nil
 }
 
 // Disconnect closes the connection of a client, whichever node of the cluster it is connected to.
@@ -297,11 +310,14 @@ func (s *Server) Disconnect(ctx context.Context, clientID string) error {
 		if err != nil {
 			return err
 		}
-		switch err := i.broker.Disconnect(ctx, clientID); {
+
+		err = i.broker.Disconnect(ctx, clientID)
+		switch {
 		case errors.Is(err, broker.ErrNotConnected):
 			return ErrNotConnected
-		case !errors.Is(err, context.Canceled) || ctx.Err() != nil:
-			// Otherwise the instance is stopping, so ask the next one.
+		case errors.Is(err, context.Canceled) && ctx.Err() == nil:
+		// The instance is stopping, so ask the next one.
+		default:
 			return err
 		}
 	}
@@ -326,6 +342,7 @@ func (s *Server) runInstances(ctx context.Context) (err error) {
 		return err
 	}
 	o.MaxConnections = listener.ConnectionLimit(o.MaxConnections, s.log)
+
 	for {
 		i, err := s.open(id, platform.From(ctx))
 		if err == nil {
@@ -334,7 +351,9 @@ func (s *Server) runInstances(ctx context.Context) (err error) {
 			err = i.run(ctx, s.inside)
 			s.setInstance(nil)
 		}
-		if again, err := s.prepareRestart(id, err); !again {
+
+		again, err := s.prepareRestart(id, err)
+		if !again {
 			return err
 		}
 	}
@@ -348,7 +367,6 @@ func (o *Options) identity() *identity.Config {
 // prepareRestart handles the error with which an instance has ended, and reports whether to start
 // another one.
 func (s *Server) prepareRestart(id *identity.Identity, err error) (again bool, _ error) {
-	var corrupt *store.CorruptError
 	var founded *gossip.FoundedError
 	switch {
 	case errors.As(err, &founded):
@@ -360,8 +378,7 @@ func (s *Server) prepareRestart(id *identity.Identity, err error) (again bool, _
 		s.log.Info("starting again, in another epoch")
 	case errors.Is(err, node.ErrInstalled):
 		s.log.Info("starting again from a checkpoint of the cluster")
-	case id.Peers() && (errors.Is(err, node.ErrDiverged) || errors.Is(err, node.ErrPast) ||
-		errors.Is(err, node.ErrCorrupt) || errors.As(err, &corrupt)):
+	case id.Peers() && isBadData(err):
 		err := setAside(id.DataDir, s.log, err)
 		return err == nil, err
 	case errors.Is(err, ErrRemoved):
@@ -382,6 +399,13 @@ func (s *Server) prepareRestart(id *identity.Identity, err error) (again bool, _
 	return true, nil
 }
 
+// isBadData reports whether err says that the node's data is wrong, outdated or damaged.
+func isBadData(err error) bool {
+	_, corrupt := errors.AsType[*store.CorruptError](err)
+	return corrupt || errors.Is(err, node.ErrDiverged) || errors.Is(err, node.ErrPast) ||
+		errors.Is(err, node.ErrCorrupt)
+}
+
 // setAside moves a data directory that the cluster cannot use out of the way, and keeps it
 // for inspection.
 func setAside(dir string, log *zap.Logger, why error) error {
@@ -389,6 +413,7 @@ func setAside(dir string, log *zap.Logger, why error) error {
 	if err != nil {
 		return errors.Join(why, err)
 	}
+
 	kept := zap.String("kept_in", aside)
 	if errors.Is(why, node.ErrPast) {
 		log.Warn("the cluster went on from another copy of its data than this node has; this one is kept aside", kept)
@@ -403,17 +428,19 @@ func setAside(dir string, log *zap.Logger, why error) error {
 // listen on the same ones.
 func (s *Server) pinPorts(i *instance) {
 	o := &s.options
-	for name, addr := range map[string]*string{
+	addrs := map[string]*string{
 		"mqtt":  &o.MQTTAddr,
 		"mqtts": &o.MQTTSAddr,
 		"ws":    &o.WebSocketsAddr,
 		"wss":   &o.SecureWebSocketsAddr,
 		"quic":  &o.QUICAddr,
-	} {
+	}
+	for name, addr := range addrs {
 		if at := i.listeners.Addr(name); at != nil {
 			*addr = withPortOf(*addr, at)
 		}
 	}
+
 	if i.admin != nil {
 		o.AdminAddr = withPortOf(o.AdminAddr, i.admin.Addr())
 	}

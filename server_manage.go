@@ -32,15 +32,20 @@ func (s *Server) manage(ctx context.Context, f func(context.Context, *instance) 
 	if err != nil {
 		return err
 	}
+
 	running, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
 		_, _ = s.nextInstance(running, i) // returns when the context ends, too
 		cancel()
 	}()
-	switch err := f(running, i); {
-	case errors.Is(err, node.ErrStopped), errors.Is(err, context.Canceled) && errors.Unwrap(err) == nil:
-		// Wrapped, it may be a writer's error.
+
+	err = f(running, i)
+
+	// A wrapped context.Canceled does not count: it may be the error of the caller's writer.
+	canceled := errors.Is(err, context.Canceled) && errors.Unwrap(err) == nil
+	switch {
+	case errors.Is(err, node.ErrStopped), canceled:
 		_, stopped := s.nextInstance(ctx, i)
 		return cmp.Or(stopped, errRestarted)
 	case errors.Is(err, broker.ErrNotConnected):
@@ -65,25 +70,27 @@ type ClientState struct {
 // a longer list may miss or repeat some while clients come and go. It fails beyond 500,000.
 func (s *Server) Clients(ctx context.Context) (all []ClientState, err error) {
 	err = s.manage(ctx, func(ctx context.Context, i *instance) error {
-		for q := (inspect.ClientQuery{
-			Sort:   "clientid",
-			Paging: inspect.Paging{Page: 1, Limit: 10_000, Order: "asc"},
-		}); ; q.Page++ {
+		q := inspect.ClientQuery{Sort: "clientid", Paging: inspect.Paging{Page: 1, Limit: 10_000, Order: "asc"}}
+		for {
 			if err := q.Check(); err != nil {
 				return err
 			}
+
 			page, err := i.cluster.Clients(ctx, &q)
 			for _, c := range page.Data {
 				address, _ := netip.ParseAddr(c.IPAddress) // zero if there is none
 				all = append(all, ClientState{
-					ClientInfo{c.ClientID, c.Username, address, byte(c.ProtoVer)},
-					c.Node,
-					c.Connected, c.Subscriptions, c.Queued,
+					ClientInfo:    ClientInfo{c.ClientID, c.Username, address, byte(c.ProtoVer)},
+					Node:          c.Node,
+					Connected:     c.Connected,
+					Subscriptions: c.Subscriptions,
+					Queued:        c.Queued,
 				})
 			}
 			if err != nil || !page.Meta.HasNext {
 				return err
 			}
+			q.Page++
 		}
 	})
 	return all, err
@@ -114,7 +121,9 @@ func (s *Server) Stats(ctx context.Context) (Stats, error) {
 	if err != nil {
 		return Stats{}, err
 	}
-	b, n := i.broker.Stats(), i.node.Status()
+
+	b := i.broker.Stats()
+	n := i.node.Status()
 	return Stats{
 		Clients:       b.Clients,
 		Received:      b.Received,
@@ -144,7 +153,8 @@ type User struct {
 // Users lists the users that the cluster stores, by name.
 func (s *Server) Users(ctx context.Context) (all []User, err error) {
 	err = s.manage(ctx, func(_ context.Context, i *instance) error {
-		for after := ""; ; after = all[len(all)-1].Name {
+		after := ""
+		for {
 			page, more := i.clusterUsers.List(after)
 			for _, u := range page {
 				rules := container.Map(u.Rules, func(r users.Rule) Rule { return Rule(r) })
@@ -155,9 +165,11 @@ func (s *Server) Users(ctx context.Context) (all []User, err error) {
 					Rules:     rules,
 				})
 			}
+
 			if !more {
 				return nil
 			}
+			after = all[len(all)-1].Name
 		}
 	})
 	return all, err
@@ -170,26 +182,34 @@ func (s *Server) SetUser(ctx context.Context, u User) error {
 	if u.SCRAM {
 		hash = passwords.NewSCRAM
 	}
+
 	change := func(stored *replicated.User) error {
-		stored.Superuser, stored.Rules = u.Superuser, nil
+		stored.Superuser = u.Superuser
+		stored.Rules = nil
 		for _, r := range u.Rules {
 			if !r.Publish && !r.Subscribe {
 				return fmt.Errorf("foxmq: a user's rule for %q must set Publish or Subscribe", r.Filter)
 			}
 			stored.Rules = append(stored.Rules, users.Rule(r))
 		}
+
 		old, err := passwords.Parse(stored.Hash)
-		switch hasSCRAM := err == nil && old.SCRAM != nil; {
+		hasSCRAM := err == nil && old.SCRAM != nil
+		switch {
 		case u.Password == "" && u.SCRAM && !hasSCRAM:
 			return errors.New("foxmq: turning SCRAM on needs the user's Password")
-		case u.Password == "":
+		case u.Password == "": // keep the present one
 		case err != nil || !old.Matches([]byte(u.Password)):
-			stored.Hash, stored.Password = hash([]byte(u.Password)), stored.Password+1
-		case u.SCRAM != hasSCRAM: // otherwise the hash stays: a new salt would fail the SCRAM logins that are under way
+			stored.Hash = hash([]byte(u.Password))
+			stored.Password++
+		case u.SCRAM != hasSCRAM:
+			// Only this is a reason to hash the same password again: a new salt fails the SCRAM
+			// logins that are under way.
 			stored.Hash = hash([]byte(u.Password))
 		}
 		return nil
 	}
+
 	return s.manage(ctx, func(ctx context.Context, i *instance) error {
 		return i.clusterUsers.Set(ctx, u.Name, change)
 	})
@@ -267,10 +287,16 @@ func (s *Server) Backup(ctx context.Context, to io.Writer, o BackupOptions) erro
 // error wraps ErrUncertain.
 func (s *Server) PublishAs(ctx context.Context, clientID string, m Message) (Place, error) {
 	p, err := m.packet()
-	in := m.instructions()
-	if err != nil || !in.IsZero() || len(replica.WithoutInstructions(p.Forward)) != len(p.Forward) {
-		return Place{}, cmp.Or(err, errors.New("foxmq: PublishAs cannot use If, Once, Delay, At, Timer or Cancel"))
+	if err != nil {
+		return Place{}, err
 	}
+
+	// Instructions can be in the message's fields or in its user properties.
+	in := m.instructions()
+	if !in.IsZero() || len(replica.WithoutInstructions(p.Forward)) != len(p.Forward) {
+		return Place{}, errors.New("foxmq: PublishAs cannot use If, Once, Delay, At, Timer or Cancel")
+	}
+
 	var at broker.Ordered
 	interrupted := false
 	err = s.manage(ctx, func(ctx context.Context, i *instance) (err error) {
@@ -286,6 +312,7 @@ func (s *Server) PublishAs(ctx context.Context, clientID string, m Message) (Pla
 		interrupted = errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 		return err
 	})
+
 	if interrupted {
 		err = fmt.Errorf("%w: %w", ErrUncertain, err)
 	}

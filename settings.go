@@ -25,8 +25,10 @@ type limits struct {
 func (l *limits) apply(started *Options, b *broker.Broker) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.broker == nil {
-		l.started, l.now = *started, *started
+
+	if l.broker == nil { // the first instance
+		l.started = *started
+		l.now = *started
 	}
 	l.broker = b
 	l.broker.SetLimits(l.now.configureBroker)
@@ -49,6 +51,7 @@ func (l *limits) List() map[string]config.Live {
 func (l *limits) Change(values map[string]string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	next := l.now
 	if err := config.ChangeLive(&next, values); err != nil {
 		return err
@@ -59,6 +62,7 @@ func (l *limits) Change(values map[string]string) error {
 	if err := next.checkConsistency(); err != nil {
 		return err
 	}
+
 	l.now = next
 	l.broker.SetLimits(l.now.configureBroker)
 	return nil

@@ -130,6 +130,7 @@ func (c *Client) Subscribe(
 	for _, change := range options {
 		change(&o)
 	}
+
 	link, feed, err := c.feed(&o)
 	if err == nil && (o.sender || topic.IsNotice(filter)) {
 		err = c.withAgreement(ctx, func(context.Context) error { return nil })
@@ -137,12 +138,14 @@ func (c *Client) Subscribe(
 	if err != nil {
 		return nil, err
 	}
+
 	s := &Subscription{client: c, filter: filter, handle: handle, manual: o.manual, done: make(chan struct{})}
 	s.ctx, s.cancel = context.WithCancel(c.ctx)
 	if err := c.add(s); err != nil {
 		s.cancel()
 		return nil, err
 	}
+
 	if o.NoLocal {
 		s.feed, err = c.subscribeOnPublisher(ctx, feed)
 		if err != nil {
@@ -152,6 +155,7 @@ func (c *Client) Subscribe(
 		go s.run()
 		return s, nil
 	}
+
 	s.feed = client.NewSubscriber(link, feed)
 	go s.run()
 	select {
@@ -175,22 +179,31 @@ func (c *Client) subscribeOnPublisher(ctx context.Context, feed client.Feed) (*c
 	return publisher.Subscribe(ctx, feed)
 }
 
-// feed checks the options, and returns the connection parameters and the subscription for the
-// MQTT client.
-func (c *Client) feed(o *subscribeOptions) (client.Link, client.Feed, error) {
+// check refuses options that are invalid, or that exclude each other.
+func (o *subscribeOptions) check() error {
 	group, _, valid := topic.Parse(o.Filter)
 	switch {
 	case !valid:
-		return client.Link{}, client.Feed{}, &ReasonError{Code: byte(mqtt.TopicFilterInvalid)}
+		return &ReasonError{Code: byte(mqtt.TopicFilterInvalid)}
 	case o.QoS > 2:
-		return client.Link{}, client.Feed{}, &ReasonError{Code: byte(mqtt.QoSNotSupported)}
+		return &ReasonError{Code: byte(mqtt.QoSNotSupported)}
 	case o.NoLocal && (o.durable != "" || group != ""):
-		return client.Link{}, client.Feed{}, errors.New(
-			"foxmq: NoLocal cannot be used with a durable or shared subscription",
-		)
+		return errors.New("foxmq: NoLocal cannot be used with a durable or shared subscription")
 	case o.NoLocal && o.from != "":
-		return client.Link{}, client.Feed{}, errors.New("foxmq: NoLocal cannot be used with From, After or FromTime")
+		return errors.New("foxmq: NoLocal cannot be used with From, After or FromTime")
+	case o.durable != "":
+		return checkName("durable subscription", o.durable)
 	}
+	return nil
+}
+
+// feed checks the options, and returns the connection parameters and the subscription for the
+// MQTT client.
+func (c *Client) feed(o *subscribeOptions) (client.Link, client.Feed, error) {
+	if err := o.check(); err != nil {
+		return client.Link{}, client.Feed{}, err
+	}
+
 	feed := client.Feed{
 		ID:        subscriptionID(o.Filter),
 		Filters:   []mqtt.Subscription{o.Subscription},
@@ -201,9 +214,7 @@ func (c *Client) feed(o *subscribeOptions) (client.Link, client.Feed, error) {
 	if o.durable == "" {
 		return c.link(c.id + "/" + rand.Text()), feed, nil
 	}
-	if err := checkName("durable subscription", o.durable); err != nil {
-		return client.Link{}, client.Feed{}, err
-	}
+
 	link := c.link(durableID(o.durable))
 	link.Options.SessionExpiry = math.MaxUint32 // never; the server caps it at max-session-expiry
 	feed.Election = client.NewElection(durableID(o.durable))
@@ -272,6 +283,7 @@ func (s *Subscription) run() {
 			s.deliver(r)
 		}
 	}
+
 	s.feed.Close()
 	if s.ctx.Err() != nil {
 		err = ErrClosed
@@ -283,6 +295,7 @@ func (s *Subscription) end(err error) {
 	s.mu.Lock()
 	s.err = publicError(err)
 	s.mu.Unlock()
+
 	s.cancel()
 	s.client.remove(s)
 	close(s.done)
@@ -305,6 +318,7 @@ func (s *Subscription) deliver(r *client.Received) {
 		if s.ctx.Err() != nil {
 			return
 		}
+
 		pause := backoff.Next()
 		s.client.log.Warn("handler failed; the message comes again", "filter", s.filter,
 			"topic", r.Topic, "pause", pause, "error", err)

@@ -49,6 +49,7 @@ func (i *instance) openAdmin() (*admin.Server, error) {
 		Dial:       func(ctx context.Context) (net.Conn, error) { return i.server.dial(ctx, "admin") },
 		Pages:      func(api *admin.Server) http.Handler { return web.New(api, &i.server.sessions) },
 	}
+
 	i.backend.Configure(&cfg)
 	cfg.Note = func() string {
 		if i.backend.Alone() {
@@ -66,6 +67,7 @@ func (i *instance) listenAdmin(cfg admin.Config) (*admin.Server, error) {
 		return nil, err
 	}
 	cfg.TLS = i.listeners.AdminTLS()
+
 	s, err := admin.Listen(cfg)
 	if err != nil && i.options.AdminFallback {
 		holder := listener.PortHolder(err)
@@ -73,16 +75,15 @@ func (i *instance) listenAdmin(cfg admin.Config) (*admin.Server, error) {
 		cfg.Addr = net.JoinHostPort(host, "0")
 		s, err = admin.Listen(cfg)
 		if err == nil {
+			const advice = "name it to commands with --admin-addr, or start the node with a port of your choice"
 			cfg.Logger.Warn("the default admin port is taken, so this node listens on a free one",
-				zap.Stringer("admin_addr", s.Addr()),
-				zap.String("taken_by", holder),
-				zap.String("hint",
-					"name it to commands with --admin-addr, or start the node with a port of your choice"))
+				zap.Stringer("admin_addr", s.Addr()), zap.String("taken_by", holder), zap.String("hint", advice))
 		}
 	}
 	if err != nil {
 		return nil, listener.ExplainInUse(err, "admin-addr")
 	}
+
 	if cfg.Open {
 		// The foxmq commands find the generated token in the data directory. A failure, as on a
 		// full disk, is only logged.
@@ -127,6 +128,7 @@ func (i *instance) openTokens(cfg *admin.Config) error {
 	if err != nil {
 		return err
 	}
+
 	cfg.Open = token == ""
 	if cfg.Open {
 		if i.server.token == "" {
@@ -138,6 +140,7 @@ func (i *instance) openTokens(cfg *admin.Config) error {
 			return err
 		}
 	}
+
 	i.tokens, err = tokens.Open(token, filepath.Join(i.options.Dir, config.TokensFile), cfg.Logger)
 	cfg.Identify = i.tokens.Identify
 	return err
@@ -147,14 +150,25 @@ func (i *instance) openTokens(cfg *admin.Config) error {
 // so they exist even without an admin listener.
 func (i *instance) createAdminParts() {
 	i.backend = &backend.Parts{
-		ID: i.id, Node: i.node, Broker: i.broker, History: i.history, HistorySettings: i.historySettings, Log: i.log,
-		Users: i.users, ClusterUsers: i.clusterUsers, Sources: i.sources,
-		AllowAnonymous: i.allowAnonymous, IgnoresNames: i.ignoresNames, CertifiesUsers: i.certifiesUsers(),
+		ID:              i.id,
+		Node:            i.node,
+		Broker:          i.broker,
+		History:         i.history,
+		HistorySettings: i.historySettings,
+		Log:             i.log,
+		Users:           i.users,
+		ClusterUsers:    i.clusterUsers,
+		Sources:         i.sources,
+		AllowAnonymous:  i.allowAnonymous,
+		IgnoresNames:    i.ignoresNames,
+		CertifiesUsers:  i.certifiesUsers(),
 	}
+
 	i.monitor = status.NewMonitor(i.readStatus, i.node.Queues, i.log.Named("problems"))
 	if i.machine.Clock == nil { // real processor time means nothing on a simulated clock
 		i.monitor.Processor = &cores.Watch{}
 	}
+
 	i.cluster = inspect.New(inspect.Config{
 		State:    i.node,
 		Broker:   i.broker,
@@ -207,41 +221,52 @@ func (i *instance) readStatus() status.Status {
 		Sources: i.sources.Status(),
 		History: i.history.Stats(),
 	}
+
 	s.Ready, s.Reason = i.Ready()
-	s.Bridges, s.Losses = i.bridges.RedactedStatus(), i.broker.Losses().Snapshot()
+	s.Bridges = i.bridges.RedactedStatus()
+	s.Losses = i.broker.Losses().Snapshot()
 	if i.admin != nil {
 		s.Admin = i.admin.Stats()
 	}
 	if i.gossip.hasPeers() {
-		s.Peers, s.Gossip = i.gossip.Peers(), new(i.gossip.Stats())
+		s.Peers = i.gossip.Peers()
+		s.Gossip = new(i.gossip.Stats())
 	}
-	s.SetLimits(new(i.server.limits.options()).statusLimits())
+
+	options := i.server.limits.options()
+	s.SetLimits(options.statusLimits())
 	return s
 }
 
 // problems returns the problems of the whole cluster.
 func (i *instance) problems(ctx context.Context, nodes inspect.Nodes) []inspect.Problem {
-	return status.ClusterProblems(i.id.Self, nodes, sync.OnceValue(func() bridge.Overview {
-		return i.bridges.List(ctx).Redacted()
-	}))
+	bridges := sync.OnceValue(func() bridge.Overview { return i.bridges.List(ctx).Redacted() })
+	return status.ClusterProblems(i.id.Self, nodes, bridges)
 }
 
 func (i *instance) reading() inspect.Reading {
-	return new(i.monitor.Status()).Reading(i.historySettings.Keep, time.Since(i.server.createdAt))
+	s := i.monitor.Status()
+	return s.Reading(i.historySettings.Keep, time.Since(i.server.createdAt))
 }
 
 func (i *instance) memberList() admin.MemberList {
-	return new(i.monitor.Status()).Members(i.backend.MemberList())
+	s := i.monitor.Status()
+	return s.Members(i.backend.MemberList())
 }
 
 func (i *instance) load() drain.Load {
-	o, s := i.server.limits.options(), i.broker.Stats()
+	o := i.server.limits.options()
+	s := i.broker.Stats()
 	ready, _ := i.Ready()
+
 	return drain.Load{
-		Reference: o.ServerReference, Ready: ready,
+		Reference: o.ServerReference,
+		Ready:     ready,
 		// Count only clients that have logged in. Otherwise anybody could make the node look full,
 		// and send its clients away, by opening many connections.
-		Connections: s.Clients, MaxConnections: int64(o.MaxConnections),
-		QueuedBytes: s.QueuedBytes, MaxQueuedBytes: int64(o.MaxQueuedBytesTotal),
+		Connections:    s.Clients,
+		MaxConnections: int64(o.MaxConnections),
+		QueuedBytes:    s.QueuedBytes,
+		MaxQueuedBytes: int64(o.MaxQueuedBytesTotal),
 	}
 }

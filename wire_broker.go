@@ -102,6 +102,7 @@ func (i *instance) systemValues() []broker.SystemValue {
 	if s.Quorum {
 		quorum = "1"
 	}
+
 	return []broker.SystemValue{
 		{Name: "version", Value: buildinfo.Version()},
 		{Name: "clients/total", Value: strconv.Itoa(s.Machine.Connections)},
@@ -147,10 +148,10 @@ func (i *instance) certifiesUsers() bool {
 type fileUsers struct{ store *users.Store }
 
 // Authenticate implements broker.Authenticator.
-func (g fileUsers) Authenticate(
+func (u fileUsers) Authenticate(
 	ctx context.Context, from netip.Addr, user string, password []byte,
 ) (broker.Login, error) {
-	return g.store.Authenticate(ctx, from, user, password)
+	return u.store.Authenticate(ctx, from, user, password)
 }
 
 // scramStep runs a step of SCRAM-SHA-256 for a user of users.toml or of the cluster.
@@ -164,6 +165,7 @@ func (i *instance) scramStep(ctx context.Context, a *broker.Attempt) (*broker.Gr
 				Detail: "want SCRAM's first message, without channel binding",
 			}
 		}
+
 		a.User = x.User
 		a.Reply = challenge
 		a.State = x
@@ -172,6 +174,7 @@ func (i *instance) scramStep(ctx context.Context, a *broker.Attempt) (*broker.Gr
 		}
 		return nil, broker.ErrContinue
 	}
+
 	login, signature, err := x.Finish(ctx, a.Address, a.Data)
 	if x.Hash == nil && errors.Is(err, users.ErrWrong) {
 		return nil, &mqtt.Error{
@@ -179,10 +182,12 @@ func (i *instance) scramStep(ctx context.Context, a *broker.Attempt) (*broker.Gr
 			Detail: "the user is unknown, or its password was set without --scram",
 		}
 	}
+
 	a.Reply = signature
 	if err != nil || login.Stands() {
 		return &broker.Grant{Login: login}, err
 	}
+
 	if i.users.Knows(x.User) {
 		return nil, users.ErrWrong // the password has changed since the challenge
 	}
@@ -199,10 +204,18 @@ func (i *instance) askSources(ctx context.Context, a *broker.Attempt) (*broker.G
 		ctx, cancel = context.WithTimeout(ctx, i.options.ConnectTimeout)
 		defer cancel()
 	}
-	g, err := i.sources.Authenticate(ctx, &sources.Login{
-		ClientID: a.ID, User: a.User, Certified: a.Certified, Address: a.Address, Password: a.Password,
-		NeedsUser: a.Method != "", Verify: i.users.Verify, Cluster: i.clusterUsers,
-	}, i.users.Knows)
+
+	login := &sources.Login{
+		ClientID:  a.ID,
+		User:      a.User,
+		Certified: a.Certified,
+		Address:   a.Address,
+		Password:  a.Password,
+		NeedsUser: a.Method != "",
+		Verify:    i.users.Verify,
+		Cluster:   i.clusterUsers,
+	}
+	g, err := i.sources.Authenticate(ctx, login, i.users.Knows)
 	switch {
 	case errors.Is(err, sources.ErrUnknown):
 		return nil, broker.ErrPass
@@ -215,6 +228,7 @@ func (i *instance) askSources(ctx context.Context, a *broker.Attempt) (*broker.G
 	case g.Login != nil:
 		return &broker.Grant{Account: g.Login}, nil
 	}
+
 	grant := &broker.Grant{
 		User:        g.User,
 		NameIsToken: g.NameIsToken,
@@ -249,8 +263,10 @@ func (i *instance) keyValueChanged(e *replica.KeyValue) (usersChanged bool) {
 	if !strings.HasPrefix(e.Key, replicated.Space) {
 		return false
 	}
-	before := i.ignoresNames()
-	return i.clusterUsers.Changed(e) || i.ignoresNames() != before
+
+	ignoredNames := i.ignoresNames()
+	changed := i.clusterUsers.Changed(e)
+	return changed || i.ignoresNames() != ignoredNames
 }
 
 // newBridges returns the bridges. Node, broker and history must exist.

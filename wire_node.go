@@ -28,7 +28,9 @@ import (
 // openHistory opens the store of the ordered stream. Its argument is a function that returns the
 // cluster's time.
 func (i *instance) openHistory(now func() int64) *history.Store {
-	dir, log := filepath.Join(i.id.DataDir, store.HistoryDir), i.log.Named("history")
+	dir := filepath.Join(i.id.DataDir, store.HistoryDir)
+	log := i.log.Named("history")
+
 	i.historySettings = historySettings(i.options, dir, log)
 	age, size, _ := config.ParseRetention(i.historySettings.Keep) // already validated
 	if age == 0 && size == 0 {
@@ -37,11 +39,17 @@ func (i *instance) openHistory(now func() int64) *history.Store {
 	if err := i.historySettings.Save(dir); err != nil {
 		log.Warn("cannot save keep-stream; set it at the next start, too", zap.Error(err))
 	}
+
 	return history.Open(history.Config{
-		Dir: dir, Age: age, Size: size, Except: i.historySettings.Except,
+		Dir:     dir,
+		Age:     age,
+		Size:    size,
+		Except:  i.historySettings.Except,
 		Held:    func(m *replica.Machine) uint64 { return i.bridges.Observe(m) }, // the bridges are created later
 		Bridged: (*replica.Machine).Bridged,
-		Now:     now, Free: i.store.Free, Log: log,
+		Now:     now,
+		Free:    i.store.Free,
+		Log:     log,
 	})
 }
 
@@ -51,6 +59,7 @@ func historySettings(o *Options, dir string, log *zap.Logger) history.Settings {
 	if o.KeepStream != "" {
 		return history.Settings{Keep: o.KeepStream, Except: o.KeepStreamExcept}
 	}
+
 	last, err := history.LoadSettings(dir)
 	if err == nil {
 		_, _, err = config.ParseRetention(last.Keep)
@@ -64,6 +73,7 @@ func historySettings(o *Options, dir string, log *zap.Logger) history.Settings {
 	case len(o.KeepStreamExcept) > 0:
 		log.Warn("keep-stream-except has no effect without keep-stream")
 	}
+
 	if len(o.KeepStreamExcept) > 0 {
 		last.Except = o.KeepStreamExcept
 	}
@@ -77,6 +87,7 @@ func (i *instance) runNode(ctx context.Context) error {
 	defer running.Wait()
 	later, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
+
 	running.Go(func() { i.history.Run(later) })
 	running.Go(func() { i.filler.Run(later) })
 	return i.node.Run(ctx, i.broker)
@@ -89,6 +100,7 @@ func (i *instance) openStore() (*store.Store, error) {
 	if i.options.Durability == "sync" {
 		durability = store.Sync
 	}
+
 	s, err := store.Open(store.Config{
 		Dir:          id.DataDir,
 		Durability:   durability,
@@ -110,7 +122,9 @@ func (i *instance) openStore() (*store.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	switch err := saveIdentity(s, id); {
+
+	err = saveIdentity(s, id)
+	switch {
 	case err != nil && id.Moved():
 		return nil, errors.Join(err, s.Close())
 	case err != nil: // keep running, since the disk may only be full
@@ -181,10 +195,12 @@ func (p *peers) SetPeers(r *node.PeerSet) node.Transport {
 		}
 	}
 	view := p.SetRoster(roster)
+
 	if len(r.Peers) > 1 && !p.hasPeers() {
 		close(p.firstPeer)
 	}
 	if r.Node != p.node {
+		// Drop lists that updateBook has not taken yet, so that the send cannot block.
 		select {
 		case <-p.lists:
 		default:
@@ -208,11 +224,13 @@ func (p *peers) run(ctx context.Context) error {
 	if !pace.Await(ctx, p.firstPeer) {
 		return nil
 	}
+
 	for {
 		err := p.Run(ctx)
 		if !errors.Is(err, gossip.ErrSocket) || p.id.Peers() {
 			return listener.ExplainInUse(err, "cluster-addr")
 		}
+
 		p.log.Error("cannot listen for newcomers; retrying",
 			zap.Error(err), zap.String("hint", "--cluster-addr says where"))
 		if !pace.Sleep(ctx, listenRetry) {
@@ -239,7 +257,8 @@ func (p *peers) updateBook(ctx context.Context) error {
 // newMembers returns the client and server for queries between members.
 func (i *instance) newMembers() *rpc.Members {
 	return rpc.New(rpc.Config{
-		Self: i.id.Self, Numbers: func() []int { return membership.Numbers(i.node.Node().List().Members) },
+		Self:    i.id.Self,
+		Numbers: func() []int { return membership.Numbers(i.node.Node().List().Members) },
 		Request: func(ctx context.Context, peer int, request []byte) (io.ReadCloser, error) {
 			return i.node.Node().Request(ctx, peer, request)
 		},

@@ -44,6 +44,7 @@ func Start(t testing.TB, n int, change ...func(*foxmq.Options)) *Cluster {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c := &Cluster{t: t, nodes: make([]node, n)}
 	for i, o := range all {
 		o.AllowAnonymousLogin = true
@@ -54,6 +55,8 @@ func Start(t testing.TB, n int, change ...func(*foxmq.Options)) *Cluster {
 		c.nodes[i].options = o
 		c.run(i)
 	}
+
+	// Start all nodes before waiting for any: a node is not ready without a quorum.
 	for i := range c.nodes {
 		c.await(i)
 	}
@@ -71,10 +74,14 @@ func (c *Cluster) run(i int) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- server.Run(ctx) }()
-	c.nodes[i].server, c.nodes[i].client, c.nodes[i].stop = server, client, sync.OnceFunc(func() {
+
+	c.nodes[i].server = server
+	c.nodes[i].client = client
+	c.nodes[i].stop = sync.OnceFunc(func() {
 		_ = client.Close() // the test may have closed it
 		cancel()
 		if err := <-ended; err != nil {
@@ -91,6 +98,7 @@ func (c *Cluster) await(i int) {
 	if err := c.nodes[i].server.Ready(ctx); err != nil {
 		c.t.Fatalf("node %d: %v", i, err)
 	}
+
 	if addr := c.nodes[i].server.Addr("mqtt"); addr != nil {
 		c.nodes[i].options.MQTTAddr = addr.String() // for Addr, and for the next start
 	}

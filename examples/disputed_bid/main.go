@@ -34,6 +34,7 @@ func auction(dir string, bids ...string) [][]byte {
 	var nodes, bidders sync.WaitGroup
 	defer nodes.Wait()
 	defer stop()
+
 	receipts := make([][]byte, len(bids))
 	for i, options := range must(foxmq.LocalCluster(dir, 4)) {
 		options.KeepStream = "1h"
@@ -42,6 +43,7 @@ func auction(dir string, bids ...string) [][]byte {
 		if i >= len(bids) {
 			continue
 		}
+
 		bidders.Go(func() {
 			check(node.Ready(ctx))
 			bidder := must(node.Client("bidder"))
@@ -50,6 +52,7 @@ func auction(dir string, bids ...string) [][]byte {
 			receipts[i] = must(bidder.Receipt(ctx, place))
 		})
 	}
+
 	bidders.Wait()
 	return receipts
 }
@@ -57,12 +60,15 @@ func auction(dir string, bids ...string) [][]byte {
 // awaitReceipts waits until the cluster issues receipts. A new cluster starts to do so shortly
 // after all nodes have connected.
 func awaitReceipts(ctx context.Context, c *foxmq.Client) {
-	for begun := time.Now(); ; time.Sleep(100 * time.Millisecond) {
-		_, err := c.Receipt(ctx, must(c.Publish(ctx, foxmq.Message{Topic: "auction/hello"})))
+	begun := time.Now()
+	for {
+		place := must(c.Publish(ctx, foxmq.Message{Topic: "auction/hello"}))
+		_, err := c.Receipt(ctx, place)
 		if err == nil || time.Since(begun) > time.Minute {
 			check(err)
 			return
 		}
+		time.Sleep(100 * time.Millisecond)
 	}
 }
 
@@ -77,17 +83,26 @@ func findWinner(book []byte, receipts [][]byte) {
 		}
 		fmt.Printf("proven in %d bytes: %q has index %d, signed by members %v\n",
 			len(encoded), r.Payload, r.Index, r.Signers)
-		if r.Topic == lot &&
-			(first == nil || r.Index < first.Index || r.Index == first.Index && r.Number < first.Number) {
+
+		if r.Topic == lot && (first == nil || before(r.Place, first.Place)) {
 			first = r
 		}
 	}
+
 	if first != nil {
 		fmt.Printf("first: %q\n", first.Payload)
 	}
 }
 
-func must[T any](value T, err error) T { check(err); return value }
+// before reports whether a comes before b in the order.
+func before(a, b foxmq.Place) bool {
+	return a.Index < b.Index || a.Index == b.Index && a.Number < b.Number
+}
+
+func must[T any](value T, err error) T {
+	check(err)
+	return value
+}
 
 func check(err error) {
 	if err != nil {
