@@ -291,7 +291,7 @@ func TestRefusals(t *testing.T) {
 	c.mustPublish(t, "a", "after all that")
 }
 
-func TestADurableSubscriptionGoesOn(t *testing.T) {
+func TestADurableSubscriptionResumes(t *testing.T) {
 	n := singlenode.StartRisen(t)
 	pub := join(t, n, "pub")
 	first, got := join(t, n, "ledger"), make(inbox, 9)
@@ -335,9 +335,9 @@ func TestADurableSubscriptionGoesOn(t *testing.T) {
 	got.expect(t, "5")
 }
 
-// TestOneOfSeveralIsServed: the others stand by, and one takes over when the first leaves. During
-// the handover a message may reach more than one of them, but none is missed.
-func TestOneOfSeveralIsServed(t *testing.T) {
+// TestDurableSubscriptionServesOneProgram: the others stand by, and one takes over when the first
+// leaves. During the handover a message may reach more than one of them, but none is missed.
+func TestDurableSubscriptionServesOneProgram(t *testing.T) {
 	n := singlenode.StartRisen(t)
 	type receipt struct {
 		member int
@@ -453,7 +453,7 @@ func TestRequest(t *testing.T) {
 	}
 }
 
-func TestTheEndOfTheServer(t *testing.T) {
+func TestClientEndsWithTheServer(t *testing.T) {
 	n := singlenode.Start(t)
 	c, got := join(t, n, "p"), make(inbox, 9)
 	s := c.mustSubscribe(t, "a", got.handle)

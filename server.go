@@ -316,7 +316,7 @@ func (s *Server) Disconnect(ctx context.Context, clientID string) error {
 		case errors.Is(err, broker.ErrNotConnected):
 			return ErrNotConnected
 		case errors.Is(err, context.Canceled) && ctx.Err() == nil:
-		// The instance is stopping, so ask the next one.
+			// The instance is stopping, so ask the next one.
 		default:
 			return err
 		}

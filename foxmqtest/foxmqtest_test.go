@@ -35,10 +35,11 @@ func TestARestartedNodeHasItsData(t *testing.T) {
 	}
 	conn.Close()
 	got := make(chan string, 2)
-	if _, err := c.Client(2).Subscribe(t.Context(), "#", func(_ context.Context, m *foxmq.Delivery) error {
+	handle := func(_ context.Context, m *foxmq.Delivery) error {
 		got <- m.Topic
 		return nil
-	}); err != nil {
+	}
+	if _, err := c.Client(2).Subscribe(t.Context(), "#", handle); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"kept", "missed"} {

@@ -18,13 +18,14 @@ import (
 	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
-func TestPublishTellsThePlace(t *testing.T) {
+func TestPublishReturnsThePosition(t *testing.T) {
 	t.Parallel()
 	_, nodes := start(t, cluster.Config{Nodes: 4, Flags: []string{"--max-packet-size=64KiB"}})
 	paul, watched := nodes[0].as(publisher), nodes[3].watch("filter=t/%23&rate=100000")
 	at := decode[admin.Published](t,
 		paul.expect("POST /v1/publish", `{"topic": "t/1", "payload": "/wA=", "payload_encoding": "base64", "qos": 2,
-		"properties": {"content_type": "x/y", "response_topic": "r", "correlation_data": "7", "user_properties": {"k": "v"}}}`,
+		"properties": {"content_type": "x/y", "response_topic": "r", "correlation_data": "7",
+			"user_properties": {"k": "v"}}}`,
 			200, ""))
 	equal(t, "on another node", watched(), inspect.Message{
 		Topic: "t/1", Size: 2, Payload: "/wA=", Encoding: "base64", Index: at.Index, Time: at.Time,

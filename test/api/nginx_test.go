@@ -22,7 +22,8 @@ func (c caller) behindNginx() caller {
 	dir, addr := c.t.TempDir(), kit.FreeAddr(c.t, "tcp")
 	config := fmt.Sprintf(`daemon off; master_process off; pid pid; events {}
 		http {
-			access_log off; client_body_temp_path a; proxy_temp_path b; fastcgi_temp_path c; uwsgi_temp_path d; scgi_temp_path e;
+			access_log off; client_body_temp_path a; proxy_temp_path b;
+			fastcgi_temp_path c; uwsgi_temp_path d; scgi_temp_path e;
 			server { listen %s; location / { proxy_pass http://%s; } }
 		}`, addr, c.Admin)
 	if err := os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(config), 0o600); err != nil {

@@ -116,107 +116,107 @@ func newTrial(t *testing.T, k kind) *trial {
 }
 
 // phase sends the next messages both ways, and some that are refused between them.
-func (r *trial) phase() {
+func (tr *trial) phase() {
 	const perRefused = 100
 	count := sized(1000, 100_000) / phases
 	var topics, payloads, inbound []string
-	for n := r.sent; n < r.sent+count; n++ {
+	for n := tr.sent; n < tr.sent+count; n++ {
 		if n%perRefused == perRefused/2 {
-			topics, payloads, r.refused = append(topics, "bad"), append(payloads, "bad"), r.refused+1
+			topics, payloads, tr.refused = append(topics, "bad"), append(payloads, "bad"), tr.refused+1
 		}
 		topics = append(topics, fmt.Sprint("out/", n%keys))
 		payloads = append(payloads, strconv.Itoa(n))
 		inbound = append(inbound, strconv.Itoa(n))
 	}
-	r.publish(0, len(topics), func(i int) (string, string) { return topics[i], payloads[i] })
-	if r.sent += count; r.put != nil {
-		r.put("inbound", inbound...)
+	tr.publish(0, len(topics), func(i int) (string, string) { return topics[i], payloads[i] })
+	if tr.sent += count; tr.put != nil {
+		tr.put("inbound", inbound...)
 	}
 }
 
 // killOwner kills the owner in the middle of its work.
-func (r *trial) killOwner() {
-	owner := r.avoidOwner("tested")
-	r.Slow(20 * time.Millisecond)
-	r.phase()
-	r.Kill(owner)
-	r.phase()
-	r.Slow(0)
+func (tr *trial) killOwner() {
+	owner := tr.avoidOwner("tested")
+	tr.Slow(20 * time.Millisecond)
+	tr.phase()
+	tr.Kill(owner)
+	tr.phase()
+	tr.Slow(0)
 	if *full { // else its restart frees the bridge, which is quicker
-		r.settle()
+		tr.settle()
 	}
-	r.Restart(owner)
-	r.WaitReady(owner)
+	tr.Restart(owner)
+	tr.WaitReady(owner)
 }
 
-func (r *trial) stopSide() {
-	r.phase()
-	r.Server.Stop()
-	r.phase()
-	r.await("tested", "the bridge to fail", func(b *bridge.Bridge) bool {
+func (tr *trial) stopSide() {
+	tr.phase()
+	tr.Server.Stop()
+	tr.phase()
+	tr.await("tested", "the bridge to fail", func(b *bridge.Bridge) bool {
 		return b.State == "failing" && b.LagMessages > 0 && b.LagSeconds > 0
 	})
 	time.Sleep(sized(0, time.Minute))
-	r.Start()
-	r.settle()
+	tr.Start()
+	tr.settle()
 }
 
 // freezeOwner wakes an owner with a backlog after another node has sent that and more.
-func (r *trial) freezeOwner() {
-	owner := r.avoidOwner("tested")
-	terms := func() int { return strings.Count(r.Nodes[owner].Said(), "no longer runs the bridge") }
-	r.Slow(500 * time.Millisecond)
-	r.phase()
-	r.Pause(owner)
+func (tr *trial) freezeOwner() {
+	owner := tr.avoidOwner("tested")
+	terms := func() int { return strings.Count(tr.Nodes[owner].Said(), "no longer runs the bridge") }
+	tr.Slow(500 * time.Millisecond)
+	tr.phase()
+	tr.Pause(owner)
 	wake, ended := time.After(sized(0, 30*time.Second)), terms()
-	r.Slow(0)
-	r.phase()
-	r.settle()
-	r.await("tested", "the new owner to finish", idle)
+	tr.Slow(0)
+	tr.phase()
+	tr.settle()
+	tr.await("tested", "the new owner to finish", idle)
 	<-wake
-	before, old := len(r.Read()), r.sent
-	r.Resume(owner)
-	r.Nodes[owner].Await("the old owner to give up", func() bool { return terms() > ended })
-	r.phase()
-	r.settle()
+	before, old := len(tr.Read()), tr.sent
+	tr.Resume(owner)
+	tr.Nodes[owner].Await("the old owner to give up", func() bool { return terms() > ended })
+	tr.phase()
+	tr.settle()
 	late := 0
-	for _, got := range r.Read()[before:] {
+	for _, got := range tr.Read()[before:] {
 		if n, _ := strconv.Atoi(got.Payload); n < old && strings.HasPrefix(got.Topic, "out/") {
 			late++
 		}
 	}
-	if r.t.Logf("%d old messages came after the owner woke", late); late > r.late {
-		r.t.Fail()
+	if tr.t.Logf("%d old messages came after the owner woke", late); late > tr.late {
+		tr.t.Fail()
 	}
 }
 
 // killAll has the backlog come from the nodes' disks.
-func (r *trial) killAll() {
-	r.Server.Stop()
-	r.phase()
-	r.Kill(r.Present()...)
-	r.Start()
-	for i := range r.Nodes {
-		r.Restart(i)
+func (tr *trial) killAll() {
+	tr.Server.Stop()
+	tr.phase()
+	tr.Kill(tr.Present()...)
+	tr.Start()
+	for i := range tr.Nodes {
+		tr.Restart(i)
 	}
-	r.WaitReady(r.at)
-	r.phase()
+	tr.WaitReady(tr.at)
+	tr.phase()
 }
 
 // settle waits until everything has arrived both ways, and checks it.
-func (r *trial) settle() {
-	r.t.Helper()
+func (tr *trial) settle() {
+	tr.t.Helper()
 	var out, in verdict
 	if !kit.Comes(sized(2*kit.Patience, 10*kit.Patience), func() bool {
 		time.Sleep(sized(50*time.Millisecond, 2*time.Second))
-		out, in = judge(r.t, r.Read(), "out/", keys), judge(r.t, r.witness.Read(), "in", 1)
-		return out.distinct == r.sent && (r.put == nil || in.distinct == r.sent)
+		out, in = judge(tr.t, tr.Read(), "out/", keys), judge(tr.t, tr.witness.Read(), "in", 1)
+		return out.distinct == tr.sent && (tr.put == nil || in.distinct == tr.sent)
 	}) {
-		r.t.Fatalf("of %d messages, out %+v, in %+v\n%s", r.sent, out, in, r.run("", "list"))
+		tr.t.Fatalf("of %d messages, out %+v, in %+v\n%s", tr.sent, out, in, tr.run("", "list"))
 	}
-	r.t.Logf("%d messages; repeated on the way out: %d, in: %d", r.sent, out.repeated, in.repeated)
-	if out.doubled+in.doubled > 0 || r.exact && out.repeated > 0 {
-		r.t.Fatalf("out %+v, in %+v", out, in)
+	tr.t.Logf("%d messages; repeated on the way out: %d, in: %d", tr.sent, out.repeated, in.repeated)
+	if out.doubled+in.doubled > 0 || tr.exact && out.repeated > 0 {
+		tr.t.Fatalf("out %+v, in %+v", out, in)
 	}
 }
 

@@ -103,7 +103,7 @@ func (h house) settle(values ...string) {
 	w.await("v/gone/0=")
 }
 
-func TestWhatIsNewerHereStays(t *testing.T) {
+func TestNewerLocalRetainedMessagesStay(t *testing.T) {
 	eachVersion(t, func(t *testing.T, version string) {
 		h := newHouse(t, version, "in = [{ from = 'v/#', qos = 0 }]")
 		h.settle("v/replaced=0", "v/deleted=0", "v/before=0", "v/during=0")

@@ -79,7 +79,9 @@ func TestRefusedMessagesAreSentAgainAsTheyWere(t *testing.T) {
 	t.Parallel()
 	s, hook, other := start(t, 1), newEcho(t, http.StatusBadRequest), remotes.Webhook(t)
 	s.apply(`bridge = [
-		{ name = "hook", key = "client", events = ["client.disconnected"], out = [{ filter = "out/#", to = "{client}/{#}" }], webhook.url = "http://%s" },
+		{ name = "hook", key = "client", events = ["client.disconnected"], out = [
+			{ filter = "out/#", to = "{client}/{#}" },
+		], webhook.url = "http://%s" },
 		{ name = "other", out = [{ filter = "#" }, { filter = "$foxmq/resend/#" }], webhook.url = "http://%s" },
 	]`, hook.addr, other.Addr)
 	local, inner := s.listen("#"), s.listen("$foxmq/#")
@@ -191,7 +193,7 @@ func TestRefusedMessagesOutliveTheirBridge(t *testing.T) {
 	s.fails("no such bridge", "refused", "delete", "hook", "--all")
 }
 
-func TestWhatCameInIsPublishedAfterAll(t *testing.T) {
+func TestRefusedInboundMessagesCanBePublishedLater(t *testing.T) {
 	t.Parallel()
 	s, redis := start(t, 1, "--max-packet-size", "200000"), remotes.Redis(t)
 	next, large := s.listen("#"), strings.Repeat("x", 100_000)

@@ -15,7 +15,7 @@ const awayMiB = 96
 
 // A node is away while more passes than its peers keep for it. It returns by their state, and they
 // have not grown meanwhile.
-func TestAwayForLong(t *testing.T) {
+func TestNodeCatchesUpAfterALongAbsence(t *testing.T) {
 	const node = 3
 	s := trial.Start(t, trial.Config{
 		Config:     cluster.Config{Seed: seed()},

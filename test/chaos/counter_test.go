@@ -179,10 +179,8 @@ func (a *adder) connect(ctx context.Context) error {
 	}
 	context.AfterFunc(ctx, conn.Close)
 	snapshot := mqtt.UserProperties{}.Add("foxmq-snapshot", "1")
-	if err := conn.SubscribeTo(ctx,
-		&mqtt.Subscribe{
-			Subscriptions: []mqtt.Subscription{{Filter: "counter"}}, UserProperties: snapshot,
-		}); err != nil {
+	subscribe := &mqtt.Subscribe{Subscriptions: []mqtt.Subscription{{Filter: "counter"}}, UserProperties: snapshot}
+	if err := conn.SubscribeTo(ctx, subscribe); err != nil {
 		conn.Close()
 		return err
 	}

@@ -51,9 +51,8 @@ func deaf(t *testing.T, addr, id string, qos byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := p.Send(
-		&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "flood", QoS: qos}}},
-	); err != nil {
+	subscribe := &mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "flood", QoS: qos}}}
+	if err := p.Send(subscribe); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 // delayed is a CONNECT with a will that waits, in a session that lasts, both for so many seconds.
 func delayed(delay, expiry uint32) mqtt.Connect {
-	c := lasting(mqtt.V5)
+	c := persistent(mqtt.V5)
 	c.SessionExpiry = expiry
 	c.Will = &mqtt.Will{Topic: "~", Payload: died, Delay: delay}
 	return c
@@ -37,7 +37,7 @@ var delayScripts = []script{
 			p.hangUp()
 			sub.expect(`PUBLISH ~ "died"`)
 		})
-		c := lasting(mqtt.V5)
+		c := persistent(mqtt.V5)
 		c.CleanStart = true
 		s.begins(c)
 		s.receives(sub)
@@ -53,14 +53,14 @@ var delayScripts = []script{
 	{"a connection within the delay takes the will back", "3.1.2-8 3.1.3-9", "", func(s *stage) {
 		sub := s.subscriber(mqtt.V5, "~")
 		s.begins(delayed(unhurried, forever)).hangUp()
-		s.returns(lasting(mqtt.V5))
+		s.returns(persistent(mqtt.V5))
 		s.wait(unhurried + 1)
 		s.receives(sub)
 	}},
 	{"a connection that takes over takes the will back", "3.1.3-9 3.1.4-3", "", func(s *stage) {
 		sub := s.subscriber(mqtt.V5, "~")
 		old := s.begins(delayed(2, forever))
-		s.returns(lasting(mqtt.V5))
+		s.returns(persistent(mqtt.V5))
 		old.refused("8e")
 		s.wait(4)
 		s.receives(sub)
@@ -68,7 +68,7 @@ var delayScripts = []script{
 	{"a connection that takes over does not take back a will without delay", "3.1.2-8 3.1.4-3", "", func(s *stage) {
 		sub := s.subscriber(mqtt.V5, "~")
 		old := s.begins(delayed(0, forever))
-		s.returns(lasting(mqtt.V5))
+		s.returns(persistent(mqtt.V5))
 		old.refused("8e")
 		sub.expect(`PUBLISH ~ "died"`)
 		s.receives(sub)
@@ -77,7 +77,7 @@ var delayScripts = []script{
 		sub := s.subscriber(mqtt.V5, "~")
 		s.begins(delayed(forever, forever)).hangUp()
 		s.receives(sub)
-		c := lasting(mqtt.V5)
+		c := persistent(mqtt.V5)
 		c.CleanStart = true
 		s.begins(c)
 		sub.expect(`PUBLISH ~ "died"`)
@@ -104,13 +104,13 @@ var delayScripts = []script{
 		p.gets("closed")
 		sub.expect(`PUBLISH ~ "died"`)
 	}},
-	{"a lasting session of 3.1.1 has a will without delay", "", "3.1.2-8 3.1.2-10", func(s *stage) {
+	{"a persistent session of 3.1.1 has a will without delay", "", "3.1.2-8 3.1.2-10", func(s *stage) {
 		sub := s.subscriber(mqtt.V311, "~")
-		c := lasting(mqtt.V311)
+		c := persistent(mqtt.V311)
 		c.Will = &mqtt.Will{Topic: "~", Payload: died, QoS: 1}
 		s.begins(c).hangUp()
 		sub.expect(`PUBLISH ~ "died" q1`)
-		s.returns(lasting(mqtt.V311)).hangUp()
+		s.returns(persistent(mqtt.V311)).hangUp()
 		s.receives(sub)
 	}},
 }

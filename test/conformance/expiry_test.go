@@ -6,7 +6,7 @@ import "github.com/foxmq/foxmq/internal/mqtt"
 var expiryScripts = []script{
 	{
 		"a session ends when its expiry has passed, and not before", "3.1.2-23 4.1.0-1 4.1.0-2", "", func(s *stage) {
-			c := lasting(mqtt.V5)
+			c := persistent(mqtt.V5)
 			c.SessionExpiry = unhurried
 			p := s.begins(c)
 			p.subscribe(mqtt.Subscription{Filter: "~", QoS: 1})
@@ -20,14 +20,14 @@ var expiryScripts = []script{
 		},
 	},
 	{"DISCONNECT changes the expiry", "3.1.2-23 4.1.0-2", "", func(s *stage) {
-		p := s.begins(lasting(mqtt.V5))
+		p := s.begins(persistent(mqtt.V5))
 		p.send(&mqtt.Disconnect{HasSessionExpiry: true, SessionExpiry: 0})
 		p.gets("closed")
-		p = s.begins(lasting(mqtt.V5))
+		p = s.begins(persistent(mqtt.V5))
 		p.send(&mqtt.Disconnect{HasSessionExpiry: true, SessionExpiry: 1})
 		p.gets("closed")
 		s.wait(3)
-		c := lasting(mqtt.V5)
+		c := persistent(mqtt.V5)
 		c.SessionExpiry = 1
 		p = s.begins(c)
 		p.send(&mqtt.Disconnect{HasSessionExpiry: true, SessionExpiry: forever})
@@ -38,7 +38,7 @@ var expiryScripts = []script{
 	{"a session that is taken up for no time ends with the connection", "3.1.2-5 4.1.0-2", "", func(s *stage) {
 		s.sleeper(mqtt.V5, "~")
 		s.publisher(mqtt.V5).publish("~", "x", 1)
-		c := lasting(mqtt.V5)
+		c := persistent(mqtt.V5)
 		c.SessionExpiry = 0
 		p := s.returns(c)
 		p.expect(`PUBLISH ~ "x" q1`)
@@ -53,21 +53,21 @@ var expiryScripts = []script{
 		pub.publishPacket(short)
 		pub.publishPacket(long)
 		s.wait(3)
-		p := s.returns(lasting(mqtt.V5))
+		p := s.returns(persistent(mqtt.V5))
 		p.expect(`PUBLISH ~ "long" q1 expires`)
 		if e := p.last.Expiry; e >= forever-1 || e < forever-100 { // [MQTT-3.3.2-6]
 			s.Errorf("expiry is %d of %d", e, forever)
 		}
 	}},
 	{"what has been sent does not expire, but comes again", "4.3.3-7 4.4.0-1", "", func(s *stage) {
-		p := s.begins(lasting(mqtt.V5))
+		p := s.begins(persistent(mqtt.V5))
 		p.subscribe(mqtt.Subscription{Filter: "~", QoS: 2})
 		s.publisher(mqtt.V5).publishPacket(mqtt.Publish{Topic: "~", QoS: 2, HasExpiry: true, Expiry: 1})
 		p.message()
 		before := p.seen
 		p.hangUp()
 		s.wait(3)
-		p = s.returns(lasting(mqtt.V5))
+		p = s.returns(persistent(mqtt.V5))
 		p.message()
 		p.sameIdentifiers(before)
 		p.send(&mqtt.Pubrec{PacketID: p.last.PacketID})
@@ -78,16 +78,16 @@ var expiryScripts = []script{
 		pub := s.publisher(mqtt.V5)
 		pub.publish("~", string(make([]byte, 300)), 1)
 		pub.publish("~", "small", 1)
-		c := lasting(mqtt.V5)
+		c := persistent(mqtt.V5)
 		c.MaximumPacketSize = 128
 		p := s.returns(c)
 		p.expect(`PUBLISH ~ "small" q1`)
 		p.send(&mqtt.Puback{PacketID: p.last.PacketID})
 		p.leave()
-		s.receives(s.returns(lasting(mqtt.V5)))
+		s.receives(s.returns(persistent(mqtt.V5)))
 	}},
 	{"an expiry above the server's is cut, and the client told", "3.1.2-23", "", func(s *stage) {
-		c := lasting(mqtt.V5)
+		c := persistent(mqtt.V5)
 		c.SessionExpiry = 0xffffffff
 		p := s.connect(c)
 		p.accepted()

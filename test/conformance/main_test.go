@@ -56,7 +56,7 @@ var chapters = []struct {
 	{"retain", "", retainScripts},
 	{"will", "", willScripts},
 	{"disconnect", "", disconnectScripts},
-	{"lasting sessions", "", lastingScripts},
+	{"persistent sessions", "", persistentScripts},
 	{"under way", "", underWayScripts},
 	{"expiry", "", expiryScripts},
 	{"will delay", "", delayScripts},

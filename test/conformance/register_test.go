@@ -225,12 +225,14 @@ func (r *row) verdict() (kind, text string) {
 // preface has ' for the backquotes of Markdown.
 const preface = `# Conformance
 
-This page lists every normative statement of MQTT 5.0 and MQTT 3.1.1 by its number, [MQTT-x.y.z-n], with a short summary and the
-tests that check it. The page is generated from the tests: 'go test ./test/conformance -run TestRegister -update'. 'make check' fails
-if the page is out of date, if a statement has no row, or if a row names a test that does not exist.
+This page lists every normative statement of MQTT 5.0 and MQTT 3.1.1 by its number, [MQTT-x.y.z-n], with a short
+summary and the tests that check it. The page is generated from the tests:
+'go test ./test/conformance -run TestRegister -update'. 'make check' fails if the page is out of date, if a statement
+has no row, or if a row names a test that does not exist.
 
-A test named "chapter: script" is a script in 'test/conformance', which exchanges packets with running nodes. Each script runs three
-times: on one node, on four nodes with all clients on one of them, and on four nodes with each connection on the next node. A test named
-"package.TestName" is a Go test. A statement about clients has a test if the server visibly reacts to a client that violates it.
+A test named "chapter: script" is a script in 'test/conformance', which exchanges packets with running nodes. Each
+script runs three times: on one node, on four nodes with all clients on one of them, and on four nodes with each
+connection on the next node. A test named "package.TestName" is a Go test. A statement about clients has a test if the
+server visibly reacts to a client that violates it.
 
 `

@@ -114,7 +114,7 @@ var sharedScripts = []script{
 		p, rest := s.holder()
 		before := p.last
 		p.hangUp()
-		p = s.returns(lasting(mqtt.V5))
+		p = s.returns(persistent(mqtt.V5))
 		p.message()
 		if p.last.PacketID != before.PacketID || !p.last.Dup {
 			s.Fatalf("got %+v again", p.last)
@@ -128,7 +128,7 @@ var sharedScripts = []script{
 	{"QoS 2 of a session that ends goes to no other", "4.8.2-5", "", func(s *stage) {
 		p, rest := s.holder()
 		p.hangUp()
-		c := lasting(mqtt.V5)
+		c := persistent(mqtt.V5)
 		c.CleanStart = true
 		p = s.begins(c)
 		s.receives(rest)
@@ -187,11 +187,11 @@ var sharedScripts = []script{
 			s.Fatalf("got %q, want %q", got, want)
 		}
 	}},
-	{"a lasting member returns to its group", "3.1.2-5 4.8.2-4", "", func(s *stage) {
-		p := s.begins(lasting(mqtt.V5))
+	{"a persistent member returns to its group", "3.1.2-5 4.8.2-4", "", func(s *stage) {
+		p := s.begins(persistent(mqtt.V5))
 		p.subscribe(mqtt.Subscription{Filter: "$share/g/~", QoS: 1})
 		p.leave()
-		p = s.returns(lasting(mqtt.V5))
+		p = s.returns(persistent(mqtt.V5))
 		s.publisher(mqtt.V5).publish("~", "x", 1)
 		s.receives(p, `PUBLISH ~ "x" q1`)
 	}},
@@ -204,7 +204,7 @@ var sharedScripts = []script{
 		s.receives(p)
 	}},
 	{"a group with a member that sleeps", "4.5.0-1", "4.5.0-1", func(s *stage) {
-		c := lasting(mqtt.V5)
+		c := persistent(mqtt.V5)
 		p := s.begins(c)
 		p.subscribe(mqtt.Subscription{Filter: "$share/g/~", QoS: 1})
 		p.leave()
@@ -217,11 +217,11 @@ var sharedScripts = []script{
 	}},
 }
 
-// holder returns the client of a lasting session to which a group has sent a message at QoS 2 that
-// it has not acknowledged, and a member that came later.
+// holder returns the client of a persistent session to which a group has sent a message at QoS 2
+// that it has not acknowledged, and a member that came later.
 func (s *stage) holder() (p, later *peer) {
 	s.Helper()
-	p = s.begins(lasting(mqtt.V5))
+	p = s.begins(persistent(mqtt.V5))
 	p.subscribe(mqtt.Subscription{Filter: "$share/g/~", QoS: 2})
 	s.publisher(mqtt.V5).publish("~", "x", 2)
 	p.expect(`PUBLISH ~ "x" q2`)

@@ -111,7 +111,7 @@ func TestANewOwnerShutsOutTheOld(t *testing.T) {
 
 // The owner dies at its first write, the next at its second, and so on. Each goes on from the place
 // that the server has.
-func TestThePlaceIsCommittedWithTheRecords(t *testing.T) {
+func TestPositionIsCommittedWithTheRecords(t *testing.T) {
 	each(t, "kafka redis", func(t *testing.T, s remotes.Server, b *bridge) {
 		n := 0
 		for writes := int64(0); n < 30; writes++ {
@@ -186,7 +186,7 @@ func (brokenInbox) Take(context.Context, []connector.Incoming) error {
 	return errors.New("not ordered")
 }
 
-func TestWhatWasNotOrderedComesAgain(t *testing.T) {
+func TestUnorderedRecordsAreReadAgain(t *testing.T) {
 	each(t, "kafka mqtt mqtt3 redis", func(t *testing.T, s source, b *bridge) {
 		b.from("in")
 		conn := b.dial()
@@ -219,7 +219,7 @@ func TestReadingGoesOnBehindTheLastOffset(t *testing.T) {
 
 // A message with all properties reaches another cluster, and is not taken when that one sends
 // it back.
-func TestThereAndBack(t *testing.T) {
+func TestMessageReachesAnotherClusterAndDoesNotLoop(t *testing.T) {
 	each(t, "kafka mqtt redis", func(t *testing.T, s source, here *bridge) {
 		there := newBridge(t, "redis", "", "out")
 		there.settings, there.Cluster = here.settings, "c2"

@@ -81,7 +81,7 @@ func TestKafkaPassesAMissingTopic(t *testing.T) {
 	})
 }
 
-func TestKafkaStoresThePlacesOfTopicsThatPass(t *testing.T) {
+func TestKafkaStoresThePositionsOfTopicsThatPass(t *testing.T) {
 	each(t, "kafka", func(t *testing.T, s *remotes.KafkaServer, b *bridge) {
 		s.Hide("missing")
 		conn, batch := b.dial(), records(1, 5)

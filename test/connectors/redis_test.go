@@ -50,7 +50,7 @@ func TestRedisPassesAKeyThatMayOnlyBeRead(t *testing.T) {
 	})
 }
 
-func TestRedisStoresThePlacesOfStreamsThatPass(t *testing.T) {
+func TestRedisStoresThePositionsOfStreamsThatPass(t *testing.T) {
 	each(t, "redis", func(t *testing.T, _ *remotes.RedisServer, b *bridge) {
 		conn, batch := b.dial(), records(3, 5)
 		batch[2].Target = "other"

@@ -46,7 +46,8 @@ func TestWebhookRequests(t *testing.T) {
 		message + `"payload":"1","payload_encoding":"plain","flags":{"dup":false,"retain":false},
 			"pub_props":{"User-Property":{}}}`: text,
 		message + `"payload":"/w==","payload_encoding":"base64","flags":{"dup":false,"retain":true},
-			"pub_props":{"User-Property":{"a":"2"},"User-Property-Pairs":[{"key":"a","value":"1"},{"key":"a","value":"2"}]}}`: binary,
+			"pub_props":{"User-Property":{"a":"2"},
+			"User-Property-Pairs":[{"key":"a","value":"1"},{"key":"a","value":"2"}]}}`: binary,
 	} {
 		r.Time, r.Node, r.Username = time.Unix(7, 0), "2", "u"
 		send(t, b.dial(), r)

@@ -11,11 +11,13 @@ import (
 // notRun lists the commands in the text of the pages that no test can run as written, each with
 // the reason.
 var notRun = map[string]string{
-	"kubectl create secret generic foxmq --from-file=foxmq.d":                                               noKubernetes,
-	"kubectl create secret generic foxmq --from-file=foxmq.d --dry-run=client -o yaml | kubectl apply -f -": noKubernetes,
-	"helm install foxmq packaging/helm --set image=IMAGE":                                                   noKubernetes,
-	"kubectl delete -f kubernetes.yaml":                                                                     noKubernetes,
-	"kubectl apply -f kubernetes.yaml":                                                                      noKubernetes,
+	"kubectl create secret generic foxmq --from-file=foxmq.d": noKubernetes,
+	"helm install foxmq packaging/helm --set image=IMAGE":     noKubernetes,
+	"kubectl delete -f kubernetes.yaml":                       noKubernetes,
+	"kubectl apply -f kubernetes.yaml":                        noKubernetes,
+
+	"kubectl create secret generic foxmq --from-file=foxmq.d --dry-run=client " +
+		"-o yaml | kubectl apply -f -": noKubernetes,
 
 	"go get github.com/foxmq/foxmq":                      noNetwork,
 	"go install github.com/foxmq/foxmq/cmd/foxmq@COMMIT": noNetwork,

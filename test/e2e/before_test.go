@@ -12,9 +12,9 @@ import (
 	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
-// TestComingAndGoingLosesNothing: a device with a fixed client id connects, publishes at QoS 0,
+// TestQuickReconnectsLoseNothing: a device with a fixed client id connects, publishes at QoS 0,
 // disconnects and comes again at once, to the same node or to the next.
-func TestComingAndGoingLosesNothing(t *testing.T) {
+func TestQuickReconnectsLoseNothing(t *testing.T) {
 	c := cluster.Start(t, 4)
 	var got atomic.Int64
 	watch := kit.Dial(t, c.Nodes[0].MQTT, client.Options{OnMessage: func(*mqtt.Publish) { got.Add(1) }})
@@ -41,10 +41,10 @@ func visit(t *testing.T, addr string, p mqtt.Packet) {
 	conn.Close()
 }
 
-// TestFirstComeFirstRead: a node gets a SUBSCRIBE and then another client's PUBLISH before it reads
-// either. MQTT promises nothing there, and the system may be too busy to tell which came first; but
-// by chance half of the messages would be lost.
-func TestFirstComeFirstRead(t *testing.T) {
+// TestClientsAreReadInOrderOfArrival: a node gets a SUBSCRIBE and then another client's PUBLISH
+// before it reads either. MQTT promises nothing there, and the system may be too busy to tell which
+// came first; but by chance half of the messages would be lost.
+func TestClientsAreReadInOrderOfArrival(t *testing.T) {
 	c := cluster.Start(t, 1)
 	var got atomic.Int64
 	const questions = 60

@@ -198,7 +198,7 @@ func TestARoamingPublisherIsHeardOnce(t *testing.T) {
 
 // A session outlives the node on which its client was: another one has what was under way, and what
 // came since.
-func TestALastingSessionOutlivesItsNode(t *testing.T) {
+func TestAPersistentSessionOutlivesItsNode(t *testing.T) {
 	c := cluster.Start(t, 4)
 	r := &roamer{t: t, nodes: c.Nodes[3:], rng: rand.New(rand.NewPCG(1, 0)), name: "roamer"}
 	r.hop()

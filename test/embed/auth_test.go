@@ -199,7 +199,7 @@ func TestATokenIsRenewed(t *testing.T) {
 	}
 }
 
-func TestAMethodOfOnesOwn(t *testing.T) {
+func TestAuthHookImplementsAMethod(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	put(t, dir, "users.toml", users.Record("ann", passwords.NewSCRAM([]byte("x"))))

@@ -70,10 +70,11 @@ func TestARequestEndsWithTheServer(t *testing.T) {
 	}
 	defer c.Close()
 	asked := make(chan struct{}, 1)
-	if _, err := c.Subscribe(kit.Context(t), "a", func(context.Context, *foxmq.Delivery) error {
+	handle := func(context.Context, *foxmq.Delivery) error {
 		asked <- struct{}{}
 		return nil
-	}); err != nil {
+	}
+	if _, err := c.Subscribe(kit.Context(t), "a", handle); err != nil {
 		t.Fatal(err)
 	}
 	ended := make(chan error)

@@ -82,7 +82,7 @@ func TestReceiptsOfEveryNode(t *testing.T) {
 	}
 }
 
-func TestWhoGetsAReceipt(t *testing.T) {
+func TestReceiptsNeedPermission(t *testing.T) {
 	t.Parallel()
 	c, book := startWithReceipts(t, 2, foxmq.Hooks{
 		Authenticate: func(_ context.Context, l *foxmq.Login) (*foxmq.Grant, error) {

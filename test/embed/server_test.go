@@ -91,10 +91,11 @@ func TestOneOrder(t *testing.T) {
 		}
 		t.Cleanup(func() { c.Close() })
 		order := make(chan string, 2*each*len(servers))
-		if _, err := c.Subscribe(t.Context(), "bid/#", func(_ context.Context, m *foxmq.Delivery) error {
+		handle := func(_ context.Context, m *foxmq.Delivery) error {
 			order <- fmt.Sprintf("%d %v %s %s", m.Index, m.Time, m.Topic, m.Payload)
 			return nil
-		}); err != nil {
+		}
+		if _, err := c.Subscribe(t.Context(), "bid/#", handle); err != nil {
 			t.Fatal(err)
 		}
 		clients, orders = append(clients, c), append(orders, order)

@@ -22,9 +22,9 @@ var update = flag.Bool("update", false,
 
 const exampleDir = "../../foxmq.d.example"
 
-const exampleHead = `# The settings of one node. Every key is a flag of foxmq run and a variable FOXMQ_<KEY>; the flag wins, then the
-# variable, then this file. The values here are the defaults. The file is read at the start.
-`
+const exampleHead = "" +
+	"# The settings of one node. Every key is a flag of foxmq run and a variable FOXMQ_<KEY>; the flag wins, then the\n" +
+	"# variable, then this file. The values here are the defaults. The file is read at the start.\n"
 
 // TestExampleSettings: the example of foxmq.toml is made from Options. To write it again: go test
 // ./test/embed -run TestExampleSettings -update

@@ -23,6 +23,10 @@ import (
 	"github.com/foxmq/foxmq/test/kit/databases"
 )
 
+// bobsHash is a password hash in Mosquitto's format.
+const bobsHash = "$7$101$2Voip+mhjOYPj7xD$" +
+	"AIYsjRoQjuyB+p/v56RbKdpzVMh5+LjZDLVq7xMqoqZY+2QgtSjAUraIByTVc1tZCy7yimhUloV8Dxe0lz3xkw=="
+
 // The pages that have examples of user sources.
 const (
 	usersGuide       = "../../docs/users.md"
@@ -194,7 +198,7 @@ func TestUsersWithTokens(t *testing.T) {
 // guide's commands.
 func TestUsersOfTheClusterHaveADefault(t *testing.T) {
 	s := withSources(t, documented(t, sourcesReference, "Cluster users", "toml")[0])
-	user := `{"name": "bob", "hash": "$7$101$2Voip+mhjOYPj7xD$AIYsjRoQjuyB+p/v56RbKdpzVMh5+LjZDLVq7xMqoqZY+2QgtSjAUraIByTVc1tZCy7yimhUloV8Dxe0lz3xkw==",
+	user := `{"name": "bob", "hash": "` + bobsHash + `",
 		"acl": [{"permission": "deny", "action": "all", "topic": "bids/#"}]}`
 	req, _ := http.NewRequest(http.MethodPost, "http://"+s.Addr("admin").String()+"/v1/users", strings.NewReader(user))
 	req.Header.Set("Authorization", "Bearer "+adminToken)
@@ -234,8 +238,10 @@ func TestLoadHasSources(t *testing.T) {
 func TestUsersFromMosquitto(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
-		"passwords": "bob:$7$101$2Voip+mhjOYPj7xD$AIYsjRoQjuyB+p/v56RbKdpzVMh5+LjZDLVq7xMqoqZY+2QgtSjAUraIByTVc1tZCy7yimhUloV8Dxe0lz3xkw==\n",
-		"acl":       "topic read news\n\nuser bob\ntopic read bids/#\ntopic deny bids/closed\n\npattern read users/%u/#\n",
+		"passwords": "bob:" + bobsHash + "\n",
+		"acl": "topic read news\n\n" +
+			"user bob\ntopic read bids/#\ntopic deny bids/closed\n\n" +
+			"pattern read users/%u/#\n",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)

@@ -22,8 +22,10 @@ func TestUsersFromDatabases(t *testing.T) {
 	}{
 		{databases.PostgreSQL, `
 			CREATE TABLE mqtt_user (id serial, username text, password_hash text, salt text, is_superuser boolean);
-			INSERT INTO mqtt_user VALUES (1, 'bob', 'f84fa2149dbb62ed4e0cf1f550d2949b33a6513d3a7707e08502511c79ccb0ee', 'salt', false);
-			CREATE TABLE mqtt_acl (id serial, username text, permission text, action text, topic text, qos smallint, retain smallint);
+			INSERT INTO mqtt_user
+				VALUES (1, 'bob', 'f84fa2149dbb62ed4e0cf1f550d2949b33a6513d3a7707e08502511c79ccb0ee', 'salt', false);
+			CREATE TABLE mqtt_acl (id serial, username text, permission text, action text, topic text,
+				qos smallint, retain smallint);
 			INSERT INTO mqtt_acl VALUES (1, 'bob', 'allow', 'subscribe', 'users/${username}/#')`, "users/bob/in"},
 		{
 			databases.MariaDB,

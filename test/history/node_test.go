@@ -66,13 +66,14 @@ func (r reader) expect(beginnings ...string) {
 	}
 }
 
-func TestWhatIsLeftOut(t *testing.T) {
+func TestHistoryOmitsExcludedAndForbiddenTopics(t *testing.T) {
 	t.Parallel()
 	c := start(t, cluster.Config{
 		Nodes: 1,
 		Flags: []string{"--keep-stream", "1h", "--keep-stream-except", "t/camera"},
 		Files: map[string]string{
-			"permissions.toml": "[permissions.'*']\ntopic = [{filter = 't/secret', allowed = ['publish']}, {filter = '#', allowed = ['publish', 'subscribe']}]",
+			"permissions.toml": "[permissions.'*']\n" +
+				"topic = [{filter = 't/secret', allowed = ['publish']}, {filter = '#', allowed = ['publish', 'subscribe']}]",
 		},
 	})
 	n := c.Nodes[0]
@@ -197,7 +198,7 @@ func TestResumeWithinAnIndex(t *testing.T) {
 	}
 }
 
-func TestLastingReaderWithLittleRoomToOrder(t *testing.T) {
+func TestPersistentReaderWorksWithASmallPool(t *testing.T) {
 	t.Parallel()
 	c := start(t, cluster.Config{Nodes: 1}, "--keep-stream", "1h",
 		"--max-packet-size", "32KiB", "--max-pending-bytes", "64KiB")

@@ -268,7 +268,8 @@ func TestQuietReaderFollowsARestore(t *testing.T) {
 func TestProgressOnlyForThoseWhoAsk(t *testing.T) {
 	t.Parallel()
 	c := start(t, cluster.Config{Nodes: 1, Flags: []string{"--keep-stream", "1h"}, Files: map[string]string{
-		"permissions.toml": "[permissions.'*']\ntopic = [{filter = 'secret', allowed = []}, {filter = '#', allowed = ['publish', 'subscribe']}]",
+		"permissions.toml": "[permissions.'*']\n" +
+			"topic = [{filter = 'secret', allowed = []}, {filter = '#', allowed = ['publish', 'subscribe']}]",
 	}})
 	n := c.Nodes[0]
 	ask := func(filter, from string) reader {

@@ -119,8 +119,9 @@ func TestEarlierRelease(t *testing.T) {
 	s.whole()
 }
 
-// TestMixedUp: what does not belong together does not start, says why, and is as it was.
-func TestMixedUp(t *testing.T) {
+// TestNodeRefusesMismatchedFiles: what does not belong together does not start, says why, and is as
+// it was.
+func TestNodeRefusesMismatchedFiles(t *testing.T) {
 	s := found(t)
 	s.stop()
 	m := s.machines[0]

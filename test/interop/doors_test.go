@@ -30,7 +30,7 @@ topic = [{ filter = "certified/#", denied = ["publish", "subscribe"] }]
 
 // The other ways in: TLS with the certificate that each node makes, with clients' certificates,
 // secure WebSockets, and Unix sockets.
-func TestDoors(t *testing.T) {
+func TestTLSAndUnixListeners(t *testing.T) {
 	dir, pages := t.TempDir(), newPages(t)
 	ca := newAuthority(t, dir)
 	c := cluster.New(t, cluster.Config{

@@ -19,7 +19,7 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-func TestEveryReasonHasAWay(t *testing.T) {
+func TestEveryLossReasonIsTested(t *testing.T) {
 	for _, r := range loss.Reasons() {
 		if !r.Describe().Refusal && !slices.ContainsFunc(ways, func(w way) bool { return w.reason == r }) {
 			t.Errorf("no row of ways drops a message for the reason %s", r)
@@ -169,7 +169,7 @@ func TestARestartReportsNoOldLosses(t *testing.T) {
 }
 
 // None of this is the loss of an acknowledged message.
-func TestWhatIsNoLoss(t *testing.T) {
+func TestHarmlessCasesReportNoLoss(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 

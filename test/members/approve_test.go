@@ -11,7 +11,7 @@ import (
 
 // A list takes the words of q operators, and q of its own members. Until then the cluster goes on
 // as it is.
-func TestWhatAChangeWaitsFor(t *testing.T) {
+func TestMemberChangeWaitsForBothQuorums(t *testing.T) {
 	t.Parallel()
 	c := start(t, cluster.Config{Nodes: 4, Spares: 3})
 	all := c.Present()

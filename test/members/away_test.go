@@ -21,7 +21,7 @@ import (
 
 // A node sleeps through five changes, by which two of its peers get other keys. It comes back with
 // the founding book, and once more with nothing but that book and its key.
-func TestSleeperComesBack(t *testing.T) {
+func TestAbsentNodeReturnsAfterMemberChanges(t *testing.T) {
 	t.Parallel()
 	c := start(t, cluster.Config{Nodes: 4, Spares: 3})
 	founding, err := os.ReadFile(filepath.Join(c.Dir(), "address-book.toml"))
@@ -143,7 +143,7 @@ func TestCopiesOfTwoLists(t *testing.T) {
 
 // A member that is removed while it is down never gets the state of the next list. It may still
 // have the only copy of some history.
-func TestRemovedSleeperHandsOverItsHistory(t *testing.T) {
+func TestNodeRemovedWhileAbsentHandsOverItsHistory(t *testing.T) {
 	t.Parallel()
 	c := start(t, cluster.Config{Nodes: 4, Flags: []string{"--keep-stream", "16MiB"}})
 	stay, payload := []int{0, 1, 2}, strings.Repeat("only copy ", 1<<10)

@@ -62,10 +62,10 @@ func TestRetainedAreCopied(t *testing.T) {
 			old.Send(&mqtt.Publish{Topic: fmt.Sprint("many/", i), Payload: []byte("old"), QoS: 1, Retain: true}, nil))
 	}
 	kit.Publish(t, old, "large", strings.Repeat("x", 3000), 1, true)
-	s.run(
-		`mosquitto_pub -h 127.0.0.1 -p P1 -u ann -P secret -V 5 -r -q 2 -t rich -m hello -D publish content-type text/plain
-		-D publish user-property unit K -D publish user-property foxmq-delay 1h -D publish message-expiry-interval 98999`,
-		0)
+	s.run(`mosquitto_pub -h 127.0.0.1 -p P1 -u ann -P secret -V 5 -r -q 2 -t rich -m hello
+		-D publish content-type text/plain
+		-D publish user-property unit K -D publish user-property foxmq-delay 1h
+		-D publish message-expiry-interval 98999`, 0)
 
 	const command, login = "foxmq import retained 127.0.0.1:P1 --server 127.0.0.1:P2 --wait 100ms",
 		" --from-username ann --from-password secret"

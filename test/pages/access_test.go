@@ -44,7 +44,8 @@ func (b tour) login() {
 func (b tour) otherSites() {
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, `<!doctype html><form method="post" action="%s/bans/add">
-			<input name="kind" value="user"><input name="value" value="forged"><input name="seconds" value="0"><button>Send</button>`,
+			<input name="kind" value="user"><input name="value" value="forged">`+
+			`<input name="seconds" value="0"><button>Send</button>`,
 			b.base)
 	}))
 	defer other.Close()

@@ -124,7 +124,8 @@ func (b tour) colours() {
 				return [...canvas.getImageData(0, 0, 1, 1).data];
 			});
 			const near = (i, j) => Math.hypot(...colours[i].map((c, k) => c - colours[j][k])) < (i < 12 ? 50 : 1);
-			return colours.flatMap((_, i) => colours.slice(0, i).flatMap((_, j) => near(i, j) ? [j + " and " + i] : []));
+			return colours.flatMap((_, i) =>
+				colours.slice(0, i).flatMap((_, j) => near(i, j) ? [j + " and " + i] : []));
 		})`); same != "" {
 			b.t.Errorf("%s: members have the same colour: %s", l.name, same)
 		}

@@ -9,9 +9,9 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestWhoDoesNotComeThroughADoor is refused before MQTT: he is told nothing but what TLS itself
-// says, and is counted.
-func TestWhoDoesNotComeThroughADoor(t *testing.T) {
+// TestFailedHandshakeIsSilentAndCounted: a client that is refused before MQTT is told nothing but
+// what TLS itself says, and is counted.
+func TestFailedHandshakeIsSilentAndCounted(t *testing.T) {
 	n := start(t, "--silent-connect-errors")
 	upgrade := "GET / HTTP/1.1\r\nHost: h\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n" +
 		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\nSec-WebSocket-Protocol: chat\r\n\r\n"
@@ -49,8 +49,8 @@ func TestWhoDoesNotComeThroughADoor(t *testing.T) {
 	}
 }
 
-// TestWhoHasNoProxyHeaderIsToldNothing on the listeners that want one.
-func TestWhoHasNoProxyHeaderIsToldNothing(t *testing.T) {
+// TestClientWithoutProxyHeaderIsToldNothing on the listeners that want one.
+func TestClientWithoutProxyHeaderIsToldNothing(t *testing.T) {
 	n := start(t, "--proxy-protocol")
 	for i, addr := range []string{n.MQTT, n.MQTTS} {
 		door := way{dial: func(n *node, from net.IP) (conn, error) { return n.tcp(from, addr) }}

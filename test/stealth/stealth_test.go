@@ -59,9 +59,9 @@ var refusals = []struct {
 	{"HTTP", []byte("GET / HTTP/1.1\r\nHost: h\r\n\r\n"), 0},
 }
 
-// TestWhoIsRefusedIsToldNothing knocks on every listener of a node that is to be silent, and of one
-// that is not.
-func TestWhoIsRefusedIsToldNothing(t *testing.T) {
+// TestRefusedClientIsToldNothing knocks on every listener of a node that is to be silent, and of
+// one that is not.
+func TestRefusedClientIsToldNothing(t *testing.T) {
 	for _, silent := range []bool{false, true} {
 		flags := []string{"--connect-timeout", "60s", "--max-connections-per-user", "1"}
 		name := "loud"
@@ -97,8 +97,8 @@ func TestWhoIsRefusedIsToldNothing(t *testing.T) {
 	}
 }
 
-// TestWhoTakesTooLongIsToldNothing sends half a CONNECT.
-func TestWhoTakesTooLongIsToldNothing(t *testing.T) {
+// TestSlowClientIsToldNothing sends half a CONNECT.
+func TestSlowClientIsToldNothing(t *testing.T) {
 	n := start(t, "--connect-timeout", "3s")
 	var knocks sync.WaitGroup
 	for i, w := range ways {

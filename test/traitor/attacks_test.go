@@ -92,9 +92,9 @@ func forge(l *line) error {
 }
 
 // signed returns a vote of the traitor.
-func (m *traitor) signed(round uint64) event.Vote {
+func (tr *traitor) signed(round uint64) event.Vote {
 	v := event.Vote{Creator: self, Round: round, Digest: [32]byte{1}}
-	if v.Sign(m.key, m.book.Domain()) != nil {
+	if v.Sign(tr.key, tr.book.Domain()) != nil {
 		panic("not a vote")
 	}
 	return v
@@ -132,14 +132,14 @@ func sayNothing(l *line) error {
 }
 
 // ids returns what the traitor has heard of.
-func (m *traitor) ids() []event.ID {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return slices.Clone(m.known)
+func (tr *traitor) ids() []event.ID {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	return slices.Clone(tr.known)
 }
 
-func (m *traitor) question() *event.Message {
-	if ids := m.ids(); len(ids) > 0 {
+func (tr *traitor) question() *event.Message {
+	if ids := tr.ids(); len(ids) > 0 {
 		return &event.Message{Want: ids}
 	}
 	return nil

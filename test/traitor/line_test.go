@@ -76,27 +76,27 @@ type line struct {
 }
 
 // dial shakes hands with a node, and says nothing.
-func (m *traitor) dial(ctx context.Context, node int) (*quic.Conn, error) {
-	addr, err := net.ResolveUDPAddr("udp", m.book.Members[node].Addr)
+func (tr *traitor) dial(ctx context.Context, node int) (*quic.Conn, error) {
+	addr, err := net.ResolveUDPAddr("udp", tr.book.Members[node].Addr)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	return m.transport.Dial(ctx, addr, m.config, &quic.Config{KeepAlivePeriod: time.Second})
+	return tr.transport.Dial(ctx, addr, tr.config, &quic.Config{KeepAlivePeriod: time.Second})
 }
 
 // greet says hello as a node does that has just started, and hears the answer.
-func (m *traitor) greet(conn *quic.Conn) (*line, error) {
+func (tr *traitor) greet(conn *quic.Conn) (*line, error) {
 	stream, err := conn.OpenStream()
 	if err != nil {
 		return nil, err
 	}
-	hash := m.book.Hash()
+	hash := tr.book.Hash()
 	hello := append([]byte{2, 0, self}, hash[:]...)
-	hello = binary.BigEndian.AppendUint64(hello, m.instance.Add(1))
+	hello = binary.BigEndian.AppendUint64(hello, tr.instance.Add(1))
 	hello = binary.BigEndian.AppendUint64(hello, 1)
-	l := &line{m, conn, stream, bufio.NewReader(stream)}
+	l := &line{tr, conn, stream, bufio.NewReader(stream)}
 	if err := l.write(frame(hello)); err != nil {
 		return nil, err
 	}
@@ -143,26 +143,26 @@ func (l *line) listen() {
 	}
 }
 
-func (m *traitor) remember(body []byte, events []*event.Event) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if len(m.frames) < remembered {
-		m.frames = append(m.frames, frame(body))
+func (tr *traitor) remember(body []byte, events []*event.Event) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	if len(tr.frames) < remembered {
+		tr.frames = append(tr.frames, frame(body))
 	}
 	for _, e := range events {
-		if len(m.known) < remembered {
-			m.known = append(m.known, e.ID())
+		if len(tr.known) < remembered {
+			tr.known = append(tr.known, e.ID())
 		}
-		if last := m.latest[e.Creator]; last == nil || e.Seq > last.Seq {
-			m.latest[e.Creator] = e
+		if last := tr.latest[e.Creator]; last == nil || e.Seq > last.Seq {
+			tr.latest[e.Creator] = e
 		}
 	}
 }
 
 // event returns an event of the traitor, signed.
-func (m *traitor) event(e *event.Event) *event.Event {
+func (tr *traitor) event(e *event.Event) *event.Event {
 	e.Creator = self
-	if e.Seal(m.book.Domain()) != nil || e.Sign(m.key) != nil {
+	if e.Seal(tr.book.Domain()) != nil || e.Sign(tr.key) != nil {
 		panic("not an event")
 	}
 	return e

@@ -29,14 +29,14 @@ func TestATraitorKeepsNobodyOut(t *testing.T) {
 }
 
 // throng opens connections with all honest nodes until the function that it returns is called.
-func (m *traitor) throng(ctx context.Context) (stop func()) {
+func (tr *traitor) throng(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var dialling sync.WaitGroup
 	for _, node := range honest {
 		for range 100 {
 			dialling.Go(func() {
 				for ctx.Err() == nil {
-					conn, err := m.dial(ctx, node)
+					conn, err := tr.dial(ctx, node)
 					if err != nil {
 						time.Sleep(10 * time.Millisecond)
 						continue

@@ -57,13 +57,13 @@ func TestATraitorHarmsNobody(t *testing.T) {
 }
 
 // attack attacks all honest nodes at once until the function that it returns is called.
-func (m *traitor) attack(ctx context.Context, a attack) (stop func()) {
+func (tr *traitor) attack(ctx context.Context, a attack) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var attackers sync.WaitGroup
 	for _, node := range honest {
 		attackers.Go(func() {
 			for ctx.Err() == nil {
-				m.assault(ctx, node, a)
+				tr.assault(ctx, node, a)
 				time.Sleep(time.Millisecond)
 			}
 		})
@@ -72,14 +72,14 @@ func (m *traitor) attack(ctx context.Context, a attack) (stop func()) {
 }
 
 // assault is one connection's worth of an attack.
-func (m *traitor) assault(ctx context.Context, node int, a attack) {
-	conn, err := m.dial(ctx, node)
+func (tr *traitor) assault(ctx context.Context, node int, a attack) {
+	conn, err := tr.dial(ctx, node)
 	if err != nil {
 		return
 	}
 	defer context.AfterFunc(ctx, func() { _ = conn.CloseWithError(0, "") })()
 	defer func() { _ = conn.CloseWithError(0, "") }()
-	l, err := m.greet(conn)
+	l, err := tr.greet(conn)
 	if err != nil {
 		return
 	}

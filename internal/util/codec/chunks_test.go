@@ -30,7 +30,7 @@ func written(t testing.TB, size int) (plain, chunks []byte) {
 	return plain, out.Bytes()
 }
 
-func TestReadsWhatWasWritten(t *testing.T) {
+func TestChunkReaderReadsWhatWasWritten(t *testing.T) {
 	for _, size := range []int{0, 1, chunkSize - 1, chunkSize, chunkSize + 1, 3*chunkSize + 5} {
 		plain, chunks := written(t, size)
 		for _, from := range []io.Reader{bytes.NewReader(chunks), iotest.HalfReader(bytes.NewReader(chunks))} {
@@ -41,8 +41,9 @@ func TestReadsWhatWasWritten(t *testing.T) {
 	}
 }
 
-// TestNothingAlteredPasses changes each byte, cuts at each, and adds, removes and swaps chunks.
-func TestNothingAlteredPasses(t *testing.T) {
+// TestChunkReaderRefusesAlteredStreams changes each byte, cuts at each, and adds, removes and
+// swaps chunks.
+func TestChunkReaderRefusesAlteredStreams(t *testing.T) {
 	refuse := func(what string, at int, altered []byte) {
 		t.Helper()
 		if _, err := io.ReadAll(NewChunkReader(bytes.NewReader(altered))); !errors.Is(err, ErrDamaged) {
@@ -66,7 +67,7 @@ func TestNothingAlteredPasses(t *testing.T) {
 	refuse("two are exchanged", 0, slices.Concat(two, one, rest))
 }
 
-func TestErrorsOfOthersArePassedOn(t *testing.T) {
+func TestChunksPassOnIOErrors(t *testing.T) {
 	broken := errors.New("broken")
 	_, chunks := written(t, 2*chunkSize)
 	from := io.MultiReader(bytes.NewReader(chunks[:chunkSize]), iotest.ErrReader(broken))

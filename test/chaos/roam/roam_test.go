@@ -13,7 +13,7 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-func TestEveryPayloadTellsWhatItIs(t *testing.T) {
+func TestPayloadIdentifiesItsMessage(t *testing.T) {
 	for _, load := range []Load{{Seed: 1}, {Seed: 2, Size: 60 << 10}} {
 		for n := range uint32(2000) {
 			want := verdict.Message{Publisher: uint16(n % 9), Number: n * 7}
@@ -120,7 +120,7 @@ func TestSubscriberTellsRepetitionsFromMessages(t *testing.T) {
 	}
 }
 
-func TestPublisherGoesOnWithWhatIsNotAnswered(t *testing.T) {
+func TestPublisherResendsUnacknowledgedMessages(t *testing.T) {
 	l, node := connect(t)
 	load := Load{Size: 1}
 	p := NewPublisher(Config{Load: load}, 0, time.Second)

@@ -58,93 +58,93 @@ func newRoamer(cfg Config) roamer {
 
 // run reconnects again and again and calls serve for each connection, until serve returns true or
 // ctx ends.
-func (c *roamer) run(ctx context.Context, serve func(ctx context.Context, l *link) (done bool)) {
+func (r *roamer) run(ctx context.Context, serve func(ctx context.Context, l *link) (done bool)) {
 	for ; ctx.Err() == nil; pace.Sleep(ctx, retryAfter) {
-		if l := c.connect(); l != nil {
+		if l := r.connect(); l != nil {
 			done := serve(ctx, l)
 			l.close()
 			if done {
 				return
 			}
 		}
-		if !c.cfg.Stay {
-			c.node = c.rng.IntN(len(c.cfg.World.addrs))
+		if !r.cfg.Stay {
+			r.node = r.rng.IntN(len(r.cfg.World.addrs))
 		}
 	}
 }
 
 // connect connects to c.node, and returns nil if that fails.
-func (c *roamer) connect() *link {
-	boot := c.cfg.World.boot(c.node)
-	p := &mqtt.Connect{Version: c.cfg.Version, ClientID: c.cfg.Name, ReceiveMaximum: uint16(8 + c.rng.IntN(200))}
+func (r *roamer) connect() *link {
+	boot := r.cfg.World.boot(r.node)
+	p := &mqtt.Connect{Version: r.cfg.Version, ClientID: r.cfg.Name, ReceiveMaximum: uint16(8 + r.rng.IntN(200))}
 	if p.Version == mqtt.V5 {
 		p.SessionExpiry = sessionExpiry
 	}
-	if c.cfg.Wills > 0 {
-		p.Will = c.makeWill()
+	if r.cfg.Wills > 0 {
+		p.Will = r.makeWill()
 	}
-	l, ack, err := c.cfg.World.open(c.node, p)
+	l, ack, err := r.cfg.World.open(r.node, p)
 	if err != nil {
 		return nil
 	}
 	if ack.Code != mqtt.Success {
-		c.goodbye("CONNECT", ack.Code)
+		r.goodbye("CONNECT", ack.Code)
 	}
 
 	// After a restart it is unknown which process answered.
-	if ack.Code != mqtt.Success || c.cfg.World.boot(c.node) != boot {
+	if ack.Code != mqtt.Success || r.cfg.World.boot(r.node) != boot {
 		l.close()
 		return nil
 	}
-	c.connected(ack, boot)
+	r.connected(ack, boot)
 	return l
 }
 
 // goodbye records why a node has refused or ended a connection. A node may do so when it is busy,
 // when it stops, when it finds that the cluster has declared it dead, and for the other reasons
 // that are given.
-func (c *roamer) goodbye(packet string, code mqtt.ReasonCode, other ...mqtt.ReasonCode) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.goodbyes[packet+": "+code.String()]++
+func (r *roamer) goodbye(packet string, code mqtt.ReasonCode, other ...mqtt.ReasonCode) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.goodbyes[packet+": "+code.String()]++
 	if !slices.Contains(append(other, mqtt.ServerUnavailable, mqtt.ServerBusy, mqtt.ServerShuttingDown), code) {
-		c.complain("%s: node %d gives the unexpected reason %s", packet, c.node, code)
+		r.complain("%s: node %d gives the unexpected reason %s", packet, r.node, code)
 	}
 }
 
-func (c *roamer) connected(ack *mqtt.Connack, boot int) {
-	if c.cfg.Hop > 0 {
-		c.hop = time.Now().Add(time.Duration(c.rng.ExpFloat64() * float64(c.cfg.Hop)))
+func (r *roamer) connected(ack *mqtt.Connack, boot int) {
+	if r.cfg.Hop > 0 {
+		r.hop = time.Now().Add(time.Duration(r.rng.ExpFloat64() * float64(r.cfg.Hop)))
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.conns) > 0 && !ack.SessionPresent {
-		c.complain("node %d does not know the session", c.node)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.conns) > 0 && !ack.SessionPresent {
+		r.complain("node %d does not know the session", r.node)
 	}
-	c.conns = append(c.conns, verdict.Conn{Node: c.node, Boot: boot})
-	c.promiseWill(verdict.Acknowledged)
+	r.conns = append(r.conns, verdict.Conn{Node: r.node, Boot: boot})
+	r.promiseWill(verdict.Acknowledged)
 }
 
 // complain records a protocol error. The caller holds mu.
-func (c *roamer) complain(format string, args ...any) {
-	c.complaints = append(c.complaints, fmt.Sprintf(format, args...))
+func (r *roamer) complain(format string, args ...any) {
+	r.complaints = append(r.complaints, fmt.Sprintf(format, args...))
 }
 
-func (c *roamer) complainNow(format string, args ...any) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.complain(format, args...)
+func (r *roamer) complainNow(format string, args ...any) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.complain(format, args...)
 }
 
 // dispatch handles the packets that any client may get, and passes the others to handle. A nil
 // packet is the end of the connection.
-func (c *roamer) dispatch(l *link, packet mqtt.Packet, handle func(*link, mqtt.Packet)) {
+func (r *roamer) dispatch(l *link, packet mqtt.Packet, handle func(*link, mqtt.Packet)) {
 	l.received, l.pinged = time.Now(), time.Time{}
 	switch p := packet.(type) {
 	case nil:
 		l.err = io.EOF
 	case *mqtt.Disconnect:
-		c.goodbye("DISCONNECT", p.Code, mqtt.SessionTakenOver)
+		r.goodbye("DISCONNECT", p.Code, mqtt.SessionTakenOver)
 		l.err = io.EOF
 	case *mqtt.Pingresp:
 	default:
@@ -154,72 +154,72 @@ func (c *roamer) dispatch(l *link, packet mqtt.Packet, handle func(*link, mqtt.P
 
 // leaves reports whether the client should drop its connection now, because the node does not
 // answer or the time in c.hop has come. In the second case it sometimes sends DISCONNECT first.
-func (c *roamer) leaves(l *link) bool {
+func (r *roamer) leaves(l *link) bool {
 	now := time.Now()
-	if c.cfg.Stay {
+	if r.cfg.Stay {
 		return false
 	}
 	if !l.alive(now) {
 		return true
 	}
-	if c.hop.IsZero() || now.Before(c.hop) {
+	if r.hop.IsZero() || now.Before(r.hop) {
 		return false
 	}
-	if c.rng.IntN(3) == 0 {
-		_ = c.disconnect(l)
+	if r.rng.IntN(3) == 0 {
+		_ = r.disconnect(l)
 	}
 	return true
 }
 
 // Conns returns how often the client has connected.
-func (c *roamer) Conns() int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return len(c.conns)
+func (r *roamer) Conns() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.conns)
 }
 
 // Goodbyes returns how often nodes refused or ended a connection, by reason.
-func (c *roamer) Goodbyes() map[string]int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return maps.Clone(c.goodbyes)
+func (r *roamer) Goodbyes() map[string]int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return maps.Clone(r.goodbyes)
 }
 
 // makeWill creates and records the will for the next CONNECT. The test expects the will to be
 // published only if that CONNECT succeeds.
-func (c *roamer) makeWill() *mqtt.Will {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	m := verdict.Message{Publisher: uint16(c.cfg.Wills), Number: uint32(len(c.wills))}
-	s := c.cfg.Load.spec(m)
+func (r *roamer) makeWill() *mqtt.Will {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	m := verdict.Message{Publisher: uint16(r.cfg.Wills), Number: uint32(len(r.wills))}
+	s := r.cfg.Load.spec(m)
 	sent := s.sent()
 	sent.Times = 1
-	c.wills = append(c.wills, sent)
-	return &mqtt.Will{Topic: s.topic, Payload: c.cfg.Load.payload(m), QoS: s.qos, Retain: s.retain}
+	r.wills = append(r.wills, sent)
+	return &mqtt.Will{Topic: s.topic, Payload: r.cfg.Load.payload(m), QoS: s.qos, Retain: s.retain}
 }
 
 // promiseWill sets the fate of the latest will: Acknowledged if it must be published, Unanswered if
 // it may be. The caller holds mu.
-func (c *roamer) promiseWill(fate verdict.Fate) {
-	if len(c.wills) > 0 {
-		c.wills[len(c.wills)-1].Fate = fate
+func (r *roamer) promiseWill(fate verdict.Fate) {
+	if len(r.wills) > 0 {
+		r.wills[len(r.wills)-1].Fate = fate
 	}
 }
 
 // disconnect sends DISCONNECT. The will may still be published, if the packet is lost or the
 // client's next connection is ordered first.
-func (c *roamer) disconnect(l *link) error {
-	c.mu.Lock()
-	c.promiseWill(verdict.Unanswered)
-	c.mu.Unlock()
+func (r *roamer) disconnect(l *link) error {
+	r.mu.Lock()
+	r.promiseWill(verdict.Unanswered)
+	r.mu.Unlock()
 	l.send(&mqtt.Disconnect{})
 	return l.err
 }
 
 // Wills returns the client's wills as if they were the messages of a separate publisher, so that
 // package verdict can check them.
-func (c *roamer) Wills() verdict.Publisher {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return verdict.Publisher{Name: c.cfg.Name + "'s wills", Wills: true, Sent: slices.Clone(c.wills)}
+func (r *roamer) Wills() verdict.Publisher {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return verdict.Publisher{Name: r.cfg.Name + "'s wills", Wills: true, Sent: slices.Clone(r.wills)}
 }

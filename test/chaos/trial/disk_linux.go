@@ -64,17 +64,17 @@ func mount(dir string) error {
 
 // HarmDisk injects a disk fault, one of DiskKinds, into a node. The fault lasts until mend is
 // called or the test ends.
-func (s *Trial) HarmDisk(kind string, node int) (mend func()) {
-	s.t.Helper()
-	if !s.config.Disks {
-		s.t.Fatalf("the fault %q needs Config.Disks", kind)
+func (tr *Trial) HarmDisk(kind string, node int) (mend func()) {
+	tr.t.Helper()
+	if !tr.config.Disks {
+		tr.t.Fatalf("the fault %q needs Config.Disks", kind)
 	}
 	harm := Fill
 	if kind == Hang {
 		harm = freeze
 	}
-	mend = sync.OnceFunc(harm(s.t, s.DataDir(node)))
-	s.t.Cleanup(mend)
+	mend = sync.OnceFunc(harm(tr.t, tr.DataDir(node)))
+	tr.t.Cleanup(mend)
 	return mend
 }
 

@@ -18,7 +18,7 @@ func mountDisks(t testing.TB, _ int) string {
 }
 
 // HarmDisk fails the test, because disk faults need Linux.
-func (s *Trial) HarmDisk(string, int) (mend func()) {
-	s.t.Fatal(errNoDisks)
+func (tr *Trial) HarmDisk(string, int) (mend func()) {
+	tr.t.Fatal(errNoDisks)
 	return nil
 }

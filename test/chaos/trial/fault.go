@@ -104,9 +104,9 @@ func (f Fault) String() string {
 
 // InjectFor injects random faults of these kinds for some time. Each starts when all nodes are
 // ready again after the previous one.
-func (s *Trial) InjectFor(lasts time.Duration, kinds []string) {
-	s.t.Helper()
-	rng := rand.New(rand.NewPCG(s.config.Seed, 1))
+func (tr *Trial) InjectFor(lasts time.Duration, kinds []string) {
+	tr.t.Helper()
+	rng := rand.New(rand.NewPCG(tr.config.Seed, 1))
 	counts, most := map[string]int{}, longest
 	if lasts < 2*time.Minute {
 		most = longestInShortRun
@@ -114,86 +114,86 @@ func (s *Trial) InjectFor(lasts time.Duration, kinds []string) {
 	changes, changed := slices.Contains(kinds, Members), time.Time{}
 	kinds = slices.DeleteFunc(slices.Clone(kinds), func(kind string) bool { return kind == Members })
 	if changes {
-		s.awaitList()
+		tr.awaitList()
 	}
 	for ends := time.Now().Add(lasts); time.Now().Before(ends); {
 		if changes && (len(kinds) == 0 || time.Since(changed) > changeEvery) {
 			changed = time.Now()
-			s.changeMembers(rng, kinds, most)
+			tr.changeMembers(rng, kinds, most)
 			counts[Members]++
 			continue
 		}
-		f := draw(rng, kinds, s.Present(), most)
-		s.Inject(f)
+		f := draw(rng, kinds, tr.Present(), most)
+		tr.Inject(f)
 		counts[f.Kind]++
 		time.Sleep(time.Duration(rng.Int64N(int64(time.Second))))
 	}
-	s.t.Logf("seed %d: %v", s.config.Seed, counts)
+	tr.t.Logf("seed %d: %v", tr.config.Seed, counts)
 }
 
 // Inject injects a fault, and waits until it is over and all nodes are ready again.
-func (s *Trial) Inject(f Fault) {
-	s.t.Helper()
-	s.harm(f)
-	s.AwaitReady()
+func (tr *Trial) Inject(f Fault) {
+	tr.t.Helper()
+	tr.harm(f)
+	tr.AwaitReady()
 	if f.Kind == Wipe || f.Kind == Rollback {
-		s.AwaitAncient()
+		tr.AwaitAncient()
 	}
 }
 
 // harm injects a fault, and returns when it is over.
-func (s *Trial) harm(f Fault) {
-	s.t.Helper()
-	s.Logf("%s", f)
+func (tr *Trial) harm(f Fault) {
+	tr.t.Helper()
+	tr.Logf("%s", f)
 	node := f.Order[0]
 	if f.stopsOrder() {
-		s.outages = append(s.outages, outage{from: time.Now()})
+		tr.outages = append(tr.outages, outage{from: time.Now()})
 	}
 	switch f.Kind {
 	case Full, Hang:
-		mend := s.HarmDisk(f.Kind, node)
+		mend := tr.HarmDisk(f.Kind, node)
 		time.Sleep(f.Lasts)
 		mend()
 	case Freeze:
-		s.Pause(node)
+		tr.Pause(node)
 		time.Sleep(f.Lasts)
-		s.Resume(node)
+		tr.Resume(node)
 	case Cut:
-		s.cut(f)
+		tr.cut(f)
 		time.Sleep(f.Lasts)
-		s.Network.Heal()
+		tr.Network.Heal()
 	case KillAll:
-		s.Kill(f.Order...)
+		tr.Kill(f.Order...)
 		time.Sleep(f.Lasts)
-		s.Restart(f.Order...)
+		tr.Restart(f.Order...)
 	default:
-		s.Kill(node)
-		s.spoil(f)
+		tr.Kill(node)
+		tr.spoil(f)
 		time.Sleep(f.Lasts)
-		s.Restart(node)
+		tr.Restart(node)
 	}
-	s.Logf("over")
+	tr.Logf("over")
 }
 
 // spoil wipes, rolls back or backs up the data directory of a killed node, as the fault says.
-func (s *Trial) spoil(f Fault) {
-	s.t.Helper()
+func (tr *Trial) spoil(f Fault) {
+	tr.t.Helper()
 	node := f.Order[0]
-	restore := s.backups[node]
+	restore := tr.backups[node]
 	switch {
 	case f.Kind == Wipe:
-		s.Wipe(node)
+		tr.Wipe(node)
 	case f.Kind == Rollback && restore != nil:
 		restore()
 	case f.Kind == Rollback || f.copy:
-		s.Logf("a backup of node %d is taken", node)
-		s.backups[node] = s.Backup(node)
+		tr.Logf("a backup of node %d is taken", node)
+		tr.backups[node] = tr.Backup(node)
 	}
 }
 
 // cut cuts the links that f.way and f.Order select.
-func (s *Trial) cut(f Fault) {
-	node, n := f.Order[0], s.Network
+func (tr *Trial) cut(f Fault) {
+	node, n := f.Order[0], tr.Network
 	switch f.way {
 	case alone:
 		n.Partition(node)
@@ -214,20 +214,20 @@ func (s *Trial) cut(f Fault) {
 }
 
 // Kill kills the given nodes at the same time.
-func (s *Trial) Kill(nodes ...int) {
-	s.t.Helper()
-	s.Cluster.Kill(nodes...)
+func (tr *Trial) Kill(nodes ...int) {
+	tr.t.Helper()
+	tr.Cluster.Kill(nodes...)
 	for _, i := range nodes {
-		s.killed[s.world.Booted(i)] = true
+		tr.killed[tr.world.Booted(i)] = true
 	}
 }
 
 // Stop stops a node cleanly.
-func (s *Trial) Stop(i int) {
-	s.t.Helper()
-	s.Logf("stop node %d", i)
-	if code := s.Terminate(i); code != 0 {
-		s.t.Errorf("node %d was stopped and ended with %d", i, code)
+func (tr *Trial) Stop(i int) {
+	tr.t.Helper()
+	tr.Logf("stop node %d", i)
+	if code := tr.Terminate(i); code != 0 {
+		tr.t.Errorf("node %d was stopped and ended with %d", i, code)
 	}
-	s.world.Booted(i)
+	tr.world.Booted(i)
 }

@@ -16,12 +16,12 @@ import (
 
 // Logf adds a timestamped line to the trial's log. The line is printed at once with -v, and
 // otherwise only if the test fails.
-func (s *Trial) Logf(format string, args ...any) {
-	s.t.Helper()
-	event := fmt.Sprintf("%8.3fs ", time.Since(s.began).Seconds()) + fmt.Sprintf(format, args...)
-	s.events = append(s.events, event)
+func (tr *Trial) Logf(format string, args ...any) {
+	tr.t.Helper()
+	event := fmt.Sprintf("%8.3fs ", time.Since(tr.began).Seconds()) + fmt.Sprintf(format, args...)
+	tr.events = append(tr.events, event)
 	if testing.Verbose() {
-		s.t.Log(event)
+		tr.t.Log(event)
 	}
 }
 
@@ -30,52 +30,52 @@ const shownEvents = 40
 
 // reportFailure prints the end of the trial's log if the test has failed, and writes the whole log
 // to the cluster's directory.
-func (s *Trial) reportFailure() {
-	if !s.t.Failed() {
+func (tr *Trial) reportFailure() {
+	if !tr.t.Failed() {
 		return
 	}
-	s.t.Logf("seed %d; what has happened last:\n%s", s.config.Seed,
-		strings.Join(s.events[max(0, len(s.events)-shownEvents):], "\n"))
-	if s.Cluster == nil {
+	tr.t.Logf("seed %d; what has happened last:\n%s", tr.config.Seed,
+		strings.Join(tr.events[max(0, len(tr.events)-shownEvents):], "\n"))
+	if tr.Cluster == nil {
 		return
 	}
-	s.keep("events.log", []byte(strings.Join(s.events, "\n")+"\n"))
-	if history, err := json.Marshal(s.history()); err == nil {
-		s.keep("history.json", history)
+	tr.keep("events.log", []byte(strings.Join(tr.events, "\n")+"\n"))
+	if history, err := json.Marshal(tr.history()); err == nil {
+		tr.keep("history.json", history)
 	}
 }
 
-func (s *Trial) keep(file string, b []byte) {
-	if err := os.WriteFile(filepath.Join(s.Dir(), file), b, 0o600); err != nil {
-		s.t.Log(err)
+func (tr *Trial) keep(file string, b []byte) {
+	if err := os.WriteFile(filepath.Join(tr.Dir(), file), b, 0o600); err != nil {
+		tr.t.Log(err)
 	}
 }
 
 // describe logs the state of the nodes and clients.
-func (s *Trial) describe() {
-	for _, i := range s.Present() {
-		status, err := s.Status(i)
-		s.Logf("node %d: %+v %v", i, status.Node, err)
+func (tr *Trial) describe() {
+	for _, i := range tr.Present() {
+		status, err := tr.Status(i)
+		tr.Logf("node %d: %+v %v", i, status.Node, err)
 	}
-	for i, p := range s.crowd.Publishers {
+	for i, p := range tr.crowd.Publishers {
 		sent, answered := p.Count()
-		s.Logf("publisher %d: %d sent, %d answered, %d connections", i, sent, answered, p.Conns())
+		tr.Logf("publisher %d: %d sent, %d answered, %d connections", i, sent, answered, p.Conns())
 	}
-	for i, r := range s.crowd.Receivers() {
+	for i, r := range tr.crowd.Receivers() {
 		all, distinct := r.Count()
-		s.Logf("subscriber %d: %d received, %d different, %d connections", i, all, distinct, r.Conns())
+		tr.Logf("subscriber %d: %d received, %d different, %d connections", i, all, distinct, r.Conns())
 	}
 }
 
 // AssertOnlyReconnects runs f, and fails if clients meanwhile get any error other than one that
 // asks them to reconnect.
-func (s *Trial) AssertOnlyReconnects(f func()) {
-	s.t.Helper()
-	before := s.Goodbyes()
+func (tr *Trial) AssertOnlyReconnects(f func()) {
+	tr.t.Helper()
+	before := tr.Goodbyes()
 	f()
-	for reason, n := range s.Goodbyes() {
+	for reason, n := range tr.Goodbyes() {
 		if _, told, _ := strings.Cut(reason, ": "); n > before[reason] && !slices.Contains(reconnects, told) {
-			s.t.Errorf("clients were told %d times %q", n-before[reason], reason)
+			tr.t.Errorf("clients were told %d times %q", n-before[reason], reason)
 		}
 	}
 }
@@ -85,11 +85,11 @@ var reconnects = []string{"server unavailable", "server shutting down", "session
 
 // Goodbyes counts, by reason, how often nodes refused connections or messages, or ended
 // connections.
-func (s *Trial) Goodbyes() map[string]int {
+func (tr *Trial) Goodbyes() map[string]int {
 	all := map[string]int{}
 	for _, some := range slices.Concat(
-		container.Map(s.crowd.Publishers, (*roam.Publisher).Goodbyes),
-		container.Map(s.crowd.Receivers(), (*roam.Subscriber).Goodbyes),
+		container.Map(tr.crowd.Publishers, (*roam.Publisher).Goodbyes),
+		container.Map(tr.crowd.Receivers(), (*roam.Subscriber).Goodbyes),
 	) {
 		for reason, n := range some {
 			all[reason] += n

@@ -22,23 +22,23 @@ const changeEvery = 15 * time.Second
 // changeMembers adds, removes or replaces random members, without letting the cluster shrink below
 // its initial size. If the parameter "kinds" is not empty, a fault of one of those kinds hits the
 // old members at about the same time as they approve the change.
-func (s *Trial) changeMembers(rng *rand.Rand, kinds []string, longest time.Duration) {
-	s.t.Helper()
-	old := s.Present()
+func (tr *Trial) changeMembers(rng *rand.Rand, kinds []string, longest time.Duration) {
+	tr.t.Helper()
+	old := tr.Present()
 	rng.Shuffle(len(old), func(i, j int) { old[i], old[j] = old[j], old[i] })
-	join, addrs := s.Spares(rng.IntN(4))
-	leave := old[len(old)-min(len(old)-1, rng.IntN(len(old)+len(join)-s.config.Nodes+1)):]
-	s.changes++
+	join, addrs := tr.Spares(rng.IntN(4))
+	leave := old[len(old)-min(len(old)-1, rng.IntN(len(old)+len(join)-tr.config.Nodes+1)):]
+	tr.changes++
 	if len(join)+len(leave) == 0 || rng.IntN(5) == 0 {
-		s.replace(old[0], old[1:], rng.IntN(2) == 0)
+		tr.replace(old[0], old[1:], rng.IntN(2) == 0)
 		return
 	}
-	s.Logf("members %v: %v join, %v leave", s.Present(), join, leave)
-	book := s.Propose(old[:1], command(addrs, leave)...)
+	tr.Logf("members %v: %v join, %v leave", tr.Present(), join, leave)
+	book := tr.Propose(old[:1], command(addrs, leave)...)
 	for _, i := range join {
-		s.Wipe(i)
+		tr.Wipe(i)
 	}
-	s.Join(book, join...)
+	tr.Join(book, join...)
 
 	// By how much the fault precedes the approvals.
 	lead := time.Duration(rng.Int64N(int64(600*time.Millisecond))) - 400*time.Millisecond
@@ -49,7 +49,7 @@ func (s *Trial) changeMembers(rng *rand.Rand, kinds []string, longest time.Durat
 	go func() {
 		time.Sleep(lead)
 		approved <- kit.Comes(catchUpWithin, func() bool {
-			out, _ := s.Members(old, "approve", book, "--timeout", "1s")
+			out, _ := tr.Members(old, "approve", book, "--timeout", "1s")
 			time.Sleep(200 * time.Millisecond)
 			return strings.Contains(out, " is in force\n")
 		})
@@ -62,16 +62,16 @@ func (s *Trial) changeMembers(rng *rand.Rand, kinds []string, longest time.Durat
 		if f.Kind != Cut && f.Kind != KillAll && slices.Contains(leave, f.Order[0]) {
 			f.Kind = Kill
 		}
-		s.harm(f)
+		tr.harm(f)
 	}
 	if !<-approved {
-		s.describe()
-		s.t.Fatal("the new member list did not take effect")
+		tr.describe()
+		tr.t.Fatal("the new member list did not take effect")
 	}
 	for _, i := range leave {
-		s.retire(i)
+		tr.retire(i)
 	}
-	s.awaitList()
+	tr.awaitList()
 }
 
 // command returns the arguments of foxmq members for a change.
@@ -85,36 +85,36 @@ func command(addrs []string, leave []int) []string {
 
 // replace gives a member a new key. If dead is set, it first kills the node and wipes its data. All
 // other members must be running.
-func (s *Trial) replace(node int, others []int, dead bool) {
-	s.t.Helper()
-	s.Logf("members %v: %d is replaced, dead: %v", s.Present(), node, dead)
+func (tr *Trial) replace(node int, others []int, dead bool) {
+	tr.t.Helper()
+	tr.Logf("members %v: %d is replaced, dead: %v", tr.Present(), node, dead)
 	if dead {
-		s.Kill(node)
-		s.Wipe(node)
-		delete(s.backups, node)
+		tr.Kill(node)
+		tr.Wipe(node)
+		delete(tr.backups, node)
 	}
-	book := s.Propose(others, "replace", strconv.Itoa(node))
+	book := tr.Propose(others, "replace", strconv.Itoa(node))
 	if !dead {
-		s.retire(node)
+		tr.retire(node)
 	}
-	s.Join(book, node)
-	s.awaitList()
+	tr.Join(book, node)
+	tr.awaitList()
 }
 
-func (s *Trial) retire(node int) {
-	s.t.Helper()
-	s.AwaitRemoved(node)
-	s.world.Booted(node)
-	delete(s.backups, node)
+func (tr *Trial) retire(node int) {
+	tr.t.Helper()
+	tr.AwaitRemoved(node)
+	tr.world.Booted(node)
+	delete(tr.backups, node)
 }
 
 // awaitList waits until all members use the latest member list, and their stream hashes agree.
-func (s *Trial) awaitList() {
-	s.t.Helper()
-	for _, i := range s.Present() {
-		s.Nodes[i].AwaitList(s.changes + 1)
+func (tr *Trial) awaitList() {
+	tr.t.Helper()
+	for _, i := range tr.Present() {
+		tr.Nodes[i].AwaitList(tr.changes + 1)
 	}
-	s.AwaitReady()
-	s.AwaitAncient()
-	s.AwaitOneStream()
+	tr.AwaitReady()
+	tr.AwaitAncient()
+	tr.AwaitOneStream()
 }

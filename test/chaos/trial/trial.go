@@ -88,41 +88,41 @@ func Start(t testing.TB, config Config) *Trial {
 }
 
 // startClients starts the clients. The publishers start once all subscribers have subscribed.
-func (s *Trial) startClients() {
-	s.t.Helper()
-	c := &s.crowd
-	for i := range s.config.Subscribers {
+func (tr *Trial) startClients() {
+	tr.t.Helper()
+	c := &tr.crowd
+	for i := range tr.config.Subscribers {
 		c.Subscribers = append(c.Subscribers,
-			roam.NewSubscriber(s.client("subscriber", i), byte(2-(i+i/s.config.Nodes)%2)))
+			roam.NewSubscriber(tr.client("subscriber", i), byte(2-(i+i/tr.config.Nodes)%2)))
 	}
 	for i := range members {
-		c.Members = append(c.Members, roam.NewMember(s.client("member", i), "$share/group"))
+		c.Members = append(c.Members, roam.NewMember(tr.client("member", i), "$share/group"))
 	}
-	for i := range s.config.Publishers {
-		client := s.client("publisher", i)
-		client.Wills = s.config.Publishers + i
-		c.Publishers = append(c.Publishers, roam.NewPublisher(client, i, s.config.Pace))
+	for i := range tr.config.Publishers {
+		client := tr.client("publisher", i)
+		client.Wills = tr.config.Publishers + i
+		c.Publishers = append(c.Publishers, roam.NewPublisher(client, i, tr.config.Pace))
 	}
-	s.t.Cleanup(c.Stop)
-	kit.Must(s.t, c.Start(context.Background()))
+	tr.t.Cleanup(c.Stop)
+	kit.Must(tr.t, c.Start(context.Background()))
 }
 
 // members is the number of clients in the shared subscription.
 const members = 3
 
-func (s *Trial) client(kind string, i int) roam.Config {
+func (tr *Trial) client(kind string, i int) roam.Config {
 	version := mqtt.V5
 	if i/2%2 == 1 {
 		version = mqtt.V311
 	}
 	return roam.Config{
 		Name:    fmt.Sprintf("%s-%d", kind, i),
-		World:   s.world,
-		Load:    s.load,
+		World:   tr.world,
+		Load:    tr.load,
 		Version: version,
-		Seed:    s.config.Seed<<8 + uint64(len(kind)*100+i),
+		Seed:    tr.config.Seed<<8 + uint64(len(kind)*100+i),
 		Hop:     10 * time.Second,
-		Home:    i % s.config.Nodes,
-		Stay:    s.config.Stay,
+		Home:    i % tr.config.Nodes,
+		Stay:    tr.config.Stay,
 	}
 }

@@ -58,12 +58,12 @@ type outage struct{ from, to time.Time }
 
 // startWork starts the bridge and the workers, and when these have subscribed, the goroutines that
 // publish jobs.
-func (s *Trial) startWork(addrs []string) {
-	s.t.Helper()
+func (tr *Trial) startWork(addrs []string) {
+	tr.t.Helper()
 	w := &work{addrs: addrs, done: map[[2]string]time.Time{}}
-	hook := remotes.Webhook(s.t)
+	hook := remotes.Webhook(tr.t)
 	hook.Answer(func(g remotes.Got) int { w.finish(byBridge, g.Payload); return http.StatusOK })
-	s.applyBridges(fmt.Sprintf(
+	tr.applyBridges(fmt.Sprintf(
 		"[[bridge]]\nname = 'work'\nout = [{ filter = 'work/#' }]\nwebhook = { url = 'http://%s', batch = true }\n",
 		hook.Addr,
 	))
@@ -71,16 +71,16 @@ func (s *Trial) startWork(addrs []string) {
 	var working sync.WaitGroup
 	ctx, cancel := context.WithCancel(context.Background())
 	w.stopWorkers = func() { cancel(); working.Wait(); w.feeding.Wait() }
-	s.t.Cleanup(w.stopWorkers)
+	tr.t.Cleanup(w.stopWorkers)
 	subscribed := make(chan struct{}, 2*len(w.addrs))
 	for home := range w.addrs {
 		for _, filter := range []string{byQueue, byShare} {
 			working.Go(func() { w.serve(ctx, home, filter, sync.OnceFunc(func() { subscribed <- struct{}{} })) })
 		}
 	}
-	s.Until("all workers have subscribed", func() bool { return len(subscribed) == cap(subscribed) })
+	tr.Until("all workers have subscribed", func() bool { return len(subscribed) == cap(subscribed) })
 	feeding, stop := context.WithCancel(ctx)
-	s.work, w.stop = w, stop
+	tr.work, w.stop = w, stop
 	for node := range w.addrs {
 		w.feeding.Go(func() { w.feed(feeding, node) })
 	}
@@ -88,18 +88,18 @@ func (s *Trial) startWork(addrs []string) {
 
 // applyBridges runs "foxmq bridge apply" with config. It retries, because the cluster's machine
 // level may not support bridges yet.
-func (s *Trial) applyBridges(config string) {
-	s.t.Helper()
-	file := filepath.Join(s.t.TempDir(), "bridges.toml")
-	kit.Must(s.t, os.WriteFile(file, []byte(config), 0o600))
+func (tr *Trial) applyBridges(config string) {
+	tr.t.Helper()
+	file := filepath.Join(tr.t.TempDir(), "bridges.toml")
+	kit.Must(tr.t, os.WriteFile(file, []byte(config), 0o600))
 	var out []byte
 	if !kit.Comes(kit.Patience, func() bool {
 		var err error
-		out, err = exec.Command(cluster.Binary(s.t), "bridge", "apply", "--remove", file,
-			"--admin-addr", s.Nodes[s.Present()[0]].Admin).CombinedOutput()
+		out, err = exec.Command(cluster.Binary(tr.t), "bridge", "apply", "--remove", file,
+			"--admin-addr", tr.Nodes[tr.Present()[0]].Admin).CombinedOutput()
 		return err == nil
 	}) {
-		s.t.Fatalf("foxmq bridge apply: %s", out)
+		tr.t.Fatalf("foxmq bridge apply: %s", out)
 	}
 }
 
@@ -192,39 +192,39 @@ func (w *work) undone(jobs []job) (list []string) {
 
 // AwaitWork waits until enough new jobs are acknowledged for each worker to get one, and then until
 // all jobs so far are done.
-func (s *Trial) AwaitWork() {
-	s.t.Helper()
-	target := len(s.work.acknowledged()) + 4*len(s.Nodes)
-	s.Until("jobs are acknowledged", func() bool { return len(s.work.acknowledged()) >= target })
-	s.awaitDone()
+func (tr *Trial) AwaitWork() {
+	tr.t.Helper()
+	target := len(tr.work.acknowledged()) + 4*len(tr.Nodes)
+	tr.Until("jobs are acknowledged", func() bool { return len(tr.work.acknowledged()) >= target })
+	tr.awaitDone()
 }
 
-func (s *Trial) awaitDone() {
-	s.t.Helper()
-	jobs := s.work.acknowledged()
-	if !kit.Comes(kit.Patience, func() bool { return len(s.work.undone(jobs)) == 0 }) {
-		s.describe()
-		undone := s.work.undone(jobs)
-		s.t.Fatalf("%d acknowledged jobs are not done: %v", len(undone), undone[:min(len(undone), shownEvents)])
+func (tr *Trial) awaitDone() {
+	tr.t.Helper()
+	jobs := tr.work.acknowledged()
+	if !kit.Comes(kit.Patience, func() bool { return len(tr.work.undone(jobs)) == 0 }) {
+		tr.describe()
+		undone := tr.work.undone(jobs)
+		tr.t.Fatalf("%d acknowledged jobs are not done: %v", len(undone), undone[:min(len(undone), shownEvents)])
 	}
 }
 
 // finishWork fails unless each acknowledged job gets done, and then ends the workers and
 // the bridge.
-func (s *Trial) finishWork() {
-	s.t.Helper()
-	s.work.stop()
-	s.work.feeding.Wait()
-	s.awaitDone()
-	s.work.stopWorkers()
-	s.applyBridges("")
+func (tr *Trial) finishWork() {
+	tr.t.Helper()
+	tr.work.stop()
+	tr.work.feeding.Wait()
+	tr.awaitDone()
+	tr.work.stopWorkers()
+	tr.applyBridges("")
 }
 
 // LongestWait returns the longest time from a job's acknowledgement to its arrival, not counting
 // outages. Call it after Finish.
-func (s *Trial) LongestWait() (longest time.Duration) {
-	s.t.Helper()
-	w := s.work
+func (tr *Trial) LongestWait() (longest time.Duration) {
+	tr.t.Helper()
+	w := tr.work
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, way := range ways {
@@ -233,7 +233,7 @@ func (s *Trial) LongestWait() (longest time.Duration) {
 		for _, j := range w.jobs {
 			done := w.done[[2]string{way, j.name}]
 			wait := done.Sub(j.acknowledged)
-			for _, o := range s.outages {
+			for _, o := range tr.outages {
 				wait -= max(0,
 					min(done.Sub(j.acknowledged), done.Sub(o.from), o.to.Sub(j.acknowledged), o.to.Sub(o.from)))
 			}
@@ -241,8 +241,8 @@ func (s *Trial) LongestWait() (longest time.Duration) {
 				most, since = wait, j.acknowledged
 			}
 		}
-		s.t.Logf("%d jobs done by %s; the longest wait was %.1fs, from %.3fs on",
-			len(w.jobs), way, most.Seconds(), since.Sub(s.began).Seconds())
+		tr.t.Logf("%d jobs done by %s; the longest wait was %.1fs, from %.3fs on",
+			len(w.jobs), way, most.Seconds(), since.Sub(tr.began).Seconds())
 		longest = max(longest, most)
 	}
 	return longest

@@ -194,7 +194,7 @@ func TestPlantedFaultsAreFound(t *testing.T) {
 }
 
 // Two disagree on a message that the first subscriber does not have.
-func TestEachTwoAreCompared(t *testing.T) {
+func TestJudgeComparesEveryPairOfSubscribers(t *testing.T) {
 	h := sane()
 	h.lose(0, Message{0, 5})
 	h.swap(2, 10, 11)
@@ -221,7 +221,7 @@ func TestAnyExchangeIsFound(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoFault(t *testing.T) {
+func TestJudgeAcceptsValidHistories(t *testing.T) {
 	for _, test := range []struct {
 		name  string
 		plant func(*History)

@@ -77,27 +77,27 @@ func newNetwork(t testing.TB, n int, seed uint64) *Network {
 	return w
 }
 
-func (w *Network) close() {
-	for _, c := range w.public {
+func (nw *Network) close() {
+	for _, c := range nw.public {
 		_ = c.Close()
 	}
-	w.group.Wait()
+	nw.group.Wait()
 }
 
 // ports returns the ports of the public and of the private addresses.
-func (w *Network) ports() (public, private []int) {
-	public = container.Map(w.public, func(c *net.UDPConn) int { return c.LocalAddr().(*net.UDPAddr).Port })
-	private = container.Map(w.private, func(a *net.UDPAddr) int { return a.Port })
+func (nw *Network) ports() (public, private []int) {
+	public = container.Map(nw.public, func(c *net.UDPConn) int { return c.LocalAddr().(*net.UDPAddr).Port })
+	private = container.Map(nw.private, func(a *net.UDPAddr) int { return a.Port })
 	return public, private
 }
 
 // carry relays the datagrams that arrive at a node's public address, until that socket is closed.
-func (w *Network) carry(to int) {
-	for from := range w.links {
+func (nw *Network) carry(to int) {
+	for from := range nw.links {
 		line := make(chan func(), maxDelayed+1) // the last datagram may be duplicated
 		defer close(line)
-		w.links[from][to].line = line
-		w.group.Go(func() {
+		nw.links[from][to].line = line
+		nw.group.Go(func() {
 			for send := range line {
 				send()
 			}
@@ -105,24 +105,24 @@ func (w *Network) carry(to int) {
 	}
 	buf := make([]byte, 64<<10)
 	for {
-		n, source, err := w.public[to].ReadFromUDP(buf)
+		n, source, err := nw.public[to].ReadFromUDP(buf)
 		if err != nil {
 			return
 		}
-		for from, a := range w.private {
+		for from, a := range nw.private {
 			if a.Port == source.Port {
-				w.pass(from, to, buf[:n])
+				nw.pass(from, to, buf[:n])
 			}
 		}
 	}
 }
 
 // pass relays one datagram, with the link's faults.
-func (w *Network) pass(from, to int, datagram []byte) {
-	w.mu.Lock()
-	l := &w.links[from][to]
+func (nw *Network) pass(from, to int, datagram []byte) {
+	nw.mu.Lock()
+	l := &nw.links[from][to]
 	faults := l.Link
-	w.mu.Unlock()
+	nw.mu.Unlock()
 	if faults.Cut || l.rng.Float64() < faults.Loss || l.delayed.Load() >= maxDelayed {
 		return
 	}
@@ -133,48 +133,48 @@ func (w *Network) pass(from, to int, datagram []byte) {
 	for range copies {
 		delay := faults.Delay + time.Duration(l.rng.Int64N(int64(faults.Jitter)+1))
 		if delay == 0 {
-			_, _ = w.public[from].WriteToUDP(datagram, w.private[to])
+			_, _ = nw.public[from].WriteToUDP(datagram, nw.private[to])
 			continue
 		}
 		l.delayed.Add(1)
 		late, due := slices.Clone(datagram), time.Now().Add(delay)
 		send := func() {
 			time.Sleep(time.Until(due))
-			_, _ = w.public[from].WriteToUDP(late, w.private[to])
+			_, _ = nw.public[from].WriteToUDP(late, nw.private[to])
 			l.delayed.Add(-1)
 		}
 		if faults.Jitter == 0 {
 			l.line <- send
 		} else {
-			w.group.Go(send)
+			nw.group.Go(send)
 		}
 	}
 }
 
 // Set changes the link from one node to another.
-func (w *Network) Set(from, to int, l Link) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.links[from][to].Link = l
+func (nw *Network) Set(from, to int, l Link) {
+	nw.mu.Lock()
+	defer nw.mu.Unlock()
+	nw.links[from][to].Link = l
 }
 
 // SetAll changes all links.
-func (w *Network) SetAll(l Link) {
-	for from := range w.private {
-		for to := range w.private {
-			w.Set(from, to, l)
+func (nw *Network) SetAll(l Link) {
+	for from := range nw.private {
+		for to := range nw.private {
+			nw.Set(from, to, l)
 		}
 	}
 }
 
 // Heal removes the faults from all links.
-func (w *Network) Heal() { w.SetAll(Link{}) }
+func (nw *Network) Heal() { nw.SetAll(Link{}) }
 
 // Partition cuts every link between the nodes named and all others.
-func (w *Network) Partition(side ...int) {
-	for from := range w.private {
-		for to := range w.private {
-			w.Set(from, to, Link{Cut: slices.Contains(side, from) != slices.Contains(side, to)})
+func (nw *Network) Partition(side ...int) {
+	for from := range nw.private {
+		for to := range nw.private {
+			nw.Set(from, to, Link{Cut: slices.Contains(side, from) != slices.Contains(side, to)})
 		}
 	}
 }

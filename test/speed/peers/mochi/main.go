@@ -20,11 +20,12 @@ func main() {
 	limits.MaximumClientWritesPending = 16_384 // no benchmark has more than 10,000 messages in flight to one client
 	limits.MaximumInflight = math.MaxUint16
 	server := mochi.New(&mochi.Options{Capabilities: limits})
-	if err := errors.Join(
+	err := errors.Join(
 		server.AddHook(new(auth.AllowHook), nil),
 		server.AddListener(listeners.NewTCP(listeners.Config{ID: "tcp", Address: *addr})),
 		server.Serve(),
-	); err != nil {
+	)
+	if err != nil {
 		log.Fatal(err)
 	}
 	select {}

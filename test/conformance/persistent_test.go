@@ -9,8 +9,8 @@ import (
 // forever is a session expiry or a will delay that no test lives to see, in seconds.
 const forever = 3600
 
-// lasting is a CONNECT that takes up the session of the script's client ~, or begins it.
-func lasting(v mqtt.Version) mqtt.Connect {
+// persistent is a CONNECT that takes up the session of the script's client ~, or begins it.
+func persistent(v mqtt.Version) mqtt.Connect {
 	return mqtt.Connect{Version: v, ClientID: "~", SessionExpiry: forever}
 }
 
@@ -40,26 +40,26 @@ func (p *peer) leave() {
 // sleeper is a client that has subscribed at QoS 2 in a session that lasts, and has gone.
 func (s *stage) sleeper(v mqtt.Version, filters ...string) {
 	s.Helper()
-	p := s.begins(lasting(v))
+	p := s.begins(persistent(v))
 	for _, f := range filters {
 		p.subscribe(mqtt.Subscription{Filter: f, QoS: 2})
 	}
 	p.leave()
 }
 
-// lastingScripts are about sessions that outlive their connections. 3.1 is left out where session
-// present is looked at, which its CONNACK does not tell.
-var lastingScripts = []script{
+// persistentScripts are about sessions that outlive their connections. 3.1 is left out where
+// session present is looked at, which its CONNACK does not tell.
+var persistentScripts = []script{
 	{
 		"the session goes on, after DISCONNECT and after a connection that broke",
 		"3.1.2-5 3.1.2-6 3.1.2-23 3.1.4-4 3.2.2-3 4.1.0-1", "3.1.2-4 3.1.4-3 3.2.2-2 3.2.2-3 4.1.0-1 4.1.0-2",
 		recent(func(s *stage, v mqtt.Version) {
-			p := s.begins(lasting(v))
+			p := s.begins(persistent(v))
 			p.subscribe(mqtt.Subscription{Filter: "~", QoS: 1})
 			p.leave()
-			p = s.returns(lasting(v))
+			p = s.returns(persistent(v))
 			p.hangUp()
-			p = s.returns(lasting(v))
+			p = s.returns(persistent(v))
 			s.publisher(v).publish("~", "x", 1)
 			p.expect(`PUBLISH ~ "x" q1`)
 		}),
@@ -69,7 +69,7 @@ var lastingScripts = []script{
 		recent(func(s *stage, v mqtt.Version) {
 			s.sleeper(v, "~")
 			s.publisher(v).publish("~", "x", 1)
-			c := lasting(v)
+			c := persistent(v)
 			c.CleanStart = true
 			p := s.begins(c)
 			s.receives(p)
@@ -77,9 +77,9 @@ var lastingScripts = []script{
 			s.receives(p) // its subscriptions have ended as well
 			p.leave()
 			if v == mqtt.V5 {
-				p = s.returns(lasting(v)) // what began clean may last
+				p = s.returns(persistent(v)) // what began clean may last
 			} else {
-				p = s.begins(lasting(v)) // a clean session of 3.1.1 does not
+				p = s.begins(persistent(v)) // a clean session of 3.1.1 does not
 			}
 			s.receives(p)
 		}),
@@ -92,7 +92,7 @@ var lastingScripts = []script{
 			for i := range 6 {
 				pub.publish(fmt.Sprintf("~/%d", i), "x", byte(1+i%2))
 			}
-			p := s.returns(lasting(v))
+			p := s.returns(persistent(v))
 			p.expect(
 				`PUBLISH ~/0 "x" q1`, `PUBLISH ~/1 "x" q2`, `PUBLISH ~/2 "x" q1`, `PUBLISH ~/3 "x" q2`,
 				`PUBLISH ~/4 "x" q1`, `PUBLISH ~/5 "x" q2`,
@@ -113,7 +113,7 @@ var lastingScripts = []script{
 				}
 			}
 			more()
-			p := s.connect(lasting(v))
+			p := s.connect(persistent(v))
 			more()
 			p.gets("CONNACK present")
 			p.expect(want...)
@@ -123,7 +123,7 @@ var lastingScripts = []script{
 		"PUBLISH is sent again, with DUP, its identifier and in order",
 		"3.3.1-1 4.3.2-3 4.3.3-3 4.4.0-1", "2.3.1-3 3.3.1-1 4.3.2-1 4.3.3-1 4.4.0-1 4.6.0-1 4.6.0-6",
 		recent(func(s *stage, v mqtt.Version) {
-			p := s.begins(lasting(v))
+			p := s.begins(persistent(v))
 			p.subscribe(mqtt.Subscription{Filter: "~", QoS: 2})
 			pub := s.publisher(v)
 			for i := range 4 {
@@ -133,7 +133,7 @@ var lastingScripts = []script{
 			for range 2 {
 				p.hangUp()
 				before := p.seen
-				p = s.returns(lasting(v))
+				p = s.returns(persistent(v))
 				p.expect(`PUBLISH ~ "0" q1 dup`, `PUBLISH ~ "1" q2 dup`, `PUBLISH ~ "2" q1 dup`, `PUBLISH ~ "3" q2 dup`)
 				p.sameIdentifiers(before)
 			}
@@ -142,7 +142,7 @@ var lastingScripts = []script{
 	{
 		"PUBREL is sent again, and PUBLISH no more", "4.3.3-5 4.3.3-6 4.4.0-1", "2.3.1-3 4.3.3-1 4.4.0-1",
 		recent(func(s *stage, v mqtt.Version) {
-			p := s.begins(lasting(v))
+			p := s.begins(persistent(v))
 			p.subscribe(mqtt.Subscription{Filter: "~", QoS: 2})
 			s.publisher(v).publish("~", "x", 2)
 			p.message()
@@ -151,21 +151,21 @@ var lastingScripts = []script{
 			p.gets("PUBREL")
 			for range 2 {
 				p.hangUp()
-				p = s.returns(lasting(v))
+				p = s.returns(persistent(v))
 				p.getsPubrel(id)
 			}
 			p.send(&mqtt.Pubcomp{PacketID: id})
 			p.ping()
 			p.nothing()
 			p.leave()
-			p = s.returns(lasting(v))
+			p = s.returns(persistent(v))
 			s.receives(p)
 		}),
 	},
 	{
 		"what was acknowledged in good order does not come again", "4.3.2-3 4.3.3-5 4.4.0-1", "4.3.2-1 4.3.3-1",
 		recent(func(s *stage, v mqtt.Version) {
-			p := s.begins(lasting(v))
+			p := s.begins(persistent(v))
 			p.subscribe(mqtt.Subscription{Filter: "~", QoS: 2})
 			pub := s.publisher(v)
 			pub.publish("~", "0", 1)
@@ -175,13 +175,13 @@ var lastingScripts = []script{
 			p.gets("PUBREL")
 			p.send(&mqtt.Pubcomp{PacketID: p.last.PacketID})
 			p.leave()
-			p = s.returns(lasting(v))
+			p = s.returns(persistent(v))
 			s.receives(p)
 		}),
 	},
 	{
 		"what was refused does not come again", "4.4.0-2", "", func(s *stage) {
-			p := s.begins(lasting(mqtt.V5))
+			p := s.begins(persistent(mqtt.V5))
 			p.subscribe(mqtt.Subscription{Filter: "~", QoS: 2})
 			pub := s.publisher(mqtt.V5)
 			pub.publish("~", "0", 1)
@@ -192,7 +192,7 @@ var lastingScripts = []script{
 				&mqtt.Pubrec{PacketID: p.last.PacketID, Code: mqtt.UnspecifiedError},
 			)
 			p.leave()
-			p = s.returns(lasting(mqtt.V5))
+			p = s.returns(persistent(mqtt.V5))
 			s.receives(p)
 		},
 	},
@@ -200,20 +200,20 @@ var lastingScripts = []script{
 		"QoS 2 from the client, each packet on a new connection", "4.3.3-10 4.3.3-11 4.3.3-12", "4.3.3-2",
 		recent(func(s *stage, v mqtt.Version) {
 			sub := s.subscriber(v, "~")
-			p := s.begins(lasting(v))
+			p := s.begins(persistent(v))
 			m := mqtt.Publish{Topic: "~", Payload: []byte("once"), QoS: 2, PacketID: 7}
 			p.send(&m)
 			p.gets("PUBREC")
 			for range 2 {
 				p.hangUp()
-				p = s.returns(lasting(v))
+				p = s.returns(persistent(v))
 				m.Dup = true
 				p.send(&m)
 				p.gets("PUBREC")
 			}
 			for range 2 { // the second is for an identifier that is not known, which 3.1.1 does not tell
 				p.hangUp()
-				p = s.returns(lasting(v))
+				p = s.returns(persistent(v))
 				p.send(&mqtt.Pubrel{PacketID: 7})
 				if ack, ok := p.next().(*mqtt.Pubcomp); !ok || ack.PacketID != 7 {
 					s.Fatalf("PUBREL is answered by %+v", ack)
@@ -228,7 +228,7 @@ var lastingScripts = []script{
 	},
 	{
 		"the receive maximum of the new connection counts", "3.3.4-9 4.4.0-1 4.9.0-1", "", func(s *stage) {
-			p := s.begins(lasting(mqtt.V5))
+			p := s.begins(persistent(mqtt.V5))
 			p.subscribe(mqtt.Subscription{Filter: "~", QoS: 1})
 			pub := s.publisher(mqtt.V5)
 			for i := range 3 {
@@ -236,7 +236,7 @@ var lastingScripts = []script{
 			}
 			p.expect(`PUBLISH ~ "0" q1`, `PUBLISH ~ "1" q1`, `PUBLISH ~ "2" q1`)
 			p.hangUp()
-			c := lasting(mqtt.V5)
+			c := persistent(mqtt.V5)
 			c.ReceiveMaximum = 1
 			p = s.returns(c)
 			for i := range 3 {
@@ -249,11 +249,11 @@ var lastingScripts = []script{
 	},
 	{
 		"subscriptions are kept with all that they said", "3.1.2-5 3.3.4-3 3.8.3-3 3.3.1-13", "", func(s *stage) {
-			p := s.begins(lasting(mqtt.V5))
+			p := s.begins(persistent(mqtt.V5))
 			p.subscribeAs(9, mqtt.Subscription{Filter: "~/a", QoS: 1, RetainAsPublished: true, NoLocal: true})
 			p.subscribe(mqtt.Subscription{Filter: "~/b", QoS: 2})
 			p.leave()
-			p = s.returns(lasting(mqtt.V5))
+			p = s.returns(persistent(mqtt.V5))
 			p.publish("~/a", "own", 1)
 			pub := s.publisher(mqtt.V5)
 			pub.retain("~/a", "x")
@@ -266,37 +266,37 @@ var lastingScripts = []script{
 		"no retained message comes for a session that goes on", "3.3.1-10", "3.1.2-4",
 		recent(func(s *stage, v mqtt.Version) {
 			s.publisher(v).retain("~", "x")
-			p := s.begins(lasting(v))
+			p := s.begins(persistent(v))
 			p.subscribe(mqtt.Subscription{Filter: "~"})
 			p.expect(`PUBLISH ~ "x" retain`)
 			p.leave()
-			s.receives(s.returns(lasting(v)))
+			s.receives(s.returns(persistent(v)))
 			s.publisher(v).retain("~", "")
 		}),
 	},
 	{
 		"UNSUBSCRIBE holds on", "3.10.4-1 3.10.4-2", "3.10.4-1 3.10.4-2",
 		recent(func(s *stage, v mqtt.Version) {
-			p := s.begins(lasting(v))
+			p := s.begins(persistent(v))
 			p.subscribe(mqtt.Subscription{Filter: "~", QoS: 1})
 			p.send(&mqtt.Unsubscribe{PacketID: 9, Filters: []string{"~"}})
 			p.next()
 			p.leave()
 			s.publisher(v).publish("~", "x", 1)
-			s.receives(s.returns(lasting(v)))
+			s.receives(s.returns(persistent(v)))
 		}),
 	},
 	{
 		"a newer connection takes the session over", "3.1.3-2 3.1.4-3 4.4.0-1", "3.1.3-2 3.1.4-2 4.4.0-1",
 		recent(func(s *stage, v mqtt.Version) {
-			old := s.begins(lasting(v))
+			old := s.begins(persistent(v))
 			old.subscribe(mqtt.Subscription{Filter: "~", QoS: 2})
 			pub := s.publisher(v)
 			for i := range 5 {
 				pub.publish("~", fmt.Sprint(i), 1)
 				pub.publish("~", fmt.Sprint(i), 2)
 				old.expect(fmt.Sprintf(`PUBLISH ~ "%d" q1`, i), fmt.Sprintf(`PUBLISH ~ "%d" q2`, i))
-				p := s.returns(lasting(v))
+				p := s.returns(persistent(v))
 				old.refused("8e")
 				for range i { // no connection has sent PUBCOMP
 					p.gets("PUBREL")
@@ -314,10 +314,10 @@ var lastingScripts = []script{
 		"a session of one version goes on in the other", "3.1.2-5", "3.1.2-4", func(s *stage) {
 			s.sleeper(mqtt.V311, "~")
 			s.publisher(mqtt.V5).publish("~", "x", 1)
-			p := s.returns(lasting(mqtt.V5))
+			p := s.returns(persistent(mqtt.V5))
 			p.expect(`PUBLISH ~ "x" q1`)
 			p.hangUp()
-			p = s.returns(lasting(mqtt.V311))
+			p = s.returns(persistent(mqtt.V311))
 			p.expect(`PUBLISH ~ "x" q1 dup`)
 		},
 	},
@@ -326,28 +326,28 @@ var lastingScripts = []script{
 		recent(func(s *stage, v mqtt.Version) {
 			s.sleeper(v, "~")
 			s.publisher(v).publish("~", "x", 1)
-			other := lasting(v)
+			other := persistent(v)
 			other.ClientID = "~other"
 			s.receives(s.begins(other))
-			s.returns(lasting(v)).expect(`PUBLISH ~ "x" q1`)
+			s.returns(persistent(v)).expect(`PUBLISH ~ "x" q1`)
 		}),
 	},
 	{
 		"no session is present in a CONNACK that refuses", "3.2.2-6", "3.2.2-4",
 		recent(func(s *stage, v mqtt.Version) {
 			s.sleeper(v, "~")
-			c := lasting(v)
+			c := persistent(v)
 			c.HasUsername, c.Username = true, "nobody"
 			s.connect(c).gets("CONNACK 86", "closed")
-			s.returns(lasting(v))
+			s.returns(persistent(v))
 		}),
 	},
 	{
 		"retained messages outlive the session", "", "3.1.2-7", func(s *stage) {
-			p := s.begins(lasting(mqtt.V311))
+			p := s.begins(persistent(mqtt.V311))
 			p.retain("~", "x")
 			p.leave()
-			c := lasting(mqtt.V311)
+			c := persistent(mqtt.V311)
 			c.CleanStart = true
 			s.begins(c).leave()
 			s.receives(s.subscriber(mqtt.V311, "~"), `PUBLISH ~ "x" q1 retain`)
