@@ -45,7 +45,8 @@ func exported(t *testing.T) (lines []string) {
 	files := token.NewFileSet()
 	show := func(node any) string {
 		var b strings.Builder
-		if err := printer.Fprint(&b, files, node); err != nil {
+		// An empty file set hides the line breaks of the source, which are no part of the API.
+		if err := printer.Fprint(&b, token.NewFileSet(), node); err != nil {
 			t.Fatal(err)
 		}
 		return strings.Join(strings.Fields(b.String()), " ")
