@@ -42,22 +42,22 @@ type Options struct {
 
 	// The PEM file with this node's private key. Default: the only key_*.pem in the configuration
 	// directory or, if there are several, the only one whose key is in the address book.
-	SecretKeyFile string `flag:"secret-key-file" short:"f" is:"file" like:"foxmq.d/key_0.pem" help:"PEM file with this node's P-256 key (default: the only key_N.pem in CONFIG_DIR)"`
+	SecretKeyFile string `flag:"secret-key-file" short:"f" group:"Node" is:"file" like:"foxmq.d/key_0.pem" help:"PEM file with this node's P-256 key (default: the only key_N.pem in CONFIG_DIR)"`
 
 	// This node's private key as hex-encoded DER, instead of a file. Prefer the variable
 	// SECRET_KEY: other users can see a command line.
-	SecretKey string `flag:"secret-key" short:"k" is:"hex" help:"this node's private key as hex DER; prefer the variable SECRET_KEY, since other users can see a command line"`
+	SecretKey string `flag:"secret-key" short:"k" group:"Node" is:"hex" help:"this node's private key as hex DER; prefer the variable SECRET_KEY, since other users can see a command line"`
 
 	// The TCP address on which the node listens for MQTT clients.
-	MQTTAddr string `flag:"mqtt-addr" short:"L" is:"host:port" default:"0.0.0.0:1883" zero:"127.0.0.1:0" help:"TCP address to listen on for MQTT clients"`
+	MQTTAddr string `flag:"mqtt-addr" short:"L" group:"Listeners" is:"host:port" default:"0.0.0.0:1883" zero:"127.0.0.1:0" help:"TCP address to listen on for MQTT clients"`
 
 	// The UDP address on which the node listens for other nodes. Behind NAT or in a container it
 	// may differ from the address book's.
-	ClusterAddr string `flag:"cluster-addr" short:"C" is:"host:port" default:"0.0.0.0:19793" zero:"" help:"UDP address to listen on for other nodes; may differ from the one in the address book"`
+	ClusterAddr string `flag:"cluster-addr" short:"C" group:"Cluster" is:"host:port" default:"0.0.0.0:19793" zero:"" help:"UDP address to listen on for other nodes; may differ from the one in the address book"`
 
 	// The HTTP address for health checks, metrics, the admin API and the web pages. Unless it is a
 	// loopback address, set an admin token.
-	AdminAddr string `flag:"admin-addr" is:"host:port" default:"127.0.0.1:9883" zero:"" help:"HTTP address for health checks, metrics, the API and the web pages; needs an admin token unless it is loopback"`
+	AdminAddr string `flag:"admin-addr" group:"Admin listener" is:"host:port" default:"127.0.0.1:9883" zero:"" help:"HTTP address for health checks, metrics, the API and the web pages; needs an admin token unless it is loopback"`
 
 	// AdminFallback lets the node take a free port, and log it, if AdminAddr is 127.0.0.1:9883 and
 	// that port is in use. Load and foxmq run set it unless a flag, a variable or foxmq.toml names
@@ -66,230 +66,230 @@ type Options struct {
 
 	// Use TLS on the admin listener, with the certificate of the MQTT listeners: tls-cert-file, or
 	// else the one that the node creates.
-	AdminTLS bool `flag:"admin-tls" help:"use TLS on the admin listener, with the certificate of the MQTT listeners"`
+	AdminTLS bool `flag:"admin-tls" group:"Admin listener" help:"use TLS on the admin listener, with the certificate of the MQTT listeners"`
 
 	// PEM files with a separate certificate and key for the admin listener. Setting them turns TLS
 	// on. They are read again on change.
-	AdminTLSCertFile string `flag:"admin-tls-cert-file" is:"file" like:"admin.pem" help:"PEM file with a separate certificate for the admin listener; turns TLS on"`
-	AdminTLSKeyFile  string `flag:"admin-tls-key-file" is:"file" like:"admin-key.pem" help:"PEM file with the key for --admin-tls-cert-file"`
+	AdminTLSCertFile string `flag:"admin-tls-cert-file" group:"Admin listener" is:"file" like:"admin.pem" help:"PEM file with a separate certificate for the admin listener; turns TLS on"`
+	AdminTLSKeyFile  string `flag:"admin-tls-key-file" group:"Admin listener" is:"file" like:"admin-key.pem" help:"PEM file with the key for --admin-tls-cert-file"`
 
 	// A file with the token that requests to the admin listener must carry: one line of 16 to 1,024
 	// characters. Default: the node writes a new token to the file admin-token in its data
 	// directory, and requires no token for status, metrics and bans.
-	AdminTokenFile string `flag:"admin-token-file" is:"file" like:"/etc/foxmq/admin-token" help:"file with the token that requests to the admin listener must carry"`
+	AdminTokenFile string `flag:"admin-token-file" group:"Admin listener" is:"file" like:"/etc/foxmq/admin-token" help:"file with the token that requests to the admin listener must carry"`
 
 	// The admin token itself, instead of a file. Prefer the variable FOXMQ_ADMIN_TOKEN: other users
 	// can see a command line.
-	AdminToken string `flag:"admin-token" is:"token" help:"the admin token itself; prefer the variable FOXMQ_ADMIN_TOKEN, since other users can see a command line"`
+	AdminToken string `flag:"admin-token" group:"Admin listener" is:"token" help:"the admin token itself; prefer the variable FOXMQ_ADMIN_TOKEN, since other users can see a command line"`
 
 	// Whether to listen for MQTT over TLS, and on which TCP address.
-	MQTTS     bool   `flag:"mqtts" help:"listen for MQTT over TLS"`
-	MQTTSAddr string `flag:"mqtts-addr" is:"host:port" default:"0.0.0.0:8883" help:"where to listen for MQTT over TLS (TCP)"`
+	MQTTS     bool   `flag:"mqtts" group:"Listeners" help:"listen for MQTT over TLS"`
+	MQTTSAddr string `flag:"mqtts-addr" group:"Listeners" is:"host:port" default:"0.0.0.0:8883" help:"where to listen for MQTT over TLS (TCP)"`
 
 	// Whether to listen for MQTT over WebSocket, and on which TCP address. Any URL path works.
 	// Clients use the subprotocol "mqtt".
-	WebSockets     bool   `flag:"websockets" help:"listen for MQTT over WebSocket"`
-	WebSocketsAddr string `flag:"websockets-addr" is:"host:port" default:"0.0.0.0:8080" help:"where to listen for MQTT over WebSocket (TCP); any URL path is accepted"`
+	WebSockets     bool   `flag:"websockets" group:"Listeners" help:"listen for MQTT over WebSocket"`
+	WebSocketsAddr string `flag:"websockets-addr" group:"Listeners" is:"host:port" default:"0.0.0.0:8080" help:"where to listen for MQTT over WebSocket (TCP); any URL path is accepted"`
 
 	// Whether to listen for MQTT over WebSocket with TLS (wss://), and on which TCP address.
-	SecureWebSockets     bool   `flag:"secure-websockets" help:"listen for MQTT over WebSocket over TLS"`
-	SecureWebSocketsAddr string `flag:"secure-websockets-addr" is:"host:port" default:"0.0.0.0:8443" help:"where to listen for MQTT over WebSocket over TLS (TCP)"`
+	SecureWebSockets     bool   `flag:"secure-websockets" group:"Listeners" help:"listen for MQTT over WebSocket over TLS"`
+	SecureWebSocketsAddr string `flag:"secure-websockets-addr" group:"Listeners" is:"host:port" default:"0.0.0.0:8443" help:"where to listen for MQTT over WebSocket over TLS (TCP)"`
 
 	// Whether to listen for MQTT over QUIC, and on which UDP address. The ALPN protocol is "mqtt",
 	// and one stream carries all packets.
-	QUIC     bool   `flag:"quic" help:"listen for MQTT over QUIC"`
-	QUICAddr string `flag:"quic-addr" is:"host:port" default:"0.0.0.0:14567" help:"where to listen for MQTT over QUIC (UDP)"`
+	QUIC     bool   `flag:"quic" group:"Listeners" help:"listen for MQTT over QUIC"`
+	QUICAddr string `flag:"quic-addr" group:"Listeners" is:"host:port" default:"0.0.0.0:14567" help:"where to listen for MQTT over QUIC (UDP)"`
 
 	// A Unix socket for MQTT clients on this machine. Only the user and the group that the node
 	// runs as can use it. Default: none.
-	UnixSocket string `flag:"unix-socket" is:"path" like:"/run/foxmq/mqtt.sock" help:"path of a Unix socket for MQTT clients"`
+	UnixSocket string `flag:"unix-socket" group:"Listeners" is:"path" like:"/run/foxmq/mqtt.sock" help:"path of a Unix socket for MQTT clients"`
 
 	// The origins (web sites) whose scripts may connect over WebSocket, separated by commas.
 	// Default: all. Clients other than browsers send no origin, and are always accepted.
-	WebSocketsOrigins []string `flag:"websockets-origins" is:"sites" like:"https://example.org,https://example.net" help:"web sites whose scripts may connect, such as https://example.org,https://example.net (default: all)"`
+	WebSocketsOrigins []string `flag:"websockets-origins" group:"Listeners" is:"sites" like:"https://example.org,https://example.net" help:"web sites whose scripts may connect, such as https://example.org,https://example.net (default: all)"`
 
 	// Expect a PROXY protocol header, version 1 or 2, at the start of every MQTT and
 	// MQTTS connection.
-	ProxyProtocol bool `flag:"proxy-protocol" help:"expect the PROXY protocol, version 1 or 2, from every MQTT and MQTTS client"`
+	ProxyProtocol bool `flag:"proxy-protocol" group:"Listeners" help:"expect the PROXY protocol, version 1 or 2, from every MQTT and MQTTS client"`
 
 	// The networks of the proxies, separated by commas. X-Forwarded-For and the PROXY
 	// protocol are trusted only from these. If the list is empty, the PROXY protocol is
 	// trusted from any address.
-	TrustedProxies []netip.Prefix `flag:"trusted-proxies" is:"networks" like:"192.0.2.0/24,2001:db8::1" help:"networks, such as 192.0.2.0/24,2001:db8::1, whose PROXY protocol and X-Forwarded-For headers are trusted"`
+	TrustedProxies []netip.Prefix `flag:"trusted-proxies" group:"Listeners" is:"networks" like:"192.0.2.0/24,2001:db8::1" help:"networks, such as 192.0.2.0/24,2001:db8::1, whose PROXY protocol and X-Forwarded-For headers are trusted"`
 
 	// PEM files with the TLS certificate and its key. They are read again when they change.
 	// Default: the node creates a certificate. To trust it, give clients the file key_N.crt. Phones
 	// trust only certificate authorities, so give them authority_N.crt.
-	TLSCertFile string `flag:"tls-cert-file" is:"file" like:"cert.pem" help:"PEM file with the certificate (default: generated; clients trust key_N.crt)"`
-	TLSKeyFile  string `flag:"tls-key-file" is:"file" like:"cert-key.pem" help:"PEM file with the certificate's key (default: the node's key)"`
+	TLSCertFile string `flag:"tls-cert-file" group:"TLS" is:"file" like:"cert.pem" help:"PEM file with the certificate (default: generated; clients trust key_N.crt)"`
+	TLSKeyFile  string `flag:"tls-key-file" group:"TLS" is:"file" like:"cert-key.pem" help:"PEM file with the certificate's key (default: the node's key)"`
 
 	// The host name in the certificate that the node creates. The certificate also names localhost
 	// and the listening addresses.
-	ServerName string `flag:"server-name" is:"name" default:"foxmq.local" help:"host name in the generated certificate"`
+	ServerName string `flag:"server-name" group:"TLS" is:"name" default:"foxmq.local" help:"host name in the generated certificate"`
 
 	// A PEM file with the authorities whose client certificates are accepted. Default: clients are
 	// not asked for a certificate. WebSocket clients are never asked: browsers have no such
 	// certificate, and some would close the connection.
-	TLSClientCAFile string `flag:"tls-client-ca-file" is:"file" like:"clients.pem" help:"PEM file with the authorities whose client certificates are accepted; not used for WebSocket clients"`
+	TLSClientCAFile string `flag:"tls-client-ca-file" group:"TLS" is:"file" like:"clients.pem" help:"PEM file with the authorities whose client certificates are accepted; not used for WebSocket clients"`
 
 	// A file with revocation lists (CRL) of these authorities: any number in PEM form, or one in
 	// DER. It is read again when it changes, and connections whose certificate is revoked are
 	// then closed.
-	TLSClientCRLFile string `flag:"tls-client-crl-file" is:"file" like:"clients.crl" help:"file with revocation lists (CRL) for client certificates, in PEM or DER form"`
+	TLSClientCRLFile string `flag:"tls-client-crl-file" group:"TLS" is:"file" like:"clients.crl" help:"file with revocation lists (CRL) for client certificates, in PEM or DER form"`
 
 	// Use the common name of a client's certificate as its user name. Such a client needs
 	// no password.
-	TLSUsernameFromCert bool `flag:"tls-username-from-cert" help:"use the common name of a client's certificate as its user name; such a client needs no password"`
+	TLSUsernameFromCert bool `flag:"tls-username-from-cert" group:"TLS" help:"use the common name of a client's certificate as its user name; such a client needs no password"`
 
 	// Accept clients that give no user name.
-	AllowAnonymousLogin bool `flag:"allow-anonymous-login" help:"accept clients that give no user name"`
+	AllowAnonymousLogin bool `flag:"allow-anonymous-login" group:"Access" help:"accept clients that give no user name"`
 
 	// Refuse a client whose client id belongs to another user's session, connected or not, so that
 	// it can neither take over nor end that session. Set this on all nodes. It takes effect once
 	// the cluster is at machine level 7.
-	BindClientIDs bool `flag:"bind-client-ids" help:"refuse a client whose id belongs to another user's session"`
+	BindClientIDs bool `flag:"bind-client-ids" group:"Access" help:"refuse a client whose id belongs to another user's session"`
 
 	// Give $delayed/, $exclusive/, $queue/ and $SYS/brokers/ the meanings that they have in EMQX.
 	// Network clients then cannot join work queues. Set this on all nodes.
-	EMQXTopics bool `flag:"emqx-topics" help:"give $delayed/, $exclusive/, $queue/ and $SYS/brokers/ the meanings that they have in EMQX"`
+	EMQXTopics bool `flag:"emqx-topics" group:"Topics and history" help:"give $delayed/, $exclusive/, $queue/ and $SYS/brokers/ the meanings that they have in EMQX"`
 
 	// Retain each birth message of Sparkplug B below $sparkplug/certificates/, as an aware broker
 	// does. Set this on all nodes. It takes effect once the cluster is at machine level 7.
-	Sparkplug bool `flag:"sparkplug" help:"retain the birth messages of Sparkplug B below $sparkplug/certificates/"`
+	Sparkplug bool `flag:"sparkplug" group:"Topics and history" help:"retain the birth messages of Sparkplug B below $sparkplug/certificates/"`
 
 	// Close a refused connection without telling the client why.
-	SilentConnectErrors bool `flag:"silent-connect-errors" help:"close a refused connection without saying why"`
+	SilentConnectErrors bool `flag:"silent-connect-errors" group:"Access" help:"close a refused connection without saying why"`
 
 	// The format of the log: full, compact, pretty or json. Its variable is FOXMQ_LOG_FORMAT. The
 	// variables FOXMQ_LOG and RUST_LOG set the log level instead: off, error, warn, info, debug,
 	// trace, or a list such as info,foxmq::gossip=debug.
-	LogFormat string `flag:"log" short:"l" is:"format" default:"full" of:"full,compact,pretty,json" help:"log format: full, compact, pretty or json; the variable FOXMQ_LOG or RUST_LOG sets the log level"`
+	LogFormat string `flag:"log" short:"l" group:"Node" is:"format" default:"full" of:"full,compact,pretty,json" help:"log format: full, compact, pretty or json; the variable FOXMQ_LOG or RUST_LOG sets the log level"`
 
 	// The directory for this node's event log and state. Default: data/<member number> in the
 	// configuration directory.
-	DataDir string `flag:"data-dir" is:"directory" like:"foxmq.d/data/0" help:"directory for this node's event log and state (default: CONFIG_DIR/data/<node>)"`
+	DataDir string `flag:"data-dir" group:"Node" is:"directory" like:"foxmq.d/data/0" help:"directory for this node's event log and state (default: CONFIG_DIR/data/<node>)"`
 
 	// How safely the node stores messages before it sends them to other nodes or acknowledges them.
 	// "flush": it writes them to the operating system. A killed process loses nothing; if all
 	// machines lose power at once, the last 100 ms are lost. "sync": it also waits until they are
 	// on the disk. That is slower, but nothing is lost even if all machines lose power.
-	Durability string `flag:"durability" is:"when" default:"flush" of:"flush,sync" help:"flush: write messages before acknowledging them, and sync to disk every 100 ms; sync: also sync before acknowledging"`
+	Durability string `flag:"durability" group:"Node" is:"when" default:"flush" of:"flush,sync" help:"flush: write messages before acknowledging them, and sync to disk every 100 ms; sync: also sync before acknowledging"`
 
 	// How long another node may be unreachable or lagging before this node votes to end that node's
 	// client connections. With enough votes, those clients' wills are published and their shared
 	// messages go to other subscribers. A node that itself lags for this long disconnects its
 	// clients. 0 turns both off; the wills are then published when the failed node starts again.
-	NodeTimeout time.Duration `flag:"node-timeout" default:"10s" from:"0" to:"1h" help:"how long another node may be unreachable or lagging before this node votes to end that node's client connections; 0: never"`
+	NodeTimeout time.Duration `flag:"node-timeout" group:"Cluster" default:"10s" from:"0" to:"1h" help:"how long another node may be unreachable or lagging before this node votes to end that node's client connections; 0: never"`
 
 	// How long this node may be without a quorum before it disconnects its clients and refuses new
 	// ones, so that they try another node. 0: the clients stay connected, and their messages wait.
-	QuorumTimeout time.Duration `flag:"quorum-timeout" from:"0" to:"1h" help:"how long this node may be without a quorum before it disconnects its clients and refuses new ones; 0: never"`
+	QuorumTimeout time.Duration `flag:"quorum-timeout" group:"Cluster" from:"0" to:"1h" help:"how long this node may be without a quorum before it disconnects its clients and refuses new ones; 0: never"`
 
 	// Keep the cluster at its current machine level (the version of its replicated state), so that
 	// nodes can still be downgraded.
-	HoldLevel bool `flag:"hold-level" help:"keep the cluster at its current machine level, so that nodes can still be downgraded"`
+	HoldLevel bool `flag:"hold-level" group:"Cluster" help:"keep the cluster at its current machine level, so that nodes can still be downgraded"`
 
 	// How long the cluster waits after the last node's upgrade before it raises its machine level.
 	// Until then, nodes can be downgraded.
-	LevelDelay time.Duration `flag:"level-delay" default:"5m" from:"1s" to:"30d" help:"how long the cluster waits after the last node's upgrade before it raises its machine level"`
+	LevelDelay time.Duration `flag:"level-delay" group:"Cluster" default:"5m" from:"1s" to:"30d" help:"how long the cluster waits after the last node's upgrade before it raises its machine level"`
 
 	// What happens to messages while there is no quorum. "hold": they wait until they are ordered.
 	// "local": this node's own clients also receive them at once, unordered and at QoS 0.
-	StallDispatch string `flag:"stall-dispatch" is:"what" default:"hold" of:"hold,local" help:"what happens to messages without a quorum: hold (they wait), or local (this node's clients also get them at once, unordered)"`
+	StallDispatch string `flag:"stall-dispatch" group:"Cluster" is:"what" default:"hold" of:"hold,local" help:"what happens to messages without a quorum: hold (they wait), or local (this node's clients also get them at once, unordered)"`
 
 	// How much message history this node keeps, for subscribers that read the past and for
 	// receipts: a time, a size, or both (the limit reached first applies). "off" deletes the
 	// history. Default: the value used at the last start, or else off.
-	KeepStream string `flag:"keep-stream" is:"time,size" like:"24h,10GiB" help:"how much message history to keep, such as 24h, 10GiB, 24h,10GiB or off"`
+	KeepStream string `flag:"keep-stream" group:"Topics and history" is:"time,size" like:"24h,10GiB" help:"how much message history to keep, such as 24h, 10GiB, 24h,10GiB or off"`
 
 	// Topic filters, separated by commas. The history omits the payloads of matching messages. Give
 	// all nodes the same filters.
-	KeepStreamExcept []string `flag:"keep-stream-except" is:"filters" like:"camera/#,private/#" help:"topic filters, separated by commas, whose payloads are left out of the history"`
+	KeepStreamExcept []string `flag:"keep-stream-except" group:"Topics and history" is:"filters" like:"camera/#,private/#" help:"topic filters, separated by commas, whose payloads are left out of the history"`
 
 	// How often the node publishes its statistics on the topics below $SYS. 0: never.
-	SysInterval time.Duration `flag:"sys-interval" default:"10s" from:"0" to:"1h" help:"how often to publish statistics on the $SYS topics; 0: never"`
+	SysInterval time.Duration `flag:"sys-interval" group:"Topics and history" default:"10s" from:"0" to:"1h" help:"how often to publish statistics on the $SYS topics; 0: never"`
 
 	// The address at which MQTT 5 clients reach this node. Nodes that have this setting redirect
 	// clients to each other when they are near their limits or are being drained (foxmq drain).
 	// Default: none.
-	ServerReference string `flag:"server-reference" is:"server" like:"node0.example.org:1883" help:"address at which MQTT 5 clients reach this node; nodes with this setting redirect clients to each other when full or draining"`
+	ServerReference string `flag:"server-reference" group:"Listeners" is:"server" like:"node0.example.org:1883" help:"address at which MQTT 5 clients reach this node; nodes with this setting redirect clients to each other when full or draining"`
 
 	// The limit on open connections, including those that have not sent CONNECT. If the system's
 	// limit on open files (ulimit -n) allows fewer, the node logs that.
-	MaxConnections int `flag:"max-connections" live:"new" default:"100000" from:"1" to:"1073741824" help:"maximum number of open connections; also limited by ulimit -n"`
+	MaxConnections int `flag:"max-connections" group:"Limits on connections" live:"new" default:"100000" from:"1" to:"1073741824" help:"maximum number of open connections; also limited by ulimit -n"`
 
 	// The limit on open connections from one IP address; 0: no limit. IPv6 addresses count as one
 	// if their first 64 bits are the same. Many clients may share one address behind a router or
 	// a proxy.
-	MaxConnectionsPerAddress int `flag:"max-connections-per-address" from:"0" to:"1073741824" help:"maximum open connections from one IPv4 address or one IPv6 /64; 0: no limit"`
+	MaxConnectionsPerAddress int `flag:"max-connections-per-address" group:"Limits on connections" from:"0" to:"1073741824" help:"maximum open connections from one IPv4 address or one IPv6 /64; 0: no limit"`
 
 	// How many clients one user may have connected to this node; 0: no limit. A user's limit in
 	// users.toml overrides this.
-	MaxConnectionsPerUser int `flag:"max-connections-per-user" live:"new" from:"0" to:"1073741824" help:"maximum connected clients of one user, unless users.toml sets the user's limit; 0: no limit"`
+	MaxConnectionsPerUser int `flag:"max-connections-per-user" group:"Limits on connections" live:"new" from:"0" to:"1073741824" help:"maximum connected clients of one user, unless users.toml sets the user's limit; 0: no limit"`
 
 	// How many offences within a minute make this node block an IP address (0: never block), and
 	// for how long. An IPv6 /64 counts as one address. Offences are malformed packets, other
 	// protocols than MQTT, wrong passwords, and connections that send no CONNECT.
-	BanAfter int           `flag:"ban-after" from:"0" to:"1073741824" help:"block an IP address after this many offences, such as malformed packets or wrong passwords, within a minute; 0: never"`
-	BanTime  time.Duration `flag:"ban-time" default:"10m" from:"1s" to:"365d" help:"how long --ban-after blocks an address"`
+	BanAfter int           `flag:"ban-after" group:"Access" from:"0" to:"1073741824" help:"block an IP address after this many offences, such as malformed packets or wrong passwords, within a minute; 0: never"`
+	BanTime  time.Duration `flag:"ban-time" group:"Access" default:"10m" from:"1s" to:"365d" help:"how long --ban-after blocks an address"`
 
 	// How long a client has to connect, and how long a publish may wait while buffers are full and
 	// nothing is ordered. Seconds, or with a unit: 10s, 1m30s.
-	ConnectTimeout time.Duration `flag:"connect-timeout" default:"10s" from:"1s" to:"1h" help:"how long a client may take to connect, and a publish may wait while buffers are full and nothing is ordered"`
+	ConnectTimeout time.Duration `flag:"connect-timeout" group:"Limits on connections" default:"10s" from:"1s" to:"1h" help:"how long a client may take to connect, and a publish may wait while buffers are full and nothing is ordered"`
 
 	// The longest keep alive interval for MQTT 5 clients. It also applies to clients that ask for
 	// no keep alive. 0: no limit.
-	MaxKeepAlive time.Duration `flag:"max-keep-alive" live:"new" default:"1h" from:"0" to:"65535s" help:"longest keep alive for MQTT 5 clients, also applied to those that ask for none; 0: no limit"`
+	MaxKeepAlive time.Duration `flag:"max-keep-alive" group:"Limits on connections" live:"new" default:"1h" from:"0" to:"65535s" help:"longest keep alive for MQTT 5 clients, also applied to those that ask for none; 0: no limit"`
 
 	// The longest time that a session is kept after its client disconnects. Seconds, or with a
 	// unit: 90m, 12h, 7d.
-	MaxSessionExpiry time.Duration `flag:"max-session-expiry" live:"new" default:"7d" from:"0" to:"4294967295s" help:"longest time that a session is kept after its client disconnects"`
+	MaxSessionExpiry time.Duration `flag:"max-session-expiry" group:"Limits on connections" live:"new" default:"7d" from:"0" to:"4294967295s" help:"longest time that a session is kept after its client disconnects"`
 
 	// The largest MQTT packet, with topic and properties. The default has room for a payload of
 	// 8 MiB. Bytes, or with a unit: KiB, MiB.
-	MaxPacketSize int `flag:"max-packet-size" live:"new" is:"bytes" default:"8320KiB" from:"1KiB" to:"16MiB" help:"largest MQTT packet, including topic and properties"`
+	MaxPacketSize int `flag:"max-packet-size" group:"Limits on messages" live:"new" is:"bytes" default:"8320KiB" from:"1KiB" to:"16MiB" help:"largest MQTT packet, including topic and properties"`
 
 	// The longest topic name or filter in bytes, and how many levels it may have. A filter can
 	// never have more than 200 levels.
-	MaxTopicLength int `flag:"max-topic-length" live:"all" default:"65535" from:"1" to:"65535" help:"maximum length of a topic name or filter, in bytes"`
-	MaxTopicLevels int `flag:"max-topic-levels" live:"all" default:"65536" from:"1" to:"65536" help:"maximum levels in a topic name or filter; a filter can never have more than 200"`
+	MaxTopicLength int `flag:"max-topic-length" group:"Limits on messages" live:"all" default:"65535" from:"1" to:"65535" help:"maximum length of a topic name or filter, in bytes"`
+	MaxTopicLevels int `flag:"max-topic-levels" group:"Limits on messages" live:"all" default:"65536" from:"1" to:"65536" help:"maximum levels in a topic name or filter; a filter can never have more than 200"`
 
 	// How many subscriptions a client may have if its session ends with its connection. A
 	// persistent session may have 10,000.
-	MaxSubscriptions int `flag:"max-subscriptions" live:"all" default:"10000" from:"1" to:"1073741824" help:"maximum subscriptions of a client without a persistent session"`
+	MaxSubscriptions int `flag:"max-subscriptions" group:"Limits on messages" live:"all" default:"10000" from:"1" to:"1073741824" help:"maximum subscriptions of a client without a persistent session"`
 
 	// The memory for the subscriptions of all clients without a persistent session. Each takes
 	// about 1 KiB. One user may use up to 7/8.
-	MaxSubscriptionBytes int `flag:"max-subscription-bytes" live:"all" is:"bytes" default:"2000MiB" from:"1KiB" to:"1024GiB" help:"memory for the subscriptions of all clients without a persistent session; each takes about 1KiB"`
+	MaxSubscriptionBytes int `flag:"max-subscription-bytes" group:"Limits on messages" live:"all" is:"bytes" default:"2000MiB" from:"1KiB" to:"1024GiB" help:"memory for the subscriptions of all clients without a persistent session; each takes about 1KiB"`
 
 	// How many messages per second a client may publish, and how many bytes per second of topic,
 	// properties and payload. The node slows down a client that publishes more, and disconnects it
 	// if that lasts for a minute. 0: no limit.
-	MaxPublishRate  int `flag:"max-publish-rate" live:"all" from:"0" to:"1073741824" help:"messages per second that a client may publish; a faster client is slowed down; 0: no limit"`
-	MaxPublishBytes int `flag:"max-publish-bytes" live:"all" is:"bytes" from:"0" to:"1024GiB" help:"bytes per second (topic, properties and payload) that a client may publish; 0: no limit"`
+	MaxPublishRate  int `flag:"max-publish-rate" group:"Limits on messages" live:"all" from:"0" to:"1073741824" help:"messages per second that a client may publish; a faster client is slowed down; 0: no limit"`
+	MaxPublishBytes int `flag:"max-publish-bytes" group:"Limits on messages" live:"all" is:"bytes" from:"0" to:"1024GiB" help:"bytes per second (topic, properties and payload) that a client may publish; 0: no limit"`
 
 	// How many unacknowledged publishes at QoS 1 and 2 one client may have. The node sends this as
 	// its Receive Maximum.
-	MaxInflight int `flag:"max-inflight" live:"new" default:"1024" from:"1" to:"65535" help:"maximum unacknowledged publishes of one client (Receive Maximum)"`
+	MaxInflight int `flag:"max-inflight" group:"Limits on messages" live:"new" default:"1024" from:"1" to:"65535" help:"maximum unacknowledged publishes of one client (Receive Maximum)"`
 
 	// How many topic aliases one client may have in each direction. An alias is a number that
 	// replaces the topic in a PUBLISH.
-	MaxTopicAliases int `flag:"max-topic-aliases" live:"new" default:"32" from:"1" to:"65535" help:"maximum topic aliases of one client in each direction"`
+	MaxTopicAliases int `flag:"max-topic-aliases" group:"Limits on messages" live:"new" default:"32" from:"1" to:"65535" help:"maximum topic aliases of one client in each direction"`
 
 	// How many messages and bytes may be queued for one connected client. When the queue is full, a
 	// further message at QoS 0 is dropped, and one at QoS 1 or 2 closes the connection. The limit
 	// for what a persistent session stores is separate, and fixed.
-	MaxQueuedMessages int `flag:"max-queued-messages" live:"new" default:"65536" from:"1" to:"1073741824" help:"maximum messages queued for delivery to one client"`
-	MaxQueuedBytes    int `flag:"max-queued-bytes" live:"new" is:"bytes" default:"64MiB" from:"1KiB" to:"1024GiB" help:"maximum bytes queued for one client; when the queue is full, QoS 0 is dropped and QoS 1 or 2 closes the connection"`
+	MaxQueuedMessages int `flag:"max-queued-messages" group:"Limits on messages" live:"new" default:"65536" from:"1" to:"1073741824" help:"maximum messages queued for delivery to one client"`
+	MaxQueuedBytes    int `flag:"max-queued-bytes" group:"Limits on messages" live:"new" is:"bytes" default:"64MiB" from:"1KiB" to:"1024GiB" help:"maximum bytes queued for one client; when the queue is full, QoS 0 is dropped and QoS 1 or 2 closes the connection"`
 
 	// How many bytes may be queued for all clients together; a message for several clients counts
 	// once. Near this limit, a message is queued only if the client's user has little queued, or if
 	// the client's queue is within its fair share or within 64 KiB.
-	MaxQueuedBytesTotal int `flag:"max-queued-bytes-total" is:"bytes" default:"1GiB" from:"1KiB" to:"1024GiB" help:"maximum bytes queued for all clients together; near this limit, only queues within their fair share accept messages"`
+	MaxQueuedBytesTotal int `flag:"max-queued-bytes-total" group:"Limits on messages" is:"bytes" default:"1GiB" from:"1KiB" to:"1024GiB" help:"maximum bytes queued for all clients together; near this limit, only queues within their fair share accept messages"`
 
 	// How many bytes of this node's clients' messages may wait to be ordered. Each message counts
 	// as 256 bytes more than its size. At the limit, publishers have to wait.
-	MaxPendingBytes int `flag:"max-pending-bytes" is:"bytes" default:"32MiB" from:"1KiB" to:"1024GiB" help:"maximum bytes of messages waiting to be ordered, counting 256 extra for each; at this limit publishers wait"`
+	MaxPendingBytes int `flag:"max-pending-bytes" group:"Limits on messages" is:"bytes" default:"32MiB" from:"1KiB" to:"1024GiB" help:"maximum bytes of messages waiting to be ordered, counting 256 extra for each; at this limit publishers wait"`
 
 	disk func(*store.Store) node.Disk // wraps the store in a benchmark; nil otherwise
 }
@@ -310,7 +310,7 @@ func (o *Options) resolve() error {
 		return err
 	}
 
-	// A program may have chosen another after Load.
+	// A program may have chosen another address after Load.
 	o.AdminFallback = o.AdminFallback && o.AdminAddr == admin.DefaultAddr
 	return o.checkConsistency()
 }

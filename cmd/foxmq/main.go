@@ -69,21 +69,30 @@ func run(ctx context.Context, args []string, std stdio) int {
 // newRoot builds the tree of commands. The result *started becomes true once a command's arguments
 // are accepted, so any earlier error is a usage error.
 func newRoot(std stdio) (root *cobra.Command, started *bool) {
+	root = newGroup("foxmq", "An MQTT broker that runs as a cluster without a leader")
+	addSection(root, "Run nodes", newRun(), newCheck(), newImport(), newDev(), newAddressBook())
+	addSection(root, "Use the broker",
+		newPub(), newSub(), newGet(), newClaim(), newRequest(), newReply(), newReceipt(), newBench())
+	addSection(root, "Control access", newUser(), newToken(), newBan(), newDisconnect(), newQuota())
+	addSection(root, "Manage messages", newQueue(), newClaims(), newTimers(), newRetained(), newHistory(), newBridge())
+	addSection(root, "Watch the cluster", newHealth(), newStatus(), newTrace())
+	addSection(root, "Maintain the cluster",
+		newMembers(), newLevel(), newDrain(), newFound(), newBackup(), newRestore(), newLog())
+	addSection(root, "Other", newVersion())
+	root.SetHelpCommandGroupID("Other")
+	root.SetCompletionCommandGroupID("Other")
+	root.SetHelpFunc(printHelp)
+
 	started = new(bool)
-	root = newGroup("foxmq", "An MQTT broker that runs as a cluster without a leader",
-		newRun(), newCheck(), newImport(), newDev(), newAddressBook(), newVersion(),
-		newPub(), newSub(), newGet(), newClaim(), newRequest(), newReply(), newReceipt(), newBench(),
-		newUser(), newToken(), newBan(), newDisconnect(), newQuota(),
-		newQueue(), newClaims(), newTimers(), newRetained(), newHistory(), newBridge(),
-		newHealth(), newStatus(), newTrace(),
-		newMembers(), newLevel(), newDrain(), newFound(), newBackup(), newRestore(), newLog(),
-	)
-	root.Args = cobra.ArbitraryArgs // so that an unknown command is reported by unknownCommand, not by cobra
-	root.SilenceErrors, root.SilenceUsage = true, true
 	root.PersistentPreRun = func(*cobra.Command, []string) { *started = true }
+	root.Args = cobra.ArbitraryArgs // so that an unknown command is reported by unknownCommand, not by cobra
+	root.SilenceErrors = true
+	root.SilenceUsage = true
 	root.SetFlagErrorFunc(wrongFlag)
+
 	root.Version = versionLine()
 	root.SetVersionTemplate("{{.Version}}\n")
+
 	root.SetIn(std.in)
 	root.SetOut(std.out)
 	root.SetErr(std.err)

@@ -12,6 +12,7 @@ var update = flag.Bool("update", false, "write what happens to testdata")
 func TestMain(m *testing.M) {
 	switch role := os.Getenv("TEST_FOXMQ_ROLE"); role {
 	case "":
+		os.Unsetenv("COLUMNS") // the recorded help has the default width
 		os.Exit(m.Run())
 	case "foxmq":
 		main()

@@ -21,6 +21,19 @@ func isTerminal(stream any) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
+// terminalWidth returns the number of columns of w, or 0 if w is not a terminal.
+func terminalWidth(w io.Writer) int {
+	f, ok := w.(*os.File)
+	if !ok {
+		return 0
+	}
+	width, _, err := term.GetSize(int(f.Fd()))
+	if err != nil {
+		return 0
+	}
+	return width
+}
+
 const progressEvery = 250 * time.Millisecond
 
 // withProgress calls work(). If w is a terminal, it meanwhile shows the result of text() in one
@@ -52,7 +65,7 @@ func repeat(interval time.Duration, f func()) (stop func()) {
 
 // truncateLine truncates a line to the terminal's width, because a wrapped line cannot be cleared.
 func truncateLine(to *os.File, line string) string {
-	if width, _, err := term.GetSize(int(to.Fd())); err == nil && width > 1 {
+	if width := terminalWidth(to); width > 1 {
 		return fmt.Sprintf("%.*s", width-1, line)
 	}
 	return line

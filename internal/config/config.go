@@ -4,13 +4,14 @@
 // A setting is a struct field with a tag such as `flag:"max-inflight"`. Further tags describe it:
 //
 //	short    the flag's one-letter form
+//	group    the heading under which the help lists the flag
 //	default  the default value
-//	zero     the value used if a Go program leaves the field zero, where that differs from the default
+//	zero     the value used if a Go program leaves the field zero, where that is not the default
 //	from, to the bounds of a number, a size or a time
-//	is       the kind of value, such as "host:port"; it is shown in the help and selects a parser in the map kinds
+//	is       the kind of value, such as "host:port"; the help shows it, and it selects the parser
 //	of       the allowed values, separated by commas
 //	like     a sample value for the example foxmq.toml, if there is no default
-//	live     the setting can change while the node runs; the value says whether a change affects "all" connections or "new" ones
+//	live     the setting can change while the node runs, for "all" connections or for "new" ones
 //	help     the flag's help text
 //
 // The zero value of a field means its default. To get the value 0 where the default is not 0, a
@@ -61,6 +62,14 @@ func Bind(flags *pflag.FlagSet, into any, names ...string) {
 			flag.NoOptDefVal = "true"
 		}
 	}
+}
+
+// Group returns the heading under which the help lists a flag, or "" if it has none.
+func Group(flag *pflag.Flag) string {
+	if f, ok := flag.Value.(*field); ok {
+		return f.tag.Get("group")
+	}
+	return ""
 }
 
 // Resolve replaces each zero setting by its default, and Off by 0. An error names the field whose

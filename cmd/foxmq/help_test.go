@@ -1,0 +1,105 @@
+package main
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/foxmq/foxmq"
+	"github.com/foxmq/foxmq/internal/config"
+)
+
+func helpOf(t *testing.T, args ...string) string {
+	t.Helper()
+	var out strings.Builder
+	if code := run(t.Context(), append(args, "--help"), stdio{out: &out, err: &out}); code != exitOK {
+		t.Fatalf("%v: exit code %d: %s", args, code, &out)
+	}
+	return out.String()
+}
+
+// sectionOf returns the heading under which the help has a text.
+func sectionOf(help, text string) string {
+	for section := range strings.SplitSeq(help, "\n\n") {
+		if heading, rows, ok := strings.Cut(section, ":\n"); ok && strings.Contains(rows, text) {
+			return heading
+		}
+	}
+	return ""
+}
+
+func TestHelpGroupsCommands(t *testing.T) {
+	help := helpOf(t)
+	if strings.Contains(help, "Additional Commands") {
+		t.Errorf("some commands are in no section:\n%s", help)
+	}
+	for name, want := range map[string]string{"run": "Run nodes", "pub": "Use the broker", "completion": "Other"} {
+		if got := sectionOf(help, "  "+name+" "); got != want {
+			t.Errorf("%s is under %q, want %q", name, got, want)
+		}
+	}
+}
+
+func TestHelpGroupsSettings(t *testing.T) {
+	help := helpOf(t, "run")
+	bindSettings(&foxmq.Options{}).VisitAll(func(f *pflag.Flag) {
+		row := "      --" + f.Name + " "
+		if f.Shorthand != "" {
+			row = "  -" + f.Shorthand + ", --" + f.Name + " "
+		}
+		if got := sectionOf(help, row); got == "" || got != config.Group(f) {
+			t.Errorf("--%s is under %q, and its tag has the group %q", f.Name, got, config.Group(f))
+		}
+	})
+}
+
+func TestHelpFitsTheWidthAndLosesNoWord(t *testing.T) {
+	root, _ := newRoot(stdio{})
+	for commands := []*cobra.Command{root}; len(commands) > 0; commands = commands[1:] {
+		cmd := commands[0]
+		commands = append(commands, cmd.Commands()...)
+
+		for _, width := range []int{60, 80, 120} {
+			t.Setenv("COLUMNS", strconv.Itoa(width))
+			help := helpOf(t, strings.Fields(cmd.CommandPath())[1:]...)
+			for line := range strings.SplitSeq(help, "\n") {
+				isExample := indentOf(line) != "" && strings.Contains(cmd.Long, line)
+				if utf8.RuneCountInString(line) > width && !isExample {
+					t.Errorf("%s has more than %d columns: %s", cmd.CommandPath(), width, line)
+				}
+			}
+
+			words := strings.Join(strings.Fields(help), " ")
+			for line := range strings.Lines(cmd.Long + "\n" + cmd.LocalFlags().FlagUsages()) {
+				if !strings.Contains(words, strings.Join(strings.Fields(line), " ")) {
+					t.Errorf("%s at %d columns lacks: %s", cmd.CommandPath(), width, line)
+				}
+			}
+		}
+	}
+}
+
+func TestHelpKeepsListsAndExamples(t *testing.T) {
+	text := "one two\nthree four five:\n- six seven\n  eight nine\n- ten and --flag\n\n    foxmq pub  a 'b  c'"
+	want := []string{
+		"one two three", "four five:", "- six seven", "  eight nine", "- ten", "  and --flag",
+		"", "    foxmq pub  a 'b  c'", "",
+	}
+	if got := strings.Split(wrapProse(text, 14), "\n"); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestHelpWidthIsBounded(t *testing.T) {
+	for columns, want := range map[string]int{"": 100, "wide": 100, "-1": 100, "1": 40, "72": 72, "9999": 140} {
+		t.Setenv("COLUMNS", columns)
+		if got := helpWidth(&strings.Builder{}); got != want {
+			t.Errorf("COLUMNS=%s gives %d, want %d", columns, got, want)
+		}
+	}
+}
