@@ -5,9 +5,12 @@ import (
 	"errors"
 	"io"
 	"net"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/listener/inproc"
 	"github.com/foxmq/foxmq/internal/util/fair"
 	"github.com/foxmq/foxmq/test/kit"
 )
@@ -20,6 +23,24 @@ func busy(t *testing.T) (h *Handshakes, done func()) {
 		t.Fatal("no turn")
 	}
 	return h, func() { h.permits.Release(1) }
+}
+
+// pipeListener accepts a connection that exists already.
+type pipeListener struct {
+	net.Listener
+	conn net.Conn
+}
+
+func (l pipeListener) Accept() (net.Conn, error) { return l.conn, nil }
+
+// pipeThrough returns a connection in memory, for tests in virtual time. The server's end has TLS.
+func pipeThrough(t *testing.T, h *Handshakes) (client, server net.Conn) {
+	t.Helper()
+	dir := t.TempDir()
+	writePair(t, dir)
+
+	client, below := inproc.New("test")
+	return client, accept(t, h.Listen(pipeListener{conn: below}, open(t, dir, "").TLS(), false))
 }
 
 // A handshake waits for its permit. Afterwards the connection needs none.
@@ -70,33 +91,33 @@ func TestWaitForAPermitEnds(t *testing.T) {
 		"close":           func(conn net.Conn) { conn.Close() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir := t.TempDir()
-			writePair(t, dir)
-			h, done := busy(t)
-			defer done()
-			l := h.Listen(listenTCP(t, "127.0.0.1"), open(t, dir, "").TLS(), false)
-			if _, err := dial(t, l.Addr()).Write([]byte{0x16, 0x03, 0x01, 0x02, 0x00, 0x01}); err != nil {
-				t.Fatal(err)
-			}
-			conn := accept(t, l)
-			if name == "deadline before" {
-				_ = conn.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
-			}
-			read := make(chan error)
-			go func() {
-				_, err := conn.Read(make([]byte, 1))
-				read <- err
-			}()
-			if name != "deadline before" {
-				kit.Await(t, "somebody to wait", func() bool { return h.Stats().Waiting == 1 })
-			}
-			end(conn)
-			if err := <-read; !errors.Is(err, errNoPermit) {
-				t.Error(err)
-			}
-			if got := h.Stats(); got != (HandshakeStats{Failed: 1}) {
-				t.Errorf("%+v", got)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				h, done := busy(t)
+				defer done()
+				client, conn := pipeThrough(t, h)
+				if _, err := client.Write([]byte{0x16, 0x03, 0x01, 0x02, 0x00, 0x01}); err != nil {
+					t.Fatal(err)
+				}
+
+				if name == "deadline before" {
+					_ = conn.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
+				}
+				read := make(chan error)
+				go func() {
+					_, err := conn.Read(make([]byte, 1))
+					read <- err
+				}()
+				if name != "deadline before" {
+					kit.Await(t, "somebody to wait", func() bool { return h.Stats().Waiting == 1 })
+				}
+				end(conn)
+				if err := <-read; !errors.Is(err, errNoPermit) {
+					t.Error(err)
+				}
+				if got := h.Stats(); got != (HandshakeStats{Failed: 1}) {
+					t.Errorf("%+v", got)
+				}
+			})
 		})
 	}
 }
@@ -138,16 +159,17 @@ func (f far) Read(p []byte) (int, error) {
 
 // If only the wait for a permit made a handshake late, the error says so.
 func TestLateHandshakeBlamesTheWaitForAPermit(t *testing.T) {
-	dir := t.TempDir()
-	writePair(t, dir)
-	h, done := busy(t)
-	l := h.Listen(listenTCP(t, "127.0.0.1"), open(t, dir, "").TLS(), false)
-	client := far{dial(t, l.Addr())}
-	go func() { _ = tls.Client(client, &tls.Config{InsecureSkipVerify: true}).Handshake() }()
-	conn := accept(t, l)
-	_ = conn.SetReadDeadline(time.Now().Add(time.Second))
-	time.AfterFunc(800*time.Millisecond, done)
-	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, errNoPermit) {
-		t.Error(err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		h, done := busy(t)
+		client, conn := pipeThrough(t, h)
+		var shaking sync.WaitGroup
+		shaking.Go(func() { _ = tls.Client(far{client}, &tls.Config{InsecureSkipVerify: true}).Handshake() })
+
+		_ = conn.SetReadDeadline(time.Now().Add(time.Second))
+		time.AfterFunc(800*time.Millisecond, done)
+		if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, errNoPermit) {
+			t.Error(err)
+		}
+		shaking.Wait()
+	})
 }

@@ -14,7 +14,8 @@ func delayed(delay, expiry uint32) mqtt.Connect {
 	return c
 }
 
-// unhurried is how many seconds something lasts that must not be over before a client is back.
+// unhurried is how many seconds something lasts that must not be over before a client is back, or
+// has got its message.
 const unhurried = 5
 
 // notBefore checks that something takes so many seconds at least. How much longer it takes is for

@@ -62,11 +62,11 @@ var expiryScripts = []script{
 	{"what has been sent does not expire, but comes again", "4.3.3-7 4.4.0-1", "", func(s *stage) {
 		p := s.begins(persistent(mqtt.V5))
 		p.subscribe(mqtt.Subscription{Filter: "~", QoS: 2})
-		s.publisher(mqtt.V5).publishPacket(mqtt.Publish{Topic: "~", QoS: 2, HasExpiry: true, Expiry: 1})
+		s.publisher(mqtt.V5).publishPacket(mqtt.Publish{Topic: "~", QoS: 2, HasExpiry: true, Expiry: unhurried})
 		p.message()
 		before := p.seen
 		p.hangUp()
-		s.wait(3)
+		s.wait(unhurried + 2)
 		p = s.returns(persistent(mqtt.V5))
 		p.message()
 		p.sameIdentifiers(before)

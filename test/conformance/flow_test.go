@@ -54,10 +54,10 @@ var flowScripts = []script{
 	}},
 	{"what has been sent does not expire", "4.3.3-7 4.3.3-13", "", func(s *stage) {
 		sub, pub := s.receiver(mqtt.V5, 2), s.publisher(mqtt.V5)
-		pub.send(&mqtt.Publish{Topic: "~", QoS: 2, PacketID: 5, HasExpiry: true, Expiry: 1})
+		pub.send(&mqtt.Publish{Topic: "~", QoS: 2, PacketID: 5, HasExpiry: true, Expiry: unhurried})
 		pub.gets("PUBREC")
 		sub.message()
-		s.wait(2)
+		s.wait(unhurried + 1)
 		sub.send(&mqtt.Pubrec{PacketID: sub.last.PacketID})
 		sub.gets("PUBREL")
 		sub.send(&mqtt.Pubcomp{PacketID: sub.last.PacketID})

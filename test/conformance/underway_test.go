@@ -80,14 +80,14 @@ var underWayScripts = []script{
 		p := s.begins(c)
 		p.subscribe(mqtt.Subscription{Filter: "~", QoS: 1})
 		pub := s.publisher(mqtt.V5)
-		short := mqtt.Publish{Topic: "~", Payload: []byte("sent"), QoS: 1, HasExpiry: true, Expiry: 1}
+		short := mqtt.Publish{Topic: "~", Payload: []byte("sent"), QoS: 1, HasExpiry: true, Expiry: unhurried}
 		pub.publishPacket(short)
 		p.message()
 		short.Payload = []byte("waiting")
 		pub.publishPacket(short)
 		pub.publish("~", "last", 1)
 		p.leave()
-		s.wait(2)
+		s.wait(unhurried + 1)
 		p = s.returns(persistent(mqtt.V5))
 		p.message()
 		if string(p.last.Payload) != "sent" || !p.last.Dup {

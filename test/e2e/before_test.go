@@ -13,22 +13,19 @@ import (
 )
 
 // TestQuickReconnectsLoseNothing: a device with a fixed client id connects, publishes at QoS 0,
-// disconnects and comes again at once, to the same node or to the next.
+// disconnects and comes again at once. The test of the same name in test/lives also moves between
+// nodes, which is a race that a stalled node can lose.
 func TestQuickReconnectsLoseNothing(t *testing.T) {
 	c := cluster.Start(t, 4)
 	var got atomic.Int64
 	watch := kit.Dial(t, c.Nodes[0].MQTT, client.Options{OnMessage: func(*mqtt.Publish) { got.Add(1) }})
 	kit.Subscribe(t, watch, "device", 0)
+
 	const visits = 100
-	for _, nodes := range [][]*cluster.Node{c.Nodes[1:2], c.Nodes} {
-		got.Store(0)
-		for i := range visits {
-			visit(t, nodes[i%len(nodes)].MQTT, &mqtt.Publish{Topic: "device", Payload: fmt.Append(nil, i)})
-		}
-		kit.Await(t, fmt.Sprintf("all messages through %d nodes", len(nodes)), func() bool {
-			return got.Load() >= visits
-		})
+	for i := range visits {
+		visit(t, c.Nodes[1].MQTT, &mqtt.Publish{Topic: "device", Payload: fmt.Append(nil, i)})
 	}
+	kit.Await(t, "all messages", func() bool { return got.Load() >= visits })
 }
 
 // visit connects as the device, sends a packet and goodbye, and hangs up.
@@ -46,31 +43,32 @@ func visit(t *testing.T, addr string, p mqtt.Packet) {
 // came first; but by chance half of the messages would be lost.
 func TestClientsAreReadInOrderOfArrival(t *testing.T) {
 	c := cluster.Start(t, 1)
-	var got atomic.Int64
 	const questions = 60
+	got := 0
 	for i := range questions {
 		asks := kit.Connect(t, c.Nodes[0].MQTT, mqtt.Connect{ClientID: fmt.Sprint("asks", i), CleanStart: true})
-		answers := kit.Dial(t, c.Nodes[0].MQTT, client.Options{OnMessage: func(*mqtt.Publish) { got.Add(1) }})
+		answers := kit.Connect(t, c.Nodes[0].MQTT, mqtt.Connect{CleanStart: true})
 		topic := fmt.Sprint("question/", i)
+
+		// The pauses only keep the packets apart; longer ones do no harm.
 		c.Pause(0)
-		subscribed := make(chan error, 1)
-		go func() { subscribed <- answers.Subscribe(kit.Context(t), topic, 1) }()
+		answers.MustSend(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: topic, QoS: 1}}})
 		time.Sleep(2 * time.Millisecond)
-		if err := asks.Send(&mqtt.Publish{Topic: topic, Payload: []byte("?")}); err != nil {
-			t.Fatal(err)
-		}
+		asks.MustSend(&mqtt.Publish{Topic: topic, Payload: []byte("?")})
 		time.Sleep(time.Millisecond)
 		c.Resume(0)
-		if err := <-subscribed; err != nil {
-			t.Fatal(err)
+
+		// A second message comes in any case, so nothing waits for a question that was lost.
+		next := answers.MustNext()
+		if _, subscribed := next.(*mqtt.Suback); subscribed {
+			asks.MustSend(&mqtt.Publish{Topic: topic, Payload: []byte("end")})
+			next = answers.MustNext()
 		}
-		visit(t, c.Nodes[0].MQTT, &mqtt.Publish{Topic: "flush"}) // when it is ordered, so is the question
-	}
-	for range 100 {
-		if got.Load() >= questions*3/4 {
-			return
+		if p, ok := next.(*mqtt.Publish); ok && string(p.Payload) == "?" {
+			got++
 		}
-		time.Sleep(10 * time.Millisecond)
 	}
-	t.Errorf("%d of %d messages come", got.Load(), questions)
+	if got < questions*3/4 {
+		t.Errorf("%d of %d messages come", got, questions)
+	}
 }
