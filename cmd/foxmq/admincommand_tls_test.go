@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -21,8 +22,14 @@ import (
 
 // typed runs a command line, and returns its exit code and all that it says.
 func typed(t *testing.T, line string) (code int, said string) {
+	args := strings.Fields(line)
+	if args[0] == "health" || args[0] == "status" {
+		// A busy machine can exceed their default of 2 s. A later --timeout overrides this one.
+		args = slices.Insert(args, 1, "--timeout", kit.Patience.String())
+	}
+
 	var out strings.Builder
-	code = run(t.Context(), strings.Fields(line), stdio{strings.NewReader(""), &out, &out})
+	code = run(t.Context(), args, stdio{strings.NewReader(""), &out, &out})
 	return code, out.String()
 }
 

@@ -113,7 +113,7 @@ var plantedBugs = []struct {
 	// A node that has promised the next machine level still lets the old program open its
 	// data directory.
 	{"goes back", []substitution{{
-		"internal/node/levels_promise.go", " || v.requireLocked(next) != nil", "",
+		"internal/node/levels_promise.go", " || l.requireLocked(next) != nil", "",
 	}}},
 	// A node tests conditions against its own state when a message arrives. If they hold there, it
 	// submits the message without them.
@@ -122,16 +122,16 @@ var plantedBugs = []struct {
 		"func (m *Machine) Holds(all []Condition, msg *Message) bool { return m.unmet(nil, all, msg) == nil }\n\nfunc (m *Machine) unmet(",
 	}, {
 		"internal/broker/publish.go",
-		"\tu.publish.Instructions = instructed.instructions()\n",
+		"\tpub.publish.Instructions = instructed.instructions()\n",
 		`	if instructed != nil {
 			c.source.Pause()
 			_ = c.broker.config.State.Do(func(m *replica.Machine) {
-				if m.Holds(instructed.If, &u.publish.Message) {
+				if m.Holds(instructed.If, &pub.publish.Message) {
 					instructed.If = nil
 				}
 			})
 		}
-		u.publish.Instructions = instructed.instructions()
+		pub.publish.Instructions = instructed.instructions()
 `,
 	}}},
 	// A name passes to the next in line as soon as the cluster has ended its holder's connection.
@@ -141,7 +141,7 @@ var plantedBugs = []struct {
 	// The cluster does not remember the ID of a message, so a repetition is tested and
 	// published again.
 	{"once is forgotten", []substitution{{
-		"internal/replica/instructions.go", `res.Answer = &answer; in.Once != ""`, "res.Answer = &answer; false",
+		"internal/replica/instructions.go", "&answer\n\tif in.Once != \"\"", "&answer\n\tif false",
 	}}},
 }
 
