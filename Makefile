@@ -9,7 +9,7 @@ MINUTES ?= 60
 
 # With the settings of `build`, the daemon, the checks and the tests share what has been compiled.
 check test test-system test-docker manifest: export CGO_ENABLED := 0
-check test test-system test-docker manifest: export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
+check test test-system test-race test-docker manifest: export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
 
 .DEFAULT_GOAL := build
 .PHONY: build dev test test-system check fmt help bench abuse test-race test-long fuzz vuln chaos chaos-killall restores upgrade-soak \
@@ -69,8 +69,8 @@ abuse: ## what a good client feels of attacks and large messages, and the memory
 
 ##@ Deeper tests
 
-test-race: ## the concurrent packages under the race detector
-	$(GO) test -race -timeout 45m ./internal/node/... ./internal/broker/... ./internal/gossip/... ./internal/listener/quic ./internal/users
+test-race: ## the short tests of every concurrent package under the race detector; ARGS=-short=false runs all their tests
+	@GO='$(GO)' sh test/race.sh $(ARGS)
 
 test-long: build ## soaks, 100 kills of one node and 50 of all, many more seeds and graphs, a minute of every fuzzer
 	FOXMQ_LONG=1 $(GO) test -timeout 4h -tags mutations ./...

@@ -12,7 +12,7 @@ packages_with() {
 
 # race tests the packages on its standard input.
 race() {
-  CGO_ENABLED=1 xargs "${GO:-go}" test -race -short -vet=off -p 3 -timeout 20m "$@"
+  CGO_ENABLED=1 xargs "${GO:-go}" test -race -short -vet=off -p 3 -timeout 45m "$@"
 }
 
 # A package is concurrent if it has a lock, an atomic, a channel or a goroutine.
