@@ -106,7 +106,7 @@ func TestClientsOfAllNodes(t *testing.T) {
 
 	a, b := get[inspect.ClientDetail](nodes[0], "/v1/clients/a"), get[inspect.ClientDetail](nodes[0], "/v1/clients/b")
 	equal(t, "a", []any{
-		a.Node, a.Lasting, a.Queued, a.Queue[0].Payload, a.Flights[0].Awaits,
+		a.Node, a.Persistent, a.Queued, a.Queue[0].Payload, a.Flights[0].Awaits,
 		a.Flights[0].Message.Payload, a.Will.Payload, a.SubscriptionList[1].Topic,
 	},
 		[]any{3, true, 4, "m1", "PUBACK", "m0", "bye", "t/#"})

@@ -112,19 +112,19 @@ func newDetail(m *replica.Machine, q *DetailQuery, row *Client) *ClientDetail {
 		Flights:          []Flight{},
 		Meta:             Origin{m.Index(), []rpc.Silent{}},
 	}
-	d.addSubscriptions(m.ViewSubscriptions(q.ClientID), row.Lasting)
+	d.addSubscriptions(m.ViewSubscriptions(q.ClientID), row.Persistent)
 	if s, _ := m.ViewSession(q.ClientID); s.Will != nil {
 		d.Will = new(q.Show(s.Will))
 	}
 	return d
 }
 
-func (d *ClientDetail) addSubscriptions(all iter.Seq[replica.Subscription], lasting bool) {
+func (d *ClientDetail) addSubscriptions(all iter.Seq[replica.Subscription], persistent bool) {
 	for s := range all {
 		if len(d.SubscriptionList) == shownSubscriptions {
 			break
 		}
-		d.SubscriptionList = append(d.SubscriptionList, *describeSubscription(d.ClientID, d.Node, lasting, s))
+		d.SubscriptionList = append(d.SubscriptionList, *describeSubscription(d.ClientID, d.Node, persistent, s))
 	}
 	slices.SortFunc(d.SubscriptionList, func(a, b Subscription) int { return strings.Compare(a.Topic, b.Topic) })
 }

@@ -19,7 +19,7 @@ type Client struct {
 	ClientID       string    `json:"clientid"`
 	Node           int       `json:"node" jsonschema:"the node that the client is connected to, or was last connected to"`
 	Connected      bool      `json:"connected"`
-	Lasting        bool      `json:"is_persistent" jsonschema:"its session belongs to the cluster, and can outlive the connection"`
+	Persistent     bool      `json:"is_persistent" jsonschema:"its session belongs to the cluster, and can outlive the connection"`
 	ExpiryInterval uint32    `json:"expiry_interval" jsonschema:"seconds that the session outlives the connection"`
 	DisconnectedAt time.Time `json:"disconnected_at,omitzero" jsonschema:"when the client disconnected; only for a session that will expire"`
 	ExpiresAt      time.Time `json:"expires_at,omitzero" jsonschema:"when the session will expire"`
@@ -196,7 +196,7 @@ func storedKey(s *replica.SessionView, sort string) key {
 
 func (c *Cluster) describeStored(s *replica.SessionView) *Client {
 	row := &Client{
-		ClientID: s.ClientID, Node: s.Node, Connected: s.Connected, Lasting: s.Persistent, ExpiryInterval: s.Expiry,
+		ClientID: s.ClientID, Node: s.Node, Connected: s.Connected, Persistent: s.Persistent, ExpiryInterval: s.Expiry,
 		Subscriptions: s.Subscriptions, Queued: s.Unfinished,
 	}
 	if s.Ends != 0 {
@@ -213,7 +213,7 @@ func (c *Cluster) describeConnected(m *replica.Machine, v broker.View) *Client {
 		ClientID:       v.ID(),
 		Node:           c.cfg.Members.Self(),
 		Connected:      true,
-		Lasting:        s.Persistent,
+		Persistent:     s.Persistent,
 		ExpiryInterval: s.Expiry,
 		Subscriptions:  s.Subscriptions + v.SubscriptionCount(),
 		ConnectedAt:    v.Since(),

@@ -19,7 +19,7 @@ type Subscription struct {
 	NoLocal           byte   `json:"nl" jsonschema:"No Local: 0 or 1"`
 	RetainAsPublished byte   `json:"rap" jsonschema:"Retain As Published: 0 or 1"`
 	ShareGroup        string `json:"share_group,omitzero"`
-	Lasting           bool   `json:"durable" jsonschema:"the subscription belongs to a persistent session"`
+	Persistent        bool   `json:"durable" jsonschema:"the subscription belongs to a persistent session"`
 }
 
 // SubscriptionQuery filters subscriptions. They are sorted by filter and client id.
@@ -149,9 +149,9 @@ func (*Cluster) storedSubscriptions([]int) source[SubscriptionQuery, Subscriptio
 	}
 }
 
-func describeSubscription(client string, node int, lasting bool, s replica.Subscription) *Subscription {
+func describeSubscription(client string, node int, persistent bool, s replica.Subscription) *Subscription {
 	group, _, _ := topic.Parse(s.Filter)
-	return &Subscription{s.Filter, client, node, s.QoS, bit(s.NoLocal), bit(s.RetainAsPublished), group, lasting}
+	return &Subscription{s.Filter, client, node, s.QoS, bit(s.NoLocal), bit(s.RetainAsPublished), group, persistent}
 }
 
 func bit(set bool) byte {

@@ -61,7 +61,7 @@ var queueKinds = []kind{{
 		for _, limit := range l.Limits {
 			used := percent(limit.Used, limit.Max)
 			l.report(limit.Cluster && used >= nearLimit, limit.Name, "the cluster's limit on %s is %d %% used",
-				limit.Name, used)
+				limit.Label(), used)
 		}
 	},
 }, {
