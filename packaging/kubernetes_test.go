@@ -86,7 +86,8 @@ func TestTheManifestAppliesOverEarlierOnes(t *testing.T) {
 serviceName: foxmq-nodes
 podManagementPolicy: Parallel
 selector: {matchLabels: {app.kubernetes.io/name: foxmq}}
-volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Gi}}}}]
+volumeClaimTemplates:
+- {metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Gi}}}}
 `), &released))
 	now := read(t).set.Spec
 	released.Replicas, released.Template = now.Replicas, now.Template

@@ -18,6 +18,8 @@ func TestOtherEpochsAreNotHeard(t *testing.T) {
 	for range 2 {
 		nodes[0].next(t, func(c call) bool { return c.kind == "connected" })
 	}
+	nodes[2].awaitConnected(t, 0)
+
 	e := &event.Event{Seq: 1, BirthRound: 1, Time: 1}
 	if err := e.Seal(domain); err != nil {
 		t.Fatal(err)

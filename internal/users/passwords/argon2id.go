@@ -26,8 +26,7 @@ const (
 	maxKey    = 64
 )
 
-// The parameters that New uses. They are those that OWASP recommends for Argon2id, and that FoxMQ
-// 0.3 used.
+// The parameters that New uses. They are those that OWASP recommends for Argon2id.
 const (
 	memory     = 19456 // KiB
 	passes     = 2
