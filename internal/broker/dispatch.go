@@ -289,7 +289,8 @@ func (d *dispatcher) deliverToHits(m *replica.Message, at position, now int64) {
 		return
 	}
 
-	m = m.Keep()                  // it may be borrowed from its event, and the queues outlive the batch
+	m = m.Keep() // it may be borrowed from its event, and the queues outlive the batch
+
 	var e session.Entry[outgoing] // reused, since making and copying one for each client is slow
 	e.Message.message = m
 	e.Message.body = d.broker.queued.share(m, len(d.hits))

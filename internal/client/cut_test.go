@@ -98,9 +98,9 @@ func TestNothingIsLostOrDoubledWhenConnectionsAreCut(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n := singlenode.Start(
-				t,
-			) // of its own: the persistent session of one case would collect the messages of the next
+
+			// On a shared node, one case's persistent session would collect the other's messages.
+			n := singlenode.Start(t)
 			var up, down cutter
 			lasting := link(n, "lasting")
 			lasting.Options.SessionExpiry = 3600

@@ -17,8 +17,8 @@ import (
 // servers' ports.
 func TestExamples(t *testing.T) {
 	t.Parallel()
-	s, kafka, hook, broker, redis := start(t,
-		1), remotes.Kafka(t), remotes.Webhook(t), remotes.Mosquitto(t), remotes.Redis(t)
+	s := start(t, 1)
+	kafka, hook, broker, redis := remotes.Kafka(t), remotes.Webhook(t), remotes.Mosquitto(t), remotes.Redis(t)
 	page, err := os.ReadFile("../../docs/bridges.md")
 	s.check(err)
 	var config strings.Builder
