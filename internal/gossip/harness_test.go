@@ -128,7 +128,12 @@ func newBook(members []member) *addressbook.Book {
 // run starts a node with short pauses and a log that the test can read. The test's end stops it.
 func run(tb testing.TB, cfg setup) *node {
 	tb.Helper()
-	n := prepare(tb, cfg)
+	return launch(tb, prepare(tb, cfg))
+}
+
+// launch starts a prepared node. The test's end stops it.
+func launch(tb testing.TB, n *node) *node {
+	tb.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- n.Run(ctx) }()
@@ -136,7 +141,7 @@ func run(tb testing.TB, cfg setup) *node {
 		close(n.quit)
 		cancel()
 		if err := <-done; err != nil {
-			tb.Errorf("member %d: %v", cfg.Self, err)
+			tb.Errorf("member %d: %v", n.cfg.Self, err)
 		}
 	})
 	tb.Cleanup(n.stop)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/tlsutil"
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 // intrude opens a QUIC connection with the key, without sending a hello.
@@ -191,6 +192,12 @@ func TestPeerThatComesAgainAndAgainIsKeptAway(t *testing.T) {
 		}
 		stream := say(t, conn, greeting(n, func(h *hello) { h.Instance = uint64(i) }))
 		_, err = readHello(stream)
+
+		// The node answers a hello before it decides whether to keep the connection.
+		kit.Await(t, "the connection is used or refused", func() bool {
+			s := n.Peers()[0]
+			return s.Connects > uint64(i) || s.Crowdings > 0
+		})
 		if n.peers()[1].blockedFor() > 0 {
 			if err = endOf(t, conn); !closedWith(err, codePenalty) {
 				t.Errorf("ended with %v", err)

@@ -15,13 +15,14 @@ func TestConnectionsOutliveARoster(t *testing.T) {
 	for range 3 {
 		n.next(t, func(c call) bool { return c.kind == "connected" })
 	}
-	nodes[1].awaitConnected(t, 0)
+	for _, other := range nodes[1:] {
+		other.awaitConnected(t, 0)
+	}
 	r, next := n.view.Load().roster, &node{Transport: n.Transport, recorder: newRecorder(), cfg: n.cfg, logs: n.logs}
 	r.Peers, r.Members, r.Handler = []membership.Member{r.Peers[3], r.Peers[0], r.Peers[1]}, 2, next.recorder
 	n.SetRoster(r)
 	nodes[1].Send(0, &event.Message{Answer: true})
 	nodes[2].awaitDisconnected(t, 0)
-	nodes[3].awaitConnected(t, 0)
 	nodes[3].Send(0, &event.Message{Boot: true})
 	for _, kind := range []string{"connected", "message"} {
 		if c := next.next(t, func(call) bool { return true }); c.kind != kind || c.peer != 0 {

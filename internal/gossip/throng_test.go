@@ -64,14 +64,17 @@ func (n *node) spend() {
 	n.entrance.general.rate = rate.NewLimiter(0, 0)
 }
 
-// again restarts a member at the same address.
+// again restarts a member at the same address. Its general allowance is used up before a peer
+// can connect.
 func again(t *testing.T, old *node, members []member) *node {
 	t.Helper()
 	old.stop()
 	self := old.cfg.Self
-	return run(t, setup{
+	n := prepare(t, setup{
 		Book: old.cfg.Book, Self: self, Config: Config{Key: members[self].key, Listen: members[self].addr},
 	})
+	n.spend()
+	return launch(t, n)
 }
 
 // TestAMemberComesBackThroughAThrong: strangers have used up the general allowance of both nodes.
@@ -86,7 +89,6 @@ func TestAMemberComesBackThroughAThrong(t *testing.T) {
 		kit.Await(t, "strangers are turned away", func() bool { return n.Stats().TurnedAway > 100 })
 	}
 	nodes[1] = again(t, nodes[1], members)
-	nodes[1].spend()
 	exchange(t, nodes[1], nodes[0], &event.Message{})
 	exchange(t, nodes[0], nodes[1], &event.Message{})
 	if s := nodes[0].Stats(); s.Inbound > nodes[0].entrance.most+reservedOpen*len(nodes) {
@@ -101,7 +103,6 @@ func TestRoomIsKeptForMembers(t *testing.T) {
 	exchange(t, nodes[0], nodes[1], &event.Message{})
 	nodes[0].spend()
 	nodes[1] = again(t, nodes[1], members)
-	nodes[1].spend()
 	exchange(t, nodes[1], nodes[0], &event.Message{})
 
 	if _, err := intrude(t, members[0].addr, members[1].key); err == nil {
@@ -121,6 +122,7 @@ func TestRoomIsKeptWhereAMemberWasLast(t *testing.T) {
 	nodes[1].spend()
 	whence := nodes[0].quic.Conn.LocalAddr().String()
 	nodes[0].stop()
+	nodes[1].awaitDisconnected(t, 0) // skips the copies that exchange may have sent
 	n := run(t, setup{Book: nodes[0].cfg.Book, Config: Config{Key: nodes[0].cfg.Key, Listen: whence}})
 	exchange(t, n, nodes[1], &event.Message{})
 	if s := nodes[1].Stats(); s.Reserved == 0 {
