@@ -170,7 +170,7 @@ func TestAGreedyUserLeavesRoomInTheQueues(t *testing.T) {
 		"short queues":     {clients: 200, messages: 10, payload: small},
 		"large messages":   {clients: 80, messages: 1, payload: large},
 		"shared messages":  {clients: 80, messages: 1, payload: large, pairs: true},
-		"lasting sessions": {clients: 80, messages: 1, payload: large, pairs: true, persistent: true},
+		"persistent sessions": {clients: 80, messages: 1, payload: large, pairs: true, persistent: true},
 		"retained":         {clients: 80, messages: 1, payload: large, retained: true},
 	} {
 		t.Run(name, func(t *testing.T) {

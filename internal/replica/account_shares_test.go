@@ -353,7 +353,7 @@ func TestAGreedyUserLeavesRoomInEveryPool(t *testing.T) {
 		{replica.PoolConnections, func(l *replica.Limits, scale int) { l.Connections = scale * 64 }, map[string]way{
 			"local sessions": byConnecting(func(string, int, int) replica.Connect { return replica.Connect{} },
 				false),
-			"lasting sessions": byConnecting(lasting, false),
+			"persistent sessions": byConnecting(lasting, false),
 		}, func(w *town) bool { return w.guest("bob").admitted }},
 		{replica.PoolSessions, func(l *replica.Limits, scale int) { l.Sessions = scale * 64 }, map[string]way{
 			"connected": byConnecting(lasting, false),

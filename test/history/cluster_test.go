@@ -137,7 +137,7 @@ func awaitFollowers(t *testing.T, all []follower, number func(i int) int) {
 }
 
 // TestTwentyReaders: node 3 comes back by a checkpoint, and nodes 1 and 2 are killed while they are
-// read. The last two readers have lasting sessions.
+// read. The last two readers have persistent sessions.
 func TestTwentyReaders(t *testing.T) {
 	t.Parallel()
 	messages, rate := 40_000, 40

@@ -77,7 +77,7 @@ func replayRows(messages, target string) []row {
 	}
 }
 
-// replay has lasting sessions subscribe to so many retained messages, while another
+// replay has persistent sessions subscribe to so many retained messages, while another
 // client publishes.
 func replay(messages int) func(*testing.T, broker) sample {
 	return func(t *testing.T, b broker) (s sample) {
