@@ -123,7 +123,7 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	res.Outcome = Ignored
 	res.Effects = effects
 
-	// Expire and fire what is due. The submitter has not caused that work, so it is not billed.
+	// Expire and fire what is due. The submitter has not caused that work, and does not pay for it.
 	m.runDue(res)
 	m.meter.take()
 
