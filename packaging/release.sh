@@ -12,7 +12,7 @@ mkdir -p "$DIST" "$STAGE/completions" "$STAGE/man"
 documents='LICENSE README.md docs foxmq.d.example packaging/monitoring'
 
 # Files are named after the release. Package managers must also order the commits of one release,
-# so their version has the count of commits before the hash: 1.2.3+456.0123abcd.
+# so their version has the count of commits before the hash: 1.2.3+456.0123456789ab.
 release=${VERSION%%+*}
 NUMBER=${VERSION#v}
 if [ -e .git ]; then

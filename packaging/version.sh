@@ -1,6 +1,6 @@
 #!/bin/sh
 # Prints the version of this source tree: the release's number and, in a clone, the commit, as in
-# 1.2.3+0123abcd. Uncommitted changes add ".dirty". Package buildinfo uses the same form.
+# 1.2.3+0123456789ab. Uncommitted changes add ".dirty". Package buildinfo uses the same form.
 set -eu
 cd "$(dirname "$0")/.."
 
@@ -12,7 +12,7 @@ if [ -z "$version" ]; then
 fi
 
 # Without .git here, git would describe a repository that the source was unpacked in.
-if [ -e .git ] && commit=$(git describe --always --exclude='*' --abbrev=8 --dirty=.dirty 2>/dev/null); then
+if [ -e .git ] && commit=$(git describe --always --exclude='*' --abbrev=12 --dirty=.dirty 2>/dev/null); then
   version=$version+$commit
 fi
 echo "$version"

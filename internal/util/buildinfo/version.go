@@ -16,7 +16,7 @@ const module = "github.com/foxmq/foxmq"
 var Stamped string
 
 // Version returns the stamped version, or else Release with the commit if that is known, as in
-// 1.2.3+0123abcd. Uncommitted changes add ".dirty".
+// 1.2.3+0123456789ab. Uncommitted changes add ".dirty".
 func Version() string { return cmp.Or(Stamped, unstamped()) }
 
 var unstamped = sync.OnceValue(func() string {
@@ -35,7 +35,7 @@ func versionOf(info *debug.BuildInfo) string {
 	// An untagged commit has a pseudo-version, which ends in its time and 12 digits of its hash.
 	var details []string
 	if match := regexp.MustCompile(`\d{14}-([0-9a-f]{12})$`).FindStringSubmatch(version); match != nil {
-		details = append(details, match[1][:8])
+		details = append(details, match[1])
 	}
 	if dirty {
 		details = append(details, "dirty")

@@ -15,11 +15,11 @@ func TestVersionHasTheReleaseAndAKnownCommit(t *testing.T) {
 		suffix  string
 	}{
 		"without git":   {version: "(devel)"},
-		"commit":        {version: pseudo, suffix: "+01234567"},
-		"edited commit": {version: pseudo + "+dirty", suffix: "+01234567.dirty"},
+		"commit":        {version: pseudo, suffix: "+0123456789ab"},
+		"edited commit": {version: pseudo + "+dirty", suffix: "+0123456789ab.dirty"},
 		"tag":           {version: "v" + Release},
 		"edited tag":    {version: "v" + Release + "+dirty", suffix: "+dirty"},
-		"after a tag":   {version: "v0.3.1-0.20260102030405-0123456789ab", suffix: "+01234567"},
+		"after a tag":   {version: "v0.3.1-0.20260102030405-0123456789ab", suffix: "+0123456789ab"},
 		"replaced":      {version: pseudo, replace: &debug.Module{Path: "../foxmq", Version: "(devel)"}},
 	} {
 		foxmq := debug.Module{Path: module, Version: c.version, Replace: c.replace}
