@@ -38,7 +38,7 @@ func text(t testing.TB, b *Book, keys []*ecdsa.PrivateKey) string {
 	return string(files[len(files)-1].Data)
 }
 
-func TestABookOfFoxMQ03LoadsUnchanged(t *testing.T) {
+func TestABookOfTheOriginalFoxMQLoadsUnchanged(t *testing.T) {
 	b, err := Load("testdata/foxmq-0.3.toml")
 	if err != nil {
 		t.Fatal(err)

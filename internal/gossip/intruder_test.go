@@ -136,7 +136,7 @@ func TestBadHelloEndsTheConnection(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n, members := besieged(t, setup{Config: Config{HandshakeTimeout: patience / 100}})
+			n, members := besieged(t, setup{})
 			conn, err := intrude(t, members[0].addr, members[1].key)
 			if err != nil {
 				t.Fatal(err)

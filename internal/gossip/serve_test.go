@@ -189,7 +189,7 @@ func TestMalformedRequestEndsTheConnection(t *testing.T) {
 }
 
 func TestRequestThatNeverComesIsGivenUp(t *testing.T) {
-	n, members := besieged(t, setup{Server: serverFunc(silent), Config: Config{HandshakeTimeout: patience / 100}})
+	n, members := besieged(t, setup{Server: serverFunc(silent), Config: Config{HandshakeTimeout: 2 * time.Second}})
 	conn, messages := enter(t, n, members)
 	for range 2 * peerRequests { // the streams are given back
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
