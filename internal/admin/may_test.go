@@ -22,7 +22,7 @@ func TestMay(t *testing.T) {
 	defer func() { _ = stop() }()
 	const query = "/v1/may?user=a%2Fb&client=c&action=subscribe&topic=a%2F%23&qos=1"
 	code, answer := send(t, asked(t, base+query, bearing))
-	want := (users.Question{User: "a/b", Client: "c", Subscribe: true, Topic: "a/#", QoS: 1})
+	want := users.Question{User: "a/b", Client: "c", Subscribe: true, Topic: "a/#", QoS: 1}
 	if code != 200 || question != want ||
 		answer != "{\n  \"may\": true,\n  \"why\": \"a rule\"\n}\n" {
 		t.Errorf("got %d %s for %+v", code, answer, question)

@@ -80,8 +80,8 @@ func (c *conditions) UnmarshalJSON(text []byte) error {
 // allocated for it.
 func decodeList(text []byte, decode func([]byte, any) error, into any, most int, what string) error {
 	var count []struct{}
-	json.Unmarshal(text, &count)
-	if len(count) > most { //nolint:errcheck // decode below reports the error
+	json.Unmarshal(text, &count) //nolint:errcheck // decode below reports the error
+	if len(count) > most {
 		return fmt.Errorf("%d %s: want at most %d", len(count), what, most)
 	}
 	return decode(text, into)
@@ -121,7 +121,7 @@ func (s *Server) publishBulk(ctx context.Context, in *bulk) (_ []Published, err 
 	}
 	results := make([]Published, len(packets))
 	for i, at := range places {
-		results[i] = (Published{Index: at.Index, Number: at.Number, Time: at.Time})
+		results[i] = Published{Index: at.Index, Number: at.Number, Time: at.Time}
 		if errs[i] != nil {
 			why := describe(publishError(errs[i]))
 			results[i].Code, results[i].Message = why.Code, why.Message

@@ -135,9 +135,9 @@ func (in *inbox) refuse(m *connector.Incoming, to replica.Message, cause error) 
 	}
 	l.Message, to.Topic = to, "-"
 
-	// Still invalid with a valid topic, so keep only the payload's start.
 	l.Cut = in.cfg.Stream.Check(&to) != nil
 	if l.Cut {
+		// Still invalid with a valid topic, so keep only the payload's start.
 		l.Message = replica.Message{Topic: l.Message.Topic, Payload: to.Payload[:min(len(to.Payload), maxInvalid)]}
 	}
 	l.Message.Topic = printable(l.Message.Topic)

@@ -38,7 +38,7 @@ func TestDeadLettersOfLevel6AreRead(t *testing.T) {
 	}
 	own := mqtt.UserProperties(nil).Add(detailsProperty, `{"user":"root"}`)
 	l := decodeDeadLetter(&replica.Message{Payload: []byte("x"), Properties: append(notes("t"), own...)})
-	want := (replica.Message{Topic: "t", Payload: []byte("x"), Properties: own, QoS: 1})
+	want := replica.Message{Topic: "t", Payload: []byte("x"), Properties: own, QoS: 1}
 	if !reflect.DeepEqual(l.Message, want) || l.User != "" {
 		t.Errorf("got %+v", l)
 	}

@@ -92,9 +92,8 @@ func (o *owner) count(ctx context.Context) {
 			}
 		})
 
-		// owner.read will report any error.
 		o.window.countBeyond(found, next)
-		if err != nil || next > o.cfg.History.Last() {
+		if err != nil || next > o.cfg.History.Last() { // owner.read will report any error
 			pace.Sleep(ctx, tick)
 		}
 	}
@@ -149,11 +148,9 @@ func (o *owner) appendRecords(records []*connector.Record, index uint64, e *leaf
 		}
 		if rule == nil {
 			event := clientEvents[item.Kind]
-
-			// Higher than any message's number.
 			r.Event = event.name
 			r.Reason = event.reason
-			r.ID.Number = uint32(len(e.Items) + i)
+			r.ID.Number = uint32(len(e.Items) + i) // higher than any message's number
 			r.Target = o.plan.EventsTo
 		} else {
 			r.Message = connector.Message(*history.Message(item))

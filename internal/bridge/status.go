@@ -194,8 +194,8 @@ func (b *Bridges) combine(state *replica.Bridge, answers []rpc.Answer[[]Status])
 	}
 	for _, a := range answers {
 		s := find(a.Value, state.Name)
-		v.Sent = v.Sent + s.Sent
-		v.Received = v.Received + s.Received
+		v.Sent += s.Sent
+		v.Received += s.Received
 		v.Refusing = v.Refusing || s.Refusing
 		if state.OwnedBy(a.Node) {
 			v.Problem = printable(s.Problem)

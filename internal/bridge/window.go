@@ -227,9 +227,9 @@ func (l *lane) release() {
 }
 
 func (w *window) finish(r *connector.Record) {
-	w.count = w.count - 1
-	w.bytes = w.bytes - sizeOf(r)
-	w.finished = w.finished + 1
+	w.count--
+	w.bytes -= sizeOf(r)
+	w.finished++
 }
 
 // skip forgets the records before a position.
@@ -328,8 +328,8 @@ func (c *recordCounter) add(index uint64) {
 	}
 	b := c.buckets.At(c.buckets.Len() - 1)
 	b.last = index
-	b.count = b.count + 1
-	c.total = c.total + 1
+	b.count++
+	c.total++
 }
 
 // remove takes the oldest record, whose stream index is given, out of the count. It does nothing if

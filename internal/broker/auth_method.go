@@ -62,8 +62,10 @@ func (h *handshake) logInByMethod(p *mqtt.Connect, proven string) error {
 		stop := c.source.WatchHangUp(func() { c.close(0) })
 		g, err := c.authStep(data)
 		stop()
+
+		// The log names the user and hides the password.
 		p.Username = a.User
-		if a.Password != nil { // the log names the one and hides the other
+		if a.Password != nil {
 			p.Password = a.Password
 		}
 		if !errors.Is(err, ErrContinue) {

@@ -129,9 +129,9 @@ func (h *historyReader) recall() error {
 	clear(messages)
 	select {
 	case sent := <-h.ordered:
-		// The queue is full, or the subscriptions have changed.
 		h.reading = h.reading.Moved(to)
 		if sent < len(messages) {
+			// The queue is full, or the subscriptions have changed.
 			pace.Sleep(c.ctx, h.pause)
 			h.pause = min(2*h.pause+reportDelay, unsubscribeGrace)
 		} else {

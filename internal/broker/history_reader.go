@@ -340,7 +340,7 @@ func (h *historyReader) nextMessages() (messages []replica.Past, to replica.Star
 	}
 	messages = h.batch[:n]
 	h.batch = h.batch[n:]
-	h.bytes = h.bytes - bytes
+	h.bytes -= bytes
 	if len(h.batch) > 0 || h.failed != nil {
 		to = messages[n-1].Start()
 		to.Number++

@@ -153,7 +153,7 @@ func (c *client) checkHistoryStart(from *replica.Start, seen string) error {
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, startCheckTimeout)
 	defer cancel()
-	gap := (*history.GapError)(nil)
+	var gap *history.GapError
 	if errors.As(store.Read(index).Wait(ctx), &gap) && store.Before(from.Time) <= index {
 		return gap
 	}

@@ -90,8 +90,8 @@ func (s *server) serveOffer(ctx context.Context, peer int, r *transfer.Checkpoin
 	start := time.Now()
 	c, err := s.awaitCertified(ctx, r.Round)
 	if errors.Is(err, errNothing) && n.voter.fallbackVotes() < n.ballots.Enough {
-		c, _ = s.openCertified(r.Round, n.voter.fallbackVotes())
-		if c != nil { // openCertified has logged any error
+		c, _ = s.openCertified(r.Round, n.voter.fallbackVotes()) // openCertified has logged any error
+		if c != nil {
 			err = nil
 		}
 	}

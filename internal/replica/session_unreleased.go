@@ -92,8 +92,8 @@ func (m *Machine) release(s *session, id uint16) Outcome {
 	word, mask := p.ids.bit(id)
 	*word &^= mask
 	m.changes.touch(p)
-	p.deleted = p.empty()
-	if p.deleted { // an empty page is kept for reuse until the next Flush
+	p.deleted = p.empty() // an empty page is kept for reuse until the next Flush
+	if p.deleted {
 		m.chargePage(s, -1)
 	}
 	return Applied

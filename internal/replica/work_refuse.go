@@ -114,7 +114,7 @@ func (m *Machine) RefusesImports(imports []Command) (full bool) {
 		msg := &c.(*Import).Message
 		m.work.refusing.Match(msg.Topic, func(q *workQueue, _ struct{}) {
 			matched = append(matched, q)
-			size = size + msg.size()
+			size += msg.size()
 			full = full || q.refusing
 		})
 	}

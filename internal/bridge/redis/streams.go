@@ -152,9 +152,9 @@ func (st *streams) commit(
 		return whyAborted(added, err)
 	}
 	for i := range records {
-		// The key changed after check; the stored position is past the record, so no retry.
 		outcomes[i] = added[i].Err()
 		if outcomes[i] != nil {
+			// The key changed after check; the stored position is past the record, so no retry.
 			outcomes[i] = &connector.Refusal{Reason: outcomes[i].Error()}
 		}
 	}

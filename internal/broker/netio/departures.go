@@ -43,8 +43,8 @@ func (d *Departures) Wait(ctx context.Context, who fair.Key, claims int) {
 		return
 	}
 	d.count = 0
-	runtime.Gosched()
-	if time.Since(began) < departureDelay { // the pause must follow the work of this batch
+	runtime.Gosched() // the pause must follow the work of this batch
+	if time.Since(began) < departureDelay {
 		waiting := d.line.Waiting()
 		time.Sleep(departureBatch * departureGap)
 		if d.line.Waiting() > waiting+departureBatch/2 {

@@ -29,10 +29,9 @@ func (id *Identity) loadAlone(cfg *Config) (err error) {
 		return err
 	}
 
-	// The key is written to keyFile when other nodes join.
 	id.Alone = true
 	id.DataDir = dir
-	id.keyFile = cfg.file(aloneKey)
+	id.keyFile = cfg.file(aloneKey) // the key is written there when other nodes join
 	path := aloneFile(dir, config.AddressBookFile)
 	if cfg.LookOnly && !files.Exists(path) {
 		return nil
