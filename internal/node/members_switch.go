@@ -229,7 +229,7 @@ func (s *switcher) votesForLink() int {
 		s.since = time.Now()
 		time.AfterFunc(lastVoteWithin, s.news.Raise)
 	}
-	if s.node.Level() >= level.MemberChanges && time.Since(s.since) < lastVoteWithin {
+	if s.node.Level() >= level.Receipts && time.Since(s.since) < lastVoteWithin {
 		return s.node.quorum
 	}
 	return s.node.ballots.Enough
