@@ -1,7 +1,5 @@
 # golangci-lint v2; run by `make check`.
 version: "2"
-run:
-  timeout: 10m
 linters:
   default: none
   enable:

@@ -1,15 +1,16 @@
 # FoxMQ's commands; `make help` lists them.
 
 GO      ?= go
-TOOL    := $(GO) tool -modfile=tools/go.mod
+LINT    := $(GO) run -modfile=tools/go.mod github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 VERSION := $(shell sh packaging/version.sh)
 LDFLAGS := -s -w -X main.version=$(VERSION)
 SEED    ?= 1
 MINUTES ?= 60
 
 # With the settings of `build`, the daemon, the checks and the tests share what has been compiled.
-check test test-system test-docker manifest: export CGO_ENABLED := 0
-check test test-system test-race test-docker manifest: export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
+# Tools start with `go run`, because `go tool` ignores these flags.
+check fmt test test-system test-docker manifest: export CGO_ENABLED := 0
+check fmt test test-system test-race test-docker manifest: export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
 
 .DEFAULT_GOAL := build
 .PHONY: build dev test test-system check fmt help bench abuse test-race test-long fuzz vuln chaos chaos-killall restores upgrade-soak \
@@ -37,24 +38,27 @@ MUTATED := ./internal/sim ./internal/consensus/... ./cmd/simulate
 # Three packages at a time, since those with clusters of real processes wait more than they work, and the longest first.
 test-system: build ## all tests at full depth, with real servers and clients where they are installed: about 12 minutes
 	$(GO) test -vet=off -p 3 -timeout 20m $$($(GO) list ./test/chaos ./test/bridges ./internal/node ./test/... ./... | grep -vxF "$$($(GO) list $(MUTATED))")
-	$(GO) test -p 3 -timeout 20m -tags mutations $(MUTATED)
+	$(GO) test -vet=off -p 3 -timeout 20m -tags mutations $(MUTATED)
 	@sh test/guard/missing.sh
 
-check: ## formatting, vet, lint, the order of imports, the released API, and that it builds for other systems
-	$(GO) vet ./...
-	GOOS=darwin $(GO) vet ./cmd/... ./internal/...
-	GOOS=windows $(GO) vet ./cmd/... ./internal/...
-	GOARCH=386 $(GO) build ./...
-	$(TOOL) golangci-lint run ./...
-	$(GO) test -count=1 ./test/layers
-	$(GO) test ./test/conformance -run '^TestRegister$$'
+check: ## formatting, lint, vet for three systems, a 32-bit build, the order of imports, the released API
+	$(GO) build -C tools -o ../bin/tools/ ./vet
+	bin/tools/vet ./...
+	GOFLAGS=-tags=mutations bin/tools/vet $(MUTATED)
+	GOOS=darwin bin/tools/vet ./cmd/... ./internal/...
+	GOOS=windows bin/tools/vet ./cmd/... ./internal/...
+	cd packaging && ../bin/tools/vet ./...
+	GOARCH=386 $(GO) build -gcflags='all=-N -l -dwarf=false' ./...
+	$(LINT) run ./...
+	$(GO) test -vet=off -count=1 ./test/layers
+	$(GO) test -vet=off ./test/conformance -run '^TestRegister$$'
 	$(GO) mod tidy -diff
 	GO='$(GO)' sh test/guard/api.sh
 	sh test/guard/scripts.sh
 	$(MAKE) vuln
 
 fmt: ## format the whole tree
-	$(TOOL) golangci-lint fmt ./...
+	$(LINT) fmt ./...
 
 help: ## this list
 	@awk -F':.*## ' '/^##@/{printf "\n%s\n", substr($$0, 5)} /^[a-z-]+:.*## /{printf "  %-14s %s\n", $$1, $$2}' Makefile
@@ -151,7 +155,7 @@ release: ## archives, .deb and .rpm packages with their sums, into DIST; of TARG
 
 test-docker: image ## four containers, each stopped in turn while the others serve; then the Helm chart, its pods, and the packages
 	sh test/docker/docker.sh
-	cd packaging && $(GO) test -count=1 -timeout 30m ./...
+	cd packaging && $(GO) test -vet=off -count=1 -timeout 30m ./...
 
 test-install: ## the .deb on four empty Debian machines: installed, upgraded, removed
 	sh test/install/debian.sh

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"reflect"
 	"regexp"
 	"slices"
@@ -21,10 +22,16 @@ var update = flag.Bool("update", false, "write the chart's version, and kubernet
 const chart = "./helm"
 
 // helmProgram builds Helm, which takes minutes, unless Go's cache has it.
-var helmProgram = sync.OnceValues(func() ([]byte, error) {
-	build := exec.Command("go", "tool", "-C", "../tools/helm", "-n", "helm")
-	build.Env, build.Stderr = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-trimpath"), os.Stderr
-	return build.Output()
+// Unlike go tool, go build follows GOFLAGS, and so shares Kubernetes' packages with these tests.
+var helmProgram = sync.OnceValues(func() (string, error) {
+	program, err := filepath.Abs("../bin/tools/helm")
+	if err != nil {
+		return "", err
+	}
+
+	build := exec.Command("go", "build", "-C", "../tools/helm", "-buildvcs=false", "-o", program, "tool")
+	build.Stderr = os.Stderr
+	return program, build.Run()
 })
 
 // helmCommand gives Helm none of the user's environment, so that it knows no real cluster.
@@ -32,7 +39,7 @@ func helmCommand(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
 	program, err := helmProgram()
 	must(t, err)
-	cmd := exec.CommandContext(t.Context(), strings.TrimSpace(string(program)), args...)
+	cmd := exec.CommandContext(t.Context(), program, args...)
 	cmd.Env, cmd.Stderr = []string{"HOME=" + t.TempDir()}, &strings.Builder{}
 	return cmd
 }

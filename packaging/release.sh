@@ -41,7 +41,7 @@ build "$STAGE/here"
 "$STAGE/here" completion zsh >"$STAGE/completions/_foxmq"
 "$STAGE/here" completion fish >"$STAGE/completions/foxmq.fish"
 "$STAGE/here" completion powershell >"$STAGE/completions/foxmq.ps1"
-$GO test ./cmd/foxmq -run '^TestManualPages$' -man "$STAGE/man" >/dev/null
+$GO test -vet=off ./cmd/foxmq -run '^TestManualPages$' -man "$STAGE/man" >/dev/null
 pages=$(printf -- '--add-file=%s ' "$STAGE"/man/*)
 completions=$(printf -- '--add-file=%s ' "$STAGE"/completions/*)
 licenses=$STAGE/THIRD-PARTY-LICENSES.txt
@@ -62,7 +62,8 @@ for target in ${*:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd
 
   [ "$os" = linux ] || continue
   for kind in deb rpm; do
-    ARCH=$arch $GO tool -C packaging nfpm package -f nfpm.yaml -p $kind -t "$DIST/$name.$kind"
+    ARCH=$arch $GO run -C packaging github.com/goreleaser/nfpm/v2/cmd/nfpm \
+      package -f nfpm.yaml -p $kind -t "$DIST/$name.$kind"
   done
 done
 

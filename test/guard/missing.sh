@@ -14,6 +14,7 @@ want mosquitto test -x /usr/sbin/mosquitto
 want 'python3 python3-paho-mqtt' /usr/bin/python3 -c 'import paho.mqtt'
 want python3-cryptography /usr/bin/python3 -c 'import cryptography'
 want openssl command -v openssl
+want 'gcc libc6-dev' command -v gcc # for the race detector
 want 'chromium fonts-inter fonts-dejavu-core' command -v chromium
 want 'nodejs node-mqtt' test -d /usr/share/nodejs/mqtt
 want postgresql ls /usr/lib/postgresql/*/bin/initdb

@@ -56,7 +56,7 @@ func TestExamples(t *testing.T) {
 		// Go doc needs it if it cannot list all modules.
 		"GOROOT=" + strings.TrimSpace(run(t, root, nil, "go", "env", "GOROOT")),
 		// As make build, which has compiled much of it.
-		"GOFLAGS=-modcacherw -mod=mod -trimpath",
+		"GOFLAGS=-modcacherw -mod=mod -trimpath " + os.Getenv("GOFLAGS"),
 		"CGO_ENABLED=0",
 	}
 	run(t, program, env, "go", "mod", "init", "example.com/program")
