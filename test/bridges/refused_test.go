@@ -204,7 +204,7 @@ func TestRefusedInboundMessagesCanBePublishedLater(t *testing.T) {
 	const config = `bridge = [{ name = "b", in = [{ from = "stream", to = %q }], redis.server = %q }]`
 	s.apply(config, "{topic}", redis.Addr)
 	s.refusals(3)
-	s.fails("begin with $", "refused", "resend", "b", "--all")
+	s.fails("begins with $", "refused", "resend", "b", "--all")
 	s.apply(config, "in/{topic}", redis.Addr)
 	s.fails("sent again: 1", "refused", "resend", "b", "--all")
 	p := next()

@@ -39,10 +39,14 @@ var (
 	keepAll   = flag.Bool("keep", false, "also keep the directories of lives that pass")
 )
 
+func TestMain(m *testing.M) {
+	// A life needs little memory, and collecting it less often saves processor time.
+	debug.SetGCPercent(400)
+	m.Run()
+}
+
 // TestLives runs lives on all processors. With -failfast it starts no life after the first failure.
 func TestLives(t *testing.T) {
-	// A life needs little memory, and collecting it less often saves processor time.
-	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	began := time.Now()
 	var started, failed atomic.Int64
 	more := func(number int64) bool {

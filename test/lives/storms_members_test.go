@@ -50,6 +50,9 @@ func (s *storm) returnToEarlierList() {
 // A member that has approved a list learns from its newcomers that the list is in force. One that
 // knows nothing needs the address book.
 func TestTheOnlyMemberThatStaysMissesTheChange(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	for _, seed := range []uint64{0, 2, 6, 7} { // in the first two it approves
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) { runLife(t, seed, "missed") })
 	}
