@@ -60,7 +60,7 @@ linters:
         linters: [errcheck]
       # A struct tag cannot be broken.
       - linters: [lll]
-        source: '^\s*\w+ +\S+ +`\w+:"[^`]*"`$'
+        source: '^\s*\w+ +[^`]+ `\w+:"[^`]*"`$'
       # A single string stays whole, so that a search finds the message.
       - linters: [lll]
         source: '^\s*((const |var )?[\w.]+ *(:|=|:=|\+=) +|return )?("([^"\\]|\\.)*"|`[^`]*`)[ +,)]*$'

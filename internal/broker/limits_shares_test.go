@@ -166,12 +166,12 @@ func TestAGreedyUserLeavesRoomInTheQueues(t *testing.T) {
 		pairs, retained   bool
 		persistent        bool
 	}{
-		"long queues":      {clients: 20, messages: 100, payload: small},
-		"short queues":     {clients: 200, messages: 10, payload: small},
-		"large messages":   {clients: 80, messages: 1, payload: large},
-		"shared messages":  {clients: 80, messages: 1, payload: large, pairs: true},
+		"long queues":         {clients: 20, messages: 100, payload: small},
+		"short queues":        {clients: 200, messages: 10, payload: small},
+		"large messages":      {clients: 80, messages: 1, payload: large},
+		"shared messages":     {clients: 80, messages: 1, payload: large, pairs: true},
 		"persistent sessions": {clients: 80, messages: 1, payload: large, pairs: true, persistent: true},
-		"retained":         {clients: 80, messages: 1, payload: large, retained: true},
+		"retained":            {clients: 80, messages: 1, payload: large, retained: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			config := eveAndBob()

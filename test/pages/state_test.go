@@ -94,7 +94,7 @@ func (b tour) history() {
 	b.await(`$$("td").filter(e => e.textContent == "1h").length == 4`)
 	b.fill("place", markup)
 	b.click("Erase")
-	b.sees("want a position")
+	b.sees("Want a position")
 	b.inspect("history")
 
 	b.open("/console")

@@ -21,9 +21,8 @@ var bounds = func() (all [buckets]time.Duration) {
 
 // Histogram is a distribution of durations. The zero value is empty.
 type Histogram struct {
-	Counts [buckets +
-		1]uint64 `json:"counts" jsonschema:"durations per bucket (not cumulative): up to 10, 15, 20, 30, 50, 70, 100, 150 µs and so on to 10 s, and longer"`
-	Seconds float64 `json:"seconds" jsonschema:"the sum of all durations"`
+	Counts  [buckets + 1]uint64 `json:"counts" jsonschema:"durations per bucket (not cumulative): up to 10, 15, 20, 30, 50, 70, 100, 150 µs and so on to 10 s, and longer"`
+	Seconds float64             `json:"seconds" jsonschema:"the sum of all durations"`
 }
 
 // Sub returns what was counted since an earlier reading. If counting has restarted meanwhile, it
