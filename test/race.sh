@@ -6,7 +6,7 @@ cd "$(dirname "$0")/.."
 # packages_with prints the packages whose source or tests match a pattern. Of test/, it looks at the
 # suites that run connectors and whole servers in their own process.
 packages_with() {
-  grep -rlE --include='*.go' "$1" ./*.go ./cmd/foxmq ./foxmqtest ./internal ./test/connectors ./test/embed |
+  grep -rlE --include='*.go' "$1" ./*.go ./cmd ./foxmqtest ./internal ./test/connectors ./test/embed |
     sed 's|/[^/]*$||' | sort -u
 }
 
@@ -16,7 +16,7 @@ race() {
 }
 
 # A package is concurrent if it has a lock, an atomic, a channel or a goroutine.
-concurrent=$(packages_with '"sync(/atomic)?"|[^a-z]chan[ <]|^[[:space:]]*go [[:alnum:].]+\(')
+concurrent=$(packages_with '"sync(/atomic)?"|x/sync/|[^a-z]chan[ <]|^[[:space:]]*go [[:alnum:].]+\(')
 virtual=$(packages_with '"testing/synctest"')
 
 # On several processors, two timers in virtual time can fire at once, which crashes the detector
