@@ -134,7 +134,7 @@ func (i *instance) openStore() (*store.Store, error) {
 }
 
 // saveIdentity records in the data directory which node owns it. If members' addresses have
-// changed, it also marks the directory so that FoxMQ's first release refuses to open it: with the
+// changed, it also marks the directory so that release 0.1.0 refuses to open it: with the
 // new addresses, that release would mistake it for another cluster's.
 func saveIdentity(s *store.Store, id *identity.Identity) error {
 	return errors.Join(s.SetMoved(id.Moved()), id.Save())

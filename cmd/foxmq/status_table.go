@@ -88,7 +88,7 @@ func writeNode(w io.Writer, s *status.Status, lag uint64) {
 	for _, bytes := range []int64{log, data, free, s.Memory.Heap, s.Memory.Resident} {
 		fmt.Fprintf(w, "\t%s", formatSize(bytes))
 	}
-	fmt.Fprintf(w, "\t%d\n", max(n.Level.Level, 1)) // FoxMQ's first release reports no level, and is at level 1
+	fmt.Fprintf(w, "\t%d\n", max(n.Level.Level, 1)) // release 0.1.0 reports no level, and is at level 1
 }
 
 // writePeers prints a node's view of its peers. The lag of a peer is known only if that peer was

@@ -74,7 +74,7 @@ type Config struct {
 	// Identify returns the holder of a token, and whether the token is known.
 	Identify func(token string) (Caller, bool)
 	// Open means that the operator has set no token. Addr must then be loopback, and the routes
-	// that FoxMQ's first release already had need no token.
+	// that release 0.1.0 already had need no token.
 	Open      bool
 	TokenFile string // the file that contains the admin token that the node has generated, or ""
 	// Pages returns the handler for all paths outside the API. That handler checks logins itself.

@@ -28,7 +28,7 @@ type route struct {
 	role    tokens.Role // the role that may use the route; administrators always may
 	summary string
 
-	// The route keeps the first release's rules: no token is needed unless one is set, and errors
+	// The route keeps release 0.1.0's rules: no token is needed unless one is set, and errors
 	// have the key "error".
 	firstRelease bool
 
@@ -116,7 +116,7 @@ func order(ctx context.Context, b *broker.Broker, cmd replica.Command) (replica.
 	return outcomes[0], nil
 }
 
-// firstRelease marks routes that FoxMQ's first release already had, so that they keep its rules for
+// firstRelease marks routes that release 0.1.0 already had, so that they keep its rules for
 // tokens and errors.
 func firstRelease(routes ...route) []route {
 	for i := range routes {
@@ -172,7 +172,7 @@ type Error struct {
 	Status    int    `json:"-"`
 	Code      string `json:"code" jsonschema:"the kind of error, such as BAD_REQUEST"`
 	Message   string `json:"message" jsonschema:"the cause and the remedy"`
-	Released  string `json:"error,omitzero" jsonschema:"the same as message; only on the routes that FoxMQ's first release already had"`
+	Released  string `json:"error,omitzero" jsonschema:"the same as message; only on the routes that release 0.1.0 already had"`
 	TokenFile string `json:"token_file,omitzero" jsonschema:"the path of the file that contains the node's generated token; only with status 401 on a loopback address"`
 	Failed    string `json:"failed,omitzero" jsonschema:"with CONDITION_FAILED: the first condition that does not hold"`
 	Version   string `json:"version,omitzero" jsonschema:"with CONDITION_FAILED: the version that is retained on its topic"`
@@ -219,7 +219,7 @@ func describe(err error) *Error {
 }
 
 // refuse writes an error response. If released is set, it repeats the message under the key
-// "error", as the first release did.
+// "error", as release 0.1.0 did.
 func refuse(w http.ResponseWriter, err error, released bool) {
 	answer := describe(err)
 	if released {

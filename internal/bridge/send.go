@@ -116,9 +116,13 @@ func (o *owner) sendBatch(ctx context.Context, conn connector.Conn, batch []*con
 	}
 	if connErr == nil {
 		o.batchSize = min(2*o.batchSize, *o.plan.BatchSize)
-	} else if o.health.healthy = false; len(batch) > 1 { // a slow remote system may never finish a large batch in time
-		o.batchSize = len(batch) / 2
+	} else {
+		o.health.healthy = false
+		if len(batch) > 1 { // a slow remote system may never finish a large batch in time
+			o.batchSize = len(batch) / 2
+		}
 	}
+
 	failure = cmp.Or(o.storeDeadLetters(ctx, batch, outcomes, refused), failure)
 	if failure != nil && ctx.Err() == nil {
 		o.report(failure)

@@ -9,7 +9,7 @@ import (
 
 // Rise raises the state machine to a higher level (package level), starting with the next
 // transaction. A Rise is Invalid unless enough members have signed a promise that they support the
-// level. The first release does not know the command, and treats every Rise as Invalid.
+// level. Release 0.1.0 does not know the command, and treats every Rise as Invalid.
 type Rise struct {
 	Level    uint64
 	Promises []event.LevelPromise // sorted by the member that signed the promise

@@ -12,7 +12,7 @@ import (
 )
 
 // proofs is the content of the file CERTIFICATES. It has a proof for each checkpoint that could be
-// the current one after a crash. Proofs are not stored in state.db, because FoxMQ's first release
+// the current one after a crash. Proofs are not stored in state.db, because release 0.1.0
 // must still be able to read that file. It is safe for concurrent use.
 type proofs struct {
 	path string

@@ -181,7 +181,11 @@ func (s *Store) openState() (h header, err error) {
 	path := s.path(nameState)
 	if exists(s.path(nameUnused)) && !exists(s.path(nameLog)) && !hasCheckpoint(path) {
 		s.state, err = createState(path)
-	} else if s.state, h, err = openState(path, false); isCorrupt(err) && s.logHasAll() {
+		return h, err
+	}
+
+	s.state, h, err = openState(path, false)
+	if isCorrupt(err) && s.logHasAll() {
 		s.state, err = s.replaceState(err)
 	}
 	return h, err

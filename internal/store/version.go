@@ -13,8 +13,8 @@ import (
 )
 
 // The file VERSION stops programs that would misread the directory from opening it. It has format 1
-// as long as the first release can open the directory. Otherwise it has format 2, and lists the
-// features that the first release lacks:
+// as long as release 0.1.0 can open the directory. Otherwise it has format 2, and lists the
+// features that release 0.1.0 lacks:
 //
 //	foxmq data 1
 //	foxmq data 2, level 6, moved, epoch
@@ -28,7 +28,7 @@ const (
 	epochWord    = ", epoch"
 )
 
-// firstLevel is the machine level of the first release.
+// firstLevel is the machine level of release 0.1.0.
 const firstLevel = 1
 
 // version is the content of VERSION.
@@ -163,13 +163,13 @@ func (s *Store) SetLevel(level uint64) error {
 }
 
 // SetMoved records whether the address book differs from the one that the cluster was created
-// with. If so, the first release must not open the directory, since it would take the cluster for
+// with. If so, release 0.1.0 must not open the directory, since it would take the cluster for
 // another one.
 func (s *Store) SetMoved(moved bool) error {
 	return s.changeVersion(func(v *version) { v.moved = moved })
 }
 
-// SetEpoch records whether the cluster is past its first epoch. If so, the first release must not
+// SetEpoch records whether the cluster is past its first epoch. If so, release 0.1.0 must not
 // open the directory, since it would take the events for forgeries.
 func (s *Store) SetEpoch(later bool) error {
 	return s.changeVersion(func(v *version) { v.epoch = later })

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestVersionKeepsOldProgramsOut: the first release compares the file byte for byte with "foxmq
+// TestVersionKeepsOldProgramsOut: release 0.1.0 compares the file byte for byte with "foxmq
 // data 1" and a line feed, so it has that exactly while that release may open the directory.
 func TestVersionKeepsOldProgramsOut(t *testing.T) {
 	dir := t.TempDir()

@@ -10,7 +10,7 @@ import (
 	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
-// From the second release on, these files of an archive are beside its data directories.
+// From release 0.2.0 on, these files of an archive are beside its data directories.
 const (
 	backupFile   = "state.backup"
 	receiptFile  = "bid.receipt"

@@ -82,7 +82,7 @@ func get(t *testing.T, n *cluster.Node, path string) []byte {
 	return body
 }
 
-// request sends a request to a node's API, and fails the test unless it succeeds. The first release
+// request sends a request to a node's API, and fails the test unless it succeeds. Release 0.1.0
 // has no tokens.
 func (s *script) request(node int, method, path string, body any) []byte {
 	s.t.Helper()

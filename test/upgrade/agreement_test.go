@@ -67,7 +67,7 @@ func userProperties(pairs []string) (all mqtt.UserProperties) {
 	return all
 }
 
-// While a node of the second release takes part, the other nodes refuse conditions, claims,
+// While a node of release 0.2.0 takes part, the other nodes refuse conditions, claims,
 // presence, senders and timers, and say why. When that node is replaced, the same requests succeed
 // on the same connections.
 func TestAgreementWaitsForTheRise(t *testing.T) {

@@ -24,7 +24,7 @@ func exchangeCheckpoints(t *testing.T, from release) {
 	c := cluster.New(t, cluster.Config{Nodes: 4, Programs: []cluster.Program{today, today, today, release}})
 	var reserved []string
 	if from.level == 1 {
-		reserved = []string{"$to/nobody", "$to/100%", "$queue/a/t"} // ordinary topics in the first release only
+		reserved = []string{"$to/nobody", "$to/100%", "$queue/a/t"} // ordinary topics in release 0.1.0 only
 	}
 	names := store(t, c.Nodes[3], reserved)
 	c.Flood(0)

@@ -13,7 +13,7 @@ import (
 	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
-// levels returns what the nodes say of their machine levels. The first release says nothing.
+// levels returns what the nodes say of their machine levels. Release 0.1.0 says nothing.
 func levels(s *trial.Trial) (all []cluster.Level) {
 	for i := range s.Nodes {
 		all = append(all, s.AwaitStatus(i).Node.Level)

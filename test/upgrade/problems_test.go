@@ -17,7 +17,7 @@ import (
 	"github.com/foxmq/foxmq/test/kit/remotes"
 )
 
-// Nodes of the second release report no problems. The one node with today's program finds them in
+// Nodes of release 0.2.0 report no problems. The one node with today's program finds them in
 // what they do tell.
 func TestProblemsBesideTheSecondRelease(t *testing.T) {
 	release := cluster.Program{Path: cluster.Release(t, "0.2.0")}

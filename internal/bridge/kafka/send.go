@@ -62,9 +62,13 @@ func (c *conn) encode(r *connector.Record) kgo.Record {
 	k := kgo.Record{Topic: r.Target, Key: []byte(r.Key), Timestamp: r.Time, Headers: make([]kgo.RecordHeader, 0, 8)}
 	if c.settings.Format == "json" {
 		k.Value = r.JSON(c.bridge, r.Topic)
-	} else if k.Value = r.Body(c.bridge); k.Value == nil {
-		k.Value = []byte{} // to Kafka a nil value means "delete this key"
+	} else {
+		k.Value = r.Body(c.bridge)
+		if k.Value == nil {
+			k.Value = []byte{} // to Kafka a nil value means "delete this key"
+		}
 	}
+
 	text := make([]byte, 0, 160) // one allocation for all values
 	r.Headers(c.bridge.Cluster, func(name, value string) {
 		text = append(text, value...)

@@ -78,7 +78,7 @@ func TestNumbersAreThoseOfTheFoundingBook(t *testing.T) {
 	}
 	n.give(swapped, founding.keys[1])
 	if id := n.load(); !id.Moved() || id.Self != 1 {
-		t.Error("the first release would take another order for another cluster")
+		t.Error("release 0.1.0 would take another order for another cluster")
 	}
 }
 

@@ -1,4 +1,4 @@
-// Package level1 loads recorded results of the first release, 0.1.0, whose behaviour
+// Package level1 loads recorded results of release 0.1.0, whose behaviour
 // defines level 1 of the state machine. Tests check that the current code still gives the same
 // results. LoadOf does this for later releases.
 //
