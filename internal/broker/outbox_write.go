@@ -30,6 +30,11 @@ type output struct {
 	packet mqtt.Publish
 	now    int64     // when batch was taken
 	cost   queueCost // the bytes to release from the queue limits once batch is written
+
+	// noSession means that the client is not connected, so there are only control packets. While an
+	// AUTH is written, the handshake may be setting the client's quota and observer, so the writer
+	// must not read them.
+	noSession bool
 }
 
 var outputs = sync.Pool{New: func() any { return &output{} }}
@@ -74,7 +79,9 @@ func (o *outbox) write() {
 			traceUnsent(out.batch)
 		}
 		clear(out.batch)
-		o.client.broker.queued.release(o.client.userQuota, &out.cost)
+		if !out.noSession {
+			o.client.broker.queued.release(o.client.userQuota, &out.cost)
+		}
 		if err != nil {
 			o.closeAfterError(err)
 		}
@@ -88,6 +95,7 @@ func (o *outbox) gather(out *output) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
+	out.noSession = o.session == nil
 	out.buf = append(out.buf[:0], o.control...)
 	o.control = o.control[:0]
 	if cap(o.control) > keptControl {
@@ -129,10 +137,13 @@ func (o *outbox) gather(out *output) bool {
 
 // send writes what was gathered in as few system calls as possible.
 func (o *outbox) send(out *output) error {
-	c := o.client
+	if out.noSession {
+		return o.flush(out, nil)
+	}
 
 	// The client may have lost a claim while this node was frozen; even a PINGRESP would tell it
 	// that all is well.
+	c := o.client
 	if c.closeUnproven() {
 		return nil
 	}
