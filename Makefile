@@ -35,9 +35,14 @@ test: ## the quick tests, which need only Go: under 3 minutes on 2 cores
 # With the build tag, these also test that planted bugs in consensus are found.
 MUTATED := ./internal/sim ./internal/consensus/... ./cmd/simulate
 
+# These never ask for -short, as rapid does too, so `make test` runs all their tests. With its flags, Go reuses its results.
+WHOLE = $(shell $(GO) list -f '{{.ImportPath}} {{.Dir}}' ./test/conformance . ./foxmqtest ./internal/... | \
+	while read -r name dir; do grep -qE 'testing\.Short|/rapid"' "$$dir"/*.go || echo "$$name"; done)
+
 # Three packages at a time, since those with clusters of real processes wait more than they work, and the longest first.
 test-system: build ## all tests at full depth, with real servers and clients where they are installed: about 12 minutes
-	$(GO) test -vet=off -p 3 -timeout 20m $$($(GO) list ./test/chaos ./test/bridges ./internal/node ./test/... ./... | grep -vxF "$$($(GO) list $(MUTATED))")
+	$(GO) test -vet=off -p 3 -timeout 20m $$($(GO) list ./test/chaos ./test/bridges ./internal/node ./test/... ./... | grep -vxF "$$($(GO) list $(MUTATED) $(WHOLE))")
+	$(GO) test -short -vet=off -p 4 $(WHOLE)
 	$(GO) test -vet=off -p 3 -timeout 20m -tags mutations $(MUTATED)
 	@sh test/guard/missing.sh
 
