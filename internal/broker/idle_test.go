@@ -5,20 +5,18 @@ import (
 	"io"
 	"net"
 	"runtime"
-	"runtime/debug"
-	"slices"
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	testkit "github.com/foxmq/foxmq/test/kit"
 )
 
 // A client that is connected and silent costs little: above all, no buffer to read into, and not
 // its last message.
 func TestIdleClientsAreCheap(t *testing.T) {
 	const clients, most = 500, 11 << 10 // bytes, those of the test's own end of the connection included
-	build, ok := debug.ReadBuildInfo()
-	if ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+	if testkit.RaceDetector() {
 		t.Skip("the race detector makes stacks larger")
 	}
 	address, stop := listen(t, broker.Config{})

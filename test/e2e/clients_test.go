@@ -61,7 +61,7 @@ func TestCommandsGoOnAtAnotherNode(t *testing.T) {
 	}()
 	for i := range count {
 		if !lines.Scan() || lines.Text() != fmt.Sprint(i) {
-			t.Fatalf("line %d is %q\n%s%s", i, lines.Text(), subSaid, pubSaid)
+			t.Fatalf("line %d is %q (%v)\n%s%s", i, lines.Text(), lines.Err(), subSaid, pubSaid)
 		}
 		if i == count/10 {
 			c.Nodes[0].End(os.Kill)

@@ -20,6 +20,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/consensus/verify"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
@@ -128,7 +129,8 @@ func TestOneMemberCannotFillMemoryWithAnOffer(t *testing.T) {
 	expect := func(o *offering, encoded []byte, want error) {
 		o.t.Helper()
 		_, allocated, err := o.receive(bytes.NewReader(encoded))
-		if !errors.Is(err, want) || allocated > 60 {
+		tooMuch := allocated > 60 && !kit.RaceDetector() // with it, slices.Grow allocates twice
+		if !errors.Is(err, want) || tooMuch {
 			o.t.Errorf("an offer of %d MiB takes %d MiB: %v, want %v", len(encoded)>>20, allocated, err, want)
 		}
 	}
