@@ -20,8 +20,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/consensus/verify"
 	"github.com/foxmq/foxmq/internal/store"
-	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/internal/util/codec"
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 // offering is a cluster of four with a snapshot to offer, and the receiver of that offer.
