@@ -107,7 +107,7 @@ func runClaimed(ctx context.Context, cmd *cobra.Command, claim *client.Claim, na
 		child.Stdin = cmd.InOrStdin()
 	}
 
-	// Handle it instead of ignoring it, or the command would ignore it too.
+	// Handle SIGPIPE instead of ignoring it, or the command would ignore it too.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	ignoreSuspend()
 	err, lost := child.Run(), context.Cause(claim.Context)

@@ -27,8 +27,8 @@ func newGet() *cobra.Command {
 	connection := cli.Connection{MustFinish: true}
 	var printer cli.Printer
 
-	// The default is longer than client.ConnectTimeout, so that a frozen server leaves time for
-	// the next.
+	// The default timeout is longer than client.ConnectTimeout, so that a frozen server leaves time
+	// for the next.
 	var settings struct {
 		Timeout time.Duration `flag:"timeout" short:"W" default:"60s" from:"0" to:"3650d" help:"give up after this time, with exit code 27"`
 	}

@@ -90,7 +90,7 @@ var sameOrigin = http.NewCrossOriginProtection()
 // Following a link does not count.
 func fromOtherSite(r *http.Request) bool {
 	if r.Header.Get("Sec-Fetch-Dest") != "document" {
-		// As a POST, since Check allows any GET.
+		// Present the request as a POST, since Check allows any GET.
 		r = &http.Request{Method: http.MethodPost, Host: r.Host, URL: r.URL, Header: r.Header}
 	}
 	return sameOrigin.Check(r) != nil

@@ -101,7 +101,7 @@ func (s *Server) discardRefused(ctx context.Context, in *refusedAll) (none, erro
 		return none{}, bridgeError(err)
 	}
 
-	// A removed bridge may have left messages; fails only if the node stopped.
+	// A removed bridge may have left messages. Refusals fails only if the node has stopped.
 	left, _ := s.cfg.Bridges.Refusals(in.Name, "", math.MaxInt)
 	if len(left.Data) == 0 {
 		return none{}, bridgeError(err)

@@ -67,8 +67,8 @@ func (h *handshake) logIn(p *mqtt.Connect) error {
 	stop := c.source.WatchHangUp(func() { c.close(0) })
 	err := h.checkUser(p, proven)
 
-	// Not deferred: if a hook gets stuck, another goroutine cleans up, and this one must not touch
-	// c.source again.
+	// This call is not deferred: if a hook gets stuck, another goroutine cleans up, and this one
+	// must not touch c.source again.
 	stop()
 	return err
 }

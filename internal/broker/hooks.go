@@ -122,7 +122,7 @@ func (c *client) callPublishHook(m *replica.Message) error {
 		return c.invalidHookResult("publish", "properties")
 	}
 
-	// Too late: instructions are read before the hook.
+	// A hook cannot add instructions: they are read before it runs.
 	if len(replica.WithoutInstructions(m.Properties)) != len(m.Properties) {
 		return c.invalidHookResult("publish", "instructions")
 	}

@@ -162,8 +162,8 @@ func (g *Generated) names() []string {
 
 // machineAddresses returns the IP addresses at which other hosts can reach this one, sorted.
 func machineAddresses() []string {
-	// A machine with many containers has thousands, and clients read the certificate at
-	// each handshake.
+	// A machine with many containers has thousands of addresses, and clients read the certificate
+	// at each handshake.
 	const most = 64
 	found, _ := net.InterfaceAddrs() // on an error there are none
 	var all []netip.Addr

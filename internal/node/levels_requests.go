@@ -15,7 +15,7 @@ import (
 )
 
 // This file has the requests about machine levels; docs/internals/wire.md describes them.
-// release 0.1.0 does not know them, so a peer that refuses them as malformed supports
+// Release 0.1.0 does not know them, so a peer that refuses them as malformed supports
 // only level.First.
 
 // maxLevelAnswer bounds the answer to a request about levels, in bytes. Even a promise (a member's

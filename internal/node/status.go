@@ -22,8 +22,8 @@ type Status struct {
 	Connected int  `json:"connected"` // peers that messages can be sent to
 	Quorum    bool `json:"quorum"`    // submitted commands can be ordered soon; see Node.Quorum
 
-	// Starting, observing, lost, behind, waiting, active, doubled (key used twice),
-	// learning, leaving.
+	// One of starting, observing, lost, behind, waiting, active, doubled (key used twice), learning
+	// and leaving.
 	State string `json:"state"`
 
 	Round     uint64 `json:"round"`     // the round that is being decided
@@ -69,7 +69,7 @@ type Status struct {
 
 	Level LevelStatus `json:"level"` // the state machine's level, and the progress towards the next
 
-	// ns that the system clock is ahead of the members' median; nil: unknown.
+	// How far the system clock is ahead of the members' median, in ns; nil: unknown.
 	ClockAhead *time.Duration `json:"clock_ahead,omitempty"`
 
 	Machine replica.Counts `json:"machine"`
@@ -104,15 +104,15 @@ type PeerStatus struct {
 
 	Speaks uint64 `json:"speaks"` // the highest machine level that its program supports; 0: unknown
 
-	// How far its system clock is ahead of this node's, in ns; nil: unknown.
+	// How far the peer's system clock is ahead of this node's, in ns; nil: unknown.
 	ClockAhead *time.Duration `json:"clock_ahead,omitempty"`
 
-	// How often it has signed two events with one sequence number; 0 for a correct member.
+	// How often the peer has signed two events with one sequence number; 0 for a correct member.
 	Forks uint64 `json:"forks"`
 
 	BadSignatures uint64 `json:"bad_signatures"` // events and votes from it that were refused for their signature
 
-	// How long it was throttled for sending useless messages or too many requests.
+	// How long the peer was throttled for sending useless messages or too many requests.
 	Slowed time.Duration `json:"slowed"`
 
 	OverBudget uint64 `json:"over_budget"` // its events that were skipped, wholly or in part, for too much work

@@ -38,11 +38,9 @@ const Never = 1<<32 - 1
 // node [MQTT-3.1.4-3].
 //
 // The session is persistent if Expiry is above 0, or if Clean is false and the state has a session
-// of that client ID whose expiry is above
-//  0. Any other session is local: it ends with its connection, and its node keeps its ordinary
-//     subscriptions. For MQTT 3, a clean session
-//
-// has Clean set and Expiry 0, and any other session has the longest expiry that the broker grants.
+// of that client ID whose expiry is above 0. Any other session is local: it ends with its
+// connection, and its node keeps its ordinary subscriptions. For MQTT 3, a clean session has Clean
+// set and Expiry 0, and any other session has the longest expiry that the broker grants.
 //
 // If the broker has sent CONNACK (without a session present) before the CONNECT is ordered, the
 // Connect has Clean set and Expiry 0.

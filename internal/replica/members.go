@@ -145,7 +145,7 @@ func (m *Machine) switchList(res *Result) {
 		m.dropAssemblies(m.members.nodes[member])
 		m.changes.drop(m.members.nodes[member])
 
-		// Reset it, since a faulty member may have used up all incarnation numbers.
+		// Reset the member's state, since a faulty member may have used up all incarnation numbers.
 		m.members.nodes[member] = newNode(member)
 	}
 	for i := range m.members.nodes {

@@ -76,7 +76,7 @@ func (m *Machine) joinQueue(s *session, want *Subscription, c *Subscribe) mqtt.R
 		l.queue.author = m.author(s.conn.Node)
 	}
 
-	// It replaces an ordinary subscription from below level.Queues [MQTT-3.8.4-3].
+	// The worker replaces an ordinary subscription from below level.Queues [MQTT-3.8.4-3].
 	if s.subscriptions[want.Filter] != nil {
 		m.removeSubscription(s, want.Filter)
 	}

@@ -147,7 +147,7 @@ func (l *liar) splitMembers() []bool {
 	if n > 2 {
 		first := (l.index + 1 + l.w.rng.IntN(n-1)) % n
 
-		// The lowest member that is neither.
+		// The lowest member other than first and this one.
 		second := container.Find([]int{0, 1, 2}, func(i int) bool { return i != first && i != l.index })
 		sides[second] = !sides[first]
 	}

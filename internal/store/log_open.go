@@ -55,7 +55,7 @@ func openLog(cfg LogConfig, from uint64) (_ *Log, t FoundLog, err error) {
 		return nil, t, err
 	}
 	for i := range live {
-		// Cut may have removed it.
+		// cfg.cut may have removed the segment.
 		if err := cfg.change(live[i].number, File.Sync); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, t, err
 		}

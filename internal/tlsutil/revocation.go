@@ -64,7 +64,7 @@ func (r Revoked) add(data, authorities []byte) error {
 	for block, rest := pem.Decode(authorities); block != nil; block, rest = pem.Decode(rest) {
 		if issuer, err := x509.ParseCertificate(block.Bytes); err == nil && issuer.CheckCRLSignature(list) == nil {
 			for _, entry := range list.TBSCertList.RevokedCertificates {
-				// [RFC 5280, section 5.3].
+				// A critical extension must not be ignored [RFC 5280, section 5.3].
 				if slices.ContainsFunc(entry.Extensions, func(e pkix.Extension) bool { return e.Critical }) {
 					return errors.New(
 						"has an entry with a critical extension, as an indirect list does; use each authority's own list",

@@ -83,7 +83,7 @@ func (f *failures) slow(ctx context.Context, from netip.Addr) bool {
 	}
 	released := pace.NewSignal()
 
-	// release only after the full delay, so that hanging up does not allow an earlier next guess.
+	// Release only after the full delay, so that hanging up does not allow an earlier next guess.
 	time.AfterFunc(delay, func() {
 		f.release(from)
 		released.Raise()

@@ -44,7 +44,7 @@ func request(from *http.Request, method, target string, body any) *http.Request 
 		encoded, _ = json.Marshal(body) // cannot fail for the API's types
 	}
 
-	// Link and segment make valid targets.
+	// This cannot fail: the functions link and segment make valid targets.
 	r, _ := http.NewRequestWithContext(from.Context(), method, target, bytes.NewReader(encoded))
 	r.RemoteAddr = from.RemoteAddr
 	return r

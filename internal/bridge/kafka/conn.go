@@ -60,7 +60,7 @@ func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
 		// the old one, which all brokers support.
 		versions := kversion.V3_7_0()
 
-		// Librdkafka's mock broker garbles newer versions of this answer and the next.
+		// The mock broker of librdkafka garbles newer versions of these two answers.
 		versions.SetMaxKeyVersion(kmsg.ApiVersions.Int16(), 2)
 		versions.SetMaxKeyVersion(kmsg.ListOffsets.Int16(), 3)
 		dial := onlyTo(b, s.Dialer(c.watch(lease), encryption))

@@ -52,7 +52,7 @@ func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
 	reader, err := kgo.NewClient(append(c.options,
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxBytes(fetchBytes),
 		kgo.FetchMaxWait(500*time.Millisecond),
-		// Else their offsets would look like lost records.
+		// Keep control records, or their offsets would look like lost records.
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.KeepControlRecords(),
 	)...)
 	if err != nil {

@@ -42,8 +42,8 @@ func (c *conn) arrive(ctx context.Context, p *mqtt.Publish) {
 	}
 	in := connector.Incoming{Message: m, From: match(c.bridge.In, p.Topic), Name: p.Topic, Stored: c.replay.stored(p)}
 
-	// A broker may deliver without these prefixes, and what follows $queue/ differs
-	// between brokers.
+	// A broker may deliver without the prefix $queue/ or $exclusive/, and what follows $queue/
+	// differs between brokers.
 	for _, from := range c.bridge.In {
 		if in.From < 0 && (topic.IsQueue(from.Name) || strings.HasPrefix(from.Name, "$exclusive/")) {
 			in.Invalid = fmt.Errorf("no rule matches the topic; use $share/GROUP/FILTER instead of %.60q", from.Name)

@@ -41,7 +41,7 @@ func (c *conn) syncRetained(ctx context.Context, mirror connector.Mirror) error 
 		c.replay.end()
 		mirror.Begin()
 
-		// So that fetch subscribes to them again.
+		// Forget the filters of retained messages, so that fetch subscribes to them again.
 		c.session.Filters = slices.DeleteFunc(c.session.Filters, func(from connector.From) bool {
 			at := slices.Index(c.bridge.In, from)
 			return at >= 0 && mirror.Retains(at)

@@ -129,7 +129,7 @@ func (c *conn) subscribe(ctx context.Context, again bool) error {
 	}
 	c.replay.expect(s.Replaying)
 
-	// One per SUBSCRIBE: cloud brokers allow few per packet, and a failure then points to
+	// One filter per SUBSCRIBE: cloud brokers allow few per packet, and a failure then points to
 	// its filter.
 	for _, from := range missing {
 		if err := c.add(ctx, from); err != nil {

@@ -176,7 +176,7 @@ var (
 	temporary   = []int{http.StatusRequestTimeout, http.StatusTooEarly, http.StatusTooManyRequests}
 	unknownUser = []int{http.StatusUnauthorized, http.StatusProxyAuthRequired}
 
-	// May concern this message or all.
+	// These statuses may concern one message or all.
 	ambiguous = []int{http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed}
 )
 

@@ -94,8 +94,8 @@ func (id *Identity) Peers() bool {
 // four members.
 func (id *Identity) Dispensable() bool { return id.lists().last().Size() > 3 }
 
-// Moved reports whether the address book differs from the founding book in addresses or order. The
-// first release of FoxMQ would mistake such a book for the book of another cluster.
+// Moved reports whether the address book differs from the founding book in addresses or order.
+// Release 0.1.0 would mistake such a book for the book of another cluster.
 func (id *Identity) Moved() bool {
 	b := id.present.Load()
 	return b != nil && b.Hash() != id.Founding.Hash()

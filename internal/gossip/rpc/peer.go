@@ -108,8 +108,8 @@ func (m *Members) exchange(ctx context.Context, member int, name string, args, i
 		return errors.New("the answer is too long; ask for less")
 	}
 
-	// Not any: after a null, that would take a second answer of any shape, which objects does
-	// not bound.
+	// An envelope[any] would not do: after a null, it would take a second answer of any shape,
+	// which the function objects does not bound.
 	var e envelope[json.RawMessage]
 	if json.Unmarshal(answer, &e) != nil || e.Answer != nil && json.Unmarshal(e.Answer, into) != nil {
 		return errors.New("malformed answer")

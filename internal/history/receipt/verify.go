@@ -90,7 +90,7 @@ func (c *Certificate) follow(list, trusted *membership.List) (*membership.List, 
 		case !l.Change.Proves(list, l.Domain):
 			return nil, fmt.Errorf("the members of list %d did not sign the change that follows it", list.Number)
 		case list.Number >= trusted.Number && len(l.Change.Votes) < list.Size().Quorum():
-			// Only in a cluster of two or three members.
+			// This happens only in a cluster of two or three members.
 			return nil, hint.With(fmt.Errorf("less than a supermajority signed the change to list %d", next.Number),
 				"use an address book of list %d or later", next.Number)
 		case next.Number == trusted.Number && !slices.EqualFunc(next.Members, trusted.Members, same):

@@ -75,14 +75,14 @@ func newRedis(t *table, c *redisTable) (_ Source, err error) {
 	}
 	most := cmp.Or(c.MaxRequests, defaultRequests)
 	options := &redis.Options{
-		Addr:      at.address(),
-		Username:  c.Username,
-		Password:  at.password,
-		DB:        c.Database,
-		TLSConfig: at.tls,
+		Addr:           at.address(),
+		Username:       c.Username,
+		Password:       at.password,
+		DB:             c.Database,
+		TLSConfig:      at.tls,
+		PoolSize:       most,
+		MaxActiveConns: most,
 		// Firewalls silently drop idle connections.
-		PoolSize:        most,
-		MaxActiveConns:  most,
 		ConnMaxIdleTime: 30 * time.Second,
 		// Retry at once, since all idle connections may be dead.
 		MaxRetries:               most,

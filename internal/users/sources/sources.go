@@ -154,8 +154,8 @@ func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user st
 		}
 		among := len(list) - i
 
-		// It may use all the time left: it is slow only for its own users, and no later source is
-		// asked for those.
+		// The cluster's source may use all the time left: it is slow only for its own users, and no
+		// later source is asked for those.
 		if m.kind == ofCluster {
 			among = 1
 		}

@@ -169,8 +169,8 @@ func (g *Grant) addRow(row fields, who *subject) error {
 // HashAlgorithm has the settings, named as in EMQX, for password hashes that do not name their
 // own algorithm.
 type HashAlgorithm struct {
-	// Plain, md5, sha, sha256, sha512, pbkdf2, bcrypt; Comqtt also has hmac-sha1,
-	// hmac-sha256, hmac-sha512.
+	// One of plain, md5, sha, sha256, sha512, pbkdf2 and bcrypt; Comqtt also has hmac-sha1,
+	// hmac-sha256 and hmac-sha512.
 	Name string `toml:"name"`
 
 	SaltPosition string  `toml:"salt-position"` // prefix (the default), suffix or disable

@@ -97,7 +97,8 @@ type Clock struct {
 func New(cfg Config) *Clock {
 	cfg.defaults()
 
-	// Together, or the clock would stay behind by the time that it takes to read the file.
+	// Read both together, or the clock would stay behind by the time that it takes to read the
+	// file.
 	now, steady := cfg.ReadMachine(), cfg.Steady()
 	start := now.Wall
 	if due, ok := cfg.timeFromFile(now); ok && far(now.Wall-due) {
