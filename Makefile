@@ -27,7 +27,7 @@ dev: build ## a four-node cluster on loopback, until Ctrl-C
 # Of test/ these run here, and one real cluster; the others start clusters of processes, or need programs besides Go.
 QUICK := ./test/conformance ./test/lives ./test/embed ./test/docs ./test/layers
 
-test: ## the quick tests, which need only Go: under 3 minutes on 2 cores
+test: ## the quick tests, which need only Go: at first 6 to 8 minutes on 2 cores
 	$(GO) test -short -vet=off -p 4 $(QUICK) ./internal/node ./internal/broker ./internal/gossip . ./cmd/... ./foxmqtest ./internal/...
 	$(GO) test -short -vet=off ./test/e2e -run '^TestFourNodesRecordOneOrder$$'
 	@echo 'Left to `make test-system`: most seeds, faults, upgrades, bridges, pages, and all that needs other programs.'
@@ -35,12 +35,13 @@ test: ## the quick tests, which need only Go: under 3 minutes on 2 cores
 # With the build tag, these also test that planted bugs in consensus are found.
 MUTATED := ./internal/sim ./internal/consensus/... ./cmd/simulate
 
-# These never ask for -short, as rapid does too, so `make test` runs all their tests. With its flags, Go reuses its results.
+# These packages use neither testing.Short nor rapid, which reads it, so `make test` runs all their tests. With its flags,
+# Go reuses its results. Only a package's own files are searched, so support packages must use neither.
 WHOLE = $(shell $(GO) list -f '{{.ImportPath}} {{.Dir}}' ./test/conformance . ./foxmqtest ./internal/... | \
 	while read -r name dir; do grep -qE 'testing\.Short|/rapid"' "$$dir"/*.go || echo "$$name"; done)
 
 # Three packages at a time, since those with clusters of real processes wait more than they work, and the longest first.
-test-system: build ## all tests at full depth, with real servers and clients where they are installed: about 12 minutes
+test-system: build ## all tests at full depth, with real servers and clients where they are installed: about 20 minutes
 	$(GO) test -vet=off -p 3 -timeout 20m $$($(GO) list ./test/chaos ./test/bridges ./internal/node ./test/... ./... | grep -vxF "$$($(GO) list $(MUTATED) $(WHOLE))")
 	$(GO) test -short -vet=off -p 4 $(WHOLE)
 	$(GO) test -vet=off -p 3 -timeout 20m -tags mutations $(MUTATED)
