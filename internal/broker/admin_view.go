@@ -133,14 +133,24 @@ func (v View) queued(most int) (queued []replica.Delivery) {
 }
 
 // SubscriptionCount returns how many subscriptions the method Subscriptions returns.
-func (v View) SubscriptionCount() int { return len(v.c.routes.subscriptions) }
+func (v View) SubscriptionCount() (count int) {
+	if !v.c.persistent {
+		return len(v.c.routes.subscriptions)
+	}
+
+	for range v.Subscriptions() {
+		count++
+	}
+	return count
+}
 
 // Subscriptions returns the client's local subscriptions (those that only this node keeps), in
 // no order.
 func (v View) Subscriptions() iter.Seq[replica.Subscription] {
 	return func(yield func(replica.Subscription) bool) {
 		for filter, s := range v.c.routes.subscriptions {
-			if !yield(s.view(filter)) {
+			storedWatch := v.c.persistent && v.c.broker.machine.Subscribed(v.c.id, filter)
+			if !storedWatch && !yield(s.view(filter)) {
 				return
 			}
 		}

@@ -28,6 +28,10 @@ import (
 // keep alive. It is short, because such a client notices at once.
 const programLease = 2 * time.Second
 
+// leaseSlack is what the default lease adds to twice the keep alive. A library waits one keep alive
+// before its PINGREQ and one for the answer, and may look at each timer only once a second.
+const leaseSlack = 3 * time.Second
+
 // These errors say why a client cannot claim a name.
 var (
 	errClaimName = fmt.Errorf("want $foxmq/claim/NAME, where NAME has 1 to %d bytes and no wildcard",
@@ -36,13 +40,21 @@ var (
 		replica.LeaseProperty, replica.MaxLease/time.Hour)
 	errTwoLeases = fmt.Errorf("a SUBSCRIBE may have only one %s", replica.LeaseProperty)
 	errNoLease   = fmt.Errorf("a claim needs a keep alive above 0, or %s", replica.LeaseProperty)
+	errKey       = fmt.Errorf("%s: want a random key of %d to %d bytes",
+		replica.ResumeProperty, replica.MinResumeKey, replica.MaxResumeKey)
+	errTwoKeys = fmt.Errorf("a SUBSCRIBE may have only one %s", replica.ResumeProperty)
 )
 
 // ClaimNotice is the payload of a message on $foxmq/claim/NAME.
 type ClaimNotice struct {
-	State string `json:"state"` // "waiting" or "held"
+	State string `json:"state"` // "waiting", "held" or "ended"
 	Name  string `json:"name"`
-	Token uint64 `json:"token,omitempty"` // 0 while the client waits
+	Token uint64 `json:"token,omitempty"` // 0 unless the client holds the name
+}
+
+func (n ClaimNotice) message() *replica.Message {
+	payload, _ := json.Marshal(n) // cannot fail for this type
+	return &replica.Message{Topic: topic.ClaimPrefix + n.Name, Payload: payload}
 }
 
 // claim is a client's place in the line for a name. The apply goroutine owns it.
@@ -86,6 +98,11 @@ func (r *request) wantClaims(p *mqtt.Subscribe) {
 	}
 
 	lease, err := c.readLease(p)
+	if err == nil && c.broker.supports(level.ResumedClaims) {
+		lease.Key, err = readKey(p)
+		lease.Hasty = c.handshake.hasty
+	}
+
 	for i, s := range p.Subscriptions {
 		switch {
 		case r.codes[i].Failed() || !r.claims(s.Filter):
@@ -99,6 +116,22 @@ func (r *request) wantClaims(p *mqtt.Subscribe) {
 			c.claiming.CompareAndSwap(nil, &claiming{byName: map[string]*claim{}, lastActive: c.broker.elapsed()})
 		}
 	}
+}
+
+// readKey returns the hash of the key for resuming claims, or zero if the SUBSCRIBE has none.
+func readKey(p *mqtt.Subscribe) (hash replica.KeyHash, err error) {
+	for name, key := range p.UserProperties.All() {
+		switch {
+		case name != replica.ResumeProperty:
+		case hash != replica.KeyHash{}:
+			return hash, errTwoKeys
+		case len(key) < replica.MinResumeKey || len(key) > replica.MaxResumeKey:
+			return hash, errKey
+		default:
+			hash = replica.HashKey(key)
+		}
+	}
+	return hash, nil
 }
 
 // readLease returns the lease that a SUBSCRIBE asks for, or else the client's default lease.
@@ -122,7 +155,7 @@ func (c *client) readLease(p *mqtt.Subscribe) (lease replica.Lease, err error) {
 	case lease.Fixed:
 	case c.askedKeepAlive > 0:
 		// The granted keep alive may be shorter, but some libraries keep to their own.
-		lease.Length = 2 * time.Duration(c.askedKeepAlive) * time.Second
+		lease.Length = 2*time.Duration(c.askedKeepAlive)*time.Second + leaseSlack
 	case c.program != nil:
 		lease = replica.Lease{Length: programLease, Fixed: true}
 	default:
@@ -217,9 +250,7 @@ func (d *dispatcher) tellClaim(c *client, k *claim) {
 		}
 	}
 
-	payload, _ := json.Marshal(notice) // cannot fail for this type
-	m := &replica.Message{Topic: topic.ClaimPrefix + k.name, Payload: payload}
-	if e, ok := c.noticeEntry(m, idList(k.id)); ok {
+	if e, ok := c.noticeEntry(notice.message(), idList(k.id)); ok {
 		e.Message.extras.claim = k
 		d.push(c, &e)
 	}
@@ -256,7 +287,10 @@ func (c *client) noteEnd(err error) {
 	}
 
 	byClient := slices.ContainsFunc(endsByClient, func(end error) bool { return errors.Is(err, end) })
-	all.ending.Do(func() { all.byClient = byClient })
+
+	// Once the node has begun to close, a closed socket proves nothing: proxies close theirs then.
+	sentDisconnect := errors.Is(err, errDisconnect) || errors.Is(err, errKeepWill)
+	all.ending.Do(func() { all.byClient = sentDisconnect || byClient && c.ctx.Err() == nil })
 	if _, ofSocket := errors.AsType[syscall.Errno](err); ofSocket && !byClient {
 		all.broken.Store(true)
 	}

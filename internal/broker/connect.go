@@ -38,6 +38,7 @@ type handshake struct {
 
 	claimed     *string // a network client's user name before a token or hook replaces it; a pointer keeps client small
 	clean       bool    // CONNECT has Clean Start
+	hasty       bool    // the client may have sent more before its CONNECT was ordered; only the reader uses it
 	nameIsToken bool    // copied from Grant.NameIsToken
 	trusted     bool    // an access rule has let the client in without a password; constant after handshake.check
 	normalized  bool    // the cluster knows the user by the usual Unicode spelling; constant after handshake.check
@@ -97,6 +98,9 @@ func (h *handshake) run() error {
 	if c.checkDeliveries.Load() {
 		c.leaveGroups()
 	}
+	if ended := c.endedClaims(); ended != nil {
+		c.helpers.Go(ended.tellLater)
+	}
 	return nil
 }
 
@@ -121,6 +125,7 @@ func (h *handshake) readConnect() (*mqtt.Connect, error) {
 	c.maxPacket = int(p.MaximumPacketSize)
 	c.terse = p.NoProblemInfo
 	c.ownPositions = wantsOwnPositions(p)
+	c.wantsSenders.Store(asksForSenders(p))
 	return p, nil
 }
 

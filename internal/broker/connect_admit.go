@@ -32,6 +32,7 @@ func (h *handshake) orderConnect(p *mqtt.Connect) error {
 
 	timeout := time.After(c.broker.config.ConnectTimeout)
 	order := func() error {
+		h.hasty = c.source.HasInput()
 		h.submitConnect(cmd)
 		return h.awaitAdmission(cmd, timeout)
 	}
@@ -85,6 +86,7 @@ func (h *handshake) awaitAdmission(cmd *replica.Connect, timeout <-chan time.Tim
 		if c.expiry == 0 && c.broker.config.State.Stalled() {
 			clean := h.startClean(cmd)
 			if clean {
+				h.hasty = true
 				c.broker.admitUnordered(c, cmd)
 			}
 		}
@@ -93,6 +95,7 @@ func (h *handshake) awaitAdmission(cmd *replica.Connect, timeout <-chan time.Tim
 		case <-h.admitted:
 		case <-h.ctx.Done():
 		case <-poll:
+			h.hasty = h.hasty || c.source.HasInput()
 		case <-timeout:
 			if !pace.Closed(h.admitted) {
 				h.timeOut()

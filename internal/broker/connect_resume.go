@@ -20,6 +20,7 @@ type resumption struct {
 	client     *client
 	offered    uint64            // see replica.Session
 	unreleased replica.PacketIDs // the client's publishes that wait for PUBREL; owned by the reader
+	ended      *endedClaims      // nil if the session had no claims
 
 	// These fields are guarded by outbox.mu.
 	unread         int      // how many deliveries are not queued yet
@@ -41,14 +42,22 @@ func (d *dispatcher) resume(c *client, stored *replica.Session) []session.Entry[
 	// comes from this connection, but one may have ended it.
 	state := d.machine.Resumption(c.id)
 	c.checkDeliveries.Store(true)
-	c.wantsSenders.Store(state.Senders)
-	if stored.Waiting == 0 && len(stored.Paused) == 0 && state.Unreleased == nil {
+	if state.Senders {
+		c.wantsSenders.Store(true)
+	}
+	if c.ctx.Err() == nil { // the subscriptions of a client that has left would stay for ever
+		d.continueWatches(c, state.Notices)
+	}
+
+	ended := newEndedClaims(c, state.Notices)
+	if stored.Waiting == 0 && len(stored.Paused) == 0 && state.Unreleased == nil && ended == nil {
 		return nil
 	}
 
 	r := &resumption{
 		client:         c,
 		unreleased:     state.Unreleased,
+		ended:          ended,
 		unread:         stored.Waiting,
 		historyFilters: state.HistoryFilters,
 		end:            stored.Next,

@@ -19,6 +19,18 @@ const (
 	senderClientProperty = "foxmq-sender-client"
 )
 
+// asksForSenders reports whether a CONNECT announces that its client will trust senders. Forged ones
+// are then removed even from the messages that wait in its session, which precede any SUBSCRIBE. A
+// mistyped value counts too, so that it lets no forgery through.
+func asksForSenders(p *mqtt.Connect) bool {
+	for name, value := range p.UserProperties.All() {
+		if name == senderProperty && value != "0" {
+			return true
+		}
+	}
+	return false
+}
+
 // withSender returns the properties of a message as the client is to get them. If named is true,
 // they name the message's sender.
 //

@@ -16,6 +16,10 @@ import (
 // client wrote it.
 const failedProperty = "foxmq-failed"
 
+// repeatedProperty is the user property by which an acknowledgement says that its publish had no
+// effect, because it repeats an earlier one.
+const repeatedProperty = "foxmq-repeated"
+
 // verdict is what a client is told about a publish with instructions. If the publish repeats an
 // earlier one (foxmq-once), the field at is the earlier one's position. If a condition failed, it
 // is the position of the retained message that the condition found.
@@ -33,18 +37,34 @@ func (in *instructed) decide(r *replica.Result) {
 	v := &in.verdict
 	v.code = codeOfOutcome(r.Outcome)
 	v.at = positionOfAnswer(r.Answer)
-	v.repeated = r.Outcome == replica.Repeated
 
 	switch r.Outcome {
 	case replica.Applied:
 		v.code = successCode(r)
-		if r.Timer == replica.TimerCancelled || r.Timer == replica.TimerAbsent {
-			v.cancelled = new(r.Timer == replica.TimerCancelled)
-		}
+		v.cancelled = cancelledBy(r.Timer)
+	case replica.Repeated:
+		*v = repetitionOf(r.Answer)
 	case replica.Unmet:
 		v.failed = in.texts[r.Answer.Failed]
 		v.reason = fmt.Sprintf("the condition %.200q does not hold", v.failed)
 	}
+}
+
+// repetitionOf returns the verdict for a repeated publish. The first one's answer may be nil.
+func repetitionOf(first *replica.Answer) verdict {
+	v := verdict{at: positionOfAnswer(first), repeated: true}
+	if first != nil {
+		v.cancelled = cancelledBy(first.Timer)
+	}
+	return v
+}
+
+// cancelledBy returns verdict.cancelled for what a publish has done to a timer.
+func cancelledBy(change replica.TimerChange) *bool {
+	if change != replica.TimerCancelled && change != replica.TimerAbsent {
+		return nil
+	}
+	return new(change == replica.TimerCancelled)
 }
 
 func positionOfAnswer(a *replica.Answer) position {
@@ -66,7 +86,12 @@ func (v *verdict) explanation() explanation {
 		}
 		properties = properties.Add(cancelledProperty, cancelled)
 	}
-	return explanation{v.reason, append(properties, v.at.properties(&replica.Message{})...)}
+
+	properties = append(properties, v.at.properties(&replica.Message{})...)
+	if v.repeated {
+		properties = properties.Add(repeatedProperty, "1")
+	}
+	return explanation{v.reason, properties}
 }
 
 // explainAck returns as much of the verdict as the client accepts in an acknowledgement
@@ -150,19 +175,19 @@ func (in *instructed) result() *replica.Message {
 }
 
 // decideUnordered sets the verdict of a publish that will not be ordered, and sends its result if
-// the client wants that. If the state machine knows its foxmq-once ID, it counts as repeated
-// whatever the code, since a refusal would hide that the first try succeeded. The call waits for
-// the apply goroutine, so never call it from there.
+// the client wants that. If the state machine knows its foxmq-once ID or its bid, it counts as
+// repeated whatever the code, since a refusal would hide that the first try succeeded. The call
+// waits for the apply goroutine, so never call it from there.
 func (c *client) decideUnordered(in *instructed, code mqtt.ReasonCode) {
 	in.verdict.code = code
 	in.verdict.repeated = code == mqtt.Success
-	if in.Once == "" && !in.reply {
+	if in.Once == "" && in.resent == nil && !in.reply {
 		return
 	}
 
 	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
-		if first := m.FirstAnswer(c.routes.name, in.Once); first != nil {
-			in.verdict = verdict{at: positionOfAnswer(first), repeated: true}
+		if first := m.FirstAnswer(c.routes.name, &in.Instructions, in.resent); first != nil {
+			in.verdict = repetitionOf(first)
 		}
 		if in.reply {
 			c.broker.tell(c, in.result())

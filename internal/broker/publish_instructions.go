@@ -26,6 +26,8 @@ type instructed struct {
 	topic       string   // for the result
 	correlation []byte   // for the result
 	verdict     verdict
+
+	resent *replica.Message // the message, if it is a resent bid; for decideUnordered
 }
 
 // These errors say why instructions are refused.
@@ -272,7 +274,22 @@ func (pub *publisher) readInstructions(p *mqtt.Publish, token *replica.Token) er
 		p.Retain = m.Retain
 		pub.tracked(token).instructed = in
 	}
+	if in != nil && err == nil {
+		in.noteBid(c, p, &m)
+	}
 	return err
+}
+
+// noteBid adds what the state machine needs to recognize a winning bid that is sent again.
+func (in *instructed) noteBid(c *client, p *mqtt.Publish, m *replica.Message) {
+	if !c.persistent || p.QoS == 0 || !in.IsBid(m) || !c.broker.supports(level.ResentBids) {
+		return
+	}
+
+	in.Bid = replica.Bid{PacketID: p.PacketID, Resent: p.Dup}
+	if p.Dup {
+		in.resent = &replica.Message{Topic: m.Topic, Payload: slices.Clone(m.Payload), Retain: true}
+	}
 }
 
 // instructedBy returns the instructions of the publish that a token belongs to, or nil.

@@ -20,6 +20,7 @@ type subscription struct {
 	retainAsPublished bool
 	order             bool // messages come with their position in the stream
 	sender            bool // messages come with their sender
+	continued         bool // it is a watch of a resumed session, whose values this connection has not got
 
 	// earlyCount is the value of dispatcher.earlyCount when the subscription began.
 	earlyCount uint64
@@ -84,6 +85,7 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 		ordered := r.classify(i, s.Filter)
 		if ordered {
 			r.addPending(s, p.SubscriptionID)
+			c.endedClaims().take(s.Filter)
 		}
 	}
 	if r.order && len(r.ordered) > 0 {
@@ -97,11 +99,17 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 			return err
 		}
 	}
-	return c.perform(r, requestSteps{
+
+	steps := requestSteps{
 		filter:     func(i int) string { return p.Subscriptions[i].Filter },
 		local:      func(indexes []int, index uint64) { c.broker.subscribe(r, p, indexes, index) },
 		replicated: func(indexes []int) replica.Command { return r.subscribeCommand(p, indexes) },
-	})
+	}
+	if err := c.perform(r, steps); err != nil {
+		return err
+	}
+	r.storeWatches(p, steps)
+	return nil
 }
 
 // subscribeCommand returns the command for the packet's subscriptions at the given indexes.
@@ -247,11 +255,17 @@ func (d *dispatcher) add(c *client, filter string, made subscription) (fresh, ok
 		made.earlyCount = d.earlyCount
 	}
 
+	d.route(c, filter, made)
+	return !known || old.continued, true
+}
+
+// route enters a subscription that has been charged into the client's table and the trie.
+func (d *dispatcher) route(c *client, filter string, made subscription) {
 	if c.routes.subscriptions == nil {
 		c.routes.subscriptions = map[string]subscription{}
 	}
 	c.routes.subscriptions[filter] = made
-	return d.trieFor(filter).Subscribe(filter, c, made), true
+	d.trieFor(filter).Subscribe(filter, c, made)
 }
 
 // onUnsubscribe handles UNSUBSCRIBE. After UNSUBACK nothing is queued for the filters any
@@ -282,8 +296,8 @@ func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 		}
 		ordered := r.classify(i, p.Filters[i])
 
-		// A persistent session may have subscribed before the filter was translated or became a
-		// watch. Remove that subscription too.
+		// A persistent session stores its watches, and may have subscribed before the filter was
+		// translated. Remove that subscription too.
 		if c.persistent && (filter != sent || !ordered) {
 			sent, err = c.rewrittenFilter(sent)
 			if err != nil {
@@ -299,6 +313,7 @@ func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 	if c.resumed != nil {
 		for _, filter := range p.Filters {
 			c.resumed.unsubscribing(filter)
+			c.resumed.ended.take(filter)
 		}
 	}
 

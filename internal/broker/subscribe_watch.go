@@ -11,7 +11,7 @@ import (
 
 // A watch is a subscription below $foxmq/holder/ or $foxmq/presence/. It gets the present values as
 // if they were retained, and then each change. Its messages are never stored in a session (see
-// notice.go), so a watch ends with the connection even if the session is persistent.
+// notice.go), so a persistent session misses the changes between two connections.
 
 // updateSize is how many bytes an update counts in a client's queue before its message is made.
 const updateSize = 32

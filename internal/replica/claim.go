@@ -61,6 +61,7 @@ type ticket struct {
 	index     uint64 // the index at which it got the token
 	since     int64  // the consensus time of that index
 	until     int64  // when a lapsed ticket is removed, on the running clock; 0 if it has not lapsed
+	reserved  int64  // nobody else gets the name before this time on the running clock; see resumeTicket
 	heapPlace        // in claimTable.lapsed
 }
 
@@ -153,6 +154,15 @@ func (m *Machine) claimantOf(s *session) *claimant {
 	return nil
 }
 
+// claimantFor returns the claimant of the session's connection. If there is none, it returns a new
+// one, which has no number and is not part of the state yet.
+func (m *Machine) claimantFor(s *session) *claimant {
+	if c := m.claimantOf(s); c != nil {
+		return c
+	}
+	return &claimant{client: s.client, user: s.user, conn: s.conn, connected: true}
+}
+
 // claims reports whether a filter of the command asks for a claim.
 func (c *Subscribe) claims(filter string) bool {
 	return c.Lease != nil && strings.HasPrefix(filter, topic.ClaimPrefix)
@@ -165,10 +175,11 @@ func (m *Machine) claim(s *session, sub *Subscription, cmd *Subscribe, res *Resu
 	if !ValidClaimName(name) {
 		return mqtt.TopicFilterInvalid
 	}
-	c := m.claimantOf(s)
-	if c == nil {
-		c = &claimant{client: s.client, user: s.user, conn: s.conn, connected: true}
+	if lapsed := m.resumable(s, name, cmd.Lease); lapsed != nil {
+		m.resumeTicket(s, lapsed, cmd.Lease)
 	}
+
+	c := m.claimantFor(s)
 	t := c.tickets[name]
 	if t == nil {
 		t = m.newTicket(s.account, c, name)
@@ -179,6 +190,7 @@ func (m *Machine) claim(s *session, sub *Subscription, cmd *Subscribe, res *Resu
 	}
 	t.lease = *cmd.Lease
 	m.changes.touch(t)
+
 	joined := t.event(Joined)
 	joined.ID = cmd.ID
 	res.Claims = append(res.Claims, joined)
@@ -188,25 +200,39 @@ func (m *Machine) claim(s *session, sub *Subscription, cmd *Subscribe, res *Resu
 // newTicket adds a ticket to the end of a line. It returns nil if that would exceed a limit or the
 // account's share.
 func (m *Machine) newTicket(a *account, c *claimant, name string) *ticket {
-	all, isNew := &m.claims, c.serial == 0
-	cost := 1 + oneIf(isNew)*c.cost()
-	if len(c.tickets) >= m.limits.SessionSubscriptions || all.used+cost > m.limits.Claims ||
-		!m.allows(m.exceeds(a, PoolClaims, countPool(m.limits.Claims, all.used), cost, cost)) {
+	isNew := c.serial == 0
+	if len(c.tickets) >= m.limits.SessionSubscriptions || !m.roomForClaims(a, 1+oneIf(isNew)*c.cost()) {
 		return nil
 	}
-	all.serial++
-	m.changes.touch(all)
+
+	t := &ticket{owner: c, serial: m.claims.nextSerial()}
 	if isNew {
-		c.serial = all.serial
+		c.serial = t.serial
 		m.addClaimant(c)
 	}
-	t := &ticket{owner: c, serial: all.serial}
 	m.addTicket(t, name)
+
 	if t.prev == nil {
 		m.giveToken(t)
-		all.unsettled = append(all.unsettled, t.line)
+		m.claims.unsettled = append(m.claims.unsettled, t.line)
 	}
 	return t
+}
+
+// roomForClaims checks Limits.Claims, and the account's share of it.
+func (m *Machine) roomForClaims(a *account, cost int) bool {
+	used := m.claims.used
+	if used+cost > m.limits.Claims {
+		return false
+	}
+	return m.allows(m.exceeds(a, PoolClaims, countPool(m.limits.Claims, used), cost, cost))
+}
+
+// nextSerial returns a new number for a ticket or claimant.
+func (all *claimTable) nextSerial() uint64 {
+	all.serial++
+	all.changes.touch(all)
+	return all.serial
 }
 
 func (m *Machine) addClaimant(c *claimant) {
@@ -263,7 +289,7 @@ func (m *Machine) addTicket(t *ticket, name string) {
 func (m *Machine) removeTicket(t *ticket) {
 	m.meter.count(1, recordPrice)
 
-	l, c := t.line, t.owner
+	l := t.line
 	if t.prev == nil {
 		l.first, m.claims.unsettled = t.next, append(m.claims.unsettled, l)
 	} else {
@@ -279,8 +305,14 @@ func (m *Machine) removeTicket(t *ticket) {
 	}
 	l.length--
 	m.claims.tickets--
-	c.tickets = container.Delete(c.tickets, l.name(), &c.peak)
 	m.changes.drop(t)
+	m.takeFromOwner(t)
+}
+
+// takeFromOwner removes a ticket from its claimant, and the claimant if that has no other.
+func (m *Machine) takeFromOwner(t *ticket) {
+	c := t.owner
+	c.tickets = container.Delete(c.tickets, t.line.name(), &c.peak)
 	m.chargeClaims(c, -1)
 	if len(c.tickets) == 0 {
 		m.disown(c)
@@ -298,7 +330,7 @@ func (m *Machine) unclaim(s *session, filter string, res *Result) bool {
 		return false
 	}
 	res.Claims = append(res.Claims, c.tickets[name].event(Left))
-	m.removeTicket(c.tickets[name])
+	m.releaseTicket(c.tickets[name])
 	return true
 }
 

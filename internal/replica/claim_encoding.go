@@ -18,17 +18,44 @@ func (l *Lease) appendPrefix(dst []byte) []byte {
 	return l.append(dst)
 }
 
+// The flags of a Lease's encoding.
+const (
+	leaseFixed = 1 << iota
+	leaseKey
+	leaseHasty
+	leaseEnd
+)
+
 func (l *Lease) append(dst []byte) []byte {
-	dst = append(dst, bit(l.Fixed, 1))
-	return appendNumbers(dst, uint64(l.Length))
+	flags := bit(l.Fixed, leaseFixed) |
+		bit(l.Key.isSet(), leaseKey) |
+		bit(l.Hasty, leaseHasty)
+
+	dst = append(dst, flags)
+	dst = appendNumbers(dst, uint64(l.Length))
+	if l.Key.isSet() {
+		dst = append(dst, l.Key[:]...)
+	}
+	return dst
 }
 
 func (d *decoder) lease() Lease {
 	d.require(level.Claims)
-	return Lease{
-		Fixed:  d.bool(),
+	flags := d.flags(leaseEnd)
+	if flags&(leaseKey|leaseHasty) != 0 {
+		d.require(level.ResumedClaims)
+	}
+
+	l := Lease{
+		Fixed:  flags&leaseFixed != 0,
+		Hasty:  flags&leaseHasty != 0,
 		Length: time.Duration(d.AtMost(uint64(MaxLease))),
 	}
+	if flags&leaseKey != 0 {
+		l.Key = KeyHash(d.Fixed(len(l.Key)))
+		d.check(l.Key.isSet(), "the flag for a key is set, but the key is zero")
+	}
+	return l
 }
 
 // claiming reads a lease and the Subscribe that it belongs to.
@@ -163,7 +190,11 @@ func (t *ticket) appendValue(dst []byte) []byte {
 		uint64(t.until),
 	)
 	dst = t.lease.append(dst)
-	return appendString(dst, t.line.name())
+	dst = appendString(dst, t.line.name())
+	if t.reserved > 0 {
+		dst = appendNumbers(dst, uint64(t.reserved))
+	}
+	return dst
 }
 
 func (l *loader) ticket() record {
@@ -178,6 +209,11 @@ func (l *loader) ticket() record {
 	until := l.time()
 	t.lease = l.lease()
 	name := string(l.Block(MaxClaimName))
+	if l.more() {
+		l.require(level.ResumedClaims)
+		t.reserved = l.time()
+		l.check(t.token > 0, "a waiting ticket has reserved its name")
+	}
 
 	l.check(ValidClaimName(name), "a ticket is for an invalid name")
 	if !l.check(t.owner != nil, "a ticket refers to a missing claimant") {

@@ -9,7 +9,7 @@ import "time"
 const (
 	// LeaseProperty is the user property of SUBSCRIBE that sets the lease of its claims.
 	LeaseProperty = "foxmq-lease"
-	// MaxLease is the longest lease. It exceeds twice the longest keep alive.
+	// MaxLease is the longest lease. It exceeds the default for the longest keep alive.
 	MaxLease = 48 * time.Hour
 
 	// ClaimProofPeriod bounds how long a node that is cut off keeps serving holders, unaware that
@@ -28,6 +28,12 @@ type Lease struct {
 	// Fixed means that the lease counts from the end of the connection. Otherwise it counts from
 	// the last packet sent to the client.
 	Fixed bool
+
+	// Key, if it is set, lets the holder resume the claim. It and Hasty need level.ResumedClaims.
+	Key KeyHash
+	// Hasty means that the client may have sent its SUBSCRIBE before its CONNECT was ordered. So it
+	// may have given up this connection, and have used another one since.
+	Hasty bool
 }
 
 // Closure is a node's report that it has closed a connection that may hold claims. The names then
@@ -78,7 +84,7 @@ func (all *claimTable) keepVacant(t *ticket, until int64) {
 	if t.until != 0 {
 		all.lapsed.Remove(t.heapIndex)
 	}
-	t.until = until
+	t.until = max(until, t.reserved)
 	all.lapsed.Push(t)
 	all.changes.touch(t)
 }
@@ -94,7 +100,7 @@ func (m *Machine) noteClosure(e *End, res *Result) bool {
 	for _, t := range c.sorted() {
 		switch {
 		case e.Closure.ByClient:
-			m.removeTicket(t)
+			m.releaseTicket(t)
 		case t.lease.Fixed:
 			m.claims.keepVacant(t, min(t.until, m.surelyAfter(t.lease.Length)))
 		default:

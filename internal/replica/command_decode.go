@@ -141,6 +141,8 @@ func (d *decoder) fields(kind byte) Command {
 		return d.cancelTimer()
 	case kindClaim:
 		return d.claiming()
+	case kindForgetClaims:
+		return d.forgetClaims()
 	case kindCaughtUp:
 		return d.caughtUp()
 	case kindApprove:

@@ -39,6 +39,7 @@ const (
 	kindCaughtUp
 	kindFragment
 	kindPart
+	kindForgetClaims
 )
 
 // The flags of a message's encoding. Its two lowest bits are the QoS.

@@ -13,7 +13,7 @@
 //	effect*, drops      the output: effects, and reports of dropped messages
 //	publish, position   finding the recipients of a message, and its position in the stream
 //	instructions        what a client asks the state machine to do with a message
-//	condition, once     publishing only if a condition holds, and only once
+//	condition*, once    publishing only if a condition holds, and only once
 //	timer*              delayed messages
 //	sender              the publisher of a stored message, and the scope of names that clients choose
 //	claim*              lines of connections for names, with tokens and leases

@@ -67,20 +67,27 @@ type Instructions struct {
 	// Certify says that a birth message of Sparkplug is published once more, retained, below
 	// topic.CertificatePrefix. A timer ignores it.
 	Certify bool
+
+	// Bid lets the winner of a bid get the outcome Repeated if it sends its packet again.
+	Bid Bid
 }
 
 // Answer is the result of a Publish with Instructions.
 type Answer struct {
 	// Position and Time describe a message that depends on the outcome. Applied: this message, or
 	// with a Timer the Publish that set or cancelled the timer. Repeated: the first message with
-	// the same ID. Unmet: the retained message that the failed condition found; they are zero if it
-	// found none.
+	// the same ID, or the winning bid. Unmet: the retained message that the failed condition found;
+	// they are zero if it found none.
 	Position
 	Time int64 // like Result.Time: consensus time minus the cluster's long pauses
 
 	// Failed is the index in Instructions.If of the first condition that does not hold, if the
 	// outcome is Unmet.
 	Failed int
+
+	// Timer is TimerCancelled or TimerAbsent if the outcome is Repeated and the first message had
+	// that Result.Timer, from level.RepeatedCancels on.
+	Timer TimerChange
 }
 
 // follow publishes a message as its instructions say. It checks for a repeated ID before it tests
@@ -88,7 +95,7 @@ type Answer struct {
 // changed the state that the conditions test.
 func (m *Machine) follow(s *session, p *Publish, res *Result) Outcome {
 	in := p.Instructions
-	res.Answer = m.firstAnswer(s, in.Once)
+	res.Answer = m.firstAnswer(s, in, &p.Message)
 	if res.Answer != nil {
 		return Repeated
 	}
@@ -122,12 +129,9 @@ func (m *Machine) follow(s *session, p *Publish, res *Result) Outcome {
 	}
 
 	res.Answer = &answer
+	m.noteBid(in, msg)
 	if in.Once != "" {
-		m.remember(&onceEntry{
-			onceKey: onceKey{s.namespace(), in.Once},
-			first:   answer,
-			until:   m.running.now + int64(OnceWindow),
-		})
+		m.rememberFirst(s, in, res)
 	}
 	return Applied
 }
@@ -155,6 +159,7 @@ const (
 	instructionsQuiet = 1 << iota
 	instructionsTimer
 	instructionsCertify
+	instructionsBid
 	instructionsEnd
 )
 
@@ -182,12 +187,16 @@ func (in *Instructions) appendPrefix(dst []byte) []byte {
 
 	flags := bit(in.Quiet, instructionsQuiet) |
 		bit(in.Timer != nil, instructionsTimer) |
-		bit(in.Certify, instructionsCertify)
+		bit(in.Certify, instructionsCertify) |
+		bit(in.Bid.PacketID != 0, instructionsBid)
 	dst = append(dst, kindInstructions, flags)
 	dst = appendString(dst, in.Once)
 	dst = appendConditions(dst, in.If)
 	if in.Timer != nil {
 		dst = in.Timer.append(dst)
+	}
+	if in.Bid.PacketID != 0 {
+		dst = in.Bid.append(dst)
 	}
 	return dst
 }
@@ -205,6 +214,9 @@ func (d *decoder) instructions() *Instructions {
 	}
 	if flags&instructionsTimer != 0 {
 		in.Timer = d.timer()
+	}
+	if flags&instructionsBid != 0 {
+		in.Bid = d.bid()
 	}
 	return in
 }
@@ -234,4 +246,5 @@ func (d *decoder) instructed() Command {
 func (d *decoder) checkWillInstructions(in *Instructions, will *Message) {
 	d.check(will != nil, "there are instructions for a will, but no will")
 	d.check(in.Once == "", "a will has a deduplication ID")
+	d.check(in.Bid.PacketID == 0, "a will has a packet identifier")
 }

@@ -266,6 +266,8 @@ func (m *Machine) execute(cmd Command, res *Result) Outcome {
 		return m.recall(s, c, res)
 	case *Unsubscribe:
 		return m.unsubscribe(s, c, res)
+	case *ForgetClaims:
+		return m.forgetClaims(s)
 	case *Ack:
 		return m.acknowledge(s, c)
 	case *Replay:

@@ -43,20 +43,21 @@ type onceEntry struct {
 	until int64 // on the running clock
 }
 
-// firstAnswer returns the Answer to the first message with the ID, or nil. IDs are per user, or per
-// client if anonymous (see namespace).
-func (m *Machine) firstAnswer(s *session, id string) *Answer {
-	if e := m.once.byKey[onceKey{s.namespace(), id}]; e != nil {
+// firstAnswer returns the Answer to the message that this one repeats, or nil. That is the first
+// message with its ID, or else its winning bid. IDs are per user, or per client if anonymous
+// (see namespace).
+func (m *Machine) firstAnswer(s *session, in *Instructions, msg *Message) *Answer {
+	if e := m.once.byKey[onceKey{s.namespace(), in.Once}]; e != nil {
 		return new(e.first)
 	}
-	return nil
+	return m.wonBid(s, in, msg)
 }
 
-// FirstAnswer returns the Answer that a connection would get if it repeated a message with the ID,
-// or nil if the ID is not remembered.
-func (m *Machine) FirstAnswer(conn Conn, id string) *Answer {
+// FirstAnswer returns the Answer that a connection would get for a message, if the outcome would be
+// Repeated, and otherwise nil. The message is needed only if it is a resent bid.
+func (m *Machine) FirstAnswer(conn Conn, in *Instructions, msg *Message) *Answer {
 	if s := m.members.get(conn.Node).connections[conn.Number]; s != nil && s.conn == conn {
-		return m.firstAnswer(s, id)
+		return m.firstAnswer(s, in, msg)
 	}
 	return nil
 }
@@ -67,6 +68,19 @@ func (m *Machine) mayRemember(a *account) bool {
 	ok := used < m.limits.OnceIDs && m.allows(m.exceeds(a, PoolOnceIDs, countPool(m.limits.OnceIDs, used), 1, 1))
 	m.counts.OnceRefused += uint64(oneIf(!ok))
 	return ok
+}
+
+// rememberFirst remembers the ID and the result of a message that has just taken effect.
+func (m *Machine) rememberFirst(s *session, in *Instructions, res *Result) {
+	e := &onceEntry{
+		onceKey: onceKey{s.namespace(), in.Once},
+		first:   *res.Answer,
+		until:   m.running.now + int64(OnceWindow),
+	}
+	if in.Timer != nil && in.Timer.Cancel && m.level >= level.RepeatedCancels {
+		e.first.Timer = res.Timer
+	}
+	m.remember(e)
 }
 
 func (m *Machine) remember(e *onceEntry) {
@@ -126,7 +140,11 @@ func (e *onceEntry) appendValue(dst []byte) []byte {
 		uint64(e.until),
 	)
 	dst = e.append(dst)
-	return appendString(dst, e.id)
+	dst = appendString(dst, e.id)
+	if e.first.Timer != 0 {
+		dst = append(dst, bit(e.first.Timer == TimerCancelled, 1))
+	}
+	return dst
 }
 
 func (l *loader) once() record {
@@ -139,6 +157,14 @@ func (l *loader) once() record {
 	e.until = l.time()
 	e.namespace = l.namespace()
 	e.id = string(l.Block(MaxOnce))
+	if l.more() {
+		l.require(level.RepeatedCancels)
+		e.first.Timer = TimerAbsent
+		cancelled := l.bool()
+		if cancelled {
+			e.first.Timer = TimerCancelled
+		}
+	}
 
 	l.require(level.Instructions)
 	l.check(e.id != "", "a deduplication ID is empty")

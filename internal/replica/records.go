@@ -215,6 +215,9 @@ func (e *retainedEntry) appendValue(dst []byte) []byte {
 		uint64(e.Time),
 		id,
 	)
+	if e.bid != 0 { // a leading 0 marks this field, since a client ID is never empty
+		dst = appendNumbers(dst, 0, uint64(e.bid))
+	}
 	dst = appendString(dst, e.ClientID)
 	return e.Message.append(dst)
 }

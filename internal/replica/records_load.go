@@ -234,10 +234,12 @@ func (l *loader) retained() record {
 		Time:   l.time(),
 	}
 	id := l.bodyID()
+	r.bid = l.winningBid()
 	r.ClientID = l.client()
 	r.Message = l.newMessage()
 
 	l.check(len(r.Message.Payload) > 0, "empty retained message")
+	l.check(r.bid == 0 || r.Message.Sender != nil, "a winning bid has no sender")
 	old, _ := s.topics.Get(r.Message.Topic)
 	if l.Err != nil || !l.check(s.hasRoom(old, &r), "too many retained messages") {
 		return nil

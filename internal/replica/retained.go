@@ -14,6 +14,7 @@ type Retained struct {
 	Time    int64  // start of the expiry interval, on the clock of Result.Time
 	Gaps    int64  // total length of the cluster's long outages (Result.Gaps) from level.Outages on; 0 at lower levels
 	Number  uint32 // see Position.Number
+	bid     uint16 // see Bid.PacketID
 	// ClientID is the publisher's client ID. It is needed for No Local [MQTT-3.8.3-3].
 	ClientID string
 }

@@ -215,6 +215,7 @@ func (c *Disconnect) apply(m *Machine, res *Result) Outcome {
 		return Unknown
 	}
 	if s.connected {
+		m.eraseKeys(s) // or a leader that the operator wants to depose would lead again at once
 		m.endConnection(s, Dismissed, res)
 	}
 	if c.EndSession {

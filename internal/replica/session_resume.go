@@ -37,6 +37,8 @@ type Resumption struct {
 	Senders        bool      // a subscription asks for senders
 	Unreleased     PacketIDs // the client's publishes at QoS 2 that wait for PUBREL; nil if there are none
 	HistoryFilters []string  // the filters of the subscriptions that began in the history
+
+	Notices []KeptSubscription // its watches, and the claims of its earlier connections
 }
 
 // Resumption describes the session of a client. It returns the zero value if there is none.
@@ -46,7 +48,7 @@ func (m *Machine) Resumption(client string) Resumption {
 		return Resumption{}
 	}
 
-	r := Resumption{Senders: s.asksForSenders(), Unreleased: s.copyUnreleased()}
+	r := Resumption{Senders: s.asksForSenders(), Unreleased: s.copyUnreleased(), Notices: m.keptNotices(s)}
 	if b := s.bookmark; b != nil {
 		r.HistoryFilters = slices.Clone(b.live)
 		for _, one := range b.reading {

@@ -96,6 +96,9 @@ func (m *Machine) subscribe(s *session, c *Subscribe, res *Result) Outcome {
 		}
 	}
 
+	// This comes last, so that it takes no room from the other filters.
+	m.keepClaimNames(s, c, codes)
+
 	// A cursor remains if the retained messages did not fit into this transaction's batch.
 	if last := s.lastCursor(); last != nil && last.index == m.index {
 		res.effect(Paused, s)

@@ -179,6 +179,22 @@ func (s *Source) ReleaseEmptyBuffer() {
 	}
 }
 
+// HasInput reports whether the client is known to have sent more than was read, or to have closed
+// the connection. It does not see into the buffers of TLS, WebSocket or QUIC. Only the reader may
+// call it.
+func (s *Source) HasInput() bool {
+	b := s.buffer
+	if b.in != nil && b.in.Buffered() > 0 || len(b.ahead) > 0 {
+		return true
+	}
+	if s.socket == nil {
+		return false
+	}
+
+	_, empty := peek(s.socket, make([]byte, 1))
+	return !empty
+}
+
 // releaseBuffer returns the buffer to the pool, and tells the Source's Owner to drop its references
 // to the last message, which may point into the buffer. Unread input in the buffer is lost.
 func (s *Source) releaseBuffer() {
