@@ -116,9 +116,9 @@ func (b *Broker) SetLimits(change func(*Config)) {
 }
 
 // Run accepts connections from the listeners and serves them until ctx ends. Then it closes the
-// listeners, disconnects the clients (0x8B) and returns when their goroutines have ended. The
-// Stream and the State must work until then. If a listener fails, Run stops in the same way and
-// returns the error.
+// listeners, answers the publishes that are under way, disconnects the clients (0x8B) and returns
+// when their goroutines have ended. The Stream and the State must work until then. If a listener
+// fails, Run stops in the same way and returns the error.
 func (b *Broker) Run(ctx context.Context, listeners ...net.Listener) error {
 	if b.config.Hooks.Publish != nil || b.config.Hooks.Subscribe != nil {
 		// Outlives ctx: clients' goroutines may call hooks until they exit.
@@ -134,8 +134,11 @@ func (b *Broker) Run(ctx context.Context, listeners ...net.Listener) error {
 		group.Go(func() error { return b.accept(ctx, l) })
 	}
 	group.Go(func() error { b.runSystemTopics(ctx); return nil })
-	group.Go(func() error { b.followUsers(ctx); return nil })
-	group.Go(func() error { b.keepProving(ctx); return nil })
+
+	// Rights and claims are checked for as long as any client is connected.
+	group.Go(func() error { b.followUsers(b.quit); return nil })
+	group.Go(func() error { b.keepProving(b.quit); return nil })
+
 	group.Go(func() error {
 		<-ctx.Done()
 		for _, l := range listeners {

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
 )
 
 // connTable tracks the open connections. It is safe for concurrent use.
@@ -56,14 +57,27 @@ func (b *Broker) leave(c *client) {
 	b.clients.Done()
 }
 
-// closeAll starts to close all connections and refuses new ones.
+// closeAll refuses new connections and sends all clients away. It ends Broker.quit when they have
+// their answers.
 func (b *Broker) closeAll() {
+	defer b.cancel()
+
 	b.conns.mu.Lock()
 	b.conns.stopping = true
-	b.cancel()
 	b.conns.mu.Unlock()
-	for _, c := range b.conns.all() {
-		c.close(mqtt.ServerShuttingDown)
+
+	all := b.conns.all()
+	for _, c := range all {
+		c.sendAway(mqtt.Disconnect{Code: mqtt.ServerShuttingDown})
+	}
+
+	// A node that has been removed, or restarts, has stopped already and gives no more answers.
+	nodeStopped := b.config.State.Do(func(*replica.Machine) {}) != nil
+	for _, c := range all {
+		if nodeStopped {
+			c.close(mqtt.ServerShuttingDown)
+		}
+		<-c.ctx.Done()
 	}
 }
 

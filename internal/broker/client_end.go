@@ -19,6 +19,8 @@ const (
 	linger = time.Second
 	// lingerBytes limits how much the broker reads after its last packet.
 	lingerBytes = 1 << 20
+	// leavingLingers is how many times the broker lingers for a leaving client that keeps sending.
+	leavingLingers = 3
 )
 
 // These errors mean that the client has sent DISCONNECT.
@@ -35,8 +37,15 @@ func (c *client) close(reason mqtt.ReasonCode) bool {
 }
 
 func (o *outbox) disconnect(last mqtt.Disconnect) bool {
+	// From now on a closed socket does not show that a holder has stopped: a proxy may close it.
+	o.client.noteEnd(errClosing)
+
 	return o.finish(func(dst []byte, p phase) []byte {
 		o.closedFor = last.Code
+		if p == connected && isPlanned(last.Code) {
+			dst = o.appendResults(dst)
+		}
+
 		if p != connected || o.client.version != mqtt.V5 || last.Code == 0 {
 			return dst
 		}
@@ -184,7 +193,8 @@ func (c *client) submitEnd(publishWill bool) bool {
 
 // endCommand returns the End command. The connection must be closing.
 func (c *client) endCommand(publishWill bool) *replica.End {
-	cmd := &replica.End{Connection: c.number, PublishWill: publishWill, Failed: c.endedByClient(), Closure: c.closure()}
+	failed := c.endedByClient() && !c.isLeaving() // a leaving worker's acknowledgements may have been ignored
+	cmd := &replica.End{Connection: c.number, PublishWill: publishWill, Failed: failed, Closure: c.closure()}
 	if expiry := c.input.lastExpiry; expiry != nil {
 		cmd.HasExpiry, cmd.Expiry = true, *expiry
 	}
@@ -198,8 +208,20 @@ func (c *client) drainInput() {
 	if !ok || half.CloseWrite() != nil {
 		return
 	}
-	c.conn.SetReadDeadline(time.Now().Add(linger))
-	_, _ = io.Copy(io.Discard, io.LimitReader(c.conn, lingerBytes))
+	if !c.isLeaving() {
+		c.conn.SetReadDeadline(time.Now().Add(linger))
+		_, _ = io.Copy(io.Discard, io.LimitReader(c.conn, lingerBytes))
+		return
+	}
+
+	// A client that still sends has not read its last answers yet.
+	for range leavingLingers {
+		c.conn.SetReadDeadline(time.Now().Add(linger))
+		n, err := io.Copy(io.Discard, c.conn)
+		if n == 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
+			return
+		}
+	}
 }
 
 // orderTimeout is how long the broker waits for a connection's End command to be ordered before it

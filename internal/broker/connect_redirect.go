@@ -31,24 +31,31 @@ func (h *handshake) redirect() error {
 	return &mqtt.Error{Code: mqtt.UseAnotherServer}
 }
 
-// Shed disconnects the clients that the function redirect picks, up to the given number, and
-// returns how many clients stay. It ignores the clients of an embedding program.
+// Shed sends away the clients that the function redirect picks, up to the given number, and
+// returns how many clients are still connected, including those that wait for their last answers.
+// It ignores the clients of an embedding program.
 func (b *Broker) Shed(most int, redirect Redirect) (stay int) {
 	for _, c := range b.conns.all() {
 		if c.program != nil || !c.outbox.isConnected() {
 			continue
 		}
-		if most > 0 {
+		if most > 0 && !c.isLeaving() {
 			if reference, leave := redirect(c.version == mqtt.V5); leave {
-				c.outbox.disconnect(mqtt.Disconnect{Code: mqtt.UseAnotherServer, ServerReference: reference})
-				b.counters.Redirected.Add(1)
+				c.refer(reference)
 				most--
-				continue
 			}
 		}
-		stay++
+		if c.outbox.isConnected() {
+			stay++
+		}
 	}
 	return stay
+}
+
+// refer sends a connected client to another server, whose name may be "".
+func (c *client) refer(reference string) {
+	c.sendAway(mqtt.Disconnect{Code: mqtt.UseAnotherServer, ServerReference: reference})
+	c.broker.counters.Redirected.Add(1)
 }
 
 // Dismiss disconnects all clients with 0x8B, so that they go to another node. Clients of an

@@ -104,20 +104,8 @@ func (rel *releaser) applied(d *dispatcher, r *replica.Result) {
 	}
 
 	o := &rel.client.outbox
-	answer := &mqtt.Pubcomp{PacketID: r.Token.PacketID}
-
-	// Only the state machine knows a PUBLISH of an earlier connection, and only this connection
-	// knows one that was not ordered.
-	known := r.Outcome != replica.Unknown
-	o.whileConnected(func() {
-		err := o.session.Release(answer.PacketID)
-		known = known || err == nil
-	})
-	if !known {
-		d.broker.counters.UnknownAcks.Add(1)
-		answer.Code = mqtt.PacketIdentifierNotFound
-	}
-	o.sendControl(answer)
+	o.complete(r.Token.PacketID, r.Outcome != replica.Unknown)
+	o.wake()
 }
 
 // applied handles the result of one chunk of a SUBSCRIBE's or UNSUBSCRIBE's filters (each chunk is

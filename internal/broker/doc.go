@@ -13,7 +13,8 @@
 //
 //	broker, config  the Broker, its listeners, its table of connections and its settings
 //	level           which features the state machine's level has
-//	client          one connection: its state, end and log lines; clients of an embedding program
+//	client          one connection: its state, last answers, end and log lines; clients of an
+//	                embedding program
 //	connect         CONNECT: checks, takeover, admission, resuming a session, redirection
 //	auth            logins, authentication methods (AUTH), permissions, bans, offences
 //	receive         the reader's loop, and acknowledgements from the client

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"context"
 	"sync/atomic"
 	"time"
 
@@ -28,6 +29,9 @@ type publisher struct {
 	snapshots atomic.Int32
 
 	caughtUp pace.LazySignal // raised when unapplied falls to 0, and when a snapshot is ordered
+
+	leaving   atomic.Pointer[leaving]            // nil until the client is sent away
+	interrupt atomic.Pointer[context.CancelFunc] // ends a publish's wait for room; nil if none waits
 
 	aliases        []string        // topics by alias minus 1; "" if the alias is not defined
 	publish        replica.Publish // reused for every PUBLISH
@@ -202,7 +206,6 @@ func (pub *publisher) refuse(token replica.Token, code mqtt.ReasonCode) error {
 // client pauses (docs/reference/semantics.md, "Publishing").
 func (pub *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) error {
 	c := pub.client
-	in := &c.input
 	pub.publish.Message = replica.Message{
 		Topic:      p.Topic,
 		Payload:    p.Payload,
@@ -246,29 +249,45 @@ func (pub *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) 
 	if c.persistent && p.QoS == 2 {
 		pub.publish.PacketID = p.PacketID
 	}
+	return pub.enterStream(token)
+}
+
+// enterStream hands the publish to the stream, or makes it wait for room.
+func (pub *publisher) enterStream(token replica.Token) error {
+	c := pub.client
+	in := &c.input
 	in.submitted = true
-	pub.unapplied.Add(1)
 
 	// The publish must not overtake commands that still wait in the backlog.
-	stream := c.broker.config.Stream
 	in.postponed = in.postponed && c.backlog.exceeds(0)
+
+	// Count first, so that sendAway either waits for this publish or is noticed here.
+	pub.unapplied.Add(1)
+	if c.isLeaving() {
+		pub.ignore(token)
+		return nil
+	}
+
 	early := pub.trackEarly(&token)
 	if !in.postponed {
-		if err := stream.TrySubmit(c.streamKey, &pub.publish, token); err == nil {
+		if err := c.broker.config.Stream.TrySubmit(c.streamKey, &pub.publish, token); err == nil {
 			return pub.deliverEarly(early)
 		}
 	}
 
 	// The publish has to wait: in the backlog, or here.
-	if c.version == mqtt.V5 && p.QoS > 0 {
+	if c.version == mqtt.V5 && token.Kind > 0 {
 		pub.postpone(token)
 		return nil
 	}
 	c.awaitBacklog(0)
 	in.postponed = false
 	c.source.Pause()
-	if err := stream.Submit(c.ctx, c.streamKey, &pub.publish, token); err != nil {
-		return errUnavailable
+	if err := pub.submitUnlessLeaving(c.ctx, &pub.publish, token); err != nil {
+		if !c.isLeaving() {
+			return errUnavailable
+		}
+		pub.ignore(token)
 	}
 	return nil
 }
@@ -292,11 +311,12 @@ func (c *client) submitCommand(cmd replica.Command, token replica.Token, size in
 }
 
 // countResults records that n publishes have been applied or abandoned, and wakes awaitAll if no
-// other is outstanding.
+// other is outstanding. Their answers must be queued by now, since a leaving client is disconnected.
 func (pub *publisher) countResults(n int32) {
 	left := pub.unapplied.Add(-n)
 	if left <= 0 {
 		pub.caughtUp.Raise()
+		pub.client.leaveIfAnswered()
 	}
 }
 

@@ -118,7 +118,8 @@ func (c *client) explainAck(v *verdict) explanation {
 // answerInstructed answers a publish with instructions that was ordered, unless a newer connection
 // has taken over the client id.
 func (d *dispatcher) answerInstructed(c *client, in *instructed, r *replica.Result) {
-	c.publisher.countResults(1)
+	defer c.publisher.countResults(1)
+
 	switch v := &in.verdict; {
 	case r.Outcome == replica.Stale:
 		return

@@ -52,6 +52,13 @@ func (b *Broker) PublishAs(ctx context.Context, clientID string, m replica.Messa
 	cmd := &replica.Publish{Connection: c.number, Message: m}
 	b.markBirth(cmd)
 
+	// The connection stays open for this publish as for the client's own.
+	c.publisher.unapplied.Add(1)
+	defer c.publisher.countResults(1)
+	if c.isLeaving() {
+		return Ordered{}, ErrNotConnected
+	}
+
 	// Under the node's own key, a long message would delay its ticks and proofs.
 	done, err := b.commandFrom(ctx, c.streamKey, cmd)
 	switch {

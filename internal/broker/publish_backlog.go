@@ -20,9 +20,10 @@ import (
 // Concurrency: safe for use by many goroutines.
 type backlog struct {
 	client *client
+	shrunk pace.LazySignal // tells the reader that a command was removed from waiting
 
 	mu      sync.Mutex
-	change  sync.Cond   // uses mu; signals that a command was removed from waiting
+	change  sync.Cond
 	waiting []postponed // guarded by mu
 	bytes   int         // size of waiting; guarded by mu
 }
@@ -62,7 +63,7 @@ func (b *backlog) next() (postponed, bool) {
 	b.resize(-b.waiting[0].size)
 	b.waiting[0] = postponed{}
 	b.waiting = b.waiting[1:]
-	b.change.Broadcast()
+	b.shrunk.Raise()
 
 	if len(b.waiting) == 0 {
 		b.waiting = nil
@@ -76,42 +77,51 @@ func (b *backlog) next() (postponed, bool) {
 func (b *backlog) exceeds(bytes int) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.over(bytes)
+	return b.bytes > bytes || bytes == 0 && len(b.waiting) > 0
 }
 
-func (b *backlog) over(bytes int) bool { return b.bytes > bytes || bytes == 0 && len(b.waiting) > 0 }
-
-// await blocks while exceeds(bytes) is true.
+// await blocks while exceeds(bytes) is true. Only the reader calls it.
 func (b *backlog) await(bytes int) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for b.over(bytes) {
-		b.change.Wait()
+	for b.exceeds(bytes) {
+		<-b.shrunk.Signal()
 	}
 }
 
 // submitOne submits a postponed command. It gives up on a CONNECT when its client has left, and on
-// a publish if nothing is ordered, which is then answered with 0x97 (docs/reference/semantics.md,
-// "Overload"). It gives up on other commands only when the broker stops.
+// commands other than publishes only when the broker stops.
 func (c *client) submitOne(p postponed) {
-	if !c.announced.Load() {
-		return // the client's CONNECT was never submitted, so its other commands would have no effect
-	}
-
-	ctx := c.broker.quit
-	from := c.streamKey
+	stream := c.broker.config.Stream
 	switch {
+	case !c.announced.Load():
+		// The client's CONNECT was never submitted, so its other commands would have no effect.
 	case p.token.Owner == &c.handshake:
-		ctx = c.ctx
-		from = *c.handshake.connectKey
+		if err := stream.Submit(c.ctx, *c.handshake.connectKey, p.cmd, p.token); err != nil {
+			c.announced.Store(false)
+		}
 	case !p.deadline.IsZero():
-		var cancel context.CancelFunc
-		ctx, cancel = c.whileOrdering(p.deadline)
-		defer cancel()
+		c.publisher.submitPostponed(p)
+	case !c.ignoresCommand(p.cmd):
+		_ = stream.Submit(c.broker.quit, c.streamKey, p.cmd, p.token)
 	}
+}
 
-	if err := c.broker.config.Stream.Submit(ctx, from, p.cmd, p.token); err != nil {
-		c.giveUpOn(p)
+// submitPostponed submits a publish from the backlog. If nothing is ordered, it gives up and
+// answers with 0x97 (docs/reference/semantics.md, "Overload").
+func (pub *publisher) submitPostponed(p postponed) {
+	c := pub.client
+	ctx, cancel := c.whileOrdering(p.deadline)
+	defer cancel()
+
+	err := pub.submitUnlessLeaving(ctx, p.cmd, p.token)
+	switch {
+	case err == nil:
+	case c.isLeaving():
+		pub.leaving.Load().backlogCut.Store(true)
+		pub.ignore(p.token)
+	default:
+		c.broker.counters.RefusedPublishes.Add(1)
+		c.outbox.answer(p.token, pub.reportUnordered(p.token, mqtt.QuotaExceeded))
+		pub.countResults(1)
 	}
 }
 
@@ -137,18 +147,6 @@ func (c *client) whileOrdering(deadline time.Time) (context.Context, context.Can
 	return ctx, func() {
 		timer.Stop()
 		cancel()
-	}
-}
-
-// giveUpOn handles a command that was not submitted.
-func (c *client) giveUpOn(p postponed) {
-	switch {
-	case p.token.Owner == &c.handshake:
-		c.announced.Store(false)
-	case !p.deadline.IsZero():
-		c.publisher.countResults(1)
-		c.broker.counters.RefusedPublishes.Add(1)
-		c.outbox.answer(p.token, c.publisher.reportUnordered(p.token, mqtt.QuotaExceeded))
 	}
 }
 

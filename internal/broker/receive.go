@@ -58,6 +58,10 @@ func afterConnect(err error) error {
 }
 
 func (c *client) handle(packet mqtt.Packet) error {
+	if c.ignoresPacket(packet) {
+		return nil
+	}
+
 	switch p := packet.(type) {
 	case *mqtt.Puback:
 		return c.onPuback(p)

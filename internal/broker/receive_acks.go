@@ -146,27 +146,37 @@ func (c *client) onPubrec(p *mqtt.Pubrec) error {
 // onPubrel answers with PUBCOMP: at once for a local session, and for a persistent one after the
 // cluster has ordered the PUBREL as a Release command (docs/reference/semantics.md, "Publishing").
 func (c *client) onPubrel(p *mqtt.Pubrel) error {
-	if c.persistent {
-		if c.resumed != nil {
-			c.resumed.unreleased.Remove(p.PacketID)
-		}
-		if err := c.outbox.awaitControl(); err != nil {
-			return err
-		}
-
-		token := replica.Token{Owner: &c.releaser, PacketID: p.PacketID}
-		c.submitCommand(&replica.Release{Connection: c.number, PacketID: p.PacketID}, token, entryOverhead)
+	if err := c.outbox.awaitControl(); err != nil {
+		return err
+	}
+	if !c.persistent {
+		c.input.replied = true
+		c.outbox.complete(p.PacketID, false)
 		return nil
 	}
 
-	err := c.outbox.applyAck(func(s *session.Session[outgoing]) error { return s.Release(p.PacketID) })
-	answer := &mqtt.Pubcomp{PacketID: p.PacketID}
-	if errors.Is(err, session.ErrUnknownID) {
-		answer.Code = mqtt.PacketIdentifierNotFound
-	} else if err != nil {
-		return err
+	if c.resumed != nil {
+		c.resumed.unreleased.Remove(p.PacketID)
 	}
-	return c.reply(answer)
+	token := replica.Token{Owner: &c.releaser, PacketID: p.PacketID}
+	c.submitCommand(&replica.Release{Connection: c.number, PacketID: p.PacketID}, token, entryOverhead)
+	return nil
+}
+
+// complete frees the packet identifier of a publish at QoS 2, and queues PUBCOMP. The caller wakes
+// the writer. The argument stored says that the state machine knew the identifier: only it knows a
+// PUBLISH of an earlier connection, and only this connection knows one that was not ordered.
+func (o *outbox) complete(id uint16, stored bool) {
+	c := o.client
+	o.whileConnected(func() {
+		answer := mqtt.Pubcomp{PacketID: id}
+		if err := o.session.Release(id); err != nil && !stored {
+			c.broker.counters.UnknownAcks.Add(1)
+			answer.Code = mqtt.PacketIdentifierNotFound
+		}
+		o.control = answer.Append(o.control, c.version)
+	})
+	c.leaveIfAnswered()
 }
 
 // isFresh passes a PUBLISH at QoS 1 or 2 to the session, and reports whether it is a new message.

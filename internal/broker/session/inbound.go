@@ -81,3 +81,6 @@ func (s *Session[M]) Release(id uint16) error {
 
 // Unanswered returns how many messages of the client await their PUBACK or PUBREC.
 func (s *Session[M]) Unanswered() int { return s.in.atLeast1 + s.in.pending2 }
+
+// Unreleased returns how many messages of the client have had their PUBREC, and await PUBREL.
+func (s *Session[M]) Unreleased() int { return len(s.in.exactly2) - s.in.pending2 }

@@ -8,6 +8,7 @@
 package inproc
 
 import (
+	"errors"
 	"net"
 	"sync/atomic"
 	"time"
@@ -80,6 +81,16 @@ func (e *BrokerEnd) Explained(reason string, properties mqtt.UserProperties) {
 	if f := e.peer.explained.Load(); f != nil {
 		(*f)(reason, properties)
 	}
+}
+
+// CloseWrite closes the sending side, so that an ordinary client can read the last packets before
+// its writes fail. A program with a name does not need that, since Ordered gives it its results.
+func (e *BrokerEnd) CloseWrite() error {
+	if e.program != "" {
+		return errors.ErrUnsupported
+	}
+	e.out.closeWriter()
+	return nil
 }
 
 // conn is the implementation of net.Conn that both ends embed.
