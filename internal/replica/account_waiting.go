@@ -136,12 +136,7 @@ func (m *Machine) chargeQueue(q *workQueue, sign int) {
 	m.meter.countFilter(q.filter)
 
 	for _, l := range q.lanes() {
-		for _, j := range l.waiting {
-			m.chargeJob(j, sign)
-		}
-		for j := range l.assigned {
-			m.chargeJob(j, sign)
-		}
+		l.eachJob(func(j *job) { m.chargeJob(j, sign) })
 	}
 	m.sessions.subscriptionBytes += sign * SubscriptionCost(q.filter)
 	q.account.add(PoolSubscriptionBytes, sign*SubscriptionCost(q.filter))

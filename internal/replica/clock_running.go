@@ -8,7 +8,7 @@ import (
 )
 
 // The running clock is consensus time without stalls, the periods in which the cluster could not
-// order. It times delayed messages, the leases of claims, and how long the IDs of foxmq-once are
+// order. It times delayed messages, leases, resting jobs, and how long the IDs of foxmq-once are
 // remembered. The state machine cannot tell an idle cluster from a stalled one. So while anything
 // waits for this clock, nodes submit a Tick if no other transaction comes within a short interval,
 // the beat. A pause longer than the beat plus beatSlack is a stall, and advances the clock by only
@@ -34,13 +34,14 @@ type runningClock struct {
 // needsClock reports whether anything waits for the running clock. It must be cheap, because it is
 // called for every transaction.
 func (m *Machine) needsClock() bool {
-	return m.once.byKey != nil || len(m.timers.next) > 0 || m.claims.due() != noDeadline
+	return m.once.byKey != nil || len(m.timers.next) > 0 || len(m.work.resting) > 0 || m.claims.due() != noDeadline
 }
 
 // Beat returns the time, in ns after Time, within which the running clock expects the next
 // transaction, and the member that should submit it. Ok is false if nothing waits for that clock.
 func (m *Machine) Beat() (beat int64, node int, ok bool) {
-	left := max(0, min(m.once.due(m.running.now), m.timers.due(), m.claims.due())-m.running.now)
+	next := min(m.once.due(m.running.now), m.timers.due(), m.claims.due(), m.work.nextWake())
+	left := max(0, next-m.running.now)
 	return min(left, max(shortestBeat, left/beatsToDeadline), longestBeat), m.running.submitter, m.needsClock()
 }
 

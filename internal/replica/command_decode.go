@@ -129,7 +129,7 @@ func (d *decoder) fields(kind byte) Command {
 		return d.put()
 	case kindSetBridges, kindSteerBridge, kindImport:
 		return d.bridgeCommand(kind)
-	case kindJoin, kindSetQueue, kindRemoveQueue:
+	case kindJoin, kindSetQueue, kindRemoveQueue, kindRepairQueue, kindFailJob, kindSteerWorker:
 		return d.workCommand(kind)
 	case kindSetQuota:
 		return d.setQuota()

@@ -40,6 +40,9 @@ const (
 	kindFragment
 	kindPart
 	kindForgetClaims
+	kindRepairQueue
+	kindFailJob
+	kindSteerWorker
 )
 
 // The flags of a message's encoding. Its two lowest bits are the QoS.

@@ -101,6 +101,10 @@ type Delivery struct {
 	Order  bool     // the client asked to get each message's position in the stream
 	Sender bool     // the client asked to get each message's sender
 
+	// These are set only for a job whose worker has asked for details (QueueTerms.Details).
+	DeadReason Failure // why the job became a dead letter; 0 if it is none, or that is not known
+	Attempt    uint32  // the job's counted failures, plus 1
+
 	// Name of the message's work queue, with topic.DeadSuffix for a dead letter; empty if there
 	// is none.
 	Queue string
@@ -199,6 +203,7 @@ type Result struct {
 	Drops []loss.Drop
 
 	Claims []ClaimEvent // changes of claims, which take effect after the Effects
+	Queues *QueueNews   // nil for most commands
 
 	// For a Publish with Instructions that is Applied, Unmet, or Repeated because of its ID;
 	// otherwise nil.

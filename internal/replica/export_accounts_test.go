@@ -38,7 +38,7 @@ func (m *Machine) Audit() error {
 		}
 		pageBytes += max(0, pages-freePages) * pageOverhead
 		add(h, PoolWillBytes, s.cost()+max(0, pages-freePages)*pageOverhead)
-		add(h, PoolSubscriptionBytes, len(s.workers())*workerCost)
+		add(h, PoolSubscriptionBytes, (len(s.workers())+len(s.suspended()))*workerCost)
 		for filter := range s.subscriptions {
 			add(h, PoolSubscriptionBytes, SubscriptionCost(filter))
 		}
@@ -72,6 +72,9 @@ func (m *Machine) Audit() error {
 		for _, l := range q.lanes() {
 			all := maps.Clone(l.assigned)
 			for _, j := range l.waiting {
+				all[j] = struct{}{}
+			}
+			for _, j := range l.resting {
 				all[j] = struct{}{}
 			}
 			for j := range all {

@@ -83,7 +83,7 @@ func New(members int, limits Limits) *Machine {
 	}
 	m.keyValues = keyValues{changes: &m.changes, byKey: map[string]*storedKeyValue{}}
 	m.bridges.byName = map[string]*bridge{}
-	m.work = work{changes: &m.changes, meter: &m.meter, byName: map[string]*workQueue{}}
+	m.work = newWork(&m.changes, &m.meter)
 	m.claims = claimTable{changes: &m.changes, meter: &m.meter}
 
 	m.hasher.sum = m.hasher.hash.Sum()
@@ -171,6 +171,9 @@ func (m *Machine) runDue(res *Result) {
 
 	if len(m.work.expiring)+len(m.work.idle) > 0 {
 		m.expireWork()
+	}
+	if len(m.work.resting) > 0 {
+		m.endRests()
 	}
 	if m.switching() {
 		m.switchList(res)
@@ -270,6 +273,10 @@ func (m *Machine) execute(cmd Command, res *Result) Outcome {
 		return m.forgetClaims(s)
 	case *Ack:
 		return m.acknowledge(s, c)
+	case *FailJob:
+		return m.failJob(s, c.Number, c.Why)
+	case *SteerWorker:
+		return m.steerWorker(s, c)
 	case *Replay:
 		return m.continueReplay(s, c, res)
 	case *End:

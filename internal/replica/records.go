@@ -43,7 +43,9 @@ import (
 //	work queue    name                   its filter and settings (work_records.go)
 //	worker        session, name          a session's membership in a work queue
 //	job           name, serial           a message in a work queue, with the ID of its body, its
-//	                                     failures and its assigned session
+//	                                     failures, rejecters and rest, and its assigned session
+//	suspended     session, name          a worker that has lost its queue or its permission
+//	                                     (work_rejoin.go)
 //	quota         user                   the limits that an operator has set for the user
 //	                                     (account_quota.go)
 //	clock         -                      the time on the running clock (clock_running.go)
@@ -89,6 +91,7 @@ const (
 	recordWorkQueue = 40
 	recordWorker    = 41
 	recordJob       = 42
+	recordSuspended = 43
 	recordQuota     = 50
 	recordAuthors   = 55
 	recordClock     = 60

@@ -79,6 +79,7 @@ func (w *walk) session(s *session) {
 		w.emit(s.bookmark)
 	}
 	emitAll(w, s.subscriptions)
+	emitAll(w, s.suspended())
 	emitAll(w, s.unreleased)
 	for _, c := range s.cursors {
 		w.emit(c)

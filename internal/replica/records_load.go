@@ -124,6 +124,7 @@ var recordReaders = [256]func(*loader) record{
 	recordWorkQueue:    (*loader).workQueue,
 	recordWorker:       (*loader).worker,
 	recordJob:          (*loader).job,
+	recordSuspended:    (*loader).suspendedWorker,
 	recordBan:          (*loader).ban,
 	recordBridge:       (*loader).bridge,
 	recordEntry:        (*loader).entry,

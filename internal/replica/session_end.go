@@ -114,9 +114,7 @@ func (m *Machine) endSession(s *session, res *Result) {
 	for _, filter := range slices.Sorted(maps.Keys(s.subscriptions)) {
 		m.removeSubscription(s, filter)
 	}
-	for _, w := range s.workers() {
-		m.removeWorker(w)
-	}
+	m.leaveQueues(s)
 	s.expiry = 0
 	m.reassignShared(s, res)
 	m.loseQueue(s)

@@ -84,7 +84,7 @@ func (m *Machine) subscribe(s *session, c *Subscribe, res *Result) Outcome {
 		case c.claims(want.Filter):
 			codes[i] = m.claim(s, want, c, res)
 		case c.joins(want.Filter):
-			codes[i] = m.joinQueue(s, want, c)
+			codes[i] = m.joinQueue(s, c, i, res)
 		default:
 			// Retained messages sent at QoS 0 are not queued, but their number has to be
 			// bounded too.
@@ -218,6 +218,8 @@ func (m *Machine) unsubscribe(s *session, c *Unsubscribe, res *Result) Outcome {
 		unclaimed := m.unclaim(s, filter, res)
 		if w := m.work.workerOf(s, filter); w != nil {
 			m.removeWorker(w)
+		} else if w := s.suspendedFor(filter); w != nil {
+			m.removeSuspended(w)
 		} else if _, known := s.subscriptions[filter]; known {
 			m.removeSubscription(s, filter)
 		} else if !unclaimed {

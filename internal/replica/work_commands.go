@@ -12,6 +12,13 @@ import (
 type QueueTerms struct {
 	Settings QueueSettings // settings for the queues that the Subscribe creates
 	Window   uint16        // maximum number of unacknowledged messages on the connection; at least 1
+
+	// These fields are zero below level.JobDetails.
+	Details bool // jobs come with Delivery.Attempt and Delivery.DeadReason
+
+	// AnyFilter has the indexes of the subscriptions for which the client gave only the queue's
+	// name, ascending. They rejoin a new queue of that name whatever its filter is.
+	AnyFilter []uint64
 }
 
 // SetQueue creates a work queue or changes its settings. It is an operator's command. The outcome
@@ -42,8 +49,7 @@ func (c *SetQueue) apply(m *Machine, res *Result) Outcome {
 	case q == nil && (!m.roomForQueue(c.Filter) || !m.mayCreateQueue(operator, c.Filter)):
 		return Full
 	case q == nil:
-		q = m.addQueue(c.Name, c.Filter, c.Settings, m.owner(operator))
-		q.author = m.author(res.Node)
+		q = m.createQueue(c.Name, c.Filter, c.Settings, operator, res)
 	case c.Filter != "" && c.Filter != q.filter:
 		return Stale
 	}
@@ -62,6 +68,10 @@ func (c *SetQueue) apply(m *Machine, res *Result) Outcome {
 	if q.QueueSettings != oldSettings || q.policy != oldPolicy {
 		q.author = m.author(res.Node)
 	}
+	if oldSettings.AckDeadline == Off && q.AckDeadline != Off {
+		m.meter.count(len(q.live.assigned), recipientPrice) // nodes begin to time these
+		res.queueNews().Timed = c.Name
+	}
 
 	m.work.watchIdle(q, m.time)
 	for _, l := range q.lanes() {
@@ -77,7 +87,7 @@ func (c *RemoveQueue) apply(m *Machine, _ *Result) Outcome {
 	case l == nil:
 		return Unknown
 	case l == &l.queue.dead:
-		m.purge(l, loss.QueueRemoved)
+		m.clearLane(l, loss.QueueRemoved)
 	default:
 		m.removeQueue(l.queue, loss.QueueRemoved)
 	}
@@ -109,17 +119,27 @@ func (t *QueueTerms) append(dst []byte) []byte {
 	}
 	dst = append(dst, kindJoin)
 	dst = t.Settings.append(dst)
+	if t.Details || len(t.AnyFilter) > 0 { // a leading 0 marks these fields, since Window is never 0
+		dst = append(dst, 0, bit(t.Details, 1))
+		dst = appendAscending(dst, t.AnyFilter)
+	}
 	return appendNumbers(dst, uint64(t.Window))
 }
 
-func (s QueueSettings) append(dst []byte) []byte {
-	return appendNumbers(dst,
-		uint64(s.Messages),
-		uint64(s.Bytes),
-		uint64(s.Expiry),
-		uint64(s.Attempts),
-		uint64(s.Prefetch),
-	)
+func (d *decoder) queueTerms() *QueueTerms {
+	t := &QueueTerms{
+		Settings: d.queueSettings(),
+		Window:   d.uint16(),
+	}
+	if t.Window == 0 && d.level >= level.JobDetails {
+		t.Details = d.bool()
+		t.AnyFilter = d.ascending()
+		t.Window = d.uint16()
+		d.check(t.Details || len(t.AnyFilter) > 0, "a queue's terms announce options, but have none")
+	}
+
+	d.check(t.Window > 0, "a queue's terms have a window of 0")
+	return t
 }
 
 func (d *decoder) workCommand(kind byte) Command {
@@ -132,14 +152,15 @@ func (d *decoder) workCommand(kind byte) Command {
 		return c
 	case kindRemoveQueue:
 		return &RemoveQueue{Name: d.laneName()}
+	case kindRepairQueue:
+		return d.repairQueue()
+	case kindFailJob:
+		return d.failJob()
+	case kindSteerWorker:
+		return d.steerWorker()
 	}
 
-	terms := &QueueTerms{
-		Settings: d.queueSettings(),
-		Window:   d.uint16(),
-	}
-	d.check(terms.Window > 0, "a queue's terms have a window of 0")
-
+	terms := d.queueTerms()
 	next := d.Byte()
 	d.check(next == kindSubscribe, "a queue's terms are not followed by a subscription")
 	s := d.subscribe()
@@ -161,18 +182,6 @@ func (d *decoder) setQueue() *SetQueue {
 
 func (d *decoder) laneName() string {
 	return string(d.Block(uint64(topic.MaxQueueName + len(topic.DeadSuffix))))
-}
-
-func (d *decoder) queueSettings() QueueSettings {
-	s := QueueSettings{
-		Messages: d.uint32(),
-		Bytes:    d.uint32(),
-		Expiry:   d.uint32(),
-		Attempts: d.uint32(),
-		Prefetch: d.uint32(),
-	}
-	d.check(s.Valid(), "invalid queue settings")
-	return s
 }
 
 // refusals reads Ack.Refused, which is left out if it is empty.

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -9,17 +8,19 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
-// job is a message in a work queue. It either waits, or is assigned to a connected session.
+// job is a message in a work queue. It waits, rests, or is assigned to a connected session.
 type job struct {
 	recordState
-	heapIndex // in lane.waiting
-	lane      *lane
-	serial    uint64
-	body      *body
-	failures  uint32
-	expiry    *jobExpiry // nil if the message does not expire
-	holder    *session   // the session that the job is assigned to; nil while the job waits
-	number    uint64     // delivery number in that session
+	heapIndex  // in lane.waiting or lane.resting
+	lane       *lane
+	serial     uint64
+	body       *body
+	failures   uint32
+	deadReason Failure    // the last failure of a dead letter, from level.JobDetails on
+	retry      *retry     // nil until it fails, and below level.RestingJobs
+	expiry     *jobExpiry // nil if the message does not expire
+	holder     *session   // the session that the job is assigned to; nil while the job waits
+	number     uint64     // delivery number in that session
 }
 
 // jobOverhead is the memory that a job takes beyond deliveryOverhead, in bytes.
@@ -27,6 +28,8 @@ const jobOverhead = 160
 
 // Before implements container.Item. A job that is requeued goes before newer ones.
 func (j *job) Before(other *job) bool { return j.serial < other.serial }
+
+func (j *job) expired(now int64) bool { return j.expiry != nil && j.expiry.at <= now }
 
 type jobExpiry struct {
 	heapIndex // in work.expiring
@@ -56,8 +59,8 @@ func (m *Machine) deliverToQueues(e *Effect, filters *topic.Trie[*workQueue, str
 }
 
 // offerJob appends a message to a lane (a queue's ordinary jobs, or its dead letters), if the
-// limits allow that.
-func (m *Machine) offerJob(l *lane, b *body) {
+// limits allow that. It returns the new job, or nil.
+func (m *Machine) offerJob(l *lane, b *body) *job {
 	m.meter.count(1, jobPrice)
 
 	q := l.queue
@@ -77,9 +80,17 @@ func (m *Machine) offerJob(l *lane, b *body) {
 	case over.found():
 		m.dropJob(q, over.reason)
 	default:
-		q.serial++
-		m.work.queueJob(m.newJob(l, q.serial, b))
+		return m.appendJob(l, b)
 	}
+	return nil
+}
+
+// appendJob adds a job at the back of a lane. The caller marks the queue as changed.
+func (m *Machine) appendJob(l *lane, b *body) *job {
+	l.queue.serial++
+	j := m.newJob(l, l.queue.serial, b)
+	m.work.queueJob(j)
+	return j
 }
 
 // hasRoom reports whether the queue's limits allow one more job of that size in the lane.
@@ -137,14 +148,36 @@ func (m *Machine) countJob(j *job, sign int) {
 	}
 }
 
-// queueJob adds a job to the waiting jobs of its lane.
+// queueJob adds a job to the waiting or resting jobs of its lane.
 func (all *work) queueJob(j *job) {
-	j.lane.waiting.Push(j)
+	if j.rests() {
+		j.lane.resting.Push(j)
+		all.resting.Push(j.retry)
+	} else {
+		j.lane.waiting.Push(j)
+	}
+
 	if j.expiry != nil {
 		all.expiring.Push(j.expiry)
 	}
 	all.changes.touch(j)
 	all.wake(j.lane)
+}
+
+// unqueueJob undoes queueJob, and ends the job's rest.
+func (all *work) unqueueJob(j *job) {
+	if j.rests() {
+		all.meter.count(1, jobPrice)
+		removeFromHeap(&j.lane.resting, j.heapIndex)
+		removeFromHeap(&all.resting, j.retry.heapIndex)
+		j.retry.until = 0
+	} else {
+		removeFromHeap(&j.lane.waiting, j.heapIndex)
+	}
+
+	if j.expiry != nil {
+		removeFromHeap(&all.expiring, j.expiry.heapIndex)
+	}
 }
 
 func (m *Machine) giveJob(j *job, s *session, number uint64) {
@@ -156,16 +189,13 @@ func (m *Machine) giveJob(j *job, s *session, number uint64) {
 	m.work.updateReady(j.lane.workers[s])
 }
 
-// detachJob removes a job from the waiting jobs, or from the session that it is assigned to.
+// detachJob removes a job from the waiting or resting jobs, or from the session that has it.
 func (m *Machine) detachJob(j *job) {
 	m.meter.count(1, jobPrice)
 
 	s, l := j.holder, j.lane
 	if s == nil {
-		removeFromHeap(&l.waiting, j.heapIndex)
-		if j.expiry != nil {
-			removeFromHeap(&m.work.expiring, j.expiry.heapIndex)
-		}
+		m.work.unqueueJob(j)
 		return
 	}
 	delete(l.assigned, j)
@@ -178,33 +208,25 @@ func (m *Machine) detachJob(j *job) {
 	m.work.updateReady(l.workers[s])
 }
 
-// purge removes all jobs of a lane.
-func (m *Machine) purge(l *lane, why loss.Reason) {
+// clearLane removes all jobs of a lane.
+func (m *Machine) clearLane(l *lane, why loss.Reason) {
 	m.lose(why, l.owner(), uint64(l.jobs))
 	for len(l.waiting) > 0 {
 		m.removeJob(l.waiting[len(l.waiting)-1])
+	}
+	for len(l.resting) > 0 {
+		m.removeJob(l.resting[len(l.resting)-1])
 	}
 	for j := range l.assigned {
 		m.removeJob(j)
 	}
 }
 
-// requeue makes an assigned job wait again. A job that has used up its attempts becomes a dead
-// letter. Failures of dead letters are not counted.
-func (m *Machine) requeue(j *job, failed bool) {
-	if j.expiry != nil && j.expiry.at <= m.time {
+// requeue makes an assigned or resting job wait again, unless it has expired.
+func (m *Machine) requeue(j *job) {
+	if j.expired(m.time) {
 		m.expireJob(j)
 		return
-	}
-	q := j.lane.queue
-	if failed && j.lane == &q.live {
-		m.counts.WorkFailures++
-		j.failures++
-		if j.failures >= q.Attempts {
-			m.removeJob(j)
-			m.offerJob(&q.dead, j.body)
-			return
-		}
 	}
 	m.detachJob(j)
 	m.work.queueJob(j)
@@ -212,31 +234,12 @@ func (m *Machine) requeue(j *job, failed bool) {
 
 func (m *Machine) acknowledgeJobs(s *session, a *Ack) {
 	for _, number := range a.Refused {
-		if j := s.work.jobs[number]; j != nil {
-			m.requeue(j, true)
-		}
+		m.failJob(s, number, JobRejected)
 	}
 	for _, number := range a.Done {
 		if j := s.work.jobs[number]; j != nil {
 			m.removeJob(j)
 			m.counts.WorkDone++
-		}
-	}
-}
-
-// failOldestJobs counts the end of a connection as a failure of its oldest job from each queue, if
-// that job was sent (its delivery number is below the argument unsent). The client probably had not
-// started on the other jobs. They must not become dead letters just because the oldest job crashes
-// every client.
-func (m *Machine) failOldestJobs(s *session, unsent uint64) {
-	if s.work == nil {
-		return
-	}
-	blamed := map[*lane]bool{}
-	for _, number := range slices.Sorted(maps.Keys(s.work.jobs)) {
-		if j := s.work.jobs[number]; number < unsent && !blamed[j.lane] {
-			blamed[j.lane] = true
-			m.requeue(j, true)
 		}
 	}
 }
@@ -254,7 +257,12 @@ func (m *Machine) assignJobs(res *Result) {
 	slices.SortFunc(m.work.due, func(a, b *lane) int { return strings.Compare(a.name, b.name) })
 	for _, l := range m.work.due {
 		for len(l.waiting) > 0 && len(l.ready) > 0 {
-			m.assign(l.waiting[0], l.ready[0], res)
+			j := l.waiting[0]
+			if w := m.work.workerFor(j); w != nil {
+				m.assign(j, w, res)
+			} else {
+				m.rest(j, firstRest, longestRest)
+			}
 		}
 		l.due = false
 	}
@@ -280,5 +288,9 @@ func (m *Machine) assign(j *job, w *worker, res *Result) {
 	}
 	d := p.delivery(j.number)
 	d.Queue = j.lane.name
+	if w.details {
+		d.Attempt = j.failures + 1
+		d.DeadReason = j.deadReason
+	}
 	res.Effects = append(res.Effects, Effect{Kind: Assign, Conn: s.conn, ClientID: s.client, Delivery: d})
 }

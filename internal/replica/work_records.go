@@ -2,6 +2,7 @@ package replica
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
@@ -16,7 +17,7 @@ func (q *workQueue) appendValue(dst []byte) []byte {
 	dst = appendHolder(dst, q.account)
 	dst = appendString(dst, q.live.name)
 	dst = appendString(dst, q.filter)
-	dst = q.append(dst)
+	dst = q.WithoutDefaultTimes().append(dst)
 	dst = appendNumbers(dst,
 		q.serial,
 		q.dropped,
@@ -60,6 +61,8 @@ const (
 	workerRetainAsPublished = 1 << (iota + 1)
 	workerOrder
 	workerSender
+	workerDetails
+	workerAnyFilter
 	workerEnd
 )
 
@@ -69,41 +72,51 @@ func (w *worker) appendKey(dst []byte) []byte {
 }
 
 func (w *worker) appendValue(dst []byte) []byte {
-	flags := w.qos |
-		bit(w.retainAsPublished, workerRetainAsPublished) |
-		bit(w.order, workerOrder) |
-		bit(w.sender, workerSender)
-
 	dst = appendString(dst, w.lane.name)
-	dst = appendNumbers(dst,
-		w.session.createdAt,
-		w.servedAt,
-		uint64(w.window),
-		uint64(w.id),
-	)
+	dst = appendNumbers(dst, w.session.createdAt, w.servedAt)
+	return w.append(dst)
+}
+
+func (t *workerTerms) append(dst []byte) []byte {
+	flags := t.qos |
+		bit(t.retainAsPublished, workerRetainAsPublished) |
+		bit(t.order, workerOrder) |
+		bit(t.sender, workerSender) |
+		bit(t.details, workerDetails) |
+		bit(t.anyFilter, workerAnyFilter)
+
+	dst = appendNumbers(dst, uint64(t.window), uint64(t.id))
 	return append(dst, flags)
+}
+
+func (l *loader) workerTerms() workerTerms {
+	t := workerTerms{window: l.uint16()}
+	t.id = l.uint32()
+	flags := l.flags(workerEnd)
+
+	t.qos = flags & 1
+	t.retainAsPublished = flags&workerRetainAsPublished != 0
+	t.order = flags&workerOrder != 0
+	t.sender = flags&workerSender != 0
+	t.details = flags&workerDetails != 0
+	t.anyFilter = flags&workerAnyFilter != 0
+
+	if t.details || t.anyFilter {
+		l.require(level.JobDetails)
+	}
+	l.check(!t.sender || l.machine.level >= level.Senders, "senders are not supported at this machine level")
+	l.check(t.window > 0, "a queue's subscriber has a window of 0")
+	l.check(t.id <= maxSubscriptionID, "subscription identifier too large")
+	return t
 }
 
 func (l *loader) worker() record {
 	w := &worker{
-		lane:     l.lane(),
-		session:  l.sessionRef(),
-		servedAt: l.Uvarint(),
-		window:   l.uint16(),
+		lane:        l.lane(),
+		session:     l.sessionRef(),
+		servedAt:    l.Uvarint(),
+		workerTerms: l.workerTerms(),
 	}
-	id := l.uint32()
-	flags := l.flags(workerEnd)
-	w.subscriptionOptions = subscriptionOptions{
-		id:                id,
-		qos:               flags & 1,
-		retainAsPublished: flags&workerRetainAsPublished != 0,
-		order:             flags&workerOrder != 0,
-		sender:            flags&workerSender != 0,
-	}
-
-	l.check(!w.sender || l.machine.level >= level.Senders, "senders are not supported at this machine level")
-	l.check(w.window > 0, "a queue's subscriber has a window of 0")
-	l.check(id <= maxSubscriptionID, "subscription identifier too large")
 	if l.Err != nil {
 		return nil // the lane may be nil
 	}
@@ -132,10 +145,57 @@ func (j *job) appendValue(dst []byte) []byte {
 		j.body.id,
 		uint64(j.failures),
 	)
+	if j.deadReason != 0 || j.retry != nil { // a leading 0 marks these fields, since createdAt is never 0
+		dst = append(dst, 0, byte(j.deadReason))
+		dst = j.retry.append(dst)
+	}
 	if j.holder != nil {
 		dst = appendNumbers(dst, j.holder.createdAt, j.number)
 	}
 	return dst
+}
+
+// append appends the number of rejecters, which is 0 if r is nil, and then the fields.
+func (r *retry) append(dst []byte) []byte {
+	if r == nil {
+		return append(dst, 0)
+	}
+
+	dst = appendNumbers(dst, uint64(len(r.rejecters)))
+	for _, client := range r.rejecters {
+		dst = appendNumbers(dst, uint64(client))
+	}
+	dst = appendNumbers(dst, uint64(r.until))
+	return append(dst, bit(r.rested, 1))
+}
+
+// pastFailures reads what a job remembers of its failures, if its record has that.
+func (l *loader) pastFailures(j *job) {
+	if !l.more() || l.Rest[0] != 0 {
+		return
+	}
+	l.Byte()
+	l.require(level.RestingJobs)
+
+	j.deadReason = Failure(l.flags(byte(failureEnd)))
+	l.check(j.deadReason == 0 || j.lane == &j.lane.queue.dead, "a job that is no dead letter has the reason of one")
+
+	rejecters := l.count(maxRejecters)
+	if rejecters == 0 || l.Err != nil {
+		return
+	}
+
+	r := &retry{job: j}
+	for range rejecters {
+		client := fingerprint(l.Uvarint())
+		l.check(!slices.Contains(r.rejecters, client), "a job names a rejecter twice")
+		r.rejecters = append(r.rejecters, client)
+	}
+	r.until = l.time()
+	r.rested = l.bool()
+
+	l.check(r.until >= 0, "a job's rest ends at a negative time")
+	j.retry = r
 }
 
 func (l *loader) job() record {
@@ -157,6 +217,7 @@ func (l *loader) job() record {
 	l.unused -= oneIf(b.uses == 0)
 	j := m.newJob(in, serial, b)
 	j.failures = l.uint32()
+	l.pastFailures(j)
 	if len(l.Rest) == 0 {
 		m.work.queueJob(j)
 		return j
@@ -168,6 +229,7 @@ func (l *loader) job() record {
 		return nil
 	}
 
+	l.check(!j.rests(), "a resting job is held by a session")
 	l.check(s.connected, "a job is held by a disconnected session")
 	l.check(number < s.queue.next, "a job's delivery number was never assigned")
 	held := s.ensureWork().jobs
@@ -191,13 +253,9 @@ func (w *walk) workQueue(q *workQueue) {
 	w.emit(q)
 	for _, l := range q.lanes() {
 		emitAll(w, l.workers)
-		for _, j := range l.waiting {
+		l.eachJob(func(j *job) {
 			w.emit(j)
 			w.body(j.body)
-		}
-		for j := range l.assigned {
-			w.emit(j)
-			w.body(j.body)
-		}
+		})
 	}
 }

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"slices"
+
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/util/container"
@@ -11,11 +13,20 @@ import (
 type worker struct {
 	recordState
 	heapIndex // in lane.ready
-	subscriptionOptions
+	workerTerms
 	lane     *lane
 	session  *session
-	window   uint16 // maximum number of unacknowledged messages on the connection
 	servedAt uint64 // the queue's counter serial when the worker joined or last got a job; the lowest is served next
+
+	connected bool // the worker is counted in lane.connected
+}
+
+// workerTerms is what a worker has asked for when it subscribed.
+type workerTerms struct {
+	subscriptionOptions
+	window    uint16 // maximum number of unacknowledged messages on the connection
+	details   bool   // see QueueTerms.Details
+	anyFilter bool   // see QueueTerms.AnyFilter
 }
 
 // workerCost is the size of a worker that counts towards Limits.SubscriptionBytes.
@@ -24,10 +35,7 @@ const workerCost = 4 * levelOverhead
 // Before implements container.Item.
 func (w *worker) Before(other *worker) bool { return w.servedAt < other.servedAt }
 
-func (w *worker) view() Subscription {
-	filter := topic.QueuePrefix + w.lane.name + "/" + w.lane.queue.filter
-	return w.on(filter)
-}
+func (w *worker) view() Subscription { return w.on(w.lane.subscribedAs()) }
 
 // sessionWork holds a session's memberships in work queues, and its jobs. The session keeps its
 // jobs after an UNSUBSCRIBE, but not after its connection ends.
@@ -36,11 +44,20 @@ type sessionWork struct {
 	jobs    map[uint64]*job // by delivery number
 	load    map[*lane]int   // number of assigned jobs from each lane
 	peak    int32           // of the map workers, for container.Delete
+	client  fingerprint     // of the session's client ID
+
+	suspended     map[string]*suspendedWorker // by the name of the lane; nil until there is one
+	suspendedPeak int32
 }
 
 func (s *session) ensureWork() *sessionWork {
 	if s.work == nil {
-		s.work = &sessionWork{map[*lane]*worker{}, map[uint64]*job{}, map[*lane]int{}, 0}
+		s.work = &sessionWork{
+			workers: map[*lane]*worker{},
+			jobs:    map[uint64]*job{},
+			load:    map[*lane]int{},
+			client:  fingerprintOf(s.client),
+		}
 	}
 	return s.work
 }
@@ -52,49 +69,79 @@ func (s *session) workers() map[*lane]*worker {
 	return s.work.workers
 }
 
+func (s *session) jobs() map[uint64]*job {
+	if s == nil || s.work == nil {
+		return nil
+	}
+	return s.work.jobs
+}
+
 // joins reports whether subscribing to the given filter with this command joins a work queue.
 func (c *Subscribe) joins(filter string) bool { return c.Queues != nil && topic.IsQueue(filter) }
 
 // joinQueue makes a session a member of a queue, and creates the queue if necessary. The
 // subscription must have the queue's filter, since the client's node has checked the permissions
 // for that filter. At most QoS 1 is granted, since a job may be sent more than once.
-func (m *Machine) joinQueue(s *session, want *Subscription, c *Subscribe) mqtt.ReasonCode {
+func (m *Machine) joinQueue(s *session, c *Subscribe, index int, res *Result) mqtt.ReasonCode {
+	want := &c.Subscriptions[index]
 	name, filter, ok := topic.ParseQueue(want.Filter)
 	l := m.work.lane(name)
-	w := s.workers()[l]
+	isNew := s.workers()[l] == nil && s.suspended()[name] == nil
 	switch {
 	case !ok || filter == "", l == nil && !topic.ValidQueueName(name), l != nil && l.queue.filter != filter:
 		return mqtt.TopicFilterInvalid
 	case l == nil && !m.roomForQueue(filter),
-		w == nil && m.sessions.subscriptionBytes+workerCost > m.limits.SubscriptionBytes,
+		isNew && m.sessions.subscriptionBytes+workerCost > m.limits.SubscriptionBytes,
 		l == nil && !m.mayCreateQueue(s.account, filter),
-		w == nil && !m.allows(m.exceedsSubscriptions(s.account, workerCost)):
+		isNew && !m.allows(m.exceedsSubscriptions(s.account, workerCost)):
 		m.counts.SubscriptionsRefused++
 		return mqtt.QuotaExceeded
 	case l == nil:
-		l = &m.addQueue(name, filter, c.Queues.Settings, m.owner(s.account)).live
-		l.queue.author = m.author(s.conn.Node)
+		l = &m.createQueue(name, filter, c.Queues.Settings, s.account, res).live
 	}
 
 	// The worker replaces an ordinary subscription from below level.Queues [MQTT-3.8.4-3].
 	if s.subscriptions[want.Filter] != nil {
 		m.removeSubscription(s, want.Filter)
 	}
+
+	terms := workerTerms{
+		subscriptionOptions: want.options(c.ID),
+		window:              c.Queues.Window,
+		details:             c.Queues.Details,
+	}
+	terms.qos = min(want.QoS, 1)
+	terms.noLocal = false
+	_, terms.anyFilter = slices.BinarySearch(c.Queues.AnyFilter, uint64(index))
+
+	m.setWorker(s, l, terms)
+	return mqtt.ReasonCode(terms.qos)
+}
+
+// setWorker creates or replaces a session's worker, which comes last in the round robin.
+func (m *Machine) setWorker(s *session, l *lane, terms workerTerms) {
+	if suspended := s.suspended()[l.name]; suspended != nil {
+		m.removeSuspended(suspended)
+	}
+
+	w := s.workers()[l]
 	if w == nil {
 		w = &worker{lane: l, session: s}
 		m.addWorker(w)
 	}
-	w.subscriptionOptions = subscriptionOptions{
-		id:                c.ID,
-		qos:               min(want.QoS, 1),
-		retainAsPublished: want.RetainAsPublished,
-		order:             want.Order,
-		sender:            want.Sender,
-	}
-	w.window = c.Queues.Window
+	w.workerTerms = terms
 	m.moveToBack(w)
 	m.work.updateReady(w)
-	return mqtt.ReasonCode(w.qos)
+}
+
+// leaveQueues removes all workers of a session that ends.
+func (m *Machine) leaveQueues(s *session) {
+	for _, w := range s.workers() {
+		m.removeWorker(w)
+	}
+	for _, w := range s.suspended() {
+		m.removeSuspended(w)
+	}
 }
 
 // workerOf returns the session's membership in the queue that is given as $queue/name or
@@ -123,6 +170,7 @@ func (m *Machine) removeWorker(w *worker) {
 	m.meter.count(1, recordPrice)
 
 	removeFromHeap(&w.lane.ready, w.heapIndex)
+	w.setConnected(false)
 	delete(w.lane.workers, w.session)
 	w.session.work.workers = container.Delete(w.session.work.workers, w.lane, &w.session.work.peak)
 	m.counts.Subscriptions--
@@ -150,6 +198,7 @@ func (all *work) updateReady(w *worker) {
 	all.meter.count(1, recipientPrice)
 
 	s, l := w.session, w.lane
+	w.setConnected(s.connected)
 	switch {
 	case !s.connected || s.work.load[l] >= min(int(w.window), int(l.queue.Prefetch)):
 		removeFromHeap(&l.ready, w.heapIndex)
@@ -166,7 +215,7 @@ func (m *Machine) updateWorkers(s *session) {
 		return
 	}
 	for _, j := range s.work.jobs {
-		m.requeue(j, false)
+		m.requeue(j)
 	}
 	s.work.jobs, s.work.load = map[uint64]*job{}, map[*lane]int{} // they are empty now, but a map never shrinks
 	for _, w := range s.work.workers {

@@ -197,7 +197,7 @@ var descriptions = [...]Description{
 		Remedy: "Use a queue, which retries failed messages and then keeps them as dead letters.",
 	},
 	QueueRemoved: {
-		Name: "queue_removed", Cause: "An operator removed a queue with its messages, or its dead letters.",
+		Name: "queue_removed", Cause: "An operator removed or purged a queue, or its dead letters.",
 		Remedy: "Let the workers empty a queue before you remove it.",
 	},
 	BridgeSkipped: {

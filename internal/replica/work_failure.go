@@ -1,0 +1,110 @@
+package replica
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+)
+
+// Failure says why an attempt at a job has failed. Zero means that this is not known.
+type Failure byte
+
+// The failures.
+const (
+	JobRejected      Failure = iota + 1 // the worker has answered with an error
+	JobDisconnected                     // the worker's connection has ended
+	JobLate                             // the worker has missed the queue's deadline
+	JobUndeliverable                    // the job is too large for the worker, or not permitted
+	failureEnd
+)
+
+// String returns the name by which workers know the failure.
+func (f Failure) String() string {
+	return [failureEnd]string{"", "rejected", "disconnected", "deadline", "undeliverable"}[f]
+}
+
+// FailJob reports a failure that the worker's node has noticed. The outcome is Unknown if the
+// connection has no such job. It exists from level.JobDetails on.
+type FailJob struct {
+	Connection uint64
+	Number     uint64  // the job's Delivery.Number
+	Why        Failure // JobLate or JobUndeliverable
+}
+
+func (c *FailJob) connection() uint64 { return c.Connection }
+
+// Append implements Command.
+func (c *FailJob) Append(dst []byte) []byte {
+	dst = appendHead(dst, kindFailJob, c.Connection)
+	dst = appendNumbers(dst, c.Number)
+	return append(dst, byte(c.Why))
+}
+
+func (d *decoder) failJob() *FailJob {
+	d.require(level.JobDetails)
+
+	c := &FailJob{
+		Connection: d.connection(),
+		Number:     d.Uvarint(),
+		Why:        Failure(d.Byte()),
+	}
+	d.check(c.Why == JobLate || c.Why == JobUndeliverable, "a failure that no node can notice")
+	return c
+}
+
+// failJob counts a failed attempt at a session's job, and takes the job back. Failures of dead
+// letters are not counted.
+func (m *Machine) failJob(s *session, number uint64, why Failure) Outcome {
+	j := s.jobs()[number]
+	if j == nil {
+		return Unknown
+	}
+
+	q := j.lane.queue
+	counts := j.lane == &q.live && !j.expired(m.time)
+	if counts {
+		m.counts.WorkFailures++
+		j.failures++
+	}
+	if counts && j.failures >= q.Attempts {
+		m.makeDeadLetter(j, why)
+		return Applied
+	}
+
+	if m.level >= level.RestingJobs {
+		j.noteRejecter(s.work.client)
+	}
+	if counts && q.Backoff != Off {
+		m.rest(j, q.Backoff, q.MaxBackoff)
+	} else {
+		m.requeue(j)
+	}
+	return Applied
+}
+
+// makeDeadLetter moves a job that has used up its attempts to the dead letters, if there is room.
+func (m *Machine) makeDeadLetter(j *job, why Failure) {
+	m.removeJob(j)
+	letter := m.offerJob(&j.lane.queue.dead, j.body)
+	if letter != nil && m.level >= level.JobDetails {
+		letter.deadReason = why
+	}
+}
+
+// failOldestJobs counts the end of a connection as a failure of its oldest job from each queue, if
+// that job was sent (its delivery number is below the argument unsent). The client probably had not
+// started on the other jobs. They must not become dead letters just because the oldest job crashes
+// every client.
+func (m *Machine) failOldestJobs(s *session, unsent uint64) {
+	if s.work == nil {
+		return
+	}
+	blamed := map[*lane]bool{}
+	for _, number := range slices.Sorted(maps.Keys(s.work.jobs)) {
+		if j := s.work.jobs[number]; number < unsent && !blamed[j.lane] {
+			blamed[j.lane] = true
+			m.failJob(s, number, JobDisconnected)
+		}
+	}
+}
