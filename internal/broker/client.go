@@ -63,7 +63,12 @@ type client struct {
 	endMatters       bool        // the client has a will, or a session that may outlive the connection
 	askedKeepAlive   uint16      // seconds, as in CONNECT
 	sendMaximum      uint16      // how many messages may be in flight to the client
-	endWaiter        *endWaiter  // set if endMatters
+
+	// sparesJobs says that the connection's end counts against no job. It is guarded by outbox.mu,
+	// and constant once the connection is closing.
+	sparesJobs bool
+
+	endWaiter *endWaiter // set if endMatters
 
 	resumed *resumption // nil unless earlier connections have left something unfinished; set at admission
 

@@ -61,6 +61,7 @@ type routes struct {
 	snapshots int32
 
 	readsHistory bool // a historyReader is running
+	timesJobs    bool // a jobTimer is running
 	woken        bool // the client is in dispatcher.woken
 	hit          hit
 }
@@ -107,6 +108,9 @@ func (d *dispatcher) Applied(results []replica.Result) {
 		// Jobs and notices follow the command's answer and messages.
 		if n := len(withoutJobs(r.Effects)); n < len(r.Effects) {
 			d.sendJobs(r.Effects[n:])
+		}
+		if r.Queues != nil {
+			d.queuesChanged(r.Queues)
 		}
 		if r.Claims != nil {
 			d.tellClaimants(r)

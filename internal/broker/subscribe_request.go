@@ -45,6 +45,8 @@ type request struct {
 	caughtUp bool                // a queue was not found, and the request has waited for this node to catch up
 	terms    *replica.QueueTerms // the queue settings in the user properties; nil until readTerms has parsed them
 	badTerms error
+
+	byName map[*mqtt.Subscription]bool // the subscriptions that gave only a queue's name
 }
 
 // decided stores the reason codes that the state machine has returned for the next chunk

@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -17,7 +18,7 @@ import (
 
 // The state machine keeps the work queues and assigns their messages (jobs) to subscribers
 // (workers). The broker checks which clients may join a queue, sends them their jobs, and reports
-// the jobs that have failed.
+// the jobs that have failed (work_*.go).
 
 // settingPrefix begins the names of the user properties of SUBSCRIBE that configure a new queue.
 const settingPrefix = "foxmq-queue-"
@@ -32,6 +33,7 @@ var (
 	errQueueUnknown   = errors.New("there is no such queue; $queue/<name>/<filter> creates one")
 	errQueueFilter    = errors.New("the queue has another filter; $queue/<name> joins it")
 	errQueueHistory   = errors.New("a SUBSCRIBE with foxmq-from cannot join a queue")
+	errJobValue       = errors.New("foxmq-job has a value other than 1; set it to 1 or leave it out")
 )
 
 // joins reports whether the filter names a work queue, and the machine level is high enough for
@@ -59,6 +61,11 @@ func (r *request) complete(s *mqtt.Subscription) (exists bool, err error) {
 	case s.NoLocal:
 		return false, errQueueNoLocal
 	}
+
+	if r.byName == nil {
+		r.byName = map[*mqtt.Subscription]bool{}
+	}
+	r.byName[s] = filter == ""
 
 	exists, err = c.matchQueue(s, name, filter)
 	missed := err != nil || !exists && !c.mayJoin(s.Filter, s.QoS, false) && c.mayJoin(s.Filter, s.QoS, true)
@@ -104,13 +111,40 @@ func (r *request) readTerms(p *mqtt.Subscribe) *replica.QueueTerms {
 
 	r.terms = &replica.QueueTerms{Window: r.client.sendMaximum}
 	for name, value := range p.UserProperties.All() {
-		if name == fromProperty {
+		key, isSetting := strings.CutPrefix(name, settingPrefix)
+		switch {
+		case name == fromProperty:
 			r.badTerms = errQueueHistory
-		} else if key, ok := strings.CutPrefix(name, settingPrefix); ok && r.badTerms == nil {
+		case r.badTerms != nil:
+		case isSetting:
 			r.badTerms = r.client.setQueue(&r.terms.Settings, key, value)
+		case name != jobProperty:
+		case !r.client.broker.supports(level.JobDetails):
+			r.badTerms = needsLevel(level.JobDetails, name)
+		case value != "1":
+			r.badTerms = errJobValue
+		default:
+			r.terms.Details = true
 		}
 	}
 	return r.terms
+}
+
+// termsFor returns the terms for a command with the packet's subscriptions at the given indexes.
+func (r *request) termsFor(p *mqtt.Subscribe, indexes []int) *replica.QueueTerms {
+	terms := *r.readTerms(p)
+
+	// A hook has approved only the queue's present filter.
+	if b := r.client.broker; !b.supports(level.Rejoins) || b.config.Hooks.Subscribe != nil {
+		return &terms
+	}
+
+	for inCommand, inPacket := range indexes {
+		if r.byName[&p.Subscriptions[inPacket]] {
+			terms.AnyFilter = append(terms.AnyFilter, uint64(inCommand))
+		}
+	}
+	return &terms
 }
 
 // setQueue parses one queue setting from a user property. The expiry is limited to the maximum
@@ -131,11 +165,22 @@ func (c *client) setQueue(s *replica.QueueSettings, key, value string) error {
 		field, most = &s.Attempts, limits.Attempts
 	case "prefetch":
 		field, most = &s.Prefetch, limits.Prefetch
+	case "backoff":
+		field, most = &s.Backoff, limits.Backoff
+	case "max-backoff":
+		field, most = &s.MaxBackoff, limits.MaxBackoff
+	case "ack-deadline":
+		field, most = &s.AckDeadline, limits.AckDeadline
 	case "at-limit":
 		return errors.New("only an operator can make a queue refuse, with `foxmq queue set --at-limit`")
 	default:
-		return fmt.Errorf("unknown property %.60q: want max-messages, max-bytes, expiry, max-attempts or prefetch",
-			settingPrefix+key)
+		return fmt.Errorf("unknown property %.60q: want max-messages, max-bytes, expiry, max-attempts, prefetch, "+
+			"backoff, max-backoff or ack-deadline", settingPrefix+key)
+	}
+
+	if value == "off" && (field == &s.Backoff || field == &s.AckDeadline) {
+		*field = 0 // these settings are for a new queue, where off is the default
+		return nil
 	}
 
 	n, err := strconv.ParseUint(value, 10, 32)
@@ -143,59 +188,9 @@ func (c *client) setQueue(s *replica.QueueSettings, key, value string) error {
 		return fmt.Errorf("%s%s: want a number from 1 to %d", settingPrefix, key, most)
 	}
 	*field = uint32(n)
+
+	if s.JobTimes != (replica.JobTimes{}) && !c.broker.supports(level.RestingJobs) {
+		return needsLevel(level.RestingJobs, settingPrefix+key)
+	}
 	return nil
-}
-
-// withoutJobs returns the effects of a result without those of kind Assign, which hand out jobs and
-// always come last.
-func withoutJobs(effects []replica.Effect) []replica.Effect {
-	for len(effects) > 0 && effects[len(effects)-1].Kind == replica.Assign {
-		effects = effects[:len(effects)-1]
-	}
-	return effects
-}
-
-// sendJobs queues the jobs for this node's clients. It runs after all other effects of a result, so
-// that jobs follow CONNACK and SUBACK.
-func (d *dispatcher) sendJobs(assigns []replica.Effect) {
-	for i := range assigns {
-		c := d.clientOf(&assigns[i])
-		job := assigns[i].Delivery
-		if c == nil {
-			continue
-		}
-
-		wasWorker := c.isWorker.Swap(true)
-		if !wasWorker {
-			c.outbox.whileConnected(func() { c.outbox.session.Work() })
-		}
-
-		e := d.deliveryEntry(c, job, d.now)
-		e.Numbered = true
-		e.Free = true
-		e.Message.applied = d.now
-
-		_, e.Withheld = c.outbox.withholds(&e, job.Position.Index, job.Queue)
-		if e.Withheld && strings.HasSuffix(job.Queue, topic.DeadSuffix) {
-			// A dead letter that the client may not read stays assigned to it; if refused, it would
-			// be assigned again at once.
-			continue
-		}
-		d.push(c, &e)
-	}
-}
-
-// endedByClient reports whether a worker's connection has ended because of the client, and not
-// because of its node or an operator.
-func (c *client) endedByClient() bool {
-	if !c.isWorker.Load() || c.broker.quit.Err() != nil || c.broker.config.State.Stalled() {
-		return false
-	}
-
-	switch c.outbox.reason() {
-	case mqtt.ServerShuttingDown, mqtt.ServerBusy, mqtt.UseAnotherServer,
-		mqtt.AdministrativeAction, mqtt.NotAuthorized, mqtt.MaximumConnectTime:
-		return false
-	}
-	return true
 }

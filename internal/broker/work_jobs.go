@@ -1,0 +1,122 @@
+package broker
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// If a SUBSCRIBE has the user property jobProperty, its jobs have attemptProperty, and its dead
+// letters deadReasonProperty too.
+const (
+	jobProperty        = "foxmq-job"
+	attemptProperty    = "foxmq-attempt"
+	deadReasonProperty = "foxmq-dead-reason"
+)
+
+// unstartedProperty in a DISCONNECT says that the worker has begun none of its unacknowledged jobs.
+const unstartedProperty = "foxmq-unstarted"
+
+// withoutJobs returns the effects of a result without those of kind Assign, which hand out jobs and
+// always come last.
+func withoutJobs(effects []replica.Effect) []replica.Effect {
+	for len(effects) > 0 && effects[len(effects)-1].Kind == replica.Assign {
+		effects = effects[:len(effects)-1]
+	}
+	return effects
+}
+
+// sendJobs queues the jobs for this node's clients. It runs after all other effects of a result, so
+// that jobs follow CONNACK and SUBACK.
+func (d *dispatcher) sendJobs(assigns []replica.Effect) {
+	for i := range assigns {
+		if c := d.clientOf(&assigns[i]); c != nil {
+			d.sendJob(c, assigns[i].Delivery)
+		}
+	}
+}
+
+func (d *dispatcher) sendJob(c *client, job *replica.Delivery) {
+	wasWorker := c.isWorker.Swap(true)
+	if !wasWorker {
+		c.outbox.whileConnected(func() { c.outbox.session.Work() })
+	}
+	if d.machine.HasAckDeadline(job.Queue) {
+		c.timeJobs()
+	}
+
+	e := d.deliveryEntry(c, job, d.now)
+	e.Numbered = true
+	e.Free = true
+	e.Message.applied = d.now
+	if job.Attempt > 0 {
+		e.Message.addDetails(job)
+		e.Size = e.Message.size()
+	}
+
+	_, e.Withheld = c.outbox.withholds(&e, job.Position.Index, job.Queue)
+	switch {
+	case e.Withheld && strings.HasSuffix(job.Queue, topic.DeadSuffix):
+	// A dead letter that the client may not read stays assigned to it; if refused, it would
+	// be assigned again at once.
+	case e.Withheld && d.broker.supports(level.JobDetails):
+		c.outbox.whileConnected(func() { c.failJob(job.Number, replica.JobUndeliverable) })
+	default:
+		d.push(c, &e) // the session reports a withheld job as refused
+	}
+}
+
+// addDetails adds the properties that jobProperty asks for, and removes the publisher's copies.
+func (o *outgoing) addDetails(job *replica.Delivery) {
+	if o.extras == nil {
+		o.extras = &entryExtras{}
+	}
+	properties := o.extras.properties
+	if properties == nil {
+		properties = o.message.Properties
+	}
+
+	properties = mqtt.CutUserProperties(properties, func(name, _ string) bool {
+		return name == attemptProperty || name == deadReasonProperty
+	})
+	all := mqtt.UserProperties(properties).Add(attemptProperty, strconv.Itoa(int(job.Attempt)))
+	if job.DeadReason != 0 {
+		all = all.Add(deadReasonProperty, job.DeadReason.String())
+	}
+	o.extras.properties = all
+}
+
+// failJob reports a failed attempt ahead of the connection's end. The caller holds outbox.mu, and
+// the client is connected.
+func (c *client) failJob(number uint64, why replica.Failure) {
+	c.backlog.add(postponed{cmd: &replica.FailJob{Connection: c.number, Number: number, Why: why}})
+}
+
+// noteUnstarted spares a worker's jobs if its DISCONNECT has unstartedProperty.
+func (c *client) noteUnstarted(p *mqtt.Disconnect) {
+	for name, value := range p.UserProperties.All() {
+		if name == unstartedProperty && value == "1" {
+			c.outbox.whileConnected(func() { c.sparesJobs = true })
+		}
+	}
+}
+
+// endedByClient reports whether a worker's connection has ended because of the client, and not
+// because of its node or an operator, and so counts against its jobs. The connection must
+// be closing.
+func (c *client) endedByClient() bool {
+	if !c.isWorker.Load() || c.sparesJobs || c.broker.quit.Err() != nil || c.broker.config.State.Stalled() {
+		return false
+	}
+
+	switch c.outbox.reason() {
+	case mqtt.ServerShuttingDown, mqtt.ServerBusy, mqtt.UseAnotherServer,
+		mqtt.AdministrativeAction, mqtt.NotAuthorized, mqtt.MaximumConnectTime:
+		return false
+	}
+	return true
+}
