@@ -50,6 +50,8 @@ type Broker struct {
 	lastOwn    atomic.Int64 // when a transaction of this node was last applied, on the clock of elapsed
 	emqxLogged sync.Map     // the prefixes that client.speaksEMQX has logged
 
+	ineffective logging.Seldom // limits the warnings about rules and subscriptions without effect
+
 	usersChanged pace.Signal // wakes the goroutine followUsers after users or permissions have changed
 
 	observers atomic.Int64 // goroutines that pass events to observing hooks, less those stuck in one
