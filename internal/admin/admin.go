@@ -105,6 +105,10 @@ type Config struct {
 	// For /v1/may, which says whether a client may publish or subscribe.
 	May May
 
+	// Reports whether a quota under the normal form of a user's name applies to logins with any
+	// spelling; must be set if Host is.
+	MergesSpellings func(user string) bool
+
 	// Starts a new cluster without its missing members; safe for concurrent use.
 	Found func() ([]int, error)
 

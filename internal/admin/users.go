@@ -103,7 +103,7 @@ func (s *Server) addUser(ctx context.Context, in *newUser) (User, error) {
 func (s *Server) changeUser(ctx context.Context, in *userChange) (User, error) {
 	return s.cfg.Users.Change(ctx, in.Name, func(u *User) error {
 		err := decodeJSON(in.Body, u)
-		if err == nil && u.Name != in.Name {
+		if err == nil && users.Normal(u.Name) != users.Normal(in.Name) {
 			err = errors.New("a user cannot get another name")
 		}
 		if err != nil {

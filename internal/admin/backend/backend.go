@@ -45,4 +45,11 @@ func (p *Parts) Configure(cfg *admin.Config) {
 	cfg.Found = p.Node.Found
 	cfg.Changes = changes{p}
 	cfg.Backup = p.Backup
+	cfg.MergesSpellings = p.mergesSpellings
+}
+
+// mergesSpellings is false for the users of sources, hooks and certificates, which the broker
+// charges under the name that they log in with.
+func (p *Parts) mergesSpellings(user string) bool {
+	return !p.CertifiesUsers && (p.Users.Knows(user) || p.ClusterUsers.Knows(user))
 }
