@@ -64,6 +64,7 @@ const (
 	CheckedEntries = Bounds // only users and erasures can be stored as entries
 	Authors        = Bounds // quotas, queues and bridges name the member that last changed them
 	Fragments      = Bounds // any command can be cut to fit into events of any size
+	CancelledWills = Bounds // an operator can discard a delayed will that would set a timer
 )
 
 // The features of level Bounds for clients that reconnect, and for queues.
