@@ -131,11 +131,12 @@ func (c *client) recheckLogin() {
 
 // leaveGroups removes the client's shared subscriptions that are no longer permitted, so that their
 // messages go to the other subscribers instead of being lost. It disconnects the client if a claim
-// is no longer permitted.
+// is no longer permitted, and lets it rejoin the work queues that are permitted again.
 func (c *client) leaveGroups() {
 	var denied []string
 	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
 		denied = slices.DeleteFunc(m.Shares(c.id), c.mayShare)
+		c.rejoinQueues(m)
 		for name := range c.claims() {
 			c.recheckClaim(name)
 		}
@@ -165,6 +166,7 @@ func (c *client) mayShare(filter string) bool {
 
 // unsubscribe removes subscriptions that the cluster's state machine keeps for the client.
 func (c *client) unsubscribe(filters []string) {
+	filters = c.suspendFromQueues(filters)
 	if len(filters) == 0 {
 		return
 	}

@@ -104,6 +104,7 @@ func (c *client) onDisconnect(p *mqtt.Disconnect) error {
 		c.input.lastExpiry = new(c.broker.limitExpiry(p.SessionExpiry))
 	}
 
+	c.noteUnstarted(p)
 	if p.Code == mqtt.NormalDisconnection {
 		return errDisconnect
 	}

@@ -118,8 +118,8 @@ func (r *request) subscribeCommand(p *mqtt.Subscribe, indexes []int) *replica.Su
 	for _, i := range indexes {
 		s := &p.Subscriptions[i]
 		cmd.Subscriptions = append(cmd.Subscriptions, r.toReplica(s))
-		if r.joins(s.Filter) && r.from == nil {
-			cmd.Queues = r.readTerms(p)
+		if r.joins(s.Filter) && r.from == nil && cmd.Queues == nil {
+			cmd.Queues = r.termsFor(p, indexes)
 		}
 	}
 	return cmd
