@@ -123,7 +123,6 @@ func newClient(b *Broker, conn net.Conn) *client {
 	c.outbox.client = c
 	c.outbox.change.L = &c.outbox.mu
 	c.backlog.client = c
-	c.backlog.change.L = &c.backlog.mu
 
 	turnKey := fair.Key{Address: fair.Host(c.address), Client: c.number}
 	c.source.Init(conn, c, c.initialLimits.MaxPacketSize, b.turns, turnKey)

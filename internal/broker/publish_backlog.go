@@ -23,7 +23,6 @@ type backlog struct {
 	shrunk pace.LazySignal // tells the reader that a command was removed from waiting
 
 	mu      sync.Mutex
-	change  sync.Cond
 	waiting []postponed // guarded by mu
 	bytes   int         // size of waiting; guarded by mu
 }
