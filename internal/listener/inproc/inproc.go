@@ -45,8 +45,8 @@ type ProgramEnd struct {
 // all clients, and must not block.
 func (e *ProgramEnd) OnOrdered(f Ordered) { e.ordered.Store(&f) }
 
-// OnExplained sets the function that receives the reason string and user properties of a refusal,
-// just before its result.
+// OnExplained sets the function that receives the reason string and user properties of a refusal or
+// a repetition, just before its result.
 func (e *ProgramEnd) OnExplained(f func(string, mqtt.UserProperties)) { e.explained.Store(&f) }
 
 // Close implements net.Conn. It waits a moment for the broker to close its end. A program that
@@ -75,8 +75,8 @@ func (e *BrokerEnd) Ordered(code mqtt.ReasonCode, index uint64, number uint32, a
 	}
 }
 
-// Explained tells the program the reason for the refusal that the next call of Ordered reports. It
-// does not block.
+// Explained tells the program about the refusal or repetition that the next call of Ordered
+// reports. It does not block.
 func (e *BrokerEnd) Explained(reason string, properties mqtt.UserProperties) {
 	if f := e.peer.explained.Load(); f != nil {
 		(*f)(reason, properties)
