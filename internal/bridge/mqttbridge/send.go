@@ -47,6 +47,17 @@ func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector
 		}
 		groups = rest
 	}
+
+	if !slices.ContainsFunc(outcomes, vague) {
+		return outcomes, nil
+	}
+	began = time.Now()
+	for _, key := range connector.ByKey(records) {
+		err := c.tryLater(ctx, records, key, outcomes)
+		if err != nil || time.Since(began) > connector.SendSlice {
+			return outcomes, err
+		}
+	}
 	return outcomes, nil
 }
 
@@ -77,6 +88,11 @@ func (c *conn) publish(ctx context.Context, records []connector.Record, round []
 		}
 	}
 	answered.Wait()
+
+	for _, i := range round { // those at QoS 0 have no outcome yet
+		outcomes[i] = c.doubts.judge(&records[i], outcomes[i])
+	}
+
 	if err := cmp.Or(context.Cause(ctx), c.lost()); err != nil || unconfirmed == nil {
 		return err
 	}
@@ -127,17 +143,21 @@ var (
 func (c *conn) refusalOf(err error, codes []mqtt.ReasonCode) error {
 	refusal, ok := errors.AsType[*client.RefusedError](err)
 	if ok && (slices.Contains(codes, refusal.Code) || c.refusesInstruction(refusal)) {
-		return &connector.Refusal{Reason: cmp.Or(refusal.Reason, refusal.Code.String())}
+		return permanent(refusal)
 	}
 	return nil
 }
 
+func permanent(e *client.RefusedError) error {
+	return &connector.Refusal{Reason: cmp.Or(e.Reason, e.Code.String())}
+}
+
 // refusesInstruction reports whether a FoxMQ node has found a condition unmet or an instruction
 // malformed. Any other 0x83 may be temporary: that of another broker, of a failed hook (it has no
-// reason string), or of a cluster that is being upgraded.
+// reason string), or of a cluster that is being upgraded. See doubts.go.
 func (c *conn) refusesInstruction(e *client.RefusedError) bool {
 	return e.Packet == mqtt.TypePublish && e.Code == mqtt.ImplementationSpecificError && e.Reason != "" &&
-		c.client.Connack().UserProperties.Get("foxmq-level") != "" && !strings.Contains(e.Reason, "needs machine level")
+		c.client.Connack().UserProperties.Get("foxmq-level") != "" && !awaitsUpgrade(e)
 }
 
 // check refuses a message for which the broker would close the connection at every attempt.
