@@ -18,6 +18,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/listener"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/users/sources"
 	"github.com/foxmq/foxmq/internal/util/files"
@@ -94,10 +95,21 @@ func (o *Options) Check(ctx context.Context) error {
 	}
 
 	found, sourcesErr := sources.Load(o.SourcesFile, i.log.Named("sources"))
+	o.warnOfFilters(found, i.log)
 	found.Close()
 	_, tokenErr := o.adminToken()
 	certErr := listener.CheckCertificates(o.listenerConfig(i.log))
 	return errors.Join(dirErr, sourcesErr, tokenErr, certErr)
+}
+
+// warnOfFilters logs the filters without effect in the settings and in the files of user sources.
+func (o *Options) warnOfFilters(found *sources.Sources, log *zap.Logger) {
+	found.WarnOfRules(o.topics())
+	for _, filter := range o.KeepStreamExcept {
+		if why := topic.NoEffect(filter, topic.Stream, o.topics()); why != "" {
+			log.Warn("filter of keep-stream-except has no effect: "+why, zap.String("filter", filter))
+		}
+	}
 }
 
 func (i *instance) checkDir(ctx context.Context) error {
@@ -146,7 +158,8 @@ func (i *instance) warnUnreachable(ctx context.Context) {
 	}
 }
 
-// checkBridges checks bridges.toml if there is one, and warns of secrets that this node lacks.
+// checkBridges checks bridges.toml if there is one, and warns of rules without effect and of
+// secrets that this node lacks.
 func (i *instance) checkBridges() error {
 	file := filepath.Join(i.options.Dir, spec.File)
 	text, err := files.ReadText(file)
@@ -156,6 +169,7 @@ func (i *instance) checkBridges() error {
 
 	plans, err := spec.Parse(file, text)
 	for _, p := range plans {
+		p.LogWarnings(i.options.topics(), i.log)
 		if _, err := p.Load("", i.secretsDir(), nil); err != nil {
 			i.log.Warn("this node cannot take the bridge", zap.String("bridge", p.Name), zap.Error(err))
 		}

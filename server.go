@@ -112,6 +112,7 @@ func New(o Options) (*Server, error) {
 			return nil, fmt.Errorf("foxmq: %w", err)
 		}
 	}
+	o.warnOfFilters(s.sources, s.log)
 	return s, nil
 }
 

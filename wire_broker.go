@@ -17,6 +17,7 @@ import (
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/history/receipt"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/replicated"
@@ -63,6 +64,11 @@ func (i *instance) brokerConfig() broker.Config {
 	}
 	o.configureBroker(&c)
 	return c
+}
+
+// topics returns the settings that change what topics mean.
+func (o *Options) topics() topic.Settings {
+	return topic.Settings{EMQX: o.EMQXTopics, Sparkplug: o.Sparkplug, NoStatistics: o.SysInterval == 0}
 }
 
 // access applies the access rules of users.toml, and the revocation lists.
@@ -135,6 +141,7 @@ func (i *instance) openUsers() (*users.Store, error) {
 		PermissionsFile: filepath.Join(o.Dir, config.PermissionsFile),
 		Certified:       i.certifiesUsers(),
 		EMQXTopics:      o.EMQXTopics,
+		Sparkplug:       o.Sparkplug,
 		Log:             i.log.Named("users"),
 	})
 }
@@ -248,6 +255,7 @@ func (i *instance) newClusterUsers() *replicated.Store {
 	return replicated.New(replicated.Config{
 		Passwords: i.users,
 		Open:      i.sources.ClusterOpen,
+		Topics:    i.options.topics(),
 		Level:     func() uint64 { return i.node.Node().Level() },
 		Log:       i.log.Named("users"),
 		Put: func(ctx context.Context, cmd *replica.Put) (replica.Outcome, error) {
@@ -276,6 +284,7 @@ func (i *instance) newBridges() *bridge.Bridges {
 		Cluster:     hex.EncodeToString(cluster[:8]),
 		SecretsDir:  i.secretsDir(),
 		NodeTimeout: i.options.NodeTimeout,
+		Topics:      i.options.topics(),
 		Stream:      i.broker,
 		Node:        i.node,
 		History:     i.history,

@@ -60,6 +60,9 @@ func newBridgeApply() *cobra.Command {
 		say("changed", applied.Changed)
 		say("unchanged", applied.Unchanged)
 		say("removed", applied.Removed)
+		for _, warning := range applied.Warnings {
+			warn(cmd.ErrOrStderr(), warning)
+		}
 		return nil
 	})
 
@@ -157,6 +160,9 @@ func writeBridges(cmd *cobra.Command, list *bridge.Overview) error {
 		}
 		if b.Refusing {
 			fmt.Fprintf(t, "%s: the backlog is at its limit, so publishers are refused\n", b.Name)
+		}
+		for _, warning := range b.Warnings {
+			warn(cmd.ErrOrStderr(), "bridge "+b.Name+": "+warning)
 		}
 		for _, u := range b.Unfit {
 			fmt.Fprintf(t, "%s: node %d cannot take it: %s\n", b.Name, u.Node, u.Reason)

@@ -75,6 +75,7 @@ func reportUser(cmd *cobra.Command, u *admin.User, done string) error {
 	}
 
 	fmt.Fprintf(cmd.ErrOrStderr(), "%s user %q of the cluster; may do: %s\n", done, u.Name, may)
+	warnOfRules(cmd, u)
 	if u.MayNothing {
 		fmt.Fprintf(cmd.ErrOrStderr(), "foxmq: hint: foxmq user permit --cluster %s 'all TOPIC' allows something\n",
 			shellWord(u.Name))
@@ -114,6 +115,8 @@ func listClusterUsers(asJSON *bool) adminFunc {
 			if err != nil {
 				return err
 			}
+
+			warnOfRules(cmd, &all[i])
 
 			authors := ""
 			for _, member := range all[i].ChangedEarlierBy {

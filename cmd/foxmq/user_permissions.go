@@ -1,17 +1,21 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/util/container"
 )
@@ -108,6 +112,21 @@ func describePermissions(u *admin.User) (string, error) {
 	return strings.Join(container.Map(rights, describeRule), ", "), nil
 }
 
+func warnOfRules(cmd *cobra.Command, u *admin.User) {
+	for _, warning := range u.Warnings {
+		warn(cmd.ErrOrStderr(), fmt.Sprintf("user %q: %s", u.Name, warning))
+	}
+}
+
+// topicSettings returns what topics mean to the node with this configuration directory. Only the
+// running node knows its flags; without it, the files and variables must do.
+func topicSettings(ctx context.Context, node *apiclient.Client, dir string) topic.Settings {
+	var o foxmq.Options
+	_ = config.Merge(bindSettings(&o), os.Getenv, filepath.Join(dir, config.SettingsFile)) // foxmq check reports these
+	running, _ := node.Permissions(ctx)
+	return topic.Settings{EMQX: o.EMQXTopics || running.EMQXTopics, Sparkplug: o.Sparkplug || running.Sparkplug}
+}
+
 // errNo makes the command "foxmq user may" exit with 1. It has no text, because the answer has been
 // printed already.
 var errNo = errors.New("")
@@ -122,7 +141,8 @@ for no, and 3 if the command cannot find out. USERNAME '' stands for an anonymou
 
 For a user in users.toml, the command reads permissions.toml in the same directory. For other users
 it asks the running node. It also asks the node about a topic $queue/<name> if the answer depends on
-that queue's topic filter.`
+that queue's topic filter. Topics are translated as with --emqx-topics and --sparkplug if foxmq.toml,
+the environment or the running node has these settings.`
 	newAdminCommand(cmd, func(cmd *cobra.Command, node *apiclient.Client, args []string) error {
 		if args[1] != "publish" && args[1] != "subscribe" {
 			return usagef("%q: want publish or subscribe", args[1])
@@ -130,7 +150,12 @@ that queue's topic filter.`
 		q.User = args[0]
 		q.Subscribe = args[1] == "subscribe"
 		q.Topic = args[2]
-		if err := q.Check(); err != nil {
+
+		local := q // a node translates for itself
+		if q.DependsOnSettings() {
+			local.Translate(topicSettings(cmd.Context(), node, filepath.Dir(path)))
+		}
+		if err := local.Check(); err != nil {
 			return &usageError{err}
 		}
 
@@ -149,7 +174,7 @@ that queue's topic filter.`
 			if err != nil {
 				return unchecked(fmt.Errorf("%q is not in %s: %w", q.User, path, err))
 			}
-		case !store.CanExplain(&q):
+		case !store.CanExplain(&local):
 			a, err = node.May(cmd.Context(), &q)
 			if err != nil {
 				return unchecked(fmt.Errorf(
@@ -158,7 +183,7 @@ that queue's topic filter.`
 				))
 			}
 		default:
-			a.May, a.Why = store.Explain(&q)
+			a.May, a.Why = store.Explain(&local)
 		}
 
 		if !a.May {

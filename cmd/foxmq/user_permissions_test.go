@@ -47,6 +47,7 @@ func TestUserMay(t *testing.T) {
 		t.Fatal(err)
 	}
 	node, tokens := start("foxmq.d/foxmq.toml"), start("jwt.toml")
+	t.Setenv("FOXMQ_ADMIN_ADDR", node) // never ask another node on this machine
 	for _, test := range []struct{ args, want string }{
 		{"alice publish a/b --client-id b", "yes: foxmq.d/permissions.toml:5"},
 		{"alice publish a/b --client-id b --qos 2", "no: foxmq.d/permissions.toml:4 [exit 1]"},

@@ -46,6 +46,7 @@ type User struct {
 	PublishRate    int             `json:"publish-rate,omitzero" jsonschema:"messages a second"`
 	PublishBytes   int             `json:"publish-bytes,omitzero" jsonschema:"bytes a second"`
 	MayNothing     bool            `json:"may_nothing,omitzero" jsonschema:"only in responses: the user can do nothing, since neither its rules nor the default rules allow anything"`
+	Warnings       []string        `json:"warnings,omitempty" jsonschema:"only in responses: up to ten rules that have no effect, and why; a list has about 1,000 at most"`
 
 	ChangedBy        *int  `json:"changed_by,omitzero" jsonschema:"only in lists: the member that last stored the user; absent if unknown"`
 	ChangedEarlierBy []int `json:"changed_earlier_by,omitempty" jsonschema:"only in lists: the members that stored the same user before, if the last one changed nothing or only hashed the password again"`

@@ -35,6 +35,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
 	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/loss"
 	"github.com/foxmq/foxmq/internal/util/fair"
@@ -43,6 +44,8 @@ import (
 
 // Config connects the bridges to their node.
 type Config struct {
+	Topics topic.Settings // for warnings about rules without effect
+
 	Cluster     string // identifies the cluster to remote systems
 	SecretsDir  string
 	NodeTimeout time.Duration

@@ -29,6 +29,7 @@ type Applied struct {
 	Changed   []string `json:"changed"`
 	Unchanged []string `json:"unchanged"`
 	Removed   []string `json:"removed"`
+	Warnings  []string `json:"warnings,omitempty" jsonschema:"the rules that have no effect, and why; up to ten for each bridge"`
 }
 
 // Apply replaces the cluster's bridges with the given ones. It fails if that would remove a bridge,
@@ -37,8 +38,14 @@ func (b *Bridges) Apply(ctx context.Context, plans []*spec.Plan, remove bool) (A
 	if err := b.catchUp(ctx); err != nil {
 		return Applied{}, err
 	}
-	a, cmd := Applied{[]string{}, []string{}, []string{}, []string{}}, &replica.SetBridges{}
+
+	a := Applied{Added: []string{}, Changed: []string{}, Unchanged: []string{}, Removed: []string{}}
+	cmd := &replica.SetBridges{}
 	for _, p := range plans {
+		for _, warning := range p.Warnings(b.cfg.Topics) {
+			a.Warnings = append(a.Warnings, "bridge "+p.Name+": "+warning)
+		}
+
 		switch cmd.Specs = append(cmd.Specs, p.Spec); b.state(p.Name).Config {
 		case "":
 			a.Added = append(a.Added, p.Name)

@@ -68,6 +68,7 @@ func (r *runner) run(ctx, alive context.Context) {
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	if r.plan != nil {
+		r.plan.LogWarnings(r.cfg.Topics, r.cfg.Log)
 		watching.Go(func() { r.watchBacklog(ctx) })
 		watching.Go(func() { r.watchGaps(ctx) })
 	}

@@ -140,6 +140,8 @@ type Bridge struct {
 	Skipped     []Loss  `json:"skipped" jsonschema:"the latest ranges of indexes that were not sent"`
 	Unfit       []Unfit `json:"unfit" jsonschema:"the nodes that cannot run the bridge"`
 
+	Warnings []string `json:"warnings,omitempty" jsonschema:"up to ten rules that have no effect, and why"`
+
 	ChangedBy *int `json:"changed_by,omitzero" jsonschema:"the member that last changed its configuration; absent if unknown"`
 	SteeredBy *int `json:"steered_by,omitzero" jsonschema:"the member that last paused or resumed it; absent if unknown"`
 }
@@ -188,6 +190,7 @@ func (b *Bridges) combine(state *replica.Bridge, answers []rpc.Answer[[]Status])
 
 	if p, err := spec.Of(&state.BridgeSpec); err == nil {
 		v.Kind, v.Limit = p.Kind, p.Limit.Bytes()
+		v.Warnings = p.Warnings(b.cfg.Topics)
 	}
 	if state.Term != 0 {
 		v.Owner, v.Problem = &state.Owner, "its owner does not answer"

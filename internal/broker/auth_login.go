@@ -60,12 +60,12 @@ func (h *handshake) logIn(p *mqtt.Connect) error {
 	if p.AuthMethod != "" {
 		return h.logInByMethod(p, proven)
 	}
-	if err := h.applyGrant(c.callLoginHook(config.Hooks.Authenticate, config.Hooks.Timeout,
-		c.attempt(p, proven))); !errors.Is(err, ErrPass) {
+	g, err := c.callLoginHook(config.Hooks.Authenticate, config.Hooks.Timeout, c.attempt(p, proven))
+	if err := h.applyGrant(p, g, err); !errors.Is(err, ErrPass) {
 		return err
 	}
 	stop := c.source.WatchHangUp(func() { c.close(0) })
-	err := h.checkUser(p, proven)
+	err = h.checkUser(p, proven)
 
 	// This call is not deferred: if a hook gets stuck, another goroutine cleans up, and this one
 	// must not touch c.source again.
@@ -82,7 +82,8 @@ func (h *handshake) checkUser(p *mqtt.Connect, proven string) error {
 		proven, h.trusted = p.Username, true // the network vouches for the name, as a certificate would
 	}
 	patience := loginTimeouts * config.ConnectTimeout
-	if err := h.applyGrant(c.callLoginHook(config.Accounts, patience, c.attempt(p, proven))); !errors.Is(err, ErrPass) {
+	g, err := c.callLoginHook(config.Accounts, patience, c.attempt(p, proven))
+	if err := h.applyGrant(p, g, err); !errors.Is(err, ErrPass) {
 		return err
 	}
 	c.user = proven
@@ -101,7 +102,8 @@ func (h *handshake) checkUser(p *mqtt.Connect, proven string) error {
 		c.broker.counters.BadLogins.Add(1)
 		return &mqtt.Error{Code: mqtt.NotAuthorized}
 	}
-	return h.applyGrant(c.callLoginHook(c.broker.checkPassword, patience, c.attempt(p, "")))
+	g, err = c.callLoginHook(c.broker.checkPassword, patience, c.attempt(p, ""))
+	return h.applyGrant(p, g, err)
 }
 
 // checkPassword asks Config.Users, in the form of a login hook.
@@ -248,7 +250,7 @@ func (c *client) callLoginHook(
 }
 
 // applyGrant applies the result of callLoginHook to a client that is connecting.
-func (h *handshake) applyGrant(g *Grant, err error) error {
+func (h *handshake) applyGrant(p *mqtt.Connect, g *Grant, err error) error {
 	if err != nil {
 		return err
 	}
@@ -258,6 +260,11 @@ func (h *handshake) applyGrant(g *Grant, err error) error {
 	h.granted = g.Limits
 	c.expireAt(g.Expires)
 	c.first, err = c.standingOf(g)
+
+	if err == nil && len(g.Rules) > 0 {
+		h.noteSecrets(p, true) // the grant may say that the log must hide the name
+		c.warnOfRules(g)
+	}
 	return err
 }
 

@@ -69,7 +69,8 @@ func (h *handshake) logInByMethod(p *mqtt.Connect, proven string) error {
 			p.Password = a.Password
 		}
 		if !errors.Is(err, ErrContinue) {
-			if err = h.applyGrant(g, err); err == nil && proven != "" && users.Normal(proven) != users.Normal(c.user) {
+			err = h.applyGrant(p, g, err)
+			if err == nil && proven != "" && users.Normal(proven) != users.Normal(c.user) {
 				return errOtherUser
 			}
 			return err
@@ -230,6 +231,7 @@ func (c *client) renew(g *Grant) error {
 	if err != nil {
 		return err
 	}
+	c.warnOfRules(g)
 	unused = c.standing().login
 	c.checkDeliveries.Store(true)
 	c.exchange.renewed.Store(&next)

@@ -3,7 +3,6 @@ package broker
 import (
 	"encoding/json"
 	"errors"
-	"strconv"
 	"strings"
 	"time"
 
@@ -18,13 +17,9 @@ import (
 // With Config.EMQXTopics, the topics that have a special meaning in EMQX are translated into our
 // own (docs/reference/topics.md).
 const (
-	emqxDelayed   = "$delayed/"
-	emqxExclusive = "$exclusive/"
-	emqxEvents    = "$SYS/brokers/"
-
-	// emqxMaxDelay is the longest delay in EMQX. A higher number is a Unix time there, which may be
-	// at most this long ago.
-	emqxMaxDelay = 42_949_670
+	emqxDelayed   = topic.EMQXDelayed
+	emqxExclusive = topic.EMQXExclusive
+	emqxEvents    = topic.EMQXEvents
 )
 
 var errExclusiveNoLocal = errors.New("$exclusive/ does not support No Local")
@@ -44,19 +39,12 @@ func (c *client) speaksEMQX(prefix string) bool {
 	return false
 }
 
-// fromEMQXTopic turns $delayed/NUMBER/TOPIC into $foxmq/delay/SECONDS/TOPIC. A bad number stays,
-// and is refused there.
+// fromEMQXTopic turns $delayed/NUMBER/TOPIC into $foxmq/delay/SECONDS/TOPIC.
 func (c *client) fromEMQXTopic(name string) string {
-	rest, ok := strings.CutPrefix(name, emqxDelayed)
-	if !ok || !c.speaksEMQX(emqxDelayed) {
+	if !strings.HasPrefix(name, emqxDelayed) || !c.speaksEMQX(emqxDelayed) {
 		return name
 	}
-	number, _, _ := strings.Cut(rest, "/")
-	now := time.Now().Unix()
-	if at, err := strconv.ParseInt(number, 10, 64); err == nil && at >= max(emqxMaxDelay, now-emqxMaxDelay) {
-		rest = decimal(max(0, at-now)) + rest[len(number):]
-	}
-	return topic.DelayPrefix + rest
+	return topic.FromEMQXName(name, time.Now())
 }
 
 // fromEMQXFilter turns $queue/FILTER and $exclusive/FILTER into shared subscriptions.
@@ -64,11 +52,11 @@ func (c *client) fromEMQXFilter(filter string) string {
 	_, queued, _ := topic.ParseQueue(filter)
 	switch {
 	case strings.HasPrefix(filter, emqxExclusive) && c.speaksEMQX(emqxExclusive):
-		return topic.ExclusivePrefix + filter[len(emqxExclusive):]
+		return topic.FromEMQXFilter(filter)
 	case topic.IsQueue(filter) && (c.broker.config.EMQXTopics || queued == "#") && c.speaksEMQX(topic.QueuePrefix):
 		// Without the flag only $queue/NAME/# is logged, which is rarely meant as a queue of
 		// all topics.
-		return topic.SharePrefix + filter
+		return topic.FromEMQXFilter(filter)
 	case strings.HasPrefix(filter, emqxEvents):
 		c.speaksEMQX(emqxEvents)
 	}

@@ -93,6 +93,7 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 			return err
 		}
 	}
+	r.warnOfSubscriptions(p)
 
 	if len(r.local) > 0 && r.snapshots == nil {
 		if err := c.publisher.awaitAll(); err != nil {

@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/users/mosquitto"
 )
 
 // login says who may use a listener. With authorities, clients log in by certificate only.
@@ -150,6 +152,9 @@ func (t *translation) addLogin(l login) {
 		others = "deny"
 		t.note(option{label: l.acl},
 			`patterns are as strict as in Mosquitto 2.1; for 2.0, set version = "2.0" in foxmq.toml`)
+		for _, line := range mosquitto.FindIneffective(l.acl, topic.Settings{}) {
+			t.note(option{label: line.Place}, line.String())
+		}
 		if l.passwords == "" {
 			l.passwords = t.addFile("passwords", nil)
 			t.note(option{label: l.passwords},

@@ -74,6 +74,8 @@ type Question struct {
 	// set for $to/ and $queue/ below machine level 6, and for $SYS/receipts/ in a SUBSCRIBE with
 	// several filters.
 	Plain bool
+
+	sparkplug bool // set by Translate
 }
 
 // Check returns an error if the question is invalid.
@@ -106,7 +108,7 @@ type Verdict struct {
 	May    bool
 	Partly bool // the subscription is granted, but messages on some of its topics will not be delivered
 
-	cause string // why the answer is no, if no rule is the reason
+	cause string // the reason for the answer, if it is not a rule
 	note  string // a remark for Explain
 }
 

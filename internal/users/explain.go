@@ -2,25 +2,17 @@ package users
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// delayed finds the topic behind a delay, which is what the broker asks about.
-var delayed = regexp.MustCompile(`(?s)^` + regexp.QuoteMeta(topic.DelayPrefix) + `\d{1,9}/(.+)`)
-
 // Explain answers a question, and says why. The function name returns the description of a rule,
 // given the rule's number in the list that was passed to NewRules. Numbers begin at 1; 0 stands for
 // the default.
 func (r *Rules) Explain(q *Question, name func(number int) string) (may bool, why string) {
-	if m := delayed.FindStringSubmatch(q.Topic); m != nil && !q.Subscribe && !topic.IsForm(m[1]) {
-		q = new(*q)
-		q.Topic = m[1]
-	}
 	w := tracer{Rules: r}
-	v := q.Decide(&w)
+	v := q.predict(&w)
 	switch {
 	case v.cause != "":
 		why = v.cause

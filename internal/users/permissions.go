@@ -36,6 +36,14 @@ type permissions struct {
 	text   []byte
 	users  map[string]*Rules
 	others *Rules // for users without an entry
+
+	special []placedEntry // the entries that NoEffect may find fault with
+}
+
+// placedEntry has the rules that one entry of the file stands for.
+type placedEntry struct {
+	rules []Rule
+	line  int
 }
 
 // of returns the user's rules, or the rules for users without an entry.
@@ -80,7 +88,7 @@ func parsePermissions(path string, data []byte) (*permissions, error) {
 			}
 		}
 		for i := range entry.Topic {
-			if field, err := entry.Topic[i].addTo(rules); err != nil {
+			if field, err := p.addEntry(&entry.Topic[i], rules); err != nil {
 				wrong.add(fmt.Sprintf("%s.topic[%d].%s", key, i, field), fmt.Errorf("permissions of %q: %w", user, err))
 			}
 		}
@@ -92,10 +100,10 @@ func parsePermissions(path string, data []byte) (*permissions, error) {
 	return p, nil
 }
 
-// addTo adds the rules of an entry. An action that is neither allowed nor denied is denied,
+// addEntry adds the rules of an entry. An action that is neither allowed nor denied is denied,
 // unless the entry sets `exact`, `qos` or `retain`. With an error it also returns the TOML key
 // that is wrong.
-func (e *topicEntry) addTo(rules *Rules) (key string, err error) {
+func (p *permissions) addEntry(e *topicEntry, rules *Rules) (key string, err error) {
 	r := Rule{Filter: e.Filter.Value, Exact: e.Exact}
 	if e.QoS != nil {
 		r.QoS, err = QoSList(e.QoS)
@@ -117,6 +125,8 @@ func (e *topicEntry) addTo(rules *Rules) (key string, err error) {
 	case e.Retain != nil && slices.Contains(named, "subscribe"):
 		return "retain", errors.New(`retain is about "publish" only; write another entry for "subscribe"`)
 	}
+
+	var added []Rule
 	for _, action := range []string{"publish", "subscribe"} {
 		if partial && !slices.Contains(named, action) {
 			continue
@@ -126,6 +136,11 @@ func (e *topicEntry) addTo(rules *Rules) (key string, err error) {
 		if err := rules.add(&r, e.Filter.Line); err != nil {
 			return "filter", err
 		}
+		added = append(added, r)
+	}
+
+	if r.Exact || strings.HasPrefix(r.Filter, "$") {
+		p.special = append(p.special, placedEntry{added, e.Filter.Line})
 	}
 	return "", nil
 }

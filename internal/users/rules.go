@@ -44,7 +44,7 @@ func QoSList(list []int) (set [3]bool, err error) {
 type Rules struct {
 	publish, subscribe []check
 	otherwise          check    // the default, which decides if no rule matches
-	oddFilters         []string // filters that may deserve a warning, as they were written
+	oddFilters         []string // filters with unknown placeholders, as they were written
 	unconfigured       bool     // there are no permissions at all, so the default also allows claims and presence
 }
 
@@ -98,14 +98,14 @@ func (r *Rules) add(one *Rule, origin int) error {
 
 	// Without wildcards, exact and normal matching are the same.
 	c.exact = one.Exact && strings.ContainsAny(one.Filter, "+#")
-	if !one.Exact && unknownPlaceholder.MatchString(one.Filter) || emqxPrefix.MatchString(one.Filter) {
+	if !one.Exact && unknownPlaceholder.MatchString(one.Filter) {
 		r.oddFilters = append(r.oddFilters, one.Filter)
 	}
 	if !one.Allow && !one.Exact && strings.Contains(c.filter, foreignPlaceholder) {
 		c.filter = Widen(c.filter, foreignPlaceholder)
 	}
 
-	both := !one.Allow && !one.Publish && !one.Subscribe // a denial that names no action applies to both
+	both := one.deniesBoth()
 	if (one.Publish || both) && !c.exact {
 		r.publish = append(r.publish, c)
 	}
@@ -115,6 +115,9 @@ func (r *Rules) add(one *Rule, origin int) error {
 	}
 	return nil
 }
+
+// deniesBoth reports whether the rule is a denial that names no action, and so applies to both.
+func (r *Rule) deniesBoth() bool { return !r.Allow && !r.Publish && !r.Subscribe }
 
 func (r *Rule) cases() cases {
 	in := allCases

@@ -31,6 +31,7 @@ type Config struct {
 	PermissionsFile string // may be missing
 	Certified       bool   // users may also log in by certificate, without being in UsersFile
 	EMQXTopics      bool   // the broker translates the prefixes of EMQX before it asks for permissions
+	Sparkplug       bool   // the broker also asks about the birth that a certificate copies
 	Log             *zap.Logger
 }
 
@@ -184,12 +185,22 @@ type Files struct {
 	Users       []string        `json:"users" jsonschema:"the names in users.toml"`
 	Anonymous   bool            `json:"allow-anonymous-login" jsonschema:"the value of this setting in users.toml"`
 	Permissions json.RawMessage `json:"permissions,omitempty" jsonschema:"the content of permissions.toml; absent: everything is allowed"`
+
+	// The settings that decide which topic the permissions are asked about.
+	EMQXTopics bool `json:"emqx-topics,omitzero" jsonschema:"the node translates EMQX's prefixes before permissions apply"`
+	Sparkplug  bool `json:"sparkplug,omitzero" jsonschema:"the right to a Sparkplug certificate needs the right to its birth"`
 }
 
 // Files returns the content of both files that is in force.
 func (s *Store) Files() Files {
 	a := s.accounts.Load()
-	files := Files{Users: append([]string{}, a.names...), Anonymous: a.allowAnonymous}
+	files := Files{
+		Users:      append([]string{}, a.names...),
+		Anonymous:  a.allowAnonymous,
+		EMQXTopics: s.config.EMQXTopics,
+		Sparkplug:  s.config.Sparkplug,
+	}
+
 	var content map[string]any
 	if p := s.permissions.Load(); tomlfile.Decode(p.file, p.text, &content) == nil && len(content) > 0 {
 		files.Permissions, _ = json.Marshal(content) // texts, numbers and booleans cannot fail

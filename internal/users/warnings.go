@@ -5,7 +5,6 @@ import (
 	"maps"
 	"regexp"
 	"slices"
-	"strings"
 
 	"go.uber.org/zap"
 
@@ -23,44 +22,46 @@ func (s *Store) warn() {
 			zap.String("file", p.file), zap.Int("count", len(unknown)),
 			zap.Strings("users", unknown[:min(len(unknown), maxNamed)]))
 	}
-	s.warnOfFilters(p, unknownPlaceholder,
-		"unknown placeholders in permissions; use %u for the user name, %c for the client id")
-	if s.config.EMQXTopics {
-		s.warnOfFilters(p, emqxPrefix,
-			"permission has no effect: with --emqx-topics, name the topics without EMQX's prefix")
+
+	var odd []string
+	for _, rules := range p.users {
+		odd = append(odd, rules.oddFilters...)
 	}
+	s.warnOfFilters(p, odd, "unknown placeholders in permissions; use %u for the user name, %c for the client id")
+
+	s.warnOfEntries(p)
 	for _, line := range p.shadowed() {
-		s.log.Warn("permission has no effect: those before it decide about all of its topics",
-			zap.String("file", fmt.Sprintf("%s:%d", p.file, line)))
+		s.log.Warn(Ineffective{Why: shadowedReason}.LogLine(), p.place(line))
 	}
 }
 
-// maxCompared is how many earlier rules a rule is compared with, so that the time grows linearly
-// with a long list.
-const maxCompared = 100
+// warnOfEntries logs the first maxNamed entries that have no effect wherever they stand. Those with
+// EMQX's prefixes share one more line.
+func (s *Store) warnOfEntries(p *permissions) {
+	settings := topic.Settings{EMQX: s.config.EMQXTopics}
+	var ofEMQX []string
+	named := 0
+	for _, entry := range p.special {
+		found := Ineffective{Filter: entry.rules[0].Filter, Why: NoEffect(settings, entry.rules...)}
+		switch {
+		case found.Why == topic.EMQXRule:
+			ofEMQX = append(ofEMQX, found.Filter)
+		case found.Why != "" && named < maxNamed:
+			s.log.Warn(found.LogLine(), p.place(entry.line), zap.String("filter", found.Filter))
+			named++
+		}
+	}
+	s.warnOfFilters(p, ofEMQX, Ineffective{Why: topic.EMQXRule}.LogLine())
+}
+
+func (p *permissions) place(line int) zap.Field {
+	return zap.String("file", fmt.Sprintf("%s:%d", p.file, line))
+}
 
 // shadowed returns the lines of the first maxNamed entries that have no effect, because earlier
 // entries of the user cover them.
 func (p *permissions) shadowed() []int {
-	effect := map[int]bool{} // by line: whether the entry has an effect
-	for _, rules := range p.users {
-		for _, list := range [][]check{rules.publish, rules.subscribe} {
-			for i := range list {
-				c := &list[i]
-				hides := func(earlier check) bool {
-					if strings.HasPrefix(c.filter, topic.ReceiptPrefix) &&
-						!strings.HasPrefix(earlier.filter, topic.ReceiptPrefix) {
-						return false
-					}
-					return !earlier.exact && earlier.plain == c.plain && earlier.cases&c.cases == c.cases &&
-						earlier.covers(verbatim, c.filter)
-				}
-				effect[c.origin] = effect[c.origin] || !slices.ContainsFunc(list[:min(i, maxCompared)], hides)
-			}
-		}
-	}
-	lines := slices.DeleteFunc(slices.Sorted(maps.Keys(effect)), func(line int) bool { return effect[line] })
-	return lines[:min(len(lines), maxNamed)]
+	return shadowedOrigins(slices.Collect(maps.Values(p.users))...)
 }
 
 // unknownUsers returns the users who have permissions but are not in users.toml, sorted.
@@ -72,17 +73,10 @@ func (p *permissions) unknownUsers(a *accounts) []string {
 // unknownPlaceholder matches what looks like a placeholder, but is neither %u nor %c.
 var unknownPlaceholder = regexp.MustCompile(`%[abd-tv-zA-Z]|` + regexp.QuoteMeta(foreignPlaceholder))
 
-// emqxPrefix matches the prefixes that no rule sees if Config.EMQXTopics is set.
-var emqxPrefix = regexp.MustCompile(`^\$(delayed|exclusive|queue)/`)
-
 // warnOfFilters logs the filters of one kind, if there are any.
-func (s *Store) warnOfFilters(p *permissions, kind *regexp.Regexp, message string) {
-	var filters []string
-	for _, rules := range p.users {
-		filters = append(filters, rules.oddFilters...)
-	}
+func (s *Store) warnOfFilters(p *permissions, filters []string, message string) {
 	slices.Sort(filters)
-	filters = slices.DeleteFunc(slices.Compact(filters), func(f string) bool { return !kind.MatchString(f) })
+	filters = slices.Compact(filters)
 	if len(filters) > 0 {
 		s.log.Warn(message, zap.String("file", p.file), zap.Int("count", len(filters)),
 			zap.Strings("filters", filters[:min(len(filters), maxNamed)]))

@@ -79,6 +79,11 @@ func (c *Client) May(ctx context.Context, q *users.Question) (admin.Answer, erro
 	return call[admin.Answer](ctx, c, http.MethodGet, "/v1/may?"+query.Encode(), nil)
 }
 
+// Permissions returns the users and permissions of the node's files.
+func (c *Client) Permissions(ctx context.Context) (users.Files, error) {
+	return call[users.Files](ctx, c, http.MethodGet, "/v1/permissions", nil)
+}
+
 // Quotas lists the resource use and quotas of a user, or of the largest users if user is "".
 func (c *Client) Quotas(ctx context.Context, user string) (Raw[admin.AccountList], error) {
 	return c.ask(ctx, http.MethodGet, withParam("/v1/quotas", "user", user), nil)

@@ -15,6 +15,7 @@ import (
 // may reports whether a client may publish or subscribe. It asks the source of users (such as
 // users.toml or a database) that would check the client's login.
 func (p *Parts) may(ctx context.Context, q *users.Question) (a admin.Answer, err error) {
+	q.Translate(p.Broker.TopicSettings())
 	q.Plain = p.Node.Node().Level() < level.Queues && (topic.IsDirect(q.Topic) || topic.IsQueue(q.Topic))
 	if err := q.Check(); err != nil {
 		return a, err

@@ -23,6 +23,9 @@ type clusterUsers struct {
 	state inspect.State
 }
 
+// maxListedWarnings keeps a page of users within the size that commands read.
+const maxListedWarnings = 1000
+
 func (c clusterUsers) List(after string) admin.UserList {
 	// A node that is still reading its disk, or has stopped, lists the users without their authors.
 	since := uint64(math.MaxUint64)
@@ -31,8 +34,14 @@ func (c clusterUsers) List(after string) admin.UserList {
 	}
 
 	page, more := c.store.List(after)
+	warned := 0
 	shown := container.Map(page, func(u replicated.Listed) admin.User {
 		user := c.show(u.Name, &u.User)
+		if warned < maxListedWarnings {
+			user.Warnings = c.warnings(&u.User)
+			warned += len(user.Warnings)
+		}
+
 		authors := replicated.Authors(u.Entry, since)
 		if last := len(authors) - 1; last >= 0 {
 			user.ChangedBy = &authors[last]
@@ -50,6 +59,13 @@ func (c clusterUsers) show(name string, u *replicated.User) admin.User {
 	}
 }
 
+func (c clusterUsers) warnings(u *replicated.User) (texts []string) {
+	for _, rule := range c.store.Ineffective(u) {
+		texts = append(texts, rule.String())
+	}
+	return texts
+}
+
 func (c clusterUsers) Add(ctx context.Context, request admin.User) (admin.User, error) {
 	var u replicated.User
 	secret, err := applyRequest(&u, &request)
@@ -58,6 +74,7 @@ func (c clusterUsers) Add(ctx context.Context, request admin.User) (admin.User, 
 	}
 	added := c.show(request.Name, &u)
 	added.Secret = secret
+	added.Warnings = c.warnings(&u)
 	return added, userError(err)
 }
 
@@ -71,6 +88,7 @@ func (c clusterUsers) Change(ctx context.Context, name string, change func(*admi
 		secret, err := applyRequest(u, &request)
 		changed = c.show(name, u)
 		changed.Secret = secret
+		changed.Warnings = c.warnings(u)
 		return err
 	})
 	return changed, userError(err)

@@ -17,6 +17,8 @@ type acl struct {
 	anonymous rights
 	users     map[string]*rights
 	patterns  rights // the pattern lines, which apply to all clients and may contain %c and %u
+
+	reserved []placedRule // the lines whose topic begins with $, which may have no effect
 }
 
 // rights are a group of topic or pattern lines. Denials are applied first, wherever they are in
@@ -64,6 +66,9 @@ func parseACL(path string, data []byte) (*acl, error) {
 			rule, err = parseRule(rest)
 			if err == nil {
 				to.add(rule)
+			}
+			if strings.HasPrefix(rule.Filter, "$") {
+				a.reserved = append(a.reserved, placedRule{rule, fmt.Sprintf("%s:%d", path, i+1)})
 			}
 		default:
 			err = fmt.Errorf("%q is none of user, topic and pattern", word)

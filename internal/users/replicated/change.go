@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 
+	"go.uber.org/zap"
+
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users"
@@ -97,7 +99,28 @@ func (s *Store) put(ctx context.Context, name string, u *User, index uint64) err
 	if err != nil {
 		return err
 	}
-	return s.submit(ctx, &replica.Put{Key: Space + users.Normal(name), Value: value, If: index})
+
+	err = s.submit(ctx, &replica.Put{Key: Space + users.Normal(name), Value: value, If: index})
+	if err == nil {
+		s.warnOfRules(name, u)
+	}
+	return err
+}
+
+// Ineffective returns the first of a user's rules that have no effect on this node.
+func (s *Store) Ineffective(u *User) []users.Ineffective {
+	if u.Superuser && len(u.Rules) > 0 {
+		return []users.Ineffective{{Filter: u.Rules[0].Filter, Why: "no rule applies to a superuser"}}
+	}
+	return users.FindIneffective(u.Rules, s.config.Topics)
+}
+
+func (s *Store) warnOfRules(name string, u *User) {
+	for _, rule := range s.Ineffective(u) {
+		if s.warned.Allow(rule.String()) {
+			s.config.Log.Warn(rule.LogLine(), zap.String("user", name), zap.String("filter", rule.Filter))
+		}
+	}
 }
 
 func (s *Store) submit(ctx context.Context, cmd *replica.Put) error {

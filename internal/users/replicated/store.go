@@ -21,9 +21,11 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/passwords"
+	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
 // Space is the prefix of the users' keys in the replicated state.
@@ -34,10 +36,11 @@ type Config struct {
 	Passwords Passwords
 	// Put submits a change to the cluster. It returns the outcome after Store.Changed has been
 	// called for that change.
-	Put   func(ctx context.Context, cmd *replica.Put) (replica.Outcome, error)
-	Open  func() bool   // reports whether an action that no rule matches is allowed
-	Level func() uint64 // returns the machine level; nil: level.Highest
-	Log   *zap.Logger
+	Put    func(ctx context.Context, cmd *replica.Put) (replica.Outcome, error)
+	Open   func() bool    // reports whether an action that no rule matches is allowed
+	Level  func() uint64  // returns the machine level; nil: level.Highest
+	Topics topic.Settings // for warnings about rules without effect
+	Log    *zap.Logger
 }
 
 // Passwords checks passwords. users.Store implements it.
@@ -55,6 +58,7 @@ type Store struct {
 	everyone atomic.Pointer[user] // has the rules for users without their own; nil if there is no such entry
 	logins   atomic.Int64         // the number of open logins
 	renewals chan renewal
+	warned   logging.Seldom // limits warnOfRules
 
 	mu     sync.RWMutex
 	byName map[string]*user // by normalized name; guarded by mu

@@ -230,6 +230,7 @@ func (g *Grant) add(r users.Rule, who *subject) (err error) {
 		// As in EMQX, a shared subscription is checked by its topic filter without the group. So a
 		// deny rule applies to that filter.
 		if r.Allow || !r.Subscribe {
+			g.dropped = append(g.dropped, r)
 			return nil
 		}
 		_, r.Filter, ok = strings.Cut(shared, "/")

@@ -27,7 +27,8 @@ type managed struct {
 	timeout    time.Duration
 	requests   *fair.Semaphore
 	cache      *cache
-	log        *zap.Logger // rate-limited
+	log        *zap.Logger    // rate-limited
+	dropped    logging.Seldom // limits warnOfDropped
 
 	asking                                        atomic.Int64
 	granted, refused, unknown, unanswered, cached atomic.Uint64
@@ -105,6 +106,7 @@ func (m *managed) ask(ctx context.Context, l *Login) (answer, error) {
 	switch {
 	case err == nil:
 		m.granted.Add(1)
+		m.warnOfDropped(l, g)
 	case errors.Is(err, ErrUnknown):
 		m.unknown.Add(1)
 		g = nil

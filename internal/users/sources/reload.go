@@ -43,6 +43,7 @@ func (s *Sources) Run(ctx context.Context, changed func()) error {
 		if again {
 			s.changes.Add(1)
 			changed()
+			s.WarnOfRules(s.topics)
 		}
 		s.replaced = slices.DeleteFunc(s.replaced, (*managed).closeIdle)
 	})

@@ -24,6 +24,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/passwords"
 	"github.com/foxmq/foxmq/internal/users/replicated"
@@ -105,6 +106,8 @@ type Grant struct {
 	Login *replicated.Login
 
 	hash *passwords.Hash // the hash that a mosquittoSource verified the password against; nil if no password was needed
+
+	dropped []users.Rule // rules for $share/ that the source gave, and that are not in Rules
 }
 
 // Sources are all sources of a node. A nil *Sources has none. The methods are safe for
@@ -119,6 +122,7 @@ type Sources struct {
 	replaced      []*managed        // removed by a reload, but perhaps still in use by earlier logins
 	settings      map[string]any    // the file's settings besides the sources, as they were when the node started
 	loggedChanges []string          // the names of the settings that were last logged as changed
+	topics        topic.Settings    // as given to WarnOfRules
 }
 
 func (s *Sources) all() []*managed {
