@@ -230,6 +230,12 @@ type QueueSettings struct {
 	MaxAttempts uint32 // a message becomes a dead letter after this many failed deliveries
 	Prefetch    uint32 // the most unacknowledged messages of one subscriber
 	AtLimit     string // what a full queue does with new messages: "drop" or "refuse"
+
+	// These times are in seconds, and need machine level 8. Backoff and AckDeadline are off by
+	// default, and math.MaxUint32 turns them off again.
+	Backoff     uint32 // a message's rest after its first failure, doubling with each further one
+	MaxBackoff  uint32 // the longest such rest
+	AckDeadline uint32 // a subscriber that takes longer for its oldest message is disconnected
 }
 
 // Queue describes a work queue, which clients join by subscribing to $queue/<Name>.
@@ -252,7 +258,8 @@ func (s *Server) Queues(ctx context.Context) (all []Queue, err error) {
 	return all, err
 }
 
-// SetQueue creates a work queue, or changes its settings.
+// SetQueue creates a work queue, or changes its settings. Unless AtLimit is "refuse", a full queue
+// drops new messages although their publishers get an acknowledgement.
 func (s *Server) SetQueue(ctx context.Context, name string, settings QueueSettings) error {
 	return s.manage(ctx, func(ctx context.Context, i *instance) error {
 		return i.queues().Set(ctx, name, admin.QueueSettings(settings))
@@ -263,6 +270,30 @@ func (s *Server) SetQueue(ctx context.Context, name string, settings QueueSettin
 // .dead removes only the dead letters.
 func (s *Server) RemoveQueue(ctx context.Context, name string) error {
 	return s.manage(ctx, func(ctx context.Context, i *instance) error { return i.queues().Remove(ctx, name) })
+}
+
+// PurgeQueue discards the messages that wait in a work queue, and returns their number, or
+// ErrNotFound. Subscribers, settings, messages in flight and dead letters stay. A name that ends in
+// .dead purges the dead letters instead. It needs machine level 8.
+func (s *Server) PurgeQueue(ctx context.Context, name string) (discarded int, err error) {
+	done, err := s.repairQueue(ctx, replica.RepairQueue{Name: name})
+	return done.Messages, err
+}
+
+// ResendDeadLetters moves the waiting dead letters of a work queue to its back, with fresh
+// attempts, or returns ErrNotFound. No other subscriber gets them again. It stops when the queue is
+// full, and then reports how many are left. It needs machine level 8.
+func (s *Server) ResendDeadLetters(ctx context.Context, name string) (resent, left int, err error) {
+	done, err := s.repairQueue(ctx, replica.RepairQueue{Name: name, Resend: true})
+	return done.Messages, done.Left, err
+}
+
+func (s *Server) repairQueue(ctx context.Context, cmd replica.RepairQueue) (done admin.QueueRepair, err error) {
+	err = s.manage(ctx, func(ctx context.Context, i *instance) (err error) {
+		done, err = i.queues().Repair(ctx, cmd)
+		return err
+	})
+	return done, err
 }
 
 func (i *instance) queues() admin.Queues { return admin.Queues{Host: i.node, Broker: i.broker} }

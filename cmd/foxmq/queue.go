@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -15,7 +16,7 @@ import (
 
 func newQueue() *cobra.Command {
 	return newGroup("queue", "Manage the queues that clients join with $queue/NAME",
-		newQueueList(), newQueueSet(), newQueueRemove())
+		newQueueList(), newQueueSet(), newQueuePurge(), newQueueResend(), newQueueRemove())
 }
 
 func newQueueList() *cobra.Command {
@@ -61,6 +62,10 @@ type queueSettings struct {
 	Attempts int    `flag:"max-attempts" from:"1" to:"1000000" help:"failed deliveries after which a message becomes a dead letter (new queue: 5)"`
 	Prefetch int    `flag:"prefetch" from:"1" to:"1024" help:"maximum unacknowledged messages per subscriber (new queue: 32)"`
 	AtLimit  string `flag:"at-limit" help:"what a full queue does: drop (discard new messages) or refuse (reject the publish) (new queue: drop)"`
+
+	Backoff     string `flag:"backoff" is:"time" help:"how long a message rests after its first failure, doubling with each further one, or off (new queue: off)"`
+	MaxBackoff  string `flag:"max-backoff" is:"time" help:"the longest such rest (new queue: 5m)"`
+	AckDeadline string `flag:"ack-deadline" is:"time" help:"disconnect a subscriber that takes longer for its oldest message, or off (new queue: off)"`
 }
 
 func newQueueSet() *cobra.Command {
@@ -88,11 +93,31 @@ func newQueueSet() *cobra.Command {
 			}
 			request.Expiry = uint32(expiry / time.Second)
 		}
+		if err := request.ParseTimes(s.Backoff, s.MaxBackoff, s.AckDeadline); err != nil {
+			return usagef("--%v", err)
+		}
 
-		return node.SetQueue(cmd.Context(), args[0], request)
+		return setQueue(cmd, node, args[0], request)
 	})
 	config.Bind(cmd.Flags(), &s)
 	return cmd
+}
+
+// setQueue creates or changes a queue, and prints the warnings about its settings.
+func setQueue(cmd *cobra.Command, node *apiclient.Client, name string, settings admin.QueueSettings) error {
+	// A node refuses if the queue is new, or if its foxmq is older than this request.
+	before, err := node.Queue(cmd.Context(), name)
+	if _, refused := errors.AsType[*admin.Error](err); err != nil && !refused {
+		return err
+	}
+
+	if err := node.SetQueue(cmd.Context(), name, settings); err != nil {
+		return err
+	}
+	for _, warning := range settings.Warnings(before.QueueSettings) {
+		warn(cmd.ErrOrStderr(), warning)
+	}
+	return nil
 }
 
 func newQueueRemove() *cobra.Command {

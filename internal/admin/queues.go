@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"net/http"
+	"reflect"
 	"strings"
 	"time"
 
@@ -26,6 +28,9 @@ type QueueSettings struct {
 	MaxAttempts uint32 `json:"max_attempts,omitzero" jsonschema:"a message becomes a dead letter after this many failed deliveries"`
 	Prefetch    uint32 `json:"prefetch,omitzero" jsonschema:"the most unacknowledged messages that one subscriber may have"`
 	AtLimit     string `json:"at_limit,omitzero" jsonschema:"what a full queue does: drop discards new messages, refuse rejects them with an error to the publisher"`
+	Backoff     uint32 `json:"backoff,omitzero" jsonschema:"a message rests this many seconds after its first failure, and twice as long after each further one; 4294967295: off"`
+	MaxBackoff  uint32 `json:"max_backoff,omitzero" jsonschema:"the longest such rest, in seconds"`
+	AckDeadline uint32 `json:"ack_deadline,omitzero" jsonschema:"a subscriber is disconnected if it takes more than this many seconds for its oldest message; 4294967295: off"`
 }
 
 // Queue describes a queue.
@@ -35,6 +40,7 @@ type Queue struct {
 	Owner     string    `json:"owner" jsonschema:"the user, bridge or operator whose share the queue counts against, as the field label of GET /v1/quotas names it"`
 	Members   int       `json:"members" jsonschema:"the queue's subscribers, connected or not"`
 	Waiting   int       `json:"waiting" jsonschema:"messages that are not assigned to a subscriber yet"`
+	Resting   int       `json:"resting" jsonschema:"how many of the waiting messages rest after a failure"`
 	InFlight  int       `json:"in_flight" jsonschema:"messages that subscribers have not acknowledged yet"`
 	Bytes     int       `json:"bytes" jsonschema:"the size of the waiting messages and of those in flight"`
 	Dead      int       `json:"dead" jsonschema:"dead letters; subscribe to $queue/<name>.dead to read them"`
@@ -61,15 +67,38 @@ type queueChange struct {
 func (s *Server) queueRoutes() []route {
 	q := Queues{s.cfg.Host, s.cfg.Broker}
 	list := func(context.Context, *none) (QueueList, error) { return q.List() }
-	set := func(ctx context.Context, in *queueChange) (none, error) { return none{}, q.Set(ctx, in.Name, in.Body) }
 	remove := func(ctx context.Context, in *queueName) (none, error) { return none{}, q.Remove(ctx, in.Name) }
+
+	set := raw("PUT /v1/queues/{name}", tokens.Administrator,
+		"Create a queue, or change its settings; warnings are in the header "+warningHeader, jsonMedia, q.put)
+	set.out = reflect.TypeFor[none]()
+
 	return routesIf(s.cfg.Host != nil,
 		operation("GET /v1/queues", tokens.Viewer, "List the queues", list),
-		operation("PUT /v1/queues/{name}", tokens.Administrator,
-			"Create a queue, or change its settings", ordered(set)),
+		operation("GET /v1/queues/{name}", tokens.Viewer, "Show a queue", q.get),
+		set,
 		operation("DELETE /v1/queues/{name}", tokens.Administrator,
 			"Remove a queue, or only its dead letters if the name ends in .dead", ordered(remove)),
+		operation("POST /v1/queues/{name}/purge", tokens.Administrator,
+			"Discard a queue's waiting messages, or its waiting dead letters if the name ends in .dead", q.purge),
+		operation("POST /v1/queues/{name}/resend", tokens.Administrator,
+			"Move a queue's waiting dead letters back into it, as far as it has room", q.resend),
 	)
+}
+
+// put serves Set. Released programs expect status 204, which has no body for the warnings.
+func (q Queues) put(w http.ResponseWriter, r *http.Request, in *queueChange) error {
+	before, _ := q.get(r.Context(), &in.queueName) // zero if the queue is new
+
+	ctx, cancel := context.WithTimeout(r.Context(), orderTimeout)
+	defer cancel()
+	if err := q.Set(ctx, in.Name, in.Body); err != nil {
+		return notOrdered(err)
+	}
+
+	w.Header()[warningHeader] = in.Body.Warnings(before.QueueSettings)
+	w.WriteHeader(http.StatusNoContent)
+	return nil
 }
 
 // Queues manages the queues, for the routes and for an embedding program.
@@ -78,7 +107,7 @@ type Queues struct {
 	Broker *broker.Broker
 }
 
-// ErrNoQueue is returned by Queues.Remove.
+// ErrNoQueue is returned by Queues.Remove and Queues.Repair.
 var ErrNoQueue = notFound("there is no such queue")
 
 // List returns all queues.
@@ -86,41 +115,54 @@ func (q Queues) List() (QueueList, error) {
 	views, err := q.Host.Queues()
 	list := make([]Queue, len(views))
 	for i, v := range views {
-		list[i] = Queue{
-			Name: v.Name,
-			QueueSettings: QueueSettings{
-				v.Filter, v.Messages, v.Bytes, v.Expiry, v.Attempts, v.Prefetch, v.AtLimit.String(),
-			},
-			Members:   v.Live.Members,
-			Waiting:   v.Live.Waiting,
-			InFlight:  v.Live.Assigned,
-			Bytes:     v.Live.Bytes,
-			Dead:      v.Dead.Waiting + v.Dead.Assigned,
-			Dropped:   v.Dropped,
-			Refusing:  v.Refusing,
-			Owner:     v.Owner.String(),
-			ChangedBy: v.Author.Member(),
-		}
-		if v.Ends != math.MaxInt64 {
-			list[i].ExpiresAt = q.Host.SystemTime(v.Ends)
-		}
+		list[i] = q.describe(v)
 	}
 	return QueueList{list}, err
 }
 
+func (q Queues) get(_ context.Context, in *queueName) (Queue, error) {
+	var view replica.QueueView
+	found := false
+	err := q.Host.Do(func(m *replica.Machine) {
+		view, found = m.ViewWorkQueue(in.Name)
+	})
+	if err != nil || !found {
+		return Queue{}, cmp.Or(err, ErrNoQueue)
+	}
+	return q.describe(view), nil
+}
+
+func (q Queues) describe(v replica.QueueView) Queue {
+	queue := Queue{
+		Name: v.Name,
+		QueueSettings: QueueSettings{
+			v.Filter, v.Messages, v.Bytes, v.Expiry, v.Attempts, v.Prefetch, v.AtLimit.String(),
+			v.Backoff, v.MaxBackoff, v.AckDeadline,
+		},
+		Members:   v.Live.Members,
+		Waiting:   v.Live.Waiting,
+		Resting:   v.Live.Resting,
+		InFlight:  v.Live.Assigned,
+		Bytes:     v.Live.Bytes,
+		Dead:      v.Dead.Waiting + v.Dead.Assigned,
+		Dropped:   v.Dropped,
+		Refusing:  v.Refusing,
+		Owner:     v.Owner.String(),
+		ChangedBy: v.Author.Member(),
+	}
+	if v.Ends != math.MaxInt64 {
+		queue.ExpiresAt = q.Host.SystemTime(v.Ends)
+	}
+	return queue
+}
+
 // Set creates a queue, or changes its settings.
 func (q Queues) Set(ctx context.Context, name string, b QueueSettings) error {
-	if err := cmp.Or(checkQueueName(name), checkQueueFilter(b.Filter), b.checkLimits()); err != nil {
+	if err := cmp.Or(checkQueueName(name), checkQueueFilter(b.Filter), b.checkValues()); err != nil {
 		return err
 	}
 
-	set := replica.QueueSettings{
-		Messages: b.MaxMessages,
-		Bytes:    b.MaxBytes,
-		Expiry:   b.Expiry,
-		Attempts: b.MaxAttempts,
-		Prefetch: b.Prefetch,
-	}
+	set := b.forMachine()
 	policy := replica.QueuePolicies[b.AtLimit]
 	addLogField(ctx, "settings", fmt.Sprintf("%+v", set))
 	if policy != 0 {
@@ -176,19 +218,24 @@ func checkQueueFilter(filter string) error {
 	}
 }
 
-func (s QueueSettings) checkLimits() error {
-	most := replica.MaxQueueSettings
-	switch {
-	case s.AtLimit != "" && replica.QueuePolicies[s.AtLimit] == 0:
+// forMachine returns the numbers among the settings, as the state machine takes them.
+func (s QueueSettings) forMachine() replica.QueueSettings {
+	return replica.QueueSettings{
+		Messages: s.MaxMessages,
+		Bytes:    s.MaxBytes,
+		Expiry:   s.Expiry,
+		Attempts: s.MaxAttempts,
+		Prefetch: s.Prefetch,
+		JobTimes: replica.JobTimes{Backoff: s.Backoff, MaxBackoff: s.MaxBackoff, AckDeadline: s.AckDeadline},
+	}
+}
+
+func (s QueueSettings) checkValues() error {
+	if s.AtLimit != "" && replica.QueuePolicies[s.AtLimit] == 0 {
 		return badRequest("at_limit: want drop or refuse")
-	case s.MaxMessages > most.Messages:
-		return badRequest("max_messages: want at most %d", most.Messages)
-	case s.MaxBytes > most.Bytes:
-		return badRequest("max_bytes: want at most %d", most.Bytes)
-	case s.MaxAttempts > most.Attempts:
-		return badRequest("max_attempts: want at most %d", most.Attempts)
-	case s.Prefetch > most.Prefetch:
-		return badRequest("prefetch: want at most %d", most.Prefetch)
+	}
+	if err := s.forMachine().Check(); err != nil {
+		return badRequest("%v", err)
 	}
 	return nil
 }
@@ -209,7 +256,17 @@ func (q Queues) change(ctx context.Context, cmd replica.Command) (replica.Outcom
 	if current < level.Queues {
 		return 0, LevelError(broker.ErrLevel)
 	}
-	if set, ok := cmd.(*replica.SetQueue); ok && current < level.RefusingQueues {
+
+	set, isSet := cmd.(*replica.SetQueue)
+	if isSet && current < level.RestingJobs {
+		// A program may send back the settings that it has listed.
+		set.Settings = set.Settings.WithoutDefaultTimes()
+		if set.Settings.JobTimes != (replica.JobTimes{}) {
+			return 0, fmt.Errorf("%w: a back-off or a deadline needs machine level %d; see `foxmq level`",
+				ErrLevel, level.RestingJobs)
+		}
+	}
+	if isSet && current < level.RefusingQueues {
 		if set.AtLimit == replica.RefuseNew {
 			return 0, fmt.Errorf("%w: a queue can refuse from machine level %d on; see `foxmq level`",
 				ErrLevel, level.RefusingQueues)

@@ -2,7 +2,9 @@ package web
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -41,15 +43,57 @@ func queues(v *visit) (any, error) {
 	return paginate(v, found, pageRows), err
 }
 
-func setQueue(v *visit) (next, outcome string, err error) {
-	form := v.r.PostForm
-	settings := admin.QueueSettings{Filter: form.Get("filter"), AtLimit: form.Get("at_limit")}
-	most, err := strconv.ParseUint(cmp.Or(form.Get("max_messages"), "0"), 10, 32) // 0 keeps the current value
-	if err != nil {
-		return "", "", badForm("max_messages: want a whole number")
+// queueSettings reads the settings from a form. An empty field keeps the current value.
+func queueSettings(form url.Values) (admin.QueueSettings, error) {
+	s := admin.QueueSettings{Filter: form.Get("filter"), AtLimit: form.Get("at_limit")}
+	number := func(into *uint32, field string) error {
+		n, err := strconv.ParseUint(cmp.Or(form.Get(field), "0"), 10, 32)
+		if err != nil {
+			return fmt.Errorf("%s: want a whole number", field)
+		}
+		*into = uint32(n)
+		return nil
 	}
-	settings.MaxMessages = uint32(most)
-	name := form.Get("name")
-	return "/queues", "Saved the queue " + short(name) + ".", v.call(http.MethodPut,
-		"/v1/queues/"+segment(name), settings, nil)
+
+	err := cmp.Or(
+		number(&s.MaxMessages, "max_messages"),
+		number(&s.MaxAttempts, "max_attempts"),
+		s.ParseTimes(form.Get("backoff"), form.Get("max_backoff"), form.Get("ack_deadline")),
+	)
+	return s, err
+}
+
+func setQueue(v *visit) (next, outcome string, err error) {
+	settings, err := queueSettings(v.r.PostForm)
+	if err != nil {
+		return "", "", badForm(err.Error())
+	}
+
+	name := v.r.PostForm.Get("name")
+	path := "/v1/queues/" + segment(name)
+	before, _ := get[admin.Queue](v, path) // zero if the queue is new
+
+	outcome = "Saved the queue " + short(name) + "."
+	for _, warning := range settings.Warnings(before.QueueSettings) {
+		outcome += " Warning: " + warning + "."
+	}
+	return "/queues", outcome, v.call(http.MethodPut, path, settings, nil)
+}
+
+// repairQueue returns the action that purges a queue or resends its dead letters. Its outcome
+// begins with the label.
+func repairQueue(path, label string) action {
+	return func(v *visit) (next, outcome string, err error) {
+		var done admin.QueueRepair
+		err = v.call(http.MethodPost, v.path(path), nil, &done)
+
+		outcome = label + ": " + plural(done.Messages, "message") + "."
+		switch {
+		case done.Left > 0:
+			outcome += " The queue is full, and has no room for " + plural(done.Left, "dead letter") + "."
+		case done.Continue != 0:
+			outcome += " There are more; do it again."
+		}
+		return "/queues", outcome, err
+	}
 }

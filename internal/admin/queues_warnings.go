@@ -1,0 +1,32 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// warningHeader carries a warning in an answer that has no body.
+const warningHeader = "Foxmq-Warning"
+
+// Warnings returns what may surprise an operator who gives a queue these settings. The argument old
+// has the settings from before, and is zero for a new queue.
+func (s QueueSettings) Warnings(old QueueSettings) (warnings []string) {
+	creates := old == (QueueSettings{}) && s.Filter != ""
+	if creates && s.AtLimit != replica.RefuseNew.String() {
+		warnings = append(warnings,
+			"when this queue is full, it drops new jobs although their publishers get an acknowledgement; set at-limit to refuse to prevent that")
+	}
+
+	first := cmp.Or(s.Backoff, old.Backoff, replica.Off)
+	longest := cmp.Or(s.MaxBackoff, old.MaxBackoff, replica.DefaultQueueSettings.MaxBackoff)
+	switch {
+	case s.Backoff == 0 && s.MaxBackoff == 0:
+	case first == replica.Off && s.Backoff == 0:
+		warnings = append(warnings, "max-backoff has no effect while backoff is off; set backoff too")
+	case first != replica.Off && first > longest:
+		warnings = append(warnings, fmt.Sprintf("max-backoff limits the back-off to %d s; raise it too", longest))
+	}
+	return warnings
+}
