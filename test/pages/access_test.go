@@ -81,8 +81,8 @@ func (b tour) roles() {
 		b.open(path)
 		forms = append(forms, strings.Fields(b.eval(`$$("main form[method=post]").map(f => f.action).join(" ")`))...)
 	}
-	if len(forms) != 16 { // two bans can be lifted, and a queue and a user removed
-		b.t.Errorf("an administrator has the forms %q, want 16", forms)
+	if len(forms) != 17 { // two bans can be lifted, a queue purged, and a queue and a user removed
+		b.t.Errorf("an administrator has the forms %q, want 17", forms)
 	}
 
 	b.logIn(publisher)

@@ -19,16 +19,16 @@ func (b tour) queues() {
 	b.await(`$("output.bad")`)
 	b.fill("name", name, "filter", "jobs/"+name, "max_messages", "10")
 	b.click("Save")
-	b.sees("Saved the queue "+name, "jobs/"+name, "0 of 10", "drop")
+	b.sees("Saved the queue "+name, "jobs/"+name, "0 of 10", "drop", "it drops new jobs")
 	publisher := kit.Dial(b.t, b.c.Nodes[1].MQTT, client.Options{ClientID: "planner"})
 	for range 52 {
 		kit.Publish(b.t, publisher, "jobs/"+name, "work", 1, false)
 	}
 	b.await(`$("td .tag.bad")?.textContent == "42"`)
 
-	b.fill("name", "mail", "filter", "mail/#", "max_messages", "1", "at_limit", "refuse")
+	b.fill("name", "mail", "filter", "mail/#", "max_messages", "1", "at_limit", "refuse", "backoff", "5s")
 	b.click("Save")
-	b.sees("Saved the queue mail.", "refuse")
+	b.sees("Saved the queue mail.", "refuse", "Back-off 5")
 	kit.Publish(b.t, publisher, "mail/1", "work", 1, false)
 	b.sees("Refusing", "2 queues")
 	b.inspect("queues")
@@ -38,6 +38,9 @@ func (b tour) queues() {
 	b.await(`$$("[data-kind=dropped_queue_full]").length == 1`)
 	b.inspect("problems")
 
+	b.open("/queues?like=mail", "1 queue")
+	b.follow("Purge")
+	b.sees("Discarded: 1 message.")
 	b.open("/queues?like=mail", "1 queue")
 	b.follow("Remove")
 	b.sees("Removed mail.", "1 queue")

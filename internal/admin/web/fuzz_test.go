@@ -21,6 +21,8 @@ func FuzzForms(f *testing.F) {
 		"/bans/add":        "/v1/bans",
 		"/bans/lift":       "/v1/bans/*/*",
 		"/queues/set":      "/v1/queues/*",
+		"/queues/purge":    "/v1/queues/*/purge",
+		"/queues/resend":   "/v1/queues/*/resend",
 		"/quotas/set":      "/v1/quotas",
 		"/timers/cancel":   "/v1/timers/*",
 		"/users/add":       "/v1/users",

@@ -89,6 +89,8 @@ func New(api API, sessions *Sessions) http.Handler {
 		"POST /bridges/resend":  action(resendRefused).serve,
 		"POST /bridges/skip":    action(skipBridge).serve,
 		"POST /queues/set":      action(setQueue).serve,
+		"POST /queues/purge":    repairQueue("/v1/queues/$name/purge", "Discarded").serve,
+		"POST /queues/resend":   repairQueue("/v1/queues/$name/resend", "Sent again").serve,
 		"POST /queues/remove":   button(http.MethodDelete, "/v1/queues/$name", "/queues", "Removed $name.").serve,
 		"POST /timers/cancel": button(http.MethodDelete, "/v1/timers/$id",
 			"/agreement", "Cancelled the timer.").serve,
