@@ -23,6 +23,9 @@ const (
 	waiting = `PUBLISH $foxmq/claim/x {state:waiting,name:x}`
 )
 
+// defaultLease is the lease of the holder that inLine connects.
+const defaultLease = 23 * time.Second
+
 var tokens = regexp.MustCompile(`token:\d+`)
 
 // hears is like gets, but leaves out quotes and the values of tokens.
@@ -129,19 +132,19 @@ func TestANameStaysVacantForTheLease(t *testing.T) {
 		hears string
 		wait  time.Duration
 	}{
-		"silence":  {func(k *kit, _ *peer) { k.pass(16 * time.Second) }, "DISCONNECT 8d", 4 * time.Second},
-		"takeover": {func(k *kit, _ *peer) { k.join("holder", mqtt.V5) }, "DISCONNECT 8e", 20 * time.Second},
+		"silence":  {func(k *kit, _ *peer) { k.pass(16 * time.Second) }, "DISCONNECT 8d", 7 * time.Second},
+		"takeover": {func(k *kit, _ *peer) { k.join("holder", mqtt.V5) }, "DISCONNECT 8e", defaultLease},
 		"operator": {
 			func(k *kit, _ *peer) { _ = k.broker.Disconnect(k.t.Context(), "holder") },
 			"DISCONNECT 98",
-			20 * time.Second,
+			defaultLease,
 		},
 		"ban": {func(k *kit, _ *peer) {
 			_, _ = k.broker.Ban(k.t.Context(), &replica.Ban{Target: replica.BanTarget{
 				Kind: replica.BanClient, Value: "holder",
 			}})
-		}, "DISCONNECT 98", 20 * time.Second},
-		"a protocol error": {func(_ *kit, p *peer) { p.connect() }, "DISCONNECT 82", 20 * time.Second},
+		}, "DISCONNECT 98", defaultLease},
+		"a protocol error": {func(_ *kit, p *peer) { p.connect() }, "DISCONNECT 82", defaultLease},
 		"another lease": {func(k *kit, p *peer) {
 			p.claim("x", "lease=2s")
 			p.hears("SUBACK #1 01", held)
@@ -193,7 +196,7 @@ func TestASocketThatTimesOutIsNotClosedByTheClient(t *testing.T) {
 		next.hears("SUBACK #1 01", waiting)
 		socket.timedOut.Store(true)
 		holder.send(&mqtt.Pingreq{})
-		next.holdsAfter(20 * time.Second)
+		next.holdsAfter(defaultLease)
 	})
 }
 
@@ -221,7 +224,7 @@ func TestTheWritersTimeOutCountsAfterTheEndOfInput(t *testing.T) {
 		next.hears("SUBACK #1 01", waiting)
 		socket.timedOut.Store(true)
 		holder.send(&mqtt.Pingreq{})
-		next.holdsAfter(20 * time.Second)
+		next.holdsAfter(defaultLease)
 	})
 }
 
@@ -232,7 +235,7 @@ func TestTheLeaseCountsFromTheLastPacket(t *testing.T) {
 		holder.subscribe("t")
 		k.pass(14 * time.Second)
 		next.publish("t", "late", 0, 0)
-		next.holdsAfter(20 * time.Second)
+		next.holdsAfter(defaultLease)
 	})
 }
 
@@ -266,7 +269,7 @@ func TestANodeWithoutAProofClosesItsHolders(t *testing.T) {
 		time.Sleep(time.Hour / 2)
 		next.hears()
 		k.stream.resume()
-		next.holdsAfter(20 * time.Second)
+		next.holdsAfter(defaultLease)
 
 		next.unclaim()
 		time.Sleep(time.Second)
@@ -423,21 +426,6 @@ func TestEndingAStoredSessionDoesNotShowInPresence(t *testing.T) {
 		}
 		here.hears("DISCONNECT 98", "closed")
 		reader.hears("PUBLISH $foxmq/presence/here")
-	})
-}
-
-func TestWatchesAndClaimsEndWithTheConnection(t *testing.T) {
-	playAgreement(t, broker.Config{}, func(k *kit) {
-		holder, next := k.inLine(mqtt.V5, resuming)
-		holder.subscribe("$foxmq/presence/late", "$foxmq/holder/y")
-		holder.hangUp()
-		next.hears(held)
-		back := k.dial("holder", mqtt.V5)
-		back.connect(resuming)
-		back.gets("CONNACK 00 session present")
-		k.join("late", mqtt.V5).claim("y")
-		next.unclaim()
-		back.hears()
 	})
 }
 

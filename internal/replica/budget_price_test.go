@@ -267,6 +267,12 @@ var linearCommands = map[string]costlyCommand{
 		p.must(0, subscription(1, series(n, "%d")...))
 		return &replica.Disconnect{ClientID: "own", EndSession: true}
 	},
+	"ForgetClaims": func(p *priced, n int) replica.Command {
+		names := subscription(1, series(n, "$foxmq/claim/%d")...)
+		names.Lease = nil
+		p.must(0, names)
+		return &replica.ForgetClaims{Connection: 1}
+	},
 	"Publish to sleepers": func(p *priced, n int) replica.Command {
 		p.sleepers(n, "t")
 		return news()

@@ -147,9 +147,17 @@ func (x *mixture) command(id string, c *mixedClient) replica.Command {
 	case n < 19 && len(c.numbers) > 0:
 		return x.ack(c)
 	}
-	return &replica.Publish{
+
+	p := &replica.Publish{
 		Connection: conn, Message: *x.message(), Instructions: x.instructions(oneOf(x, "", "", "1", "2")),
 	}
+	if x.m.Level() >= level.ResentBids && x.oneIn(8) {
+		p.Instructions = &replica.Instructions{
+			If:  []replica.Condition{{Kind: replica.IfAbsent}},
+			Bid: replica.Bid{PacketID: 1, Resent: x.oneIn(2)},
+		}
+	}
+	return p
 }
 
 // instructions now and then returns instructions with the given ID, and perhaps a timer and
@@ -174,7 +182,16 @@ func (x *mixture) claim(conn uint64) replica.Command {
 	if x.oneIn(3) {
 		return &replica.Unsubscribe{Connection: conn, Filters: []string{topic.ClaimPrefix + name}}
 	}
-	return claimOf(conn, replica.Lease{Length: oneOf(x, time.Millisecond, 3*time.Second), Fixed: x.oneIn(2)}, name)
+
+	lease := replica.Lease{Length: oneOf(x, time.Millisecond, 3*time.Second), Fixed: x.oneIn(2)}
+	if x.m.Level() >= level.ResumedClaims {
+		if x.oneIn(8) {
+			return &replica.ForgetClaims{Connection: conn}
+		}
+		lease.Key = oneOf(x, replica.KeyHash{}, keyed.Key, keyed.Key, keyed.Key)
+		lease.Hasty = x.oneIn(2)
+	}
+	return claimOf(conn, lease, name)
 }
 
 func (x *mixture) step() {

@@ -1,0 +1,176 @@
+package replica_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+var keyed = replica.Lease{Length: 2 * time.Second, Key: replica.HashKey("one process")}
+
+// resumableHolder is like twoInLine, but "first" has a key.
+func resumableHolder(t *testing.T) (w *reloaded, token uint64) {
+	w, token = twoInLine(t)
+	w.apply(1, claimOf(1, keyed, "x"))
+	return w, token
+}
+
+// comeBack connects a client to node 2, and asks for the name x.
+func (r *reloaded) comeBack(client, user string, lease replica.Lease) replica.ClaimView {
+	r.apply(2, &replica.Connect{Connection: 1, ClientID: client, User: user})
+	r.apply(2, claimOf(1, lease, "x"))
+	v, _ := r.ViewClaim("x")
+	return v
+}
+
+func TestOnlyTheSameProcessResumesAClaim(t *testing.T) {
+	for name, c := range map[string]struct {
+		client, user string
+		lease        replica.Lease
+		resumes      bool
+	}{
+		"the same":       {"first", "", keyed, true},
+		"another client": {"third", "", keyed, false},
+		"another user":   {"first", "eve", keyed, false},
+		"another key":    {"first", "", replica.Lease{Key: replica.HashKey("a twin")}, false},
+		"no key":         {"first", "", replica.Lease{}, false},
+	} {
+		w, token := resumableHolder(t)
+		w.apply(1, &replica.End{Connection: 1, Closure: &replica.Closure{}})
+
+		v := w.comeBack(c.client, c.user, c.lease)
+		if c.resumes && (v.Token <= token || v.Node != 2 || v.Waiting != 1) {
+			t.Errorf("%s does not resume: %+v", name, v)
+		}
+		if !c.resumes && (v.Token != 0 || v.Waiting != 2) {
+			t.Errorf("%s does not wait: %+v", name, v)
+		}
+	}
+}
+
+func TestWhatKeepsAClaimFromBeingResumed(t *testing.T) {
+	for name, end := range map[string]func(*reloaded){
+		"an operator":                  func(w *reloaded) { w.apply(0, &replica.Disconnect{ClientID: "first"}) },
+		"a later rival":                func(w *reloaded) { w.apply(1, &replica.End{Connection: 1}); w.vacancy() },
+		"no key in the last SUBSCRIBE": func(w *reloaded) { w.apply(1, claimOf(1, replica.Lease{}, "x")) },
+	} {
+		w, _ := resumableHolder(t)
+		end(w)
+		if v := w.comeBack("first", "", keyed); v.ClientID == "first" && v.Token != 0 {
+			t.Errorf("%s: %+v", name, v)
+		}
+	}
+}
+
+func TestALateEndDoesNotFreeAResumedClaim(t *testing.T) {
+	w, token := resumableHolder(t)
+	w.apply(1, claimOf(1, keyed, "y"))
+	resumed := w.comeBack("first", "", keyed)
+
+	w.apply(1, &replica.End{Connection: 1, Closure: &replica.Closure{ByClient: true}})
+	for range 100 {
+		w.now += int64(200 * time.Millisecond)
+		w.apply(0, &replica.Tick{})
+	}
+
+	x, _ := w.ViewClaim("x")
+	_, hasY := w.ViewClaim("y")
+	if resumed.Token <= token || x != resumed || hasY {
+		t.Errorf("resumed as %+v, but then %+v; y remains: %v", resumed, x, hasY)
+	}
+}
+
+// A node that was cut off submits the commands of a connection that its client gave up long ago.
+// The client still believes in its newer connection, which these commands take over.
+func TestAHastyResumeFreesTheNameNoSooner(t *testing.T) {
+	for _, release := range []replica.Command{
+		&replica.End{Connection: 1, Closure: &replica.Closure{ByClient: true}},
+		&replica.End{Connection: 1, Closure: &replica.Closure{}},
+		&replica.Unsubscribe{Connection: 1, Filters: []string{"$foxmq/claim/x"}},
+	} {
+		for _, hasty := range []bool{false, true} {
+			w, token := resumableHolder(t)
+			v := w.comeBack("first", "", replica.Lease{Key: keyed.Key, Hasty: hasty})
+			w.apply(2, release)
+
+			waited := w.vacancy()
+			next, _ := w.ViewClaim("x")
+			if v.Token <= token || next.ClientID != "second" || (waited > replica.ClaimProofPeriod+keyed.Length) != hasty {
+				t.Errorf("%+v, hasty %v: resumed as %+v, vacant for %v, then %+v", release, hasty, v, waited, next)
+			}
+		}
+	}
+}
+
+func TestResumingNeedsNoQuota(t *testing.T) {
+	w := newReloaded(t, level.Highest, replica.DefaultLimits)
+	w.apply(1, &replica.Connect{Connection: 1, ClientID: "first", User: "ann"})
+	w.apply(1, claimOf(1, keyed, "x"))
+	w.apply(0, quotaOf("ann", replica.PoolClaims, 1))
+
+	if v := w.comeBack("first", "ann", keyed); v.Token == 0 {
+		t.Errorf("the claim is %+v", v)
+	}
+}
+
+func TestAWaitingConnectionCanStillResume(t *testing.T) {
+	w := newReloaded(t, level.Highest, replica.DefaultLimits)
+	long := strings.Repeat("c", 3000)
+	w.apply(1, &replica.Connect{Connection: 1, ClientID: long})
+	w.apply(1, claimOf(1, keyed, "x"))
+	w.comeBack(long, "", replica.Lease{})
+
+	w.apply(2, claimOf(1, keyed, "x"))
+	if v, _ := w.ViewClaim("x"); v.Token == 0 || v.Waiting != 0 {
+		t.Errorf("the token is %d, and %d wait", v.Token, v.Waiting)
+	}
+}
+
+func TestAClaimIsResumedAfterARestore(t *testing.T) {
+	w, token := resumableHolder(t)
+	w.Resettle(4)
+	w.reload()
+
+	if v := w.comeBack("first", "", keyed); v.Token <= token {
+		t.Errorf("the claim is %+v", v)
+	}
+}
+
+func TestForgettingSparesAClaimThatWasMadeAnew(t *testing.T) {
+	w := newReloaded(t, level.Highest, replica.DefaultLimits)
+	w.apply(0, &replica.Connect{Connection: 1, ClientID: "c", Expiry: 60})
+	w.apply(0, claimOf(1, keyed, "x", "y"))
+	w.apply(0, &replica.Connect{Connection: 2, ClientID: "c", Expiry: 60})
+	w.apply(0, claimOf(2, keyed, "x"))
+	w.apply(0, &replica.ForgetClaims{Connection: 2})
+
+	kept := w.Resumption("c").Notices
+	if v, _ := w.ViewClaim("x"); v.Token == 0 || len(kept) != 1 || kept[0].Filter != "$foxmq/claim/x" {
+		t.Errorf("the claim is %+v, and the session keeps %+v", v, kept)
+	}
+}
+
+func TestCommandsForReconnectsNeedTheirLevel(t *testing.T) {
+	w := newReloaded(t, level.Shares, replica.DefaultLimits)
+	w.apply(0, &replica.Connect{Connection: 1, ClientID: "c", Expiry: 60})
+
+	bid := &replica.Instructions{Bid: replica.Bid{PacketID: 1}}
+	for _, cmd := range []replica.Command{
+		claimOf(1, keyed, "x"),
+		claimOf(1, replica.Lease{Hasty: true}, "x"),
+		&replica.ForgetClaims{Connection: 1},
+		&replica.Publish{Connection: 1, Message: replica.Message{Topic: "t"}, Instructions: bid},
+	} {
+		if res := w.apply(0, cmd); res.Outcome != replica.Invalid {
+			t.Errorf("%+v has the outcome %v", cmd, res.Outcome)
+		}
+	}
+
+	w.apply(0, claimOf(1, replica.Lease{}, "x"))
+	if w.Subscribed("c", "$foxmq/claim/x") {
+		t.Error("the session keeps the name of its claim")
+	}
+}
