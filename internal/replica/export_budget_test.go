@@ -25,3 +25,10 @@ func (m *Machine) Overload(member int) {
 	n := m.members.nodes[member]
 	m.bill(n, &n.budget.timed)
 }
+
+// Decodes reports whether a command is well-formed at the machine's level.
+func (m *Machine) Decodes(cmd Command) bool {
+	d := newDecoder(cmd.Append(nil), m.level, nil)
+	d.command()
+	return d.Err == nil
+}
