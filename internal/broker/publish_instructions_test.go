@@ -203,11 +203,11 @@ func TestARepetitionGetsThePositionOfTheFirstMessage(t *testing.T) {
 		p.connect(resuming)
 		p.take()
 		p.store("k", "1", 2, "if=absent", "once=a") // by its packet identifier
-		p.getsUntimed("PUBREC #1 foxmq-index=4")
+		p.getsUntimed("PUBREC #1 foxmq-index=4 foxmq-repeated=1")
 		p.pubrel(1)
 		p.take()
 		p.store("k", "1", 2, "if=absent", "once=a") // by its ID
-		p.getsUntimed("PUBREC #1 foxmq-index=4")
+		p.getsUntimed("PUBREC #1 foxmq-index=4 foxmq-repeated=1")
 		p.pubrel(1)
 		p.gets("PUBCOMP #1")
 		other.gets(`PUBLISH k "1"`)
@@ -238,7 +238,7 @@ func TestANodeDoesNotRefuseARepetition(t *testing.T) {
 		p.getsUntimed("PUBACK #1 foxmq-index=4")
 		for name, code := range map[string]string{"secret": "87", "k/backlog": "97", "k/hook": "80"} {
 			p.store(name, "v", 1, "once=a")
-			p.getsUntimed("PUBACK #1 foxmq-index=4")
+			p.getsUntimed("PUBACK #1 foxmq-index=4 foxmq-repeated=1")
 			p.store(name, "v", 1, "once=b")
 			p.gets("PUBACK #1 " + code)
 			other.store(name, "v", 1, "once=a")
@@ -279,7 +279,8 @@ func TestResults(t *testing.T) {
 		p.store("k", "1", 1, "reply=1", "if=absent", "once=a")
 		p.getsUntimed("PUBACK #1", result(`{"ok":true,"code":0,"topic":"k","version":"3","index":3}`, " index=3"))
 		p.store("k", "1", 0, "reply=1", "once=a")
-		p.getsUntimed(result(`{"ok":true,"code":0,"topic":"k","version":"3","index":3,"repeated":true}`, " index=3"))
+		p.getsUntimed(result(`{"ok":true,"code":0,"topic":"k","version":"3","index":3,"repeated":true}`,
+			" index=3 repeated=1"))
 		p.store("$foxmq/first/k", "2", 1, "reply=1")
 		p.getsUntimed("PUBACK #1 83", result(
 			`{"ok":false,"code":131,"topic":"k","version":"3","index":3,"failed":"absent","reason":"the condition \"absent\" does not hold"}`,

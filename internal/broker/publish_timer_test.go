@@ -101,9 +101,9 @@ func TestTimersAreCheckedWhenTheyAreSet(t *testing.T) {
 			p.instruct("$foxmq/delay/1/"+name, "v", 1)
 			p.gets("PUBACK #1 87")
 		}
-		for range 2 {
+		for _, repeated := range []string{"", " foxmq-repeated=1"} {
 			p.instruct("$foxmq/delay/1/k", "once", 1, "if=absent k", "once=a")
-			p.getsUntimed("PUBACK #1 foxmq-index=3")
+			p.getsUntimed("PUBACK #1 foxmq-index=3" + repeated)
 		}
 		p.retain("k", "now")
 		p.take()

@@ -212,7 +212,7 @@ func TestAResentWinningBidIsToldThatItWon(t *testing.T) {
 		users.guests = true
 		playAgreement(t, users.config(), func(k *kit) {
 			ann, sub := k.join("ann", mqtt.V5, resuming), k.join("sub", mqtt.V5)
-			sub.subscribe("task")
+			sub.ask(1, mqtt.Subscription{Filter: "task"})
 			ann.send(bid("ann", qos, 7, false))
 			ann.getsUntimed(answer)
 
@@ -222,7 +222,7 @@ func TestAResentWinningBidIsToldThatItWon(t *testing.T) {
 				ann.send(bid("ann", qos, 7, true))
 				ann.getsUntimed(answer + " foxmq-repeated=1")
 			}
-			sub.hears("PUBLISH task ann")
+			sub.hears("SUBACK #1 00", "PUBLISH task ann")
 		})
 	}
 }
