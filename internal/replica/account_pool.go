@@ -40,14 +40,17 @@ var poolNames = [Pools]string{
 // String returns the name that operators see.
 func (p Pool) String() string { return poolNames[p] }
 
-// Size returns the limit of a pool. The limit of PoolConnections applies to each node separately.
-func (l *Limits) Size(p Pool) int64 {
-	return int64([Pools]int{
-		l.Connections, l.Sessions, l.SessionBytes, l.SubscriptionBytes, l.Retained, l.RetainedBytes, l.WorkQueues,
-		l.Queued, l.QueuedBytes, l.Queued, l.QueuedBytes,
-		l.OnceIDs, l.Timers, l.TimerBytes, l.Claims,
-	}[p])
+// Limit returns the limit that bounds the pool.
+func (p Pool) Limit() Limit {
+	return [Pools]Limit{
+		LimitConnections, LimitSessions, LimitWillBytes, LimitSubscriptionBytes, LimitRetained, LimitRetainedBytes,
+		LimitQueues, LimitWaiting, LimitWaitingBytes, LimitWaiting, LimitWaitingBytes,
+		LimitOnceIDs, LimitTimers, LimitTimerBytes, LimitClaims,
+	}[p]
 }
+
+// Size returns the limit of a pool. The limit of PoolConnections applies to each node separately.
+func (all *Limits) Size(p Pool) int64 { return all.Get(p.Limit()) }
 
 // maxCountReserve applies to pools that count items rather than bytes. It bounds the reserve: the
 // part of a pool that its largest user must leave free for others. With this bound, one user can
@@ -60,12 +63,12 @@ func countPool(size, used int) share.Pool {
 	return p
 }
 
-func bytePool(size, used int) share.Pool { return share.Of(int64(size), int64(used)) }
+func bytePool[N int | int64](size, used N) share.Pool { return share.Of(int64(size), int64(used)) }
 
-// excess describes the share or quota that a request would exceed. The zero value means that it
-// exceeds none.
+// excess describes the share, quota or memory bound that a request would exceed. The zero value means
+// that it exceeds none.
 type excess struct {
-	reason loss.Reason // ShareFull or QuotaFull
+	reason loss.Reason // ShareFull, QuotaFull or MemoryFull
 	pool   Pool
 	holder *account
 }
@@ -77,10 +80,15 @@ func (e excess) found() bool { return e.holder != nil }
 // differ if an item changes its holder or is shared by several holders. A request that grows
 // neither is always allowed.
 func (m *Machine) exceeds(a *account, p Pool, room share.Pool, more, own int) excess {
+	return m.exceedsBy(a, p, room, int64(more), int64(own))
+}
+
+// exceedsBy is exceeds for amounts that may need 64 bits.
+func (m *Machine) exceedsBy(a *account, p Pool, room share.Pool, more, own int64) excess {
 	if m.level < level.Shares || more <= 0 && own <= 0 {
 		return excess{}
 	}
-	after := a.held[p] + int64(own)
+	after := a.held[p] + own
 	if a.quota != nil && own > 0 && after > a.quota.limits[p] {
 		return excess{loss.QuotaFull, p, a}
 	}
@@ -88,8 +96,11 @@ func (m *Machine) exceeds(a *account, p Pool, room share.Pool, more, own int) ex
 	if a.Kind == OperatorHolder {
 		admits = room.AdmitsOperator
 	}
-	if !admits(after-int64(more), int64(more)) {
+	if !admits(after-more, more) {
 		return excess{loss.ShareFull, p, a}
+	}
+	if !m.fitsMemory(a, p, room, more) {
+		return excess{loss.MemoryFull, p, a}
 	}
 	return excess{}
 }
@@ -99,8 +110,11 @@ func (m *Machine) exceeds(a *account, p Pool, room share.Pool, more, own int) ex
 func (m *Machine) allows(e excess) bool {
 	if e.found() {
 		reason := loss.ShareRefused
-		if e.reason == loss.QuotaFull {
+		switch e.reason {
+		case loss.QuotaFull:
 			reason = loss.QuotaRefused
+		case loss.MemoryFull:
+			reason = loss.MemoryRefused
 		}
 		m.lose(reason, loss.Owner{Kind: loss.Pool, Name: e.pool.String(), User: e.holder.String()}, 1)
 	}
@@ -118,7 +132,7 @@ func (m *Machine) exceedsSubscriptions(a *account, cost int) excess {
 // subscription's progress through the retained messages), or for a membership in a work queue. A
 // negative cost releases the charge.
 func (m *Machine) chargeSubscription(s *session, cost int) {
-	m.sessions.subscriptionBytes += cost
-	s.subscriptionBytes += cost
+	m.sessions.subscriptionBytes += int64(cost)
+	s.subscriptionBytes += int64(cost)
 	s.account.add(PoolSubscriptionBytes, cost)
 }

@@ -60,17 +60,18 @@ func (m *Machine) exceedsResume(a *account, s *session) excess {
 	}
 	m.meter.count(s.queue.live, stepPrice)
 
-	var waiting, size int
+	var waiting int
+	var size int64
 	for _, p := range s.queue.from(0) {
 		if !p.body.message.Direct { // direct messages are discarded when the user changes
 			waiting++
-			size += p.ownBytes() + deliveryOverhead + oneIf(!p.body.claims.has(a))*p.body.message.size()
+			size += int64(p.ownBytes() + deliveryOverhead + oneIf(!p.body.claims.has(a))*p.body.message.size())
 		}
 	}
 	count, bytes := m.waitingPools()
-	return cmp.Or(m.exceeds(a, PoolWaiting, count, 0, waiting), m.exceeds(a, PoolWaitingBytes, bytes, 0, size),
+	return cmp.Or(m.exceeds(a, PoolWaiting, count, 0, waiting), m.exceedsBy(a, PoolWaitingBytes, bytes, 0, size),
 		m.exceeds(a, PoolWillBytes, m.willPool(), 0, s.pageCost()),
-		m.exceeds(a, PoolSubscriptionBytes, bytePool(m.limits.SubscriptionBytes, m.sessions.subscriptionBytes),
+		m.exceedsBy(a, PoolSubscriptionBytes, bytePool(m.limits.SubscriptionBytes, m.sessions.subscriptionBytes),
 			0, s.subscriptionBytes))
 }
 
@@ -84,7 +85,7 @@ func (m *Machine) chargeSession(s *session, sign int) {
 	}
 	m.counts.Sessions += sign * oneIf(s.persistent)
 	s.account.add(PoolSessions, sign*oneIf(s.persistent))
-	s.account.add(PoolSubscriptionBytes, sign*s.subscriptionBytes)
+	s.account.held[PoolSubscriptionBytes] += int64(sign) * s.subscriptionBytes
 	m.chargeWill(s, sign*s.cost())
 	m.chargePages(s, sign*s.pageCost())
 	s.account.pins += sign
@@ -93,7 +94,7 @@ func (m *Machine) chargeSession(s *session, sign int) {
 
 // chargeWill counts bytes towards Limits.SessionBytes.
 func (m *Machine) chargeWill(s *session, bytes int) {
-	m.counts.SessionBytes += bytes
+	m.counts.SessionBytes += int64(bytes)
 	s.account.add(PoolWillBytes, bytes)
 }
 

@@ -339,14 +339,14 @@ func TestAGreedyUserLeavesRoomInEveryPool(t *testing.T) {
 		{replica.PoolWaiting, func(l *replica.Limits, scale int) { l.Queued = scale * 80 }, waysToWait, waits},
 		{
 			replica.PoolWaitingBytes,
-			func(l *replica.Limits, scale int) { l.QueuedBytes = scale << 17 },
+			func(l *replica.Limits, scale int) { l.QueuedBytes = int64(scale) << 17 },
 			waysToWait,
 			waits,
 		},
 		{replica.PoolRetained, func(l *replica.Limits, scale int) { l.Retained = scale * 64 }, waysToRetain, retains},
 		{
 			replica.PoolRetainedBytes,
-			func(l *replica.Limits, scale int) { l.RetainedBytes = scale << 17 },
+			func(l *replica.Limits, scale int) { l.RetainedBytes = int64(scale) << 17 },
 			waysToRetain,
 			retains,
 		},
@@ -368,7 +368,7 @@ func TestAGreedyUserLeavesRoomInEveryPool(t *testing.T) {
 				}
 			},
 		}, func(w *town) bool { return w.resident("bob").admitted }},
-		{replica.PoolWillBytes, func(l *replica.Limits, scale int) { l.SessionBytes = scale << 17 }, map[string]way{
+		{replica.PoolWillBytes, func(l *replica.Limits, scale int) { l.SessionBytes = int64(scale) << 17 }, map[string]way{
 			"wills": byConnecting(func(user string, _, size int) replica.Connect {
 				return replica.Connect{Will: letter(user, size, false)}
 			}, false),
@@ -392,7 +392,7 @@ func TestAGreedyUserLeavesRoomInEveryPool(t *testing.T) {
 		}},
 		{
 			replica.PoolSubscriptionBytes,
-			func(l *replica.Limits, scale int) { l.SubscriptionBytes, l.Replay = scale<<17, 1 },
+			func(l *replica.Limits, scale int) { l.SubscriptionBytes, l.Replay = int64(scale)<<17, 1 },
 			map[string]way{
 				"filters":              byFilters(replica.Subscribe{}, "%u/%x"),
 				"shared subscriptions": byFilters(replica.Subscribe{}, "$share/g/%u/%x"),

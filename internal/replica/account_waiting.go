@@ -90,7 +90,8 @@ func (m *Machine) exceedsWaiting(recipient *account, b *body, n, own int) excess
 	a, p := b.payer(recipient)
 	count, bytes := m.waitingPools()
 	size, own := b.message.size(), n*(own+deliveryOverhead)
-	if a.quota == nil && count.Plenty(int64(n)) && bytes.Plenty(int64(size+own)) {
+	plenty := count.Plenty(int64(n)) && bytes.Plenty(int64(size+own)) && m.memoryPool().Plenty(int64(size+own))
+	if a.quota == nil && plenty {
 		return excess{}
 	}
 	return cmp.Or(m.exceeds(a, p, count, n, n),
@@ -138,7 +139,7 @@ func (m *Machine) chargeQueue(q *workQueue, sign int) {
 	for _, l := range q.lanes() {
 		l.eachJob(func(j *job) { m.chargeJob(j, sign) })
 	}
-	m.sessions.subscriptionBytes += sign * SubscriptionCost(q.filter)
+	m.sessions.subscriptionBytes += int64(sign * SubscriptionCost(q.filter))
 	q.account.add(PoolSubscriptionBytes, sign*SubscriptionCost(q.filter))
 	q.account.add(PoolQueues, sign)
 	m.accounts.removeIfUnused(q.account)

@@ -92,7 +92,7 @@ func (m *Machine) countConnection(s *session) {
 	m.meter.count(1, recordPrice)
 	m.meter.count(len(s.client)+len(s.user), bytePrice)
 	m.meter.count(len(s.subscriptions)+len(s.workers())+len(s.queue.movable), recipientPrice)
-	m.meter.count(s.subscriptionBytes/levelOverhead, stepPrice)
+	m.meter.count(int(s.subscriptionBytes/levelOverhead), stepPrice)
 }
 
 // countRecheck counts a ban or a change of users, after which the nodes check all their clients.

@@ -147,6 +147,10 @@ func (d *decoder) fields(kind byte) Command {
 		return d.caughtUp()
 	case kindApprove:
 		return d.approve()
+	case kindAskLimits:
+		return &AskLimits{Values: d.limitValues()}
+	case kindOfferMemory:
+		return &OfferMemory{Bytes: d.memory()}
 	case kindConfirm:
 		return d.confirm()
 	}

@@ -45,6 +45,12 @@ const (
 	kindSteerWorker
 )
 
+// The kinds of commands about capacity.
+const (
+	kindAskLimits = iota + 64
+	kindOfferMemory
+)
+
 // The flags of a message's encoding. Its two lowest bits are the QoS.
 const (
 	flagRetain = 1 << (iota + 2)

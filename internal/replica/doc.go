@@ -22,7 +22,7 @@
 //	shared              shared subscriptions ($share/)
 //	work*               work queues ($queue/)
 //	history*            persistent sessions that read the history
-//	limits, account*    limits on the state, and each user's shares and quotas
+//	limits*, account*   limits on the state, the members' votes on them, and each user's shares and quotas
 //	budget*             counted work, and the limit on each member's outstanding work
 //	ban*, keyvalue      bans, and values that operators store, such as users
 //	author              the member that last changed a user, quota, queue or bridge

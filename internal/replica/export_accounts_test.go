@@ -84,7 +84,7 @@ func (m *Machine) Audit() error {
 			}
 		}
 	}
-	if m.sessions.pageBytes != pageBytes {
+	if m.sessions.pageBytes != int64(pageBytes) {
 		return fmt.Errorf("pages of %d bytes, want %d", m.sessions.pageBytes, pageBytes)
 	}
 	got, quotas := map[Holder]Amounts{}, 0

@@ -166,7 +166,7 @@ func (m *Machine) recall(s *session, r *Recall, res *Result) Outcome {
 		return Stale
 	}
 	m.changes.touch(b)
-	m.meter.countRehash(b.bytes + s.subscriptionBytes)
+	m.meter.countRehash(b.bytes + int(min(s.subscriptionBytes, 1<<30)))
 
 	var by *recaller
 	if m.level >= level.OwnRecalls {

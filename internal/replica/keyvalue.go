@@ -115,11 +115,12 @@ func (all *keyValues) count(e *KeyValue, sign int) {
 // fits reports whether there is room for an entry, given the number and size of the stored entries
 // with which it shares the limits.
 func (all *keyValues) fits(e *KeyValue, count, size int, limits *Limits) bool {
+	entries, bytes := 1, e.size()
 	if old := all.byKey[e.Key]; old != nil {
-		count--
-		size -= old.size()
+		entries = 0
+		bytes -= old.size()
 	}
-	return count < limits.Entries && size+e.size() <= limits.EntryBytes
+	return within(limits.Entries, count, entries) && within(limits.EntryBytes, int64(size), bytes)
 }
 
 // put stores an entry, replacing an older one with the same key. It returns nil if there is no room
@@ -187,7 +188,7 @@ func (c *Put) apply(m *Machine, res *Result) Outcome {
 		e.Node = old.Node
 	case permanent:
 		// Nobody can remove an erasure, so each member has its own limit, and can use up only that.
-		room = entries.erasures[e.Node] < m.limits.Entries
+		room = entries.erasures[e.Node] < m.initialLimits.Entries
 	}
 
 	if len(c.Value) == 0 {

@@ -111,15 +111,15 @@ func tightLimits(d *dice) replica.Limits {
 	return replica.Limits{
 		Connections:          2 + d.below(4),
 		Retained:             2 + d.below(6),
-		RetainedBytes:        1000 + d.below(4000),
+		RetainedBytes:        int64(1000 + d.below(4000)),
 		Sessions:             2 + d.below(5),
-		SessionBytes:         600 + d.below(3000),
+		SessionBytes:         int64(600 + d.below(3000)),
 		SessionSubscriptions: 2 + d.below(5),
-		SubscriptionBytes:    2000 + d.below(9000),
+		SubscriptionBytes:    int64(2000 + d.below(9000)),
 		Queue:                2 + d.below(8),
-		QueueBytes:           600 + d.below(4000),
+		QueueBytes:           int64(600 + d.below(4000)),
 		Queued:               4 + d.below(30),
-		QueuedBytes:          1000 + d.below(8000),
+		QueuedBytes:          int64(1000 + d.below(8000)),
 		Bans:                 1 + d.below(4),
 	}
 }

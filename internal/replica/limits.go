@@ -1,23 +1,19 @@
 package replica
 
-import (
-	"math"
-
-	"github.com/foxmq/foxmq/internal/cluster/level"
-)
+import "github.com/foxmq/foxmq/internal/cluster/level"
 
 // Limits bounds the state machine's state. All nodes must have the same limits, or their states
-// would differ, so they cannot be configured per node. Exceeding a limit causes the outcome Full,
-// reason code 0x97 for a subscription, or an Overflow effect for a delivery.
+// would differ, so the members vote on them (limits_vote.go). Exceeding a limit causes the outcome
+// Full, reason code 0x97 for a subscription, or an Overflow effect for a delivery.
 type Limits struct {
-	Connections   int // live connections of one node
-	Retained      int // number of retained messages
-	RetainedBytes int // total size of retained messages, including the publisher's client ID and messageOverhead
+	Connections   int   // live connections of one node
+	Retained      int   // number of retained messages
+	RetainedBytes int64 // total size of retained messages, including the publisher's client ID and messageOverhead
 
-	Sessions             int // number of persistent sessions
-	SessionBytes         int // total size of all sessions and connections, see session.cost
-	SessionSubscriptions int // subscriptions of one session
-	SubscriptionBytes    int // total size of all subscriptions, see SubscriptionCost
+	Sessions             int   // number of persistent sessions
+	SessionBytes         int64 // total size of all sessions and connections, see session.cost
+	SessionSubscriptions int   // subscriptions of one session
+	SubscriptionBytes    int64 // total size of all subscriptions, see SubscriptionCost
 
 	// Queue and QueueBytes bound the unfinished deliveries of one session. The size of a delivery
 	// includes the message, messageOverhead, 4 bytes for each subscription identifier, and the name
@@ -25,12 +21,12 @@ type Limits struct {
 	// count. But once the number of such messages reaches Queue, in the session's queue or in one
 	// Subscribe, further subscriptions that request retained messages are refused.
 	Queue      int
-	QueueBytes int
+	QueueBytes int64
 	// Queued and QueuedBytes bound the unfinished deliveries of all sessions. A message counts only
 	// once here, however many sessions wait for it. Each delivery adds its subscription
 	// identifiers, the name of its shared subscription, and deliveryOverhead.
 	Queued      int
-	QueuedBytes int
+	QueuedBytes int64
 
 	// Maximum number of retained messages that one transaction sends to new subscriptions, from
 	// level.Blocks on.
@@ -44,17 +40,17 @@ type Limits struct {
 
 	Claims int // claims that connections hold or wait for; one connection may have up to SessionSubscriptions
 
-	Timers     int // number of delayed messages
-	TimerBytes int // their total size, including names, messageOverhead and timerOverhead
+	Timers     int   // number of delayed messages
+	TimerBytes int64 // their total size, including names, messageOverhead and timerOverhead
 
 	// Entries and EntryBytes bound the number of entries, and the total size of their keys and
 	// values. From level.CheckedEntries on they count only users, and each member may also store
 	// Entries erasures.
 	Entries    int
-	EntryBytes int
+	EntryBytes int64
 }
 
-// DefaultLimits are the limits of every production cluster.
+// DefaultLimits are the limits with which every production cluster begins.
 var DefaultLimits = Limits{
 	Connections:          1 << 20,
 	Retained:             1 << 20,
@@ -77,6 +73,10 @@ var DefaultLimits = Limits{
 	Entries:              1 << 20,
 	EntryBytes:           256 << 20,
 }
+
+// within reports whether a limit allows its use to change by an amount. Only growth is refused, since
+// the limit may have been lowered below its use.
+func within[N int | int64](limit, used N, more int) bool { return more <= 0 || used+N(more) <= limit }
 
 // messageOverhead is added to the size of each message, in bytes, for the memory that its
 // bookkeeping takes.
@@ -111,18 +111,18 @@ func sessionCost(client, user string, will *Message, in *Instructions) int {
 // Counts has the current size of the state. Its counters of events, such as refusals, start when
 // this node creates the state machine.
 type Counts struct {
-	Connections   int `json:"connections"`
-	Retained      int `json:"retained"`
-	RetainedBytes int `json:"retained_bytes"`
-	Sessions      int `json:"sessions"`      // persistent sessions
-	SessionBytes  int `json:"session_bytes"` // size of wills, long client IDs and long user names
-	Subscriptions int `json:"subscriptions"` // subscriptions of persistent sessions, and shared subscriptions
-	Groups        int `json:"groups"`        // shared subscriptions, however many members each has
-	Queued        int `json:"queued"`        // unfinished deliveries at QoS 1 and 2
-	QueuedBytes   int `json:"queued_bytes"`  // size of those deliveries and their messages
-	Bans          int `json:"bans"`          // active bans
-	Entries       int `json:"entries"`       // key-value entries, such as users of the cluster
-	EntryBytes    int `json:"entry_bytes"`   // size of their keys and values
+	Connections   int   `json:"connections"`
+	Retained      int   `json:"retained"`
+	RetainedBytes int64 `json:"retained_bytes"`
+	Sessions      int   `json:"sessions"`      // persistent sessions
+	SessionBytes  int64 `json:"session_bytes"` // size of wills, long client IDs and long user names
+	Subscriptions int   `json:"subscriptions"` // subscriptions of persistent sessions, and shared subscriptions
+	Groups        int   `json:"groups"`        // shared subscriptions, however many members each has
+	Queued        int   `json:"queued"`        // unfinished deliveries at QoS 1 and 2
+	QueuedBytes   int64 `json:"queued_bytes"`  // size of those deliveries and their messages
+	Bans          int   `json:"bans"`          // active bans
+	Entries       int   `json:"entries"`       // key-value entries, such as users of the cluster
+	EntryBytes    int   `json:"entry_bytes"`   // size of their keys and values
 
 	// From level.CheckedEntries on, these entries are not users, and take no room from them.
 	PermanentEntries    int `json:"permanent_entries"`
@@ -161,7 +161,7 @@ type Counts struct {
 	ConditionsFailed uint64 `json:"conditions_failed"`
 
 	Timers          int    `json:"timers"`           // delayed messages that wait
-	TimerBytes      int    `json:"timer_bytes"`      // their size
+	TimerBytes      int64  `json:"timer_bytes"`      // their size
 	TimersFired     uint64 `json:"timers_fired"`     // delayed messages that were published
 	TimersCancelled uint64 `json:"timers_cancelled"` // timers that a client or an operator has cancelled
 	TimersRefused   uint64 `json:"timers_refused"`   // timers refused because of Limits, a share or a quota
@@ -187,7 +187,7 @@ func (m *Machine) Connections(member int) int { return len(m.members.get(member)
 func (m *Machine) Counts() Counts {
 	c := m.counts
 	c.Retained, c.RetainedBytes = m.retained.topics.Len(), m.retained.bytes
-	c.QueuedBytes += min(c.Queued*m.overhead(), math.MaxInt-c.QueuedBytes)
+	c.QueuedBytes += int64(c.Queued) * int64(m.overhead())
 	c.Groups, c.WorkQueues = len(m.groups.byName), len(m.work.byName)
 	c.Bans, c.OnceIDs = len(m.bans.byTarget), len(m.once.byKey)
 	c.Timers, c.TimerBytes = len(m.timers.byID), m.timers.bytes

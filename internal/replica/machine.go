@@ -11,7 +11,8 @@ import (
 // Machine is the replicated state machine. See the package comment.
 type Machine struct {
 	meta
-	limits Limits
+	limits        Limits // initialLimits, with the values that the members have agreed on
+	initialLimits Limits
 
 	// The parts of the state. The package comment lists their files.
 	members   memberSet
@@ -30,6 +31,7 @@ type Machine struct {
 	running   runningClock
 	tree      tree
 	budgets   budgets
+	agreed    agreedLimits
 
 	observer Observer
 	changes  changes
@@ -39,6 +41,7 @@ type Machine struct {
 
 	// These fields are used while a transaction is applied.
 	messages uint32 // number of messages delivered so far at this index
+	resuming bool   // the limits are being checked for a session that resumes; see mayResume
 	meter    meter
 	matching matching
 	topics   interner
@@ -62,7 +65,8 @@ type meta struct {
 
 // New returns an empty state machine for a cluster with the given number of founding members.
 func New(members int, limits Limits) *Machine {
-	m := &Machine{meta: meta{level: level.First}, limits: limits}
+	m := &Machine{meta: meta{level: level.First}, limits: limits, initialLimits: limits}
+	m.agreed.members = &m.members
 	m.resetMembers(members)
 
 	m.sessions.byClient = map[string]*session{}
@@ -71,7 +75,7 @@ func New(members int, limits Limits) *Machine {
 	m.retained = retained{
 		changes:  &m.changes,
 		meter:    &m.meter,
-		limits:   limits,
+		limits:   &m.limits,
 		accounts: &m.accounts,
 		replayed: map[version]*body{},
 	}

@@ -39,6 +39,10 @@ type node struct {
 	assemblies  [Lanes + 1]assembly // the commands that it is sending in fragments or parts, by lane
 	budget      memberBudget        // stored in the record of Machine.budgets
 	deaths      uint64              // how often it was declared dead; not part of the replicated state
+
+	// What the member has announced; stored in the record of Machine.agreed.
+	askedLimits   LimitValues
+	offeredMemory int64
 }
 
 func newNode(member int) *node {
@@ -153,6 +157,7 @@ func (m *Machine) switchList(res *Result) {
 	}
 	m.grow(m.members.list.Members[len(m.members.list.Members)-1].Number + 1)
 	m.switches, m.poll = m.members.list.Number-1, noPoll
+	m.recountAnnouncements()
 
 	// The open check may lack only the answer of a member that has left, so ask again.
 	if m.budgets.check > 0 {
@@ -247,6 +252,7 @@ func (m *Machine) Resettle(members int) {
 	m.settleClaims(&res)
 	m.sessions.restartOverdue()
 	m.resetMembers(members)
+	m.recountAnnouncements()
 	for _, s := range m.sessions.byClient {
 		s.conn = Conn{Number: 1} // a placeholder: it has incarnation 0, which no node ever uses
 		m.changes.touch(s)

@@ -87,7 +87,7 @@ func (o *oracle) put(node int, p *replica.Put) (outcome string) {
 		return "stale"
 	case len(p.Value) == 0:
 		o.entries = others
-	case count == scriptLimits.Entries || size > scriptLimits.EntryBytes:
+	case count == scriptLimits.Entries || int64(size) > scriptLimits.EntryBytes:
 		return "full"
 	default:
 		o.entries = append(others, changed)

@@ -256,8 +256,8 @@ func TestAllFeaturesAcrossAnUpgrade(t *testing.T) {
 		limits := replica.DefaultLimits
 		limits.Replay = 2
 		limits.Queue = oneOf(x, 5, 200)
-		limits.QueuedBytes = oneOf(x, 5000, 1<<20)
-		limits.SubscriptionBytes = oneOf(x, 9000, 1<<20)
+		limits.QueuedBytes = oneOf[int64](x, 5000, 1<<20)
+		limits.SubscriptionBytes = oneOf[int64](x, 9000, 1<<20)
 		x.m = newReloaded(t, levels[x.IntN(len(levels)-1)], limits)
 		x.m.every = 3 + x.Uint64N(20)
 		for range x.IntN(300) {

@@ -241,7 +241,7 @@ func agreesWithTheOracle(t *testing.T, least int) {
 		}
 		compare(t, 200, a, o, now+1000*second, 0, replica.Header{Incarnation: 50, Number: 1}, &replica.Tick{})
 		c := a.Counts()
-		if c.Sessions+c.Connections+c.Subscriptions+c.Groups+c.Queued+c.QueuedBytes != 0 {
+		if c.Sessions+c.Connections+c.Subscriptions+c.Groups+c.Queued != 0 || c.QueuedBytes != 0 {
 			t.Fatalf("something is left: %+v", c)
 		}
 	})

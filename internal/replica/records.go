@@ -14,6 +14,8 @@ import (
 //	meta          -                      index, time, number of bodies created; above level 1 also
 //	                                     the level and the gaps; once a list of members was
 //	                                     approved, the number of member changes and the current vote
+//	limits        1, with meta's kind    the agreed limits and the memory bound, and what each member
+//	                                     has announced (limits_vote.go)
 //	member        number                 incarnation, next transaction number, the members that
 //	                                     consider it down
 //	body          id                     a queued message, shared by all its deliveries

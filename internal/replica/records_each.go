@@ -8,6 +8,7 @@ import "bytes"
 func (m *Machine) EachRecord(f func(key, value []byte)) {
 	w := &walk{machine: m, f: f, bodies: map[*body]struct{}{}}
 	w.emit(&m.meta)
+	w.emit(&m.agreed)
 	w.emit(&m.tree)
 	w.emit(&m.running)
 	w.emit(&m.budgets)

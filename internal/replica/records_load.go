@@ -17,9 +17,9 @@ import (
 // to the records.
 //
 // The records may come from an untrusted source: Load returns ErrMalformed if they are not in the
-// form that Flush produces, are inconsistent, or exceed a limit. Only comparing Hash with a trusted
-// value shows whether they are complete and correct. If reading the records fails, the caller must
-// end the sequence and discard the state machine.
+// form that Flush produces, are inconsistent, or exceed the highest value that a limit has had. Only
+// comparing Hash with a trusted value shows whether they are complete and correct. If reading the
+// records fails, the caller must end the sequence and discard the state machine.
 func Load(members int, limits Limits, records iter.Seq2[[]byte, []byte]) (*Machine, error) {
 	m := New(members, limits)
 	l := loader{machine: m, bodies: map[uint64]*body{}, sessions: map[uint64]*session{}}
@@ -37,6 +37,7 @@ func Load(members int, limits Limits, records iter.Seq2[[]byte, []byte]) (*Machi
 		return nil, fmt.Errorf("load records: %w: %d groups without record", ErrMalformed, l.missingGroups)
 	}
 
+	m.limits = limits.with(&m.agreed.values)
 	m.findUnconverted()
 	m.changes.reset() // the loaded records are already stored, so the next Flush must not return them
 	m.hasher.sum = m.hasher.hash.Sum()
@@ -68,7 +69,7 @@ func (l *loader) load(key, value []byte) error {
 	}
 	l.last = append(l.last[:0], key...)
 
-	r := l.record(key[0])
+	r := l.record(key)
 	if !l.check(len(l.Rest) == 0, "extra bytes after the record") {
 		return l.Err
 	}
@@ -93,9 +94,14 @@ func (l *loader) addToHash(r record, key, value []byte) error {
 	return nil
 }
 
-// record reads the value of a record of the given kind. After a failure, the result must not
+// record reads the value of the record with the given key. After a failure, the result must not
 // be used.
-func (l *loader) record(kind byte) record {
+func (l *loader) record(key []byte) record {
+	if bytes.Equal(key, limitsKey) {
+		return l.agreedLimits()
+	}
+
+	kind := key[0]
 	l.check(kind == recordMeta || l.machine.index > 0, "the first record is not the meta record")
 	l.check(recordReaders[kind] != nil, "unknown kind")
 	if l.Err != nil {

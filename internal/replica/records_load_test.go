@@ -128,8 +128,8 @@ func TestLoadKeepsLimits(t *testing.T) {
 	limits.SessionSubscriptions = 3
 	limits.Queued = c.Queued
 	limits.QueuedBytes = c.QueuedBytes
-	limits.QueuedBytes -= c.Queued * replica.DeliveryOverhead // they may be from before the rise
-	limits.Bans, limits.Entries, limits.EntryBytes = c.Bans, c.Entries, c.EntryBytes
+	limits.QueuedBytes -= int64(c.Queued) * replica.DeliveryOverhead // they may be from before the rise
+	limits.Bans, limits.Entries, limits.EntryBytes = c.Bans, c.Entries, int64(c.EntryBytes)
 	if _, err := replica.Load(2, limits, disk.sorted()); err != nil {
 		t.Fatal(err)
 	}

@@ -13,11 +13,11 @@ func TestReleasedLevelsKeepTheirLimits(t *testing.T) {
 		"Replay":     {l.Replay, 1024},
 		"WorkQueues": {l.WorkQueues, 10_000},
 		"Entries":    {l.Entries, 1 << 20},
-		"EntryBytes": {l.EntryBytes, 256 << 20},
+		"EntryBytes": {int(l.EntryBytes), 256 << 20},
 		"OnceIDs":    {l.OnceIDs, 1 << 21},
 		"Claims":     {l.Claims, 1 << 20},
 		"Timers":     {l.Timers, 1 << 20},
-		"TimerBytes": {l.TimerBytes, 1 << 30},
+		"TimerBytes": {int(l.TimerBytes), 1 << 30},
 	} {
 		if limit.got != limit.want {
 			t.Errorf("%s is %d, want %d", name, limit.got, limit.want)

@@ -25,13 +25,13 @@ func (r *Retained) size() int { return r.Message.size() + len(r.ClientID) }
 
 // retained stores the retained messages, at most one per topic.
 type retained struct {
-	limits   Limits
+	limits   *Limits
 	changes  *changes
 	meter    *meter
 	accounts *accounts
 	topics   topic.Names[*retainedEntry]
 	expiring container.Heap[*retainedEntry] // the earliest deadline first
-	bytes    int
+	bytes    int64
 	observe  func(*Message)    // Observer.Retained
 	replayed map[version]*body // the copies of retained messages that are queued for new subscriptions
 }
@@ -62,7 +62,7 @@ func (r *Retained) growth(old *retainedEntry) (count, bytes int) {
 // hasRoom reports whether the limits allow a message to replace the entry old, which may be nil.
 func (all *retained) hasRoom(old *retainedEntry, r *Retained) bool {
 	count, bytes := r.growth(old)
-	return all.topics.Len()+count <= all.limits.Retained && all.bytes+bytes <= all.limits.RetainedBytes
+	return within(all.limits.Retained, all.topics.Len(), count) && within(all.limits.RetainedBytes, all.bytes, bytes)
 }
 
 // exceedsRetained checks whether a new retained message would exceed the account's share or quota.
@@ -82,7 +82,7 @@ func (m *Machine) exceedsRetained(a *account, old *retainedEntry, r *Retained) e
 func (all *retained) charge(a *account, r *Retained, sign int) {
 	all.meter.count(1, recordPrice/2) // a message that replaces another is counted twice
 
-	all.bytes += sign * r.size()
+	all.bytes += int64(sign * r.size())
 	a.add(PoolRetained, sign)
 	a.add(PoolRetainedBytes, sign*r.size())
 	all.accounts.removeIfUnused(a)

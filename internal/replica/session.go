@@ -16,8 +16,8 @@ type sessions struct {
 	urgentTimers, otherTimers schedule
 	overdue                   []*schedule // by member: expired timers that wait for the budget
 
-	subscriptionBytes int      // see Limits.SubscriptionBytes
-	pageBytes         int      // total size of the packet identifiers that wait for PUBREL; see session.pageCost
+	subscriptionBytes int64    // see Limits.SubscriptionBytes
+	pageBytes         int64    // total size of the packet identifiers that wait for PUBREL; see session.pageCost
 	unconverted       []*block // blocks of queued deliveries that are still stored in the old format; see convert
 }
 
@@ -51,7 +51,7 @@ type session struct {
 	work       *sessionWork   // nil unless it has joined a work queue
 	unreleased map[byte]*page // packet identifiers of publishes at QoS 2 that wait for PUBREL
 
-	subscriptionBytes int   // this session's part of sessions.subscriptionBytes
+	subscriptionBytes int64 // this session's part of sessions.subscriptionBytes
 	memberships       int32 // number of shared subscriptions
 	pages             int32 // number of pages in unreleased that are not empty
 
@@ -146,6 +146,9 @@ func (m *Machine) mayConnect(a *account, c *Connect, node int, old *session, pre
 	if !m.roomForConnection(old, node) {
 		return false
 	}
+	if present && c.cost() <= resumedWill {
+		return m.mayResume(a, c, node, old)
+	}
 
 	persistent := present || c.Expiry > 0
 	if persistent && !present && !m.roomForSession(old) {
@@ -157,6 +160,20 @@ func (m *Machine) mayConnect(a *account, c *Connect, node int, old *session, pre
 	return m.allows(m.exceedsConnect(a, c, node, old, persistent))
 }
 
+// mayResume is mayConnect for a session that resumes with a will of the usual size. Only its client
+// can empty its queue, so neither the memory bound nor a lowered limit on wills keeps it out.
+func (m *Machine) mayResume(a *account, c *Connect, node int, old *session) bool {
+	limit := m.limits.SessionBytes
+	m.limits.SessionBytes = m.highest(LimitWillBytes)
+	m.resuming = true
+
+	fits := m.roomForWill(old, c) && m.allows(m.exceedsConnect(a, c, node, old, true))
+
+	m.resuming = false
+	m.limits.SessionBytes = limit
+	return fits
+}
+
 // roomForConnection reports whether the limits allow the node a new connection that replaces the
 // session old, which may be nil.
 func (m *Machine) roomForConnection(old *session, node int) bool {
@@ -165,13 +182,13 @@ func (m *Machine) roomForConnection(old *session, node int) bool {
 	}
 
 	replaces := m.level >= level.FullTakeovers && old != nil && old.connected && old.conn.Node == node
-	return len(m.members.nodes[node].connections)-oneIf(replaces) < m.limits.Connections
+	return within(m.limits.Connections, len(m.members.nodes[node].connections), 1-oneIf(replaces))
 }
 
 // roomForSession reports whether the limits allow a new persistent session that replaces the
 // session old, which may be nil.
 func (m *Machine) roomForSession(old *session) bool {
-	return m.counts.Sessions-oneIf(old != nil && old.persistent) < m.limits.Sessions
+	return within(m.limits.Sessions, m.counts.Sessions, 1-oneIf(old != nil && old.persistent))
 }
 
 // roomForWill reports whether the limits allow the CONNECT's will and client ID to replace those of
@@ -182,7 +199,7 @@ func (m *Machine) roomForWill(old *session, c *Connect) bool {
 	if old != nil {
 		had = old.cost()
 	}
-	return wants <= had || m.counts.SessionBytes-had+wants <= m.limits.SessionBytes
+	return within(m.limits.SessionBytes, m.counts.SessionBytes, wants-had)
 }
 
 // setWill replaces the session's will. Nil removes it.

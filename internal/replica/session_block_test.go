@@ -84,8 +84,8 @@ func TestQueuedBytesLimitBoundsMemory(t *testing.T) {
 		s.machine.Flush(func(key, value []byte) { stored += len(key) + len(value) })
 		used := liveHeap() - before
 		c := s.machine.Counts()
-		if c.QueueRefused == 0 || c.Queued < limits.QueuedBytes/100 ||
-			used > limits.QueuedBytes/2 || stored > 2*c.Queued {
+		if c.QueueRefused == 0 || c.Queued < int(limits.QueuedBytes)/100 ||
+			used > int(limits.QueuedBytes)/2 || stored > 2*c.Queued {
 			t.Errorf("%s: %d deliveries take %d bytes, and %d in records; %d refused",
 				message, c.Queued, used, stored, c.QueueRefused)
 		}

@@ -114,7 +114,7 @@ func (m *Machine) addUse(p *pending) {
 	if b.uses > 1 {
 		return
 	}
-	m.counts.QueuedBytes += b.message.size()
+	m.counts.QueuedBytes += int64(b.message.size())
 	m.changes.revive(b)
 	if p.replayed {
 		m.retained.replayed[version{b.message.Topic, b.position.Index}] = b
@@ -129,7 +129,7 @@ func (m *Machine) removeUse(p *pending) {
 	if b.uses > 0 {
 		return
 	}
-	m.counts.QueuedBytes -= b.message.size()
+	m.counts.QueuedBytes -= int64(b.message.size())
 	m.changes.drop(b)
 	if p.replayed {
 		delete(m.retained.replayed, version{b.message.Topic, b.position.Index})

@@ -19,18 +19,24 @@ type queue struct {
 	// rewrites only one block of deliveries on disk, and not the session's record.
 	implied uint64
 
-	blocks   []*block                   // by ascending numbers
-	emptied  int                        // number of empty blocks that compact has not removed yet
-	live     int                        // number of unfinished deliveries
-	replayed int                        // how many of the deliveries are retained messages for new subscriptions
-	direct   struct{ count, bytes int } // the deliveries of direct messages, which have separate limits
-	bytes    int                        // size of the deliveries that are neither retained nor direct messages
-	expiring container.Heap[*block]     // the blocks with deliveries that can expire
-	overdue  []uint64                   // block.first of the blocks that may have overdue deliveries, ascending
+	blocks   []*block               // by ascending numbers
+	emptied  int                    // number of empty blocks that compact has not removed yet
+	live     int                    // number of unfinished deliveries
+	replayed int                    // how many of the deliveries are retained messages for new subscriptions
+	direct   tally                  // the deliveries of direct messages, which have separate limits
+	bytes    int64                  // size of the deliveries that are neither retained nor direct messages
+	expiring container.Heap[*block] // the blocks with deliveries that can expire
+	overdue  []uint64               // block.first of the blocks that may have overdue deliveries, ascending
 
 	shared      int            // how many of the deliveries belong to shared subscriptions
 	movable     map[string]int // how many of those have QoS 1, by shared subscription; see reassignShared
 	movablePeak int32          // of the map movable, for container.Delete
+}
+
+// tally is the number and the size of some deliveries.
+type tally struct {
+	count int
+	bytes int64
 }
 
 // fits reports whether the limits and shares allow one more delivery of the message in the
@@ -47,7 +53,7 @@ func (m *Machine) roomInQueue(q *queue, b *body, own int) bool {
 	if b.sender != nil {
 		count, bytes = q.direct.count, q.direct.bytes
 	}
-	return count < m.limits.Queue && bytes+b.message.size()+own <= m.limits.QueueBytes
+	return count < m.limits.Queue && within(m.limits.QueueBytes, bytes, b.message.size()+own)
 }
 
 // roomInAll reports whether the limits for all queues together allow one more delivery. The
@@ -55,7 +61,7 @@ func (m *Machine) roomInQueue(q *queue, b *body, own int) bool {
 func (m *Machine) roomInAll(b *body, own, overhead int) bool {
 	fresh := oneIf(b.uses == 0)*b.message.size() + own
 	return m.counts.Queued < m.limits.Queued &&
-		m.counts.QueuedBytes+fresh <= m.limits.QueuedBytes-(m.counts.Queued+1)*overhead
+		m.counts.QueuedBytes+int64(fresh) <= m.limits.QueuedBytes-int64(m.counts.Queued+1)*int64(overhead)
 }
 
 // reserve allocates the given number of consecutive delivery numbers in a session, and returns
@@ -125,16 +131,16 @@ func (m *Machine) countDelivery(b *block, p *pending, sign int) {
 	q, own := &s.queue, p.ownBytes()
 	q.live += sign
 	m.counts.Queued += sign
-	m.counts.QueuedBytes += sign * own
+	m.counts.QueuedBytes += int64(sign * own)
 	m.chargeWaiting(s.account, p.body, own, sign)
 	switch {
 	case p.replayed:
 		q.replayed += sign
 	case p.body.sender != nil:
 		q.direct.count += sign
-		q.direct.bytes += sign * (p.body.message.size() + own)
+		q.direct.bytes += int64(sign * (p.body.message.size() + own))
 	default:
-		q.bytes += sign * (p.body.message.size() + own)
+		q.bytes += int64(sign * (p.body.message.size() + own))
 	}
 }
 

@@ -90,8 +90,9 @@ func (m *Machine) subscribe(s *session, c *Subscribe, res *Result) Outcome {
 			// bounded too.
 			waiting := max(s.queue.replayed, len(res.Effects)-first)
 
-			// Replays can exceed this limit.
-			mayReplay := waiting < m.limits.Queue && m.sessions.subscriptionBytes <= m.limits.SubscriptionBytes
+			// Replays can exceed these limits. Lowering them must not keep a client from repeating
+			// its subscriptions.
+			mayReplay := waiting < m.initialLimits.Queue && m.sessions.subscriptionBytes <= m.highest(LimitSubscriptionBytes)
 			codes[i] = m.grant(s, want, c.ID, mayReplay, &left, res)
 		}
 	}
@@ -144,7 +145,7 @@ func (c *Subscribe) allShared() bool {
 
 func (m *Machine) roomForSubscription(s *session, filter string) bool {
 	return len(s.subscriptions) < m.limits.SessionSubscriptions &&
-		m.sessions.subscriptionBytes+SubscriptionCost(filter) <= m.limits.SubscriptionBytes
+		within(m.limits.SubscriptionBytes, m.sessions.subscriptionBytes, SubscriptionCost(filter))
 }
 
 // maySubscribe checks the limits and the user's share for a new subscription.

@@ -37,7 +37,7 @@ func (m *Machine) chargePage(s *session, sign int) {
 }
 
 func (m *Machine) chargePages(s *session, bytes int) {
-	m.sessions.pageBytes += bytes
+	m.sessions.pageBytes += int64(bytes)
 	s.account.add(PoolWillBytes, bytes)
 }
 

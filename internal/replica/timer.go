@@ -59,7 +59,7 @@ type timers struct {
 	byName map[timerKey]*delayed
 	lines  map[namespace]*timerLine
 	next   container.Heap[*timerLine]
-	bytes  int
+	bytes  int64
 }
 
 // timerState is the record of what all timers share. Its times are on the running clock.
@@ -183,7 +183,11 @@ func (m *Machine) roomForTimer(a *account, old, t *delayed) bool {
 	if old != nil {
 		count, bytes = 0, bytes-old.size()
 	}
-	return len(all.byID)+count <= m.limits.Timers && all.bytes+bytes <= m.limits.TimerBytes && m.allows(cmp.Or(
+
+	if !within(m.limits.Timers, len(all.byID), count) || !within(m.limits.TimerBytes, all.bytes, bytes) {
+		return false
+	}
+	return m.allows(cmp.Or(
 		m.exceeds(a, PoolTimers, countPool(m.limits.Timers, len(all.byID)), count, count),
 		m.exceeds(a, PoolTimerBytes, bytePool(m.limits.TimerBytes, all.bytes), bytes, bytes)))
 }
@@ -242,7 +246,7 @@ func (m *Machine) removeTimer(t *delayed) {
 // chargeTimer counts a timer that is added (sign 1) or removed (sign -1).
 func (m *Machine) chargeTimer(t *delayed, sign int) {
 	a := m.accounts.of(t.line.Holder)
-	m.timers.bytes += sign * t.size()
+	m.timers.bytes += int64(sign * t.size())
 	a.add(PoolTimers, sign)
 	a.add(PoolTimerBytes, sign*t.size())
 	m.accounts.removeIfUnused(a)

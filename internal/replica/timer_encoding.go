@@ -114,7 +114,7 @@ func (l *loader) timer() record {
 	l.check(t.message.Sender != nil, "a timer's message has no sender")
 	l.check(all.byName[timerKey{space, t.name}] == nil, "two timers have the same name")
 	l.check(len(all.byID) < m.limits.Timers, "too many timers")
-	l.check(all.bytes+t.size() <= m.limits.TimerBytes, "timers exceed their size limit")
+	l.check(within(m.limits.TimerBytes, all.bytes, t.size()), "timers exceed their size limit")
 	if l.Err != nil {
 		return nil
 	}

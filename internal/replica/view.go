@@ -20,6 +20,10 @@ type SessionView struct {
 	Will          *Message
 	Subscriptions int // for a local session, only shared subscriptions and work queues count
 	Unfinished    int // number of unfinished deliveries
+
+	// What counts towards Limits.Queue and Limits.QueueBytes.
+	Waiting      int
+	WaitingBytes int64
 }
 
 func (s *session) view() SessionView {
@@ -32,6 +36,8 @@ func (s *session) view() SessionView {
 		Will:          s.will,
 		Subscriptions: len(s.subscriptions) + len(s.workers()),
 		Unfinished:    s.queue.live,
+		Waiting:       s.queue.live - s.queue.replayed - s.queue.direct.count,
+		WaitingBytes:  s.queue.bytes,
 	}
 	if !s.connected && s.expiry != Never {
 		v.Ends = s.endsAt()

@@ -139,7 +139,7 @@ func (all *work) lane(name string) *lane {
 // roomForQueue reports whether the limits allow a new queue and its first member.
 func (m *Machine) roomForQueue(filter string) bool {
 	return len(m.work.byName) < m.limits.WorkQueues &&
-		m.sessions.subscriptionBytes+SubscriptionCost(filter)+workerCost <= m.limits.SubscriptionBytes
+		within(m.limits.SubscriptionBytes, m.sessions.subscriptionBytes, SubscriptionCost(filter)+workerCost)
 }
 
 // createQueue adds a queue for a command, and tells the nodes if suspended workers wait for it.

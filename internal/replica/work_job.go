@@ -139,7 +139,7 @@ func (m *Machine) countJob(j *job, sign int) {
 	j.lane.bytes += sign * j.body.message.size()
 	m.updateRefusing(j.lane.queue)
 	m.counts.Queued += sign
-	m.counts.QueuedBytes += sign * jobOverhead
+	m.counts.QueuedBytes += int64(sign * jobOverhead)
 	m.chargeJob(j, sign)
 	if j.lane == &j.lane.queue.dead {
 		m.counts.WorkDead += sign

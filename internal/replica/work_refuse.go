@@ -87,8 +87,9 @@ func (m *Machine) refuses(msg *Message) bool {
 	m.meter.count(len(matched), recipientPrice)
 
 	jobs := len(matched)
-	queued, bytes := m.counts.Queued+jobs, m.counts.QueuedBytes+msg.size()+jobs*jobOverhead
-	return full || jobs > 0 && (queued > m.limits.Queued || bytes > m.limits.QueuedBytes-queued*m.overhead() ||
+	queued := m.counts.Queued + jobs
+	bytes := m.counts.QueuedBytes + int64(msg.size()+jobs*jobOverhead) + int64(queued)*int64(m.overhead())
+	return full || jobs > 0 && (queued > m.limits.Queued || bytes > m.limits.QueuedBytes ||
 		!m.allows(m.exceedsQueues(matched, msg, jobs, jobOverhead)))
 }
 

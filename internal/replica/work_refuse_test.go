@@ -82,7 +82,7 @@ func TestARefusingQueueLetsATimerBeReplacedOnlyOnItsTopic(t *testing.T) {
 func TestRefusingQueuesAtTheClustersLimits(t *testing.T) {
 	for most := range 60 {
 		limits := replica.DefaultLimits
-		if limits.QueuedBytes = 1000 + 67*most; most%4 == 0 {
+		if limits.QueuedBytes = 1000 + 67*int64(most); most%4 == 0 {
 			limits.QueuedBytes, limits.Queued = 1<<20, 1+most/4
 		}
 		r := refusing(t, limits, replica.QueueSettings{})

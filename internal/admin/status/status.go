@@ -164,27 +164,27 @@ func (s *Status) Reading(keepStream string, uptime time.Duration) inspect.Readin
 // SetLimits fills in the use of the node's own limits and of the cluster's.
 func (s *Status) SetLimits(own Limits) {
 	used, most := &s.Node.Machine, &replica.DefaultLimits
-	replicated := func(name string, used, most int, bytes bool) inspect.Limit {
-		return inspect.Limit{Name: name, Used: int64(used), Max: int64(most), Bytes: bytes, Cluster: true}
+	replicated := func(name string, used, most int64, bytes bool) inspect.Limit {
+		return inspect.Limit{Name: name, Used: used, Max: most, Bytes: bytes, Cluster: true}
 	}
 	s.Limits = []inspect.Limit{
 		{Name: limitConnections, Used: s.Broker.Connections, Max: int64(own.MaxConnections)},
 		{Name: limitPending, Used: int64(s.Node.PoolBytes), Max: int64(own.MaxPendingBytes), Bytes: true},
 		{Name: limitQueued, Used: s.Broker.QueuedBytes, Max: int64(own.MaxQueuedBytesTotal), Bytes: true},
-		replicated("retained messages", used.Retained, most.Retained, false),
+		replicated("retained messages", int64(used.Retained), int64(most.Retained), false),
 		replicated("size of retained messages", used.RetainedBytes, most.RetainedBytes, true),
-		replicated(inspect.SessionsLimit, used.Sessions, most.Sessions, false),
+		replicated(inspect.SessionsLimit, int64(used.Sessions), int64(most.Sessions), false),
 		replicated("size of wills", used.SessionBytes, most.SessionBytes, true),
-		replicated("waiting deliveries", used.Queued, most.Queued, false),
+		replicated("waiting deliveries", int64(used.Queued), int64(most.Queued), false),
 		replicated("size of waiting deliveries", used.QueuedBytes, most.QueuedBytes, true),
-		replicated("queues", used.WorkQueues, most.WorkQueues, false),
-		replicated("message IDs", used.OnceIDs, most.OnceIDs, false),
-		replicated("claims", used.ClaimsHeld+used.ClaimsWaiting+used.ClaimsVacant, most.Claims, false),
-		replicated("timers", used.Timers, most.Timers, false),
+		replicated("queues", int64(used.WorkQueues), int64(most.WorkQueues), false),
+		replicated("message IDs", int64(used.OnceIDs), int64(most.OnceIDs), false),
+		replicated("claims", int64(used.ClaimsHeld+used.ClaimsWaiting+used.ClaimsVacant), int64(most.Claims), false),
+		replicated("timers", int64(used.Timers), int64(most.Timers), false),
 		replicated("size of timers", used.TimerBytes, most.TimerBytes, true),
-		replicated("bans", used.Bans, most.Bans, false),
-		replicated("users", used.Entries-used.PermanentEntries, most.Entries, false),
-		replicated("size of users", used.EntryBytes-used.PermanentEntryBytes, most.EntryBytes, true),
+		replicated("bans", int64(used.Bans), int64(most.Bans), false),
+		replicated("users", int64(used.Entries-used.PermanentEntries), int64(most.Entries), false),
+		replicated("size of users", int64(used.EntryBytes-used.PermanentEntryBytes), most.EntryBytes, true),
 	}
 }
 

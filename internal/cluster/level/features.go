@@ -80,3 +80,12 @@ const (
 	QueueRepairs    = Bounds // a queue can be purged, and its dead letters sent again
 	Rejoins         = Bounds // a connected worker joins a queue that was created anew
 )
+
+// The features of level Bounds for fitting the state to the machines.
+const (
+	AgreedLimits = Bounds // a supermajority of the members can change a limit
+	MemoryBound  = Bounds // the state stops growing before the members run out of memory
+	Reserve      = Bounds // connected sessions with short queues can use a reserve
+	KeepNewest   = Bounds // a full session or queue can drop its oldest message instead of the new one
+	LastSeen     = Bounds // a session records when its client has left, and many can be removed at once
+)

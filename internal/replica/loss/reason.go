@@ -35,6 +35,8 @@ const (
 	QuotaFull
 	ShareRefused
 	QuotaRefused
+	MemoryFull
+	MemoryRefused
 
 	MessageExpired
 	SessionExpired
@@ -168,6 +170,19 @@ var descriptions = [...]Description{
 		Refusal: true,
 		Cause:   "Requests were refused because a user had reached its quota.",
 		Remedy:  "Reduce the user's usage, or raise the quota with `foxmq quota set`.",
+	},
+	MemoryFull: {
+		Name:   "memory_full",
+		Fault:  true,
+		Cause:  "The nodes had no memory for more waiting messages, and new ones were dropped.",
+		Remedy: "Give the nodes more memory, or see what takes it with `foxmq limits`, and empty or remove that.",
+	},
+	MemoryRefused: {
+		Name:    "memory_reached",
+		Fault:   true,
+		Refusal: true,
+		Cause:   "Requests were refused because memory was running out.",
+		Remedy:  "Give the nodes more memory, or see what takes it with `foxmq limits`, and empty or remove that.",
 	},
 
 	MessageExpired: {

@@ -1,0 +1,97 @@
+package replica_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/loss"
+)
+
+// offer has the first members offer memory.
+func (r *reloaded) offer(bytes ...int64) {
+	for member, offered := range bytes {
+		r.apply(member, &replica.OfferMemory{Bytes: offered})
+	}
+}
+
+func TestOneMemberCannotSetTheMemoryBound(t *testing.T) {
+	w := newReloaded(t, level.Highest, replica.DefaultLimits)
+	for offers, want := range map[[4]int64]int64{
+		{}:                                  replica.MaxStateBytes,
+		{0, 1, 0, 0}:                        replica.MaxStateBytes,
+		{900, 1, 500, 700}:                  500,
+		{500, 0, 0, 700}:                    700,
+		{replica.MaxStateBytes, 70, 60, 50}: 60,
+	} {
+		w.offer(offers[:]...)
+		if got := w.twin.MemoryBound(); got != want {
+			t.Errorf("the offers %v give the bound %d, want %d", offers, got, want)
+		}
+	}
+}
+
+func TestEveryPoolStopsAtTheMemoryBound(t *testing.T) {
+	const bound = 2 << 20
+	large := func(topic string, retain bool) replica.Message {
+		return replica.Message{Topic: topic, Payload: make([]byte, 10_000), QoS: 1, Retain: retain}
+	}
+	publish := func(m replica.Message, in *replica.Instructions) replica.Command {
+		return &replica.Publish{Connection: 1, Message: m, Instructions: in}
+	}
+	direct := large("$to/sleeper", false)
+	direct.Direct = true
+
+	for name, command := range map[string]func(id string, n uint64) replica.Command{
+		"retained":   func(id string, _ uint64) replica.Command { return publish(large(id, true), nil) },
+		"deliveries": func(string, uint64) replica.Command { return publish(large("t", false), nil) },
+		"jobs":       func(string, uint64) replica.Command { return publish(large("jobs", false), nil) },
+		"direct":     func(string, uint64) replica.Command { return publish(direct, nil) },
+		"timers": func(id string, _ uint64) replica.Command {
+			return publish(large(id, false), &replica.Instructions{Timer: &replica.Timer{Delay: time.Hour}})
+		},
+		"IDs": func(id string, _ uint64) replica.Command {
+			return publish(replica.Message{Topic: "u"}, &replica.Instructions{Once: id})
+		},
+		"filters": func(id string, _ uint64) replica.Command { return subscription(1, id+strings.Repeat("/x", 50)) },
+		"claims":  func(id string, _ uint64) replica.Command { return claimOf(1, replica.Lease{}, id) },
+		"queues":  func(id string, _ uint64) replica.Command { return subscription(1, "$queue/"+id+"/x") },
+		"sessions": func(id string, n uint64) replica.Command {
+			return &replica.Connect{Connection: n, ClientID: id, Expiry: 60}
+		},
+		"wills": func(id string, n uint64) replica.Command {
+			return &replica.Connect{Connection: n, ClientID: id, Will: new(large(id, false))}
+		},
+	} {
+		m := replica.New(1, replica.DefaultLimits)
+		m.Raise(level.Highest)
+		var res replica.Result
+		apply := func(cmd replica.Command) {
+			m.Apply(1e9, 0, cmd.Append(replica.Header{Incarnation: 1, Number: m.Index()}.Append(nil)), &res)
+		}
+		apply(&replica.OfferMemory{Bytes: bound})
+		apply(&replica.Connect{Connection: 1, ClientID: "c", Expiry: 60})
+		apply(&replica.Connect{Connection: 2, ClientID: "sleeper", Expiry: 60})
+		apply(subscription(2, "t"))
+		apply(&replica.End{Connection: 2})
+		apply(&replica.SetQueue{Name: "jobs", Filter: "jobs"})
+
+		isMemory := func(d loss.Drop) bool { return d.Reason == loss.MemoryFull || d.Reason == loss.MemoryRefused }
+		for n := uint64(10); n < 9000 && !slices.ContainsFunc(res.Drops, isMemory); n++ {
+			apply(command(fmt.Sprint(n), n))
+		}
+		if used := m.CountedBytes(); !slices.ContainsFunc(res.Drops, isMemory) || used > bound || used < bound*3/4 {
+			t.Errorf("%s: %d bytes are counted, and the last drops are %+v", name, used, res.Drops)
+		}
+
+		apply(&replica.OfferMemory{Bytes: 1})
+		apply(&replica.Connect{Connection: 3, ClientID: "sleeper", Expiry: 60, Will: &replica.Message{Topic: "w"}})
+		if res.Outcome != replica.Applied {
+			t.Errorf("%s: a session that resumes gets %v", name, res.Outcome)
+		}
+	}
+}

@@ -1,0 +1,155 @@
+package replica_test
+
+import (
+	"fmt"
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// agree has three of the four members ask for the values.
+func (r *reloaded) agree(values replica.LimitValues) {
+	for member := range 3 {
+		r.apply(member, &replica.AskLimits{Values: values})
+	}
+}
+
+func TestTheListHasEveryLimit(t *testing.T) {
+	var limits replica.Limits
+	names := map[string]bool{}
+	for l := range replica.LimitCount {
+		limits.Set(l, replica.DefaultLimits.Get(l))
+		names[l.String()] = true
+		if !l.Allows(limits.Get(l)) {
+			t.Errorf("the default of %v is outside %+v", l, l.Info())
+		}
+	}
+
+	if fields := reflect.TypeOf(limits).NumField(); limits != replica.DefaultLimits || len(names) != fields {
+		t.Errorf("%d names for %d fields set %+v", len(names), fields, limits)
+	}
+}
+
+func TestASupermajorityChangesALimit(t *testing.T) {
+	w := newReloaded(t, level.Highest, replica.DefaultLimits)
+	initial := replica.DefaultLimits.QueuedBytes
+	for i, step := range []struct {
+		member      int
+		asks, limit int64
+	}{
+		{3, 1 << 20, initial},
+		{0, 5 << 30, initial},
+		{0, 5 << 30, initial},
+		{1, 5 << 30, initial},
+		{2, 6 << 30, initial},
+		{2, 5 << 30, 5 << 30},
+		{0, 0, 5 << 30},
+		{1, 0, 5 << 30},
+		{2, 0, 5 << 30},
+	} {
+		w.apply(step.member, &replica.AskLimits{Values: replica.LimitValues{replica.LimitWaitingBytes: step.asks}})
+		if got := w.Limits(); got.QueuedBytes != step.limit || got != w.twin.Limits() {
+			t.Fatalf("step %d: the limit is %d, and %d after a load", i, got.QueuedBytes, w.twin.Limits().QueuedBytes)
+		}
+	}
+}
+
+func TestAnnouncementsThatAreInvalid(t *testing.T) {
+	for l := range replica.LimitCount {
+		for _, value := range []int64{-1, l.Info().Floor - 1, l.Info().Ceiling + 1} {
+			cmd := &replica.AskLimits{}
+			cmd.Values[l] = value
+			if _, err := replica.DecodeCommand(cmd.Append(nil)); err == nil {
+				t.Errorf("a member can ask for %v = %d", l, value)
+			}
+		}
+	}
+
+	old := newReloaded(t, level.Shares, replica.DefaultLimits)
+	for _, cmd := range []replica.Command{&replica.AskLimits{}, &replica.OfferMemory{Bytes: 1}} {
+		if res := old.apply(0, cmd); res.Outcome != replica.Invalid {
+			t.Errorf("%T has the outcome %v below its level", cmd, res.Outcome)
+		}
+	}
+}
+
+// storing returns commands that each store an item with the number n, or replace it.
+func storing(n int) []replica.Command {
+	name := fmt.Sprintf("n%03d", n)
+	message := replica.Message{Topic: name, Payload: []byte("v"), Retain: true}
+	timer := &replica.Instructions{Timer: &replica.Timer{Name: name, Delay: time.Hour}}
+	return []replica.Command{
+		&replica.Publish{Connection: 1, Message: message},
+		&replica.Publish{Connection: 1, Message: message, Instructions: timer},
+		&replica.Put{Key: "user/" + name, Value: []byte("{}"), If: replica.Always},
+		&replica.Ban{Target: replica.BanTarget{Kind: replica.BanClient, Value: "banned " + name}},
+		&replica.SetQueue{Name: name, Filter: "jobs"},
+		&replica.Connect{ClientID: name, Expiry: replica.Never},
+		subscription(1, "filter/"+name),
+		claimOf(1, replica.Lease{}, name),
+	}
+}
+
+// stores reports whether a command of storing is accepted.
+func (r *reloaded) stores(cmd replica.Command) bool {
+	if c, ok := cmd.(*replica.Connect); ok {
+		c.Connection = r.Index() + 1
+	}
+
+	res := r.apply(0, cmd)
+	if _, ok := cmd.(*replica.Subscribe); ok {
+		return !res.Effects[0].Codes[0].Failed()
+	}
+	return res.Outcome == replica.Applied
+}
+
+// The machine is loaded from its records after each command.
+func TestLoweringALimitRefusesOnlyGrowth(t *testing.T) {
+	var floors, ceilings replica.LimitValues
+	var initial replica.Limits
+	for l := range replica.LimitCount {
+		floors[l], ceilings[l] = l.Info().Floor, l.Info().Ceiling
+		initial.Set(l, floors[l])
+	}
+	w := newReloaded(t, level.Highest, initial)
+	w.apply(0, &replica.Connect{Connection: 1, ClientID: "c", Expiry: 60})
+
+	expect := func(n int, want bool) {
+		t.Helper()
+		for _, cmd := range storing(n) {
+			if got := w.stores(cmd); got != want {
+				t.Errorf("%T %+v is accepted: %v", cmd, cmd, got)
+			}
+		}
+	}
+
+	w.agree(ceilings)
+	for n := range 15 {
+		expect(n, true)
+	}
+	used := w.LimitUse()
+
+	w.agree(floors)
+	expect(15, false)
+	expect(3, true)
+	if got := w.twin.LimitUse(); got != used {
+		t.Errorf("the use has changed from %v to %v", used, got)
+	}
+}
+
+func TestARestoreKeepsTheLimitsButNoAnnouncement(t *testing.T) {
+	w := newReloaded(t, level.Highest, replica.DefaultLimits)
+	w.agree(replica.LimitValues{replica.LimitSessions: 77})
+	w.offer(1<<20, 1<<20)
+
+	w.Resettle(4)
+	w.reload()
+	m := w.twin
+	if m.Limits().Sessions != 77 || m.MemoryBound() != replica.MaxStateBytes ||
+		m.Announcements()[0] != (replica.Announcement{}) {
+		t.Errorf("%d sessions, a bound of %d, and %+v", m.Limits().Sessions, m.MemoryBound(), m.Announcements())
+	}
+}
