@@ -10,6 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/memory"
 )
 
 // Off switches off a limit or a timer in Options. Use it where a setting's description says 0,
@@ -175,6 +176,11 @@ type Options struct {
 	// on the disk. That is slower, but nothing is lost even if all machines lose power.
 	Durability string `flag:"durability" group:"Node" is:"when" default:"flush" of:"flush,sync" help:"flush: write messages before acknowledging them, and sync to disk every 100 ms; sync: also sync before acknowledging"`
 
+	// The memory that the node's process may use, at least 128MiB. The node fits its buffers to it,
+	// and refuses to store more before it runs out. Default: foxmq run takes the least of the
+	// container's limit, GOMEMLIMIT and the machine's RAM; a node within another program has no limit.
+	MaxMemory int `flag:"max-memory" group:"Node" is:"bytes" from:"0" to:"65536GiB" like:"512MiB" help:"memory that the node may use; near it, the node refuses to store more (default: the least of container limit, GOMEMLIMIT and RAM)"`
+
 	// How long another node may be unreachable or lagging before this node votes to end that node's
 	// client connections. With enough votes, those clients' wills are published and their shared
 	// messages go to other subscribers. A node that itself lags for this long disconnects its
@@ -333,6 +339,8 @@ func (o *Options) checkConsistency() error {
 		return errors.New("tls-username-from-cert needs tls-client-ca-file")
 	case o.TLSClientCRLFile != "" && o.TLSClientCAFile == "":
 		return errors.New("tls-client-crl-file needs tls-client-ca-file")
+	case o.MaxMemory > 0 && o.MaxMemory < memory.Least:
+		return errors.New("max-memory is less than 128MiB; give a size with its unit, such as 512MiB")
 	case o.MaxQueuedBytes < longest:
 		return errors.New("max-queued-bytes is less than max-packet-size plus 320 bytes")
 	case o.MaxQueuedBytesTotal < longest:
