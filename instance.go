@@ -33,6 +33,7 @@ import (
 	"github.com/foxmq/foxmq/internal/users/sources"
 	"github.com/foxmq/foxmq/internal/util/buildinfo"
 	"github.com/foxmq/foxmq/internal/util/clock"
+	"github.com/foxmq/foxmq/internal/util/memory"
 )
 
 // drainTimeout limits how long a stopping node waits until it has applied all acknowledged messages
@@ -48,6 +49,7 @@ type instance struct {
 	log     *zap.Logger
 	id      *identity.Identity
 	machine platform.Platform
+	memory  *memory.Gauge
 	running context.Context // ends when the parts that read configuration files stop
 	stopped context.CancelFunc
 
@@ -79,6 +81,7 @@ type instance struct {
 func (s *Server) open(id *identity.Identity, machine platform.Platform) (*instance, error) {
 	i := &instance{server: s, options: &s.options, log: s.log, id: id, machine: machine, sources: s.sources}
 	i.running, i.stopped = context.WithCancel(context.Background())
+	i.memory = memory.NewGauge(i.options.memoryLimit(machine))
 	i.guard = iplimit.New(iplimit.Config{
 		MaxConnections: i.options.MaxConnectionsPerAddress,
 		BanAfter:       i.options.BanAfter,
@@ -135,6 +138,8 @@ func (i *instance) connectParts() error {
 		Disk:        i.disk(),
 		Past:        i.lostDataDir(),
 		PoolBytes:   i.options.MaxPendingBytes,
+		Memory:      i.memory,
+		Limits:      i.eventLimits(),
 		NodeTimeout: i.options.NodeTimeout,
 		Logger:      i.log.Named("node"),
 		RiseAfter:   i.levelDelay(),
@@ -167,6 +172,8 @@ func (i *instance) connectParts() error {
 		Questions: i.members,
 		Listen:    listen,
 		Log:       i.log.Named("gossip"),
+
+		QueueBytes: i.memory.Limit().Fit(gossip.DefaultQueueBytes, gossipPart, largestEvent),
 	})
 	if err != nil {
 		return err
@@ -248,6 +255,7 @@ func (i *instance) run(ctx context.Context, inside *listener.Handoff) error {
 	group.Go(func() error { return i.id.Watch(core, i.log, i.updateAddresses) })
 	group.Go(func() error { i.bridges.Run(core); return nil })
 	group.Go(func() error { i.liveness.Run(core); return nil })
+	group.Go(func() error { i.watchMemory(core); return nil })
 	group.Go(func() error { i.monitor.Run(core); return nil })
 	group.Go(func() error { i.cluster.Run(core); return nil })
 	group.Go(func() error { i.server.offloader.Run(front, i.offload); return nil })

@@ -176,7 +176,7 @@ type Options struct {
 	// on the disk. That is slower, but nothing is lost even if all machines lose power.
 	Durability string `flag:"durability" group:"Node" is:"when" default:"flush" of:"flush,sync" help:"flush: write messages before acknowledging them, and sync to disk every 100 ms; sync: also sync before acknowledging"`
 
-	// The memory that the node's process may use, at least 128MiB. The node fits its buffers to it,
+	// The memory that the node's process may use, at least 64MiB. The node fits its buffers to it,
 	// and refuses to store more before it runs out. Default: foxmq run takes the least of the
 	// container's limit, GOMEMLIMIT and the machine's RAM; a node within another program has no limit.
 	MaxMemory int `flag:"max-memory" group:"Node" is:"bytes" from:"0" to:"65536GiB" like:"512MiB" help:"memory that the node may use; near it, the node refuses to store more (default: the least of container limit, GOMEMLIMIT and RAM)"`
@@ -290,11 +290,13 @@ type Options struct {
 
 	// How many bytes may be queued for all clients together; a message for several clients counts
 	// once. Near this limit, a message is queued only if the client's user has little queued, or if
-	// the client's queue is within its fair share or within 64 KiB.
+	// the client's queue is within its fair share or within 64 KiB. The default is lowered to a sixth of
+	// the node's memory.
 	MaxQueuedBytesTotal int `flag:"max-queued-bytes-total" group:"Limits on messages" is:"bytes" default:"1GiB" from:"1KiB" to:"1024GiB" help:"maximum bytes queued for all clients together; near this limit, only queues within their fair share accept messages"`
 
 	// How many bytes of this node's clients' messages may wait to be ordered. Each message counts
-	// as 256 bytes more than its size. At the limit, publishers have to wait.
+	// as 256 bytes more than its size. At the limit, publishers have to wait. The default is lowered
+	// to 1/32 of the node's memory, but not below one and a half times max-packet-size.
 	MaxPendingBytes int `flag:"max-pending-bytes" group:"Limits on messages" is:"bytes" default:"32MiB" from:"1KiB" to:"1024GiB" help:"maximum bytes of messages waiting to be ordered, counting 256 extra for each; at this limit publishers wait"`
 
 	disk func(*store.Store) node.Disk // wraps the store in a benchmark; nil otherwise
@@ -340,7 +342,7 @@ func (o *Options) checkConsistency() error {
 	case o.TLSClientCRLFile != "" && o.TLSClientCAFile == "":
 		return errors.New("tls-client-crl-file needs tls-client-ca-file")
 	case o.MaxMemory > 0 && o.MaxMemory < memory.Least:
-		return errors.New("max-memory is less than 128MiB; give a size with its unit, such as 512MiB")
+		return errors.New("max-memory is less than 64MiB; give a size with its unit, such as 512MiB")
 	case o.MaxQueuedBytes < longest:
 		return errors.New("max-queued-bytes is less than max-packet-size plus 320 bytes")
 	case o.MaxQueuedBytesTotal < longest:

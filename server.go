@@ -343,6 +343,7 @@ func (s *Server) runInstances(ctx context.Context) (err error) {
 		return err
 	}
 	o.MaxConnections = listener.ConnectionLimit(o.MaxConnections, s.log)
+	o.fitMemory(o.memoryLimit(platform.From(ctx)), s.log)
 
 	for {
 		i, err := s.open(id, platform.From(ctx))

@@ -63,6 +63,7 @@ func (i *instance) brokerConfig() broker.Config {
 		Greet: func(clientID string) mqtt.UserProperties { return i.bridges.Greet(clientID) },
 	}
 	o.configureBroker(&c)
+	c.MaxIncomingBytes = i.memory.Limit().Fit(broker.DefaultIncomingBytes, incomingPart, 4*o.MaxPacketSize)
 	return c
 }
 
@@ -291,6 +292,8 @@ func (i *instance) newBridges() *bridge.Bridges {
 		Members:     i.members,
 		Losses:      i.broker.Losses(),
 		Log:         i.log.Named("bridge"),
+
+		ShortOfMemory: func() bool { return i.memoryUsage().Refusing },
 	})
 }
 

@@ -49,6 +49,7 @@ func (i *instance) openHistory(now func() int64) *history.Store {
 		Bridged: (*replica.Machine).Bridged,
 		Now:     now,
 		Free:    i.store.Free,
+		Unsaved: int64(i.memory.Limit().Fit(history.DefaultUnsaved, historyPart, largestEvent)),
 		Log:     log,
 	})
 }

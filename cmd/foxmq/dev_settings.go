@@ -100,6 +100,9 @@ func (s *devSettings) apply(d *dev, typed *pflag.FlagSet) error {
 			d.settings = append(d.settings, config.Variable(f.Name)+"="+f.Value.String())
 		}
 	})
+	if o.MaxMemory == 0 {
+		d.settings = append(d.settings, fmt.Sprintf("FOXMQ_MAX_MEMORY=%d", sharedMemory(findMemory(), d.nodes)))
+	}
 	return nil
 }
 

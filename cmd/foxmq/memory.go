@@ -9,10 +9,8 @@ import (
 	"runtime/metrics"
 	"time"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -24,18 +22,6 @@ const (
 	// default settings.
 	enoughSpace = 4 << 30
 )
-
-// setMemoryLimit sets Go's memory limit from that of the container or service, so that garbage is
-// collected before the system kills the process. The variable GOMEMLIMIT overrides it.
-func setMemoryLimit(log *zap.Logger) {
-	switch limit, err := memlimit.Set(); {
-	case err != nil: // for example, the system has no cgroups
-		log.Debug("no memory limit found", zap.Error(err))
-	case limit < math.MaxInt64:
-		log.Info("memory limit set", zap.Int64("bytes", limit))
-	}
-	fitAddressLimit(store.AddressSpace(), log)
-}
 
 // fitAddressLimit lowers Go's memory limit to fit a limit on address space. It warns if that limit
 // is small, because a process that reaches it dies with only the message "out of memory", which

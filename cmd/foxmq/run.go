@@ -57,8 +57,7 @@ func newRun() *cobra.Command {
 		}
 		o.Logger = logging.Slog(log)
 		signal.Ignore(syscall.SIGPIPE) // the node keeps running if the reader of its log exits
-		setMemoryLimit(log)
-		ctx, stop := interruptible(cmd.Context())
+		ctx, stop := interruptible(withMemory(cmd.Context(), o.MaxMemory, log))
 		defer stop()
 		if untilEOF {
 			ctx = untilEnd(ctx, cmd.InOrStdin())

@@ -56,6 +56,9 @@ type Config struct {
 	Members *rpc.Members
 	Losses  *loss.Ledger
 	Log     *zap.Logger
+
+	// ShortOfMemory reports whether imports must pause; nil means no.
+	ShortOfMemory func() bool
 }
 
 // Stream submits commands to the ordered stream.
@@ -86,6 +89,10 @@ type Bridges struct {
 
 // New returns bridges that do nothing before Run.
 func New(cfg Config) *Bridges {
+	if cfg.ShortOfMemory == nil {
+		cfg.ShortOfMemory = func() bool { return false }
+	}
+
 	b := &Bridges{cfg: cfg, changed: pace.NewSignal(), leave: pace.NewSignal(), left: make(chan struct{})}
 	b.view.Store(&replica.Bridges{})
 	b.runners.Store(new([]*runner))

@@ -61,7 +61,7 @@ func (in *inbox) close() {
 }
 
 // Take implements connector.Inbox. It waits while one of the messages would go to a full queue, or
-// to a bridge at its backlog limit.
+// to a bridge at its backlog limit, and while the node is short of memory.
 func (in *inbox) Take(ctx context.Context, messages []connector.Incoming) error {
 	commands := make([]replica.Command, 0, len(messages))
 	for i := range messages {
@@ -75,6 +75,9 @@ func (in *inbox) Take(ctx context.Context, messages []connector.Incoming) error 
 		commands = append(commands, cmd)
 	}
 	for len(commands) > 0 {
+		if !await(ctx, func() bool { return !in.cfg.ShortOfMemory() }) {
+			return ctx.Err()
+		}
 		n := len(commands)
 
 		// The whole batch may exceed the share even of an empty queue.

@@ -39,6 +39,7 @@ type Broker struct {
 	userQuotas *quota.Users
 	shares     *quota.Ledger
 	queued     queueTotal
+	shortage   shortage
 	throttle   throttle.Throttle // limits the processor time of clients that read the history
 	checking   chan struct{}     // capacity 1; full while recalled messages are compared with the history
 	turns      *fair.Turns       // limits how many readers handle packets at a time

@@ -36,6 +36,13 @@ func (b *Broker) enter(c *client) bool {
 		}
 		return false
 	}
+	if c.lacksMemoryToOpen() && !b.evictOne() {
+		b.counters.RefusedConnections.Add(1)
+		c.recordMemoryRefusal()
+		c.logRefusal("connection refused", zap.Error(errNoMemory))
+		return false
+	}
+
 	b.conns.open[c] = struct{}{}
 	if c.program == nil {
 		b.conns.evictable[c] = c.since + int64(evictAfter)

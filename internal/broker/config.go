@@ -203,6 +203,9 @@ type Config struct {
 	MaxQueuedBytesTotal int
 }
 
+// DefaultIncomingBytes is the default of Config.MaxIncomingBytes.
+const DefaultIncomingBytes = 1 << 30
+
 // withDefaults returns a copy in which zero fields have their defaults.
 func (c Config) withDefaults() Config {
 	if c.SystemTime == nil {
@@ -221,7 +224,7 @@ func (c Config) withDefaults() Config {
 	c.MaxTopicLevels = cmp.Or(c.MaxTopicLevels, math.MaxUint16+1)
 	c.MaxSubscriptions = cmp.Or(c.MaxSubscriptions, 10_000)
 	c.MaxSubscriptionBytes = cmp.Or(c.MaxSubscriptionBytes, 2000<<20)
-	c.MaxIncomingBytes = cmp.Or(c.MaxIncomingBytes, 1<<30)
+	c.MaxIncomingBytes = cmp.Or(c.MaxIncomingBytes, DefaultIncomingBytes)
 	c.MaxQueuedMessages = cmp.Or(c.MaxQueuedMessages, 1<<16)
 	c.MaxQueuedBytes = cmp.Or(c.MaxQueuedBytes, 32<<20)
 	c.MaxQueuedBytesTotal = cmp.Or(c.MaxQueuedBytesTotal, 1<<30)

@@ -168,6 +168,9 @@ func (h *handshake) check(p *mqtt.Connect) error {
 	if err := h.checkWill(p); err != nil {
 		return err
 	}
+	if err := h.checkMemory(p); err != nil {
+		return err
+	}
 	return h.openQuota()
 }
 

@@ -28,7 +28,7 @@
 //	history         subscriptions that read old messages; checks of what another node has read
 //	dispatch        results of the stream on their way into clients' queues
 //	outbox          a client's queue and its writer, and the limit on all queues together
-//	limits          users' shares of the node, and memory for long packets
+//	limits          users' shares of the node, memory for long packets, refusals for lack of memory
 //	emqx            EMQX's special topics, translated into our own
 //	hooks           functions of an embedding program
 //	admin           commands and views for operators

@@ -244,6 +244,10 @@ func (pub *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) 
 		}
 	}
 
+	if pub.lacksMemory() {
+		return pub.refuseForMemory(token)
+	}
+
 	// The state machine needs the packet identifier to recognize a repeat on a later connection.
 	pub.publish.PacketID = 0
 	if c.persistent && p.QoS == 2 {

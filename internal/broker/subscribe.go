@@ -74,6 +74,7 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 	if err := r.wantSnapshots(p); err != nil {
 		return err
 	}
+	r.checkMemory(p)
 	r.wantClaims(p)
 
 	// Each granted subscription is kept either by this node or by the state machine.
@@ -240,12 +241,16 @@ func (d *dispatcher) subscribe(r *request, p *mqtt.Subscribe, indexes []int, ind
 }
 
 // add makes or replaces a subscription [MQTT-3.8.4-3]. It fails if the client, or its user, has
-// too many.
+// too many, or the node has no memory.
 func (d *dispatcher) add(c *client, filter string, made subscription) (fresh, ok bool) {
 	old, known := c.routes.subscriptions[filter]
 	made.earlyCount = old.earlyCount
 	if !known {
 		if len(c.routes.subscriptions) >= d.broker.limits.Load().MaxSubscriptions {
+			return false, false
+		}
+		if c.shortOfMemory() && !d.broker.hasSpareMemory() {
+			c.recordMemoryRefusal()
 			return false, false
 		}
 		taken := c.account().Take(quota.PoolSubscriptionBytes, replica.SubscriptionCost(filter))

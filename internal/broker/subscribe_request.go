@@ -77,21 +77,29 @@ func (r *request) answer() {
 }
 
 // classify adds a filter's index to r.local or r.ordered, and reports whether the subscription is
-// replicated. Shared subscriptions, claims and the subscriptions of persistent sessions are
-// replicated (docs/reference/semantics.md, "Sessions"), except watches (isWatch).
+// replicated.
 func (r *request) classify(index int, filter string) (ordered bool) {
 	shared := isShared(filter) || r.joins(filter)
 	if shared && !r.isUnsubscribe {
 		r.shared = append(r.shared, filter)
 	}
 
-	replicated := r.client.persistent || shared || r.claims(filter)
-	if !replicated || isWatch(filter) && r.client.broker.supports(level.Notices) {
+	if !r.isReplicated(filter) {
 		r.local = append(r.local, index)
 		return false
 	}
 	r.ordered = append(r.ordered, index)
 	return true
+}
+
+// isReplicated reports whether the state machine keeps a subscription. It keeps shared subscriptions,
+// claims and the subscriptions of persistent sessions (docs/reference/semantics.md, "Sessions"),
+// except watches (isWatch).
+func (r *request) isReplicated(filter string) bool {
+	if isWatch(filter) && r.client.broker.supports(level.Notices) {
+		return false
+	}
+	return r.client.persistent || isShared(filter) || r.joins(filter) || r.claims(filter)
 }
 
 func isShared(filter string) bool {

@@ -98,9 +98,12 @@ type Config struct {
 	StallTimeout time.Duration
 }
 
+// DefaultQueueBytes is the default of Config.QueueBytes.
+const DefaultQueueBytes = 64 << 20
+
 func (c Config) withDefaults() Config {
 	c.QueueMessages = cmp.Or(c.QueueMessages, 4096)
-	c.QueueBytes = cmp.Or(c.QueueBytes, 64<<20)
+	c.QueueBytes = cmp.Or(c.QueueBytes, DefaultQueueBytes)
 	c.MinBackoff = cmp.Or(c.MinBackoff, 50*time.Millisecond)
 	c.MaxBackoff = cmp.Or(c.MaxBackoff, 2*time.Second)
 	c.KeepAlive = cmp.Or(c.KeepAlive, time.Second)

@@ -16,8 +16,8 @@ const (
 	// 1/segmentsPerLimit of Config.Size or Age.
 	maxSegment       = 1 << 20
 	segmentsPerLimit = 16
-	// maxUnsaved is how many bytes of sealed segments may wait to be written to the disk.
-	maxUnsaved = 128 << 20
+	// DefaultUnsaved is the default of Config.Unsaved.
+	DefaultUnsaved = 128 << 20
 )
 
 func (s *Store) segmentSize() int64 {
@@ -131,7 +131,7 @@ func (s *Store) rotate() {
 	s.begin(newSegment(g.last+1, g.until, g.inTree(), &edge))
 }
 
-// seal queues the open segment for Run to write. If maxUnsaved bytes are queued, it discards the
+// seal queues the open segment for Run to write. If Config.Unsaved bytes are queued, it discards the
 // segment instead. The caller holds mu.
 func (s *Store) seal() {
 	g := s.open
@@ -140,7 +140,7 @@ func (s *Store) seal() {
 	}
 	s.open = nil
 	waiting := container.Sum(s.unsaved, func(u *segment) int64 { return u.size })
-	if !g.empty() && (waiting < maxUnsaved || g.file != "") {
+	if !g.empty() && (waiting < s.cfg.Unsaved || g.file != "") {
 		s.unsaved, s.sealed = append(s.unsaved, g), s.sealed+g.size
 		s.work.Raise()
 		return

@@ -45,12 +45,17 @@ type Config struct {
 	// are needed whenever Held does not return 0.
 	Bridged func(m *replica.Machine, topic string) bool
 
+	Unsaved int64 // how many bytes of sealed segments may wait to be written to the disk
+
 	Now  func() int64 // the cluster's time, ns since 1970
 	Free func() int64 // free bytes on the disk; negative: unknown
 	Log  *zap.Logger
 }
 
 func (c *Config) defaults() {
+	if c.Unsaved == 0 {
+		c.Unsaved = DefaultUnsaved
+	}
 	if c.Held == nil {
 		c.Held = func(*replica.Machine) uint64 { return 0 }
 	}

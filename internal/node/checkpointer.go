@@ -44,6 +44,8 @@ type checkpointer struct {
 	// The changes that wait for a checkpoint have reached maxChangedBytes; set by the applier.
 	manyChanges atomic.Bool
 
+	committing atomic.Bool // the disk is writing a checkpoint
+
 	took   atomic.Int64  // how long the last checkpoint took to write, in ns
 	purged atomic.Uint64 // the driver should drop events up to this round; set by the purger, reset by the loop
 }
@@ -97,7 +99,7 @@ const checkEvery = time.Second
 // Both need a checkpoint, and an idle cluster decides no rounds and so writes no checkpoints. It
 // returns the time until the next check.
 func (c *checkpointer) forceIfNeeded() time.Duration {
-	if disk := c.node.cfg.Disk; disk == nil || !disk.Damaged() && !c.manyChanges.Load() {
+	if disk := c.node.cfg.Disk; disk == nil || !disk.Damaged() && !c.urgent() {
 		return pace.Next(checkEvery)
 	}
 	c.node.submitTick()
@@ -116,7 +118,7 @@ func (c *checkpointer) write(ctx context.Context, j *checkpointJob) bool {
 		began := c.node.cfg.Now()
 		err := c.node.levels.require(j.level)
 		if err == nil {
-			err = c.node.cfg.Disk.Commit(next)
+			err = c.commit(next)
 		}
 		c.took.Store(c.node.cfg.Now() - began)
 		if err == nil || errors.Is(err, store.ErrInstalled) {
@@ -128,6 +130,18 @@ func (c *checkpointer) write(ctx context.Context, j *checkpointJob) bool {
 		}
 	}
 }
+
+// commit has the disk write a checkpoint. The loop may wait for that (Node.awaitsDisk).
+func (c *checkpointer) commit(next store.Checkpoint) error {
+	c.committing.Store(true)
+	err := c.node.cfg.Disk.Commit(next)
+	c.committing.Store(false)
+	c.node.wake()
+	return err
+}
+
+// urgent reports whether so many changes wait in memory that a checkpoint is due at once.
+func (c *checkpointer) urgent() bool { return c.manyChanges.Load() || c.node.unsavedBudgets() > 0 }
 
 // failed handles a checkpoint that could not be written. Retrying is useless if the state file is
 // damaged. In that case the node stops, provided that the cluster tolerates a missing member; its

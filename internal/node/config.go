@@ -14,6 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/util/clock"
+	"github.com/foxmq/foxmq/internal/util/memory"
 )
 
 // Config configures a node. Self, Keys, Key and Domain must be set.
@@ -60,6 +61,8 @@ type Config struct {
 	// Each counts as its size plus 256 bytes. The default is 64 MiB, which is at most
 	// 262,144 transactions.
 	PoolBytes int
+	// Memory shows how much memory the node has left; nil: it has no limit.
+	Memory *memory.Gauge
 	// Clock tells the time. If it is nil, the node uses a clock that starts at the system time and
 	// stores nothing.
 	Clock *clock.Clock
@@ -84,6 +87,7 @@ func (c *Config) validate() error {
 
 func (c *Config) defaults() {
 	c.PoolBytes = cmp.Or(c.PoolBytes, 64<<20)
+	c.Memory = cmp.Or(c.Memory, memory.NewGauge(memory.Limit{}))
 	c.Highest = cmp.Or(c.Highest, level.Highest)
 	if c.History == nil {
 		c.History = noHistory{}

@@ -160,8 +160,8 @@ func (l *loop) readInputs() {
 		l.driver.Found(now)
 	}
 
-	// While the applier is far behind, the mailboxes fill up, and flow control slows the peers.
-	if l.node.backlog.Bytes() < applier.HardBacklog {
+	// While applier or disk are far behind, the mailboxes fill up, and flow control slows the peers.
+	if !l.node.backlog.Full() && !l.node.awaitsDisk() {
 		for peer, box := range l.node.peers {
 			for range len(box.mail) {
 				l.handleMail(peer, <-box.mail, now)
@@ -450,6 +450,8 @@ func (s source) Fill(dst []byte, incarnation uint64, limit int) []byte {
 	if s.node.backlog.Bytes() >= applier.SoftBacklog || s.node.ended() {
 		return dst
 	}
+
+	limit = s.node.fitPayload(limit)
 	if s.node.checkpointer.manyChanges.Load() {
 		return s.node.pool.FillSlowly(dst, incarnation, limit, slowPayload)
 	}

@@ -182,13 +182,14 @@ func (n *Node) init() {
 	n.verifier = verify.NewVerifier(n.cfg.Keys)
 	n.ballots = checkpoint.NewBallots(n.cfg.Self, len(n.peers))
 	n.backlog = applier.NewBacklog(n.wake)
+	n.backlog.Fit(n.cfg.Memory.Limit())
 	n.levels = newLevels(n)
 	n.recovery = n.newRecovery()
 
 	n.graph.SetMembers(n.number(), membership.Numbers(n.list.Members))
 	n.switcher.poll.Store(&membership.Poll{})
 	n.peerSet.Store(n.newPeerSet(nil))
-	n.feed = &transfer.Feed{}
+	n.feed = &transfer.Feed{Memory: n.cfg.Memory.Limit()}
 	n.links = newLinks(n, len(n.peerSet.Load().Peers))
 }
 

@@ -106,7 +106,7 @@ const slowWrite = int64(5 * time.Millisecond)
 func (l *loop) rotate(r *driver.Ready) (uint64, error) {
 	n := l.node
 	now := n.cfg.Now()
-	urgent := n.checkpointer.manyChanges.Load()
+	urgent := n.checkpointer.urgent()
 	due := urgent || now >= l.checkpointed+n.checkpointer.pause() || l.logged >= checkpointBytes
 	if n.cfg.Disk == nil || n.recovery.Sealing() || len(r.Snapshots) == 0 ||
 		len(r.Persist) == 0 || !due || n.checkpointer.busy.Load() {

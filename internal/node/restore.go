@@ -22,8 +22,11 @@ import (
 // data directory aside; the node can start without it, and gets the state from its peers.
 var ErrCorrupt = errors.New("the data directory is corrupt")
 
-// replayBatch is how many events are replayed at once.
-const replayBatch = 256
+// Bounds on the events that are replayed at once, and on their bytes.
+const (
+	replayBatch = 256
+	replayBytes = 4 << 20
+)
 
 // restore restores the driver and the state machine from the disk.
 func (n *Node) restore(ctx context.Context, l *loop, a *applier.Applier) error {
@@ -204,6 +207,7 @@ func (n *Node) readBatches(
 	ctx context.Context, read func(func(record []byte) error) error, f func([]*event.Event),
 ) error {
 	batch := make([]*event.Event, 0, replayBatch)
+	bytes := 0
 	err := read(func(record []byte) error {
 		e, _, err := event.Decode(record, n.domain)
 		if err != nil {
@@ -211,8 +215,11 @@ func (n *Node) readBatches(
 		}
 
 		batch = append(batch, e)
-		if len(batch) == replayBatch {
+		bytes += len(record)
+		if len(batch) == replayBatch || bytes >= replayBytes {
 			f(batch)
+			clear(batch)
+			bytes = 0
 			batch = batch[:0]
 		}
 		return ctx.Err()

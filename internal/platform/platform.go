@@ -12,6 +12,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/store/vfs"
 	"github.com/foxmq/foxmq/internal/util/clock"
+	"github.com/foxmq/foxmq/internal/util/memory"
 )
 
 // Network opens the sockets of gossip, of the TCP listeners and of bridges. Its methods are those
@@ -28,6 +29,9 @@ type Platform struct {
 	FS    vfs.FS              // holds the event log; the rest of the data directory is always in the real file system
 	Boot  string              // identifies the machine's present boot; "": ask the system
 	Clock func() clock.Moment // reads the machine's clocks; nil: the real ones
+
+	Memory memory.Limit // applies unless the node has the setting max-memory
+	Heap   memory.Heap  // nil: that of the process
 
 	// The highest machine level that the node supports, to act as an older release; 0:
 	// level.Highest.

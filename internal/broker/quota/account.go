@@ -60,6 +60,13 @@ func NewLedger(state func(p Pool, used int64) share.Pool) *Ledger {
 	return l
 }
 
+// Used returns how much of a pool all accounts hold together.
+func (l *Ledger) Used(p Pool) int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.used[p]
+}
+
 // Account records how much of each pool one user holds. All anonymous clients share one account,
 // and so do all embedding programs.
 type Account struct {

@@ -206,11 +206,11 @@ const (
 	defaultIdleTips           = 2e9
 	defaultReunion            = 10e9
 	defaultWaitingEvents      = 4096
-	defaultWaitingBytes       = 64 << 20
+	DefaultWaitingBytes       = 64 << 20
 	defaultBranches           = 4
 	defaultCreatorEvents      = 4096
 	defaultKeptEvents         = 65536
-	defaultKeptBytes          = 64 << 20
+	DefaultKeptBytes          = 64 << 20
 	defaultMessageEvents      = 512
 	defaultMessageBytes       = 2 << 20
 )
@@ -230,11 +230,11 @@ func (p Policy) withDefaults() Policy {
 // withDefaults returns the limits with their zero fields filled in.
 func (l Limits) withDefaults() Limits {
 	l.WaitingEvents = cmp.Or(l.WaitingEvents, defaultWaitingEvents)
-	l.WaitingBytes = cmp.Or(l.WaitingBytes, defaultWaitingBytes)
+	l.WaitingBytes = cmp.Or(l.WaitingBytes, DefaultWaitingBytes)
 	l.Branches = cmp.Or(l.Branches, defaultBranches)
 	l.CreatorEvents = cmp.Or(l.CreatorEvents, defaultCreatorEvents)
 	l.KeptEvents = cmp.Or(l.KeptEvents, defaultKeptEvents)
-	l.KeptBytes = cmp.Or(l.KeptBytes, defaultKeptBytes)
+	l.KeptBytes = cmp.Or(l.KeptBytes, DefaultKeptBytes)
 	l.MessageEvents = min(cmp.Or(l.MessageEvents, defaultMessageEvents), event.MaxReplyEvents)
 	l.MessageBytes = cmp.Or(l.MessageBytes, defaultMessageBytes)
 	return l

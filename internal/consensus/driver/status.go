@@ -17,6 +17,7 @@ type Status struct {
 	Unordered  int          // payload bytes that are not ordered yet
 	Kept       int          // number of events held, including ancient ones
 	KeptBytes  int          // payload bytes of the events held
+	OwnPayload int          // payload bytes in own events that are not ancient
 	Waiting    int          // events that wait for a parent or a round
 	Missing    int          // events that were requested from peers
 	Dropped    uint64       // see Driver.Dropped
@@ -73,6 +74,7 @@ func (d *Driver) Status() Status {
 		Unordered:  d.window.unorderedBytes,
 		Kept:       len(d.window.byID),
 		KeptBytes:  d.window.bytes,
+		OwnPayload: d.window.payload[d.self],
 		Waiting:    len(d.waiting.byID),
 		Missing:    len(d.wants.list),
 		Dropped:    d.dropped,

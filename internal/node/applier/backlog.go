@@ -5,6 +5,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/util/memory"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -51,6 +52,7 @@ func Stages(r *driver.Ready, segment uint64) []Stage {
 type Backlog struct {
 	ready pace.Signal // raised when there are rounds to take
 	wake  func()      // called without mu held when Bytes has fallen below a bound
+	hard  int         // HardBacklog, or less on a small node
 
 	mu     sync.Mutex
 	stages []Stage // guarded by mu
@@ -60,8 +62,14 @@ type Backlog struct {
 // NewBacklog returns an empty backlog. It calls wake whenever its size falls below SoftBacklog
 // or HardBacklog.
 func NewBacklog(wake func()) *Backlog {
-	return &Backlog{ready: pace.NewSignal(), wake: wake}
+	return &Backlog{ready: pace.NewSignal(), wake: wake, hard: HardBacklog}
 }
+
+// Fit lowers HardBacklog for a node with little memory. Call it before the backlog is used.
+func (b *Backlog) Fit(limit memory.Limit) { b.hard = limit.Fit(HardBacklog, 32, SoftBacklog) }
+
+// Full reports whether the backlog has reached HardBacklog.
+func (b *Backlog) Full() bool { return b.Bytes() >= b.hard }
 
 // Put adds rounds to the end.
 func (b *Backlog) Put(stages []Stage) {
@@ -99,7 +107,7 @@ func (b *Backlog) Done(weight int) {
 	after := b.bytes
 	b.mu.Unlock()
 
-	for _, bound := range [...]int{SoftBacklog, HardBacklog} {
+	for _, bound := range [...]int{SoftBacklog, b.hard} {
 		if before >= bound && after < bound {
 			b.wake()
 		}

@@ -49,6 +49,7 @@ func (a *Applier) Collect() {
 		}
 		a.changes[string(key)] = value
 	})
+	a.estimateUnsaved()
 }
 
 // manyRecords is by how much the number of long-lived records may change before they are collected.
@@ -98,7 +99,23 @@ func (a *Applier) TakeChanges() map[string][]byte {
 	taken := a.changes
 	a.changes = map[string][]byte{}
 	a.changed = 0
+	a.estimateUnsaved()
 	return taken
+}
+
+// While a checkpoint is written, a changed record is in memory three times, and so is the page of
+// the state file that it is on.
+const (
+	savedCopies = 3
+	savedPage   = 4 << 10
+)
+
+// estimateUnsaved updates Progress.Unsaved.
+func (a *Applier) estimateUnsaved() {
+	if a.cfg.Durable {
+		records := int64(len(a.changes) + a.machine.Unflushed())
+		a.cfg.Progress.Unsaved.Store(savedCopies*int64(a.changed) + savedPage*records)
+	}
 }
 
 // Progress says how far the stream has been applied. It is handed from one Applier to the next, and
@@ -109,6 +126,9 @@ type Progress struct {
 	Time   atomic.Int64                     // consensus time of that transaction
 	Gaps   atomic.Int64                     // Machine.Gaps at that time: the cluster's long pauses, in ns
 	Counts atomic.Pointer[replica.Counts]   // Machine.Counts at that time
+
+	Counted atomic.Int64 // Machine.CountedBytes at that time
+	Unsaved atomic.Int64 // the bytes of memory that a checkpoint would take now
 
 	Skipped [event.MaxMembers]atomic.Uint64 // by member number: events that exceeded the member's budget
 }
@@ -121,10 +141,11 @@ func NewProgress() *Progress {
 	return p
 }
 
-// Update updates all fields except Chain and Skipped from the state machine.
+// Update updates all fields except Chain, Unsaved and Skipped from the state machine.
 func (p *Progress) Update(m *replica.Machine) {
 	p.Time.Store(m.Time())
 	p.Gaps.Store(m.Gaps())
 	p.Index.Store(m.Index())
+	p.Counted.Store(m.CountedBytes())
 	p.Counts.Store(new(m.Counts()))
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/util/container"
+	"github.com/foxmq/foxmq/internal/util/memory"
 )
 
 // feedBytes bounds the size of a feed. Each event counts as its payload plus feedEach.
@@ -16,6 +17,8 @@ const feedBytes, feedEach = 64 << 20, 2 << 10
 //
 // Concurrency: safe for use by many goroutines.
 type Feed struct {
+	Memory memory.Limit // the feed takes at most a sixteenth of it; constant
+
 	mu      sync.Mutex
 	events  container.FIFO[*event.Event] // guarded by mu
 	dropped uint64                       // how many older events were dropped; guarded by mu
@@ -37,7 +40,7 @@ func (f *Feed) Add(events []*event.Event) {
 		f.events.Push(e)
 		f.bytes += len(e.Payload) + feedEach
 	}
-	f.trim(feedBytes)
+	f.trim(f.Memory.Fit(feedBytes, 16, MaxEventSize))
 	f.announce()
 }
 

@@ -19,7 +19,7 @@ const (
 )
 
 // Least is the smallest limit that can be set.
-const Least = 128 << 20
+const Least = 64 << 20
 
 // Limit is how much memory a process may use. The zero value means that no limit is known.
 type Limit struct {
@@ -39,3 +39,22 @@ type Usage struct {
 	// Refusing is true from RefusePercent of the limit until Used is back at ResumePercent.
 	Refusing bool `json:"refusing"`
 }
+
+// Fit returns the size of a buffer: the usual one, or the given part of the limit if that is less,
+// but not less than least.
+func (l Limit) Fit(usual, part, least int) int {
+	if l.Bytes == 0 {
+		return usual
+	}
+	return int(min(int64(usual), max(l.Bytes/int64(part), int64(least))))
+}
+
+// Pressure says what a process must refuse.
+type Pressure int32
+
+// The degrees of pressure.
+const (
+	Enough    Pressure = iota
+	Short              // see Usage.Refusing
+	Exhausted          // the whole limit is used, so there is no room for exceptions either
+)

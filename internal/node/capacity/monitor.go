@@ -1,0 +1,117 @@
+// Package capacity watches a node's memory. It tells the broker when to refuse clients, and the
+// other members how much state this node can hold (docs/internals/decisions/0018-capacity.md).
+package capacity
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/util/memory"
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+// Node is the member whose memory is watched. *node.Host implements it.
+type Node interface {
+	// Restored reports whether the state has been loaded from the disk.
+	Restored() bool
+	// CountedBytes returns the size of the replicated state. It does not block.
+	CountedBytes() int64
+	// OfferedMemory returns this member's offer, or false if it cannot make one at present.
+	OfferedMemory() (bytes int64, ok bool)
+	// OfferMemory replaces the offer, and returns when that has been applied.
+	OfferMemory(ctx context.Context, bytes int64) error
+}
+
+// Clients are the node's own clients. *broker.Broker implements it.
+type Clients interface {
+	MemoryLoad() memory.Load
+	SetPressure(memory.Pressure)
+}
+
+// Config configures Run. All fields must be set.
+type Config struct {
+	Gauge   *memory.Gauge
+	Heap    memory.Heap
+	Node    Node
+	Clients Clients
+	Log     *zap.Logger
+}
+
+type monitor struct {
+	Config
+	collect pace.Signal  // the gauge needs a collection
+	offer   pace.Signal  // canHold is new
+	canHold atomic.Int64 // in counted bytes; 0 without a limit
+}
+
+// restorePoll is how often Run looks whether the node has loaded its state.
+const restorePoll = 20 * time.Millisecond
+
+// Run watches the memory until ctx ends.
+func Run(ctx context.Context, cfg Config) {
+	m := &monitor{Config: cfg, collect: make(pace.Signal), offer: pace.NewSignal()}
+	limit := m.Gauge.Limit().Bytes
+	if limit == 0 {
+		m.withdrawOffer(ctx)
+		return
+	}
+
+	for !m.Node.Restored() {
+		if !pace.Sleep(ctx, restorePoll) {
+			return
+		}
+	}
+	if m.Heap.Read().Objects > limit/16 { // the last collection has seen only a part of the state
+		m.Heap.Collect()
+	}
+
+	// Collecting and ordering can take seconds, and the measuring must go on meanwhile.
+	var helpers sync.WaitGroup
+	defer helpers.Wait()
+	helpers.Go(func() { m.keepOffering(ctx) })
+	helpers.Go(func() {
+		for pace.Await(ctx, m.collect) {
+			m.Heap.Collect()
+		}
+	})
+
+	for ctx.Err() == nil {
+		m.measure()
+		pace.Sleep(ctx, pace.Next(m.Gauge.Pause()))
+	}
+}
+
+// measure updates the gauge, and passes the result on.
+func (m *monitor) measure() {
+	state := m.Node.CountedBytes()
+	load := m.Clients.MemoryLoad()
+	load.Counted += state
+	m.Heap.Leave(load.Outside)
+
+	before := m.Gauge.Usage()
+	collect := m.Gauge.Update(time.Now(), m.Heap.Read(), load)
+	if collect {
+		m.collect.Raise() // unbuffered, so it does nothing while a collection runs
+	}
+
+	m.Clients.SetPressure(m.Gauge.Pressure())
+	m.logChange(before, m.Gauge.Usage())
+
+	m.canHold.Store(offerFor(state, m.Gauge.Room()))
+	m.offer.Raise()
+}
+
+func (m *monitor) logChange(before, now memory.Usage) {
+	switch {
+	case now.Refusing && !before.Refusing:
+		m.Log.Warn("memory is running out; refusing what would be stored",
+			zap.Int64("used", now.Used), zap.Int64("limit", now.Limit), zap.String("limit_from", now.Source),
+			zap.String("hint", "give the node more memory, or see what takes it with foxmq limits"))
+	case before.Refusing && !now.Refusing:
+		m.Log.Info("memory is available again", zap.Int64("used", now.Used))
+	}
+}

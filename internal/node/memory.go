@@ -1,0 +1,90 @@
+package node
+
+import (
+	"context"
+	"math"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// Consensus keeps the events of its latest rounds, and a checkpoint copies both them and the changed
+// records. So fast publishers take many times the memory that they store, and a node with little
+// free memory makes smaller events. Each budget is a part of its limit plus a part of its room.
+const (
+	recentPartOfLimit  = 128
+	recentPartOfRoom   = 16
+	unsavedPartOfLimit = 16
+	unsavedPartOfRoom  = 4
+
+	// An event may take this part of what is left for recent events, but always tightPayload bytes.
+	eventPart    = 4
+	tightPayload = 8 << 10
+)
+
+// memoryBudget returns a number of bytes that shrinks as the memory fills.
+func (n *Node) memoryBudget(partOfLimit, partOfRoom int64) int64 {
+	gauge := n.cfg.Memory
+	if gauge.Limit().Bytes == 0 {
+		return math.MaxInt64
+	}
+	return gauge.Limit().Bytes/partOfLimit + max(0, gauge.Room())/partOfRoom
+}
+
+// unsavedBudgets returns how many times the next checkpoint fills its budget, rounded down.
+func (n *Node) unsavedBudgets() int64 {
+	return n.applied.Unsaved.Load() / max(1, n.memoryBudget(unsavedPartOfLimit, unsavedPartOfRoom))
+}
+
+// fitPayload lowers the limit on the next event's payload to what the memory allows.
+func (n *Node) fitPayload(limit int) int {
+	s := n.driverStatus.Load()
+	if s == nil {
+		return limit
+	}
+	if n.unsavedBudgets() > 0 {
+		return min(limit, tightPayload)
+	}
+
+	budget := n.memoryBudget(recentPartOfLimit, recentPartOfRoom)
+	left := budget - int64(s.OwnPayload)
+	for i := range s.Peers {
+		left -= int64(s.Peers[i].Payload)
+	}
+
+	// Other members cannot take away this one's equal share.
+	ownLeft := budget/int64(len(s.Peers)) - int64(s.OwnPayload)
+	return int(min(int64(limit), max(left/eventPart, ownLeft/eventPart, tightPayload)))
+}
+
+// awaitsDisk reports whether the node must take no events until a checkpoint is written, because
+// other members change the state faster than this one's disk can follow.
+func (n *Node) awaitsDisk() bool { return n.checkpointer.committing.Load() && n.unsavedBudgets() > 1 }
+
+// CountedBytes returns the size of the state that the memory bound applies to.
+func (h *Host) CountedBytes() int64 { return h.applied.Counted.Load() }
+
+// OfferedMemory returns the counted bytes that this member has offered to hold, or false if it
+// cannot make an offer at present.
+func (h *Host) OfferedMemory() (bytes int64, ok bool) {
+	n := h.Node()
+	if n.Level() < level.MemoryBound || !n.Quorum() {
+		return 0, false
+	}
+
+	_ = h.Do(func(m *replica.Machine) { // fails only if the node has stopped
+		for _, a := range m.Announcements() {
+			if a.Member == n.number() {
+				bytes = a.Memory
+				ok = true
+			}
+		}
+	})
+	return bytes, ok
+}
+
+// OfferMemory replaces this member's offer, and returns when that has been applied.
+func (h *Host) OfferMemory(ctx context.Context, bytes int64) error {
+	_, err := h.Node().order(ctx, &replica.OfferMemory{Bytes: bytes})
+	return err
+}

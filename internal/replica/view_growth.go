@@ -1,0 +1,56 @@
+package replica
+
+import "github.com/foxmq/foxmq/internal/mqtt/topic"
+
+// A node that is short of memory asks here which requests would make the state grow.
+
+// Stores reports whether a Publish would add to the state if it were applied now. Deleting a
+// retained message never counts, even if sessions are told of it.
+func (m *Machine) Stores(p *Publish) bool {
+	msg := &p.Message
+	in := p.Instructions
+	if in != nil && in.Timer != nil {
+		return !in.Timer.Cancel
+	}
+
+	if msg.Retain {
+		old, exists := m.retained.topics.Get(msg.Topic)
+		clears := len(msg.Payload) == 0
+		if clears && exists {
+			return false
+		}
+		if !clears && (!exists || msg.size() > old.Message.size()) {
+			return true
+		}
+	}
+
+	if in != nil && (in.Once != "" || in.Certify) {
+		return true
+	}
+	return m.wouldWait(msg)
+}
+
+// wouldWait reports whether a session or a work queue would keep the message until it is acknowledged.
+func (m *Machine) wouldWait(msg *Message) (waits bool) {
+	if msg.Direct {
+		return msg.QoS > 0 && m.sessions.byClient[topic.Recipient(msg.Topic)] != nil
+	}
+
+	onQueue := func(*workQueue, struct{}) { waits = true }
+	m.work.dropping.Match(msg.Topic, onQueue)
+	m.work.refusing.Match(msg.Topic, onQueue)
+	if msg.QoS > 0 {
+		m.sessions.filters.Match(msg.Topic, func(_ *session, sub subscriptionOptions) { waits = waits || sub.qos > 0 })
+		m.groups.filters.Match(msg.Topic, func(*group, struct{}) { waits = true })
+	}
+	return waits
+}
+
+// HasClaim reports whether the client holds a name, or has lost it so recently that it may resume it.
+func (m *Machine) HasClaim(client, name string) bool {
+	l := m.claims.lineOf(name)
+	return l != nil && l.first != nil && l.first.owner.client == client
+}
+
+// Unflushed returns how many records have changed since the last Flush.
+func (m *Machine) Unflushed() int { return len(m.changes) }
