@@ -14,7 +14,7 @@ check fmt test test-system test-race test-docker manifest: export GOFLAGS := $(s
 
 .DEFAULT_GOAL := build
 .PHONY: build dev test test-system check fmt help bench abuse test-race test-long fuzz vuln chaos chaos-killall restores upgrade-soak \
-	lives lives-bugs sim sim-watch sim-latency soak steer image manifest release test-docker test-install
+	lives lives-bugs sim sim-watch sim-latency soak steer image manifest release test-docker test-memory test-install
 
 ##@ Every day
 
@@ -162,6 +162,9 @@ release: ## archives, .deb and .rpm packages with their sums, into DIST; of TARG
 test-docker: image ## four containers, each stopped in turn while the others serve; then the Helm chart, its pods, and the packages
 	sh test/docker/docker.sh
 	cd packaging && $(GO) test -vet=off -count=1 -timeout 30m ./...
+
+test-memory: image ## four containers of 512 MB, filled in each way, killed, restarted and emptied
+	$(GO) test -vet=off -count=1 -timeout 60m -v ./test/docker -image foxmq:latest
 
 test-install: ## the .deb on four empty Debian machines: installed, upgraded, removed
 	sh test/install/debian.sh
