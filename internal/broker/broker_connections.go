@@ -66,14 +66,20 @@ func (b *Broker) closeAll() {
 	b.conns.stopping = true
 	b.conns.mu.Unlock()
 
-	all := b.conns.all()
-	for _, c := range all {
+	var waiting []*client
+	for _, c := range b.conns.all() {
 		c.sendAway(mqtt.Disconnect{Code: mqtt.ServerShuttingDown})
+		if c.outbox.isConnected() {
+			waiting = append(waiting, c)
+		}
+	}
+	if len(waiting) == 0 {
+		return
 	}
 
 	// A node that has been removed, or restarts, has stopped already and gives no more answers.
 	nodeStopped := b.config.State.Do(func(*replica.Machine) {}) != nil
-	for _, c := range all {
+	for _, c := range waiting {
 		if nodeStopped {
 			c.close(mqtt.ServerShuttingDown)
 		}
