@@ -213,6 +213,7 @@ func TestAResentWinningBidIsToldThatItWon(t *testing.T) {
 		playAgreement(t, users.config(), func(k *kit) {
 			ann, sub := k.join("ann", mqtt.V5, resuming), k.join("sub", mqtt.V5)
 			sub.ask(1, mqtt.Subscription{Filter: "task"})
+			sub.hears("SUBACK #1 00")
 			ann.send(bid("ann", qos, 7, false))
 			ann.getsUntimed(answer)
 
@@ -222,7 +223,7 @@ func TestAResentWinningBidIsToldThatItWon(t *testing.T) {
 				ann.send(bid("ann", qos, 7, true))
 				ann.getsUntimed(answer + " foxmq-repeated=1")
 			}
-			sub.hears("SUBACK #1 00", "PUBLISH task ann")
+			sub.hears("PUBLISH task ann")
 		})
 	}
 }
