@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
@@ -59,14 +60,27 @@ func (d *dispatcher) sendJob(c *client, job *replica.Delivery) {
 	}
 
 	_, e.Withheld = c.outbox.withholds(&e, job.Position.Index, job.Queue)
+	if e.Withheld {
+		d.withholdJob(c, &e, job.Queue)
+	} else {
+		d.push(c, &e)
+	}
+}
+
+// withholdJob deals with a job that is too large for its worker, or not permitted.
+func (d *dispatcher) withholdJob(c *client, e *session.Entry[outgoing], queue string) {
+	membership, isMember := d.machine.Membership(c.id, queue)
 	switch {
-	case e.Withheld && strings.HasSuffix(job.Queue, topic.DeadSuffix):
-	// A dead letter that the client may not read stays assigned to it; if refused, it would
-	// be assigned again at once.
-	case e.Withheld && d.broker.supports(level.JobDetails):
-		c.outbox.whileConnected(func() { c.failJob(job.Number, replica.JobUndeliverable) })
+	case isMember && d.broker.supports(level.Rejoins) && !c.mayShare(membership.Filter):
+		// The worker has lost the whole queue, which is not the job's fault.
+		c.steerWorker(membership.Filter, false)
+		c.outbox.whileConnected(func() { c.failJob(e.Number, 0) })
+	case strings.HasSuffix(queue, topic.DeadSuffix):
+		// A dead letter stays assigned; if refused, it would be assigned again at once.
+	case d.broker.supports(level.JobDetails):
+		c.outbox.whileConnected(func() { c.failJob(e.Number, replica.JobUndeliverable) })
 	default:
-		d.push(c, &e) // the session reports a withheld job as refused
+		d.push(c, e) // the session reports it as refused
 	}
 }
 

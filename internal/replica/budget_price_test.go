@@ -113,6 +113,19 @@ func (p *priced) backlog(n int, filter string) {
 	}
 }
 
+// rejectAll returns the Ack that rejects n jobs of a queue with these settings.
+func (p *priced) rejectAll(n int, settings replica.QueueSettings) *replica.Ack {
+	p.backlog(n, "$queue/q/t")
+	p.must(0, &replica.SetQueue{Name: "q", Settings: settings})
+
+	ack := &replica.Ack{Connection: 1}
+	for number := range uint64(n) {
+		ack.Done = append(ack.Done, number)
+	}
+	ack.Refused = ack.Done
+	return ack
+}
+
 func (p *priced) retain(n int, format string) {
 	for _, name := range series(n, format) {
 		cmd := news()
@@ -169,6 +182,16 @@ type costlyCommand func(p *priced, n int) replica.Command
 
 // constantCommands cost the same in a state of any size.
 var constantCommands = map[string]costlyCommand{
+	"FailJob beside workers": func(p *priced, n int) replica.Command {
+		p.backlog(1, "$queue/q/t")
+		p.subscribers(n, "$queue/q/t")
+		return &replica.FailJob{Connection: 1, Why: replica.JobLate}
+	},
+	"SteerWorker beside workers": func(p *priced, n int) replica.Command {
+		p.backlog(1, "$queue/q/t")
+		p.subscribers(n, "$queue/q/t")
+		return &replica.SteerWorker{Connection: 1, Filter: "$queue/q/t"}
+	},
 	"Connect resumes a backlog": func(p *priced, n int) replica.Command {
 		p.backlog(n, "t")
 		return takeover("ann", false)
@@ -389,6 +412,26 @@ var linearCommands = map[string]costlyCommand{
 	"RemoveQueue with jobs": func(p *priced, n int) replica.Command {
 		p.backlog(n, "$queue/q/t")
 		return &replica.RemoveQueue{Name: "q"}
+	},
+	"RemoveQueue with workers": func(p *priced, n int) replica.Command {
+		p.subscribers(n, "$queue/q/t")
+		return &replica.RemoveQueue{Name: "q"}
+	},
+	"SetQueue that workers wait for": func(p *priced, n int) replica.Command {
+		p.subscribers(n, "$queue/q/t")
+		p.must(0, &replica.RemoveQueue{Name: "q"})
+		return &replica.SetQueue{Name: "q", Filter: "t"}
+	},
+	"Ack lets jobs rest": func(p *priced, n int) replica.Command {
+		return p.rejectAll(n, replica.QueueSettings{JobTimes: replica.JobTimes{Backoff: 1}})
+	},
+	"RepairQueue purges": func(p *priced, n int) replica.Command {
+		p.backlog(1024+n, "$queue/q/t")
+		return &replica.RepairQueue{Name: "q"}
+	},
+	"RepairQueue resends": func(p *priced, n int) replica.Command {
+		p.must(0, p.rejectAll(n, replica.QueueSettings{Attempts: 1}))
+		return &replica.RepairQueue{Name: "q", Resend: true}
 	},
 	"Ban beside clients": func(p *priced, n int) replica.Command {
 		p.subscribers(4*n, "t")

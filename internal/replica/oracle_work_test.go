@@ -18,6 +18,11 @@ type slowWork struct {
 	jobs    []*slowJob        // oldest first
 	members []*slowMember     // in turn
 	lost    map[string]uint64 // by reason and name
+
+	remembers bool // the level has rejecters, rests and suspended workers
+	suspended []*slowMember
+	running   int64 // the running clock, in ns
+	rests     int
 }
 
 type slowQueue struct {
@@ -34,12 +39,17 @@ type slowJob struct {
 	failures      uint32
 	holder        *slowClient
 	number        uint64
+	why           replica.Failure
+	rejecters     []string
+	wakes         int64 // on the running clock
+	rested        bool
 }
 
 type slowMember struct {
 	lane   string
 	client *slowClient
-	window int
+	filter string
+	*replica.QueueTerms
 }
 
 type slowClient struct {
@@ -56,9 +66,8 @@ func where[T any](list []T, holds func(T) bool) []T {
 	return slices.DeleteFunc(slices.Clone(list), func(item T) bool { return !holds(item) })
 }
 
-func (o *slowWork) forget(gone func(*slowJob) bool)   { o.jobs = slices.DeleteFunc(o.jobs, gone) }
-func (o *slowWork) leave(gone func(*slowMember) bool) { o.members = slices.DeleteFunc(o.members, gone) }
-func (o *slowWork) expired(j *slowJob) bool           { return j.ends != 0 && j.ends <= o.now }
+func (o *slowWork) forget(gone func(*slowJob) bool) { o.jobs = slices.DeleteFunc(o.jobs, gone) }
+func (o *slowWork) expired(j *slowJob) bool         { return j.ends != 0 && j.ends <= o.now }
 
 func (o *slowWork) lose(why string, gone func(*slowJob) bool) {
 	for _, j := range where(o.jobs, gone) {
@@ -77,6 +86,7 @@ func (o *slowWork) refusing(name string) bool {
 
 func (o *slowWork) pass(seconds int64) {
 	o.now += seconds
+	o.run(seconds)
 	o.lose("message_expired", func(j *slowJob) bool { return j.holder == nil && o.expired(j) })
 	for _, m := range o.members {
 		o.queues[queueOf(m.lane)].used = o.now
@@ -91,7 +101,7 @@ func (o *slowWork) pass(seconds int64) {
 func (o *slowWork) remove(name, why string) {
 	delete(o.queues, name)
 	o.lose(why, func(j *slowJob) bool { return j.lane == name || queueOf(j.lane) == name })
-	o.leave(func(m *slowMember) bool { return queueOf(m.lane) == name })
+	o.suspend(func(m *slowMember) bool { return queueOf(m.lane) == name })
 }
 
 func (o *slowWork) set(name, filter string, s replica.QueueSettings, p replica.QueuePolicy) {
@@ -108,7 +118,7 @@ func (o *slowWork) join(c *slowClient, lane, filter string, terms *replica.Queue
 	}
 	if q := o.queues[queueOf(lane)]; q != nil && q.filter == filter {
 		o.leave(func(m *slowMember) bool { return m.client == c && m.lane == lane })
-		o.members = append(o.members, &slowMember{lane, c, int(terms.Window)})
+		o.members = append(o.members, &slowMember{lane, c, filter, terms})
 	}
 }
 
@@ -144,15 +154,95 @@ func (o *slowWork) held(c *slowClient) []*slowJob {
 
 func (o *slowWork) finish(j *slowJob) { o.forget(func(other *slowJob) bool { return other == j }) }
 
-func (o *slowWork) giveBack(j *slowJob, failed bool) {
-	if j.holder = nil; o.expired(j) {
+// giveBack takes a job from its worker. The argument why is 0 unless the attempt has failed.
+func (o *slowWork) giveBack(j *slowJob, why replica.Failure) {
+	worker := j.holder.id
+	j.holder = nil
+	if o.expired(j) {
 		o.lose("message_expired", func(other *slowJob) bool { return other == j })
-	} else if q := o.queues[j.lane]; failed && q != nil {
-		if j.failures++; j.failures >= q.Attempts {
+		return
+	}
+	if why == 0 {
+		return
+	}
+
+	if o.remembers {
+		j.rejecters = append(j.rejecters, worker)
+		j.rested = false
+	}
+	q := o.queues[j.lane]
+	if q == nil {
+		return // it is a dead letter
+	}
+
+	j.failures++
+	if j.failures >= q.Attempts {
+		o.finish(j)
+		o.add(&slowJob{lane: j.lane + ".dead", payload: j.payload, ends: j.ends, why: why})
+	} else if o.remembers && q.Backoff != replica.Off {
+		o.rest(j, q.Backoff, q.MaxBackoff)
+	}
+}
+
+func (o *slowWork) rest(j *slowJob, seconds, longest uint32) {
+	for i := uint32(1); i < j.failures; i++ {
+		seconds *= 2
+	}
+	j.wakes = o.running + int64(min(seconds, longest))*second
+	j.rested = true
+	o.rests++
+}
+
+func (o *slowWork) resting(j *slowJob) bool { return j.wakes > o.running }
+
+// run advances the running clock after a pause. A pause beyond the beat and its slack is a stall.
+func (o *slowWork) run(seconds int64) {
+	passed := seconds * second
+	for _, j := range where(o.jobs, o.resting) {
+		left := j.wakes - o.running
+		passed = min(passed, min(left, max(left/16, second/10))+3*second/10)
+	}
+	o.running += passed
+}
+
+func (o *slowWork) purge(lane string) {
+	o.lose("queue_removed", func(j *slowJob) bool { return j.lane == lane && j.holder == nil })
+}
+
+func (o *slowWork) resend(name string) {
+	for _, j := range where(o.jobs, func(j *slowJob) bool { return j.lane == name+".dead" && j.holder == nil }) {
+		if !o.full(name) {
 			o.finish(j)
-			j.lane += ".dead"
-			o.add(j)
+			o.add(&slowJob{lane: name, payload: j.payload, ends: j.ends})
 		}
+	}
+}
+
+func (o *slowWork) leave(gone func(*slowMember) bool) {
+	o.members = slices.DeleteFunc(o.members, gone)
+	o.suspended = slices.DeleteFunc(o.suspended, gone)
+}
+
+func (o *slowWork) suspend(gone func(*slowMember) bool) {
+	if o.remembers {
+		o.suspended = append(o.suspended, where(o.members, gone)...)
+	}
+	o.members = slices.DeleteFunc(o.members, gone)
+}
+
+func (o *slowWork) steer(c *slowClient, lane, filter string, rejoin bool) {
+	if q := o.queues[queueOf(lane)]; q == nil || q.filter != filter {
+		return
+	}
+
+	fits := func(m *slowMember) bool {
+		return m.client == c && m.lane == lane && (m.filter == filter || len(m.AnyFilter) > 0)
+	}
+	if rejoin {
+		o.members = append(o.members, where(o.suspended, fits)...)
+		o.suspended = slices.DeleteFunc(o.suspended, fits)
+	} else {
+		o.suspend(fits)
 	}
 }
 
@@ -162,7 +252,11 @@ func (o *slowWork) disconnect(c *slowClient, blamed uint64) {
 	for _, j := range o.held(c) {
 		first := !seen[j.lane]
 		seen[j.lane] = true
-		o.giveBack(j, first && j.number < blamed)
+		if first && j.number < blamed {
+			o.giveBack(j, replica.JobDisconnected)
+		} else {
+			o.giveBack(j, 0)
+		}
 	}
 	if c.conn = 0; !c.lasting {
 		c.next = 0
@@ -170,22 +264,41 @@ func (o *slowWork) disconnect(c *slowClient, blamed uint64) {
 	}
 }
 
+// choose returns the index of the member that gets a job, or -1. It may let the job rest.
+func (o *slowWork) choose(j *slowJob) int {
+	connected := func(m *slowMember) bool { return m.lane == j.lane && m.client.conn != 0 }
+	untried := func(m *slowMember) bool { return connected(m) && !slices.Contains(j.rejecters, m.client.id) }
+	ready := func(m *slowMember) bool {
+		load := len(where(o.held(m.client), func(other *slowJob) bool { return other.lane == j.lane }))
+		return connected(m) && load < min(int(m.Window), int(o.queues[queueOf(j.lane)].Prefetch))
+	}
+
+	if i := slices.IndexFunc(o.members, func(m *slowMember) bool { return ready(m) && untried(m) }); i >= 0 {
+		return i
+	}
+	i := slices.IndexFunc(o.members, ready)
+	if i >= 0 && !j.rested && slices.ContainsFunc(o.members, untried) {
+		o.rest(j, 1, 30)
+		return -1
+	}
+	return i
+}
+
 // assign ends a transaction, and returns who gets what.
 func (o *slowWork) assign() (lines []string) {
-	waiting := where(o.jobs, func(j *slowJob) bool { return j.holder == nil })
+	waiting := where(o.jobs, func(j *slowJob) bool { return j.holder == nil && !o.resting(j) })
 	slices.SortStableFunc(waiting, func(a, b *slowJob) int { return strings.Compare(a.lane, b.lane) })
 	for _, j := range waiting {
-		i := slices.IndexFunc(o.members, func(m *slowMember) bool {
-			load := len(where(o.held(m.client), func(other *slowJob) bool { return other.lane == j.lane }))
-			return m.lane == j.lane && m.client.conn != 0 &&
-				load < min(m.window, int(o.queues[queueOf(j.lane)].Prefetch))
-		})
+		i := o.choose(j)
 		if i >= 0 {
 			m := o.members[i]
 			o.members = append(slices.Delete(o.members, i, i+1), m)
 			j.holder, j.number = m.client, m.client.next
 			m.client.next++
 			lines = append(lines, fmt.Sprintln(m.client.id, j.number, j.payload))
+			if m.Details {
+				lines = append(lines, fmt.Sprintln(j.failures+1, j.why))
+			}
 		}
 	}
 	return lines

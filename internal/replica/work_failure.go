@@ -29,7 +29,7 @@ func (f Failure) String() string {
 type FailJob struct {
 	Connection uint64
 	Number     uint64  // the job's Delivery.Number
-	Why        Failure // JobLate or JobUndeliverable
+	Why        Failure // JobLate or JobUndeliverable; 0 returns the job without counting a failure
 }
 
 func (c *FailJob) connection() uint64 { return c.Connection }
@@ -49,16 +49,20 @@ func (d *decoder) failJob() *FailJob {
 		Number:     d.Uvarint(),
 		Why:        Failure(d.Byte()),
 	}
-	d.check(c.Why == JobLate || c.Why == JobUndeliverable, "a failure that no node can notice")
+	d.check(c.Why == 0 || c.Why == JobLate || c.Why == JobUndeliverable, "a failure that no node can notice")
 	return c
 }
 
 // failJob counts a failed attempt at a session's job, and takes the job back. Failures of dead
-// letters are not counted.
+// letters are not counted, nor are those without a cause.
 func (m *Machine) failJob(s *session, number uint64, why Failure) Outcome {
 	j := s.jobs()[number]
 	if j == nil {
 		return Unknown
+	}
+	if why == 0 {
+		m.requeue(j)
+		return Applied
 	}
 
 	q := j.lane.queue

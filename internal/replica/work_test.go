@@ -27,18 +27,48 @@ func (d *workDraw) lane() string             { return d.of("a", "a", "b", "b", "
 func (d *workDraw) filter() string           { return d.of("t/#", "t/#", "t/#", "t/1") }
 
 func (d *workDraw) settings() replica.QueueSettings {
-	return replica.QueueSettings{
+	s := replica.QueueSettings{
 		Messages: 1 + d.Uint32N(8),
 		Expiry:   1 + d.Uint32N(9),
 		Attempts: 1 + d.Uint32N(3),
 		Prefetch: 1 + d.Uint32N(3),
 	}
+	if d.remembers {
+		s.Backoff = []uint32{replica.Off, replica.Off, 1, 2}[d.IntN(4)]
+		s.MaxBackoff = 1 + d.Uint32N(3)
+	}
+	return s
+}
+
+// repair draws one of the commands that came with level.RestingJobs.
+func (d *workDraw) repair(c *slowClient) replica.Command {
+	switch n, held := d.IntN(10), d.held(c); {
+	case n < 1:
+		cmd := &replica.RepairQueue{Name: d.lane()}
+		d.purge(cmd.Name)
+		return cmd
+	case n < 3:
+		cmd := &replica.RepairQueue{Name: d.of("a", "b"), Resend: true}
+		d.resend(cmd.Name)
+		return cmd
+	case n < 6 && len(held) > 0:
+		why := []replica.Failure{0, replica.JobLate, replica.JobUndeliverable}[d.IntN(3)]
+		d.giveBack(held[0], why)
+		return &replica.FailJob{Connection: c.conn, Number: held[0].number, Why: why}
+	}
+
+	lane, filter := d.lane(), d.filter()
+	cmd := &replica.SteerWorker{Connection: c.conn, Filter: "$queue/" + lane + "/" + filter, Rejoin: d.IntN(4) > 0}
+	d.steer(c, lane, filter, cmd.Rejoin)
+	return cmd
 }
 
 func (d *workDraw) command(c *slowClient) replica.Command {
 	switch n := d.IntN(40); {
 	case c.conn == 0 || n < 2:
 		return d.connect(c)
+	case d.remembers && d.IntN(5) == 0:
+		return d.repair(c)
 	case n < 4:
 		e := &replica.End{
 			Connection: c.conn, HasUnsent: true, Unsent: c.next - min(c.next, d.Uint64N(2)), Failed: n == 2,
@@ -70,6 +100,10 @@ func (d *workDraw) command(c *slowClient) replica.Command {
 		lane, filter := d.lane(), d.filter()
 		cmd := joining(c.conn, "$queue/"+lane+"/"+filter)
 		cmd.Queues, cmd.ID = &replica.QueueTerms{Settings: d.settings(), Window: uint16(1 + d.IntN(3))}, d.Uint32N(2)
+		if d.remembers {
+			cmd.Queues.Details = d.IntN(2) == 0
+			cmd.Queues.AnyFilter = make([]uint64, d.IntN(2))
+		}
 		d.join(c, lane, filter, cmd.Queues)
 		return cmd
 	case n < 30 && len(d.held(c)) > 0:
@@ -100,7 +134,7 @@ func (d *workDraw) ack(c *slowClient) replica.Command {
 	for i, j := range held {
 		if a.Done = append(a.Done, j.number); i < refused {
 			a.Refused = append(a.Refused, j.number)
-			d.giveBack(j, true)
+			d.giveBack(j, replica.JobRejected)
 		} else {
 			d.finish(j)
 		}
@@ -131,6 +165,9 @@ func (d *workDraw) step() (got, want []string) {
 	for _, e := range res.Effects {
 		if e.Kind == replica.Assign {
 			got = append(got, fmt.Sprintln(e.ClientID, e.Delivery.Number, string(e.Delivery.Message.Payload)))
+			if e.Delivery.Attempt > 0 {
+				got = append(got, fmt.Sprintln(e.Delivery.Attempt, e.Delivery.DeadReason))
+			}
 		}
 	}
 	for _, q := range d.m.ViewWorkQueues() {
@@ -143,6 +180,7 @@ func (d *workDraw) step() (got, want []string) {
 
 func TestWorkQueuesAgainstTheOracle(t *testing.T) {
 	dead, refused := 0, uint64(0)
+	rests := 0
 	for seed := range uint64(80) {
 		d := &workDraw{
 			Rand: rand.New(rand.NewPCG(seed, 0)),
@@ -150,6 +188,7 @@ func TestWorkQueuesAgainstTheOracle(t *testing.T) {
 		}
 		d.lost, d.reported = map[string]uint64{}, map[string]uint64{}
 		d.now = 1
+		d.remembers = d.m.Level() >= level.RestingJobs
 		d.queues = map[string]*slowQueue{}
 		d.clients = []*slowClient{{id: "x"}, {id: "y"}, {id: "z"}}
 		d.m.every = 1 + seed%7
@@ -159,6 +198,7 @@ func TestWorkQueuesAgainstTheOracle(t *testing.T) {
 			}
 		}
 		dead, refused = dead+d.m.Counts().WorkDead, refused+d.lost["refused"]
+		rests += d.rests
 		damageWorkRecords(t, d.m, d.Rand)
 		d.m.Resettle(4) // as a backup is restored
 		d.m.reload()
@@ -173,6 +213,9 @@ func TestWorkQueuesAgainstTheOracle(t *testing.T) {
 		if [6]int{c.Queued, c.QueuedBytes, c.Subscriptions, c.WorkMessages, c.WorkDead, c.WorkRefusing} != [6]int{} {
 			t.Fatalf("seed %d: left without queues: %+v", seed, c)
 		}
+	}
+	if rests == 0 {
+		t.Error("no job has rested")
 	}
 	if dead == 0 || refused == 0 {
 		t.Errorf("the runs ended with %d dead letters, and %d messages were refused", dead, refused)
