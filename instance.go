@@ -71,6 +71,7 @@ type instance struct {
 	cluster         *inspect.Cluster
 	monitor         *status.Monitor
 	offload         drain.Node
+	rebalancer      *drain.Rebalancer
 	liveness        *liveness.Monitor
 	tracer          *trace.Tracer
 }
@@ -251,6 +252,7 @@ func (i *instance) run(ctx context.Context, inside *listener.Handoff) error {
 	group.Go(func() error { i.monitor.Run(core); return nil })
 	group.Go(func() error { i.cluster.Run(core); return nil })
 	group.Go(func() error { i.server.offloader.Run(front, i.offload); return nil })
+	group.Go(func() error { i.rebalancer.Run(front); return nil })
 	group.Go(func() error { return i.gossip.run(core) })
 	group.Go(func() error { return i.gossip.updateBook(core) })
 	group.Go(func() error { status.LogMissing(core, i.node, i.backend.MemberList(), i.log); return nil })

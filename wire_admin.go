@@ -39,6 +39,7 @@ func (i *instance) openAdmin() (*admin.Server, error) {
 		Members:    i.memberList,
 		Settings:   &i.server.limits,
 		Offloader:  &i.server.offloader,
+		Rebalancer: i.rebalancer,
 		Tracer:     i.tracer,
 		Graph:      i.node.Graph(),
 		Bridges:    i.bridges,
@@ -179,10 +180,13 @@ func (i *instance) createAdminParts() {
 	i.offload = drain.Node{
 		Load:    i.load,
 		Shed:    i.broker.Shed,
+		Ready:   i.Ready,
+		NewPass: func(all bool) (drain.Pass, error) { return i.broker.NewPass(all) },
 		Confirm: i.node.Confirm,
 		Others:  drain.ShareLoad(i.members, i.load),
 		Log:     i.log.Named("offload"),
 	}
+	i.rebalancer = drain.NewRebalancer(i.offload)
 }
 
 // poolCounts returns how many of this node's transactions wait to be ordered, and how many were
@@ -195,7 +199,7 @@ func (i *instance) poolCounts() (waiting int, applied uint64) {
 // Ready implements admin.Node.
 func (i *instance) Ready() (ready bool, reason string) {
 	if i.server.offloader.Progress().Draining {
-		return false, "draining"
+		return false, drain.Reason
 	}
 	return i.node.Ready()
 }

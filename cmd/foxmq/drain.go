@@ -13,12 +13,12 @@ import (
 )
 
 const drainLong = `Move a node's clients to the other nodes, before you stop or remove the node. It keeps taking part
-in consensus.
+in consensus. The command warns if stopping the node would lose the quorum.
 
 First /readyz reports "draining", so that load balancers stop using the node. After --wait, the node
 refuses new clients and disconnects the connected ones at --rate, with reason code 0x9C (use another
-server) and another node's --server-reference. Their wills are published, and they can resume their
-sessions on any node.
+server) and another node's --server-reference. First they get the answers to their publishes. Their
+wills are published, and they can resume their sessions on any node.
 
 The command returns when no client is left and the cluster has recorded the disconnections. It fails
 if the node cannot record them, as with a full disk or without a quorum. The node stays in draining
@@ -54,10 +54,15 @@ const drainReportTimeout = 5 * time.Second
 
 func awaitDrained(cmd *cobra.Command, node *apiclient.Client) error {
 	lastHealthy := time.Now() // when the node last had no problem
+	warned := ""
 	for printed := 0; ; time.Sleep(250 * time.Millisecond) {
 		p, err := node.DrainProgress(cmd.Context())
 		if p.Problem == "" {
 			lastHealthy = time.Now()
+		}
+		if p.Warning != "" && p.Warning != warned {
+			warned = p.Warning
+			warn(cmd.ErrOrStderr(), warned)
 		}
 
 		switch {

@@ -77,7 +77,7 @@ func newRoot(std stdio) (root *cobra.Command, started *bool) {
 	addSection(root, "Manage messages", newQueue(), newClaims(), newTimers(), newRetained(), newHistory(), newBridge())
 	addSection(root, "Watch the cluster", newHealth(), newStatus(), newTrace())
 	addSection(root, "Maintain the cluster",
-		newMembers(), newLevel(), newDrain(), newFound(), newBackup(), newRestore(), newLog())
+		newMembers(), newLevel(), newDrain(), newRebalance(), newFound(), newBackup(), newRestore(), newLog())
 	addSection(root, "Other", newVersion())
 	root.SetHelpCommandGroupID("Other")
 	root.SetCompletionCommandGroupID("Other")

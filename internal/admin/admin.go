@@ -96,6 +96,7 @@ type Config struct {
 	Changes    Changes                                 // for changing the members
 	Settings   Settings                                // for /v1/settings
 	Offloader  *drain.Offloader                        // for /v1/drain
+	Rebalancer *drain.Rebalancer                       // for /v1/rebalance
 	Files      func() users.Files                      // for /v1/permissions
 	History    *history.Store                          // for /v1/stream
 	KeepStream string                                  // the setting keep-stream, for /v1/stream
@@ -231,7 +232,7 @@ func (s *Server) mount() {
 			"Cluster",
 			slices.Concat(s.nodeRoutes(), s.memberRoutes(), s.levelRoutes(), s.foundRoutes(), s.backupRoutes()),
 		},
-		{"This node", slices.Concat(s.settingRoutes(), s.drainRoutes())},
+		{"This node", slices.Concat(s.settingRoutes(), s.drainRoutes(), s.rebalanceRoutes())},
 		{"The API", s.apiRoutes()},
 	}
 	s.mux = http.NewServeMux()

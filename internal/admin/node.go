@@ -3,9 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
-	"time"
 
-	"github.com/foxmq/foxmq/internal/admin/drain"
 	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/config"
 )
@@ -52,24 +50,4 @@ func (s *Server) changeSettings(ctx context.Context, in *struct{ Body map[string
 	}
 	addLogField(ctx, "settings", values) // log only accepted values: a refused one may be a secret
 	return s.listSettings(ctx, nil)
-}
-
-type drainQuery struct {
-	Rate int `query:"rate" default:"100" from:"1" to:"1000000" jsonschema:"how many clients are disconnected each second"`
-	Wait int `query:"wait" default:"5" to:"3600" jsonschema:"seconds to wait before the first client is disconnected; /readyz fails at once, so that load balancers can react first"`
-}
-
-func (s *Server) drainRoutes() []route {
-	o := s.cfg.Offloader
-	return routesIf(o != nil,
-		operation("GET /v1/drain", tokens.Viewer, "Whether this node is being drained, and how many clients are left",
-			func(context.Context, *none) (drain.Progress, error) { return o.Progress(), nil }),
-		operation("POST /v1/drain", tokens.Administrator, "Drain this node: send its clients to other nodes",
-			func(_ context.Context, q *drainQuery) (drain.Progress, error) {
-				o.Drain(q.Rate, time.Duration(q.Wait)*time.Second)
-				return o.Progress(), nil
-			}),
-		operation("DELETE /v1/drain", tokens.Administrator, "End the drain and accept clients again",
-			func(context.Context, *none) (none, error) { o.Cancel(); return none{}, nil }),
-	)
 }

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/admin/drain"
 	"github.com/foxmq/foxmq/internal/admin/status"
 )
@@ -77,11 +78,27 @@ func (c *Client) StartDrain(ctx context.Context, clientsPerSecond, waitSeconds i
 }
 
 // DrainProgress returns whether the node is draining, and how many clients are left.
-func (c *Client) DrainProgress(ctx context.Context) (drain.Progress, error) {
-	return call[drain.Progress](ctx, c, http.MethodGet, "/v1/drain", nil)
+func (c *Client) DrainProgress(ctx context.Context) (admin.Drain, error) {
+	return call[admin.Drain](ctx, c, http.MethodGet, "/v1/drain", nil)
 }
 
 // UndoDrain makes the node accept clients again.
 func (c *Client) UndoDrain(ctx context.Context) error {
 	return c.change(ctx, http.MethodDelete, "/v1/drain", nil)
+}
+
+// StartRebalance makes the node send its excess clients to emptier nodes, and returns the plan.
+func (c *Client) StartRebalance(ctx context.Context, q drain.Request) (drain.Rebalance, error) {
+	path := fmt.Sprintf("/v1/rebalance?rate=%d&all=%t&dry_run=%t", q.Rate, q.All, q.DryRun)
+	return call[drain.Rebalance](ctx, c, http.MethodPost, path, nil)
+}
+
+// RebalanceProgress returns the state of the node's last rebalance.
+func (c *Client) RebalanceProgress(ctx context.Context) (drain.Rebalance, error) {
+	return call[drain.Rebalance](ctx, c, http.MethodGet, "/v1/rebalance", nil)
+}
+
+// StopRebalance ends the node's rebalance early.
+func (c *Client) StopRebalance(ctx context.Context) error {
+	return c.change(ctx, http.MethodDelete, "/v1/rebalance", nil)
 }

@@ -1,10 +1,10 @@
 // Package drain sends a node's clients to other nodes: all of them while an operator drains it, and
-// some while it is near its limits (docs/reference/members.md, "Draining and offloading"). The file
-// plan.go chooses the other nodes.
+// some while it is near its limits (docs/reference/members.md, "Draining and offloading") or when
+// an operator rebalances it (rebalance.go). The file plan.go chooses the other nodes.
 //
 // # Concurrency
 //
-// All methods may be called from any goroutine. Only one Run runs at a time.
+// All methods may be called from any goroutine. Only one Run of each value runs at a time.
 package drain
 
 import (
@@ -20,6 +20,9 @@ import (
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
+
+// Reason is what a node that is being drained gives as its reason for not being ready.
+const Reason = "draining"
 
 // confirmTimeout is how long one step of a drain waits for the cluster.
 const confirmTimeout = 5 * time.Second
@@ -88,10 +91,12 @@ func (o *Offloader) Redirect(v5 bool) (reference string, leave bool) {
 	return o.fallback, o.rate > 0
 }
 
-// Node holds the parts of a node that an Offloader works on.
+// Node holds the parts of a node that an Offloader and a Rebalancer work on.
 type Node struct {
-	Load func() Load
-	Shed func(most int, redirect broker.Redirect) (stay int)
+	Load    func() Load
+	Ready   func() (ready bool, reason string)
+	NewPass func(all bool) (Pass, error)
+	Shed    func(most int, redirect broker.Redirect) (stay int)
 	// Confirm returns nil once the cluster has ordered all commands that this node has submitted,
 	// such as its clients' disconnections.
 	Confirm func(context.Context) error

@@ -1,6 +1,7 @@
 package drain
 
 import (
+	"math"
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/config"
@@ -67,4 +68,40 @@ func (t *targets) next() (reference string, ok bool) {
 		*t = append(*t, first)
 	}
 	return first.reference, true
+}
+
+// readyOnes keeps the loads of the nodes that are ready, unless their numbers are impossible.
+func readyOnes(loads []Load) []Load {
+	return slices.DeleteFunc(loads, func(l Load) bool {
+		return !l.Ready || l.Connections < 0 || l.Connections > math.MaxInt32
+	})
+}
+
+// meanOf returns the mean number of connections. It rounds up, so that nodes which differ by one
+// client do not pass it back and forth.
+func meanOf(loads []Load) int64 {
+	var sum int64
+	for _, l := range loads {
+		sum += l.Connections
+	}
+	n := int64(len(loads))
+	return (sum + n - 1) / n
+}
+
+// targetsBelow returns the nodes that can take clients until they have the mean number, and their
+// total room. Nodes without a reference count too, since clients may know them.
+func targetsBelow(mean int64, others []Load) (all targets, total int64) {
+	for _, l := range others {
+		room := min(mean, int64(filled*float64(l.MaxConnections))) - l.Connections
+		if room <= 0 || l.use() >= filled {
+			continue
+		}
+
+		if !config.ValidReference(l.Reference) {
+			l.Reference = ""
+		}
+		all = append(all, target{l.Reference, room})
+		total += room
+	}
+	return all, total
 }
