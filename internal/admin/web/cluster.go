@@ -74,8 +74,6 @@ func (m meter) Tone() string {
 
 func members(v *visit) (any, error) { return get[admin.MemberList](v, "/v1/members") }
 
-func nodes(v *visit) (any, error) { return askCluster(v) }
-
 func askCluster(v *visit) (*cluster, error) {
 	list, err := get[admin.MemberList](v, "/v1/members")
 	if err != nil {
