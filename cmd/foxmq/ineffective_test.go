@@ -115,9 +115,8 @@ func TestRulesOfUsersWithoutEffectAreReportedOnce(t *testing.T) {
 		fmt.Fprint(w, `{"result": "allow", "acl": {"all": ["a", "$share/g/b", "$foxmq/first/c"]}}`)
 	}))
 	defer service.Close()
-	o := newWarnedOperator(t, map[string]string{
-		"foxmq.toml": fmt.Sprintf("[[source]]\ntype = 'http'\nurl = %q\nbody = { password = '${username}' }", service.URL),
-	})
+	const source = "[[source]]\ntype = 'http'\nurl = %q\nbody = { password = '${username}' }"
+	o := newWarnedOperator(t, map[string]string{"foxmq.toml": fmt.Sprintf(source, service.URL)})
 	o.startNode(foxmq.Hooks{Authenticate: func(_ context.Context, l *foxmq.Login) (*foxmq.Grant, error) {
 		if l.User != "hooked" {
 			return nil, foxmq.ErrPass

@@ -1,8 +1,8 @@
 package broker
 
 import (
-	"cmp"
 	"fmt"
+	"slices"
 
 	"go.uber.org/zap"
 
@@ -17,6 +17,13 @@ func (b *Broker) TopicSettings() topic.Settings {
 	return topic.Settings{EMQX: c.EMQXTopics, Sparkplug: c.Sparkplug, NoStatistics: c.SysInterval == 0}
 }
 
+// WarnOfQueue logs a warning if the filter that an operator has given a queue can get no message.
+func (b *Broker) WarnOfQueue(name, filter string) {
+	if why := topic.NoEffect(filter, topic.Stream, b.TopicSettings()); why != "" {
+		b.refusals.Warn("queue's filter has no effect: "+why, zap.String("queue", name), zap.String("filter", filter))
+	}
+}
+
 // warnOfRules logs those rules without effect that a user source or a hook has given the client.
 func (c *client) warnOfRules(g *Grant) {
 	if g.Account != nil { // its rules were reported when they were read or stored
@@ -28,15 +35,21 @@ func (c *client) warnOfRules(g *Grant) {
 }
 
 // warnOfSubscriptions reports the granted subscriptions that can get no message: all in the log,
-// and the first in SUBACK, unless its reason string explains a refusal.
+// and the first in SUBACK, unless that could be taken for the reason of a refusal.
 func (r *request) warnOfSubscriptions(p *mqtt.Subscribe) {
+	allGranted := !slices.ContainsFunc(r.codes, mqtt.ReasonCode.Failed)
 	for i, s := range p.Subscriptions {
 		if r.codes[i].Failed() {
 			continue
 		}
-		if why := r.noEffect(s.Filter); why != "" {
-			r.client.warnOfFilter("subscription has no effect: "+why, s.Filter)
-			r.explanation.reason = cmp.Or(r.explanation.reason, fmt.Sprintf("%.200q has no effect: %s", s.Filter, why))
+		why := r.noEffect(s.Filter)
+		if why == "" {
+			continue
+		}
+
+		r.client.warnOfFilter("subscription has no effect: "+why, s.Filter)
+		if allGranted && r.explanation.reason == "" {
+			r.explanation.reason = fmt.Sprintf("%.200q has no effect: %s", s.Filter, why)
 		}
 	}
 }
