@@ -73,6 +73,11 @@ func New(api API, sessions *Sessions) http.Handler {
 		"GET /graph/events":     graphEvents,
 		"GET /console/messages": s.watch,
 
+		"POST /nodes/drain":          action(startDrain).serve,
+		"POST /nodes/drain/undo":     button(http.MethodDelete, "/v1/drain", "/nodes", "Ended the drain.").serve,
+		"POST /nodes/rebalance":      action(startRebalance).serve,
+		"POST /nodes/rebalance/stop": button(http.MethodDelete, "/v1/rebalance", "/nodes", "Stopped.").serve,
+
 		"POST /client/disconnect": action(disconnect).serve,
 		"POST /retained/delete":   action(deleteRetained).serve,
 		"POST /console/publish":   action(publish).serve,
