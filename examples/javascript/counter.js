@@ -1,7 +1,7 @@
 // Add 1 to a shared counter 50 times. No addition is lost, however many agents do this at once.
-const { client, get, publish } = require('./swarm')
+const { close, get, publish } = require('./swarm')
 
-client.once('connect', async () => {
+async function count () {
   let value
   for (let added = 0; added < 50;) {
     const { payload, version } = await get('counter')
@@ -9,5 +9,6 @@ client.once('connect', async () => {
     if (await publish('counter', `${value}`, { 'foxmq-if': version }, true)) added++ // otherwise another agent was faster
   }
   console.log(`the counter is ${value}`)
-  client.end()
-})
+}
+
+count().then(close)

@@ -1,9 +1,10 @@
 // The first bid wins. Every bidder learns the same winner, also one that comes late.
-const { client, name } = require('./swarm')
+const { close, get, name, publish } = require('./swarm')
 
-client.subscribe('task/7/winner', { qos: 1 })
-client.publish('$foxmq/first/task/7/winner', name)
-client.once('message', (_topic, winner) => {
-  console.log(`the winner is ${winner}`)
-  client.end()
-})
+async function bid () {
+  await publish('$foxmq/first/task/7/winner', name, {})
+  const winner = await get('task/7/winner')
+  console.log(`the winner is ${winner.payload}`)
+}
+
+bid().then(close)

@@ -2,12 +2,25 @@
 
 import json
 
-from swarm import client, receive
+from swarm import Connection, run
 
-client.subscribe([("$foxmq/claim/leader", 0), ("$foxmq/holder/leader", 0)])
-while message := receive():
-    notice = json.loads(message.payload or "{}")
-    if message.topic == "$foxmq/holder/leader":
-        print("the leader is", notice.get("holder", "nobody"), flush=True)
-    elif notice["state"] == "held":
-        print("I lead", flush=True)
+
+def campaign(connection: Connection) -> None:
+    connection.claim("leader")
+    connection.subscribe("$foxmq/holder/leader")
+
+    leading = False
+    try:
+        while message := connection.receive():
+            notice = json.loads(message.payload or "{}")
+            if message.topic == "$foxmq/holder/leader":
+                print("the leader is", notice.get("holder", "nobody"), flush=True)
+            elif notice["state"] == "held":
+                leading = True
+                print("I lead", flush=True)
+    finally:
+        if leading:
+            print("I no longer lead", flush=True)  # stop the leader's work here
+
+
+run(campaign)
