@@ -24,7 +24,7 @@ type running struct {
 func launch(t *testing.T, name string, args ...string) *running {
 	t.Helper()
 	r := &running{t: t, cmd: exec.Command(name, args...), lines: make(chan string, 1000)}
-	r.cmd.Env = append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1", "NODE_PATH=/usr/share/nodejs")
+	r.cmd.Env = exampleEnv()
 	r.cmd.Stderr = t.Output()
 	out, err := r.cmd.StdoutPipe()
 	if err == nil {
@@ -67,7 +67,8 @@ func (r *running) rest() (lines []string) {
 	return lines
 }
 
-// TestExamples runs the programs in examples/. Set PYTHONPATH to try another version of Paho.
+// TestExamples runs the programs in examples/. Set PYTHONPATH or NODE_PATH to try other versions of
+// the libraries.
 func TestExamples(t *testing.T) {
 	t.Run("python", func(t *testing.T) {
 		needPaho(t)
@@ -133,7 +134,7 @@ func testExamples(t *testing.T, interpreter, path string) {
 		early.kill()
 		watcher.until("early is gone")
 	})
-	example("watchdog", func(t *testing.T, start func(string, int) *running) {
+	t.Run("watchdog", func(t *testing.T) {
 		alarms := make(chan string, 10)
 		_, err := c.Client(2).Subscribe(kit.Context(t), "alarm", func(_ context.Context, m *foxmq.Delivery) error {
 			alarms <- string(m.Payload)
@@ -142,7 +143,7 @@ func testExamples(t *testing.T, interpreter, path string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		robot := start("robot", 0)
+		robot := launch(t, interpreter, fmt.Sprintf(path, "watchdog"), "robot", c.Addr(0), "3")
 		robot.until("alive")
 		robot.until("alive")
 		robot.kill()
