@@ -180,6 +180,14 @@ func TestSubscriptionsWithoutEffectAreGrantedAndReported(t *testing.T) {
 	}
 }
 
+func TestAQueueWithoutEffectIsReported(t *testing.T) {
+	o := newWarnedOperator(t, nil)
+	o.startNode()
+	o.warns(o.run("queue", "set", "jobs", "jobs/#"))
+	o.warns(o.run("queue", "set", "bids", "$foxmq/first/#"), "$foxmq/first/#")
+	o.warns(o.log(), "$foxmq/first/#")
+}
+
 func TestUserMayAnswersAsTheNodeDoes(t *testing.T) {
 	o := newWarnedOperator(t, map[string]string{"permissions.toml": `default = "deny"
 		[permissions.filed]

@@ -78,6 +78,7 @@ func (s *subscription) run(ctx context.Context, cmd *cobra.Command, args []strin
 		return err
 	}
 	link.Options.Agreement, feed.Senders = s.printer.Sender, s.printer.Sender
+	link.Options.OnWarning = func(reason string) { warn(cmd.ErrOrStderr(), escapeControls(reason)) }
 	if cmd.Flags().Changed("from") {
 		feed.From, err = parseFrom(s.from, time.Now())
 		if err != nil {

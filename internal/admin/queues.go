@@ -169,6 +169,7 @@ func (q Queues) Set(ctx context.Context, name string, b QueueSettings) error {
 		addLogField(ctx, "at_limit", b.AtLimit)
 	}
 
+	q.Broker.WarnOfQueue(name, b.Filter)
 	outcome, err := q.change(ctx, &replica.SetQueue{Name: name, Filter: b.Filter, Settings: set, AtLimit: policy})
 	switch outcome {
 	case replica.Unknown:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -13,6 +14,10 @@ const warningHeader = "Foxmq-Warning"
 // Warnings returns what may surprise an operator who gives a queue these settings. The argument old
 // has the settings from before, and is zero for a new queue.
 func (s QueueSettings) Warnings(old QueueSettings) (warnings []string) {
+	if why := topic.NoEffect(s.Filter, topic.Stream, topic.Settings{}); why != "" {
+		warnings = append(warnings, fmt.Sprintf("the filter %+.200q has no effect: %s", s.Filter, why))
+	}
+
 	creates := old == (QueueSettings{}) && s.Filter != ""
 	if creates && s.AtLimit != replica.RefuseNew.String() {
 		warnings = append(warnings,

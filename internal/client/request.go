@@ -44,6 +44,10 @@ func (c *Client) SubscribeTo(ctx context.Context, p *mqtt.Subscribe) error {
 	if p.UserProperties.Get("foxmq-from") != ack.UserProperties.Get("foxmq-from") {
 		return ErrNoHistory
 	}
+
+	if ack.ReasonString != "" && c.options.OnWarning != nil && c.Connack().UserProperties.Get("foxmq-level") != "" {
+		c.options.OnWarning(ack.ReasonString)
+	}
 	return nil
 }
 
