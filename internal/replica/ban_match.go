@@ -36,17 +36,12 @@ func include[K comparable](set map[K]bool, key K, on bool) {
 	}
 }
 
-// matches reports whether the publisher of a timer is banned. Nodes replace a user name that may
-// be secret by an alias, so either the ban or the timer may have the alias where the other has
-// the name.
+// matches reports whether the publisher of a timer is banned.
 func (all *bans) matches(client, user string, from netip.Addr) bool {
 	switch {
 	case len(all.byTarget) == 0:
 		return false
-	case all.byTarget[BanTarget{BanClient, client}] != nil,
-		all.byTarget[BanTarget{BanUser, user}] != nil,
-		all.aliases[user],
-		len(user) >= shortestAliased && all.byTarget[BanTarget{BanUser, aliasOf(user)}] != nil:
+	case all.byTarget[BanTarget{BanClient, client}] != nil, all.matchesUser(user):
 		return true
 	}
 
@@ -56,4 +51,13 @@ func (all *bans) matches(client, user string, from netip.Addr) bool {
 		}
 	}
 	return false
+}
+
+// matchesUser reports whether a user is banned in this spelling. Nodes replace a user name that may
+// be secret by an alias, so either the ban or the timer may have the alias where the other has
+// the name.
+func (all *bans) matchesUser(user string) bool {
+	return all.byTarget[BanTarget{BanUser, user}] != nil ||
+		all.aliases[user] ||
+		len(user) >= shortestAliased && all.byTarget[BanTarget{BanUser, aliasOf(user)}] != nil
 }

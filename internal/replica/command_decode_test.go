@@ -101,6 +101,7 @@ var sharesSetup = []replica.Command{
 
 var fuzzSeeds = slices.Concat(commands, sharesSetup, []replica.Command{
 	&replica.CancelTimer{ID: 1},
+	&replica.CancelTimer{ID: 1, WillOf: "c"},
 	&replica.Publish{Connection: 1, Message: replica.Message{Topic: "t"}, Instructions: &replica.Instructions{
 		Timer: &replica.Timer{Name: "n", Cancel: true},
 	}},

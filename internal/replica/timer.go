@@ -34,6 +34,11 @@ type Timer struct {
 	Cancel  bool // the named timer is removed, and the message is discarded; Delay and Address are ignored
 	Delay   time.Duration
 	Address netip.Addr // of the publisher, for bans; zero if it has none
+
+	// NormalUser is the Unicode normal form of the publisher's user name, for bans; "" if that is
+	// the session's own spelling. The node supplies it, because Unicode's tables differ between
+	// programs. It needs level.NormalNames, and has at most MaxBanValue bytes.
+	NormalUser string
 }
 
 // TimerChange says what a Publish with a Timer has done.
@@ -50,6 +55,34 @@ const (
 // no such timer waits.
 type CancelTimer struct {
 	ID uint64 // see TimerView
+
+	// WillOf, if not empty, is a disconnected client whose delayed will would set the timer. That
+	// will is discarded. ID is then OwnerView.Connect, so that the will of a later connection
+	// stays. It needs level.CancelledWills.
+	WillOf string
+}
+
+func (c *CancelTimer) apply(m *Machine, _ *Result) Outcome {
+	if c.WillOf == "" {
+		return m.cancelTimer(m.timers.byID[c.ID])
+	}
+
+	s := m.sessions.byClient[c.WillOf]
+	if s == nil || s.connected || s.connectedAt != c.ID || !s.willSetsTimer() {
+		return Unknown
+	}
+
+	m.meter.count(1, recordPrice)
+	s.willAt.stop()
+	m.setWill(s, nil, nil)
+	m.changes.touch(s)
+	m.counts.TimersCancelled++
+	return Applied
+}
+
+func (s *session) willSetsTimer() bool {
+	in := s.willInstructions
+	return in != nil && in.Timer != nil && !in.Timer.Cancel
 }
 
 // timers holds the messages that wait for their deadlines.
@@ -92,13 +125,16 @@ type delayed struct {
 	// See timerLine.Before.
 	turn int64
 
-	node      int // the member that submitted it
-	address   netip.Addr
-	message   *Message // has a Sender
-	heapPlace          // in line.waiting
+	node       int // the member that submitted it
+	address    netip.Addr
+	normalUser string   // see Timer.NormalUser
+	message    *Message // has a Sender
+	heapPlace           // in line.waiting
 }
 
-func (t *delayed) size() int { return t.message.size() + len(t.name) + timerOverhead }
+func (t *delayed) size() int {
+	return t.message.size() + len(t.name) + len(t.normalUser) + timerOverhead
+}
 
 // Before implements container.Item.
 func (t *delayed) Before(other *delayed) bool {
@@ -151,12 +187,13 @@ func (m *Machine) followTimer(s *session, in *Timer, msg *Message) (Outcome, Tim
 		return Refused, 0
 	}
 	t := &delayed{
-		id:      all.lastID + 1,
-		name:    in.Name,
-		at:      m.running.now + int64(in.Delay),
-		node:    s.conn.Node,
-		address: in.Address,
-		message: msg.Keep(),
+		id:         all.lastID + 1,
+		name:       in.Name,
+		at:         m.running.now + int64(in.Delay),
+		node:       s.conn.Node,
+		address:    in.Address,
+		normalUser: in.NormalUser,
+		message:    msg.Keep(),
 	}
 	if !m.roomForTimer(s.account, old, t) {
 		m.counts.TimersRefused++

@@ -8,31 +8,52 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
+// The flags of a Timer's encoding.
+const (
+	timerCancel = 1 << iota
+	timerNormalUser
+	timerEnd
+)
+
 // size returns an upper bound on the bytes that the Timer takes, encoded or in memory. The receiver
 // may be nil.
 func (t *Timer) size() int {
 	if t == nil {
 		return 0
 	}
-	return timerOverhead + len(t.Name)
+	return timerOverhead + len(t.Name) + len(t.NormalUser)
 }
 
 func (t *Timer) append(dst []byte) []byte {
-	dst = append(dst, bit(t.Cancel, 1))
+	dst = append(dst, bit(t.Cancel, timerCancel)|bit(t.NormalUser != "", timerNormalUser))
 	dst = appendString(dst, t.Name)
 	dst = appendNumbers(dst, uint64(t.Delay))
-	return appendAddress(dst, t.Address)
+	dst = appendAddress(dst, t.Address)
+	return appendUser(dst, t.NormalUser)
 }
 
 func (d *decoder) timer() *Timer {
+	flags := d.flags(timerEnd)
 	t := &Timer{
-		Cancel:  d.bool(),
+		Cancel:  flags&timerCancel != 0,
 		Name:    string(d.Block(MaxTimerName)),
 		Delay:   time.Duration(d.AtMost(uint64(MaxDelay))),
 		Address: d.address(),
 	}
+	if flags&timerNormalUser != 0 {
+		t.NormalUser = d.normalUser()
+	}
+
 	d.check(!t.Cancel || t.Name != "", "the timer to cancel has no name")
 	return t
+}
+
+func (d *decoder) normalUser() string {
+	d.require(level.NormalNames)
+
+	name := d.Block(MaxBanValue)
+	d.check(len(name) > 0, "the normal name of a timer's user is empty")
+	return string(name)
 }
 
 func appendAddress(dst []byte, a netip.Addr) []byte { return appendString(dst, string(a.AsSlice())) }
@@ -45,11 +66,23 @@ func (d *decoder) address() netip.Addr {
 }
 
 // Append implements Command.
-func (c *CancelTimer) Append(dst []byte) []byte { return appendHead(dst, kindCancelTimer, c.ID) }
+func (c *CancelTimer) Append(dst []byte) []byte {
+	dst = appendHead(dst, kindCancelTimer, c.ID)
+	if c.WillOf != "" {
+		dst = appendString(dst, c.WillOf)
+	}
+	return dst
+}
 
 func (d *decoder) cancelTimer() *CancelTimer {
 	d.require(level.Timers)
-	return &CancelTimer{ID: d.Uvarint()}
+
+	c := &CancelTimer{ID: d.Uvarint()}
+	if d.more() {
+		d.require(level.CancelledWills)
+		c.WillOf = string(d.clientID())
+	}
+	return c
 }
 
 func (*timerState) appendKey(dst []byte) []byte { return append(dst, recordTimers) }
@@ -85,6 +118,10 @@ func (t *delayed) appendKey(dst []byte) []byte {
 
 func (t *delayed) appendValue(dst []byte) []byte {
 	dst = t.line.append(dst)
+	if t.normalUser != "" {
+		dst = append(dst, 0) // marks this field, since no ID is 0
+		dst = appendString(dst, t.normalUser)
+	}
 	dst = appendNumbers(dst,
 		t.id,
 		uint64(t.at),
@@ -101,13 +138,14 @@ func (l *loader) timer() record {
 	all := &m.timers
 	space := l.namespace()
 	t := &delayed{
-		id:      l.Uvarint(),
-		at:      l.time(),
-		turn:    l.time(),
-		node:    l.node(),
-		name:    string(l.Block(MaxTimerName)),
-		address: l.address(),
-		message: l.newMessage(),
+		normalUser: l.markedNormalUser(),
+		id:         l.Uvarint(),
+		at:         l.time(),
+		turn:       l.time(),
+		node:       l.node(),
+		name:       string(l.Block(MaxTimerName)),
+		address:    l.address(),
+		message:    l.newMessage(),
 	}
 
 	l.check(t.id > 0 && t.id <= all.lastID, "a timer's ID was never assigned")
@@ -121,4 +159,14 @@ func (l *loader) timer() record {
 
 	m.addTimer(space, t)
 	return t
+}
+
+// markedNormalUser reads the name that may precede the ID in a timer's record.
+func (l *loader) markedNormalUser() string {
+	if len(l.Rest) == 0 || l.Rest[0] != 0 {
+		return ""
+	}
+
+	l.Byte()
+	return l.normalUser()
 }

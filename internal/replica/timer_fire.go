@@ -89,7 +89,7 @@ func (m *Machine) fire(t *delayed, res *Result) int64 {
 	}
 	defer m.accounts.unpin(from.account)
 	m.removeTimer(t)
-	if m.bans.matches(from.client, from.user, t.address) {
+	if m.bans.matches(from.client, from.user, t.address) || m.bans.matchesUser(t.normalUser) {
 		m.lose(loss.TimerDropped, from.owner(), 1)
 		return timerCost
 	}

@@ -1,6 +1,9 @@
 package replica
 
-import "cmp"
+import (
+	"cmp"
+	"slices"
+)
 
 // TimerView describes a waiting timer.
 type TimerView struct {
@@ -20,6 +23,30 @@ func (v TimerView) Compare(other TimerView) int {
 func (m *Machine) ViewTimers(yield func(TimerView) bool) {
 	for _, t := range m.timers.byID {
 		if !yield(TimerView{t.id, t.name, t.at, m.consensusTimeOf(t.at), t.message}) {
+			return
+		}
+	}
+}
+
+// HasTimersWithoutNormalName reports whether a user, in this spelling, has a timer without a
+// Timer.NormalUser. A ban of another spelling does not stop such a timer.
+func (m *Machine) HasTimersWithoutNormalName(user string) bool {
+	line := m.timers.lines[namespace{Holder: UserNamed(user)}]
+	return line != nil && slices.ContainsFunc(line.waiting, func(t *delayed) bool { return t.normalUser == "" })
+}
+
+// OwnerView says whose a session is, and whether it can still set a timer.
+type OwnerView struct {
+	ClientID, User string
+	Connect        uint64 // index of the session's last CONNECT
+	Connected      bool
+	WillSetsTimer  bool
+}
+
+// ViewOwners is the sequence of all sessions, unordered like those of view.go.
+func (m *Machine) ViewOwners(yield func(OwnerView) bool) {
+	for _, s := range m.sessions.byClient {
+		if !yield(OwnerView{s.client, s.user, s.connectedAt, s.connected, s.willSetsTimer()}) {
 			return
 		}
 	}

@@ -1,0 +1,41 @@
+package replica
+
+import (
+	"maps"
+	"slices"
+)
+
+// WaitingView describes a message that waits in a session or in a work queue.
+type WaitingView struct {
+	Position
+	ClientID string // of the session; "" in a work queue
+	Queue    string // the name of the work queue or of its dead letters; "" in a session
+}
+
+// ViewWaiting is the sequence of all waiting messages, unordered like those of view.go.
+func (m *Machine) ViewWaiting(yield func(WaitingView) bool) {
+	// Transactions may change a queue during a call of yield, so each queue is copied first.
+	var bodies []*body
+
+	for _, s := range m.sessions.byClient {
+		bodies = bodies[:0]
+		for _, p := range s.queue.from(0) {
+			bodies = append(bodies, p.body)
+		}
+		for _, b := range bodies {
+			if !yield(WaitingView{Position: b.position, ClientID: s.client}) {
+				return
+			}
+		}
+	}
+
+	for _, q := range m.work.byName {
+		for _, l := range q.lanes() {
+			for _, j := range slices.AppendSeq(slices.Clone(l.waiting), maps.Keys(l.assigned)) {
+				if !yield(WaitingView{Position: j.body.position, Queue: l.name}) {
+					return
+				}
+			}
+		}
+	}
+}
