@@ -4,13 +4,17 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/util/container"
+	"github.com/foxmq/foxmq/internal/util/fair"
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
@@ -23,22 +27,72 @@ var (
 // Ban bans a client, a user or an address from the cluster. It returns when the ban is ordered and
 // in force on this node. If ctx ends first, the ban may still come into force. The target must come
 // from replica.NewBanTarget, and the reason must pass replica.CheckBanReason.
+//
+// A user is banned by the normal form of its name, which replaces the bans of other spellings.
 func (b *Broker) Ban(ctx context.Context, cmd *replica.Ban) (replica.BanEntry, error) {
-	d, err := b.command(ctx, cmd)
+	normal, others := b.spellingsOf(cmd.Target)
+	d, err := b.command(ctx, &replica.Ban{Target: normal, Seconds: cmd.Seconds, Reason: cmd.Reason})
 	switch {
 	case err != nil:
 		return replica.BanEntry{}, err
 	case d.outcome != replica.Applied:
 		return replica.BanEntry{}, ErrTooManyBans
 	}
-	return *d.ban, nil
+
+	changes := container.Map(others, func(other replica.BanTarget) replica.Command {
+		if b.needsOwnBan(other.Value) {
+			return &replica.Ban{Target: other, Seconds: cmd.Seconds, Reason: cmd.Reason}
+		}
+		return &replica.Unban{Target: other}
+	})
+	outcomes, err := b.Order(ctx, fair.Key{}, changes...)
+	if slices.Contains(outcomes, replica.Full) {
+		err = ErrTooManyBans
+	}
+	return *d.ban, err
 }
 
-// Unban lifts a ban, and returns when this node has applied the change. If ctx ends first, the ban
-// may still be lifted.
+// spellingsOf returns a target in normal form. For a user it also returns the other spellings: the
+// given one, and those that are banned.
+func (b *Broker) spellingsOf(given replica.BanTarget) (normal replica.BanTarget, others []replica.BanTarget) {
+	if given.Kind != replica.BanUser {
+		return given, nil
+	}
+
+	normal, err := replica.NewBanTarget(replica.BanUser, users.Normal(given.Value))
+	if err != nil {
+		normal = given // the normal form is too long
+	}
+
+	names := append(b.bans.Spellings(given.Value), given.Value)
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		if name != normal.Value {
+			others = append(others, replica.BanTarget{Kind: replica.BanUser, Value: name})
+		}
+	}
+	return normal, others
+}
+
+// needsOwnBan reports whether a ban of the normal name could miss this spelling of it. Timers from
+// before level.NormalNames have only the spelling that their user logged in with.
+func (b *Broker) needsOwnBan(spelling string) (needs bool) {
+	_ = b.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
+		needs = m.Level() < level.NormalNames || m.HasTimersWithoutNormalName(spelling)
+	})
+	return needs
+}
+
+// Unban lifts a ban, that of a user in all spellings. It returns when this node has applied the
+// change. If ctx ends first, the ban may still be lifted.
 func (b *Broker) Unban(ctx context.Context, target replica.BanTarget) error {
-	d, err := b.command(ctx, &replica.Unban{Target: target})
-	if err == nil && d.outcome != replica.Applied {
+	normal, others := b.spellingsOf(target)
+	changes := container.Map(append(others, normal), func(t replica.BanTarget) replica.Command {
+		return &replica.Unban{Target: t}
+	})
+
+	outcomes, err := b.Order(ctx, fair.Key{}, changes...)
+	if err == nil && !slices.Contains(outcomes, replica.Applied) {
 		return ErrNotBanned
 	}
 	return err
@@ -103,9 +157,9 @@ func (d *dispatcher) closeBanned() {
 func (b *Broker) isBanned(c *client) bool {
 	// The log shows a pseudonym in place of a user name that may be secret, so an operator may have
 	// banned the user by that pseudonym.
-	banned := func(user string) bool {
+	byAlias := func(user string) bool {
 		hidden := c.handshake.userSecrecy != public && len(user) >= logging.ShortestToken
-		return b.bans.Matches(c.id, user, c.address) || hidden && b.bans.Matches("", logging.Alias(user), c.address)
+		return hidden && b.bans.Matches("", logging.Alias(user), c.address)
 	}
-	return banned(c.user) || banned(users.Normal(c.user)) // a user can log in with any spelling
+	return b.bans.Matches(c.id, c.user, c.address) || byAlias(c.user) || byAlias(users.Normal(c.user))
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
@@ -142,6 +143,82 @@ func TestASourceMayHaveAUserForEachSpelling(t *testing.T) {
 		other.connect(as(decomposed, "b"))
 		other.gets("CONNACK 85", "closed")
 	})
+}
+
+func TestABanHoldsAndIsLiftedInAnySpelling(t *testing.T) {
+	for _, stored := range []bool{false, true} {
+		for _, lifted := range []string{composed, decomposed} {
+			playWithQuotas(t, granting(&broker.Grant{}), func(k *kit) {
+				one := k.join("one", mqtt.V5, as(composed, "p"))
+				two := k.join("two", mqtt.V5, as(decomposed, "p"))
+				if stored { // by an earlier release
+					k.stream.elsewhere(0, &replica.Ban{Target: target(replica.BanUser, decomposed)})
+				} else {
+					k.ban(target(replica.BanUser, decomposed), 0)
+				}
+				one.gets("DISCONNECT 98", "closed")
+				two.gets("DISCONNECT 98", "closed")
+
+				if err := k.broker.Unban(k.t.Context(), target(replica.BanUser, lifted)); err != nil {
+					k.t.Fatal(err)
+				}
+				k.join("two", mqtt.V5, as(decomposed, "p"))
+			})
+		}
+	}
+}
+
+func TestABanReplacesThatOfAnotherSpelling(t *testing.T) {
+	playWithQuotas(t, granting(&broker.Grant{}), func(k *kit) {
+		k.stream.elsewhere(0, &replica.Ban{Target: target(replica.BanUser, decomposed)})
+		k.settle()
+		k.ban(target(replica.BanUser, composed), 60)
+		if bans := k.broker.Bans(); len(bans) != 1 || bans[0].Value != composed {
+			k.t.Errorf("the bans are %+v", bans)
+		}
+	})
+}
+
+func TestABanStopsTheTimersOfAnotherSpelling(t *testing.T) {
+	for _, password := range []string{"p", decomposed} { // the second one hides the name
+		playWithQuotas(t, granting(&broker.Grant{}), func(k *kit) {
+			p := k.join("c", mqtt.V5, as(decomposed, password))
+			p.send(&mqtt.Publish{Topic: "$foxmq/delay/1/t"})
+			k.settle()
+			k.ban(target(replica.BanUser, composed), 0)
+			k.dropsItsTimer()
+		})
+	}
+}
+
+func TestABanStopsAnOldTimerOfTheSameSpelling(t *testing.T) {
+	playWithQuotas(t, granting(&broker.Grant{}), func(k *kit) {
+		k.stream.elsewhere(0, &replica.Connect{Connection: 1, ClientID: "c", User: decomposed})
+		k.stream.elsewhere(1, &replica.Publish{
+			Connection:   1,
+			Message:      replica.Message{Topic: "t"},
+			Instructions: &replica.Instructions{Timer: &replica.Timer{Delay: time.Second}},
+		})
+		k.settle()
+		k.ban(target(replica.BanUser, decomposed), 0)
+		k.dropsItsTimer()
+	})
+}
+
+// dropsItsTimer checks that one timer waits, and that it is not published when it is due.
+func (k *kit) dropsItsTimer() {
+	k.t.Helper()
+	var before, after replica.Counts
+	_ = k.stream.Do(func(m *replica.Machine) { before = m.Counts() })
+	for range 30 {
+		time.Sleep(100 * time.Millisecond)
+		_ = k.stream.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{})
+	}
+
+	_ = k.stream.Do(func(m *replica.Machine) { after = m.Counts() })
+	if before.Timers != 1 || after.Timers != 0 || after.TimersFired != 0 {
+		k.t.Errorf("of %d timers, %d wait and %d have fired", before.Timers, after.Timers, after.TimersFired)
+	}
 }
 
 func TestANewAccessRuleAppliesToTheNameInConnect(t *testing.T) {

@@ -58,10 +58,15 @@ func (b *Broker) poolState(p quota.Pool, used int64) share.Pool {
 // limit and expect a single user to be able to come close to it.
 func (b *Broker) reservedConnections(limit int64) int64 {
 	// If names are ignored, all clients are one user.
-	if limit < 4 || b.config.Hooks.Authenticate == nil && b.config.Hooks.Auth == nil && b.config.IgnoreNames() {
+	if limit < 4 || b.IgnoresNames() {
 		return 0
 	}
 	return (limit + 63) / 64
+}
+
+// IgnoresNames reports whether a client counts as anonymous whatever user its CONNECT names.
+func (b *Broker) IgnoresNames() bool {
+	return b.config.Hooks.Authenticate == nil && b.config.Hooks.Auth == nil && b.config.IgnoreNames()
 }
 
 // await takes n units of a pool as soon as the user's share allows it. If ctx ends first, it

@@ -8,8 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
 // cancelledProperty is the user property that answers foxmq-cancel: 1 if a timer was waiting,
@@ -102,7 +105,7 @@ func (in *instructed) setDelay(by string, delay time.Duration) error {
 }
 
 // completeTimer checks that the instructions for a timer fit together, and adds the client's
-// address. The argument sent is the topic as the client sent it.
+// address and normal user name. The argument sent is the topic as the client sent it.
 func (in *instructed) completeTimer(c *client, sent string) error {
 	switch t := in.Timer; {
 	case t == nil:
@@ -114,8 +117,21 @@ func (in *instructed) completeTimer(c *client, sent string) error {
 		return errNoDelay
 	default:
 		t.Address = c.address
+		t.NormalUser = c.normalUser()
 	}
 	return nil
+}
+
+// normalUser returns the replica.Timer.NormalUser of the client's timers.
+func (c *client) normalUser() string {
+	name := c.handshake.userSecrecy.show(users.Normal(c.user), credential)
+	switch {
+	case name == c.shownUser() || !c.broker.supports(level.NormalNames):
+		return ""
+	case len(name) > replica.MaxBanValue:
+		return logging.Alias(name) // a ban cannot have so long a name either
+	}
+	return name
 }
 
 // holdsBackTimer reports whether a publish cancels a timer, or replaces one on the same topic. If a

@@ -171,3 +171,13 @@ func (k limitKeys) limits() (limits Limits, key string, err error) {
 // Normal returns a name in Unicode normal form NFC. A letter such as "ü" can be encoded in two
 // ways, which look the same.
 func Normal(name string) string { return norm.NFC.String(name) }
+
+// Same reports whether two names are spellings of one name.
+func Same(a, b string) bool { return a == b || Normal(a) == Normal(b) }
+
+// HasOneSpelling reports whether it is certain that no other text is the Same name. That holds for
+// ASCII, except for three characters that Unicode has twice, such as K and the Kelvin sign.
+func HasOneSpelling(name string) bool {
+	return !strings.ContainsFunc(name, func(r rune) bool { return r > unicode.MaxASCII }) &&
+		!strings.ContainsAny(name, "K;`")
+}

@@ -4,11 +4,13 @@ package ban
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
 
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/users"
 )
 
 // Table holds the bans in force. It is safe for concurrent use.
@@ -16,17 +18,30 @@ type Table struct {
 	mu        sync.RWMutex
 	entries   map[replica.BanTarget]*replica.BanEntry // guarded by mu
 	addresses map[netip.Prefix]bool                   // the banned address ranges; guarded by mu
+	spellings map[string]map[string]bool              // the banned user names, by their normal form; guarded by mu
 }
 
 // NewTable returns an empty Table.
 func NewTable() *Table {
-	return &Table{entries: map[replica.BanTarget]*replica.BanEntry{}, addresses: map[netip.Prefix]bool{}}
+	return &Table{
+		entries:   map[replica.BanTarget]*replica.BanEntry{},
+		addresses: map[netip.Prefix]bool{},
+		spellings: map[string]map[string]bool{},
+	}
 }
 
 // Put adds or replaces a ban.
 func (t *Table) Put(e *replica.BanEntry) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
+	if e.Kind == replica.BanUser {
+		normal := users.Normal(e.Value)
+		if t.spellings[normal] == nil {
+			t.spellings[normal] = map[string]bool{}
+		}
+		t.spellings[normal][e.Value] = true
+	}
 	t.entries[e.BanTarget] = e
 	if e.Kind == replica.BanAddress {
 		t.addresses[netip.MustParsePrefix(e.Value)] = true
@@ -41,15 +56,30 @@ func (t *Table) Remove(target replica.BanTarget) {
 	if target.Kind == replica.BanAddress {
 		delete(t.addresses, netip.MustParsePrefix(target.Value))
 	}
+
+	if target.Kind == replica.BanUser {
+		normal := users.Normal(target.Value)
+		delete(t.spellings[normal], target.Value)
+		if len(t.spellings[normal]) == 0 {
+			delete(t.spellings, normal)
+		}
+	}
 }
 
-// Matches reports whether the client id, the user or the address is banned. Pass the zero value for
-// any that is not known yet.
+// Spellings returns the spellings in which a user is banned, in no order.
+func (t *Table) Spellings(user string) []string {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return slices.Collect(maps.Keys(t.spellings[users.Normal(user)]))
+}
+
+// Matches reports whether the client id, the user in any spelling or the address is banned. Pass
+// the zero value for any that is not known yet.
 func (t *Table) Matches(client, user string, from netip.Addr) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.entries[replica.BanTarget{Kind: replica.BanClient, Value: client}] != nil ||
-		t.entries[replica.BanTarget{Kind: replica.BanUser, Value: user}] != nil || t.covers(from)
+		t.spellings[users.Normal(user)] != nil || t.covers(from)
 }
 
 // covers reports whether a prefix of the address is banned, in at most 129 lookups. The caller
