@@ -13,7 +13,9 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/util/container"
+	"github.com/foxmq/foxmq/internal/util/fair"
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
@@ -91,7 +93,8 @@ func (s *Server) listAccounts(_ context.Context, in *accountQuery) (AccountList,
 		if in.User == "" {
 			views, list.Count = m.ViewAccounts(maxAccounts)
 		} else {
-			views, list.Count = append(views, m.ViewAccount(replica.UserNamed(in.User))), 1
+			views = listedAccountsOf(m, in.User)
+			list.Count = len(views)
 		}
 	})
 	list.Accounts = container.Map(views, describeAccount)
@@ -110,7 +113,9 @@ func (s *Server) addNodeAccounts(list *AccountList, user string) error {
 		})
 	}
 	holdings, err := s.cfg.Broker.Holdings()
-	holdings = slices.DeleteFunc(holdings, func(h broker.Holding) bool { return user != "" && h.Name != user })
+	holdings = slices.DeleteFunc(holdings, func(h broker.Holding) bool {
+		return user != "" && !users.Same(h.Name, user)
+	})
 	list.NodeAccounts = []Account{}
 	for _, h := range holdings[:min(len(holdings), maxAccounts)] {
 		a := describeAccount(replica.AccountView{Holder: h.Holder, Quota: replica.AllAmounts(replica.NoQuota)})
@@ -152,7 +157,7 @@ func (s *Server) setQuota(ctx context.Context, in *quotaChange) (none, error) {
 		return none{}, badRequest("quota: want at least one pool, such as sessions")
 	}
 	holder := replica.UserNamed(b.User)
-	cmd := &replica.SetQuota{User: holder.Name, Limits: replica.AllAmounts(replica.SameQuota)}
+	limits := replica.AllAmounts(replica.SameQuota)
 	for name, limit := range b.Quota {
 		switch p := slices.IndexFunc(pools, func(p Pool) bool { return p.Name == name }); {
 		case p < 0:
@@ -160,9 +165,9 @@ func (s *Server) setQuota(ctx context.Context, in *quotaChange) (none, error) {
 		case limit < NoQuota:
 			return none{}, badRequest("quota: %s: want 0 or more, or -1 for none", name)
 		case limit == NoQuota:
-			cmd.Limits[p] = replica.NoQuota
+			limits[p] = replica.NoQuota
 		default:
-			cmd.Limits[p] = limit
+			limits[p] = limit
 		}
 	}
 	addLogField(ctx, "user", logging.HideRandom(holder.String()))
@@ -170,8 +175,13 @@ func (s *Server) setQuota(ctx context.Context, in *quotaChange) (none, error) {
 	if s.cfg.Host.Node().Level() < level.Quotas {
 		return none{}, fmt.Errorf("%w: quotas need machine level %d; see `foxmq level`", ErrLevel, level.Quotas)
 	}
-	outcome, err := order(ctx, s.cfg.Broker, cmd)
-	if outcome == replica.Full {
+
+	commands, err := s.quotaCommands(b.User, limits)
+	if err != nil {
+		return none{}, err
+	}
+	outcomes, err := s.cfg.Broker.Order(ctx, fair.Key{}, commands...)
+	if slices.Contains(outcomes, replica.Full) {
 		return none{}, conflict("too many users have quotas; remove those of another user first")
 	}
 	return none{}, err

@@ -12,6 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/trace"
+	"github.com/foxmq/foxmq/internal/users"
 )
 
 // Client is a connected client, or the session of a disconnected client.
@@ -82,10 +83,19 @@ func (q *ClientQuery) matches(id string, node int, connected bool) bool {
 }
 
 func (q *ConnectionQuery) matchesConnection(v broker.View, network netip.Prefix) bool {
-	return matchesOptional(q.Username, v.User()) && strings.Contains(v.User(), q.LikeUsername) &&
+	return q.matchesUser(v.User()) &&
 		(q.IPAddress == "" || network.Contains(v.Address())) &&
 		matchesOptional(q.CleanStart, v.CleanStart()) && matchesOptional(q.ProtoVer, int(v.Version())) &&
 		(q.Since == nil || !v.Since().Before(*q.Since)) && (q.Until == nil || !v.Since().After(*q.Until))
+}
+
+func (q *ConnectionQuery) matchesUser(name string) bool {
+	if q.Username != nil && !users.Same(*q.Username, name) {
+		return false
+	}
+
+	// A part that ends between a letter and its accent is no part of the normal form.
+	return strings.Contains(name, q.LikeUsername) || strings.Contains(users.Normal(name), users.Normal(q.LikeUsername))
 }
 
 // Clients returns a page of the cluster's clients.

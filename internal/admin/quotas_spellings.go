@@ -1,0 +1,77 @@
+package admin
+
+import (
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/util/container"
+)
+
+// The state machine compares names byte by byte, so it has an account for each Unicode spelling in
+// which a user has logged in or was given a quota. An operator who names one means them all.
+
+// spellingsInUse returns the spellings of a user's name that have an account. It may repeat them.
+func spellingsInUse(m *replica.Machine, user string) []string {
+	// The search below would miss these if they are long, since accounts have shortened names.
+	normal := users.Normal(user)
+	names := slices.DeleteFunc([]string{normal, user}, func(name string) bool { return !m.HasAccount(name) })
+	if users.HasOneSpelling(user) {
+		return names
+	}
+
+	for name := range m.AccountUsers {
+		if users.Normal(name) == normal {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// accountsNamed returns one account for each different name.
+func accountsNamed(m *replica.Machine, names []string) []replica.AccountView {
+	slices.Sort(names)
+	return container.Map(slices.Compact(names), func(name string) replica.AccountView {
+		return m.ViewAccount(replica.UserNamed(name))
+	})
+}
+
+// listedAccountsOf returns a user's accounts, or an empty one if it has none.
+func listedAccountsOf(m *replica.Machine, user string) []replica.AccountView {
+	names := spellingsInUse(m, user)
+	if len(names) == 0 {
+		names = append(names, users.Normal(user))
+	}
+
+	accounts := accountsNamed(m, names)
+	return accounts[:min(len(accounts), maxAccounts)]
+}
+
+// quotaCommands returns the commands that give all spellings of a user the same quotas.
+func (s *Server) quotaCommands(user string, limits replica.Amounts) ([]replica.Command, error) {
+	names := []string{users.Normal(user)}
+	if user != names[0] && !s.cfg.MergesSpellings(user) {
+		names = append(names, user)
+	}
+
+	var accounts []replica.AccountView
+	err := s.cfg.Host.Do(func(m *replica.Machine) {
+		accounts = accountsNamed(m, append(names, spellingsInUse(m, user)...))
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	// Clients move to the normal spelling once it has any quota. They must not leave behind a quota
+	// that only their own spelling has.
+	for p := range limits {
+		quotas := container.Map(accounts, func(a replica.AccountView) int64 { return a.Quota[p] })
+		if limits[p] == replica.SameQuota && slices.Min(quotas) != slices.Max(quotas) {
+			limits[p] = slices.Min(quotas)
+		}
+	}
+
+	return container.Map(accounts, func(a replica.AccountView) replica.Command {
+		return &replica.SetQuota{User: a.Name, Limits: limits}
+	}), nil
+}
