@@ -47,6 +47,9 @@ func newBanAdd() *cobra.Command {
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "banned %s %s, until %s\n",
 			ban.Kind, printable(ban.Value), banEnd(&ban, "lifted"))
+		if ban.Warning != "" {
+			warn(cmd.ErrOrStderr(), ban.Warning)
+		}
 		return nil
 	})
 

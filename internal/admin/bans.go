@@ -35,6 +35,8 @@ type Ban struct {
 	Until  time.Time `json:"until,omitzero" jsonschema:"when the ban ends; absent if it lasts until it is lifted"`
 	Reason string    `json:"reason,omitzero" jsonschema:"the operator's note"`
 	Node   int       `json:"node" jsonschema:"the node through which the ban was made"`
+
+	Warning string `json:"warning,omitzero" jsonschema:"only when the ban is made: why it is unlikely to keep anybody out"`
 }
 
 // BanList is the answer to GET /v1/bans.
@@ -79,7 +81,12 @@ func (s *Server) addBan(ctx context.Context, in *struct{ Body BanRequest }) (Ban
 		value = logging.HideRandom(value)
 	}
 	addLogField(ctx, "ban", in.Body.Kind+" "+value)
-	return s.cfg.Bans.Add(ctx, in.Body)
+
+	ban, err := s.cfg.Bans.Add(ctx, in.Body)
+	if ban.Warning != "" {
+		addLogField(ctx, "warning", ban.Warning)
+	}
+	return ban, err
 }
 
 func (s *Server) removeBan(ctx context.Context, in *banPath) (none, error) {

@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
+	"regexp"
+	"strings"
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/broker"
@@ -37,7 +40,42 @@ func (b bans) Add(ctx context.Context, r admin.BanRequest) (admin.Ban, error) {
 	case err != nil:
 		return admin.Ban{}, err
 	}
-	return b.show(e), nil
+
+	ban := b.show(e)
+	ban.Warning = b.warning(target)
+	return ban, nil
+}
+
+// alias matches what the log shows in place of a name that may be secret.
+var alias = regexp.MustCompile(`^hidden-[0-9a-f]{20}$`)
+
+// warning says why a ban is unlikely to match the clients that the operator means, or returns "".
+func (b bans) warning(t replica.BanTarget) string {
+	if t.Kind == replica.BanAddress {
+		network := netip.MustParsePrefix(t.Value)
+		if network.IsSingleIP() && (network.Addr().IsUnspecified() || network.Addr().IsMulticast()) {
+			return "no client connects from this address; ban a client's address, or a prefix such as 192.0.2.0/24"
+		}
+		return ""
+	}
+
+	isUser := t.Kind == replica.BanUser
+	allAnonymous := b.Broker.IgnoresNames() && !b.CertifiesUsers && !b.Users.Trusts()
+	switch {
+	case isUser && allAnonymous:
+		return "the ban has no effect while this node has no users, since it ignores user names; ban the client id or the address"
+	case isUser && t.Value == replica.UserNamed("").String():
+		return "anonymous clients have no user name; ban the client id or the address"
+	case t.Value == "***", !isUser && alias.MatchString(t.Value):
+		return "the log shows this in place of a name that may be secret; ban the name in the list of clients"
+	case strings.HasPrefix(t.Value, "*"), strings.HasSuffix(t.Value, "*"), strings.HasSuffix(t.Value, "#"):
+		return "a ban has no wildcards, and matches only this exact name; access rules in users.toml can deny a prefix"
+	case t.Value != strings.TrimSpace(t.Value):
+		return "the name begins or ends with white space, and matches only clients that send that too"
+	case !isUser && strings.HasPrefix(t.Value, replica.BridgeClient("")):
+		return "a ban does not stop a bridge; use `foxmq bridge pause`"
+	}
+	return ""
 }
 
 func (b bans) Remove(ctx context.Context, kind, value string) error {

@@ -71,5 +71,12 @@ func addBan(v *visit) (next, outcome string, err error) {
 		Seconds: uint32(seconds),
 		Reason:  form.Get("reason"),
 	}
-	return "/bans", "Banned " + short(ban.Value) + ".", v.call(http.MethodPost, "/v1/bans", ban, nil)
+
+	var made admin.Ban
+	err = v.call(http.MethodPost, "/v1/bans", ban, &made)
+	outcome = "Banned " + short(ban.Value) + "."
+	if made.Warning != "" {
+		outcome += " " + sentence("warning: "+made.Warning)
+	}
+	return "/bans", outcome, err
 }
