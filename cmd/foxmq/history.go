@@ -44,11 +44,22 @@ now. This cannot be undone. PLACE is the message's position as foxmq sub --order
 If the cluster has a quorum, each running node removes the payload from its data directory within a
 minute, and logs when it is done.
 
-A retained or queued copy of the message is not erased: clear or consume it, then erase again.
-Backups, and data directories that were moved aside, keep their copies. Receipts of other messages
-stay valid.`
+Copies are not erased: a retained or queued one, the certificate of a Sparkplug birth, or one that a
+bridge has set aside. The command names those that remain, and how to erase them. Backups, and data
+directories that were moved aside, keep their copies too. Receipts of other messages stay valid.`
 	return newAdminCommand(cmd, func(cmd *cobra.Command, node *apiclient.Client, args []string) error {
-		return node.Erase(cmd.Context(), args[0])
+		if err := node.Erase(cmd.Context(), args[0]); err != nil {
+			return err
+		}
+
+		left, err := node.Copies(cmd.Context(), args[0])
+		if err != nil && !apiclient.IsNotFound(err) { // an older node cannot list them
+			warn(cmd.ErrOrStderr(), "the payload is erased, but copies may remain: "+err.Error())
+		}
+		for _, warning := range left.Warnings() {
+			warn(cmd.ErrOrStderr(), warning)
+		}
+		return nil
 	})
 }
 

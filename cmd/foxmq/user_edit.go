@@ -39,7 +39,12 @@ func newUserRemove() *cobra.Command {
 	cmd := newCommand("remove USERNAME", "Remove a user from users.toml, or from the whole cluster")
 	cmd.Long = `Remove a user from users.toml. A running node that reads the file closes the user's connections
 within about a second. The rest of the file is not changed. With --cluster, remove a user that the
-cluster stores; all nodes then close the user's connections at once.`
+cluster stores; all nodes then close the user's connections at once.
+
+The user's timers still publish their messages. With --cluster the command warns of them, and
+--cancel-timers cancels them, including those that the user's wills set. That also works for a user
+that is already removed, from the cluster or from users.toml.`
+	cancelTimers := cmd.Flags().Bool("cancel-timers", false, "also cancel the user's timers; needs --cluster")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := users.Remove(path, args[0]); err != nil {
 			return hintOnSpelling(err, path)
@@ -47,7 +52,7 @@ cluster stores; all nodes then close the user's connections at once.`
 		fmt.Fprintf(cmd.ErrOrStderr(), "removed user %q from %s\n", args[0], path)
 		return nil
 	}
-	return orCluster(usersFile(cmd, &path), removeClusterUser, "file")
+	return orCluster(usersFile(cmd, &path), removeFromCluster(cancelTimers), "file")
 }
 
 func newUserPasswd() *cobra.Command {

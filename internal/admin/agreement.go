@@ -18,6 +18,11 @@ func (s *Server) agreementRoutes() []route {
 		operation("GET /v1/claims", tokens.Viewer, "Claims with their holders, by name", s.cfg.Cluster.Claims),
 		operation("GET /v1/timers", tokens.Viewer, "Delayed messages, the earliest first", s.cfg.Cluster.Timers),
 		operation("DELETE /v1/timers/{id}", tokens.Administrator, "Remove a delayed message", ordered(s.cancelTimer)),
+		operation("GET /v1/timers/users/{name...}", tokens.Viewer,
+			"Count the timers of a user, who may have been removed", s.countUserTimers),
+		operation("DELETE /v1/timers/users/{name...}", tokens.Administrator,
+			"Cancel the timers of a user, who may have been removed; repeat it until nothing is left",
+			s.cancelUserTimers),
 	)
 }
 

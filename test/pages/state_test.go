@@ -90,6 +90,9 @@ func (b tour) users() {
 	b.open("/users")
 	b.follow("Remove")
 	b.sees("Removed the user ...", "carol")
+	b.fill("user", "..")
+	b.click("Cancel timers")
+	b.sees("Cancelled 0 timers of ...")
 }
 
 func (b tour) history() {

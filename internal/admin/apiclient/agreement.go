@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 )
 
@@ -19,3 +20,13 @@ func (c *Client) Timers(ctx context.Context) (Raw[inspect.TimerList], error) {
 
 // NextTimersRequest returns the request that continues a list of timers, as text for the user.
 func NextTimersRequest(cursor string) string { return "GET /v1/timers?cursor=" + cursor }
+
+// CountTimers counts the timers of a user.
+func (c *Client) CountTimers(ctx context.Context, user string) (admin.TimerCount, error) {
+	return call[admin.TimerCount](ctx, c, http.MethodGet, "/v1/timers/users/"+pathSegment(user), nil)
+}
+
+// CancelTimers cancels as many timers of a user as one request has time for.
+func (c *Client) CancelTimers(ctx context.Context, user string) (admin.CancelledTimers, error) {
+	return call[admin.CancelledTimers](ctx, c, http.MethodDelete, "/v1/timers/users/"+pathSegment(user), nil)
+}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/inspect"
 )
 
 // History returns which part of the ordered stream the node keeps.
@@ -17,6 +18,11 @@ func (c *Client) History(ctx context.Context) (admin.Kept, error) {
 // Erase erases the message at a position such as 1234 or 1234.1 from the history of all nodes.
 func (c *Client) Erase(ctx context.Context, position string) error {
 	return c.change(ctx, http.MethodDelete, "/v1/stream/"+pathSegment(position), nil)
+}
+
+// Copies lists the copies that erasing the message at a position leaves.
+func (c *Client) Copies(ctx context.Context, position string) (inspect.CopyList, error) {
+	return call[inspect.CopyList](ctx, c, http.MethodGet, "/v1/stream/"+pathSegment(position)+"/copies", nil)
 }
 
 // Backup starts to download a backup, which the caller closes. The client's Timeout applies only

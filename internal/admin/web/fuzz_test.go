@@ -14,6 +14,7 @@ func FuzzForms(f *testing.F) {
 	f.Add("name=../users/a&id=%2F&place=4.1%3Fa&kind=..&value=%23&seconds=60&qos=1&max_messages=7")
 	f.Add("name=<fuzz>&value=<fuzz>&pool=sessions&quota=<fuzz>&seconds=1")
 	f.Add("name=%zz")
+	f.Add("user=../<fuzz>")
 	routes := map[string]string{
 		"/console/publish": "/v1/publish",
 		"/traces/start":    "/v1/traces",
@@ -27,6 +28,7 @@ func FuzzForms(f *testing.F) {
 		"/timers/cancel":   "/v1/timers/*",
 		"/users/add":       "/v1/users",
 		"/users/remove":    "/v1/users/*",
+		"/users/cancel":    "/v1/timers/users/*",
 	}
 	api := &fakeAPI{}
 	h := New(api, &Sessions{})

@@ -49,6 +49,38 @@ func addUser(v *visit) (next, outcome string, err error) {
 	return "/users", "Added the user " + short(u.Name) + ".", v.call(http.MethodPost, "/v1/users", u, nil)
 }
 
+func removeUser(v *visit) (next, outcome string, err error) {
+	if err := v.call(http.MethodDelete, v.path("/v1/users/$name"), nil, nil); err != nil {
+		return "", "", err
+	}
+
+	name := v.Query.Get("name")
+	outcome = "Removed the user " + short(name) + "."
+	left, err := get[admin.TimerCount](v, v.path("/v1/timers/users/$name"))
+	switch {
+	case err != nil:
+		outcome += " " + sentence("cannot tell whether it has timers: "+err.Error())
+	case left.Timers > 0:
+		outcome += " Warning: its " + plural(left.Timers, "timer") + " will still be published."
+		outcome += " The form below the list cancels timers."
+		return link("/users", "removed", name), outcome, nil
+	}
+	return "/users", outcome, nil
+}
+
+func cancelUserTimers(v *visit) (next, outcome string, err error) {
+	user := v.r.PostForm.Get("user")
+	var done admin.CancelledTimers
+	err = v.call(http.MethodDelete, "/v1/timers/users/"+segment(user), nil, &done)
+
+	outcome = "Cancelled " + plural(done.Cancelled, "timer") + " of " + short(user) + "."
+	if left := done.Left; left != (admin.TimerCount{}) {
+		outcome += " It still has " + plural(left.Timers, "timer") + " and " + plural(left.Connections, "connection") +
+			". Repeat this until it has none."
+	}
+	return "/users", outcome, err
+}
+
 // account is a row of the quotas page: the use of the shared resources by one user, operator
 // or bridge.
 type account struct {

@@ -99,11 +99,11 @@ func New(api API, sessions *Sessions) http.Handler {
 		"POST /queues/remove":   button(http.MethodDelete, "/v1/queues/$name", "/queues", "Removed $name.").serve,
 		"POST /timers/cancel": button(http.MethodDelete, "/v1/timers/$id",
 			"/agreement", "Cancelled the timer.").serve,
-		"POST /quotas/set": action(setQuota).serve,
-		"POST /users/add":  action(addUser).serve,
-		"POST /users/remove": button(http.MethodDelete, "/v1/users/$name",
-			"/users", "Removed the user $name.").serve,
-		"POST /history/erase": action(erase).serve,
+		"POST /quotas/set":    action(setQuota).serve,
+		"POST /users/add":     action(addUser).serve,
+		"POST /users/remove":  action(removeUser).serve,
+		"POST /users/cancel":  action(cancelUserTimers).serve,
+		"POST /history/erase": action(erasePayload).serve,
 		"POST /logout":        s.logOut,
 	} {
 		mux.Handle(pattern, s.loggedIn(serve))
