@@ -1,10 +1,5 @@
 package replica
 
-import (
-	"maps"
-	"slices"
-)
-
 // WaitingView describes a message that waits in a session or in a work queue.
 type WaitingView struct {
 	Position
@@ -31,8 +26,10 @@ func (m *Machine) ViewWaiting(yield func(WaitingView) bool) {
 
 	for _, q := range m.work.byName {
 		for _, l := range q.lanes() {
-			for _, j := range slices.AppendSeq(slices.Clone(l.waiting), maps.Keys(l.assigned)) {
-				if !yield(WaitingView{Position: j.body.position, Queue: l.name}) {
+			bodies = bodies[:0]
+			l.eachJob(func(j *job) { bodies = append(bodies, j.body) })
+			for _, b := range bodies {
+				if !yield(WaitingView{Position: b.position, Queue: l.name}) {
 					return
 				}
 			}
