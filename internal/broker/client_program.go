@@ -33,8 +33,8 @@ const programIDs = topic.ProgramPrefix
 // refused message, which will never be ordered, code is 0x80 or above, and index and time are zero.
 // A repeated PUBLISH at QoS 2 gets Success, also with zero index and time. If the node stops first,
 // Ordered is not called. A message that repeats an earlier one's user property foxmq-once gets
-// Success and the position of the earlier one. For a refused message with instructions, the
-// optional method
+// Success and the position of the earlier one. For a refused or repeated message with
+// instructions, the optional method
 //
 //	Explained(reason string, properties mqtt.UserProperties)
 //
@@ -104,7 +104,7 @@ func (p *program) setResult(f *trackedPublish, to publishResult) (now bool) {
 // apply goroutine.
 func (p *program) reportResults() {
 	for f := p.next(); f != nil; f = p.next() {
-		if f.instructed != nil && f.result.code.Failed() && p.explained != nil {
+		if f.instructed != nil && p.explained != nil && (f.result.code.Failed() || f.instructed.verdict.repeated) {
 			why := f.instructed.verdict.explanation()
 			p.explained(why.reason, why.properties)
 		}

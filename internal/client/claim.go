@@ -3,8 +3,11 @@ package client
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,8 +17,10 @@ import (
 )
 
 // ClaimKeepAlive is the usual keep alive of a connection that holds a claim, in seconds. By default
-// the lease is twice the keep alive.
+// the lease is at least twice the keep alive.
 const ClaimKeepAlive = 5
+
+var errClaimEnded = errors.New("the server has ended the claim")
 
 // Claim is a name that a connection holds.
 type Claim struct {
@@ -26,90 +31,162 @@ type Claim struct {
 	// is the default one.
 	Grace time.Duration
 
-	filter string
-	conn   *Client
-	end    context.CancelCauseFunc
-	pings  sync.WaitGroup
+	claimant
+	conn      *Client
+	end       context.CancelCauseFunc
+	pings     sync.WaitGroup
+	confirmed time.Time // when the last answered ping was sent; owned by watch until that returns
+	released  bool      // the cluster has confirmed the release
+}
+
+// claimant holds what a client needs to get in line for a name.
+type claimant struct {
+	link           Link
+	severalServers bool
+	filter         string
+	properties     mqtt.UserProperties // of the SUBSCRIBE
 }
 
 // Acquire waits in line until this client holds the name, or ctx ends. If the connection is lost
-// meanwhile, it gets in line again. The properties are those of the SUBSCRIBE. The function
-// onWaiting is called when the client has to wait. The caller must release the claim, also after it
-// was lost.
+// meanwhile, or one of several servers is cut off, it gets in line again. The properties are those
+// of the SUBSCRIBE. The function onWaiting is called each time that the client joins the line and
+// has to wait. The caller must release the claim, also after it was lost.
 func Acquire(
 	ctx context.Context, link Link, name string, properties mqtt.UserProperties, onWaiting func(),
 ) (c *Claim, err error) {
 	if name == "" || !topic.ValidName(topic.ClaimPrefix+name) {
 		return nil, fmt.Errorf("claim %.100q: want a name such as leader or task/7, without + and #", name)
 	}
-	err = link.attempt(ctx, func() (inLine bool, err error) {
-		c, inLine, err = acquire(ctx, &link, name, properties, onWaiting)
-		return inLine, err
+	if properties.Get(resumeProperty) == "" {
+		properties = slices.Clip(properties).Add(resumeProperty, rand.Text())
+	}
+
+	who := claimant{
+		link:           link,
+		severalServers: link.Servers != nil,
+		filter:         topic.ClaimPrefix + name,
+		properties:     properties,
+	}
+	who.link.Options.Agreement = true
+	who.link.Servers = nil // a cutOffWatch could close a holder's socket while it works
+
+	err = who.link.attempt(ctx, func() (reached bool, err error) {
+		c = &Claim{claimant: who}
+		return c.acquire(ctx, sync.OnceFunc(onWaiting))
 	})
-	return c, err
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
 }
 
-// acquire waits in line on one connection. The result inLine is true if the SUBSCRIBE was granted.
-func acquire(
-	ctx context.Context, link *Link, name string, properties mqtt.UserProperties, onWaiting func(),
-) (_ *Claim, inLine bool, err error) {
-	c, held := &Claim{filter: topic.ClaimPrefix + name}, make(chan uint64, 1)
-	o := link.Options
-	o.Agreement = true
+// acquire waits in line on one connection. The result reached is true if the server has granted the
+// SUBSCRIBE, or would with a quorum.
+func (c *Claim) acquire(ctx context.Context, onWaiting func()) (reached bool, err error) {
+	c.Context, c.end = context.WithCancelCause(context.Background())
+	held := make(chan uint64, 1)
+
+	o := c.link.Options
 	o.OnMessage = func(p *mqtt.Publish) {
-		var notice struct{ Token uint64 } // 0 while the client waits
+		var notice struct {
+			State string
+			Token uint64 // 0 while the client waits
+		}
 		switch {
 		case p.Topic != c.filter || json.Unmarshal(p.Payload, &notice) != nil:
+		case notice.State == "ended":
+			c.end(errClaimEnded)
 		case notice.Token == 0:
 			onWaiting()
-		case len(held) == 0:
-			held <- notice.Token
+		default:
+			pace.TrySend(held, notice.Token)
 		}
 	}
-	c.conn, err = link.connect(ctx, &o)
+	c.conn, err = c.link.connect(ctx, &o)
 	if err != nil {
-		return nil, false, err
+		return false, err
 	}
-	c.Context, c.end = context.WithCancelCause(context.Background())
 	c.Grace = c.conn.interval() / 2
 	c.pings.Go(func() { c.end(c.watch()) })
+
 	waiting, stop := context.WithCancel(ctx)
 	defer stop()
 	context.AfterFunc(c.Context, stop)
-	err = c.conn.SubscribeTo(waiting, &mqtt.Subscribe{
-		Subscriptions:  []mqtt.Subscription{{Filter: c.filter}},
-		UserProperties: properties,
-	})
-	inLine = err == nil
-	if inLine {
-		c.Token, _ = pace.Receive(waiting, held, nil)
+
+	err = c.join(waiting)
+	reached = err == nil || errors.Is(err, errCutOff)
+	if err == nil {
+		err = c.awaitToken(waiting, held)
 	}
-	if waiting.Err() != nil || c.Context.Err() != nil {
-		err = cmp.Or(ctx.Err(), context.Cause(c.Context))
-	}
+
+	err = cmp.Or(ctx.Err(), context.Cause(c.Context), c.conn.Err(), err)
 	if err != nil {
 		c.end(err)
 		c.Release()
-		return nil, inLine, err
 	}
-	return c, true, nil
+	return reached, err
+}
+
+// join gets in line, or keeps the place that the connection has. With several servers it waits no
+// longer than orderTimeout.
+func (c *Claim) join(ctx context.Context) error {
+	if c.severalServers {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, orderTimeout, errCutOff)
+		defer cancel()
+	}
+
+	if err := c.subscribe(ctx, c.conn, c.properties); err != nil {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	return nil
+}
+
+func (c *Claim) subscribe(ctx context.Context, conn *Client, properties mqtt.UserProperties) error {
+	return conn.SubscribeTo(ctx, &mqtt.Subscribe{
+		Subscriptions:  []mqtt.Subscription{{Filter: c.filter}},
+		UserProperties: properties,
+	})
+}
+
+// awaitToken waits until the name is held. With several servers it repeats the SUBSCRIBE, which a
+// node that is cut off cannot answer, although it answers pings.
+func (c *Claim) awaitToken(ctx context.Context, held <-chan uint64) error {
+	var again <-chan time.Time
+	if c.severalServers {
+		again = time.Tick(probeAfter)
+	}
+
+	for {
+		select {
+		case c.Token = <-held:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-again:
+			if err := c.join(ctx); err != nil {
+				return err
+			}
+		}
+	}
 }
 
 // watch pings the server until the claim can no longer be trusted, and returns the reason. Its
 // deadline is one keep alive after the last answered ping was sent. The default lease is two keep
-// alives, so the holder has time to stop its work. The connection stays open, because closing it
-// would pass the name to the next holder at once.
+// alives or more, so the holder has time to stop its work. The connection stays open, because
+// closing it would pass the name to the next holder at once.
 func (c *Claim) watch() error {
 	interval := c.conn.interval()
-	for confirmed := time.Now(); ; {
+	c.confirmed = time.Now()
+	for {
 		sent := time.Now()
-		ctx, cancel := context.WithDeadline(c.Context, confirmed.Add(interval))
+		ctx, cancel := context.WithDeadline(c.Context, c.confirmed.Add(interval))
 		err := c.conn.Ping(ctx)
 		cancel()
 		if err != nil {
 			return cmp.Or(c.conn.Err(), errSilent)
 		}
-		confirmed = sent
+		c.confirmed = sent
 		select {
 		case <-time.After(time.Until(sent.Add(interval / 4))):
 		case <-c.conn.Done():
@@ -119,7 +196,8 @@ func (c *Claim) watch() error {
 }
 
 // Release ends the context and gives the name up. If the claim was still held, it waits briefly for
-// the cluster to order the release.
+// the cluster to order the release. If it was lost, the name stays vacant until HandOver is called
+// or the lease ends.
 func (c *Claim) Release() {
 	held := c.Context.Err() == nil
 	c.end(ErrClosed)
@@ -127,7 +205,8 @@ func (c *Claim) Release() {
 	if held {
 		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 		defer cancel()
-		_ = c.conn.Unsubscribe(ctx, c.filter) // the end of the connection releases the name too
+		err := c.conn.Unsubscribe(ctx, c.filter)
+		c.released = err == nil
 	}
 	c.conn.leave()
 }

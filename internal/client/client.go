@@ -17,7 +17,10 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"strconv"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
@@ -75,6 +78,9 @@ type Options struct {
 	onMessage func(*Client, *mqtt.Publish)
 
 	beforeDisconnect func(*Client) // called before a Link disconnects; may be nil
+
+	senders bool // CONNECT asks the server to remove forged senders from all messages
+	repeats bool // a publish that the server knows by its ID completes with errRepeated
 }
 
 // ErrClosed is returned, and passed to callbacks, for operations that were in progress when the
@@ -93,6 +99,8 @@ type RefusedError struct {
 	// for instructions.
 	Reason string
 
+	Server string // the server that a DISCONNECT refers the client to, or ""
+
 	First uint64 // if the requested history is gone, the first index that is still kept; otherwise 0
 
 	Failed string   // the condition of a PUBLISH that did not hold, or ""
@@ -105,6 +113,12 @@ func (e *RefusedError) Error() string {
 		return fmt.Sprintf("%s: refused: %.300q", e.Packet, e.Reason)
 	}
 	return fmt.Sprintf("%s: refused: %s", e.Packet, e.Code)
+}
+
+// hasCode reports whether err is a refusal with the reason code.
+func hasCode(err error, code mqtt.ReasonCode) bool {
+	refused, ok := errors.AsType[*RefusedError](err)
+	return ok && refused.Code == code
 }
 
 // ForeignError means that the answer to CONNECT is not MQTT: the port may be for another protocol,
@@ -132,6 +146,7 @@ type Client struct {
 	ids      chan uint16   // packet ids that are free
 	done     chan struct{} // closed when the connection is over
 	group    sync.WaitGroup
+	lingers  atomic.Bool // Disconnect waits for the server to close the connection
 
 	mu       sync.Mutex
 	err      error               // why the connection is over; guarded by mu
@@ -145,6 +160,7 @@ type Client struct {
 type pending struct {
 	qos           byte // the QoS of a PUBLISH; 0 for other packets
 	held          bool // PUBREC has arrived, so the server holds the message
+	repeated      bool // the server knew the message by its ID
 	done          func(mqtt.Packet, error)
 	ackProperties mqtt.UserProperties // the user properties of PUBACK or PUBREC; kept only with Options.Positions
 	ping          uint64              // the number of a PINGREQ on this connection, from 1; 0 for other packets
@@ -191,7 +207,7 @@ func Connect(ctx context.Context, conn net.Conn, o Options) (*Client, error) {
 	c.out.init()
 	buffer := readBuffer
 	if told, ok := conn.(resultConn); ok {
-		c.results = &results{onResult: c.countResult}
+		c.results = &results{onResult: c.countResult, repeats: o.repeats}
 		c.results.queue.Keep = o.Inflight
 		told.OnOrdered(c.results.next)
 		told.OnExplained(c.results.explain)
@@ -211,11 +227,29 @@ func Connect(ctx context.Context, conn net.Conn, o Options) (*Client, error) {
 		c.ids <- uint16(id + 1)
 	}
 	c.group.Go(func() { c.fail(c.read(r)) })
-	c.group.Go(func() { c.fail(c.out.run(conn)) })
+	c.group.Go(func() { c.fail(c.write()) })
 	if interval := c.interval(); o.Ping && interval > 0 {
 		c.group.Go(func() { c.keepAlive(interval) })
 	}
 	return c, nil
+}
+
+// maxLinger limits the wait for the server to close the connection after DISCONNECT.
+const maxLinger = 2 * time.Second
+
+// write writes packets until the connection ends, and returns the reason for the end.
+func (c *Client) write() error {
+	err := c.out.run(c.conn)
+
+	// Closing a socket on which messages still arrive resets it. The server might then miss the
+	// last acknowledgements and the DISCONNECT.
+	if c.lingers.Load() {
+		select {
+		case <-c.done:
+		case <-time.After(maxLinger):
+		}
+	}
+	return err
 }
 
 // readBuffer is the size of a connection's read buffer. In-process connections use the smaller
@@ -249,6 +283,9 @@ func (c *Client) connect(ctx context.Context, r *bufio.Reader) error {
 	if o.Positions {
 		p.UserProperties = p.UserProperties.Add("foxmq-order", "1")
 	}
+	if o.senders && p.UserProperties.Get(senderProperty) == "" {
+		p.UserProperties = p.UserProperties.Add(senderProperty, "1")
+	}
 	if _, err := c.conn.Write(p.Append(nil, c.options.Version)); err != nil {
 		return err
 	}
@@ -272,14 +309,24 @@ func (c *Client) connect(ctx context.Context, r *bufio.Reader) error {
 // Connack returns the server's answer to CONNECT.
 func (c *Client) Connack() *mqtt.Connack { return c.connack }
 
+// The machine levels from which a cluster has work queues, foxmq-once and foxmq-resume.
+const (
+	queueLevel  = 6
+	onceLevel   = 7
+	resumeLevel = 8
+)
+
+// level returns the machine level that the CONNACK names, or 0.
+func (c *Client) level() int {
+	level, _ := strconv.Atoi(c.connack.UserProperties.Get("foxmq-level"))
+	return level
+}
+
 // Disconnect sends DISCONNECT, so that the will is not published, and closes the connection.
 func (c *Client) Disconnect() {
 	c.out.append(context.Background(), func(b []byte) []byte { return c.options.Goodbye.Append(b, c.options.Version) })
 	c.out.finish()
-	select {
-	case <-c.out.finished:
-	case <-c.done:
-	}
+	<-c.done
 	c.Close()
 }
 

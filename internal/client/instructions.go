@@ -69,6 +69,7 @@ func (in *Instructions) AddTo(p *mqtt.Publish) (err error) {
 type resending struct {
 	conditional bool
 	until       time.Time // the end of ResendWindow; zero without an ID
+	mayRepeat   bool      // the sender has not asked for the ID, and accepts a duplicate
 	unknown     bool      // an earlier attempt may have taken effect
 }
 
@@ -84,10 +85,12 @@ func resendingOf(p *mqtt.Publish) (r resending) {
 	return r
 }
 
+func (r *resending) hasID() bool { return !r.until.IsZero() }
+
 // expired reports whether the cluster may have forgotten the message's ID, so that another attempt
 // could take effect a second time.
 func (r *resending) expired() bool {
-	return r.unknown && !r.until.IsZero() && time.Now().After(r.until)
+	return r.unknown && r.hasID() && !r.mayRepeat && time.Now().After(r.until)
 }
 
 // misleads reports whether an earlier attempt may have taken effect although this one was refused.
@@ -101,7 +104,8 @@ func (r *resending) misleads(refused *RefusedError) bool {
 // Sender names the publisher of a message.
 type Sender struct{ User, ClientID string }
 
-// senderProperty, with the value 1, makes the messages of a SUBSCRIBE name their senders.
+// senderProperty, with the value 1, makes the messages of a SUBSCRIBE name their senders. On a
+// CONNECT, it removes forged senders from the messages that come before the first SUBSCRIBE.
 const senderProperty = "foxmq-sender"
 
 // takeSender moves the sender from the user properties to r.Sender. Trust it only if the SUBSCRIBE

@@ -24,11 +24,20 @@ const (
 	closeTimeout = 5 * time.Second
 )
 
+// Dialer opens a connection to a server.
+type Dialer = func(ctx context.Context) (net.Conn, error)
+
 // Link describes how to connect and reconnect to a server.
 type Link struct {
 	// Dial opens a connection, possibly to one of several servers. An error that wraps
 	// net.ErrClosed means that the server is gone permanently.
-	Dial func(ctx context.Context) (net.Conn, error)
+	Dial Dialer
+	// Servers is nil unless there are several servers. It returns them all, beginning with the one
+	// that Dial uses now. The client then leaves a server that is cut off from its cluster.
+	Servers func() []Dialer
+	// NewID draws another client id. It is nil if the user has chosen the id. A client changes its
+	// id between attempts where it can, or a CONNECT that is ordered late would disconnect it.
+	NewID func() string
 	// Options apply to every connection. The Publisher or Subscriber sets the callbacks and the
 	// session options.
 	Options Options
@@ -43,6 +52,7 @@ type Link struct {
 // permanent error, or when Retry returns false. The function begin sets up each new connection.
 func (l *Link) run(ctx context.Context, o *Options, begin func(context.Context, *Client) error) error {
 	backoff := pace.Backoff{Min: shortestPause, Max: longestPause}
+	late := 0 // how many of this client's own CONNECTs may still take its id over
 	for reached := false; ; {
 		start, pause := time.Now(), backoff.Next()
 		err := l.runOnce(ctx, o, func(ctx context.Context, c *Client) error {
@@ -50,10 +60,22 @@ func (l *Link) run(ctx context.Context, o *Options, begin func(context.Context, 
 			reached = reached || err == nil
 			return err
 		})
+
+		permanent := isPermanent(err, reached)
+		switch {
+		case !reached && l.NewID != nil: // later, the session and the IDs of messages depend on the id
+			o.ClientID = l.NewID()
+		case l.Servers != nil && mayConnectLate(err):
+			late = min(late+1, len(l.Servers())) // a node orders all that it has at once
+		case late > 0 && hasCode(err, mqtt.SessionTakenOver):
+			late--
+			permanent = false
+		}
+
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case isPermanent(err, reached) || l.Retry != nil && !l.Retry(err, reached):
+		case permanent || !l.retries(err, reached):
 			return err
 		case time.Since(start) > pause: // the connection outlasted the pause, so start the back-off over
 			backoff.Reset()
@@ -68,6 +90,9 @@ func (l *Link) run(ctx context.Context, o *Options, begin func(context.Context, 
 	}
 }
 
+// retries reports whether to connect again after an error that is not permanent.
+func (l *Link) retries(err error, reached bool) bool { return l.Retry == nil || l.Retry(err, reached) }
+
 var errNoConnack = fmt.Errorf("the server has not answered CONNECT within %v", ConnectTimeout)
 
 // errGone means that the server is gone permanently, so the client does not reconnect.
@@ -80,6 +105,9 @@ func (l *Link) runOnce(ctx context.Context, o *Options, begin func(context.Conte
 		return err
 	}
 	if err := begin(ctx, c); err != nil {
+		if ctx.Err() != nil {
+			c.leave() // messages may have come before the SUBACK, and been acknowledged
+		}
 		c.Close()
 		return err
 	}
@@ -98,25 +126,44 @@ func (l *Link) connect(ctx context.Context, o *Options) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("dial: %w", err)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, ConnectTimeout, errNoConnack)
+
+	connecting, cancel := context.WithTimeoutCause(ctx, ConnectTimeout, errNoConnack)
 	defer cancel()
-	c, err := Connect(ctx, conn, *o)
-	if err == nil && o.Agreement && c.connack.UserProperties.Get("foxmq-level") == "" {
-		c.leave()
-		return nil, ErrNoAgreement
+	c, err := Connect(connecting, conn, *o)
+	if err != nil {
+		return nil, err
 	}
-	return c, err
+
+	switch {
+	case o.Agreement && c.level() == 0:
+		err = ErrNoAgreement
+	case l.Servers != nil && c.level() > 0:
+		err = cutOffWatch{c, l.Servers()}.start(ctx)
+	}
+	if err != nil {
+		c.leave()
+		return nil, err
+	}
+	return c, nil
 }
 
 // attempt calls try, which uses one connection, until it succeeds, ctx ends, or another attempt is
-// not worthwhile.
+// not worthwhile. Each further attempt gets a new client id in l.Options, if l.NewID is set.
 func (l *Link) attempt(ctx context.Context, try func() (reached bool, err error)) error {
 	backoff := pace.Backoff{Min: shortestPause, Max: longestPause}
 	for reached := false; ; {
+		start := time.Now()
 		now, err := try()
 		reached = reached || now
-		if err == nil || ctx.Err() != nil || isPermanent(err, reached) || l.Retry != nil && !l.Retry(err, reached) {
+		if err == nil || ctx.Err() != nil || isPermanent(err, reached) || !l.retries(err, reached) {
 			return err
+		}
+
+		if l.NewID != nil {
+			l.Options.ClientID = l.NewID()
+		}
+		if time.Since(start) >= longestPause {
+			backoff.Reset()
 		}
 		if !pace.Sleep(ctx, backoff.Next()) {
 			return ctx.Err()

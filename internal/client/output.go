@@ -11,8 +11,6 @@ const maxUnwritten = 1 << 20
 
 // output collects packets and writes many of them with one call.
 type output struct {
-	finished chan struct{} // closed after finish, when everything has been written
-
 	mu     sync.Mutex
 	change sync.Cond // uses mu; signals any change of buf, last or closed
 	buf    []byte    // guarded by mu
@@ -22,7 +20,6 @@ type output struct {
 
 func (o *output) init() {
 	o.change.L = &o.mu
-	o.finished = make(chan struct{})
 }
 
 // append calls f to encode a packet into the buffer, and reports whether it did. It waits while the
@@ -70,8 +67,8 @@ func (o *output) add(f func([]byte) []byte) bool {
 	return true
 }
 
-// finish makes the output refuse further packets. The channel o.finished is closed once the earlier
-// packets are written.
+// finish makes the output refuse further packets. The method run returns once the earlier packets
+// are written.
 func (o *output) finish() {
 	o.mu.Lock()
 	o.last = true
@@ -103,7 +100,6 @@ func (o *output) run(w io.Writer) error {
 		o.change.Broadcast()
 		o.mu.Unlock()
 		if len(buf) == 0 {
-			close(o.finished)
 			return ErrClosed
 		}
 		if _, err := w.Write(buf); err != nil {

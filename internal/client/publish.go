@@ -141,6 +141,8 @@ func (c *Client) acknowledged(t mqtt.Type, ack *mqtt.Ack) error {
 	var err error
 	if ack.Code.Failed() {
 		err = refusal(mqtt.TypePublish, ack.Code, ack.ReasonString, ack.UserProperties)
+	} else if p.repeated {
+		err = errRepeated
 	}
 	if p.done != nil {
 		p.done(nil, err)
@@ -194,20 +196,32 @@ func (c *Client) Flush(ctx context.Context) error {
 }
 
 // noteAck calls OnUnmatched if a PUBACK or PUBREC has the code "no matching subscribers", and saves
-// its properties for the position.
+// what its properties say about the message.
 func (c *Client) noteAck(ack *mqtt.Ack) {
 	if ack.Code == mqtt.NoMatchingSubscribers && c.options.OnUnmatched != nil {
 		c.options.OnUnmatched()
 	}
-	if !c.options.Positions || ack.Code.Failed() { // a refusal may name the position of another message
+	if len(ack.UserProperties) == 0 || ack.Code.Failed() { // a refusal may name the position of another message
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if p := c.inflight[ack.PacketID]; p != nil {
+	p := c.inflight[ack.PacketID]
+	if p == nil {
+		return
+	}
+
+	p.repeated = c.options.repeats && isRepetition(ack)
+	if c.options.Positions {
 		p.ackProperties = append(p.ackProperties, ack.UserProperties...)
 	}
 }
+
+// errRepeated is returned, together with the first message's position, for a message that the
+// server knows by its ID.
+var errRepeated = errors.New("the message repeats an earlier one")
+
+func isRepetition(ack *mqtt.Ack) bool { return ack.UserProperties.Get("foxmq-repeated") == "1" }
 
 // resultConn is an in-process connection that reports the result of each PUBLISH, in the order in
 // which the packets were written.
@@ -223,6 +237,7 @@ var errNoRecipient = errors.New("the recipient is not connected and has no sessi
 // results holds the callbacks of the publishes on a resultConn that have no result yet.
 type results struct {
 	onResult func() // called for each result
+	repeats  bool   // see Options.repeats
 
 	mu    sync.Mutex
 	queue container.FIFO[func(Position, error)] // guarded by mu
@@ -259,6 +274,8 @@ func (r *results) next(code mqtt.ReasonCode, index uint64, number uint32, at tim
 	case done == nil:
 	case code.Failed():
 		done(Position{}, refusal(mqtt.TypePublish, code, why.ReasonString, why.UserProperties))
+	case r.repeats && isRepetition(&why):
+		done(Position{Index: index, Number: number, Time: at}, errRepeated)
 	case code == mqtt.NoMatchingSubscribers:
 		done(Position{Index: index, Number: number, Time: at}, errNoRecipient)
 	default:

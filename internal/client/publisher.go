@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 
+	"golang.org/x/time/rate"
+
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
@@ -18,14 +20,15 @@ var ErrUncertain = errors.New("the connection ended before the message was ackno
 const maxTries = 10
 
 // Publisher publishes messages and reconnects as needed. After a lost connection it resends an
-// unacknowledged message if the message is at QoS 1, or at QoS 2 in a persistent session, or if
-// the server reported that it did not accept the message. Other unacknowledged messages fail
-// with ErrUncertain.
+// unacknowledged message if the message has an ID, is at QoS 1, or at QoS 2 in a persistent
+// session, or if the server reported that it did not accept the message. Other unacknowledged
+// messages fail with ErrUncertain.
 type Publisher struct {
 	persistent bool
 	cancel     context.CancelFunc
 	over       chan struct{} // closed when the Publisher has ended
 	sending    chan struct{} // capacity 1: held during Send, so that messages go out in the order of the calls
+	drawn      *rate.Limiter // limits the IDs that SendCertain adds
 
 	mu      sync.Mutex
 	current *Client       // nil while there is no connection; guarded by mu
@@ -41,17 +44,19 @@ type Publisher struct {
 
 // Sent holds a message that a Publisher has accepted and, later, the message's result.
 type Sent struct {
-	publisher *Publisher
-	packet    mqtt.Publish
-	number    uint64 // the message's sequence number in its Publisher, to resend in order
-	tries     int
-	resending resending
-	open      bool          // at QoS 2: the connection was lost, and the server's session may still hold the packet id
-	held      bool          // the message's PUBREC has arrived
-	done      chan struct{} // closed when position and err are set
-	absent    bool          // the message's recipient does not exist; see NoRecipient
-	position  Position
-	err       error
+	publisher  *Publisher
+	packet     mqtt.Publish
+	number     uint64 // the message's sequence number in its Publisher, to resend in order
+	tries      int
+	resending  resending
+	recognized bool          // the server would recognize another attempt by its ID
+	open       bool          // at QoS 2: the connection was lost, and the server's session may still hold the packet id
+	held       bool          // the message's PUBREC has arrived
+	done       chan struct{} // closed when position and err are set
+	absent     bool          // the message's recipient does not exist; see NoRecipient
+	repeated   bool          // see Repeated
+	position   Position
+	err        error
 }
 
 // NewPublisher starts to connect. The caller must close the Publisher.
@@ -60,11 +65,15 @@ func NewPublisher(link Link) *Publisher {
 	p := &Publisher{
 		persistent: link.Options.SessionExpiry > 0, cancel: cancel,
 		over: make(chan struct{}), sending: make(chan struct{}, 1), changed: make(chan struct{}),
+		drawn:  rate.NewLimiter(drawnPerSecond, drawnBurst),
 		locals: locals{lock: make(chan struct{}, 1), all: map[uint32]*Subscriber{}},
 	}
 	o := link.Options
 	o.Ping = true
-	o.onMessage = func(_ *Client, m *mqtt.Publish) { p.locals.dispatch(m) }
+	o.ManualAck = true
+	o.repeats = true
+	o.onMessage = p.locals.dispatch
+	o.beforeDisconnect = p.locals.leaveQueues
 	go func() {
 		defer close(p.over)
 		p.end(link.run(ctx, &o, func(ctx context.Context, c *Client) error {
@@ -79,6 +88,10 @@ func NewPublisher(link Link) *Publisher {
 // writing. Messages go out in the order of the calls. The payload is copied; other data that the
 // packet refers to must not change.
 func (p *Publisher) Send(ctx context.Context, packet mqtt.Publish) (*Sent, error) {
+	return p.send(ctx, packet, resendingOf(&packet))
+}
+
+func (p *Publisher) send(ctx context.Context, packet mqtt.Publish, resending resending) (*Sent, error) {
 	if !pace.Send(ctx, p.sending, struct{}{}) {
 		return nil, ctx.Err()
 	}
@@ -88,7 +101,7 @@ func (p *Publisher) Send(ctx context.Context, packet mqtt.Publish) (*Sent, error
 		publisher: p,
 		packet:    packet,
 		number:    p.count,
-		resending: resendingOf(&packet),
+		resending: resending,
 		done:      make(chan struct{}),
 	}
 	s.packet.Payload = slices.Clone(packet.Payload)
@@ -120,6 +133,13 @@ func (p *Publisher) Flush(ctx context.Context) error {
 	}
 }
 
+// Err returns why the Publisher has ended, nil if it has not.
+func (p *Publisher) Err() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.err
+}
+
 // Close waits briefly for the results of sent messages, and disconnects.
 func (p *Publisher) Close() {
 	p.mu.Lock()
@@ -140,6 +160,10 @@ func (s *Sent) Done() <-chan struct{} { return s.done }
 // NoRecipient reports whether the message was sent to $to/<client id>, and its result says that no
 // such client exists. Only an in-process connection reports this.
 func (s *Sent) NoRecipient() bool { return pace.Closed(s.done) && s.absent }
+
+// Repeated reports whether the message has had no effect, because an earlier message had its ID. It
+// is false if that may have been an earlier attempt to send this message.
+func (s *Sent) Repeated() bool { return pace.Closed(s.done) && s.repeated }
 
 // Wait waits for the result: the message's position, or a *RefusedError or ErrUncertain. If ctx
 // ends first, it returns its error.
@@ -191,7 +215,9 @@ func (p *Publisher) begin(ctx context.Context, c *Client) error {
 	for i, s := range lost {
 		err := s.submit(ctx, c)
 		switch {
-		case errors.As(err, new(*RefusedError)), errors.Is(err, ErrUncertain):
+		case errors.As(err, new(*RefusedError)):
+			s.ended(Position{}, err)
+		case errors.Is(err, ErrUncertain):
 			s.finish(Position{}, err)
 		case err != nil:
 			p.mu.Lock()
@@ -238,6 +264,7 @@ func (s *Sent) submit(ctx context.Context, c *Client) (err error) {
 		return ErrUncertain
 	}
 	s.tries++
+	s.recognized = s.resending.hasID() && c.level() >= onceLevel
 	if s.open {
 		err = c.resume(ctx, s)
 	} else {
@@ -258,10 +285,15 @@ func (s *Sent) ended(position Position, err error) {
 	lost := errors.Is(err, ErrClosed)
 	s.open, s.held = lost && s.packet.QoS == 2 && s.publisher.persistent, errors.Is(err, errUnreleased)
 	s.resending.unknown = s.resending.unknown || lost
+
+	mayResend := untaken || s.open || lost && (s.packet.QoS == 1 || s.recognized)
 	switch {
-	case (untaken || lost && s.packet.QoS == 1 || s.open) && s.tries < maxTries && s.publisher.keepForResend(s):
+	case mayResend && s.tries < maxTries && s.publisher.keepForResend(s):
 	case untaken || lost || refused != nil && s.resending.misleads(refused):
 		s.finish(Position{}, ErrUncertain)
+	case errors.Is(err, errRepeated):
+		s.repeated = !s.resending.unknown
+		s.finish(position, nil)
 	case errors.Is(err, errNoRecipient):
 		s.absent = true
 		s.finish(position, nil)

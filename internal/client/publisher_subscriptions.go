@@ -135,15 +135,45 @@ func (l *locals) renew(ctx context.Context, c *Client) error {
 	return nil
 }
 
-// dispatch passes a message to the subscriptions whose identifiers it carries.
-func (l *locals) dispatch(p *mqtt.Publish) {
+// dispatch passes a message to the subscriptions whose identifiers it carries, and acknowledges it.
+// A job is acknowledged by its receiver instead, or the queue would hand over all that it has.
+func (l *locals) dispatch(c *Client, p *mqtt.Publish) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	for _, id := range p.SubscriptionIDs {
-		if s := l.all[id]; s != nil {
+		switch s := l.all[id]; {
+		case s == nil:
+		case p.QoS == 1 && s.feed.takesJobs() && c.level() >= queueLevel:
+			s.assign(c, p)
+			return
+		default:
 			s.offer(p)
 		}
 	}
+	c.Ack(p.PacketID, p.QoS)
+}
+
+// leaveQueues prepares the DISCONNECT for the subscription that takes jobs, if there is one.
+func (l *locals) leaveQueues(c *Client) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, s := range l.all {
+		s.leaveQueues(c)
+	}
+}
+
+// assign queues a job. The work queue's prefetch limits how many there are.
+func (s *Subscriber) assign(c *Client, p *mqtt.Publish) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	// The jobs of an earlier connection have returned to their queue.
+	if s.current != nil && s.current != c {
+		s.dropQueue()
+	}
+	s.current = c
+	s.push(&Received{Publish: *p, subscriber: s, conn: c})
 }
 
 // offer queues a message if there is room.

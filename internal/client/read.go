@@ -21,6 +21,9 @@ func (c *Client) read(r *bufio.Reader) error {
 			return err
 		}
 		c.liveness.packets.Add(1)
+		if !c.liveness.traffic.Load() && p.Type() != mqtt.TypePingresp {
+			c.liveness.traffic.Store(true)
+		}
 		c.liveness.busy.Store(true)
 		err = c.handle(p)
 		c.liveness.busy.Store(false)
@@ -62,7 +65,9 @@ func (c *Client) handle(p mqtt.Packet) error {
 			return err
 		}
 	case *mqtt.Disconnect:
-		return refusal(mqtt.TypeDisconnect, p.Code, p.ReasonString, p.UserProperties)
+		err := refusal(mqtt.TypeDisconnect, p.Code, p.ReasonString, p.UserProperties)
+		err.Server = p.ServerReference
+		return err
 	default:
 		return fmt.Errorf("unexpected %s", p.Type())
 	}
@@ -115,6 +120,7 @@ var errSilent = errors.New("the server does not answer")
 // liveness records signs that the server is alive.
 type liveness struct {
 	packets atomic.Uint64 // the number of packets received
+	traffic atomic.Bool   // a packet other than PINGRESP has come since a cutOffWatch cleared this
 	busy    atomic.Bool   // a packet is being handled, so others may be waiting unread
 	pings   atomic.Uint64 // the number of PINGREQs; each is counted before it is queued
 	answers uint64        // the number of PINGRESPs; owned by the reading goroutine

@@ -16,6 +16,7 @@ const (
 	subscribeID   = 0xFFF0
 	unsubscribeID = 0xFFF1
 	pingID        = 0xFFF2 // PINGREQ has no packet id; this is its key in inflight
+	probeID       = 0xFFF3
 )
 
 // Subscribe subscribes to one filter at a QoS and waits for the SUBACK. Only one subscription

@@ -68,6 +68,7 @@ type Subscriber struct {
 	err     error       // why the Subscriber has ended; guarded by mu
 	next    bookmark    // with Feed.From: the position after the queued messages; guarded by mu
 	current *Client     // the latest connection; guarded by mu
+	started int         // how many messages have Received.started; guarded by mu
 
 	// For a persistent session: messages that have arrived, but that the server may resend after a
 	// reconnect. Guarded by mu.
@@ -90,6 +91,7 @@ type Received struct {
 	fingerprint uint64  // set if it was put in subscriber.open
 	conn        *Client // the connection to acknowledge it on, or nil; guarded by subscriber.mu
 	taken       bool    // Next has returned it; guarded by subscriber.mu
+	started     bool    // it is taken, and neither acknowledged nor skipped; guarded by subscriber.mu
 	acked       bool    // guarded by subscriber.mu
 }
 
@@ -106,6 +108,8 @@ func NewSubscriber(link Link, feed Feed) *Subscriber {
 	o.ManualAck = true
 	o.ReceiveMaximum = window
 	o.Resume = s.persistent && !feed.Fresh
+	o.senders = feed.Senders
+	o.beforeDisconnect = s.leaveQueues
 	o.onMessage = func(c *Client, p *mqtt.Publish) { s.enqueue(ctx, c, p) }
 	go func() { s.end(s.run(ctx, &o)) }()
 	return s
@@ -122,7 +126,10 @@ func (s *Subscriber) run(ctx context.Context, o *Options) error {
 		})
 	}
 	o.Will = election.will()
-	o.beforeDisconnect = election.release
+	o.beforeDisconnect = func(c *Client) {
+		election.release(c)
+		s.leaveQueues(c)
+	}
 	election.onStandby = s.standBy
 	for {
 		if err := election.await(ctx, &s.link, s.wasGranted()); err != nil {
@@ -226,6 +233,7 @@ func (s *Subscriber) TryNext() *Received {
 	s.queue = s.queue[1:]
 	s.bytes -= len(r.Payload)
 	r.taken = true
+	r.setStarted(r.QoS > 0)
 	s.room.Raise()
 	return r
 }
@@ -390,6 +398,7 @@ func (r *Received) answer(code mqtt.ReasonCode) {
 		return
 	}
 	r.acked = true
+	r.setStarted(false)
 	if s.open[r.PacketID] == r {
 		delete(s.open, r.PacketID)
 		s.acked[s.acks%len(s.acked)] = r.fingerprint

@@ -14,6 +14,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -116,8 +117,18 @@ func (c *Connection) Link(resume bool, tell func(string)) (client.Link, error) {
 		return client.Link{}, err
 	}
 	c.reach = &servers{all: all, tell: tell, shown: map[string]time.Time{}}
-	return client.Link{Dial: c.reach.dial, Retry: c.reach.retry, Options: o}, nil
+
+	link := client.Link{Dial: c.reach.dial, Retry: c.reach.retry, Options: o}
+	if len(all) > 1 {
+		link.Servers = c.reach.dialers
+	}
+	if c.settings.ID == "" {
+		link.NewID = randomID
+	}
+	return link, nil
 }
+
+func randomID() string { return "foxmq" + rand.Text()[:16] }
 
 // Fresh reports whether the client starts a new session instead of resuming one.
 func (c *Connection) Fresh() bool { return !c.settings.Keep }
@@ -193,7 +204,7 @@ func (c *Connection) options(resume bool) (client.Options, error) {
 	}
 	o := client.Options{
 		Version:       versions[s.Version],
-		ClientID:      cmp.Or(s.ID, "foxmq"+rand.Text()[:16]),
+		ClientID:      cmp.Or(s.ID, randomID()),
 		Username:      username,
 		Password:      password,
 		KeepAlive:     uint16(s.KeepAlive / time.Second),
@@ -274,6 +285,26 @@ const repeatAfter = time.Minute
 
 func (s *servers) dial(ctx context.Context) (net.Conn, error) { return s.all[s.at].Dial(ctx) }
 
+// dialers returns all servers, beginning with the current one.
+func (s *servers) dialers() (all []client.Dialer) {
+	for _, e := range slices.Concat(s.all[s.at:], s.all[:s.at]) {
+		all = append(all, e.Dial)
+	}
+	return all
+}
+
+// next returns the index of the server to use after an error. It follows a server's reference only
+// within the list, so that the password goes to no server that the user has not named.
+func (s *servers) next(err error, reached bool) int {
+	if refused, ok := errors.AsType[*client.RefusedError](err); ok && reached && refused.Server != "" {
+		referred := slices.IndexFunc(s.all, func(e *endpoint.Endpoint) bool { return e.URL.Host == refused.Server })
+		if referred >= 0 {
+			return referred
+		}
+	}
+	return (s.at + 1) % len(s.all)
+}
+
 // retry switches to the next server. A client that has never connected gives up when all servers
 // have failed.
 func (s *servers) retry(err error, reached bool) bool {
@@ -282,7 +313,7 @@ func (s *servers) retry(err error, reached bool) bool {
 		return false
 	}
 	failed := s.all[s.at]
-	s.at = (s.at + 1) % len(s.all)
+	s.at = s.next(err, reached)
 	what := fmt.Sprintf("%s: %v; connecting to %s", failed, cause(err), s.all[s.at])
 	if time.Since(s.shown[what]) > repeatAfter {
 		s.shown[what] = time.Now()

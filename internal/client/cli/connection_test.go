@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"github.com/foxmq/foxmq/internal/client"
 )
 
 func TestSeveralServersKeepTheSessionWhereverTheyAreNamed(t *testing.T) {
@@ -28,6 +30,25 @@ func TestSeveralServersKeepTheSessionWhereverTheyAreNamed(t *testing.T) {
 		}
 		if link, err := c.Link(false, nil); err != nil || (link.Options.SessionExpiry > 0) != test.keeps {
 			t.Errorf("%+v: session expiry %d, %v", test, link.Options.SessionExpiry, err)
+		}
+	}
+}
+
+func TestAReferenceIsFollowedOnlyWithinTheList(t *testing.T) {
+	for reference, want := range map[string]int{"127.0.0.1:3": 2, "127.0.0.1:4": 1, "": 1} {
+		c, flags := &Connection{}, pflag.NewFlagSet("", pflag.ContinueOnError)
+		c.Bind(flags)
+		if err := flags.Set("server", "127.0.0.1:1,127.0.0.1:2,127.0.0.1:3"); err != nil {
+			t.Fatal(err)
+		}
+		link, err := c.Link(false, func(string) {})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		link.Retry(&client.RefusedError{Server: reference}, true)
+		if c.reach.at != want {
+			t.Errorf("referred to %q: uses server %d, want %d", reference, c.reach.at, want)
 		}
 	}
 }

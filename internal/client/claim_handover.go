@@ -1,0 +1,72 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+const (
+	// resumeProperty carries the key with which a holder can get its vacant name back.
+	resumeProperty = "foxmq-resume"
+
+	// handOverTimeout limits HandOver. With several servers, each gets half of it at most.
+	handOverTimeout = 5 * time.Second
+)
+
+// HandOver passes a lost claim to the next in line, who would otherwise wait for its lease to end.
+// It resumes the claim on a new connection and releases it. Call it after Release, and only when
+// the work has stopped. If no server answers within handOverTimeout, the lease ends as usual.
+func (c *Claim) HandOver() {
+	if c.released || c.conn.level() < resumeLevel || c.mayHaveTwin() {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
+	defer cancel()
+
+	link := c.link
+	link.NewID = nil // only the same client id can resume
+	link.Options.Will = nil
+	if c.severalServers {
+		link.retries(context.Cause(c.Context), true) // the server that has lost the claim comes last
+	}
+
+	_ = link.attempt(ctx, func() (reached bool, err error) {
+		err = c.resumeAndRelease(ctx, &link)
+		return !isPermanent(err, false), err // go round the servers, but accept a refusal
+	})
+}
+
+// mayHaveTwin reports whether another process with the same client id has connected, or could hold
+// the name by now. A new connection would disconnect that process.
+func (c *Claim) mayHaveTwin() bool {
+	if c.link.NewID != nil {
+		return false
+	}
+	return hasCode(c.conn.Err(), mqtt.SessionTakenOver) || time.Since(c.confirmed) > 2*c.conn.interval()
+}
+
+func (c *Claim) resumeAndRelease(ctx context.Context, link *Link) error {
+	if c.severalServers {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, handOverTimeout/2)
+		defer cancel()
+	}
+
+	conn, err := link.connect(ctx, &link.Options)
+	if err != nil {
+		return err
+	}
+	defer conn.leave()
+
+	// Nothing works under this connection, so nobody need wait if it is lost too.
+	properties := mqtt.UserProperties(nil).
+		Add(resumeProperty, c.properties.Get(resumeProperty)).
+		Add("foxmq-lease", "1ms")
+	if err := c.subscribe(ctx, conn, properties); err != nil {
+		return err
+	}
+	return conn.Unsubscribe(ctx, c.filter)
+}

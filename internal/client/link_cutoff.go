@@ -1,0 +1,148 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+// A node that is cut off from its cluster admits clients and answers their pings. A client with
+// several servers finds it out with a probe: a request that changes nothing, but is only answered
+// when the cluster has ordered it. The client leaves only for a server that does better, since
+// moving costs messages at QoS 0 and does not help if no node has a quorum.
+
+const (
+	// probeAfter is how often a connection is probed while nothing but PINGRESP arrives on it.
+	probeAfter = 5 * time.Second
+	// suspectAfter is how long a probe may take before the other servers are tried.
+	suspectAfter = 2 * time.Second
+	// orderTimeout is how long a server may take to order a request before it counts as cut off.
+	orderTimeout = 5 * time.Second
+
+	// probeFilter is what a probe unsubscribes from. Shared subscriptions are ordered in any kind
+	// of session, and unsubscribing needs no permission.
+	probeFilter = "$share/$foxmq-probe/probe"
+)
+
+var errCutOff = errors.New("the server gets no answer from its cluster")
+
+// cutOffWatch ends a connection whose server is cut off.
+type cutOffWatch struct {
+	conn    *Client
+	servers []Dialer // the connection's own server first
+}
+
+// start probes a new connection, and then watches it until it ends. Nothing else may be sent before
+// start returns: a node that admits a client while it is cut off orders that client's messages when
+// it returns, even if they were sent again elsewhere long before.
+func (w cutOffWatch) start(ctx context.Context) error {
+	answered := w.probe()
+
+	// A persistent session is admitted only when its CONNECT has been ordered.
+	if w.conn.options.SessionExpiry == 0 && w.isCutOff(ctx, answered) {
+		return errCutOff
+	}
+
+	connected, cancel := context.WithCancel(context.Background())
+	w.conn.group.Go(func() {
+		<-w.conn.done
+		cancel()
+	})
+	w.conn.group.Go(func() {
+		if w.conn.options.SessionExpiry == 0 {
+			<-answered // for the same reason, stay until the CONNECT has been ordered
+		}
+		w.run(connected, answered)
+	})
+	return nil
+}
+
+// run probes the connection whenever it is quiet. The channel belongs to the latest probe.
+func (w cutOffWatch) run(ctx context.Context, answered <-chan struct{}) {
+	for {
+		if w.isCutOff(ctx, answered) {
+			w.conn.fail(errCutOff)
+			return
+		}
+
+		w.conn.liveness.traffic.Store(false)
+		if !pace.Sleep(ctx, probeAfter) {
+			return
+		}
+		if pace.Closed(answered) && !w.conn.liveness.traffic.Load() {
+			answered = w.probe()
+		}
+	}
+}
+
+// probe sends a probe, and returns a channel that is closed when the answer has come or the
+// connection has ended.
+func (w cutOffWatch) probe() <-chan struct{} {
+	answered := make(chan struct{})
+	w.conn.group.Go(func() {
+		defer close(answered)
+		_ = w.conn.probe(context.Background()) // fails only with the connection
+	})
+	return answered
+}
+
+// isCutOff waits for the answer to a probe, and reports whether the client should move instead.
+func (w cutOffWatch) isCutOff(ctx context.Context, answered <-chan struct{}) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		pace.Await(ctx, answered)
+		cancel()
+	}()
+
+	// While a callback holds up the reader, the answer may have come unseen.
+	if !pace.Sleep(ctx, suspectAfter) || w.conn.liveness.busy.Load() {
+		return false
+	}
+
+	var anotherOrders atomic.Bool
+	pace.Parallel(w.servers[1:], func(_ int, other Dialer) {
+		if w.try(ctx, other) == nil {
+			anotherOrders.Store(true)
+		}
+	})
+	if !anotherOrders.Load() {
+		return false
+	}
+
+	// The probe may only be waiting behind this client's own messages. That of a new connection
+	// does not.
+	err := w.try(ctx, w.servers[0])
+	return errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil
+}
+
+// try probes a server on a connection of its own, which shares only the login with the client's.
+func (w cutOffWatch) try(ctx context.Context, server Dialer) error {
+	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
+	defer cancel()
+
+	login := &w.conn.options
+	link := Link{Dial: server}
+	c, err := link.connect(ctx, &Options{Username: login.Username, Password: login.Password, Prepare: login.Prepare})
+	if err != nil {
+		return err
+	}
+	defer c.leave()
+	return c.probe(ctx)
+}
+
+// probe returns when the cluster has ordered a request. Only one call may be in progress at a time.
+func (c *Client) probe(ctx context.Context) error {
+	_, err := c.request(ctx, probeID, &mqtt.Unsubscribe{PacketID: probeID, Filters: []string{probeFilter}})
+	return err
+}
+
+// mayConnectLate reports whether an attempt that ended with this error may have left its CONNECT on
+// a node, which orders it when it is back in its cluster. That CONNECT is then a takeover.
+func mayConnectLate(err error) bool {
+	return errors.Is(err, errCutOff) || errors.Is(err, errNoConnack) || hasCode(err, mqtt.ServerUnavailable)
+}

@@ -1,0 +1,52 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+// A Publisher adds at most drawnPerSecond IDs a second, after a burst of drawnBurst. That takes 7%
+// of the IDs that a cluster remembers, and leaves the rest to messages that cannot do without.
+const (
+	drawnPerSecond = 1000
+	drawnBurst     = 20_000
+)
+
+// SendCertain sends a message for a caller that waits for its result before it sends the next. If
+// the message has a condition but no ID, it gets a random one, so that its outcome is known even if
+// it must be sent again. SendCertain then returns only when the result has come or ctx has ended.
+func (p *Publisher) SendCertain(ctx context.Context, packet mqtt.Publish) (*Sent, error) {
+	plain := resendingOf(&packet)
+	if !plain.conditional || plain.hasID() {
+		return p.send(ctx, packet, plain)
+	}
+
+	c, err := p.connection(ctx)
+	if err != nil {
+		return nil, err
+	}
+	answered := packet.QoS > 0 || c.results != nil
+	if !answered || c.level() < onceLevel || !p.drawn.Allow() {
+		return p.send(ctx, packet, plain)
+	}
+
+	marked := packet
+	marked.Forward = mqtt.UserProperties(slices.Clip(packet.Forward)).Add("foxmq-once", rand.Text())
+	withID := resendingOf(&marked)
+	withID.mayRepeat = packet.QoS == 1
+
+	sent, err := p.send(ctx, marked, withID)
+	result := err
+	if err == nil {
+		_, result = sent.Wait(ctx)
+	}
+
+	// An ID that the caller has not asked for must not be the cause of a refusal.
+	if hasCode(result, mqtt.QuotaExceeded) || hasCode(result, mqtt.PacketTooLarge) {
+		return p.send(ctx, packet, plain)
+	}
+	return sent, err
+}

@@ -1,0 +1,61 @@
+package client_test
+
+import (
+	"bytes"
+	"context"
+	"net"
+	"sync/atomic"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/singlenode"
+)
+
+var ifAbsent = mqtt.UserProperties(nil).Add("foxmq-if", "absent")
+
+func mustWin(t *testing.T, link client.Link, bid mqtt.Publish) {
+	t.Helper()
+	s, err := publisher(t, link).SendCertain(within(t), bid)
+	kit.Must(t, err)
+	if _, err := result(t, s); err != nil || s.Repeated() {
+		t.Errorf("on %s: %v; repeated: %v", bid.Topic, err, s.Repeated())
+	}
+}
+
+func TestAWinnerKnowsItAfterALostAcknowledgement(t *testing.T) {
+	n := singlenode.StartRisen(t)
+	for _, bid := range []mqtt.Publish{
+		{Topic: "a", Payload: []byte("x"), QoS: 1, Retain: true, Forward: ifAbsent},
+		{Topic: "$foxmq/first/b", Payload: []byte("x"), QoS: 1},
+	} {
+		link, lost := overTCP(n, "writer of "+bid.Topic), new(atomic.Bool)
+		dial := link.Dial
+		link.Dial = func(ctx context.Context) (net.Conn, error) {
+			conn, err := dial(ctx)
+			return losing{conn, lost}, err
+		}
+
+		mustWin(t, link, bid)
+		if !lost.Load() {
+			t.Error("no acknowledgement was lost")
+		}
+	}
+}
+
+func TestADrawnIDCausesNoRefusal(t *testing.T) {
+	link := scripted(mqtt.UserProperties(nil).Add("foxmq-level", "7"), func(p mqtt.Packet, reply func(mqtt.Packet)) {
+		switch p := p.(type) {
+		case *mqtt.Pingreq:
+			reply(&mqtt.Pingresp{})
+		case *mqtt.Publish:
+			ack := &mqtt.Puback{PacketID: p.PacketID}
+			if bytes.Contains(p.Forward, []byte("foxmq-once")) {
+				ack.Code = mqtt.QuotaExceeded
+			}
+			reply(ack)
+		}
+	})
+	mustWin(t, link, mqtt.Publish{Topic: "a", QoS: 1, Forward: ifAbsent})
+}

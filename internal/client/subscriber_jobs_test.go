@@ -1,0 +1,43 @@
+package client_test
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+func TestAWorkerSaysWhetherItHasStartedAJob(t *testing.T) {
+	for name, c := range map[string]struct {
+		handle func(*client.Received)
+		want   string
+	}{
+		"acknowledged": {(*client.Received).Ack, "1"},
+		"rejected":     {(*client.Received).Refuse, "1"},
+		"skipped":      {(*client.Received).Skip, "1"},
+		"unfinished":   {func(*client.Received) {}, ""},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			said := make(chan string, 1)
+
+			// As in a resumed session, the jobs come before any SUBACK.
+			link := scripted(nil, func(p mqtt.Packet, reply func(mqtt.Packet)) {
+				switch p := p.(type) {
+				case *mqtt.Subscribe:
+					reply(&mqtt.Publish{Topic: "job", QoS: 1, PacketID: 1})
+					reply(&mqtt.Publish{Topic: "job", QoS: 1, PacketID: 2})
+				case *mqtt.Disconnect:
+					said <- p.UserProperties.Get("foxmq-unstarted")
+				}
+			})
+
+			s := client.NewSubscriber(link, to("$queue/jobs", 1))
+			c.handle(next(t, s))
+			s.Close()
+			if got := <-said; got != c.want {
+				t.Errorf("%s: foxmq-unstarted is %q, want %q", name, got, c.want)
+			}
+		})
+	}
+}
