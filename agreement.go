@@ -157,10 +157,11 @@ func (c *Client) Update(ctx context.Context, name string, change func(*Message) 
 // Claim is a name that this program holds, such as a lock, a task or the role of leader. A name has
 // at most one holder in the cluster.
 type Claim struct {
-	name    string
-	held    *client.Claim
-	ctx     context.Context // ends with held.Context, or when Client.Close begins
-	release func()
+	name     string
+	held     *client.Claim
+	ctx      context.Context // ends with held.Context, or when Client.Close begins
+	release  func()
+	passedOn chan struct{} // closed after Release, when nothing more is done for the next in line
 }
 
 // Claim waits in line for a name until the program holds it. The context limits only the wait. The
@@ -168,11 +169,15 @@ type Claim struct {
 //
 // The claim is lost if the node stops, restarts or loses contact with the cluster. Then the name
 // stays vacant for a while, so the program has at least 5 seconds after the end of the claim's
-// context to stop its work. Claim.Release and Client.Close pass the name on at once.
+// context to stop its work. Claim.Release and Client.Close pass the name on at once, also after a
+// loss, so call them only when the work has stopped.
 func (c *Client) Claim(ctx context.Context, name string) (*Claim, error) {
-	link := c.link(c.id + "/" + rand.Text())
+	newID := func() string { return c.id + "/" + rand.Text() }
+	link := c.link(newID())
+	link.NewID = newID
 	link.Options.KeepAlive = client.ClaimKeepAlive
-	claim := &Claim{name: name}
+
+	claim := &Claim{name: name, passedOn: make(chan struct{})}
 	err := c.withAgreement(ctx, func(ctx context.Context) (err error) {
 		claim.held, err = client.Acquire(ctx, link, name, nil, func() {})
 		return err
@@ -189,7 +194,13 @@ func (c *Client) Claim(ctx context.Context, name string) (*Claim, error) {
 	claim.release = sync.OnceFunc(func() {
 		stop()
 		claim.held.Release()
-		c.claims.Delete(claim)
+
+		// A node that has lost a claim is often slow to answer, and the program may have many.
+		go func() {
+			claim.held.HandOver()
+			c.claims.Delete(claim)
+			close(claim.passedOn)
+		}()
 	})
 
 	c.claims.Store(claim, nil)
@@ -215,4 +226,7 @@ func (c *Claim) IfHeld() Condition {
 
 // Release ends the claim's context, and passes the name to the next in line. It may be called more
 // than once.
+//
+// A lost claim is passed on in the background. That needs machine level 8, and a node that is back
+// in the cluster within 5 seconds. Otherwise the name stays vacant until its lease ends.
 func (c *Claim) Release() { c.release() }

@@ -96,6 +96,65 @@ func TestUpdatesSurviveRestarts(t *testing.T) {
 	}
 }
 
+func TestAWinnerKnowsItThroughRestarts(t *testing.T) {
+	n, ctx := singlenode.StartRisen(t), kit.Context(t)
+	c := join(t, n, "a")
+	const bids = 200
+	progress := make(chan struct{}, bids)
+	go func() {
+		for i := range bids {
+			_, err := c.Publish(ctx, foxmq.Message{
+				Topic: strconv.Itoa(i), Payload: []byte("x"), QoS: byte(i % 3), Retain: true,
+				If: []foxmq.Condition{foxmq.IfAbsent("")},
+			})
+			if err != nil {
+				t.Errorf("bid %d: %v", i, err)
+			}
+			progress <- struct{}{}
+		}
+	}()
+
+	for i := range bids {
+		<-progress
+		if i%50 == 10 {
+			n.Restart(0)
+		}
+	}
+}
+
+func TestARepetitionIsReported(t *testing.T) {
+	c, ctx := join(t, singlenode.StartRisen(t), "a"), kit.Context(t)
+	for _, want := range []bool{false, true} {
+		sent := must(c.Send(ctx, foxmq.Message{Topic: "a", Once: "id"}))
+		must(sent.Wait(ctx))
+		if sent.Repeated() != want {
+			t.Errorf("Repeated is %v", !want)
+		}
+	}
+}
+
+func TestReleasePassesOnALostClaim(t *testing.T) {
+	n, ctx := singlenode.StartRisen(t), kit.Context(t)
+	a, b := join(t, n, "a"), join(t, n, "b")
+	lost := must(a.Claim(ctx, "lock"))
+	n.Restart(0)
+	<-lost.Context().Done()
+
+	holders := make(inbox, 9)
+	b.mustSubscribe(t, "$foxmq/holder/lock", holders.handle, foxmq.SkipRetained())
+	lost.Release()
+	must(b.Claim(ctx, "lock")).Release()
+
+	// Had the lease ended instead, b would be the first to hold the name again.
+	m := <-holders
+	for len(m.Payload) == 0 {
+		m = <-holders
+	}
+	if !strings.Contains(string(m.Payload), "/a/") {
+		t.Errorf("the claim was not resumed: %s", m.Payload)
+	}
+}
+
 func TestUpdateReturnsWhatItCannotRetry(t *testing.T) {
 	c, ctx := join(t, singlenode.StartRisen(t), "a"), kit.Context(t)
 	own := errors.New("no")

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 
 	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
@@ -36,7 +37,7 @@ type Client struct {
 	cancel  context.CancelFunc
 	replies replies
 	reader  client.Reader
-	claims  sync.Map                  // the keys are the *Claim that are not released yet
+	claims  sync.Map                  // the keys are the *Claim that are not passed on yet
 	gone    atomic.Pointer[dialError] // set once dialing has failed because the server has stopped
 
 	mu            sync.Mutex
@@ -97,6 +98,13 @@ type Pending struct {
 //
 // The program may reuse the payload when Send returns.
 func (c *Client) Send(ctx context.Context, m Message) (*Pending, error) {
+	return c.send(ctx, m, (*client.Publisher).Send)
+}
+
+// sendMethod is one of the ways in which a publisher sends a packet.
+type sendMethod func(*client.Publisher, context.Context, mqtt.Publish) (*client.Sent, error)
+
+func (c *Client) send(ctx context.Context, m Message, method sendMethod) (*Pending, error) {
 	p, err := m.packet()
 	if err != nil {
 		return nil, err
@@ -112,7 +120,7 @@ func (c *Client) Send(ctx context.Context, m Message) (*Pending, error) {
 	if err != nil {
 		return nil, err
 	}
-	sent, err := publisher.Send(ctx, p)
+	sent, err := method(publisher, ctx, p)
 	if err != nil {
 		return nil, publicError(err)
 	}
@@ -140,7 +148,7 @@ func (c *Client) getPublisher() (*client.Publisher, error) {
 //
 // If the server loses its connections meanwhile, as in a restart, a message at QoS 1 is sent again
 // until it is ordered, and may be ordered twice. A message at QoS 0 or 2 is never ordered twice,
-// and may fail with ErrUncertain.
+// and may fail with ErrUncertain. A message with Once is sent again at any QoS, for 100 seconds.
 func (p *Pending) Wait(ctx context.Context) (Place, error) {
 	at, err := p.sent.Wait(ctx)
 	if err != nil && errors.Is(err, ctx.Err()) {
@@ -165,9 +173,16 @@ func (p *Pending) Wait(ctx context.Context) (Place, error) {
 // ordered, but nobody gets it.
 func (p *Pending) NoRecipient() bool { return p.sent.NoRecipient() }
 
-// Publish sends a message and waits until it is ordered. It calls Send and then Pending.Wait.
+// Repeated reports, after Wait has succeeded, whether the message has had no effect because an
+// earlier one had the same Message.Once. It is false if the client had to send the message again,
+// since the earlier one may then be its own first attempt.
+func (p *Pending) Repeated() bool { return p.sent.Repeated() }
+
+// Publish sends a message and waits until it is ordered, like Send and then Pending.Wait. A message
+// with a condition gets a random Once if it has none, so that its outcome is known even if the
+// server restarts meanwhile. A client adds up to 1,000 such IDs a second.
 func (c *Client) Publish(ctx context.Context, m Message) (Place, error) {
-	p, err := c.Send(ctx, m)
+	p, err := c.send(ctx, m, (*client.Publisher).SendCertain)
 	if err != nil {
 		return Place{}, err
 	}
@@ -211,6 +226,9 @@ func (c *Client) Close() error {
 	}
 	for claim := range c.claims.Range {
 		claim.(*Claim).Release()
+	}
+	for claim := range c.claims.Range {
+		<-claim.(*Claim).passedOn
 	}
 	c.reader.Close()
 	return nil

@@ -94,8 +94,8 @@ func Durable(name string) SubscribeOption {
 // messages are unacknowledged.
 func ManualAck() SubscribeOption { return func(o *subscribeOptions) { o.manual = true } }
 
-// WithSender sets Delivery.Sender. It needs machine level 7. Use it from the first time that a
-// Durable subscription is opened: a message that was queued without it may name a forged sender.
+// WithSender sets Delivery.Sender. It needs machine level 7. A message that was queued for a
+// Durable subscription before it had this option may have no Sender.
 func WithSender() SubscribeOption { return func(o *subscribeOptions) { o.sender = true } }
 
 // MaxQoS limits the QoS at which messages are delivered. The default is 2, so they keep the QoS
@@ -322,7 +322,11 @@ func (s *Subscription) deliver(r *client.Received) {
 		pause := backoff.Next()
 		s.client.log.Warn("handler failed; the message comes again", "filter", s.filter,
 			"topic", r.Topic, "pause", pause, "error", err)
-		if !pace.Sleep(s.ctx, pause) || !r.StillOwned() {
+		if !pace.Sleep(s.ctx, pause) {
+			return
+		}
+		if !r.StillOwned() {
+			r.Skip()
 			return
 		}
 

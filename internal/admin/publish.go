@@ -291,13 +291,18 @@ func (p *publisher) send(
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
 	through := p.connect(link)
+	send := through.Send
+	if len(packets) == 1 {
+		send = through.SendCertain
+	}
+
 	sent := make([]*client.Sent, len(packets))
 	places := make([]client.Position, len(packets))
 	errs := make([]error, len(packets))
 	for i := range packets {
 		errs[i] = ctx.Err()
 		if errs[i] == nil {
-			sent[i], errs[i] = through.Send(ctx, packets[i])
+			sent[i], errs[i] = send(ctx, packets[i])
 		}
 	}
 	for i, s := range sent {
