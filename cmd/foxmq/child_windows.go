@@ -15,5 +15,8 @@ func childAttributes() *syscall.SysProcAttr {
 // has started running.
 func signalGroup(leader *os.Process, sig syscall.Signal) error { return leader.Signal(sig) }
 
+// guardGroup does nothing, because Windows cannot kill a process group.
+func guardGroup(*os.Process) (dismiss func()) { return func() {} }
+
 // ignoreSuspend does nothing, because Ctrl-Z stops no process on Windows.
 func ignoreSuspend() {}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"sync"
 	"syscall"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/client/cli"
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const claimLong = `Wait in line for a name, and run a command while holding it. A name has at most one holder in the
@@ -27,16 +29,21 @@ terminal.
 If the claim is lost, the command and the processes that it has started get SIGTERM, and after half
 the keep alive SIGKILL. The exit code is then 6. If the connection has gone silent, the cluster
 waits until these processes have ended. If it was closed, for example by a proxy, the next holder
-may begin while they still run. If foxmq is interrupted, it stops the command in the same way. So it
-does with processes that the command leaves running.
+may begin while they still run. Once they have ended, foxmq tries for 5 seconds to pass the name on,
+so that the next in line need not wait for the lease to end.
+
+If foxmq is interrupted, it stops the command in the same way. So it does with processes that the
+command leaves running. The claim is still held then, and --grace can give them more time.
 
     foxmq claim leader -- ./coordinate.sh
+    foxmq claim database --grace 30s -- ./serve.sh
     foxmq claim backup -W 10s -- restic backup /srv`
 
 func newClaim() *cobra.Command {
 	connection := cli.Connection{MustFinish: true}
 	var settings struct {
 		Timeout time.Duration `flag:"timeout" short:"W" from:"0" to:"3650d" help:"stop waiting in line after this time, with exit code 27"`
+		Grace   time.Duration `flag:"grace" from:"0" to:"3650d" help:"time between SIGTERM and SIGKILL while the claim is held (default half the keep alive)"`
 	}
 	cmd := &cobra.Command{
 		Use:   "claim NAME -- COMMAND [ARGUMENT...]",
@@ -73,8 +80,14 @@ func newClaim() *cobra.Command {
 		} else if err != nil {
 			return connection.Explain(err)
 		}
-		defer claim.Release()
-		return runClaimed(ctx, cmd, claim, args[0], args[1:])
+
+		if !cmd.Flags().Changed("grace") {
+			settings.Grace = claim.Grace
+		}
+		err = runClaimed(ctx, cmd, claim, settings.Grace, args[0], args[1:])
+		claim.Release()
+		claim.HandOver()
+		return err
 	})
 	keepAlive := cmd.Flags().Lookup("keepalive")
 	keepAlive.DefValue = fmt.Sprint(client.ClaimKeepAlive, "s")
@@ -83,7 +96,9 @@ func newClaim() *cobra.Command {
 }
 
 // runClaimed runs a command, and stops it if ctx ends or the claim is lost.
-func runClaimed(ctx context.Context, cmd *cobra.Command, claim *client.Claim, name string, command []string) error {
+func runClaimed(
+	ctx context.Context, cmd *cobra.Command, claim *client.Claim, grace time.Duration, name string, command []string,
+) error {
 	// Unhandled, even the second of these would end foxmq and its claim, and leave the command's
 	// processes running.
 	endings := []os.Signal{os.Interrupt, syscall.SIGTERM, syscall.SIGQUIT}
@@ -96,7 +111,7 @@ func runClaimed(ctx context.Context, cmd *cobra.Command, claim *client.Claim, na
 	defer cancel()
 	context.AfterFunc(claim.Context, cancel)
 	child := exec.CommandContext(ctx, command[0], command[1:]...)
-	child.Cancel = func() error { return stopGroup(child.Process, claim.Grace) }
+	child.Cancel = sync.OnceValue(func() error { return stopGroup(child.Process, claim, grace) })
 	child.Env = append(os.Environ(), "FOXMQ_CLAIM_NAME="+name, fmt.Sprint("FOXMQ_CLAIM_TOKEN=", claim.Token))
 	child.Stdout = cmd.OutOrStdout()
 	child.Stderr = cmd.Root().ErrOrStderr()
@@ -110,7 +125,15 @@ func runClaimed(ctx context.Context, cmd *cobra.Command, claim *client.Claim, na
 	// Handle SIGPIPE instead of ignoring it, or the command would ignore it too.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	ignoreSuspend()
-	err, lost := child.Run(), context.Cause(claim.Context)
+
+	err := child.Start()
+	if err == nil {
+		dismiss := guardGroup(child.Process)
+		defer dismiss()
+		err = child.Wait()
+	}
+
+	lost := context.Cause(claim.Context)
 	if child.Process != nil {
 		_ = child.Cancel() // what the command has left running must not work beside the next holder
 	}
@@ -130,13 +153,29 @@ func runClaimed(ctx context.Context, cmd *cobra.Command, claim *client.Claim, na
 	return &exitError{err, exit.ExitCode()}
 }
 
-// stopGroup asks a process and its group to end, and kills what is left after the grace period. It
-// returns os.ErrProcessDone, so that exec.Cmd reports the exit status of the process.
-func stopGroup(leader *os.Process, grace time.Duration) error {
-	deadline := time.Now().Add(grace)
-	for sig := syscall.SIGTERM; signalGroup(leader, sig) == nil && time.Now().Before(deadline); sig = 0 {
-		time.Sleep(10 * time.Millisecond)
-	}
-	_ = signalGroup(leader, syscall.SIGKILL) // fails if all have ended
+// killedWithin limits the wait for killed processes. One that nobody reaps stays in its group.
+const killedWithin = time.Second
+
+// stopGroup asks a process and its group to end, and kills what is left after the grace period. The
+// loss of the claim cuts the rest of that period to what the lease allows. It returns
+// os.ErrProcessDone, so that exec.Cmd reports the exit status of the process.
+func stopGroup(leader *os.Process, claim *client.Claim, grace time.Duration) error {
+	patience, cut := context.WithTimeout(context.Background(), grace)
+	defer cut()
+	stop := context.AfterFunc(claim.Context, func() { time.AfterFunc(claim.Grace, cut) })
+	defer stop()
+	signalAndWait(patience, leader, syscall.SIGTERM)
+
+	dying, cancel := context.WithTimeout(context.Background(), killedWithin)
+	defer cancel()
+	signalAndWait(dying, leader, syscall.SIGKILL)
 	return os.ErrProcessDone
+}
+
+// signalAndWait sends a signal to a process group, and waits until the group or ctx has ended.
+func signalAndWait(ctx context.Context, leader *os.Process, sig syscall.Signal) {
+	err := signalGroup(leader, sig)
+	for err == nil && pace.Sleep(ctx, 10*time.Millisecond) {
+		err = signalGroup(leader, 0)
+	}
 }
