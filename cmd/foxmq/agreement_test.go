@@ -52,8 +52,8 @@ func TestAgreementCommands(t *testing.T) {
 	expect(exitOK, "one", "get", "a", "-W", "0")
 	expect(exitOK, `- "x y" one`, "get", "a", "--sender")
 	expect(exitOK, `"sender_user":"","sender_client":"x y"`, "sub", "a", "--sender", "--json", "-C", "1")
-	for range 2 {
-		expect(exitOK, "", "pub", "a", "three", "-r", "--if", version, "--once", "id", "-i", "same")
+	for _, note := range []string{"", "not published again"} {
+		expect(exitOK, note, "pub", "a", "three", "-r", "--if", version, "--once", "id", "-i", "same")
 	}
 	expect(exitUnmet, "does not hold", "pub", "a", "four", "-r", "--if", version)
 	expect(exitFailed, "want absent", "pub", "a", "four", "-r", "--if", "")

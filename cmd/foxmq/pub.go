@@ -129,7 +129,12 @@ func (p *publication) publish(
 	go func() { refused <- p.await(cmd, sent) }()
 	err := p.send(ctx, to, messages, sent, r)
 	close(sent)
-	return cmp.Or(err, <-refused)
+
+	err = cmp.Or(err, <-refused)
+	if errors.Is(err, client.ErrUncertain) {
+		return cmp.Or(to.Err(), err) // the cause of the end says more
+	}
+	return err
 }
 
 func (p *publication) send(
@@ -144,6 +149,12 @@ func (p *publication) send(
 	if err := p.instructions.AddTo(&packet); err != nil {
 		return err
 	}
+
+	send := to.Send
+	if !p.Lines && p.Repeat == 1 {
+		send = to.SendCertain
+	}
+
 	for message, err := range messages {
 		if err != nil {
 			return err
@@ -152,7 +163,7 @@ func (p *publication) send(
 		if len(message) == 0 && p.First {
 			return errors.New("--first needs a message: an empty one is not retained, so every publisher would win")
 		}
-		s, err := to.Send(ctx, packet)
+		s, err := send(ctx, packet)
 		if err != nil {
 			return err
 		}
@@ -161,12 +172,17 @@ func (p *publication) send(
 		}
 		r.add(len(message))
 	}
+
+	// An acknowledgement stands even if its server has gone since, so only QoS 0 needs a flush.
+	if p.QoS > 0 {
+		return nil
+	}
 	return to.Flush(ctx)
 }
 
 // await waits for the result of each message, and returns the first error.
 func (p *publication) await(cmd *cobra.Command, sent <-chan *client.Sent) (first error) {
-	all, failed := 0, 0
+	var all, failed, repeated int
 	for s := range sent {
 		all++
 		at, err := s.Wait(context.Background())
@@ -174,12 +190,18 @@ func (p *publication) await(cmd *cobra.Command, sent <-chan *client.Sent) (first
 			failed++
 			first = cmp.Or(first, err)
 		}
+		if s.Repeated() {
+			repeated++
+		}
 		switch {
 		case p.Order && at.Index == 0:
 			fmt.Fprintln(cmd.OutOrStdout(), "- -")
 		case p.Order:
 			fmt.Fprintln(cmd.OutOrStdout(), at, at.Time.UTC().Format(timeLayout))
 		}
+	}
+	if repeated > 0 {
+		warn(cmd.ErrOrStderr(), "not published again: the message repeats an earlier one with the same ID")
 	}
 	if failed > 0 && all > 1 {
 		warn(cmd.ErrOrStderr(), fmt.Sprintf("%d of %d messages failed", failed, all))

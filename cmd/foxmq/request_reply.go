@@ -25,7 +25,8 @@ const replyLong = `Reply to requests from foxmq request or other MQTT 5 clients.
 
 The shell runs --command for one request at a time, with the request on standard input and its topic
 in the variable MQTT_TOPIC. If several processes reply on the same $share/GROUP/FILTER, each request
-goes to only one of them.
+goes to only one of them. A request from a queue ($queue/NAME) is acknowledged after its reply, and
+rejected if the command fails.
 
     foxmq reply swarm/time --command date`
 
@@ -76,53 +77,70 @@ func (r *replier) run(ctx context.Context, cmd *cobra.Command, args []string) er
 
 // serve replies to requests on the filter args[0].
 func (r *replier) serve(ctx context.Context, cmd *cobra.Command, over *client.Publisher, args []string) error {
-	requests, err := over.Subscribe(ctx, client.Feed{Filters: []mqtt.Subscription{{
-		Filter:         args[0],
-		QoS:            byte(r.QoS),
-		RetainHandling: 2,
-	}}})
+	filter := mqtt.Subscription{Filter: args[0], QoS: byte(r.QoS), RetainHandling: 2}
+	if topic.IsQueue(filter.Filter) { // at QoS 0, jobs that were received but not yet answered would be lost
+		filter.QoS = max(filter.QoS, 1)
+	}
+	requests, err := over.Subscribe(ctx, client.Feed{Filters: []mqtt.Subscription{filter}})
 	if err != nil {
 		return err
 	}
-	for count := 0; r.Count == 0 || count < r.Count; {
+
+	for count := 0; ctx.Err() == nil && (r.Count == 0 || count < r.Count); {
 		m, err := requests.Next(ctx)
 		if err != nil {
 			return err
 		}
 		if _, err := cmd.OutOrStdout().Write(r.printer.Append(nil, cli.NewMessage(m, false))); err != nil {
+			m.Skip()
 			return err
 		}
-		p, _ := mqtt.ParseForward(m.Forward)
-		if p.ResponseTopic == "" {
-			continue // the sender expects no reply
-		}
-		if topic.IsForm(p.ResponseTopic) {
-			warn(cmd.ErrOrStderr(),
-				fmt.Sprintf("no reply to %q: it would bid or set a timer with this user's rights", p.ResponseTopic))
+
+		reply, err := r.replyTo(ctx, cmd, &m.Publish, args[1:])
+		if err != nil {
+			warn(cmd.ErrOrStderr(), fmt.Sprintf("no reply: %v", err))
+			m.Refuse()
 			continue
 		}
-		reply := m.Payload
-		if len(args) == 2 {
-			reply = []byte(args[1])
-		} else if r.Command != "" {
-			reply, err = r.output(ctx, cmd, &m.Publish)
-			if err != nil {
-				warn(cmd.ErrOrStderr(), fmt.Sprintf("no reply: %v", err))
-				continue
+		if reply != nil {
+			if _, err := over.Send(ctx, *reply); err != nil {
+				return err
 			}
+			count++
 		}
-		properties := mqtt.Forwarded{CorrelationData: p.CorrelationData}
-		if _, err := over.Send(ctx, mqtt.Publish{
-			Topic:   p.ResponseTopic,
-			Payload: reply,
-			QoS:     byte(r.QoS),
-			Forward: properties.Append(r.connection.Properties.Of("publish")),
-		}); err != nil {
-			return err
-		}
-		count++
+		m.Ack()
 	}
 	return nil
+}
+
+// replyTo returns the reply to a request, or nil if it gets none. The argument text has the
+// command line's TEXT, if there is one.
+func (r *replier) replyTo(
+	ctx context.Context, cmd *cobra.Command, request *mqtt.Publish, text []string,
+) (reply *mqtt.Publish, err error) {
+	p, _ := mqtt.ParseForward(request.Forward)
+	if p.ResponseTopic == "" {
+		return nil, nil // the sender expects no reply
+	}
+	if topic.IsForm(p.ResponseTopic) {
+		warn(cmd.ErrOrStderr(),
+			fmt.Sprintf("no reply to %q: it would bid or set a timer with this user's rights", p.ResponseTopic))
+		return nil, nil
+	}
+
+	properties := mqtt.Forwarded{CorrelationData: p.CorrelationData}
+	reply = &mqtt.Publish{
+		Topic:   p.ResponseTopic,
+		Payload: request.Payload,
+		QoS:     byte(r.QoS),
+		Forward: properties.Append(r.connection.Properties.Of("publish")),
+	}
+	if len(text) > 0 {
+		reply.Payload = []byte(text[0])
+	} else if r.Command != "" {
+		reply.Payload, err = r.output(ctx, cmd, request)
+	}
+	return reply, err
 }
 
 // output runs --command for a request, and returns what it prints.

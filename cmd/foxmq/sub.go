@@ -143,7 +143,12 @@ type output struct {
 }
 
 func (o *output) flush() error {
-	if _, err := o.to.Write(o.text); err != nil {
+	if written, err := o.to.Write(o.text); err != nil {
+		if written == 0 { // the reader had gone before it saw these messages
+			for _, m := range o.pending {
+				m.Skip()
+			}
+		}
 		return err
 	}
 	for _, m := range o.pending {
@@ -168,24 +173,33 @@ func (s *subscription) receive(ctx context.Context, cmd *cobra.Command, from *cl
 		}
 	}
 	for count := 0; s.Count == 0 || count < s.Count; {
-		m := from.TryNext()
-		if m == nil || len(out.text) > flushAt || len(out.pending) > 256 {
+		if len(out.text) > flushAt || len(out.pending) > 256 {
 			if err := out.flush(); err != nil {
 				return err
 			}
 		}
+
+		m := from.TryNext()
 		if m == nil {
+			if err := out.flush(); err != nil {
+				return err
+			}
 			m, err = from.Next(ctx)
 			if ctx.Err() != nil {
+				if m != nil {
+					m.Skip()
+				}
 				return context.Cause(ctx)
 			} else if err != nil {
 				return s.connection.Explain(err)
 			}
 		}
+
 		if m.Gap {
 			warn(cmd.ErrOrStderr(), "messages may be missing from here on: the connection was lost")
 		}
 		if s.RetainedOnly && !m.Retain {
+			m.Skip()
 			break
 		}
 		out.pending = append(out.pending, m)
