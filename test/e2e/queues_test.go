@@ -36,6 +36,7 @@ func TestQueuesAndDirectMessages(t *testing.T) {
 	})
 	t.Run("direct", func(t *testing.T) { testDirect(t, c) })
 	t.Run("queue", func(t *testing.T) { testQueue(t, c) })
+	t.Run("repair", func(t *testing.T) { testQueueRepair(t, c) })
 }
 
 // failsWith runs a client command of foxmq that must fail.
@@ -101,4 +102,36 @@ func testQueue(t *testing.T, c *cluster.Cluster) {
 	if got := queue("list"); !strings.HasSuffix(got, "EXPIRES work jobs/# 1 0 0 100000 1 0 -") {
 		t.Errorf("the list is %s", got)
 	}
+}
+
+func testQueueRepair(t *testing.T, c *cluster.Cluster) {
+	queue := func(args string) string {
+		words := strings.Fields("queue " + args + " --admin-addr " + c.Nodes[0].Admin)
+		out, _ := exec.Command(cluster.Binary(t), words...).CombinedOutput()
+		return strings.Join(strings.Fields(string(out)), " ")
+	}
+	says := func(args, want string) {
+		t.Helper()
+		if got := queue(args); !strings.Contains(got, want) {
+			t.Fatalf("foxmq queue %s: got %q, want %q", args, got, want)
+		}
+	}
+	says("set mail mail --max-messages 1 --max-attempts 2 --backoff 1s", "it drops new jobs")
+	says("set mail --ack-deadline soon", "--ack-deadline: want a time")
+	says("purge post", "no such queue")
+
+	// Nothing but the nodes' own ticks ends the job's rest.
+	const job = `PUBLISH mail "x" q1`
+	pub, worker := connectAs(t, c.Nodes[0], "writer", 0), connectAs(t, c.Nodes[1], "postman", 0)
+	worker.Expect("SUBACK 01", subscriptionTo("$queue/mail"))
+	pub.Expect("PUBACK", messageOn("mail"))
+	worker.Expect(job, &mqtt.Puback{PacketID: worker.ExpectMessage(job), Code: mqtt.UnspecifiedError})
+	worker.Close()
+	kit.Await(t, "the dead letter", func() bool { return strings.Contains(queue("list"), "mail mail 0 0 0 1 1 0") })
+
+	pub.Expect("PUBACK", messageOn("mail"))
+	says("resend mail", "dead letters left: 1")
+	says("purge mail", "discarded: 1")
+	says("resend mail", "sent again: 1")
+	says("list", "mail mail 0 1 0 1 0 0")
 }
