@@ -49,7 +49,7 @@ func (r *request) warnOfSubscriptions(p *mqtt.Subscribe) {
 
 		r.client.warnOfFilter("subscription has no effect: "+why, s.Filter)
 		if allGranted && r.explanation.reason == "" {
-			r.explanation.reason = fmt.Sprintf("%.200q has no effect: %s", s.Filter, why)
+			r.explanation.reason = fmt.Sprintf("%#.200q has no effect: %s", s.Filter, why)
 		}
 	}
 }

@@ -13,6 +13,15 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
+// subscribeUntranslated subscribes behind a prefix, which the test's hook removes.
+func (p *peer) subscribeUntranslated(filter string) {
+	if strings.HasPrefix(filter, "$exclusive/") {
+		p.subscribeInVain("plain/" + filter)
+	} else {
+		p.subscribe("plain/" + filter)
+	}
+}
+
 func TestUnsubscribeFromAFilterThatHasGainedAMeaning(t *testing.T) {
 	for _, filter := range []string{"$exclusive/a", "$queue/a/b", "$foxmq/presence/nobody/#", "$foxmq/holder/#"} {
 		for _, subscribed := range []string{"before", "after", "before and after"} {
@@ -29,7 +38,7 @@ func TestUnsubscribeFromAFilterThatHasGainedAMeaning(t *testing.T) {
 					_ = k.stream.Do(k.broker.Restored)
 					p := k.join("c", mqtt.V5, resuming)
 					if subscribed != "after" {
-						p.subscribe("plain/" + filter)
+						p.subscribeUntranslated(filter)
 					}
 					k.stream.rise(t)
 					at.Store(level.Highest)
@@ -63,7 +72,7 @@ func TestUnsubscribeFromAnEarlierFilterThatAHookHasRewritten(t *testing.T) {
 			play(t, config, func(k *kit) {
 				_ = k.stream.Do(k.broker.Restored)
 				p := k.join("c", mqtt.V5, resuming)
-				p.subscribe("plain/" + filter)
+				p.subscribeUntranslated(filter)
 				k.stream.rise(t)
 				at.Store(level.Highest)
 				p.send(&mqtt.Unsubscribe{PacketID: 2, Filters: []string{filter, filter}})

@@ -88,21 +88,21 @@ func TestSystemTopicsMatchNoLeadingWildcard(t *testing.T) {
 }
 
 func TestSystemTopicsFollowSubscriptionOptions(t *testing.T) {
-	play(t, telling(broker.SystemValue{Name: "x", Value: "1"}), func(k *kit) {
+	play(t, telling(broker.SystemValue{Name: "version", Value: "1"}), func(k *kit) {
 		k.settle()
 		p := k.join("client", mqtt.V5, silent)
 		ask := func(handling byte) {
-			filter := mqtt.Subscription{Filter: "$SYS/broker/x", RetainHandling: handling, NoLocal: true}
+			filter := mqtt.Subscription{Filter: "$SYS/broker/version", RetainHandling: handling, NoLocal: true}
 			p.send(&mqtt.Subscribe{PacketID: 1, SubscriptionID: 7, Subscriptions: []mqtt.Subscription{filter}})
 		}
-		const told = `PUBLISH $SYS/broker/x "1" retain ids[7]`
+		const told = `PUBLISH $SYS/broker/version "1" retain ids[7]`
 		ask(2)
 		p.gets("SUBACK #1 00")
 		ask(1)
 		p.gets("SUBACK #1 00")
 		ask(0)
 		p.gets("SUBACK #1 00", told)
-		p.send(&mqtt.Unsubscribe{PacketID: 2, Filters: []string{"$SYS/broker/x"}})
+		p.send(&mqtt.Unsubscribe{PacketID: 2, Filters: []string{"$SYS/broker/version"}})
 		p.gets("UNSUBACK #2 00")
 		ask(1)
 		p.gets("SUBACK #1 00", told)
@@ -130,14 +130,14 @@ func TestSystemTopicsBypassTheStream(t *testing.T) {
 func TestSystemTopicsAreOffWithoutAnInterval(t *testing.T) {
 	play(t, usual, func(k *kit) {
 		p := k.join("client", mqtt.V5, silent)
-		p.subscribe("$SYS/#")
+		p.subscribeInVain("$SYS/#")
 		time.Sleep(time.Hour)
 		p.gets()
 	})
 }
 
 func TestPersistentSessionsGetSystemTopics(t *testing.T) {
-	config := telling(broker.SystemValue{Name: "x", Value: "1"})
+	config := telling(broker.SystemValue{Name: "version", Value: "1"})
 	config.MaxSessionExpiry = time.Hour
 	play(t, config, func(k *kit) {
 		persistent := func(c *mqtt.Connect) { c.CleanStart, c.SessionExpiry, c.KeepAlive = false, 3600, 0 }
@@ -145,12 +145,14 @@ func TestPersistentSessionsGetSystemTopics(t *testing.T) {
 		p.connect(persistent)
 		p.take()
 		filters := []mqtt.Subscription{
-			{Filter: "$SYS/broker/x", RetainAsPublished: true}, {Filter: "$SYS/+/x", RetainHandling: 2}, {Filter: "#"},
+			{Filter: "$SYS/broker/version", RetainAsPublished: true},
+			{Filter: "$SYS/+/version", RetainHandling: 2},
+			{Filter: "#"},
 		}
 		p.send(&mqtt.Subscribe{PacketID: 1, SubscriptionID: 7, Subscriptions: filters})
-		p.gets("SUBACK #1 00 00 00", `PUBLISH $SYS/broker/x "1" retain ids[7]`)
+		p.gets("SUBACK #1 00 00 00", `PUBLISH $SYS/broker/version "1" retain ids[7]`)
 		time.Sleep(10 * time.Second)
-		p.gets(`PUBLISH $SYS/broker/x "1" retain ids[7 7]`)
+		p.gets(`PUBLISH $SYS/broker/version "1" retain ids[7 7]`)
 
 		p.hangUp()
 		time.Sleep(time.Minute)
@@ -158,8 +160,8 @@ func TestPersistentSessionsGetSystemTopics(t *testing.T) {
 		p.connect(persistent)
 		p.take() // nothing of what was said meanwhile
 		time.Sleep(10 * time.Second)
-		p.gets(`PUBLISH $SYS/broker/x "1" retain ids[7 7]`)
-		p.send(&mqtt.Unsubscribe{PacketID: 2, Filters: []string{"$SYS/broker/x", "$SYS/+/x"}})
+		p.gets(`PUBLISH $SYS/broker/version "1" retain ids[7 7]`)
+		p.send(&mqtt.Unsubscribe{PacketID: 2, Filters: []string{"$SYS/broker/version", "$SYS/+/version"}})
 		p.gets("UNSUBACK #2 00 00")
 		time.Sleep(10 * time.Second)
 		p.gets()
