@@ -18,7 +18,7 @@ import (
 
 // clusterFlags lists the flags that are valid only with --cluster.
 var clusterFlags = []string{
-	"admin-addr", "timeout", "admin-token", "admin-token-file", "admin-ca-file", "hash", "authors",
+	"admin-addr", "timeout", "admin-token", "admin-token-file", "admin-ca-file", "hash", "authors", "cancel-timers",
 }
 
 // orCluster adds --cluster to a command that edits users.toml. With that flag the command calls the
@@ -89,14 +89,6 @@ func shellWord(s string) string {
 		return s
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
-
-func removeClusterUser(cmd *cobra.Command, node *apiclient.Client, args []string) error {
-	if err := node.RemoveUser(cmd.Context(), args[0]); err != nil {
-		return err
-	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "removed user %q from the cluster\n", args[0])
-	return nil
 }
 
 func listClusterUsers(asJSON *bool) adminFunc {

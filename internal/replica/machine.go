@@ -298,8 +298,6 @@ func (m *Machine) executeWithoutSession(cmd Command, res *Result) Outcome {
 		return m.connect(c, res)
 	case standalone:
 		return c.apply(m, res)
-	case *CancelTimer:
-		return m.cancelTimer(m.timers.byID[c.ID])
 	case *Approve:
 		approval := membership.Approval{Member: res.Node, List: c.List, Until: c.Until}
 		return m.updatePoll(m.poll.Approve(m.members.list, approval, m.Time()))

@@ -2,7 +2,6 @@ package web
 
 import (
 	"cmp"
-	"net/http"
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/admin"
@@ -138,10 +137,4 @@ func history(v *visit) (any, error) {
 	}
 	c, err := askCluster(v)
 	return map[string]any{"Keep": kept.Keep, "Ranges": paginate(v, kept.Ranges, pageRows), "Cluster": c}, err
-}
-
-func erase(v *visit) (next, outcome string, err error) {
-	place := v.r.PostForm.Get("place")
-	return "/history", "Erased the payload at " + short(place) + ".", v.call(http.MethodDelete,
-		"/v1/stream/"+segment(place), nil, nil)
 }
