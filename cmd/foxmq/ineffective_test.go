@@ -115,9 +115,8 @@ func TestRulesOfUsersWithoutEffectAreReportedOnce(t *testing.T) {
 		fmt.Fprint(w, `{"result": "allow", "acl": {"all": ["a", "$share/g/b", "$foxmq/first/c"]}}`)
 	}))
 	defer service.Close()
-	o := newWarnedOperator(t, map[string]string{
-		"foxmq.toml": fmt.Sprintf("[[source]]\ntype = 'http'\nurl = %q\nbody = { password = '${username}' }", service.URL),
-	})
+	const source = "[[source]]\ntype = 'http'\nurl = %q\nbody = { password = '${username}' }"
+	o := newWarnedOperator(t, map[string]string{"foxmq.toml": fmt.Sprintf(source, service.URL)})
 	o.startNode(foxmq.Hooks{Authenticate: func(_ context.Context, l *foxmq.Login) (*foxmq.Grant, error) {
 		if l.User != "hooked" {
 			return nil, foxmq.ErrPass
@@ -179,6 +178,14 @@ func TestSubscriptionsWithoutEffectAreGrantedAndReported(t *testing.T) {
 			t.Errorf("a message came on %s, but %s", name, why)
 		}
 	}
+}
+
+func TestAQueueWithoutEffectIsReported(t *testing.T) {
+	o := newWarnedOperator(t, nil)
+	o.startNode()
+	o.warns(o.run("queue", "set", "jobs", "jobs/#"))
+	o.warns(o.run("queue", "set", "bids", "$foxmq/first/#"), "$foxmq/first/#")
+	o.warns(o.log(), "$foxmq/first/#")
 }
 
 func TestUserMayAnswersAsTheNodeDoes(t *testing.T) {

@@ -2,7 +2,6 @@ package web
 
 import (
 	"cmp"
-	"net/http"
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/admin"
@@ -74,8 +73,6 @@ func (m meter) Tone() string {
 
 func members(v *visit) (any, error) { return get[admin.MemberList](v, "/v1/members") }
 
-func nodes(v *visit) (any, error) { return askCluster(v) }
-
 func askCluster(v *visit) (*cluster, error) {
 	list, err := get[admin.MemberList](v, "/v1/members")
 	if err != nil {
@@ -140,10 +137,4 @@ func history(v *visit) (any, error) {
 	}
 	c, err := askCluster(v)
 	return map[string]any{"Keep": kept.Keep, "Ranges": paginate(v, kept.Ranges, pageRows), "Cluster": c}, err
-}
-
-func erase(v *visit) (next, outcome string, err error) {
-	place := v.r.PostForm.Get("place")
-	return "/history", "Erased the payload at " + short(place) + ".", v.call(http.MethodDelete,
-		"/v1/stream/"+segment(place), nil, nil)
 }

@@ -73,6 +73,11 @@ func New(api API, sessions *Sessions) http.Handler {
 		"GET /graph/events":     graphEvents,
 		"GET /console/messages": s.watch,
 
+		"POST /nodes/drain":          action(startDrain).serve,
+		"POST /nodes/drain/undo":     button(http.MethodDelete, "/v1/drain", "/nodes", "Ended the drain.").serve,
+		"POST /nodes/rebalance":      action(startRebalance).serve,
+		"POST /nodes/rebalance/stop": button(http.MethodDelete, "/v1/rebalance", "/nodes", "Stopped.").serve,
+
 		"POST /client/disconnect": action(disconnect).serve,
 		"POST /retained/delete":   action(deleteRetained).serve,
 		"POST /console/publish":   action(publish).serve,
@@ -94,11 +99,11 @@ func New(api API, sessions *Sessions) http.Handler {
 		"POST /queues/remove":   button(http.MethodDelete, "/v1/queues/$name", "/queues", "Removed $name.").serve,
 		"POST /timers/cancel": button(http.MethodDelete, "/v1/timers/$id",
 			"/agreement", "Cancelled the timer.").serve,
-		"POST /quotas/set": action(setQuota).serve,
-		"POST /users/add":  action(addUser).serve,
-		"POST /users/remove": button(http.MethodDelete, "/v1/users/$name",
-			"/users", "Removed the user $name.").serve,
-		"POST /history/erase": action(erase).serve,
+		"POST /quotas/set":    action(setQuota).serve,
+		"POST /users/add":     action(addUser).serve,
+		"POST /users/remove":  action(removeUser).serve,
+		"POST /users/cancel":  action(cancelUserTimers).serve,
+		"POST /history/erase": action(erasePayload).serve,
 		"POST /logout":        s.logOut,
 	} {
 		mux.Handle(pattern, s.loggedIn(serve))
