@@ -174,7 +174,7 @@ func (i *instance) connectParts() error {
 		Listen:    listen,
 		Log:       i.log.Named("gossip"),
 
-		QueueBytes: i.memory.Limit().Fit(gossip.DefaultQueueBytes, gossipPart, largestEvent),
+		QueueBytes: i.gossipQueueBytes(),
 	})
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/node/capacity"
 	"github.com/foxmq/foxmq/internal/platform"
 	"github.com/foxmq/foxmq/internal/util/memory"
@@ -62,6 +63,11 @@ func (i *instance) eventLimits() driver.Limits {
 		WaitingBytes: limit.Fit(driver.DefaultWaitingBytes, eventsPart, largestEvent),
 		KeptBytes:    limit.Fit(driver.DefaultKeptBytes, eventsPart, 1),
 	}
+}
+
+// gossipQueueBytes returns the limit on the messages that wait for one peer.
+func (i *instance) gossipQueueBytes() int {
+	return i.memory.Limit().Fit(gossip.DefaultQueueBytes, gossipPart, event.MaxMessage)
 }
 
 // watchMemory measures the node's memory until ctx ends.

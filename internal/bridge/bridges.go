@@ -89,10 +89,6 @@ type Bridges struct {
 
 // New returns bridges that do nothing before Run.
 func New(cfg Config) *Bridges {
-	if cfg.ShortOfMemory == nil {
-		cfg.ShortOfMemory = func() bool { return false }
-	}
-
 	b := &Bridges{cfg: cfg, changed: pace.NewSignal(), leave: pace.NewSignal(), left: make(chan struct{})}
 	b.view.Store(&replica.Bridges{})
 	b.runners.Store(new([]*runner))

@@ -75,7 +75,7 @@ func (in *inbox) Take(ctx context.Context, messages []connector.Incoming) error 
 		commands = append(commands, cmd)
 	}
 	for len(commands) > 0 {
-		if !await(ctx, func() bool { return !in.cfg.ShortOfMemory() }) {
+		if !await(ctx, in.hasMemory) {
 			return ctx.Err()
 		}
 		n := len(commands)
@@ -93,6 +93,8 @@ func (in *inbox) Take(ctx context.Context, messages []connector.Incoming) error 
 	}
 	return nil
 }
+
+func (in *inbox) hasMemory() bool { return in.cfg.ShortOfMemory == nil || !in.cfg.ShortOfMemory() }
 
 // order submits imports and waits until they are applied. If the store of retained messages
 // is full, dead letters and copies of the remote broker's retained messages are dropped

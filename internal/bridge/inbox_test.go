@@ -141,5 +141,10 @@ func TestBatchThatExceedsAQueuesShareArrivesInParts(t *testing.T) {
 		if err := in.Take(ctx, batch); err != nil || !slices.Equal(w.imported, want) {
 			t.Errorf("imported %v: %v", w.imported, err)
 		}
+
+		in.cfg.ShortOfMemory = func() bool { return true }
+		if err := in.Take(ctx, batch); err == nil || len(w.imported) > len(want) {
+			t.Errorf("a node that is short of memory goes on importing: %v", err)
+		}
 	})
 }

@@ -23,6 +23,9 @@ const (
 	connectionBytes = 4 << 10
 	socketBytes     = 4 << 10
 
+	// readerBytes is the price of a client that reads the history. It holds one segment.
+	readerBytes = 512 << 10
+
 	// spareBytes is by how much connections and local subscriptions may still grow during a
 	// shortage. Without them nobody could find and delete retained messages, or work off a queue.
 	spareBytes = 1 << 20
@@ -42,11 +45,13 @@ type shortage struct {
 	spareEnds atomic.Int64 // the value of MemoryLoad().Counted at which spareBytes are used up
 }
 
-// MemoryLoad returns what connections and local subscriptions take.
+// MemoryLoad returns what the clients take, apart from buffers that are fitted to the memory.
 func (b *Broker) MemoryLoad() memory.Load {
 	connections := b.counters.Connections.Load()
+	subscriptions := b.shares.Used(quota.PoolSubscriptionBytes) / memory.PriceError
+	readers := b.shares.Used(quota.PoolReaders) * readerBytes
 	return memory.Load{
-		Counted: connections*connectionBytes + b.shares.Used(quota.PoolSubscriptionBytes)/memory.PriceError,
+		Counted: connections*connectionBytes + subscriptions + readers + b.queued.overdraft.Load(),
 		Outside: connections * socketBytes,
 	}
 }
@@ -62,6 +67,9 @@ func (b *Broker) SetPressure(p memory.Pressure) {
 func (b *Broker) pressure() memory.Pressure { return memory.Pressure(b.shortage.pressure.Load()) }
 
 func (b *Broker) hasSpareMemory() bool { return b.MemoryLoad().Counted < b.shortage.spareEnds.Load() }
+
+// lacksSpareMemory reports whether the client must be refused a subscription that only this node keeps.
+func (c *client) lacksSpareMemory() bool { return c.shortOfMemory() && !c.broker.hasSpareMemory() }
 
 // shortOfMemory reports whether the shortage applies to the client. Operators and embedding programs
 // are exempt until the memory is exhausted.

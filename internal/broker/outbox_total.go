@@ -82,6 +82,9 @@ func (t *queueTotal) admit(c *client, held int, e *session.Entry[outgoing]) (ok,
 	}
 
 	// The user has used up its share, so only an overdraft is left.
+	if held > 0 && taken > t.limit && c.shortOfMemory() {
+		return false, false
+	}
 	if short {
 		return more <= largeMessage || taken <= t.limit, true
 	}

@@ -249,7 +249,7 @@ func (d *dispatcher) add(c *client, filter string, made subscription) (fresh, ok
 		if len(c.routes.subscriptions) >= d.broker.limits.Load().MaxSubscriptions {
 			return false, false
 		}
-		if c.shortOfMemory() && !d.broker.hasSpareMemory() {
+		if c.lacksSpareMemory() {
 			c.recordMemoryRefusal()
 			return false, false
 		}
