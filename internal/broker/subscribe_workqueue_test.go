@@ -39,7 +39,7 @@ func TestAStallDoesNotLeakDirectMessages(t *testing.T) {
 	play(t, withQueues(local), func(k *kit) {
 		k.stream.rise(t)
 		pub, to, other := k.join("pub", mqtt.V5), k.join("to", mqtt.V311), k.join("other", mqtt.V5)
-		other.subscribe("$to/#")
+		other.subscribeInVain("$to/#")
 		k.stream.stall()
 		pub.publish("$to/to/x", "x", 0, 0)
 		to.gets()
@@ -108,7 +108,8 @@ func TestAHookDecidesWhetherAMessageIsDirect(t *testing.T) {
 		pub := k.join("pub", mqtt.V5, func(c *mqtt.Connect) {
 			c.Will = &mqtt.Will{Topic: "$to/to/will", Payload: []byte("$to/to/will")}
 		})
-		other.subscribe("#", "$to/#")
+		other.subscribe("#")
+		other.subscribeInVain("$to/#")
 		pub.publish("a", "$to/to", 0, 0)
 		pub.publish("$to/to", "a", 0, 0)
 		other.gets(`PUBLISH a "a"`)
