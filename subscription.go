@@ -46,6 +46,12 @@ type Delivery struct {
 	// stored the name.
 	Sender *Sender
 
+	// With the option WithJobDetails, a message from a queue has the number of its counted failures
+	// plus one. A dead letter has its last failure, if that is known: "rejected", "disconnected",
+	// "deadline" or "undeliverable".
+	Attempt    int
+	DeadReason string
+
 	client   *Client
 	received *client.Received
 }
@@ -65,6 +71,8 @@ type Subscription struct {
 	cancel context.CancelFunc
 	done   chan struct{}
 
+	jobDetails bool
+
 	mu  sync.Mutex
 	err error // why the subscription has ended; guarded by mu
 }
@@ -78,6 +86,8 @@ type subscribeOptions struct {
 	manual  bool
 	sender  bool
 	from    string
+
+	jobDetails bool
 }
 
 // Durable makes the cluster keep the subscription under a name. While no program has it open,
@@ -132,14 +142,21 @@ func (c *Client) Subscribe(
 	}
 
 	link, feed, err := c.feed(&o)
-	if err == nil && (o.sender || topic.IsNotice(filter)) {
+	if err == nil && (o.sender || o.jobDetails || topic.IsNotice(filter)) {
 		err = c.withAgreement(ctx, func(context.Context) error { return nil })
 	}
 	if err != nil {
 		return nil, err
 	}
 
-	s := &Subscription{client: c, filter: filter, handle: handle, manual: o.manual, done: make(chan struct{})}
+	s := &Subscription{
+		client:     c,
+		filter:     filter,
+		handle:     handle,
+		manual:     o.manual,
+		done:       make(chan struct{}),
+		jobDetails: o.jobDetails,
+	}
 	s.ctx, s.cancel = context.WithCancel(c.ctx)
 	if err := c.add(s); err != nil {
 		s.cancel()
@@ -191,6 +208,8 @@ func (o *subscribeOptions) check() error {
 		return errors.New("foxmq: NoLocal cannot be used with a durable or shared subscription")
 	case o.NoLocal && o.from != "":
 		return errors.New("foxmq: NoLocal cannot be used with From, After or FromTime")
+	case o.jobDetails && !topic.IsQueue(o.Filter):
+		return errors.New("foxmq: WithJobDetails needs a filter that begins with $queue/")
 	case o.durable != "":
 		return checkName("durable subscription", o.durable)
 	}
@@ -210,6 +229,9 @@ func (c *Client) feed(o *subscribeOptions) (client.Link, client.Feed, error) {
 		Positions: true,
 		Senders:   o.sender,
 		From:      o.from,
+	}
+	if o.jobDetails {
+		feed.Properties = feed.Properties.Add("foxmq-job", "1")
 	}
 	if o.durable == "" {
 		return c.link(c.id + "/" + rand.Text()), feed, nil
@@ -304,10 +326,21 @@ func (s *Subscription) end(err error) {
 // deliver calls the handler with a message until it succeeds, the subscription ends or the message
 // returns to its queue.
 func (s *Subscription) deliver(r *client.Received) {
+	// A job that was prefetched on a lost connection is back in its queue. Handling it would also
+	// use up the deadline of the new connection's first job.
+	if r.QoS == 1 && s.isJob(r) && r.ConnectionEnded() {
+		r.Refuse() // only forgets it
+		return
+	}
+
 	backoff := pace.Backoff{Min: time.Second, Max: time.Minute}
 	for again := r.Dup; ; again = true {
 		m := &Delivery{Gap: r.Gap, Again: again, Sender: (*Sender)(r.Sender), client: s.client, received: r}
 		m.Message, m.Place = messageOf(&r.Publish)
+		if s.jobDetails && s.isJob(r) {
+			m.takeJobDetails()
+		}
+
 		err := s.call(m)
 		if err == nil {
 			if !s.manual {
@@ -330,8 +363,7 @@ func (s *Subscription) deliver(r *client.Received) {
 			return
 		}
 
-		// Below machine level 6, $queue/ is an ordinary topic.
-		if r.QoS == 1 && topic.IsQueue(s.filter) && !topic.IsQueue(r.Topic) {
+		if r.QoS == 1 && s.isJob(r) {
 			r.Refuse()
 			return
 		}

@@ -382,6 +382,13 @@ func (r *Received) StillOwned() bool {
 	return !s.persistent || r.QoS == 0 || s.open[r.PacketID] == r
 }
 
+// ConnectionEnded reports whether the connection on which the message came has ended.
+func (r *Received) ConnectionEnded() bool {
+	r.subscriber.mu.Lock()
+	defer r.subscriber.mu.Unlock()
+	return r.conn != nil && r.conn.Err() != nil
+}
+
 // Ack acknowledges the message. Until Ack is called, the server resends the message on each new
 // connection of a persistent session.
 func (r *Received) Ack() { r.answer(mqtt.Success) }
