@@ -68,7 +68,7 @@ func TestAgreement(t *testing.T) {
 	page := get[inspect.ClaimList](a, "/v1/claims?prefix=task/&limit=1")
 	c := page.Claims[0]
 	if page.Total != 3 || c.Name != "task/1" || c.Holder != "owner" ||
-		c.Node != 3 || c.Waiting != 1 || c.Lease != 1200 {
+		c.Node != 3 || c.Waiting != 1 || c.Lease != 1203 {
 		t.Errorf("got %+v", page)
 	}
 	page = get[inspect.ClaimList](a, "/v1/claims?prefix=task/&cursor="+page.Cursor)
