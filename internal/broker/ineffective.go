@@ -3,6 +3,7 @@ package broker
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"go.uber.org/zap"
 
@@ -47,7 +48,11 @@ func (r *request) warnOfSubscriptions(p *mqtt.Subscribe) {
 			continue
 		}
 
-		r.client.warnOfFilter("subscription has no effect: "+why, s.Filter)
+		c := r.client
+		logged := c.program == nil && !c.broker.config.EMQXTopics && strings.HasPrefix(s.Filter, emqxEvents)
+		if !logged { // by speaksEMQX
+			c.warnOfFilter("subscription has no effect: "+why, s.Filter)
+		}
 		if allGranted && r.explanation.reason == "" {
 			r.explanation.reason = fmt.Sprintf("%#.200q has no effect: %s", s.Filter, why)
 		}
