@@ -30,6 +30,7 @@
 //	outbox          a client's queue and its writer, and the limit on all queues together
 //	limits          users' shares of the node, and memory for long packets
 //	emqx            EMQX's special topics, translated into our own
+//	ineffective     warnings of rules and subscriptions without effect
 //	hooks           functions of an embedding program
 //	admin           commands and views for operators
 //	stats, trace    counters, lost messages, traces
