@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -45,6 +46,11 @@ func (c *clients) startAgents() {
 		}
 		return link, err
 	}
+	s.Reconnects = true
+	s.Dismiss = func(clientID string, lot int) {
+		members := l.present()
+		_, _ = members[lot%len(members)].request("DELETE /v1/clients/"+url.PathEscape(clientID), nil)
+	}
 	c.swarm = s
 	l.logf("the agents of %s start", c.name)
 	s.Start()
@@ -83,5 +89,8 @@ func (c *clients) judgeAgents() {
 		l.check(os.WriteFile(filepath.Join(l.dir, c.name+"-agents.json"), text, 0o600))
 		l.describe()
 		l.fatalf("%s, agents:\n%s", c.name, strings.Join(faults, "\n"))
+	}
+	for what, count := range h.Counts {
+		l.counts[what] += count
 	}
 }

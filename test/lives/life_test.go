@@ -61,7 +61,8 @@ type life struct {
 	clients  *clients
 	retired  []*clients // earlier sets of clients
 	storms   []string
-	token    uint64 // the highest token that the agents of earlier sets have got
+	token    uint64         // the highest token that the agents of earlier sets have got
+	counts   map[string]int // the sums of their History.Counts
 
 	mu      sync.Mutex
 	log     *os.File                 // guarded by mu
@@ -75,7 +76,7 @@ type life struct {
 func newLife(t *testing.T, dir string, seed uint64, only string) *life {
 	l := &life{
 		t: t, seed: seed, only: only, dir: dir, began: time.Now(), rng: rand.New(rand.NewPCG(seed, 0)),
-		resting: make(chan struct{}, 1), awaited: map[string]chan struct{}{},
+		resting: make(chan struct{}, 1), awaited: map[string]chan struct{}{}, counts: map[string]int{},
 	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	var err error

@@ -58,6 +58,7 @@ func TestLives(t *testing.T) {
 		}
 		return number < int64(*lifeCount)
 	}
+	var sums tally
 	var workers sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
@@ -66,7 +67,8 @@ func TestLives(t *testing.T) {
 				if !*sameSeed {
 					seed += uint64(number)
 				}
-				if !t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) { runLife(t, seed, *onlyStorm) }) {
+				run := func(t *testing.T) { sums.add(runLife(t, seed, *onlyStorm)) }
+				if !t.Run(strconv.FormatUint(seed, 10), run) {
 					failed.Add(1)
 				}
 			}
@@ -77,11 +79,12 @@ func TestLives(t *testing.T) {
 	took := time.Since(began)
 	t.Logf("%d lives in %v, %.0f an hour; %d failed",
 		started.Load(), took.Round(time.Second), float64(started.Load())/took.Hours(), failed.Load())
+	sums.report(t)
 }
 
 // runLife runs one life in a bubble of virtual time. If it fails, its directory is kept: runs do
-// not repeat exactly.
-func runLife(t *testing.T, seed uint64, only string) {
+// not repeat exactly. It returns what the agents have counted.
+func runLife(t *testing.T, seed uint64, only string) (counts map[string]int) {
 	dir, err := os.MkdirTemp(scratchDir(), fmt.Sprintf("foxmq-life-%d-", seed))
 	if err != nil {
 		t.Fatal(err)
@@ -101,6 +104,7 @@ func runLife(t *testing.T, seed uint64, only string) {
 	defer watch(dir, &beats)()
 	synctest.Test(t, func(t *testing.T) {
 		l := newLife(t, dir, seed, only)
+		counts = l.counts
 		defer l.end()
 		done := make(chan struct{})
 		go func() {
@@ -116,6 +120,7 @@ func runLife(t *testing.T, seed uint64, only string) {
 			}
 		}
 	})
+	return counts
 }
 
 // scratchDir prefers a file system in memory, where syncing takes no real time.

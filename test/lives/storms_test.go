@@ -124,6 +124,7 @@ var (
 var faultKinds = []faultKind{
 	killFault, killFault, cutFault, fullFault, hangFault,
 	{"stop", false, func(f *fault) { f.takeDown(f.hosts[:1], func(h ...*host) { h[0].terminate() }) }},
+	{"drain", false, (*fault).drain},
 	{"kill all", false, func(f *fault) { f.takeDown(f.hosts, f.kill) }},
 	{"power loss", true, func(f *fault) { f.takeDown(f.hosts[:1], func(h ...*host) { f.losePower(f.rng, h...) }) }},
 	{"wipe", true, func(f *fault) { f.takeDown(f.hosts[:1], func(h ...*host) { f.kill(h...); h[0].wipe() }) }},
@@ -213,6 +214,15 @@ func (f *fault) takeDown(hosts []*host, end func(...*host)) {
 		h.start()
 		f.sleep(between(f.rng, 0, 300*time.Millisecond))
 	}
+}
+
+// drain sends a node's clients away and then stops it, as an operator does for maintenance.
+func (f *fault) drain() {
+	f.takeDown(f.hosts[:1], func(hosts ...*host) {
+		_, _ = hosts[0].request("POST /v1/drain?wait=0", nil) // fails if the node is not up yet
+		f.sleep(between(f.rng, 0, 2*time.Second))
+		hosts[0].terminate()
+	})
 }
 
 // while counts a fault for as long as it lasts.

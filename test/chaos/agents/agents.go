@@ -1,6 +1,9 @@
 // Package agents tests conditions, snapshots, claims and timers under faults. Sixteen agents use
 // them through plain MQTT 5 and record their operations, and History.Check judges these. A key is a
 // retained topic and a claim of the same name. All payloads differ.
+//
+// With Group.Reconnects, further agents test what outlasts a connection: leaders.go resumes claims,
+// sessions.go resends bids and keeps a watch, and workers.go fails jobs.
 package agents
 
 import (
@@ -12,7 +15,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/util/pace"
 	"github.com/foxmq/foxmq/test/kit"
 )
@@ -33,26 +38,58 @@ type Group struct {
 	Every time.Duration // the time between two turns, which all agents take at the same moments
 	Dial  func(ctx context.Context, lot int) (net.Conn, error)
 
+	// Reconnects adds leaders, bidders, a watcher and workers. It needs Dismiss, which asks an
+	// operator to disconnect a client and may fail.
+	Reconnects bool
+	Dismiss    func(clientID string, lot int)
+
 	began        time.Time
 	firstTurn    func() time.Duration // the time of the first CONNACK
 	ctx, working context.Context      // ctx ends at Stop, working also at Finish
 	stop, finish context.CancelFunc
 	running      sync.WaitGroup
 	mu           sync.Mutex
-	history      History // guarded by mu; each operation belongs to its agent until Stop
+	history      History  // guarded by mu; each operation belongs to its agent until Stop
+	agents       int      // how many there are
+	jobsDone     sync.Map // has the payloads of the jobs that a worker has accepted
 }
 
 // Start starts the agents. The caller must call Stop or Finish.
 func (g *Group) Start() {
 	g.began, g.firstTurn, g.history = time.Now(), sync.OnceValue(g.now), History{
-		Ops:  map[string][]*Op{},
-		Seen: map[string]Op{},
+		Ops:    map[string][]*Op{},
+		Seen:   map[string]Op{},
+		Counts: map[string]int{},
 	}
 	g.ctx, g.stop = context.WithCancel(context.Background())
 	g.working, g.finish = context.WithCancel(g.ctx)
-	for i := range size {
-		g.running.Go((&agent{Group: g, number: i, node: i, rng: rand.New(rand.NewPCG(g.Seed, uint64(i)))}).run)
+	for range size {
+		g.newAgent().start((*agent).run)
 	}
+	if g.Reconnects {
+		g.startLeaders()
+		g.startSessions()
+		g.startWorkers()
+	}
+}
+
+func (g *Group) newAgent() *agent {
+	number := g.agents
+	g.agents++
+	return &agent{
+		Group:    g,
+		number:   number,
+		node:     number,
+		clientID: fmt.Sprint(g.Root, number),
+		rng:      rand.New(rand.NewPCG(g.Seed, uint64(number))),
+	}
+}
+
+func (a *agent) start(role func(*agent)) {
+	a.running.Go(func() {
+		defer a.drop()
+		role(a)
+	})
 }
 
 // Finish is for the time after the faults. It waits until all operations have ended and each name
@@ -78,8 +115,22 @@ func (g *Group) Stop() *History {
 func (g *Group) now() time.Duration { return time.Since(g.began) }
 func (g *Group) firstKey() int      { return int(g.now()/g.Every) / keyTurns * keys }
 
+// faultf records a broken promise.
+func (g *Group) faultf(format string, args ...any) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.history.faultf(format, args...)
+}
+
+// count records that a promise was put to the test.
+func (g *Group) count(what string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.history.Counts[what]++
+}
+
+// run is the role of the sixteen ordinary agents.
 func (a *agent) run() {
-	defer a.drop()
 	for a.connect() && a.awaitTurn() {
 		switch key, lot := fmt.Sprint(a.firstKey()+a.rng.IntN(keys)), a.rng.IntN(100); { // some turns are skipped
 		case lot < 20 && a.number < claimants:
@@ -113,6 +164,18 @@ func (a *agent) awaitTurn() bool {
 	return a.working.Err() == nil
 }
 
+// awaitTurnAt waits for a turn on a connection with this machine level. It returns false if the
+// group is finishing.
+func (a *agent) awaitTurnAt(level uint64) bool {
+	for a.connect() && a.awaitTurn() {
+		if a.level >= level {
+			return true
+		}
+		a.drop() // only a CONNACK tells the level
+	}
+	return false
+}
+
 // begin records an operation that is called now.
 func (a *agent) begin(op Op) *Op {
 	a.mu.Lock()
@@ -137,7 +200,7 @@ func (a *agent) read(key string) {
 // publish publishes a retained message. After a lost connection it usually sends the message again,
 // for at most a minute.
 func (a *agent) publish(draft Op) *Op {
-	draft.Late = draft.Token != 0 && a.believed == nil
+	draft.Late = draft.Token != 0 && (a.believed == nil || a.believed.Token != draft.Token)
 	op := a.begin(draft)
 	name := "foxmq-if"
 	value := cmp.Or(draft.If, fmt.Sprint("claim ", draft.Token, " ", draft.Key))
@@ -170,29 +233,67 @@ func (a *agent) publish(draft Op) *Op {
 // hold waits in line for a claim, publishes with its token, and releases it. It reports whether the
 // agent got the claim.
 func (a *agent) hold(key string) bool {
-	filter, granted := "$foxmq/claim/"+key, a.begin(Op{Kind: grant, Key: key})
-	if a.ask(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter}}}, never) == nil {
+	granted := a.acquire(key)
+	if granted == nil {
 		return false
 	}
-	granted.Token, granted.Return, a.believed = a.notice.Token, a.now(), granted
+
 	fenced := Op{Kind: write, Key: key, Token: granted.Token}
-	a.release = a.begin(Op{Kind: release, Key: key, Token: granted.Token})
-	a.release.Call = granted.Call // the cluster may have ended the claim before the agent learned of it
 	for again := true; again && a.awaitTurn(); again = a.believed != nil && a.rng.IntN(2) == 0 {
 		a.publish(fenced)
 	}
-	switch called, lot := a.now(), a.rng.IntN(8); {
+	switch lot := a.rng.IntN(8); {
 	case !a.stopBelieving():
 	case lot == 0: // the agent freezes, and afterwards acts as if it still held the claim
-		pace.Sleep(a.working, time.Duration(a.rng.Int64N(int64(3*lease))))
+		pace.Sleep(a.working, time.Duration(a.rng.Int64N(int64(3*a.lease()))))
 		a.drop()
 		if a.connect() {
 			a.publish(fenced)
 		}
 	case lot == 1:
 		a.drop()
-	case a.ask(&mqtt.Unsubscribe{PacketID: 1, Filters: []string{filter}}, answerWithin) != nil:
-		a.release.Call, a.release.Return, a.release = called, a.now(), nil
+	default:
+		a.unclaim(key)
 	}
 	return true
+}
+
+// acquire waits in line for a claim. It returns the grant, or nil if the connection is lost.
+func (a *agent) acquire(key string) *Op {
+	if a.conn == nil {
+		return nil
+	}
+
+	granted := a.begin(Op{Kind: grant, Key: key, ClientID: a.clientID, ResumeKey: a.resumeKey})
+	p := &mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: topic.ClaimPrefix + key}}}
+	a.wanted = granted
+	if a.resumeKey == "" {
+		a.send(p)
+	} else {
+		granted.Resumable = a.level >= level.ResumedClaims && !a.dismissable
+		p.UserProperties = p.UserProperties.Add("foxmq-resume", a.resumeKey)
+		a.subscribe(p) // gives up a node that is cut off, which may order the request much later
+	}
+	if a.awaitAnswer(never) == nil {
+		return nil
+	}
+
+	granted.Token = a.token
+	granted.Return = a.now()
+	a.wanted = nil
+	a.believed = granted
+
+	a.release = a.begin(Op{Kind: release, Key: key, Token: granted.Token})
+	a.release.Call = granted.Call // the cluster may have ended the claim before the agent learned of it
+	return granted
+}
+
+// unclaim releases a claim in which the agent has just stopped believing.
+func (a *agent) unclaim(key string) {
+	called := a.now()
+	if a.ask(&mqtt.Unsubscribe{PacketID: 1, Filters: []string{topic.ClaimPrefix + key}}, answerWithin) != nil {
+		a.release.Call = called
+		a.release.Return = a.now()
+		a.release = nil
+	}
 }

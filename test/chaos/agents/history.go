@@ -31,6 +31,14 @@ type Op struct {
 	Token                         uint64
 	Failed                        bool
 	Late                          bool // a fenced publish from a later connection than the one that got the token
+
+	// The rest is for grants. If one never came, its Until is when the agent stopped waiting.
+	ClientID  string
+	ResumeKey string        // "" without foxmq-resume
+	Resumable bool          // the cluster knows foxmq-resume, and no operator erases the key
+	Queued    time.Duration // when the agent was told that it waits, or 0
+	Loss      string        // how the connection ended, unless the agent gave up the claim
+	Reserved  time.Duration // after a loss, the earliest end of the lease
 }
 
 // History holds all that a group has done and seen.
@@ -38,6 +46,26 @@ type History struct {
 	Ops    map[string][]*Op // by key
 	Seen   map[string]Op    // the first delivery of each payload
 	Faults []string         // broken promises
+	Counts map[string]int   // how often each promise was put to the test; Check completes it
+}
+
+// The keys of History.Counts. Resumes are also counted by the kind of loss.
+const (
+	resumes         = "resumes"
+	twinsQueued     = "twins that wait for the other's lease"
+	sharedBeliefs   = "double holders because of a shared key"
+	resentWins      = "winning bids sent again"
+	keptWatches     = "watches in resumed sessions"
+	rejectedJobs    = "rejected jobs"
+	missedDeadlines = "missed deadlines"
+)
+
+// Frequent lists the counts that rise in most runs with Group.Reconnects. If one stays 0 over many
+// runs, the agents do not test what they should.
+var Frequent = []string{resumes, twinsQueued, resentWins, keptWatches, rejectedJobs, missedDeadlines}
+
+func (h *History) faultf(format string, args ...any) {
+	h.Faults = append(h.Faults, fmt.Sprintf(format, args...))
 }
 
 // Check adds to Faults what the operations show, and returns them. All tokens must exceed floor.
@@ -45,21 +73,18 @@ type History struct {
 // the slowest clock when the timer is set, and the fastest when it is due.
 func (h *History) Check(floor uint64, skew time.Duration) []string {
 	for key, ops := range h.Ops {
-		var holder Op
+		h.checkHolders(ops)
+
 		calls := []porcupine.Operation{{Input: &Op{Kind: end}, Call: int64(never - 1), Return: int64(never - 1)}}
 		for _, op := range slices.SortedFunc(slices.Values(ops),
 			func(a, b *Op) int { return cmp.Compare(a.Return, b.Return) }) {
 			switch seen, delivered := h.Seen[op.Value]; {
-			case op.Until > op.Return && op.Return < holder.Until:
-				h.Faults = append(h.Faults, fmt.Sprintf("two holders: %+v and %+v", holder, *op))
-			case op.Until > op.Return:
-				holder = *op
 			case op.Late && (delivered || op.Return != never && !op.Failed):
-				h.Faults = append(h.Faults, fmt.Sprintf("published with a lost claim: %+v", *op))
+				h.faultf("published with a lost claim: %+v", *op)
 			case delivered && op.Failed:
-				h.Faults = append(h.Faults, fmt.Sprintf("refused but published: %+v", *op))
+				h.faultf("refused but published: %+v", *op)
 			case delivered && op.Kind == timer && seen.Return+skew < op.Call+op.Delay:
-				h.Faults = append(h.Faults, fmt.Sprintf("fired early, at %v: %+v", seen.Return, *op))
+				h.faultf("fired early, at %v: %+v", seen.Return, *op)
 			case delivered && (op.Kind == timer || op.Return == never): // the delivery tells the outcome
 				op.Version, op.Return = seen.Version, seen.Return
 			case op.Kind == timer || op.Return == never && (op.Kind == read || op.Kind == grant):
@@ -74,8 +99,7 @@ func (h *History) Check(floor uint64, skew time.Duration) []string {
 			return possible && steps < maxSteps, after
 		}
 		if !porcupine.CheckOperations(model, calls) {
-			h.Faults = append(h.Faults,
-				fmt.Sprintf("not linearizable: key %s (the search was complete: %v)", key, steps < maxSteps))
+			h.faultf("not linearizable: key %s (the search was complete: %v)", key, steps < maxSteps)
 		}
 	}
 	return h.Faults

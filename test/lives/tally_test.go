@@ -1,0 +1,49 @@
+package lives
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/foxmq/foxmq/test/chaos/agents"
+)
+
+// enoughLives is how many ordinary lives are sure to raise each count in agents.Frequent.
+const enoughLives = 15
+
+// tally collects what the agents of all lives have counted.
+type tally struct {
+	mu    sync.Mutex
+	lives []map[string]int // guarded by mu
+}
+
+func (y *tally) add(counts map[string]int) {
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	y.lives = append(y.lives, counts)
+}
+
+// report logs the counts once all lives have ended. It fails the test if they have passed without
+// putting a promise to the test.
+func (y *tally) report(t *testing.T) {
+	sums, lives := map[string]int{}, map[string]int{}
+	for _, counts := range y.lives {
+		for what, count := range counts {
+			sums[what] += count
+			lives[what]++
+		}
+	}
+	for _, what := range slices.Sorted(maps.Keys(sums)) {
+		t.Logf("counted %d %s, in %d lives", sums[what], what, lives[what])
+	}
+
+	if t.Failed() || len(y.lives) < enoughLives || *onlyStorm != "" || *sameSeed {
+		return
+	}
+	for _, what := range agents.Frequent {
+		if sums[what] == 0 {
+			t.Errorf("%d lives had no %s", len(y.lives), what)
+		}
+	}
+}
