@@ -70,6 +70,7 @@ func (l *life) startClients() *clients {
 	}
 	c.world, c.load = roam.NewWorld(addrs), roam.Load{Seed: l.rng.Uint64(), Root: "life/" + c.name}
 	c.world.Dial = l.dialMember
+	c.world.Drains = true
 	c.every = between(l.rng, time.Second, 2500*time.Millisecond)
 	l.logf("clients %s start, and publish every %v", c.name, c.every)
 
@@ -108,6 +109,7 @@ func (l *life) startClients() *clients {
 	}
 	starting.Wait()
 	c.startAgents()
+	l.sleep(15 * l.network.delay) // so that the storm finds holders
 	l.sleep(between(l.rng, 0, 2*c.every))
 	return c
 }

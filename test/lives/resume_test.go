@@ -22,7 +22,9 @@ func TestAStaleResumeFreesNoName(t *testing.T) {
 			}
 
 			cut(1)
-			c.sleep(7 * time.Second) // until the node knows that it has no quorum
+			if awaitsConnack {
+				c.sleep(7 * time.Second) // a node that knows that it has no quorum answers at once
+			}
 			stale := c.askForClaim(away[0], "leader", awaitsConnack)
 			c.sleep(time.Second)
 			stale.Close()

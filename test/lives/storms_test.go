@@ -26,6 +26,7 @@ var stormKinds = []*stormKind{
 	{"missed", 1, 4, (*storm).missChange},
 	{"upgrade", 10, 1, (*storm).upgrade},
 	{"outage", 8, 4, (*storm).outage},
+	{"rolling", 8, 1, (*storm).roll},
 	{"copies", 10, 1, (*storm).restoreCopies},
 	{"backup", 5, 1, (*storm).restoreBackup},
 	{"blackout", 6, 1, (*storm).blackout},
@@ -119,12 +120,15 @@ var (
 	cutFault  = faultKind{"cut", false, func(f *fault) { f.cut(f.hosts[:1], f.hosts, true) }}
 	fullFault = faultKind{"full disk", false, func(f *fault) { f.while(f.hosts[0].disk.full.Add) }}
 	hangFault = faultKind{"hanging disk", false, func(f *fault) { f.while(f.hosts[0].disk.hangs.Add) }}
+
+	drainFault = faultKind{"drain", false, (*fault).drain}
+	stopFault  = faultKind{"stop", false, func(f *fault) {
+		f.takeDown(f.hosts[:1], func(h ...*host) { h[0].terminate() })
+	}}
 )
 
 var faultKinds = []faultKind{
-	killFault, killFault, cutFault, fullFault, hangFault,
-	{"stop", false, func(f *fault) { f.takeDown(f.hosts[:1], func(h ...*host) { h[0].terminate() }) }},
-	{"drain", false, (*fault).drain},
+	killFault, killFault, cutFault, fullFault, hangFault, stopFault, drainFault,
 	{"kill all", false, func(f *fault) { f.takeDown(f.hosts, f.kill) }},
 	{"power loss", true, func(f *fault) { f.takeDown(f.hosts[:1], func(h ...*host) { f.losePower(f.rng, h...) }) }},
 	{"wipe", true, func(f *fault) { f.takeDown(f.hosts[:1], func(h ...*host) { f.kill(h...); h[0].wipe() }) }},
@@ -300,6 +304,16 @@ func (s *storm) outage() {
 // servedWithin is how long clients may take to get a message while one node is out. They may have
 // to give up that node first.
 const servedWithin = 20 * time.Second
+
+// roll takes out one member after the other, so that every client loses its node.
+func (s *storm) roll() {
+	hosts := shuffled(s.rng, s.present())
+	for i := range hosts {
+		f := &fault{s, s.newRand(), slices.Concat(hosts[i:], hosts[:i]), between(s.rng, 0, 10*time.Second)}
+		f.strike(pick(s.rng, drainFault, stopFault, killFault, cutFault))
+		s.awaitReady()
+	}
+}
 
 // upgrade installs the new program on one host after the other. Some go back to the old program in
 // between, if that still starts.

@@ -62,7 +62,7 @@ const (
 
 // Frequent lists the counts that rise in most runs with Group.Reconnects. If one stays 0 over many
 // runs, the agents do not test what they should.
-var Frequent = []string{resumes, twinsQueued, resentWins, keptWatches, rejectedJobs, missedDeadlines}
+var Frequent = []string{resumes, twinsQueued, resentWins, keptWatches, rejectedJobs}
 
 func (h *History) faultf(format string, args ...any) {
 	h.Faults = append(h.Faults, fmt.Sprintf(format, args...))

@@ -33,9 +33,11 @@ func (g *Group) startLeaders() {
 			second.clientID = first.clientID
 		}
 
-		lead := func(a *agent) { a.lead(name) }
-		first.start(lead)
-		second.start(lead)
+		first.start(func(a *agent) { a.lead(name) })
+		second.start(func(a *agent) {
+			a.pause()
+			a.lead(name)
+		})
 	}
 	g.newAgent().start((*agent).rival)
 }
@@ -56,12 +58,15 @@ func (a *agent) rival() {
 
 // lead is the role of a leader.
 func (a *agent) lead(name string) {
-	// Without the pause, twins would do nothing but take over each other's connections.
-	for pace.Sleep(a.working, time.Duration(a.rng.IntN(4))*a.Every) && a.connect() {
+	for a.working.Err() == nil && a.connect() {
 		a.reign(name)
 		a.drop()
+		a.pause()
 	}
 }
+
+// pause skips a few turns. Otherwise twins would only take over each other's connections.
+func (a *agent) pause() { pace.Sleep(a.working, time.Duration(1+a.rng.IntN(4))*a.Every) }
 
 // reign holds a name over several connections, until the agent releases it or waits in vain.
 func (a *agent) reign(name string) {
@@ -79,7 +84,7 @@ func (a *agent) reign(name string) {
 
 		switch {
 		case a.believed == nil: // a fault or the twin has ended the connection
-		case a.working.Err() != nil || a.rng.IntN(6) == 0:
+		case len(tokens) > 1 && (a.working.Err() != nil || a.rng.IntN(5) == 0):
 			a.stopBelieving()
 			a.unclaim(name)
 			return

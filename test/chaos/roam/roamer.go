@@ -104,6 +104,10 @@ func (r *roamer) connect() *link {
 // when it stops, when it finds that the cluster has declared it dead, and for the other reasons
 // that are given.
 func (r *roamer) goodbye(packet string, code mqtt.ReasonCode, other ...mqtt.ReasonCode) {
+	if r.cfg.World.Drains {
+		other = append(other, mqtt.UseAnotherServer)
+	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.goodbyes[packet+": "+code.String()]++

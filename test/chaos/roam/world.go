@@ -25,6 +25,9 @@ import (
 type World struct {
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error) // a test may replace it before clients start
 
+	// Drains means that nodes may send clients to another server. Set it before clients start.
+	Drains bool
+
 	addrs []string
 	boots []atomic.Int32 // how often each node was started again
 }
