@@ -141,7 +141,35 @@ var plantedBugs = []struct {
 	// The cluster does not remember the ID of a message, so a repetition is tested and
 	// published again.
 	{"once is forgotten", []substitution{{
-		"internal/replica/instructions.go", "&answer\n\tif in.Once != \"\"", "&answer\n\tif false",
+		"internal/replica/instructions.go", "m.rememberFirst(s, in, res)", "",
+	}}},
+	// A twin resumes with another key.
+	{"any key resumes", []substitution{{
+		"internal/replica/claim_resume.go", "t.lease.Key == lease.Key && ", "",
+	}}},
+	// A holder that resumes gets its old token again.
+	{"a resume keeps its token", []substitution{{
+		"internal/replica/claim_resume.go", "\tm.giveToken(t)\n", "",
+	}}},
+	// A holder that returns with its key waits for its own lease.
+	{"nobody resumes", []substitution{{
+		"internal/replica/claim_resume.go", "if !sameProcess {", "if !sameProcess || true {",
+	}}},
+	// The default lease is only twice the keep alive.
+	{"a short lease", []substitution{{
+		"internal/broker/claim.go", " + leaseSlack", "",
+	}}},
+	// A winning bid that is sent again fails on its own message.
+	{"a winner loses", []substitution{{
+		"internal/replica/condition_bid.go", "if !in.Bid.Resent ||", "if true ||",
+	}}},
+	// A resumed session has lost its watches.
+	{"watches end", []substitution{{
+		"internal/broker/subscribe_watch_session.go", "if !isWatch(s.Filter) {", "if true {",
+	}}},
+	// A failed job rests for hours instead of seconds.
+	{"jobs rest for hours", []substitution{{
+		"internal/replica/work_rest.go", "uint32(seconds))", "uint32(seconds)*3600)",
 	}}},
 }
 
