@@ -63,7 +63,8 @@ func TestDrain(t *testing.T) {
 	told := n.enter(lasting, "t")
 	small := n.enter(mqtt.Connect{MaximumPacketSize: 30, ClientID: "small", KeepAlive: 600})
 	old := n.enter(mqtt.Connect{Version: mqtt.V311, CleanStart: true})
-	if out := command(t, "drain", "--wait=0", "--rate=2", "--admin-addr", n.Admin); !strings.Contains(out, "drained") {
+	out := command(t, "drain", "--wait=0", "--rate=2", "--admin-addr", n.Admin)
+	if !strings.Contains(out, "drained") || !strings.Contains(out, "warning: stopping this node would lose") {
 		t.Error(out)
 	}
 	equal(t, "MQTT 5", *next[*mqtt.Disconnect](t, told),
@@ -109,4 +110,32 @@ func TestCrowdedNodeOffloads(t *testing.T) {
 	equal(t, "at CONNECT", []any{ack.Code, ack.ServerReference}, []any{mqtt.UseAnotherServer, "one:1883"})
 	equal(t, "who cannot be told stays",
 		get[inspect.List[inspect.Client]](nodes[2], "/v1/clients?node=0&proto_ver=4").Meta.Count, 18)
+}
+
+func TestRebalance(t *testing.T) {
+	t.Parallel()
+	nodes := referring(t)
+	n := nodes[0]
+	rebalance := func(flags ...string) string {
+		return command(t, append([]string{"rebalance", "--admin-addr", n.Admin}, flags...)...)
+	}
+	nodes[2].expect("POST /v1/drain", "", 200, "would lose the quorum")
+	nodes[2].expect("POST /v1/rebalance", "", 503, "draining")
+
+	mover := n.enter(mqtt.Connect{ClientID: "mover"})
+	for range 3 {
+		n.enter(mqtt.Connect{}, "news")
+	}
+	equal(t, "a dry run", rebalance("--dry-run", "--all"),
+		"clients: 4 on this node, 2 on average; ready nodes: 2\nwould move 2")
+
+	if out := rebalance(); !strings.HasSuffix(out, "rebalanced: 1 sent away, 0 came back") {
+		t.Error(out)
+	}
+	equal(t, "the client that loses nothing", *next[*mqtt.Disconnect](t, mover),
+		mqtt.Disconnect{Code: mqtt.UseAnotherServer, ServerReference: "one:1883"})
+
+	n.expect("POST /v1/rebalance?all=true", "", 200, `"planned": 1`)
+	n.enter(mqtt.Connect{ClientID: "mover"}) // nobody is refused
+	rebalance("--stop")
 }

@@ -74,15 +74,15 @@ func (b tour) roles() {
 
 	paths := []string{
 		"/client?id=archive", "/retained?at=plant/graz/oven/state/", "/bans", "/traces", "/trace?name=markup",
-		"/queues", "/users", "/quotas", "/history", "/console",
+		"/queues", "/users", "/quotas", "/history", "/console", "/nodes",
 	}
 	var forms []string
 	for _, path := range paths {
 		b.open(path)
 		forms = append(forms, strings.Fields(b.eval(`$$("main form[method=post]").map(f => f.action).join(" ")`))...)
 	}
-	if len(forms) != 17 { // two bans can be lifted, a queue purged, and a queue and a user removed
-		b.t.Errorf("an administrator has the forms %q, want 17", forms)
+	if len(forms) != 19 { // two bans can be lifted, a queue purged, and a queue and a user removed
+		b.t.Errorf("an administrator has the forms %q, want 19", forms)
 	}
 
 	b.logIn(publisher)

@@ -59,6 +59,7 @@ func TestFourNodes(t *testing.T) {
 	b.step("odd names", b.oddNames)
 	b.step("other sites", b.otherSites, "401", "403", "404")
 	b.step("roles", b.roles, "403", "MIME type")
+	b.step("maintenance", b.maintenance)
 	b.step("failures", b.failures, "net::ERR_")
 }
 
@@ -221,7 +222,7 @@ func (b tour) failures() {
 	b.logIn(b.c.Nodes[0].Token())
 	b.c.Stop(3)
 	b.open("/clients", "Node 3 did not answer")
-	b.open("/nodes", "Node 3 did not answer")
+	b.open("/nodes", "Node 3 did not answer", "would lose the quorum", "member 3 is not connected")
 	b.open("/", "Needs attention", "3 of 4", "Member 3 is not connected", "seen by nodes 0, 1, 2")
 	b.c.Stop(2)
 	b.sees("No quorum", "This node is not ready")

@@ -97,7 +97,8 @@ func TestRebalanceEndsEarly(t *testing.T) {
 
 			end(n, r)
 			time.Sleep(time.Minute)
-			if p := r.Progress(); p.Running || p.Sent != 20 || p.Returned != 1 || !strings.Contains(p.Problem, problem) {
+			p := r.Progress()
+			if p.Running || p.Sent != 20 || p.Returned != 1 || !strings.Contains(p.Problem, problem) {
 				t.Errorf("%s: %+v", problem, p)
 			}
 		})
