@@ -287,10 +287,7 @@ func (c *client) noteEnd(err error) {
 	}
 
 	byClient := slices.ContainsFunc(endsByClient, func(end error) bool { return errors.Is(err, end) })
-
-	// Once the node has begun to close, a closed socket proves nothing: proxies close theirs then.
-	sentDisconnect := errors.Is(err, errDisconnect) || errors.Is(err, errKeepWill)
-	all.ending.Do(func() { all.byClient = sentDisconnect || byClient && c.ctx.Err() == nil })
+	all.ending.Do(func() { all.byClient = byClient })
 	if _, ofSocket := errors.AsType[syscall.Errno](err); ofSocket && !byClient {
 		all.broken.Store(true)
 	}

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"context"
 	"io"
 	"os"
 	"syscall"
@@ -12,21 +11,15 @@ func TestAHoldersDepartureIsUrgentDependingOnItsCause(t *testing.T) {
 	for name, test := range map[string]struct {
 		ends                     []error
 		will, disconnect, urgent bool
-		closing                  bool
 	}{
 		"closed":                 {ends: []error{io.EOF}},
 		"closed, with a will":    {ends: []error{io.EOF}, will: true},
 		"DISCONNECT":             {ends: []error{errDisconnect}, disconnect: true},
 		"DISCONNECT with a will": {ends: []error{errDisconnect}, disconnect: true, will: true, urgent: true},
-		"closed after the node":  {ends: []error{io.EOF}, closing: true, urgent: true},
 		"silent":                 {ends: []error{os.ErrDeadlineExceeded}, urgent: true},
 		"the socket has failed":  {ends: []error{io.EOF, syscall.ETIMEDOUT}, urgent: true},
 	} {
 		c := &client{endMatters: test.will}
-		c.ctx, c.cancel = context.WithCancel(t.Context())
-		if test.closing {
-			c.cancel()
-		}
 		c.claiming.Store(&claiming{})
 		for _, err := range test.ends {
 			c.noteEnd(err)
