@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/netip"
 	"strings"
 
@@ -225,17 +226,52 @@ func (s *Server) RemoveUser(ctx context.Context, name string) error {
 type QueueSettings struct {
 	Filter      string // the topics that the queue collects; cannot be changed
 	MaxMessages uint32
-	MaxBytes    uint32
+	MaxBytes    uint32 // math.MaxUint32 sets the maximum of 10 GiB, and is listed for 4 GiB or more
 	Expiry      uint32 // the queue is removed after this many seconds without a subscriber; math.MaxUint32: never
 	MaxAttempts uint32 // a message becomes a dead letter after this many failed deliveries
 	Prefetch    uint32 // the most unacknowledged messages of one subscriber
-	AtLimit     string // what a full queue does with new messages: "drop" or "refuse"
+	AtLimit     string // what a full queue does: "drop" or "refuse" new messages, or "drop-oldest"
 
 	// These times are in seconds, and need machine level 8. Backoff and AckDeadline are off by
 	// default, and math.MaxUint32 turns them off again.
 	Backoff     uint32 // a message's rest after its first failure, doubling with each further one
 	MaxBackoff  uint32 // the longest such rest
 	AckDeadline uint32 // a subscriber that takes longer for its oldest message is disconnected
+}
+
+func queueSettingsOf(s admin.QueueSettings) QueueSettings {
+	return QueueSettings{
+		Filter:      s.Filter,
+		MaxMessages: s.MaxMessages,
+		MaxBytes:    uint32(min(s.MaxBytes, math.MaxUint32)),
+		Expiry:      s.Expiry,
+		MaxAttempts: s.MaxAttempts,
+		Prefetch:    s.Prefetch,
+		AtLimit:     s.AtLimit,
+		Backoff:     s.Backoff,
+		MaxBackoff:  s.MaxBackoff,
+		AckDeadline: s.AckDeadline,
+	}
+}
+
+func (s QueueSettings) forAdmin() admin.QueueSettings {
+	maxBytes := int64(s.MaxBytes)
+	if maxBytes == math.MaxUint32 {
+		maxBytes = replica.MaxQueueSettings.Bytes
+	}
+
+	return admin.QueueSettings{
+		Filter:      s.Filter,
+		MaxMessages: s.MaxMessages,
+		MaxBytes:    maxBytes,
+		Expiry:      s.Expiry,
+		MaxAttempts: s.MaxAttempts,
+		Prefetch:    s.Prefetch,
+		AtLimit:     s.AtLimit,
+		Backoff:     s.Backoff,
+		MaxBackoff:  s.MaxBackoff,
+		AckDeadline: s.AckDeadline,
+	}
 }
 
 // Queue describes a work queue, which clients join by subscribing to $queue/<Name>.
@@ -251,7 +287,7 @@ func (s *Server) Queues(ctx context.Context) (all []Queue, err error) {
 	err = s.manage(ctx, func(_ context.Context, i *instance) error {
 		list, err := i.queues().List()
 		for _, q := range list.Queues {
-			all = append(all, Queue{q.Name, QueueSettings(q.QueueSettings), q.Members, q.Waiting, q.InFlight, q.Dead})
+			all = append(all, Queue{q.Name, queueSettingsOf(q.QueueSettings), q.Members, q.Waiting, q.InFlight, q.Dead})
 		}
 		return err
 	})
@@ -259,10 +295,10 @@ func (s *Server) Queues(ctx context.Context) (all []Queue, err error) {
 }
 
 // SetQueue creates a work queue, or changes its settings. Unless AtLimit is "refuse", a full queue
-// drops new messages although their publishers get an acknowledgement.
+// drops messages although their publishers get an acknowledgement.
 func (s *Server) SetQueue(ctx context.Context, name string, settings QueueSettings) error {
 	return s.manage(ctx, func(ctx context.Context, i *instance) error {
-		return i.queues().Set(ctx, name, admin.QueueSettings(settings))
+		return i.queues().Set(ctx, name, settings.forAdmin())
 	})
 }
 

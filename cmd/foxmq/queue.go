@@ -24,14 +24,14 @@ func newQueueList() *cobra.Command {
 	return newListCommand(cmd, "show them as JSON, with all settings", (*apiclient.Client).Queues, writeQueues)
 }
 
-// writeQueues writes a table of queues. It has the column AT LIMIT only if some queue is set to
-// refuse messages when it is full.
+// writeQueues writes a table of queues. It has the column AT LIMIT only if some queue does not
+// have the default policy.
 func writeQueues(cmd *cobra.Command, list *admin.QueueList) error {
-	someRefuse := slices.ContainsFunc(list.Queues, func(q admin.Queue) bool {
-		return q.AtLimit == replica.RefuseNew.String()
+	someDiffer := slices.ContainsFunc(list.Queues, func(q admin.Queue) bool {
+		return q.AtLimit != "" && q.AtLimit != replica.DropNew.String()
 	})
 	policyCell := func(atLimit string) string {
-		if someRefuse {
+		if someDiffer {
 			return "\t" + atLimit
 		}
 		return ""
@@ -56,12 +56,12 @@ func writeQueues(cmd *cobra.Command, list *admin.QueueList) error {
 }
 
 type queueSettings struct {
-	Messages int    `flag:"max-messages" from:"1" to:"1048576" help:"maximum messages in the queue, and maximum dead letters (new queue: 100000)"`
-	Bytes    int    `flag:"max-bytes" is:"bytes" from:"1" to:"1GiB" help:"maximum size of the queue's messages, and of its dead letters (new queue: 64MiB)"`
+	Messages int    `flag:"max-messages" from:"1" to:"134217728" help:"maximum messages in the queue, and maximum dead letters (new queue: 100000)"`
+	Bytes    int    `flag:"max-bytes" is:"bytes" from:"1" to:"10GiB" help:"maximum size of the queue's messages, and of its dead letters (new queue: 64MiB)"`
 	Expiry   string `flag:"expiry" is:"time" help:"remove the queue after this time without a subscriber, or never (new queue: 7d)"`
 	Attempts int    `flag:"max-attempts" from:"1" to:"1000000" help:"failed deliveries after which a message becomes a dead letter (new queue: 5)"`
 	Prefetch int    `flag:"prefetch" from:"1" to:"1024" help:"maximum unacknowledged messages per subscriber (new queue: 32)"`
-	AtLimit  string `flag:"at-limit" help:"what a full queue does: drop (discard new messages) or refuse (reject the publish) (new queue: drop)"`
+	AtLimit  string `flag:"at-limit" help:"what a full queue does: drop (discard new messages), drop-oldest (discard the oldest waiting ones) or refuse (reject the publish) (new queue: drop)"`
 
 	Backoff     string `flag:"backoff" is:"time" help:"how long a message rests after its first failure, doubling with each further one, or off (new queue: off)"`
 	MaxBackoff  string `flag:"max-backoff" is:"time" help:"the longest such rest (new queue: 5m)"`
@@ -75,13 +75,13 @@ func newQueueSet() *cobra.Command {
 		request := admin.QueueSettings{
 			Filter:      append(args, "")[1],
 			MaxMessages: uint32(s.Messages),
-			MaxBytes:    uint32(s.Bytes),
+			MaxBytes:    int64(s.Bytes),
 			MaxAttempts: uint32(s.Attempts),
 			Prefetch:    uint32(s.Prefetch),
 			AtLimit:     s.AtLimit,
 		}
 		if s.AtLimit != "" && replica.QueuePolicies[s.AtLimit] == 0 {
-			return usagef("--at-limit: want drop or refuse")
+			return usagef("--at-limit: want drop, drop-oldest or refuse")
 		}
 
 		if s.Expiry == "never" {

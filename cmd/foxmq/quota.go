@@ -11,6 +11,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/admin/apiclient"
+	"github.com/foxmq/foxmq/internal/replica"
 )
 
 func newQuota() *cobra.Command {
@@ -37,7 +38,8 @@ func newQuotaList() *cobra.Command {
 }
 
 // writeAccounts writes a row for each user and pool (a resource that quotas limit), if the user
-// uses some of it or has a quota for it.
+// uses some of it or has a quota for it. A user whose sessions keep the newest messages has a
+// row for that.
 func writeAccounts(cmd *cobra.Command, list *admin.AccountList) error {
 	t := newTable(cmd.OutOrStdout(), "USER\tPOOL\tHOLDS\tQUOTA\tPOOL SIZE"+authorCell(cmd, "CHANGED BY"))
 	for _, a := range slices.Concat(list.Accounts, list.NodeAccounts) {
@@ -55,6 +57,10 @@ func writeAccounts(cmd *cobra.Command, list *admin.AccountList) error {
 			}
 			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s%s\n", printable(a.Label), printable(p.Name),
 				show(a.Held[p.Name]), quota, show(p.Size), authorCell(cmd, author))
+		}
+		if a.AtLimit != "" {
+			fmt.Fprintf(t, "%s\tat_limit\t-\t%s\t-%s\n", printable(a.Label), printable(a.AtLimit),
+				authorCell(cmd, formatAuthor(a.ChangedBy)))
 		}
 	}
 	return t.Flush()
@@ -83,27 +89,29 @@ var quotaHelp = map[string]string{
 func poolFlag(p admin.Pool) string { return strings.ReplaceAll(p.Name, "_", "-") }
 
 func newQuotaSet() *cobra.Command {
+	var atLimit string
 	cmd := newQuotaChange("set", "Limit a user's resources in the whole cluster; the value none removes a quota",
-		func(cmd *cobra.Command, p admin.Pool) (string, bool) {
+		&atLimit, func(cmd *cobra.Command, p admin.Pool) (string, bool) {
 			flag := cmd.Flags().Lookup(poolFlag(p))
 			return flag.Value.String(), flag.Changed
 		})
 	for _, p := range admin.Pools() {
 		cmd.Flags().String(poolFlag(p), "", quotaHelp[p.Name])
 	}
+	cmd.Flags().StringVar(&atLimit, "at-limit", "",
+		"what the user's disconnected sessions do when they are full: drop (discard new messages) or drop-oldest")
 	return cmd
 }
 
 func newQuotaRemove() *cobra.Command {
-	return newQuotaChange("remove", "Remove all quotas of a user", func(*cobra.Command, admin.Pool) (string, bool) {
-		return "none", true
-	})
+	return newQuotaChange("remove", "Remove all quotas of a user, and its --at-limit", new(replica.DropNew.String()),
+		func(*cobra.Command, admin.Pool) (string, bool) { return "none", true })
 }
 
 // newQuotaChange returns a command that sets the quota of each pool for which the function "wanted"
-// returns a value.
+// returns a value, and the policy of full sessions unless that is empty.
 func newQuotaChange(
-	name, short string, wanted func(*cobra.Command, admin.Pool) (value string, ok bool),
+	name, short string, atLimit *string, wanted func(*cobra.Command, admin.Pool) (value string, ok bool),
 ) *cobra.Command {
 	change := admin.QuotaChange{Quota: map[string]int64{}}
 	cmd := newCommand(name+" [USER]", short)
@@ -120,7 +128,12 @@ func newQuotaChange(
 				}
 			}
 		}
-		if len(change.Quota) == 0 {
+
+		change.AtLimit = *atLimit
+		if !slices.Contains([]string{"", replica.DropNew.String(), replica.DropOldest.String()}, change.AtLimit) {
+			return usagef("--at-limit: want drop or drop-oldest")
+		}
+		if len(change.Quota) == 0 && change.AtLimit == "" {
 			return usagef("give at least one quota, such as --sessions 100")
 		}
 

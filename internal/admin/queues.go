@@ -23,11 +23,11 @@ import (
 type QueueSettings struct {
 	Filter      string `json:"filter,omitzero" jsonschema:"the topic filter whose messages the queue collects; cannot be changed"`
 	MaxMessages uint32 `json:"max_messages,omitzero" jsonschema:"the most messages that the queue holds; the same limit applies separately to its dead letters"`
-	MaxBytes    uint32 `json:"max_bytes,omitzero" jsonschema:"the most bytes that its messages take; the same limit applies separately to its dead letters"`
+	MaxBytes    int64  `json:"max_bytes,omitzero" jsonschema:"the most bytes that its messages take; the same limit applies separately to its dead letters"`
 	Expiry      uint32 `json:"expiry,omitzero" jsonschema:"the queue is removed after this many seconds without a subscriber; 4294967295: never"`
 	MaxAttempts uint32 `json:"max_attempts,omitzero" jsonschema:"a message becomes a dead letter after this many failed deliveries"`
 	Prefetch    uint32 `json:"prefetch,omitzero" jsonschema:"the most unacknowledged messages that one subscriber may have"`
-	AtLimit     string `json:"at_limit,omitzero" jsonschema:"what a full queue does: drop discards new messages, refuse rejects them with an error to the publisher"`
+	AtLimit     string `json:"at_limit,omitzero" jsonschema:"what a full queue does: drop discards new messages, refuse rejects them with an error to the publisher, drop-oldest discards the oldest waiting ones"`
 	Backoff     uint32 `json:"backoff,omitzero" jsonschema:"a message rests this many seconds after its first failure, and twice as long after each further one; 4294967295: off"`
 	MaxBackoff  uint32 `json:"max_backoff,omitzero" jsonschema:"the longest such rest, in seconds"`
 	AckDeadline uint32 `json:"ack_deadline,omitzero" jsonschema:"a subscriber is disconnected if it takes more than this many seconds for its oldest message; 4294967295: off"`
@@ -233,9 +233,9 @@ func (s QueueSettings) forMachine() replica.QueueSettings {
 
 func (s QueueSettings) checkValues() error {
 	if s.AtLimit != "" && replica.QueuePolicies[s.AtLimit] == 0 {
-		return badRequest("at_limit: want drop or refuse")
+		return badRequest("at_limit: want drop, drop-oldest or refuse")
 	}
-	if err := s.forMachine().Check(); err != nil {
+	if err := s.forMachine().Check(level.Highest); err != nil {
 		return badRequest("%v", err)
 	}
 	return nil
@@ -258,24 +258,41 @@ func (q Queues) change(ctx context.Context, cmd replica.Command) (replica.Outcom
 		return 0, LevelError(broker.ErrLevel)
 	}
 
-	set, isSet := cmd.(*replica.SetQueue)
-	if isSet && current < level.RestingJobs {
-		// A program may send back the settings that it has listed.
+	if set, isSet := cmd.(*replica.SetQueue); isSet {
+		if err := fitToLevel(set, current); err != nil {
+			return 0, err
+		}
+	}
+	return order(ctx, q.Broker, cmd)
+}
+
+var errKeepNewestLevel = fmt.Errorf("%w: drop-oldest needs machine level %d; see `foxmq level`",
+	ErrLevel, level.KeepNewest)
+
+// fitToLevel returns ErrLevel if a setting needs a higher machine level. It clears such a setting if
+// that has its default, since a program may send back the settings that it has listed.
+func fitToLevel(set *replica.SetQueue, current uint64) error {
+	if err := set.Settings.Check(current); err != nil {
+		return fmt.Errorf("%w: %w below machine level %d; see `foxmq level`", ErrLevel, err, level.AgreedLimits)
+	}
+	if set.AtLimit == replica.DropOldest && current < level.KeepNewest {
+		return errKeepNewestLevel
+	}
+
+	if current < level.RestingJobs {
 		set.Settings = set.Settings.WithoutDefaultTimes()
 		if set.Settings.JobTimes != (replica.JobTimes{}) {
-			return 0, fmt.Errorf("%w: a back-off or a deadline needs machine level %d; see `foxmq level`",
+			return fmt.Errorf("%w: a back-off or a deadline needs machine level %d; see `foxmq level`",
 				ErrLevel, level.RestingJobs)
 		}
 	}
-	if isSet && current < level.RefusingQueues {
+
+	if current < level.RefusingQueues {
 		if set.AtLimit == replica.RefuseNew {
-			return 0, fmt.Errorf("%w: a queue can refuse from machine level %d on; see `foxmq level`",
+			return fmt.Errorf("%w: a queue can refuse from machine level %d on; see `foxmq level`",
 				ErrLevel, level.RefusingQueues)
 		}
-
-		// Below level.RefusingQueues every full queue drops messages, and the state machine does
-		// not know this setting.
 		set.AtLimit = 0
 	}
-	return order(ctx, q.Broker, cmd)
+	return nil
 }

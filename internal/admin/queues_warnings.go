@@ -19,7 +19,8 @@ func (s QueueSettings) Warnings(old QueueSettings) (warnings []string) {
 	}
 
 	creates := old == (QueueSettings{}) && s.Filter != ""
-	if creates && s.AtLimit != replica.RefuseNew.String() {
+	dropsNew := s.AtLimit == "" || s.AtLimit == replica.DropNew.String()
+	if creates && dropsNew {
 		warnings = append(warnings,
 			"when this queue is full, it drops new jobs although their publishers get an acknowledgement; set at-limit to refuse to prevent that")
 	}

@@ -32,7 +32,8 @@ type Pool struct {
 	Bytes bool   `json:"bytes" jsonschema:"whether the pool is measured in bytes"`
 }
 
-// Pools lists the pools of the replicated state, in the order of the replica.Pool constants.
+// Pools lists the pools of the replicated state, in the order of the replica.Pool constants. They
+// have their default sizes.
 func Pools() (all []Pool) {
 	for p := range replica.Pools {
 		all = append(all, Pool{p.String(), replica.DefaultLimits.Size(p), strings.HasSuffix(p.String(), "_bytes")})
@@ -48,7 +49,8 @@ type Account struct {
 	Held  map[string]int64 `json:"held" jsonschema:"the amount in use, by pool name; unused pools are left out"`
 	Quota map[string]int64 `json:"quota" jsonschema:"the quota, by pool name; pools without a quota are left out"`
 
-	ChangedBy *int `json:"changed_by,omitzero" jsonschema:"the member that last changed the quotas; absent if unknown"`
+	AtLimit   string `json:"at_limit,omitzero" jsonschema:"drop-oldest if the user's full sessions keep the newest messages; otherwise absent"`
+	ChangedBy *int   `json:"changed_by,omitzero" jsonschema:"the member that last changed the quotas; absent if unknown"`
 }
 
 // AccountList is the answer to GET /v1/quotas.
@@ -66,7 +68,8 @@ type AccountList struct {
 type QuotaChange struct {
 	User      string           `json:"user,omitzero" jsonschema:"a user name from any source of users; the user need not exist yet"`
 	Anonymous bool             `json:"anonymous,omitzero" jsonschema:"set this instead of user to limit all anonymous clients together"`
-	Quota     map[string]int64 `json:"quota" jsonschema:"the quota, by pool name; -1 removes a quota, and pools that are left out keep their quota"`
+	Quota     map[string]int64 `json:"quota,omitzero" jsonschema:"the quota, by pool name; -1 removes a quota, and pools that are left out keep their quota"`
+	AtLimit   string           `json:"at_limit,omitzero" jsonschema:"what the user's disconnected sessions do when they are full: drop discards new messages, drop-oldest the oldest ones"`
 }
 
 type accountQuery struct {
@@ -90,6 +93,11 @@ func (s *Server) listAccounts(_ context.Context, in *accountQuery) (AccountList,
 	var views []replica.AccountView
 	err := s.cfg.Host.Do(func(m *replica.Machine) {
 		list.Enforced = m.Level() >= level.Quotas
+		limits := m.Limits()
+		for p := range replica.Pools {
+			list.Pools[p].Size = limits.Size(p)
+		}
+
 		if in.User == "" {
 			views, list.Count = m.ViewAccounts(maxAccounts)
 		} else {
@@ -136,7 +144,18 @@ func describeAccount(v replica.AccountView) Account {
 		replica.OperatorHolder: "operator",
 		replica.BridgeHolder:   "bridge",
 	}
-	a := Account{kinds[v.Kind], v.Name, v.String(), map[string]int64{}, map[string]int64{}, v.Author.Member()}
+	a := Account{
+		Kind:      kinds[v.Kind],
+		Name:      v.Name,
+		Label:     v.String(),
+		Held:      map[string]int64{},
+		Quota:     map[string]int64{},
+		ChangedBy: v.Author.Member(),
+	}
+	if v.AtLimit == replica.DropOldest {
+		a.AtLimit = v.AtLimit.String()
+	}
+
 	for p := range replica.Pools {
 		if v.Held[p] != 0 {
 			a.Held[p.String()] = v.Held[p]
@@ -153,7 +172,7 @@ func (s *Server) setQuota(ctx context.Context, in *quotaChange) (none, error) {
 	switch {
 	case b.Anonymous == (b.User != ""):
 		return none{}, badRequest("want either user or anonymous")
-	case len(b.Quota) == 0:
+	case len(b.Quota) == 0 && b.AtLimit == "":
 		return none{}, badRequest("quota: want at least one pool, such as sessions")
 	}
 	holder := replica.UserNamed(b.User)
@@ -176,7 +195,15 @@ func (s *Server) setQuota(ctx context.Context, in *quotaChange) (none, error) {
 		return none{}, fmt.Errorf("%w: quotas need machine level %d; see `foxmq level`", ErrLevel, level.Quotas)
 	}
 
-	commands, err := s.quotaCommands(b.User, limits)
+	policy, err := s.sessionPolicy(b.AtLimit)
+	if err != nil {
+		return none{}, err
+	}
+	if policy != 0 {
+		addLogField(ctx, "at_limit", b.AtLimit)
+	}
+
+	commands, err := s.quotaCommands(b.User, limits, policy)
 	if err != nil {
 		return none{}, err
 	}
@@ -185,6 +212,19 @@ func (s *Server) setQuota(ctx context.Context, in *quotaChange) (none, error) {
 		return none{}, conflict("too many users have quotas; remove those of another user first")
 	}
 	return none{}, err
+}
+
+// sessionPolicy returns the policy with that name, or 0 if there is nothing to change.
+func (s *Server) sessionPolicy(name string) (replica.QueuePolicy, error) {
+	switch policy := replica.QueuePolicies[name]; {
+	case name != "" && policy != replica.DropNew && policy != replica.DropOldest:
+		return 0, badRequest("at_limit: want drop or drop-oldest")
+	case s.cfg.Host.Node().Level() >= level.KeepNewest:
+		return policy, nil
+	case policy == replica.DropOldest:
+		return 0, errKeepNewestLevel
+	}
+	return 0, nil
 }
 
 // ParseQuota reads a quota as operators type it: a number, for a pool of bytes also with a unit,

@@ -48,7 +48,9 @@ func listedAccountsOf(m *replica.Machine, user string) []replica.AccountView {
 }
 
 // quotaCommands returns the commands that give all spellings of a user the same quotas.
-func (s *Server) quotaCommands(user string, limits replica.Amounts) ([]replica.Command, error) {
+func (s *Server) quotaCommands(
+	user string, limits replica.Amounts, policy replica.QueuePolicy,
+) ([]replica.Command, error) {
 	names := []string{users.Normal(user)}
 	if user != names[0] && !s.cfg.MergesSpellings(user) {
 		names = append(names, user)
@@ -70,8 +72,12 @@ func (s *Server) quotaCommands(user string, limits replica.Amounts) ([]replica.C
 			limits[p] = slices.Min(quotas)
 		}
 	}
+	evicts := func(a replica.AccountView) bool { return a.AtLimit == replica.DropOldest }
+	if policy == 0 && slices.ContainsFunc(accounts, evicts) {
+		policy = replica.DropOldest
+	}
 
 	return container.Map(accounts, func(a replica.AccountView) replica.Command {
-		return &replica.SetQuota{User: a.Name, Limits: limits}
+		return &replica.SetQuota{User: a.Name, Limits: limits, AtLimit: policy}
 	}), nil
 }

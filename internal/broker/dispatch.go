@@ -2,6 +2,7 @@ package broker
 
 import (
 	"runtime"
+	"sync/atomic"
 
 	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/mqtt"
@@ -24,6 +25,8 @@ type dispatcher struct {
 	progress progressClients
 	clock    streamClock
 	machine  *replica.Machine // during Applied, it has already applied the whole batch
+
+	sessionLimit atomic.Int64 // the machine's present Limits.Queue; the clients' goroutines read it too
 
 	now      int64     // when the current batch of results arrived, as a value of Broker.elapsed
 	serial   uint64    // counts the messages that were matched; identifies the current one
@@ -85,6 +88,8 @@ const wakeEvery = 8192
 // for a client, and keeps no reference to the results, except to their messages.
 func (d *dispatcher) Applied(results []replica.Result) {
 	d.now = d.broker.elapsed()
+	d.sessionLimit.Store(int64(d.machine.Limits().Queue))
+
 	for i := range results {
 		r := &results[i]
 		d.clock = streamClock{r.Time, d.now}

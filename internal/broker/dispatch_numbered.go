@@ -17,6 +17,8 @@ func (d *dispatcher) sendTo(effect *replica.Effect, now int64) {
 		return
 	}
 
+	c.outbox.crowded.Store(effect.Delivery.Crowded)
+
 	e := d.deliveryEntry(c, effect.Delivery, now)
 	e.Free = e.Numbered || d.replay
 	if !d.replay {

@@ -149,8 +149,8 @@ func (h *handshake) spellingEvadesQuota() (evades bool) {
 		defer c.source.TakeTurn() // the hook for the will may run only in a turn
 
 		_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
-			evades = m.ViewAccount(replica.UserNamed(h.userSecrecy.show(usual, credential))).Quota !=
-				replica.AllAmounts(replica.NoQuota)
+			a := m.ViewAccount(replica.UserNamed(h.userSecrecy.show(usual, credential)))
+			evades = a.Quota != replica.AllAmounts(replica.NoQuota) || a.AtLimit != replica.DropNew
 		})
 	}
 	return evades

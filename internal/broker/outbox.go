@@ -2,6 +2,7 @@ package broker
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/broker/alias"
@@ -15,7 +16,8 @@ import (
 //
 // Concurrency: safe for use by many goroutines.
 type outbox struct {
-	client *client
+	client  *client
+	crowded atomic.Bool // replica.Delivery.Crowded of the latest delivery
 
 	mu     sync.Mutex
 	change sync.Cond // uses mu; signals any change that the client's other goroutines may wait for

@@ -14,7 +14,17 @@ import (
 // maxUnreported acknowledgements wait (docs/reference/semantics.md, "Sessions").
 const reportDelay = 100 * time.Millisecond
 
-var maxUnreported = replica.DefaultLimits.Queue / 4
+// maxUnreported returns how many acknowledgements may wait for a report. Their deliveries still take
+// room in the session.
+func (o *outbox) maxUnreported() int {
+	if o.crowded.Load() {
+		return 1
+	}
+
+	// A raised limit must not make the reports longer.
+	limit := int(o.client.broker.sessionLimit.Load())
+	return min(limit, replica.DefaultLimits.Queue) / 4
+}
 
 // ackReport receives the result of an Ack command.
 type ackReport struct {
@@ -34,7 +44,7 @@ func (o *outbox) reportDue() {
 
 	wait := reportDelay - time.Duration(o.client.broker.elapsed()-o.lastReport)
 	switch {
-	case urgent, done >= maxUnreported, wait <= 0:
+	case urgent, done >= o.maxUnreported(), wait <= 0:
 		o.report()
 	case !o.delayed:
 		o.delayed = true

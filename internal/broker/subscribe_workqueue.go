@@ -150,14 +150,14 @@ func (r *request) termsFor(p *mqtt.Subscribe, indexes []int) *replica.QueueTerms
 // setQueue parses one queue setting from a user property. The expiry is limited to the maximum
 // session expiry, or to the default expiry of queues if that is longer.
 func (c *client) setQueue(s *replica.QueueSettings, key, value string) error {
-	limits := replica.MaxQueueSettings
+	limits := replica.MaxQueueSettingsAt(c.broker.config.Level())
 	var field *uint32
 	var most uint32
 	switch key {
 	case "max-messages":
 		field, most = &s.Messages, limits.Messages
 	case "max-bytes":
-		field, most = &s.Bytes, limits.Bytes
+		return parseQueueSetting(&s.Bytes, key, value, limits.Bytes)
 	case "expiry":
 		field = &s.Expiry
 		most = max(replica.DefaultQueueSettings.Expiry, uint32(c.initialLimits.MaxSessionExpiry/time.Second))
@@ -172,7 +172,7 @@ func (c *client) setQueue(s *replica.QueueSettings, key, value string) error {
 	case "ack-deadline":
 		field, most = &s.AckDeadline, limits.AckDeadline
 	case "at-limit":
-		return errors.New("only an operator can make a queue refuse, with `foxmq queue set --at-limit`")
+		return errors.New("only an operator can make a queue refuse or evict, with `foxmq queue set --at-limit`")
 	default:
 		return fmt.Errorf("unknown property %.60q: want max-messages, max-bytes, expiry, max-attempts, prefetch, "+
 			"backoff, max-backoff or ack-deadline", settingPrefix+key)
@@ -183,14 +183,21 @@ func (c *client) setQueue(s *replica.QueueSettings, key, value string) error {
 		return nil
 	}
 
-	n, err := strconv.ParseUint(value, 10, 32)
-	if err != nil || n == 0 || n > uint64(most) {
-		return fmt.Errorf("%s%s: want a number from 1 to %d", settingPrefix, key, most)
+	if err := parseQueueSetting(field, key, value, most); err != nil {
+		return err
 	}
-	*field = uint32(n)
-
 	if s.JobTimes != (replica.JobTimes{}) && !c.broker.supports(level.RestingJobs) {
 		return needsLevel(level.RestingJobs, settingPrefix+key)
 	}
+	return nil
+}
+
+func parseQueueSetting[N uint32 | int64](into *N, key, value string, most N) error {
+	n, err := strconv.ParseUint(value, 10, 64)
+	if err != nil || n == 0 || n > uint64(most) {
+		return fmt.Errorf("%s%s: want a number from 1 to %d", settingPrefix, key, most)
+	}
+
+	*into = N(n)
 	return nil
 }

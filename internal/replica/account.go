@@ -83,6 +83,9 @@ type account struct {
 	held  Amounts
 	quota *quota // nil unless an operator has set a quota
 
+	// The holder's deliveries and jobs in the reserve, each with its whole message. They are in held too.
+	reserved tally
+
 	// Bytes of new messages buffered while the holder's sessions catch up from the history;
 	// see maxParkedTotal.
 	parked int
@@ -97,7 +100,8 @@ func (a *account) add(p Pool, n int) { a.held[p] += int64(n) }
 // accounts holds the accounts that are in use.
 type accounts struct {
 	byHolder map[Holder]*account
-	quotas   int // number of accounts that have a quota
+	quotas   int   // number of accounts that have a quota
+	reserved tally // the use of the reserve (account_reserve.go)
 }
 
 // of returns a holder's account, and creates it if necessary.

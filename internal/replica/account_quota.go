@@ -30,20 +30,42 @@ func AllAmounts(n int64) (all Amounts) {
 type SetQuota struct {
 	User   string // the name of a Holder; empty for anonymous clients
 	Limits Amounts
+
+	// What the user's disconnected sessions do when they are full: DropNew or DropOldest. Zero keeps
+	// the present policy, and is the only valid value below level.KeepNewest.
+	AtLimit QueuePolicy
 }
 
-// quota holds a user's quota for each pool. At least one of them differs from NoQuota.
+// quota holds a user's quota for each pool. It exists only while one of them differs from NoQuota,
+// or the policy from DropNew.
 type quota struct {
 	recordState
 	user   string
 	limits Amounts
 	author Author
+
+	atLimit QueuePolicy
 }
+
+// atLimit returns the policy of the account's full sessions.
+func (a *account) atLimit() QueuePolicy {
+	if a.quota == nil {
+		return DropNew
+	}
+	return a.quota.atLimit
+}
+
+// policyMarker comes before the policy at the end of a quota. It is no pool's number.
+const policyMarker = 127
 
 // Append implements Command.
 func (c *SetQuota) Append(dst []byte) []byte {
 	dst = append(dst, kindSetQuota)
-	return appendQuota(dst, c.User, &c.Limits, SameQuota)
+	dst = appendQuota(dst, c.User, &c.Limits, SameQuota)
+	if c.AtLimit != 0 {
+		dst = append(dst, policyMarker, byte(c.AtLimit))
+	}
+	return dst
 }
 
 // appendQuota appends a user name, and then each pool's number and limit. It skips the pools whose
@@ -64,7 +86,7 @@ func (d *decoder) setQuota() *SetQuota {
 	c := &SetQuota{User: string(d.Block(maxHolderName)), Limits: AllAmounts(SameQuota)}
 
 	least := uint64(0)
-	for d.more() {
+	for d.more() && d.Rest[0] != policyMarker {
 		p := d.Uvarint()
 		limit := d.Uvarint()
 
@@ -77,6 +99,13 @@ func (d *decoder) setQuota() *SetQuota {
 
 		c.Limits[p] = int64(limit)
 		least = p + 1
+	}
+
+	if d.more() {
+		d.require(level.KeepNewest)
+		d.Byte()
+		c.AtLimit = QueuePolicy(d.Byte())
+		d.check(c.AtLimit == DropNew || c.AtLimit == DropOldest, "unknown policy for a full session")
 	}
 	return c
 }
@@ -92,15 +121,21 @@ func (c *SetQuota) apply(m *Machine, res *Result) Outcome {
 func (m *Machine) setQuota(c *SetQuota, by Author) Outcome {
 	a := m.accounts.pin(Holder{UserHolder, c.User})
 	defer m.accounts.unpin(a)
-	q := cmp.Or(a.quota, &quota{user: c.User, limits: AllAmounts(NoQuota)})
+
+	q := cmp.Or(a.quota, &quota{user: c.User, limits: AllAmounts(NoQuota), atLimit: DropNew})
 	for p, limit := range c.Limits {
 		if limit != SameQuota && limit != q.limits[p] {
 			q.limits[p] = limit
 			q.author = by
 		}
 	}
+	if c.AtLimit != 0 && c.AtLimit != q.atLimit {
+		q.atLimit = c.AtLimit
+		q.author = by
+	}
+
 	switch {
-	case q.limits == AllAmounts(NoQuota):
+	case q.limits == AllAmounts(NoQuota) && q.atLimit == DropNew:
 		m.accounts.quotas -= oneIf(a.quota != nil)
 		m.changes.drop(q)
 		a.quota = nil
@@ -121,7 +156,11 @@ func (q *quota) appendKey(dst []byte) []byte {
 
 func (q *quota) appendValue(dst []byte) []byte {
 	dst = appendAuthors(dst, q.author)
-	return appendQuota(dst, q.user, &q.limits, NoQuota)
+	dst = appendQuota(dst, q.user, &q.limits, NoQuota)
+	if q.atLimit != DropNew {
+		dst = append(dst, policyMarker, byte(q.atLimit))
+	}
+	return dst
 }
 
 func (l *loader) quota() record {
@@ -153,10 +192,12 @@ type AccountView struct {
 	Quota   Amounts // NoQuota for a pool without a quota
 	Author  Author  // of the quotas
 	Fullest int64   // the holder's highest usage of any pool or quota, in millionths of the limit
+
+	AtLimit QueuePolicy // of the holder's full sessions
 }
 
 func (m *Machine) viewAccount(a *account) AccountView {
-	v := AccountView{Holder: a.Holder, Held: a.held, Quota: AllAmounts(NoQuota)}
+	v := AccountView{Holder: a.Holder, Held: a.held, Quota: AllAmounts(NoQuota), AtLimit: a.atLimit()}
 	if a.quota != nil {
 		v.Quota = a.quota.limits
 		v.Author = a.quota.author

@@ -60,19 +60,19 @@ func (m *Machine) exceedsResume(a *account, s *session) excess {
 	}
 	m.meter.count(s.queue.live, stepPrice)
 
-	var waiting int
-	var size int64
+	var waiting tally
 	for _, p := range s.queue.from(0) {
 		if !p.body.message.Direct { // direct messages are discarded when the user changes
-			waiting++
-			size += int64(p.ownBytes() + deliveryOverhead + oneIf(!p.body.claims.has(a))*p.body.message.size())
+			waiting.add(p.body.chargeFor(a, p.ownBytes()), 1)
 		}
 	}
-	count, bytes := m.waitingPools()
-	return cmp.Or(m.exceeds(a, PoolWaiting, count, 0, waiting), m.exceedsBy(a, PoolWaitingBytes, bytes, 0, size),
-		m.exceeds(a, PoolWillBytes, m.willPool(), 0, s.pageCost()),
-		m.exceedsBy(a, PoolSubscriptionBytes, bytePool(m.limits.SubscriptionBytes, m.sessions.subscriptionBytes),
-			0, s.subscriptionBytes))
+
+	// No pool grows, so it does not matter if its limit was lowered.
+	wills := bytePool(m.highest(LimitWillBytes), m.willPool().Used)
+	subscriptions := bytePool(m.highest(LimitSubscriptionBytes), m.sessions.subscriptionBytes)
+	return cmp.Or(m.exceedsTransfer(a, waiting),
+		m.exceeds(a, PoolWillBytes, wills, 0, s.pageCost()),
+		m.exceedsBy(a, PoolSubscriptionBytes, subscriptions, 0, s.subscriptionBytes))
 }
 
 // chargeSession adds a session and its contents to its account (sign 1), or subtracts them (sign
@@ -80,7 +80,7 @@ func (m *Machine) exceedsResume(a *account, s *session) excess {
 func (m *Machine) chargeSession(s *session, sign int) {
 	for _, p := range s.queue.from(0) {
 		if p.body.sender == nil {
-			m.chargeWaiting(s.account, p.body, p.ownBytes(), sign)
+			m.chargeWaiting(s.account, p.body, p.room, p.ownBytes(), sign)
 		}
 	}
 	m.counts.Sessions += sign * oneIf(s.persistent)

@@ -23,6 +23,14 @@ type claims struct {
 
 func (c *claims) has(a *account) bool { return c.first == a || c.others[a] > 0 }
 
+// of returns the number of the account's deliveries and jobs.
+func (c *claims) of(a *account) int32 {
+	if c.first == a {
+		return c.count
+	}
+	return c.others[a]
+}
+
 // add counts one more (sign 1) or one fewer (sign -1) delivery or job for the account. It reports
 // whether it has added the account's first delivery or job of this message, or removed the last.
 func (c *claims) add(a *account, sign int) (only bool) {
@@ -62,10 +70,19 @@ func (b *body) payer(recipient *account) (*account, Pool) {
 	return recipient, PoolWaiting
 }
 
+// chargeFor returns the bytes that one more delivery or job of the message adds to an account.
+func (b *body) chargeFor(a *account, own int) int {
+	return own + deliveryOverhead + oneIf(!b.claims.has(a))*b.message.size()
+}
+
 // chargeWaiting counts a delivery or job that is added (sign 1) or removed (sign -1). The argument
 // own is its size without the message.
-func (m *Machine) chargeWaiting(recipient *account, b *body, own, sign int) {
+func (m *Machine) chargeWaiting(recipient *account, b *body, in room, own, sign int) {
 	a, p := b.payer(recipient)
+	if in == inReserve {
+		a.reserved.add(own+deliveryOverhead+b.message.size(), sign)
+	}
+
 	if b.claims.add(a, sign) {
 		own += b.message.size()
 	}
@@ -84,6 +101,30 @@ func (m *Machine) waitingPools() (count, bytes share.Pool) {
 	return countPool(m.limits.Queued, m.counts.Queued), bytes
 }
 
+// jobPools returns the part of waitingPools that work queues may use. It leaves out what heavy users
+// must leave free, so some room always remains for sessions, even those of the same user.
+func (m *Machine) jobPools() (count, bytes share.Pool) {
+	count, bytes = m.waitingPools()
+	return countPool(int(count.Size-count.Reserve), m.work.pooled.count),
+		share.Of(bytes.Size-bytes.Reserve, m.work.pooled.bytes)
+}
+
+// staysLoadable reports whether Load would accept that many more bytes of waiting messages, not
+// counting deliveryOverhead. A change that is exempt from the present limit must ask.
+func (m *Machine) staysLoadable(more int64) bool {
+	return more <= 0 || m.counts.QueuedBytes+more <= m.highest(LimitWaitingBytes)
+}
+
+// exceedsTransfer checks share and quota for deliveries that an account takes over from another.
+// The pool does not grow, so it does not matter if its limit was lowered.
+func (m *Machine) exceedsTransfer(a *account, charge tally) excess {
+	count, bytes := m.waitingPools()
+	count = countPool(int(m.highest(LimitWaiting)), int(count.Used))
+	bytes = bytePool(m.highest(LimitWaitingBytes), bytes.Used)
+	return cmp.Or(m.exceeds(a, PoolWaiting, count, 0, charge.count),
+		m.exceedsBy(a, PoolWaitingBytes, bytes, 0, charge.bytes))
+}
+
 // exceedsWaiting checks share and quota for n more deliveries or jobs of a message. Each takes own
 // bytes in addition to the message.
 func (m *Machine) exceedsWaiting(recipient *account, b *body, n, own int) excess {
@@ -95,27 +136,27 @@ func (m *Machine) exceedsWaiting(recipient *account, b *body, n, own int) excess
 		return excess{}
 	}
 	return cmp.Or(m.exceeds(a, p, count, n, n),
-		m.exceeds(a, p+1, bytes, own+oneIf(b.uses == 0)*size, own+oneIf(!b.claims.has(a))*size))
+		m.exceeds(a, p+1, bytes, own+oneIf(b.pooled == 0)*size, own+oneIf(!b.claims.has(a))*size))
 }
 
-// exceedsDelivery checks whether one more delivery to a session would exceed a share or quota. For
-// a direct message it also checks the sender's share of that session's queue.
+// exceedsDelivery checks whether one more delivery to a session would exceed a share or quota.
 func (m *Machine) exceedsDelivery(s *session, b *body, own int) excess {
 	if e := m.exceedsWaiting(s.account, b, 1, own); e.found() || b.sender == nil {
 		return e
 	}
+	return m.exceedsDirect(s, b)
+}
+
+// exceedsDirect checks the share that the sender of a direct message has of the recipient's queue.
+func (m *Machine) exceedsDirect(s *session, b *body) excess {
 	direct, size := &s.queue.direct, b.message.size()
 	return cmp.Or(m.exceeds(b.sender, PoolDirect, countPool(m.limits.Queue, direct.count), 1, 1),
 		m.exceeds(b.sender, PoolDirectBytes, bytePool(m.limits.QueueBytes, direct.bytes), size, size))
 }
 
-// exceedsJobs checks whether n more jobs of a message would exceed a share or quota. Work queues
-// may not use the reserve (the part of the pool that heavy users must leave free), so some room
-// always remains for sessions, even if sessions and queues have the same user.
+// exceedsJobs checks whether n more jobs of a message would exceed a share or quota.
 func (m *Machine) exceedsJobs(a *account, b *body, n, own int) excess {
-	count, bytes := m.waitingPools()
-	count = countPool(int(count.Size-count.Reserve), m.counts.WorkMessages+m.counts.WorkDead)
-	bytes = share.Of(bytes.Size-bytes.Reserve, m.work.bytes)
+	count, bytes := m.jobPools()
 	size, all := b.message.size(), n*(own+deliveryOverhead)
 	return cmp.Or(m.exceedsWaiting(a, b, n, own), m.exceeds(a, PoolWaiting, count, n, n),
 		m.exceeds(a, PoolWaitingBytes, bytes, all+oneIf(b.jobs == 0)*size, all+oneIf(!b.claims.has(a))*size))
@@ -126,9 +167,13 @@ func (m *Machine) chargeJob(j *job, sign int) {
 	m.meter.count(1, jobPrice)
 
 	b := j.body
-	m.chargeWaiting(j.lane.queue.account, b, jobOverhead, sign)
-	b.jobs += sign
-	m.work.bytes += int64(sign * (jobOverhead + deliveryOverhead + oneIf(b.jobs == max(sign, 0))*b.message.size()))
+	q := j.lane.queue
+	m.chargeWaiting(q.account, b, j.room, jobOverhead, sign)
+	if j.room == inReserve {
+		q.reserved.add(jobOverhead+b.message.size(), sign)
+	} else {
+		m.work.pooled.add(jobOverhead+deliveryOverhead+b.countIn(&b.jobs, sign), sign)
+	}
 }
 
 // chargeQueue adds a work queue and its jobs to its owner's account (sign 1), or subtracts them

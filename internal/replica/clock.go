@@ -42,7 +42,7 @@ func (m *Machine) Gaps() int64 { return m.gaps }
 // saves the caller from resetting its timer.
 func (m *Machine) nextTick() (at int64, ok bool) {
 	waits := len(m.sessions.urgentTimers) + len(m.sessions.otherTimers) + len(m.bans.ending) +
-		len(m.retained.expiring) + len(m.work.idle) + m.counts.Queued
+		len(m.retained.expiring) + len(m.work.idle) + m.counts.Queued + m.accounts.reserved.count
 	return m.time - m.time%tickEvery + tickEvery, m.level >= level.Outages && waits > 0
 }
 

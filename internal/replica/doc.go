@@ -19,8 +19,9 @@
 //	claim*              lines of connections for names, with tokens and leases
 //	session*            connections, sessions and wills, with their subscriptions and queued deliveries; presence
 //	retained*           retained messages, and sending them to new subscriptions
-//	shared              shared subscriptions ($share/)
+//	shared*             shared subscriptions ($share/)
 //	work*               work queues ($queue/)
+//	eviction            dropping the oldest messages of a full session or work queue
 //	history*            persistent sessions that read the history
 //	limits*, account*   limits on the state, the members' votes on them, and each user's shares and quotas
 //	budget*             counted work, and the limit on each member's outstanding work

@@ -101,6 +101,10 @@ type Delivery struct {
 	Order  bool     // the client asked to get each message's position in the stream
 	Sender bool     // the client asked to get each message's sender
 
+	// Crowded says that the session uses the reserve, or much of its limit in bytes, so its node
+	// should report acknowledgements at once. It is advice, and no part of the digest.
+	Crowded bool
+
 	// These are set only for a job whose worker has asked for details (QueueTerms.Details).
 	DeadReason Failure // why the job became a dead letter; 0 if it is none, or that is not known
 	Attempt    uint32  // the job's counted failures, plus 1

@@ -15,7 +15,9 @@ func (m *Machine) Audit() error {
 		want[h] = amounts
 	}
 	charged := map[[2]any]bool{}
-	wait := func(h Holder, b *body, own int) {
+	var rooms [noRoom]tally
+	reserved := map[Holder]tally{}
+	wait := func(h Holder, b *body, in room, own int) {
 		count, bytes := PoolWaiting, PoolWaitingBytes
 		if b.sender != nil {
 			h, count, bytes = b.sender.Holder, PoolDirect, PoolDirectBytes
@@ -23,6 +25,13 @@ func (m *Machine) Audit() error {
 		add(h, count, 1)
 		add(h, bytes, own+deliveryOverhead+oneIf(!charged[[2]any{h, b}])*b.message.size())
 		charged[[2]any{h, b}] = true
+
+		rooms[in].add(own+deliveryOverhead+oneIf(!charged[[2]any{in, b}])*b.message.size(), 1)
+		charged[[2]any{in, b}] = true
+		if held := reserved[h]; in == inReserve {
+			held.add(own+deliveryOverhead+b.message.size(), 1)
+			reserved[h] = held
+		}
 	}
 	parked, pageBytes := map[Holder]int{}, 0
 	for _, s := range m.sessions.byClient {
@@ -46,7 +55,7 @@ func (m *Machine) Audit() error {
 			add(h, PoolSubscriptionBytes, c.cost())
 		}
 		for _, p := range s.queue.from(0) {
-			wait(h, p.body, p.ownBytes())
+			wait(h, p.body, p.room, p.ownBytes())
 		}
 	}
 	for _, e := range m.retained.topics.All() {
@@ -78,7 +87,10 @@ func (m *Machine) Audit() error {
 				all[j] = struct{}{}
 			}
 			for j := range all {
-				wait(q.account.Holder, j.body, jobOverhead)
+				wait(q.account.Holder, j.body, j.room, jobOverhead)
+				if j.room == inReserve {
+					continue
+				}
 				jobBytes += jobOverhead + deliveryOverhead + oneIf(!jobs[j.body])*j.body.message.size()
 				jobs[j.body] = true
 			}
@@ -87,8 +99,15 @@ func (m *Machine) Audit() error {
 	if m.sessions.pageBytes != int64(pageBytes) {
 		return fmt.Errorf("pages of %d bytes, want %d", m.sessions.pageBytes, pageBytes)
 	}
+	count, bytes := m.waitingPools()
+	if got := [noRoom]tally{{int(count.Used), bytes.Used}, m.accounts.reserved}; got != rooms {
+		return fmt.Errorf("pool and reserve hold %v, want %v", got, rooms)
+	}
 	got, quotas := map[Holder]Amounts{}, 0
 	for h, a := range m.accounts.byHolder {
+		if a.reserved != reserved[h] {
+			return fmt.Errorf("%v has %v in the reserve, want %v", h, a.reserved, reserved[h])
+		}
 		if a.parked != parked[h] {
 			return fmt.Errorf("%v has parked %d bytes, want %d", h, a.parked, parked[h])
 		}
@@ -97,9 +116,9 @@ func (m *Machine) Audit() error {
 			quotas++
 		}
 	}
-	if !maps.Equal(got, want) || m.work.bytes != int64(jobBytes) || m.accounts.quotas != quotas {
+	if !maps.Equal(got, want) || m.work.pooled.bytes != int64(jobBytes) || m.accounts.quotas != quotas {
 		return fmt.Errorf("accounts %v, want %v; jobs of %d bytes, want %d; %d quotas, want %d",
-			got, want, m.work.bytes, jobBytes, m.accounts.quotas, quotas)
+			got, want, m.work.pooled.bytes, jobBytes, m.accounts.quotas, quotas)
 	}
 	return nil
 }

@@ -188,6 +188,8 @@ func (m *Machine) Counts() Counts {
 	c := m.counts
 	c.Retained, c.RetainedBytes = m.retained.topics.Len(), m.retained.bytes
 	c.QueuedBytes += int64(c.Queued) * int64(m.overhead())
+	c.Queued += m.accounts.reserved.count
+	c.QueuedBytes += m.accounts.reserved.bytes
 	c.Groups, c.WorkQueues = len(m.groups.byName), len(m.work.byName)
 	c.Bans, c.OnceIDs = len(m.bans.byTarget), len(m.once.byKey)
 	c.Timers, c.TimerBytes = len(m.timers.byID), m.timers.bytes

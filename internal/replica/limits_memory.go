@@ -73,7 +73,7 @@ func (m *Machine) CountedBytes() int64 {
 		PoolClaims.counted(int64(m.claims.used)) +
 		PoolSubscriptionBytes.counted(m.sessions.subscriptionBytes) +
 		m.counts.SessionBytes + m.sessions.pageBytes +
-		m.counts.QueuedBytes + int64(m.counts.Queued)*deliveryOverhead +
+		m.counts.QueuedBytes + int64(m.counts.Queued)*deliveryOverhead + m.accounts.reserved.bytes +
 		m.retained.bytes +
 		m.timers.bytes +
 		int64(m.keyValues.bytes)
@@ -82,9 +82,14 @@ func (m *Machine) CountedBytes() int64 {
 // MemoryBound returns the counted bytes at which the state stops growing, from level.MemoryBound on.
 func (m *Machine) MemoryBound() int64 { return cmp.Or(m.agreed.bound, MaxStateBytes) }
 
+// memoryPool returns the size and use of the memory bound, without the reserve for connected sessions.
 func (m *Machine) memoryPool() share.Pool {
 	bound := m.MemoryBound()
-	return share.Pool{Size: bound, Used: m.CountedBytes(), Reserve: bound / boundReserve}
+	return share.Pool{
+		Size:    bound - m.reservedMemory(),
+		Used:    m.CountedBytes() - m.accounts.reserved.bytes,
+		Reserve: bound / boundReserve,
+	}
 }
 
 // fitsMemory reports whether the memory bound lets a pool grow by an amount. The share rule looks

@@ -6,6 +6,7 @@ import (
 	"sort"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -55,7 +56,7 @@ func appendID(ids []uint32, id uint32) []uint32 {
 
 func (o *oracle) send(s *oracleSession, d oracleDelivery) {
 	if d.QoS > 0 {
-		if !o.fits(s) {
+		if !o.fits(s) && !o.evict(s) {
 			if s.connected {
 				o.line("overflow", s, "")
 			}
@@ -75,10 +76,33 @@ func (o *oracle) send(s *oracleSession, d oracleDelivery) {
 
 func (o *oracle) fits(s *oracleSession) bool {
 	s.forgetExpired(o.now)
+	if o.leaving != nil && o.level >= level.AgreedLimits {
+		return len(s.queue)-s.replayed() < scriptLimits.Queue &&
+			(o.leaving.user == s.user || o.mayHave(s.user, replica.PoolWaiting, 1, 0))
+	}
 	if o.leaving != nil && o.leaving.user == s.user {
 		return len(s.queue)-s.replayed() < scriptLimits.Queue && o.queued() < o.mostQueued
 	}
 	return len(s.queue)-s.replayed() < scriptLimits.Queue && o.mayHave(s.user, replica.PoolWaiting, 1, 1)
+}
+
+// evictable returns the index of the delivery that a session would drop for a new one, or -1.
+func (o *oracle) evictable(s *oracleSession) int {
+	full := len(s.queue)-s.replayed() == scriptLimits.Queue
+	if !full || s.connected || s.expiry == 0 || o.atLimit[s.user] != replica.DropOldest {
+		return -1
+	}
+	return slices.IndexFunc(s.queue, func(d oracleDelivery) bool {
+		return !d.replayed && !d.received && (d.QoS == 1 || d.Number >= s.offered)
+	})
+}
+
+func (o *oracle) evict(s *oracleSession) bool {
+	i := o.evictable(s)
+	if i >= 0 {
+		s.queue = slices.Delete(s.queue, i, i+1)
+	}
+	return i >= 0
 }
 
 func (s *oracleSession) replayed() (count int) {
@@ -187,7 +211,7 @@ func (s *oracleSession) unsubscribe(o *oracle, name string) bool {
 
 // share gives a message to a member of the group: to the first, from the turn on, that is connected
 // and has room; else to the first that is not connected and has room; else the first that is
-// connected is told that it misses something.
+// connected is told that it misses something; else the first that can drops its oldest.
 func (o *oracle) share(g *oracleGroup, m *replica.Message) {
 	if o.shareWith(g, m, o.now, o.place(), true) || o.shareWith(g, m, o.now, o.place(), false) {
 		return
@@ -200,6 +224,23 @@ func (o *oracle) share(g *oracleGroup, m *replica.Message) {
 			return
 		}
 	}
+	for i := range g.members {
+		at := (g.turn + i) % len(g.members)
+		if s := g.members[at]; min(s.filter(g.name).QoS, m.QoS) > 0 && o.evictable(s) >= 0 {
+			o.sendToMember(g, at, m, o.now, o.place())
+			return
+		}
+	}
+}
+
+func (o *oracle) sendToMember(g *oracleGroup, at int, m *replica.Message, since int64, place replica.Position) {
+	s := g.members[at]
+	f := s.filter(g.name)
+	g.turn = (at + 1) % len(g.members)
+	o.send(s, oracleDelivery{group: g.name, Delivery: replica.Delivery{
+		Message: m, Time: since, IDs: appendID(nil, f.id), QoS: min(f.QoS, m.QoS),
+		Retain: f.RetainAsPublished && m.Retain, Order: f.Order, Position: place,
+	}})
 }
 
 // shareWith gives a message to a member of the group that has room and is connected, or is not.
@@ -214,11 +255,7 @@ func (o *oracle) shareWith(
 		if s.connected != connected || !connected && (qos == 0 || s.expiry == 0) || qos > 0 && !o.fits(s) {
 			continue
 		}
-		g.turn = (at + 1) % len(g.members)
-		o.send(s, oracleDelivery{group: g.name, Delivery: replica.Delivery{
-			Message: m, Time: since, IDs: appendID(nil, f.id), QoS: qos, Retain: f.RetainAsPublished && m.Retain,
-			Order: f.Order, Position: place,
-		}})
+		o.sendToMember(g, at, m, since, place)
 		return true
 	}
 	return false

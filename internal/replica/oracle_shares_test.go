@@ -63,8 +63,11 @@ func (o *oracle) mayConnect(c *replica.Connect, old *oracleSession, lasting bool
 }
 
 func (o *oracle) setQuota(c *replica.SetQuota) (outcome string) {
-	if o.level < level.Shares {
+	if o.level < level.Shares || c.AtLimit != 0 && o.level < level.KeepNewest {
 		return "invalid"
+	}
+	if c.AtLimit != 0 {
+		o.atLimit[c.User] = c.AtLimit
 	}
 	if o.quotas[c.User] == nil {
 		o.quotas[c.User] = map[replica.Pool]int64{}
@@ -91,6 +94,9 @@ func quotaOf(user string, p replica.Pool, limit int64) *replica.SetQuota {
 }
 
 func drawQuota(t *rapid.T) replica.Command {
+	if rapid.IntRange(0, 2).Draw(t, "policy") == 2 {
+		return keepNewest(rapid.SampledFrom(oracleUsers).Draw(t, "user"))
+	}
 	return quotaOf(rapid.SampledFrom(oracleUsers).Draw(t, "user"), rapid.SampledFrom(oraclePools).Draw(t, "pool"),
 		rapid.SampledFrom([]int64{1, 0, 2, replica.NoQuota}).Draw(t, "quota"))
 }

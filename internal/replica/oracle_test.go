@@ -24,6 +24,7 @@ type oracle struct {
 	entries    []*replica.KeyValue
 	suspects   map[int][]int                     // suspected member → by whom
 	quotas     map[string]map[replica.Pool]int64 // by user
+	atLimit    map[string]replica.QueuePolicy    // by user
 	mostQueued int                               // Limits.Queued
 	leaving    *oracleSession                    // whose deliveries are being handed on
 	batch      int                               // retained messages that the transaction may still send
@@ -34,6 +35,7 @@ type oracle struct {
 func newOracle(level int) *oracle {
 	return &oracle{
 		level:      level,
+		atLimit:    map[string]replica.QueuePolicy{},
 		mostQueued: scriptLimits.Queued,
 		counters:   map[int][2]uint64{},
 		suspects:   map[int][]int{},

@@ -31,6 +31,7 @@ type slowQueue struct {
 	used    int64 // when it last had a member, or was set
 	dropped uint64
 	refuses bool
+	evicts  bool
 }
 
 type slowJob struct {
@@ -109,6 +110,7 @@ func (o *slowWork) set(name, filter string, s replica.QueueSettings, p replica.Q
 	if q := o.queues[name]; q.filter == filter {
 		q.QueueSettings, q.used = s, o.now
 		q.refuses = p == replica.RefuseNew || p == 0 && q.refuses
+		q.evicts = p == replica.DropOldest || p == 0 && q.evicts
 	}
 }
 
@@ -137,6 +139,14 @@ func (o *slowWork) publish(name, payload string, ends int64) {
 }
 
 func (o *slowWork) add(j *slowJob) {
+	waiting := where(o.jobs, func(other *slowJob) bool { return other.lane == j.lane && other.holder == nil })
+	if q := o.queues[j.lane]; q != nil && q.evicts && o.full(j.lane) && len(waiting) > 0 {
+		q.dropped++
+		o.lose("queue_evicted", func(other *slowJob) bool { return other == waiting[0] })
+		o.jobs = append(o.jobs, j)
+		return
+	}
+
 	if q := o.queues[queueOf(j.lane)]; q.refuses || !o.full(j.lane) {
 		o.jobs = append(o.jobs, j)
 	} else {

@@ -64,7 +64,9 @@ func (m *Machine) publishMessage(s *session, msg *Message, res *Result) Outcome 
 		}
 	}
 
+	m.work.admitted = true
 	m.deliver(s, msg, res)
+	m.work.admitted = false
 	return Applied
 }
 
@@ -245,30 +247,36 @@ func (m *Machine) deliverToSessions(from *session, msg *Message, res *Result) {
 // send queues a delivery for a session if its QoS is 1 or 2, and sends it if the session
 // is connected.
 func (m *Machine) send(s *session, p pending, res *Result) {
-	switch {
-	case p.qos == 0:
+	if p.qos == 0 {
 		m.addSend(s, 0, &p, res)
-	case !m.fits(s, p.body, p.ownBytes()):
-		m.loseOverflow(s, p.body, p.ownBytes())
-		m.overflow(s, res)
-	default:
-		number := m.reserve(s, 1)
+		return
+	}
+
+	p.room = m.roomFor(s, p.body, p.ownBytes())
+	if p.room != noRoom {
+		number := m.takeNumbers(s, 1)
 		m.enqueue(s, number, p)
 		m.addSend(s, number, &p, res)
+		return
+	}
+
+	replaced := m.replaceOldest(s, p)
+	if !replaced {
+		m.loseOverflow(s, p.body, p.ownBytes())
+		m.overflow(s, res)
 	}
 }
 
 // addSend adds a Send effect if the session is connected.
 func (m *Machine) addSend(s *session, number uint64, p *pending, res *Result) {
-	if s.connected {
-		m.meter.count(1, effectPrice)
-		res.Effects = append(res.Effects, Effect{
-			Kind:     Send,
-			Conn:     s.conn,
-			ClientID: s.client,
-			Delivery: p.delivery(number),
-		})
+	if !s.connected {
+		return
 	}
+	m.meter.count(1, effectPrice)
+
+	d := p.delivery(number)
+	d.Crowded = m.crowded(&s.queue)
+	res.Effects = append(res.Effects, Effect{Kind: Send, Conn: s.conn, ClientID: s.client, Delivery: d})
 }
 
 // overflow counts a delivery that exceeds a limit. If the session is connected, an Overflow effect

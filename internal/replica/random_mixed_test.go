@@ -256,7 +256,7 @@ func TestAllFeaturesAcrossAnUpgrade(t *testing.T) {
 		limits := replica.DefaultLimits
 		limits.Replay = 2
 		limits.Queue = oneOf(x, 5, 200)
-		limits.QueuedBytes = oneOf[int64](x, 5000, 1<<20)
+		limits.QueuedBytes = oneOf[int64](x, 5000, 20_000, 1<<20)
 		limits.SubscriptionBytes = oneOf[int64](x, 9000, 1<<20)
 		x.m = newReloaded(t, levels[x.IntN(len(levels)-1)], limits)
 		x.m.every = 3 + x.Uint64N(20)
@@ -264,6 +264,7 @@ func TestAllFeaturesAcrossAnUpgrade(t *testing.T) {
 			x.step()
 		}
 		x.m.raise(level.Highest)
+		x.m.apply(0, keepNewest(oneOf(x, oracleUsers...)))
 		for range 400 {
 			x.step()
 		}

@@ -125,7 +125,7 @@ const (
 	queuedReplayed
 	queuedOrder
 	queuedSender
-	queuedEnd
+	queuedReserved
 )
 
 // Stores limit the length of keys, so a key contains at most maxName bytes of a name, such as a
@@ -310,7 +310,8 @@ func (p *pending) flags() byte {
 		bit(p.received, queuedReceived) |
 		bit(p.replayed, queuedReplayed) |
 		bit(p.order, queuedOrder) |
-		bit(p.sender, queuedSender)
+		bit(p.sender, queuedSender) |
+		bit(p.room == inReserve, queuedReserved)
 }
 
 func (p *pending) appendIDs(dst []byte) []byte {

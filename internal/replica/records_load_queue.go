@@ -63,7 +63,7 @@ func (l *loader) block() record {
 
 // deliveryFlags reads the flags of a queued delivery, which pending.flags has written.
 func (l *loader) deliveryFlags() pending {
-	flags := l.flags(queuedEnd)
+	flags := l.Byte()
 	p := pending{
 		qos:      flags & 3,
 		retain:   flags&queuedRetain != 0,
@@ -71,6 +71,9 @@ func (l *loader) deliveryFlags() pending {
 		replayed: flags&queuedReplayed != 0,
 		order:    flags&queuedOrder != 0,
 		sender:   flags&queuedSender != 0,
+	}
+	if flags&queuedReserved != 0 {
+		p.room = inReserve
 	}
 
 	l.check(!p.order || l.machine.level >= level.Positions, "positions are not supported at this machine level")
@@ -80,14 +83,12 @@ func (l *loader) deliveryFlags() pending {
 	return p
 }
 
-// addDelivery appends a delivery to its block, and reports whether it is valid. It checks the
-// limits without the fixed charge for each delivery (deliveryOverhead), because deliveries that
-// were queued below level.Blocks were accepted without that charge.
+// addDelivery appends a delivery to its block, and reports whether it is valid.
 func (l *loader) addDelivery(b *block, number uint64, p pending) bool {
 	m := l.machine
 	q := &b.session.queue
 	if number == q.next && !b.session.connected && m.level >= level.Blocks {
-		m.reserve(b.session, 1)
+		m.takeNumbers(b.session, 1)
 	}
 
 	i, _ := b.search(number)
@@ -98,7 +99,7 @@ func (l *loader) addDelivery(b *block, number uint64, p pending) bool {
 		return false
 	}
 
-	l.check(m.roomInAll(p.body, p.ownBytes(), 0), "queued messages exceed their limit")
+	l.checkRoom(p.body, p.room, p.ownBytes())
 	l.check(p.replayed || m.roomInQueue(q, p.body, p.ownBytes()), "a session's queue exceeds its limit")
 	if l.Err != nil {
 		return false

@@ -64,9 +64,9 @@ func (m *Machine) startReplay(h *storedSubscription, left *batch, res *Result) {
 	c.end = c.next + uint64(m.retained.topics.Len())
 	if m.replay(c, left, res) && m.mayPause(s, c.cost(), res) {
 		m.addCursor(c)
-		m.reserve(s, c.end-s.queue.next)
+		m.takeNumbers(s, c.end-s.queue.next)
 	} else if c.next > s.queue.next {
-		m.reserve(s, c.next-s.queue.next)
+		m.takeNumbers(s, c.next-s.queue.next)
 	}
 }
 
@@ -152,19 +152,22 @@ func (m *Machine) sendRetained(c *cursor, p pending, res *Result) bool {
 	m.meter.count(p.body.message.size(), bytePrice)
 
 	s := c.sub.session
-	switch {
-	case p.qos == 0:
+	if p.qos == 0 {
 		m.addSend(s, 0, &p, res)
-	case !m.roomInAll(p.body, p.ownBytes(), m.overhead()) || m.exceedsDelivery(s, p.body, p.ownBytes()).found():
+		return true
+	}
+
+	p.room = m.roomInCluster(s, p.body, p.ownBytes())
+	if p.room == noRoom {
 		m.lose(m.shortage(s, p.body, p.ownBytes()), s.owner(), 1)
 		m.overflow(s, res)
 		return false
-	default:
-		s.queue.offered = max(s.queue.offered, c.next+1)
-		m.enqueue(s, c.next, p)
-		m.addSend(s, c.next, &p, res)
-		c.next++
 	}
+
+	s.queue.offered = max(s.queue.offered, c.next+1)
+	m.enqueue(s, c.next, p)
+	m.addSend(s, c.next, &p, res)
+	c.next++
 	return true
 }
 

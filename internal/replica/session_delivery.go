@@ -14,6 +14,7 @@ type pending struct {
 	sender   bool
 	received bool // PUBREC was received
 	replayed bool // it is a retained message for a new subscription
+	room     room
 }
 
 // numbered is a copy of a delivery with its number.
@@ -93,8 +94,10 @@ type body struct {
 	message  *Message
 	time     int64 // start of its expiry interval
 	position Position
-	uses     int // number of pending deliveries and jobs
-	jobs     int // how many of the uses are jobs (messages in work queues)
+	uses     int32 // number of pending deliveries and jobs
+	pooled   int32 // how many of the uses are in the pool of waiting messages
+	reserved int32 // how many are in the reserve
+	jobs     int32 // how many of those in the pool are jobs (messages in work queues)
 	claims   claims
 	sender   *account // the sender of a direct message, from level.Shares on; otherwise nil
 
@@ -106,6 +109,16 @@ func (m *Machine) newBody(msg *Message, time int64, position Position) *body {
 	return &body{id: m.bodies, message: msg, time: time, position: position}
 }
 
+// countIn adds 1 or -1 to one of the body's counters. It returns the size of the message if that has
+// added the first use or removed the last, and otherwise 0.
+func (b *body) countIn(counter *int32, sign int) int {
+	*counter += int32(sign)
+	if int(*counter) != max(sign, 0) {
+		return 0
+	}
+	return b.message.size()
+}
+
 // addUse counts a new delivery of a queued message. The first delivery adds the message to the
 // stored state.
 func (m *Machine) addUse(p *pending) {
@@ -114,7 +127,6 @@ func (m *Machine) addUse(p *pending) {
 	if b.uses > 1 {
 		return
 	}
-	m.counts.QueuedBytes += int64(b.message.size())
 	m.changes.revive(b)
 	if p.replayed {
 		m.retained.replayed[version{b.message.Topic, b.position.Index}] = b
@@ -129,7 +141,6 @@ func (m *Machine) removeUse(p *pending) {
 	if b.uses > 0 {
 		return
 	}
-	m.counts.QueuedBytes -= int64(b.message.size())
 	m.changes.drop(b)
 	if p.replayed {
 		delete(m.retained.replayed, version{b.message.Topic, b.position.Index})

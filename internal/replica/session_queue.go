@@ -24,6 +24,7 @@ type queue struct {
 	live     int                    // number of unfinished deliveries
 	replayed int                    // how many of the deliveries are retained messages for new subscriptions
 	direct   tally                  // the deliveries of direct messages, which have separate limits
+	reserved tally                  // the deliveries that are in the reserve
 	bytes    int64                  // size of the deliveries that are neither retained nor direct messages
 	expiring container.Heap[*block] // the blocks with deliveries that can expire
 	overdue  []uint64               // block.first of the blocks that may have overdue deliveries, ascending
@@ -39,34 +40,78 @@ type tally struct {
 	bytes int64
 }
 
-// fits reports whether the limits and shares allow one more delivery of the message in the
-// session's queue. The argument own is the size of the delivery without its message.
-func (m *Machine) fits(s *session, b *body, own int) bool {
+// add counts an item of that size that is added (sign 1) or removed (sign -1).
+func (t *tally) add(size, sign int) {
+	t.count += sign
+	t.bytes += int64(sign * size)
+}
+
+// hasRoom reports whether the limit allows one more item of that size.
+func (t tally) hasRoom(limit tally, size int) bool {
+	return t.count < limit.count && within(limit.bytes, t.bytes, size)
+}
+
+// ordinary returns the deliveries that are neither retained nor direct messages.
+func (q *queue) ordinary() tally { return tally{q.live - q.replayed - q.direct.count, q.bytes} }
+
+// queueLimit returns the limits of one session's queue.
+func (m *Machine) queueLimit() tally { return tally{m.limits.Queue, m.limits.QueueBytes} }
+
+// fits reports whether there is room for one more delivery; see roomFor.
+func (m *Machine) fits(s *session, b *body, own int) bool { return m.roomFor(s, b, own) != noRoom }
+
+// roomFor returns where the limits and shares allow one more delivery of the message to the
+// session. The argument own is the size of the delivery without its message.
+func (m *Machine) roomFor(s *session, b *body, own int) room {
 	m.expireQueue(s)
-	return m.roomInQueue(&s.queue, b, own) && m.roomInAll(b, own, m.overhead()) &&
-		(s.account == m.groups.reassigning || !m.exceedsDelivery(s, b, own).found())
+
+	switch moving := &m.groups.moving; {
+	case moving.from != nil && m.mayMove(s, own):
+		return moving.delivery.room
+	case !m.roomInQueue(&s.queue, b, own):
+		return noRoom
+	}
+	return m.roomInCluster(s, b, own)
+}
+
+// roomInCluster is roomFor without the limits of the session's own queue.
+func (m *Machine) roomInCluster(s *session, b *body, own int) room {
+	switch {
+	case b.sender != nil && m.exceedsDirect(s, b).found():
+		return noRoom
+	case m.roomInAll(b, own, m.overhead()) && !m.exceedsWaiting(s.account, b, 1, own).found():
+		return inPool
+	case s.connected && m.roomInReserve(s.account, s.queue.reserved, b, own):
+		return inReserve
+	}
+	return noRoom
 }
 
 // roomInQueue reports whether the limits for one queue allow one more delivery.
 func (m *Machine) roomInQueue(q *queue, b *body, own int) bool {
-	count, bytes := q.live-q.replayed-q.direct.count, q.bytes
+	held := q.ordinary()
 	if b.sender != nil {
-		count, bytes = q.direct.count, q.direct.bytes
+		held = q.direct
 	}
-	return count < m.limits.Queue && within(m.limits.QueueBytes, bytes, b.message.size()+own)
+	return held.hasRoom(m.queueLimit(), b.message.size()+own)
+}
+
+// crowded returns the value of Delivery.Crowded for a queue.
+func (m *Machine) crowded(q *queue) bool {
+	return q.reserved.count > 0 || max(q.bytes, q.direct.bytes) > m.limits.QueueBytes/4
 }
 
 // roomInAll reports whether the limits for all queues together allow one more delivery. The
 // argument overhead is the fixed number of bytes charged for each delivery.
 func (m *Machine) roomInAll(b *body, own, overhead int) bool {
-	fresh := oneIf(b.uses == 0)*b.message.size() + own
+	fresh := oneIf(b.pooled == 0)*b.message.size() + own
 	return m.counts.Queued < m.limits.Queued &&
 		m.counts.QueuedBytes+int64(fresh) <= m.limits.QueuedBytes-int64(m.counts.Queued+1)*int64(overhead)
 }
 
-// reserve allocates the given number of consecutive delivery numbers in a session, and returns
+// takeNumbers allocates the given number of consecutive delivery numbers in a session, and returns
 // the first.
-func (m *Machine) reserve(s *session, count uint64) uint64 {
+func (m *Machine) takeNumbers(s *session, count uint64) uint64 {
 	q := &s.queue
 	q.next += count
 	switch {
@@ -84,7 +129,7 @@ func (m *Machine) reserve(s *session, count uint64) uint64 {
 	return q.next - count
 }
 
-// enqueue queues a delivery under a number that was reserved for it.
+// enqueue queues a delivery under a number from takeNumbers.
 func (m *Machine) enqueue(s *session, number uint64, p pending) {
 	m.addDelivery(s.blockFor(number, m.level < level.Blocks), number, p)
 }
@@ -129,18 +174,21 @@ func (m *Machine) countDelivery(b *block, p *pending, sign int) {
 
 	s := b.session
 	q, own := &s.queue, p.ownBytes()
+	m.countWaiting(p.body, p.room, own, sign)
+	m.chargeWaiting(s.account, p.body, p.room, own, sign)
+
+	size := p.body.message.size() + own
 	q.live += sign
-	m.counts.Queued += sign
-	m.counts.QueuedBytes += int64(sign * own)
-	m.chargeWaiting(s.account, p.body, own, sign)
+	if p.room == inReserve {
+		q.reserved.add(size, sign)
+	}
 	switch {
 	case p.replayed:
 		q.replayed += sign
 	case p.body.sender != nil:
-		q.direct.count += sign
-		q.direct.bytes += int64(sign * (p.body.message.size() + own))
+		q.direct.add(size, sign)
 	default:
-		q.bytes += int64(sign * (p.body.message.size() + own))
+		q.bytes += int64(sign * size)
 	}
 }
 
@@ -226,6 +274,23 @@ func (q *queue) compact() {
 		q.expiring = shrunk(q.expiring)
 		q.pruneOverdue()
 	}
+}
+
+// compactThrough removes the empty blocks up to the block of a delivery number, which must be in the
+// list. It does not move the later blocks, and saves the next eviction from passing over these.
+func (q *queue) compactThrough(number uint64) {
+	last, _ := q.search(number)
+	kept := slices.DeleteFunc(q.blocks[:last+1], func(b *block) bool { return b.deleted })
+	removed := last + 1 - len(kept)
+	if removed == 0 {
+		return
+	}
+
+	copy(q.blocks[removed:], kept)
+	clear(q.blocks[:removed])
+	q.blocks = q.blocks[removed:]
+	q.emptied -= removed
+	q.pruneOverdue()
 }
 
 func (m *Machine) clearQueue(q *queue) {

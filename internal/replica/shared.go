@@ -15,11 +15,7 @@ type groups struct {
 	meter   *meter
 	byName  map[string]*group // by $share/group/filter
 	filters topic.Trie[*group, struct{}]
-
-	// reassigning is the account whose deliveries reassignShared is moving. A move between two
-	// sessions of that account does not raise the account's usage, so the account's share of the
-	// limits is not checked.
-	reassigning *account
+	moving  move
 }
 
 // group is a shared subscription. Each message is sent to one of its members, which may be
@@ -177,8 +173,13 @@ func (m *Machine) sendToGroup(g *group, b *body, res *Result) {
 	if m.sendToMember(g, b, waiting, res) {
 		return
 	}
-	m.counts.SharedLost++
+
 	m.meter.count(len(g.members), stepPrice)
+	if len(g.online) == 0 && m.replaceOldestInGroup(g, b) {
+		return
+	}
+
+	m.counts.SharedLost++
 	m.loseShared(g, b)
 	if len(g.online) > 0 {
 		start, _ := searchJoined(g.online, g.members[g.next].joined)
@@ -199,11 +200,20 @@ func (m *Machine) sendToMember(g *group, b *body, least int, res *Result) bool {
 	if to == nil {
 		return false
 	}
-	m.send(to.session, pending{
-		body: b, via: to.via(g.name), qos: min(to.qos, b.message.QoS), retain: to.retainAsPublished && b.message.Retain,
-		order: to.order, sender: to.sender,
-	}, res)
+	m.send(to.session, g.deliveryTo(to, b), res)
 	return true
+}
+
+// deliveryTo returns the delivery of a message to a member.
+func (g *group) deliveryTo(to *storedSubscription, b *body) pending {
+	return pending{
+		body:   b,
+		via:    to.via(g.name),
+		qos:    min(to.qos, b.message.QoS),
+		retain: to.retainAsPublished && b.message.Retain,
+		order:  to.order,
+		sender: to.sender,
+	}
 }
 
 // shares reports whether the session has a shared subscription, or unfinished deliveries from one.
@@ -237,8 +247,9 @@ func (m *Machine) reassignShared(s *session, res *Result) {
 		return
 	}
 
-	m.groups.reassigning = s.account
-	defer func() { m.groups.reassigning = nil }()
+	m.groups.moving = m.newMove(s)
+	defer func() { m.groups.moving = move{} }()
+
 	q := &s.queue
 	m.meter.count(len(q.blocks)-q.emptied, stepPrice)
 	limit := m.Price() + longestReassign
@@ -250,6 +261,8 @@ func (m *Machine) reassignShared(s *session, res *Result) {
 		m.meter.count(size+len(p.group()), bytePrice)
 		gaveUp := m.hasBudgets() && m.Price() > limit
 		hopeless := p.qos != 1 || known && size >= smallest || gaveUp
+
+		m.groups.moving.delivery = p.pending
 		switch {
 		case !hopeless && m.sendToMember(m.groups.byName[p.group()], p.body, least, res):
 			m.complete(q, p.number)

@@ -19,7 +19,7 @@ type work struct {
 	meter   *meter
 
 	byName   map[string]*workQueue
-	dropping topic.Trie[*workQueue, struct{}] // filters of the queues with the policy DropNew
+	dropping topic.Trie[*workQueue, struct{}] // filters of the queues with the policy DropNew or DropOldest
 	refusing topic.Trie[*workQueue, struct{}] // filters of the queues with the policy RefuseNew
 	idle     container.Heap[*workQueue]       // queues that have no members and will expire
 	expiring container.Heap[*jobExpiry]       // expiry times of the waiting and resting jobs
@@ -27,7 +27,8 @@ type work struct {
 
 	suspended map[string]map[*session]*suspendedWorker // by the name of the lane, which need not exist
 
-	bytes int64 // size of all jobs, as counted towards Limits.QueuedBytes
+	pooled   tally // the jobs that count towards Limits.Queued and Limits.QueuedBytes
+	admitted bool  // the queues that refuse had room for the message that is being delivered
 
 	matched []*workQueue // buffer for the queues that match a message; empty between messages
 	due     []*lane      // the lanes that assignJobs has to examine; empty between transactions
@@ -72,6 +73,7 @@ type workQueue struct {
 	serial      uint64 // the last value given to job.serial or worker.servedAt
 	idleSince   int64  // when the expiry timer started; 0 if the queue has members or never expires
 	dropped     uint64 // messages dropped for lack of room
+	reserved    tally  // the jobs and dead letters that are in the reserve
 	refusing    bool   // the queue is full and refuses publishers
 }
 

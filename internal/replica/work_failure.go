@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
 // Failure says why an attempt at a job has failed. Zero means that this is not known.
@@ -87,12 +88,23 @@ func (m *Machine) failJob(s *session, number uint64, why Failure) Outcome {
 	return Applied
 }
 
-// makeDeadLetter moves a job that has used up its attempts to the dead letters, if there is room.
+// makeDeadLetter moves a job that has used up its attempts to the dead letters, if the queue has room.
+// The letter replaces the job, so it needs no further room in a share or the cluster.
 func (m *Machine) makeDeadLetter(j *job, why Failure) {
+	q := j.lane.queue
 	m.removeJob(j)
-	letter := m.offerJob(&j.lane.queue.dead, j.body)
-	if letter != nil && m.level >= level.JobDetails {
-		letter.deadReason = why
+	m.touchForJob(q)
+
+	switch {
+	case q.policy != RefuseNew && !q.dead.hasRoom(j.body.message.size()):
+		m.dropJob(q, loss.DeadLettersFull)
+	case m.level < level.AgreedLimits && !m.roomInAll(j.body, jobOverhead, m.overhead()):
+		m.dropJob(q, loss.ClusterFull)
+	default:
+		letter := m.appendJob(&q.dead, j.body, j.room)
+		if m.level >= level.JobDetails {
+			letter.deadReason = why
+		}
 	}
 }
 

@@ -16,6 +16,7 @@ type job struct {
 	serial     uint64
 	body       *body
 	failures   uint32
+	room       room
 	deadReason Failure    // the last failure of a dead letter, from level.JobDetails on
 	retry      *retry     // nil until it fails, and below level.RestingJobs
 	expiry     *jobExpiry // nil if the message does not expire
@@ -52,51 +53,73 @@ func (m *Machine) deliverToQueues(e *Effect, filters *topic.Trie[*workQueue, str
 	e.Message = e.Message.Keep() // the Deliver effect and the queues share one copy
 	b := m.newBody(e.Message, m.time, m.position())
 	for _, q := range w.matched {
-		m.offerJob(&q.live, b)
+		m.offerJob(q, b)
 	}
 	clear(w.matched)
 	w.matched = w.matched[:0]
 }
 
-// offerJob appends a message to a lane (a queue's ordinary jobs, or its dead letters), if the
-// limits allow that. It returns the new job, or nil.
-func (m *Machine) offerJob(l *lane, b *body) *job {
-	m.meter.count(1, jobPrice)
+// offerJob appends a message to a queue, if the limits allow that.
+func (m *Machine) offerJob(q *workQueue, b *body) {
+	m.touchForJob(q)
 
-	q := l.queue
-	m.changes.touch(q)
+	in, why := m.roomForJob(q, b)
+	if in == noRoom && why == loss.QueueFull && m.evictJobs(q, b) {
+		in = inPool
+	}
+	if in == noRoom {
+		m.dropJob(q, why)
+		return
+	}
+	m.appendJob(&q.live, b, in)
+}
+
+// touchForJob marks a queue that takes or drops a job as changed, and counts that.
+func (m *Machine) touchForJob(q *workQueue) {
+	m.meter.count(1, jobPrice)
 	m.meter.countRehash(len(q.filter))
-	var over excess
-	if l == &q.live { // a dead letter replaces a job that was just removed, so the account's share is not checked again
-		over = m.exceedsJobs(q.account, b, 1, jobOverhead)
-	}
-	switch full := q.policy == DropNew && !l.hasRoom(b.message.size()); {
-	case full && l == &q.dead:
-		m.dropJob(q, loss.DeadLettersFull)
-	case full:
-		m.dropJob(q, loss.QueueFull)
+	m.changes.touch(q)
+}
+
+// roomForJob returns where the limits and shares allow a new job, or noRoom and the reason.
+func (m *Machine) roomForJob(q *workQueue, b *body) (in room, why loss.Reason) {
+	refuses := q.policy == RefuseNew
+	switch over := m.exceedsJobs(q.account, b, 1, jobOverhead); {
+	case !refuses && !q.live.hasRoom(b.message.size()):
+		return noRoom, loss.QueueFull
 	case !m.roomInAll(b, jobOverhead, m.overhead()):
-		m.dropJob(q, loss.ClusterFull)
-	case over.found():
-		m.dropJob(q, over.reason)
+		why = loss.ClusterFull
+	case !over.found():
+		return inPool, 0
+	case refuses && m.work.admitted && over.reason == loss.MemoryFull:
+		// Retaining the message has taken the memory since, and it is too late to refuse.
+		return inPool, 0
 	default:
-		return m.appendJob(l, b)
+		why = over.reason
 	}
-	return nil
+
+	// A queue that refuses gets here with messages that cannot be refused, such as wills.
+	qualifies := refuses || len(q.live.connected) > 0
+	if qualifies && m.roomInReserve(q.account, q.reserved, b, jobOverhead) {
+		return inReserve, 0
+	}
+	return noRoom, why
 }
 
 // appendJob adds a job at the back of a lane. The caller marks the queue as changed.
-func (m *Machine) appendJob(l *lane, b *body) *job {
+func (m *Machine) appendJob(l *lane, b *body, in room) *job {
 	l.queue.serial++
-	j := m.newJob(l, l.queue.serial, b)
+	j := &job{lane: l, serial: l.queue.serial, body: b, room: in}
+	m.addJob(j)
 	m.work.queueJob(j)
 	return j
 }
 
+func (l *lane) held() tally       { return tally{l.jobs, int64(l.bytes)} }
+func (q *workQueue) limit() tally { return tally{int(q.Messages), q.Bytes} }
+
 // hasRoom reports whether the queue's limits allow one more job of that size in the lane.
-func (l *lane) hasRoom(size int) bool {
-	return l.jobs < int(l.queue.Messages) && l.bytes+size <= int(l.queue.Bytes)
-}
+func (l *lane) hasRoom(size int) bool { return l.held().hasRoom(l.queue.limit(), size) }
 
 // dropJob counts a message for which a queue has no room.
 func (m *Machine) dropJob(q *workQueue, why loss.Reason) {
@@ -109,15 +132,14 @@ func (m *Machine) dropJob(q *workQueue, why loss.Reason) {
 	m.lose(why, owner, 1)
 }
 
-// newJob creates and counts a job. The caller must pass it to queueJob or giveJob.
-func (m *Machine) newJob(l *lane, serial uint64, b *body) *job {
-	j := &job{lane: l, serial: serial, body: b}
+// addJob counts a new job. The caller must pass it to queueJob or giveJob.
+func (m *Machine) addJob(j *job) {
+	b := j.body
 	if b.message.HasExpiry {
 		j.expiry = &jobExpiry{job: j, at: b.message.deadline(b.time)}
 	}
 	m.addUse(&pending{body: b})
 	m.countJob(j, 1)
-	return j
 }
 
 func (m *Machine) removeJob(j *job) {
@@ -138,8 +160,7 @@ func (m *Machine) countJob(j *job, sign int) {
 	j.lane.jobs += sign
 	j.lane.bytes += sign * j.body.message.size()
 	m.updateRefusing(j.lane.queue)
-	m.counts.Queued += sign
-	m.counts.QueuedBytes += int64(sign * jobOverhead)
+	m.countWaiting(j.body, j.room, jobOverhead, sign)
 	m.chargeJob(j, sign)
 	if j.lane == &j.lane.queue.dead {
 		m.counts.WorkDead += sign
@@ -277,7 +298,7 @@ func (m *Machine) assign(j *job, w *worker, res *Result) {
 	s, msg := w.session, j.body.message
 	m.detachJob(j)
 	m.moveToBack(w)
-	m.giveJob(j, s, m.reserve(s, 1))
+	m.giveJob(j, s, m.takeNumbers(s, 1))
 	p := pending{
 		body:   j.body,
 		via:    w.via(""),

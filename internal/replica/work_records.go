@@ -23,7 +23,7 @@ func (q *workQueue) appendValue(dst []byte) []byte {
 		q.dropped,
 		uint64(q.idleSince),
 	)
-	if q.policy == RefuseNew {
+	if q.policy != DropNew {
 		dst = append(dst, byte(q.policy))
 	}
 	return dst
@@ -132,6 +132,9 @@ func (l *loader) worker() record {
 	return w
 }
 
+// jobReserved is the flag of a job in the reserve. It shares a byte with job.deadReason.
+const jobReserved = 1 << 7
+
 func (j *job) appendKey(dst []byte) []byte {
 	dst = append(dst, recordJob)
 	dst = appendString(dst, j.lane.name)
@@ -145,8 +148,10 @@ func (j *job) appendValue(dst []byte) []byte {
 		j.body.id,
 		uint64(j.failures),
 	)
-	if j.deadReason != 0 || j.retry != nil { // a leading 0 marks these fields, since createdAt is never 0
-		dst = append(dst, 0, byte(j.deadReason))
+
+	flags := byte(j.deadReason) | bit(j.room == inReserve, jobReserved)
+	if flags != 0 || j.retry != nil { // a leading 0 marks these fields, since createdAt is never 0
+		dst = append(dst, 0, flags)
 		dst = j.retry.append(dst)
 	}
 	if j.holder != nil {
@@ -169,15 +174,20 @@ func (r *retry) append(dst []byte) []byte {
 	return append(dst, bit(r.rested, 1))
 }
 
-// pastFailures reads what a job remembers of its failures, if its record has that.
-func (l *loader) pastFailures(j *job) {
+// jobExtras reads a job's room and what it remembers of its failures, if its record has these.
+func (l *loader) jobExtras(j *job) {
 	if !l.more() || l.Rest[0] != 0 {
 		return
 	}
 	l.Byte()
 	l.require(level.RestingJobs)
 
-	j.deadReason = Failure(l.flags(byte(failureEnd)))
+	flags := l.Byte()
+	if flags&jobReserved != 0 {
+		j.room = inReserve
+	}
+	j.deadReason = Failure(flags &^ jobReserved)
+	l.check(j.deadReason < failureEnd, "a dead letter has an unknown reason")
 	l.check(j.deadReason == 0 || j.lane == &j.lane.queue.dead, "a job that is no dead letter has the reason of one")
 
 	rejecters := l.count(maxRejecters)
@@ -207,17 +217,18 @@ func (l *loader) job() record {
 		return nil
 	}
 
+	j := &job{lane: in, serial: serial, body: b, failures: l.uint32()}
+	l.jobExtras(j)
+
 	l.check(b.sender == nil, "a job refers to a direct message")
 	l.check(serial <= in.queue.serial, "a job's number was never assigned")
-	l.check(m.roomInAll(b, jobOverhead, 0), "queued messages exceed their limit")
+	l.checkRoom(b, j.room, jobOverhead)
 	if l.Err != nil {
 		return nil
 	}
 
 	l.unused -= oneIf(b.uses == 0)
-	j := m.newJob(in, serial, b)
-	j.failures = l.uint32()
-	l.pastFailures(j)
+	m.addJob(j)
 	if len(l.Rest) == 0 {
 		m.work.queueJob(j)
 		return j

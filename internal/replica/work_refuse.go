@@ -13,28 +13,37 @@ import (
 // Only operators can make a queue refuse. Otherwise the permission to subscribe would be enough to
 // stop all publishers.
 
-// QueuePolicy says what a full work queue does with a new message. In a command, zero keeps the
-// current policy; the default is DropNew.
+// QueuePolicy says what a full work queue or session does with a new message. In a command, zero
+// keeps the current policy; the default is DropNew.
 type QueuePolicy byte
 
 // The policies.
 const (
-	DropNew QueuePolicy = iota + 1
-	RefuseNew
+	DropNew    QueuePolicy = iota + 1
+	RefuseNew              // only for work queues
+	DropOldest             // from level.KeepNewest on; see eviction.go
 )
 
 // QueuePolicies maps the names that operators use to the policies.
-var QueuePolicies = map[string]QueuePolicy{DropNew.String(): DropNew, RefuseNew.String(): RefuseNew}
-
-// String returns "drop" or "refuse".
-func (p QueuePolicy) String() string {
-	if p == RefuseNew {
-		return "refuse"
-	}
-	return "drop"
+var QueuePolicies = map[string]QueuePolicy{
+	DropNew.String():    DropNew,
+	RefuseNew.String():  RefuseNew,
+	DropOldest.String(): DropOldest,
 }
 
-// filtersOf returns the trie that holds the queue's filter. There is one trie for each policy.
+// String returns "drop", "refuse" or "drop-oldest".
+func (p QueuePolicy) String() string {
+	switch p {
+	case RefuseNew:
+		return "refuse"
+	case DropOldest:
+		return "drop-oldest"
+	default:
+		return "drop"
+	}
+}
+
+// filtersOf returns the trie that holds the queue's filter.
 func (all *work) filtersOf(q *workQueue) *topic.Trie[*workQueue, struct{}] {
 	if q.policy == RefuseNew {
 		return &all.refusing
@@ -59,7 +68,10 @@ func (d *decoder) policy() QueuePolicy {
 		return 0
 	}
 	p := QueuePolicy(d.Byte())
-	d.check(p == DropNew || p == RefuseNew, "unknown policy for a full queue")
+	if p == DropOldest {
+		d.require(level.KeepNewest)
+	}
+	d.check(p >= DropNew && p <= DropOldest, "unknown policy for a full queue")
 	return p
 }
 

@@ -87,7 +87,7 @@ func (m *Machine) resendBatch(q *workQueue, r *Repair) {
 
 		m.meter.countRehash(j.body.message.size())
 		m.removeJob(j)
-		m.appendJob(&q.live, j.body)
+		m.appendJob(&q.live, j.body, j.room)
 		r.Done++
 	}
 }

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
@@ -11,7 +12,7 @@ import (
 // value, or gives a new queue the default.
 type QueueSettings struct {
 	Messages uint32 // maximum number of jobs, and separately of dead letters
-	Bytes    uint32 // maximum total size of the jobs, and separately of the dead letters
+	Bytes    int64  // maximum total size of the jobs, and separately of the dead letters
 	Expiry   uint32 // seconds without a member after which the queue is removed, or Never
 	Attempts uint32 // failures after which a job becomes a dead letter
 	Prefetch uint32 // maximum number of unacknowledged jobs of one member
@@ -40,8 +41,8 @@ var (
 		JobTimes: JobTimes{Backoff: Off, MaxBackoff: 300, AckDeadline: Off},
 	}
 	MaxQueueSettings = QueueSettings{
-		Messages: 1 << 20,
-		Bytes:    1 << 30,
+		Messages: uint32(LimitWaiting.Info().Ceiling),
+		Bytes:    MaxStateBytes,
 		Expiry:   Never,
 		Attempts: 1_000_000,
 		Prefetch: 1024,
@@ -49,13 +50,26 @@ var (
 	}
 )
 
-// Check returns an error for the first setting that exceeds MaxQueueSettings. The error names the
-// setting as the HTTP API does.
-func (s QueueSettings) Check() error {
+// MaxQueueSettingsAt returns the largest settings of a machine level. MaxQueueSettings has those of
+// the highest level.
+func MaxQueueSettingsAt(at uint64) QueueSettings {
 	most := MaxQueueSettings
+	if at < level.AgreedLimits {
+		most.Messages = 1 << 20
+		most.Bytes = 1 << 30
+	}
+	return most
+}
+
+// Check returns an error for the first setting that is too large for a machine level. The error
+// names the setting as the HTTP API does.
+func (s QueueSettings) Check(at uint64) error {
+	most := MaxQueueSettingsAt(at)
 	switch {
 	case s.Messages > most.Messages:
 		return fmt.Errorf("max_messages: want at most %d", most.Messages)
+	case s.Bytes < 0:
+		return errors.New("max_bytes: want a positive number")
 	case s.Bytes > most.Bytes:
 		return fmt.Errorf("max_bytes: want at most %d", most.Bytes)
 	case s.Attempts > most.Attempts:
@@ -129,12 +143,12 @@ func (d *decoder) queueSettings() QueueSettings {
 		s.JobTimes = d.jobTimes()
 		s.Messages = d.uint32()
 	}
-	s.Bytes = d.uint32()
+	s.Bytes = int64(d.Uvarint())
 	s.Expiry = d.uint32()
 	s.Attempts = d.uint32()
 	s.Prefetch = d.uint32()
 
-	d.check(s.Check() == nil, "invalid queue settings")
+	d.check(s.Check(d.level) == nil, "invalid queue settings")
 	return s
 }
 

@@ -90,6 +90,9 @@ func (d *workDraw) command(c *slowClient) replica.Command {
 		if d.m.Level() >= level.Shares {
 			cmd.AtLimit = []replica.QueuePolicy{0, replica.DropNew, replica.RefuseNew, replica.RefuseNew}[d.IntN(4)]
 		}
+		if d.m.Level() >= level.KeepNewest && d.IntN(3) == 0 {
+			cmd.AtLimit = replica.DropOldest
+		}
 		d.set(cmd.Name, cmd.Filter, cmd.Settings, cmd.AtLimit)
 		return cmd
 	case n < 9:

@@ -36,7 +36,7 @@ func TestEveryLossIsNoticed(t *testing.T) {
 		for _, w := range ways {
 			t.Run(w.name, func(t *testing.T) {
 				t.Parallel()
-				n := start(t, keepHistory)
+				n := w.start(t)
 				before := n.ask("GET", "/metrics", nil)
 				w.drop(n)
 				w.awaitCount(n)
@@ -49,6 +49,13 @@ func TestEveryLossIsNoticed(t *testing.T) {
 		}
 	})
 	t.Run("alerts", func(t *testing.T) { runAlertTests(t, alerts) })
+}
+
+func (w way) start(t *testing.T) *node {
+	if w.reason == loss.MemoryFull {
+		return startShortOfMemory(t)
+	}
+	return start(t, keepHistory)
 }
 
 // awaitCount waits for the loss, and fails if anything else is reported.

@@ -56,6 +56,7 @@ func TestMain(m *testing.M) {
 // node is a cluster of one node.
 type node struct {
 	*foxmqtest.Cluster
+	server  func() *foxmq.Server
 	t       *testing.T
 	logFile string
 	dataDir string
@@ -71,16 +72,23 @@ func login(_ context.Context, l *foxmq.Login) (*foxmq.Grant, error) {
 }
 
 func start(t *testing.T, change ...func(*foxmq.Options)) *node {
+	n, configure := newNode(t)
+	n.Cluster = foxmqtest.Start(t, 1, append(change, configure)...)
+	n.server = func() *foxmq.Server { return n.Server(0) }
+	return n
+}
+
+// newNode returns a node without a server, and the function that sets the server's options.
+func newNode(t *testing.T) (*node, func(*foxmq.Options)) {
 	jar, _ := cookiejar.New(nil) // it never fails
 	n := &node{t: t, logFile: filepath.Join(t.TempDir(), "log"), dataDir: t.TempDir(), browser: &http.Client{Jar: jar}}
 	log, err := os.Create(n.logFile)
 	n.must(err)
 	t.Cleanup(func() { log.Close() })
-	n.Cluster = foxmqtest.Start(t, 1, append(change, func(o *foxmq.Options) {
+	return n, func(o *foxmq.Options) {
 		o.AdminAddr, o.AdminToken, o.DataDir, o.MaxQueuedMessages = "127.0.0.1:0", token, n.dataDir, clientHolds
 		o.Hooks, o.Logger = []foxmq.Hooks{{Authenticate: login}}, slog.New(slog.NewJSONHandler(log, nil))
-	})...)
-	return n
+	}
 }
 
 func (n *node) must(err error) {
@@ -90,7 +98,7 @@ func (n *node) must(err error) {
 	}
 }
 
-func (n *node) adminURL() string { return "http://" + n.Server(0).Addr("admin").String() }
+func (n *node) adminURL() string { return "http://" + n.server().Addr("admin").String() }
 
 // body reads an answer, which must not be an error.
 func (n *node) body(answer *http.Response, err error) string {
@@ -126,7 +134,7 @@ func (n *node) overview() string {
 func (n *node) run(args ...string) (string, error) {
 	command := exec.CommandContext(n.t.Context(), cluster.Binary(n.t), args...)
 	command.Env = append(os.Environ(), "FOXMQ_ADMIN_TOKEN="+token,
-		"FOXMQ_ADMIN_ADDR="+n.Server(0).Addr("admin").String())
+		"FOXMQ_ADMIN_ADDR="+n.server().Addr("admin").String())
 	out, err := command.CombinedOutput()
 	return string(out), err
 }
@@ -164,7 +172,7 @@ type client struct {
 
 func (n *node) connect(c mqtt.Connect) client {
 	n.t.Helper()
-	return client{kit.Connect(n.t, n.Addr(0), c), n, c.ClientID}
+	return client{kit.Connect(n.t, n.server().Addr("mqtt").String(), c), n, c.ClientID}
 }
 
 // takes returns the packet identifier of the next message.

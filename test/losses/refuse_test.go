@@ -23,7 +23,7 @@ func (n *node) says(want string, fails bool, args ...string) {
 func TestAQueueRefuses(t *testing.T) {
 	t.Parallel()
 	n := start(t)
-	n.says("want drop or refuse", true, "queue", "set", "jobs", "t", "--at-limit", "drop-oldest")
+	n.says("want drop, drop-oldest or refuse", true, "queue", "set", "jobs", "t", "--at-limit", "block")
 	n.says("", false, "queue", "set", "jobs", "t", "--at-limit", "refuse", "--max-messages", "1")
 	n.says("", false, "queue", "set", "jobs", "--expiry", "never")
 	n.publish(1, message("t"))

@@ -64,6 +64,26 @@ var ways = []way{
 		n.connect(persistent).subscribe("t", 1).leave()
 		n.publish(sessionHolds+2, message("t"))
 	}},
+	{"a session that keeps the newest", loss.SessionEvicted, truck, 2, func(n *node) {
+		n.says("want drop or drop-oldest", true, "quota", "set", "fleet", "--at-limit", "refuse")
+		n.says("", false, "quota", "set", "fleet", "--at-limit", "drop-oldest")
+		n.says("fleet at_limit - drop-oldest", false, "quota", "list")
+		n.connect(persistent).subscribe("t", 1).leave()
+		n.publish(sessionHolds+2, message("t"))
+	}},
+	{"a session that no longer keeps the newest", loss.SessionFull, truck, 1, func(n *node) {
+		n.ask("PUT", "/v1/quotas", admin.QuotaChange{User: truck.User, AtLimit: "drop-oldest"})
+		n.says("", false, "quota", "remove", "fleet")
+		n.connect(persistent).subscribe("t", 1).leave()
+		n.publish(sessionHolds+1, message("t"))
+	}},
+	{"a queue that keeps the newest", loss.QueueEvicted, jobs, 2, func(n *node) {
+		n.says("", false, "queue", "set", "jobs", "t", "--at-limit", "drop-oldest", "--max-bytes", "8GiB")
+		n.must(n.server().SetQueue(n.t.Context(), "jobs", foxmq.QueueSettings{MaxMessages: 3}))
+		n.publish(5, message("t"))
+		n.says("drop-oldest", false, "queue", "list")
+	}},
+	{"a session at the memory bound", loss.MemoryFull, truck, 1, (*node).dropForMemory},
 	{"a will for a full session", loss.SessionFull, truck, 1, func(n *node) {
 		n.connect(persistent).leave()
 		n.publish(sessionHolds, message("$to/truck"))

@@ -53,9 +53,9 @@ func (b tour) quotas() {
 	b.fill("name", name, "pool", "retained_bytes", "quota", "much")
 	b.click("Save")
 	b.await(`$("output.bad")`)
-	b.fill("name", name, "pool", "retained_bytes", "quota", "2MiB")
+	b.fill("name", name, "pool", "retained_bytes", "quota", "2MiB", "at_limit", "drop-oldest")
 	b.click("Save")
-	b.sees("Saved the quota.", name, "0 B of 2")
+	b.sees("Saved the quota.", name, "0 B of 2", "Full sessions drop their oldest messages")
 	b.inspect("quotas")
 	b.open("/quotas?user=nobody", "Nothing")
 }

@@ -5,9 +5,12 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 // Rule is a rule in the list that the JSON API calls acl.
@@ -91,5 +94,15 @@ func (c *Client) Quotas(ctx context.Context, user string) (Raw[admin.AccountList
 
 // SetQuotas sets or removes quotas of a user.
 func (c *Client) SetQuotas(ctx context.Context, change admin.QuotaChange) error {
+	err := c.change(ctx, http.MethodPut, "/v1/quotas", change)
+	if err == nil || !strings.Contains(err.Error(), `unknown field "at_limit"`) {
+		return err
+	}
+	if change.AtLimit != replica.DropNew.String() || len(change.Quota) == 0 {
+		return hint.With(err, "that node runs an older foxmq, whose sessions always drop; upgrade all nodes first")
+	}
+
+	// The node has that policy anyway.
+	change.AtLimit = ""
 	return c.change(ctx, http.MethodPut, "/v1/quotas", change)
 }

@@ -25,7 +25,7 @@ func room(q admin.Queue) meter {
 	bytes := meter{Limit: inspect.Limit{
 		Name:    "size",
 		Used:    int64(q.Bytes),
-		Max:     int64(q.MaxBytes),
+		Max:     q.MaxBytes,
 		Bytes:   true,
 		Cluster: true,
 	}}

@@ -127,8 +127,11 @@ func accountRows(accounts []admin.Account, pools []admin.Pool) []account {
 func setQuota(v *visit) (next, outcome string, err error) {
 	form := v.r.PostForm
 	change := admin.QuotaChange{User: form.Get("name"), Anonymous: form.Has("anonymous"), Quota: map[string]int64{}}
+	change.AtLimit = form.Get("at_limit")
+
+	onlyPolicy := change.AtLimit != "" && form.Get("quota") == ""
 	for _, p := range admin.Pools() {
-		if p.Name != form.Get("pool") {
+		if onlyPolicy || p.Name != form.Get("pool") {
 			continue
 		}
 		change.Quota[p.Name], err = p.ParseQuota(form.Get("quota"))

@@ -47,6 +47,8 @@ const (
 	QueueRemoved
 	BridgeSkipped
 	TimerDropped
+	SessionEvicted
+	QueueEvicted
 )
 
 // Description explains a Reason to an operator.
@@ -80,23 +82,23 @@ var descriptions = [...]Description{
 		Name:   "session_full",
 		Fault:  true,
 		Cause:  "A persistent session was full, and new messages for it were dropped.",
-		Remedy: "Connect the client more often, or let it read the history instead of queuing messages.",
+		Remedy: "Connect the client more often, let it read the history, or raise session_waiting or session_waiting_bytes under [limits] in foxmq.toml.",
 	},
 	GroupFull: {
 		Name: "group_full", Fault: true, Cause: "A shared subscription had no subscriber that could take its messages.",
-		Remedy: "Add subscribers, or use a queue, which keeps messages until a subscriber can take them.",
+		Remedy: "Add subscribers, use a queue, or raise session_waiting or session_waiting_bytes under [limits] in foxmq.toml.",
 	},
 	ClusterFull: {
 		Name:   "cluster_full",
 		Fault:  true,
 		Cause:  "All sessions and queues together were at the cluster's limit, and new messages were dropped.",
-		Remedy: "Find the largest sessions and queues, and empty or remove them.",
+		Remedy: "Empty or remove the largest sessions and queues, or raise waiting or waiting_bytes under [limits] in foxmq.toml.",
 	},
 	RetainedFull: {
 		Name:   "retained_full",
 		Fault:  true,
 		Cause:  "Wills or messages from a bridge were not retained, because retained messages were at their limit.",
-		Remedy: "Delete retained messages that are no longer needed.",
+		Remedy: "Delete retained messages, or raise retained or retained_bytes under [limits] in foxmq.toml.",
 	},
 	ClientSlow: {
 		Name: "client_slow", Fault: true, Cause: "A client read too slowly, and messages queued for it were dropped.",
@@ -151,7 +153,7 @@ var descriptions = [...]Description{
 		Name:   "share_full",
 		Fault:  true,
 		Cause:  "A user's queued messages reached its share of the cluster's limit, and new ones were dropped.",
-		Remedy: "Find the user with `foxmq quota list`, and empty or remove its sessions and queues.",
+		Remedy: "Find the user with `foxmq quota list` and empty its sessions and queues, or raise waiting or waiting_bytes under [limits] in foxmq.toml.",
 	},
 	QuotaFull: {
 		Name: "quota_full", Fault: true, Cause: "A user had reached its quota, and new messages for it were dropped.",
@@ -162,7 +164,7 @@ var descriptions = [...]Description{
 		Fault:   true,
 		Refusal: true,
 		Cause:   "Requests were refused because a user had reached its share of a limit.",
-		Remedy:  "Check the usage with `foxmq quota list`, and remove unused sessions, queues or retained messages.",
+		Remedy:  "Check the usage with `foxmq quota list` and remove what is unused, or raise the limit; those of the cluster are under [limits] in foxmq.toml.",
 	},
 	QuotaRefused: {
 		Name:    "quota_reached",
@@ -175,14 +177,14 @@ var descriptions = [...]Description{
 		Name:   "memory_full",
 		Fault:  true,
 		Cause:  "The nodes had no memory for more waiting messages, and new ones were dropped.",
-		Remedy: "Give the nodes more memory, or see what takes it with `foxmq limits`, and empty or remove that.",
+		Remedy: "Give the nodes more memory (--max-memory), or see what takes it with `foxmq limits`, and empty or remove that.",
 	},
 	MemoryRefused: {
 		Name:    "memory_reached",
 		Fault:   true,
 		Refusal: true,
 		Cause:   "Requests were refused because memory was running out.",
-		Remedy:  "Give the nodes more memory, or see what takes it with `foxmq limits`, and empty or remove that.",
+		Remedy:  "Give the nodes more memory (--max-memory), or see what takes it with `foxmq limits`, and empty or remove that.",
 	},
 
 	MessageExpired: {
@@ -223,6 +225,16 @@ var descriptions = [...]Description{
 		Name:   "timer_dropped",
 		Cause:  "Delayed messages were dropped: their publisher was banned, or a delayed will found no room.",
 		Remedy: "Lift a ban before its client's timers are due, and cancel timers that are no longer needed.",
+	},
+	SessionEvicted: {
+		Name:   "session_evicted",
+		Cause:  "A full session dropped its oldest messages to keep the newest, as an operator has chosen.",
+		Remedy: "Connect the client more often, or raise session_waiting or session_waiting_bytes under [limits] in foxmq.toml.",
+	},
+	QueueEvicted: {
+		Name:   "queue_evicted",
+		Cause:  "A full queue dropped its oldest messages to keep the newest, as an operator has chosen.",
+		Remedy: "Add workers, or use `foxmq queue set` with --max-messages or --max-bytes.",
 	},
 }
 
