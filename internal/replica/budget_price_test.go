@@ -113,6 +113,15 @@ func (p *priced) backlog(n int, filter string) {
 	}
 }
 
+// keepNewest lets the crowd's sessions keep their newest n messages, and fills them.
+func (p *priced) keepNewest(n int) {
+	for member := range 3 {
+		p.must(member, &replica.AskLimits{Values: replica.LimitValues{replica.LimitSessionWaiting: int64(n)}})
+	}
+	p.must(0, keepNewest("crowd"))
+	p.backlog(n, "u")
+}
+
 // rejectAll returns the Ack that rejects n jobs of a queue with these settings.
 func (p *priced) rejectAll(n int, settings replica.QueueSettings) *replica.Ack {
 	p.backlog(n, "$queue/q/t")
@@ -229,6 +238,11 @@ var constantCommands = map[string]costlyCommand{
 		}
 		return &replica.Unban{Target: replica.BanTarget{Kind: replica.BanUser, Value: "0"}}
 	},
+	"Publish evicts from a long queue": func(p *priced, n int) replica.Command {
+		p.sleepers(1, "t")
+		p.keepNewest(n)
+		return news()
+	},
 	"SetQuota beside clients": func(p *priced, n int) replica.Command {
 		p.subscribers(n, "t")
 		return &replica.SetQuota{User: "crowd"}
@@ -308,6 +322,20 @@ var linearCommands = map[string]costlyCommand{
 		p.sleepers(n, "t")
 		p.must(0, &replica.SetQuota{User: "crowd"})
 		return news()
+	},
+	"Publish evicts from sessions": func(p *priced, n int) replica.Command {
+		p.sleepers(n, "t")
+		p.keepNewest(100)
+		return news()
+	},
+	"Publish evicts many jobs": func(p *priced, n int) replica.Command {
+		settings := replica.QueueSettings{Bytes: 256 * int64(n)}
+		p.must(0, &replica.SetQueue{Name: "q", Filter: "t", Settings: settings, AtLimit: replica.DropOldest})
+		p.backlog(n, "u")
+
+		cmd := news()
+		cmd.Message.Payload = make([]byte, 200*n)
+		return cmd
 	},
 	"Publish to a full group": func(p *priced, n int) replica.Command {
 		p.subscribers(n, "$share/g/t")
