@@ -222,9 +222,11 @@ func (i *instance) listen() error {
 		i.admin, err = i.openAdmin()
 		if err != nil {
 			i.listeners.Close()
+			return err
 		}
+		i.admin.FitMemory(i.memory.Limit())
 	}
-	return err
+	return nil
 }
 
 // run runs the parts until ctx ends or a part fails, and returns when all their goroutines have

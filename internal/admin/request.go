@@ -16,6 +16,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/foxmq/foxmq/internal/util/memory"
 )
 
 // maxBody limits a request body, in bytes, unless the struct tag of the field Body sets
@@ -29,6 +31,15 @@ const (
 	largeBodies      = 4
 	largeBodyTimeout = time.Minute
 )
+
+// largeBodyMemory is the memory that a node needs for each large request that it serves at a time.
+// Decoding and publishing copy a body several times.
+const largeBodyMemory = 512 << 20
+
+// FitMemory lowers the number of large requests that are served at a time. Call it before Run.
+func (s *Server) FitMemory(limit memory.Limit) {
+	s.large = make(chan struct{}, limit.Fit(largeBodies, largeBodyMemory, 1))
+}
 
 // limitLargeBodies makes a request with a large body wait until it may be read. Call the returned
 // function when the request is answered.

@@ -143,6 +143,9 @@ func (c *client) checkHistoryStart(from *replica.Start, seen string) error {
 	case !c.account().HasRoom(quota.PoolReaders, 1):
 		c.recordShareRefusal(quota.PoolReaders)
 		return errReaders
+	case c.lacksSpareMemory():
+		c.recordMemoryRefusal()
+		return errNoMemory
 	}
 	if err := followRestore(store, from, seen); err != nil {
 		return err

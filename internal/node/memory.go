@@ -64,6 +64,9 @@ func (n *Node) awaitsDisk() bool { return n.checkpointer.committing.Load() && n.
 // CountedBytes returns the size of the state that the memory bound applies to.
 func (h *Host) CountedBytes() int64 { return h.applied.Counted.Load() }
 
+// VolatileBytes returns the part of CountedBytes that one transaction may change.
+func (h *Host) VolatileBytes() int64 { return h.applied.Volatile.Load() }
+
 // OfferedMemory returns the counted bytes that this member has offered to hold, or false if it
 // cannot make an offer at present.
 func (h *Host) OfferedMemory() (bytes int64, ok bool) {

@@ -52,5 +52,13 @@ func (m *Machine) HasClaim(client, name string) bool {
 	return l != nil && l.first != nil && l.first.owner.client == client
 }
 
+// VolatileBytes returns the counted bytes of the records that may all change in one transaction,
+// when a node restarts or dies.
+func (m *Machine) VolatileBytes() int64 {
+	return PoolConnections.counted(int64(m.counts.Connections)) +
+		PoolClaims.counted(int64(m.claims.used)) +
+		m.counts.SessionBytes
+}
+
 // Unflushed returns how many records have changed since the last Flush.
 func (m *Machine) Unflushed() int { return len(m.changes) }

@@ -106,7 +106,8 @@ func (c *cluster) empty(w way, steps int) {
 	}
 	c.awaitAll("empty", func(s *status.Status) bool {
 		m := &s.Node.Machine
-		return messageBytes(s) == 0 && m.Subscriptions+m.OnceIDs+m.ClaimsHeld+m.ClaimsVacant == 0
+		onlyWorkers := m.Subscriptions == m.WorkQueues
+		return messageBytes(s) == 0 && onlyWorkers && m.OnceIDs+m.ClaimsHeld+m.ClaimsVacant == 0
 	})
 
 	c.await("storing again", func() bool {

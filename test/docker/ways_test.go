@@ -44,11 +44,11 @@ var ways = []way{
 	},
 	{
 		name:  "subscriptions",
-		fill:  func(c *cluster, step int) { c.sleep(fmt.Sprint(step), deepFilters(step)...) },
+		fill:  func(c *cluster, step int) { c.sleep(fmt.Sprint(step), longFilters(step)...) },
 		empty: func(c *cluster, step int) { c.forget(fmt.Sprint(step)) },
 	},
-	{name: "local", fill: func(c *cluster, step int) { c.stay(client.Options{}, deepFilters(step)...) }},
-	{name: "wills", fill: leaveWills},
+	{name: "local", fill: func(c *cluster, step int) { c.stay(client.Options{}, longFilters(step)...) }},
+	{name: "wills", fill: leaveWills, empty: forgetWills},
 	{name: "timers", fill: setTimers, empty: cancelTimers},
 	{name: "once", fill: publishOnce},
 	{name: "claims", fill: claim},
@@ -122,18 +122,20 @@ func work(c *cluster, step int) {
 	}
 }
 
-// deepFilters returns filters that share no level, and so take the most memory for their price.
-func deepFilters(step int) (filters []string) {
-	for i := range 2000 {
-		filters = append(filters, item(step, i, 0)+strings.Repeat("/x", 30))
+func longFilters(step int) (filters []string) {
+	for i := range 4000 {
+		filters = append(filters, item(step, i, 3000))
 	}
 	return filters
 }
 
-func leaveWills(c *cluster, _ int) {
-	will := &mqtt.Will{Topic: "gone", Payload: large[:60_000]}
-	together(300, func(int) { c.stay(client.Options{Will: will}) })
+// leaveWills connects clients whose wills outlast the restart.
+func leaveWills(c *cluster, step int) {
+	will := &mqtt.Will{Topic: "gone", Payload: large[:60_000], Delay: day}
+	together(300, func(i int) { c.stay(client.Options{ClientID: item(step, i, 0), SessionExpiry: day, Will: will}) })
 }
+
+func forgetWills(c *cluster, step int) { together(300, func(i int) { c.forget(item(step, i, 0)) }) }
 
 // instruct publishes messages with instructions.
 func (c *cluster) instruct(count int, payload []byte, instructions func(i int) client.Instructions) {
@@ -164,7 +166,7 @@ func claim(c *cluster, step int) {
 	for i := range 7000 {
 		names = append(names, topic.ClaimPrefix+item(step, i, 1000))
 	}
-	c.stay(client.Options{KeepAlive: 20, Ping: true}, names...)
+	c.stay(client.Options{KeepAlive: 10, Ping: true}, names...)
 }
 
 func connect(c *cluster, step int) {

@@ -127,8 +127,9 @@ type Progress struct {
 	Gaps   atomic.Int64                     // Machine.Gaps at that time: the cluster's long pauses, in ns
 	Counts atomic.Pointer[replica.Counts]   // Machine.Counts at that time
 
-	Counted atomic.Int64 // Machine.CountedBytes at that time
-	Unsaved atomic.Int64 // the bytes of memory that a checkpoint would take now
+	Counted  atomic.Int64 // Machine.CountedBytes at that time
+	Volatile atomic.Int64 // Machine.VolatileBytes at that time
+	Unsaved  atomic.Int64 // the bytes of memory that a checkpoint would take now
 
 	Skipped [event.MaxMembers]atomic.Uint64 // by member number: events that exceeded the member's budget
 }
@@ -146,6 +147,7 @@ func (p *Progress) Update(m *replica.Machine) {
 	p.Time.Store(m.Time())
 	p.Gaps.Store(m.Gaps())
 	p.Index.Store(m.Index())
+	p.Volatile.Store(m.VolatileBytes())
 	p.Counted.Store(m.CountedBytes())
 	p.Counts.Store(new(m.Counts()))
 }

@@ -20,6 +20,8 @@ type Node interface {
 	Restored() bool
 	// CountedBytes returns the size of the replicated state. It does not block.
 	CountedBytes() int64
+	// VolatileBytes returns the part of that size that one transaction may change.
+	VolatileBytes() int64
 	// OfferedMemory returns this member's offer, or false if it cannot make one at present.
 	OfferedMemory() (bytes int64, ok bool)
 	// OfferMemory replaces the offer, and returns when that has been applied.
@@ -47,6 +49,10 @@ type monitor struct {
 	offer   pace.Signal  // canHold is new
 	canHold atomic.Int64 // in counted bytes; 0 without a limit
 }
+
+// volatileCopies is how many copies of the volatile records a checkpoint needs beyond the usual
+// headroom. Slowing down clients cannot make such a checkpoint smaller.
+const volatileCopies = 2
 
 // restorePoll is how often Run looks whether the node has loaded its state.
 const restorePoll = 20 * time.Millisecond
@@ -90,6 +96,7 @@ func (m *monitor) measure() {
 	state := m.Node.CountedBytes()
 	load := m.Clients.MemoryLoad()
 	load.Counted += state
+	load.Reserved = volatileCopies * m.Node.VolatileBytes()
 	m.Heap.Leave(load.Outside)
 
 	before := m.Gauge.Usage()

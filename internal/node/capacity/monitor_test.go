@@ -23,6 +23,7 @@ func (*member) Restored() bool                 { return true }
 func (m *member) CountedBytes() int64          { return m.counted.Load() }
 func (m *member) OfferedMemory() (int64, bool) { return m.offered.Load(), true }
 func (*member) MemoryLoad() memory.Load        { return memory.Load{} }
+func (*member) VolatileBytes() int64           { return 0 }
 func (*member) Collect()                       {}
 func (*member) Leave(int64)                    {}
 

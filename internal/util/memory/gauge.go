@@ -34,8 +34,9 @@ const (
 
 // Load is what a process holds, by its own count. Sizes are in bytes.
 type Load struct {
-	Counted int64 // on the heap, at fixed prices
-	Outside int64 // in the operating system
+	Counted  int64 // on the heap, at fixed prices
+	Outside  int64 // in the operating system
+	Reserved int64 // not taken, but it may be needed at any moment
 }
 
 // Gauge estimates how much of its limit a process uses. Go knows the live heap only after a
@@ -86,8 +87,8 @@ func (g *Gauge) Update(now time.Time, r Reading, load Load) (collect bool) {
 
 	// A burst may take the room that is kept for it, except an eighth for garbage.
 	fixed := min(programBytes, g.limit.Bytes/8) + r.Stacks + load.Outside
-	g.setUsed(fixed + max(withHeadroom(lasting), latest.live+latest.live/8))
-	g.room.Store(withoutHeadroom(g.mark(ResumePercent)-fixed) - lasting)
+	g.setUsed(fixed + max(withHeadroom(lasting)+load.Reserved, latest.live+latest.live/8))
+	g.room.Store(withoutHeadroom(g.mark(ResumePercent)-fixed-load.Reserved) - lasting)
 
 	moved := max(load.Counted-latest.counted, latest.counted-load.Counted)
 	if moved > max(g.limit.Bytes/leastStep, g.Room()/4) {
@@ -99,7 +100,8 @@ func (g *Gauge) Update(now time.Time, r Reading, load Load) (collect bool) {
 	if moved == 0 && g.Pressure() == Enough {
 		recheck *= quietRechecks
 	}
-	return fixed+withHeadroom(r.Objects) >= g.mark(WarnPercent) && now.Sub(latest.at) >= recheck
+	atMost := fixed + withHeadroom(r.Objects) + load.Reserved
+	return atMost >= g.mark(WarnPercent) && now.Sub(latest.at) >= recheck
 }
 
 // withHeadroom adds to a live heap the room for garbage, buffers, a checkpoint and loading.
