@@ -74,7 +74,7 @@ func TestANodeThatIsShortOfMemoryRefusesOnlyGrowth(t *testing.T) {
 			n := startFilled(t, level)
 			ctx := kit.Context(t)
 			addr := n.Addr("mqtt").String()
-			session := client.Options{ClientID: "device", Resume: true, SessionExpiry: 3600}
+			session := client.Options{ClientID: "device", Resume: true, SessionExpiry: 3600, KeepAlive: 600}
 			device := kit.Dial(t, addr, session)
 			for _, filter := range []string{"stored", "$queue/q/jobs", "$foxmq/claim/old"} {
 				kit.Subscribe(t, device, filter, 1)
@@ -82,7 +82,7 @@ func TestANodeThatIsShortOfMemoryRefusesOnlyGrowth(t *testing.T) {
 			kit.Publish(t, device, "old", "1", 1, true)
 
 			n.fill(90)
-			c := kit.Dial(t, addr, client.Options{})
+			c := kit.Dial(t, addr, client.Options{KeepAlive: 600})
 			one := []byte("1")
 			for what, err := range map[string]error{
 				"a session":             n.connect(client.Options{ClientID: "new", SessionExpiry: 1}),
