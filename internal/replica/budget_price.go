@@ -91,7 +91,7 @@ func (m *Machine) countMessage(msg *Message) {
 func (m *Machine) countConnection(s *session) {
 	m.meter.count(1, recordPrice)
 	m.meter.count(len(s.client)+len(s.user), bytePrice)
-	m.meter.count(len(s.subscriptions)+len(s.workers())+len(s.queue.movable), recipientPrice)
+	m.meter.count(len(s.subscriptions)+len(s.workers())+len(s.suspended())+len(s.queue.movable), recipientPrice)
 	m.meter.count(s.subscriptionBytes/levelOverhead, stepPrice)
 }
 

@@ -98,5 +98,8 @@ func (s *session) asksForSenders() (asks bool) {
 	for _, w := range s.workers() {
 		asks = asks || w.sender
 	}
+	for _, w := range s.suspended() {
+		asks = asks || w.sender
+	}
 	return asks
 }

@@ -142,6 +142,19 @@ func TestJobsAreWokenResentAndPurgedInBatches(t *testing.T) {
 	}
 }
 
+func TestASuspendedWorkerStillAsksForSenders(t *testing.T) {
+	r := newReloaded(t, level.Rejoins, replica.DefaultLimits)
+	join := joining(1, "$queue/q/t")
+	join.Subscriptions[0].Sender = true
+
+	r.apply(0, &replica.Connect{Connection: 1, ClientID: "x", Expiry: 60})
+	r.apply(0, join)
+	r.apply(0, &replica.RemoveQueue{Name: "q"})
+	if !r.Resumption("x").Senders {
+		t.Error("the resumed session could be shown forged senders")
+	}
+}
+
 func TestRestsAndRepairsWaitForTheirLevel(t *testing.T) {
 	r := newReloaded(t, level.Shares, replica.DefaultLimits)
 	r.apply(0, &replica.Connect{Connection: 1, ClientID: "x"})
