@@ -155,6 +155,7 @@ func (p *publication) send(
 		send = to.SendCertain
 	}
 
+	awaitsAck := false
 	for message, err := range messages {
 		if err != nil {
 			return err
@@ -171,10 +172,12 @@ func (p *publication) send(
 			sent <- s
 		}
 		r.add(len(message))
+		awaitsAck = p.QoS > 0
 	}
 
-	// An acknowledgement stands even if its server has gone since, so only QoS 0 needs a flush.
-	if p.QoS > 0 {
+	// An acknowledgement stands even if its server has gone since. Without one, only a flush shows
+	// that a server was reached.
+	if awaitsAck {
 		return nil
 	}
 	return to.Flush(ctx)
