@@ -180,7 +180,7 @@ func (p *Pending) Repeated() bool { return p.sent.Repeated() }
 
 // Publish sends a message and waits until it is ordered, like Send and then Pending.Wait. A message
 // with a condition gets a random Once if it has none, so that its outcome is known even if the
-// server restarts meanwhile. A client adds up to 1,000 such IDs a second.
+// server restarts meanwhile. A process adds up to 1,000 such IDs a second.
 func (c *Client) Publish(ctx context.Context, m Message) (Place, error) {
 	p, err := c.send(ctx, m, (*client.Publisher).SendCertain)
 	if err != nil {

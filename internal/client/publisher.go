@@ -6,8 +6,6 @@ import (
 	"slices"
 	"sync"
 
-	"golang.org/x/time/rate"
-
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
@@ -28,7 +26,6 @@ type Publisher struct {
 	cancel     context.CancelFunc
 	over       chan struct{} // closed when the Publisher has ended
 	sending    chan struct{} // capacity 1: held during Send, so that messages go out in the order of the calls
-	drawn      *rate.Limiter // limits the IDs that SendCertain adds
 
 	mu      sync.Mutex
 	current *Client       // nil while there is no connection; guarded by mu
@@ -65,7 +62,6 @@ func NewPublisher(link Link) *Publisher {
 	p := &Publisher{
 		persistent: link.Options.SessionExpiry > 0, cancel: cancel,
 		over: make(chan struct{}), sending: make(chan struct{}, 1), changed: make(chan struct{}),
-		drawn:  rate.NewLimiter(drawnPerSecond, drawnBurst),
 		locals: locals{lock: make(chan struct{}, 1), all: map[uint32]*Subscriber{}},
 	}
 	o := link.Options

@@ -5,15 +5,20 @@ import (
 	"crypto/rand"
 	"slices"
 
+	"golang.org/x/time/rate"
+
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// A Publisher adds at most drawnPerSecond IDs a second, after a burst of drawnBurst. That takes 7%
+// A process adds at most drawnPerSecond IDs a second, after a burst of drawnBurst. That takes 7%
 // of the IDs that a cluster remembers, and leaves the rest to messages that cannot do without.
 const (
 	drawnPerSecond = 1000
 	drawnBurst     = 20_000
 )
+
+// drawnIDs is shared by all Publishers, since a program with many would fill the cluster's pool.
+var drawnIDs = rate.NewLimiter(drawnPerSecond, drawnBurst)
 
 // SendCertain sends a message for a caller that waits for its result before it sends the next. If
 // the message has a condition but no ID, it gets a random one, so that its outcome is known even if
@@ -29,7 +34,7 @@ func (p *Publisher) SendCertain(ctx context.Context, packet mqtt.Publish) (*Sent
 		return nil, err
 	}
 	answered := packet.QoS > 0 || c.results != nil
-	if !answered || c.level() < onceLevel || !p.drawn.Allow() {
+	if !answered || c.level() < onceLevel || !drawnIDs.Allow() {
 		return p.send(ctx, packet, plain)
 	}
 
