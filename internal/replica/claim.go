@@ -35,6 +35,7 @@ type claimTable struct {
 
 	lines     topic.Names[*line]      // by the topic $foxmq/holder/NAME
 	lapsed    container.Heap[*ticket] // the ticket that is removed first is on top
+	reserved  container.Heap[*ticket] // the held tickets with a reservation; they keep the running clock going
 	tickets   int                     // number of tickets in all lines
 	used      int                     // what counts towards Limits.Claims: the tickets, and the costs of the claimants
 	unsettled []*line                 // the lines whose first ticket has changed in the current transaction
@@ -62,7 +63,7 @@ type ticket struct {
 	since     int64  // the consensus time of that index
 	until     int64  // when a lapsed ticket is removed, on the running clock; 0 if it has not lapsed
 	reserved  int64  // nobody else gets the name before this time on the running clock; see resumeTicket
-	heapPlace        // in claimTable.lapsed
+	heapPlace        // in claimTable.lapsed or claimTable.reserved
 }
 
 // claimant is a connection that has tickets. It outlives the connection while they are lapsed.
@@ -300,9 +301,7 @@ func (m *Machine) removeTicket(t *ticket) {
 	} else {
 		t.next.prev = t.prev
 	}
-	if t.until != 0 {
-		m.claims.lapsed.Remove(t.heapIndex)
-	}
+	m.claims.unschedule(t)
 	l.length--
 	m.claims.tickets--
 	m.changes.drop(t)

@@ -211,7 +211,8 @@ func (l *loader) ticket() record {
 	name := string(l.Block(MaxClaimName))
 	if l.more() {
 		l.require(level.ResumedClaims)
-		t.reserved = l.time()
+		m.claims.reserve(t, l.time())
+		l.check(t.reserved > 0, "the end of a reservation is not a positive time")
 		l.check(t.token > 0, "a waiting ticket has reserved its name")
 	}
 

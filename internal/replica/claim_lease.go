@@ -47,7 +47,20 @@ type Closure struct {
 
 // Before implements container.Item.
 func (t *ticket) Before(other *ticket) bool {
-	return t.until < other.until || t.until == other.until && t.serial < other.serial
+	return t.due() < other.due() || t.due() == other.due() && t.serial < other.serial
+}
+
+// due returns when a lapsed ticket is removed, or a held one's reservation ends.
+func (t *ticket) due() int64 { return max(t.until, t.reserved) }
+
+// unschedule takes a ticket off its heap, if it is in one.
+func (all *claimTable) unschedule(t *ticket) {
+	switch {
+	case t.until != 0:
+		all.lapsed.Remove(t.heapIndex)
+	case t.reserved != 0:
+		all.reserved.Remove(t.heapIndex)
+	}
 }
 
 // surelyAfter returns a deadline at least d from now on the running clock, which is consensus time
@@ -81,9 +94,7 @@ func (m *Machine) lapseClaims(s *session) {
 func (all *claimTable) keepVacant(t *ticket, until int64) {
 	all.meter.count(1, recordPrice)
 
-	if t.until != 0 {
-		all.lapsed.Remove(t.heapIndex)
-	}
+	all.unschedule(t)
 	t.until = max(until, t.reserved)
 	all.lapsed.Push(t)
 	all.changes.touch(t)
@@ -110,19 +121,21 @@ func (m *Machine) noteClosure(e *End, res *Result) bool {
 	return true
 }
 
-// due returns the earliest time, on the running clock, at which a vacant name is freed,
-// or noDeadline.
-func (all *claimTable) due() int64 {
-	if len(all.lapsed) == 0 {
+// due returns the earliest time, on the running clock, at which a vacant name is freed or a
+// reservation ends, or noDeadline.
+func (all *claimTable) due() int64 { return min(firstDue(all.lapsed), firstDue(all.reserved)) }
+
+func firstDue(heap []*ticket) int64 {
+	if len(heap) == 0 {
 		return noDeadline
 	}
-	return all.lapsed[0].until
+	return heap[0].due()
 }
 
 // expireClaims frees the names that have been vacant for long enough, by removing their
 // lapsed tickets.
 func (m *Machine) expireClaims() {
-	for left := expireMost; left > 0 && m.claims.due() <= m.running.now; left-- {
+	for left := expireMost; left > 0 && firstDue(m.claims.lapsed) <= m.running.now; left-- {
 		t := m.claims.lapsed[0]
 		if m.owesWill(t.owner.client) { // it must not overwrite what the next holder publishes
 			m.claims.keepVacant(t, m.running.now+int64(ClaimProofPeriod))

@@ -58,18 +58,38 @@ func (m *Machine) resumeTicket(s *session, t *ticket, lease *Lease) {
 		m.removeTicket(waiting)
 	}
 
+	vacantUntil := t.until
+	m.claims.unschedule(t)
+	t.until = 0
+	t.reserved = 0
+
 	// A hasty request may be from before the loss, and then the process still believes in its
 	// other connection. It can safely hold twice, but nobody else may hold any sooner.
-	t.reserved = 0
 	if lease.Hasty {
-		t.reserved = t.until
+		m.claims.reserve(t, vacantUntil)
 	}
 
-	m.claims.lapsed.Remove(t.heapIndex)
-	t.until = 0
 	m.moveTicket(t, m.claimantFor(s))
 	m.giveToken(t)
 	m.claims.unsettled = append(m.claims.unsettled, t.line)
+}
+
+// reserve keeps a held ticket's name from all others until the given time on the running clock.
+func (all *claimTable) reserve(t *ticket, until int64) {
+	t.reserved = until
+	all.reserved.Push(t)
+}
+
+// endReservations ends one batch of the reservations whose time is over.
+func (m *Machine) endReservations() {
+	for left := expireMost; left > 0 && firstDue(m.claims.reserved) <= m.running.now; left-- {
+		m.meter.count(1, recordPrice)
+
+		t := m.claims.reserved[0]
+		m.claims.unschedule(t)
+		t.reserved = 0
+		m.changes.touch(t)
+	}
 }
 
 // releaseTicket removes a ticket that its client has given up. A ticket that is still reserved

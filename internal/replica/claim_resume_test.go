@@ -105,6 +105,25 @@ func TestAHastyResumeFreesTheNameNoSooner(t *testing.T) {
 	}
 }
 
+func TestAReservationRunsOutWhileTheNameIsHeld(t *testing.T) {
+	w, _ := resumableHolder(t)
+	resumed := w.comeBack("first", "", replica.Lease{Key: keyed.Key, Hasty: true})
+	for range 100 {
+		w.now += int64(200 * time.Millisecond)
+		w.apply(0, &replica.Tick{})
+	}
+
+	held, _ := w.ViewClaim("x")
+	if _, _, ticks := w.Beat(); ticks || held != resumed {
+		t.Errorf("the claim is %+v; the clock still runs: %v", held, ticks)
+	}
+
+	w.apply(2, &replica.Unsubscribe{Connection: 1, Filters: []string{"$foxmq/claim/x"}})
+	if next, _ := w.ViewClaim("x"); next.ClientID != "second" || next.Token == 0 {
+		t.Errorf("the name is not passed on at once: %+v", next)
+	}
+}
+
 func TestResumingNeedsNoQuota(t *testing.T) {
 	w := newReloaded(t, level.Highest, replica.DefaultLimits)
 	w.apply(1, &replica.Connect{Connection: 1, ClientID: "first", User: "ann"})

@@ -162,6 +162,9 @@ func (m *Machine) runDue(res *Result) {
 	if len(m.claims.lapsed) > 0 {
 		m.expireClaims()
 	}
+	if len(m.claims.reserved) > 0 {
+		m.endReservations()
+	}
 	m.expireBans(res)
 
 	m.runTimers(res)
