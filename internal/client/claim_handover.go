@@ -45,7 +45,12 @@ func (c *Claim) mayHaveTwin() bool {
 	if c.link.NewID != nil {
 		return false
 	}
-	return hasCode(c.conn.Err(), mqtt.SessionTakenOver) || time.Since(c.confirmed) > 2*c.conn.interval()
+
+	lease := 2 * c.conn.interval()
+	if own, err := time.ParseDuration(c.properties.Get("foxmq-lease")); err == nil {
+		lease = min(lease, own)
+	}
+	return hasCode(c.conn.Err(), mqtt.SessionTakenOver) || time.Since(c.confirmed) > lease
 }
 
 func (c *Claim) resumeAndRelease(ctx context.Context, link *Link) error {
