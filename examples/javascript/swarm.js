@@ -26,7 +26,6 @@ class Connection {
     this.ready = false
     this.error = null
     this.events = new EventEmitter()
-    this.deadline = setTimeout(() => this.fail(new Reconnect('the node is silent or has no quorum')), PATIENCE)
 
     this.client = mqtt.connect(`mqtt://${server}`, {
       protocolVersion: 5,
@@ -37,6 +36,8 @@ class Connection {
       reschedulePings: false, // otherwise a client that keeps sending may never notice that its node is silent
       properties: { userProperties: { 'foxmq-sender': '1' } } // removes forged senders
     })
+    this.deadline = setTimeout(() => this.fail(new Reconnect('the node is silent or has no quorum')), PATIENCE)
+
     this.client.on('connect', () => this.probe())
     this.client.on('message', (_topic, _payload, message) => this.onMessage(message))
     this.client.on('error', (error) => this.fail(new Reconnect(error.message || error.code)))

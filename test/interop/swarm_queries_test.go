@@ -48,9 +48,9 @@ func (s *swarm) retained(prefix string) map[string]string {
 }
 
 type claimRow struct {
-	Name, Holder string
-	Token        uint64
-	Waiting      int
+	Name, Holder  string
+	Token         uint64
+	Node, Waiting int
 }
 
 // claim returns the leaders' claim, or the zero value if the name is free.

@@ -19,10 +19,10 @@ func TestSwarm(t *testing.T) {
 	s := startSwarm(t)
 
 	for node := range s.Nodes {
-		leader := s.elect(s.languages[node%len(s.languages)], node)
+		winner := s.languages[node%len(s.languages)]
+		s.elect(winner, node)
 		s.survive("drain", node, func() {
-			command(t, nil, cluster.Binary(t), "drain", "--wait=0", "--admin-addr", s.Nodes[node].Admin)
-			s.expectResumed(leader)
+			s.drainLeader(winner, node)
 			s.Terminate(node)
 		})
 		s.restart(node)
@@ -146,7 +146,7 @@ func (s *swarm) awaitProgress() {
 
 // elect replaces the leaders, so that the one in a language leads on a node, and its rivals wait
 // on another.
-func (s *swarm) elect(winner language, node int) claimRow {
+func (s *swarm) elect(winner language, node int) {
 	if s.killLeaders != nil {
 		s.checkLeaders()
 	}
@@ -169,7 +169,7 @@ func (s *swarm) elect(winner language, node int) claimRow {
 			start(l, node+1)
 		}
 	}
-	return s.awaitLeader()
+	s.awaitLeader()
 }
 
 // awaitLeader waits until one leader leads and the others are in line.
@@ -182,9 +182,21 @@ func (s *swarm) awaitLeader() (claim claimRow) {
 	return claim
 }
 
-// expectResumed checks that the leader of a drained node is also the next one. Had it waited for
-// its lease, the name would have gone to a rival, since those have stayed in line.
-func (s *swarm) expectResumed(before claimRow) {
+// drainLeader drains the leader's node, and checks that it is also the next leader. Had it waited
+// for its lease, the name would have gone to a rival, since those have stayed in line.
+func (s *swarm) drainLeader(winner language, node int) {
+	// On a starved machine the node may have stalled, so that the leader has already left it.
+	before := s.awaitLeader()
+	for attempt := 1; before.Holder != winner.name+"-leader" || before.Node != node; attempt++ {
+		if attempt > 5 {
+			s.t.Fatalf("the leader in %s does not stay on node %d: %+v", winner.name, node, before)
+		}
+		s.elect(winner, node)
+		before = s.awaitLeader()
+	}
+
+	command(s.t, nil, cluster.Binary(s.t), "drain", "--wait=0", "--admin-addr", s.Nodes[node].Admin)
+
 	var after claimRow
 	s.await("the next leader", func() bool {
 		after = s.claim()
