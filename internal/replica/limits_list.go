@@ -153,28 +153,34 @@ func (all *Limits) with(values *LimitValues) Limits {
 func (m *Machine) Limits() Limits { return m.limits }
 
 // LimitUse returns how much of each limit of the cluster is used, and of a node's limit on the
-// fullest node. The other scopes have 0; ViewSessions shows what each session uses.
+// fullest node. The other scopes have 0; SessionUses shows what each session uses.
 func (m *Machine) LimitUse() LimitValues {
-	c := m.Counts()
 	used := LimitValues{
-		LimitSessions:          int64(c.Sessions),
 		LimitWillBytes:         m.willPool().Used,
 		LimitSubscriptionBytes: m.sessions.subscriptionBytes,
-		LimitWaiting:           int64(c.Queued),
-		LimitWaitingBytes:      c.QueuedBytes,
-		LimitRetained:          int64(c.Retained),
-		LimitRetainedBytes:     c.RetainedBytes,
-		LimitQueues:            int64(c.WorkQueues),
-		LimitOnceIDs:           int64(c.OnceIDs),
 		LimitClaims:            int64(m.claims.used),
-		LimitTimers:            int64(c.Timers),
-		LimitTimerBytes:        c.TimerBytes,
-		LimitBans:              int64(c.Bans),
-		LimitUsers:             int64(c.Entries - c.PermanentEntries),
-		LimitUserBytes:         int64(c.EntryBytes - c.PermanentEntryBytes),
 	}
+	c := m.Counts()
+	c.FillUse(&used)
+
 	for _, n := range m.members.nodes {
 		used[LimitConnections] = max(used[LimitConnections], int64(len(n.connections)))
 	}
 	return used
+}
+
+// FillUse sets the use of those limits that the counts show.
+func (c *Counts) FillUse(used *LimitValues) {
+	used[LimitSessions] = int64(c.Sessions)
+	used[LimitWaiting] = int64(c.Queued)
+	used[LimitWaitingBytes] = c.QueuedBytes
+	used[LimitRetained] = int64(c.Retained)
+	used[LimitRetainedBytes] = c.RetainedBytes
+	used[LimitQueues] = int64(c.WorkQueues)
+	used[LimitOnceIDs] = int64(c.OnceIDs)
+	used[LimitTimers] = int64(c.Timers)
+	used[LimitTimerBytes] = c.TimerBytes
+	used[LimitBans] = int64(c.Bans)
+	used[LimitUsers] = int64(c.Entries - c.PermanentEntries)
+	used[LimitUserBytes] = int64(c.EntryBytes - c.PermanentEntryBytes)
 }
