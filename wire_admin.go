@@ -177,6 +177,8 @@ func (i *instance) createAdminParts() {
 		Reading:  i.reading,
 		Problems: i.problems,
 	})
+	i.monitor.State = i.cluster
+
 	i.offload = drain.Node{
 		Load:    i.load,
 		Shed:    i.broker.Shed,
@@ -216,7 +218,7 @@ func (i *instance) readStatus() status.Status {
 		Alone:   i.backend.Alone(),
 		Node:    i.node.Status(),
 		Broker:  i.broker.Stats(),
-		Memory:  status.ReadMemory(),
+		Memory:  status.ReadMemory(i.memoryUsage()),
 		Users:   i.users.Stats(),
 		Guard:   i.guard.Stats(),
 		Doors:   i.listeners.Stats(),

@@ -45,6 +45,8 @@ func (s *Server) nodeRoutes() []route {
 			s.cfg.Cluster.History),
 		operation("GET /v1/problems", tokens.Viewer, "List the problems of all nodes, with cause and remedy",
 			s.cfg.Cluster.Problems),
+		operation("GET /v1/limits", tokens.Viewer, "List the cluster's limits and the nodes' memory, with their use",
+			s.cfg.Cluster.Limits),
 	)
 }
 

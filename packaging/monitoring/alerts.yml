@@ -218,6 +218,46 @@ groups:
           description: foxmq status names it. Read or remove them.
   - name: foxmq-clients
     rules:
+      - alert: FoxMQMemoryFull
+        expr: foxmq_problems{kind="memory_refuses"} > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses clients for lack of memory"
+          description: Give it more memory, or see what takes it with foxmq limits.
+      - alert: FoxMQMemoryNearlyFull
+        expr: foxmq_problems{kind=~"memory_nearly_full|memory_bound_near"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reports that memory is running out"
+          description: Give the nodes more memory, or see what takes it with foxmq limits.
+      - alert: FoxMQMemoryTooSmall
+        expr: foxmq_problems{kind="memory_too_small"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has less memory than the other nodes"
+          description: It can run out before the cluster stops storing. foxmq limits says how much it needs.
+      - alert: FoxMQSessionNearlyFull
+        expr: max by (job) (foxmq_problems{kind="session_nearly_full"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A session is full or nearly full"
+          description: foxmq status names the client, and the setting to raise.
+      - alert: FoxMQUserNearLimit
+        expr: max by (job, kind) (foxmq_problems{kind=~"quota_near|share_near"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "A user is near its quota or share"
+          description: foxmq status names the user, and what to raise.
+      - alert: FoxMQLimitsNotApplied
+        expr: max by (job, kind) (foxmq_problems{kind=~"limits_differ|limits_need_level"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A value under [limits] does not apply"
+          description: foxmq status says which, and why.
       - alert: FoxMQLimitNear
         expr: foxmq_problems{kind=~"cluster_limit_near|connections_near_limit"} > 0
         for: 2m
@@ -228,7 +268,7 @@ groups:
       - alert: FoxMQLimitReached
         expr: |
           increase(label_replace({__name__=~"foxmq_.+_refused_total", __name__!="foxmq_source_refused_total"}, "metric", "$1", "__name__", "(.+)")[10m:1m]) > 0
-          or on (job, instance) foxmq_problems{kind=~"cluster_limit_reached|node_limit_reached|share_reached|quota_reached"} > 0
+          or on (job, instance) foxmq_problems{kind=~"cluster_limit_reached|node_limit_reached|share_reached|quota_reached|memory_reached"} > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has reached a limit"

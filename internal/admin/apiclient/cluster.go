@@ -27,6 +27,11 @@ func (c *Client) Nodes(ctx context.Context) (inspect.Nodes, error) {
 	return clusterView[inspect.Nodes](ctx, c, "/v1/nodes")
 }
 
+// Limits returns the cluster's limits and the nodes' memory, with their use.
+func (c *Client) Limits(ctx context.Context) (Raw[inspect.LimitList], error) {
+	return c.ask(ctx, http.MethodGet, "/v1/limits", nil)
+}
+
 // clusterView gets a node's view of the cluster. Callers ask several nodes for it at once, so an
 // error in decoding names the node too.
 func clusterView[T any](ctx context.Context, c *Client, path string) (view T, _ error) {

@@ -29,6 +29,7 @@ type Node struct {
 	History  *Stream   `json:"history,omitzero" jsonschema:"the part of the ordered stream that the node keeps on disk"`
 	Problems []Problem `json:"problems,omitzero" jsonschema:"the problems that the node reports"`
 	Load     *Load     `json:"load,omitzero" jsonschema:"processor use and traffic in the last 5 seconds, and the progress of catching up"`
+	Capacity *Memory   `json:"memory,omitzero" jsonschema:"the memory that the node may use; absent if it knows of no limit"`
 }
 
 // Stream sums up the part of the ordered stream that a node keeps.
@@ -46,6 +47,8 @@ type Limit struct {
 	Max     int64  `json:"max"`
 	Bytes   bool   `json:"bytes,omitzero" jsonschema:"used and max count bytes"`
 	Cluster bool   `json:"cluster,omitzero" jsonschema:"the limit applies to the replicated state, and is the same on all nodes"`
+	Setting string `json:"setting,omitzero" jsonschema:"its key under [limits] in foxmq.toml"`
+	Scope   string `json:"scope,omitzero" jsonschema:"what that setting limits: cluster, node, session or transaction; used is that of the fullest node or session"`
 }
 
 // SessionsLimit is the name of the limit on persistent sessions. It is a released JSON value.

@@ -29,8 +29,8 @@ type kind struct {
 // kinds lists all kinds of problems. The overview page, foxmq status and the log all use it, and
 // tests compare the alert rules and docs/reference/problems.md with it. Problems of equal severity
 // are shown in this order, which puts causes before their effects.
-var kinds = slices.Concat(diskKinds, loadKinds, nodeKinds, memberKinds,
-	queueKinds, bridgeKinds, lossKinds(), clientKinds)
+var kinds = slices.Concat(diskKinds, memoryKinds, loadKinds, nodeKinds, memberKinds,
+	queueKinds, limitKinds, bridgeKinds, lossKinds(), clientKinds)
 
 // kindIndex returns the index of a kind in kinds, or -1 if only a later release knows it.
 func kindIndex(name string) int {
@@ -70,6 +70,10 @@ type check struct {
 	past     counters // earlier values of the counters; nil if only this one status is known
 	shortage shortage
 
+	clusterLimits []inspect.ClusterLimit // by replica.Limit; nil if they are not known
+	scan          inspect.Scan
+	unannounced   replica.LimitValues // what the node would ask for at a higher machine level
+
 	found []inspect.Problem
 
 	kind    *kind // the kind that is being checked
@@ -79,7 +83,7 @@ type check struct {
 
 // maxSubjects is how many problems of one kind a node lists. One more entry says how many are
 // left out.
-const maxSubjects = 20
+const maxSubjects = inspect.MaxNamed
 
 func (l *check) all() []inspect.Problem {
 	for i := range kinds {
@@ -136,7 +140,7 @@ func (l *check) reportGrowth(subject string, value, tolerated uint64, text strin
 }
 
 // nearLimit is the percentage of a limit at which its use becomes a problem.
-const nearLimit = 80
+const nearLimit = inspect.NearPercent
 
 // percent returns how much of a limit is used, or 0 if there is no limit.
 func percent[N int | int64](used, limit N) int {

@@ -50,32 +50,6 @@ var queueKinds = []kind{{
 			}
 		}
 	},
-}, {
-	name:     "cluster_limit_near",
-	alert:    "FoxMQLimitNear",
-	severity: inspect.Warning,
-	cluster:  true,
-	title:    "a limit of the cluster is nearly reached",
-	remedy:   "reduce the usage, which foxmq quota list shows; this limit cannot be raised",
-	find: func(l *check) {
-		for _, limit := range l.Limits {
-			used := percent(limit.Used, limit.Max)
-			l.report(limit.Cluster && used >= nearLimit, limit.Name, "the cluster's limit on %s is %d %% used",
-				limit.Label(), used)
-		}
-	},
-}, {
-	name: "cluster_limit_reached", alert: "FoxMQLimitReached", severity: inspect.Warning, cluster: true,
-	title: "a limit of the cluster is reached", remedy: "see docs/reference/limits.md",
-	find: func(l *check) {
-		m := &l.Node.Machine
-		l.reportGrowth("retained messages", m.RetainedRefused, 0, "messages were not retained at a limit")
-		l.reportGrowth("sessions", m.ConnectsRefused, 0, "connections were refused at a limit of the cluster")
-		l.reportGrowth("subscriptions", m.SubscriptionsRefused, 0, "subscriptions were refused at a limit")
-		l.reportGrowth("waiting deliveries", m.QueueRefused, 0, "deliveries were not queued at a limit")
-		l.reportGrowth("bans", m.BansRefused, 0, "bans were refused at their limit")
-		l.reportGrowth("users", m.EntriesRefused, 0, "changes of users and other entries were refused at their limit")
-	},
 }}
 
 // queue returns the text that names a queue in reports of problems. Reports of the queue's lost

@@ -29,6 +29,9 @@ import (
 type scene struct {
 	Status
 	queue    replica.QueueView
+	limits   replica.LimitsView
+	asked    replica.LimitValues
+	scan     inspect.Scan
 	shortage shortage
 	ledger   loss.Ledger
 	now      time.Time
@@ -48,6 +51,14 @@ func healthy(now time.Time) *scene {
 		Store:   SummarizeStore(store.Stats{DiskFree: lowDisk, CheckpointTime: now}),
 		Sources: []sources.Status{{Name: "ldap"}},
 		Bridges: []bridge.Status{{Name: "lake", Owned: true, Running: true, Limit: 100, Bytes: 50, Lost: 9}},
+		Memory:  Memory{Memory: inspect.Memory{Limit: 1000 << 20, Source: "container", Used: 799 << 20}},
+	}, limits: replica.LimitsView{
+		Limits: replica.DefaultLimits,
+		Bound:  250 << 20,
+		Announcements: []replica.Announcement{
+			{Member: 0, Memory: 200 << 20},
+			{Member: 1, Limits: replica.LimitValues{replica.LimitBans: int64(replica.DefaultLimits.Bans)}},
+		},
 	}, queue: replica.QueueView{
 		Name:          "jobs",
 		QueueSettings: replica.QueueSettings{Messages: 100, Bytes: 1000},
@@ -95,6 +106,17 @@ func faults() map[string]func(*scene) {
 		"dead_letters_nearly_full": func(s *scene) { s.queue.Dead.Bytes = 800 },
 		"cluster_limit_near":       func(s *scene) { s.Node.Machine.Bans = replica.DefaultLimits.Bans * 8 / 10 },
 		"cluster_limit_reached":    func(s *scene) { s.Node.Machine.RetainedRefused = s.count },
+
+		"session_nearly_full": func(s *scene) { s.scan.Sessions = nearest("truck-7", replica.LimitSessionWaiting) },
+		"quota_near":          func(s *scene) { s.scan.Quotas = nearest("", replica.LimitConnections) },
+		"share_near":          func(s *scene) { s.scan.Shares = nearest("", replica.LimitWillBytes) },
+		"limits_differ":       func(s *scene) { s.limits.Announcements[1].Limits[replica.LimitBans] = 50 },
+		"limits_need_level":   func(s *scene) { s.asked[replica.LimitBans] = 50 },
+
+		"memory_refuses":     func(s *scene) { s.Memory.Used, s.Memory.Refusing = 900<<20, true },
+		"memory_nearly_full": func(s *scene) { s.Memory.Used = 800 << 20 },
+		"memory_bound_near":  func(s *scene) { s.limits.Counted = 200 << 20 },
+		"memory_too_small":   func(s *scene) { s.limits.Bound = 1050 << 20 },
 
 		"bridge_fails":     func(s *scene) { s.Bridges[0].Failing, s.Bridges[0].Problem = true, "connection refused" },
 		"bridge_unowned":   func(s *scene) { s.Bridges[0].Owned = false },
@@ -148,6 +170,10 @@ func (w *watched) after(d time.Duration, faults ...func(*scene)) Status {
 	s.SetLimits(Limits{100, 100, 100})
 	w.meter.shortage = s.shortage
 	w.queues.Store(&[]replica.QueueView{s.queue})
+	w.limits.Store(&s.limits)
+	w.scan.Store(&s.scan)
+	w.Asked = func() replica.LimitValues { return s.asked }
+
 	status := w.examine(s.Status, w.now)
 	w.journal.update(status.Problems, w.now)
 	return status

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/node"
@@ -41,6 +43,7 @@ type collector struct {
 	users  []column // the metrics from sources.Status
 	bridge []column // the metrics from bridge.Status
 	losses []column // the metrics from loss.Total
+	limits []column // the metrics from inspect.Limit
 }
 
 // NewCollector returns a collector of the status that the function returns. The function must be
@@ -57,13 +60,14 @@ func NewCollector(of func() Status) prometheus.Collector {
 		users:  columns(reflect.TypeFor[sources.Status](), sourceMetrics, "source"),
 		bridge: columns(reflect.TypeFor[bridge.Status](), bridgeMetrics, "bridge"),
 		losses: columns(reflect.TypeFor[loss.Total](), lossMetrics, "reason"),
+		limits: columns(reflect.TypeFor[inspect.Limit](), limitMetrics, "limit"),
 	}
 }
 
 func (c *collector) Describe(to chan<- *prometheus.Desc) {
 	to <- c.build
 	to <- c.wrong
-	for _, m := range slices.Concat(c.fields, c.peers, c.seen, c.users, c.bridge, c.losses) {
+	for _, m := range slices.Concat(c.fields, c.peers, c.seen, c.users, c.bridge, c.losses, c.limits) {
 		to <- m.desc
 	}
 }
@@ -98,6 +102,9 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 	}
 	for _, b := range s.Bridges {
 		collect(to, c.bridge, reflect.ValueOf(b), b.Name)
+	}
+	for _, l := range s.Limits {
+		collect(to, c.limits, reflect.ValueOf(l), cmp.Or(l.Setting, l.Name))
 	}
 }
 

@@ -65,7 +65,7 @@ func numbers(t *testing.T, of reflect.Type, path string) (all []string) {
 			case []gossip.PeerStatus, []node.PeerStatus, []sources.Status, []bridge.Status, []loss.Total:
 			case []int, []membership.Proposal: // numbers of members count nothing
 			case []inspect.Traffic: // rates of the peers' counters
-			case []inspect.Limit: // they repeat other numbers
+			case []inspect.Limit: // see limitMetrics
 			case []inspect.Problem, []loss.Tally: // they are only counted, since clients choose their names
 			default:
 				t.Errorf("%s: its elements have no table of metrics", path)
@@ -124,6 +124,7 @@ func TestMetricsShowTheirFields(t *testing.T) {
 	s.Losses = []loss.Total{{Reason: "queue_full"}}
 	fill(reflect.ValueOf(&s.Losses[0]).Elem(), &next)
 	s.Problems = []inspect.Problem{{Kind: kindMissing, Subject: "member 1"}, {Kind: kindMissing, Subject: "member 2"}}
+	s.Limits = []inspect.Limit{{Name: "size of wills", Setting: "will_bytes", Used: 3, Max: 4}}
 	c := NewCollector(func() Status { return s })
 
 	var want strings.Builder
@@ -151,6 +152,7 @@ func TestMetricsShowTheirFields(t *testing.T) {
 	expect(s.Peers[0], peerMetrics, fmt.Sprintf("{peer=%q}", fmt.Sprint(s.Peers[0].Member)))
 	expect(s.Sources[0], sourceMetrics, `{source="http"}`)
 	expect(s.Bridges[0], bridgeMetrics, `{bridge="lake"}`)
+	expect(s.Limits[0], limitMetrics, `{limit="will_bytes"}`)
 	expect(s.Losses[0], lossMetrics, `{reason="queue_full"}`)
 	fmt.Fprintln(&want,
 		"# HELP foxmq_problems Problems of this kind that the node reports; foxmq status describes them.\n# TYPE foxmq_problems gauge")

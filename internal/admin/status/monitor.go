@@ -28,10 +28,16 @@ const (
 type Monitor struct {
 	// Processor measures the processor use; nil: it is unknown. Set it before Run.
 	Processor *cores.Watch
+	// State has the cluster's limits, and Asked returns the values that this node wants them to have.
+	// Either may be nil. Set them before Run.
+	State State
+	Asked func() replica.LimitValues
 
 	read       func() Status
 	readQueues func() ([]replica.QueueView, error)
 	queues     atomic.Pointer[[]replica.QueueView]
+	limits     atomic.Pointer[replica.LimitsView] // nil until the node has read its disk
+	scan       atomic.Pointer[inspect.Scan]
 	journal    *journal // only Run uses it
 
 	mu    sync.Mutex
@@ -45,6 +51,7 @@ type Monitor struct {
 func NewMonitor(read func() Status, queues func() ([]replica.QueueView, error), log *zap.Logger) *Monitor {
 	m := &Monitor{read: read, readQueues: queues, journal: newJournal(log), past: counters{}}
 	m.queues.Store(new([]replica.QueueView))
+	m.scan.Store(&inspect.Scan{})
 	return m
 }
 
@@ -70,6 +77,10 @@ func (m *Monitor) Run(ctx context.Context) {
 			}
 		}
 	})
+	if m.State != nil {
+		reader.Go(func() { m.follow(ctx, m.viewLimits) })
+		reader.Go(func() { m.follow(ctx, m.scanLimits) })
+	}
 
 	times, ok := m.sleep(ctx, 0)
 	for ; ok; times, ok = m.sleep(ctx, pace.Next(checkInterval)) {
@@ -111,6 +122,8 @@ func (m *Monitor) Status() Status {
 func (m *Monitor) examine(s Status, now time.Time) Status {
 	s.Load = m.meter.load
 	l := check{Status: &s, queues: *m.queues.Load(), now: now, past: m.past, shortage: m.meter.shortage}
+	m.addClusterLimits(&l)
+
 	s.Problems = m.dropTooRecent(l.all(), now)
 	m.past.forget(now)
 	return s

@@ -28,7 +28,8 @@ func projectFile(t *testing.T, path string) string {
 // series returns the names that a query can use.
 func series() []string {
 	names := []string{"foxmq_build_info", "foxmq_problems"}
-	for _, m := range slices.Concat(metrics, peerMetrics, nodePeerMetrics, sourceMetrics, bridgeMetrics, lossMetrics) {
+	labelled := slices.Concat(peerMetrics, nodePeerMetrics, sourceMetrics, bridgeMetrics, lossMetrics, limitMetrics)
+	for _, m := range slices.Concat(metrics, labelled) {
 		names = append(names, "foxmq_"+m.name)
 	}
 	status := reflect.TypeFor[Status]()

@@ -24,6 +24,7 @@ func TestMetricsPage(t *testing.T) {
 		{"Each other member", "peer", slices.Concat(peerMetrics, nodePeerMetrics)},
 		{"Each user source", "source", sourceMetrics},
 		{"Each bridge", "bridge", bridgeMetrics},
+		{"Each limit", "limit", limitMetrics},
 		{"Dropped messages", "reason", lossMetrics},
 		{
 			"Problems",

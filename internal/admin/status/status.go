@@ -21,12 +21,12 @@ import (
 	"github.com/foxmq/foxmq/internal/listener/iplimit"
 	"github.com/foxmq/foxmq/internal/listener/quic"
 	"github.com/foxmq/foxmq/internal/node"
-	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/loss"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/sources"
 	"github.com/foxmq/foxmq/internal/util/container"
+	"github.com/foxmq/foxmq/internal/util/memory"
 )
 
 // Status is the body of /status. Every number in it or in one of its parts needs a metric in
@@ -96,13 +96,17 @@ const AloneNote = "alone: there is no address book"
 type Memory struct {
 	Heap     int64 `json:"heap"`     // objects on the heap, including garbage
 	Resident int64 `json:"resident"` // resident memory of the process; -1 if the system does not report it
+
+	inspect.Memory // zero if the node knows of no limit
 }
 
 // ReadMemory returns the memory use. It does not stop the world, so it can be called often.
-func ReadMemory() Memory {
+func ReadMemory(usage memory.Usage) Memory {
 	sample := []rtmetrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 	rtmetrics.Read(sample)
 	m := Memory{Heap: int64(sample[0].Value.Uint64()), Resident: -1}
+	m.Memory = inspect.Memory{Limit: usage.Limit, Source: usage.Source, Used: usage.Used, Refusing: usage.Refusing}
+
 	if b, err := os.ReadFile("/proc/self/statm"); err == nil {
 		var size, resident int64
 		if _, err := fmt.Sscan(string(b), &size, &resident); err == nil {
@@ -111,16 +115,6 @@ func ReadMemory() Memory {
 	}
 	return m
 }
-
-// Limits are the settings that limit a node as a whole.
-type Limits struct{ MaxConnections, MaxPendingBytes, MaxQueuedBytesTotal int }
-
-// The flag names of the settings in Limits.
-const (
-	limitConnections = "max-connections"
-	limitPending     = "max-pending-bytes"
-	limitQueued      = "max-queued-bytes-total"
-)
 
 // Reading returns the part of the status that is sent to other nodes.
 func (s *Status) Reading(keepStream string, uptime time.Duration) inspect.Reading {
@@ -151,6 +145,10 @@ func (s *Status) Reading(keepStream string, uptime time.Duration) inspect.Readin
 	if n.Memory < 0 {
 		n.Memory = s.Memory.Heap
 	}
+	if s.Memory.Limit > 0 {
+		n.Capacity = new(s.Memory.Memory)
+	}
+
 	return inspect.Reading{
 		Node:     n,
 		Received: b.Received,
@@ -159,39 +157,6 @@ func (s *Status) Reading(keepStream string, uptime time.Duration) inspect.Readin
 		Order:    s.Node.OrderLatency,
 		Delivery: b.DeliveryLatency,
 	}
-}
-
-// SetLimits fills in the use of the node's own limits and of the cluster's.
-func (s *Status) SetLimits(own Limits) {
-	used, most := &s.Node.Machine, &replica.DefaultLimits
-	replicated := func(name string, used, most int64, bytes bool) inspect.Limit {
-		return inspect.Limit{Name: name, Used: used, Max: most, Bytes: bytes, Cluster: true}
-	}
-	s.Limits = []inspect.Limit{
-		{Name: limitConnections, Used: s.Broker.Connections, Max: int64(own.MaxConnections)},
-		{Name: limitPending, Used: int64(s.Node.PoolBytes), Max: int64(own.MaxPendingBytes), Bytes: true},
-		{Name: limitQueued, Used: s.Broker.QueuedBytes, Max: int64(own.MaxQueuedBytesTotal), Bytes: true},
-		replicated("retained messages", int64(used.Retained), int64(most.Retained), false),
-		replicated("size of retained messages", used.RetainedBytes, most.RetainedBytes, true),
-		replicated(inspect.SessionsLimit, int64(used.Sessions), int64(most.Sessions), false),
-		replicated("size of wills", used.SessionBytes, most.SessionBytes, true),
-		replicated("waiting deliveries", int64(used.Queued), int64(most.Queued), false),
-		replicated("size of waiting deliveries", used.QueuedBytes, most.QueuedBytes, true),
-		replicated("queues", int64(used.WorkQueues), int64(most.WorkQueues), false),
-		replicated("message IDs", int64(used.OnceIDs), int64(most.OnceIDs), false),
-		replicated("claims", int64(used.ClaimsHeld+used.ClaimsWaiting+used.ClaimsVacant), int64(most.Claims), false),
-		replicated("timers", int64(used.Timers), int64(most.Timers), false),
-		replicated("size of timers", used.TimerBytes, most.TimerBytes, true),
-		replicated("bans", int64(used.Bans), int64(most.Bans), false),
-		replicated("users", int64(used.Entries-used.PermanentEntries), int64(most.Entries), false),
-		replicated("size of users", int64(used.EntryBytes-used.PermanentEntryBytes), most.EntryBytes, true),
-	}
-}
-
-// use returns how much of a limit is used, in per cent.
-func (s *Status) use(name string) int {
-	l := container.Find(s.Limits, func(l inspect.Limit) bool { return l.Name == name })
-	return percent(l.Used, l.Max)
 }
 
 // PeerView returns this node's view of a member, or the zero value if the status has no entry for

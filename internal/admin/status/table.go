@@ -11,6 +11,10 @@ var metrics = []metric{
 		"memory_resident_bytes",
 		"Resident memory of the process; -1 if the system does not report it.",
 	},
+	{"Memory.Limit", "memory_limit_bytes", "Memory that the node may use; 0 if it knows of no limit."},
+	{"Memory.Used", "memory_used_bytes", "Use of that memory, including the room for garbage and checkpoints."},
+	{"Memory.Refusing", "memory_refusing", "Whether the node refuses clients for lack of memory (1) or not (0)."},
+	{"Memory.Needed", "memory_needed_bytes", "Memory that the node needs to match the others; 0 if it has enough."},
 
 	{"Node.Members", "node_members", "Nodes in the address book."},
 	{"Node.Connected", "node_peers_connected", "Other members to which this node is connected."},

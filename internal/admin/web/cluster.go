@@ -13,7 +13,7 @@ import (
 
 // A meter shows a warning once nearLimit per cent of its limit are used, and an alarm from atLimit
 // per cent on.
-const nearLimit, atLimit = 80, 95
+const nearLimit, atLimit = inspect.NearPercent, 95
 
 // cluster combines this node's view of the members with their own reports.
 type cluster struct {
@@ -103,7 +103,7 @@ func join(list admin.MemberList, answers inspect.Nodes) *cluster {
 }
 
 func meters(n *inspect.Node, replicated bool) (all []meter) {
-	const most = 16 // a faulty peer could report any number of limits
+	const most = 32 // a faulty peer could report any number of limits
 	for _, l := range n.Limits {
 		if l.Cluster == replicated && l.Max > 0 && len(all) < most {
 			all = append(all, meter{l, n.Node})

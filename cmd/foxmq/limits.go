@@ -1,0 +1,77 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foxmq/foxmq/internal/admin/apiclient"
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+)
+
+func newLimits() *cobra.Command {
+	cmd := newCommand("limits", "Show the cluster's limits and the nodes' memory, with their use")
+	return newListCommand(cmd, "show them as JSON", (*apiclient.Client).Limits,
+		func(cmd *cobra.Command, list *inspect.LimitList) error {
+			out := cmd.OutOrStdout()
+			if err := writeLimits(out, list.Data); err != nil {
+				return err
+			}
+			fmt.Fprintln(out)
+			if err := writeMemory(out, list.Members); err != nil {
+				return err
+			}
+
+			for _, silent := range list.Meta.Silent {
+				cmd.PrintErrf("Node %d did not answer: %s\n", silent.Node, escapeControls(silent.Reason))
+			}
+			if !list.Changeable {
+				cmd.PrintErrln("[limits] and the memory bound do not apply yet; see `foxmq level`.")
+				return nil
+			}
+
+			fmt.Fprintf(out, "\nThe stored data takes %s of the memory bound of %s.\n",
+				formatSize(list.Counted), formatSize(list.Bound))
+			cmd.PrintErrln("To change a limit, set it under [limits] in foxmq.toml on all nodes.")
+			return nil
+		})
+}
+
+func writeLimits(w io.Writer, limits []inspect.ClusterLimit) error {
+	t := newTable(w, "LIMIT\tPER\tUSED\tFULL\tVALUE\tDEFAULT\tFLOOR\tCEILING\tASKED FOR")
+	for _, l := range limits {
+		used := strconv.FormatInt(l.Used, 10)
+		if l.Bytes {
+			used = formatSize(l.Used)
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n",
+			printable(l.Setting), printable(l.Scope), used, formatPercent(l.Used, l.Max),
+			l.Exact(l.Max), l.Exact(l.Default), l.Exact(l.Floor), l.Exact(l.Ceiling), cmp.Or(l.Asked(), "-"))
+	}
+	return t.Flush()
+}
+
+func writeMemory(w io.Writer, members []inspect.MemberMemory) error {
+	t := newTable(w, "NODE\tMEMORY\tFROM\tUSED\tFULL\tREFUSING\tNEEDS\tCAN HOLD")
+	for _, member := range members {
+		cells := "-\t-\t-\t-\t-\t-"
+		if m := member.Memory; m != nil {
+			cells = fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%s", formatSize(m.Limit), printable(m.Source),
+				formatSize(m.Used), formatPercent(m.Used, m.Limit), yesNo(m.Refusing), formatOptionalSize(m.Needed))
+		}
+		fmt.Fprintf(t, "%d\t%s\t%s\n", member.Node, cells, formatOptionalSize(member.Offered))
+	}
+	return t.Flush()
+}
+
+func formatPercent(used, limit int64) string { return fmt.Sprintf("%d%%", 100*used/max(limit, 1)) }
+
+func formatOptionalSize(bytes int64) string {
+	if bytes == 0 {
+		return "-"
+	}
+	return formatSize(bytes)
+}

@@ -1,0 +1,97 @@
+package inspect
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+func (r *risen) scan() Scan {
+	r.t.Helper()
+	scan, err := r.ScanLimits(r.t.Context())
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return scan
+}
+
+// addTruck connects a persistent session that subscribes to the topic "0" and to further ones.
+func (r *risen) addTruck(number uint64, filters int) {
+	r.apply(&replica.Connect{Connection: number, ClientID: fmt.Sprint("truck-", number), User: "fleet", Expiry: 60})
+	for i := range filters {
+		subscriptions := []replica.Subscription{{Filter: fmt.Sprint(i), QoS: 1}}
+		r.apply(&replica.Subscribe{Connection: number, Subscriptions: subscriptions})
+	}
+}
+
+func (r *risen) broadcast(times int) {
+	for range times {
+		r.apply(&replica.Publish{Connection: 1, Message: replica.Message{Topic: "0", QoS: 1}})
+	}
+}
+
+func TestScanFindsEveryLimitOfASession(t *testing.T) {
+	r := newRisen(t)
+	r.addTruck(2, 8)
+	r.broadcast(400)
+
+	for l := range replica.LimitCount {
+		if l.Info().Scope != replica.PerSession {
+			continue
+		}
+
+		var ask replica.AskLimits
+		ask.Values[l] = r.scan().Highest[l] * 5 / 4
+		r.apply(&ask)
+		if found := r.scan().Sessions.Named; len(found) != 1 || found[0].Limit != l || found[0].Client != "truck-2" {
+			t.Errorf("%v at 80 %%: found %+v", l, found)
+		}
+
+		ask.Values[l]++
+		r.apply(&ask)
+		if found := r.scan().Sessions.Named; len(found) > 0 {
+			t.Errorf("%v below 80 %%: found %+v", l, found)
+		}
+	}
+}
+
+func TestScanNamesTheFullestAndCountsTheRest(t *testing.T) {
+	r := newRisen(t)
+	r.apply(&replica.AskLimits{Values: replica.LimitValues{replica.LimitSessionSubscriptions: 10}})
+	for i := range uint64(300) {
+		r.addTruck(100+i, 8)
+	}
+	r.addTruck(999, 9)
+
+	found := r.scan().Sessions
+	if found.Others != 281 || found.Named[0].Client != "truck-999" || found.Named[MaxNamed-1].Client != "truck-118" {
+		t.Errorf("found %+v", found)
+	}
+}
+
+func TestTheScannedShareIsWhatAUserGets(t *testing.T) {
+	for _, filter := range []string{"0", "$queue/jobs/0"} {
+		r := newRisen(t)
+		r.apply(&replica.AskLimits{Values: replica.LimitValues{replica.LimitWaiting: 1000}})
+		r.addTruck(2, 0)
+		r.apply(&replica.Subscribe{
+			Connection:    2,
+			Subscriptions: []replica.Subscription{{Filter: filter, QoS: 1}},
+			Queues:        &replica.QueueTerms{Window: 1},
+		})
+		r.apply(&replica.Disconnect{ClientID: "truck-2"})
+
+		r.broadcast(600)
+		if found := r.scan().Shares.Named; len(found) > 0 {
+			t.Errorf("%s: found %+v", filter, found)
+		}
+
+		r.broadcast(100)
+		found := r.scan().Shares.Named
+		r.broadcast(300)
+		if got := r.machine.Counts().Queued; len(found) != 1 || found[0].Max != int64(got) {
+			t.Errorf("%s: the user gets %d, but the scan found %+v", filter, got, found)
+		}
+	}
+}

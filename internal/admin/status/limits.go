@@ -1,0 +1,130 @@
+package status
+
+import (
+	"context"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/container"
+	"github.com/foxmq/foxmq/internal/util/memory"
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+// Limits are the settings that limit a node as a whole.
+type Limits struct{ MaxConnections, MaxPendingBytes, MaxQueuedBytesTotal int }
+
+// The names of the limits that are not in replica.Limits. All but the last are flags.
+const (
+	limitConnections = "max-connections"
+	limitPending     = "max-pending-bytes"
+	limitQueued      = "max-queued-bytes-total"
+	limitMemory      = "max-memory"
+	limitBound       = "memory-bound"
+)
+
+// limitMetrics are exported for each limit. The label "limit" has its setting, or else its name.
+var limitMetrics = []metric{
+	{"Used", "limit_used", "Use of the limit; for a limit of each session or node, by the fullest one."},
+	{"Max", "limit_max", "Value of the limit."},
+}
+
+// SetLimits fills in the use of the node's own limits. A Monitor adds those of the cluster.
+func (s *Status) SetLimits(own Limits) {
+	s.Limits = []inspect.Limit{
+		{Name: limitConnections, Used: s.Broker.Connections, Max: int64(own.MaxConnections)},
+		{Name: limitPending, Used: int64(s.Node.PoolBytes), Max: int64(own.MaxPendingBytes), Bytes: true},
+		{Name: limitQueued, Used: s.Broker.QueuedBytes, Max: int64(own.MaxQueuedBytesTotal), Bytes: true},
+	}
+	if m := &s.Memory; m.Limit > 0 {
+		s.Limits = append(s.Limits, inspect.Limit{Name: limitMemory, Used: m.Used, Max: m.Limit, Bytes: true})
+	}
+}
+
+// use returns how much of a limit is used, in per cent.
+func (s *Status) use(name string) int {
+	l := container.Find(s.Limits, func(l inspect.Limit) bool { return l.Name == name })
+	return percent(l.Used, l.Max)
+}
+
+// State reads the limits of the replicated state. *inspect.Cluster implements it.
+type State interface {
+	Index() uint64
+	ViewLimits() (replica.LimitsView, error)
+	ScanLimits(context.Context) (inspect.Scan, error)
+}
+
+// The pause between two scans grows by checkInterval for every visitsPerCheck sessions and accounts,
+// so scanning takes a small part of the time however many there are.
+const visitsPerCheck = 100_000
+
+// follow calls read at once, and again whenever the state has changed, until ctx ends. That function
+// returns the number of items that it has visited.
+func (m *Monitor) follow(ctx context.Context, read func(context.Context) (visited int, err error)) {
+	for ctx.Err() == nil {
+		index := m.State.Index()
+		visited, err := read(ctx) // fails only while the node starts or stops
+
+		pause := pace.Next(checkInterval) + checkInterval*time.Duration(visited/visitsPerCheck)
+		for pace.Sleep(ctx, pause) && err == nil && m.State.Index() == index {
+			pause = pace.Next(checkInterval)
+		}
+	}
+}
+
+func (m *Monitor) viewLimits(context.Context) (visited int, _ error) {
+	view, err := m.State.ViewLimits()
+	if err == nil {
+		m.limits.Store(&view)
+	}
+	return 0, err
+}
+
+func (m *Monitor) scanLimits(ctx context.Context) (visited int, _ error) {
+	scan, err := m.State.ScanLimits(ctx)
+	if err == nil {
+		m.scan.Store(&scan)
+	}
+	return scan.Visited, err
+}
+
+// addClusterLimits adds the latest readings of the replicated state to a check and its status.
+func (m *Monitor) addClusterLimits(l *check) {
+	latest := m.limits.Load()
+	if latest == nil {
+		return
+	}
+	view := *latest
+	l.Node.Machine.FillUse(&view.Used) // these figures are newer
+
+	l.scan = *m.scan.Load()
+	l.clusterLimits = inspect.DescribeLimits(&view, &l.scan)
+	for _, limit := range l.clusterLimits {
+		l.Limits = append(l.Limits, limit.Limit)
+	}
+	if !view.Changeable && m.Asked != nil {
+		l.unannounced = m.Asked()
+	}
+
+	if view.Bound > 0 {
+		bound := inspect.Limit{Name: limitBound, Used: view.Counted, Max: view.Bound, Bytes: true, Cluster: true}
+		l.Limits = append(l.Limits, bound)
+		l.Memory.Needed = l.neededMemory(&view)
+	}
+}
+
+// neededMemory returns the memory with which the node could hold all that the memory bound allows,
+// or 0 if it has enough.
+func (s *Status) neededMemory(view *replica.LimitsView) int64 {
+	offer := container.Find(view.Announcements, func(a replica.Announcement) bool { return a.Member == s.Member })
+	if offer.Memory == 0 || s.Memory.Limit == 0 {
+		return 0
+	}
+
+	// The offers of equal nodes differ too, and the room that a node keeps free covers that much.
+	lacks := (view.Bound - offer.Memory) * memory.PriceError * 150 / memory.ResumePercent
+	if lacks <= s.Memory.Limit/4 {
+		return 0
+	}
+	return s.Memory.Limit + lacks
+}
