@@ -31,9 +31,12 @@ func (p *Progress) Percent() int { return int(min(99, 100*p.Done.Load()/p.Total)
 // Bounds on a key, a value and all records together, in bytes. A record is copied several times on
 // its way to the disk, before it can be checked, so its bounds are not far above the real sizes.
 const (
-	maxKey           = 1 << 20  // a real key has at most one name of 64 KiB
-	maxValue         = 24 << 20 // real values: one replica.MaxCommand and a few names, or a bookmark of 12 MiB
-	maxRecords int64 = 16 << 30
+	maxKey   = 1 << 20  // a real key has at most one name of 64 KiB
+	maxValue = 24 << 20 // real values: one replica.MaxCommand and a few names, or a bookmark of 12 MiB
+
+	// A record can take twice its counted bytes and a little more: a retained message has its topic
+	// in both key and value, and the short names of its publisher are not counted.
+	maxRecords = 3 * replica.MaxStateBytes
 )
 
 // ReadRecords calls f with each record, up to the empty block that ends them. It fails if there are
