@@ -60,7 +60,7 @@ func newRestore() *cobra.Command {
 		}
 		return nil
 	}
-	for _, name := range []string{"secret-key-file", "secret-key", "data-dir"} {
+	for _, name := range []string{"secret-key-file", "secret-key", "data-dir", "max-memory"} {
 		cmd.Flags().AddFlag(settings.Lookup(name))
 	}
 	cmd.Flags().BoolVar(&check, "check", false, "only verify the backup, and show which cluster it comes from")
@@ -118,11 +118,15 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster bo
 	if err != nil {
 		return hint.On(err, store.ErrInUse, "stop the node first")
 	}
+
+	advise := warnOfMemory(cmd.ErrOrStderr(), b, o.MaxMemory)
 	var aside string
 	err = whileReading(cmd, b, func() (err error) { aside, err = b.Restore(r, id, newCluster); return err })
 	if err := errors.Join(err, r.Close()); err != nil {
 		return err
 	}
+	advise()
+
 	out := cmd.OutOrStdout()
 	fmt.Fprintf(out, "restored in %s: %s\n", id.DataDir, describeBackup(b))
 	if aside != "" {

@@ -38,6 +38,8 @@ type File struct {
 	// History describes the history in the file after Skip or Check, and the history written to
 	// disk after InstallHistory.
 	History *history.Contents
+	// OnRecord, if the caller sets it, is called with each record that is read.
+	OnRecord func(key, value []byte)
 
 	links    []epoch.Link
 	position *checkpoint.Position
@@ -150,6 +152,9 @@ func (f *File) discard(records checkpoint.Records) error {
 func (f *File) each(use func(key, value []byte) error) error {
 	err := checkpoint.ReadRecords(f.in, f.progress, func(key, value []byte) error {
 		f.outline.Add(key, value)
+		if f.OnRecord != nil {
+			f.OnRecord(key, value)
+		}
 		return use(key, value)
 	})
 	if read := f.progress.Done.Load(); err == nil && read != f.Records {
