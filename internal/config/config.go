@@ -44,6 +44,20 @@ const (
 // skips them; users/sources reads them.
 const SourcesKey = "source"
 
+// LimitsKey is the key of the table in SettingsFile that has the limits of the cluster. This package
+// skips it; node/capacity reads it.
+const LimitsKey = "limits"
+
+// TakeLimits removes the table of limits from a decoded SettingsFile, and returns it. Any other
+// value of that key stays, since it is the setting of the same name.
+func TakeLimits(settings map[string]any) map[string]any {
+	table, ok := settings[LimitsKey].(map[string]any)
+	if ok {
+		delete(settings, LimitsKey)
+	}
+	return table
+}
+
 // Off is stored in place of the number, size or time 0 in a field whose default is not 0, because a
 // zero field selects the default.
 const Off = -1

@@ -72,7 +72,7 @@ func (f *field) String() string {
 		return formatDuration(v)
 	case int:
 		if f.Type() == "bytes" {
-			return formatSize(v)
+			return FormatSize(int64(v))
 		}
 	}
 	return formatValue(f.value)

@@ -87,6 +87,8 @@ func mergeSettings(flags *pflag.FlagSet, path string, data []byte) error {
 	}
 	lines := tomlfile.Lines(data)
 	delete(settings, SourcesKey)
+	TakeLimits(settings)
+
 	var errs []error
 	byLine := func(a, b string) int { return cmp.Or(lines[a]-lines[b], strings.Compare(a, b)) }
 	for _, key := range slices.SortedFunc(maps.Keys(settings), byLine) {

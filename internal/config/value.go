@@ -37,7 +37,7 @@ func parseNumber(s string, least, most int64) (int64, error) {
 // units are the units of sizes, the largest first.
 var units = []struct {
 	name  string
-	bytes int
+	bytes int64
 }{{"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}}
 
 // parseBytes reads a number of bytes, plain or with a unit: 8388608 or 8MiB.
@@ -46,7 +46,7 @@ func parseBytes(s string, least, most int64) (int64, error) {
 	n, err := ParseSize(s)
 	if err != nil || n < least || n > most {
 		return 0, fmt.Errorf("want a size from %s to %s, such as 65536 or 64KiB",
-			formatSize(int(least)), formatSize(int(most)))
+			FormatSize(least), FormatSize(most))
 	}
 	return n, nil
 }
@@ -56,7 +56,7 @@ func ParseSize(s string) (int64, error) {
 	unit := int64(1)
 	for _, u := range units {
 		if digits, ok := strings.CutSuffix(s, u.name); ok {
-			s, unit = strings.TrimSpace(digits), int64(u.bytes)
+			s, unit = strings.TrimSpace(digits), u.bytes
 			break
 		}
 	}
@@ -67,13 +67,14 @@ func ParseSize(s string) (int64, error) {
 	return n * unit, err
 }
 
-func formatSize(n int) string {
+// FormatSize writes a number of bytes as ParseSize reads it.
+func FormatSize(n int64) string {
 	for _, u := range units {
 		if n >= u.bytes && n%u.bytes == 0 {
-			return strconv.Itoa(n/u.bytes) + u.name
+			return strconv.FormatInt(n/u.bytes, 10) + u.name
 		}
 	}
-	return strconv.Itoa(n)
+	return strconv.FormatInt(n, 10)
 }
 
 const day = 24 * time.Hour

@@ -114,6 +114,8 @@ func split(file string, data []byte) (all []*table, others map[string]any, err e
 		return nil, nil, err
 	}
 	delete(others, config.SourcesKey)
+	config.TakeLimits(others) // they need no restart either
+
 	lines := bytes.SplitAfter(data, []byte{'\n'})
 	copied := 0 // how many lines the data of the current table has so far
 	for _, e := range tomlfile.Expressions(data) {

@@ -1,0 +1,33 @@
+package node
+
+import (
+	"context"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// Announcement returns the limits and the memory that this member has announced, or false if it
+// cannot announce anything at present.
+func (h *Host) Announcement() (own replica.Announcement, ok bool) {
+	n := h.Node()
+	if n.Level() < level.AgreedLimits || !n.Quorum() {
+		return own, false
+	}
+
+	_ = h.Do(func(m *replica.Machine) { // fails only if the node has stopped
+		for _, a := range m.Announcements() {
+			if a.Member == n.number() {
+				own = a
+				ok = true
+			}
+		}
+	})
+	return own, ok
+}
+
+// AskLimits replaces the values that this member asks for, and returns when that has been applied.
+func (h *Host) AskLimits(ctx context.Context, values replica.LimitValues) error {
+	_, err := h.Node().order(ctx, &replica.AskLimits{Values: values})
+	return err
+}

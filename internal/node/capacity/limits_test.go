@@ -1,0 +1,105 @@
+package capacity
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/hint"
+)
+
+func TestMistakesInLimitsAreExplained(t *testing.T) {
+	for lines, want := range map[string]string{
+		"sesions = 100":                  "did you mean sessions?",
+		"max-connections = 100":          "must stand above [limits]",
+		"sessions = 0":                   "f:2: limit sessions: want a number from 10 to",
+		"sessions = '1MiB'":              "want a number",
+		"sessions = [100]":               "want a number",
+		"waiting-bytes = '11GiB'":        "want a size from 1MiB to 10GiB",
+		"replay = 2000":                  "fixed at 1024",
+		"once-ids = 100\nonce_ids = 200": "f:3: the limit once_ids is set twice",
+	} {
+		_, err := parseTable("f", []byte("[limits]\n"+lines))
+		if err == nil || !strings.Contains(err.Error()+hint.Of(err), want) {
+			t.Errorf("%s: %v (%s), want %s", lines, err, hint.Of(err), want)
+		}
+	}
+
+	if _, err := ParseLimits("sessions=100,000"); err == nil {
+		t.Error("a number with a comma is accepted")
+	}
+}
+
+// askingMember remembers what it has announced.
+type askingMember struct {
+	sync.Mutex
+	able  bool
+	asked replica.LimitValues
+	times int
+}
+
+func (*askingMember) Restored() bool                  { return true }
+func (*askingMember) Do(func(*replica.Machine)) error { return context.Canceled }
+
+func (m *askingMember) Announcement() (replica.Announcement, bool) {
+	m.Lock()
+	defer m.Unlock()
+	return replica.Announcement{Limits: m.asked}, m.able
+}
+
+func (m *askingMember) AskLimits(_ context.Context, values replica.LimitValues) error {
+	m.Lock()
+	defer m.Unlock()
+	m.asked = values
+	m.times++
+	return nil
+}
+
+func TestLimitsAreAnnouncedOnlyWhenTheyDiffer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "foxmq.toml")
+		write := func(lines string) { os.WriteFile(path, []byte("[limits]\n"+lines), 0o600) }
+		limits, err := LoadLimits("bans=20", path, zap.NewNop())
+		if err != nil {
+			t.Fatal(err)
+		}
+		member := &askingMember{}
+		go limits.Run(t.Context(), member)
+
+		given := replica.LimitValues{replica.LimitBans: 20}
+		both := replica.LimitValues{replica.LimitBans: 20, replica.LimitWaitingBytes: 1 << 30}
+		for _, step := range []struct {
+			what  string
+			do    func()
+			asked replica.LimitValues
+			times int
+		}{
+			{"a low level", func() {}, replica.LimitValues{}, 0},
+			{"the rise", func() { member.able = true }, given, 1},
+			{"a new file", func() { write("bans = 30\nwaiting_bytes = 'default'") }, both, 2},
+			{"the same values", func() { write("waiting-bytes = '1GiB'") }, both, 2},
+			{"a mistake", func() { write("waiting_bytes = 1") }, both, 2},
+			{"a restore", func() { member.asked = replica.LimitValues{} }, both, 3},
+			{"a removed line", func() { write("") }, given, 4},
+		} {
+			member.Lock()
+			step.do()
+			member.Unlock()
+			time.Sleep(time.Minute)
+
+			member.Lock()
+			if member.asked != step.asked || member.times != step.times {
+				t.Errorf("after %s: %v in %d announcements", step.what, member.asked, member.times)
+			}
+			member.Unlock()
+		}
+	})
+}
