@@ -47,6 +47,7 @@ func Mosquitto(path, dir string, tell func(string)) ([]files.File, error) {
 	}
 	t.addListeners()
 	t.addLimits()
+	t.addQueueLimits()
 	t.addBridges()
 	if prefix := t.global.take("clientid_prefixes"); prefix.value != "" {
 		t.want(!strings.Contains(prefix.value, "*"), prefix,

@@ -53,6 +53,10 @@ func TestDifferencesAreReported(t *testing.T) {
 	for _, c := range []struct{ text, want, not string }{
 		{"password_file p", "only this machine can connect", "no counterpart"},
 		{"per_listener_settings true\nallow_anonymous true\nlistener 1", "follows no listener", "login = true"},
+		{"max_queued_messages 200\nmax_queued_bytes 1000", "session_waiting stays 65536", "[limits]"},
+		{"max_queued_messages 0", "session_waiting = 33554432\nsession_waiting_bytes = 10737418240\n", "stays"},
+		{"max_queued_messages 70000\nmax_queued_bytes 9", "[limits]\nsession_waiting = 70000\n", "_waiting_bytes ="},
+		{"max_queued_bytes 5000000000", "[limits]\nsession_waiting_bytes = 5000000000\n", "session_waiting ="},
 		{"listener 1\nmax_qos 1", "max_qos: no counterpart", "left out"},
 		{"listener 1\nlistener 2\nprotocol mqttsn", "only the protocols mqtt and websockets", "Unix socket"},
 		{"listener 1\nlistener 0 /s\nprotocol websockets", "Unix socket supports neither", "only the protocols"},

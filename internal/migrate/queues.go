@@ -1,0 +1,51 @@
+package migrate
+
+import (
+	"fmt"
+	"strconv"
+
+	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// addQueueLimits carries over the limits on a session's queue where they are higher than FoxMQ's.
+func (t *translation) addQueueLimits() {
+	messages := t.global.take("max_queued_messages")
+	bytes := t.global.take("max_queued_bytes")
+
+	raised := table{}
+	t.raiseLimit(raised, messages, replica.LimitSessionWaiting)
+	if len(raised) > 0 && bytes.value == "" {
+		// Mosquitto then has no limit on bytes, and ours would keep the queue from growing.
+		bytes = option{label: messages.label, value: "0"}
+	}
+	t.raiseLimit(raised, bytes, replica.LimitSessionWaitingBytes)
+
+	if len(raised) > 0 {
+		t.settings[config.LimitsKey] = raised
+	}
+}
+
+func (t *translation) raiseLimit(raised table, o option, limit replica.Limit) {
+	if o.value == "" {
+		return
+	}
+	value, err := strconv.ParseInt(o.value, 10, 64)
+	if err != nil {
+		t.want(false, o, "want a number")
+		return
+	}
+
+	ceiling := limit.Info().Ceiling
+	if value <= 0 || value > ceiling { // 0 means no limit
+		value = ceiling
+	}
+	if ours := replica.DefaultLimits.Get(limit); value <= ours {
+		t.note(o, fmt.Sprintf("not lowered; the limit %v stays %d", limit, ours))
+		return
+	}
+
+	raised[limit.String()] = value
+	t.note(o, fmt.Sprintf("now %v = %d in [limits] (all sessions together have waiting_bytes = %s)",
+		limit, value, config.FormatSize(replica.DefaultLimits.QueuedBytes)))
+}
