@@ -74,7 +74,8 @@ func newRoot(std stdio) (root *cobra.Command, started *bool) {
 	addSection(root, "Use the broker",
 		newPub(), newSub(), newGet(), newClaim(), newRequest(), newReply(), newReceipt(), newBench())
 	addSection(root, "Control access", newUser(), newToken(), newBan(), newDisconnect(), newQuota())
-	addSection(root, "Manage messages", newQueue(), newClaims(), newTimers(), newRetained(), newHistory(), newBridge())
+	addSection(root, "Manage messages",
+		newSession(), newQueue(), newClaims(), newTimers(), newRetained(), newHistory(), newBridge())
 	addSection(root, "Watch the cluster", newHealth(), newStatus(), newTrace())
 	addSection(root, "Maintain the cluster",
 		newMembers(), newLevel(), newDrain(), newRebalance(), newFound(), newBackup(), newRestore(), newLog())

@@ -30,6 +30,10 @@ func (s *Server) clientRoutes() []route {
 			"A client with its subscriptions, queue and messages in flight", s.showClient),
 		operation("DELETE /v1/clients/{clientid...}", tokens.Administrator,
 			"Disconnect a client", ordered(s.disconnect)),
+		operation("GET /v1/sessions", tokens.Viewer,
+			"List the persistent sessions, with their backlog and when they were last seen", s.cfg.Cluster.Sessions),
+		operation("POST /v1/sessions/remove", tokens.Administrator,
+			"Remove the disconnected sessions that meet all given filters", s.removeSessions),
 		operation("GET /v1/subscriptions", tokens.Viewer,
 			"List the subscriptions of all clients, sorted by topic filter", s.cfg.Cluster.Subscriptions),
 	)

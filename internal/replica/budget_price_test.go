@@ -304,6 +304,12 @@ var linearCommands = map[string]costlyCommand{
 		p.must(0, subscription(1, series(n, "%d")...))
 		return &replica.Disconnect{ClientID: "own", EndSession: true}
 	},
+	"RemoveSession ends subscriptions": func(p *priced, n int) replica.Command {
+		p.must(0, subscription(1, series(n, "%d")...))
+		p.must(0, &replica.End{Connection: 1})
+		own, _ := p.ViewSession("own")
+		return &replica.RemoveSession{ClientID: "own", Connect: own.Connect}
+	},
 	"ForgetClaims": func(p *priced, n int) replica.Command {
 		names := subscription(1, series(n, "$foxmq/claim/%d")...)
 		names.Lease = nil

@@ -147,6 +147,8 @@ func (d *decoder) fields(kind byte) Command {
 		return d.caughtUp()
 	case kindApprove:
 		return d.approve()
+	case kindRemoveSession:
+		return d.removeSession()
 	case kindAskLimits:
 		return &AskLimits{Values: d.limitValues()}
 	case kindOfferMemory:

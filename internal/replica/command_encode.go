@@ -51,6 +51,9 @@ const (
 	kindOfferMemory
 )
 
+// kindRemoveSession is the kind of a RemoveSession.
+const kindRemoveSession = 80
+
 // The flags of a message's encoding. Its two lowest bits are the QoS.
 const (
 	flagRetain = 1 << (iota + 2)

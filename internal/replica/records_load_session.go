@@ -35,14 +35,7 @@ func (l *loader) session() record {
 		}
 	}
 	if flags&sessionConnectedAt != 0 {
-		l.require(level.Presence)
-		s.connectedAt = l.pastIndex()
-		hasInstructions := l.bool()
-		if hasInstructions {
-			kind := l.Byte()
-			l.check(kind == kindInstructions, "the will's instructions begin with a wrong kind byte")
-			s.willInstructions = l.instructions()
-		}
+		l.sessionDetails(s)
 	}
 	if flags&sessionWill != 0 {
 		s.will = l.newMessage()

@@ -41,6 +41,7 @@ type session struct {
 
 	willInstructions *Instructions // nil unless the will has some
 	connectedAt      uint64        // index of the CONNECT of conn; 0 if that was below level.Presence
+	leftAt           int64         // consensus time of the end of conn; 0 if connected, or below level.LastSeen
 	sender           *Sender       // see senderOf
 
 	subscriptions map[string]*storedSubscription // by filter, shared ones included
@@ -110,6 +111,7 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 	n := m.members.nodes[res.Node]
 	s.conn = Conn{Node: res.Node, Incarnation: n.incarnation, Number: c.Connection}
 	s.connected = true
+	s.leftAt = 0
 	s.expiry = c.Expiry
 	s.willDelay = c.WillDelay
 	if (overtaken != Conn{}) {

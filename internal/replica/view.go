@@ -24,6 +24,11 @@ type SessionView struct {
 	// What counts towards Limits.Queue and Limits.QueueBytes.
 	Waiting      int
 	WaitingBytes int64
+
+	User      string
+	Anonymous bool   // false with an empty User if the client last connected below level.Shares
+	Connect   uint64 // index of the last CONNECT; 0 if that was below level.Presence
+	leftAt    int64  // see Machine.LastSeen
 }
 
 func (s *session) view() SessionView {
@@ -38,6 +43,10 @@ func (s *session) view() SessionView {
 		Unfinished:    s.queue.live,
 		Waiting:       s.queue.live - s.queue.replayed - s.queue.direct.count,
 		WaitingBytes:  s.queue.bytes,
+		User:          s.user,
+		Anonymous:     s.anonymous,
+		Connect:       s.connectedAt,
+		leftAt:        s.leftAt,
 	}
 	if !s.connected && s.expiry != Never {
 		v.Ends = s.endsAt()

@@ -75,7 +75,7 @@ func (c *Cluster) storedClient(m *replica.Machine, q *DetailQuery) *ClientDetail
 	if !ok {
 		return nil
 	}
-	d := newDetail(m, q, c.describeStored(&s))
+	d := newDetail(m, q, c.describeStored(m, &s))
 	for delivery := range m.ViewQueue(q.ClientID) {
 		d.Queue = append(d.Queue, q.showDelivery(delivery))
 		if len(d.Queue) == shownMessages {

@@ -22,7 +22,7 @@ type Client struct {
 	Connected      bool      `json:"connected"`
 	Persistent     bool      `json:"is_persistent" jsonschema:"its session belongs to the cluster, and can outlive the connection"`
 	ExpiryInterval uint32    `json:"expiry_interval" jsonschema:"seconds that the session outlives the connection"`
-	DisconnectedAt time.Time `json:"disconnected_at,omitzero" jsonschema:"when the client disconnected; only for a session that will expire"`
+	DisconnectedAt time.Time `json:"disconnected_at,omitzero" jsonschema:"when the client disconnected, if that is known"`
 	ExpiresAt      time.Time `json:"expires_at,omitzero" jsonschema:"when the session will expire"`
 	Subscriptions  int       `json:"subscriptions_cnt"`
 	Queued         int       `json:"mqueue_len" jsonschema:"messages that wait to be sent"`
@@ -150,7 +150,7 @@ func (c *Cluster) storedClients(answered []int) source[ClientQuery, Client] {
 		},
 		row: func(m *replica.Machine, k key) *Client {
 			if s, ok := m.ViewSession(k.client); ok {
-				return c.describeStored(&s)
+				return c.describeStored(m, &s)
 			}
 			return nil
 		},
@@ -204,14 +204,16 @@ func storedKey(s *replica.SessionView, sort string) key {
 	return k
 }
 
-func (c *Cluster) describeStored(s *replica.SessionView) *Client {
+func (c *Cluster) describeStored(m *replica.Machine, s *replica.SessionView) *Client {
 	row := &Client{
 		ClientID: s.ClientID, Node: s.Node, Connected: s.Connected, Persistent: s.Persistent, ExpiryInterval: s.Expiry,
 		Subscriptions: s.Subscriptions, Queued: s.Unfinished,
 	}
 	if s.Ends != 0 {
 		row.ExpiresAt = c.cfg.State.SystemTime(s.Ends)
-		row.DisconnectedAt = row.ExpiresAt.Add(-time.Duration(s.Expiry) * time.Second)
+	}
+	if seen := m.LastSeen(s); seen != 0 {
+		row.DisconnectedAt = c.cfg.State.SystemTime(seen - m.Gaps()) // SystemTime adds them
 	}
 	return row
 }
