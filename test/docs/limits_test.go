@@ -33,6 +33,22 @@ func TestClusterLimits(t *testing.T) {
 	golden.Compare(t, root+"/"+path, page)
 }
 
+func TestRangesOfClusterLimits(t *testing.T) {
+	page := read(t, "docs/reference/limits.md")
+	for limit := range replica.LimitCount {
+		info := limit.Info()
+		cells := message.NewPrinter(language.English).Sprintf("| %d | %d |", info.Floor, info.Ceiling)
+		if limit.InBytes() {
+			cells = fmt.Sprintf("| %s | %s |", size(info.Floor), size(info.Ceiling))
+		}
+
+		row := regexp.MustCompile("`" + info.Name + "`[^|]*" + regexp.QuoteMeta(cells))
+		if info.Floor != info.Ceiling && !row.MatchString(page) {
+			t.Errorf("the page does not give %v the range %s", limit, cells)
+		}
+	}
+}
+
 // size writes a number of bytes in the largest unit that divides it.
 func size(n int64) string {
 	units := []string{"B", "KiB", "MiB", "GiB"}
