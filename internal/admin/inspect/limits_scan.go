@@ -91,7 +91,9 @@ func (scan *Scan) addSession(s *replica.SessionUse) {
 	n := Near{Client: s.Client, Holder: replica.Holder{Kind: replica.UserHolder, Name: s.User}}
 	for _, use := range s.Uses {
 		scan.Highest[use.Limit] = max(scan.Highest[use.Limit], use.Used)
-		if fullness(use) > fullness(n.Use) {
+
+		meantToFill := s.Evicts && use.Limit != replica.LimitSessionSubscriptions
+		if !meantToFill && fullness(use) > fullness(n.Use) {
 			n.Use = use
 		}
 	}

@@ -56,6 +56,19 @@ func TestScanFindsEveryLimitOfASession(t *testing.T) {
 	}
 }
 
+func TestASessionThatDropsTheOldestMayBeFull(t *testing.T) {
+	r := newRisen(t)
+	r.apply(&replica.AskLimits{Values: replica.LimitValues{replica.LimitSessionWaiting: 100}})
+	r.apply(&replica.SetQuota{User: "fleet", Limits: replica.AllAmounts(replica.NoQuota), AtLimit: replica.DropOldest})
+	r.addTruck(2, 1)
+	r.apply(&replica.Disconnect{ClientID: "truck-2"})
+	r.broadcast(110)
+
+	if scan := r.scan(); len(scan.Sessions.Named) > 0 || scan.Highest[replica.LimitSessionWaiting] != 100 {
+		t.Errorf("found %+v", scan)
+	}
+}
+
 func TestScanNamesTheFullestAndCountsTheRest(t *testing.T) {
 	r := newRisen(t)
 	r.apply(&replica.AskLimits{Values: replica.LimitValues{replica.LimitSessionSubscriptions: 10}})

@@ -29,6 +29,9 @@ var queueKinds = []kind{{
 	find: func(l *check) {
 		for i := range l.queues {
 			q := &l.queues[i]
+			if q.AtLimit == replica.DropOldest { // it is meant to be full
+				continue
+			}
 			if used := laneUse(q, q.Live); used >= nearLimit && !q.Refusing && l.mayName() {
 				l.report(true, queue(q), "%s is %d %% full (messages: %d, workers: %d)",
 					queue(q), used, q.Live.Waiting+q.Live.Assigned, q.Live.Members)
@@ -59,7 +62,7 @@ func queue(q *replica.QueueView) string { return loss.Owner{Kind: loss.Queue, Na
 // laneUse returns how full a queue's messages or its dead letters are, in per cent of the limit on
 // count or on bytes, whichever is higher.
 func laneUse(q *replica.QueueView, lane replica.LaneView) int {
-	return max(percent(lane.Waiting+lane.Assigned, int(q.Messages)), percent(lane.Bytes, int(q.Bytes)))
+	return max(percent(lane.Waiting+lane.Assigned, int(q.Messages)), percent(int64(lane.Bytes), q.Bytes))
 }
 
 // eachBridge returns a function for the field kind.find. That function runs the given check on

@@ -70,6 +70,13 @@ func TestWarningsNameTheSubjectAndTheSetting(t *testing.T) {
 	}
 }
 
+func TestAQueueThatDropsTheOldestMayBeFull(t *testing.T) {
+	dropsOldest := func(s *scene) { s.queue.AtLimit = replica.DropOldest }
+	if found := watch().after(time.Hour, faults()["queue_nearly_full"], dropsOldest).Problems; len(found) > 0 {
+		t.Errorf("found %+v", found)
+	}
+}
+
 // largeState has a million sessions, and changes until a certain time.
 type largeState struct {
 	State
