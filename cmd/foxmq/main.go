@@ -76,7 +76,7 @@ func newRoot(std stdio) (root *cobra.Command, started *bool) {
 	addSection(root, "Control access", newUser(), newToken(), newBan(), newDisconnect(), newQuota())
 	addSection(root, "Manage messages",
 		newSession(), newQueue(), newClaims(), newTimers(), newRetained(), newHistory(), newBridge())
-	addSection(root, "Watch the cluster", newHealth(), newStatus(), newTrace())
+	addSection(root, "Watch the cluster", newHealth(), newStatus(), newLimits(), newTrace())
 	addSection(root, "Maintain the cluster",
 		newMembers(), newLevel(), newDrain(), newRebalance(), newFound(), newBackup(), newRestore(), newLog())
 	addSection(root, "Other", newVersion())

@@ -87,6 +87,8 @@ func (b tour) overview() {
 	b.open("/nodes", "Node 3", "max-pending-bytes", "persistent sessions")
 	b.await(`$$(".tag.good").length == 4`)
 	b.inspect("nodes")
+	b.open("/limits", "Node 3", "session_waiting_bytes", "32MiB")
+	b.inspect("limits")
 	b.open("/members", "This node", "127.0.0.1:")
 	b.await(`$$(".tag.good").length == 3`)
 	b.inspect("members")

@@ -122,7 +122,7 @@ func (s *Status) neededMemory(view *replica.LimitsView) int64 {
 	}
 
 	// The offers of equal nodes differ too, and the room that a node keeps free covers that much.
-	lacks := (view.Bound - offer.Memory) * memory.PriceError * 150 / memory.ResumePercent
+	lacks := memory.LimitFor(view.Bound - offer.Memory)
 	if lacks <= s.Memory.Limit/4 {
 		return 0
 	}

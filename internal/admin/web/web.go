@@ -63,6 +63,7 @@ func New(api API, sessions *Sessions) http.Handler {
 		"GET /queues":        page{"queues", "Queues", often, queues}.serve,
 		"GET /agreement":     page{"agreement", "Claims and timers", often, agreement}.serve,
 		"GET /quotas":        page{"quotas", "Quotas", rarely, quotas}.serve,
+		"GET /limits":        page{"limits", "Limits", rarely, limits}.serve,
 		"GET /users":         page{"users", "Users", rarely, users}.serve,
 		"GET /history":       page{"history", "History", often, history}.serve,
 		"GET /bridges":       page{"bridges", "Bridges", often, bridges}.serve,
