@@ -13,33 +13,37 @@ import (
 // When the first node returns, it orders the old request, which has the holder's key. That must not
 // pass the name on, since the holder may not notice the takeover for a lease.
 func TestAStaleResumeFreesNoName(t *testing.T) {
-	for _, awaitsConnack := range []bool{true, false} {
-		runThin(t, bandwidth{}, time.Millisecond, func(c *thinCluster) {
-			away := c.hosts[3:]
-			cut := func(cuts int) {
-				c.network.change(away, c.hosts, func(l *link) { l.cuts = cuts })
-				c.network.change(c.hosts, away, func(l *link) { l.cuts = cuts })
-			}
-
-			cut(1)
-			if awaitsConnack {
-				c.sleep(7 * time.Second) // a node that knows that it has no quorum answers at once
-			}
-			stale := c.askForClaim(away[0], "leader", awaitsConnack)
-			c.sleep(time.Second)
-			stale.Close()
-
-			if !holdsWithin(c.askForClaim(c.hosts[0], "leader", true), time.Second) {
-				c.fatalf("a free name is not granted")
-			}
-			rival := c.askForClaim(c.hosts[1], "rival", true)
-
-			cut(0)
-			c.awaitReady()
-			if holdsWithin(rival, 5*time.Second) {
-				c.errorf("the rival holds within the leader's lease (it has awaited CONNACK: %v)", awaitsConnack)
-			}
+	for name, awaitsConnack := range map[string]bool{"after CONNACK": true, "before CONNACK": false} {
+		t.Run(name, func(t *testing.T) {
+			runThin(t, bandwidth{}, time.Millisecond, func(c *thinCluster) { c.resumeTooLate(awaitsConnack) })
 		})
+	}
+}
+
+func (c *thinCluster) resumeTooLate(awaitsConnack bool) {
+	away := c.hosts[3:]
+	cut := func(cuts int) {
+		c.network.change(away, c.hosts, func(l *link) { l.cuts = cuts })
+		c.network.change(c.hosts, away, func(l *link) { l.cuts = cuts })
+	}
+
+	cut(1)
+	if awaitsConnack {
+		c.sleep(7 * time.Second) // a node that knows that it has no quorum answers at once
+	}
+	stale := c.askForClaim(away[0], "leader", awaitsConnack)
+	c.sleep(time.Second)
+	stale.Close()
+
+	if !holdsWithin(c.askForClaim(c.hosts[0], "leader", true), time.Second) {
+		c.fatalf("a free name is not granted")
+	}
+	rival := c.askForClaim(c.hosts[1], "rival", true)
+
+	cut(0)
+	c.awaitReady()
+	if holdsWithin(rival, 5*time.Second) {
+		c.errorf("the rival holds within the leader's lease")
 	}
 }
 

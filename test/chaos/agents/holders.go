@@ -14,7 +14,7 @@ const (
 	abandoned = "abandoned socket"
 )
 
-// sharedKeyOverlap is how long a holder may go on believing after a process with its key has resumed.
+// sharedKeyOverlap is how long a holder may still believe after a process with its key has resumed.
 const sharedKeyOverlap = 5*time.Second + defaultLease
 
 // grants holds the waits for one name, by token. Those that were in vain come first.

@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// In each case, agent 0 holds from 20 to 30 and then loses its connection. Its lease lasts until 90.
+// In each case, agent 0 holds from 20 to 30 and loses its connection. Its lease lasts until 90.
 func TestCheckHolders(t *testing.T) {
 	self := Op{Kind: grant, ClientID: "a", ResumeKey: usualKey, Resumable: true}
 	clone := Op{Kind: grant, Agent: 1, ClientID: "a", ResumeKey: usualKey}

@@ -35,8 +35,9 @@ func (g *Group) startLeaders() {
 
 		first.start(func(a *agent) { a.lead(name) })
 		second.start(func(a *agent) {
-			a.pause()
-			a.lead(name)
+			if a.pause() {
+				a.lead(name)
+			}
 		})
 	}
 	g.newAgent().start((*agent).rival)
@@ -56,17 +57,17 @@ func (a *agent) rival() {
 	}
 }
 
-// lead is the role of a leader.
+// lead is the role of a leader. It tries to resume even if the group finishes at once.
 func (a *agent) lead(name string) {
-	for a.working.Err() == nil && a.connect() {
+	for again := true; again; again = a.pause() {
 		a.reign(name)
 		a.drop()
-		a.pause()
 	}
 }
 
-// pause skips a few turns. Otherwise twins would only take over each other's connections.
-func (a *agent) pause() { pace.Sleep(a.working, time.Duration(1+a.rng.IntN(4))*a.Every) }
+// pause skips a few turns. Otherwise twins would only take over each other's connections. It
+// returns false if the group is finishing.
+func (a *agent) pause() bool { return pace.Sleep(a.working, time.Duration(1+a.rng.IntN(4))*a.Every) }
 
 // reign holds a name over several connections, until the agent releases it or waits in vain.
 func (a *agent) reign(name string) {
