@@ -53,7 +53,7 @@ type agent struct {
 	latest            map[string]Op // by key
 	token, announced  uint64        // the latest token that it got, and that its watch saw
 	wanted            *Op           // the grant that the agent waits for
-	believed, release *Op           // the grant that the agent believes in, and the release that may not have happened yet
+	believed, release *Op           // the grant that it believes in, and the release that may not have happened yet
 	takenOver         *Op           // the release that happens at the latest when this connection's CONNECT is ordered
 }
 
