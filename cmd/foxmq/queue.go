@@ -105,13 +105,15 @@ func newQueueSet() *cobra.Command {
 
 // setQueue creates or changes a queue, and prints the warnings about its settings.
 func setQueue(cmd *cobra.Command, node *apiclient.Client, name string, settings admin.QueueSettings) error {
-	// A node refuses if the queue is new, or if its foxmq is older than this request.
 	before, err := node.Queue(cmd.Context(), name)
 	if _, refused := errors.AsType[*admin.Error](err); err != nil && !refused {
 		return err
 	}
 
-	if err := node.SetQueue(cmd.Context(), name, settings); err != nil {
+	// An older node does not allow that request. Its queue must not be taken for a new one.
+	known := err == nil || apiclient.IsNotFound(err)
+
+	if err := node.SetQueue(cmd.Context(), name, settings); err != nil || !known {
 		return err
 	}
 	for _, warning := range settings.Warnings(before.QueueSettings) {
