@@ -81,8 +81,8 @@ func (b tour) roles() {
 		b.open(path)
 		forms = append(forms, strings.Fields(b.eval(`$$("main form[method=post]").map(f => f.action).join(" ")`))...)
 	}
-	if len(forms) != 19 { // two bans can be lifted, a queue purged, and a queue and a user removed
-		b.t.Errorf("an administrator has the forms %q, want 19", forms)
+	if len(forms) != 20 { // two bans can be lifted, a queue purged, and a queue and a user removed
+		b.t.Errorf("an administrator has the forms %q, want 20", forms)
 	}
 
 	b.logIn(publisher)
