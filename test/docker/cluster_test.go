@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -50,7 +51,7 @@ func startCluster(t *testing.T) *cluster {
 		t.Skip("needs -image; run make test-memory")
 	}
 	c := &cluster{t: t}
-	dir := writeBook(t)
+	dir := writeConfig(t)
 
 	network := fmt.Sprint("foxmq-memory-", os.Getpid())
 	c.docker("network", "create", "--subnet", subnet+"0/24", network)
@@ -72,7 +73,12 @@ func startCluster(t *testing.T) *cluster {
 	return c
 }
 
-func writeBook(t *testing.T) (dir string) {
+const directAndClaims = `default = "allow"
+[permissions."*"]
+topic = [{filter = "$to/#", allowed = ["publish"]}, {filter = "$foxmq/claim/#", allowed = ["subscribe"]}]
+`
+
+func writeConfig(t *testing.T) (dir string) {
 	var addrs []string
 	for i := range *nodes {
 		addrs = append(addrs, address(i, 19793))
@@ -82,6 +88,7 @@ func writeBook(t *testing.T) (dir string) {
 
 	dir = t.TempDir()
 	kit.Must(t, addressbook.Write(dir, book, keys, false))
+	kit.Must(t, os.WriteFile(filepath.Join(dir, "permissions.toml"), []byte(directAndClaims), 0o600))
 	return dir
 }
 

@@ -154,7 +154,9 @@ func setTimers(c *cluster, step int) {
 }
 
 func cancelTimers(c *cluster, step int) {
-	c.instruct(largeCount, nil, func(i int) client.Instructions { return client.Instructions{Cancel: item(step, i, 0)} })
+	c.instruct(largeCount, nil, func(i int) client.Instructions {
+		return client.Instructions{Cancel: item(step, i, 0)}
+	})
 }
 
 func publishOnce(c *cluster, step int) {

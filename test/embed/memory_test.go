@@ -3,6 +3,8 @@ package embed
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"sync/atomic"
 	"testing"
 
@@ -31,8 +33,15 @@ func (n *filledNode) Read() memory.Reading {
 	return memory.Reading{Stacks: n.percent.Load() * 10 << 20}
 }
 
+const directAndClaims = `default = "allow"
+[permissions."*"]
+topic = [{filter = "$to/#", allowed = ["publish"]}, {filter = "$foxmq/claim/#", allowed = ["subscribe"]}]
+`
+
 func startFilled(t *testing.T, level uint64) *filledNode {
-	server, err := foxmq.New(foxmq.Options{MaxMemory: 1000 << 20, AllowAnonymousLogin: true})
+	dir := t.TempDir()
+	kit.Must(t, os.WriteFile(filepath.Join(dir, "permissions.toml"), []byte(directAndClaims), 0o600))
+	server, err := foxmq.New(foxmq.Options{Dir: dir, MaxMemory: 1000 << 20, AllowAnonymousLogin: true})
 	kit.Must(t, err)
 	n := &filledNode{Server: server, t: t}
 
@@ -83,10 +92,11 @@ func TestANodeThatIsShortOfMemoryRefusesOnlyGrowth(t *testing.T) {
 
 			n.fill(90)
 			c := kit.Dial(t, addr, client.Options{KeepAlive: 600})
+			will := &mqtt.Will{Topic: "w", Payload: make([]byte, 9000)}
 			one := []byte("1")
 			for what, err := range map[string]error{
 				"a session":             n.connect(client.Options{ClientID: "new", SessionExpiry: 1}),
-				"a large will":          n.connect(client.Options{Will: &mqtt.Will{Topic: "w", Payload: make([]byte, 9000)}}),
+				"a large will":          n.connect(client.Options{Will: will}),
 				"a stored subscription": device.Subscribe(ctx, "new", 1),
 				"a shared subscription": c.Subscribe(ctx, "$share/g/new", 1),
 				"a queue":               c.Subscribe(ctx, "$queue/new/new", 1),
