@@ -19,6 +19,7 @@ import (
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/listener"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/node/capacity"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/users/sources"
 	"github.com/foxmq/foxmq/internal/util/files"
@@ -97,9 +98,10 @@ func (o *Options) Check(ctx context.Context) error {
 	found, sourcesErr := sources.Load(o.SourcesFile, i.log.Named("sources"))
 	o.warnOfFilters(found, i.log)
 	found.Close()
+	_, limitsErr := capacity.LoadLimits(o.Limits, o.SourcesFile, i.log)
 	_, tokenErr := o.adminToken()
 	certErr := listener.CheckCertificates(o.listenerConfig(i.log))
-	return errors.Join(dirErr, sourcesErr, tokenErr, certErr)
+	return errors.Join(dirErr, sourcesErr, limitsErr, tokenErr, certErr)
 }
 
 // warnOfFilters logs the filters without effect in the settings and in the files of user sources.

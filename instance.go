@@ -256,6 +256,7 @@ func (i *instance) run(ctx context.Context, inside *listener.Handoff) error {
 	group.Go(func() error { return i.clusterUsers.Run(core) })
 	group.Go(func() error { return i.tracer.Run(core) })
 	group.Go(func() error { return i.id.Watch(core, i.log, i.updateAddresses) })
+	group.Go(func() error { i.server.asked.Run(core, i.node); return nil })
 	group.Go(func() error { i.bridges.Run(core); return nil })
 	group.Go(func() error { i.liveness.Run(core); return nil })
 	group.Go(func() error { i.watchMemory(core); return nil })
@@ -296,6 +297,7 @@ func (i *instance) reload() {
 	i.listeners.Reload(i.running)
 	i.users.Reload(i.running)
 	i.sources.Reload(i.running)
+	i.server.asked.Reload(i.running)
 	i.id.Reload(i.running)
 	if i.admin != nil {
 		i.tokens.Reload(i.running)

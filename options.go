@@ -9,6 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/node/capacity"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/util/memory"
 )
@@ -32,7 +33,7 @@ type Options struct {
 
 	// SourcesFile is a TOML file that configures external user sources (docs/users.md). They are
 	// consulted after Hooks and users.toml. The file need not exist, and is read again when it
-	// changes. Load and foxmq run use foxmq.toml in Dir.
+	// changes. The same holds for its table [limits]. Load and foxmq run use foxmq.toml in Dir.
 	SourcesFile string
 
 	// Hooks let the program decide who may connect and what may be published, and observe events.
@@ -191,6 +192,11 @@ type Options struct {
 	// ones, so that they try another node. 0: the clients stay connected, and their messages wait.
 	QuorumTimeout time.Duration `flag:"quorum-timeout" group:"Cluster" from:"0" to:"1h" help:"how long this node may be without a quorum before it disconnects its clients and refuses new ones; 0: never"`
 
+	// The limits of the cluster that this node asks for, separated by commas. A limit changes when
+	// more than two thirds of the members ask for the same value. In foxmq.toml, prefer a table
+	// [limits] at the end, with a line for each limit: it is read again when the file changes.
+	Limits string `flag:"limits" group:"Cluster" is:"name=value" like:"session_waiting=1000000,waiting_bytes=4GiB" help:"limits of the cluster to ask for, such as sessions=2000000,waiting_bytes=4GiB; each overrides its value in [limits] of foxmq.toml"`
+
 	// Keep the cluster at its current machine level (the version of its replicated state), so that
 	// nodes can still be downgraded.
 	HoldLevel bool `flag:"hold-level" group:"Cluster" help:"keep the cluster at its current machine level, so that nodes can still be downgraded"`
@@ -261,7 +267,7 @@ type Options struct {
 	MaxTopicLevels int `flag:"max-topic-levels" group:"Limits on messages" live:"all" default:"65536" from:"1" to:"65536" help:"maximum levels in a topic name or filter; a filter can never have more than 200"`
 
 	// How many subscriptions a client may have if its session ends with its connection. A
-	// persistent session may have 10,000.
+	// persistent session has the cluster's limit session_subscriptions instead.
 	MaxSubscriptions int `flag:"max-subscriptions" group:"Limits on messages" live:"all" default:"10000" from:"1" to:"1073741824" help:"maximum subscriptions of a client without a persistent session"`
 
 	// The memory for the subscriptions of all clients without a persistent session. Each takes
@@ -284,7 +290,7 @@ type Options struct {
 
 	// How many messages and bytes may be queued for one connected client. When the queue is full, a
 	// further message at QoS 0 is dropped, and one at QoS 1 or 2 closes the connection. The limit
-	// for what a persistent session stores is separate, and fixed.
+	// for what a persistent session stores is separate: the cluster's session_waiting.
 	MaxQueuedMessages int `flag:"max-queued-messages" group:"Limits on messages" live:"new" default:"65536" from:"1" to:"1073741824" help:"maximum messages queued for delivery to one client"`
 	MaxQueuedBytes    int `flag:"max-queued-bytes" group:"Limits on messages" live:"new" is:"bytes" default:"64MiB" from:"1KiB" to:"1024GiB" help:"maximum bytes queued for one client; when the queue is full, QoS 0 is dropped and QoS 1 or 2 closes the connection"`
 
@@ -315,6 +321,9 @@ func (o *Options) Validate() error {
 // resolve replaces zero values by their defaults, and checks all values.
 func (o *Options) resolve() error {
 	if err := config.Resolve(o); err != nil {
+		return err
+	}
+	if _, err := capacity.ParseLimits(o.Limits); err != nil {
 		return err
 	}
 

@@ -55,6 +55,7 @@ import (
 	"github.com/foxmq/foxmq/internal/listener"
 	"github.com/foxmq/foxmq/internal/listener/inproc"
 	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/node/capacity"
 	"github.com/foxmq/foxmq/internal/platform"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/users/sources"
@@ -70,6 +71,7 @@ type Server struct {
 	log       *zap.Logger
 	inside    *listener.Handoff // passes connections from Dial, Client and Serve to the current instance
 	sources   *sources.Sources
+	asked     *capacity.Limits // the limits of the cluster that this node asks for
 	hooks     broker.Hooks
 	events    *events
 	createdAt time.Time
@@ -105,8 +107,13 @@ func New(o Options) (*Server, error) {
 	s.hooks = brokerHooks(o.Hooks)
 	s.events = newEvents(o.Hooks, &s.hooks, s.log.Named("hooks"))
 
+	var err error
+	s.asked, err = capacity.LoadLimits(o.Limits, o.SourcesFile, s.log.Named("limits"))
+	if err != nil {
+		return nil, fmt.Errorf("foxmq: %w", err)
+	}
+
 	if o.SourcesFile != "" {
-		var err error
 		s.sources, err = sources.Load(o.SourcesFile, s.log.Named("sources"))
 		if err != nil {
 			return nil, fmt.Errorf("foxmq: %w", err)
@@ -234,9 +241,9 @@ func (s *Server) await(ctx context.Context, test func(*instance) (bool, string))
 	}
 }
 
-// Reload reads users, permissions, user sources, certificates and the address book now. It returns
-// when they have been read, but waits at most 5 s for each, and not once the node stops. An invalid
-// file is logged and ignored. Without Reload, changes apply a little later.
+// Reload reads users, permissions, user sources, limits, certificates and the address book now. It
+// returns when they have been read, but waits at most 5 s for each, and not once the node stops. An
+// invalid file is logged and ignored. Without Reload, changes apply a little later.
 func (s *Server) Reload() {
 	if i, _, _ := s.instance(); i != nil {
 		i.reload()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"math"
 
-	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -70,20 +69,8 @@ func (h *Host) VolatileBytes() int64 { return h.applied.Volatile.Load() }
 // OfferedMemory returns the counted bytes that this member has offered to hold, or false if it
 // cannot make an offer at present.
 func (h *Host) OfferedMemory() (bytes int64, ok bool) {
-	n := h.Node()
-	if n.Level() < level.MemoryBound || !n.Quorum() {
-		return 0, false
-	}
-
-	_ = h.Do(func(m *replica.Machine) { // fails only if the node has stopped
-		for _, a := range m.Announcements() {
-			if a.Member == n.number() {
-				bytes = a.Memory
-				ok = true
-			}
-		}
-	})
-	return bytes, ok
+	own, ok := h.Announcement()
+	return own.Memory, ok
 }
 
 // OfferMemory replaces this member's offer, and returns when that has been applied.

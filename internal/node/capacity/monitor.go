@@ -1,5 +1,6 @@
 // Package capacity watches a node's memory. It tells the broker when to refuse clients, and the
 // other members how much state this node can hold (docs/internals/decisions/0018-capacity.md).
+// It also announces the limits that the node's settings ask for.
 package capacity
 
 import (
