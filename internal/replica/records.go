@@ -240,7 +240,7 @@ func (s *session) appendValue(dst []byte) []byte {
 		bit(s.hasOvertaken(), sessionOvertook) |
 		bit(s.user != "", sessionUser) |
 		bit(s.anonymous, sessionAnonymous) |
-		bit(s.connectedAt > 0, sessionConnectedAt)
+		bit(s.hasDetails(), sessionConnectedAt)
 
 	dst = append(dst, flags)
 	dst = appendNumbers(dst,
@@ -265,10 +265,8 @@ func (s *session) appendValue(dst []byte) []byte {
 			s.overtaken.Number,
 		)
 	}
-	if s.connectedAt > 0 {
-		dst = appendNumbers(dst, s.connectedAt)
-		dst = append(dst, bit(s.willInstructions != nil, 1))
-		dst = s.willInstructions.appendPrefix(dst)
+	if s.hasDetails() {
+		dst = s.appendDetails(dst)
 	}
 	if s.will != nil {
 		dst = s.will.append(dst)

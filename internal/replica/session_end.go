@@ -65,6 +65,10 @@ func (m *Machine) detachConnection(s *session, kind Kind, res *Result) {
 	m.forgetOvertaken(s)
 	delete(m.members.nodes[s.conn.Node].connections, s.conn.Number)
 	s.connected = false
+	if m.level >= level.LastSeen {
+		s.leftAt = m.Time()
+	}
+
 	m.sessions.indexPresence(s)
 	m.lapseClaims(s)
 	m.stopParking(s.bookmark)

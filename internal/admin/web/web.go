@@ -54,6 +54,7 @@ func New(api API, sessions *Sessions) http.Handler {
 		"GET /members":       page{"members", "Members", often, members}.serve,
 		"GET /clients":       page{"clients", "Clients", rarely, clients}.serve,
 		"GET /client":        page{"client", "Clients", often, client}.serve,
+		"GET /sessions":      page{"sessions", "Sessions", rarely, persistentSessions}.serve,
 		"GET /subscriptions": page{"subscriptions", "Subscriptions", rarely, subscriptions}.serve,
 		"GET /retained":      page{"retained", "Retained", rarely, retained}.serve,
 		"GET /console":       page{"console", "Console", noRefresh, nothing}.serve,
@@ -80,6 +81,7 @@ func New(api API, sessions *Sessions) http.Handler {
 		"POST /nodes/rebalance/stop": button(http.MethodDelete, "/v1/rebalance", "/nodes", "Stopped.").serve,
 
 		"POST /client/disconnect": action(disconnect).serve,
+		"POST /sessions/remove":   action(removeSessions).serve,
 		"POST /retained/delete":   action(deleteRetained).serve,
 		"POST /console/publish":   action(publish).serve,
 		"POST /traces/start":      action(startTrace).serve,
