@@ -178,6 +178,7 @@ func (i *instance) createAdminParts() {
 		Problems: i.problems,
 	})
 	i.monitor.State = i.cluster
+	i.monitor.Asked = i.server.asked.Wanted
 
 	i.offload = drain.Node{
 		Load:    i.load,

@@ -30,7 +30,7 @@ type Member interface {
 
 // Limits holds the limits that a node's settings ask for, and announces them to the cluster.
 //
-// Concurrency: one goroutine at a time calls Run; any may call Reload.
+// Concurrency: one goroutine at a time calls Run; any may call the other methods.
 type Limits struct {
 	log     *zap.Logger
 	given   replica.LimitValues // by a flag, a variable or a program; they override the file
@@ -81,6 +81,9 @@ func (l *Limits) read(data []byte) error {
 	l.reread.Raise()
 	return nil
 }
+
+// Wanted returns the values of the settings, whether or not they have been announced.
+func (l *Limits) Wanted() replica.LimitValues { return *l.wanted.Load() }
 
 // Reload makes Run read the file now.
 func (l *Limits) Reload(ctx context.Context) { l.watcher.Reload(ctx) }
