@@ -153,7 +153,7 @@ func (c *connection) subscribe(filter string, properties ...paho.UserProperty) e
 	return cmp.Or(context.Cause(c.ctx), err)
 }
 
-// claim gets in line. If this process held the claim until its last connection broke, it goes first.
+// claim gets in line. If this process held the claim until its connection broke, it goes first.
 func (c *connection) claim(name string) error {
 	return c.subscribe("$foxmq/claim/"+name, property("foxmq-resume", resumeKey))
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
-// TestSwarm runs the examples of all languages together through maintenance and failures. Agents try
-// the nodes in the order in which the faults come, so each fault hits nearly all of them.
+// TestSwarm runs the examples of all languages together through maintenance and failures. Agents
+// try the nodes in the order in which the faults come, so each fault hits nearly all of them.
 func TestSwarm(t *testing.T) {
 	t.Parallel()
 	s := startSwarm(t)
