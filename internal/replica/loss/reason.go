@@ -197,7 +197,7 @@ var descriptions = [...]Description{
 	},
 	SessionEnded: {
 		Name:   "session_ended",
-		Cause:  "A connection ended, or a client started a clean session, while messages waited for it.",
+		Cause:  "A connection ended, or a session was replaced or removed, while messages waited for it.",
 		Remedy: "Subscribe at QoS 1 in a persistent session, or use a queue.",
 	},
 	RecipientAbsent: {
