@@ -60,7 +60,7 @@ func (c *cluster) fill(w way) (steps int) {
 	var s status.Status
 	var reported uint64
 	for full := 0; full < fullSteps; steps++ {
-		if steps == maxSteps {
+		if steps == maxSteps || c.t.Failed() {
 			c.t.Fatalf("no lack of memory is reported: %+v", s.Losses)
 		}
 		w.fill(c, steps)

@@ -123,7 +123,7 @@ func work(c *cluster, step int) {
 }
 
 func longFilters(step int) (filters []string) {
-	for i := range 4000 {
+	for i := range 2500 {
 		filters = append(filters, item(step, i, 3000))
 	}
 	return filters
