@@ -150,7 +150,7 @@ func TestWhatTheMachineCountsBoundsTheHeap(t *testing.T) {
 					d.submit(&replica.Tick{})
 					return d.stores[0].Stats().Records >= uint64(things+c.Subscriptions)
 				})
-				counted := c.RetainedBytes + c.QueuedBytes + c.Subscriptions*replica.SubscriptionCost("eve/10000/in")
+				counted := int(c.RetainedBytes+c.QueuedBytes) + c.Subscriptions*replica.SubscriptionCost("eve/10000/in")
 				used := liveHeap() - before
 				if t.Logf("%.2f bytes for each that is counted", float64(used)/float64(counted)); used > 2*counted {
 					t.Errorf("%d bytes are counted, %d in use", counted, used)
