@@ -25,9 +25,9 @@ func TestFullNodesSurviveAndCanBeEmptied(t *testing.T) {
 		t.Run(w.name, func(t *testing.T) {
 			c := startCluster(t)
 			steps := c.fill(w)
+			c.kill(c.names...)
 			filling := c.peak.take()
 
-			c.kill(c.names...)
 			c.start(c.names...)
 			starting := c.peak.take()
 
