@@ -169,9 +169,11 @@ func (q Queues) Set(ctx context.Context, name string, b QueueSettings) error {
 		addLogField(ctx, "at_limit", b.AtLimit)
 	}
 
-	q.Broker.WarnOfQueue(name, b.Filter)
 	outcome, err := q.change(ctx, &replica.SetQueue{Name: name, Filter: b.Filter, Settings: set, AtLimit: policy})
 	switch outcome {
+	case replica.Applied:
+		q.Broker.WarnOfQueue(name, b.Filter)
+		return nil
 	case replica.Unknown:
 		return notFound("there is no such queue; give a filter to create it")
 	case replica.Stale:

@@ -67,7 +67,7 @@ func (q Queues) repairSome(ctx context.Context, cmd replica.RepairQueue) (sum Qu
 
 		if err != nil || sum.Continue == 0 || time.Since(began) > repairTime {
 			addLogField(ctx, "messages", fmt.Sprint(sum.Messages))
-			return sum, err
+			return sum, withProgress(err, "messages", sum.Messages)
 		}
 	}
 }

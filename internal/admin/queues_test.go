@@ -80,3 +80,13 @@ func TestQueueTimesAreWholeSecondsOrOff(t *testing.T) {
 		}
 	}
 }
+
+func TestAnInterruptedRequestSaysHowFarItGot(t *testing.T) {
+	answer := describe(withProgress(ErrNoQueue, "messages", 7))
+	if answer.Status != http.StatusNotFound || !strings.HasSuffix(answer.Message, "before: 7)") {
+		t.Errorf("the answer is %+v", answer)
+	}
+	if err := withProgress(nil, "messages", 7); err != nil {
+		t.Error(err)
+	}
+}

@@ -208,6 +208,15 @@ func conflict(format string, args ...any) error {
 	return refusal(http.StatusConflict, "CONFLICT", format, args...)
 }
 
+// withProgress adds to an error how many items the request had finished before, since the response
+// for an error has no result.
+func withProgress(err error, items string, done int) error {
+	if err == nil || done == 0 {
+		return err
+	}
+	return fmt.Errorf("%w (%s that this request had finished before: %d)", err, items, done)
+}
+
 // describe returns the response for an error.
 func describe(err error) *Error {
 	answer := Error{Status: http.StatusServiceUnavailable, Code: "SERVICE_UNAVAILABLE"}

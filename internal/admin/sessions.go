@@ -80,6 +80,7 @@ func (s *Server) removeSessions(ctx context.Context, in *SessionRemoval) (done R
 		})
 	} else {
 		err = s.removeUntil(ctx, &in.SessionFilter, until, &done)
+		err = withProgress(err, "sessions", done.Sessions)
 	}
 	addLogField(ctx, "sessions", done.Sessions)
 	return done, err

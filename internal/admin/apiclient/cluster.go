@@ -29,7 +29,8 @@ func (c *Client) Nodes(ctx context.Context) (inspect.Nodes, error) {
 
 // Limits returns the cluster's limits and the nodes' memory, with their use.
 func (c *Client) Limits(ctx context.Context) (Raw[inspect.LimitList], error) {
-	return c.ask(ctx, http.MethodGet, "/v1/limits", nil)
+	answer, err := c.ask(ctx, http.MethodGet, "/v1/limits", nil)
+	return answer, hintOnOlderNode(err)
 }
 
 // clusterView gets a node's view of the cluster. Callers ask several nodes for it at once, so an
