@@ -74,7 +74,8 @@ func (b tour) api(method, path string, body any) string {
 }
 
 func (b tour) overview() {
-	b.open("/", "All is well", "4 of 4", "Node 3", "max-connections")
+	b.open("/", "All is well", "4 of 4", "Node 3")
+	b.await(`$$(".meter").length == 4`) // which limits are the fullest depends on the machine
 	b.await(`parseFloat($$(".tile strong")[1].textContent) > 0 && $(".plot .stroke").getTotalLength() > 0`)
 	b.inspect("overview")
 
@@ -84,7 +85,7 @@ func (b tour) overview() {
 	b.await(`document.activeElement == link && getSelection() == "Node 0" && scrollY > 200`)
 	b.dress(looks[0])
 
-	b.open("/nodes", "Node 3", "max-pending-bytes", "persistent sessions")
+	b.open("/nodes", "Node 3", "max-connections", "max-pending-bytes", "persistent sessions")
 	b.await(`$$(".tag.good").length == 4`)
 	b.inspect("nodes")
 	b.open("/limits", "Node 3", "session_waiting_bytes", "32MiB")
