@@ -8,6 +8,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // await is kit.Await for conditions that cost the cluster some work.
@@ -56,7 +57,7 @@ type claimRow struct {
 // claim returns the leaders' claim, or the zero value if the name is free.
 func (s *swarm) claim() claimRow {
 	var answer struct{ Claims [1]claimRow }
-	s.ask(http.MethodGet, "/v1/claims", nil, &answer)
+	s.ask(s.witness, http.MethodGet, "/v1/claims", nil, &answer)
 	return answer.Claims[0]
 }
 
@@ -69,7 +70,7 @@ type queueRow struct {
 // queue returns a queue, or the zero value if it does not exist.
 func (s *swarm) queue(name string) queueRow {
 	var answer struct{ Queues []queueRow }
-	s.ask(http.MethodGet, "/v1/queues", nil, &answer)
+	s.ask(s.witness, http.MethodGet, "/v1/queues", nil, &answer)
 	for _, queue := range answer.Queues {
 		if queue.Name == name {
 			return queue
@@ -78,9 +79,9 @@ func (s *swarm) queue(name string) queueRow {
 	return queueRow{}
 }
 
-func (s *swarm) ask(method, path string, body, answer any) {
+func (s *swarm) ask(node *cluster.Node, method, path string, body, answer any) {
 	s.t.Helper()
-	code, text := s.witness.Request(s.witness.Token(), method, path, body)
+	code, text := node.Request(node.Token(), method, path, body)
 	if code >= http.StatusMultipleChoices {
 		s.t.Fatalf("%s %s: %d %s", method, path, code, text)
 	}

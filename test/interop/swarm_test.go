@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/test/kit/cluster"
@@ -63,6 +64,7 @@ type swarm struct {
 	agents      map[string]transcript // by name; without the leaders
 	leaders     transcript
 	killLeaders []func()
+	elected     time.Time // when the first of these leaders was started
 	jobs        int
 	rejected    atomic.Int64
 }
@@ -71,7 +73,7 @@ func startSwarm(t *testing.T) *swarm {
 	s := &swarm{t: t, languages: languages(t), agents: map[string]transcript{}}
 	s.Cluster = cluster.New(t, cluster.Config{Nodes: 4, Behind: true})
 	s.witness = s.Nodes[0]
-	s.ask(http.MethodPut, "/v1/queues/alarms", map[string]string{"filter": "alarm"}, nil)
+	s.ask(s.witness, http.MethodPut, "/v1/queues/alarms", map[string]string{"filter": "alarm"}, nil)
 
 	for _, l := range s.languages {
 		for example, args := range map[string][]string{"bidder": {"100000"}, "worker": nil, "watchdog": nil} {
@@ -161,6 +163,7 @@ func (s *swarm) elect(winner language, node int) {
 		s.killLeaders = append(s.killLeaders, kill)
 	}
 	s.await("the name to be free", func() bool { return s.claim() == claimRow{} })
+	s.elected = time.Now()
 	start(winner, node)
 	s.leaders.await(1, "I lead")
 
@@ -180,31 +183,6 @@ func (s *swarm) awaitLeader() (claim claimRow) {
 		return leading && claim.Holder != "" && claim.Waiting == len(s.languages)-1
 	})
 	return claim
-}
-
-// drainLeader drains the leader's node, and checks that it is also the next leader. Had it waited
-// for its lease, the name would have gone to a rival, since those have stayed in line.
-func (s *swarm) drainLeader(winner language, node int) {
-	// On a starved machine the node may have stalled, so that the leader has already left it.
-	before := s.awaitLeader()
-	for attempt := 1; before.Holder != winner.name+"-leader" || before.Node != node; attempt++ {
-		if attempt > 5 {
-			s.t.Fatalf("the leader in %s does not stay on node %d: %+v", winner.name, node, before)
-		}
-		s.elect(winner, node)
-		before = s.awaitLeader()
-	}
-
-	command(s.t, nil, cluster.Binary(s.t), "drain", "--wait=0", "--admin-addr", s.Nodes[node].Admin)
-
-	var after claimRow
-	s.await("the next leader", func() bool {
-		after = s.claim()
-		return after.Holder != "" && after.Token > before.Token
-	})
-	if after.Holder != before.Holder {
-		s.t.Errorf("%s has not resumed its claim: %s leads", before.Holder, after.Holder)
-	}
 }
 
 // checkLeaders checks that each leader has stopped before the next one began.
