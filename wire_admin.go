@@ -242,6 +242,7 @@ func (i *instance) readStatus() status.Status {
 
 	options := i.server.limits.options()
 	s.SetLimits(options.statusLimits())
+	s.AddPools(i.broker.PoolUsed, i.broker.PoolSize)
 	return s
 }
 

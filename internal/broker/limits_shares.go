@@ -35,6 +35,9 @@ func (b *Broker) PoolSize(p quota.Pool) int64 {
 	}[p])
 }
 
+// PoolUsed returns how much of a pool all users hold. For PoolQueuedBytes, see Stats instead.
+func (b *Broker) PoolUsed(p quota.Pool) int64 { return b.shares.Used(p) }
+
 // account returns the account that the client is charged to.
 func (c *client) account() *quota.Account {
 	if c.userQuota == nil {

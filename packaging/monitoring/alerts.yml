@@ -259,7 +259,7 @@ groups:
           summary: "A value under [limits] does not apply"
           description: foxmq status says which, and why.
       - alert: FoxMQLimitNear
-        expr: foxmq_problems{kind=~"cluster_limit_near|connections_near_limit"} > 0
+        expr: foxmq_problems{kind=~"cluster_limit_near|connections_near_limit|node_limit_near"} > 0
         for: 2m
         labels: {severity: warning}
         annotations:

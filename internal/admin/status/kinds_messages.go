@@ -146,6 +146,16 @@ var clientKinds = []kind{{
 		l.report(used >= nearLimit, "", "--%s is %d %% used", limitConnections, used)
 	},
 }, {
+	name: "node_limit_near", alert: "FoxMQLimitNear", severity: inspect.Warning,
+	title:  "a limit of the node is nearly reached",
+	remedy: "send clients to other nodes, or for subscriptions raise --max-subscription-bytes",
+	find: func(l *check) {
+		for _, p := range refusingPools {
+			used := l.use(p.String())
+			l.report(used >= nearLimit, p.String(), "the pool %s is %d %% used", p, used)
+		}
+	},
+}, {
 	name: "node_limit_reached", alert: "FoxMQLimitReached", severity: inspect.Warning,
 	title: "a limit of the node is reached", remedy: "see docs/reference/limits.md",
 	find: func(l *check) {

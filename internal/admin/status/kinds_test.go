@@ -15,6 +15,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/bridge"
+	"github.com/foxmq/foxmq/internal/broker/quota"
 	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/node/recovery"
@@ -32,6 +33,7 @@ type scene struct {
 	limits   replica.LimitsView
 	asked    replica.LimitValues
 	scan     inspect.Scan
+	pools    [quota.Pools]int64
 	shortage shortage
 	ledger   loss.Ledger
 	now      time.Time
@@ -127,6 +129,7 @@ func faults() map[string]func(*scene) {
 
 		"user_source_fails":         func(s *scene) { s.Sources[0].Failing, s.Sources[0].Problem = true, "timeout" },
 		"connections_near_limit":    func(s *scene) { s.Broker.Connections = 80 },
+		"node_limit_near":           func(s *scene) { s.pools[quota.PoolSubscriptionBytes] = 80 },
 		"node_limit_reached":        func(s *scene) { s.Broker.RefusedConnections = s.count },
 		"client_queues_nearly_full": func(s *scene) { s.Broker.QueuedBytes = 80 },
 		"slow_readers":              func(s *scene) { s.Broker.QueueDropped = s.count },
@@ -168,6 +171,7 @@ func (w *watched) after(d time.Duration, faults ...func(*scene)) Status {
 	}
 	s.Losses = s.ledger.Snapshot()
 	s.SetLimits(Limits{100, 100, 100})
+	s.AddPools(func(p quota.Pool) int64 { return s.pools[p] }, func(quota.Pool) int64 { return 100 })
 	w.meter.shortage = s.shortage
 	w.queues.Store(&[]replica.QueueView{s.queue})
 	w.limits.Store(&s.limits)

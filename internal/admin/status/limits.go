@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/broker/quota"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/memory"
@@ -38,6 +39,18 @@ func (s *Status) SetLimits(own Limits) {
 	}
 	if m := &s.Memory; m.Limit > 0 {
 		s.Limits = append(s.Limits, inspect.Limit{Name: limitMemory, Used: m.Used, Max: m.Limit, Bytes: true})
+	}
+}
+
+// refusingPools are the node's pools that refuse clients when they are full, and that SetLimits does
+// not cover. The other pools fill up in normal use, and make clients wait.
+var refusingPools = []quota.Pool{quota.PoolSubscriptionBytes, quota.PoolReaders}
+
+// AddPools adds the use of the node's pools to its limits. Call it after SetLimits.
+func (s *Status) AddPools(used, size func(quota.Pool) int64) {
+	for _, p := range refusingPools {
+		inBytes := p == quota.PoolSubscriptionBytes
+		s.Limits = append(s.Limits, inspect.Limit{Name: p.String(), Used: used(p), Max: size(p), Bytes: inBytes})
 	}
 }
 
