@@ -77,7 +77,6 @@ func (i *instance) watchMemory(ctx context.Context) {
 		Heap:    cmp.Or[memory.Heap](i.machine.Heap, memory.GoHeap{}),
 		Node:    i.node,
 		Clients: i.broker,
-		Log:     i.log.Named("memory"),
 	})
 }
 

@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/foxmq/foxmq/internal/util/memory"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
@@ -41,7 +39,6 @@ type Config struct {
 	Heap    memory.Heap
 	Node    Node
 	Clients Clients
-	Log     *zap.Logger
 }
 
 type monitor struct {
@@ -100,26 +97,13 @@ func (m *monitor) measure() {
 	load.Reserved = volatileCopies * m.Node.VolatileBytes()
 	m.Heap.Leave(load.Outside)
 
-	before := m.Gauge.Usage()
 	collect := m.Gauge.Update(time.Now(), m.Heap.Read(), load)
 	if collect {
 		m.collect.Raise() // unbuffered, so it does nothing while a collection runs
 	}
 
 	m.Clients.SetPressure(m.Gauge.Pressure())
-	m.logChange(before, m.Gauge.Usage())
 
 	m.canHold.Store(offerFor(state, m.Gauge.Room()))
 	m.offer.Raise()
-}
-
-func (m *monitor) logChange(before, now memory.Usage) {
-	switch {
-	case now.Refusing && !before.Refusing:
-		m.Log.Warn("memory is running out; refusing what would be stored",
-			zap.Int64("used", now.Used), zap.Int64("limit", now.Limit), zap.String("limit_from", now.Source),
-			zap.String("hint", "give the node more memory, or see what takes it with foxmq limits"))
-	case before.Refusing && !now.Refusing:
-		m.Log.Info("memory is available again", zap.Int64("used", now.Used))
-	}
 }

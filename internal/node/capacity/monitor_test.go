@@ -7,8 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/foxmq/foxmq/internal/util/memory"
 )
 
@@ -45,7 +43,7 @@ func (m *member) Read() memory.Reading {
 // run runs the monitor until the test ends, and lets it settle.
 func (m *member) run(t *testing.T, limit int64) {
 	gauge := memory.NewGauge(memory.Limit{Bytes: limit})
-	go Run(t.Context(), Config{Gauge: gauge, Heap: m, Node: m, Clients: m, Log: zap.NewNop()})
+	go Run(t.Context(), Config{Gauge: gauge, Heap: m, Node: m, Clients: m})
 	time.Sleep(time.Minute)
 }
 
