@@ -92,6 +92,12 @@ func (m *Machine) exceedsBy(a *account, p Pool, room share.Pool, more, own int64
 	if a.quota != nil && own > 0 && after > a.quota.limits[p] {
 		return excess{loss.QuotaFull, p, a}
 	}
+
+	// Above a lowered limit no share admits anything, but an item may still change its holder.
+	if more <= 0 && room.Used > room.Size && m.isLowered(p.Limit()) {
+		return excess{}
+	}
+
 	admits := room.Admits
 	if a.Kind == OperatorHolder {
 		admits = room.AdmitsOperator

@@ -243,6 +243,19 @@ var constantCommands = map[string]costlyCommand{
 		p.keepNewest(n)
 		return news()
 	},
+	"AskLimits lowers a limit below its use": func(p *priced, n int) replica.Command {
+		p.sleepers(n, "t")
+		cmd := &replica.AskLimits{Values: replica.LimitValues{replica.LimitSessions: 10}}
+		p.must(1, cmd)
+		p.must(2, cmd)
+		return cmd
+	},
+	"OfferMemory lowers the bound below its use": func(p *priced, n int) replica.Command {
+		p.sleepers(n, "t")
+		cmd := &replica.OfferMemory{Bytes: 1}
+		p.must(1, cmd)
+		return cmd
+	},
 	"SetQuota beside clients": func(p *priced, n int) replica.Command {
 		p.subscribers(n, "t")
 		return &replica.SetQuota{User: "crowd"}

@@ -46,7 +46,7 @@ func (m *Machine) resumable(s *session, name string, lease *Lease) *ticket {
 	if c.cost() > 0 && (lease.Hasty || c.serial == 0 && !m.roomForClaims(s.account, c.cost())) {
 		return nil
 	}
-	if len(c.tickets) >= m.limits.SessionSubscriptions {
+	if int64(len(c.tickets)) >= m.highest(LimitSessionSubscriptions) {
 		return nil
 	}
 	return t

@@ -100,6 +100,10 @@ var sharesSetup = []replica.Command{
 }
 
 var fuzzSeeds = slices.Concat(commands, sharesSetup, []replica.Command{
+	&replica.AskLimits{Values: replica.LimitValues{replica.LimitSessions: 10, replica.LimitWaitingBytes: 5 << 30}},
+	&replica.OfferMemory{Bytes: replica.MaxStateBytes},
+	&replica.RemoveSession{ClientID: "c", Connect: 5},
+	keepNewest("ann"),
 	&replica.CancelTimer{ID: 1},
 	&replica.CancelTimer{ID: 1, WillOf: "c"},
 	&replica.Publish{Connection: 1, Message: replica.Message{Topic: "t"}, Instructions: &replica.Instructions{

@@ -79,6 +79,9 @@ func (m *Machine) recountAnnouncements() {
 // highest returns the highest value that a limit has ever had.
 func (m *Machine) highest(l Limit) int64 { return max(m.agreed.highest[l], m.initialLimits.Get(l)) }
 
+// isLowered reports whether a limit has once been higher.
+func (m *Machine) isLowered(l Limit) bool { return m.limits.Get(l) < m.highest(l) }
+
 // Append implements Command.
 func (c *AskLimits) Append(dst []byte) []byte {
 	dst = append(dst, kindAskLimits)

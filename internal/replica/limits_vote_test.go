@@ -3,6 +3,7 @@ package replica_test
 import (
 	"fmt"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -140,6 +141,41 @@ func TestLoweringALimitRefusesOnlyGrowth(t *testing.T) {
 	}
 }
 
+func TestAnotherUserReplacesAboveALoweredLimit(t *testing.T) {
+	w := newTown(t, level.Highest, func(*replica.Limits) {})
+	var last visitor
+	for _, name := range series(12, "%d") {
+		last = w.resident("ann")
+		last.retain(name, 1)
+	}
+	w.agree(replica.LimitValues{replica.LimitSessions: 10, replica.LimitRetained: 10})
+
+	bob := w.enter("bob", replica.Connect{ClientID: last.id, Expiry: 60})
+	if !bob.admitted || !bob.retain("0", 1) || bob.retain("new", 1) {
+		t.Errorf("the drops are %+v", w.drops)
+	}
+}
+
+func TestARepeatedSubscriptionKeepsItsCursorInAShortage(t *testing.T) {
+	for shortage, begin := range map[string]func(*town){
+		"a lowered limit": func(w *town) { w.agree(replica.LimitValues{replica.LimitSubscriptionBytes: 1 << 20}) },
+		"no memory":       func(w *town) { w.offer(1, 1) },
+	} {
+		w := newTown(t, level.Highest, func(l *replica.Limits) { l.Replay = 1 })
+		v := w.resident("ann")
+		w.do(subscription(v.number, series(100, "%d"+strings.Repeat("/x", 100))...))
+		v.subscribe("t/+")
+		v.retain("t/1", 1)
+		v.retain("t/2", 1)
+		begin(w)
+
+		w.every = 1
+		if !v.subscribe("t/+") || len(w.drops) > 0 {
+			t.Errorf("%s: the drops are %+v", shortage, w.drops)
+		}
+	}
+}
+
 func TestARestoreKeepsTheLimitsButNoAnnouncement(t *testing.T) {
 	w := newReloaded(t, level.Highest, replica.DefaultLimits)
 	w.agree(replica.LimitValues{replica.LimitSessions: 77})
@@ -151,5 +187,22 @@ func TestARestoreKeepsTheLimitsButNoAnnouncement(t *testing.T) {
 	if m.Limits().Sessions != 77 || m.MemoryBound() != replica.MaxStateBytes ||
 		m.Announcements()[0] != (replica.Announcement{}) {
 		t.Errorf("%d sessions, a bound of %d, and %+v", m.Limits().Sessions, m.MemoryBound(), m.Announcements())
+	}
+}
+
+func TestAReaderOfTheHistoryPassesAMessageAboveALoweredLimit(t *testing.T) {
+	w := newTown(t, level.Highest, func(*replica.Limits) {})
+	w.agree(replica.LimitValues{replica.LimitSessionWaitingBytes: 64 << 10})
+	w.every = 1
+
+	v := w.resident("ann")
+	v.ask(replica.Subscribe{From: &replica.Start{}}, "t")
+	version := w.Index()
+	w.do(&replica.Recall{Connection: v.number, Version: version, Near: true})
+	v.publishSizes(100_000, 100_000)
+
+	recall := &replica.Recall{Connection: v.number, Version: version, To: replica.Start{Index: version + 2}}
+	if sent := w.deliveries(recall); len(sent) != 1 {
+		t.Errorf("the reader gets %d messages, want 1", len(sent))
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
 // A new subscription may match a million retained messages. From level.SlicedReplays on, a
@@ -62,7 +63,7 @@ func (m *Machine) startReplay(h *storedSubscription, left *batch, res *Result) {
 	s := h.session
 	c := &cursor{sub: h, options: h.subscriptionOptions, index: m.index, next: s.queue.next}
 	c.end = c.next + uint64(m.retained.topics.Len())
-	if m.replay(c, left, res) && m.mayPause(s, c.cost(), res) {
+	if m.replay(c, left, res) && m.mayPause(c, c.cost(), res) {
 		m.addCursor(c)
 		m.takeNumbers(s, c.end-s.queue.next)
 	} else if c.next > s.queue.next {
@@ -88,7 +89,7 @@ func (m *Machine) continueReplay(s *session, r *Replay, res *Result) Outcome {
 			c.next = done.next
 		}
 		had := c.cost()
-		more := m.replay(c, &left, res) && m.mayPause(s, c.cost()-had, res)
+		more := m.replay(c, &left, res) && m.mayPause(c, c.cost()-had, res)
 		m.chargeSubscription(s, c.cost()-had)
 		if more {
 			m.changes.touch(c)
@@ -101,10 +102,27 @@ func (m *Machine) continueReplay(s *session, r *Replay, res *Result) Outcome {
 	return Applied
 }
 
+// Up to fewCursors cursors of a session, of up to smallCursor bytes, are exempt from the memory bound.
+const (
+	fewCursors  = 16
+	smallCursor = 2 * levelOverhead
+)
+
 // mayPause reports whether a new or grown cursor fits into the user's share of the memory for
 // subscriptions. If not, the connection is closed with an Overflow, and the replay ends.
-func (m *Machine) mayPause(s *session, growth int, res *Result) bool {
-	e := m.exceedsSubscriptions(s.account, growth)
+//
+// Many clients repeat their subscriptions on each connection. If a lowered limit or the memory bound
+// refused their cursors, they could never empty their queues.
+func (m *Machine) mayPause(c *cursor, growth int, res *Result) bool {
+	s := c.sub.session
+	pool := bytePool(m.highest(LimitSubscriptionBytes), m.sessions.subscriptionBytes)
+	e := m.exceeds(s.account, PoolSubscriptionBytes, pool, growth, growth)
+
+	cursors := len(s.cursors) + oneIf(c.sub.cursor == nil)
+	if e.reason == loss.MemoryFull && cursors <= fewCursors && c.cost() <= smallCursor {
+		return true
+	}
+
 	if e.found() {
 		m.lose(e.reason, s.owner(), 1)
 		m.overflow(s, res)

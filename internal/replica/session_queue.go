@@ -68,10 +68,19 @@ func (m *Machine) roomFor(s *session, b *body, own int) room {
 	switch moving := &m.groups.moving; {
 	case moving.from != nil && m.mayMove(s, own):
 		return moving.delivery.room
-	case !m.roomInQueue(&s.queue, b, own):
+	case !m.roomInQueue(&s.queue, b, own) && !m.readsAlone(s, b, own):
 		return noRoom
 	}
 	return m.roomInCluster(s, b, own)
+}
+
+// readsAlone reports whether a session that reads the history may hold a message as its only one, in
+// spite of a lowered limit. It skips nothing, so it would wait for room forever.
+func (m *Machine) readsAlone(s *session, b *body, own int) bool {
+	if s.bookmark == nil || b.sender != nil {
+		return false
+	}
+	return s.queue.ordinary().hasRoom(tally{1, m.highest(LimitSessionWaitingBytes)}, b.message.size()+own)
 }
 
 // roomInCluster is roomFor without the limits of the session's own queue.

@@ -92,7 +92,8 @@ func (m *Machine) subscribe(s *session, c *Subscribe, res *Result) Outcome {
 
 			// Replays can exceed these limits. Lowering them must not keep a client from repeating
 			// its subscriptions.
-			mayReplay := waiting < m.initialLimits.Queue && m.sessions.subscriptionBytes <= m.highest(LimitSubscriptionBytes)
+			mayReplay := waiting < m.initialLimits.Queue &&
+				m.sessions.subscriptionBytes <= m.highest(LimitSubscriptionBytes)
 			codes[i] = m.grant(s, want, c.ID, mayReplay, &left, res)
 		}
 	}

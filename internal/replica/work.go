@@ -84,8 +84,8 @@ type lane struct {
 	waiting   container.Heap[*job]
 	resting   container.Heap[*job] // see work_rest.go
 	assigned  map[*job]struct{}
-	jobs      int // number of waiting, resting and assigned jobs
-	bytes     int // total size of these jobs
+	jobs      int   // number of waiting, resting and assigned jobs
+	bytes     int64 // total size of these jobs
 	workers   map[*session]*worker
 	ready     container.Heap[*worker] // the workers that can take a job
 	connected map[fingerprint]int     // the number of connected workers, by client ID

@@ -115,7 +115,7 @@ func (m *Machine) appendJob(l *lane, b *body, in room) *job {
 	return j
 }
 
-func (l *lane) held() tally       { return tally{l.jobs, int64(l.bytes)} }
+func (l *lane) held() tally       { return tally{l.jobs, l.bytes} }
 func (q *workQueue) limit() tally { return tally{int(q.Messages), q.Bytes} }
 
 // hasRoom reports whether the queue's limits allow one more job of that size in the lane.
@@ -158,7 +158,7 @@ func (m *Machine) expireJob(j *job) {
 // countJob updates the counts for a job that is added (sign 1) or removed (sign -1).
 func (m *Machine) countJob(j *job, sign int) {
 	j.lane.jobs += sign
-	j.lane.bytes += sign * j.body.message.size()
+	j.lane.bytes += int64(sign * j.body.message.size())
 	m.updateRefusing(j.lane.queue)
 	m.countWaiting(j.body, j.room, jobOverhead, sign)
 	m.chargeJob(j, sign)

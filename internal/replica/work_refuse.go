@@ -77,7 +77,7 @@ func (d *decoder) policy() QueuePolicy {
 
 // full reports whether the lane (a queue's jobs, or its dead letters) has no room for another
 // message of its average size.
-func (l *lane) full() bool { return l.jobs > 0 && !l.hasRoom(l.bytes/l.jobs) }
+func (l *lane) full() bool { return l.jobs > 0 && !l.hasRoom(int(l.bytes/int64(l.jobs))) }
 
 // updateRefusing records whether a queue is full and refuses publishers.
 func (m *Machine) updateRefusing(q *workQueue) {

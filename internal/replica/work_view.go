@@ -36,7 +36,7 @@ func (l *lane) view() LaneView {
 	return LaneView{
 		Waiting:  len(l.waiting) + len(l.resting),
 		Assigned: len(l.assigned),
-		Bytes:    l.bytes,
+		Bytes:    int(min(l.bytes, math.MaxInt)),
 		Members:  len(l.workers),
 		Resting:  len(l.resting),
 	}
