@@ -147,21 +147,27 @@ func TestHandOver(t *testing.T) {
 		loss    mqtt.Packet
 		givenID bool
 		work    time.Duration
+		lease   string
 		resumes bool
 	}{
-		"after a drain":                 {"8", drained, false, time.Minute, true},
-		"after the notice ended":        {"8", notice(`{"state":"ended"}`), false, 0, true},
-		"with a given id":               {"8", drained, true, time.Second, true},
-		"not when a twin could hold":    {"8", drained, true, time.Minute, false},
-		"not when a twin has connected": {"8", &mqtt.Disconnect{Code: mqtt.SessionTakenOver}, true, 0, false},
-		"not at level 7":                {"7", drained, false, 0, false},
+		"after a drain":                 {"8", drained, false, time.Minute, "", true},
+		"after the notice ended":        {"8", notice(`{"state":"ended"}`), false, 0, "", true},
+		"with a given id":               {"8", drained, true, time.Second, "", true},
+		"not when a twin could hold":    {"8", drained, true, time.Minute, "", false},
+		"not when a twin has connected": {"8", &mqtt.Disconnect{Code: mqtt.SessionTakenOver}, true, 0, "", false},
+		"not after a short lease":       {"8", drained, true, time.Second, "500ms", false},
+		"not at level 7":                {"7", drained, false, 0, "", false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p := newPair(c.level)
 			if c.givenID {
 				p.link.NewID = nil
 			}
-			claim, err := client.Acquire(within(t), p.link, "a", nil, func() {})
+			var properties mqtt.UserProperties
+			if c.lease != "" {
+				properties = properties.Add("foxmq-lease", c.lease)
+			}
+			claim, err := client.Acquire(within(t), p.link, "a", properties, func() {})
 			if err != nil {
 				t.Fatal(err)
 			}

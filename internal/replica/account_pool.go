@@ -75,6 +75,14 @@ type excess struct {
 
 func (e excess) found() bool { return e.holder != nil }
 
+// exceptMemory returns no excess if only the memory bound is exceeded.
+func (e excess) exceptMemory() excess {
+	if e.reason == loss.MemoryFull {
+		return excess{}
+	}
+	return e
+}
+
 // exceeds checks a request against the account's share and quota in a pool. The argument more is
 // how much the pool's usage grows, and the argument own how much the account's usage grows. The two
 // differ if an item changes its holder or is shared by several holders. A request that grows

@@ -148,10 +148,11 @@ func (m *Machine) exceedsDelivery(s *session, b *body, own int) excess {
 }
 
 // exceedsDirect checks the share that the sender of a direct message has of the recipient's queue.
+// Memory is left to the pool or the reserve that takes the message.
 func (m *Machine) exceedsDirect(s *session, b *body) excess {
 	direct, size := &s.queue.direct, b.message.size()
 	return cmp.Or(m.exceeds(b.sender, PoolDirect, countPool(m.limits.Queue, direct.count), 1, 1),
-		m.exceeds(b.sender, PoolDirectBytes, bytePool(m.limits.QueueBytes, direct.bytes), size, size))
+		m.exceeds(b.sender, PoolDirectBytes, bytePool(m.limits.QueueBytes, direct.bytes), size, size).exceptMemory())
 }
 
 // exceedsJobs checks whether n more jobs of a message would exceed a share or quota.

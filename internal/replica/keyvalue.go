@@ -193,7 +193,7 @@ func (c *Put) apply(m *Machine, res *Result) Outcome {
 
 	if len(c.Value) == 0 {
 		entries.remove(old)
-	} else if !room || entries.put(e, &m.limits) == nil {
+	} else if !room || !m.entryFitsMemory(e, old) || entries.put(e, &m.limits) == nil {
 		m.counts.EntriesRefused++
 		return Full
 	}

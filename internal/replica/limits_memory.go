@@ -28,6 +28,9 @@ const (
 	// resumedWill is the size up to which the will of a resumed session is exempt from the bound.
 	resumedWill = 2 << 10
 
+	// entryFraction is the fraction of the bound that entries may take even if it is used up.
+	entryFraction = 16
+
 	// boundReserve is the fraction of the bound that heavy users must leave free. It can be small,
 	// since the bound rises for as long as the members have memory.
 	boundReserve = 32
@@ -39,6 +42,7 @@ const (
 	sessionMemory    = 768
 	queueMemory      = 2048
 	onceIDMemory     = 256
+	entryMemory      = 256
 	claimMemory      = 1024
 )
 
@@ -76,8 +80,10 @@ func (m *Machine) CountedBytes() int64 {
 		m.counts.QueuedBytes + int64(m.counts.Queued)*deliveryOverhead + m.accounts.reserved.bytes +
 		m.retained.bytes +
 		m.timers.bytes +
-		int64(m.keyValues.bytes)
+		m.keyValues.counted()
 }
+
+func (all *keyValues) counted() int64 { return int64(all.bytes) + int64(len(all.byKey))*entryMemory }
 
 // MemoryBound returns the counted bytes at which the state stops growing, from level.MemoryBound on.
 func (m *Machine) MemoryBound() int64 { return cmp.Or(m.agreed.bound, MaxStateBytes) }
@@ -106,6 +112,25 @@ func (m *Machine) fitsMemory(a *account, p Pool, room share.Pool, more int64) bo
 		return true
 	}
 	return m.memoryPool().Admits(p.counted(a.held[p]), wants)
+}
+
+// entryFitsMemory reports whether the memory bound lets an entry replace old, which may be nil.
+// Operators must be able to act in a full cluster, so entries may always take a part of the bound.
+// Nobody can remove erasures, so those of one member never get more than that part.
+func (m *Machine) entryFitsMemory(e *KeyValue, old *storedKeyValue) bool {
+	more := e.size() + entryMemory
+	if old != nil {
+		more = e.size() - old.size()
+	}
+	if m.level < level.MemoryBound || more <= 0 {
+		return true
+	}
+
+	part := max(m.MemoryBound()/entryFraction, smallPool)
+	if e.isErasure() {
+		return int64(m.keyValues.erasures[e.Node])*entryMemory < part
+	}
+	return within(part, m.keyValues.counted(), more) || within(m.MemoryBound(), m.CountedBytes(), more)
 }
 
 // OfferMemory replaces the counted bytes that the submitting member can hold, at most MaxStateBytes.

@@ -95,3 +95,44 @@ func TestEveryPoolStopsAtTheMemoryBound(t *testing.T) {
 		}
 	}
 }
+
+func TestEntriesStopAtTheMemoryBound(t *testing.T) {
+	for format, value := range map[string][]byte{"user/%d": make([]byte, 1000), "erased/1.%d": {1}} {
+		w := newReloaded(t, level.Highest, replica.DefaultLimits)
+		w.every = 1000
+		w.offer(1, 1)
+
+		stored := 0
+		for ; stored < 10_000; stored++ {
+			res := w.apply(0, &replica.Put{Key: fmt.Sprintf(format, stored), Value: value})
+			if res.Outcome != replica.Applied {
+				break
+			}
+		}
+		if stored < 500 || w.CountedBytes() > 2<<20 {
+			t.Errorf("%s: %d entries count %d bytes", format, stored, w.CountedBytes())
+		}
+	}
+}
+
+func TestConsumersGetTheirMessagesAtTheMemoryBound(t *testing.T) {
+	w := newReloaded(t, level.Highest, replica.DefaultLimits)
+	w.every = 1000
+	publish := func(m replica.Message) replica.Outcome {
+		m.QoS = 1
+		return w.apply(0, &replica.Publish{Connection: 1, Message: m}).Outcome
+	}
+	w.apply(0, &replica.Connect{Connection: 1, ClientID: "c", Expiry: 60})
+	w.apply(0, subscription(1, series(8, "%d"+strings.Repeat("/", 32_000))...))
+	w.apply(0, &replica.SetQueue{Name: "jobs", Filter: "jobs"})
+	publish(replica.Message{Topic: "jobs"})
+	w.offer(30<<20, 30<<20)
+
+	if w.stores(subscription(1, "other")) || !w.stores(subscription(1, "$queue/jobs/jobs")) {
+		t.Error("an ordinary subscription is accepted, or a worker is refused")
+	}
+	got := publish(replica.Message{Topic: "$to/c", Direct: true, Payload: make([]byte, 1200<<10)})
+	if got != replica.Applied {
+		t.Errorf("a direct message has the outcome %v", got)
+	}
+}

@@ -91,9 +91,8 @@ func (m *Machine) joinQueue(s *session, c *Subscribe, index int, res *Result) mq
 	case !ok || filter == "", l == nil && !topic.ValidQueueName(name), l != nil && l.queue.filter != filter:
 		return mqtt.TopicFilterInvalid
 	case l == nil && !m.roomForQueue(filter),
-		isNew && m.sessions.subscriptionBytes+workerCost > m.limits.SubscriptionBytes,
 		l == nil && !m.mayCreateQueue(s.account, filter),
-		isNew && !m.allows(m.exceedsSubscriptions(s.account, workerCost)):
+		isNew && !m.roomForWorker(s.account, l):
 		m.counts.SubscriptionsRefused++
 		return mqtt.QuotaExceeded
 	case l == nil:
@@ -116,6 +115,27 @@ func (m *Machine) joinQueue(s *session, c *Subscribe, index int, res *Result) mq
 
 	m.setWorker(s, l, terms)
 	return mqtt.ReasonCode(terms.qos)
+}
+
+// roomForWorker checks the limits for a new worker of a lane, which is nil for a new queue. Only
+// workers can empty a queue, so neither a lowered limit nor the memory bound keeps out its first few.
+func (m *Machine) roomForWorker(a *account, l *lane) bool {
+	const few = 16
+	needed := l != nil && l.jobs > 0 && len(l.workers) < few
+
+	limit := m.limits.SubscriptionBytes
+	if needed {
+		limit = m.highest(LimitSubscriptionBytes)
+	}
+	if !within(limit, m.sessions.subscriptionBytes, workerCost) {
+		return false
+	}
+
+	e := m.exceeds(a, PoolSubscriptionBytes, bytePool(limit, m.sessions.subscriptionBytes), workerCost, workerCost)
+	if needed {
+		e = e.exceptMemory()
+	}
+	return m.allows(e)
 }
 
 // setWorker creates or replaces a session's worker, which comes last in the round robin.
