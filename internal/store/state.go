@@ -240,8 +240,17 @@ func (s *state) clear(tx *bbolt.Tx) error {
 	return err
 }
 
+// manyChanges is the size from which a commit reads ahead. So many records are usually neighbours,
+// as when an old backlog is delivered.
+const manyChanges = 4096
+
 // write applies the changes in a transaction and returns the new number of records.
 func (s *state) write(tx *bbolt.Tx, changes []change) (records uint64, err error) {
+	if len(changes) >= manyChanges {
+		stop := allowReadAhead(tx)
+		defer stop()
+	}
+
 	b := tx.Bucket(bucketRecords)
 	if b == nil {
 		return 0, s.corrupt(noRecords)

@@ -129,5 +129,8 @@ func (s *state) loadAll(f func(key, value []byte) error) error {
 		return err
 	}
 	defer func() { _ = tx.Rollback() }()
+
+	stop := allowReadAhead(tx)
+	defer stop()
 	return s.load(tx, h.Records, f)
 }
