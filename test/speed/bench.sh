@@ -28,6 +28,10 @@ agreement) ## conditional writes and the handover of a lock on hosts 5 ms apart,
   speed TestAgreement foxmq "$@" ;;
 memory) ## a node's memory for each connection, offline session and retained message; 1 minute
   speed TestMemory foxmq "$@" ;;
+capacity) ## 5 million messages in one session, and 500,000 sessions, beside a tenth of each; needs 16 GiB; 15 minutes
+  speed TestCapacity foxmq "$@" ;;
+small) ## how many of those fit into a node of 256 MiB; 1 minute
+  speed TestSmallNode foxmq "$@" ;;
 endurance) ## whether memory, goroutines, files and disk of four nodes stay level at half load; 1 hour
   speed TestEndurance foxmq "$@" ;;
 peers) ## one and four nodes beside Mosquitto, Mochi and three NATS servers; 6 minutes
