@@ -123,7 +123,7 @@ func TestConsumersGetTheirMessagesAtTheMemoryBound(t *testing.T) {
 		return w.apply(0, &replica.Publish{Connection: 1, Message: m}).Outcome
 	}
 	w.apply(0, &replica.Connect{Connection: 1, ClientID: "c", Expiry: 60})
-	w.apply(0, subscription(1, series(8, "%d"+strings.Repeat("/", 32_000))...))
+	w.apply(0, subscription(1, series(2500, "%d"+strings.Repeat("/", 100))...))
 	w.apply(0, &replica.SetQueue{Name: "jobs", Filter: "jobs"})
 	publish(replica.Message{Topic: "jobs"})
 	w.offer(30<<20, 30<<20)
