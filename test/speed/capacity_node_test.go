@@ -132,6 +132,8 @@ var residentPeak = regexp.MustCompile(`\nVmHWM:\s*(\d+) kB`)
 
 // record adds the readings of a step, and prints them as progress.
 func (n *sizedNode) record(step string, took, cpu time.Duration) {
+	n.await("the node to measure its memory", func() bool { return n.metric("memory_used_bytes") > 0 })
+
 	peak := 1024 * sumInFiles(fmt.Sprintf("/proc/%d/status", n.cluster.Pid(0)), residentPeak)
 	m := n.cluster.Metrics(0)
 	readings := []reading{
