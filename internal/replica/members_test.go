@@ -114,6 +114,35 @@ func TestMembersChange(t *testing.T) {
 	}
 }
 
+// Member 1 leaves, and 3 is replaced. They have made the smallest offers, and ask for a limit.
+func TestALeavingMemberTakesItsAnnouncementsAlong(t *testing.T) {
+	c, next, newcomer := newChanging(t, level.Highest)
+	ask := &replica.AskLimits{Values: replica.LimitValues{replica.LimitSessions: 77}}
+	c.apply(1, ask, replica.Applied)
+	c.apply(3, ask, replica.Applied)
+	for member, offered := range []int64{400, 100, 300, 200} {
+		c.apply(member, &replica.OfferMemory{Bytes: offered}, replica.Applied)
+		c.apply(member, &replica.Approve{List: next, Until: 2e9}, replica.Applied)
+	}
+
+	word, err := membership.SignReady(next, newcomer, 1e9)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.apply(0, &replica.Confirm{List: next.Digest(), Promise: *word}, replica.Applied)
+	c.list = next
+	c.machine.SetMembers(next)
+	c.apply(0, &replica.Tick{}, replica.Applied)
+
+	want := []replica.Announcement{{Member: 0, Memory: 400}, {Member: 2, Memory: 300}, {Member: 3}, {Member: 4}}
+	if got := c.machine.Announcements(); !slices.Equal(got, want) {
+		t.Errorf("the announcements are %+v, want %+v", got, want)
+	}
+	if got := c.machine.MemoryBound(); got != 400 {
+		t.Errorf("the memory bound is %d, want 400", got)
+	}
+}
+
 func TestMemberChangesWaitForTheirLevel(t *testing.T) {
 	c, next, _ := newChanging(t, level.First)
 	for _, cmd := range []replica.Command{
