@@ -33,8 +33,9 @@ var memoryKinds = []kind{{
 	},
 }, {
 	name: "memory_bound_near", alert: "FoxMQMemoryNearlyFull", severity: inspect.Warning, cluster: true,
-	title:  "the stored data is near the memory bound",
-	remedy: "give the nodes more memory (--max-memory)" + orEmpty,
+	title: "the stored data is near the memory bound",
+	remedy: fmt.Sprintf("give the nodes more memory (--max-memory) if the bound is below its ceiling of %d GiB",
+		replica.MaxStateBytes>>30) + orEmpty,
 	find: func(l *check) {
 		used := l.use(limitBound)
 		l.report(used >= nearLimit, "", "the stored data takes %d %% of what the members can hold in memory", used)
