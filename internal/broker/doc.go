@@ -25,6 +25,7 @@
 //	subscribe       SUBSCRIBE and UNSUBSCRIBE: retained messages and the marker after the last one
 //	                (foxmq-snapshot), the topics that show who holds a claim and who is connected,
 //	                work queues, receipts, $SYS
+//	work            jobs of work queues: their details and deadlines, rejoining, purges and resends
 //	history         subscriptions that read old messages; checks of what another node has read
 //	dispatch        results of the stream on their way into clients' queues
 //	outbox          a client's queue and its writer, and the limit on all queues together

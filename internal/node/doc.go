@@ -17,6 +17,10 @@
 // The loop sends these reports, and submits again what was skipped beyond this member's own
 // budget (budget.go).
 //
+// A node with little free memory makes smaller events, and stops reading mailboxes while its
+// checkpoints fall behind (memory.go). Package capacity watches the memory, and announces it and
+// the limits that this member asks for (announce.go).
+//
 // # Votes and checkpoints
 //
 // Every snapshotEvery rounds the members compare their states. The driver returns a snapshot of

@@ -23,7 +23,8 @@
 //	work*               work queues ($queue/)
 //	eviction            dropping the oldest messages of a full session or work queue
 //	history*            persistent sessions that read the history
-//	limits*, account*   limits on the state, the members' votes on them, and each user's shares and quotas
+//	limits*             limits on the state, the members' votes on them, and the memory bound
+//	account*            each user's shares and quotas, and the reserve for connected consumers
 //	budget*             counted work, and the limit on each member's outstanding work
 //	ban*, keyvalue      bans, and values that operators store, such as users
 //	author              the member that last changed a user, quota, queue or bridge
@@ -33,7 +34,7 @@
 //	tree                the Merkle tree over the stream
 //	records*            the state as keys and values: [Machine.Flush], [Machine.Hash] and [Load]
 //	observe             reports of changes, for the hooks of an embedding program
-//	view                read-only views for operators
+//	view*               read-only views for operators
 //
 // A session is local (it ends with its connection) or persistent. For a local session, the state
 // machine tracks the connection, the will and the shared subscriptions. The client's node keeps the

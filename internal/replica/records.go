@@ -50,6 +50,7 @@ import (
 //	                                     (work_rejoin.go)
 //	quota         user                   the limits that an operator has set for the user
 //	                                     (account_quota.go)
+//	authors       -                      the index up to which authors are uncertain (author.go)
 //	clock         -                      the time on the running clock (clock_running.go)
 //	once          index                  the ID of the message at that index, and until when it is
 //	                                     remembered (once.go)
