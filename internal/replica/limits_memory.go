@@ -115,7 +115,7 @@ func (m *Machine) fitsMemory(a *account, p Pool, room share.Pool, more int64) bo
 }
 
 // entryFitsMemory reports whether the memory bound lets an entry replace old, which may be nil.
-// Operators must be able to act in a full cluster, so entries may always take a part of the bound.
+// Operators must be able to act in a full cluster, so users may always take a part of the bound.
 // Nobody can remove erasures, so those of one member never get more than that part.
 func (m *Machine) entryFitsMemory(e *KeyValue, old *storedKeyValue) bool {
 	more := e.size() + entryMemory
@@ -130,7 +130,9 @@ func (m *Machine) entryFitsMemory(e *KeyValue, old *storedKeyValue) bool {
 	if e.isErasure() {
 		return int64(m.keyValues.erasures[e.Node])*entryMemory < part
 	}
-	return within(part, m.keyValues.counted(), more) || within(m.MemoryBound(), m.CountedBytes(), more)
+
+	users := int64(m.keyValues.userBytes) + int64(m.keyValues.users)*entryMemory
+	return within(part, users, more) || within(m.MemoryBound(), m.CountedBytes(), more)
 }
 
 // OfferMemory replaces the counted bytes that the submitting member can hold, at most MaxStateBytes.

@@ -84,7 +84,12 @@ func (a *agent) reign(name string) {
 		}
 
 		switch {
-		case a.believed == nil: // a fault or the twin has ended the connection
+		case a.believed == nil:
+			// A fault or the twin has ended the connection. Without a pause, clones would take the
+			// name from each other thousands of times, which no search can check.
+			if !pace.Sleep(a.working, time.Duration(1+a.rng.IntN(4))*a.Every/8) {
+				return
+			}
 		case len(tokens) > 1 && (a.working.Err() != nil || a.rng.IntN(5) == 0):
 			a.stopBelieving()
 			a.unclaim(name)
