@@ -74,7 +74,9 @@ func TestASubscribeBeforeTheOrderedConnectShortensNoLease(t *testing.T) {
 			p := k.dial("holder", mqtt.V5)
 			connect := mqtt.Connect{Version: mqtt.V5, ClientID: "holder", KeepAlive: 10, ReceiveMaximum: 10}
 			claim := mqtt.Subscribe{
-				PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "$foxmq/claim/x"}}, UserProperties: saying(ownKey),
+				PacketID:       1,
+				Subscriptions:  []mqtt.Subscription{{Filter: "$foxmq/claim/x"}},
+				UserProperties: saying(ownKey),
 			}
 			p.raw(claim.Append(connect.Append(nil, mqtt.V5), mqtt.V5)...)
 			p.hears("CONNACK 00", "SUBACK #1 00", held)

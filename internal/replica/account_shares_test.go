@@ -368,7 +368,7 @@ func TestAGreedyUserLeavesRoomInEveryPool(t *testing.T) {
 				}
 			},
 		}, func(w *town) bool { return w.resident("bob").admitted }},
-		{replica.PoolWillBytes, func(l *replica.Limits, scale int) { l.SessionBytes = int64(scale) << 17 }, map[string]way{
+		{replica.PoolWillBytes, func(l *replica.Limits, n int) { l.SessionBytes = int64(n) << 17 }, map[string]way{
 			"wills": byConnecting(func(user string, _, size int) replica.Connect {
 				return replica.Connect{Will: letter(user, size, false)}
 			}, false),
@@ -620,7 +620,7 @@ func TestABroadcastShrinksWhenItIsAcknowledged(t *testing.T) {
 			m.do(&replica.Ack{Connection: c, Done: []uint64{number}})
 		}
 	}
-	if grown := int64(heap()) - before; grown > 3*int64(m.Counts().QueuedBytes) {
+	if grown := int64(heap()) - before; grown > 3*m.Counts().QueuedBytes {
 		t.Errorf("%d bytes of memory for %d that are counted", grown, m.Counts().QueuedBytes)
 	}
 }

@@ -98,7 +98,8 @@ func TestAHastyResumeFreesTheNameNoSooner(t *testing.T) {
 
 			waited := w.vacancy()
 			next, _ := w.ViewClaim("x")
-			if v.Token <= token || next.ClientID != "second" || (waited > replica.ClaimProofPeriod+keyed.Length) != hasty {
+			keptVacant := waited > replica.ClaimProofPeriod+keyed.Length
+			if v.Token <= token || next.ClientID != "second" || keptVacant != hasty {
 				t.Errorf("%+v, hasty %v: resumed as %+v, vacant for %v, then %+v", release, hasty, v, waited, next)
 			}
 		}

@@ -213,7 +213,8 @@ func TestWorkQueuesAgainstTheOracle(t *testing.T) {
 		d.m.apply(0, &replica.RemoveQueue{Name: "a"})
 		d.m.apply(0, &replica.RemoveQueue{Name: "b"})
 		c := d.m.Counts()
-		if [6]int{c.Queued, int(c.QueuedBytes), c.Subscriptions, c.WorkMessages, c.WorkDead, c.WorkRefusing} != [6]int{} {
+		remains := [6]int{c.Queued, int(c.QueuedBytes), c.Subscriptions, c.WorkMessages, c.WorkDead, c.WorkRefusing}
+		if remains != [6]int{} {
 			t.Fatalf("seed %d: left without queues: %+v", seed, c)
 		}
 	}
