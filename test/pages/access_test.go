@@ -74,7 +74,8 @@ func (b tour) roles() {
 
 	paths := []string{
 		"/client?id=archive", "/retained?at=plant/graz/oven/state/", "/bans", "/traces", "/trace?name=markup",
-		"/queues", "/users", "/quotas", "/history", "/console", "/nodes",
+		"/queues", "/users", "/quotas", "/history", "/nodes", "/sessions",
+		"/console", // the viewer stays on the last page
 	}
 	var forms []string
 	for _, path := range paths {
