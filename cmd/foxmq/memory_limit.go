@@ -5,6 +5,7 @@ import (
 	"math"
 	"os"
 	"runtime/debug"
+	"sync"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"go.uber.org/zap"
@@ -38,7 +39,12 @@ func withMemory(ctx context.Context, setting int, log *zap.Logger) context.Conte
 
 	heap := &limitedHeap{limit: goLimit(leastMemory(limit, found), log)}
 	debug.SetMemoryLimit(heap.limit)
-	log.Info("memory limit set", zap.Int64("bytes", heap.limit),
+
+	level := zap.InfoLevel
+	if limit.Source == memory.FromMachine { // nobody has set a limit
+		level = zap.DebugLevel
+	}
+	log.Log(level, "memory limit set", zap.Int64("bytes", heap.limit),
 		zap.Int64("memory", limit.Bytes), zap.String("limit_from", limit.Source))
 
 	machine := platform.From(ctx)
@@ -47,12 +53,15 @@ func withMemory(ctx context.Context, setting int, log *zap.Logger) context.Conte
 	return platform.With(ctx, machine)
 }
 
+// firstGoLimit returns Go's memory limit from before withMemory has lowered it.
+var firstGoLimit = sync.OnceValue(func() int64 { return debug.SetMemoryLimit(-1) })
+
 // findMemory returns the least of the container's or service's limit, Go's limit and the RAM.
 func findMemory() memory.Limit {
 	ofGo := memory.Limit{Bytes: debug.SetMemoryLimit(-1), Source: memory.FromGo}
 	if os.Getenv("GOMEMLIMIT") == "" {
 		ofGo.Source = memory.FromAddressSpace
-		ofGo.Bytes = min(ofGo.Bytes, math.MaxInt) // a 32-bit program cannot use all RAM
+		ofGo.Bytes = min(firstGoLimit(), math.MaxInt) // a 32-bit program cannot use all RAM
 	}
 
 	// After an error, as on a system without cgroups, these are 0.
