@@ -28,7 +28,8 @@ const (
 	// resumedWill is the size up to which the will of a resumed session is exempt from the bound.
 	resumedWill = 2 << 10
 
-	// entryFraction is the fraction of the bound that entries may take even if it is used up.
+	// entryFraction is the fraction of the bound that users may take even if it is used up. So may
+	// the erasures of each member.
 	entryFraction = 16
 
 	// boundReserve is the fraction of the bound that heavy users must leave free. It can be small,
