@@ -264,6 +264,9 @@ func (l *loop) handleReady() {
 		err = l.persist(&r)
 	}
 	l.publishDiskError(err)
+	if l.stuck && err == nil {
+		l.node.wake() // input that came meanwhile is unread, and its signal is used up
+	}
 	l.stuck = err != nil
 	if l.stuck {
 		return

@@ -1,13 +1,18 @@
 package node
 
 import (
+	"context"
 	"crypto/ecdsa"
+	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/foxmq/foxmq/internal/consensus"
+	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
@@ -33,4 +38,39 @@ func TestFewJudgesAreLogged(t *testing.T) {
 	if logs.Len() != 1 || logs.FilterField(zap.Uint64("round", 3)).Len() != 1 {
 		t.Errorf("want one warning of round 3, got %v", logs.All())
 	}
+}
+
+// TestMailIsReadOnceTheDiskWorksAgain: mail that came while the log could not be written is read
+// without a further cause. A follower of one member has none, since its feed waits for that mail.
+func TestMailIsReadOnceTheDiskWorksAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, 1, nil)
+		l := newLoop(n, &said{})
+		l.logged = maxLogWithoutCheckpoint
+		go func() {
+			if err := l.run(t.Context()); err != nil {
+				t.Error(err)
+			}
+		}()
+		time.Sleep(time.Minute) // until nothing is due
+
+		full := errors.New("no space left")
+		n.checkpointer.failure.Store(&full)
+		n.wake()
+		synctest.Wait()
+
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		read := make(chan bool, 1)
+		go func() { read <- n.inspectDriver(ctx, 0, func(*driver.Driver) {}) }()
+		synctest.Wait()
+		if len(read) > 0 {
+			t.Fatal("mail was read while the log could not be written")
+		}
+
+		n.checkpointer.failure.Store(nil)
+		if !<-read {
+			t.Error("the mail stays unread")
+		}
+	})
 }
