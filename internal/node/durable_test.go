@@ -253,6 +253,31 @@ func TestOneRestartsAlone(t *testing.T) {
 	})
 }
 
+// TestARestartEndsOldConnectionsUnasked: the connections that a crash left in the state end although
+// nothing else is submitted, so that wills are sent and sessions expire on time.
+func TestARestartEndsOldConnectionsUnasked(t *testing.T) {
+	for _, members := range [][]int{{0}, {0, 1, 2, 3}} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newDurable(t, len(members))
+			connections := func() int { return d.members[0].node.Status().Machine.Connections }
+			d.boot(members...)
+			d.load(0, 1, 0)
+			eventually(t, "the client is connected", func() bool { return connections() == 1 })
+
+			if err := d.halt(0); err != nil {
+				t.Fatal(err)
+			}
+			d.boot(0)
+			eventually(t, "it is active", func() bool { return d.members[0].node.Status().State == "active" })
+
+			time.Sleep(time.Second)
+			if left := connections(); left != 0 {
+				t.Errorf("of %d members: %d connections are left", len(members), left)
+			}
+		})
+	}
+}
+
 // TestWipedNodeFetches: a node whose disk was lost fetches a checkpoint from the others, who do not
 // hold the events from the beginning any more, and takes part again.
 func TestWipedNodeFetches(t *testing.T) {

@@ -136,7 +136,6 @@ func (n memberRole) watch(m *replica.Machine) {
 func (n memberRole) beforeMail(l *loop, now int64) {
 	l.resubmitSkipped()
 	l.tick(now)
-	l.endOrphans()
 
 	l.resyncAfterMute(now)
 	l.resendDropped(now)
@@ -170,6 +169,7 @@ func (n memberRole) afterOutput(l *loop) {
 	}
 	if !l.stuck {
 		l.suspect(n.cfg.Now())
+		l.endOrphans() // only here is the driver's status fresh, and no further iteration may follow
 	}
 }
 
