@@ -190,9 +190,10 @@ type outlet struct {
 // reply writes an answer in chunks, within the limits of its outlet.
 type reply struct {
 	outlet
-	stream  *quic.Stream
-	buffer  *bufio.Writer // collects the answer and passes it to Write
-	written int64         // bytes written to the stream
+	stream   *quic.Stream
+	buffer   *bufio.Writer // collects the answer and passes it to Write
+	written  int64         // bytes written to the stream
+	spreader spreader
 }
 
 func newReply(out outlet, stream *quic.Stream) *reply {
@@ -211,7 +212,7 @@ func (r *reply) Write(b []byte) (n int, err error) {
 		}
 
 		_ = r.stream.SetWriteDeadline(time.Now().Add(r.stall))
-		written, err := r.stream.Write(b[n : n+size])
+		written, err := r.spreader.write(r.conn, r.stream, b[n:n+size])
 		n += written
 		r.written += int64(written)
 		r.counters.bytesServed.Add(uint64(written))

@@ -10,7 +10,7 @@ import (
 
 // quic-go sends up to ten packets at once, however slow the path. A thin link's buffer may hold
 // only three, so each burst loses packets, and the connection gets a fraction of the link. On a
-// slow connection that loses packets, long messages are therefore spread over the round trip.
+// slow connection that loses packets, long messages and answers are therefore spread over the round trip.
 const (
 	// spreadStep is how many bytes are written at once. They fit into one packet on most paths.
 	spreadStep = 1400
@@ -20,7 +20,7 @@ const (
 	spreadFor = time.Minute
 )
 
-// spreader spreads the messages of one link. Only the link's sending goroutine uses it.
+// spreader spreads what is written to one stream. Only the stream's writer uses it.
 type spreader struct {
 	lost  uint64    // bytes, at the last step
 	until time.Time // when spreading ends
@@ -46,16 +46,19 @@ func (s *spreader) step(now time.Time, stats quic.ConnectionStats, wanted int) (
 	return bytes, pause
 }
 
-// write writes to the link's stream of messages.
-func (l *link) write(b []byte) (written int, err error) {
+// write writes all of b to a stream of the connection, step by step.
+func (s *spreader) write(conn *quic.Conn, stream *quic.Stream, b []byte) (written int, err error) {
 	for written < len(b) && err == nil {
-		bytes, pause := l.spreader.step(time.Now(), l.conn.ConnectionStats(), len(b)-written)
+		bytes, pause := s.step(time.Now(), conn.ConnectionStats(), len(b)-written)
 		if pause > 0 {
-			pace.Sleep(l.conn.Context(), pause) // if the connection ends, the write fails
+			pace.Sleep(stream.Context(), pause) // if the stream ends, the write fails
 		}
 
-		bytes, err = l.stream.Write(b[written : written+bytes])
+		bytes, err = stream.Write(b[written : written+bytes])
 		written += bytes
 	}
 	return written, err
 }
+
+// write writes to the link's stream of messages.
+func (l *link) write(b []byte) (int, error) { return l.spreader.write(l.conn, l.stream, b) }

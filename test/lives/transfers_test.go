@@ -111,6 +111,25 @@ func TestTransferOfHistoryIsNotRepeated(t *testing.T) {
 	})
 }
 
+// A throttled node acknowledges many packets at once. If the sender answered each time with a burst,
+// the buffer would overflow, and QUIC would slow down.
+func TestTransferFillsALinkWithASmallBuffer(t *testing.T) {
+	runThin(t, bandwidth{1000, smallBuffer}, 100*time.Millisecond, func(c *thinCluster) {
+		const watched = 20 * time.Second
+		c.miss(4_000_000, true)
+		c.narrow()
+		c.thin.processor.setSpeed(speed{slowdown: 5, quota: quotaPeriod / 10})
+		c.thin.start()
+
+		c.awaitLine(fetchBegins)
+		c.sleep(5 * time.Second)
+		before := c.received()
+		c.sleep(watched)
+
+		c.atMost("unused share of the link", 1-float64(c.received()-before)/float64(c.bytesIn(watched)), 0.5)
+	})
+}
+
 // All links are thin, so both the serving and the fetching node share theirs with a transfer.
 func TestTransferLeavesRoomForClients(t *testing.T) {
 	onThinnestLink(t, bloatedBuffer, func(c *thinCluster) {
