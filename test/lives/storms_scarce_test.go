@@ -48,7 +48,7 @@ func (s *storm) scarce() {
 	}
 
 	// The ordinary clients are a load too, and they cost most of a life's real time.
-	crowded := c.room() > 0.5 && s.rng.IntN(3) == 0
+	crowded := c.hasRoomForClients() && s.rng.IntN(3) == 0
 	switch {
 	case crowded && s.clients == nil:
 		s.startClients()
@@ -69,11 +69,23 @@ func (s *storm) scarce() {
 func (c *scarceStorm) weakenFollower() {
 	c.weak = []*host{pick(c.rng, c.following()...)}
 
-	feed := c.peers * c.peers * kbitsPerPeer / 3
-	if c.kbits() < feed {
+	if c.kbits() < c.quietFeed() {
 		c.up.kbits *= 2
 		c.down.kbits *= 2
 	}
+}
+
+// quietFeed returns the kbit/s that a follower needs while messages are rare.
+func (c *scarceStorm) quietFeed() int { return c.peers * c.peers * kbitsPerPeer / 3 }
+
+// hasRoomForClients reports whether the weak nodes can carry the load of the ordinary clients. With
+// them the members never rest, so a follower's feed is twice the quiet one, and it needs more to
+// catch up.
+func (c *scarceStorm) hasRoomForClients() bool {
+	if c.weak[0].follows && c.kbits() > 0 && c.kbits() < 3*c.quietFeed() {
+		return false
+	}
+	return c.room() > 0.5
 }
 
 // requireCheckpoint has a node wiped later, and makes sure that it must then fetch a large
