@@ -10,7 +10,8 @@ import (
 
 // quic-go sends up to ten packets at once, however slow the path. A thin link's buffer may hold
 // only three, so each burst loses packets, and the connection gets a fraction of the link. On a
-// slow connection that loses packets, long messages and answers are therefore spread over the round trip.
+// slow connection that loses packets, long messages and answers are therefore spread over the
+// round trip.
 const (
 	// spreadStep is how many bytes are written at once. They fit into one packet on most paths.
 	spreadStep = 1400
@@ -20,11 +21,13 @@ const (
 	spreadFor = time.Minute
 )
 
-// spreader spreads what is written to one stream. Only the stream's writer uses it.
+// spreader spreads what is written to one stream. Only the stream's writer uses it. To a new one,
+// all the connection's losses are recent.
 type spreader struct {
-	lost  uint64    // bytes, at the last step
-	until time.Time // when spreading ends
-	next  time.Time // when the next step is due
+	lost      uint64        // bytes, at the last step
+	until     time.Time     // when spreading ends
+	next      time.Time     // when the next step is due
+	overslept time.Duration // by how much the last pause was too long
 }
 
 // step returns how many of the wanted bytes to write next, and how long to wait before that.
@@ -41,7 +44,7 @@ func (s *spreader) step(now time.Time, stats quic.ConnectionStats, wanted int) (
 	}
 
 	bytes = min(wanted, spreadStep)
-	pause = max(s.next.Sub(now), -leastSpread) // a late timer must not lower the rate
+	pause = max(s.next.Sub(now), -max(leastSpread, s.overslept)) // a late timer must not lower the rate
 	s.next = now.Add(pause + gap*time.Duration(bytes)/spreadStep)
 	return bytes, pause
 }
@@ -51,7 +54,9 @@ func (s *spreader) write(conn *quic.Conn, stream *quic.Stream, b []byte) (writte
 	for written < len(b) && err == nil {
 		bytes, pause := s.step(time.Now(), conn.ConnectionStats(), len(b)-written)
 		if pause > 0 {
+			due := time.Now().Add(pause)
 			pace.Sleep(stream.Context(), pause) // if the stream ends, the write fails
+			s.overslept = time.Since(due)
 		}
 
 		bytes, err = stream.Write(b[written : written+bytes])

@@ -32,3 +32,22 @@ func TestOnlySlowConnectionsWithLossesSpreadTheirMessages(t *testing.T) {
 		}
 	}
 }
+
+// A process that waits for a processor wakes late, and must make up for it.
+func TestLateTimersDoNotLowerTheSpreadRate(t *testing.T) {
+	const steps, gap, late = 100, 10 * time.Millisecond, 90 * time.Millisecond
+	stats := quic.ConnectionStats{SmoothedRTT: 10 * gap, BytesLost: 1, CongestionWindow: 8 * spreadStep}
+
+	var p spreader
+	began, took := time.Now(), time.Duration(0)
+	for range steps {
+		if _, pause := p.step(began.Add(took), stats, spreadStep); pause > 0 {
+			took += pause + late
+			p.overslept = late
+		}
+	}
+
+	if took > steps*gap+late {
+		t.Errorf("%d steps take %v, although they are due every %v", steps, took, gap)
+	}
+}
