@@ -82,7 +82,7 @@ func (c *scarceStorm) quietFeed() int { return c.peers * c.peers * kbitsPerPeer 
 // them the members never rest, so a follower's feed is twice the quiet one, and it needs more to
 // catch up.
 func (c *scarceStorm) hasRoomForClients() bool {
-	if c.weak[0].follows && c.kbits() > 0 && c.kbits() < 3*c.quietFeed() {
+	if c.weak[0].follows && c.down.kbits > 0 && c.down.kbits < 3*c.quietFeed() {
 		return false
 	}
 	return c.room() > 0.5
