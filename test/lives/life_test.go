@@ -60,6 +60,7 @@ type life struct {
 
 	followerHosts atomic.Pointer[[]*host]
 	rewound       atomic.Bool            // all members may have lost events that followers have, within one epoch
+	rewinding     atomic.Bool            // those followers may not have started afresh yet
 	invitation    atomic.Pointer[string] // the token for followers
 
 	// Only the directing goroutine changes these fields, and only while no fault runs.

@@ -84,8 +84,9 @@ func (n *nodeLog) Write(p []byte) (int, error) {
 	}
 	l, line := n.host.life, strings.TrimSpace(string(p))
 	l.logf("    %s %s", n.host, line)
+	mayDiffer := n.host.follows && l.rewinding.Load()
 	for _, text := range divergence {
-		if strings.Contains(line, text) {
+		if strings.Contains(line, text) && !mayDiffer {
 			l.errorf("%s has logged: %s", n.host, line)
 		}
 	}

@@ -167,7 +167,7 @@ func TestAFollowerThatIsAheadIsNotReady(t *testing.T) {
 			m.disk.losesAll = true
 		}
 		c.check(c.dial(h).Publish(c.ctx, "lost", nil, 1, false))
-		c.rewound.Store(true)
+		defer c.rewind()()
 		c.losePower(c.rng, members...)
 
 		// The members cannot answer the follower until they reach each other.

@@ -181,11 +181,19 @@ func (s *storm) blackout() {
 	known := s.known()
 	s.awaitWrite()
 	s.logf("blackout of %v", all)
-	s.rewound.Store(true)
+	defer s.rewind()()
 	s.losePower(s.rng, all...)
 	s.clients.stop()
 	s.restartAll(hosts, followers, 0) // all must be back within 10 s, or nothing is promised
 	s.judgeRestored(known)
+}
+
+// rewind notes that all members may lose events that followers have. Such a follower has another
+// state than the members until it starts afresh. Call settled when all followers are ready again.
+func (l *life) rewind() (settled func()) {
+	l.rewound.Store(true)
+	l.rewinding.Store(true)
+	return func() { l.rewinding.Store(false) }
 }
 
 // awaitWrite waits until shortly after the next message has been published.
