@@ -12,7 +12,7 @@ import (
 // That buffer may hold seconds, and the events of all connections wait in it. So long answers are
 // paced by the round-trip time: they take what the link has left, and keep the queue short.
 const (
-	// shortAnswer is how many bytes of each answer skip the window, and have the priority of messages.
+	// shortAnswer is how many bytes of each answer skip the window, with the priority of messages.
 	shortAnswer = 2 << 10
 	// The priorities (RFC 9218) of messages, of the rest of a live answer, and of the rest of any
 	// other. Lower values go first.

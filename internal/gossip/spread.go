@@ -27,7 +27,7 @@ type spreader struct {
 	lost      uint64        // bytes, at the last step
 	until     time.Time     // when spreading ends
 	next      time.Time     // when the next step is due
-	overslept time.Duration // by how much the last pause was too long
+	overslept time.Duration // by how much the last pause was too long, less what is made up for
 }
 
 // step returns how many of the wanted bytes to write next, and how long to wait before that.
@@ -43,8 +43,15 @@ func (s *spreader) step(now time.Time, stats quic.ConnectionStats, wanted int) (
 		return wanted, 0
 	}
 
+	// A late timer must not lower the rate, but an idle stream must not save up for a burst.
+	behind := now.Sub(s.next)
+	if behind > s.overslept+leastSpread {
+		s.overslept = 0
+	}
+	s.overslept = min(s.overslept, max(0, behind))
+
 	bytes = min(wanted, spreadStep)
-	pause = max(s.next.Sub(now), -max(leastSpread, s.overslept)) // a late timer must not lower the rate
+	pause = -min(behind, max(leastSpread, s.overslept))
 	s.next = now.Add(pause + gap*time.Duration(bytes)/spreadStep)
 	return bytes, pause
 }

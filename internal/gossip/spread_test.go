@@ -33,7 +33,7 @@ func TestOnlySlowConnectionsWithLossesSpreadTheirMessages(t *testing.T) {
 	}
 }
 
-// A process that waits for a processor wakes late, and must make up for it.
+// A process that waits for a processor wakes late, and must make up for it, but only at once.
 func TestLateTimersDoNotLowerTheSpreadRate(t *testing.T) {
 	const steps, gap, late = 100, 10 * time.Millisecond, 90 * time.Millisecond
 	stats := quic.ConnectionStats{SmoothedRTT: 10 * gap, BytesLost: 1, CongestionWindow: 8 * spreadStep}
@@ -49,5 +49,12 @@ func TestLateTimersDoNotLowerTheSpreadRate(t *testing.T) {
 
 	if took > steps*gap+late {
 		t.Errorf("%d steps take %v, although they are due every %v", steps, took, gap)
+	}
+
+	p.overslept = late
+	afterRest := began.Add(took + time.Second)
+	p.step(afterRest, stats, spreadStep)
+	if _, pause := p.step(afterRest, stats, spreadStep); pause <= 0 {
+		t.Error("a stream that was idle sends a burst")
 	}
 }

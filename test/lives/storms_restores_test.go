@@ -189,7 +189,7 @@ func (s *storm) blackout() {
 }
 
 // rewind notes that all members may lose events that followers have. Such a follower has another
-// state than the members until it starts afresh. Call settled when all followers are ready again.
+// state than the members until it starts afresh. Call settled when the cluster has recovered.
 func (l *life) rewind() (settled func()) {
 	l.rewound.Store(true)
 	l.rewinding.Store(true)
