@@ -26,6 +26,9 @@ func (s *shared) Do(f func(*replica.Machine)) error {
 // Trust returns the latest rules of trust.toml without waiting. It is nil until the state is loaded.
 func (s *shared) Trust() *replica.Trust { return s.applied.Trust.Load() }
 
+// Unordered returns the latest list of unordered topics without waiting.
+func (s *shared) Unordered() *replica.Unordered { return s.applied.Unordered.Load() }
+
 // Queues returns the work queues, sorted by name.
 func (s *shared) Queues() (list []replica.QueueView, err error) {
 	err = s.Do(func(m *replica.Machine) { list = m.ViewWorkQueues() })

@@ -30,6 +30,7 @@
 //	account*            each user's shares and quotas, and the reserve for connected consumers
 //	budget*             counted work, and its limits for each member and each transaction
 //	ban*, keyvalue*     bans, and values that operators store, such as users and their ceilings
+//	unordered           the list of topics whose messages may bypass the stream
 //	author              the member that last changed a user, quota, queue or bridge
 //	trust*              which node may speak for whom: the vote, the gate, and the review of sessions
 //	bridge*             bridges to remote systems

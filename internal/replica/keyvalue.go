@@ -32,6 +32,7 @@ type KeyValue struct {
 //
 // From level.CheckedEntries on, a Put is Invalid unless it sets or removes a user, or sets an
 // erasure. From level.Ceilings on, it can also set or remove a ceiling; see CeilingSpace.
+// From level.Unordered on, it can set the list of unordered topics; see UnorderedKey.
 type Put struct {
 	Key   string
 	Value []byte
@@ -62,7 +63,8 @@ func (d *decoder) put() *Put {
 
 func (d *decoder) entryKey() string {
 	key := string(d.Block(MaxEntryKey))
-	d.check(validEntryKey(key), "invalid entry key")
+	isList := key == UnorderedKey && d.level >= level.Unordered
+	d.check(isList || validEntryKey(key), "invalid entry key")
 	return key
 }
 
@@ -94,6 +96,8 @@ type keyValues struct {
 
 	ceilings     int // number of entries that are ceilings
 	ceilingBytes int // their part of bytes
+
+	unordered *Unordered // the decoded value of UnorderedKey
 }
 
 // storedKeyValue is an entry in the state.
@@ -177,6 +181,9 @@ func (c *Put) apply(m *Machine, res *Result) Outcome {
 	e := &KeyValue{Key: c.Key, Value: c.Value, Node: res.Node, Index: m.index}
 	if m.level >= level.Ceilings && e.isCeiling() {
 		return m.putCeiling(e, c.If, res)
+	}
+	if e.Key == UnorderedKey {
+		return m.putUnordered(e, c.If, res)
 	}
 
 	permanent := m.level >= level.CheckedEntries && !e.isUser()

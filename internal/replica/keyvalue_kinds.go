@@ -9,7 +9,7 @@ import (
 
 // From level.CheckedEntries on, a Put can store only a user or an erasure. Other entries from
 // before that level stay in the state, but cannot change, and count towards no limit.
-// CeilingSpace describes a third kind, of a later level.
+// CeilingSpace and UnorderedKey describe two more kinds, of a later level.
 const (
 	// UserSpace is the prefix of the keys of users.
 	UserSpace = "user/"

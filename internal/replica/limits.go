@@ -211,6 +211,10 @@ func (m *Machine) Counts() Counts {
 		c.Entries -= m.keyValues.ceilings
 		c.EntryBytes -= m.keyValues.ceilingBytes
 	}
+	if list := m.keyValues.byKey[UnorderedKey]; list != nil { // likewise
+		c.Entries--
+		c.EntryBytes -= list.size()
+	}
 	if m.level >= level.CheckedEntries {
 		c.PermanentEntries = c.Entries - m.keyValues.users
 		c.PermanentEntryBytes = c.EntryBytes - m.keyValues.userBytes

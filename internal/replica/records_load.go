@@ -370,6 +370,11 @@ func (l *loader) entry() record {
 	l.require(level.Entries)
 	l.check(len(e.Value) > 0, "an entry has no value")
 	l.check(m.keyValues.byKey[e.Key] == nil, "two entries have the same key")
+	if e.Key == UnorderedKey {
+		list, err := parseUnordered(e.Value)
+		l.check(err == nil, "invalid list of unordered topics")
+		m.keyValues.unordered = list
+	}
 	if l.Err != nil {
 		return nil
 	}

@@ -222,6 +222,7 @@ func TestGateReservesOperatorsCommands(t *testing.T) {
 
 	erasure := &replica.Put{Key: "erased/1.0", Value: []byte{1}, If: replica.Always}
 	commands := []replica.Command{
+		&replica.Put{Key: replica.UnorderedKey, Value: []byte("#")},
 		erasure, &replica.Put{Key: "user/u", Value: []byte("{}")}, banOf(1), &replica.Unban{Target: banOf(1).Target},
 		&replica.Disconnect{ClientID: "c"}, &replica.RemoveSession{ClientID: "c"}, &replica.CancelTimer{},
 		&replica.SetQuota{}, &replica.SetQueue{Name: "q"}, &replica.RepairQueue{Name: "jobs"},

@@ -136,6 +136,9 @@ const ChangedRecords = Checks
 // in the state, where an erasure would not reach it.
 const DroppedCopies = Checks
 
+// Unordered is the level from which operators can list topics whose messages bypass the stream.
+const Unordered = Checks
+
 // Backlogs is the level from which a full session can leave its messages in the history.
 const Backlogs = Checks
 

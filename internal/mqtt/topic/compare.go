@@ -15,23 +15,23 @@ func Covers(outer, inner string) bool {
 	return Match(outer, inner)
 }
 
-// overlaps reports whether some name matches both a filter and a pattern, which is a filter without
-// #. Neither may begin with a wildcard.
-func overlaps(filter, pattern string) bool {
-	more := true
-	for level := range strings.SplitSeq(filter, "/") {
-		if level == "#" {
-			return true
-		}
-		if !more {
-			return false
-		}
-
-		var wanted string
-		wanted, pattern, more = strings.Cut(pattern, "/")
-		if level != wanted && level != "+" && wanted != "+" {
-			return false
-		}
+// Overlaps reports whether some name matches both of two valid filters. It does not allocate.
+func Overlaps(a, b string) bool {
+	if hidden(a) != hidden(b) {
+		return false
 	}
-	return !more
+
+	for {
+		levelA, restA, moreA := strings.Cut(a, "/")
+		levelB, restB, moreB := strings.Cut(b, "/")
+		switch {
+		case levelA == "#" || levelB == "#":
+			return true
+		case levelA != levelB && levelA != "+" && levelB != "+":
+			return false
+		case !moreA || !moreB:
+			return moreA == moreB || restA == "#" || restB == "#" // # includes the parent level
+		}
+		a, b = restA, restB
+	}
 }

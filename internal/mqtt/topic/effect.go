@@ -116,7 +116,7 @@ func neverDelivered(filter string, use Use, s Settings) string {
 }
 
 func missesPresence(filter string) bool {
-	return strings.HasPrefix(filter, PresencePrefix) && !overlaps(filter, PresencePrefix+"+")
+	return strings.HasPrefix(filter, PresencePrefix) && !Overlaps(filter, PresencePrefix+"+")
 }
 
 // bridgeStates begins every BridgeState. The client ID that follows may have several levels.
@@ -136,8 +136,8 @@ var statistics = []string{
 // is taken to be meant for them, even if it also matches the states of Mosquitto's bridges.
 func neverReported(filter string, use Use, s Settings) string {
 	const client = EMQXEvents + "+/clients/+/"
-	events := overlaps(filter, client+"connected") || overlaps(filter, client+"disconnected")
-	values := slices.ContainsFunc(statistics, func(name string) bool { return overlaps(filter, "$SYS/broker/"+name) })
+	events := Overlaps(filter, client+"connected") || Overlaps(filter, client+"disconnected")
+	values := slices.ContainsFunc(statistics, func(name string) bool { return Overlaps(filter, "$SYS/broker/"+name) })
 
 	switch {
 	case (events || values) && use == Stream:
@@ -159,5 +159,5 @@ func neverReported(filter string, use Use, s Settings) string {
 }
 
 func matchesBridgeState(filter string) bool {
-	return strings.HasPrefix(filter, bridgeStates) || overlaps(filter, BridgeState("+"))
+	return strings.HasPrefix(filter, bridgeStates) || Overlaps(filter, BridgeState("+"))
 }

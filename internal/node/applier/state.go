@@ -129,6 +129,7 @@ type Progress struct {
 
 	Followers atomic.Pointer[replica.FollowerTable] // Machine.Followers at Index, or slightly later
 	Trust     atomic.Pointer[replica.Trust]         // Machine.Trust, likewise
+	Unordered atomic.Pointer[replica.Unordered]     // Machine.Unordered, likewise
 	Batches   BatchCounts
 }
 
@@ -145,6 +146,7 @@ func NewProgress() *Progress {
 func (p *Progress) Update(m *replica.Machine) {
 	p.Followers.Store(m.Followers())
 	p.Trust.Store(m.Trust())
+	p.Unordered.Store(m.Unordered())
 	p.Time.Store(m.Time())
 	p.Gaps.Store(m.Gaps())
 	p.Index.Store(m.Index())
