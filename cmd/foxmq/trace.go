@@ -35,7 +35,7 @@ const traceEvery = 500 * time.Millisecond
 
 type traceOptions struct {
 	For     time.Duration `flag:"for" default:"10m" from:"1s" to:"1h" help:"stop after this time"`
-	Count   int           `flag:"count" short:"C" default:"100" from:"1" to:"500" help:"stop after this many messages have been ordered"`
+	Count   int           `flag:"count" short:"C" default:"100" from:"1" to:"500" help:"stop after this many messages, apart from refused ones"`
 	Payload string        `flag:"payload" default:"hidden" of:"hidden,text,hex" help:"how to show the first KiB of each payload"`
 	JSON    bool          `flag:"json" help:"print a line of JSON for each message"`
 }
@@ -149,6 +149,9 @@ func printSteps(w io.Writer, m *trace.Message) error {
 		head += fmt.Sprintf(" from %q", m.ClientID)
 	}
 	lines := []string{fmt.Sprintf("%s, QoS %d, %d B", head, m.QoS, m.Size)}
+	if m.Unordered {
+		lines[0] += ", unordered"
+	}
 	if m.Payload != "" {
 		lines = append(lines, fmt.Sprintf("payload: %q", m.Payload))
 	}
@@ -184,7 +187,7 @@ func printSteps(w io.Writer, m *trace.Message) error {
 // phases maps a kind of step to the name of the phase that ends with that step.
 var phases = map[trace.Kind]string{
 	trace.Pooled: "checks", trace.Packed: "pool", trace.Sent: "log", trace.Stored: "log", trace.Arrived: "network",
-	trace.Decided: "consensus", trace.Applied: "backlog", trace.Written: "delivery",
+	trace.Decided: "consensus", trace.Applied: "backlog", trace.Written: "delivery", trace.Bypassed: "checks",
 }
 
 // timeSpent returns a line that splits a message's time until its last delivery into phases, or
@@ -200,7 +203,7 @@ func timeSpent(steps []trace.Step) string {
 	case last >= 0:
 	case has(trace.Refused):
 		return "refused: nobody gets it"
-	case has(trace.Received) && !has(trace.Applied):
+	case has(trace.Received) && !has(trace.Applied) && !has(trace.Bypassed):
 		return "not ordered so far"
 	default:
 		return "written to no client so far"

@@ -95,11 +95,11 @@ func (t *Tracer) forgetOldest() {
 	t.recentFull.Store(false)
 }
 
-// timelineOf returns the existing timeline of an ordered message, or a new one. The caller
+// timelineOf returns the existing timeline of a shared key, or a new one. The caller
 // holds mu.
 func (t *Tracer) timelineOf(k key) *Timeline {
 	for _, r := range t.recordings {
-		if w := r.ordered[k]; w != nil {
+		if w := r.shared[k]; w != nil {
 			return w
 		}
 	}
@@ -116,7 +116,7 @@ func (t *Tracer) claimHere(_ context.Context, c *claim) (struct{}, error) {
 	for _, k := range c.Keys[:min(len(c.Keys), maxMessages)] {
 		carrier := t.graph.Carrier(k.Index)
 		t.mu.Lock()
-		if r := t.named(c.Name); r != nil && k.Index != 0 {
+		if r := t.named(c.Name); r != nil && k.shared() {
 			w := t.timelineOf(k)
 			w.carriedBy(carrier)
 			r.add(w)

@@ -11,22 +11,22 @@ import (
 )
 
 // maxSteps limits the steps of one message in a node's report. A correct node reports fewer.
-const maxSteps = 5*2*maxReceivers + 4*maxEvents + 4
+const maxSteps = 5*2*maxReceivers + 4*maxEvents + 5
 
 // merge combines the nodes' reports into messages, the oldest first. All reports were made within
 // the given duration of each other.
 func merge(reports []*report, within time.Duration) []Message {
 	limit, c := reports[0].Trace.MaxMessages, &clocks{within, map[[2]*report][]flight{}}
-	ordered, messages := map[key][]part{}, []Message{}
+	shared, messages := map[key][]part{}, []Message{}
 	for _, r := range reports {
 		for _, p := range r.Parts[:min(len(r.Parts), 2*limit)] {
 			p.of, p.Steps = r, p.Steps[:min(len(p.Steps), maxSteps)]
 			switch {
 			case len(p.Steps) == 0:
-			case p.Key.Index == 0:
+			case !p.Key.shared():
 				messages = append(messages, join(fmt.Sprintf("node%d-%d", r.node, p.Key.Tag), []part{p}, c))
-			case !slices.ContainsFunc(ordered[p.Key], func(other part) bool { return other.of == r }):
-				ordered[p.Key] = append(ordered[p.Key], p)
+			case !slices.ContainsFunc(shared[p.Key], func(other part) bool { return other.of == r }):
+				shared[p.Key] = append(shared[p.Key], p)
 			}
 		}
 	}
@@ -36,9 +36,9 @@ func merge(reports []*report, within time.Duration) []Message {
 	slices.SortFunc(messages, byTime)
 	messages = messages[:min(len(messages), limit)]
 
-	keys := slices.SortedFunc(maps.Keys(ordered), key.compare)
+	keys := slices.SortedFunc(maps.Keys(shared), key.compare)
 	for _, k := range keys[:min(len(keys), limit)] {
-		messages = append(messages, join(fmt.Sprintf("%d-%08x", k.Index, k.Tag), ordered[k], c))
+		messages = append(messages, join(k.id(), shared[k], c))
 	}
 	slices.SortFunc(messages, byTime)
 	return messages
@@ -50,11 +50,16 @@ func join(id string, parts []part, c *clocks) Message {
 	slices.SortFunc(parts, func(a, b part) int {
 		return cmp.Or(a.Steps[0].Kind.rank()-b.Steps[0].Kind.rank(), a.of.node-b.of.node)
 	})
-	m, reference := Message{ID: id, Index: parts[0].Key.Index}, parts[0].of
+	m := Message{ID: id, Index: parts[0].Key.Index, Unordered: parts[0].Key.Bypass}
+	reference := parts[0].of
 	for _, p := range parts {
 		clock, shift := Clock{Node: p.of.node}, time.Duration(0)
 		if first, last := p.Steps[0].At, p.Steps[len(p.Steps)-1].At; p.of != reference {
-			shift, clock.Uncertainty = c.shift(p.of, reference, first)
+			if m.Unordered {
+				shift, clock.Uncertainty = c.shiftBypassed(&p, &parts[0])
+			} else {
+				shift, clock.Uncertainty = c.shift(p.of, reference, first)
+			}
 			clock.Uncertainty += drift(last - first)
 			clock.Ahead = time.Duration(p.of.Now-reference.Now) - shift
 		}
@@ -73,7 +78,7 @@ func join(id string, parts []part, c *clocks) Message {
 	for i := range m.Steps {
 		s := &m.Steps[i]
 		s.At -= start
-		if s.Kind == Sent {
+		if s.Kind == Sent || s.Kind == Bypassed {
 			sent = s
 		} else if s.Kind == Arrived && sent != nil {
 			s.Took = s.At - sent.At

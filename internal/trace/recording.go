@@ -28,13 +28,13 @@ type recording struct {
 
 	// Guarded by Tracer.mu.
 	from, until time.Time
-	ordered     map[key]*Timeline
-	unordered   map[key]*Timeline // messages that were refused, or still wait to be ordered
-	unclaimed   []key             // ordered messages for which the other nodes have not been sent a claim yet
+	shared      map[key]*Timeline // messages that were ordered, or have bypassed the stream
+	local       map[key]*Timeline // messages that were refused, or still wait to be ordered
+	unclaimed   []key             // shared messages for which the other nodes have not been sent a claim yet
 }
 
 func (r *recording) describe() Trace {
-	t := Trace{Spec: r.Spec, Status: Running, StartAt: r.from, EndAt: r.until, Count: len(r.ordered) + len(r.unordered)}
+	t := Trace{Spec: r.Spec, Status: Running, StartAt: r.from, EndAt: r.until, Count: len(r.shared) + len(r.local)}
 	if r.stopped.Load() {
 		t.Status = Stopped
 	}
@@ -54,29 +54,29 @@ func (r *recording) stop() {
 // in its warm-up (see start.go). It reports whether the trace has the timeline.
 func (r *recording) keep(w *Timeline) bool {
 	switch {
-	case r.ordered[w.key] != nil || r.unordered[w.key] != nil:
+	case r.shared[w.key] != nil || r.local[w.key] != nil:
 	case r.stopped.Load() || r.warmsUp():
 		return false
-	case w.key.Index != 0:
+	case w.key.shared():
 		r.add(w)
 		r.unclaimed = append(r.unclaimed, w.key)
-	case len(r.unordered) < r.MaxMessages:
-		r.unordered[w.key] = w
+	case len(r.local) < r.MaxMessages:
+		r.local[w.key] = w
 	default:
 		return false
 	}
 	return true
 }
 
-// add adds the timeline of an ordered message. Above MaxMessages it drops the message with the
-// highest stream index. So all nodes end up with the same messages, although they begin to record
+// add adds the timeline of a shared message. Above MaxMessages it drops the message with the
+// highest key. So all nodes end up with the same messages, although they begin to record
 // at different positions in the stream.
 func (r *recording) add(w *Timeline) {
-	r.ordered[w.key] = w
-	if len(r.ordered) > r.MaxMessages {
-		delete(r.ordered, slices.MaxFunc(slices.Collect(maps.Keys(r.ordered)), key.compare))
+	r.shared[w.key] = w
+	if len(r.shared) > r.MaxMessages {
+		delete(r.shared, slices.MaxFunc(slices.Collect(maps.Keys(r.shared)), key.compare))
 	}
-	if len(r.ordered) >= r.MaxMessages {
+	if len(r.shared) >= r.MaxMessages {
 		r.stop()
 	}
 }

@@ -67,7 +67,7 @@ func (t *Tracer) copyOf(name string) (trace Trace, timelines []Timeline, found b
 	if r == nil {
 		return Trace{}, nil, false
 	}
-	all := slices.AppendSeq(slices.Collect(maps.Values(r.ordered)), maps.Values(r.unordered))
+	all := slices.AppendSeq(slices.Collect(maps.Values(r.shared)), maps.Values(r.local))
 	return r.describe(), container.Map(all, func(w *Timeline) Timeline { return *w }), true
 }
 

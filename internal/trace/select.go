@@ -3,6 +3,7 @@ package trace
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"hash/crc32"
 	"net/netip"
 
@@ -28,24 +29,43 @@ type Publication struct {
 	Part int
 
 	Timeline *Timeline // nil while the message's steps are not recorded
+
+	bypass key // zero unless the message bypasses the stream
 }
 
-// key identifies an ordered message on all nodes. The key of a message that is not ordered is only
-// valid on the node that received it.
+// key identifies a message.
 type key struct {
 	Index uint64 `json:"index"`
-	Tag   uint32 `json:"tag"` // distinguishes the messages that have the same index
+	Tag   uint32 `json:"tag"` // distinguishes the messages that have the same index or origin
+
+	Bypass bool `json:"bypass,omitzero"` // the message has bypassed the stream
+	Origin int  `json:"origin,omitzero"` // with Bypass: the node that chose the tag
+}
+
+// shared reports whether the key is valid on all nodes. That of a message that was refused, or waits
+// to be ordered, is only valid on the node that received it.
+func (k key) shared() bool { return k.Index != 0 || k.Bypass }
+
+// id returns the Message.ID for a shared key.
+func (k key) id() string {
+	if k.Bypass {
+		return fmt.Sprintf("unordered%d-%d", k.Origin, k.Tag)
+	}
+	return fmt.Sprintf("%d-%08x", k.Index, k.Tag)
 }
 
 func (k key) compare(other key) int {
-	return cmp.Or(cmp.Compare(k.Index, other.Index), cmp.Compare(k.Tag, other.Tag))
+	return cmp.Or(cmp.Compare(k.Index, other.Index), cmp.Compare(k.Tag, other.Tag), cmp.Compare(k.Origin, other.Origin))
 }
 
 // key returns the message's key. Part alone cannot tell the messages of one index apart, because
 // it is not known when a stored message is delivered later. So the key also includes a hash of
 // the topic.
 func (p *Publication) key() key {
-	return key{p.Index, crc32.ChecksumIEEE([]byte(p.Message.Topic)) + uint32(p.Part)}
+	if p.Index == 0 {
+		return p.bypass
+	}
+	return key{Index: p.Index, Tag: crc32.ChecksumIEEE([]byte(p.Message.Topic)) + uint32(p.Part)}
 }
 
 // On reports whether a trace is active, so that the broker must report messages to the Tracer. It
@@ -146,23 +166,24 @@ func (t *Tracer) offer(p *Publication, c Client) {
 // attachTimeline sets p.Timeline, and stores it under the message's key. The caller holds mu.
 func (t *Tracer) attachTimeline(p *Publication) {
 	switch w := p.Timeline; {
-	case w == nil && p.Index == 0:
+	case w == nil && !p.key().shared():
 		p.Timeline = &Timeline{tracer: t, key: key{Tag: t.serial.Add(1)}}
 	case w == nil:
 		p.Timeline = t.timelineOf(p.key())
 		t.remember(p.Timeline)
-	case w.key.Index != p.Index: // this node received the message from its publisher, and now it has been ordered
+	case w.key.Index != p.Index || w.key.Bypass != p.bypass.Bypass:
+		// This node received the message from its publisher, and now it is ordered or bypasses the stream.
 		waiting := w.key
 		w.key = p.key()
 		t.remember(w)
 		for _, r := range t.recordings {
-			if r.ordered[w.key] != nil { // the message is in this trace already, at the request of another node
-				r.ordered[w.key] = w
-			} else if r.unordered[waiting] != nil && !r.keep(w) && len(r.ordered) < r.MaxMessages {
+			if r.shared[w.key] != nil { // the message is in this trace already, at the request of another node
+				r.shared[w.key] = w
+			} else if r.local[waiting] != nil && !r.keep(w) && len(r.shared) < r.MaxMessages {
 				r.add(w) // the trace was stopped while the message waited to be ordered
 				r.unclaimed = append(r.unclaimed, w.key)
 			}
-			delete(r.unordered, waiting)
+			delete(r.local, waiting)
 		}
 	}
 }

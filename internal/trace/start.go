@@ -58,8 +58,8 @@ func (t *Tracer) startHere(ctx context.Context, spec *Spec) (Trace, error) {
 	r := &recording{
 		Spec:      *spec,
 		addresses: Network(spec.IPAddress),
-		ordered:   map[key]*Timeline{},
-		unordered: map[key]*Timeline{},
+		shared:    map[key]*Timeline{},
+		local:     map[key]*Timeline{},
 	}
 	r.beginIn(2 * rpc.Timeout) // beginHere usually ends the warm-up earlier
 	t.recordings = append(t.recordings, r)

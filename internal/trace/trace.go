@@ -11,7 +11,7 @@
 // Only the node that a client is connected to knows the client's address and which messages it
 // receives. So all nodes keep the timelines of recent messages for a few seconds. The node that
 // finds that a trace selects a message sends the others a claim, which asks them to keep their
-// timeline of it (claims.go).
+// timeline of it (claims.go). Messages on unordered topics are followed by a tag (bypass.go).
 //
 // # Concurrency
 //
@@ -35,7 +35,7 @@ type Spec struct {
 	Topic         string `json:"topic,omitempty" jsonschema:"trace the messages whose topic matches this filter"`
 	IPAddress     string `json:"ip_address,omitempty" jsonschema:"trace the messages from and to clients at this address, or in this network (10.0.0.0/8)"`
 	Seconds       int    `json:"seconds,omitempty" jsonschema:"the trace stops after this time. Default 600, at most 3600"`
-	MaxMessages   int    `json:"max_messages,omitempty" jsonschema:"the trace stops after this many ordered messages. Default 100, at most 500"`
+	MaxMessages   int    `json:"max_messages,omitempty" jsonschema:"the trace stops after this many messages that were not refused. Default 100, at most 500"`
 	PayloadEncode string `json:"payload_encode,omitempty" jsonschema:"hidden (default), text or hex"`
 	PayloadLimit  int    `json:"payload_limit,omitempty" jsonschema:"how many bytes of each payload are kept. Default and maximum 1024"`
 }
@@ -71,13 +71,15 @@ type Log struct {
 // Message is the path of one message through the cluster.
 type Message struct {
 	ID    string `json:"id" jsonschema:"unique within the trace; it changes when the message is ordered"`
-	Index uint64 `json:"index,omitempty" jsonschema:"the message's index in the stream; absent if it was refused or is not ordered yet"`
+	Index uint64 `json:"index,omitempty" jsonschema:"the message's index in the stream; absent if it was refused, is unordered or is not ordered yet"`
 	Content
 	At      time.Time    `json:"at" jsonschema:"the time of the first step, by the reference clock (the first entry of clocks)"`
 	Event   *graph.Event `json:"event,omitempty" jsonschema:"the hashgraph event that carries the message; /v1/graph?index= shows the events around it"`
 	Steps   []Step       `json:"steps" jsonschema:"the steps of all nodes, sorted by time"`
 	Clocks  []Clock      `json:"clocks" jsonschema:"the clock of each node that has steps; the first is the reference, and is the publisher's node if that node answered"`
 	Omitted int          `json:"omitted,omitempty" jsonschema:"how many receivers were not recorded, because only a limited number is kept for each message"`
+
+	Unordered bool `json:"unordered,omitempty" jsonschema:"the message has bypassed the stream, so it has no index and no event"`
 }
 
 // Content is what a client has published.
@@ -93,7 +95,7 @@ type Content struct {
 // Step is something that a node did with a message.
 type Step struct {
 	Node     int           `json:"node" jsonschema:"the member that took the step"`
-	Kind     Kind          `json:"step" jsonschema:"received, pooled, packed, sent, stored, arrived, decided, applied, answered, queued, written, acknowledged, completed, refused or dropped"`
+	Kind     Kind          `json:"step" jsonschema:"received, bypassed, fallback, pooled, packed, sent, stored, arrived, decided, applied, answered, queued, written, acknowledged, completed, refused or dropped"`
 	At       time.Duration `json:"at_ns" jsonschema:"time since the first step, corrected for the offset between the nodes' clocks"`
 	Took     time.Duration `json:"took_ns" jsonschema:"time since the step that led to this one"`
 	ClientID string        `json:"clientid,omitempty" jsonschema:"the receiver's client id; only in the step queued and the steps after it"`
@@ -106,11 +108,13 @@ type Kind string
 // The steps, in the order in which they are taken.
 const (
 	Received     Kind = "received"     // the PUBLISH has been read
+	Bypassed     Kind = "bypassed"     // the message has passed all checks, and goes to its receivers unordered
+	FellBack     Kind = "fallback"     // its topic is unordered, but it has to be ordered
 	Pooled       Kind = "pooled"       // the message has passed all checks, and waits to be put into a hashgraph event
 	Packed       Kind = "packed"       // it is in an event
 	Sent         Kind = "sent"         // the event is signed, written to the log and being sent
 	Stored       Kind = "stored"       // like Sent, in a single-node cluster
-	Arrived      Kind = "arrived"      // another node has received and verified the event
+	Arrived      Kind = "arrived"      // another node has received and verified the event, or the unordered message
 	Decided      Kind = "decided"      // a round has ordered the event
 	Applied      Kind = "applied"      // the state machine has reached the event
 	Answered     Kind = "answered"     // PUBACK or PUBREC is queued for the publisher
@@ -123,7 +127,7 @@ const (
 )
 
 var kinds = []Kind{
-	Received, Pooled, Packed, Sent, Stored, Arrived, Decided, Applied, Answered,
+	Received, Bypassed, FellBack, Pooled, Packed, Sent, Stored, Arrived, Decided, Applied, Answered,
 	Queued, Written, Acknowledged, Completed, Refused, Dropped,
 }
 
