@@ -81,6 +81,14 @@ type Config struct {
 	// 94 MiB, there are fewer places than MaxFollowers.
 	FollowerBytes int
 
+	// ServeBypass is called for each [Bypass]: between two members, or a follower and a member, if
+	// both have this function and have called [Transport.AllowBypasses].
+	//
+	// The context ends with the bypass, and then it must return. If it
+	// returns earlier, the bypass ends at both nodes, and another begins after a second. Calls are
+	// concurrent. That for a replaced connection may overlap that for the new one.
+	ServeBypass func(ctx context.Context, b *Bypass) error
+
 	Listen string         // UDP host:port for listening and dialling; it defaults to this node's address in the roster
 	Conn   net.PacketConn // if set, it is used instead of a socket on Listen; Run closes it
 

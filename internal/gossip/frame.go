@@ -10,7 +10,7 @@ import (
 )
 
 // frameHeader is the size of the big-endian length that precedes each frame. A frame holds a hello
-// (see hello.go), a message or a request.
+// (see hello.go), a message, a request, or what a Bypass carries.
 const frameHeader = 4
 
 // maxHello limits the hello of any version, in bytes.
@@ -30,19 +30,38 @@ func (e *frameError) Error() string {
 
 // readFrame reads a frame of at most limit bytes and returns its body.
 func readFrame(r io.Reader, limit int) ([]byte, error) {
+	length, err := readLength(r, limit)
+	if err != nil {
+		return nil, err
+	}
+	return readBody(r, length, maxPrealloc)
+}
+
+// readLength reads the header of a frame of at most limit bytes.
+func readLength(r io.Reader, limit int) (int, error) {
 	var header [frameHeader]byte
 	if _, err := io.ReadFull(r, header[:]); err != nil {
-		return nil, err
+		return 0, err
 	}
 	length := int(binary.BigEndian.Uint32(header[:]))
 	if length <= 0 || length > limit { // negative where int has 32 bits
-		return nil, &frameError{length, limit}
+		return 0, &frameError{length, limit}
 	}
-	body, err := codec.ReadAnnounced(r, length, maxPrealloc)
+	return length, nil
+}
+
+// readBody reads the body of a frame. It allocates at most prealloc bytes before data arrives.
+func readBody(r io.Reader, length, prealloc int) ([]byte, error) {
+	body, err := codec.ReadAnnounced(r, length, prealloc)
 	if err != nil {
 		return nil, fmt.Errorf("read frame: %w", err)
 	}
 	return body, nil
+}
+
+// appendLength appends the header of a frame.
+func appendLength(dst []byte, length int) []byte {
+	return binary.BigEndian.AppendUint32(dst, uint32(length))
 }
 
 // beginFrame appends space for a frame's header; endFrame fills it in once the body is appended.

@@ -53,6 +53,7 @@ func (g *guest) serveFollower() *refusal {
 	defer stopWatching()
 
 	t.log.Debug("follower connected", f.fields()...)
+	t.wg.Go(func() { g.serveBypasses(f) })
 	g.serveStreams(f, entry.requests)
 	t.log.Debug("follower disconnected", f.fields(zap.NamedError("reason", context.Cause(g.conn.Context())))...)
 	return &refusal{codeLost, "connection ended"}

@@ -100,6 +100,8 @@ type fleet struct {
 	nodes     []*node
 	registers []*register
 	ports     atomic.Int32
+
+	serveBypass func(context.Context, *Bypass) error // of the followers that start from now on
 }
 
 func newFleet(t *testing.T, members int, cfg Config) *fleet {
@@ -149,6 +151,7 @@ func (f *fleet) follow(key *ecdsa.PrivateKey) *following { return f.followFrom(k
 func (f *fleet) followFrom(key *ecdsa.PrivateKey, addr string) *following {
 	n := prepare(f.t, setup{Book: newBook(f.members), Self: -1, Config: Config{
 		Follows: true, Key: key, Conn: f.socket(f.t, addr), Questions: askerNumber{}, MaxBackoff: 2 * time.Second,
+		ServeBypass: f.serveBypass,
 	}})
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)

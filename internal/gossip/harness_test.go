@@ -179,6 +179,7 @@ func prepare(tb testing.TB, cfg setup) *node {
 	if err != nil {
 		tb.Fatal(err)
 	}
+	t.AllowBypasses(true)
 	t.SetRoster(Roster{
 		Domain: cfg.Cluster.Domain(), Peers: peers, Members: len(peers), Handler: cfg.Handler, Server: cfg.Server,
 	})

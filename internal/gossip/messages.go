@@ -62,6 +62,7 @@ func (p *peer) useConnection() {
 	var others sync.WaitGroup
 	others.Go(func() { p.send(c, q) })
 	others.Go(func() { p.serveRequests(c) })
+	others.Go(func() { p.serveBypasses(c.link) })
 	err := p.receive(c)
 
 	how := p.closeAfter(c, err)

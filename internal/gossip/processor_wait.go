@@ -16,7 +16,7 @@ import (
 // slower answers would not shorten that wait, and their readers would never catch up. To tell the
 // two apart, a node sends itself a datagram, which passes the socket but not the link.
 const (
-	// echoEvery is the pause before each such datagram. They are sent only while answers see a queue.
+	// echoEvery is the pause before each such datagram. They are sent only while a sender sees a queue.
 	echoEvery = 100 * time.Millisecond
 	// echoWithin is after how long the datagram counts as lost, and a measurement as outdated.
 	echoWithin = 5 * time.Second

@@ -20,6 +20,8 @@ const (
 	// The priorities (RFC 9218) of messages, of the rest of a live answer, and of the rest of any
 	// other. Lower values go first.
 	messageUrgency, liveUrgency, bulkUrgency = 3, 4, 5
+	// bypassUrgency is the priority of the frames of a Bypass.
+	bypassUrgency = 6
 )
 
 // outlet has the limits on an answer.

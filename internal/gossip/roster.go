@@ -69,6 +69,7 @@ func (t *Transport) SetRoster(r Roster) *View {
 		p.role.Store(&role{&v.roster, i})
 	}
 	t.view.Store(v)
+	t.bypasses.notify()
 	t.entrance.resize(r.Members)
 	for _, p := range withoutSelf(old.peers) {
 		if !slices.Contains(v.peers, p) {

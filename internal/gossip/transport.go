@@ -11,6 +11,8 @@
 // Peers can also request large data. Each request has its own stream, and its answer comes at a
 // limited rate, so that messages have priority (reply.go).
 //
+// Frames of unordered messages travel on a [Bypass], which yields to all of that (bypass*.go).
+//
 // Nothing is stored for a disconnected peer, and the queue for a slow one is bounded. Consensus
 // recovers lost messages by comparing what the members know. On Linux, datagrams are sent twice
 // while a link loses packets (repeat.go).
@@ -32,6 +34,7 @@
 // the [Server]. No lock is held during I/O, encoding or a call of handler or server, with two
 // exceptions: the locks that keep Connected and Disconnected in order while the [Roster] changes,
 // and a queue's lock while [View.Send] writes a small message without waiting.
+// A bypass has five goroutines.
 package gossip
 
 import (
@@ -101,7 +104,8 @@ type Transport struct {
 	serving chan struct{} // a token for each request being served, except each peer's first
 	pacer   pacer         // limits the rate of all answers to peers
 
-	guests guests
+	guests   guests
+	bypasses bypassSwitch
 }
 
 // New returns a transport, which does nothing before Run.
@@ -120,6 +124,7 @@ func New(cfg Config) (*Transport, error) {
 	t.pacer.rate = t.cfg.ServeRate
 	t.pacer.start = t.created
 	t.processorWait.wanted = pace.NewSignal()
+	t.bypasses.changed.Store(new(make(chan struct{})))
 	t.entrance.init()
 	t.queueBytes.Store(int64(t.cfg.QueueBytes))
 	t.guests.init(t)
@@ -201,8 +206,8 @@ func (t *Transport) start(ctx context.Context, listener *quic.Listener) {
 			}
 		})
 		t.wg.Go(func() { t.checkHome(ctx) })
-		t.wg.Go(func() { t.measureWaits(ctx) })
 	}
+	t.wg.Go(func() { t.measureWaits(ctx) })
 	if t.cfg.Followers != nil {
 		t.wg.Go(func() { t.watchAdmissions(ctx) })
 	}
@@ -236,7 +241,7 @@ func (t *Transport) stop(listener *quic.Listener) {
 // QUIC receive windows in bytes. They start large, so that on a long-distance connection a burst of
 // events need not wait for them to grow. They are capped, which bounds the memory for data that
 // this node does not read. A connection's window is that of four streams, so two unread answers
-// leave enough of it for messages and for the peer's own requests.
+// and a bypass leave enough of it for messages and for the peer's own requests.
 const (
 	initialStreamWindow = 2 << 20
 	maxStreamWindow     = 4 << 20
@@ -257,7 +262,7 @@ func (c Config) quic(streams int64) *quic.Config {
 		MaxIdleTimeout:                 c.IdleTimeout,
 		KeepAlivePeriod:                c.KeepAlive,
 		MaxIncomingStreams:             streams,
-		MaxIncomingUniStreams:          -1,
+		MaxIncomingUniStreams:          c.oneWayStreams(),
 		InitialStreamReceiveWindow:     initialStreamWindow,
 		InitialConnectionReceiveWindow: connectionWindow,
 		MaxStreamReceiveWindow:         maxStreamWindow,

@@ -66,17 +66,24 @@ func (w *world) SendPacket(p simnet.Packet) error {
 
 // queue returns how long a packet waits for earlier ones and takes to be transmitted.
 func (w *world) queue(p simnet.Packet) time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	if w.bandwidth == 0 {
 		return 0
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
 	now, to := time.Now(), p.To.String()
 	if w.busy[to].Before(now) {
 		w.busy[to] = now
 	}
 	w.busy[to] = w.busy[to].Add(time.Duration(len(p.Data)) * time.Second / time.Duration(w.bandwidth))
 	return w.busy[to].Sub(now)
+}
+
+// setBandwidth changes the bandwidth while nodes run.
+func (w *world) setBandwidth(bandwidth int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.bandwidth = bandwidth
 }
 
 // reroute makes each way longer by a delay and a random part of the jitter.

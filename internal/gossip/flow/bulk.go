@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"cmp"
 	"math"
 	"time"
 )
@@ -28,6 +29,7 @@ const (
 // Bulk paces the long answers on one link. The zero value is ready for use.
 type Bulk struct {
 	window   float64 // bytes per period
+	least    float64 // the least window; 0: leastWindow
 	period   time.Duration
 	began    time.Time     // start of the current period
 	sent     int           // bytes in the current period
@@ -40,6 +42,11 @@ type Bulk struct {
 
 // SetWait records how long packets wait for this node's processor.
 func (b *Bulk) SetWait(wait time.Duration) { b.wait = wait }
+
+// resume begins pacing with the present window, which the caller has kept up to date.
+func (b *Bulk) resume(now time.Time, r Reading, least float64) {
+	*b = Bulk{window: b.window, least: least, began: now, next: now, route: r.Route, wait: b.wait}
+}
 
 // Fit returns how many of the wanted bytes to send at once.
 func (b *Bulk) Fit(now time.Time, r Reading, wanted int) int {
@@ -75,13 +82,14 @@ func (b *Bulk) Reserve(now time.Time, bytes int) (pause time.Duration) {
 // resize moves the window towards the size that causes just the allowed delay. On a long route that
 // is twice the usual one, or answers would take many round trips to reach their speed.
 func (b *Bulk) resize(now time.Time, r Reading) {
-	foreign := b.foreign.Update(now, r.meanQueue(), b.window <= leastWindow)
+	least := cmp.Or(b.least, leastWindow)
+	foreign := b.foreign.Update(now, r.meanQueue(), b.window <= least)
 	allowed := r.Route + max(foreign, b.wait) + min(max(FullQueue, r.Route), 2*FullQueue)
 
 	trip := float64(r.roundTrip())
 	factor := float64(allowed) / trip
 	growth := min(max(factor, earlyGrowth*float64(r.Route)/trip), mostGrowth)
-	if b.window <= leastWindow { // on a thin link only the first packet is back, which met no queue
+	if b.window <= least { // on a thin link only the first packet is back, which met no queue
 		growth = min(growth, earlyGrowth)
 	}
 	if r.HasQueue() || now.Sub(b.lastFull) < bulkIdle {
@@ -92,7 +100,7 @@ func (b *Bulk) resize(now time.Time, r Reading) {
 	if factor >= 1 { // a window that is not used neither grows nor shrinks
 		b.window = max(b.window, min(b.window, used)*growth)
 	} else { // the next period will show the same queue again, so go half the way
-		b.window = max(leastWindow, min(b.window, 2*used)*math.Sqrt(factor))
+		b.window = max(least, min(b.window, 2*used)*math.Sqrt(factor))
 		b.lastFull = now
 	}
 }

@@ -2,8 +2,8 @@
 // computes how fast to send on it. It does no I/O and reads no clock: callers pass the time and
 // QUIC's statistics. Only [FullLinks] is safe for concurrent use.
 //
-// A [Gauge] divides a round trip into route and queue. [Bulk], [Uplink], [Spreader] and [Repeater]
-// are the controllers; docs/internals/flow.md compares them.
+// A [Gauge] divides a round trip into route and queue. [Bulk], [Bypass], [Uplink], [Spreader] and
+// [Repeater] are the controllers; docs/internals/flow.md compares them.
 package flow
 
 import (
