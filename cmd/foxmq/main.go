@@ -75,7 +75,7 @@ func newRoot(std stdio) (root *cobra.Command, started *bool) {
 		newPub(), newSub(), newGet(), newClaim(), newRequest(), newReply(), newReceipt(), newBench())
 	addSection(root, "Control access", newUser(), newToken(), newBan(), newDisconnect(), newQuota())
 	addSection(root, "Manage messages",
-		newSession(), newQueue(), newClaims(), newTimers(), newRetained(), newHistory(), newBridge())
+		newSession(), newQueue(), newClaims(), newTimers(), newRetained(), newHistory(), newBridge(), newUnordered())
 	addSection(root, "Watch the cluster", newHealth(), newStatus(), newLimits(), newTrace())
 	addSection(root, "Maintain the cluster", newMembers(), newInvite(), newFollower(), newTrust(),
 		newLevel(), newDrain(), newRebalance(), newFound(), newBackup(), newRestore(), newLog())

@@ -128,6 +128,7 @@ func writeChanged(w io.Writer, c *admin.Changed) {
 		{"bridge", c.Bridges},
 		{"invite", c.Invitations},
 		{"ceiling", c.Ceilings},
+		{"unordered topic", c.Unordered},
 	}
 
 	author := fmt.Sprint("member ", c.Node)

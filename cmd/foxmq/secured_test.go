@@ -46,6 +46,8 @@ var securedRows = []securedRow{
 	{line: "quota set ben --retained 10"},
 	{line: "quota list"},
 	{line: "quota remove ben"},
+	{line: "unordered set poses/#"},
+	{line: "unordered list"},
 	{line: "ban add user eve"},
 	{line: "ban list"},
 	{line: "ban remove user eve"},

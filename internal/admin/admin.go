@@ -255,6 +255,7 @@ func (s *Server) mount() {
 		{"Clients", s.clientRoutes()},
 		{"Retained messages", s.retainedRoutes()},
 		{"Messages", slices.Concat(s.publishRoutes(), s.watchRoutes())},
+		{"Unordered topics", s.unorderedRoutes()},
 		{"History", s.historyRoutes()},
 		{"Traces", s.traceRoutes()},
 		{"Queues", s.queueRoutes()},

@@ -24,6 +24,7 @@ type Changed struct {
 
 	Invitations ChangedNames `json:"invitations" jsonschema:"the IDs of those that it made, if they are valid or have followers"`
 	Ceilings    ChangedNames `json:"ceilings" jsonschema:"the users that it removed, if their rules still limit logins"`
+	Unordered   ChangedNames `json:"unordered" jsonschema:"the filters of the unordered topics, if it set their list"`
 }
 
 // ChangedNames lists the things of one kind that a member last changed.
@@ -41,7 +42,9 @@ type changedQuery struct {
 
 // kinds returns the lists in the order of the constants below.
 func (c *Changed) kinds() []*ChangedNames {
-	return []*ChangedNames{&c.Users, &c.Bans, &c.Quotas, &c.Queues, &c.Bridges, &c.Invitations, &c.Ceilings}
+	return []*ChangedNames{
+		&c.Users, &c.Bans, &c.Quotas, &c.Queues, &c.Bridges, &c.Invitations, &c.Ceilings, &c.Unordered,
+	}
 }
 
 const (
@@ -52,6 +55,7 @@ const (
 	bridgeRecord
 	invitationRecord
 	ceilingRecord
+	unorderedRecord
 )
 
 // authorship says which members last changed the operators' records.
@@ -85,9 +89,11 @@ func (s *Server) readAuthors() (*authorship, error) {
 
 	var entries []*replica.KeyValue
 	var since uint64
+	var unordered *replica.Unordered
 	err := s.cfg.Host.Do(func(m *replica.Machine) {
 		a.addState(m)
 		since = m.AuthorsSince()
+		unordered = m.Unordered()
 		m.Entries(func(e *replica.KeyValue) { entries = append(entries, e) })
 	})
 
@@ -100,6 +106,11 @@ func (s *Server) readAuthors() (*authorship, error) {
 		if name, isCeiling := strings.CutPrefix(e.Key, replica.CeilingSpace); isCeiling {
 			a.add(ceilingRecord, name, e.Index > since, e.Node)
 		}
+		if e.Key == replica.UnorderedKey {
+			for _, filter := range unordered.Filters() {
+				a.add(unorderedRecord, filter, e.Index > since, e.Node)
+			}
+		}
 	}
 	for _, i := range s.cfg.Host.Invitations() {
 		if i.GivesAccess() {
@@ -109,7 +120,7 @@ func (s *Server) readAuthors() (*authorship, error) {
 	return a, err
 }
 
-// addState adds everything but users, ceilings and invitations.
+// addState adds everything but users, ceilings, unordered topics and invitations.
 func (a *authorship) addState(m *replica.Machine) {
 	m.Bans(func(b *replica.BanEntry) {
 		// Bans name a member at every level, but a restore gives them all to member 0.

@@ -28,7 +28,7 @@ var servedByFollowers = []string{
 	"GET /v1/clients", "GET /v1/clients/{clientid...}", "GET /v1/sessions", "GET /v1/subscriptions",
 	"GET /v1/queues", "GET /v1/queues/{name}", "GET /v1/claims", "GET /v1/timers", "GET /v1/timers/users/{name...}",
 	"GET /v1/users", "GET /v1/users/{name...}", "GET /v1/bans", "GET /v1/quotas", "GET /v1/limits",
-	"GET /v1/removed-users", "GET /v1/removed-users/{name...}",
+	"GET /v1/removed-users", "GET /v1/removed-users/{name...}", "GET /v1/unordered",
 }
 
 func (rt *route) needsMember() bool { return !slices.Contains(servedByFollowers, rt.pattern) }

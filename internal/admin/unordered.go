@@ -1,0 +1,138 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/admin/tokens"
+	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/loss"
+)
+
+// maxNamedOverlaps is how many queues and bridges the warnings about unordered topics name.
+const maxNamedOverlaps = 10
+
+// UnorderedChange replaces the list of unordered topics.
+type UnorderedChange struct {
+	Filters []string `json:"filters" jsonschema:"at most 64 topic filters, none beginning with $; [] orders all topics again"`
+}
+
+// UnorderedList is the answer of /v1/unordered.
+type UnorderedList struct {
+	Filters  []string `json:"filters" jsonschema:"messages at QoS 0 on these topics may bypass the ordered stream"`
+	Warnings []string `json:"warnings" jsonschema:"which of them stay ordered or miss a node; after a change, also what they give up"`
+}
+
+type unorderedChange struct {
+	Body UnorderedChange `to:"524288"`
+}
+
+func (s *Server) unorderedRoutes() []route {
+	return routesIf(s.cfg.Host != nil,
+		operation("GET /v1/unordered", tokens.Viewer, "List the topics whose messages at QoS 0 are not ordered",
+			s.listUnordered),
+		operation("PUT /v1/unordered", tokens.Administrator, "Replace the list of unordered topics", s.setUnordered),
+	)
+}
+
+func (s *Server) listUnordered(context.Context, *none) (UnorderedList, error) {
+	list := s.cfg.Host.Unordered()
+	warnings, err := s.staysOrdered(list)
+	return UnorderedList{Filters: list.Filters(), Warnings: warnings}, err
+}
+
+func (s *Server) setUnordered(ctx context.Context, in *unorderedChange) (UnorderedList, error) {
+	if in.Body.Filters == nil {
+		return UnorderedList{}, badRequest("filters: want a list of topic filters, or [] to order all topics")
+	}
+	list, err := replica.NewUnordered(in.Body.Filters...)
+	if err != nil {
+		return UnorderedList{}, badRequest("%v", err)
+	}
+	addLogField(ctx, "filters", fmt.Sprintf("%q", list.Filters()))
+
+	topics := Unordered{Host: s.cfg.Host, Broker: s.cfg.Broker}
+	if err := orderChange(ctx, func(ctx context.Context) error { return topics.Set(ctx, list) }); err != nil {
+		return UnorderedList{}, err
+	}
+
+	answer, err := s.listUnordered(ctx, nil)
+	if !list.Empty() {
+		answer.Warnings = slices.Insert(answer.Warnings, 0,
+			"the history misses unordered messages: they are never stored, and have no position or receipt",
+			"a faulty node can tell subscribers different things on these topics")
+	}
+	return answer, err
+}
+
+// staysOrdered returns warnings about listed topics whose messages are ordered all the same.
+func (s *Server) staysOrdered(list *replica.Unordered) ([]string, error) {
+	warnings := []string{}
+	for _, filter := range list.Filters() {
+		if strings.HasPrefix(filter, "spBv1.0/") {
+			warnings = append(warnings,
+				fmt.Sprintf("the filter %.100q has no effect: Sparkplug is always ordered", filter))
+		}
+	}
+
+	takers, err := s.takersOf(list)
+	for _, taker := range takers[:min(len(takers), maxNamedOverlaps)] {
+		warnings = append(warnings, fmt.Sprintf("%v takes some of these topics, which stay ordered", taker))
+	}
+	if more := len(takers) - maxNamedOverlaps; more > 0 {
+		warnings = append(warnings, fmt.Sprintf("further queues and bridges that take some of them: %d", more))
+	}
+	return warnings, err
+}
+
+// takersOf returns the bridges and queues whose filters overlap the list.
+func (s *Server) takersOf(list *replica.Unordered) (takers []loss.Owner, err error) {
+	var bridges []replica.Bridge
+	var queues []replica.QueueView
+	err = s.cfg.Host.Do(func(m *replica.Machine) {
+		bridges = m.Bridges().All
+		queues = m.ViewWorkQueues()
+	})
+
+	for i := range bridges {
+		if slices.ContainsFunc(bridges[i].Filters, list.Overlaps) {
+			takers = append(takers, loss.Owner{Kind: loss.Bridge, Name: bridges[i].Name})
+		}
+	}
+	for i := range queues {
+		if list.Overlaps(queues[i].Filter) {
+			takers = append(takers, loss.Owner{Kind: loss.Queue, Name: queues[i].Name})
+		}
+	}
+	return takers, err
+}
+
+// Unordered changes the list of unordered topics, for the API and for embedding programs.
+type Unordered struct {
+	Host   *node.Host
+	Broker *broker.Broker
+}
+
+// Set replaces the list.
+func (u Unordered) Set(ctx context.Context, list *replica.Unordered) error {
+	if u.Host.Node().Level() < level.Unordered {
+		return fmt.Errorf("%w: unordered topics need machine level %d; upgrade all members, and see `foxmq level`",
+			ErrLevel, level.Unordered)
+	}
+
+	outcome, err := order(ctx, u.Broker, list.Put())
+	switch {
+	case err != nil:
+		return err
+	case outcome == replica.Full:
+		return conflict("the cluster's memory or disk is too full for a longer list; see `foxmq limits`")
+	case outcome != replica.Applied:
+		return conflict("the cluster has refused the list: %v", outcome)
+	}
+	return nil
+}
