@@ -17,7 +17,8 @@ const module = "github.com/foxmq/foxmq"
 var folders = []string{
 	"util", "mqtt", "tlsutil", "consensus", "store", "platform", "config",
 	"listener", "addressbook", "client", "cluster", "gossip",
-	"replica", "sim", "users", "trace", "history", "node", "join", "bridge", "broker", "admin", "migrate", "setup",
+	"replica", "unordered", "sim", "users", "trace", "history",
+	"node", "join", "bridge", "broker", "admin", "migrate", "setup",
 }
 
 // apart are folders that must not import some of those before them.

@@ -82,7 +82,7 @@ func (b *Batch) hash(domain event.Domain) [sha256.Size]byte {
 }
 
 // Verify reports whether the owner of b.Key has signed the batch for the epoch with this domain.
-func (b *Batch) Verify(domain event.Domain) bool { return b.Key.signed(b.hash(domain), &b.Signature) }
+func (b *Batch) Verify(domain event.Domain) bool { return b.Key.Signed(b.hash(domain), &b.Signature) }
 
 // Transactions is an iterator over the batch's transactions.
 func (b *Batch) Transactions(yield func(tx []byte) bool) {

@@ -60,8 +60,8 @@ func KeyOf(public *ecdsa.PublicKey) Key {
 // String returns the short ID by which operators know the key.
 func (k Key) String() string { return hex.EncodeToString(k[1:9]) }
 
-// signed reports whether the key's owner has signed the hash.
-func (k Key) signed(hash [sha256.Size]byte, signature *event.Signature) bool {
+// Signed reports whether the key's owner has signed the hash.
+func (k Key) Signed(hash [sha256.Size]byte, signature *event.Signature) bool {
 	_, y := elliptic.UnmarshalCompressed(elliptic.P256(), k[:])
 	if y == nil {
 		return false

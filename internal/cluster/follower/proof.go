@@ -24,7 +24,7 @@ func (t *Token) Prove(joiner Key) (p Proof, err error) {
 
 // Verify reports whether the invitation's key has signed the proof for this cluster.
 func (p *Proof) Verify(cluster event.Domain) bool {
-	return p.Invitation.signed(p.hash(cluster), &p.Signature)
+	return p.Invitation.Signed(p.hash(cluster), &p.Signature)
 }
 
 func (p *Proof) hash(cluster event.Domain) [sha256.Size]byte {

@@ -1,0 +1,194 @@
+package unordered
+
+import (
+	"context"
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/container"
+)
+
+const (
+	// A publisher earns pauses at a tenth of the time, and can save up maxPause.
+	pauseShare = 10
+	maxPause   = time.Second
+
+	// minPause is the shortest pause that is worth a timer.
+	minPause = time.Millisecond
+
+	// maxUnflushed bounds the bytes of a publisher's batches that no queue counts yet.
+	maxUnflushed = 256 << 10
+)
+
+// Publisher sends the messages of one connection, in their order. It is for one goroutine.
+type Publisher struct {
+	mesh   *Mesh
+	source *source
+
+	// The targets of the last message. They also hold for the next one with this topic, until
+	// index.changes rises.
+	targets targets
+	topic   string
+	changes uint64
+
+	open      []openBatch
+	unflushed int    // bytes
+	messages  uint64 // counts the calls of Add
+	picks     []byte // reused
+
+	crowded  *queue        // one that is worth pausing for, or nil
+	credit   time.Duration // for pauses
+	credited time.Duration // when credit was updated
+}
+
+// openBatch is a batch that is not queued yet.
+type openBatch struct {
+	*batch
+	link *link
+	last uint64 // Publisher.messages when it got its last message
+}
+
+// NewPublisher returns a publisher for a connection. It need not be closed.
+func (m *Mesh) NewPublisher(sender *replica.Sender) *Publisher {
+	return &Publisher{mesh: m, source: &source{sender, encodeSender(sender)}, credited: m.now()}
+}
+
+// Add copies a message for the nodes that want it; Flush sends it. The message must pass Matches and
+// Fits. Its age is how long it has waited in this node. Add returns the shared subscriptions on this
+// node that it has picked, in a slice that the next call reuses.
+func (p *Publisher) Add(msg *replica.Message, age time.Duration) []*Subscription {
+	if len(p.open) == 0 {
+		p.mesh.followTrust()
+	}
+	if msg.Topic != p.topic || p.changes != p.mesh.index.changes.Load() {
+		p.lookUp(msg.Topic)
+	}
+
+	p.messages++
+	full := false
+	for _, r := range p.targets.routes {
+		b := p.batchFor(r.link)
+		b.include(r)
+		if b.last != p.messages {
+			p.copyTo(b, msg, age)
+			full = full || len(b.data) >= r.link.batchSize()
+		}
+	}
+
+	if full || p.unflushed >= maxUnflushed {
+		p.enqueue()
+	}
+	return p.targets.local
+}
+
+// Nodes returns the other nodes that the last message is sent to, ascending.
+func (p *Publisher) Nodes() []int {
+	nodes := container.Map(p.targets.routes, func(r *route) int { return r.node })
+	slices.Sort(nodes)
+	return nodes
+}
+
+func (p *Publisher) lookUp(name string) {
+	m := p.mesh
+	m.mu.Lock()
+	m.index.lookUp(&p.targets, name, p.source.sender.ClientID)
+	changes := m.index.changes.Load()
+	m.mu.Unlock()
+
+	// A batch must not mix the messages of an old route with those of a new one.
+	if changes != p.changes {
+		p.enqueue()
+	}
+	p.changes = changes
+
+	p.topic = name
+	if len(p.targets.picks)+len(p.targets.local) > 0 {
+		p.topic = "" // groups choose for each message
+	}
+}
+
+func (p *Publisher) batchFor(l *link) *openBatch {
+	i, found := slices.BinarySearchFunc(p.open, l.number, func(b openBatch, number int) int {
+		return b.link.number - number
+	})
+	if !found {
+		p.open = slices.Insert(p.open, i, openBatch{batch: newBatch(p.source, 0), link: l})
+	}
+	return &p.open[i]
+}
+
+func (p *Publisher) copyTo(b *openBatch, msg *replica.Message, age time.Duration) {
+	p.picks = p.picks[:0]
+	for _, picked := range p.targets.picks {
+		if picked.route.link == b.link {
+			p.picks = appendNumbers(p.picks, uint64(picked.route.node), picked.id)
+		}
+	}
+
+	size := len(msg.Topic) + len(msg.Properties) + len(msg.Payload) + len(p.picks) + messageOverhead
+	b.grow(size)
+	b.data = appendMessage(b.data, msg, age, p.picks)
+	b.count++
+	b.last = p.messages
+	p.unflushed += size
+}
+
+// Flush hands the added messages to their links. It reports whether the caller should Pause.
+func (p *Publisher) Flush() (pause bool) {
+	p.enqueue()
+	if p.crowded == nil {
+		return false
+	}
+
+	now := p.mesh.now()
+	p.credit = min(maxPause, p.credit+(now-p.credited)/pauseShare)
+	p.credited = now
+	if p.credit < minPause {
+		p.crowded = nil
+	}
+	return p.crowded != nil
+}
+
+func (p *Publisher) enqueue() {
+	if len(p.open) == 0 {
+		return
+	}
+
+	now := p.mesh.now()
+	backlog := false
+	for _, b := range p.open {
+		state := b.link.push(b.batch, now)
+		if state == short || b.link.lane.Paced() {
+			continue
+		}
+		backlog = true
+		if state == crowded {
+			p.crowded = &b.link.queue
+		}
+	}
+	clear(p.open)
+	p.open = p.open[:0]
+	p.unflushed = 0
+
+	// A link that is not paced lacks processor time, for which it competes with all publishers.
+	if backlog {
+		runtime.Gosched()
+	}
+}
+
+// Pause waits until a crowded link has room, for a tenth of the publisher's time at most.
+func (p *Publisher) Pause(ctx context.Context) {
+	if p.crowded == nil {
+		return
+	}
+
+	start := p.mesh.now()
+	p.crowded.awaitRoom(ctx, p.credit)
+	p.crowded = nil
+
+	paused := p.mesh.now() - start
+	p.credit -= paused
+	p.mesh.counters.paused.Add(int64(paused))
+}

@@ -1,0 +1,66 @@
+package unordered
+
+import (
+	"crypto/rand"
+	"encoding/binary"
+	"slices"
+	"time"
+)
+
+// maxIncarnations is how many incarnations of each node a receiver remembers.
+const maxIncarnations = 256
+
+// newIncarnation returns a number for a start of this node, which needs neither a disk nor a quorum.
+// It is the time in milliseconds followed by random bits, so it differs from earlier ones, and is
+// higher unless the clock was set back.
+func newIncarnation(now time.Time) uint64 {
+	const randomBits = 21
+	var random [8]byte
+	_, _ = rand.Read(random[:]) // it never fails
+	return uint64(max(1, now.UnixMilli()))<<randomBits | binary.BigEndian.Uint64(random[:])>>(64-randomBits)
+}
+
+// serials remembers which frames of a node were accepted.
+type serials struct {
+	known     []lastFrame // in the order in which the incarnations were first heard
+	forgotten uint64      // the highest incarnation that was removed from known
+}
+
+type lastFrame struct {
+	incarnation uint64
+	serial      uint64
+	old         bool // a higher incarnation was first heard later
+}
+
+// accept reports whether an authentic frame is new, and notes it. The argument linked says that this
+// node has a link to the incarnation, which proves that it runs.
+//
+// An unknown incarnation is accepted even if it is lower, since a clock can be set back. It does not
+// end the higher ones, or a forwarder could silence a node with a frame that it has held back.
+func (s *serials) accept(incarnation, serial uint64, linked bool) bool {
+	for i := len(s.known) - 1; i >= 0; i-- {
+		last := &s.known[i]
+		if last.incarnation != incarnation {
+			continue
+		}
+		if serial <= last.serial || last.old && !linked {
+			return false
+		}
+		last.serial = serial
+		return true
+	}
+
+	if incarnation <= s.forgotten && !linked {
+		return false
+	}
+	if len(s.known) == maxIncarnations {
+		s.forgotten = max(s.forgotten, s.known[0].incarnation)
+		s.known = slices.Delete(s.known, 0, 1)
+	}
+
+	for i := range s.known {
+		s.known[i].old = s.known[i].old || s.known[i].incarnation < incarnation
+	}
+	s.known = append(s.known, lastFrame{incarnation: incarnation, serial: serial})
+	return true
+}
