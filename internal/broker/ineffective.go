@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/users"
@@ -32,35 +33,65 @@ func (c *client) warnOfRules(g *Grant) {
 	}
 }
 
-// warnOfSubscriptions reports the granted subscriptions that can get no message: all in the log,
-// and the first in SUBACK, unless that could be taken for the reason of a refusal.
+// warnOfSubscriptions reports the granted subscriptions that cannot do what they are made for: all
+// in the log, and the first in SUBACK, unless that could be taken for the reason of a refusal.
 func (r *request) warnOfSubscriptions(p *mqtt.Subscribe) {
 	allGranted := !slices.ContainsFunc(r.codes, mqtt.ReasonCode.Failed)
 	for i, s := range p.Subscriptions {
 		if r.codes[i].Failed() {
 			continue
 		}
-		why := r.noEffect(s.Filter)
-		if why == "" {
+		warning := r.warning(s.Filter)
+		if warning == "" {
 			continue
 		}
 
 		c := r.client
 		logged := c.program == nil && !c.broker.config.EMQXTopics && strings.HasPrefix(s.Filter, emqxEvents)
 		if !logged { // by speaksEMQX
-			c.warnOfFilter("subscription has no effect: "+why, s.Filter)
+			c.warnOfFilter("subscription "+warning, s.Filter)
 		}
 		if allGranted && r.explanation.reason == "" {
-			r.explanation.reason = fmt.Sprintf("%#.200q has no effect: %s", s.Filter, why)
+			r.explanation.reason = fmt.Sprintf("%#.200q %s", s.Filter, warning)
 		}
 	}
 }
 
-// noEffect returns why a valid subscription can get no message, or "".
-func (r *request) noEffect(subscribed string) string {
+// warning returns what is wrong with a valid subscription, as the rest of a sentence about it, or "".
+func (r *request) warning(subscribed string) string {
 	if subscribed[0] != '$' { // most subscriptions
 		return ""
 	}
+	if why := r.noEffect(subscribed); why != "" {
+		return "has no effect: " + why
+	}
+	if why := r.takesTurns(subscribed); why != "" {
+		return "takes turns: " + why
+	}
+	return ""
+}
+
+// takesTurns returns why a subscription does not keep a publisher or topic with one subscriber,
+// although its name seems to ask for that. Otherwise it returns "".
+func (r *request) takesTurns(subscribed string) string {
+	name, _, _ := topic.Parse(subscribed)
+	if r.joins(subscribed) {
+		name, _, _ = topic.ParseQueue(subscribed)
+	}
+
+	switch {
+	case !topic.ResemblesSpread(name):
+		return ""
+	case topic.SpreadOf(subscribed) == topic.InTurns:
+		return "write " + topic.ByClientPrefix + "GROUP/ or " + topic.ByTopicPrefix + "GROUP/"
+	case !r.client.broker.supports(level.KeyedGroups):
+		return fmt.Sprintf("foxmq-by-client and foxmq-by-topic need machine level %d", level.KeyedGroups)
+	}
+	return ""
+}
+
+// noEffect returns why a valid subscription can get no message, or "".
+func (r *request) noEffect(subscribed string) string {
 	_, filter, _ := topic.Parse(subscribed)
 	if r.joins(subscribed) {
 		_, filter, _ = topic.ParseQueue(subscribed)

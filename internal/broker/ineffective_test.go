@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
@@ -27,4 +28,32 @@ func TestAWarningIsSentOnlyWhereItIsUnderstood(t *testing.T) {
 		p.ask(1, mqtt.Subscription{Filter: filter}, mqtt.Subscription{Filter: "#/a"})
 		p.gets("SUBACK #1 00 8f")
 	})
+}
+
+func TestAGroupThatTakesTurnsDespiteItsNameIsWarned(t *testing.T) {
+	const misspelt = "takes turns: write $share/foxmq-by-client.GROUP/"
+	for _, c := range []struct {
+		level           uint64
+		filter, warning string
+	}{
+		{level.KeyedGroups, "$share/foxmq-by-client.g/t", ""},
+		{level.KeyedGroups, "$share/foxmq-by-topic.g/t", ""},
+		{level.KeyedGroups, "$share/foxmq/by-topic.g", ""},
+		{level.KeyedGroups, "$share/foxmq-by-clientid.g/t", misspelt},
+		{level.KeyedGroups, "$share/foxmq-by-topic/t", misspelt},
+		{level.KeyedGroups, "$share/FoxMQ_by_topic.g/t", misspelt},
+		{level.KeyedGroups - 1, "$share/foxmq-by-topic.g/t", "need machine level 9"},
+	} {
+		config := usual
+		config.Level = func() uint64 { return c.level }
+		play(t, config, func(k *kit) {
+			p := k.join("worker", mqtt.V5)
+			p.ask(1, mqtt.Subscription{Filter: c.filter, QoS: 1})
+
+			reason, granted := strings.CutPrefix(strings.Join(p.take(), "\n"), "SUBACK #1 01")
+			if !granted || !strings.Contains(reason, c.warning) || c.warning == "" && reason != "" {
+				k.t.Errorf("%s at level %d gets %q, want %q", c.filter, c.level, reason, c.warning)
+			}
+		})
+	}
 }

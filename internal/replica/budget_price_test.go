@@ -411,6 +411,20 @@ var linearCommands = map[string]costlyCommand{
 		p.must(0, &replica.SetQuota{User: "crowd"})
 		return news()
 	},
+	"Publish to a full keyed group": func(p *priced, n int) replica.Command {
+		p.subscribers(n/4, byTopic)
+		p.must(0, &replica.SetQuota{User: "crowd"})
+		return news()
+	},
+	"Publish with a long key to keyed groups": func(p *priced, n int) replica.Command {
+		p.must(0, subscription(1, series(n, "$share/foxmq-by-topic.%d/#")...))
+		return publishOn(1, strings.Repeat("t", 60*n))
+	},
+	"End moves keyed deliveries": func(p *priced, n int) replica.Command {
+		p.backlog(n, byClient)
+		p.subscribers(replica.MaxKeyedMembers-1, byClient)
+		return &replica.End{Connection: 1}
+	},
 	"Publish to groups": func(p *priced, n int) replica.Command {
 		p.must(0, subscription(1, series(n, "$share/%d/t")...))
 		return news()

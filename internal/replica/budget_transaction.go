@@ -40,6 +40,9 @@ func (m *Machine) exceedsWork(messages []*Message) int {
 		recipient(jobPrice)
 		work.count(len(g.name), bytePrice)
 		work.count(len(g.members), 2*stepPrice) // if all are full
+		if m.keyed(g) {
+			work.count(len(g.members)+sortingSteps(len(g.members)), stepPrice)
+		}
 	}
 
 	before := m.Price()

@@ -130,6 +130,10 @@ func (m *Machine) oldestDeliveries(q *queue, e *eviction) (oldest []numbered) {
 
 // replaceOldestInGroup is replaceOldest for the next member of a shared subscription that can do it.
 func (m *Machine) replaceOldestInGroup(g *group, b *body) bool {
+	if m.keyed(g) {
+		return m.replaceOldestByKey(g, b)
+	}
+
 	for i := range g.members {
 		at := (g.next + i) % len(g.members)
 		to := g.members[at]

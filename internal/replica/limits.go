@@ -141,6 +141,11 @@ type Counts struct {
 	// Messages of shared subscriptions that no member could take.
 	SharedLost uint64 `json:"shared_lost"`
 
+	// Messages of keyed groups that went to another member because their key's member was full, and
+	// the group of the last one.
+	SharedDiverted uint64 `json:"shared_diverted"`
+	LastDiverted   string `json:"-"`
+
 	BansRefused    uint64 `json:"bans_refused"`    // bans refused because of Limits
 	EntriesRefused uint64 `json:"entries_refused"` // changes of entries refused because of Limits
 

@@ -48,7 +48,8 @@ func (x *mixture) message() *replica.Message {
 }
 
 func (x *mixture) filter() string {
-	return oneOf(x, "#", "t/+", "t/1", "$to/#", "$share/g/#", "$queue/a/#", "$queue/a.dead/#", "$queue/b/t/+")
+	return oneOf(x, "#", "t/+", "t/1", "$to/#", "$share/g/#", byClient, byTopic,
+		"$queue/a/#", "$queue/a.dead/#", "$queue/b/t/+")
 }
 
 func (x *mixture) connect(id string) replica.Command {

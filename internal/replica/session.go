@@ -47,6 +47,7 @@ type session struct {
 	connectedAt      uint64        // index of the CONNECT of conn; 0 if that was below level.Presence
 	leftAt           int64         // consensus time of the end of conn; 0 if connected, or below level.LastSeen
 	sender           *Sender       // see senderOf
+	clientHash       uint64        // topic.RankHash of client; 0 until a keyed group needs it
 	attempts         attempts      // see session_rival.go
 	heldWill         *visitor      // see holdWill; nil while the session is disconnected
 

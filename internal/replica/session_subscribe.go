@@ -118,7 +118,7 @@ func (m *Machine) grant(
 	wantsRetained := want.RetainHandling == 0 || want.RetainHandling == 1 && !known
 	replays := wantsRetained && !shared(want.Filter)
 
-	admitted := known || !m.taken(want.Filter) && m.maySubscribe(s, want.Filter)
+	admitted := known || !m.groupIsFull(want.Filter) && m.maySubscribe(s, want.Filter)
 	admitted = admitted && (mayReplay || !replays)
 	if admitted && !known {
 		admitted = m.joinBacklog(s, want)

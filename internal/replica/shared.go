@@ -16,29 +16,37 @@ type groups struct {
 	byName  map[string]*group // by $share/group/filter
 	filters topic.Trie[*group, struct{}]
 	moving  move
+
+	lastKeys [topic.ByTopic + 1]hashedKey // by spread; see keyOf
 }
 
 // group is a shared subscription. Each message is sent to one of its members, which may be
 // connected to any node. A group always has at least one member.
 type group struct {
 	recordState
+	spread  topic.Spread          // what its name asks for; see Machine.keyed
 	name    string                // $share/group/filter
 	members []*storedSubscription // in the order in which they joined
 	online  []*storedSubscription // the connected members, in the same order
 	next    int                   // index of the member that is tried first for the next message
 }
 
-// taken reports whether a filter is that of an exclusive subscription that has its one member.
-func (m *Machine) taken(filter string) bool {
-	return m.level >= level.ExclusiveFilters && strings.HasPrefix(filter, topic.ExclusivePrefix) &&
-		m.groups.byName[filter] != nil
+// groupIsFull reports whether a filter is that of a shared subscription that admits no further member.
+func (m *Machine) groupIsFull(filter string) bool {
+	g := m.groups.byName[filter]
+	if g == nil {
+		return false
+	}
+
+	exclusive := m.level >= level.ExclusiveFilters && strings.HasPrefix(filter, topic.ExclusivePrefix)
+	return exclusive || m.keyed(g) && len(g.members) >= MaxKeyedMembers
 }
 
 // join adds a subscription to its group, and creates the group if necessary.
 func (all *groups) join(h *storedSubscription) {
 	g := all.byName[h.filter]
 	if g == nil {
-		g = &group{name: h.filter}
+		g = &group{name: h.filter, spread: topic.SpreadOf(h.filter)}
 		all.byName[g.name] = g
 		all.changes.touch(g)
 		_, filter, _ := topic.Parse(g.name)
@@ -114,9 +122,10 @@ func (all *groups) setNext(g *group, index int) {
 }
 
 // A member's ability to take a message. The member with the highest ability gets the message. Round
-// robin decides between equals.
+// robin decides between equals, or their rank in a keyed group.
 const (
 	unable  = iota
+	tooFull // without room for the message
 	waiting // not connected, but with a persistent session
 	able    // connected
 )
@@ -124,8 +133,13 @@ const (
 // choose returns the member that gets a message, or nil if none can take it, and advances the round
 // robin. It ignores members whose ability is below the argument least.
 func (m *Machine) choose(g *group, b *body, least int) *storedSubscription {
+	mayWait := least <= waiting && b.message.QoS > 0 // messages at QoS 0 are not queued
+	if m.keyed(g) {
+		return m.chooseByKey(g, b, mayWait)
+	}
+
 	to := m.firstAble(g, g.online, able, b)
-	if to == nil && least <= waiting && b.message.QoS > 0 { // messages at QoS 0 are not queued
+	if to == nil && mayWait {
 		to = m.firstAble(g, g.members, waiting, b)
 	}
 	if to != nil {
@@ -154,7 +168,7 @@ func (m *Machine) ability(to *storedSubscription, b *body) int {
 	kept := min(to.qos, b.message.QoS) > 0
 	switch {
 	case kept && !m.fits(to.session, b, ownBytes(to.filter, oneIf(to.id != 0))):
-		return unable
+		return tooFull
 	case to.session.connected:
 		return able
 	case kept && to.session.expiry > 0: // otherwise the session is about to end
@@ -182,12 +196,22 @@ func (m *Machine) sendToGroup(g *group, b *body, res *Result) {
 	m.counts.SharedLost++
 	m.loseShared(g, b)
 	if len(g.online) > 0 {
-		start, _ := searchJoined(g.online, g.members[g.next].joined)
-		next := g.online[start%len(g.online)]
-		at, _ := searchJoined(g.members, next.joined)
-		m.groups.setNext(g, at+1)
-		m.overflow(next.session, res)
+		m.overflow(m.nextConnected(g, b).session, res)
 	}
+}
+
+// nextConnected returns the connected member that would get a message if it had room, and advances
+// the round robin.
+func (m *Machine) nextConnected(g *group, b *body) *storedSubscription {
+	if m.keyed(g) {
+		return slices.MinFunc(g.online, m.groups.byRank(g, b))
+	}
+
+	start, _ := searchJoined(g.online, g.members[g.next].joined)
+	next := g.online[start%len(g.online)]
+	at, _ := searchJoined(g.members, next.joined)
+	m.groups.setNext(g, at+1)
+	return next
 }
 
 // sendToMember sends a message to the member that choose returns, and reports whether one can take

@@ -348,6 +348,12 @@ groups:
         annotations:
           summary: "A queue is full or nearly full"
           description: foxmq status names it. Add workers, or raise its limits.
+      - alert: FoxMQSharedDiverted
+        expr: max by (job) (foxmq_problems{kind="shared_diverted"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A full subscriber's messages go to others of its group, out of order"
+          description: foxmq status names the group. Add subscribers, or let them acknowledge faster.
       - alert: FoxMQWorkQueueRefuses
         expr: max by (job) (foxmq_problems{kind="queue_refuses"}) > 0
         labels: {severity: critical}

@@ -69,6 +69,19 @@ var limitKinds = []kind{{
 		})
 	},
 }, {
+	name: "shared_diverted", alert: "FoxMQSharedDiverted", severity: inspect.Warning, cluster: true,
+	title:  "a subscriber of a foxmq-by-client or foxmq-by-topic group is full, so messages lose their order",
+	remedy: "let it acknowledge faster, add subscribers, or raise session_waiting or session_waiting_bytes " +
+		"under [limits] in foxmq.toml",
+	find: func(l *check) {
+		m := &l.Node.Machine
+		text := "messages went to another subscriber, out of order, because theirs was full"
+		if m.LastDiverted != "" {
+			text += fmt.Sprintf(" (last in %.200q)", m.LastDiverted)
+		}
+		l.reportGrowth("", m.SharedDiverted, 0, text)
+	},
+}, {
 	name: "quota_near", alert: "FoxMQUserNearLimit", severity: inspect.Warning, cluster: true,
 	title:  "a user's quota is nearly reached",
 	remedy: "reduce the user's usage, or raise the quota with foxmq quota set",

@@ -175,6 +175,7 @@ func faults() map[string]func(*scene) {
 		"cluster_limit_reached":    func(s *scene) { s.Node.Machine.RetainedRefused = s.count },
 
 		"session_nearly_full": func(s *scene) { s.scan.Sessions = nearest("truck-7", replica.LimitSessionWaiting) },
+		"shared_diverted":     func(s *scene) { s.Node.Machine.SharedDiverted = s.count },
 		"quota_near":          func(s *scene) { s.scan.Quotas = nearest("", replica.LimitConnections) },
 		"share_near":          func(s *scene) { s.scan.Shares = nearest("", replica.LimitWillBytes) },
 		"limits_differ":       func(s *scene) { s.limits.Announcements[1].Limits[replica.LimitBans] = 50 },

@@ -212,6 +212,11 @@ var metrics = []metric{
 		"machine_shared_lost_total",
 		"Messages of shared subscriptions that no subscriber could take.",
 	},
+	{
+		"Node.Machine.SharedDiverted",
+		"machine_shared_diverted_total",
+		"Messages of foxmq-by-client and foxmq-by-topic groups that went to another subscriber, since theirs was full.",
+	},
 	{"Node.Machine.BansRefused", "machine_bans_refused_total", "Bans refused because of the limit on bans."},
 	{
 		"Node.Machine.EntriesRefused",

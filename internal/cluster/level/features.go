@@ -116,6 +116,9 @@ const FollowerNotices = Checks
 // BidRules is the level from which the rules of a user of the cluster can name the action "first".
 const BidRules = Checks
 
+// KeyedGroups is the level from which a shared subscription can keep a publisher or topic with one subscriber.
+const KeyedGroups = Checks
+
 // PacedReplays is the level from which retained messages wait for room in a session.
 const PacedReplays = Checks
 

@@ -30,6 +30,14 @@ func SpreadOf(subscription string) Spread {
 	return InTurns
 }
 
+// ResemblesSpread reports whether the name of a group or queue seems to ask for a Spread, even if it
+// is misspelt.
+func ResemblesSpread(name string) bool {
+	name = strings.TrimPrefix(strings.ToLower(name), "$")
+	rest, ok := strings.CutPrefix(name, "foxmq")
+	return ok && strings.HasPrefix(strings.TrimLeft(rest, "-_."), "by")
+}
+
 // Key returns the key of a message with the given topic name. The argument sender is the client ID
 // of its publisher, or "" if that is unknown.
 func (s Spread) Key(name, sender string) string {
