@@ -205,7 +205,7 @@ func (r *request) suback() *mqtt.Suback {
 	p := &mqtt.Suback{
 		PacketID:       r.packetID,
 		Codes:          r.shownCodes(),
-		ReasonString:   mqtt.EscapeUnsafe(r.explanation.reason),
+		ReasonString:   mqtt.EscapeUnsafe(r.reason()),
 		UserProperties: r.explanation.properties,
 	}
 	if c := r.client; c.terse || c.maxPacket > 0 && !c.outbox.fits(len(p.Append(nil, c.version))) {

@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -47,6 +48,7 @@ func TestAGroupThatTakesTurnsDespiteItsNameIsWarned(t *testing.T) {
 		config := usual
 		config.Level = func() uint64 { return c.level }
 		play(t, config, func(k *kit) {
+			k.stream.rise(k.t)
 			p := k.join("worker", mqtt.V5)
 			p.ask(1, mqtt.Subscription{Filter: c.filter, QoS: 1})
 
@@ -56,4 +58,22 @@ func TestAGroupThatTakesTurnsDespiteItsNameIsWarned(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAFullKeyedGroupNamesItsLimit(t *testing.T) {
+	config := usual
+	config.Level = func() uint64 { return level.Highest }
+	play(t, config, func(k *kit) {
+		const filter = "$share/foxmq-by-client.g/t"
+		k.stream.rise(k.t)
+		for i := range 256 {
+			k.join(fmt.Sprint("worker", i), mqtt.V311).subscribe(filter)
+		}
+
+		p := k.join("last", mqtt.V5)
+		p.ask(1, mqtt.Subscription{Filter: filter})
+		if got := strings.Join(p.take(), "\n"); !strings.HasPrefix(got, "SUBACK #1 97") || !strings.Contains(got, "256") {
+			k.t.Errorf("the 257th subscriber gets %q", got)
+		}
+	})
 }

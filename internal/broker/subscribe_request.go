@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
@@ -27,6 +29,7 @@ type request struct {
 	isUnsubscribe bool              // the packet is an UNSUBSCRIBE
 	order         bool              // the user property foxmq-order asks for the position of each message
 	sender        bool              // the user property foxmq-sender asks for the publisher of each message
+	keyed         bool              // one of the shared subscriptions keeps each key with one subscriber
 	shared        []string          // the shared subscriptions and work queues in a SUBSCRIBE
 	from          *replica.Start    // the start that the user property foxmq-from asks for; nil if there is none
 	progress      bool              // the user property foxmq-progress asks for progress messages; only with foxmq-from
@@ -63,6 +66,15 @@ func (r *request) decided(codes []mqtt.ReasonCode) {
 		}
 	}
 	r.undecided = r.undecided[len(codes):]
+}
+
+// reason returns the reason string of SUBACK. The state machine does not say which limit it has met.
+func (r *request) reason() string {
+	if r.explanation.reason == "" && r.keyed && slices.Contains(r.codes, mqtt.QuotaExceeded) {
+		return fmt.Sprintf("a limit or quota is reached; a foxmq-by-client or foxmq-by-topic group admits %d "+
+			"subscribers, including offline ones", replica.MaxKeyedMembers)
+	}
+	return r.explanation.reason
 }
 
 // holdMessages stops the client's messages until SUBACK is queued. MQTT allows retained messages
@@ -106,6 +118,7 @@ func (r *request) classify(index int, filter string) (ordered bool) {
 	shared := isShared(filter) || r.joins(filter)
 	if shared && !r.isUnsubscribe {
 		r.shared = append(r.shared, filter)
+		r.keyed = r.keyed || topic.SpreadOf(filter) != topic.InTurns
 	}
 
 	if !r.isReplicated(filter) {

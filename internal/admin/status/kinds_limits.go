@@ -77,7 +77,8 @@ var limitKinds = []kind{{
 		m := &l.Node.Machine
 		text := "messages went to another subscriber, out of order, because theirs was full"
 		if m.LastDiverted != "" {
-			text += fmt.Sprintf(" (last in %.200q)", m.LastDiverted)
+			// Status.Public hides the name after these words.
+			text += fmt.Sprintf(" (last in %s %.200q)", loss.Group, m.LastDiverted)
 		}
 		l.reportGrowth("", m.SharedDiverted, 0, text)
 	},
