@@ -1,6 +1,6 @@
 // Package unordered carries the messages that bypass the ordered stream, from the node of their
 // publisher to the nodes that have a subscriber. It knows neither clients nor sockets: the broker
-// gives it subscriptions and messages, and gossip gives it a Lane to each linked node.
+// gives it subscriptions and messages, and gossip gives it a Bypass to each linked node.
 //
 // Who wants what:
 //

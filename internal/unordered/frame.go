@@ -55,6 +55,7 @@ const (
 	flagExpiry = 1 << iota
 	flagProperties
 	flagPicks
+	flagTrace
 	flagsEnd
 )
 
@@ -247,7 +248,7 @@ func (h *header) decode(frame []byte) (sections []byte, err error) {
 // signedHash returns what the origin of a signed frame signs.
 func signedHash(domain event.Domain, frame []byte) (sum [sha256.Size]byte) {
 	hash := sha256.New()
-	hash.Write([]byte("foxmq unordered v1\x00"))
+	hash.Write([]byte("foxmq unordered frame 1\n"))
 	hash.Write(domain[:])
 	hash.Write(frame[signedAt:])
 	hash.Sum(sum[:0])
@@ -283,12 +284,12 @@ func decodeSender(b []byte) (*replica.Sender, error) {
 }
 
 // messageOverhead is the most bytes that appendMessage needs for flags, numbers and lengths.
-const messageOverhead = 1 + 6*binary.MaxVarintLen32
+const messageOverhead = 1 + 7*binary.MaxVarintLen32
 
 // appendMessage encodes a message. Its picks are pairs of numbers: a node, and an entry's ID.
-func appendMessage(dst []byte, m *replica.Message, age time.Duration, picks []byte) []byte {
+func appendMessage(dst []byte, m *replica.Message, age time.Duration, trace uint32, picks []byte) []byte {
 	flags := flagIf(m.HasExpiry, flagExpiry) | flagIf(len(m.Properties) > 0, flagProperties)
-	dst = append(dst, flags|flagIf(len(picks) > 0, flagPicks))
+	dst = append(dst, flags|flagIf(len(picks) > 0, flagPicks)|flagIf(trace != 0, flagTrace))
 	dst = appendBlock(dst, m.Topic)
 
 	if m.HasExpiry {
@@ -299,6 +300,9 @@ func appendMessage(dst []byte, m *replica.Message, age time.Duration, picks []by
 	}
 	if len(picks) > 0 {
 		dst = appendBlock(dst, picks)
+	}
+	if trace != 0 {
+		dst = appendNumbers(dst, uint64(trace))
 	}
 	return appendBlock(dst, m.Payload)
 }
@@ -321,6 +325,9 @@ func (d *decoder) message(m *Message) (name, picks []byte) {
 	}
 	if flags&flagPicks != 0 {
 		picks = d.Block(MaxFrame)
+	}
+	if flags&flagTrace != 0 {
+		m.Trace = uint32(d.AtMost(math.MaxUint32))
 	}
 	m.Payload = d.Block(MaxFrame)
 	return name, picks

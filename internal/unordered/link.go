@@ -14,8 +14,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Lane carries frames to and from a linked node, reliably and in order.
-type Lane interface {
+// Bypass carries frames to and from a linked node, reliably and in order.
+type Bypass interface {
 	// Receive returns the next frame. The mesh does not use it after the next call.
 	Receive() ([]byte, error)
 	// Send waits until the link has taken the frames. It must not keep them.
@@ -28,12 +28,12 @@ type Lane interface {
 	BatchSize() int
 }
 
-var errReplaced = errors.New("the node has opened another lane")
+var errReplaced = errors.New("the node has opened another bypass")
 
-// link is the mesh's end of a Lane.
+// link is the mesh's end of a Bypass.
 type link struct {
 	mesh        *Mesh
-	lane        Lane
+	bypass      Bypass
 	number      int
 	incarnation uint64
 	end         context.CancelCauseFunc
@@ -41,7 +41,7 @@ type link struct {
 	queue    queue
 	wake     pace.Signal  // for the writer
 	hasNews  atomic.Bool  // notes or due may not be empty
-	sendSize atomic.Int64 // the lane's last BatchSize, within bounds
+	sendSize atomic.Int64 // the bypass's last BatchSize, within bounds
 
 	// Mesh.mu guards these.
 	reaches  map[int]uint64           // the incarnations of the nodes that are linked to the member
@@ -50,16 +50,16 @@ type link struct {
 	notes    map[subject]uint64       // to be sent; a later value replaces an earlier one
 }
 
-// Serve uses a lane to a node whose identity is proven, until it fails or ctx ends, and closes it.
-func (m *Mesh) Serve(ctx context.Context, node int, lane Lane) error {
+// Serve uses a bypass to a node whose identity is proven, until it fails or ctx ends, and closes it.
+func (m *Mesh) Serve(ctx context.Context, node int, bypass Bypass) error {
 	var writing sync.WaitGroup
 	defer writing.Wait()
 	ctx, end := context.WithCancelCause(ctx)
-	context.AfterFunc(ctx, lane.Close)
+	context.AfterFunc(ctx, bypass.Close)
 
 	l := &link{
 		mesh:     m,
-		lane:     lane,
+		bypass:   bypass,
 		number:   node,
 		end:      end,
 		queue:    queue{mesh: m, flows: map[*source]*flow{}},
@@ -73,9 +73,9 @@ func (m *Mesh) Serve(ctx context.Context, node int, lane Lane) error {
 	return context.Cause(ctx)
 }
 
-// read processes the lane's frames until it fails. The mesh uses the link from its hello on.
+// read processes the bypass's frames until it fails. The mesh uses the link from its hello on.
 func (l *link) read(ctx context.Context) error {
-	frame, err := l.lane.Receive()
+	frame, err := l.bypass.Receive()
 	if err != nil {
 		return err
 	}

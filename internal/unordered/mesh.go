@@ -54,8 +54,8 @@ type Config struct {
 	// be forwarded. It must neither wait nor call the Mesh.
 	Dropped func(sender *replica.Sender, count int)
 
-	// WantLanes, if set, is told by Run whether the mesh has any use for lanes.
-	WantLanes func(wanted bool)
+	// AllowBypasses, if set, is told by Run whether the mesh has any use for bypasses.
+	AllowBypasses func(wanted bool)
 }
 
 // Mesh is one node's part in carrying unordered messages. It is safe for concurrent use.
@@ -146,8 +146,8 @@ func (m *Mesh) Run(ctx context.Context) {
 	active := false
 	for ctx.Err() == nil {
 		wanted := !m.List().Empty()
-		if wanted != active && m.cfg.WantLanes != nil {
-			m.cfg.WantLanes(wanted)
+		if wanted != active && m.cfg.AllowBypasses != nil {
+			m.cfg.AllowBypasses(wanted)
 		}
 		active = wanted
 

@@ -28,6 +28,7 @@ type Message struct {
 	replica.Message
 	Age   time.Duration   // how long it has waited in nodes; Expiry is still the whole interval
 	Picks []*Subscription // this node's shared subscriptions that the origin has chosen for it
+	Trace uint32          // its tag in the origin's traces, or 0
 }
 
 // expired reports whether the message has outlived its expiry interval. MQTT counts whole seconds,

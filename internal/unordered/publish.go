@@ -56,9 +56,9 @@ func (m *Mesh) NewPublisher(sender *replica.Sender) *Publisher {
 }
 
 // Add copies a message for the nodes that want it; Flush sends it. The message must pass Matches and
-// Fits. Its age is how long it has waited in this node. Add returns the shared subscriptions on this
+// Fits. See Message for its age and trace. Add returns the shared subscriptions on this
 // node that it has picked, in a slice that the next call reuses.
-func (p *Publisher) Add(msg *replica.Message, age time.Duration) []*Subscription {
+func (p *Publisher) Add(msg *replica.Message, age time.Duration, trace uint32) []*Subscription {
 	if len(p.open) == 0 {
 		p.mesh.followTrust()
 	}
@@ -72,7 +72,7 @@ func (p *Publisher) Add(msg *replica.Message, age time.Duration) []*Subscription
 		b := p.batchFor(r.link)
 		b.include(r)
 		if b.last != p.messages {
-			p.copyTo(b, msg, age)
+			p.copyTo(b, msg, age, trace)
 			full = full || len(b.data) >= r.link.batchSize()
 		}
 	}
@@ -119,7 +119,7 @@ func (p *Publisher) batchFor(l *link) *openBatch {
 	return &p.open[i]
 }
 
-func (p *Publisher) copyTo(b *openBatch, msg *replica.Message, age time.Duration) {
+func (p *Publisher) copyTo(b *openBatch, msg *replica.Message, age time.Duration, trace uint32) {
 	p.picks = p.picks[:0]
 	for _, picked := range p.targets.picks {
 		if picked.route.link == b.link {
@@ -129,7 +129,7 @@ func (p *Publisher) copyTo(b *openBatch, msg *replica.Message, age time.Duration
 
 	size := len(msg.Topic) + len(msg.Properties) + len(msg.Payload) + len(p.picks) + messageOverhead
 	b.grow(size)
-	b.data = appendMessage(b.data, msg, age, p.picks)
+	b.data = appendMessage(b.data, msg, age, trace, p.picks)
 	b.count++
 	b.last = p.messages
 	p.unflushed += size
@@ -160,7 +160,7 @@ func (p *Publisher) enqueue() {
 	backlog := false
 	for _, b := range p.open {
 		state := b.link.push(b.batch, now)
-		if state == short || b.link.lane.Paced() {
+		if state == short || b.link.bypass.Paced() {
 			continue
 		}
 		backlog = true

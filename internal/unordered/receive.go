@@ -41,7 +41,7 @@ func (r *reader) run(ctx context.Context) error {
 
 	var meter pace.Meter
 	for {
-		frame, err := r.lane.Receive()
+		frame, err := r.bypass.Receive()
 		if err != nil {
 			return err
 		}
@@ -66,7 +66,7 @@ func (r *reader) run(ctx context.Context) error {
 	}
 }
 
-// receive processes a frame. An error ends the lane, so it must be the linked node's own fault.
+// receive processes a frame. An error ends the bypass, so it must be the linked node's own fault.
 func (r *reader) receive(frame []byte) error {
 	if len(frame) == 0 {
 		return fmt.Errorf("%w: it is empty", errMalformed)
@@ -210,7 +210,7 @@ func (r *reader) forward(frame []byte, from *origin) {
 }
 
 // deliverSections delivers the messages of an accepted frame that pass the checks. Malformed ones do
-// not end the lane, since a forwarder does not read them.
+// not end the bypass, since a forwarder does not read them.
 func (r *reader) deliverSections(sections []byte) {
 	m := r.mesh
 	r.checker.follow(m.List(), m.cfg.Cluster.Trust())

@@ -25,7 +25,7 @@ type writer struct {
 	frames  [][]byte
 }
 
-// write sends whatever waits, as soon as the lane takes it. So frames grow with the load, and no
+// write sends whatever waits, as soon as the bypass takes it. So frames grow with the load, and no
 // message waits for a timer.
 func (l *link) write(ctx context.Context) error {
 	m := l.mesh
@@ -35,7 +35,7 @@ func (l *link) write(ctx context.Context) error {
 
 	var meter pace.Meter
 	for ctx.Err() == nil {
-		room := min(max(l.lane.BatchSize(), minSend), maxSend)
+		room := min(max(l.bypass.BatchSize(), minSend), maxSend)
 		l.sendSize.Store(int64(room))
 
 		if l.hasNews.Load() {
@@ -174,7 +174,7 @@ func (w *writer) send() (err error) {
 		w.mesh.counters.sentBytes.Add(uint64(len(frame)))
 	}
 	if len(w.frames) > 0 {
-		err = w.lane.Send(w.frames...)
+		err = w.bypass.Send(w.frames...)
 	}
 
 	clear(w.frames)
