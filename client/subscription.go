@@ -29,7 +29,8 @@ type Delivery struct {
 
 	// Place is the message's position in the order, the same on all nodes. It is zero for messages
 	// that no client has published, such as those below $SYS, and whenever the server sends no
-	// position with the message.
+	// position with the message. A message on an unordered topic may have none: it has the property
+	// foxmq-unordered instead, and never comes to a subscription with From, After or FromTime.
 	Place
 
 	// Gap is true if messages may be missing before this one: the subscription was interrupted, or
@@ -39,7 +40,7 @@ type Delivery struct {
 
 	// Again is true if the message may have been handled before, by this program or another one. To
 	// handle each message exactly once, store the Index of the last handled message together with
-	// its result, and skip messages up to that Index.
+	// its result, and skip messages up to that Index. Neither store nor skip an Index of 0.
 	Again bool
 
 	// Sender names the publisher, if the subscription has the option WithSender and the cluster has

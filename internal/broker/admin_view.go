@@ -86,6 +86,7 @@ func (v View) Load() (queued, inFlight int) {
 	o := &v.c.outbox
 	o.whileConnected(func() {
 		queued, inFlight = o.session.Load()
+		queued += o.unorderedLoad()
 		if unread := o.unread(); unread > 0 {
 			queued += unread - 1 // their placeholder is counted already
 		}

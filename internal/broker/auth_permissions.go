@@ -146,6 +146,7 @@ func (c *client) leaveGroups() {
 	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
 		denied = slices.DeleteFunc(m.Shares(c.id), c.mayShare)
 		c.rejoinQueues(m)
+		c.broker.indexGroups(c)
 		for name := range c.claims() {
 			c.recheckClaim(name)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // The benchmarks run a broker over the fake stream with clients on loopback TCP. One operation is
@@ -32,6 +33,18 @@ func BenchmarkEmptyHook(b *testing.B) {
 	b.Run("publish", w.run)
 }
 
+// BenchmarkUnordered runs workloads whose messages bypass the stream.
+func BenchmarkUnordered(b *testing.B) {
+	for name, w := range map[string]workload{
+		"OneToOne":      {publishers: 1, subscribers: 1, size: 256},
+		"OneToOneLarge": {publishers: 1, subscribers: 1, size: 64 << 10},
+		"FanOut100":     {publishers: 1, subscribers: 100, size: 64},
+		"FanIn100":      {publishers: 100, subscribers: 1, size: 64},
+	} {
+		b.Run(name, func(b *testing.B) { w.runWithList(b, "bench/#") })
+	}
+}
+
 type workload struct {
 	publishers, subscribers, size int
 	qos                           byte
@@ -43,7 +56,9 @@ type workload struct {
 // sends as many before it waits for what was delivered, so that nothing is dropped.
 const inFlight = 100
 
-func (w workload) run(b *testing.B) {
+func (w workload) run(b *testing.B) { w.runWithList(b) }
+
+func (w workload) runWithList(b *testing.B, unordered ...string) {
 	stream := newFakeStream()
 	server := stream.serve(b, broker.Config{Hooks: w.hooks})
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -54,6 +69,10 @@ func (w workload) run(b *testing.B) {
 	var serving, applying, clients sync.WaitGroup
 	applying.Go(stream.run)
 	serving.Go(func() { _ = server.Run(ctx, listener) })
+	if list, _ := replica.NewUnordered(unordered...); !list.Empty() {
+		stream.submitRise()
+		_ = stream.TrySubmit(fair.Key{}, list.Put(), replica.Token{})
+	}
 
 	each := b.N/(w.publishers*w.fanOut()) + 1
 	credit := make(chan struct{}, each*w.publishers/inFlight+1)
@@ -85,6 +104,9 @@ func (w workload) run(b *testing.B) {
 	b.ReportMetric(float64(each*w.publishers*w.fanOut())/b.Elapsed().Seconds(), "msg/s")
 	if d := server.Stats().QueueDropped; d > 0 {
 		b.Errorf("%d dropped", d)
+	}
+	if len(unordered) > 0 && server.UnorderedStats().Bypassed == 0 {
+		b.Error("nothing has bypassed the stream")
 	}
 	for _, c := range append(subs, pubs...) {
 		c.Close()

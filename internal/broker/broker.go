@@ -43,6 +43,7 @@ type Broker struct {
 	overdrafts quota.Overdrafts
 	shares     *quota.Ledger
 	queued     queueTotal
+	unordered  unorderedTopics
 	shortage   shortage
 	throttle   throttle.Throttle // limits the processor time of clients that read the history
 	checking   chan struct{}     // capacity 1; full while recalled messages are compared with the history
@@ -110,6 +111,7 @@ func New(config Config) (*Broker, error) {
 		},
 	}
 	b.queued.limit.Store(int64(config.MaxQueuedBytesTotal))
+	b.unordered.index.mesh = config.Mesh
 	b.losses.Observe = config.Hooks.Dropped
 	b.quit, b.cancel = context.WithCancel(context.Background())
 

@@ -57,7 +57,7 @@ type client struct {
 	first            standing    // the login at CONNECT; see client.standing
 	exchange         *exchange   // nil unless CONNECT has named an authentication method
 	expires          *time.Timer // ends the connection when the login expires; may be nil; only the reader uses it
-	maxPacket        int         // the client's Maximum Packet Size; 0 means no limit
+	maxPacket        int32       // the client's Maximum Packet Size; 0 means no limit
 	expiry           uint32      // the granted session expiry interval, in seconds
 	mayExtendSession bool        // CONNECT asked for a session expiry above 0, so DISCONNECT may set one
 	endMatters       bool        // the client has a will, or a session that may outlive the connection
@@ -84,7 +84,8 @@ type client struct {
 	checkDeliveries atomic.Bool // a subscription may match forbidden topics, so each delivery is checked
 	wantsSenders    atomic.Bool // the connection or its resumed session has asked who published each message
 
-	claiming atomic.Pointer[claiming] // nil until the client subscribes to a claim
+	claiming  atomic.Pointer[claiming]        // nil until the client subscribes to a claim
+	unordered atomic.Pointer[unorderedClient] // nil until the client needs it
 
 	received, sent traffic
 	dropped        atomic.Uint64 // messages that were dropped because the client's queue was full
@@ -172,6 +173,7 @@ func (c *client) cleanUp(err error) {
 	defer c.broker.leave(c)
 	defer c.cancel()
 
+	c.flushUnordered()
 	if c.served {
 		c.reportOffence(c.isOffence(err))
 		c.broker.counters.Clients.Add(-1)

@@ -113,6 +113,7 @@ func (o *outbox) finish(last func(dst []byte, p phase) []byte) bool {
 		o.abandon(o.session)
 	}
 	o.client.cancel()
+	o.abandonUnordered()
 	if o.phase == connecting {
 		o.client.handshake.cancel()
 	}

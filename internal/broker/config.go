@@ -18,6 +18,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/trace"
+	"github.com/foxmq/foxmq/internal/unordered"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/util/cores"
 	"github.com/foxmq/foxmq/internal/util/fair"
@@ -53,6 +54,17 @@ type State interface {
 	Stalled() bool
 	// Idle reports whether this node has applied all transactions that it knows of.
 	Idle() bool
+}
+
+// Mesh routes the messages that bypass the stream; *unordered.Mesh implements it, and describes the
+// methods. None of them blocks.
+type Mesh interface {
+	SetList(*replica.Unordered)
+	Ready() bool
+	Subscribe(*unordered.Subscription)
+	Unsubscribe(*unordered.Subscription)
+	Confirmation() <-chan struct{}
+	NewPublisher(*replica.Sender) *unordered.Publisher
 }
 
 // Config configures a Broker. New replaces zero fields by their defaults.
@@ -100,6 +112,8 @@ type Config struct {
 	// History stores past messages, which subscribers may read. It is nil if the node has
 	// no history.
 	History *history.Store
+	// Mesh carries unordered messages to and from other nodes; nil means that there are no others.
+	Mesh Mesh
 	// Tracer follows messages while a trace is on; nil disables tracing.
 	Tracer *trace.Tracer
 	Alone  func() bool // reports whether this is the only node; nil means no
@@ -246,6 +260,9 @@ const DefaultIncomingBytes = 1 << 30
 
 // withDefaults returns a copy in which zero fields have their defaults.
 func (c Config) withDefaults() Config {
+	if c.Mesh == nil {
+		c.Mesh = unordered.New(unordered.Config{})
+	}
 	c.Repeats = cmp.Or(c.Repeats, &repeats.Tracker{})
 	if c.SystemTime == nil {
 		c.SystemTime = orderTime

@@ -153,7 +153,7 @@ func (h *handshake) readConnect() (*mqtt.Connect, error) {
 	}
 
 	c.version = p.Version
-	c.maxPacket = int(min(p.MaximumPacketSize, math.MaxInt32)) // int may have only 32 bits
+	c.maxPacket = int32(min(p.MaximumPacketSize, math.MaxInt32))
 	c.terse = p.NoProblemInfo
 	c.ownPositions = wantsOwnPositions(p)
 	c.wantsSenders.Store(asksForSenders(p))

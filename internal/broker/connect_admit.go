@@ -181,6 +181,9 @@ func (d *dispatcher) admit(c *client, stored *replica.Session) {
 	}
 
 	resumed := d.resume(c, stored)
+	if stored != nil && stored.Present {
+		d.resumeUnordered(c)
+	}
 	admitted := c.outbox.admit(stored, resumed)
 	if !admitted {
 		return

@@ -108,6 +108,7 @@ func (d *dispatcher) Applied(results []replica.Result) {
 	d.now = d.broker.elapsed()
 	d.lastIndex.Store(d.machine.Index())
 	d.sessionLimit.Store(int64(d.machine.Limits().Queue))
+	d.followUnordered()
 
 	timed := 0 // how many results the stream clock has seen
 	for i := range results {
@@ -326,6 +327,9 @@ func (d *dispatcher) deliverToHits(m *replica.Message, at position, now int64) {
 		}
 
 		e.Message.extras = extras(h.ids, properties, h.sender)
+		if d.early != nil {
+			e.Message.extras = &entryExtras{ids: h.ids, properties: properties, sender: h.sender, unordered: true}
+		}
 		e.QoS = min(h.qos, m.QoS)
 		e.Retain = m.Retain && h.retain
 		e.Size = e.Message.size()
@@ -411,4 +415,5 @@ func (d *dispatcher) Restored(m *replica.Machine) {
 	m.Observe(d.broker.config.Hooks.Observer)
 	d.machine = m
 	d.lastIndex.Store(m.Index())
+	d.followUnordered()
 }

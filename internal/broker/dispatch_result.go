@@ -41,6 +41,7 @@ type unanswered struct{ client *client }
 func (u *unanswered) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects)
 	u.client.closeIfLost(r)
+	d.indexGroups(u.client)
 }
 
 func (pub *publisher) applied(d *dispatcher, r *replica.Result) {
@@ -176,6 +177,7 @@ func (r *request) applied(d *dispatcher, result *replica.Result) {
 		codes := result.Effects[decided].Codes
 		r.beginSnapshots()
 		r.decided(codes)
+		r.indexReplicated(codes)
 		if answersFirst {
 			r.answer()
 		} else {

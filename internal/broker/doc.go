@@ -2,12 +2,12 @@
 // requests as commands to the stream, which the cluster puts into one order. Every node applies the
 // stream to its state machine (package replica), and the broker sends the results to its clients.
 //
-// A PUBLISH always goes through the stream, even if the subscriber is on the same node: only when
+// A PUBLISH goes through the stream, even if the subscriber is on the same node: only when
 // it comes back through Applied is it matched with subscriptions and acknowledged
 // (docs/reference/semantics.md, "Publishing"). Local sessions end with their connection and are
 // kept here. Persistent sessions are part of the state machine, which numbers their deliveries; the
 // broker sends these, and reports which of them the client has acknowledged
-// (docs/reference/semantics.md, "Sessions").
+// (docs/reference/semantics.md, "Sessions"). Only messages on unordered topics may bypass the stream.
 //
 // # Files, by prefix
 //
@@ -34,6 +34,8 @@
 //	                and the expiry of messages by it
 //	outbox          a client's queue and its writer, the limit on all queues together, full
 //	                sessions, and clients that stop acknowledging
+//	unordered       messages that bypass the stream: the rules and fallbacks, a publisher's batch, the
+//	                index of subscriptions, answers that await other nodes, delivery, a second queue
 //	limits          users' shares of the node, memory for long packets, refusals for lack of memory;
 //	                publish rates, and reading ahead of a slowed publisher
 //	emqx            EMQX's special topics, translated into our own
@@ -58,4 +60,7 @@
 // Applied and the functions given to State.Do run on the node's apply goroutine, which owns the
 // subscriptions and the table of client ids. It holds a client's mutex only briefly and never waits
 // for a socket. No mutex is held during I/O or a call of the Stream.
+//
+// Unordered messages never reach the apply goroutine. The readers of clients and of links match them in
+// an index with a mutex of its own, and then lock each recipient's outbox, both once for a batch.
 package broker

@@ -140,7 +140,7 @@ func (o *outbox) queueControl(p mqtt.Packet, now bool) bool {
 func (o *outbox) awaitControl() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for o.phase == connected && len(o.control) > controlLimit {
+	for o.phase == connected && len(o.control)+o.delayedBytes() > controlLimit {
 		o.awaitChange()
 	}
 	if o.phase != connected {
@@ -165,7 +165,7 @@ func (o *outbox) awaitEmpty(within time.Duration, written bool) bool {
 	})
 	defer timer.Stop()
 
-	empty := func() bool { return o.drained() && (!written || !o.writing) }
+	empty := func() bool { return o.drained() && (!written || !o.writesOrdered()) }
 	for o.phase == connected && !empty() && !late {
 		o.change.Wait()
 	}

@@ -28,6 +28,7 @@ type entryExtras struct {
 	trace      *trace.Delivery
 	doubt      *doubtfulExpiry
 	sender     bool   // user properties name the message's publisher; see withSender
+	unordered  bool   // the message was not ordered, and the broker has given it foxmq-unordered
 	notice     bool   // a message from the cluster itself, which must not be dropped; see notice.go
 	claim      *claim // the claim that a notice is about, if any
 }
@@ -88,15 +89,20 @@ func (o *outbox) push(e *session.Entry[outgoing]) {
 
 	switch verdict {
 	case session.Dropped:
-		c.broker.counters.QueueDropped.Add(1)
-		c.dropped.Add(1)
-		c.recordLostEntry(loss.ClientSlow, e)
-		e.Message.trace().Mark(trace.Dropped, "the queue is full")
+		c.recordQueueDrop(e)
 	case session.Overflow:
 		c.recordLostEntry(loss.ClientSlow, e)
 		e.Message.trace().Mark(trace.Dropped, "the queue is full; the client is disconnected")
 		c.closeSlow(cause.QueueFull)
 	}
+}
+
+// recordQueueDrop records that a message at QoS 0 has found no room in the queue.
+func (c *client) recordQueueDrop(e *session.Entry[outgoing]) {
+	c.broker.counters.QueueDropped.Add(1)
+	c.dropped.Add(1)
+	c.recordLostEntry(loss.ClientSlow, e)
+	e.Message.trace().Mark(trace.Dropped, "the queue is full")
 }
 
 func entry(o outgoing, qos byte) session.Entry[outgoing] {
@@ -144,7 +150,12 @@ func (o *outbox) withholds(e *session.Entry[outgoing], index uint64, queue strin
 	if c.broker.config.Tracer.On() {
 		c.broker.traceDelivery(c, &e.Message, index)
 	}
+	return o.check(e, queue)
+}
 
+// check is withholds for an entry that has its trace already. Any goroutine may call it.
+func (o *outbox) check(e *session.Entry[outgoing], queue string) (why loss.Reason, withheld bool) {
+	c := o.client
 	if !c.mayGet(e.Message.message, queue) {
 		e.Message.trace().Mark(trace.Dropped, "the client may not read the topic")
 		return loss.ReadDenied, true
@@ -172,7 +183,9 @@ func (o *outbox) fitsEntry(e *session.Entry[outgoing]) bool {
 }
 
 // fits reports whether the client accepts packets of this size.
-func (o *outbox) fits(size int) bool { return o.client.maxPacket == 0 || size <= o.client.maxPacket }
+func (o *outbox) fits(size int) bool {
+	return o.client.maxPacket == 0 || size <= int(o.client.maxPacket)
+}
 
 // packet fills p with the PUBLISH for a queue entry. The caller reuses p for many messages.
 func (o *outbox) packet(p *mqtt.Publish, s *session.Sending[outgoing], now int64) {
@@ -195,6 +208,9 @@ func (o *outbox) packet(p *mqtt.Publish, s *session.Sending[outgoing], now int64
 		if extras.properties != nil {
 			p.Forward = extras.properties
 		}
+	}
+	if len(p.Forward) > 0 && (extras == nil || !extras.unordered) {
+		p.Forward = withoutUnordered(p.Forward)
 	}
 	if named := extras != nil && extras.sender; named || len(p.Forward) > 0 {
 		p.Forward = o.client.withSender(p.Forward, m, named)

@@ -71,7 +71,7 @@ func (o *outbox) wakeWriter() {
 
 // hasOutput reports whether there is something to send. The caller holds mu.
 func (o *outbox) hasOutput() bool {
-	if len(o.control) > 0 {
+	if len(o.control) > 0 || o.hasUnordered() {
 		return true
 	}
 	now := o.client.broker.elapsed()
@@ -132,6 +132,7 @@ func (o *outbox) gather(out *output) bool {
 			out.batch = out.batch[:len(out.batch)+1]
 		}
 	}
+	o.gatherUnordered(out)
 
 	if o.phase == connected {
 		o.noteActive()

@@ -84,6 +84,7 @@ func (pub *publisher) process(p *mqtt.Publish, token replica.Token) error {
 	if p.HasExpiry {
 		pub.publish.Arrived = c.broker.Arrival(0)
 		pub.trackArrival(&token)
+		pub.noteArrival()
 	}
 
 	c.broker.counters.Received.Add(1)
@@ -229,6 +230,14 @@ func (pub *publisher) resolveAlias(p *mqtt.Publish) error {
 	return nil
 }
 
+// topicOf returns the topic of a PUBLISH whose alias is not resolved yet, or "" if it has none.
+func (pub *publisher) topicOf(p *mqtt.Publish) string {
+	if alias := int(p.TopicAlias); p.Topic == "" && alias > 0 && alias <= len(pub.aliases) {
+		return pub.aliases[alias-1]
+	}
+	return p.Topic
+}
+
 // getsAnswer reports whether a publish is answered: by an acknowledgement, by a result message, or
 // by a call to an embedding program.
 func getsAnswer(token replica.Token) bool {
@@ -284,6 +293,11 @@ func (pub *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) 
 		if !order {
 			return pub.answerUnadmitted(token, code)
 		}
+	}
+
+	bypassed := pub.tryBypass(p, token)
+	if bypassed {
+		return nil
 	}
 	return pub.submitChecked(p, token)
 }

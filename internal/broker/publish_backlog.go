@@ -171,6 +171,7 @@ func (c *client) whileOrdering(deadline time.Time) (context.Context, context.Can
 // until the backlog is empty. It returns early if ctx ends: only the reader can close the socket.
 func (c *client) awaitBacklog(ctx context.Context, bytes int) {
 	if c.backlog.exceeds(bytes) {
+		c.flushUnordered()
 		c.outbox.wake()
 		c.source.Turn.End()
 		c.backlog.await(ctx, bytes)

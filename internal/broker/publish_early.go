@@ -5,7 +5,6 @@ import (
 	"runtime"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/trace"
 	"github.com/foxmq/foxmq/internal/util/pace"
@@ -29,9 +28,6 @@ type trackedPublish struct {
 	hasResult bool
 	result    publishResult // valid if hasResult
 }
-
-// unorderedProperty marks a message that was delivered before it was ordered.
-var unorderedProperty = mqtt.UserProperties(nil).Add("foxmq-unordered", "1")
 
 // trackEarly returns the trackedPublish for a publish that may be delivered early, and stores it
 // in t.Owner, so that it receives the result of the publish. It returns nil for other publishes.
@@ -125,7 +121,7 @@ func (d *dispatcher) deliverUnordered(f *trackedPublish) {
 	c := f.client
 	m := f.early.message
 	m.Sender = &replica.Sender{User: c.shownUser(), ClientID: c.id}
-	m.Properties = slices.Concat(m.Properties, unorderedProperty)
+	m.Properties = slices.Concat(withoutUnordered(m.Properties), unorderedProperty)
 
 	d.early = f.early
 	d.traced = trace.Publication{Message: &m, From: c.traced(), Timeline: f.way}

@@ -13,7 +13,8 @@ const controlLimit = 64 << 10
 
 // Before a PUBLISH is handled, input that arrived earlier on other connections is normally handled
 // first. That wait is skipped if the client has this many publishes not applied yet: it sends in
-// bulk, so its publishes are not reactions to other clients' packets.
+// bulk, so its publishes are not reactions to other clients' packets. It is also skipped for
+// messages that bypass the stream, which have no order among connections.
 const streaming = 32
 
 // Errors that end a connection. Only errUnavailable is reported to the client, as Server Busy.
@@ -31,8 +32,8 @@ func (c *client) receive() error {
 			return afterConnect(err)
 		}
 
-		_, publishes := packet.(*mqtt.Publish)
-		if publishes && c.source.Woken && c.publisher.unapplied.Load() < streaming {
+		p, publishes := packet.(*mqtt.Publish)
+		if publishes && c.source.Woken && c.publisher.unapplied.Load() < streaming && !c.publisher.expectsBypass(p) {
 			c.broker.arrivals.LetOthersGo(&c.source)
 		}
 		c.source.Woken = false
@@ -75,6 +76,10 @@ func (c *client) handle(packet mqtt.Packet) error {
 	}
 
 	c.WakeAcked() // wake the writer first, since handling the other packet types may block
+	if p, publishes := packet.(*mqtt.Publish); !publishes || p.QoS > 0 {
+		c.flushUnordered()
+	}
+
 	switch p := packet.(type) {
 	case *mqtt.Publish:
 		return c.publisher.receive(p)
@@ -130,8 +135,9 @@ func (c *client) reply(p mqtt.Packet) error {
 	return nil
 }
 
-// WakeReplied wakes the writer goroutine if the method reply has queued a packet.
-func (c *client) WakeReplied() {
+// Flush sends what the reader has collected: unordered messages, and the packets of the method reply.
+func (c *client) Flush() {
+	c.flushUnordered()
 	if c.input.replied {
 		c.input.replied = false
 		c.outbox.wake()

@@ -323,6 +323,16 @@ func (s *fakeStream) elsewhere(number uint64, cmd replica.Command) { s.from(1, n
 
 // rise carries the machine to the highest level.
 func (s *fakeStream) rise(t *testing.T) {
+	s.submitRise()
+	synctest.Wait()
+	_ = s.Do(func(m *replica.Machine) {
+		if m.Level() != level.Highest {
+			t.Errorf("the machine is at level %d", m.Level())
+		}
+	})
+}
+
+func (s *fakeStream) submitRise() {
 	rise := &replica.Rise{Level: level.Highest}
 	for i := range 4 {
 		rise.Promises = append(rise.Promises, event.LevelPromise{
@@ -331,12 +341,6 @@ func (s *fakeStream) rise(t *testing.T) {
 	}
 	_ = s.Do(func(m *replica.Machine) { m.VerifyPromises(func(*event.LevelPromise) bool { return true }) })
 	_ = s.TrySubmit(fair.Key{}, rise, replica.Token{})
-	synctest.Wait()
-	_ = s.Do(func(m *replica.Machine) {
-		if m.Level() != level.Highest {
-			t.Errorf("the machine is at level %d", m.Level())
-		}
-	})
 }
 
 // declareDead has the other nodes take this one to be dead.

@@ -23,6 +23,7 @@ type subscription struct {
 	sender            bool // messages come with their sender
 	continued         bool // it is a watch of a resumed session, whose values this connection has not got
 	fromHistory       bool // it began in the history
+	orderedOnly       bool // see request.isOrderedOnly
 
 	// earlyCount is the value of dispatcher.earlyCount when the subscription began.
 	earlyCount uint64
@@ -212,6 +213,7 @@ func (r *request) subscription(s *mqtt.Subscription, id uint32) subscription {
 		retainAsPublished: s.RetainAsPublished,
 		order:             r.order,
 		sender:            r.sender,
+		orderedOnly:       r.isOrderedOnly(),
 	}
 }
 
@@ -232,6 +234,7 @@ func (d *dispatcher) subscribe(r *request, p *mqtt.Subscribe, indexes []int, ind
 			r.codes[i] = mqtt.QuotaExceeded
 			continue
 		}
+		r.indexChanged(s.Filter)
 
 		switch {
 		case s.RetainHandling == 2 || s.RetainHandling == 1 && !fresh: // no retained messages are wanted
@@ -351,6 +354,7 @@ func (d *dispatcher) unsubscribe(r *request, p *mqtt.Unsubscribe, indexes []int)
 		switch {
 		case live:
 			d.drop(r.client, filter)
+			r.indexChanged(filter)
 		case routes.reading.Find(filter) >= 0:
 			routes.reading = routes.reading.Without(filter)
 		default:

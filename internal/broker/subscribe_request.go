@@ -9,6 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // request is a SUBSCRIBE or UNSUBSCRIBE that was not answered yet. The "apply goroutine" below is
@@ -34,6 +35,9 @@ type request struct {
 	from          *replica.Start    // the start that the user property foxmq-from asks for; nil if there is none
 	progress      bool              // the user property foxmq-progress asks for progress messages; only with foxmq-from
 	snapshots     []snapshot        // one for each filter if the user property foxmq-snapshot asks for them, or nil
+
+	unindexed []string // the filters at r.undecided, for indexReplicated
+	announces bool     // a subscription gets unordered messages, so other nodes must learn of it
 
 	observed    []string // all filters, if Hooks.Subscription wants them
 	explanation explanation
@@ -97,9 +101,9 @@ func (r *request) answer() {
 		for i, index := range r.addedFor {
 			r.codes[index] = min(r.codes[index], r.codes[sent+i]) // Success if either subscription existed
 		}
-		r.client.outbox.sendControl(&mqtt.Unsuback{PacketID: r.packetID, Codes: r.codes[:sent]})
+		r.sendAnswer(&mqtt.Unsuback{PacketID: r.packetID, Codes: r.codes[:sent]})
 	} else {
-		r.client.outbox.sendControl(r.suback())
+		r.sendAnswer(r.suback())
 		r.startProgress()
 	}
 
@@ -210,6 +214,7 @@ func (c *client) perform(r *request, steps requestSteps) error {
 func (c *client) submitReplicated(r *request, steps requestSteps) {
 	rest := filterChunks(r.ordered, steps.filter)
 	r.undecided = r.ordered
+	r.unindexed = container.Map(r.ordered, steps.filter)
 	r.unapplied = len(rest)
 
 	// The stream does not count the request's other filters. One byte at least is counted, so that

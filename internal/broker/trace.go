@@ -10,6 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/trace"
+	"github.com/foxmq/foxmq/internal/unordered"
 )
 
 // This file tells the Tracer what happens to messages. A traced publish carries its trace.Timeline
@@ -26,10 +27,7 @@ func (c *client) traced() trace.Client { return trace.Client{ID: c.id, Address: 
 // trackedPublish if f is nil and the PUBLISH is traced.
 func (pub *publisher) traceReceived(p *mqtt.Publish, f *trackedPublish) *trackedPublish {
 	c := pub.client
-	m := replica.Message{Topic: p.Topic, Payload: p.Payload, QoS: p.QoS, Retain: p.Retain}
-	if alias := int(p.TopicAlias); m.Topic == "" && alias > 0 && alias <= len(pub.aliases) {
-		m.Topic = pub.aliases[alias-1]
-	}
+	m := replica.Message{Topic: pub.topicOf(p), Payload: p.Payload, QoS: p.QoS, Retain: p.Retain}
 	if way := c.broker.config.Tracer.Received(&m, c.traced()); way != nil {
 		f = cmp.Or(f, &trackedPublish{client: c})
 		f.way = way
@@ -175,4 +173,42 @@ func (o *outbox) traceAck(packet mqtt.Type, id uint16, code mqtt.ReasonCode) {
 	if packet != mqtt.TypePubrec || code >= 0x80 {
 		delete(o.traced, id)
 	}
+}
+
+// timelineOf returns the timeline of the publish that a token belongs to, or nil if it is not traced.
+func timelineOf(token replica.Token) *trace.Timeline {
+	if f, ok := token.Owner.(*trackedPublish); ok {
+		return f.way
+	}
+	return nil
+}
+
+// traceBypassed tells the Tracer that a message bypasses the stream. It returns the message's tag for
+// other nodes, and its description as a batch of one, or nil if no trace needs it yet.
+func (c *client) traceBypassed(m *replica.Message, way *trace.Timeline) (tag uint32, traced []trace.Publication) {
+	tracer := c.broker.config.Tracer
+	if !tracer.On() {
+		return 0, nil
+	}
+
+	p := trace.Publication{Message: m, From: c.traced(), Timeline: way}
+	tag = tracer.Bypassed(&p)
+	if p.Timeline == nil {
+		return tag, nil
+	}
+	return tag, []trace.Publication{p}
+}
+
+// traceBatch describes unordered messages for the Tracer. It returns nil if no trace is on.
+func (b *Broker) traceBatch(batch []unordered.Message) []trace.Publication {
+	if !b.config.Tracer.On() {
+		return nil
+	}
+
+	all := make([]trace.Publication, len(batch))
+	for i := range batch {
+		m := &batch[i].Message
+		all[i] = trace.Publication{Message: m, From: trace.Client{ID: m.Sender.ClientID}}
+	}
+	return all
 }

@@ -35,6 +35,7 @@ func (d *dispatcher) followTrust() {
 			c.sendAway(cause.TrustChanged, "")
 		} else {
 			c.rejoinQueues(d.machine)
+			d.indexGroups(c)
 		}
 	}
 }

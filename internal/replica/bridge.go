@@ -103,6 +103,8 @@ type bridges struct {
 	filters topic.Trie[*bridge, struct{}]
 	view    *Bridges // cached result of Machine.Bridges; nil after a change
 	bytes   int64    // counted bytes
+
+	filterChanges uint64 // see Machine.StreamConsumerChanges
 }
 
 // bridge is a bridge in the state.

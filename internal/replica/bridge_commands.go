@@ -105,7 +105,11 @@ func (c *SetBridges) apply(m *Machine, res *Result) Outcome {
 	}
 
 	old := m.bridges.byName
-	m.bridges = bridges{byName: map[string]*bridge{}, bytes: m.bridges.bytes}
+	m.bridges = bridges{
+		byName:        map[string]*bridge{},
+		bytes:         m.bridges.bytes,
+		filterChanges: m.bridges.filterChanges + 1,
+	}
 	for i := range c.Specs {
 		spec := &c.Specs[i]
 		b := old[spec.Name]

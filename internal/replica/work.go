@@ -25,6 +25,8 @@ type work struct {
 	expiring container.Heap[*jobExpiry]       // expiry times of the waiting and resting jobs
 	resting  container.Heap[*retry]           // the resting jobs, by the end of their rest
 
+	filterChanges uint64 // see Machine.StreamConsumerChanges
+
 	suspended map[string]map[*session]*suspendedWorker // by the name of the lane, which need not exist
 
 	pooled   tally // the jobs that count towards Limits.Queued and Limits.QueuedBytes
@@ -179,6 +181,7 @@ func (m *Machine) addQueue(name, filter string, settings QueueSettings, a *accou
 
 	m.work.byName[name] = q
 	m.work.filtersOf(q).Subscribe(filter, q, struct{}{})
+	m.work.filterChanges++
 	m.chargeQueue(q, 1)
 	return q
 }
@@ -204,6 +207,7 @@ func (m *Machine) removeQueue(q *workQueue, why loss.Reason) {
 	removeFromHeap(&m.work.idle, q.heapIndex)
 	delete(m.work.byName, q.live.name)
 	m.work.filtersOf(q).Unsubscribe(q.filter, q)
+	m.work.filterChanges++
 	m.chargeQueue(q, -1)
 	m.changes.drop(q)
 }

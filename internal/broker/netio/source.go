@@ -69,7 +69,7 @@ type Owner interface {
 	// Wakes the writer if acknowledgements allow it to send more; called before waiting for input.
 	WakeAcked()
 
-	WakeReplied()   // wakes the writer if answers are queued; called before any wait
+	Flush()         // sends the answers and messages that have collected; called before any wait
 	ForgetMessage() // drops references into the read buffer; called when the buffer is released
 	Resume()        // goes on reading; called on a new goroutine when a rest ends
 }
@@ -133,7 +133,7 @@ func (s *Source) countPacket(unfilled []byte) error {
 // before each wait for input.
 func (s *Source) beginWait() {
 	s.owner.WakeAcked()
-	s.owner.WakeReplied()
+	s.owner.Flush()
 	if !s.waiting {
 		s.waiting, s.late = true, 0
 		s.setDeadline(time.Now())
@@ -241,7 +241,7 @@ func (s *Source) TakeTurn() {
 
 // Pause ends the reader's turn. Call it, with no mutex held, before the reader blocks.
 func (s *Source) Pause() {
-	s.owner.WakeReplied()
+	s.owner.Flush()
 	s.Turn.End()
 }
 

@@ -14,8 +14,8 @@ import (
 // idleOwner has nothing to write.
 type idleOwner struct{ Owner }
 
-func (idleOwner) WakeAcked()   {}
-func (idleOwner) WakeReplied() {}
+func (idleOwner) WakeAcked() {}
+func (idleOwner) Flush()     {}
 
 func TestEndOfInputCostsATurn(t *testing.T) {
 	ours, theirs := net.Pipe()

@@ -169,6 +169,9 @@ func (s *Session[M]) Hold() { s.holds++ }
 // EndHold undoes one call of Hold.
 func (s *Session[M]) EndHold() { s.holds-- }
 
+// Held reports whether a call of Hold is in effect.
+func (s *Session[M]) Held() bool { return s.holds > 0 }
+
 // mostHeld is the size in bytes up to which Hold keeps all of a queue back.
 const mostHeld = 1 << 20
 

@@ -242,6 +242,10 @@ func (t *Trie[K, V]) Match(name string, f func(K, V)) {
 	t.branching.match(name, f)
 }
 
+// MatchOnlyReads reports whether several goroutines may call Match at once, while nothing changes
+// the Trie. That holds unless the filters have very many arrangements of wildcards.
+func (t *Trie[K, V]) MatchOnlyReads() bool { return len(t.branching.numbers) == 0 }
+
 // match continues with the rest of a name at the node n, which may be nil.
 func (n *node[K, V]) match(rest string, f func(K, V)) {
 	if n == nil {

@@ -1,0 +1,243 @@
+package broker
+
+import (
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/broker/session"
+	"github.com/foxmq/foxmq/internal/trace"
+	"github.com/foxmq/foxmq/internal/util/container"
+)
+
+const (
+	// The unordered queues of all clients together may hold this fraction of MaxQueuedBytesTotal.
+	unorderedPart = 4
+	// unorderedEntrySize is what an entry counts against that, in bytes, besides its parcel.
+	unorderedEntrySize = 32
+	// mostHeldUnordered is the size in bytes up to which a queue waits for a SUBACK.
+	mostHeldUnordered = 1 << 20
+)
+
+// unorderedQueue is a client's second queue. It has limits of its own and is written after the first,
+// so unordered messages take no room from ordered ones, and a drop never closes the connection.
+type unorderedQueue struct {
+	entries container.FIFO[unorderedEntry]
+	bytes   int // of the entries' messages
+	held    int // bytes of the entries, and of the parcels that they and the writer keep in memory
+
+	leaving []*parcel // the parcels whose last entries the writer has taken
+	alone   bool      // the writer has taken unordered messages only
+}
+
+// unorderedEntry is a message in an unorderedQueue.
+type unorderedEntry struct {
+	parcel *parcel
+	extras *entryExtras
+	index  int32 // in parcel.messages
+	owns   bool  // no other entry has these extras
+	last   bool  // the queue has no later entry from this parcel
+}
+
+// ownExtras returns the entry's extras, for the caller to change.
+func (e *unorderedEntry) ownExtras() *entryExtras {
+	if !e.owns {
+		e.extras = new(*e.extras)
+		e.extras.ids = slices.Clip(e.extras.ids)
+		e.owns = true
+	}
+	return e.extras
+}
+
+// merge adds the options of another subscription that matches the message.
+func (e *unorderedEntry) merge(other *entryExtras) {
+	if other != plainUnordered {
+		own := e.ownExtras()
+		own.ids = append(own.ids, other.ids...)
+		own.sender = own.sender || other.sender
+	}
+}
+
+// expand writes the entry in the form that the outbox checks and sends.
+func (e *unorderedEntry) expand(full *session.Entry[outgoing]) {
+	m := &e.parcel.messages[e.index]
+	full.Message.message = &m.Message
+	full.Message.extras = e.extras
+	full.Message.applied = e.parcel.arrived
+	full.Expires = m.expires
+}
+
+// size returns what the entry counts against the client's limit.
+func (e *unorderedEntry) size() int {
+	return messageSize(&e.parcel.messages[e.index].Message) + entryOverhead
+}
+
+// cost returns the entry's memory without its parcel.
+func (e *unorderedEntry) cost() int {
+	if e.owns {
+		return unorderedEntrySize + entryOverhead + 4*len(e.extras.ids)
+	}
+	return unorderedEntrySize
+}
+
+// push queues entries of one parcel and wakes the writer. It returns those that found no room.
+func (u *unorderedClient) push(p *parcel, entries []unorderedEntry) (dropped []unorderedEntry) {
+	c, q := u.client, &u.queue
+	c.outbox.mu.Lock()
+	defer c.outbox.mu.Unlock()
+
+	// A resumed session gets messages just before it is admitted, which wait for its CONNACK.
+	if c.outbox.phase == closing {
+		for _, e := range entries {
+			e.extras.trace.Mark(trace.Dropped, droppedAtEnd)
+		}
+		return nil
+	}
+	if !u.mayHold(p) {
+		return entries
+	}
+
+	cost := 0
+	dropped = entries[:0]
+	for _, e := range entries {
+		size := e.size()
+		if q.entries.Len() >= c.initialLimits.MaxQueuedMessages || q.bytes+size > c.initialLimits.MaxQueuedBytes {
+			dropped = append(dropped, e)
+			continue
+		}
+		q.entries.Push(e)
+		q.bytes += size
+		cost += e.cost()
+		e.extras.trace.Mark(trace.Queued, "QoS 0")
+	}
+	if len(dropped) == len(entries) {
+		return dropped
+	}
+
+	q.entries.At(q.entries.Len() - 1).last = true
+	q.held += cost + p.size
+	p.holders.Add(1)
+	c.broker.unordered.queued.Add(int64(cost))
+	c.broker.unordered.counters.delivered.Add(uint64(len(entries) - len(dropped)))
+	c.outbox.wakeWriter()
+	return dropped
+}
+
+// mayHold reports whether the limit on all queues lets this one keep a parcel in memory. As in
+// queueTotal, a long queue grows only while it is smaller than the room that is left, and a short one
+// may overdraw. The caller holds outbox.mu.
+func (u *unorderedClient) mayHold(p *parcel) bool {
+	c, held := u.client, u.queue.held
+	others := c.broker.unordered.queued.Load() - int64(p.size)
+	room := c.broker.queued.limit.Load()/unorderedPart - others
+
+	switch {
+	case held > shortQueue:
+		return int64(held+p.size) <= room
+	case room >= 0:
+		return true
+	default:
+		return p.size <= largeMessage && (held == 0 || !c.shortOfMemory())
+	}
+}
+
+// hasUnordered reports whether an unordered message may be sent now. The caller holds mu.
+func (o *outbox) hasUnordered() bool {
+	u := o.client.unordered.Load()
+	if u == nil || o.phase != connected || u.queue.entries.Len() == 0 {
+		return false
+	}
+	return !o.session.Held() || u.queue.held > mostHeldUnordered
+}
+
+// gatherUnordered fills the rest of the writer's batch with unordered messages. It takes few bytes,
+// since the next ordered message waits for them. The caller holds mu.
+func (o *outbox) gatherUnordered(out *output) {
+	u := o.client.unordered.Load()
+	if u == nil {
+		return
+	}
+
+	q := &u.queue
+	u.releaseWritten()
+	q.alone = false
+	if out.replay != nil || !o.hasUnordered() { // retained values are older, and so go first
+		return
+	}
+	q.alone = len(out.batch) == 0
+
+	size, cost := 0, 0
+	for q.entries.Len() > 0 && len(out.batch) < writeBatch && size < writeBuffer {
+		e := q.entries.First()
+		out.batch = append(out.batch, session.Sending[outgoing]{})
+		sending := &out.batch[len(out.batch)-1]
+		e.expand(&sending.Entry)
+		sending.Expired = sending.Expires != 0 && sending.Expires <= out.now
+		if e.extras.trace != nil {
+			o.traceSending(sending)
+		}
+
+		size += e.size()
+		cost += e.cost()
+		if e.last {
+			q.leaving = append(q.leaving, e.parcel)
+		}
+		q.entries.Pop()
+	}
+
+	q.bytes -= size
+	q.held -= cost
+	o.client.broker.unordered.queued.Add(-int64(cost))
+}
+
+// releaseWritten releases the parcels of the writer's last batch. The caller holds outbox.mu.
+func (u *unorderedClient) releaseWritten() {
+	q := &u.queue
+	for _, p := range q.leaving {
+		q.held -= p.size
+		u.client.broker.releaseParcel(p)
+	}
+	clear(q.leaving)
+	q.leaving = q.leaving[:0]
+}
+
+// writesOrdered reports whether the writer runs, and not just for unordered messages. The caller
+// holds mu.
+func (o *outbox) writesOrdered() bool {
+	u := o.client.unordered.Load()
+	return o.writing && (u == nil || !u.queue.alone)
+}
+
+// unorderedLoad returns how many unordered messages are queued. The caller holds mu.
+func (o *outbox) unorderedLoad() int {
+	if u := o.client.unordered.Load(); u != nil {
+		return u.queue.entries.Len()
+	}
+	return 0
+}
+
+// abandonUnordered removes the subscriptions and the queue of a connection that begins to close. The
+// caller holds mu, and has ended the client's context. Another goroutine does the work: it may be
+// much, and the reader may be waiting for the stream.
+func (o *outbox) abandonUnordered() {
+	c := o.client
+	u := c.unordered.Load()
+	if u == nil {
+		return
+	}
+
+	left := u.queue.entries
+	u.queue.entries = container.FIFO[unorderedEntry]{}
+	c.helpers.Go(func() {
+		c.broker.unordered.index.removeClient(c)
+
+		cost := 0
+		for i := range left.Len() {
+			e := left.At(i)
+			e.extras.trace.Mark(trace.Dropped, droppedAtEnd)
+			cost += e.cost()
+			if e.last {
+				c.broker.releaseParcel(e.parcel)
+			}
+		}
+		c.broker.unordered.queued.Add(-int64(cost))
+	})
+}
