@@ -88,6 +88,20 @@ func TestLossIsReported(t *testing.T) {
 	}
 }
 
+// Unordered topics drop messages under load, and in all more than a window.
+func TestARunGoesOnAfterLosses(t *testing.T) {
+	for _, subscribers := range []int{1, 3} {
+		w := Workload{Publishers: 1, Subscribers: subscribers, Size: 64, Window: 20, Burst: 1000}
+		c := quick(w, startStub(t, func(nth int) bool { return nth%10 == 5 }))
+		c.Patience = time.Minute
+
+		r, copies := measure(t, c), uint64(subscribers)
+		if r.Delivered != 900*copies || r.Lost != 100*copies || !strings.HasSuffix(r.Note, "00 messages lost") {
+			t.Errorf("result %+v", r)
+		}
+	}
+}
+
 func TestSilenceEndsARun(t *testing.T) {
 	for _, w := range Workloads {
 		t.Run(w.Name, func(t *testing.T) {

@@ -76,13 +76,14 @@ func (p *publisher) acknowledged(_ client.Position, err error) {
 }
 
 // subscriber counts received messages. Until its client is closed, only that client's reading
-// goroutine may use fields other than received.
+// goroutine may use fields other than received and skipped.
 type subscriber struct {
 	run      *run
 	client   *client.Client
 	received atomic.Uint64
+	skipped  atomic.Uint64 // sequence numbers that were left out
+
 	next     []uint64 // by publisher: the next expected sequence number
-	lost     uint64   // how many sequence numbers were skipped
 	repeated uint64   // how many messages came twice or out of order
 	counted  uint64   // messages received during the measurement
 	last     int64    // when the last counted message arrived, on the run's clock
@@ -92,7 +93,7 @@ type subscriber struct {
 // take is the client's callback for messages.
 func (s *subscriber) take(p *mqtt.Publish) {
 	h, ok := parseHeader(p.Payload)
-	if !ok || h.publisher < 0 || h.publisher >= len(s.next) {
+	if !ok || h.publisher < 0 || h.publisher >= len(s.next) || h.seq >= s.run.publishers[h.publisher].sent.Load() {
 		s.run.fail("received a message that the benchmark did not publish")
 		return
 	}
@@ -101,15 +102,22 @@ func (s *subscriber) take(p *mqtt.Publish) {
 		s.repeated++
 		return
 	}
-	s.lost += h.seq - *next
+
+	// Lost messages leave the window too, or each loss would slow the rest of the run.
+	gate := s.run.publishers[h.publisher].gate
+	for seq := *next; seq < h.seq; seq++ {
+		s.skipped.Add(1)
+		gate.leave(seq)
+	}
 	*next = h.seq + 1
+
 	s.received.Add(1)
 	if s.run.measuring.Load() {
 		s.counted++
 		s.last = s.run.now()
 		s.latency.add(time.Duration(s.last - h.sent))
 	}
-	s.run.publishers[h.publisher].gate.leave(h.seq)
+	gate.leave(h.seq)
 }
 
 // gate keeps a publisher at most a fixed number of messages (the window) ahead of its subscribers.
@@ -148,8 +156,8 @@ func (g *gate) enter(seq uint64, stop <-chan struct{}) bool {
 	return !pace.Closed(stop)
 }
 
-// leave records that a subscriber has received message number seq. It wakes a waiting publisher
-// only once per half window.
+// leave records that a subscriber has received or missed message number seq. It wakes a waiting
+// publisher only once per half window.
 func (g *gate) leave(seq uint64) {
 	if g.arrived != nil {
 		count := &g.arrived[seq%g.window]

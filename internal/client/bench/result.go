@@ -9,6 +9,7 @@ import (
 // Result is the result of one run.
 type Result struct {
 	Delivered      uint64 // messages delivered within Elapsed
+	Lost           uint64 // messages of the whole run that never arrived
 	Elapsed        time.Duration
 	P50, P99, P999 time.Duration // percentiles of the time from publish to delivery
 	CPU            time.Duration // processor time of the brokers within Elapsed; 0 if unknown
@@ -28,11 +29,10 @@ func (r *Result) Rate() float64 {
 // collect adds the subscribers' counts to the result. Call it after run.close.
 func (r *run) collect(result *Result) {
 	var latency histogram
-	var lost, repeated uint64
+	var repeated uint64
 	var last int64
 	for _, s := range r.subscribers {
 		result.Delivered += s.counted
-		lost += s.lost
 		repeated += s.repeated
 		last = max(last, s.last)
 		latency.merge(&s.latency)
@@ -45,7 +45,8 @@ func (r *run) collect(result *Result) {
 	result.P50 = latency.permille(500)
 	result.P99 = latency.permille(990)
 	result.P999 = latency.permille(999)
-	result.Note = r.note(lost, repeated)
+	result.Lost = r.expected() - r.received()
+	result.Note = r.note(result.Lost, repeated)
 }
 
 // note returns the text for Result.Note: why the run failed, or else how many messages were lost

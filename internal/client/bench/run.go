@@ -194,9 +194,13 @@ func (r *run) wait(ctx context.Context) {
 	r.watch(ctx, r.config.Duration, never)
 }
 
-// drain waits until all published messages have arrived.
+// drain waits until all published messages have arrived, or are known to be lost.
 func (r *run) drain(ctx context.Context) {
-	r.watch(ctx, math.MaxInt64, func() bool { return r.active.Load() == 0 && r.received() >= r.expected() })
+	r.watch(ctx, math.MaxInt64, func() bool { return r.active.Load() == 0 && r.received()+r.skipped() >= r.expected() })
+}
+
+func (r *run) skipped() uint64 {
+	return container.Sum(r.subscribers, func(s *subscriber) uint64 { return s.skipped.Load() })
 }
 
 func (r *run) received() uint64 {
