@@ -23,6 +23,14 @@ networks) ## 4 and 7 nodes beside three NATS servers, on hosts with delay, jitte
   CGO_ENABLED=0 "$go" build -C test/speed/peers -trimpath -o "$PWD/bin/" tool
   within='unshare --map-root-user --net'
   speed TestNetworks foxmq "$@" ;;
+telemetry) ## QoS 0 on ordered and unordered topics beside three NATS servers, at 4 and 8 nodes, and one bare link; 12 minutes
+  CGO_ENABLED=0 "$go" build -C test/speed/peers -trimpath -o "$PWD/bin/" tool
+  within='unshare --map-root-user --net' build=foxmq
+  case " $* " in *' -profiles '*)
+    build=foxmq-profile
+    CGO_ENABLED=0 "$go" build -trimpath -tags profile -o bin/foxmq-profile ./cmd/foxmq ;;
+  esac
+  speed TestTelemetry "$build" "$@" ;;
 agreement) ## conditional writes, transfers and the handover of a lock on hosts 5 ms apart, beside etcd; 4 minutes
   within='unshare --map-root-user --net'
   speed TestAgreement foxmq "$@" ;;

@@ -39,13 +39,25 @@ const atMost, atLeast = "≤", "≥"
 // compare runs the selected trials with the selected targets. It returns their table, and the
 // problems as a list.
 func compare(t *testing.T, trials []trial, targets []target) string {
-	targets = choose(t, *onlyTargets, targets, func(b target) string { return b.name })
+	return compareAll(t, chooseTrials(t, trials), chooseTargets(t, targets))
+}
+
+func chooseTrials(t *testing.T, all []trial) []trial {
+	return choose(t, *onlyRows, all, func(tr trial) string { return tr.name })
+}
+
+func chooseTargets(t *testing.T, all []target) []target {
+	return choose(t, *onlyTargets, all, func(b target) string { return b.name })
+}
+
+// compareAll runs each trial with each target, whatever the flags select.
+func compareAll(t *testing.T, trials []trial, targets []target) string {
 	head, storage := []string{""}, []string{"persistence"}
 	for _, b := range targets {
 		head, storage = append(head, b.title), append(storage, b.storage)
 	}
 	lines, problems := table{append(head, "goal"), append(storage, "")}, ""
-	for _, tr := range choose(t, *onlyRows, trials, func(tr trial) string { return tr.name }) {
+	for _, tr := range trials {
 		all := tr.measure(t, targets)
 		for _, r := range tr.rows {
 			lines = append(lines, r.cells(targets, all))
@@ -120,7 +132,10 @@ func (g goal) judge(f figure, all samples) string {
 	if g.relation == atLeast {
 		excess = -excess
 	}
-	misses := fmt.Sprintf("misses by %.0f %%", max(1, 100*excess/limit.value))
+	misses := "misses"
+	if limit.value > 0 {
+		misses = fmt.Sprintf("misses by %.0f %%", max(1, 100*excess/limit.value))
+	}
 	switch {
 	case !ok:
 		return ""

@@ -24,7 +24,7 @@ var (
 	warmup      = flag.Duration("warmup", 500*time.Millisecond, "`time` that a run goes before it measures")
 	program     = flag.String("foxmq", "", "absolute `path` of the foxmq to measure (default: build it)")
 	other       = flag.String("other", "",
-		"absolute `path` of another foxmq to compare it with; OF=hosts and OF=networks take several, as in $PATH")
+		"absolute `path` of another foxmq to compare it with; OF=hosts, networks and telemetry take several, as in $PATH")
 	binDir = flag.String("bin", "../../bin", "`directory` with mochi and nats-server, and for profiles")
 )
 
@@ -34,6 +34,9 @@ func TestMain(m *testing.M) {
 	}
 	if settings := os.Getenv(crowdVariable); settings != "" {
 		log.Fatal("crowd: ", runCrowd(settings))
+	}
+	if settings := os.Getenv(bareVariable); settings != "" {
+		log.Fatal("bare link: ", runBareEnd(settings))
 	}
 	m.Run()
 	cluster.Cleanup()

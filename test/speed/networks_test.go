@@ -127,21 +127,26 @@ func networkTrial(name, title string, between link, w bench.Workload, without []
 	}
 	return trial{name: name, link: between, without: without, rows: rows, run: func(t *testing.T, b broker) sample {
 		r, used := measureUsage(t, w, b, warmupOf(between), durationOf(w))
-		s := sampleOf(w, r)
-		if messages := float64(r.Delivered); messages > 0 {
-			s.add(clusterBytes, used.sent/messages)
-			s.add(clusterPackets, used.packets/messages)
-			s.add(clusterCPU, r.CPU.Seconds()/messages)
-			s.add(clusterCores, r.CPU.Seconds()/r.Elapsed.Seconds())
-			s.add(nodeDisk, used.written/float64(len(b.PIDs))/r.Elapsed.Seconds())
-			s.add(nodeMemory, used.resident/float64(len(b.PIDs)))
-			if used.events > 0 {
-				s.add(clusterEvents, used.events/messages)
-				s.add(inRoundRobin, used.roundRobin)
-			}
-		}
-		return s
+		return clusterSample(w, b, r, used)
 	}}
+}
+
+// clusterSample has the speed of a run, and what it has cost the cluster.
+func clusterSample(w bench.Workload, b broker, r bench.Result, used usage) sample {
+	s := sampleOf(w, r)
+	if messages := float64(r.Delivered); messages > 0 {
+		s.add(clusterBytes, used.sent/messages)
+		s.add(clusterPackets, used.packets/messages)
+		s.add(clusterCPU, r.CPU.Seconds()/messages)
+		s.add(clusterCores, r.CPU.Seconds()/r.Elapsed.Seconds())
+		s.add(nodeDisk, used.written/float64(len(b.PIDs))/r.Elapsed.Seconds())
+		s.add(nodeMemory, used.resident/float64(len(b.PIDs)))
+		if used.events > 0 {
+			s.add(clusterEvents, used.events/messages)
+			s.add(inRoundRobin, used.roundRobin)
+		}
+	}
+	return s
 }
 
 // warmupOf returns how long a run goes before it measures. Congestion windows open slowly across a

@@ -42,7 +42,7 @@ func otherTargets() []target {
 func version(t *testing.T, name string) string {
 	info, err := buildinfo.ReadFile(filepath.Join(*binDir, name))
 	if err != nil {
-		t.Fatalf("%v; make bench builds it for OF=peers and OF=networks", err)
+		t.Fatalf("%v; make bench builds it for OF=peers, networks and telemetry", err)
 	}
 	for _, module := range info.Deps {
 		if strings.Contains(module.Path, name) {

@@ -20,6 +20,14 @@ import (
 // socketDir is the variable that cmd/foxmq/profile.go reads.
 const socketDir = "PPROF_DIR"
 
+// allowProfiles has the nodes that start from now on serve their debug pages.
+func allowProfiles(t *testing.T) {
+	dir, err := os.MkdirTemp("", "pprof") // t.TempDir may be too long for a socket's path
+	check(t, err)
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	t.Setenv(socketDir, dir)
+}
+
 // debugPage fetches a page below /debug/ from a node.
 func debugPage(pid int, page string) ([]byte, error) {
 	dial := func(context.Context, string, string) (net.Conn, error) {

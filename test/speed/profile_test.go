@@ -2,7 +2,6 @@ package speed
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -31,10 +30,7 @@ var scenes = []scene{
 func TestProfile(t *testing.T) {
 	needFigures(t)
 	limitGenerator(t)
-	dir, err := os.MkdirTemp("", "pprof") // t.TempDir may be too long for a socket's path
-	check(t, err)
-	defer os.RemoveAll(dir)
-	t.Setenv(socketDir, dir)
+	allowProfiles(t)
 	length := max(time.Second, (5 * *duration).Round(time.Second))
 	cpu, waiting, work := table{{"CPU per message"}}, table{{"elapsed time"}}, table{{"counts"}}
 	for _, s := range choose(t, *onlyRows, scenes, func(s scene) string { return s.name }) {

@@ -36,6 +36,7 @@ type broker struct {
 	nodes   []*cluster.Node  // nil unless it is FoxMQ on a lan
 	dir     string           // the configuration directory of those nodes
 	etcd    bool             // it speaks gRPC instead of MQTT
+	bare    *bareLink        // nil unless it is no broker, but the two hosts of a bare link
 }
 
 // foxmq is a cluster of a program with its default settings, except for the flags.
