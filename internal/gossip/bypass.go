@@ -53,7 +53,6 @@ type Bypass struct {
 
 	mu     sync.Mutex
 	flow   flow.Bypass // guarded by mu
-	sent   uint64      // bytes of framesOut; guarded by mu
 	step   int         // receipt.Step of this node; guarded by mu
 	theirs receipt     // the peer's latest; guarded by mu
 }
@@ -142,7 +141,7 @@ func (b *Bypass) write(data []byte) error {
 		r := b.link.measure()
 		size, pause := b.reserve(now, r, b.spreader.Fit(now, r.Stats, min(len(data), bypassChunk)))
 		if size == 0 {
-			if !pace.Await(ctx, b.hasRoom) {
+			if !b.awaitReceipt(ctx) {
 				return context.Cause(ctx)
 			}
 			continue
@@ -170,13 +169,14 @@ func (b *Bypass) reserve(now time.Time, r flow.Reading, wanted int) (size int, p
 	b.observe(now, r)
 	limit := int(min(uint32(b.flow.Limit()), b.theirs.Credit, memberCredit))
 	b.chooseStep(limit)
-	unconfirmed := int(b.sent - b.theirs.Read)
+
+	sent, confirmed := b.flow.Progress()
+	unconfirmed := int(sent - confirmed)
 	if unconfirmed >= limit {
 		return 0, 0
 	}
 
 	size, pause = b.flow.Fit(now, r, min(wanted, limit-unconfirmed))
-	b.sent += uint64(size)
 	if unconfirmed+size > harmfulBacklog {
 		b.hasBacklog.Raise()
 	}

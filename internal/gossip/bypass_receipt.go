@@ -82,6 +82,32 @@ func (b *Bypass) sendReceipts(ctx context.Context) error {
 	return nil
 }
 
+// When the delay rises suddenly, quic-go sends its oldest packets again and ignores their
+// acknowledgements. If few are on their way, it never learns the new round trip, and its copies keep
+// a thin link full. Each new packet postpones that, so a sender that waits sends small ones.
+const (
+	// remindAfter is less than the 25 ms that QUIC adds to a round trip and its deviation.
+	remindAfter = 20 * time.Millisecond
+	// mostReminders limits them if the peer's reader stalls.
+	mostReminders = 50
+)
+
+// awaitReceipt waits for a receipt that makes room. It returns false if the context ends first.
+func (b *Bypass) awaitReceipt(ctx context.Context) bool {
+	for range mostReminders {
+		s := b.link.stats()
+		select {
+		case <-b.hasRoom:
+			return true
+		case <-ctx.Done():
+			return false
+		case <-time.After(s.SmoothedRTT + 4*s.MeanDeviation + remindAfter):
+			b.receiptDue.Raise()
+		}
+	}
+	return pace.Await(ctx, b.hasRoom)
+}
+
 // readReceipts applies the peer's receipts, until the bypass ends.
 func (b *Bypass) readReceipts() error {
 	var theirs receipt
@@ -93,7 +119,6 @@ func (b *Bypass) readReceipts() error {
 			return err
 		}
 
-		b.hasRoom.Raise()
 		b.reportStep.Store(uint64(theirs.Step))
 		b.reportIfDue()
 	}
@@ -105,14 +130,18 @@ func (b *Bypass) confirm(theirs receipt) error {
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	before := b.theirs.Read
-	if theirs.Read < before || theirs.Read > b.sent {
-		return fmt.Errorf("malformed receipt: for %d bytes, but %d to %d are possible", theirs.Read, before, b.sent)
+	sent, before := b.flow.Progress()
+	read := int64(theirs.Read)
+	if read < before || read > sent {
+		return fmt.Errorf("malformed receipt: for %d bytes, but %d to %d are possible", theirs.Read, before, sent)
 	}
 
+	if read > before || theirs.Credit > b.theirs.Credit {
+		b.hasRoom.Raise()
+	}
 	b.theirs = theirs
 	b.observe(now, r)
-	b.flow.Confirm(now, r, int(theirs.Read-before))
+	b.flow.Confirm(now, int(read-before))
 	return nil
 }
 
@@ -147,8 +176,8 @@ func (b *Bypass) watchBacklog(ctx context.Context) error {
 }
 
 // progress returns how many bytes were sent and confirmed.
-func (b *Bypass) progress() (sent, confirmed uint64) {
+func (b *Bypass) progress() (sent, confirmed int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.sent, b.theirs.Read
+	return b.flow.Progress()
 }

@@ -84,9 +84,9 @@ type Config struct {
 	// ServeBypass is called for each [Bypass]: between two members, or a follower and a member, if
 	// both have this function and have called [Transport.AllowBypasses].
 	//
-	// The context ends with the bypass, and then it must return. If it
-	// returns earlier, the bypass ends at both nodes, and another begins after a second. Calls are
-	// concurrent. That for a replaced connection may overlap that for the new one.
+	// The context ends with the bypass, and then the function must return. If it returns earlier, the
+	// bypass ends at both nodes, and another begins after a second. Calls are concurrent: the call for
+	// a replaced connection may overlap the call for the new one.
 	ServeBypass func(ctx context.Context, b *Bypass) error
 
 	Listen string         // UDP host:port for listening and dialling; it defaults to this node's address in the roster

@@ -17,6 +17,12 @@ var controllers = []struct {
 	{"bulk", "internal/gossip", "TestLongAnswerKeepsTheQueueShort", []substitution{{
 		"internal/gossip/reply.go", "if long && !r.live {", "if false {",
 	}}},
+	{"bypass", "internal/gossip", "TestFloodKeepsTheQueueShort", []substitution{{
+		"internal/gossip/flow/bypass.go", "{ return now.Before(b.pacedUntil) }", "{ return false }",
+	}}},
+	{"receipts", "internal/gossip", "TestFloodKeepsTheQueueShort", []substitution{{
+		"internal/gossip/bypass.go", "uint32(b.flow.Limit()), ", "",
+	}}},
 	{"guests", "internal/gossip", "TestFollowersYieldOnAMembersThinLink", []substitution{{
 		"internal/gossip/guest_uplink.go", "if flow.MustShare(r) {", "if false {",
 	}}},
