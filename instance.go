@@ -33,6 +33,7 @@ import (
 	"github.com/foxmq/foxmq/internal/platform"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/trace"
+	"github.com/foxmq/foxmq/internal/unordered"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/replicated"
 	"github.com/foxmq/foxmq/internal/users/sources"
@@ -71,6 +72,7 @@ type instance struct {
 	filler          *history.Filler
 	node            *node.Host
 	gossip          *peers
+	mesh            *unordered.Mesh
 	broker          *broker.Broker
 	bridges         *bridge.Bridges
 	listeners       *listener.Set // for MQTT clients
@@ -190,6 +192,7 @@ func (i *instance) connectParts() error {
 	}
 
 	i.voter = i.newVoter()
+	i.mesh = i.newMesh()
 	i.members = i.newMembers()
 	i.accessExchange = i.newAccessExchange()
 	i.filler = history.NewFiller(i.history, i.members, i.leavers, i.node.Do)
@@ -282,6 +285,7 @@ func (i *instance) run(ctx context.Context, inside *listener.Handoff) error {
 	group.Go(func() error { i.server.asked.Run(core, i.node); return nil })
 	group.Go(func() error { i.voter.Run(core); return nil })
 	group.Go(func() error { i.watchOthersKeys(core); return nil })
+	group.Go(func() error { i.mesh.Run(core); return nil })
 	group.Go(func() error { i.bridges.Run(core); return nil })
 	group.Go(func() error { i.liveness.Run(core); return nil })
 	group.Go(func() error { i.watchMemory(core); return nil })

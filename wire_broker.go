@@ -33,6 +33,7 @@ func (i *instance) brokerConfig() broker.Config {
 		Stream:      i.stream(),
 		Hurry:       i.node.Pool().Hurry,
 		State:       i.node,
+		Mesh:        i.mesh,
 		Users:       fileUsers{i.users},
 		Permissions: i.users,
 		Watch:       i.guard,

@@ -13,6 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/node/capacity"
 	"github.com/foxmq/foxmq/internal/platform"
+	"github.com/foxmq/foxmq/internal/unordered"
 	"github.com/foxmq/foxmq/internal/util/memory"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
@@ -26,6 +27,7 @@ const (
 	historyPart   = 8
 	gossipPart    = 16
 	followersPart = 8
+	unorderedPart = 32
 )
 
 // memoryLimit returns the node's memory: the setting, or else what the main program has found.
@@ -80,6 +82,7 @@ func (i *instance) setMemory(limit memory.Limit) {
 	i.server.limits.setMemory(limit)
 	i.memory.SetLimit(limit)
 	i.gossip.LimitBytes(i.gossipQueueBytes(), i.followerBytes())
+	i.mesh.LimitBytes(i.unorderedBytes())
 	if i.admin != nil {
 		i.admin.FitMemory(limit)
 	}
@@ -98,6 +101,11 @@ func (i *instance) followerBytes() int {
 // gossipQueueBytes returns the limit on the messages that wait for one peer.
 func (i *instance) gossipQueueBytes() int {
 	return i.memory.Limit().Fit(gossip.DefaultQueueBytes, gossipPart, event.MaxMessage)
+}
+
+// unorderedBytes returns the limit on the unordered messages that wait for all links.
+func (i *instance) unorderedBytes() int {
+	return i.memory.Limit().Fit(unordered.DefaultBytes, unorderedPart, 2*unordered.MaxFrame)
 }
 
 // watchMemory measures the node's memory and disk until ctx ends.

@@ -222,6 +222,8 @@ func (i *instance) newTransport() (*gossip.Transport, error) {
 		Questions:  i.members,
 		QueueBytes: i.gossipQueueBytes(),
 		Log:        i.log.Named("gossip"),
+
+		ServeBypass: i.serveBypass,
 	}
 	if id.Follower {
 		return gossip.New(c) // it dials from a free port, so a host can run several

@@ -67,6 +67,9 @@ type bypassStreams struct {
 // Peer returns the node at the other end.
 func (b *Bypass) Peer() BypassPeer { return b.peer }
 
+// Close ends the bypass at both ends, so that Send and Receive fail.
+func (b *Bypass) Close() { b.abort() }
+
 // Paced reports whether Send is slowed because the link shows a queue. Otherwise Send waits only for
 // the processors, the route and the peer's reader.
 func (b *Bypass) Paced() bool {

@@ -91,6 +91,7 @@ type Node struct {
 	switcher       switcher
 	feedReader     feedReader
 	decisions      decisions
+	lastReached    lastReached
 	transitions    *transitions
 	levels         *levels
 	recovery       *recovery.Coordinator

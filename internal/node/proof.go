@@ -111,6 +111,7 @@ func (n *Node) lagTime() int64 {
 func (l *loop) trackProgress(s *driver.Status) {
 	n := l.node
 	n.oldestWait()
+	n.trackReached(s)
 	relayed := n.relayed(s)
 	n.decisions.observe(s, int(n.connected.Load())+relayed, l.inputsRead)
 	if s.State != driver.Behind && n.backlog.Bytes() < applier.SoftBacklog {

@@ -5,6 +5,7 @@ import (
 	"sort"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/cluster/follower"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
@@ -14,6 +15,9 @@ const (
 	maxFilterBytes = 256 << 10
 	maxShared      = 128 << 10
 	maxSharedBytes = 16 << 20
+
+	// Followers are many and less trusted, so each may have only this part of the shared subscriptions.
+	followerPart = 16
 )
 
 // keptChanges is how many of the latest changes a log always keeps.
@@ -84,7 +88,11 @@ func (in *interest) usageOf(e *entry) *usage {
 // beside the filters while it replaces them.
 func (in *interest) hasRoom(e *entry) bool {
 	if isShared(e.filter) {
-		return in.shared.count < maxShared && in.shared.bytes+e.size() <= maxSharedBytes
+		part := 1
+		if follower.Is(in.number) {
+			part = followerPart
+		}
+		return in.shared.count < maxShared/part && in.shared.bytes+e.size() <= maxSharedBytes/part
 	}
 	return in.plain.count <= maxFilters && in.plain.bytes+e.size() <= maxFilterBytes+len(allTopics)
 }
