@@ -29,7 +29,8 @@ import (
 const pubLong = `Publish messages to a server. If several servers are given, the command fails over between them.
 
 The options are those of mosquitto_pub, so -h is the host. Messages at QoS 1 and 2 are sent again
-until the server has acknowledged them.
+until the server has acknowledged them. At QoS 0, the default, a message on a topic of foxmq unordered
+list gets no position and is not stored; -q 1 has it ordered.
 
     foxmq pub swarm/hello 'first!'
     foxmq pub -t log -l -q 1 < lines.txt

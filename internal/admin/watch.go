@@ -160,6 +160,11 @@ func (q *watchQuery) show(p *client.Received) inspect.Message {
 	})
 	shown.Size += p.Omitted
 	shown.Index, shown.Time = at.Index, at.Time
+	if at.Index == 0 {
+		for name := range f.UserProperties.All() {
+			shown.Unordered = shown.Unordered || name == "foxmq-unordered"
+		}
+	}
 	if p.Sender != nil {
 		shown.From, shown.FromUser = p.Sender.ClientID, p.Sender.User
 	}

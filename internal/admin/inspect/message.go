@@ -21,6 +21,7 @@ type Message struct {
 	Truncated  bool       `json:"truncated,omitzero" jsonschema:"the payload is cut off, or long properties are left out"`
 	Properties Properties `json:"properties,omitzero"`
 	Index      uint64     `json:"index,omitzero" jsonschema:"the message's index in the stream, if known"`
+	Unordered  bool       `json:"unordered,omitzero" jsonschema:"the message was delivered without being ordered, so it has no index and no time"`
 	Time       time.Time  `json:"publish_at,omitzero" jsonschema:"the message's consensus time, if known"`
 	From       string     `json:"from_clientid,omitzero" jsonschema:"the client that published a retained message"`
 	FromUser   string     `json:"from_username,omitzero" jsonschema:"that client's user, if it is known"`

@@ -79,6 +79,7 @@ export class Detail {
   drawValues(last, earlier) {
     const notes = [`${new Date(last.time).toISOString().slice(0, 10)} ${clock(last.time)} UTC`];
     if (last.index) notes.push(`index ${count(last.index)}`);
+    if (last.unordered) notes.push("unordered, time of arrival");
     if (last.cut) notes.push("shown in part, and not plotted");
     write($("#topic-time"), notes.join(" · "));
     write($("#topic-payload"), pretty(last));

@@ -155,6 +155,7 @@ export class Feed {
       stored,
       time: Date.parse(message.publish_at) || Date.now(),
       index: message.index || 0,
+      unordered: Boolean(message.unordered),
       run: this.run,
     };
   }

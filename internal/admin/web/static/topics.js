@@ -119,8 +119,10 @@ export class Topics {
     branch.own.add(messages, age);
 
     // Retained messages are read while live ones arrive, so either can be the older.
+    // An unordered message has no index: it is always new, and only its time compares with a retained one.
     const { last } = branch;
-    const known = last && (sample.stored || last.stored) && sample.index <= last.index && sample.time <= last.time;
+    const comparable = last && (sample.stored || (last.stored && sample.index > 0));
+    const known = comparable && (last.unordered || sample.index <= last.index) && sample.time <= last.time;
     if (!known) this.keep(branch, sample);
     else if (sample.stored) last.run = sample.run;
   }

@@ -11,6 +11,7 @@
  * @property {boolean} stored it was read from the retained messages, and did not arrive live
  * @property {number} time in ms
  * @property {number} index
+ * @property {boolean} unordered
  * @property {number} run the number of the connection that brought it
  */
 

@@ -1,0 +1,64 @@
+package main
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+func TestUnorderedSetReplacesTheListAndWarns(t *testing.T) {
+	o := newOperator(t)
+	o.expect(`"filters": []`, "unordered", "list", "--json")
+	o.run("queue", "set", "marks", "--filter", "+/marks")
+	o.run("queue", "set", "jobs", "--filter", "jobs/#")
+
+	said := o.run("unordered", "set", "fleet/+/pose", "board/#")
+	for _, want := range []string{"history misses", "faulty node", "marks"} {
+		if !strings.Contains(said, want) || strings.Contains(said, "jobs") {
+			t.Errorf("want %q and no warning about jobs: %s", want, said)
+		}
+	}
+	o.expect("fleet/+/pose\nboard/#\n", "unordered", "list")
+	o.expect(`unordered topic  "board/#"`, "members", "changed-by", "0")
+	o.expect("Sparkplug is always ordered", "unordered", "set", "spBv1.0/#")
+	o.expect("all topics are ordered", "unordered", "set")
+}
+
+func TestUnorderedListSurvivesARestart(t *testing.T) {
+	o := newOperator(t)
+	if err := o.Server(0).SetUnordered(kit.Context(t), "b/#", "a"); err != nil {
+		t.Fatal(err)
+	}
+
+	o.Stop(0)
+	o.Restart(0)
+	if got, err := o.Server(0).Unordered(kit.Context(t)); !slices.Equal(got, []string{"b/#", "a"}) {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+func TestUnorderedSetExplainsBadFilters(t *testing.T) {
+	o := newOperator(t)
+	o.run("unordered", "set", "kept")
+
+	for want, filters := range map[string][]string{
+		"# only as the last":      {"good", "a/#/b"},
+		"UTF-8":                   {"\xff"},
+		"cannot be empty":         {""},
+		"always ordered":          {"$SYS/#"},
+		"leave out $share/GROUP/": {"$share/g/a"},
+		"at most 64":              slices.Repeat([]string{"a"}, 65),
+		"shorten them":            {strings.Repeat("a", 40_000), strings.Repeat("b", 40_000)},
+	} {
+		var out bytes.Buffer
+		args := append([]string{"unordered", "set", "--admin-addr", o.admin, "--admin-token", operatorToken}, filters...)
+		code := run(kit.Context(t), args, stdio{strings.NewReader(""), &out, &out})
+		if code == exitOK || !strings.Contains(out.String(), want) {
+			t.Errorf("exit %d, want %q: %s", code, want, &out)
+		}
+	}
+	o.expect("kept\n", "unordered", "list")
+}
