@@ -12,8 +12,8 @@ import (
 func TestUnorderedSetReplacesTheListAndWarns(t *testing.T) {
 	o := newOperator(t)
 	o.expect(`"filters": []`, "unordered", "list", "--json")
-	o.run("queue", "set", "marks", "--filter", "+/marks")
-	o.run("queue", "set", "jobs", "--filter", "jobs/#")
+	o.run("queue", "set", "marks", "+/marks")
+	o.run("queue", "set", "jobs", "jobs/#")
 
 	said := o.run("unordered", "set", "fleet/+/pose", "board/#")
 	for _, want := range []string{"history misses", "faulty node", "marks"} {
