@@ -81,6 +81,7 @@ type instance struct {
 	tokens          *tokens.Store // the tokens for the admin listener
 	members         *rpc.Members
 	cluster         *inspect.Cluster
+	routes          *inspect.Routes
 	monitor         *status.Monitor
 	offload         drain.Node
 	rebalancer      *drain.Rebalancer

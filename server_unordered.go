@@ -30,6 +30,8 @@ func (s *Server) SetUnordered(ctx context.Context, filters ...string) error {
 	}
 
 	return s.change(ctx, func(ctx context.Context, i *instance) error {
-		return admin.Unordered{Host: i.node, Broker: i.broker}.Set(ctx, list)
+		// The node logs missing routes as problems.
+		_, err := admin.Unordered{Host: i.node, Broker: i.broker, Routes: i.routes}.Set(ctx, list)
+		return err
 	})
 }

@@ -35,6 +35,7 @@ func (i *instance) openAdmin() (*admin.Server, error) {
 		PublicStatus: func() any { return new(i.monitor.Status()).Public() },
 		Metrics:      status.NewCollector(i.monitor.Status),
 		Cluster:      i.cluster,
+		Routes:       i.routes,
 		Members:      i.memberList,
 		Settings:     &i.server.limits,
 		Offloader:    &i.server.offloader,
@@ -192,6 +193,7 @@ func (i *instance) createAdminParts() {
 
 		OwnProblems: i.ownProblems,
 	})
+	i.routes = inspect.NewRoutes(i.members, i.mesh, i.node.Index)
 	i.monitor.State = i.cluster
 	i.monitor.Asked = i.server.asked.Wanted
 	if i.id.Follower {
@@ -271,6 +273,12 @@ func (i *instance) readStatus() status.Status {
 	s.Losses = i.broker.Losses().Snapshot()
 	s.Configuration = i.configuration()
 	s.Trust = i.trustFacts()
+	s.Unordered = status.Unordered{
+		Filters:        len(i.node.Unordered().Filters()),
+		UnorderedStats: i.broker.UnorderedStats(),
+		Mesh:           i.mesh.Stats(),
+		Unreachable:    i.mesh.Unreachable(),
+	}
 	if i.id.Follower {
 		s.LocalLosses = i.broker.Losses().Local()
 	}

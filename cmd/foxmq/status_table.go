@@ -47,6 +47,7 @@ func writeTable(w io.Writer, answers []answer, problems []inspect.Problem, verbo
 	}
 	for _, s := range nodes {
 		writeLoad(w, s)
+		writeUnorderedStatus(w, s)
 		if s.IsFollower() {
 			fmt.Fprintf(w, "node %d is a follower; its feeder: %s\n", s.Member, formatFeeder(s.Node.Following.Feeder))
 		}

@@ -2,10 +2,12 @@ package main
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
@@ -61,4 +63,28 @@ func TestUnorderedSetExplainsBadFilters(t *testing.T) {
 		}
 	}
 	o.expect("kept\n", "unordered", "list")
+}
+
+func TestStatusCountsUnorderedMessagesAndFallbacks(t *testing.T) {
+	o := newOperator(t)
+	o.run("queue", "set", "marks", "board/marks")
+	o.run("unordered", "set", "board/#")
+
+	o.run("pub", "board/pose", "1", "--repeat", "3")
+	o.run("pub", "board/marks", "1", "--repeat", "2")
+	o.run("pub", "board/pose", "1", "-q", "1")
+	o.run("pub", "elsewhere", "1", "-q", "1")
+
+	o.expect(`unordered messages of node 0: 3 bypassed the order, 0 delivered
+  fallbacks to the order: queue 2, qos 1
+  fallbacks by queue: "marks" 2
+`, "status")
+}
+
+func TestUnorderedSetNeedsItsLevel(t *testing.T) {
+	o := newOperator(t, func(o *foxmq.Options) { o.HoldLevel = true })
+	if err := o.Server(0).SetUnordered(kit.Context(t), "#"); !strings.Contains(fmt.Sprint(err), "machine level 9") {
+		t.Errorf("got %v", err)
+	}
+	o.expect("all topics are ordered", "unordered", "list")
 }

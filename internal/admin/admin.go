@@ -99,6 +99,9 @@ type Config struct {
 	// For lists of clients, subscriptions, retained messages and nodes.
 	Cluster *inspect.Cluster
 
+	// For /v1/unordered; needs Host.
+	Routes *inspect.Routes
+
 	Members    func() MemberList                       // must be set if Cluster is
 	Changes    Changes                                 // for changing the members
 	Settings   Settings                                // for /v1/settings

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/cluster/level"
@@ -25,7 +26,7 @@ type UnorderedChange struct {
 // UnorderedList is the answer of /v1/unordered.
 type UnorderedList struct {
 	Filters  []string `json:"filters" jsonschema:"messages at QoS 0 on these topics may bypass the ordered stream"`
-	Warnings []string `json:"warnings" jsonschema:"which of them stay ordered or miss a node; after a change, also what they give up"`
+	Warnings []string `json:"warnings" jsonschema:"which of them stay ordered; after a change, also what they give up, and which nodes they miss"`
 }
 
 type unorderedChange struct {
@@ -33,7 +34,7 @@ type unorderedChange struct {
 }
 
 func (s *Server) unorderedRoutes() []route {
-	return routesIf(s.cfg.Host != nil,
+	return routesIf(s.cfg.Routes != nil,
 		operation("GET /v1/unordered", tokens.Viewer, "List the topics whose messages at QoS 0 are not ordered",
 			s.listUnordered),
 		operation("PUT /v1/unordered", tokens.Administrator, "Replace the list of unordered topics", s.setUnordered),
@@ -56,12 +57,17 @@ func (s *Server) setUnordered(ctx context.Context, in *unorderedChange) (Unorder
 	}
 	addLogField(ctx, "filters", fmt.Sprintf("%q", list.Filters()))
 
-	topics := Unordered{Host: s.cfg.Host, Broker: s.cfg.Broker}
-	if err := orderChange(ctx, func(ctx context.Context) error { return topics.Set(ctx, list) }); err != nil {
+	var unreachable []string
+	err = orderChange(ctx, func(ctx context.Context) (err error) {
+		unreachable, err = Unordered{s.cfg.Host, s.cfg.Broker, s.cfg.Routes}.Set(ctx, list)
+		return err
+	})
+	if err != nil {
 		return UnorderedList{}, err
 	}
 
 	answer, err := s.listUnordered(ctx, nil)
+	answer.Warnings = append(answer.Warnings, unreachable...)
 	if !list.Empty() {
 		answer.Warnings = slices.Insert(answer.Warnings, 0,
 			"the history misses unordered messages: they are never stored, and have no position or receipt",
@@ -116,10 +122,25 @@ func (s *Server) takersOf(list *replica.Unordered) (takers []loss.Owner, err err
 type Unordered struct {
 	Host   *node.Host
 	Broker *broker.Broker
+	Routes *inspect.Routes
 }
 
-// Set replaces the list.
-func (u Unordered) Set(ctx context.Context, list *replica.Unordered) error {
+// Set replaces the list, and waits briefly until the members use it. It returns warnings about
+// missing routes.
+func (u Unordered) Set(ctx context.Context, list *replica.Unordered) (warnings []string, _ error) {
+	if err := u.store(ctx, list); err != nil {
+		return nil, err
+	}
+
+	// Host.Index may not include the change yet.
+	var index uint64
+	if err := u.Host.Do(func(m *replica.Machine) { index = m.Index() }); err != nil {
+		return nil, err
+	}
+	return u.Routes.Await(ctx, index), nil
+}
+
+func (u Unordered) store(ctx context.Context, list *replica.Unordered) error {
 	if u.Host.Node().Level() < level.Unordered {
 		return fmt.Errorf("%w: unordered topics need machine level %d; upgrade all members, and see `foxmq level`",
 			ErrLevel, level.Unordered)

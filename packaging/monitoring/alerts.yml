@@ -529,6 +529,25 @@ groups:
         annotations:
           summary: "A client of {{ $labels.instance }} is far ahead of its rate limit, and may lose messages at QoS 0"
           description: foxmq status and the log name it.
+      - alert: FoxMQUnorderedUnreachable
+        expr: foxmq_problems{kind="unordered_unreachable"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has no route for unordered messages to a living node"
+          description: Subscribers there miss them. foxmq status names the node.
+      - alert: FoxMQUnorderedDropped
+        expr: foxmq_problems{kind="unordered_dropped"} > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} drops unordered messages on their way to other nodes"
+          description: A link is too slow, or has ended. Publish less, or narrow the subscriptions.
+      - alert: FoxMQUnorderedRefused
+        expr: foxmq_problems{kind="unordered_refused"} > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} gets invalid or forbidden unordered messages"
+          description: Unless trust.toml or the list of nodes has just changed, another node is faulty.
       - alert: FoxMQUnsafeText
         expr: foxmq_problems{kind="unsafe_text"} > 0
         labels: {severity: info}

@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
-// A new cluster gets the versions, IDs, senders and timers of the backup.
+// A new cluster gets the versions, IDs, senders, timers and unordered topics of the backup.
 func TestAgreementIsRestored(t *testing.T) {
 	t.Parallel()
 	old := operator{cluster.Start(t, 1), t}
@@ -22,6 +22,7 @@ func TestAgreementIsRestored(t *testing.T) {
 	version := strings.Fields(old.client(0, write...))[0]
 	old.client(0, "pub", "-i", "writer", "-q", "1", "--delay", "1h", "--timer", "watchdog", "silent", "old")
 	old.client(0, "pub", "-i", "writer", "-q", "1", "-r", "--delay", "3s", "due", "fired")
+	old.run(0, "unordered", "set", "poses/#")
 	file, _ := old.backup()
 	old.Kill(0)
 
@@ -29,6 +30,7 @@ func TestAgreementIsRestored(t *testing.T) {
 	o.restore(0, file, "--new-cluster")
 	o.startAll()
 	o.awaitAll()
+	expectSaid(t, o.run(0, "unordered", "list"), "poses/#")
 	if again := strings.Fields(o.client(0, write...))[0]; again != version {
 		t.Errorf("the repetition has the version %s, want %s", again, version)
 	}

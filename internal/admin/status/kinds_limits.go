@@ -70,7 +70,7 @@ var limitKinds = []kind{{
 	},
 }, {
 	name: "shared_diverted", alert: "FoxMQSharedDiverted", severity: inspect.Warning, cluster: true,
-	title:  "a subscriber of a foxmq-by-client or foxmq-by-topic group is full, so messages lose their order",
+	title: "a subscriber of a foxmq-by-client or foxmq-by-topic group is full, so messages lose their order",
 	remedy: "let it acknowledge faster, add subscribers, or raise session_waiting or session_waiting_bytes " +
 		"under [limits] in foxmq.toml",
 	find: func(l *check) {

@@ -202,6 +202,9 @@ func faults() map[string]func(*scene) {
 		"logins_refused":            func(s *scene) { s.Users.Refused = s.count },
 		"logins_slowed":             func(s *scene) { s.Users.Slowed = s.count },
 		"upload_unread":             func(s *scene) { s.Broker.UnreadUploads = s.count },
+		"unordered_unreachable":     func(s *scene) { s.Unordered.Unreachable = []int{2} },
+		"unordered_dropped":         func(s *scene) { s.Unordered.Mesh.Dropped = s.count },
+		"unordered_refused":         func(s *scene) { s.Unordered.Mesh.Forbidden = s.count },
 		"unsafe_text":               func(s *scene) { s.Broker.UnsafeTexts = s.count },
 		"revocation_list_old":       func(s *scene) { s.Doors.RevocationLists = []tlsutil.ListWarning{{Text: "old"}} },
 		"revocation_list_invalid": func(s *scene) {

@@ -50,6 +50,7 @@ type collector struct {
 
 	followers []column // the metrics from node.FollowerStatus
 	forbidden []column // the metrics from trustvote.Forbidden
+	fallbacks []column // the metrics from fallbackCount
 }
 
 // NewCollector returns a collector of the status that the function returns. The function must be
@@ -71,6 +72,7 @@ func NewCollector(of func() Status) prometheus.Collector {
 
 		followers: columns(reflect.TypeFor[node.FollowerStatus](), followerMetrics, "follower"),
 		forbidden: columns(reflect.TypeFor[trustvote.Forbidden](), trustMetrics, "node"),
+		fallbacks: columns(reflect.TypeFor[fallbackCount](), fallbackMetrics, "cause"),
 	}
 }
 
@@ -78,7 +80,7 @@ func (c *collector) Describe(to chan<- *prometheus.Desc) {
 	to <- c.build
 	to <- c.wrong
 	labelled := slices.Concat(c.peers, c.seen, c.users, c.bridge, c.losses, c.closes, c.limits, c.followers)
-	for _, m := range slices.Concat(c.fields, labelled, c.forbidden) {
+	for _, m := range slices.Concat(c.fields, labelled, c.forbidden, c.fallbacks) {
 		to <- m.desc
 	}
 }
@@ -121,6 +123,9 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 	}
 	for _, t := range s.Closes {
 		collect(to, c.closes, reflect.ValueOf(t), t.Cause)
+	}
+	for cause, n := range s.Unordered.Fallbacks {
+		collect(to, c.fallbacks, reflect.ValueOf(fallbackCount{n}), cause)
 	}
 	for _, b := range s.Bridges {
 		collect(to, c.bridge, reflect.ValueOf(b), b.Name)

@@ -62,6 +62,8 @@ func numbers(t *testing.T, of reflect.Type, path string) (all []string) {
 		case is == reflect.TypeFor[time.Time](), is == reflect.TypeFor[histogram.Histogram]():
 			all = append(all, path)
 		case is == reflect.TypeFor[Configuration](), is == reflect.TypeFor[Trust](): // counted as problems
+		case path == "Unordered.Fallbacks": // see fallbackMetrics
+		case path == "Unordered.Queues", path == "Unordered.Bridges": // parts of two of those, by name
 		case is.Kind() == reflect.Struct:
 			all = append(all, numbers(t, is, path+".")...)
 		case is.Kind() == reflect.String:
@@ -130,6 +132,7 @@ func TestMetricsShowTheirFields(t *testing.T) {
 	fill(reflect.ValueOf(&s.Sources[0]).Elem(), &next)
 	s.Bridges = []bridge.Status{{Name: "lake"}}
 	fill(reflect.ValueOf(&s.Bridges[0]).Elem(), &next)
+	s.Unordered.Fallbacks = map[string]uint64{"qos": 9}
 	s.Closes = []repeats.Total{{Cause: "banned", Count: 7}}
 	s.Losses = []loss.Total{{Reason: "queue_full"}}
 	fill(reflect.ValueOf(&s.Losses[0]).Elem(), &next)
@@ -167,6 +170,7 @@ func TestMetricsShowTheirFields(t *testing.T) {
 	expect(s.Sources[0], sourceMetrics, `{source="http"}`)
 	expect(s.Bridges[0], bridgeMetrics, `{bridge="lake"}`)
 	expect(s.Limits[0], limitMetrics, `{limit="will_bytes"}`)
+	expect(fallbackCount{9}, fallbackMetrics, `{cause="qos"}`)
 	expect(s.Closes[0], closeMetrics, `{cause="banned"}`)
 	expect(s.Trust.Forbidden[0], trustMetrics, `{node="256"}`)
 	expect(s.Losses[0], lossMetrics, `{reason="queue_full"}`)

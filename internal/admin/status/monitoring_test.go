@@ -29,7 +29,7 @@ func projectFile(t *testing.T, path string) string {
 func series() []string {
 	names := []string{"foxmq_build_info", "foxmq_problems"}
 	labelled := slices.Concat(peerMetrics, nodePeerMetrics, sourceMetrics, bridgeMetrics, lossMetrics, limitMetrics)
-	for _, m := range slices.Concat(metrics, labelled, followerMetrics, closeMetrics, trustMetrics) {
+	for _, m := range slices.Concat(metrics, labelled, followerMetrics, closeMetrics, trustMetrics, fallbackMetrics) {
 		names = append(names, "foxmq_"+m.name)
 	}
 	status := reflect.TypeFor[Status]()

@@ -28,6 +28,7 @@ func TestMetricsPage(t *testing.T) {
 		{"Each limit", "limit", limitMetrics},
 		{"Dropped messages", "reason", lossMetrics},
 		{"Closed and refused clients", "cause", closeMetrics},
+		{"Fallbacks on unordered topics", "cause", fallbackMetrics},
 		{"Trust", "node", trustMetrics},
 		{
 			"Problems",

@@ -59,6 +59,8 @@ type Status struct {
 
 	Load *inspect.Load `json:"load,omitempty"` // nil: the node runs an earlier release, or has just started
 
+	Unordered Unordered `json:"unordered"`
+
 	Backups *schedule.Status `json:"backups,omitempty"` // nil: the node writes none by itself
 
 	Stuck []broker.StuckClient `json:"-"` // Problems names them
