@@ -268,7 +268,7 @@ func (r *reader) resolvePicks(picks []byte, name string) []*Subscription {
 		}
 
 		e.group.lookup = m.index.lookups
-		if topic.Match(e.group.filter, name) {
+		if topic.Overlaps(e.group.filter, name) { // unlike Match, it does not allocate
 			r.picks = append(r.picks, e.local)
 		}
 	}
