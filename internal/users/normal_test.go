@@ -88,3 +88,17 @@ func TestAnotherSpellingEvadesNoDenialOfAQueue(t *testing.T) {
 		}
 	}
 }
+
+func TestAnotherSpellingGivesNoSecondBid(t *testing.T) {
+	r, err := NewRules([]Rule{
+		{Allow: true, First: true, Filter: "seal/%u"}, {Allow: true, First: true, Filter: "winner"},
+	}, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]bool{composed: true, decomposed: false, "Kim": true, "\u212Aim": false} {
+		if r.MayBid(name, "c", "seal/"+name, 1) != want || !r.MayBid(name, "c", "winner", 1) {
+			t.Errorf("%+q: want a seal: %v, and a bid on the common topic", name, want)
+		}
+	}
+}

@@ -187,6 +187,8 @@ func (c *check) resolve(who names) (string, names, bool) {
 	switch {
 	case c.plain:
 		return c.filter, verbatim, true
+	case c.allow && c.cases&^bids == 0 && strings.Contains(c.filter, "%u") && Normal(who.user) != who.user:
+		return "", who, false // any spelling logs in, and each would have a bid of its own
 	case who.fit(c.filter):
 		return c.filter, who, true
 	case c.allow:
