@@ -9,6 +9,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/cluster/trust"
 	"github.com/foxmq/foxmq/internal/cluster/trust/trustfile"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Drafted is a file that the cluster has written.
@@ -39,6 +40,8 @@ func (w width) loss() string {
 const (
 	readableScopes = 50 // more scopes are merged if only client IDs tell them apart
 	readableUsers  = 20 // more users of one scope become patterns where they can
+
+	maxOthersIDs = trust.MaxScopeBytes / 4 // bytes of client IDs that the last scope lists
 )
 
 // errTooLong keeps a captured node from widening the rules in force by inventing many sessions.
@@ -109,8 +112,15 @@ func groupNeeds(needs []need, w width) []*group {
 	var groups []*group
 	var others []need
 	byKey := map[string]*group{}
+
+	// A few users of administrators get scopes of their own, so that they do not share their IDs.
+	needsOnlyIDs := func(n need) bool { return len(n.nodes) == 0 && len(n.clients) > 0 }
+	apart := w == exact && container.Count(needs, needsOnlyIDs) <= readableUsers
+
 	for _, n := range needs {
-		if len(n.nodes) == 0 || w == anyNode {
+		if apart && needsOnlyIDs(n) {
+			n.topics = topics{open: true}
+		} else if len(n.nodes) == 0 || w == anyNode {
 			others = append(others, n)
 			continue
 		}
@@ -178,17 +188,26 @@ func newGroup(first *need) *group {
 
 func lastGroup(others []need, w width) *group {
 	g := &group{title: "All other users connect only to administrators.", topics: topics{open: true}}
-	g.scope.Clients = []string{"*"}
-	g.topics.note("with * in clients, these users can occupy another's ID while it has no session")
-
+	wide := []string{"*"}
 	for _, n := range others {
 		if len(others) <= readableUsers || n.user == "" || !isASCII(n.user) {
 			g.scope.Users = append(g.scope.Users, n.user)
 		}
-		g.scope.Clients = append(g.scope.Clients, anyClient(n.user, n.clients)[1:]...)
+		g.scope.Clients = append(g.scope.Clients, n.clients...)
+		wide = append(wide, anyClient(n.user, n.clients)[1:]...)
 		g.scope.Nodes = append(g.scope.Nodes, n.nodes...)
 	}
 	g.scope.Users = append(g.scope.Users, "*")
+
+	g.scope.Clients = sortedSet(g.scope.Clients)
+	if w >= anyID || len(strings.Join(g.scope.Clients, " ")) > maxOthersIDs {
+		g.scope.Clients = wide
+	}
+	if slices.Contains(g.scope.Clients, "*") {
+		g.topics.note("with * in clients, these users can occupy another's ID while it has no session")
+	} else {
+		g.topics.note("a client without a session now needs its ID in clients, unless that is USER or USER/…")
+	}
 
 	if w == anyNode {
 		g.title = "Widened to keep the file short: " + w.loss() + "."

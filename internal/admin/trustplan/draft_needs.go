@@ -58,17 +58,20 @@ func (c *Cluster) needs(named *trust.Rules) []need {
 }
 
 // keep adds the nodes and IDs of the user's scope in force, whose clients may be offline now, and
-// returns that scope.
+// returns that scope unless only administrators serve it.
 func (n *need) keep(rules *trust.Rules) trust.Scope {
 	grant := rules.For(n.user)
 	i, found := grant.Scope()
-	if !found || len(rules.Scopes()[i].Nodes) == 0 {
+	if !found {
 		return trust.Scope{}
 	}
 
 	s := rules.Scopes()[i]
 	n.nodes = append(n.nodes, s.Nodes...)
 	n.clients = append(n.clients, s.Clients...)
+	if len(s.Nodes) == 0 {
+		return trust.Scope{}
+	}
 	return s
 }
 

@@ -103,8 +103,7 @@ publish = []
 # All other users connect only to administrators.
 [[scope]]
 users = ["dispatcher", "*"]
-clients = ["*"]
-# draft: with * in clients, these users can occupy another's ID while it has no session
+# draft: a client without a session now needs its ID in clients, unless that is USER or USER/…
 `
 	c := fleet(t, 200)
 	d := draft(t, c, "0")
@@ -122,6 +121,34 @@ clients = ["*"]
 
 	c.Users["robot-boss"] = permit(t, true)
 	wantParts(t, draft(t, c).File, `"robot-1", "robot-10"`)
+}
+
+func TestADraftKeepsUsersOfAdministratorsToTheirIDs(t *testing.T) {
+	withDesks := func(count int) *Cluster {
+		c := fleet(t, 1)
+		for i := range count {
+			user := fmt.Sprint("clerk-", i)
+			c.Users[user] = permit(t, true)
+			c.Sessions = append(c.Sessions, Session{ClientID: fmt.Sprint("desk-", i), User: user, Node: key("base")})
+		}
+		return c
+	}
+
+	for count, foreign := range map[int][]string{2: {"robot-1", "desk-1"}, 100: {"robot-1", "robot-1-arm"}} {
+		c := withDesks(count)
+		for range 2 { // the second draft finds the clients offline
+			c.Rules = parse(t, draft(t, c, "0").File).Rules
+			c.Sessions = nil
+
+			clerk := c.Rules.For("clerk-0")
+			for _, id := range append(foreign, "desk-0") {
+				if got := clerk.Client(id); (got == trust.Allowed) != (id == "desk-0") {
+					t.Errorf("one of %d clerks gets %v for the ID %s", count, got, id)
+				}
+			}
+		}
+	}
+	wantParts(t, draft(t, withDesks(1000), "0"), "these users can occupy others' IDs", `clients = ["%u-arm"]`)
 }
 
 func TestADraftWidensUntilItFitsAndSaysSo(t *testing.T) {

@@ -35,6 +35,8 @@ func (t *trial) checkScopes() {
 		}
 		if slices.Contains(s.Clients, "*") && slices.ContainsFunc(s.Nodes, isRestricted) {
 			t.warn("the scope of %s has * in clients, so a captured node can occupy others' IDs", someOf(s.Users))
+		} else if slices.Contains(s.Clients, "*") {
+			t.warn("the scope of %s has * in clients, so these users can occupy others' IDs", someOf(s.Users))
 		}
 	}
 }
