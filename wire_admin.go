@@ -54,6 +54,7 @@ func (i *instance) openAdmin() (*admin.Server, error) {
 		Trust:            i.trustReport,
 		Refusal:          i.voter.Refusal,
 		AskAdministrator: i.onlyOnAdministrators,
+		RestrictedHosts:  i.restrictedHosts,
 	}
 
 	if i.id.Follower {

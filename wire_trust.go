@@ -54,6 +54,23 @@ func (i *instance) onlyOnAdministrators() error {
 	return t.NotAdministrator()
 }
 
+// restrictedHosts returns the hosts that have a member, but no administrator.
+func (i *instance) restrictedHosts() []string {
+	t := i.node.Trust()
+	if !t.Enforced() {
+		return nil
+	}
+
+	var hosts []string
+	trusted := map[string]bool{}
+	for _, m := range i.id.Locate(i.node.Node().List().Members) {
+		host, _, _ := net.SplitHostPort(m.Addr)
+		hosts = append(hosts, host)
+		trusted[host] = trusted[host] || t.IsAdministrator(m.Number)
+	}
+	return slices.DeleteFunc(hosts, func(host string) bool { return trusted[host] })
+}
+
 // watchOthersKeys looks for other members' keys on this node while there are rules, until ctx ends.
 func (i *instance) watchOthersKeys(ctx context.Context) {
 	const pause = 5 * time.Second // each look parses all keys

@@ -125,6 +125,8 @@ type Config struct {
 
 	// Returns the error for operators' commands if trust.toml keeps this node from taking them.
 	AskAdministrator func() error
+	// RestrictedHosts returns the values of RestrictedHostHeader. It may be nil.
+	RestrictedHosts func() []string
 
 	// Returns why the node refuses the clients of Dial, or "". It may be nil.
 	Refusal func() string

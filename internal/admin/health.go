@@ -59,6 +59,9 @@ func (s *Server) ready(w http.ResponseWriter, _ *http.Request, _ *none) error {
 	if s.checkAdministrator() != nil {
 		w.Header().Set(NotAdministratorHeader, "true")
 	}
+	if s.cfg.RestrictedHosts != nil {
+		w.Header()[RestrictedHostHeader] = s.cfg.RestrictedHosts()
+	}
 	return writeLine(w, code, answer)
 }
 

@@ -6,6 +6,10 @@ import "slices"
 // operators' commands, so that a command can choose another one without sending a token.
 const NotAdministratorHeader = "Foxmq-Not-Administrator"
 
+// RestrictedHostHeader names, in the answer to /readyz, each host that has a member but no
+// administrator. A captured member would not say so of itself.
+const RestrictedHostHeader = "Foxmq-Restricted-Host"
+
 // servedByAnyMember lists the changes that need a member, but no administrator of trust.toml. A new
 // route needs one until it is listed here.
 var servedByAnyMember = []string{

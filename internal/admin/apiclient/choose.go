@@ -4,7 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/admin"
 )
 
 // headStart is how long FirstReady waits for a node before it also asks the next. Commands thus
@@ -15,14 +21,16 @@ const headStart = 500 * time.Millisecond
 // it has a ready node that is none.
 const administratorWait = 3 * time.Second
 
+var errContradicted = errors.New("it calls itself an administrator, but most other nodes deny that; see foxmq trust")
+
 // FirstReady returns the first of the nodes that is ready, or else one that answers. A single node
 // is returned unasked. It sends no token. Choosing before a request means that no change is ever
 // sent to two nodes. Under trust.toml it prefers a ready administrator.
-func FirstReady(ctx context.Context, nodes []*Client) (*Client, error) {
+func FirstReady(parent context.Context, nodes []*Client) (*Client, error) {
 	if len(nodes) == 1 {
 		return nodes[0], nil
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(parent)
 	defer cancel()
 
 	failures := make([]error, len(nodes))
@@ -46,6 +54,10 @@ func FirstReady(ctx context.Context, nodes []*Client) (*Client, error) {
 		case <-time.After(headStart):
 		case i := <-done:
 			ended++
+			if failures[i] == nil && !nodes[i].restricted.Load() && isContradicted(parent, nodes[i], nodes) {
+				failures[i] = nodes[i].WithAddr(errContradicted)
+			}
+
 			switch {
 			case failures[i] == nil && !nodes[i].restricted.Load():
 				return nodes[i], nil
@@ -62,4 +74,42 @@ func FirstReady(ctx context.Context, nodes []*Client) (*Client, error) {
 		return nil, errors.Join(failures...)
 	}
 	return cmp.Or(ready, answering), nil
+}
+
+// isContradicted reports whether most of the other nodes say that a node's host has no administrator.
+// One alone is never believed, or it could have itself chosen.
+func isContradicted(ctx context.Context, node *Client, all []*Client) bool {
+	others := slices.DeleteFunc(slices.Clone(all), func(c *Client) bool { return c == node })
+	address, err := url.Parse(BaseURL(node.Addr))
+	if err != nil || len(others) < 2 {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, administratorWait)
+	defer cancel()
+
+	denials := make(chan bool, len(others))
+	for _, other := range others {
+		go func() { denials <- other.callsRestricted(ctx, address.Hostname()) }()
+	}
+
+	// Stop as soon as the result is certain, so that a silent node delays no command.
+	missing := len(others)/2 + 1
+	for open := len(others); missing > 0 && missing <= open; open-- {
+		if <-denials {
+			missing--
+		}
+	}
+	return missing == 0
+}
+
+// callsRestricted reports whether the node says that a host has no administrator.
+func (c *Client) callsRestricted(ctx context.Context, host string) bool {
+	resp, err := c.do(ctx, http.MethodGet, ReadyPath, nil, "")
+	if err != nil {
+		return false
+	}
+	defer resp.Body.Close()
+
+	isHost := func(named string) bool { return strings.EqualFold(named, host) }
+	return slices.ContainsFunc(resp.Header.Values(admin.RestrictedHostHeader), isHost)
 }

@@ -95,6 +95,25 @@ func TestFirstReadySkipsNodesThatHangOrWait(t *testing.T) {
 	}
 }
 
+func TestFirstReadySkipsAnAdministratorThatMostOthersDeny(t *testing.T) {
+	denying := func() *Client {
+		return serve(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set(admin.RestrictedHostHeader, "localhost")
+			w.WriteHeader(http.StatusServiceUnavailable)
+		})
+	}
+	claimant := answering(t, http.StatusOK, "ready")
+	claimant.Addr = strings.Replace(claimant.Addr, "127.0.0.1", "localhost", 1)
+
+	nodes := []*Client{claimant}
+	for _, believed := range []bool{true, false} {
+		nodes = append(nodes, denying())
+		if got, err := FirstReady(t.Context(), nodes); err != nil || (got == claimant) != believed {
+			t.Errorf("with %d denials: got %v, %v", len(nodes)-1, got, err)
+		}
+	}
+}
+
 func TestChangeWaitsForTheLevelOfANewCluster(t *testing.T) {
 	var looks atomic.Int32
 	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
