@@ -34,10 +34,28 @@ func restoreTrust(out io.Writer, dir string, id *identity.Identity, b *backup.Fi
 		}
 	} else if file, err := trustfile.Read(path); err != nil || !file.Rules.Equal(b.Rules) {
 		fmt.Fprintf(out, "kept %s; the backup has other rules, which hold until the members have voted\n", path)
+		if err == nil && !newCluster {
+			warnOfRevived(out, b.Rules, file.Rules)
+		}
 	}
 
 	if newCluster && b.Rules.Restricts() {
 		explainUnnamed(out, path, id)
+	}
+}
+
+// warnOfRevived names the nodes that were shut out or deposed after the backup.
+func warnOfRevived(out io.Writer, stored, latest *trust.Rules) {
+	var names []string
+	for _, old := range stored.Nodes() {
+		if now, named := latest.Node(old.Fingerprint); !named || old.Administrator && !now.Administrator {
+			names = append(names, old.Name)
+		}
+	}
+
+	if len(names) > 0 && latest.Restricts() {
+		warn(out, fmt.Sprintf("until that vote, the nodes %q have their old rights again; if one was captured, "+
+			"do not start, but restore with new keys and --new-cluster", names))
 	}
 }
 

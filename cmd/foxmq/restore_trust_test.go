@@ -40,3 +40,23 @@ func TestRecoveryKeepsRulesOff(t *testing.T) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }
+
+func TestRestoreNamesTheNodesThatRegainRights(t *testing.T) {
+	rulesOf := func(nodes ...trust.Node) *trust.Rules {
+		base := trust.Node{Name: "base", Fingerprint: trust.Fingerprint{1}, Administrator: true}
+		rules, err := trust.New(trust.Spec{Nodes: append(nodes, base), Scopes: []trust.Scope{{Users: []string{"a"}}}})
+		kit.Must(t, err)
+		return rules
+	}
+	spare := trust.Node{Name: "spare", Fingerprint: trust.Fingerprint{3}}
+	dir := t.TempDir()
+	kit.Must(t, saveStoredRules(filepath.Join(dir, trustfile.Name), rulesOf(spare)))
+
+	spare.Administrator = true
+	stored := rulesOf(trust.Node{Name: "robot", Fingerprint: trust.Fingerprint{2}}, spare)
+	var out strings.Builder
+	restoreTrust(&out, dir, nil, &backup.File{Rules: stored}, false)
+	if !strings.Contains(out.String(), `["robot" "spare"] have their old rights`) {
+		t.Errorf("got %s", &out)
+	}
+}
