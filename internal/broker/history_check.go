@@ -68,6 +68,9 @@ func (r *resumption) check(w replica.Window) {
 		case err == nil:
 			u.Unchecked = false
 		case errors.Is(err, errErased):
+		case errors.Is(err, errForged) && u.Restored:
+			c.logTo(c.broker.refusals, zap.WarnLevel, "message dropped: the backup has it with false contents",
+				zap.Uint64("index", u.Position.Index))
 		case errors.Is(err, errForged):
 			c.logTo(c.broker.refusals, zap.WarnLevel, "message dropped: a member has queued it with false contents",
 				zap.Int("member", u.RecalledBy), zap.Uint64("index", u.Position.Index))
@@ -168,6 +171,9 @@ func checkSome(ctx context.Context, store *history.Store, deliveries []replica.U
 		}
 		if ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded) { // the entry is being fetched
 			break
+		}
+		if u.Restored && inconclusive(err) {
+			err = nil
 		}
 
 		verdicts = append(verdicts, err)

@@ -6,9 +6,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/cluster/trust"
 	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // withPast plays a script after the numbers from 1 to count were published on the topic t. The
@@ -121,4 +123,37 @@ func TestADeliveryThatCannotBeCheckedIsAGap(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		p.gets(`PUBLISH t "live" q1 #2`)
 	})
+}
+
+func TestANewClusterDropsOnlyRecallsThatItsHistoryContradicts(t *testing.T) {
+	for _, except := range [][]string{nil, {"t"}} {
+		withPast(t, 2, except, func(k *kit, past []replica.Past) {
+			past[0].Message.Sender.User = "root"
+			k.recallElsewhere(1, past, &replica.Unsubscribe{Connection: 1, Filters: []string{"#"}}, endAt(0))
+
+			k.restoreUnderRules()
+
+			k.come("client", mqtt.V5).gets(present, `PUBLISH t "2" q1 #2`)
+		})
+	}
+}
+
+// restoreUnderRules puts rules in force, moves the state to a new cluster, and switches them off there.
+func (k *kit) restoreUnderRules() {
+	rules, err := trust.New(trust.Spec{
+		Nodes:  []trust.Node{{Name: "old", Fingerprint: trust.Fingerprint{1}}},
+		Scopes: []trust.Scope{everywhere("")},
+	})
+	if err != nil {
+		k.t.Fatal(err)
+	}
+
+	_ = k.stream.TrySubmit(fair.Key{}, &replica.AskTrust{Rules: rules}, replica.Token{})
+	k.stream.applyLate(0, &replica.AskTrust{Rules: rules})
+	k.stream.from(2, 0, &replica.AskTrust{Rules: rules})
+	k.settle()
+
+	_ = k.stream.Do(func(m *replica.Machine) { m.Resettle(4) })
+	k.stream.set(func() { k.stream.number = 0 })
+	k.agree()
 }

@@ -162,7 +162,10 @@ type Unfinished struct {
 	// Unchecked says that the node RecalledBy has supplied the message in a Recall, and is
 	// another node or may have been replaced since. The client's node must find the same message
 	// in its own history before it sends it.
-	Unchecked  bool
+	Unchecked bool
+	// Restored says that this node belonged to a former cluster, whose history may be gone for good.
+	// The message is then withheld only if the history contradicts it.
+	Restored   bool
 	RecalledBy int
 }
 

@@ -139,7 +139,11 @@ func (l *loader) recalledBy() *recaller {
 	if follower.Is(node) {
 		return &recaller{node, l.pastIndex()}
 	}
-	return &recaller{node, l.AtMost(l.machine.switches)}
+
+	by := recaller{node, l.Uvarint()}
+	restored := by == formerCluster && l.machine.level >= level.Trust
+	l.check(restored || by.era <= l.machine.switches, "a message was recalled under a future list of members")
+	return &by
 }
 
 func (b *bookmark) appendKey(dst []byte) []byte {

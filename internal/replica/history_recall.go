@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
@@ -50,6 +51,9 @@ type recaller struct {
 	node int
 	era  uint64 // for a member, how often the members had changed; for a follower, the index of its Admit
 }
+
+// formerCluster stands for any node of the cluster that Resettle has taken the state from.
+var formerCluster = recaller{era: math.MaxUint64}
 
 // recallerOf returns the node that a session is connected to.
 func (m *Machine) recallerOf(s *session) recaller {
@@ -256,12 +260,17 @@ func (m *Machine) pendingOf(d *Delivery) pending {
 	}
 }
 
-// trustRecalled forgets which members have recalled a session's deliveries. A new cluster has
-// neither these members nor, as a rule, the history to check the deliveries against.
-func (m *Machine) trustRecalled(s *session) {
+// resettleRecalled forgets which nodes have recalled a session's deliveries. Under trust.toml, the new
+// cluster still checks them if it has their history. Without rules, any node could forge messages anyway.
+func (m *Machine) resettleRecalled(s *session) {
+	var by *recaller
+	if m.trust.enforced {
+		by = new(formerCluster)
+	}
+
 	for _, p := range s.queue.from(0) {
 		if p.body.recalledBy != nil {
-			p.body.recalledBy = nil
+			p.body.recalledBy = by
 			m.changes.touch(p.body)
 		}
 	}

@@ -220,7 +220,7 @@ func (m *Machine) Resettle(members int) {
 	for _, s := range m.sessions.byClient {
 		s.conn = Conn{Number: 1} // a placeholder: it has incarnation 0, which no node ever uses
 		m.changes.touch(s)
-		m.trustRecalled(s)
+		m.resettleRecalled(s)
 	}
 	for len(m.departed.byAge) > 0 { // they name the old nodes
 		m.departed.remove(m.departed.byAge[0])

@@ -96,6 +96,7 @@ func (m *Machine) window(s *session, first, end uint64, count int) Window {
 		u := Unfinished{Delivery: d, Received: p.received}
 		if by := p.body.recalledBy; by != nil && *by != m.recallerOf(s) && !p.received {
 			u.Unchecked, u.RecalledBy = true, by.node
+			u.Restored = *by == formerCluster
 		}
 		w.Deliveries = append(w.Deliveries, u)
 	}

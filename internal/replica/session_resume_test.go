@@ -149,6 +149,27 @@ func TestOnlyOtherMembersCheckARecalledDelivery(t *testing.T) {
 	}
 }
 
+func TestANewClusterUnderRulesChecksWhatWasRecalled(t *testing.T) {
+	s := newSite(t)
+	s.enact()
+	version := s.allow(onRobot1, connectAs(1, "robot-1", "robot-1"), subscribeFrom(1, 1)).Index
+	past := []replica.Past{{Position: replica.Position{Index: 1}, Message: &replica.Message{Topic: "t/1", QoS: 1}}}
+	s.allow(onRobot1, &replica.Recall{Connection: 1, Version: version, To: replica.Start{Index: 2}, Messages: past})
+
+	s.Resettle(4)
+	s.reload()
+	s.configure(func(m *replica.Machine) { m.SetMembers(siteMembers) })
+	for i := range s.headers {
+		s.headers[i].Number = 0
+	}
+	s.enact()
+
+	conn := s.allow(onBase, connectAs(1, "robot-1", "robot-1")).Effects[0].Conn
+	if w, _ := s.twin.Window(conn, 0, 1, 1); !w.Deliveries[0].Unchecked || !w.Deliveries[0].Restored {
+		t.Errorf("got %+v", w.Deliveries[0])
+	}
+}
+
 func TestReplacementChecksWhatItsPredecessorRecalled(t *testing.T) {
 	p := newPriced(t)
 	resume := func(connection uint64) (unchecked bool) {
