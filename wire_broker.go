@@ -52,6 +52,8 @@ func (i *instance) brokerConfig() broker.Config {
 		Level:          func() uint64 { return i.node.Node().Level() },
 		ClusterIndex:   i.node.ClusterIndex,
 		ClusterRules:   func(user string) *users.Rules { return i.clusterUsers.CertifiedRules(user) },
+		RuleFiles:      ruleFiles{i},
+		ExactNames:     func() bool { return i.sources.Len() > 0 || i.certifiesUsers() },
 		UserLimits:     i.userLimits,
 		SCRAM:          i.scramStep,
 		Access:         i.access,

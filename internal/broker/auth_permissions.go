@@ -112,18 +112,13 @@ func (b *Broker) UsersChanged() {
 }
 
 // followUsers removes clients from the shared subscriptions that they may no longer have, after
-// each UsersChanged, until ctx ends. It also reviews delayed wills.
+// each UsersChanged, until ctx ends.
 func (b *Broker) followUsers(ctx context.Context) {
-	b.reviewFileWills(ctx) // the file may have changed while the node was stopped
-
 	for pace.Await(ctx, b.usersChanged) {
 		for _, c := range b.conns.all() {
 			if c.outbox.isConnected() {
 				c.leaveGroups()
 			}
-		}
-		if b.reviews.fileChanged.Swap(false) {
-			b.reviewFileWills(ctx)
 		}
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/foxmq/foxmq/internal/listener/cause"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users"
-	"github.com/foxmq/foxmq/internal/users/replicated"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -38,16 +37,6 @@ func (c *client) followsCluster() bool {
 	return unchanged || c.exchange == nil
 }
 
-// followsFile reports whether the client's own rights are those of permissions.toml.
-func (c *client) followsFile() bool {
-	var rights any = c.first.rights
-	if guest, ok := c.first.login.(*replicated.Guest); ok {
-		rights = guest.Own()
-	}
-	_, isFile := rights.(*users.Store)
-	return isFile
-}
-
 // permittedWill is what the permissions were asked about a will.
 type permittedWill struct {
 	topic   string
@@ -74,22 +63,30 @@ func (c *client) willCheck(cmd *replica.Connect) *replica.WillCheck {
 		return nil
 	}
 
-	byCluster := c.followsCluster()
-	byFile := cmd.WillDelay > 0 && c.followsFile()
+	normal := users.Normal(c.user)
+	if max(len(c.user), len(normal)) > replica.MaxUser {
+		return nil
+	}
+
+	// A secret name must stay out of the state, unless that has it already as a cluster user.
+	rules := c.broker.config.ClusterRules
+	hidden := !users.Same(cmd.User, normal) && (rules == nil || rules(normal) == nil)
+	byCluster := c.followsCluster() && !hidden
+	source, byFile := c.followsFile()
 	if !byCluster && !byFile {
 		return nil
 	}
 
-	normal := users.Normal(c.user)
-	if !users.Same(cmd.User, normal) || max(len(c.user), len(normal)) > replica.MaxUser {
-		return nil // the name is a secret, or too long for the state
-	}
-
 	check := &replica.WillCheck{Retain: w.retain, ByFile: byFile, NotCluster: !byCluster}
-	if cmd.User != c.user {
+	if byFile {
+		check.Source = source
+		check.Files = c.broker.reviews.files.Load()
+		check.Hidden = hidden
+	}
+	if cmd.User != c.user && !hidden {
 		check.SentUser = c.user
 	}
-	if cmd.User != normal {
+	if cmd.User != normal && !hidden {
 		check.NormalUser = normal
 	}
 	if w.topic != cmd.Will.Topic {

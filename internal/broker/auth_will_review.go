@@ -26,7 +26,8 @@ type willReviews struct {
 
 	known atomic.Pointer[replica.RulesVersion] // see rulesVersion
 
-	fileChanged atomic.Bool // reviewFileWills has work to do
+	fileChanged pace.Signal
+	files       atomic.Uint32 // the latest result of RuleFiles.Checksum
 }
 
 // rulesVersion returns which changes of users are in force on this node.
@@ -145,35 +146,6 @@ func (b *Broker) deniedWills(wills iter.Seq[replica.CheckedWill]) (drops []repli
 	return drops
 }
 
-// FilesChanged is UsersChanged for a change that may include Config.Permissions.
-func (b *Broker) FilesChanged() {
-	b.reviews.fileChanged.Store(true)
-	b.UsersChanged()
-}
-
-// reviewFileWills drops the delayed wills that permissions.toml denies. The file is this node's own,
-// so it judges only the wills that it has permitted.
-func (b *Broker) reviewFileWills(ctx context.Context) {
-	if b.config.ClusterRules == nil {
-		return
-	}
-
-	self := b.config.Node()
-	judge := willJudge{owner: &client{broker: b}}
-	var drops []replica.Command
-	_ = b.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
-		for w := range m.CheckedWills {
-			if int(w.Drop.Node) == self && judge.fileDenies(w) && b.mayDropWill(w) {
-				drops = append(drops, new(w.Drop))
-			}
-		}
-	})
-
-	for _, drop := range drops {
-		_ = b.config.Stream.Submit(ctx, fair.Key{}, drop, replica.Token{}) // fails only if the node stops
-	}
-}
-
 // willJudge applies the present rules to wills.
 type willJudge struct {
 	owner *client // stands in for each will's client, so that it is judged as at CONNECT
@@ -181,14 +153,7 @@ type willJudge struct {
 
 func (j willJudge) denies(w replica.CheckedWill) bool {
 	rules := j.owner.broker.config.ClusterRules(w.User)
-	return rules != nil && !w.NotCluster && j.deniesBy(rules, w)
-}
-
-// fileDenies is denies for permissions.toml.
-func (j willJudge) fileDenies(w replica.CheckedWill) bool {
-	config := &j.owner.broker.config
-	applies := w.ByFile && (w.NotCluster || config.ClusterRules(w.User) == nil)
-	return applies && j.deniesBy(config.Permissions, w)
+	return rules != nil && !w.Check.NotCluster && j.deniesBy(rules, w)
 }
 
 func (j willJudge) deniesBy(rules Authorizer, w replica.CheckedWill) bool {

@@ -124,10 +124,13 @@ func New(config Config) (*Broker, error) {
 		byID:      map[string]*client{},
 		leaving:   map[string]chan struct{}{},
 		movedHere: map[string]bool{},
-		reviews:   willReviews{due: pace.NewSignal()},
+		reviews:   willReviews{due: pace.NewSignal(), fileChanged: pace.NewSignal()},
 		clock:     streamClock{doubts: newClockDoubts()},
 		waiting:   waitingPublishes{byID: map[string]*waitingPublisher{}},
 		onMatch:   b.match,
+	}
+	if config.RuleFiles != nil {
+		b.reviews.files.Store(config.RuleFiles.Checksum())
 	}
 	return b, nil
 }
@@ -169,6 +172,7 @@ func (b *Broker) Run(ctx context.Context, listeners ...net.Listener) error {
 	// Rights and claims are checked for as long as any client is connected.
 	group.Go(func() error { b.followUsers(b.quit); return nil })
 	group.Go(func() error { b.reviewWills(b.quit); return nil })
+	group.Go(func() error { b.followFiles(b.quit); return nil })
 	group.Go(func() error { b.keepProving(b.quit); return nil })
 	group.Go(func() error { b.checkClock(b.quit); return nil })
 	if b.config.StallDispatchLocal {

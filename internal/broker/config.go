@@ -134,6 +134,12 @@ type Config struct {
 	// ClusterRules returns the rules that the cluster has for a user, or nil.
 	// It must not block, and may be nil.
 	ClusterRules func(user string) *users.Rules
+	// RuleFiles lets the broker judge wills that have no connection here. It may be nil, and needs
+	// ClusterRules.
+	RuleFiles RuleFiles
+	// ExactNames reports whether a source or a certificate may take two spellings of a name for two
+	// users; nil means no.
+	ExactNames func() bool
 	// Receipts answers requests for receipts, which prove that a message was ordered; nil
 	// refuses them.
 	Receipts *receipt.Issuer
@@ -285,7 +291,9 @@ func (c Config) withDefaults() Config {
 	c.MaxQueuedBytes = cmp.Or(c.MaxQueuedBytes, 32<<20)
 	c.MaxQueuedBytesTotal = cmp.Or(c.MaxQueuedBytesTotal, 1<<30)
 	c.Log = cmp.Or(c.Log, zap.NewNop())
-	for _, f := range []*func() bool{&c.AllowAnonymous, &c.IgnoreNames, &c.Silent, &c.Alone, &c.NamesUsers} {
+	for _, f := range []*func() bool{
+		&c.AllowAnonymous, &c.IgnoreNames, &c.Silent, &c.Alone, &c.NamesUsers, &c.ExactNames,
+	} {
 		if *f == nil {
 			*f = func() bool { return false }
 		}

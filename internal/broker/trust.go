@@ -186,5 +186,5 @@ func (c *client) mayUseNode(node int) bool {
 // mayDropWill reports whether the gate lets this node drop a will.
 func (b *Broker) mayDropWill(w replica.CheckedWill) bool {
 	t, node := b.config.Trust(), b.config.Node()
-	return t.IsAdministrator(node) || t.MayServe(node, users.Normal(w.User), w.ClientID) == trust.Allowed
+	return t.IsAdministrator(node) || t.MayServe(node, users.Normal(w.Owner), w.ClientID) == trust.Allowed
 }

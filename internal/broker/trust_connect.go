@@ -53,12 +53,22 @@ func (h *handshake) checkTrust() error {
 }
 
 // meetsNamesake reports whether the client ID's session is stored under another spelling of the
-// user's name, which for this login may be another user. Under rules the cluster would resume it.
+// user's name, which may be another user. Under rules the cluster would resume it.
 func (h *handshake) meetsNamesake() bool {
 	c := h.client
 	user := c.submittedUser()
-	if !c.broker.config.Trust().Enforced() || users.HasOneSpelling(user) || h.acceptsAnySpelling() {
+	if !c.broker.config.Trust().Enforced() || users.HasOneSpelling(user) {
 		return false
+	}
+
+	// A session does not say what kind of login has made it. If other kinds tell spellings apart,
+	// only the spelling that this client has sent is its own.
+	own := user
+	if h.acceptsAnySpelling() {
+		if !c.broker.mayTellSpellingsApart() {
+			return false
+		}
+		own = c.user
 	}
 
 	c.source.Pause()
@@ -66,8 +76,12 @@ func (h *handshake) meetsNamesake() bool {
 
 	return c.broker.ask(func(m *replica.Machine) bool {
 		stored, _ := m.ViewSession(c.id)
-		return stored.User != user && users.Same(stored.User, user)
+		return stored.User != user && stored.User != own && users.Same(stored.User, user)
 	})
+}
+
+func (b *Broker) mayTellSpellingsApart() bool {
+	return b.config.Hooks.Authenticate != nil || b.config.Hooks.Auth != nil || b.config.ExactNames()
 }
 
 // connectRefusal records why CONNECT is forbidden, and returns the error that refuses it.

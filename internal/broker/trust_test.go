@@ -451,6 +451,26 @@ func TestTrustKnowsAUserInEverySpelling(t *testing.T) {
 	})
 }
 
+func TestTrustKeepsAHookUsersSessionFromItsNamesakeInTheFile(t *testing.T) {
+	config := withUserInFile(t, "p")
+	config.Hooks.Authenticate = func(_ context.Context, a *broker.Attempt) (*broker.Grant, error) {
+		if string(a.Password) != "hook" {
+			return nil, broker.ErrPass
+		}
+		return &broker.Grant{}, nil
+	}
+	resume := func(c *mqtt.Connect) { c.CleanStart = false }
+
+	playWithTrust(t, config, func(k *kit) {
+		k.begin("foreign", mqtt.V5, as(decomposed, "hook")).hangUp()
+		k.begin("own", mqtt.V5, as(decomposed, "p")).hangUp()
+
+		k.agree(everywhere(composed))
+		k.knock("foreign", as(composed, "p"), for1h, resume).gets("CONNACK 00")
+		k.knock("own", as(decomposed, "p"), for1h, resume).gets("CONNACK 00 session present")
+	})
+}
+
 func TestTrustConfirmsARepeatAtQoS2WithoutItsRight(t *testing.T) {
 	playWithTrust(t, broker.Config{}, func(k *kit) {
 		k.agree(robotScope())

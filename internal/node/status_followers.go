@@ -126,13 +126,19 @@ func (h *Host) FollowerMessages() relay.Messages {
 	return h.carrier.Messages()
 }
 
+// ConnectedFollowers returns the followers that report to this node.
+func (h *Host) ConnectedFollowers() []relay.Connected {
+	if h.carrier == nil {
+		return nil
+	}
+	return h.carrier.Followers()
+}
+
 // Followers returns the admitted followers, by number. Like Do, it waits for the applier.
 func (h *Host) Followers() (list []FollowerStatus, err error) {
 	reports := map[int]relay.Connected{}
-	if h.carrier != nil {
-		for _, c := range h.carrier.Followers() {
-			reports[c.Number] = c
-		}
+	for _, c := range h.ConnectedFollowers() {
+		reports[c.Number] = c
 	}
 
 	err = h.Do(func(m *replica.Machine) {

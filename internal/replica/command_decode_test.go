@@ -98,7 +98,9 @@ var sharesSetup = []replica.Command{
 	&replica.Connect{Connection: 7, ClientID: "late", Mark: &replica.Mark{Index: 2, Time: 3}},
 	&replica.Connect{
 		Connection: 8, ClientID: "checked", Will: &replica.Message{Topic: "t", Payload: []byte("p")},
-		WillCheck: &replica.WillCheck{Topic: "u", Retain: true, SentUser: "s", NormalUser: "n", ByFile: true},
+		WillCheck: &replica.WillCheck{
+			Topic: "u", Retain: true, SentUser: "s", NormalUser: "n", ByFile: true, Source: "m", Files: 7, Hidden: true,
+		},
 		WillRules: &replica.RulesVersion{Index: 300},
 	},
 	&replica.DropWill{ClientID: "checked", Index: 500},

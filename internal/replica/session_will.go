@@ -12,14 +12,19 @@ import (
 // WillCheck marks a will that its user's rules must keep permitting. Rules apply to the will as the
 // client sent it, which a hook may have changed since.
 type WillCheck struct {
-	Topic  string // "" if it is unchanged
-	Retain bool
+	Topic string // "" if it is unchanged
 
-	// Other Unicode spellings of Connect.User; "" if they are the same.
+	// Other forms of Connect.User, which may be an alias or another spelling; "" if they are the same.
 	SentUser   string // as the client sent it, which rules fill in for %u
 	NormalUser string // as the cluster stores the user
 
-	ByFile     bool // permissions.toml of its node applies, unless the cluster's rules do
+	// These count only with ByFile.
+	Source string // the source whose ACL file applies; "" for permissions.toml
+	Files  uint32 // a checksum of the files that have permitted the will
+	Hidden bool   // the state has only an alias of the user
+
+	Retain     bool
+	ByFile     bool // a file of its node applies, unless the cluster's rules do
 	NotCluster bool // the rules of a cluster user never apply
 }
 
@@ -34,11 +39,18 @@ const (
 	willCheckEnd
 )
 
+// The flags of the part that follows with willCheckByFile.
+const (
+	willFileSource = 1 << iota
+	willFileHidden
+	willFileEnd
+)
+
 func (c *WillCheck) size() int {
 	if c == nil {
 		return 0
 	}
-	return len(c.Topic) + len(c.SentUser) + len(c.NormalUser)
+	return len(c.Topic) + len(c.SentUser) + len(c.NormalUser) + len(c.Source)
 }
 
 func (c *WillCheck) append(dst []byte) []byte {
@@ -59,7 +71,15 @@ func (c *WillCheck) append(dst []byte) []byte {
 			dst = appendString(dst, text)
 		}
 	}
-	return dst
+	if !c.ByFile {
+		return dst
+	}
+
+	dst = append(dst, bit(c.Source != "", willFileSource)|bit(c.Hidden, willFileHidden))
+	if c.Source != "" {
+		dst = appendString(dst, c.Source)
+	}
+	return appendNumbers(dst, uint64(c.Files))
 }
 
 func (d *decoder) willCheck() *WillCheck {
@@ -76,6 +96,13 @@ func (d *decoder) willCheck() *WillCheck {
 	}
 	c.SentUser = d.user(flags&willCheckSentUser != 0)
 	c.NormalUser = d.user(flags&willCheckNormalUser != 0)
+
+	if c.ByFile {
+		flags = d.flags(willFileEnd)
+		c.Hidden = flags&willFileHidden != 0
+		c.Source = d.user(flags&willFileSource != 0)
+		c.Files = d.uint32()
+	}
 	return c
 }
 

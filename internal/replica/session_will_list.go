@@ -67,9 +67,10 @@ type CheckedWill struct {
 	QoS      byte
 	Retain   bool
 
-	ByFile     bool // as in WillCheck
-	NotCluster bool
-	Drop       DropWill // discards it; Drop.Node is the node of its connection
+	Owner   string // the session's user, which may be an alias or another spelling of User
+	Delayed bool
+	Check   WillCheck
+	Drop    DropWill // discards it; Drop.Node is the node of its connection
 }
 
 func (w *checkedWill) view(m *Machine) CheckedWill {
@@ -80,14 +81,15 @@ func (w *checkedWill) view(m *Machine) CheckedWill {
 	}
 
 	return CheckedWill{
-		ClientID:   s.client,
-		User:       cmp.Or(w.check.SentUser, s.user),
-		Topic:      cmp.Or(w.check.Topic, s.will.Topic),
-		QoS:        s.will.QoS,
-		Retain:     w.check.Retain,
-		ByFile:     w.check.ByFile,
-		NotCluster: w.check.NotCluster,
-		Drop:       drop,
+		ClientID: s.client,
+		User:     cmp.Or(w.check.SentUser, s.user),
+		Topic:    cmp.Or(w.check.Topic, s.will.Topic),
+		QoS:      s.will.QoS,
+		Retain:   w.check.Retain,
+		Owner:    s.user,
+		Delayed:  s.willDelay > 0,
+		Check:    w.check,
+		Drop:     drop,
 	}
 }
 
@@ -125,7 +127,7 @@ func (m *Machine) CheckedWillsOfUser(user string) iter.Seq[CheckedWill] {
 	}
 }
 
-// RespelledWills is CheckedWills for the sessions whose user is not in the usual spelling.
+// RespelledWills is CheckedWills for the sessions whose user is an alias or an unusual spelling.
 func (m *Machine) RespelledWills(yield func(CheckedWill) bool) {
 	m.yieldWills(m.accounts.respelledWills, yield)
 }

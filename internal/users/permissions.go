@@ -81,6 +81,9 @@ func (s *Store) Permissions() (byUser map[string]*Rules, others *Rules) {
 	return maps.Clone(p.users), p.others
 }
 
+// PermissionsText returns the text of permissions.toml that is in force. It must not be changed.
+func (s *Store) PermissionsText() []byte { return s.permissions.Load().text }
+
 func parsePermissions(path string, data []byte) (*permissions, error) {
 	var f permissionsFile
 	if err := tomlfile.Decode(path, data, &f); err != nil {

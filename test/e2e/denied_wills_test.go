@@ -1,9 +1,9 @@
 package e2e
 
 import (
+	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -11,20 +11,27 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 func TestNewRulesDropTheWillsOfPasswordLogins(t *testing.T) {
 	password, hash := users.NewSecret()
+	passwords, acl := filepath.Join(t.TempDir(), "passwords"), filepath.Join(t.TempDir(), "acl")
+	replaceFile(t, passwords, "hatch:"+hash)
+	replaceFile(t, acl, "user hatch\ntopic #")
+
+	// A name that contains its password is hidden.
 	c := cluster.New(t, cluster.Config{Nodes: 1, Files: map[string]string{
-		"users.toml": users.Record("door", hash) + users.Record("watcher", hash),
+		"users.toml": users.Record("door", hash) + users.Record("door-"+password, hash) + users.Record("watcher", hash),
+		"foxmq.toml": fmt.Sprintf("[[source]]\ntype = 'mosquitto'\npassword-file = %q\nacl-file = %q", passwords, acl),
 	}})
 	node := c.Nodes[0]
 	awaitFeature(t, c, level.DeniedWills)
 
-	for _, user := range []string{"gate", "tu\u0308r"} {
-		t.Run(user, func(t *testing.T) {
+	for kind, user := range map[string]string{"cluster": "gate", "NFD": "tu\u0308r", "hidden": "gate-" + password} {
+		t.Run(kind, func(t *testing.T) {
 			operate(t, node, "user", "add", "--cluster", user, password)
 			operate(t, node, "user", "permit", "--cluster", user, "all #")
 			expectDroppedWills(t, node, user, password, func(denied string) {
@@ -34,11 +41,55 @@ func TestNewRulesDropTheWillsOfPasswordLogins(t *testing.T) {
 		})
 	}
 
-	t.Run("file", func(t *testing.T) {
-		expectDroppedWills(t, node, "door", password, func(denied string) {
-			rules := []byte("[[permissions.door.topic]]\nfilter = '" + denied + "'\n")
-			kit.Must(t, os.WriteFile(filepath.Join(c.Dir(), "permissions.toml"), rules, 0o600))
+	for kind, user := range map[string]string{"file": "door", "hidden in the file": "door-" + password} {
+		t.Run(kind, func(t *testing.T) {
+			expectDroppedWills(t, node, user, password, func(denied string) {
+				rules := fmt.Sprintf("[[permissions.%s.topic]]\nfilter = %q", user, denied)
+				replaceFile(t, filepath.Join(c.Dir(), "permissions.toml"), rules)
+			})
 		})
+	}
+
+	t.Run("Mosquitto", func(t *testing.T) {
+		expectDroppedWills(t, node, "hatch", password, func(denied string) {
+			replaceFile(t, acl, "user hatch\ntopic #\ntopic deny "+denied)
+		})
+	})
+}
+
+func TestANewFileDropsTheWillsOfANodeThatIsAway(t *testing.T) {
+	t.Parallel()
+	c := cluster.New(t, cluster.Config{Nodes: 1, Followers: 1, Flags: []string{"--node-timeout=0"}})
+	member := c.Nodes[0]
+	awaitFeature(t, c, level.DeniedWills)
+
+	for _, id := range []string{"vault", "door"} {
+		kit.Connect(t, c.Nodes[1].MQTT, mqtt.Connect{ClientID: id, SessionExpiry: 3600, Will: &mqtt.Will{Topic: id}})
+	}
+	watcher := kit.Connect(t, member.MQTT, mqtt.Connect{CleanStart: true})
+	watcher.Subscribe("#", 0)
+
+	c.Kill(1)
+	replaceFile(t, filepath.Join(c.Dir(), "permissions.toml"),
+		"[[permissions.'*'.topic]]\nfilter = 'vault'\nallowed = ['subscribe']")
+	awaitDroppedWill(t, member, "vault")
+
+	c.Restart(1)
+	if p, ok := watcher.MustNext().(*mqtt.Publish); !ok || p.Topic != "door" {
+		t.Errorf("the first will is %v", p)
+	}
+}
+
+func replaceFile(t *testing.T, path, text string) {
+	t.Helper()
+	kit.Must(t, files.Write(files.File{Path: path, Data: []byte(text + "\n"), Mode: 0o600}))
+}
+
+func awaitDroppedWill(t *testing.T, node *cluster.Node, id string) {
+	t.Helper()
+	kit.Await(t, "the will of "+id+" is dropped", func() bool {
+		code, session := node.Request(node.Token(), http.MethodGet, "/v1/clients/"+url.PathEscape(id), nil)
+		return code == http.StatusOK && !strings.Contains(string(session), `"will":`)
 	})
 }
 
@@ -62,12 +113,8 @@ func expectDroppedWills(t *testing.T, node *cluster.Node, user, password string,
 	present := connect(user, "present", &mqtt.Will{Topic: "vault/present"})
 
 	deny("vault/#")
-	for _, id := range []string{absent[0], "present"} {
-		kit.Await(t, "the will of "+id+" is dropped", func() bool {
-			code, session := node.Request(node.Token(), http.MethodGet, "/v1/clients/"+url.PathEscape(id), nil)
-			return code == http.StatusOK && !strings.Contains(string(session), `"will":`)
-		})
-	}
+	awaitDroppedWill(t, node, absent[0])
+	awaitDroppedWill(t, node, "present")
 	present.Subscribe("door/"+user, 0) // it keeps its connection and its other rights
 
 	deny("cellar")

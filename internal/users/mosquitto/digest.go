@@ -13,7 +13,7 @@ import (
 // passwords, nor on comments or the order of the users.
 func (f *Files) Digest() []byte {
 	h := sha256.New()
-	fmt.Fprintf(h, "%q\n", slices.Sorted(maps.Keys(f.logins.Load().hashes)))
+	fmt.Fprintf(h, "%q\n", f.Users())
 
 	if a := f.rights.Load(); a != nil {
 		a.anonymous.describe(h, "anonymous")

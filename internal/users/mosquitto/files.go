@@ -12,6 +12,8 @@ package mosquitto
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -105,6 +107,9 @@ func (f *Files) User(name string) (h *passwords.Hash, listed, known bool) {
 	}
 	return l.decoy, listed, false
 }
+
+// Users returns the names in the password file, sorted.
+func (f *Files) Users() []string { return slices.Sorted(maps.Keys(f.logins.Load().hashes)) }
 
 // Rules returns a client's rules as arguments for users.NewRules. Without an ACL file they allow
 // everything. The anonymous user is "".

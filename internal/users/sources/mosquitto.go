@@ -98,6 +98,29 @@ func (m *mosquittoSource) recheck(l *Login, proven *passwords.Hash) (*Grant, err
 	return &Grant{Rules: rules, Superuser: open, hash: proven}, nil
 }
 
+// MosquittoRules returns a client's rules in the ACL file of a source, or nil if there is no such source.
+func (s *Sources) MosquittoRules(source, user, client string) (rules *users.Rules) {
+	for _, m := range s.all() {
+		if l, ok := m.source.(*mosquittoSource); ok && m.name == source {
+			list, open := l.files.Rules(user, client)
+			if g, err := m.complete(&Grant{Rules: list, Superuser: open}); err == nil {
+				rules, _ = users.NewRules(g.Rules, !g.Closed) // complete has checked them
+			}
+		}
+	}
+	return rules
+}
+
+// MosquittoUsers returns the names in all password files.
+func (s *Sources) MosquittoUsers() (names []string) {
+	for _, m := range s.all() {
+		if l, ok := m.source.(*mosquittoSource); ok {
+			names = append(names, l.files.Users()...)
+		}
+	}
+	return names
+}
+
 // Account is a client that has logged in through a mosquittoSource. It has the rights that the
 // files currently give it. If the source has been removed from the settings, the client keeps its
 // last rights. The methods are safe for concurrent use.
@@ -160,6 +183,9 @@ func (a *Account) current() *rights {
 	a.rights.Store(r)
 	return r
 }
+
+// Source returns the name of the account's source.
+func (a *Account) Source() string { return a.source }
 
 // Stands reports whether the client could still log in.
 func (a *Account) Stands() bool { return a.current().stands }

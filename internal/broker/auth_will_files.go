@@ -1,0 +1,176 @@
+package broker
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/users/replicated"
+	"github.com/foxmq/foxmq/internal/util/fair"
+	"github.com/foxmq/foxmq/internal/util/logging"
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+// Each node has its own files, and judges the wills that it has permitted. While a node is away,
+// the members stand in for it. Since nodes may differ on purpose, a member judges only wills that
+// were permitted by files that it has had too.
+
+// RuleFiles are permissions.toml and the ACL files of sources. The methods must not block.
+type RuleFiles interface {
+	// Checksum is equal on nodes that have the same files.
+	Checksum() uint32
+	// Rules returns a client's rules in a source's file, or for "" in permissions.toml. The result
+	// is nil if there is no such source.
+	Rules(source, user, client string) *users.Rules
+	// Users returns the names in the password files.
+	Users() []string
+	// Present returns the nodes that are connected to this one, and so apply their files themselves.
+	// The result standsIn is false on a follower.
+	Present() (nodes map[int]bool, standsIn bool)
+}
+
+// maxFormerFiles is how many earlier checksums of its files a node remembers.
+const maxFormerFiles = 1024
+
+// followsFile reports whether the client's own rights are those of a file, and names its source.
+func (c *client) followsFile() (source string, follows bool) {
+	var login, rights any = c.first.login, c.first.rights
+	if guest, ok := login.(*replicated.Guest); ok {
+		login, rights = guest.Own(), guest.Own()
+	}
+	if account, ok := login.(interface{ Source() string }); ok {
+		return account.Source(), len(account.Source()) <= replica.MaxUser
+	}
+
+	_, follows = rights.(*users.Store)
+	return "", follows
+}
+
+// FilesChanged is UsersChanged for a change that may include Config.RuleFiles.
+func (b *Broker) FilesChanged() {
+	b.UsersChanged()
+	b.reviews.fileChanged.Raise()
+}
+
+// fileReviewer drops the wills that the files deny. It belongs to followFiles.
+type fileReviewer struct {
+	broker *Broker
+	files  RuleFiles
+
+	former   []uint32 // earlier checksums of the files, the oldest first
+	present  map[int]bool
+	standsIn bool
+	byAlias  map[string]string // the files' users; nil until a will needs them
+}
+
+// followFiles reviews wills when the files change or a node leaves, until ctx ends.
+func (b *Broker) followFiles(ctx context.Context) {
+	r := &fileReviewer{broker: b, files: b.config.RuleFiles}
+	if r.files == nil {
+		return
+	}
+	r.review(ctx) // the files may have changed while the node was stopped
+
+	for {
+		var poll <-chan time.Time
+		if len(r.former) > 0 {
+			poll = time.After(pace.Next(time.Second))
+		}
+
+		select {
+		case <-ctx.Done():
+			return
+		case <-b.reviews.fileChanged:
+			r.noteFiles()
+			r.noteNodes()
+			r.review(ctx)
+		case <-poll:
+			if r.noteNodes() {
+				r.review(ctx)
+			}
+		}
+	}
+}
+
+func (r *fileReviewer) noteFiles() {
+	r.byAlias = nil
+
+	now := r.files.Checksum()
+	if before := r.broker.reviews.files.Swap(now); before != now {
+		r.former = append(r.former, before)
+		r.former = r.former[max(0, len(r.former)-maxFormerFiles):]
+	}
+}
+
+// noteNodes reports whether this node stands in for more nodes than before.
+func (r *fileReviewer) noteNodes() (more bool) {
+	present, standsIn := r.files.Present()
+	standsIn = standsIn && !r.broker.config.State.Stalled() // otherwise this may be the one that is away
+
+	more = !r.standsIn
+	for node := range r.present {
+		more = more || !present[node]
+	}
+
+	r.present = present
+	r.standsIn = standsIn
+	return more && standsIn
+}
+
+func (r *fileReviewer) review(ctx context.Context) {
+	b := r.broker
+	self := b.config.Node()
+
+	var wills []replica.CheckedWill
+	_ = b.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
+		for w := range m.CheckedWills {
+			if w.Check.ByFile && r.judges(self, w) {
+				wills = append(wills, w)
+			}
+		}
+	})
+
+	judge := willJudge{owner: &client{broker: b}}
+	for _, w := range wills {
+		if r.denies(judge, w) && b.mayDropWill(w) {
+			_ = b.config.Stream.Submit(ctx, fair.Key{}, new(w.Drop), replica.Token{}) // fails only if the node stops
+		}
+	}
+}
+
+// judges reports whether a will is for this node to review.
+func (r *fileReviewer) judges(self int, w replica.CheckedWill) bool {
+	node := int(w.Drop.Node)
+	if node == self {
+		return w.Delayed // the others end with their connection, which recheckWill covers
+	}
+	return r.standsIn && !r.present[node] && slices.Contains(r.former, w.Check.Files)
+}
+
+func (r *fileReviewer) denies(judge willJudge, w replica.CheckedWill) bool {
+	if w.Check.Hidden {
+		w.User = r.userOf(w.Owner)
+		if w.User == "" {
+			return false
+		}
+	}
+	if !w.Check.NotCluster && r.broker.config.ClusterRules(w.User) != nil {
+		return false
+	}
+
+	rules := r.files.Rules(w.Check.Source, w.User, w.ClientID)
+	return rules != nil && judge.deniesBy(rules, w)
+}
+
+// userOf returns the user of a password file that has an alias, or "".
+func (r *fileReviewer) userOf(alias string) string {
+	if r.byAlias == nil {
+		r.byAlias = map[string]string{}
+		for _, name := range r.files.Users() {
+			r.byAlias[logging.Alias(name)] = name
+		}
+	}
+	return r.byAlias[alias]
+}

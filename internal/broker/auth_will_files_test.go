@@ -1,0 +1,63 @@
+package broker_test
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/users"
+)
+
+// closedFiles deny everything. Member 2 is present until it is marked as away.
+type closedFiles struct {
+	checksum atomic.Uint32
+	away     atomic.Bool
+}
+
+func (f *closedFiles) Checksum() uint32                { return f.checksum.Load() }
+func (*closedFiles) Rules(_, _, _ string) *users.Rules { return &users.Rules{} }
+func (*closedFiles) Users() []string                   { return nil }
+
+func (f *closedFiles) Present() (map[int]bool, bool) {
+	if f.away.Load() {
+		return nil, true
+	}
+	return map[int]bool{2: true}, true
+}
+
+func TestAMemberJudgesOnlyWillsOfAbsentNodesThatHadItsFiles(t *testing.T) {
+	const shared, foreign, changed = 1, 2, 3
+	files := &closedFiles{}
+	files.checksum.Store(shared)
+	config := broker.Config{RuleFiles: files, ClusterRules: func(string) *users.Rules { return nil }}
+
+	playAgreement(t, config, func(k *kit) {
+		expectWills := func(want string) {
+			time.Sleep(3 * time.Second)
+			kept := map[string]string{}
+			_ = k.stream.Do(func(m *replica.Machine) {
+				for w := range m.CheckedWills {
+					kept[w.ClientID] = w.ClientID
+				}
+			})
+			if kept["a"]+kept["b"] != want {
+				t.Errorf("the wills of %v are kept, want those of %s", kept, want)
+			}
+		}
+		for i, checksum := range []uint32{shared, foreign} {
+			k.stream.from(2, uint64(i), &replica.Connect{
+				Connection: uint64(i + 1), ClientID: "ab"[i : i+1], Will: &replica.Message{Topic: "t"},
+				WillCheck: &replica.WillCheck{ByFile: true, Files: checksum},
+			})
+		}
+
+		files.checksum.Store(changed)
+		k.broker.FilesChanged()
+		expectWills("ab")
+
+		files.away.Store(true)
+		expectWills("b")
+	})
+}
