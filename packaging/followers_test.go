@@ -53,6 +53,31 @@ func TestFollowersLackTheMembersToken(t *testing.T) {
 	}
 }
 
+func TestFollowersGetATokenIfTheOperatorsSecretHasNone(t *testing.T) {
+	const members = "the-token-of-the-members"
+	s := startAPIServer(t)
+	s.putSecret("foxmq", map[string][]byte{"address-book.toml": {1}, "key_0.pem": {1}})
+	s.putSecret("ours", map[string][]byte{"admin-token": []byte(members)})
+	must(t, s.helm(t, "install", "foxmq", chart,
+		"--set", "members=1,followers=1,prometheus.enabled=true,prometheus.secretName=ours"))
+
+	var followers appsv1.Deployment
+	if !s.get(t, "deployments/foxmq-followers", &followers) {
+		t.Fatal("there is no Deployment")
+	}
+
+	var token string
+	for _, e := range followers.Spec.Template.Spec.Containers[0].Env {
+		if e.Name == "FOXMQ_ADMIN_TOKEN" {
+			from := e.ValueFrom.SecretKeyRef
+			token = string(s.secret(t, from.Name)[from.Key])
+		}
+	}
+	if token == "" || token == members {
+		t.Errorf("the followers have the token %q", token)
+	}
+}
+
 func TestFollowersAreOff(t *testing.T) {
 	for _, values := range []string{"members=4", "followers=null", "followers=2,maintenance=true"} {
 		if strings.Contains(string(helm(t, "template", "foxmq", chart, "--set", values)), "kind: Deployment") {

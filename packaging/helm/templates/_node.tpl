@@ -53,7 +53,7 @@ spec:
         - {name: FOXMQ_ADMIN_ADDR, value: "0.0.0.0:9883"}
         - name: FOXMQ_ADMIN_TOKEN
           valueFrom:
-            secretKeyRef: {name: {{ include "foxmq.tokens" . }}, key: {{ ternary (include "foxmq.followerToken" .) "admin-token" .follower }}}
+            secretKeyRef: {{ include "foxmq.adminToken" . }}
         {{- if $prometheus.tlsConfig }}
         - {name: FOXMQ_ADMIN_TLS, value: "true"}
         {{- end }}
