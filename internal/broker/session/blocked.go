@@ -32,13 +32,13 @@ func (s *Session[M]) hasRoomFor(e *Entry[M]) bool {
 	}
 }
 
-// rival returns the flight that has the packet identifier of the next message, or nil.
+// rival returns the flight that has or reserves the packet identifier of the next message, or nil.
 func (s *Session[M]) rival() *flight {
 	head := s.Head()
 	if head == nil || !head.Numbered || head.QoS == 0 || !s.out.persistent() {
 		return nil
 	}
-	return s.out.flights.holder(PacketID(head.Number))
+	return s.out.flights.rival(PacketID(head.Number), begin(head))
 }
 
 // StopWaiting is for a client that has acknowledged nothing for a while. If the next message is at

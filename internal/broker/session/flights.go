@@ -28,19 +28,21 @@ type flights struct {
 	list       container.FIFO[flight]
 	stragglers *stragglers // the other flights; nil if there are none
 	completed  uint64      // the highest delivery number that the client has completed
+
+	reserved map[uint16][]uint64 // delivery numbers by identifier, or nil; see reserveFormerIDs
 }
 
 // idFor returns the packet identifier for a delivery that begins in the state, or 0 if it must wait.
 func (f *flights) idFor(number uint64, state progress) uint16 {
 	id := PacketID(number)
-	if f.stragglers == nil && f.covers(number) {
+	if f.stragglers == nil && f.reserved == nil && f.covers(number) {
 		return id
 	}
 
-	switch holder := f.holder(id); {
-	case holder == nil:
+	switch rival := f.rival(id, state); {
+	case rival == nil:
 		return id
-	case state == awaitsAck && f.passedOver(holder):
+	case state == awaitsAck && f.passedOver(rival):
 		return f.borrow(number)
 	}
 	return 0

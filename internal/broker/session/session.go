@@ -229,6 +229,9 @@ func (s *Session[M]) Pop(now int64, sending *Sending[M]) bool {
 		if head.Numbered {
 			s.unsent = max(s.unsent, head.Number+1)
 		}
+		if head.Again && head.QoS == 1 && s.out.persistent() {
+			s.out.flights.reserveFormerIDs(head.Number, sending.PacketID)
+		}
 	case head.Numbered:
 		s.out.skip(head.Number)
 		s.report.Done = append(s.report.Done, head.Number)

@@ -54,13 +54,69 @@ func (f *flights) passedOver(one *flight) bool {
 	return one.state.awaitsClient() && f.completed >= one.number+farBehind
 }
 
-// borrow returns a free packet identifier for a delivery, or 0 if there is none. It begins with the
-// one that is furthest from those of the deliveries before and after.
+// spareID returns the identifier that a delivery borrows if that is free. It is far from those of the
+// deliveries before and after, and differs between deliveries that have the same PacketID.
+func spareID(number uint64) uint16 {
+	const stride = 1025 // clears a whole run of unacknowledged messages
+	lap := max(number/identifiers, 1) - 1
+	return PacketID(number + identifiers/2 + lap*stride%farBehind)
+}
+
+// borrow returns a free packet identifier for a delivery, or 0 if there is none.
 func (f *flights) borrow(number uint64) uint16 {
-	for i := range uint64(identifiers) {
-		if id := PacketID(number + identifiers/2 + i); f.holder(id) == nil {
+	id := spareID(number)
+	for range identifiers {
+		if f.rival(id, awaitsAck) == nil {
 			return id
 		}
+		id = id%identifiers + 1
 	}
 	return 0
+}
+
+// reserveFormerIDs is for a message at QoS 1 that is sent again with the identifier id. An earlier
+// connection may have used another one, and a late PUBACK with that must complete no other message.
+func (f *flights) reserveFormerIDs(number uint64, id uint16) {
+	if number < identifiers {
+		return // nothing so early has borrowed
+	}
+	if f.reserved == nil {
+		f.reserved = map[uint16][]uint64{}
+	}
+
+	for _, former := range [...]uint16{PacketID(number), spareID(number)} {
+		if former != id {
+			f.reserved[former] = append(f.reserved[former], number)
+		}
+	}
+}
+
+// freeFormerIDs undoes reserveFormerIDs when the client has acknowledged the message. A PUBACK for
+// the earlier copy would have come first [MQTT-4.6.0-2].
+func (f *flights) freeFormerIDs(number uint64) {
+	if f.reserved == nil {
+		return
+	}
+
+	for _, former := range [...]uint16{PacketID(number), spareID(number)} {
+		f.reserved[former] = slices.DeleteFunc(f.reserved[former], func(n uint64) bool { return n == number })
+		if len(f.reserved[former]) == 0 {
+			delete(f.reserved, former)
+		}
+	}
+	if len(f.reserved) == 0 {
+		f.reserved = nil
+	}
+}
+
+// rival returns the flight that keeps an identifier from a delivery that begins in the state, or nil.
+// A PUBACK cannot complete a message at QoS 2, so reservations do not apply to those.
+func (f *flights) rival(id uint16, state progress) *flight {
+	if holder := f.holder(id); holder != nil {
+		return holder
+	}
+	if numbers := f.reserved[id]; len(numbers) > 0 && state == awaitsAck {
+		return f.at(numbers[0])
+	}
+	return nil
 }

@@ -50,3 +50,44 @@ func TestIdentifiersStayUniqueAroundUnacknowledgedMessages(t *testing.T) {
 		acknowledge(f.PacketID, held[f.PacketID])
 	}
 }
+
+// A client may acknowledge on its new connection what it got on the old one.
+func TestALateAckForABorrowedIdentifierCompletesNoOtherMessage(t *testing.T) {
+	limits := session.Limits{Send: 16, QueueMessages: 1, QueueBytes: 1}
+	const borrower = 65535
+
+	old := session.NewPersistent[string](limits, 0)
+	old.Push(numbered("m1", 0))
+	pop(old, 0)
+	old.Push(numbered("m1", borrower))
+	old.StopWaiting()
+	borrowed, _ := pop(old, 0)
+
+	// Message 0 was acknowledged meanwhile, so the borrower comes again with its own identifier.
+	s := session.NewPersistent[string](limits, borrower+1)
+	again := numbered("m1", borrower)
+	again.Again = true
+	s.Push(again)
+	resent, _ := pop(s, 0)
+	if borrowed.PacketID == 0 || borrowed.PacketID == resent.PacketID {
+		t.Fatalf("the identifiers are %d and %d", borrowed.PacketID, resent.PacketID)
+	}
+
+	for number := uint64(borrower + 1); number < 3*borrower; number++ {
+		s.Push(numbered("m1", number))
+		sent, ok := pop(s, 0)
+		switch {
+		case !ok:
+			t.Fatalf("message %d waits", number)
+		case number < 2*borrower && s.PubAck(borrowed.PacketID) == nil:
+			t.Fatalf("the late PUBACK completes message %d", number)
+		case number == 2*borrower:
+			_ = s.PubAck(resent.PacketID)
+		case number > 2*borrower && sent.PacketID != session.PacketID(number):
+			t.Fatalf("the identifier of message %d is still reserved", number)
+		}
+
+		_ = s.PubAck(sent.PacketID)
+		s.Reported(s.Report())
+	}
+}

@@ -110,6 +110,7 @@ func (w *window) close(id uint16, state *progress) (number uint64, numbered bool
 		*state = finished
 		number = w.flights.number(id)
 		w.flights.completed = max(w.flights.completed, number)
+		w.flights.freeFormerIDs(number)
 		return number, true
 	}
 
