@@ -167,6 +167,9 @@ func (b *Broker) Order(ctx context.Context, from fair.Key, commands ...replica.C
 	}
 	s := &commandBatch{outcomes: make([]replica.Outcome, 0, len(commands)), ordered: make(chan struct{})}
 	for _, cmd := range commands {
+		if imported, ok := cmd.(*replica.Import); ok {
+			imported.Expected = b.expected(imported.Arrived)
+		}
 		if err := b.config.Stream.Submit(ctx, from, timely.Attach(ctx, cmd), replica.Token{Owner: s}); err != nil {
 			return nil, err
 		}

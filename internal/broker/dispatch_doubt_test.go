@@ -208,6 +208,49 @@ func TestAPublishDoesNotAgeWhenConsensusTimeMakesUpForAStandstill(t *testing.T) 
 	}
 }
 
+func TestAMessageStoredInAStandstillLivesForItsInterval(t *testing.T) {
+	persistent := func(c *mqtt.Connect) {
+		c.SessionExpiry = 600
+		c.CleanStart = false
+	}
+
+	for _, filter := range []string{"+", "$share/g/+", "$queue/q/+", "retained"} {
+		for _, behindLater := range []time.Duration{0, outOfRange / 2, outOfRange} {
+			playAgreement(t, broker.Config{MaxSessionExpiry: time.Hour}, func(k *kit) {
+				pub := k.join("pub", mqtt.V5)
+				sub := k.join("sub", mqtt.V5, persistent)
+				sub.ask(1, mqtt.Subscription{Filter: filter, QoS: 1})
+				sub.gets("SUBACK #1 01")
+				sub.send(&mqtt.Disconnect{})
+				k.settle()
+
+				k.stream.stopClocks(outOfRange)
+				k.stream.resume()
+				for name, seconds := range map[string]uint32{"short": 3, "lasting": 8} {
+					pub.send(&mqtt.Publish{
+						Topic: name, Payload: []byte("x"), QoS: 1, PacketID: 1,
+						Retain: true, HasExpiry: true, Expiry: seconds,
+					})
+					pub.gets("PUBACK #1")
+				}
+
+				time.Sleep(5 * time.Second)
+				_ = k.stream.Do(func(*replica.Machine) { k.stream.behind = behindLater })
+				sub = k.knock("sub", persistent)
+				if filter == "retained" {
+					sub.ask(2, mqtt.Subscription{Filter: "+"})
+				}
+
+				time.Sleep(time.Second / 4)
+				got := strings.Join(sub.take(), "; ")
+				if !strings.Contains(got, "PUBLISH lasting") || strings.Contains(got, "PUBLISH short") {
+					k.t.Errorf("%s, with time %v behind: the subscriber got %s", filter, behindLater, got)
+				}
+			})
+		}
+	}
+}
+
 func TestAFreshMessageSurvivesALongDoubt(t *testing.T) {
 	for _, stalls := range []bool{false, true} {
 		forEachWay(t, func(k *kit, sub *peer, name string) {

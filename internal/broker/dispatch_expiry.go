@@ -52,6 +52,16 @@ func (b *Broker) markArrival(p *replica.Publish) {
 	case p.Arrived == 0:
 		p.Arrived = b.Arrival(0)
 	}
+	p.Expected = b.expected(p.Arrived)
+}
+
+// expected returns replica.Publish.Expected for a command with the given Arrived.
+func (b *Broker) expected(arrived int64) int64 {
+	if arrived == 0 {
+		return 0
+	}
+	estimate := b.clock.read()
+	return max(0, min(arrived, estimate.Expected(b.elapsed())))
 }
 
 // countExpired counts a message that has expired before it was ordered, on the node where it waited.
@@ -74,8 +84,11 @@ func (d *dispatcher) setExpiry(e *session.Entry[outgoing], ordered, now int64) {
 	}
 
 	ordered += d.clock.gaps
-	age := max(0, d.clock.estimate.Earliest(now)-ordered)
-	e.Expires = max(1, now+interval-age)
+	age := d.clock.estimate.Earliest(now) - ordered
+	if lag := m.Lag(); lag > 0 { // consensus time may have jumped since, to make up for that
+		age = min(age, d.clock.estimate.Expected(now)-ordered-lag)
+	}
+	e.Expires = max(1, now+interval-max(0, age))
 
 	doubted := d.clock.doubts.last.Load()
 	if doubted == 0 {

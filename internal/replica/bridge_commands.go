@@ -82,8 +82,9 @@ type Import struct {
 	// Full if it cannot be retained, unless it deletes an older value (see removeOutdated).
 	Refresh Refresh
 	Since   uint64 // with Refresh: the index at which the bridge lost contact with the remote system
-	Arrived int64  // as in Publish
 	Message Message
+
+	Arrived, Expected int64 // as in Publish
 }
 
 // growth returns the counted bytes that the command adds.
@@ -237,7 +238,7 @@ func (c *Import) apply(m *Machine, res *Result) Outcome {
 	b.publisher.account = m.accounts.pin(Holder{BridgeHolder, b.Name})
 	defer m.accounts.unpin(b.publisher.account)
 	c.Message.Sender = m.senderOf(&b.publisher)
-	m.deductWait(&c.Message, c.Arrived)
+	m.deductWait(&c.Message, c.Arrived, c.Expected)
 	msg := new(c.Message) // a stored pointer into c would keep the whole command in memory
 	if msg.Retain && !m.retain(&b.publisher, msg, 0) {
 		if m.removeOutdated(&b.publisher, msg.Topic) {

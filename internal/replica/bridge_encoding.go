@@ -56,7 +56,7 @@ func (c *SteerBridge) Append(dst []byte) []byte {
 
 // Append implements Command.
 func (c *Import) Append(dst []byte) []byte {
-	dst = appendArrival(dst, c.Arrived)
+	dst = appendArrival(dst, c.Arrived, c.Expected)
 	dst = append(dst, kindImport)
 	dst = appendString(dst, c.Name)
 	dst = appendNumbers(dst, c.Term)

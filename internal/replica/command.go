@@ -109,6 +109,9 @@ type Publish struct {
 	// Arrived is a consensus time by which the node had the PUBLISH (publish_arrival.go), or 0. It
 	// needs level.ArrivalTimes.
 	Arrived int64
+	// Expected is a time that consensus time would have reached by then without standstills, or 0.
+	// It is at most Arrived.
+	Expected int64
 }
 
 // Release is a PUBREL in a persistent session. The packet identifier may then be used for another

@@ -59,20 +59,26 @@ func (c *Before) apply(m *Machine, res *Result) Outcome {
 // withoutTime returns an encoded command without the deadline or arrival time that may precede it.
 // Its first byte then tells what it does.
 func (m *Machine) withoutTime(command []byte) []byte {
+	numbers := 1
 	switch {
 	case len(command) == 0:
 		return command
 	case command[0] == kindBefore && m.level >= level.Deadlines:
 	case command[0] == kindArrived && m.level >= level.ArrivalTimes:
+		numbers = 2
 	default:
 		return command
 	}
 
-	_, length := binary.Uvarint(command[1:])
-	if length <= 0 || 1+length == len(command) {
-		return command
+	rest := command[1:]
+	for range numbers {
+		_, length := binary.Uvarint(rest)
+		if length <= 0 || length == len(rest) {
+			return command
+		}
+		rest = rest[length:]
 	}
-	return command[1+length:]
+	return rest
 }
 
 // kindOf returns the first byte of withoutTime, or 0 for an empty command.

@@ -367,7 +367,7 @@ func (d *decoder) connection() uint64 {
 
 // message reads the rest of the input as a message into m.
 func (d *decoder) message(m *Message) {
-	flags := d.flags(flagsEnd)
+	flags := d.Byte()
 	d.check(flags&3 != 3, "QoS 3 is invalid")
 	m.QoS = flags & 3
 	m.Retain = flags&flagRetain != 0
@@ -385,6 +385,11 @@ func (d *decoder) message(m *Message) {
 	}
 	if m.HasExpiry {
 		m.Expiry = d.uint32()
+	}
+	if flags&flagLag != 0 {
+		d.require(level.ArrivalTimes)
+		m.lag = d.Byte()
+		d.check(m.lag > 0, "the flag for a lag is set, but the lag is zero")
 	}
 	var properties []byte
 	if flags&flagProperties != 0 {

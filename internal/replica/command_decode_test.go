@@ -56,7 +56,7 @@ var commands = []replica.Command{
 	&replica.Ack{Connection: 1, Received: []uint64{5}, Done: []uint64{4, 1<<64 - 2}},
 	&replica.Tick{},
 	&replica.Before{Deadline: 1 << 60, Command: &replica.Disconnect{ClientID: "c"}},
-	&replica.Publish{Connection: 1, Arrived: 1 << 60, Message: parseMessage("t:p:expiry=3")},
+	&replica.Publish{Connection: 1, Arrived: 1 << 60, Expected: 1 << 59, Message: parseMessage("t:p:expiry=3")},
 	&replica.Ban{Target: target(replica.BanClient, "ключ"), Seconds: 1<<32 - 1, Reason: "sends nonsense"},
 	&replica.Ban{Target: target(replica.BanUser, "alice")},
 	&replica.Ban{Target: target(replica.BanAddress, "192.0.2.7"), Seconds: 3600},

@@ -85,7 +85,7 @@ const (
 	flagProperties
 	flagDirect
 	flagSender
-	flagsEnd
+	flagLag
 )
 
 // The flags of a Connect's encoding.
@@ -134,7 +134,7 @@ func (h Header) Append(dst []byte) []byte {
 
 // Append implements Command.
 func (p *Publish) Append(dst []byte) []byte {
-	dst = appendArrival(dst, p.Arrived)
+	dst = appendArrival(dst, p.Arrived, p.Expected)
 	dst = p.Instructions.appendPrefix(dst)
 	if p.PacketID == 0 {
 		dst = appendHead(dst, kindPublish, p.Connection)
@@ -290,7 +290,8 @@ func (m *Message) append(dst []byte) []byte {
 		bit(m.HasExpiry, flagExpiry) |
 		bit(len(m.Properties) > 0, flagProperties) |
 		bit(m.Direct, flagDirect) |
-		bit(m.Sender != nil, flagSender)
+		bit(m.Sender != nil, flagSender) |
+		bit(m.lag > 0, flagLag)
 
 	dst = append(dst, flags)
 	dst = appendString(dst, m.Topic)
@@ -299,6 +300,9 @@ func (m *Message) append(dst []byte) []byte {
 	}
 	if m.HasExpiry {
 		dst = binary.AppendUvarint(dst, uint64(m.Expiry))
+	}
+	if m.lag > 0 {
+		dst = append(dst, m.lag)
 	}
 	if len(m.Properties) > 0 {
 		dst = binary.AppendUvarint(dst, uint64(len(m.Properties)))

@@ -27,6 +27,7 @@ type Message struct {
 	Direct    bool // the message goes only to the client that its topic names (publish.go)
 	lent      bool // the message points into memory that the caller will reuse, see Machine.Lend
 	expired   bool // see Expired; such a message is never stored
+	lag       byte // in seconds; see Lag
 }
 
 // deadline returns when the message expires if its expiry interval starts at since, or MaxInt64 if
@@ -35,7 +36,7 @@ func (m *Message) deadline(since int64) int64 {
 	if !m.HasExpiry {
 		return math.MaxInt64
 	}
-	return after(since, m.Expiry)
+	return after(after(since, uint32(m.lag)), m.Expiry)
 }
 
 // size returns the size of the message that counts towards Limits.
@@ -80,16 +81,16 @@ func (m *Machine) decode(d *decoder) Command {
 		return d.command()
 	}
 
-	var arrived int64
+	var arrived, expected int64
 	if d.Byte() == kindArrived {
-		arrived = d.arrival()
+		arrived, expected = d.arrival()
 		d.Byte() // kindPublish
 	}
 
 	p := &m.loans[0]
 	m.loans = m.loans[1:]
 	d.owned = true
-	*p = Publish{Connection: d.connection(), Message: Message{lent: true}, Arrived: arrived}
+	*p = Publish{Connection: d.connection(), Message: Message{lent: true}, Arrived: arrived, Expected: expected}
 	d.message(&p.Message)
 	return p
 }

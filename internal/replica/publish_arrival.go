@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"encoding/binary"
 	"math"
 	"slices"
 
@@ -16,6 +15,10 @@ import (
 // If nothing is left, the message counts as published and expired at the same moment. It has a
 // position and an entry in the history, its conditions and its ID apply, and it clears the retained
 // message that it replaces. But no client gets it [MQTT-3.3.2-5], and so it needs no room.
+//
+// After a standstill, consensus time lags, and may make up for that with a jump. The state machine
+// cannot tell such a jump from a pause. So the command also says what time its node expected, and the
+// message is kept longer by the difference. The delivering node knows whether the jump has come.
 
 // MayExpire reports whether the publish has a message whose expiry interval runs while it waits to
 // be ordered. The interval of a timer's message begins when the timer fires.
@@ -32,22 +35,30 @@ func (p *Publish) MayExpire() bool {
 // Expired reports whether the message has expired before it was ordered.
 func (m *Message) Expired() bool { return m.expired }
 
+// Lag returns by how many ns consensus time was behind when the message was ordered.
+func (m *Message) Lag() int64 { return int64(m.lag) * 1_000_000_000 }
+
 // clears reports whether the message, if it has the RETAIN flag, leaves nothing on its topic.
 func (m *Message) clears() bool { return len(m.Payload) == 0 || m.expired }
 
 // deductWaits calls deductWait for all messages of a publish.
 func (m *Machine) deductWaits(p *Publish) {
-	m.deductWait(&p.Message, p.Arrived)
+	m.deductWait(&p.Message, p.Arrived, p.Expected)
 	if in := p.Instructions; in != nil {
 		for i := range in.More {
-			m.deductWait(&in.More[i], p.Arrived)
+			m.deductWait(&in.More[i], p.Arrived, p.Expected)
 		}
 	}
 }
 
 // deductWait shortens a message's expiry interval by the whole seconds since its arrival. Gaps
-// count too, since an idle hour of the cluster is one.
-func (m *Machine) deductWait(msg *Message, arrived int64) {
+// count too, since an idle hour of the cluster is one. It also notes the message's Lag.
+func (m *Machine) deductWait(msg *Message, arrived, expected int64) {
+	if lag := (expected - m.Time()) / 1_000_000_000; lag > 0 && msg.Expiry > 0 {
+		// Round up. A byte is enough, since a clock that is a minute behind the cluster's is moved.
+		msg.lag = byte(min(lag+1, math.MaxUint8))
+	}
+
 	waited := (m.Time() - arrived) / 1_000_000_000
 	if arrived == 0 || waited <= 0 || !msg.HasExpiry {
 		return
@@ -63,34 +74,36 @@ func (m *Machine) loseExpired(from *session, msg *Message) {
 }
 
 // appendArrival appends an arrival time as the prefix of a Publish or Import, unless it is 0.
-func appendArrival(dst []byte, arrived int64) []byte {
+func appendArrival(dst []byte, arrived, expected int64) []byte {
 	if arrived == 0 {
 		return dst
 	}
 	dst = append(dst, kindArrived)
-	return binary.AppendUvarint(dst, uint64(arrived))
+	return appendNumbers(dst, uint64(arrived), uint64(arrived-min(expected, arrived)))
 }
 
 // arrival reads what appendArrival wrote after the kind.
-func (d *decoder) arrival() int64 {
+func (d *decoder) arrival() (arrived, expected int64) {
 	d.require(level.ArrivalTimes)
-	arrived := int64(d.AtMost(math.MaxInt64))
+	arrived = int64(d.AtMost(math.MaxInt64))
 	d.check(arrived > 0, "arrival time 0 is invalid")
-	return arrived
+	return arrived, arrived - int64(d.AtMost(uint64(arrived)))
 }
 
 // arrived reads an arrival time and the command that it belongs to.
 func (d *decoder) arrived() Command {
-	arrived := d.arrival()
+	arrived, expected := d.arrival()
 
 	switch kind := d.Byte(); kind {
 	case kindPublish, kindPublishOnce, kindInstructions, kindImport:
 		switch c := d.fields(kind).(type) {
 		case *Publish:
 			c.Arrived = arrived
+			c.Expected = expected
 			return c
 		case *Import:
 			c.Arrived = arrived
+			c.Expected = expected
 			return c
 		}
 	}

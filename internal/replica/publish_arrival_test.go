@@ -100,3 +100,20 @@ func TestADeadlineGivesAFollowerNoRights(t *testing.T) {
 		}
 	}
 }
+
+func TestAMessageIsKeptLongerByTheLagAlsoAfterALoad(t *testing.T) {
+	w, _ := twoInLine(t)
+	expected := w.now + 20*second
+	w.apply(1, &replica.Publish{
+		Connection: 1, Message: parseMessage("t:x:retain:expiry=5"), Arrived: expected, Expected: expected,
+	})
+	w.reload()
+
+	for _, step := range []struct{ seconds, kept int64 }{{4, 1}, {7, 0}} {
+		w.now = expected + step.seconds*second
+		w.apply(0, &replica.Tick{})
+		if kept := int64(w.Counts().Retained); kept != step.kept {
+			t.Errorf("after %d s, %d messages are kept, want %d", step.seconds, kept, step.kept)
+		}
+	}
+}

@@ -145,7 +145,7 @@ func (c *Cluster) showRetained(r *replica.Retained, p Payloads) Message {
 }
 
 func (c *Cluster) expiry(r *replica.Retained) time.Time {
-	return c.cfg.State.SystemTime(r.Time).Add(time.Duration(r.Message.Expiry) * time.Second)
+	return c.cfg.State.SystemTime(r.Time + r.Message.Lag()).Add(time.Duration(r.Message.Expiry) * time.Second)
 }
 
 // expired reports whether a message has expired by the system's clock. The state may still have it,

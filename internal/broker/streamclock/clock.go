@@ -131,10 +131,18 @@ func (c *Clock) Latest(local int64) (consensus int64, known bool) {
 // standstill. That happens again and again while the members' clocks differ.
 func (c *Clock) Highest(local int64) (consensus int64, known bool) {
 	consensus, known = c.Latest(local)
-	if known && c.hasPeak(local) {
-		consensus = max(consensus, c.peak.least(local))
+	if known {
+		consensus = max(consensus, c.Expected(local))
 	}
 	return consensus, known
+}
+
+// Expected is like Earliest, but as if consensus time had made up for all recent standstills.
+func (c *Clock) Expected(local int64) int64 {
+	if !c.hasPeak(local) {
+		return c.Earliest(local)
+	}
+	return max(c.Earliest(local), c.peak.least(local))
 }
 
 // MayBeOld reports whether a consensus time may be more than Tolerance ago.
