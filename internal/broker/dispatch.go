@@ -215,6 +215,10 @@ func (d *dispatcher) effect(r *replica.Result, e *replica.Effect) {
 		d.closeEnded(e, cause.Stopping)
 	case replica.Dismissed:
 		d.closeEnded(e, cause.Operator)
+	case replica.GroupForbidden:
+		if c := d.clientOf(e); c != nil {
+			c.closeForbidden()
+		}
 	case replica.WillDropped:
 		if c := d.clientOf(e); c != nil {
 			c.willDropped()

@@ -50,10 +50,10 @@ func (c *client) refuseOvertaken(will *replica.Message) {
 	c.refuse(c.connectRefusal(why))
 }
 
-// closeForbidden closes a connection that new rules have ended, or one of whose commands they have
-// overtaken. That command gets no answer.
+// closeForbidden closes a connection that new rules have ended or taken out of a group, or one of
+// whose commands they have overtaken. That command gets no answer.
 func (c *client) closeForbidden() {
-	told := explanation{reason: "trust.toml has changed, and forbids a request or claim of this connection"}
+	told := explanation{reason: "trust.toml has changed, and forbids a request, group or claim of this connection"}
 	if c.hasOutdatedRole() {
 		told.reason = "trust.toml has changed the user as which this node's programs connect"
 	} else if why := c.forbidsConnect(nil); why != nil {

@@ -397,6 +397,23 @@ func TestTrustEndsConnectionsAndClaims(t *testing.T) {
 	})
 }
 
+func TestTrustTellsAClientThatLosesAGroup(t *testing.T) {
+	playWithTrust(t, broker.Config{}, func(k *kit) {
+		member := func(id, filter string) *peer {
+			p := k.join(id, mqtt.V5, asRobot)
+			p.ask(1, mqtt.Subscription{Filter: filter, QoS: 1})
+			p.gets("SUBACK #1 01")
+			return p
+		}
+		keeps := member("robot-0/keeps", "$share/g/state/#")
+		loses := member("robot-0/loses", "$share/other/t")
+
+		k.agree(robotScope())
+		loses.isTold("DISCONNECT 87 trust.toml", "group", "closed")
+		keeps.gets()
+	})
+}
+
 func TestTrustLetsAWorkerRejoinWithItsRight(t *testing.T) {
 	playWithTrust(t, broker.Config{}, func(k *kit) {
 		k.operate(&replica.SetQueue{Name: "jobs", Filter: "t"})
@@ -406,6 +423,9 @@ func TestTrustLetsAWorkerRejoinWithItsRight(t *testing.T) {
 		k.broker.UsersChanged()
 		k.join("ann", mqtt.V5, as("ann", "")).postJobs("job")
 		worker.gets()
+		if refusals := k.broker.TrustRefusals(); len(refusals) != 1 || refusals[0].Right != trust.KeyTake {
+			t.Errorf("the operators see %+v", refusals)
+		}
 
 		k.agree(robotScope())
 		worker.isTold("PUBLISH t", "job")

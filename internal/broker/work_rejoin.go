@@ -40,8 +40,17 @@ func (c *client) rejoinQueues(m *replica.Machine) {
 // recheckQueue lets the client rejoin a queue, or suspends it, as its permissions demand. It is
 // called on the apply goroutine.
 func (c *client) recheckQueue(name string) {
-	switch m, ok := c.broker.machine.Membership(c.id, name); {
-	case !ok:
+	m, ok := c.broker.machine.Membership(c.id, name)
+	if !ok {
+		return
+	}
+
+	// The worker stays connected so that it can rejoin. Only the operators can be told.
+	if c.takeVerdict(m.Filter) == trust.NoTake {
+		c.recordForbidden(c.explainVerdict(c.broker.config.Trust(), trust.NoTake, m.Filter))
+	}
+
+	switch {
 	case m.Suspended && c.mayRejoin(m):
 		c.steerWorker(m.Filter, true)
 	case !m.Suspended && !c.mayShare(m.Filter):

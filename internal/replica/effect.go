@@ -68,6 +68,9 @@ const (
 	PackedSends
 	// PackedJobs is like PackedSends for Assign effects.
 	PackedJobs
+	// GroupForbidden: new rules of trust.toml have ended a shared subscription of Conn. Its node closes
+	// it with 0x87, since MQTT has no other way to say so.
+	GroupForbidden
 )
 
 // Effect is one consequence of a transaction. Every node computes the same effects in the same

@@ -134,7 +134,12 @@ func (m *Machine) reviewSubject(next subject, res *Result) {
 		if m.forbidsWill(s) {
 			m.discardWill(s)
 		}
+
+		groups := s.memberships
 		m.dropForbiddenShares(s)
+		if s.connected && s.memberships < groups {
+			res.effect(GroupForbidden, s)
+		}
 	case s.connected:
 		m.reviewConnection(s, res)
 	case len(s.queue.movable) > 0 && !s.unsettled():

@@ -173,7 +173,7 @@ var (
 	})
 	TrustChanged = define(Cause{
 		Name: "trust_changed", Code: mqtt.NotAuthorized, Class: Occasional,
-		Text:   "a new trust.toml forbids its connection, its claim or a request that was under way",
+		Text:   "a new trust.toml forbids its connection, its claim, its group or a request that was under way",
 		Remedy: "check that no program keeps changing trust.toml",
 	})
 	Operator = define(Cause{
