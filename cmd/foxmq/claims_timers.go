@@ -14,8 +14,16 @@ import (
 
 func newClaims() *cobra.Command {
 	cmd := newCommand("claims [PREFIX]", "List the claims with their holders")
+	release := cmd.Flags().String("release", "",
+		"first pass on this vacant `name`; its last holder must have stopped, or be fenced by its token")
+
 	fetch := func(node *apiclient.Client, ctx context.Context) (apiclient.Raw[inspect.ClaimList], error) {
-		return node.Claims(ctx, cmd.Flags().Arg(0))
+		if cmd.Flags().Changed("release") {
+			if err := node.ReleaseClaim(ctx, *release); err != nil {
+				return nil, err
+			}
+		}
+		return node.Claims(ctx, cmp.Or(cmd.Flags().Arg(0), *release))
 	}
 	return newListCommand(cmd, "show them as JSON", fetch, writeClaims)
 }

@@ -9,6 +9,10 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
+type claimName struct {
+	Name string `path:"name" jsonschema:"as GET /v1/claims lists it"`
+}
+
 type timerID struct {
 	ID uint64 `path:"id" jsonschema:"as GET /v1/timers lists it"`
 }
@@ -16,6 +20,8 @@ type timerID struct {
 func (s *Server) agreementRoutes() []route {
 	return routesIf(s.cfg.Cluster != nil && s.cfg.Host != nil,
 		operation("GET /v1/claims", tokens.Viewer, "Claims with their holders, by name", s.cfg.Cluster.Claims),
+		operation("DELETE /v1/claims/{name...}", tokens.Administrator,
+			"Pass a vacant name on now, although its last holder may still act", ordered(s.releaseClaim)),
 		operation("GET /v1/timers", tokens.Viewer, "Delayed messages, the earliest first", s.cfg.Cluster.Timers),
 		operation("DELETE /v1/timers/{id}", tokens.Administrator, "Remove a delayed message", ordered(s.cancelTimer)),
 		operation("GET /v1/timers/users/{name...}", tokens.Viewer,
@@ -24,6 +30,18 @@ func (s *Server) agreementRoutes() []route {
 			"Cancel the timers of a user, who may have been removed; repeat it until nothing is left",
 			s.cancelUserTimers),
 	)
+}
+
+func (s *Server) releaseClaim(ctx context.Context, in *claimName) (none, error) {
+	if !replica.ValidClaimName(in.Name) {
+		return none{}, notFound("no claim can have this name; give one whole name, without wildcards")
+	}
+
+	outcome, err := s.orderIfSupported(ctx, level.ReleasedClaims, &replica.ReleaseClaim{Name: in.Name})
+	if err == nil && outcome != replica.Applied {
+		err = notFound("no such name is vacant; if it is held, disconnect its holder first")
+	}
+	return none{}, err
 }
 
 func (s *Server) cancelTimer(ctx context.Context, in *timerID) (none, error) {

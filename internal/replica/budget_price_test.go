@@ -300,6 +300,13 @@ var constantCommands = map[string]costlyCommand{
 		p.subscribers(n, "t")
 		return &replica.SetQuota{User: "crowd"}
 	},
+	"ReleaseClaim among many": func(p *priced, n int) replica.Command {
+		for i := range n {
+			p.must(0, claimOf(1, replica.Lease{Length: time.Hour}, fmt.Sprint(i%1000)))
+		}
+		p.must(0, &replica.End{Connection: 1})
+		return &replica.ReleaseClaim{Name: "0"}
+	},
 	"CancelTimer among many": func(p *priced, n int) replica.Command {
 		cmd := news()
 		cmd.Instructions = &replica.Instructions{Timer: &replica.Timer{Delay: time.Hour}}

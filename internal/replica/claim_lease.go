@@ -136,13 +136,17 @@ func firstDue(heap []*ticket) int64 {
 // lapsed tickets.
 func (m *Machine) expireClaims() {
 	for left := expireMost; left > 0 && firstDue(m.claims.lapsed) <= m.running.now; left-- {
-		t := m.claims.lapsed[0]
-		if m.owesWill(t.owner.client) { // it must not overwrite what the next holder publishes
-			m.claims.keepVacant(t, m.running.now+int64(ClaimProofPeriod))
-			continue
-		}
-
-		m.removeTicket(t)
-		m.counts.ClaimsLost++
+		m.endVacancy(m.claims.lapsed[0])
 	}
+}
+
+// endVacancy removes a lapsed ticket, or postpones that a little.
+func (m *Machine) endVacancy(t *ticket) {
+	if m.owesWill(t.owner.client) { // it must not overwrite what the next holder publishes
+		m.claims.keepVacant(t, m.running.now+int64(ClaimProofPeriod))
+		return
+	}
+
+	m.removeTicket(t)
+	m.counts.ClaimsLost++
 }

@@ -265,6 +265,27 @@ func TestANameStaysVacantUntilItsHolderMustHaveNoticed(t *testing.T) {
 	}
 }
 
+func TestAnOperatorReleasesOnlyAVacantName(t *testing.T) {
+	w, token := twoInLine(t)
+	w.apply(1, claimOf(1, replica.Lease{Length: replica.MaxLease}, "x"))
+	for _, name := range []string{"x", "unclaimed"} {
+		if got := w.apply(0, &replica.ReleaseClaim{Name: name}).Outcome; got != replica.Unknown {
+			t.Errorf("releasing %s has the outcome %v", name, got)
+		}
+	}
+
+	w.apply(0, &replica.Disconnect{ClientID: "first"})
+	if left := w.LongestVacancy(); left < replica.MaxLease {
+		t.Errorf("the vacancy lasts %v", left)
+	}
+
+	w.apply(0, &replica.ReleaseClaim{Name: "x"})
+	w.reload()
+	if v, _ := w.ViewClaim("x"); v.ClientID != "second" || v.Token <= token || w.LongestVacancy() != 0 {
+		t.Errorf("after the release: %+v", v)
+	}
+}
+
 func TestARestoreKeepsNamesVacantAndTokensRising(t *testing.T) {
 	w, token := twoInLine(t)
 	w.Resettle(4)

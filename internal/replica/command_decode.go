@@ -148,6 +148,8 @@ func (d *decoder) fields(kind byte) Command {
 		return d.cancelTimer()
 	case kindClaim:
 		return d.claiming()
+	case kindReleaseClaim:
+		return d.releaseClaim()
 	case kindDropWill:
 		return d.dropWill()
 	case kindHangUp:

@@ -123,6 +123,7 @@ var fuzzSeeds = slices.Concat(commands, sharesSetup, []replica.Command{
 		WillRules: &replica.RulesVersion{Everyone: true},
 	},
 	keepNewest("ann"),
+	&replica.ReleaseClaim{Name: "x"},
 	&replica.CancelTimer{ID: 1},
 	&replica.CancelTimer{ID: 1, WillOf: "c"},
 	&replica.Publish{Connection: 1, Message: replica.Message{Topic: "t"}, Instructions: &replica.Instructions{

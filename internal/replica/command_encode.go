@@ -56,6 +56,7 @@ const (
 	kindRemoveSession = iota + 80
 	kindHangUp
 	kindDropWill
+	kindReleaseClaim
 )
 
 // The kinds of commands about followers.

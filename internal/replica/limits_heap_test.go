@@ -149,6 +149,10 @@ var fillers = map[string]filler{
 		filter := padded(i, 500)
 		return p.then(subscription(1, filter), &replica.Unsubscribe{Connection: 1, Filters: []string{filter}})
 	},
+	"ReleaseClaim": func(p *priced, i int) replica.Command {
+		name := fmt.Sprint(i)
+		return p.then(deviceOf(i), subscription(2, "$foxmq/claim/"+name), deviceFails, &replica.ReleaseClaim{Name: name})
+	},
 	"ForgetClaims": func(p *priced, i int) replica.Command {
 		names := subscription(1, fmt.Sprint("$foxmq/claim/", i))
 		names.Lease = nil

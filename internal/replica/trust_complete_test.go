@@ -16,7 +16,7 @@ func TestEveryKindOfCommandHasARule(t *testing.T) {
 			"Suspect Approve AskLimits AskTrust OfferMemory CaughtUp Rise Confirm Admit " +
 			"Tick Piece Fragment Part StartFollower StopFollower NameFollower",
 		forAdministrators: "Put Ban Unban Disconnect RemoveSession CancelTimer SetQuota SetQueue RemoveQueue " +
-			"RepairQueue Invite Revoke RemoveFollower SetBridges SteerBridge Import Resend",
+			"ReleaseClaim RepairQueue Invite Revoke RemoveFollower SetBridges SteerBridge Import Resend",
 	}
 	// These kinds only precede another, so they need a whole example.
 	msg := Message{Topic: "t"}

@@ -39,7 +39,7 @@ func ruleOf(cmd Command) gateRule {
 	case *Tick, *Piece, *Fragment, *Part, *StartFollower, *StopFollower, *NameFollower:
 		return forAnyNode // they concern only the node itself
 
-	case *Put, *Ban, *Unban, *Disconnect, *RemoveSession, *CancelTimer, *SetQuota,
+	case *Put, *Ban, *Unban, *Disconnect, *RemoveSession, *CancelTimer, *ReleaseClaim, *SetQuota,
 		*SetQueue, *RemoveQueue, *RepairQueue, *Invite, *Revoke, *RemoveFollower,
 		*SetBridges, *SteerBridge, *Import, *Resend:
 		return forAdministrators

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"time"
+
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/util/share"
 )
@@ -13,6 +15,8 @@ type LimitsView struct {
 	Announcements []Announcement
 	Counted       int64 // see CountedBytes
 	Bound         int64 // see MemoryBound; 0 at a level that has none
+
+	Vacancy time.Duration // see LongestVacancy
 }
 
 // ViewLimits returns the limits and their use.
@@ -23,6 +27,7 @@ func (m *Machine) ViewLimits() LimitsView {
 		Changeable:    m.level >= level.AgreedLimits,
 		Announcements: m.Announcements(),
 		Counted:       m.CountedBytes(),
+		Vacancy:       m.LongestVacancy(),
 	}
 	if m.level >= level.MemoryBound {
 		v.Bound = m.MemoryBound()

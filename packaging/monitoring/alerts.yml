@@ -442,6 +442,13 @@ groups:
         annotations:
           summary: "A worker of {{ $labels.instance }} acknowledges no job while others wait"
           description: foxmq status names it.
+      - alert: FoxMQClaimVacant
+        expr: max by (job) (foxmq_problems{kind="claim_vacant"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Clients wait for a claim that stays vacant for long
+          description: foxmq claims lists it, and can release it.
       - alert: FoxMQSlowReaders
         expr: |
           increase(foxmq_broker_slow_readers_total[10m]) > 0

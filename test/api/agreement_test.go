@@ -82,6 +82,16 @@ func TestAgreement(t *testing.T) {
 		"--admin-token", a.token); strings.Count(listed, "owner") != 1 {
 		t.Errorf("foxmq claims:\n%s", listed)
 	}
+
+	a.expect("DELETE /v1/claims/task/1", "", 404, "disconnect its holder")
+	a.expect("DELETE /v1/claims/task/+", "", 404, "without wildcards")
+	a.expect("DELETE /v1/clients/owner", "", 204, "")
+	a.as(viewer).expect("DELETE /v1/claims/zone", "", 403, "")
+	a.expect("DELETE /v1/claims/zone", "", 204, "")
+	listed = command(t, "claims", "--release", "task/1", "--admin-addr", a.Admin, "--admin-token", a.token)
+	if !strings.Contains(listed, "heir") {
+		t.Errorf("after the release:\n%s", listed)
+	}
 }
 
 func checkAtomicPublishes(t *testing.T, a, b caller) {

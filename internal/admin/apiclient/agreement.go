@@ -13,6 +13,12 @@ func (c *Client) Claims(ctx context.Context, prefix string) (Raw[inspect.ClaimLi
 	return c.ask(ctx, http.MethodGet, withParam("/v1/claims?limit=10000", "prefix", prefix), nil)
 }
 
+// ReleaseClaim passes a vacant name on before its lease ends.
+func (c *Client) ReleaseClaim(ctx context.Context, name string) error {
+	_, err := c.ask(ctx, http.MethodDelete, "/v1/claims/"+pathSegment(name), nil)
+	return err
+}
+
 // Timers lists the 10,000 earliest delayed messages.
 func (c *Client) Timers(ctx context.Context) (Raw[inspect.TimerList], error) {
 	return c.ask(ctx, http.MethodGet, "/v1/timers?limit=10000", nil)

@@ -36,6 +36,7 @@ func TestNamesArriveUnchanged(t *testing.T) {
 		{"DELETE /v1/stream/{name}", func(s string) error { return c.Erase(ctx, s) }},
 		{"GET /v1/stream/{name}/copies", func(s string) error { return errOf(c.Copies(ctx, s)) }},
 		{"GET /v1/timers/users/{name...}", func(s string) error { return errOf(c.CountTimers(ctx, s)) }},
+		{"DELETE /v1/claims/{name...}", func(s string) error { return c.ReleaseClaim(ctx, s) }},
 		{"DELETE /v1/timers/users/{name...}", func(s string) error { return errOf(c.CancelTimers(ctx, s)) }},
 		{"DELETE /v1/retained/{name...}", func(s string) error { return c.DeleteRetained(ctx, s) }},
 		{"GET /v1/traces/{name}", func(s string) error { return errOf(c.Trace(ctx, s)) }},

@@ -71,6 +71,7 @@ type check struct {
 	now      time.Time
 	past     counters // earlier values of the counters; nil if only this one status is known
 	shortage shortage
+	vacancy  time.Duration // see replica.Machine.LongestVacancy
 
 	clusterLimits []inspect.ClusterLimit // by replica.Limit; nil if they are not known
 	scan          inspect.Scan

@@ -1,6 +1,13 @@
 package status
 
-import "github.com/foxmq/foxmq/internal/admin/inspect"
+import (
+	"time"
+
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+)
+
+// longVacancy is well above the leases that usual keep alives give.
+const longVacancy = 10 * time.Minute
 
 var stuckKinds = []kind{{
 	name: "client_stuck", alert: "FoxMQClientStuck", severity: inspect.Warning,
@@ -13,6 +20,13 @@ var stuckKinds = []kind{{
 	title:  "a worker acknowledges no job while others wait",
 	remedy: "let it acknowledge every job, or give the queue an ack-deadline; if jobs take that long, add workers",
 	find:   func(l *check) { l.stuckClients(true) },
+}, {
+	name: "claim_vacant", alert: "FoxMQClaimVacant", severity: inspect.Warning, cluster: true,
+	title:  "clients wait for a claim whose last holder has a long lease",
+	remedy: "foxmq claims lists it; once that holder has stopped or is fenced, run foxmq claims --release NAME",
+	find: func(l *check) {
+		l.report(l.vacancy > longVacancy, "", "%s; %.0f minutes are left", l.kind.title, l.vacancy.Minutes())
+	},
 }}
 
 // stuckClients reports either the stuck workers or the other stuck clients.

@@ -213,6 +213,7 @@ func faults() map[string]func(*scene) {
 		"client_stuck": func(s *scene) {
 			s.Stuck = []broker.StuckClient{{Name: "c", Awaits: "PUBACK"}}
 		},
+		"claim_vacant": func(s *scene) { s.limits.Vacancy = time.Hour },
 		"worker_holds_jobs": func(s *scene) {
 			s.Stuck = []broker.StuckClient{{Name: "c", Awaits: "PUBACK", Worker: true}}
 		},

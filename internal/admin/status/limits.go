@@ -110,6 +110,7 @@ func (m *Monitor) addClusterLimits(l *check) {
 	view := *latest
 	l.Node.Machine.FillUse(&view.Used) // these figures are newer
 
+	l.vacancy = view.Vacancy
 	l.scan = *m.scan.Load()
 	l.clusterLimits = inspect.DescribeLimits(&view, &l.scan)
 	for _, limit := range l.clusterLimits {

@@ -113,6 +113,9 @@ const Trust = Checks
 // FollowerNotices is the level from which a follower announces its host's name, and that it stops.
 const FollowerNotices = Checks
 
+// ReleasedClaims is the level from which an operator can pass a vacant name on.
+const ReleasedClaims = Checks
+
 // BidRules is the level from which the rules of a user of the cluster can name the action "first".
 const BidRules = Checks
 
