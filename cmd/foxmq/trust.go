@@ -72,6 +72,11 @@ func showTrust(cmd *cobra.Command, s *trustSurvey, asJSON bool) (err error) {
 	if asJSON {
 		err = writeIndented(cmd.OutOrStdout(), shown)
 	} else {
+		for _, a := range s.answers {
+			if a.Stale != "" {
+				fmt.Fprintf(cmd.OutOrStdout(), "%s may not know the latest rules: %s\n", a.from.Addr, plainLine(a.Stale))
+			}
+		}
 		if len(s.answers) > 1 {
 			fmt.Fprintf(cmd.OutOrStdout(), "according to %s:\n", s.main.from.Addr)
 		}

@@ -135,11 +135,22 @@ func TestMembersVoteForTheirFiles(t *testing.T) {
 	v.othersDeposeAnAdministrator()
 	v.missingFilesChangeNothing()
 	v.membersSwitchOff()
+	v.aCutOffNodeSaysThatItMayBeStale()
+}
+
+func (v *voters) aCutOffNodeSaysThatItMayBeStale() {
+	n := v.nodes[0]
+	n.Await("a current report", func() bool { return n.TrustReport().Stale == "" })
+
+	v.nodes[2].Stop()
+	v.nodes[3].Stop()
+	n.Await("a stale report", func() bool { return n.TrustReport().Stale == "no quorum" })
+	v.run([]int{0}, "trust", 1, "may not know the latest rules")
 }
 
 func (v *voters) nothingHoldsBeforeTheVote() {
 	v.write(v.file("m0"), 0, 1)
-	v.awaitProblem(0, "trust_not_in_force", "it has 2 of the 3 that it needs, and none from members 2")
+	v.awaitProblem(0, "trust_not_in_force", "it has 2 of the 3 that it needs, and none from members 2, 3 (m2, m3)")
 	v.awaitProblem(3, "trust_not_in_force", "the same valid trust.toml on 3 of the 4")
 	v.expectRefusal(0, "require-trust")
 	v.expectRefusal(3, "require-trust")

@@ -115,7 +115,7 @@ var weakTrustKinds = onceCaughtUp([]kind{{
 	find: func(l *check) {
 		if others := l.Trust.OthersKeys; len(others) > 0 {
 			l.report(true, "keys", "this node's directory has the private key of %s, so a thief would get that too",
-				inspect.Numbered("member", others))
+				l.Trust.Members(others...))
 		}
 		l.report(l.Trust.OwnAuthority, "authority",
 			"this node serves TLS from its own authority, so a thief could pose as any node to clients that trust it")
@@ -127,8 +127,8 @@ var weakTrustKinds = onceCaughtUp([]kind{{
 	find: func(l *check) {
 		for _, i := range l.Trust.Invitations {
 			l.report(i.GivesAccess() && i.Name == "", i.Fingerprint,
-				"invitation %s of member %d lets its holder read everything, but trust.toml has no name for %s",
-				i.ID, i.Member, i.Fingerprint)
+				"invitation %s of %s lets its holder read everything, but trust.toml has no name for %s",
+				i.ID, l.Trust.Members(i.Member), i.Fingerprint)
 		}
 	},
 }, {
@@ -140,7 +140,7 @@ var weakTrustKinds = onceCaughtUp([]kind{{
 		administrators := l.Trust.administrators()
 		for _, i := range l.Trust.Invitations {
 			l.report(i.GivesAccess() && i.Name != "" && !slices.Contains(administrators, i.Member), i.Fingerprint,
-				"invitation %s (%q) was made by member %d, which is no administrator", i.ID, i.Name, i.Member)
+				"invitation %s (%q) was made by %s, which is no administrator", i.ID, i.Name, l.Trust.Members(i.Member))
 		}
 	},
 }, {

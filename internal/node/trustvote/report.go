@@ -1,10 +1,12 @@
 package trustvote
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"strings"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
@@ -24,6 +26,7 @@ type Report struct {
 	InForce bool   `json:"in_force" jsonschema:"the members have agreed on rules, and this node's file, if it has one, says the same"`
 	State   string `json:"state" jsonschema:"of the cluster's rules: none, agreed, off, or restored (the scopes apply, but nobody is an administrator before the next vote)"`
 	Digest  string `json:"digest,omitempty" jsonschema:"identifies the cluster's rules; comments and the order of names do not change it"`
+	Stale   string `json:"stale,omitempty" jsonschema:"why this node may not know the latest rules and votes, such as no quorum"`
 
 	Node          int    `json:"node" jsonschema:"the number of the node that answers"`
 	Name          string `json:"name,omitempty" jsonschema:"its name in the rules"`
@@ -37,6 +40,8 @@ type Report struct {
 	Quorum    int         `json:"q" jsonschema:"how many members must vote for the same rules"`
 	Votes     []Vote      `json:"votes" jsonschema:"one for each member"`
 	Forbidden []Forbidden `json:"forbidden" jsonschema:"the nodes whose commands the cluster has refused"`
+
+	names map[int]string // of members, from the rules or else from this member's file
 }
 
 // Vote is a member with its vote.
@@ -58,6 +63,21 @@ type Forbidden struct {
 
 // Restricts reports whether the cluster checks commands against rules.
 func (r *Report) Restricts() bool { return r.State == Agreed || r.State == Restored }
+
+// Members lists members for an operator, with their names if any has one.
+func (r *Report) Members(numbers ...int) string {
+	var names []string
+	named := false
+	for _, number := range numbers {
+		names = append(names, cmp.Or(r.names[number], "unnamed"))
+		named = named || r.names[number] != ""
+	}
+
+	if !named {
+		return membership.Name(numbers)
+	}
+	return fmt.Sprintf("%s (%s)", membership.Name(numbers), strings.Join(names, ", "))
+}
 
 // FreshReport first reads the file and the votes. So whoever has just copied a file is not told
 // that the old one is in force.
@@ -81,14 +101,23 @@ func (v *Voter) Report() Report {
 		Votes:         []Vote{},
 		Forbidden:     []Forbidden{},
 	}
+	if ready, reason := v.cfg.Host.Ready(); !ready {
+		r.Stale = cmp.Or(reason, "not ready")
+	}
+
 	c := v.count.Load()
 	if c == nil {
 		return r
 	}
 
+	wanted, err := v.opinion()
+	r.names = map[int]string{}
 	r.Forbidden = append(r.Forbidden, c.forbidden...)
 	for _, vote := range c.votes {
 		named := t.Node(vote.Member)
+		inFile, _ := wanted.Node(named.Fingerprint)
+		r.names[vote.Member] = cmp.Or(named.Name, inFile.Name)
+
 		r.Votes = append(r.Votes, Vote{
 			Node:          vote.Member,
 			Fingerprint:   named.Fingerprint.String(),
@@ -98,7 +127,6 @@ func (v *Voter) Report() Report {
 		})
 	}
 
-	wanted, err := v.opinion()
 	r.File = digestText(wanted.Digest())
 	if err != nil {
 		r.FileError = err.Error()
@@ -129,7 +157,7 @@ func (r *Report) waitsFor(required bool, machineLevel uint64) string {
 		}
 	}
 	return fmt.Sprintf("votes: it has %d of the %d that it needs, and none from %s",
-		len(r.Votes)-len(missing), r.Quorum, membership.Name(missing))
+		len(r.Votes)-len(missing), r.Quorum, r.Members(missing...))
 }
 
 func stateOf(t *replica.Trust) string {
