@@ -68,16 +68,31 @@ func (m *Machine) memberFits(n *node) bool {
 	room := m.transitRoom()
 
 	// A usual message must fit into a part. The room grows for that, but only as far as a small
-	// node can bear. It then has at least four parts, which four faulty members could fill.
-	part := max(room/parts, usualLongest)
+	// node can bear. It then has at least four whole parts, which faulty members could fill.
+	const wholeParts = 4
+	certain := room / parts
+	part := max(certain, usualLongest)
 	room = min(part*parts, 2*room)
 
-	// What a member took before the room shrank must not lock out the others.
-	var used int64
-	for _, other := range m.members.nodes {
-		used += min(int64(other.unfinished), part)
+	// So only some of each part is certain, and the rest comes from a common pool.
+	if parts > wholeParts {
+		certain = min(certain, (room-wholeParts*part)/(parts-wholeParts))
 	}
-	return int64(n.unfinished) <= part && used <= room
+	pool := room - certain*parts
+
+	// What a member took before the room shrank must not lock out the others.
+	var usedCertain, usedPool int64
+	for _, other := range m.members.nodes {
+		used := min(int64(other.unfinished), part)
+		usedCertain += min(used, certain)
+		usedPool += max(used-certain, 0)
+	}
+
+	own := int64(n.unfinished)
+	if own > part || own > certain && usedPool > pool {
+		return false
+	}
+	return usedCertain+min(usedPool, pool) <= room
 }
 
 // noteNoTransitRoom reports a refusal to the operators. The user is in the command, which is not decoded.

@@ -122,6 +122,31 @@ func TestFaultyMembersLeaveRoomForAUsualMessage(t *testing.T) {
 	}
 }
 
+func TestManyFaultyMembersLeaveRoomForAShorterMessage(t *testing.T) {
+	usual := encodedPublish(8 << 20)
+	for members, certain := range map[int]int{13: 4 << 20, 16: 3 << 20, 19: 2 << 20} {
+		p := newPricedAt(t, members, level.TransitRoom)
+		p.offer(1)
+		for node := len(p.headers); node < members; node++ {
+			header := replica.Header{Incarnation: 1}.Append(nil)
+			p.Apply(p.now, node, (&replica.OfferMemory{Bytes: 1}).Append(header), &p.res)
+		}
+
+		// Each liar takes as much as it gets.
+		for liar := members - members/3; liar < members; liar++ {
+			header := replica.Header{Incarnation: 2}
+			for length := len(usual); length > 0; length -= 64 << 10 {
+				p.Apply(p.now, liar, fragmentOf(usual[:length], 0, 1).Append(header.Append(nil)), &p.res)
+				header.Number++
+				if p.res.Outcome == replica.Applied {
+					break
+				}
+			}
+		}
+		p.passes(1, usual[:certain])
+	}
+}
+
 func TestNoMemberEndsTheTransferOfAnother(t *testing.T) {
 	usual := encodedPublish(8 << 20)
 	for _, members := range []int{4, 7, 10} {
