@@ -74,7 +74,8 @@ func showTrust(cmd *cobra.Command, s *trustSurvey, asJSON bool) (err error) {
 	} else {
 		for _, a := range s.answers {
 			if a.Stale != "" {
-				fmt.Fprintf(cmd.OutOrStdout(), "%s may not know the latest rules: %s\n", a.from.Addr, plainLine(a.Stale))
+				fmt.Fprintf(cmd.OutOrStdout(), "%s may not know the latest rules: %s\n",
+					a.from.Addr, plainLine(a.Stale))
 			}
 		}
 		if len(s.answers) > 1 {

@@ -151,7 +151,8 @@ var fillers = map[string]filler{
 	},
 	"ReleaseClaim": func(p *priced, i int) replica.Command {
 		name := fmt.Sprint(i)
-		return p.then(deviceOf(i), subscription(2, "$foxmq/claim/"+name), deviceFails, &replica.ReleaseClaim{Name: name})
+		claim := subscription(2, "$foxmq/claim/"+name)
+		return p.then(deviceOf(i), claim, deviceFails, &replica.ReleaseClaim{Name: name})
 	},
 	"ForgetClaims": func(p *priced, i int) replica.Command {
 		names := subscription(1, fmt.Sprint("$foxmq/claim/", i))

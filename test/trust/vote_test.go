@@ -142,8 +142,7 @@ func (v *voters) aCutOffNodeSaysThatItMayBeStale() {
 	n := v.nodes[0]
 	n.Await("a current report", func() bool { return n.TrustReport().Stale == "" })
 
-	v.nodes[2].Stop()
-	v.nodes[3].Stop()
+	cluster.Kill(v.nodes[2], v.nodes[3])
 	n.Await("a stale report", func() bool { return n.TrustReport().Stale == "no quorum" })
 	v.run([]int{0}, "trust", 1, "may not know the latest rules")
 }
