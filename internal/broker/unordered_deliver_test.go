@@ -1,6 +1,8 @@
 package broker_test
 
 import (
+	"context"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -205,6 +207,66 @@ func TestUnorderedQueueIsBoundedAndFreed(t *testing.T) {
 		}
 	})
 }
+
+func TestUnorderedMessageOutlivesItsBufferForAHook(t *testing.T) {
+	seen := make(chan broker.Delivered, 2)
+	hooks := broker.Hooks{Delivered: func(_ context.Context, _ *broker.ClientInfo, m broker.Delivered) { seen <- m }}
+	playUnordered(t, broker.Config{Hooks: hooks}, func(k *kit, _, sub *peer) {
+		sub.subscribe("t")
+		payloads := []string{strings.Repeat("a", 10_000), strings.Repeat("b", 10_000)}
+		for _, payload := range payloads {
+			k.arrive(fromAfar("t", payload))
+			k.settle()
+		}
+		for _, want := range payloads {
+			if got := string((<-seen).Payload()); got != want {
+				k.t.Errorf("the hook has %.10q, want %.10q", got, want)
+			}
+		}
+	})
+}
+
+func TestUnorderedBufferIsNotReusedWhileAClosingClientIsWritten(t *testing.T) {
+	playUnordered(t, broker.Config{}, func(k *kit, _, sub *peer) {
+		sub.subscribe("t", "$share/g/t") // the second copy stays in the queue
+		sub.set(func() { sub.deaf = true })
+		payload := strings.Repeat("x", 200_000)
+		sub.publish("t", payload, 0, 0)
+		k.settle()
+		k.ban(target(replica.BanClient, "sub"), 60)
+
+		sub.set(func() { sub.deaf = false })
+		if got := sub.take(); got[0] != bypassed("t", payload) {
+			k.t.Error("the payload has changed")
+		}
+	})
+}
+
+func TestUnorderedGroupLosesAForbiddenMemberWithoutAQuorum(t *testing.T) {
+	town := newTown("alice", "a")
+	playAgreement(t, town.config(), func(k *kit) {
+		k.setUnordered("#")
+		k.join("alice", mqtt.V5, as("alice", "a")).subscribe("$share/g/t")
+		program, _ := k.embed("$foxmq/p")
+		program.take()
+		program.subscribe("$share/g/t")
+		pub := k.attach("$foxmq/pub", mqtt.V5, func(c net.Conn) net.Conn { return unansweredProgram{c} })
+		pub.connect()
+		k.settle()
+
+		k.stream.stall()
+		town.denied = []string{"t"}
+		k.broker.UsersChanged()
+		k.settle()
+		pub.send(&mqtt.Publish{Topic: "t"}, &mqtt.Publish{Topic: "t"})
+		program.gets(bypassed("t", ""), bypassed("t", ""))
+	})
+}
+
+// unansweredProgram needs no permissions, and awaits no positions.
+type unansweredProgram struct{ net.Conn }
+
+func (unansweredProgram) Program() string { return "pub" }
 
 // distantMesh is a mesh whose other nodes take a second to confirm.
 type distantMesh struct{ *unordered.Mesh }

@@ -6,10 +6,14 @@ import (
 
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/unordered"
+	"github.com/foxmq/foxmq/internal/util/recycle"
 )
 
 // parcelSize is the size in bytes from which a parcel takes no further message.
 const parcelSize = 32 << 10
+
+// recycledFrom is the length in bytes from which a parcel's buffer is reused.
+const recycledFrom = 6 << 10
 
 // parcel holds unordered messages that have arrived together, so that none needs an allocation of
 // its own. One queued message keeps the whole parcel in memory, so the limits count whole parcels.
@@ -17,6 +21,7 @@ type parcel struct {
 	messages []parcelMessage
 	arrived  int64 // as a value of Broker.elapsed
 	size     int
+	recycled []byte // the messages' buffer, if it is reused after the last release
 	holders  atomic.Int64
 }
 
@@ -35,9 +40,17 @@ func (b *Broker) newParcel(batch []unordered.Message, wanted []int) *parcel {
 		length += len(m.Properties) + len(unorderedProperty) + len(m.Payload)
 		p.size += len(m.Topic) + len(m.Sender.User) + len(m.Sender.ClientID) + entryOverhead
 	}
-	p.size += length
 
-	data := make([]byte, 0, length)
+	// The hook Delivered may keep a message.
+	var data []byte
+	if length >= recycledFrom && b.config.Hooks.Delivered == nil {
+		p.recycled = recycledBuffer(length)
+		data = p.recycled[:0]
+	} else {
+		data = make([]byte, 0, length)
+	}
+	p.size += cap(data)
+
 	for i, index := range wanted {
 		m, kept := &batch[index], &p.messages[i]
 		kept.Message = m.Message
@@ -57,6 +70,13 @@ func (b *Broker) newParcel(batch []unordered.Message, wanted []int) *parcel {
 	return p
 }
 
+func recycledBuffer(length int) []byte {
+	if used := recycle.Used(length); used != nil {
+		return used
+	}
+	return recycle.New(length)
+}
+
 // withoutOrderProperties removes what a publisher's properties say about the message's order.
 func withoutOrderProperties(properties []byte) []byte {
 	if len(properties) == 0 || !bytes.Contains(properties, []byte("foxmq-")) {
@@ -67,7 +87,13 @@ func withoutOrderProperties(properties []byte) []byte {
 
 // releaseParcel releases one reference to a parcel.
 func (b *Broker) releaseParcel(p *parcel) {
-	if p.holders.Add(-1) == 0 {
-		b.unordered.queued.Add(-int64(p.size))
+	holders := p.holders.Add(-1)
+	if holders > 0 {
+		return
+	}
+
+	b.unordered.queued.Add(-int64(p.size))
+	if p.recycled != nil {
+		recycle.Put(p.recycled)
 	}
 }

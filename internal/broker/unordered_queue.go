@@ -228,6 +228,7 @@ func (o *outbox) abandonUnordered() {
 	u.queue.entries = container.FIFO[unorderedEntry]{}
 	c.helpers.Go(func() {
 		c.broker.unordered.index.removeClient(c)
+		o.awaitWriter() // it may still read a parcel whose last entry is left
 
 		cost := 0
 		for i := range left.Len() {
