@@ -56,13 +56,6 @@ func (m *Mesh) Confirmation() <-chan struct{} {
 	return ctx.Done()
 }
 
-// Confirmed reports whether the other nodes know this node's present subscriptions.
-func (m *Mesh) Confirmed() bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.isConfirmed(m.own.version)
-}
-
 // AwaitConfirmed waits for the Confirmation, or until ctx ends.
 func (m *Mesh) AwaitConfirmed(ctx context.Context) {
 	if done := m.Confirmation(); done != nil {

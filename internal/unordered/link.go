@@ -30,10 +30,10 @@ type Bypass interface {
 
 var errReplaced = errors.New("the node has opened another bypass")
 
-// link is the mesh's end of a Bypass.
+// link is the mesh's end of a Bypass. It does not refer to that, or an idle publisher's old route
+// would keep the buffers of an ended connection in memory.
 type link struct {
 	mesh        *Mesh
-	bypass      Bypass
 	number      int
 	incarnation uint64
 	end         context.CancelCauseFunc
@@ -42,6 +42,7 @@ type link struct {
 	wake     pace.Signal  // for the writer
 	hasNews  atomic.Bool  // notes or due may not be empty
 	sendSize atomic.Int64 // the bypass's last BatchSize, within bounds
+	paced    atomic.Bool  // what the bypass said before the last Send
 
 	// Mesh.mu guards these.
 	reaches  map[int]uint64           // the incarnations of the nodes that are linked to the member
@@ -59,7 +60,6 @@ func (m *Mesh) Serve(ctx context.Context, node int, bypass Bypass) error {
 
 	l := &link{
 		mesh:     m,
-		bypass:   bypass,
 		number:   node,
 		end:      end,
 		queue:    queue{mesh: m, flows: map[*source]*flow{}},
@@ -68,14 +68,14 @@ func (m *Mesh) Serve(ctx context.Context, node int, bypass Bypass) error {
 		watchers: map[int]*watcher{},
 		notes:    map[subject]uint64{},
 	}
-	writing.Go(func() { end(l.write(ctx)) })
-	end(l.read(ctx))
+	writing.Go(func() { end(l.write(ctx, bypass)) })
+	end(l.read(ctx, bypass))
 	return context.Cause(ctx)
 }
 
 // read processes the bypass's frames until it fails. The mesh uses the link from its hello on.
-func (l *link) read(ctx context.Context) error {
-	frame, err := l.bypass.Receive()
+func (l *link) read(ctx context.Context, bypass Bypass) error {
+	frame, err := bypass.Receive()
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (l *link) read(ctx context.Context) error {
 	if follower.Is(l.number) {
 		r.checker.maxBytes = followerCacheBytes
 	}
-	return r.run(ctx)
+	return r.run(ctx, bypass)
 }
 
 func (m *Mesh) addLink(l *link) {

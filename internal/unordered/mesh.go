@@ -50,10 +50,6 @@ type Config struct {
 	// and must not wait. Of the batch, only topics and senders may be used after the call.
 	Deliver func(origin int, batch []Message)
 
-	// Dropped, if set, is told of messages that a link did not take. The sender is nil if they were to
-	// be forwarded. It must neither wait nor call the Mesh.
-	Dropped func(sender *replica.Sender, count int)
-
 	// AllowBypasses, if set, is told by Run whether the mesh has any use for bypasses.
 	AllowBypasses func(wanted bool)
 }

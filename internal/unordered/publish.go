@@ -35,6 +35,7 @@ type Publisher struct {
 
 	open      []openBatch
 	unflushed int    // bytes
+	smallest  int    // the bytes of the smallest of the last batches; new ones start with room for that
 	messages  uint64 // counts the calls of Add
 	picks     []byte // reused
 
@@ -114,7 +115,8 @@ func (p *Publisher) batchFor(l *link) *openBatch {
 		return b.link.number - number
 	})
 	if !found {
-		p.open = slices.Insert(p.open, i, openBatch{batch: newBatch(p.source, 0), link: l})
+		room := min(p.smallest, maxUnflushed/len(p.targets.routes))
+		p.open = slices.Insert(p.open, i, openBatch{batch: newBatch(p.source, room), link: l})
 	}
 	return &p.open[i]
 }
@@ -158,9 +160,11 @@ func (p *Publisher) enqueue() {
 
 	now := p.mesh.now()
 	backlog := false
+	p.smallest = maxSend
 	for _, b := range p.open {
+		p.smallest = min(p.smallest, len(b.data))
 		state := b.link.push(b.batch, now)
-		if state == short || b.link.bypass.Paced() {
+		if state == short || b.link.paced.Load() {
 			continue
 		}
 		backlog = true

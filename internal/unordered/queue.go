@@ -144,7 +144,7 @@ func (q *queue) pop(f *flow) *batch {
 }
 
 func (q *queue) drop(b *batch) {
-	q.mesh.countDropped(b)
+	q.mesh.counters.dropped.Add(b.count)
 	b.release()
 }
 

@@ -35,13 +35,13 @@ type reader struct {
 	picks    []*Subscription
 }
 
-func (r *reader) run(ctx context.Context) error {
+func (r *reader) run(ctx context.Context, bypass Bypass) error {
 	m := r.mesh
 	takesTurns := follower.Is(r.number) // so that all followers together leave half of the cores free
 
 	var meter pace.Meter
 	for {
-		frame, err := r.bypass.Receive()
+		frame, err := bypass.Receive()
 		if err != nil {
 			return err
 		}
@@ -193,7 +193,7 @@ func (r *reader) forward(frame []byte, from *origin) {
 		if l := m.links[to.node]; l != nil && l != r.link && l.incarnation == to.incarnation {
 			r.onward = append(r.onward, l)
 		} else if to.node != m.cfg.Self {
-			m.countDropped(&batch{source: &from.source, count: h.count})
+			m.counters.dropped.Add(h.count)
 		}
 	}
 	m.mu.Unlock()

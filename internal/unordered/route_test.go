@@ -192,7 +192,7 @@ func (s *storm) heal() {
 		s.pass(time.Second)
 
 		n := s.nodes[number]
-		if got := s.check(); got != len(s.numbers)-1 || !n.Confirmed() || n.Stats().QueuedBytes != 0 {
+		if got := s.check(); got != len(s.numbers)-1 || n.Confirmation() != nil || n.Stats().QueuedBytes != 0 {
 			s.Errorf("node %d reached %d nodes; %+v", number, got, n.Stats())
 		}
 	}

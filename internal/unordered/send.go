@@ -27,7 +27,7 @@ type writer struct {
 
 // write sends whatever waits, as soon as the bypass takes it. So frames grow with the load, and no
 // message waits for a timer.
-func (l *link) write(ctx context.Context) error {
+func (l *link) write(ctx context.Context, bypass Bypass) error {
 	m := l.mesh
 	w := writer{link: l}
 	w.frames = append(w.frames, appendNote(nil, subject{kindHello, m.cfg.Self}, m.incarnation))
@@ -35,7 +35,7 @@ func (l *link) write(ctx context.Context) error {
 
 	var meter pace.Meter
 	for ctx.Err() == nil {
-		room := min(max(l.bypass.BatchSize(), minSend), maxSend)
+		room := min(max(bypass.BatchSize(), minSend), maxSend)
 		l.sendSize.Store(int64(room))
 
 		if l.hasNews.Load() {
@@ -49,7 +49,7 @@ func (l *link) write(ctx context.Context) error {
 
 		if len(w.frames)+len(w.taken) == 0 {
 			<-l.wake
-		} else if err := w.send(); err != nil {
+		} else if err := w.send(bypass); err != nil {
 			return err
 		}
 	}
@@ -121,7 +121,7 @@ func (w *writer) addFrame(batches []*batch, now time.Duration) error {
 		size += b.size()
 		h.count += b.count
 		if len(h.destinations) < len(b.routes) {
-			m.countDropped(b)
+			m.counters.dropped.Add(b.count)
 		}
 	}
 	if len(h.destinations) == 0 {
@@ -169,12 +169,13 @@ func (w *writer) newHeader(routes []*route) *header {
 }
 
 // send sends the frames, and releases their memory.
-func (w *writer) send() (err error) {
+func (w *writer) send(bypass Bypass) (err error) {
 	for _, frame := range w.frames {
 		w.mesh.counters.sentBytes.Add(uint64(len(frame)))
 	}
 	if len(w.frames) > 0 {
-		err = w.bypass.Send(w.frames...)
+		w.paced.Store(bypass.Paced())
+		err = bypass.Send(w.frames...)
 	}
 
 	clear(w.frames)

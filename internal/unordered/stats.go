@@ -60,11 +60,3 @@ func (m *Mesh) Stats() Stats {
 		Unannounced:   len(m.own.unannounced),
 	}
 }
-
-// countDropped counts the messages of a batch as lost.
-func (m *Mesh) countDropped(b *batch) {
-	m.counters.dropped.Add(b.count)
-	if m.cfg.Dropped != nil {
-		m.cfg.Dropped(b.source.sender, int(b.count))
-	}
-}
