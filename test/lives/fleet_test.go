@@ -24,6 +24,8 @@ type fleet struct {
 	level uint64       // of the cluster when the fleet started
 	extra atomic.Int32 // how many more devices than one start in a turn
 
+	telemetry *telemetry // nil in a life without unordered topics
+
 	ctx      context.Context // ends when the fleet is stopped
 	cancel   context.CancelFunc
 	running  sync.WaitGroup // all goroutines
@@ -56,6 +58,9 @@ func (c *clients) startFleet() {
 	if l.steward != nil {
 		f.startProbes(rand.New(rand.NewPCG(c.load.Seed, 2)))
 	}
+	if l.unordered {
+		f.startTelemetry(rand.New(rand.NewPCG(c.load.Seed, 3)))
+	}
 }
 
 // awaitTurn waits for the next turn. It returns false if there is none.
@@ -63,13 +68,16 @@ func (f *fleet) awaitTurn() bool {
 	return pace.Sleep(f.ctx, pace.Next(fleetTurn)) && !pace.Closed(f.retiring)
 }
 
-// finish waits in the background for all that the devices were promised.
+// finish waits in the background for all that the devices and radios were promised.
 func (f *fleet) finish() {
 	close(f.retiring)
 	f.running.Go(func() {
 		defer f.cancel()
 		f.moving.Wait()
 		pace.Parallel(f.devices, func(_ int, d *device) { d.checkPromises() })
+		if f.telemetry != nil {
+			f.telemetry.awaitFlow()
+		}
 	})
 }
 

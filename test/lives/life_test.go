@@ -38,6 +38,7 @@ type plan struct {
 	only      string // the only kind of storm to draw; "": any
 	followers int    // how many join once the machine level allows it
 	ruled     bool   // the members have a trust.toml, which changes
+	unordered bool   // some topics bypass the stream
 }
 
 // life is one cluster, with its machines, clients and operator.

@@ -8,7 +8,8 @@
 // clients and their verdict, and operator_test.go uses the API. followers_test.go adds followers,
 // and tap_test.go lets them and their feeders lie. fleet_test.go and logins_test.go have the
 // clients that seek out frozen, cut-off and starting nodes. trust_test.go keeps changing trust.toml,
-// and trust_probes_test.go has the clients whose rights change with it.
+// and trust_probes_test.go has the clients whose rights change with it. telemetry_test.go adds
+// unordered topics, whose clients and checks are in radios_test.go.
 //
 // # Concurrency
 //
@@ -96,7 +97,7 @@ func TestLives(t *testing.T) {
 				if !*sameSeed {
 					seed += uint64(number)
 				}
-				p := plan{seed, *onlyStorm, followerCount(), *allRuled || seed%ruledEvery == 3}
+				p := plan{seed, *onlyStorm, followerCount(), *allRuled || seed%ruledEvery == 3, seed%orderedEvery != 0}
 				run := func(t *testing.T) { sums.add(runLife(t, p)) }
 				if !t.Run(strconv.FormatUint(seed, 10), run) {
 					failed.Add(1)

@@ -137,6 +137,7 @@ func (s *storm) tell(told lies, lasts time.Duration, chosen func(*tap) bool) {
 		rng := s.newRand()
 		s.running.Go(func() {
 			t.lies.Store(&told)
+			t.forgeLike(told.feed)
 			for s.sleep(time.Second); time.Now().Before(ends); s.sleep(time.Second) {
 				t.replay(rng)
 			}

@@ -22,6 +22,9 @@ const (
 	checkedLogins    = "logins of cluster users"
 	changedRoutes    = "changes of a route"
 	agreedEditions   = "editions of trust.toml in force"
+	unorderedLists   = "lists of unordered topics"
+	remoteBypasses   = "unordered deliveries from another node"
+	sharedBypasses   = "unordered deliveries to a group"
 )
 
 func (l *life) count(what string) {
@@ -64,6 +67,7 @@ func (y *tally) report(t *testing.T) {
 	}
 
 	expected := append([]string{unansweredWrites, keptSessions, checkedLogins, agreedEditions}, agents.Frequent...)
+	expected = append(expected, remoteBypasses, sharedBypasses)
 	if lives[agreedEditions] >= enoughLives {
 		for _, what := range []string{openTopic, gatedTopic, probeGroup} {
 			expected = append(expected, probeCount(what, true), probeCount(what, false))

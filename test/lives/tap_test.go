@@ -37,6 +37,7 @@ type tap struct {
 	running          sync.WaitGroup
 
 	lies     atomic.Pointer[lies]
+	forgery  atomic.Pointer[forgery]   // of the member's unordered messages; nil: none
 	toMember atomic.Pointer[quic.Conn] // the latest connection
 	sent     *batchRecord              // shared by the follower's taps
 }
@@ -134,6 +135,8 @@ func (t *tap) serve(ctx context.Context, front *quic.Conn) {
 	}
 
 	t.running.Go(func() { t.passStreams(ctx, back, front) })
+	t.running.Go(func() { t.passBypasses(ctx, back, front, t.copyFrames) })
+	t.running.Go(func() { t.passBypasses(ctx, front, back, copyAll) })
 	t.passStreams(ctx, front, back)
 }
 
@@ -158,6 +161,24 @@ func (t *tap) passStreams(ctx context.Context, from, to *quic.Conn) {
 	}
 }
 
+// passBypasses passes on the one-way streams that one side opens. Each bypass has one for frames, and
+// then one for receipts.
+func (t *tap) passBypasses(ctx context.Context, from, to *quic.Conn, copyFrames copier) {
+	for {
+		for _, c := range []copier{copyFrames, copyAll} {
+			in, err := from.AcceptUniStream(ctx)
+			if err != nil {
+				return
+			}
+			out, err := to.OpenUniStreamSync(ctx)
+			if err != nil {
+				return
+			}
+			t.running.Go(func() { pass(out, in, c) })
+		}
+	}
+}
+
 func (t *tap) passStream(asker, answerer *quic.Stream) {
 	pass(answerer, asker, func(to io.Writer, from *bufio.Reader) error {
 		kind, err := copyOpening(to, from)
@@ -178,8 +199,21 @@ func copyAll(to io.Writer, from *bufio.Reader) error {
 	return err
 }
 
+// The ends of one direction of a stream.
+type (
+	sendingEnd interface {
+		io.WriteCloser
+		Context() context.Context
+		CancelWrite(quic.StreamErrorCode)
+	}
+	receivingEnd interface {
+		io.Reader
+		CancelRead(quic.StreamErrorCode)
+	}
+)
+
 // pass runs a copier, and passes on how either side ends that direction.
-func pass(to, from *quic.Stream, c copier) {
+func pass(to sendingEnd, from receivingEnd, c copier) {
 	context.AfterFunc(to.Context(), func() { from.CancelRead(0) })
 	if err := c(to, bufio.NewReader(from)); err != nil && !errors.Is(err, io.EOF) {
 		to.CancelWrite(0)

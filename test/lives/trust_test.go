@@ -39,9 +39,9 @@ var ordinaryScopes = []trust.Scope{
 		Clients: []string{"set*", "agents/*"},
 		Publish: []string{
 			"life/#", "$to/#", "agents/#", "owned/#", "devices/#", "readings/+", "scarce/#",
-			"load/#", "proven", "alive", "will",
+			"load/#", "proven", "alive", "will", "radio/#",
 		},
-		Take: []string{"$queue/+", "$share/+/life/#", "$foxmq/claim/#"},
+		Take: []string{"$queue/+", "$share/+/life/#", "$share/+/radio/#", "$foxmq/claim/#"},
 	},
 	{
 		Users:   []string{agents.TellerPrefix + "*"},
