@@ -32,6 +32,7 @@ func (s *Store) onTick() {
 	if g := s.open; g != nil && !g.empty() && s.cfg.Age > 0 && s.cfg.Now()-g.after > int64(s.cfg.Age/segmentsPerLimit) {
 		s.rotate()
 	}
+	s.sealIfPassing()
 
 	s.catalogs.trim(s.cfg.Unsaved / catalogFraction)
 	s.borrowed = slices.DeleteFunc(s.borrowed, func(b borrowed) bool { return time.Since(b.at) > cacheLife })

@@ -2,6 +2,7 @@ package history
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/replica/leaf"
@@ -56,15 +57,29 @@ func (s *Store) flush(all bool) {
 	s.erase()
 	s.disk.Lock()
 	defer s.disk.Unlock()
-	s.mu.Lock()
-	due := append([]*segment(nil), s.unsaved...)
-	if all && s.open != nil && !s.open.empty() {
-		due = append(due, s.open)
-	}
-	s.mu.Unlock()
+
+	due := s.dueSegments(all)
 	for s.trim(); len(due) > 0 && s.save(due[0]); s.trim() {
 		due = due[1:]
 	}
+}
+
+// dueSegments returns the segments that flush writes. The caller holds s.disk.
+func (s *Store) dueSegments(all bool) []*segment {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if all {
+		s.sealBeforeSync()
+	} else if s.mayPostponeWrites() {
+		return nil
+	}
+
+	due := slices.Clone(s.unsaved)
+	if all && s.open != nil && !s.open.empty() {
+		due = append(due, s.open)
+	}
+	return due
 }
 
 // save writes a segment, and returns false if that fails. It skips a segment that was removed,
