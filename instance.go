@@ -187,6 +187,8 @@ func (i *instance) connectParts() error {
 		Clock:       now,
 		History:     i.history,
 		Report:      i.report,
+
+		CheckpointPause: syncsPerCheckpoint * i.options.SyncInterval,
 	}, i.gossip)
 	if err != nil {
 		return err
@@ -210,7 +212,7 @@ func (i *instance) connectParts() error {
 	if err != nil {
 		return err
 	}
-	i.bridges = i.newBridges()
+	i.bridges = i.newBridges(time.Unix(0, now.Time()))
 	i.liveness = i.newLiveness()
 	i.backups = i.newBackups()
 	i.server.limits.apply(i.options, i.broker, i.node.Pool(), i.memory.Limit())

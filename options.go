@@ -219,6 +219,12 @@ type Options struct {
 	// subscribing, claims and timers do not wait. Give all nodes the same value.
 	Linger time.Duration `flag:"linger" group:"Node" from:"0" to:"1s" help:"how long messages may wait to be ordered and synced together, which saves traffic, disk writes and power; 0: they do not wait"`
 
+	// How long written messages may stay unsynced with "flush", if that is more than 100 ms and the
+	// linger time. Checkpoints are then 30 times as far apart as this. It spares an SD card and delays
+	// no message, but a power loss can lose this much. What a bridge receives at QoS 1 or 2 is synced
+	// before the bridge acknowledges it.
+	SyncInterval time.Duration `flag:"sync-interval" group:"Node" from:"0" to:"10s" help:"how long written messages may stay unsynced, which saves disk writes; a power loss can lose this much; 0: 100 ms or --linger"`
+
 	// The memory that the node's process may use, at least 64MiB. The node fits its buffers to it,
 	// and refuses to store more before it runs out. Default: foxmq run takes the least of the
 	// container's limit, GOMEMLIMIT and the machine's RAM; a node within another program has no limit.

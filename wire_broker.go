@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"path/filepath"
 	"strconv"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -319,7 +320,7 @@ func (i *instance) keyValueChanged(e *replica.KeyValue) (usersChanged bool) {
 }
 
 // newBridges returns the bridges. Node, broker and history must exist.
-func (i *instance) newBridges() *bridge.Bridges {
+func (i *instance) newBridges(started time.Time) *bridge.Bridges {
 	cluster := i.id.Founding.Hash()
 	c := bridge.Config{
 		Cluster:     hex.EncodeToString(cluster[:8]),
@@ -338,6 +339,12 @@ func (i *instance) newBridges() *bridge.Bridges {
 	}
 	if i.id.Follower {
 		c.MembersRefuse = i.node.Relay().Refuses
+	}
+	if !i.id.Peers() {
+		c.Started = started
+	}
+	if i.options.SyncInterval > 0 {
+		c.Sync = i.store.SyncWritten
 	}
 	return bridge.New(c)
 }

@@ -125,7 +125,7 @@ func (i *instance) openStore() (*store.Store, error) {
 		Dir:           id.DataDir,
 		Durability:    durability,
 		MaxBytes:      i.options.MaxDisk,
-		FlushInterval: i.options.Linger,
+		FlushInterval: max(i.options.Linger, i.options.SyncInterval),
 		Logger:        log.Named("store"),
 		FS:            i.machine.FS,
 		Boot:          i.machine.Boot,
@@ -365,3 +365,6 @@ func (i *instance) newMembers() *rpc.Members {
 	}
 	return rpc.New(c)
 }
+
+// syncsPerCheckpoint relates checkpoints to Options.SyncInterval. One writes as much as dozens of syncs.
+const syncsPerCheckpoint = 30

@@ -99,7 +99,7 @@ func bridgeError(err error) error {
 		return notFound("%v", err)
 	case errors.Is(err, bridge.ErrRemoves), errors.Is(err, bridge.ErrSkip), errors.Is(err, bridge.ErrMemory):
 		return conflict("%v", err)
-	case errors.Is(err, bridge.ErrLevel), errors.Is(err, bridge.ErrResendLevel):
+	case errors.Is(err, bridge.ErrLevel), errors.Is(err, bridge.ErrResendLevel), errors.Is(err, bridge.ErrKeyLevel):
 		return fmt.Errorf("%w: %w", ErrLevel, err)
 	}
 	return err

@@ -12,7 +12,7 @@
 // A message that cannot be delivered becomes a dead letter, which is retained below
 // $foxmq/refused/ (deadletter.go) until an operator sends it again (resend.go). suspect.go finds
 // out whether a message or an outage causes a failure. status.go and problems.go report to
-// operators, and operator.go has their commands.
+// operators, and operator.go has their commands. expiry.go skips messages that are too old.
 //
 // admit.go refuses clients' messages that loop, or would add to a full backlog. On a follower, that
 // is all that this package does.
@@ -64,6 +64,12 @@ type Config struct {
 	Losses  *loss.Ledger
 	Log     *zap.Logger
 
+	// Started is the time of the node's clock before it read its log. Only a lone node sets it.
+	Started time.Time
+
+	// Sync, if set, makes imported messages survive a power loss before they are acknowledged.
+	Sync func() error
+
 	// ShortOfMemory reports whether imports must pause; nil means no.
 	ShortOfMemory func() bool
 
@@ -106,6 +112,9 @@ type Bridges struct {
 
 	trust    atomic.Pointer[replica.Trust]
 	keptFrom atomic.Uint64 // no bridge needs the history before this index; see releaseOldest
+
+	incarnation uint64        // this node's latest in the stream; only Observe uses it
+	beforeStart atomic.Uint64 // the last index before that incarnation
 }
 
 // New returns bridges that do nothing before Run.
@@ -127,6 +136,7 @@ func New(cfg Config) *Bridges {
 // Observe is called with the state machine after each transaction. It returns the first stream
 // index that a bridge still needs from this node, or 0.
 func (b *Bridges) Observe(m *replica.Machine) uint64 {
+	b.noteStart(m)
 	if trust := m.Trust(); trust != b.trust.Load() {
 		b.trust.Store(trust)
 	}

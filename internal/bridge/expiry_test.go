@@ -66,3 +66,23 @@ func TestAnOutgoingMessageAgesByConsensusTime(t *testing.T) {
 		t.Errorf("%d messages have expired, and these are sent: %+v", o.expired.Load(), sent)
 	}
 }
+
+func TestMaxAgeCountsOnBothClocks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o, _ := ownerIn1970(t)
+		var records []*connector.Record
+		for second := range int64(3) {
+			r := &connector.Record{ID: connector.RecordID{Index: 1}, Time: time.Unix(98+second, 0)}
+			o.limitAge(r, 2*time.Second)
+			records = append(records, r)
+		}
+
+		// Consensus time stands still at 100 s, while the records are retried.
+		for want := 2; want >= 0; want-- {
+			if sent, _ := o.sendable(records); len(sent) != want {
+				t.Errorf("%d records are sent, want %d", len(sent), want)
+			}
+			time.Sleep(time.Second)
+		}
+	})
+}

@@ -101,6 +101,11 @@ func (in *inbox) Take(ctx context.Context, messages []connector.Incoming) error 
 		}
 		commands = commands[n:]
 	}
+
+	acknowledged := func(m connector.Incoming) bool { return m.QoS > 0 }
+	if in.cfg.Sync != nil && slices.ContainsFunc(messages, acknowledged) {
+		return in.cfg.Sync()
+	}
 	return nil
 }
 

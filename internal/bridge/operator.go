@@ -22,6 +22,8 @@ var (
 	ErrRemoves = errors.New("the file lacks bridges of the cluster, which would be removed and lose their positions")
 	ErrSkip    = errors.New("nothing skipped")
 	ErrMemory  = errors.New("the cluster has no memory or disk space for more data of bridges; see `foxmq limits`")
+
+	ErrKeyLevel = errors.New("needs machine level 9; `foxmq level` says which nodes hold the cluster back")
 )
 
 // Applied lists the names of the bridges that Apply has added, changed, left unchanged or removed.
@@ -37,6 +39,9 @@ type Applied struct {
 // unless remove is set.
 func (b *Bridges) Apply(ctx context.Context, plans []*spec.Plan, remove bool) (Applied, error) {
 	if err := b.catchUp(ctx); err != nil {
+		return Applied{}, err
+	}
+	if err := b.checkKeys(plans); err != nil {
 		return Applied{}, err
 	}
 
@@ -71,6 +76,21 @@ func (b *Bridges) Apply(ctx context.Context, plans []*spec.Plan, remove bool) (A
 		return Applied{}, ErrMemory
 	}
 	return a, err
+}
+
+// checkKeys refuses bridges that a member with an earlier release could not take over.
+func (b *Bridges) checkKeys(plans []*spec.Plan) error {
+	var at uint64
+	if err := b.cfg.Node.Do(func(m *replica.Machine) { at = m.Level() }); err != nil {
+		return err
+	}
+
+	for _, p := range plans {
+		if key := p.UnsupportedKey(at); key != "" {
+			return fmt.Errorf("bridge %q: %s %w", p.Name, key, ErrKeyLevel)
+		}
+	}
+	return nil
 }
 
 // catchUp waits until this node has applied everything ordered before the call. It fails if the

@@ -43,6 +43,7 @@ type owner struct {
 	problem     problem         // the current error of the whole bridge
 	partial     partialProblems // current errors that affect only single filters, topics or keys
 	deadLetters deadLetterUsage
+	lastUndated uint64 // see Bridges.lastUndated
 
 	// Only the goroutine that connects and sends uses the following fields.
 	redial    pace.Backoff
@@ -60,6 +61,8 @@ func (r *runner) newOwner(s *replica.Bridge, claimed time.Time) *owner {
 		window: newWindow(s.Position, retry, r.plan.Traits.Commits), redial: retry, batchSize: *r.plan.BatchSize,
 		partial: partialProblems{causes: map[string]string{}},
 	}
+	o.lastUndated = r.bridges.lastUndated()
+	o.window.perKey = r.plan.Traits.Window
 	o.renewed.Store(&claimed)
 	return o
 }
@@ -105,6 +108,7 @@ func (o *owner) renew(ctx context.Context) error {
 			return errDeposed
 		}
 		o.window.skip(connector.RecordID{Index: s.Position})
+		o.countExpired(o.window.dropOverdue())
 		if gap := o.window.firstGap(s.Position); gap.Last > 0 {
 			o.steer(ctx, replica.SteerBridge{Action: replica.Skip, Index: gap.Last + 1, Cause: replica.Gone})
 		}
@@ -172,7 +176,7 @@ func (o *owner) exchange(ctx, alive context.Context, conn connector.Conn) error 
 	finishing, cancel := withGrace(ctx, alive)
 	defer cancel()
 	in := &inbox{owner: o}
-	if len(o.plan.In) > 0 || o.plan.Traits.Replies {
+	if len(o.plan.In) > 0 || o.plan.Traits.Replies || o.plan.Traits.Watches {
 		receiving.Go(func() { fail(conn.Receive(finishing, in)) })
 	}
 	fail(o.send(ctx, finishing, conn))
@@ -188,6 +192,9 @@ func (o *owner) report(err error) {
 	}
 	o.problem.set(err, o.log, "bridge is failing; retrying", "bridge works again")
 }
+
+// Failing implements spec.Owner.
+func (o *owner) Failing() bool { return o.problem.get() != "" }
 
 // Get implements connector.Note.
 func (o *owner) Get() string { return o.state().Note }

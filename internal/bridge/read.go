@@ -162,6 +162,7 @@ func (o *owner) appendRecords(records []*connector.Record, index uint64, e *leaf
 			r.Properties = connector.Fetched(r.Properties, connector.ClusterOf(item.ClientID))
 			r.QoS, r.Target = rule.QoSOf(item.QoS), rule.Map(spec.Fields{Topic: item.Topic, Client: item.ClientID})
 			r.Retain = rule.RetainOf(r.Retain)
+			o.limitAge(r, rule.MaxAge.Duration())
 			if o.plan.Key == spec.ByTopic {
 				r.Key = item.Topic
 			}

@@ -110,12 +110,18 @@ func (b *Bridges) checkResend(p *spec.Plan, l *deadLetter, id string, backlog in
 	record, _ := connector.ParseRecordID(id) // an invalid id gives the zero ID, which never counts as erased
 	expired := l.Message.HasExpiry && !l.Time.IsZero() &&
 		b.cfg.Stream.Age(l.Time) >= time.Duration(l.Message.Expiry)*time.Second
+
+	tooOld := false
+	if rule := p.Match(l.Message.Topic); rule != nil && rule.MaxAge.Duration() > 0 && l.Event == "" {
+		tooOld = !l.Time.IsZero() && b.cfg.Stream.Age(l.Time) >= rule.MaxAge.Duration()
+	}
 	return cmp.Or(
 		connector.Want(slices.Contains(p.Events, l.Event) || l.Event == "" && p.Match(l.Message.Topic) != nil,
 			"no rule of the bridge sends it"),
 		connector.Want(!b.cfg.History.Erased(history.MessageID{Index: record.Index, Number: record.Number}),
 			"the original message was erased from the history"),
 		connector.Want(!expired || p.MQTT == nil && !p.Traits.Replies, "it has expired"),
+		connector.Want(!tooOld, "it is older than its rule's max-age"),
 		connector.Want(backlog < p.Limit.Bytes()/2,
 			"the backlog is at half of its limit; try again when it is smaller"),
 	)

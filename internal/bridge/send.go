@@ -9,7 +9,6 @@ import (
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/history"
-	"github.com/foxmq/foxmq/internal/replica/loss"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -157,31 +156,25 @@ func (o *owner) sendBatch(ctx context.Context, conn connector.Conn, batch []*con
 }
 
 // sendable returns the records to send, with their remaining expiry interval, and their indexes in
-// the batch. It leaves out committed and erased records. Expired messages are left out for MQTT
-// brokers and Redis workers [MQTT-3.3.2-5], but other systems get them.
+// the batch. It leaves out committed, erased and expired records.
 func (o *owner) sendable(batch []*connector.Record) (records []connector.Record, inBatch []int) {
 	records, inBatch = make([]connector.Record, 0, len(batch)), make([]int, 0, len(batch))
 	for i := range batch {
-		r := *batch[i]
-		if o.committed.has(&r) || o.cfg.History.Erased(history.MessageID{Index: r.ID.Index, Number: r.ID.Number}) {
+		if o.committed.has(batch[i]) || o.erased(batch[i]) {
 			continue
 		}
-		if r.HasExpiry {
-			waited := uint32(o.cfg.Stream.Age(r.Time) / time.Second)
-			if waited >= r.Expiry && (o.plan.MQTT != nil || o.plan.Traits.Replies) {
-				o.expired.Add(1)
-				o.cfg.Losses.Add(loss.Drop{
-					Reason: loss.MessageExpired,
-					Owner:  loss.Owner{Kind: loss.Bridge, Name: o.spec.Name},
-					Count:  1,
-				}, time.Now())
-				continue
-			}
-			r.Expiry -= min(waited, r.Expiry)
+		r, fresh := o.aged(batch[i])
+		if !fresh {
+			o.countExpired(1)
+			continue
 		}
 		records, inBatch = append(records, r), append(inBatch, i)
 	}
 	return records, inBatch
+}
+
+func (o *owner) erased(r *connector.Record) bool {
+	return o.cfg.History.Erased(history.MessageID{Index: r.ID.Index, Number: r.ID.Number})
 }
 
 // targetPositions maps a target (a Kafka topic or Redis stream) to its last committed record, for

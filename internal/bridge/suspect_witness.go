@@ -66,18 +66,18 @@ func (o *owner) sendProbe(ctx context.Context, conn connector.Conn) error {
 	if s == nil {
 		return nil
 	}
-	records, _ := o.sendable([]*connector.Record{h.last})
-	if len(records) == 0 {
+	probe, fresh := o.aged(new(*h.last)) // a copy, since the window may still hold the record
+	if !fresh || o.erased(h.last) {
 		h.last = nil
 		return nil
 	}
 
 	// Another publisher may have retained a newer value there since.
 	if o.plan.MQTT != nil {
-		records[0].Retain = false
+		probe.Retain = false
 	}
 
-	_, err := o.sendWitness(ctx, conn, records[0], s)
+	_, err := o.sendWitness(ctx, conn, probe, s)
 	if h.proof != noProof {
 		h.repeats++
 		h.suspectTime = 0 // no other key is waiting

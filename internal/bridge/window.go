@@ -26,6 +26,7 @@ const (
 type window struct {
 	retry         pace.Backoff
 	byTarget      bool // order records by Record.Target instead of Record.Key
+	perKey        int  // see connector.Traits.Window
 	filled, freed pace.Signal
 
 	// When a suspect last turned out to be good. Only the goroutine that sends uses it.
@@ -47,7 +48,7 @@ type window struct {
 	beyond   recordCounter // counts the records at index w.next and later, which are not in the window yet
 }
 
-// lane is the retry queue of one key: a failed record and the later records with that key.
+// lane is the queue of one key: a record that has failed or must wait, and the later ones.
 type lane struct {
 	records []*connector.Record
 	backoff pace.Backoff
@@ -148,8 +149,20 @@ func (w *window) takeKeys(now time.Time, size int, wanted func(key string) bool)
 	bytes := 0
 	fits := func() bool { return len(w.flight) < size && bytes < batchBytes }
 	board := func(r *connector.Record) { w.flight, bytes = append(w.flight, r), bytes+sizeOf(r) }
+
+	unanswered := map[string]int{} // by key: the batch's records that count against w.perKey
+	admit := func(key string, r *connector.Record) bool {
+		if !wanted(key) || w.perKey > 0 && unanswered[key] == w.perKey {
+			return false
+		}
+		if w.perKey > 0 && r.QoS > 0 {
+			unanswered[key]++
+		}
+		return true
+	}
+
 	for key, l := range w.lanes {
-		for n := w.quota(l, now); n > 0 && len(l.records) > 0 && fits() && wanted(key); n-- {
+		for n := w.quota(l, now); n > 0 && len(l.records) > 0 && fits() && admit(key, l.records[0]); n-- {
 			bytes += w.boardFirst(l)
 		}
 		if len(l.records) == 0 && l.due.IsZero() {
@@ -161,7 +174,7 @@ func (w *window) takeKeys(now time.Time, size int, wanted func(key string) bool)
 	}
 	for ; w.fresh.Len() > 0 && fits(); w.fresh.Pop() {
 		r := *w.fresh.First()
-		if key := w.key(r); w.lanes[key] != nil || !wanted(key) {
+		if key := w.key(r); w.lanes[key] != nil || !admit(key, r) {
 			l := w.laneOf(r)
 			l.records = append(l.records, r)
 		} else {
@@ -244,11 +257,16 @@ func (w *window) skip(to connector.RecordID) {
 	w.floor, w.next = to, max(w.next, to.Index)
 	w.gaps = slices.DeleteFunc(w.gaps, func(g history.Range) bool { return g.Last < to.Index })
 	w.beyond.trim(w.next)
-	for ; w.fresh.Len() > 0 && before((*w.fresh.First()).ID, to); w.fresh.Pop() {
+	w.dropWhile(func(r *connector.Record) bool { return before(r.ID, to) })
+}
+
+// dropWhile finishes the first records of each queue for which a condition holds. The caller holds mu.
+func (w *window) dropWhile(holds func(*connector.Record) bool) {
+	for ; w.fresh.Len() > 0 && holds(*w.fresh.First()); w.fresh.Pop() {
 		w.finish(*w.fresh.First())
 	}
 	for _, l := range w.lanes {
-		for len(l.records) > 0 && before(l.records[0].ID, to) {
+		for len(l.records) > 0 && holds(l.records[0]) {
 			w.finish(l.records[0])
 			l.records[0], l.records = nil, l.records[1:]
 			l.release()

@@ -148,3 +148,23 @@ func TestPositionStopsAtEachGap(t *testing.T) {
 		}
 	}
 }
+
+func TestAKeysBacklogLeavesRoomForOtherKeys(t *testing.T) {
+	w := newWindow(1, testRetry, false)
+	w.perKey = 1
+	for index := uint64(1); index <= 100; index++ {
+		r := record(index, "report")
+		r.QoS = 1
+		w.add([]*connector.Record{r}, index+1)
+	}
+
+	for round := uint64(1); round <= 100; round++ {
+		pose := 100 + 2*round
+		w.add([]*connector.Record{record(pose, "pose"), record(pose+1, "pose")}, pose+2)
+		batch := w.take(time.Now(), 10)
+		if len(batch) != 3 || batch[0].ID.Index != round || batch[2].ID.Index != pose+1 {
+			t.Fatalf("round %d has %d records, from index %d", round, len(batch), batch[0].ID.Index)
+		}
+		w.complete(time.Now(), make([]error, len(batch)))
+	}
+}

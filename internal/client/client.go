@@ -384,6 +384,9 @@ func (c *Client) Close() {
 	c.group.Wait()
 }
 
+// Abort ends the connection without DISCONNECT, and makes Err return the reason.
+func (c *Client) Abort(reason error) { c.fail(reason) }
+
 // Done returns a channel that is closed when the connection has ended.
 func (c *Client) Done() <-chan struct{} { return c.done }
 

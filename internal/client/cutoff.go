@@ -86,7 +86,7 @@ func (w cutOffWatch) probe() <-chan struct{} {
 	answered := make(chan struct{})
 	w.conn.group.Go(func() {
 		defer close(answered)
-		_ = w.conn.probe(context.Background()) // fails only with the connection
+		_ = w.conn.Probe(context.Background()) // fails only with the connection
 	})
 	return answered
 }
@@ -132,11 +132,11 @@ func (w cutOffWatch) try(ctx context.Context, server Dialer) error {
 		return err
 	}
 	defer c.leave()
-	return c.probe(ctx)
+	return c.Probe(ctx)
 }
 
-// probe returns when the cluster has ordered a request. Only one call may be in progress at a time.
-func (c *Client) probe(ctx context.Context) error {
+// Probe returns when the cluster has ordered a request. Only one call may be in progress at a time.
+func (c *Client) Probe(ctx context.Context) error {
 	_, err := c.request(ctx, probeID, &mqtt.Unsubscribe{PacketID: probeID, Filters: []string{probeFilter}})
 	return err
 }

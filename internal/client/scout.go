@@ -101,5 +101,5 @@ func (d *DialConfig) scout(ctx context.Context, server Dialer, wait time.Duratio
 		return hasCode(err, mqtt.ClientIdentifierNotValid) // the client's own id may be valid
 	}
 	defer c.leave()
-	return c.level() == 0 || c.probe(ctx) == nil
+	return c.level() == 0 || c.Probe(ctx) == nil
 }

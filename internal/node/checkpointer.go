@@ -218,10 +218,15 @@ func (c *checkpointer) failed(err error) {
 
 // pause returns the time between two checkpoints, in ns.
 func (c *checkpointer) pause() int64 {
-	if c.lending.longTail.Load() && !c.wanted.Load() {
-		return longTailPause
+	pause := min(max(checkpointShare*c.took.Load(), checkpointInterval), checkpointLongest)
+	if c.wanted.Load() {
+		return pause
 	}
-	return min(max(checkpointShare*c.took.Load(), checkpointInterval), checkpointLongest)
+
+	if c.lending.longTail.Load() {
+		pause = longTailPause
+	}
+	return max(pause, int64(c.node.cfg.CheckpointPause))
 }
 
 // longestPause returns for how many ns a checkpoint is put off that would mostly repeat the log. A

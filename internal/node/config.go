@@ -76,6 +76,9 @@ type Config struct {
 	PoolBytes int
 	// Linger is how long clients' messages may wait, so that more of them are ordered together.
 	Linger time.Duration
+	// CheckpointPause is the least time between two checkpoints that nobody waits for; 0: it follows
+	// from how long they take.
+	CheckpointPause time.Duration
 	// Memory shows how much memory the node has left; nil: it has no limit.
 	Memory *memory.Gauge
 	// Clock tells the time. If it is nil, the node uses a clock that starts at the system time and

@@ -86,7 +86,7 @@ func (l *Log) run(ctx context.Context) error {
 		if l.flush() != nil {
 			l.written.Raise()
 		} else if !l.cfg.Replicated && record == nil {
-			record = time.After(recordEvery)
+			record = time.After(max(recordEvery, recordAfterSyncs*l.cfg.FlushInterval))
 		}
 	}
 }

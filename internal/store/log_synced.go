@@ -17,6 +17,9 @@ const nameSynced = "SYNCED"
 // damage past the file's position is blamed on a power loss.
 const recordEvery = time.Second
 
+// recordAfterSyncs spaces out the writes of SYNCED further, if the log is synced seldom.
+const recordAfterSyncs = 5
+
 // syncedEnd is the end of the synced log at one time. The zero value means unknown.
 type syncedEnd struct {
 	segment uint64

@@ -340,6 +340,9 @@ func (s *Store) write(records []Record) error {
 // maxHeld limits the bytes of records that wait in memory for the next urgent ones (see Append).
 const maxHeld = 1 << 20
 
+// SyncWritten syncs what Append has written so far. Unlike Sync, it may run during an Append.
+func (s *Store) SyncWritten() error { return s.log.flush() }
+
 // Rotate starts a new segment of the log and returns its number. Use the number as
 // Checkpoint.Segment when committing the state that results from everything appended so far.
 func (s *Store) Rotate() (segment uint64, err error) {

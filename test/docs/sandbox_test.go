@@ -64,6 +64,7 @@ func newSandbox(t *testing.T, page string) *sandbox {
 	ctx, cancel := context.WithTimeout(context.Background(), pageTimeout)
 	shell := exec.CommandContext(ctx, "unshare", append(namespaces, "bash")...)
 	shell.Dir, shell.Env = root, []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C.UTF-8"}
+	shell.Env = append(shell.Env, "FOXMQ_LONG="+os.Getenv("FOXMQ_LONG"))
 	commands, inErr := shell.StdinPipe()
 	statuses, outErr := shell.StdoutPipe()
 	if err := errors.Join(inErr, outErr, shell.Start()); err != nil {

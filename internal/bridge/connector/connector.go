@@ -38,6 +38,10 @@ type Bridge struct {
 	Allowed []string
 	// Disjoint says that the rules are known to send nothing to a source in In.
 	Disjoint bool
+	// Failing says that the last connection, or the last attempt to connect, has failed.
+	Failing bool
+	// MaxAge is the shortest max-age of the rules, or 0.
+	MaxAge time.Duration
 	// OnProblem and OnLoss may be nil. Connectors call them through ReportProblem and ReportLoss.
 	OnProblem func(subject string, cause error)
 	OnLoss    func(subject string, count uint64)
@@ -82,17 +86,23 @@ type Traits struct {
 	// EndsLoops says that the bridge never receives back a message that it has sent, so its rules
 	// need no check for loops.
 	EndsLoops bool
-	// Unmarked is the server's address if messages to it cannot carry the list of clusters that
+	// Unmarked has the servers' addresses if messages to them cannot carry the list of clusters that
 	// they have passed (ViaMark). Two bridges to such a server could form a loop.
-	Unmarked string
-	// Exclusive names a setting and its value, such as a client ID, that no other bridge may use:
+	Unmarked []string
+	// Exclusive names settings and their values, such as a client ID, that no other bridge may use:
 	// the two would disconnect each other.
-	Exclusive string
+	Exclusive []string
 	// Events says that the connector can send client events.
 	Events bool
 	// Replies says that the remote system answers sent messages: Receive must run although
 	// Bridge.In is empty, and each received message is published on its own Topic.
 	Replies bool
+	// Watches says that Receive must run although Bridge.In is empty, so that the bridge reconnects
+	// even if it has nothing to send.
+	Watches bool
+	// Window is how many records at QoS 1 or 2 with one key the connector sends in a round trip. A
+	// batch has no more, or other keys would wait for them. 0 sets no limit.
+	Window int
 }
 
 // Lease reports whether this node still owns the bridge and may send. It is called before every

@@ -64,7 +64,15 @@ type Record struct {
 	ClientID string
 	Username string // empty if it is not known
 	Reason   string // why the client was disconnected
+
+	// The rule's max-age, and when it ends on this node's clock; zero if the rule has none.
+	MaxAge   time.Duration
+	Deadline time.Time
 }
+
+// Overdue reports whether the record is too old to be sent. A connector may then give it the outcome
+// ErrUnsent, and go on with later records of its key.
+func (r *Record) Overdue() bool { return r.MaxAge > 0 && !time.Now().Before(r.Deadline) }
 
 // Offset is a position in a Kafka partition or a Redis stream, compared element by element:
 // {offset, 0} in Kafka, an entry's ID in Redis.

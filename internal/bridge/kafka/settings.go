@@ -39,7 +39,7 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 	traits := connector.Traits{Servers: s.Brokers, Commits: s.transactional(), EndsLoops: true, Events: true}
 	traits.Encrypted = s.Encrypts(s.TLS, s.Brokers...)
 	if s.TransactionalID != "" {
-		traits.Exclusive = fmt.Sprintf("transactional-id: %q", s.TransactionalID)
+		traits.Exclusive = []string{fmt.Sprintf("transactional-id: %q", s.TransactionalID)}
 	}
 
 	invalid := slices.IndexFunc(s.Brokers, func(broker string) bool { return connector.Address(broker, "9092") == "" })

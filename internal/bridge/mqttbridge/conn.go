@@ -21,6 +21,8 @@ var errTimeout = errors.New("no answer from the broker within the timeout")
 type conn struct {
 	settings *Settings
 	bridge   connector.Bridge
+	server   uint8 // see session.Server
+	wire     net.Conn
 	client   *client.Client
 	session  session
 	replay   replay
@@ -29,39 +31,52 @@ type conn struct {
 	pinging  sync.Mutex
 
 	arrived, acknowledged atomic.Uint64 // numbers of messages received from the broker, and acknowledged to it
+
+	// For watchQuorum: the number of PUBACKs and received messages at QoS 1 or 2, which need a quorum,
+	// and whether the reading goroutine is waiting for room in the queue.
+	confirmed atomic.Uint64
+	queueing  atomic.Bool
+
+	background sync.WaitGroup
 }
 
-func open(
-	ctx context.Context, s *Settings, b connector.Bridge, socket net.Conn, o client.Options,
-) (connector.Conn, error) {
+// open logs in, and sends the birth. After an error, the connection is closed.
+func (c *conn) open(ctx context.Context, lease connector.Lease, o client.Options) error {
 	life, stop := context.WithCancel(context.Background())
-	c := &conn{settings: s, bridge: b, queue: connector.NewQueue[delivery](), stop: stop}
+	c.stop = stop
 	o.OnMessage = func(p *mqtt.Publish) { c.arrive(life, p) }
-	if err := c.connect(ctx, socket, o); err != nil {
+	if err := c.connect(ctx, lease.Guard(c.wire), o); err != nil {
 		stop()
-		socket.Close()
-		return nil, err
+		c.wire.Close()
+		return err
 	}
+
 	// Nothing drains the queue before Receive runs, and a full queue would block the SUBACK. So
 	// subscribe here only if no message can precede a SUBACK: neither one queued in the session,
 	// nor a retained message for an earlier filter. Otherwise Receive subscribes.
-	if len(b.In) == 0 || len(b.In) == 1 && !c.client.Connack().SessionPresent {
+	rules := len(c.bridge.In)
+	if rules == 0 || rules == 1 && !c.client.Connack().SessionPresent {
 		if err := c.subscribe(ctx, false); err != nil {
 			c.Close()
-			return nil, err
+			return err
 		}
 	}
-	return c, nil
+
+	if c.settings.Birth != nil {
+		c.announce(life)
+	}
+	if len(c.settings.URLs) > 1 && c.mayBeFoxMQ() {
+		c.background.Go(func() { c.watchQuorum(life) })
+	}
+	return nil
 }
 
 func (c *conn) Committed() connector.RecordID { return connector.RecordID{} }
 
 func (c *conn) Close() {
 	c.stop()
-	// Disconnect also writes the last acknowledgements. It blocks if the broker has stopped
-	// reading, so close after a second.
-	defer time.AfterFunc(time.Second, c.client.Close).Stop()
-	c.client.Disconnect()
+	c.leave()
+	c.background.Wait()
 }
 
 // ping waits for a PINGRESP, which shows that the broker has read everything sent before.

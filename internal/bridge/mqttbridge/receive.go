@@ -52,6 +52,12 @@ func (c *conn) arrive(ctx context.Context, p *mqtt.Publish) {
 			in.Invalid = fmt.Errorf("no rule matches the topic; use $share/GROUP/FILTER instead of %.60q", from.Name)
 		}
 	}
+
+	if p.QoS > 0 {
+		c.confirmed.Add(1)
+	}
+	c.queueing.Store(true)
+	defer c.queueing.Store(false)
 	c.queue.Put(ctx, delivery{in, p.PacketID, p.Dup}, len(p.Topic)+len(p.Payload)+len(p.Forward))
 }
 
@@ -64,6 +70,11 @@ func match(filters []connector.From, name string) int {
 }
 
 func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
+	if len(c.bridge.In) == 0 {
+		pace.Await(ctx, c.client.Done())
+		return cmp.Or(c.lost(), ctx.Err())
+	}
+
 	offsets, err := inbox.Offsets(ctx)
 	if err != nil {
 		return err

@@ -16,19 +16,23 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// Send publishes in rounds of at most Settings.Window records per Record.Key. After a record fails,
-// its key gets no further round.
+// roundBytes bounds what a round has beyond the first Settings.Window records of each key. On a thin
+// link, the ping that follows must still be answered within the keep alive.
+const roundBytes = 256 << 10
+
+// Send publishes in rounds, each of which takes one round trip. After a record fails, its key gets
+// no further round.
 func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector.RecordID) ([]error, error) {
 	outcomes := connector.Unsent(len(records))
-	window := c.settings.window()
 	failed := func(i int) bool { return !connector.Finished(outcomes[i]) }
 
 	groups := connector.ByKey(records)
 	began := time.Now()
 	for len(groups) > 0 && time.Since(began) < connector.SendSlice {
+		counts := c.planRound(records, groups)
 		var round []int
-		for _, group := range groups {
-			round = append(round, group[:min(window, len(group))]...)
+		for g, group := range groups {
+			round = append(round, group[:counts[g]]...)
 		}
 		slices.Sort(round)
 
@@ -40,14 +44,40 @@ func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector
 		}
 
 		rest := groups[:0]
-		for _, group := range groups {
-			if len(group) > window && !slices.ContainsFunc(group[:window], failed) {
-				rest = append(rest, group[window:])
+		for g, group := range groups {
+			if n := counts[g]; len(group) > n && !slices.ContainsFunc(group[:n], failed) {
+				rest = append(rest, group[n:])
 			}
 		}
 		groups = rest
 	}
 	return outcomes, nil
+}
+
+// planRound returns how many records of each group go into the next round. Those at QoS 0 do not
+// count against the window, but wait behind a full one.
+func (c *conn) planRound(records []connector.Record, groups [][]int) []int {
+	window := c.settings.window()
+	counts := make([]int, len(groups))
+	room := roundBytes
+	for g, group := range groups {
+		unanswered := 0
+		for _, i := range group {
+			beyondWindow := counts[g] >= window
+			if unanswered == window || beyondWindow && room <= 0 {
+				break
+			}
+
+			counts[g]++
+			if records[i].QoS > 0 {
+				unanswered++
+			}
+			if beyondWindow {
+				room -= len(records[i].Target) + len(records[i].Properties) + len(records[i].Payload)
+			}
+		}
+	}
+	return counts
 }
 
 // publish sends records[i] for each i in round, and waits for their outcomes.
@@ -58,6 +88,9 @@ func (c *conn) publish(ctx context.Context, records []connector.Record, round []
 	var answered sync.WaitGroup
 	var unconfirmed []int // sent at QoS 0
 	for _, i := range round {
+		if records[i].Overdue() {
+			continue
+		}
 		p := c.packet(&records[i])
 		if refusal := check(p); refusal != nil {
 			outcomes[i] = refusal
@@ -69,6 +102,7 @@ func (c *conn) publish(ctx context.Context, records []connector.Record, round []
 				unconfirmed = append(unconfirmed, i)
 			} else {
 				outcomes[i] = cmp.Or(c.refusalOf(err, final), denialOf(err), err)
+				c.confirmed.Add(1)
 			}
 			answered.Done()
 		}
@@ -76,34 +110,45 @@ func (c *conn) publish(ctx context.Context, records []connector.Record, round []
 			done(err)
 		}
 	}
-	answered.Wait()
 
-	if err := cmp.Or(context.Cause(ctx), c.lost()); err != nil || unconfirmed == nil {
-		return err
+	var pingErr error
+	if unconfirmed != nil {
+		pingErr = c.ping(ctx)
 	}
-	if err := c.ping(ctx); err != nil {
-		return err
+	answered.Wait()
+	err := cmp.Or(context.Cause(ctx), c.lost(), pingErr)
+
+	// A PUBACK also shows that the broker has read the records before it. If these were sent again,
+	// they would arrive out of order.
+	lastRead := -1
+	for _, i := range round {
+		if err == nil || outcomes[i] == nil {
+			lastRead = i
+		}
 	}
 	for _, i := range unconfirmed {
-		outcomes[i] = nil
+		if i <= lastRead {
+			outcomes[i] = nil
+		}
 	}
-	return nil
+	return err
 }
 
-// packet returns a record's PUBLISH, which never has QoS 2. The next node to run the bridge does
-// not know which packet IDs the session still holds, and the broker would drop a new message with
-// such an ID as a duplicate.
-func (c *conn) packet(r *connector.Record) *mqtt.Publish {
+// plainPacket returns a PUBLISH that the broker supports, which never has QoS 2. The next node to run
+// the bridge does not know which packet IDs the session still holds, and the broker would drop a new
+// message with such an ID as a duplicate.
+func (c *conn) plainPacket(name string, payload []byte, qos byte, retain bool) *mqtt.Publish {
 	broker := c.client.Connack()
-	p := &mqtt.Publish{
-		Topic:   r.Target,
-		Payload: r.Payload,
-		QoS:     min(r.QoS, 1),
-		Retain:  r.Retain && !broker.RetainUnavailable,
-	}
+	p := &mqtt.Publish{Topic: name, Payload: payload, QoS: min(qos, 1), Retain: retain && !broker.RetainUnavailable}
 	if broker.HasMaximumQoS {
 		p.QoS = min(p.QoS, broker.MaximumQoS)
 	}
+	return p
+}
+
+// packet returns a record's PUBLISH.
+func (c *conn) packet(r *connector.Record) *mqtt.Publish {
+	p := c.plainPacket(r.Target, r.Payload, r.QoS, r.Retain)
 	if c.settings.v5() {
 		f, via := r.Forwarded(c.bridge.Cluster)
 		f.UserProperties = f.UserProperties.Add(connector.IDMark, r.ID.String()).Add(connector.ViaMark, via)

@@ -38,6 +38,15 @@ type session struct {
 	Failed []connector.From `json:"failed,omitempty"`
 	// Doublings is how often the delay before retrying the failed filters has doubled.
 	Doublings int `json:"doublings,omitempty"`
+	// Server is the last connection's entry in urls, counted from 1; 0 unless there are several.
+	Server uint8 `json:"server,omitempty"`
+}
+
+func loadSession(note connector.Note) (s session) {
+	if json.Unmarshal([]byte(note.Get()), &s) != nil {
+		return session{}
+	}
+	return s
 }
 
 func (c *conn) storeSession(ctx context.Context, s session) error {
@@ -50,9 +59,7 @@ func (c *conn) storeSession(ctx context.Context, s session) error {
 
 // connect resumes the session or begins one.
 func (c *conn) connect(ctx context.Context, socket net.Conn, o client.Options) (err error) {
-	if json.Unmarshal([]byte(c.bridge.Note.Get()), &c.session) != nil {
-		c.session = session{}
-	}
+	c.session = loadSession(c.bridge.Note)
 	connecting := c.session
 	connecting.Unsure = len(connecting.Filters) > 0
 	if err := c.storeSession(ctx, connecting); err != nil {
@@ -63,10 +70,22 @@ func (c *conn) connect(ctx context.Context, socket net.Conn, o client.Options) (
 	if _, refused := errors.AsType[*client.RefusedError](err); refused {
 		return errors.Join(err, c.storeSession(ctx, c.session))
 	}
-	if err == nil && !c.client.Connack().SessionPresent {
+	if err != nil {
+		return err
+	}
+
+	if !c.client.Connack().SessionPresent {
 		c.session = session{Failed: c.session.Failed, Doublings: c.session.Doublings}
 	}
-	return err
+	if c.session.Server == c.server {
+		return nil
+	}
+
+	// The servers may not share their sessions, so subscribe to all filters again.
+	c.session.Server = c.server
+	c.session.Filters = without(c.session.Filters, c.bridge.In)
+	_ = c.storeSession(ctx, c.session) // if this fails, subscribe stores it
+	return nil
 }
 
 // syncFilters updates the session's subscriptions to match the settings. It returns when all are

@@ -4,13 +4,13 @@ package mqttbridge
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
-	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/client/endpoint"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
@@ -21,6 +21,7 @@ type Settings struct {
 	connector.Network
 	connector.Login
 	URL       string             `toml:"url"`
+	URLs      []string           `toml:"urls"` // instead of URL: servers that are tried in turn
 	Version   string             `toml:"version"`
 	ClientID  string             `toml:"client-id"`
 	KeepAlive connector.Duration `toml:"keep-alive"`
@@ -29,32 +30,45 @@ type Settings struct {
 	// MQTT 3.1.1 only: try to tell the broker that this client is a bridge; default: true.
 	BridgeBit *bool `toml:"bridge-bit"`
 
-	Window int `toml:"window"` // the most unacknowledged messages per Record.Key
+	Window int `toml:"window"` // the most unacknowledged messages at QoS 1 per Record.Key
+
+	Will  *Notice `toml:"will"`
+	Birth *Notice `toml:"birth"`
 }
+
+const maxURLs = 16
 
 var versions = map[string]mqtt.Version{"": mqtt.V5, "5": mqtt.V5, "5.0": mqtt.V5, "3.1.1": mqtt.V311}
 
 // Check implements connector.Settings.
 func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
-	server, err := endpoint.Parse(s.URL)
+	servers, err := s.servers()
 	if err != nil {
-		return connector.Traits{}, fmt.Errorf("url: %w", err)
+		return connector.Traits{}, err
 	}
 	for _, from := range b.In {
 		if _, _, ok := topic.Parse(from.Name); !ok {
 			return connector.Traits{}, fmt.Errorf("in: %.60q is not a topic filter", from.Name)
 		}
 	}
-	traits := connector.Traits{Servers: []string{s.URL}, EndsLoops: s.v5() || s.bridgeBit()}
-	traits.Encrypted = slices.Contains([]string{"mqtts", "wss", "quic"}, server.URL.Scheme)
-	if !s.v5() {
-		traits.Unmarked = server.String()
+
+	traits := connector.Traits{
+		Servers:   s.urls(),
+		Encrypted: encrypts(servers[0]),
+		EndsLoops: s.v5() || s.bridgeBit(),
+		Watches:   s.Will != nil || s.Birth != nil || len(servers) > 1,
+		Window:    s.window(),
 	}
-	if s.ClientID != "" {
-		traits.Exclusive = fmt.Sprintf("client-id: %q at %s", s.ClientID, server)
+	for _, server := range servers {
+		if !s.v5() {
+			traits.Unmarked = append(traits.Unmarked, server.String())
+		}
+		if s.ClientID != "" {
+			traits.Exclusive = append(traits.Exclusive, fmt.Sprintf("client-id: %q at %s", s.ClientID, server))
+		}
 	}
+
 	return traits, cmp.Or(
-		connector.Want(server.URL.User == nil, "url: must not contain a user; use username and password"),
 		connector.Want(versions[s.Version] != 0, `version: want "5" or "3.1.1"`),
 		connector.Want(len(s.ClientID)+len(s.Username) <= math.MaxUint16, "client-id, username: too long for MQTT"),
 		connector.Want(s.keepAlive() >= time.Second && s.keepAlive() <= 18*time.Hour, "keep-alive: want 1s to 18h"),
@@ -62,55 +76,52 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 		connector.Want(s.Window >= 0 && s.Window <= connector.BatchSize, "window: want 1 to %d", connector.BatchSize),
 		connector.Want(s.Password == nil || s.Username != "", "password: needs a username"),
 		s.Password.Check("password"),
+		s.Will.check("will"),
+		s.Birth.check("birth"),
 		s.CheckTLS(traits.Encrypted),
 	)
 }
 
-// Load implements connector.Settings.
-func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
-	server, err := endpoint.Parse(s.URL)
-	if err != nil {
-		return nil, fmt.Errorf("url: %w", err)
+// urls returns the servers as they are written.
+func (s *Settings) urls() []string {
+	if s.URLs != nil {
+		return s.URLs
 	}
-	var password string
-	server.TLS, password, err = s.LoadSecrets(b.Dir, true, s.Password, "password")
-	if err != nil {
-		return nil, err
-	}
-	if s.ALPN != "" {
-		server.TLS.NextProtos = []string{s.ALPN}
-	}
-	options := client.Options{
-		Version: versions[s.Version], ClientID: cmp.Or(s.ClientID, b.ID()), Username: s.Username, Password: password,
-		KeepAlive: uint16(s.keepAlive() / time.Second), Ping: true, Resume: true, SessionExpiry: math.MaxUint32,
-		ManualAck: true, ReceiveMaximum: connector.BatchSize, Inflight: connector.BatchSize,
-	}
-	if !s.v5() {
-		options.Inflight = inflight311
-	}
-	return func(ctx context.Context, lease connector.Lease) (connector.Conn, error) {
-		dial := func(bit bool) (connector.Conn, error) {
-			ctx, cancel := s.withTimeout(ctx)
-			defer cancel()
-			socket, err := server.Dial(ctx)
-			if err != nil {
-				return nil, err
-			}
+	return []string{s.URL}
+}
 
-			o := options
-			o.Prepare = func(p *mqtt.Connect) { p.Bridge, p.HasPassword = bit, password != "" }
-			return open(ctx, s, b, lease.Guard(socket), o)
+// servers parses and validates url or urls.
+func (s *Settings) servers() (servers []*endpoint.Endpoint, _ error) {
+	switch {
+	case s.URLs != nil && s.URL != "":
+		return nil, errors.New("urls: the bridge also has url; remove one of them")
+	case len(s.urls()) == 0 || len(s.URLs) > maxURLs:
+		return nil, fmt.Errorf("urls: it has %d entries; want 1 to %d", len(s.URLs), maxURLs)
+	}
+
+	for i, url := range s.urls() {
+		key := "url"
+		if s.URLs != nil {
+			key = fmt.Sprintf("urls: entry %d", i+1)
 		}
 
-		// The system would choose the same address each time, even if that broker hangs.
-		c, err := s.tryBridgeBit(b, dial)
-		if err != nil && server.PickAddress(ctx) {
-			if other, failed := s.tryBridgeBit(b, dial); failed == nil {
-				return other, nil
-			}
+		server, err := endpoint.Parse(url)
+		switch {
+		case err != nil:
+			return nil, fmt.Errorf("%s: %w", key, err)
+		case server.URL.User != nil:
+			return nil, fmt.Errorf("%s: must not contain a user; use username and password", key)
+		case i > 0 && encrypts(server) != encrypts(servers[0]):
+			// Whoever blocks one server could otherwise read the password on its way to the next.
+			return nil, errors.New("urls: only some use TLS; use it for all or for none")
 		}
-		return c, err
-	}, nil
+		servers = append(servers, server)
+	}
+	return servers, nil
+}
+
+func encrypts(server *endpoint.Endpoint) bool {
+	return slices.Contains([]string{"mqtts", "wss", "quic"}, server.URL.Scheme)
 }
 
 // inflight311 bounds the unacknowledged messages in MQTT 3.1.1, where a broker cannot announce its
@@ -131,6 +142,19 @@ func (s *Settings) window() int {
 		return cmp.Or(s.Window, 1)
 	}
 	return cmp.Or(s.Window, inflight311)
+}
+
+// patience returns how long one of several servers may make no progress.
+func (s *Settings) patience() time.Duration {
+	return s.Timeout.Or(min(max(s.keepAlive(), 5*time.Second), s.AnswerTimeout()))
+}
+
+// connectTimeout returns how long a server has to admit the bridge.
+func (s *Settings) connectTimeout() time.Duration {
+	if len(s.URLs) > 1 {
+		return s.Timeout.Or(min(s.patience(), 10*time.Second))
+	}
+	return s.AnswerTimeout()
 }
 
 // withTimeout returns the context for one exchange with the broker.

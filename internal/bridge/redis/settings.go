@@ -38,7 +38,7 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 	traits.Servers = []string{s.Server}
 	traits.Encrypted = s.Encrypts(s.TLS, s.Server)
 	if !traits.EndsLoops {
-		traits.Unmarked = s.address()
+		traits.Unmarked = []string{s.address()}
 	}
 	return traits, cmp.Or(
 		connector.Want(s.address() != "", "server: want HOST or HOST:PORT"),

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // checkLoops refuses a bridge if messages would return to the cluster without the property that
@@ -15,14 +17,19 @@ func (p *Plan) checkLoops(before []*Plan) (err error) {
 		err = p.checkReturn(p)
 	}
 	for _, other := range before {
-		if p.Traits.Unmarked != "" && p.Traits.Unmarked == other.Traits.Unmarked {
+		eitherUnmarked := len(p.Traits.Unmarked)+len(other.Traits.Unmarked) > 0
+		if common(p.Traits.Unmarked, other.Traits.Unmarked) != "" {
 			err = cmp.Or(err, p.checkReturn(other), other.checkReturn(p))
-		} else if p.MQTT != nil && p.Traits.Unmarked+other.Traits.Unmarked != "" &&
-			slices.Equal(p.Traits.Servers, other.Traits.Servers) {
+		} else if p.MQTT != nil && eitherUnmarked && common(p.Traits.Servers, other.Traits.Servers) != "" {
 			err = cmp.Or(err, p.checkCircle(other), other.checkCircle(p))
 		}
 	}
 	return err
+}
+
+// common returns a text that both lists have, or "".
+func common(a, b []string) string {
+	return container.Find(a, func(text string) bool { return slices.Contains(b, text) })
 }
 
 // checkCircle returns an error if the bridge `back` would import a message that p has sent, under a

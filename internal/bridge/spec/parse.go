@@ -113,9 +113,10 @@ func (p *Plan) complete(written map[string]any, before []*Plan) error {
 		}
 	}
 
-	id := p.Traits.Exclusive
-	if id != "" && slices.ContainsFunc(before, func(other *Plan) bool { return other.Traits.Exclusive == id }) {
-		return fmt.Errorf("%s.%s is also that of another bridge; give each its own", p.Kind, id)
+	for _, other := range before {
+		if id := common(p.Traits.Exclusive, other.Traits.Exclusive); id != "" {
+			return fmt.Errorf("%s.%s is also that of another bridge; give each its own", p.Kind, id)
+		}
 	}
 
 	p.respellSizes(written)
@@ -318,7 +319,10 @@ var remedies = []struct{ mistake, remedy string }{
 		`\.(password|secret|secret-headers.*)" cannot`,
 		`a secret must not be written in this file: write { file = "NAME" } or { variable = "BRIDGE_NAME" }`,
 	},
-	{`\.(brokers|events)" cannot`, `write a list: ["…"]`},
+	{`\.(brokers|events|urls)" cannot`, `write a list: ["…"]`},
+	{`\.mqtt\.url" cannot`, `write one URL in quotes, or several as urls = ["…", "…"]`},
+	{`\.(will|birth)" cannot`, `write { topic = "…", payload = "…", qos = 1, retain = true }`},
+	{`key "[^"]*\bmax-age"$`, "it belongs into an out rule"},
 	{`\.version" cannot`, `write "5" or "3.1.1", with the quotes`},
 	{`\.out" cannot`, `write rules such as [{ filter = "sensors/#" }]`},
 	{`\.in" cannot`, `write rules such as [{ from = "commands" }]`},

@@ -13,6 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/mqttbridge"
 	"github.com/foxmq/foxmq/internal/bridge/redis"
 	"github.com/foxmq/foxmq/internal/bridge/webhook"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -62,6 +63,7 @@ const (
 // Out is a rule for messages that the bridge sends to the remote system.
 type Out struct {
 	Filter string `toml:"filter"`
+	MaxAge Age    `toml:"max-age"` // older messages are skipped
 	Mapping
 }
 
@@ -94,6 +96,33 @@ func (p *Plan) bridge() connector.Bridge {
 		b.In = append(b.In, connector.From{Name: p.In[i].From, QoS: p.In[i].QoSOf(1)})
 	}
 	return b
+}
+
+// shortestAge returns the least max-age of the rules, or 0 if none has one.
+func (p *Plan) shortestAge() (shortest time.Duration) {
+	for i := range p.Out {
+		if age := p.Out[i].MaxAge.Duration(); age > 0 && (shortest == 0 || age < shortest) {
+			shortest = age
+		}
+	}
+	return shortest
+}
+
+// UnsupportedKey returns a key of the bridge that some nodes at a machine level cannot read, or "".
+func (p *Plan) UnsupportedKey(at uint64) string {
+	switch {
+	case at >= level.RobotBridges:
+	case p.shortestAge() > 0:
+		return "max-age"
+	case p.MQTT == nil:
+	case p.MQTT.URLs != nil:
+		return "urls"
+	case p.MQTT.Will != nil:
+		return "will"
+	case p.MQTT.Birth != nil:
+		return "birth"
+	}
+	return ""
 }
 
 // Match returns the first rule whose filter matches a topic, or nil.
@@ -134,6 +163,18 @@ func (d *Delay) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
+// Age is a limit on how long a message may wait, such as "2s". The zero value sets none.
+type Age struct{ duration time.Duration }
+
+// Duration returns the limit, or 0.
+func (a Age) Duration() time.Duration { return a.duration }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (a *Age) UnmarshalText(text []byte) (err error) {
+	a.duration, err = config.ParseTime(string(text), 10*time.Millisecond, 365*24*time.Hour)
+	return err
+}
+
 // Size is a limit on disk space, such as "1GiB".
 type Size struct{ bytes int64 }
 
@@ -157,6 +198,7 @@ type Owner interface {
 	connector.Note
 	ReportProblem(subject string, cause error)
 	ReportLoss(subject string, count uint64)
+	Failing() bool
 }
 
 // Load reads this node's secrets from dir, and fails if the node cannot or may not run the bridge.
@@ -169,10 +211,12 @@ func (p *Plan) Load(cluster, dir string, owner Owner) (connector.Dial, error) {
 
 	b := p.bridge()
 	b.Allowed = allowed
+	b.MaxAge = p.shortestAge()
 	b.Disjoint = p.checkReturn(p) == nil
 	b.Cluster, b.Dir = cluster, dir
 	if owner != nil {
 		b.Note = owner
+		b.Failing = owner.Failing()
 		b.OnProblem = owner.ReportProblem
 		b.OnLoss = owner.ReportLoss
 	}

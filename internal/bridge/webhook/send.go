@@ -70,6 +70,9 @@ func (c *conn) sendEach(ctx context.Context, records []connector.Record, outcome
 				if failed.Err() != nil || c.waits.Load() || i > 0 && time.Since(began) > connector.SendSlice {
 					return ctx.Err()
 				}
+				if records[i].Overdue() {
+					continue
+				}
 
 				outcomes[i], err = c.post(ctx, records[i:i+1])
 				if !connector.Finished(outcomes[i]) {

@@ -116,6 +116,9 @@ const FollowerNotices = Checks
 // ReleasedClaims is the level from which an operator can pass a vacant name on.
 const ReleasedClaims = Checks
 
+// RobotBridges is the level from which a bridge can have max-age, urls, a will and a birth.
+const RobotBridges = Checks
+
 // BidRules is the level from which the rules of a user of the cluster can name the action "first".
 const BidRules = Checks
 

@@ -164,6 +164,9 @@ func (c *deadlineConn) RemoteAddr() net.Addr {
 	return c.Conn.RemoteAddr()
 }
 
+// Transport returns the connection that carries the frames.
+func (c *deadlineConn) Transport() net.Conn { return c.Conn }
+
 // HungUp reports whether the client has closed the connection; see socket.HungUp.
 func (c *deadlineConn) HungUp() bool { return socket.HungUp(c.Conn) }
 

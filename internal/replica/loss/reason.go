@@ -197,7 +197,8 @@ var descriptions = [...]Description{
 	},
 
 	MessageExpired: {
-		Name: "message_expired", Cause: "Messages reached their Message Expiry Interval before they were delivered.",
+		Name:   "message_expired",
+		Cause:  "Messages reached their Message Expiry Interval, or a bridge's max-age, before they were delivered.",
 		Remedy: "Publish with a longer Message Expiry Interval, or let subscribers read sooner.",
 	},
 	SessionExpired: {

@@ -1,0 +1,96 @@
+package bridge
+
+import (
+	"time"
+
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/loss"
+)
+
+// A record expires by its message's expiry interval, or by its rule's max-age. Both count consensus
+// time. On a lone node without a battery clock, that time leaves out how long the machine was off,
+// and may stand still after the boot. So max-age also counts on the steady clock, from when the
+// record was read, and a record whose age cannot be known is too old.
+
+// noteStart remembers the last index before this node's latest start.
+func (b *Bridges) noteStart(m *replica.Machine) {
+	if b.cfg.Started.IsZero() {
+		return
+	}
+	if incarnation := m.Incarnation(b.cfg.Members.Self()); incarnation != b.incarnation {
+		b.incarnation = incarnation
+		b.beforeStart.Store(m.Index() - 1)
+	}
+}
+
+// lastUndated returns the index up to which the age of messages is unknown, or 0. That is so if a
+// lone node has started with its clock behind the time of its last message.
+func (b *Bridges) lastUndated() uint64 {
+	index := b.beforeStart.Load()
+	if index == 0 {
+		return 0
+	}
+	if e, err := b.cfg.History.Entry(index); err != nil || e.Time <= b.cfg.Started.UnixNano() {
+		return 0
+	}
+	return index
+}
+
+// limitAge applies a rule's max-age to a record that has just been read.
+func (o *owner) limitAge(r *connector.Record, maxAge time.Duration) {
+	if maxAge == 0 {
+		return
+	}
+
+	r.MaxAge = maxAge
+	r.Deadline = time.Now()
+	if r.ID.Index > o.lastUndated {
+		r.Deadline = r.Deadline.Add(maxAge)
+	}
+}
+
+// aged returns a copy of a record with its remaining expiry interval, and whether it may still be
+// sent. That interval stops messages to MQTT brokers and Redis workers [MQTT-3.3.2-5], but other
+// systems get them.
+func (o *owner) aged(r *connector.Record) (_ connector.Record, fresh bool) {
+	if !r.HasExpiry && r.MaxAge == 0 {
+		return *r, true
+	}
+	age := o.cfg.Stream.Age(r.Time)
+
+	// The original keeps the deadline, so that a record which a connector found overdue stays so.
+	if due := time.Now().Add(r.MaxAge - age); r.MaxAge > 0 && due.Before(r.Deadline) {
+		r.Deadline = due
+	}
+
+	waited := uint32(age / time.Second)
+	expired := r.HasExpiry && waited >= r.Expiry && (o.plan.MQTT != nil || o.plan.Traits.Replies)
+	aged := *r
+	aged.Expiry -= min(waited, r.Expiry)
+	return aged, !expired && !r.Overdue()
+}
+
+func (o *owner) countExpired(count uint64) {
+	if count == 0 {
+		return
+	}
+
+	o.expired.Add(count)
+	o.cfg.Losses.Add(loss.Drop{
+		Reason: loss.MessageExpired,
+		Owner:  loss.Owner{Kind: loss.Bridge, Name: o.spec.Name},
+		Count:  count,
+	}, time.Now())
+}
+
+// dropOverdue finishes the overdue records at the front of each queue, and returns their number.
+// So they do not pile up as a backlog while there is no connection.
+func (w *window) dropOverdue() uint64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	before := w.finished
+	w.dropWhile((*connector.Record).Overdue)
+	return w.finished - before
+}

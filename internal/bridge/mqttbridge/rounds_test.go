@@ -1,0 +1,144 @@
+package mqttbridge
+
+import (
+	"bufio"
+	"errors"
+	"net"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+const roundTrip = 60 * time.Millisecond
+
+// distantBroker returns a connection to a broker that answers publishes and pings after a round trip
+// of virtual time, and nothing else. It refuses the payload "busy" once. The channel gets all payloads.
+func distantBroker(t *testing.T, s *Settings) (*conn, chan string) {
+	near, far := net.Pipe()
+	got := make(chan string, connector.BatchSize)
+	go func() {
+		packets := mqtt.NewReader(bufio.NewReader(far), 0, 1<<20)
+		answer := func(p mqtt.Packet) {
+			data := p.Append(nil, packets.Version())
+			time.AfterFunc(roundTrip, func() { _, _ = far.Write(data) })
+		}
+
+		codes := map[string]mqtt.ReasonCode{"busy": mqtt.QuotaExceeded}
+		for p, err := packets.Next(); err == nil; p, err = packets.Next() {
+			switch p := p.(type) {
+			case *mqtt.Connect:
+				answer(&mqtt.Connack{})
+			case *mqtt.Pingreq:
+				answer(&mqtt.Pingresp{})
+			case *mqtt.Publish:
+				got <- string(p.Payload)
+				if p.QoS > 0 {
+					answer(&mqtt.Puback{PacketID: p.PacketID, Code: codes[string(p.Payload)]})
+					delete(codes, string(p.Payload))
+				}
+			}
+		}
+	}()
+
+	remote, err := client.Connect(t.Context(), near, client.Options{Version: versions[s.Version]})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(remote.Close)
+	return &conn{settings: s, client: remote}, got
+}
+
+// recordsAt returns a record for each digit, which is its QoS. They take turns among so many keys.
+func recordsAt(qos string, keys, size int) (records []connector.Record) {
+	for i := range qos {
+		m := connector.Message{QoS: qos[i] - '0', Payload: make([]byte, size)}
+		records = append(records, connector.Record{Message: m, Key: strconv.Itoa(i % keys), Target: "t"})
+	}
+	return records
+}
+
+func TestQoS0DoesNotCountAgainstTheWindow(t *testing.T) {
+	poses := strings.Repeat("0", 1000)
+	for _, c := range []struct {
+		version, qos      string
+		keys, size, trips int
+	}{
+		{"5", poses, 1, 200, 1},
+		{"5", poses, 100, 200, 1},
+		{"3.1.1", poses, 1, 200, 1},
+		{"5", poses, 1, 1000, 4},
+		{"5", "00010001", 1, 1, 2},
+		{"5", "1110", 1, 1, 4},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			conn, got := distantBroker(t, &Settings{Version: c.version})
+			began := time.Now()
+			outcomes, err := conn.Send(t.Context(), recordsAt(c.qos, c.keys, c.size), connector.RecordID{})
+			err = errors.Join(append(outcomes, err)...)
+			if trips := int(time.Since(began) / roundTrip); err != nil || trips != c.trips || len(got) != len(c.qos) {
+				t.Errorf("%.10v: %d messages in %d round trips: %.100v", c, len(got), trips, err)
+			}
+		})
+	}
+}
+
+func TestQoS0StaysBehind(t *testing.T) {
+	for name, change := range map[string]func([]connector.Record){
+		"a refused record": func(r []connector.Record) { r[1].Payload = []byte("busy") },
+		"when it grows old": func(r []connector.Record) {
+			r[2].MaxAge = roundTrip / 2
+			r[2].Deadline = time.Now().Add(r[2].MaxAge)
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			conn, got := distantBroker(t, &Settings{})
+			records := recordsAt("010", 1, 1)
+			change(records)
+			outcomes, _ := conn.Send(t.Context(), records, connector.RecordID{})
+			if len(got) != 2 || outcomes[0] != nil || !errors.Is(outcomes[2], connector.ErrUnsent) {
+				t.Errorf("%s: %d were sent: %v", name, len(got), outcomes)
+			}
+		})
+	}
+}
+
+func TestARefusedBirthIsRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		conn, got := distantBroker(t, &Settings{Birth: &Notice{Topic: "t", Payload: "busy", QoS: 1}})
+		var problems []error
+		conn.bridge.OnProblem = func(_ string, cause error) { problems = append(problems, cause) }
+
+		conn.announce(t.Context())
+		conn.background.Wait()
+		if len(got) != 2 || len(problems) != 2 || problems[0] == nil || problems[1] != nil {
+			t.Errorf("%d births, and the problems %v", len(got), problems)
+		}
+	})
+}
+
+func TestABrokerIsLeftOnlyWhenItMakesNoProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		conn, _ := distantBroker(t, &Settings{})
+		go conn.watchQuorum(t.Context())
+		sendFor100s := func(qos string) (err error) {
+			for i := 0; i < 100 && err == nil; i++ {
+				time.Sleep(time.Second)
+				_, err = conn.Send(t.Context(), recordsAt(qos, 1, 1), connector.RecordID{})
+			}
+			return err
+		}
+
+		if err := sendFor100s("1"); err != nil {
+			t.Errorf("while it acknowledges messages: %v", err)
+		}
+		if err := sendFor100s("0"); !errors.Is(err, errNoQuorum) {
+			t.Errorf("while it only answers pings: %v", err)
+		}
+	})
+}

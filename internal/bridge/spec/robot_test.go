@@ -1,0 +1,77 @@
+package spec
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+)
+
+const (
+	oneServer  = all + "mqtt.url = 'a'\n"
+	twoServers = all + "mqtt.urls = ['a', 'b']\n"
+)
+
+func TestMistakesInARobotsKeys(t *testing.T) {
+	const sameID = "mqtt.client-id = 'c'\n"
+	for _, c := range []struct{ keys, want string }{
+		{all + "mqtt.urls = []", "want 1 to 16"},
+		{all + "mqtt.urls = [" + strings.Repeat("'a',", 17) + "]", "want 1 to 16"},
+		{all + "mqtt.urls = 'a'", "write a list"},
+		{all + "mqtt.url = ['a']", "several as urls"},
+		{all + "mqtt.urls = ['a', 'http://b']", "f:4: bridge \"b\": mqtt.urls: entry 2: unknown scheme"},
+		{all + "mqtt.urls = ['a', 'mqtt://u:p@b']", "entry 2: must not contain a user"},
+		{all + "mqtt.urls = ['mqtts://a', 'b']", "only some use TLS"},
+		{twoServers + "mqtt.url = 'a'", "remove one"},
+		{twoServers + sameID + second + all + sameID + "mqtt.url = 'b'", "also that of another bridge"},
+		{oneServer + "mqtt.will = 'gone'", "write { topic"},
+		{oneServer + "mqtt.will = {}", "will.topic: want"},
+		{oneServer + "mqtt.birth = { topic = 'a/#' }", "birth.topic: want"},
+		{oneServer + "mqtt.birth = { topic = 'a', qos = 3 }", "birth.qos: want"},
+		{oneServer + "mqtt.will = { topic = 'a', payload = '" + strings.Repeat("x", 4097) + "' }", "4 KiB"},
+		{oneServer + "max-age = '2s'", "into an out rule"},
+		{hook + "out = [{ filter = '#', max-age = '0s' }]", "want a time"},
+	} {
+		if _, err := parse(c.keys); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%.100q: got %v, want %q", c.keys, err, c.want)
+		}
+	}
+}
+
+func TestARobotsKeysNeedTheirLevel(t *testing.T) {
+	for key, keys := range map[string]string{
+		"":        oneServer,
+		"urls":    twoServers,
+		"will":    oneServer + "mqtt.will = { topic = 'a', payload = '" + strings.Repeat("x", 4096) + "' }",
+		"birth":   oneServer + "mqtt.birth.topic = 'a'",
+		"max-age": hook + "out = [{ filter = 'a' }, { filter = 'b', max-age = '2d' }]",
+	} {
+		plans, err := parse(keys)
+		if err != nil {
+			t.Fatal(err)
+		}
+		before, after := plans[0].UnsupportedKey(level.RobotBridges-1), plans[0].UnsupportedKey(level.RobotBridges)
+		if before != key || after != "" {
+			t.Errorf("with %q, %q is refused below the level, and %q at it", key, before, after)
+		}
+	}
+}
+
+func TestEachOfSeveralServersMustBeAllowed(t *testing.T) {
+	plans, err := parse(twoServers)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	dir := t.TempDir()
+	for list, allowed := range map[string]bool{"a": false, "b": false, "a tls=false\nb": false, "a\nb": true} {
+		if err := os.WriteFile(filepath.Join(dir, serversFile), []byte(list), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := plans[0].Load("", dir, nil); (err == nil) != allowed {
+			t.Errorf("with %q: %v", list, err)
+		}
+	}
+}

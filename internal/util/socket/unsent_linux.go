@@ -1,0 +1,28 @@
+package socket
+
+import (
+	"math"
+	"net"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// LimitRetransmission makes a TCP connection fail when data has stayed unacknowledged for so long.
+// It does nothing for other connections.
+func LimitRetransmission(conn net.Conn, limit time.Duration) {
+	tcp := tcpOf(conn)
+	if tcp == nil {
+		return
+	}
+	raw, err := tcp.SyscallConn()
+	if err != nil {
+		return
+	}
+
+	// Without the option, the connection lasts until its keep alive ends it.
+	milliseconds := int(min(limit.Milliseconds(), math.MaxInt32))
+	_ = raw.Control(func(fd uintptr) {
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, milliseconds)
+	})
+}

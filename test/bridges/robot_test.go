@@ -1,0 +1,216 @@
+package bridges_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/foxmq/foxmq"
+	"github.com/foxmq/foxmq/internal/bridge"
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/platform"
+	"github.com/foxmq/foxmq/internal/util/clock"
+	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
+	"github.com/foxmq/foxmq/test/kit/remotes"
+)
+
+// robotBridge takes the poses' max-age, and further keys of [bridge.mqtt].
+const robotBridge = `[[bridge]]
+name = "b"
+retry-max = "200ms"
+out = [{ filter = "pose", qos = 0, max-age = %q }, { filter = "report" }]
+
+[bridge.mqtt]
+birth = { topic = "state", payload = "online", qos = 1, retain = true }
+will = { topic = "state", payload = "offline", qos = 1, retain = true }
+%s
+`
+
+func expectPayloads(t *testing.T, server remotes.Server, want ...string) {
+	t.Helper()
+	kit.Await(t, fmt.Sprint(want), func() bool { return len(server.Read()) >= len(want) })
+
+	var got []string
+	for _, g := range server.Read() {
+		got = append(got, g.Payload)
+	}
+	if !slices.Equal(got, want) {
+		t.Fatalf("got %q, want %q", got, want)
+	}
+}
+
+func TestARobotTellsMosquittoWhetherItIsThere(t *testing.T) {
+	t.Parallel()
+	for _, version := range []string{"5", "3.1.1"} {
+		t.Run(version, func(t *testing.T) {
+			t.Parallel()
+			robot, broker := start(t, 1), remotes.Mosquitto(t)
+			broker.Stop()
+			keys := fmt.Sprintf("version = %q\nurls = [%q, %q]", version, kit.FreeAddr(t, "tcp"), broker.Addr)
+			robot.apply(robotBridge, "100ms", keys)
+
+			robot.say("pose", "old", "old")
+			robot.say("report", "done")
+			robot.await("b", "the poses to expire", func(b *bridge.Bridge) bool { return b.LagMessages == 1 })
+			broker.Start()
+			expectPayloads(t, broker, "online", "done")
+			robot.await("b", "the acknowledgement", idle)
+
+			// It returns although it has nothing to send.
+			broker.Stop()
+			arrives(t, broker, "state", "offline")
+			broker.Start()
+			expectPayloads(t, broker, "online", "done", "offline", "online")
+
+			robot.Terminate(0)
+			expectPayloads(t, broker, "online", "done", "offline", "online", "offline")
+		})
+	}
+}
+
+func TestARobotLeavesANodeWithoutQuorum(t *testing.T) {
+	t.Parallel()
+	fleet := siteOf(t, cluster.New(t, cluster.Config{Nodes: 4, Behind: true}))
+	fleet.at = 1
+	state := fleet.listen("state")
+	robot := start(t, 1)
+	keys := fmt.Sprintf("keep-alive = '3s'\nurls = [%q, %q]", fleet.Nodes[0].MQTT, fleet.Nodes[1].MQTT)
+	robot.apply(robotBridge, "1h", keys)
+	fleet.expect(state, "state", "online")
+
+	fleet.Network.Partition(0)
+	fleet.expect(state, "state", "offline")
+	fleet.expect(state, "state", "online")
+
+	// The old node has ordered the end of its connection before this message, but not the will.
+	fleet.Network.Heal()
+	fleet.WaitReady(0)
+	kit.Await(t, "the old node to order a message", func() bool {
+		c, err := client.Dial(kit.Context(t), fleet.Nodes[0].MQTT, client.Options{})
+		if err != nil {
+			return false
+		}
+		defer c.Close()
+		return c.Publish(kit.Context(t), "state", []byte("end"), 1, false) == nil
+	})
+	fleet.expect(state, "state", "end")
+}
+
+func TestARobotLeavesAFrozenServer(t *testing.T) {
+	t.Parallel()
+	robot, first, second := start(t, 1), remotes.Mosquitto(t), remotes.Mosquitto(t)
+	first.Misbehave(remotes.Fault{At: "freeze", Hang: true})
+	robot.apply(robotBridge, "1h", fmt.Sprintf("keep-alive = '1s'\nurls = [%q, %q]", first.Addr, second.Addr))
+	robot.say("pose", "freeze")
+	arrives(t, second, "pose", "freeze")
+}
+
+// board is a robot's computer, whose clock and release a test can set.
+type board struct {
+	t       *testing.T
+	options foxmq.Options
+	level   uint64
+	boots   int
+}
+
+func newBoard(t *testing.T) *board {
+	return &board{t: t, options: foxmq.Options{
+		Dir:                 t.TempDir(),
+		MQTTAddr:            kit.FreeAddr(t, "tcp"),
+		AdminAddr:           kit.FreeAddr(t, "tcp"),
+		AdminToken:          "a-token-for-the-board",
+		AllowAnonymousLogin: true,
+		Logger:              slog.New(slog.DiscardHandler),
+	}}
+}
+
+// boot runs the node with a clock that begins at the given time.
+func (b *board) boot(at time.Time) (stop func()) {
+	b.boots++
+	booted, boot := time.Now(), fmt.Sprint(b.boots)
+	machine := platform.From(b.t.Context())
+	machine.Level = b.level
+	machine.Clock = func() clock.Moment {
+		uptime := time.Since(booted)
+		return clock.Moment{Wall: at.Add(uptime).UnixNano(), Boot: boot, Uptime: int64(uptime)}
+	}
+
+	server, err := foxmq.New(b.options)
+	kit.Must(b.t, err)
+	ctx, cancel := context.WithCancel(platform.With(b.t.Context(), machine))
+	var running sync.WaitGroup
+	running.Go(func() { _ = server.Run(ctx) }) // Ready reports a failure
+	stop = func() { cancel(); running.Wait() }
+	b.t.Cleanup(stop)
+	kit.Must(b.t, server.Ready(kit.Context(b.t)))
+	return stop
+}
+
+// apply applies a bridge to a server until the command prints a text.
+func (b *board) apply(server, want string) {
+	file := filepath.Join(b.options.Dir, "bridges.toml")
+	kit.Must(b.t, os.WriteFile(file, fmt.Appendf(nil, robotBridge, "1h", fmt.Sprintf("url = %q", server)), 0o600))
+	program := cluster.Binary(b.t)
+	kit.Await(b.t, want, func() bool {
+		cmd := exec.Command(program, "bridge", "apply", file, "--admin-addr", b.options.AdminAddr)
+		cmd.Env = append(os.Environ(), "FOXMQ_ADMIN_TOKEN="+b.options.AdminToken)
+		out, _ := cmd.CombinedOutput()
+		return strings.Contains(string(out), want)
+	})
+}
+
+func (b *board) say(topic, payload string) {
+	kit.Publish(b.t, kit.Dial(b.t, b.options.MQTTAddr, client.Options{}), topic, payload, 1, false)
+}
+
+func TestMaxAgeAfterAReboot(t *testing.T) {
+	t.Parallel()
+	first := time.Now()
+	for name, c := range map[string]struct {
+		clock time.Time
+		sent  bool
+	}{
+		"soon":               {first.Add(30 * time.Minute), true},
+		"late":               {first.Add(2 * time.Hour), false},
+		"in 1970":            {time.Unix(10, 0), false},
+		"with a saved clock": {first.Add(-50 * time.Second), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			robot, broker := newBoard(t), remotes.Mosquitto(t)
+			broker.Stop()
+			stop := robot.boot(first)
+			robot.apply(broker.Addr, "added")
+			robot.say("pose", "before")
+			robot.say("report", "kept")
+			stop()
+
+			robot.boot(c.clock)
+			robot.say("pose", "after")
+			broker.Start()
+			arrives(t, broker, "report", "kept")
+			arrives(t, broker, "pose", "after")
+			if has(broker, "pose", "before") != c.sent {
+				t.Errorf("got %v", broker.Read())
+			}
+		})
+	}
+}
+
+func TestARobotsBridgeIsRefusedBelowItsLevel(t *testing.T) {
+	t.Parallel()
+	robot := newBoard(t)
+	robot.level = level.RobotBridges - 1
+	robot.boot(time.Now())
+	robot.apply(kit.FreeAddr(t, "tcp"), "max-age needs machine level 9")
+}
