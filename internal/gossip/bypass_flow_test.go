@@ -37,15 +37,12 @@ func TestBypassIsNotPacedOnAFreeLink(t *testing.T) {
 
 // Jitter passes for a queue, but must not throttle a load for long if the link has room.
 func TestBypassKeepsUpOnARouteThatChanges(t *testing.T) {
-	const every, frames = 50 * time.Millisecond, 800
-	for _, c := range []struct {
-		delay, jitter time.Duration
-		mayDrop       int // until the delay is known to be no queue
-	}{
+	const every, steadyFor = 50 * time.Millisecond, 15 * time.Second
+	for _, c := range []struct{ delay, jitter, mayLagFor time.Duration }{
 		{0, 40 * time.Millisecond, 0},
-		{0, 100 * time.Millisecond, frames / 2},
-		{0, 200 * time.Millisecond, frames / 2},
-		{100 * time.Millisecond, 0, frames / 4},
+		{0, 100 * time.Millisecond, 2 * time.Minute},
+		{0, 200 * time.Millisecond, 2 * time.Minute},
+		{100 * time.Millisecond, 0, 15 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(linkDelay)
@@ -53,15 +50,18 @@ func TestBypassKeepsUpOnARouteThatChanges(t *testing.T) {
 			time.AfterFunc(time.Second, func() { w.reroute(c.delay, c.jitter) })
 			go io.Copy(io.Discard, (*confirmingReader)(b.Bypass))
 
-			began, dropped := time.Now(), 0
-			for i := range time.Duration(frames) {
-				time.Sleep(i*every - time.Since(began))
-				if time.Since(began) > i*every+time.Second || a.Send(make([]byte, 1000)) != nil {
-					dropped++
+			// As a node does, the sender drops what has waited for a second.
+			var lastDrop time.Duration
+			began := time.Now()
+			for due := every; due < lastDrop+steadyFor && lastDrop <= c.mayLagFor; due += every {
+				time.Sleep(due - time.Since(began))
+				if time.Since(began) > due+time.Second || a.Send(make([]byte, 1000)) != nil {
+					lastDrop = due
 				}
 			}
-			t.Logf("%v more, and jitter of %v: %d of %d frames wait over a second", c.delay, c.jitter, dropped, frames)
-			if dropped > c.mayDrop {
+
+			t.Logf("%v more, and jitter of %v: frames are dropped for %v", c.delay, c.jitter, lastDrop)
+			if lastDrop > c.mayLagFor {
 				t.Error("too slow")
 			}
 		})
@@ -154,10 +154,44 @@ func TestFloodKeepsTheQueueShort(t *testing.T) {
 
 				share := int(all.received.Load()) * 100 / (seconds * c.rate)
 				t.Logf("frames fill %d %% of the link; messages take %v, at most %v", share, mean, longest)
-				if share < 60 || mean > 200*time.Millisecond || longest > 800*time.Millisecond || !all.paced.Load() {
+				if share < 50 || mean > 200*time.Millisecond || longest > 800*time.Millisecond || !all.paced.Load() {
 					t.Errorf("too slow; paced: %t", all.paced.Load())
 				}
 			})
+		})
+	}
+}
+
+// A node must be able to fetch a checkpoint, whether the flood comes from the same member or another.
+func TestFloodLeavesRoomForALongAnswer(t *testing.T) {
+	const rate, seconds = 500_000, 10
+	for flooder := range 2 {
+		synctest.Test(t, func(t *testing.T) {
+			w, members := newWorld(linkDelay), simulatedMembers(t, 3)
+			w.bandwidth = rate
+			all := &flood{begun: make(chan struct{})}
+			close(all.begun)
+			var last *node
+			for i := range members {
+				serve := all.sendTo(func(p BypassPeer) bool { return i == flooder && p.Number == 2 })
+				cfg := setup{Config: Config{ServeBypass: serve}, Server: serverFunc(endless)}
+				last = w.startWith(t, members, i, cfg)
+			}
+			time.Sleep(5 * time.Second)
+
+			ctx, cancel := context.WithTimeout(t.Context(), seconds*time.Second)
+			defer cancel()
+			answer, err := last.Request(ctx, 0, []byte{1})
+			if err != nil {
+				t.Fatal(err)
+			}
+			got, _ := io.Copy(io.Discard, answer)
+
+			share := got * 100 / (seconds * rate)
+			t.Logf("the answer gets %d %% of the link", share)
+			if share < 30 {
+				t.Error("too little")
+			}
 		})
 	}
 }

@@ -38,14 +38,19 @@ type Bulk struct {
 	route    time.Duration // at the last chunk
 	foreign  Foreign
 	wait     time.Duration // see SetWait
+	margin   time.Duration // how much shorter than usual the queue is kept
 }
 
 // SetWait records how long packets wait for this node's processor.
 func (b *Bulk) SetWait(wait time.Duration) { b.wait = wait }
 
 // resume begins pacing with the present window, which the caller has kept up to date.
-func (b *Bulk) resume(now time.Time, r Reading, least float64) {
-	*b = Bulk{window: b.window, least: least, began: now, next: now, route: r.Route, wait: b.wait}
+func (b *Bulk) resume(now time.Time, r Reading) {
+	b.began, b.sent = now, 0
+	b.next = now
+	b.lastFull = time.Time{}
+	b.route = r.Route
+	b.foreign = Foreign{}
 }
 
 // Fit returns how many of the wanted bytes to send at once.
@@ -84,7 +89,7 @@ func (b *Bulk) Reserve(now time.Time, bytes int) (pause time.Duration) {
 func (b *Bulk) resize(now time.Time, r Reading) {
 	least := cmp.Or(b.least, leastWindow)
 	foreign := b.foreign.Update(now, r.meanQueue(), b.window <= least)
-	allowed := r.Route + max(foreign, b.wait) + min(max(FullQueue, r.Route), 2*FullQueue)
+	allowed := r.Route + max(foreign, b.wait) + min(max(FullQueue, r.Route), 2*FullQueue) - b.margin
 
 	trip := float64(r.roundTrip())
 	factor := float64(allowed) / trip

@@ -11,6 +11,8 @@ const (
 	// below that of answers, since all of a node's links may be flooded at once, and QUIC answers a
 	// sudden delay by sending their packets several times.
 	leastBypass = leastWindow / 16
+	// bypassMargin keeps the queue below that at which answers and feeds slow down, so they go first.
+	bypassMargin = FullQueue / 4
 	// pacedFor is how long pacing outlasts the last queue.
 	pacedFor = time.Second
 	// drainEvery is how many periods pass at least between two pauses that empty the queue.
@@ -46,7 +48,9 @@ func (b *Bypass) Observe(now time.Time, r Reading, wait time.Duration) {
 		return
 	}
 	if !b.Paced(now) || now.Sub(b.bulk.next) > bulkIdle {
-		b.bulk.resume(now, r, leastBypass)
+		b.bulk.least = leastBypass
+		b.bulk.margin = bypassMargin
+		b.bulk.resume(now, r)
 	}
 	b.pacedUntil = now.Add(pacedFor + r.roundTrip())
 	b.neededAt = now
@@ -59,7 +63,7 @@ func (b *Bypass) excuseJitter(now time.Time, r Reading) {
 		b.freeAt = now
 	}
 	if now.Sub(b.freeAt) > foreignAfter {
-		b.bulk.foreign.delay = max(b.bulk.foreign.delay, min(r.meanQueue(), 2*FullQueue)-FullQueue/4)
+		b.bulk.foreign.delay = max(b.bulk.foreign.delay, min(r.meanQueue(), 2*FullQueue))
 	}
 }
 
@@ -129,9 +133,8 @@ func (b *Bypass) even(r Reading, bytes int) {
 // excused returns the delay that is not this sender's queue.
 func (b *Bypass) excused() time.Duration { return max(b.bulk.wait, b.bulk.foreign.delay) }
 
-// drain pauses when the queue is nearly full. A flood has no end, so its queue would pass for a
-// route, and the next one would be added to it. All links behind one bottleneck see the same queue,
-// so they pause together, and it empties.
+// drain pauses when the queue is nearly full. All floods behind one bottleneck see the same queue,
+// so they pause together, and it empties. That leaves room for answers, and shows that it is no route.
 func (b *Bypass) drain(now time.Time, r Reading) {
 	own := r.LatestQueue() - b.excused()
 	busy := !b.bulk.next.Before(now)
