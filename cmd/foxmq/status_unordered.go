@@ -19,7 +19,8 @@ func writeUnorderedStatus(w io.Writer, s *status.Status) {
 		return
 	}
 
-	fmt.Fprintf(w, "unordered messages of node %d: %d bypassed the order, %d delivered", s.Member, u.Bypassed, u.Delivered)
+	fmt.Fprintf(w, "unordered messages of node %d: %d bypassed the order, %d delivered",
+		s.Member, u.Bypassed, u.Delivered)
 	if u.Mesh.Dropped+u.Dropped > 0 {
 		fmt.Fprintf(w, "; dropped: %d on links, %d for slow clients", u.Mesh.Dropped, u.Dropped)
 	}

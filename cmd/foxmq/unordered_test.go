@@ -56,7 +56,8 @@ func TestUnorderedSetExplainsBadFilters(t *testing.T) {
 		"shorten them":            {strings.Repeat("a", 40_000), strings.Repeat("b", 40_000)},
 	} {
 		var out bytes.Buffer
-		args := append([]string{"unordered", "set", "--admin-addr", o.admin, "--admin-token", operatorToken}, filters...)
+		args := []string{"unordered", "set", "--admin-addr", o.admin, "--admin-token", operatorToken}
+		args = append(args, filters...)
 		code := run(kit.Context(t), args, stdio{strings.NewReader(""), &out, &out})
 		if code == exitOK || !strings.Contains(out.String(), want) {
 			t.Errorf("exit %d, want %q: %s", code, want, &out)

@@ -45,6 +45,8 @@ func TestUnorderedTopicsAreSetWatchedAndTraced(t *testing.T) {
 	publishUntilTraced(&mqtt.Publish{Topic: "poses/7", Retain: true}, `(?i)"fallback"[^}]*retain[^]]*"applied"`)
 	a.awaitMatch("/metrics", `foxmq_unordered_fallbacks_total{cause="retain"} [1-9]`)
 	b.awaitMatch("/metrics", `foxmq_unordered_received_total [1-9]`)
+	a.expect("POST /v1/publish", `{"topic": "poses/7"}`, 200, `"index"`)
+	a.expect("GET /metrics", "", 200, `foxmq_unordered_fallbacks_total{cause="position"} 1`)
 
 	// The follower counts as living until the node timeout.
 	nodes[2].sync()

@@ -25,6 +25,7 @@ func TestTopicsAndPermissions(t *testing.T) {
 	b.step("sessions", b.sessions)
 	b.step("many topics", b.manyTopics)
 	b.step("odd topics", b.oddTopics)
+	b.step("unordered", b.unorderedTopic)
 	b.step("limits", b.treeLimits)
 	b.step("flood", b.flood)
 	b.step("restart", b.treeRestart, "net::ERR_", "503")
@@ -71,6 +72,21 @@ func (b tour) sessions() {
 	kit.Dial(b.t, b.c.Nodes[0].MQTT, client.Options{ClientID: "archive" + markup, SessionExpiry: 600}).Disconnect()
 	b.open("/sessions", "archive")
 	b.inspect("sessions")
+}
+
+// An unordered message replaces a retained value, even if the browser's clock is behind.
+func (b tour) unorderedTopic() {
+	b.api("PUT", "/v1/unordered", admin.UnorderedChange{Filters: []string{"pose"}})
+	b.api("POST", "/v1/publish", admin.Publish{Topic: "pose", Payload: "parked", Retain: true})
+	b.open("/console?watch=pose", "Live")
+	b.choose("pose")
+	b.reads("#topic-payload", "parked")
+
+	b.eval(`Date.now = (now => () => now() - 3600_000)(Date.now), true`)
+	kit.Dial(b.t, b.c.Nodes[0].MQTT, client.Options{}).PublishAsync("pose", []byte("moving"), 0, nil)
+	b.reads("#topic-payload", "moving")
+	b.sees("unordered, time of arrival")
+	b.api("POST", "/v1/publish", admin.Publish{Topic: "pose", Retain: true})
 }
 
 func (b tour) manyTopics() {

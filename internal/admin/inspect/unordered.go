@@ -62,7 +62,8 @@ func (r *Routes) Await(ctx context.Context, index uint64) (warnings []string) {
 			nodes += fmt.Sprintf(" and %d more", more)
 		}
 		warnings = append(warnings,
-			fmt.Sprintf("unordered messages of node %d have no route to node %s (unordered_unreachable)", a.Node, nodes))
+			fmt.Sprintf("unordered messages of node %d have no route to node %s (unordered_unreachable)",
+				a.Node, nodes))
 	}
 	return warnings
 }
