@@ -72,7 +72,8 @@ func TestAFullKeyedGroupNamesItsLimit(t *testing.T) {
 
 		p := k.join("last", mqtt.V5)
 		p.ask(1, mqtt.Subscription{Filter: filter})
-		if got := strings.Join(p.take(), "\n"); !strings.HasPrefix(got, "SUBACK #1 97") || !strings.Contains(got, "256") {
+		got := strings.Join(p.take(), "\n")
+		if !strings.HasPrefix(got, "SUBACK #1 97") || !strings.Contains(got, "256") {
 			k.t.Errorf("the 257th subscriber gets %q", got)
 		}
 	})

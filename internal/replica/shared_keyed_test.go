@@ -146,7 +146,8 @@ func TestKeysStayWithTheirConsumers(t *testing.T) {
 			}
 		}
 		if len(moved) != won || g.waiting("w5") != won || !maps.Equal(g.round(1), four) {
-			t.Errorf("%s: w5 has left with %d keys; %d messages moved, %d stay", filter, won, len(moved), g.waiting("w5"))
+			t.Errorf("%s: w5 has left with %d keys; %d messages moved, %d stay",
+				filter, won, len(moved), g.waiting("w5"))
 		}
 
 		g.join("w5")
@@ -189,7 +190,8 @@ func TestAFullConsumerIsPassedOver(t *testing.T) {
 			})
 			kept := slices.Collect(g.ViewQueue(owner.id))[room-1].Message.Topic == key
 			if closed != connected || kept == connected {
-				t.Errorf("connected: %t; the consumer of %s is closed: %t, has the message: %t", connected, key, closed, kept)
+				t.Errorf("connected: %t; the consumer of %s is closed: %t, has the message: %t",
+					connected, key, closed, kept)
 			}
 		}
 	}

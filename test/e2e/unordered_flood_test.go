@@ -23,7 +23,8 @@ func TestOrderedMessagesGoOnBesideAnUnorderedFlood(t *testing.T) {
 		lasts, keepAlive = 20*time.Second, 5
 	}
 	c := cluster.New(t, cluster.Config{Nodes: 4, Followers: 1, Files: map[string]string{
-		"permissions.toml": "default = 'allow'\n[[permissions.'*'.topic]]\nfilter = '$foxmq/claim/#'\nallowed = ['subscribe']\n",
+		"permissions.toml": "default = 'allow'\n[[permissions.'*'.topic]]\n" +
+			"filter = '$foxmq/claim/#'\nallowed = ['subscribe']\n",
 	}})
 	list := map[string]any{"filters": []string{"flood/#"}}
 	if code, answer := c.Nodes[0].Request(c.Nodes[0].Token(), http.MethodPut, "/v1/unordered", list); code >= 300 {

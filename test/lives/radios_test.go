@@ -96,7 +96,9 @@ func (r *radio) String() string { return fmt.Sprintf("radio %d on %s", r.number,
 func (r *radio) subscribe() {
 	for i, filter := range r.filters {
 		r.raw.send(&mqtt.Subscribe{
-			PacketID: uint16(i + 1), SubscriptionID: uint32(i + 1), Subscriptions: []mqtt.Subscription{{Filter: filter}},
+			PacketID:       uint16(i + 1),
+			SubscriptionID: uint32(i + 1),
+			Subscriptions:  []mqtt.Subscription{{Filter: filter}},
 		})
 	}
 }

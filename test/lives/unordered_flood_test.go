@@ -72,7 +72,7 @@ func (c *radioCluster) flood(from, to []*host) {
 			oldest = max(oldest, r.from(sender).longest)
 		}
 	}
-	c.atMost("the link's capacity over the delivered bytes", float64(c.bytesIn(seconds*time.Second))/float64(carried), 3)
+	c.atMost("capacity over delivered bytes", float64(c.bytesIn(seconds*time.Second))/float64(carried), 3)
 	c.atMost("age of the oldest message", oldest.Seconds(), 4)
 	c.atMost("missing messages of a modest publisher", float64(seconds-listeners[0].from(modest).count), 3)
 	c.atMost("longest wait of an ordered message", ordered.take().longest.Seconds(), 2)

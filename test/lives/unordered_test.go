@@ -336,7 +336,8 @@ func TestUnorderedAndOrderedMessagesOfAKeyMeet(t *testing.T) {
 		owners := map[string]int{}
 		counts := map[bool]int{} // by whether a message is unordered
 		for i, w := range workers {
-			for p := awaitPacket[*mqtt.Publish](w, time.Second); p != nil; p = awaitPacket[*mqtt.Publish](w, time.Second) {
+			next := func() *mqtt.Publish { return awaitPacket[*mqtt.Publish](w, time.Second) }
+			for p := next(); p != nil; p = next() {
 				if owner, known := owners[string(p.Payload)]; known && owner != i {
 					c.fatalf("the workers %d and %d have messages of %s", owner, i, p.Payload)
 				}
