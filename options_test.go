@@ -84,7 +84,7 @@ func another(tag reflect.StructTag, of reflect.Type) string {
 		return "24h,10GiB"
 	case kind == "bytes":
 		return "3MiB"
-	case tag.Get("to") == "1s":
+	case strings.HasSuffix(tag.Get("to"), "s"): // a time that is limited to seconds
 		return "11ms"
 	case of.Kind() == reflect.Bool:
 		return "true"
