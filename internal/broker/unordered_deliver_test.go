@@ -101,7 +101,8 @@ func TestUnorderedDeliveryHonoursSubscriptionOptions(t *testing.T) {
 
 		pub.publish("t", "", 0, 0)
 		pub.publish("u", "", 0, 0)
-		sub.gets(`PUBLISH t "" ids[1 2] unordered=1`, `PUBLISH t "" ids[3] unordered=1`, `PUBLISH u "" ids[1] unordered=1`)
+		sub.gets(`PUBLISH t "" ids[1 2] unordered=1`, `PUBLISH t "" ids[3] unordered=1`,
+			`PUBLISH u "" ids[1] unordered=1`)
 		sub.publish("u", "", 0, 0)
 		sub.gets()
 	})
