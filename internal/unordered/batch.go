@@ -7,12 +7,14 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // source is who takes turns in a queue: a client of this node, or a node whose frames are forwarded.
 type source struct {
 	sender  *replica.Sender // nil for a node
 	encoded []byte          // the sender as frames have it
+	room    pace.Signal     // ends a pause
 }
 
 // batch holds encoded messages of one client for one link, or a whole frame that is to be forwarded.
@@ -23,6 +25,8 @@ type batch struct {
 	count  uint64        // of messages
 	queued time.Duration // see Mesh.now
 	next   *batch        // of the same source
+
+	hasOthers bool // its publisher also sends to other nodes, or to subscribers on this one
 }
 
 // batchOverhead is about the memory of a batch without its data, in bytes.

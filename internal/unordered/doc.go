@@ -15,6 +15,7 @@
 //
 //   - publish.go, batch.go: a client's reader copies it into a batch for each link
 //   - queue.go: batches wait for their link, or are dropped
+//   - pause.go: publishers wait for a fast link, so that it need not drop
 //   - link.go, send.go: the link's writer puts batches into frames (frame.go)
 //   - receive.go, serial.go, check.go: the other node's reader checks, forwards and delivers them
 //

@@ -10,9 +10,10 @@ import (
 // admits fewer subscribers, but a faulty node can announce more.
 const maxRanked = 1024
 
-// index holds the filters of other nodes, and the shared subscriptions of all nodes.
+// index holds the filters and the shared subscriptions of all nodes.
 type index struct {
-	filters topic.Trie[*entry, *node]
+	filters topic.Trie[*entry, *node] // of other nodes
+	own     topic.Trie[struct{}, struct{}]
 	shared  topic.Trie[*group, struct{}]
 	groups  map[string]*group // by $share/GROUP/FILTER
 	lookups uint64
@@ -41,6 +42,7 @@ type targets struct {
 	routes []*route
 	picks  []pick
 	local  []*Subscription
+	own    bool // this node has a subscriber
 }
 
 func (x *index) add(e *entry) {
@@ -89,10 +91,20 @@ func (x *index) remove(e *entry) {
 	}
 }
 
+// setOwn notes whether clients of this node have a filter that is not shared.
+func (x *index) setOwn(filter string, subscribed bool) {
+	x.changes.Add(1)
+	if subscribed {
+		x.own.Subscribe(filter, struct{}{}, struct{}{})
+	} else {
+		x.own.Unsubscribe(filter, struct{}{})
+	}
+}
+
 // lookUp sets the targets of a client's message. Only nodes with a route have entries.
 func (x *index) lookUp(to *targets, name, client string) {
 	clear(to.local)
-	*to = targets{to.routes[:0], to.picks[:0], to.local[:0]}
+	*to = targets{routes: to.routes[:0], picks: to.picks[:0], local: to.local[:0]}
 
 	x.lookups++
 	include := func(_ *entry, n *node) {
@@ -112,6 +124,9 @@ func (x *index) lookUp(to *targets, name, client string) {
 		include(e, e.node)
 		to.picks = append(to.picks, pick{e.node.route, e.id})
 	})
+
+	to.own = len(to.local) > 0
+	x.own.Match(name, func(_, _ struct{}) { to.own = true })
 }
 
 // choose returns the subscriber for a message. It ranks as the state machine does, so a key's

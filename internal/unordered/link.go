@@ -42,7 +42,6 @@ type link struct {
 	wake     pace.Signal  // for the writer
 	hasNews  atomic.Bool  // notes or due may not be empty
 	sendSize atomic.Int64 // the bypass's last BatchSize, within bounds
-	paced    atomic.Bool  // what the bypass said before the last Send
 
 	// Mesh.mu guards these.
 	reaches  map[int]uint64           // the incarnations of the nodes that are linked to the member
@@ -62,7 +61,7 @@ func (m *Mesh) Serve(ctx context.Context, node int, bypass Bypass) error {
 		mesh:     m,
 		number:   node,
 		end:      end,
-		queue:    queue{mesh: m, flows: map[*source]*flow{}},
+		queue:    queue{mesh: m, flows: map[*source]*flow{}, pauses: pauses{slack: maxSlack}},
 		wake:     pace.NewSignal(),
 		reaches:  map[int]uint64{},
 		watchers: map[int]*watcher{},
@@ -162,7 +161,7 @@ func (l *link) push(b *batch, now time.Duration) fullness {
 	l.wake.Raise()
 
 	if m := l.mesh; m.queued.Load() > m.maxQueued.Load() {
-		m.trimQueues()
+		m.trimQueues(now)
 	}
 	return state
 }

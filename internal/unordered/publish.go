@@ -8,19 +8,11 @@ import (
 
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/container"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-const (
-	// A publisher earns pauses at a tenth of the time, and can save up maxPause.
-	pauseShare = 10
-	maxPause   = time.Second
-
-	// minPause is the shortest pause that is worth a timer.
-	minPause = time.Millisecond
-
-	// maxUnflushed bounds the bytes of a publisher's batches that no queue counts yet.
-	maxUnflushed = 256 << 10
-)
+// maxUnflushed bounds the bytes of a publisher's batches that no queue counts yet.
+const maxUnflushed = 256 << 10
 
 // Publisher sends the messages of one connection, in their order. It is for one goroutine.
 type Publisher struct {
@@ -39,9 +31,8 @@ type Publisher struct {
 	messages  uint64 // counts the calls of Add
 	picks     []byte // reused
 
-	crowded  *queue        // one that is worth pausing for, or nil
-	credit   time.Duration // for pauses
-	credited time.Duration // when credit was updated
+	servesOwn bool     // a message since the last batches has a subscriber on this node
+	crowded   []*queue // those to pause for
 }
 
 // openBatch is a batch that is not queued yet.
@@ -53,7 +44,7 @@ type openBatch struct {
 
 // NewPublisher returns a publisher for a connection. It need not be closed.
 func (m *Mesh) NewPublisher(sender *replica.Sender) *Publisher {
-	return &Publisher{mesh: m, source: &source{sender, encodeSender(sender)}, credited: m.now()}
+	return &Publisher{mesh: m, source: &source{sender, encodeSender(sender), pace.NewSignal()}}
 }
 
 // Add copies a message for the nodes that want it; Flush sends it. The message must pass Matches and
@@ -68,6 +59,7 @@ func (p *Publisher) Add(msg *replica.Message, age time.Duration, trace uint32) [
 	}
 
 	p.messages++
+	p.servesOwn = p.servesOwn || p.targets.own
 	full := false
 	for _, r := range p.targets.routes {
 		b := p.batchFor(r.link)
@@ -140,17 +132,7 @@ func (p *Publisher) copyTo(b *openBatch, msg *replica.Message, age time.Duration
 // Flush hands the added messages to their links. It reports whether the caller should Pause.
 func (p *Publisher) Flush() (pause bool) {
 	p.enqueue()
-	if p.crowded == nil {
-		return false
-	}
-
-	now := p.mesh.now()
-	p.credit = min(maxPause, p.credit+(now-p.credited)/pauseShare)
-	p.credited = now
-	if p.credit < minPause {
-		p.crowded = nil
-	}
-	return p.crowded != nil
+	return len(p.crowded) > 0
 }
 
 func (p *Publisher) enqueue() {
@@ -163,18 +145,18 @@ func (p *Publisher) enqueue() {
 	p.smallest = maxSend
 	for _, b := range p.open {
 		p.smallest = min(p.smallest, len(b.data))
+		b.hasOthers = p.servesOwn || len(p.open) > 1
+
 		state := b.link.push(b.batch, now)
-		if state == short || b.link.paced.Load() {
-			continue
-		}
-		backlog = true
-		if state == crowded {
-			p.crowded = &b.link.queue
+		backlog = backlog || state == long
+		if q := &b.link.queue; state == crowded && !slices.Contains(p.crowded, q) {
+			p.crowded = append(p.crowded, q)
 		}
 	}
 	clear(p.open)
 	p.open = p.open[:0]
 	p.unflushed = 0
+	p.servesOwn = false
 
 	// A link that is not paced lacks processor time, for which it competes with all publishers.
 	if backlog {
@@ -182,17 +164,14 @@ func (p *Publisher) enqueue() {
 	}
 }
 
-// Pause waits until a crowded link has room, for a tenth of the publisher's time at most.
+// Pause waits until the links that the publisher has crowded have room, or turn out to be slow.
 func (p *Publisher) Pause(ctx context.Context) {
-	if p.crowded == nil {
-		return
-	}
-
 	start := p.mesh.now()
-	p.crowded.awaitRoom(ctx, p.credit)
-	p.crowded = nil
+	for _, q := range p.crowded {
+		q.awaitRoom(ctx, p.source)
+	}
+	p.mesh.counters.paused.Add(int64(p.mesh.now() - start))
 
-	paused := p.mesh.now() - start
-	p.credit -= paused
-	p.mesh.counters.paused.Add(int64(paused))
+	clear(p.crowded)
+	p.crowded = p.crowded[:0]
 }

@@ -1,17 +1,14 @@
 package unordered
 
 import (
-	"context"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/util/container"
-	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const (
-	// A link's queue holds this much at most.
+	// A link's queue holds this much at most. While the link is fast, the bytes are for each source.
 	maxWait       = time.Second
 	maxQueueBytes = 8 << 20
 
@@ -20,35 +17,30 @@ const (
 
 	// turnBytes is what a source may send in each turn. It saves up for a larger batch.
 	turnBytes = 2 << 10
-
-	// A queue drains if its link has taken from it within drainTime.
-	drainTime = 250 * time.Millisecond
 )
 
 // fullness says whether a queue would gain if its publishers were slower.
 type fullness int
 
 const (
-	short   fullness = iota // or it does not drain
+	short   fullness = iota // or its link is slow
 	long                    // it holds several sends
-	crowded                 // it is half full, and the source has its share of that
+	crowded                 // the source should pause
 )
 
 // queue holds the batches that wait for a link. Sources take turns, so a light one does not wait
 // behind a flood, and only heavy ones reach the limits.
 type queue struct {
-	mesh   *Mesh
-	memory atomic.Int64 // bytes
+	mesh *Mesh
 
 	mu       sync.Mutex
 	closed   bool
-	bytes    int // the batches' sizes
+	bytes    int   // the batches' sizes
+	memory   int64 // their memory, in bytes
 	flows    map[*source]*flow
 	turns    container.FIFO[*flow] // all flows; some have lost their last batch
 	heaviest container.Heap[*flow] // the flows with batches
-	moved    time.Duration         // when the link last took batches, or had none to take
-	idle     bool                  // the link has found the queue empty
-	room     chan struct{}         // closed when paused publishers may go on; nil if there are none
+	pauses
 }
 
 // flow holds one source's batches in a queue.
@@ -56,8 +48,9 @@ type flow struct {
 	source      *source
 	first, last *batch
 	bytes       int
-	credit      int // bytes that it may send
-	slot        int // in queue.heaviest
+	credit      int  // bytes that it may send
+	slot        int  // in queue.heaviest
+	paused      bool // its publisher waits for source.room
 }
 
 // Before implements container.Item.
@@ -76,6 +69,8 @@ func (q *queue) push(b *batch, now time.Duration) fullness {
 		q.drop(b)
 		return short
 	}
+
+	q.charge(now)
 	if q.idle {
 		q.idle = false
 		q.moved = now
@@ -91,23 +86,19 @@ func (q *queue) push(b *batch, now time.Duration) fullness {
 	f.last = b
 	q.resize(f, b.size(), b.memory())
 
-	for q.bytes > maxQueueBytes {
+	// Many publishers may each add a batch before they pause.
+	fast := q.longestPause() > 0
+	for !fast && q.bytes > maxQueueBytes || f.bytes > maxQueueBytes {
 		q.drop(q.pop(q.heaviest[0]))
 	}
 
 	switch {
-	case q.bytes < 2*maxSend || now-q.moved > drainTime:
-		return short
-	case q.exceeds(2) && 2*f.bytes >= q.bytes/len(q.heaviest):
+	case fast && q.isCrowdedBy(f):
 		return crowded
+	case fast && !q.strict && q.bytes >= 2*maxSend:
+		return long
 	}
-	return long
-}
-
-// exceeds reports whether the given part of a limit is used, such as 2 for a half.
-func (q *queue) exceeds(part int) bool {
-	allQueues := q.mesh.queued.Load() > q.mesh.maxQueued.Load()/int64(part)
-	return q.bytes > maxQueueBytes/part || allQueues && q.bytes > maxSend
+	return short
 }
 
 func (q *queue) flowOf(from *source) *flow {
@@ -131,7 +122,7 @@ func (q *queue) resize(f *flow, bytes int, memory int64) {
 	}
 
 	q.bytes += bytes
-	q.memory.Add(memory)
+	q.memory += memory
 	q.mesh.queued.Add(memory)
 }
 
@@ -140,6 +131,7 @@ func (q *queue) pop(f *flow) *batch {
 	b := f.first
 	f.first = b.next
 	q.resize(f, -b.size(), -b.memory())
+	q.offerRoom(f)
 	return b
 }
 
@@ -148,10 +140,12 @@ func (q *queue) drop(b *batch) {
 	b.release()
 }
 
-// take appends batches to dst until they have the given bytes, or the queue is empty.
-func (q *queue) take(dst []*batch, room int, now time.Duration) []*batch {
+// take appends batches to dst until they have the given bytes, or the queue is empty. See pauses for strict.
+func (q *queue) take(dst []*batch, room int, strict bool, now time.Duration) []*batch {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.charge(now)
+	q.strict = strict
 
 	for room > 0 && q.turns.Len() > 0 {
 		f := q.beginTurn(now)
@@ -162,6 +156,7 @@ func (q *queue) take(dst []*batch, room int, now time.Duration) []*batch {
 			b := q.pop(f)
 			f.credit -= b.size()
 			room -= b.size()
+			q.earn(b)
 			dst = append(dst, b)
 		}
 		q.endTurn(f)
@@ -169,7 +164,6 @@ func (q *queue) take(dst []*batch, room int, now time.Duration) []*batch {
 
 	q.moved = now
 	q.idle = len(dst) == 0
-	q.offerRoom()
 	return dst
 }
 
@@ -177,7 +171,7 @@ func (q *queue) take(dst []*batch, room int, now time.Duration) []*batch {
 func (q *queue) beginTurn(now time.Duration) *flow {
 	f := *q.turns.First()
 	q.turns.Pop()
-	for f.first != nil && (q.closed || now-f.first.queued > maxWait) {
+	for f.first != nil && (q.closed || now-max(f.first.queued, q.heldBack) > maxWait) {
 		q.drop(q.pop(f))
 	}
 	return f
@@ -198,10 +192,11 @@ func (q *queue) endTurn(f *flow) {
 func (q *queue) expire(now time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
+	q.charge(now)
 	for range q.turns.Len() {
 		q.endTurn(q.beginTurn(now))
 	}
-	q.offerRoom()
 }
 
 // close drops all batches, now and later.
@@ -212,50 +207,42 @@ func (q *queue) close() {
 	q.expire(0)
 }
 
-// shed drops the oldest batch of the heaviest source.
+// shed frees some of the queue's memory, with the oldest batches of the heaviest sources. It frees more
+// than is needed, since finding the queue means looking at all.
 func (q *queue) shed() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.heaviest) > 0 {
+	for kept := q.memory * 7 / 8; q.memory > kept; {
 		q.drop(q.pop(q.heaviest[0]))
 	}
 }
 
-// trimQueues drops batches from the longest queues, until all fit their memory.
-func (m *Mesh) trimQueues() {
+// burden ranks the queues when memory is short. That of a slow link would drop its batches anyway.
+func (q *queue) burden(now time.Duration) int64 {
+	const slowFactor = 16
+
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.charge(now)
+	if q.longestPause() <= 0 {
+		return slowFactor * q.memory
+	}
+	return q.memory
+}
+
+// trimQueues drops batches until all queues fit their memory.
+func (m *Mesh) trimQueues(now time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
 	for m.queued.Load() > m.maxQueued.Load() && len(m.links) > 0 {
-		// Take any queue that is not below the mean, since finding the longest means looking at all.
-		mean := m.queued.Load() / int64(len(m.links))
+		var worst *queue
+		var highest int64
 		for _, l := range m.links {
-			if l.queue.memory.Load() >= mean {
-				l.queue.shed()
-				break
+			if burden := l.queue.burden(now); burden >= highest {
+				worst, highest = &l.queue, burden
 			}
 		}
+		worst.shed()
 	}
-}
-
-func (q *queue) hasRoom() bool { return !q.exceeds(3) }
-
-func (q *queue) offerRoom() {
-	if q.room != nil && q.hasRoom() {
-		close(q.room)
-		q.room = nil
-	}
-}
-
-// awaitRoom waits until the queue is no longer crowded, for at most the given time.
-func (q *queue) awaitRoom(ctx context.Context, limit time.Duration) {
-	q.mu.Lock()
-	if q.room == nil {
-		q.room = make(chan struct{})
-	}
-	room := q.room
-	q.offerRoom()
-	q.mu.Unlock()
-
-	pace.Signal(room).Wait(ctx, min(limit, drainTime))
 }

@@ -30,7 +30,7 @@ func TestAFloodLosesOnlyItsOwnMessages(t *testing.T) {
 					send(sensor, replica.Message{Topic: "pose"})
 					for range tc.burst {
 						if send(camera, image) {
-							c.Fatal("a paced link pauses a publisher")
+							camera.Pause(c.Context())
 						}
 					}
 					if queued := n.Stats().QueuedBytes; queued > min(tc.memory, maxQueueBytes*9/8) {
@@ -43,9 +43,12 @@ func TestAFloodLosesOnlyItsOwnMessages(t *testing.T) {
 				got := map[string]int{}
 				for _, m := range c.nodes[1].take() {
 					got[m.Topic]++
-					if m.Age > maxWait || m.Topic == "pose" && m.Age > maxWait/5 {
+					if m.Age > maxWait+maxSlack/3 || m.Topic == "pose" && m.Age > maxWait/5 {
 						c.Fatalf("%s has waited for %v of virtual time", m.Topic, m.Age)
 					}
+				}
+				if s := n.Stats(); s.Paused > maxSlack/3 {
+					c.Errorf("a thin link has paused a publisher for %v of virtual time", s.Paused)
 				}
 				if s := n.Stats(); got["pose"] != rounds || got["image"]+int(s.Dropped) != rounds*tc.burst {
 					c.Errorf("got %v; %+v", got, s)
@@ -80,32 +83,21 @@ func TestAStuckLinkHarmsNoOther(t *testing.T) {
 	})
 }
 
-func TestAPublisherPausesForATenthOfItsTime(t *testing.T) {
-	inCluster(t, []int{0, 1}, func(c *cluster) {
-		c.link(0, 1)
-		c.nodes[1].subscribe("a", "#")
-		c.pipe(0, 1).delay.Store(int64(time.Millisecond))
-		n := c.nodes[0]
-		start := time.Now()
-		p := n.publisher("camera")
-		burst := func() {
-			for range 2 * maxQueueBytes / len(image.Payload) {
-				if send(p, image) {
-					p.Pause(c.Context())
-				}
-			}
-		}
+// The idle links make the mean queue shorter than that of the fast link.
+func TestAStuckLinkGivesUpItsMemoryFirst(t *testing.T) {
+	numbers := []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11}
+	inCluster(t, numbers, func(c *cluster) {
+		c.link(0, numbers[3:]...)
+		c.sink(1, 100)
+		c.sink(2, 100)
+		c.pipe(0, 2).delay.Store(int64(time.Hour))
+		c.nodes[0].LimitBytes(1 << 20)
 
-		c.pass(3 * time.Second)
-		burst()
-		if s := n.Stats(); s.Dropped > 0 {
-			c.Errorf("a short burst loses messages: %+v", s)
-		}
-
-		burst()
-		burst()
-		if s := n.Stats(); s.Dropped == 0 || s.Paused > time.Since(start)/pauseShare {
-			c.Errorf("after %v of virtual time: %+v", time.Since(start), s)
+		const images = 200
+		c.nodes[0].film("camera", images, 0)
+		c.pass(maxWait)
+		if got := c.nodes[1].Stats().Received; got != images {
+			c.Errorf("the fast link has carried %d of %d messages", got, images)
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/cluster/follower"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
@@ -43,7 +44,7 @@ func (l *link) write(ctx context.Context, bypass Bypass) error {
 			w.collectNews(room)
 			l.rest(ctx, &meter, began) // a faulty node can ask for all entries again and again
 		}
-		if err := w.collectMessages(room); err != nil {
+		if err := w.collectMessages(room, bypass.Paced()); err != nil {
 			return err
 		}
 
@@ -83,9 +84,9 @@ func (w *writer) collectNews(room int) {
 }
 
 // collectMessages adds about the given bytes from the queue to the frames.
-func (w *writer) collectMessages(room int) error {
+func (w *writer) collectMessages(room int, paced bool) error {
 	now := w.mesh.now()
-	w.taken = w.queue.take(w.taken, room, now)
+	w.taken = w.queue.take(w.taken, room, paced || follower.Is(w.number), now)
 
 	for rest := w.taken; len(rest) > 0; {
 		first := rest[0]
@@ -174,7 +175,6 @@ func (w *writer) send(bypass Bypass) (err error) {
 		w.mesh.counters.sentBytes.Add(uint64(len(frame)))
 	}
 	if len(w.frames) > 0 {
-		w.paced.Store(bypass.Paced())
 		err = bypass.Send(w.frames...)
 	}
 

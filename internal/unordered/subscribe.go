@@ -67,8 +67,10 @@ func (m *Mesh) setActive(s *Subscription, active bool) {
 		s.entry = nil
 	case active:
 		m.own.addFilter(s.Filter)
+		m.index.setOwn(s.Filter, true)
 	default:
 		m.own.removeFilter(s.Filter)
+		m.index.setOwn(s.Filter, m.own.filters[s.Filter] != nil)
 	}
 
 	if m.own.position != before {
