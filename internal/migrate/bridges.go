@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/bridge/mqttbridge"
 	"github.com/foxmq/foxmq/internal/bridge/spec"
 	"github.com/foxmq/foxmq/internal/util/files"
 )
@@ -36,7 +37,7 @@ func (t *translation) addBridges() {
 
 		if len(all) > before {
 			t.note(o,
-				"starts with foxmq bridge apply; it uses only the first address, QoS 1 at most, and sends no notifications")
+				"starts with foxmq bridge apply; it uses QoS 1 at most, and notifies only a remote notification_topic")
 		}
 	}
 	if all != nil {
@@ -48,16 +49,8 @@ func (t *translation) addBridges() {
 // reads only the directory of secrets.
 func (t *translation) remote(s *section, name, label string) table {
 	addresses := cmp.Or(s.take("address", "addresses"), option{label: label})
-
-	// The port follows the last colon.
-	first := regexp.MustCompile(`^\[?(\S*?)]?(?::([1-9]\d*))?(?: |$)`).FindStringSubmatch(addresses.value)
-	t.want(isHost(first[1]), addresses, "want an address HOST[:PORT]; IPv6 needs the port, as in 2001:db8::1:1883")
-
-	// A URL escapes the % of a zone.
-	addr := net.JoinHostPort(strings.Replace(first[1], "%", "%25", 1), cmp.Or(first[2], "1883"))
 	keepAlive := t.number(cmp.Or(s.take("keepalive_interval"), option{value: "60"}))
 	r := table{
-		"url":        "mqtt://" + addr,
 		"keep-alive": fmt.Sprint(min(max(keepAlive, minKeepAlive), maxKeepAlive), "s"),
 		"client-id":  s.take("remote_clientid", "clientid").value,
 		"username":   s.take("remote_username", "username").value,
@@ -77,11 +70,18 @@ func (t *translation) remote(s *section, name, label string) table {
 	hasAuthorities := slices.ContainsFunc(*s, func(o option) bool {
 		return o.name == "bridge_cafile" || o.name == "bridge_capath"
 	})
+	scheme := "mqtt://"
 	if s.take("bridge_tls_use_os_certs").value == "true" || hasAuthorities {
-		r["url"] = "mqtts://" + addr
+		scheme = "mqtts://"
 		t.note(addresses,
 			"the server's certificate needs this host as a subject alternative name; reissue one that has only a common name")
 	}
+	if urls := t.urls(scheme, addresses); len(urls) == 1 {
+		r["url"] = urls[0]
+	} else {
+		r["urls"] = urls
+	}
+
 	for _, kind := range []string{"ca", "cert", "key"} {
 		if o := s.take("bridge_" + kind + "file"); o.value != "" {
 			data, err := files.ReadPEM(o.value)
@@ -96,5 +96,50 @@ func (t *translation) remote(s *section, name, label string) table {
 			"file": filepath.Base(t.addFile(filepath.Join(spec.SecretsDir, name+".password"), []byte(password))),
 		}
 	}
+
+	if name := takeNotificationTopic(s); name != "" {
+		r["birth"] = table{"topic": name, "payload": "1", "qos": 1, "retain": true}
+		r["will"] = table{"topic": name, "payload": "0", "qos": 1, "retain": true}
+	}
 	return present(r)
+}
+
+// hostAndPort splits an address. The port follows the last colon.
+var hostAndPort = regexp.MustCompile(`(?s)^\[?(.*?)]?(?::([1-9]\d*))?$`)
+
+// urls returns a URL for each address of a bridge.
+func (t *translation) urls(scheme string, addresses option) (urls []string) {
+	const wanted = "want an address HOST[:PORT]; IPv6 needs the port, as in 2001:db8::1:1883"
+
+	for address := range strings.FieldsSeq(addresses.value) {
+		if address[0] == '#' {
+			break
+		}
+		if len(urls) == mqttbridge.MaxURLs {
+			t.note(addresses, fmt.Sprintf("only the first %d are used", len(urls)))
+			break
+		}
+
+		parts := hostAndPort.FindStringSubmatch(address)
+		t.want(isHost(parts[1]), addresses, wanted)
+		host := strings.Replace(parts[1], "%", "%25", 1) // a URL escapes the % of a zone
+		urls = append(urls, scheme+net.JoinHostPort(host, cmp.Or(parts[2], "1883")))
+	}
+	t.want(urls != nil, addresses, wanted)
+	return urls
+}
+
+// takeNotificationTopic returns the topic on which a bridge tells the other broker its state, or "".
+// Mosquitto's default is left out: it is below $SYS, where many brokers refuse a will.
+func takeNotificationTopic(s *section) string {
+	rest := slices.Clone(*s)
+	if rest.take("notifications").value == "false" || rest.take("notifications_local_only").value == "true" {
+		return ""
+	}
+
+	name := rest.take("notification_topic").value
+	if name != "" {
+		*s = rest
+	}
+	return name
 }

@@ -21,16 +21,16 @@ var (
 	ofLogin    = anyOf(`allow_anonymous password_file acl_file`)
 	ofListener = anyOf(`protocol socket_domain bind_interface mount_point (ca|cert|key|crl)file capath tls_.* psk_hint
 		require_certificate use_.* max(imum)?_qos max_connections listener_allow_anonymous`)
-	ofBridge = anyOf(
-		`address(es)? topic bridge_.* (remote_)?(clientid|username|password) keepalive_interval start_type try_private`,
-	)
+	ofBridge = anyOf(`
+		address(es)? topic bridge_.* (remote_)?(clientid|username|password) keepalive_interval start_type try_private
+		notification.*`)
 
 	// These keep their spaces and #.
-	isText = anyOf(`.*(file|path|_dir) (remote_)?(clientid|username|password) clientid_prefixes topic`)
+	isText = anyOf(`.*(file|path|_dir) (remote_)?(clientid|username|password) clientid_prefixes (notification_)?topic`)
 
 	isSwitch = anyOf(`
 		.*allow_.* per_listener_settings require_certificate use_.* try_private retain_available
-		bridge_(outgoing_retain|tls_use_os_certs|insecure|require_ocsp)`)
+		bridge_(outgoing_retain|tls_use_os_certs|insecure|require_ocsp) notifications(_local_only)?`)
 	switches = map[string]string{"true": "true", "1": "true", "false": "false", "0": "false"}
 
 	// asFoxMQ matches NAME=VALUE where FoxMQ does the same without a setting.

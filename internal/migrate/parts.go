@@ -96,6 +96,8 @@ func newPart(name string, remote table, index int) table {
 
 	suffix := fmt.Sprintf("-part%d", index+1)
 	remote = maps.Clone(remote)
+	delete(remote, "birth") // the first part reports the state
+	delete(remote, "will")
 	if id, ok := remote["client-id"].(string); ok {
 		remote["client-id"] = id + suffix
 	}

@@ -36,7 +36,8 @@ type Settings struct {
 	Birth *Notice `toml:"birth"`
 }
 
-const maxURLs = 16
+// MaxURLs is the most servers that a bridge can have.
+const MaxURLs = 16
 
 var versions = map[string]mqtt.Version{"": mqtt.V5, "5": mqtt.V5, "5.0": mqtt.V5, "3.1.1": mqtt.V311}
 
@@ -95,8 +96,8 @@ func (s *Settings) servers() (servers []*endpoint.Endpoint, _ error) {
 	switch {
 	case s.URLs != nil && s.URL != "":
 		return nil, errors.New("urls: the bridge also has url; remove one of them")
-	case len(s.urls()) == 0 || len(s.URLs) > maxURLs:
-		return nil, fmt.Errorf("urls: it has %d entries; want 1 to %d", len(s.URLs), maxURLs)
+	case len(s.urls()) == 0 || len(s.URLs) > MaxURLs:
+		return nil, fmt.Errorf("urls: it has %d entries; want 1 to %d", len(s.URLs), MaxURLs)
 	}
 
 	for i, url := range s.urls() {
