@@ -58,6 +58,8 @@ func (i *instance) openHistory(now func() int64) *history.Store {
 		Free:    i.store.Free,
 		Unsaved: i.unsavedHistoryBytes(),
 		Log:     log,
+
+		SyncInterval: i.options.SyncInterval,
 	}
 	if !i.id.Follower { // a follower runs no bridge, so it keeps no backlog
 		c.Bridged = (*replica.Machine).Bridged

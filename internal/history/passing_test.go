@@ -3,6 +3,7 @@ package history
 import (
 	"os"
 	"testing"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -43,5 +44,29 @@ func TestABridgesHistoryIsWrittenAtMostOnce(t *testing.T) {
 	}
 	if sent, _ := written(func(m *replica.Machine) uint64 { return max(m.Index(), 2) - 1 }); sent > away/4 {
 		t.Errorf("%d of %d bytes were written although the bridge kept up", sent, away)
+	}
+}
+
+func TestASentBacklogStaysUntilTheLogIsSynced(t *testing.T) {
+	const seconds = 10
+	position := uint64(1)
+	s := newStream(t, Config{
+		Held:         func(*replica.Machine) uint64 { return position },
+		SyncInterval: seconds * time.Second,
+	})
+	s.apply(bridgeFor("#"))
+	store := s.stores[0]
+
+	for second := range 2 * seconds {
+		s.until(s.m.Index() + 300)
+		store.onTick()
+		store.flush(false)
+		position = s.m.Index()
+		if second <= seconds && !store.Has(1) {
+			t.Fatalf("it is gone after %d s", second)
+		}
+	}
+	if store.Has(1) {
+		t.Error("it is never removed")
 	}
 }

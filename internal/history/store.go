@@ -45,6 +45,9 @@ type Config struct {
 	// are needed whenever Held does not return 0.
 	Bridged func(m *replica.Machine, topic string) bool
 
+	// SyncInterval is how much of the event log a power loss can undo, if that is a second or more.
+	SyncInterval time.Duration
+
 	Unsaved int64 // how many bytes of sealed segments may wait to be written to the disk
 
 	// Room returns by how much a history with so many removable bytes may grow. If that is negative,
@@ -100,7 +103,7 @@ type Store struct {
 	hasher    leaf.Hasher
 
 	disk   sync.Mutex // held while files change; must be locked before mu
-	holds  [holdTicks]uint64
+	holds  []uint64
 	failed bool // the last write failed
 
 	mu       sync.Mutex // guards the fields below, and the contents of the segments
@@ -130,6 +133,7 @@ type Store struct {
 func Open(cfg Config) *Store {
 	cfg.defaults()
 	s := &Store{cfg: cfg, work: pace.NewSignal(), syncs: make(chan chan struct{}), erased: map[MessageID]bool{}}
+	s.holds = make([]uint64, holdTicks+cfg.SyncInterval/tick)
 	s.scan()
 	return s
 }

@@ -15,17 +15,17 @@ const (
 	keepFreeHeld = 256 << 20
 	// holdTicks is the number of ticks (seconds) for which entries are kept after the bridges have
 	// sent them. The entries may be needed again, because after a power loss the bridges may resume
-	// at an earlier position.
+	// at an earlier position. Config.SyncInterval is added to it.
 	holdTicks = 5
 )
 
 // onTick adds the first index that the bridges still need to s.holds, which has that index for each
-// of the last holdTicks ticks. It also seals (closes for appending) the open segment once that is
+// of the last few ticks. It also seals (closes for appending) the open segment once that is
 // older than Config.Age/segmentsPerLimit, and frees what readers no longer use.
 func (s *Store) onTick() {
 	s.disk.Lock()
 	defer s.disk.Unlock()
-	copy(s.holds[1:], s.holds[:])
+	copy(s.holds[1:], s.holds)
 	s.holds[0] = s.held.Load()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -42,7 +42,7 @@ func (s *Store) onTick() {
 // The caller holds s.disk.
 func (s *Store) firstHeld() uint64 {
 	first := uint64(math.MaxUint64)
-	for _, held := range append(s.holds[:], s.held.Load(), s.exported.Load()) {
+	for _, held := range append([]uint64{s.held.Load(), s.exported.Load()}, s.holds...) {
 		if held > 0 {
 			first = min(first, held)
 		}
