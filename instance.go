@@ -212,7 +212,7 @@ func (i *instance) connectParts() error {
 	if err != nil {
 		return err
 	}
-	i.bridges = i.newBridges(time.Unix(0, now.Time()))
+	i.bridges = i.newBridges(time.Unix(0, now.Time()).Add(now.SetBack()))
 	i.liveness = i.newLiveness()
 	i.backups = i.newBackups()
 	i.server.limits.apply(i.options, i.broker, i.node.Pool(), i.memory.Limit())

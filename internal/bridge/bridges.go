@@ -64,7 +64,8 @@ type Config struct {
 	Losses  *loss.Ledger
 	Log     *zap.Logger
 
-	// Started is the time of the node's clock before it read its log. Only a lone node sets it.
+	// Started is the time before the node read its log, if possible by the clock of its previous run.
+	// Only a lone node sets it.
 	Started time.Time
 
 	// Sync, if set, makes imported messages survive a power loss before they are acknowledged.
@@ -113,6 +114,7 @@ type Bridges struct {
 	trust    atomic.Pointer[replica.Trust]
 	keptFrom atomic.Uint64 // no bridge needs the history before this index; see releaseOldest
 
+	created     time.Time     // Config.Started on the steady clock
 	incarnation uint64        // this node's latest in the stream; only Observe uses it
 	beforeStart atomic.Uint64 // the last index before that incarnation
 }
@@ -127,6 +129,7 @@ func New(cfg Config) *Bridges {
 	b.view.Store(&replica.Bridges{})
 	b.runners.Store(new([]*runner))
 	b.gates.Store(new([]*gate))
+	b.created = time.Now()
 	b.status = rpc.Define(cfg.Members, "bridges", func(_ context.Context, q *statusRequest) ([]Status, error) {
 		return b.statusFrom(q.From), nil
 	})

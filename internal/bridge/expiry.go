@@ -11,7 +11,7 @@ import (
 // A record expires by its message's expiry interval, or by its rule's max-age. Both count consensus
 // time. On a lone node without a battery clock, that time leaves out how long the machine was off,
 // and may stand still after the boot. So max-age also counts on the steady clock, from when the
-// record was read, and a record whose age cannot be known is too old.
+// record was read or the node started, and a record whose age cannot be known is too old.
 
 // noteStart remembers the last index before this node's latest start.
 func (b *Bridges) noteStart(m *replica.Machine) {
@@ -44,9 +44,14 @@ func (o *owner) limitAge(r *connector.Record, maxAge time.Duration) {
 	}
 
 	r.MaxAge = maxAge
-	r.Deadline = time.Now()
-	if r.ID.Index > o.lastUndated {
-		r.Deadline = r.Deadline.Add(maxAge)
+	switch {
+	case r.ID.Index <= o.lastUndated:
+		r.Deadline = time.Now()
+	case r.ID.Index <= o.bridges.beforeStart.Load():
+		ageAtStart := max(0, o.cfg.Started.Sub(r.Time))
+		r.Deadline = o.bridges.created.Add(maxAge - ageAtStart)
+	default:
+		r.Deadline = time.Now().Add(maxAge)
 	}
 }
 

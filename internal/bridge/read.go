@@ -1,7 +1,6 @@
 package bridge
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -169,6 +168,6 @@ func (o *owner) appendRecords(records []*connector.Record, index uint64, e *leaf
 		}
 		records = append(records, r)
 	}
-	slices.SortFunc(records[first:], func(a, b *connector.Record) int { return cmp.Compare(a.ID.Number, b.ID.Number) })
+	slices.SortFunc(records[first:], inStreamOrder)
 	return records
 }

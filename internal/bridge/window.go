@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"sync"
@@ -75,6 +76,10 @@ func sizeOf(r *connector.Record) int {
 
 func before(a, b connector.RecordID) bool {
 	return a.Index < b.Index || a.Index == b.Index && a.Number < b.Number
+}
+
+func inStreamOrder(a, b *connector.Record) int {
+	return cmp.Or(cmp.Compare(a.ID.Index, b.ID.Index), cmp.Compare(a.ID.Number, b.ID.Number))
 }
 
 func (w *window) key(r *connector.Record) string {
@@ -180,6 +185,11 @@ func (w *window) takeKeys(now time.Time, size int, wanted func(key string) bool)
 		} else {
 			board(r)
 		}
+	}
+
+	// With perKey, records wait in lanes even if nothing fails. They should not be shuffled for that.
+	if w.perKey > 0 {
+		slices.SortFunc(w.flight, inStreamOrder)
 	}
 	return w.flight
 }

@@ -168,3 +168,25 @@ func TestAKeysBacklogLeavesRoomForOtherKeys(t *testing.T) {
 		w.complete(time.Now(), make([]error, len(batch)))
 	}
 }
+
+func TestKeysThatTakeTurnsKeepTheirOrder(t *testing.T) {
+	w := newWindow(1, testRetry, false)
+	w.perKey = 1
+	for index := uint64(1); index <= 100; index++ {
+		r := record(index, string("abcd"[index%4]))
+		r.QoS = 1
+		w.add([]*connector.Record{r}, index+1)
+	}
+
+	next := uint64(1)
+	for range 25 {
+		batch := w.take(time.Now(), 10)
+		for _, r := range batch {
+			if r.ID.Index != next {
+				t.Fatalf("got index %d, want %d", r.ID.Index, next)
+			}
+			next++
+		}
+		w.complete(time.Now(), make([]error, len(batch)))
+	}
+}

@@ -17,8 +17,11 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/platform"
+	"github.com/foxmq/foxmq/internal/store/faultfs"
 	"github.com/foxmq/foxmq/internal/util/clock"
+	"github.com/foxmq/foxmq/internal/util/pace"
 	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/test/kit/cluster"
 	"github.com/foxmq/foxmq/test/kit/remotes"
@@ -35,6 +38,16 @@ birth = { topic = "state", payload = "online", qos = 1, retain = true }
 will = { topic = "state", payload = "offline", qos = 1, retain = true }
 %s
 `
+
+// takingOrders returns a robot's bridge that also receives orders/0, orders/1 and so on.
+func takingOrders(server string, rules int) string {
+	var text strings.Builder
+	fmt.Fprintf(&text, robotBridge, "1h", fmt.Sprintf("url = %q", server))
+	for n := range rules {
+		fmt.Fprintf(&text, "[[bridge.in]]\nfrom = 'orders/%d'\nqos = 1\n", n)
+	}
+	return text.String()
+}
 
 func expectPayloads(t *testing.T, server remotes.Server, want ...string) {
 	t.Helper()
@@ -106,6 +119,40 @@ func TestARobotLeavesANodeWithoutQuorum(t *testing.T) {
 	fleet.expect(state, "state", "end")
 }
 
+func TestAReplyToTheFirstBirthArrives(t *testing.T) {
+	t.Parallel()
+	robot, fleet := start(t, 1), start(t, 1, "--linger=20ms")
+	heard, orders := fleet.listen("+"), robot.listen("orders/#")
+	robot.apply("%s", takingOrders(fleet.Nodes[0].MQTT, 50))
+	robot.say("report", "done")
+
+	fleet.expect(heard, "state", "online")
+	fleet.say("orders/49", "go")
+	robot.expect(orders, "orders/49", "go")
+	fleet.expect(heard, "report", "done")
+}
+
+func TestABridgeThatMovesEndsUpOnline(t *testing.T) {
+	t.Parallel()
+	site, broker := start(t, 4), remotes.Mosquitto(t)
+	site.apply(robotBridge, "1h", fmt.Sprintf("url = %q", broker.Addr))
+	expectPayloads(t, broker, "online")
+
+	site.Terminate(site.avoidOwner("b"))
+	site.say("report", "moved")
+	arrives(t, broker, "report", "moved")
+	arrives(t, broker, "state", "offline")
+	kit.Await(t, "the birth to follow the will", func() bool {
+		var state string
+		for _, got := range broker.Read() {
+			if got.Target == "state" {
+				state = got.Payload
+			}
+		}
+		return state == "online"
+	})
+}
+
 func TestARobotLeavesAFrozenServer(t *testing.T) {
 	t.Parallel()
 	robot, first, second := start(t, 1), remotes.Mosquitto(t), remotes.Mosquitto(t)
@@ -121,6 +168,8 @@ type board struct {
 	options foxmq.Options
 	level   uint64
 	boots   int
+	booted  time.Time
+	log     *faultfs.FS // nil: the log is on the real disk
 }
 
 func newBoard(t *testing.T) *board {
@@ -137,8 +186,18 @@ func newBoard(t *testing.T) *board {
 // boot runs the node with a clock that begins at the given time.
 func (b *board) boot(at time.Time) (stop func()) {
 	b.boots++
-	booted, boot := time.Now(), fmt.Sprint(b.boots)
+	b.booted = time.Now()
+	return b.start(at)
+}
+
+// start runs the node without a reboot. The clock is set as if it had begun at the given time.
+func (b *board) start(at time.Time) (stop func()) {
+	booted, boot := b.booted, fmt.Sprint(b.boots)
 	machine := platform.From(b.t.Context())
+	if b.log != nil {
+		machine.FS = b.log
+	}
+	machine.Boot = boot
 	machine.Level = b.level
 	machine.Clock = func() clock.Moment {
 		uptime := time.Since(booted)
@@ -158,8 +217,12 @@ func (b *board) boot(at time.Time) (stop func()) {
 
 // apply applies a bridge to a server until the command prints a text.
 func (b *board) apply(server, want string) {
+	b.applyText(fmt.Sprintf(robotBridge, "1h", fmt.Sprintf("url = %q", server)), want)
+}
+
+func (b *board) applyText(bridges, want string) {
 	file := filepath.Join(b.options.Dir, "bridges.toml")
-	kit.Must(b.t, os.WriteFile(file, fmt.Appendf(nil, robotBridge, "1h", fmt.Sprintf("url = %q", server)), 0o600))
+	kit.Must(b.t, os.WriteFile(file, []byte(bridges), 0o600))
 	program := cluster.Binary(b.t)
 	kit.Await(b.t, want, func() bool {
 		cmd := exec.Command(program, "bridge", "apply", file, "--admin-addr", b.options.AdminAddr)
@@ -205,6 +268,62 @@ func TestMaxAgeAfterAReboot(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestMaxAgeAfterTheClockWasSetBack(t *testing.T) {
+	t.Parallel()
+	for maxAge, sent := range map[string]bool{"1h": true, "1s": false} {
+		t.Run(maxAge, func(t *testing.T) {
+			t.Parallel()
+			robot, broker := newBoard(t), remotes.Mosquitto(t)
+			broker.Stop()
+			first := time.Now()
+			stop := robot.boot(first)
+			robot.applyText(fmt.Sprintf(robotBridge, maxAge, fmt.Sprintf("url = %q", broker.Addr)), "added")
+			robot.say("pose", "before")
+			robot.say("report", "kept")
+			stop()
+
+			time.Sleep(time.Second)
+			broker.Start()
+			robot.start(first.Add(-50 * time.Second))
+			arrives(t, broker, "report", "kept")
+			if has(broker, "pose", "before") != sent {
+				t.Errorf("got %v", broker.Read())
+			}
+		})
+	}
+}
+
+func TestAnAcknowledgedOrderSurvivesAPowerLoss(t *testing.T) {
+	t.Parallel()
+	robot, fleet := newBoard(t), start(t, 1)
+	robot.options.SyncInterval = 10 * time.Second
+	robot.log = faultfs.New(1)
+	heard := fleet.listen("+")
+	stop := robot.boot(time.Now())
+	robot.applyText(takingOrders(fleet.Nodes[0].MQTT, 2), "added")
+	fleet.expect(heard, "state", "online")
+
+	// The bridge acknowledges the first order before it imports the second.
+	control := kit.Dial(t, fleet.Nodes[0].MQTT, client.Options{})
+	for _, topic := range []string{"orders/0", "orders/1"} {
+		arrived := pace.NewSignal()
+		program := kit.Dial(t, robot.options.MQTTAddr, client.Options{OnMessage: func(*mqtt.Publish) { arrived.Raise() }})
+		kit.Subscribe(t, program, topic, 1)
+		kit.Publish(t, control, topic, "go", 1, true)
+		if !arrived.Wait(t.Context(), kit.Patience) {
+			t.Fatalf("nothing arrives on %s", topic)
+		}
+	}
+
+	robot.log.SetHook(func(faultfs.Op) error { return faultfs.ErrPower })
+	stop()
+	robot.log.RestartSynced()
+	fleet.Terminate(0)
+
+	robot.boot(time.Now())
+	kit.ExpectRetained(t, robot.options.MQTTAddr, "orders/0", "go")
 }
 
 func TestARobotsBridgeIsRefusedBelowItsLevel(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 var errTimeout = errors.New("no answer from the broker within the timeout")
@@ -30,6 +31,12 @@ type conn struct {
 	stop     context.CancelFunc // unblocks the client's reading goroutine if the queue is full
 	pinging  sync.Mutex
 
+	roundBytes int // see conn.roundRoom; only Send uses it
+
+	// A reply to the birth must find the subscriptions, and the birth precedes the backlog.
+	subscribed pace.Signal   // the broker has answered for each filter, now or earlier in the session
+	announced  chan struct{} // closed when the birth has been sent; nil if there is none
+
 	arrived, acknowledged atomic.Uint64 // numbers of messages received from the broker, and acknowledged to it
 
 	// For watchQuorum: the number of PUBACKs and received messages at QoS 1 or 2, which need a quorum,
@@ -40,7 +47,7 @@ type conn struct {
 	background sync.WaitGroup
 }
 
-// open logs in, and sends the birth. After an error, the connection is closed.
+// open logs in, and has the birth sent. After an error, the connection is closed.
 func (c *conn) open(ctx context.Context, lease connector.Lease, o client.Options) error {
 	life, stop := context.WithCancel(context.Background())
 	c.stop = stop
@@ -63,7 +70,8 @@ func (c *conn) open(ctx context.Context, lease connector.Lease, o client.Options
 	}
 
 	if c.settings.Birth != nil {
-		c.announce(life)
+		c.announced = make(chan struct{})
+		c.background.Go(func() { c.announce(life) })
 	}
 	if len(c.settings.URLs) > 1 && c.mayBeFoxMQ() {
 		c.background.Go(func() { c.watchQuorum(life) })

@@ -12,6 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/client/endpoint"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/pace"
 	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
@@ -97,7 +98,13 @@ func (d *dialer) attempt(ctx context.Context, lease connector.Lease, index int, 
 		socket.LimitRetransmission(wire, max(d.bridge.MaxAge, minSilence))
 	}
 
-	c := &conn{settings: d.settings, bridge: d.bridge, wire: wire, queue: connector.NewQueue[delivery]()}
+	c := &conn{
+		settings:   d.settings,
+		bridge:     d.bridge,
+		wire:       wire,
+		queue:      connector.NewQueue[delivery](),
+		subscribed: pace.NewSignal(),
+	}
 	if len(d.servers) > 1 {
 		c.server = uint8(index + 1)
 	}

@@ -39,33 +39,53 @@ func (n *Notice) check(key string) error {
 	)
 }
 
-// announce sends the birth, and repeats it in the background while the broker refuses it. It cannot
-// wait for the answer, which may come behind more queued messages than fit into conn.queue.
+// announce sends the birth once the bridge has subscribed, and repeats it while the broker refuses it.
+//
+// The broker's answers may be stuck behind messages that this cluster has no room for. Sending must
+// go on then, so the wait for the subscriptions is limited, and nothing waits for the birth's answer.
 func (c *conn) announce(life context.Context) {
-	answers := make(chan error, 1)
-	send := func() {
-		birth := c.settings.Birth
-		p := c.plainPacket(birth.Topic, []byte(birth.Payload), byte(birth.QoS), birth.Retain)
-		if err := c.client.Send(p, func(err error) { answers <- err }); err != nil {
-			answers <- err
-		}
+	if !c.subscribed.Wait(life, c.settings.AnswerTimeout()) {
+		return
 	}
-	send()
 
-	c.background.Go(func() {
-		retry := pace.Backoff{Min: filterDelay, Max: filterDelay << maxDoublings}
-		for {
-			err := <-answers
-			if err != nil && c.lost() != nil {
-				return
-			}
-			c.bridge.ReportProblem("birth", err)
-			if err == nil || c.sleep(life, retry.Next()) != nil {
-				return
-			}
-			send()
+	answer := c.sendBirth()
+	close(c.announced)
+
+	retry := pace.Backoff{Min: filterDelay, Max: filterDelay << maxDoublings}
+	for {
+		err := <-answer
+		if err != nil && c.lost() != nil {
+			return
 		}
-	})
+		c.bridge.ReportProblem("birth", err)
+		if err == nil || c.sleep(life, retry.Next()) != nil {
+			return
+		}
+		answer = c.sendBirth()
+	}
+}
+
+// sendBirth sends the birth, and returns a channel for its outcome.
+func (c *conn) sendBirth() <-chan error {
+	birth := c.settings.Birth
+	p := c.plainPacket(birth.Topic, []byte(birth.Payload), byte(birth.QoS), birth.Retain)
+
+	answer := make(chan error, 1)
+	if err := c.client.Send(p, func(err error) { answer <- err }); err != nil {
+		answer <- err
+	}
+	return answer
+}
+
+// awaitBirth reports whether records may be sent. It waits for that for one connector.SendSlice.
+func (c *conn) awaitBirth(ctx context.Context) bool {
+	if c.announced == nil || pace.Closed(c.announced) {
+		return true
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, connector.SendSlice)
+	defer cancel()
+	return pace.Await(ctx, c.announced)
 }
 
 // leave writes the last acknowledgements and ends the connection. It leaves the will to the broker,

@@ -20,6 +20,11 @@ const roundTrip = 60 * time.Millisecond
 // distantBroker returns a connection to a broker that answers publishes and pings after a round trip
 // of virtual time, and nothing else. It refuses the payload "busy" once. The channel gets all payloads.
 func distantBroker(t *testing.T, s *Settings) (*conn, chan string) {
+	return brokerBehindLink(t, s, 0)
+}
+
+// brokerBehindLink is like distantBroker, on a link that needs some time for each byte of payload.
+func brokerBehindLink(t *testing.T, s *Settings, perByte time.Duration) (*conn, chan string) {
 	near, far := net.Pipe()
 	got := make(chan string, connector.BatchSize)
 	go func() {
@@ -37,6 +42,7 @@ func distantBroker(t *testing.T, s *Settings) (*conn, chan string) {
 			case *mqtt.Pingreq:
 				answer(&mqtt.Pingresp{})
 			case *mqtt.Publish:
+				time.Sleep(time.Duration(len(p.Payload)) * perByte)
 				got <- string(p.Payload)
 				if p.QoS > 0 {
 					answer(&mqtt.Puback{PacketID: p.PacketID, Code: codes[string(p.Payload)]})
@@ -88,6 +94,30 @@ func TestQoS0DoesNotCountAgainstTheWindow(t *testing.T) {
 	}
 }
 
+func TestARoundFitsTheLinkAndTheKeepAlive(t *testing.T) {
+	for bytesPerSecond, limit := range map[time.Duration]time.Duration{
+		16_000:      70 * time.Second,
+		100_000_000: 8 * roundTrip,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var s Settings
+			if err := s.KeepAlive.UnmarshalText([]byte("4s")); err != nil {
+				t.Fatal(err)
+			}
+			conn, got := brokerBehindLink(t, &s, time.Second/bytesPerSecond)
+			records := recordsAt(strings.Repeat("0", 1000), 1, 1000)
+
+			for first := time.Now(); len(got) < len(records); {
+				began := time.Now()
+				_, err := conn.Send(t.Context(), records[len(got):], connector.RecordID{})
+				if took := time.Since(began); err != nil || took > s.keepAlive() || time.Since(first) > limit {
+					t.Fatalf("at %d B/s, a batch took %v of %v: %v", bytesPerSecond, took, time.Since(first), err)
+				}
+			}
+		})
+	}
+}
+
 func TestQoS0StaysBehind(t *testing.T) {
 	for name, change := range map[string]func([]connector.Record){
 		"a refused record": func(r []connector.Record) { r[1].Payload = []byte("busy") },
@@ -114,8 +144,8 @@ func TestARefusedBirthIsRepeated(t *testing.T) {
 		var problems []error
 		conn.bridge.OnProblem = func(_ string, cause error) { problems = append(problems, cause) }
 
-		conn.announce(t.Context())
-		conn.background.Wait()
+		conn.announced = make(chan struct{})
+		conn.announce(t.Context()) // although no subscription is ever answered
 		if len(got) != 2 || len(problems) != 2 || problems[0] == nil || problems[1] != nil {
 			t.Errorf("%d births, and the problems %v", len(got), problems)
 		}

@@ -16,32 +16,33 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// roundBytes bounds what a round has beyond the first Settings.Window records of each key. On a thin
-// link, the ping that follows must still be answered within the keep alive.
-const roundBytes = 256 << 10
-
 // Send publishes in rounds, each of which takes one round trip. After a record fails, its key gets
 // no further round.
 func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector.RecordID) ([]error, error) {
 	outcomes := connector.Unsent(len(records))
 	failed := func(i int) bool { return !connector.Finished(outcomes[i]) }
+	if !c.awaitBirth(ctx) {
+		return outcomes, nil // Receive reports a lost connection
+	}
 
 	groups := connector.ByKey(records)
 	began := time.Now()
 	for len(groups) > 0 && time.Since(began) < connector.SendSlice {
-		counts := c.planRound(records, groups)
+		counts, full := c.planRound(records, groups)
 		var round []int
 		for g, group := range groups {
 			round = append(round, group[:counts[g]]...)
 		}
 		slices.Sort(round)
 
+		sent := time.Now()
 		if err := c.publish(ctx, records, round, outcomes); err != nil {
 			if refusal := c.refusalOf(err, fatal); refusal != nil && len(round) == 1 && failed(round[0]) {
 				outcomes[round[0]] = refusal // the bridge halves its batch until the offending record is sent alone
 			}
 			return outcomes, err
 		}
+		c.adaptRound(time.Since(sent), full)
 
 		rest := groups[:0]
 		for g, group := range groups {
@@ -52,32 +53,6 @@ func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector
 		groups = rest
 	}
 	return outcomes, nil
-}
-
-// planRound returns how many records of each group go into the next round. Those at QoS 0 do not
-// count against the window, but wait behind a full one.
-func (c *conn) planRound(records []connector.Record, groups [][]int) []int {
-	window := c.settings.window()
-	counts := make([]int, len(groups))
-	room := roundBytes
-	for g, group := range groups {
-		unanswered := 0
-		for _, i := range group {
-			beyondWindow := counts[g] >= window
-			if unanswered == window || beyondWindow && room <= 0 {
-				break
-			}
-
-			counts[g]++
-			if records[i].QoS > 0 {
-				unanswered++
-			}
-			if beyondWindow {
-				room -= len(records[i].Target) + len(records[i].Properties) + len(records[i].Payload)
-			}
-		}
-	}
-	return counts
 }
 
 // publish sends records[i] for each i in round, and waits for their outcomes.

@@ -77,6 +77,9 @@ func (c *conn) connect(ctx context.Context, socket net.Conn, o client.Options) (
 	if !c.client.Connack().SessionPresent {
 		c.session = session{Failed: c.session.Failed, Doublings: c.session.Doublings}
 	}
+	if len(c.untriedFilters()) == 0 {
+		c.subscribed.Raise()
+	}
 	if c.session.Server == c.server {
 		return nil
 	}
@@ -138,7 +141,7 @@ func (c *conn) subscribe(ctx context.Context, again bool) error {
 		return s.Unsure || !slices.Contains(c.bridge.In, old)
 	})
 	s.Failed = without(s.Failed, without(s.Failed, c.bridge.In))
-	missing := without(without(c.bridge.In, s.Filters), s.Failed)
+	missing := c.untriedFilters()
 	if again {
 		missing = append(missing, s.Failed...)
 	}
@@ -156,10 +159,17 @@ func (c *conn) subscribe(ctx context.Context, again bool) error {
 			return fmt.Errorf("filter %s: %w", from.Name, err)
 		}
 	}
+	c.subscribed.Raise()
+
 	if len(s.Failed) == 0 {
 		s.Doublings = 0
 	}
 	return c.storeSession(ctx, *s)
+}
+
+// untriedFilters returns the filters of the settings that are neither granted nor failed.
+func (c *conn) untriedFilters() []connector.From {
+	return without(without(c.bridge.In, c.session.Filters), c.session.Failed)
 }
 
 // add subscribes to one filter, and reports a failure as a problem of the bridge. It returns an

@@ -94,6 +94,8 @@ type Clock struct {
 	agreed atomic.Bool  // Time has been found close to the cluster's time
 	dirty  pace.Signal  // the clock file must be written
 
+	setBack time.Duration
+
 	offset int64         // last result of systemOffset, ignoring small changes; used by Run only
 	slept  time.Duration // Config.Suspended at the last check; used by Run only
 
@@ -110,7 +112,8 @@ func New(cfg Config) *Clock {
 	// file.
 	now, steady := cfg.ReadMachine(), cfg.Steady()
 	start := now.Wall
-	if due, ok := cfg.timeFromFile(now); ok && far(now.Wall-due) {
+	due, sameBoot := cfg.timeFromFile(now)
+	if sameBoot && far(now.Wall-due) {
 		start = due
 		cfg.Logger.Warn("system clock was changed while the node was down; using the time that really passed",
 			rounded("ahead_by", now.Wall-due), zap.Time("time", time.Unix(due/1e9, 0).UTC()))
@@ -119,8 +122,15 @@ func New(cfg Config) *Clock {
 		cfg: cfg, base: start - steady, dirty: pace.NewSignal(), anchor: anchor{now.Boot, now.Uptime, start},
 	}
 	c.offset = c.systemOffset(now)
+	if sameBoot {
+		c.setBack = time.Duration(max(0, due-start))
+	}
 	return c
 }
+
+// SetBack returns how far this clock began behind that of the node's previous run, which is at most
+// Tolerance. After a reboot that is unknown, and it returns 0.
+func (c *Clock) SetBack() time.Duration { return c.setBack }
 
 // rounded returns a log field for a duration in ns.
 func rounded(name string, ns int64) zap.Field {
