@@ -1,0 +1,252 @@
+"""One connection to one node."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import ssl
+from collections import deque
+from typing import Any, Callable
+
+from paho.mqtt.packettypes import PacketTypes
+
+from . import _packets as packets
+from ._errors import Denied, Error, Refused
+from ._loop import now, settle
+from ._packets import Packet, Receiver
+from ._paho import Paho, Pairs, disconnect_packet, puback_packet
+
+# A node that is cut off from its cluster still answers pings. It answers an UNSUBSCRIBE from a shared subscription
+# only when the cluster has ordered it, and that needs no permission.
+PROBE = "$share/$foxmq-probe/probe"
+NO_QUORUM = "the node hangs or has no quorum"
+
+READ_SIZE = 64 << 10
+MAX_PACKET_ID = 65535
+MAX_SUBSCRIPTION_ID = (1 << 28) - 1
+MAX_PACKET = 1 << 28
+SUBSCRIBE_OVERHEAD = 128  # the bytes of a SUBSCRIBE besides its filter
+GOODBYE_TIMEOUT = 2
+
+
+def ignore(_: Packet) -> None:
+    """Drop a packet."""
+
+
+def network_error(error: Exception, server: str) -> Error:
+    if isinstance(error, Error):
+        return error
+    if isinstance(error, ssl.SSLCertVerificationError):
+        return Denied(f"the node's certificate is not trusted: {error.verify_message}; check ca_file and the host name", server)
+    if isinstance(error, ssl.SSLError) and any(word in str(error).upper() for word in ("CERTIFICATE", "UNKNOWN_CA")):
+        return Denied(f"the node refuses the client's certificate: {error}; check cert_file", server)
+    return Error(str(error) or repr(error), server)
+
+
+class Connection:
+    """Sends requests, and passes each answer to its receiver in the order of arrival. No receiver is called after the end."""
+
+    def __init__(self, paho: Paho, server: str) -> None:
+        self._events = asyncio.get_running_loop()
+        self.server = server
+        self.connack: asyncio.Future[Packet] = self._events.create_future()
+        self.ended: asyncio.Future[None] = self._events.create_future()
+        self.error: Error | None = None
+        self.on_message: Receiver = ignore
+        self.on_writable: Callable[[], None] = lambda: None
+        self.congested = False  # the socket takes no more
+        self.confirmed = now()  # when the latest answered request was sent: the node still had the connection then
+        self.receive_maximum = MAX_PACKET_ID
+        self.max_packet = MAX_PACKET
+
+        self._paho = paho
+        self._descriptor = paho.socket.fileno()
+        self._input = bytearray()
+        self._flushing = False
+        self._progress = now()  # the latest sign that the node works, even if a probe waits behind other packets
+        self._requests: dict[int, tuple[float, Receiver]] = {}
+        self._last_packet_id = 0
+        self._last_subscription_id = 0
+
+        paho.before_close(self._write_failed)
+        self._events.add_reader(self._descriptor, self._read)
+        self._flush_soon()
+
+    def free_packet_id(self) -> int:
+        for _ in range(MAX_PACKET_ID):
+            self._last_packet_id = self._last_packet_id % MAX_PACKET_ID + 1
+            if self._last_packet_id not in self._requests:
+                break
+        else:
+            self.fail(Error("too many requests wait for an answer", self.server))
+        return self._last_packet_id
+
+    def send(self, packet: bytes, packet_id: int = 0, on_answer: Receiver = ignore) -> None:
+        if packet_id:
+            self._requests[packet_id] = (now(), on_answer)
+        self._paho.queue(packet)
+        self._flush_soon()
+
+    def subscribe(self, filter: str, user: Pairs, on_answer: Receiver, qos: int = 1, retained: bool = True) -> int:
+        """Subscribe with a new subscription identifier, and return that."""
+        self._last_subscription_id = self._last_subscription_id % MAX_SUBSCRIPTION_ID + 1
+        packet_id = self.free_packet_id()
+        self._requests[packet_id] = (now(), on_answer)
+
+        if self._fits(filter, packet_id):
+            self._paho.subscribe(packet_id, filter, self._last_subscription_id, user, qos, retained)
+            self._flush_soon()
+        return self._last_subscription_id
+
+    def unsubscribe(self, filter: str, on_answer: Receiver = ignore) -> None:
+        packet_id = self.free_packet_id()
+        self._requests[packet_id] = (now(), on_answer)
+        if self._fits(filter, packet_id):
+            self._paho.unsubscribe(packet_id, filter)
+            self._flush_soon()
+
+    def acknowledge(self, packet_id: int, code: int = packets.SUCCESS) -> None:
+        if packet_id:
+            self.send(puback_packet(packet_id, code))
+
+    def too_large(self, action: str, size: int) -> Refused:
+        cause = f"cannot {action}: the packet has {size} bytes, and the node's --max-packet-size is {self.max_packet}"
+        return Refused(cause, self.server, packets.TOO_LARGE)
+
+    async def wait(self, future: asyncio.Future[Any], timeout: float | None = None) -> None:
+        """Wait until the future is done, the connection has ended, or the time is over."""
+        await asyncio.wait([future, self.ended], timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
+
+    async def expect(self, answer: asyncio.Future[Packet], patience: float, silence: str) -> Packet:
+        """Wait for an answer. If it does not come in time, raise an error with the cause silence."""
+        await self.wait(answer, patience)
+        if not answer.done():
+            raise self.error or Error(silence, self.server)
+        return answer.result()
+
+    async def probe(self, patience: float) -> None:
+        """Return when the node has shown that it has a quorum."""
+        answer: asyncio.Future[Packet] = self._events.create_future()
+        self.unsubscribe(PROBE, answer.set_result)
+        await self.expect(answer, patience, NO_QUORUM)
+
+    async def supervise(self, interval: float, patience: float) -> None:
+        """Probe the node until the connection ends. The probes also serve as pings."""
+        unanswered: deque[float] = deque()  # when each was sent
+        while True:
+            await asyncio.wait([self.ended], timeout=interval)
+            if unanswered and now() - max(unanswered[0], self._progress) >= patience:
+                self.fail(Error(NO_QUORUM, self.server))
+            if self.error:
+                return
+
+            unanswered.append(now())
+            self.unsubscribe(PROBE, lambda _: unanswered.popleft())
+
+    def say_goodbye(self, code: int = packets.SUCCESS, user: Pairs = ()) -> None:
+        """Send DISCONNECT, also after the connection was given up."""
+        self.on_message = ignore
+        self.send(disconnect_packet(code, user))
+        with contextlib.suppress(OSError):
+            self._paho.flush()
+
+    async def disconnect(self, code: int, user: Pairs) -> None:
+        """Send DISCONNECT, and give the node time to read it."""
+        self.say_goodbye(code, user)
+        try:
+            await asyncio.wait([self.ended], timeout=GOODBYE_TIMEOUT)
+        finally:
+            self.close()
+
+    def fail(self, error: Error) -> None:
+        """Give the connection up. The socket stays open until close."""
+        if not self.error:
+            self.error = error
+            self._events.remove_reader(self._descriptor)
+            self._events.remove_writer(self._descriptor)
+            settle(self.ended, None)
+
+    def close(self) -> None:
+        self.fail(Error("the connection is closed", self.server))
+        self._paho.close()
+
+    def _fits(self, filter: str, packet_id: int) -> bool:
+        """Refuse a request for whose size the node would close the connection."""
+        if len(filter.encode()) + SUBSCRIBE_OVERHEAD <= self.max_packet:
+            return True
+        _, on_answer = self._requests.pop(packet_id)
+        self._events.call_soon(lambda: self.error or on_answer(Packet(PacketTypes.SUBACK, code=packets.TOO_LARGE)))
+        return False
+
+    def _flush_soon(self) -> None:
+        if not self._flushing:
+            self._flushing = True
+            self._events.call_soon(self._flush)
+
+    def _flush(self) -> None:
+        try:
+            done = not self.error and self._paho.flush()
+        except OSError:
+            self._write_failed()
+        if self.error:
+            return
+
+        was_congested = self.congested
+        self._flushing = self.congested = not done
+        if was_congested:
+            self._progress = now()
+        if not done:
+            self._events.add_writer(self._descriptor, self._flush)
+        elif was_congested:
+            self._events.remove_writer(self._descriptor)
+            self.on_writable()
+
+    def _write_failed(self) -> None:
+        while not self.error and self._read():  # the node may have said why
+            pass
+        self.fail(Error("the connection is lost", self.server))
+
+    def _read(self) -> bool:
+        """Handle what has arrived, and report whether there was anything."""
+        if self.error:
+            return False
+        try:
+            data = self._paho.socket.recv(READ_SIZE)
+            if not data:
+                raise ConnectionError("the node has closed the connection")
+            self._input += data
+            while not self.error and (packet := packets.take_packet(self._input)):
+                self._handle(packet)
+        except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
+            data = b""
+        except OSError as error:
+            self.fail(network_error(error, self.server))
+        except (EOFError, ValueError, KeyError) as error:
+            self.fail(Error(f"the answer is not valid MQTT 5: {error}; check the port and TLS", self.server))
+        if self.error:
+            return False
+
+        # Over a slow link, one ordered message can take longer than a probe may.
+        if data and b"foxmq-index" in self._input[:READ_SIZE]:
+            self._progress = now()
+        if hasattr(self._paho.socket, "pending") and self._paho.socket.pending():
+            self._events.call_soon(self._read)  # the selector does not see what TLS has buffered
+        return bool(data)
+
+    def _handle(self, packet: Packet) -> None:
+        if packet.kind == PacketTypes.PUBLISH:
+            if "foxmq-index" in packet.user:
+                self._progress = now()
+            self.on_message(packet)
+        elif packet.kind == PacketTypes.CONNACK:
+            self.receive_maximum = packet.numbers.get(packets.RECEIVE_MAXIMUM, MAX_PACKET_ID)
+            self.max_packet = packet.numbers.get(packets.MAXIMUM_PACKET_SIZE, MAX_PACKET)
+            settle(self.connack, packet)
+        elif packet.kind == PacketTypes.DISCONNECT:
+            self.fail(Error(f"the node has ended the connection: {packet.reason()}", self.server, packet.code))
+        elif packet.id in self._requests:
+            sent, on_answer = self._requests.pop(packet.id)
+            self.confirmed = max(self.confirmed, sent)
+            if packet.kind == PacketTypes.PUBACK and not packet.failed:
+                self._progress = now()
+            on_answer(packet)

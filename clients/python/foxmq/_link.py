@@ -1,0 +1,234 @@
+"""Keeps one client ID connected to a node that has a quorum."""
+
+from __future__ import annotations
+
+import asyncio
+import dataclasses
+import itertools
+import random
+from typing import Callable
+
+from . import _packets as packets
+from ._connection import Connection, network_error
+from ._errors import Closed, Denied, Error, Refused, TakenOver, Unsupported, log
+from ._loop import Loop, in_thread, now, settle
+from ._options import Options, Server
+from ._packets import Packet
+from ._paho import Paho, Pairs
+
+MIN_LEVEL = 8
+LATE_CONNECT_LEVEL = 9  # from here on, an attempt that was given up cannot take over a later one
+
+# Seconds for each step of a handshake. They double with each round over the servers, in case all are slow.
+FIRST_PATIENCE = 2
+MAX_PATIENCE = 16
+
+# Seconds between two attempts. They double likewise.
+FIRST_PAUSE = 0.1
+MAX_PAUSE = 2
+STABLE_AFTER = 2  # a connection that ends sooner counts as a failed attempt
+
+# The codes of CONNACK that say nothing against the client: unspecified, unavailable, busy, quota, moved, too fast.
+TEMPORARY = (0x80, 0x83, 0x88, 0x89, 0x97, 0x9C, 0x9D, 0x9F)
+NO_MQTT_5 = (0x01, 0x84)
+
+
+class Part:
+    """A part of a client whose state follows the connection."""
+
+    def connected(self, connection: Connection) -> None:
+        """A new connection is ready."""
+
+    def received(self, connection: Connection, packet: Packet) -> None:
+        """A message has arrived."""
+
+    def disconnected(self) -> None:
+        """The connection has ended, and with it its requests and subscriptions."""
+
+    def ended(self, error: Error) -> None:
+        """No further connection will follow."""
+
+
+class Link:
+    def __init__(self, loop: Loop, options: Options, on_failure: Callable[[Error], None] = lambda _: None) -> None:
+        self.options = options  # with the assigned client ID, once there is one
+        self.parts: list[Part] = []
+        self.connection: Connection | None = None
+        self.goodbye: tuple[int, Pairs] = (packets.SUCCESS, ())  # the code and the properties of DISCONNECT
+
+        self._loop = loop
+        self._on_failure = on_failure
+        self._was_connected = False
+        self._stopped = False
+        self._failures: dict[str, Error] = {}  # the latest of each server since the last connection
+        self._unanswered = 0  # CONNECTs that were given up, and that a node may still order
+        self._level = 0
+        self._abandoned: set[Connection] = set()
+
+    async def start(self) -> None:
+        """Return when the first connection is ready."""
+        self._ready: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self._task = self._loop.spawn(self._run())
+        await self._ready
+
+    def stop(self) -> None:
+        if not self._stopped:  # a second cancellation would cut the DISCONNECT short
+            self._stopped = True
+            self._task.cancel()
+
+    async def wait(self) -> None:
+        """Return when the link has stopped."""
+        await asyncio.wait([self._task])
+
+    def explain(self) -> Error:
+        """Say why a request has no answer."""
+        if self.connection:
+            return Error("the node has not answered", self.connection.server)
+        names = [server.name for server in self.options.servers]
+        causes = [str(self._failures.get(name, f"{name}: no answer yet")) for name in names]
+        return Error(f"no node is available ({'; '.join(causes)})")
+
+    async def _run(self) -> None:
+        cause: Error | None = None
+        try:
+            await self._reconnect()
+        except Exception as error:
+            cause = network_error(error, "")
+            if self._was_connected:
+                log.error("client %s has stopped: %s", self.options.client_id, cause)
+            settle(self._ready, cause)
+            self._on_failure(cause)
+        finally:
+            last, self.connection = self.connection, None
+            for part in self.parts:
+                part.ended(cause or self._loop.ended or Closed("the client is closed"))
+            for connection in self._abandoned:
+                connection.close()
+            if last:
+                await last.disconnect(*self.goodbye)
+
+    async def _reconnect(self) -> None:
+        """Try the servers in turn. Raise an error that another attempt would not mend."""
+        attempts = 0
+        for server in itertools.cycle(self.options.servers):
+            factor = 1 << min(attempts // len(self.options.servers), 8)
+            attempts += 1
+            try:
+                connection = await self._open(server, min(FIRST_PATIENCE * factor, MAX_PATIENCE))
+            except Error as error:
+                self._attempt_failed(error)
+            else:
+                began = now()
+                await self._serve(connection)
+                if now() - began > STABLE_AFTER:
+                    attempts = 0
+                    factor = 1
+
+            # The random part keeps a swarm from returning all at once.
+            await asyncio.sleep(min(FIRST_PAUSE * factor, MAX_PAUSE) * random.uniform(0.5, 1))
+
+    def _attempt_failed(self, error: Error) -> None:
+        log.info("cannot connect: %s", error)
+        self._failures[error.server] = error
+        if not self._was_connected and isinstance(error, (Refused, Unsupported)):
+            raise error
+
+        # One node may be set up wrongly, and a function may have a better password next time.
+        all_deny = all(isinstance(self._failures.get(server.name), Denied) for server in self.options.servers)
+        if all_deny and not callable(self.options.password):
+            raise error
+
+    async def _open(self, server: Server, patience: float) -> Connection:
+        connection = Connection(await self._dial(server, patience), server.name)
+        early: list[Packet] = []  # direct messages need no subscription
+        connection.on_message = early.append
+        try:
+            connack = await connection.expect(connection.connack, patience, "the node does not answer CONNECT")
+            self._accept(connack, server.name)
+
+            # A node that is cut off admits clients, and would order their messages much later.
+            await connection.probe(patience)
+        except BaseException:
+            self._unanswered += 1
+            connection.say_goodbye()  # withdraws the will
+            connection.close()
+            raise
+
+        connection.on_message = lambda packet: self._received(connection, packet)
+        for packet in early:
+            self._received(connection, packet)
+        return connection
+
+    async def _dial(self, server: Server, patience: float) -> Paho:
+        dialled = in_thread(lambda: Paho(server, self.options), "foxmq-connect")
+        await asyncio.wait([dialled], timeout=patience)
+        if not dialled.done():  # Paho closes the socket when it is collected, and has sent no CONNECT
+            raise Error("the node does not answer", server.name)
+        try:
+            return dialled.result()
+        except Error:
+            raise
+        except Exception as error:
+            raise network_error(error, server.name) from error
+
+    def _accept(self, connack: Packet, server: str) -> None:
+        if connack.code in NO_MQTT_5:
+            raise Unsupported("the server is not FoxMQ: it does not support MQTT 5", server, connack.code)
+        if connack.code in TEMPORARY:
+            raise Error(connack.reason(), server, connack.code)
+        if connack.code != packets.SUCCESS:
+            login = f"as {self.options.username!r}" if self.options.username else "without a user name"
+            raise connack.refusal(f"log in {login}", server)
+
+        level = connack.user.get("foxmq-level", "")
+        if not level.isdecimal():
+            raise Unsupported(f"the server is not FoxMQ, or is too old: machine level {MIN_LEVEL} is needed", server)
+        self._level = int(level)
+        if self._level < MIN_LEVEL:
+            raise Unsupported(f"the cluster has machine level {level}, but {MIN_LEVEL} is needed; upgrade all nodes", server)
+
+    async def _serve(self, connection: Connection) -> None:
+        """Use a connection until it ends."""
+        connack = connection.connack.result()
+        client_id = connack.text(packets.ASSIGNED_CLIENT_ID) or self.options.client_id
+        keep_alive = min(connack.numbers.get(packets.SERVER_KEEP_ALIVE) or self.options.keep_alive, self.options.keep_alive)
+        log.info("client %s is connected to %s", client_id, connection.server)
+
+        self.options = dataclasses.replace(self.options, client_id=client_id)
+        self.connection = connection
+        self._was_connected = True
+        self._failures.clear()
+        for part in self.parts:
+            part.connected(connection)
+        settle(self._ready, None)
+
+        await connection.supervise(keep_alive / 2, self.options.keep_alive)
+
+        self.connection = None
+        self._abandon(connection)
+        for part in self.parts:
+            part.disconnected()
+        assert connection.error
+        self._connection_failed(connection.error)
+
+    def _connection_failed(self, error: Error) -> None:
+        self._failures[error.server] = error
+        if error.code == packets.TAKEN_OVER:
+            if self._level >= LATE_CONNECT_LEVEL or not self._unanswered:
+                cause = f"another process has connected with the client ID {self.options.client_id!r}; give each its own"
+                raise TakenOver(cause, error.server, error.code)
+            self._unanswered -= 1
+        log.warning("client %s is reconnecting: %s", self.options.client_id, error)
+
+    def _abandon(self, connection: Connection) -> None:
+        """Close the socket only after a lease. Closing it passes the claims on, which are still in use."""
+        def close() -> None:
+            self._abandoned.discard(connection)
+            connection.close()
+
+        self._abandoned.add(connection)
+        asyncio.get_running_loop().call_later(self.options.lease, close)
+
+    def _received(self, connection: Connection, packet: Packet) -> None:
+        for part in self.parts:
+            part.received(connection, packet)

@@ -1,0 +1,120 @@
+"""All use of Paho's client, version 1 or 2. It opens TCP, TLS and WebSocket connections, and encodes and writes packets.
+
+Two private methods are needed. _packet_queue sends what Paho has no call for, such as the rejection of a job.
+_mid_generate is replaced, because Paho would reuse the identifier of a request that still waits.
+"""
+
+from __future__ import annotations
+
+import socket
+from typing import Any, Callable, Iterable
+
+from paho.mqtt import client as mqtt
+from paho.mqtt.packettypes import PacketTypes
+from paho.mqtt.properties import Properties, VariableByteIntegers, writeUTF
+from paho.mqtt.subscribeoptions import SubscribeOptions
+
+from . import _check as check
+from ._errors import Denied
+from ._options import Options, Server
+
+Pairs = Iterable[tuple[str, str]]
+
+
+def properties(packet_type: int, user: Pairs, **others: object) -> Any:
+    made = Properties(packet_type)
+    made.UserProperty = list(user)
+    for name, value in others.items():
+        if value is not None:
+            setattr(made, name, value)
+    return made
+
+
+def frame(packet_type: int, body: bytes, flags: int = 0) -> bytes:
+    return bytes([packet_type << 4 | flags, *VariableByteIntegers.encode(len(body))]) + body
+
+
+def publish_packet(packet_id: int, topic: str, payload: bytes, retain: bool, user: Pairs, **others: object) -> bytes:
+    """Encode a PUBLISH. Paho's own call would keep the message for sending it again, and does not tell its size."""
+    qos = 1 if packet_id else 0
+    identifier = packet_id.to_bytes(2, "big") if qos else b""
+    body = b"".join([writeUTF(topic), identifier, properties(PacketTypes.PUBLISH, user, **others).pack(), payload])
+    return frame(PacketTypes.PUBLISH, body, qos << 1 | retain)
+
+
+def puback_packet(packet_id: int, code: int) -> bytes:
+    return frame(PacketTypes.PUBACK, packet_id.to_bytes(2, "big") + bytes([code]))
+
+
+def disconnect_packet(code: int, user: Pairs) -> bytes:
+    """Encode a DISCONNECT. Paho's own call closes the socket at once, and the reset can discard the last packets."""
+    return frame(PacketTypes.DISCONNECT, bytes([code]) + properties(PacketTypes.DISCONNECT, user).pack())
+
+
+def ask_password(options: Options, server: Server) -> bytes | None:
+    try:
+        password = options.password() if callable(options.password) else options.password
+        return None if password is None else check.payload(password)
+    except Exception as error:
+        raise Denied(f"cannot get the password: {error!r}", server.name) from error
+
+
+class Paho:
+    """A Paho client that serves one connection, and writes only in flush."""
+
+    def __init__(self, server: Server, options: Options) -> None:
+        """Open the socket, which blocks, and queue the CONNECT."""
+        version = [mqtt.CallbackAPIVersion.VERSION2] if hasattr(mqtt, "CallbackAPIVersion") else []
+        transport = "websockets" if server.websocket_path else "tcp"
+        client: Any = mqtt.Client(*version, client_id=options.client_id, protocol=mqtt.MQTTv5, transport=transport)
+        client.on_socket_register_write = lambda *_: None  # with this callback, Paho leaves it to us when to write
+
+        password = ask_password(options, server)
+        if options.username or password:
+            client.username_pw_set(options.username or "", password)
+        if will := options.will:
+            client.will_set(will.topic, will.payload, qos=1, retain=will.retain)
+        if server.tls:
+            client.tls_set_context(server.tls)
+        if server.websocket_path:
+            client.ws_set_options(server.websocket_path)
+
+        # With foxmq-sender, the node removes senders that a publisher has forged.
+        asked = properties(PacketTypes.CONNECT, [("foxmq-sender", "1")], ReceiveMaximum=options.receive_maximum)
+        client.connect(server.host, server.port, options.keep_alive, clean_start=True, properties=asked)
+        self._client = client
+        self.socket: Any = client.socket()
+
+        # Paho's WebSocket has no setsockopt.
+        plain = socket.socket(fileno=self.socket.fileno())
+        try:
+            plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        finally:
+            plain.detach()
+
+    def before_close(self, callback: Callable[[], None] | None) -> None:
+        """Set what is called before Paho closes the socket because a write has failed."""
+        self._client.on_socket_close = lambda *_: callback and callback()
+
+    def subscribe(self, packet_id: int, filter: str, subscription: int, user: Pairs, qos: int, retained: bool) -> None:
+        handling = SubscribeOptions.RETAIN_SEND_ON_SUBSCRIBE if retained else SubscribeOptions.RETAIN_DO_NOT_SEND
+        options = SubscribeOptions(qos, retainAsPublished=True, retainHandling=handling)
+        asked = properties(PacketTypes.SUBSCRIBE, user, SubscriptionIdentifier=subscription)
+        self._client._mid_generate = lambda: packet_id
+        self._client.subscribe(filter, options=options, properties=asked)
+
+    def unsubscribe(self, packet_id: int, filter: str) -> None:
+        self._client._mid_generate = lambda: packet_id
+        self._client.unsubscribe(filter)
+
+    def queue(self, packet: bytes) -> None:
+        self._client._packet_queue(0, packet, 0, 0)
+
+    def flush(self) -> bool:
+        """Write as much as the socket takes, and report whether that was all."""
+        self._client.loop_write()
+        return not self._client.want_write()
+
+    def close(self) -> None:
+        self.before_close(None)
+        self.socket.close()

@@ -1,0 +1,88 @@
+"""subscribe: every message of a filter, and a sign where some may be missing."""
+
+from __future__ import annotations
+
+import math
+from typing import Callable
+
+from . import _check as check
+from ._errors import log
+from ._loop import Loop, now, settle
+from ._message import Message, Position, size_of
+from ._routes import Routes
+from ._stream import MAX_WAITING_BYTES, Inbox, Stream, is_presence
+
+GAP = Message("", b"")  # stands in the queue for the missing messages
+
+
+class SubscriptionInbox(Inbox):
+    wants_unordered = True
+
+    def __init__(self, routes: Routes, filter: str) -> None:
+        super().__init__(routes, filter)
+        self.gaps = 0
+        self._position: Position = (0, 0)  # retained messages up to here were delivered
+        self._present: dict[str, bytes] = {}  # the delivered values of the topics for which that does not tell
+        self._limit = MAX_WAITING_BYTES
+
+    def begin(self, messages: list[Message], position: Position) -> None:
+        seen = self._position if self._position <= position else (0, 0)  # a restored cluster uses positions again
+        first = not self._begun.done()
+        with self.changed:
+            if first:
+                self._limit += sum(map(size_of, messages))  # the program cannot read before subscribe returns
+            else:
+                self._add_gap()
+            for message in messages:
+                if message.position is None or message.position > seen:
+                    self.deliver(message)
+
+        self._position = position
+        topics = {message.topic for message in messages}
+        self._present = {topic: payload for topic, payload in self._present.items() if topic in topics}
+        settle(self._begun, None)
+
+    def deliver(self, message: Message) -> None:
+        self._position = max(self._position, message.position or self._position)
+        if is_presence(message.topic):
+            before = self._present.pop(message.topic, None)
+            if message.payload:
+                self._present[message.topic] = message.payload
+            if message.payload == before:
+                return
+
+        with self.changed:
+            if self._bytes < self._limit:
+                self._push(message)
+            else:
+                self._add_gap()
+
+    def _add_gap(self) -> None:
+        if not self._queue or self._queue[-1] is not GAP:
+            self.gaps += 1
+            self._push(GAP)
+
+
+class Subscription(Stream):
+    """The retained messages of a filter, and then the new ones. See Client.subscribe."""
+
+    _inbox: SubscriptionInbox
+
+    def __init__(self, loop: Loop, inbox: SubscriptionInbox, on_gap: Callable[[], object] | None) -> None:
+        super().__init__(loop, inbox)
+        self._on_gap = on_gap or self._warn
+
+    @property
+    def gaps(self) -> int:
+        """In how many places messages may be missing, because of a reconnect or because too many were unread."""
+        return self._inbox.gaps
+
+    def next(self, timeout: float | None = None) -> Message:
+        """Return the next message, or raise Timeout. By default, wait without a limit."""
+        deadline = math.inf if timeout is None else now() + check.seconds(timeout, "timeout")
+        while (message := self._inbox.take(max(deadline - now(), 0))) is GAP:
+            self._on_gap()
+        return message
+
+    def _warn(self) -> None:
+        log.warning("messages on %s may be missing: the client has reconnected, or reads too slowly", self._inbox.filter)

@@ -1,0 +1,77 @@
+"""transact: reads, computes, and writes on the condition that nothing has changed."""
+
+from __future__ import annotations
+
+import random
+import time
+from typing import Callable, Iterable, Mapping, Optional
+
+from . import _check as check
+from ._errors import Conflict, Timeout
+from ._loop import Loop, now
+from ._message import Payload
+from ._outbox import Outbox
+from ._read import State, read
+from ._routes import Routes
+from ._write import ATOMIC, AtomicWrite, Fence, Write
+
+Values = dict[str, Optional[bytes]]  # by topic; None if nothing is retained
+Writes = Mapping[str, Optional[Payload]]  # by topic; None deletes
+Change = Callable[[Values], Optional[Writes]]
+
+MAX_CONDITIONS = 16
+MAX_PAUSE = 0.5
+
+
+def transact(
+    loop: Loop, routes: Routes, outbox: Outbox, fence: Fence | None, topics: Iterable[str], fn: Change, timeout: float,
+) -> dict[str, bytes]:
+    """Run in the caller's thread."""
+    names = list(dict.fromkeys(check.state_filter(check.topic(topic)) for topic in topics))
+    check.integer(len(names), "the number of topics", 0, MAX_CONDITIONS - 1 if fence else MAX_CONDITIONS)
+    check.function(fn, "fn")
+    action = f"change {', '.join(names):.100}"
+    deadline = now() + timeout
+    cause = "the function has taken too long"
+
+    def time_left() -> float:
+        left = deadline - now()
+        if left <= 0:
+            raise Timeout(f"cannot {action} within {timeout:.3g} s: {cause}")
+        return left
+
+    pause = 0.0
+    while True:
+        began = now()
+        state = loop.call(action, time_left(), lambda: read(routes, names))
+        values = check_writes(fn({topic: state[topic].payload if topic in state else None for topic in names}))
+        if not values:
+            return {}
+
+        write = conditional_write(names, state, values, fence)
+        try:
+            loop.call(action, time_left(), lambda: outbox.publish(write))
+            return values
+        except Conflict as conflict:
+            cause = f"other clients keep writing first ({conflict})"
+
+        pause = min(max(2 * pause, now() - began), MAX_PAUSE)
+        time.sleep(min(random.uniform(0, pause), time_left()))
+
+
+def check_writes(writes: Writes | None) -> dict[str, bytes]:
+    if writes is None:
+        return {}
+    if not isinstance(writes, Mapping):
+        raise TypeError(f"fn must return a dict of topics and payloads, or None, not {type(writes).__name__}")
+    return {check.topic(topic): b"" if payload is None else check.payload(payload) for topic, payload in writes.items()}
+
+
+def conditional_write(topics: list[str], state: State, values: dict[str, bytes], fence: Fence | None) -> Write:
+    conditions = [check.text(f"{state[topic].version if topic in state else 'absent'} {topic}", "a condition") for topic in topics]
+    if len(values) > 1:
+        return AtomicWrite(ATOMIC, conditions=conditions, fence=fence, values=values)
+
+    # A single value need not fit the size limit of an atomic publish.
+    [(topic, payload)] = values.items()
+    return Write(topic, payload, retain=True, conditions=conditions, fence=fence)

@@ -1,0 +1,106 @@
+"""watch: a copy of the retained state of a filter, and its changes."""
+
+from __future__ import annotations
+
+import asyncio
+
+from ._errors import Error, log
+from ._loop import settle
+from ._message import Message, Position
+from ._read import State, apply, state_after
+from ._routes import Routes
+from ._stream import MAX_WAITING_BYTES, Inbox, Stream, is_presence
+
+
+def deletion(topic: str) -> Message:
+    return Message(topic, b"", retain=True)
+
+
+def is_change(state: State, message: Message) -> bool:
+    old = state.get(message.topic)
+    if old is None:
+        return not message.deleted
+    return old.payload != message.payload or old.position != message.position and not is_presence(message.topic)
+
+
+def differences(old: State, new: State) -> list[Message]:
+    """Return what has gone, and then the new values in the cluster's order."""
+    gone = [deletion(topic) for topic in old if topic not in new]
+    written = [message for message in new.values() if is_change(old, message)]
+    return gone + sorted(written, key=lambda message: message.position or (0, 0))
+
+
+class WatchInbox(Inbox):
+    def __init__(self, routes: Routes, filter: str) -> None:
+        super().__init__(routes, filter)
+        self.state: State = {}
+        self.synced = False
+        self._taken: State = {}  # the state after the changes that the program has taken
+        self._limit = MAX_WAITING_BYTES
+        self._expiries: dict[str, asyncio.TimerHandle] = {}
+
+    def begin(self, messages: list[Message], position: Position) -> None:
+        with self.changed:
+            for message in differences(self.state, state_after(messages)):
+                self.deliver(message)
+            self.synced = True
+        settle(self._begun, None)
+
+    def deliver(self, message: Message) -> None:
+        if not message.retain or not is_change(self.state, message):
+            return
+
+        # The cluster deletes an expired value without a message.
+        if timer := self._expiries.pop(message.topic, None):
+            timer.cancel()
+        if message.expiry is not None and not message.deleted:
+            events = asyncio.get_running_loop()
+            self._expiries[message.topic] = events.call_later(message.expiry, self.deliver, deletion(message.topic))
+
+        with self.changed:
+            apply(self.state, message)
+            self._push(message)
+            if self._bytes > self._limit:
+                self._merge()
+
+    def interrupt(self) -> None:
+        self.synced = False
+
+    def end(self, error: Error) -> None:
+        self.synced = False
+        for timer in self._expiries.values():
+            timer.cancel()
+        super().end(error)
+
+    def _pop(self) -> Message:
+        message = super()._pop()
+        apply(self._taken, message)
+        return message
+
+    def _merge(self) -> None:
+        """Keep only the latest unread change of each topic."""
+        if self._taken:  # otherwise the program uses only the state
+            log.warning("the watch of %s is read too slowly, and skips to the latest values", self.filter)
+
+        self._queue.clear()
+        self._bytes = 0
+        for message in differences(self._taken, self.state):
+            self._push(message)
+        self._limit = max(MAX_WAITING_BYTES, 2 * self._bytes)
+
+
+class Watch(Stream):
+    """The present values of a filter in the cluster's order, and then their changes. See Client.watch."""
+
+    _inbox: WatchInbox
+
+    @property
+    def state(self) -> dict[str, Message]:
+        """A copy of the latest values by topic. It includes the changes that the program has not iterated over yet."""
+        with self._inbox.changed:
+            return dict(self._inbox.state)
+
+    @property
+    def synced(self) -> bool:
+        """False from the loss of a connection until the state is complete again."""
+        return self._inbox.synced

@@ -1,0 +1,78 @@
+"""What a client publishes. Each attempt is encoded anew, because a resumed claim has another token."""
+
+from __future__ import annotations
+
+import base64
+import json
+import math
+from dataclasses import dataclass, field
+from typing import Mapping, Protocol
+
+from ._errors import ClaimLost
+from ._paho import publish_packet
+
+ATOMIC = "$foxmq/atomic"
+
+
+class Fence(Protocol):
+    """The claim that a write depends on."""
+
+    error: ClaimLost | None  # set when it has ended
+
+    @property
+    def resuming(self) -> bool:
+        """Whether it waits for a new token."""
+
+    def condition(self) -> str:
+        """Return the condition that it is held with its latest token."""
+
+    def refused(self, server: str) -> ClaimLost:
+        """End it, because that condition has failed."""
+
+
+@dataclass
+class Write:
+    topic: str
+    payload: bytes = b""
+    retain: bool = False
+    qos: int = 1
+    conditions: list[str] = field(default_factory=list)
+    user: list[tuple[str, str]] = field(default_factory=list)
+    others: dict[str, object] = field(default_factory=dict)  # MQTT's own properties, by Paho's names
+    fence: Fence | None = None
+    idempotent: bool = False  # it can be sent again as it is
+
+    @property
+    def action(self) -> str:
+        return f"publish to {self.topic!r:.100}"
+
+    def all_conditions(self) -> list[str]:
+        # A node reports the first condition that fails, and a lost claim matters most.
+        return [self.fence.condition(), *self.conditions] if self.fence else self.conditions
+
+    def encode(self, packet_id: int, once: str | None) -> bytes:
+        user = [("foxmq-if", condition) for condition in self.all_conditions()] + self.user
+        if once and "foxmq-once" not in dict(self.user):
+            user.append(("foxmq-once", once))
+        return publish_packet(packet_id, self.topic, self.payload, self.retain, user, **self.others)
+
+
+@dataclass
+class AtomicWrite(Write):
+    values: Mapping[str, bytes] = field(default_factory=dict)
+
+    @property
+    def action(self) -> str:
+        return f"write {', '.join(self.values):.100}"
+
+    def encode(self, packet_id: int, once: str | None) -> bytes:
+        messages = [
+            {"topic": topic, "retain": True, "payload": base64.b64encode(payload).decode(), "payload_encoding": "base64"}
+            for topic, payload in self.values.items()
+        ]
+        envelope = {"if": self.all_conditions(), "once": once, "messages": messages}
+        return publish_packet(packet_id, self.topic, json.dumps(envelope).encode(), False, ())
+
+
+def duration(seconds: float) -> str:
+    return f"{math.ceil(seconds * 1000)}ms"

@@ -1,0 +1,109 @@
+import contextlib
+import math
+import signal
+import socket
+import subprocess
+import sys
+
+import foxmq
+from foxmq._options import parse_servers
+from harness import PATIENCE, Case, address_of, background, node, until
+
+
+class Connect(Case):
+    def listen(self):
+        listener = socket.create_server(("127.0.0.1", 0))
+        self.addCleanup(listener.close)
+        return listener
+
+    def test_addresses(self):
+        servers = parse_servers("a, b:1,[::1]:2,mqtt://[::1],ws://c/x", None)
+        self.assertEqual([(s.host, s.port) for s in servers], [("a", 1883), ("b", 1), ("::1", 2), ("::1", 1883), ("c", 8080)])
+        for bad in ("", "a:b", "a:0", "http://a", "mqtt://user:secret@a", "::1"):
+            self.assertRaises(ValueError, parse_servers, bad, None)
+
+    def test_transports(self):
+        [ca_file] = node().config.rglob("key_0.crt")
+        large = bytes(range(256)) * 1000
+        for server, trusted in ((node().mqtts, ca_file), (f"ws://{node().ws}", None), (f"wss://{node().wss}", ca_file)):
+            with self.subTest(server), self.connect(server, ca_file=trusted) as client:
+                version = client.publish(self.a, large, retain=True)
+                found = client.get(self.a)
+                self.assertEqual((found.payload, found.version), (large, version))
+
+        self.assertRaisesRegex(foxmq.Denied, f"{node().mqtts}.*not trusted", self.connect, node().mqtts, tls=True)
+        self.assertRaisesRegex(ValueError, "not encrypted", self.connect, f"mqtt://{node().mqtt}", ca_file=ca_file)
+
+    def test_wrong_password(self):
+        self.assertRaisesRegex(foxmq.Denied, f"{node().mqtt}: cannot log in as 'agent'", self.connect, password="wrong")
+
+    def test_password_is_asked_for_each_time(self):
+        wrong = []
+        client = self.connect(self.proxy.address, password=lambda: wrong.pop() if wrong else node().password)
+        wrong.append("expired")
+        self.proxy.cut()
+        client.publish(self.a, "back")
+        self.assertEqual(wrong, [])
+
+    def test_unsupported_server(self):
+        for connack, cause in ((b"\x20\x03\0\0\0", "not FoxMQ"), (b"\x20\x14\0\0\x11\x26\0\x0bfoxmq-level\0\x017", "level 7")):
+            listener = self.listen()
+            listener.settimeout(0.1)
+            attempt = background(self.connect, address_of(listener))
+            while not attempt.done():
+                with contextlib.suppress(OSError):
+                    peer, _ = listener.accept()
+                    self.addCleanup(peer.close)
+                    peer.sendall(connack)
+            self.assertRaisesRegex(foxmq.Unsupported, cause, attempt.result)
+
+    def test_leaves_servers_that_hang(self):
+        client = self.connect([self.proxy.address, address_of(self.listen()), node().mqtt], keep_alive=1)
+        self.proxy.refusing = True
+        self.proxy.mute()
+        until(lambda: client.server == node().mqtt)
+        self.proxy.cut()
+
+    def test_takeover_stops_the_first_client(self):
+        messages = self.client.subscribe(self.a)
+        twin = self.connect(client_id=self.client.client_id)
+        self.assertRaises(foxmq.TakenOver, messages.next, PATIENCE)
+        self.assertRaisesRegex(foxmq.TakenOver, twin.client_id, self.client.get, self.a)
+        twin.publish(self.a, "alive")
+
+    def test_will_is_sent_only_after_a_crash(self):
+        wills = self.other.subscribe(self.a)
+        self.connect(will=foxmq.Will(self.a, "closed")).close()
+        with self.assertRaises(KeyError), self.connect(will=foxmq.Will(self.a, "crashed")):
+            raise KeyError
+        self.expect(wills, (self.a, "crashed"))
+
+    def test_close_wakes_all_waiters(self):
+        claim = self.client.claim(self.a)
+        iterators = [background(list, stream) for stream in (self.client.watch(self.a), self.client.subscribe(self.a))]
+        worker = background(self.client.work(self.name, print, filter=self.b).wait)
+        with self.proxy.outage(self.client):
+            calls = [background(call, self.a, timeout=math.inf) for call in (self.client.get, self.client.claim, self.client.watch)]
+            self.client.close()
+
+        for call in calls:
+            self.assertRaises(foxmq.Closed, call.result, PATIENCE)
+        self.assertEqual([each.result(PATIENCE) for each in (*iterators, worker)], [[], [], None])
+        self.assertTrue(claim.lost.wait(PATIENCE))
+
+    def test_ctrl_c_ends_a_busy_process(self):
+        program = f"""if True:
+            import foxmq, signal, time
+            signal.signal(signal.SIGINT, signal.default_int_handler)
+            with foxmq.connect({node().mqtt!r}, username="agent", password={node().password!r}) as client:
+                client.work({self.name!r}, lambda job: print(flush=True) or time.sleep(1000), filter={self.a!r})
+                client.publish({self.a!r}, "job")
+                client.claim({self.a!r}, on_waiting=lambda: print(flush=True))
+        """
+        self.other.claim(self.a)
+        process = subprocess.Popen([sys.executable, "-c", program], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        self.addCleanup(process.kill)
+        process.stdout.read(2)
+        process.send_signal(signal.SIGINT)
+        _, errors = process.communicate(timeout=PATIENCE)
+        self.assertTrue(errors.endswith("KeyboardInterrupt\n"), errors)

@@ -1,0 +1,105 @@
+import queue
+import threading
+
+from harness import BRIEF, PATIENCE, Case, background, until
+
+
+class Work(Case):
+    def setUp(self):
+        super().setUp()
+        self.started = queue.Queue()
+        self.proceed = threading.Event()
+        self.addCleanup(self.proceed.set)
+
+    def block(self, job):
+        self.started.put(job)
+        self.proceed.wait()
+
+    def work(self, client, handler, **options):
+        return client.work(self.name, handler, filter=self.a, **options)
+
+    def add(self, *jobs):
+        for job in jobs:
+            self.other.publish(self.a, job)
+
+    def expect_jobs(self, *wanted):
+        jobs = [self.started.get(timeout=PATIENCE) for _ in wanted]
+        self.assertCountEqual([job.text for job in jobs], wanted)
+        return jobs
+
+    def test_busy_worker_hoards_nothing(self):
+        self.work(self.client, self.block, concurrency=2)
+        self.add("1", "2", "3", "4")
+        self.expect_jobs("1", "2")
+        self.work(self.other, self.started.put)
+        self.expect_jobs("3", "4")
+
+    def test_failed_job_becomes_a_dead_letter(self):
+        def square(job):
+            attempts.append((job.text, job.attempt))
+            self.client.publish(self.b, str(int(job.text) ** 2), retain=True)
+
+        attempts = []
+        self.work(self.client, square, settings={"max-attempts": 2})
+        self.other.work(f"{self.name}.dead", self.started.put)
+        self.add("seven", "7")
+        [dead] = self.expect_jobs("seven")
+        until(lambda: self.value(self.b) == "49")
+        self.assertEqual(dead.properties["foxmq-dead-reason"], "rejected")
+        self.assertCountEqual(attempts, [("seven", 1), ("seven", 2), ("7", 1)])
+
+    def test_running_job_is_not_run_again(self):
+        self.work(self.client, self.block, concurrency=2)
+        self.add("1")
+        self.expect_jobs("1")
+        self.proxy.cut()
+        self.add("2")
+        self.expect_jobs("2")
+
+    def test_finished_job_is_not_run_again(self):
+        self.work(self.client, self.block)
+        self.add("1", "2")
+        self.expect_jobs("1")
+        with self.proxy.outage(self.client):
+            self.proceed.set()
+        self.expect_jobs("2")
+
+    def test_stop_finishes_the_job_and_returns_the_rest(self):
+        def stop_and_block(job):
+            worker.stop()
+            self.block(job)
+
+        worker = self.work(self.client, stop_and_block)
+        self.add("1", "2")
+        self.expect_jobs("1")
+        stopped = background(worker.stop)
+        self.work(self.other, self.started.put)
+        [second] = self.expect_jobs("2")
+        self.assertEqual((second.attempt, stopped.done()), (1, False))
+
+        self.proceed.set()
+        stopped.result(PATIENCE)
+        self.add("3")
+        self.expect_jobs("3")
+
+    def test_close_returns_a_job_that_takes_too_long(self):
+        self.work(self.client, self.block)
+        self.add("1")
+        self.expect_jobs("1")
+        self.client.close(timeout=BRIEF)
+        self.work(self.other, self.started.put)
+        self.expect_jobs("1")
+
+    def test_handler_closes_the_client(self):
+        worker = self.work(self.client, lambda _: self.client.close())
+        self.add("1")
+        worker.wait(PATIENCE)
+        self.work(self.other, self.started.put)
+        self.add("2")
+        self.expect_jobs("2")
+
+    def test_async_handler_is_refused(self):
+        async def never_runs(job):
+            pass
+
+        self.assertRaisesRegex(TypeError, "async", self.work, self.client, never_runs)
