@@ -1,11 +1,14 @@
 """Add 1 to a shared counter 50 times. No addition is lost, however many agents do this at once."""
 
-from swarm import get, publish
+import foxmq
+from arguments import connect
 
-added = 0
-while added < 50:
-    payload, version = get("counter")
-    value = int(payload or 0) + 1
-    if publish("counter", str(value), {"foxmq-if": version}, retain=True):  # otherwise another agent was faster
-        added += 1
-print("the counter is", value)
+
+def add_one(values: foxmq.Values) -> foxmq.Writes:
+    return {"counter": str(int(values["counter"] or 0) + 1)}
+
+
+with connect() as client:
+    for _ in range(50):
+        written = client.transact(["counter"], add_one)
+    print("the counter is", int(written["counter"]))

@@ -1,26 +1,26 @@
-"""One agent leads as long as it is connected, and all agents learn who that is."""
+"""One agent leads, also through the failure of its node, and all agents learn who that is."""
 
 import json
+import threading
 
-from swarm import Connection, run
-
-
-def campaign(connection: Connection) -> None:
-    connection.claim("leader")
-    connection.subscribe("$foxmq/holder/leader")
-
-    leading = False
-    try:
-        while message := connection.receive():
-            notice = json.loads(message.payload or "{}")
-            if message.topic == "$foxmq/holder/leader":
-                print("the leader is", notice.get("holder", "nobody"), flush=True)
-            elif notice["state"] == "held":
-                leading = True
-                print("I lead", flush=True)
-    finally:
-        if leading:
-            print("I no longer lead", flush=True)  # stop the leader's work here
+import foxmq
+from arguments import connect
 
 
-run(campaign)
+def say(line: str) -> None:
+    print(line + "\n", end="", flush=True)  # in one piece, since two threads print
+
+
+def announce(holders: foxmq.Watch) -> None:
+    for holder in holders:
+        say("the leader is " + ("nobody" if holder.deleted else json.loads(holder.text)["holder"]))
+
+
+with connect() as client:
+    threading.Thread(target=announce, args=[client.watch("$foxmq/holder/leader")]).start()
+
+    while True:
+        with client.claim("leader") as claim:
+            say("I lead")
+            claim.lost.wait()
+            say("I no longer lead")  # stop the leader's work here

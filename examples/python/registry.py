@@ -2,35 +2,11 @@
 
 import sys
 
-from swarm import Connection, name, run
+from arguments import connect, name
 
-role = sys.argv[3] if sys.argv[3:] else "scout"
-roles: dict[str, str] = {}
+with connect() as client:
+    client.own(f"agents/{name}", sys.argv[3] if sys.argv[3:] else "scout")
 
-
-def note(agent: str, new: str) -> None:
-    if new != roles.pop(agent, ""):
-        print(f"{agent}: {new}" if new else f"{agent} is gone", flush=True)
-    if new:
-        roles[agent] = new
-
-
-def register(connection: Connection) -> None:
-    # The value ends with the connection, so each connection writes it again.
-    connection.publish(f"$foxmq/until/connection/agents/{name}", role, {})
-
-    # Agents that the snapshot does not name have left while we were offline.
-    missing = set(roles)
-    connection.subscribe("agents/#", {"foxmq-snapshot": "1"})
-
-    while message := connection.receive():
-        if message.topic == "$foxmq/snapshot":
-            for agent in missing:
-                note(agent, "")
-        else:
-            agent = message.topic.removeprefix("agents/")
-            missing.discard(agent)
-            note(agent, message.payload.decode(errors="replace"))
-
-
-run(register)
+    for role in client.watch("agents/#"):
+        agent = role.topic.removeprefix("agents/")
+        print(f"{agent} is gone" if role.deleted else f"{agent}: {role.text}", flush=True)

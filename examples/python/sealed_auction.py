@@ -1,11 +1,12 @@
 """Bid in secret, and reveal the price when the lot is shut. Every agent learns the same winner, also one that comes late."""
 
 import hashlib
+import itertools
 import re
 import secrets
 import sys
 
-from swarm import name, publish, run
+from arguments import connect, name
 
 LOT = "7"
 SEAL, OPEN = f"lot/{LOT}/seal/", f"lot/{LOT}/open/"  # followed by the user
@@ -23,7 +24,9 @@ def seal(user: str, price: str, salt: bytes) -> str:
 
 def before(*deadlines: str) -> dict[str, str]:
     """Wait for one of the seller's messages, and return what the lot had before it, in the cluster's order."""
-    return run(lambda connection: connection.before(f"lot/{LOT}/#", lambda topic, _payload: topic in deadlines))
+    with client.watch(f"lot/{LOT}/#") as lot:
+        in_time = itertools.takewhile(lambda value: value.topic not in deadlines, lot)
+        return {value.topic: value.text for value in in_time}
 
 
 def judge(lot: dict[str, str]) -> str:
@@ -46,13 +49,13 @@ def judge(lot: dict[str, str]) -> str:
 def bid(price: str) -> str:
     """Seal a bid, open it when the lot is shut, and return what became of it."""
     salt = secrets.token_bytes(16)
-    if not publish(f"$foxmq/first/{SEAL}{name}", seal(name, price, salt), {}):
+    if not client.first(SEAL + name, seal(name, price, salt)):
         return "has bid before"
     print(name, "has sealed", flush=True)
 
     if SEAL + name not in before(SHUT, END):
         return "is too late"
-    publish(f"$foxmq/first/{OPEN}{name}", f"{price} {salt.hex()}", {})
+    client.first(OPEN + name, f"{price} {salt.hex()}")
     return "has opened"
 
 
@@ -60,5 +63,6 @@ offer = sys.argv[3] if sys.argv[3:] else "10"
 if not re.fullmatch(PRICE, offer):
     sys.exit("the bid must be a whole number of at most 15 digits")
 
-print(name, bid(offer), flush=True)
-print("the winner is", judge(before(END)))
+with connect() as client:
+    print(name, bid(offer), flush=True)
+    print("the winner is", judge(before(END)))

@@ -1,23 +1,27 @@
 """One agent owns a task. If it dies, the next in line continues where it stopped."""
 
-import json
+import time
 
-from swarm import Connection, Reconnect, run
+import foxmq
+from arguments import connect
 
 
-def own(connection: Connection) -> None:
-    connection.claim("task/7")
-    while (notice := json.loads(connection.receive().payload))["state"] != "held":
-        print("waiting", flush=True)
+def finish(client: foxmq.Client, claim: foxmq.Claim) -> None:
+    progress = client.get("task/7/progress")
+    done = int(progress.text) if progress else 0
+    for step in range(done + 1, 11):
+        time.sleep(0.2)  # stands for the work
 
-    # With this condition, an owner that was frozen cannot overwrite its successor's progress.
-    fence = {"foxmq-if": f"claim {notice['token']} task/7"}
-    done, _ = connection.get("task/7/progress")
-    for step in range(int(done or 0) + 1, 11):
-        connection.sleep(0.2)  # stands for the work
-        if not connection.publish("task/7/progress", str(step), fence, retain=True):
-            raise Reconnect("the claim has ended")
+        # Through the claim, an owner that was frozen cannot overwrite its successor's progress.
+        claim.publish("task/7/progress", str(step), retain=True)
         print("step", step, flush=True)
 
 
-run(own)
+with connect() as client:
+    while True:
+        try:
+            with client.claim("task/7", on_waiting=lambda: print("waiting", flush=True)) as claim:
+                finish(client, claim)
+            break
+        except foxmq.ClaimLost:
+            continue  # get back in line

@@ -1,16 +1,19 @@
 """Pay 1 to the shop 20 times. Both accounts change together, however many agents pay at once."""
 
-from swarm import get, name, publish_all
+import foxmq
+from arguments import connect, name
 
-paid = 0
-while paid < 20:
-    conditions, messages = [], []
-    for account, change in ((f"account/{name}", -1), ("account/shop", 1)):
-        payload, version = get(account)
-        balance = int(payload or 100)  # a new account has 100
-        conditions.append(f"{version} {account}")
-        messages.append({"topic": account, "payload": str(balance + change), "retain": True})
+MINE, SHOP = f"account/{name}", "account/shop"
 
-    if publish_all({"if": conditions, "messages": messages}):  # otherwise another agent was faster
-        paid += 1
-print(name, "has paid", paid)
+
+def pay(accounts: foxmq.Values) -> foxmq.Writes:
+    balances = {account: int(payload or 100) for account, payload in accounts.items()}  # a new account has 100
+    balances[MINE] -= 1
+    balances[SHOP] += 1
+    return {account: str(balance) for account, balance in balances.items()}
+
+
+with connect() as client:
+    for _ in range(20):
+        client.transact([MINE, SHOP], pay)
+    print(name, "has paid 20")

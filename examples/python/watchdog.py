@@ -1,11 +1,13 @@
 """Postpone an alarm again and again. If this agent hangs or dies, the cluster publishes it."""
 
 import sys
+import time
 
-from swarm import name, publish, sleep
+from arguments import connect, name
 
 seconds = int(sys.argv[3]) if sys.argv[3:] else 20  # long enough to leave a node that is cut off
-while True:
-    publish("alarm", f"{name} is silent", {"foxmq-delay": f"{seconds}s", "foxmq-timer": f"watchdog/{name}"})
-    print("alive", flush=True)
-    sleep(1)
+with connect() as client:
+    while True:
+        client.publish("alarm", f"{name} is silent", delay=seconds, timer=f"watchdog/{name}")
+        print("alive", flush=True)
+        time.sleep(1)
