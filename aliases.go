@@ -55,6 +55,18 @@ type Retained = client.Retained
 // Claim is a name that this program holds, such as a lock. See [client.Claim].
 type Claim = client.Claim
 
+// Tx is one attempt of Client.Transact. See [client.Tx].
+type Tx = client.Tx
+
+// Owned is a retained message that lasts while its client is connected. See [client.Owned].
+type Owned = client.Owned
+
+// Watcher follows the retained messages that match a filter. See [client.Watcher].
+type Watcher = client.Watcher
+
+// Change is what a Watcher reports. See [client.Change].
+type Change = client.Change
+
 // Receipt holds the facts that a valid receipt proves. See [client.Receipt].
 type Receipt = client.Receipt
 
@@ -93,6 +105,12 @@ func WithSender() SubscribeOption { return client.WithSender() }
 
 // WithJobDetails sets Delivery.Attempt and Delivery.DeadReason. See [client.WithJobDetails].
 func WithJobDetails() SubscribeOption { return client.WithJobDetails() }
+
+// OnGap calls a function when a subscription may have missed messages. See [client.OnGap].
+func OnGap(f func()) SubscribeOption { return client.OnGap(f) }
+
+// QueueSetting gives a setting to a queue that the subscription creates. See [client.QueueSetting].
+func QueueSetting(name string, value int) SubscribeOption { return client.QueueSetting(name, value) }
 
 // MaxQoS limits the QoS at which messages are delivered. See [client.MaxQoS].
 func MaxQoS(qos byte) SubscribeOption { return client.MaxQoS(qos) }

@@ -7,11 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
 	mqttclient "github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Condition is a test that the cluster makes at the moment when it would publish a message. It is a
@@ -74,21 +74,54 @@ func (c *Client) Get(ctx context.Context, name string) (Retained, error) {
 		return Retained{}, &ReasonError{Code: byte(mqtt.TopicNameInvalid)}
 	}
 
+	found, err := c.read(ctx, name)
+	switch {
+	case err != nil:
+		return Retained{}, c.failed("get", name, err)
+	case len(found) == 0:
+		return Retained{Message: Message{Topic: name}}, nil
+	}
+	return found[0], nil
+}
+
+// List returns the retained messages that match a filter, sorted by topic. It reads them all at one
+// position in the order, and is as up to date as Get. It also reads $foxmq/presence/ and
+// $foxmq/holder/.
+func (c *Client) List(ctx context.Context, filter string) ([]Retained, error) {
+	found, err := c.read(ctx, filter)
+	return found, c.failed("list", filter, err)
+}
+
+func (c *Client) read(ctx context.Context, filters ...string) ([]Retained, error) {
 	var found []*mqttclient.Received
 	err := c.withAgreement(ctx, func(ctx context.Context) (err error) {
-		found, err = c.reader.Read(ctx, name, 2)
+		found, err = c.reader.ReadAll(ctx, filters, 2)
 		return err
 	})
 	if err != nil {
-		return Retained{}, fmt.Errorf("foxmq: get %.100q: %w", name, err)
+		return nil, err
 	}
+	return container.Map(found, retainedOf), nil
+}
 
-	r := Retained{Message: Message{Topic: name}}
-	if len(found) > 0 {
-		r.Sender = (*Sender)(found[0].Sender)
-		r.Message, r.Place = messageOf(&found[0].Publish)
+// retainedOf returns a copy of a retained message.
+func retainedOf(received *mqttclient.Received) (r Retained) {
+	r.Message, r.Place = messageOf(&received.Publish)
+	if received.Sender != nil {
+		r.Sender = new(Sender(*received.Sender))
 	}
-	return r, nil
+	return r
+}
+
+// First retains a value on a topic that has none, and reports whether this call has won. The winner
+// learns that also if its connection is lost meanwhile. ErrUncertain means that ctx ended, or that no
+// server could be reached for 100 seconds, before the outcome was known; Get then shows the winner.
+func (c *Client) First(ctx context.Context, name string, value []byte) (won bool, err error) {
+	_, err = c.Publish(ctx, Message{Topic: topic.FirstPrefix + name, Payload: value, QoS: 1, Once: rand.Text()})
+	if errors.As(err, new(*ConflictError)) {
+		return false, nil
+	}
+	return err == nil, c.failed("bid on", name, err)
 }
 
 // withAgreement waits until an embedded server knows its machine level, and then calls f, with a
@@ -165,78 +198,3 @@ func (c *Client) Update(ctx context.Context, name string, change func(*Message) 
 		}
 	}
 }
-
-// Claim is a name that this program holds, such as a lock, a task or the role of leader. A name has
-// at most one holder in the cluster.
-type Claim struct {
-	name     string
-	held     *mqttclient.Claim
-	ctx      context.Context // ends with held.Context, or when Client.Close begins
-	release  func()
-	passedOn chan struct{} // closed after Release, when nothing more is done for the next in line
-}
-
-// Claim waits in line for a name until the program holds it. The context limits only the wait. The
-// caller must call Claim.Release, also after the claim was lost.
-//
-// The claim is lost if the node stops, restarts or loses contact with the cluster. Then the name
-// stays vacant for a while, so the program has at least 5 seconds after the end of the claim's
-// context to stop its work. Claim.Release and Client.Close pass the name on at once, also after a
-// loss, so call them only when the work has stopped.
-func (c *Client) Claim(ctx context.Context, name string) (*Claim, error) {
-	config := c.drawnConfig()
-	config.Options.KeepAlive = mqttclient.ClaimKeepAlive
-
-	claim := &Claim{name: name, passedOn: make(chan struct{})}
-	err := c.withAgreement(ctx, func(ctx context.Context) (err error) {
-		claim.held, err = mqttclient.Acquire(ctx, config, name, nil, func() {})
-		return err
-	})
-	if err != nil {
-		return nil, fmt.Errorf("foxmq: claim %.100q: %w", name, err)
-	}
-
-	var cancel context.CancelFunc
-	claim.ctx, cancel = context.WithCancel(claim.held.Context)
-
-	// Close waits for handlers before it releases claims, and a handler may work under this one.
-	stop := context.AfterFunc(c.ctx, cancel)
-	claim.release = sync.OnceFunc(func() {
-		stop()
-		claim.held.Release()
-
-		// A node that has lost a claim is often slow to answer, and the program may have many.
-		go func() {
-			claim.held.HandOver()
-			c.claims.Delete(claim)
-			close(claim.passedOn)
-		}()
-	})
-
-	c.claims.Store(claim, nil)
-	if c.ctx.Err() != nil { // Close may have missed this claim
-		claim.Release()
-		return nil, ErrClosed
-	}
-	return claim, nil
-}
-
-// Context returns a context that ends when the claim is lost or released, or the client is closed.
-// Do the claimed work under it.
-func (c *Claim) Context() context.Context { return c.ctx }
-
-// Token returns a number that is greater than that of every earlier holder. Pass it to other
-// systems, so that they can refuse a holder who was frozen and has not noticed the loss yet.
-func (c *Claim) Token() uint64 { return c.held.Token }
-
-// IfHeld returns a condition that holds as long as this claim does.
-func (c *Claim) IfHeld() Condition {
-	return Condition(fmt.Sprintf("claim %d %s", c.held.Token, c.name))
-}
-
-// Release ends the claim's context, and passes the name to the next in line. It may be called more
-// than once.
-//
-// A lost claim is passed on in the background. That needs machine level 8, and a node that is back
-// in the cluster within 5 seconds. Otherwise the name stays vacant until its lease ends.
-func (c *Claim) Release() { c.release() }

@@ -33,6 +33,8 @@ type Client struct {
 	prefix string // begins the client's ids and its own topics
 	id     string // begins the ids of this client's connections, except those of durable subscriptions
 
+	chosenID string // DialOptions.ClientID; if it is set, it begins those ids instead
+
 	// An embedded client has server, and a dialled one has remote.
 	server embedding.Server
 	remote *remote
@@ -41,7 +43,10 @@ type Client struct {
 	cancel  context.CancelFunc
 	replies replies
 	reader  mqttclient.Reader
-	claims  sync.Map                            // the keys are the *Claim that are not passed on yet
+	claims  sync.Map // the keys are the *Claim that are not passed on yet
+	owned   sync.Map // the *Owned of each topic
+	jobs    jobLog
+	pending sync.WaitGroup                      // see background
 	gone    atomic.Pointer[embedding.DialError] // set once dialing has failed because the server has stopped
 
 	mu            sync.Mutex
@@ -95,7 +100,27 @@ func (c *Client) drawnConfig() mqttclient.DialConfig {
 	return config
 }
 
-func (c *Client) drawID() string { return c.id + "/" + rand.Text() }
+func (c *Client) drawID() string { return cmp.Or(c.chosenID, c.id) + "/" + rand.Text() }
+
+// background runs f on a goroutine for which Close waits, unless the client is closed already.
+func (c *Client) background(f func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.closed {
+		c.pending.Go(f)
+	}
+}
+
+// failed adds the call, its subject and a dialled client's server to an error, which may be nil.
+func (c *Client) failed(call, subject string, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case c.remote == nil:
+		return fmt.Errorf("foxmq: %s %.100q: %w", call, subject, err)
+	}
+	return fmt.Errorf("foxmq: %s %.100q: %w (last connected to %s)", call, subject, err, c.remote.lastServer())
+}
 
 // publicError converts an error that this client's connections have caused.
 func (c *Client) publicError(err error) error {
@@ -208,8 +233,16 @@ func (p *Pending) Repeated() bool { return p.sent.Repeated() }
 // Publish sends a message and waits until it is ordered, like Send and then Pending.Wait. A message
 // with a condition gets a random Once if it has none, so that its outcome is known even if the
 // server restarts meanwhile. A process adds up to 1,000 such IDs a second.
+//
+// A client from Dial adds as many to other messages at QoS 1 and 2, so that they take effect once and
+// have their position, even if an acknowledgement is lost.
 func (c *Client) Publish(ctx context.Context, m Message) (Place, error) {
-	p, err := c.send(ctx, m, (*mqttclient.Publisher).SendCertain)
+	method := (*mqttclient.Publisher).SendCertain
+	if c.remote != nil {
+		method = (*mqttclient.Publisher).SendOnce
+	}
+
+	p, err := c.send(ctx, m, method)
 	if err != nil {
 		return Place{}, err
 	}
@@ -239,7 +272,7 @@ func (c *Client) Forget(ctx context.Context, name string) error {
 	return nil
 }
 
-// Close ends the subscriptions and the claims' contexts, and waits for the handlers to return. Then
+// Close ends subscriptions, watchers and the claims' contexts, and waits for handlers to return. Then
 // it waits, for a few seconds at most, until the sent messages are ordered. Finally it releases the
 // claims, so stop other work under them first. A handler must not call Close.
 func (c *Client) Close() error {
@@ -270,5 +303,6 @@ func (c *Client) Close() error {
 		<-claim.(*Claim).passedOn
 	}
 	c.reader.Close()
+	c.pending.Wait()
 	return nil
 }

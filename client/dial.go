@@ -30,6 +30,22 @@ type DialOptions struct {
 	// certificate.
 	User, Password string
 
+	// GetPassword replaces Password, for one that changes, such as a token. It is called for each
+	// connection, also concurrently, and must return when its context ends. An error counts as a
+	// failed attempt to connect.
+	GetPassword func(context.Context) (string, error)
+
+	// ClientID names the connection that publishes, for presence and senders. Subscribe to
+	// "$to/ID/#" for its direct messages. The other connections, also those that hold claims, add a
+	// slash and a random part. If another client connects with this id, all further publishing fails
+	// with the code 0x8E. The default is a random id below Prefix.
+	ClientID string
+
+	// Will is published if the connection that publishes ends without Close, unless the client is
+	// back within WillDelay. So without a delay, a failover publishes it too.
+	Will      *Message
+	WillDelay time.Duration
+
 	// TLS applies to mqtts, wss and quic. If it is nil, the system's authorities are trusted.
 	TLS *tls.Config
 
@@ -68,9 +84,9 @@ type DialOptions struct {
 //     set and retained messages come again.
 //   - The names of Durable and Forget belong to the prefix. Those of Once and Timer belong to the
 //     user, or without a user to this client. None are shared with embedding programs.
-//   - The client uses one connection to publish. Each subscription, claim, receipt and concurrent
-//     Get costs another connection and login. If no server has room for it, the call fails with the
-//     code 0x97.
+//   - The client uses one connection to publish. Each subscription, watcher, claim, receipt and
+//     concurrent read costs another connection and login. If no server has room for it, the call
+//     fails with the code 0x97.
 //   - The holder of a lost Claim has its 5 seconds to stop, unless a proxy closes only the node's
 //     side of the connection. So fence with Claim.Token or Claim.IfHeld.
 //   - From, After, FromTime and receipts need a history on every server.
@@ -88,10 +104,14 @@ func Dial(ctx context.Context, o DialOptions) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.remote = newRemote(servers, o.User, o.Password, c.log)
+	c.remote = newRemote(servers, &o, c.log)
+	c.chosenID = o.ClientID
 
-	config := c.resumable(c.drawnConfig())
-	first := &firstLogin{servers: len(servers), retry: config.Retry}
+	config, err := c.publisherConfig(&o)
+	if err != nil {
+		return nil, err
+	}
+	first := &firstLogin{servers: len(servers), hasWill: o.Will != nil, retry: config.Retry}
 	config.Retry = first.retries
 	config.Deadline, _ = ctx.Deadline()
 	c.publisher = mqttclient.NewPublisher(config)
@@ -101,6 +121,31 @@ func Dial(ctx context.Context, o DialOptions) (*Client, error) {
 		return nil, first.explain(err)
 	}
 	return c, nil
+}
+
+// publisherConfig returns the parameters of the connection on which a dialled client publishes.
+func (c *Client) publisherConfig(o *DialOptions) (config mqttclient.DialConfig, err error) {
+	config = c.resumable(c.drawnConfig())
+	if o.ClientID != "" {
+		if err := checkName("ClientID", o.ClientID); err != nil {
+			return config, err
+		}
+		config.Options.ClientID = o.ClientID
+		config.NewID = nil
+	}
+	if o.Will == nil {
+		return config, nil
+	}
+
+	will, err := o.Will.asWill(o.WillDelay)
+	if err != nil {
+		return config, fmt.Errorf("foxmq: Will: %w", err)
+	}
+	config.Options.Will = will
+
+	// The end of the session would cut the delay short.
+	config.Options.SessionExpiry = max(config.Options.SessionExpiry, will.Delay)
+	return config, nil
 }
 
 // endpoints parses the servers' URLs.
@@ -160,6 +205,7 @@ const levelPatience = 5 * time.Second
 // firstLogin decides when Dial gives up. The goroutine that connects owns it.
 type firstLogin struct {
 	servers int
+	hasWill bool
 	retry   func(err error, reached bool) bool // the DialConfig's own Retry
 
 	failures []error   // at most one for each server
@@ -192,13 +238,13 @@ func (f *firstLogin) explain(last error) error {
 	}
 
 	for i, err := range all {
-		all[i] = withLoginAdvice(err)
+		all[i] = f.withAdvice(err)
 	}
 	return fmt.Errorf("foxmq: cannot connect: %w", errors.Join(all...))
 }
 
-// withLoginAdvice adds a remedy to the failure of a login, and makes a refusal a *ReasonError.
-func withLoginAdvice(err error) error {
+// withAdvice adds a remedy to the failure of a login, and makes a refusal a *ReasonError.
+func (f *firstLogin) withAdvice(err error) error {
 	if errors.As(err, new(*mqttclient.ForeignError)) || errors.As(err, new(tls.RecordHeaderError)) {
 		return fmt.Errorf("%w; check the URL's scheme and port", err)
 	}
@@ -207,12 +253,13 @@ func withLoginAdvice(err error) error {
 		return err
 	}
 
-	if refused.Trust != "" {
-		return publicError(refused)
-	}
-
-	public := &ReasonError{Code: byte(refused.Code)}
-	if refused.Code == mqtt.BadUserNameOrPassword || refused.Code == mqtt.NotAuthorized {
+	server := strings.TrimSuffix(err.Error(), refused.Error()) // such as "connect to ADDRESS: "
+	public := fmt.Errorf("%s%w", server, publicError(refused))
+	switch {
+	case refused.Trust != "":
+	case refused.Code == mqtt.NotAuthorized && f.hasWill:
+		return fmt.Errorf("%w; check User and Password, and that the user may publish the Will", public)
+	case refused.Code == mqtt.BadUserNameOrPassword, refused.Code == mqtt.NotAuthorized:
 		return fmt.Errorf("%w; check User and Password", public)
 	}
 	return public

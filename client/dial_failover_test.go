@@ -302,15 +302,15 @@ func TestALostAcknowledgementRepeatsNothing(t *testing.T) {
 	program{cluster.Client(0)}.mustSubscribe(t, "a", got.handle)
 
 	for _, test := range []struct {
-		lost   mqtt.Type
-		m      client.Message
-		placed bool
+		lost mqtt.Type
+		m    client.Message
 	}{
-		{mqtt.TypePuback, client.Message{QoS: 1, Once: "1"}, true},
-		{mqtt.TypePuback, client.Message{QoS: 1, If: []client.Condition{client.IfAbsent("b")}}, true},
-		{mqtt.TypePubrec, client.Message{QoS: 2, Once: "2"}, true},
-		{mqtt.TypePubrec, client.Message{QoS: 2}, false},
-		{mqtt.TypePubcomp, client.Message{QoS: 2}, true},
+		{mqtt.TypePuback, client.Message{QoS: 1}},
+		{mqtt.TypePuback, client.Message{QoS: 1, Once: "1"}},
+		{mqtt.TypePuback, client.Message{QoS: 1, If: []client.Condition{client.IfAbsent("b")}}},
+		{mqtt.TypePubrec, client.Message{QoS: 2, Once: "2"}},
+		{mqtt.TypePubrec, client.Message{QoS: 2}},
+		{mqtt.TypePubcomp, client.Message{QoS: 2}},
 	} {
 		m := test.m
 		m.Topic = "a"
@@ -318,9 +318,6 @@ func TestALostAcknowledgementRepeatsNothing(t *testing.T) {
 		cut.during(t, test.lost, func() {
 			at, err := c.Publish(ctx, m)
 			want := got.expect(t, "once").Place
-			if !test.placed {
-				want = client.Place{}
-			}
 			if at != want || err != nil {
 				t.Errorf("%+v without its %s: at %v, %v; want %v", m, test.lost, at, err, want)
 			}

@@ -24,8 +24,19 @@
 //
 // A [Message] can have a condition, such as [IfAbsent], or a delay. [Client.Get] reads a retained
 // message, and [Client.Update] changes it without losing another program's change.
-// [Client.PublishAll] publishes several messages or none. [Client.Claim] takes a lock or elects a
-// leader. [Client.Receipt] returns a proof of a message's position, which [VerifyReceipt] checks.
+// [Client.PublishAll] publishes several messages or none. [Client.Receipt] returns a proof of a
+// message's position, which [VerifyReceipt] checks.
+//
+// # Agents
+//
+// These calls keep their promises across a failover:
+//
+//   - [Client.First] decides who wins a task.
+//   - [Client.Transact] changes several values together.
+//   - [Client.List] reads the values of a filter, and [Client.Watch] follows them.
+//   - [Client.Own] keeps a value for as long as the program is connected.
+//   - [Client.Hold] and [Client.Claim] take a lock or elect a leader.
+//   - [Client.Work] takes jobs from a queue.
 //
 // # Errors
 //

@@ -114,15 +114,52 @@ func (m *Message) packet() (p mqtt.Publish, err error) {
 		return p, &ReasonError{Code: byte(mqtt.PayloadFormatInvalid)}
 	}
 
-	seconds := (m.Expiry + time.Second - 1) / time.Second
 	return mqtt.Publish{
 		Topic:     m.Topic,
 		Payload:   m.Payload,
 		QoS:       m.QoS,
 		Retain:    m.Retain,
 		Forward:   forward,
-		HasExpiry: seconds > 0,
-		Expiry:    uint32(min(seconds, math.MaxUint32)),
+		HasExpiry: m.Expiry > 0,
+		Expiry:    wholeSeconds(m.Expiry),
+	}, nil
+}
+
+// wholeSeconds rounds a duration up, as far as MQTT can express it.
+func wholeSeconds(d time.Duration) uint32 {
+	d = min(d, math.MaxUint32*time.Second)
+	return uint32((d + time.Second - 1) / time.Second)
+}
+
+// asWill converts the message to a will.
+func (m *Message) asWill(delay time.Duration) (*mqtt.Will, error) {
+	switch {
+	case delay < 0:
+		return nil, errors.New("its delay is negative")
+	case len(m.Payload) > math.MaxUint16:
+		return nil, errors.New("its payload is longer than 65,535 bytes")
+	case m.Once != "" || m.Until != 0 || !m.At.IsZero():
+		return nil, errors.New("it cannot have Once, Until or At")
+	}
+
+	p, err := m.packet()
+	if err != nil {
+		return nil, err
+	}
+	in := m.instructions()
+	if err := in.AddTo(&p); err != nil {
+		return nil, err
+	}
+
+	return &mqtt.Will{
+		Topic:     p.Topic,
+		Payload:   slices.Clone(p.Payload),
+		QoS:       p.QoS,
+		Retain:    p.Retain,
+		HasExpiry: p.HasExpiry,
+		Expiry:    p.Expiry,
+		Delay:     wholeSeconds(delay),
+		Forward:   p.Forward,
 	}, nil
 }
 

@@ -38,20 +38,19 @@ type remote struct {
 	warning rate.Sometimes        // a lost node fails all connections at once
 }
 
-func newRemote(servers []*endpoint.Endpoint, user, password string, log *slog.Logger) *remote {
+func newRemote(servers []*endpoint.Endpoint, o *DialOptions, log *slog.Logger) *remote {
 	options := mqttclient.Options{
-		Username:  user,
-		KeepAlive: remoteKeepAlive,
-		Inflight:  maxInflight,
-		Positions: true,
-		Agreement: true,
-		MinLevel:  level.Instructions,
+		Username:    o.User,
+		Password:    o.Password,
+		GetPassword: o.GetPassword,
+		KeepAlive:   remoteKeepAlive,
+		Inflight:    maxInflight,
+		Positions:   true,
+		Agreement:   true,
+		MinLevel:    level.Instructions,
 
 		// A token comes without a user name, and a certificate's user has no password.
-		Prepare: func(p *mqtt.Connect) {
-			p.HasPassword = password != ""
-			p.Password = []byte(password)
-		},
+		Prepare: func(p *mqtt.Connect) { p.HasPassword = len(p.Password) > 0 },
 	}
 	return &remote{servers: servers, options: options, log: log, warning: rate.Sometimes{Interval: time.Second}}
 }
@@ -92,8 +91,11 @@ func (r *remote) dialConfig(id string, sideID func() string) mqttclient.DialConf
 	return config
 }
 
+// lastServer returns the server that has last accepted a connection.
+func (r *remote) lastServer() *endpoint.Endpoint { return r.servers[r.working.Load()] }
+
 func (r *remote) noteFailure(server *endpoint.Endpoint, err error) {
-	r.failure.Store(&err)
+	r.failure.Store(new(fmt.Errorf("%s: %w", server, err)))
 	r.warning.Do(func() { r.log.Warn("connection failed; connecting again", "server", server.String(), "error", err) })
 }
 

@@ -35,7 +35,7 @@ type Delivery struct {
 
 	// Gap is true if messages may be missing before this one: the subscription was interrupted, or
 	// it is durable and was deleted or has expired. It does not mark messages that a full session
-	// has dropped; foxmq status reports those.
+	// has dropped; foxmq status reports those. OnGap reports a gap without waiting for a message.
 	Gap bool
 
 	// Again is true if the message may have been handled before, by this program or another one. To
@@ -73,6 +73,8 @@ type Subscription struct {
 	done   chan struct{}
 
 	jobDetails bool
+	worker     bool
+	onGap      func() // may be nil
 
 	mu  sync.Mutex
 	err error // why the subscription has ended; guarded by mu
@@ -89,6 +91,10 @@ type subscribeOptions struct {
 	from    string
 
 	jobDetails bool
+	worker     bool // set by Client.Work
+	direct     bool // the filter selects direct messages to DialOptions.ClientID
+	onGap      func()
+	properties mqtt.UserProperties // of the SUBSCRIBE
 }
 
 // Durable makes the cluster keep the subscription under a name. While no program has it open,
@@ -108,6 +114,11 @@ func ManualAck() SubscribeOption { return func(o *subscribeOptions) { o.manual =
 // WithSender sets Delivery.Sender. It needs machine level 7. A message that was queued for a
 // Durable subscription before it had this option may have no Sender.
 func WithSender() SubscribeOption { return func(o *subscribeOptions) { o.sender = true } }
+
+// OnGap calls a function as soon as a subscription is active again after it may have missed
+// messages, even if none follows. It is called between two calls of the handler, and before the
+// retained messages come again. To follow a state, such as who is present, use Client.Watch.
+func OnGap(f func()) SubscribeOption { return func(o *subscribeOptions) { o.onGap = f } }
 
 // MaxQoS limits the QoS at which messages are delivered. The default is 2, so they keep the QoS
 // that they were published with.
@@ -142,6 +153,10 @@ func (c *Client) Subscribe(
 		change(&o)
 	}
 
+	// Direct messages come on the connection that publishes, which NoLocal selects.
+	o.direct = c.chosenID != "" && topic.IsDirect(filter)
+	o.NoLocal = o.NoLocal || o.direct
+
 	config, feed, err := c.feed(&o)
 	if err == nil && (o.sender || o.jobDetails || topic.IsNotice(filter)) {
 		err = c.withAgreement(ctx, func(context.Context) error { return nil })
@@ -157,6 +172,8 @@ func (c *Client) Subscribe(
 		manual:     o.manual,
 		done:       make(chan struct{}),
 		jobDetails: o.jobDetails,
+		worker:     o.worker,
+		onGap:      o.onGap,
 	}
 	s.ctx, s.cancel = context.WithCancel(c.ctx)
 	if err := c.add(s); err != nil {
@@ -172,7 +189,7 @@ func (c *Client) Subscribe(
 		})
 		if err != nil {
 			s.end(err)
-			return nil, fmt.Errorf("foxmq: subscribe to %.100q: %w", filter, err)
+			return nil, c.failed("subscribe to", filter, err)
 		}
 		go s.run()
 		return s, nil
@@ -184,7 +201,7 @@ func (c *Client) Subscribe(
 	case <-s.feed.Ready():
 		return s, nil
 	case <-s.done:
-		return nil, fmt.Errorf("foxmq: subscribe to %.100q: %w", filter, s.Err())
+		return nil, c.failed("subscribe to", filter, s.Err())
 	case <-ctx.Done():
 		s.Close()
 		return nil, c.publicError(ctx.Err())
@@ -209,6 +226,12 @@ func (o *subscribeOptions) check() error {
 		return &ReasonError{Code: byte(mqtt.TopicFilterInvalid)}
 	case o.QoS > 2:
 		return &ReasonError{Code: byte(mqtt.QoSNotSupported)}
+	case o.worker && (o.manual || o.NoLocal || o.QoS == 0):
+		return errors.New("foxmq: Work cannot be used with ManualAck, NoLocal or MaxQoS(0)")
+	case o.direct && (o.durable != "" || o.from != ""):
+		return errors.New("foxmq: direct messages cannot be read with Durable, From, After or FromTime")
+	case !mqtt.CheckForward(o.properties):
+		return errors.New("foxmq: QueueSetting: want a name such as max-attempts")
 	case o.NoLocal && (o.durable != "" || group != ""):
 		return errors.New("foxmq: NoLocal cannot be used with a durable or shared subscription")
 	case o.NoLocal && o.from != "":
@@ -229,11 +252,17 @@ func (c *Client) feed(o *subscribeOptions) (mqttclient.DialConfig, mqttclient.Fe
 	}
 
 	feed := mqttclient.Feed{
-		ID:        subscriptionID(o.Filter),
-		Filters:   []mqtt.Subscription{o.Subscription},
-		Positions: true,
-		Senders:   o.sender,
-		From:      o.from,
+		ID:         subscriptionID(o.Filter),
+		Filters:    []mqtt.Subscription{o.Subscription},
+		Positions:  true,
+		Senders:    o.sender,
+		From:       o.from,
+		Properties: o.properties,
+		Direct:     o.direct,
+		GapNotices: o.onGap != nil,
+	}
+	if o.worker {
+		feed.Window = 1
 	}
 	if o.jobDetails {
 		feed.Properties = feed.Properties.Add("foxmq-job", "1")
@@ -313,20 +342,33 @@ func (s *Subscription) Err() error {
 
 // run calls the handler until the subscription ends.
 func (s *Subscription) run() {
-	var err error
-	for err == nil && s.ctx.Err() == nil {
-		var r *mqttclient.Received
-		r, err = s.feed.Next(s.ctx)
-		if err == nil {
-			s.deliver(r)
-		}
-	}
-
+	err := s.receive()
 	s.feed.Close()
 	if s.ctx.Err() != nil {
 		err = ErrClosed
 	}
 	s.end(err)
+}
+
+// receive passes on messages and gaps, and returns why no more come.
+func (s *Subscription) receive() error {
+	afterNotice := false
+	for s.ctx.Err() == nil {
+		r, err := s.feed.Next(s.ctx)
+		if err != nil {
+			return err
+		}
+
+		if r.Gap && s.onGap != nil {
+			s.onGap()
+		}
+		if !r.OnlyGap {
+			r.Gap = r.Gap || afterNotice
+			s.deliver(r)
+		}
+		afterNotice = r.OnlyGap
+	}
+	return ErrClosed
 }
 
 func (s *Subscription) end(err error) {
@@ -365,6 +407,9 @@ func (s *Subscription) deliver(r *mqttclient.Received) {
 			return
 		}
 		if s.ctx.Err() != nil {
+			if s.worker {
+				r.Skip() // an orderly stop is no failure of the job
+			}
 			return
 		}
 

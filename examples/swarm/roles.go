@@ -2,48 +2,53 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
-	"log"
 	"math/big"
 	"strings"
 	"time"
 
-	"github.com/eclipse/paho.golang/packets"
-	"github.com/eclipse/paho.golang/paho"
+	"github.com/foxmq/foxmq/client"
 )
 
-// campaign waits in line, and then leads as long as the connection lasts.
-func campaign(c *connection) error {
-	if err := c.claim("leader"); err != nil {
+// campaign waits in line and then leads. It pauses while it has no connection.
+func (a *agent) campaign(ctx context.Context) error {
+	holders, err := a.Watch(ctx, "$foxmq/holder/leader")
+	if err != nil {
 		return err
 	}
-	if err := c.subscribe("$foxmq/holder/leader"); err != nil {
-		return err
-	}
+	go announce(ctx, holders)
 
+	return a.HoldAs(ctx, "leader", a.name, func(ctx context.Context, _ *client.Claim) error {
+		fmt.Println("I lead")
+		<-ctx.Done() // stands for the work
+		fmt.Println("I no longer lead")
+		return ctx.Err()
+	})
+}
+
+func announce(ctx context.Context, holders *client.Watcher) {
 	for {
-		m, err := c.receive()
+		change, err := holders.Next(ctx)
 		if err != nil {
-			return err
+			return
+		}
+		if change.Synced {
+			continue
 		}
 
-		var notice struct{ State, Holder string }
-		_ = json.Unmarshal(m.Payload, &notice) // the payload is empty while nobody leads
-		if m.Topic == "$foxmq/holder/leader" {
-			fmt.Println("the leader is", cmp.Or(notice.Holder, "nobody"))
-		} else if notice.State == "held" {
-			fmt.Println("I lead")
-			defer fmt.Println("I no longer lead") // stop the leader's work here
-		}
+		var notice struct{ Holder string }
+		_ = json.Unmarshal(change.Payload, &notice) // the payload is empty while nobody leads
+		fmt.Println("the leader is", cmp.Or(notice.Holder, "nobody"))
 	}
 }
 
 // bid bids for one task after another. Each has one winner, who knows it even if its connection
 // broke during the bid.
-func bid(a *agent, tasks int) error {
-	for task := 1; task <= tasks; task++ {
-		won, err := a.publish(fmt.Sprintf("$foxmq/first/task/%d/winner", task), a.name)
+func (a *agent) bid(ctx context.Context) error {
+	for task := 1; task <= cmp.Or(a.number, 100); task++ {
+		won, err := a.First(ctx, fmt.Sprintf("task/%d/winner", task), []byte(a.name))
 		if err != nil {
 			return err
 		}
@@ -59,57 +64,49 @@ func bid(a *agent, tasks int) error {
 }
 
 // work takes numbers from the queue of jobs/ID, and retains their squares on results/ID.
-func work(c *connection) error {
-	// The first worker creates the queue: one job at a time for each worker, and a rest after a
-	// failure.
-	err := c.subscribe("$queue/jobs/jobs/#",
-		property("foxmq-queue-prefetch", "1"),
-		property("foxmq-queue-backoff", "1"))
+func (a *agent) work(ctx context.Context) error {
+	// The first worker creates the queue, in which a job rests after a failure.
+	worker, err := a.Work(ctx, "jobs/jobs/#", a.square, client.QueueSetting("backoff", 1))
 	if err != nil {
 		return err
 	}
 
-	for {
-		job, err := c.receive()
-		if err != nil {
-			return err
-		}
-		if err := square(c, job); err != nil {
-			return err
-		}
-	}
+	context.AfterFunc(ctx, worker.Close)
+	<-worker.Done()
+	return worker.Err()
 }
 
-func square(c *connection, job *paho.Publish) error {
+func (a *agent) square(ctx context.Context, job *client.Delivery) error {
 	n, ok := new(big.Int).SetString(string(job.Payload), 10)
 	if !ok {
-		log.Println(job.Topic, "is not an integer")
-		return c.acknowledge(job, packets.PubackUnspecifiedError)
+		return fmt.Errorf("%s is not an integer", job.Topic)
 	}
 	n.Mul(n, n)
 	time.Sleep(200 * time.Millisecond) // stands for the work
 
 	topic := strings.Replace(job.Topic, "jobs", "results", 1)
-	if _, err := c.publish(paho.Publish{Topic: topic, Payload: []byte(n.String()), Retain: true}); err != nil {
-		return err
+	_, err := a.Publish(ctx, client.Message{Topic: topic, Payload: []byte(n.String()), QoS: 1, Retain: true})
+	if err == nil {
+		fmt.Println("finished", job.Topic)
 	}
-	fmt.Println("finished", job.Topic)
-
-	// Acknowledge last. A job may then be done twice, but is never lost.
-	return c.acknowledge(job, packets.PubackSuccess)
+	return err
 }
 
 // postponeAlarm postpones an alarm again and again. If the agent hangs or dies, the cluster
 // publishes it.
-func postponeAlarm(a *agent, seconds int) error {
+func (a *agent) postponeAlarm(ctx context.Context) error {
+	alarm := client.Message{
+		Topic:   "alarm",
+		Payload: []byte(a.name + " is silent"),
+		QoS:     1,
+		Delay:   time.Duration(cmp.Or(a.number, 30)) * time.Second, // long enough to leave a node that is cut off
+		Timer:   "watchdog/" + a.name,
+	}
+
 	for {
-		_, err := a.publish("alarm", a.name+" is silent",
-			property("foxmq-delay", fmt.Sprintf("%ds", seconds)),
-			property("foxmq-timer", "watchdog/"+a.name))
-		if err != nil {
+		if _, err := a.Publish(ctx, alarm); err != nil {
 			return err
 		}
-
 		fmt.Println("alive")
 		time.Sleep(time.Second)
 	}

@@ -195,6 +195,9 @@ func (c *Claim) watch() error {
 	}
 }
 
+// Lose ends the context, because the caller has learned that the cluster has ended the claim.
+func (c *Claim) Lose() { c.end(errClaimEnded) }
+
 // Release ends the context and gives the name up. If the claim was still held, it waits briefly for
 // the cluster to order the release. If it was lost, the name stays vacant until HandOver is called
 // or the lease ends.

@@ -15,6 +15,40 @@ const (
 	handOverTimeout = 5 * time.Second
 )
 
+// Resume gets a lost claim back on a new connection: at once while its name is vacant, and otherwise
+// by waiting in line. Call Release on the lost claim only afterwards, since closing its connection
+// could pass the name on. If Resume succeeds, HandOver must not be called on the lost claim.
+func (c *Claim) Resume(ctx context.Context) (next *Claim, err error) {
+	// Two processes with one chosen id would disconnect each other for ever.
+	if lost := c.conn.Err(); hasCode(lost, mqtt.SessionTakenOver) && c.config.NewID == nil {
+		return nil, lost
+	}
+
+	config := c.resumeConfig()
+	err = config.attempt(ctx, func() (bool, error) {
+		next = &Claim{claimant: c.claimant}
+		_, err := next.acquire(ctx, func() {})
+		if hasCode(err, mqtt.SessionTakenOver) && c.config.NewID != nil {
+			err = ErrClosed // the id is random, so that was an earlier attempt of this client
+		}
+		return !config.isPermanent(err, false), err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return next, nil
+}
+
+// resumeConfig returns the parameters for connecting after the claim was lost.
+func (c *Claim) resumeConfig() DialConfig {
+	config := c.config
+	config.NewID = nil // only the same client id can resume
+	if c.severalServers {
+		config.retries(context.Cause(c.Context), true) // the server that has lost the claim comes last
+	}
+	return config
+}
+
 // HandOver passes a lost claim to the next in line, who would otherwise wait for its lease to end.
 // It resumes the claim on a new connection and releases it. Call it after Release, and only when
 // the work has stopped. If no server answers within handOverTimeout, the lease ends as usual.
@@ -27,12 +61,8 @@ func (c *Claim) HandOver() {
 	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
 	defer cancel()
 
-	config := c.config
-	config.NewID = nil // only the same client id can resume
+	config := c.resumeConfig()
 	config.Options.Will = nil
-	if c.severalServers {
-		config.retries(context.Cause(c.Context), true) // the server that has lost the claim comes last
-	}
 
 	_ = config.attempt(ctx, func() (reached bool, err error) {
 		err = c.resumeAndRelease(ctx, &config)

@@ -72,6 +72,8 @@ type Options struct {
 	// ended it.
 	OnClose func(error)
 
+	// GetPassword, if not nil, is asked for Password each time that a DialConfig connects.
+	GetPassword func(context.Context) (string, error)
 	// Prepare, if not nil, may change the CONNECT packet before it is sent.
 	Prepare func(*mqtt.Connect)
 	// Goodbye is the DISCONNECT packet that the method Disconnect sends.

@@ -76,7 +76,13 @@ func (d *DialConfig) sideID() string {
 // client's own.
 func (d *DialConfig) sideOptions() *Options {
 	o := &d.Options
-	return &Options{ClientID: d.sideID(), Username: o.Username, Password: o.Password, Prepare: o.Prepare}
+	return &Options{
+		ClientID:    d.sideID(),
+		Username:    o.Username,
+		Password:    o.Password,
+		GetPassword: o.GetPassword,
+		Prepare:     o.Prepare,
+	}
 }
 
 // askLevel returns the cluster's present machine level. Only a CONNACK names the level, so it takes
@@ -168,6 +174,11 @@ func (d *DialConfig) runOnce(ctx context.Context, o *Options, begin func(context
 
 // open dials the present server and logs in.
 func (d *DialConfig) open(ctx context.Context, o *Options) (*Client, error) {
+	login, err := o.withPassword(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("get the password: %w", err)
+	}
+
 	conn, err := d.Dial(ctx)
 	if errors.Is(err, net.ErrClosed) {
 		return nil, fmt.Errorf("%w: %w", errGone, err)
@@ -178,7 +189,18 @@ func (d *DialConfig) open(ctx context.Context, o *Options) (*Client, error) {
 
 	connecting, cancel := context.WithTimeoutCause(ctx, ConnectTimeout, errNoConnack)
 	defer cancel()
-	return Connect(connecting, conn, *o)
+	return Connect(connecting, conn, login)
+}
+
+// withPassword returns a copy of the options that has the present password.
+func (o *Options) withPassword(ctx context.Context) (login Options, err error) {
+	login = *o
+	if o.GetPassword != nil {
+		ctx, cancel := context.WithTimeout(ctx, ConnectTimeout)
+		defer cancel()
+		login.Password, err = o.GetPassword(ctx)
+	}
+	return login, err
 }
 
 // connect returns a connection to the present server, if that is fit for the client.

@@ -141,6 +141,15 @@ func (p *Publisher) Connected(ctx context.Context) error {
 	return err
 }
 
+// ConnectionEnd waits until there is a connection, and returns a channel that is closed when it ends.
+func (p *Publisher) ConnectionEnd(ctx context.Context) (<-chan struct{}, error) {
+	c, err := p.connection(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return c.Done(), nil
+}
+
 // Err returns why the Publisher has ended, nil if it has not.
 func (p *Publisher) Err() error {
 	p.mu.Lock()

@@ -4,10 +4,12 @@ import (
 	"context"
 	"crypto/rand"
 	"slices"
+	"strings"
 
 	"golang.org/x/time/rate"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // A process adds at most drawnPerSecond IDs a second, after a burst of drawnBurst. That takes 7%
@@ -20,6 +22,9 @@ const (
 // drawnIDs is shared by all Publishers, since a program with many would fill the cluster's pool.
 var drawnIDs = rate.NewLimiter(drawnPerSecond, drawnBurst)
 
+// plainIDs is a second such budget for messages without a condition, which need an ID less.
+var plainIDs = rate.NewLimiter(drawnPerSecond, drawnBurst)
+
 // SendCertain sends a message for a caller that waits for its result before it sends the next. If
 // the message has a condition but no ID, it gets a random one, so that its outcome is known even if
 // it must be sent again. SendCertain then returns only when the result has come or ctx has ended.
@@ -28,13 +33,32 @@ func (p *Publisher) SendCertain(ctx context.Context, packet mqtt.Publish) (*Sent
 	if !plain.conditional || plain.hasID() {
 		return p.send(ctx, packet, plain)
 	}
+	return p.sendWithID(ctx, packet, plain, drawnIDs)
+}
 
+// SendOnce is like SendCertain, but also draws an ID for a message without a condition. If its
+// acknowledgement is lost, the next attempt then has no effect, and learns the position of the first.
+func (p *Publisher) SendOnce(ctx context.Context, packet mqtt.Publish) (*Sent, error) {
+	plain := resendingOf(&packet)
+
+	// An envelope has its ID inside. An owned value may have ended with the first attempt's connection.
+	owned := plain.owned || strings.HasPrefix(packet.Topic, topic.UntilPrefix)
+	if plain.conditional || plain.atomic || owned {
+		return p.SendCertain(ctx, packet)
+	}
+	return p.sendWithID(ctx, packet, plain, plainIDs)
+}
+
+// sendWithID sends a message with a random ID if the budget and the server allow that, or else without.
+func (p *Publisher) sendWithID(
+	ctx context.Context, packet mqtt.Publish, plain resending, budget *rate.Limiter,
+) (*Sent, error) {
 	c, err := p.connection(ctx)
 	if err != nil {
 		return nil, err
 	}
 	answered := packet.QoS > 0 || c.results != nil
-	if !answered || c.level() < onceLevel || !drawnIDs.Allow() {
+	if !answered || c.level() < onceLevel || !budget.Allow() {
 		return p.send(ctx, packet, plain)
 	}
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -185,6 +186,9 @@ func (l *locals) dispatch(c *Client, p *mqtt.Publish) {
 	defer l.mu.Unlock()
 
 	l.adopt(c)
+	if topic.IsDirect(p.Topic) {
+		l.offerDirect(p)
+	}
 	for _, id := range p.SubscriptionIDs {
 		switch s := l.all[id]; {
 		case s == nil:
@@ -196,6 +200,15 @@ func (l *locals) dispatch(c *Client, p *mqtt.Publish) {
 		}
 	}
 	c.Ack(p.PacketID, p.QoS)
+}
+
+// offerDirect passes a direct message to the subscriptions that select it. The caller holds mu.
+func (l *locals) offerDirect(p *mqtt.Publish) {
+	for _, s := range l.all {
+		if s.feed.Direct && topic.Match(s.feed.Filters[0].Filter, p.Topic) {
+			s.offer(p)
+		}
+	}
 }
 
 // leaveQueues prepares the DISCONNECT for the subscription that takes jobs, if there is one.
@@ -236,6 +249,7 @@ func (s *Subscriber) offer(p *mqtt.Publish) {
 
 	if len(s.queue) >= maxLocal || s.bytes+len(p.Payload) > maxLocalBytes {
 		s.gap = true
+		s.announceGap()
 		return
 	}
 	s.push(&Received{Publish: *p, subscriber: s})

@@ -36,7 +36,8 @@ type reading struct {
 	// guarded by mu.
 	id uint32
 
-	found map[string]*Received // by topic; nil outside a read; guarded by mu
+	found   map[string]*Received // by topic; nil outside a read; guarded by mu
+	markers int                  // how many filters are not complete yet; guarded by mu
 }
 
 // CheckReadable refuses a filter whose subscription would take messages or a claim away
@@ -58,10 +59,21 @@ func CheckReadable(filter string) error {
 
 // Read returns the retained messages that match a filter, sorted by topic, with their positions and
 // senders. They need no Ack.
-func (r *Reader) Read(ctx context.Context, filter string, qos byte) (found []*Received, err error) {
-	if err := CheckReadable(filter); err != nil {
-		return nil, err
+func (r *Reader) Read(ctx context.Context, filter string, qos byte) ([]*Received, error) {
+	return r.ReadAll(ctx, []string{filter}, qos)
+}
+
+// ReadAll reads several different filters at one position in the order.
+func (r *Reader) ReadAll(ctx context.Context, filters []string, qos byte) (found []*Received, err error) {
+	if len(filters) == 0 {
+		return nil, nil
 	}
+	for _, filter := range filters {
+		if err := CheckReadable(filter); err != nil {
+			return nil, err
+		}
+	}
+
 	config := r.DialConfig()
 	err = config.attempt(ctx, func() (_ bool, err error) {
 		c := r.take()
@@ -76,7 +88,7 @@ func (r *Reader) Read(ctx context.Context, filter string, qos byte) (found []*Re
 				return false, err
 			}
 		}
-		found, err = c.read(ctx, filter, qos)
+		found, err = c.read(ctx, filters, qos)
 		r.put(c, err == nil)
 		return false, err
 	})
@@ -119,15 +131,13 @@ func (r *Reader) Close() {
 
 // read subscribes, collects retained messages until the server marks their end with a message on
 // topic.Snapshot, and unsubscribes.
-func (r *reading) read(ctx context.Context, filter string, qos byte) ([]*Received, error) {
+func (r *reading) read(ctx context.Context, filters []string, qos byte) ([]*Received, error) {
 	const maxID = 1<<28 - 1
 	found := map[string]*Received{}
 	r.mu.Lock()
 	r.id, r.found = r.id%maxID+1, found
-	p := &mqtt.Subscribe{
-		SubscriptionID: r.id, Subscriptions: []mqtt.Subscription{{Filter: filter, QoS: qos, RetainAsPublished: true}},
-		UserProperties: mqtt.UserProperties(nil).Add("foxmq-snapshot", "1").Add(senderProperty, "1"),
-	}
+	r.markers = len(filters)
+	p := snapshotOf(filters, qos, r.id)
 	r.mu.Unlock()
 	if err := r.conn.SubscribeTo(ctx, p); err != nil {
 		return nil, err
@@ -139,8 +149,23 @@ func (r *reading) read(ctx context.Context, filter string, qos byte) ([]*Receive
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	byTopic := func(a, b *Received) int { return strings.Compare(a.Topic, b.Topic) }
-	return slices.SortedFunc(maps.Values(found), byTopic), r.conn.Unsubscribe(ctx, filter)
+
+	_, err := r.conn.request(ctx, unsubscribeID, &mqtt.Unsubscribe{PacketID: unsubscribeID, Filters: filters})
+	return slices.SortedFunc(maps.Values(found), byTopic), err
+}
+
+func byTopic(a, b *Received) int { return strings.Compare(a.Topic, b.Topic) }
+
+// snapshotOf returns a SUBSCRIBE for the retained messages that match the filters, with their senders.
+func snapshotOf(filters []string, qos byte, id uint32) *mqtt.Subscribe {
+	p := &mqtt.Subscribe{
+		SubscriptionID: id,
+		UserProperties: mqtt.UserProperties(nil).Add("foxmq-snapshot", "1").Add(senderProperty, "1"),
+	}
+	for _, filter := range filters {
+		p.Subscriptions = append(p.Subscriptions, mqtt.Subscription{Filter: filter, QoS: qos, RetainAsPublished: true})
+	}
+	return p
 }
 
 // receive keeps the last retained message of each topic.
@@ -149,6 +174,8 @@ func (r *reading) receive(p *mqtt.Publish) {
 	defer r.mu.Unlock()
 	switch {
 	case r.found == nil:
+	case p.Topic == topic.Snapshot && r.markers > 1:
+		r.markers--
 	case p.Topic == topic.Snapshot:
 		r.found = nil
 		r.complete <- struct{}{}

@@ -49,6 +49,13 @@ type Feed struct {
 	// Transient says that a persistent session only bridges reconnects. Messages at QoS 0 do not
 	// wait in it, so each reconnect still sets Received.Gap and brings the retained messages again.
 	Transient bool
+	// Direct, on a Publisher's connection, selects the direct messages ($to/<client id>) that match the
+	// filter. They need no SUBSCRIBE.
+	Direct bool
+	// GapNotices reports a gap without waiting for the next message; see Received.OnlyGap.
+	GapNotices bool
+	// Window limits the unacknowledged messages; 0 means 1,024.
+	Window uint16
 	// Election, if not nil, elects one of several Subscribers to use the session; the others wait
 	// until its connection ends.
 	Election *Election
@@ -94,6 +101,7 @@ type Received struct {
 	mqtt.Publish
 	Sender  *Sender // nil if it is unknown or was not asked for
 	Gap     bool    // messages before it may be missing
+	OnlyGap bool    // this is no message, but a notice that has Gap set
 	Omitted int     // bytes left out at the end of the payload; see Feed.NeededPayload
 
 	subscriber  *Subscriber
@@ -117,7 +125,7 @@ func NewSubscriber(config DialConfig, feed Feed) *Subscriber {
 	o := config.Options
 	o.Ping = true
 	o.ManualAck = true
-	o.ReceiveMaximum = window
+	o.ReceiveMaximum = cmp.Or(feed.Window, window)
 	o.Resume = s.persistent && !feed.Fresh
 	o.senders = feed.Senders
 	o.neededPayload = feed.NeededPayload
@@ -326,6 +334,18 @@ func (s *Subscriber) push(r *Received) {
 	s.arrived.Raise()
 }
 
+// announceGap queues a notice if the feed wants one, and no message has reported the gap yet. The
+// caller holds mu.
+func (s *Subscriber) announceGap() {
+	switch {
+	case !s.gap || !s.feed.GapNotices:
+	case len(s.queue) > 0 && s.queue[len(s.queue)-1].OnlyGap:
+		s.gap = false
+	default:
+		s.push(&Received{OnlyGap: true, subscriber: s})
+	}
+}
+
 // adopt makes c the current connection. It is called, with mu held, before any packet from c is
 // handled. In a persistent session it drops the queued messages, since the server resends all
 // unacknowledged messages on the new connection.
@@ -465,7 +485,11 @@ func (s *Subscriber) subscribe(ctx context.Context, c *Client) error {
 			f.RetainHandling = 1 // the retained messages were sent when the session began
 		}
 	}
-	err := c.SubscribeTo(ctx, p)
+
+	var err error
+	if !s.feed.Direct {
+		err = c.SubscribeTo(ctx, p)
+	}
 	var refused *RefusedError
 	if s.feed.Positions && s.feed.From == "" && errors.As(err, &refused) &&
 		refused.Code == mqtt.ImplementationSpecificError {
@@ -478,5 +502,6 @@ func (s *Subscriber) subscribe(ctx context.Context, c *Client) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.granted = true
+	s.announceGap()
 	return nil
 }

@@ -38,7 +38,7 @@ func TestExamples(t *testing.T) {
 	clone := filepath.Join(work, "clone")
 	run(t, root, nil, "git", "clone", "-q", "--bare", root, clone)
 	program := filepath.Join(work, "program")
-	for _, example := range []string{"embedded", "hooks", "disputed_bid", "swarm"} {
+	for _, example := range []string{"embedded", "hooks", "disputed_bid", "swarm", "paho"} {
 		err := os.CopyFS(filepath.Join(program, example), os.DirFS(filepath.Join(root, "examples", example)))
 		if err != nil {
 			t.Fatal(err)

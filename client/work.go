@@ -1,0 +1,114 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/util/container"
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+// Work takes jobs from a queue, and calls the handler for each. The queue is "NAME/FILTER", which
+// creates it if necessary, or just "NAME". Like Subscribe, Work returns when the subscription is
+// active. It needs machine level 8.
+//
+// The worker holds one job at a time, so call Work several times to do several at once. The handler
+// may take as long as the queue's ack-deadline allows, by default for ever. A job is acknowledged
+// when the handler returns nil. After an error or panic it comes again, and finally becomes a dead
+// letter, unless the subscription was being closed. Publish jobs at QoS 1, or they never come again.
+//
+// If the connection is lost, the handler goes on, but the job returns to its queue. This client
+// does not repeat a job that it has finished. Another client may get it, and then does it again.
+func (c *Client) Work(
+	ctx context.Context, queue string, handle Handler, options ...SubscribeOption,
+) (*Subscription, error) {
+	filter := topic.QueuePrefix + strings.TrimPrefix(queue, topic.QueuePrefix)
+	name, _, ok := topic.ParseQueue(filter)
+	if !ok {
+		return nil, fmt.Errorf("foxmq: queue %.100q: want NAME or NAME/FILTER, such as resize/images/#", queue)
+	}
+
+	once := func(ctx context.Context, m *Delivery) error {
+		if m.Index == 0 {
+			return handle(ctx, m)
+		}
+		return c.jobs.do(ctx, jobID{name, m.Place}, func() error { return handle(ctx, m) })
+	}
+	asWorker := func(o *subscribeOptions) { o.worker = true }
+	return c.Subscribe(ctx, filter, once, append(slices.Clip(options), WithJobDetails(), asWorker)...)
+}
+
+// QueueSetting gives a setting, such as "max-attempts" or "backoff", to a queue that the subscription
+// creates. Times are in seconds. An existing queue keeps its settings.
+func QueueSetting(name string, value int) SubscribeOption {
+	return func(o *subscribeOptions) {
+		o.properties = o.properties.Add("foxmq-queue-"+name, strconv.Itoa(value))
+	}
+}
+
+// maxFinished is how many finished jobs a client remembers.
+const maxFinished = 1 << 14
+
+type jobID struct {
+	queue string
+	at    Place
+}
+
+// jobLog keeps a client's workers from repeating a job whose connection was lost before the cluster
+// had its acknowledgement.
+type jobLog struct {
+	runs sync.Map // the *jobRun of each running or finished job, by jobID
+
+	mu       sync.Mutex
+	finished container.FIFO[jobID] // oldest first; guarded by mu
+}
+
+type jobRun struct {
+	over      chan struct{}
+	succeeded bool // set before over is closed
+}
+
+// do calls work, unless an earlier call for the job succeeds.
+func (l *jobLog) do(ctx context.Context, id jobID, work func() error) error {
+	run := &jobRun{over: make(chan struct{})}
+	for {
+		found, known := l.runs.LoadOrStore(id, run)
+		if !known {
+			break
+		}
+
+		earlier := found.(*jobRun)
+		if !pace.Await(ctx, earlier.over) {
+			return ctx.Err()
+		}
+		if earlier.succeeded {
+			return nil
+		}
+	}
+
+	defer l.end(id, run) // also after a panic
+	err := work()
+	run.succeeded = err == nil
+	return err
+}
+
+func (l *jobLog) end(id jobID, run *jobRun) {
+	defer close(run.over)
+	if !run.succeeded {
+		l.runs.Delete(id)
+		return
+	}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.finished.Push(id)
+	if l.finished.Len() > maxFinished {
+		l.runs.Delete(*l.finished.First())
+		l.finished.Pop()
+	}
+}
