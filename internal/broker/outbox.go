@@ -37,6 +37,7 @@ type outbox struct {
 	control    []byte                     // packets other than PUBLISH that wait to be sent
 	leaving    int                        // bytes that the writer has taken from the queue and is writing
 	unacked    bool                       // messages were in flight at the close; constant from then on
+	blocked    bool                       // see noteBlocked
 	releasing  int32                      // PUBRELs that the cluster is ordering
 	lastReport int64                      // when acknowledgements were last reported to the stream
 	reports    int32                      // how many reports are being ordered

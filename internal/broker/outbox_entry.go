@@ -209,9 +209,6 @@ func (o *outbox) packet(p *mqtt.Publish, s *session.Sending[outgoing], now int64
 			p.Forward = extras.properties
 		}
 	}
-	if len(p.Forward) > 0 && (extras == nil || !extras.unordered) {
-		p.Forward = withoutUnordered(p.Forward)
-	}
 	if named := extras != nil && extras.sender; named || len(p.Forward) > 0 {
 		p.Forward = o.client.withSender(p.Forward, m, named)
 	}

@@ -37,14 +37,15 @@ const (
 // its share. These bytes are called an overdraft. They are not counted when other users' shares are
 // computed, so they do not shrink those shares.
 //
-// Concurrency: any goroutine may call unref and release; only the goroutine that applies ordered
-// commands calls the other methods.
+// Concurrency: any goroutine may call unref, release and addUnordered; only the goroutine that applies
+// ordered commands calls the other methods.
 type queueTotal struct {
 	limit       atomic.Int64
 	taken       atomic.Int64
 	overdraft   atomic.Int64 // the part of taken that is an overdraft
+	unordered   atomic.Int64 // the part of taken that unordered messages hold
 	unpublished int64        // bytes queued since the last flush, which taken does not include yet
-	seen        int64        // the value of taken at the last flush; until the next flush, taken can only fall
+	seen        int64        // the value of taken at the last flush; since then, only unordered can have risen
 
 	mu    sync.Mutex
 	large map[*replica.Message]*sharedBody // the bodies that shareLarge has returned, by message; guarded by mu
@@ -164,6 +165,12 @@ func (t *queueTotal) countRetained(c *client, e *session.Entry[outgoing]) bool {
 	}
 	t.take(c, e)
 	return true
+}
+
+// addUnordered counts bytes of unordered messages, or releases them if the number is negative.
+func (t *queueTotal) addUnordered(bytes int) {
+	t.unordered.Add(int64(bytes))
+	t.taken.Add(int64(bytes))
 }
 
 // flush adds the bytes queued since the last flush to t.taken, where other goroutines see them.

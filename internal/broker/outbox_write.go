@@ -104,6 +104,7 @@ func (o *outbox) gather(out *output) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
+	o.blocked = false
 	out.noSession = o.session == nil
 	out.buf = append(out.buf[:0], o.control...)
 	o.control = o.control[:0]
@@ -180,6 +181,9 @@ func (o *outbox) send(out *output) error {
 		}
 
 		o.packet(&out.packet, s, out.now)
+		if len(out.packet.Forward) > 0 {
+			c.broker.unordered.removeForgedMark(&out.packet, s.Message.extras)
+		}
 		o.aliases.Apply(&out.packet, o.fits)
 
 		// Large properties and payloads are written straight from the message. Otherwise each slow
@@ -212,6 +216,9 @@ func (o *outbox) send(out *output) error {
 	}
 
 	o.written(out.batch)
+	if out.replay != nil || c.broker.config.Hooks.Delivered != nil {
+		o.noteBlocked()
+	}
 	c.observer.delivered(c.ctx, out)
 	if out.replay == nil {
 		return nil
@@ -274,6 +281,7 @@ func (o *outbox) writePiece(piece []byte) (int, error) {
 		return n, err
 	}
 
+	o.noteBlocked()
 	c.source.Deadlines.SetWrite(time.Now().Add(c.broker.config.WriteTimeout))
 	more, err := c.conn.Write(piece[n:])
 	return n + more, err

@@ -29,7 +29,7 @@ type publisher struct {
 	// what the stream counts.
 	snapshots atomic.Int32
 
-	caughtUp pace.LazySignal // raised when unapplied falls to 0, and when a snapshot is ordered
+	caughtUp pace.LazySignal // raised when unapplied falls to 0, and when a request is ordered
 
 	leaving   atomic.Pointer[leaving]            // nil until the client is sent away
 	interrupt atomic.Pointer[context.CancelFunc] // ends a publish's wait for room; nil if none waits

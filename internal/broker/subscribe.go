@@ -146,6 +146,7 @@ func (r *request) toReplica(s *mqtt.Subscription) replica.Subscription {
 		RetainHandling:    s.RetainHandling,
 		Order:             r.order,
 		Sender:            r.sender,
+		Snapshot:          r.snapshots != nil && !topic.IsNotice(s.Filter) && r.client.broker.supports(level.Unordered),
 	}
 }
 

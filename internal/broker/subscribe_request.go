@@ -36,8 +36,9 @@ type request struct {
 	progress      bool              // the user property foxmq-progress asks for progress messages; only with foxmq-from
 	snapshots     []snapshot        // one for each filter if the user property foxmq-snapshot asks for them, or nil
 
-	unindexed []string // the filters at r.undecided, for indexReplicated
-	announces bool     // a subscription gets unordered messages, so other nodes must learn of it
+	unindexed    []string // the filters at r.undecided, for indexReplicated
+	announces    bool     // a subscription gets unordered messages, so other nodes must learn of it
+	delaysBypass bool     // see delayBypass
 
 	observed    []string // all filters, if Hooks.Subscription wants them
 	explanation explanation
@@ -114,6 +115,7 @@ func (r *request) answer() {
 			o.wakeWriter()
 		})
 	}
+	r.allowBypass()
 }
 
 // classify adds a filter's index to r.local or r.ordered, and reports whether the subscription is
@@ -175,6 +177,7 @@ func (c *client) perform(r *request, steps requestSteps) error {
 		return nil
 	}
 
+	r.delayBypass(steps.filter)
 	c.source.Pause()
 	if o := c.observer; o != nil && o.hooks.Subscription != nil {
 		o.awaitRoom(c.ctx)

@@ -29,7 +29,6 @@ func withoutUnordered(properties []byte) []byte {
 type unorderedTopics struct {
 	rules    atomic.Pointer[bypassRules] // nil while the list is empty
 	index    unorderedIndex
-	queued   atomic.Int64 // bytes that the queues of all clients keep in memory
 	counters unorderedCounters
 }
 
@@ -41,6 +40,15 @@ func (u *unorderedTopics) list() *replica.Unordered {
 	return nil
 }
 
+// removeForgedMark removes foxmq-unordered from an ordered message. Like the other reserved properties,
+// it is forwarded unless its feature is in use. The extras may be nil.
+func (u *unorderedTopics) removeForgedMark(p *mqtt.Publish, extras *entryExtras) {
+	ordered := extras == nil || !extras.unordered
+	if ordered && !u.list().Empty() {
+		p.Forward = withoutUnordered(p.Forward)
+	}
+}
+
 // unorderedClient is a client's state for unordered topics. Only a client that needs it has one.
 type unorderedClient struct {
 	client   *client
@@ -48,9 +56,11 @@ type unorderedClient struct {
 	indexed  indexedClient  // guarded by unorderedIndex.mu
 	queue    unorderedQueue // guarded by outbox.mu
 	answers  delayedAnswers // guarded by outbox.mu
+	requests atomic.Int32   // see request.delayBypass
 
 	// orderedOnly has the replicated subscriptions that this connection has made with foxmq-from or
-	// foxmq-snapshot. The apply goroutine owns it.
+	// foxmq-snapshot. The state machine knows no snapshots from before level.Unordered.
+	// The apply goroutine owns it.
 	orderedOnly map[string]bool
 }
 

@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"time"
+
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/util/container"
 )
@@ -8,17 +10,23 @@ import (
 // A client expects every message that is published after its SUBACK, or after the CONNACK that resumes
 // its session. So these wait until the other nodes have confirmed its filters, a second at most.
 
+// holdWindow is the time after the first delayed answer in which further ones hold the client's messages
+// too. Without it, a client that keeps subscribing would get none.
+const holdWindow = 250 * time.Millisecond
+
 // delayedAnswers are a client's SUBACKs that wait for a confirmation, and the answers behind them.
 // A goroutine runs while there are any.
 type delayedAnswers struct {
 	waiting container.FIFO[delayedAnswer]
-	bytes   int // counts against controlLimit
+	bytes   int   // counts against controlLimit
+	since   int64 // when waiting was last empty, as a value of Broker.elapsed
 }
 
 type delayedAnswer struct {
 	packet    mqtt.Packet
 	size      int
 	confirmed <-chan struct{} // nil if it waits only for earlier answers
+	holds     bool            // the client's messages wait for it
 }
 
 // sendAnswer sends SUBACK or UNSUBACK, now or after the confirmation. It does not block.
@@ -48,11 +56,23 @@ func (u *unorderedClient) delayAnswer(p mqtt.Packet, confirmed <-chan struct{}) 
 		return false
 	}
 
-	a := delayedAnswer{p, len(p.Append(nil, c.version)) + entryOverhead, confirmed}
+	now := c.broker.elapsed()
+	if first {
+		u.answers.since = now
+	}
+	a := delayedAnswer{
+		packet:    p,
+		size:      len(p.Append(nil, c.version)) + entryOverhead,
+		confirmed: confirmed,
+		holds:     time.Duration(now-u.answers.since) < holdWindow,
+	}
+	if a.holds {
+		o.session.Hold()
+	}
+
 	u.answers.waiting.Push(a)
 	u.answers.bytes += a.size
 	if first {
-		o.session.Hold()
 		c.helpers.Go(func() { u.sendDelayed(a) })
 	}
 	return true
@@ -71,6 +91,10 @@ func (u *unorderedClient) sendDelayed(head delayedAnswer) {
 func (u *unorderedClient) nextDelayed() (next delayedAnswer, more bool) {
 	o, waiting := &u.client.outbox, &u.answers.waiting
 	o.whileConnected(func() {
+		if waiting.First().holds {
+			o.session.EndHold()
+			o.wakeWriter()
+		}
 		u.answers.bytes -= waiting.First().size
 		waiting.Pop()
 		o.change.Broadcast()
@@ -78,10 +102,7 @@ func (u *unorderedClient) nextDelayed() (next delayedAnswer, more bool) {
 		more = waiting.Len() > 0
 		if more {
 			next = *waiting.First()
-			return
 		}
-		o.session.EndHold()
-		o.wakeWriter()
 	})
 	return next, more
 }
@@ -121,6 +142,7 @@ func (d *dispatcher) resumeUnordered(c *client) {
 	}
 
 	o.writing = true
+	o.blocked = true
 	c.helpers.Go(func() {
 		c.awaitConfirmation(confirmed)
 		o.write()

@@ -163,13 +163,13 @@ func (u *unorderedClient) deliver(p *parcel, entries []unorderedEntry) {
 			c.recordLostEntry(why, &full)
 		}
 	}
-	if len(accepted) == 0 {
-		return
-	}
 
-	for _, e := range u.push(p, accepted) {
-		e.expand(&full)
-		c.broker.unordered.counters.dropped.Add(1)
-		c.recordQueueDrop(&full)
+	// A parcel may have more messages than the whole queue takes.
+	for some := range slices.Chunk(accepted, max(1, c.initialLimits.MaxQueuedMessages/2)) {
+		for _, e := range u.push(p, some) {
+			e.expand(&full)
+			c.broker.unordered.counters.dropped.Add(1)
+			c.recordQueueDrop(&full)
+		}
 	}
 }

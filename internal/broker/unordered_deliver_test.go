@@ -1,9 +1,6 @@
 package broker_test
 
 import (
-	"context"
-	"net"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -77,6 +74,25 @@ func TestUnorderedMessagesSkipHistoryAndSnapshots(t *testing.T) {
 	})
 }
 
+func TestUnorderedMessagesSkipResumedHistoryAndSnapshots(t *testing.T) {
+	withHistory(t, 16<<20, func(k *kit, _ *lossCounts) {
+		k.stream.rise(k.t)
+		k.setUnordered("#")
+		sub := k.begin("sub", mqtt.V5)
+		for filter, property := range map[string]string{"a": "snapshot=1", "b": "snapshot=1", "c": "from=0"} {
+			sub.withSenders(mqtt.Subscription{Filter: filter}, property)
+		}
+		k.run(5 * time.Second)
+		sub.take()
+		sub.subscribe("b")
+
+		sub = k.come("sub", mqtt.V5)
+		k.run(5 * time.Second)
+		k.arrive(fromAfar("a", ""), fromAfar("b", ""), fromAfar("c", ""))
+		sub.gets(present, bypassed("b", ""))
+	})
+}
+
 func TestUnorderedMessagesReachASessionWithABacklog(t *testing.T) {
 	withHistory(t, 16<<20, func(k *kit, _ *lossCounts) {
 		k.stream.rise(k.t)
@@ -126,21 +142,6 @@ func TestUnorderedDeliveryHonoursAliasesSizeAndExpiry(t *testing.T) {
 	})
 }
 
-func TestUnorderedDeliveryFollowsPermissionsWithoutAQuorum(t *testing.T) {
-	town := newTown("alice", "a")
-	playAgreement(t, town.config(), func(k *kit) {
-		k.setUnordered("#")
-		sub := k.join("sub", mqtt.V5, as("alice", "a"))
-		sub.subscribe("#")
-		k.stream.stall()
-		town.denied = []string{"secret"}
-		k.broker.UsersChanged()
-
-		k.arrive(fromAfar("secret", ""), fromAfar("open", ""))
-		sub.gets(bypassed("open", ""))
-	})
-}
-
 func TestUnorderedGroupHasOnlyConnectedMembers(t *testing.T) {
 	playUnordered(t, broker.Config{}, func(k *kit, pub, sub *peer) {
 		other := k.begin("other", mqtt.V5)
@@ -163,111 +164,6 @@ func TestUnorderedGroupHasOnlyConnectedMembers(t *testing.T) {
 		sub.gets(one, one)
 	})
 }
-
-func TestUnorderedFloodCostsNoOrderedMessage(t *testing.T) {
-	inBothKindsOfSession(t, func(k *kit, pub, sub *peer) {
-		k.setUnordered("flood")
-		sub.withSenders(mqtt.Subscription{Filter: "t"}, "from=0")
-		k.run(5 * time.Second)
-		sub.take()
-		sub.subscribe("flood")
-		quick := k.join("quick", mqtt.V5)
-		quick.subscribe("flood")
-
-		sub.set(func() { sub.deaf = true })
-		const count, total = 100, 16 << 20
-		for range count {
-			k.arrive(fromAfar("flood", strings.Repeat("x", 30_000)))
-			k.settle()
-		}
-		pub.publish("t", "ordered", 0, 0)
-		s := k.broker.UnorderedStats()
-		if got := len(quick.take()); got != count || s.Dropped == 0 || s.QueuedBytes > total/4 {
-			k.t.Errorf("the quick client has got %d messages; the counters are %+v", got, s)
-		}
-
-		sub.set(func() { sub.deaf = false })
-		got := sub.take()
-		if len(got) != count-int(s.Dropped)+1 || !strings.HasPrefix(got[1], `PUBLISH t "ordered"`) {
-			k.t.Errorf("the slow client has got %.30q", got)
-		}
-	})
-}
-
-func TestUnorderedQueueIsBoundedAndFreed(t *testing.T) {
-	playUnordered(t, broker.Config{MaxQueuedMessages: 300}, func(k *kit, _, sub *peer) {
-		sub.subscribe("t")
-		sub.set(func() { sub.deaf = true })
-		k.arrive(fromAfar("t", strings.Repeat("x", 30_000))) // blocks the writer
-		k.settle()
-		k.arrive(slices.Repeat([]unordered.Message{fromAfar("t", "")}, 1000)...)
-		sub.hangUp()
-		k.settle()
-		if s := k.broker.UnorderedStats(); s.Dropped != 700 || s.QueuedBytes != 0 {
-			k.t.Errorf("the counters are %+v", s)
-		}
-	})
-}
-
-func TestUnorderedMessageOutlivesItsBufferForAHook(t *testing.T) {
-	seen := make(chan broker.Delivered, 2)
-	hooks := broker.Hooks{Delivered: func(_ context.Context, _ *broker.ClientInfo, m broker.Delivered) { seen <- m }}
-	playUnordered(t, broker.Config{Hooks: hooks}, func(k *kit, _, sub *peer) {
-		sub.subscribe("t")
-		payloads := []string{strings.Repeat("a", 10_000), strings.Repeat("b", 10_000)}
-		for _, payload := range payloads {
-			k.arrive(fromAfar("t", payload))
-			k.settle()
-		}
-		for _, want := range payloads {
-			if got := string((<-seen).Payload()); got != want {
-				k.t.Errorf("the hook has %.10q, want %.10q", got, want)
-			}
-		}
-	})
-}
-
-func TestUnorderedBufferIsNotReusedWhileAClosingClientIsWritten(t *testing.T) {
-	playUnordered(t, broker.Config{}, func(k *kit, _, sub *peer) {
-		sub.subscribe("t", "$share/g/t") // the second copy stays in the queue
-		sub.set(func() { sub.deaf = true })
-		payload := strings.Repeat("x", 200_000)
-		sub.publish("t", payload, 0, 0)
-		k.settle()
-		k.ban(target(replica.BanClient, "sub"), 60)
-
-		sub.set(func() { sub.deaf = false })
-		if got := sub.take(); got[0] != bypassed("t", payload) {
-			k.t.Error("the payload has changed")
-		}
-	})
-}
-
-func TestUnorderedGroupLosesAForbiddenMemberWithoutAQuorum(t *testing.T) {
-	town := newTown("alice", "a")
-	playAgreement(t, town.config(), func(k *kit) {
-		k.setUnordered("#")
-		k.join("alice", mqtt.V5, as("alice", "a")).subscribe("$share/g/t")
-		program, _ := k.embed("$foxmq/p")
-		program.take()
-		program.subscribe("$share/g/t")
-		pub := k.attach("$foxmq/pub", mqtt.V5, func(c net.Conn) net.Conn { return unansweredProgram{c} })
-		pub.connect()
-		k.settle()
-
-		k.stream.stall()
-		town.denied = []string{"t"}
-		k.broker.UsersChanged()
-		k.settle()
-		pub.send(&mqtt.Publish{Topic: "t"}, &mqtt.Publish{Topic: "t"})
-		program.gets(bypassed("t", ""), bypassed("t", ""))
-	})
-}
-
-// unansweredProgram needs no permissions, and awaits no positions.
-type unansweredProgram struct{ net.Conn }
-
-func (unansweredProgram) Program() string { return "pub" }
 
 // distantMesh is a mesh whose other nodes take a second to confirm.
 type distantMesh struct{ *unordered.Mesh }
@@ -309,4 +205,15 @@ func TestUnorderedSubscriptionIsConfirmedBeforeItsAnswer(t *testing.T) {
 			sub.gets(present, bypassed("t", "resumed"))
 		})
 	}
+}
+
+func TestUnorderedSubscriptionsInARowDoNotStopMessages(t *testing.T) {
+	playUnordered(t, broker.Config{Mesh: distantMesh{unordered.New(unordered.Config{})}}, func(k *kit, _, sub *peer) {
+		for i := range uint16(3) {
+			sub.ask(i+1, mqtt.Subscription{Filter: "t"})
+			time.Sleep(600 * time.Millisecond)
+		}
+		k.arrive(fromAfar("t", ""))
+		sub.gets("SUBACK #1 00", "SUBACK #2 00", bypassed("t", ""))
+	})
 }

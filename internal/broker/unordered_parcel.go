@@ -66,7 +66,7 @@ func (b *Broker) newParcel(batch []unordered.Message, wanted []int) *parcel {
 	}
 
 	p.holders.Store(1)
-	b.unordered.queued.Add(int64(p.size))
+	b.queued.addUnordered(p.size)
 	return p
 }
 
@@ -92,7 +92,7 @@ func (b *Broker) releaseParcel(p *parcel) {
 		return
 	}
 
-	b.unordered.queued.Add(-int64(p.size))
+	b.queued.addUnordered(-p.size)
 	if p.recycled != nil {
 		recycle.Put(p.recycled)
 	}

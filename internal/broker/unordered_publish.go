@@ -18,10 +18,11 @@ type bypasser struct {
 	remote *unordered.Publisher // nil until a message has bypassed
 	local  *localBatch          // nil if nothing waits for this node's clients
 
-	unflushed int   // messages since the last flush
-	arrived   int64 // when the current publish was read, as a value of Broker.elapsed; 0 if not noted
-	mustPause bool  // a link has asked the publisher to wait
-	active    bool  // the last message on an unordered topic has bypassed
+	unflushed    int   // messages since the last flush
+	arrived      int64 // when the current publish was read, as a value of Broker.elapsed; 0 if not noted
+	mustPause    bool  // a link has asked the publisher to wait
+	afterRequest bool  // the next message must wait for unorderedClient.requests
+	active       bool  // the last message on an unordered topic has bypassed
 }
 
 // noteArrival records the arrival of a message that expires.
@@ -50,17 +51,14 @@ func (pub *publisher) tryBypass(p *mqtt.Publish, token replica.Token) bool {
 		return false
 	}
 
-	// Wait first, since the connection may lose its rights meanwhile.
 	u := c.useUnordered()
 	out := &u.outgoing
-	if out.mustPause && p.QoS == 0 {
-		c.source.Pause()
-		out.remote.Pause(c.ctx)
-		out.mustPause = false
-		c.source.TakeTurn()
+	why := pub.findFallback(rules, token)
+	if why == noFallback && (out.mustPause || out.afterRequest) {
+		u.pauseReader()
+		return pub.tryBypass(p, token) // the list or the connection may have changed meanwhile
 	}
 
-	why := pub.findFallback(rules, token)
 	out.active = why == noFallback
 	if why != noFallback {
 		c.broker.unordered.counters.fallbacks[why].Add(1)
@@ -75,6 +73,21 @@ func (pub *publisher) tryBypass(p *mqtt.Publish, token replica.Token) bool {
 	}
 	u.bypass(&pub.publish.Message, age, timelineOf(token))
 	return true
+}
+
+// pauseReader waits for a crowded link, and for the client's own requests.
+func (u *unorderedClient) pauseReader() {
+	c, out := u.client, &u.outgoing
+	c.source.Pause()
+	if out.mustPause {
+		out.remote.Pause(c.ctx)
+		out.mustPause = false
+	}
+	if out.afterRequest {
+		u.awaitRequests()
+		out.afterRequest = false
+	}
+	c.source.TakeTurn()
 }
 
 // findFallback returns why pub.publish must be ordered although its topic is unordered. If a queue
@@ -154,7 +167,7 @@ func (u *unorderedClient) bypass(m *replica.Message, age time.Duration, way *tra
 }
 
 // flushUnordered sends the messages that have bypassed the stream since the last call. The reader
-// calls it before it waits or ends, with no outbox locked. It does not block.
+// calls it before it waits or ends, with no outbox locked. It waits for no client.
 func (c *client) flushUnordered() {
 	u := c.unordered.Load()
 	if u == nil || u.outgoing.unflushed == 0 {

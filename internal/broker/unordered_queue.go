@@ -9,16 +9,14 @@ import (
 )
 
 const (
-	// The unordered queues of all clients together may hold this fraction of MaxQueuedBytesTotal.
-	unorderedPart = 4
-	// unorderedEntrySize is what an entry counts against that, in bytes, besides its parcel.
+	// unorderedEntrySize is what an entry counts against MaxQueuedBytesTotal, in bytes, besides its parcel.
 	unorderedEntrySize = 32
 	// mostHeldUnordered is the size in bytes up to which a queue waits for a SUBACK.
 	mostHeldUnordered = 1 << 20
 )
 
-// unorderedQueue is a client's second queue. It has limits of its own and is written after the first,
-// so unordered messages take no room from ordered ones, and a drop never closes the connection.
+// unorderedQueue is a client's second queue. It is written after the first and takes none of its
+// room, and a drop never closes the connection.
 type unorderedQueue struct {
 	entries container.FIFO[unorderedEntry]
 	bytes   int // of the entries' messages
@@ -26,6 +24,7 @@ type unorderedQueue struct {
 
 	leaving []*parcel // the parcels whose last entries the writer has taken
 	alone   bool      // the writer has taken unordered messages only
+	skipped bool      // the writer's last batch had no room for them
 }
 
 // unorderedEntry is a message in an unorderedQueue.
@@ -34,7 +33,7 @@ type unorderedEntry struct {
 	extras *entryExtras
 	index  int32 // in parcel.messages
 	owns   bool  // no other entry has these extras
-	last   bool  // the queue has no later entry from this parcel
+	last   bool  // the last entry of one push, which releases the parcel
 }
 
 // ownExtras returns the entry's extras, for the caller to change.
@@ -84,6 +83,8 @@ func (u *unorderedClient) push(p *parcel, entries []unorderedEntry) (dropped []u
 	c.outbox.mu.Lock()
 	defer c.outbox.mu.Unlock()
 
+	u.awaitRoom(p, len(entries))
+
 	// A resumed session gets messages just before it is admitted, which wait for its CONNACK.
 	if c.outbox.phase == closing {
 		for _, e := range entries {
@@ -91,7 +92,8 @@ func (u *unorderedClient) push(p *parcel, entries []unorderedEntry) (dropped []u
 		}
 		return nil
 	}
-	if !u.mayHold(p) {
+	if !u.mayHold(q.held, p) {
+		c.broker.counters.QueueTotalFull.Add(uint64(len(entries)))
 		return entries
 	}
 
@@ -115,28 +117,10 @@ func (u *unorderedClient) push(p *parcel, entries []unorderedEntry) (dropped []u
 	q.entries.At(q.entries.Len() - 1).last = true
 	q.held += cost + p.size
 	p.holders.Add(1)
-	c.broker.unordered.queued.Add(int64(cost))
+	c.broker.queued.addUnordered(cost)
 	c.broker.unordered.counters.delivered.Add(uint64(len(entries) - len(dropped)))
 	c.outbox.wakeWriter()
 	return dropped
-}
-
-// mayHold reports whether the limit on all queues lets this one keep a parcel in memory. As in
-// queueTotal, a long queue grows only while it is smaller than the room that is left, and a short one
-// may overdraw. The caller holds outbox.mu.
-func (u *unorderedClient) mayHold(p *parcel) bool {
-	c, held := u.client, u.queue.held
-	others := c.broker.unordered.queued.Load() - int64(p.size)
-	room := c.broker.queued.limit.Load()/unorderedPart - others
-
-	switch {
-	case held > shortQueue:
-		return int64(held+p.size) <= room
-	case room >= 0:
-		return true
-	default:
-		return p.size <= largeMessage && (held == 0 || !c.shortOfMemory())
-	}
 }
 
 // hasUnordered reports whether an unordered message may be sent now. The caller holds mu.
@@ -159,6 +143,7 @@ func (o *outbox) gatherUnordered(out *output) {
 	q := &u.queue
 	u.releaseWritten()
 	q.alone = false
+	q.skipped = len(out.batch) == writeBatch
 	if out.replay != nil || !o.hasUnordered() { // retained values are older, and so go first
 		return
 	}
@@ -185,7 +170,7 @@ func (o *outbox) gatherUnordered(out *output) {
 
 	q.bytes -= size
 	q.held -= cost
-	o.client.broker.unordered.queued.Add(-int64(cost))
+	o.client.broker.queued.addUnordered(-cost)
 }
 
 // releaseWritten releases the parcels of the writer's last batch. The caller holds outbox.mu.
@@ -239,6 +224,6 @@ func (o *outbox) abandonUnordered() {
 				c.broker.releaseParcel(e.parcel)
 			}
 		}
-		c.broker.unordered.queued.Add(-int64(cost))
+		c.broker.queued.addUnordered(-cost)
 	})
 }

@@ -61,7 +61,7 @@ func (b *Broker) UnorderedStats() UnorderedStats {
 		Bypassed:    u.counters.bypassed.Load(),
 		Delivered:   u.counters.delivered.Load(),
 		Dropped:     u.counters.dropped.Load(),
-		QueuedBytes: u.queued.Load(),
+		QueuedBytes: b.queued.unordered.Load(),
 		Fallbacks:   map[string]uint64{},
 		Queues:      map[string]uint64{},
 		Bridges:     map[string]uint64{},

@@ -38,7 +38,7 @@ func (d *dispatcher) unorderedSubscription(c *client, filter string) (subscripti
 
 	// A group loses a member as soon as that has lost its right, also without a quorum.
 	stored, id, found := d.machine.LiveSubscription(c.id, c.routes.name, filter)
-	if !found || isShared(filter) && !c.mayStayInGroup(filter) {
+	if !found || stored.Snapshot || isShared(filter) && !c.mayStayInGroup(filter) {
 		return subscription{}, false
 	}
 	return subscription{id: id, noLocal: stored.NoLocal, sender: stored.Sender}, true

@@ -242,6 +242,63 @@ func TestUnorderedPropertiesCannotBeForged(t *testing.T) {
 	})
 }
 
+func TestUnorderedPropertyIsForwardedWhileTheListIsEmpty(t *testing.T) {
+	inBothKindsOfSession(t, func(_ *kit, pub, sub *peer) {
+		sub.subscribe("t")
+		pub.instruct("t", "x", 0, "unordered=mine")
+		sub.gets(`PUBLISH t "x" unordered=mine`)
+	})
+}
+
+func TestUnorderedPublishFollowsItsClientsRequests(t *testing.T) {
+	inBothKindsOfSession(t, func(k *kit, _, sub *peer) {
+		k.setUnordered("#")
+		publishAfter := func(request mqtt.Packet) {
+			k.stream.limit(0)
+			sub.sendAtOnce(request, &mqtt.Publish{Topic: "t"})
+			k.settle()
+			k.stream.limit(1000)
+		}
+
+		for _, filter := range []string{"t", "$share/g/t"} {
+			publishAfter(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter}}})
+			sub.gets("SUBACK #1 00", bypassed("t", ""))
+			publishAfter(&mqtt.Unsubscribe{PacketID: 1, Filters: []string{filter}})
+			sub.gets("UNSUBACK #1 00")
+		}
+	})
+}
+
+func TestUnorderedPublishAwaitsARequestOnlyBriefly(t *testing.T) {
+	playUnordered(t, broker.Config{}, func(k *kit, pub, sub *peer) {
+		sub.subscribe("t")
+		k.stream.limit(0)
+		pub.ask(1, mqtt.Subscription{Filter: "$share/g/u"})
+		pub.send(&mqtt.Publish{Topic: "t"}, &mqtt.Publish{Topic: "t"})
+		time.Sleep(time.Second)
+		sub.gets(bypassed("t", ""), bypassed("t", ""))
+
+		k.stream.stall()
+		pub.ask(2, mqtt.Subscription{Filter: "$share/g/v"})
+		pub.publish("t", "", 0, 0)
+		sub.gets(bypassed("t", ""))
+	})
+}
+
+// unreadyMesh is a mesh that has not heard from the other nodes.
+type unreadyMesh struct{ *unordered.Mesh }
+
+func (unreadyMesh) Ready() bool { return false }
+
+func TestUnorderedTopicsStayOrderedUntilTheMeshIsReady(t *testing.T) {
+	playUnordered(t, broker.Config{Mesh: unreadyMesh{unordered.New(unordered.Config{})}}, func(k *kit, pub, sub *peer) {
+		sub.subscribe("t")
+		pub.publish("t", "", 0, 0)
+		sub.gets(`PUBLISH t ""`)
+		k.fellBack(map[string]uint64{"new_list": 1})
+	})
+}
+
 func TestUnorderedTraceHasEachStep(t *testing.T) {
 	traced(t, generous, func(k *kit) {
 		k.stream.rise(k.t)

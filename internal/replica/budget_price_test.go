@@ -559,6 +559,11 @@ var linearCommands = map[string]costlyCommand{
 		p.subscribers(4*n, "t")
 		return &replica.Put{Key: "user/crowd", Value: []byte("{}"), If: replica.Always}
 	},
+	"Put of unordered topics": func(_ *priced, n int) replica.Command {
+		filter := "%d" + strings.Repeat("/+/a-longer-name", n/16)
+		list, _ := replica.NewUnordered(series(replica.MaxUnorderedFilters, filter)...)
+		return list.Put()
+	},
 	"SetBridges": func(_ *priced, n int) replica.Command {
 		cmd := &replica.SetBridges{}
 		for _, name := range series(n/10, "b%03d") {

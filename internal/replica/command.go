@@ -147,6 +147,7 @@ type Subscription struct {
 	RetainAsPublished bool
 	Order             bool // send each message with its Position; only from level.Positions on
 	Sender            bool // send each message with its Sender; only from level.Senders on
+	Snapshot          bool // gets no unordered messages; needs Order, RetainHandling 0 and level.Unordered
 	RetainHandling    byte // 0: send retained messages; 1: only if the subscription is new; 2: do not
 }
 

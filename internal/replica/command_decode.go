@@ -271,6 +271,10 @@ func (d *decoder) subscription() Subscription {
 		Order:             options&optionOrder != 0,
 		Sender:            options&optionSender != 0,
 	}
+	if options&optionSnapshot == optionSnapshot && s.Order && d.level >= level.Unordered {
+		s.Snapshot = true
+		s.RetainHandling = 0
+	}
 
 	d.check(!s.Order || d.level >= level.Positions, "positions are not supported at this machine level")
 	d.check(!s.Sender || d.level >= level.Senders, "senders are not supported at this machine level")

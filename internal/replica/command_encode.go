@@ -125,6 +125,9 @@ const (
 	optionRetainHandling
 	optionOrder  = optionRetainHandling << 2
 	optionSender = optionOrder << 1
+
+	// No bit is left, so a snapshot has the retain handling that MQTT does not use.
+	optionSnapshot = 3 * optionRetainHandling
 )
 
 // Append appends the header's encoding.
@@ -215,6 +218,7 @@ func (s *Subscription) append(dst []byte) []byte {
 		bit(s.NoLocal, optionNoLocal) |
 		bit(s.RetainAsPublished, optionRetainAsPublished) |
 		s.RetainHandling*optionRetainHandling |
+		bit(s.Snapshot, optionSnapshot) |
 		bit(s.Order, optionOrder) |
 		bit(s.Sender, optionSender)
 

@@ -187,6 +187,9 @@ func (d *stateDigest) session(s *session) {
 func (d *stateDigest) subscription(s subscriptionOptions) {
 	d.numbers(uint64(s.id), uint64(s.qos))
 	d.bits(s.noLocal, s.retainAsPublished, s.order, s.sender)
+	if s.snapshot { // the digests of released levels stay the same
+		d.bits(true)
+	}
 }
 
 func (d *stateDigest) queue(q *queue) {

@@ -16,6 +16,7 @@ type subscriptionOptions struct {
 	retainAsPublished bool
 	order             bool
 	sender            bool
+	snapshot          bool
 }
 
 // options returns the options of the subscription with the given subscription identifier.
@@ -27,6 +28,7 @@ func (s *Subscription) options(id uint32) subscriptionOptions {
 		retainAsPublished: s.RetainAsPublished,
 		order:             s.Order,
 		sender:            s.Sender,
+		snapshot:          s.Snapshot,
 	}
 }
 
@@ -39,6 +41,7 @@ func (o *subscriptionOptions) on(filter string) Subscription {
 		RetainAsPublished: o.retainAsPublished,
 		Order:             o.order,
 		Sender:            o.sender,
+		Snapshot:          o.snapshot,
 	}
 }
 

@@ -65,7 +65,7 @@ func TestEveryFieldOfAClientsCommandIsClassified(t *testing.T) {
 		{Instructions{}, "If Timer Until More", "", "Once Quiet Certify Bid"},
 		{Timer{}, "", "", "Name Cancel Delay Address NormalUser"},
 		{Subscribe{}, "Connection Subscriptions Queues", "", "ID From Lease"},
-		{Subscription{}, "Filter", "", "QoS NoLocal RetainAsPublished Order Sender RetainHandling"},
+		{Subscription{}, "Filter", "", "QoS NoLocal RetainAsPublished Order Sender Snapshot RetainHandling"},
 		{QueueTerms{}, "", "", "Settings Window Details AnyFilter"},
 		{Lease{}, "", "", "Length Fixed Key Hasty"},
 		{SteerWorker{}, "Connection Filter Rejoin", "", ""},

@@ -118,7 +118,7 @@ func (u *Unordered) Overlaps(filter string) bool {
 	return slices.ContainsFunc(u.filters, func(listed string) bool { return topic.Overlaps(listed, filter) })
 }
 
-// Unordered returns the list of unordered topics. The pointer changes only when the list is set, which
+// Unordered returns the list of unordered topics. The pointer changes only with the filters, which
 // has an effect of the kind Changed.
 func (m *Machine) Unordered() *Unordered { return m.keyValues.unordered }
 
@@ -141,7 +141,10 @@ func (m *Machine) putUnordered(e *KeyValue, condition uint64, res *Result) Outco
 		return Full
 	}
 
-	m.keyValues.unordered = list
+	// A new pointer makes every node index its subscriptions again.
+	if !slices.Equal(list.Filters(), m.Unordered().Filters()) {
+		m.keyValues.unordered = list
+	}
 	if !list.Empty() {
 		m.keyValues.put(e, &m.limits)
 		res.Effects = append(res.Effects, Effect{Kind: Changed, KeyValue: e})

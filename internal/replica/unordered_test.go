@@ -62,6 +62,30 @@ func TestUnorderedListCannotBePlantedBeforeItsLevel(t *testing.T) {
 	}
 }
 
+func TestUnorderedListStaysIfItIsSetAgain(t *testing.T) {
+	p := newPriced(t)
+	list, _ := replica.NewUnordered("a", "b")
+	p.must(0, list.Put())
+	before := p.Unordered()
+	p.must(0, list.Put())
+	if p.Unordered() != before {
+		t.Error("nodes would take the list for a new one")
+	}
+}
+
+func TestSnapshotOptionIsStoredFromItsLevel(t *testing.T) {
+	for at, want := range map[int]bool{level.Bounds: false, level.Unordered: true} {
+		r := withFewEntries(t, at)
+		conn := r.apply(0, &replica.Connect{Connection: 1, ClientID: "c", Expiry: 60}).Effects[0].Conn
+		snapshot := replica.Subscription{Filter: "t", Order: true, Snapshot: true}
+		r.apply(0, &replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{snapshot}})
+
+		if got, _, found := r.LiveSubscription("c", conn, "t"); found != want || found && got != snapshot {
+			t.Errorf("level %d has stored %+v", at, got)
+		}
+	}
+}
+
 func TestUnorderedListMatchesAndOverlaps(t *testing.T) {
 	list, err := replica.NewUnordered("+/+/pose", "board/#")
 	if err != nil {
