@@ -36,7 +36,7 @@ func TestEveryNumberHasAMetric(t *testing.T) {
 		}
 		for _, field := range numbers(t, of, "") {
 			if !named[field] {
-				t.Errorf("%v.%s has no metric: add it to table.go or table_labelled.go", of, field)
+				t.Errorf("%v.%s has no metric: add it to a file table_*.go", of, field)
 			}
 		}
 	}

@@ -34,7 +34,7 @@ import (
 )
 
 // Status is the body of /status. Every number in it or in one of its parts needs a metric in
-// table.go or table_labelled.go; a test checks that.
+// a file table_*.go; a test checks that.
 type Status struct {
 	Version string              `json:"version"`
 	Member  int                 `json:"member"` // this node's number, also if it is a follower

@@ -1,0 +1,161 @@
+package status
+
+// machineMetrics describe the replicated state.
+var machineMetrics = []metric{
+	{"Node.Machine.Connections", "machine_connections", "Clients connected to any node."},
+	{"Node.Machine.Retained", "machine_retained_messages", "Retained messages."},
+	{"Node.Machine.RetainedBytes", "machine_retained_bytes", "Size of the retained messages, plus 256 bytes for each."},
+	{
+		"Node.Machine.SessionBytes",
+		"machine_session_bytes",
+		"Size of the wills, plus 256 bytes for each, and of the parts of client ids that exceed 256 bytes.",
+	},
+	{"Node.Machine.Sessions", "machine_sessions", "Persistent sessions, which outlive their connection."},
+	{
+		"Node.Machine.Subscriptions",
+		"machine_subscriptions",
+		"Subscriptions of persistent sessions, and shared subscriptions.",
+	},
+	{
+		"Node.Machine.Groups",
+		"machine_groups",
+		"Groups of shared subscriptions; each counts once, however many clients are in it.",
+	},
+	{
+		"Node.Machine.Queued",
+		"machine_queued_deliveries",
+		"Deliveries at QoS 1 and 2 in the replicated state that are queued or not yet acknowledged.",
+	},
+	{
+		"Node.Machine.QueuedBytes",
+		"machine_queued_bytes",
+		"Size of the queued or unacknowledged deliveries and their messages; each message counts once.",
+	},
+	{"Node.Machine.Bans", "machine_bans", "Bans in force."},
+	{
+		"Node.Machine.Entries",
+		"machine_entries",
+		"Entries that operators have stored in the replicated state, such as users of the cluster.",
+	},
+	{
+		"Node.Machine.EntryBytes",
+		"machine_entry_bytes",
+		"Size of the names and values of the entries that operators have stored.",
+	},
+	{"Node.Machine.PermanentEntries", "machine_permanent_entries", "Entries that cannot be removed, such as erasures."},
+	{"Node.Machine.PermanentEntryBytes", "machine_permanent_entry_bytes", "Size of the permanent entries."},
+	{"Node.Machine.RetainedRefused", "machine_retained_refused_total", "Messages not retained because of a limit."},
+	{
+		"Node.Machine.ConnectsRefused",
+		"machine_connects_refused_total",
+		"Connections refused because of a limit of the cluster.",
+	},
+	{
+		"Node.Machine.SubscriptionsRefused",
+		"machine_subscriptions_refused_total",
+		"Subscriptions refused because of a limit of the cluster.",
+	},
+	{"Node.Machine.QueueRefused", "machine_queue_refused_total", "Deliveries not queued because of a limit."},
+	{
+		"Node.Machine.QueueExpired",
+		"machine_queue_expired_total",
+		"Deliveries that expired before they were first sent.",
+	},
+	{
+		"Node.Machine.SharedLost",
+		"machine_shared_lost_total",
+		"Messages of shared subscriptions that no subscriber could take.",
+	},
+	{
+		"Node.Machine.SharedDiverted",
+		"machine_shared_diverted_total",
+		"Messages of foxmq-by-client and foxmq-by-topic groups that went to another subscriber, since theirs was full.",
+	},
+	{"Node.Machine.BansRefused", "machine_bans_refused_total", "Bans refused because of the limit on bans."},
+	{
+		"Node.Machine.EntriesRefused",
+		"machine_entries_refused_total",
+		"Changes of entries, such as users of the cluster, refused because of a limit.",
+	},
+	{"Node.Machine.WorkQueues", "machine_work_queues", "Queues ($queue)."},
+	{
+		"Node.Machine.WorkMessages",
+		"machine_work_messages",
+		"Messages in queues, waiting or in flight, without dead letters.",
+	},
+	{"Node.Machine.WorkDead", "machine_work_dead_letters", "Dead letters of all queues."},
+	{"Node.Machine.WorkRefusing", "machine_work_queues_refusing", "Queues that are full and refuse publishers."},
+	{"Node.Machine.WorkDone", "machine_work_done_total", "Messages of queues that a subscriber has finished."},
+	{"Node.Machine.WorkFailures", "machine_work_failures_total", "Failed attempts to deliver a message of a queue."},
+	{
+		"Node.Machine.WorkDropped",
+		"machine_work_dropped_total",
+		"Messages and dead letters dropped because a queue was full.",
+	},
+	{"Node.Machine.Direct", "machine_direct_total", "Messages to one client ($to) that were accepted."},
+	{
+		"Node.Machine.DirectUnknown",
+		"machine_direct_unknown_total",
+		"Messages to one client ($to) where that client does not exist.",
+	},
+	{
+		"Node.Machine.DirectDiscarded",
+		"machine_direct_discarded_total",
+		"Messages to one client ($to) discarded because another user resumed its session.",
+	},
+	{"Node.Machine.OnceIDs", "machine_once_ids", "IDs of messages (foxmq-once) that are remembered."},
+	{
+		"Node.Machine.OnceRefused",
+		"machine_once_refused_total",
+		"Messages refused because there was no room to remember their ID.",
+	},
+	{
+		"Node.Machine.ConditionsFailed",
+		"machine_conditions_failed_total",
+		"Messages and wills not published because a condition did not hold.",
+	},
+	{"Node.Machine.ClaimsHeld", "machine_claims_held", "Names that have a holder."},
+	{"Node.Machine.ClaimsWaiting", "machine_claims_waiting", "Places in line behind a holder or a vacant name."},
+	{"Node.Machine.ClaimsVacant", "machine_claims_vacant", "Names that wait for the end of their last holder's lease."},
+	{"Node.Machine.ClaimsGranted", "machine_claims_granted_total", "Claims that were granted."},
+	{
+		"Node.Machine.ClaimsLost",
+		"machine_claims_lost_total",
+		"Claims that their holder did not release, and that ended with their lease.",
+	},
+	{
+		"Node.Machine.ClaimsRefused",
+		"machine_claims_refused_total",
+		"Claims refused because of a limit, a share or a quota.",
+	},
+	{"Node.Machine.Timers", "machine_timers", "Delayed messages that wait."},
+	{"Node.Machine.TimerBytes", "machine_timer_bytes", "Size of the delayed messages that wait."},
+	{"Node.Machine.TimersFired", "machine_timers_fired_total", "Delayed messages that were published."},
+	{
+		"Node.Machine.TimersCancelled",
+		"machine_timers_cancelled_total",
+		"Timers that a client or an operator has cancelled.",
+	},
+	{
+		"Node.Machine.TimersRefused",
+		"machine_timers_refused_total",
+		"Timers refused because of a limit, a share or a quota.",
+	},
+	{"Node.Machine.Applied", "machine_applied_total", "Transactions that took effect."},
+	{
+		"Node.Machine.Repeated",
+		"machine_repeated_total",
+		"Publishes ignored as repeats because their packet identifier was still in use.",
+	},
+	{
+		"Node.Machine.Stale",
+		"machine_stale_total",
+		"Transactions ignored because their connection had ended or been taken over.",
+	},
+	{"Node.Machine.Invalid", "machine_invalid_total", "Transactions ignored because they could not be decoded."},
+	{
+		"Node.Machine.Ignored",
+		"machine_ignored_total",
+		"Transactions ignored because they were repeated or out of sequence; their node resubmits missing ones.",
+	},
+}

@@ -1,0 +1,150 @@
+package status
+
+// nodeMetrics describe the process and its part in the cluster.
+var nodeMetrics = []metric{
+	{"Member", "member", "Number of this node in the address book; from 256 for a follower."},
+	{"Ready", "ready", "Whether the node is ready to serve clients (1) or not (0)."},
+	{"Alone", "alone", "Whether the node has no address book and no follower (1), and so is not in a cluster."},
+	{"Memory.Heap", "memory_heap_bytes", "Size of the objects on the heap, including garbage."},
+	{
+		"Memory.Resident",
+		"memory_resident_bytes",
+		"Resident memory of the process; -1 if the system does not report it.",
+	},
+	{"Memory.Limit", "memory_limit_bytes", "Memory that the node may use; 0 if it knows of no limit."},
+	{"Memory.Used", "memory_used_bytes", "Use of that memory, including the room for garbage and checkpoints."},
+	{"Memory.Refusing", "memory_refusing", "Whether the node refuses clients for lack of memory (1) or not (0)."},
+	{"Memory.Needed", "memory_needed_bytes", "Memory that the node needs to match the others; 0 if it has enough."},
+
+	{"Node.Members", "node_members", "Nodes in the address book."},
+	{"Node.Connected", "node_peers_connected", "Other members to which this node is connected."},
+	{"Node.Quorum", "node_quorum", "Whether the node has a quorum (1), so that new messages can be ordered."},
+	{"Node.Round", "node_round", "Consensus round that the node is deciding."},
+	{"Node.Index", "node_applied_index", "Index of the last applied transaction."},
+	{"Node.Stream.Index", "node_stream_index", "Last stream index that the hash of the stream covers."},
+	{"Node.Own", "node_own_sequence", "Sequence number of the last event that this node created."},
+	{
+		"Node.Unordered",
+		"node_unordered_bytes",
+		"Size of the transactions in events that this node has and that are not ordered yet.",
+	},
+	{"Node.Waiting", "node_waiting_events", "Received events that wait for a parent event or for a later round."},
+	{"Node.Missing", "node_missing_events", "Events that this node lacks and has requested from peers."},
+	{"Node.PoolCount", "node_pool_transactions", "Transactions submitted here and not applied yet."},
+	{
+		"Node.PoolBytes",
+		"node_pool_bytes",
+		"Size of the transactions submitted here and not applied yet, plus 256 bytes for each.",
+	},
+	{"Node.BacklogBytes", "node_backlog_bytes", "Size of the transactions that are ordered but not applied yet."},
+	{
+		"Node.OrderLatency",
+		"order_latency_seconds",
+		"Time from the submission of a transaction on this node until it was applied here.",
+	},
+	{
+		"Node.OverBudget",
+		"node_over_budget_total",
+		"Events of this node that exceeded its budget of work; their transactions are submitted again.",
+	},
+	{
+		"Node.StaleEvents",
+		"node_stale_events_total",
+		"Events of this node that came too late to be ordered; their transactions are submitted again.",
+	},
+	{"Node.BadSignatures", "node_bad_signatures_total", "Events and votes refused because of a bad signature."},
+	{
+		"Node.Dropped",
+		"node_dropped_events_total",
+		"Events refused or dropped because of a limit or a second signature.",
+	},
+
+	{"Node.Disputes", "node_disputes_total", "Votes in which members disagreed about the replicated state."},
+	{
+		"Node.Double",
+		"node_double_event",
+		"Sequence number of an event that another process signed with this node's key; 0 if there is none.",
+	},
+	{
+		"Node.Deaths",
+		"node_own_deaths_total",
+		"How often the other members declared this node dead, and ended its clients' connections.",
+	},
+	{
+		"Node.Catchup",
+		"node_catchup_percent",
+		"Percentage fetched of the checkpoint or log with which the node catches up; 100 if none is being fetched.",
+	},
+
+	{"Node.Machine.Followers", "machine_followers", "Followers that have joined, and have not been removed."},
+	{"Node.Machine.FollowersStarted", "machine_followers_alive", "Followers that have started, and not died since."},
+	{"Node.Machine.FollowerConnections", "machine_follower_connections", "Clients that are connected to followers."},
+	{"Node.Machine.FollowerDeaths", "machine_follower_deaths_total", "How often a follower was declared dead."},
+	{"Node.Batches.Applied", "batches_applied_total", "Batches of followers' transactions that were applied."},
+	{"Node.Batches.Skipped", "batches_skipped_total", "Batches over their follower's budget; they are sent again."},
+	{"Node.Batches.Ignored", "batches_ignored_total", "Batches that were repeated, out of order, or of an old start."},
+	{"Node.Batches.Forged", "batches_forged_total", "Batches that were ordered, but that no follower had signed."},
+	{"Node.Following.Number", "following_number", "Number of this follower; absent on a member."},
+	{"Node.Following.Started", "following_started", "Whether the cluster has ordered this follower's start (1)."},
+	{"Node.Following.Feeder", "following_feeder", "Member that sends this follower its events; -1 if it has none."},
+
+	{"Node.Gap.Left", "node_gap", "Records of a checkpoint, or else transactions, that are left to catch up."},
+	{"Node.Gap.Lag", "node_lag_seconds", "How far the node is behind the others, up to about the node timeout."},
+	{"Node.Unread", "node_unread_messages", "Messages of peers that wait for the consensus loop."},
+	{"Node.WindowFull", "node_window_full_seconds_total", "Time that transactions waited for room in the send window."},
+	{"Node.Pause", "node_pause_seconds", "Time that the node last kept between its events for a slow peer."},
+	{"Node.RoundRobin", "node_round_robin", "1 if the node saves processor time by making events in round robin."},
+	{"Load.Pause", "node_average_pause_seconds", "Average of that pause over the last 5 s; 0 in an idle cluster."},
+	{"Load.CatchUp.Percent", "catchup_done_percent", "Progress by gossip, log or checkpoint; absent once caught up."},
+	{"Load.CatchUp.Seconds", "catchup_left_seconds", "Time until this step of catching up ends; absent if unknown."},
+	{"Load.CatchUp.Stuck", "catchup_stuck", "Whether the node is catching up, but has not gained for 10 s."},
+	{"Load.Processor.Cores", "processor_cores", "Cores that the process may use at once."},
+	{"Load.Processor.Seconds", "processor_seconds_total", "Processor time of the process."},
+	{"Load.Processor.Used", "processor_used_cores", "Cores in use, on average over the last 5 s."},
+	{
+		"Load.Processor.Queued", "processor_queued_threads",
+		"Threads that wait for a core, on average over the last 5 s.",
+	},
+	{"Load.Processor.Stopped", "processor_stopped_ratio", "Part of the last 5 s in which the process could not run."},
+
+	{
+		"Node.Epoch",
+		"node_epoch",
+		"How often the cluster has gone through recovery, for example after nodes were restored from old copies.",
+	},
+	{"Node.List.Number", "members_list", "Number of the current list of members; the first list is 1."},
+	{
+		"Node.List.Behind",
+		"members_not_switched",
+		"Members that are not yet known to have switched to the current list of members.",
+	},
+	{
+		"Node.List.Approvals",
+		"members_approvals",
+		"Members that have approved the next list of members; with several proposals, the highest count.",
+	},
+	{
+		"Node.List.Learning",
+		"members_catching_up",
+		"New members in the proposed list that have not caught up or are not running.",
+	},
+	{
+		"Node.Level.Level",
+		"node_level",
+		"Machine level: the version of the replicated state machine's rules. It is the same on all nodes, unless one lags.",
+	},
+	{"Node.Level.Speaks", "node_level_spoken", "Highest machine level that this program supports."},
+	{"Node.Level.Next", "node_level_next", "Higher machine level that all members support; 0 if there is none."},
+	{
+		"Node.Level.RisesIn",
+		"node_level_rise_seconds",
+		"Time until the cluster can be raised to the next machine level.",
+	},
+	{"Node.Level.Held", "node_level_held", "Whether this node prevents the machine level from being raised."},
+
+	{
+		"Node.ClockAhead",
+		"clock_offset_seconds",
+		"How far the system's clock is ahead of the median of all members' clocks.",
+	},
+}
