@@ -48,6 +48,13 @@ func newUnorderedSet() *cobra.Command {
 		if err != nil {
 			return err
 		}
+
+		for _, filter := range list.Removed {
+			cmd.PrintErrf("Removed %q from the list.\n", filter)
+		}
+		if len(filters) == 0 {
+			cmd.PrintErrln("No filter was given. If you meant #, put it in quotes: foxmq unordered set '#'")
+		}
 		return writeUnordered(cmd, &list)
 	})
 }

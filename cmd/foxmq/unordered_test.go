@@ -6,8 +6,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/foxmq/foxmq"
+	"github.com/foxmq/foxmq/foxmqtest"
+	"github.com/foxmq/foxmq/internal/trace"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
@@ -26,7 +29,52 @@ func TestUnorderedSetReplacesTheListAndWarns(t *testing.T) {
 	o.expect("fleet/+/pose\nboard/#\n", "unordered", "list")
 	o.expect(`unordered topic  "board/#"`, "members", "changed-by", "0")
 	o.expect("Sparkplug is always ordered", "unordered", "set", "spBv1.0/#")
-	o.expect("all topics are ordered", "unordered", "set")
+}
+
+func TestUnorderedSetNamesWhatItRemoves(t *testing.T) {
+	o := newOperator(t)
+	o.run("unordered", "set", "a", "b/#")
+	o.expect("Removed \"a\" from the list.\nb/#\n", "unordered", "set", "b/#")
+	o.expect(`Removed "b/#" from the list.
+No filter was given. If you meant #, put it in quotes: foxmq unordered set '#'
+The list is empty: all topics are ordered.
+`, "unordered", "set")
+}
+
+func TestUnorderedSetWarnsOfABridge(t *testing.T) {
+	remote := foxmqtest.Start(t, 1)
+	o := newWarnedOperator(t, map[string]string{"bridges.toml": `[[bridge]]
+		name = "up"
+		out = [{ filter = "a/b" }]
+		in = [{ from = "c/#" }]
+		mqtt.url = "mqtt://` + remote.Addr(0) + `"`})
+	o.startNode()
+	o.run("bridge", "apply", "bridges.toml")
+
+	for filter, want := range map[string]bool{"a/#": true, "c/#": false} {
+		if said := o.run("unordered", "set", filter); strings.Contains(said, `bridge "up" takes`) != want {
+			t.Errorf("for %s, want a warning: %t; got %s", filter, want, said)
+		}
+	}
+}
+
+func TestTraceShowsAnUnorderedMessage(t *testing.T) {
+	steps := []trace.Step{
+		{Kind: trace.Received},
+		{Kind: trace.Bypassed, At: time.Millisecond},
+		{Kind: trace.Arrived, At: 3 * time.Millisecond, Node: 1},
+		{Kind: trace.Written, At: 6 * time.Millisecond, Node: 1, ClientID: "sub"},
+	}
+	for taken, want := range map[int]string{
+		2: "written to no client so far",
+		4: `6.000 ms to "sub": checks 1.000, network 2.000, delivery 3.000`,
+	} {
+		var out strings.Builder
+		kit.Must(t, printSteps(&out, &trace.Message{Unordered: true, Steps: steps[:taken]}))
+		if !strings.Contains(out.String(), ", unordered\n") || !strings.Contains(out.String(), want) {
+			t.Errorf("want %q: %s", want, &out)
+		}
+	}
 }
 
 func TestUnorderedListSurvivesARestart(t *testing.T) {

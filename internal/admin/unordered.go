@@ -26,6 +26,7 @@ type UnorderedChange struct {
 // UnorderedList is the answer of /v1/unordered.
 type UnorderedList struct {
 	Filters  []string `json:"filters" jsonschema:"messages at QoS 0 on these topics may bypass the ordered stream"`
+	Removed  []string `json:"removed,omitempty" jsonschema:"after a change, the filters that the list no longer has"`
 	Warnings []string `json:"warnings" jsonschema:"which of them stay ordered; after a change, also what they give up, and which nodes they miss"`
 }
 
@@ -57,6 +58,7 @@ func (s *Server) setUnordered(ctx context.Context, in *unorderedChange) (Unorder
 	}
 	addLogField(ctx, "filters", fmt.Sprintf("%q", list.Filters()))
 
+	before := s.cfg.Host.Unordered().Filters()
 	var unreachable []string
 	err = orderChange(ctx, func(ctx context.Context) (err error) {
 		unreachable, err = Unordered{s.cfg.Host, s.cfg.Broker, s.cfg.Routes}.Set(ctx, list)
@@ -67,6 +69,7 @@ func (s *Server) setUnordered(ctx context.Context, in *unorderedChange) (Unorder
 	}
 
 	answer, err := s.listUnordered(ctx, nil)
+	answer.Removed = slices.DeleteFunc(before, func(old string) bool { return slices.Contains(in.Body.Filters, old) })
 	answer.Warnings = append(answer.Warnings, unreachable...)
 	if !list.Empty() {
 		answer.Warnings = slices.Insert(answer.Warnings, 0,
@@ -98,22 +101,18 @@ func (s *Server) staysOrdered(list *replica.Unordered) ([]string, error) {
 
 // takersOf returns the bridges and queues whose filters overlap the list.
 func (s *Server) takersOf(list *replica.Unordered) (takers []loss.Owner, err error) {
-	var bridges []replica.Bridge
-	var queues []replica.QueueView
-	err = s.cfg.Host.Do(func(m *replica.Machine) {
-		bridges = m.Bridges().All
-		queues = m.ViewWorkQueues()
-	})
+	var consumers []replica.StreamConsumer
+	err = s.cfg.Host.Do(func(m *replica.Machine) { consumers = m.StreamConsumers() })
 
-	for i := range bridges {
-		if slices.ContainsFunc(bridges[i].Filters, list.Overlaps) {
-			takers = append(takers, loss.Owner{Kind: loss.Bridge, Name: bridges[i].Name})
+	for _, consumer := range consumers {
+		if !slices.ContainsFunc(consumer.Filters, list.Overlaps) {
+			continue
 		}
-	}
-	for i := range queues {
-		if list.Overlaps(queues[i].Filter) {
-			takers = append(takers, loss.Owner{Kind: loss.Queue, Name: queues[i].Name})
+		taker := loss.Owner{Kind: loss.Queue, Name: consumer.Name}
+		if consumer.Bridge {
+			taker.Kind = loss.Bridge
 		}
+		takers = append(takers, taker)
 	}
 	return takers, err
 }

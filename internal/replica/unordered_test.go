@@ -76,9 +76,9 @@ func TestUnorderedListStaysIfItIsSetAgain(t *testing.T) {
 func TestSnapshotOptionIsStoredFromItsLevel(t *testing.T) {
 	for at, want := range map[int]bool{level.Bounds: false, level.Unordered: true} {
 		r := withFewEntries(t, at)
-		conn := r.apply(0, &replica.Connect{Connection: 1, ClientID: "c", Expiry: 60}).Effects[0].Conn
+		conn := r.apply(0, &replica.Connect{Connection: 3, ClientID: "c", Expiry: 60}).Effects[0].Conn
 		snapshot := replica.Subscription{Filter: "t", Order: true, Snapshot: true}
-		r.apply(0, &replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{snapshot}})
+		r.apply(0, &replica.Subscribe{Connection: 3, Subscriptions: []replica.Subscription{snapshot}})
 
 		if got, _, found := r.LiveSubscription("c", conn, "t"); found != want || found && got != snapshot {
 			t.Errorf("level %d has stored %+v", at, got)

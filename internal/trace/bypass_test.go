@@ -73,3 +73,18 @@ func TestArrivalsAreToldApartByTheirTags(t *testing.T) {
 		}
 	})
 }
+
+// Both reports are made at the same moment, so the true shift is 0 whatever the clocks show.
+func TestUnorderedMessageNeverArrivesBeforeItLeaves(t *testing.T) {
+	const left, arrived = -10 * time.Millisecond, -9 * time.Millisecond
+	for _, ahead := range []time.Duration{0, 5 * time.Millisecond, -5 * time.Millisecond, time.Hour, -time.Hour} {
+		c := &clocks{within: 20 * time.Millisecond, flights: map[[2]*report][]flight{}}
+		origin := &part{Steps: []Step{{Kind: Bypassed, At: left}}, of: &report{}}
+		receiver := &part{Steps: []Step{{Kind: Arrived, At: arrived}}, of: &report{Now: int64(ahead), node: 1}}
+
+		shift, uncertainty := c.shiftBypassed(receiver, origin)
+		if arrived+shift < left || shift.Abs() > min(uncertainty, c.within) || ahead == 0 && shift != 0 {
+			t.Errorf("a clock that is %v ahead is shifted by %v ±%v", ahead, shift, uncertainty)
+		}
+	}
+}

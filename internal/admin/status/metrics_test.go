@@ -46,6 +46,7 @@ func TestEveryNumberHasAMetric(t *testing.T) {
 	demand(reflect.TypeFor[sources.Status](), sourceMetrics, "")
 	demand(reflect.TypeFor[bridge.Status](), bridgeMetrics, "")
 	demand(reflect.TypeFor[loss.Total](), lossMetrics, "")
+	demand(reflect.TypeFor[fallbackCount](), fallbackMetrics, "")
 }
 
 // numbers returns the paths of the numeric fields of a struct.
@@ -63,7 +64,7 @@ func numbers(t *testing.T, of reflect.Type, path string) (all []string) {
 			all = append(all, path)
 		case is == reflect.TypeFor[Configuration](), is == reflect.TypeFor[Trust](): // counted as problems
 		case path == "Unordered.Fallbacks": // see fallbackMetrics
-		case path == "Unordered.Queues", path == "Unordered.Bridges": // parts of two of those, by name
+		case path == "Unordered.Queues", path == "Unordered.Bridges": // summed there, since clients name queues
 		case is.Kind() == reflect.Struct:
 			all = append(all, numbers(t, is, path+".")...)
 		case is.Kind() == reflect.String:
