@@ -1,0 +1,217 @@
+// The package's API. All times are in milliseconds.
+
+/** Resolves once a node with a quorum has let the client in. Servers are `host:port`, `mqtt://…` or `mqtts://…`. */
+export function connect(servers: string | readonly string[], options?: ConnectOptions): Promise<Client>
+
+export type Payload = string | Uint8Array
+export type Properties = Record<string, string | string[]>
+
+export interface WaitOptions {
+  /** 30,000 unless the call says otherwise. `Infinity` waits without a limit. */
+  timeout?: number
+  signal?: AbortSignal
+}
+
+export interface ConnectOptions extends WaitOptions {
+  /** By default, the first node assigns one. No two processes may share one. */
+  clientId?: string
+  username?: string
+  /** A function is asked before each connection. */
+  password?: Payload | (() => Payload | Promise<Payload>)
+  /** Turns on TLS for all servers. `true` trusts the authorities of Node.js. */
+  tls?: boolean | TlsOptions
+  /** Published whenever the connection ends without `close`, also in a failover. */
+  will?: { topic: string, payload: Payload, retain?: boolean }
+  /** 5,000 by default; rounded up to seconds. The client leaves a node that is silent for 1.5 times as long. */
+  keepAlive?: number
+  /** Called for each connection that begins, ends or cannot be made. */
+  onStatus?: (status: Status) => void
+  /** Gets the errors that no call can throw, such as those of jobs. By default they go to standard error. */
+  onError?: (error: unknown) => void
+}
+
+/** Certificates and keys are contents in PEM, not paths. */
+export interface TlsOptions {
+  ca?: Payload | Payload[]
+  cert?: Payload
+  key?: Payload
+  passphrase?: string
+  /** The name that the certificate must have, if it is not the server's host. */
+  servername?: string
+}
+
+export interface Status {
+  connected: boolean
+  server: string
+  error?: FoxMQError
+}
+
+export interface Writer {
+  /** Resolves when the cluster has ordered the message. The version is missing at QoS 0. */
+  publish(topic: string, payload: Payload, options?: PublishOptions): Promise<{ version?: string }>
+  /** Retains the payload if the topic has no value, and resolves to whether it did. */
+  first(topic: string, payload: Payload, options?: Omit<PublishOptions, 'retain' | 'qos'>): Promise<boolean>
+  /** Reads up to 16 topics, and retains what `change` returns unless one has changed. Otherwise it begins again. */
+  transact(topics: readonly string[], change: Transaction, options?: WaitOptions): Promise<Writes>
+}
+
+export interface Client extends Writer {
+  readonly clientId: string
+  /** The present server; undefined between connections. */
+  readonly server: string | undefined
+  /** Resolves when the client has ended: to the cause, unless that was `close`. */
+  readonly closed: Promise<FoxMQError | undefined>
+
+  get(topic: string, options?: WaitOptions): Promise<Message | undefined>
+  /** Resolves to the retained messages at one moment, by topic, oldest first. */
+  list(filter: string, options?: WaitOptions): Promise<Map<string, Message>>
+  /** Yields the retained messages, and then the new ones. The signal also ends the subscription. */
+  subscribe(filter: string, options?: SubscribeOptions): Promise<Stream<Message>>
+  /** Resolves when `values` is complete. The signal also ends the watch. */
+  watch(filter: string, options?: WaitOptions): Promise<Watch>
+  /** Retains a value for as long as this client is connected. */
+  own(topic: string, payload: Payload, options?: WaitOptions): Promise<Owned>
+  /** Waits in line, by default without a limit. After a loss, another call resumes the claim ahead of the line. */
+  claim(name: string, options?: ClaimOptions): Promise<Claim>
+  /**
+   * Runs `lead` under the claim, and releases it. If the claim was lost meanwhile, it resumes and runs `lead` again.
+   * The signal also aborts `claim.signal`.
+   */
+  claim<T>(name: string, lead: (claim: Claim) => T | Promise<T>, options?: ClaimOptions): Promise<T>
+  /** Resolves when the worker has joined the queue. The signal also stops the worker. */
+  work(queue: string, handler: (job: Job) => unknown, options?: WorkOptions): Promise<Worker>
+  /** Gives running jobs and pending publishes time to finish, 5,000 by default, and then ends everything. */
+  close(options?: WaitOptions): Promise<void>
+}
+
+export interface PublishOptions extends WaitOptions {
+  retain?: boolean
+  /** 1 by default. A message at QoS 0 is neither confirmed nor sent again. */
+  qos?: 0 | 1
+  /** Conditions, such as a version or `absent`. */
+  if?: string | readonly string[]
+  /** Your own `foxmq-once` ID, instead of a random one. */
+  once?: string
+  /** The message's lifetime; rounded up to seconds. */
+  expiry?: number
+  contentType?: string
+  responseTopic?: string
+  correlationData?: Payload
+  /** User properties, including instructions such as `foxmq-delay`. */
+  properties?: Properties
+}
+
+export interface Message {
+  readonly topic: string
+  /** A Buffer. */
+  readonly payload: Uint8Array
+  readonly text: string
+  json<T = unknown>(): T
+  readonly retain: boolean
+  /** For conditions. It is missing, and the index is 0, if the message was not ordered. */
+  readonly version: string | undefined
+  /** Index and number order any two messages. */
+  readonly index: number
+  readonly number: number
+  readonly sender: { user: string, client: string } | undefined
+  /** The lifetime that was left when the message was sent to this client. */
+  readonly expiry: number | undefined
+  readonly contentType: string | undefined
+  readonly responseTopic: string | undefined
+  readonly correlationData: Uint8Array | undefined
+  readonly properties: Properties
+}
+
+/** New values by topic. `null` deletes. */
+export type Writes = Record<string, Payload | null>
+export type Transaction = (values: Record<string, Message | undefined>) => Writes | void | Promise<Writes | void>
+
+export interface SubscribeOptions extends WaitOptions {
+  /** Called as soon as messages may be missing. By default, the client's `onError` is. */
+  onGap?: (error: FoxMQError) => void
+}
+
+/** Leaving a `for await` loop closes the stream. */
+export interface Stream<T> extends AsyncIterable<T> {
+  /** Waits for the next item, by default without a limit. A timeout leaves the stream open. */
+  next(options?: WaitOptions): Promise<IteratorResult<T, undefined>>
+  close(): void
+}
+
+/** `synced` says that the changes so far add up to a complete state. */
+export type Change =
+  | { type: 'put', topic: string, message: Message }
+  | { type: 'delete', topic: string, message?: undefined }
+  | { type: 'synced', topic?: undefined, message?: undefined }
+
+export interface Watch extends Stream<Change> {
+  /** The latest state, whether or not you read the changes. */
+  readonly values: ReadonlyMap<string, Message>
+  /** False from the end of a connection until the state has been read again. */
+  readonly synced: boolean
+}
+
+export interface Owned {
+  readonly topic: string
+  set(payload: Payload, options?: WaitOptions): Promise<void>
+  /** Deletes the value, unless another client has replaced it. */
+  release(options?: WaitOptions): Promise<void>
+}
+
+export interface ClaimOptions extends WaitOptions {
+  /** Called whenever the client has joined the line and must wait. */
+  onWaiting?: () => void
+}
+
+/** One term as the holder of a name. Its writes take effect only during that term. */
+export interface Claim extends Writer {
+  readonly name: string
+  readonly token: number
+  /** Turns false even while your code blocks the event loop. */
+  readonly held: boolean
+  /** Aborts when the claim is lost or released. */
+  readonly signal: AbortSignal
+  /** Resolves at the same moment, to the cause. */
+  readonly lost: Promise<FoxMQError>
+  release(options?: WaitOptions): Promise<void>
+}
+
+export interface WorkOptions extends WaitOptions {
+  /** Creates the queue, if necessary, to collect these topics. */
+  filter?: string
+  /** The settings of a queue that this call creates, in the server's units, such as `{ 'max-attempts': 3 }`. */
+  settings?: Record<string, number>
+  /** How many jobs the worker takes at a time; 1 by default. */
+  concurrency?: number
+  /** The ID of the worker's own connection; by default the option `clientId` of `connect`, if any, with `/work-N`. */
+  clientId?: string
+}
+
+export interface Job extends Message {
+  /** The counted failures plus one. */
+  readonly attempt: number
+  /** Aborts when the worker has ended, so that the job can no longer be acknowledged. */
+  readonly signal: AbortSignal
+}
+
+export interface Worker {
+  /** Takes no more jobs, and waits for the running ones, by default without a limit. */
+  stop(options?: WaitOptions): Promise<void>
+  /** Resolves when the worker has stopped, and rejects if it has failed. */
+  readonly done: Promise<void>
+}
+
+export type ErrorCode =
+  | 'refused' | 'conflict' | 'timeout' | 'aborted' | 'unknown' | 'claim-lost'
+  | 'overflow' | 'closed' | 'taken-over' | 'unsupported' | 'disconnected' | 'gap'
+
+/** A write that fails with any code but `unknown` has had no effect. */
+export class FoxMQError extends Error {
+  private constructor()
+  readonly code: ErrorCode
+  readonly server: string | undefined
+  /** The server's MQTT reason code. */
+  readonly reasonCode: number | undefined
+  /** The condition that did not hold. */
+  readonly condition: string | undefined
+}

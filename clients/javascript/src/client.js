@@ -1,0 +1,189 @@
+// The client puts the parts together. Its calls are described in index.d.ts.
+const check = require('./check')
+const { Claims } = require('./claims')
+const { Feeds, checkReadable } = require('./feeds')
+const { Link } = require('./link')
+const { Owned } = require('./owned')
+const { Publisher } = require('./publisher')
+const { Reader } = require('./reader')
+const { readSettings } = require('./settings')
+const { Subscription } = require('./subscription')
+const { Deferred, ignore } = require('./waiting')
+const { Watch } = require('./watch')
+const { Worker, insideHandler } = require('./worker')
+const { Writer } = require('./writer')
+
+/**
+ * @typedef {import('..').WaitOptions} WaitOptions
+ * @typedef {import('./errors').FoxMQError} FoxMQError
+ */
+
+const CLOSE_TIMEOUT = 5000
+
+/** @type {typeof import('..').connect} */
+const connect = async (servers, options = {}) => {
+  const link = new Link(readSettings(servers, options))
+  try {
+    await link.call('connect', options, (call) => {
+      link.start()
+      return call.wait(link.connected.promise)
+    })
+  } catch (error) {
+    link.close(link.errorAtServer('closed', 'the client has not connected'))
+    throw error
+  }
+  return new Client(link)
+}
+
+class Client extends Writer {
+  /** @param {Link} link */
+  constructor (link) {
+    const feeds = new Feeds(link)
+    super({ link, publisher: new Publisher(link), reader: new Reader(feeds) }, [])
+    this.link = link
+    this.feeds = feeds
+    this.claims = new Claims(this.parts)
+    this.clientId = link.clientId
+
+    /** @type {Map<string, Owned>} */
+    this.owned = new Map()
+    /** @type {Set<Worker>} */
+    this.workers = new Set()
+    this.workerCount = 0
+
+    /** @type {Deferred<FoxMQError | undefined>} */
+    this.ended = new Deferred()
+    this.closed = this.ended.promise
+
+    // This observer comes first, so that the client's own watches find its values in their new snapshots.
+    link.observers = new Set([
+      { up: () => this.owned.forEach((value) => value.restore()), closed: (error) => this.onClosed(error) },
+      ...link.observers
+    ])
+  }
+
+  get server () {
+    return this.link.connection?.server
+  }
+
+  /**
+   * @param {string} topic
+   * @param {WaitOptions} [options]
+   */
+  async get (topic, options) {
+    const [message] = (await this.list(check.topic(topic), options)).values()
+    return message
+  }
+
+  /**
+   * @param {string} filter
+   * @param {WaitOptions} options
+   */
+  async list (filter, options = {}) {
+    check.filter(filter)
+    check.options(options)
+    return this.link.call(`read "${filter}"`, options, (call) => this.parts.reader.read(call, [filter]))
+  }
+
+  /**
+   * @param {string} filter
+   * @param {import('..').SubscribeOptions} options
+   */
+  async subscribe (filter, options = {}) {
+    checkReadable(check.filter(filter), { state: false })
+    check.options(options, ['onGap'])
+    const { onGap = this.link.settings.onError } = options
+    check.callable(onGap, 'onGap')
+
+    const subscription = new Subscription(this.feeds, filter, onGap)
+    return subscription.open(subscription, options)
+  }
+
+  /**
+   * @param {string} filter
+   * @param {WaitOptions} options
+   */
+  async watch (filter, options = {}) {
+    checkReadable(check.filter(filter), { state: true })
+    check.options(options)
+
+    const watch = new Watch(this.feeds, filter)
+    return watch.open(watch, options)
+  }
+
+  /**
+   * @param {string} topic
+   * @param {import('..').Payload} payload
+   * @param {WaitOptions} [options]
+   */
+  async own (topic, payload, options) {
+    const known = this.owned.get(check.topic(topic))
+    const owned = known ?? new Owned(this.parts.publisher, topic, this.owned)
+    try {
+      await owned.set(payload, options)
+      return owned
+    } catch (error) {
+      if (!known) owned.release().catch(ignore) // the caller has no handle to do it
+      throw error
+    }
+  }
+
+  /**
+   * @template T
+   * @param {string} name
+   * @param {import('..').ClaimOptions | ((claim: import('..').Claim) => T | Promise<T>)} leadOrOptions
+   * @param {import('..').ClaimOptions} options
+   */
+  async claim (name, leadOrOptions = {}, options = {}) {
+    if (typeof leadOrOptions === 'function') return this.claims.run(name, leadOrOptions, options)
+    return this.claims.acquire(name, leadOrOptions)
+  }
+
+  /**
+   * @param {string} queue
+   * @param {(job: import('..').Job) => unknown} handler
+   * @param {import('..').WorkOptions} options
+   */
+  async work (queue, handler, options = {}) {
+    check.options(options, ['filter', 'settings', 'concurrency', 'clientId'])
+    if (this.link.error) throw this.link.error
+
+    this.workerCount++
+    const clientId = check.text(options.clientId ?? this.link.sideId(`work-${this.workerCount}`), 'clientId')
+    if (clientId === this.clientId) throw new TypeError("a worker's clientId must differ from the client's")
+
+    const worker = new Worker({ ...this.link.settings, servers: this.link.servers, clientId }, queue, handler, options)
+    this.workers.add(worker)
+    worker.done.catch(ignore).then(() => this.workers.delete(worker))
+    await worker.start(options)
+    return worker
+  }
+
+  /** @param {WaitOptions} options */
+  async close (options = {}) {
+    check.options(options)
+    const { timeout = CLOSE_TIMEOUT, signal } = options
+
+    const drained = this.link.call('close', { timeout, signal }, async (call) => {
+      for (const worker of this.workers) worker.beginStopping()
+      await call.wait(Promise.allSettled([...this.workers].map((worker) => worker.done)))
+      await call.wait(this.parts.publisher.flush())
+    })
+
+    // What has not finished by now gets an error of its own.
+    drained.catch(ignore).then(() => this.link.close(this.link.errorAtServer('closed', 'the client is closed')))
+    if (!insideHandler()) await this.closed
+  }
+
+  /** @param {FoxMQError} error */
+  async onClosed (error) {
+    const failure = error.code === 'closed' ? undefined : error
+    if (failure) this.link.report(failure)
+
+    const workersClosed = [...this.workers].map((worker) => worker.close(failure))
+    await Promise.all([this.link.socketsClosed(), ...workersClosed])
+    this.ended.resolve(failure)
+  }
+}
+
+module.exports = { connect }

@@ -1,0 +1,279 @@
+// One connection to one node, as the program's thread sees it. It never reconnects or sends anything again.
+const { MessageChannel, Worker } = require('node:worker_threads')
+const { encode, userProperty } = require('./codec')
+const { FoxMQError, refusal } = require('./errors')
+const { Fifo } = require('./fifo')
+const { Vitals } = require('./vitals')
+const { Deferred, after } = require('./waiting')
+
+/**
+ * @typedef {import('mqtt-packet').Packet} Packet
+ * @typedef {import('./thread').Report} Report
+ * @typedef {(error?: FoxMQError, answer?: Packet) => void} Answered is not called once the connection has ended
+ *
+ * @typedef {object} Observer
+ * @property {(connection: Connection) => void} [up]
+ * @property {(error: FoxMQError) => void} [down]
+ * @property {(packet: Packet) => void} [message]
+ * @property {() => void} [stalled] a probe is overdue
+ * @property {() => void} [dropped] messages were dropped, because the program has blocked
+ */
+
+const MAX_PACKET_ID = 65534 // the probe has the last one
+const MAX_REQUESTS = 32768
+const MAX_SUBSCRIPTION_ID = 268435455
+const PACKET_TOO_LARGE = 0x95
+
+/** @type {Worker | undefined} */
+let thread
+/** @type {Error | undefined} */
+let threadError
+
+/** @param {import('./thread').Dial} dial */
+function handToThread (dial) {
+  if (!thread) {
+    thread = new Worker(`${__dirname}/thread.js`, { execArgv: [] })
+    thread.unref() // only open connections keep the process alive
+    thread.on('error', (error) => {
+      thread = undefined
+      threadError = error
+    })
+  }
+  thread.postMessage(dial, [dial.port])
+}
+
+class Connection {
+  /**
+   * @param {import('./settings').Server} server
+   * @param {import('./settings').Settings & { password?: Buffer, patience: number }} settings
+   * @param {Observer} observer
+   */
+  constructor (server, settings, observer) {
+    this.server = server.name
+    this.observer = observer
+    this.vitals = new Vitals()
+
+    this.clientId = settings.clientId
+    this.level = 0
+    this.receiveMaximum = 0
+    this.maxPacketSize = Infinity
+    this.ready = false
+    this.stalled = false
+    /** The handshake was given up, so the node may still order the CONNECT. */
+    this.unanswered = false
+    /** @type {FoxMQError | undefined} */
+    this.error = undefined
+    /** @type {Deferred<FoxMQError>} */
+    this.ended = new Deferred()
+    /** @type {Deferred} */
+    this.socketClosed = new Deferred()
+
+    /** @type {Map<number, (answer?: Packet) => void>} */
+    this.requests = new Map()
+    /** @type {Fifo<() => void>} */
+    this.postponed = new Fifo()
+    /** @type {Set<Deferred>} */
+    this.unsubscribing = new Set()
+    this.packetId = 0
+    this.subscriptionId = 0
+
+    const { keepAlive, patience, jobs } = settings
+    const { port1, port2 } = new MessageChannel()
+    const connect = encodeConnect(settings)
+    handToThread({ port: port2, memory: this.vitals.memory, server, connect, keepAlive, patience, jobs: Boolean(jobs) })
+    this.port = port1
+    this.listen()
+  }
+
+  listen () {
+    this.port.on('message', (/** @type {{ reports: Report[], bytes: number }} */ { reports, bytes }) => {
+      this.vitals.addUnread(-bytes)
+      for (const report of reports) {
+        if (!this.error) this.onReport(report)
+      }
+    })
+    this.port.on('close', () => {
+      this.end(new FoxMQError('disconnected', `the network thread has failed: ${threadError}`, { server: this.server }))
+      this.socketClosed.resolve()
+    })
+  }
+
+  /** @param {Report} report */
+  onReport (report) {
+    switch (report.type) {
+      case 'ready':
+        this.ready = true
+        this.clientId = report.packet.properties?.assignedClientIdentifier ?? this.clientId
+        this.level = Number(userProperty(report.packet, 'foxmq-level'))
+        this.receiveMaximum = report.packet.properties?.receiveMaximum ?? MAX_REQUESTS
+        this.maxPacketSize = report.packet.properties?.maximumPacketSize ?? Infinity
+        this.observer.up?.(this)
+        break
+      case 'packet':
+        if (report.packet.cmd === 'publish') this.observer.message?.(report.packet)
+        else this.finishRequest(report.packet.messageId, report.packet)
+        break
+      case 'written':
+        this.finishRequest(report.id)
+        break
+      case 'stalled':
+        this.stalled = true
+        this.observer.stalled?.()
+        break
+      case 'recovered':
+        this.stalled = false
+        break
+      case 'dropped':
+        this.observer.dropped?.()
+        break
+      case 'end': {
+        const { code, text, reasonCode, unanswered = false } = report.ending
+        this.unanswered = unanswered
+        this.end(new FoxMQError(code, text, { server: this.server, reasonCode }))
+      }
+    }
+  }
+
+  /**
+   * Sends a packet, and reports its acknowledgement. A message at QoS 0 is done when it has been written.
+   * @param {string} action
+   * @param {Record<string, unknown>} packet
+   * @param {Answered} answered
+   */
+  request (action, packet, answered) {
+    if (this.requests.size >= MAX_REQUESTS) {
+      this.postponed.push(() => this.request(action, packet, answered))
+      return
+    }
+
+    do this.packetId = this.packetId % MAX_PACKET_ID + 1
+    while (this.requests.has(this.packetId))
+
+    const bytes = encode({ ...packet, messageId: this.packetId })
+    if (bytes.length > this.maxPacketSize) {
+      const text = `cannot ${action}: the packet has ${bytes.length} bytes, but --max-packet-size is ${this.maxPacketSize}`
+      queueMicrotask(() => answered(new FoxMQError('refused', text, { server: this.server, reasonCode: PACKET_TOO_LARGE })))
+      return
+    }
+
+    this.requests.set(this.packetId, (answer) => answered(answer && refusal(answer, action, this.server), answer))
+    this.write(bytes, packet.qos === 0 ? this.packetId : undefined)
+  }
+
+  /**
+   * @param {number} id
+   * @param {Packet} [answer]
+   */
+  finishRequest (id, answer) {
+    const finish = this.requests.get(id)
+    this.requests.delete(id)
+    while (this.postponed.size > 0 && this.requests.size < MAX_REQUESTS) this.postponed.shift()()
+    finish?.(answer)
+  }
+
+  /**
+   * Returns the identifier that the subscription's messages will have.
+   * @param {string} filter
+   * @param {{ properties: import('..').Properties, id?: number }} options with an id, it only changes that subscription
+   * @param {Answered} answered
+   */
+  subscribe (filter, { properties, id }, answered) {
+    this.subscriptionId = this.subscriptionId % MAX_SUBSCRIPTION_ID + 1
+    const subscriptionIdentifier = id ?? this.subscriptionId
+    const retainHandling = id ? 2 : 0
+
+    this.request(`subscribe to "${filter}"`, {
+      cmd: 'subscribe',
+      subscriptions: [{ topic: filter, qos: 1, rap: true, rh: retainHandling }],
+      properties: { subscriptionIdentifier, userProperties: properties }
+    }, answered)
+    return subscriptionIdentifier
+  }
+
+  /**
+   * Resolves when the subscription is gone, also if the connection ends first.
+   * @param {string} filter
+   */
+  async unsubscribe (filter) {
+    if (this.error) return
+
+    /** @type {Deferred} */
+    const gone = new Deferred()
+    this.unsubscribing.add(gone)
+    this.request(`unsubscribe from "${filter}"`, { cmd: 'unsubscribe', unsubscriptions: [filter] }, () => gone.resolve())
+    await gone.promise
+    this.unsubscribing.delete(gone)
+  }
+
+  /**
+   * @param {Packet} job
+   * @param {number} reasonCode
+   */
+  acknowledge ({ qos, messageId }, reasonCode) {
+    if (qos === 1) this.write(encode({ cmd: 'puback', messageId, reasonCode }))
+  }
+
+  /**
+   * @param {Uint8Array} bytes
+   * @param {number} [id] asks for a report when the bytes have been written
+   */
+  write (bytes, id) {
+    this.command({ type: 'write', bytes: new Uint8Array(bytes), id }) // a Buffer would take its whole pool along
+  }
+
+  /** @param {import('./thread').Command} command */
+  command (command) {
+    this.port.postMessage(command)
+  }
+
+  /**
+   * Ends the connection in good order. The observer hears of it first, because this passes claims on.
+   * @param {FoxMQError} error
+   */
+  disconnect (error, unstarted = false) {
+    this.end(error)
+    this.command({ type: 'disconnect', unstarted })
+  }
+
+  /**
+   * Stops using the connection, but leaves its socket open.
+   * @param {FoxMQError} error
+   */
+  abandon (error) {
+    this.end(error)
+    this.command({ type: 'abandon' })
+  }
+
+  /** @param {number} delay */
+  closeSocketAfter (delay) {
+    const cancel = after(delay, () => this.port.close())
+    this.socketClosed.promise.then(cancel)
+  }
+
+  /** @param {FoxMQError} error */
+  end (error) {
+    if (this.error) return
+    this.error = error
+    this.requests.clear()
+    for (const gone of this.unsubscribing) gone.resolve()
+    if (this.ready) this.observer.down?.(error)
+    this.ended.resolve(error)
+  }
+}
+
+/** @param {import('./settings').Settings & { password?: Buffer }} settings */
+function encodeConnect ({ clientId, username, password, keepAlive, will, jobs }) {
+  return encode({
+    cmd: 'connect',
+    protocolVersion: 5,
+    clean: true,
+    clientId,
+    username: username ?? (password && ''), // the codec sends no password without a name
+    password,
+    keepalive: keepAlive / 1000,
+    will,
+    properties: { receiveMaximum: jobs ?? 65535, userProperties: { 'foxmq-sender': '1' } }
+  })
+}
+
+module.exports = { Connection }

@@ -1,0 +1,4 @@
+const { connect } = require('./client')
+const { FoxMQError } = require('./errors')
+
+module.exports = { connect, FoxMQError }

@@ -1,0 +1,298 @@
+// A link keeps one client ID connected to some node with a quorum, and limits the calls that wait for it.
+const check = require('./check')
+const { Connection } = require('./connection')
+const { FoxMQError, wrap } = require('./errors')
+const { Call, Deferred, ignore, onAbort, startTimeout } = require('./waiting')
+
+/**
+ * @typedef {import('./settings').Server} Server
+ * @typedef {import('./connection').Observer & { closed?: (error: FoxMQError) => void }} Observer
+ */
+
+const DEFAULT_TIMEOUT = 30000
+const MIN_PATIENCE = 3000
+const MAX_PATIENCE = 24000
+const MIN_PAUSE = 100
+const MAX_PAUSE = 2000
+const GRACE = 1000
+
+const TAKEN_OVER = 0x8E
+const QUOTA_EXCEEDED = 0x97
+
+/** From this level on, a CONNECT that a node orders late cannot end a newer connection. */
+const LATE_CONNECTS_LEVEL = 9
+
+class Link {
+  /** @param {import('./settings').Settings} settings */
+  constructor (settings) {
+    this.settings = settings
+    /** If the first node assigns it, later connections keep it. */
+    this.clientId = settings.clientId
+    /** The first is the one in use. */
+    this.servers = [...settings.servers]
+    /** @type {Set<Observer>} */
+    this.observers = new Set()
+    /** @type {Set<Call>} */
+    this.calls = new Set()
+
+    /** @type {Connection | undefined} the one that is ready */
+    this.connection = undefined
+    /** @type {Set<Connection>} all whose sockets are open */
+    this.open = new Set()
+    /** @type {Map<string, FoxMQError>} by server, since the last connection began */
+    this.failures = new Map()
+    this.unansweredConnects = 0
+    this.wasConnected = false
+    this.scouting = false
+
+    /** @type {Deferred} */
+    this.connected = new Deferred()
+    /** @type {FoxMQError | undefined} why the link has ended */
+    this.error = undefined
+  }
+
+  start () {
+    this.call('connect', { timeout: Infinity }, (call) => this.stayConnected(call)).catch((error) => this.close(error))
+  }
+
+  /** @param {Call} call */
+  async stayConnected (call) {
+    for (let attempts = 0; ; attempts++) {
+      const server = this.servers[0]
+      const backoff = 2 ** Math.floor(attempts / this.servers.length)
+      const began = performance.now()
+
+      const { error, ready } = await call.wait(this.use(server, Math.min(MIN_PATIENCE * backoff, MAX_PATIENCE)))
+      this.failures.set(server.name, error)
+      this.notify(this.settings.onStatus, { connected: false, server: server.name, error })
+      if (this.isFinal(error)) throw error
+
+      if (this.servers[0] === server) this.prefer(this.servers[1] ?? server)
+      const wasStable = ready && performance.now() - began > MAX_PAUSE
+      if (wasStable) attempts = -1
+
+      // The pause is random, so that a swarm does not return all at once.
+      const pause = wasStable ? MIN_PAUSE : Math.min(MIN_PAUSE * backoff, MAX_PAUSE)
+      await call.sleep(pause * (0.5 + Math.random() / 2))
+    }
+  }
+
+  /**
+   * Connects to a server, and resolves when that has failed or the connection has ended.
+   * @param {Server} server
+   * @param {number} patience
+   */
+  async use (server, patience) {
+    const connection = await this.dial(server, { clientId: this.clientId, patience }, {
+      up: (ready) => this.onUp(ready),
+      down: (error) => this.onDown(error),
+      message: (packet) => this.observers.forEach((observer) => observer.message?.(packet)),
+      dropped: () => this.observers.forEach((observer) => observer.dropped?.()),
+      stalled: () => this.onStalled()
+    })
+    if (connection instanceof FoxMQError) return { error: connection, ready: false }
+
+    const error = await connection.ended.promise
+    if (connection.unanswered) this.unansweredConnects++
+
+    // Closing the socket passes the claims on, so the next connection first gets time to resume them.
+    connection.closeSocketAfter(this.settings.keepAlive)
+
+    if (error.reasonCode === TAKEN_OVER && connection.ready) {
+      const mayBeOurOwn = connection.level < LATE_CONNECTS_LEVEL && this.unansweredConnects > 0
+      if (!mayBeOurOwn) throw wrap('taken-over', `the client "${this.clientId}" has ended`, error)
+      this.unansweredConnects = Math.min(this.unansweredConnects, this.servers.length) - 1
+    }
+    return { error, ready: connection.ready }
+  }
+
+  /**
+   * Resolves to a connection that is being made, or to an error if there is no password for it.
+   * @param {Server} server
+   * @param {Partial<import('./settings').Settings> & { patience: number }} overrides
+   * @param {Observer} observer
+   */
+  async dial (server, overrides, observer) {
+    let password
+    try {
+      password = await this.askPassword()
+    } catch (cause) {
+      return new FoxMQError('refused', `the function for the password has failed: ${cause}`, { server: server.name, cause })
+    }
+    if (this.error) return this.error
+
+    const connection = new Connection(server, { ...this.settings, ...overrides, password }, observer)
+    this.open.add(connection)
+    connection.socketClosed.promise.then(() => this.open.delete(connection))
+    return connection
+  }
+
+  async askPassword () {
+    const { password } = this.settings
+    if (typeof password !== 'function') return password ? Buffer.from(password) : undefined
+    return check.binary(await this.call('get the password', {}, (call) => call.wait(password())), 'password')
+  }
+
+  /**
+   * A client that was once let in gives up only if all nodes refuse it, and it cannot get another password.
+   * @param {FoxMQError} error
+   */
+  isFinal (error) {
+    if (error.code === 'disconnected') return false
+    if (!this.wasConnected) return true
+
+    const allRefuse = this.servers.every(({ name }) => this.failures.get(name)?.code === error.code)
+    return allRefuse && typeof this.settings.password !== 'function'
+  }
+
+  /** @param {Server} server */
+  prefer (server) {
+    this.servers.push(...this.servers.splice(0, this.servers.indexOf(server)))
+  }
+
+  /** @param {Connection} connection */
+  onUp (connection) {
+    this.connection = connection
+    this.clientId = connection.clientId
+    this.wasConnected = true
+    this.failures.clear()
+
+    for (const observer of this.observers) observer.up?.(connection)
+    this.connected.resolve()
+    this.notify(this.settings.onStatus, { connected: true, server: connection.server })
+  }
+
+  /** @param {FoxMQError} error */
+  onDown (error) {
+    this.connection = undefined
+    for (const observer of this.observers) observer.down?.(error)
+  }
+
+  /** Moves only to a node that does better: moving costs claims and jobs, and does not help if no node has a quorum. */
+  onStalled () {
+    if (this.scouting) return
+    this.scouting = true
+
+    this.call('find another node', { timeout: Infinity }, async (call) => {
+      for (let turn = 1; this.connection?.stalled; turn++) {
+        const stalled = this.connection
+        const server = this.servers[turn % this.servers.length] // also its own, which may be a load balancer
+        const better = await call.wait(this.scout(server))
+        await call.sleep(GRACE) // the whole cluster may just have recovered
+
+        if (better && stalled.stalled && !stalled.error) {
+          this.prefer(server)
+          stalled.abandon(new FoxMQError('disconnected', 'the node hangs or has no quorum', { server: stalled.server }))
+        }
+      }
+      this.scouting = false
+    }).catch(ignore) // fails only when the link ends
+  }
+
+  /**
+   * Tries a server under another client ID, and resolves to whether it is worth a move.
+   * @param {Server} server
+   */
+  async scout (server) {
+    const overrides = { clientId: this.sideId('probe'), will: undefined, patience: MIN_PATIENCE }
+    const scout = await this.dial(server, overrides, {
+      up: (connection) => connection.disconnect(new FoxMQError('closed', 'the probe was answered'))
+    })
+    if (scout instanceof FoxMQError) return false
+
+    // A refusal may only mean that the login allows no second ID or connection.
+    const { code, reasonCode } = await scout.ended.promise
+    return scout.ready || code === 'refused' || reasonCode === QUOTA_EXCEEDED
+  }
+
+  /**
+   * Returns the client ID for a further connection. trust.toml allows assigned IDs, and those below a user's name.
+   * @param {string} purpose
+   */
+  sideId (purpose) {
+    return this.settings.clientId && `${this.settings.clientId}/${purpose}`
+  }
+
+  /**
+   * Runs a call, which the timeout, the signal or the end of the link cancels.
+   * @template T
+   * @param {string} action
+   * @param {import('..').WaitOptions} options
+   * @param {(call: Call) => Promise<T>} body
+   */
+  async call (action, { timeout = DEFAULT_TIMEOUT, signal }, body) {
+    if (this.error) throw wrap(this.error.code, `cannot ${action}`, this.error)
+
+    const call = new Call(action)
+    const stopTimer = timeout === Infinity ? ignore : startTimeout(timeout, () => {
+      call.cancel(this.errorAtServer('timeout', `cannot ${action} within ${timeout} ms${this.describeTrouble()}`))
+    })
+    const stopListening = onAbort(signal, () => {
+      call.cancel(this.errorAtServer('aborted', `cannot ${action}: the call was aborted`, signal?.reason))
+    })
+
+    this.calls.add(call)
+    try {
+      call.throwIfCancelled()
+      return await body(call)
+    } finally {
+      this.calls.delete(call)
+      stopTimer()
+      stopListening()
+    }
+  }
+
+  /**
+   * @param {import('..').ErrorCode} code
+   * @param {string} text
+   * @param {unknown} [cause]
+   */
+  errorAtServer (code, text, cause) {
+    return new FoxMQError(code, text, { server: this.servers[0].name, cause })
+  }
+
+  describeTrouble () {
+    if (this.connection) return this.connection.stalled ? ': the node hangs or has no quorum' : ''
+    const causes = [...this.failures.values()].map((error) => error.message)
+    return `: ${causes.join('; ') || 'the node has not answered'}`
+  }
+
+  /**
+   * Calls a function of the user after the present step, which it therefore cannot disturb.
+   * @template T
+   * @param {((value: T) => void) | undefined} listener
+   * @param {T} value
+   */
+  notify (listener, value) {
+    Promise.resolve(value).then(listener).catch(this.settings.onError)
+  }
+
+  /** @param {unknown} error */
+  report (error) {
+    this.notify(this.settings.onError, error)
+  }
+
+  /**
+   * Ends the link for good, and resolves when its sockets are closed.
+   * @param {FoxMQError} error
+   */
+  async close (error, unstarted = false) {
+    if (!this.error) {
+      this.error = error
+      for (const call of this.calls) call.cancel(wrap(error.code, `cannot ${call.action}`, error))
+      for (const observer of this.observers) observer.closed?.(error)
+
+      for (const connection of this.open) {
+        connection.closeSocketAfter(connection.error ? 0 : 2 * GRACE)
+        connection.disconnect(error, unstarted)
+      }
+    }
+    await this.socketsClosed()
+  }
+
+  async socketsClosed () {
+    await Promise.all([...this.open].map((connection) => connection.socketClosed.promise))
+  }
+}
+
+module.exports = { Link }

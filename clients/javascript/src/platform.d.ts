@@ -1,0 +1,115 @@
+// What the package uses of Node.js and mqtt-packet, so that tsc alone can check it. This file is not installed.
+
+declare const __dirname: string
+declare function require(name: string): unknown
+declare function setImmediate(callback: (value?: unknown) => void): void
+
+declare const process: {
+  argv: string[]
+  env: Record<string, string | undefined>
+  hrtime: { bigint(): bigint }
+}
+
+interface AbortController {
+  abort(reason?: unknown): void
+}
+
+interface Buffer extends Uint8Array {
+  toString(encoding?: 'base64'): string
+  equals(other: Uint8Array): boolean
+}
+
+declare const Buffer: {
+  from(data: string | Uint8Array): Buffer
+  byteLength(text: string): number
+}
+
+declare module 'node:async_hooks' {
+  class AsyncLocalStorage<T> {
+    run<R>(store: T, body: () => R): R
+    getStore(): T | undefined
+  }
+}
+
+declare module 'node:crypto' {
+  function randomUUID(): string
+}
+
+declare module 'node:timers/promises' {
+  function setTimeout(delay: number, value?: undefined, options?: { signal: AbortSignal }): Promise<void>
+}
+
+declare module 'node:net' {
+  interface Socket {
+    authorizationError?: unknown
+    on(event: 'data', listener: (data: Buffer) => void): void
+    on(event: 'error', listener: (error: Error & { code?: string, reason?: string }) => void): void
+    on(event: 'close' | 'connect', listener: () => void): void
+    setNoDelay(): void
+    write(data: Uint8Array, written?: (error?: Error) => void): void
+    destroy(): void
+  }
+  function connect(options: { host: string, port: number }): Socket
+  function isIP(host: string): number
+}
+
+declare module 'node:tls' {
+  function connect(options: { host: string, port: number, servername?: string }): import('node:net').Socket
+  function createSecureContext(options: object): unknown
+}
+
+declare module 'node:worker_threads' {
+  class MessagePort {
+    on<T>(event: 'message', listener: (message: T) => void): void
+    on(event: 'close', listener: () => void): void
+    postMessage(message: unknown, transfer?: unknown[]): void
+    close(): void
+  }
+  class MessageChannel {
+    port1: MessagePort
+    port2: MessagePort
+  }
+  class Worker {
+    constructor(file: string, options: { execArgv: string[] })
+    on(event: 'error', listener: (error: Error) => void): void
+    postMessage(message: unknown, transfer: unknown[]): void
+    unref(): void
+  }
+  const parentPort: MessagePort
+}
+
+declare module 'mqtt-packet' {
+  /** A received packet. Each kind has only its own fields. */
+  interface Packet {
+    cmd: string
+    length: number
+    messageId: number
+    reasonCode?: number
+    granted?: number[]
+    topic: string
+    payload: Uint8Array
+    qos: number
+    retain: boolean
+    properties?: {
+      assignedClientIdentifier?: string
+      contentType?: string
+      correlationData?: Uint8Array
+      maximumPacketSize?: number
+      messageExpiryInterval?: number
+      reasonString?: string
+      receiveMaximum?: number
+      responseTopic?: string
+      serverKeepAlive?: number
+      subscriptionIdentifier?: number | number[]
+      userProperties?: Record<string, string | string[]>
+    }
+  }
+  interface Parser {
+    on(event: 'packet', listener: (packet: Packet) => void): void
+    on(event: 'error', listener: (error: Error) => void): void
+    parse(data: Buffer): void
+  }
+  function parser(options: { protocolVersion: number }): Parser
+  function generate(packet: object, options: { protocolVersion: number }): Buffer
+  const writeToStream: { cacheNumbers: boolean }
+}

@@ -1,0 +1,83 @@
+// A subscription yields each message at most once, and says when some may be missing.
+const { wrap } = require('./errors')
+const { Stream } = require('./stream')
+
+/**
+ * @typedef {import('./message').Message} Message
+ * @typedef {import('./errors').FoxMQError} FoxMQError
+ */
+
+/** @extends {Stream<Message>} */
+class Subscription extends Stream {
+  /**
+   * @param {import('./feeds').Feeds} feeds
+   * @param {string} filter
+   * @param {(error: FoxMQError) => void} onGap
+   */
+  constructor (feeds, filter, onGap) {
+    super(feeds, filter)
+    this.onGap = onGap
+    this.begun = false
+    this.overflowing = false
+    /** @type {FoxMQError | undefined} */
+    this.interruption = undefined
+
+    // The position up to which the retained messages are known.
+    this.index = 0
+    this.number = 0
+  }
+
+  /**
+   * @param {Message[]} messages
+   * @param {number} index
+   */
+  begin (messages, index) {
+    // The gap is told now that it is over, so whatever onGap reads covers it.
+    if (this.interruption) this.tellGap(this.interruption)
+    this.interruption = undefined
+
+    const restored = index < this.index // from a backup, so positions begin anew
+    const unknown = messages.filter((message) => restored || !message.version || this.isNew(message))
+    for (const message of unknown) {
+      if (this.begun) this.receive(message)
+      else this.push(message)
+    }
+
+    this.begun = true
+    this.index = index
+    this.number = Infinity
+  }
+
+  live () {
+    this.opened.resolve()
+  }
+
+  /** @param {Message} message */
+  isNew ({ index, number }) {
+    return index > this.index || (index === this.index && number > this.number)
+  }
+
+  /** @param {Message} message */
+  receive (message) {
+    if (this.isNew(message)) {
+      this.index = message.index
+      this.number = message.number
+    }
+
+    if (this.full && !this.overflowing) this.tellGap(this.link.errorAtServer('overflow', '64 MiB of them are unread'))
+    this.overflowing = this.full
+    if (!this.full) this.push(message, message.size)
+  }
+
+  /** @param {FoxMQError} cause */
+  interrupt (cause) {
+    this.interruption = cause
+  }
+
+  /** @param {FoxMQError} cause */
+  tellGap (cause) {
+    this.link.notify(this.onGap, wrap('gap', `messages on "${this.filter}" may be missing`, cause))
+  }
+}
+
+module.exports = { Subscription }

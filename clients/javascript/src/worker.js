@@ -1,0 +1,244 @@
+// A worker has a connection of its own. Its Receive Maximum keeps it from taking more jobs than it runs, whatever the
+// queue's prefetch, and unacknowledged jobs hold up none of the client's other messages.
+const { AsyncLocalStorage } = require('node:async_hooks')
+const check = require('./check')
+const { subscriptionIds, userProperty } = require('./codec')
+const { FAILURE, wrap } = require('./errors')
+const { Fifo } = require('./fifo')
+const { Link } = require('./link')
+const { Message } = require('./message')
+const { Deferred, ignore, onAbort } = require('./waiting')
+
+/**
+ * @typedef {import('./errors').FoxMQError} FoxMQError
+ * @typedef {import('./connection').Connection} Connection
+ * @typedef {{ key: string, packet: import('mqtt-packet').Packet, connection: Connection }} Delivery
+ */
+
+const MAX_CONCURRENCY = 1024
+const DEFAULT_PREFETCH = 32
+const REMEMBERED_JOBS = 4 * MAX_CONCURRENCY
+
+/** @type {AsyncLocalStorage<{ running: boolean }>} */
+const currentHandler = new AsyncLocalStorage()
+
+/** Reports whether the caller is a handler, which must not wait for its own end. */
+function insideHandler () {
+  return currentHandler.getStore()?.running ?? false
+}
+
+class Worker {
+  /**
+   * @param {import('./settings').Settings} settings
+   * @param {string} queue
+   * @param {(job: import('..').Job) => unknown} handler
+   * @param {import('..').WorkOptions} options
+   */
+  constructor (settings, queue, handler, { filter, concurrency = 1, settings: queueSettings }) {
+    check.callable(handler, 'the handler')
+    this.handler = handler
+    this.concurrency = Math.floor(check.number(concurrency, 'concurrency', 1, MAX_CONCURRENCY))
+    this.queue = queue
+    this.filter = queueFilter(queue, filter)
+    this.properties = subscribeProperties({ prefetch: Math.max(this.concurrency, DEFAULT_PREFETCH), ...queueSettings })
+
+    /** @type {Fifo<Delivery>} */
+    this.waiting = new Fifo()
+    /** @type {Map<string, Delivery>} the latest delivery of each running job */
+    this.running = new Map()
+    /** @type {Fifo<string>} the latest jobs that have succeeded, whose acknowledgements may have been lost */
+    this.finished = new Fifo()
+
+    this.subscribed = false
+    /** @type {Promise<void> | undefined} resolves when the last UNSUBSCRIBE has been answered */
+    this.left = undefined
+    this.stopping = false
+    this.controller = new AbortController()
+    /** @type {Deferred} */
+    this.joined = new Deferred()
+    /** @type {Deferred} */
+    this.ended = new Deferred()
+    this.done = this.ended.promise
+
+    this.link = new Link({ ...settings, jobs: this.concurrency, will: undefined, onStatus: undefined })
+    this.link.observers.add(this)
+  }
+
+  /** @param {import('..').WaitOptions} options */
+  async start (options) {
+    try {
+      await this.link.call(`join the queue "${this.queue}"`, options, (call) => {
+        this.link.start()
+        return call.wait(this.joined.promise)
+      })
+    } catch (error) {
+      this.close()
+      throw error
+    }
+
+    const stopListening = onAbort(options.signal, () => this.stop().catch(ignore))
+    this.done.catch((error) => this.link.report(error)).finally(stopListening)
+  }
+
+  up () {
+    this.advance()
+  }
+
+  /** Unacknowledged jobs return to the queue. Those at QoS 0 do not, so they are still run. */
+  down () {
+    this.subscribed = false
+    this.waiting = new Fifo([...this.waiting.items].filter(({ packet }) => packet.qos === 0))
+  }
+
+  /** @param {import('mqtt-packet').Packet} packet */
+  message (packet) {
+    const { connection } = this.link
+    if (!connection) return
+
+    // A job keeps its position when it comes again. The time tells it from another after a restore.
+    const key = ['foxmq-index', 'foxmq-number', 'foxmq-time'].map((name) => userProperty(packet, name)).join()
+    const delivery = { key, packet, connection }
+    const isJob = subscriptionIds(packet).length > 0
+
+    if (!isJob || this.finished.items.has(key)) connection.acknowledge(packet, 0)
+    else if (this.running.has(key)) this.running.set(key, delivery)
+    else this.waiting.push(delivery)
+    this.advance()
+  }
+
+  advance () {
+    if (this.link.error) return
+
+    while (this.waiting.size > 0 && this.running.size < this.concurrency) {
+      const delivery = this.waiting.shift()
+      if (this.mayStart(delivery)) this.run(delivery)
+    }
+    this.updateSubscription()
+    if (this.stopping && this.running.size === 0) this.finishStopping()
+  }
+
+  /** @param {Delivery} delivery */
+  mayStart ({ packet, connection }) {
+    return packet.qos === 0 || (!this.stopping && connection.vitals.alive)
+  }
+
+  /** The Receive Maximum does not limit jobs at QoS 0, so the worker leaves the queue while too many wait. */
+  updateSubscription () {
+    const { connection } = this.link
+    if (!connection) return
+
+    if (this.subscribed && (this.stopping || this.waiting.size > MAX_CONCURRENCY)) {
+      this.subscribed = false
+      this.left = connection.unsubscribe(this.filter)
+    } else if (!this.subscribed && !this.stopping && this.waiting.size === 0) {
+      this.subscribed = true
+      connection.subscribe(this.filter, { properties: this.properties }, (error) => {
+        if (error) this.link.close(error)
+        else this.joined.resolve()
+      })
+    }
+  }
+
+  /** @param {Delivery} delivery */
+  async run (delivery) {
+    const { key } = delivery
+    this.running.set(key, delivery)
+
+    // Let the caller of work get its worker, and the connection its other packets, before a handler blocks.
+    await new Promise((resolve) => setImmediate(resolve))
+    const succeeded = await this.callHandler(delivery.packet)
+
+    const { connection, packet } = this.running.get(key) ?? delivery
+    connection.acknowledge(packet, succeeded ? 0 : FAILURE)
+    this.running.delete(key)
+
+    if (succeeded) this.finished.push(key)
+    if (this.finished.size > REMEMBERED_JOBS) this.finished.shift()
+    this.advance()
+  }
+
+  /**
+   * Resolves to whether the handler has succeeded.
+   * @param {import('mqtt-packet').Packet} packet
+   */
+  async callHandler (packet) {
+    const attempt = Number(userProperty(packet, 'foxmq-attempt') ?? 1)
+    const job = Object.assign(new Message(packet), { attempt, signal: this.controller.signal })
+    const { handler } = this
+    const context = { running: true }
+
+    try {
+      await currentHandler.run(context, () => handler(job))
+      return true
+    } catch (cause) {
+      const text = `attempt ${attempt} at the job "${job.topic}" has failed`
+      if (!job.signal.aborted) this.link.report(new Error(text, { cause }))
+      return false
+    } finally {
+      context.running = false
+    }
+  }
+
+  /** @param {import('..').WaitOptions} options */
+  async stop (options = {}) {
+    check.options(options)
+    const { timeout = Infinity, signal } = options
+    this.beginStopping()
+    if (insideHandler()) return
+
+    try {
+      await this.link.call(`finish the jobs of "${this.queue}"`, { timeout, signal }, (call) => call.wait(this.done))
+    } catch (error) {
+      if (!this.link.error) throw error
+    } finally {
+      await this.close()
+    }
+  }
+
+  beginStopping () {
+    this.stopping = true
+    this.advance()
+  }
+
+  /** Jobs at QoS 0 may be under way until the worker has left the queue. */
+  async finishStopping () {
+    await this.left
+    if (this.running.size === 0) this.close()
+  }
+
+  close (error = this.link.errorAtServer('closed', 'the worker has stopped')) {
+    return this.link.close(error, this.running.size === 0)
+  }
+
+  /** @param {FoxMQError} error */
+  async closed (error) {
+    this.controller.abort(error)
+    await this.link.socketsClosed()
+
+    if (error.code === 'closed') this.ended.resolve()
+    else this.ended.reject(wrap(error.code, `the worker of "${this.queue}" has ended`, error))
+  }
+}
+
+/**
+ * @param {string} queue
+ * @param {string | undefined} filter
+ */
+function queueFilter (queue, filter) {
+  if (!/^[^/+#]+$/.test(check.text(queue, "the queue's name"))) {
+    throw new TypeError(`"${queue}" is no queue's name; give the topics that it collects in the option filter`)
+  }
+  return check.filter(filter === undefined ? `$queue/${queue}` : `$queue/${queue}/${check.filter(filter)}`)
+}
+
+/** @param {Record<string, number>} settings */
+function subscribeProperties (settings) {
+  /** @type {import('..').Properties} */
+  const properties = { 'foxmq-job': '1', 'foxmq-order': '1', 'foxmq-sender': '1' }
+  for (const [name, value] of Object.entries(settings)) {
+    properties[check.text(`foxmq-queue-${name}`, 'a setting')] = `${check.number(value, name, 0, Number.MAX_SAFE_INTEGER)}`
+  }
+  return properties
+}
+
+module.exports = { Worker, insideHandler }

@@ -1,0 +1,108 @@
+// The calls that write, for a client and for the holder of a claim.
+const check = require('./check')
+const { hasCode } = require('./errors')
+const { atomic, single } = require('./outgoing')
+
+/**
+ * @typedef {import('./waiting').Call} Call
+ * @typedef {{ link: import('./link').Link, publisher: import('./publisher').Publisher, reader: import('./reader').Reader }} Parts
+ */
+
+const MESSAGE_OPTIONS = ['if', 'once', 'expiry', 'contentType', 'responseTopic', 'correlationData', 'properties']
+const MAX_CONDITIONS = 16
+const MAX_BACKOFF = 500
+
+class Writer {
+  /**
+   * @param {Parts} parts
+   * @param {string[]} fence the conditions of all writes
+   */
+  constructor (parts, fence) {
+    this.parts = parts
+    this.fence = fence
+  }
+
+  /**
+   * @param {string} topic
+   * @param {import('..').Payload} payload
+   * @param {import('..').PublishOptions} options
+   */
+  async publish (topic, payload, options = {}) {
+    check.options(options, ['retain', 'qos', ...MESSAGE_OPTIONS])
+    const message = single(topic, payload, options, this.fence)
+    return this.parts.link.call(`publish to "${topic}"`, options, (call) => this.send(call, message))
+  }
+
+  /**
+   * @param {string} topic
+   * @param {import('..').Payload} payload
+   * @param {import('..').PublishOptions} options
+   */
+  async first (topic, payload, options = {}) {
+    check.options(options, MESSAGE_OPTIONS)
+    try {
+      await this.publish(`$foxmq/first/${check.topic(topic)}`, payload, options)
+      return true
+    } catch (error) {
+      if (hasCode(error, 'conflict') && error.condition === 'absent') return false
+      throw error
+    }
+  }
+
+  /**
+   * @param {readonly string[]} topics
+   * @param {import('..').Transaction} change
+   * @param {import('..').WaitOptions} options
+   */
+  async transact (topics, change, options = {}) {
+    if (!Array.isArray(topics)) throw new TypeError('the topics of a transaction must be an array')
+    const distinct = [...new Set(topics)].map((topic) => check.topic(topic))
+    check.number(distinct.length, 'the count of topics', 0, MAX_CONDITIONS - this.fence.length)
+    check.callable(change, 'the transaction')
+    check.options(options)
+
+    return this.parts.link.call(`finish the transaction on ${JSON.stringify(distinct)}`, options, async (call) => {
+      for (let backoff = 4; ; backoff = Math.min(2 * backoff, MAX_BACKOFF)) {
+        const writes = await this.tryTransaction(call, distinct, change)
+        if (writes) return writes
+        await call.sleep(backoff * Math.random())
+      }
+    })
+  }
+
+  /**
+   * Resolves to the writes, or to undefined if another client was faster.
+   * @param {Call} call
+   * @param {string[]} topics
+   * @param {import('..').Transaction} change
+   */
+  async tryTransaction (call, topics, change) {
+    const found = await this.parts.reader.read(call, topics)
+    const conditions = topics.map((topic) => `${found.get(topic)?.version ?? 'absent'} ${topic}`)
+    const values = Object.fromEntries(topics.map((topic) => [topic, found.get(topic)]))
+
+    const writes = await call.wait(change(values)) ?? {}
+    if (typeof writes !== 'object' || Symbol.iterator in writes) {
+      throw new TypeError('a transaction must return a plain object of topics and payloads, or nothing')
+    }
+    if (Object.keys(writes).length === 0) return writes
+
+    try {
+      await this.send(call, atomic(writes, [...this.fence, ...conditions]))
+      return writes
+    } catch (error) {
+      if (hasCode(error, 'conflict')) return undefined
+      throw error
+    }
+  }
+
+  /**
+   * @param {Call} call
+   * @param {import('./publisher').Outgoing} message
+   */
+  send (call, message) {
+    return this.parts.publisher.send(call, message)
+  }
+}
+
+module.exports = { Writer }

@@ -1,0 +1,14 @@
+// All tests share one process and one node.
+const { after, before, describe } = require('node:test')
+const { node } = require('./kit')
+
+describe('the client', { timeout: 600000 }, () => {
+  before(() => node.start())
+  after(() => node.stop())
+
+  require('./connecting')
+  require('./writing')
+  require('./reading')
+  require('./claiming')
+  require('./working')
+})

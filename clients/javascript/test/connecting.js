@@ -1,0 +1,80 @@
+const assert = require('node:assert/strict')
+const { execFile } = require('node:child_process')
+const fs = require('node:fs')
+const { it } = require('node:test')
+const { promisify } = require('node:util')
+const { node, texts, until } = require('./kit')
+
+it('names the cause and the server of a refused login', async (t) => {
+  await assert.rejects(node.connect(t, { password: 'wrong' }), { code: 'refused', server: node.address, message: /password/ })
+})
+
+it('checks the authority and the name of a certificate', async (t) => {
+  const servers = `mqtts://${node.tlsAddress}`
+  const ca = fs.readFileSync(node.file('key_0.crt'))
+  await node.connect(t, { servers, tls: { ca } })
+
+  await assert.rejects(node.connect(t, { servers }), { code: 'refused', message: /certificate/ })
+  await assert.rejects(node.connect(t, { servers, tls: { ca, servername: 'other.invalid' } }), { code: 'refused' })
+  await assert.rejects(node.connect(t, { servers: `mqtt://${node.address}`, tls: { ca } }), /unencrypted/)
+})
+
+it('refuses a broker that would ignore its conditions', async (t) => {
+  const proxy = await node.proxy(t)
+  proxy.passes = (packet) => delete packet.properties.userProperties
+  await assert.rejects(node.connect(t, { servers: proxy.address }), { code: 'unsupported' })
+})
+
+it('asks for the password again, and has its will sent, after a broken connection', async (t) => {
+  const wills = await (await node.connect(t)).subscribe('will')
+  const passwords = [node.login.password, 'stale']
+  const password = async () => passwords.shift() ?? node.login.password
+  const { proxy, client } = await node.connectByProxy(t, { password, will: { topic: 'will', payload: 'gone' } })
+
+  proxy.cut()
+  proxy.heal()
+  await client.publish('will', 'back')
+  assert.deepEqual(await texts(wills, 2), ['gone', 'back'])
+  assert.deepEqual(passwords, [])
+})
+
+it('leaves a node that hangs or has no quorum, also in the handshake', async (t) => {
+  const faults = [() => false, ({ cmd }) => cmd !== 'unsuback']
+  await Promise.all(faults.map(async (fault) => {
+    const proxy = await node.proxy(t)
+    const options = { servers: [proxy.address, node.address], keepAlive: 1000 }
+    const early = await node.connect(t, options)
+    proxy.passes = fault
+    const late = await node.connect(t, options)
+    await until(() => early.server === node.address && late.server === node.address)
+  }))
+})
+
+it('ends when another process takes its ID', async (t) => {
+  const first = await node.connect(t, { clientId: 'twin' })
+  const subscription = await first.subscribe('twin')
+  await node.connect(t, { clientId: 'twin' })
+
+  assert.equal((await first.closed).code, 'taken-over')
+  await assert.rejects(subscription.next(), { code: 'taken-over' })
+  await assert.rejects(first.get('twin'), { code: 'taken-over' })
+})
+
+it('wakes all waiters at close, and lets the process exit', async () => {
+  const program = `
+    import { connect, FoxMQError } from 'foxmq'
+    const client = await connect('${node.address}', ${JSON.stringify({ ...node.login, keepAlive: 60000 })})
+    await client.publish('exit/value', 'x', { retain: true, expiry: 3600000 })
+    await client.watch('exit/value')
+    const waits = Promise.all([
+      (await client.claim('exit')).lost.then((error) => error.code),
+      (await client.subscribe('exit/quiet')).next().then((result) => result.done),
+      (await client.work('exit', () => {}, { filter: 'exit/jobs' })).done,
+      client.claim('exit').catch((error) => error instanceof FoxMQError && error.code),
+      client.publish('exit/last', 'x').then(() => 'sent')
+    ])
+    await client.close({ timeout: Infinity })
+    console.log((await waits).join())`
+  const output = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], { cwd: __dirname })
+  assert.deepEqual(output, { stdout: 'claim-lost,true,,closed,sent\n', stderr: '' })
+})

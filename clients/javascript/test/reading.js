@@ -1,0 +1,114 @@
+const assert = require('node:assert/strict')
+const { it } = require('node:test')
+const { node, range, take, texts, until } = require('./kit')
+
+const RETAIN = { retain: true }
+
+async function changes (watch, count) {
+  return (await take(watch, count)).map(({ type, topic }) => topic ? `${type} ${topic}` : type)
+}
+
+it('reads beside watches and subscriptions without disturbing them', async (t) => {
+  const client = await node.connect(t)
+  await client.publish('beside/a', 'first', RETAIN)
+  const watch = await client.watch('beside/a')
+  const subscriptions = await Promise.all(['beside/a', 'beside/a', 'beside/#'].map((filter) => client.subscribe(filter)))
+
+  for (const text of range(20)) {
+    const [{ version }, found, all] = await Promise.all([
+      client.publish('beside/a', text, RETAIN), client.get('beside/a'), client.list('beside/#')
+    ])
+    assert.equal(found.version, version)
+    assert.equal(all.get('beside/a').text, text)
+    await client.get('beside/a', { timeout: 0 }).catch(() => {}) // its answer may come late
+  }
+
+  for (const subscription of subscriptions) assert.deepEqual(await texts(subscription, 21), ['first', ...range(20)])
+  assert.deepEqual((await take(watch, 22)).map(({ message }) => message?.text), ['first', undefined, ...range(20)])
+})
+
+it('says after a reconnect what went away or may be missing, and repeats nothing', async (t) => {
+  const { proxy, client } = await node.connectByProxy(t)
+  const other = await node.connect(t, { clientId: 'leaver' })
+  await other.publish('away/same', 'same', RETAIN)
+  await other.own('away/owned', 'owned')
+
+  const gaps = []
+  const subscription = await client.subscribe('away/#', { onGap: (error) => gaps.push(error.code) })
+  const watch = await client.watch('away/#')
+  const presence = await client.watch('$foxmq/presence/leaver')
+  assert.equal((await client.get('$foxmq/presence/leaver')).json().user, 'agent')
+  await take(watch, 3)
+
+  proxy.cut()
+  await until(() => !watch.synced)
+  await other.publish('away/new', 'new', RETAIN)
+  await other.close()
+  const witness = await node.connect(t)
+  await until(async () => !await witness.get('away/owned'))
+  proxy.heal()
+
+  assert.deepEqual(await changes(watch, 3), ['delete away/owned', 'put away/new', 'synced'])
+  assert.deepEqual((await take(presence, 4)).map(({ type }) => type), ['put', 'synced', 'delete', 'synced'])
+  assert.deepEqual(await texts(subscription, 3), ['same', 'owned', 'new'])
+  assert.deepEqual(gaps, ['gap'])
+})
+
+it('drops an expired value from a watch', async (t) => {
+  const client = await node.connect(t)
+  const watch = await client.watch('expiring')
+  await until(async () => {
+    await client.publish('expiring', 'x', { retain: true, expiry: 1000 })
+    return watch.values.size === 1
+  })
+  await until(() => watch.values.size === 0)
+})
+
+it('bounds what a slow reader leaves unread', async (t) => {
+  const client = await node.connect(t)
+  const gaps = []
+  await client.subscribe('slow', { onGap: (error) => gaps.push(error.cause.code) })
+  const watch = await client.watch('slow')
+
+  for (let i = 0; i < 66; i++) await client.publish('slow', Buffer.alloc(1 << 20), RETAIN)
+  await client.publish('slow', 'last', RETAIN)
+  await client.get('slow')
+
+  assert.deepEqual(gaps, ['overflow'])
+  assert.deepEqual((await take(watch, 2)).map(({ type, message }) => message?.text ?? type), ['last', 'synced'])
+})
+
+it('gets shared and direct messages', async (t) => {
+  const client = await node.connect(t, { clientId: 'direct' })
+  const [shared, direct] = [await client.subscribe('$share/group/shared'), await client.subscribe('$to/#')]
+  await client.publish('shared', 'one')
+  await client.publish('$to/direct/inbox', 'two')
+
+  assert.deepEqual((await take(shared, 1))[0].sender, { user: 'agent', client: 'direct' })
+  assert.deepEqual(await texts(direct, 1), ['two'])
+})
+
+it('gets unordered messages, also after a read of their topic', async (t) => {
+  node.command('unordered', 'set', 'pose', `--admin-addr=${node.admin}`)
+  const client = await node.connect(t)
+  const poses = await client.subscribe('pose')
+  await client.get('pose')
+
+  await until(async () => {
+    await client.publish('pose', '3,4', { qos: 0 })
+    return poses.next({ timeout: 100 }).then(({ value }) => !value.version, () => false)
+  })
+})
+
+it('keeps a stream after a timeout, and ends it at an abort', async (t) => {
+  const client = await node.connect(t)
+  const abort = new AbortController()
+  const subscription = await client.subscribe('abort', { signal: abort.signal })
+  await assert.rejects(subscription.next({ timeout: 1 }), { code: 'timeout' })
+  await client.publish('abort', 'x')
+  assert.deepEqual(await texts(subscription, 1), ['x'])
+
+  const next = subscription.next()
+  abort.abort()
+  await assert.rejects(next, { code: 'aborted' })
+})

@@ -1,0 +1,95 @@
+const assert = require('node:assert/strict')
+const { it } = require('node:test')
+const { Deferred } = require('../src/waiting')
+const { block, node, range, until } = require('./kit')
+
+it('keeps its connections and claims while a handler blocks the event loop', async (t) => {
+  // An overloaded machine may stall the node for longer than a short keep alive, so longer ones get a try too.
+  for (const keepAlive of [1000, 4000, 16000]) {
+    const name = `blocking-${keepAlive}`
+    const client = await node.connect(t, { keepAlive })
+    const claim = await client.claim(name)
+    const attempts = []
+    await client.work(name, (job) => {
+      if (job.text === 'long') block(2.5 * keepAlive)
+      attempts.push(`${job.text} ${job.attempt}`)
+    }, { filter: name })
+
+    for (const text of ['long', 'next']) await client.publish(name, text, { timeout: Infinity })
+    await until(() => attempts.length >= 2)
+    if (claim.held && attempts.join() === 'long 1,next 1') return
+  }
+  assert.fail('blocking has cost the claim or repeated the job')
+})
+
+it('retries a failed job until it is a dead letter', async (t) => {
+  const errors = []
+  const client = await node.connect(t, { onError: (error) => errors.push(error.cause.message) })
+  await client.work('failing', (job) => { throw new Error(`try ${job.attempt}`) }, {
+    filter: 'failing', settings: { 'max-attempts': 2 }
+  })
+  const dead = new Deferred()
+  await client.work('failing.dead', dead.resolve)
+
+  await client.publish('failing', 'bad')
+  assert.equal((await dead.promise).text, 'bad')
+  assert.deepEqual(errors, ['try 1', 'try 2'])
+  await assert.rejects(client.work('missing', () => {}), { code: 'refused' })
+})
+
+it('takes no more jobs than it runs, and finishes those before it stops', async (t) => {
+  const client = await node.connect(t)
+  const gate = new Deferred()
+  const done = []
+  const slow = await client.work('fair', async (job) => {
+    await gate.promise
+    done.push(job.text)
+  }, { filter: 'fair', concurrency: 2 })
+  for (const text of range(6)) await client.publish('fair', text)
+
+  await client.work('fair', (job) => done.push(job.text))
+  await until(() => done.length === 4)
+  const stopped = slow.stop()
+  gate.resolve()
+  await stopped
+
+  await client.publish('fair', 'end')
+  await until(() => done.includes('end'))
+  assert.deepEqual(done, ['2', '3', '4', '5', '0', '1', 'end'])
+})
+
+for (const ends of ['offline', 'online']) {
+  it(`does not repeat a job that outlasts its connection and ends ${ends}`, async (t) => {
+    const { proxy, client } = await node.connectByProxy(t)
+    const gate = new Deferred()
+    const started = []
+    await client.work(ends, (job) => {
+      started.push(job.text)
+      return gate.promise
+    }, { filter: ends })
+    for (const text of ['long', 'next']) await client.publish(ends, text)
+    await until(() => started.length === 1)
+
+    proxy.cut()
+    if (ends === 'offline') gate.resolve()
+    proxy.heal()
+    proxy.passes = ({ topic }) => {
+      if (topic === ends) setTimeout(gate.resolve, 100)
+      return true
+    }
+    await until(() => started.includes('next'))
+    assert.deepEqual(started, ['long', 'next'])
+  })
+}
+
+it('can be closed by a handler, whose job still counts', async (t) => {
+  const [client, other] = [await node.connect(t), await node.connect(t)]
+  await client.work('closing', () => client.close({ timeout: Infinity }), { filter: 'closing' })
+  for (const text of ['first', 'second']) await other.publish('closing', text)
+  await client.closed
+
+  const next = new Deferred()
+  await other.work('closing', next.resolve)
+  const { text, attempt } = await next.promise
+  assert.deepEqual([text, attempt], ['second', 1])
+})

@@ -1,0 +1,97 @@
+const assert = require('node:assert/strict')
+const { it } = require('node:test')
+const { node, range, texts, until } = require('./kit')
+
+it('publishes once and in order when answers are lost', async (t) => {
+  const { proxy, client } = await node.connectByProxy(t)
+  const seen = await (await node.connect(t)).subscribe('order')
+
+  proxy.loseAnswer().then(() => proxy.heal())
+  await Promise.all(range(200).map((text) => client.publish('order', text)))
+  await client.publish('order', 'end', { qos: 0 })
+  assert.deepEqual(await texts(seen, 201), [...range(200), 'end'])
+})
+
+it('knows the outcome of a bid and a transaction whose answers were lost', async (t) => {
+  const { proxy, client } = await node.connectByProxy(t)
+  proxy.loseAnswer().then(() => proxy.heal())
+  assert.equal(await client.first('bid', 'a'), true)
+  assert.equal(await client.first('bid', 'a'), false)
+
+  proxy.loseAnswer().then(() => proxy.heal())
+  await client.transact(['bid'], ({ bid }) => ({ bid: `${bid.text}b` }))
+  assert.equal((await client.get('bid')).text, 'ab')
+
+  await client.transact(['bid'], () => ({ bid: null }))
+  assert.equal(await client.get('bid'), undefined)
+})
+
+it('tells an unknown outcome from a message that was not sent', async (t) => {
+  const { proxy, client } = await node.connectByProxy(t)
+  const abort = new AbortController()
+  proxy.loseAnswer().then(() => abort.abort())
+  await assert.rejects(client.publish('unknown', 'x', { signal: abort.signal }), { code: 'unknown' })
+
+  await until(() => !client.server)
+  await assert.rejects(client.first('unsent', 'x', { timeout: 10 }), { code: 'timeout', server: proxy.address })
+  proxy.heal()
+  assert.equal(await client.get('unsent'), undefined)
+})
+
+it('sends nothing again once the cluster may have forgotten its ID', async (t) => {
+  const { proxy, client } = await node.connectByProxy(t)
+  proxy.loseAnswer().then(() => {
+    const later = Date.now() + 120000
+    t.mock.method(Date, 'now', () => later)
+    proxy.heal()
+  })
+  await assert.rejects(client.first('forgotten', 'x'), { code: 'unknown' })
+})
+
+it('fails only the call that has a bad argument', async (t) => {
+  const client = await node.connect(t)
+  const claim = await client.claim('unharmed')
+
+  for (const topic of ['', 'a/#', 'a\0', '\ud800', 7]) await assert.rejects(client.publish(topic, 'x'), TypeError)
+  for (const filter of ['a#', '#/a', '+a', '$queue/q']) await assert.rejects(client.subscribe(filter), TypeError)
+  for (const options of [{ iff: 'absent' }, { if: undefined }, { properties: { a: 1 } }, { responseTopic: '#' }]) {
+    await assert.rejects(client.publish('a', 'x', options), TypeError)
+  }
+  await assert.rejects(client.publish('a', { not: 'bytes' }), TypeError)
+  await assert.rejects(client.transact(['a'], () => new Map([['a', 'x']])), TypeError)
+  await assert.rejects(client.transact(range(17), () => {}), RangeError)
+
+  for (const topic of ['secret/a', '$SYS/a', '$foxmq/snapshot', 'a/'.repeat(20000)]) {
+    await assert.rejects(client.publish(topic, 'x'), { code: 'refused' })
+  }
+  await assert.rejects(client.publish('a', Buffer.alloc(3 << 20)), { code: 'refused', message: /max-packet-size/ })
+  await assert.rejects(client.subscribe('$share/a'))
+  await assert.rejects(client.get('secret/a'), { code: 'refused', reasonCode: 0x87 })
+  await claim.publish('a', 'x')
+})
+
+it('shows concurrent transactions only consistent values', async (t) => {
+  const clients = [await node.connect(t), await node.connect(t)]
+  await Promise.all(range(30).map((i) => clients[i % 2].transact(['from', 'to'], (values) => {
+    const [from, to] = [values.from?.json() ?? 0, values.to?.json() ?? 0]
+    assert.equal(from + to, 0)
+    return { from: `${from - 1}`, to: `${to + 1}` }
+  }, { timeout: Infinity })))
+  assert.equal((await clients[0].get('to')).text, '30')
+})
+
+it('writes the latest owned value again, and releases only its own', async (t) => {
+  const { proxy, client } = await node.connectByProxy(t)
+  const other = await node.connect(t)
+  const [kept, replaced] = [await client.own('own/kept', 'old'), await client.own('own/replaced', 'mine')]
+  await kept.set('new')
+  await assert.rejects(kept.set(Buffer.alloc(3 << 20)), { code: 'refused' })
+
+  proxy.cut()
+  proxy.heal()
+  assert.equal((await client.get('own/kept')).text, 'new')
+
+  await other.publish('own/replaced', 'theirs', { retain: true })
+  await Promise.all([kept.release(), replaced.release()])
+  assert.deepEqual([...(await other.list('own/#')).keys()], ['own/replaced'])
+})
