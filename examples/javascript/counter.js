@@ -1,14 +1,10 @@
 // Add 1 to a shared counter 50 times. No addition is lost, however many agents do this at once.
-const { close, get, publish } = require('./swarm')
+const { run } = require('./agent')
 
-async function count () {
-  let value
-  for (let added = 0; added < 50;) {
-    const { payload, version } = await get('counter')
-    value = Number(payload) + 1
-    if (await publish('counter', `${value}`, { 'foxmq-if': version }, true)) added++ // otherwise another agent was faster
+run(async (client) => {
+  let written
+  for (let added = 0; added < 50; added++) {
+    written = await client.transact(['counter'], ({ counter }) => ({ counter: `${Number(counter?.text ?? 0) + 1}` }))
   }
-  console.log(`the counter is ${value}`)
-}
-
-count().then(close)
+  console.log(`the counter is ${written?.counter}`)
+})

@@ -1,23 +1,21 @@
 // One agent leads as long as it is connected, and all agents learn who that is.
-const { run } = require('./swarm')
+const { run } = require('./agent')
 
-run(async (connection) => {
-  connection.claim('leader')
-  connection.subscribe('$foxmq/holder/leader')
+/** @param {import('../../clients/javascript').Claim} claim */
+async function lead (claim) {
+  console.log('I lead')
+  await claim.lost // give claim.signal to the leader's work
+  console.log('I no longer lead')
+}
 
-  let leading = false
-  try {
-    for (;;) {
-      const { topic, payload } = await connection.receive()
-      const notice = payload.length ? JSON.parse(payload) : {}
-      if (topic === '$foxmq/holder/leader') {
-        console.log(`the leader is ${notice.holder || 'nobody'}`)
-      } else if (notice.state === 'held') {
-        leading = true
-        console.log('I lead')
-      }
-    }
-  } finally {
-    if (leading) console.log('I no longer lead') // stop the leader's work here
+/** @param {import('../../clients/javascript').Client} client */
+async function follow (client) {
+  for await (const { type, message } of await client.watch('$foxmq/holder/leader')) {
+    if (type === 'put') console.log(`the leader is ${JSON.parse(message.text).holder}`)
+    if (type === 'delete') console.log('the leader is nobody')
   }
+}
+
+run(async (client) => {
+  await Promise.all([client.claim('leader', lead), follow(client)])
 })

@@ -1,28 +1,11 @@
 // Print who is here, and who comes and goes, on any node.
-const { run } = require('./swarm')
+const { run } = require('./agent')
 
-const here = new Set()
+const PREFIX = '$foxmq/presence/'
 
-function note (client, present) {
-  if (present === here.has(client)) return
-  if (present) here.add(client)
-  else here.delete(client)
-  console.log(`${client} ${present ? 'is here' : 'is gone'}`)
-}
-
-run(async (connection) => {
-  // Clients that the snapshot does not name have left while we were offline.
-  const missing = new Set(here)
-  connection.subscribe('$foxmq/presence/#', { 'foxmq-snapshot': '1' })
-
-  for (;;) {
-    const { topic, payload } = await connection.receive()
-    if (topic === '$foxmq/snapshot') {
-      for (const client of missing) note(client, false)
-    } else {
-      const client = topic.slice('$foxmq/presence/'.length)
-      missing.delete(client)
-      note(client, payload.length > 0)
-    }
+run(async (client) => {
+  for await (const { type, topic } of await client.watch(`${PREFIX}#`)) {
+    if (type === 'put') console.log(`${topic.slice(PREFIX.length)} is here`)
+    if (type === 'delete') console.log(`${topic.slice(PREFIX.length)} is gone`)
   }
 })

@@ -1,20 +1,17 @@
 // Pay 1 to the shop 20 times. Both accounts change together, however many agents pay at once.
-const { close, get, name, publishAll } = require('./swarm')
+const { run } = require('./agent')
 
-async function pay () {
-  let paid = 0
-  while (paid < 20) {
-    const envelope = { if: [], messages: [] }
-    for (const [account, change] of [[`account/${name}`, -1], ['account/shop', 1]]) {
-      const { payload, version } = await get(account)
-      const balance = Number(payload || 100) // a new account has 100
-      envelope.if.push(`${version} ${account}`)
-      envelope.messages.push({ topic: account, payload: `${balance + change}`, retain: true })
-    }
+const SHOP = 'account/shop'
+const OPENING_BALANCE = 100
+const PAYMENTS = 20
 
-    if (await publishAll(envelope)) paid++ // otherwise another agent was faster
+run(async (client) => {
+  const mine = `account/${client.clientId}`
+  for (let paid = 0; paid < PAYMENTS; paid++) {
+    await client.transact([mine, SHOP], (accounts) => ({
+      [mine]: `${Number(accounts[mine]?.text ?? OPENING_BALANCE) - 1}`,
+      [SHOP]: `${Number(accounts[SHOP]?.text ?? OPENING_BALANCE) + 1}`
+    }))
   }
-  console.log(`${name} has paid ${paid}`)
-}
-
-pay().then(close)
+  console.log(`${client.clientId} has paid ${PAYMENTS}`)
+})

@@ -1,12 +1,13 @@
 // Postpone an alarm again and again. If this agent hangs or dies, the cluster publishes it.
-const { name, publish, sleep } = require('./swarm')
+const { setTimeout: sleep } = require('node:timers/promises')
+const { run } = require('./agent')
 
-async function postpone (seconds) {
+// The default is long enough to leave a node that is cut off.
+run(async (client, seconds = '20') => {
+  const properties = { 'foxmq-delay': `${seconds}s`, 'foxmq-timer': `watchdog/${client.clientId}` }
   for (;;) {
-    await publish('alarm', `${name} is silent`, { 'foxmq-delay': `${seconds}s`, 'foxmq-timer': `watchdog/${name}` })
+    await client.publish('alarm', `${client.clientId} is silent`, { properties, timeout: Infinity })
     console.log('alive')
     await sleep(1000)
   }
-}
-
-postpone(process.argv[4] || 20) // long enough to leave a node that is cut off
+})

@@ -1,25 +1,19 @@
 // Take numbers from the queue of jobs/ID, and retain their squares on results/ID.
-const { run } = require('./swarm')
+const { setTimeout: sleep } = require('node:timers/promises')
+const { run } = require('./agent')
 
 // The first worker creates the queue: one job at a time for each worker, and a rest after a failure.
-const SETTINGS = { 'foxmq-queue-prefetch': '1', 'foxmq-queue-backoff': '1' }
-const REJECTED = 0x80
+const QUEUE = { filter: 'jobs/#', settings: { prefetch: 1, backoff: 1 } }
 
-run(async (connection) => {
-  connection.subscribe('$queue/jobs/jobs/#', SETTINGS, 1)
-  for (;;) {
-    const job = await connection.receive()
-    if (!/^[+-]?\d+$/.test(job.payload)) {
-      console.error(`${job.topic} is not an integer`)
-      connection.acknowledge(job, REJECTED)
-      continue
-    }
-    const square = BigInt(`${job.payload}`) ** 2n
-    await connection.sleep(200) // stands for the work
+run(async (client) => {
+  // A job is acknowledged when its handler returns. It may then be done twice, but is never lost.
+  const worker = await client.work('jobs', async (job) => {
+    if (!/^[+-]?\d+$/.test(job.text)) throw new Error(`${job.topic} is not an integer`)
+    const square = BigInt(job.text) ** 2n
+    await sleep(200) // stands for the work
 
-    // Acknowledge last. A job may then be done twice, but is never lost.
-    await connection.publish(job.topic.replace('jobs', 'results'), `${square}`, {}, true)
-    connection.acknowledge(job)
+    await client.publish(job.topic.replace('jobs', 'results'), `${square}`, { retain: true })
     console.log(`finished ${job.topic}`)
-  }
+  }, QUEUE)
+  await worker.done
 })
