@@ -92,6 +92,7 @@ var (
 	// Sixteen clients divide evenly among four nodes and among eight.
 	divided       = bench.Workload{Publishers: 8, Subscribers: 8, Size: 256, Window: 10_000}
 	steadyDivided = bench.Workload{Publishers: 8, Subscribers: 8, Size: 256, Window: 10_000, Rate: 4000}
+	eachNode      = bench.Workload{Publishers: 1, Subscribers: 1, Size: 256, Window: 10_000, Rate: 250}
 
 	clusterDisks = figure{"written by all", scaled(1e-3, "%.0f kB/s")}
 )
@@ -128,7 +129,20 @@ func telemetryTrials(others []target) []trial {
 			goalsByFigure{p50.name: ofNATS(atMost, 1.1)}),
 		telemetryTrial("divided", "8 → 8, 256 B", near, divided, onlyUnordered, scales),
 		telemetryTrial("divided-steady", "8 → 8, 4,000 msg/s, 256 B", near, steadyDivided, onlyUnordered, scales),
+		growing(telemetryTrial("growing", "1 → 1 and 250 msg/s for each node", near, eachNode, onlyUnordered, scales)),
 	}
+}
+
+// growing multiplies the workload eachNode by the number of nodes.
+func growing(tr trial) trial {
+	tr.run = func(t *testing.T, b broker) sample {
+		w, nodes := eachNode, len(b.Addrs)
+		w.Publishers *= nodes
+		w.Subscribers *= nodes
+		w.Rate *= nodes
+		return measureTelemetry(t, w, b, tr.link)
+	}
+	return tr
 }
 
 // telemetryTrial measures the speed of a workload at QoS 0, and what it costs the cluster.
@@ -148,17 +162,21 @@ func telemetryTrial(name, title string, between link, w bench.Workload, without 
 	}
 
 	return trial{name: name, link: between, without: without, rows: rows, run: func(t *testing.T, b broker) sample {
-		r, used := measureUsage(t, w, b, chosenWarmup(between), *duration)
-		s := clusterSample(w, b, r, used)
-		s.add(lost, float64(r.Lost))
-		if r.Delivered > 0 {
-			s.add(clusterDisks, used.written/r.Elapsed.Seconds())
-		}
-		if *withProfiles && b.nodes != nil {
-			saveProfiles(t, w, b)
-		}
-		return s
+		return measureTelemetry(t, w, b, between)
 	}}
+}
+
+func measureTelemetry(t *testing.T, w bench.Workload, b broker, between link) sample {
+	r, used := measureUsage(t, w, b, chosenWarmup(between), *duration)
+	s := clusterSample(w, b, r, used)
+	s.add(lost, float64(r.Lost))
+	if r.Delivered > 0 {
+		s.add(clusterDisks, used.written/r.Elapsed.Seconds())
+	}
+	if *withProfiles && b.nodes != nil {
+		saveProfiles(t, w, b)
+	}
+	return s
 }
 
 // title returns the start of a row's title.
