@@ -82,7 +82,7 @@ func (b *Bypass) Paced() bool {
 func (b *Bypass) BatchSize() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return min(max(b.flow.Limit()/2, smallestPacket), bypassChunk)
+	return min(max(b.flow.Limit(time.Now())/2, smallestPacket), bypassChunk)
 }
 
 // Receive returns the next frame, which is valid until the next call. After an error the bypass
@@ -170,7 +170,7 @@ func (b *Bypass) reserve(now time.Time, r flow.Reading, wanted int) (size int, p
 	defer b.mu.Unlock()
 
 	b.observe(now, r)
-	limit := int(min(uint32(b.flow.Limit()), b.theirs.Credit, memberCredit))
+	limit := int(min(uint32(b.flow.Limit(now)), b.theirs.Credit, memberCredit))
 	b.chooseStep(limit)
 
 	sent, confirmed := b.flow.Progress()

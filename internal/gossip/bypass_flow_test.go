@@ -22,12 +22,12 @@ func TestBypassIsNotPacedOnAFreeLink(t *testing.T) {
 			w.reroute(0, 0) // keeps the order of packets
 			a, b := newBypassPair(t, w).ends(t)
 
-			small := pass(t, a, b, 300)
+			small := pass(t, a, b, 2000)
 			first := pass(t, a, b, 1<<20)
 			time.Sleep(time.Second)
 			later := pass(t, a, b, 10_000)
 
-			t.Logf("%v apart: 300 bytes take %v, the first MiB %v, and then 10 kB %v", delay, small, first, later)
+			t.Logf("%v apart: 2 kB take %v, the first MiB %v, and then 10 kB %v", delay, small, first, later)
 			if max(small, later) > delay*3/2 || first > 30*delay+20*time.Millisecond || a.Paced() {
 				t.Errorf("too slow; paced: %t", a.Paced())
 			}

@@ -12,8 +12,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// bypassPause is the time between two bypasses on one connection.
-const bypassPause = time.Second
+// bypassPause is the time between two bypasses on one connection. It is shorter than the time for
+// which a new list of unordered topics waits for its links.
+const bypassPause = time.Second / 2
 
 // oneWayStreams returns how many one-way streams a peer may open (-1: none). Only a bypass has such
 // streams, so this credit announces it. Releases up to 0.4.0 grant none.

@@ -35,7 +35,7 @@ func (all bypasses) serve(ctx context.Context, b *Bypass) error {
 // open returns the new bypasses that are open after a while, which must be so many.
 func (all bypasses) open(t *testing.T, want int) (open []heldBypass) {
 	t.Helper()
-	time.Sleep(2 * bypassPause)
+	time.Sleep(time.Second + 2*bypassPause)
 	for len(all) > 0 {
 		if b := <-all; b.ended() == nil {
 			open = append(open, b)

@@ -85,7 +85,7 @@ type Config struct {
 	// both have this function and have called [Transport.AllowBypasses].
 	//
 	// The context ends with the bypass, and then the function must return. If it returns earlier, the
-	// bypass ends at both nodes, and another begins after a second. Calls are concurrent: the call for
+	// bypass ends at both nodes, and another begins after a pause. Calls are concurrent: the call for
 	// a replaced connection may overlap the call for the new one.
 	ServeBypass func(ctx context.Context, b *Bypass) error
 

@@ -11,6 +11,10 @@ const (
 	// below that of answers, since all of a node's links may be flooded at once, and QUIC answers a
 	// sudden delay by sending their packets several times.
 	leastBypass = leastWindow / 16
+	// freeBurst is how many bytes a link takes at once if it has shown no queue for bulkIdle. Otherwise
+	// a rare message would need several round trips. With twice as much, floods that begin together
+	// hold up events on a thin link.
+	freeBurst = 2400
 	// bypassMargin keeps the queue below that at which answers and feeds slow down, so they go first.
 	bypassMargin = FullQueue / 4
 	// pacedFor is how long pacing outlasts the last queue.
@@ -82,7 +86,13 @@ func (b *Bypass) Progress() (sent, confirmed int64) { return b.sent, b.confirmed
 func (b *Bypass) Paced(now time.Time) bool { return now.Before(b.pacedUntil) }
 
 // Limit returns how many bytes may be unconfirmed. It exceeds the window, since receipts lag.
-func (b *Bypass) Limit() int { return int(min(max(b.bulk.window, leastBypass)*3/2, 1<<30)) }
+func (b *Bypass) Limit(now time.Time) int {
+	limit := int(min(max(b.bulk.window, leastBypass)*3/2, 1<<30))
+	if b.Paced(now.Add(-bulkIdle)) {
+		return limit
+	}
+	return max(limit, freeBurst)
+}
 
 // Confirm records that the peer has read so many more bytes. Without a queue, the window becomes
 // what was both sent and confirmed within one trial, and half as much again. So it grows with each
