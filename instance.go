@@ -29,6 +29,7 @@ import (
 	"github.com/foxmq/foxmq/internal/node/backup/schedule"
 	"github.com/foxmq/foxmq/internal/node/capacity"
 	"github.com/foxmq/foxmq/internal/node/liveness"
+	"github.com/foxmq/foxmq/internal/node/revoked"
 	"github.com/foxmq/foxmq/internal/node/trustvote"
 	"github.com/foxmq/foxmq/internal/platform"
 	"github.com/foxmq/foxmq/internal/store"
@@ -94,7 +95,9 @@ type instance struct {
 	accessNews pace.Signal  // the digests may be out of date
 
 	accessExchange *access.Exchange
+	askRosters     users.AskRosters
 
+	revoked    *revoked.List
 	voter      *trustvote.Voter
 	othersKeys atomic.Pointer[[]int] // see findOthersKeys
 }
@@ -160,6 +163,11 @@ func (i *instance) connectParts() error {
 	i.space = &capacity.Disk{Store: i.store, History: i.history.Removable}
 
 	var err error
+	i.revoked, err = revoked.Open(i.log.Named("node"), id.RevokedFiles()...)
+	if err != nil {
+		return err
+	}
+
 	i.node, err = node.NewHost(node.Config{
 		Self:        -1,
 		Follower:    i.followerNumber(),
@@ -188,7 +196,9 @@ func (i *instance) connectParts() error {
 		History:     i.history,
 		Report:      i.report,
 
-		CheckpointPause: syncsPerCheckpoint * i.options.SyncInterval,
+		Withholds:        i.withholds,
+		FollowersChanged: i.revoked.Changed,
+		CheckpointPause:  syncsPerCheckpoint * i.options.SyncInterval,
 	}, i.gossip)
 	if err != nil {
 		return err
@@ -198,6 +208,7 @@ func (i *instance) connectParts() error {
 	i.mesh = i.newMesh()
 	i.members = i.newMembers()
 	i.accessExchange = i.newAccessExchange()
+	i.askRosters = i.defineRosterQuestion()
 	i.filler = history.NewFiller(i.history, i.members, i.leavers, i.node.Do)
 	i.tracer = trace.New(i.members, i.node.Graph(), i.poolCounts)
 	i.locator = join.NewLocator(id, i.members, i.log.Named("join"))
@@ -300,11 +311,13 @@ func (i *instance) run(ctx context.Context, inside *listener.Handoff) error {
 	group.Go(func() error { return i.gossip.run(core) })
 	group.Go(func() error { return i.gossip.updateBook(core) })
 	group.Go(func() error { status.LogMissing(core, i.node, i.backend.MemberList(), i.log); return nil })
+	group.Go(func() error { i.completeRoster(core); return nil })
 	group.Go(func() error { i.digestAccess(core); return nil })
 	if i.id.Follower {
 		group.Go(func() error { return i.locator.Run(core, i.gossip.Transport) })
 	} else {
 		group.Go(func() error { i.accessExchange.Run(core); return nil })
+		group.Go(func() error { i.revoked.Run(core, i.node, i.mayRevokeAgain); return nil })
 	}
 	if i.backups != nil {
 		group.Go(func() error { i.backups.Run(front); return nil })

@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/access"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
+	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -83,6 +86,47 @@ func (i *instance) newAccessExchange() *access.Exchange {
 		return err
 	}
 	return e
+}
+
+// defineRosterQuestion lets nodes ask members for the users that were removed from users.toml.
+func (i *instance) defineRosterQuestion() users.AskRosters {
+	type request struct {
+		After string `json:"after"`
+	}
+	question := rpc.Define(i.members, "removed-users", func(_ context.Context, r *request) (users.RosterPage, error) {
+		return i.users.RosterPage(r.After), nil
+	}).ForFollowers()
+
+	return func(ctx context.Context, after string) (pages []users.RosterPage, faulty int, enough bool) {
+		members := i.members.Numbers()
+		pages = make([]users.RosterPage, len(members))
+
+		var silent atomic.Int64
+		pace.Parallel(members, func(slot, member int) {
+			page, err := question.One(ctx, member, &request{After: after})
+			if err == nil {
+				pages[slot] = page
+			} else if !errors.Is(err, rpc.ErrOlder) { // older releases keep no roster
+				silent.Add(1)
+			}
+		})
+
+		faulty = event.Members(len(members)).Faulty()
+		return pages, faulty, int(silent.Load()) <= faulty && ctx.Err() == nil
+	}
+}
+
+func (i *instance) completeRoster(ctx context.Context) {
+	if pace.Await(ctx, i.node.CaughtUp()) && i.users.CompleteRoster(ctx, i.askRosters) {
+		i.broker.UsersChanged()
+	}
+}
+
+// awaitRoster reports whether completeRoster has finished in time for a login.
+func (i *instance) awaitRoster(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, i.options.ConnectTimeout)
+	defer cancel()
+	return i.users.AwaitRoster(ctx)
 }
 
 // memberLinks returns a member's connections to the others.

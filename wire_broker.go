@@ -256,6 +256,13 @@ func (i *instance) askSources(ctx context.Context, a *broker.Attempt) (*broker.G
 		Cluster:   i.clusterUsers,
 	}
 	g, err := i.sources.Authenticate(ctx, login, i.users.Knows)
+
+	// A login that only shows a name may be that of a removed user.
+	onlyName := a.Certified || err == nil && g.Login == nil && !g.Proves(login)
+	if onlyName && !i.awaitRoster(ctx) {
+		return nil, &mqtt.Error{Code: mqtt.ServerUnavailable}
+	}
+
 	switch {
 	case errors.Is(err, sources.ErrUnknown) && a.Certified:
 		guest := i.clusterUsers.Guest(a.User, true, i.users)

@@ -13,6 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/fair"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // followerNumber returns this node's number if it is a follower, and else 0.
@@ -84,6 +85,16 @@ func (i *instance) invite(ctx context.Context, lasts time.Duration) (*follower.T
 		return nil, err
 	}
 	return i.node.Invite(ctx, addrs, lasts)
+}
+
+// withholds reports whether an invitation may owe its rights only to a restore.
+func (i *instance) withholds(invitation follower.Key) bool {
+	return i.revoked.Has(invitation.String()) || i.voter.HasOldRules()
+}
+
+// mayRevokeAgain is false on a starting member, which may only not have replayed the revocation yet.
+func (i *instance) mayRevokeAgain() bool {
+	return pace.Closed(i.node.CaughtUp()) && i.node.Trust().IsAdministrator(i.number())
 }
 
 // report returns what a member tells its followers about the parts around the node.

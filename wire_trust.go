@@ -18,7 +18,13 @@ import (
 
 // newVoter returns this node's part in the vote on trust.toml. The node must exist.
 func (i *instance) newVoter() *trustvote.Voter {
-	c := trustvote.Config{Host: i.node, Self: i.id.Self, Required: i.options.RequireTrust, Log: i.log.Named("trust")}
+	c := trustvote.Config{
+		Host:     i.node,
+		Self:     i.id.Self,
+		DataDir:  i.id.DataDir,
+		Required: i.options.RequireTrust,
+		Log:      i.log.Named("trust"),
+	}
 	if !i.id.Follower {
 		c.Path = filepath.Join(i.options.Dir, config.TrustFile)
 	}

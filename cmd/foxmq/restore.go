@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/node/backup"
+	"github.com/foxmq/foxmq/internal/node/trustvote"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/hint"
@@ -146,11 +148,16 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster bo
 	fmt.Fprintf(cmd.ErrOrStderr(), "left out: the configuration; %s needs your settings, users.toml, "+
 		"permissions.toml, tokens, secrets, and certificate or authority_N.pem\n", o.Dir)
 	noteMissingRules(cmd.ErrOrStderr(), o.Dir)
-	if b.HasInvitations && !newCluster {
-		warn(cmd.ErrOrStderr(), "invitations revoked since the backup are valid again, and let their holders read "+
-			"everything; after the start, check foxmq invite list, and repeat foxmq invite revoke")
+	fmt.Fprintln(cmd.ErrOrStderr(), "left out: later bans, and changes or removals of cluster users; repeat them")
+	if b.HasInvitations && !newCluster && !slices.ContainsFunc(id.RevokedFiles(), files.Exists) {
+		warn(cmd.ErrOrStderr(), "this node knows of no revoked invitation; if you have revoked one since the backup, "+
+			"check foxmq invite list after the start, and repeat foxmq invite revoke")
 	}
+
 	restoreTrust(cmd.ErrOrStderr(), o.Dir, id, b, newCluster)
+	if b.Rules != nil && !newCluster {
+		return trustvote.MarkRestored(id.DataDir)
+	}
 	return nil
 }
 

@@ -33,7 +33,7 @@ func restoreTrust(out io.Writer, dir string, id *identity.Identity, b *backup.Fi
 			fmt.Fprintf(out, "wrote %s with the backup's rules; remove the nodes that you have shut out since\n", path)
 		}
 	} else if file, err := trustfile.Read(path); err != nil || !file.Rules.Equal(b.Rules) {
-		fmt.Fprintf(out, "kept %s; the backup has other rules, which hold until the members have voted\n", path)
+		fmt.Fprintf(out, "kept %s; the backup has other rules, so this node admits nobody before the vote\n", path)
 		if err == nil && !newCluster {
 			warnOfRevived(out, b.Rules, file.Rules)
 		}
@@ -54,8 +54,8 @@ func warnOfRevived(out io.Writer, stored, latest *trust.Rules) {
 	}
 
 	if len(names) > 0 && latest.Restricts() {
-		warn(out, fmt.Sprintf("until that vote, the nodes %q have their old rights again; if one was captured, "+
-			"do not start, but restore with new keys and --new-cluster", names))
+		warn(out, fmt.Sprintf("until that vote, the nodes %q have their old rights again; if one is a captured "+
+			"member, do not start, but restore with new keys and --new-cluster", names))
 	}
 }
 

@@ -17,7 +17,8 @@ var (
 	// identitySettings and identityFiles say which node of which cluster a directory belongs to.
 	identitySettings = []string{"data-dir", "secret-key", "secret-key-file", "join", "join-file"}
 	identityFiles    = []string{
-		AddressBookFile, MemberFile, "join-token", "key_*", "authority_*", "history_*.toml", "REPLACED", "data",
+		AddressBookFile, MemberFile, "join-token", "key_*", "authority_*", "history_*.toml", "revoked_*.txt",
+		"REPLACED", "data",
 	}
 
 	// sharedFiles are of use without a setting that names them.

@@ -151,3 +151,24 @@ func TestKeyIsFreeOnlyWhenItsFollowerIsGone(t *testing.T) {
 		c.await("the key is free", free.Load)
 	})
 }
+
+func TestAWithheldInvitationLetsNobodyIn(t *testing.T) {
+	run(t, 1, func(c *cluster) {
+		withheld, other := c.invite(0), c.invite(0)
+		early := c.newMachine()
+		c.check(early.join(withheld))
+
+		member := c.members[0]
+		member.stop()
+		member.cfg.Withholds = func(key follower.Key) bool { return key == withheld.Invitation() }
+		c.start(member)
+
+		if _, admission := Gate(member.node()).Admission(early.key()); admission != gossip.Undecided {
+			c.t.Errorf("its follower gets the admission %v", admission)
+		}
+		if c.newMachine().join(withheld) == nil {
+			c.t.Error("a new follower has joined with it")
+		}
+		c.check(c.newMachine().join(other))
+	})
+}

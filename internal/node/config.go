@@ -67,6 +67,12 @@ type Config struct {
 	// KeyInUse reports whether another process has authenticated with this node's key since the
 	// start; nil: unknown.
 	KeyInUse func() bool
+	// Withholds reports whether a member keeps out the holders of an invitation although its state
+	// admits them, as after a restore; nil: never. It must not block.
+	Withholds func(invitation follower.Key) bool
+	// FollowersChanged is called on a member when Host.FollowerTable has changed. It must not block,
+	// and may be nil.
+	FollowersChanged func()
 	// Report returns what a member tells followers about its other parts; nil: nothing. It must not
 	// block. See Host.ReportChanged.
 	Report func() (refusingBridges []string, access []byte)

@@ -18,11 +18,12 @@ import (
 type admissions struct {
 	table    *replica.FollowerTable // the last one that was announced; only the applier uses it
 	changed  pace.Signal
+	notify   func()        // may be nil
 	expected chan struct{} // closed once the table has had an invitation or a follower
 }
 
-func newAdmissions() admissions {
-	return admissions{changed: pace.NewSignal(), expected: make(chan struct{})}
+func newAdmissions(notify func()) admissions {
+	return admissions{changed: pace.NewSignal(), notify: notify, expected: make(chan struct{})}
 }
 
 func (a *admissions) watch(table *replica.FollowerTable) {
@@ -35,7 +36,13 @@ func (a *admissions) watch(table *replica.FollowerTable) {
 		close(a.expected)
 	}
 	a.changed.Raise()
+	if a.notify != nil {
+		a.notify()
+	}
 }
+
+// FollowerTable returns the followers and invitations that this node has applied.
+func (h *Host) FollowerTable() *replica.FollowerTable { return h.applied.Followers.Load() }
 
 // FollowersExpected returns a channel that is closed once the cluster has invited followers.
 func (h *Host) FollowersExpected() <-chan struct{} { return h.admissions.expected }
@@ -61,7 +68,7 @@ func (g Gate) Number(key *ecdsa.PublicKey) (int, error) {
 	}
 
 	f, err := g.host.applied.Followers.Load().ByKey(follower.KeyOf(key))
-	if err != nil && !g.current() {
+	if err != nil && !g.current() || err == nil && g.withholds(f.Invitation) {
 		return 0, errUndecidedYet
 	}
 	return f.Number, err
@@ -71,6 +78,11 @@ func (g Gate) Number(key *ecdsa.PublicKey) (int, error) {
 func (g Gate) current() bool {
 	ready, _ := g.host.Ready()
 	return ready
+}
+
+func (g Gate) withholds(invitation follower.Key) bool {
+	withholds := g.host.Node().cfg.Withholds
+	return withholds != nil && withholds(invitation)
 }
 
 // Live reports whether a request is for a feed, whose events must not be held back.
@@ -115,6 +127,8 @@ func (g Gate) serveJoin(ctx context.Context, key *ecdsa.PublicKey, request []byt
 		return errMemberKey
 	case !g.current():
 		return errUndecidedYet
+	case g.withholds(proof.Invitation) && g.host.FollowerTable().Check(&proof, n.clusterTime()) == nil:
+		return errUndecidedYet // the state cannot give the refusal yet
 	}
 
 	var a transfer.JoinAnswer

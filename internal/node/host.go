@@ -77,7 +77,7 @@ func newShared(cfg *Config) *shared {
 
 		ordered:    make(chan struct{}),
 		caughtUp:   make(chan struct{}),
-		admissions: newAdmissions(),
+		admissions: newAdmissions(cfg.FollowersChanged),
 		relayNews:  pace.NewSignal(),
 	}
 	s.pool = txpool.New(cfg.PoolBytes, s.wakeOutlet)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/hint"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // A certificate, a trusted network or a source can admit the name of a user who was removed from
@@ -25,13 +26,23 @@ import (
 // RosterFile is the file in the data directory that has the Roster.
 const RosterFile = "user-rules.json"
 
+// partialSuffix names an empty file beside RosterFile. It exists until the members have been asked.
+const partialSuffix = ".partial"
+
 // maxRemoved limits the removed users of a Roster.
 const maxRemoved = 1 << 20
 
 // Roster has the present and removed users of users.toml whom rules or limits restrict. It outlasts
 // a Store and its data directory. The zero value is empty.
 type Roster struct {
-	users atomic.Pointer[map[string]*restriction] // immutable; by normalized name
+	users    atomic.Pointer[rosterUsers]
+	complete chan struct{} // made by Read; open while Store.CompleteRoster has work to do
+}
+
+// rosterUsers is immutable.
+type rosterUsers struct {
+	byName  map[string]*restriction // by normalized name
+	removed []string                // sorted
 }
 
 // restriction is what last applied to a user of users.toml.
@@ -44,9 +55,21 @@ type restriction struct {
 
 func (r *Roster) all() map[string]*restriction {
 	if all := r.users.Load(); all != nil {
-		return *all
+		return all.byName
 	}
 	return nil
+}
+
+func (r *Roster) set(byName map[string]*restriction) {
+	all := &rosterUsers{byName: byName}
+	for name, one := range byName {
+		if one != nil && one.Removed {
+			all.removed = append(all.removed, name)
+		}
+	}
+
+	slices.Sort(all.removed)
+	r.users.Store(all)
 }
 
 // Read fills the roster from its file, if there is one. It does nothing after its first success.
@@ -62,10 +85,14 @@ func (r *Roster) Read(path string) error {
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return hint.With(fmt.Errorf("read the rules of removed users in %s: %w", path, err),
-			"copy the file from another node, or delete it to forget the users that were removed from users.toml")
+			"delete the file; the node then fetches the rules from the other members, or alone forgets them")
 	}
 
-	r.users.Store(&stored)
+	r.complete = make(chan struct{})
+	if err == nil && !files.Exists(path+partialSuffix) {
+		close(r.complete)
+	}
+	r.set(stored)
 	return nil
 }
 
@@ -87,14 +114,24 @@ func (s *Store) KeepRoster(r *Roster, path string) error {
 
 	s.roster = r
 	s.rosterFile = path
-	s.updateRoster(s.accounts.Load(), s.permissions.Load())
+	s.use(s.accounts.Load(), s.permissions.Load())
 	s.saveRoster()
 	s.logRemoved()
 	return nil
 }
 
-// updateRoster is called with new contents of the files, before they take effect.
-func (s *Store) updateRoster(a *accounts, p *permissions) {
+// use puts contents of the files in force. The roster comes first, so that no name is without rules.
+func (s *Store) use(a *accounts, p *permissions) {
+	s.changing.Lock()
+	defer s.changing.Unlock()
+
+	s.roster.set(nextRoster(s.roster.all(), a, p))
+	s.accounts.Store(a)
+	s.permissions.Store(p)
+}
+
+// nextRoster returns what becomes of the known users under new contents of the files.
+func nextRoster(known map[string]*restriction, a *accounts, p *permissions) map[string]*restriction {
 	next := map[string]*restriction{}
 	for _, name := range a.names {
 		if a.limits[name] != (Limits{}) || !p.others.unconfigured {
@@ -102,14 +139,14 @@ func (s *Store) updateRoster(a *accounts, p *permissions) {
 		}
 	}
 
-	for name, last := range s.roster.all() {
+	for name, last := range known {
 		if last == nil || a.hashes[name] != nil || a.forgets[name] > last.Forgets {
 			continue
 		}
 		entry := cmp.Or(p.users[name], last.Entry)
 		next[name] = &restriction{Limits: last.Limits, Entry: entry, Removed: true, Forgets: a.forgets[name]}
 	}
-	s.roster.users.Store(&next)
+	return next
 }
 
 // checkRoom refuses new users while the roster is full. Dropping a ceiling instead would widen rights.
@@ -125,15 +162,26 @@ func (s *Store) checkRoom(a *accounts) error {
 
 // saveRoster writes the roster to its file, if that differs.
 func (s *Store) saveRoster() {
+	s.changing.Lock()
+	defer s.changing.Unlock()
+
 	all := s.roster.all()
 	old, _ := os.ReadFile(s.rosterFile) // a file that cannot be read is replaced
 	if s.rosterFile == "" || len(all) == 0 && len(old) == 0 {
 		return
 	}
 
+	partial := s.rosterFile + partialSuffix
+	complete := pace.Closed(s.roster.complete)
 	data, err := json.Marshal(all)
+	if err == nil && !complete {
+		err = files.Write(files.File{Path: partial, Mode: 0o600})
+	}
 	if err == nil && !bytes.Equal(data, old) {
 		err = files.Write(files.File{Path: s.rosterFile, Data: data, Mode: 0o600})
+	}
+	if err == nil && complete {
+		err = files.UnlessMissing(os.Remove(partial))
 	}
 	if err != nil {
 		s.log.Error("rules of users cannot be saved; a removed user may gain rights at the next start",
@@ -142,14 +190,7 @@ func (s *Store) saveRoster() {
 }
 
 func (s *Store) logRemoved() {
-	var names []string
-	for name, r := range s.roster.all() {
-		if r.Removed {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-
+	names := s.roster.users.Load().removed
 	if len(names) > 0 {
 		s.log.Info("rules of removed users still limit logins under their names",
 			zap.String("file", s.config.UsersFile), zap.Int("count", len(names)),

@@ -17,6 +17,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"sync"
 	"sync/atomic"
 
 	"go.uber.org/zap"
@@ -50,7 +51,8 @@ type Store struct {
 	watcher     *files.Watcher
 	files       []*files.ConfigFile // used by Run after Open
 	roster      *Roster
-	rosterFile  string // "": the roster is not saved
+	rosterFile  string     // "": the roster is not saved
+	changing    sync.Mutex // held to replace or save the roster
 }
 
 // Open reads the files. Errors about their content name the file and the line.
@@ -58,6 +60,7 @@ func Open(c Config) (*Store, error) {
 	s := &Store{log: cmp.Or(c.Log, zap.NewNop()), config: c, auth: newAuthenticator(), watcher: files.NewWatcher()}
 	s.Live = func(user string) *Rules { return s.permissions.Load().of(user) }
 	s.roster = &Roster{}
+	s.roster.set(nil)
 	s.accounts.Store(&accounts{})
 	s.permissions.Store(&permissions{
 		file:   c.PermissionsFile,
@@ -70,8 +73,7 @@ func Open(c Config) (*Store, error) {
 				err = s.checkRoom(a)
 			}
 			if err == nil {
-				s.updateRoster(a, s.permissions.Load())
-				s.accounts.Store(a)
+				s.use(a, s.permissions.Load())
 			}
 			return err
 		}),
@@ -81,8 +83,7 @@ func Open(c Config) (*Store, error) {
 				err = s.checkRequired(p)
 			}
 			if err == nil {
-				s.updateRoster(s.accounts.Load(), p)
-				s.permissions.Store(p)
+				s.use(s.accounts.Load(), p)
 			}
 			return err
 		}),

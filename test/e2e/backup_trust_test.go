@@ -49,10 +49,21 @@ func TestClientsResumeUnderTrustAfterRestoresAndRecovery(t *testing.T) {
 	}
 	kit.Must(t, os.WriteFile(file, []byte("off = true"), 0o600))
 	expectSaid(t, c, 1, "the backup has other rules", "restore", saved)
-	kit.Must(t, os.Remove(file))
+
+	// While a member's file is not in force, the backup's rules let nobody in.
+	kit.Must(t, os.WriteFile(file, []byte("unknown = true"), 0o600))
 	for _, n := range c.Nodes {
 		n.Start("--require-trust")
 	}
+	c.Nodes[0].Await("the wait for the vote", func() bool {
+		_, why, _ := c.Nodes[0].Get("/readyz")
+		return strings.Contains(string(why), "the backup's rules differ")
+	})
+	if !kit.TryConnect(t, c.Nodes[0].MQTT, sleeperLogin).Connack.Code.Failed() {
+		t.Error("a client is admitted under the backup's rules")
+	}
+
+	kit.Must(t, os.Remove(file))
 	expectSleeper(t, c.Nodes[0])
 	for i, n := range c.Nodes {
 		n.WaitReady()
@@ -75,6 +86,32 @@ func TestClientsResumeUnderTrustAfterRestoresAndRecovery(t *testing.T) {
 	printed := regexp.MustCompile(`"[0-9a-f]{32}"`).FindString(said)
 	other.AgreeOnTrust(regexp.MustCompile(`node-0 = .*`).ReplaceAllString(string(written), "node-0 = "+printed))
 	expectSleeper(t, other.Nodes[0])
+}
+
+func TestARestoreRevivesNoInvitation(t *testing.T) {
+	t.Parallel()
+	c := cluster.New(t, cluster.Config{Nodes: 1, Followers: 1})
+	member := c.Nodes[0]
+	invitations := func() string {
+		_, list := member.Request(member.Token(), "GET", "/v1/invitations", nil)
+		return string(list)
+	}
+	id := regexp.MustCompile(`\b[0-9a-f]{16}\b`).FindString(invitations())
+	c.Invite()
+
+	saved := filepath.Join(t.TempDir(), "saved")
+	expectSaid(t, c, 0, "", "backup", saved)
+	c.Kill(1)
+	operate(t, member, "invite", "revoke", id)
+
+	c.Stop(0)
+	c.Wipe(0)
+	expectSaid(t, c, 0, "restored in", "restore", saved)
+	c.Restart(0)
+	awaitSaid(member, "revoked again")
+	if list := invitations(); !strings.Contains(list, `"revoked"`) || !strings.Contains(list, `"valid"`) {
+		t.Errorf("want one revoked and one valid invitation: %s", list)
+	}
 }
 
 // expectSaid runs a command on the machine of a node. It must succeed, and say the text.

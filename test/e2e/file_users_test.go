@@ -135,6 +135,26 @@ func TestAWipedNodeTakesACopyOfTheRulesOfRemovedUsers(t *testing.T) {
 	expectPuback(t, door, "vault/open", mqtt.NotAuthorized)
 }
 
+func TestWipedAndNewNodesFetchTheRulesOfRemovedUsers(t *testing.T) {
+	c, _ := startWithDoor(t, 4)
+	c.Stop(0)
+	kit.Must(t, users.Remove(filepath.Join(c.Dir(), "users.toml"), "door"))
+	for _, n := range c.Nodes[1:] {
+		awaitSaid(n, "rules of removed users still limit")
+	}
+	kit.Must(t, os.WriteFile(filepath.Join(c.Dir(), "permissions.toml"), []byte("default = 'allow'"), 0o600))
+
+	c.Wipe(0)
+	c.Restart(0)
+	c.WaitReady(0)
+	for _, node := range []int{0, c.AddFollower(c.Invite())} {
+		c.WaitReady(node)
+		door := kit.Connect(t, c.Nodes[node].MQTT, mqtt.Connect{CleanStart: true, Username: "door"})
+		expectPuback(t, door, "door/state", mqtt.Success)
+		expectPuback(t, door, "vault/open", mqtt.NotAuthorized)
+	}
+}
+
 func TestStatusShowsNoSecretOfADeniedTopic(t *testing.T) {
 	c, password := startWithDoor(t, 1)
 	node := c.Nodes[0]

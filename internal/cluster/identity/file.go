@@ -139,3 +139,17 @@ func (id *Identity) Past() string {
 	}
 	return h.DataDir
 }
+
+// RevokedFiles returns where a member lists the revoked invitations. The copy beside its key outlasts
+// the loss of its data.
+func (id *Identity) RevokedFiles() []string {
+	if id.Follower {
+		return nil
+	}
+
+	paths := []string{filepath.Join(id.DataDir, "revoked.txt")}
+	if id.Book() != nil {
+		paths = append(paths, filepath.Join(id.KeyDir, "revoked_"+addressbook.Fingerprint(&id.Key.PublicKey)+".txt"))
+	}
+	return paths
+}

@@ -1,13 +1,15 @@
 // Package trustvote makes a member vote for its trust.toml, and reports how the vote stands.
 //
 // file.go turns the file into an opinion, voter.go keeps the member's vote equal to that, and
-// report.go describes the result for operators. The votes are counted by package replica.
+// report.go describes the result for operators. restore.go waits for the vote after a restore.
+// The votes are counted by package replica.
 package trustvote
 
 import (
 	"context"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -28,7 +30,8 @@ type Config struct {
 	Host     *node.Host
 	Self     int    // this node's number
 	Path     string // of trust.toml; "" on a follower, which has no vote
-	Required bool   // the setting require-trust
+	DataDir  string
+	Required bool // the setting require-trust
 	Log      *zap.Logger
 }
 
@@ -41,6 +44,8 @@ type Voter struct {
 	watcher *files.Watcher
 	reread  pace.Signal
 	count   atomic.Pointer[count] // nil until the node has read its disk
+
+	restored atomic.Bool // see MarkRestored
 }
 
 // count is what only the state machine's goroutine can read. The status uses a copy, since that
@@ -52,7 +57,9 @@ type count struct {
 
 // New reads the file. A mistake in it is no error: the member must run to keep its last vote.
 func New(cfg Config) *Voter {
-	return &Voter{cfg: cfg, file: newFile(cfg.Path, cfg.Log), watcher: files.NewWatcher(), reread: pace.NewSignal()}
+	v := &Voter{cfg: cfg, file: newFile(cfg.Path, cfg.Log), watcher: files.NewWatcher(), reread: pace.NewSignal()}
+	v.restored.Store(files.Exists(filepath.Join(cfg.DataDir, restoredFile)))
+	return v
 }
 
 // Reload makes Run read the file now.
@@ -77,6 +84,7 @@ func (v *Voter) Run(ctx context.Context) {
 	for pause := time.Second / 32; v.reread.Wait(ctx, pace.Next(pause)); pause = min(2*pause, time.Second) {
 		if v.cfg.Host.Restored() && v.recount() == nil {
 			v.vote(ctx)
+			v.finishRestore()
 			logged = v.logChange(logged)
 		}
 	}
@@ -147,6 +155,9 @@ func (v *Voter) Refusal() string {
 	t := v.cfg.Host.Trust()
 	if v.cfg.Required && !t.Agreed() {
 		return "require-trust is set, and the members have not agreed on a trust.toml"
+	}
+	if v.HasOldRules() {
+		return "the backup's rules differ from trust.toml; give all members the same file, and see foxmq trust"
 	}
 	if line := v.missingLine(t); line != "" {
 		return "trust.toml has no name for this node; add to [nodes], under the name that scopes use: " + line

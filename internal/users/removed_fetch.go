@@ -1,0 +1,137 @@
+package users
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+// A node without a roster, such as a wiped one, asks the members for their removed users. It takes
+// those on which more members agree than may be faulty, so that a liar can restrict nobody.
+
+// rosterPageBytes is the size at which a page ends. A thin link must carry it within seconds.
+const rosterPageBytes = 8 << 10
+
+// RosterPage is a part of a node's removed users.
+type RosterPage struct {
+	Users map[string]json.RawMessage `json:"users,omitempty"` // restrictions, by name
+	Last  string                     `json:"last,omitempty"`  // the page's last name if more follow
+}
+
+// AskRosters returns the members' results of Store.RosterPage, and how many of them may be false.
+// It reports false if too few members have answered.
+type AskRosters func(ctx context.Context, after string) (pages []RosterPage, faulty int, enough bool)
+
+// RosterPage returns the first removed users whose names sort after the given one.
+func (s *Store) RosterPage(after string) RosterPage {
+	all := s.roster.users.Load()
+	page := RosterPage{Users: map[string]json.RawMessage{}}
+	first, found := slices.BinarySearch(all.removed, after)
+	if found {
+		first++
+	}
+
+	size := 0
+	for _, name := range all.removed[first:] {
+		page.Users[name], _ = json.Marshal(all.byName[name]) // texts, numbers and booleans cannot fail
+		size += len(name) + len(page.Users[name])
+		if size >= rosterPageBytes {
+			page.Last = name
+			break
+		}
+	}
+	return page
+}
+
+// CompleteRoster fetches the members' removed users if this node has started without a roster. It
+// returns when it has them, or when ctx ends, and reports whether there were any.
+func (s *Store) CompleteRoster(ctx context.Context, ask AskRosters) (found bool) {
+	if pace.Closed(s.roster.complete) {
+		return false
+	}
+
+	fetched := map[string]*restriction{}
+	for after := ""; len(fetched) < maxRemoved; {
+		pages, faulty, enough := ask(ctx, after)
+		if !enough {
+			if !pace.Sleep(ctx, time.Second) {
+				return false
+			}
+			continue
+		}
+
+		maps.Copy(fetched, agreedUsers(pages, faulty))
+		after = agreedEnd(pages, faulty, after)
+		if after == "" {
+			break
+		}
+	}
+
+	s.adopt(fetched)
+	s.saveRoster()
+	if len(fetched) > 0 {
+		s.logRemoved()
+	}
+	return len(fetched) > 0
+}
+
+// agreedUsers returns the restrictions that at least one correct member has sent.
+func agreedUsers(pages []RosterPage, faulty int) map[string]*restriction {
+	type claim struct{ name, restriction string }
+	votes := map[claim]int{}
+	agreed := map[string]*restriction{}
+
+	for _, page := range pages {
+		for name, encoded := range page.Users {
+			c := claim{name, string(encoded)}
+			votes[c]++
+			if votes[c] != faulty+1 {
+				continue
+			}
+
+			r := &restriction{}
+			if json.Unmarshal(encoded, r) != nil {
+				r.Entry = &Rules{} // a newer release's rules allow nothing
+			}
+			agreed[name] = r
+		}
+	}
+	return agreed
+}
+
+// agreedEnd returns the name after which to ask next, or "" if too few members have more to agree on it.
+// It is no earlier than the end of a correct member's page, so liars cannot prolong the fetch.
+func agreedEnd(pages []RosterPage, faulty int, after string) string {
+	var ends []string
+	for _, page := range pages {
+		if page.Last > after {
+			ends = append(ends, page.Last)
+		}
+	}
+	if len(ends) <= faulty {
+		return ""
+	}
+
+	slices.Sort(ends)
+	return ends[faulty]
+}
+
+// adopt completes the roster. What this node knows of a user, or its files say, comes first.
+func (s *Store) adopt(fetched map[string]*restriction) {
+	s.changing.Lock()
+	defer s.changing.Unlock()
+
+	known := maps.Clone(fetched)
+	maps.Copy(known, s.roster.all())
+	s.roster.set(nextRoster(known, s.accounts.Load(), s.permissions.Load()))
+	close(s.roster.complete)
+}
+
+// AwaitRoster waits until Ceilings knows all removed users. It reports false if ctx ends first.
+func (s *Store) AwaitRoster(ctx context.Context) bool {
+	return pace.Closed(s.roster.complete) || pace.Await(ctx, s.roster.complete)
+}
