@@ -54,7 +54,7 @@ func (i *instance) openAdmin() (*admin.Server, error) {
 		Trust:            i.trustReport,
 		Refusal:          i.voter.Refusal,
 		AskAdministrator: i.onlyOnAdministrators,
-		RestrictedHosts:  i.restrictedHosts,
+		IsRestrictedHost: i.isRestrictedHost,
 	}
 
 	if i.id.Follower {

@@ -6,6 +6,7 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/admin"
@@ -60,21 +61,19 @@ func (i *instance) onlyOnAdministrators() error {
 	return t.NotAdministrator()
 }
 
-// restrictedHosts returns the hosts that have a member, but no administrator.
-func (i *instance) restrictedHosts() []string {
-	t := i.node.Trust()
-	if !t.Enforced() {
-		return nil
-	}
-
-	var hosts []string
-	trusted := map[string]bool{}
+// isRestrictedHost reports whether a host has a member, but no administrator.
+func (i *instance) isRestrictedHost(host string) bool {
+	hasMember := false
 	for _, m := range i.id.Locate(i.node.Node().List().Members) {
-		host, _, _ := net.SplitHostPort(m.Addr)
-		hosts = append(hosts, host)
-		trusted[host] = trusted[host] || t.IsAdministrator(m.Number)
+		if own, _, _ := net.SplitHostPort(m.Addr); !strings.EqualFold(own, host) {
+			continue
+		}
+		if i.node.Trust().IsAdministrator(m.Number) {
+			return false
+		}
+		hasMember = true
 	}
-	return slices.DeleteFunc(hosts, func(host string) bool { return trusted[host] })
+	return hasMember
 }
 
 // watchOthersKeys looks for other members' keys on this node while there are rules, until ctx ends.

@@ -125,8 +125,8 @@ type Config struct {
 
 	// Returns the error for operators' commands if trust.toml keeps this node from taking them.
 	AskAdministrator func() error
-	// RestrictedHosts returns the values of RestrictedHostHeader. It may be nil.
-	RestrictedHosts func() []string
+	// IsRestrictedHost reports whether a host has a member, but no administrator. It may be nil.
+	IsRestrictedHost func(host string) bool
 
 	// Returns why the node refuses the clients of Dial, or "". It may be nil.
 	Refusal func() string

@@ -48,7 +48,7 @@ func live(w http.ResponseWriter, _ *http.Request, _ *none) error {
 	return writeLine(w, http.StatusOK, "ok")
 }
 
-func (s *Server) ready(w http.ResponseWriter, _ *http.Request, _ *none) error {
+func (s *Server) ready(w http.ResponseWriter, r *http.Request, _ *none) error {
 	code, answer := http.StatusOK, "ready"
 	if ok, reason := s.cfg.Node.Ready(); !ok {
 		code, answer = http.StatusServiceUnavailable, reason
@@ -59,8 +59,8 @@ func (s *Server) ready(w http.ResponseWriter, _ *http.Request, _ *none) error {
 	if s.checkAdministrator() != nil {
 		w.Header().Set(NotAdministratorHeader, "true")
 	}
-	if s.cfg.RestrictedHosts != nil {
-		w.Header()[RestrictedHostHeader] = s.cfg.RestrictedHosts()
+	if host := r.URL.Query().Get("host"); host != "" && s.cfg.IsRestrictedHost != nil && s.cfg.IsRestrictedHost(host) {
+		w.Header().Set(RestrictedHostHeader, "true")
 	}
 	return writeLine(w, code, answer)
 }

@@ -6,8 +6,8 @@ import "slices"
 // operators' commands, so that a command can choose another one without sending a token.
 const NotAdministratorHeader = "Foxmq-Not-Administrator"
 
-// RestrictedHostHeader names, in the answer to /readyz, each host that has a member but no
-// administrator. A captured member would not say so of itself.
+// RestrictedHostHeader is set in the answer to /readyz?host=HOST if that host has a member but no
+// administrator. A captured member would not say so of itself. No host is listed, since anybody may ask.
 const RestrictedHostHeader = "Foxmq-Restricted-Host"
 
 // servedByAnyMember lists the changes that need a member, but no administrator of trust.toml. A new

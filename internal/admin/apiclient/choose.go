@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/admin"
@@ -104,12 +103,10 @@ func isContradicted(ctx context.Context, node *Client, all []*Client) bool {
 
 // callsRestricted reports whether the node says that a host has no administrator.
 func (c *Client) callsRestricted(ctx context.Context, host string) bool {
-	resp, err := c.do(ctx, http.MethodGet, ReadyPath, nil, "")
+	resp, err := c.do(ctx, http.MethodGet, withParam(ReadyPath, "host", host), nil, "")
 	if err != nil {
 		return false
 	}
 	defer resp.Body.Close()
-
-	isHost := func(named string) bool { return strings.EqualFold(named, host) }
-	return slices.ContainsFunc(resp.Header.Values(admin.RestrictedHostHeader), isHost)
+	return resp.Header.Get(admin.RestrictedHostHeader) != ""
 }

@@ -97,8 +97,10 @@ func TestFirstReadySkipsNodesThatHangOrWait(t *testing.T) {
 
 func TestFirstReadySkipsAnAdministratorThatMostOthersDeny(t *testing.T) {
 	denying := func() *Client {
-		return serve(t, func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set(admin.RestrictedHostHeader, "localhost")
+		return serve(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Query().Get("host") == "localhost" {
+				w.Header().Set(admin.RestrictedHostHeader, "true")
+			}
 			w.WriteHeader(http.StatusServiceUnavailable)
 		})
 	}
