@@ -16,6 +16,7 @@ type streamClock struct {
 	// The apply goroutine changes these under mu, and reads them without.
 	mu       sync.Mutex
 	estimate streamclock.Clock
+	lags     streamclock.Lags
 	newest   position // the last result that the estimate includes
 
 	doubts *clockDoubts
@@ -38,6 +39,13 @@ func (s *streamClock) read() streamclock.Clock {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.estimate
+}
+
+// lagAt is lags.At, on any goroutine.
+func (s *streamClock) lagAt(consensus int64) int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.lags.At(consensus)
 }
 
 // lastResult returns newest, on any goroutine.
@@ -86,6 +94,7 @@ func (d *dispatcher) setClock(results []replica.Result) (used int) {
 		}
 	}
 	s.estimate.Applied(s.newest.time, d.now)
+	s.lags.Note(&s.estimate, s.newest.time, d.now)
 
 	switch {
 	case d.now-s.checked < streamclock.Tolerance:

@@ -64,6 +64,30 @@ func TestAgeWaitsForTheCheckOfTheClock(t *testing.T) {
 	})
 }
 
+func TestAgeLeavesOutAJumpThatMakesUpForAStandstill(t *testing.T) {
+	for _, behindLater := range []time.Duration{0, outOfRange / 2, outOfRange} {
+		play(t, broker.Config{}, func(k *kit) {
+			k.join("before", mqtt.V5)
+			k.stream.stopClocks(outOfRange)
+			k.stream.resume()
+			time.Sleep(time.Second)
+			k.join("during", mqtt.V5)
+
+			time.Sleep(5 * time.Second)
+			var ordered time.Time
+			_ = k.stream.Do(func(m *replica.Machine) {
+				ordered = time.Unix(0, m.Time())
+				k.stream.behind = behindLater
+			})
+			k.join("after", mqtt.V5)
+
+			if age := k.broker.Age(ordered).Round(time.Second); age != 5*time.Second {
+				k.t.Errorf("with time %v behind, the age is %v", behindLater, age)
+			}
+		})
+	}
+}
+
 func TestOnlyADoubtfulExpiryHoldsAQueue(t *testing.T) {
 	plain := &replica.Publish{Connection: 1, Message: replica.Message{Topic: "a"}}
 	const sent = `PUBLISH a ""`

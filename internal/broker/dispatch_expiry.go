@@ -7,6 +7,7 @@ import (
 	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
 // A message ages from its arrival at a node. The state machine deducts the time until it is ordered,
@@ -40,7 +41,16 @@ func (b *Broker) Age(ordered time.Time) time.Duration {
 	}
 
 	estimate := b.clock.read()
-	return time.Duration(max(0, estimate.Earliest(b.elapsed())-ordered.UnixNano()))
+	lag := b.clock.lagAt(ordered.UnixNano())
+	return time.Duration(estimate.Age(ordered.UnixNano(), lag, b.elapsed()))
+}
+
+// pastLag returns replica.Message.Lag for a message of the history, which does not store it.
+func (b *Broker) pastLag(e *leaf.Entry, item *leaf.Item) int64 {
+	if item.Expiry == 0 || !b.supports(level.ArrivalTimes) {
+		return 0
+	}
+	return b.clock.lagAt(e.Time)
 }
 
 // markArrival gives a publish an arrival time if it needs one and has none. A hook may have added or
@@ -84,11 +94,8 @@ func (d *dispatcher) setExpiry(e *session.Entry[outgoing], ordered, now int64) {
 	}
 
 	ordered += d.clock.gaps
-	age := d.clock.estimate.Earliest(now) - ordered
-	if lag := m.Lag(); lag > 0 { // consensus time may have jumped since, to make up for that
-		age = min(age, d.clock.estimate.Expected(now)-ordered-lag)
-	}
-	e.Expires = max(1, now+interval-max(0, age))
+	age := d.clock.estimate.Age(ordered, m.Lag(), now)
+	e.Expires = max(1, now+interval-age)
 
 	doubted := d.clock.doubts.last.Load()
 	if doubted == 0 {

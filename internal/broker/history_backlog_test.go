@@ -144,6 +144,31 @@ func TestABacklogFollowsTheRulesOfLiveMessages(t *testing.T) {
 	})
 }
 
+func TestABacklogFromAStandstillLivesForItsInterval(t *testing.T) {
+	for _, behindLater := range []time.Duration{0, outOfRange} {
+		withHistory(t, 1<<30, func(k *kit, _ *lossCounts) {
+			k.useQuota(replica.PoolWaiting, 0)
+			k.atLimit(replica.UseHistory)
+			publisher := k.leaveSubscribed("+")
+
+			k.stream.stopClocks(outOfRange)
+			k.stream.resume()
+			time.Sleep(time.Second)
+			for name, seconds := range map[string]uint32{"short": 3, "lasting": 9} {
+				publisher.send(&mqtt.Publish{Topic: name, QoS: 1, PacketID: 1, HasExpiry: true, Expiry: seconds})
+				publisher.gets("PUBACK #1")
+			}
+
+			time.Sleep(5 * time.Second)
+			_ = k.stream.Do(func(*replica.Machine) { k.stream.behind = behindLater })
+			got := strings.Join(k.come("client", mqtt.V5).consumeAll(), "; ")
+			if !strings.Contains(got, "PUBLISH lasting") || strings.Contains(got, "PUBLISH short") {
+				t.Errorf("with time %v behind, the client got %s", behindLater, got)
+			}
+		})
+	}
+}
+
 func TestStuckClientsHoldNoSlotsForBacklogs(t *testing.T) {
 	withHistory(t, 1<<30, func(k *kit, _ *lossCounts) {
 		const stuck = 20

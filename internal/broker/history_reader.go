@@ -354,15 +354,20 @@ func (h *historyReader) scan() {
 				ClientID: item.ClientID,
 				Message:  &envelope,
 			}
-			switch d, matches := h.reading.Match(h.client.id, &p); {
-			case !matches:
+			d, matches := h.reading.Match(h.client.id, &p)
+			if !matches {
+				continue
+			}
+
+			switch lag := h.client.broker.pastLag(e, item); {
 			case !h.client.mayReceive(item.Topic, item.Properties): // no loss: it was never queued
-			case item.HasExpiry && p.Time+int64(item.Expiry)*second <= h.now:
+			case item.HasExpiry && p.Time+lag+int64(item.Expiry)*second <= h.now:
 				h.countSkipped(loss.MessageExpired, &d)
 			case h.store.LeavesOut(item.Topic):
 				h.countSkipped(loss.HistoryGap, &d)
 			case !item.Erased:
 				p.Message = history.Message(item)
+				p.Message.SetLag(lag)
 				if d.Sender {
 					p.Message.Sender = &replica.Sender{User: item.User, ClientID: item.ClientID}
 				}

@@ -38,6 +38,14 @@ func (m *Message) Expired() bool { return m.expired }
 // Lag returns by how many ns consensus time was behind when the message was ordered.
 func (m *Message) Lag() int64 { return int64(m.lag) * 1_000_000_000 }
 
+// SetLag sets Lag for a message that is not shared yet. It ignores a lag below a second.
+func (m *Message) SetLag(lag int64) {
+	if seconds := lag / 1_000_000_000; seconds > 0 && m.Expiry > 0 {
+		// Round up. A byte is enough, since a clock that is a minute behind the cluster's is moved.
+		m.lag = byte(min(seconds+1, math.MaxUint8))
+	}
+}
+
 // clears reports whether the message, if it has the RETAIN flag, leaves nothing on its topic.
 func (m *Message) clears() bool { return len(m.Payload) == 0 || m.expired }
 
@@ -54,10 +62,7 @@ func (m *Machine) deductWaits(p *Publish) {
 // deductWait shortens a message's expiry interval by the whole seconds since its arrival. Gaps
 // count too, since an idle hour of the cluster is one. It also notes the message's Lag.
 func (m *Machine) deductWait(msg *Message, arrived, expected int64) {
-	if lag := (expected - m.Time()) / 1_000_000_000; lag > 0 && msg.Expiry > 0 {
-		// Round up. A byte is enough, since a clock that is a minute behind the cluster's is moved.
-		msg.lag = byte(min(lag+1, math.MaxUint8))
-	}
+	msg.SetLag(expected - m.Time())
 
 	waited := (m.Time() - arrived) / 1_000_000_000
 	if arrived == 0 || waited <= 0 || !msg.HasExpiry {

@@ -230,7 +230,7 @@ var plantedBugs = []struct {
 	}}},
 	// A message is as good as new when a node that was away applies it.
 	{"fresh on delivery", []substitution{{
-		"internal/broker/dispatch_expiry.go", "+interval-max(0, age))", "+interval-0*age)",
+		"internal/broker/dispatch_expiry.go", "+interval-age)", "+interval-0*age)",
 	}}},
 	// A message does not age while it waits to be ordered.
 	{"fresh while waiting", []substitution{{
