@@ -275,6 +275,9 @@ func (o *outbox) admit(stored *replica.Session, resumed []session.Entry[outgoing
 	}
 
 	c.announceLevel(c.handshake.connack)
+	if stored != nil && stored.LostShare {
+		c.announceLostShare(c.handshake.connack)
+	}
 	o.control = c.handshake.connack.Append(o.control, c.version)
 	o.wakeWriter()
 	close(c.handshake.admitted)

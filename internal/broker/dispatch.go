@@ -215,7 +215,7 @@ func (d *dispatcher) effect(r *replica.Result, e *replica.Effect) {
 		d.closeEnded(e, cause.Stopping)
 	case replica.Dismissed:
 		d.closeEnded(e, cause.Operator)
-	case replica.GroupForbidden:
+	case replica.ShareForbidden:
 		if c := d.clientOf(e); c != nil {
 			c.closeForbidden()
 		}

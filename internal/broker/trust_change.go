@@ -3,6 +3,7 @@ package broker
 import (
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/cluster/trust"
 	"github.com/foxmq/foxmq/internal/listener/cause"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -50,10 +51,10 @@ func (c *client) refuseOvertaken(will *replica.Message) {
 	c.refuse(c.connectRefusal(why))
 }
 
-// closeForbidden closes a connection that new rules have ended or taken out of a group, or one of
-// whose commands they have overtaken. That command gets no answer.
+// closeForbidden closes a connection that new rules have ended or taken out of a group or queue, or
+// one of whose commands they have overtaken. That command gets no answer.
 func (c *client) closeForbidden() {
-	told := explanation{reason: "trust.toml has changed, and forbids a request, group or claim of this connection"}
+	told := explanation{reason: "trust.toml has changed, and forbids a request, group, queue or claim of this connection"}
 	if c.hasOutdatedRole() {
 		told.reason = "trust.toml has changed the user as which this node's programs connect"
 	} else if why := c.forbidsConnect(nil); why != nil {
@@ -64,5 +65,16 @@ func (c *client) closeForbidden() {
 	if wasOpen {
 		c.broker.counters.Expelled.Add(1)
 		c.logRefusal("connection closed by trust.toml", zap.String("reason", told.reason))
+	}
+}
+
+// announceLostShare tells a returning client that its session has lost a subscription. Closing the
+// connection instead would hold up the messages that it may still have.
+func (c *client) announceLostShare(ack *mqtt.Connack) {
+	told := *ack
+	told.ReasonString = "trust.toml has taken this session out of a group or queue; subscribe again"
+	told.UserProperties = ack.UserProperties.Add(mqtt.TrustProperty, trust.KeyTake)
+	if c.outbox.fits(len(told.Append(nil, c.version))) { // [MQTT-3.2.2-19]
+		*ack = told
 	}
 }

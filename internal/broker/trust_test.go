@@ -414,12 +414,45 @@ func TestTrustTellsAClientThatLosesAGroup(t *testing.T) {
 	})
 }
 
+func keepsSession(c *mqtt.Connect) {
+	c.CleanStart = false
+	c.SessionExpiry = 600
+}
+
+func TestTrustTellsAReturningClientOnceWhatItHasLost(t *testing.T) {
+	for _, filter := range []string{"$share/g/t", "$queue/jobs/t"} {
+		playWithTrust(t, broker.Config{MaxSessionExpiry: time.Hour}, func(k *kit) {
+			away := k.join("robot-0", mqtt.V5, asRobot, keepsSession).work(filter)
+			away.send(&mqtt.Disconnect{})
+			k.settle()
+			k.agree(withoutTopics)
+
+			for _, told := range []bool{true, false} {
+				back := k.knock("robot-0", asRobot, keepsSession)
+				got := strings.Join(back.take(), "; ")
+				back.send(&mqtt.Disconnect{})
+				k.settle()
+
+				if !strings.HasPrefix(got, "CONNACK 00") || strings.Contains(got, "group or queue") != told {
+					k.t.Errorf("%s: got %s; want it told: %v", filter, got, told)
+				}
+			}
+		})
+	}
+}
+
 func TestTrustLetsAWorkerRejoinWithItsRight(t *testing.T) {
-	playWithTrust(t, broker.Config{}, func(k *kit) {
+	playWithTrust(t, broker.Config{MaxSessionExpiry: time.Hour}, func(k *kit) {
 		k.operate(&replica.SetQueue{Name: "jobs", Filter: "t"})
-		worker := k.join("robot-0", mqtt.V5, asRobot).work("$queue/jobs")
+		worker := k.join("robot-0", mqtt.V5, asRobot, keepsSession).work("$queue/jobs")
 
 		k.agree(withoutTopics, everywhere("ann"))
+		worker.isTold("DISCONNECT 87 trust.toml", "queue", "closed")
+		worker = k.knock("robot-0", asRobot, keepsSession)
+		worker.isTold("CONNACK 00", "group or queue")
+		worker.askFor("$queue/jobs")
+		worker.isTold("SUBACK #1 87")
+
 		k.broker.UsersChanged()
 		k.join("ann", mqtt.V5, as("ann", "")).postJobs("job")
 		worker.gets()

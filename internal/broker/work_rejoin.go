@@ -45,7 +45,7 @@ func (c *client) recheckQueue(name string) {
 		return
 	}
 
-	// The worker stays connected so that it can rejoin. Only the operators can be told.
+	// A worker that resumes its session need not subscribe, so no refusal would tell the operators.
 	if c.takeVerdict(m.Filter) == trust.NoTake {
 		c.recordForbidden(c.explainVerdict(c.broker.config.Trust(), trust.NoTake, m.Filter))
 	}

@@ -68,9 +68,9 @@ const (
 	PackedSends
 	// PackedJobs is like PackedSends for Assign effects.
 	PackedJobs
-	// GroupForbidden: new rules of trust.toml have ended a shared subscription of Conn. Its node closes
+	// ShareForbidden: new rules of trust.toml have taken Conn out of a group or queue. Its node closes
 	// it with 0x87, since MQTT has no other way to say so.
-	GroupForbidden
+	ShareForbidden
 )
 
 // Effect is one consequence of a transaction. Every node computes the same effects in the same
@@ -144,6 +144,7 @@ type Session struct {
 	CreatedAt uint64 // index of the CONNECT that created the session; unique for the client ID
 	Present   bool   // session present flag: the session existed before
 	Reads     bool   // the session has subscriptions that read the history
+	LostShare bool   // trust.toml has taken it out of a group or queue since the CONNECT before
 	Next      uint64 // number of the session's next delivery
 	// Offered is the lowest delivery number that no earlier connection can have sent. Unfinished
 	// deliveries below it are sent again with DUP [MQTT-4.4.0-1].

@@ -9,11 +9,12 @@ const (
 	sessionAttempts
 	sessionWillCheck
 	sessionScoped
+	sessionLostShare
 	sessionDetailsEnd
 )
 
 // hasDetails reports whether the session's record has the fields of appendDetails.
-func (s *session) hasDetails() bool { return s.connectedAt > 0 || s.leftAt != 0 }
+func (s *session) hasDetails() bool { return s.connectedAt > 0 || s.leftAt != 0 || s.lostShare }
 
 // appendDetails appends the fields that a session's record has gained since level.Presence.
 func (s *session) appendDetails(dst []byte) []byte {
@@ -21,7 +22,8 @@ func (s *session) appendDetails(dst []byte) []byte {
 		bit(s.leftAt != 0, sessionLeftAt) |
 		bit(s.attempts.index > 0, sessionAttempts) |
 		bit(s.checked != nil, sessionWillCheck) |
-		bit(s.scoped, sessionScoped)
+		bit(s.scoped, sessionScoped) |
+		bit(s.lostShare, sessionLostShare)
 
 	dst = appendNumbers(dst, s.connectedAt)
 	dst = append(dst, flags)
@@ -42,6 +44,10 @@ func (l *loader) sessionDetails(s *session) {
 
 	flags := l.flags(sessionDetailsEnd)
 	s.scoped = l.scoped(flags&sessionScoped != 0, s.client, s.user)
+	if flags&sessionLostShare != 0 {
+		l.require(level.Trust)
+		s.lostShare = true
+	}
 	if flags&sessionLeftAt != 0 {
 		l.require(level.LastSeen)
 		l.check(!s.connected, "a connected session has a time at which it left")

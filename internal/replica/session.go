@@ -31,6 +31,7 @@ type session struct {
 	user       string // the user who logged in on conn
 	anonymous  bool   // conn has no user, and was made at level.Shares or above
 	scoped     bool   // it is a program's, but trust.toml makes it act as its user and not as the operator
+	lostShare  bool   // see Session.LostShare
 	account    *account
 	createdAt  uint64 // index of the CONNECT that created it; unique among sessions
 	conn       Conn   // the current connection, or the last one if disconnected

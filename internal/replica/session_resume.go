@@ -23,7 +23,10 @@ func (m *Machine) resume(s *session, present bool) *Session {
 		Waiting:   s.queue.live,
 		Reads:     s.bookmark != nil,
 		Paused:    s.pauses(),
+		LostShare: s.lostShare,
 	}
+	s.lostShare = false
+
 	if m.level < level.ShortResumes {
 		resumed.Unfinished = m.window(s, 0, s.queue.next, s.queue.live).Deliveries
 		resumed.Unreleased = s.unreleasedIDs()

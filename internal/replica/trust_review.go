@@ -135,10 +135,8 @@ func (m *Machine) reviewSubject(next subject, res *Result) {
 			m.discardWill(s)
 		}
 
-		groups := s.memberships
-		m.dropForbiddenShares(s)
-		if s.connected && s.memberships < groups {
-			res.effect(GroupForbidden, s)
+		if lost := m.dropForbiddenShares(s); lost && s.connected {
+			res.effect(ShareForbidden, s)
 		}
 	case s.connected:
 		m.reviewConnection(s, res)
@@ -195,11 +193,12 @@ func (m *Machine) discardWill(s *session) {
 }
 
 // dropForbiddenShares takes a session out of the groups and queues that its scope does not allow.
-// Its last node does not matter, since the client may resume it on another one.
-func (m *Machine) dropForbiddenShares(s *session) {
+// Its last node does not matter, since the client may resume it on another one. It reports whether
+// the session has lost a subscription.
+func (m *Machine) dropForbiddenShares(s *session) (lost bool) {
 	takes := s.memberships > 0 || len(s.workers()) > 0 || len(s.jobs()) > 0
 	if !takes || s.userUnknown() {
-		return
+		return false
 	}
 
 	owner := m.Trust().ownerOf(s)
@@ -217,12 +216,14 @@ func (m *Machine) dropForbiddenShares(s *session) {
 	slices.Sort(filters)
 	for _, filter := range filters {
 		m.removeSubscription(s, filter)
+		lost = true
 	}
 
 	// As in leaveQueues and updateWorkers, the order of the maps does not matter.
 	for l, w := range s.workers() {
 		if forbids(topic.QueuePrefix + l.name) {
 			m.suspendWorker(w)
+			lost = true
 		}
 	}
 	for _, j := range s.jobs() {
@@ -230,6 +231,12 @@ func (m *Machine) dropForbiddenShares(s *session) {
 			m.requeue(j)
 		}
 	}
+
+	if lost && s.persistent {
+		s.lostShare = true
+		m.changes.touch(s)
+	}
+	return lost
 }
 
 // reviewConnection ends a connection whose user, node, client ID or claim is forbidden.
