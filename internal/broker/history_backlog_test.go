@@ -149,7 +149,8 @@ func TestABacklogFromAStandstillLivesForItsInterval(t *testing.T) {
 		withHistory(t, 1<<30, func(k *kit, _ *lossCounts) {
 			k.useQuota(replica.PoolWaiting, 0)
 			k.atLimit(replica.UseHistory)
-			publisher := k.leaveSubscribed("+")
+			k.leaveSubscribed("+")
+			publisher := k.join("pub", mqtt.V5)
 
 			k.stream.stopClocks(outOfRange)
 			k.stream.resume()

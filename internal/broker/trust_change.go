@@ -54,7 +54,7 @@ func (c *client) refuseOvertaken(will *replica.Message) {
 // closeForbidden closes a connection that new rules have ended or taken out of a group or queue, or
 // one of whose commands they have overtaken. That command gets no answer.
 func (c *client) closeForbidden() {
-	told := explanation{reason: "trust.toml has changed, and forbids a request, group, queue or claim of this connection"}
+	told := explanation{reason: "trust.toml has changed, and forbids this connection's request, group, queue or claim"}
 	if c.hasOutdatedRole() {
 		told.reason = "trust.toml has changed the user as which this node's programs connect"
 	} else if why := c.forbidsConnect(nil); why != nil {

@@ -30,7 +30,7 @@ func TestReadyzAnswersAboutAHostButListsNone(t *testing.T) {
 	}
 	expect("?host=127.0.0.1", false)
 
-	c.AgreeOnTrust("administrators = []" + c.TrustNodes() + sleeperScope)
+	c.AgreeOnTrust("administrators = []" + c.TrustNodes() + sleeperScope + "nodes = ['*']")
 	expect("?host=127.0.0.1", true)
 	expect("?host=other", false)
 	expect("", false)
