@@ -2,6 +2,8 @@ package broker
 
 import (
 	"bytes"
+	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/foxmq/foxmq/internal/replica"
@@ -15,6 +17,11 @@ const parcelSize = 32 << 10
 // recycledFrom is the length in bytes from which a parcel's buffer is reused.
 const recycledFrom = 6 << 10
 
+// pooledFrom is the number of messages from which a parcel itself is reused. Fewer would waste most of one.
+const pooledFrom = 16
+
+var parcels = sync.Pool{New: func() any { return &parcel{pooled: true} }}
+
 // parcel holds unordered messages that have arrived together, so that none needs an allocation of
 // its own. One queued message keeps the whole parcel in memory, so the limits count whole parcels.
 type parcel struct {
@@ -22,6 +29,7 @@ type parcel struct {
 	arrived  int64 // as a value of Broker.elapsed
 	size     int
 	recycled []byte // the messages' buffer, if it is reused after the last release
+	pooled   bool   // it returns to parcels after the last release
 	holders  atomic.Int64
 }
 
@@ -33,17 +41,20 @@ type parcelMessage struct {
 // newParcel copies the messages at the given indexes, and marks them as unordered. The caller must
 // release the result.
 func (b *Broker) newParcel(batch []unordered.Message, wanted []int) *parcel {
-	p := &parcel{messages: make([]parcelMessage, len(wanted)), arrived: b.elapsed()}
+	reusable := b.config.Hooks.Delivered == nil // that hook may keep a message
+	p := emptyParcel(len(wanted), reusable)
+	p.arrived = b.elapsed()
+	p.size = cap(p.messages) * entryOverhead
+
 	length := 0
 	for _, index := range wanted {
 		m := &batch[index]
 		length += len(m.Properties) + len(unorderedProperty) + len(m.Payload)
-		p.size += len(m.Topic) + len(m.Sender.User) + len(m.Sender.ClientID) + entryOverhead
+		p.size += len(m.Topic) + len(m.Sender.User) + len(m.Sender.ClientID)
 	}
 
-	// The hook Delivered may keep a message.
 	var data []byte
-	if length >= recycledFrom && b.config.Hooks.Delivered == nil {
+	if length >= recycledFrom && reusable {
 		p.recycled = recycledBuffer(length)
 		data = p.recycled[:0]
 	} else {
@@ -67,6 +78,17 @@ func (b *Broker) newParcel(batch []unordered.Message, wanted []int) *parcel {
 
 	p.holders.Store(1)
 	b.queued.addUnordered(p.size)
+	return p
+}
+
+// emptyParcel returns a parcel with the given number of empty messages.
+func emptyParcel(messages int, reusable bool) *parcel {
+	if messages < pooledFrom || !reusable {
+		return &parcel{messages: make([]parcelMessage, messages)}
+	}
+
+	p := parcels.Get().(*parcel)
+	p.messages = slices.Grow(p.messages[:0], messages)[:messages]
 	return p
 }
 
@@ -95,5 +117,10 @@ func (b *Broker) releaseParcel(p *parcel) {
 	b.queued.addUnordered(-p.size)
 	if p.recycled != nil {
 		recycle.Put(p.recycled)
+		p.recycled = nil
+	}
+	if p.pooled {
+		clear(p.messages)
+		parcels.Put(p)
 	}
 }
