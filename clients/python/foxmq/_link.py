@@ -5,9 +5,11 @@ from __future__ import annotations
 import asyncio
 import dataclasses
 import itertools
+import logging
 import random
 from typing import Callable
 
+from . import _check as check
 from . import _packets as packets
 from ._connection import Connection, network_error
 from ._errors import Closed, Denied, Error, Refused, TakenOver, Unsupported, log
@@ -22,6 +24,8 @@ LATE_CONNECT_LEVEL = 9  # from here on, an attempt that was given up cannot take
 # Seconds for each step of a handshake. They double with each round over the servers, in case all are slow.
 FIRST_PATIENCE = 2
 MAX_PATIENCE = 16
+
+PASSWORD_TIMEOUT = 60
 
 # Seconds between two attempts. They double likewise.
 FIRST_PAUSE = 0.1
@@ -128,7 +132,8 @@ class Link:
             await asyncio.sleep(min(FIRST_PAUSE * factor, MAX_PAUSE) * random.uniform(0.5, 1))
 
     def _attempt_failed(self, error: Error) -> None:
-        log.info("cannot connect: %s", error)
+        is_news = self._was_connected and isinstance(error, Refused) and str(error) != str(self._failures.get(error.server))
+        log.log(logging.WARNING if is_news else logging.INFO, "cannot connect: %s", error)
         self._failures[error.server] = error
         if not self._was_connected and isinstance(error, (Refused, Unsupported)):
             raise error
@@ -159,15 +164,27 @@ class Link:
             self._received(connection, packet)
         return connection
 
+    async def _password(self, server: Server) -> bytes | None:
+        password = self.options.password
+        try:
+            if callable(password):
+                self._failures.setdefault(server.name, Error("the password function or the node has not answered yet", server.name))
+                asked = in_thread(password, "foxmq-password")
+                await asyncio.wait([asked], timeout=PASSWORD_TIMEOUT)
+                settle(asked, TimeoutError(f"the function has not returned within {PASSWORD_TIMEOUT} s"))
+                password = asked.result()
+            return None if password is None else check.payload(password)
+        except Exception as error:
+            raise Denied(f"cannot get the password: {error!r}", server.name) from error
+
     async def _dial(self, server: Server, patience: float) -> Paho:
-        dialled = in_thread(lambda: Paho(server, self.options), "foxmq-connect")
+        password = await self._password(server)
+        dialled = in_thread(lambda: Paho(server, self.options, password), "foxmq-connect")
         await asyncio.wait([dialled], timeout=patience)
         if not dialled.done():  # Paho closes the socket when it is collected, and has sent no CONNECT
             raise Error("the node does not answer", server.name)
         try:
             return dialled.result()
-        except Error:
-            raise
         except Exception as error:
             raise network_error(error, server.name) from error
 
@@ -178,7 +195,8 @@ class Link:
             raise Error(connack.reason(), server, connack.code)
         if connack.code != packets.SUCCESS:
             login = f"as {self.options.username!r}" if self.options.username else "without a user name"
-            raise connack.refusal(f"log in {login}", server)
+            will = f" with a will on {self.options.will.topic!r}" if self.options.will else ""
+            raise connack.refusal(f"log in {login}{will}", server)
 
         level = connack.user.get("foxmq-level", "")
         if not level.isdecimal():

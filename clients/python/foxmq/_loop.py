@@ -132,6 +132,8 @@ class Loop:
         task = asyncio.current_task()
         assert task
         self._track(task)
+        task.add_done_callback(lambda done: done.cancelled() or done.exception())  # or asyncio would log it after Ctrl-C
+
         timer = self._events.call_later(timeout, task.cancel) if timeout < math.inf else None
         try:
             return await work()
@@ -147,7 +149,7 @@ class Loop:
 
         for task in list(self._tasks):
             task.cancel()
-        self._events.run_until_complete(asyncio.sleep(0))  # delivers the results of calls that have just finished
         while tasks := asyncio.all_tasks(self._events):
             self._events.run_until_complete(asyncio.wait(tasks))
+        self._events.run_until_complete(asyncio.sleep(0))  # delivers the results of calls that have just finished
         self._events.close()

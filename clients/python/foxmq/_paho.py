@@ -14,8 +14,6 @@ from paho.mqtt.packettypes import PacketTypes
 from paho.mqtt.properties import Properties, VariableByteIntegers, writeUTF
 from paho.mqtt.subscribeoptions import SubscribeOptions
 
-from . import _check as check
-from ._errors import Denied
 from ._options import Options, Server
 
 Pairs = Iterable[tuple[str, str]]
@@ -51,25 +49,16 @@ def disconnect_packet(code: int, user: Pairs) -> bytes:
     return frame(PacketTypes.DISCONNECT, bytes([code]) + properties(PacketTypes.DISCONNECT, user).pack())
 
 
-def ask_password(options: Options, server: Server) -> bytes | None:
-    try:
-        password = options.password() if callable(options.password) else options.password
-        return None if password is None else check.payload(password)
-    except Exception as error:
-        raise Denied(f"cannot get the password: {error!r}", server.name) from error
-
-
 class Paho:
     """A Paho client that serves one connection, and writes only in flush."""
 
-    def __init__(self, server: Server, options: Options) -> None:
+    def __init__(self, server: Server, options: Options, password: bytes | None) -> None:
         """Open the socket, which blocks, and queue the CONNECT."""
         version = [mqtt.CallbackAPIVersion.VERSION2] if hasattr(mqtt, "CallbackAPIVersion") else []
         transport = "websockets" if server.websocket_path else "tcp"
         client: Any = mqtt.Client(*version, client_id=options.client_id, protocol=mqtt.MQTTv5, transport=transport)
         client.on_socket_register_write = lambda *_: None  # with this callback, Paho leaves it to us when to write
 
-        password = ask_password(options, server)
         if options.username or password:
             client.username_pw_set(options.username or "", password)
         if will := options.will:

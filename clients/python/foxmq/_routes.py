@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from paho.mqtt.client import topic_matches_sub
 
 from ._check import has_state
-from ._connection import Connection, ignore
+from ._connection import Connection
 from ._errors import Error, log
 from ._link import Link, Part
 from ._message import Message, Position
@@ -35,6 +35,9 @@ class Listener:
 
     def begin(self, messages: list[Message], position: Position) -> None:
         """The subscription has begun, on this connection. The messages lead to the retained state at the position."""
+
+    def unordered_begin(self) -> None:
+        """Unordered messages arrive from now on. This may come before or after begin."""
 
     def deliver(self, message: Message) -> None:
         """A later message has arrived."""
@@ -165,13 +168,17 @@ class Routes(Part):
             elif not snapshot:
                 self._complete(route, (0, 0))
 
+        def replaced(_: Packet) -> None:
+            for listener in request.listeners:
+                listener.unordered_begin()
+
         listeners = route.listeners()
         qos = max(listener.qos for listener in listeners)
         request.ids.append(connection.subscribe(route.filter, SNAPSHOT if snapshot else LIVE, answered, qos))
 
         # A snapshot's subscription gets no unordered messages. Replacing it cancels neither retained messages nor marker.
         if snapshot and any(listener.wants_unordered for listener in listeners):
-            request.ids.append(connection.subscribe(route.filter, LIVE, ignore, qos, retained=False))
+            request.ids.append(connection.subscribe(route.filter, LIVE, replaced, qos, retained=False))
         self._by_id.update(dict.fromkeys(request.ids, route))
 
     def _complete(self, route: Route, position: Position) -> None:

@@ -24,12 +24,13 @@ class SubscriptionInbox(Inbox):
         self._position: Position = (0, 0)  # retained messages up to here were delivered
         self._present: dict[str, bytes] = {}  # the delivered values of the topics for which that does not tell
         self._limit = MAX_WAITING_BYTES
+        self._has_retained = False
+        self._has_unordered = not check.has_state(filter)  # only a snapshot lacks them at first
 
     def begin(self, messages: list[Message], position: Position) -> None:
         seen = self._position if self._position <= position else (0, 0)  # a restored cluster uses positions again
-        first = not self._begun.done()
         with self.changed:
-            if first:
+            if not self._has_retained:
                 self._limit += sum(map(size_of, messages))  # the program cannot read before subscribe returns
             else:
                 self._add_gap()
@@ -40,7 +41,14 @@ class SubscriptionInbox(Inbox):
         self._position = position
         topics = {message.topic for message in messages}
         self._present = {topic: payload for topic, payload in self._present.items() if topic in topics}
-        settle(self._begun, None)
+        self._has_retained = True
+        if self._has_unordered:
+            settle(self._begun, None)
+
+    def unordered_begin(self) -> None:
+        self._has_unordered = True
+        if self._has_retained:
+            settle(self._begun, None)
 
     def deliver(self, message: Message) -> None:
         self._position = max(self._position, message.position or self._position)

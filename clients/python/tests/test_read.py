@@ -120,8 +120,11 @@ class Read(Case):
             self.other.publish(self.a, "pose", qos=0)
             return messages.next(PATIENCE).position is None
 
-        node().administer("unordered", "set", self.a)
+        node().administer("unordered", "set", self.all)
         messages = self.client.subscribe(self.a)
         until(bypasses)
         self.client.get(self.a)
-        until(bypasses)
+        later = self.client.subscribe(self.b)  # returns only when the node has handled the read's packets too
+        self.assertTrue(bypasses())
+        self.other.publish(self.b, "first", qos=0)
+        self.expect(later, (self.b, "first"))

@@ -1,7 +1,7 @@
 from unittest import mock
 
 import foxmq
-from harness import BRIEF, PATIENCE, Case, background, until
+from harness import BRIEF, PATIENCE, Case, background, node, until
 
 
 def number(payload):
@@ -82,6 +82,14 @@ class Write(Case):
         client.publish(self.a, "good", qos=0)
         self.expect(messages, (self.a, "good"))
         self.assertEqual(messages.gaps, 0)
+
+    def test_publishes_without_room_for_ids(self):
+        node().administer("quota", "set", "agent", "--once-ids=1")
+        self.addCleanup(node().administer, "quota", "remove", "agent")
+        messages = self.other.subscribe(self.a)
+        for text in "123":
+            self.client.publish(self.a, text)
+        self.expect(messages, *((self.a, text) for text in "123"))
 
     def test_conditions(self):
         version = self.client.publish(self.a, "1", retain=True, conditions="absent")
