@@ -2,6 +2,7 @@ package broker
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"slices"
@@ -77,6 +78,11 @@ func (c *client) shownUser() string {
 		return c.handshake.userSecrecy.show(users.Normal(c.user), credential)
 	}
 	return c.handshake.userSecrecy.show(c.user, credential)
+}
+
+// statusName names the client in the status, with an alias if its id may be a credential.
+func (c *client) statusName() string {
+	return fmt.Sprintf("client %.100q", c.handshake.idSecrecy.show(c.id, suspect))
 }
 
 // logTo writes a log line about the client, with secret names replaced. All lines about clients

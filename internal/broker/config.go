@@ -63,8 +63,9 @@ type Mesh interface {
 	Ready() bool
 	Subscribe(*unordered.Subscription)
 	Unsubscribe(*unordered.Subscription)
+	SetFull(s *unordered.Subscription, full bool)
 	Confirmation() <-chan struct{}
-	NewPublisher(*replica.Sender) *unordered.Publisher
+	NewPublisher(sender *replica.Sender, name string) *unordered.Publisher
 }
 
 // Config configures a Broker. New replaces zero fields by their defaults.

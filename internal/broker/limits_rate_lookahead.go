@@ -2,7 +2,6 @@ package broker
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -87,7 +86,7 @@ func (s *slowdown) warnOfUnread(p *mqtt.Publish) {
 	a.warned = true
 
 	b := c.broker
-	name := fmt.Sprintf("client %.100q", c.handshake.idSecrecy.show(c.id, suspect))
+	name := c.statusName()
 	b.lastUnread.Store(&name)
 	b.counters.UnreadUploads.Add(1)
 	if b.unreadLogged.Allow(c.id) {

@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -162,6 +163,28 @@ func TestUnorderedGroupHasOnlyConnectedMembers(t *testing.T) {
 		k.settle()
 		publishTwo()
 		sub.gets(one, one)
+	})
+}
+
+func TestUnorderedGroupPassesOverAClientUntilItsQueueIsEmpty(t *testing.T) {
+	playUnordered(t, broker.Config{MaxQueuedMessages: 300}, func(k *kit, pub, slow *peer) {
+		quick := k.join("quick", mqtt.V5)
+		quick.subscribe("$share/g/job")
+		slow.subscribe("$share/g/job")
+		slow.subscribe("t")
+		slow.set(func() { slow.deaf = true })
+		k.arrive(fromAfar("t", strings.Repeat("x", 30_000))) // blocks the writer
+		k.settle()
+		k.arrive(slices.Repeat([]unordered.Message{fromAfar("t", "")}, 301)...)
+
+		job := &mqtt.Publish{Topic: "job"}
+		pub.sendAtOnce(job, job)
+		quick.gets(bypassed("job", ""), bypassed("job", ""))
+
+		slow.set(func() { slow.deaf = false })
+		k.settle()
+		pub.sendAtOnce(job, job)
+		quick.gets(bypassed("job", ""))
 	})
 }
 

@@ -14,7 +14,7 @@ import (
 // and tells the mesh of them.
 //
 // Concurrency: safe for use by many goroutines. Readers lock it once for a batch of messages, and
-// only to match them. No outbox is locked while mu is held.
+// only to match them. It is locked after an outbox, never before one.
 type unorderedIndex struct {
 	mesh Mesh
 	size atomic.Int64 // the number of subscriptions
@@ -40,6 +40,9 @@ type indexedClient struct {
 	entries   map[string]*indexEntry // by filter
 	batch     uint64                 // the last batch that had a message for the client
 	recipient int                    // the client's index in that batch's matching.recipients
+
+	// full is true from a drop until the client's queue is empty. A change needs outbox.mu too.
+	full bool
 }
 
 // plainUnordered are the extras for a subscription without options.
@@ -81,7 +84,27 @@ func (x *unorderedIndex) add(u *unorderedClient, filter string) *indexEntry {
 	}
 	x.size.Add(1)
 	x.mesh.Subscribe(&e.announced)
+	if u.indexed.full {
+		x.mesh.SetFull(&e.announced, true)
+	}
 	return e
+}
+
+// setFull has the client's shared groups pass over it, or pick it again. The caller holds outbox.mu.
+func (u *unorderedClient) setFull(full bool) {
+	if u.indexed.full == full {
+		return
+	}
+
+	x := &u.client.broker.unordered.index
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	u.indexed.full = full
+	for filter, e := range u.indexed.entries {
+		if isShared(filter) {
+			x.mesh.SetFull(&e.announced, full)
+		}
+	}
 }
 
 // remove removes a subscription, if the index has it.

@@ -135,7 +135,7 @@ func (u *unorderedClient) bypass(m *replica.Message, age time.Duration, way *tra
 	c, out := u.client, &u.outgoing
 	if out.remote == nil {
 		out.sender = &replica.Sender{User: c.submittedUser(), ClientID: c.id}
-		out.remote = c.broker.config.Mesh.NewPublisher(out.sender)
+		out.remote = c.broker.config.Mesh.NewPublisher(out.sender, c.statusName())
 	}
 
 	m.Sender = out.sender

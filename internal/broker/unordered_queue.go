@@ -94,6 +94,7 @@ func (u *unorderedClient) push(p *parcel, entries []unorderedEntry) (dropped []u
 	}
 	if !u.mayHold(q.held, p) {
 		c.broker.counters.QueueTotalFull.Add(uint64(len(entries)))
+		u.setFull(q.entries.Len() > 0)
 		return entries
 	}
 
@@ -109,6 +110,9 @@ func (u *unorderedClient) push(p *parcel, entries []unorderedEntry) (dropped []u
 		q.bytes += size
 		cost += e.cost()
 		e.extras.trace.Mark(trace.Queued, "QoS 0")
+	}
+	if len(dropped) > 0 {
+		u.setFull(q.entries.Len() > 0)
 	}
 	if len(dropped) == len(entries) {
 		return dropped
@@ -166,6 +170,9 @@ func (o *outbox) gatherUnordered(out *output) {
 			q.leaving = append(q.leaving, e.parcel)
 		}
 		q.entries.Pop()
+	}
+	if q.entries.Len() == 0 {
+		u.setFull(false)
 	}
 
 	q.bytes -= size

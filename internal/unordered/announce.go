@@ -96,7 +96,7 @@ func (w *watcher) next(room int) announcement {
 		case c.added == nil && c.position > w.begunAt:
 			a.changes = append(a.changes, c)
 			room -= changeOverhead
-		case c.added != nil && !c.added.removed:
+		case c.added != nil && c.isLatest():
 			a.changes = append(a.changes, c)
 			room -= changeOverhead + c.added.size()
 		}
@@ -153,6 +153,7 @@ func (m *Mesh) applyChange(n *node, c change) error {
 	delete(n.outdated, c.id)
 	if old := n.entries[c.id]; old != nil {
 		if e != nil && e.filter == old.filter && e.user == old.user && e.client == old.client {
+			n.setFull(old, e.full)
 			return nil
 		}
 		m.removeEntry(n, old)

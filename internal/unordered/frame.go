@@ -50,6 +50,9 @@ const (
 	flagComplete
 )
 
+// flagFull is the only flag of a shared subscription.
+const flagFull = 1
+
 // The flags of a message. There are none for QoS and RETAIN, so no node can send those.
 const (
 	flagExpiry = 1 << iota
@@ -140,6 +143,7 @@ func (a *announcement) append(dst []byte) []byte {
 		if isShared(c.added.filter) {
 			dst = appendBlock(dst, c.added.user)
 			dst = appendBlock(dst, c.added.client)
+			dst = append(dst, flagIf(c.added.full, flagFull))
 		}
 	}
 	return dst
@@ -180,6 +184,7 @@ func (d *decoder) entry(id uint64) *entry {
 	if isShared(filter) {
 		e.user = string(d.Block(maxText))
 		e.client = string(d.Block(maxText))
+		e.full = d.Byte()&flagFull != 0
 	}
 	return e
 }

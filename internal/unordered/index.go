@@ -6,8 +6,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// maxRanked bounds the work for a message to a group that goes by client or topic. The state machine
-// admits fewer subscribers, but a faulty node can announce more.
+// maxRanked bounds the work for a message to a group. If that goes by client or topic, the state
+// machine admits fewer subscribers, but a faulty node can announce more.
 const maxRanked = 1024
 
 // index holds the filters and the shared subscriptions of all nodes.
@@ -133,18 +133,31 @@ func (x *index) lookUp(to *targets, name, client string) {
 // ordered and unordered messages meet at one consumer.
 func (g *group) choose(name, client string) *entry {
 	if g.spread == topic.InTurns {
-		turn := g.next % len(g.members)
-		g.next = turn + 1
-		return g.members[turn]
+		return g.nextInTurn()
 	}
 
 	key := topic.RankHash(g.spread.Key(name, client))
 	var best *entry
 	var highest uint64
 	for _, e := range g.members[:min(len(g.members), maxRanked)] {
-		if rank := topic.Rank(key, e.hash); best == nil || rank > highest {
+		rank := topic.Rank(key, e.hash)
+		if best == nil || best.full && !e.full || best.full == e.full && rank > highest {
 			best, highest = e, rank
 		}
 	}
 	return best
+}
+
+// nextInTurn returns the next subscriber that is not full, or else the next one.
+func (g *group) nextInTurn() *entry {
+	turn := g.next % len(g.members)
+	for skipped := range min(len(g.members), maxRanked) {
+		if i := (turn + skipped) % len(g.members); !g.members[i].full {
+			turn = i
+			break
+		}
+	}
+
+	g.next = turn + 1
+	return g.members[turn]
 }

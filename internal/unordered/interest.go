@@ -28,10 +28,11 @@ type entry struct {
 	id           uint64 // chosen by its node, and not used again in that incarnation
 	filter       string // with $share/GROUP/ if it is shared
 	user, client string // only if it is shared
+	full         bool   // likewise; see Mesh.SetFull
 
-	node    *node         // nil for this node
-	local   *Subscription // if it is a shared subscription on this node
-	removed bool
+	node     *node         // nil for this node
+	local    *Subscription // if it is a shared subscription on this node
+	position uint64        // of its latest change in the log; 0 once it is removed
 
 	group *group // nil unless it can be picked
 	slot  int    // its index in group.members
@@ -45,12 +46,15 @@ func (e *entry) size() int { return len(e.filter) + len(e.user) + len(e.client) 
 // usage is the number and size of some entries.
 type usage struct{ count, bytes int }
 
-// change records that an entry was added or removed.
+// change records that an entry was added, changed or removed.
 type change struct {
 	position uint64
 	id       uint64
 	added    *entry // nil for a removal
 }
+
+// isLatest reports whether an added entry has been neither changed nor removed since.
+func (c change) isLatest() bool { return c.added.position == c.position }
 
 // interest holds the entries of one node, and a log of their changes. Each watcher is only a
 // position in that log, so a slow one takes no memory.
@@ -112,13 +116,28 @@ func (in *interest) remove(e *entry) {
 	used.bytes -= e.size()
 
 	// The log still points to the entry, but must not keep its texts and its client in memory.
-	*e = entry{id: e.id, removed: true}
+	*e = entry{id: e.id}
 	in.record(e.id, nil)
+}
+
+// setFull changes a shared subscription, which may be unannounced.
+func (in *interest) setFull(e *entry, full bool) {
+	if e.full == full {
+		return
+	}
+
+	e.full = full
+	if in.entries[e.id] == e {
+		in.record(e.id, e)
+	}
 }
 
 func (in *interest) record(id uint64, added *entry) {
 	in.position++
 	in.log = append(in.log, change{in.position, id, added})
+	if added != nil {
+		added.position = in.position
+	}
 
 	// A watcher that is further behind than this is served faster by all entries than by the changes.
 	recent := len(in.entries) + keptChanges
@@ -128,7 +147,7 @@ func (in *interest) record(id uint64, added *entry) {
 	in.forgotten = max(in.forgotten, in.position-uint64(recent))
 	in.log = slices.Clone(slices.DeleteFunc(in.log, func(c change) bool {
 		if c.added != nil {
-			return c.added.removed
+			return !c.isLatest()
 		}
 		return c.position <= in.forgotten
 	}))

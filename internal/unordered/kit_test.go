@@ -167,7 +167,7 @@ func (n *testNode) subscribe(client, filter string) *Subscription {
 }
 
 func (n *testNode) publisher(client string) *Publisher {
-	return n.NewPublisher(&replica.Sender{User: client, ClientID: client})
+	return n.NewPublisher(&replica.Sender{User: client, ClientID: client}, client)
 }
 
 func (n *testNode) publish(topics ...string) {

@@ -61,7 +61,7 @@ func (m *Mesh) Serve(ctx context.Context, node int, bypass Bypass) error {
 		mesh:     m,
 		number:   node,
 		end:      end,
-		queue:    queue{mesh: m, flows: map[*source]*flow{}, pauses: pauses{slack: maxSlack}},
+		queue:    queue{mesh: m, node: node, flows: map[*source]*flow{}, pauses: pauses{slack: maxSlack}},
 		wake:     pace.NewSignal(),
 		reaches:  map[int]uint64{},
 		watchers: map[int]*watcher{},

@@ -47,7 +47,7 @@ type Config struct {
 	Cluster Cluster
 
 	// Deliver gets checked messages from another node. Calls for different origins run concurrently,
-	// and must not wait. Of the batch, only topics and senders may be used after the call.
+	// and may wait only for processor time. Of the batch, only topics and senders may be used after the call.
 	Deliver func(origin int, batch []Message)
 
 	// AllowBypasses, if set, is told by Run whether the mesh has any use for bypasses.

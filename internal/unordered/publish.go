@@ -42,9 +42,9 @@ type openBatch struct {
 	last uint64 // Publisher.messages when it got its last message
 }
 
-// NewPublisher returns a publisher for a connection. It need not be closed.
-func (m *Mesh) NewPublisher(sender *replica.Sender) *Publisher {
-	return &Publisher{mesh: m, source: &source{sender, encodeSender(sender), pace.NewSignal()}}
+// NewPublisher returns a publisher for a connection, which Stats calls by the name. It need not be closed.
+func (m *Mesh) NewPublisher(sender *replica.Sender, name string) *Publisher {
+	return &Publisher{mesh: m, source: &source{name, sender, encodeSender(sender), pace.NewSignal()}}
 }
 
 // Add copies a message for the nodes that want it; Flush sends it. The message must pass Matches and

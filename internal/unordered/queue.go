@@ -32,6 +32,7 @@ const (
 // behind a flood, and only heavy ones reach the limits.
 type queue struct {
 	mesh *Mesh
+	node int // at the other end
 
 	mu       sync.Mutex
 	closed   bool
@@ -137,6 +138,7 @@ func (q *queue) pop(f *flow) *batch {
 
 func (q *queue) drop(b *batch) {
 	q.mesh.counters.dropped.Add(b.count)
+	q.mesh.counters.lastDrop.Store(&drop{b.source, q.node})
 	b.release()
 }
 

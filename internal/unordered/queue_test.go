@@ -47,6 +47,9 @@ func TestAFloodLosesOnlyItsOwnMessages(t *testing.T) {
 						c.Fatalf("%s has waited for %v of virtual time", m.Topic, m.Age)
 					}
 				}
+				if last := n.Stats().LastDrop; last != "from camera to node 1" {
+					c.Errorf("the last drop is %q", last)
+				}
 				if s := n.Stats(); s.Paused > maxSlack/3 {
 					c.Errorf("a thin link has paused a publisher for %v of virtual time", s.Paused)
 				}

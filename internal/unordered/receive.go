@@ -120,7 +120,7 @@ func (r *reader) receiveMessages(frame []byte) error {
 		return err
 	}
 
-	from, key, linkedIncarnation := m.findOrigin(h.origin)
+	from, key, runs, linked := r.findOrigin()
 	switch {
 	case from == nil:
 		m.counters.forbidden.Add(h.count)
@@ -128,7 +128,7 @@ func (r *reader) receiveMessages(frame []byte) error {
 	case !r.isAuthentic(frame, key):
 		m.counters.invalid.Add(h.count)
 		return nil
-	case linkedIncarnation != 0 && linkedIncarnation != h.incarnation:
+	case !runs:
 		m.counters.stale.Add(h.count)
 		return nil
 	}
@@ -146,7 +146,7 @@ func (r *reader) receiveMessages(frame []byte) error {
 
 	from.mu.Lock()
 	defer from.mu.Unlock()
-	if from.serials.accept(h.incarnation, h.serial, linkedIncarnation != 0) {
+	if from.serials.accept(h.incarnation, h.serial, linked) {
 		r.deliverSections(sections)
 	} else {
 		m.counters.stale.Add(h.count)
@@ -154,19 +154,23 @@ func (r *reader) receiveMessages(frame []byte) error {
 	return nil
 }
 
-// findOrigin returns nil unless a node is admitted. The incarnation is 0 without a link to it.
-func (m *Mesh) findOrigin(number int) (from *origin, key follower.Key, incarnation uint64) {
+// findOrigin returns the frame's origin, or nil unless that is admitted. Whether the frame's
+// incarnation runs is told by a link to it, or else by the members that have one. Its number does not
+// tell, since a clock can be set back.
+func (r *reader) findOrigin() (from *origin, key follower.Key, runs, linked bool) {
+	m, h := r.mesh, &r.header
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	n := m.node(number)
+	n := m.node(h.origin)
 	if n == nil || !n.admitted {
-		return nil, key, 0
+		return nil, key, false, false
 	}
-	if l := m.links[number]; l != nil {
-		incarnation = l.incarnation
-	}
-	return &n.origin, n.key, incarnation
+
+	// The way back may lead through another member, which must not be able to silence the origin.
+	linked = m.links[h.origin] != nil
+	runs = h.incarnation == n.incarnation || !linked && h.incarnation == r.reaches[h.origin]
+	return &n.origin, n.key, runs, linked
 }
 
 // isAuthentic reports whether a frame is its origin's. A forwarder checks the signature too, or the

@@ -59,11 +59,16 @@ func TestAForwarderCannotReplay(t *testing.T) {
 		c.pipe(1, 2).inject(frame)
 		c.nodes[2].expect("x")
 
+		first := c.nodes[0].incarnation
 		c.start(0)
 		c.link(0, 1)
 		c.nodes[0].publish("y")
 		c.pipe(1, 2).inject(later)
 		c.nodes[2].expect("y")
+
+		c.pipe(1, 2).inject(appendNote(nil, subject{kindLink, 0}, first))
+		c.pipe(1, 2).inject(frame)
+		c.nodes[2].expect()
 
 		c.start(2).subscribe("a", "#")
 		c.link(1, 2)
@@ -85,6 +90,21 @@ func TestANodeIsHeardWithItsClockSetBack(t *testing.T) {
 		c.nodes[0].publish("later")
 		c.nodes[2].expect("before", "after", "later")
 	})
+}
+
+func TestAnUnheardOldIncarnationIsDroppedAndSilencesNobody(t *testing.T) {
+	for _, clockChange := range []time.Duration{time.Hour, -time.Hour} {
+		inLine(t, func(c *cluster) {
+			frame := c.holdBack("old")
+			c.start(0).incarnation = newIncarnation(time.Now().Add(clockChange))
+			c.link(0, 1)
+
+			c.nodes[0].publish("new")
+			c.pipe(1, 2).inject(frame)
+			c.nodes[0].publish("later")
+			c.nodes[2].expect("new", "later")
+		})
+	}
 }
 
 func TestForgottenIncarnationsAreNotReplayed(t *testing.T) {
@@ -178,7 +198,7 @@ func TestAReceiverAppliesTheRulesOfTrust(t *testing.T) {
 
 		pose := replica.Message{Topic: "pose/robot-0"}
 		send(c.nodes[1].publisher("robot-0"), pose)
-		send(n.NewPublisher(&replica.Sender{User: "robot-0", ClientID: "robot-1"}), pose)
+		send(n.NewPublisher(&replica.Sender{User: "robot-0", ClientID: "robot-1"}, ""), pose)
 		c.nodes[2].expect()
 
 		c.enforce(1, 2)
@@ -240,14 +260,18 @@ func (c *cluster) sampleFrames(serial uint64) [][]byte {
 
 func FuzzDamagedFrames(f *testing.F) {
 	for seed := range uint64(20) {
-		f.Add(seed)
+		f.Add(seed, []byte{byte(seed % (kindSigned + 1)), 1, 1})
 	}
-	f.Fuzz(func(t *testing.T, seed uint64) {
+	f.Fuzz(func(t *testing.T, seed uint64, anyFrame []byte) {
 		inLine(t, func(c *cluster) {
 			c.nodes[2].subscribe("a", "$share/g/#")
+			c.pipe(1, 2).inject(anyFrame)
+			c.link(1, 2)
+
+			signed := c.holdBack("a/b")
 			random := rand.New(rand.NewPCG(seed, 0))
 			for serial := range uint64(300) {
-				frames := c.sampleFrames(serial)
+				frames := append(c.sampleFrames(serial), slices.Clone(signed))
 				c.pipe(1, 2).inject(damage(random, frames[random.IntN(len(frames))]))
 				if c.pipe(1, 2).ctx.Err() != nil {
 					c.link(1, 2)

@@ -1,6 +1,7 @@
 package unordered
 
 import (
+	"fmt"
 	"slices"
 	"sync/atomic"
 
@@ -109,6 +110,7 @@ func (m *Mesh) node(number int) *node {
 	}
 
 	n := &node{interest: newInterest(number)}
+	n.origin.source.name = fmt.Sprint("node ", number)
 	m.nodes[number] = n
 	m.admit(n)
 	return n

@@ -27,7 +27,7 @@ func TestAMessageGoesWholeAndOnlyToInterestedNodes(t *testing.T) {
 			Topic: "pose/1", Payload: make([]byte, MaxSize-len(properties)), Properties: properties,
 			Expiry: 9, HasExpiry: true, Sender: &replica.Sender{User: "u", ClientID: "c", Connected: 3},
 		}}
-		p := c.nodes[0].NewPublisher(want.Sender)
+		p := c.nodes[0].NewPublisher(want.Sender, "")
 		p.Add(&want.Message, want.Age, want.Trace)
 		p.Flush()
 		c.pass(time.Minute)

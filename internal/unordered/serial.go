@@ -29,25 +29,17 @@ type serials struct {
 type lastFrame struct {
 	incarnation uint64
 	serial      uint64
-	old         bool // a higher incarnation was first heard later
 }
 
 // accept reports whether an authentic frame is new, and notes it. The argument linked says that this
 // node has a link to the incarnation, which proves that it runs.
 //
-// An unknown incarnation is accepted even if it is lower, since a clock can be set back. It does not
-// end the higher ones, or a forwarder could silence a node with a frame that it has held back.
+// Each incarnation has its own serial, since a faulty forwarder can claim that an old one runs again.
 func (s *serials) accept(incarnation, serial uint64, linked bool) bool {
-	for i := len(s.known) - 1; i >= 0; i-- {
-		last := &s.known[i]
-		if last.incarnation != incarnation {
-			continue
-		}
-		if serial <= last.serial || last.old && !linked {
-			return false
-		}
-		last.serial = serial
-		return true
+	if i := s.find(incarnation); i >= 0 {
+		rises := serial > s.known[i].serial
+		s.known[i].serial = max(serial, s.known[i].serial)
+		return rises
 	}
 
 	if incarnation <= s.forgotten && !linked {
@@ -57,10 +49,16 @@ func (s *serials) accept(incarnation, serial uint64, linked bool) bool {
 		s.forgotten = max(s.forgotten, s.known[0].incarnation)
 		s.known = slices.Delete(s.known, 0, 1)
 	}
-
-	for i := range s.known {
-		s.known[i].old = s.known[i].old || s.known[i].incarnation < incarnation
-	}
-	s.known = append(s.known, lastFrame{incarnation: incarnation, serial: serial})
+	s.known = append(s.known, lastFrame{incarnation, serial})
 	return true
+}
+
+// find returns the index of an incarnation in known, or -1.
+func (s *serials) find(incarnation uint64) int {
+	for i, last := range slices.Backward(s.known) {
+		if last.incarnation == incarnation {
+			return i
+		}
+	}
+	return -1
 }

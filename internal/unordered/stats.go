@@ -1,6 +1,7 @@
 package unordered
 
 import (
+	"fmt"
 	"sync/atomic"
 	"time"
 )
@@ -19,6 +20,8 @@ type Stats struct {
 	Invalid   uint64 `json:"invalid"`   // malformed, or with a wrong signature
 	Forbidden uint64 `json:"forbidden"` // by trust.toml, or from a node that is not in the cluster
 
+	LastDrop string `json:"last_drop,omitempty"` // the publisher and link of a queue's latest drop
+
 	Paused time.Duration `json:"paused"` // total time that publishers have waited for links
 
 	Links       int  `json:"links"`
@@ -28,11 +31,25 @@ type Stats struct {
 	Unannounced int  `json:"unannounced"` // shared subscriptions beyond the bound, which other nodes do not pick
 }
 
+// drop says whose messages a link's queue has dropped.
+type drop struct {
+	from *source
+	node int // at the other end of the link
+}
+
+func (d *drop) String() string {
+	if d == nil {
+		return ""
+	}
+	return fmt.Sprintf("from %s to node %d", d.from.name, d.node)
+}
+
 type counters struct {
 	sent, received, forwarded, sentBytes, receivedBytes atomic.Uint64
 	dropped, expired, stale, invalid, forbidden         atomic.Uint64
 
-	paused atomic.Int64
+	paused   atomic.Int64
+	lastDrop atomic.Pointer[drop]
 }
 
 // Stats returns the present counts.
@@ -52,6 +69,7 @@ func (m *Mesh) Stats() Stats {
 		Stale:         c.stale.Load(),
 		Invalid:       c.invalid.Load(),
 		Forbidden:     c.forbidden.Load(),
+		LastDrop:      c.lastDrop.Load().String(),
 		Paused:        time.Duration(c.paused.Load()),
 		Links:         len(m.links),
 		QueuedBytes:   int(m.queued.Load()),

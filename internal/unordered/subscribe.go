@@ -78,6 +78,17 @@ func (m *Mesh) setActive(s *Subscription, active bool) {
 	}
 }
 
+// SetFull says whether a subscription's client has no room for messages. Its shared group then picks
+// it only if the others are full too. Other subscriptions are not affected.
+func (m *Mesh) SetFull(s *Subscription, full bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if s.entry != nil {
+		m.own.setFull(s.entry, full)
+		m.own.notify() // no new version, since no SUBACK should wait for this
+	}
+}
+
 // announceOwn begins a new version of this node's interest.
 func (m *Mesh) announceOwn() {
 	m.own.version++

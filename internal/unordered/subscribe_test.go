@@ -214,3 +214,27 @@ func TestASharedSubscriptionBeyondTheBoundWaitsForRoom(t *testing.T) {
 		n.expect("last")
 	})
 }
+
+func TestAGroupPassesOverAFullSubscriber(t *testing.T) {
+	for _, filter := range []string{"$share/g/+", "$share/foxmq-by-topic.g/+"} {
+		inCluster(t, []int{0, 1, 2}, func(c *cluster) {
+			c.link(1, 0, 2)
+			near, far := c.nodes[0].subscribe("near", filter), c.nodes[2].subscribe("far", filter)
+			p := c.nodes[0].publisher("sensor")
+
+			for _, full := range []struct{ near, far bool }{{false, true}, {true, true}, {true, false}, {}} {
+				c.nodes[0].SetFull(near, full.near)
+				c.nodes[2].SetFull(far, full.far)
+				c.pass(0)
+
+				got := map[*Subscription]bool{}
+				for i := range 20 {
+					got[c.picked(p, fmt.Sprint(i))[0]] = true
+				}
+				if got[near] != (!full.near || full.far) || got[far] != (!full.far || full.near) {
+					c.Errorf("%s, full: %+v; picked near: %t, far: %t", filter, full, got[near], got[far])
+				}
+			}
+		})
+	}
+}

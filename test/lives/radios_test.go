@@ -23,6 +23,9 @@ type radios struct {
 	mu        sync.Mutex
 	all       []*radio          // guarded by mu
 	delivered map[delivery]bool // true if the message was marked as unordered; guarded by mu
+
+	// taken has the latest unordered message of each kind that a group has got; guarded by mu.
+	taken map[sharing]taking
 }
 
 // radio is one connection. It has a goroutine that reads; one other may send.
@@ -64,8 +67,20 @@ type delivery struct {
 	filter string
 }
 
+// sharing is a radio's messages on a topic to a shared group.
+type sharing struct {
+	from          *radio
+	topic, filter string
+}
+
+// taking says who has got such a message.
+type taking struct {
+	by     *radio
+	sentAt time.Time
+}
+
 func (l *life) newRadios(ctx context.Context) *radios {
-	return &radios{life: l, ctx: ctx, delivered: map[delivery]bool{}}
+	return &radios{life: l, ctx: ctx, delivered: map[delivery]bool{}, taken: map[sharing]taking{}}
 }
 
 // connect returns a radio that has not subscribed to its filters yet, or nil if it is not admitted.
@@ -183,6 +198,7 @@ func (r *radio) receive(p *mqtt.Publish) (fault string) {
 		s.delivered[d] = unordered
 		if unordered && group != "" {
 			s.life.count(sharedBypasses)
+			s.taken[sharing{from, p.Topic, d.filter}] = taking{r, from.sent[index].at}
 		}
 	}
 
@@ -254,6 +270,31 @@ func (s *radios) flows(hosts []*host, since time.Time) error {
 			if to.from(from).sentAt.Before(since) {
 				return fmt.Errorf("%s %v gets nothing unordered from %s", to, to.filters, from)
 			}
+		}
+	}
+	return nil
+}
+
+// shares returns an error unless a group has got a message of each radio on each topic since a time.
+// If the group has keys, all nodes must have picked the same radio for a key.
+func (s *radios) shares(filter string, senders []*radio, topics []string, since time.Time) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	spread := topic.SpreadOf(filter)
+	owners := map[string]*radio{}
+	for _, from := range senders {
+		for _, name := range topics {
+			got := s.taken[sharing{from, name, filter}]
+			if got.sentAt.Before(since) {
+				return fmt.Errorf("%s gets nothing on %s from %s", filter, name, from)
+			}
+
+			key := spread.Key(name, from.String())
+			if owner := owners[key]; spread != topic.InTurns && owner != nil && owner != got.by {
+				return fmt.Errorf("%s divides the messages of %s between %s and %s", filter, key, owner, got.by)
+			}
+			owners[key] = got.by
 		}
 	}
 	return nil

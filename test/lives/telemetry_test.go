@@ -1,6 +1,7 @@
 package lives
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -149,6 +151,27 @@ func (t *telemetry) awaitFlow() {
 	}
 	l.await("all channels are unordered", readyWithin, func() error { return l.setUnordered("radio/#") })
 	t.awaitFlowAmong(func(*radio) bool { return true })
+	t.awaitGroups()
+}
+
+// awaitGroups waits until all nodes serve all shared groups, and agree on who has each key.
+func (t *telemetry) awaitGroups() {
+	since := time.Now()
+	t.life.await(fmt.Sprint("the groups of ", t.name, " are served"), readyWithin, func() error {
+		connected := container.Map(t.life.nodes(), t.radios.on)
+		if slices.Contains(connected, nil) {
+			return errors.New("a node has no radio")
+		}
+
+		for _, r := range connected {
+			for _, group := range r.filters[1:] {
+				if err := t.radios.shares(group, connected, container.Map(channels, t.topic), since); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
 }
 
 func (t *telemetry) awaitFlowAmong(chosen func(*radio) bool) {

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -146,25 +147,72 @@ func TestUnorderedMessagesCostOnlyTheirLinks(t *testing.T) {
 	})
 }
 
+// awaitCount waits until a radio has got so many unordered messages from a sender.
+func (c *radioCluster) awaitCount(r, sender *radio, want int) {
+	c.await(fmt.Sprintf("%s %q hears %s", r, r.filters, sender), readyWithin, func() error {
+		if got := r.from(sender).count; got != want {
+			return fmt.Errorf("it has %d of %d messages", got, want)
+		}
+		return nil
+	})
+}
+
+// Each sender sends once, as soon as the SUBACK is there, so no later message can hide a loss.
 func TestUnorderedMessagesArriveFromSubackOn(t *testing.T) {
 	runRadios(t, func(c *radioCluster) {
 		c.sever(c.hosts[0], c.hosts[3])
 		c.sleep(reroutedWithin)
 
-		for _, from := range []*host{c.hosts[0], c.following()[0]} {
-			sender := c.radio(from)
-			for _, to := range c.nodes() {
-				for _, prefix := range []string{"", "$share/g/"} {
-					name := fmt.Sprint(from, to, len(prefix))
-					r := c.radio(to, prefix+name)
+		var senders []*radio
+		for _, h := range c.nodes() {
+			senders = append(senders, c.radio(h))
+		}
+		for _, to := range c.nodes() {
+			for _, prefix := range []string{"", "$share/g/"} {
+				name := fmt.Sprint(to, len(prefix))
+				r := c.radio(to, prefix+name)
+				for _, sender := range senders {
 					sender.send(name, 1, 0)
-					c.sleep(time.Second / 4)
-					if r.from(sender).count != 1 {
-						c.t.Errorf("%s %q lacks the first message of %s", r, r.filters, sender)
-					}
+				}
+				for _, sender := range senders {
+					c.awaitCount(r, sender, 1)
 				}
 			}
 		}
+	})
+}
+
+func TestUnorderedTopicsBeginWithoutALoss(t *testing.T) {
+	runEven(t, func(even *thinCluster) {
+		even.join(2)
+		c := &radioCluster{even, even.newRadios(even.ctx)}
+		var all []*radio
+		for _, h := range c.nodes()[2:] {
+			all = append(all, c.radio(h, "pose"))
+		}
+
+		const count = 200
+		var sending sync.WaitGroup
+		for _, r := range all {
+			sending.Go(func() {
+				for range count {
+					r.send("pose", 1, 0)
+					time.Sleep(time.Millisecond)
+				}
+			})
+		}
+		c.check(c.setUnordered("#"))
+		sending.Wait()
+
+		c.await("all messages have arrived", reroutedWithin, func() error {
+			c.radios.mu.Lock()
+			defer c.radios.mu.Unlock()
+			if missing := count*len(all)*len(all) - len(c.radios.delivered); missing > 0 {
+				return fmt.Errorf("%d are missing", missing)
+			}
+			return nil
+		})
+		c.check(c.radios.flows(c.nodes()[2:], all[0].sent[0].at))
 	})
 }
 

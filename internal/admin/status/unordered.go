@@ -39,8 +39,11 @@ var unorderedKinds = []kind{{
 	title:  "unordered messages are dropped on their way to other nodes",
 	remedy: "publish less, narrow the subscriptions on the other nodes, or give them faster links",
 	find: func(l *check) {
-		l.reportGrowth("", l.Unordered.Mesh.Dropped, 0,
-			"unordered messages were dropped because a link was too slow, or ended")
+		text := "unordered messages were dropped because a link was too slow, or ended"
+		if last := l.Unordered.Mesh.LastDrop; last != "" {
+			text += " (the last " + last + ")"
+		}
+		l.reportGrowth("", l.Unordered.Mesh.Dropped, 0, text)
 	},
 }, {
 	name: "unordered_refused", alert: "FoxMQUnorderedRefused", severity: inspect.Warning,
