@@ -1,5 +1,6 @@
 #!/bin/sh
-# Says what `make test-system` leaves out on this machine. With the argument "needs" it only prints the Debian packages that are missing.
+# Says what `make test-system` leaves out on this machine. With the argument "needs" it only prints the Debian packages that are missing,
+# and with "clients" only those that test/clients needs.
 
 # want PACKAGES TEST...
 want() {
@@ -9,14 +10,23 @@ want() {
 }
 
 missing=
+want 'python3 python3-paho-mqtt' /usr/bin/python3 -c 'import paho.mqtt'
+want 'python3-pip python3-setuptools python3-wheel' /usr/bin/python3 -c 'import pip, setuptools, wheel'
+want 'nodejs node-mqtt' test -d /usr/share/nodejs/mqtt
+want npm command -v npm
+want git command -v git
+
+if [ "${1:-}" = clients ]; then
+  echo "$missing"
+  exit
+fi
+
 want mosquitto-clients command -v mosquitto_pub
 want mosquitto test -x /usr/sbin/mosquitto
-want 'python3 python3-paho-mqtt' /usr/bin/python3 -c 'import paho.mqtt'
 want python3-cryptography /usr/bin/python3 -c 'import cryptography'
 want openssl command -v openssl
 want 'gcc libc6-dev' command -v gcc # for the race detector
 want 'chromium fonts-inter fonts-dejavu-core' command -v chromium
-want 'nodejs node-mqtt' test -d /usr/share/nodejs/mqtt
 want postgresql ls /usr/lib/postgresql/*/bin/initdb
 want 'mariadb-server-core mariadb-client-core' test -x /usr/sbin/mariadbd
 want redis-server test -x /usr/bin/redis-server

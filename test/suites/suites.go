@@ -22,9 +22,9 @@ var suites = map[string]func([]testPackage) []step{
 // slowest are the packages that start first, so that none of them runs alone at the end. Those that
 // mostly wait alternate with those that mostly compute.
 var slowest = []string{
-	"./test/chaos", "./test/lives", "./test/interop", "./test/bridges", "./test/traitor", "./test/e2e",
-	"./test/upgrade", "./test/pages", "./test/compare", "./test/embed", "./internal/node", "./test/docs",
-	"./cmd/foxmq", "./client", ".", "./test/conformance", "./internal/broker", "./internal/gossip",
+	"./test/chaos", "./test/lives", "./test/clients", "./test/bridges", "./test/traitor", "./test/e2e",
+	"./test/upgrade", "./test/interop", "./test/pages", "./test/compare", "./test/embed", "./internal/node",
+	"./test/docs", "./cmd/foxmq", "./client", ".", "./test/conformance", "./internal/broker", "./internal/gossip",
 	"./internal/replica", "./internal/sim",
 }
 

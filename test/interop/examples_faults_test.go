@@ -11,7 +11,6 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestExamplesRecover has the faults that TestSwarm meets only by chance, or not at all.
 func TestExamplesRecover(t *testing.T) {
 	t.Parallel()
 	for _, l := range languages(t) {
@@ -30,12 +29,11 @@ func testLostAnswer(t *testing.T, l language, addr string) {
 	watcher.Subscribe("task/1/winner", 0)
 	proxy, cut := proxyUntilAnswer(t, addr)
 
-	out := newTranscript(t)
-	l.start(t, out, "bidder", "bidder", proxy+","+kit.FreeAddr(t, "tcp")+","+addr, "1")
+	bidder := l.launch(t, "bidder", "bidder", proxy+","+kit.FreeAddr(t, "tcp")+","+addr, "1")
 	watcher.Expect("PUBLISH")
 	cut()
 
-	if got := out.await(1, ""); got != "won task 1" {
+	if got := bidder.until("task"); got != "won task 1" {
 		t.Errorf("the only bidder says %q", got)
 	}
 }
@@ -97,24 +95,21 @@ func testBadJob(t *testing.T, l language, addr string) {
 	kit.Publish(t, publisher, "jobs/bad", "seven", 1, false)
 	kit.Publish(t, publisher, "jobs/good", "7", 1, false)
 
-	out := newTranscript(t)
-	l.start(t, out, "worker", "worker", addr)
-	out.await(1, "finished jobs/good")
+	l.launch(t, "worker", "worker", addr).until("finished jobs/good")
 	kit.ExpectRetained(t, addr, "results/good", "49")
 	if dead := operator.Expect("PUBLISH").(*mqtt.Publish); dead.Topic != "jobs/bad" {
 		t.Errorf("%s is a dead letter", dead.Topic)
 	}
 }
 
-// The watchdog, which must be quiet in TestSwarm, fires when its agent dies.
+// The watchdog fires when its agent dies.
 func testDeadAgent(t *testing.T, l language, addr string) {
 	watcher := kit.Connect(t, addr, mqtt.Connect{CleanStart: true})
 	watcher.Subscribe("alarm", 0)
 
-	out := newTranscript(t)
-	kill := l.start(t, out, "watchdog", "robot", addr, "1")
-	out.await(1, "alive")
-	kill()
+	robot := l.launch(t, "watchdog", "robot", addr, "1")
+	robot.until("alive")
+	robot.kill()
 
 	if alarm := watcher.Expect("PUBLISH").(*mqtt.Publish); string(alarm.Payload) != "robot is silent" {
 		t.Errorf("the alarm is %q", alarm.Payload)
