@@ -9,7 +9,7 @@ cd "$(dirname "$0")/.."
 STAGE=$(mktemp -d)
 trap 'rm -rf "$STAGE"' EXIT
 mkdir -p "$DIST" "$STAGE/completions" "$STAGE/man"
-documents='LICENSE README.md docs foxmq.d.example packaging/monitoring'
+documents='LICENSE README.md clients docs examples foxmq.d.example packaging/monitoring'
 
 # Files are named after the release. Package managers must also order the commits of one release,
 # so their version has the count of commits before the hash: 1.2.3+456.0123456789ab.

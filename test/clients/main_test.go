@@ -42,6 +42,13 @@ func TestMain(m *testing.M) {
 // needPrograms skips the test if a program or library is missing. CI must have them all.
 func needPrograms(t *testing.T) {
 	t.Helper()
+
+	// Go's test cache knows only the files that the test itself has looked at.
+	for _, sources := range []string{root + "/clients/*/*/*", "../guard/*", "*/*"} {
+		_, err := filepath.Glob(sources)
+		kit.Must(t, err)
+	}
+
 	out, err := exec.Command("sh", root+"/test/guard/missing.sh", "clients").Output()
 	kit.Must(t, err)
 	if missing := strings.TrimSpace(string(out)); missing != "" {
@@ -49,12 +56,6 @@ func needPrograms(t *testing.T) {
 			t.Fatalf("not installed: %s", missing)
 		}
 		t.Skipf("not installed: %s", missing)
-	}
-
-	// Go's test cache knows only the files that the test itself has looked at.
-	for _, sources := range []string{root + "/clients/*/*/*", "*/*"} {
-		_, err := filepath.Glob(sources)
-		kit.Must(t, err)
 	}
 }
 

@@ -11,7 +11,9 @@ want() {
 
 missing=
 want 'python3 python3-paho-mqtt' /usr/bin/python3 -c 'import paho.mqtt'
-want 'python3-pip python3-setuptools python3-wheel' /usr/bin/python3 -c 'import pip, setuptools, wheel'
+for module in pip setuptools wheel; do
+  want python3-$module test -d /usr/lib/python3/dist-packages/$module
+done
 want 'nodejs node-mqtt' test -d /usr/share/nodejs/mqtt
 want npm command -v npm
 want git command -v git
