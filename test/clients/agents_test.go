@@ -6,17 +6,22 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 
 	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/kit/cluster"
 )
 
 // languages are also the names of the agents' users, and their client IDs.
 var languages = []string{"go", "python", "javascript"}
 
+var buildAgent sync.Once
+
 // startAgents starts the agent of each language. agent/main.go describes the roles.
 func (s *swarm) startAgents(roles ...string) {
-	inGo := filepath.Join(s.t.TempDir(), "agent")
-	shell{t: s.t}.run("go", "build", "-o", inGo, "./agent")
+	// Beside the daemon, the program lasts until all tests have ended.
+	inGo := filepath.Join(filepath.Dir(cluster.Binary(s.t)), "agent")
+	buildAgent.Do(func() { shell{t: s.t}.run("go", "build", "-o", inGo, "./agent") })
 	commands := map[string][]string{
 		"go":         {inGo},
 		"python":     {python, "agent/agent.py"},

@@ -107,7 +107,7 @@ func (s *swarm) drainAndTerminate(node int) {
 // loseAnswersAndKill leaves the agents with messages that took effect, but got no answer.
 func (s *swarm) loseAnswersAndKill(node int) {
 	s.gates[node].mute.Store(true)
-	time.Sleep(time.Second)
+	time.Sleep(time.Second) // longer than the agents pause
 	s.Kill(node)
 }
 

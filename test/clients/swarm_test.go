@@ -49,7 +49,8 @@ func newSwarm(t *testing.T, nodes int) *swarm {
 // await repeats a check until it passes. It ends the test at once if an agent has failed.
 func (s *swarm) await(check func() error) {
 	s.t.Helper()
-	for deadline := time.Now().Add(2 * kit.Patience); ; time.Sleep(200 * time.Millisecond) {
+	var last error
+	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
 		for _, r := range s.reports() {
 			if r.event == "failed" {
 				s.t.Fatalf("%s has failed: %s", r.agent, r.detail)
@@ -57,12 +58,18 @@ func (s *swarm) await(check func() error) {
 		}
 
 		err := check()
+		waited := time.Since(began).Round(time.Second)
 		if err == nil {
+			if last != nil && waited >= 3*time.Second {
+				s.t.Logf("for %v: %v", waited, last)
+			}
 			return
 		}
-		if time.Now().After(deadline) {
+
+		if waited > 2*kit.Patience {
 			s.t.Fatal(err)
 		}
+		last = err
 	}
 }
 

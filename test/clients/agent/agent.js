@@ -6,7 +6,7 @@ const { setTimeout: sleep } = require('node:timers/promises')
 const foxmq = require('../../../clients/javascript')
 
 const NAME = 'javascript'
-const PAUSE = 400
+const PAUSE = 700
 let client
 let stopped = false
 
@@ -53,8 +53,7 @@ async function count () {
 }
 
 async function listen () {
-  for await (const message of await client.subscribe('log/+')) {
-    if (message.gap) say('gap')
+  for await (const message of await client.subscribe('log/+', { onGap: () => say('gap') })) {
     say('heard', message.topic, message.text)
   }
 }

@@ -10,7 +10,7 @@ import time
 import foxmq
 
 NAME = "python"
-PAUSE = 0.4
+PAUSE = 0.7
 stopped = threading.Event()
 
 

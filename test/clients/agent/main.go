@@ -21,7 +21,7 @@ import (
 
 const (
 	name  = "go"
-	pause = 400 * time.Millisecond
+	pause = 700 * time.Millisecond
 )
 
 type agent struct {
