@@ -7,7 +7,7 @@ export type Payload = string | Uint8Array
 export type Properties = Record<string, string | string[]>
 
 export interface WaitOptions {
-  /** 30,000 unless the call says otherwise. `Infinity` waits without a limit. */
+  /** By default that of `connect`, or 30,000. `Infinity` waits without a limit. */
   timeout?: number
   signal?: AbortSignal
 }
@@ -127,7 +127,7 @@ export type Writes = Record<string, Payload | null>
 export type Transaction = (values: Record<string, Message | undefined>) => Writes | void | Promise<Writes | void>
 
 export interface SubscribeOptions extends WaitOptions {
-  /** Called as soon as messages may be missing. By default, the client's `onError` is. */
+  /** Called after a reconnect or an overflow, since messages may be missing. By default, the client's `onError` is. */
   onGap?: (error: FoxMQError) => void
 }
 
@@ -195,7 +195,7 @@ export interface Job extends Message {
 }
 
 export interface Worker {
-  /** Takes no more jobs, and waits for the running ones, by default without a limit. */
+  /** Takes no more jobs, and waits for the running ones, by default without a limit. A timeout abandons them. */
   stop(options?: WaitOptions): Promise<void>
   /** Resolves when the worker has stopped, and rejects if it has failed. */
   readonly done: Promise<void>

@@ -10,6 +10,7 @@ async function run (main) {
     clientId: name,
     username: password && name,
     password,
+    timeout: Infinity, // outlast any outage
     onStatus: ({ error }) => error && console.error(`${name}: ${error.message}`)
   })
   await main(client, argument).finally(() => client.close())

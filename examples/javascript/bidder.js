@@ -7,7 +7,7 @@ run(async (client, count = '100') => {
   if (!Number.isInteger(tasks)) throw new Error('the number of tasks must be an integer')
 
   for (let task = 1; task <= tasks; task++) {
-    if (await client.first(`task/${task}/winner`, client.clientId, { timeout: Infinity })) {
+    if (await client.first(`task/${task}/winner`, client.clientId)) {
       console.log(`won task ${task}`)
       await sleep(500) // stands for the work
     } else {

@@ -6,7 +6,7 @@ const { run } = require('./agent')
 run(async (client, seconds = '20') => {
   const properties = { 'foxmq-delay': `${seconds}s`, 'foxmq-timer': `watchdog/${client.clientId}` }
   for (;;) {
-    await client.publish('alarm', `${client.clientId} is silent`, { properties, timeout: Infinity })
+    await client.publish('alarm', `${client.clientId} is silent`, { properties })
     console.log('alive')
     await sleep(1000)
   }

@@ -1,5 +1,4 @@
 // Claims: the client's place in the line for each name, and the terms in which it holds one.
-const { randomUUID } = require('node:crypto')
 const check = require('./check')
 const { subscriptionIds } = require('./codec')
 const { hasCode, wrap } = require('./errors')
@@ -19,7 +18,6 @@ class Claims {
   /** @param {import('./writer').Parts} parts */
   constructor (parts) {
     this.parts = parts
-    this.resumeKey = randomUUID()
     /** @type {Map<string, Line>} by topic */
     this.lines = new Map()
     parts.link.observers.add(this)
@@ -67,24 +65,15 @@ class Claims {
    * @param {import('..').ClaimOptions} options
    */
   async run (name, lead, options) {
-    let claim = await this.acquire(name, options)
-    const abort = () => claim.end(this.parts.link.errorAtServer('aborted', 'the call was aborted'))
-
+    let latest
     try {
       for (;;) {
-        const stopListening = onAbort(options.signal, abort)
-        try {
-          const result = await lead(claim)
-          if (!claim.interrupted) return result
-        } catch (error) {
-          if (!claim.interrupted || !followsFromLoss(error)) throw error
-        } finally {
-          stopListening()
-        }
-        claim = await this.acquire(name, options)
+        latest = await this.acquire(name, options)
+        const finished = await runTerm(latest, lead, options.signal)
+        if (finished) return finished.result
       }
     } finally {
-      await claim.release().catch(ignore) // the release goes on after a timeout
+      await latest?.release().catch(ignore) // the release goes on after a timeout
     }
   }
 
@@ -103,6 +92,26 @@ class Claims {
     const lines = [...this.lines.values()]
     for (const line of lines) line.id = 0
     for (const line of lines) line.onDown(error)
+  }
+}
+
+/**
+ * Resolves to the function's result, or to undefined if the term has ended first.
+ * @template T
+ * @param {Claim} claim
+ * @param {(claim: Claim) => T | Promise<T>} lead
+ * @param {AbortSignal | undefined} signal
+ */
+async function runTerm (claim, lead, signal) {
+  const stopListening = onAbort(signal, () => claim.end(claim.parts.link.errorAtServer('aborted', 'the call was aborted')))
+  try {
+    const result = await lead(claim)
+    return claim.interrupted ? undefined : { result }
+  } catch (error) {
+    if (claim.interrupted && followsFromLoss(error)) return undefined
+    throw error
+  } finally {
+    stopListening()
   }
 }
 
@@ -146,7 +155,7 @@ class Line {
 
   /** @param {Connection} connection */
   join (connection) {
-    const id = connection.subscribe(this.topic, { properties: { 'foxmq-resume': this.claims.resumeKey } }, (error) => {
+    const id = connection.subscribe(this.topic, { properties: { 'foxmq-resume': this.link.resumeKey } }, (error) => {
       if (!error || this.id !== id) return
       for (const waiter of this.waiters) waiter.granted.reject(error)
       this.waiters.clear()

@@ -1,4 +1,5 @@
 // A link keeps one client ID connected to some node with a quorum, and limits the calls that wait for it.
+const { randomUUID } = require('node:crypto')
 const check = require('./check')
 const { Connection } = require('./connection')
 const { FoxMQError, wrap } = require('./errors')
@@ -9,7 +10,7 @@ const { Call, Deferred, ignore, onAbort, startTimeout } = require('./waiting')
  * @typedef {import('./connection').Observer & { closed?: (error: FoxMQError) => void }} Observer
  */
 
-const DEFAULT_TIMEOUT = 30000
+const PASSWORD_TIMEOUT = 30000
 const MIN_PATIENCE = 3000
 const MAX_PATIENCE = 24000
 const MIN_PAUSE = 100
@@ -28,6 +29,8 @@ class Link {
     this.settings = settings
     /** If the first node assigns it, later connections keep it. */
     this.clientId = settings.clientId
+    /** Proves to the cluster that a later connection may resume this one's claims. */
+    this.resumeKey = randomUUID()
     /** The first is the one in use. */
     this.servers = [...settings.servers]
     /** @type {Set<Observer>} */
@@ -49,6 +52,11 @@ class Link {
     this.connected = new Deferred()
     /** @type {FoxMQError | undefined} why the link has ended */
     this.error = undefined
+  }
+
+  /** Keeps the password and keys out of the log of a program that prints its client. */
+  [Symbol.for('nodejs.util.inspect.custom')] () {
+    return `[Link to ${this.servers[0].name}]`
   }
 
   start () {
@@ -130,7 +138,9 @@ class Link {
   async askPassword () {
     const { password } = this.settings
     if (typeof password !== 'function') return password ? Buffer.from(password) : undefined
-    return check.binary(await this.call('get the password', {}, (call) => call.wait(password())), 'password')
+
+    const answer = await this.call('get the password', { timeout: PASSWORD_TIMEOUT }, (call) => call.wait(password()))
+    return check.binary(answer, 'password')
   }
 
   /**
@@ -220,7 +230,7 @@ class Link {
    * @param {import('..').WaitOptions} options
    * @param {(call: Call) => Promise<T>} body
    */
-  async call (action, { timeout = DEFAULT_TIMEOUT, signal }, body) {
+  async call (action, { timeout = this.settings.timeout, signal }, body) {
     if (this.error) throw wrap(this.error.code, `cannot ${action}`, this.error)
 
     const call = new Call(action)

@@ -12,7 +12,7 @@ const check = require('./check')
  */
 function readSettings (servers, options) {
   check.options(options, ['clientId', 'username', 'password', 'tls', 'will', 'keepAlive', 'onStatus', 'onError'])
-  const { clientId, username, password, will, keepAlive = 5000, onStatus, onError = printError } = options
+  const { clientId, username, password, will, keepAlive = 5000, timeout = 30000, onStatus, onError = printError } = options
   check.callable(onError, 'onError')
   if (onStatus) check.callable(onStatus, 'onStatus')
   if (password && typeof password !== 'function') check.binary(password, 'password')
@@ -28,6 +28,7 @@ function readSettings (servers, options) {
     clientId: check.text(clientId ?? '', 'clientId'),
     username: username ? check.text(username, 'username') : undefined,
     password,
+    timeout,
     keepAlive: 1000 * Math.ceil(check.number(keepAlive, 'keepAlive (in milliseconds)', 1000, 65535000) / 1000),
     will: will && {
       topic: check.topic(will.topic, "the will's topic"),

@@ -168,6 +168,7 @@ class Worker {
     const context = { running: true }
 
     try {
+      if (job.signal.aborted) return false
       await currentHandler.run(context, () => handler(job))
       return true
     } catch (cause) {

@@ -2,11 +2,15 @@ const assert = require('node:assert/strict')
 const { execFile } = require('node:child_process')
 const fs = require('node:fs')
 const { it } = require('node:test')
-const { promisify } = require('node:util')
+const { inspect, promisify } = require('node:util')
 const { node, texts, until } = require('./kit')
 
 it('names the cause and the server of a refused login', async (t) => {
   await assert.rejects(node.connect(t, { password: 'wrong' }), { code: 'refused', server: node.address, message: /password/ })
+})
+
+it('does not print its password', async (t) => {
+  assert.ok(!inspect(await node.connect(t), { depth: Infinity }).includes(node.login.password))
 })
 
 it('checks the authority and the name of a certificate', async (t) => {
@@ -48,6 +52,15 @@ it('leaves a node that hangs or has no quorum, also in the handshake', async (t)
     const late = await node.connect(t, options)
     await until(() => early.server === node.address && late.server === node.address)
   }))
+})
+
+it('gives its timeout to its calls', async (t) => {
+  const client = await node.connect(t, { timeout: 70000 })
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const read = client.get('timeout')
+  t.mock.timers.tick(70000)
+  await assert.rejects(read, { code: 'timeout', message: /70000 ms/ })
+  t.mock.timers.reset()
 })
 
 it('ends when another process takes its ID', async (t) => {

@@ -53,7 +53,7 @@ class Node {
     [this.address, this.tlsAddress, this.admin] = await freeAddresses(3)
     this.process = spawn(this.program, [
       'run', `--mqtt-addr=${this.address}`, '--mqtts', `--mqtts-addr=${this.tlsAddress}`, `--admin-addr=${this.admin}`,
-      '--cluster-addr=127.0.0.1:0', '--max-packet-size=2097152', '--max-inflight=64'
+      '--cluster-addr=127.0.0.1:0', '--max-packet-size=2097152', '--max-inflight=64', '--max-topic-levels=16'
     ], { cwd: this.directory, env: {} })
     process.on('exit', () => this.process.kill('SIGKILL'))
 
@@ -95,7 +95,7 @@ class Node {
 
   async proxy (t) {
     const proxy = new Proxy(this.address)
-    proxy.address = await listen(proxy.server)
+    await proxy.start()
     t.after(() => proxy.close())
     return proxy
   }
@@ -113,6 +113,10 @@ class Proxy {
     this.upstreams = []
     this.server = net.createServer({ noDelay: true }, (client) => this.accept(client))
     this.heal()
+  }
+
+  async start () {
+    this.address = await listen(this.server)
   }
 
   accept (client) {

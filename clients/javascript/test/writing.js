@@ -61,7 +61,7 @@ it('fails only the call that has a bad argument', async (t) => {
   await assert.rejects(client.transact(['a'], () => new Map([['a', 'x']])), TypeError)
   await assert.rejects(client.transact(range(17), () => {}), RangeError)
 
-  for (const topic of ['secret/a', '$SYS/a', '$foxmq/snapshot', 'a/'.repeat(20000)]) {
+  for (const topic of ['secret/a', '$SYS/a', '$foxmq/snapshot', 'a/'.repeat(20)]) {
     await assert.rejects(client.publish(topic, 'x'), { code: 'refused' })
   }
   await assert.rejects(client.publish('a', Buffer.alloc(3 << 20)), { code: 'refused', message: /max-packet-size/ })
