@@ -36,7 +36,8 @@ def on_message(client: Any, _data: Any, message: Any) -> None:
 
 
 version = [mqtt.CallbackAPIVersion.VERSION2] if hasattr(mqtt, "CallbackAPIVersion") else []
-bidder = mqtt.Client(*version, client_id=name, protocol=mqtt.MQTTv5)
+new_client: Any = mqtt.Client  # its signature depends on the version
+bidder = new_client(*version, client_id=name, protocol=mqtt.MQTTv5)
 if password := os.environ.get("FOXMQ_PASSWORD"):
     bidder.username_pw_set(name, password)
 bidder.on_connect = on_connect

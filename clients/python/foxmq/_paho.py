@@ -4,6 +4,9 @@ Two private methods are needed. _packet_queue sends what Paho has no call for, s
 _mid_generate is replaced, because Paho would reuse the identifier of a request that still waits.
 """
 
+# Paho 2 has types, but not for its encoder.
+# mypy: allow-untyped-calls
+
 from __future__ import annotations
 
 import socket
@@ -56,7 +59,8 @@ class Paho:
         """Open the socket, which blocks, and queue the CONNECT."""
         version = [mqtt.CallbackAPIVersion.VERSION2] if hasattr(mqtt, "CallbackAPIVersion") else []
         transport = "websockets" if server.websocket_path else "tcp"
-        client: Any = mqtt.Client(*version, client_id=options.client_id, protocol=mqtt.MQTTv5, transport=transport)
+        new_client: Any = mqtt.Client  # its signature depends on the version
+        client = new_client(*version, client_id=options.client_id, protocol=mqtt.MQTTv5, transport=transport)
         client.on_socket_register_write = lambda *_: None  # with this callback, Paho leaves it to us when to write
 
         if options.username or password:
