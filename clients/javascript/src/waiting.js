@@ -1,9 +1,7 @@
 // Promises, timers and signals.
 
 const MAX_TIMER = 2 ** 31 - 1
-
-/** A timer that is this late was held up by code that blocked the event loop. */
-const BLOCKED = 500
+const TIMEOUT_STEPS = 8
 
 function ignore () {}
 
@@ -44,17 +42,20 @@ function after (delay, fire) {
 }
 
 /**
- * Starts the timer for an answer. If blocking code delays it, the answer may wait unread, so it gets more time, once.
+ * Starts the timer for an answer. No answer is read while code blocks, so the time runs in steps, and a block uses up only one.
  * @param {number} delay
  * @param {() => void} fire
  */
 function startTimeout (delay, fire) {
-  const due = performance.now() + delay
-  let cancel = after(delay, () => {
-    const late = performance.now() - due
-    if (late < BLOCKED) fire()
-    else cancel = after(Math.min(late, delay), fire)
-  })
+  let cancel = ignore
+
+  /** @param {number} left */
+  function step (left) {
+    // The last timer lets the event loop read what has arrived during the last step.
+    cancel = left > 0 ? after(Math.ceil(delay / TIMEOUT_STEPS), () => step(left - 1)) : after(0, fire)
+  }
+
+  step(TIMEOUT_STEPS)
   return () => cancel()
 }
 

@@ -58,9 +58,18 @@ it('gives its timeout to its calls', async (t) => {
   const client = await node.connect(t, { timeout: 70000 })
   t.mock.timers.enable({ apis: ['setTimeout'] })
   const read = client.get('timeout')
-  t.mock.timers.tick(70000)
+  for (let second = 0; second < 80; second++) t.mock.timers.tick(1000)
   await assert.rejects(read, { code: 'timeout', message: /70000 ms/ })
   t.mock.timers.reset()
+})
+
+it('does not time out because other code has blocked for as long', async (t) => {
+  const client = await node.connect(t)
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const published = client.publish('timeout', 'x', { timeout: 30000 })
+  t.mock.timers.tick(30000)
+  t.mock.timers.reset()
+  await published
 })
 
 it('ends when another process takes its ID', async (t) => {

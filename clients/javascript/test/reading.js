@@ -20,7 +20,11 @@ it('reads beside watches and subscriptions without disturbing them', async (t) =
     ])
     assert.equal(found.version, version)
     assert.equal(all.get('beside/a').text, text)
-    await client.get('beside/a', { timeout: 0 }).catch(() => {}) // its answer may come late
+
+    // The answer to this read comes late.
+    const abort = new AbortController()
+    setImmediate(() => abort.abort())
+    await client.get('beside/a', { signal: abort.signal }).catch(() => {})
   }
 
   for (const subscription of subscriptions) assert.deepEqual(await texts(subscription, 21), ['first', ...range(20)])
