@@ -83,7 +83,7 @@ func (o *outbox) push(e *session.Entry[outgoing]) {
 	o.mu.Unlock()
 
 	// The history, notices and snapshots promise that nothing is missing, even at QoS 0.
-	if verdict == session.Dropped && (c.gapless.Load() || e.Message.isNotice() || c.routes.snapshots > 0) {
+	if verdict == session.Dropped && (c.gapless.Load() || e.Message.isNotice() || c.needsForSnapshot(e)) {
 		verdict = session.Overflow
 	}
 

@@ -163,6 +163,12 @@ func (r *request) beginSnapshots() {
 	}
 }
 
+// needsForSnapshot reports whether the client's copy of a state would be wrong without the message.
+// After the marker, that holds for the changes of retained messages.
+func (c *client) needsForSnapshot(e *session.Entry[outgoing]) bool {
+	return c.routes.snapshots > 0 || e.Retain && c.routes.hadSnapshot
+}
+
 // awaitReplay queues a placeholder behind the retained messages of a chunk of subscriptions,
 // if these are snapshots. The argument paused says that the state machine sends the messages
 // in batches.

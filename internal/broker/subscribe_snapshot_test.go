@@ -159,6 +159,29 @@ func TestASnapshotThatLacksAMessageHasNoMarker(t *testing.T) {
 	})
 }
 
+func TestNoRetainedMessageIsDroppedInSilenceAfterASnapshot(t *testing.T) {
+	inBothSessions(t, broker.Config{MaxQueuedMessages: 4}, func(c *mqtt.Connect) { c.ReceiveMaximum = 1 },
+		func(_ *kit, pub, reader *peer) {
+			reader.send(&mqtt.Subscribe{
+				PacketID:       1,
+				Subscriptions:  []mqtt.Subscription{{Filter: "a/#", QoS: 1, RetainAsPublished: true}},
+				UserProperties: saying("snapshot=1"),
+			})
+			reader.take()
+			pub.store("a/1", "1", 1)
+			pub.store("a/2", "2", 1)
+			pub.take()
+			reader.take()
+
+			for range 5 {
+				pub.publish("a/3", "may be dropped", 0, 0)
+			}
+			reader.gets()
+			pub.retain("a/1", "")
+			reader.gets("DISCONNECT 97", "closed")
+		})
+}
+
 // The reader unsubscribes while its snapshots wait behind a message, so it gets none of
 // their values.
 func TestAnUnsubscribedSnapshotHasNoMarker(t *testing.T) {
