@@ -407,3 +407,26 @@ func TestCloseEndsCallsThatWaitForAServer(t *testing.T) {
 	waiting.Wait()
 	kit.Must(t, ctx.Err())
 }
+
+// Send adds no ID, and the second node has not answered the first attempt.
+func TestAnotherNodeRepeatsALostPubrec(t *testing.T) {
+	t.Parallel()
+	cluster, ctx := startNodes(t, 2, admitUsers), kit.Context(t)
+	var cut cutter
+	servers := []string{proxy(t, cluster.Addr(0), cut.wrap), proxy(t, cluster.Addr(1), cut.wrap)}
+	c, got := dial(t, client.DialOptions{Servers: servers}), make(inbox, 9)
+	program{cluster.Client(0)}.mustSubscribe(t, "a", got.handle)
+
+	cut.during(t, mqtt.TypePubrec, func() {
+		at, err := must(c.Send(ctx, client.Message{Topic: "a", QoS: 2})).Wait(ctx)
+		if want := got.next(t).Place; at != want || err != nil {
+			t.Errorf("at %v, %v; want %v", at, err, want)
+		}
+	})
+	cut.during(t, mqtt.TypePubrec, func() {
+		sent := must(c.Send(ctx, client.Message{Topic: "$to/gone", QoS: 2}))
+		if _, err := sent.Wait(ctx); err != nil || !sent.NoRecipient() {
+			t.Errorf("no recipient: %v, %v", sent.NoRecipient(), err)
+		}
+	})
+}

@@ -22,6 +22,7 @@ type resumption struct {
 	client     *client
 	offered    uint64            // see replica.Session
 	unreleased replica.PacketIDs // the client's publishes that wait for PUBREL; owned by the reader
+	pubrecs    map[uint16]pubrec // their answers, if the client wants positions
 	ended      *endedClaims      // nil if the session had no claims
 	resent     *resentMessage    // nil if no message is sent again
 
@@ -66,6 +67,9 @@ func (d *dispatcher) resume(c *client, stored *replica.Session) []session.Entry[
 		end:            stored.Next,
 		offered:        stored.Offered,
 		paused:         stored.Paused,
+	}
+	if c.ownPositions && state.Unreleased != nil {
+		r.pubrecs = d.pubrecs.find(stored.CreatedAt, state.Unreleased)
 	}
 	r.lastAck = d.now
 	if stored.Waiting == 0 {

@@ -27,6 +27,7 @@ type dispatcher struct {
 	leaving  map[string]chan struct{} // by client id: closed when that client's connection to another node ends
 	progress progressClients
 	gapNotes gapNotes
+	pubrecs  pubrecLog
 	clock    streamClock
 	reviews  willReviews
 	machine  *replica.Machine // during Applied, it has already applied the whole batch
@@ -121,6 +122,9 @@ func (d *dispatcher) Applied(results []replica.Result) {
 		d.clock.gaps = r.Gaps
 		if r.Own && d.broker.lastOwn.Load() != d.now {
 			d.broker.lastOwn.Store(d.now)
+		}
+		if r.KeptID.PacketID != 0 {
+			d.pubrecs.add(r)
 		}
 		if r.Drops != nil {
 			d.broker.recordDrops(r)

@@ -118,8 +118,13 @@ func (c *client) ackPosition(r *replica.Result) mqtt.UserProperties {
 	if !c.ownPositions || r.Outcome != replica.Applied {
 		return nil
 	}
+	return c.fittingPosition(r.Token, positionOfPublish(r))
+}
 
-	ack := mqtt.Puback{PacketID: r.Token.PacketID, UserProperties: positionOfPublish(r).properties(&replica.Message{})}
+// fittingPosition returns a position as the properties of an acknowledgement, unless that would be
+// too large for the client.
+func (c *client) fittingPosition(token replica.Token, at position) mqtt.UserProperties {
+	ack := mqtt.Puback{PacketID: token.PacketID, UserProperties: at.properties(&replica.Message{})}
 	if !c.outbox.fits(len(ack.Append(nil, c.version))) { // [MQTT-3.4.2-3]
 		return nil
 	}

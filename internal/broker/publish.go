@@ -117,7 +117,7 @@ func (pub *publisher) process(p *mqtt.Publish, token replica.Token) error {
 	}
 
 	if pub.isDuplicate(p) {
-		c.outbox.answer(token, pub.notOrdered(token, mqtt.Success))
+		pub.repeatPubrec(token)
 		return nil
 	}
 

@@ -239,6 +239,9 @@ type Result struct {
 	// TooManyRecipients says why an atomic publish is Full. It is advice, and no part of the digest.
 	TooManyRecipients bool
 
+	// KeptID is set if a Publish waits for PUBREL from now on. It is no part of the digest either.
+	KeptID KeptID
+
 	Effects []Effect
 	packed  *packedEffects // nil unless there are very many
 

@@ -15,6 +15,12 @@ type page struct {
 	ids     pageBits
 }
 
+// KeptID is a packet identifier that waits for PUBREL.
+type KeptID struct {
+	Session  uint64 // see Session.CreatedAt
+	PacketID uint16
+}
+
 // pageBits has one bit for each identifier of a page.
 type pageBits [4]uint64
 
