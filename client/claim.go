@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	mqttclient "github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // Claim is a name that this program holds, such as a lock, a task or the role of leader. A name has
@@ -147,13 +148,17 @@ func (c *Client) Hold(ctx context.Context, name string, work func(context.Contex
 }
 
 // HoldAs is like Hold, but chooses the client id of the claim's connection, which others see in
-// $foxmq/holder/NAME. If another connection takes that id, HoldAs fails with the code 0x8E.
+// $foxmq/holder/NAME. If another connection takes that id, HoldAs fails with the code 0x8E. An
+// embedded client puts $foxmq/client/ before it.
 func (c *Client) HoldAs(ctx context.Context, name, id string, work func(context.Context, *Claim) error) error {
 	if err := checkName("holder's id", id); err != nil {
 		return err
 	}
 	if id == c.chosenID {
 		return errors.New("foxmq: a claim has its own connection, so its id must differ from DialOptions.ClientID")
+	}
+	if c.remote == nil {
+		id = topic.ClientPrefix + id
 	}
 	return c.hold(ctx, name, c.dialConfig(id), work)
 }

@@ -52,7 +52,7 @@ func TestHoldGoesOnAfterARestart(t *testing.T) {
 			}
 			return fmt.Errorf("call %d: %s", calls, must(c.Get(ctx, "$foxmq/holder/leader")).Payload)
 		})
-		expectError(t, err, 0, "call 2", `"holder":"ann"`)
+		expectError(t, err, 0, "call 2", `ann","user"`)
 	})
 }
 

@@ -11,7 +11,8 @@ import (
 func TestAWatcherCatchesUp(t *testing.T) {
 	w, conn := &Watcher{ready: make(chan struct{}), told: values{}}, &Client{}
 	retain := func(name, payload string) {
-		w.receive(conn, &mqtt.Publish{Topic: name, Payload: []byte(payload), Retain: true, SubscriptionIDs: []uint32{1}})
+		p := mqtt.Publish{Topic: name, Payload: []byte(payload), Retain: true, SubscriptionIDs: []uint32{1}}
+		w.receive(conn, &p)
 	}
 	expect := func(want ...string) {
 		t.Helper()
