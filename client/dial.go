@@ -52,7 +52,7 @@ type DialOptions struct {
 	// Prefix begins the client's ids, its reply topics and the topics on which programs decide who
 	// gets a Durable subscription. It ends with a slash. The default is "foxmq/" + User + "/", so
 	// set it if User is a secret, or if a certificate or token names the user. A prefix that begins
-	// with $, such as "$bots/", hides those topics from subscribers to "#".
+	// with $, such as "$bots/", hides the replies from subscribers to "#".
 	Prefix string
 
 	// Log gets warnings about failed connections and handlers. If it is nil, nothing is logged.
@@ -79,9 +79,9 @@ type DialOptions struct {
 //     conditions and timers, are refused at QoS 0.
 //   - The cluster keeps the client's sessions for a minute after a lost connection. Within that
 //     time a message at QoS 2 is sent again and takes effect once. If only its acknowledgement was
-//     lost, and it has no Once, its Place is zero. Messages at QoS 1 and 2 wait for every
-//     subscription, not only for a Durable one. Since those at QoS 0 do not, Delivery.Gap is still
-//     set and retained messages come again.
+//     lost, it has no ID, and the node no longer remembers it, its Place is zero. Messages at QoS 1
+//     and 2 wait for every subscription, not only for a Durable one. Since those at QoS 0 do not,
+//     Delivery.Gap is still set and retained messages come again.
 //   - The names of Durable and Forget belong to the prefix. Those of Once and Timer belong to the
 //     user, or without a user to this client. None are shared with embedding programs.
 //   - The client uses one connection to publish. Each subscription, watcher, claim, receipt and

@@ -57,7 +57,8 @@ func (c *Client) Request(ctx context.Context, m Message) (*Message, error) {
 // Reply answers a Request, or a message with a response topic from another MQTT 5 client, and waits
 // until the reply is ordered. It sets the reply's Topic and CorrelationData from the request. It
 // refuses the response topic $foxmq/atomic, and those below $foxmq/first/, delay/, until/ or
-// durable/, below foxmq/USER/durable/, or below durable/ in this client's DialOptions.Prefix.
+// durable/, below foxmq/USER/durable/, or below durable/ in this client's DialOptions.Prefix,
+// also after $election/.
 func (m *Delivery) Reply(ctx context.Context, reply Message) error {
 	if m.ResponseTopic == "" {
 		return errors.New("foxmq: the message asks for no reply")
@@ -77,6 +78,7 @@ func (m *Delivery) Reply(ctx context.Context, reply Message) error {
 // isElection reports whether a topic decides who gets a durable subscription: of this client's
 // prefix, of embedding programs, or of dialled clients with the default prefix.
 func (c *Client) isElection(name string) bool {
+	name = topic.WithoutElection(name)
 	if strings.HasPrefix(name, c.durableID("")) || strings.HasPrefix(name, programIDs+durableIDs) {
 		return true
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -22,8 +23,12 @@ import (
 // that wants the session subscribes to the topic and publishes a request there. All clients see the
 // requests in the same order, and the first request after the session has become free wins. If the
 // holder's connection is lost, its will message marks the session as free.
+//
+// The topic is hidden from wildcards if possible (topic.Election). Release 0.4.0 knows only the plain
+// topic, so all clients move there once it has a retained message.
 type Election struct {
-	topic   string
+	plain   string
+	topic   string // the one on which this client has last taken part
 	holder  string // this client's random id in requests and in the retained message
 	known   bool   // some client has held the session before, so a missing session means that messages may be lost
 	backoff pace.Backoff
@@ -64,11 +69,29 @@ func (e *ElectionError) Unwrap() error { return e.Err }
 // blameTopic returns an *ElectionError if err is the refusal of a PUBLISH or SUBSCRIBE, and
 // otherwise err.
 func blameTopic(topic string, err error) error {
-	refused, ok := errors.AsType[*RefusedError](err)
-	if ok && (refused.Packet == mqtt.TypePublish || refused.Packet == mqtt.TypeSubscribe) {
+	if refusesTopic(err) {
 		return &ElectionError{Topic: topic, Err: err}
 	}
 	return err
+}
+
+func refusesTopic(err error) bool {
+	refused, ok := errors.AsType[*RefusedError](err)
+	return ok && (refused.Packet == mqtt.TypePublish || refused.Packet == mqtt.TypeSubscribe)
+}
+
+// hiddenElectionLevel is the machine level from which an election's hidden topic has the permissions
+// of the plain one.
+const hiddenElectionLevel = 9
+
+var errPlainTopic = errors.New("another client uses the plain topic")
+
+// hiddenTopic returns the topic that replaces an election's plain one in this cluster, or "".
+func (c *Client) hiddenTopic(plain string) string {
+	if c.level() < hiddenElectionLevel {
+		return ""
+	}
+	return topic.Election(plain)
 }
 
 // blameWill returns an *ElectionError if the session's CONNECT was not authorized, and otherwise
@@ -76,13 +99,15 @@ func blameTopic(topic string, err error) error {
 func (e *Election) blameWill(err error) error {
 	refused, ok := errors.AsType[*RefusedError](err)
 	if ok && refused.Packet == mqtt.TypeConnect && refused.Code == mqtt.NotAuthorized && !IsWrongNode(err) {
-		return &ElectionError{Topic: e.topic, Err: err}
+		return &ElectionError{Topic: e.plain, Err: err}
 	}
 	return err
 }
 
 // NewElection returns an Election that is held on the topic.
-func NewElection(topic string) *Election { return &Election{topic: topic, holder: rand.Text()} }
+func NewElection(topic string) *Election {
+	return &Election{plain: topic, topic: topic, holder: rand.Text()}
+}
 
 // will returns the will that marks the session as free. The server does not publish it while
 // another connection has the session. A change of trust.toml spares a will of exactly this form.
@@ -107,8 +132,13 @@ func (e *Election) release(conn *Client) {
 // the client has had the session or has stood by.
 func (e *Election) await(ctx context.Context, config *DialConfig, reached <-chan struct{}) error {
 	return config.attempt(ctx, func() (bool, error) {
-		err := e.watch(ctx, config)
-		return pace.Closed(reached), blameTopic(e.topic, err)
+		err := e.watch(ctx, config, true)
+
+		// A hook may allow only the plain topic.
+		if e.topic != e.plain && (errors.Is(err, errPlainTopic) || refusesTopic(err)) {
+			err = e.watch(ctx, config, false)
+		}
+		return pace.Closed(reached), blameTopic(e.plain, err)
 	})
 }
 
@@ -128,17 +158,18 @@ func (e *Election) backOff(ctx context.Context, takenOver bool, connected time.D
 
 // watch takes part in the election, until this client wins or the connection fails. It uses a
 // separate connection without the session.
-func (e *Election) watch(ctx context.Context, config *DialConfig) error {
+func (e *Election) watch(ctx context.Context, config *DialConfig, mayHide bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	messages := make(chan string)
+	type message struct{ topic, text string }
+	messages := make(chan message)
 	o := config.Options
 	o.ClientID = config.sideID()
 	o.SessionExpiry = 0
 	o.Linger = false
 	o.Ping = true
 	o.OnMessage = func(p *mqtt.Publish) {
-		pace.Send(ctx, messages, string(p.Payload))
+		pace.Send(ctx, messages, message{p.Topic, string(p.Payload)})
 	}
 	conn, err := config.connect(ctx, &o)
 	if err != nil {
@@ -146,8 +177,10 @@ func (e *Election) watch(ctx context.Context, config *DialConfig) error {
 	}
 	defer conn.leave()
 	defer cancel() // must run before conn.leave, which would wait for an OnMessage that is blocked
+
+	subscribe := e.chooseTopic(conn, mayHide)
 	subscribed := make(chan error, 1)
-	go func() { subscribed <- conn.Subscribe(ctx, e.topic, 1) }()
+	go func() { subscribed <- conn.SubscribeTo(ctx, subscribe) }()
 
 	// A request that is refused never comes back, so the client would wait for ever.
 	refused := make(chan error, 1)
@@ -170,8 +203,12 @@ func (e *Election) watch(ctx context.Context, config *DialConfig) error {
 				err = b.request()
 			}
 		case err = <-refused:
-		case message := <-messages:
-			err = b.handle(message)
+		case m := <-messages:
+			if m.topic == e.topic {
+				err = b.handle(m.text)
+			} else if m.topic == e.plain && isState(m.text) {
+				err = e.leaveHiddenTopic(conn)
+			}
 		case <-timeout.C:
 			err = b.requestAgain()
 		case <-conn.Done():
@@ -184,6 +221,27 @@ func (e *Election) watch(ctx context.Context, config *DialConfig) error {
 		}
 	}
 	return nil
+}
+
+// chooseTopic sets the topic for a connection, and returns the SUBSCRIBE that it needs.
+func (e *Election) chooseTopic(conn *Client, mayHide bool) *mqtt.Subscribe {
+	e.topic = e.plain
+	filters := []mqtt.Subscription{{Filter: e.plain, QoS: 1}}
+	if hidden := conn.hiddenTopic(e.plain); mayHide && hidden != "" {
+		e.topic = hidden
+		filters = append(filters, mqtt.Subscription{Filter: hidden, QoS: 1})
+	}
+	return &mqtt.Subscribe{Subscriptions: filters}
+}
+
+// leaveHiddenTopic deletes the state there, which nobody keeps up to date any more.
+func (e *Election) leaveHiddenTopic(conn *Client) error {
+	conn.lingers.Store(true)
+	return cmp.Or(conn.Send(&mqtt.Publish{Topic: e.topic, QoS: 1, Retain: true}, nil), errPlainTopic)
+}
+
+func isState(message string) bool {
+	return message == sessionFree || strings.HasPrefix(message, sessionHeld)
 }
 
 // ballot holds the state that a client that wants the session has learned from the
@@ -262,5 +320,19 @@ func forgetOnce(ctx context.Context, config *DialConfig, clientID, topic string)
 		return err
 	}
 	defer conn.leave()
-	return conn.Publish(ctx, topic, nil, 1, true)
+	return conn.clearElection(ctx, topic)
+}
+
+// clearElection deletes an election's retained messages. It publishes on the plain topic only if that
+// may have one, since wildcards see a deletion too.
+func (c *Client) clearElection(ctx context.Context, plain string) error {
+	if hidden := c.hiddenTopic(plain); hidden != "" {
+		unlessPlain := mqtt.UserProperties(nil).Add(mqtt.IfProperty, "absent "+plain)
+		err := c.publishPacket(ctx, &mqtt.Publish{Topic: hidden, QoS: 1, Retain: true, Forward: unlessPlain})
+		if !refusesTopic(err) {
+			return err
+		}
+		_ = c.Publish(ctx, hidden, nil, 1, true) // a hook may allow only the plain topic
+	}
+	return c.Publish(ctx, plain, nil, 1, true)
 }

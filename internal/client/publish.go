@@ -15,8 +15,11 @@ import (
 // Publish publishes and waits until the message is fully acknowledged. At QoS 0 it waits until the
 // message is queued for writing.
 func (c *Client) Publish(ctx context.Context, topic string, payload []byte, qos byte, retain bool) error {
+	return c.publishPacket(ctx, &mqtt.Publish{Topic: topic, Payload: payload, QoS: qos, Retain: retain})
+}
+
+func (c *Client) publishPacket(ctx context.Context, p *mqtt.Publish) error {
 	answered := make(chan error, 1)
-	p := &mqtt.Publish{Topic: topic, Payload: payload, QoS: qos, Retain: retain}
 	if err := c.Send(p, func(err error) { answered <- err }); err != nil {
 		return err
 	}

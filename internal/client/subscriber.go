@@ -145,7 +145,6 @@ func (s *Subscriber) run(ctx context.Context, o *Options) error {
 			return s.begin(ctx, c)
 		})
 	}
-	o.Will = election.will()
 	o.beforeDisconnect = func(c *Client) {
 		election.release(c)
 		s.leaveQueues(c)
@@ -155,6 +154,7 @@ func (s *Subscriber) run(ctx context.Context, o *Options) error {
 		if err := election.await(ctx, &s.config, s.ready); err != nil {
 			return err
 		}
+		o.Will = election.will()
 		start := time.Now()
 		err := election.blameWill(s.config.runOnce(ctx, o, s.begin))
 		refused, ok := errors.AsType[*RefusedError](err)

@@ -165,7 +165,7 @@ func (m *Machine) forbidsWill(s *session) bool {
 // It must have no room for any other content.
 func (s *session) willFreesElection() bool {
 	w := s.will
-	if w == nil || string(w.Payload) != "free" || w.Topic != s.client {
+	if w == nil || string(w.Payload) != "free" || topic.WithoutElection(w.Topic) != s.client {
 		return false
 	}
 

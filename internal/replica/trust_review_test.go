@@ -241,6 +241,7 @@ func TestNewRulesSpareOnlyTheWillOfAnElection(t *testing.T) {
 		published              bool
 	}{
 		{id, id, "free", true},
+		{id, "$election/" + id, "free", true},
 		{id, id, "held by me", false},
 		{id, "foxmq/dispatcher/durable/log", "free", false},
 		{"door", "door", "free", false},

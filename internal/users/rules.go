@@ -225,11 +225,12 @@ func (r *Rules) MayBid(user, client, topic string, qos byte) bool {
 }
 
 // publishing returns the check that decides whether the client may publish to the topic.
-func (r *Rules) publishing(who names, topic string, in cases) *check {
-	guard := publishGuardOf(topic)
+func (r *Rules) publishing(who names, name string, in cases) *check {
+	name = topic.WithoutElection(name)
+	guard := publishGuardOf(name)
 	for i := range r.publish {
 		// A topic name, as a filter, matches only itself.
-		if c := &r.publish[i]; c.cases&in != 0 && c.passes(guard) && c.covers(who, topic) {
+		if c := &r.publish[i]; c.cases&in != 0 && c.passes(guard) && c.covers(who, name) {
 			return c
 		}
 	}
@@ -257,6 +258,7 @@ func (r *Rules) reading(who names, filter string, in cases) (allowed, denied *ch
 			denied = c
 		}
 	}
+	filter = topic.WithoutElection(filter)
 	guard := guardOf(filter)
 	for i := range r.subscribe {
 		c := &r.subscribe[i]
@@ -276,13 +278,14 @@ func (r *Rules) reading(who names, filter string, in cases) (allowed, denied *ch
 
 // MayReceive reports whether the client may be sent a message on the topic: whether it may
 // subscribe to the topic with at least one QoS.
-func (r *Rules) MayReceive(user, client, topic string) bool {
+func (r *Rules) MayReceive(user, client, name string) bool {
+	name = topic.WithoutElection(name)
 	who := names{user, client}
 	left := unretained
-	guard := guardOf(topic)
+	guard := guardOf(name)
 	for i := range r.subscribe {
 		c := &r.subscribe[i]
-		if c.cases&left == 0 || c.exact && !c.allow || !c.passes(guard) || !c.covers(who, topic) {
+		if c.cases&left == 0 || c.exact && !c.allow || !c.passes(guard) || !c.covers(who, name) {
 			continue
 		}
 		left &^= c.cases

@@ -133,7 +133,7 @@ func (t *topics) addSession(user string, s *Session) {
 		}
 	}
 
-	need(trust.KeyPublish, &t.publish, s.Will)
+	need(trust.KeyPublish, &t.publish, topic.WithoutElection(s.Will))
 	for _, filter := range s.Taken {
 		need(trust.KeyTake, &t.take, trust.Taken(filter))
 	}

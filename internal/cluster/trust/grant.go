@@ -123,7 +123,7 @@ func (g *Grant) Publish(name string) Verdict {
 		return g.withoutScope()
 	case strings.HasPrefix(name, resendPrefix):
 		return NoPublish
-	case !g.scope.topics || g.anyCovers(g.scope.publish, name):
+	case !g.scope.topics || g.anyCovers(g.scope.publish, topic.WithoutElection(name)):
 		return Allowed
 	}
 	return NoPublish
