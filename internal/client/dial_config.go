@@ -99,7 +99,7 @@ func (d *DialConfig) askLevel(ctx context.Context) (int, error) {
 // run connects, and reconnects whenever the connection ends. It returns when ctx ends, after a
 // permanent error, or when Retry returns false. The function begin sets up each new connection.
 func (d *DialConfig) run(ctx context.Context, o *Options, begin func(context.Context, *Client) error) error {
-	backoff := pace.Backoff{Min: shortestPause, Max: longestPause}
+	backoff := d.backoff()
 	late := 0 // how many of this client's own CONNECTs may still take its id over
 	for reached := false; ; {
 		start, pause := time.Now(), backoff.Next()
@@ -140,6 +140,16 @@ func (d *DialConfig) run(ctx context.Context, o *Options, begin func(context.Con
 			return ctx.Err()
 		}
 	}
+}
+
+// backoff returns the pauses between attempts. The servers share the longest pause, or a long list
+// would keep the client from the one that works for longer than a claim's lease.
+func (d *DialConfig) backoff() pace.Backoff {
+	servers := 1
+	if d.Servers != nil {
+		servers = len(d.Servers())
+	}
+	return pace.Backoff{Min: shortestPause, Max: max(shortestPause, longestPause/time.Duration(servers))}
 }
 
 // retries reports whether to connect again after an error that is not permanent.
@@ -242,7 +252,7 @@ func (e *LevelError) Error() string {
 // attempt calls try, which uses one connection, until it succeeds, ctx ends, or another attempt is
 // not worthwhile. Each further attempt gets a new client id in d.Options, if d.NewID is set.
 func (d *DialConfig) attempt(ctx context.Context, try func() (reached bool, err error)) error {
-	backoff := pace.Backoff{Min: shortestPause, Max: longestPause}
+	backoff := d.backoff()
 	for reached := false; ; {
 		start := time.Now()
 		now, err := try()
