@@ -29,6 +29,9 @@ func TestUnorderedSetReplacesTheListAndWarns(t *testing.T) {
 	o.expect("fleet/+/pose\nboard/#\n", "unordered", "list")
 	o.expect(`unordered topic  "board/#"`, "members", "changed-by", "0")
 	o.expect("Sparkplug is always ordered", "unordered", "set", "spBv1.0/#")
+	o.expect("takes * literally", "unordered", "set", "fleet/*/pose")
+	o.expect("takes %u literally", "unordered", "set", "fleet/%u/pose")
+	o.expect("takes the comma literally", "unordered", "set", "fleet/+/pose,board/#")
 }
 
 func TestUnorderedSetNamesWhatItRemoves(t *testing.T) {

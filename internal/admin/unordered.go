@@ -83,9 +83,8 @@ func (s *Server) setUnordered(ctx context.Context, in *unorderedChange) (Unorder
 func (s *Server) staysOrdered(list *replica.Unordered) ([]string, error) {
 	warnings := []string{}
 	for _, filter := range list.Filters() {
-		if strings.HasPrefix(filter, "spBv1.0/") {
-			warnings = append(warnings,
-				fmt.Sprintf("the filter %.100q has no effect: Sparkplug is always ordered", filter))
+		if mistake := likelyMistake(filter); mistake != "" {
+			warnings = append(warnings, fmt.Sprintf("the filter %.100q %s", filter, mistake))
 		}
 	}
 
@@ -97,6 +96,22 @@ func (s *Server) staysOrdered(list *replica.Unordered) ([]string, error) {
 		warnings = append(warnings, fmt.Sprintf("further queues and bridges that take some of them: %d", more))
 	}
 	return warnings, err
+}
+
+// likelyMistake says why a valid filter may not make the intended topics unordered, or returns "".
+func likelyMistake(filter string) string {
+	if strings.HasPrefix(filter, "spBv1.0/") {
+		return "has no effect: Sparkplug is always ordered"
+	}
+	for _, pattern := range []string{"*", "%u", "%c"} {
+		if strings.Contains(filter, pattern) {
+			return "takes " + pattern + " literally: write + for any one level, or # for all further ones"
+		}
+	}
+	if strings.Contains(filter, ",") {
+		return "takes the comma literally: give several filters separately"
+	}
+	return ""
 }
 
 // takersOf returns the bridges and queues whose filters overlap the list.
