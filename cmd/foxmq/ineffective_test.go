@@ -227,3 +227,16 @@ func TestUserMayAnswersAsTheNodeDoes(t *testing.T) {
 		compare("subscribe", filter, c.MustNext().(*mqtt.Suback).Codes[0])
 	}
 }
+
+func TestBridgeApplyWarnsOfAMissingSecret(t *testing.T) {
+	o := newWarnedOperator(t, map[string]string{"bridges.toml": `[[bridge]]
+		name = "up"
+		out = [{ filter = "a" }]
+		mqtt = { url = "mqtts://127.0.0.1:1", ca-file = "missing.crt" }`})
+	o.startNode()
+
+	const want = "bridge up: this node cannot run it: mqtt.ca-file"
+	if said := o.run("bridge", "apply", "bridges.toml"); !strings.Contains(said, want) {
+		t.Errorf("want %q: %s", want, said)
+	}
+}

@@ -32,7 +32,7 @@ type Applied struct {
 	Changed   []string `json:"changed"`
 	Unchanged []string `json:"unchanged"`
 	Removed   []string `json:"removed"`
-	Warnings  []string `json:"warnings,omitempty" jsonschema:"the rules that have no effect, and why; up to ten for each bridge"`
+	Warnings  []string `json:"warnings,omitempty" jsonschema:"for each bridge, up to ten rules without effect, and why this node cannot run it"`
 }
 
 // Apply replaces the cluster's bridges with the given ones. It fails if that would remove a bridge,
@@ -48,7 +48,7 @@ func (b *Bridges) Apply(ctx context.Context, plans []*spec.Plan, remove bool) (A
 	a := Applied{Added: []string{}, Changed: []string{}, Unchanged: []string{}, Removed: []string{}}
 	cmd := &replica.SetBridges{}
 	for _, p := range plans {
-		for _, warning := range p.Warnings(b.cfg.Topics) {
+		for _, warning := range b.warnings(p) {
 			a.Warnings = append(a.Warnings, "bridge "+p.Name+": "+warning)
 		}
 
@@ -76,6 +76,16 @@ func (b *Bridges) Apply(ctx context.Context, plans []*spec.Plan, remove bool) (A
 		return Applied{}, ErrMemory
 	}
 	return a, err
+}
+
+// warnings returns a bridge's rules without effect, and why this node cannot run it, as for a missing
+// secret. That is no error, since other nodes may have the secret, or it may be copied later.
+func (b *Bridges) warnings(p *spec.Plan) []string {
+	warnings := p.Warnings(b.cfg.Topics)
+	if _, err := p.Load(b.cfg.Cluster, b.cfg.SecretsDir, nil); err != nil {
+		warnings = append(warnings, "this node cannot run it: "+printable(err.Error()))
+	}
+	return warnings
 }
 
 // checkKeys refuses bridges that a member with an earlier release could not take over.

@@ -32,7 +32,7 @@ func (p *problem) get() string {
 func (p *problem) set(err error, log *zap.Logger, begun, ended string) {
 	text := ""
 	if err != nil {
-		text = printable(err.Error())
+		text = printable(strings.ReplaceAll(err.Error(), "\n", "; ")) // joined errors have a line each
 	}
 	if old, _ := p.text.Swap(text).(string); old == "" && text != "" {
 		log.Warn(begun, zap.Error(err))

@@ -199,7 +199,7 @@ var descriptions = [...]Description{
 	MessageExpired: {
 		Name:   "message_expired",
 		Cause:  "Messages reached their Message Expiry Interval, or a bridge's max-age, before they were delivered.",
-		Remedy: "Publish with a longer Message Expiry Interval, or let subscribers read sooner.",
+		Remedy: "If they were still needed, lengthen that time, or let subscribers read sooner.",
 	},
 	SessionExpired: {
 		Name: "session_expired", Cause: "A persistent session expired while messages waited for it.",
