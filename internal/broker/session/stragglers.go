@@ -7,11 +7,14 @@ import (
 
 // A client may leave one message unacknowledged and go on with the others. That message keeps its
 // packet identifier, which every 65,535th delivery after it would have too. At QoS 1 such a delivery
-// borrows a free identifier. At QoS 2 it cannot: its identifier must be the same on every connection.
+// borrows a spare identifier. At QoS 2 it cannot: its identifier must be the same on every connection.
 
 // farBehind is the distance in delivery numbers from which the client has evidently passed over a
 // message, and is not just slow.
 const farBehind = identifiers / 4
+
+// spares is how many identifiers a delivery may choose from if it cannot have its own.
+const spares = 4
 
 // stragglers holds the flights that flights.list cannot find by their packet identifiers: those that
 // are too old, and those that have borrowed one. Limits.Send bounds the unacknowledged ones.
@@ -54,22 +57,33 @@ func (f *flights) passedOver(one *flight) bool {
 	return one.state.awaitsClient() && f.completed >= one.number+farBehind
 }
 
-// spareID returns the identifier that a delivery borrows if that is free. It is far from those of the
-// deliveries before and after, and differs between deliveries that have the same PacketID.
-func spareID(number uint64) uint16 {
+// possibleIDs returns a delivery's own identifier, and then the spare ones. They follow from its
+// number, so that a later connection knows them too. The spare ones are far from the identifiers of
+// the deliveries before and after, and differ between deliveries that have the same PacketID.
+func possibleIDs(number uint64) (ids [1 + spares]uint16) {
 	const stride = 1025 // clears a whole run of unacknowledged messages
 	lap := max(number/identifiers, 1) - 1
-	return PacketID(number + identifiers/2 + lap*stride%farBehind)
+	opposite := number + identifiers/2
+
+	ids[0] = PacketID(number)
+	ids[1] = PacketID(opposite + lap*stride%farBehind)
+
+	// The others are scattered, so that one such run does not hold them all.
+	const odd = 0x9e3779b97f4a7c15 // 2⁶⁴ divided by the golden ratio
+	hash := number
+	for i := 2; i < len(ids); i++ {
+		hash *= odd
+		ids[i] = PacketID(opposite + (hash>>32)%farBehind)
+	}
+	return ids
 }
 
-// borrow returns a free packet identifier for a delivery, or 0 if there is none.
+// borrow returns a free packet identifier for a delivery, or 0 if it must wait for one.
 func (f *flights) borrow(number uint64) uint16 {
-	id := spareID(number)
-	for range identifiers {
+	for _, id := range possibleIDs(number) {
 		if f.rival(id, awaitsAck) == nil {
 			return id
 		}
-		id = id%identifiers + 1
 	}
 	return 0
 }
@@ -84,7 +98,7 @@ func (f *flights) reserveFormerIDs(number uint64, id uint16) {
 		f.reserved = map[uint16][]uint64{}
 	}
 
-	for _, former := range [...]uint16{PacketID(number), spareID(number)} {
+	for _, former := range possibleIDs(number) {
 		if former != id {
 			f.reserved[former] = append(f.reserved[former], number)
 		}
@@ -98,7 +112,7 @@ func (f *flights) freeFormerIDs(number uint64) {
 		return
 	}
 
-	for _, former := range [...]uint16{PacketID(number), spareID(number)} {
+	for _, former := range possibleIDs(number) {
 		f.reserved[former] = slices.DeleteFunc(f.reserved[former], func(n uint64) bool { return n == number })
 		if len(f.reserved[former]) == 0 {
 			delete(f.reserved, former)

@@ -91,3 +91,51 @@ func TestALateAckForABorrowedIdentifierCompletesNoOtherMessage(t *testing.T) {
 		s.Reported(s.Report())
 	}
 }
+
+// The client keeps the borrower's own identifier, and then one spare identifier after the other.
+func TestEveryIdentifierThatAMessageMayBorrowIsReservedOnResuming(t *testing.T) {
+	limits := session.Limits{Send: 16, QueueMessages: 1, QueueBytes: 1}
+	const borrower = 65535
+
+	var borrowed []uint16
+	for held := []uint64{0}; len(held) < limits.Send; slices.Sort(held) {
+		old := session.NewPersistent[string](limits, 0)
+		for _, number := range held {
+			old.Push(numbered("m1", number))
+			pop(old, 0)
+		}
+		old.Push(numbered("m1", borrower))
+		old.StopWaiting()
+
+		if old.Blocked() {
+			_ = old.PubAck(session.PacketID(held[len(held)-1]))
+			old.Reported(old.Report())
+			if _, ok := pop(old, 0); !ok {
+				t.Error("the borrower still waits although an identifier is free")
+			}
+			break
+		}
+		sent, _ := pop(old, 0)
+		borrowed = append(borrowed, sent.PacketID)
+		held = append(held, uint64(sent.PacketID-1))
+	}
+	if len(borrowed) < 4 {
+		t.Errorf("the borrower waits after trying only %v", borrowed)
+	}
+
+	s := session.NewPersistent[string](limits, borrower+1)
+	again := numbered("m1", borrower)
+	again.Again = true
+	s.Push(again)
+	pop(s, 0)
+
+	for number := uint64(borrower + 1); number < 3*borrower; number++ {
+		s.Push(numbered("m1", number))
+		sent, ok := pop(s, 0)
+		if !ok || slices.Contains(borrowed, sent.PacketID) {
+			t.Fatalf("message %d has the identifier %d; a late PUBACK may have %v", number, sent.PacketID, borrowed)
+		}
+		_ = s.PubAck(sent.PacketID)
+		s.Reported(s.Report())
+	}
+}
