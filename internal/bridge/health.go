@@ -106,26 +106,28 @@ type verdicts struct {
 // guiltyRun counts the guilty records with one key and target, since such a record was delivered.
 type guiltyRun struct {
 	length  int
-	covered int // the length up to which records need no trial of their own
+	covered int     // the length up to which records need no trial of their own
+	symptom symptom // of the last record
 }
 
 func runID(key string, r *connector.Record) uint64 {
 	return maphash.Comparable(seed, [2]string{key, r.Target})
 }
 
-func (v *verdicts) add(key string, r *connector.Record) {
+func (v *verdicts) add(key string, s *suspicion) {
 	if v.times == nil || max(len(v.times), len(v.runs)) == maxRemembered {
 		v.times = map[uint64]time.Time{}
 		v.runs = map[uint64]*guiltyRun{}
 	}
 	v.times[maphash.String(seed, key)] = time.Now()
 
-	run := v.runs[runID(key, r)]
+	run := v.runs[runID(key, s.record)]
 	if run == nil {
 		run = &guiltyRun{}
-		v.runs[runID(key, r)] = run
+		v.runs[runID(key, s.record)] = run
 	}
 	run.length++
+	run.symptom = s.symptom
 	if run.length >= longRun && run.length > run.covered {
 		run.covered = run.length + run.length/runShare
 	}
@@ -133,10 +135,11 @@ func (v *verdicts) add(key string, r *connector.Record) {
 
 func (v *verdicts) latest(key string) time.Time { return v.times[maphash.String(seed, key)] }
 
-// extendTo reports whether an earlier record's trial covers this one.
-func (v *verdicts) extendTo(key string, r *connector.Record) bool {
-	run := v.runs[runID(key, r)]
-	return run != nil && run.length < run.covered
+// extendTo reports whether an earlier record's trial covers this one. A record that fails in another
+// way may have met an outage.
+func (v *verdicts) extendTo(key string, s *suspicion) bool {
+	run := v.runs[runID(key, s.record)]
+	return run != nil && run.length < run.covered && run.symptom == s.symptom
 }
 
 // suspend gives the next suspect of each key the full patience and a trial.

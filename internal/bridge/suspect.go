@@ -38,6 +38,7 @@ type suspicion struct {
 	since    time.Time // its first failure
 	denied   bool      // its last failure was a denial, so it need not be sent alone
 	isolated bool      // it has had a failure that no other record of the batch can have caused
+	symptom  symptom   // of the first such failure
 
 	onTrial bool
 	strikes int
@@ -46,6 +47,20 @@ type suspicion struct {
 
 	lookedAhead int       // how many later records the last look-ahead was allowed to try
 	lastTurn    time.Time // when it began
+}
+
+// symptom is the way in which a record has failed. The zero value is a closed connection.
+type symptom struct {
+	denial   int // connector.Denial.Code
+	timedOut bool
+}
+
+func symptomOf(failure error) symptom {
+	if denial, ok := errors.AsType[*connector.Denial](failure); ok {
+		return symptom{denial: denial.Code}
+	}
+	network, ok := errors.AsType[net.Error](failure)
+	return symptom{timedOut: ok && network.Timeout()}
 }
 
 func (l *lane) suspected() bool { return len(l.records) > 0 && l.records[0] == l.suspicion.record }
@@ -96,7 +111,7 @@ func (o *owner) blameBreak(r *connector.Record, a attempt, connErr error) error 
 		witnessed = true
 	}
 
-	o.judge(s, witnessed)
+	o.judge(s, connErr, witnessed)
 	if s.guilty || s.urgent && (witnessed || s.strikes == maxStrikes) {
 		o.redial.Reset() // the remote system is up, and the other keys are waiting
 	}
@@ -107,22 +122,25 @@ func (o *owner) blameBreak(r *connector.Record, a attempt, connErr error) error 
 func (o *owner) blameDenial(r *connector.Record, a attempt, denial error) error {
 	s := o.window.suspicionOf(r)
 	s.denied = true
-	o.judge(s, a.proof.covers(s))
+	o.judge(s, denial, a.proof.covers(s))
 	o.planLookAhead(s)
 	return s.outcome(denial)
 }
 
 // judge applies the rule to a suspect that has just failed.
-func (o *owner) judge(s *suspicion, witnessed bool) {
+func (o *owner) judge(s *suspicion, failure error, witnessed bool) {
 	key, verdicts := o.window.key(s.record), &o.health.verdicts
-	s.isolated = true
+	if !s.isolated {
+		s.isolated = true
+		s.symptom = symptomOf(failure)
+	}
 
 	switch {
 	case s.guilty:
 	case s.strikes == maxStrikes:
 		s.guilty = true
-		verdicts.add(key, s.record)
-	case verdicts.extendTo(key, s.record):
+		verdicts.add(key, s)
+	case verdicts.extendTo(key, s):
 		s.onTrial = true
 		s.strikes = maxStrikes
 	case !s.onTrial:

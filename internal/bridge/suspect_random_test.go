@@ -22,6 +22,7 @@ type shakyRemote struct {
 	owner *owner
 	way   string // how it fails: it "closes", "hangs" or "denies"
 	down  func(*connector.Record) bool
+	code  int // of its denials
 
 	records    []*connector.Record
 	got        map[uint64]bool   // by index
@@ -68,7 +69,7 @@ func (s *shakyRemote) Send(_ context.Context, records []connector.Record, _ conn
 			outcomes[i] = nil
 		case s.way == "denies":
 			denied[r.Key] = true
-			outcomes[i] = connector.ErrDenied
+			outcomes[i] = &connector.Denial{Code: s.code}
 		case s.way == "hangs":
 			time.Sleep(2 * time.Second)
 			return outcomes, context.DeadlineExceeded
@@ -223,6 +224,38 @@ func TestAnOutageMayBeginAndEndAtAnyRequest(t *testing.T) {
 					return requests >= first && requests < first+length
 				}
 				s.play(func() { s.publish("a", "good good bad good good good") })
+			})
+		}
+	}
+}
+
+// The outage begins at each of the last requests for the bad messages, or right after them.
+func TestAnOutageThatLooksDifferentDoesNotContinueARunOfBadMessages(t *testing.T) {
+	for _, outage := range []string{"closes", "hangs", "denies"} {
+		for first := 1; first < 30; first++ {
+			eachWay(t, func(s *shakyRemote) {
+				if s.way == outage && outage != "denies" {
+					return // denials differ in their codes
+				}
+
+				requests, until := 0, time.Time{}
+				s.code = 403
+				s.down = func(r *connector.Record) bool {
+					if r.ID.Index > s.records[2*longRun].ID.Index {
+						requests++
+					}
+					runIsOver := requests > 0 && string(r.Payload) == "good" && r.Key == "a"
+					if until.IsZero() && (requests == first || runIsOver) {
+						until = time.Now().Add(5 * time.Second)
+						s.way = outage
+						s.code = 404
+					}
+					return time.Now().Before(until)
+				}
+
+				s.publish("b", "good")
+				s.publish("a", strings.Repeat("bad ", 2*longRun+8)+strings.Repeat("good ", 10))
+				s.play(func() {})
 			})
 		}
 	}

@@ -209,6 +209,15 @@ func (b Bridge) RulesHash() string { return fmt.Sprintf("%.8x", sha256.Sum256([]
 // unclear whether it denies only this record or all. The bridge finds that out.
 var ErrDenied = errors.New("denied")
 
+// Denial is an ErrDenied with the remote system's answer.
+type Denial struct {
+	Code  int // the HTTP status or MQTT reason code
+	Cause error
+}
+
+func (d *Denial) Error() string   { return fmt.Sprintf("%v: %v", ErrDenied, d.Cause) }
+func (d *Denial) Unwrap() []error { return []error{ErrDenied, d.Cause} }
+
 // ReportLoss reports that the remote system has deleted up to count records of a subject, such as
 // "topic orders", before the bridge read them. A count of zero means that it may have deleted some.
 func (b Bridge) ReportLoss(subject string, count uint64) {

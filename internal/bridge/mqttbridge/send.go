@@ -175,7 +175,7 @@ func denialOf(err error) error {
 	if e.Code != mqtt.UnspecifiedError && e.Code != mqtt.ImplementationSpecificError {
 		return nil
 	}
-	return fmt.Errorf("%w: %w", connector.ErrDenied, err)
+	return &connector.Denial{Code: int(e.Code), Cause: err}
 }
 
 func awaitsUpgrade(e *client.RefusedError) bool {

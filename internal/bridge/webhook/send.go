@@ -191,7 +191,7 @@ func (c *conn) outcome(response *http.Response) error {
 		c.waits.Store(true)
 		return &connector.Wait{Cause: errors.New(reason), For: wait}
 	case slices.Contains(ambiguous, status):
-		return fmt.Errorf("%w: %s", connector.ErrDenied, reason)
+		return &connector.Denial{Code: status, Cause: errors.New(reason)}
 	}
 	return errors.New(reason)
 }
