@@ -22,6 +22,11 @@ const (
 	// retryUnavailable is the pause before the members are asked again for entries that none of
 	// them could supply.
 	retryUnavailable = 15 * time.Second
+
+	// While the node lags, each fetch is followed by a pause of sharedPause times its duration. Parts
+	// then grow only until one takes sharedPartTime.
+	sharedPause    = 3
+	sharedPartTime = 250 * time.Millisecond
 )
 
 // Filler fetches the segments that a Store lacks from the other members, and answers their
@@ -151,24 +156,40 @@ func (s *Store) nextGap() (gap Range, above, snapshot *segment) {
 	return Range{}, nil, nil
 }
 
-// YieldTo makes gaps wait while needsLink reports that the node needs its link to catch up.
-func (s *Store) YieldTo(needsLink func() bool) { s.needsLink.Store(&needsLink) }
+// YieldTo makes gaps wait while needsLink reports that the node needs its link to catch up. Its
+// argument says whether a reader waits for a gap. Such a reader gets a share of the link's time.
+func (s *Store) YieldTo(needsLink func(readerWaits bool) bool) { s.needsLink.Store(&needsLink) }
 
-func (s *Store) yields() bool {
+func (s *Store) yields(readerWaits bool) bool {
 	needsLink := s.needsLink.Load()
-	return needsLink != nil && (*needsLink)()
+	return needsLink != nil && (*needsLink)(readerWaits)
 }
 
 // Run fills gaps until ctx is done.
 func (f *Filler) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		gap, above, snapshot := f.store.nextGap()
-		if above == nil || f.store.yields() {
+		if above == nil || f.store.yields(f.store.gapReaders.Load() > 0) {
 			pace.Sleep(ctx, pace.Next(tick))
-		} else if err := f.fill(ctx, gap, snapshot); err != nil && ctx.Err() == nil {
+			continue
+		}
+
+		began := time.Now()
+		if err := f.fill(ctx, gap, snapshot); err != nil && ctx.Err() == nil {
 			f.store.postpone(gap, above, err)
 		}
+		if f.store.yields(false) {
+			f.shareLink(ctx, time.Since(began))
+		}
 	}
+}
+
+// shareLink lets a lagging node make up for the time that a fetch took, and keeps the next one short.
+func (f *Filler) shareLink(ctx context.Context, took time.Duration) {
+	if took > sharedPartTime {
+		f.limit = leastPart
+	}
+	pace.Sleep(ctx, sharedPause*min(took, partTime))
 }
 
 var errNobody = errors.New("no member has the entries")

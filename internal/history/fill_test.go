@@ -278,7 +278,7 @@ func TestGapsWaitWhileTheNodeCatchesUp(t *testing.T) {
 		s.until(100)
 		store := s.open(small)
 		var caughtUp atomic.Bool
-		store.YieldTo(func() bool { return !caughtUp.Load() })
+		store.YieldTo(func(bool) bool { return !caughtUp.Load() })
 		s.fillFrom(store, s.stores[0])
 
 		for _, want := range []bool{false, true} {
@@ -287,6 +287,58 @@ func TestGapsWaitWhileTheNodeCatchesUp(t *testing.T) {
 				t.Errorf("ranges %v", store.Ranges())
 			}
 			caughtUp.Store(true)
+		}
+	})
+}
+
+func TestALaggingNodeFillsAGapOnlyForAReader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStream(t, small)
+		s.until(100)
+		store := s.open(small)
+		store.YieldTo(func(readerWaits bool) bool { return !readerWaits })
+		s.fillFrom(store, s.stores[0])
+		read := func(index uint64) error {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			return store.Read(index).Wait(ctx)
+		}
+
+		if err := read(101); err == nil || store.Has(100) {
+			t.Errorf("a reader of new entries gets %v, and the ranges are %v", err, store.Ranges())
+		}
+		must(t, read(50))
+		if n := store.gapReaders.Load(); n != 0 {
+			t.Errorf("%d readers still count as waiting", n)
+		}
+	})
+}
+
+func TestAFetchLeavesMostOfTheLinkToALaggingNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var requests atomic.Int64
+		members := rpc.New(rpc.Config{
+			Numbers: func() []int { return []int{0, 1} },
+			Request: func(context.Context, int, []byte) (io.ReadCloser, error) {
+				requests.Add(1)
+				time.Sleep(time.Second)
+				return nil, io.EOF
+			},
+		})
+		s := newStream(t, small)
+		s.until(100)
+		store := s.open(small)
+		store.YieldTo(func(readerWaits bool) bool { return !readerWaits })
+		store.gapReaders.Add(1)
+
+		f := NewFiller(store, members, func() []int { return nil }, nil)
+		f.limit = mostPart
+		ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
+		defer cancel()
+		f.Run(ctx)
+
+		if requests.Load() != 4 || f.limit != leastPart {
+			t.Errorf("%d requests, the next for %d bytes", requests.Load(), f.limit)
 		}
 	})
 }

@@ -41,11 +41,22 @@ func (r *Reader) Index() uint64 { return r.next }
 // Wait returns when Scan has an entry to read. It waits for the next index to be applied, or
 // fetched from another member. The error is a *GapError if the index is not available.
 func (r *Reader) Wait(ctx context.Context) error {
+	inGap := false
+	defer func() {
+		if inGap {
+			r.store.gapReaders.Add(-1)
+		}
+	}()
+
 	for ctx.Err() == nil {
 		if r.hasSelected() || r.at != nil && r.next <= r.at.last {
 			return nil
 		}
 		if changed := r.store.waitChannel(r.next); changed != nil {
+			if !inGap && r.next <= r.store.last.Load() {
+				inGap = true
+				r.store.gapReaders.Add(1)
+			}
 			pace.Await(ctx, changed)
 			continue
 		}

@@ -88,11 +88,13 @@ type Store struct {
 	last  atomic.Uint64      // the last index that was applied
 	held  atomic.Uint64      // the result of Config.Held after the last applied transaction
 
-	erasures  atomic.Bool                 // true if the map erased is not empty
-	sealedOne atomic.Bool                 // a segment was sealed since the last awaitDisk
-	leaving   atomic.Bool                 // HandOver was called
-	needsLink atomic.Pointer[func() bool] // see YieldTo
-	filler    atomic.Pointer[Filler]      // for Reader.Borrow
+	erasures  atomic.Bool                     // true if the map erased is not empty
+	sealedOne atomic.Bool                     // a segment was sealed since the last awaitDisk
+	leaving   atomic.Bool                     // HandOver was called
+	needsLink atomic.Pointer[func(bool) bool] // see YieldTo
+	filler    atomic.Pointer[Filler]          // for Reader.Borrow
+
+	gapReaders atomic.Int64 // how many readers wait for entries that must be fetched
 
 	exported atomic.Uint64 // the first index of the backlog that an Export needs; 0: none
 

@@ -405,7 +405,7 @@ func (e erasures) LastErasure() uint64                    { return e.last.Load()
 func (erasures) Resume(*replica.Machine)                  {}
 func (erasures) Append(*replica.Machine, *replica.Result) {}
 func (erasures) Sync(context.Context)                     {}
-func (erasures) YieldTo(func() bool)                      {}
+func (erasures) YieldTo(func(bool) bool)                  {}
 func (erasures) HandOver()                                {}
 func (erasures) TakeOver(int) bool                        { return true }
 

@@ -75,7 +75,7 @@ type History interface {
 	// LastErasure returns the index of the latest transaction that erased a message, or 0.
 	LastErasure() uint64
 	// YieldTo makes the fetching of gaps wait while needsLink reports true.
-	YieldTo(needsLink func() bool)
+	YieldTo(needsLink func(readerWaits bool) bool)
 	// HandOver is called instead of Resume on a removed member that lacks the state. It may have
 	// history that no member has.
 	HandOver()
@@ -90,6 +90,6 @@ func (noHistory) Resume(*replica.Machine)                  {}
 func (noHistory) Append(*replica.Machine, *replica.Result) {}
 func (noHistory) Sync(context.Context)                     {}
 func (noHistory) LastErasure() uint64                      { return 0 }
-func (noHistory) YieldTo(func() bool)                      {}
+func (noHistory) YieldTo(func(bool) bool)                  {}
 func (noHistory) HandOver()                                {}
 func (noHistory) TakeOver(int) bool                        { return true }

@@ -367,7 +367,7 @@ func (f *fetcher) unmute() {
 
 // needsLink reports whether the node is catching up, so that its history should not use the link.
 // Members wait for each other but not for a follower, which gains only what its feed leaves free.
-func (s *shared) needsLink() bool {
+func (s *shared) needsLink(readerWaits bool) bool {
 	f := &s.present.Load().fetcher
-	return f.fetching.Load() || f.readingLog.Load() || s.relay != nil && s.relay.Lags()
+	return f.fetching.Load() || f.readingLog.Load() || s.relay != nil && s.relay.NeedsLink(readerWaits)
 }

@@ -71,12 +71,12 @@ func TestHistoryYieldsToATransfer(t *testing.T) {
 	n := newTestNode(t, 4, nil)
 	for _, kind := range []*atomic.Bool{&n.fetcher.fetching, &n.fetcher.readingLog} {
 		n.fetcher.muteFor(kind)
-		if !n.needsLink() {
+		if !n.needsLink(false) || !n.needsLink(true) {
 			t.Error("the history may use the link during a transfer")
 		}
 
 		n.fetcher.unmute()
-		if n.needsLink() {
+		if n.needsLink(false) {
 			t.Error("the history still waits after the transfer")
 		}
 	}

@@ -293,3 +293,13 @@ func (f *Follower) Lag() time.Duration {
 
 // Lags reports whether the follower is so far behind that it should leave its link to its feed.
 func (f *Follower) Lags() bool { return f.Lag() >= basePatience }
+
+// NeedsLink reports whether the follower lags too much to fetch missing history. It accepts more lag
+// for a waiting reader, who would otherwise get nothing for as long as a steady load lasts.
+func (f *Follower) NeedsLink(readerWaits bool) bool {
+	const lagForReaders = 4 * time.Second // the members declare it dead after 5 s at the earliest
+	if readerWaits {
+		return f.Lag() >= lagForReaders
+	}
+	return f.Lags()
+}
