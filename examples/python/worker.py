@@ -6,7 +6,7 @@ import foxmq
 from arguments import connect
 
 
-def square(job: foxmq.Message) -> None:
+def square(job: foxmq.Job) -> None:
     result = int(job.text) ** 2  # an exception rejects the job
     time.sleep(0.2)  # stands for the work
     client.publish(job.topic.replace("jobs", "results", 1), str(result), retain=True)

@@ -3,7 +3,7 @@
 from ._claim import Claim
 from ._client import Client, connect
 from ._errors import ClaimLost, Closed, Conflict, Denied, Error, Refused, TakenOver, Timeout, UnknownOutcome, Unsupported
-from ._message import Message, Payload, Will
+from ._message import Job, Message, Payload, Will
 from ._owned import Owned
 from ._subscription import Subscription
 from ._transaction import Values, Writes
@@ -13,6 +13,6 @@ from ._worker import Worker
 __version__ = "0.5.0"
 
 __all__ = [
-    "Claim", "ClaimLost", "Client", "Closed", "Conflict", "Denied", "Error", "Message", "Owned", "Payload", "Refused", "Subscription",
-    "TakenOver", "Timeout", "UnknownOutcome", "Unsupported", "Values", "Watch", "Will", "Worker", "Writes", "connect",
+    "Claim", "ClaimLost", "Client", "Closed", "Conflict", "Denied", "Error", "Job", "Message", "Owned", "Payload", "Refused",
+    "Subscription", "TakenOver", "Timeout", "UnknownOutcome", "Unsupported", "Values", "Watch", "Will", "Worker", "Writes", "connect",
 ]

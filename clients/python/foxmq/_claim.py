@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import copy
 import json
 import secrets
@@ -10,7 +11,7 @@ import threading
 from typing import Callable
 
 from ._connection import Connection, ignore
-from ._errors import ClaimLost, Error, Timeout, log
+from ._errors import ClaimLost, Error, Timeout, UnknownOutcome, log
 from ._link import Link, Part
 from ._loop import Loop, now, settle
 from ._outbox import Outbox
@@ -81,7 +82,7 @@ class Claims(Part):
         connection = self._link.connection
         answer = self._end(ticket, Error("it was released"))
         if connection and answer and ticket.token:
-            await connection.wait(answer)
+            await connection.await_release(answer, ticket.name)
 
     def lose(self, ticket: Ticket, cause: Error) -> None:
         if not ticket.error:
@@ -236,7 +237,8 @@ def acquire(loop: Loop, claims: Claims, name: str, timeout: float, on_waiting: C
             loop.call(action, max(deadline - now(), 0), await_turn)
         return entered
     except BaseException:
-        loop.clean_up(action, None, leave)
+        with contextlib.suppress(UnknownOutcome):
+            loop.clean_up(action, 0, leave)
         raise
 
 

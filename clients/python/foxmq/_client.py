@@ -85,7 +85,6 @@ class Client(Writer):
         self._owned = OwnedValues(loop, link, self._outbox)
         self._workers: set[Jobs] = set()
         self._worker_numbers = itertools.count(1)
-        self._has_own_id = bool(options.client_id)
 
         # Subscriptions come before writes, so that they see what is sent again.
         link.parts = [self._claims, self._routes, self._outbox, self._owned]
@@ -148,6 +147,8 @@ class Client(Writer):
 
         on_waiting is called once the client is in line behind another.
         """
+        if on_waiting is not None:
+            check.function(on_waiting, "on_waiting")
         check.text(PREFIX + check.topic(name, "the name"), "the name")
         seconds = math.inf if timeout is None else check.seconds(timeout, "timeout")
         ticket = acquire(self._loop, self._claims, name, seconds, on_waiting)
@@ -161,6 +162,7 @@ class Client(Writer):
         filter: str | None = None,
         concurrency: int = 1,
         settings: Mapping[str, int] | None = None,
+        client_id: str | None = None,
         timeout: float | None = None,
     ) -> Worker:
         """Join a queue, and call the handler for each job in another thread.
@@ -170,10 +172,15 @@ class Client(Writer):
         filter: the topics that the queue collects. With it, a missing queue is created.
         concurrency: how many jobs run at once.
         settings: for a queue that is created, such as {"max-attempts": 3, "backoff": 1}.
+        client_id: of the worker's own connection; by default CLIENT_ID/work-N, or an assigned one.
         """
         check.function(handler, "the handler")
         joined = queue_filter(queue, filter)
         terms = queue_settings(settings or {})
+        if client_id == self.client_id:
+            raise ValueError("a worker has a connection of its own, so its client_id must differ from the client's")
+        if client_id is None:
+            client_id = f"{self.client_id}/work-{next(self._worker_numbers)}" if self._link.has_own_id else ""
 
         # Begin with the server that is known to work.
         servers = self._link.options.servers
@@ -181,7 +188,7 @@ class Client(Writer):
         options = dataclasses.replace(
             self._link.options,
             servers=servers[first:] + servers[:first],
-            client_id=f"{self.client_id}/work-{next(self._worker_numbers)}" if self._has_own_id else "",
+            client_id=check.text(client_id, "client_id"),
             will=None,
             receive_maximum=check.integer(concurrency, "concurrency", 1, MAX_CONCURRENCY),
         )

@@ -11,10 +11,10 @@ from typing import Any, Callable
 from paho.mqtt.packettypes import PacketTypes
 
 from . import _packets as packets
-from ._errors import Denied, Error, Refused
+from ._errors import Denied, Error, Refused, UnknownOutcome
 from ._loop import now, settle
 from ._packets import Packet, Receiver
-from ._paho import Paho, Pairs, disconnect_packet, puback_packet
+from ._paho import Paho, Pairs, disconnect_packet, frame, puback_packet, subscribe_packet, unsubscribe_packet
 
 # A node that is cut off from its cluster still answers pings. It answers an UNSUBSCRIBE from a shared subscription
 # only when the cluster has ordered it, and that needs no permission.
@@ -25,7 +25,6 @@ READ_SIZE = 64 << 10
 MAX_PACKET_ID = 65535
 MAX_SUBSCRIPTION_ID = (1 << 28) - 1
 MAX_PACKET = 1 << 28
-SUBSCRIBE_OVERHEAD = 128  # the bytes of a SUBSCRIBE besides its filter
 GOODBYE_TIMEOUT = 2
 
 
@@ -51,6 +50,7 @@ class Connection:
         self.server = server
         self.connack: asyncio.Future[Packet] = self._events.create_future()
         self.ended: asyncio.Future[None] = self._events.create_future()
+        self.stalled: asyncio.Future[None] = self._events.create_future()  # done while the node answers only pings
         self.error: Error | None = None
         self.on_message: Receiver = ignore
         self.on_writable: Callable[[], None] = lambda: None
@@ -63,7 +63,10 @@ class Connection:
         self._descriptor = paho.socket.fileno()
         self._input = bytearray()
         self._flushing = False
-        self._progress = now()  # the latest sign that the node works, even if a probe waits behind other packets
+        self._heard = now()  # the latest sign that the node runs, even if a ping waits behind other packets
+        self._ordered = now()  # the latest sign that it has a quorum
+        self._probed: float | None = None  # since when a probe has had its turn without an answer
+        self._pings: deque[float] = deque()  # when the unanswered ones were sent
         self._requests: dict[int, tuple[float, Receiver]] = {}
         self._last_packet_id = 0
         self._last_subscription_id = 0
@@ -84,26 +87,19 @@ class Connection:
     def send(self, packet: bytes, packet_id: int = 0, on_answer: Receiver = ignore) -> None:
         if packet_id:
             self._requests[packet_id] = (now(), on_answer)
-        self._paho.queue(packet)
+        self._paho.output += packet
         self._flush_soon()
 
     def subscribe(self, filter: str, user: Pairs, on_answer: Receiver, qos: int = 1, retained: bool = True) -> int:
         """Subscribe with a new subscription identifier, and return that."""
         self._last_subscription_id = self._last_subscription_id % MAX_SUBSCRIPTION_ID + 1
         packet_id = self.free_packet_id()
-        self._requests[packet_id] = (now(), on_answer)
-
-        if self._fits(filter, packet_id):
-            self._paho.subscribe(packet_id, filter, self._last_subscription_id, user, qos, retained)
-            self._flush_soon()
+        self._request(subscribe_packet(packet_id, filter, self._last_subscription_id, user, qos, retained), packet_id, on_answer)
         return self._last_subscription_id
 
     def unsubscribe(self, filter: str, on_answer: Receiver = ignore) -> None:
         packet_id = self.free_packet_id()
-        self._requests[packet_id] = (now(), on_answer)
-        if self._fits(filter, packet_id):
-            self._paho.unsubscribe(packet_id, filter)
-            self._flush_soon()
+        self._request(unsubscribe_packet(packet_id, filter), packet_id, on_answer)
 
     def acknowledge(self, packet_id: int, code: int = packets.SUCCESS) -> None:
         if packet_id:
@@ -113,16 +109,18 @@ class Connection:
         cause = f"cannot {action}: the packet has {size} bytes, and the node's --max-packet-size is {self.max_packet}"
         return Refused(cause, self.server, packets.TOO_LARGE)
 
-    async def wait(self, future: asyncio.Future[Any], timeout: float | None = None) -> None:
-        """Wait until the future is done, the connection has ended, or the time is over."""
-        await asyncio.wait([future, self.ended], timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
+    async def await_release(self, done: asyncio.Future[Any], name: str) -> None:
+        """Wait for a release as long as the node can confirm it. It goes on in any case."""
+        try:
+            await asyncio.wait([done, self.ended, self.stalled], return_when=asyncio.FIRST_COMPLETED)
+        except asyncio.CancelledError:
+            raise UnknownOutcome(f"the release of {name!r:.100} has no answer yet, and goes on", self.server) from None
 
-    async def expect(self, answer: asyncio.Future[Packet], patience: float, silence: str) -> Packet:
+    async def expect(self, answer: asyncio.Future[Any], patience: float, silence: str) -> None:
         """Wait for an answer. If it does not come in time, raise an error with the cause silence."""
-        await self.wait(answer, patience)
+        await asyncio.wait([answer, self.ended], timeout=patience, return_when=asyncio.FIRST_COMPLETED)
         if not answer.done():
             raise self.error or Error(silence, self.server)
-        return answer.result()
 
     async def probe(self, patience: float) -> None:
         """Return when the node has shown that it has a quorum."""
@@ -131,17 +129,23 @@ class Connection:
         await self.expect(answer, patience, NO_QUORUM)
 
     async def supervise(self, interval: float, patience: float) -> None:
-        """Probe the node until the connection ends. The probes also serve as pings."""
-        unanswered: deque[float] = deque()  # when each was sent
+        """Ping the node until the connection ends. Probe it only if nothing else shows a quorum, since that is ordered."""
+        def answered(_: Packet) -> None:
+            self._probed = None
+            self._quorum_seen()
+
         while True:
             await asyncio.wait([self.ended], timeout=interval)
-            if unanswered and now() - max(unanswered[0], self._progress) >= patience:
-                self.fail(Error(NO_QUORUM, self.server))
+            if self._pings and now() - max(self._pings[0], self._heard) >= patience:
+                self.fail(Error("the node hangs", self.server))
             if self.error:
                 return
 
-            unanswered.append(now())
-            self.unsubscribe(PROBE, lambda _: unanswered.popleft())
+            self._pings.append(now())
+            self.send(frame(PacketTypes.PINGREQ, b""))
+            if self._probed is None and now() - self._ordered > 1.5 * interval:  # in every other round
+                self._probed = now()
+                self.unsubscribe(PROBE, answered)
 
     def say_goodbye(self, code: int = packets.SUCCESS, user: Pairs = ()) -> None:
         """Send DISCONNECT, also after the connection was given up."""
@@ -170,13 +174,26 @@ class Connection:
         self.fail(Error("the connection is closed", self.server))
         self._paho.close()
 
-    def _fits(self, filter: str, packet_id: int) -> bool:
-        """Refuse a request for whose size the node would close the connection."""
-        if len(filter.encode()) + SUBSCRIBE_OVERHEAD <= self.max_packet:
-            return True
-        _, on_answer = self._requests.pop(packet_id)
-        self._events.call_soon(lambda: self.error or on_answer(Packet(PacketTypes.SUBACK, code=packets.TOO_LARGE)))
-        return False
+    def _request(self, packet: bytes, packet_id: int, on_answer: Receiver) -> None:
+        if len(packet) <= self.max_packet:
+            self.send(packet, packet_id, on_answer)
+        else:  # the node would close the connection
+            self._events.call_soon(lambda: self.error or on_answer(Packet(PacketTypes.SUBACK, code=packets.TOO_LARGE)))
+
+    def _quorum_seen(self) -> None:
+        self._ordered = now()
+        if self.stalled.done():
+            self.stalled = self._events.create_future()
+            self.on_writable()
+
+    def _ping_answered(self, sent: float) -> None:
+        self.confirmed = max(self.confirmed, sent)
+
+        # A slow link would delay the probe and a later ping alike.
+        if self._probed is not None and self._ordered < self._probed < sent:
+            settle(self.stalled, None)
+        elif self._probed is not None and self._probed < sent:
+            self._probed = sent  # it waits behind writes that are being ordered
 
     def _flush_soon(self) -> None:
         if not self._flushing:
@@ -194,7 +211,7 @@ class Connection:
         was_congested = self.congested
         self._flushing = self.congested = not done
         if was_congested:
-            self._progress = now()
+            self._heard = now()
         if not done:
             self._events.add_writer(self._descriptor, self._flush)
         elif was_congested:
@@ -214,6 +231,7 @@ class Connection:
             data = self._paho.socket.recv(READ_SIZE)
             if not data:
                 raise ConnectionError("the node has closed the connection")
+            self._heard = now()
             self._input += data
             while not self.error and (packet := packets.take_packet(self._input)):
                 self._handle(packet)
@@ -226,9 +244,6 @@ class Connection:
         if self.error:
             return False
 
-        # Over a slow link, one ordered message can take longer than a probe may.
-        if data and b"foxmq-index" in self._input[:READ_SIZE]:
-            self._progress = now()
         if hasattr(self._paho.socket, "pending") and self._paho.socket.pending():
             self._events.call_soon(self._read)  # the selector does not see what TLS has buffered
         return bool(data)
@@ -236,8 +251,10 @@ class Connection:
     def _handle(self, packet: Packet) -> None:
         if packet.kind == PacketTypes.PUBLISH:
             if "foxmq-index" in packet.user:
-                self._progress = now()
+                self._quorum_seen()
             self.on_message(packet)
+        elif packet.kind == PacketTypes.PINGRESP and self._pings:
+            self._ping_answered(self._pings.popleft())
         elif packet.kind == PacketTypes.CONNACK:
             self.receive_maximum = packet.numbers.get(packets.RECEIVE_MAXIMUM, MAX_PACKET_ID)
             self.max_packet = packet.numbers.get(packets.MAXIMUM_PACKET_SIZE, MAX_PACKET)
@@ -248,5 +265,5 @@ class Connection:
             sent, on_answer = self._requests.pop(packet.id)
             self.confirmed = max(self.confirmed, sent)
             if packet.kind == PacketTypes.PUBACK and not packet.failed:
-                self._progress = now()
+                self._quorum_seen()
             on_answer(packet)

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import dataclasses
-import itertools
 import logging
 import random
+import secrets
+from collections import deque
 from typing import Callable
 
 from . import _check as check
 from . import _packets as packets
-from ._connection import Connection, network_error
+from ._connection import NO_QUORUM, Connection, network_error
 from ._errors import Closed, Denied, Error, Refused, TakenOver, Unsupported, log
 from ._loop import Loop, in_thread, now, settle
 from ._options import Options, Server
@@ -31,6 +32,8 @@ PASSWORD_TIMEOUT = 60
 FIRST_PAUSE = 0.1
 MAX_PAUSE = 2
 STABLE_AFTER = 2  # a connection that ends sooner counts as a failed attempt
+
+CATCH_UP = 1  # the seconds that a node gets to notice a quorum that another has shown
 
 # The codes of CONNACK that say nothing against the client: unspecified, unavailable, busy, quota, moved, too fast.
 TEMPORARY = (0x80, 0x83, 0x88, 0x89, 0x97, 0x9C, 0x9D, 0x9F)
@@ -56,11 +59,13 @@ class Part:
 class Link:
     def __init__(self, loop: Loop, options: Options, on_failure: Callable[[Error], None] = lambda _: None) -> None:
         self.options = options  # with the assigned client ID, once there is one
+        self.has_own_id = bool(options.client_id)
         self.parts: list[Part] = []
         self.connection: Connection | None = None
         self.goodbye: tuple[int, Pairs] = (packets.SUCCESS, ())  # the code and the properties of DISCONNECT
 
         self._loop = loop
+        self._servers = deque(options.servers)  # the first is tried next
         self._on_failure = on_failure
         self._was_connected = False
         self._stopped = False
@@ -87,7 +92,7 @@ class Link:
     def explain(self) -> Error:
         """Say why a request has no answer."""
         if self.connection:
-            return Error("the node has not answered", self.connection.server)
+            return Error(NO_QUORUM if self.connection.stalled.done() else "the node has not answered", self.connection.server)
         names = [server.name for server in self.options.servers]
         causes = [str(self._failures.get(name, f"{name}: no answer yet")) for name in names]
         return Error(f"no node is available ({'; '.join(causes)})")
@@ -114,11 +119,11 @@ class Link:
     async def _reconnect(self) -> None:
         """Try the servers in turn. Raise an error that another attempt would not mend."""
         attempts = 0
-        for server in itertools.cycle(self.options.servers):
-            factor = 1 << min(attempts // len(self.options.servers), 8)
-            attempts += 1
+        while True:
+            server = self._servers[0]
+            self._servers.rotate(-1)
             try:
-                connection = await self._open(server, min(FIRST_PATIENCE * factor, MAX_PATIENCE))
+                connection = await self._open(server, self.options, attempts)
             except Error as error:
                 self._attempt_failed(error)
             else:
@@ -126,10 +131,45 @@ class Link:
                 await self._serve(connection)
                 if now() - began > STABLE_AFTER:
                     attempts = 0
-                    factor = 1
 
-            # The random part keeps a swarm from returning all at once.
-            await asyncio.sleep(min(FIRST_PAUSE * factor, MAX_PAUSE) * random.uniform(0.5, 1))
+            await self._pause(attempts)
+            attempts += 1
+
+    def _backoff(self, attempts: int) -> int:
+        return 1 << min(attempts // len(self._servers), 8)
+
+    async def _pause(self, attempts: int) -> None:
+        # The random part keeps a swarm from returning all at once.
+        await asyncio.sleep(min(FIRST_PAUSE * self._backoff(attempts), MAX_PAUSE) * random.uniform(0.5, 1))
+
+    async def _leave_if_cut_off(self, connection: Connection) -> None:
+        """Leave a node without a quorum only for one that has it. Staying keeps jobs, owned values and unordered messages."""
+        while True:
+            stall = connection.stalled
+            await asyncio.wait([stall])
+            log.warning("client %s is looking for another node: %s", self.options.client_id, self.explain())
+
+            attempts = 0
+            while connection.stalled is stall and not await self._is_worth_trying(self._servers[0], attempts):
+                self._servers.rotate(-1)
+                await self._pause(attempts)
+                attempts += 1
+
+            await asyncio.sleep(CATCH_UP)
+            if connection.stalled is stall:
+                connection.fail(Error(NO_QUORUM, connection.server))
+                return
+
+    async def _is_worth_trying(self, server: Server, attempts: int) -> bool:
+        """Probe a server under another client ID, which leaves the present connection alone."""
+        client_id = f"{self.options.client_id}/probe-{secrets.token_hex(4)}" if self.has_own_id else ""
+        try:
+            connection = await self._open(server, dataclasses.replace(self.options, client_id=client_id, will=None), attempts)
+        except Error as error:
+            return isinstance(error, Refused) or error.code == packets.QUOTA_EXCEEDED  # the login may allow only one connection
+        connection.say_goodbye()
+        connection.close()
+        return True
 
     def _attempt_failed(self, error: Error) -> None:
         is_news = self._was_connected and isinstance(error, Refused) and str(error) != str(self._failures.get(error.server))
@@ -143,18 +183,21 @@ class Link:
         if all_deny and not callable(self.options.password):
             raise error
 
-    async def _open(self, server: Server, patience: float) -> Connection:
-        connection = Connection(await self._dial(server, patience), server.name)
+    async def _open(self, server: Server, options: Options, attempts: int) -> Connection:
+        patience = min(FIRST_PATIENCE * self._backoff(attempts), MAX_PATIENCE)
+        connection = Connection(await self._dial(server, options, patience), server.name)
         early: list[Packet] = []  # direct messages need no subscription
         connection.on_message = early.append
         try:
-            connack = await connection.expect(connection.connack, patience, "the node does not answer CONNECT")
-            self._accept(connack, server.name)
+            await connection.expect(connection.connack, patience, "the node does not answer CONNECT")
+            self._accept(connection.connack.result(), server.name)
 
             # A node that is cut off admits clients, and would order their messages much later.
             await connection.probe(patience)
         except BaseException:
-            self._unanswered += 1
+            refused = connection.connack.done() and connection.connack.result().failed
+            if not refused and options.client_id == self.options.client_id:
+                self._unanswered += 1
             connection.say_goodbye()  # withdraws the will
             connection.close()
             raise
@@ -177,9 +220,9 @@ class Link:
         except Exception as error:
             raise Denied(f"cannot get the password: {error!r}", server.name) from error
 
-    async def _dial(self, server: Server, patience: float) -> Paho:
+    async def _dial(self, server: Server, options: Options, patience: float) -> Paho:
         password = await self._password(server)
-        dialled = in_thread(lambda: Paho(server, self.options, password), "foxmq-connect")
+        dialled = in_thread(lambda: Paho(server, options, password), "foxmq-connect")
         await asyncio.wait([dialled], timeout=patience)
         if not dialled.done():  # Paho closes the socket when it is collected, and has sent no CONNECT
             raise Error("the node does not answer", server.name)
@@ -215,12 +258,15 @@ class Link:
         self.options = dataclasses.replace(self.options, client_id=client_id)
         self.connection = connection
         self._was_connected = True
-        self._failures.clear()
         for part in self.parts:
             part.connected(connection)
         settle(self._ready, None)
 
-        await connection.supervise(keep_alive / 2, self.options.keep_alive)
+        leaving = self._loop.spawn(self._leave_if_cut_off(connection))
+        try:
+            await connection.supervise(keep_alive / 2, self.options.keep_alive)
+        finally:
+            leaving.cancel()
 
         self.connection = None
         self._abandon(connection)
@@ -230,7 +276,7 @@ class Link:
         self._connection_failed(connection.error)
 
     def _connection_failed(self, error: Error) -> None:
-        self._failures[error.server] = error
+        self._failures = {error.server: error}
         if error.code == packets.TAKEN_OVER:
             if self._level >= LATE_CONNECT_LEVEL or not self._unanswered:
                 cause = f"another process has connected with the client ID {self.options.client_id!r}; give each its own"

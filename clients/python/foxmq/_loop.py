@@ -52,6 +52,8 @@ def in_thread(function: Callable[[], T], name: str) -> asyncio.Future[T]:
         outcome: T | Exception
         try:
             outcome = function()
+        except (StopIteration, SystemExit) as error:  # a future cannot carry these
+            outcome = RuntimeError(repr(error))
         except Exception as error:
             outcome = error
         with contextlib.suppress(RuntimeError):  # the client is closed

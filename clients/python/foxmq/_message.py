@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+import threading
+from dataclasses import dataclass, field, fields
 from typing import Mapping, Union
 
 Payload = Union[str, bytes, bytearray, memoryview]
@@ -11,7 +12,7 @@ Position = tuple[int, int]
 
 @dataclass(frozen=True)
 class Message:
-    """A message, a retained value, or a job."""
+    """A message or a retained value."""
 
     topic: str
     payload: bytes
@@ -48,9 +49,20 @@ class Message:
         """The publisher's client ID."""
         return self.properties.get("foxmq-sender-client", "")
 
+
+@dataclass(frozen=True)
+class Job(Message):
+    """A message from a queue. The event returned is set if it goes back to the queue while its handler runs."""
+
+    returned: threading.Event = field(default_factory=threading.Event, repr=False, compare=False)
+
+    def __reduce__(self) -> tuple[type[Job], tuple[object, ...]]:
+        """Leave the event out, so that a handler can pass the job to another process."""
+        return Job, tuple(getattr(self, each.name) for each in fields(Message))
+
     @property
     def attempt(self) -> int:
-        """Of a job: its counted failures plus one."""
+        """The counted failures plus one."""
         return int(self.properties.get("foxmq-attempt", 1))
 
 

@@ -35,8 +35,8 @@ class Outbox(Part):
         self._loop = loop
         self._link = link
         self._waiting: OrderedDict[Entry, None] = OrderedDict()
+        self._at_qos_0: OrderedDict[Entry, None] = OrderedDict()  # these wait only for the socket, since they may need no quorum
         self._in_flight: dict[Entry, None] = {}
-        self._latest: Entry | None = None  # the last that was sent
 
     async def publish(self, write: Write) -> str:
         """Return the version of the write."""
@@ -45,7 +45,8 @@ class Outbox(Part):
 
         needs_id = write.qos > 0 and not write.idempotent
         entry = Entry(write, asyncio.get_running_loop().create_future(), secrets.token_hex(16) if needs_id else None)
-        self._waiting[entry] = None
+        queue = self._waiting if write.qos else self._at_qos_0
+        queue[entry] = None
         self.advance()
 
         try:
@@ -55,7 +56,7 @@ class Outbox(Part):
                 return entry.result.result()
 
             entry.result.cancel()
-            self._waiting.pop(entry, None)
+            queue.pop(entry, None)
             self.advance()
             if entry.first_sent is None:
                 raise
@@ -67,11 +68,7 @@ class Outbox(Part):
         if not connection or connection.error or connection.congested or self._loop.ended:
             return
 
-        while self._waiting and len(self._in_flight) < connection.receive_maximum:
-            entry = next(iter(self._waiting))
-            if entry.write.fence and entry.write.fence.resuming:
-                return
-            del self._waiting[entry]
+        while entry := self._take(connection):
             try:
                 self._send(connection, entry)
             except Error as error:
@@ -95,6 +92,15 @@ class Outbox(Part):
             self._put_back(entry)
         self._in_flight.clear()
 
+    def _take(self, connection: Connection) -> Entry | None:
+        """Remove the next write that can be sent. A node without a quorum would only leave its outcome unknown."""
+        if self._at_qos_0:
+            return self._at_qos_0.popitem(last=False)[0]
+        if not self._waiting or len(self._in_flight) >= connection.receive_maximum or connection.stalled.done():
+            return None
+        fence = next(iter(self._waiting)).write.fence
+        return None if fence and fence.resuming else self._waiting.popitem(last=False)[0]
+
     def _put_back(self, entry: Entry) -> None:
         if not entry.result.done():
             self._waiting[entry] = None
@@ -102,7 +108,6 @@ class Outbox(Part):
 
     def _send(self, connection: Connection, entry: Entry) -> None:
         write = entry.write
-        repeated = entry.first_sent is not None
         if entry.first_sent is not None and not write.idempotent:
             if not entry.once or now() - entry.first_sent > ONCE_WINDOW:
                 raise Error("the connection was lost, and the cluster would not recognise a repetition")
@@ -111,9 +116,8 @@ class Outbox(Part):
         packet = write.encode(packet_id, entry.once)
         if len(packet) > connection.max_packet:
             raise connection.too_large(write.action, len(packet))
-        connection.send(packet, packet_id, functools.partial(self._answered, entry, repeated))
+        connection.send(packet, packet_id, functools.partial(self._answered, entry))
 
-        self._latest = entry
         entry.server = connection.server
         entry.first_sent = entry.first_sent or now()
         if write.qos:
@@ -121,13 +125,13 @@ class Outbox(Part):
         else:
             settle(entry.result, "")
 
-    def _answered(self, entry: Entry, repeated: bool, answer: Packet) -> None:
+    def _answered(self, entry: Entry, answer: Packet) -> None:
         del self._in_flight[entry]
         write = entry.write
         undelivered = answer.code == packets.NO_RECIPIENT and write.topic.startswith("$to/")
 
-        if answer.code == packets.QUOTA_EXCEEDED and entry.once and entry is self._latest and not repeated:
-            # The cluster may only lack room for the ID. No later write was sent, so another attempt keeps the order.
+        if answer.code == packets.QUOTA_EXCEEDED and entry.once:
+            # The cluster may only lack room for the ID. The caller still waits, so its next write cannot overtake this.
             entry.once = None
             entry.first_sent = None
             self._put_back(entry)

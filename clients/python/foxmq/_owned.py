@@ -68,7 +68,7 @@ class OwnedValues(Part):
         value.owner = None
         deleted = self._loop.spawn(self._delete(topic))
         if connection := self._link.connection:
-            await connection.wait(deleted)
+            await connection.await_release(deleted, topic)
         if deleted.done() and (refusal := deleted.result()):
             raise refusal
 

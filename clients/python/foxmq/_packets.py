@@ -176,7 +176,7 @@ def decode(header: int, body: Reader) -> Packet:
         body.take(1)  # the flags
     elif packet.kind == PacketTypes.PUBACK:
         packet.id = body.integer(2)
-    elif packet.kind != PacketTypes.DISCONNECT:
+    elif packet.kind not in (PacketTypes.DISCONNECT, PacketTypes.PINGRESP):
         raise ValueError(f"unexpected packet type {packet.kind}")
     if body.left():
         packet.code = body.integer(1)

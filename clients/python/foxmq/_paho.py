@@ -1,7 +1,6 @@
-"""All use of Paho's client, version 1 or 2. It opens TCP, TLS and WebSocket connections, and encodes and writes packets.
+"""The use of Paho, version 1 or 2. Its client opens TCP, TLS and WebSocket connections and logs in. Its codec encodes.
 
-Two private methods are needed. _packet_queue sends what Paho has no call for, such as the rejection of a job.
-_mid_generate is replaced, because Paho would reuse the identifier of a request that still waits.
+Later packets go straight to its socket, because the client cannot reject a job, and reuses identifiers that still wait.
 """
 
 # Paho 2 has types, but not for its encoder.
@@ -9,7 +8,9 @@ _mid_generate is replaced, because Paho would reuse the identifier of a request 
 
 from __future__ import annotations
 
+import contextlib
 import socket
+import ssl
 from typing import Any, Callable, Iterable
 
 from paho.mqtt import client as mqtt
@@ -20,6 +21,9 @@ from paho.mqtt.subscribeoptions import SubscribeOptions
 from ._options import Options, Server
 
 Pairs = Iterable[tuple[str, str]]
+
+WRITE_SIZE = 64 << 10
+SUBSCRIBE_FLAGS = 0b0010  # also those of UNSUBSCRIBE
 
 
 def properties(packet_type: int, user: Pairs, **others: object) -> Any:
@@ -41,6 +45,18 @@ def publish_packet(packet_id: int, topic: str, payload: bytes, retain: bool, use
     identifier = packet_id.to_bytes(2, "big") if qos else b""
     body = b"".join([writeUTF(topic), identifier, properties(PacketTypes.PUBLISH, user, **others).pack(), payload])
     return frame(PacketTypes.PUBLISH, body, qos << 1 | retain)
+
+
+def subscribe_packet(packet_id: int, filter: str, subscription: int, user: Pairs, qos: int, retained: bool) -> bytes:
+    handling = SubscribeOptions.RETAIN_SEND_ON_SUBSCRIBE if retained else SubscribeOptions.RETAIN_DO_NOT_SEND
+    options = SubscribeOptions(qos, retainAsPublished=True, retainHandling=handling)
+    asked = properties(PacketTypes.SUBSCRIBE, user, SubscriptionIdentifier=subscription)
+    return frame(PacketTypes.SUBSCRIBE, packet_id.to_bytes(2, "big") + asked.pack() + writeUTF(filter) + options.pack(), SUBSCRIBE_FLAGS)
+
+
+def unsubscribe_packet(packet_id: int, filter: str) -> bytes:
+    no_properties = b"\0"
+    return frame(PacketTypes.UNSUBSCRIBE, packet_id.to_bytes(2, "big") + no_properties + writeUTF(filter), SUBSCRIBE_FLAGS)
 
 
 def puback_packet(packet_id: int, code: int) -> bytes:
@@ -76,6 +92,7 @@ class Paho:
         asked = properties(PacketTypes.CONNECT, [("foxmq-sender", "1")], ReceiveMaximum=options.receive_maximum)
         client.connect(server.host, server.port, options.keep_alive, clean_start=True, properties=asked)
         self._client = client
+        self.output = bytearray()  # what follows the CONNECT
         self.socket: Any = client.socket()
 
         # Paho's WebSocket has no setsockopt.
@@ -86,28 +103,22 @@ class Paho:
             plain.detach()
 
     def before_close(self, callback: Callable[[], None] | None) -> None:
-        """Set what is called before Paho closes the socket because a write has failed."""
+        """Set what is called before Paho closes the socket because it cannot write the CONNECT."""
         self._client.on_socket_close = lambda *_: callback and callback()
-
-    def subscribe(self, packet_id: int, filter: str, subscription: int, user: Pairs, qos: int, retained: bool) -> None:
-        handling = SubscribeOptions.RETAIN_SEND_ON_SUBSCRIBE if retained else SubscribeOptions.RETAIN_DO_NOT_SEND
-        options = SubscribeOptions(qos, retainAsPublished=True, retainHandling=handling)
-        asked = properties(PacketTypes.SUBSCRIBE, user, SubscriptionIdentifier=subscription)
-        self._client._mid_generate = lambda: packet_id
-        self._client.subscribe(filter, options=options, properties=asked)
-
-    def unsubscribe(self, packet_id: int, filter: str) -> None:
-        self._client._mid_generate = lambda: packet_id
-        self._client.unsubscribe(filter)
-
-    def queue(self, packet: bytes) -> None:
-        self._client._packet_queue(0, packet, 0, 0)
 
     def flush(self) -> bool:
         """Write as much as the socket takes, and report whether that was all."""
-        self._client.loop_write()
-        return not self._client.want_write()
+        if self._client.want_write():
+            self._client.loop_write()
+            if self._client.want_write():
+                return False
+
+        with contextlib.suppress(BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
+            while self.output and (written := self.socket.send(self.output[:WRITE_SIZE])):
+                del self.output[:written]
+        return not self.output
 
     def close(self) -> None:
         self.before_close(None)
+        self.output.clear()
         self.socket.close()

@@ -96,6 +96,12 @@ class Routes(Part):
         self._by_id: dict[int, Route] = {}
         self._early: deque[Message] = deque(maxlen=MAX_EARLY_DIRECT)  # direct messages that nobody has subscribed to yet
 
+    @property
+    def stalled(self) -> bool:
+        """Whether the node has no quorum, so that changes may be late. Any thread may read it."""
+        connection = self._link.connection
+        return connection is not None and connection.stalled.done()
+
     def add(self, filter: str, listener: Listener) -> None:
         route = self._routes.setdefault(filter, Route(filter))
         route.waiting.append(listener)

@@ -34,16 +34,20 @@ class WatchInbox(Inbox):
     def __init__(self, routes: Routes, filter: str) -> None:
         super().__init__(routes, filter)
         self.state: State = {}
-        self.synced = False
+        self._complete = False
         self._taken: State = {}  # the state after the changes that the program has taken
         self._limit = MAX_WAITING_BYTES
         self._expiries: dict[str, asyncio.TimerHandle] = {}
+
+    @property
+    def synced(self) -> bool:
+        return self._complete and not self._routes.stalled
 
     def begin(self, messages: list[Message], position: Position) -> None:
         with self.changed:
             for message in differences(self.state, state_after(messages)):
                 self.deliver(message)
-            self.synced = True
+            self._complete = True
         settle(self._begun, None)
 
     def deliver(self, message: Message) -> None:
@@ -64,10 +68,10 @@ class WatchInbox(Inbox):
                 self._merge()
 
     def interrupt(self) -> None:
-        self.synced = False
+        self._complete = False
 
     def end(self, error: Error) -> None:
-        self.synced = False
+        self._complete = False
         for timer in self._expiries.values():
             timer.cancel()
         super().end(error)
@@ -102,5 +106,5 @@ class Watch(Stream):
 
     @property
     def synced(self) -> bool:
-        """False from the loss of a connection until the state is complete again."""
+        """False from the loss of the connection or the quorum until the state is complete again."""
         return self._inbox.synced

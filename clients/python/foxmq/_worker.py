@@ -19,15 +19,15 @@ from typing import Callable, Hashable, Mapping
 from . import _check as check
 from . import _packets as packets
 from ._connection import Connection
-from ._errors import Closed, Error, Timeout, log
+from ._errors import Closed, Error, Refused, Timeout, log
 from ._link import Link, Part
 from ._loop import Loop, for_threading, in_thread, settle
-from ._message import Message
+from ._message import Job
 from ._options import Options
 from ._packets import Packet
 from ._routes import DIRECT, LIVE
 
-Handler = Callable[[Message], object]
+Handler = Callable[[Job], object]
 
 SETTINGS = ("max-messages", "max-bytes", "expiry", "max-attempts", "prefetch", "backoff", "max-backoff", "ack-deadline")
 REMEMBERED_JOBS = 4096  # finished jobs whose acknowledgement may have been lost
@@ -54,7 +54,7 @@ def queue_settings(settings: Mapping[str, int]) -> list[tuple[str, str]]:
 
 @dataclass
 class Delivery:
-    job: Message
+    job: Job
     connection: Connection
     packet_id: int
 
@@ -69,6 +69,7 @@ class Jobs(Part):
         self.filter = filter
         self.stopped = threading.Event()
         self.error: Error | None = None  # other threads may read it once stopped is set
+        self._loop = loop
         self._link = Link(loop, options)
         self._link.parts = [self]
         self._settings = settings
@@ -82,7 +83,7 @@ class Jobs(Part):
     async def start(self) -> None:
         self._joined: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         try:
-            await self._link.start()
+            await self._connect()
             await self._joined
         except BaseException:
             self._link.stop()
@@ -118,7 +119,7 @@ class Jobs(Part):
         connection.subscribe(self.filter, [*LIVE, ("foxmq-job", "1"), *self._settings], answered)
 
     def received(self, connection: Connection, packet: Packet) -> None:
-        delivery = Delivery(packet.message(), connection, packet.id)
+        delivery = Delivery(Job(**vars(packet.message())), connection, packet.id)
         if packet.topic.startswith(DIRECT) or delivery.key in self._finished:
             connection.acknowledge(packet.id)
         elif delivery.key in self._running:
@@ -131,14 +132,27 @@ class Jobs(Part):
 
     def disconnected(self) -> None:
         self._return_waiting()
+        for delivery in self._running.values():
+            if delivery.packet_id:
+                delivery.job.returned.set()
 
     def ended(self, error: Error) -> None:
         if not self._running:
             self._link.goodbye = (packets.SUCCESS, [("foxmq-unstarted", "1")])
+        self.disconnected()
         self._waiting.clear()
         self.error = self.error or error
         settle(self._joined, self.error)
         self.stopped.set()
+
+    async def _connect(self) -> None:
+        need = f"a worker needs a connection of its own, with the client ID {self._link.options.client_id or 'that the node assigns'}"
+        try:
+            await self._link.start()
+        except Refused as error:
+            raise type(error)(f"{error.cause}; {need}: allow that, or pass client_id to work", error.server, error.code) from None
+        except asyncio.CancelledError:
+            raise copy.copy(self._loop.ended) or Timeout(f"{need}, but {self._link.explain()}") from None
 
     def _return_waiting(self) -> None:
         """Forget the jobs that the queue will send again. It counts those at QoS 0 as finished."""
@@ -155,7 +169,7 @@ class Jobs(Part):
         outcome = in_thread(lambda: self._handle(delivery.job), "foxmq-job")
         outcome.add_done_callback(lambda _: self._finish(delivery.key, outcome.result()))
 
-    def _handle(self, job: Message) -> bool:
+    def _handle(self, job: Job) -> bool:
         """Run in the job's thread, and report whether the job is done."""
         current.jobs = self
         try:

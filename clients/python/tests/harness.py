@@ -7,6 +7,7 @@ import functools
 import logging
 import os
 import pathlib
+import re
 import shutil
 import socket
 import subprocess
@@ -19,6 +20,8 @@ import foxmq
 
 PATIENCE = 60  # for what must happen, even on an overloaded machine
 BRIEF = 0.05  # for what cannot happen
+
+PROBE = re.compile(rb"\xa2.{6}\$share/\$foxmq-probe/probe", re.DOTALL)
 
 PERMISSIONS = """
 default = "allow"
@@ -97,6 +100,8 @@ node = functools.cache(Node)
 class Proxy:
     def __init__(self):
         self.refusing = False
+        self.held = None  # the probes that wait, each with its socket
+        self._holding = threading.Lock()
         self._listener = socket.create_server(("127.0.0.1", 0))
         self.address = address_of(self._listener)
         self._clients = []
@@ -125,6 +130,17 @@ class Proxy:
         yield
         self.refusing = False
 
+    @contextlib.contextmanager
+    def stall(self):
+        """Hold probes back, as a node without a quorum does."""
+        self.held = []
+        yield
+        with self._holding:
+            for target, probe in self.held:
+                with contextlib.suppress(OSError):
+                    target.sendall(probe)
+            self.held = None
+
     def close(self):
         sockets = [self._listener, *self._clients, *self._nodes]
         shut(sockets)
@@ -150,9 +166,16 @@ class Proxy:
             target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while data := source.recv(65536):
                 if source not in self._muted:
-                    target.sendall(data)
+                    target.sendall(self._hold_probes(target, data))
         if source not in self._muted:
             shut([target])
+
+    def _hold_probes(self, target, data):
+        with self._holding:
+            if self.held is None:
+                return data
+            self.held += [(target, probe) for probe in PROBE.findall(data)]
+            return PROBE.sub(b"", data)
 
 
 def shut(sockets):

@@ -4,10 +4,12 @@ import signal
 import socket
 import subprocess
 import sys
+from unittest import mock
 
 import foxmq
+from foxmq._connection import Connection
 from foxmq._options import parse_servers
-from harness import PATIENCE, Case, address_of, background, node, until
+from harness import BRIEF, PATIENCE, Case, address_of, background, node, until
 
 
 class Connect(Case):
@@ -45,6 +47,9 @@ class Connect(Case):
         client.publish(self.a, "back")
         self.assertEqual(wrong, [])
 
+    def test_password_function_fails(self):
+        self.assertRaisesRegex(foxmq.Denied, "StopIteration", self.connect, password=iter([]).__next__)
+
     def test_unsupported_server(self):
         for connack, cause in ((b"\x20\x03\0\0\0", "not FoxMQ"), (b"\x20\x14\0\0\x11\x26\0\x0bfoxmq-level\0\x017", "level 7")):
             listener = self.listen()
@@ -63,6 +68,28 @@ class Connect(Case):
         self.proxy.mute()
         until(lambda: client.server == node().mqtt)
         self.proxy.cut()
+
+    def connect_with_frequent_pings(self, servers):
+        supervise = Connection.supervise
+        with mock.patch.object(Connection, "supervise", lambda connection, _, patience: supervise(connection, BRIEF, patience)):
+            return self.connect(servers)
+
+    def test_leaves_a_node_that_is_cut_off(self):
+        client = self.connect_with_frequent_pings([self.proxy.address, node().mqtt])
+        with self.proxy.stall():
+            until(lambda: client.server == node().mqtt)
+
+    def test_stays_if_no_node_has_a_quorum(self):
+        client = self.connect_with_frequent_pings(self.proxy.address)
+        self.proxy.refusing = True
+        owned, watch, poses = client.own(self.a, "1"), client.watch(self.b), self.other.subscribe(self.c)
+        with self.proxy.stall():
+            until(lambda: self.proxy.held and not watch.synced)
+            self.assertRaisesRegex(foxmq.Timeout, "no quorum", client.publish, self.c, "unsent", timeout=BRIEF)
+            owned.release()
+            client.publish(self.c, "pose", qos=0)
+            self.expect(poses, (self.c, "pose"))
+        until(lambda: watch.synced and self.value(self.a) is None)
 
     def test_takeover_stops_the_first_client(self):
         messages = self.client.subscribe(self.a)

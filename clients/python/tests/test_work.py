@@ -1,7 +1,9 @@
+import pickle
 import queue
 import threading
 
-from harness import BRIEF, PATIENCE, Case, background, until
+import foxmq
+from harness import BRIEF, PATIENCE, Case, background, node, until
 
 
 class Work(Case):
@@ -51,8 +53,11 @@ class Work(Case):
     def test_running_job_is_not_run_again(self):
         self.work(self.client, self.block, concurrency=2)
         self.add("1")
-        self.expect_jobs("1")
+        [job] = self.expect_jobs("1")
+        self.assertEqual(pickle.loads(pickle.dumps(job)), job)
+        self.assertFalse(job.returned.is_set())
         self.proxy.cut()
+        self.assertTrue(job.returned.wait(PATIENCE))
         self.add("2")
         self.expect_jobs("2")
 
@@ -85,8 +90,9 @@ class Work(Case):
     def test_close_returns_a_job_that_takes_too_long(self):
         self.work(self.client, self.block)
         self.add("1")
-        self.expect_jobs("1")
+        [job] = self.expect_jobs("1")
         self.client.close(timeout=BRIEF)
+        self.assertTrue(job.returned.wait(PATIENCE))
         self.work(self.other, self.started.put)
         self.expect_jobs("1")
 
@@ -97,6 +103,17 @@ class Work(Case):
         self.work(self.other, self.started.put)
         self.add("2")
         self.expect_jobs("2")
+
+    def test_errors_name_the_connection_of_the_worker(self):
+        password = node().password
+        client = self.connect(self.proxy.address, client_id=self.name, password=lambda: password)
+        self.work(client, print, client_id="second")
+        self.assertIsNotNone(client.get("$foxmq/presence/second"))
+
+        password = "wrong"
+        self.assertRaisesRegex(foxmq.Denied, f"{self.name}/work-1", self.work, client, print)
+        self.proxy.refusing = True
+        self.assertRaisesRegex(foxmq.Timeout, "work-2, but no node is available", self.work, client, print, timeout=BRIEF)
 
     def test_async_handler_is_refused(self):
         async def never_runs(job):

@@ -33,6 +33,14 @@ class Write(Case):
             self.client.publish(self.b, "unsent", retain=True, timeout=BRIEF)
         self.assertIsNone(self.client.get(self.b))
 
+    def test_release_goes_on_after_a_timeout(self):
+        handles = [self.client.own(self.a, "1"), self.client.claim(self.a)]
+        self.proxy.mute()
+        for handle in handles:
+            self.assertRaises(foxmq.UnknownOutcome, handle.release, timeout=BRIEF)
+        self.other.claim(self.a, timeout=PATIENCE)
+        until(lambda: self.value(self.a) is None)
+
     def test_threads_keep_their_order_through_cuts(self):
         def count(thread):
             for n in range(20):
@@ -90,6 +98,9 @@ class Write(Case):
         for text in "123":
             self.client.publish(self.a, text)
         self.expect(messages, *((self.a, text) for text in "123"))
+
+        for thread in [background(self.client.publish, self.b, "x") for _ in range(16)]:
+            thread.result(PATIENCE)
 
     def test_conditions(self):
         version = self.client.publish(self.a, "1", retain=True, conditions="absent")
