@@ -21,7 +21,7 @@ var controllers = []struct {
 		"internal/gossip/flow/bypass.go", "{ return now.Before(b.pacedUntil) }", "{ return false }",
 	}}},
 	{"receipts", "internal/gossip", "TestFloodKeepsTheQueueShort", []substitution{{
-		"internal/gossip/bypass.go", "uint32(b.flow.Limit()), ", "",
+		"internal/gossip/bypass.go", "uint32(b.flow.Limit(now)), ", "",
 	}}},
 	{"guests", "internal/gossip", "TestFollowersYieldOnAMembersThinLink", []substitution{{
 		"internal/gossip/guest_uplink.go", "if flow.MustShare(r) {", "if false {",
