@@ -71,11 +71,11 @@ export interface Client extends Writer {
   watch(filter: string, options?: WaitOptions): Promise<Watch>
   /** Retains a value for as long as this client is connected. */
   own(topic: string, payload: Payload, options?: WaitOptions): Promise<Owned>
-  /** Waits in line, by default without a limit. After a loss, another call resumes the claim ahead of the line. */
+  /** Waits in line, by default without a limit. After a reconnect, the claim is resumed if nobody else has held it. */
   claim(name: string, options?: ClaimOptions): Promise<Claim>
   /**
-   * Runs `lead` under the claim, and releases it. If the claim was lost meanwhile, it resumes and runs `lead` again.
-   * The signal also aborts `claim.signal`.
+   * Runs `lead` under the claim, and releases it. This claim ends with its connection; the client then gets the name
+   * back and runs `lead` again. The signal also aborts `claim.signal`.
    */
   claim<T>(name: string, lead: (claim: Claim) => T | Promise<T>, options?: ClaimOptions): Promise<T>
   /** Resolves when the worker has joined the queue. The signal also stops the worker. */
@@ -147,7 +147,7 @@ export type Change =
 export interface Watch extends Stream<Change> {
   /** The latest state, whether or not you read the changes. */
   readonly values: ReadonlyMap<string, Message>
-  /** False from the end of a connection until the state has been read again. */
+  /** False while the node is found to be stalled, and from the end of a connection until the state has been read again. */
   readonly synced: boolean
 }
 
@@ -163,11 +163,12 @@ export interface ClaimOptions extends WaitOptions {
   onWaiting?: () => void
 }
 
-/** One term as the holder of a name. Its writes take effect only during that term. */
+/** A name that this client holds. Its writes take effect only while it does. */
 export interface Claim extends Writer {
   readonly name: string
+  /** Rises with each holder, and when the claim is resumed. */
   readonly token: number
-  /** Turns false even while your code blocks the event loop. */
+  /** False also while the client reconnects. It turns false even while your code blocks the event loop. */
   readonly held: boolean
   /** Aborts when the claim is lost or released. */
   readonly signal: AbortSignal
@@ -192,6 +193,8 @@ export interface Job extends Message {
   readonly attempt: number
   /** Aborts when the worker has ended, so that the job can no longer be acknowledged. */
   readonly signal: AbortSignal
+  /** Aborts when the job has returned to the queue, so that another worker may run it. Throw to give it up. */
+  readonly returned: AbortSignal
 }
 
 export interface Worker {

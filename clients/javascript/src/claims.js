@@ -1,15 +1,15 @@
-// Claims: the client's place in the line for each name, and the terms in which it holds one.
+// Claims: the client's place in the line for each name.
 const check = require('./check')
+const { Claim } = require('./claim')
 const { subscriptionIds } = require('./codec')
-const { hasCode, wrap } = require('./errors')
+const { hasCode } = require('./errors')
 const { Message } = require('./message')
 const { Deferred, ignore, onAbort } = require('./waiting')
-const { Writer } = require('./writer')
 
 /**
  * @typedef {import('./errors').FoxMQError} FoxMQError
  * @typedef {import('./connection').Connection} Connection
- * @typedef {{ granted: Deferred<Claim>, onWaiting?: () => void }} Waiter
+ * @typedef {{ granted: Deferred<Claim>, resumable: boolean, onWaiting?: () => void }} Waiter
  */
 
 const PREFIX = '$foxmq/claim/'
@@ -33,8 +33,9 @@ class Claims {
   /**
    * @param {string} name
    * @param {import('..').ClaimOptions} options
+   * @param {{ resumable: boolean }} kind
    */
-  acquire (name, options) {
+  acquire (name, options, { resumable }) {
     check.topic(name, "the claim's name")
     check.text(PREFIX + name, "the claim's name")
     check.options(options, ['onWaiting'])
@@ -42,8 +43,9 @@ class Claims {
 
     return this.parts.link.call(`claim "${name}"`, { timeout, signal }, async (call) => {
       /** @type {Waiter} */
-      const waiter = { granted: new Deferred(), onWaiting }
+      const waiter = { granted: new Deferred(), resumable, onWaiting }
       const line = this.lineFor(name)
+      if (line.behindOthers) this.parts.link.notify(onWaiting, undefined)
       line.waiters.add(waiter)
       line.advance()
 
@@ -68,7 +70,7 @@ class Claims {
     let latest
     try {
       for (;;) {
-        latest = await this.acquire(name, options)
+        latest = await this.acquire(name, options, { resumable: false })
         const finished = await runTerm(latest, lead, options.signal)
         if (finished) return finished.result
       }
@@ -79,8 +81,7 @@ class Claims {
 
   /** @param {import('mqtt-packet').Packet} packet */
   message (packet) {
-    const line = this.lines.get(packet.topic)
-    if (line && subscriptionIds(packet).includes(line.id)) line.onNotice(new Message(packet).json())
+    this.lines.get(packet.topic)?.onNotice(new Message(packet).json(), subscriptionIds(packet))
   }
 
   up () {
@@ -90,8 +91,13 @@ class Claims {
   /** @param {FoxMQError} error */
   down (error) {
     const lines = [...this.lines.values()]
-    for (const line of lines) line.id = 0
+    for (const line of lines) line.forgetPlace()
     for (const line of lines) line.onDown(error)
+  }
+
+  /** @param {FoxMQError} error */
+  closed (error) {
+    for (const line of this.lines.values()) line.holder?.end(error)
   }
 }
 
@@ -134,6 +140,10 @@ class Line {
 
     /** The subscription identifier; 0 if the client is not in line. */
     this.id = 0
+    /** That of the SUBSCRIBE without the key; see resume. */
+    this.keylessId = 0
+    this.behindOthers = false
+
     /** @type {Set<Waiter>} */
     this.waiters = new Set()
     /** @type {Claim | undefined} */
@@ -146,6 +156,7 @@ class Line {
   advance () {
     const { connection } = this.link
     const wanted = this.waiters.size > 0
+    if (connection && this.holder?.resuming && !this.keylessId) this.keylessId = this.subscribe(connection, {})
     if (this.holder) return
 
     if (connection && !this.id && (wanted || this.mustPassOn)) this.join(connection)
@@ -155,128 +166,103 @@ class Line {
 
   /** @param {Connection} connection */
   join (connection) {
-    const id = connection.subscribe(this.topic, { properties: { 'foxmq-resume': this.link.resumeKey } }, (error) => {
-      if (!error || this.id !== id) return
+    this.id = this.subscribe(connection, { 'foxmq-resume': this.link.resumeKey })
+    this.mustPassOn = false
+  }
+
+  /**
+   * @param {Connection} connection
+   * @param {import('..').Properties} properties
+   */
+  subscribe (connection, properties) {
+    const id = connection.subscribe(this.topic, { properties }, (error) => {
+      if (!error || (id !== this.id && id !== this.keylessId)) return
       for (const waiter of this.waiters) waiter.granted.reject(error)
       this.waiters.clear()
-      this.id = 0
-      this.advance()
+      this.forgetPlace()
+
+      if (this.holder) this.holder.giveUp(error)
+      else this.advance()
     })
-    this.id = id
-    this.mustPassOn = false
+    return id
   }
 
   /** @param {Connection} connection */
   leave (connection) {
-    this.id = 0
+    this.forgetPlace()
     return connection.unsubscribe(this.topic)
   }
 
-  /** @param {{ state: string, token: number }} notice */
-  onNotice ({ state, token }) {
-    const { connection } = this.link
-    const [first] = this.waiters
-    if (this.holder || !first || !connection?.vitals.alive) return
+  forgetPlace () {
+    this.id = 0
+    this.keylessId = 0
+    this.behindOthers = false
+  }
 
-    if (state === 'held') {
-      this.waiters.delete(first)
-      this.holder = new Claim(this, token, connection)
-      first.granted.resolve(this.holder)
-    } else {
-      for (const { onWaiting } of this.waiters) this.link.notify(onWaiting, undefined)
+  /**
+   * @param {{ token?: number }} notice without a token, the client must wait
+   * @param {number[]} ids
+   */
+  onNotice ({ token }, ids) {
+    const { connection } = this.link
+    const keyed = ids.includes(this.id)
+    if (!connection?.vitals.alive || !(keyed || ids.includes(this.keylessId))) return
+
+    if (this.holder) {
+      if (this.holder.resuming) this.resume(this.holder, connection, { token, keyed })
+      return
     }
+
+    if (token) {
+      const [first] = this.waiters
+      this.waiters.delete(first)
+      this.holder = new Claim(this, token, connection, first.resumable)
+      first.granted.resolve(this.holder)
+    }
+    if (!this.behindOthers) this.waiters.forEach(({ onWaiting }) => this.link.notify(onWaiting, undefined))
+    this.behindOthers = true
+  }
+
+  /**
+   * A name that others have held and released meanwhile is granted just like a resumed one. So the client first asks
+   * without its key: only a name that was kept for it is withheld then, and granted with the key.
+   * @param {Claim} holder
+   * @param {Connection} connection
+   * @param {{ token?: number, keyed: boolean }} answer
+   */
+  resume (holder, connection, { token, keyed }) {
+    if (!keyed && !token) this.join(connection)
+    else if (keyed && token) holder.resume(token, connection)
+    else holder.giveUp(this.link.errorAtServer('disconnected', 'the name was passed on while the client reconnected'))
   }
 
   /** @param {FoxMQError} error */
   onDown (error) {
     const { holder } = this
+    if (holder?.resumable && holder.resuming) {
+      holder.suspend(error)
+      return
+    }
+
     this.holder = undefined
     this.advance()
     holder?.end(error)
   }
 
   /**
-   * Resolves when the cluster has taken the name back, or the connection has ended.
+   * Resolves when the cluster has taken the name back, or the claim's connection has ended.
    * @param {Claim} claim
    */
-  async giveUp (claim) {
+  async passOn (claim) {
     let left
     if (this.holder === claim) {
       this.holder = undefined
       left = this.leave(claim.connection)
-    } else if (!this.id) {
-      this.mustPassOn = true
     }
+    if (claim.connection.error && !this.holder && !this.id) this.mustPassOn = true
+
     this.advance()
     await left
-  }
-}
-
-class Claim extends Writer {
-  /**
-   * @param {Line} line
-   * @param {number} token
-   * @param {Connection} connection
-   */
-  constructor ({ claims, name }, token, connection) {
-    super(claims.parts, [`claim ${token} ${name}`])
-    this.claims = claims
-    this.name = name
-    this.token = token
-    this.connection = connection
-    this.released = false
-
-    this.controller = new AbortController()
-    this.signal = this.controller.signal
-    /** @type {Promise<FoxMQError>} */
-    this.lost = new Promise((resolve) => this.signal.addEventListener('abort', () => resolve(this.signal.reason)))
-  }
-
-  get held () {
-    return !this.signal.aborted && this.connection.vitals.alive
-  }
-
-  /** Whether the term has ended against the holder's will. */
-  get interrupted () {
-    return !this.held && !this.released
-  }
-
-  /** @param {FoxMQError} cause */
-  end (cause) {
-    this.controller.abort(wrap('claim-lost', `the claim "${this.name}" has ended`, cause))
-  }
-
-  /** @param {import('..').WaitOptions} options */
-  async release (options = {}) {
-    check.options(options)
-    const { link } = this.parts
-    if (this.released || link.error) return
-
-    this.released = true
-    this.end(link.errorAtServer('closed', 'it was released'))
-    const left = this.claims.lineFor(this.name).giveUp(this)
-    await link.call(`confirm the release of "${this.name}"`, options, (call) => call.wait(left)).catch((error) => {
-      if (!link.error) throw error
-    })
-  }
-
-  /**
-   * @param {import('./waiting').Call} call
-   * @param {import('./publisher').Outgoing} message
-   */
-  async send (call, message) {
-    if (!this.held) throw await call.wait(this.lost)
-
-    try {
-      return await super.send(call, message)
-    } catch (error) {
-      if (!hasCode(error, 'conflict') || error.condition !== this.fence[0]) throw error
-      if (this.held) {
-        this.end(error)
-        this.claims.lineFor(this.name).giveUp(this)
-      }
-      throw await this.lost
-    }
   }
 }
 

@@ -39,7 +39,7 @@ class Client extends Writer {
   /** @param {Link} link */
   constructor (link) {
     const feeds = new Feeds(link)
-    super({ link, publisher: new Publisher(link), reader: new Reader(feeds) }, [])
+    super({ link, publisher: new Publisher(link), reader: new Reader(feeds) })
     this.link = link
     this.feeds = feeds
     this.claims = new Claims(this.parts)
@@ -136,7 +136,7 @@ class Client extends Writer {
    */
   async claim (name, leadOrOptions = {}, options = {}) {
     if (typeof leadOrOptions === 'function') return this.claims.run(name, leadOrOptions, options)
-    return this.claims.acquire(name, leadOrOptions)
+    return this.claims.acquire(name, leadOrOptions, { resumable: true })
   }
 
   /**

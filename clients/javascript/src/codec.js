@@ -11,7 +11,8 @@ function load () {
   try {
     return require('mqtt-packet')
   } catch (cause) {
-    const remedy = 'run "npm install mqtt-packet@8", or name its parent directory in NODE_PATH'
+    const remedy = 'install foxmq with "npm install --install-links PATH", or use Debian\'s node-mqtt-packet ' +
+      'with NODE_PATH=/usr/share/nodejs'
     throw new Error(`foxmq cannot load mqtt-packet: ${remedy}`, { cause })
   }
 }
@@ -19,6 +20,15 @@ function load () {
 /** @param {object} packet */
 function encode (packet) {
   return library.generate(packet, MQTT_5)
+}
+
+/**
+ * The codec does not accept an empty set of user properties.
+ * @param {object | undefined} properties
+ * @param {import('..').Properties} userProperties
+ */
+function withUserProperties (properties, userProperties) {
+  return Object.keys(userProperties).length > 0 ? { ...properties, userProperties } : properties
 }
 
 function createParser () {
@@ -47,4 +57,4 @@ function versionOf (packet) {
   return number ? `${index}.${number}` : index
 }
 
-module.exports = { encode, createParser, userProperty, subscriptionIds, versionOf }
+module.exports = { encode, withUserProperties, createParser, userProperty, subscriptionIds, versionOf }

@@ -1,6 +1,6 @@
 // One connection to one node, as the program's thread sees it. It never reconnects or sends anything again.
 const { MessageChannel, Worker } = require('node:worker_threads')
-const { encode, userProperty } = require('./codec')
+const { encode, userProperty, withUserProperties } = require('./codec')
 const { FoxMQError, refusal } = require('./errors')
 const { Fifo } = require('./fifo')
 const { Vitals } = require('./vitals')
@@ -185,7 +185,7 @@ class Connection {
     this.request(`subscribe to "${filter}"`, {
       cmd: 'subscribe',
       subscriptions: [{ topic: filter, qos: 1, rap: true, rh: retainHandling }],
-      properties: { subscriptionIdentifier, userProperties: properties }
+      properties: withUserProperties({ subscriptionIdentifier }, properties)
     }, answered)
     return subscriptionIdentifier
   }

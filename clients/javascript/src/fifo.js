@@ -10,6 +10,8 @@ class Fifo {
     // A new iterator for each shift would step over all the slots that earlier shifts have emptied.
     /** @type {Iterator<T, T> | undefined} */
     this.front = undefined
+    /** @type {T | undefined} */
+    this.head = undefined
   }
 
   get size () {
@@ -21,18 +23,27 @@ class Fifo {
     this.items.add(item)
   }
 
-  /** Removes and returns the oldest item. The queue must not be empty. */
-  shift () {
+  /** Returns the oldest item. The queue must not be empty. */
+  peek () {
     this.front = this.front ?? this.items.values()
-    const item = this.front.next().value
+    this.head = this.head ?? this.front.next().value
+    return this.head
+  }
+
+  shift () {
+    const item = this.peek()
     this.items.delete(item)
+    this.head = undefined
     return item
   }
 
   /** @param {T} item */
   delete (item) {
     const found = this.items.delete(item)
-    if (found) this.front = undefined // an idle iterator keeps the set's old tables alive
+    if (!found) return
+
+    this.head = undefined
+    this.front = undefined // an idle iterator keeps the set's old tables alive
   }
 }
 

@@ -2,7 +2,7 @@
 const { randomUUID } = require('node:crypto')
 const check = require('./check')
 const { Connection } = require('./connection')
-const { FoxMQError, wrap } = require('./errors')
+const { QUOTA_EXCEEDED, FoxMQError, hasCode, wrap } = require('./errors')
 const { Call, Deferred, ignore, onAbort, startTimeout } = require('./waiting')
 
 /**
@@ -18,7 +18,6 @@ const MAX_PAUSE = 2000
 const GRACE = 1000
 
 const TAKEN_OVER = 0x8E
-const QUOTA_EXCEEDED = 0x97
 
 /** From this level on, a CONNECT that a node orders late cannot end a newer connection. */
 const LATE_CONNECTS_LEVEL = 9
@@ -31,6 +30,8 @@ class Link {
     this.clientId = settings.clientId
     /** Proves to the cluster that a later connection may resume this one's claims. */
     this.resumeKey = randomUUID()
+    /** For how long the cluster keeps the names of a silent client. */
+    this.lease = 2 * settings.keepAlive + 3000
     /** The first is the one in use. */
     this.servers = [...settings.servers]
     /** @type {Set<Observer>} */
@@ -104,7 +105,7 @@ class Link {
     if (connection.unanswered) this.unansweredConnects++
 
     // Closing the socket passes the claims on, so the next connection first gets time to resume them.
-    connection.closeSocketAfter(this.settings.keepAlive)
+    connection.closeSocketAfter(this.lease)
 
     if (error.reasonCode === TAKEN_OVER && connection.ready) {
       const mayBeOurOwn = connection.level < LATE_CONNECTS_LEVEL && this.unansweredConnects > 0
@@ -249,6 +250,22 @@ class Link {
       this.calls.delete(call)
       stopTimer()
       stopListening()
+    }
+  }
+
+  /**
+   * Waits for a release. It goes on after a timeout, and the end of the link completes it.
+   * @param {string} name
+   * @param {Promise<unknown>} released
+   * @param {import('..').WaitOptions} options
+   */
+  async awaitRelease (name, released, options) {
+    released.catch(ignore)
+    try {
+      await this.call('confirm it', options, (call) => call.wait(released))
+    } catch (error) {
+      if (hasCode(error, 'timeout') || hasCode(error, 'aborted')) throw wrap('unknown', `the release of "${name}" goes on`, error)
+      if (!this.error) throw error
     }
   }
 

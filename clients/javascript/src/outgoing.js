@@ -1,9 +1,18 @@
 // Builds the messages for publish and transact.
-const { randomUUID } = require('node:crypto')
 const check = require('./check')
-const { ONCE_WINDOW, drawSpareId } = require('./publisher')
+const { withUserProperties } = require('./codec')
 
-/** @typedef {import('./publisher').Outgoing} Outgoing */
+/**
+ * @typedef {object} Outgoing
+ * @property {string} topic
+ * @property {Buffer} payload of an atomic publish, only the messages
+ * @property {0 | 1} qos
+ * @property {boolean} retain
+ * @property {import('..').Properties} userProperties
+ * @property {object} [properties] the other ones
+ * @property {boolean} [conditional]
+ * @property {boolean} [idempotent] it may be sent again without an ID
+ */
 
 const ATOMIC = '$foxmq/atomic'
 const MAX_EXPIRY = 1000 * 0xFFFFFFFF
@@ -12,10 +21,10 @@ const MAX_EXPIRY = 1000 * 0xFFFFFFFF
  * @param {string} topic
  * @param {import('..').Payload} payload
  * @param {import('..').PublishOptions} options
- * @param {string[]} fence conditions besides those of the options
+ * @param {boolean} fenced
  * @returns {Outgoing}
  */
-function single (topic, payload, options, fence) {
+function single (topic, payload, options, fenced) {
   check.topic(topic)
   if (topic === ATOMIC) throw new TypeError(`use transact instead of publishing to ${ATOMIC}`)
   if ('if' in options && !options.if) throw new TypeError('the option "if" is empty; for a missing value, use "absent"')
@@ -24,47 +33,45 @@ function single (topic, payload, options, fence) {
   if (qos !== 0 && qos !== 1) throw new RangeError('qos must be 0 or 1; at QoS 1, this client already publishes only once')
 
   const user = { ...options.properties }
-  const conditions = [fence, options.if ?? [], user['foxmq-if'] ?? []].flat()
-  const conditional = conditions.length > 0 || topic.startsWith('$foxmq/first/')
+  const conditions = [options.if ?? [], user['foxmq-if'] ?? []].flat()
+  const conditional = fenced || conditions.length > 0 || topic.startsWith('$foxmq/first/')
   if (conditional && qos === 0) throw new TypeError('a condition or claim needs QoS 1, since QoS 0 has no answer')
   user['foxmq-if'] = conditions
-
-  /** @type {string | string[] | undefined} */
-  let once = options.once ?? user['foxmq-once']
-  if (once === undefined && qos === 1) once = conditional ? randomUUID() : drawSpareId()
-  if (once !== undefined) user['foxmq-once'] = once
-  else if (qos === 1) user['foxmq-reply'] = '1' // only a message with an instruction is told its version
+  if (options.once !== undefined) user['foxmq-once'] = options.once
 
   return {
     topic,
     payload: check.payload(payload),
     qos,
     retain: Boolean(options.retain),
-    properties: propertiesOf(options, user),
-    repeatFor: once ? ONCE_WINDOW : 0
+    userProperties: checkProperties(user),
+    properties: propertiesOf(options),
+    conditional
   }
 }
 
 /**
- * The codec accepts neither undefined nor empty properties.
+ * The codec accepts no undefined properties.
  * @param {import('..').PublishOptions} options
- * @param {import('..').Properties} user
  */
-function propertiesOf ({ expiry, contentType, responseTopic, correlationData }, user) {
+function propertiesOf ({ expiry, contentType, responseTopic, correlationData }) {
   /** @type {NonNullable<import('mqtt-packet').Packet['properties']>} */
   const properties = {}
   if (expiry !== undefined) properties.messageExpiryInterval = Math.ceil(check.number(expiry, 'expiry', 1, MAX_EXPIRY) / 1000)
   if (contentType !== undefined) properties.contentType = check.text(contentType, 'contentType')
   if (responseTopic !== undefined) properties.responseTopic = check.topic(responseTopic, 'responseTopic')
   if (correlationData !== undefined) properties.correlationData = check.binary(correlationData, 'correlationData')
+  return properties
+}
 
+/** @param {import('..').Properties} user */
+function checkProperties (user) {
   const pairs = []
   for (const [name, given] of Object.entries(user)) {
     const values = [given].flat().map((value) => check.text(value, `the property "${name}"`))
     if (values.length > 0) pairs.push([check.text(name, "a property's name"), values])
   }
-  if (pairs.length > 0) properties.userProperties = Object.fromEntries(pairs)
-  return properties
+  return Object.fromEntries(pairs)
 }
 
 /**
@@ -80,8 +87,28 @@ function atomic (writes, conditions) {
     payload_encoding: 'base64'
   }))
 
-  const envelope = JSON.stringify({ if: conditions, once: randomUUID(), messages })
-  return { topic: ATOMIC, payload: Buffer.from(envelope), qos: 1, retain: false, properties: {}, repeatFor: ONCE_WINDOW }
+  const payload = Buffer.from(JSON.stringify(messages))
+  return { topic: ATOMIC, payload, qos: 1, retain: false, userProperties: { 'foxmq-if': conditions }, conditional: true }
 }
 
-module.exports = { single, atomic }
+/**
+ * Returns the packet for one attempt, since a claim's token and the ID can change between attempts.
+ * @param {Outgoing} message
+ * @param {string | undefined} fence the condition of a claim
+ * @param {string | undefined} once
+ */
+function packetOf ({ topic, payload, qos, retain, properties, userProperties, idempotent }, fence, once) {
+  const packet = { cmd: 'publish', topic, payload, qos, retain }
+  const conditions = [fence ?? [], userProperties['foxmq-if'] ?? []].flat()
+  if (topic === ATOMIC) {
+    return { ...packet, payload: `{"if":${JSON.stringify(conditions)},"once":${JSON.stringify(once ?? null)},"messages":${payload}}` }
+  }
+
+  const user = { ...userProperties }
+  if (conditions.length > 0) user['foxmq-if'] = conditions
+  if (once) user['foxmq-once'] = once
+  if (qos === 1 && !idempotent && !user['foxmq-once']) user['foxmq-reply'] = '1' // only an instruction gets a version
+  return { ...packet, properties: withUserProperties(properties, user) }
+}
+
+module.exports = { single, atomic, packetOf }

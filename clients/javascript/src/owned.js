@@ -1,7 +1,6 @@
 // An owned value ends with its connection, so each new connection writes it again.
 const check = require('./check')
 const { hasCode } = require('./errors')
-const { ignore } = require('./waiting')
 
 class Owned {
   /**
@@ -73,12 +72,9 @@ class Owned {
 
     // The deletion goes on after a timeout, since nobody else would delete the value.
     const deleted = this.write('release', Buffer.from(''), { 'foxmq-if': 'mine' }, { timeout: Infinity })
-    deleted.catch(ignore)
-    try {
-      await this.link.call(`confirm the release of "${this.topic}"`, options, (call) => call.wait(deleted))
-    } catch (error) {
-      if (!hasCode(error, 'conflict') && !this.link.error) throw error
-    }
+    await this.link.awaitRelease(this.topic, deleted, options).catch((error) => {
+      if (!hasCode(error, 'conflict')) throw error
+    })
   }
 
   /**
@@ -89,8 +85,8 @@ class Owned {
    * @param {import('..').WaitOptions} options
    */
   write (verb, payload, userProperties, options) {
-    /** @type {import('./publisher').Outgoing} */
-    const message = { topic: this.topic, payload, qos: 1, retain: true, properties: { userProperties }, repeatFor: Infinity }
+    /** @type {import('./outgoing').Outgoing} */
+    const message = { topic: this.topic, payload, qos: 1, retain: true, userProperties, idempotent: true }
     return this.link.call(`${verb} "${this.topic}"`, options, (call) => this.publisher.send(call, message))
   }
 }

@@ -1,23 +1,22 @@
 // Sends messages in order, and again after a reconnect if that cannot have a second effect.
-const { randomUUID } = require('node:crypto')
 const { versionOf } = require('./codec')
-const { FoxMQError, wrap } = require('./errors')
+const { QUOTA_EXCEEDED, FoxMQError, wrap } = require('./errors')
 const { Fifo } = require('./fifo')
-const { Deferred } = require('./waiting')
+const { OnceIds } = require('./once')
+const { packetOf } = require('./outgoing')
+const { Deferred, onAbort } = require('./waiting')
 
 /**
- * @typedef {object} Outgoing
- * @property {string} topic
- * @property {Buffer} payload
- * @property {0 | 1} qos
- * @property {boolean} retain
- * @property {{ userProperties?: import('..').Properties, messageExpiryInterval?: number }} properties
- * @property {number} repeatFor for how long after the first attempt another one is safe
+ * @typedef {import('./outgoing').Outgoing} Outgoing
+ * @typedef {{ condition: string, resuming: boolean, signal: AbortSignal }} Fence the claim that a message needs
  *
  * @typedef {object} Pending
  * @property {string} action
  * @property {Outgoing} message
- * @property {number} attempts
+ * @property {Fence} [fence]
+ * @property {string} [once] the ID that this client has given it
+ * @property {FoxMQError} [noRoom] the refusal of an attempt with that ID
+ * @property {number} attempts those that may have taken effect
  * @property {number} firstSent by the wall clock, which also runs while the machine sleeps
  * @property {Deferred<{ version?: string }>} result
  */
@@ -32,21 +31,7 @@ const MAX_IN_FLIGHT = 1024
 /** The codes of DISCONNECT that blame a packet. Sending it again would end the next connection too. */
 const BAD_PACKET = [0x81, 0x82, 0x90, 0x95, 0x99]
 
-// Messages without a condition take at most a sixth of the IDs that a cluster remembers, for the whole process.
-const IDS_PER_SECOND = 2000
-const ID_BURST = 100000
-const spareIds = { count: ID_BURST, at: performance.now() }
-
-/** Returns an ID for a message that can do without, unless the process publishes too fast. */
-function drawSpareId () {
-  const now = performance.now()
-  spareIds.count = Math.min(ID_BURST, spareIds.count + IDS_PER_SECOND * (now - spareIds.at) / 1000)
-  spareIds.at = now
-  if (spareIds.count < 1) return undefined
-
-  spareIds.count--
-  return randomUUID()
-}
+const NO_RECIPIENT = 0x10
 
 class Publisher {
   /** @param {import('./link').Link} link */
@@ -56,6 +41,9 @@ class Publisher {
     this.waiting = new Fifo()
     /** @type {Set<Pending>} */
     this.sent = new Set()
+    /** @type {Set<Pending>} they get an attempt without their IDs, unless a later message takes effect first */
+    this.turnedAway = new Set()
+    this.ids = new OnceIds()
     /** Also counts the messages whose callers have given up. */
     this.inFlight = 0
     this.bytes = 0
@@ -65,8 +53,9 @@ class Publisher {
   /**
    * @param {import('./waiting').Call} call
    * @param {Outgoing} message
+   * @param {Fence} [fence]
    */
-  async send (call, message) {
+  async send (call, message, fence) {
     call.throwIfCancelled()
     const size = message.topic.length + message.payload.length + MESSAGE_OVERHEAD
     if (this.bytes + size > MAX_PENDING_BYTES) {
@@ -74,9 +63,15 @@ class Publisher {
     }
 
     /** @type {Pending} */
-    const pending = { action: call.action, message, attempts: 0, firstSent: 0, result: new Deferred() }
+    const pending = { action: call.action, message, fence, attempts: 0, firstSent: 0, result: new Deferred() }
     this.bytes += size
     this.waiting.push(pending)
+    const stopListening = onAbort(fence?.signal, () => {
+      if (pending.attempts > 0) return // only the cluster knows its outcome
+      this.forget(pending)
+      pending.result.reject(fence?.signal.reason)
+    })
+
     try {
       this.sendWaiting()
       return await call.wait(pending.result.promise)
@@ -85,22 +80,37 @@ class Publisher {
       throw interrupted && pending.attempts > 0 ? unknownOutcome(pending, error) : error
     } finally {
       this.bytes -= size
-      this.waiting.delete(pending)
-      this.sent.delete(pending)
+      stopListening()
+      this.forget(pending)
       pending.result.resolve({}) // ends a flush that waits for it
     }
   }
 
+  /** @param {Pending} pending */
+  forget (pending) {
+    this.waiting.delete(pending)
+    this.sent.delete(pending)
+    this.turnedAway.delete(pending)
+  }
+
   /** Resolves when the calls so far have ended. */
   flush () {
-    return Promise.allSettled([...this.sent, ...this.waiting.items].map(({ result }) => result.promise))
+    return Promise.allSettled([...this.turnedAway, ...this.sent, ...this.waiting.items].map(({ result }) => result.promise))
   }
 
   sendWaiting () {
     const { connection } = this.link
-    if (!connection?.vitals.alive) return
+    if (!connection?.vitals.alive || this.link.error) return
+
+    if (this.turnedAway.size > 0) {
+      if (this.inFlight > 0) return
+      this.waiting = new Fifo([...this.turnedAway, ...this.waiting.items])
+      this.turnedAway.clear()
+    }
 
     while (this.waiting.size > 0 && this.inFlight < Math.min(connection.receiveMaximum, MAX_IN_FLIGHT)) {
+      if (this.waiting.peek().fence?.resuming) return
+
       const pending = this.waiting.shift()
       if (pending.attempts === 0 || mayRepeat(pending)) {
         this.attempt(pending, connection)
@@ -116,22 +126,64 @@ class Publisher {
    * @param {import('./connection').Connection} connection
    */
   attempt (pending, connection) {
-    connection.request(pending.action, { cmd: 'publish', ...pending.message }, (error, answer) => {
+    const { action, message, fence } = pending
+    if (pending.attempts === 0) {
+      pending.firstSent = Date.now()
+      pending.once = pending.noRoom ? undefined : this.ids.draw(message)
+    }
+
+    connection.request(action, packetOf(message, fence?.condition, pending.once), (error, answer) => {
       if (connection.error) return
       this.inFlight--
-      this.sent.delete(pending)
+      const awaited = this.sent.delete(pending)
 
-      // A refusal speaks for earlier attempts only if it comes from a cluster that still remembers the ID.
-      const certain = pending.attempts === 1 || (answer && mayRepeat(pending))
-      if (error) pending.result.reject(certain ? error : unknownOutcome(pending, error))
-      else pending.result.resolve({ version: answer && versionOf(answer) })
+      if (!error) this.onAccepted(pending, answer)
+      else if (awaited) this.onRefused(pending, error, answer)
       this.sendWaiting()
     })
 
-    if (pending.attempts === 0) pending.firstSent = Date.now()
     pending.attempts++
     this.inFlight++
     this.sent.add(pending)
+  }
+
+  /**
+   * @param {Pending} pending
+   * @param {import('mqtt-packet').Packet} [answer]
+   */
+  onAccepted ({ action, message, noRoom, result }, answer) {
+    if (answer) this.failTurnedAway()
+    if (noRoom) this.ids.pause()
+
+    if (answer?.reasonCode === NO_RECIPIENT && message.topic.startsWith('$to/')) {
+      result.reject(this.link.errorAtServer('refused', `cannot ${action}: that client is not connected, and has no session`))
+    } else {
+      result.resolve({ version: answer && versionOf(answer) })
+    }
+  }
+
+  /**
+   * @param {Pending} pending
+   * @param {FoxMQError} error
+   * @param {import('mqtt-packet').Packet} [answer]
+   */
+  onRefused (pending, error, answer) {
+    if (error.reasonCode === QUOTA_EXCEEDED && pending.once && pending.attempts === 1) {
+      pending.noRoom = error // perhaps only for the ID
+      pending.attempts = 0
+      this.turnedAway.add(pending)
+      return
+    }
+
+    // A refusal speaks for earlier attempts only if it comes from a cluster that still remembers the ID.
+    const certain = pending.attempts === 1 || (answer && mayRepeat(pending))
+    pending.result.reject(certain ? error : unknownOutcome(pending, error))
+  }
+
+  /** A later message may have taken effect, so another attempt would break the order. */
+  failTurnedAway () {
+    for (const { result, noRoom } of this.turnedAway) result.reject(noRoom)
+    this.turnedAway.clear()
   }
 
   up () {
@@ -140,6 +192,8 @@ class Publisher {
 
   /** @param {FoxMQError} error */
   down (error) {
+    this.failTurnedAway()
+
     const again = []
     for (const pending of this.sent) {
       if (pending.message.qos === 0) pending.result.resolve({})
@@ -154,8 +208,9 @@ class Publisher {
 }
 
 /** @param {Pending} pending */
-function mayRepeat ({ firstSent, message }) {
-  return Math.abs(Date.now() - firstSent) < message.repeatFor
+function mayRepeat ({ firstSent, message, once }) {
+  const hasId = Boolean(once ?? message.userProperties['foxmq-once'])
+  return message.idempotent || (hasId && Math.abs(Date.now() - firstSent) < ONCE_WINDOW)
 }
 
 /**
@@ -175,4 +230,4 @@ function unknownOutcome ({ message }, cause) {
   return wrap('unknown', `it is unknown whether the message to "${message.topic}" has taken effect`, cause)
 }
 
-module.exports = { ONCE_WINDOW, Publisher, drawSpareId }
+module.exports = { Publisher }

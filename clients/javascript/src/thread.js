@@ -135,7 +135,7 @@ class Transport {
     this.socket.write(PROBE)
   }
 
-  /** Notes that the cluster has ordered a request. A probe may be waiting behind this client's own messages. */
+  /** Notes that the cluster has ordered something. A probe, or its answer, may be waiting behind other messages. */
   noteProgress () {
     this.probedAt = performance.now()
     if (this.stalled) this.report({ type: 'recovered' })
@@ -156,13 +156,14 @@ class Transport {
   }
 
   noteHeard () {
+    this.vitals.noteHeard()
     this.vitals.liveFor(1.5 * this.keepAlive) // well within the lease of a claim
   }
 
   /** @param {Packet} packet */
   onPacket (packet) {
     if (this.state === 'ended' || packet.cmd === 'pingresp') return
-    if (packet.cmd === 'puback' && userProperty(packet, 'foxmq-index')) this.noteProgress()
+    if (isOrdered(packet)) this.noteProgress()
 
     if (packet.cmd === 'connack') this.onConnack(packet)
     else if (packet.cmd === 'disconnect') this.end({ code: 'disconnected', ...reasonOf(packet) })
@@ -282,6 +283,11 @@ class Transport {
     this.socket.write(encode({ cmd: 'disconnect', reasonCode: 0, properties }))
     setTimeout(() => this.socket.destroy(), this.state === 'dialling' ? 0 : GOODBYE_TIMEOUT)
   }
+}
+
+/** @param {Packet} packet */
+function isOrdered (packet) {
+  return Number(userProperty(packet, 'foxmq-index')) > 0 && !userProperty(packet, 'foxmq-unordered')
 }
 
 /** @param {import('./settings').Server} server */

@@ -19,7 +19,7 @@ class Watch extends Stream {
     super(feeds, filter)
     /** @type {Values} */
     this.values = new Map()
-    this.synced = false
+    this.complete = false
     this.begun = false
 
     /** @type {Values} the sum of the changes that the reader has taken */
@@ -30,13 +30,18 @@ class Watch extends Stream {
     this.expiries = new Map()
   }
 
+  get synced () {
+    const { connection } = this.link
+    return this.complete && connection !== undefined && connection.vitals.alive && !connection.stalled
+  }
+
   /** @param {Message[]} messages */
   begin (messages) {
     const present = messages.reduce(apply, new Map())
     for (const change of differences(this.values, present)) this.record(change)
     this.record({ type: 'synced' })
 
-    this.synced = true
+    this.complete = true
     this.begun = true
     this.opened.resolve()
   }
@@ -51,7 +56,7 @@ class Watch extends Stream {
   }
 
   interrupt () {
-    this.synced = false
+    this.complete = false
   }
 
   /** @param {Change} change */
@@ -83,7 +88,7 @@ class Watch extends Stream {
     if (this.behind && !this.ended) {
       this.behind = false
       for (const change of differences(this.taken, this.values)) this.push(change)
-      if (this.synced) this.push({ type: 'synced' })
+      if (this.complete) this.push({ type: 'synced' })
     }
 
     const change = super.take()
@@ -92,7 +97,7 @@ class Watch extends Stream {
   }
 
   end () {
-    this.synced = false
+    this.complete = false
     for (const cancel of this.expiries.values()) cancel()
     super.end()
   }

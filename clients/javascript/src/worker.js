@@ -12,7 +12,7 @@ const { Deferred, ignore, onAbort } = require('./waiting')
 /**
  * @typedef {import('./errors').FoxMQError} FoxMQError
  * @typedef {import('./connection').Connection} Connection
- * @typedef {{ key: string, packet: import('mqtt-packet').Packet, connection: Connection }} Delivery
+ * @typedef {{ key: string, packet: import('mqtt-packet').Packet, connection: Connection, returned: AbortController }} Delivery
  */
 
 const MAX_CONCURRENCY = 1024
@@ -84,10 +84,16 @@ class Worker {
     this.advance()
   }
 
-  /** Unacknowledged jobs return to the queue. Those at QoS 0 do not, so they are still run. */
-  down () {
+  /**
+   * Unacknowledged jobs return to the queue. Those at QoS 0 do not, so they are still run.
+   * @param {FoxMQError} error
+   */
+  down (error) {
     this.subscribed = false
     this.waiting = new Fifo([...this.waiting.items].filter(({ packet }) => packet.qos === 0))
+    for (const { packet, returned } of this.running.values()) {
+      if (packet.qos > 0) returned.abort(error)
+    }
   }
 
   /** @param {import('mqtt-packet').Packet} packet */
@@ -97,7 +103,7 @@ class Worker {
 
     // A job keeps its position when it comes again. The time tells it from another after a restore.
     const key = ['foxmq-index', 'foxmq-number', 'foxmq-time'].map((name) => userProperty(packet, name)).join()
-    const delivery = { key, packet, connection }
+    const delivery = { key, packet, connection, returned: new AbortController() }
     const isJob = subscriptionIds(packet).length > 0
 
     if (!isJob || this.finished.items.has(key)) connection.acknowledge(packet, 0)
@@ -118,8 +124,8 @@ class Worker {
   }
 
   /** @param {Delivery} delivery */
-  mayStart ({ packet, connection }) {
-    return packet.qos === 0 || (!this.stopping && connection.vitals.alive)
+  mayStart (delivery) {
+    return delivery.packet.qos === 0 || (!this.stopping && isOurs(delivery))
   }
 
   /** The Receive Maximum does not limit jobs at QoS 0, so the worker leaves the queue while too many wait. */
@@ -146,7 +152,10 @@ class Worker {
 
     // Let the caller of work get its worker, and the connection its other packets, before a handler blocks.
     await new Promise((resolve) => setImmediate(resolve))
-    const succeeded = await this.callHandler(delivery.packet)
+
+    // While another handler has blocked, the job may have returned to the queue.
+    const latest = this.running.get(key) ?? delivery
+    const succeeded = isOurs(latest) && await this.callHandler(latest)
 
     const { connection, packet } = this.running.get(key) ?? delivery
     connection.acknowledge(packet, succeeded ? 0 : FAILURE)
@@ -159,11 +168,11 @@ class Worker {
 
   /**
    * Resolves to whether the handler has succeeded.
-   * @param {import('mqtt-packet').Packet} packet
+   * @param {Delivery} delivery
    */
-  async callHandler (packet) {
+  async callHandler ({ packet, returned }) {
     const attempt = Number(userProperty(packet, 'foxmq-attempt') ?? 1)
-    const job = Object.assign(new Message(packet), { attempt, signal: this.controller.signal })
+    const job = Object.assign(new Message(packet), { attempt, signal: this.controller.signal, returned: returned.signal })
     const { handler } = this
     const context = { running: true }
 
@@ -219,6 +228,11 @@ class Worker {
     if (error.code === 'closed') this.ended.resolve()
     else this.ended.reject(wrap(error.code, `the worker of "${this.queue}" has ended`, error))
   }
+}
+
+/** @param {Delivery} delivery */
+function isOurs ({ packet, connection }) {
+  return packet.qos === 0 || connection.vitals.alive
 }
 
 /**

@@ -13,13 +13,11 @@ const MAX_CONDITIONS = 16
 const MAX_BACKOFF = 500
 
 class Writer {
-  /**
-   * @param {Parts} parts
-   * @param {string[]} fence the conditions of all writes
-   */
-  constructor (parts, fence) {
+  /** @param {Parts} parts */
+  constructor (parts) {
     this.parts = parts
-    this.fence = fence
+    /** @type {import('./publisher').Fence | undefined} */
+    this.fence = undefined
   }
 
   /**
@@ -29,7 +27,7 @@ class Writer {
    */
   async publish (topic, payload, options = {}) {
     check.options(options, ['retain', 'qos', ...MESSAGE_OPTIONS])
-    const message = single(topic, payload, options, this.fence)
+    const message = single(topic, payload, options, Boolean(this.fence))
     return this.parts.link.call(`publish to "${topic}"`, options, (call) => this.send(call, message))
   }
 
@@ -57,7 +55,7 @@ class Writer {
   async transact (topics, change, options = {}) {
     if (!Array.isArray(topics)) throw new TypeError('the topics of a transaction must be an array')
     const distinct = [...new Set(topics)].map((topic) => check.topic(topic))
-    check.number(distinct.length, 'the count of topics', 0, MAX_CONDITIONS - this.fence.length)
+    check.number(distinct.length, 'the count of topics', 0, this.fence ? MAX_CONDITIONS - 1 : MAX_CONDITIONS)
     check.callable(change, 'the transaction')
     check.options(options)
 
@@ -88,7 +86,7 @@ class Writer {
     if (Object.keys(writes).length === 0) return writes
 
     try {
-      await this.send(call, atomic(writes, [...this.fence, ...conditions]))
+      await this.send(call, atomic(writes, conditions))
       return writes
     } catch (error) {
       if (hasCode(error, 'conflict')) return undefined
@@ -98,10 +96,10 @@ class Writer {
 
   /**
    * @param {Call} call
-   * @param {import('./publisher').Outgoing} message
+   * @param {import('./outgoing').Outgoing} message
    */
   send (call, message) {
-    return this.parts.publisher.send(call, message)
+    return this.parts.publisher.send(call, message, this.fence)
   }
 }
 

@@ -1,6 +1,6 @@
 const assert = require('node:assert/strict')
 const { it } = require('node:test')
-const { node, until } = require('./kit')
+const { node, range, texts, until } = require('./kit')
 
 /** Resolves when the client waits in line. */
 function getInLine (client, name) {
@@ -30,20 +30,59 @@ it('signals the loss of a claim, and resumes it ahead of the line', async (t) =>
   assert.ok(terms[0].token < terms[1].token && terms[1].token < (await rival.granted).token)
 })
 
-it('fences a write that was under way when the claim ended', async (t) => {
+it('resumes a handle, whose writes take effect once and in order', async (t) => {
   const { proxy, client } = await node.connectByProxy(t)
-  const claim = await client.claim('fenced')
-  const rival = await getInLine(await node.connect(t), 'fenced')
+  const other = await node.connect(t)
+  const claim = await client.claim('handle')
+  const { token } = claim
+  const seen = await other.subscribe('handle')
+  const rival = await getInLine(other, 'handle')
 
-  const write = claim.publish('fenced', 'stale', { retain: true })
-  proxy.cut()
+  proxy.loseAnswer()
+  const writes = range(100).map((text) => (text % 3 ? claim : client).publish('handle', text))
+  writes.push(claim.transact([], () => ({ handle: 'end' })))
+  await until(() => !claim.held)
   proxy.heal()
-  await assert.rejects(write, { code: 'claim-lost' })
-  assert.equal(await client.get('fenced'), undefined)
 
+  await Promise.all(writes)
+  assert.deepEqual(await texts(seen, 101), [...range(100), 'end'])
+  assert.ok(claim.held && claim.token > token && !claim.signal.aborted)
   await claim.release()
-  await until(async () => await client.get('$foxmq/holder/fenced')) // gives up long before the lease ends
   await rival.granted
+})
+
+for (const rivalry of ['holds', 'has held']) {
+  it(`loses a claim that another client ${rivalry}, and fences its writes`, async (t) => {
+    const { proxy, client } = await node.connectByProxy(t)
+    const claim = await client.claim(rivalry)
+    const write = () => assert.rejects(claim.publish('fenced', 'stale', { retain: true }), { code: 'claim-lost' })
+
+    const underWay = write()
+    proxy.cut()
+    proxy.hangUp()
+    const rival = await (await node.connect(t)).claim(rivalry)
+    if (rivalry === 'has held') await rival.release()
+    proxy.heal()
+
+    await Promise.all([underWay, write(), claim.lost])
+    await rival.release()
+    assert.equal(await client.get('fenced'), undefined)
+    assert.equal(await client.get(`$foxmq/holder/${rivalry}`), undefined)
+  })
+}
+
+it('loses a claim before its lease ends if no node answers, and passes it on later', async (t) => {
+  const { proxy, client } = await node.connectByProxy(t)
+  const claim = await client.claim('alone')
+  await getInLine(await node.connect(t, { clientId: 'heir' }), 'alone')
+
+  t.mock.getter(claim.connection.vitals, 'silence', () => 122000) // the lease is 123 s
+  proxy.cut()
+  await until(() => claim.signal.aborted)
+  await assert.rejects(claim.publish('alone', 'x'), { code: 'claim-lost' })
+
+  proxy.heal()
+  await until(async () => (await client.get('$foxmq/holder/alone'))?.json().holder === 'heir')
 })
 
 it('leaves the line at a timeout, and lets its own callers take turns', async (t) => {
@@ -51,9 +90,9 @@ it('leaves the line at a timeout, and lets its own callers take turns', async (t
   const first = await client.claim('turns')
   await assert.rejects(quitter.claim('turns', { timeout: 50 }), { code: 'timeout' })
 
-  const second = client.claim('turns', { timeout: 60000 })
+  const second = await getInLine(client, 'turns')
   await first.release()
-  assert.ok((await second).token > first.token)
+  assert.ok((await second.granted).token > first.token)
 })
 
 it('releases a claim whose function fails or is aborted', async (t) => {

@@ -144,6 +144,11 @@ class Proxy {
     for (const client of this.clients.splice(0)) client.unpipe().destroy()
   }
 
+  /** Lets the node notice a cut, which passes claims on. */
+  hangUp () {
+    for (const upstream of this.upstreams.splice(0)) upstream.destroy()
+  }
+
   heal () {
     this.down = false
     this.passes = () => true
@@ -164,7 +169,7 @@ class Proxy {
   close () {
     this.cut()
     this.server.close()
-    for (const upstream of this.upstreams) upstream.destroy()
+    this.hangUp()
   }
 }
 

@@ -58,6 +58,20 @@ it('says after a reconnect what went away or may be missing, and repeats nothing
   assert.deepEqual(gaps, ['gap'])
 })
 
+it('is not synced while its probe is overdue, unless ordered messages arrive', async (t) => {
+  const { proxy, client } = await node.connectByProxy(t, { keepAlive: 5000 })
+  const other = await node.connect(t)
+  const watch = await client.watch('overdue')
+  proxy.passes = ({ cmd }) => cmd !== 'unsuback'
+  await until(() => !watch.synced)
+
+  await until(async () => {
+    if (!client.server) proxy.heal() // an overloaded machine has cost the connection
+    await other.publish('overdue', 'x')
+    return watch.synced
+  })
+})
+
 it('drops an expired value from a watch', async (t) => {
   const client = await node.connect(t)
   const watch = await client.watch('expiring')

@@ -63,14 +63,18 @@ for (const ends of ['offline', 'online']) {
     const { proxy, client } = await node.connectByProxy(t)
     const gate = new Deferred()
     const started = []
+    let returned
     await client.work(ends, (job) => {
       started.push(job.text)
+      returned = job.returned
       return gate.promise
     }, { filter: ends })
     for (const text of ['long', 'next']) await client.publish(ends, text)
     await until(() => started.length === 1)
 
+    assert.equal(returned.aborted, false)
     proxy.cut()
+    await until(() => returned.aborted)
     if (ends === 'offline') gate.resolve()
     proxy.heal()
     proxy.passes = ({ topic }) => {
@@ -81,6 +85,23 @@ for (const ends of ['offline', 'online']) {
     assert.deepEqual(started, ['long', 'next'])
   })
 }
+
+it('does not start a job that has returned while another handler blocked', async (t) => {
+  const client = await node.connect(t)
+  await (await client.work('stale', () => {}, { filter: 'stale' })).stop()
+  for (const text of range(2)) await client.publish('stale', text)
+
+  const connected = []
+  const worker = await client.work('stale', () => {
+    const { vitals } = worker.link.connection
+    if (connected.push(vitals.alive) > 1) return
+    node.command('disconnect', 'stale', `--admin-addr=${node.admin}`)
+    while (vitals.alive) block(10)
+  }, { concurrency: 2, clientId: 'stale' })
+
+  await until(() => connected.length === 2)
+  assert.deepEqual(connected, [true, true])
+})
 
 it('can be closed by a handler, whose job still counts', async (t) => {
   const [client, other] = [await node.connect(t), await node.connect(t)]

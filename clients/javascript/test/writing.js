@@ -1,5 +1,6 @@
 const assert = require('node:assert/strict')
 const { it } = require('node:test')
+const { OnceIds } = require('../src/once')
 const { node, range, texts, until } = require('./kit')
 
 it('publishes once and in order when answers are lost', async (t) => {
@@ -48,6 +49,64 @@ it('sends nothing again once the cluster may have forgotten its ID', async (t) =
   await assert.rejects(client.first('forgotten', 'x'), { code: 'unknown' })
 })
 
+it('does without IDs, and keeps the order, if the cluster has no room for them', async (t) => {
+  const client = await node.connect(t)
+  const seen = await client.subscribe('no-room')
+  await client.publish('no-room', 'begin')
+  node.command('quota', 'set', 'agent', '--once-ids=1', `--admin-addr=${node.admin}`)
+  t.after(() => node.command('quota', 'remove', 'agent', `--admin-addr=${node.admin}`))
+
+  await assert.rejects(client.publish('no-room', 'x', { once: 'my own' }), { code: 'refused', reasonCode: 0x97 })
+  const results = await Promise.all(range(200).map((text) => client.publish('no-room', text)))
+  assert.ok(results.every(({ version }) => version))
+  await client.transact(['no-room'], () => ({ 'no-room': 'end' }))
+  assert.deepEqual(await texts(seen, 202), ['begin', ...range(200), 'end'])
+})
+
+it('keeps IDs for conditional messages when it publishes fast', (t) => {
+  let now = 0
+  performance.now = () => now // a mock would record each call
+  t.after(() => delete performance.now)
+  const ids = new OnceIds()
+  const message = { qos: 1, userProperties: {} }
+  const granted = (count) => range(count).filter(() => ids.draw(message)).length
+
+  assert.equal(granted(100001), 100000)
+  assert.ok(ids.draw({ ...message, conditional: true }))
+  now += 1000
+  assert.equal(granted(5001), 5000)
+})
+
+it('bounds the pending messages', async (t) => {
+  const { proxy, client } = await node.connectByProxy(t)
+  proxy.cut()
+  await until(() => !client.server)
+
+  const payload = Buffer.alloc(1 << 20)
+  const results = await Promise.allSettled(range(256).map(() => client.publish('pending', payload, { timeout: 0 })))
+  assert.deepEqual(results.slice(-2).map(({ reason }) => reason.code), ['timeout', 'overflow'])
+  proxy.heal()
+  await client.publish('pending', payload)
+})
+
+it('takes names that objects or the cluster have too', async (t) => {
+  const client = await node.connect(t)
+  for (const name of ['__proto__', 'constructor', 'foxmq-number']) {
+    await client.transact([name], (old) => ({ [name]: `${old[name]}` }))
+    assert.equal((await client.get(name)).text, 'undefined')
+
+    const { version } = await client.publish(name, 'x', { retain: true, properties: { [name]: '7' } })
+    assert.equal((await client.get(name)).version, version)
+  }
+})
+
+it('calls a release without an answer unknown', async (t) => {
+  const { proxy, client } = await node.connectByProxy(t)
+  const handles = [await client.own('unanswered', 'x'), await client.claim('unanswered')]
+  proxy.passes = () => false
+  for (const handle of handles) await assert.rejects(handle.release({ timeout: 1 }), { code: 'unknown' })
+})
+
 it('fails only the call that has a bad argument', async (t) => {
   const client = await node.connect(t)
   const claim = await client.claim('unharmed')
@@ -61,7 +120,7 @@ it('fails only the call that has a bad argument', async (t) => {
   await assert.rejects(client.transact(['a'], () => new Map([['a', 'x']])), TypeError)
   await assert.rejects(client.transact(range(17), () => {}), RangeError)
 
-  for (const topic of ['secret/a', '$SYS/a', '$foxmq/snapshot', 'a/'.repeat(20)]) {
+  for (const topic of ['secret/a', '$SYS/a', '$to/nobody', '$foxmq/snapshot', 'a/'.repeat(20)]) {
     await assert.rejects(client.publish(topic, 'x'), { code: 'refused' })
   }
   await assert.rejects(client.publish('a', Buffer.alloc(3 << 20)), { code: 'refused', message: /max-packet-size/ })

@@ -1,0 +1,36 @@
+// Draws the IDs that make a second attempt harmless. The cluster has room for about 17,000 a second.
+const { randomUUID } = require('node:crypto')
+
+// Messages without a condition take at most a third of that room, which leaves some for bids and transactions.
+const PER_SECOND = 5000
+const BURST = 100000
+const PAUSE_SECONDS = 10
+
+class OnceIds {
+  constructor () {
+    this.spare = BURST
+    this.countedAt = performance.now()
+  }
+
+  /** @param {import('./outgoing').Outgoing} message */
+  draw ({ qos, idempotent, conditional, userProperties }) {
+    if (qos === 0 || idempotent || userProperties['foxmq-once']) return undefined
+    if (conditional) return randomUUID()
+
+    const now = performance.now()
+    this.spare = Math.min(BURST, this.spare + PER_SECOND * (now - this.countedAt) / 1000)
+    this.countedAt = now
+    if (this.spare < 1) return undefined
+
+    this.spare--
+    return randomUUID()
+  }
+
+  /** The cluster is out of room, so messages without a condition do without an ID for a while. */
+  pause () {
+    this.spare = -PER_SECOND * PAUSE_SECONDS
+    this.countedAt = performance.now()
+  }
+}
+
+module.exports = { OnceIds }
