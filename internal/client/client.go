@@ -66,6 +66,8 @@ type Options struct {
 	// OnMessage is called for each message that arrives, but not for a duplicate at QoS 2. The
 	// packet and its payload are valid until it returns.
 	OnMessage func(*mqtt.Publish)
+	// OnPacket is called on the reading goroutine whenever a packet after CONNACK is complete. It may be nil.
+	OnPacket func()
 	// OnWarning is called if a FoxMQ node grants a subscription, and says that it has no effect.
 	OnWarning func(reason string)
 	// OnClose is called with the reason when the connection ends, unless Close or Disconnect has

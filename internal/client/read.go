@@ -21,6 +21,9 @@ func (c *Client) read(r *bufio.Reader) error {
 			return err
 		}
 		c.liveness.packets.Add(1)
+		if c.options.OnPacket != nil {
+			c.options.OnPacket()
+		}
 		if !c.liveness.traffic.Load() && p.Type() != mqtt.TypePingresp {
 			c.liveness.traffic.Store(true)
 		}

@@ -33,6 +33,8 @@ type conn struct {
 
 	roundBytes int // see conn.roundRoom; only Send uses it
 
+	incoming, outgoing transfer
+
 	// A reply to the birth must find the subscriptions, and the birth precedes the backlog.
 	subscribed pace.Signal   // the broker has answered for each filter, now or earlier in the session
 	announced  chan struct{} // closed when the birth has been sent; nil if there is none
@@ -52,7 +54,8 @@ func (c *conn) open(ctx context.Context, lease connector.Lease, o client.Options
 	life, stop := context.WithCancel(context.Background())
 	c.stop = stop
 	o.OnMessage = func(p *mqtt.Publish) { c.arrive(life, p) }
-	if err := c.connect(ctx, lease.Guard(c.wire), o); err != nil {
+	o.OnPacket = c.incoming.finish
+	if err := c.connect(ctx, measuredConn{lease.Guard(c.wire), &c.incoming}, o); err != nil {
 		stop()
 		c.wire.Close()
 		return err
@@ -76,15 +79,20 @@ func (c *conn) open(ctx context.Context, lease connector.Lease, o client.Options
 	if len(c.settings.URLs) > 1 && c.mayBeFoxMQ() {
 		c.background.Go(func() { c.watchQuorum(life) })
 	}
+	if c.settings.stretch > 0 {
+		c.background.Go(func() { c.watchStretch(life) })
+	}
 	return nil
 }
 
 func (c *conn) Committed() connector.RecordID { return connector.RecordID{} }
 
 func (c *conn) Close() {
+	stretch := c.nextStretch()
 	c.stop()
 	c.leave()
 	c.background.Wait()
+	c.storeStretch(stretch)
 }
 
 // ping waits for a PINGRESP, which shows that the broker has read everything sent before.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
@@ -90,16 +91,24 @@ func (d *dialer) attempt(ctx context.Context, lease connector.Lease, index int, 
 	if err != nil {
 		return nil, err
 	}
+	return d.logIn(ctx, lease, wire, index, bit)
+}
+
+// logIn makes an MQTT connection of a new network connection to the server with an index.
+func (d *dialer) logIn(
+	ctx context.Context, lease connector.Lease, wire net.Conn, index int, bit bool,
+) (connector.Conn, error) {
+	settings := d.settings.stretched(loadSession(d.bridge.Note).Stretch)
 
 	// The system repeats unacknowledged data for minutes, even after Close. When the network is back,
 	// the broker would get old messages, or a CONNECT that ends a newer connection.
 	socket.DiscardOnClose(wire, true)
 	if d.bridge.MaxAge > 0 {
-		socket.LimitRetransmission(wire, max(d.bridge.MaxAge, minSilence))
+		socket.LimitRetransmission(wire, max(d.bridge.MaxAge, settings.longestSilence()))
 	}
 
 	c := &conn{
-		settings:   d.settings,
+		settings:   settings,
 		bridge:     d.bridge,
 		wire:       wire,
 		queue:      connector.NewQueue[delivery](),
@@ -108,14 +117,13 @@ func (d *dialer) attempt(ctx context.Context, lease connector.Lease, index int, 
 	if len(d.servers) > 1 {
 		c.server = uint8(index + 1)
 	}
-	if err := c.open(ctx, lease, d.options(bit)); err != nil {
+	if err := c.open(ctx, lease, d.options(settings, bit)); err != nil {
 		return nil, d.withWillAdvice(err)
 	}
 	return c, nil
 }
 
-func (d *dialer) options(bit bool) client.Options {
-	s := d.settings
+func (d *dialer) options(s *Settings, bit bool) client.Options {
 	o := client.Options{
 		Version:        versions[s.Version],
 		ClientID:       cmp.Or(s.ClientID, d.bridge.ID()),

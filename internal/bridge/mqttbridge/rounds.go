@@ -16,7 +16,7 @@ const (
 )
 
 // longestRound returns the time within which a round must be answered.
-func (s *Settings) longestRound() time.Duration { return min(s.keepAlive(), s.AnswerTimeout()) }
+func (s *Settings) longestRound() time.Duration { return s.stretched(0).longestMessage() }
 
 // roundRoom returns how many bytes a round may have beyond the first Settings.Window records of each key.
 func (c *conn) roundRoom() int {
@@ -54,9 +54,11 @@ func (c *conn) planRound(records []connector.Record, groups [][]int) (counts []i
 				unanswered++
 			}
 			if beyondWindow {
-				room -= len(records[i].Target) + len(records[i].Properties) + len(records[i].Payload)
+				room -= sizeOf(&records[i])
 			}
 		}
 	}
 	return counts, room <= 0
 }
+
+func sizeOf(r *connector.Record) int { return len(r.Target) + len(r.Properties) + len(r.Payload) }

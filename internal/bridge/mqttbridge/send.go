@@ -36,12 +36,14 @@ func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector
 		slices.Sort(round)
 
 		sent := time.Now()
+		c.outgoing.add(c.largestLasting(records, round))
 		if err := c.publish(ctx, records, round, outcomes); err != nil {
 			if refusal := c.refusalOf(err, fatal); refusal != nil && len(round) == 1 && failed(round[0]) {
 				outcomes[round[0]] = refusal // the bridge halves its batch until the offending record is sent alone
 			}
 			return outcomes, err
 		}
+		c.outgoing.finish()
 		c.adaptRound(time.Since(sent), full)
 
 		rest := groups[:0]

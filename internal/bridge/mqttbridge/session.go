@@ -40,6 +40,8 @@ type session struct {
 	Doublings int `json:"doublings,omitempty"`
 	// Server is the last connection's entry in urls, counted from 1; 0 unless there are several.
 	Server uint8 `json:"server,omitempty"`
+	// Stretch is how long a message may take on the next connection, or 0; see stretch.go.
+	Stretch time.Duration `json:"stretch,omitempty"`
 }
 
 func loadSession(note connector.Note) (s session) {
@@ -75,7 +77,7 @@ func (c *conn) connect(ctx context.Context, socket net.Conn, o client.Options) (
 	}
 
 	if !c.client.Connack().SessionPresent {
-		c.session = session{Failed: c.session.Failed, Doublings: c.session.Doublings}
+		c.session = session{Failed: c.session.Failed, Doublings: c.session.Doublings, Stretch: c.session.Stretch}
 	}
 	if len(c.untriedFilters()) == 0 {
 		c.subscribed.Raise()

@@ -34,6 +34,8 @@ type Settings struct {
 
 	Will  *Notice `toml:"will"`
 	Birth *Notice `toml:"birth"`
+
+	stretch time.Duration // see stretch.go; 0 except in a connection's copy
 }
 
 // MaxURLs is the most servers that a bridge can have.
@@ -133,7 +135,21 @@ func (s *Settings) v5() bool { return versions[s.Version] == mqtt.V5 }
 
 func (s *Settings) bridgeBit() bool { return !s.v5() && (s.BridgeBit == nil || *s.BridgeBit) }
 
-func (s *Settings) keepAlive() time.Duration { return s.KeepAlive.Or(30 * time.Second) }
+func (s *Settings) keepAlive() time.Duration { return max(s.KeepAlive.Or(30*time.Second), s.stretch) }
+
+// exchangeTimeout returns how long an answer may take once the bridge is connected.
+func (s *Settings) exchangeTimeout() time.Duration {
+	return s.Timeout.Or(max(s.AnswerTimeout(), s.stretch))
+}
+
+// longestMessage returns the time within which a message must cross the link.
+func (s *Settings) longestMessage() time.Duration { return min(s.keepAlive(), s.exchangeTimeout()) }
+
+// longestSilence returns for how long TCP may go without acknowledgements, however short max-age is.
+// The first stretch leaves it alone, since a link that was cut during a large message causes one too.
+func (s *Settings) longestSilence() time.Duration {
+	return minSilence * max(1, s.stretch/s.longestRound()/stretchFactor)
+}
 
 // window returns how many messages with one Record.Key may be unacknowledged. The default is 1 in
 // MQTT 5, where a broker may reject a message temporarily and accept the next one, so that the
@@ -147,7 +163,7 @@ func (s *Settings) window() int {
 
 // patience returns how long one of several servers may make no progress.
 func (s *Settings) patience() time.Duration {
-	return s.Timeout.Or(min(max(s.keepAlive(), 5*time.Second), s.AnswerTimeout()))
+	return s.Timeout.Or(min(max(s.keepAlive(), 5*time.Second), s.exchangeTimeout()))
 }
 
 // connectTimeout returns how long a server has to admit the bridge.
@@ -160,5 +176,5 @@ func (s *Settings) connectTimeout() time.Duration {
 
 // withTimeout returns the context for one exchange with the broker.
 func (s *Settings) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(ctx, s.AnswerTimeout(), errTimeout)
+	return context.WithTimeoutCause(ctx, s.exchangeTimeout(), errTimeout)
 }
