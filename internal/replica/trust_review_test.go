@@ -60,6 +60,24 @@ func TestNewRulesEndWhatTheyForbid(t *testing.T) {
 	}
 }
 
+// A site is reloaded after each command.
+func TestASessionRemembersALostGroupUntilItsNextConnect(t *testing.T) {
+	s := newSite(t)
+	s.allow(onRobot1, connectAs(1, "robot-1", "robot-1"), subscription(1, "$share/h/t"), &replica.End{Connection: 1})
+	s.enact()
+	s.finishReview()
+
+	for n, want := range []bool{true, false} {
+		effects := s.allow(onRobot1, connectAs(uint64(2+n), "robot-1", "robot-1")).Effects
+		told := slices.ContainsFunc(effects, func(e replica.Effect) bool {
+			return e.Kind == replica.Connected && e.Session.LostShare
+		})
+		if told != want {
+			t.Errorf("return %d: told is %v, want %v", n+1, told, want)
+		}
+	}
+}
+
 func TestNothingForbiddenIsPublishedBeforeItsReview(t *testing.T) {
 	s := newSite(t)
 	s.configure((*replica.Machine).ReviewSlowly)
