@@ -68,7 +68,10 @@ func Acquire(
 		properties:     properties,
 	}
 	who.config.Options.Agreement = true
-	who.config.Servers = nil // a cutOffWatch could close a holder's socket while it works
+	if who.severalServers {
+		who.config.unwatchedServers = len(config.Servers())
+		who.config.Servers = nil // a cutOffWatch could close a holder's socket while it works
+	}
 
 	err = who.config.attempt(ctx, func() (reached bool, err error) {
 		c = &Claim{claimant: who}

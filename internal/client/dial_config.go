@@ -57,6 +57,8 @@ type DialConfig struct {
 	// OnConnect, if not nil, is called for each connection that a server has accepted.
 	OnConnect func()
 	Log       *slog.Logger // nil logs nothing
+
+	unwatchedServers int // how many servers a claim has, which sets Servers to nil
 }
 
 // Link is the name by which the API tests of release 0.4.0 know DialConfig.
@@ -145,7 +147,7 @@ func (d *DialConfig) run(ctx context.Context, o *Options, begin func(context.Con
 // backoff returns the pauses between attempts. The servers share the longest pause, or a long list
 // would keep the client from the one that works for longer than a claim's lease.
 func (d *DialConfig) backoff() pace.Backoff {
-	servers := 1
+	servers := max(1, d.unwatchedServers)
 	if d.Servers != nil {
 		servers = len(d.Servers())
 	}

@@ -14,6 +14,7 @@ func TestEachServerIsTriedAsOftenAsASingleOne(t *testing.T) {
 	for name, connect := range map[string]func(context.Context, DialConfig){
 		"run":   func(ctx context.Context, d DialConfig) { _ = d.run(ctx, &Options{}, nil) },
 		"Fetch": func(ctx context.Context, d DialConfig) { _, _ = Fetch(ctx, d, "a") },
+		"claim": func(ctx context.Context, d DialConfig) { _, _ = Acquire(ctx, d, "a", nil, nil) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), rounds*5*time.Second)
