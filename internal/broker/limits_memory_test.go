@@ -41,17 +41,28 @@ func TestShortNodeBoundsTheWillsOfResumedSessions(t *testing.T) {
 	})
 }
 
-func TestShortNodeAcceptsALargeWillOfAClientThatMakesRoom(t *testing.T) {
+func TestShortNodeKeepsRoomForTheLargeWillOfAClientThatMakesRoom(t *testing.T) {
+	const devices = 400
 	will := func(c *mqtt.Connect) { c.Will = &mqtt.Will{Topic: "w", Payload: make([]byte, 5000)} }
-	for waiting, want := range map[int]string{1: "CONNACK 97", 100: present} {
-		play(t, generous, func(k *kit) {
-			k.stream.rise(t)
-			k.leaveBacklog(waiting, 1)
-			k.broker.SetPressure(nodememory.Short)
+	play(t, generous, func(k *kit) {
+		k.stream.rise(t)
+		k.leaveBacklog(100, 1)
+		for i := range devices {
+			k.begin(fmt.Sprint(i), mqtt.V5).hangUp()
+		}
+		time.Sleep(time.Second)
+		k.broker.SetPressure(nodememory.Short)
+		resumes := func(id string) bool { return slices.Contains(k.come(id, mqtt.V5, will).take(), present) }
 
-			if got := k.come("client", mqtt.V5, will).take(); !slices.Contains(got, want) {
-				t.Errorf("with %d waiting messages, the client got %q", waiting, got)
-			}
-		})
-	}
+		idle := 0
+		for idle < devices && resumes(fmt.Sprint(idle)) {
+			idle++
+		}
+		if idle < devices/2 || idle == devices {
+			t.Errorf("%d of %d idle devices are accepted", idle, devices)
+		}
+		if !resumes("client") {
+			t.Error("the client with a backlog is refused")
+		}
+	})
 }

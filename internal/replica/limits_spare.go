@@ -31,9 +31,8 @@ const (
 	// resumedWill is the size up to which the will of a resumed session is exempt.
 	resumedWill = 2 << 10
 
-	// consumersWill is the same if the session's messages free more than the will takes. It is enough
-	// for the longest payload.
-	consumersWill = resumedWill + 64<<10
+	// largeWill is the same at a lower priority. It is enough for the longest payload.
+	largeWill = resumedWill + 64<<10
 
 	// smallWill is the size up to which a will's delay does not lower a consumer's priority.
 	smallWill = 512
@@ -58,7 +57,7 @@ const (
 type priority int64
 
 const (
-	forData      priority = 6  // what stays after its client has left
+	forData      priority = 6  // what stays after its client has left, and large wills
 	forProgress  priority = 8  // the same, if a client needs it to get on with its messages
 	forSessions  priority = 10 // clients for which nothing waits
 	forSettings  priority = 12 // users, quotas, bridges and followers
@@ -122,7 +121,7 @@ func (m *Machine) exceedsSpare(a *account, pool Pool, p priority, more int64) ex
 // isExempt reports whether a pool may grow by so many counted bytes even at the bound.
 func (m *Machine) isExempt(a *account, p Pool, room share.Pool, wants int64) bool {
 	switch {
-	case m.resuming: // mayResume and makesRoom ask for the connection and the will together
+	case m.resuming: // mayConnect checks the connection and the will together
 		return true
 	case p == PoolConnections && a.Kind == OperatorHolder && a.held[p] < operatorConnections:
 		return m.fitsSpare(forOperators, wants)
@@ -139,12 +138,9 @@ func (m *Machine) isExempt(a *account, p Pool, room share.Pool, wants int64) boo
 }
 
 // ExemptsLargeWill reports whether the CONNECT of a stored session may use the spare memory even if
-// its will is unusually large. Otherwise nobody could take the messages that fill the cluster.
+// its will is unusually large.
 func (m *Machine) ExemptsLargeWill(c *Connect) bool {
-	if m.level < level.SpareMemory || c.cost() > consumersWill {
-		return false
-	}
-	return m.sessions.byClient[c.ClientID].frees(connectionMemory + c.cost())
+	return m.level >= level.SpareMemory && c.cost() <= largeWill
 }
 
 // resumePriority returns the priority of a CONNECT that resumes the session.
@@ -154,7 +150,7 @@ func (s *session) resumePriority(c *Connect) priority {
 	frees := s.frees(connectionMemory + c.cost())
 
 	switch {
-	case !consumes && willStays:
+	case !consumes && willStays, !frees && c.cost() > resumedWill:
 		return forData
 	case !consumes:
 		return forSessions

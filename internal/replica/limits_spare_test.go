@@ -177,7 +177,39 @@ func TestFleetWithLargeWillsEmptiesAFullCluster(t *testing.T) {
 		p.must(2, withWill(1+i, 10_000))
 	}
 
-	// One will is too large for any exemption, and the other's client frees nothing.
+	// One will is too large for any exemption, and the fleet has used the part for clients that free nothing.
 	p.expect(replica.Full, 2, withWill(fleet+1, 70_000))
 	p.expect(replica.Full, 2, withWill(fleet+2, 10_000))
+}
+
+func TestIdleDevicesWithLargeWillsReturnToAFullCluster(t *testing.T) {
+	const online, returning, fleet = 400, 300, 1000
+	p := newPriced(t)
+	p.sleepers(fleet, "idle")
+	p.sleepers(1, "t")
+	for range 2 {
+		firmware := replica.Message{Topic: "t", QoS: 1, Payload: make([]byte, 8<<20)}
+		p.must(0, &replica.Publish{Connection: 1, Message: firmware})
+	}
+	withWill := func(client int) *replica.Connect {
+		c := returnOf(client)
+		c.Will = &replica.Message{Topic: "w", Payload: make([]byte, 3<<10)}
+		return c
+	}
+
+	for i := range online {
+		p.must(2, withWill(1+i))
+	}
+	p.offer(tightBound)
+	for i := range returning {
+		p.must(2, withWill(1+online+i))
+	}
+
+	// They leave room for those without a will, and for the consumer.
+	for i := 1 + online + returning; i < fleet; i++ {
+		p.try(2, withWill(i))
+	}
+	p.expect(replica.Full, 2, withWill(fleet))
+	p.must(2, returnOf(fleet))
+	p.must(2, withWill(fleet+1))
 }

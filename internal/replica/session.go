@@ -181,7 +181,10 @@ func (m *Machine) mayConnect(a *account, c *Connect, node int, old *session, pre
 	if !m.roomForConnection(old, node) || !m.allows(m.exceedsSpareToChangeUser(a, c, old)) {
 		return false
 	}
-	if present && (c.cost() <= resumedWill || m.ExemptsLargeWill(c)) {
+
+	// With a large will, only a client that frees as much may pass a lowered limit on wills.
+	exempt := present && m.ExemptsLargeWill(c)
+	if present && c.cost() <= resumedWill || exempt && old.frees(connectionMemory+c.cost()) {
 		return m.mayResume(a, c, node, old)
 	}
 
@@ -193,7 +196,11 @@ func (m *Machine) mayConnect(a *account, c *Connect, node int, old *session, pre
 		return false
 	}
 
-	m.resuming = !present && m.makesRoom(c, old)
+	if present {
+		m.resuming = exempt && m.exceedsSpareToResume(a, c, old) == excess{}
+	} else {
+		m.resuming = m.makesRoom(c, old)
+	}
 	e := m.exceedsConnect(a, c, node, old, persistent)
 	m.resuming = false
 	return m.allows(e)
