@@ -53,28 +53,25 @@ func TestFollowersLackTheMembersToken(t *testing.T) {
 	}
 }
 
-func TestFollowersGetATokenIfTheOperatorsSecretHasNone(t *testing.T) {
-	const members = "the-token-of-the-members"
-	s := startAPIServer(t)
-	s.putSecret("foxmq", map[string][]byte{"address-book.toml": {1}, "key_0.pem": {1}})
-	s.putSecret("ours", map[string][]byte{"admin-token": []byte(members)})
-	must(t, s.helm(t, "install", "foxmq", chart,
-		"--set", "members=1,followers=1,prometheus.enabled=true,prometheus.secretName=ours"))
-
+// Like Argo CD, helm template cannot see the operator's Secret.
+func TestFollowersMakeATokenIfTheOperatorsSecretHasNone(t *testing.T) {
 	var followers appsv1.Deployment
-	if !s.get(t, "deployments/foxmq-followers", &followers) {
-		t.Fatal("there is no Deployment")
-	}
+	text := helm(t, "template", "foxmq", chart, "--show-only", "templates/followers.yaml",
+		"--set", "followers=1,prometheus.enabled=true,prometheus.secretName=ours")
+	decode(t, text, map[string]any{"apps/v1 Deployment foxmq-followers": &followers})
+	pod := followers.Spec.Template.Spec
 
-	var token string
-	for _, e := range followers.Spec.Template.Spec.Containers[0].Env {
-		if e.Name == "FOXMQ_ADMIN_TOKEN" {
-			from := e.ValueFrom.SecretKeyRef
-			token = string(s.secret(t, from.Name)[from.Key])
+	var file string
+	for _, e := range pod.Containers[0].Env {
+		if e.ValueFrom != nil && e.ValueFrom.SecretKeyRef != nil {
+			t.Errorf("%s comes from the Secret %s", e.Name, e.ValueFrom.SecretKeyRef.Name)
+		}
+		if e.Name == "FOXMQ_ADMIN_TOKEN_FILE" {
+			file = e.Value
 		}
 	}
-	if token == "" || token == members {
-		t.Errorf("the followers have the token %q", token)
+	if len(pod.InitContainers) != 1 || strings.Join(pod.InitContainers[0].Args, " ") != "token generate "+file {
+		t.Errorf("nothing writes the token file %q", file)
 	}
 }
 

@@ -52,7 +52,7 @@ prometheus:
   # A Secret of your own with the first two tokens, for tools such as Argo CD, which would make new ones each time they render the chart.
   # Your tokens.toml must then list prometheus-token.
   secretName: ""
-  followerTokenKey: "" # the key of the followers' admin token in that Secret; under Argo CD they otherwise share the members'
+  followerTokenKey: "" # the key of the followers' admin token in that Secret; without it, each follower makes its own
   operator: true # add a PodMonitor and the alert rules, which need the Prometheus Operator
   labels: {} # by which your Prometheus selects these two, such as {release: monitoring}
   # The PodMonitor's tlsConfig, such as {serverName: mqtt.example.org}. It turns on TLS for the admin listener, with the certificate

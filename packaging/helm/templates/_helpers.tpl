@@ -31,29 +31,14 @@
 {{ default (print .Release.Name "-files") .Values.prometheus.secretName | quote }}
 {{- end }}
 
-{{/*
-The followers' admin token if an operator's own Secret has none for them: a hash of the members', so that each rendering gives the same.
-Empty if the chart cannot see that Secret.
-*/}}
-{{- define "foxmq.derivedToken" -}}
-{{- $prometheus := .Values.prometheus }}
-{{- if and $prometheus.enabled $prometheus.secretName (not $prometheus.followerTokenKey) }}
-{{- with dig "data" "admin-token" "" (lookup "v1" "Secret" .Release.Namespace $prometheus.secretName) }}
-{{- print "foxmq_" (print "follower " . | sha256sum) }}
-{{- end }}
-{{- end }}
-{{- end }}
-
-{{/* The Secret and key with the admin token of a member, or with .follower of a follower. */}}
-{{- define "foxmq.adminToken" -}}
+{{/* That Secret's key with the admin token of a member, or with .follower of a follower. Empty if it has none for followers. */}}
+{{- define "foxmq.adminTokenKey" -}}
 {{- if not .follower -}}
-{name: {{ include "foxmq.tokens" . }}, key: admin-token}
-{{- else if include "foxmq.derivedToken" . -}}
-{name: {{ .Release.Name }}-followers, key: follower-token}
-{{- else if .Values.prometheus.secretName -}}
-{name: {{ include "foxmq.tokens" . }}, key: {{ default "admin-token" .Values.prometheus.followerTokenKey | quote }}}
-{{- else -}}
-{name: {{ include "foxmq.tokens" . }}, key: follower-token}
+admin-token
+{{- else if not .Values.prometheus.secretName -}}
+follower-token
+{{- else if .Values.prometheus.followerTokenKey -}}
+{{ quote .Values.prometheus.followerTokenKey }}
 {{- end }}
 {{- end }}
 

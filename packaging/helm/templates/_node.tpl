@@ -4,7 +4,9 @@
 {{- $workload := ternary (print $name "-followers") $name .follower | quote }}
 {{- $files := include "foxmq.files" . | fromJson }}
 {{- $tls := .Values.tls }}
-{{- $prometheus := .Values.prometheus -}}
+{{- $prometheus := .Values.prometheus }}
+{{- $tokenKey := include "foxmq.adminTokenKey" . }}
+{{- $ownToken := and $prometheus.enabled (not $tokenKey) -}}
 metadata:
   labels: {app.kubernetes.io/name: {{ $workload }}, foxmq/cluster: {{ quote $name }}}
   {{- with .Values.files.foxmq }}
@@ -19,6 +21,15 @@ spec:
       whenUnsatisfiable: ScheduleAnyway
       labelSelector:
         matchLabels: {app.kubernetes.io/name: {{ $workload }}}
+  {{- if $ownToken }}
+  initContainers: # the admin listener needs a token, and the members' would let this pod administer the cluster
+    - name: token
+      image: {{ quote .Values.image }}
+      args: [token, generate, /token/admin]
+      {{- include "foxmq.container" . | nindent 6 }}
+      volumeMounts:
+        - {name: token, mountPath: /token}
+  {{- end }}
   containers:
     - name: foxmq
       image: {{ quote .Values.image }}
@@ -51,9 +62,13 @@ spec:
         {{- end }}
         {{- if $prometheus.enabled }}
         - {name: FOXMQ_ADMIN_ADDR, value: "0.0.0.0:9883"}
+        {{- if $ownToken }}
+        - {name: FOXMQ_ADMIN_TOKEN_FILE, value: /token/admin}
+        {{- else }}
         - name: FOXMQ_ADMIN_TOKEN
           valueFrom:
-            secretKeyRef: {{ include "foxmq.adminToken" . }}
+            secretKeyRef: {name: {{ include "foxmq.tokens" . }}, key: {{ $tokenKey }}}
+        {{- end }}
         {{- if $prometheus.tlsConfig }}
         - {name: FOXMQ_ADMIN_TLS, value: "true"}
         {{- end }}
@@ -94,6 +109,9 @@ spec:
         - {name: data, mountPath: /data}
         {{- if $tls.secretName }}
         - {name: tls, mountPath: /tls, readOnly: true}
+        {{- end }}
+        {{- if $ownToken }}
+        - {name: token, mountPath: /token, readOnly: true}
         {{- end }}
   volumes:
     {{- $all := list "address-book.toml" "users.toml" "permissions.toml" "foxmq.toml" "tokens.toml" "bridges.toml" "trust.toml" }}
@@ -144,6 +162,10 @@ spec:
     {{- end }}
     {{- if .follower }}
     - name: data # a new pod joins as a new follower, and fetches the state
+      emptyDir: {}
+    {{- end }}
+    {{- if $ownToken }}
+    - name: token
       emptyDir: {}
     {{- end }}
 {{- end }}

@@ -16,13 +16,4 @@ spec:
     matchLabels: {app.kubernetes.io/name: {{ $name }}}
   template:
     {{- include "foxmq.node" (dict "Release" .Release "Values" .Values "follower" true) | nindent 4 }}
-{{- with include "foxmq.derivedToken" . }}
----
-apiVersion: v1
-kind: Secret
-metadata:
-  name: {{ $name }}
-data:
-  follower-token: {{ b64enc . }}
-{{- end }}
 {{- end }}
