@@ -1,6 +1,10 @@
 package admin
 
-import "slices"
+import (
+	"net/http"
+	"net/url"
+	"slices"
+)
 
 // NotAdministratorHeader is set in the answer to /readyz if trust.toml keeps the node from taking
 // operators' commands, so that a command can choose another one without sending a token.
@@ -25,6 +29,27 @@ var servedByAnyMember = []string{
 
 func (rt *route) needsAdministrator() bool {
 	return rt.changes() && rt.needsMember() && !slices.Contains(servedByAnyMember, rt.pattern)
+}
+
+// NeedsAdministrator reports whether only an administrator serves a request. The target is its path
+// and query. This lets a command decide before it sends anything.
+func NeedsAdministrator(method, target string) bool {
+	address, err := url.Parse(target)
+	switch {
+	case method == http.MethodGet:
+		return false
+	case err != nil:
+		return true
+	case address.Path == "/v1/sessions/remove":
+		return address.Query().Get("dry_run") != "true"
+	}
+
+	others := http.NewServeMux()
+	for _, pattern := range slices.Concat(servedByFollowers, servedByAnyMember) {
+		others.Handle(pattern, http.NotFoundHandler())
+	}
+	_, pattern := others.Handler(&http.Request{Method: method, URL: address})
+	return pattern == ""
 }
 
 // OnAdministrator reports whether the node takes operators' commands. Without rules, every member does.

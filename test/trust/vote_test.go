@@ -222,7 +222,8 @@ func (v *voters) onlyAdministratorsCommand() {
 	v.run([]int{1}, "session remove --all", 1, "not an administrator")
 	v.run([]int{1}, "backup "+filepath.Join(v.t.TempDir(), "backup"), 0)
 	v.run([]int{1}, "members withdraw", 0)
-	v.run([]int{1, 2}, "ban add client late", 1, "such as m0")
+	v.run([]int{1}, "ban add client late", 1, "such as m0")
+	v.run([]int{1, 2}, "ban add client late", 1, "no ready administrator")
 	v.nodes[0].WaitReady()
 	v.run([]int{1, 2, 0}, "ban add client late", 0)
 }

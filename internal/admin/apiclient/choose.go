@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 // headStart is how long FirstReady waits for a node before it also asks the next. Commands thus
@@ -22,9 +23,13 @@ const administratorWait = 3 * time.Second
 
 var errContradicted = errors.New("it calls itself an administrator, but most other nodes deny that; see foxmq trust")
 
+var errNoAdministrator = hint.With(errors.New("the listed nodes have no ready administrator, so nothing was changed"),
+	"foxmq trust names the administrators; start one, or name it with --admin-addr")
+
 // FirstReady returns the first of the nodes that is ready, or else one that answers. A single node
 // is returned unasked. It sends no token. Choosing before a request means that no change is ever
-// sent to two nodes. Under trust.toml it prefers a ready administrator.
+// sent to two nodes. Under trust.toml it prefers a ready administrator. If there is none, the result
+// sends no request that needs one, since a captured node could confirm a change and drop it.
 func FirstReady(parent context.Context, nodes []*Client) (*Client, error) {
 	if len(nodes) == 1 {
 		return nodes[0], nil
@@ -72,7 +77,11 @@ func FirstReady(parent context.Context, nodes []*Client) (*Client, error) {
 	if ready == nil && answering == nil {
 		return nil, errors.Join(failures...)
 	}
-	return cmp.Or(ready, answering), nil
+
+	chosen := cmp.Or(ready, answering)
+	underRules := slices.ContainsFunc(nodes, func(c *Client) bool { return c.restricted.Load() })
+	chosen.substitute.Store(underRules || errors.Is(errors.Join(failures...), errContradicted))
+	return chosen, nil
 }
 
 // isContradicted reports whether most of the other nodes say that a node's host has no administrator.

@@ -68,6 +68,7 @@ type Client struct {
 	warned   atomic.Bool  // the warning about a token in clear text was printed
 
 	restricted atomic.Bool // at the last probe, the node said that it is no administrator of trust.toml
+	substitute atomic.Bool // FirstReady has returned it for lack of a ready administrator
 }
 
 // RequestsAtATime limits how many requests a bulk command has in flight.

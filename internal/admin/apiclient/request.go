@@ -54,6 +54,10 @@ func (c *Client) change(ctx context.Context, method, path string, body any) erro
 
 // ask sends a request and returns the body of the answer. A body that is not nil is sent as JSON.
 func (c *Client) ask(ctx context.Context, method, path string, body any) ([]byte, error) {
+	if c.substitute.Load() && admin.NeedsAdministrator(method, path) {
+		return nil, errNoAdministrator
+	}
+
 	answer, err := c.askOnce(ctx, method, path, body)
 	if method != http.MethodGet && isLevelTooLow(err) && c.AwaitFirstRise(ctx) {
 		return c.askOnce(ctx, method, path, body)

@@ -116,6 +116,51 @@ func TestFirstReadySkipsAnAdministratorThatMostOthersDeny(t *testing.T) {
 	}
 }
 
+func TestChangesAreNotSentWithoutAReadyAdministrator(t *testing.T) {
+	var sent atomic.Int32
+	member := func(readiness int, headers ...string) *Client {
+		return serve(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != ReadyPath {
+				sent.Add(1)
+				return
+			}
+			for _, name := range headers {
+				w.Header().Set(name, "true")
+			}
+			w.WriteHeader(readiness)
+		})
+	}
+	down := serve(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
+	const ready, waiting = http.StatusOK, http.StatusServiceUnavailable
+
+	for name, nodes := range map[string][]*Client{
+		"a restricted member":   {down, member(ready, admin.NotAdministratorHeader)},
+		"an unverified claim":   {member(waiting), member(waiting, admin.NotAdministratorHeader)},
+		"a cluster of no rules": {down, member(waiting)},
+	} {
+		node, err := FirstReady(t.Context(), nodes)
+		kit.Must(t, err)
+
+		for request, needsAdministrator := range map[string]bool{
+			"POST /v1/bans":                          true,
+			"DELETE /v1/users/%2E%2E":                true,
+			"POST /v1/sessions/remove?dry_run=false": true,
+			"POST /v1/sessions/remove?dry_run=true":  false,
+			"GET /v1/bridges":                        false,
+			"POST /v1/trust/try":                     false,
+			"DELETE /v1/retained/a%2Fb":              false,
+		} {
+			method, path, _ := strings.Cut(request, " ")
+			err := node.change(t.Context(), method, path, nil)
+
+			withheld := sent.Swap(0) == 0
+			if want := needsAdministrator && name != "a cluster of no rules"; withheld != want || (err != nil) != want {
+				t.Errorf("%s: %s: withheld: %t, error: %v", name, request, withheld, err)
+			}
+		}
+	}
+}
+
 func TestChangeWaitsForTheLevelOfANewCluster(t *testing.T) {
 	var looks atomic.Int32
 	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
