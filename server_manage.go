@@ -282,8 +282,9 @@ func (s *Server) SetUser(ctx context.Context, u User) error {
 // RemoveUser removes a user of the cluster and closes its connections, or returns ErrNotFound.
 //
 // A certificate, a trusted network or a user source can still admit the name. The user's rules limit
-// such logins until SetUser or ForgetUser. That needs machine level 9, and room among the removed
-// users; otherwise the node logs a warning, and RemovedUsers lacks the name.
+// such logins until SetUser or ForgetUser. That needs machine level 9; below it the node logs a
+// warning, and RemovedUsers lacks the name. If there is no room among the removed users, the user
+// loses only its password, and RemoveUser returns an error.
 func (s *Server) RemoveUser(ctx context.Context, name string) error {
 	return s.change(ctx, func(ctx context.Context, i *instance) error {
 		return i.clusterUsers.Remove(ctx, name)

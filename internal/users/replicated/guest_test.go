@@ -133,26 +133,49 @@ func TestRemovingTheRulesOfEveryoneWidensNothing(t *testing.T) {
 }
 
 func TestRemovalWithoutACeilingWarns(t *testing.T) {
-	for _, at := range []uint64{level.Ceilings - 1, level.Ceilings} {
-		c := newCluster(t, false)
-		core, logged := observer.New(zap.WarnLevel)
-		c.nodes[0] = replicated.New(replicated.Config{
-			Log:   zap.New(core),
-			Level: func() uint64 { return at },
-			Put: func(ctx context.Context, p *replica.Put) (replica.Outcome, error) {
-				if p.Key == replica.CeilingSpace+"door" && at == level.Ceilings {
-					return replica.Full, nil
-				}
-				return c.put(ctx, p)
-			},
-		})
+	c := newCluster(t, false)
+	core, logged := observer.New(zap.WarnLevel)
+	c.nodes[0] = replicated.New(replicated.Config{
+		Log:   zap.New(core),
+		Level: func() uint64 { return level.Ceilings - 1 },
+		Put:   c.put,
+	})
 
-		c.add("door", "secret")
-		kit.Must(t, c.nodes[0].Remove(t.Context(), "door"))
-		if !c.nodes[1].Empty() || logged.Len() != 1 {
-			t.Errorf("level %d: entries %v, log %v", at, c.entries, logged.All())
-		}
+	c.add("door", "secret")
+	kit.Must(t, c.nodes[0].Remove(t.Context(), "door"))
+	if !c.nodes[1].Empty() || logged.Len() != 1 {
+		t.Errorf("entries %v, log %v", c.entries, logged.All())
 	}
+}
+
+func TestRemovalWithoutRoomForACeilingWidensNothing(t *testing.T) {
+	c := newCluster(t, false)
+	full := true
+	c.nodes[0] = replicated.New(replicated.Config{
+		Log:   zap.NewNop(),
+		Level: func() uint64 { return level.Ceilings },
+		Put: func(ctx context.Context, p *replica.Put) (replica.Outcome, error) {
+			if full && p.Key == replica.CeilingSpace+"door" {
+				return replica.Full, nil
+			}
+			return c.put(ctx, p)
+		},
+	})
+	c.add("door", "secret", ruleFor("door/state", true))
+	login := c.login("door", "secret")
+
+	if err := c.nodes[0].Remove(t.Context(), "door"); !errors.Is(err, replicated.ErrFull) {
+		t.Errorf("got %v", err)
+	}
+	expectTopics(t, c.guest(true), true, false, false)
+	c.refuses("door", "secret", users.ErrWrong)
+	if login.Stands() {
+		t.Error("the login by password stays")
+	}
+
+	full = false
+	kit.Must(t, c.nodes[0].Remove(t.Context(), "door"))
+	expectTopics(t, c.guest(true), true, false, false)
 }
 
 func TestAReloadOfTheFileWidensNoOpenLogin(t *testing.T) {

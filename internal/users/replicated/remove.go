@@ -1,6 +1,7 @@
 package replicated
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,8 +19,12 @@ import (
 var errWidens = fmt.Errorf("%w: removing * would allow what its rules deny; change them with `foxmq user permit`",
 	ErrInvalid)
 
+var errNoRoom = fmt.Errorf("%w among the removed ones, so the user stays, without a password; "+
+	"make room with `foxmq user forget --cluster`, and remove it again", ErrFull)
+
 // Remove removes a user. Its rules and limits remain as a ceiling for guests of that name. Below
-// level.Ceilings, or if there is no room for the ceiling, it removes the user and logs a warning.
+// level.Ceilings, it removes the user and logs a warning. If there is no room for the ceiling, it
+// removes only the password, and returns ErrFull.
 func (s *Store) Remove(ctx context.Context, name string) error {
 	name = s.storedName(s.byName, name)
 	removal := &replica.Put{Key: Space + name, If: replica.Always}
@@ -32,20 +37,29 @@ func (s *Store) Remove(ctx context.Context, name string) error {
 		return s.submit(ctx, removal)
 	}
 
-	reason := fmt.Sprintf("the machine level is below %d", level.Ceilings)
 	if s.config.Level() >= level.Ceilings {
 		if err := s.replaceByCeiling(ctx, name); !errors.Is(err, ErrFull) {
 			return err
 		}
-		reason = "the limit on removed users is reached; see `foxmq user forget`"
+		return cmp.Or(s.Change(ctx, name, removePassword), errNoRoom)
 	}
 
 	err := s.submit(ctx, removal)
 	if err == nil && s.warned.Allow("removed "+name) {
+		reason := fmt.Sprintf("the machine level is below %d", level.Ceilings)
 		s.config.Log.Warn("rules of a removed user are not kept; other logins under its name may gain rights",
 			zap.String("user", name), zap.String("reason", reason))
 	}
 	return err
+}
+
+// removePassword also ends the logins by that password. It never makes the user larger.
+func removePassword(u *User) error {
+	if u.Hash != "" {
+		u.Hash = ""
+		u.Password++
+	}
+	return nil
 }
 
 // storedName returns the key of a name in Store.byName or Store.ceilings. A faulty member can store
