@@ -17,10 +17,12 @@ import (
 // the members stand in for it. Since nodes may differ on purpose, a member judges only wills that
 // were permitted by files that it has had too.
 
-// RuleFiles are permissions.toml and the ACL files of sources. The methods must not block.
+// RuleFiles are permissions.toml and the ACL files of sources. Only Remember may block.
 type RuleFiles interface {
 	// Checksum is equal on nodes that have the same files.
 	Checksum() uint32
+	// Remember stores a checksum, and returns the others that this node has stored, also before its start.
+	Remember(checksum uint32) (former []uint32)
 	// Rules returns a client's rules in a source's file, or for "" in permissions.toml. The result
 	// is nil if there is no such source.
 	Rules(source, user, client string) *users.Rules
@@ -31,8 +33,11 @@ type RuleFiles interface {
 	Present() (nodes map[int]bool, standsIn bool)
 }
 
-// maxFormerFiles is how many earlier checksums of its files a node remembers.
-const maxFormerFiles = 1024
+// MaxFormerFiles is how many earlier checksums of its files a node remembers.
+const MaxFormerFiles = 1024
+
+// reconnectTime is how long a node that has caught up waits before it takes the others for absent.
+const reconnectTime = 10 * time.Second
 
 // followsFile reports whether the client's own rights are those of a file, and names its source.
 func (c *client) followsFile() (source string, follows bool) {
@@ -73,6 +78,14 @@ func (b *Broker) followFiles(ctx context.Context) {
 	}
 	r.review(ctx) // the files may have changed while the node was stopped
 
+	// Until the others have connected, they would all seem to be away.
+	beforeStart := r.files.Remember(b.reviews.files.Load())
+	var caughtUp <-chan struct{}
+	var reconnected <-chan time.Time
+	if len(beforeStart) > 0 && b.config.CaughtUp != nil {
+		caughtUp = b.config.CaughtUp()
+	}
+
 	for {
 		var poll <-chan time.Time
 		if len(r.former) > 0 {
@@ -84,6 +97,14 @@ func (b *Broker) followFiles(ctx context.Context) {
 			return
 		case <-b.reviews.fileChanged:
 			r.noteFiles()
+			r.noteNodes()
+			r.review(ctx)
+		case <-caughtUp:
+			caughtUp = nil
+			reconnected = time.After(reconnectTime)
+			r.review(ctx) // the first review lacked the wills after the checkpoint
+		case <-reconnected:
+			r.former = slices.Concat(beforeStart, r.former)
 			r.noteNodes()
 			r.review(ctx)
 		case <-poll:
@@ -100,7 +121,8 @@ func (r *fileReviewer) noteFiles() {
 	now := r.files.Checksum()
 	if before := r.broker.reviews.files.Swap(now); before != now {
 		r.former = append(r.former, before)
-		r.former = r.former[max(0, len(r.former)-maxFormerFiles):]
+		r.former = r.former[max(0, len(r.former)-MaxFormerFiles):]
+		r.files.Remember(now)
 	}
 }
 

@@ -14,9 +14,11 @@ import (
 type closedFiles struct {
 	checksum atomic.Uint32
 	away     atomic.Bool
+	former   []uint32
 }
 
 func (f *closedFiles) Checksum() uint32                { return f.checksum.Load() }
+func (f *closedFiles) Remember(uint32) []uint32        { return f.former }
 func (*closedFiles) Rules(_, _, _ string) *users.Rules { return &users.Rules{} }
 func (*closedFiles) Users() []string                   { return nil }
 
@@ -59,5 +61,40 @@ func TestAMemberJudgesOnlyWillsOfAbsentNodesThatHadItsFiles(t *testing.T) {
 
 		files.away.Store(true)
 		expectWills("b")
+	})
+}
+
+func TestARestartedMemberWaitsForTheOthersBeforeItJudgesTheirWills(t *testing.T) {
+	files := &closedFiles{former: []uint32{1}}
+	files.away.Store(true)
+	caughtUp := make(chan struct{})
+	close(caughtUp)
+	config := broker.Config{
+		RuleFiles:    files,
+		ClusterRules: func(string) *users.Rules { return nil },
+		CaughtUp:     func() <-chan struct{} { return caughtUp },
+	}
+
+	playAgreement(t, config, func(k *kit) {
+		keptAfter := func(wait time.Duration) (kept bool) {
+			time.Sleep(wait)
+			_ = k.stream.Do(func(m *replica.Machine) {
+				for range m.CheckedWills {
+					kept = true
+				}
+			})
+			return kept
+		}
+		k.stream.from(2, 0, &replica.Connect{
+			Connection: 1, ClientID: "a", Will: &replica.Message{Topic: "t"},
+			WillCheck: &replica.WillCheck{ByFile: true, Files: 1},
+		})
+
+		if !keptAfter(3 * time.Second) {
+			t.Error("the will is dropped before its node could connect")
+		}
+		if keptAfter(10 * time.Second) {
+			t.Error("the denied will stays")
+		}
 	})
 }

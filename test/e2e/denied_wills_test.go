@@ -59,6 +59,12 @@ func TestNewRulesDropTheWillsOfPasswordLogins(t *testing.T) {
 
 func TestANewFileDropsTheWillsOfANodeThatIsAway(t *testing.T) {
 	t.Parallel()
+	t.Run("reload", func(t *testing.T) { denyWillOfAbsentNode(t, false) })
+	t.Run("restart", func(t *testing.T) { denyWillOfAbsentNode(t, true) })
+}
+
+func denyWillOfAbsentNode(t *testing.T, restart bool) {
+	t.Parallel()
 	c := cluster.New(t, cluster.Config{Nodes: 1, Followers: 1, Flags: []string{"--node-timeout=0"}})
 	member := c.Nodes[0]
 	awaitFeature(t, c, level.DeniedWills)
@@ -66,14 +72,21 @@ func TestANewFileDropsTheWillsOfANodeThatIsAway(t *testing.T) {
 	for _, id := range []string{"vault", "door"} {
 		kit.Connect(t, c.Nodes[1].MQTT, mqtt.Connect{ClientID: id, SessionExpiry: 3600, Will: &mqtt.Will{Topic: id}})
 	}
-	watcher := kit.Connect(t, member.MQTT, mqtt.Connect{CleanStart: true})
-	watcher.Subscribe("#", 0)
 
 	c.Kill(1)
+	if restart {
+		c.Stop(0)
+	}
 	replaceFile(t, filepath.Join(c.Dir(), "permissions.toml"),
 		"[[permissions.'*'.topic]]\nfilter = 'vault'\nallowed = ['subscribe']")
+	if restart {
+		c.Restart(0)
+		member.WaitReady()
+	}
 	awaitDroppedWill(t, member, "vault")
 
+	watcher := kit.Connect(t, member.MQTT, mqtt.Connect{CleanStart: true})
+	watcher.Subscribe("#", 0)
 	c.Restart(1)
 	if p, ok := watcher.MustNext().(*mqtt.Publish); !ok || p.Topic != "door" {
 		t.Errorf("the first will is %v", p)
