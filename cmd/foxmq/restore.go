@@ -41,7 +41,7 @@ sessions.`
 func newRestore() *cobra.Command {
 	var o foxmq.Options
 	settings := bindSettings(&o)
-	var check, newCluster bool
+	var check, newCluster, oldRights bool
 	cmd := newCommand("restore FILE [CONFIG_DIR]", "Restore a backup on a stopped node")
 	cmd.Long = restoreLong
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -59,7 +59,7 @@ func newRestore() *cobra.Command {
 			if err := configure(&o, settings, args[1:]); err != nil {
 				return err
 			}
-			err = restore(cmd, &o, b, newCluster)
+			err = restore(cmd, &o, b, newCluster, oldRights)
 		}
 		if err != nil {
 			return fmt.Errorf("restore %s: %w", args[0], err)
@@ -72,6 +72,8 @@ func newRestore() *cobra.Command {
 	cmd.Flags().BoolVar(&check, "check", false, "only verify the backup, and show which cluster it comes from")
 	cmd.Flags().BoolVar(&newCluster, "new-cluster", false,
 		"restore the backup of another cluster on the nodes of this address book")
+	cmd.Flags().BoolVar(&oldRights, "allow-old-rights", false,
+		"restore even if the backup gives a member more rights than trust.toml does")
 	return cmd
 }
 
@@ -111,7 +113,7 @@ func whileReading(cmd *cobra.Command, b *backup.File, read func() error) error {
 }
 
 // restore replaces the node's stored data with a backup.
-func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster bool) error {
+func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster, oldRights bool) error {
 	id, err := loadIdentity(o, false)
 	if err != nil {
 		return err
@@ -125,6 +127,10 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster bo
 	if err != nil {
 		return err
 	}
+	if !newCluster && !oldRights {
+		b.Accept = func() error { return checkRevivedMembers(o.Dir, b) }
+	}
+
 	r, err := store.Replace(id.DataDir)
 	if err != nil {
 		return hint.On(err, store.ErrInUse, "stop the node first")

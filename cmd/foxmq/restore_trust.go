@@ -9,12 +9,14 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/cluster/identity"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/cluster/trust"
 	"github.com/foxmq/foxmq/internal/cluster/trust/trustfile"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/node/backup"
 	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/files"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 // restoreTrust writes a backup's rules into a directory that has no trust.toml, and says what the
@@ -44,16 +46,50 @@ func restoreTrust(out io.Writer, dir string, id *identity.Identity, b *backup.Fi
 	}
 }
 
+// checkRevivedMembers refuses a backup that gives a member a name or a role which the trust.toml in
+// dir does not. That member would have them until the vote, and its changes would last.
+func checkRevivedMembers(dir string, b *backup.File) error {
+	path := filepath.Join(dir, config.TrustFile)
+	if !files.Exists(path) {
+		return nil
+	}
+	file, err := trustfile.Read(path)
+	if err != nil {
+		return hint.With(err, "correct the file, or restore with --allow-old-rights")
+	}
+
+	var revived []int
+	for _, m := range b.List.Members {
+		if losesRights(trust.FingerprintOfKey(m.Key), b.Rules, file.Rules) {
+			revived = append(revived, m.Number)
+		}
+	}
+	if len(revived) == 0 {
+		return nil
+	}
+	return hint.With(fmt.Errorf("the backup gives %s more rights than %s does", membership.Name(revived), path),
+		"if a member was captured, restore with new keys and --new-cluster; otherwise add --allow-old-rights")
+}
+
+// losesRights reports whether the latest rules take a node's name or its role as an administrator.
+// Without rules, every member is an administrator.
+func losesRights(node trust.Fingerprint, stored, latest *trust.Rules) bool {
+	old, wasNamed := stored.Node(node)
+	now, named := latest.Node(node)
+	wasAdministrator := old.Administrator || !stored.Restricts()
+	return latest.Restricts() && (wasNamed && !named || wasAdministrator && !now.Administrator)
+}
+
 // warnOfRevived names the nodes that were shut out or deposed after the backup.
 func warnOfRevived(out io.Writer, stored, latest *trust.Rules) {
 	var names []string
 	for _, old := range stored.Nodes() {
-		if now, named := latest.Node(old.Fingerprint); !named || old.Administrator && !now.Administrator {
+		if losesRights(old.Fingerprint, stored, latest) {
 			names = append(names, old.Name)
 		}
 	}
 
-	if len(names) > 0 && latest.Restricts() {
+	if len(names) > 0 {
 		warn(out, fmt.Sprintf("until that vote, the nodes %q have their old rights again; if one is a captured "+
 			"member, do not start, but restore with new keys and --new-cluster", names))
 	}

@@ -88,6 +88,25 @@ func TestClientsResumeUnderTrustAfterRestoresAndRecovery(t *testing.T) {
 	expectSleeper(t, other.Nodes[0])
 }
 
+func TestARestoreRevivesNoAdministratorUnasked(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 2)
+	withoutRules, withBoth := filepath.Join(t.TempDir(), "saved"), filepath.Join(t.TempDir(), "saved")
+	expectSaid(t, c, 0, "", "backup", withoutRules)
+	c.AgreeOnTrust("administrators = ['node-0', 'node-1']" + c.TrustNodes() + sleeperScope)
+	expectSaid(t, c, 0, "", "backup", withBoth)
+	c.AgreeOnTrust("administrators = ['node-0']" + c.TrustNodes() + sleeperScope)
+	c.Stop(0)
+
+	for _, saved := range []string{withoutRules, withBoth} {
+		out, err := foxmq(t, c, 0, "restore", saved)
+		if err == nil || !strings.Contains(out, "member 1 more rights") || strings.Contains(out, "restored in") {
+			t.Errorf("got %v:\n%s", err, out)
+		}
+	}
+	expectSaid(t, c, 0, "restored in", "restore", withBoth, "--allow-old-rights")
+}
+
 func TestARestoreRevivesNoInvitation(t *testing.T) {
 	t.Parallel()
 	c := cluster.New(t, cluster.Config{Nodes: 1, Followers: 1})

@@ -121,5 +121,11 @@ func (f *File) Restore(r *store.Replacement, id *identity.Identity, newCluster b
 		filepath.Join(r.Dir(), store.HistoryDir)); err != nil {
 		return "", err
 	}
+
+	if f.Accept != nil {
+		if err := f.Accept(); err != nil {
+			return "", err
+		}
+	}
 	return r.Finish()
 }

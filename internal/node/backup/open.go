@@ -46,6 +46,9 @@ type File struct {
 	HasInvitations bool
 	// OnRecord, if the caller sets it, is called with each record that is read.
 	OnRecord func(key, value []byte)
+	// Accept, if the caller sets it, is called when Restore has read the whole file. If it returns an
+	// error, nothing is replaced.
+	Accept func() error
 
 	transitions []epoch.Link
 	position    *checkpoint.Position
