@@ -39,8 +39,12 @@ func (l *pubrecLog) add(r *replica.Result) {
 // find returns the latest answer for each of a session's packet identifiers, as far as it has them.
 func (l *pubrecLog) find(session uint64, ids replica.PacketIDs) map[uint16]pubrec {
 	found := map[uint16]pubrec{}
-	for i := range l.Len() {
-		if p := l.At(i); p.id.Session == session && ids.Has(p.id.PacketID) {
+	for i, wanted := l.Len()-1, ids.Len(); i >= 0 && len(found) < wanted; i-- {
+		p := l.At(i)
+		if p.id.Session != session || !ids.Has(p.id.PacketID) {
+			continue
+		}
+		if _, hasLater := found[p.id.PacketID]; !hasLater {
 			found[p.id.PacketID] = *p
 		}
 	}

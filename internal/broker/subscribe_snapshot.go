@@ -164,9 +164,11 @@ func (r *request) beginSnapshots() {
 }
 
 // needsForSnapshot reports whether the client's copy of a state would be wrong without the message.
-// After the marker, that holds for the changes of retained messages.
+// After the marker, that holds for the changes of retained messages. One without its position is
+// for another subscription.
 func (c *client) needsForSnapshot(e *session.Entry[outgoing]) bool {
-	return c.routes.snapshots > 0 || e.Retain && c.routes.hadSnapshot
+	hasPosition := e.Message.extras != nil && e.Message.extras.properties != nil
+	return c.routes.snapshots > 0 || c.routes.hadSnapshot && e.Retain && hasPosition
 }
 
 // awaitReplay queues a placeholder behind the retained messages of a chunk of subscriptions,

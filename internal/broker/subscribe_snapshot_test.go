@@ -167,6 +167,8 @@ func TestNoRetainedMessageIsDroppedInSilenceAfterASnapshot(t *testing.T) {
 				Subscriptions:  []mqtt.Subscription{{Filter: "a/#", QoS: 1, RetainAsPublished: true}},
 				UserProperties: saying("snapshot=1"),
 			})
+			plain := []mqtt.Subscription{{Filter: "b", RetainAsPublished: true}}
+			reader.send(&mqtt.Subscribe{PacketID: 2, Subscriptions: plain})
 			reader.take()
 			pub.store("a/1", "1", 1)
 			pub.store("a/2", "2", 1)
@@ -176,6 +178,7 @@ func TestNoRetainedMessageIsDroppedInSilenceAfterASnapshot(t *testing.T) {
 			for range 5 {
 				pub.publish("a/3", "may be dropped", 0, 0)
 			}
+			pub.retain("b", "is in no snapshot")
 			reader.gets()
 			pub.retain("a/1", "")
 			reader.gets("DISCONNECT 97", "closed")

@@ -133,6 +133,18 @@ func (ids PacketIDs) Has(id uint16) bool {
 	return p != nil && p.has(id)
 }
 
+// Len returns the number of identifiers in the set.
+func (ids PacketIDs) Len() (n int) {
+	for number := range 256 {
+		if p := ids[byte(number)]; p != nil {
+			for _, word := range p {
+				n += bits.OnesCount64(word)
+			}
+		}
+	}
+	return n
+}
+
 // Remove removes the identifier, if it is in the set.
 func (ids PacketIDs) Remove(id uint16) {
 	if p := ids[byte(id>>8)]; p != nil {
