@@ -1,6 +1,7 @@
 package foxmq
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/listener/cause"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/util/container"
@@ -259,7 +261,7 @@ func (all hookList) publish(ctx context.Context, from *broker.ClientInfo, r *rep
 	m := messages.Get().(*Message)
 	defer messages.Put(m)
 	*m = before
-	m.Topic = r.Topic
+	m.Topic = topic.WithoutElection(r.Topic)
 	m.Payload = r.Payload
 	m.QoS = r.QoS
 	m.Retain = r.Retain
@@ -276,7 +278,7 @@ func (all hookList) publish(ctx context.Context, from *broker.ClientInfo, r *rep
 	}
 
 	r.Payload = m.Payload
-	r.Topic = m.Topic
+	r.Topic = hiddenLike(r.Topic, m.Topic)
 	r.Retain = m.Retain
 	if sameProperties(m, &before) && m.Expiry == before.Expiry {
 		return nil
@@ -292,6 +294,15 @@ func (all hookList) publish(ctx context.Context, from *broker.ClientInfo, r *rep
 	return nil
 }
 
+// hiddenLike hides the topic that hooks have decided on, if the client has asked for an election's.
+// Hooks get the plain topic, so that one which guards or moves a user's prefix covers its elections.
+func hiddenLike(asked, decided string) string {
+	if !topic.IsElection(asked) {
+		return decided
+	}
+	return cmp.Or(topic.Election(decided), decided)
+}
+
 // sameProperties reports whether two messages have the same MQTT properties. It compares slices
 // by identity.
 func sameProperties(m, other *Message) bool {
@@ -303,7 +314,7 @@ func sameProperties(m, other *Message) bool {
 func sameSlice[E any](a, b []E) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
 
 func (all hookList) subscribe(ctx context.Context, from *broker.ClientInfo, s *mqtt.Subscription) error {
-	request := SubscribeRequest{Filter: s.Filter, QoS: s.QoS}
+	request := SubscribeRequest{Filter: topic.WithoutElection(s.Filter), QoS: s.QoS}
 	var err error
 	for _, h := range all {
 		if h.Subscribe != nil && err == nil {
@@ -311,7 +322,7 @@ func (all hookList) subscribe(ctx context.Context, from *broker.ClientInfo, s *m
 		}
 	}
 
-	s.Filter = request.Filter
+	s.Filter = hiddenLike(s.Filter, request.Filter)
 	s.QoS = request.QoS
 	return toBrokerError(err)
 }

@@ -1,6 +1,8 @@
 package client_test
 
 import (
+	"context"
+	"strings"
 	"testing"
 
 	"github.com/foxmq/foxmq"
@@ -59,4 +61,36 @@ func TestAnElectionMovesToTheTopicOfAnEarlierRelease(t *testing.T) {
 	<-s.Done()
 	kit.Must(t, c.Forget(ctx, "d"))
 	expectValues(t, must(old.List(ctx, id)))
+}
+
+func TestHooksGuardAndMoveElections(t *testing.T) {
+	t.Parallel()
+	move := func(from *foxmq.ClientInfo, name *string) error {
+		if strings.HasPrefix(*name, "foxmq/ann/") {
+			return &client.ReasonError{Code: byte(mqtt.NotAuthorized)}
+		}
+		*name = from.User + "/" + *name
+		return nil
+	}
+	hooks := foxmq.Hooks{
+		Authenticate: func(context.Context, *foxmq.Login) (*foxmq.Grant, error) { return &foxmq.Grant{Open: true}, nil },
+		Publish: func(_ context.Context, from *foxmq.ClientInfo, m *foxmq.Message) error {
+			return move(from, &m.Topic)
+		},
+		Subscribe: func(_ context.Context, from *foxmq.ClientInfo, s *foxmq.SubscribeRequest) error {
+			return move(from, &s.Filter)
+		},
+	}
+	cluster := startNodes(t, 1, func(o *foxmq.Options) { o.Hooks = []foxmq.Hooks{hooks} })
+
+	for _, user := range []string{"bob", "$hidden"} {
+		c, got := dialAs(t, cluster, user), make(inbox, 9)
+		foreign := client.Message{Topic: "$election/foxmq/ann/durable/d", QoS: 1}
+		expectError(t, errorOf(c.Publish(kit.Context(t), foreign)), mqtt.NotAuthorized)
+
+		c.mustSubscribe(t, "a", got.handle, client.Durable("d"))
+		c.mustPublish(t, "a", "1")
+		got.expect(t, "1")
+	}
+	expectValues(t, must(cluster.Client(0).List(kit.Context(t), "#")))
 }

@@ -25,7 +25,7 @@ import (
 // holder's connection is lost, its will message marks the session as free.
 //
 // The topic is hidden from wildcards if possible (topic.Election). Release 0.4.0 knows only the plain
-// topic, so all clients move there once it has a retained message.
+// topic, so all clients move there once it has a message.
 type Election struct {
 	plain   string
 	topic   string // the one on which this client has last taken part
@@ -134,7 +134,7 @@ func (e *Election) await(ctx context.Context, config *DialConfig, reached <-chan
 	return config.attempt(ctx, func() (bool, error) {
 		err := e.watch(ctx, config, true)
 
-		// A hook may allow only the plain topic.
+		// A rule may allow only the plain topic.
 		if e.topic != e.plain && (errors.Is(err, errPlainTopic) || refusesTopic(err)) {
 			err = e.watch(ctx, config, false)
 		}
@@ -204,9 +204,10 @@ func (e *Election) watch(ctx context.Context, config *DialConfig, mayHide bool) 
 			}
 		case err = <-refused:
 		case m := <-messages:
-			if m.topic == e.topic {
+			// A hook may have changed the rest of the topic.
+			if e.topic == e.plain || topic.IsElection(m.topic) {
 				err = b.handle(m.text)
-			} else if m.topic == e.plain && isState(m.text) {
+			} else if m.text != "" && !topic.IsDirect(m.topic) {
 				err = e.leaveHiddenTopic(conn)
 			}
 		case <-timeout.C:
@@ -238,10 +239,6 @@ func (e *Election) chooseTopic(conn *Client, mayHide bool) *mqtt.Subscribe {
 func (e *Election) leaveHiddenTopic(conn *Client) error {
 	conn.lingers.Store(true)
 	return cmp.Or(conn.Send(&mqtt.Publish{Topic: e.topic, QoS: 1, Retain: true}, nil), errPlainTopic)
-}
-
-func isState(message string) bool {
-	return message == sessionFree || strings.HasPrefix(message, sessionHeld)
 }
 
 // ballot holds the state that a client that wants the session has learned from the
@@ -332,7 +329,7 @@ func (c *Client) clearElection(ctx context.Context, plain string) error {
 		if !refusesTopic(err) {
 			return err
 		}
-		_ = c.Publish(ctx, hidden, nil, 1, true) // a hook may allow only the plain topic
+		_ = c.Publish(ctx, hidden, nil, 1, true) // a rule may allow only the plain topic
 	}
 	return c.Publish(ctx, plain, nil, 1, true)
 }

@@ -205,11 +205,26 @@ func (c *check) covers(who names, filter string) bool { return c.matches(names.c
 // form, since any spelling logs in.
 func (c *check) matches(compare func(who names, own, other string) bool, who names, filter string) bool {
 	own, filled, applies := c.resolve(who)
-	if found := applies && compare(filled, own, filter); found || c.allow || !strings.Contains(c.filter, "%u") {
+	found := applies && compare(filled, own, c.subject(filter))
+	if found || c.allow || !strings.Contains(c.filter, "%u") {
 		return found
 	}
 	normal := names{Normal(who.user), who.client}
 	return normal != who && c.matches(compare, normal, filter)
+}
+
+// subject returns what the check takes a name or filter for. An election counts as its plain topic,
+// unless the rule itself names $election/.
+func (c *check) subject(filter string) string {
+	if !strings.HasPrefix(filter, topic.ElectionPrefix) || strings.HasPrefix(c.filter, topic.ElectionPrefix) {
+		return filter
+	}
+	return topic.WithoutElection(filter)
+}
+
+// mayMatchElections reports whether what follows $election/ in a filter may match several elections.
+func mayMatchElections(rest string) bool {
+	return strings.ContainsAny(rest, "+#") && !strings.HasPrefix(rest, "$")
 }
 
 // MayPublish reports whether the client may publish a message that is no bid. An anonymous client's
@@ -226,7 +241,6 @@ func (r *Rules) MayBid(user, client, topic string, qos byte) bool {
 
 // publishing returns the check that decides whether the client may publish to the topic.
 func (r *Rules) publishing(who names, name string, in cases) *check {
-	name = topic.WithoutElection(name)
 	guard := publishGuardOf(name)
 	for i := range r.publish {
 		// A topic name, as a filter, matches only itself.
@@ -258,13 +272,18 @@ func (r *Rules) reading(who names, filter string, in cases) (allowed, denied *ch
 			denied = c
 		}
 	}
-	filter = topic.WithoutElection(filter)
+
+	// A wildcard also reaches elections for which the rules of their plain topics decide.
+	if plain, ok := strings.CutPrefix(filter, topic.ElectionPrefix); ok && mayMatchElections(plain) {
+		_, denied = r.reading(who, plain, in)
+	}
+
 	guard := guardOf(filter)
 	for i := range r.subscribe {
 		c := &r.subscribe[i]
 		switch {
 		case c.cases&in == 0 || !c.passes(guard):
-		case c.exact && c.filter != filter:
+		case c.exact && c.filter != c.subject(filter):
 		case c.exact || c.covers(who, filter):
 			note(c)
 			return allowed, denied
@@ -279,7 +298,6 @@ func (r *Rules) reading(who names, filter string, in cases) (allowed, denied *ch
 // MayReceive reports whether the client may be sent a message on the topic: whether it may
 // subscribe to the topic with at least one QoS.
 func (r *Rules) MayReceive(user, client, name string) bool {
-	name = topic.WithoutElection(name)
 	who := names{user, client}
 	left := unretained
 	guard := guardOf(name)

@@ -142,3 +142,22 @@ func TestARuleThatDeniesHolds(t *testing.T) {
 		}
 	}
 }
+
+func TestAnElectionEscapesNoDenial(t *testing.T) {
+	const name = "$election/foxmq/ann/durable/d"
+	for _, denied := range []string{"foxmq/ann/#", "$election/#"} {
+		rules, err := users.NewRules([]users.Rule{{Publish: true, Subscribe: true, Filter: denied}}, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if rules.MayPublish("bob", "c", name, 1, true) || rules.MayReceive("bob", "c", name) {
+			t.Errorf("%s does not deny the topic", denied)
+		}
+		for _, filter := range []string{name, "$election/#", "$election/+/ann/durable/d"} {
+			if _, all := rules.MayRead("bob", "c", filter, 1); all {
+				t.Errorf("%s denies nothing of %s", denied, filter)
+			}
+		}
+	}
+}

@@ -2,9 +2,9 @@ package topic
 
 import "strings"
 
-// electionPrefix hides the topic of an election from wildcards. Go clients decide there which of
+// ElectionPrefix hides the topic of an election from wildcards. Go clients decide there which of
 // them gets the session of a durable subscription.
-const electionPrefix = "$election/"
+const ElectionPrefix = "$election/"
 
 // Election returns the hidden topic for the client ID of a durable subscription. It returns "" for
 // any other ID, and for one that wildcards do not match anyway.
@@ -12,17 +12,20 @@ func Election(id string) string {
 	if !isVisibleDurable(id) {
 		return ""
 	}
-	return electionPrefix + id
+	return ElectionPrefix + id
 }
 
-// WithoutElection reverses Election, and returns any other name or filter unchanged. Permissions
-// apply to the result, which was the election's topic in release 0.4.0.
+// WithoutElection reverses Election, and returns any other name or filter unchanged. Permissions and
+// hooks apply to the result, which was the election's topic in release 0.4.0.
 func WithoutElection(s string) string {
-	if id, ok := strings.CutPrefix(s, electionPrefix); ok && isVisibleDurable(id) {
+	if id, ok := strings.CutPrefix(s, ElectionPrefix); ok && isVisibleDurable(id) {
 		return id
 	}
 	return s
 }
+
+// IsElection reports whether a name or filter is a result of Election.
+func IsElection(s string) bool { return WithoutElection(s) != s }
 
 func isVisibleDurable(id string) bool {
 	return strings.Contains(id, "/durable/") && !hidden(id) && !hasWild(id)
