@@ -113,13 +113,27 @@ func (c *Client) background(f func()) {
 
 // failed adds the call, its subject and a dialled client's server to an error, which may be nil.
 func (c *Client) failed(call, subject string, err error) error {
-	switch {
-	case err == nil:
+	if err == nil {
 		return nil
-	case c.remote == nil:
-		return fmt.Errorf("foxmq: %s %.100q: %w", call, subject, err)
 	}
-	return fmt.Errorf("foxmq: %s %.100q: %w (last connected to %s)", call, subject, err, c.remote.lastServer())
+	return fmt.Errorf("foxmq: %s %.100q: %w", call, subject, c.withServer(err))
+}
+
+// withServer adds a dialled client's server to an error that does not have it yet.
+func (c *Client) withServer(err error) error {
+	if c.remote == nil || errors.As(err, new(*serverError)) {
+		return err
+	}
+	return &serverError{err, c.remote.lastServer().String()}
+}
+
+// publishError converts the error of a message. A refusal names the server, unless it is a conflict,
+// which any server would report.
+func (c *Client) publishError(err error) error {
+	if refused, ok := errors.AsType[*mqttclient.RefusedError](err); ok && refused.Failed == "" {
+		return c.withServer(c.publicError(err))
+	}
+	return c.publicError(err)
 }
 
 // publicError converts an error that this client's connections have caused.
@@ -171,7 +185,7 @@ func (c *Client) send(ctx context.Context, m Message, method sendMethod) (*Pendi
 	}
 	sent, err := method(publisher, ctx, p)
 	if err != nil {
-		return nil, c.publicError(err)
+		return nil, c.publishError(err)
 	}
 	return &Pending{c, sent}, nil
 }
@@ -215,7 +229,7 @@ func (p *Pending) Wait(ctx context.Context) (Place, error) {
 		return Place{}, fmt.Errorf("%w: the server has failed: %w", ErrUncertain, gone.Cause)
 	}
 	if err != nil {
-		return Place{}, publicError(err)
+		return Place{}, p.client.publishError(err)
 	}
 	return Place(at), nil
 }

@@ -49,6 +49,7 @@ func TestADeniedCallNamesItsServer(t *testing.T) {
 	cluster, ctx := startNodes(t, 1, grants(map[string]foxmq.Grant{"bob": {Rules: allow("a")}})), kit.Context(t)
 	c := dialAs(t, cluster, "bob")
 	for _, err := range []error{
+		errorOf(c.Publish(ctx, client.Message{Topic: "b", QoS: 1})),
 		errorOf(c.List(ctx, "b/#")),
 		errorOf(c.Watch(ctx, "b/#")),
 		errorOf(c.First(ctx, "b", []byte("1"))),
@@ -92,6 +93,7 @@ func TestAClientIDGetsDirectMessagesUntilItIsTakenOver(t *testing.T) {
 	s := c.mustSubscribe(t, "$to/ann/#", got.handle)
 	join(t, n, "other").mustPublish(t, "$to/ann/orders", "1")
 	got.expect(t, "1")
+	expectError(t, errorOf(c.Subscribe(kit.Context(t), "$to/bob/#", got.handle)), 0, "$to/ann/#")
 
 	dial(t, o)
 	<-s.Done()

@@ -33,6 +33,18 @@ func (e *ReasonError) Error() string {
 	return fmt.Sprintf("foxmq: refused: %s (0x%02X)", mqtt.ReasonCode(e.Code), e.Code)
 }
 
+// serverError names the server that a dialled client has last connected to.
+type serverError struct {
+	cause  error
+	server string
+}
+
+func (e *serverError) Error() string {
+	return fmt.Sprintf("%v (last connected to %s)", e.cause, e.server)
+}
+
+func (e *serverError) Unwrap() error { return e.cause }
+
 // publicError converts an error of the internal MQTT client to one that this package documents.
 func publicError(err error) error {
 	var gone *embedding.DialError

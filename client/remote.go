@@ -71,22 +71,23 @@ func (r *remote) dialConfig(id string, sideID func() string) mqttclient.DialConf
 		r.failure.Store(nil)
 	}
 
-	full := 0  // how often a server has had no room for the first connection
-	wrong := 0 // how many servers in a row may not serve the user
+	// Close may hand a lost claim over while the program resumes it, and both use this Retry.
+	var full atomic.Int64  // how often a server has had no room for the first connection
+	var wrong atomic.Int64 // how many servers in a row may not serve the user
 	config.Retry = func(err error, reached bool) bool {
 		r.noteFailure(servers.Current(), err)
 		servers.Advance(mqttclient.Reference(err, reached))
 
 		// The program itself may hold the user's connections, and would then wait for ever.
 		if !reached && refusedWith(err, mqtt.QuotaExceeded) {
-			full++
+			full.Add(1)
 		}
 		if mqttclient.IsWrongNode(err) {
-			wrong++
+			wrong.Add(1)
 		} else {
-			wrong = 0 // the user's node may only be restarting
+			wrong.Store(0) // the user's node may only be restarting
 		}
-		return reached || max(full, wrong) < servers.Len()
+		return reached || max(full.Load(), wrong.Load()) < int64(servers.Len())
 	}
 	return config
 }

@@ -145,6 +145,9 @@ func RetainAsPublished() SubscribeOption {
 // Subscribe returns when the subscription is active, and the handler may have been called by then.
 // The context limits only this call: the subscription lasts until it or the client is closed, or
 // the server stops. Retained messages come first.
+//
+// Below $foxmq/presence/ and $foxmq/holder/, whoever has gone during a gap is reported by the usual
+// empty message, with the zero Place. To learn that of other retained messages, use Watch.
 func (c *Client) Subscribe(
 	ctx context.Context, filter string, handle Handler, options ...SubscribeOption,
 ) (*Subscription, error) {
@@ -156,6 +159,9 @@ func (c *Client) Subscribe(
 	// Direct messages come on the connection that publishes, which NoLocal selects.
 	o.direct = c.chosenID != "" && topic.IsDirect(filter)
 	o.NoLocal = o.NoLocal || o.direct
+	if own := topic.DirectPrefix + topic.Escape(c.chosenID) + "/#"; o.direct && !topic.Overlaps(own, filter) {
+		return nil, fmt.Errorf("foxmq: %.100q matches no direct message to this client: want %q", filter, own)
+	}
 
 	config, feed, err := c.feed(&o)
 	if err == nil && (o.sender || o.jobDetails || topic.IsNotice(filter)) {
@@ -259,7 +265,7 @@ func (c *Client) feed(o *subscribeOptions) (mqttclient.DialConfig, mqttclient.Fe
 		From:       o.from,
 		Properties: o.properties,
 		Direct:     o.direct,
-		GapNotices: o.onGap != nil,
+		GapNotices: o.onGap != nil || hasRoster(o.Filter),
 	}
 	if o.worker {
 		feed.Window = 1
@@ -352,6 +358,7 @@ func (s *Subscription) run() {
 
 // receive passes on messages and gaps, and returns why no more come.
 func (s *Subscription) receive() error {
+	known := roster{}
 	afterNotice := false
 	for s.ctx.Err() == nil {
 		r, err := s.feed.Next(s.ctx)
@@ -362,9 +369,15 @@ func (s *Subscription) receive() error {
 		if r.Gap && s.onGap != nil {
 			s.onGap()
 		}
-		if !r.OnlyGap {
+		if r.Gap {
+			s.reportDepartures(known)
+		}
+		if !r.OnlyGap && s.ctx.Err() == nil {
 			r.Gap = r.Gap || afterNotice
+			known.note(r)
 			s.deliver(r)
+		} else {
+			r.Skip()
 		}
 		afterNotice = r.OnlyGap
 	}

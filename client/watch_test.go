@@ -118,3 +118,29 @@ func TestOnGapNeedsNoMessage(t *testing.T) {
 		}
 	}
 }
+
+func TestAHandlerLearnsWhoHasGoneDuringAnOutage(t *testing.T) {
+	t.Parallel()
+	n, ctx := singlenode.StartRisen(t), kit.Context(t)
+	agent := dial(t, client.DialOptions{Servers: []string{n.Addr}, ClientID: "ann"})
+	other := join(t, n, "other")
+	must(other.Claim(ctx, "stays"))
+
+	c, network := dialThroughOutage(t, n.Addr, client.DialOptions{})
+	presence, holders := make(inbox, 9), make(inbox, 9)
+	c.mustSubscribe(t, "$foxmq/presence/ann", presence.handle)
+	c.mustSubscribe(t, "$foxmq/holder/#", holders.handle)
+	must(agent.Claim(ctx, "leader"))
+	presence.next(t)
+	holders.next(t)
+	holders.next(t)
+
+	network.during(func() { agent.Close() })
+	presence.expect(t, "")
+	if m := holders.expect(t, ""); m.Topic != "$foxmq/holder/leader" || !m.Gap {
+		t.Errorf("%s has gone, with Gap: %v", m.Topic, m.Gap)
+	}
+	if m := holders.next(t); m.Topic != "$foxmq/holder/stays" || m.Payload == nil {
+		t.Errorf("then came %s=%s", m.Topic, m.Payload)
+	}
+}

@@ -346,6 +346,11 @@ func (s *Subscriber) announceGap() {
 	}
 }
 
+// Deletion returns the empty message on a topic that the server would have sent during a gap.
+func (s *Subscriber) Deletion(name string) *Received {
+	return &Received{Publish: mqtt.Publish{Topic: name, Retain: s.feed.Filters[0].RetainAsPublished}, subscriber: s}
+}
+
 // adopt makes c the current connection. It is called, with mu held, before any packet from c is
 // handled. In a persistent session it drops the queued messages, since the server resends all
 // unacknowledged messages on the new connection.
