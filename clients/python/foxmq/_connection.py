@@ -230,7 +230,8 @@ class Connection:
         try:
             data = self._paho.socket.recv(READ_SIZE)
             if not data:
-                raise ConnectionError("the node has closed the connection")
+                hint = "" if self.connack.done() else " without an answer; check whether the port needs TLS"
+                raise ConnectionError(f"the node has closed the connection{hint}")
             self._heard = now()
             self._input += data
             while not self.error and (packet := packets.take_packet(self._input)):

@@ -189,7 +189,9 @@ class Link:
         early: list[Packet] = []  # direct messages need no subscription
         connection.on_message = early.append
         try:
-            await connection.expect(connection.connack, patience, "the node does not answer CONNECT")
+            # A busy node needs time to check the password, and another attempt would add to its work.
+            login_patience = max(patience, min(options.keep_alive, MAX_PATIENCE))
+            await connection.expect(connection.connack, login_patience, "the node does not answer CONNECT")
             self._accept(connection.connack.result(), server.name)
 
             # A node that is cut off admits clients, and would order their messages much later.

@@ -28,7 +28,7 @@ QUOTA_EXCEEDED = 0x97
 
 REASONS = {
     NO_RECIPIENT: "the recipient is not connected",
-    0x85: "the client ID is not allowed",
+    0x85: "the client ID is not allowed, or belongs to another user",
     BAD_LOGIN: "bad user name or password",
     NOT_AUTHORIZED: "not authorized",
     0x88: "the node is unavailable",

@@ -44,7 +44,7 @@ def transact(
     while True:
         began = now()
         state = loop.call(action, time_left(), lambda: read(routes, names))
-        values = check_writes(fn({topic: state[topic].payload if topic in state else None for topic in names}))
+        values = call_change(fn, {topic: state[topic].payload if topic in state else None for topic in names})
         if not values:
             return {}
 
@@ -59,7 +59,11 @@ def transact(
         time.sleep(min(random.uniform(0, pause), time_left()))
 
 
-def check_writes(writes: Writes | None) -> dict[str, bytes]:
+def call_change(fn: Change, old: Values) -> dict[str, bytes]:
+    argument = dict(old)
+    writes = fn(argument)
+    if writes is None and argument != old:
+        raise TypeError("fn has changed its argument, which writes nothing; return the payloads to write")
     if writes is None:
         return {}
     if not isinstance(writes, Mapping):

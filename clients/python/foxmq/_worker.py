@@ -175,6 +175,10 @@ class Jobs(Part):
         try:
             if inspect.isawaitable(self._handler(job)):
                 raise TypeError("the handler has returned an awaitable; run that in the handler, with asyncio.run")
+        except SystemExit:
+            log.warning("the worker stops, because the handler of %s has exited", job.topic)
+            self._loop.clean_up("stop", math.inf, self.begin_stop)
+            return False
         except BaseException:
             log.exception("the job %s has failed at attempt %d", job.topic, job.attempt)
             return False

@@ -1,5 +1,6 @@
 import pickle
 import queue
+import sys
 import threading
 
 import foxmq
@@ -103,6 +104,13 @@ class Work(Case):
         self.work(self.other, self.started.put)
         self.add("2")
         self.expect_jobs("2")
+
+    def test_exit_stops_the_worker(self):
+        worker = self.work(self.client, sys.exit)
+        self.add("1")
+        worker.wait(PATIENCE)
+        self.work(self.other, self.started.put)
+        self.expect_jobs("1")
 
     def test_errors_name_the_connection_of_the_worker(self):
         password = node().password

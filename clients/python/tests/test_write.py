@@ -83,6 +83,7 @@ class Write(Case):
             (ValueError, client.list, "$queue/jobs"),
             (ValueError, client.first, self.a, ""),
             (TypeError, client.transact, [self.a], list),
+            (TypeError, client.transact, [self.a], lambda values: values.update({self.a: "x"})),
         ):
             with self.subTest(call=call.__name__, argument=args[0]):
                 self.assertRaises(error, call, *args)
