@@ -50,7 +50,7 @@ export interface Writer {
   /** Resolves when the cluster has ordered the message. The version is missing at QoS 0. */
   publish(topic: string, payload: Payload, options?: PublishOptions): Promise<{ version?: string }>
   /** Retains the payload if the topic has no value, and resolves to whether it did. */
-  first(topic: string, payload: Payload, options?: Omit<PublishOptions, 'retain' | 'qos'>): Promise<boolean>
+  first(topic: string, payload: Payload, options?: Omit<PublishOptions, 'retain' | 'qos' | 'delay' | 'timer'>): Promise<boolean>
   /** Reads up to 16 topics, and retains what `change` returns unless one has changed. Otherwise it begins again. */
   transact(topics: readonly string[], change: Transaction, options?: WaitOptions): Promise<Writes>
 }
@@ -94,10 +94,16 @@ export interface PublishOptions extends WaitOptions {
   once?: string
   /** The message's lifetime; rounded up to seconds. */
   expiry?: number
+  /** Retains the message for this long. Subscribers are told of its deletion. */
+  until?: number
+  /** The cluster publishes the message this much later. */
+  delay?: number
+  /** Names a delayed message, which replaces the waiting one of that name. */
+  timer?: string
   contentType?: string
   responseTopic?: string
   correlationData?: Payload
-  /** User properties, including instructions such as `foxmq-delay`. */
+  /** User properties, including instructions such as `foxmq-cancel`. */
   properties?: Properties
 }
 

@@ -4,9 +4,9 @@ const { run } = require('./agent')
 
 // The default is long enough to leave a node that is cut off.
 run(async (client, seconds = '20') => {
-  const properties = { 'foxmq-delay': `${seconds}s`, 'foxmq-timer': `watchdog/${client.clientId}` }
+  const later = { delay: 1000 * Number(seconds), timer: `watchdog/${client.clientId}` }
   for (;;) {
-    await client.publish('alarm', `${client.clientId} is silent`, { properties })
+    await client.publish('alarm', `${client.clientId} is silent`, later)
     console.log('alive')
     await sleep(1000)
   }

@@ -7,7 +7,7 @@ const MAX_FIELD_BYTES = 65535
  * @param {string} name
  */
 function text (value, name) {
-  if (typeof value !== 'string') throw new TypeError(`${name} must be a string, not ${typeof value}`)
+  if (typeof value !== 'string') throw new TypeError(`${name} must be a string, not ${kindOf(value)}`)
   if (value.includes('\0') || /\p{Surrogate}/u.test(value)) throw new TypeError(`${name} must be valid Unicode without NUL`)
   if (Buffer.byteLength(value) > MAX_FIELD_BYTES) throw new RangeError(`${name} exceeds ${MAX_FIELD_BYTES} bytes`)
   return value
@@ -35,7 +35,7 @@ function filter (value) {
  */
 function payload (value, name = 'the payload') {
   if (typeof value === 'string' || value instanceof Uint8Array) return Buffer.from(value)
-  throw new TypeError(`${name} must be a string or a Uint8Array, not ${typeof value}; use String or JSON.stringify`)
+  throw new TypeError(`${name} must be a string or a Uint8Array, not ${kindOf(value)}; use String or JSON.stringify`)
 }
 
 /**
@@ -65,7 +65,7 @@ function number (value, name, min, max) {
  * @param {string} name
  */
 function callable (value, name) {
-  if (typeof value !== 'function') throw new TypeError(`${name} must be a function, not ${typeof value}`)
+  if (typeof value !== 'function') throw new TypeError(`${name} must be a function, not ${kindOf(value)}`)
 }
 
 /**
@@ -74,7 +74,7 @@ function callable (value, name) {
  * @param {string[]} names the options besides timeout and signal
  */
 function options (given, names = []) {
-  if (typeof given !== 'object' || !given) throw new TypeError(`the options must be an object, not ${typeof given}`)
+  if (typeof given !== 'object' || !given) throw new TypeError(`the options must be an object, not ${kindOf(given)}`)
 
   const known = [...names, 'timeout', 'signal']
   const unknown = Object.keys(given).find((name) => !known.includes(name))
@@ -82,6 +82,11 @@ function options (given, names = []) {
 
   if (given.timeout !== undefined) number(given.timeout, 'timeout', 0, Infinity)
   if (given.signal && !(given.signal instanceof AbortSignal)) throw new TypeError('signal must be an AbortSignal')
+}
+
+/** @param {unknown} value */
+function kindOf (value) {
+  return value === null ? 'null' : typeof value
 }
 
 module.exports = { text, topic, filter, payload, binary, number, callable, options }

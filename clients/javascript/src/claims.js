@@ -2,7 +2,7 @@
 const check = require('./check')
 const { Claim } = require('./claim')
 const { subscriptionIds } = require('./codec')
-const { hasCode } = require('./errors')
+const { hasCode, wrap } = require('./errors')
 const { Message } = require('./message')
 const { Deferred, ignore, onAbort } = require('./waiting')
 
@@ -52,10 +52,11 @@ class Claims {
       try {
         return await call.wait(waiter.granted.promise)
       } catch (error) {
+        const taken = line.behindOthers
         const waited = line.waiters.delete(waiter)
         if (waited) line.advance()
         else waiter.granted.promise.then((claim) => claim.release()).catch(ignore) // granted at the last moment
-        throw error
+        throw taken && hasCode(error, 'timeout') ? wrap('timeout', "the name is held, or its last holder's lease runs", error) : error
       }
     })
   }

@@ -12,7 +12,7 @@ const REASONS = {
   0x82: 'protocol error',
   0x85: 'this client ID is not allowed; choose another clientId',
   0x86: 'bad user name or password',
-  0x87: 'not authorized; check the login and its permissions',
+  0x87: 'not authorized; check the login, and its permissions with "foxmq user may"',
   0x88: 'the node is not ready',
   0x89: 'the node is busy or has no quorum',
   0x8A: 'the client is banned',

@@ -17,6 +17,7 @@ const MIN_PAUSE = 100
 const MAX_PAUSE = 2000
 const GRACE = 1000
 
+const NOT_AUTHORIZED = 0x87
 const TAKEN_OVER = 0x8E
 
 /** From this level on, a CONNECT that a node orders late cannot end a newer connection. */
@@ -111,6 +112,11 @@ class Link {
       const mayBeOurOwn = connection.level < LATE_CONNECTS_LEVEL && this.unansweredConnects > 0
       if (!mayBeOurOwn) throw wrap('taken-over', `the client "${this.clientId}" has ended`, error)
       this.unansweredConnects = Math.min(this.unansweredConnects, this.servers.length) - 1
+    }
+
+    const { will } = this.settings
+    if (will && error.reasonCode === NOT_AUTHORIZED && !connection.ready) {
+      return { error: wrap(error.code, `the login, or its will on "${will.topic}", is refused`, error), ready: false }
     }
     return { error, ready: connection.ready }
   }
@@ -281,7 +287,8 @@ class Link {
   describeTrouble () {
     if (this.connection) return this.connection.stalled ? ': the node hangs or has no quorum' : ''
     const causes = [...this.failures.values()].map((error) => error.message)
-    return `: ${causes.join('; ') || 'the node has not answered'}`
+    if (!this.failures.has(this.servers[0].name)) causes.push('the node has not answered, or has no quorum')
+    return `: ${causes.join('; ')}`
   }
 
   /**

@@ -35,19 +35,32 @@ function single (topic, payload, options, fenced) {
   const user = { ...options.properties }
   const conditions = [options.if ?? [], user['foxmq-if'] ?? []].flat()
   const conditional = fenced || conditions.length > 0 || topic.startsWith('$foxmq/first/')
-  if (conditional && qos === 0) throw new TypeError('a condition or claim needs QoS 1, since QoS 0 has no answer')
+  const timed = (options.until ?? options.delay ?? options.timer) !== undefined
+  if ((conditional || timed) && qos === 0) throw new TypeError('conditions, claims and timers need QoS 1, since QoS 0 has no answer')
+
   user['foxmq-if'] = conditions
   if (options.once !== undefined) user['foxmq-once'] = options.once
+  if (options.until !== undefined) user['foxmq-until'] = duration(options.until, 'until')
+  if (options.delay !== undefined) user['foxmq-delay'] = duration(options.delay, 'delay')
+  if (options.timer !== undefined) user['foxmq-timer'] = options.timer
 
   return {
     topic,
     payload: check.payload(payload),
     qos,
-    retain: Boolean(options.retain),
+    retain: Boolean(options.retain) || options.until !== undefined,
     userProperties: checkProperties(user),
     properties: propertiesOf(options),
     conditional
   }
+}
+
+/**
+ * @param {number} milliseconds
+ * @param {string} name
+ */
+function duration (milliseconds, name) {
+  return `${Math.ceil(check.number(milliseconds, name, 0, MAX_EXPIRY))}ms`
 }
 
 /**

@@ -8,7 +8,7 @@ const { atomic, single } = require('./outgoing')
  * @typedef {{ link: import('./link').Link, publisher: import('./publisher').Publisher, reader: import('./reader').Reader }} Parts
  */
 
-const MESSAGE_OPTIONS = ['if', 'once', 'expiry', 'contentType', 'responseTopic', 'correlationData', 'properties']
+const MESSAGE_OPTIONS = ['if', 'once', 'expiry', 'until', 'contentType', 'responseTopic', 'correlationData', 'properties']
 const MAX_CONDITIONS = 16
 const MAX_BACKOFF = 500
 
@@ -26,7 +26,7 @@ class Writer {
    * @param {import('..').PublishOptions} options
    */
   async publish (topic, payload, options = {}) {
-    check.options(options, ['retain', 'qos', ...MESSAGE_OPTIONS])
+    check.options(options, ['retain', 'qos', 'delay', 'timer', ...MESSAGE_OPTIONS])
     const message = single(topic, payload, options, Boolean(this.fence))
     return this.parts.link.call(`publish to "${topic}"`, options, (call) => this.send(call, message))
   }
@@ -83,7 +83,11 @@ class Writer {
     if (typeof writes !== 'object' || Symbol.iterator in writes) {
       throw new TypeError('a transaction must return a plain object of topics and payloads, or nothing')
     }
-    if (Object.keys(writes).length === 0) return writes
+    if (Object.keys(writes).length === 0) {
+      const edited = Object.entries(values).some(([topic, value]) => value !== found.get(topic))
+      if (edited) throw new TypeError('a transaction must return its writes, instead of changing its argument')
+      return writes
+    }
 
     try {
       await this.send(call, atomic(writes, conditions))

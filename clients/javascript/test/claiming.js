@@ -89,6 +89,7 @@ it('leaves the line at a timeout, and lets its own callers take turns', async (t
   const [client, quitter] = [await node.connect(t), await node.connect(t)]
   const first = await client.claim('turns')
   await assert.rejects(quitter.claim('turns', { timeout: 50 }), { code: 'timeout' })
+  await assert.rejects(client.claim('turns', { timeout: 1 }), { code: 'timeout', message: /is held/ })
 
   const second = await getInLine(client, 'turns')
   await first.release()

@@ -7,6 +7,7 @@ const { node, texts, until } = require('./kit')
 
 it('names the cause and the server of a refused login', async (t) => {
   await assert.rejects(node.connect(t, { password: 'wrong' }), { code: 'refused', server: node.address, message: /password/ })
+  await assert.rejects(node.connect(t, { will: { topic: 'secret/a', payload: 'x' } }), { code: 'refused', message: /will on/ })
 })
 
 it('does not print its password', async (t) => {

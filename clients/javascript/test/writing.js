@@ -77,6 +77,17 @@ it('keeps IDs for conditional messages when it publishes fast', (t) => {
   assert.equal(granted(5001), 5000)
 })
 
+it('delays a message, and ends a value', async (t) => {
+  const client = await node.connect(t)
+  const seen = await client.subscribe('timed')
+  await client.publish('timed', 'replaced', { delay: 3600000, timer: 'timed' })
+  await client.publish('timed', 'due', { delay: 1, timer: 'timed' })
+  assert.deepEqual(await texts(seen, 1), ['due'])
+
+  assert.equal(await client.first('timed', 'brief', { until: 1 }), true)
+  assert.deepEqual(await texts(seen, 2), ['brief', ''])
+})
+
 it('bounds the pending messages', async (t) => {
   const { proxy, client } = await node.connectByProxy(t)
   proxy.cut()
@@ -113,11 +124,12 @@ it('fails only the call that has a bad argument', async (t) => {
 
   for (const topic of ['', 'a/#', 'a\0', '\ud800', 7]) await assert.rejects(client.publish(topic, 'x'), TypeError)
   for (const filter of ['a#', '#/a', '+a', '$queue/q']) await assert.rejects(client.subscribe(filter), TypeError)
-  for (const options of [{ iff: 'absent' }, { if: undefined }, { properties: { a: 1 } }, { responseTopic: '#' }]) {
+  for (const options of [{ iff: 'absent' }, { if: undefined }, { qos: 0, delay: 1 }, { properties: { a: 1 } }, { responseTopic: '#' }]) {
     await assert.rejects(client.publish('a', 'x', options), TypeError)
   }
   await assert.rejects(client.publish('a', { not: 'bytes' }), TypeError)
   await assert.rejects(client.transact(['a'], () => new Map([['a', 'x']])), TypeError)
+  await assert.rejects(client.transact(['a'], (values) => { values.a = 'x' }), TypeError)
   await assert.rejects(client.transact(range(17), () => {}), RangeError)
 
   for (const topic of ['secret/a', '$SYS/a', '$to/nobody', '$foxmq/snapshot', 'a/'.repeat(20)]) {
