@@ -2,9 +2,8 @@
 const { run } = require('./agent')
 
 run(async (client) => {
-  let written
   for (let added = 0; added < 50; added++) {
-    written = await client.transact(['counter'], ({ counter }) => ({ counter: `${Number(counter?.text ?? 0) + 1}` }))
+    const written = await client.transact(['counter'], ({ counter }) => ({ counter: `${Number(counter?.text ?? 0) + 1}` }))
+    console.log(`the counter is ${written.counter}`)
   }
-  console.log(`the counter is ${written?.counter}`)
 })

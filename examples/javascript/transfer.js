@@ -7,11 +7,11 @@ const PAYMENTS = 20
 
 run(async (client) => {
   const mine = `account/${client.clientId}`
-  for (let paid = 0; paid < PAYMENTS; paid++) {
+  for (let paid = 1; paid <= PAYMENTS; paid++) {
     await client.transact([mine, SHOP], (accounts) => ({
       [mine]: `${Number(accounts[mine]?.text ?? OPENING_BALANCE) - 1}`,
       [SHOP]: `${Number(accounts[SHOP]?.text ?? OPENING_BALANCE) + 1}`
     }))
+    console.log(`${client.clientId} has paid ${paid}`)
   }
-  console.log(`${client.clientId} has paid ${PAYMENTS}`)
 })

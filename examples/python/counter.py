@@ -11,4 +11,4 @@ def add_one(values: foxmq.Values) -> foxmq.Writes:
 with connect() as client:
     for _ in range(50):
         written = client.transact(["counter"], add_one)
-    print("the counter is", int(written["counter"]))
+        print("the counter is", int(written["counter"]))

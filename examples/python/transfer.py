@@ -14,6 +14,6 @@ def pay(accounts: foxmq.Values) -> foxmq.Writes:
 
 
 with connect() as client:
-    for _ in range(20):
+    for paid in range(1, 21):
         client.transact([MINE, SHOP], pay)
-    print(name, "has paid 20")
+        print(name, "has paid", paid)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/foxmqtest"
@@ -71,6 +72,28 @@ func (r *running) rest() (lines []string) {
 		lines = append(lines, line)
 	}
 	return lines
+}
+
+// linesOfBoth returns the further lines of two programs that compete and then end. It waits for as
+// long as either makes progress.
+func linesOfBoth(t *testing.T, a, b *running) (lines []string) {
+	t.Helper()
+	for {
+		select {
+		case line, ok := <-a.lines:
+			if !ok {
+				return append(lines, b.rest()...)
+			}
+			lines = append(lines, line)
+		case line, ok := <-b.lines:
+			if !ok {
+				return append(lines, a.rest()...)
+			}
+			lines = append(lines, line)
+		case <-time.After(kit.Patience):
+			t.Fatalf("both programs are silent after %q", lines)
+		}
+	}
 }
 
 // TestExamples runs the programs in examples/ under their permissions.toml. Set PYTHONPATH or
@@ -156,8 +179,11 @@ func testExamples(t *testing.T, c *exampleCluster, l language) {
 		start("third", 2).until("the leader is second")
 	})
 	example("counter", func(t *testing.T, start func(string, int) *running) {
-		for _, r := range []*running{start("one", 0), start("two", 3)} {
-			r.until("the counter is ")
+		lines := linesOfBoth(t, start("one", 0), start("two", 3))
+		for n := 1; n <= 100; n++ {
+			if !slices.Contains(lines, fmt.Sprint("the counter is ", n)) {
+				t.Fatalf("nobody has counted %d: %q", n, lines)
+			}
 		}
 		if got, err := c.Client(0).Get(kit.Context(t), "counter"); string(got.Payload) != "100" {
 			t.Errorf("the counter is %q, %v", got.Payload, err)
@@ -172,8 +198,8 @@ func testExamples(t *testing.T, c *exampleCluster, l language) {
 		watcher.until("early is gone")
 	})
 	example("transfer", func(t *testing.T, start func(string, int) *running) {
-		for _, r := range []*running{start("one", 0), start("two", 3)} {
-			r.until("has paid")
+		if lines := linesOfBoth(t, start("one", 0), start("two", 3)); len(lines) != 40 {
+			t.Errorf("want 40 payments, got %q", lines)
 		}
 		for account, want := range map[string]string{"one": "80", "two": "80", "shop": "140"} {
 			if got, err := c.Client(0).Get(kit.Context(t), "account/"+account); string(got.Payload) != want {
