@@ -44,5 +44,7 @@ contents:
   - {dst: /usr/share/licenses/foxmq, type: dir}
   - {src: ../README.md, dst: /usr/share/doc/foxmq/README.md}
   - {src: ../docs, dst: /usr/share/doc/foxmq/docs, type: tree}
+  - {src: ../clients/python/README.md, dst: /usr/share/doc/foxmq/clients/python/README.md}
+  - {src: ../clients/javascript/README.md, dst: /usr/share/doc/foxmq/clients/javascript/README.md}
   - {src: "../foxmq.d.example/*", dst: /usr/share/doc/foxmq/foxmq.d.example/}
   - {src: "monitoring/*", dst: /usr/share/doc/foxmq/packaging/monitoring/}
