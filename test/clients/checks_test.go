@@ -3,6 +3,7 @@ package clients
 import (
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -85,6 +86,15 @@ func (s *swarm) checkSubscriber(agent string) {
 			last[topic] = n
 			unbroken[topic] = true
 		}
+	}
+}
+
+// checkWatchdogs checks that each agent has one alarm set, and that none has fired.
+func (s *swarm) checkWatchdogs() {
+	var timers struct{ Total int }
+	s.ask(s.witness, http.MethodGet, "/v1/timers", nil, &timers)
+	if fired := s.take("alarms"); len(fired) > 0 || timers.Total != len(languages) {
+		s.t.Errorf("%d alarms are set, and those of %q have fired", timers.Total, fired)
 	}
 }
 

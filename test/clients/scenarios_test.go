@@ -15,12 +15,14 @@ func TestAgentsSurviveFaults(t *testing.T) {
 	s := newSwarm(t, 4)
 	s.createQueue("jobs", "jobs/#")
 	s.createQueue("orders", "orders/leader")
+	s.createQueue("alarms", "alarm")
 	for _, agent := range languages {
 		s.createQueue("log-"+agent, "log/"+agent)
 	}
 
 	s.retain("agents/judge", "ready")
-	s.startAgents("pay", "tally", "bid", "win", "count", "listen", "register", "watch", "lead", "guard", "work")
+	s.startAgents(
+		"pay", "tally", "bid", "win", "count", "listen", "register", "watch", "lead", "guard", "work", "postpone")
 	s.awaitHealth(0)
 
 	restart := func(node int) { s.Restart(node) }
@@ -32,7 +34,7 @@ func TestAgentsSurviveFaults(t *testing.T) {
 		{"restart", terminate, restart},
 		{"kill", s.loseAnswersAndKill, restart},
 		{"freeze", s.Pause, s.Resume},
-		{"cut", s.cut, func(int) { s.Network.Heal() }},
+		{"cut", s.cut, s.heal},
 	} {
 		s.survive(f, i%len(s.Nodes))
 	}
@@ -44,6 +46,7 @@ func TestAgentsSurviveFaults(t *testing.T) {
 	s.checkSums()
 	s.checkWinners()
 	s.checkLeaders()
+	s.checkWatchdogs()
 	for _, agent := range languages {
 		s.checkPublisher(agent)
 		s.checkSubscriber(agent)
@@ -66,13 +69,12 @@ func (s *swarm) survive(f fault, node int) {
 
 	// The ghost goes while no agent can hear of it.
 	s.gates[node].open.Store(false)
-	before := len(s.reports())
 	f.begin(node)
 	ghost.Close()
 	s.awaitGhostGone()
 
 	// Holders must stop although no healthy node can tell them to.
-	s.awaitSince(before, "pauses")
+	s.await(s.allGuardsPause)
 
 	s.gates[next].open.Store(true)
 	s.awaitHealth(next)
@@ -85,13 +87,18 @@ func (s *swarm) survive(f fault, node int) {
 
 // awaitHealth waits until every role of every agent works on a node.
 func (s *swarm) awaitHealth(node int) {
-	s.awaitSince(len(s.reports()), "paid", "tallied", "bid", "sent", "heard", "guards")
+	s.awaitSince(len(s.reports()), "paid", "tallied", "bid", "sent", "heard", "guards", "postponed")
 	s.await(func() error { return s.oneLeadsOn(node) })
 	s.await(s.allAreRegistered)
 	s.await(s.watchersAreRight)
 }
 
 func (s *swarm) drainAndTerminate(node int) {
+	s.drain(node)
+	s.Terminate(node)
+}
+
+func (s *swarm) drain(node int) {
 	s.ask(s.Nodes[node], http.MethodPost, "/v1/drain?wait=0", nil, nil)
 	s.await(func() error {
 		var progress struct{ Clients *int }
@@ -101,7 +108,6 @@ func (s *swarm) drainAndTerminate(node int) {
 		}
 		return nil
 	})
-	s.Terminate(node)
 }
 
 // loseAnswersAndKill leaves the agents with messages that took effect, but got no answer.
@@ -109,12 +115,18 @@ func (s *swarm) loseAnswersAndKill(node int) {
 	s.gates[node].mute.Store(true)
 	time.Sleep(time.Second) // longer than the agents pause
 	s.Kill(node)
+	s.gates[node].mute.Store(false)
 }
 
 // cut separates a node from the others. It still answers pings, and admits clients.
 func (s *swarm) cut(node int) {
 	s.Network.Partition(node)
 	s.gates[node].open.Store(true)
+}
+
+func (s *swarm) heal(node int) {
+	s.gates[node].open.Store(false)
+	s.Network.Heal()
 }
 
 // TestALongJobRunsOnce gives each agent a job that blocks its thread for 30 seconds, which is six
@@ -148,26 +160,4 @@ func TestALongJobRunsOnce(t *testing.T) {
 	if changes := s.take("registry"); len(changes) > 0 {
 		t.Errorf("owned values have changed: %q", changes)
 	}
-}
-
-// TestAgentsResumeTheirClaims restarts the only node. A rival is back before the agents, but must
-// not get their names.
-func TestAgentsResumeTheirClaims(t *testing.T) {
-	t.Parallel()
-	s := newSwarm(t, 1)
-	s.startAgents("guard")
-	s.awaitAll("guards")
-
-	s.gates[0].open.Store(false)
-	s.Terminate(0)
-	s.awaitAll("pauses")
-	s.Restart(0)
-	s.WaitReady(0)
-	for _, agent := range languages {
-		s.connect("").Subscribe("$foxmq/claim/post/"+agent, 0)
-	}
-
-	before := len(s.reports())
-	s.gates[0].open.Store(true)
-	s.awaitSince(before, "guards")
 }

@@ -63,6 +63,14 @@ async function register () {
   await owned.set('ready')
 }
 
+async function postpone () {
+  for (;;) {
+    await client.publish('alarm', NAME, { delay: 60000, timer: NAME })
+    say('postponed')
+    await sleep(PAUSE)
+  }
+}
+
 async function follow (filter) {
   for await (const { type, topic, message } of await client.watch(filter)) {
     if (type === 'synced') continue
@@ -104,7 +112,7 @@ async function main () {
   const tls = { ca: fs.readFileSync(CA_FILE) }
   client = await foxmq.connect(SERVERS, { clientId: NAME, username: NAME, password: PASSWORD, tls, timeout: 600000 })
 
-  const roles = { pay, tally, bid, win, count, listen, register, watch, lead, guard, work, stop }
+  const roles = { pay, tally, bid, win, count, listen, register, watch, postpone, lead, guard, work, stop }
   await Promise.all(['stop', ...process.argv.slice(2)].map(async (role) => {
     await roles[role]()
     say(`done-${role}`)

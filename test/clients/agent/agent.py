@@ -87,6 +87,13 @@ def watch():
         start(follow, client.watch(topics))
 
 
+def postpone():
+    while True:
+        client.publish("alarm", NAME, delay=60, timer=NAME)
+        say("postponed")
+        time.sleep(PAUSE)
+
+
 def lead():
     hold("leader", "leads", "resigns")
 

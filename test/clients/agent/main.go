@@ -42,6 +42,7 @@ func main() {
 	roles := map[string]func(context.Context){
 		"pay": a.pay, "tally": a.tally, "bid": a.bid, "win": a.win, "count": a.count, "listen": a.listen,
 		"register": a.register, "watch": a.watch, "lead": a.lead, "guard": a.guard, "work": a.work,
+		"postpone": a.postpone,
 	}
 	for _, role := range os.Args[1:] {
 		go func() {
@@ -157,6 +158,17 @@ func (a *agent) watch(ctx context.Context) {
 				}
 			}
 		}()
+	}
+}
+
+// postpone is a watchdog: the cluster publishes its alarm after a minute of silence.
+func (a *agent) postpone(ctx context.Context) {
+	for {
+		must(a.Publish(ctx, client.Message{
+			Topic: "alarm", Payload: []byte(name), QoS: 1, Delay: time.Minute, Timer: name,
+		}))
+		say("postponed")
+		time.Sleep(pause)
 	}
 }
 
