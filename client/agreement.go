@@ -149,7 +149,7 @@ func (c *Client) untilClosed(ctx context.Context, f func(context.Context) error)
 		err = f(ctx)
 	}
 	if err != nil && c.ctx.Err() != nil {
-		return ErrClosed
+		return c.closedError()
 	}
 	return c.publicError(err)
 }

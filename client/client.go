@@ -119,6 +119,14 @@ func (c *Client) failed(call, subject string, err error) error {
 	return fmt.Errorf("foxmq: %s %.100q: %w", call, subject, c.withServer(err))
 }
 
+// closedError returns ErrClosed, with the cause if another client has taken DialOptions.ClientID.
+func (c *Client) closedError() error {
+	if c.chosenID == "" || !refusedWith(c.publisher.Err(), mqtt.SessionTakenOver) {
+		return ErrClosed
+	}
+	return fmt.Errorf("%w: another client has the id %q: %w", ErrClosed, c.chosenID, publicError(c.publisher.Err()))
+}
+
 // withServer adds a dialled client's server to an error that does not have it yet.
 func (c *Client) withServer(err error) error {
 	if c.remote == nil || errors.As(err, new(*serverError)) {

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"slices"
 	"strings"
@@ -37,8 +38,9 @@ type DialOptions struct {
 
 	// ClientID names the connection that publishes, for presence and senders. Subscribe to
 	// "$to/ID/#" for its direct messages. The other connections, also those that hold claims, add a
-	// slash and a random part. If another client connects with this id, all further publishing fails
-	// with the code 0x8E. The default is a random id below Prefix.
+	// slash and a random part. If another client connects with this id, further calls fail with the
+	// code 0x8E, and subscriptions, watchers and the claims' contexts end; Close is still needed.
+	// The default is a random id below Prefix.
 	ClientID string
 
 	// Will is published if the connection that publishes ends without Close, unless the client is
@@ -120,6 +122,14 @@ func Dial(ctx context.Context, o DialOptions) (*Client, error) {
 		_ = c.Close() // this is its first call
 		return nil, first.explain(err)
 	}
+
+	// A client that can no longer publish must not go on leading, or fail one job after another.
+	if o.ClientID != "" {
+		c.background(func() {
+			<-c.publisher.Done()
+			c.cancel()
+		})
+	}
 	return c, nil
 }
 
@@ -156,6 +166,9 @@ func (o *DialOptions) endpoints() (all []*endpoint.Endpoint, err error) {
 
 	config := o.TLS.Clone()
 	for i, server := range o.Servers {
+		if strings.Contains(server, ",") && strings.Count(server, "://") > 1 {
+			return nil, fmt.Errorf("foxmq: Servers[%d] is a list: split it at its commas", i)
+		}
 		e, err := endpoint.Parse(server)
 		if err != nil {
 			return nil, fmt.Errorf("foxmq: Servers[%d]: %w", i, err)
@@ -245,7 +258,8 @@ func (f *firstLogin) explain(last error) error {
 
 // withAdvice adds a remedy to the failure of a login, and makes a refusal a *ReasonError.
 func (f *firstLogin) withAdvice(err error) error {
-	if errors.As(err, new(*mqttclient.ForeignError)) || errors.As(err, new(tls.RecordHeaderError)) {
+	foreign := errors.As(err, new(*mqttclient.ForeignError)) || errors.As(err, new(tls.RecordHeaderError))
+	if foreign || errors.Is(err, io.EOF) {
 		return fmt.Errorf("%w; check the URL's scheme and port", err)
 	}
 	refused, ok := errors.AsType[*mqttclient.RefusedError](err)

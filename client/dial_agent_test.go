@@ -95,7 +95,17 @@ func TestAClientIDGetsDirectMessagesUntilItIsTakenOver(t *testing.T) {
 	got.expect(t, "1")
 	expectError(t, errorOf(c.Subscribe(kit.Context(t), "$to/bob/#", got.handle)), 0, "$to/ann/#")
 
-	dial(t, o)
+	expectError(t, errorOf(c.Work(kit.Context(t), "jobs/#", got.handle)), 0, "all topics")
+	worker := must(c.Work(kit.Context(t), "jobs/jobs/#", got.handle))
+	err := c.Hold(kit.Context(t), "leader", func(ctx context.Context, _ *client.Claim) error {
+		dial(t, o)
+		<-ctx.Done()
+		return ctx.Err()
+	})
+	expectError(t, err, mqtt.SessionTakenOver)
+
 	<-s.Done()
+	<-worker.Done()
+	expectError(t, worker.Err(), mqtt.SessionTakenOver)
 	expectError(t, errorOf(c.Publish(kit.Context(t), client.Message{Topic: "a", QoS: 1})), mqtt.SessionTakenOver)
 }

@@ -351,7 +351,7 @@ func (s *Subscription) run() {
 	err := s.receive()
 	s.feed.Close()
 	if s.ctx.Err() != nil {
-		err = ErrClosed
+		err = s.client.closedError()
 	}
 	s.end(err)
 }

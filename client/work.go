@@ -28,9 +28,14 @@ func (c *Client) Work(
 	ctx context.Context, queue string, handle Handler, options ...SubscribeOption,
 ) (*Subscription, error) {
 	filter := topic.QueuePrefix + strings.TrimPrefix(queue, topic.QueuePrefix)
-	name, _, ok := topic.ParseQueue(filter)
-	if !ok {
+	name, topics, ok := topic.ParseQueue(filter)
+	switch {
+	case !ok:
 		return nil, fmt.Errorf("foxmq: queue %.100q: want NAME or NAME/FILTER, such as resize/images/#", queue)
+	case topics == "#":
+		return nil, fmt.Errorf("foxmq: queue %q would take all topics: want NAME/FILTER, such as jobs/jobs/#", queue)
+	case handle == nil:
+		return nil, fmt.Errorf("foxmq: queue %.100q: the handler is nil", queue)
 	}
 
 	once := func(ctx context.Context, m *Delivery) error {

@@ -150,6 +150,9 @@ func (p *Publisher) ConnectionEnd(ctx context.Context) (<-chan struct{}, error) 
 	return c.Done(), nil
 }
 
+// Done returns a channel that is closed when the Publisher has ended.
+func (p *Publisher) Done() <-chan struct{} { return p.over }
+
 // Err returns why the Publisher has ended, nil if it has not.
 func (p *Publisher) Err() error {
 	p.mu.Lock()
