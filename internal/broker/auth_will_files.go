@@ -104,15 +104,27 @@ func (b *Broker) followFiles(ctx context.Context) {
 			reconnected = time.After(reconnectTime)
 			r.review(ctx) // the first review lacked the wills after the checkpoint
 		case <-reconnected:
-			r.former = slices.Concat(beforeStart, r.former)
-			r.noteNodes()
-			r.review(ctx)
+			if b.config.State.Stalled() {
+				reconnected = time.After(reconnectTime)
+			} else {
+				r.reviewOnce(ctx, beforeStart)
+			}
 		case <-poll:
 			if r.noteNodes() {
 				r.review(ctx)
 			}
 		}
 	}
+}
+
+// reviewOnce stands in for the nodes that are away now, and had files with one of the checksums. A
+// node that still runs with such files may differ on purpose, and keeps its wills if it fails later.
+func (r *fileReviewer) reviewOnce(ctx context.Context, checksums []uint32) {
+	r.noteNodes()
+
+	once := *r
+	once.former = slices.Concat(checksums, r.former)
+	once.review(ctx)
 }
 
 func (r *fileReviewer) noteFiles() {

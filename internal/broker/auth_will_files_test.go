@@ -65,8 +65,13 @@ func TestAMemberJudgesOnlyWillsOfAbsentNodesThatHadItsFiles(t *testing.T) {
 }
 
 func TestARestartedMemberWaitsForTheOthersBeforeItJudgesTheirWills(t *testing.T) {
+	t.Run("away at the start", func(t *testing.T) { restartWithNewFiles(t, true) })
+	t.Run("runs on with the old files", func(t *testing.T) { restartWithNewFiles(t, false) })
+}
+
+func restartWithNewFiles(t *testing.T, away bool) {
 	files := &closedFiles{former: []uint32{1}}
-	files.away.Store(true)
+	files.away.Store(away)
 	caughtUp := make(chan struct{})
 	close(caughtUp)
 	config := broker.Config{
@@ -93,8 +98,11 @@ func TestARestartedMemberWaitsForTheOthersBeforeItJudgesTheirWills(t *testing.T)
 		if !keptAfter(3 * time.Second) {
 			t.Error("the will is dropped before its node could connect")
 		}
-		if keptAfter(10 * time.Second) {
-			t.Error("the denied will stays")
+
+		time.Sleep(10 * time.Second)
+		files.away.Store(true)
+		if kept := keptAfter(3 * time.Second); kept == away {
+			t.Errorf("the will is kept: %t", kept)
 		}
 	})
 }
