@@ -282,8 +282,7 @@ func (o *outbox) writePiece(piece []byte) (int, error) {
 	}
 
 	o.noteBlocked()
-	c.source.Deadlines.SetWrite(time.Now().Add(c.broker.config.WriteTimeout))
-	more, err := c.conn.Write(piece[n:])
+	more, err := c.source.WriteWhileRead(piece[n:], c.broker.config.WriteTimeout)
 	return n + more, err
 }
 

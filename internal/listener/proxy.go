@@ -180,6 +180,9 @@ type proxiedConn struct {
 	rest   []byte // bytes that were read together with the header; Read returns them first
 }
 
+// Transport returns the connection below; see socket.Acknowledged.
+func (c *proxiedConn) Transport() net.Conn { return c.Conn }
+
 func (c *proxiedConn) Read(p []byte) (int, error) {
 	if len(c.rest) == 0 {
 		return c.Conn.Read(p)

@@ -110,6 +110,9 @@ type gatedConn struct {
 	permit atomic.Pointer[permit] // nil after the handshake
 }
 
+// Transport returns the connection below; see socket.Acknowledged.
+func (c *gatedConn) Transport() net.Conn { return c.Conn }
+
 // permit is the state of one handshake in the semaphore that limits handshakes.
 type permit struct {
 	permits *fair.Semaphore

@@ -85,6 +85,9 @@ type conn struct {
 	leave func()
 }
 
+// Transport returns the connection below; see socket.Acknowledged.
+func (c *conn) Transport() net.Conn { return c.Conn }
+
 func (c *conn) Close() error {
 	defer c.leave()
 	return c.Conn.Close()

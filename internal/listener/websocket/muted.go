@@ -16,6 +16,9 @@ type mutedConn struct {
 	failure  atomic.Pointer[error] // see Read; nil before the first one
 }
 
+// Transport returns the connection below; see socket.Acknowledged.
+func (c *mutedConn) Transport() net.Conn { return c.Conn }
+
 func (c *mutedConn) Write(p []byte) (int, error) {
 	if !c.upgraded.Load() && c.silent() {
 		return len(p), nil

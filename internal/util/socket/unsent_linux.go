@@ -26,3 +26,18 @@ func LimitRetransmission(conn net.Conn, limit time.Duration) {
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, milliseconds)
 	})
 }
+
+// Acknowledged returns how many bytes the peer of a TCP connection has acknowledged, or 0 if that is unknown.
+func Acknowledged(conn net.Conn) (bytes uint64) {
+	tcp := tcpOf(conn)
+	if tcp == nil {
+		return 0
+	}
+
+	withDescriptor(tcp, func(fd uintptr) {
+		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			bytes = info.Bytes_acked
+		}
+	})
+	return bytes
+}

@@ -9,3 +9,6 @@ import (
 
 // LimitRetransmission does nothing on this system.
 func LimitRetransmission(net.Conn, time.Duration) {}
+
+// Acknowledged returns 0 on this system.
+func Acknowledged(net.Conn) uint64 { return 0 }
