@@ -133,8 +133,10 @@ export type Writes = Record<string, Payload | null>
 export type Transaction = (values: Record<string, Message | undefined>) => Writes | void | Promise<Writes | void>
 
 export interface SubscribeOptions extends WaitOptions {
-  /** Called after a reconnect or an overflow, since messages may be missing. By default, the client's `onError` is. */
+  /** Called where messages may be missing, as those at QoS 0 after a reconnect. By default, the client's `onError` is. */
   onGap?: (error: FoxMQError) => void
+  /** Whether the cluster keeps messages at QoS 1 during a reconnect (true). It does not for filters that begin with `$`. */
+  session?: boolean
 }
 
 /** Leaving a `for await` loop closes the stream. */

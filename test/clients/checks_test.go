@@ -67,25 +67,20 @@ func (s *swarm) checkPublisher(agent string) {
 	}
 }
 
-// checkSubscriber checks that an agent has heard no number twice, and was told when it missed some.
+// checkSubscriber checks that an agent has heard each number once and in order, from its first one on.
 func (s *swarm) checkSubscriber(agent string) {
 	last := map[string]int64{}
-	unbroken := map[string]bool{} // the topics that have had no gap since their last message
-
-	for _, r := range s.reports() {
-		switch {
-		case r.agent != agent:
-		case r.event == "gap":
-			clear(unbroken)
-		case r.event == "heard":
-			topic, payload, _ := strings.Cut(r.detail, " ")
-			n := s.number(payload)
-			if n <= last[topic] || unbroken[topic] && n != last[topic]+1 {
-				s.t.Errorf("%s has heard %d after %d on %s", agent, n, last[topic], topic)
-			}
-			last[topic] = n
-			unbroken[topic] = true
+	for _, heard := range s.said(agent, "heard") {
+		topic, payload, _ := strings.Cut(heard, " ")
+		n := s.number(payload)
+		if last[topic] != 0 && n != last[topic]+1 {
+			s.t.Errorf("%s has heard %d after %d on %s", agent, n, last[topic], topic)
 		}
+		last[topic] = n
+	}
+
+	if n := last["log/judge"]; n != int64(s.counted) {
+		s.t.Errorf("%s has heard the judge count to %d, want %d", agent, n, s.counted)
 	}
 }
 

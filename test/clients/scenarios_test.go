@@ -24,6 +24,7 @@ func TestAgentsSurviveFaults(t *testing.T) {
 	s.startAgents(
 		"pay", "tally", "bid", "win", "count", "listen", "register", "watch", "lead", "guard", "work", "postpone")
 	s.awaitHealth(0)
+	s.count()
 
 	restart := func(node int) { s.Restart(node) }
 	terminate := func(node int) { s.Terminate(node) }
@@ -67,11 +68,12 @@ func (s *swarm) survive(f fault, node int) {
 	ghost := s.startGhost()
 	s.addJobs()
 
-	// The ghost goes while no agent can hear of it.
+	// The ghost goes, and the judge counts, while no agent can hear of it.
 	s.gates[node].open.Store(false)
 	f.begin(node)
 	ghost.Close()
 	s.awaitGhostGone()
+	s.count()
 
 	// Holders must stop although no healthy node can tell them to.
 	s.await(s.allGuardsPause)

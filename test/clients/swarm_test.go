@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"path/filepath"
+	"strconv"
 	"testing"
 	"time"
 
@@ -22,6 +23,7 @@ type swarm struct {
 	certificate string        // the path of all nodes' certificate
 	transcript  string        // the path of the agents' output
 	jobs        int           // how many have been published
+	counted     int           // the judge's latest number
 }
 
 // newSwarm starts the nodes, and opens the first gate.
@@ -81,10 +83,18 @@ func (s *swarm) connect(clientID string) *kit.Raw {
 }
 
 // retain publishes a retained message.
-func (s *swarm) retain(topic, payload string) {
+func (s *swarm) retain(topic, payload string) { s.publish(topic, payload, true) }
+
+// count publishes the judge's next number, which all agents must hear.
+func (s *swarm) count() {
+	s.counted++
+	s.publish("log/judge", strconv.Itoa(s.counted), false)
+}
+
+func (s *swarm) publish(topic, payload string, retain bool) {
 	c := s.connect("")
 	defer c.Close()
-	c.Expect("PUBACK", &mqtt.Publish{Topic: topic, Payload: []byte(payload), QoS: 1, PacketID: 1, Retain: true})
+	c.Expect("PUBACK", &mqtt.Publish{Topic: topic, Payload: []byte(payload), QoS: 1, PacketID: 1, Retain: retain})
 }
 
 // retained returns the payloads of a snapshot, by topic.

@@ -1,11 +1,13 @@
 // The client puts the parts together. Its calls are described in index.d.ts.
 const check = require('./check')
 const { Claims } = require('./claims')
+const { hasCode, wrap } = require('./errors')
 const { Feeds, checkReadable } = require('./feeds')
 const { Link } = require('./link')
 const { Owned } = require('./owned')
 const { Publisher } = require('./publisher')
 const { Reader } = require('./reader')
+const { Session, SessionSubscription } = require('./session')
 const { readSettings } = require('./settings')
 const { Subscription } = require('./subscription')
 const { Deferred, ignore } = require('./waiting')
@@ -50,6 +52,8 @@ class Client extends Writer {
     /** @type {Set<Worker>} */
     this.workers = new Set()
     this.workerCount = 0
+    /** @type {Session | undefined} */
+    this.session = undefined
 
     /** @type {Deferred<FoxMQError | undefined>} */
     this.ended = new Deferred()
@@ -91,12 +95,27 @@ class Client extends Writer {
    */
   async subscribe (filter, options = {}) {
     checkReadable(check.filter(filter), { state: false })
-    check.options(options, ['onGap'])
-    const { onGap = this.link.settings.onError } = options
+    check.options(options, ['onGap', 'session'])
+    const { onGap = this.link.settings.onError, session = true } = options
     check.callable(onGap, 'onGap')
 
+    let refusal
+    if (session && !filter.startsWith('$') && !this.link.error) {
+      this.session = this.session ?? new Session(this.link)
+      const kept = new SessionSubscription(this.session, filter, onGap)
+      try {
+        return await kept.open(kept, options)
+      } catch (error) {
+        if (!hasCode(error, 'refused')) throw error
+        refusal = wrap('refused', `the subscription to "${filter}" has no session, and will miss messages in a reconnect`, error)
+      }
+    }
+
+    // A login or permission may be for the client's own connection alone.
     const subscription = new Subscription(this.feeds, filter, onGap)
-    return subscription.open(subscription, options)
+    await subscription.open(subscription, options)
+    if (refusal) this.link.report(refusal)
+    return subscription
   }
 
   /**
@@ -181,7 +200,7 @@ class Client extends Writer {
     if (failure) this.link.report(failure)
 
     const workersClosed = [...this.workers].map((worker) => worker.close(failure))
-    await Promise.all([this.link.socketsClosed(), ...workersClosed])
+    await Promise.all([this.link.socketsClosed(), this.session?.link.close(error), ...workersClosed])
     this.ended.resolve(failure)
   }
 }

@@ -54,6 +54,7 @@ class Connection {
     this.vitals = new Vitals()
 
     this.clientId = settings.clientId
+    this.hasSession = Boolean(settings.sessionExpiry)
     this.level = 0
     this.receiveMaximum = 0
     this.maxPacketSize = Infinity
@@ -89,7 +90,9 @@ class Connection {
     this.port.on('message', (/** @type {{ reports: Report[], bytes: number }} */ { reports, bytes }) => {
       this.vitals.addUnread(-bytes)
       for (const report of reports) {
-        if (!this.error) this.onReport(report)
+        // A session does not repeat what the thread has acknowledged.
+        const acknowledged = this.hasSession && report.type === 'packet' && report.packet.qos > 0
+        if (!this.error || acknowledged) this.onReport(report)
       }
     })
     this.port.on('close', () => {
@@ -262,17 +265,17 @@ class Connection {
 }
 
 /** @param {import('./settings').Settings & { password?: Buffer }} settings */
-function encodeConnect ({ clientId, username, password, keepAlive, will, jobs }) {
+function encodeConnect ({ clientId, username, password, keepAlive, will, jobs, sessionExpiry = 0 }) {
   return encode({
     cmd: 'connect',
     protocolVersion: 5,
-    clean: true,
+    clean: !(sessionExpiry && clientId),
     clientId,
     username: username ?? (password && ''), // the codec sends no password without a name
     password,
     keepalive: keepAlive / 1000,
     will,
-    properties: { receiveMaximum: jobs ?? 65535, userProperties: { 'foxmq-sender': '1' } }
+    properties: { receiveMaximum: jobs ?? 65535, sessionExpiryInterval: sessionExpiry, userProperties: { 'foxmq-sender': '1' } }
   })
 }
 

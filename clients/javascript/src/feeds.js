@@ -45,11 +45,21 @@ class Feeds {
    * @param {Listener} listener
    */
   listen (filter, listener) {
-    const feed = this.byFilter.get(filter) ?? new Feed(this, filter)
+    const feed = this.byFilter.get(filter) ?? this.createFeed(filter)
     this.byFilter.set(filter, feed)
     feed.waiting.add(listener)
     feed.advance()
     return () => feed.remove(listener)
+  }
+
+  /** @param {string} filter */
+  createFeed (filter) {
+    return new Feed(this, filter)
+  }
+
+  /** @param {string} filter */
+  unsubscribe (filter) {
+    this.link.connection?.unsubscribe(filter)
   }
 
   /** @param {import('mqtt-packet').Packet} packet */
@@ -72,7 +82,7 @@ class Feeds {
   down (error) {
     this.byId.clear()
     for (const feed of this.byFilter.values()) {
-      feed.id = 0
+      feed.ids = []
       feed.nextId = 0
       feed.interrupt(error)
     }
@@ -107,8 +117,9 @@ class Feed {
     /** @type {Set<Listener>} */
     this.active = new Set()
 
-    /** The identifiers of the subscription, and of the request that will replace it; 0 is none. */
-    this.id = 0
+    /** @type {number[]} the identifiers that the subscription's messages may have */
+    this.ids = []
+    /** That of the request that will replace it; 0 is none. */
     this.nextId = 0
     /** @type {Message[]} what that request has brought */
     this.collected = []
@@ -128,8 +139,8 @@ class Feed {
       if (connection) this.request(connection)
     } else if (this.active.size === 0) {
       this.feeds.byFilter.delete(this.filter)
-      this.feeds.byId.delete(this.id)
-      if (this.id) connection?.unsubscribe(this.filter)
+      for (const id of this.ids) this.feeds.byId.delete(id)
+      if (this.ids.length > 0) this.feeds.unsubscribe(this.filter)
     }
   }
 
@@ -200,8 +211,8 @@ class Feed {
     this.joining.clear()
     this.collected = []
 
-    this.feeds.byId.delete(this.id)
-    this.id = this.nextId
+    for (const id of this.ids) this.feeds.byId.delete(id)
+    this.ids = this.nextId ? [this.nextId] : []
     this.nextId = 0
     this.index = index
     this.goLive()
@@ -215,7 +226,7 @@ class Feed {
     const tell = (error) => listeners.forEach((listener) => error ? listener.fail(error) : listener.live?.())
 
     if (listeners.length === 0 || this.filter.startsWith('$')) tell()
-    else this.feeds.link.connection?.subscribe(this.filter, { properties: LIVE, id: this.id }, tell)
+    else this.feeds.link.connection?.subscribe(this.filter, { properties: LIVE, id: this.ids[0] }, tell)
   }
 
   /** @param {FoxMQError} cause */
@@ -247,4 +258,4 @@ function checkReadable (filter, { state }) {
   if (state && !hasSnapshots(filter)) throw new TypeError(`"${filter}" has no state to read; use subscribe`)
 }
 
-module.exports = { Feeds, checkReadable }
+module.exports = { Feed, Feeds, checkReadable }

@@ -114,7 +114,10 @@ class Link {
       this.unansweredConnects = Math.min(this.unansweredConnects, this.servers.length) - 1
     }
 
-    const { will } = this.settings
+    const { will, sessionExpiry } = this.settings
+    if (sessionExpiry && error.reasonCode === QUOTA_EXCEEDED && !this.wasConnected) {
+      throw wrap('refused', 'there is no room for a session', error) // the client itself may have used the quota up
+    }
     if (will && error.reasonCode === NOT_AUTHORIZED && !connection.ready) {
       return { error: wrap(error.code, `the login, or its will on "${will.topic}", is refused`, error), ready: false }
     }
@@ -211,7 +214,7 @@ class Link {
    * @param {Server} server
    */
   async scout (server) {
-    const overrides = { clientId: this.sideId('probe'), will: undefined, patience: MIN_PATIENCE }
+    const overrides = { clientId: this.sideId('probe'), will: undefined, sessionExpiry: 0, patience: MIN_PATIENCE }
     const scout = await this.dial(server, overrides, {
       up: (connection) => connection.disconnect(new FoxMQError('closed', 'the probe was answered'))
     })

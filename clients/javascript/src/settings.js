@@ -3,7 +3,8 @@ const check = require('./check')
 
 /**
  * @typedef {ReturnType<typeof parseServer>} Server
- * @typedef {ReturnType<typeof readSettings> & { jobs?: number }} Settings jobs is a worker's concurrency
+ * @typedef {ReturnType<typeof readSettings> & { jobs?: number, sessionExpiry?: number }} Settings
+ *   jobs is a worker's concurrency; sessionExpiry is in seconds
  */
 
 /**

@@ -32,9 +32,7 @@ class Subscription extends Stream {
    * @param {number} index
    */
   begin (messages, index) {
-    // The gap is told now that it is over, so whatever onGap reads covers it.
-    if (this.interruption) this.tellGap(this.interruption)
-    this.interruption = undefined
+    this.tellInterruption()
 
     const restored = index < this.index // from a backup, so positions begin anew
     const unknown = messages.filter((message) => restored || !message.version || this.isNew(message))
@@ -52,9 +50,12 @@ class Subscription extends Stream {
     this.opened.resolve()
   }
 
-  /** @param {Message} message */
-  isNew ({ index, number }) {
-    return index > this.index || (index === this.index && number > this.number)
+  /**
+   * @param {Message} message
+   * @param {{ index: number, number: number }} known
+   */
+  isNew ({ index, number }, known = this) {
+    return index > known.index || (index === known.index && number > known.number)
   }
 
   /** @param {Message} message */
@@ -72,6 +73,12 @@ class Subscription extends Stream {
   /** @param {FoxMQError} cause */
   interrupt (cause) {
     this.interruption = cause
+  }
+
+  /** The gap is told when it is over, so whatever onGap reads covers it. */
+  tellInterruption () {
+    if (this.interruption) this.tellGap(this.interruption)
+    this.interruption = undefined
   }
 
   /** @param {FoxMQError} cause */

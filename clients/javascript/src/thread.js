@@ -102,7 +102,7 @@ class Transport {
       return
     }
 
-    if (command.type === 'disconnect') this.sayGoodbye(command.unstarted)
+    if (command.type === 'disconnect') this.sayGoodbye(command.unstarted, { sessionExpiryInterval: 0 })
     this.state = 'ended'
     this.vitals.liveFor(0)
   }
@@ -277,9 +277,12 @@ class Transport {
     this.flush()
   }
 
-  /** @param {boolean} unstarted the unacknowledged jobs have not failed */
-  sayGoodbye (unstarted) {
-    const properties = unstarted ? { userProperties: { 'foxmq-unstarted': '1' } } : {}
+  /**
+   * @param {boolean} unstarted the unacknowledged jobs have not failed
+   * @param {object} others further properties
+   */
+  sayGoodbye (unstarted, others = {}) {
+    const properties = unstarted ? { ...others, userProperties: { 'foxmq-unstarted': '1' } } : others
     this.socket.write(encode({ cmd: 'disconnect', reasonCode: 0, properties }))
     setTimeout(() => this.socket.destroy(), this.state === 'dialling' ? 0 : GOODBYE_TIMEOUT)
   }

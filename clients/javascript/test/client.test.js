@@ -9,6 +9,7 @@ describe('the client', { timeout: 600000 }, () => {
   require('./connecting')
   require('./writing')
   require('./reading')
+  require('./resuming')
   require('./claiming')
   require('./working')
 })

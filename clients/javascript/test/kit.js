@@ -13,6 +13,8 @@ const { createParser, encode } = require('../src/codec')
 const PERMISSIONS = `default = "deny"
 [permissions.agent]
 topic = [
+  { filter = "private/%c", allowed = ["publish", "subscribe"] },
+  { filter = "private/#", allowed = [] },
   { filter = "secret/#", allowed = [] },
   { filter = "#", allowed = ["publish", "subscribe"] },
   { filter = "$to/#", allowed = ["publish"] },
@@ -142,6 +144,11 @@ class Proxy {
   cut () {
     this.down = true
     for (const client of this.clients.splice(0)) client.unpipe().destroy()
+  }
+
+  /** Holds back what the clients send on the present connections. */
+  muteClients () {
+    for (const client of this.clients) client.unpipe()
   }
 
   /** Lets the node notice a cut, which passes claims on. */

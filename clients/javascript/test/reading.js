@@ -91,6 +91,7 @@ it('bounds what a slow reader leaves unread', async (t) => {
   for (let i = 0; i < 66; i++) await client.publish('slow', Buffer.alloc(1 << 20), RETAIN)
   await client.publish('slow', 'last', RETAIN)
   await client.get('slow')
+  await client.subscribe('after-slow') // follows those messages on the connection for subscriptions
 
   assert.deepEqual(gaps, ['overflow'])
   assert.deepEqual((await take(watch, 2)).map(({ type, message }) => message?.text ?? type), ['last', 'synced'])
@@ -109,13 +110,15 @@ it('gets shared and direct messages', async (t) => {
 it('gets unordered messages, also after a read of their topic', async (t) => {
   node.command('unordered', 'set', 'pose', `--admin-addr=${node.admin}`)
   const client = await node.connect(t)
-  const poses = await client.subscribe('pose')
+  const streams = [await client.subscribe('pose'), await client.subscribe('pose', { session: false })]
   await client.get('pose')
 
-  await until(async () => {
-    await client.publish('pose', '3,4', { qos: 0 })
-    return poses.next({ timeout: 100 }).then(({ value }) => !value.version, () => false)
-  })
+  for (const poses of streams) {
+    await until(async () => {
+      await client.publish('pose', '3,4', { qos: 0 })
+      return poses.next({ timeout: 100 }).then(({ value }) => !value.version, () => false)
+    })
+  }
 })
 
 it('keeps a stream after a timeout, and ends it at an abort', async (t) => {

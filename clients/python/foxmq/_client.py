@@ -24,7 +24,8 @@ from ._outbox import Outbox
 from ._owned import Owned, OwnedValues, check_value
 from ._read import read
 from ._routes import Routes
-from ._subscription import Subscription, SubscriptionInbox
+from ._session import Session
+from ._subscription import Subscription
 from ._watch import Watch, WatchInbox
 from ._worker import INTERRUPT_GRACE, Handler, Jobs, Worker, current, queue_filter, queue_settings
 from ._writer import Writer
@@ -83,6 +84,7 @@ class Client(Writer):
         super().__init__(loop, Routes(link), Outbox(loop, link))
         self._claims = Claims(link, self._outbox)
         self._owned = OwnedValues(loop, link, self._outbox)
+        self._session = Session(loop, link, self._routes)
         self._workers: set[Jobs] = set()
         self._worker_numbers = itertools.count(1)
 
@@ -115,15 +117,19 @@ class Client(Writer):
         check.state_filter(filter)
         return self._loop.call(f"read {filter!r:.100}", timeout, lambda: read(self._routes, [filter]))
 
-    def subscribe(self, filter: str, *, on_gap: Callable[[], object] | None = None, timeout: float | None = None) -> Subscription:
+    def subscribe(
+        self, filter: str, *, on_gap: Callable[[], object] | None = None, session: bool = True, timeout: float | None = None
+    ) -> Subscription:
         """Return an iterator of the filter's retained messages, and then of the new ones.
 
-        Where messages may be missing, as after a reconnect, the iterator calls on_gap, or else logs a warning.
+        on_gap: called where messages may be missing, as those at QoS 0 after a reconnect. By default, a warning is logged.
+        session: whether the cluster keeps messages at QoS 1 during a reconnect. It does not for filters that begin with $.
         """
         if on_gap is not None:
             check.function(on_gap, "on_gap")
-        inbox = SubscriptionInbox(self._routes, check.topic_filter(filter))
-        self._loop.call(f"subscribe to {filter!r:.100}", timeout, inbox.open)
+        check.topic_filter(filter)
+        kept = session and not filter.startswith("$")
+        inbox = self._loop.call(f"subscribe to {filter!r:.100}", timeout, lambda: self._session.subscribe(filter, kept))
         return Subscription(self._loop, inbox, on_gap)
 
     def watch(self, filter: str, *, timeout: float | None = None) -> Watch:
@@ -182,14 +188,8 @@ class Client(Writer):
         if client_id is None:
             client_id = f"{self.client_id}/work-{next(self._worker_numbers)}" if self._link.has_own_id else ""
 
-        # Begin with the server that is known to work.
-        servers = self._link.options.servers
-        first = next((i for i, server in enumerate(servers) if server.name == self.server), 0)
         options = dataclasses.replace(
-            self._link.options,
-            servers=servers[first:] + servers[:first],
-            client_id=check.text(client_id, "client_id"),
-            will=None,
+            self._link.side_options(check.text(client_id, "client_id")),
             receive_maximum=check.integer(concurrency, "concurrency", 1, MAX_CONCURRENCY),
         )
         jobs = Jobs(self._loop, options, joined, terms, handler)

@@ -58,6 +58,7 @@ class Connection:
         self.confirmed = now()  # when the latest answered request was sent: the node still had the connection then
         self.receive_maximum = MAX_PACKET_ID
         self.max_packet = MAX_PACKET
+        self.last_subscription_id = 0
 
         self._paho = paho
         self._descriptor = paho.socket.fileno()
@@ -69,7 +70,6 @@ class Connection:
         self._pings: deque[float] = deque()  # when the unanswered ones were sent
         self._requests: dict[int, tuple[float, Receiver]] = {}
         self._last_packet_id = 0
-        self._last_subscription_id = 0
 
         paho.before_close(self._write_failed)
         self._events.add_reader(self._descriptor, self._read)
@@ -92,10 +92,10 @@ class Connection:
 
     def subscribe(self, filter: str, user: Pairs, on_answer: Receiver, qos: int = 1, retained: bool = True) -> int:
         """Subscribe with a new subscription identifier, and return that."""
-        self._last_subscription_id = self._last_subscription_id % MAX_SUBSCRIPTION_ID + 1
+        self.last_subscription_id = self.last_subscription_id % MAX_SUBSCRIPTION_ID + 1
         packet_id = self.free_packet_id()
-        self._request(subscribe_packet(packet_id, filter, self._last_subscription_id, user, qos, retained), packet_id, on_answer)
-        return self._last_subscription_id
+        self._request(subscribe_packet(packet_id, filter, self.last_subscription_id, user, qos, retained), packet_id, on_answer)
+        return self.last_subscription_id
 
     def unsubscribe(self, filter: str, on_answer: Receiver = ignore) -> None:
         packet_id = self.free_packet_id()
@@ -147,16 +147,16 @@ class Connection:
                 self._probed = now()
                 self.unsubscribe(PROBE, answered)
 
-    def say_goodbye(self, code: int = packets.SUCCESS, user: Pairs = ()) -> None:
+    def say_goodbye(self, code: int = packets.SUCCESS, user: Pairs = (), **others: object) -> None:
         """Send DISCONNECT, also after the connection was given up."""
         self.on_message = ignore
-        self.send(disconnect_packet(code, user))
+        self.send(disconnect_packet(code, user, **others))
         with contextlib.suppress(OSError):
             self._paho.flush()
 
     async def disconnect(self, code: int, user: Pairs) -> None:
-        """Send DISCONNECT, and give the node time to read it."""
-        self.say_goodbye(code, user)
+        """Send a DISCONNECT that ends the session, and give the node time to read it."""
+        self.say_goodbye(code, user, SessionExpiryInterval=0)
         try:
             await asyncio.wait([self.ended], timeout=GOODBYE_TIMEOUT)
         finally:

@@ -89,6 +89,14 @@ class Link:
         """Return when the link has stopped."""
         await asyncio.wait([self._task])
 
+    def side_options(self, client_id: str) -> Options:
+        """Return the options for a further connection. It begins with the server that is known to work."""
+        servers = self.options.servers
+        connection = self.connection
+        first = next((i for i, server in enumerate(servers) if connection and server.name == connection.server), 0)
+        servers = servers[first:] + servers[:first]
+        return dataclasses.replace(self.options, servers=servers, client_id=client_id, will=None, session_expiry=0)
+
     def explain(self) -> Error:
         """Say why a request has no answer."""
         if self.connection:
@@ -164,7 +172,7 @@ class Link:
         """Probe a server under another client ID, which leaves the present connection alone."""
         client_id = f"{self.options.client_id}/probe-{secrets.token_hex(4)}" if self.has_own_id else ""
         try:
-            connection = await self._open(server, dataclasses.replace(self.options, client_id=client_id, will=None), attempts)
+            connection = await self._open(server, self.side_options(client_id), attempts)
         except Error as error:
             return isinstance(error, Refused) or error.code == packets.QUOTA_EXCEEDED  # the login may allow only one connection
         connection.say_goodbye()
@@ -177,6 +185,8 @@ class Link:
         self._failures[error.server] = error
         if not self._was_connected and isinstance(error, (Refused, Unsupported)):
             raise error
+        if not self._was_connected and self.options.session_expiry and error.code == packets.QUOTA_EXCEEDED:
+            raise Refused(error.cause, error.server, error.code)  # the client itself may have used the quota up
 
         # One node may be set up wrongly, and a function may have a better password next time.
         all_deny = all(isinstance(self._failures.get(server.name), Denied) for server in self.options.servers)

@@ -36,6 +36,7 @@ class Options:
     will: Will | None
     keep_alive: int
     receive_maximum: int = 65535
+    session_expiry: int = 0  # seconds
 
     @property
     def lease(self) -> int:

@@ -63,9 +63,9 @@ def puback_packet(packet_id: int, code: int) -> bytes:
     return frame(PacketTypes.PUBACK, packet_id.to_bytes(2, "big") + bytes([code]))
 
 
-def disconnect_packet(code: int, user: Pairs) -> bytes:
+def disconnect_packet(code: int, user: Pairs, **others: object) -> bytes:
     """Encode a DISCONNECT. Paho's own call closes the socket at once, and the reset can discard the last packets."""
-    return frame(PacketTypes.DISCONNECT, bytes([code]) + properties(PacketTypes.DISCONNECT, user).pack())
+    return frame(PacketTypes.DISCONNECT, bytes([code]) + properties(PacketTypes.DISCONNECT, user, **others).pack())
 
 
 class Paho:
@@ -90,7 +90,9 @@ class Paho:
 
         # With foxmq-sender, the node removes senders that a publisher has forged.
         asked = properties(PacketTypes.CONNECT, [("foxmq-sender", "1")], ReceiveMaximum=options.receive_maximum)
-        client.connect(server.host, server.port, options.keep_alive, clean_start=True, properties=asked)
+        asked.SessionExpiryInterval = options.session_expiry
+        resume = bool(options.session_expiry and options.client_id)
+        client.connect(server.host, server.port, options.keep_alive, clean_start=not resume, properties=asked)
         self._client = client
         self.output = bytearray()  # what follows the CONNECT
         self.socket: Any = client.socket()

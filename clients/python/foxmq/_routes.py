@@ -130,7 +130,7 @@ class Routes(Part):
         else:
             for subscription in packet.subscriptions:
                 if route := self._by_id.get(subscription):
-                    route.deliver(subscription, message)
+                    self._deliver(route, subscription, message)
 
     def disconnected(self) -> None:
         self._by_id.clear()
@@ -153,8 +153,8 @@ class Routes(Part):
         if not route.waiting and not route.live:
             self._routes.pop(route.filter, None)
             self._forget(route.ids)
-            if connection and route.ids:
-                connection.unsubscribe(route.filter)
+            if route.ids:
+                self._unsubscribe(route.filter)
         elif route.waiting and connection:
             route.request = Request(route.waiting)
             route.waiting = []
@@ -186,6 +186,13 @@ class Routes(Part):
         if snapshot and any(listener.wants_unordered for listener in listeners):
             request.ids.append(connection.subscribe(route.filter, LIVE, replaced, qos, retained=False))
         self._by_id.update(dict.fromkeys(request.ids, route))
+
+    def _unsubscribe(self, filter: str) -> None:
+        if self._link.connection:
+            self._link.connection.unsubscribe(filter)
+
+    def _deliver(self, route: Route, subscription: int, message: Message) -> None:
+        route.deliver(subscription, message)
 
     def _complete(self, route: Route, position: Position) -> None:
         request, route.request = route.request, None

@@ -36,7 +36,7 @@ class SubscriptionInbox(Inbox):
                 self._add_gap()
             for message in messages:
                 if message.position is None or message.position > seen:
-                    self.deliver(message)
+                    self._accept(message)
 
         self._position = position
         topics = {message.topic for message in messages}
@@ -51,6 +51,9 @@ class SubscriptionInbox(Inbox):
             settle(self._begun, None)
 
     def deliver(self, message: Message) -> None:
+        self._accept(message)
+
+    def _accept(self, message: Message) -> None:
         self._position = max(self._position, message.position or self._position)
         if is_presence(message.topic):
             before = self._present.pop(message.topic, None)

@@ -27,6 +27,8 @@ PERMISSIONS = """
 default = "allow"
 [permissions.'*']
 topic = [
+  { filter = "private/%c", allowed = ["publish", "subscribe"] },
+  { filter = "private/#", allowed = [] },
   { filter = "secret/#", allowed = [] },
   { filter = "$foxmq/claim/test/#", allowed = ["subscribe"] },
   { filter = "$foxmq/presence/#", allowed = ["subscribe"] },
@@ -112,6 +114,10 @@ class Proxy:
     def mute(self):
         """Drop what the node sends on the present connections."""
         self._muted.update(self._nodes)
+
+    def mute_clients(self):
+        """Drop what the clients send on the present connections."""
+        self._muted.update(self._clients)
 
     def cut(self):
         """End the present connections for the clients. The node does not notice, as if it had died."""

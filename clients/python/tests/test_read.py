@@ -91,6 +91,7 @@ class Read(Case):
         for n in range(20):
             self.retain(self.a, str(n))
         self.client.get(self.c)  # follows all those messages
+        self.client.subscribe(self.c)  # likewise, on the connection for subscriptions
 
         self.assertEqual(messages.gaps, 1)
         self.expect(watch, (self.b, ""))
@@ -123,8 +124,10 @@ class Read(Case):
         node().administer("unordered", "set", self.all)
         messages = self.client.subscribe(self.a)
         until(bypasses)
+        messages = self.client.subscribe(self.a, session=False)
+        until(bypasses)
         self.client.get(self.a)
-        later = self.client.subscribe(self.b)  # returns only when the node has handled the read's packets too
+        later = self.client.subscribe(self.b, session=False)  # returns only when the node has handled the read's packets too
         self.assertTrue(bypasses())
         self.other.publish(self.b, "first", qos=0)
         self.expect(later, (self.b, "first"))

@@ -1,0 +1,136 @@
+// A second connection for subscriptions, whose session collects their messages while the client reconnects.
+//
+// On the client's own connection, a session would also store each read, and a backlog would delay the resumption of claims.
+const { randomUUID } = require('node:crypto')
+const { Feed, Feeds } = require('./feeds')
+const { Link } = require('./link')
+const { Subscription } = require('./subscription')
+
+/**
+ * @typedef {import('./message').Message} Message
+ * @typedef {import('./errors').FoxMQError} FoxMQError
+ * @typedef {{ index: number, number: number }} Position
+ */
+
+/** In seconds. The session of a program that has crashed collects messages for as long. */
+const EXPIRY = 120
+
+/** Feeds whose subscriptions, and so their identifiers, outlast the connection. */
+class Session extends Feeds {
+  /** @param {Link} client */
+  constructor (client) {
+    // With a random ID, no later process inherits the session.
+    const clientId = client.sideId(`subscribe-${randomUUID().slice(0, 8)}`)
+    const { settings, servers } = client
+    super(new Link({ ...settings, servers, clientId, will: undefined, onStatus: undefined, sessionExpiry: EXPIRY }))
+
+    /** @type {import('./connection').Connection | undefined} */
+    this.latest = undefined
+    /** @type {Map<string, unknown>} the filters that may still be in the session, each with its latest UNSUBSCRIBE */
+    this.leaving = new Map()
+    this.link.start()
+  }
+
+  /**
+   * @param {string} filter
+   * @returns {Feed}
+   */
+  createFeed (filter) {
+    return new SessionFeed(this, filter)
+  }
+
+  up () {
+    const { connection } = this.link
+    if (connection && this.latest) connection.subscriptionId = this.latest.subscriptionId
+    this.latest = connection
+
+    for (const filter of this.leaving.keys()) this.unsubscribe(filter)
+    super.up()
+  }
+
+  /** @param {FoxMQError} error */
+  down (error) {
+    for (const feed of this.byFilter.values()) {
+      if (feed.nextId) feed.ids.push(feed.nextId)
+      feed.nextId = 0
+      feed.interrupt(error)
+    }
+  }
+
+  /** @param {string} filter */
+  unsubscribe (filter) {
+    const { connection } = this.link
+    const request = connection?.unsubscribe(filter)
+    this.leaving.set(filter, request)
+    request?.then(() => {
+      if (!connection?.error && this.leaving.get(filter) === request) this.leaving.delete(filter)
+    })
+  }
+}
+
+class SessionFeed extends Feed {
+  /**
+   * @param {Message} message
+   * @param {number} id
+   */
+  receive (message, id) {
+    if (id === this.nextId) this.collected.push(message)
+    for (const listener of [...this.active, ...this.joining, ...this.waiting]) listener.receive(message)
+  }
+}
+
+/** Gets all that arrives for its filter, also between an interruption and the next snapshot, and drops the repeats. */
+class SessionSubscription extends Subscription {
+  /** @param {ConstructorParameters<typeof Subscription>} args */
+  constructor (...args) {
+    super(...args)
+    /** @type {Position | undefined} until the next snapshot is complete */
+    this.interruptedAt = undefined
+    /** @type {Map<string, Position>} the latest of that time: by topic if retained, and otherwise under '' */
+    this.since = new Map()
+  }
+
+  /**
+   * @param {Message[]} messages
+   * @param {number} index
+   */
+  begin (messages, index) {
+    if (index < this.index) this.begun = false // a restored cluster uses positions again
+    super.begin(this.begun ? [] : messages, index)
+    this.interruptedAt = undefined
+    this.since.clear()
+  }
+
+  /** @param {Message} message */
+  receive (message) {
+    if (!this.begun || !this.admit(message)) return
+    this.tellInterruption()
+    super.receive(message)
+  }
+
+  /**
+   * Reports whether the message is new, and notes it.
+   * @param {Message} message
+   */
+  admit (message) {
+    if (!message.version) return true
+    if (!this.interruptedAt) return this.isNew(message)
+
+    // The snapshot adds the values that the session has not kept. They are in order only within their topic.
+    const key = message.retain ? message.topic : ''
+    const isNew = this.isNew(message, this.since.get(key) ?? this.interruptedAt)
+    if (isNew) this.since.set(key, { index: message.index, number: message.number })
+    return isNew
+  }
+
+  /**
+   * This is still a gap: a session keeps nothing at QoS 0, and does not tell whether it was full.
+   * @param {FoxMQError} cause
+   */
+  interrupt (cause) {
+    super.interrupt(cause)
+    this.interruptedAt = { index: this.index, number: this.number }
+  }
+}
+
+module.exports = { Session, SessionSubscription }

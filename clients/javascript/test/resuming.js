@@ -1,0 +1,61 @@
+const assert = require('node:assert/strict')
+const { it } = require('node:test')
+const { node, texts, until } = require('./kit')
+
+const administer = (...args) => node.command(...args, `--admin-addr=${node.admin}`)
+
+it('gets each message once and in order through a reconnect', async (t) => {
+  const { proxy, client } = await node.connectByProxy(t)
+  const other = await node.connect(t)
+  const publish = (numbers) => Promise.all([...numbers].map((n) => other.publish('kept/a', n, { retain: n % 2 === 0 })))
+  const streams = await Promise.all(['kept/a', 'kept/a', 'kept/#'].map((filter) => client.subscribe(filter)))
+
+  proxy.muteClients() // without their acknowledgements, the node sends these again
+  await publish('012')
+  for (const stream of streams) assert.deepEqual(await texts(stream, 3), [...'012'])
+
+  proxy.cut()
+  await publish('34567')
+  proxy.heal()
+  assert.deepEqual(await texts(await client.subscribe('kept/a'), 1), ['6'])
+  await publish('89')
+  for (const stream of streams) assert.deepEqual(await texts(stream, 7), [...'3456789'])
+})
+
+it('gets the retained values if its session is lost, and ends the session at close', async (t) => {
+  const { proxy, client } = await node.connectByProxy(t, { clientId: 'loser' })
+  const gaps = []
+  const stream = await client.subscribe('lost/#', { onGap: (error) => gaps.push(error.code) })
+  const session = () => /loser\/\S+/.exec(administer('session', 'list'))?.[0]
+
+  proxy.cut()
+  const other = await node.connect(t, { clientId: session() })
+  await other.publish('lost/b', 'earlier', { retain: true })
+  await other.publish('lost/a', 'later', { retain: true })
+  await other.close()
+  proxy.heal()
+  assert.deepEqual(await texts(stream, 2), ['later', 'earlier'])
+  assert.deepEqual(gaps, ['gap'])
+
+  assert.ok(session())
+  await client.close()
+  await until(() => !session())
+})
+
+it('subscribes without a session if a permission or quota allows none, and says so', async (t) => {
+  const errors = []
+  const onError = (error) => errors.push(error.reasonCode)
+  const [narrow, limited] = [await node.connect(t, { clientId: 'narrow', onError }), await node.connect(t, { onError })]
+  const expect = async (client, topic) => {
+    const stream = await client.subscribe(topic)
+    await client.publish(topic, 'x')
+    assert.deepEqual(await texts(stream, 1), ['x'])
+  }
+
+  await expect(narrow, 'private/narrow')
+  administer('quota', 'set', 'agent', '--connections=1')
+  t.after(() => administer('quota', 'set', 'agent', '--connections=none'))
+  await expect(limited, 'limited/a')
+  await expect(limited, 'limited/b')
+  assert.deepEqual(errors, [0x87, 0x97, 0x97])
+})

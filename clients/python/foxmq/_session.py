@@ -1,0 +1,155 @@
+"""A second connection for subscriptions, whose session collects their messages while the client reconnects.
+
+On the client's own connection, a session would also store each read, and a backlog would delay the resumption of claims.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import secrets
+
+from ._connection import Connection
+from ._errors import Error, Refused, log
+from ._link import Link
+from ._loop import Loop
+from ._message import Message, Position
+from ._routes import Route, Routes
+from ._subscription import SubscriptionInbox
+
+EXPIRY = 120  # seconds; the session of a program that has crashed collects messages for as long
+
+
+class SessionRoutes(Routes):
+    """Routes whose subscriptions, and so their identifiers, outlast the connection."""
+
+    def __init__(self, link: Link) -> None:
+        super().__init__(link)
+        self._latest: Connection | None = None
+        self._leaving: dict[str, object] = {}  # the filters that may still be in the session, each with its latest UNSUBSCRIBE
+
+    def connected(self, connection: Connection) -> None:
+        if self._latest:
+            connection.last_subscription_id = self._latest.last_subscription_id
+        self._latest = connection
+
+        for filter in list(self._leaving):
+            self._unsubscribe(filter)
+        super().connected(connection)
+
+    def disconnected(self) -> None:
+        for route in self._routes.values():
+            for listener in route.live:
+                listener.interrupt()
+            route.ids += route.request.ids if route.request else []
+            route.waiting = route.listeners()
+            route.live = []
+            route.request = None
+
+    def _deliver(self, route: Route, subscription: int, message: Message) -> None:
+        if route.request and subscription in route.request.ids:
+            route.request.messages.append(message)
+        for listener in route.listeners():
+            listener.deliver(message)
+
+    def _unsubscribe(self, filter: str) -> None:
+        def answered(_: object) -> None:
+            if self._leaving.get(filter) is answered:
+                del self._leaving[filter]
+
+        self._leaving[filter] = answered
+        if self._link.connection:
+            self._link.connection.unsubscribe(filter, answered)
+
+
+class SessionInbox(SubscriptionInbox):
+    """Gets all that arrives for its filter, also between an interruption and the next snapshot, and drops the repeats."""
+
+    def __init__(self, routes: Routes, filter: str) -> None:
+        super().__init__(routes, filter)
+        self._interrupted_at: Position | None = None  # until the next snapshot is complete
+        self._since: dict[str, Position] = {}  # the latest of that time: by topic if retained, and otherwise under ""
+        self._owes_gap = False
+
+    def begin(self, messages: list[Message], position: Position) -> None:
+        self._tell_gap()
+        if not self._has_retained or position < self._position:  # a restored cluster uses positions again
+            super().begin(messages, position)
+        self._position = position
+        self._interrupted_at = None
+        self._since.clear()
+
+    def deliver(self, message: Message) -> None:
+        if self._has_retained and self._admit(message):
+            self._tell_gap()
+            super().deliver(message)
+
+    def interrupt(self) -> None:
+        self._interrupted_at = self._position
+        self._owes_gap = True  # a session keeps nothing at QoS 0, and does not tell whether it was full
+
+    def _admit(self, message: Message) -> bool:
+        """Report whether the message is new, and note it."""
+        if message.position is None:
+            return True
+        if self._interrupted_at is None:
+            return message.position > self._position
+
+        # The snapshot adds the values that the session has not kept. They are in order only within their topic.
+        key = message.topic if message.retain else ""
+        known = self._since.get(key, self._interrupted_at)
+        if message.position > known:
+            self._since[key] = message.position
+        return message.position > known
+
+    def _tell_gap(self) -> None:
+        if self._owes_gap:
+            self._owes_gap = False
+            with self.changed:
+                self._add_gap()
+
+
+class Session:
+    """Opens a client's subscriptions. It connects when the first one needs it."""
+
+    def __init__(self, loop: Loop, client: Link, client_routes: Routes) -> None:
+        self._loop = loop
+        self._client = client
+        self._client_routes = client_routes
+        self._routes: Routes | None = None
+        self._failure: Error | None = None
+
+    async def subscribe(self, filter: str, kept: bool) -> SubscriptionInbox:
+        """Subscribe in the session, or else on the client's connection: a login or permission may be for that alone."""
+        refusal = self._failure if kept else None
+        if kept and not refusal:
+            self._routes = self._routes or self._connect()
+            inbox: SubscriptionInbox = SessionInbox(self._routes, filter)
+            try:
+                await inbox.open()
+                return inbox
+            except Refused as error:
+                refusal = error
+
+        inbox = SubscriptionInbox(self._client_routes, filter)
+        await inbox.open()
+        if refusal:
+            log.warning("the subscription to %s has no session, and will miss messages in a reconnect: %s", filter, refusal)
+        return inbox
+
+    def _connect(self) -> Routes:
+        def failed(error: Error) -> None:
+            self._failure = error
+
+        async def start() -> None:
+            with contextlib.suppress(Error):  # the listeners get it
+                await link.start()
+
+        # With a random ID, no later process inherits the session.
+        client_id = f"{self._client.options.client_id}/subscribe-{secrets.token_hex(4)}" if self._client.has_own_id else ""
+        options = dataclasses.replace(self._client.side_options(client_id), session_expiry=EXPIRY)
+        link = Link(self._loop, options, failed)
+        routes = SessionRoutes(link)
+        link.parts = [routes]
+        self._loop.spawn(start())
+        return routes

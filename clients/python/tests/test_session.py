@@ -1,0 +1,55 @@
+from harness import Case, node, until
+
+
+class Session(Case):
+    def test_messages_come_once_and_in_order(self):
+        def publish(numbers):
+            for n in numbers:
+                self.other.publish(self.a, n, retain=int(n) % 2 == 0)
+            return [(self.a, n) for n in numbers]
+
+        streams = [self.client.subscribe(filter) for filter in (self.a, self.a, self.all)]
+        self.proxy.mute_clients()  # without their acknowledgements, the node sends these again
+        sent = publish("012")
+        for stream in streams:
+            self.expect(stream, *sent)
+
+        with self.proxy.outage(self.client):
+            sent = publish("34567")
+        self.expect(self.client.subscribe(self.a), (self.a, "6"))
+        sent += publish("89")
+        for stream in streams:
+            self.expect(stream, *sent)
+
+    def test_a_lost_session_leaves_the_retained_values(self):
+        client = self.connect(self.proxy.address, client_id="loser")
+        messages = client.subscribe(self.all)
+        with self.proxy.outage(client):
+            self.other.publish(self.b, "earlier", retain=True)
+            self.other.publish(self.a, "later", retain=True)
+            session = next(word for word in node().administer("session", "list").split() if word.startswith("loser/"))
+            self.connect(client_id=session).close()
+        self.expect(messages, (self.a, "later"), (self.b, "earlier"))
+        self.assertEqual(messages.gaps, 1)
+
+    def test_close_ends_the_session(self):
+        client = self.connect(client_id="closer")
+        client.subscribe(self.a)
+        self.assertIn("closer/", node().administer("session", "list"))
+        client.close()
+        until(lambda: "closer/" not in node().administer("session", "list"))
+
+    def test_permission_for_only_the_own_id(self):
+        self.expect_no_session(self.connect(client_id="narrow"), "private/narrow")
+
+    def test_quota_without_room_for_a_session(self):
+        node().administer("quota", "set", "agent", "--connections=1")
+        self.addCleanup(node().administer, "quota", "set", "agent", "--connections=none")
+        self.expect_no_session(self.client, self.a)
+        self.expect_no_session(self.client, self.b)
+
+    def expect_no_session(self, client, topic):
+        with self.assertLogs("foxmq", "WARNING"):
+            messages = client.subscribe(topic)
+        client.publish(topic, "x")
+        self.expect(messages, (topic, "x"))
