@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/listener/cause"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -244,6 +245,7 @@ func (c *client) submitEnd(publishWill bool) bool {
 func (c *client) endCommand(publishWill bool) *replica.End {
 	failed := c.endedByClient() && !c.isLeaving() // a leaving worker's acknowledgements may have been ignored
 	cmd := &replica.End{Connection: c.number, Failed: failed, Closure: c.closure()}
+	cmd.Interrupted = c.interruptedByNode() && c.broker.supports(level.KeptJobs)
 	cmd.PublishWill = publishWill && !c.willRevoked()
 	if expiry := c.input.lastExpiry; expiry != nil {
 		cmd.HasExpiry, cmd.Expiry = true, *expiry

@@ -34,6 +34,7 @@ var (
 	errQueueFilter    = errors.New("the queue has another filter; $queue/<name> joins it")
 	errQueueHistory   = errors.New("a SUBSCRIBE with foxmq-from cannot join a queue")
 	errJobValue       = errors.New("foxmq-job has a value other than 1; set it to 1 or leave it out")
+	errKeepJobsValue  = errors.New("foxmq-keep-jobs has a value other than 1; set it to 1 or leave it out")
 )
 
 // joins reports whether the filter names a work queue, and the machine level is high enough for
@@ -123,6 +124,10 @@ func (r *request) readTerms(p *mqtt.Subscribe) *replica.QueueTerms {
 		case r.badTerms != nil:
 		case isSetting:
 			r.badTerms = r.client.setQueue(&r.terms.Settings, key, value)
+		case name == keepJobsProperty && value != "1":
+			r.badTerms = errKeepJobsValue
+		case name == keepJobsProperty:
+			r.terms.KeepJobs = r.client.broker.supports(level.KeptJobs) // older releases ignore it too
 		case name != jobProperty:
 		case !r.client.broker.supports(level.JobDetails):
 			r.badTerms = needsLevel(level.JobDetails, name)

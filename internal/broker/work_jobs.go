@@ -20,6 +20,9 @@ const (
 	deadReasonProperty = "foxmq-dead-reason"
 )
 
+// keepJobsProperty in a SUBSCRIBE asks that the worker's jobs wait for it if its node fails.
+const keepJobsProperty = "foxmq-keep-jobs"
+
 // unstartedProperty in a DISCONNECT says that the worker has begun none of its unacknowledged jobs.
 const unstartedProperty = "foxmq-unstarted"
 
@@ -173,4 +176,20 @@ func (c *client) endedByClient() bool {
 		return false
 	}
 	return true
+}
+
+// interruptedByNode reports whether a worker's connection has ended because this node stops, is
+// drained or has no quorum. The connection must be closing.
+func (c *client) interruptedByNode() bool {
+	if !c.isWorker.Load() || c.sparesJobs || c.input.sentDisconnect {
+		return false
+	}
+
+	switch c.outbox.reason() {
+	case mqtt.ServerShuttingDown, mqtt.ServerBusy, mqtt.UseAnotherServer:
+		return true
+	case mqtt.AdministrativeAction, mqtt.NotAuthorized, mqtt.MaximumConnectTime:
+		return false
+	}
+	return c.broker.quit.Err() != nil || c.broker.config.State.Stalled()
 }

@@ -352,6 +352,20 @@ var linearCommands = map[string]costlyCommand{
 		p.must(0, subscription(1, series(n, "$share/g/%d")...))
 		return takeover("ann", false)
 	},
+	"End keeps jobs": func(p *priced, n int) replica.Command {
+		p.backlog(n, "$queue/q/t")
+		p.must(0, keeping(1))
+		return &replica.End{Connection: 1, Interrupted: true}
+	},
+	"Subscribe gets kept jobs": func(p *priced, n int) replica.Command {
+		p.must(0, &replica.Connect{Connection: 2, ClientID: "worker"})
+		p.must(0, keeping(2))
+		for range n {
+			p.must(0, news())
+		}
+		p.must(0, &replica.Connect{Connection: 3, ClientID: "worker"})
+		return keeping(3)
+	},
 	"Connect with jobs": func(p *priced, n int) replica.Command {
 		p.backlog(n, "$queue/q/t")
 		return takeover("ann", false)

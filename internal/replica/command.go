@@ -91,6 +91,10 @@ type End struct {
 	// (see failOldestJobs).
 	Failed bool
 
+	// The node caused the end, so a worker will probably be back (see keepJobs). It needs
+	// level.KeptJobs.
+	Interrupted bool
+
 	Closure *Closure // nil unless the connection has asked for a claim
 }
 

@@ -225,6 +225,10 @@ func (d *decoder) end() *End {
 	e.HasExpiry = flags&endHasExpiry != 0
 	e.HasUnsent = flags&endHasUnsent != 0
 	e.Failed = flags&endFailed != 0
+	e.Interrupted = flags&endInterrupted != 0
+	if e.Interrupted {
+		d.require(level.KeptJobs)
+	}
 	if e.Failed {
 		d.require(level.Queues)
 		d.check(e.HasUnsent, "the end of a failed connection does not say which deliveries were not sent")

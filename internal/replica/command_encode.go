@@ -108,6 +108,7 @@ const (
 	endHasUnsent
 	endFailed
 	endClosure
+	endInterrupted
 	endEnd
 )
 
@@ -182,6 +183,7 @@ func (e *End) Append(dst []byte) []byte {
 		bit(e.HasExpiry, endHasExpiry) |
 		bit(e.HasUnsent, endHasUnsent) |
 		bit(e.Failed, endFailed) |
+		bit(e.Interrupted, endInterrupted) |
 		bit(e.Closure != nil, endClosure)
 
 	dst = appendHead(dst, kindEnd, e.Connection)

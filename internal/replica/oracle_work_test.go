@@ -23,6 +23,9 @@ type slowWork struct {
 	suspended []*slowMember
 	running   int64 // the running clock, in ns
 	rests     int
+
+	arrived    []*slowMember // have joined or were resumed in this transaction
+	handedBack int           // kept jobs that their workers got again
 }
 
 type slowQueue struct {
@@ -44,6 +47,7 @@ type slowJob struct {
 	rejecters     []string
 	wakes         int64 // on the running clock
 	rested        bool
+	keptFor       *slowClient // matters only while it rests
 }
 
 type slowMember struct {
@@ -121,6 +125,7 @@ func (o *slowWork) join(c *slowClient, lane, filter string, terms *replica.Queue
 	if q := o.queues[queueOf(lane)]; q != nil && q.filter == filter {
 		o.leave(func(m *slowMember) bool { return m.client == c && m.lane == lane })
 		o.members = append(o.members, &slowMember{lane, c, filter, terms})
+		o.arrived = append(o.arrived, o.members[len(o.members)-1])
 	}
 }
 
@@ -200,6 +205,7 @@ func (o *slowWork) rest(j *slowJob, seconds, longest uint32) {
 	}
 	j.wakes = o.running + int64(min(seconds, longest))*second
 	j.rested = true
+	j.keptFor = nil
 	o.rests++
 }
 
@@ -250,6 +256,7 @@ func (o *slowWork) steer(c *slowClient, lane, filter string, rejoin bool) {
 	}
 	if rejoin {
 		o.members = append(o.members, where(o.suspended, fits)...)
+		o.arrived = where(o.suspended, fits)
 		o.suspended = slices.DeleteFunc(o.suspended, fits)
 	} else {
 		o.suspend(fits)
@@ -257,15 +264,22 @@ func (o *slowWork) steer(c *slowClient, lane, filter string, rejoin bool) {
 }
 
 // disconnect counts a failure for the first job of each lane, if its number is below blamed.
-func (o *slowWork) disconnect(c *slowClient, blamed uint64) {
+func (o *slowWork) disconnect(c *slowClient, blamed uint64, interrupted bool) {
 	seen := map[string]bool{}
 	for _, j := range o.held(c) {
 		first := !seen[j.lane]
 		seen[j.lane] = true
+		before := *j
 		if first && j.number < blamed {
 			o.giveBack(j, replica.JobDisconnected)
 		} else {
 			o.giveBack(j, 0)
+		}
+
+		keeps := func(m *slowMember) bool { return m.client == c && m.lane == j.lane && m.KeepJobs }
+		if interrupted && slices.ContainsFunc(o.members, keeps) {
+			j.rejecters, j.rested = before.rejecters, before.rested
+			j.keptFor, j.wakes = c, o.running+20*second
 		}
 	}
 	if c.conn = 0; !c.lasting {
@@ -283,6 +297,11 @@ func (o *slowWork) choose(j *slowJob) int {
 		return connected(m) && load < min(int(m.Window), int(o.queues[queueOf(j.lane)].Prefetch))
 	}
 
+	if o.resting(j) {
+		return slices.IndexFunc(o.members, func(m *slowMember) bool {
+			return ready(m) && m.client == j.keptFor && slices.Contains(o.arrived, m)
+		})
+	}
 	if i := slices.IndexFunc(o.members, func(m *slowMember) bool { return ready(m) && untried(m) }); i >= 0 {
 		return i
 	}
@@ -297,10 +316,15 @@ func (o *slowWork) choose(j *slowJob) int {
 // assign ends a transaction, and returns who gets what.
 func (o *slowWork) assign() (lines []string) {
 	waiting := where(o.jobs, func(j *slowJob) bool { return j.holder == nil && !o.resting(j) })
+	waiting = append(where(o.jobs, o.resting), waiting...)
 	slices.SortStableFunc(waiting, func(a, b *slowJob) int { return strings.Compare(a.lane, b.lane) })
 	for _, j := range waiting {
 		i := o.choose(j)
 		if i >= 0 {
+			if o.resting(j) {
+				j.wakes = 0
+				o.handedBack++
+			}
 			m := o.members[i]
 			o.members = append(slices.Delete(o.members, i, i+1), m)
 			j.holder, j.number = m.client, m.client.next
@@ -311,6 +335,7 @@ func (o *slowWork) assign() (lines []string) {
 			}
 		}
 	}
+	o.arrived = nil
 	return lines
 }
 

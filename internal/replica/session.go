@@ -119,8 +119,12 @@ func (m *Machine) attach(c *Connect, conn Conn, before attempts, res *Result) Ou
 
 		// Count a failed attempt for work queue messages, except after a move: the old node may be
 		// at fault.
+		isBack := old.user == c.User
 		if old.conn.Node == res.Node {
-			m.failOldestJobs(old, old.queue.next)
+			m.failOldestJobs(old, old.queue.next, isBack)
+		}
+		if isBack {
+			m.keepJobs(old)
 		}
 
 		m.takeOver(old, present, res)

@@ -10,7 +10,9 @@ import (
 
 func (m *Machine) end(s *session, e *End, res *Result) Outcome {
 	if e.Failed {
-		m.failOldestJobs(s, e.Unsent)
+		m.failOldestJobs(s, e.Unsent, false)
+	} else if e.Interrupted {
+		m.keepJobs(s)
 	}
 	m.endConnection(s, Ended, res)
 	if e.HasExpiry && s.persistent {
@@ -39,6 +41,7 @@ func (m *Machine) endConnections(nodes []*node, res *Result) {
 	groups := map[*group]struct{}{}
 	res.Effects = slices.Grow(res.Effects, len(ended))
 	for _, s := range ended {
+		m.keepJobs(s)
 		m.detachConnection(s, Ended, res)
 		m.groups.eachMembership(s, func(g *group, _ *storedSubscription) { groups[g] = struct{}{} })
 	}

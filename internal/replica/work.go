@@ -92,6 +92,10 @@ type lane struct {
 	ready     container.Heap[*worker] // the workers that can take a job
 	connected map[fingerprint]int     // the number of connected workers, by client ID
 	due       bool                    // the lane is in work.due
+
+	kept     map[workerID]container.Heap[*keptJob] // see work_keep.go; nil until a job is kept
+	keptPeak int32                                 // for container.Delete
+	arrived  []*worker                             // see noteArrival; empty between transactions
 }
 
 // heapIndex is 1 + the index of an item in its heap, or 0 if it is not there.

@@ -19,7 +19,16 @@ type QueueTerms struct {
 	// AnyFilter has the indexes of the subscriptions for which the client gave only the queue's
 	// name, ascending. They rejoin a new queue of that name whatever its filter is.
 	AnyFilter []uint64
+
+	KeepJobs bool // see work_keep.go; false below level.KeptJobs
 }
+
+// The flags of QueueTerms.
+const (
+	termsDetails = 1 << iota
+	termsKeepJobs
+	termsEnd
+)
 
 // SetQueue creates a work queue or changes its settings. It is an operator's command. The outcome
 // is Unknown if the queue does not exist and Filter is empty, and Stale if the queue has a
@@ -119,8 +128,9 @@ func (t *QueueTerms) append(dst []byte) []byte {
 	}
 	dst = append(dst, kindJoin)
 	dst = t.Settings.append(dst)
-	if t.Details || len(t.AnyFilter) > 0 { // a leading 0 marks these fields, since Window is never 0
-		dst = append(dst, 0, bit(t.Details, 1))
+	flags := bit(t.Details, termsDetails) | bit(t.KeepJobs, termsKeepJobs)
+	if flags != 0 || len(t.AnyFilter) > 0 { // a leading 0 marks these fields, since Window is never 0
+		dst = append(dst, 0, flags)
 		dst = appendAscending(dst, t.AnyFilter)
 	}
 	return appendNumbers(dst, uint64(t.Window))
@@ -132,10 +142,15 @@ func (d *decoder) queueTerms() *QueueTerms {
 		Window:   d.uint16(),
 	}
 	if t.Window == 0 && d.level >= level.JobDetails {
-		t.Details = d.bool()
+		flags := d.flags(termsEnd)
+		t.Details = flags&termsDetails != 0
+		t.KeepJobs = flags&termsKeepJobs != 0
 		t.AnyFilter = d.ascending()
 		t.Window = d.uint16()
-		d.check(t.Details || len(t.AnyFilter) > 0, "a queue's terms announce options, but have none")
+		d.check(flags != 0 || len(t.AnyFilter) > 0, "a queue's terms announce options, but have none")
+	}
+	if t.KeepJobs {
+		d.require(level.KeptJobs)
 	}
 
 	d.check(t.Window > 0, "a queue's terms have a window of 0")

@@ -66,26 +66,36 @@ func (m *Machine) failJob(s *session, number uint64, why Failure) Outcome {
 		return Applied
 	}
 
-	q := j.lane.queue
-	counts := j.lane == &q.live && !j.expired(m.time)
-	if counts {
-		m.counts.WorkFailures++
-		j.failures++
-	}
-	if counts && j.failures >= q.Attempts {
-		m.makeDeadLetter(j, why)
+	counted, dead := m.countFailure(j, why)
+	if dead {
 		return Applied
 	}
 
 	if m.level >= level.RestingJobs {
 		j.noteRejecter(s.work.client)
 	}
-	if counts && q.Backoff != Off {
+	if q := j.lane.queue; counted && q.Backoff != Off {
 		m.rest(j, q.Backoff, q.MaxBackoff)
 	} else {
 		m.requeue(j)
 	}
 	return Applied
+}
+
+// countFailure uses up one of a job's attempts, and makes it a dead letter after the last.
+func (m *Machine) countFailure(j *job, why Failure) (counted, dead bool) {
+	q := j.lane.queue
+	if j.lane != &q.live || j.expired(m.time) {
+		return false, false
+	}
+
+	m.counts.WorkFailures++
+	j.failures++
+	dead = j.failures >= q.Attempts
+	if dead {
+		m.makeDeadLetter(j, why)
+	}
+	return true, dead
 }
 
 // makeDeadLetter moves a job that has used up its attempts to the dead letters, if the queue has room.
@@ -111,15 +121,22 @@ func (m *Machine) makeDeadLetter(j *job, why Failure) {
 // failOldestJobs counts the end of a connection as a failure of its oldest job from each queue, if
 // that job was sent (its delivery number is below the argument unsent). The client probably had not
 // started on the other jobs. They must not become dead letters just because the oldest job crashes
-// every client.
-func (m *Machine) failOldestJobs(s *session, unsent uint64) {
+// every client. If the client is back already, the caller must go on with keepJobs.
+func (m *Machine) failOldestJobs(s *session, unsent uint64, isBack bool) {
 	if s.work == nil {
 		return
 	}
 	blamed := map[*lane]bool{}
 	for _, number := range slices.Sorted(maps.Keys(s.work.jobs)) {
-		if j := s.work.jobs[number]; number < unsent && !blamed[j.lane] {
-			blamed[j.lane] = true
+		j := s.work.jobs[number]
+		if number >= unsent || blamed[j.lane] {
+			continue
+		}
+
+		blamed[j.lane] = true
+		if isBack && m.mayKeep(j) {
+			m.countFailure(j, JobDisconnected)
+		} else {
 			m.failJob(s, number, JobDisconnected)
 		}
 	}

@@ -18,7 +18,7 @@ type job struct {
 	failures   uint32
 	room       room
 	deadReason Failure    // the last failure of a dead letter, from level.JobDetails on
-	retry      *retry     // nil until it fails, and below level.RestingJobs
+	retry      *retry     // nil unless it has rejecters or is kept, so below level.RestingJobs
 	expiry     *jobExpiry // nil if the message does not expire
 	holder     *session   // the session that the job is assigned to; nil while the job waits
 	number     uint64     // delivery number in that session
@@ -181,6 +181,9 @@ func (all *work) queueJob(j *job) {
 	} else {
 		j.lane.waiting.Push(j)
 	}
+	if j.isKept() {
+		j.lane.addKept(j.retry.kept)
+	}
 
 	if j.expiry != nil {
 		all.expiring.Push(j.expiry)
@@ -195,7 +198,7 @@ func (all *work) unqueueJob(j *job) {
 		all.meter.count(1, jobPrice)
 		removeFromHeap(&j.lane.resting, j.heapIndex)
 		removeFromHeap(&all.resting, j.retry.heapIndex)
-		j.retry.until = 0
+		j.endRest()
 	} else {
 		removeFromHeap(&j.lane.waiting, j.heapIndex)
 	}
@@ -271,7 +274,13 @@ func (m *Machine) acknowledgeJobs(s *session, a *Ack) {
 
 // wake schedules a lane for assignJobs if it has both waiting jobs and ready workers.
 func (all *work) wake(l *lane) {
-	if !l.due && len(l.waiting) > 0 && len(l.ready) > 0 {
+	if len(l.waiting) > 0 && len(l.ready) > 0 {
+		all.markDue(l)
+	}
+}
+
+func (all *work) markDue(l *lane) {
+	if !l.due {
 		l.due, all.due = true, append(all.due, l)
 	}
 }
@@ -281,6 +290,7 @@ func (all *work) wake(l *lane) {
 func (m *Machine) assignJobs(res *Result) {
 	slices.SortFunc(m.work.due, func(a, b *lane) int { return strings.Compare(a.name, b.name) })
 	for _, l := range m.work.due {
+		m.assignKept(l, res)
 		for len(l.waiting) > 0 && len(l.ready) > 0 {
 			j := l.waiting[0]
 			if w := m.work.workerFor(j); w != nil {

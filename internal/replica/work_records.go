@@ -63,6 +63,7 @@ const (
 	workerSender
 	workerDetails
 	workerAnyFilter
+	workerKeepsJobs
 	workerEnd
 )
 
@@ -83,7 +84,8 @@ func (t *workerTerms) append(dst []byte) []byte {
 		bit(t.order, workerOrder) |
 		bit(t.sender, workerSender) |
 		bit(t.details, workerDetails) |
-		bit(t.anyFilter, workerAnyFilter)
+		bit(t.anyFilter, workerAnyFilter) |
+		bit(t.keepsJobs, workerKeepsJobs)
 
 	dst = appendNumbers(dst, uint64(t.window), uint64(t.id))
 	return append(dst, flags)
@@ -100,7 +102,11 @@ func (l *loader) workerTerms() workerTerms {
 	t.sender = flags&workerSender != 0
 	t.details = flags&workerDetails != 0
 	t.anyFilter = flags&workerAnyFilter != 0
+	t.keepsJobs = flags&workerKeepsJobs != 0
 
+	if t.keepsJobs {
+		l.require(level.KeptJobs)
+	}
 	if t.details || t.anyFilter {
 		l.require(level.JobDetails)
 	}
@@ -132,8 +138,11 @@ func (l *loader) worker() record {
 	return w
 }
 
-// jobReserved is the flag of a job in the reserve. It shares a byte with job.deadReason.
-const jobReserved = 1 << 7
+// The flags of a job's record. They share a byte with job.deadReason.
+const (
+	jobKept     = 1 << 6
+	jobReserved = 1 << 7 // the job is in the reserve
+)
 
 func (j *job) appendKey(dst []byte) []byte {
 	dst = append(dst, recordJob)
@@ -149,7 +158,7 @@ func (j *job) appendValue(dst []byte) []byte {
 		uint64(j.failures),
 	)
 
-	flags := byte(j.deadReason) | bit(j.room == inReserve, jobReserved)
+	flags := byte(j.deadReason) | bit(j.room == inReserve, jobReserved) | bit(j.isKept(), jobKept)
 	if flags != 0 || j.retry != nil { // a leading 0 marks these fields, since createdAt is never 0
 		dst = append(dst, 0, flags)
 		dst = j.retry.append(dst)
@@ -171,7 +180,11 @@ func (r *retry) append(dst []byte) []byte {
 		dst = appendNumbers(dst, uint64(client))
 	}
 	dst = appendNumbers(dst, uint64(r.until))
-	return append(dst, bit(r.rested, 1))
+	dst = append(dst, bit(r.rested, 1))
+	if k := r.kept; k != nil {
+		dst = appendNumbers(dst, uint64(k.worker.user), uint64(k.worker.client))
+	}
+	return dst
 }
 
 // jobExtras reads a job's room and what it remembers of its failures, if its record has these.
@@ -186,12 +199,13 @@ func (l *loader) jobExtras(j *job) {
 	if flags&jobReserved != 0 {
 		j.room = inReserve
 	}
-	j.deadReason = Failure(flags &^ jobReserved)
+	j.deadReason = Failure(flags &^ (jobReserved | jobKept))
 	l.check(j.deadReason < failureEnd, "a dead letter has an unknown reason")
 	l.check(j.deadReason == 0 || j.lane == &j.lane.queue.dead, "a job that is no dead letter has the reason of one")
 
 	rejecters := l.count(maxRejecters)
-	if rejecters == 0 || l.Err != nil {
+	kept := flags&jobKept != 0
+	if rejecters == 0 && !kept || l.Err != nil {
 		return
 	}
 
@@ -203,6 +217,11 @@ func (l *loader) jobExtras(j *job) {
 	}
 	r.until = l.time()
 	r.rested = l.bool()
+	if kept {
+		l.require(level.KeptJobs)
+		l.check(r.until != 0, "a kept job does not rest")
+		r.kept = &keptJob{job: j, worker: workerID{fingerprint(l.Uvarint()), fingerprint(l.Uvarint())}}
+	}
 
 	l.check(r.until >= 0, "a job's rest ends at a negative time")
 	j.retry = r

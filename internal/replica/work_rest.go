@@ -33,7 +33,7 @@ func fingerprintOf(s string) fingerprint {
 	return fingerprint(binary.BigEndian.Uint64(sum[:]))
 }
 
-// retry is the part of a job that only failed jobs need.
+// retry is the part of a job that only failed or kept jobs need.
 type retry struct {
 	heapIndex // in work.resting
 	job       *job
@@ -44,6 +44,8 @@ type retry struct {
 
 	until  int64 // when the job's rest ends, on the running clock; 0 if it does not rest
 	rested bool  // the job has begun a rest since its last failure
+
+	kept *keptJob // nil unless the job rests until its worker is back
 }
 
 // Before implements container.Item. The order is total, since a batch may end between equal times.
@@ -57,13 +59,29 @@ func (r *retry) Before(other *retry) bool {
 
 func (j *job) rests() bool { return j.retry != nil && j.retry.until != 0 }
 
-// noteRejecter records that the job has failed with a client.
-func (j *job) noteRejecter(client fingerprint) {
+func (j *job) ensureRetry() *retry {
 	if j.retry == nil {
 		j.retry = &retry{job: j}
 	}
+	return j.retry
+}
 
+// endRest forgets the job's rest, but not its rejecters.
+func (j *job) endRest() {
 	r := j.retry
+	if r.kept != nil {
+		j.lane.removeKept(r.kept)
+	}
+
+	r.until, r.kept = 0, nil
+	if len(r.rejecters) == 0 {
+		j.retry = nil
+	}
+}
+
+// noteRejecter records that the job has failed with a client.
+func (j *job) noteRejecter(client fingerprint) {
+	r := j.ensureRetry()
 	r.rejecters = slices.DeleteFunc(r.rejecters, func(known fingerprint) bool { return known == client })
 	if len(r.rejecters) == maxRejecters {
 		r.rejecters = slices.Delete(r.rejecters, 0, 1)

@@ -73,11 +73,12 @@ func (d *workDraw) command(c *slowClient) replica.Command {
 		e := &replica.End{
 			Connection: c.conn, HasUnsent: true, Unsent: c.next - min(c.next, d.Uint64N(2)), Failed: n == 2,
 		}
-		d.disconnect(c, map[bool]uint64{true: e.Unsent}[e.Failed])
+		e.Interrupted = !e.Failed && d.m.Level() >= level.KeptJobs && d.IntN(2) == 0
+		d.disconnect(c, map[bool]uint64{true: e.Unsent}[e.Failed], e.Interrupted)
 		return e
 	case n < 5:
 		for _, other := range where(d.clients, func(other *slowClient) bool { return other.node == c.node }) {
-			d.disconnect(other, 0)
+			d.disconnect(other, 0, true)
 		}
 		d.m.headers[c.node] = replica.Header{Incarnation: d.m.headers[c.node].Incarnation + 1}
 		return &replica.Tick{}
@@ -107,6 +108,7 @@ func (d *workDraw) command(c *slowClient) replica.Command {
 			cmd.Queues.Details = d.IntN(2) == 0
 			cmd.Queues.AnyFilter = make([]uint64, d.IntN(2))
 		}
+		cmd.Queues.KeepJobs = d.m.Level() >= level.KeptJobs && d.IntN(3) > 0
 		d.join(c, lane, filter, cmd.Queues)
 		return cmd
 	case n < 30 && len(d.held(c)) > 0:
@@ -123,7 +125,8 @@ func (d *workDraw) command(c *slowClient) replica.Command {
 func (d *workDraw) connect(c *slowClient) replica.Command {
 	node, cmd := d.IntN(2), &replica.Connect{Connection: d.m.Index() + 1, ClientID: c.id, Clean: d.IntN(3) == 0}
 	c.lasting = c.lasting && !cmd.Clean
-	d.disconnect(c, map[bool]uint64{true: c.next}[node == c.node])
+	d.disconnect(c, map[bool]uint64{true: c.next}[node == c.node], true)
+	d.arrived = where(d.members, func(m *slowMember) bool { return m.client == c })
 	if c.node, c.conn, c.lasting = node, cmd.Connection, d.IntN(3) > 0; c.lasting {
 		cmd.Expiry = replica.Never
 	}
@@ -186,7 +189,7 @@ func TestWorkQueuesAgainstTheOracle(t *testing.T) {
 		t.Skip("left to make test-system")
 	}
 	dead, refused := 0, uint64(0)
-	rests := 0
+	rests, handedBack := 0, 0
 	for seed := range uint64(80) {
 		d := &workDraw{
 			Rand: rand.New(rand.NewPCG(seed, 0)),
@@ -205,6 +208,7 @@ func TestWorkQueuesAgainstTheOracle(t *testing.T) {
 		}
 		dead, refused = dead+d.m.Counts().WorkDead, refused+d.lost["refused"]
 		rests += d.rests
+		handedBack += d.handedBack
 		damageWorkRecords(t, d.m, d.Rand)
 		d.m.Resettle(4) // as a backup is restored
 		d.m.reload()
@@ -221,8 +225,8 @@ func TestWorkQueuesAgainstTheOracle(t *testing.T) {
 			t.Fatalf("seed %d: left without queues: %+v", seed, c)
 		}
 	}
-	if rests == 0 {
-		t.Error("no job has rested")
+	if rests == 0 || handedBack == 0 {
+		t.Errorf("%d jobs have rested, and %d kept ones were handed back", rests, handedBack)
 	}
 	if dead == 0 || refused == 0 {
 		t.Errorf("the runs ended with %d dead letters, and %d messages were refused", dead, refused)

@@ -29,7 +29,7 @@ type QueueView struct {
 type LaneView struct {
 	Waiting, Assigned, Bytes, Members int
 
-	Resting int // how many of the waiting jobs rest after a failure
+	Resting int // how many of the waiting jobs rest after a failure, or are kept for a worker
 }
 
 func (l *lane) view() LaneView {

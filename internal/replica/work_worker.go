@@ -27,6 +27,7 @@ type workerTerms struct {
 	window    uint16 // maximum number of unacknowledged messages on the connection
 	details   bool   // see QueueTerms.Details
 	anyFilter bool   // see QueueTerms.AnyFilter
+	keepsJobs bool   // see QueueTerms.KeepJobs
 }
 
 // workerCost is the size of a worker that counts towards Limits.SubscriptionBytes.
@@ -108,6 +109,7 @@ func (m *Machine) joinQueue(s *session, c *Subscribe, index int, res *Result) mq
 		subscriptionOptions: want.options(c.ID),
 		window:              c.Queues.Window,
 		details:             c.Queues.Details,
+		keepsJobs:           c.Queues.KeepJobs,
 	}
 	terms.qos = min(want.QoS, 1)
 	terms.noLocal = false
@@ -151,6 +153,7 @@ func (m *Machine) setWorker(s *session, l *lane, terms workerTerms) {
 	w.workerTerms = terms
 	m.moveToBack(w)
 	m.work.updateReady(w)
+	m.work.noteArrival(w)
 }
 
 // leaveQueues removes all workers of a session that ends.
@@ -239,5 +242,6 @@ func (m *Machine) updateWorkers(s *session) {
 	s.work.jobs, s.work.load = map[uint64]*job{}, map[*lane]int{} // they are empty now, but a map never shrinks
 	for _, w := range s.work.workers {
 		m.work.updateReady(w)
+		m.work.noteArrival(w)
 	}
 }

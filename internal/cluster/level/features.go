@@ -148,6 +148,9 @@ const DroppedCopies = Checks
 // Unordered is the level from which operators can list topics whose messages bypass the stream.
 const Unordered = Checks
 
+// KeptJobs is the level from which a worker can keep its jobs while it moves to another node.
+const KeptJobs = Checks
+
 // Backlogs is the level from which a full session can leave its messages in the history.
 const Backlogs = Checks
 
