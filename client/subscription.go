@@ -269,6 +269,7 @@ func (c *Client) feed(o *subscribeOptions) (mqttclient.DialConfig, mqttclient.Fe
 	}
 	if o.worker {
 		feed.Window = 1
+		feed.KeepJobs = c.remote != nil // an embedded worker ends with its node
 	}
 	if o.jobDetails {
 		feed.Properties = feed.Properties.Add("foxmq-job", "1")

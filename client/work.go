@@ -22,8 +22,9 @@ import (
 // when the handler returns nil. After an error or panic it comes again, and finally becomes a dead
 // letter, unless the subscription was being closed. Publish jobs at QoS 1, or they never come again.
 //
-// If the connection is lost, the handler goes on, but the job returns to its queue. This client
-// does not repeat a job that it has finished. Another client may get it, and then does it again.
+// If the connection is lost, the handler goes on, and this client does not repeat the job. If a
+// dialled client's node has failed, the job waits 20 seconds for the worker to reach another (machine
+// level 9). Otherwise it returns to its queue, and another client may do it again.
 func (c *Client) Work(
 	ctx context.Context, queue string, handle Handler, options ...SubscribeOption,
 ) (*Subscription, error) {

@@ -68,6 +68,8 @@ type client struct {
 	// and constant once the connection is closing.
 	sparesJobs bool
 
+	sentDisconnect bool // only the reader uses it
+
 	endWaiter *endWaiter // set if endMatters
 
 	resumed *resumption // nil unless earlier connections have left something unfinished; set at admission

@@ -114,7 +114,7 @@ func (c *client) onDisconnect(p *mqtt.Disconnect) error {
 		c.input.lastExpiry = new(c.broker.limitExpiry(p.SessionExpiry))
 	}
 
-	c.input.sentDisconnect = true
+	c.sentDisconnect = true
 	c.noteUnstarted(p)
 	if p.Code == mqtt.NormalDisconnection {
 		return errDisconnect

@@ -178,10 +178,10 @@ func (c *client) endedByClient() bool {
 	return true
 }
 
-// interruptedByNode reports whether a worker's connection has ended because this node stops, is
+// interruptedByNode reports whether the connection has ended because this node stops, is
 // drained or has no quorum. The connection must be closing.
 func (c *client) interruptedByNode() bool {
-	if !c.isWorker.Load() || c.sparesJobs || c.input.sentDisconnect {
+	if c.sparesJobs || c.sentDisconnect {
 		return false
 	}
 

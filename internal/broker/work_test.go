@@ -91,6 +91,44 @@ func TestADisconnectCountsUnlessNoJobWasStarted(t *testing.T) {
 	})
 }
 
+func TestAJobIsKeptOnlyIfTheNodeIsAtFault(t *testing.T) {
+	disconnect := func(p *peer) { p.send(&mqtt.Disconnect{}) }
+	for name, c := range map[string]struct {
+		end           func(*peer)
+		stalled, kept bool
+	}{
+		"crash":                 {end: (*peer).hangUp},
+		"DISCONNECT":            {end: disconnect},
+		"DISCONNECT in a stall": {end: disconnect, stalled: true},
+		"hang-up in a stall":    {end: (*peer).hangUp, stalled: true, kept: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			playQueue(t, func(k *kit, pub, _ *peer) {
+				k.operate(&replica.SetQueue{Name: "q", Settings: replica.QueueSettings{Attempts: 2}})
+				first := k.join("first", mqtt.V5).work("$queue/q", "foxmq-keep-jobs=1")
+				idle := k.join("idle", mqtt.V5).work("$queue/q")
+				pub.postJobs("a")
+
+				if c.stalled {
+					k.stream.stall()
+				}
+				c.end(first)
+				k.settle()
+				k.stream.resume()
+
+				if !c.kept {
+					idle.gets(`PUBLISH t "a" q1 #1`)
+					return
+				}
+				idle.gets()
+				back := k.join("first", mqtt.V5)
+				back.askForJobs("$queue/q")
+				back.gets("SUBACK #1 01", `PUBLISH t "a" q1 #1`)
+			})
+		})
+	}
+}
+
 var tenSecondsForAJob = &replica.SetQueue{
 	Name:     "q",
 	Settings: replica.QueueSettings{JobTimes: replica.JobTimes{AckDeadline: 10}},

@@ -91,8 +91,9 @@ type Options struct {
 
 	neededPayload int // see Feed.NeededPayload
 
-	senders bool // CONNECT asks the server to remove forged senders from all messages
-	repeats bool // a successful publish may complete with errRepeated or errNoRecipient
+	senders   bool // CONNECT asks the server to remove forged senders from all messages
+	keepsJobs bool // see Feed.KeepJobs
+	repeats   bool // a successful publish may complete with errRepeated or errNoRecipient
 }
 
 // ErrClosed is returned, and passed to callbacks, for operations that were in progress when the
@@ -414,7 +415,7 @@ func (c *Client) fail(reason error) {
 	c.signalIdle()
 	c.mu.Unlock()
 	close(c.done)
-	c.conn.Close()
+	c.closeSocket(reason)
 	c.out.close()
 	for _, p := range lost {
 		p.fail()
@@ -422,6 +423,20 @@ func (c *Client) fail(reason error) {
 	if c.options.OnClose != nil && !errors.Is(reason, ErrClosed) {
 		c.options.OnClose(reason)
 	}
+}
+
+// moveTime is how long a worker leaves the socket of a silent server open.
+const moveTime = 20 * time.Second
+
+// closeSocket ends all reading and writing. A server that wakes up would take a worker's closed
+// socket for a crash, and pass its job on, so the worker first gets time to connect elsewhere.
+func (c *Client) closeSocket(reason error) {
+	moves := c.options.keepsJobs && (errors.Is(reason, errSilent) || errors.Is(reason, errCutOff))
+	if moves && c.conn.SetDeadline(time.Now()) == nil {
+		time.AfterFunc(moveTime, func() { c.conn.Close() })
+		return
+	}
+	c.conn.Close()
 }
 
 // signalIdle wakes Flush. The caller holds mu.

@@ -54,6 +54,8 @@ type Feed struct {
 	Direct bool
 	// GapNotices reports a gap without waiting for the next message; see Received.OnlyGap.
 	GapNotices bool
+	// KeepJobs asks that jobs wait for the Subscriber if its server fails.
+	KeepJobs bool
 	// Window limits the unacknowledged messages; 0 means 1,024.
 	Window uint16
 	// Election, if not nil, elects one of several Subscribers to use the session; the others wait
@@ -128,6 +130,7 @@ func NewSubscriber(config DialConfig, feed Feed) *Subscriber {
 	o.ReceiveMaximum = cmp.Or(feed.Window, window)
 	o.Resume = s.persistent && !feed.Fresh
 	o.senders = feed.Senders
+	o.keepsJobs = feed.KeepJobs
 	o.neededPayload = feed.NeededPayload
 	o.beforeDisconnect = s.leaveQueues
 	o.onMessage = func(c *Client, p *mqtt.Publish) { s.enqueue(ctx, c, p) }
@@ -472,6 +475,9 @@ func (s *Subscriber) subscribe(ctx context.Context, c *Client) error {
 	properties := slices.Clip(s.feed.Properties)
 	if s.feed.Senders {
 		properties = properties.Add(senderProperty, "1")
+	}
+	if s.feed.KeepJobs {
+		properties = properties.Add("foxmq-keep-jobs", "1")
 	}
 	p := &mqtt.Subscribe{
 		SubscriptionID: s.feed.ID,

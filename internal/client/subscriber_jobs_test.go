@@ -3,6 +3,7 @@ package client_test
 import (
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
@@ -40,4 +41,29 @@ func TestAWorkerSaysWhetherItHasStartedAJob(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAWorkerConnectsAgainBeforeItHangsUpOnASilentServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		events := make(chan string, 100)
+		config := scripted(nil, func(p mqtt.Packet, _ func(mqtt.Packet)) {
+			switch p.(type) {
+			case *mqtt.Subscribe:
+				events <- "joins"
+			case nil:
+				events <- "hangs up"
+			}
+		})
+
+		feed := to("$queue/jobs", 1)
+		feed.KeepJobs = true
+		s := client.NewSubscriber(config, feed)
+		<-events
+		if got := <-events; got != "joins" {
+			t.Errorf("the worker first %s", got)
+		}
+
+		s.Close()
+		time.Sleep(time.Minute) // synctest fails if a server still waits for its socket to close
+	})
 }

@@ -19,6 +19,17 @@ var buildAgent sync.Once
 
 // startAgents starts the agent of each language. agent/main.go describes the roles.
 func (s *swarm) startAgents(roles ...string) {
+	var servers []string
+	for _, g := range s.gates {
+		servers = append(servers, "mqtts://"+g.addr)
+	}
+
+	s.transcript = filepath.Join(s.t.TempDir(), "transcript")
+	s.startPrograms(servers, "", roles...)
+}
+
+// startPrograms starts a program in each language, whose client ID is the language and the suffix.
+func (s *swarm) startPrograms(servers []string, suffix string, roles ...string) {
 	// Beside the daemon, the program lasts until all tests have ended.
 	inGo := filepath.Join(filepath.Dir(cluster.Binary(s.t)), "agent")
 	buildAgent.Do(func() { shell{t: s.t}.run("go", "build", "-o", inGo, "./agent") })
@@ -29,20 +40,15 @@ func (s *swarm) startAgents(roles ...string) {
 	}
 
 	// All append to one file, so their lines are in the order in which they were printed.
-	s.transcript = filepath.Join(s.t.TempDir(), "transcript")
 	out, err := os.OpenFile(s.transcript, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	kit.Must(s.t, err)
 	defer out.Close()
 
-	var servers []string
-	for _, g := range s.gates {
-		servers = append(servers, "mqtts://"+g.addr)
-	}
-
-	for _, command := range commands {
+	for language, command := range commands {
 		cmd := exec.CommandContext(s.t.Context(), command[0], append(command[1:], roles...)...)
 		cmd.Env = environment(
 			"PYTHONPATH="+os.Getenv("PYTHONPATH")+":"+root+"/clients/python",
+			"CLIENT_ID="+language+suffix,
 			"SERVERS="+strings.Join(servers, ","), "PASSWORD="+password, "CA_FILE="+s.certificate)
 		cmd.Stdout = out
 		cmd.Stderr = s.t.Output()

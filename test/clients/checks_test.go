@@ -164,3 +164,32 @@ func (s *swarm) checkJobs() {
 		}
 	}
 }
+
+// startLongJobs gives each agent a job that lasts through all faults. A second worker in each
+// language then waits for these jobs on the last node, which is only restarted.
+func (s *swarm) startLongJobs() {
+	for i := range languages {
+		s.retain(fmt.Sprint("long/", i), "job")
+	}
+	s.awaitAll("toils")
+
+	s.startPrograms([]string{"mqtts://" + s.Nodes[len(s.Nodes)-1].MQTTS}, "/idle", "toil")
+	s.awaitLongJobs(len(languages))
+}
+
+// awaitLongJobs waits until all workers are in the queue, and it has only so many jobs, in flight.
+func (s *swarm) awaitLongJobs(inFlight int) {
+	want := queueRow{Name: "long", Members: 2 * len(languages), InFlight: inFlight}
+	s.await(func() error {
+		if got := s.queue("long"); got != want {
+			return fmt.Errorf("the queue is %+v, want %+v", got, want)
+		}
+		return nil
+	})
+
+	for _, agent := range languages {
+		if began := s.said(agent, "toils"); len(began) != 1 {
+			s.t.Fatalf("a long job has run twice: the workers in %s have begun %v", agent, began)
+		}
+	}
+}

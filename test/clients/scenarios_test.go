@@ -14,6 +14,7 @@ func TestAgentsSurviveFaults(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 4)
 	s.createQueue("jobs", "jobs/#")
+	s.createQueue("long", "long/#")
 	s.createQueue("orders", "orders/leader")
 	s.createQueue("alarms", "alarm")
 	for _, agent := range languages {
@@ -22,7 +23,9 @@ func TestAgentsSurviveFaults(t *testing.T) {
 
 	s.retain("agents/judge", "ready")
 	s.startAgents(
-		"pay", "tally", "bid", "win", "count", "listen", "register", "watch", "lead", "guard", "work", "postpone")
+		"pay", "tally", "bid", "win", "count", "listen", "register", "watch", "lead", "guard", "work", "postpone",
+		"toil")
+	s.startLongJobs()
 	s.awaitHealth(0)
 	s.count()
 
@@ -44,6 +47,7 @@ func TestAgentsSurviveFaults(t *testing.T) {
 	s.retain("stop", "now")
 	s.awaitAll("done-pay", "done-tally", "done-bid", "done-win", "done-count")
 
+	s.awaitLongJobs(0)
 	s.checkSums()
 	s.checkWinners()
 	s.checkLeaders()
@@ -85,6 +89,7 @@ func (s *swarm) survive(f fault, node int) {
 	f.end(node)
 	s.WaitReady(node)
 	s.awaitHealth(next)
+	s.awaitLongJobs(len(languages))
 }
 
 // awaitHealth waits until every role of every agent works on a node.

@@ -57,4 +57,7 @@ function versionOf (packet) {
   return number ? `${index}.${number}` : index
 }
 
-module.exports = { encode, withUserProperties, createParser, userProperty, subscriptionIds, versionOf }
+/** Unsubscribing from this filter changes nothing, but is ordered. */
+const PROBE_FILTER = '$share/$foxmq-probe/probe'
+
+module.exports = { PROBE_FILTER, encode, withUserProperties, createParser, userProperty, subscriptionIds, versionOf }

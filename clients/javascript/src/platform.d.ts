@@ -36,7 +36,7 @@ declare module 'node:crypto' {
 }
 
 declare module 'node:timers/promises' {
-  function setTimeout(delay: number, value?: undefined, options?: { signal: AbortSignal }): Promise<void>
+  function setTimeout(delay: number, value?: undefined, options?: { signal?: AbortSignal, ref?: boolean }): Promise<void>
 }
 
 declare module 'node:net' {

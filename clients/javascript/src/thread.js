@@ -1,7 +1,7 @@
 // The thread that owns all sockets. It pings, probes and acknowledges, so a program that blocks stays connected.
 const net = require('node:net')
 const { parentPort } = require('node:worker_threads')
-const { createParser, encode, userProperty } = require('./codec')
+const { PROBE_FILTER, createParser, encode, userProperty } = require('./codec')
 const { reasonOf } = require('./errors')
 const { Vitals } = require('./vitals')
 
@@ -29,7 +29,7 @@ const GOODBYE_TIMEOUT = 1000
 
 // A node that is cut off answers pings, but not this probe, which is ordered and needs no permission.
 const PROBE_ID = 65535
-const PROBE = encode({ cmd: 'unsubscribe', messageId: PROBE_ID, unsubscriptions: ['$share/$foxmq-probe/probe'] })
+const PROBE = encode({ cmd: 'unsubscribe', messageId: PROBE_ID, unsubscriptions: [PROBE_FILTER] })
 const STALLED_AFTER = 2000
 
 const MAX_UNREAD_BYTES = 128 << 20

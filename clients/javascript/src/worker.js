@@ -1,8 +1,9 @@
 // A worker has a connection of its own. Its Receive Maximum keeps it from taking more jobs than it runs, whatever the
 // queue's prefetch, and unacknowledged jobs hold up none of the client's other messages.
 const { AsyncLocalStorage } = require('node:async_hooks')
+const { setTimeout: sleep } = require('node:timers/promises')
 const check = require('./check')
-const { subscriptionIds, userProperty } = require('./codec')
+const { PROBE_FILTER, subscriptionIds, userProperty } = require('./codec')
 const { FAILURE, wrap } = require('./errors')
 const { Fifo } = require('./fifo')
 const { Link } = require('./link')
@@ -18,6 +19,10 @@ const { Deferred, ignore, onAbort } = require('./waiting')
 const MAX_CONCURRENCY = 1024
 const DEFAULT_PREFETCH = 32
 const REMEMBERED_JOBS = 4 * MAX_CONCURRENCY
+
+// From this level on, and for this long, the cluster keeps the jobs of a worker whose node has failed.
+const KEPT_JOBS_LEVEL = 9
+const KEPT_TIME = 20000
 
 /** @type {AsyncLocalStorage<{ running: boolean }>} */
 const currentHandler = new AsyncLocalStorage()
@@ -85,14 +90,39 @@ class Worker {
   }
 
   /**
-   * Unacknowledged jobs return to the queue. Those at QoS 0 do not, so they are still run.
+   * The queue sends unacknowledged jobs again. It does not send those at QoS 0, so they are still run.
    * @param {FoxMQError} error
    */
   down (error) {
     this.subscribed = false
     this.waiting = new Fifo([...this.waiting.items].filter(({ packet }) => packet.qos === 0))
-    for (const { packet, returned } of this.running.values()) {
-      if (packet.qos > 0) returned.abort(error)
+    for (const delivery of this.running.values()) {
+      const kept = delivery.connection.level >= KEPT_JOBS_LEVEL && !this.stopping
+      sleep(kept ? KEPT_TIME : 0, undefined, { ref: false }).then(() => this.signalReturned(delivery, error))
+    }
+  }
+
+  /**
+   * Tells a handler that its job has returned to the queue, unless it has come again since this delivery.
+   * @param {Delivery} delivery
+   * @param {FoxMQError} error
+   */
+  signalReturned (delivery, error) {
+    if (delivery.packet.qos > 0 && this.running.get(delivery.key) === delivery) delivery.returned.abort(error)
+  }
+
+  /**
+   * Kept jobs come before the answer to the next ordered request, so the others have returned.
+   * @param {Connection} connection
+   */
+  async onJoined (connection) {
+    this.joined.resolve()
+    if (this.running.size === 0) return
+
+    await connection.unsubscribe(PROBE_FILTER)
+    if (connection.error) return
+    for (const delivery of this.running.values()) {
+      if (delivery.connection.error) this.signalReturned(delivery, delivery.connection.error)
     }
   }
 
@@ -103,7 +133,8 @@ class Worker {
 
     // A job keeps its position when it comes again. The time tells it from another after a restore.
     const key = ['foxmq-index', 'foxmq-number', 'foxmq-time'].map((name) => userProperty(packet, name)).join()
-    const delivery = { key, packet, connection, returned: new AbortController() }
+    const returned = this.running.get(key)?.returned ?? new AbortController()
+    const delivery = { key, packet, connection, returned }
     const isJob = subscriptionIds(packet).length > 0
 
     if (!isJob || this.finished.items.has(key)) connection.acknowledge(packet, 0)
@@ -140,7 +171,7 @@ class Worker {
       this.subscribed = true
       connection.subscribe(this.filter, { properties: this.properties }, (error) => {
         if (error) this.link.close(error)
-        else this.joined.resolve()
+        else this.onJoined(connection)
       })
     }
   }
@@ -223,6 +254,7 @@ class Worker {
   /** @param {FoxMQError} error */
   async closed (error) {
     this.controller.abort(error)
+    for (const delivery of this.running.values()) this.signalReturned(delivery, error)
     await this.link.socketsClosed()
 
     if (error.code === 'closed') this.ended.resolve()
@@ -249,7 +281,7 @@ function queueFilter (queue, filter) {
 /** @param {Record<string, number>} settings */
 function subscribeProperties (settings) {
   /** @type {import('..').Properties} */
-  const properties = { 'foxmq-job': '1', 'foxmq-order': '1', 'foxmq-sender': '1' }
+  const properties = { 'foxmq-job': '1', 'foxmq-keep-jobs': '1', 'foxmq-order': '1', 'foxmq-sender': '1' }
   for (const [name, value] of Object.entries(settings)) {
     properties[check.text(`foxmq-queue-${name}`, 'a setting')] = `${check.number(value, name, 0, Number.MAX_SAFE_INTEGER)}`
   }

@@ -64,7 +64,7 @@ for (const ends of ['offline', 'online']) {
     const gate = new Deferred()
     const started = []
     let returned
-    await client.work(ends, (job) => {
+    const worker = await client.work(ends, (job) => {
       started.push(job.text)
       returned = job.returned
       return gate.promise
@@ -74,7 +74,7 @@ for (const ends of ['offline', 'online']) {
 
     assert.equal(returned.aborted, false)
     proxy.cut()
-    await until(() => returned.aborted)
+    await until(() => !worker.link.connection)
     if (ends === 'offline') gate.resolve()
     proxy.heal()
     proxy.passes = ({ topic }) => {
@@ -83,8 +83,28 @@ for (const ends of ['offline', 'online']) {
     }
     await until(() => started.includes('next'))
     assert.deepEqual(started, ['long', 'next'])
+    assert.equal(returned.aborted, false)
   })
 }
+
+it('tells a handler that another worker has its job', async (t) => {
+  const { proxy, client } = await node.connectByProxy(t)
+  const other = await node.connect(t)
+  const jobs = []
+  await client.work('lost', (job) => {
+    jobs.push(job)
+    return until(() => job.returned.aborted)
+  }, { filter: 'lost' })
+  await other.publish('lost', 'job')
+  await until(() => jobs.length === 1)
+  await other.work('lost', (job) => jobs.push(job))
+
+  proxy.cut()
+  proxy.hangUp()
+  await until(() => jobs.length === 2)
+  proxy.heal()
+  await until(() => jobs[0].returned.aborted)
+})
 
 it('does not start a job that has returned while another handler blocked', async (t) => {
   const client = await node.connect(t)

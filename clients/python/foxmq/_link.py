@@ -62,6 +62,7 @@ class Link:
         self.has_own_id = bool(options.client_id)
         self.parts: list[Part] = []
         self.connection: Connection | None = None
+        self.level = 0  # of the cluster
         self.goodbye: tuple[int, Pairs] = (packets.SUCCESS, ())  # the code and the properties of DISCONNECT
 
         self._loop = loop
@@ -71,7 +72,6 @@ class Link:
         self._stopped = False
         self._failures: dict[str, Error] = {}  # the latest of each server since the last connection
         self._unanswered = 0  # CONNECTs that were given up, and that a node may still order
-        self._level = 0
         self._abandoned: set[Connection] = set()
 
     async def start(self) -> None:
@@ -256,8 +256,8 @@ class Link:
         level = connack.user.get("foxmq-level", "")
         if not level.isdecimal():
             raise Unsupported(f"the server is not FoxMQ, or is too old: machine level {MIN_LEVEL} is needed", server)
-        self._level = int(level)
-        if self._level < MIN_LEVEL:
+        self.level = int(level)
+        if self.level < MIN_LEVEL:
             raise Unsupported(f"the cluster has machine level {level}, but {MIN_LEVEL} is needed; upgrade all nodes", server)
 
     async def _serve(self, connection: Connection) -> None:
@@ -290,7 +290,7 @@ class Link:
     def _connection_failed(self, error: Error) -> None:
         self._failures = {error.server: error}
         if error.code == packets.TAKEN_OVER:
-            if self._level >= LATE_CONNECT_LEVEL or not self._unanswered:
+            if self.level >= LATE_CONNECT_LEVEL or not self._unanswered:
                 cause = f"another process has connected with the client ID {self.options.client_id!r}; give each its own"
                 raise TakenOver(cause, error.server, error.code)
             self._unanswered -= 1

@@ -52,7 +52,7 @@ class Message:
 
 @dataclass(frozen=True)
 class Job(Message):
-    """A message from a queue. The event returned is set if it goes back to the queue while its handler runs."""
+    """A message from a queue. The event returned is set if another worker may get it while its handler runs."""
 
     returned: threading.Event = field(default_factory=threading.Event, repr=False, compare=False)
 

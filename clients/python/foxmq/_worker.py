@@ -13,12 +13,12 @@ import inspect
 import math
 import threading
 from collections import OrderedDict, deque
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Callable, Hashable, Mapping
 
 from . import _check as check
 from . import _packets as packets
-from ._connection import Connection
+from ._connection import PROBE, Connection
 from ._errors import Closed, Error, Refused, Timeout, log
 from ._link import Link, Part
 from ._loop import Loop, for_threading, in_thread, settle
@@ -33,6 +33,8 @@ SETTINGS = ("max-messages", "max-bytes", "expiry", "max-attempts", "prefetch", "
 REMEMBERED_JOBS = 4096  # finished jobs whose acknowledgement may have been lost
 MAX_WAITING_JOBS = 100_000  # only jobs at QoS 0 can be so many: the Receive Maximum does not limit them
 INTERRUPT_GRACE = 1  # the seconds that running jobs get when an exception, such as Ctrl-C, leaves a with block
+KEPT_JOBS_LEVEL = 9
+KEPT_SECONDS = 20  # how long the cluster keeps the jobs of a worker whose node has failed
 
 current = threading.local()  # has the attribute jobs in a handler's thread
 
@@ -109,6 +111,8 @@ class Jobs(Part):
         def answered(answer: Packet) -> None:
             if not answer.failed:
                 settle(self._joined, None)
+                if self._running:  # kept jobs come before the answer to the next ordered request
+                    connection.unsubscribe(PROBE, lambda _: self._signal_returned(lambda other: other is not connection))
                 return
 
             self.error = answer.refusal(f"join {self.filter!r:.100}", connection.server)
@@ -116,14 +120,14 @@ class Jobs(Part):
                 log.error("a worker has stopped: %s", self.error)
             self._link.stop()
 
-        connection.subscribe(self.filter, [*LIVE, ("foxmq-job", "1"), *self._settings], answered)
+        connection.subscribe(self.filter, [*LIVE, ("foxmq-job", "1"), ("foxmq-keep-jobs", "1"), *self._settings], answered)
 
     def received(self, connection: Connection, packet: Packet) -> None:
         delivery = Delivery(Job(**vars(packet.message())), connection, packet.id)
         if packet.topic.startswith(DIRECT) or delivery.key in self._finished:
             connection.acknowledge(packet.id)
         elif delivery.key in self._running:
-            self._running[delivery.key] = delivery
+            self._running[delivery.key] = replace(delivery, job=self._running[delivery.key].job)  # which the handler has
         elif not packet.id and len(self._waiting) >= MAX_WAITING_JOBS:
             log.error("the job %s is dropped, because too many wait; publish jobs at QoS 1", packet.topic)
         elif not packet.id or not self._stopping:
@@ -132,14 +136,14 @@ class Jobs(Part):
 
     def disconnected(self) -> None:
         self._return_waiting()
-        for delivery in self._running.values():
-            if delivery.packet_id:
-                delivery.job.returned.set()
+        lost = {delivery.connection for delivery in self._running.values()}
+        kept = self._link.level >= KEPT_JOBS_LEVEL and not self._stopping
+        asyncio.get_running_loop().call_later(KEPT_SECONDS if kept else 0, self._signal_returned, lambda connection: connection in lost)
 
     def ended(self, error: Error) -> None:
         if not self._running:
             self._link.goodbye = (packets.SUCCESS, [("foxmq-unstarted", "1")])
-        self.disconnected()
+        self._signal_returned(lambda _: True)
         self._waiting.clear()
         self.error = self.error or error
         settle(self._joined, self.error)
@@ -153,6 +157,12 @@ class Jobs(Part):
             raise type(error)(f"{error.cause}; {need}: allow that, or pass client_id to work", error.server, error.code) from None
         except asyncio.CancelledError:
             raise copy.copy(self._loop.ended) or Timeout(f"{need}, but {self._link.explain()}") from None
+
+    def _signal_returned(self, is_lost: Callable[[Connection], bool]) -> None:
+        """Tell the handlers whose jobs have last come on a lost connection."""
+        for delivery in self._running.values():
+            if delivery.packet_id and is_lost(delivery.connection):
+                delivery.job.returned.set()
 
     def _return_waiting(self) -> None:
         """Forget the jobs that the queue will send again. It counts those at QoS 0 as finished."""

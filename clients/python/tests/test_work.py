@@ -58,9 +58,19 @@ class Work(Case):
         self.assertEqual(pickle.loads(pickle.dumps(job)), job)
         self.assertFalse(job.returned.is_set())
         self.proxy.cut()
-        self.assertTrue(job.returned.wait(PATIENCE))
         self.add("2")
         self.expect_jobs("2")
+        self.assertFalse(job.returned.wait(BRIEF))
+
+    def test_handler_learns_that_another_worker_has_its_job(self):
+        self.work(self.client, self.block)
+        self.add("1")
+        [job] = self.expect_jobs("1")
+        self.work(self.other, self.started.put)
+        with self.proxy.outage(self.client):
+            self.proxy.reset()
+            self.expect_jobs("1")
+        self.assertTrue(job.returned.wait(PATIENCE))
 
     def test_finished_job_is_not_run_again(self):
         self.work(self.client, self.block)

@@ -103,6 +103,14 @@ function work () {
   })
 }
 
+function toil () {
+  return client.work('long', async (job) => {
+    say('toils', job.topic)
+    while (!stopped) await sleep(PAUSE)
+    if (job.returned.aborted) say('failed', job.topic, 'has returned')
+  })
+}
+
 async function stop () {
   for await (const message of await client.subscribe('stop')) stopped = message.text !== ''
 }
@@ -110,9 +118,9 @@ async function stop () {
 async function main () {
   const { SERVERS, PASSWORD, CA_FILE } = process.env
   const tls = { ca: fs.readFileSync(CA_FILE) }
-  client = await foxmq.connect(SERVERS, { clientId: NAME, username: NAME, password: PASSWORD, tls, timeout: 600000 })
+  client = await foxmq.connect(SERVERS, { clientId: process.env.CLIENT_ID, username: NAME, password: PASSWORD, tls, timeout: 600000 })
 
-  const roles = { pay, tally, bid, win, count, listen, register, watch, postpone, lead, guard, work, stop }
+  const roles = { pay, tally, bid, win, count, listen, register, watch, postpone, lead, guard, work, toil, stop }
   await Promise.all(['stop', ...process.argv.slice(2)].map(async (role) => {
     await roles[role]()
     say(`done-${role}`)

@@ -129,6 +129,16 @@ def work():
     client.work("jobs", handle)
 
 
+def toil():
+    def handle(job):
+        say("toils", job.topic)
+        stopped.wait()
+        if job.returned.is_set():
+            say("failed", job.topic, "has returned")
+
+    client.work("long", handle)
+
+
 def stop():
     client.subscribe("stop").next()
     stopped.set()
@@ -141,7 +151,12 @@ def play(role):
 
 threading.excepthook = lambda failure: say("failed", repr(failure.exc_value))
 client = foxmq.connect(
-    os.environ["SERVERS"], client_id=NAME, username=NAME, password=os.environ["PASSWORD"], ca_file=os.environ["CA_FILE"], timeout=600
+    os.environ["SERVERS"],
+    client_id=os.environ["CLIENT_ID"],
+    username=NAME,
+    password=os.environ["PASSWORD"],
+    ca_file=os.environ["CA_FILE"],
+    timeout=600,
 )
 for role in ["stop", *sys.argv[1:]]:
     start(play, role)

@@ -33,7 +33,7 @@ func main() {
 	ctx := context.Background()
 	a := &agent{Client: must(client.Dial(ctx, client.DialOptions{
 		Servers:  strings.Split(os.Getenv("SERVERS"), ","),
-		ClientID: name,
+		ClientID: os.Getenv("CLIENT_ID"),
 		User:     name,
 		Password: os.Getenv("PASSWORD"),
 		TLS:      &tls.Config{RootCAs: must(tlsutil.ReadAuthorities(os.Getenv("CA_FILE"), nil))},
@@ -42,7 +42,7 @@ func main() {
 	roles := map[string]func(context.Context){
 		"pay": a.pay, "tally": a.tally, "bid": a.bid, "win": a.win, "count": a.count, "listen": a.listen,
 		"register": a.register, "watch": a.watch, "lead": a.lead, "guard": a.guard, "work": a.work,
-		"postpone": a.postpone,
+		"postpone": a.postpone, "toil": a.toil,
 	}
 	for _, role := range os.Args[1:] {
 		go func() {
@@ -189,6 +189,17 @@ func (a *agent) hold(ctx context.Context, claimed, holds, stops string) {
 		}
 		say(stops)
 		return ctx.Err()
+	}))
+}
+
+// toil takes a job that lasts until the agent is told to stop.
+func (a *agent) toil(ctx context.Context) {
+	must(a.Work(ctx, "long", func(_ context.Context, job *client.Delivery) error {
+		say("toils", job.Topic)
+		for !a.stopped.Load() {
+			time.Sleep(pause)
+		}
+		return nil
 	}))
 }
 
