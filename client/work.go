@@ -23,7 +23,7 @@ import (
 // letter, unless the subscription was being closed. Publish jobs at QoS 1, or they never come again.
 //
 // If the connection is lost, the handler goes on, and this client does not repeat the job. If a
-// dialled client's node has failed, the job waits 20 seconds for the worker to reach another (machine
+// dialled client's node has failed, the job waits 30 seconds for the worker to reach another (machine
 // level 9). Otherwise it returns to its queue, and another client may do it again.
 func (c *Client) Work(
 	ctx context.Context, queue string, handle Handler, options ...SubscribeOption,

@@ -201,7 +201,7 @@ export interface Job extends Message {
   readonly attempt: number
   /** Aborts when the worker has ended, so that the job can no longer be acknowledged. */
   readonly signal: AbortSignal
-  /** Aborts when the worker has lost the job, or has had no node for 20 s, so that another may run it. Throw to give it up. */
+  /** Aborts when the worker has lost the job, or has had no node for 30 s, so that another may run it. Throw to give it up. */
   readonly returned: AbortSignal
 }
 

@@ -426,7 +426,7 @@ func (c *Client) fail(reason error) {
 }
 
 // moveTime is how long a worker leaves the socket of a silent server open.
-const moveTime = 20 * time.Second
+const moveTime = 30 * time.Second
 
 // closeSocket ends all reading and writing. A server that wakes up would take a worker's closed
 // socket for a crash, and pass its job on, so the worker first gets time to connect elsewhere.

@@ -279,7 +279,7 @@ func (o *slowWork) disconnect(c *slowClient, blamed uint64, interrupted bool) {
 		keeps := func(m *slowMember) bool { return m.client == c && m.lane == j.lane && m.KeepJobs }
 		if interrupted && slices.ContainsFunc(o.members, keeps) {
 			j.rejecters, j.rested = before.rejecters, before.rested
-			j.keptFor, j.wakes = c, o.running+20*second
+			j.keptFor, j.wakes = c, o.running+30*second
 		}
 	}
 	if c.conn = 0; !c.lasting {

@@ -10,7 +10,7 @@ import (
 // worker may ask that they are kept for it: they rest until it is back, or keepSeconds have passed.
 
 // keepSeconds is enough for a client to notice a silent node, and to find another.
-const keepSeconds = 20
+const keepSeconds = 30
 
 // workerID identifies a worker across its sessions.
 type workerID struct{ user, client fingerprint }

@@ -28,7 +28,7 @@ func TestAKeptJobWaitsForItsOwnUserButNotForEver(t *testing.T) {
 	w.do(&replica.Connect{Connection: 3, ClientID: "1", User: "other"})
 	w.do(keeping(3))
 
-	if seconds := w.awaitJob(); seconds != 20 {
+	if seconds := w.awaitJob(); seconds != 30 {
 		t.Errorf("the job is kept for %v seconds", seconds)
 	}
 }

@@ -22,7 +22,7 @@ const REMEMBERED_JOBS = 4 * MAX_CONCURRENCY
 
 // From this level on, and for this long, the cluster keeps the jobs of a worker whose node has failed.
 const KEPT_JOBS_LEVEL = 9
-const KEPT_TIME = 20000
+const KEPT_TIME = 30000
 
 /** @type {AsyncLocalStorage<{ running: boolean }>} */
 const currentHandler = new AsyncLocalStorage()

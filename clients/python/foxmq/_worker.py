@@ -34,7 +34,7 @@ REMEMBERED_JOBS = 4096  # finished jobs whose acknowledgement may have been lost
 MAX_WAITING_JOBS = 100_000  # only jobs at QoS 0 can be so many: the Receive Maximum does not limit them
 INTERRUPT_GRACE = 1  # the seconds that running jobs get when an exception, such as Ctrl-C, leaves a with block
 KEPT_JOBS_LEVEL = 9
-KEPT_SECONDS = 20  # how long the cluster keeps the jobs of a worker whose node has failed
+KEPT_SECONDS = 30  # how long the cluster keeps the jobs of a worker whose node has failed
 
 current = threading.local()  # has the attribute jobs in a handler's thread
 
