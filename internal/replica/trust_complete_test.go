@@ -66,10 +66,10 @@ func TestEveryFieldOfAClientsCommandIsClassified(t *testing.T) {
 		{Timer{}, "", "", "Name Cancel Delay Address NormalUser"},
 		{Subscribe{}, "Connection Subscriptions Queues", "", "ID From Lease"},
 		{Subscription{}, "Filter", "", "QoS NoLocal RetainAsPublished Order Sender Snapshot RetainHandling"},
-		{QueueTerms{}, "", "", "Settings Window Details AnyFilter"},
+		{QueueTerms{}, "", "", "Settings Window Details AnyFilter KeepJobs"},
 		{Lease{}, "", "", "Length Fixed Key Hasty"},
 		{SteerWorker{}, "Connection Filter Rejoin", "", ""},
-		{End{}, "", "", "Connection PublishWill HasExpiry Expiry HasUnsent Unsent Failed Closure"},
+		{End{}, "", "", "Connection PublishWill HasExpiry Expiry HasUnsent Unsent Failed Interrupted Closure"},
 		{Recall{}, "", "", "Connection Version To Near Messages"},
 	} {
 		listed := strings.Fields(row.checked + " " + row.ignored + " " + row.own)
