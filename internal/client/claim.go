@@ -36,6 +36,7 @@ type Claim struct {
 	end       context.CancelCauseFunc
 	pings     sync.WaitGroup
 	confirmed time.Time // when the last answered ping was sent; owned by watch until that returns
+	joined    bool      // the cluster has put the connection in line
 	released  bool      // the cluster has confirmed the release
 }
 
@@ -73,14 +74,35 @@ func Acquire(
 		who.config.Servers = nil // a cutOffWatch could close a holder's socket while it works
 	}
 
-	err = who.config.attempt(ctx, func() (reached bool, err error) {
+	// Only the same id replaces a connection that the cluster still has in line. That one would
+	// otherwise get the name, and nobody would lead until its lease ends.
+	sameID := who.config
+	sameID.NewID = nil
+
+	err = sameID.attempt(ctx, func() (reached bool, err error) {
 		c = &Claim{claimant: who}
-		return c.acquire(ctx, sync.OnceFunc(onWaiting))
+		reached, err = c.acquire(ctx, sync.OnceFunc(onWaiting))
+
+		// A CONNECT that is ordered late would disconnect a holder with its id.
+		unordered := !c.joined && (mayConnectLate(err) || errors.Is(err, errSilent))
+		if unordered && config.NewID != nil {
+			who.config.Options.ClientID = config.NewID()
+		}
+		return reached, who.excuseTakeover(err)
 	})
 	if err != nil {
 		return nil, err
 	}
 	return c, nil
+}
+
+// excuseTakeover makes a takeover of a random id an ordinary end of the connection, since it comes
+// from an earlier attempt of this client.
+func (c *claimant) excuseTakeover(err error) error {
+	if hasCode(err, mqtt.SessionTakenOver) && c.config.NewID != nil {
+		return ErrClosed
+	}
+	return err
 }
 
 // acquire waits in line on one connection. The result reached is true if the server has granted the
@@ -117,8 +139,9 @@ func (c *Claim) acquire(ctx context.Context, onWaiting func()) (reached bool, er
 	context.AfterFunc(c.Context, stop)
 
 	err = c.join(waiting)
-	reached = err == nil || errors.Is(err, errCutOff)
-	if err == nil {
+	c.joined = err == nil
+	reached = c.joined || errors.Is(err, errCutOff)
+	if c.joined {
 		err = c.awaitToken(waiting, held)
 	}
 

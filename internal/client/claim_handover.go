@@ -28,9 +28,7 @@ func (c *Claim) Resume(ctx context.Context) (next *Claim, err error) {
 	err = config.attempt(ctx, func() (bool, error) {
 		next = &Claim{claimant: c.claimant}
 		_, err := next.acquire(ctx, func() {})
-		if hasCode(err, mqtt.SessionTakenOver) && c.config.NewID != nil {
-			err = ErrClosed // the id is random, so that was an earlier attempt of this client
-		}
+		err = c.excuseTakeover(err)
 		return !config.isPermanent(err, false), err
 	})
 	if err != nil {

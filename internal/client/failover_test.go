@@ -118,7 +118,7 @@ func TestAStandbyLeavesACutOffNode(t *testing.T) {
 			}
 			claim.Release()
 			claim.HandOver()
-			if waits.Load() != 1 || len(p.ids) != 2 || (p.ids[0] == p.ids[1]) != given {
+			if waits.Load() != 1 || len(p.ids) != 2 || p.ids[0] != p.ids[1] {
 				t.Errorf("given id: %v; told to wait %d times; connected as %q", given, waits.Load(), p.ids)
 			}
 		})
@@ -137,6 +137,9 @@ func TestAStandbyOutlastsALostQuorum(t *testing.T) {
 			t.Fatal(err)
 		}
 		claim.Release()
+		if last := len(p.ids) - 1; slices.Contains(p.ids[:last], p.ids[last]) {
+			t.Errorf("a late CONNECT would disconnect the holder: connected as %q", p.ids)
+		}
 	})
 }
 
