@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
@@ -18,6 +17,8 @@ import (
 const (
 	// probeAfter is how often a connection is probed while nothing but PINGRESP arrives on it.
 	probeAfter = 5 * time.Second
+	// overdueAfter replaces probeAfter while the client waits for an answer.
+	overdueAfter = time.Second
 	// suspectAfter is how long a probe may take before the other servers are tried.
 	suspectAfter = 2 * time.Second
 	// orderTimeout is how long a server may take to order a request before it counts as cut off.
@@ -64,20 +65,47 @@ func (w cutOffWatch) start(ctx context.Context) error {
 
 // run probes the connection whenever it is quiet. The channel belongs to the latest probe.
 func (w cutOffWatch) run(ctx context.Context, answered <-chan struct{}) {
-	for {
+	for ctx.Err() == nil {
 		if w.isCutOff(ctx, answered) {
 			w.conn.fail(errCutOff)
 			return
 		}
 
-		w.conn.liveness.traffic.Store(false)
-		if !pace.Sleep(ctx, probeAfter) {
-			return
-		}
-		if pace.Closed(answered) && !w.conn.liveness.traffic.Load() {
+		switch {
+		case !pace.Closed(answered):
+			pace.Sleep(ctx, probeAfter)
+		case w.awaitQuiet(ctx):
 			answered = w.probe()
 		}
 	}
+}
+
+// awaitQuiet waits until a probe is due. It returns false if ctx ends first.
+func (w cutOffWatch) awaitQuiet(ctx context.Context) bool {
+	for quiet := time.Duration(0); quiet < probeAfter; {
+		w.conn.liveness.traffic.Store(false)
+		asked := w.conn.awaitsAnswer()
+		if !pace.Sleep(ctx, overdueAfter) {
+			return false
+		}
+
+		switch {
+		case w.conn.liveness.traffic.Load():
+			quiet = 0
+		case asked && w.conn.awaitsAnswer():
+			return true
+		default:
+			quiet += overdueAfter
+		}
+	}
+	return true
+}
+
+// awaitsAnswer reports whether a publish or a request is in flight.
+func (c *Client) awaitsAnswer() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.inflight) > 0
 }
 
 // probe sends a probe, and returns a channel that is closed when the answer has come or the
@@ -105,25 +133,34 @@ func (w cutOffWatch) isCutOff(ctx context.Context, answered <-chan struct{}) boo
 		return false
 	}
 
-	var anotherOrders atomic.Bool
-	pace.Parallel(w.servers[1:], func(_ int, other Dialer) {
-		if w.try(ctx, other) == nil {
-			anotherOrders.Store(true)
-		}
-	})
-	if !anotherOrders.Load() {
+	start := time.Now()
+	if !w.anotherOrders(ctx) {
 		return false
 	}
 
 	// The probe may only be waiting behind this client's own messages. That of a new connection
-	// does not.
-	err := w.try(ctx, w.servers[0])
+	// does not. The other server has shown how long one takes on this client's network.
+	patience := min(suspectAfter+4*time.Since(start), orderTimeout)
+	err := w.try(ctx, w.servers[0], patience)
 	return errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil
 }
 
+// anotherOrders reports whether one of the other servers answers a probe. It waits only for the first.
+func (w cutOffWatch) anotherOrders(ctx context.Context) bool {
+	search, found := context.WithCancel(ctx)
+	defer found()
+
+	pace.Parallel(w.servers[1:], func(_ int, other Dialer) {
+		if w.try(search, other, orderTimeout) == nil {
+			found()
+		}
+	})
+	return search.Err() != nil && ctx.Err() == nil
+}
+
 // try probes a server on a connection of its own, which shares only the login with the client's.
-func (w cutOffWatch) try(ctx context.Context, server Dialer) error {
-	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
+func (w cutOffWatch) try(ctx context.Context, server Dialer, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
 	config := DialConfig{Dial: server}

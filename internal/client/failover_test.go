@@ -13,11 +13,13 @@ import (
 
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // fakeNode is a scripted server that can be cut off. It then answers only CONNECT and PINGREQ.
 type fakeNode struct {
 	level  string
+	delay  time.Duration // of each dial
 	cutOff atomic.Bool
 	taken  atomic.Bool // claimants have to wait
 	slow   atomic.Bool // a connection gets no answer from its first PUBLISH on
@@ -30,6 +32,10 @@ type fakeNode struct {
 }
 
 func (n *fakeNode) dial(ctx context.Context) (net.Conn, error) {
+	if n.delay > 0 && !pace.Sleep(ctx, n.delay) {
+		return nil, ctx.Err()
+	}
+
 	stuck := false
 	return scripted(mqtt.UserProperties(nil).Add("foxmq-level", n.level), func(p mqtt.Packet, reply func(mqtt.Packet)) {
 		n.mu.Lock()
@@ -232,15 +238,20 @@ func TestAPublisherSendsNothingToANodeThatIsCutOffAlready(t *testing.T) {
 func TestAPublisherLeavesOnlyForABetterNode(t *testing.T) {
 	for name, c := range map[string]struct {
 		firstCutOff, secondCutOff, slow bool
+		delay                           time.Duration
 		moves                           int
 	}{
 		"healthy":                 {},
 		"cut off":                 {firstCutOff: true, moves: 1},
 		"no quorum anywhere":      {firstCutOff: true, secondCutOff: true},
 		"its own message is slow": {slow: true},
+		"on a slow link":          {slow: true, delay: 4 * time.Second},
+		"cut off on a slow link":  {firstCutOff: true, delay: 4 * time.Second, moves: 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p := newPair("8")
+			p.first.delay = c.delay
+			p.second.delay = c.delay / 4
 			pub := publisher(t, p.config)
 			settle()
 
@@ -254,6 +265,23 @@ func TestAPublisherLeavesOnlyForABetterNode(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAnUnansweredPublishHastensTheMove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair("8")
+		servers, unreachable := p.config.Servers, &fakeNode{delay: time.Hour}
+		p.config.Servers = func() []client.Dialer { return append(servers(), unreachable.dial) }
+		pub := publisher(t, p.config)
+		settle()
+
+		p.first.cutOff.Store(true)
+		ctx, cancel := context.WithTimeout(t.Context(), 7*time.Second)
+		defer cancel()
+		if _, err := send(t, pub, "x", 1).Wait(ctx); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestASubscriberSurvivesItsOwnLateConnect(t *testing.T) {
