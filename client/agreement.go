@@ -99,7 +99,7 @@ func (c *Client) read(ctx context.Context, filters ...string) ([]Retained, error
 		return err
 	})
 	if err != nil {
-		return nil, err
+		return nil, c.explainTimeout(err)
 	}
 	return container.Map(found, retainedOf), nil
 }

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	mqttclient "github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt/envelope"
@@ -47,15 +48,20 @@ func (c *Client) PublishAll(ctx context.Context, a Atomic) ([]Place, error) {
 	}
 	sent, err := publisher.SendAtomic(ctx, e, qos)
 	if err != nil {
-		return nil, fmt.Errorf("foxmq: atomic publish: %w", c.publicError(err))
+		return nil, fmt.Errorf("foxmq: atomic publish: %w", innerError{c.publicError(err)})
 	}
 
-	first, err := (&Pending{client: c, sent: sent}).Wait(ctx)
+	first, err := (&Pending{client: c, topic: a.topics(), sent: sent}).Wait(ctx)
 	if err != nil {
 		return nil, err
 	}
 	positions := mqttclient.Position(first).Following(len(a.Messages))
 	return container.Map(positions, func(p mqttclient.Position) Place { return Place(p) }), nil
+}
+
+// topics lists the messages' topics, for an error.
+func (a *Atomic) topics() string {
+	return strings.Join(container.Map(a.Messages, func(m Message) string { return m.Topic }), ", ")
 }
 
 // envelope converts the group, and returns the QoS at which to send it.

@@ -116,7 +116,15 @@ func (c *Client) failed(call, subject string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("foxmq: %s %.100q: %w", call, subject, c.withServer(err))
+	if step, ok := errors.AsType[*callError](err); ok {
+		err = step.cause // name only the call that the program has made
+	}
+
+	failure := &callError{call: call, subject: subject, cause: err}
+	if c.remote != nil {
+		failure.server = c.remote.lastServer().String()
+	}
+	return failure
 }
 
 // closedError returns ErrClosed, with the cause if another client has taken DialOptions.ClientID.
@@ -124,24 +132,28 @@ func (c *Client) closedError() error {
 	if c.chosenID == "" || !refusedWith(c.publisher.Err(), mqtt.SessionTakenOver) {
 		return ErrClosed
 	}
-	return fmt.Errorf("%w: another client has the id %q: %w", ErrClosed, c.chosenID, publicError(c.publisher.Err()))
+	cause := innerError{publicError(c.publisher.Err())}
+	return fmt.Errorf("%w: another client has the id %q: %w", ErrClosed, c.chosenID, cause)
 }
 
-// withServer adds a dialled client's server to an error that does not have it yet.
-func (c *Client) withServer(err error) error {
-	if c.remote == nil || errors.As(err, new(*serverError)) {
-		return err
+// publishError adds the topic and the server to a dialled client's refusal or timeout. Other errors,
+// such as a conflict or ErrClosed, stay as they are, since programs may compare them.
+func (c *Client) publishError(topic string, err error) error {
+	refused := errors.As(err, new(*ReasonError)) && !errors.As(err, new(*ConflictError))
+	if c.remote != nil && (refused || errors.Is(err, context.DeadlineExceeded)) {
+		return c.failed("publish to", topic, c.explainTimeout(err))
 	}
-	return &serverError{err, c.remote.lastServer().String()}
+	return err
 }
 
-// publishError converts the error of a message. A refusal names the server, unless it is a conflict,
-// which any server would report.
-func (c *Client) publishError(err error) error {
-	if refused, ok := errors.AsType[*mqttclient.RefusedError](err); ok && refused.Failed == "" {
-		return c.withServer(c.publicError(err))
+// explainTimeout adds the likely cause if a dialled client is connected, but its call has timed out.
+// It is for calls that wait only for the cluster, not for another client.
+func (c *Client) explainTimeout(err error) error {
+	connected := c.remote != nil && c.remote.failure.Load() == nil
+	if connected && errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("%w; the node may be slow or have no quorum", err)
 	}
-	return c.publicError(err)
+	return err
 }
 
 // publicError converts an error that this client's connections have caused.
@@ -155,6 +167,7 @@ func (c *Client) publicError(err error) error {
 // Pending is a message that Send has accepted. The cluster may not have ordered it yet.
 type Pending struct {
 	client *Client
+	topic  string
 	sent   *mqttclient.Sent
 }
 
@@ -173,7 +186,7 @@ type sendMethod func(*mqttclient.Publisher, context.Context, mqtt.Publish) (*mqt
 func (c *Client) send(ctx context.Context, m Message, method sendMethod) (*Pending, error) {
 	p, err := m.packet()
 	if err != nil {
-		return nil, err
+		return nil, c.publishError(m.Topic, err)
 	}
 
 	in := m.instructions()
@@ -193,9 +206,9 @@ func (c *Client) send(ctx context.Context, m Message, method sendMethod) (*Pendi
 	}
 	sent, err := method(publisher, ctx, p)
 	if err != nil {
-		return nil, c.publishError(err)
+		return nil, c.publishError(m.Topic, c.publicError(err))
 	}
-	return &Pending{c, sent}, nil
+	return &Pending{client: c, topic: m.Topic, sent: sent}, nil
 }
 
 // getPublisher returns the publisher, and creates it if there is none.
@@ -226,7 +239,8 @@ func (c *Client) getPublisher() (*mqttclient.Publisher, error) {
 func (p *Pending) Wait(ctx context.Context) (Place, error) {
 	at, err := p.sent.Wait(ctx)
 	if err != nil && errors.Is(err, ctx.Err()) {
-		return Place{}, fmt.Errorf("%w: %w", ErrUncertain, p.client.publicError(err))
+		err = fmt.Errorf("%w: %w", ErrUncertain, p.client.publicError(err))
+		return Place{}, p.client.publishError(p.topic, err)
 	}
 
 	gone := p.client.gone.Load()
@@ -237,7 +251,7 @@ func (p *Pending) Wait(ctx context.Context) (Place, error) {
 		return Place{}, fmt.Errorf("%w: the server has failed: %w", ErrUncertain, gone.Cause)
 	}
 	if err != nil {
-		return Place{}, p.client.publishError(err)
+		return Place{}, p.client.publishError(p.topic, p.client.publicError(err))
 	}
 	return Place(at), nil
 }
@@ -289,7 +303,7 @@ func (c *Client) Forget(ctx context.Context, name string) error {
 		err = publicError(forget(ctx)) // released programs may call it after Close
 	}
 	if err != nil {
-		return fmt.Errorf("foxmq: forget %s: %w", name, err)
+		return fmt.Errorf("foxmq: forget %s: %w", name, innerError{err})
 	}
 	return nil
 }

@@ -149,7 +149,7 @@ func (c *Client) publisherConfig(o *DialOptions) (config mqttclient.DialConfig, 
 
 	will, err := o.Will.asWill(o.WillDelay)
 	if err != nil {
-		return config, fmt.Errorf("foxmq: Will: %w", err)
+		return config, fmt.Errorf("foxmq: Will: %w", innerError{err})
 	}
 	config.Options.Will = will
 
@@ -259,7 +259,10 @@ func (f *firstLogin) explain(last error) error {
 // withAdvice adds a remedy to the failure of a login, and makes a refusal a *ReasonError.
 func (f *firstLogin) withAdvice(err error) error {
 	foreign := errors.As(err, new(*mqttclient.ForeignError)) || errors.As(err, new(tls.RecordHeaderError))
-	if foreign || errors.Is(err, io.EOF) {
+	if errors.Is(err, io.EOF) {
+		return fmt.Errorf("%w: closed without an answer; check the URL's scheme and port (TLS needs mqtts://)", err)
+	}
+	if foreign {
 		return fmt.Errorf("%w; check the URL's scheme and port", err)
 	}
 	refused, ok := errors.AsType[*mqttclient.RefusedError](err)
@@ -268,7 +271,7 @@ func (f *firstLogin) withAdvice(err error) error {
 	}
 
 	server := strings.TrimSuffix(err.Error(), refused.Error()) // such as "connect to ADDRESS: "
-	public := fmt.Errorf("%s%w", server, publicError(refused))
+	public := fmt.Errorf("%s%w", server, innerError{publicError(refused)})
 	switch {
 	case refused.Trust != "":
 	case refused.Code == mqtt.NotAuthorized && f.hasWill:

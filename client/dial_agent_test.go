@@ -60,6 +60,27 @@ func TestADeniedCallNamesItsServer(t *testing.T) {
 	} {
 		expectError(t, err, mqtt.NotAuthorized, cluster.Addr(0))
 	}
+
+	writeB := func(tx *client.Tx) error {
+		tx.Delete("b")
+		return nil
+	}
+	expectError(t, errorOf(c.Transact(ctx, []string{"b"}, writeB)), mqtt.NotAuthorized, `read "b"`)
+	expectError(t, errorOf(c.Transact(ctx, []string{"a"}, writeB)), mqtt.NotAuthorized, `write "b"`)
+	expectError(t, errorOf(c.Publish(ctx, client.Message{Topic: "b", QoS: 1})), mqtt.NotAuthorized, `publish to "b"`)
+
+	large := client.Message{Topic: "a", Payload: make([]byte, 30<<20)}
+	expectError(t, errorOf(c.Publish(ctx, large)), mqtt.PacketTooLarge, `"a"`, "takes at most")
+}
+
+func TestATimeoutNamesItsLikelyCause(t *testing.T) {
+	t.Parallel()
+	c := dial(t, client.DialOptions{Servers: []string{singlenode.StartRisen(t).Addr}})
+	ctx, cancel := context.WithTimeout(t.Context(), 0)
+	defer cancel()
+
+	_, err := c.Get(ctx, "a")
+	expectError(t, err, 0, `get "a"`, "no quorum")
 }
 
 func TestAWillIsPublishedOnlyForALostConnection(t *testing.T) {

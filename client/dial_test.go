@@ -37,6 +37,9 @@ func expectError(t *testing.T, err error, code mqtt.ReasonCode, words ...string)
 			t.Errorf("%q lacks %q", err, word)
 		}
 	}
+	if strings.Count(err.Error(), "foxmq: ") > 1 {
+		t.Errorf("%q repeats its prefix", err)
+	}
 	if errors.Is(err, client.ErrStopped) {
 		t.Errorf("%q is ErrStopped", err)
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 
 	mqttclient "github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/client/embedding"
@@ -33,17 +34,29 @@ func (e *ReasonError) Error() string {
 	return fmt.Sprintf("foxmq: refused: %s (0x%02X)", mqtt.ReasonCode(e.Code), e.Code)
 }
 
-// serverError names the server that a dialled client has last connected to.
-type serverError struct {
-	cause  error
-	server string
+// callError says which call has failed.
+type callError struct {
+	call, subject string
+	server        string // that a dialled client has last connected to, or ""
+	cause         error
 }
 
-func (e *serverError) Error() string {
-	return fmt.Sprintf("%v (last connected to %s)", e.cause, e.server)
+func (e *callError) Error() string {
+	text := fmt.Sprintf("foxmq: %s %.100q: %v", e.call, e.subject, innerError{e.cause})
+	if e.server != "" {
+		text += " (last connected to " + e.server + ")"
+	}
+	return text
 }
 
-func (e *serverError) Unwrap() error { return e.cause }
+func (e *callError) Unwrap() error { return e.cause }
+
+// innerError is an error within another, which has the prefix "foxmq: " already.
+type innerError struct{ cause error }
+
+func (e innerError) Error() string { return strings.TrimPrefix(e.cause.Error(), "foxmq: ") }
+
+func (e innerError) Unwrap() error { return e.cause }
 
 // publicError converts an error of the internal MQTT client to one that this package documents.
 func publicError(err error) error {
@@ -64,6 +77,9 @@ func publicError(err error) error {
 		return &GapError{First: refused.First}
 	case errors.As(err, &refused) && refused.Failed != "":
 		return &ConflictError{Condition: Condition(refused.Failed), Found: Place(refused.Found)}
+	case errors.As(err, &refused) && refused.MaxSize > 0:
+		return fmt.Errorf("%w: the server takes at most %d bytes",
+			&ReasonError{Code: byte(refused.Code)}, refused.MaxSize)
 	case errors.As(err, &refused) && refused.Reason != "":
 		return fmt.Errorf("%w: %.300q", &ReasonError{Code: byte(refused.Code)}, refused.Reason)
 	case errors.As(err, &refused):

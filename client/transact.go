@@ -30,19 +30,19 @@ type Tx struct {
 // whether they did, and after any other error they did not.
 func (c *Client) Transact(ctx context.Context, topics []string, change func(*Tx) error) ([]Place, error) {
 	topics = slices.Compact(slices.Sorted(slices.Values(topics)))
-	failed := func(err error) error { return c.failed("transact on", strings.Join(topics, ", "), err) }
+	subject := strings.Join(topics, ", ")
 
 	backoff := pace.Backoff{Min: 5 * time.Millisecond, Max: 250 * time.Millisecond, Jitter: 1}
 	for {
 		tx, err := c.begin(ctx, topics)
 		if err != nil {
-			return nil, failed(err)
+			return nil, c.failed("transact: read", subject, err)
 		}
 		unchanged := tx.writes.If
 
 		err = change(tx)
 		if tx.err != nil {
-			return nil, failed(tx.err)
+			return nil, c.failed("transact on", subject, tx.err)
 		}
 		if err != nil || len(tx.writes.Messages) == 0 {
 			return nil, err
@@ -51,10 +51,10 @@ func (c *Client) Transact(ctx context.Context, topics []string, change func(*Tx)
 		at, err := c.PublishAll(ctx, tx.writes)
 		conflict, ok := errors.AsType[*ConflictError](err)
 		if !ok || !slices.Contains(unchanged, conflict.Condition) {
-			return at, failed(err)
+			return at, c.failed("transact: write", tx.writes.topics(), err)
 		}
 		if !pace.Sleep(ctx, backoff.Next()) {
-			return nil, failed(ctx.Err())
+			return nil, c.failed("transact on", subject, ctx.Err())
 		}
 	}
 }

@@ -116,6 +116,8 @@ type RefusedError struct {
 
 	Server string // the server that a DISCONNECT refers the client to, or ""
 
+	MaxSize uint32 // the server's limit in bytes, if the packet was too large to be sent; otherwise 0
+
 	First uint64 // if the requested history is gone, the first index that is still kept; otherwise 0
 
 	Failed string   // the condition of a PUBLISH that did not hold, or ""

@@ -58,7 +58,7 @@ func (c *Client) Send(p *mqtt.Publish, done func(error)) error {
 func (c *Client) Submit(ctx context.Context, p *mqtt.Publish, done func(Position, error)) error {
 	if most := c.connack.MaximumPacketSize; most > 0 && p.Size(c.options.Version) > int(most) {
 		// The server would close the connection.
-		return &RefusedError{Packet: mqtt.TypePublish, Code: mqtt.PacketTooLarge}
+		return &RefusedError{Packet: mqtt.TypePublish, Code: mqtt.PacketTooLarge, MaxSize: most}
 	}
 	if p.QoS > 0 {
 		select {
