@@ -271,7 +271,7 @@ func (p *Pending) Repeated() bool { return p.sent.Repeated() }
 // server restarts meanwhile. A process adds up to 1,000 such IDs a second.
 //
 // A client from Dial adds as many to other messages at QoS 1 and 2, so that they take effect once and
-// have their position, even if an acknowledgement is lost.
+// have their position, even if an acknowledgement is lost. It does without while the cluster is short of room.
 func (c *Client) Publish(ctx context.Context, m Message) (Place, error) {
 	method := (*mqttclient.Publisher).SendCertain
 	if c.remote != nil {

@@ -25,6 +25,9 @@ var drawnIDs = rate.NewLimiter(drawnPerSecond, drawnBurst)
 // plainIDs is a second such budget for messages without a condition, which need an ID less.
 var plainIDs = rate.NewLimiter(drawnPerSecond, drawnBurst)
 
+// optionalID begins the IDs of such messages. The cluster refuses them while it still has room for others.
+const optionalID = "foxmq?"
+
 // SendCertain sends a message for a caller that waits for its result before it sends the next. If
 // the message has a condition but no ID, it gets a random one, so that its outcome is known even if
 // it must be sent again. SendCertain then returns only when the result has come or ctx has ended.
@@ -62,10 +65,16 @@ func (p *Publisher) sendWithID(
 		return p.send(ctx, packet, plain)
 	}
 
+	id := rand.Text()
+	if !plain.conditional {
+		id = optionalID + id
+	}
+
 	marked := packet
-	marked.Forward = mqtt.UserProperties(slices.Clip(packet.Forward)).Add("foxmq-once", rand.Text())
+	marked.Forward = mqtt.UserProperties(slices.Clip(packet.Forward)).Add("foxmq-once", id)
 	withID := resendingOf(&marked)
 	withID.mayRepeat = packet.QoS == 1
+	withID.optional = !plain.conditional
 
 	sent, err := p.send(ctx, marked, withID)
 	if mayBeRefusedForID(ctx, sent, err) {

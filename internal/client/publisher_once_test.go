@@ -59,3 +59,22 @@ func TestADrawnIDCausesNoRefusal(t *testing.T) {
 	})
 	mustWin(t, config, mqtt.Publish{Topic: "a", QoS: 1, Forward: ifAbsent})
 }
+
+func TestOnlyAPlainMessageHasAnOptionalID(t *testing.T) {
+	config := scripted(mqtt.UserProperties(nil).Add("foxmq-level", "9"), func(p mqtt.Packet, reply func(mqtt.Packet)) {
+		switch p := p.(type) {
+		case *mqtt.Pingreq:
+			reply(&mqtt.Pingresp{})
+		case *mqtt.Publish:
+			if optional := bytes.Contains(p.Forward, []byte("foxmq?")); optional != (p.Topic == "plain") {
+				t.Errorf("%s has the properties %q", p.Topic, p.Forward)
+			}
+			reply(&mqtt.Puback{PacketID: p.PacketID})
+		}
+	})
+
+	for _, name := range []string{"plain", "$foxmq/first/a"} {
+		_, err := publisher(t, config).SendOnce(within(t), mqtt.Publish{Topic: name, QoS: 1})
+		kit.Must(t, err)
+	}
+}

@@ -71,7 +71,7 @@ func (m *Machine) follow(s *session, p *Publish, res *Result) Outcome {
 		m.counts.ConditionsFailed++
 		return Unmet
 	}
-	if in.Once != "" && !m.mayRemember(s.account) {
+	if in.Once != "" && !m.mayRemember(s.account, in.Once) {
 		return Full
 	}
 

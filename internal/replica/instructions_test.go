@@ -222,6 +222,29 @@ func TestIDsHaveALimitAndShares(t *testing.T) {
 	}
 }
 
+func TestOptionalIDsLeaveRoom(t *testing.T) {
+	limits := replica.DefaultLimits
+	limits.OnceIDs = 100
+	for _, m := range []struct {
+		*reloaded
+		want replica.Outcome
+	}{
+		{newReloaded(t, level.Bounds, limits), replica.Full},
+		{newReloaded(t, level.OptionalIDs, limits), replica.Applied},
+	} {
+		m.apply(0, &replica.Connect{Connection: 1, ClientID: "busy", User: "bob"})
+		for i := range limits.OnceIDs {
+			sendOnce(m.reloaded, 1, fmt.Sprint("foxmq?", i))
+		}
+		for i := range 40 {
+			repeated, needed := sendOnce(m.reloaded, 1, fmt.Sprint("foxmq?", i)), sendOnce(m.reloaded, 1, fmt.Sprint(i))
+			if repeated != replica.Repeated || needed != m.want {
+				t.Fatalf("ID %d: a repetition is %v; a needed ID is %v, want %v", i, repeated, needed, m.want)
+			}
+		}
+	}
+}
+
 func TestAWillThatCannotBeRetainedDoesNotWin(t *testing.T) {
 	m := newReloaded(t, level.Highest, replica.DefaultLimits)
 	m.apply(0, quotaOf("eve", replica.PoolRetained, 0))

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"encoding/binary"
+	"strings"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
@@ -16,6 +17,8 @@ const (
 	// MaxOnce is the maximum length of such an ID in bytes.
 	MaxOnce = 64
 
+	// optionalOnce begins an ID that its publisher can do without.
+	optionalOnce = "foxmq?"
 	// forgetMost is how many IDs one transaction forgets at most.
 	forgetMost = 1024
 	// onceHorizon is how far in the future onceIDs.due puts its deadline. An idle cluster submits
@@ -63,9 +66,19 @@ func (m *Machine) FirstAnswer(conn Conn, in *Instructions, msg *Message) *Answer
 }
 
 // mayRemember checks the limit and the account's share for one more ID.
-func (m *Machine) mayRemember(a *account) bool {
+func (m *Machine) mayRemember(a *account, id string) (ok bool) {
 	used := len(m.once.byKey)
-	ok := used < m.limits.OnceIDs && m.allows(m.exceeds(a, PoolOnceIDs, countPool(m.limits.OnceIDs, used), 1, 1))
+	room := countPool(m.limits.OnceIDs, used)
+
+	if m.level >= level.OptionalIDs && strings.HasPrefix(id, optionalOnce) {
+		// Half of the pool, and of the user's room, stays free. The client sends the message again
+		// without the ID, so the user is not reported.
+		asManyAgain := a.held[PoolOnceIDs] + 1
+		ok = used < m.limits.OnceIDs/2 && !m.exceedsBy(a, PoolOnceIDs, room, asManyAgain, asManyAgain).found()
+	} else {
+		ok = used < m.limits.OnceIDs && m.allows(m.exceeds(a, PoolOnceIDs, room, 1, 1))
+	}
+
 	m.counts.OnceRefused += uint64(oneIf(!ok))
 	return ok
 }

@@ -5,6 +5,8 @@ const { randomUUID } = require('node:crypto')
 const PER_SECOND = 5000
 const BURST = 100000
 const PAUSE_SECONDS = 10
+// The cluster refuses IDs with this prefix while it still has room for others.
+const OPTIONAL = 'foxmq?'
 
 class OnceIds {
   constructor () {
@@ -23,7 +25,7 @@ class OnceIds {
     if (this.spare < 1) return undefined
 
     this.spare--
-    return randomUUID()
+    return OPTIONAL + randomUUID()
   }
 
   /** The cluster is out of room, so messages without a condition do without an ID for a while. */

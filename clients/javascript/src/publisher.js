@@ -168,15 +168,15 @@ class Publisher {
    * @param {import('mqtt-packet').Packet} [answer]
    */
   onRefused (pending, error, answer) {
-    if (error.reasonCode === QUOTA_EXCEEDED && pending.once && pending.attempts === 1) {
+    // A refusal speaks for earlier attempts only if it comes from a cluster that still remembers the ID.
+    const certain = pending.attempts === 1 || (answer && mayRepeat(pending))
+    if (error.reasonCode === QUOTA_EXCEEDED && pending.once && certain) {
       pending.noRoom = error // perhaps only for the ID
       pending.attempts = 0
       this.turnedAway.add(pending)
       return
     }
 
-    // A refusal speaks for earlier attempts only if it comes from a cluster that still remembers the ID.
-    const certain = pending.attempts === 1 || (answer && mayRepeat(pending))
     pending.result.reject(certain ? error : unknownOutcome(pending, error))
   }
 

@@ -71,8 +71,9 @@ it('keeps IDs for conditional messages when it publishes fast', (t) => {
   const message = { qos: 1, userProperties: {} }
   const granted = (count) => range(count).filter(() => ids.draw(message)).length
 
+  assert.match(new OnceIds().draw(message), /^foxmq\?/)
   assert.equal(granted(100001), 100000)
-  assert.ok(ids.draw({ ...message, conditional: true }))
+  assert.doesNotMatch(ids.draw({ ...message, conditional: true }), /^foxmq/)
   now += 1000
   assert.equal(granted(5001), 5000)
 })

@@ -12,6 +12,7 @@ from ._errors import ClaimLost
 from ._paho import publish_packet
 
 ATOMIC = "$foxmq/atomic"
+OPTIONAL_ID = "foxmq?"  # the cluster refuses IDs with this prefix while it still has room for others
 
 
 class Fence(Protocol):
@@ -53,7 +54,8 @@ class Write:
     def encode(self, packet_id: int, once: str | None) -> bytes:
         user = [("foxmq-if", condition) for condition in self.all_conditions()] + self.user
         if once and "foxmq-once" not in dict(self.user):
-            user.append(("foxmq-once", once))
+            conditional = self.all_conditions() or self.topic.startswith("$foxmq/first/")
+            user.append(("foxmq-once", once if conditional else OPTIONAL_ID + once))
         return publish_packet(packet_id, self.topic, self.payload, self.retain, user, **self.others)
 
 

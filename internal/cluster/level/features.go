@@ -159,4 +159,5 @@ const (
 	SpareMemory    = Checks // settings count towards the memory bound, and all exemptions share one pool
 	TransitRoom    = Checks // unfinished commands share a room that follows the memory bound
 	OutdatedValues = Checks // a retained message that is delivered but not stored deletes the older one
+	OptionalIDs    = Checks // deduplication IDs that a client can do without leave room for the others
 )
