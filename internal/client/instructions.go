@@ -74,7 +74,8 @@ type resending struct {
 	conditional bool
 	until       time.Time // the end of ResendWindow; zero without an ID
 	mayRepeat   bool      // the sender has not asked for the ID, and accepts a duplicate
-	optional    bool      // the ID begins with optionalID
+	droppedID   bool      // earlier attempts had an ID, for which the cluster has no room
+	noRoom      bool      // the latest attempt was refused with QuotaExceeded
 	unknown     bool      // an earlier attempt may have taken effect
 	owned       bool      // the message is an owned value
 	atomic      bool      // the payload is an envelope, which is resent only with an ID
@@ -110,11 +111,7 @@ func (r *resending) expired() bool {
 // would have recognized the repeat instead of checking the condition. Without a remembered ID, the
 // earlier attempt itself may have made the condition fail.
 func (r *resending) misleads(refused *RefusedError) bool {
-	if r.optional && r.mayRepeat && refused.Code == mqtt.QuotaExceeded {
-		return false // the message is sent again without its ID
-	}
-
-	instructed := r.conditional || r.owned || r.atomic
+	instructed := r.conditional || r.owned || r.atomic || r.droppedID
 	return instructed && r.unknown && (refused.Failed == "" || !time.Now().Before(r.until))
 }
 

@@ -340,6 +340,7 @@ func (s *Sent) ended(position Position, err error) {
 		s.position = position
 	}
 	s.resending.unknown = s.resending.unknown || lost
+	s.resending.noRoom = refused != nil && refused.Code == mqtt.QuotaExceeded
 
 	// If the session kept the packet id, it would take a later message with that id for a
 	// repetition.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // A process adds at most drawnPerSecond IDs a second, after a burst of drawnBurst. That takes 7%
@@ -74,13 +75,29 @@ func (p *Publisher) sendWithID(
 	marked.Forward = mqtt.UserProperties(slices.Clip(packet.Forward)).Add("foxmq-once", id)
 	withID := resendingOf(&marked)
 	withID.mayRepeat = packet.QoS == 1
-	withID.optional = !plain.conditional
 
 	sent, err := p.send(ctx, marked, withID)
 	if mayBeRefusedForID(ctx, sent, err) {
 		return p.send(ctx, packet, plain)
 	}
-	return sent, err
+	if err != nil {
+		return nil, err
+	}
+
+	if withID.mayRepeat && !plain.conditional && pace.Closed(sent.done) && sent.resending.noRoom {
+		return p.repeatWithoutID(ctx, packet, sent), nil
+	}
+	return sent, nil
+}
+
+// repeatWithoutID sends a plain message that has found no room after an attempt whose result was
+// lost. That attempt may have taken effect, so the message stays uncertain unless this one succeeds.
+func (p *Publisher) repeatWithoutID(ctx context.Context, packet mqtt.Publish, uncertain *Sent) *Sent {
+	sent, err := p.send(ctx, packet, resending{unknown: true, droppedID: true})
+	if err != nil {
+		return uncertain
+	}
+	return sent
 }
 
 // mayBeRefusedForID waits for the result of sending a message with a drawn ID, and reports whether

@@ -3,6 +3,7 @@ package client_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"net"
 	"sync/atomic"
 	"testing"
@@ -76,5 +77,40 @@ func TestOnlyAPlainMessageHasAnOptionalID(t *testing.T) {
 	for _, name := range []string{"plain", "$foxmq/first/a"} {
 		_, err := publisher(t, config).SendOnce(within(t), mqtt.Publish{Topic: name, QoS: 1})
 		kit.Must(t, err)
+	}
+}
+
+// The first attempt may have taken effect, so no later refusal is the message's result.
+func TestAResentMessageDoesWithoutItsOptionalID(t *testing.T) {
+	for withoutID, want := range map[mqtt.ReasonCode]error{
+		mqtt.Success:       nil,
+		mqtt.QuotaExceeded: client.ErrUncertain,
+		mqtt.NotAuthorized: client.ErrUncertain,
+	} {
+		var attempts atomic.Int32
+		serve := func(p mqtt.Packet, reply func(mqtt.Packet)) {
+			switch p := p.(type) {
+			case *mqtt.Pingreq:
+				reply(&mqtt.Pingresp{})
+			case *mqtt.Publish:
+				switch {
+				case attempts.Add(1) == 1:
+					reply(&mqtt.Disconnect{Code: mqtt.ServerShuttingDown})
+				case bytes.Contains(p.Forward, []byte("foxmq?")):
+					reply(&mqtt.Puback{PacketID: p.PacketID, Code: mqtt.QuotaExceeded})
+				default:
+					reply(&mqtt.Puback{PacketID: p.PacketID, Code: withoutID})
+				}
+			}
+		}
+		config := scripted(mqtt.UserProperties(nil).Add("foxmq-level", "9"), serve)
+
+		s, err := publisher(t, config).SendOnce(within(t), mqtt.Publish{Topic: "a", QoS: 1})
+		if err == nil {
+			_, err = result(t, s)
+		}
+		if !errors.Is(err, want) || attempts.Load() != 3 {
+			t.Errorf("with the answer %v: %v after %d attempts, want %v", withoutID, err, attempts.Load(), want)
+		}
 	}
 }
