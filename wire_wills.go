@@ -72,6 +72,15 @@ func (f ruleFiles) Present() (nodes map[int]bool, standsIn bool) {
 	for _, link := range f.memberLinks() {
 		nodes[link.Member] = true
 	}
+
+	// A member may be reached only through others. Followers count as living until their wills are due.
+	members := f.node.Node().List()
+	for _, number := range f.node.Living() {
+		if members.Slot(number) >= 0 {
+			nodes[number] = true
+		}
+	}
+
 	for _, follower := range f.node.ConnectedFollowers() {
 		nodes[follower.Number] = true
 	}

@@ -28,7 +28,7 @@ type RuleFiles interface {
 	Rules(source, user, client string) *users.Rules
 	// Users returns the names in the password files.
 	Users() []string
-	// Present returns the nodes that are connected to this one, and so apply their files themselves.
+	// Present returns the nodes that this one hears from, which apply their files themselves.
 	// The result standsIn is false on a follower.
 	Present() (nodes map[int]bool, standsIn bool)
 }

@@ -1,6 +1,9 @@
 package lives
 
 import (
+	"io"
+	"os"
+	"path/filepath"
 	"sync/atomic"
 	"testing"
 
@@ -35,6 +38,41 @@ func TestADeadNodesWillFollowsNewRules(t *testing.T) {
 		c.sleep(3 * c.options.NodeTimeout)
 		if got := received.Load(); got != 1 {
 			c.errorf("%d wills have arrived, want 1", got)
+		}
+	})
+}
+
+func TestAStricterMemberSparesTheWillsOfOneThatItReachesThroughPeers(t *testing.T) {
+	runEven(t, func(c *thinCluster) {
+		var received atomic.Int64
+		watcher := c.dialWith(c.hosts[1], client.Options{OnMessage: func(*mqtt.Publish) { received.Add(1) }})
+		c.check(watcher.Subscribe(c.ctx, "gone", 0))
+
+		connect := func() io.Closer {
+			device := c.thin.dialRaw(c.ctx, &mqtt.Connect{CleanStart: true, Will: &mqtt.Will{Topic: "gone"}})
+			if awaitPacket[*mqtt.Connack](device, kit.Patience) == nil || device.goodbye.Failed() {
+				c.fatalf("the will is refused")
+			}
+			return device
+		}
+		leaving, staying := connect(), connect()
+		defer staying.Close()
+
+		c.sever(c.thin, c.strong)
+		c.sleep(2 * c.options.NodeTimeout)
+		c.check(os.WriteFile(filepath.Join(c.strong.dir, "permissions.toml"), []byte(`default = "deny"`), 0o600))
+		c.sleep(c.options.NodeTimeout)
+
+		leaving.Close()
+		c.sleep(c.options.NodeTimeout)
+		if got := received.Swap(0); got != 1 {
+			c.errorf("%d wills of the living member have arrived, want 1", got)
+		}
+
+		c.kill(c.thin)
+		c.sleep(3 * c.options.NodeTimeout)
+		if received.Load() > 0 {
+			c.errorf("the denied will of the dead member was published")
 		}
 	})
 }
