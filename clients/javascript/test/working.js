@@ -66,7 +66,7 @@ for (const ends of ['offline', 'online']) {
     let returned
     const worker = await client.work(ends, (job) => {
       started.push(job.text)
-      returned = job.returned
+      if (job.text === 'long') returned = job.returned
       return gate.promise
     }, { filter: ends })
     for (const text of ['long', 'next']) await client.publish(ends, text)

@@ -63,6 +63,25 @@ it('does without IDs, and keeps the order, if the cluster has no room for them',
   assert.deepEqual(await texts(seen, 202), ['begin', ...range(200), 'end'])
 })
 
+it('publishes once and in order if the room for IDs ends before the second attempt', async (t) => {
+  const { proxy, client } = await node.connectByProxy(t)
+  const seen = await (await node.connect(t)).subscribe('resent')
+  proxy.passes = () => false
+  const arrived = client.publish('resent', 'arrived')
+  assert.deepEqual(await texts(seen, 1), ['arrived'])
+
+  proxy.muteClients()
+  const lost = range(3).map((text) => client.publish('resent', text))
+  node.command('quota', 'set', 'agent', '--once-ids=1', `--admin-addr=${node.admin}`)
+  t.after(() => node.command('quota', 'remove', 'agent', `--admin-addr=${node.admin}`))
+
+  proxy.cut()
+  proxy.heal()
+  await Promise.all([arrived, ...lost])
+  await client.publish('resent', 'end')
+  assert.deepEqual(await texts(seen, 4), [...range(3), 'end'])
+})
+
 it('keeps IDs for conditional messages when it publishes fast', (t) => {
   let now = 0
   performance.now = () => now // a mock would record each call

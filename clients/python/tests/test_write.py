@@ -103,6 +103,24 @@ class Write(Case):
         for thread in [background(self.client.publish, self.b, "x") for _ in range(16)]:
             thread.result(PATIENCE)
 
+    def test_sends_again_without_room_for_ids(self):
+        messages = self.other.subscribe(self.a)
+        self.proxy.mute()
+        arrived = background(self.client.publish, self.a, "arrived")
+        self.expect(messages, (self.a, "arrived"))
+
+        self.proxy.mute_clients()
+        lost = background(self.client.publish, self.a, "lost")
+        until(lambda: len(self.client._outbox._in_flight) == 2)
+        node().administer("quota", "set", "agent", "--once-ids=1")
+        self.addCleanup(node().administer, "quota", "remove", "agent")
+
+        self.proxy.cut()
+        for call in (arrived, lost):
+            call.result(PATIENCE)
+        self.client.publish(self.a, "end")
+        self.expect(messages, (self.a, "lost"), (self.a, "end"))
+
     def test_conditions(self):
         version = self.client.publish(self.a, "1", retain=True, conditions="absent")
         self.client.publish(self.a, "2", retain=True, conditions=[version])
