@@ -93,6 +93,13 @@ type subscribeOptions struct {
 	jobDetails bool
 	worker     bool // set by Client.Work
 	direct     bool // the filter selects direct messages to DialOptions.ClientID
+
+	*subscribeExtras
+}
+
+// subscribeExtras are the options that cannot be compared. Behind a pointer they leave
+// subscribeOptions comparable, as it is in the released API.
+type subscribeExtras struct {
 	onGap      func()
 	properties mqtt.UserProperties // of the SUBSCRIBE
 }
@@ -152,6 +159,7 @@ func (c *Client) Subscribe(
 	ctx context.Context, filter string, handle Handler, options ...SubscribeOption,
 ) (*Subscription, error) {
 	o := subscribeOptions{Subscription: mqtt.Subscription{Filter: filter, QoS: 2}}
+	o.subscribeExtras = new(subscribeExtras)
 	for _, change := range options {
 		change(&o)
 	}
