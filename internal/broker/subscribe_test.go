@@ -30,8 +30,9 @@ func TestTheLowerQoSHolds(t *testing.T) {
 		p.ask(3, mqtt.Subscription{Filter: "a", QoS: 0}, mqtt.Subscription{Filter: "b", QoS: 1})
 		p.gets("SUBACK #3 00 01")
 		p.publish("a", "x", 1, 1)
+		p.gets("PUBACK #1", `PUBLISH a "x"`)
 		p.publish("b", "y", 2, 2)
-		p.gets("PUBACK #1", "PUBREC #2", `PUBLISH a "x"`, `PUBLISH b "y" q1 #1`)
+		p.gets("PUBREC #2", `PUBLISH b "y" q1 #1`)
 	})
 }
 
@@ -49,10 +50,11 @@ func TestOverlappingSubscriptionsBringOnePublish(t *testing.T) {
 		)
 		p.gets("SUBACK #1 00", "SUBACK #2 02", "SUBACK #3 01")
 		p.publish("a/b", "x", 2, 1)
+		p.gets("PUBREC #1", `PUBLISH a/b "x" q2 #1 ids[7 300]`)
 		p.publish("a/c", "y", 2, 2)
+		p.gets("PUBREC #2", `PUBLISH a/c "y" q1 #2 ids[7]`)
 		p.publish("a", "z", 0, 0)
-		p.gets("PUBREC #1", "PUBREC #2",
-			`PUBLISH a/b "x" q2 #1 ids[7 300]`, `PUBLISH a/c "y" q1 #2 ids[7]`, `PUBLISH a "z" ids[7]`)
+		p.gets(`PUBLISH a "z" ids[7]`)
 	})
 }
 
