@@ -15,7 +15,6 @@ type connectCase struct {
 const (
 	name3  = "00 06 4d 51 49 73 64 70 "
 	name4  = "00 04 4d 51 54 54 "
-	level3 = name3 + "03 "
 	level4 = name4 + "04 "
 	level5 = name4 + "05 "
 	idA    = "00 01 61 "

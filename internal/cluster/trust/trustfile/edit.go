@@ -165,29 +165,10 @@ func RemoveNode(data []byte, name string) ([]byte, error) {
 			others = append(others, fmt.Sprint(administrator))
 		}
 	}
-	if len(others) < len(administrators) {
-		e.setAdministrators(others)
+	if x, found := e.find(keyAdministrators); found && len(others) < len(administrators) {
+		e.replace(x, ListLines(keyAdministrators, others)...)
 	}
 	return e.bytes(), nil
-}
-
-// SetAdministrators replaces the list of administrators, or adds it.
-func SetAdministrators(data []byte, names []string) ([]byte, error) {
-	e, err := newEditor(data)
-	if err != nil {
-		return nil, err
-	}
-	e.setAdministrators(names)
-	return e.bytes(), nil
-}
-
-func (e *editor) setAdministrators(names []string) {
-	lines := ListLines(keyAdministrators, names)
-	if x, found := e.find(keyAdministrators); found {
-		e.replace(x, lines...)
-	} else {
-		e.addAfter(0, lines...)
-	}
 }
 
 // Topics are the new topics of a scope.
