@@ -96,6 +96,7 @@ type instance struct {
 
 	accessExchange *access.Exchange
 	askRosters     users.AskRosters
+	askLinks       *rpc.Question[nodeList, nodeList]
 
 	revoked    *revoked.List
 	voter      *trustvote.Voter
@@ -209,6 +210,7 @@ func (i *instance) connectParts() error {
 	i.members = i.newMembers()
 	i.accessExchange = i.newAccessExchange()
 	i.askRosters = i.defineRosterQuestion()
+	i.askLinks = i.defineLinksQuestion()
 	i.filler = history.NewFiller(i.history, i.members, i.leavers, i.node.Do)
 	i.tracer = trace.New(i.members, i.node.Graph(), i.poolCounts)
 	i.locator = join.NewLocator(id, i.members, i.log.Named("join"))

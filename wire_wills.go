@@ -1,6 +1,7 @@
 package foxmq
 
 import (
+	"context"
 	"encoding/json"
 	"hash/crc32"
 	"os"
@@ -10,7 +11,10 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/gossip/rpc"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
@@ -63,26 +67,54 @@ func (f ruleFiles) Users() []string {
 }
 
 // Present implements broker.RuleFiles.
-func (f ruleFiles) Present() (nodes map[int]bool, standsIn bool) {
+func (f ruleFiles) Present(ctx context.Context) (nodes map[int]bool, standsIn bool) {
 	if f.id.Follower {
 		return nil, false
 	}
+	nodes = f.linkedNodes()
 
-	nodes = map[int]bool{}
-	for _, link := range f.memberLinks() {
-		nodes[link.Member] = true
+	members := f.members.Numbers()
+	unlinked := slices.DeleteFunc(slices.Concat(members, f.node.Living()), func(n int) bool {
+		return nodes[n] || n == f.members.Self()
+	})
+	if len(unlinked) == 0 {
+		return nodes, true
 	}
 
-	// A member may be reached only through others. Followers count as living until their wills are due.
-	members := f.node.Node().List()
-	for _, number := range f.node.Living() {
-		if members.Slot(number) >= 0 {
-			nodes[number] = true
+	// A node may be reached only by others. More of them must say so than may lie.
+	peers := slices.DeleteFunc(slices.Clone(members), func(n int) bool { return !nodes[n] })
+	answers, _ := f.askLinks.Each(ctx, peers, func(int) *nodeList { return &nodeList{Nodes: unlinked} })
+	for _, n := range unlinked {
+		reaches := func(a rpc.Answer[nodeList]) bool { return slices.Contains(a.Value.Nodes, n) }
+		if container.Count(answers, reaches) > event.Members(len(members)).Faulty() {
+			nodes[n] = true
 		}
 	}
+	return nodes, true
+}
 
-	for _, follower := range f.node.ConnectedFollowers() {
+// linkedNodes returns the members and followers that are connected to this member.
+func (i *instance) linkedNodes() map[int]bool {
+	nodes := map[int]bool{}
+	for _, link := range i.memberLinks() {
+		nodes[link.Member] = true
+	}
+	for _, follower := range i.node.ConnectedFollowers() {
 		nodes[follower.Number] = true
 	}
-	return nodes, true
+	return nodes
+}
+
+type nodeList struct {
+	Nodes []int `json:"nodes"`
+}
+
+// defineLinksQuestion lets a member ask another which of some nodes are connected to it.
+func (i *instance) defineLinksQuestion() *rpc.Question[nodeList, nodeList] {
+	const longestAnswer = 64 << 10
+
+	return rpc.DefineUrgent(i.members, "links", func(_ context.Context, asked *nodeList) (nodeList, error) {
+		linked := i.linkedNodes()
+		return nodeList{Nodes: slices.DeleteFunc(asked.Nodes, func(n int) bool { return !linked[n] })}, nil
+	}).AtMost(longestAnswer)
 }

@@ -17,7 +17,7 @@ import (
 // the members stand in for it. Since nodes may differ on purpose, a member judges only wills that
 // were permitted by files that it has had too.
 
-// RuleFiles are permissions.toml and the ACL files of sources. Only Remember may block.
+// RuleFiles are permissions.toml and the ACL files of sources. Only Remember and Present may block.
 type RuleFiles interface {
 	// Checksum is equal on nodes that have the same files.
 	Checksum() uint32
@@ -28,9 +28,9 @@ type RuleFiles interface {
 	Rules(source, user, client string) *users.Rules
 	// Users returns the names in the password files.
 	Users() []string
-	// Present returns the nodes that this one hears from, which apply their files themselves.
+	// Present returns the nodes that are known to run, and so apply their files themselves.
 	// The result standsIn is false on a follower.
-	Present() (nodes map[int]bool, standsIn bool)
+	Present(ctx context.Context) (nodes map[int]bool, standsIn bool)
 }
 
 // MaxFormerFiles is how many earlier checksums of its files a node remembers.
@@ -97,7 +97,7 @@ func (b *Broker) followFiles(ctx context.Context) {
 			return
 		case <-b.reviews.fileChanged:
 			r.noteFiles()
-			r.noteNodes()
+			r.noteNodes(ctx)
 			r.review(ctx)
 		case <-caughtUp:
 			caughtUp = nil
@@ -110,7 +110,7 @@ func (b *Broker) followFiles(ctx context.Context) {
 				r.reviewOnce(ctx, beforeStart)
 			}
 		case <-poll:
-			if r.noteNodes() {
+			if r.noteNodes(ctx) {
 				r.review(ctx)
 			}
 		}
@@ -120,7 +120,7 @@ func (b *Broker) followFiles(ctx context.Context) {
 // reviewOnce stands in for the nodes that are away now, and had files with one of the checksums. A
 // node that still runs with such files may differ on purpose, and keeps its wills if it fails later.
 func (r *fileReviewer) reviewOnce(ctx context.Context, checksums []uint32) {
-	r.noteNodes()
+	r.noteNodes(ctx)
 
 	once := *r
 	once.former = slices.Concat(checksums, r.former)
@@ -139,9 +139,11 @@ func (r *fileReviewer) noteFiles() {
 }
 
 // noteNodes reports whether this node stands in for more nodes than before.
-func (r *fileReviewer) noteNodes() (more bool) {
-	present, standsIn := r.files.Present()
-	standsIn = standsIn && !r.broker.config.State.Stalled() // otherwise this may be the one that is away
+func (r *fileReviewer) noteNodes(ctx context.Context) (more bool) {
+	present, standsIn := r.files.Present(ctx)
+
+	// A node without a quorum may be the one that is away, and one that stops has got no answers.
+	standsIn = standsIn && !r.broker.config.State.Stalled() && ctx.Err() == nil
 
 	more = !r.standsIn
 	for node := range r.present {

@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"context"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -22,7 +23,7 @@ func (f *closedFiles) Remember(uint32) []uint32        { return f.former }
 func (*closedFiles) Rules(_, _, _ string) *users.Rules { return &users.Rules{} }
 func (*closedFiles) Users() []string                   { return nil }
 
-func (f *closedFiles) Present() (map[int]bool, bool) {
+func (f *closedFiles) Present(context.Context) (map[int]bool, bool) {
 	if f.away.Load() {
 		return nil, true
 	}
