@@ -215,6 +215,20 @@ func TestGateChecksWhatSubscriptionsTake(t *testing.T) {
 	})
 }
 
+func TestAnOperatorRegainsAQueueThatAScopeWithoutTopicsHasCreated(t *testing.T) {
+	s := newSite(t)
+	s.enact(withoutTopics)
+	create := subscription(1, "$queue/missing/wrong")
+	wanted := &replica.SetQueue{Name: "missing", Filter: "right"}
+	s.allow(onRobot1, connectAs(1, "robot-1", "robot-1"), create)
+	s.refuse(replica.Stale, onBase, wanted)
+
+	s.enact()
+	s.allow(onBase, &replica.RemoveQueue{Name: "missing"})
+	s.forbid(onRobot1, create)
+	s.allow(onBase, wanted)
+}
+
 func TestGateReservesOperatorsCommands(t *testing.T) {
 	s := newSite(t)
 	s.enact(func(spec *trust.Spec) { spec.Nodes[3].Administrator = true }) // in vain, for a follower
