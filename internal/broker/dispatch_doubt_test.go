@@ -275,6 +275,52 @@ func TestAMessageStoredInAStandstillLivesForItsInterval(t *testing.T) {
 	}
 }
 
+func TestAWillStoredInAStandstillLivesForItsInterval(t *testing.T) {
+	persistent := func(c *mqtt.Connect) {
+		c.SessionExpiry = 600
+		c.CleanStart = false
+	}
+
+	for _, filter := range []string{"+", "retained"} {
+		for _, behindLater := range []time.Duration{0, outOfRange / 2, outOfRange} {
+			playAgreement(t, broker.Config{MaxSessionExpiry: time.Hour}, func(k *kit) {
+				sub := k.join("sub", mqtt.V5, persistent)
+				sub.subscribe(filter)
+				sub.send(&mqtt.Disconnect{})
+
+				join := func(name string, delay, expiry uint32) *peer {
+					return k.join(name, mqtt.V5, persistent, func(c *mqtt.Connect) {
+						c.Will = &mqtt.Will{
+							Topic: name, Payload: []byte("x"), QoS: 1, Retain: true,
+							Delay: delay, HasExpiry: true, Expiry: expiry,
+						}
+					})
+				}
+				devices := []*peer{join("lasting", 0, 8), join("delayed", 1, 8), join("short", 0, 3)}
+
+				k.stream.stopClocks(outOfRange)
+				k.stream.resume()
+				for _, device := range devices {
+					device.hangUp()
+				}
+
+				k.run(5 * time.Second)
+				_ = k.stream.Do(func(*replica.Machine) { k.stream.behind = behindLater })
+				sub = k.knock("sub", persistent)
+				if filter == "retained" {
+					sub.ask(2, mqtt.Subscription{Filter: "+"})
+				}
+
+				time.Sleep(time.Second / 4)
+				got := strings.Join(sub.take(), "; ")
+				if strings.Count(got, "PUBLISH") != 2 || strings.Contains(got, "PUBLISH short") {
+					k.t.Errorf("%s, with time %v behind: the subscriber got %s", filter, behindLater, got)
+				}
+			})
+		}
+	}
+}
+
 func TestAFreshMessageSurvivesALongDoubt(t *testing.T) {
 	for _, stalls := range []bool{false, true} {
 		forEachWay(t, func(k *kit, sub *peer, name string) {

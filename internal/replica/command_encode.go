@@ -109,6 +109,7 @@ const (
 	endFailed
 	endClosure
 	endInterrupted
+	endExpected
 	endEnd
 )
 
@@ -184,6 +185,7 @@ func (e *End) Append(dst []byte) []byte {
 		bit(e.HasUnsent, endHasUnsent) |
 		bit(e.Failed, endFailed) |
 		bit(e.Interrupted, endInterrupted) |
+		bit(e.Expected > 0, endExpected) |
 		bit(e.Closure != nil, endClosure)
 
 	dst = appendHead(dst, kindEnd, e.Connection)
@@ -193,6 +195,9 @@ func (e *End) Append(dst []byte) []byte {
 	}
 	if e.HasUnsent {
 		dst = binary.AppendUvarint(dst, e.Unsent)
+	}
+	if e.Expected > 0 {
+		dst = binary.AppendUvarint(dst, uint64(e.Expected))
 	}
 	return e.Closure.append(dst)
 }

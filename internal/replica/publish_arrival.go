@@ -73,6 +73,15 @@ func (m *Machine) deductWait(msg *Message, arrived, expected int64) {
 	msg.expired = msg.Expiry == 0
 }
 
+// noteWillLag sets the Lag of a will whose connection ends. That fits a delayed will too, since a
+// jump during the delay makes it come due earlier.
+func (m *Machine) noteWillLag(s *session, expected int64) {
+	if s.will != nil && expected > m.Time() {
+		s.will = new(*s.will) // it may be shared
+		s.will.SetLag(expected - m.Time())
+	}
+}
+
 // loseExpired reports a message that has expired before it was ordered, as its publisher's loss.
 func (m *Machine) loseExpired(from *session, msg *Message) {
 	m.lose(loss.MessageExpired, from.owner(), uint64(oneIf(msg.QoS > 0)))

@@ -117,3 +117,20 @@ func TestAMessageIsKeptLongerByTheLagAlsoAfterALoad(t *testing.T) {
 		}
 	}
 }
+
+func TestADelayedWillKeepsItsLagAfterALoad(t *testing.T) {
+	w, _ := twoInLine(t)
+	will := new(parseMessage("t:x:retain:expiry=5"))
+	expected := w.now + 20*second
+	w.apply(1, &replica.Connect{Connection: 9, ClientID: "device", Expiry: 60, Will: will, WillDelay: 1})
+	w.apply(1, &replica.End{Connection: 9, PublishWill: true, Expected: expected})
+	w.reload()
+
+	for _, step := range []struct{ seconds, kept int64 }{{-18, 1}, {6, 1}, {9, 0}} {
+		w.now = expected + step.seconds*second
+		w.apply(0, &replica.Tick{})
+		if kept := int64(w.Counts().Retained); kept != step.kept {
+			t.Errorf("at %d s, %d messages are kept, want %d", step.seconds, kept, step.kept)
+		}
+	}
+}

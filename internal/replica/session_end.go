@@ -21,6 +21,7 @@ func (m *Machine) end(s *session, e *End, res *Result) Outcome {
 	if e.HasUnsent {
 		s.queue.withdraw(e.Unsent)
 	}
+	m.noteWillLag(s, e.Expected)
 	m.afterDisconnect(s, e.PublishWill, res)
 	m.noteClosure(e, res)
 	return Applied
