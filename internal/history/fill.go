@@ -27,6 +27,10 @@ const (
 	// then grow only until one takes sharedPartTime.
 	sharedPause    = 3
 	sharedPartTime = 250 * time.Millisecond
+
+	// readerPatience is how long readers wait for a node that needs its link. They then get the least
+	// part anyway, since a load that adapts to the link can keep the node behind for ever.
+	readerPatience = 10 * time.Second
 )
 
 // Filler fetches the segments that a Store lacks from the other members, and answers their
@@ -46,6 +50,7 @@ type Filler struct {
 	source    int               // the member that is asked first, because it sent the last valid segment
 	limit     int               // how many bytes to ask for at a time
 	slowUntil map[int]time.Time // by member: until when the others are asked first
+	starved   time.Duration     // how long readers have waited for the link since the last fetch
 }
 
 // NewFiller returns the Filler of a store. The argument leavers returns the numbers under which the
@@ -169,7 +174,7 @@ func (s *Store) yields(readerWaits bool) bool {
 func (f *Filler) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		gap, above, snapshot := f.store.nextGap()
-		if above == nil || f.store.yields(f.store.gapReaders.Load() > 0) {
+		if above == nil || !f.takeTurn() {
 			pace.Sleep(ctx, pace.Next(tick))
 			continue
 		}
@@ -182,6 +187,24 @@ func (f *Filler) Run(ctx context.Context) {
 			f.shareLink(ctx, time.Since(began))
 		}
 	}
+}
+
+// takeTurn reports whether a fetch may begin. If not, the caller asks again after a tick.
+func (f *Filler) takeTurn() bool {
+	readerWaits := f.store.gapReaders.Load() > 0
+	switch {
+	case !f.store.yields(readerWaits):
+	case !readerWaits:
+		return false
+	case f.starved < readerPatience:
+		f.starved += tick
+		return false
+	default:
+		f.limit = leastPart
+	}
+
+	f.starved = 0
+	return true
 }
 
 // shareLink lets a lagging node make up for the time that a fetch took, and keeps the next one short.

@@ -314,6 +314,30 @@ func TestALaggingNodeFillsAGapOnlyForAReader(t *testing.T) {
 	})
 }
 
+func TestAReaderOutlastsALagThatNeverEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStream(t, small)
+		s.until(100)
+		store := s.open(small)
+		store.YieldTo(func(bool) bool { return true })
+		s.fillFrom(store, s.stores[0])
+
+		if time.Sleep(2 * readerPatience); store.Has(100) {
+			t.Error("the gap is filled without a reader")
+		}
+
+		// The broker's readers wait in short turns.
+		for began := time.Now(); !store.Has(50); {
+			ctx, cancel := context.WithTimeout(t.Context(), tick/3)
+			err := store.Read(50).Wait(ctx)
+			cancel()
+			if waited := time.Since(began); waited > 10*time.Minute || waited < readerPatience/2 && store.Has(100) {
+				t.Fatalf("after %v the reader gets %v, and the ranges are %v", waited, err, store.Ranges())
+			}
+		}
+	})
+}
+
 func TestAFetchLeavesMostOfTheLinkToALaggingNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var requests atomic.Int64

@@ -295,7 +295,7 @@ func (f *Follower) Lag() time.Duration {
 func (f *Follower) Lags() bool { return f.Lag() >= basePatience }
 
 // NeedsLink reports whether the follower lags too much to fetch missing history. It accepts more lag
-// for a waiting reader, who would otherwise get nothing for as long as a steady load lasts.
+// for a waiting reader, who would otherwise get very little for as long as a steady load lasts.
 func (f *Follower) NeedsLink(readerWaits bool) bool {
 	const lagForReaders = 4 * time.Second // the members declare it dead after 5 s at the earliest
 	if readerWaits {
