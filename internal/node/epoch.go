@@ -147,9 +147,19 @@ func (n *Node) newRecovery() *recovery.Coordinator {
 		LacksState:      n.lacksState(),
 		Past:            n.lostDataPath(),
 		NewClusterRound: n.newClusterRound(),
+		CheckpointRound: n.checkpointRound(),
 		Now:             n.cfg.Now,
 		Logger:          n.cfg.Logger,
 	})
+}
+
+// checkpointRound returns the round of the checkpoint from which the node starts, or 0.
+func (n *Node) checkpointRound() uint64 {
+	m, err := checkpoint.DecodeMeta(n.recovered.Meta)
+	if err != nil { // there is none, or Node.restore reports the error
+		return 0
+	}
+	return m.Round
 }
 
 // maxEmptySnapshot bounds the encoded size of a consensus snapshot without events, in bytes.

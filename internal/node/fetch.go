@@ -318,6 +318,8 @@ func (l *loop) install(i *installation) error {
 		return errOver
 	case i.position.Round < pending:
 		return errBackwards
+	case !l.node.recovery.BeginCheckpoint(i.position.Round):
+		return ErrEpoch
 	}
 	if own := l.node.lastOwn.Load(); own != nil {
 		i.base.AddLast(own)

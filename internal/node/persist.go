@@ -130,6 +130,9 @@ func (l *loop) rotate(r *driver.Ready) (uint64, error) {
 	if !urgent && !worthwhile && now < l.checkpointed+n.checkpointer.longestPause() {
 		return 0, nil
 	}
+	if !n.recovery.BeginCheckpoint(r.Snapshots[len(r.Snapshots)-1].Round) {
+		return 0, nil
+	}
 
 	segment, err := n.cfg.Disk.Rotate()
 	if err != nil {

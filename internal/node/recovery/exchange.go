@@ -46,18 +46,30 @@ func (c *Coordinator) ask(ctx context.Context, peer int, own *event.RecoveryRepo
 	case old && c.cfg.Node.Level() == level.First: // every program that supports a higher level also supports epochs
 		c.rules.MarkOld(peer)
 	case err != nil: // the peer's earlier report expires by itself
+	case c.notes.Sealed && len(transitions) > 0 && transitions[0].Change == nil: // see Leave
+		c.follow(peer, transitions)
 	case epoch.Changes(transitions):
 		c.cfg.Node.ReceiveTransitions(peer, transitions)
 	case len(transitions) > 0:
-		if err := c.leave(transitions); err != nil {
-			c.cfg.Logger.Warn("cannot follow peer to a later epoch",
-				zap.Int("member", c.cfg.List.Members[peer].Number), zap.Error(err))
-		}
+		c.follow(peer, transitions)
 	case s != nil:
 		c.rules.Record(s, c.cfg.Now())
 		c.acknowledged[peer] = own.Next
 		c.checkNeedsCheckpoint(s, c.cfg.Now())
 	}
+}
+
+// follow tries to leave for the epoch to which a peer's transitions lead. The caller holds mu.
+func (c *Coordinator) follow(peer int, transitions []epoch.Link) {
+	repeated := c.shown[peer] == transitions[0].Next()
+	c.shown[peer] = transitions[0].Next()
+
+	err := c.leave(transitions)
+	if err == nil || repeated && errors.Is(err, errLateLink) {
+		return
+	}
+	c.cfg.Logger.Warn("cannot follow peer to a later epoch",
+		zap.Int("member", c.cfg.List.Members[peer].Number), zap.Error(err))
 }
 
 // encode encodes the node's epoch and its report. Requests and answers have this same

@@ -84,6 +84,7 @@ type Config struct {
 
 	// The round of the state on disk if it was restored from another cluster's backup; otherwise 0.
 	NewClusterRound uint64
+	CheckpointRound uint64 // the round of the checkpoint on disk; 0: there is none
 
 	Past   string // where the node's data was before; "": it never had any
 	Now    func() int64
@@ -120,6 +121,9 @@ type Coordinator struct {
 	// by mu.
 	acknowledged []event.Domain
 
+	shown           []event.Domain // by slot: the next epoch, as the peer last named it in a link; guarded by mu
+	checkpointRound uint64         // the disk may lack the states before this round; guarded by mu
+
 	lastLogged  string // the reason that was last logged; guarded by mu
 	behindSince int64  // since when a peer has been ahead while no event arrived; 0: no such peer; guarded by mu
 }
@@ -133,6 +137,9 @@ func New(cfg Config) *Coordinator {
 		news:         pace.NewSignal(),
 		mu:           newLock(),
 		acknowledged: make([]event.Domain, cfg.List.Size()),
+
+		shown:           make([]event.Domain, cfg.List.Size()),
+		checkpointRound: cfg.CheckpointRound,
 	}
 	var random [16]byte
 	rand.Read(random[:]) // never fails
@@ -285,6 +292,10 @@ func (c *Coordinator) leave(transitions []epoch.Link) error {
 		}
 		next.BeganEmpty = c.notes.Sealed && !next.Behind
 	}
+	if c.comesTooLate(transitions) {
+		return errLateLink
+	}
+
 	if err := c.cfg.Node.WriteNotes(&next); err != nil {
 		return err
 	}
@@ -294,11 +305,16 @@ func (c *Coordinator) leave(transitions []epoch.Link) error {
 }
 
 // Leave stores the transitions to a later epoch, and stops the node. After its restart the node
-// finds that epoch's state on its disk, or fetches it.
+// finds that epoch's state on its disk, or fetches it. A link that comes too late is left to Run,
+// which asks the members whether they have followed it.
 func (c *Coordinator) Leave(transitions []epoch.Link) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.leave(transitions)
+
+	if err := c.leave(transitions); !errors.Is(err, errLateLink) {
+		return err
+	}
+	return nil
 }
 
 // End reports whether the node may vote for a change of members. If so, it keeps the node from

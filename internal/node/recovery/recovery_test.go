@@ -122,3 +122,34 @@ func TestAMemberLeavesWhenItsSealWasHeard(t *testing.T) {
 		t.Errorf("it has not left: %+v", node.notes)
 	}
 }
+
+func TestALinkBehindTheCheckpointNeedsACorrectMember(t *testing.T) {
+	for _, test := range []struct {
+		name             string
+		checkpoint       uint64
+		shownBy, givenUp []int
+		follows          bool
+	}{
+		{"the state can be rebuilt", 7, []int{3}, nil, true},
+		{"one member insists", 8, []int{3, 3}, nil, false},
+		{"that member is given up", 8, []int{3}, []int{3}, false},
+		{"two members have left", 8, []int{3, 2}, nil, true},
+		{"too few would stay", 8, []int{2}, []int{3}, true},
+	} {
+		a, node, _ := allSealed(t)
+		a.notes.Sealed = true
+		links := []epoch.Link{*a.rules.Link(&a.report)}
+		a.BeginCheckpoint(test.checkpoint)
+		a.rules.GiveUp(test.givenUp)
+
+		for _, peer := range test.shownBy {
+			a.follow(peer, links)
+		}
+		if err := a.Leave(links); err != nil || errors.Is(node.ended, ErrEpoch) != test.follows {
+			t.Errorf("%s: %v; the node has ended with %v", test.name, err, node.ended)
+		}
+		if a.BeginCheckpoint(9) == test.follows {
+			t.Errorf("%s: a checkpoint may begin: %v", test.name, test.follows)
+		}
+	}
+}
