@@ -61,6 +61,45 @@ func TestUnfinishedCommandsHaveTheirOwnBound(t *testing.T) {
 	}
 }
 
+func TestFullRoomsOfASmallCluster(t *testing.T) {
+	usual := encodedPublish(8320 << 10)
+	for members, most := range map[int]int{4: 40 << 20, 13: 60 << 20} {
+		p := newPricedAt(t, members, level.TransitRoom)
+		p.followers(4)
+		p.offer(1)
+		for node := range members {
+			header := replica.Header{Incarnation: 2}.Append(nil)
+			p.Apply(p.now, node, (&replica.OfferMemory{Bytes: 1}).Append(header), &p.res)
+		}
+
+		// Each node takes as much as it gets.
+		taken := 0
+		take := func(begin func(replica.Command) replica.Outcome) {
+			for length := len(usual); length > replica.ShortCommand; length -= 64 << 10 {
+				if begin(fragmentOf(usual[:length], 0, 1)) == replica.Applied {
+					taken += length
+					return
+				}
+			}
+		}
+		for node := range members {
+			header := replica.Header{Incarnation: 2}
+			take(func(c replica.Command) replica.Outcome {
+				header.Number++
+				p.Apply(p.now, node, c.Append(header.Append(nil)), &p.res)
+				return p.res.Outcome
+			})
+		}
+		for i := range 4 {
+			take(func(c replica.Command) replica.Outcome { return p.try(256+i, c) })
+		}
+
+		if taken > most || taken < most*3/4 {
+			t.Errorf("%d members and their followers hold %d MiB", members, taken>>20)
+		}
+	}
+}
+
 func TestHoardLeavesRoomAfterTheBoundHasFallen(t *testing.T) {
 	usual := encodedPublish(8320 << 10)
 	for _, faulty := range []int{1, 256} {

@@ -188,6 +188,28 @@ func TestQuorumThroughPeer(t *testing.T) {
 	})
 }
 
+// A starting member could fork if it believed one peer about its own last event. It needs the members'
+// own answers, but only once.
+func TestAStartNeedsADirectQuorum(t *testing.T) {
+	runThin(t, bandwidth{}, 5*time.Millisecond, func(c *thinCluster) {
+		apart := c.hosts[2:]
+		c.network.change(apart, apart, func(l *link) { l.cuts++ })
+		c.hosts[1].terminate()
+		c.thin.terminate()
+		c.thin.start()
+
+		c.publishMeanwhile(c.dial(c.strong), 1, func() {
+			c.sleep(15 * time.Second)
+			c.expectNoQuorum(c.thin)
+			c.hosts[1].start()
+		})
+		c.awaitReady()
+
+		c.hosts[1].terminate()
+		c.publishMeanwhile(c.dial(c.thin), 1, func() {})
+	})
+}
+
 // The remaining peer's last report says that it reaches the others.
 func TestQuorumEndsAtOnce(t *testing.T) {
 	runThin(t, bandwidth{}, 5*time.Millisecond, func(c *thinCluster) {
