@@ -1,7 +1,10 @@
 package netio
 
 import (
+	"errors"
 	"net"
+	"os"
+	"slices"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/util/socket"
@@ -10,14 +13,66 @@ import (
 // progressChecks is how often a blocked write looks for progress within its time-out.
 const progressChecks = 10
 
+// progressStep is how much a client must take within the time-out, where nothing else shows its
+// progress. TLS writes records of this size anyway.
+const progressStep = 16 << 10
+
 // WriteWhileRead writes to the connection, and fails if the client takes nothing for the time-out.
-// Where the system does not report that, the time-out applies to the whole write. Only the
-// connection's writer goroutine may call it.
+// Only the connection's writer goroutine may call it.
 //
 // A write can block for minutes although the client reads: the system resumes it only when a third
-// of the socket's buffer is free. It cannot be tried again either, since a time-out breaks TLS.
+// of the socket's buffer is free. Over TCP it cannot be tried again either, since a time-out breaks TLS.
 func (s *Source) WriteWhileRead(p []byte, timeout time.Duration) (int, error) {
-	return s.Deadlines.write(p, timeout, socket.Acknowledged)
+	d := &s.Deadlines
+	switch {
+	case socket.CountsAcknowledged(d.conn):
+		return d.write(p, timeout, socket.Acknowledged)
+	case survivesTimeouts(d.conn):
+		return d.writeInAttempts(p, timeout)
+	}
+	return d.writeInSteps(p, timeout)
+}
+
+// survivesTimeouts reports whether a connection is QUIC or a Unix socket.
+func survivesTimeouts(conn net.Conn) bool {
+	switch conn.LocalAddr().(type) {
+	case *net.UDPAddr, *net.UnixAddr:
+		return true
+	}
+	return false
+}
+
+// writeInAttempts interrupts a blocked write to see how far it has come.
+func (d *Deadlines) writeInAttempts(p []byte, timeout time.Duration) (written int, err error) {
+	for idle := 0; idle < progressChecks; {
+		d.SetWrite(time.Now().Add(timeout / progressChecks))
+		var n int
+		n, err = d.conn.Write(p[written:])
+		written += n
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
+			break
+		}
+
+		idle++
+		if n > 0 {
+			idle = 0
+		}
+	}
+	return written, err
+}
+
+// writeInSteps gives each progressStep a deadline of its own.
+func (d *Deadlines) writeInSteps(p []byte, timeout time.Duration) (int, error) {
+	written := 0
+	for step := range slices.Chunk(p, progressStep) {
+		d.SetWrite(time.Now().Add(timeout))
+		n, err := d.conn.Write(step)
+		written += n
+		if err != nil {
+			return written, err
+		}
+	}
+	return written, nil
 }
 
 // write moves the deadline of a write whenever the result of taken changes.

@@ -2,8 +2,10 @@ package netio
 
 import (
 	"errors"
+	"io"
 	"net"
 	"os"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -33,5 +35,46 @@ func TestAWriteLastsWhileTheClientReads(t *testing.T) {
 				t.Errorf("the client reads %d kB: wrote %d bytes, error %v", reads, n, err)
 			}
 		})
+	}
+}
+
+// pipeAt is a pipe that has the address of another kind of connection.
+type pipeAt struct {
+	net.Conn
+	local net.Addr
+}
+
+func (p pipeAt) LocalAddr() net.Addr { return p.local }
+
+// A pipe reports no progress, like QUIC, a Unix socket, or TCP outside Linux.
+func TestAWriteLastsWithoutReportsOfProgress(t *testing.T) {
+	const kilobytes = 256
+	pauses := map[net.Addr]time.Duration{
+		&net.TCPAddr{}: time.Second, &net.UDPAddr{}: 29 * time.Second, &net.UnixAddr{}: 29 * time.Second,
+	}
+	results := map[int]error{kilobytes: nil, 100: os.ErrDeadlineExceeded, 0: os.ErrDeadlineExceeded}
+
+	for local, pause := range pauses {
+		for reads, want := range results {
+			synctest.Test(t, func(t *testing.T) {
+				ours, theirs := net.Pipe()
+				var reader sync.WaitGroup
+				defer reader.Wait()
+				defer ours.Close()
+
+				reader.Go(func() {
+					for range reads {
+						time.Sleep(pause)
+						_, _ = io.ReadFull(theirs, make([]byte, 1000))
+					}
+				})
+
+				s := Source{Deadlines: Deadlines{conn: pipeAt{ours, local}}}
+				n, err := s.WriteWhileRead(make([]byte, kilobytes*1000), 30*time.Second)
+				if n != reads*1000 || !errors.Is(err, want) {
+					t.Errorf("%T: the client reads %d kB: wrote %d bytes, error %v", local, reads, n, err)
+				}
+			})
+		}
 	}
 }

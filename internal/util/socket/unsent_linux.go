@@ -27,6 +27,9 @@ func LimitRetransmission(conn net.Conn, limit time.Duration) {
 	})
 }
 
+// CountsAcknowledged reports whether Acknowledged works for this kind of connection.
+func CountsAcknowledged(conn net.Conn) bool { return tcpOf(conn) != nil }
+
 // Acknowledged returns how many bytes the peer of a TCP connection has acknowledged, or 0 if that is unknown.
 func Acknowledged(conn net.Conn) (bytes uint64) {
 	tcp := tcpOf(conn)
