@@ -183,6 +183,10 @@ func importUsers(cmd *cobra.Command, node *apiclient.Client, args []string) erro
 	err = group.Wait()
 
 	fmt.Fprintf(cmd.ErrOrStderr(), "added %d users to the cluster\n", added.Load())
+	if added.Load() > 0 {
+		warn(cmd.ErrOrStderr(), "no ACL is imported: these users have only the rules of '*', if any, unless their "+
+			"source is asked before the cluster; give them rules with foxmq user permit --cluster")
+	}
 	if weak > 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "foxmq: warning: %d hashes are weak; each is replaced when its user logs in\n",
 			weak)

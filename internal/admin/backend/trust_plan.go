@@ -73,7 +73,7 @@ func (p *Parts) addPlannedUsers(plan *trustplan.Cluster) {
 		}
 	}
 
-	for _, user := range slices.Concat(p.Users.Files().Users, p.ClusterUsers.Names()) {
+	for _, user := range slices.Concat(p.Users.Files().Users, p.ClusterUsers.Names(), p.Sources.MosquittoUsers()) {
 		add(user)
 	}
 	for user := range entries {
@@ -81,7 +81,7 @@ func (p *Parts) addPlannedUsers(plan *trustplan.Cluster) {
 			add(user)
 		}
 	}
-	if p.AllowAnonymous() {
+	if p.AllowAnonymous() || p.Sources.AllowAnonymous() {
 		add("")
 	}
 

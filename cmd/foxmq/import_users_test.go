@@ -1,0 +1,59 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/foxmq/foxmq"
+	"github.com/foxmq/foxmq/foxmqtest"
+	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+// startWithMosquittoFiles starts a node whose only logins are Mosquitto's: "plug" and anonymous ones.
+func startWithMosquittoFiles(t *testing.T, laterSources string) *warnedOperator {
+	o := newWarnedOperator(t, map[string]string{
+		"passwords": "plug:" + users.Hash([]byte("secret")) + "\n",
+		"acl":       "user plug\ntopic tele/#\ntopic deny tele/secret\n",
+		"foxmq.toml": "[[source]]\ntype = 'mosquitto'\npassword-file = 'passwords'\nacl-file = 'acl'\n" +
+			"allow-anonymous = true\n" + laterSources,
+	})
+
+	node := foxmqtest.Start(t, 1, func(options *foxmq.Options) {
+		options.AdminAddr = "127.0.0.1:0"
+		options.SourcesFile = "foxmq.toml"
+		options.AllowAnonymousLogin = false
+	})
+	t.Setenv("FOXMQ_ADMIN_ADDR", node.Server(0).Addr("admin").String())
+	return o
+}
+
+// prints runs a command, and returns its output, which must contain want.
+func (o *warnedOperator) prints(want, command string) string {
+	o.Helper()
+	out := o.run(strings.Fields(command)...)
+	if !strings.Contains(out, want) {
+		o.Fatalf("foxmq %s does not print %q:\n%s", command, want, out)
+	}
+	return out
+}
+
+func TestTrustKnowsMosquittosUsersWithoutASession(t *testing.T) {
+	o := startWithMosquittoFiles(t, "")
+	const everybody = `["", "plug", "*"]`
+	draft := o.prints(everybody, "trust draft")
+
+	narrow := strings.Replace(draft, everybody, `["other"]`, 1)
+	kit.Must(t, os.WriteFile("narrow.toml", []byte(narrow), 0o600))
+	o.prints("plug", "trust try narrow.toml")
+}
+
+func TestImportedUsersKeepTheirACLWhileItIsAskedFirst(t *testing.T) {
+	o := startWithMosquittoFiles(t, "[[source]]\ntype = 'cluster'\n")
+	o.prints("added 1 users", "user import --cluster passwords")
+	o.prints("yes:", "user may plug publish tele/power")
+
+	o.prints("changed", "user permit --cluster plug --superuser")
+	o.prints("no:", "user may plug publish tele/secret")
+}
