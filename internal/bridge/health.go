@@ -17,7 +17,7 @@ const (
 
 	// After longRun dead letters in a row with one key and target, that target seems to be
 	// forbidden. A trial then also covers the next records, one for each runShare of the run so far.
-	// Otherwise a busy forbidden topic would need more witnesses than there is other traffic.
+	// Those need only one witness between two failures, the least that tells them from an outage.
 	longRun  = 32
 	runShare = 16
 )
@@ -106,7 +106,7 @@ type verdicts struct {
 // guiltyRun counts the guilty records with one key and target, since such a record was delivered.
 type guiltyRun struct {
 	length  int
-	covered int     // the length up to which records need no trial of their own
+	covered int     // the length up to which records get a short trial
 	symptom symptom // of the last record
 }
 

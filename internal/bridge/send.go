@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
@@ -95,6 +96,7 @@ func (o *owner) sendBatch(ctx context.Context, conn connector.Conn, batch []*con
 	a := attempt{began: time.Now(), alone: len(records) == 1}
 	a.proof = o.health.freshProof(a.began)
 	answers, err := conn.Send(ctx, records, o.window.commitPosition(records))
+	a.mixed = slices.Contains(answers, nil)
 
 	shown := noProof
 	denied := map[string]bool{} // by key: only its first denied record is a suspect

@@ -41,6 +41,7 @@ type suspicion struct {
 	symptom  symptom   // of the first such failure
 
 	onTrial bool
+	inRun   bool // its trial is short; see longRun
 	strikes int
 	urgent  bool // the trial's next attempt need not wait for the lane's back-off
 	guilty  bool // it only remains because its dead letter is not stored yet
@@ -83,6 +84,7 @@ func (o *owner) mayBeRefusal(connErr error) bool { return unanswered(connErr) ||
 type attempt struct {
 	began time.Time
 	alone bool  // the batch had one record
+	mixed bool  // it has delivered a record
 	proof proof // what the Send before it has shown
 }
 
@@ -111,7 +113,7 @@ func (o *owner) blameBreak(r *connector.Record, a attempt, connErr error) error 
 		witnessed = true
 	}
 
-	o.judge(s, connErr, witnessed)
+	o.judge(s, a, connErr, witnessed)
 	if s.guilty || s.urgent && (witnessed || s.strikes == maxStrikes) {
 		o.redial.Reset() // the remote system is up, and the other keys are waiting
 	}
@@ -122,13 +124,13 @@ func (o *owner) blameBreak(r *connector.Record, a attempt, connErr error) error 
 func (o *owner) blameDenial(r *connector.Record, a attempt, denial error) error {
 	s := o.window.suspicionOf(r)
 	s.denied = true
-	o.judge(s, denial, a.proof.covers(s))
+	o.judge(s, a, denial, a.proof.covers(s))
 	o.planLookAhead(s)
 	return s.outcome(denial)
 }
 
 // judge applies the rule to a suspect that has just failed.
-func (o *owner) judge(s *suspicion, failure error, witnessed bool) {
+func (o *owner) judge(s *suspicion, a attempt, failure error, witnessed bool) {
 	key, verdicts := o.window.key(s.record), &o.health.verdicts
 	if !s.isolated {
 		s.isolated = true
@@ -140,9 +142,13 @@ func (o *owner) judge(s *suspicion, failure error, witnessed bool) {
 	case s.strikes == maxStrikes:
 		s.guilty = true
 		verdicts.add(key, s)
-	case verdicts.extendTo(key, s):
+	case !s.onTrial && verdicts.extendTo(key, s):
 		s.onTrial = true
-		s.strikes = maxStrikes
+		s.inRun = true
+		s.strikes = maxStrikes - 1
+		if a.mixed { // the first witness may have passed before this failure
+			s.strikes--
+		}
 	case !s.onTrial:
 		s.onTrial = o.patienceIsOver(s)
 	case witnessed:
@@ -206,6 +212,7 @@ func (w *window) endTrials() {
 
 	for _, l := range w.lanes {
 		l.suspicion.onTrial = false
+		l.suspicion.inRun = false
 		l.suspicion.urgent = false
 		l.suspicion.strikes = 0
 	}

@@ -230,16 +230,11 @@ func TestAnOutageMayBeginAndEndAtAnyRequest(t *testing.T) {
 }
 
 // The outage begins at each of the last requests for the bad messages, or right after them.
-func TestAnOutageThatLooksDifferentDoesNotContinueARunOfBadMessages(t *testing.T) {
+func TestAnOutageDoesNotContinueARunOfBadMessages(t *testing.T) {
 	for _, outage := range []string{"closes", "hangs", "denies"} {
 		for first := 1; first < 30; first++ {
 			eachWay(t, func(s *shakyRemote) {
-				if s.way == outage && outage != "denies" {
-					return // denials differ in their codes
-				}
-
 				requests, until := 0, time.Time{}
-				s.code = 403
 				s.down = func(r *connector.Record) bool {
 					if r.ID.Index > s.records[2*longRun].ID.Index {
 						requests++
@@ -248,7 +243,7 @@ func TestAnOutageThatLooksDifferentDoesNotContinueARunOfBadMessages(t *testing.T
 					if until.IsZero() && (requests == first || runIsOver) {
 						until = time.Now().Add(5 * time.Second)
 						s.way = outage
-						s.code = 404
+						s.code = first % 2
 					}
 					return time.Now().Before(until)
 				}
@@ -259,6 +254,26 @@ func TestAnOutageThatLooksDifferentDoesNotContinueARunOfBadMessages(t *testing.T
 			})
 		}
 	}
+}
+
+// The other record may have passed just before an outage.
+func TestARecordOfTheSameBatchIsNotTheOnlyWitness(t *testing.T) {
+	eachWay(t, func(s *shakyRemote) {
+		s.play(func() {
+			s.publish("a", "good "+strings.Repeat("bad ", longRun))
+			for range 600 {
+				s.publish("b", "good")
+				time.Sleep(time.Second)
+			}
+		})
+
+		until := time.Now().Add(5 * time.Second)
+		s.publish("b", "good")
+		last := s.records[len(s.records)-1].ID.Index
+		s.down = func(*connector.Record) bool { return s.got[last] && time.Now().Before(until) }
+		s.publish("a", "good")
+		s.play(func() {})
+	})
 }
 
 func TestARemoteThatTakesEveryOtherMessageGetsAll(t *testing.T) {
@@ -283,7 +298,7 @@ func TestBadMessagesNeedNoOtherTraffic(t *testing.T) {
 		"the last":             {"good bad", maxStrikes},
 		"the first":            {"bad good", 0},
 		"the first twenty":     {strings.Repeat("bad ", 20) + "good", 0},
-		"a thousand in a row":  {"good " + strings.Repeat("bad ", 1000) + "good", 300},
+		"a thousand in a row":  {"good " + strings.Repeat("bad ", 1000) + "good", 1200},
 		"after one with QoS 0": {"qos0 bad good", maxStrikes},
 	} {
 		t.Run(name, func(t *testing.T) {

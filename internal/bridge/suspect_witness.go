@@ -55,8 +55,7 @@ func (o *owner) sendWitness(
 // sendProbe sends a probe if a suspect needs one.
 func (o *owner) sendProbe(ctx context.Context, conn connector.Conn) error {
 	h := &o.health
-	if h.last == nil || !o.sendsWitnesses() ||
-		h.repeats >= quickRepeats && time.Since(h.lastDelivery) < o.plan.RetryMax.Duration() {
+	if h.last == nil || !o.sendsWitnesses() {
 		return nil
 	}
 
@@ -66,6 +65,12 @@ func (o *owner) sendProbe(ctx context.Context, conn connector.Conn) error {
 	if s == nil {
 		return nil
 	}
+
+	// Short trials never wait, or a busy forbidden topic would fill the window and stop all others.
+	if !s.inRun && h.repeats >= quickRepeats && time.Since(h.lastDelivery) < o.plan.RetryMax.Duration() {
+		return nil
+	}
+
 	probe, fresh := o.aged(new(*h.last)) // a copy, since the window may still hold the record
 	if !fresh || o.erased(h.last) {
 		h.last = nil
@@ -79,7 +84,9 @@ func (o *owner) sendProbe(ctx context.Context, conn connector.Conn) error {
 
 	_, err := o.sendWitness(ctx, conn, probe, s)
 	if h.proof != noProof {
-		h.repeats++
+		if !s.inRun {
+			h.repeats++
+		}
 		h.suspectTime = 0 // no other key is waiting
 		h.othersUntil = time.Time{}
 		return nil
@@ -106,7 +113,8 @@ func (w *window) lacksWitness(p proof, cheap bool) (found *suspicion) {
 		case !l.suspected() || !s.urgent:
 		case l.hasLastAttempt() || p.covers(s):
 			return nil
-		case cheap || len(l.records) > 1 || w.bytes >= windowBytes:
+		case found != nil && found.inRun:
+		case cheap || s.inRun || len(l.records) > 1 || w.bytes >= windowBytes:
 			found = s
 		}
 	}
