@@ -163,7 +163,12 @@ func (c *Client) keepAlive(interval time.Duration) {
 			c.fail(errSilent)
 			return
 		}
-		c.liveness.pings.Add(1)
-		c.answer(&mqtt.Pingreq{})
+		c.SendPing()
 	}
+}
+
+// SendPing sends a PINGREQ, and does not wait for the answer.
+func (c *Client) SendPing() {
+	c.liveness.pings.Add(1)
+	c.answer(&mqtt.Pingreq{})
 }

@@ -26,6 +26,7 @@ type conn struct {
 	wire     net.Conn
 	client   *client.Client
 	session  session
+	added    []connector.From // the filters that were granted on this connection
 	replay   replay
 	queue    *connector.Queue[delivery]
 	stop     context.CancelFunc // unblocks the client's reading goroutine if the queue is full
@@ -34,6 +35,7 @@ type conn struct {
 	roundBytes int // see conn.roundRoom; only Send uses it
 
 	incoming, outgoing transfer
+	sending            atomic.Int64 // the bytes of the round that is under way
 
 	// A reply to the birth must find the subscriptions, and the birth precedes the backlog.
 	subscribed pace.Signal   // the broker has answered for each filter, now or earlier in the session

@@ -103,8 +103,11 @@ func (d *dialer) logIn(
 	// The system repeats unacknowledged data for minutes, even after Close. When the network is back,
 	// the broker would get old messages, or a CONNECT that ends a newer connection.
 	socket.DiscardOnClose(wire, true)
-	if d.bridge.MaxAge > 0 {
-		socket.LimitRetransmission(wire, max(d.bridge.MaxAge, settings.longestSilence()))
+	switch maxAge := d.bridge.MaxAge; {
+	case settings.stretch > 0 && (maxAge == 0 || maxAge > settings.deadAfter()):
+		socket.LimitRetransmission(wire, settings.deadAfter())
+	case maxAge > 0:
+		socket.LimitRetransmission(wire, max(maxAge, settings.longestSilence()))
 	}
 
 	c := &conn{

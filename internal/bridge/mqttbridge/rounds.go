@@ -2,6 +2,7 @@ package mqttbridge
 
 import (
 	"cmp"
+	"errors"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
@@ -59,6 +60,20 @@ func (c *conn) planRound(records []connector.Record, groups [][]int) (counts []i
 		}
 	}
 	return counts, room <= 0
+}
+
+// repeatOvertakers has the records of a round sent again that have passed a failed one with their key
+// and topic. Otherwise the retry of that older one would be the topic's last value.
+func repeatOvertakers(records []connector.Record, round []int, outcomes []error) {
+	failed := map[[2]string]bool{}
+	for _, i := range round {
+		switch sequence := [2]string{records[i].Key, records[i].Target}; {
+		case outcomes[i] == nil && failed[sequence]:
+			outcomes[i] = connector.ErrUnsent
+		case !connector.Finished(outcomes[i]) && !errors.Is(outcomes[i], connector.ErrUnsent):
+			failed[sequence] = true
+		}
+	}
 }
 
 func sizeOf(r *connector.Record) int { return len(r.Target) + len(r.Properties) + len(r.Payload) }

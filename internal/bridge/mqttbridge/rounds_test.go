@@ -138,6 +138,23 @@ func TestQoS0StaysBehind(t *testing.T) {
 	}
 }
 
+// Otherwise the broker would keep the older value of the topic.
+func TestWhatOvertakesARefusedRecordIsSentAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		conn, _ := distantBroker(t, &Settings{Window: 10})
+		records := recordsAt("11011", 1, 1)
+		records[1].Payload = []byte("busy")
+		records[4].Target = "other"
+
+		outcomes, _ := conn.Send(t.Context(), records, connector.RecordID{})
+		for i, finished := range []bool{true, false, false, false, true} {
+			if connector.Finished(outcomes[i]) != finished {
+				t.Errorf("record %d: outcome %v", i, outcomes[i])
+			}
+		}
+	})
+}
+
 func TestARefusedBirthIsRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		conn, got := distantBroker(t, &Settings{Birth: &Notice{Topic: "t", Payload: "busy", QoS: 1}})

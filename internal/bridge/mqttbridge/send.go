@@ -14,6 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Send publishes in rounds, each of which takes one round trip. After a record fails, its key gets
@@ -37,7 +38,12 @@ func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector
 
 		sent := time.Now()
 		c.outgoing.add(c.largestLasting(records, round))
-		if err := c.publish(ctx, records, round, outcomes); err != nil {
+		c.sending.Store(container.Sum(round, func(i int) int64 { return int64(sizeOf(&records[i])) }))
+		err := c.publish(ctx, records, round, outcomes)
+		c.sending.Store(0)
+
+		repeatOvertakers(records, round, outcomes)
+		if err != nil {
 			if refusal := c.refusalOf(err, fatal); refusal != nil && len(round) == 1 && failed(round[0]) {
 				outcomes[round[0]] = refusal // the bridge halves its batch until the offending record is sent alone
 			}

@@ -102,7 +102,11 @@ func (c *conn) syncFilters(ctx context.Context) error {
 		}
 		c.session.Unsure = c.arrived.Load() == 0 // any message proves that the session still has its subscriptions
 	}
+
 	err := c.fetch(ctx, false)
+	if err == nil {
+		err = c.renewFilters(ctx)
+	}
 	for s := &c.session; err == nil && len(s.Failed) > 0; err = c.fetch(ctx, true) {
 		if err := c.sleep(ctx, filterDelay<<s.Doublings); err != nil {
 			return err
@@ -110,6 +114,27 @@ func (c *conn) syncFilters(ctx context.Context) error {
 		s.Doublings = min(s.Doublings+1, maxDoublings)
 	}
 	return err
+}
+
+// renewFilters repeats the subscriptions of earlier connections, without retained messages. A cluster
+// that was restored from a backup reports a session, but has lost the later ones. Other brokers may
+// not heed the option.
+func (c *conn) renewFilters(ctx context.Context) error {
+	if !c.settings.v5() || !c.mayBeFoxMQ() {
+		return nil
+	}
+
+	return c.request(ctx, without(c.session.Filters, c.added), func(ctx context.Context, from connector.From) error {
+		s := c.subscription(from)
+		s.RetainHandling = 2
+		return c.client.SubscribeWith(ctx, s)
+	})
+}
+
+func (c *conn) subscription(from connector.From) mqtt.Subscription {
+	group, _, _ := topic.Parse(from.Name)
+	v5 := c.settings.v5()
+	return mqtt.Subscription{Filter: from.Name, QoS: from.QoS, NoLocal: v5 && group == "", RetainAsPublished: v5}
 }
 
 // fetch subscribes, and returns when the retained messages have arrived.
@@ -179,16 +204,9 @@ func (c *conn) untriedFilters() []connector.From {
 func (c *conn) add(ctx context.Context, from connector.From) error {
 	ctx, cancel := c.settings.withTimeout(ctx)
 	defer cancel()
-	group, _, _ := topic.Parse(from.Name)
 	s := &c.session
-	v5 := c.settings.v5()
 	it := []connector.From{from}
-	err := c.client.SubscribeWith(ctx, mqtt.Subscription{
-		Filter:            from.Name,
-		QoS:               from.QoS,
-		NoLocal:           v5 && group == "",
-		RetainAsPublished: v5,
-	})
+	err := c.client.SubscribeWith(ctx, c.subscription(from))
 	_, refused := errors.AsType[*client.RefusedError](err)
 	if err != nil && !refused {
 		err = cmp.Or(c.lost(), context.Cause(ctx), err)
@@ -197,6 +215,7 @@ func (c *conn) add(ctx context.Context, from connector.From) error {
 	s.Failed = without(s.Failed, it)
 	if err == nil {
 		s.Filters = append(s.Filters, from)
+		c.added = append(c.added, from)
 		return nil
 	}
 	s.Failed = append(s.Failed, from)

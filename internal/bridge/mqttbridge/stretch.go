@@ -34,19 +34,27 @@ func (s *Settings) stretched(stretch time.Duration) *Settings {
 	return &longer
 }
 
+// deadAfter returns for how long a stretched connection may carry nothing at all. A slow link still
+// carries bytes, so this is much less than a long stretch.
+func (s *Settings) deadAfter() time.Duration {
+	return s.stretched(0).keepAlive() + s.AnswerTimeout() + s.longestSilence()
+}
+
 // transfer measures the message that is crossing the link in one direction. It is safe for concurrent use.
 type transfer struct {
 	mu    sync.Mutex
 	bytes int
 	began time.Time
+	last  time.Time // of add
 }
 
 func (t *transfer) add(bytes int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
+	t.last = time.Now()
 	if t.bytes == 0 {
-		t.began = time.Now()
+		t.began = t.last
 	}
 	t.bytes += bytes
 }
@@ -55,6 +63,12 @@ func (t *transfer) finish() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.bytes = 0
+}
+
+func (t *transfer) idle() time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return time.Since(t.last)
 }
 
 func (t *transfer) exceeds(bytes int, age time.Duration) bool {
@@ -93,7 +107,8 @@ func (c *conn) hasSlowMessage(age, limit time.Duration) bool {
 }
 
 // watchStretch ends a stretched connection that has had no slow message for a while, since the broker
-// would be late with the will. MQTT cannot change the keep alive of a connection.
+// would be late with the will. MQTT cannot change the keep alive of a connection. It also ends one
+// whose broker has fallen silent.
 func (c *conn) watchStretch(life context.Context) {
 	usual := c.settings.longestRound()
 	step := usual / 4
@@ -104,6 +119,17 @@ func (c *conn) watchStretch(life context.Context) {
 		}
 		if time.Since(needed) > c.settings.stretch {
 			c.client.Abort(errStretchOver)
+		}
+
+		// A broker says nothing until it has the whole message, and is not heard while the queue is full.
+		crossing := time.Duration(c.sending.Load()/slowestLink) * time.Second
+		switch silence := c.incoming.idle(); {
+		case c.queueing.Load():
+			c.incoming.add(0)
+		case silence > c.settings.deadAfter()+crossing:
+			c.client.Abort(errTimeout)
+		case silence > step:
+			c.client.SendPing()
 		}
 	}
 }

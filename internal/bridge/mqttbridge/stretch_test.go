@@ -3,6 +3,7 @@ package mqttbridge
 import (
 	"bufio"
 	"context"
+	"fmt"
 	"net"
 	"slices"
 	"sync/atomic"
@@ -38,6 +39,7 @@ type strictBroker struct {
 	maxPacket int
 	hangs     bool // it acknowledges no message
 
+	frozen    atomic.Bool // it answers nothing
 	crossed   atomic.Bool
 	keepAlive atomic.Int64
 }
@@ -48,6 +50,9 @@ func (b *strictBroker) serve(wire net.Conn) {
 	defer close(answers)
 	go func() {
 		for p := range answers {
+			if b.frozen.Load() {
+				continue
+			}
 			if _, err := wire.Write(p.Append(nil, mqtt.V5)); err == nil && p.Type() == mqtt.TypePublish {
 				b.crossed.Store(true)
 			}
@@ -117,6 +122,32 @@ func TestTheKeepAliveStretchesForALargeMessage(t *testing.T) {
 
 			if !slices.Equal(got, c.keepAlives) || c.broker.crossed.Load() != c.crosses {
 				t.Errorf("%s: keep alives %v, want %v; crossed: %v", name, got, c.keepAlives, c.broker.crossed.Load())
+			}
+		})
+	}
+}
+
+func TestAStretchedConnectionEndsWhenTheBrokerFallsSilent(t *testing.T) {
+	for _, qos := range []string{"", "0", "1"} {
+		synctest.Test(t, func(t *testing.T) {
+			note := &noteInMemory{fmt.Sprintf(`{"stretch": %d}`, 32*time.Minute)}
+			d := dialer{settings: &Settings{}, bridge: connector.Bridge{Note: note}}
+			broker := &strictBroker{maxPacket: 1000}
+			near, far := net.Pipe()
+			go broker.serve(far)
+			conn, err := d.logIn(t.Context(), func() bool { return true }, near, 0, false)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+
+			time.Sleep(5 * time.Minute)
+			broker.frozen.Store(true)
+			began := time.Now()
+			_, _ = conn.Send(t.Context(), recordsAt(qos, 1, 100), connector.RecordID{})
+			err = conn.Receive(t.Context(), nil)
+			if took := time.Since(began); took == 0 || took > 2*time.Minute {
+				t.Errorf("sending %q, it ended after %v: %v", qos, took, err)
 			}
 		})
 	}

@@ -1,0 +1,57 @@
+package mqttbridge
+
+import (
+	"bufio"
+	"net"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+// serveOldSession plays a FoxMQ node that always has a session, and reports each subscription.
+func serveOldSession(wire net.Conn, subscribed func(mqtt.Subscription)) {
+	defer wire.Close()
+	packets := mqtt.NewReader(bufio.NewReader(wire), 0, 1000)
+	answer := func(p mqtt.Packet) { _, _ = wire.Write(p.Append(nil, mqtt.V5)) }
+
+	for p, err := packets.Next(); err == nil; p, err = packets.Next() {
+		switch p := p.(type) {
+		case *mqtt.Connect:
+			level := mqtt.UserProperties(nil).Add("foxmq-level", "9")
+			answer(&mqtt.Connack{SessionPresent: true, UserProperties: level})
+		case *mqtt.Pingreq:
+			answer(&mqtt.Pingresp{})
+		case *mqtt.Subscribe:
+			subscribed(p.Subscriptions[0])
+			answer(&mqtt.Suback{PacketID: p.PacketID, Codes: []mqtt.ReasonCode{mqtt.GrantedQoS1}})
+		}
+	}
+}
+
+func TestARestoredSessionGetsItsFiltersAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		bridge := connector.Bridge{Note: &noteInMemory{}, In: []connector.From{{Name: "orders/#", QoS: 1}}}
+		d := dialer{settings: &Settings{}, bridge: bridge}
+
+		var handlings []byte
+		for range 2 {
+			near, far := net.Pipe()
+			go serveOldSession(far, func(s mqtt.Subscription) { handlings = append(handlings, s.RetainHandling) })
+			c, err := d.logIn(t.Context(), func() bool { return true }, near, 0, false)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := c.(*conn).syncFilters(t.Context()); err != nil {
+				t.Error(err)
+			}
+			c.Close()
+		}
+
+		if !slices.Equal(handlings, []byte{0, 2}) {
+			t.Errorf("retain handlings %v, want a subscription with retained messages, then one without", handlings)
+		}
+	})
+}
