@@ -61,6 +61,7 @@ type State interface {
 type Mesh interface {
 	SetList(*replica.Unordered)
 	Ready() bool
+	DropIfOld() bool
 	Subscribe(*unordered.Subscription)
 	Unsubscribe(*unordered.Subscription)
 	SetFull(s *unordered.Subscription, full bool)

@@ -140,6 +140,10 @@ func (u *unorderedClient) bypass(m *replica.Message, age time.Duration, way *tra
 
 	m.Sender = out.sender
 	tag, traced := c.traceBypassed(m, way)
+	if out.unflushed == 0 && c.broker.config.Mesh.DropIfOld() { // one look at the clock for each batch
+		return
+	}
+
 	picks := out.remote.Add(m, age, tag)
 	out.unflushed++
 	if traced != nil {

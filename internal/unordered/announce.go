@@ -123,6 +123,7 @@ func (m *Mesh) receiveAnnouncement(l *link, a *announcement) error {
 
 	// The old entries serve until the new ones are complete, so that no message is missed.
 	if a.begins {
+		n.omitted = omissions{}
 		n.outdated = make(map[uint64]struct{}, len(n.entries))
 		for id := range n.entries {
 			n.outdated[id] = struct{}{}
@@ -144,6 +145,7 @@ func (m *Mesh) receiveAnnouncement(l *link, a *announcement) error {
 		l.tell(kindConfirm, n.number, n.confirmed)
 		m.heardFrom(n)
 	}
+	m.coverOmitted(n)
 	n.notify()
 	return nil
 }
@@ -169,12 +171,21 @@ func (m *Mesh) applyChange(n *node, c change) error {
 		return fmt.Errorf("%w: node %d has too many subscriptions", errMalformed, n.number)
 	}
 
+	if !m.omit(n, e) {
+		m.addEntry(n, e)
+	}
+	return nil
+}
+
+func (m *Mesh) addEntry(n *node, e *entry) {
+	m.entryBytes += e.memory()
+	n.entryBytes += e.memory()
+
 	e.node = n
 	n.add(e)
 	if m.mayTake(e) {
 		m.index.add(e)
 	}
-	return nil
 }
 
 // mayTake reports whether trust.toml allows another node's entry. Every node may read all messages,
@@ -199,6 +210,9 @@ func (m *Mesh) reindex(n *node) {
 }
 
 func (m *Mesh) removeEntry(n *node, e *entry) {
+	m.entryBytes -= e.memory()
+	n.entryBytes -= e.memory()
+
 	m.index.remove(e)
 	n.remove(e)
 }
@@ -213,6 +227,7 @@ func (m *Mesh) removeOutdated(n *node) {
 // forgetEntries empties the interest of a node that has restarted or has no route.
 func (m *Mesh) forgetEntries(n *node) {
 	n.complete = false
+	n.omitted = omissions{}
 	n.outdated = nil
 	for _, e := range n.entries {
 		m.removeEntry(n, e)

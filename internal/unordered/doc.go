@@ -7,6 +7,7 @@
 //   - subscribe.go: this node's subscriptions, and the bounds on announcing them
 //   - interest.go: one node's subscriptions, with a log of their changes
 //   - announce.go: sending and receiving these changes
+//   - memory.go: the bound on the subscriptions of all other nodes
 //   - confirm.go: when the other nodes know a subscription
 //   - index.go: finding the nodes and shared subscribers for a topic
 //   - route.go: the link that leads to each node
@@ -18,6 +19,7 @@
 //   - pause.go: publishers wait for a fast link, so that it need not drop
 //   - link.go, send.go: the link's writer puts batches into frames (frame.go)
 //   - receive.go, serial.go, check.go: the other node's reader checks, forwards and delivers them
+//   - thaw.go: a node that was frozen drops what has waited for it
 //
 // The format is in docs/internals/wire.md, and the reasons are in decision 0026.
 //

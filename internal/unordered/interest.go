@@ -89,7 +89,7 @@ func (in *interest) usageOf(e *entry) *usage {
 }
 
 // hasRoom reports whether another entry is within the bounds. They leave room for #, which stands
-// beside the filters while it replaces them.
+// beside the filters while it replaces them, and for the standIn.
 func (in *interest) hasRoom(e *entry) bool {
 	if isShared(e.filter) {
 		part := 1
@@ -98,7 +98,12 @@ func (in *interest) hasRoom(e *entry) bool {
 		}
 		return in.shared.count < maxShared/part && in.shared.bytes+e.size() <= maxSharedBytes/part
 	}
-	return in.plain.count <= maxFilters && in.plain.bytes+e.size() <= maxFilterBytes+len(allTopics)
+
+	spare := 1
+	if e.id == standIn || in.entries[standIn] != nil {
+		spare++
+	}
+	return in.plain.count < maxFilters+spare && in.plain.bytes+e.size() <= maxFilterBytes+spare*len(allTopics)
 }
 
 func (in *interest) add(e *entry) {

@@ -36,6 +36,7 @@ type link struct {
 	mesh        *Mesh
 	number      int
 	incarnation uint64
+	opened      time.Duration // by Mesh.now
 	end         context.CancelCauseFunc
 
 	queue    queue
@@ -60,6 +61,7 @@ func (m *Mesh) Serve(ctx context.Context, node int, bypass Bypass) error {
 	l := &link{
 		mesh:     m,
 		number:   node,
+		opened:   m.now(),
 		end:      end,
 		queue:    queue{mesh: m, node: node, flows: map[*source]*flow{}, pauses: pauses{slack: maxSlack}},
 		wake:     pace.NewSignal(),

@@ -60,6 +60,7 @@ type Mesh struct {
 	incarnation uint64
 	started     time.Time
 	counters    counters
+	pulse       pulse
 
 	list    atomic.Pointer[replica.Unordered]
 	newList pace.Signal
@@ -81,6 +82,8 @@ type Mesh struct {
 	members []*link // the links to members, oldest first
 	feeder  int
 	tickets uint64 // the latest node.ticket
+
+	entryBytes int // the memory of other nodes' entries
 }
 
 // New returns a mesh with an empty list.
@@ -106,7 +109,7 @@ func New(cfg Config) *Mesh {
 	return m
 }
 
-// LimitBytes sets the limit on the memory of all links' queues.
+// LimitBytes sets the limit on the memory of all links' queues, and that of other nodes' subscriptions.
 func (m *Mesh) LimitBytes(limit int) { m.maxQueued.Store(int64(limit)) }
 
 // List returns the list that was last set.
@@ -139,6 +142,8 @@ func digestOf(list *replica.Unordered) uint64 {
 
 // Run follows changes of the cluster and empties the queues of stuck links, until ctx ends.
 func (m *Mesh) Run(ctx context.Context) {
+	defer m.pulse.stop()
+
 	active := false
 	for ctx.Err() == nil {
 		wanted := !m.List().Empty()
@@ -148,9 +153,11 @@ func (m *Mesh) Run(ctx context.Context) {
 		active = wanted
 
 		if !active {
+			m.pulse.stop()
 			pace.Await(ctx, m.newList)
 			continue
 		}
+		m.pulse.beat(m.now())
 		m.tick()
 		m.newList.Wait(ctx, pace.Next(time.Second))
 	}
@@ -161,8 +168,12 @@ func (m *Mesh) tick() {
 	defer m.mu.Unlock()
 
 	m.refresh()
+	m.retryOmitted()
 	for _, l := range m.links {
 		l.queue.expire(m.now())
+		if l.wasFrozen() {
+			l.end(errFrozen)
+		}
 	}
 }
 

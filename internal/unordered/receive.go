@@ -66,7 +66,7 @@ func (r *reader) run(ctx context.Context, bypass Bypass) error {
 	}
 }
 
-// receive processes a frame. An error ends the bypass, so it must be the linked node's own fault.
+// receive processes a frame. An error ends the bypass, so no third node may be able to cause one.
 func (r *reader) receive(frame []byte) error {
 	if len(frame) == 0 {
 		return fmt.Errorf("%w: it is empty", errMalformed)
@@ -118,6 +118,11 @@ func (r *reader) receiveMessages(frame []byte) error {
 	sections, err := h.decode(frame)
 	if err != nil {
 		return err
+	}
+
+	if r.wasFrozen() {
+		m.counters.stale.Add(h.count)
+		return errFrozen
 	}
 
 	from, key, runs, linked := r.findOrigin()

@@ -25,6 +25,9 @@ type node struct {
 
 	// outdated has the IDs of the entries that a new announcement of all entries has not repeated yet.
 	outdated map[uint64]struct{}
+
+	entryBytes int // the memory of its entries
+	omitted    omissions
 }
 
 // route is the way to one incarnation of a node.

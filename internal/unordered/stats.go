@@ -16,7 +16,7 @@ type Stats struct {
 
 	Dropped   uint64 `json:"dropped"`   // a link was too slow, or ended
 	Expired   uint64 `json:"expired"`   // they arrived after their expiry interval
-	Stale     uint64 `json:"stale"`     // repeated, overtaken, not listed, or meant for another node or incarnation
+	Stale     uint64 `json:"stale"`     // repeated, overtaken, old, not listed, or for another node or incarnation
 	Invalid   uint64 `json:"invalid"`   // malformed, or with a wrong signature
 	Forbidden uint64 `json:"forbidden"` // by trust.toml, or from a node that is not in the cluster
 
@@ -28,7 +28,7 @@ type Stats struct {
 	QueuedBytes int  `json:"queued_bytes"`
 	Filters     int  `json:"filters"`     // the different filters of this node's clients, without shared ones
 	Everything  bool `json:"everything"`  // they are too many, so this node asks for all messages
-	Unannounced int  `json:"unannounced"` // shared subscriptions beyond the bound, which other nodes do not pick
+	Unannounced int  `json:"unannounced"` // shared subscriptions beyond a bound, of this node or omitted by it
 }
 
 // drop says whose messages a link's queue has dropped.
@@ -75,6 +75,6 @@ func (m *Mesh) Stats() Stats {
 		QueuedBytes:   int(m.queued.Load()),
 		Filters:       len(m.own.filters),
 		Everything:    m.own.everything != nil,
-		Unannounced:   len(m.own.unannounced),
+		Unannounced:   m.unannounced(),
 	}
 }

@@ -37,7 +37,7 @@ var unorderedMetrics = []metric{
 	{
 		"Unordered.Mesh.Stale",
 		"unordered_stale_total",
-		"Unordered messages that were repeated, overtaken, not listed or not meant for this node.",
+		"Unordered messages that were repeated, overtaken, held by a freeze, not listed or not meant for this node.",
 	},
 	{"Unordered.Mesh.Invalid", "unordered_invalid_total", "Unordered messages that were malformed or badly signed."},
 	{"Unordered.Mesh.Forbidden", "unordered_forbidden_total", "Unordered messages that their node may not send."},
@@ -57,6 +57,6 @@ var unorderedMetrics = []metric{
 	{
 		"Unordered.Mesh.Unannounced",
 		"unordered_unannounced_subscriptions",
-		"Shared subscriptions beyond the limit, which get no unordered messages from other nodes.",
+		"Shared subscriptions beyond a limit, which miss unordered messages between this node and others.",
 	},
 }
