@@ -25,6 +25,7 @@ const (
 // Node is the part of a member's admin API that setup uses.
 type Node interface {
 	Members(ctx context.Context) (admin.MemberList, error)
+	Book(ctx context.Context) (admin.Book, error)
 	Invite(ctx context.Context, seconds uint32) (admin.Invited, error)
 	Revoke(ctx context.Context, id string) (admin.Revoked, error)
 }
@@ -46,6 +47,7 @@ type answer struct {
 	addr    string
 	node    Node
 	members []admin.Member
+	alone   bool // it runs without an address book, as after foxmq members recover
 	err     error
 }
 
@@ -76,6 +78,11 @@ func (s *site) survey(ctx context.Context) *cluster {
 		list, err := a.node.Members(ctx)
 		a.members = list.Members
 		a.err = err
+
+		if len(a.members) == 1 {
+			book, err := a.node.Book(ctx)
+			a.alone = err == nil && book.Alone
+		}
 	})
 
 	votes := map[string]int{}
@@ -125,6 +132,21 @@ func (a *answer) fingerprintOf(h *host) string {
 // running returns the answers of the hosts that run as members.
 func (c *cluster) running() []*answer {
 	return slices.DeleteFunc(slices.Clone(c.answers), func(a *answer) bool { return a.ownKey() == "" })
+}
+
+// lone returns the answer of the node that is the whole cluster and has no address book, or nil.
+func (c *cluster) lone() *answer {
+	if running := c.running(); len(running) == 1 && running[0].alone {
+		return running[0]
+	}
+	return nil
+}
+
+// onlyStays reports whether the operator removes all other members of the site, or gives them new keys.
+func (c *cluster) onlyStays(h *host) bool {
+	return !slices.ContainsFunc(c.answers, func(a *answer) bool {
+		return a.host != h && !a.host.removed && a.host.Stage != stageJoining
+	})
 }
 
 func (c *cluster) hasKey(fingerprint string) bool {

@@ -30,6 +30,7 @@ type fixture struct {
 
 	up       []string // the hosts that answer
 	members  []admin.Member
+	alone    bool    // the only member has no address book
 	refusals []error // the results of the next invitations
 	invited  int     // how many are valid
 }
@@ -154,11 +155,13 @@ func (n fakeNode) Members(context.Context) (list admin.MemberList, _ error) {
 		return list, errors.New("connection refused")
 	}
 	for _, m := range n.members {
-		m.Self = strings.HasPrefix(m.Address, n.name+":")
+		m.Self = strings.HasPrefix(m.Address, n.name+":") || n.alone
 		list.Members = append(list.Members, m)
 	}
 	return list, nil
 }
+
+func (n fakeNode) Book(context.Context) (admin.Book, error) { return admin.Book{Alone: n.alone}, nil }
 
 func (n fakeNode) Invite(context.Context, uint32) (invited admin.Invited, err error) {
 	if len(n.refusals) > 0 {

@@ -31,8 +31,10 @@ func (s *site) planMembers(named *selection, c *cluster) error {
 		if a.host.removed {
 			continue
 		}
-		s.noteAnswer(a, c)
-		if !slices.Contains(named.members, a.host) {
+
+		joins := slices.Contains(named.members, a.host)
+		s.noteAnswer(a, c, joins)
+		if !joins {
 			errs = append(errs, s.checkUndelivered(a.host))
 		}
 	}
@@ -105,7 +107,7 @@ func (s *site) giveKey(
 
 // noteAnswer takes the book and key from the directory of a host that has them. Its node updates the
 // book and may erase the key, and copying would undo that.
-func (s *site) noteAnswer(a *answer, c *cluster) {
+func (s *site) noteAnswer(a *answer, c *cluster, joins bool) {
 	h := a.host
 	key := a.ownKey()
 	_, listed := c.number(h)
@@ -113,7 +115,7 @@ func (s *site) noteAnswer(a *answer, c *cluster) {
 	switch {
 	case h.Stage == stageJoining && key != h.Key:
 		s.notef("%s does not run with its new key yet; --member %[1]s shows the next step", h.Name)
-	case key == "" && c.members != nil && !listed && h.Key != "":
+	case key == "" && c.members != nil && !listed && h.Key != "" && !joins:
 		s.warnf("%s is no member any more; --remove %[1]s takes it out of the site", h.Name)
 	case a.err != nil:
 		s.notef("%s does not answer: %v", h.Name, a.err)

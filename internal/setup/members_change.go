@@ -122,6 +122,8 @@ func (s *site) explainChange(newcomers []*host, numbers map[*host]int, leaving [
 		return nil
 	case len(leave) > 0:
 		flags += " --remove " + strings.Join(leave, ",")
+	case c.lone() != nil && len(numbers) == 0:
+		flags += " --own-addr " + shell.Quote(c.lone().host.clusterAddr())
 	}
 	s.step("Before copying, change the members. This writes the address book:", s.changeLine(newcomers, numbers, flags))
 

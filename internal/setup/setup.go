@@ -118,6 +118,11 @@ func Run(ctx context.Context, cfg Config, request *Request) (*Report, error) {
 		s.notef("completed an interrupted run")
 	}
 	s.listChanged(slices.Concat(resumed, s.draft.Changes))
+
+	// With --existing, no file is written there, but the operator's trust.toml needs the directory.
+	if err := os.MkdirAll(s.path(commonDir), dirMode); err != nil {
+		return nil, err
+	}
 	return &s.report, s.draft.commit()
 }
 
@@ -206,7 +211,8 @@ func (s *site) planHosts() error {
 	return errors.Join(errs...)
 }
 
-// listChanged reports the hosts that get new files.
+// listChanged reports the hosts that get new files. It leaves out those that are shut out: a thief
+// must get neither new secrets nor a renewed certificate.
 func (s *site) listChanged(changes []change) {
 	changed := map[string]bool{}
 	for _, c := range changes {
@@ -216,7 +222,8 @@ func (s *site) listChanged(changes []change) {
 	}
 
 	for _, h := range s.record.Hosts {
-		if changed[h.Name] || h.changed {
+		shutOut := h.ShutOut && s.trust != nil && s.trust.rules.Restricts() && s.trust.nameOf(h.Named) == ""
+		if (changed[h.Name] || h.changed) && !shutOut {
 			s.report.Changed = append(s.report.Changed, h.Name)
 		}
 	}

@@ -71,6 +71,11 @@ func (s *site) planNames(named *selection, c *cluster) error {
 		return err
 	}
 
+	if len(named.removed) > 0 && s.trust.rules.Restricts() && len(s.trust.rules.Administrators()) == 0 {
+		s.warnf("%s has no administrator, so nobody can change users or bans; name one, and run setup again",
+			s.trust.path)
+	}
+
 	for _, h := range s.record.Hosts {
 		if name := s.trust.nameOf(h.Named); name != "" && name != h.NamedAs {
 			s.warnOfHostName(h, name)
@@ -140,13 +145,24 @@ func invitationOf(text string) trust.Fingerprint {
 // fail must report it, or a captured one could choose who gets the host's name.
 func (s *site) learnFingerprint(h *host, c *cluster) {
 	members := s.record.members()
+	isNew := func(reported string) bool {
+		return reported != "" && !slices.ContainsFunc(members, func(m *host) bool { return m.Fingerprint == reported })
+	}
+
+	// A recovered node has a new key, and no member is left to confirm that.
+	if a := c.lone(); a != nil && a.host == h && a.ownKey() == h.Key && c.onlyStays(h) {
+		if reported := a.members[0].Fingerprint; isNew(reported) {
+			h.Fingerprint = reported
+		}
+		return
+	}
+
 	votes := map[string]int{}
 	for _, a := range c.answers {
 		reported := a.fingerprintOf(h)
 		votes[reported]++
 
-		taken := slices.ContainsFunc(members, func(other *host) bool { return other.Fingerprint == reported })
-		if reported != "" && !taken && votes[reported] > event.Members(len(c.answers)).Faulty() {
+		if isNew(reported) && votes[reported] > event.Members(len(c.answers)).Faulty() {
 			h.Fingerprint = reported
 			return
 		}
@@ -193,13 +209,15 @@ func (s *site) keepName(h *host, anew bool) error {
 		return nil
 	case s.trust.nameOf(present) != "":
 		h.Named = present
+		h.changed = h.changed || h.ShutOut // it may have missed copies
 		h.ShutOut = false
 		return nil
 	case earlierName != "":
 		return s.setName(h, earlierName)
 	case h.ShutOut || h.Named == present && !anew:
 		h.ShutOut = true
-		s.warnf("%s serves nobody, since its line was removed from %s; to undo that, add to [nodes]: %s",
+		s.warnf("%s serves nobody, and is not listed for copying, since its line was removed from %s; "+
+			"to undo that, add to [nodes]: %s",
 			h.Name, s.trust.path, trustfile.NodeLine(cmp.Or(h.NamedAs, h.Name), h.fingerprint))
 		return nil
 	}

@@ -3,6 +3,7 @@ package setup
 import (
 	"crypto/sha256"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -180,6 +181,8 @@ func TestOneMemberAloneTellsNoFingerprint(t *testing.T) {
 	f := emptySite(t)
 	f.members = foundedSite(t).members
 	f.run(Request{Hosts: founders, Existing: true})
+	_, err := os.ReadDir(f.path(commonDir))
+	f.must(err)
 	f.write(commonTrust, strings.Replace(firstRules, `"c", "d"`, `"a"`, 1))
 
 	f.up = []string{"a"}
@@ -189,6 +192,45 @@ func TestOneMemberAloneTellsNoFingerprint(t *testing.T) {
 	f.run(Request{}, "the fingerprint of c is not known")
 	if got := f.expectNodes("a* b")["b"]; got != f.members[1].Fingerprint {
 		t.Errorf("b has %s, want %s", got, f.members[1].Fingerprint)
+	}
+}
+
+func TestAHostThatIsShutOutIsNotListedForCopying(t *testing.T) {
+	f := trustingSite(t)
+	f.run(Request{Followers: []string{"e"}})
+	f.editTrust("\nb =", "\n# b =", "\ne =", "\n# e =")
+	f.write("common/secrets/jwt", "changed after the theft")
+	f.run(Request{}, "Changed:[a c d]")
+
+	f.editTrust("\n# b =", "\nb =", "\n# e =", "\ne =")
+	f.run(Request{}, "Changed:[a b c d e]")
+}
+
+func TestARecoveredNodeKeepsItsNameAndGrows(t *testing.T) {
+	lost := []string{"b", "c", "d"}
+	for _, c := range []struct {
+		request     Request
+		said, nodes string
+	}{
+		{Request{Members: lost}, "--admin a --own-addr a:19793", "a b c* d*"},
+		{Request{Remove: lost}, "has no administrator", "a"},
+	} {
+		f := trustingSite(t)
+		f.editTrust(`"%u"`, `"a"`)
+		f.up = []string{"a"}
+		f.alone = true
+		f.members = foundedSite(t).members[:1]
+		f.members[0].Address = "127.0.0.1:19793"
+
+		f.run(Request{})
+		if f.expectNodes("a b c* d*")["a"] == f.members[0].Fingerprint {
+			t.Error("one of four members has chosen its fingerprint")
+		}
+
+		f.run(c.request, c.said)
+		if f.expectNodes(c.nodes)["a"] != f.members[0].Fingerprint {
+			t.Errorf("after %+v, trust.toml shuts out the recovered node", c.request)
+		}
 	}
 }
 
