@@ -14,6 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/node/recovery"
+	"github.com/foxmq/foxmq/internal/node/trustvote"
 )
 
 // writeTable writes a line for each node that answered, and if verbose, one for each of its peers.
@@ -32,9 +33,13 @@ func writeTable(w io.Writer, answers []answer, problems []inspect.Problem, verbo
 	if len(nodes) == 0 {
 		return nil
 	}
-	t := newTable(w, "NODE\tVERSION\tSTATE\tROUND\tINDEX\tHASH\tLAG\tQUORUM\tPEERS\tLOG\tDATA\tFREE\tHEAP\tRSS\tLEVEL")
-	for _, s := range nodes {
-		writeNode(t, s, highest-s.Node.Index)
+
+	t := newTable(w,
+		"NODE\tVERSION\tSTATE\tROUND\tINDEX\tHASH\tLAG\tQUORUM\tPEERS\tLOG\tDATA\tFREE\tHEAP\tRSS\tLEVEL\tADDR")
+	for _, a := range answers {
+		if a.Error == "" {
+			writeNode(t, a.Addr, &a.status, highest-a.status.Node.Index)
+		}
 	}
 	if err := t.Flush(); err != nil {
 		return err
@@ -97,13 +102,15 @@ func writeFollowersOf(w io.Writer, nodes []*status.Status, verbose bool) error {
 	return err
 }
 
-func writeNode(w io.Writer, s *status.Status, lag uint64) {
+func writeNode(w io.Writer, addr string, s *status.Status, lag uint64) {
 	state, _, _ := strings.Cut(s.Reason, recovery.HowToFound)
 	switch {
 	case s.Ready:
 		state = "ready"
 	case strings.HasPrefix(state, recovery.AllLost):
 		state = "no data"
+	case strings.HasPrefix(state, trustvote.Unnamed):
+		state = "unnamed"
 	}
 
 	n := &s.Node
@@ -124,7 +131,7 @@ func writeNode(w io.Writer, s *status.Status, lag uint64) {
 	for _, bytes := range []int64{log, data, free, s.Memory.Heap, s.Memory.Resident} {
 		fmt.Fprintf(w, "\t%s", formatSize(bytes))
 	}
-	fmt.Fprintf(w, "\t%d\n", max(n.Level.Level, 1)) // release 0.1.0 reports no level, and is at level 1
+	fmt.Fprintf(w, "\t%d\t%s\n", max(n.Level.Level, 1), addr) // release 0.1.0 reports no level, and is at level 1
 }
 
 // writePeers prints a node's view of its peers. The lag of a peer is known only if that peer was

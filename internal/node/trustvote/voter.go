@@ -150,6 +150,9 @@ func (v *Voter) logChange(before *trust.Rules) *trust.Rules {
 	return now
 }
 
+// Unnamed begins the refusal of a node that the rules do not name.
+const Unnamed = "trust.toml has no name for this node"
+
 // Refusal returns why this node admits no client, or "". It takes no lock.
 func (v *Voter) Refusal() string {
 	t := v.cfg.Host.Trust()
@@ -160,7 +163,7 @@ func (v *Voter) Refusal() string {
 		return "the backup's rules differ from trust.toml; give all members the same file, and see foxmq trust"
 	}
 	if line := v.missingLine(t); line != "" {
-		return "trust.toml has no name for this node; add to [nodes], under the name that scopes use: " + line
+		return Unnamed + "; add to [nodes], under the name that scopes use: " + line
 	}
 	return ""
 }
