@@ -28,7 +28,8 @@ foxmq run.
 
 The whole backup is verified before anything is replaced, and the old contents of the data directory
 are kept. Message history that is already in the data directory is kept where it provably belongs to
-the restored stream. The command prints which data it leaves out.
+the restored stream. The command prints which data it leaves out. Cluster users and bans return to
+what they were, so repeat later removals, password changes and bans before clients connect.
 
 A node of a running cluster needs no backup: it fetches everything from the others. If all nodes
 have lost their data, or to return to an earlier state, stop all nodes, restore the same FILE on
@@ -154,17 +155,19 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster, o
 	fmt.Fprintf(cmd.ErrOrStderr(), "left out: the configuration; %s needs your settings, users.toml, "+
 		"permissions.toml, tokens, secrets, and certificate or authority_N.pem\n", o.Dir)
 	noteMissingRules(cmd.ErrOrStderr(), o.Dir)
-	fmt.Fprintln(cmd.ErrOrStderr(), "left out: later bans, and changes or removals of cluster users; repeat them")
+
+	warn(cmd.ErrOrStderr(), "cluster users and bans are as in the backup: whoever was removed or banned since can "+
+		"log in again, and old passwords work; keep clients away from all nodes until you have repeated these changes")
 	if b.HasInvitations && !newCluster && !slices.ContainsFunc(id.RevokedFiles(), files.Exists) {
 		warn(cmd.ErrOrStderr(), "this node knows of no revoked invitation; if you have revoked one since the backup, "+
 			"check foxmq invite list after the start, and repeat foxmq invite revoke")
 	}
 
 	restoreTrust(cmd.ErrOrStderr(), o.Dir, id, b, newCluster)
-	if b.Rules != nil && !newCluster {
-		return trustvote.MarkRestored(id.DataDir)
+	if newCluster && b.Rules.Restricts() {
+		return nil // these rules name no new key, so nobody is served before the vote anyway
 	}
-	return nil
+	return trustvote.MarkRestored(id.DataDir)
 }
 
 // noteMissingRules says so if a directory lacks the one file whose loss gives clients more rights.

@@ -22,11 +22,18 @@ import (
 // restoreTrust writes a backup's rules into a directory that has no trust.toml, and says what the
 // operator must still do. It cannot fail, since the data is in place already.
 func restoreTrust(out io.Writer, dir string, id *identity.Identity, b *backup.File, newCluster bool) {
+	path := filepath.Join(dir, config.TrustFile)
 	if b.Rules == nil {
+		if files.Exists(path) {
+			fmt.Fprintf(out, "kept %s; the backup has no rules, so this node admits nobody before the vote; "+
+				"if the backup is of an earlier release, start with --level-delay 1s to vote at once\n", path)
+			if newCluster {
+				explainUnnamed(out, path, id)
+			}
+		}
 		return
 	}
 
-	path := filepath.Join(dir, config.TrustFile)
 	if _, err := os.Lstat(path); err != nil {
 		if err := saveStoredRules(path, b.Rules); err != nil {
 			warn(out, fmt.Sprintf("%v; save the following rules as the members' %s", err, config.TrustFile))

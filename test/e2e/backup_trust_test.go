@@ -55,13 +55,7 @@ func TestClientsResumeUnderTrustAfterRestoresAndRecovery(t *testing.T) {
 	for _, n := range c.Nodes {
 		n.Start("--require-trust")
 	}
-	c.Nodes[0].Await("the wait for the vote", func() bool {
-		_, why, _ := c.Nodes[0].Get("/readyz")
-		return strings.Contains(string(why), "the backup's rules differ")
-	})
-	if !kit.TryConnect(t, c.Nodes[0].MQTT, sleeperLogin).Connack.Code.Failed() {
-		t.Error("a client is admitted under the backup's rules")
-	}
+	expectWaitForVote(t, c.Nodes[0])
 
 	kit.Must(t, os.Remove(file))
 	expectSleeper(t, c.Nodes[0])
@@ -105,6 +99,28 @@ func TestARestoreRevivesNoAdministratorUnasked(t *testing.T) {
 		}
 	}
 	expectSaid(t, c, 0, "restored in", "restore", withBoth, "--allow-old-rights")
+
+	// A backup without rules allows the most, so it waits for the vote too. A broken file prevents that vote.
+	c.Kill(1)
+	for i := range c.Nodes {
+		expectSaid(t, c, i, "admits nobody before the vote", "restore", withoutRules, "--allow-old-rights")
+	}
+	kit.Must(t, os.WriteFile(filepath.Join(c.Dir(), "trust.toml"), []byte("unknown = true"), 0o600))
+	for _, n := range c.Nodes {
+		n.Start()
+	}
+	expectWaitForVote(t, c.Nodes[0])
+}
+
+func expectWaitForVote(t *testing.T, n *cluster.Node) {
+	t.Helper()
+	n.Await("the wait for the vote", func() bool {
+		_, why, _ := n.Get("/readyz")
+		return strings.Contains(string(why), "the backup's rules differ")
+	})
+	if !kit.TryConnect(t, n.MQTT, sleeperLogin).Connack.Code.Failed() {
+		t.Error("a client is admitted under the backup's rules")
+	}
 }
 
 func TestARestoreRevivesNoInvitation(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 // restoredFile is in the data directory from a restore until then.
 const restoredFile = "OLD-TRUST"
 
-// MarkRestored records that a data directory has the rules of a backup.
+// MarkRestored records that a data directory has the rules of a backup, which may be none.
 func MarkRestored(dataDir string) error {
 	return files.Write(files.File{Path: filepath.Join(dataDir, restoredFile), Mode: 0o600})
 }
