@@ -79,13 +79,15 @@ func Acquire(
 	sameID := who.config
 	sameID.NewID = nil
 
+	keepsID := false
 	err = sameID.attempt(ctx, func() (reached bool, err error) {
 		c = &Claim{claimant: who}
 		reached, err = c.acquire(ctx, sync.OnceFunc(onWaiting))
 
-		// A CONNECT that is ordered late would disconnect a holder with its id.
+		// At lower levels, a CONNECT that is ordered late would disconnect a holder with its id.
+		keepsID = keepsID || c.conn != nil && c.conn.level() >= lateConnectLevel
 		unordered := !c.joined && (mayConnectLate(err) || errors.Is(err, errSilent))
-		if unordered && config.NewID != nil {
+		if unordered && !keepsID && config.NewID != nil {
 			who.config.Options.ClientID = config.NewID()
 		}
 		return reached, who.excuseTakeover(err)

@@ -68,7 +68,7 @@ type Options struct {
 	OnMessage func(*mqtt.Publish)
 	// OnPacket is called on the reading goroutine whenever a packet after CONNACK is complete. It may be nil.
 	OnPacket func()
-	// OnWarning is called if a FoxMQ node grants a subscription, and says that it has no effect.
+	// OnWarning is called if a FoxMQ node grants a subscription, but warns of it.
 	OnWarning func(reason string)
 	// OnClose is called with the reason when the connection ends, unless Close or Disconnect has
 	// ended it.
@@ -370,6 +370,9 @@ const (
 	onceLevel   = 7
 	resumeLevel = 8
 )
+
+// lateConnectLevel is the machine level from which a CONNECT that is ordered late ends no later one.
+const lateConnectLevel = 9
 
 // level returns the machine level that the CONNACK names, or 0.
 func (c *Client) level() int {

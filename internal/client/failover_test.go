@@ -149,6 +149,26 @@ func TestAStandbyOutlastsALostQuorum(t *testing.T) {
 	})
 }
 
+// Under a new id, it would wait behind its first connection, which the cluster still has in line.
+func TestAStandbyKeepsItsIDIfTheNextNodeIsCutOffToo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair("9")
+		p.first.taken.Store(true)
+		p.second.cutOff.Store(true)
+		time.AfterFunc(time.Second, func() { p.first.cutOff.Store(true) })
+		time.AfterFunc(30*time.Second, func() { p.second.cutOff.Store(false) })
+
+		claim, err := client.Acquire(within(t), p.config, "a", nil, func() {})
+		if err != nil {
+			t.Fatal(err)
+		}
+		claim.Release()
+		if ids := slices.Compact(p.ids); len(ids) != 1 {
+			t.Errorf("connected as %q", ids)
+		}
+	})
+}
+
 func TestHandOver(t *testing.T) {
 	drained := &mqtt.Disconnect{Code: mqtt.UseAnotherServer}
 	for name, c := range map[string]struct {
