@@ -209,6 +209,11 @@ func (c *Client) Subscribe(
 		return s, nil
 	}
 
+	if c.remote != nil { // an embedded client has its node's log
+		config.Options.OnWarning = func(reason string) {
+			c.log.Warn("the node warns of a subscription", "filter", filter, "reason", reason)
+		}
+	}
 	s.feed = mqttclient.NewSubscriber(config, feed)
 	go s.run()
 	select {

@@ -143,7 +143,7 @@ func (p *Pass) Returned() (count int) {
 // returnID returns the client id with which the client would connect again. That is "" if the
 // broker has assigned one, so such clients cannot be told apart.
 func (c *client) returnID() string {
-	if strings.HasPrefix(c.id, "auto-") {
+	if strings.HasPrefix(c.id, assignedPrefix) {
 		return ""
 	}
 	return c.id

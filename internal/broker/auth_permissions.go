@@ -29,6 +29,7 @@ func (everythingAllowed) MayReceive(_, _, _ string) bool                 { retur
 func (everythingAllowed) MayJoin(_, _, _, _ string, _ byte) (bool, bool) { return true, true }
 func (everythingAllowed) MayTake(_, _, _, _ string) bool                 { return true }
 func (everythingAllowed) MayAskReceipt(_, _, _ string, _ byte) bool      { return true }
+func (everythingAllowed) PerClient(_, _ string) []string                 { return nil }
 
 // decide checks a permission of the client, with the same function that `foxmq user may` uses. It
 // changes q.

@@ -22,6 +22,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
+// assignedPrefix begins the client ids that the broker assigns.
+const assignedPrefix = "auto-"
+
 // quorumPoll is how often a client's goroutine, while it waits for the stream, checks whether the
 // node still has a quorum.
 const quorumPoll = 250 * time.Millisecond
@@ -291,7 +294,7 @@ func (h *handshake) identify(p *mqtt.Connect) error {
 	if p.Version == mqtt.V31 || p.Version == mqtt.V311 && !p.CleanStart {
 		return cause.ClientID.Err("")
 	}
-	c.id = "auto-" + rand.Text()
+	c.id = assignedPrefix + rand.Text()
 	if c.program != nil {
 		c.id = programIDs + c.id
 	}

@@ -42,6 +42,16 @@ func (c Capped) MayReceive(user, client, topic string) bool {
 	return rights.MayReceive(user, client, topic) && (ceiling == nil || ceiling.MayReceive(user, client, topic))
 }
 
+// PerClient implements Rights.
+func (c Capped) PerClient(user, client string) []string {
+	rights, ceiling := c()
+	filters := rights.PerClient(user, client)
+	if ceiling != nil {
+		filters = append(filters, ceiling.PerClient(user, client)...)
+	}
+	return filters
+}
+
 // MayJoin implements Rights.
 func (c Capped) MayJoin(user, client, queue, filter string, qos byte) (join, create bool) {
 	rights, ceiling := c()

@@ -20,6 +20,7 @@ type Rights interface {
 	MayJoin(user, client, queue, filter string, qos byte) (join, create bool)
 	MayTake(user, client, queue, topic string) bool
 	MayAskReceipt(user, client, request string, qos byte) bool
+	PerClient(user, client string) []string
 }
 
 // Live implements Rights for rules that may change. The function returns the rules that a user
@@ -65,6 +66,9 @@ func (l Live) MayTake(user, client, queue, topic string) bool {
 func (l Live) MayAskReceipt(user, client, request string, qos byte) bool {
 	return l(user).MayAskReceipt(user, client, request, qos)
 }
+
+// PerClient implements Rights.
+func (l Live) PerClient(user, client string) []string { return l(user).PerClient(user, client) }
 
 // Question describes a publish or a subscription that a client wants to make.
 type Question struct {

@@ -314,6 +314,24 @@ func (r *Rules) MayReceive(user, client, name string) bool {
 	return r.fallback(guard).allow
 }
 
+// PerClient returns the filters that allow subscribing by client id, with + for the levels that hold
+// the id. It serves only warnings.
+func (r *Rules) PerClient(user, client string) (filters []string) {
+	for i := range r.subscribe {
+		c := &r.subscribe[i]
+		filter := strings.ReplaceAll(c.filter, client, "%c") // some sources fill the id in themselves
+		if !c.allow || !strings.Contains(filter, "%c") {
+			continue
+		}
+
+		who := names{user: user}
+		if filter = Widen(filter, "%c"); who.fit(filter) {
+			filters = append(filters, who.fill(filter))
+		}
+	}
+	return filters
+}
+
 // SuperuserRules returns the rules of a superuser. They allow what no default does: direct
 // messages, replies to embedding programs, claims and presence.
 func SuperuserRules() []Rule {
