@@ -101,7 +101,7 @@ class Client extends Writer {
 
     let refusal
     if (session && !filter.startsWith('$') && !this.link.error) {
-      this.session = this.session ?? new Session(this.link)
+      if (!this.session || performance.now() >= this.session.retryAt) this.session = new Session(this.link)
       const kept = new SessionSubscription(this.session, filter, onGap)
       try {
         return await kept.open(kept, options)

@@ -62,6 +62,8 @@ class Connection {
     this.stalled = false
     /** The handshake was given up, so the node may still order the CONNECT. */
     this.unanswered = false
+    /** trust.toml lets only other nodes serve the user. */
+    this.wrongNode = false
     /** @type {FoxMQError | undefined} */
     this.error = undefined
     /** @type {Deferred<FoxMQError>} */
@@ -130,8 +132,9 @@ class Connection {
         this.observer.dropped?.()
         break
       case 'end': {
-        const { code, text, reasonCode, unanswered = false } = report.ending
+        const { code, text, reasonCode, unanswered = false, wrongNode = false } = report.ending
         this.unanswered = unanswered
+        this.wrongNode = wrongNode
         this.end(new FoxMQError(code, text, { server: this.server, reasonCode }))
       }
     }

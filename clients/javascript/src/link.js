@@ -72,10 +72,10 @@ class Link {
       const backoff = 2 ** Math.floor(attempts / this.servers.length)
       const began = performance.now()
 
-      const { error, ready } = await call.wait(this.use(server, Math.min(MIN_PATIENCE * backoff, MAX_PATIENCE)))
+      const { error, ready, wrongNode = false } = await call.wait(this.use(server, Math.min(MIN_PATIENCE * backoff, MAX_PATIENCE)))
       this.failures.set(server.name, error)
       this.notify(this.settings.onStatus, { connected: false, server: server.name, error })
-      if (this.isFinal(error)) throw error
+      if (this.isFinal(error, wrongNode)) throw error
 
       if (this.servers[0] === server) this.prefer(this.servers[1] ?? server)
       const wasStable = ready && performance.now() - began > MAX_PAUSE
@@ -108,7 +108,8 @@ class Link {
     // Closing the socket passes the claims on, so the next connection first gets time to resume them.
     connection.closeSocketAfter(this.lease)
 
-    if (error.reasonCode === TAKEN_OVER && connection.ready) {
+    if (connection.wrongNode) return { error, ready: false, wrongNode: true }
+    if (error.reasonCode === TAKEN_OVER && connection.ready && !connection.hasSession) { // a session's random ID has no twin
       const mayBeOurOwn = connection.level < LATE_CONNECTS_LEVEL && this.unansweredConnects > 0
       if (!mayBeOurOwn) throw wrap('taken-over', `the client "${this.clientId}" has ended`, error)
       this.unansweredConnects = Math.min(this.unansweredConnects, this.servers.length) - 1
@@ -156,13 +157,14 @@ class Link {
   /**
    * A client that was once let in gives up only if all nodes refuse it, and it cannot get another password.
    * @param {FoxMQError} error
+   * @param {boolean} wrongNode
    */
-  isFinal (error) {
+  isFinal (error, wrongNode) {
     if (error.code === 'disconnected') return false
-    if (!this.wasConnected) return true
 
     const allRefuse = this.servers.every(({ name }) => this.failures.get(name)?.code === error.code)
-    return allRefuse && typeof this.settings.password !== 'function'
+    if (wrongNode) return allRefuse && !this.wasConnected // also a load balancer may choose another node next time
+    return !this.wasConnected || (allRefuse && typeof this.settings.password !== 'function')
   }
 
   /** @param {Server} server */
@@ -222,7 +224,7 @@ class Link {
 
     // A refusal may only mean that the login allows no second ID or connection.
     const { code, reasonCode } = await scout.ended.promise
-    return scout.ready || code === 'refused' || reasonCode === QUOTA_EXCEEDED
+    return scout.ready || (code === 'refused' && !scout.wrongNode) || reasonCode === QUOTA_EXCEEDED
   }
 
   /**

@@ -15,6 +15,9 @@ const { Subscription } = require('./subscription')
 /** In seconds. The session of a program that has crashed collects messages for as long. */
 const EXPIRY = 120
 
+/** In milliseconds after a refusal. A login for each subscription could get the address banned. */
+const RETRY_AFTER = 10000
+
 /** Feeds whose subscriptions, and so their identifiers, outlast the connection. */
 class Session extends Feeds {
   /** @param {Link} client */
@@ -28,7 +31,14 @@ class Session extends Feeds {
     this.latest = undefined
     /** @type {Map<string, unknown>} the filters that may still be in the session, each with its latest UNSUBSCRIBE */
     this.leaving = new Map()
+    this.retryAt = Infinity
     this.link.start()
+  }
+
+  /** @param {FoxMQError} error */
+  closed (error) {
+    this.retryAt = performance.now() + RETRY_AFTER
+    super.closed(error)
   }
 
   /**
@@ -106,6 +116,13 @@ class SessionSubscription extends Subscription {
     if (!this.begun || !this.admit(message)) return
     this.tellInterruption()
     super.receive(message)
+  }
+
+  /** @param {string} warning */
+  narrowed (warning) {
+    const error = this.link.errorAtServer('refused', warning)
+    if (this.begun) this.tellGap(error)
+    else this.fail(error)
   }
 
   /**

@@ -7,7 +7,7 @@ const { Vitals } = require('./vitals')
 
 /**
  * @typedef {import('mqtt-packet').Packet} Packet
- * @typedef {{ code: import('..').ErrorCode, text: string, reasonCode?: number, unanswered?: boolean }} Ending
+ * @typedef {{ code: import('..').ErrorCode, text: string, reasonCode?: number, unanswered?: boolean, wrongNode?: boolean }} Ending
  * @typedef {{ type: 'ready' | 'packet', packet: Packet } | { type: 'written', id: number } |
  *   { type: 'stalled' | 'recovered' | 'dropped' } | { type: 'end', ending: Ending }} Report
  * @typedef {{ type: 'write', bytes: Uint8Array, id?: number } | { type: 'disconnect', unstarted: boolean } |
@@ -179,7 +179,8 @@ class Transport {
     const level = Number(userProperty(packet, 'foxmq-level') ?? 0)
 
     if (reasonCode && !UNSUPPORTED_VERSION.includes(reasonCode)) {
-      this.end({ code: LASTING_REFUSALS.includes(reasonCode) ? 'refused' : 'disconnected', text, reasonCode })
+      const wrongNode = userProperty(packet, 'foxmq-trust') === 'nodes'
+      this.end({ code: LASTING_REFUSALS.includes(reasonCode) ? 'refused' : 'disconnected', text, reasonCode, wrongNode })
     } else if (level < MIN_LEVEL) {
       const found = level ? `the cluster is at level ${level}` : 'the server names no level'
       this.end({ code: 'unsupported', text: `this client needs FoxMQ 0.4 or later at machine level ${MIN_LEVEL}, but ${found}` })

@@ -101,3 +101,10 @@ it('wakes all waiters at close, and lets the process exit', async () => {
   const output = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], { cwd: __dirname })
   assert.deepEqual(output, { stdout: 'claim-lost,true,,closed,sent\n', stderr: '' })
 })
+
+it('skips a node that may not serve its user', async (t) => {
+  const proxy = await node.proxy(t)
+  proxy.passes = (connack) => Object.assign(connack, { reasonCode: 0x87, properties: { userProperties: { 'foxmq-trust': 'nodes' } } })
+  assert.equal((await node.connect(t, { servers: [proxy.address, node.address] })).server, node.address)
+  await assert.rejects(node.connect(t, { servers: proxy.address }), { code: 'refused' })
+})

@@ -59,3 +59,35 @@ it('subscribes without a session if a permission or quota allows none, and says 
   await expect(limited, 'limited/b')
   assert.deepEqual(errors, [0x87, 0x97, 0x97])
 })
+
+it('gets the topics of its own ID through a wide filter', async (t) => {
+  for (const options of [{ clientId: 'wide' }, {}]) {
+    const errors = []
+    const client = await node.connect(t, { ...options, onError: (error) => errors.push(error.code) })
+    const stream = await client.subscribe(`+/${client.clientId}`)
+    await client.publish(`private/${client.clientId}`, 'own')
+    await client.publish(`public/${client.clientId}`, 'end')
+    assert.deepEqual(await texts(stream, 1), ['own'])
+    assert.deepEqual(errors, ['refused'])
+  }
+})
+
+it('tries the login of its session again, but not at once', async (t) => {
+  const passwords = [node.login.password, 'wrong', node.login.password]
+  const client = await node.connect(t, { clientId: 'retrier', password: () => passwords.pop() })
+  await client.subscribe('retried/a')
+  await client.subscribe('retried/b')
+  assert.equal(passwords.length, 1)
+
+  client.session.retryAt -= 10000
+  await client.subscribe('retried/c')
+  assert.match(administer('session', 'list'), /retrier\//)
+})
+
+it('goes on after a takeover of its session', async (t) => {
+  const client = await node.connect(t, { clientId: 'taken' })
+  const stream = await client.subscribe('taken')
+  await (await node.connect(t, { clientId: client.session.link.clientId })).close()
+  await client.publish('taken', 'x', { retain: true })
+  assert.deepEqual(await texts(stream, 1), ['x'])
+})

@@ -40,6 +40,10 @@ TEMPORARY = (0x80, 0x83, 0x88, 0x89, 0x97, 0x9C, 0x9D, 0x9F)
 NO_MQTT_5 = (0x01, 0x84)
 
 
+class WrongNode(Denied):
+    """trust.toml lets only other nodes serve the user."""
+
+
 class Part:
     """A part of a client whose state follows the connection."""
 
@@ -173,6 +177,8 @@ class Link:
         client_id = f"{self.options.client_id}/probe-{secrets.token_hex(4)}" if self.has_own_id else ""
         try:
             connection = await self._open(server, self.side_options(client_id), attempts)
+        except WrongNode:
+            return False
         except Error as error:
             return isinstance(error, Refused) or error.code == packets.QUOTA_EXCEEDED  # the login may allow only one connection
         connection.say_goodbye()
@@ -183,15 +189,22 @@ class Link:
         is_news = self._was_connected and isinstance(error, Refused) and str(error) != str(self._failures.get(error.server))
         log.log(logging.WARNING if is_news else logging.INFO, "cannot connect: %s", error)
         self._failures[error.server] = error
+        if isinstance(error, WrongNode):
+            if not self._was_connected and self._all_deny():
+                raise error
+            return  # also a load balancer may choose another node next time
+
         if not self._was_connected and isinstance(error, (Refused, Unsupported)):
             raise error
         if not self._was_connected and self.options.session_expiry and error.code == packets.QUOTA_EXCEEDED:
             raise Refused(error.cause, error.server, error.code)  # the client itself may have used the quota up
 
         # One node may be set up wrongly, and a function may have a better password next time.
-        all_deny = all(isinstance(self._failures.get(server.name), Denied) for server in self.options.servers)
-        if all_deny and not callable(self.options.password):
+        if self._all_deny() and not callable(self.options.password):
             raise error
+
+    def _all_deny(self) -> bool:
+        return all(isinstance(self._failures.get(server.name), Denied) for server in self.options.servers)
 
     async def _open(self, server: Server, options: Options, attempts: int) -> Connection:
         patience = min(FIRST_PATIENCE * self._backoff(attempts), MAX_PATIENCE)
@@ -248,6 +261,8 @@ class Link:
             raise Unsupported("the server is not FoxMQ: it does not support MQTT 5", server, connack.code)
         if connack.code in TEMPORARY:
             raise Error(connack.reason(), server, connack.code)
+        if connack.user.get("foxmq-trust") == "nodes":
+            raise WrongNode(f"cannot log in: {connack.reason()}", server, connack.code)
         if connack.code != packets.SUCCESS:
             login = f"as {self.options.username!r}" if self.options.username else "without a user name"
             will = f" with a will on {self.options.will.topic!r}" if self.options.will else ""
@@ -289,7 +304,7 @@ class Link:
 
     def _connection_failed(self, error: Error) -> None:
         self._failures = {error.server: error}
-        if error.code == packets.TAKEN_OVER:
+        if error.code == packets.TAKEN_OVER and not self.options.session_expiry:  # a session's random ID has no twin
             if self.level >= LATE_CONNECT_LEVEL or not self._unanswered:
                 cause = f"another process has connected with the client ID {self.options.client_id!r}; give each its own"
                 raise TakenOver(cause, error.server, error.code)

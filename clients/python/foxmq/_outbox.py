@@ -27,7 +27,13 @@ class Entry:
     result: asyncio.Future[str]
     once: str | None  # the ID of all attempts
     first_sent: float | None = None
+    repeated: bool = False  # the answer to an earlier attempt was lost
     server: str = ""  # of the latest attempt
+
+    @property
+    def remembered(self) -> bool:
+        """Whether the cluster would still recognise an earlier attempt that has taken effect."""
+        return bool(self.once) and self.first_sent is not None and now() - self.first_sent <= ONCE_WINDOW
 
 
 class Outbox(Part):
@@ -108,9 +114,9 @@ class Outbox(Part):
 
     def _send(self, connection: Connection, entry: Entry) -> None:
         write = entry.write
-        if entry.first_sent is not None and not write.idempotent:
-            if not entry.once or now() - entry.first_sent > ONCE_WINDOW:
-                raise Error("the connection was lost, and the cluster would not recognise a repetition")
+        entry.repeated = entry.first_sent is not None and not write.idempotent
+        if entry.repeated and not entry.remembered:
+            raise Error("the connection was lost, and the cluster would not recognise a repetition")
 
         packet_id = connection.free_packet_id() if write.qos else 0
         packet = write.encode(packet_id, entry.once)
@@ -130,7 +136,10 @@ class Outbox(Part):
         write = entry.write
         undelivered = answer.code == packets.NO_RECIPIENT and write.topic.startswith("$to/")
 
-        if answer.code == packets.QUOTA_EXCEEDED and entry.once:
+        # After the link's probe, the node has applied any earlier attempt, and looks for the ID before it refuses.
+        if answer.failed and entry.repeated and not entry.remembered:
+            settle(entry.result, self._unknown(entry, f"its repetition was refused: {answer.reason()}"))
+        elif answer.code == packets.QUOTA_EXCEEDED and entry.once:
             # The cluster may only lack room for the ID. The caller still waits, so its next write cannot overtake this.
             entry.once = None
             entry.first_sent = None

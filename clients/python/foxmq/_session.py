@@ -12,12 +12,13 @@ import secrets
 from ._connection import Connection
 from ._errors import Error, Refused, log
 from ._link import Link
-from ._loop import Loop
+from ._loop import Loop, now
 from ._message import Message, Position
 from ._routes import Route, Routes
 from ._subscription import SubscriptionInbox
 
 EXPIRY = 120  # seconds; the session of a program that has crashed collects messages for as long
+RETRY_AFTER = 10  # seconds after a refusal; a login for each subscription could get the address banned
 
 
 class SessionRoutes(Routes):
@@ -84,6 +85,12 @@ class SessionInbox(SubscriptionInbox):
             self._tell_gap()
             super().deliver(message)
 
+    def narrowed(self, warning: Refused) -> None:
+        if self._has_retained:
+            log.warning("messages on %s may be missing: %s", self.filter, warning)
+        else:
+            self.end(warning)
+
     def interrupt(self) -> None:
         self._interrupted_at = self._position
         self._owes_gap = True  # a session keeps nothing at QoS 0, and does not tell whether it was full
@@ -118,9 +125,13 @@ class Session:
         self._client_routes = client_routes
         self._routes: Routes | None = None
         self._failure: Error | None = None
+        self._failed_at = 0.0
 
     async def subscribe(self, filter: str, kept: bool) -> SubscriptionInbox:
         """Subscribe in the session, or else on the client's connection: a login or permission may be for that alone."""
+        if self._failure and now() - self._failed_at >= RETRY_AFTER:
+            self._routes = self._failure = None
+
         refusal = self._failure if kept else None
         if kept and not refusal:
             self._routes = self._routes or self._connect()
@@ -140,6 +151,7 @@ class Session:
     def _connect(self) -> Routes:
         def failed(error: Error) -> None:
             self._failure = error
+            self._failed_at = now()
 
         async def start() -> None:
             with contextlib.suppress(Error):  # the listeners get it

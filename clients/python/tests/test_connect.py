@@ -36,6 +36,19 @@ class Connect(Case):
         self.assertRaisesRegex(foxmq.Denied, f"{node().mqtts}.*not trusted", self.connect, node().mqtts, tls=True)
         self.assertRaisesRegex(ValueError, "not encrypted", self.connect, f"mqtt://{node().mqtt}", ca_file=ca_file)
 
+    def test_node_that_may_not_serve_the_user_is_skipped(self):
+        def refuse():
+            client, _ = listener.accept()
+            self.addCleanup(client.close)
+            client.recv(4096)
+            client.sendall(b"\x20\x18\x00\x87\x15\x26\x00\x0bfoxmq-trust\x00\x05nodes")
+
+        listener = self.listen()
+        background(refuse)
+        self.assertEqual(self.connect([address_of(listener), node().mqtt]).server, node().mqtt)
+        background(refuse)
+        self.assertRaises(foxmq.Denied, self.connect, address_of(listener))
+
     def test_wrong_password(self):
         self.assertRaisesRegex(foxmq.Denied, f"{node().mqtt}: cannot log in as 'agent'", self.connect, password="wrong")
 

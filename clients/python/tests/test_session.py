@@ -1,3 +1,5 @@
+from unittest import mock
+
 from harness import Case, node, until
 
 
@@ -42,14 +44,35 @@ class Session(Case):
     def test_permission_for_only_the_own_id(self):
         self.expect_no_session(self.connect(client_id="narrow"), "private/narrow")
 
+    def test_wide_filter_has_the_topics_of_the_own_id(self):
+        for client in (self.connect(client_id="wide"), self.client):
+            self.expect_no_session(client, f"private/{client.client_id}", f"+/{client.client_id}")
+
+    def test_refused_login_is_tried_again(self):
+        passwords = [node().password, "wrong", node().password]
+        client = self.connect(client_id="retrier", password=passwords.pop)
+        self.expect_no_session(client, self.a)
+        self.expect_no_session(client, self.b)
+        with mock.patch("foxmq._session.RETRY_AFTER", 0, create=True):
+            client.subscribe(self.c)
+        self.assertIn("retrier/", node().administer("session", "list"))
+
+    def test_takeover_is_a_gap(self):
+        messages = self.connect(client_id="taken").subscribe(self.a)
+        session = next(word for word in node().administer("session", "list").split() if word.startswith("taken/"))
+        self.connect(client_id=session).close()
+        self.other.publish(self.a, "x", retain=True)
+        self.expect(messages, (self.a, "x"))
+        self.assertTrue(messages.gaps)
+
     def test_quota_without_room_for_a_session(self):
         node().administer("quota", "set", "agent", "--connections=1")
         self.addCleanup(node().administer, "quota", "set", "agent", "--connections=none")
         self.expect_no_session(self.client, self.a)
         self.expect_no_session(self.client, self.b)
 
-    def expect_no_session(self, client, topic):
+    def expect_no_session(self, client, topic, filter=None):
         with self.assertLogs("foxmq", "WARNING"):
-            messages = client.subscribe(topic)
+            messages = client.subscribe(filter or topic)
         client.publish(topic, "x")
         self.expect(messages, (topic, "x"))

@@ -1,6 +1,7 @@
 from unittest import mock
 
 import foxmq
+from foxmq._packets import QUOTA_EXCEEDED, Packet
 from harness import BRIEF, PATIENCE, Case, background, node, until
 
 
@@ -24,6 +25,16 @@ class Write(Case):
     def test_no_repetition_after_the_window(self):
         self.proxy.mute()
         with mock.patch("foxmq._outbox.ONCE_WINDOW", 0), self.assertRaisesRegex(foxmq.UnknownOutcome, self.proxy.address):
+            self.lose_answer(self.client.first, self.a, "me")
+
+    def test_refusal_after_the_window_says_nothing_of_the_first_attempt(self):
+        def too_late(entry, _):
+            entry.first_sent -= 120
+            answered(entry, Packet(0, code=QUOTA_EXCEEDED))
+
+        answered = self.client._outbox._answered
+        self.proxy.mute()
+        with mock.patch.object(self.client._outbox, "_answered", too_late), self.assertRaises(foxmq.UnknownOutcome):
             self.lose_answer(self.client.first, self.a, "me")
 
     def test_unknown_is_not_unsent(self):
