@@ -40,6 +40,8 @@ class Feeds {
     this.byFilter = new Map()
     /** @type {Map<number, Feed>} */
     this.byId = new Map()
+    /** How many identifiers of replaced subscriptions a feed still accepts. */
+    this.earlierIds = 0
     link.observers.add(this)
   }
 
@@ -217,8 +219,8 @@ class Feed {
     this.joining.clear()
     this.collected = []
 
-    for (const id of this.ids) this.feeds.byId.delete(id)
-    this.ids = this.nextId ? [this.nextId] : []
+    for (const id of this.ids.splice(this.feeds.earlierIds)) this.feeds.byId.delete(id)
+    if (this.nextId) this.ids.unshift(this.nextId)
     this.nextId = 0
     this.index = index
     this.goLive()

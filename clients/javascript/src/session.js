@@ -9,7 +9,6 @@ const { Subscription } = require('./subscription')
 /**
  * @typedef {import('./message').Message} Message
  * @typedef {import('./errors').FoxMQError} FoxMQError
- * @typedef {{ index: number, number: number }} Position
  */
 
 /** In seconds. The session of a program that has crashed collects messages for as long. */
@@ -31,6 +30,7 @@ class Session extends Feeds {
     this.latest = undefined
     /** @type {Map<string, unknown>} the filters that may still be in the session, each with its latest UNSUBSCRIBE */
     this.leaving = new Map()
+    this.earlierIds = 1024 // a session from a backup has those of that time
     this.retryAt = Infinity
     this.link.start()
   }
@@ -94,9 +94,11 @@ class SessionSubscription extends Subscription {
   /** @param {ConstructorParameters<typeof Subscription>} args */
   constructor (...args) {
     super(...args)
-    /** @type {Position | undefined} until the next snapshot is complete */
+    /** The latest moment of the messages so far. */
+    this.newest = ''
+    /** @type {string | undefined} until the next snapshot is complete */
     this.interruptedAt = undefined
-    /** @type {Map<string, Position>} the latest of that time: by topic if retained, and otherwise under '' */
+    /** @type {Map<string, string>} the latest of that time: by topic if retained, and otherwise under '' */
     this.since = new Map()
   }
 
@@ -106,7 +108,11 @@ class SessionSubscription extends Subscription {
    */
   begin (messages, index) {
     if (index < this.index) this.begun = false // a restored cluster uses positions again
-    super.begin(this.begun ? [] : messages, index)
+    const until = this.interruptedAt // later ones were delivered as they came
+    const missing = this.begun ? [] : messages.filter((message) => until === undefined || momentOf(message) <= until)
+    for (const message of missing) this.note(message)
+
+    super.begin(missing, index)
     this.interruptedAt = undefined
     this.since.clear()
   }
@@ -115,7 +121,14 @@ class SessionSubscription extends Subscription {
   receive (message) {
     if (!this.begun || !this.admit(message)) return
     this.tellInterruption()
+    this.note(message)
     super.receive(message)
+  }
+
+  /** @param {Message} message */
+  note (message) {
+    const moment = momentOf(message)
+    if (message.version && moment > this.newest) this.newest = moment
   }
 
   /** @param {string} warning */
@@ -131,12 +144,12 @@ class SessionSubscription extends Subscription {
    */
   admit (message) {
     if (!message.version) return true
-    if (!this.interruptedAt) return this.isNew(message)
+    if (this.interruptedAt === undefined) return this.isNew(message)
 
     // The snapshot adds the values that the session has not kept. They are in order only within their topic.
     const key = message.retain ? message.topic : ''
-    const isNew = this.isNew(message, this.since.get(key) ?? this.interruptedAt)
-    if (isNew) this.since.set(key, { index: message.index, number: message.number })
+    const isNew = momentOf(message) > (this.since.get(key) ?? this.interruptedAt)
+    if (isNew) this.since.set(key, momentOf(message))
     return isNew
   }
 
@@ -146,8 +159,16 @@ class SessionSubscription extends Subscription {
    */
   interrupt (cause) {
     super.interrupt(cause)
-    this.interruptedAt = { index: this.index, number: this.number }
+    this.interruptedAt = this.newest
   }
+}
+
+/**
+ * Returns a text that orders messages also across a restore, which uses positions again. Each index has its own time.
+ * @param {Message} message
+ */
+function momentOf ({ properties, number }) {
+  return `${properties['foxmq-time']} ${`${number}`.padStart(10, '0')}`
 }
 
 module.exports = { Session, SessionSubscription }

@@ -50,12 +50,9 @@ class Subscription extends Stream {
     this.opened.resolve()
   }
 
-  /**
-   * @param {Message} message
-   * @param {{ index: number, number: number }} known
-   */
-  isNew ({ index, number }, known = this) {
-    return index > known.index || (index === known.index && number > known.number)
+  /** @param {Message} message */
+  isNew ({ index, number }) {
+    return index > this.index || (index === this.index && number > this.number)
   }
 
   /** @param {Message} message */

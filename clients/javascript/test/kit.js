@@ -43,7 +43,18 @@ class Node {
     fs.mkdirSync(this.file(''))
     fs.writeFileSync(this.file('permissions.toml'), PERMISSIONS)
     this.login = { username: 'agent', password: this.command('user', 'add', 'agent', '--generate-secret').trim() }
+    await this.run()
+  }
 
+  /** The node then has other ports. */
+  async restore (backup) {
+    this.process.kill('SIGKILL')
+    await this.exited
+    this.command('restore', backup)
+    await this.run()
+  }
+
+  async run () {
     // Another program may take one of the ports first.
     for (let attempt = 0; attempt < 3; attempt++) {
       if (await this.launch()) return
@@ -96,7 +107,7 @@ class Node {
   }
 
   async proxy (t) {
-    const proxy = new Proxy(this.address)
+    const proxy = new Proxy(this)
     await proxy.start()
     t.after(() => proxy.close())
     return proxy
@@ -109,8 +120,8 @@ class Node {
 }
 
 class Proxy {
-  constructor (target) {
-    this.port = Number(target.split(':')[1])
+  constructor (node) {
+    this.node = node
     this.clients = []
     this.upstreams = []
     this.server = net.createServer({ noDelay: true }, (client) => this.accept(client))
@@ -128,7 +139,8 @@ class Proxy {
       return
     }
 
-    const upstream = net.connect({ host: '127.0.0.1', port: this.port, noDelay: true }).on('error', () => {})
+    const port = Number(this.node.address.split(':')[1])
+    const upstream = net.connect({ host: '127.0.0.1', port, noDelay: true }).on('error', () => {})
     this.clients.push(client)
     this.upstreams.push(upstream)
     client.pipe(upstream)

@@ -1,6 +1,6 @@
 const assert = require('node:assert/strict')
 const { it } = require('node:test')
-const { node, texts, until } = require('./kit')
+const { node, range, texts, until } = require('./kit')
 
 const administer = (...args) => node.command(...args, `--admin-addr=${node.admin}`)
 
@@ -90,4 +90,24 @@ it('goes on after a takeover of its session', async (t) => {
   await (await node.connect(t, { clientId: client.session.link.clientId })).close()
   await client.publish('taken', 'x', { retain: true })
   assert.deepEqual(await texts(stream, 1), ['x'])
+})
+
+it('gets what a restored session has collected', async (t) => {
+  const { proxy, client } = await node.connectByProxy(t)
+  const stream = await client.subscribe('restored')
+  administer('backup', 'saved')
+  await client.subscribe('restored') // with another identifier than the backup has
+  await Promise.all(range(60).map((text) => client.publish('restored', text)))
+  await texts(stream, 60)
+
+  proxy.cut()
+  await node.restore('saved')
+  const other = await node.connect(t)
+  await other.publish('restored', 'plain')
+  await other.publish('restored', 'retained', { retain: true })
+  proxy.heal()
+
+  await client.subscribe('restored')
+  await other.publish('restored', 'end')
+  for (const text of ['plain', 'retained', 'end']) assert.deepEqual(await texts(stream, 1), [text])
 })

@@ -94,6 +94,8 @@ class Route:
 
 
 class Routes(Part):
+    earlier_ids = 0  # how many identifiers of replaced subscriptions a route still accepts
+
     def __init__(self, link: Link) -> None:
         self._link = link
         self._routes: dict[str, Route] = {}
@@ -206,8 +208,8 @@ class Routes(Part):
         if not request:
             return
 
-        self._forget(route.ids)
-        route.ids = request.ids
+        self._forget(route.ids[self.earlier_ids:])
+        route.ids = request.ids + route.ids[:self.earlier_ids]
         route.position = position
         route.live += request.listeners
         for listener in request.listeners:

@@ -20,9 +20,18 @@ from ._subscription import SubscriptionInbox
 EXPIRY = 120  # seconds; the session of a program that has crashed collects messages for as long
 RETRY_AFTER = 10  # seconds after a refusal; a login for each subscription could get the address banned
 
+Moment = tuple[str, Position]
+
+
+def moment_of(message: Message) -> Moment:
+    """Return what orders messages also across a restore, which uses positions again. Times sort as text."""
+    return message.properties.get("foxmq-time", ""), message.position or (0, 0)
+
 
 class SessionRoutes(Routes):
     """Routes whose subscriptions, and so their identifiers, outlast the connection."""
+
+    earlier_ids = 1024  # a session from a backup has those of that time
 
     def __init__(self, link: Link) -> None:
         super().__init__(link)
@@ -68,14 +77,16 @@ class SessionInbox(SubscriptionInbox):
 
     def __init__(self, routes: Routes, filter: str) -> None:
         super().__init__(routes, filter)
-        self._interrupted_at: Position | None = None  # until the next snapshot is complete
-        self._since: dict[str, Position] = {}  # the latest of that time: by topic if retained, and otherwise under ""
+        self._newest: Moment = ("", (0, 0))  # of the messages so far
+        self._interrupted_at: Moment | None = None  # until the next snapshot is complete
+        self._since: dict[str, Moment] = {}  # the latest of that time: by topic if retained, and otherwise under ""
         self._owes_gap = False
 
     def begin(self, messages: list[Message], position: Position) -> None:
         self._tell_gap()
         if not self._has_retained or position < self._position:  # a restored cluster uses positions again
-            super().begin(messages, position)
+            until = self._interrupted_at  # later ones were delivered as they came
+            super().begin([message for message in messages if not until or moment_of(message) <= until], position)
         self._position = position
         self._interrupted_at = None
         self._since.clear()
@@ -92,8 +103,13 @@ class SessionInbox(SubscriptionInbox):
             self.end(warning)
 
     def interrupt(self) -> None:
-        self._interrupted_at = self._position
+        self._interrupted_at = self._newest
         self._owes_gap = True  # a session keeps nothing at QoS 0, and does not tell whether it was full
+
+    def _accept(self, message: Message) -> None:
+        if message.position:
+            self._newest = max(self._newest, moment_of(message))
+        super()._accept(message)
 
     def _admit(self, message: Message) -> bool:
         """Report whether the message is new, and note it."""
@@ -104,10 +120,10 @@ class SessionInbox(SubscriptionInbox):
 
         # The snapshot adds the values that the session has not kept. They are in order only within their topic.
         key = message.topic if message.retain else ""
-        known = self._since.get(key, self._interrupted_at)
-        if message.position > known:
-            self._since[key] = message.position
-        return message.position > known
+        is_new = moment_of(message) > self._since.get(key, self._interrupted_at)
+        if is_new:
+            self._since[key] = moment_of(message)
+        return is_new
 
     def _tell_gap(self) -> None:
         if self._owes_gap:

@@ -78,8 +78,11 @@ class Node:
             f"--mqtt-addr={self.mqtt}", f"--admin-addr={self.admin}", "--mqtts", f"--mqtts-addr={self.mqtts}",
             "--websockets", f"--websockets-addr={self.ws}", "--secure-websockets", f"--secure-websockets-addr={self.wss}", *flags,
         ]
-        self.process = subprocess.Popen(command, cwd=self.home, env={**os.environ, "FOXMQ_LOG": "error"}, stdout=subprocess.DEVNULL)
         atexit.register(self.stop)
+        self.launch(command)
+
+    def launch(self, command):
+        self.process = subprocess.Popen(command, cwd=self.home, env={**os.environ, "FOXMQ_LOG": "error"}, stdout=subprocess.DEVNULL)
         foxmq.connect(self.mqtt, username="agent", password=self.password, timeout=PATIENCE).close()
 
     def run(self, *args):
@@ -89,6 +92,12 @@ class Node:
 
     def administer(self, *args):
         return self.run(*args, f"--admin-addr={self.admin}")
+
+    def restore(self, backup):
+        self.process.kill()
+        self.process.wait()
+        self.run("restore", backup)
+        self.launch(self.process.args)
 
     def stop(self):
         self.process.kill()

@@ -34,6 +34,22 @@ class Session(Case):
         self.expect(messages, (self.a, "later"), (self.b, "earlier"))
         self.assertEqual(messages.gaps, 1)
 
+    def test_restored_session_delivers_what_it_has_collected(self):
+        messages = self.client.subscribe(self.a)
+        node().administer("backup", "saved")
+        self.client.subscribe(self.a)  # with other identifiers than the backup has
+        for _ in range(30):
+            self.other.publish(self.a, "before")
+            self.expect(messages, (self.a, "before"))
+
+        with self.proxy.outage(self.client):
+            node().restore("saved")
+            self.other.publish(self.a, "plain")
+            self.other.publish(self.a, "retained", retain=True)
+        self.client.subscribe(self.a)
+        self.other.publish(self.a, "end")
+        self.expect(messages, (self.a, "plain"), (self.a, "retained"), (self.a, "end"))
+
     def test_close_ends_the_session(self):
         client = self.connect(client_id="closer")
         client.subscribe(self.a)
