@@ -1,19 +1,12 @@
 package chaos
 
 import (
-	"context"
-	"encoding/json"
-	"errors"
 	"flag"
-	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/foxmq/foxmq/test/chaos/agents"
 	"github.com/foxmq/foxmq/test/chaos/trial"
 	"github.com/foxmq/foxmq/test/chaos/verdict"
 	"github.com/foxmq/foxmq/test/kit/cluster"
@@ -29,11 +22,16 @@ var (
 	chaosFollowers = flag.Int("followers", 2, "how many followers serve clients and suffer random faults")
 )
 
+// roundLength is about how long one group of agents works. Judging it takes time and memory that grow
+// with the square of its operations.
+const roundLength = 5 * time.Minute
+
 // Faults drawn from a seed befall the nodes one after the other, each when all nodes are ready
 // again after the last, while clients publish and receive and go from node to node. Afterwards
 // nothing that was acknowledged is lost, everybody has received the same in one order, and the
 // nodes have one stream and retain the same. Workers and a bridge have got everything too, and the
-// history of the agents is linearizable. Followers have clients too, and faults of their own.
+// history of the agents is linearizable: their transfers keep the sum, and each owned value is deleted
+// once, when it has ended. Followers have clients too, and faults of their own.
 func TestRandomFaults(t *testing.T) {
 	config := trial.Config{Config: cluster.Config{Seed: seed(), Followers: *chaosFollowers}, Work: true}
 	kinds := chosenFaults(t)
@@ -51,40 +49,20 @@ func TestRandomFaults(t *testing.T) {
 	s.AwaitReady()
 	s.AwaitProgress()
 	awaitAgreement(t, s.Cluster)
-	group := &agents.Group{Root: "agents", Seed: seed(), Every: 200 * time.Millisecond}
-	group.Dial = func(ctx context.Context, lot int) (net.Conn, error) {
-		return (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", s.Nodes[lot%len(s.Nodes)].MQTT)
+
+	lasts := time.Duration(*chaosMinutes * float64(time.Minute))
+	rounds := max(1, int(lasts/roundLength))
+	for round := 0; round < rounds && !t.Failed(); round++ {
+		group := startAgents(t, s, round)
+		s.InjectFor(lasts/time.Duration(rounds), kinds)
+		judgeAgents(t, group.Finish(), s.Dir())
 	}
-	group.Start()
-	defer group.Stop()
-	s.InjectFor(time.Duration(*chaosMinutes*float64(time.Minute)), kinds)
-	judgeAgents(t, group.Finish(), s.Dir())
 
 	if twice := s.Finish().Count(verdict.TwiceAfter); twice > 0 {
 		t.Errorf("%d messages at QoS 2 came twice after a kill", twice)
 	}
 	if waited := s.LongestWait(); *chaosWait > 0 && waited > trial.NodeTimeout+*chaosWait {
 		t.Errorf("a message waited %v for a worker or the bridge, with a node timeout of %v", waited, trial.NodeTimeout)
-	}
-}
-
-// judgeAgents fails the test if the agents' history shows a broken promise, and then saves the
-// history in dir.
-func judgeAgents(t *testing.T, h *agents.History, dir string) {
-	t.Helper()
-	faults, kinds := h.Check(0, 0), map[string]int{}
-	for _, ops := range h.Ops {
-		for _, op := range ops {
-			kinds[op.Kind]++
-		}
-	}
-	t.Logf("the agents have done %v, and seen %d messages", kinds, len(h.Seen))
-	if len(faults) > 0 {
-		t.Errorf("agents:\n%s", strings.Join(faults, "\n"))
-		text, err := json.Marshal(h)
-		if err := errors.Join(err, os.WriteFile(filepath.Join(dir, "agents.json"), text, 0o600)); err != nil {
-			t.Error(err)
-		}
 	}
 }
 

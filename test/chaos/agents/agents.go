@@ -47,11 +47,15 @@ type Group struct {
 	Dismiss    func(clientID string, lot int)
 
 	// SetQuota, if not nil, adds tellers. It asks an operator to limit a user's retained messages.
-	// The nodes must let in users whose names begin with TellerPrefix without a password.
-	SetQuota func(user string, retained, lot int) error
+	// The nodes must let in the user Teller with TellerPassword, which may be empty.
+	SetQuota       func(user string, retained, lot int) error
+	TellerPassword string
 
 	// Owners adds owners of values, and their witness. It needs Dismiss.
 	Owners bool
+
+	// SkipEarlier keeps the witness from reading the values of earlier groups, which pile up.
+	SkipEarlier bool
 
 	began        time.Time
 	firstTurn    func() time.Duration // the time of the first CONNACK

@@ -80,6 +80,10 @@ func (a *agent) connect() bool {
 			HasUsername:    a.user != "",
 			Username:       a.user,
 		}
+		if a.user != "" && a.TellerPassword != "" {
+			p.HasPassword = true
+			p.Password = []byte(a.TellerPassword)
+		}
 		if a.willTopic != "" {
 			p.Will = &mqtt.Will{Topic: a.willTopic, Payload: []byte(a.connectionName()), QoS: 1}
 		}

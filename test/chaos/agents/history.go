@@ -86,6 +86,9 @@ var Frequent = []string{
 	endedConnections, endedSessions, endedDurations, resumedValues, sparedOthers, sparedRenewals, sparedUnowned,
 }
 
+// Certain lists the counts that rise in any minute with tellers and owners.
+var Certain = []string{transfers, balancedSnapshots, endedConnections, endedDurations}
+
 func (h *History) faultf(format string, args ...any) {
 	h.Faults = append(h.Faults, fmt.Sprintf(format, args...))
 }

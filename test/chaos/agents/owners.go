@@ -180,11 +180,16 @@ func (a *agent) witness(witnessed chan<- struct{}, finished chan struct{}) {
 	}
 }
 
-// readOwned takes a snapshot of the values of all groups, and reports whether it has come.
+// readOwned takes a snapshot of the values, and reports whether it has come.
 func (a *agent) readOwned() bool {
+	filter := ownedPrefix + "#"
+	if a.SkipEarlier {
+		filter = a.ownedTopic("#")
+	}
+
 	clear(a.latest)
 	withSenders := mqtt.UserProperties{}.Add("foxmq-sender", "1")
-	return a.snapshot(mqtt.Subscription{Filter: ownedPrefix + "#", QoS: 1, RetainAsPublished: true}, withSenders)
+	return a.snapshot(mqtt.Subscription{Filter: filter, QoS: 1, RetainAsPublished: true}, withSenders)
 }
 
 // ownedValues returns the topics whose latest message on this connection is an owned value.

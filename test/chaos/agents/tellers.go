@@ -18,8 +18,11 @@ const TellerPrefix = "teller-"
 
 const tellers = 3
 
+// Teller returns the name of the tellers' user.
+func (g *Group) Teller() string { return TellerPrefix + strings.ReplaceAll(g.Root, "/", "-") }
+
 func (g *Group) startTellers() {
-	user := TellerPrefix + strings.ReplaceAll(g.Root, "/", "-")
+	user := g.Teller()
 	limited := make(chan struct{})
 	g.running.Go(func() {
 		defer close(limited)

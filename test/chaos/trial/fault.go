@@ -107,7 +107,11 @@ func (f Fault) String() string {
 // ready again after the previous one. A fault of a follower goes with each fault of the members.
 func (tr *Trial) InjectFor(lasts time.Duration, kinds []string) {
 	tr.t.Helper()
-	rng := rand.New(rand.NewPCG(tr.config.Seed, 1))
+	if tr.faults == nil {
+		tr.faults = rand.New(rand.NewPCG(tr.config.Seed, 1))
+	}
+
+	rng := tr.faults
 	counts, most := map[string]int{}, longest
 	if lasts < 2*time.Minute {
 		most = longestInShortRun
@@ -119,8 +123,8 @@ func (tr *Trial) InjectFor(lasts time.Duration, kinds []string) {
 	}
 	for ends := time.Now().Add(lasts); time.Now().Before(ends); {
 		if changes && (len(kinds) == 0 || time.Since(changed) > changeEvery) {
-			changed = time.Now()
 			tr.changeMembers(rng, kinds, most)
+			changed = time.Now() // only now, or slow changes would leave no time for other faults
 			counts[Members]++
 			continue
 		}

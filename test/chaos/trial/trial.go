@@ -11,6 +11,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -58,6 +59,7 @@ type Trial struct {
 	backups map[int]func()        // by node: a function that restores the latest backup of its data directory
 	events  []string              // the lines written by Logf
 	cutting []*Fault              // the cuts that last now
+	faults  *rand.Rand            // InjectFor draws from it, so that a second call brings other faults
 	drawn   int                   // how many faults of followers were drawn
 	changes uint64                // how often the members have changed
 	waits   []time.Duration       // how long each wait for all nodes to be ready took
