@@ -203,7 +203,25 @@ func (c *client) dropRevokedWill() {
 		}
 		return
 	}
+	c.submitDropWill()
+}
 
+// dropWithheldWills drops the wills that were revoked below level.DeniedWills, once that is reached.
+// A takeover or the node's death would otherwise still publish them.
+func (d *dispatcher) dropWithheldWills() {
+	if d.dropsWills || d.machine.Level() < level.DeniedWills {
+		return
+	}
+
+	d.dropsWills = true
+	for _, c := range d.byID {
+		if c.willRevoked() {
+			c.submitDropWill()
+		}
+	}
+}
+
+func (c *client) submitDropWill() {
 	if index := c.first.will.index.Swap(0); index != 0 {
 		drop := &replica.DropWill{ClientID: c.id, Index: index}
 		c.outbox.whileConnected(func() { c.backlog.add(postponed{cmd: drop}) })

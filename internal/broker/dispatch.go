@@ -46,6 +46,8 @@ type dispatcher struct {
 	newBans  bool      // the batch has added a ban
 	newUsers bool      // the batch has changed users, so Broker.UsersChanged must be called
 
+	dropsWills bool // dropWithheldWills has seen its level
+
 	replay  bool    // the current deliveries are retained or past messages that the client has asked for
 	lazy    *replay // if set, retained messages at QoS 0 are not queued; this placeholder fetches them later
 	skipped bool    // a retained message was skipped because lazy is set
@@ -167,6 +169,7 @@ func (d *dispatcher) Applied(results []replica.Result) {
 
 	d.broker.throttle.Published.Store(d.published)
 	d.followTrust()
+	d.dropWithheldWills()
 	if d.newBans {
 		d.closeBanned()
 	}
