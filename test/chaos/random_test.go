@@ -22,7 +22,7 @@ var (
 	chaosFollowers = flag.Int("followers", 2, "how many followers serve clients and suffer random faults")
 )
 
-// roundLength is about how long one group of agents works. Judging it takes time and memory that grow
+// roundLength is how long one group of agents works at most. Judging it takes time and memory that grow
 // with the square of its operations.
 const roundLength = 5 * time.Minute
 
@@ -51,7 +51,7 @@ func TestRandomFaults(t *testing.T) {
 	awaitAgreement(t, s.Cluster)
 
 	lasts := time.Duration(*chaosMinutes * float64(time.Minute))
-	rounds := max(1, int(lasts/roundLength))
+	rounds := 1 + int((lasts-1)/roundLength)
 	for round := 0; round < rounds && !t.Failed(); round++ {
 		group := startAgents(t, s, round)
 		s.InjectFor(lasts/time.Duration(rounds), kinds)

@@ -15,7 +15,7 @@ import (
 // needs Config.Spares.
 const Members = "members"
 
-// changeEvery is the time from one change of members until the next is due. A due change waits
+// changeEvery is the time from the end of a change of members until the next is due. A due change waits
 // until the current fault is over.
 const changeEvery = 15 * time.Second
 
