@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -33,11 +34,15 @@ func FuzzClient(f *testing.F) {
 		for how := range byte(8) {
 			f.Add(how, byte(2), b)
 		}
-		f.Add(byte(8|1), byte(2), b) // without EMQX's topics, which hide queues
+		f.Add(byte(8|1), byte(2), b)       // without EMQX's topics, which hide queues
+		f.Add(byte(32|16|8|1), byte(2), b) // also with unordered topics, and slowed so that the node reads ahead
 	}
 	f.Fuzz(func(t *testing.T, how, version byte, input []byte) {
 		script := func(k *kit) {
 			_ = k.stream.Do(k.broker.Restored)
+			if how&16 != 0 && k.hasLevel(level.Unordered) {
+				k.setUnordered("k", "a/#")
+			}
 			p := k.dial("fuzz", []mqtt.Version{mqtt.V31, mqtt.V311, mqtt.V5}[version%3])
 			if how&1 != 0 {
 				p.connect(func(c *mqtt.Connect) {
@@ -67,11 +72,19 @@ func FuzzClient(f *testing.F) {
 		play(t, fuzzed, script)
 		config := withQueues(fuzzed)
 		config.EMQXTopics = how&8 == 0
+		if how&32 != 0 && len(input) < 500 { // a longer input could outlast the script
+			config.MaxPublishRate = 2
+		}
 		config.Hooks.Auth = func(context.Context, *broker.Attempt) (*broker.Grant, error) {
 			return &broker.Grant{}, nil
 		}
 		playAgreement(t, config, script)
 	})
+}
+
+func (k *kit) hasLevel(least uint64) (has bool) {
+	_ = k.stream.Do(func(m *replica.Machine) { has = m.Level() >= least })
+	return has
 }
 
 // servesAnother lets a client come, get what it publishes, and leave.
@@ -159,6 +172,11 @@ func agreementSeeds() [][]mqtt.Packet {
 			Payload: []byte(`{"messages":[{"topic":"k","payload":"x","retain":true},{"topic":"l","payload":"y"}]}`),
 		}},
 		{sub("$queue/q/k", "queue-backoff=1s", "queue-ack-deadline=2s"), pub("k")},
+		{
+			sub("$share/foxmq-by-client.g/k"), sub("$queue/q/a", "keep-jobs=1"),
+			&mqtt.Publish{Topic: "k", HasExpiry: true, Expiry: 1, Forward: saying("unordered=1")},
+			&mqtt.Publish{Topic: "k"}, pub("a"), &mqtt.Pingreq{}, pub("k"), &mqtt.Disconnect{},
+		},
 		{sub("$exclusive/k"), sub("$SYS/brokers/#"), pub("$delayed/946684809/k")},
 		{sub("$queue/q/k", "queue-max-attempts=3"), sub("k", "from=1.2", "time=2000-01-01T00:00:00Z", "progress=1")},
 	}

@@ -3,12 +3,15 @@ package mqtt
 import (
 	"bufio"
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"io"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
+	"unicode/utf8"
 )
 
 // FuzzDecode31, FuzzDecode311 and FuzzDecode5: a decoded packet must survive encoding and decoding.
@@ -137,6 +140,67 @@ func FuzzParseForward(f *testing.F) {
 		again, err := ParseForward(got.Append(nil))
 		if err != nil || !reflect.DeepEqual(got, again) {
 			t.Fatalf("%+v, then %+v, %v", got, again, err)
+		}
+	})
+}
+
+// FuzzSafeText compares the fast checks for unsafe text with plain ones. The input serves as a text,
+// and as forwarded properties.
+func FuzzSafeText(f *testing.F) {
+	f.Add("a topic/of some length/\u007f")
+	f.Add("ключ/of some length\ufdd0")
+	f.Add("\x01\x01\x09\x00\x01\n\x03\x00\x01t\x08\x00\x01r\x26\x00\x01k\x00\x01v")
+
+	f.Fuzz(func(t *testing.T, input string) {
+		if utf8.ValidString(input) && SafeText(input) == strings.ContainsFunc(input, IsUnsafe) {
+			t.Errorf("the text %q is misjudged", input)
+		}
+
+		p, err := ParseForward([]byte(input))
+		if err != nil {
+			return
+		}
+		texts := p.ContentType + p.ResponseTopic
+		for name, value := range p.UserProperties.All() {
+			texts += name + value
+		}
+		if SafeMessage("t", []byte(input)) == strings.ContainsFunc(texts, IsUnsafe) {
+			t.Errorf("the properties %+v are misjudged", p)
+		}
+	})
+}
+
+// FuzzNextCut checks that NextCut differs from Next only by the end of a payload. Padding makes the
+// packet long enough to be cut.
+func FuzzNextCut(f *testing.F) {
+	f.Add(byte(2), []byte("\x00\x01t\x00\x07\x04\x03\x00\x01c"), uint16(10))
+	f.Add(byte(0), []byte("\xff\xff"), uint16(1000))
+
+	padding := bytes.Repeat([]byte("x"), longestLead+2000)
+	f.Fuzz(func(t *testing.T, flags byte, lead []byte, keep uint16) {
+		head := binary.AppendUvarint([]byte{byte(TypePublish)<<4 | flags&15}, uint64(len(lead)+len(padding)))
+		stream := slices.Concat(head, lead, padding)
+
+		for _, v := range []Version{V311, V5} {
+			want, wantErr := NewReader(bufio.NewReader(bytes.NewReader(stream)), v, 1<<20).Next()
+			input := bufio.NewReader(bytes.NewReader(stream))
+			got, omitted, err := NewReader(input, v, 1<<20).NextCut(int(keep))
+			if (err == nil) != (wantErr == nil) {
+				t.Fatalf("got %v, want %v", err, wantErr)
+			}
+			if err != nil {
+				continue
+			}
+
+			p := want.(*Publish)
+			p.Payload = p.Payload[:len(p.Payload)-omitted]
+			rest, _ := io.ReadAll(input)
+			if !bytes.Equal(got.Append(nil, v), p.Append(nil, v)) || omitted > 0 && len(p.Payload) < int(keep) {
+				t.Errorf("the packet differs, with %d bytes omitted", omitted)
+			}
+			if len(rest) > 0 {
+				t.Errorf("%d bytes are left", len(rest))
+			}
 		}
 	})
 }

@@ -156,11 +156,33 @@ var fuzzSeeds = slices.Concat(commands, sharesSetup, []replica.Command{
 	&replica.Piece{Total: replica.PieceSize + 1, Number: 1, Data: []byte{1}},
 })
 
-// afterSharesSetup returns the records of a machine that has applied sharesSetup.
-func afterSharesSetup(t testing.TB) records {
+// checksSetup follows sharesSetup. It leaves a vote on rules, unordered topics, a keyed group, a kept
+// job and a backlog.
+func checksSetup(t testing.TB) []replica.Command {
+	backlog := useHistory("bob")
+	backlog.Limits[replica.PoolWaiting] = 0
+
+	return []replica.Command{
+		&replica.AskTrust{Rules: siteRules(t)},
+		&replica.Put{Key: replica.UnorderedKey, Value: []byte("a/#\x00b"), If: replica.Always},
+		subscription(1, byClient),
+		connectAs(10, "ann", "worker"),
+		keeping(10),
+		&replica.End{Connection: 10, Interrupted: true},
+		backlog,
+		connectAs(11, "bob", "sleeper"),
+		&replica.Subscribe{
+			Connection: 11, Subscriptions: []replica.Subscription{{Filter: "u", QoS: 1, Order: true, Snapshot: true}},
+		},
+		&replica.Publish{Connection: 1, Message: replica.Message{Topic: "u", QoS: 1}},
+	}
+}
+
+// afterSharesSetup returns the records of a machine that has applied sharesSetup, and any more commands.
+func afterSharesSetup(t testing.TB, more ...replica.Command) records {
 	m, disk := replica.New(2, replica.DefaultLimits), records{}
 	m.Raise(level.Highest)
-	for i, cmd := range sharesSetup {
+	for i, cmd := range slices.Concat(sharesSetup, more) {
 		var res replica.Result
 		m.Apply(second, 0, cmd.Append(replica.Header{Incarnation: 1, Number: uint64(i)}.Append(nil)), &res)
 		if res.Outcome != replica.Applied {
@@ -278,7 +300,7 @@ func TestDecodeRefuses(t *testing.T) {
 
 // FuzzDecode: what decodes is what Append makes of it, byte by byte, and nothing else.
 func FuzzDecode(f *testing.F) {
-	for _, cmd := range append(followerSeeds, fuzzSeeds...) {
+	for _, cmd := range slices.Concat(followerSeeds, fuzzSeeds, checksSetup(f)) {
 		f.Add(cmd.Append(nil))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -297,7 +319,7 @@ func FuzzDecode(f *testing.F) {
 
 // FuzzApply: no transaction, however hostile, upsets a machine or sets two machines apart.
 func FuzzApply(f *testing.F) {
-	for i, cmd := range fuzzSeeds {
+	for i, cmd := range slices.Concat(fuzzSeeds, checksSetup(f)) {
 		f.Add(byte(i), cmd.Append(replica.Header{Incarnation: 2}.Append(nil)))
 		f.Add(byte(0), cmd.Append(replica.Header{Incarnation: 1, Number: 3}.Append(nil)))
 	}
@@ -335,12 +357,13 @@ func FuzzApply(f *testing.F) {
 	})
 }
 
-// applyAtShares applies a command after sharesSetup, and lets leases and timers run out. The state
+// applyAtShares applies a command after both setups, and lets leases and timers run out. The state
 // must reload to the same hash throughout.
 func applyAtShares(t *testing.T, node int, cmd replica.Command) {
 	m := newReloaded(t, level.Highest, replica.DefaultLimits)
-	m.every = uint64(len(sharesSetup))
-	for _, setup := range sharesSetup {
+	setups := slices.Concat(sharesSetup, checksSetup(t))
+	m.every = uint64(len(setups))
+	for _, setup := range setups {
 		m.apply(0, setup)
 	}
 	m.every = 1

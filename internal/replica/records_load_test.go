@@ -199,6 +199,7 @@ func FuzzLoad(f *testing.F) {
 	_, disk := allKinds(f)
 	f.Add(appendRecords(nil, disk.sorted()))
 	f.Add(appendRecords(nil, afterSharesSetup(f).sorted()))
+	f.Add(appendRecords(nil, afterSharesSetup(f, checksSetup(f)...).sorted()))
 	_, disk = followerRecords(f)
 	f.Add(appendRecords(nil, disk.sorted()))
 	f.Fuzz(func(t *testing.T, b []byte) {

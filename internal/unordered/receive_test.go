@@ -258,6 +258,7 @@ func (c *cluster) sampleFrames(serial uint64) [][]byte {
 	}
 }
 
+// FuzzDamagedFrames checks that a node delivers nothing invalid, and still hears its other links.
 func FuzzDamagedFrames(f *testing.F) {
 	for seed := range uint64(20) {
 		f.Add(seed, []byte{byte(seed % (kindSigned + 1)), 1, 1})

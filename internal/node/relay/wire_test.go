@@ -32,6 +32,7 @@ func FuzzFrames(f *testing.F) {
 	u := update{Report: Report{Refusing: []string{"a", "b"}, Access: []byte{1}}, votes: []event.Vote{{Round: 32}}}
 	f.Add(codec.AppendBlock(nil, u.encode(&Report{})))
 	f.Add(codec.AppendBlock(nil, Progress{Index: 300, Level: 8, Feeder: NoFeeder}.encode()))
+	f.Add(codec.AppendBlock(nil, Progress{Level: 9, Summary: Summary{3, Messages{1, 2, 3, 1 << 40}}}.encode()))
 	f.Add(codec.AppendBlock(nil, grant{received: 1, waiting: 1, limit: 5000}.encode()))
 	f.Add(codec.AppendBlock(nil, grant{received: 9}.encode()))
 

@@ -3,9 +3,11 @@ package transfer
 import (
 	"bytes"
 	"crypto/sha256"
+	"errors"
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
 func FuzzFetchRequest(f *testing.F) {
@@ -16,6 +18,44 @@ func FuzzFetchRequest(f *testing.F) {
 		if err == nil && !bytes.Equal(r.Append(nil), b) {
 			t.Errorf("%x is read as %+v", b, r)
 		}
+	})
+}
+
+// FuzzChangesRequest checks that no request makes a server send a record twice, or compare too much.
+func FuzzChangesRequest(f *testing.F) {
+	ranges := []Range{{Last: []byte("c"), Size: rangeBytes}, {Last: []byte("x"), Size: comparedBytes}}
+	f.Add((&ChangesRequest{Ranges: ranges}).Append(nil))
+	f.Add((&ChangesRequest{After: []byte("a"), Ranges: ranges}).Append(nil))
+
+	records := func(after []byte, each func(key, value []byte) error) (err error) {
+		for _, key := range bytes.Fields([]byte("a b c m x z")) {
+			if err == nil && bytes.Compare(key, after) > 0 {
+				err = each(key, nil)
+			}
+		}
+		return err
+	}
+
+	f.Fuzz(func(t *testing.T, b []byte) {
+		r, err := DecodeChangesRequest(b)
+		if err != nil {
+			return
+		}
+		if !bytes.Equal(r.Append(nil), b) || r.Size() > maxCompared {
+			t.Fatalf("%x is read as %+v", b, r)
+		}
+
+		var answer bytes.Buffer
+		w := codec.NewBlockWriter(&answer)
+		if err := errors.Join(r.Answer(records, w), w.Flush()); err != nil {
+			t.Fatal(err)
+		}
+		_ = records(nil, func(key, _ []byte) error {
+			if bytes.Count(answer.Bytes(), key) > 1 {
+				t.Errorf("%+v gets the record %s twice", r, key)
+			}
+			return nil
+		})
 	})
 }
 

@@ -180,6 +180,7 @@ func FuzzParse(f *testing.F) {
 		example, "off = true", "[[scope]]\nusers = ['']\ntake = []", "nodes = {}\nscope = [{users = ['a']}]",
 		changed("dispatcher", `\"\\\n\u007f\U000E0001é`, "robot-1", `"::1"`, "$queue", "$exclusive"),
 		changed("leader", strings.Repeat("x", lineWidth)),
+		"\xff\xfe" + strings.Join(strings.Split(example, ""), "\x00") + "\x00", // UTF-16
 	} {
 		f.Add([]byte(seed))
 	}
