@@ -41,7 +41,8 @@ func firstDeliveries(packets []string) (messages []string) {
 	seen := map[string]bool{}
 	for _, packet := range packets {
 		message := packetID.ReplaceAllString(packet, "")
-		if strings.HasPrefix(message, "PUBLISH") && !(seen[message] && strings.Contains(packet, " dup")) {
+		repeated := seen[message] && strings.Contains(packet, " dup")
+		if strings.HasPrefix(message, "PUBLISH") && !repeated {
 			messages = append(messages, message)
 		}
 		seen[message] = true
