@@ -74,9 +74,10 @@ func (m *Machine) deductWait(msg *Message, arrived, expected int64) {
 }
 
 // noteWillLag sets the Lag of a will whose connection ends. That fits a delayed will too, since a
-// jump during the delay makes it come due earlier.
+// jump during the delay makes it come due earlier. It does not fit a timer, whose clock skips jumps.
 func (m *Machine) noteWillLag(s *session, expected int64) {
-	if s.will != nil && expected > m.Time() {
+	setsTimer := s.willInstructions != nil && s.willInstructions.Timer != nil
+	if s.will != nil && !setsTimer && expected > m.Time() {
 		s.will = new(*s.will) // it may be shared
 		s.will.SetLag(expected - m.Time())
 	}
