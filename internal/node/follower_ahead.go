@@ -27,6 +27,9 @@ const lossCounts = time.Minute
 // that only many rounds later. So the follower asks each member that connects whether it has kept
 // the events that it signed.
 //
+// The feed need not pause meanwhile. If the members have lost an event that the follower has applied,
+// none of their new events descends from its latest judges, so it decides no further round.
+//
 // Concurrency: safe for use by many goroutines.
 type losses struct {
 	node *Node

@@ -92,6 +92,8 @@ type Follower struct {
 	refused atomic.Pointer[[]string] // the bridges that more than f members refuse for
 	serial  uint64                   // of the last batch; only the sender of batches uses it
 
+	allowance allowance
+
 	mu      sync.Mutex // guards the fields below
 	table   *replica.FollowerTable
 	sources []*source // by slot
@@ -111,6 +113,7 @@ func NewFollower(cfg FollowerConfig) *Follower {
 		sendable: pace.NewSignal(),
 	}
 	rand.Read(f.nonce[:]) // never fails
+	f.allowance.bytes = firstAllowance
 	f.start.Store(&start{})
 	f.feeder.Store(NoFeeder)
 	f.refused.Store(new([]string))
@@ -141,7 +144,7 @@ func (f *Follower) Watch(index uint64, table *replica.FollowerTable) {
 		f.news.Raise()
 		f.cfg.Changed()
 	}
-	if changed || !f.start.Load().applied {
+	if changed || !f.start.Load().applied || f.allowance.usedUp.Load() {
 		f.sendable.Raise()
 	}
 }

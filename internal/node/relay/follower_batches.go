@@ -164,13 +164,13 @@ func (s *sender) sendDue() (time.Duration, error) {
 func (s *sender) nextEntries(start *start) ([]byte, time.Duration) {
 	f := s.follower
 	if start.alive() {
-		// Each batch comes back in the feed, and members do not wait for a follower. So its own
-		// clients could leave it ever further behind.
-		if f.Lags() && f.cfg.Pool.HasSent(s.window.limit()) {
+		// The allowance may stem from a time when the link was faster.
+		lags := f.Lags()
+		if !f.allowance.permits(f.cfg.Pool, lags) || lags && f.cfg.Pool.HasSent(s.window.limit()) {
 			return nil, judgeEvery
 		}
 		f.cfg.Pool.News() // makes the next submission call Wake
-		return f.cfg.Pool.FillBatch(start.incarnation, s.window.limit()), 0
+		return f.cfg.Pool.FillBatch(start.incarnation, min(s.window.limit(), f.allowance.bytes)), 0
 	}
 
 	if !start.admitted || !f.wantsStart() {

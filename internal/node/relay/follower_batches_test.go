@@ -98,13 +98,19 @@ func TestSmallMessagesPassLongOnesOnAThinUplink(t *testing.T) {
 
 // Batches come back in the feed, so a follower can send more than it can receive.
 func TestOwnClientsDoNotLeaveAFollowerBehind(t *testing.T) {
+	t.Run("thin uplink", func(t *testing.T) { overloadFollower(t, 30_000, 15_000, 3000) })
+	t.Run("fast uplink", func(t *testing.T) { overloadFollower(t, 0, 60_000, 20_000) })
+}
+
+// overloadFollower publishes a burst of messages of one size. The rates are in bytes per second.
+func overloadFollower(t *testing.T, uplink, downlink, size int) {
 	run(t, 4, func(w *world) {
-		f := w.launch(w.admit(), func(f *testFollower) { f.uplink, f.downlink = 30_000, 15_000 })
+		f := w.launch(w.admit(), func(f *testFollower) { f.uplink, f.downlink = uplink, downlink })
 		w.await("the start", 3*time.Second, f.Started)
 		incarnation := f.row().Incarnation
 
 		for range 200 {
-			f.publish(1, 3000)
+			f.publish(1, size)
 		}
 		w.await("an empty pool", 2*time.Minute, func() bool {
 			if lag := f.Lag(); lag >= nodeTimeout/2 {

@@ -22,6 +22,13 @@ func (p *Pool) HasSent(bytes int) bool {
 	return sent >= bytes
 }
 
+// Sent returns the numbers of the oldest transaction that is not applied, and of the next to be sent.
+func (p *Pool) Sent() (oldest, next uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.first, p.first + uint64(p.next)
+}
+
 // Flight tells a follower how well its batches are carried.
 type Flight struct {
 	Pending    bool          // the pool has transactions that do not linger
