@@ -52,3 +52,37 @@ publish = ["state/%u"]
 	_, err = c.Draft(nil)
 	wantParts(t, err, "draft FILE")
 }
+
+// A user of Mosquitto's password file is known without a session, and one of a database is not.
+func TestOfflineUsersOfOtherSourcesKeepTheirTopics(t *testing.T) {
+	text := "administrators = ['base']\n[nodes]\n" +
+		trustfile.NodeLine("base", key("base")) + "\n" + trustfile.NodeLine("spare", key("spare")) + `
+[[scope]]
+users = ["robot-*"]
+nodes = ["spare"]
+publish = ["state/%u"]
+[[scope]]
+users = ["unknown"]
+nodes = ["spare"]
+publish = ["state/%u"]
+`
+	c := fleet(t, 2)
+	c.Rules = parse(t, text).Rules
+	c.Sessions = nil
+	c.Others = nil
+	c.Users["robot-x"] = nil
+
+	renewed, err := c.Renew([]byte(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, check := range []struct{ user, file string }{
+		{"robot-x", draft(t, c).File}, {"robot-x", renewed.File}, {"unknown", renewed.File},
+	} {
+		grant := parse(t, check.file).Rules.For(check.user)
+		if grant.Publish("state/"+check.user) != trust.Allowed || grant.Publish("orders") == trust.Allowed {
+			t.Errorf("%s has other topics under\n%s", check.user, check.file)
+		}
+	}
+}

@@ -80,6 +80,8 @@ func (r *renewal) scope(s *trust.Scope, names []string) *trustfile.Topics {
 		if t, renew = r.programs(s); !renew {
 			return nil
 		}
+	case len(names) == 0 && r.Others == nil:
+		return nil // only a login tells their permissions
 	case len(names) == 0:
 		t = r.derive.ofUser("", r.Others, nil)
 	default:

@@ -92,8 +92,8 @@ func newDeriver(c *Cluster) *deriver {
 
 // ofUser returns the topics for a user's permissions, and for what its sessions have now.
 func (d *deriver) ofUser(user string, permissions *users.Rules, sessions []*Session) topics {
-	// A captured node can invent a session for such a user, which must not open the user's topics.
-	if grant := d.inForce.For(user); permissions == nil && len(sessions) > 0 && grant.LimitsTopics() {
+	// Neither a line in a password file nor a session, which a captured node can invent, may open topics.
+	if grant := d.inForce.For(user); permissions == nil && grant.LimitsTopics() {
 		i, _ := grant.Scope()
 		s := d.inForce.Scopes()[i]
 		t := topics{publish: sortedSet(s.Publish), first: sortedSet(s.First), take: sortedSet(s.Take)}
