@@ -33,13 +33,17 @@ func (s *Source) WriteWhileRead(p []byte, timeout time.Duration) (int, error) {
 	return d.writeInSteps(p, timeout)
 }
 
-// survivesTimeouts reports whether a connection is QUIC or a Unix socket.
+// survivesTimeouts reports whether a connection is QUIC, or a Unix socket without a layer such as TLS.
 func survivesTimeouts(conn net.Conn) bool {
-	switch conn.LocalAddr().(type) {
-	case *net.UDPAddr, *net.UnixAddr:
+	switch conn := conn.(type) {
+	case *net.UnixConn:
 		return true
+	case interface{ CountedConn() net.Conn }:
+		return survivesTimeouts(conn.CountedConn())
 	}
-	return false
+
+	_, isQUIC := conn.LocalAddr().(*net.UDPAddr)
+	return isQUIC
 }
 
 // writeInAttempts interrupts a blocked write to see how far it has come.

@@ -1,6 +1,7 @@
 package netio
 
 import (
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -49,9 +50,7 @@ func (p pipeAt) LocalAddr() net.Addr { return p.local }
 // A pipe reports no progress, like QUIC, a Unix socket, or TCP outside Linux.
 func TestAWriteLastsWithoutReportsOfProgress(t *testing.T) {
 	const kilobytes = 256
-	pauses := map[net.Addr]time.Duration{
-		&net.TCPAddr{}: time.Second, &net.UDPAddr{}: 29 * time.Second, &net.UnixAddr{}: 29 * time.Second,
-	}
+	pauses := map[net.Addr]time.Duration{&net.TCPAddr{}: time.Second, &net.UDPAddr{}: 29 * time.Second}
 	results := map[int]error{kilobytes: nil, 100: os.ErrDeadlineExceeded, 0: os.ErrDeadlineExceeded}
 
 	for local, pause := range pauses {
@@ -75,6 +74,23 @@ func TestAWriteLastsWithoutReportsOfProgress(t *testing.T) {
 					t.Errorf("%T: the client reads %d kB: wrote %d bytes, error %v", local, reads, n, err)
 				}
 			})
+		}
+	}
+}
+
+// counted is a connection as the limit on addresses wraps it.
+type counted struct{ net.Conn }
+
+func (c counted) CountedConn() net.Conn { return c.Conn }
+
+// A program may serve TLS or WebSockets on a Unix socket, and one time-out breaks those.
+func TestOnlyABareUnixSocketSurvivesTimeouts(t *testing.T) {
+	bare := &net.UnixConn{}
+	wrapped := tls.Server(pipeAt{local: &net.UnixAddr{}}, nil)
+
+	for conn, want := range map[net.Conn]bool{bare: true, wrapped: false} {
+		if survivesTimeouts(conn) != want || survivesTimeouts(counted{conn}) != want {
+			t.Errorf("%T: want %t", conn, want)
 		}
 	}
 }
