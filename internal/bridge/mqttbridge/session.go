@@ -124,11 +124,16 @@ func (c *conn) renewFilters(ctx context.Context) error {
 		return nil
 	}
 
-	return c.request(ctx, without(c.session.Filters, c.added), func(ctx context.Context, from connector.From) error {
+	// No time-out, since each answer may wait behind the backlog. The keep alive notices a dead link.
+	for _, from := range without(c.session.Filters, c.added) {
 		s := c.subscription(from)
 		s.RetainHandling = 2
-		return c.client.SubscribeWith(ctx, s)
-	})
+		err := c.client.SubscribeWith(ctx, s)
+		if _, refused := errors.AsType[*client.RefusedError](err); err != nil && !refused {
+			return err
+		}
+	}
+	return nil
 }
 
 func (c *conn) subscription(from connector.From) mqtt.Subscription {

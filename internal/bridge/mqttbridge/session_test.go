@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/mqtt"
@@ -33,13 +34,17 @@ func serveOldSession(wire net.Conn, subscribed func(mqtt.Subscription)) {
 
 func TestARestoredSessionGetsItsFiltersAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		bridge := connector.Bridge{Note: &noteInMemory{}, In: []connector.From{{Name: "orders/#", QoS: 1}}}
+		filters := []connector.From{{Name: "orders/#", QoS: 1}, {Name: "maps/#", QoS: 1}}
+		bridge := connector.Bridge{Note: &noteInMemory{}, In: filters}
 		d := dialer{settings: &Settings{}, bridge: bridge}
 
 		var handlings []byte
 		for range 2 {
 			near, far := net.Pipe()
-			go serveOldSession(far, func(s mqtt.Subscription) { handlings = append(handlings, s.RetainHandling) })
+			go serveOldSession(far, func(s mqtt.Subscription) {
+				handlings = append(handlings, s.RetainHandling)
+				time.Sleep(d.settings.exchangeTimeout() * 2 / 3) // too slow for both filters in one time-out
+			})
 			c, err := d.logIn(t.Context(), func() bool { return true }, near, 0, false)
 			if err != nil {
 				t.Fatal(err)
@@ -50,8 +55,8 @@ func TestARestoredSessionGetsItsFiltersAgain(t *testing.T) {
 			c.Close()
 		}
 
-		if !slices.Equal(handlings, []byte{0, 2}) {
-			t.Errorf("retain handlings %v, want a subscription with retained messages, then one without", handlings)
+		if !slices.Equal(handlings, []byte{0, 0, 2, 2}) {
+			t.Errorf("retain handlings %v, want subscriptions with retained messages, then without", handlings)
 		}
 	})
 }
