@@ -39,8 +39,9 @@ type Delivery struct {
 	Gap bool
 
 	// Again is true if the message may have been handled before, by this program or another one. To
-	// handle each message exactly once, store the Index of the last handled message together with
-	// its result, and skip messages up to that Index. Neither store nor skip an Index of 0.
+	// handle each message exactly once, store the Place of the last handled message together with
+	// its result, and skip messages up to that Time and Number. Do not compare the Index, which a
+	// restored cluster uses again. Neither store nor skip the zero Place.
 	Again bool
 
 	// Sender names the publisher, if the subscription has the option WithSender and the cluster has

@@ -34,6 +34,7 @@ type Publisher struct {
 	changed chan struct{} // closed when current or err changes; guarded by mu
 	err     error         // why the Publisher has ended; guarded by mu
 	lost    []*Sent       // messages to resend on the next connection; guarded by mu
+	usedIDs uint16        // the highest packet id that a message at QoS 2 has had; guarded by mu
 
 	unfinished atomic.Int64 // the number of accepted messages without a result
 
@@ -241,12 +242,16 @@ func (p *Publisher) begin(ctx context.Context, c *Client) error {
 	if err := p.locals.renew(ctx, c); err != nil {
 		return err
 	}
+
 	p.mu.Lock()
 	lost := p.lost
 	p.lost = nil
+	usedIDs := p.usedIDs
 	p.mu.Unlock()
+
 	slices.SortFunc(lost, func(a, b *Sent) int { return int(a.number) - int(b.number) })
 	c.reserve(lost)
+	c.releaseIdle(ctx, usedIDs)
 	for i, s := range lost {
 		err := s.submit(ctx, c)
 		switch {
@@ -326,6 +331,10 @@ func (s *Sent) submit(ctx context.Context, c *Client) (err error) {
 // ended handles the result of one attempt to send the message: it schedules another attempt or
 // completes the message.
 func (s *Sent) ended(position Position, err error) {
+	if s.packet.QoS == 2 && s.publisher.persistent {
+		s.publisher.noteUsed(s.packet.PacketID)
+	}
+
 	var refused *RefusedError
 	untaken := errors.As(err, &refused) &&
 		(refused.Code == mqtt.SessionTakenOver || refused.Code == mqtt.ServerUnavailable)
@@ -359,6 +368,12 @@ func (s *Sent) ended(position Position, err error) {
 	default:
 		s.finish(position, err)
 	}
+}
+
+func (p *Publisher) noteUsed(id uint16) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.usedIDs = max(p.usedIDs, id)
 }
 
 // keepForResend stores a message for the next connection. It returns false if the Publisher
@@ -398,6 +413,23 @@ func (c *Client) reserve(lost []*Sent) {
 	for range len(c.ids) {
 		if id := <-c.ids; !used[id] || !c.connack.SessionPresent {
 			c.ids <- id
+		}
+	}
+}
+
+// releaseIdle sends PUBREL for the free packet ids up to the highest; each is free again after its
+// PUBCOMP. A session from a backup holds the ids that were in flight at that time. It would take new
+// messages with them for repetitions, and so acknowledge and drop them.
+func (c *Client) releaseIdle(ctx context.Context, highest uint16) {
+	if !c.connack.SessionPresent || c.level() == 0 { // another broker may not bear unknown ids
+		return
+	}
+
+	for range len(c.ids) {
+		if id := <-c.ids; id > highest {
+			c.ids <- id
+		} else if c.submit(ctx, &mqtt.Publish{QoS: 2, PacketID: id}, true, nil) != nil {
+			return // the next connection begins again
 		}
 	}
 }

@@ -29,6 +29,9 @@ type sessionNode struct {
 	conn net.Conn
 	got  []mqtt.Type
 	left []string // the filters that it has unsubscribed
+
+	held    map[uint16]bool // packet ids that wait for PUBREL since a backup
+	dropped int             // how many messages came with such an id
 }
 
 func (n *sessionNode) config() client.DialConfig {
@@ -74,10 +77,14 @@ func (n *sessionNode) answer(conn net.Conn, p mqtt.Packet) mqtt.Packet {
 			UserProperties: mqtt.UserProperties(nil).Add("foxmq-level", "8"),
 		}
 	case *mqtt.Publish:
+		if n.held[p.PacketID] {
+			n.dropped++
+		}
 		if !n.failing.Load() {
 			return &mqtt.Pubrec{PacketID: p.PacketID}
 		}
 	case *mqtt.Pubrel:
+		delete(n.held, p.PacketID)
 		return &mqtt.Pubcomp{PacketID: p.PacketID}
 	case *mqtt.Subscribe:
 		return &mqtt.Suback{PacketID: p.PacketID, Codes: granted}
@@ -119,6 +126,31 @@ func TestAMessageThatIsGivenUpReleasesItsPacketID(t *testing.T) {
 		_, err := result(t, send(t, publisher(t, n.config()), "x", 2))
 		if !errors.Is(err, client.ErrUncertain) || !n.received(mqtt.TypePubrel) {
 			t.Errorf("%v; the server has got %v", err, n.got)
+		}
+	})
+}
+
+func TestARestoredSessionDropsNoNewMessageAtQoS2(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var n sessionNode
+		p := publisher(t, n.config())
+		publish := func(count int) {
+			for range count {
+				_, err := result(t, send(t, p, "x", 2))
+				kit.Must(t, err)
+			}
+		}
+		publish(3)
+		n.cut() // the backup may be older than the last connection
+
+		n.mu.Lock()
+		n.held = map[uint16]bool{1: true, 3: true}
+		n.mu.Unlock()
+		n.cut()
+
+		publish(20)
+		if n.dropped > 0 {
+			t.Errorf("%d acknowledged messages are dropped", n.dropped)
 		}
 	})
 }

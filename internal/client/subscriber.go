@@ -390,10 +390,11 @@ func (s *Subscriber) skipsKnown(c *Client, p *mqtt.Publish) bool {
 }
 
 // fingerprint identifies a message that is resent. Its packet id alone does not: another client may
-// have used the session unnoticed.
+// have used the session unnoticed. Nor does its index, which a restored cluster uses again.
 func fingerprint(p *mqtt.Publish) uint64 {
 	f, _ := mqtt.ParseForward(p.Forward)
-	sum := crc32.ChecksumIEEE([]byte(TakePosition(&f).String() + " " + p.Topic))
+	at := TakePosition(&f)
+	sum := crc32.ChecksumIEEE([]byte(at.String()+" "+p.Topic)) ^ uint32(at.Time.UnixNano())
 	return uint64(p.PacketID)<<32 | uint64(crc32.Update(sum, crc32.IEEETable, p.Payload))
 }
 

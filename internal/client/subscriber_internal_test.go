@@ -63,18 +63,19 @@ func handle(t *testing.T, s *Subscriber, p *mqtt.Publish) *Received {
 }
 
 func TestOnlyTheSameMessageIsSkippedWhenAPacketIDComesAgain(t *testing.T) {
-	message := func(m [3]string) *mqtt.Publish {
+	message := func(m [4]string) *mqtt.Publish {
 		return &mqtt.Publish{
 			PacketID: 1,
 			QoS:      1,
 			Dup:      true,
 			Topic:    m[0],
 			Payload:  []byte(m[1]),
-			Forward:  mqtt.UserProperties{}.Add("foxmq-index", m[2]),
+			Forward:  mqtt.UserProperties{}.Add("foxmq-index", m[2]).Add("foxmq-time", m[3]),
 		}
 	}
-	first := [3]string{"a", "x", "1"}
-	for _, second := range [][3]string{first, {"b", "x", "1"}, {"a", "y", "1"}, {"a", "x", "65536"}} {
+	first := [4]string{"a", "x", "1"}
+	restored := [4]string{"a", "x", "1", "2026-01-02T03:04:05Z"}
+	for _, second := range [][4]string{first, restored, {"b", "x", "1"}, {"a", "y", "1"}, {"a", "x", "65536"}} {
 		for _, acked := range []bool{false, true} {
 			s := &Subscriber{
 				persistent: true,
