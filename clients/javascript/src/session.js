@@ -4,7 +4,7 @@
 const { randomUUID } = require('node:crypto')
 const { Feed, Feeds } = require('./feeds')
 const { Link } = require('./link')
-const { Subscription } = require('./subscription')
+const { Subscription, momentOf } = require('./subscription')
 
 /**
  * @typedef {import('./message').Message} Message
@@ -94,8 +94,6 @@ class SessionSubscription extends Subscription {
   /** @param {ConstructorParameters<typeof Subscription>} args */
   constructor (...args) {
     super(...args)
-    /** The latest moment of the messages so far. */
-    this.newest = ''
     /** @type {string | undefined} until the next snapshot is complete */
     this.interruptedAt = undefined
     /** @type {Map<string, string>} the latest of that time: by topic if retained, and otherwise under '' */
@@ -110,7 +108,6 @@ class SessionSubscription extends Subscription {
     if (index < this.index) this.begun = false // a restored cluster uses positions again
     const until = this.interruptedAt // later ones were delivered as they came
     const missing = this.begun ? [] : messages.filter((message) => until === undefined || momentOf(message) <= until)
-    for (const message of missing) this.note(message)
 
     super.begin(missing, index)
     this.interruptedAt = undefined
@@ -121,14 +118,7 @@ class SessionSubscription extends Subscription {
   receive (message) {
     if (!this.begun || !this.admit(message)) return
     this.tellInterruption()
-    this.note(message)
     super.receive(message)
-  }
-
-  /** @param {Message} message */
-  note (message) {
-    const moment = momentOf(message)
-    if (message.version && moment > this.newest) this.newest = moment
   }
 
   /** @param {string} warning */
@@ -161,14 +151,6 @@ class SessionSubscription extends Subscription {
     super.interrupt(cause)
     this.interruptedAt = this.newest
   }
-}
-
-/**
- * Returns a text that orders messages also across a restore, which uses positions again. Each index has its own time.
- * @param {Message} message
- */
-function momentOf ({ properties, number }) {
-  return `${properties['foxmq-time']} ${`${number}`.padStart(10, '0')}`
 }
 
 module.exports = { Session, SessionSubscription }

@@ -25,6 +25,8 @@ class Subscription extends Stream {
     // The position up to which the retained messages are known.
     this.index = 0
     this.number = 0
+    /** The latest moment of the messages so far. */
+    this.newest = ''
   }
 
   /**
@@ -34,9 +36,11 @@ class Subscription extends Stream {
   begin (messages, index) {
     this.tellInterruption()
 
-    const restored = index < this.index // from a backup, so positions begin anew
-    const unknown = messages.filter((message) => restored || !message.version || this.isNew(message))
+    // A restored cluster uses positions again, and may have passed the old one already.
+    const restored = index < this.index
+    const unknown = messages.filter((message) => restored || !message.version || this.isNew(message) || momentOf(message) > this.newest)
     for (const message of unknown) {
+      this.note(message)
       if (this.begun) this.receive(message)
       else this.push(message)
     }
@@ -56,7 +60,14 @@ class Subscription extends Stream {
   }
 
   /** @param {Message} message */
+  note (message) {
+    const moment = momentOf(message)
+    if (message.version && moment > this.newest) this.newest = moment
+  }
+
+  /** @param {Message} message */
   receive (message) {
+    this.note(message)
     if (this.isNew(message)) {
       this.index = message.index
       this.number = message.number
@@ -84,4 +95,12 @@ class Subscription extends Stream {
   }
 }
 
-module.exports = { Subscription }
+/**
+ * Returns a text that orders messages also across a restore, which uses positions again. Each index has its own time.
+ * @param {Message} message
+ */
+function momentOf ({ properties, number }) {
+  return `${properties['foxmq-time']} ${`${number}`.padStart(10, '0')}`
+}
+
+module.exports = { Subscription, momentOf }

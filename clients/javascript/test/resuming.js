@@ -111,3 +111,22 @@ it('gets what a restored session has collected', async (t) => {
   await other.publish('restored', 'end')
   for (const text of ['plain', 'retained', 'end']) assert.deepEqual(await texts(stream, 1), [text])
 })
+
+it('gets a new value without a session, if a restored cluster has passed the old position', async (t) => {
+  const { proxy, client } = await node.connectByProxy(t)
+  const stream = await client.subscribe('passed', { session: false })
+  administer('backup', 'passed')
+  await Promise.all(range(60).map((text) => client.publish('passed', text)))
+  await texts(stream, 60)
+
+  proxy.cut()
+  await node.restore('passed')
+  const other = await node.connect(t)
+  await other.publish('passed', 'retained', { retain: true })
+  await Promise.all(range(80).map((text) => other.publish('passing', text)))
+  proxy.heal()
+
+  await client.subscribe('passed', { session: false })
+  await other.publish('passed', 'end')
+  for (const text of ['retained', 'end']) assert.deepEqual(await texts(stream, 1), [text])
+})

@@ -15,17 +15,10 @@ from ._link import Link
 from ._loop import Loop, now
 from ._message import Message, Position
 from ._routes import Route, Routes
-from ._subscription import SubscriptionInbox
+from ._subscription import Moment, SubscriptionInbox, moment_of
 
 EXPIRY = 120  # seconds; the session of a program that has crashed collects messages for as long
 RETRY_AFTER = 10  # seconds after a refusal; a login for each subscription could get the address banned
-
-Moment = tuple[str, Position]
-
-
-def moment_of(message: Message) -> Moment:
-    """Return what orders messages also across a restore, which uses positions again. Times sort as text."""
-    return message.properties.get("foxmq-time", ""), message.position or (0, 0)
 
 
 class SessionRoutes(Routes):
@@ -77,7 +70,6 @@ class SessionInbox(SubscriptionInbox):
 
     def __init__(self, routes: Routes, filter: str) -> None:
         super().__init__(routes, filter)
-        self._newest: Moment = ("", (0, 0))  # of the messages so far
         self._interrupted_at: Moment | None = None  # until the next snapshot is complete
         self._since: dict[str, Moment] = {}  # the latest of that time: by topic if retained, and otherwise under ""
         self._owes_gap = False
@@ -105,11 +97,6 @@ class SessionInbox(SubscriptionInbox):
     def interrupt(self) -> None:
         self._interrupted_at = self._newest
         self._owes_gap = True  # a session keeps nothing at QoS 0, and does not tell whether it was full
-
-    def _accept(self, message: Message) -> None:
-        if message.position:
-            self._newest = max(self._newest, moment_of(message))
-        super()._accept(message)
 
     def _admit(self, message: Message) -> bool:
         """Report whether the message is new, and note it."""

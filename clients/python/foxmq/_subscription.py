@@ -14,6 +14,13 @@ from ._stream import MAX_WAITING_BYTES, Inbox, Stream, is_presence
 
 GAP = Message("", b"")  # stands in the queue for the missing messages
 
+Moment = tuple[str, Position]
+
+
+def moment_of(message: Message) -> Moment:
+    """Return what orders messages also across a restore, which uses positions again. Times sort as text."""
+    return message.properties.get("foxmq-time", ""), message.position or (0, 0)
+
 
 class SubscriptionInbox(Inbox):
     wants_unordered = True
@@ -22,6 +29,7 @@ class SubscriptionInbox(Inbox):
         super().__init__(routes, filter)
         self.gaps = 0
         self._position: Position = (0, 0)  # retained messages up to here were delivered
+        self._newest: Moment = ("", (0, 0))  # of the messages so far
         self._present: dict[str, bytes] = {}  # the delivered values of the topics for which that does not tell
         self._limit = MAX_WAITING_BYTES
         self._has_retained = False
@@ -29,13 +37,14 @@ class SubscriptionInbox(Inbox):
 
     def begin(self, messages: list[Message], position: Position) -> None:
         seen = self._position if self._position <= position else (0, 0)  # a restored cluster uses positions again
+        newest = self._newest  # and may have passed the old position already
         with self.changed:
             if not self._has_retained:
                 self._limit += sum(map(size_of, messages))  # the program cannot read before subscribe returns
             else:
                 self._add_gap()
             for message in messages:
-                if message.position is None or message.position > seen:
+                if message.position is None or message.position > seen or moment_of(message) > newest:
                     self._accept(message)
 
         self._position = position
@@ -54,6 +63,8 @@ class SubscriptionInbox(Inbox):
         self._accept(message)
 
     def _accept(self, message: Message) -> None:
+        if message.position:
+            self._newest = max(self._newest, moment_of(message))
         self._position = max(self._position, message.position or self._position)
         if is_presence(message.topic):
             before = self._present.pop(message.topic, None)

@@ -50,6 +50,22 @@ class Session(Case):
         self.other.publish(self.a, "end")
         self.expect(messages, (self.a, "plain"), (self.a, "retained"), (self.a, "end"))
 
+    def test_restored_cluster_has_passed_the_old_position(self):
+        messages = self.client.subscribe(self.a, session=False)
+        node().administer("backup", "passed")
+        for _ in range(30):
+            self.other.publish(self.a, "before")
+            self.expect(messages, (self.a, "before"))
+
+        with self.proxy.outage(self.client):
+            node().restore("passed")
+            self.other.publish(self.a, "retained", retain=True)
+            for _ in range(40):
+                self.other.publish(self.b, "x")
+        self.client.subscribe(self.a, session=False)
+        self.other.publish(self.a, "end")
+        self.expect(messages, (self.a, "retained"), (self.a, "end"))
+
     def test_close_ends_the_session(self):
         client = self.connect(client_id="closer")
         client.subscribe(self.a)
