@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
@@ -30,6 +31,14 @@ func (v *Voter) HasOldRules() bool {
 		return c.err != nil
 	}
 	return !c.file.Rules.Equal(v.cfg.Host.Trust().Rules())
+}
+
+// restoreRemedy says how to end the wait. A cluster that holds a low level never votes.
+func (v *Voter) restoreRemedy() string {
+	if v.cfg.Host.Restored() && v.cfg.Host.Node().Level() < level.Trust {
+		return "the vote needs a higher machine level: see foxmq level, or remove the file to serve without rules"
+	}
+	return "give all members the same file, and see foxmq trust"
 }
 
 // finishRestore removes the mark when it has done its job, so that later edits close nothing.

@@ -160,7 +160,7 @@ func (v *Voter) Refusal() string {
 		return "require-trust is set, and the members have not agreed on a trust.toml"
 	}
 	if v.HasOldRules() {
-		return "the backup's rules differ from trust.toml; give all members the same file, and see foxmq trust"
+		return "the backup's rules differ from trust.toml; " + v.restoreRemedy()
 	}
 	if line := v.missingLine(t); line != "" {
 		return Unnamed + "; add to [nodes], under the name that scopes use: " + line
