@@ -34,12 +34,10 @@ func writeTable(w io.Writer, answers []answer, problems []inspect.Problem, verbo
 		return nil
 	}
 
-	t := newTable(w,
-		"NODE\tVERSION\tSTATE\tROUND\tINDEX\tHASH\tLAG\tQUORUM\tPEERS\tLOG\tDATA\tFREE\tHEAP\tRSS\tLEVEL\tADDR")
-	for _, a := range answers {
-		if a.Error == "" {
-			writeNode(t, a.Addr, &a.status, highest-a.status.Node.Index)
-		}
+	// Sizes contain spaces, so scripts count from the end: LEVEL stays last.
+	t := newTable(w, "NODE\tVERSION\tSTATE\tROUND\tINDEX\tHASH\tLAG\tQUORUM\tPEERS\tLOG\tDATA\tFREE\tHEAP\tRSS\tLEVEL")
+	for _, s := range nodes {
+		writeNode(t, s, highest-s.Node.Index)
 	}
 	if err := t.Flush(); err != nil {
 		return err
@@ -102,7 +100,7 @@ func writeFollowersOf(w io.Writer, nodes []*status.Status, verbose bool) error {
 	return err
 }
 
-func writeNode(w io.Writer, addr string, s *status.Status, lag uint64) {
+func writeNode(w io.Writer, s *status.Status, lag uint64) {
 	state, _, _ := strings.Cut(s.Reason, recovery.HowToFound)
 	switch {
 	case s.Ready:
@@ -131,7 +129,7 @@ func writeNode(w io.Writer, addr string, s *status.Status, lag uint64) {
 	for _, bytes := range []int64{log, data, free, s.Memory.Heap, s.Memory.Resident} {
 		fmt.Fprintf(w, "\t%s", formatSize(bytes))
 	}
-	fmt.Fprintf(w, "\t%d\t%s\n", max(n.Level.Level, 1), addr) // release 0.1.0 reports no level, and is at level 1
+	fmt.Fprintf(w, "\t%d\n", max(n.Level.Level, 1)) // release 0.1.0 reports no level, and is at level 1
 }
 
 // writePeers prints a node's view of its peers. The lag of a peer is known only if that peer was
