@@ -59,6 +59,10 @@ func TestHelpGroupsSettings(t *testing.T) {
 }
 
 func TestHelpFitsTheWidthAndLosesNoWord(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
+
 	root, _ := newRoot(stdio{})
 	for commands := []*cobra.Command{root}; len(commands) > 0; commands = commands[1:] {
 		cmd := commands[0]

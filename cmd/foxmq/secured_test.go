@@ -152,6 +152,10 @@ func TestCommandsWorkBesideASecuredNode(t *testing.T) {
 }
 
 func TestCommandsWorkRemotelyWhileTheFirstHostIsDown(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
+
 	values, _ := startSecured(t)
 	values["NODE"] = "--admin-addr " + values["ADMIN"]
 

@@ -158,6 +158,10 @@ func TestAGreedyUserLeavesSubscriptions(t *testing.T) {
 
 // Eve's clients never read. Each way would take several times the total.
 func TestAGreedyUserLeavesRoomInTheQueues(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
+
 	const total = 8 << 20
 	small, large := strings.Repeat("x", 10_000), strings.Repeat("x", 400_000)
 	for name, way := range map[string]struct {

@@ -113,6 +113,10 @@ func messageTimes(t *testing.T, from, to *node, span time.Duration) (mean, longe
 
 // Member 0 has a thin link, which the floods to or from all other nodes share.
 func TestFloodKeepsTheQueueShort(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
+
 	const seconds = 30
 	for _, c := range []struct {
 		rate, followers int

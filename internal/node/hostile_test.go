@@ -278,6 +278,10 @@ func TestFloodIsReadSlowly(t *testing.T) {
 // TestFloodOfQuestionsIsReadSlowly: a peer that asks for the same events over and over is sent a
 // few of them each second, and is told apart from one that asks once.
 func TestFloodOfQuestionsIsReadSlowly(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
+
 	synctest.Test(t, func(t *testing.T) {
 		p := newPuppet(t)
 		e := p.event(event.Event{
