@@ -22,6 +22,7 @@ type resumption struct {
 	client     *client
 	offered    uint64            // see replica.Session
 	unreleased replica.PacketIDs // the client's publishes that wait for PUBREL; owned by the reader
+	checksums  replica.Checksums // their checksums
 	pubrecs    map[uint16]pubrec // their answers, if the client wants positions
 	ended      *endedClaims      // nil if the session had no claims
 	resent     *resentMessage    // nil if no message is sent again
@@ -61,6 +62,7 @@ func (d *dispatcher) resume(c *client, stored *replica.Session) []session.Entry[
 	r := &resumption{
 		client:         c,
 		unreleased:     state.Unreleased,
+		checksums:      state.Checksums,
 		ended:          ended,
 		unread:         stored.Waiting,
 		historyFilters: state.HistoryFilters,

@@ -108,6 +108,12 @@ func (pub *publisher) process(p *mqtt.Publish, token replica.Token) error {
 		}
 	}
 
+	pub.publish.Checksum = 0
+	if p.QoS == 2 && c.persistent && c.broker.supports(level.ReusedPacketIDs) {
+		pub.publish.Checksum = checksumOf(p)
+		pub.releaseIfReused(p)
+	}
+
 	// Translate and read instructions first: limits and permissions apply to the resulting topic.
 	p.Topic = c.fromEMQXTopic(p.Topic)
 	var bad error

@@ -1,13 +1,15 @@
 package broker
 
 import (
+	"hash/crc32"
+
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// A client whose PUBREC was lost sends its message again, to any node. The state has only the packet
-// identifier, so each node remembers by itself what the latest PUBRECs of the cluster have said.
+// A client whose PUBREC was lost sends its message again, to any node. The state does not have the
+// answer, so each node remembers by itself what the latest PUBRECs of the cluster have said.
 
 // maxPubrecs limits a pubrecLog, to 3 MiB.
 const maxPubrecs = 1 << 16
@@ -66,4 +68,28 @@ func (pub *publisher) repeatPubrec(token replica.Token) {
 
 	c.outbox.acknowledge(token, first.code, explanation{properties: c.fittingPosition(token, first.at)})
 	c.outbox.wake()
+}
+
+// checksumOf returns the checksum of a PUBLISH whose alias is resolved. It is stored, so it must never
+// change. It covers only what stays the same in a repeat: not the properties, and not what the
+// settings or hooks of a node make of the message.
+func checksumOf(p *mqtt.Publish) uint32 {
+	sum := crc32.ChecksumIEEE(append([]byte(p.Topic), 0))
+	return max(crc32.Update(sum, crc32.IEEETable, p.Payload), 1)
+}
+
+// releaseIfReused frees the packet identifier of a new message, if the session still holds it for
+// another one. A missing DUP flag alone proves nothing, since some libraries never set it.
+func (pub *publisher) releaseIfReused(p *mqtt.Publish) {
+	if p.Dup || !pub.isDuplicate(p) {
+		return
+	}
+
+	c := pub.client
+	if held := c.resumed.checksums.Of(p.PacketID); held == 0 || held == pub.publish.Checksum {
+		return
+	}
+
+	c.resumed.unreleased.Remove(p.PacketID)
+	c.submitCommand(&replica.Release{Connection: c.number, PacketID: p.PacketID}, replica.Token{}, entryOverhead)
 }

@@ -108,6 +108,9 @@ type Publish struct {
 	// If it is used again before its Release, the Publish is Repeated: it is acknowledged like the
 	// first, but has no effect. For local sessions, the node detects duplicates itself.
 	PacketID uint16
+	// Checksum is kept with the PacketID (session_checksum.go), unless either is 0. It needs
+	// level.ReusedPacketIDs.
+	Checksum uint32
 	Message  Message
 
 	Instructions *Instructions // nil for an ordinary message

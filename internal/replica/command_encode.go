@@ -146,7 +146,7 @@ func (p *Publish) Append(dst []byte) []byte {
 		dst = appendHead(dst, kindPublish, p.Connection)
 	} else {
 		dst = appendHead(dst, kindPublishOnce, p.Connection)
-		dst = binary.AppendUvarint(dst, uint64(p.PacketID))
+		dst = binary.AppendUvarint(dst, uint64(p.Checksum)<<16|uint64(p.PacketID))
 	}
 	return p.Message.append(dst)
 }

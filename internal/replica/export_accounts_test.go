@@ -44,6 +44,8 @@ func (m *Machine) Audit() error {
 		pages := 0
 		for _, p := range s.unreleased {
 			pages += oneIf(!p.deleted)
+			pageBytes += len(p.checksums) * checksumCost
+			add(h, PoolWillBytes, len(p.checksums)*checksumCost)
 		}
 		pageBytes += max(0, pages-freePages) * pageOverhead
 		add(h, PoolWillBytes, s.cost()+max(0, pages-freePages)*pageOverhead)

@@ -124,6 +124,11 @@ var fillers = map[string]filler{
 		cmd := &replica.Publish{Connection: 2, PacketID: uint16(1 + i%5*256), Message: msg}
 		return p.then(deviceFails, deviceOf(i/5), cmd)
 	},
+	"Publish with checksums": func(p *priced, i int) replica.Command {
+		msg := replica.Message{Topic: "t", QoS: 2}
+		cmd := &replica.Publish{Connection: 2, PacketID: uint16(1 + i%33), Checksum: 1, Message: msg}
+		return p.then(deviceFails, deviceOf(i/33), cmd)
+	},
 	"Release": func(p *priced, i int) replica.Command {
 		cmd := &replica.Publish{Connection: 1, PacketID: uint16(1 + i), Message: replica.Message{Topic: "t", QoS: 2}}
 		return p.then(cmd, &replica.Release{Connection: 1, PacketID: cmd.PacketID})

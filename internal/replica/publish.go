@@ -42,6 +42,7 @@ func (m *Machine) publish(s *session, p *Publish, res *Result) Outcome {
 	quietlyUnmet := outcome == Unmet && p.Instructions.Quiet
 	if outcome == Applied || outcome == Repeated || quietlyUnmet {
 		m.addUnreleased(s, p.PacketID)
+		m.keepChecksum(s, p.PacketID, p.Checksum)
 		res.KeptID = KeptID{s.createdAt, p.PacketID}
 	}
 	return outcome

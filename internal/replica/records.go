@@ -322,7 +322,7 @@ func (p *page) appendValue(dst []byte) []byte {
 	for _, word := range p.ids {
 		dst = binary.BigEndian.AppendUint64(dst, word)
 	}
-	return dst
+	return p.checksums.append(dst)
 }
 
 func (p *pending) flags() byte {

@@ -223,5 +223,6 @@ func (l *loader) page() record {
 		p.session.unreleased = map[byte]*page{}
 	}
 	p.session.unreleased[p.number] = p
+	l.checksums(p)
 	return p
 }

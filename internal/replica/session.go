@@ -60,9 +60,10 @@ type session struct {
 	work       *sessionWork   // nil unless it has joined a work queue
 	unreleased map[byte]*page // packet identifiers of publishes at QoS 2 that wait for PUBREL
 
-	subscriptionBytes int64 // this session's part of sessions.subscriptionBytes
-	memberships       int32 // number of shared subscriptions
-	pages             int32 // number of pages in unreleased that are not empty
+	subscriptionBytes int64  // this session's part of sessions.subscriptionBytes
+	memberships       int32  // number of shared subscriptions
+	pages             int16  // number of pages in unreleased that are not empty
+	checksums         uint16 // number of checksums in those pages
 
 	willAt timer // publishes the will; runs only while the client is disconnected
 	endAt  timer // ends the session; runs only while the client is disconnected

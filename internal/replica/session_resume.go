@@ -39,6 +39,7 @@ func (m *Machine) resume(s *session, present bool) *Session {
 type Resumption struct {
 	Senders        bool      // a subscription asks for senders
 	Unreleased     PacketIDs // the client's publishes at QoS 2 that wait for PUBREL; nil if there are none
+	Checksums      Checksums // of those publishes
 	HistoryFilters []string  // the filters of the subscriptions that began in the history
 
 	Notices []KeptSubscription // its watches, and the claims of its earlier connections
@@ -51,7 +52,12 @@ func (m *Machine) Resumption(client string) Resumption {
 		return Resumption{}
 	}
 
-	r := Resumption{Senders: s.asksForSenders(), Unreleased: s.copyUnreleased(), Notices: m.keptNotices(s)}
+	r := Resumption{
+		Senders:    s.asksForSenders(),
+		Unreleased: s.copyUnreleased(),
+		Checksums:  s.copyChecksums(),
+		Notices:    m.keptNotices(s),
+	}
 	if b := s.bookmark; b != nil && !b.implicit {
 		r.HistoryFilters = slices.Clone(b.live)
 		for _, one := range b.reading {

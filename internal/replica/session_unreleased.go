@@ -13,6 +13,8 @@ type page struct {
 	session *session
 	number  byte // the range starts at 256 × number
 	ids     pageBits
+
+	checksums Checksums // of those ids that have one
 }
 
 // KeptID is a packet identifier that waits for PUBREL.
@@ -35,13 +37,15 @@ const (
 	prepaidPages = 2 // the free pages that sessionMemory includes
 )
 
-func (s *session) pageCost() int { return max(0, int(s.pages)-freePages) * pageOverhead }
+func (s *session) pageCost() int {
+	return max(0, int(s.pages)-freePages)*pageOverhead + int(s.checksums)*checksumCost
+}
 
 // chargePage counts a page that gets its first identifier (sign 1) or loses its last (sign -1).
 func (m *Machine) chargePage(s *session, sign int) {
 	had := s.pageCost()
 	m.sessions.unchargedBytes -= int64(s.uncharged())
-	s.pages += int32(sign)
+	s.pages += int16(sign)
 	m.sessions.unchargedBytes += int64(s.uncharged())
 	m.chargePages(s, s.pageCost()-had)
 }
@@ -106,6 +110,7 @@ func (m *Machine) release(s *session, id uint16) Outcome {
 	p := s.unreleased[byte(id>>8)]
 	word, mask := p.ids.bit(id)
 	*word &^= mask
+	m.dropChecksum(p, id)
 	m.changes.touch(p)
 	p.deleted = p.empty() // an empty page is kept for reuse until the next Flush
 	if p.deleted {

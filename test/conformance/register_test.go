@@ -240,4 +240,7 @@ FoxMQ departs from 4.4.0-1 in one case. If a client leaves a message unacknowled
 message at QoS 1 [borrows a packet identifier](semantics.md#missing-acknowledgements), and may be sent again
 with another.
 
+Like Mosquitto, it departs from 4.3.3-10 (4.3.3-2 in MQTT 3.1.1) so as not to lose a different message that
+[reuses a packet identifier](semantics.md#reused-packet-ids).
+
 `

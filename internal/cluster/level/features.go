@@ -151,6 +151,10 @@ const Unordered = Checks
 // KeptJobs is the level from which a worker can keep its jobs while it moves to another node.
 const KeptJobs = Checks
 
+// ReusedPacketIDs is the level from which a packet identifier that waits for PUBREL has a checksum
+// of its message.
+const ReusedPacketIDs = Checks
+
 // Backlogs is the level from which a full session can leave its messages in the history.
 const Backlogs = Checks
 
