@@ -73,7 +73,9 @@ func TestHooksGuardAndMoveElections(t *testing.T) {
 		return nil
 	}
 	hooks := foxmq.Hooks{
-		Authenticate: func(context.Context, *foxmq.Login) (*foxmq.Grant, error) { return &foxmq.Grant{Open: true}, nil },
+		Authenticate: func(context.Context, *foxmq.Login) (*foxmq.Grant, error) {
+			return &foxmq.Grant{Open: true}, nil
+		},
 		Publish: func(_ context.Context, from *foxmq.ClientInfo, m *foxmq.Message) error {
 			return move(from, &m.Topic)
 		},

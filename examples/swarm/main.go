@@ -53,7 +53,7 @@ func play(role, name string) error {
 	if err != nil {
 		return err
 	}
-	defer c.Close()
+	defer func() { _ = c.Close() }()
 
 	err = roles[role](&agent{c, name, number}, ctx)
 	if ctx.Err() != nil {

@@ -309,7 +309,8 @@ func TestAnAcknowledgedOrderSurvivesAPowerLoss(t *testing.T) {
 	control := kit.Dial(t, fleet.Nodes[0].MQTT, client.Options{})
 	for _, topic := range []string{"orders/0", "orders/1"} {
 		arrived := pace.NewSignal()
-		program := kit.Dial(t, robot.options.MQTTAddr, client.Options{OnMessage: func(*mqtt.Publish) { arrived.Raise() }})
+		notice := func(*mqtt.Publish) { arrived.Raise() }
+		program := kit.Dial(t, robot.options.MQTTAddr, client.Options{OnMessage: notice})
 		kit.Subscribe(t, program, topic, 1)
 		kit.Publish(t, control, topic, "go", 1, true)
 		if !arrived.Wait(t.Context(), kit.Patience) {
