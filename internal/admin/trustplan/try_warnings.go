@@ -25,15 +25,18 @@ func (t *trial) checkAdministrators() {
 	}
 }
 
-func (t *trial) checkScopes() {
+// leavesAdministrators reports whether other nodes than administrators may serve a scope.
+func (t *trial) leavesAdministrators(s trust.Scope) bool {
 	administrators := t.rules.Administrators()
-	isRestricted := func(node string) bool { return !slices.Contains(administrators, node) }
+	return slices.ContainsFunc(s.Nodes, func(node string) bool { return !slices.Contains(administrators, node) })
+}
 
+func (t *trial) checkScopes() {
 	for _, s := range t.rules.Scopes() {
-		if !s.Topics && slices.ContainsFunc(s.Nodes, isRestricted) {
+		if !s.Topics && t.leavesAdministrators(s) {
 			t.warn("the scope of %s lists no topics, so a captured node can use any as these users", someOf(s.Users))
 		}
-		if slices.Contains(s.Clients, "*") && slices.ContainsFunc(s.Nodes, isRestricted) {
+		if slices.Contains(s.Clients, "*") && t.leavesAdministrators(s) {
 			t.warn("the scope of %s has * in clients, so a captured node can occupy others' IDs", someOf(s.Users))
 		} else if slices.Contains(s.Clients, "*") {
 			t.warn("the scope of %s has * in clients, so these users can occupy others' IDs", someOf(s.Users))
@@ -72,11 +75,12 @@ func (t *trial) checkNodes() {
 func (t *trial) checkQueues() {
 	const (
 		create  = "take never creates a queue, so run `foxmq queue set NAME FILTER --expiry never`"
-		keep    = "take never creates a queue, so run `foxmq queue set NAME --expiry never`"
+		keep    = "not all workers may create it again, so run `foxmq queue set NAME --expiry never`"
 		replace = "it uses that user's share until you remove it, when empty, and run `foxmq queue set`"
 	)
 	named := t.namedQueues()
-	all := named["+"] || named["#"]
+	joinsAny := func(s trust.Scope) bool { return !s.Topics && t.leavesAdministrators(s) }
+	all := named["+"] || named["#"] || slices.ContainsFunc(t.rules.Scopes(), joinsAny)
 
 	for _, q := range t.cluster.Queues {
 		switch {
