@@ -1,6 +1,7 @@
 package users
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -11,7 +12,7 @@ import (
 )
 
 // A node without a roster, such as a wiped one, asks the members for their removed users. It takes
-// those on which more members agree than may be faulty, so that a liar can restrict nobody.
+// those that more members name than may be faulty, so that a liar alone can restrict nobody.
 
 // rosterPageBytes is the size at which a page ends. A thin link must carry it within seconds.
 const rosterPageBytes = 8 << 10
@@ -64,8 +65,9 @@ func (s *Store) CompleteRoster(ctx context.Context, ask AskRosters) (found bool)
 			continue
 		}
 
-		maps.Copy(fetched, agreedUsers(pages, faulty))
-		after = agreedEnd(pages, faulty, after)
+		agreed := agreedUsers(pages, faulty)
+		maps.Copy(fetched, agreed)
+		after = agreedEnd(pages, faulty, after, agreed)
 		if after == "" {
 			break
 		}
@@ -79,45 +81,75 @@ func (s *Store) CompleteRoster(ctx context.Context, ask AskRosters) (found bool)
 	return len(fetched) > 0
 }
 
-// agreedUsers returns the restrictions that at least one correct member has sent.
+// agreedUsers returns the users that at least one correct member has sent.
 func agreedUsers(pages []RosterPage, faulty int) map[string]*restriction {
-	type claim struct{ name, restriction string }
-	votes := map[claim]int{}
-	agreed := map[string]*restriction{}
-
+	claims := map[string][]json.RawMessage{}
 	for _, page := range pages {
 		for name, encoded := range page.Users {
-			c := claim{name, string(encoded)}
-			votes[c]++
-			if votes[c] != faulty+1 {
-				continue
-			}
+			claims[name] = append(claims[name], encoded)
+		}
+	}
 
-			r := &restriction{}
-			if json.Unmarshal(encoded, r) != nil {
-				r.Entry = &Rules{} // a newer release's rules allow nothing
-			}
-			agreed[name] = r
+	agreed := map[string]*restriction{}
+	for name, all := range claims {
+		if len(all) > faulty {
+			agreed[name] = agreedRestriction(all, faulty)
 		}
 	}
 	return agreed
 }
 
-// agreedEnd returns the name after which to ask next, or "" if too few members have more to agree on it.
-// It is no earlier than the end of a correct member's page, so liars cannot prolong the fetch.
-func agreedEnd(pages []RosterPage, faulty int, after string) string {
+// agreedRestriction returns a restriction that at least one correct member has sent. If the claims
+// differ too much to tell, as when a member has missed a change of the files, it allows nothing.
+func agreedRestriction(claims []json.RawMessage, faulty int) *restriction {
+	votes := map[string]int{}
+	disputed := &restriction{Entry: &Rules{}}
+
+	for _, encoded := range claims {
+		r := &restriction{}
+		if json.Unmarshal(encoded, r) != nil {
+			r.Entry = &Rules{} // a newer release's rules allow nothing
+		}
+
+		votes[string(encoded)]++
+		if votes[string(encoded)] > faulty {
+			return r
+		}
+		disputed.Limits = cmp.Or(disputed.Limits, r.Limits)
+		disputed.Forgets = max(disputed.Forgets, r.Forgets)
+	}
+	return disputed
+}
+
+// agreedEnd returns the name after which to ask next, or "" to end the fetch. Each step passes a
+// user of a correct member, so liars cannot make the fetch endless.
+func agreedEnd(pages []RosterPage, faulty int, after string, agreed map[string]*restriction) string {
 	var ends []string
 	for _, page := range pages {
 		if page.Last > after {
 			ends = append(ends, page.Last)
 		}
 	}
-	if len(ends) <= faulty {
+	if len(ends) == 0 {
 		return ""
 	}
 
-	slices.Sort(ends)
-	return ends[faulty]
+	end := ""
+	if len(ends) > faulty {
+		slices.Sort(ends)
+		end = ends[faulty]
+	}
+
+	// Pages end at different names if the members' users differ. The names after the last agreed
+	// one may only lack the vote of a member whose page was full.
+	last := ""
+	for name := range agreed {
+		last = max(last, name)
+	}
+	if last > after && (end == "" || last < end) {
+		return last
+	}
+	return end
 }
 
 // adopt completes the roster. What this node knows of a user, or its files say, comes first.

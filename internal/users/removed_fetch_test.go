@@ -64,3 +64,49 @@ func TestARosterStaysPartialUntilTheMembersHaveAnswered(t *testing.T) {
 		}
 	}
 }
+
+// fetchFrom returns a wiped node that has asked members with these removed users, of whom one may lie.
+func fetchFrom(t *testing.T, rosters ...map[string]*restriction) *Store {
+	var members []*Store
+	for _, removed := range rosters {
+		member := startWithRoster(t, t.TempDir())
+		member.adopt(removed)
+		members = append(members, member)
+	}
+
+	wiped := startWithRoster(t, t.TempDir())
+	wiped.CompleteRoster(t.Context(), func(_ context.Context, after string) (pages []RosterPage, _ int, _ bool) {
+		for _, member := range members {
+			pages = append(pages, member.RosterPage(after))
+		}
+		return pages, 1, true
+	})
+	return wiped
+}
+
+func TestMembersThatDifferOnARemovedUserDoNotFreeIt(t *testing.T) {
+	closed := map[string]*restriction{"door": {Entry: &Rules{}}}
+	open := map[string]*restriction{"door": {}}
+
+	if c := fetchFrom(t, closed, open).ceiling("door"); c == nil || c.MayPublish("door", "c", "t", 0, false) {
+		t.Error("the user may do what a member denies")
+	}
+	if !fetchFrom(t, closed, open, open).ceiling("door").MayPublish("door", "c", "t", 0, false) {
+		t.Error("one member has outvoted two")
+	}
+}
+
+func TestPagesThatEndAtDifferentNamesHideNoRemovedUser(t *testing.T) {
+	for _, count := range []int{200, 1000} {
+		few, many := map[string]*restriction{}, map[string]*restriction{}
+		for i := range count {
+			name := fmt.Sprint("user-", i)
+			few[name] = &restriction{}
+			many[name] = &restriction{}
+			many[name+"-local"] = &restriction{}
+		}
+		if got := len(fetchFrom(t, few, many).roster.all()); got != count {
+			t.Errorf("the node has %d users, want %d", got, count)
+		}
+	}
+}
