@@ -57,3 +57,18 @@ func TestImportedUsersKeepTheirACLWhileItIsAskedFirst(t *testing.T) {
 	o.prints("changed", "user permit --cluster plug --superuser")
 	o.prints("no:", "user may plug publish tele/secret")
 }
+
+func TestImportedUsersNeitherLoseNorGainRights(t *testing.T) {
+	o := startWithMosquittoFiles(t, "")
+	o.prints("added 1 users", "user import --cluster passwords")
+	o.prints(`yes: rule 2 in source "cluster"`, "user may plug publish tele/power")
+
+	o.prints("changed", "user permit --cluster * --superuser")
+	o.prints("no:", "user may plug publish tele/secret")
+
+	// Nor does a repeated import lift the ceiling of a user who was restricted and removed.
+	o.run("user", "permit", "--cluster", "plug", "subscribe tele/#")
+	o.prints("removed", "user remove --cluster plug")
+	o.prints("user forget", "user import --cluster passwords")
+	o.prints("no:", "user may plug publish tele/power")
+}

@@ -1,22 +1,16 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
-	"sync/atomic"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/admin/apiclient"
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/users"
-	"github.com/foxmq/foxmq/internal/users/passwords"
-	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // clusterFlags lists the flags that are valid only with --cluster.
@@ -133,89 +127,4 @@ func listClusterUsers(asJSON, removed *bool) adminFunc {
 		}
 		return t.Flush()
 	}
-}
-
-func newUserImport() *cobra.Command {
-	cmd := newCommand("import FILE", "Add the users of a password file to the whole cluster")
-	cmd.Long = `Add the users of a password file to the whole cluster. Each line is NAME:HASH, as in Mosquitto's
-password_file. Users that already exist in the cluster are not changed, so an import can be
-repeated.`
-	cmd.RunE = func(*cobra.Command, []string) error {
-		return usagef("import adds users to the whole cluster: confirm that with --cluster")
-	}
-	return orCluster(cmd, importUsers)
-}
-
-func importUsers(cmd *cobra.Command, node *apiclient.Client, args []string) error {
-	file, weak, err := readPasswordFile(args[0])
-	if err != nil {
-		return err
-	}
-
-	known, err := node.Users(cmd.Context())
-	if err != nil {
-		return err
-	}
-	for i := range known {
-		delete(file, known[i].Name)
-	}
-
-	var size int64
-	for name, hash := range file {
-		size += int64(len(name) + len(hash))
-	}
-	if err := node.CheckRoomForUsers(cmd.Context(), int64(len(file)), size); err != nil {
-		return err
-	}
-
-	group, ctx := errgroup.WithContext(cmd.Context())
-	group.SetLimit(apiclient.RequestsAtATime)
-	var added atomic.Int64
-	for name, hash := range file {
-		group.Go(func() error {
-			if _, err := node.AddUser(ctx, name, hash); err != nil {
-				return fmt.Errorf("add user %q: %w", name, err)
-			}
-			added.Add(1)
-			return nil
-		})
-	}
-	err = group.Wait()
-
-	fmt.Fprintf(cmd.ErrOrStderr(), "added %d users to the cluster\n", added.Load())
-	if added.Load() > 0 {
-		warn(cmd.ErrOrStderr(), "no ACL is imported: these users have only the rules of '*', if any, unless their "+
-			"source is asked before the cluster; give them rules with foxmq user permit --cluster")
-	}
-	if weak > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "foxmq: warning: %d hashes are weak; each is replaced when its user logs in\n",
-			weak)
-	}
-	return err
-}
-
-// readPasswordFile returns the hashes in a file by user, and how many are weak. If a user has two
-// lines, the last one counts, as in Mosquitto.
-func readPasswordFile(path string) (hashes map[string]string, weak int, err error) {
-	data, err := files.UsersLimit.Read(path)
-	if err != nil {
-		return nil, 0, err
-	}
-	hashes = map[string]string{}
-	for i, line := range strings.Split(string(data), "\n") {
-		line = strings.TrimSpace(line)
-		if line == "" || line[0] == '#' {
-			continue
-		}
-		name, text, _ := strings.Cut(line, ":")
-		h, err := passwords.Parse(text)
-		if err := errors.Join(users.CheckNewName(name), err); err != nil {
-			return nil, 0, fmt.Errorf("%s:%d: %w", path, i+1, err)
-		}
-		if h.Weakness() != "" {
-			weak++
-		}
-		hashes[users.Normal(name)] = text
-	}
-	return hashes, weak, nil
 }

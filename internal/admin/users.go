@@ -54,6 +54,7 @@ type User struct {
 	Secret         string          `json:"secret,omitzero" jsonschema:"the generated secret; it appears only in the response to generate-secret, and cannot be read again"`
 	Superuser      bool            `json:"is_superuser,omitzero" jsonschema:"the user may do everything"`
 	ACL            json.RawMessage `json:"acl,omitempty" jsonschema:"the user's permissions: a list of rules with permission, action and topic"`
+	CopyACL        bool            `json:"copy-acl,omitzero" jsonschema:"only when adding a user, instead of acl and is_superuser: it gets the rights that this node's Mosquitto files give its name"`
 	MaxConnections int             `json:"max-connections,omitzero" jsonschema:"the most connections that the user may have on each node"`
 	PublishRate    int             `json:"publish-rate,omitzero" jsonschema:"messages a second"`
 	PublishBytes   int             `json:"publish-bytes,omitzero" jsonschema:"bytes a second"`
@@ -131,6 +132,9 @@ func (s *Server) changeUser(ctx context.Context, in *userChange) (User, error) {
 		err := decodeJSON(in.Body, u)
 		if err == nil && users.Normal(u.Name) != users.Normal(in.Name) {
 			err = errors.New("a user cannot get another name")
+		}
+		if u.CopyACL {
+			err = errors.New("copy-acl is only for new users")
 		}
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrBadUser, err)

@@ -56,6 +56,15 @@ func (c *Client) AddUser(ctx context.Context, name, hash string) (admin.User, er
 	return call[admin.User](ctx, c, http.MethodPost, "/v1/users", admin.User{Name: name, Hash: hash})
 }
 
+// AddUserWithACL adds a user with the rights that the node's Mosquitto files give its name.
+func (c *Client) AddUserWithACL(ctx context.Context, name, hash string) (admin.User, error) {
+	u, err := call[admin.User](ctx, c, http.MethodPost, "/v1/users", admin.User{Name: name, Hash: hash, CopyACL: true})
+	if err != nil && strings.Contains(err.Error(), `unknown field "copy-acl"`) {
+		err = hint.With(err, "that node runs an older foxmq, on which the user would lose its ACL; upgrade it first")
+	}
+	return u, err
+}
+
 // SetPassword replaces the hash of a user's password.
 func (c *Client) SetPassword(ctx context.Context, name, hash string) (admin.User, error) {
 	return call[admin.User](ctx, c, http.MethodPatch, userPath(name), admin.User{Hash: hash})

@@ -40,7 +40,7 @@ type Parts struct {
 
 // Configure sets the fields of cfg that this package implements.
 func (p *Parts) Configure(cfg *admin.Config) {
-	cfg.Users, cfg.Files, cfg.May = clusterUsers{p.ClusterUsers, p.Node}, p.Users.Files, p.may
+	cfg.Users, cfg.Files, cfg.May = clusterUsers{p.ClusterUsers, p.Node, p.Sources}, p.Users.Files, p.may
 	cfg.CompleteTrustPlan = p.completeTrustPlan
 	cfg.Bans = bans{p}
 	cfg.Found = p.Node.Found

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 
 	"github.com/foxmq/foxmq/internal/admin"
@@ -19,8 +20,9 @@ import (
 
 // clusterUsers gives the admin API access to the users of the cluster. It implements admin.Users.
 type clusterUsers struct {
-	store *replicated.Store
-	state inspect.State
+	store   *replicated.Store
+	state   inspect.State
+	sources *sources.Sources
 }
 
 // maxListedWarnings keeps a page of users within the size that commands read.
@@ -86,6 +88,9 @@ func (c clusterUsers) Get(name string) (admin.User, error) {
 func (c clusterUsers) Add(ctx context.Context, request admin.User) (admin.User, error) {
 	var u replicated.User
 	secret, err := applyRequest(&u, &request)
+	if err == nil && request.CopyACL {
+		err = c.copyACL(request.Name, &u)
+	}
 	if err == nil {
 		err = c.store.Add(ctx, request.Name, &u)
 	}
@@ -93,6 +98,26 @@ func (c clusterUsers) Add(ctx context.Context, request admin.User) (admin.User, 
 	added.Secret = secret
 	added.Warnings = c.warnings(&u)
 	return added, userError(err)
+}
+
+// copyACL gives a new user its rights from Mosquitto's files, which it will hide once it is stored.
+func (c clusterUsers) copyACL(name string, u *replicated.User) error {
+	if u.Superuser || len(u.Rules) > 0 {
+		return fmt.Errorf("%w: copy-acl takes the place of acl and is_superuser", admin.ErrBadUser)
+	}
+
+	known, err := c.sources.CopyACL(name, u)
+	if err != nil {
+		return fmt.Errorf("%w: %w", admin.ErrUserConflict, err)
+	}
+
+	// The new user would replace the ceiling that limits its ACL now.
+	ceiling, kept := c.store.Removed(name)
+	if known && kept && !ceiling.Superuser && (u.Superuser || !slices.Equal(ceiling.Rules, u.Rules)) {
+		return fmt.Errorf("%w: the user was removed with other rules than its ACL; leave it out, or run "+
+			"foxmq user forget --cluster", admin.ErrUserConflict)
+	}
+	return nil
 }
 
 func (c clusterUsers) Change(ctx context.Context, name string, change func(*admin.User) error) (admin.User, error) {

@@ -23,7 +23,7 @@ func (n *startingNode) Do(func(*replica.Machine)) error {
 
 func TestListOfUsersDoesNotWaitForTheDisk(t *testing.T) {
 	n := &startingNode{}
-	clusterUsers{replicated.New(replicated.Config{}), n}.List("")
+	clusterUsers{store: replicated.New(replicated.Config{}), state: n}.List("")
 	if n.waited {
 		t.Error("the list waits for the state machine")
 	}

@@ -32,6 +32,7 @@ const (
 // files also apply to connected clients.
 type mosquittoSource struct {
 	files     *mosquitto.Files
+	version   mosquitto.Version
 	anonymous bool
 	unlisted  string
 }
@@ -58,7 +59,7 @@ func newMosquitto(t *table, c *mosquittoTable) (_ Source, err error) {
 	if err != nil {
 		return nil, t.fail("type", "%w", err)
 	}
-	return &mosquittoSource{files, c.AllowAnonymous, c.UnlistedUsers}, nil
+	return &mosquittoSource{files, c.Version, c.AllowAnonymous, c.UnlistedUsers}, nil
 }
 
 // Rights implements Directory.
