@@ -74,7 +74,7 @@ func newClientBelow(prefix, name string, log *slog.Logger) (*Client, error) {
 		replies:       replies{lock: make(chan struct{}, 1)},
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.reader.DialConfig = c.drawnConfig
+	c.reader.DialConfig = c.readingConfig
 	return c, nil
 }
 
@@ -97,6 +97,16 @@ func (c *Client) dialConfig(id string) mqttclient.DialConfig {
 func (c *Client) drawnConfig() mqttclient.DialConfig {
 	config := c.dialConfig(c.drawID())
 	config.NewID = c.drawID
+	return config
+}
+
+// readingConfig returns the parameters of a connection that reads or watches retained messages.
+func (c *Client) readingConfig() mqttclient.DialConfig { return c.secondary(c.drawnConfig()) }
+
+// secondary makes a connection's subscriptions fail if they may lack topics of DialOptions.ClientID.
+// No rule gives topics to a drawn id, since it is random and has slashes.
+func (c *Client) secondary(config mqttclient.DialConfig) mqttclient.DialConfig {
+	config.Options.Secondary = c.chosenID != ""
 	return config
 }
 
@@ -158,6 +168,11 @@ func (c *Client) explainTimeout(err error) error {
 
 // publicError converts an error that this client's connections have caused.
 func (c *Client) publicError(err error) error {
+	// Dial has logged in with the chosen id, so the refusal is probably for the id.
+	if c.chosenID != "" && isLoginRefusal(err) {
+		return fmt.Errorf("%w; the call needs another connection: allow this login the client IDs %q",
+			publicError(err), c.chosenID+"/*")
+	}
 	if c.remote != nil {
 		return c.remote.publicError(err)
 	}

@@ -41,6 +41,9 @@ type DialOptions struct {
 	// slash and a random part. If another client connects with this id, further calls fail with the
 	// code 0x8E, and subscriptions, watchers and the claims' contexts end; Close is still needed.
 	// The default is a random id below Prefix.
+	//
+	// Permissions by client id do not reach the other connections. If that may hide topics, Subscribe,
+	// Watch and List fail with the code 0x87. NoLocal subscribes under this id.
 	ClientID string
 
 	// Will is published if the connection that publishes ends without Close, unless the client is

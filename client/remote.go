@@ -156,3 +156,14 @@ func refusedWith(err error, code mqtt.ReasonCode) bool {
 	refused, ok := errors.AsType[*mqttclient.RefusedError](err)
 	return ok && refused.Code == code
 }
+
+// isLoginRefusal reports whether a server has refused the login or the drawn client id of a connection.
+func isLoginRefusal(err error) bool {
+	refused, ok := errors.AsType[*mqttclient.RefusedError](err)
+	if !ok || refused.Packet != mqtt.TypeConnect || errors.As(err, new(*mqttclient.ElectionError)) {
+		return false
+	}
+
+	code := refused.Code
+	return code == mqtt.ClientIdentifierNotValid || code == mqtt.BadUserNameOrPassword || code == mqtt.NotAuthorized
+}

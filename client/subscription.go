@@ -215,7 +215,7 @@ func (c *Client) Subscribe(
 			c.log.Warn("the node warns of a subscription", "filter", filter, "reason", reason)
 		}
 	}
-	s.feed = mqttclient.NewSubscriber(config, feed)
+	s.feed = mqttclient.NewSubscriber(c.secondary(config), feed)
 	go s.run()
 	select {
 	case <-s.feed.Ready():

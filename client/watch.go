@@ -42,7 +42,7 @@ func (c *Client) Watch(ctx context.Context, filter string) (*Watcher, error) {
 		if err := mqttclient.CheckReadable(filter); err != nil {
 			return err
 		}
-		w.state = mqttclient.NewWatcher(watching, c.drawnConfig(), filter)
+		w.state = mqttclient.NewWatcher(watching, c.readingConfig(), filter)
 		c.background(func() { <-w.state.Done() })
 		return w.state.Ready(ctx)
 	})

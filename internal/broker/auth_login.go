@@ -163,6 +163,9 @@ type Grant struct {
 	// allowed; see users.NewRules. If neither field is set, Config.Permissions decides.
 	Rules []users.Rule
 	Open  bool
+	// External means that a hook or user source has made the rules for this login. What it would allow
+	// another client id is unknown.
+	External bool
 	// Account replaces Rules for a client whose permissions may change while it is connected; nil
 	// for others.
 	Account Account
@@ -259,6 +262,7 @@ func (h *handshake) applyGrant(p *mqtt.Connect, g *Grant, err error) error {
 	c := h.client
 	c.user = g.User
 	h.nameIsToken = g.NameIsToken
+	h.externalRules = g.External
 	h.granted = g.Limits
 	c.expireAt(g.Expires)
 	c.first, err = c.standingOf(g)

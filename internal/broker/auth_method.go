@@ -233,6 +233,7 @@ func (c *client) renew(g *Grant) error {
 	c.expireAt(g.Expires)
 	c.recheckLogin()
 	c.source.Pause()
+	c.recheckSecondary()
 	c.leaveGroups()
 	return nil
 }

@@ -29,7 +29,7 @@ func (everythingAllowed) MayReceive(_, _, _ string) bool                 { retur
 func (everythingAllowed) MayJoin(_, _, _, _ string, _ byte) (bool, bool) { return true, true }
 func (everythingAllowed) MayTake(_, _, _, _ string) bool                 { return true }
 func (everythingAllowed) MayAskReceipt(_, _, _ string, _ byte) bool      { return true }
-func (everythingAllowed) PerClient(_, _ string) []string                 { return nil }
+func (everythingAllowed) PerClient(string) []string                      { return nil }
 
 // decide checks a permission of the client, with the same function that `foxmq user may` uses. It
 // changes q.
@@ -118,6 +118,7 @@ func (b *Broker) followUsers(ctx context.Context) {
 	for pace.Await(ctx, b.usersChanged) {
 		for _, c := range b.conns.all() {
 			if c.outbox.isConnected() {
+				c.recheckSecondary()
 				c.leaveGroups()
 			}
 		}

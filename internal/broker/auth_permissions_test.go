@@ -24,7 +24,7 @@ func (t *town) MayTake(_, _, _, topic string) bool { return t.MayReceive("", "",
 
 func (*town) MayAskReceipt(_, _, _ string, _ byte) bool { return true }
 
-func (*town) PerClient(_, _ string) []string { return nil }
+func (*town) PerClient(string) []string { return nil }
 
 func only(rules ...users.Rule) *users.Rules {
 	r, err := users.NewRules(rules, false)

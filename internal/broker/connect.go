@@ -57,6 +57,9 @@ type handshake struct {
 	userSecrecy secrecy // whether the user name must be hidden; constant after handshake.check
 	idSecrecy   secrecy // whether the client id must be hidden; constant after handshake.check
 
+	secondary     bool // CONNECT has mqtt.SecondaryProperty
+	externalRules bool // copied from Grant.External
+
 	password logging.Fingerprint // finds the password in topics; constant after handshake.check
 }
 
@@ -161,6 +164,7 @@ func (h *handshake) readConnect() (*mqtt.Connect, error) {
 	c.terse = p.NoProblemInfo
 	c.ownPositions = wantsOwnPositions(p)
 	c.wantsSenders.Store(asksForSenders(p))
+	h.secondary = p.UserProperties.Get(mqtt.SecondaryProperty) == "1"
 	h.connectRead.Store(true)
 	return p, nil
 }

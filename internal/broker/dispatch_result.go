@@ -219,6 +219,7 @@ func (r *request) applied(d *dispatcher, result *replica.Result) {
 // finish starts what has waited until the request was applied and answered.
 func (r *request) finish(d *dispatcher) {
 	d.replaySystemAll(r)
+	r.recheckSecondary()
 	r.recheck()
 
 	r.client.publisher.snapshots.Add(-r.kept)

@@ -55,40 +55,7 @@ func (r *request) warnOfSubscriptions(p *mqtt.Subscribe) {
 			r.explanation.reason = fmt.Sprintf("%#.200q %s", s.Filter, warning)
 		}
 	}
-
-	if allGranted && r.explanation.reason == "" && len(p.Subscriptions) == 1 && r.client.mayMiss(p.Subscriptions[0]) {
-		r.explanation.reason = perClientWarning
-	}
 }
-
-// perClientWarning is not logged, since nothing may be wrong. The Python and JavaScript packages
-// recognize it by its first three words, and then subscribe on their main connection.
-const perClientWarning = "rules with %c allow a part of this filter only to other client IDs; use %u to share topics"
-
-// mayMiss reports whether the client looks like a program's further connection, and a subscription
-// leaves out topics that the program could read under its main client id.
-func (c *client) mayMiss(s mqtt.Subscription) bool {
-	further := strings.Contains(c.id, "/") || c.persistent && strings.HasPrefix(c.id, assignedPrefix)
-	if !further {
-		return false
-	}
-
-	rights := c.standing().rights
-	readsAll := func(filter string) bool {
-		_, all := rights.MayRead(c.user, c.id, filter, s.QoS)
-		return all
-	}
-	if readsAll(s.Filter) {
-		return false
-	}
-
-	filters := rights.PerClient(c.user, c.id)
-	filters = slices.DeleteFunc(filters, func(filter string) bool { return !topic.Overlaps(filter, s.Filter) })
-	return len(filters) > maxPerClient || slices.ContainsFunc(filters, func(f string) bool { return !readsAll(f) })
-}
-
-// maxPerClient bounds how often mayMiss goes through a client's rules.
-const maxPerClient = 16
 
 // warning returns what is wrong with a valid subscription, as the rest of a sentence about it, or "".
 func (r *request) warning(subscribed string) string {

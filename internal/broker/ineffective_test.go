@@ -7,7 +7,6 @@ import (
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/users"
 )
 
 // subscribeInVain subscribes to a filter that is granted with a warning.
@@ -56,38 +55,6 @@ func TestAGroupThatTakesTurnsDespiteItsNameIsWarned(t *testing.T) {
 			reason, granted := strings.CutPrefix(strings.Join(p.take(), "\n"), "SUBACK #1 01")
 			if !granted || !strings.Contains(reason, c.warning) || c.warning == "" && reason != "" {
 				k.t.Errorf("%s at level %d gets %q, want %q", c.filter, c.level, reason, c.warning)
-			}
-		})
-	}
-}
-
-func TestAFurtherConnectionIsWarnedOfRulesByClientID(t *testing.T) {
-	config := usual
-	config.Permissions = allBut(
-		users.Rule{Allow: true, Subscribe: true, Filter: "own/%c/#"},
-		users.Rule{Allow: true, Subscribe: true, Filter: "filled/a/side"},
-		users.Rule{Allow: true, Subscribe: true, Filter: "open/%c/x/y"},
-		users.Rule{Subscribe: true, Filter: "own/#"},
-		users.Rule{Subscribe: true, Filter: "filled/#"},
-		users.Rule{Subscribe: true, Filter: "open/secret"},
-	)
-
-	for _, c := range []struct {
-		id, filter string
-		warned     bool
-	}{
-		{"a/side", "#", true},
-		{"a/side", "+/a/orders", true},
-		{"a/side", "filled/#", true},
-		{"a/side", "open/#", false},
-		{"a/side", "other/#", false},
-		{"a", "#", false},
-	} {
-		play(t, config, func(k *kit) {
-			p := k.join(c.id, mqtt.V5)
-			p.ask(1, mqtt.Subscription{Filter: c.filter})
-			if got := strings.Join(p.take(), "\n"); strings.Contains(got, "rules with %c") != c.warned {
-				k.t.Errorf("%s gets %q for %s", c.id, got, c.filter)
 			}
 		})
 	}

@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"slices"
+
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/broker/quota"
@@ -59,6 +61,9 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 		s := &p.Subscriptions[i]
 		r.size += len(s.Filter) + entryOverhead
 		code, err := r.check(p, s)
+		if err == nil && c.handshake.secondary {
+			code = r.checkSecondary(s, code)
+		}
 		if err == nil && !code.Failed() {
 			code, err = c.applySubscribeHook(s)
 		}
@@ -249,6 +254,9 @@ func (d *dispatcher) subscribe(r *request, p *mqtt.Subscribe, indexes []int, ind
 
 	if len(replay.rest) > 0 {
 		r.replays = append(r.replays, replay)
+	}
+	if slices.Contains(indexes, r.local[len(r.local)-1]) { // the last chunk
+		r.recheckSecondary()
 	}
 }
 

@@ -36,6 +36,8 @@ type request struct {
 	progress      bool              // the user property foxmq-progress asks for progress messages; only with foxmq-from
 	snapshots     []snapshot        // one for each filter if the user property foxmq-snapshot asks for them, or nil
 
+	secondary []mqtt.Subscription // those that checkSecondary has passed
+
 	unindexed    []string // the filters at r.undecided, for indexReplicated
 	announces    bool     // a subscription gets unordered messages, so other nodes must learn of it
 	delaysBypass bool     // see delayBypass

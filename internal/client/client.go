@@ -55,6 +55,9 @@ type Options struct {
 	// whose CONNACK names no machine level. Such a server would ignore a message's Instructions,
 	// and forward them to subscribers as ordinary user properties.
 	Agreement bool
+	// Secondary says that the program is known by another client id. A subscription then fails if it
+	// may lack topics that are permitted to that id.
+	Secondary bool
 	// MinLevel makes a DialConfig refuse a server whose CONNACK names a lower machine level, or none.
 	MinLevel int
 	// OnUnmatched, if set, is called when the server answers a publish with "no matching
@@ -319,6 +322,9 @@ func (c *Client) connect(ctx context.Context, r *bufio.Reader) error {
 	}
 	if o.Positions {
 		p.UserProperties = p.UserProperties.Add("foxmq-order", "1")
+	}
+	if o.Secondary {
+		p.UserProperties = p.UserProperties.Add(mqtt.SecondaryProperty, "1")
 	}
 	if o.senders && p.UserProperties.Get(senderProperty) == "" {
 		p.UserProperties = p.UserProperties.Add(senderProperty, "1")

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
@@ -296,7 +297,7 @@ func (d *DialConfig) isPermanent(err error, reached bool) bool {
 		return true
 	case !isRefusal, IsWrongNode(err) && d.Alternatives != nil: // Retry counts the servers
 		return false
-	case refused.First > 0:
+	case refused.First > 0, strings.HasPrefix(refused.Reason, mqtt.SecondaryProperty):
 		return true
 	case refused.Packet == mqtt.TypeDisconnect:
 		return refused.Code == mqtt.SessionTakenOver

@@ -33,6 +33,14 @@ func (c *Client) SubscribeWith(ctx context.Context, s mqtt.Subscription) error {
 // SubscribeTo sets the packet's id, sends it and waits for the SUBACK. If a filter is refused, it
 // returns the reason; the other filters may have been granted.
 func (c *Client) SubscribeTo(ctx context.Context, p *mqtt.Subscribe) error {
+	if c.options.Secondary && c.level() < secondaryLevel {
+		for _, s := range p.Subscriptions {
+			if err := c.checkWhole(ctx, s); err != nil {
+				return err
+			}
+		}
+	}
+
 	p.PacketID = subscribeID
 	answer, err := c.request(ctx, subscribeID, p)
 	if err != nil {

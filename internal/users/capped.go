@@ -43,11 +43,11 @@ func (c Capped) MayReceive(user, client, topic string) bool {
 }
 
 // PerClient implements Rights.
-func (c Capped) PerClient(user, client string) []string {
+func (c Capped) PerClient(user string) []string {
 	rights, ceiling := c()
-	filters := rights.PerClient(user, client)
+	filters := rights.PerClient(user)
 	if ceiling != nil {
-		filters = append(filters, ceiling.PerClient(user, client)...)
+		filters = append(filters, ceiling.PerClient(user)...)
 	}
 	return filters
 }

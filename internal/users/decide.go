@@ -20,7 +20,7 @@ type Rights interface {
 	MayJoin(user, client, queue, filter string, qos byte) (join, create bool)
 	MayTake(user, client, queue, topic string) bool
 	MayAskReceipt(user, client, request string, qos byte) bool
-	PerClient(user, client string) []string
+	PerClient(user string) []string
 }
 
 // Live implements Rights for rules that may change. The function returns the rules that a user
@@ -68,7 +68,7 @@ func (l Live) MayAskReceipt(user, client, request string, qos byte) bool {
 }
 
 // PerClient implements Rights.
-func (l Live) PerClient(user, client string) []string { return l(user).PerClient(user, client) }
+func (l Live) PerClient(user string) []string { return l(user).PerClient(user) }
 
 // Question describes a publish or a subscription that a client wants to make.
 type Question struct {

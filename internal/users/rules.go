@@ -315,17 +315,16 @@ func (r *Rules) MayReceive(user, client, name string) bool {
 }
 
 // PerClient returns the filters that allow subscribing by client id, with + for the levels that hold
-// the id. It serves only warnings.
-func (r *Rules) PerClient(user, client string) (filters []string) {
+// the id.
+func (r *Rules) PerClient(user string) (filters []string) {
 	for i := range r.subscribe {
 		c := &r.subscribe[i]
-		filter := strings.ReplaceAll(c.filter, client, "%c") // some sources fill the id in themselves
-		if !c.allow || !strings.Contains(filter, "%c") {
+		if !c.allow || !strings.Contains(c.filter, "%c") {
 			continue
 		}
 
 		who := names{user: user}
-		if filter = Widen(filter, "%c"); who.fit(filter) {
+		if filter := Widen(c.filter, "%c"); who.fit(filter) {
 			filters = append(filters, who.fill(filter))
 		}
 	}

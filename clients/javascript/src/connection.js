@@ -269,6 +269,12 @@ class Connection {
 
 /** @param {import('./settings').Settings & { password?: Buffer }} settings */
 function encodeConnect ({ clientId, username, password, keepAlive, will, jobs, sessionExpiry = 0 }) {
+  /** @type {Record<string, string>} */
+  const userProperties = { 'foxmq-sender': '1' }
+
+  // The node then refuses a subscription that may lack topics of the main client ID.
+  if (sessionExpiry) userProperties['foxmq-secondary'] = '1'
+
   return encode({
     cmd: 'connect',
     protocolVersion: 5,
@@ -278,7 +284,7 @@ function encodeConnect ({ clientId, username, password, keepAlive, will, jobs, s
     password,
     keepalive: keepAlive / 1000,
     will,
-    properties: { receiveMaximum: jobs ?? 65535, sessionExpiryInterval: sessionExpiry, userProperties: { 'foxmq-sender': '1' } }
+    properties: { receiveMaximum: jobs ?? 65535, sessionExpiryInterval: sessionExpiry, userProperties }
   })
 }
 

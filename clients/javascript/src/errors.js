@@ -4,6 +4,7 @@ const { userProperty } = require('./codec')
 
 /** The lowest reason code that means failure. */
 const FAILURE = 0x80
+const NOT_AUTHORIZED = 0x87
 const QUOTA_EXCEEDED = 0x97
 
 /** @type {Record<number, string | undefined>} */
@@ -89,4 +90,4 @@ function refusal (answer, action, server) {
   return new FoxMQError(condition ? 'conflict' : 'refused', `cannot ${action}: ${text}`, { server, reasonCode, condition })
 }
 
-module.exports = { FAILURE, QUOTA_EXCEEDED, FoxMQError, wrap, hasCode, reasonOf, refusal }
+module.exports = { FAILURE, NOT_AUTHORIZED, QUOTA_EXCEEDED, FoxMQError, wrap, hasCode, reasonOf, refusal }

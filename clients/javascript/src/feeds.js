@@ -14,15 +14,11 @@ const { Message, apply, isNotice, isSame } = require('./message')
  * @property {(message: Message) => void} receive gets each later message
  * @property {(cause: FoxMQError) => void} interrupt says that messages are missing until the next begin
  * @property {(error: FoxMQError) => void} fail
- * @property {(warning: string) => void} [narrowed] another client ID may be allowed topics that this one is not
  * @property {() => void} [live] asks for unordered messages too, and says that they come from now on
  */
 
 const LIVE = { 'foxmq-order': '1', 'foxmq-sender': '1' }
 const SNAPSHOT = { 'foxmq-snapshot': '1', 'foxmq-sender': '1' }
-
-/** Begins a node's warning that another client ID would get other topics. */
-const PER_CLIENT = 'rules with %c'
 
 /** Stands for the client's direct messages, which come without a subscription. */
 const DIRECT = '$to/#'
@@ -162,11 +158,9 @@ class Feed {
     }
 
     const snapshot = hasSnapshots(this.filter)
-    this.nextId = connection.subscribe(this.filter, { properties: snapshot ? SNAPSHOT : LIVE }, (error, answer) => {
-      const warning = answer?.properties?.reasonString
+    this.nextId = connection.subscribe(this.filter, { properties: snapshot ? SNAPSHOT : LIVE }, (error) => {
       if (error) this.refuse(error)
       else if (!snapshot) this.begin(0)
-      else if (warning?.startsWith(PER_CLIENT)) this.joining.forEach((listener) => listener.narrowed?.(warning))
     })
     this.feeds.byId.set(this.nextId, this)
   }
@@ -266,4 +260,4 @@ function checkReadable (filter, { state }) {
   if (state && !hasSnapshots(filter)) throw new TypeError(`"${filter}" has no state to read; use subscribe`)
 }
 
-module.exports = { Feed, Feeds, checkReadable }
+module.exports = { SNAPSHOT, Feed, Feeds, checkReadable }

@@ -2,7 +2,7 @@
 const { randomUUID } = require('node:crypto')
 const check = require('./check')
 const { Connection } = require('./connection')
-const { QUOTA_EXCEEDED, FoxMQError, hasCode, wrap } = require('./errors')
+const { NOT_AUTHORIZED, QUOTA_EXCEEDED, FoxMQError, hasCode, wrap } = require('./errors')
 const { Call, Deferred, ignore, onAbort, startTimeout } = require('./waiting')
 
 /**
@@ -17,7 +17,6 @@ const MIN_PAUSE = 100
 const MAX_PAUSE = 2000
 const GRACE = 1000
 
-const NOT_AUTHORIZED = 0x87
 const TAKEN_OVER = 0x8E
 
 /** From this level on, a CONNECT that a node orders late cannot end a newer connection. */

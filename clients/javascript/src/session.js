@@ -2,7 +2,8 @@
 //
 // On the client's own connection, a session would also store each read, and a backlog would delay the resumption of claims.
 const { randomUUID } = require('node:crypto')
-const { Feed, Feeds } = require('./feeds')
+const { NOT_AUTHORIZED, wrap } = require('./errors')
+const { SNAPSHOT, Feed, Feeds } = require('./feeds')
 const { Link } = require('./link')
 const { Subscription, momentOf } = require('./subscription')
 
@@ -16,6 +17,9 @@ const EXPIRY = 120
 
 /** In milliseconds after a refusal. A login for each subscription could get the address banned. */
 const RETRY_AFTER = 10000
+
+/** From this level on, all nodes know foxmq-secondary. */
+const SECONDARY_LEVEL = 9
 
 /** Feeds whose subscriptions, and so their identifiers, outlast the connection. */
 class Session extends Feeds {
@@ -79,6 +83,20 @@ class Session extends Feeds {
 }
 
 class SessionFeed extends Feed {
+  /** @param {import('./connection').Connection} connection */
+  request (connection) {
+    // An older node would silently grant a part of the filter. It refuses every snapshot of a shared subscription,
+    // but first checks that the whole filter is permitted.
+    if (connection.level < SECONDARY_LEVEL && /[+#]/.test(this.filter)) {
+      connection.subscribe(`$share/$foxmq-probe/${this.filter}`, { properties: SNAPSHOT }, (error) => {
+        if (error?.reasonCode !== NOT_AUTHORIZED) return
+        const text = `the session may not read all of "${this.filter}"; narrow the filter, or permit all of it with %u, not %c`
+        for (const listener of this.joining) listener.fail(wrap('refused', text, error))
+      })
+    }
+    super.request(connection)
+  }
+
   /**
    * @param {Message} message
    * @param {number} id
@@ -119,13 +137,6 @@ class SessionSubscription extends Subscription {
     if (!this.begun || !this.admit(message)) return
     this.tellInterruption()
     super.receive(message)
-  }
-
-  /** @param {string} warning */
-  narrowed (warning) {
-    const error = this.link.errorAtServer('refused', warning)
-    if (this.begun) this.tellGap(error)
-    else this.fail(error)
   }
 
   /**

@@ -4,7 +4,7 @@ const { AsyncLocalStorage } = require('node:async_hooks')
 const { setTimeout: sleep } = require('node:timers/promises')
 const check = require('./check')
 const { PROBE_FILTER, subscriptionIds, userProperty } = require('./codec')
-const { FAILURE, wrap } = require('./errors')
+const { FAILURE, hasCode, wrap } = require('./errors')
 const { Fifo } = require('./fifo')
 const { Link } = require('./link')
 const { Message } = require('./message')
@@ -78,7 +78,10 @@ class Worker {
       })
     } catch (error) {
       this.close()
-      throw error
+      if (this.link.wasConnected || !hasCode(error, 'refused')) throw error
+
+      const id = this.link.clientId || 'that the node assigns'
+      throw wrap('refused', `a worker needs its own connection, with the client ID ${id}: allow that, or pass clientId to work`, error)
     }
 
     const stopListening = onAbort(options.signal, () => this.stop().catch(ignore))

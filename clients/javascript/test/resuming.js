@@ -1,4 +1,5 @@
 const assert = require('node:assert/strict')
+const fs = require('node:fs')
 const { it } = require('node:test')
 const { node, range, texts, until } = require('./kit')
 
@@ -70,6 +71,30 @@ it('gets the topics of its own ID through a wide filter', async (t) => {
     assert.deepEqual(await texts(stream, 1), ['own'])
     assert.deepEqual(errors, ['refused'])
   }
+})
+
+it('ends a subscription that a later rule by ID narrows', async (t) => {
+  const client = await node.connect(t)
+  const [narrowed, other] = [await client.subscribe('narrowed/#'), await client.subscribe('unchanged')]
+  const file = node.file('permissions.toml')
+  const rules = '{ filter = "narrowed/%c", allowed = ["subscribe"] }, { filter = "narrowed/#", allowed = [] },'
+  fs.writeFileSync(file, fs.readFileSync(file, 'utf8').replace('topic = [', `topic = [${rules}`))
+
+  await assert.rejects(narrowed.next({ timeout: 60000 }), { code: 'refused', message: /%u/ })
+  await client.publish('unchanged', 'x')
+  assert.deepEqual(await texts(other, 1), ['x'])
+})
+
+it('keeps a session on an older node only if the whole filter is permitted', async (t) => {
+  const errors = []
+  const client = await node.connect(t, { onError: (error) => errors.push(error.code) })
+  await client.subscribe('older')
+  client.session.link.connection.level = 8
+
+  await client.subscribe('older/#')
+  assert.deepEqual(errors, [])
+  await client.subscribe('+/older/a')
+  assert.deepEqual(errors, ['refused'])
 })
 
 it('tries the login of its session again, but not at once', async (t) => {

@@ -134,3 +134,9 @@ it('can be closed by a handler, whose job still counts', async (t) => {
   const { text, attempt } = await next.promise
   assert.deepEqual([text, attempt], ['second', 1])
 })
+
+it('names the remedy if the login allows no ID for a worker', async (t) => {
+  const passwords = [node.login.password]
+  const client = await node.connect(t, { clientId: 'bound', password: () => passwords.pop() ?? 'wrong' })
+  await assert.rejects(client.work('bound', () => {}), { code: 'refused', message: /bound\/work-1: allow that/ })
+})

@@ -89,7 +89,10 @@ class Paho:
             client.ws_set_options(server.websocket_path)
 
         # With foxmq-sender, the node removes senders that a publisher has forged.
-        asked = properties(PacketTypes.CONNECT, [("foxmq-sender", "1")], ReceiveMaximum=options.receive_maximum)
+        user = [("foxmq-sender", "1")]
+        if options.session_expiry:  # the node then refuses a subscription that may lack topics of the main client ID
+            user.append(("foxmq-secondary", "1"))
+        asked = properties(PacketTypes.CONNECT, user, ReceiveMaximum=options.receive_maximum)
         asked.SessionExpiryInterval = options.session_expiry
         resume = bool(options.session_expiry and options.client_id)
         client.connect(server.host, server.port, options.keep_alive, clean_start=not resume, properties=asked)

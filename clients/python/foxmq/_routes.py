@@ -15,17 +15,16 @@ from paho.mqtt.client import topic_matches_sub
 
 from ._check import has_state
 from ._connection import Connection
-from ._errors import Error, Refused, log
+from ._errors import Error, log
 from ._link import Link, Part
 from ._message import Message, Position
-from ._packets import REASON_STRING, Packet
+from ._packets import Packet
 
 LIVE = [("foxmq-order", "1"), ("foxmq-sender", "1")]
 SNAPSHOT = [("foxmq-snapshot", "1"), ("foxmq-sender", "1")]
 MARKER = "$foxmq/snapshot"
 DIRECT = "$to/"
 MAX_EARLY_DIRECT = 1000
-PER_CLIENT = "rules with %c"  # begins a node's warning that another client ID would get other topics
 
 
 class Listener:
@@ -42,9 +41,6 @@ class Listener:
 
     def deliver(self, message: Message) -> None:
         """A later message has arrived."""
-
-    def narrowed(self, warning: Refused) -> None:
-        """Another client ID may be allowed topics that this one is not."""
 
     def interrupt(self) -> None:
         """The connection has ended."""
@@ -179,9 +175,6 @@ class Routes(Part):
                 self._refuse(route, request, answer.refusal(f"subscribe to {route.filter!r:.100}", connection.server))
             elif not snapshot:
                 self._complete(route, (0, 0))
-            elif (warning := answer.text(REASON_STRING) or "").startswith(PER_CLIENT):
-                for listener in request.listeners:
-                    listener.narrowed(Refused(warning, connection.server))
 
         def replaced(_: Packet) -> None:
             for listener in request.listeners:

@@ -10,15 +10,17 @@ import dataclasses
 import secrets
 
 from ._connection import Connection
-from ._errors import Error, Refused, log
+from ._errors import Denied, Error, Refused, log
 from ._link import Link
 from ._loop import Loop, now
 from ._message import Message, Position
-from ._routes import Route, Routes
+from ._packets import NOT_AUTHORIZED, Packet
+from ._routes import SNAPSHOT, Request, Route, Routes
 from ._subscription import Moment, SubscriptionInbox, moment_of
 
 EXPIRY = 120  # seconds; the session of a program that has crashed collects messages for as long
 RETRY_AFTER = 10  # seconds after a refusal; a login for each subscription could get the address banned
+SECONDARY_LEVEL = 9  # from here on, all nodes know foxmq-secondary
 
 
 class SessionRoutes(Routes):
@@ -48,6 +50,21 @@ class SessionRoutes(Routes):
             route.waiting = route.listeners()
             route.live = []
             route.request = None
+
+    def _subscribe(self, connection: Connection, route: Route, request: Request) -> None:
+        def probed(answer: Packet) -> None:
+            if answer.code != NOT_AUTHORIZED:
+                return
+            cause = f"the session may not read all of {route.filter!r:.100}; narrow the filter, or permit all of it with %u, not %c"
+            for listener in list(request.listeners):
+                self.remove(route.filter, listener)
+                listener.end(Denied(cause, connection.server, answer.code))
+
+        # An older node would silently grant a part of the filter. It refuses every snapshot of a shared subscription,
+        # but first checks that the whole filter is permitted.
+        if self._link.level < SECONDARY_LEVEL and ("+" in route.filter or "#" in route.filter):
+            connection.subscribe(f"$share/$foxmq-probe/{route.filter}", SNAPSHOT, probed)
+        super()._subscribe(connection, route, request)
 
     def _deliver(self, route: Route, subscription: int, message: Message) -> None:
         if route.request and subscription in route.request.ids:
@@ -87,12 +104,6 @@ class SessionInbox(SubscriptionInbox):
         if self._has_retained and self._admit(message):
             self._tell_gap()
             super().deliver(message)
-
-    def narrowed(self, warning: Refused) -> None:
-        if self._has_retained:
-            log.warning("messages on %s may be missing: %s", self.filter, warning)
-        else:
-            self.end(warning)
 
     def interrupt(self) -> None:
         self._interrupted_at = self._newest

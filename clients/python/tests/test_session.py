@@ -1,6 +1,7 @@
 from unittest import mock
 
-from harness import Case, node, until
+import foxmq
+from harness import PATIENCE, PERMISSIONS, Case, node, until
 
 
 class Session(Case):
@@ -79,6 +80,24 @@ class Session(Case):
     def test_wide_filter_has_the_topics_of_the_own_id(self):
         for client in (self.connect(client_id="wide"), self.client):
             self.expect_no_session(client, f"private/{client.client_id}", f"+/{client.client_id}")
+
+    def test_later_rule_by_id_ends_the_subscription(self):
+        narrowed, other = self.client.subscribe("later/#"), self.client.subscribe(self.a)
+        file = node().config / "permissions.toml"
+        rules = '{ filter = "later/%c", allowed = ["subscribe"] }, { filter = "later/#", allowed = [] },'
+        file.write_text(PERMISSIONS.replace("topic = [", f"topic = [{rules}"))
+
+        self.assertRaisesRegex(foxmq.Denied, "%u", narrowed.next, PATIENCE)
+        self.client.publish(self.a, "x")
+        self.expect(other, (self.a, "x"))
+
+    def test_older_node_must_permit_the_whole_filter(self):
+        with mock.patch("foxmq._session.SECONDARY_LEVEL", 1000):
+            self.expect_no_session(self.client, "older/a/b", "+/a/b")
+            messages = self.client.subscribe(self.all)
+            with self.proxy.outage(self.client):
+                self.other.publish(self.a, "kept")
+            self.expect(messages, (self.a, "kept"))
 
     def test_refused_login_is_tried_again(self):
         passwords = [node().password, "wrong", node().password]

@@ -168,7 +168,7 @@ var (
 	})
 	LoginRevoked = define(Cause{
 		Name: "login_revoked", Code: mqtt.NotAuthorized,
-		Text:   "its login, or its right to a claim, has been withdrawn",
+		Text:   "its login, or its right to a claim or filter, has been withdrawn",
 		Remedy: "restore the user and its permissions; check that no program keeps changing them",
 	})
 	TrustChanged = define(Cause{

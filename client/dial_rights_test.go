@@ -1,0 +1,104 @@
+package client_test
+
+import (
+	"bytes"
+	"context"
+	"net"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/foxmq/foxmq"
+	"github.com/foxmq/foxmq/client"
+	mqttclient "github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/pace"
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+func TestALoginByClientIDGetsMessagesOrAnError(t *testing.T) {
+	t.Parallel()
+	byID := func(_ context.Context, l *foxmq.Login) (*foxmq.Grant, error) {
+		switch {
+		case l.ID == l.User:
+			return &foxmq.Grant{Rules: allow("orders/#")}, nil
+		case l.User == "bound":
+			return nil, &client.ReasonError{Code: byte(mqtt.BadUserNameOrPassword)}
+		}
+		return &foxmq.Grant{Rules: allow("orders/all/#")}, nil
+	}
+	cluster := startNodes(t, 1, func(o *foxmq.Options) { o.Hooks = []foxmq.Hooks{{Authenticate: byID}} })
+	ctx := kit.Context(t)
+
+	c := dial(t, client.DialOptions{Servers: addresses(cluster, 0), User: "robot", ClientID: "robot"})
+	_, err := c.Subscribe(ctx, "orders/#", echo)
+	expectError(t, err, mqtt.NotAuthorized, "%u")
+	_, err = c.Watch(ctx, "orders/#")
+	expectError(t, err, mqtt.NotAuthorized, "%u")
+	_, err = c.List(ctx, "orders/#")
+	expectError(t, err, mqtt.NotAuthorized, "%u")
+
+	// Both remedies work, and a client without an ID of its own misses nothing.
+	c.mustSubscribe(t, "orders/all/#", echo)
+	got := make(inbox, 1)
+	c.mustSubscribe(t, "orders/#", got.handle, client.NoLocal())
+	program{cluster.Client(0)}.mustPublish(t, "orders/robot", "go")
+	got.expect(t, "go")
+	dialAs(t, cluster, "robot").mustSubscribe(t, "orders/#", echo)
+
+	c = dial(t, client.DialOptions{Servers: addresses(cluster, 0), User: "bound", ClientID: "bound"})
+	_, err = c.Work(ctx, "orders/orders/#", echo)
+	expectError(t, err, mqtt.BadUserNameOrPassword, `"bound/*"`)
+}
+
+func TestALaterRuleByClientIDEndsASubscription(t *testing.T) {
+	t.Parallel()
+	var file string
+	cluster := startNodes(t, 1, func(o *foxmq.Options) { file = filepath.Join(o.Dir, "permissions.toml") })
+	ctx := kit.Context(t)
+
+	c := dial(t, client.DialOptions{Servers: addresses(cluster, 0), ClientID: "robot"})
+	subscriptions := []*client.Subscription{
+		c.mustSubscribe(t, "#", echo),
+		c.mustSubscribe(t, "orders/robot", echo, client.MaxQoS(0)),
+		c.mustSubscribe(t, "orders/#", echo, client.Durable("orders")),
+		c.mustSubscribe(t, "$share/robots/orders/robot", echo),
+	}
+
+	const rules = `default = "allow"
+[permissions.'*']
+topic = [{ filter = "orders/%c", allowed = ["subscribe"] }, { filter = "orders/#", allowed = [] }]`
+	kit.Must(t, os.WriteFile(file, []byte(rules), 0o600))
+	for _, s := range subscriptions {
+		pace.Await(ctx, s.Done())
+		expectError(t, s.Err(), mqtt.NotAuthorized, "%u")
+	}
+}
+
+// olderConn hides the node's machine level from the client, and foxmq-secondary from the node.
+type olderConn struct{ net.Conn }
+
+func (c olderConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	return copy(b, bytes.ReplaceAll(b[:n], []byte("foxmq-level"), []byte("other-level"))), err
+}
+
+func (c olderConn) Write(b []byte) (int, error) {
+	return c.Conn.Write(bytes.ReplaceAll(b, []byte("foxmq-secondary"), []byte("other-secondary")))
+}
+
+func TestAnOlderNodeMustPermitTheWholeFilter(t *testing.T) {
+	t.Parallel()
+	cluster := startNodes(t, 1, grants(map[string]foxmq.Grant{"bob": {Rules: allow("orders/%c", "orders/all/#")}}))
+	ctx := kit.Context(t)
+
+	conn, err := net.Dial("tcp", cluster.Addr(0))
+	kit.Must(t, err)
+	c, err := mqttclient.Connect(ctx, olderConn{conn},
+		mqttclient.Options{Username: "bob", Password: "secret", Secondary: true})
+	kit.Must(t, err)
+	defer c.Close()
+
+	kit.Must(t, c.Subscribe(ctx, "orders/all/#", 1))
+	expectError(t, c.Subscribe(ctx, "orders/#", 1), 0, "%u")
+}

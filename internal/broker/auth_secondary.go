@@ -1,0 +1,95 @@
+package broker
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/listener/cause"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// A subscription silently leaves out the topics that its client may not read. A library's secondary
+// connection has its own client id, and so may lack topics that its program is allowed. It gets a
+// refusal instead. The rights of the main id would let it evade bans and bound ids.
+
+var errSecondary = errors.New(mqtt.SecondaryRefusal)
+
+// maxPerClient bounds how often mayMiss goes through a client's rules.
+const maxPerClient = 16
+
+// mayMiss reports whether a valid subscription may leave out topics that the client could read under
+// another id.
+func (c *client) mayMiss(s mqtt.Subscription) bool {
+	rights := c.standing().rights
+	lacksSome := func(filter string) bool {
+		_, all := rights.MayRead(c.user, c.id, filter, s.QoS)
+		return !all
+	}
+
+	// A queue is permitted as a whole, and keeps its jobs.
+	_, wanted, _ := topic.Parse(s.Filter)
+	if topic.IsQueue(s.Filter) || !lacksSome(wanted) {
+		return false
+	}
+	if c.handshake.externalRules {
+		return true
+	}
+
+	filters := rights.PerClient(c.user)
+	filters = slices.DeleteFunc(filters, func(filter string) bool { return !topic.Overlaps(filter, wanted) })
+	return len(filters) > maxPerClient || slices.ContainsFunc(filters, lacksSome)
+}
+
+// checkSecondary returns the reason code for a secondary connection's subscription, given the code
+// that any other client would get.
+func (r *request) checkSecondary(s *mqtt.Subscription, code mqtt.ReasonCode) mqtt.ReasonCode {
+	switch {
+	case code == mqtt.NotAuthorized && r.client.mayMiss(*s):
+		r.explanation = explain(errSecondary)
+	case code.Failed():
+	case r.client.mayMiss(*s):
+		return r.refusal(mqtt.NotAuthorized, errSecondary)
+	default:
+		r.secondary = append(r.secondary, *s)
+	}
+	return code
+}
+
+// recheckSecondary checks a secondary connection's subscriptions after a change of its rights. It
+// must not be called when a session is resumed, or the client could never unsubscribe.
+func (c *client) recheckSecondary() {
+	if !c.handshake.secondary {
+		return
+	}
+
+	var all []mqtt.Subscription
+	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
+		for s := range m.ViewSubscriptions(c.id) {
+			all = append(all, mqtt.Subscription{Filter: s.Filter, QoS: s.QoS})
+		}
+		for filter, s := range c.routes.subscriptions {
+			all = append(all, mqtt.Subscription{Filter: filter, QoS: s.qos})
+		}
+		for _, s := range c.routes.reading {
+			all = append(all, mqtt.Subscription{Filter: s.Filter, QoS: s.QoS})
+		}
+	})
+	c.closeIfMissing(all)
+}
+
+// recheckSecondary covers a change of rights between the check of a SUBSCRIBE and its effect.
+func (r *request) recheckSecondary() {
+	if r.client.checkDeliveries.Load() {
+		r.client.closeIfMissing(r.secondary)
+	}
+}
+
+// closeIfMissing closes the connection, since MQTT cannot withdraw a subscription. The client learns
+// which one is refused when it subscribes again.
+func (c *client) closeIfMissing(subscriptions []mqtt.Subscription) {
+	if slices.ContainsFunc(subscriptions, c.mayMiss) {
+		c.expel(cause.LoginRevoked)
+	}
+}

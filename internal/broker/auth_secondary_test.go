@@ -1,0 +1,51 @@
+package broker_test
+
+import (
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/users"
+)
+
+func asSecondary(p *mqtt.Connect) {
+	p.UserProperties = p.UserProperties.Add(mqtt.SecondaryProperty, "1")
+}
+
+func TestASecondaryConnectionIsToldOfRulesByClientID(t *testing.T) {
+	byID := only(
+		reads("own/%c/#"),
+		reads("open/%c/x/y"),
+		users.Rule{Subscribe: true, Filter: "open/secret"},
+		reads("open/#"),
+		reads("other/#"),
+	)
+
+	var rules atomic.Pointer[users.Rules]
+	config := usual
+	config.Permissions = users.Live(func(string) *users.Rules { return rules.Load() })
+
+	filters := map[string]bool{"#": true, "+/a/orders": true, "own/a": true, "open/#": false, "other/#": false}
+	for filter, told := range filters {
+		play(t, config, func(k *kit) {
+			rules.Store(only(reads("#")))
+			earlier, ordinary := k.join("a/1", mqtt.V5, asSecondary), k.join("a/2", mqtt.V5)
+			earlier.subscribe(filter)
+			ordinary.subscribe(filter)
+
+			rules.Store(byID)
+			k.broker.UsersChanged()
+			ordinary.gets()
+			if got := strings.Join(earlier.take(), "\n"); strings.Contains(got, "DISCONNECT") != told {
+				k.t.Errorf("an earlier subscriber to %s gets %q", filter, got)
+			}
+
+			later := k.join("a/3", mqtt.V5, asSecondary)
+			later.ask(1, mqtt.Subscription{Filter: filter})
+			if got := strings.Join(later.take(), "\n"); strings.Contains(got, mqtt.SecondaryProperty) != told {
+				k.t.Errorf("a later subscriber to %s gets %q", filter, got)
+			}
+		})
+	}
+}

@@ -1,0 +1,10 @@
+package mqtt
+
+// SecondaryProperty in CONNECT says that the connection subscribes for a program whose main
+// connection has another client id.
+const SecondaryProperty = "foxmq-secondary"
+
+// SecondaryRefusal is the reason string for a subscription that would leave out topics on such a
+// connection.
+const SecondaryRefusal = SecondaryProperty + ": this connection has another client ID, and may not read all " +
+	"of the filter; narrow the filter, or permit all of it by user (%u), not by client ID (%c)"
