@@ -17,7 +17,8 @@ const secondaryLevel = 9
 // It asks for a snapshot of a shared subscription. That is always refused, so it has no effect. But
 // the node first checks the permission, which must cover the whole filter.
 func (c *Client) checkWhole(ctx context.Context, s mqtt.Subscription) error {
-	if !strings.ContainsAny(s.Filter, "+#") || topic.IsQueue(s.Filter) || strings.HasPrefix(s.Filter, topic.SharePrefix) {
+	shared := topic.IsQueue(s.Filter) || strings.HasPrefix(s.Filter, topic.SharePrefix)
+	if shared || !strings.ContainsAny(s.Filter, "+#") {
 		return nil // these are never granted in part
 	}
 
