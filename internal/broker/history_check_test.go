@@ -138,6 +138,18 @@ func TestANewClusterDropsOnlyRecallsThatItsHistoryContradicts(t *testing.T) {
 	}
 }
 
+func TestANewClusterChecksRecallsWithoutRules(t *testing.T) {
+	withPast(t, 2, nil, func(k *kit, past []replica.Past) {
+		past[0].Message.Sender.User = "root"
+		k.recallElsewhere(1, past, &replica.Unsubscribe{Connection: 1, Filters: []string{"#"}}, endAt(0))
+
+		_ = k.stream.Do(func(m *replica.Machine) { m.Resettle(4) })
+		k.stream.set(func() { k.stream.number = 0 })
+
+		k.come("client", mqtt.V5).gets(present, `PUBLISH t "2" q1 #2`)
+	})
+}
+
 // restoreUnderRules puts rules in force, moves the state to a new cluster, and switches them off there.
 func (k *kit) restoreUnderRules() {
 	rules, err := trust.New(trust.Spec{

@@ -260,11 +260,11 @@ func (m *Machine) pendingOf(d *Delivery) pending {
 	}
 }
 
-// resettleRecalled forgets which nodes have recalled a session's deliveries. Under trust.toml, the new
-// cluster still checks them if it has their history. Without rules, any node could forge messages anyway.
+// resettleRecalled forgets which nodes have recalled a session's deliveries. The new cluster still
+// checks them if it has their history. The records of earlier levels cannot say that.
 func (m *Machine) resettleRecalled(s *session) {
 	var by *recaller
-	if m.trust.enforced {
+	if m.level >= level.Trust {
 		by = new(formerCluster)
 	}
 
