@@ -221,7 +221,7 @@ func (i *instance) connectParts() error {
 		return err
 	}
 
-	i.broker, err = broker.New(i.brokerConfig())
+	i.broker, err = i.newBroker()
 	if err != nil {
 		return err
 	}

@@ -27,6 +27,19 @@ import (
 	"github.com/foxmq/foxmq/internal/util/buildinfo"
 )
 
+// newBroker creates the broker. The node must exist.
+func (i *instance) newBroker() (*broker.Broker, error) {
+	index, err := i.store.BackupIndex()
+	if err != nil {
+		return nil, err
+	}
+
+	c := i.brokerConfig()
+	c.BackupIndex = index
+	c.FinishRestore = func() { _ = i.store.RemoveBackupIndex() } // otherwise the next start tries again
+	return broker.New(c)
+}
+
 // brokerConfig returns the configuration of the broker. The node must exist.
 func (i *instance) brokerConfig() broker.Config {
 	o := i.options

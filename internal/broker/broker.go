@@ -168,6 +168,7 @@ func (b *Broker) Run(ctx context.Context, listeners ...net.Listener) error {
 		group.Go(func() error { b.advanceMarks(ctx, marked); return nil })
 	}
 	group.Go(func() error { b.runSystemTopics(ctx); return nil })
+	group.Go(func() error { b.freeRestoredIDs(ctx); return nil })
 
 	// Rights and claims are checked for as long as any client is connected.
 	group.Go(func() error { b.followUsers(b.quit); return nil })

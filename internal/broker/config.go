@@ -130,6 +130,10 @@ type Config struct {
 	// CaughtUp returns a channel that is closed once the node has caught up since its start, so that
 	// the broker knows the cluster's users, bans and level. Nil means that it has.
 	CaughtUp func() <-chan struct{}
+	// BackupIndex is the index of the backup that this member was restored from, or 0. If it is set,
+	// FinishRestore is called once later starts no longer need it.
+	BackupIndex   uint64
+	FinishRestore func()
 	// ClusterIndex returns the highest index that a correct member is known to have applied. It must
 	// not block, and may be nil.
 	ClusterIndex func() uint64

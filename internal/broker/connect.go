@@ -181,6 +181,7 @@ func (h *handshake) check(p *mqtt.Connect) error {
 	if err := h.awaitNode(); err != nil {
 		return err
 	}
+	c.broker.listRestoredIDs()
 	c.broker.conns.unmarkEvictable(c)
 
 	c.bridge = h.isBridge(p)

@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"maps"
+
 	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -23,6 +25,7 @@ type resumption struct {
 	offered    uint64            // see replica.Session
 	unreleased replica.PacketIDs // the client's publishes that wait for PUBREL; owned by the reader
 	checksums  replica.Checksums // their checksums
+	restored   map[uint16]bool   // those that come from a backup
 	pubrecs    map[uint16]pubrec // their answers, if the client wants positions
 	ended      *endedClaims      // nil if the session had no claims
 	resent     *resentMessage    // nil if no message is sent again
@@ -63,6 +66,7 @@ func (d *dispatcher) resume(c *client, stored *replica.Session) []session.Entry[
 		client:         c,
 		unreleased:     state.Unreleased,
 		checksums:      state.Checksums,
+		restored:       maps.Clone(d.restored.bySession[stored.CreatedAt]),
 		ended:          ended,
 		unread:         stored.Waiting,
 		historyFilters: state.HistoryFilters,

@@ -28,6 +28,7 @@ type dispatcher struct {
 	progress progressClients
 	gapNotes gapNotes
 	pubrecs  pubrecLog
+	restored restoredIDs
 	clock    streamClock
 	reviews  willReviews
 	machine  *replica.Machine // during Applied, it has already applied the whole batch
@@ -127,6 +128,7 @@ func (d *dispatcher) Applied(results []replica.Result) {
 		}
 		if r.KeptID.PacketID != 0 {
 			d.pubrecs.add(r)
+			d.restored.noteUse(r.KeptID)
 		}
 		if r.Drops != nil {
 			d.broker.recordDrops(r)

@@ -111,6 +111,8 @@ func (pub *publisher) process(p *mqtt.Publish, token replica.Token) error {
 	pub.publish.Checksum = 0
 	if p.QoS == 2 && c.persistent && c.broker.supports(level.ReusedPacketIDs) {
 		pub.publish.Checksum = checksumOf(p)
+	}
+	if pub.isDuplicate(p) {
 		pub.releaseIfReused(p)
 	}
 

@@ -78,15 +78,14 @@ func checksumOf(p *mqtt.Publish) uint32 {
 	return max(crc32.Update(sum, crc32.IEEETable, p.Payload), 1)
 }
 
-// releaseIfReused frees the packet identifier of a new message, if the session still holds it for
-// another one. A missing DUP flag alone proves nothing, since some libraries never set it.
+// releaseIfReused frees a held packet identifier if it comes from a backup, or belongs to another
+// message. The DUP flag proves nothing: some libraries never set it, and a new message has it if its
+// first attempt was lost.
 func (pub *publisher) releaseIfReused(p *mqtt.Publish) {
-	if p.Dup || !pub.isDuplicate(p) {
-		return
-	}
-
 	c := pub.client
-	if held := c.resumed.checksums.Of(p.PacketID); held == 0 || held == pub.publish.Checksum {
+	held := c.resumed.checksums.Of(p.PacketID)
+	differs := held != 0 && held != checksumOf(p)
+	if !differs && !c.resumed.restored[p.PacketID] {
 		return
 	}
 

@@ -31,10 +31,10 @@ func TestANewMessageMayReuseAHeldPacketID(t *testing.T) {
 			p.gets(present, "PUBREC #7")
 		}
 		for i, m := range []struct{ topic, payload string }{{"a", "x"}, {"a", "y"}, {"b", "y"}, {"by", ""}} {
-			send(m.topic, m.payload, false)
+			send(m.topic, m.payload, i%2 == 1)
 			sub.gets(fmt.Sprintf("PUBLISH %s %q q2 #%d", m.topic, m.payload, i+1))
 
-			send(m.topic, "rendered anew", true)
+			send(m.topic, m.payload, true)
 			send(m.topic, m.payload, false)
 			sub.gets()
 		}

@@ -225,6 +225,14 @@ var constantCommands = map[string]costlyCommand{
 		}
 		return &replica.DropWill{ClientID: "0", Index: p.Index()}
 	},
+	"FreePacketID among many": func(p *priced, n int) replica.Command {
+		p.must(1, &replica.Connect{Connection: 1, ClientID: "c", Expiry: 60})
+		msg := replica.Message{Topic: "t", QoS: 2}
+		for i := range min(n, 65535) {
+			p.must(1, &replica.Publish{Connection: 1, PacketID: uint16(1 + i), Checksum: 1, Message: msg})
+		}
+		return p.OldPacketIDs(p.Index())[0]
+	},
 	"FailJob beside workers": func(p *priced, n int) replica.Command {
 		p.backlog(1, "$queue/q/t")
 		p.subscribers(n, "$queue/q/t")

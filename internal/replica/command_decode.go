@@ -150,6 +150,8 @@ func (d *decoder) fields(kind byte) Command {
 		return d.claiming()
 	case kindReleaseClaim:
 		return d.releaseClaim()
+	case kindFreePacketID:
+		return d.freePacketID()
 	case kindDropWill:
 		return d.dropWill()
 	case kindHangUp:

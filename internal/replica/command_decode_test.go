@@ -125,6 +125,7 @@ var fuzzSeeds = slices.Concat(commands, sharesSetup, []replica.Command{
 	},
 	keepNewest("ann"),
 	&replica.ReleaseClaim{Name: "x"},
+	&replica.FreePacketID{ClientID: "c", KeptID: replica.KeptID{Session: 5, PacketID: 300}, Checksum: 7},
 	&replica.CancelTimer{ID: 1},
 	&replica.CancelTimer{ID: 1, WillOf: "c"},
 	&replica.Publish{Connection: 1, Message: replica.Message{Topic: "t"}, Instructions: &replica.Instructions{

@@ -57,6 +57,7 @@ const (
 	kindHangUp
 	kindDropWill
 	kindReleaseClaim
+	kindFreePacketID
 )
 
 // The kinds of commands about followers.

@@ -129,6 +129,13 @@ var fillers = map[string]filler{
 		cmd := &replica.Publish{Connection: 2, PacketID: uint16(1 + i%33), Checksum: 1, Message: msg}
 		return p.then(deviceFails, deviceOf(i/33), cmd)
 	},
+	"FreePacketID": func(p *priced, i int) replica.Command {
+		cmd := &replica.Publish{Connection: 1, PacketID: uint16(1 + i), Message: replica.Message{Topic: "t", QoS: 2}}
+		if held := p.OldPacketIDs(p.Index()); held != nil {
+			return p.then(cmd, held[0])
+		}
+		return p.then(cmd, &replica.FreePacketID{ClientID: "absent", KeptID: replica.KeptID{PacketID: 1}})
+	},
 	"Release": func(p *priced, i int) replica.Command {
 		cmd := &replica.Publish{Connection: 1, PacketID: uint16(1 + i), Message: replica.Message{Topic: "t", QoS: 2}}
 		return p.then(cmd, &replica.Release{Connection: 1, PacketID: cmd.PacketID})

@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// A session can hold a packet identifier that its client takes to be free: after a restore, or if
-// the client has lost its state. So the identifier keeps the Publish.Checksum of its message. The
+// A session can hold a packet identifier that its client takes to be free: if the cluster or
+// the client has lost some state. So the identifier keeps the Publish.Checksum of its message. The
 // state machine only stores it. The client's next node compares, and submits a Release before a
 // message that is new.
 

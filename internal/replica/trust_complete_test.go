@@ -11,7 +11,7 @@ import (
 
 func TestEveryKindOfCommandHasARule(t *testing.T) {
 	want := map[gateRule]string{
-		forScopes: "Connect Publish Subscribe SteerWorker DropWill",
+		forScopes: "Connect Publish Subscribe SteerWorker DropWill FreePacketID",
 		forAnyNode: "Ack Release Unsubscribe End HangUp Replay Recall FailJob ForgetClaims " +
 			"Suspect Approve AskLimits AskTrust OfferMemory CaughtUp Rise Confirm Admit " +
 			"Tick Piece Fragment Part StartFollower StopFollower NameFollower",

@@ -27,7 +27,7 @@ const mostMatching = int(4 * baseBudget / stepPrice)
 // ruleOf returns the rule for a command. FollowerMay restricts followers further.
 func ruleOf(cmd Command) gateRule {
 	switch c := cmd.(type) {
-	case *Publish, *Connect, *Subscribe, *SteerWorker, *DropWill:
+	case *Publish, *Connect, *Subscribe, *SteerWorker, *DropWill, *FreePacketID:
 		return forScopes
 
 	case *Ack, *Release, *Unsubscribe, *End, *HangUp, *Replay, *Recall, *FailJob, *ForgetClaims:
@@ -112,7 +112,9 @@ func (m *Machine) scopeAllows(node int, cmd Command) bool {
 		defer m.countActor(&a)
 		return a.mayConnect(c.Will) == trust.Allowed
 	case *DropWill:
-		return m.mayDropWill(node, m.willHolder(c))
+		return m.mayServe(node, m.willHolder(c))
+	case *FreePacketID:
+		return m.mayServe(node, m.sessions.byClient[c.ClientID])
 	case *Publish:
 		s := m.node(node).speakerOf(c.Connection)
 		return s == nil || m.permitsPublish(node, s, c)
@@ -171,8 +173,8 @@ func (m *Machine) mayTakeAll(a *actor, c *Subscribe) bool {
 	return true
 }
 
-// mayDropWill reports whether a node may discard the will of a session, which may be nil.
-func (m *Machine) mayDropWill(node int, s *session) bool {
+// mayServe reports whether a node may act for the user of a session, which may be nil.
+func (m *Machine) mayServe(node int, s *session) bool {
 	t := m.Trust()
 	if s == nil || t.IsAdministrator(node) {
 		return true

@@ -55,7 +55,7 @@ func rename(dir, to string) error {
 // that a new directory must not have, and the file VERSION last.
 var contents = []string{
 	nameState, nameNotes, nameProofs, nameLog, nameUnsynced, nameUnused, nameFetch,
-	nameInstall, nameBounded, HistoryDir, IdentityFile, nameVersion,
+	nameInstall, nameBounded, nameBackupIndex, HistoryDir, IdentityFile, nameVersion,
 }
 
 // moveContents moves a store's files to a new directory within the data directory.

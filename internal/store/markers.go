@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"strconv"
 )
 
 // The file UNUSED marks a new directory until the node appends the first event that it created
@@ -119,3 +120,27 @@ func (s *Store) writeInode() error {
 	}
 	return err
 }
+
+// nameBackupIndex is a file with the index of the backup that the directory was restored from. It
+// exists until the node has done what a restore leaves to it.
+const nameBackupIndex = "BACKUP-INDEX"
+
+// SetBackupIndex records that the store has the state of a backup with that index.
+func (s *Store) SetBackupIndex(index uint64) error {
+	return writeFile(s.cfg.FS, s.path(nameBackupIndex), strconv.AppendUint(nil, index, 10))
+}
+
+// BackupIndex returns the argument of SetBackupIndex, or 0 if there is none.
+func (s *Store) BackupIndex() (index uint64, err error) {
+	text, err := readFile(s.cfg.FS, s.path(nameBackupIndex))
+	if err == nil {
+		index, err = strconv.ParseUint(string(text), 10, 64)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return 0, fmt.Errorf("read %s: %w; remove that file, or restore again", s.path(nameBackupIndex), err)
+	}
+	return index, nil
+}
+
+// RemoveBackupIndex undoes SetBackupIndex. Any goroutine may call it.
+func (s *Store) RemoveBackupIndex() error { return removeIfThere(s.cfg.FS, s.path(nameBackupIndex)) }

@@ -33,6 +33,7 @@ func TestBackup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	pulse(t, c)
 	acknowledged, stop := publishNumbers(t, c.Nodes[2].MQTT, "queue")
 	kit.Await(t, "some messages", func() bool { return acknowledged.Load() >= 30 })
 	before := int(acknowledged.Load())
@@ -51,6 +52,7 @@ func TestBackup(t *testing.T) {
 		c.Restart(i)
 	}
 	expectRetained(t, c)
+	pulse(t, c)
 	sleeper.expect(before)
 
 	c.Kill(0, 1, 2, 3)
@@ -66,8 +68,32 @@ func TestBackup(t *testing.T) {
 		other.Restart(i)
 	}
 	expectRetained(t, other)
+	pulse(t, other)
 	sleeper.nodes = other.Nodes
 	sleeper.expect(before)
+}
+
+// pulse publishes a message at QoS 2, always the same with the same packet ID, and expects its
+// delivery. It sends no PUBREL, so a backup holds that ID.
+func pulse(t *testing.T, c *cluster.Cluster) {
+	t.Helper()
+	r := &roamer{t: t}
+	var err error
+	r.conn, _, err = kit.Enter(c.Nodes[1].MQTT, &mqtt.Connect{ClientID: "meter", SessionExpiry: 3600})
+	kit.Must(t, err)
+	defer r.conn.Close()
+
+	r.send(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "pulse/#"}}})
+	r.next()
+	r.send(&mqtt.Publish{Topic: "pulse", QoS: 2, PacketID: 1}, &mqtt.Publish{Topic: "pulse/end"})
+	for {
+		if p, ok := r.next().(*mqtt.Publish); ok {
+			if p.Topic != "pulse" {
+				t.Error("a new message at QoS 2 was dropped as a repeat")
+			}
+			return
+		}
+	}
 }
 
 // publishNumbers publishes numbers at QoS 1, one after the other, until stop is called, and counts

@@ -44,6 +44,7 @@ func restoreBackups(t *testing.T, r release) {
 			dir := t.TempDir()
 			s := newScript(t, r, cluster.Binary(t), dir, []string{""})
 			s.foxmq(append([]string{"restore", filepath.Join(recorded, backupFile), dir}, flags...)...)
+			s.restored = true
 			s.start()
 			s.waitReady()
 			s.check(reported)

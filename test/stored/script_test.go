@@ -27,6 +27,7 @@ type script struct {
 	alice     *peer // a user who may publish to $to
 	carol     *peer // a user with a quota
 	remote    *peer // a client of the follower
+	restored  bool  // the data is from a backup
 }
 
 func (s *script) node(i int) *cluster.Node { return s.nodes[i%len(s.nodes)] }

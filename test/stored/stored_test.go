@@ -195,13 +195,19 @@ func (s *script) checkSessions() {
 }
 
 // checkUnreleased publishes once more what was published at QoS 2 and not released: nobody gets it.
+// After a restore it may be a new message, and is delivered.
 func (s *script) checkUnreleased() {
 	p, _ := connect(s.t, s.node(2), mqtt.Connect{ClientID: "watcher", CleanStart: true})
 	p.ask(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "written/#"}}})
 	writer, answer := connect(s.t, s.node(3), mqtt.Connect{ClientID: "writer", SessionExpiry: never})
 	s.want("writer", answer, "CONNACK present")
-	again := &mqtt.Publish{Topic: "written/1", QoS: 2, PacketID: 11, Dup: true}
+	again := &mqtt.Publish{Topic: "written/1", Payload: []byte("x"), QoS: 2, PacketID: 11, Dup: true}
 	s.want("publish again", writer.ask(again), "PUBREC #11")
+	if s.restored {
+		s.want("written", p.until("written/1"), "")
+		return
+	}
+
 	s.want("release", writer.ask(&mqtt.Pubrel{PacketID: 11}, &mqtt.Pubrel{PacketID: 300}, &mqtt.Pubrel{PacketID: 12}),
 		"PUBCOMP #11\nPUBCOMP #300\nPUBCOMP #12 92")
 	writer.ask(&mqtt.Publish{Topic: "written/end", QoS: 1, PacketID: 1})

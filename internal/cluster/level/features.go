@@ -152,8 +152,11 @@ const Unordered = Checks
 const KeptJobs = Checks
 
 // ReusedPacketIDs is the level from which a packet identifier that waits for PUBREL has a checksum
-// of its message.
+// of its message, and a restored member can free it.
 const ReusedPacketIDs = Checks
+
+// BridgePositions is the level from which an MQTT bridge asks a remote cluster for positions.
+const BridgePositions = Checks
 
 // Backlogs is the level from which a full session can leave its messages in the history.
 const Backlogs = Checks

@@ -94,6 +94,10 @@ func install(
 			return err
 		}
 	}
+	if err := s.SetBackupIndex(p.Chain.Index); err != nil {
+		return err
+	}
+
 	m := p.Meta(nil)
 	return i.Install(base.Append(nil), m.Append(nil), proof)
 }
