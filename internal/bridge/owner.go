@@ -196,6 +196,12 @@ func (o *owner) report(err error) {
 // Failing implements spec.Owner.
 func (o *owner) Failing() bool { return o.problem.get() != "" }
 
+// Level implements spec.Owner.
+func (o *owner) Level() (current uint64) {
+	_ = o.cfg.Node.Do(func(m *replica.Machine) { current = m.Level() }) // fails only if the node has stopped
+	return current
+}
+
 // Get implements connector.Note.
 func (o *owner) Get() string { return o.state().Note }
 

@@ -40,6 +40,8 @@ type Bridge struct {
 	Disjoint bool
 	// Failing says that the last connection, or the last attempt to connect, has failed.
 	Failing bool
+	// Level is this cluster's machine level.
+	Level uint64
 	// MaxAge is the shortest max-age of the rules, or 0.
 	MaxAge time.Duration
 	// OnProblem and OnLoss may be nil. Connectors call them through ReportProblem and ReportLoss.

@@ -28,6 +28,7 @@ type delivery struct {
 	connector.Incoming
 	packetID uint16
 	dup      bool
+	position string // in the remote cluster's stream; "" if unknown
 }
 
 // arrive queues a received message. It runs on the client's reading goroutine.
@@ -58,7 +59,8 @@ func (c *conn) arrive(ctx context.Context, p *mqtt.Publish) {
 	}
 	c.queueing.Store(true)
 	defer c.queueing.Store(false)
-	c.queue.Put(ctx, delivery{in, p.PacketID, p.Dup}, len(p.Topic)+len(p.Payload)+len(p.Forward))
+	d := delivery{Incoming: in, packetID: p.PacketID, dup: p.Dup}
+	c.queue.Put(ctx, d, len(p.Topic)+len(p.Payload)+len(p.Forward))
 }
 
 // match returns the slice index of the first filter that matches, or -1.
@@ -109,7 +111,11 @@ func (c *conn) take(
 ) error {
 	var messages []connector.Incoming
 	cluster := c.cluster()
+	positions := c.wantsPositions()
 	for _, d := range batch {
+		if positions {
+			d.takePosition()
+		}
 		if (d.From >= 0 || d.Invalid != nil) &&
 			(mirrors && d.Stored || !connector.Passed(d.Properties, c.bridge.Cluster)) && seen.admit(&d) {
 			d.Cluster = cluster
@@ -189,11 +195,11 @@ func (dedup deduplicator) countsUp(packetID uint16) bool {
 	return packetID > buckets || uint16(dedup.offsets["1"][1]) > buckets
 }
 
-// hash hashes a message's topic and payload, and puts the packet ID in the low 16 bits. It omits
-// properties, which a broker may reorder.
+// hash hashes a message's position, topic and payload, and puts the packet ID in the low 16 bits. It
+// omits properties, which a broker may reorder.
 func (dedup deduplicator) hash(d *delivery) uint64 {
 	h := sha256.New()
-	fmt.Fprintf(h, "%s %s\x00", dedup.bridge, d.Topic)
+	fmt.Fprintf(h, "%s%s %s\x00", d.position, dedup.bridge, d.Topic)
 	h.Write(d.Payload)
 	return binary.BigEndian.Uint64(h.Sum(nil))<<16 | uint64(d.packetID)
 }

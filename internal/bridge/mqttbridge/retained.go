@@ -108,7 +108,7 @@ func (c *conn) probe(ctx context.Context, names []string) (asked []string, _ err
 		if from.QoS != probeMark {
 			s.QoS, s.NoLocal = from.QoS, c.settings.v5()
 		}
-		err := c.client.SubscribeWith(ctx, s)
+		err := c.subscribeWith(ctx, s)
 		if err == nil {
 			asked = append(asked, from.Name)
 		}

@@ -128,7 +128,7 @@ func (c *conn) renewFilters(ctx context.Context) error {
 	for _, from := range without(c.session.Filters, c.added) {
 		s := c.subscription(from)
 		s.RetainHandling = 2
-		err := c.client.SubscribeWith(ctx, s)
+		err := c.subscribeWith(ctx, s)
 		if _, refused := errors.AsType[*client.RefusedError](err); err != nil && !refused {
 			return err
 		}
@@ -211,7 +211,7 @@ func (c *conn) add(ctx context.Context, from connector.From) error {
 	defer cancel()
 	s := &c.session
 	it := []connector.From{from}
-	err := c.client.SubscribeWith(ctx, c.subscription(from))
+	err := c.subscribeWith(ctx, c.subscription(from))
 	_, refused := errors.AsType[*client.RefusedError](err)
 	if err != nil && !refused {
 		err = cmp.Or(c.lost(), context.Cause(ctx), err)

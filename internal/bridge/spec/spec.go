@@ -199,6 +199,7 @@ type Owner interface {
 	ReportProblem(subject string, cause error)
 	ReportLoss(subject string, count uint64)
 	Failing() bool
+	Level() uint64
 }
 
 // Load reads this node's secrets from dir, and fails if the node cannot or may not run the bridge.
@@ -217,6 +218,7 @@ func (p *Plan) Load(cluster, dir string, owner Owner) (connector.Dial, error) {
 	if owner != nil {
 		b.Note = owner
 		b.Failing = owner.Failing()
+		b.Level = owner.Level()
 		b.OnProblem = owner.ReportProblem
 		b.OnLoss = owner.ReportLoss
 	}
