@@ -41,7 +41,8 @@
 //
 // At a start, Run reads the checkpoint and replays the log after it before any other goroutine
 // begins (restore.go). Meanwhile it sends nothing but its votes. The driver then makes no events
-// until peers have reported the last event that this node signed.
+// until peers have reported the last event that this node signed, directly or through another
+// peer (start_relayed.go).
 //
 // # Catching up
 //

@@ -129,7 +129,7 @@ func (f *basicFacts) reachesQuorum() bool {
 		return f.connected >= f.needed || f.switching
 	case f.connected+1 >= f.needed:
 		return true
-	case f.connected == 0, !f.takesPart(): // to begin, a node needs the members' own answers
+	case f.connected == 0, !f.takesPart(): // a starting node may wait for a connection
 		return false
 	case unreached >= f.needed: // they declare this node dead, which closes its clients
 		return false

@@ -222,6 +222,9 @@ func (l *loop) handleMail(peer int, m mail, now int64) {
 	case m.message != nil && l.node.lacksState():
 		// Drop it: the events build on a state that this node does not have.
 
+	case m.relayed:
+		l.driver.ReceiveAnswer(peer, m.message, now)
+
 	case m.message != nil:
 		// The peer ignored our messages until it switched lists.
 		if !box.gotMessage && l.node.list.Number > 1 && l.node.member() {

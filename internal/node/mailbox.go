@@ -22,6 +22,7 @@ type mailbox struct {
 	dropped    atomic.Bool // messages to the peer were lost, and the driver has not been told
 	throttle   throttle
 	bad        atomic.Uint64 // count of the peer's events and votes that were refused
+	relaying   chan struct{} // full while no further request may be passed to the peer; see Node.relayTips
 }
 
 // mail is a message from a peer or, if message is nil, a notice that the peer connected
@@ -30,11 +31,14 @@ type mail struct {
 	message   *event.Message
 	fresh     int // how many events of the message were neither known nor too old
 	connected bool
+	relayed   bool // the message came through another peer; see Node.askThrough
 
 	inspect func(*driver.Driver) // if it is set, the loop only calls it; see Node.inspectDriver
 }
 
-func newMailbox() *mailbox { return &mailbox{mail: make(chan mail, mailboxSize)} }
+func newMailbox() *mailbox {
+	return &mailbox{mail: make(chan mail, mailboxSize), relaying: make(chan struct{}, 1)}
+}
 
 // Errors for messages that no correct peer sends. A correct peer verifies the events that it passes
 // on, and sends only its own votes.

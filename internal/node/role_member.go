@@ -122,7 +122,7 @@ func (n memberRole) tasks() []task {
 	if !n.member() {
 		return nil
 	}
-	return []task{n.levels.run, n.recovery.Run}
+	return []task{n.levels.run, n.recovery.Run, n.askThroughPeers}
 }
 
 func (n memberRole) watch(m *replica.Machine) {

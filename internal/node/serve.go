@@ -75,6 +75,8 @@ func (n *Node) Serve(ctx context.Context, peer int, request []byte, answer io.Wr
 			_, err = answer.Write(b)
 		}
 		return err
+	case request[0] == transfer.AskTips:
+		return n.serveTips(ctx, peer, request, answer)
 	case request[0] == transfer.AskLinks:
 		return n.transitions.serve(peer, request, answer)
 	case request[0] == transfer.AskFeed:

@@ -188,25 +188,27 @@ func TestQuorumThroughPeer(t *testing.T) {
 	})
 }
 
-// A starting member could fork if it believed one peer about its own last event. It needs the members'
-// own answers, but only once.
-func TestAStartNeedsADirectQuorum(t *testing.T) {
+// One member is down, and two others reach each other only through the fourth.
+func TestAStartThroughAPeer(t *testing.T) {
 	runThin(t, bandwidth{}, 5*time.Millisecond, func(c *thinCluster) {
 		apart := c.hosts[2:]
 		c.network.change(apart, apart, func(l *link) { l.cuts++ })
 		c.hosts[1].terminate()
-		c.thin.terminate()
-		c.thin.start()
 
-		c.publishMeanwhile(c.dial(c.strong), 1, func() {
-			c.sleep(15 * time.Second)
-			c.expectNoQuorum(c.thin)
-			c.hosts[1].start()
-		})
-		c.awaitReady()
+		for _, restarted := range [][]*host{{c.thin}, apart} {
+			c.kill(restarted...)
+			for _, h := range restarted {
+				h.start()
+			}
 
-		c.hosts[1].terminate()
-		c.publishMeanwhile(c.dial(c.thin), 1, func() {})
+			c.publishMeanwhile(c.dial(c.strong), 1, func() { c.sleep(15 * time.Second) })
+			for _, h := range apart {
+				if s := h.report(); !s.Ready {
+					c.fatalf("%s says %q", h, s.Reason)
+				}
+				c.publishMeanwhile(c.dial(h), 1, func() {})
+			}
+		}
 	})
 }
 

@@ -219,6 +219,23 @@ func (d *Driver) Own() *event.Event {
 // Started reports whether the observation phase is over, so that the node may create events.
 func (d *Driver) Started() bool { return d.boot.active }
 
+// recordOwnTips records the newest own events that a peer reports, and whether that is its answer.
+func (d *Driver) recordOwnTips(from int, m *event.Message) {
+	p := &d.peers[from]
+	if (m.Answer || d.empty) && !p.answered {
+		p.answered = true
+		d.boot.lastAnswerAt = d.time
+	}
+
+	p.ownTips = p.ownTips[:0]
+	for _, t := range m.Tips {
+		if t.Creator == d.self && len(p.ownTips) < d.limits.Branches {
+			p.ownTips = append(p.ownTips, t)
+			d.boot.reported = t.ID
+		}
+	}
+}
+
 // recordBoot records whether the peer is observing after a start. A peer that has just restarted
 // may have lost events, so this node forgets which events the peer had and which round it had
 // reached. peer.echo, the highest own event that the peer's events descend from, stays valid,

@@ -43,7 +43,7 @@
 //   - Requesting: request.go. When to wait instead: transit.go. How much to ask for: reply.go.
 //     Whom not to wait for: flood.go.
 //   - Measuring: link.go has what the transport reports, and status.go what the caller sees.
-//   - Starting: boot.go, founding.go, own_events.go, replay.go, adopt.go, snapshot_wire.go.
+//   - Starting: boot*.go, founding.go, own_events.go, replay.go, adopt.go, snapshot_wire.go.
 //   - On a node that is not a member: reader.go.
 //
 // # Concurrency

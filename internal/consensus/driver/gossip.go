@@ -218,19 +218,10 @@ func byIndex(a, b *vertex) int { return cmp.Compare(a.index, b.index) }
 // receiveTips records which events the peer has, judging by its tips (its newest events of each
 // creator), and requests those that this node lacks.
 func (d *Driver) receiveTips(from int, m *event.Message) {
-	p := &d.peers[from]
-	if (m.Answer || d.empty) && !p.answered {
-		p.answered = true
-		d.boot.lastAnswerAt = d.time
-	}
+	d.recordOwnTips(from, m)
 	d.wantUnasked(from)
 
-	p.ownTips = p.ownTips[:0]
 	for _, t := range m.Tips {
-		if t.Creator == d.self && len(p.ownTips) < d.limits.Branches {
-			p.ownTips = append(p.ownTips, t)
-			d.boot.reported = t.ID
-		}
 		d.notePassed(from, t.Creator, t.Seq)
 		if v := d.window.byID[t.ID]; v != nil {
 			d.window.mark(v, from)

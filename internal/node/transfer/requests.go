@@ -33,6 +33,7 @@ const (
 
 	AskSize    = 13 // asks how many bytes the last checkpoint has at most; the answer is a uint64
 	AskChanges = 14 // a ChangesRequest; only from level.ChangedRecords on
+	AskTips    = 15 // a TipsRequest; only members send it
 )
 
 // Request is a request whose answer may be long.
