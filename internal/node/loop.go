@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
@@ -196,8 +197,13 @@ func (l *loop) updateHold() {
 func (l *loop) mustHold() bool {
 	n := l.node
 	status := n.driverStatus.Load()
-	recovering := status == nil || !status.Ready || n.recovery.Forbids(status)
-	return recovering || !n.member() || n.listIsOld() || n.lacksState()
+	if status == nil || !status.Ready {
+		return true
+	}
+
+	// Recovery is more lenient at the first level, which the rounds that wait for the applier may end.
+	levelUnknown := status.Memory == driver.Forgotten && n.backlog.Bytes() > 0 && n.Level() == level.First
+	return levelUnknown || n.recovery.Forbids(status) || !n.member() || n.listIsOld() || n.lacksState()
 }
 
 // endOrphans submits a no-op (replica.Tick) as soon as the node may make events, if the state

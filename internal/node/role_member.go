@@ -95,8 +95,9 @@ func (n memberRole) facts(p *driver.Status) roleFacts {
 		unproved: n.cfg.Prove && !n.proof.holds(),
 		rising:   n.levels.rising(),
 	}
-	if f.held {
+	if f.held || p.Memory == driver.Forgotten {
 		f.whyHeld = n.recovery.Reason(p)
+		f.held = f.held || f.whyHeld != ""
 	}
 	return f
 }

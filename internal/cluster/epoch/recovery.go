@@ -120,6 +120,13 @@ func (r *Recovery) MarkOld(member int) {
 	r.others[member].old, r.others[member].report = true, event.RecoveryReport{}
 }
 
+// UnmarkOld undoes MarkOld for all members.
+func (r *Recovery) UnmarkOld() {
+	for member := range r.others {
+		r.others[member].old = false
+	}
+}
+
 // Record stores another member's report. The caller must have verified its signature.
 func (r *Recovery) Record(s *event.RecoveryReport, now int64) {
 	o := &r.others[s.Creator]
@@ -156,7 +163,7 @@ func (r *Recovery) Report(me Self, now int64) event.RecoveryReport {
 	s.State = me.State
 	forgotten, _ := r.count(now)
 	s.Waits = r.ending ||
-		(max(forgotten, r.waiting()) > r.bound || me.Founding && forgotten > 0 || me.Restored) && !r.anyOld()
+		(max(forgotten, r.waiting()) > r.bound || me.Founding && forgotten > 0 || me.Restored) && !r.AnyOld()
 	switch {
 	case !s.Waits || s.State == [sha256.Size]byte{} || len(r.Awaited(now)) > 0 ||
 		len(r.others)-len(s.Without) < event.Members(len(r.others)).Quorum(),
@@ -257,6 +264,25 @@ func (r *Recovery) Awaited(now int64) (members []int) {
 	})
 }
 
+// Unsealed returns the members whose seal is overdue, or differs from this member's.
+func (r *Recovery) Unsealed(now int64) (members []int) {
+	if !r.own.Sealed() || now < r.agreedSince+agreementDelay+reportLifetime {
+		return nil
+	}
+	return r.where(now, func(member int, s *event.RecoveryReport, _ bool) bool {
+		return !r.GivenUp(member) && s.Next != r.own.Next
+	})
+}
+
+// Unsettled returns the members that have been connected for a while, and still report that they
+// do not know whether they have lost events.
+func (r *Recovery) Unsettled(now int64) (members []int) {
+	return r.where(now, func(member int, s *event.RecoveryReport, known bool) bool {
+		since := r.others[member].since
+		return known && s.Unsettled && !s.Forgotten && since > 0 && now > since+2*reportLifetime
+	})
+}
+
 // Unasked returns the members whose operators have not yet excluded the same members as the
 // local operator.
 func (r *Recovery) Unasked(now int64) (members []int) {
@@ -302,10 +328,11 @@ func (r *Recovery) MayBegin(now int64) bool {
 	forgotten, unsettled := r.count(now)
 	reported := r.where(now, func(_ int, _ *event.RecoveryReport, known bool) bool { return known })
 	enough := len(reported) >= event.Members(len(r.others)).Quorum() && forgotten+unsettled <= r.bound
-	return !r.own.Waits && (!r.own.Forgotten || enough || r.anyOld())
+	return !r.own.Waits && (!r.own.Forgotten || enough || r.AnyOld())
 }
 
-func (r *Recovery) anyOld() bool {
+// AnyOld reports whether MarkOld applies to a member.
+func (r *Recovery) AnyOld() bool {
 	return slices.ContainsFunc(r.others, func(o peer) bool { return o.old })
 }
 
@@ -323,8 +350,8 @@ func (r *Recovery) Concerned(now int64) bool {
 // operator has excluded a member since that report was signed.
 func (r *Recovery) Link(own *event.RecoveryReport) *Link {
 	l := &Link{Seals: r.reports(own)}
-	if !own.Sealed() || own.Next != r.own.Next ||
-		slices.ContainsFunc(l.Seals, func(s event.RecoveryReport) bool { return s.Next != own.Next }) {
+	differs := func(s event.RecoveryReport) bool { return s.Next != own.Next || !sameState(&s, own) }
+	if !own.Sealed() || own.Next != r.own.Next || slices.ContainsFunc(l.Seals, differs) {
 		return nil
 	}
 	return l

@@ -43,7 +43,8 @@ func (c *Coordinator) ask(ctx context.Context, peer int, own *event.RecoveryRepo
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case old && c.cfg.Node.Level() == level.First: // every program that supports a higher level also supports epochs
+	case old && c.mayMeetOld():
+		c.believesOld.Store(true)
 		c.rules.MarkOld(peer)
 	case err != nil: // the peer's earlier report expires by itself
 	case c.notes.Sealed && len(transitions) > 0 && transitions[0].Change == nil: // see Leave
@@ -58,6 +59,10 @@ func (c *Coordinator) ask(ctx context.Context, peer int, own *event.RecoveryRepo
 		c.checkNeedsCheckpoint(s, c.cfg.Now())
 	}
 }
+
+// mayMeetOld reports whether a member's program may lack epochs. Every program that supports a higher
+// level has them. A node without data is at the first level until it catches up, so the answer can change.
+func (c *Coordinator) mayMeetOld() bool { return c.cfg.Node.Level() == level.First }
 
 // follow tries to leave for the epoch to which a peer's transitions lead. The caller holds mu.
 func (c *Coordinator) follow(peer int, transitions []epoch.Link) {

@@ -29,6 +29,10 @@ const AwaitsFound = "waiting for foxmq found on "
 // states differ.
 const askOthers = "; if this lasts, see foxmq health on the others"
 
+// tryEach is the end of that text when all members have the same state, but their seals differ. A faulty
+// member has then told each of them another random value, and none can tell which member that is.
+const tryEach = "; if this lasts, stop one member at a time, and run foxmq found on the others"
+
 // answerPatience is how long, in ns, a node that has lost its data gives no advice about founding.
 // Its cluster probably exists, and the members have only not answered yet.
 const answerPatience = int64(5 * time.Second)
@@ -51,7 +55,7 @@ func (c *Coordinator) Reason(p *driver.Status) string {
 func (c *Coordinator) reason() string {
 	switch p := c.cfg.Node.DriverStatus(); {
 	case !c.report.Waits:
-		return ""
+		return c.whyNotBegun()
 	case p != nil && c.mismatch(p) != "":
 		return c.mismatch(p)
 	case p != nil && c.hasNothing(p):
@@ -64,10 +68,28 @@ func (c *Coordinator) reason() string {
 	if away := c.away(); len(away) > 0 {
 		return fmt.Sprintf(why+HowToFound, c.name(away))
 	}
-	if apart := c.rules.Awaited(c.cfg.Now()); len(apart) > 0 && len(apart) <= c.members.Faulty() {
+
+	apart := c.rules.Awaited(c.cfg.Now())
+	unsealed := c.rules.Unsealed(c.cfg.Now())
+	switch {
+	case len(apart) > 0 && len(apart) <= c.members.Faulty():
 		return fmt.Sprintf(why+askOthers, c.name(apart)+" to catch up")
+	case len(apart) > 0 || len(unsealed) == 0:
+		return fmt.Sprintf(why+askOthers, "all members to catch up")
+	case len(unsealed) <= c.members.Faulty():
+		return fmt.Sprintf(why+askOthers, c.name(unsealed)+" to sign the state")
 	}
-	return fmt.Sprintf(why+askOthers, "all members to catch up")
+	return fmt.Sprintf(why+tryEach, "all members to sign the state")
+}
+
+// whyNotBegun returns the reason for a node that has lost events, and cannot tell yet whether too many
+// others have. It returns "" for any other node. The caller holds mu.
+func (c *Coordinator) whyNotBegun() string {
+	unsettled := c.rules.Unsettled(c.cfg.Now())
+	if !c.report.Forgotten || c.mayBegin.Load() || len(unsettled) == 0 {
+		return ""
+	}
+	return "waiting for " + c.name(unsettled) + " to check for lost events" + askOthers
 }
 
 // lostAll returns the reason for a node that knows of no member with data; an operator may be able

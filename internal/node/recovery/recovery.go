@@ -104,6 +104,7 @@ type Coordinator struct {
 	mayFound        atomic.Bool // the node may make events although no member has made any
 	sealing         atomic.Bool // the node has sealed a state, or is about to
 	needsCheckpoint atomic.Bool // only a checkpoint can bring the node to its peers' state
+	believesOld     atomic.Bool // the last report assumed that a peer's program does not support epochs
 	founded         atomic.Bool // the operator has asked to start the new cluster without the missing members
 
 	mu    lock
@@ -124,8 +125,8 @@ type Coordinator struct {
 	shown           []event.Domain // by slot: the next epoch, as the peer last named it in a link; guarded by mu
 	checkpointRound uint64         // the disk may lack the states before this round; guarded by mu
 
-	lastLogged  string // the reason that was last logged; guarded by mu
-	behindSince int64  // since when a peer has been ahead while no event arrived; 0: no such peer; guarded by mu
+	lastLogged  string  // the reason that was last logged; guarded by mu
+	behindSince []int64 // by slot: since when the peer has been ahead while no event arrived, or 0; guarded by mu
 }
 
 // New returns a Coordinator. Run starts it.
@@ -139,6 +140,7 @@ func New(cfg Config) *Coordinator {
 		acknowledged: make([]event.Domain, cfg.List.Size()),
 
 		shown:           make([]event.Domain, cfg.List.Size()),
+		behindSince:     make([]int64, cfg.List.Size()),
 		checkpointRound: cfg.CheckpointRound,
 	}
 	var random [16]byte
@@ -159,8 +161,10 @@ func (c *Coordinator) Waits() bool { return c.waits.Load() }
 func (c *Coordinator) Sealing() bool { return c.sealing.Load() }
 
 // NeedsCheckpoint reports whether the node can reach its peers' state only by fetching
-// a checkpoint.
-func (c *Coordinator) NeedsCheckpoint() bool { return c.needsCheckpoint.Load() }
+// a checkpoint. That rests on one peer's word, so it ends when the node decides a round.
+func (c *Coordinator) NeedsCheckpoint() bool {
+	return c.needsCheckpoint.Load() && c.cfg.Node.DriverStatus().Pending <= 1
+}
 
 // Run exchanges recovery reports with the peers whenever this node or one of them needs recovery,
 // until ctx is done.
@@ -196,6 +200,9 @@ func (c *Coordinator) updateReport(ctx context.Context) (s event.RecoveryReport,
 	if c.ended {
 		me.State = [sha256.Size]byte{}
 	}
+	if !c.mayMeetOld() {
+		c.rules.UnmarkOld()
+	}
 	s = c.rules.Report(me, now)
 	if c.sealing.Swap(c.rules.Sealing()) != c.rules.Sealing() {
 		c.cfg.Node.Wake()
@@ -210,6 +217,7 @@ func (c *Coordinator) updateReport(ctx context.Context) (s event.RecoveryReport,
 	begins, founds := s.Forgotten && c.rules.MayBegin(now), me.Founding && c.rules.MayFound(now)
 	changed := c.waits.Swap(s.Waits) != s.Waits
 	changed = c.mayBegin.Swap(begins) != begins || changed
+	changed = c.believesOld.Swap(c.rules.AnyOld()) != c.rules.AnyOld() || changed
 	if c.mayFound.Swap(founds) != founds || changed {
 		c.cfg.Node.Wake()
 	}
@@ -344,6 +352,9 @@ func (c *Coordinator) Switch(l epoch.Link) (epoch.Notes, error) {
 
 // Forbids reports whether recovery forbids the node to make events.
 func (c *Coordinator) Forbids(p *driver.Status) bool {
+	if p.Memory == driver.Forgotten && c.believesOld.Load() && !c.mayMeetOld() {
+		return true // until the next report
+	}
 	return c.waits.Load() || p.Memory == driver.Forgotten && !c.mayBegin.Load() || p.Founding && !c.mayFound.Load()
 }
 
@@ -379,12 +390,13 @@ const eventPatience = int64(3 * time.Second)
 // cluster's backup: they begin with a state but without any event. The caller holds mu.
 func (c *Coordinator) checkNeedsCheckpoint(peer *event.RecoveryReport, now int64) {
 	p := c.cfg.Node.DriverStatus()
+	since := &c.behindSince[peer.Creator]
 	switch {
 	case peer.Round == 0 || p == nil || p.Pending > 1 || p.Waiting+p.Missing > 0:
-		c.behindSince = 0
-	case c.behindSince == 0:
-		c.behindSince = now
-	case now > c.behindSince+eventPatience && !c.needsCheckpoint.Swap(true):
+		*since = 0
+	case *since == 0:
+		*since = now
+	case now > *since+eventPatience && !c.needsCheckpoint.Swap(true):
 		c.cfg.Node.Wake()
 	}
 }

@@ -2,9 +2,6 @@ package recovery
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/sha256"
 	"errors"
 	"testing"
@@ -48,14 +45,7 @@ func (l *lonely) Fail(err error) { l.ended = err }
 // of member 3.
 func allSealed(t *testing.T) (*Coordinator, *lonely, event.RecoveryReport) {
 	t.Helper()
-	keys, public := make([]*ecdsa.PrivateKey, 4), make([]*ecdsa.PublicKey, 4)
-	for i := range keys {
-		var err error
-		if keys[i], err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
-			t.Fatal(err)
-		}
-		public[i] = &keys[i].PublicKey
-	}
+	keys, public := newKeys(t)
 	node := &lonely{}
 	a := New(Config{
 		Node:     node,
