@@ -68,13 +68,15 @@ func (m *Machine) memberFits(n *node) bool {
 	room := m.transitRoom()
 
 	// A usual message must fit into a part. The room grows for that, but only as far as a small
-	// node can bear. It then has at least four whole parts, which faulty members could fill.
-	const wholeParts = 4
+	// node can bear. That is enough for five parts, and so for 15 members.
+	const bearable = 5 * usualLongest
 	certain := room / parts
 	part := max(certain, usualLongest)
-	room = min(part*parts, 2*room)
+	room = min(part*parts, max(2*room, bearable))
 
-	// So only some of each part is certain, and the rest comes from a common pool.
+	// More faulty members could fill it. So only some of each part is certain, and the rest comes
+	// from a common pool, which makes at least four parts whole.
+	const wholeParts = 4
 	if parts > wholeParts {
 		certain = min(certain, (room-wholeParts*part)/(parts-wholeParts))
 	}

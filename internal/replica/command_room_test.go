@@ -162,8 +162,8 @@ func TestFaultyMembersLeaveRoomForAUsualMessage(t *testing.T) {
 }
 
 func TestManyFaultyMembersLeaveRoomForAShorterMessage(t *testing.T) {
-	usual := encodedPublish(8 << 20)
-	for members, certain := range map[int]int{13: 4 << 20, 16: 3 << 20, 19: 2 << 20} {
+	usual := encodedPublish(8320 << 10)
+	for members, certain := range map[int]int{13: 8 << 20, 15: 8 << 20, 16: 3 << 20, 19: 2 << 20} {
 		p := newPricedAt(t, members, level.TransitRoom)
 		p.offer(1)
 		for node := len(p.headers); node < members; node++ {
@@ -172,7 +172,7 @@ func TestManyFaultyMembersLeaveRoomForAShorterMessage(t *testing.T) {
 		}
 
 		// Each liar takes as much as it gets.
-		for liar := members - members/3; liar < members; liar++ {
+		for liar := members - (members-1)/3; liar < members; liar++ {
 			header := replica.Header{Incarnation: 2}
 			for length := len(usual); length > 0; length -= 64 << 10 {
 				p.Apply(p.now, liar, fragmentOf(usual[:length], 0, 1).Append(header.Append(nil)), &p.res)
@@ -183,6 +183,14 @@ func TestManyFaultyMembersLeaveRoomForAShorterMessage(t *testing.T) {
 			}
 		}
 		p.passes(1, usual[:certain])
+
+		// A longer one gets a refusal, and takes no room afterwards.
+		if members >= 16 {
+			if outcome := p.sendFragments(2, usual, 0, len(usual)); outcome != replica.Full {
+				t.Errorf("among %d members, the publisher gets the outcome %v", members, outcome)
+			}
+			p.passes(2, usual[:certain])
+		}
 	}
 }
 
