@@ -201,7 +201,21 @@ func (h *historyReader) applied(d *dispatcher, r *replica.Result) {
 	d.replay = false
 
 	h.repeatErasure()
+	h.closeIfKeptOut(r)
 	h.ordered <- len(effects) - own
+}
+
+// closeIfKeptOut closes the connection if its next message has long found no room in transit. The
+// session keeps its position, and the client would otherwise wait without a sign.
+func (h *historyReader) closeIfKeptOut(r *replica.Result) {
+	switch {
+	case r.Outcome != replica.Full:
+		h.noRoomSince = time.Time{}
+	case h.noRoomSince.IsZero():
+		h.noRoomSince = time.Now()
+	case time.Since(h.noRoomSince) >= stalledAfter:
+		h.client.closeIfLost(r)
+	}
 }
 
 // repeatErasure makes the nodes purge their disks again if the Recall that was just applied has a

@@ -65,6 +65,8 @@ type historyReader struct {
 	ordered chan int      // capacity 1: receives the number of messages that an applied Recall has sent
 	pause   time.Duration // the pause after a Recall that did not send all its messages
 
+	noRoomSince time.Time // since when all Recalls have found no room in transit; zero if the last one did
+
 	copied []history.MessageID // the messages in the Recall that is being ordered
 
 	acknowledged pace.Signal // raised when acknowledgements have made room in the session

@@ -3,9 +3,11 @@ package broker_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
 )
 
 // The pieces of all followers share a limit, so any long command may be lost.
@@ -51,6 +53,23 @@ func TestALostPublishIsRefused(t *testing.T) {
 		k.loseNext()
 		p.publish("a", "x", 1, 1)
 		p.gets("PUBACK #1 97")
+	})
+}
+
+func TestAReaderWhoseMessagesFindNoRoomIsTold(t *testing.T) {
+	withPast(t, 1, nil, func(k *kit, _ []replica.Past) {
+		k.leaveReader()
+		k.stream.set(func() { k.stream.loseRecalls = true })
+		p := k.come("client", mqtt.V5)
+		time.Sleep(30 * time.Second)
+		p.gets(present)
+		time.Sleep(40 * time.Second)
+		p.gets("DISCONNECT 89", "closed")
+
+		k.stream.set(func() { k.stream.loseRecalls = false })
+		p = k.come("client", mqtt.V5)
+		time.Sleep(time.Second)
+		p.gets(present, `PUBLISH t "1"`)
 	})
 }
 

@@ -57,6 +57,7 @@ type fakeStream struct {
 
 	slowRecalls bool // a Recall freezes the stream
 	loseNext    bool // the next command is Full, as if there were no room for its pieces
+	loseRecalls bool // so is every Recall
 	noConnects  bool // CONNECTs find no room, though other commands do
 	promptAcks  int  // how many of the submitted Acks must not linger
 
@@ -159,6 +160,9 @@ func (s *fakeStream) add(from fair.Key, cmd replica.Command, token replica.Token
 	}
 	if ack, ok := cmd.(*replica.Ack); ok && ack.Prompt {
 		s.promptAcks++
+	}
+	if _, ok := cmd.(*replica.Recall); ok && s.loseRecalls {
+		s.loseNext = true
 	}
 	if s.loseNext {
 		cmd = &replica.Tick{}
