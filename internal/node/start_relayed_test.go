@@ -119,7 +119,7 @@ func TestARelayCannotMakeAMemberStart(t *testing.T) {
 }
 
 // The starter's disk is an old image, which it cannot detect. The middle member has been down since then,
-// and hears no gossip from the far member, so only the relayed answer tells of the starter's later events.
+// and hears no gossip from the far one, so only the relayed answer tells of the starter's later events.
 func TestARolledBackMemberDoesNotStartThroughAPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := []int{0, 1, 2, 3}

@@ -195,13 +195,14 @@ func TestAStartThroughAPeer(t *testing.T) {
 		c.network.change(apart, apart, func(l *link) { l.cuts++ })
 		c.hosts[1].terminate()
 
+		publisher := c.dial(c.strong)
 		for _, restarted := range [][]*host{{c.thin}, apart} {
 			c.kill(restarted...)
 			for _, h := range restarted {
 				h.start()
 			}
 
-			c.publishMeanwhile(c.dial(c.strong), 1, func() { c.sleep(15 * time.Second) })
+			c.publishMeanwhile(publisher, 1, func() { c.sleep(15 * time.Second) })
 			for _, h := range apart {
 				if s := h.report(); !s.Ready {
 					c.fatalf("%s says %q", h, s.Reason)
