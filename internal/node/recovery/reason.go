@@ -89,6 +89,9 @@ func (c *Coordinator) whyNotBegun() string {
 	if !c.report.Forgotten || c.mayBegin.Load() || len(unsettled) == 0 {
 		return ""
 	}
+	if int(c.members)-len(c.away()) < c.members.Quorum() { // the missing quorum is the cause then
+		return ""
+	}
 	return "waiting for " + c.name(unsettled) + " to check for lost events" + askOthers
 }
 
