@@ -160,6 +160,9 @@ func (o *owner) connect(ctx, alive context.Context) error {
 		if ctx.Err() == nil && !errors.Is(err, errPaused) {
 			o.report(err)
 			o.delayIfAsked(err)
+			if errors.Is(err, connector.ErrLease) {
+				continue // the remote system has not failed, and a slow node must use each renewal at once
+			}
 			due := time.Now().Add(o.redial.Next())
 			await(ctx, func() bool { return time.Now().After(due) || o.state().Paused })
 		}

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
@@ -49,4 +50,47 @@ func TestOwnerThatLagsByMoreThanItsLeaseGivesUp(t *testing.T) {
 			}
 		})
 	}
+}
+
+// lapsingRemote is a remote system whose bridge loses its lease just before each of the first writes.
+type lapsingRemote struct {
+	connector.Settings
+	*shakyRemote
+	lapses int
+}
+
+func (r *lapsingRemote) Load(connector.Bridge) (connector.Dial, error) {
+	return func(context.Context, connector.Lease) (connector.Conn, error) { return r, nil }, nil
+}
+
+func (r *lapsingRemote) Close() {}
+
+func (r *lapsingRemote) Send(_ context.Context, records []connector.Record, _ connector.RecordID) ([]error, error) {
+	if r.lapses == 0 {
+		return make([]error, len(records)), nil
+	}
+
+	r.lapses--
+	r.owner.renewed.Store(&time.Time{})
+	time.AfterFunc(time.Second/2, func() { r.owner.renewed.Store(new(time.Now())) })
+	return connector.Unsent(len(records)), connector.ErrLease
+}
+
+func TestLapsesOfTheLeaseCauseNoBackOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const lapses = 20
+		o, _ := ownerIn1970(t)
+		remote := &lapsingRemote{shakyRemote: &shakyRemote{owner: o}, lapses: lapses}
+		o.lease = time.Hour
+		o.plan.Connector = remote
+		o.plan.In = nil
+		remote.publish("a", "good")
+
+		began := time.Now()
+		go o.connect(t.Context(), t.Context())
+		await(t.Context(), func() bool { return o.sent.Load() > 0 })
+		if waited := time.Since(began); waited > lapses*time.Second {
+			t.Errorf("%d lapses of half a second have stopped the bridge for %v", lapses, waited)
+		}
+	})
 }
