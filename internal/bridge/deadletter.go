@@ -45,11 +45,22 @@ func messageSize(m *replica.Message) int { return len(m.Topic) + len(m.Propertie
 func (u *deadLetterUsage) reserve(m *replica.Message) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.count >= maxDeadLetters || u.bytes >= maxDeadLetterBytes {
+	if u.atLimit() {
 		return false
 	}
 	u.count, u.bytes = u.count+1, u.bytes+messageSize(m)
 	return true
+}
+
+func (u *deadLetterUsage) hasRoom() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return !u.atLimit()
+}
+
+// atLimit reports whether no further dead letter fits. The caller holds mu.
+func (u *deadLetterUsage) atLimit() bool {
+	return u.count >= maxDeadLetters || u.bytes >= maxDeadLetterBytes
 }
 
 func (u *deadLetterUsage) get() (count int, latest string) {

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -290,6 +291,8 @@ func TestARemoteThatTakesEveryOtherMessageGetsAll(t *testing.T) {
 	})
 }
 
+// Each dead letter needs a repeat of its own. A record is first sent when the one before it is
+// finished, and an outage may begin just then.
 func TestBadMessagesNeedNoOtherTraffic(t *testing.T) {
 	for name, c := range map[string]struct {
 		payloads   string
@@ -424,5 +427,34 @@ func TestAWebhookThatDeniesAllPutsFewRecordsAtRisk(t *testing.T) {
 		if second := tried[s.records[1].ID.Index]; len(tried) > 1+firstLookAhead || second > 30 {
 			s.t.Errorf("%d records were tried, the second %d times", len(tried), second)
 		}
+	})
+}
+
+func TestNothingIsRepeatedWithoutRoomForADeadLetter(t *testing.T) {
+	eachWay(t, func(s *shakyRemote) {
+		usage := &s.owner.deadLetters
+		usage.count = maxDeadLetters
+		var repeats atomic.Int32
+		s.down = func(r *connector.Record) bool {
+			if s.got[r.ID.Index] {
+				repeats.Add(1)
+			}
+			return false
+		}
+
+		s.publish("a", "good")
+		for key := range 10 {
+			s.publish(fmt.Sprint(key), "bad bad good")
+		}
+		s.play(func() {
+			time.Sleep(2 * lookAheadAfter)
+			if n := repeats.Load(); n > 0 {
+				s.t.Errorf("%d repeats", n)
+			}
+
+			usage.mu.Lock()
+			defer usage.mu.Unlock()
+			usage.count = 0
+		})
 	})
 }

@@ -31,8 +31,11 @@ const (
 	firstLookAhead = 7
 )
 
-// sendsWitnesses reports whether the remote system may get a record twice, or out of turn.
-func (o *owner) sendsWitnesses() bool { return o.plan.Kafka == nil && !o.plan.Traits.Commits }
+// sendsWitnesses reports whether the remote system may get a record twice, or out of turn. Without
+// room for a dead letter, that would be in vain.
+func (o *owner) sendsWitnesses() bool {
+	return o.plan.Kafka == nil && !o.plan.Traits.Commits && o.deadLetters.hasRoom()
+}
 
 // sendWitness sends one record for a suspect's sake, and returns its outcome.
 func (o *owner) sendWitness(
