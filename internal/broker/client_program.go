@@ -175,6 +175,7 @@ func (pub *publisher) notOrdered(token replica.Token, code mqtt.ReasonCode) mqtt
 	if _, p := trackedBy(token); p != nil || instructedBy(token) != nil {
 		pub.client.source.Pause()
 	}
+	pub.breakChainIfTemporary(token, code)
 	return pub.reportUnordered(token, code)
 }
 

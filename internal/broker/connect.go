@@ -406,6 +406,7 @@ func (h *handshake) prepare(p *mqtt.Connect) {
 	}
 
 	h.connack = h.buildConnack(p, keepAlive)
+	h.offerChains(p, h.connack)
 }
 
 // grantedExpiry returns the session expiry interval. An MQTT 3 client gets 0 with a clean session,

@@ -37,6 +37,7 @@ type publisher struct {
 	aliases []string        // topics by alias minus 1; "" if the alias is not defined
 	publish replica.Publish // reused for every PUBLISH
 	allowed *allowedTopic   // nil until trust.toml has allowed a topic
+	chain   *chain          // nil unless the client is a bridge
 	rate    quota.Rate
 	slowed  atomic.Pointer[slowdown] // nil while the client is within its rate
 }
@@ -44,6 +45,7 @@ type publisher struct {
 // receive handles a PUBLISH from the client.
 func (pub *publisher) receive(p *mqtt.Publish) error {
 	token := replica.Token{Owner: &pub.client.publisher, PacketID: p.PacketID, Kind: p.QoS}
+	pub.readChain(p)
 	f := pub.track(p)
 	if f == nil {
 		return withTopic(pub.process(p, token), p.Topic)
@@ -335,6 +337,7 @@ func (pub *publisher) submitChecked(p *mqtt.Publish, token replica.Token) error 
 	if c.persistent && p.QoS == 2 {
 		pub.publish.PacketID = p.PacketID
 	}
+	pub.publish.Link = pub.chain.nextLink(p.QoS)
 	c.broker.markArrival(&pub.publish)
 	pub.trackExpiry(token)
 	return pub.enterStream(token)

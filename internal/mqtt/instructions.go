@@ -17,6 +17,10 @@ const (
 	UntilProperty  = "foxmq-until"
 )
 
+// ChainProperty is the user property by which a bridge keeps the order of unanswered publishes. It has
+// a meaning in a PUBLISH only if CONNECT and CONNACK had it too.
+const ChainProperty = "foxmq-chain"
+
 var instructionNames = []string{
 	IfProperty, OnceProperty, ReplyProperty, DelayProperty, AtProperty, TimerProperty, CancelProperty, UntilProperty,
 }

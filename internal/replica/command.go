@@ -111,6 +111,7 @@ type Publish struct {
 	// Checksum is kept with the PacketID (session_checksum.go), unless either is 0. It needs
 	// level.ReusedPacketIDs.
 	Checksum uint32
+	Link     Link
 	Message  Message
 
 	Instructions *Instructions // nil for an ordinary message

@@ -183,16 +183,19 @@ func (d *decoder) fields(kind byte) Command {
 
 func (d *decoder) publishOnce() *Publish {
 	p := &Publish{Connection: d.connection()}
-	both := d.AtMost(1<<48 - 1)
+	both := d.AtMost(2*publishHasLink - 1)
 	p.PacketID = uint16(both)
 	p.Checksum = uint32(both >> 16)
-	d.check(p.PacketID > 0, "packet identifier 0 is invalid")
+	d.check(p.PacketID > 0 || both == publishHasLink, "packet identifier 0 is invalid")
 	if p.Checksum != 0 {
 		d.require(level.ReusedPacketIDs)
 	}
+	if both&publishHasLink != 0 {
+		p.Link = d.link()
+	}
 
 	d.message(&p.Message)
-	d.check(p.Message.QoS == 2, "packet identifier in a message whose QoS is not 2")
+	d.check(p.PacketID == 0 || p.Message.QoS == 2, "packet identifier in a message whose QoS is not 2")
 	return p
 }
 

@@ -12,7 +12,7 @@ const (
 	kindUnsubscribe
 	kindAck
 	kindTick
-	kindPublishOnce // a Publish with a packet identifier
+	kindPublishOnce // a Publish with a packet identifier or a Link
 	kindBan
 	kindUnban
 	kindSuspect
@@ -143,11 +143,21 @@ func (h Header) Append(dst []byte) []byte {
 func (p *Publish) Append(dst []byte) []byte {
 	dst = appendArrival(dst, p.Arrived, p.Expected)
 	dst = p.Instructions.appendPrefix(dst)
-	if p.PacketID == 0 {
-		dst = appendHead(dst, kindPublish, p.Connection)
-	} else {
+
+	var id uint64
+	if p.PacketID != 0 {
+		id = uint64(p.Checksum)<<16 | uint64(p.PacketID)
+	}
+
+	switch {
+	case p.Link != Link{}:
 		dst = appendHead(dst, kindPublishOnce, p.Connection)
-		dst = binary.AppendUvarint(dst, uint64(p.Checksum)<<16|uint64(p.PacketID))
+		dst = appendNumbers(dst, id|publishHasLink, p.Link.After, p.Link.Number)
+	case id != 0:
+		dst = appendHead(dst, kindPublishOnce, p.Connection)
+		dst = binary.AppendUvarint(dst, id)
+	default:
+		dst = appendHead(dst, kindPublish, p.Connection)
 	}
 	return p.Message.append(dst)
 }

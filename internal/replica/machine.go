@@ -325,6 +325,9 @@ func (m *Machine) execute(cmd Command, res *Result) Outcome {
 			return Stale
 		}
 		m.endLateMessages(s)
+		if c.Link != (Link{}) {
+			return m.publishLinked(s, c, res)
+		}
 		return m.publish(s, c, res)
 	case *Release:
 		return m.release(s, c.PacketID)

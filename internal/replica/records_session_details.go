@@ -10,11 +10,14 @@ const (
 	sessionWillCheck
 	sessionScoped
 	sessionLostShare
+	sessionLastLink
 	sessionDetailsEnd
 )
 
 // hasDetails reports whether the session's record has the fields of appendDetails.
-func (s *session) hasDetails() bool { return s.connectedAt > 0 || s.leftAt != 0 || s.lostShare }
+func (s *session) hasDetails() bool {
+	return s.connectedAt > 0 || s.leftAt != 0 || s.lostShare || s.lastLink != 0
+}
 
 // appendDetails appends the fields that a session's record has gained since level.Presence.
 func (s *session) appendDetails(dst []byte) []byte {
@@ -23,10 +26,14 @@ func (s *session) appendDetails(dst []byte) []byte {
 		bit(s.attempts.index > 0, sessionAttempts) |
 		bit(s.checked != nil, sessionWillCheck) |
 		bit(s.scoped, sessionScoped) |
-		bit(s.lostShare, sessionLostShare)
+		bit(s.lostShare, sessionLostShare) |
+		bit(s.lastLink != 0, sessionLastLink)
 
 	dst = appendNumbers(dst, s.connectedAt)
 	dst = append(dst, flags)
+	if s.lastLink != 0 {
+		dst = appendNumbers(dst, s.lastLink)
+	}
 	if s.leftAt != 0 {
 		dst = appendNumbers(dst, uint64(s.leftAt))
 	}
@@ -47,6 +54,11 @@ func (l *loader) sessionDetails(s *session) {
 	if flags&sessionLostShare != 0 {
 		l.require(level.Trust)
 		s.lostShare = true
+	}
+	if flags&sessionLastLink != 0 {
+		l.require(level.Chains)
+		s.lastLink = l.Uvarint()
+		l.check(s.lastLink != 0, "the flag for a link is set, but its number is zero")
 	}
 	if flags&sessionLeftAt != 0 {
 		l.require(level.LastSeen)

@@ -47,6 +47,7 @@ type session struct {
 	checked          *checkedWill  // nil unless the will has a WillCheck
 	connectedAt      uint64        // index of the CONNECT of conn; 0 if that was below level.Presence
 	leftAt           int64         // consensus time of the end of conn; 0 if connected, or below level.LastSeen
+	lastLink         uint64        // the last Link.Number of conn that was not refused
 	sender           *Sender       // see senderOf
 	clientHash       uint64        // topic.RankHash of client; 0 until a keyed group needs it
 	attempts         attempts      // see session_rival.go
@@ -144,6 +145,7 @@ func (m *Machine) attach(c *Connect, conn Conn, before attempts, res *Result) Ou
 	s.conn = conn
 	s.connected = true
 	s.leftAt = 0
+	s.lastLink = 0
 	s.expiry = c.Expiry
 	s.willDelay = c.WillDelay
 	if (overtaken != Conn{}) {

@@ -60,7 +60,7 @@ func TestEveryFieldOfAClientsCommandIsClassified(t *testing.T) {
 			"ClientID User Will", "Bound",
 			"Connection Clean Expiry WillDelay WillInstructions WillCheck WillRules Mark",
 		},
-		{Publish{}, "Connection Message Instructions", "", "PacketID Checksum Arrived Expected"},
+		{Publish{}, "Connection Message Instructions", "", "PacketID Checksum Link Arrived Expected"},
 		{Message{}, "Topic Direct Retain Payload HasExpiry Properties", "Sender lent expired", "Expiry lag QoS"},
 		{Instructions{}, "If Timer Until More", "", "Once Quiet Certify Bid"},
 		{Timer{}, "", "", "Name Cancel Delay Address NormalUser"},

@@ -32,7 +32,8 @@ type conn struct {
 	stop     context.CancelFunc // unblocks the client's reading goroutine if the queue is full
 	pinging  sync.Mutex
 
-	roundBytes int // see conn.roundRoom; only Send uses it
+	roundBytes int    // see conn.roundRoom; only Send uses it
+	chains     uint64 // how many Send has begun
 
 	incoming, outgoing transfer
 	sending            atomic.Int64 // the bytes of the round that is under way

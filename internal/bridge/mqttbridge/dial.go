@@ -142,6 +142,9 @@ func (d *dialer) options(s *Settings, bit bool) client.Options {
 		Prepare: func(p *mqtt.Connect) {
 			p.Bridge = bit
 			p.HasPassword = d.password != ""
+			if s.v5() && s.window() > 1 {
+				p.UserProperties = p.UserProperties.Add(mqtt.ChainProperty, "1")
+			}
 		},
 	}
 	if !s.v5() {

@@ -70,11 +70,13 @@ func (c *conn) publish(ctx context.Context, records []connector.Record, round []
 	defer context.AfterFunc(ctx, c.client.Close)() // closing fails all publishes that wait for an answer
 	var answered sync.WaitGroup
 	var unconfirmed []int // sent at QoS 0
+	chain := c.nextChain(records, round)
 	for _, i := range round {
 		if records[i].Overdue() {
 			continue
 		}
 		p := c.packet(&records[i])
+		chain.mark(p, records[i].Key)
 		if refusal := check(p); refusal != nil {
 			outcomes[i] = refusal
 			continue
@@ -114,6 +116,7 @@ func (c *conn) publish(ctx context.Context, records []connector.Record, round []
 			outcomes[i] = nil
 		}
 	}
+	chain.repeatRest(records, round, outcomes)
 	return err
 }
 

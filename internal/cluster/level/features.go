@@ -122,6 +122,9 @@ const RobotBridges = Checks
 // BidRules is the level from which the rules of a user of the cluster can name the action "first".
 const BidRules = Checks
 
+// Chains is the level from which a bridge's message cannot overtake one that this cluster has refused.
+const Chains = Checks
+
 // KeyedGroups is the level from which a shared subscription can keep a publisher or topic with one subscriber.
 const KeyedGroups = Checks
 

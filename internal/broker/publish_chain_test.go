@@ -1,0 +1,63 @@
+package broker_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+func TestNothingOvertakesARefusedMessageOfAnMQTT3Bridge(t *testing.T) {
+	playAgreement(t, broker.Config{}, func(k *kit) {
+		quota := &replica.SetQuota{Limits: replica.AllAmounts(replica.SameQuota)}
+		quota.Limits[replica.PoolRetained] = 0
+		k.operate(quota)
+		watcher := k.join("watcher", mqtt.V311)
+		watcher.subscribe("+")
+
+		k.join("bridge", mqtt.V311, asBridge).sendAtOnce(
+			&mqtt.Publish{Topic: "first", QoS: 1, PacketID: 1},
+			&mqtt.Publish{Topic: "refused", QoS: 1, PacketID: 2, Retain: true, Payload: []byte("x")},
+			&mqtt.Publish{Topic: "later"},
+			&mqtt.Publish{Topic: "later", QoS: 1, PacketID: 3},
+		)
+		watcher.gets(`PUBLISH first "" q1 #1`)
+	})
+}
+
+func TestOnlyATemporaryRefusalBreaksAChain(t *testing.T) {
+	for code, breaks := range map[mqtt.ReasonCode]bool{
+		mqtt.QuotaExceeded: true, mqtt.ImplementationSpecificError: true, mqtt.NotAuthorized: false,
+	} {
+		config := onPublish(func(_ context.Context, _ *broker.ClientInfo, m *replica.Message) error {
+			if len(m.Properties) > 0 {
+				t.Errorf("the message has the properties %q", m.Properties)
+			}
+			if m.Topic == "refused" {
+				return refusing(code)
+			}
+			return nil
+		})
+		chain := func(name string) mqtt.UserProperties { return mqtt.UserProperties(nil).Add(mqtt.ChainProperty, name) }
+
+		playAgreement(t, config, func(k *kit) {
+			bridge := k.dial("bridge", mqtt.V5)
+			bridge.connect(func(c *mqtt.Connect) { c.UserProperties = chain("1") })
+			bridge.gets("CONNACK 00  foxmq-chain=1")
+			send := func(topic string, properties []byte, want string) {
+				t.Helper()
+				bridge.sendAtOnce(&mqtt.Publish{Topic: topic, QoS: 1, PacketID: 1, Forward: properties})
+				bridge.gets("PUBACK #1" + want)
+			}
+
+			send("refused", chain("a"), fmt.Sprintf(" %02x", byte(code)))
+			send("t", nil, "")
+			send("t", chain("a"), map[bool]string{true: " 97"}[breaks])
+			send("t", chain("b"), "")
+			send("t", chain("b"), "")
+		})
+	}
+}
