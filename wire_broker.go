@@ -87,6 +87,8 @@ func (i *instance) brokerConfig() broker.Config {
 		// The bridges are created after the broker.
 		Admit: func(m *replica.Message) (mqtt.ReasonCode, bool) { return i.bridges.Admit(m) },
 		Greet: func(clientID string) mqtt.UserProperties { return i.bridges.Greet(clientID) },
+
+		BridgeSkips: func(name, topic string) bool { return i.bridges.Skips(name, topic) },
 	}
 	o.configureBroker(&c)
 	return c

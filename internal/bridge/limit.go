@@ -28,6 +28,7 @@ func (r *runner) watchBacklog(ctx context.Context) {
 	for r.spec.Sends && pace.Sleep(ctx, tick) {
 		s := r.state()
 		bytes := r.bridges.backlog(s)
+		r.halfFull.Store(bytes > limit/2)
 		if s.Lost > lost {
 			l := lossOf(s.Losses[len(s.Losses)-1])
 			r.log.Warn("bridge skipped part of the stream",
@@ -59,6 +60,18 @@ func (r *runner) watchBacklog(ctx context.Context) {
 			})
 		}
 	}
+}
+
+// Skips reports whether a bridge does without the messages on an unordered topic for now. Nothing can
+// be removed from the middle of a backlog, so its second half is kept for messages without a max-age.
+func (b *Bridges) Skips(name, topic string) bool {
+	for _, r := range *b.runners.Load() {
+		if r.spec.Name == name && r.halfFull.Load() {
+			rule := r.plan.Match(topic)
+			return rule != nil && rule.MaxAge.Duration() > 0
+		}
+	}
+	return false
 }
 
 // releaseOldest lets the history delete what exceeds a bridge's limit, on a node that may not skip it.

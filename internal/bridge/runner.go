@@ -30,6 +30,7 @@ type runner struct {
 	owner    atomic.Pointer[owner] // nil unless this node owns the bridge
 	unfit    problem               // why this node cannot run the bridge
 	refusing atomic.Bool           // publishers are refused because the backlog is at its limit
+	halfFull atomic.Bool           // the backlog exceeds half of its limit
 	keptFrom atomic.Uint64         // this node has released the backlog before this index
 	secrets  secretsReport
 

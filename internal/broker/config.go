@@ -101,6 +101,9 @@ type Config struct {
 	// Hurry is called when a client waits for its publishes, which Stream may be holding back. It
 	// may be nil.
 	Hurry func()
+	// BridgeSkips reports whether a message on an unordered topic may bypass the stream although a
+	// bridge's rule matches it. It must not block, and may be nil.
+	BridgeSkips func(bridge, topic string) bool
 	// Greet returns the user properties for a client's CONNACK. It may be nil.
 	Greet func(clientID string) mqtt.UserProperties
 	// Admits reports whether the node accepts a new client; embedded is true for a client of an

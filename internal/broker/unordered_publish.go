@@ -105,7 +105,7 @@ func (pub *publisher) findFallback(rules *bypassRules, token replica.Token) fall
 		return forSize
 	}
 
-	if consumer := rules.consumerOf(m.Topic); consumer != nil {
+	if consumer := rules.consumerOf(m.Topic, c.broker.config.BridgeSkips); consumer != nil {
 		consumer.fallbacks.Add(1)
 		return consumer.cause
 	}

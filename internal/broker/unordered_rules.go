@@ -63,7 +63,7 @@ func newBypassRules(m *replica.Machine, old *bypassRules) *bypassRules {
 }
 
 // consumerOf returns a queue or bridge that takes the messages on a topic, or nil.
-func (r *bypassRules) consumerOf(name string) (found *streamConsumer) {
+func (r *bypassRules) consumerOf(name string, bridgeSkips func(bridge, topic string) bool) (found *streamConsumer) {
 	if r.filters.Len() == 0 {
 		return nil
 	}
@@ -72,7 +72,12 @@ func (r *bypassRules) consumerOf(name string) (found *streamConsumer) {
 		defer r.matching.Unlock()
 	}
 
-	r.filters.Match(name, func(consumer *streamConsumer, _ struct{}) { found = consumer })
+	r.filters.Match(name, func(consumer *streamConsumer, _ struct{}) {
+		skips := consumer.cause == forBridgeRule && bridgeSkips != nil && bridgeSkips(consumer.name, name)
+		if !skips {
+			found = consumer
+		}
+	})
 	return found
 }
 

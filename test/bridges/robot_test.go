@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -333,4 +334,40 @@ func TestARobotsBridgeIsRefusedBelowItsLevel(t *testing.T) {
 	robot.level = level.RobotBridges - 1
 	robot.boot(time.Now())
 	robot.apply(kit.FreeAddr(t, "tcp"), "max-age needs machine level 9")
+}
+
+func TestPosesPushNoReportOutOfTheBacklog(t *testing.T) {
+	t.Parallel()
+	const limit = 16 << 20
+	robot, fleet := start(t, 1), start(t, 1)
+	config := strings.Replace(robotBridge, "out =", "limit = '16MiB'\nout =", 1)
+	robot.operate("unordered", "set", "pose")
+	robot.apply(config, "1s", fmt.Sprintf("url = %q", kit.FreeAddr(t, "tcp")))
+	robot.say("report", "first")
+
+	onBoard := robot.listen("pose")
+	c := kit.Dial(t, robot.Nodes[0].MQTT, client.Options{})
+	pose := make([]byte, limit/32)
+	for n := range 40 {
+		robot.check(c.Publish(kit.Context(t), "pose", pose, 0, false))
+		onBoard()
+		if n == 20 {
+			robot.awaitLog(0, "backlog exceeds half of its limit")
+		}
+	}
+	robot.say("report", "last")
+
+	reports := fleet.listen("report")
+	robot.apply(config, "1s", fmt.Sprintf("url = %q", fleet.Nodes[0].MQTT))
+	fleet.expect(reports, "report", "first")
+	fleet.expect(reports, "report", "last")
+
+	var arrived atomic.Bool
+	watcher := client.Options{OnMessage: func(p *mqtt.Publish) { arrived.Store(string(p.Payload) == "new") }}
+	kit.Subscribe(t, kit.Dial(t, fleet.Nodes[0].MQTT, watcher), "pose", 0)
+	kit.Await(t, "a new pose", func() bool {
+		robot.check(c.Publish(kit.Context(t), "pose", []byte("new"), 0, false))
+		onBoard()
+		return arrived.Load()
+	})
 }
