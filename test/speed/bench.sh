@@ -16,7 +16,7 @@ tables() { verbose "$@" | grep -E '^ *(\||---|FAIL)|_test.go'; }
 
 case $of in
 '') bin/foxmq bench "$@" ;;
-hosts) ## 1, 4 and 7 nodes in network namespaces of their own, beside Mosquitto: latency, throughput, cost of a message; 3 minutes
+hosts) ## 1, 4 and 7 nodes in network namespaces of their own, beside Mosquitto: latency, throughput, cost of a message; 5 minutes
   within='unshare --map-root-user --net'
   speed TestHosts foxmq "$@" ;;
 networks) ## 4 and 7 nodes beside three NATS servers, on hosts with delay, jitter, loss or a thin link: speed, bytes, packets; 18 minutes

@@ -47,11 +47,23 @@ var hostTrials = []trial{
 	steadyTrial("high", 10_000),
 	{
 		name: "pairs",
-		run:  load(pairs),
+		run:  nearLoad(pairs),
 		rows: []row{{"10 → 10, QoS 1, 256 B", rate, nil}, {"… peak memory of all nodes", memory, nil}},
 	},
-	{name: "fan-out", run: load(fanOut), without: []string{"seven"}, rows: []row{{"1 → 100, QoS 0, 64 B", rate, nil}}},
+	{
+		name:    "fan-out",
+		run:     nearLoad(fanOut),
+		without: []string{"seven"},
+		rows:    []row{{"1 → 100, QoS 0, 64 B", rate, nil}},
+	},
 	idleTrial(0.15),
+}
+
+// nearLoad is like load, but first gives near nodes the time to go over to round robin.
+func nearLoad(w bench.Workload) func(*testing.T, broker) sample {
+	return func(t *testing.T, b broker) sample {
+		return sampleOf(w, measure(t, w, b, bench.Config{Warmup: warmupOf(near)}))
+	}
 }
 
 var (

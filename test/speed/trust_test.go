@@ -22,7 +22,7 @@ func TestTrust(t *testing.T) {
 	targets := []target{lan.foxmq("four", "four nodes", 4), withScopes(lan.foxmq("scopes", "… ten scopes", 4))}
 	targets = append(targets, lan.others("four", 4)...)
 
-	trials := []trial{{name: "pairs", link: near, run: load(pairs), rows: []row{
+	trials := []trial{{name: "pairs", link: near, run: nearLoad(pairs), rows: []row{
 		{"10 → 10, QoS 1, 256 B", rate, []goal{{"scopes", atLeast, 0.97, "four"}}},
 		{"… CPU per 100,000", cost, nil},
 	}}}
