@@ -247,9 +247,6 @@ func (c *client) endCommand(publishWill bool) *replica.End {
 	cmd := &replica.End{Connection: c.number, Failed: failed, Closure: c.closure()}
 	cmd.Interrupted = c.interruptedByNode() && c.broker.supports(level.KeptJobs)
 	cmd.PublishWill = publishWill && !c.willRevoked()
-	if cmd.PublishWill && c.handshake.willExpires {
-		cmd.Expected = c.broker.expected(c.broker.Arrival(0))
-	}
 	if expiry := c.input.lastExpiry; expiry != nil {
 		cmd.HasExpiry, cmd.Expiry = true, *expiry
 	}

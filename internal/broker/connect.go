@@ -53,7 +53,6 @@ type handshake struct {
 	nameIsToken bool    // copied from Grant.NameIsToken
 	trusted     bool    // an access rule has let the client in without a password; constant after handshake.check
 	normalized  bool    // the cluster knows the user by the usual Unicode spelling; constant after handshake.check
-	willExpires bool    // the will has an expiry interval; constant once the CONNECT is submitted
 	userSecrecy secrecy // whether the user name must be hidden; constant after handshake.check
 	idSecrecy   secrecy // whether the client id must be hidden; constant after handshake.check
 

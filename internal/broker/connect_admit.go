@@ -36,7 +36,6 @@ func (h *handshake) orderConnect(p *mqtt.Connect) error {
 	if !h.userOmitted {
 		cmd.User = c.submittedUser()
 	}
-	h.willExpires = cmd.Will != nil && cmd.Will.HasExpiry
 	cmd.WillCheck = c.willCheck(cmd)
 	if cmd.WillCheck != nil && !cmd.WillCheck.NotCluster {
 		cmd.WillRules = c.first.will.rules

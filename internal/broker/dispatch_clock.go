@@ -65,6 +65,12 @@ func (b *Broker) streamTime(elapsed int64) (t int64, known bool) {
 // setClock updates the stream clock from at least one result, before that is delivered, and returns
 // how many it has used. It stops before a jump of consensus time, which would age the earlier ones.
 func (d *dispatcher) setClock(results []replica.Result) (used int) {
+	// Ask before locking, since the node holds its own locks when it calls ExpectedTime.
+	var reached uint64
+	if clusterIndex := d.broker.config.ClusterIndex; clusterIndex != nil {
+		reached = clusterIndex()
+	}
+
 	s := &d.clock
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -83,9 +89,7 @@ func (d *dispatcher) setClock(results []replica.Result) (used int) {
 
 	s.newest = position{index: last.Index, time: last.Time + last.Gaps}
 	s.useSightings(results)
-	if reached := d.broker.config.ClusterIndex; reached != nil {
-		s.addSighting(reached(), d.now)
-	}
+	s.addSighting(reached, d.now)
 
 	if own != nil {
 		if submitted, ok := d.broker.stopwatch.At(own.Submitted); ok {

@@ -275,7 +275,7 @@ func TestAMessageStoredInAStandstillLivesForItsInterval(t *testing.T) {
 	}
 }
 
-func TestAWillStoredInAStandstillLivesForItsInterval(t *testing.T) {
+func TestAWillOrTimerStoredInAStandstillLivesForItsInterval(t *testing.T) {
 	persistent := func(c *mqtt.Connect) {
 		c.SessionExpiry = 600
 		c.CleanStart = false
@@ -297,9 +297,18 @@ func TestAWillStoredInAStandstillLivesForItsInterval(t *testing.T) {
 					})
 				}
 				devices := []*peer{join("lasting", 0, 8), join("delayed", 1, 8), join("short", 0, 3)}
+				join("replaced", 0, 8)
+
+				timer := &mqtt.Publish{
+					Topic: "$foxmq/delay/2/timer", Payload: []byte("x"), QoS: 1, PacketID: 1,
+					Retain: true, HasExpiry: true, Expiry: 8,
+				}
+				k.join("pub", mqtt.V5).send(timer)
+				k.settle()
 
 				k.stream.stopClocks(outOfRange)
 				k.stream.resume()
+				k.knock("replaced")
 				for _, device := range devices {
 					device.hangUp()
 				}
@@ -313,7 +322,7 @@ func TestAWillStoredInAStandstillLivesForItsInterval(t *testing.T) {
 
 				time.Sleep(time.Second / 4)
 				got := strings.Join(sub.take(), "; ")
-				if strings.Count(got, "PUBLISH") != 2 || strings.Contains(got, "PUBLISH short") {
+				if strings.Count(got, "PUBLISH") != 4 || strings.Contains(got, "PUBLISH short") {
 					k.t.Errorf("%s, with time %v behind: the subscriber got %s", filter, behindLater, got)
 				}
 			})

@@ -70,8 +70,17 @@ func (b *Broker) expected(arrived int64) int64 {
 	if arrived == 0 {
 		return 0
 	}
+	return min(arrived, b.ExpectedTime())
+}
+
+// ExpectedTime returns a time that consensus time would have reached by now without standstills. It
+// returns 0 below level.ArrivalTimes, and before any result.
+func (b *Broker) ExpectedTime() int64 {
+	if !b.supports(level.ArrivalTimes) {
+		return 0
+	}
 	estimate := b.clock.read()
-	return max(0, min(arrived, estimate.Expected(b.elapsed())))
+	return max(0, estimate.Expected(b.elapsed()))
 }
 
 // countExpired counts a message that has expired before it was ordered, on the node where it waited.

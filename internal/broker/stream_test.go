@@ -300,6 +300,9 @@ func (s *fakeStream) apply(results []replica.Result, batch []transaction) []repl
 			last := replica.Fragment{Span: replica.Span{Total: len(t.encoded), Offset: 1, Data: t.encoded[1:]}}
 			t.encoded = last.Append(nil)
 		}
+		if expected := s.broker.ExpectedTime(); i == 0 && expected > 0 && s.machine.Level() >= level.ArrivalTimes {
+			s.lent = replica.AppendStamp(replica.AppendSalt(s.lent, 0, 0), expected)
+		}
 		s.lent = append(replica.Header{Incarnation: 1, Number: s.number}.Append(s.lent), t.encoded...)
 		s.number++
 		s.machine.Apply(time.Now().Add(-s.behind).UnixNano(), 0, s.lent[start:], &results[i])

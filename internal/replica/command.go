@@ -95,8 +95,6 @@ type End struct {
 	// level.KeptJobs.
 	Interrupted bool
 
-	Expected int64 // as in Publish, for a will that expires; 0 below level.ArrivalTimes
-
 	Closure *Closure // nil unless the connection has asked for a claim
 }
 

@@ -250,11 +250,6 @@ func (d *decoder) end() *End {
 	if e.HasUnsent {
 		e.Unsent = d.Uvarint()
 	}
-	if flags&endExpected != 0 {
-		d.require(level.ArrivalTimes)
-		e.Expected = int64(d.AtMost(math.MaxInt64))
-		d.check(e.Expected > 0, "the flag for an expected time is set, but the time is zero")
-	}
 	if flags&endClosure != 0 {
 		e.Closure = d.closure()
 	}

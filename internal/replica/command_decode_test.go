@@ -55,7 +55,6 @@ var commands = []replica.Command{
 	&replica.Ack{Connection: 1, Received: []uint64{0, 1, 300}},
 	&replica.Ack{Connection: 1, Received: []uint64{5}, Done: []uint64{4, 1<<64 - 2}},
 	&replica.Tick{},
-	&replica.End{Connection: 1, PublishWill: true, Expected: 1 << 60},
 	&replica.Before{Deadline: 1 << 60, Command: &replica.Disconnect{ClientID: "c"}},
 	&replica.Publish{Connection: 1, Arrived: 1 << 60, Expected: 1 << 59, Message: parseMessage("t:p:expiry=3")},
 	&replica.Ban{Target: target(replica.BanClient, "ключ"), Seconds: 1<<32 - 1, Reason: "sends nonsense"},

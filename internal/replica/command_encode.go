@@ -110,7 +110,6 @@ const (
 	endFailed
 	endClosure
 	endInterrupted
-	endExpected
 	endEnd
 )
 
@@ -196,7 +195,6 @@ func (e *End) Append(dst []byte) []byte {
 		bit(e.HasUnsent, endHasUnsent) |
 		bit(e.Failed, endFailed) |
 		bit(e.Interrupted, endInterrupted) |
-		bit(e.Expected > 0, endExpected) |
 		bit(e.Closure != nil, endClosure)
 
 	dst = appendHead(dst, kindEnd, e.Connection)
@@ -206,9 +204,6 @@ func (e *End) Append(dst []byte) []byte {
 	}
 	if e.HasUnsent {
 		dst = binary.AppendUvarint(dst, e.Unsent)
-	}
-	if e.Expected > 0 {
-		dst = binary.AppendUvarint(dst, uint64(e.Expected))
 	}
 	return e.Closure.append(dst)
 }

@@ -47,6 +47,7 @@ type Machine struct {
 	// These fields are used while a transaction is applied.
 	messages uint32 // number of messages delivered so far at this index
 	resuming bool   // the limits are being checked for an exempt CONNECT; see mayConnect
+	stamp    stamp
 	meter    meter
 	matching matching
 	topics   interner
@@ -145,6 +146,7 @@ func (m *Machine) ApplyFrom(now int64, from Origin, tx []byte, res *Result) {
 	// Advance the time.
 	before := m.time
 	m.advance(now)
+	m.NoteStamp(from.Node, tx)
 	m.running.submitter = from.Carrier
 	if len(m.sessions.unconverted) > 0 {
 		m.convert(before)
@@ -238,6 +240,7 @@ func (m *Machine) runCommand(tx []byte, res *Result) {
 	d := newDecoder(tx, m.level, &m.topics)
 	if res.InTree {
 		res.salt = d.salt()
+		d.stamp()
 	}
 	res.Header = d.header()
 

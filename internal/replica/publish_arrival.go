@@ -73,16 +73,6 @@ func (m *Machine) deductWait(msg *Message, arrived, expected int64) {
 	msg.expired = msg.Expiry == 0
 }
 
-// noteWillLag sets the Lag of a will whose connection ends. That fits a delayed will too, since a
-// jump during the delay makes it come due earlier. It does not fit a timer, whose clock skips jumps.
-func (m *Machine) noteWillLag(s *session, expected int64) {
-	setsTimer := s.willInstructions != nil && s.willInstructions.Timer != nil
-	if s.will != nil && !setsTimer && expected > m.Time() {
-		s.will = new(*s.will) // it may be shared
-		s.will.SetLag(expected - m.Time())
-	}
-}
-
 // loseExpired reports a message that has expired before it was ordered, as its publisher's loss.
 func (m *Machine) loseExpired(from *session, msg *Message) {
 	m.lose(loss.MessageExpired, from.owner(), uint64(oneIf(msg.QoS > 0)))

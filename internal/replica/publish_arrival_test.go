@@ -3,7 +3,6 @@ package replica_test
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -116,42 +115,5 @@ func TestAMessageIsKeptLongerByTheLagAlsoAfterALoad(t *testing.T) {
 		if kept := int64(w.Counts().Retained); kept != step.kept {
 			t.Errorf("after %d s, %d messages are kept, want %d", step.seconds, kept, step.kept)
 		}
-	}
-}
-
-func TestADelayedWillKeepsItsLagAfterALoad(t *testing.T) {
-	w, _ := twoInLine(t)
-	will := new(parseMessage("t:x:retain:expiry=5"))
-	expected := w.now + 20*second
-	w.apply(1, &replica.Connect{Connection: 9, ClientID: "device", Expiry: 60, Will: will, WillDelay: 1})
-	w.apply(1, &replica.End{Connection: 9, PublishWill: true, Expected: expected})
-	w.reload()
-
-	for _, step := range []struct{ seconds, kept int64 }{{-18, 1}, {6, 1}, {9, 0}} {
-		w.now = expected + step.seconds*second
-		w.apply(0, &replica.Tick{})
-		if kept := int64(w.Counts().Retained); kept != step.kept {
-			t.Errorf("at %d s, %d messages are kept, want %d", step.seconds, kept, step.kept)
-		}
-	}
-}
-
-// A jump does not make a timer fire earlier, so its message has nothing to make up for.
-func TestATimerThatAWillSetsHasNoLag(t *testing.T) {
-	w, _ := twoInLine(t)
-	will := new(parseMessage("t:x:retain:expiry=5"))
-	delayed := &replica.Instructions{Timer: &replica.Timer{Delay: 10 * time.Second}}
-	w.apply(1, &replica.Connect{Connection: 9, ClientID: "device", Will: will, WillInstructions: delayed})
-	w.apply(1, &replica.End{Connection: 9, PublishWill: true, Expected: w.now + 20*second})
-	w.now += 20 * second
-
-	var kept int64
-	for range 200 {
-		w.now += second / 4
-		w.apply(0, &replica.Tick{})
-		kept += int64(w.Counts().Retained) * second / 4
-	}
-	if kept < 4*second || kept > 6*second {
-		t.Errorf("the message is kept for %v, want 5s", time.Duration(kept))
 	}
 }

@@ -21,7 +21,6 @@ func (m *Machine) end(s *session, e *End, res *Result) Outcome {
 	if e.HasUnsent {
 		s.queue.withdraw(e.Unsent)
 	}
-	m.noteWillLag(s, e.Expected)
 	m.afterDisconnect(s, e.PublishWill, res)
 	m.noteClosure(e, res)
 	return Applied
@@ -195,6 +194,8 @@ func (m *Machine) sendWill(s *session, res *Result) {
 // it is still delivered, because its client cannot be sent an error. But if the argument
 // conditional is true (a will with instructions), it is dropped unless it deletes an older value.
 func (m *Machine) publishUnattended(s *session, msg *Message, conditional bool, res *Result) {
+	msg = m.withLag(s, msg, res.Node)
+
 	if msg.Direct {
 		if to, b := m.sendDirect(s, msg, res); to != nil {
 			m.loseOverflow(to, b, 0)

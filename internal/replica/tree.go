@@ -38,7 +38,10 @@ func (l *loader) tree() record {
 }
 
 // Enter tells the state machine which event carries the transactions that follow.
-func (m *Machine) Enter(id event.ID) { m.tree.event = id }
+func (m *Machine) Enter(id event.ID) {
+	m.tree.event = id
+	m.stamp = stamp{}
+}
 
 // Tree returns the right edge of the tree over the stream: the hashes that are needed to add leaves
 // and to compute the root. Its last leaf belongs to the last applied transaction.

@@ -69,7 +69,7 @@ func TestEveryFieldOfAClientsCommandIsClassified(t *testing.T) {
 		{QueueTerms{}, "", "", "Settings Window Details AnyFilter KeepJobs"},
 		{Lease{}, "", "", "Length Fixed Key Hasty"},
 		{SteerWorker{}, "Connection Filter Rejoin", "", ""},
-		{End{}, "", "", "Connection PublishWill HasExpiry Expiry HasUnsent Unsent Failed Interrupted Expected Closure"},
+		{End{}, "", "", "Connection PublishWill HasExpiry Expiry HasUnsent Unsent Failed Interrupted Closure"},
 		{Recall{}, "", "", "Connection Version To Near Messages"},
 	} {
 		listed := strings.Fields(row.checked + " " + row.ignored + " " + row.own)

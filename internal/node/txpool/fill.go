@@ -60,8 +60,11 @@ func (p *Pool) FillSlowly(payload []byte, incarnation uint64, limit, enough int)
 	defer p.mu.Unlock()
 
 	p.followLimit(limit)
-	payload = p.appendAnswer(payload, p.incarnation.Load())
 	s := p.newSpace(limit, enough)
+	p.prepareStamp(&s)
+	defer p.takeStamp() // there may be no transaction
+
+	payload = p.appendAnswer(payload, p.incarnation.Load())
 	s.used = len(payload)
 	now := time.Since(p.start)
 
@@ -76,8 +79,10 @@ func (p *Pool) FillSlowly(payload []byte, incarnation uint64, limit, enough int)
 		}
 
 		// Allocate only the size needed, because the event keeps the whole array.
-		payload = slices.Grow(payload, s.used-len(payload))
-		payload = p.appendFlying(payload, first)
+		if p.next > first {
+			payload = slices.Grow(payload, s.used+len(p.stamp)-len(payload))
+			payload = p.appendFlying(payload, first)
+		}
 
 		length := p.nextPart(&s)
 		if length == 0 {
