@@ -46,6 +46,9 @@ type permittedWill struct {
 	revoked atomic.Bool           // its End must not publish it
 	dropped atomic.Bool           // it has left the state
 	index   atomic.Uint64         // of the CONNECT; 0 until that is applied, and after a DropWill is submitted
+
+	// The check that its CONNECT could not carry, or nil. Once that is submitted, the apply goroutine owns it.
+	unsentCheck *replica.WillCheck
 }
 
 // noteWill remembers a permitted will, if it may have to be checked again.
@@ -56,10 +59,27 @@ func (h *handshake) noteWill(m *replica.Message, rules *replica.RulesVersion) {
 	}
 }
 
+// addWillCheck gives the client's CONNECT what other nodes need to judge its will.
+func (c *client) addWillCheck(cmd *replica.Connect) {
+	check := c.willCheck(cmd)
+	if check == nil {
+		return
+	}
+	if !c.broker.supports(level.DeniedWills) {
+		c.first.will.unsentCheck = check
+		return
+	}
+
+	cmd.WillCheck = check
+	if !check.NotCluster {
+		cmd.WillRules = c.first.will.rules
+	}
+}
+
 // willCheck returns the WillCheck for the client's CONNECT, or nil if only the connection needs one.
 func (c *client) willCheck(cmd *replica.Connect) *replica.WillCheck {
 	w := c.first.will
-	if w == nil || cmd.Will == nil || !c.broker.supports(level.DeniedWills) {
+	if w == nil || cmd.Will == nil {
 		return nil
 	}
 
@@ -204,21 +224,6 @@ func (c *client) dropRevokedWill() {
 		return
 	}
 	c.submitDropWill()
-}
-
-// dropWithheldWills drops the wills that were revoked below level.DeniedWills, once that is reached.
-// A takeover or the node's death would otherwise still publish them.
-func (d *dispatcher) dropWithheldWills() {
-	if d.dropsWills || d.machine.Level() < level.DeniedWills {
-		return
-	}
-
-	d.dropsWills = true
-	for _, c := range d.byID {
-		if c.willRevoked() {
-			c.submitDropWill()
-		}
-	}
 }
 
 func (c *client) submitDropWill() {

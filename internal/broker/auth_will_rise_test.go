@@ -3,6 +3,7 @@ package broker_test
 import (
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/cluster/level"
@@ -42,6 +43,46 @@ func TestAWillFromBeforeTheRiseIsDroppedIfItIsDenied(t *testing.T) {
 				k.stream.elsewhere(uint64(i), &replica.Connect{Connection: uint64(i + 1), ClientID: id})
 			}
 			sub.gets(`PUBLISH permitted ""`)
+		})
+	}
+}
+
+// No connection is left that could drop the will, as if its node were down.
+func TestAWillFromBeforeTheRiseIsJudgedWithoutItsConnection(t *testing.T) {
+	for _, orderedBefore := range []bool{true, false} {
+		var present atomic.Uint64
+		config := willsConfig()
+		config.Level = present.Load
+		config.MaxSessionExpiry = time.Hour
+
+		play(t, config, func(k *kit) {
+			sub := k.join("sub", mqtt.V5, as("sub", ""))
+			sub.subscribe("#")
+			if !orderedBefore {
+				k.stream.rise(k.t)
+			}
+
+			var devices []*peer
+			for _, name := range []string{"denied", "permitted"} {
+				devices = append(devices, k.join(name, mqtt.V5, as("device", ""), func(c *mqtt.Connect) {
+					c.Will = &mqtt.Will{Topic: name, Delay: 5}
+					c.SessionExpiry = 60
+				}))
+			}
+			if orderedBefore {
+				k.stream.rise(k.t)
+			}
+			present.Store(level.Highest)
+
+			for _, device := range devices {
+				device.hangUp()
+			}
+			time.Sleep(time.Second)
+			k.changeUser("device")
+
+			time.Sleep(10 * time.Second)
+			k.stream.tick()
+			sub.gets(`PUBLISH moved/permitted ""`)
 		})
 	}
 }

@@ -24,9 +24,9 @@ func (certifiedUser) FollowsCluster() bool { return true }
 func (certifiedUser) Stands() bool         { return true }
 func (certifiedUser) Leave()               {}
 
-// playWills trusts all clients. The first change of any user denies the topic "denied" to them.
-// A hook moves every message to another topic, and sub gets them all.
-func playWills(t *testing.T, script func(k *kit, sub *peer)) {
+// willsConfig trusts all clients. The first change of any user denies the topic "denied" to them.
+// A hook moves every message to another topic.
+func willsConfig() broker.Config {
 	var changed atomic.Bool
 	rules := func(string) *users.Rules {
 		return allBut(users.Rule{Publish: true, Filter: "denied", Allow: !changed.Load()}).(*users.Rules)
@@ -43,8 +43,12 @@ func playWills(t *testing.T, script func(k *kit, sub *peer)) {
 		m.Topic = "moved/" + m.Topic
 		return nil
 	}
+	return config
+}
 
-	playAgreement(t, config, func(k *kit) {
+// playWills plays with willsConfig, and sub gets all messages.
+func playWills(t *testing.T, script func(k *kit, sub *peer)) {
+	playAgreement(t, willsConfig(), func(k *kit) {
 		sub := k.join("sub", mqtt.V5, as("sub", ""))
 		sub.subscribe("#")
 		script(k, sub)

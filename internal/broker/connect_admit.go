@@ -36,10 +36,7 @@ func (h *handshake) orderConnect(p *mqtt.Connect) error {
 	if !h.userOmitted {
 		cmd.User = c.submittedUser()
 	}
-	cmd.WillCheck = c.willCheck(cmd)
-	if cmd.WillCheck != nil && !cmd.WillCheck.NotCluster {
-		cmd.WillRules = c.first.will.rules
-	}
+	c.addWillCheck(cmd)
 	cmd.Bound = c.broker.config.BindClientIDs && c.broker.supports(level.BoundClientIDs)
 
 	order := func() error {

@@ -52,6 +52,7 @@ func (h *handshake) applied(d *dispatcher, r *replica.Result) {
 			return
 		}
 		d.admit(c, r.Effects[made].Session)
+		d.upgradeWill(c)
 	case replica.Refused:
 		c.refuse(d.broker.idTaken())
 	case replica.Forbidden:

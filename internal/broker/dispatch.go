@@ -47,7 +47,7 @@ type dispatcher struct {
 	newBans  bool      // the batch has added a ban
 	newUsers bool      // the batch has changed users, so Broker.UsersChanged must be called
 
-	dropsWills bool // dropWithheldWills has seen its level
+	upgradesWills bool // upgradeWills has seen its level
 
 	replay  bool    // the current deliveries are retained or past messages that the client has asked for
 	lazy    *replay // if set, retained messages at QoS 0 are not queued; this placeholder fetches them later
@@ -171,7 +171,7 @@ func (d *dispatcher) Applied(results []replica.Result) {
 
 	d.broker.throttle.Published.Store(d.published)
 	d.followTrust()
-	d.dropWithheldWills()
+	d.upgradeWills()
 	if d.newBans {
 		d.closeBanned()
 	}

@@ -154,6 +154,8 @@ func (d *decoder) fields(kind byte) Command {
 		return d.freePacketID()
 	case kindDropWill:
 		return d.dropWill()
+	case kindCheckWill:
+		return d.checkWill()
 	case kindHangUp:
 		return d.hangUp()
 	case kindForgetClaims:

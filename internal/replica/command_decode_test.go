@@ -103,6 +103,7 @@ var sharesSetup = []replica.Command{
 		},
 		WillRules: &replica.RulesVersion{Index: 300},
 	},
+	&replica.CheckWill{Connection: 1, Check: replica.WillCheck{Topic: "t", ByFile: true, Files: 7}},
 	&replica.DropWill{ClientID: "checked", Index: 500},
 	&replica.HangUp{Connection: 7},
 	&replica.End{Connection: 7},

@@ -58,6 +58,7 @@ const (
 	kindDropWill
 	kindReleaseClaim
 	kindFreePacketID
+	kindCheckWill
 )
 
 // The kinds of commands about followers.

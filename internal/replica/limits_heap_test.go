@@ -98,6 +98,11 @@ var fillers = map[string]filler{
 		s, _ := p.ViewSession(fmt.Sprint(i))
 		return &replica.RemoveSession{ClientID: fmt.Sprint(i), Connect: s.Connect}
 	},
+	"CheckWill": func(p *priced, i int) replica.Command {
+		c := withDelayedWill(deviceOf(i))
+		check := &replica.CheckWill{Connection: c.Connection, Check: replica.WillCheck{Topic: padded(i, 1000)}}
+		return p.then(c, check, deviceFails)
+	},
 	"DropWill": func(p *priced, i int) replica.Command {
 		drop := &replica.DropWill{ClientID: fmt.Sprint(i), Index: math.MaxInt64}
 		return p.then(withDelayedWill(deviceOf(i)), deviceFails, drop)

@@ -342,6 +342,8 @@ func (m *Machine) execute(cmd Command, res *Result) Outcome {
 		return m.unsubscribe(s, c, res)
 	case *HangUp:
 		return m.noteHangUp(s, res)
+	case *CheckWill:
+		return m.checkWill(s, &c.Check)
 	case *ForgetClaims:
 		return m.forgetClaims(s)
 	case *Ack:

@@ -16,7 +16,7 @@ const (
 
 // hasDetails reports whether the session's record has the fields of appendDetails.
 func (s *session) hasDetails() bool {
-	return s.connectedAt > 0 || s.leftAt != 0 || s.lostShare || s.lastLink != 0
+	return s.connectedAt > 0 || s.leftAt != 0 || s.lostShare || s.lastLink != 0 || s.checked != nil
 }
 
 // appendDetails appends the fields that a session's record has gained since level.Presence.

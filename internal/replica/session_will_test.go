@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -39,6 +40,30 @@ func TestAFollowerDropsOnlyItsOwnClientsWills(t *testing.T) {
 	for node, want := range map[int]replica.Outcome{0: replica.Refused, 256: replica.Applied} {
 		p.must(node, &replica.Connect{Connection: 9, ClientID: "d", Will: &replica.Message{Topic: "t"}})
 		p.expect(want, 256, &replica.DropWill{ClientID: "d", Index: p.Index()})
+	}
+}
+
+func TestAWillOfAnyEarlierLevelGetsOneCheck(t *testing.T) {
+	limits := replica.DefaultLimits
+	limits.SessionBytes = 10_000
+	check := &replica.CheckWill{Connection: 1, Check: replica.WillCheck{Topic: "sent", NormalUser: "ann"}}
+	long := &replica.CheckWill{Connection: 1, Check: replica.WillCheck{Topic: padded(0, 10_000)}}
+
+	for _, before := range []int{level.First, level.DeniedWills - 1} {
+		s := site{newReloaded(t, before, limits)}
+		s.allow(0, leaving("t", connectAs(1, "", "d")), connectAs(2, "", "without"))
+		s.refuse(replica.Invalid, 0, check)
+
+		s.raise(level.DeniedWills)
+		s.allow(0, &replica.Tick{})
+		s.refuse(replica.Stale, 1, check)
+		s.refuse(replica.Full, 0, long)
+		s.allow(0, check)
+		s.refuse(replica.Unknown, 0, check, &replica.CheckWill{Connection: 2})
+
+		if wills := slices.Collect(s.twin.RespelledWills); len(wills) != 1 || wills[0].Check != check.Check {
+			t.Errorf("from level %d: a loaded machine has the wills %+v", before, wills)
+		}
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 func TestEveryKindOfCommandHasARule(t *testing.T) {
 	want := map[gateRule]string{
 		forScopes: "Connect Publish Subscribe SteerWorker DropWill FreePacketID",
-		forAnyNode: "Ack Release Unsubscribe End HangUp Replay Recall FailJob ForgetClaims " +
+		forAnyNode: "Ack Release Unsubscribe End HangUp Replay Recall FailJob ForgetClaims CheckWill " +
 			"Suspect Approve AskLimits AskTrust OfferMemory CaughtUp Rise Confirm Admit " +
 			"Tick Piece Fragment Part StartFollower StopFollower NameFollower",
 		forAdministrators: "Put Ban Unban Disconnect RemoveSession CancelTimer SetQuota SetQueue RemoveQueue " +

@@ -30,7 +30,7 @@ func ruleOf(cmd Command) gateRule {
 	case *Publish, *Connect, *Subscribe, *SteerWorker, *DropWill, *FreePacketID:
 		return forScopes
 
-	case *Ack, *Release, *Unsubscribe, *End, *HangUp, *Replay, *Recall, *FailJob, *ForgetClaims:
+	case *Ack, *Release, *Unsubscribe, *End, *HangUp, *Replay, *Recall, *FailJob, *ForgetClaims, *CheckWill:
 		return forAnyNode // they reach only its own connections
 
 	case *Suspect, *Approve, *AskLimits, *AskTrust, *OfferMemory, *CaughtUp, *Rise, *Confirm, *Admit:
