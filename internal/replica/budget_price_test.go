@@ -216,9 +216,11 @@ var constantCommands = map[string]costlyCommand{
 		cmd.Proof.Joiner = testKey(1)
 		return cmd
 	},
-	"CheckWill": func(p *priced, n int) replica.Command {
-		p.must(0, &replica.Connect{Connection: 9, ClientID: "d", Will: &replica.Message{Topic: "t"}})
-		return &replica.CheckWill{Connection: 9, Check: replica.WillCheck{Topic: padded(0, min(n, 60_000))}}
+	"CheckWill beside wills": func(p *priced, n int) replica.Command {
+		for i := range n {
+			p.must(0, leaving("t", connectAs(uint64(i+9), "ann", fmt.Sprint(i))))
+		}
+		return &replica.CheckWill{Connection: 9, Check: replica.WillCheck{Topic: "sent"}}
 	},
 	"DropWill beside wills": func(p *priced, n int) replica.Command {
 		for i := range n {

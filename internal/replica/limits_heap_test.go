@@ -101,7 +101,7 @@ var fillers = map[string]filler{
 	"CheckWill": func(p *priced, i int) replica.Command {
 		c := withDelayedWill(deviceOf(i))
 		check := &replica.CheckWill{Connection: c.Connection, Check: replica.WillCheck{Topic: padded(i, 1000)}}
-		return p.then(c, check, deviceFails)
+		return p.then(deviceFails, c, check)
 	},
 	"DropWill": func(p *priced, i int) replica.Command {
 		drop := &replica.DropWill{ClientID: fmt.Sprint(i), Index: math.MaxInt64}
