@@ -29,13 +29,15 @@ import (
 
 // newBroker creates the broker. The node must exist.
 func (i *instance) newBroker() (*broker.Broker, error) {
-	index, err := i.store.BackupIndex()
+	index, round, err := i.store.BackupIndex()
 	if err != nil {
 		return nil, err
 	}
 
 	c := i.brokerConfig()
-	c.BackupIndex = index
+	if i.node.Node().WentBackTo(round) {
+		c.BackupIndex = index
+	}
 	c.FinishRestore = func() { _ = i.store.RemoveBackupIndex() } // otherwise the next start tries again
 	return broker.New(c)
 }

@@ -133,7 +133,7 @@ type Config struct {
 	// CaughtUp returns a channel that is closed once the node has caught up since its start, so that
 	// the broker knows the cluster's users, bans and level. Nil means that it has.
 	CaughtUp func() <-chan struct{}
-	// BackupIndex is the index of the backup that this member was restored from, or 0. If it is set,
+	// BackupIndex is the index of the backup that the cluster went back to, or 0. If it is set,
 	// FinishRestore is called once later starts no longer need it.
 	BackupIndex   uint64
 	FinishRestore func()

@@ -66,6 +66,18 @@ func (n *Node) openEpoch() (err error) {
 // of events to that epoch.
 func (n *Node) Epoch() (number uint64, domain event.Domain) { return n.epoch, n.domain }
 
+// WentBackTo reports whether the whole cluster has continued from this member's backup, which is of
+// the given round. If another member had newer data, this one only catches up. Call it before Run:
+// a recovery starts the node again.
+func (n *Node) WentBackTo(round uint64) bool {
+	for _, l := range n.notes.Links {
+		if l.Round() >= round {
+			return l.Change == nil && l.Round() == round
+		}
+	}
+	return len(n.list.Members) == 1 // a single member needs no recovery
+}
+
 // lacksState reports whether the node lacks the state with which the current epoch began. It must
 // then fetch a checkpoint first.
 func (n *Node) lacksState() bool {

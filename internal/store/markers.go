@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"strconv"
 )
 
 // The file UNUSED marks a new directory until the node appends the first event that it created
@@ -121,25 +120,25 @@ func (s *Store) writeInode() error {
 	return err
 }
 
-// nameBackupIndex is a file with the index of the backup that the directory was restored from. It
-// exists until the node has done what a restore leaves to it.
+// nameBackupIndex is a file with the index and round of the backup that the directory was restored
+// from. It exists until the node has done what a restore leaves to it.
 const nameBackupIndex = "BACKUP-INDEX"
 
-// SetBackupIndex records that the store has the state of a backup with that index.
-func (s *Store) SetBackupIndex(index uint64) error {
-	return writeFile(s.cfg.FS, s.path(nameBackupIndex), strconv.AppendUint(nil, index, 10))
+// SetBackupIndex records that the store has the state of a backup with that index and round.
+func (s *Store) SetBackupIndex(index, round uint64) error {
+	return writeFile(s.cfg.FS, s.path(nameBackupIndex), fmt.Appendln(nil, index, round))
 }
 
-// BackupIndex returns the argument of SetBackupIndex, or 0 if there is none.
-func (s *Store) BackupIndex() (index uint64, err error) {
+// BackupIndex returns the arguments of SetBackupIndex, or zeros if there are none.
+func (s *Store) BackupIndex() (index, round uint64, err error) {
 	text, err := readFile(s.cfg.FS, s.path(nameBackupIndex))
 	if err == nil {
-		index, err = strconv.ParseUint(string(text), 10, 64)
+		_, err = fmt.Sscan(string(text), &index, &round)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return 0, fmt.Errorf("read %s: %w; remove that file, or restore again", s.path(nameBackupIndex), err)
+		return 0, 0, fmt.Errorf("read %s: %w; remove that file, or restore again", s.path(nameBackupIndex), err)
 	}
-	return index, nil
+	return index, round, nil
 }
 
 // RemoveBackupIndex undoes SetBackupIndex. Any goroutine may call it.

@@ -33,7 +33,7 @@ func TestBackup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pulse(t, c)
+	pulse(t, c, true)
 	acknowledged, stop := publishNumbers(t, c.Nodes[2].MQTT, "queue")
 	kit.Await(t, "some messages", func() bool { return acknowledged.Load() >= 30 })
 	before := int(acknowledged.Load())
@@ -44,6 +44,13 @@ func TestBackup(t *testing.T) {
 		t.Errorf("on a node that runs: %v, %s", err, out)
 	}
 
+	// One restored node only catches up, so the cluster must still know a repeat.
+	c.Kill(1)
+	restore(t, "Restoring all nodes", c, 1, file)
+	c.Restart(1)
+	expectRetained(t, c)
+	pulse(t, c, false)
+
 	c.Kill(0, 1, 2, 3)
 	for i := range c.Nodes {
 		restore(t, "Restoring all nodes", c, i, file)
@@ -52,7 +59,7 @@ func TestBackup(t *testing.T) {
 		c.Restart(i)
 	}
 	expectRetained(t, c)
-	pulse(t, c)
+	pulse(t, c, true)
 	sleeper.expect(before)
 
 	c.Kill(0, 1, 2, 3)
@@ -68,14 +75,14 @@ func TestBackup(t *testing.T) {
 		other.Restart(i)
 	}
 	expectRetained(t, other)
-	pulse(t, other)
+	pulse(t, other, true)
 	sleeper.nodes = other.Nodes
 	sleeper.expect(before)
 }
 
-// pulse publishes a message at QoS 2, always the same with the same packet ID, and expects its
-// delivery. It sends no PUBREL, so a backup holds that ID.
-func pulse(t *testing.T, c *cluster.Cluster) {
+// pulse publishes a message at QoS 2, always the same with the same packet ID, and checks whether
+// it is delivered. It sends no PUBREL, so a backup holds that ID.
+func pulse(t *testing.T, c *cluster.Cluster, want bool) {
 	t.Helper()
 	r := &roamer{t: t}
 	var err error
@@ -88,8 +95,8 @@ func pulse(t *testing.T, c *cluster.Cluster) {
 	r.send(&mqtt.Publish{Topic: "pulse", QoS: 2, PacketID: 1}, &mqtt.Publish{Topic: "pulse/end"})
 	for {
 		if p, ok := r.next().(*mqtt.Publish); ok {
-			if p.Topic != "pulse" {
-				t.Error("a new message at QoS 2 was dropped as a repeat")
+			if got := p.Topic == "pulse"; got != want {
+				t.Errorf("the message at QoS 2 was delivered: %v, want %v", got, want)
 			}
 			return
 		}

@@ -94,7 +94,7 @@ func install(
 			return err
 		}
 	}
-	if err := s.SetBackupIndex(p.Chain.Index); err != nil {
+	if err := s.SetBackupIndex(p.Chain.Index, p.Round); err != nil {
 		return err
 	}
 
