@@ -51,13 +51,12 @@ func (ch *chain) mark(p *mqtt.Publish, key string) {
 }
 
 // repeatRest has the records sent again that the broker has refused because of an earlier one. Those
-// at QoS 0 got no answer.
-func (ch *chain) repeatRest(records []connector.Record, round []int, outcomes []error) {
+// at QoS 0 got no answer. It reports whether the chain is broken.
+func (ch *chain) repeatRest(records []connector.Record, round []int, outcomes []error) (broken bool) {
 	if ch == nil {
-		return
+		return false
 	}
 
-	broken := false
 	for _, i := range round {
 		refusal, refused := errors.AsType[*client.RefusedError](outcomes[i])
 		switch {
@@ -68,4 +67,5 @@ func (ch *chain) repeatRest(records []connector.Record, round []int, outcomes []
 			outcomes[i] = connector.ErrUnsent
 		}
 	}
+	return broken
 }

@@ -34,6 +34,7 @@ type conn struct {
 
 	roundBytes int    // see conn.roundRoom; only Send uses it
 	chains     uint64 // how many Send has begun
+	chainBroke bool   // in the last round
 
 	incoming, outgoing transfer
 	sending            atomic.Int64 // the bytes of the round that is under way

@@ -40,6 +40,11 @@ func (c *conn) adaptRound(took time.Duration, full bool) {
 // its room. Those at QoS 0 do not count against the window, but wait behind a full one.
 func (c *conn) planRound(records []connector.Record, groups [][]int) (counts []int, full bool) {
 	window := c.settings.window()
+	if c.chainBroke {
+		// A chain shows only its first failing key. Without one, each key gets an answer of its own.
+		window = 1
+	}
+
 	counts = make([]int, len(groups))
 	room := c.roundRoom()
 	for g, group := range groups {

@@ -116,7 +116,7 @@ func (c *conn) publish(ctx context.Context, records []connector.Record, round []
 			outcomes[i] = nil
 		}
 	}
-	chain.repeatRest(records, round, outcomes)
+	c.chainBroke = chain.repeatRest(records, round, outcomes)
 	return err
 }
 
