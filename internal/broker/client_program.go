@@ -175,8 +175,9 @@ func (pub *publisher) notOrdered(token replica.Token, code mqtt.ReasonCode) mqtt
 	if _, p := trackedBy(token); p != nil || instructedBy(token) != nil {
 		pub.client.source.Pause()
 	}
+	code = pub.reportUnordered(token, code)
 	pub.breakChainIfTemporary(token, code)
-	return pub.reportUnordered(token, code)
+	return code
 }
 
 // reportUnordered tells the message tracer and the embedding program that a publish was refused, or

@@ -67,10 +67,13 @@ func (ch *chain) nextLink(qos byte) replica.Link {
 	return link
 }
 
-// breakChainIfTemporary is called for a publish that this node answers without submitting it.
+// breakChainIfTemporary is called for a publish that this node answers without submitting it. The
+// bridge must come to the same result from the answer: for it, 0x83 is final only with a reason.
 func (pub *publisher) breakChainIfTemporary(token replica.Token, code mqtt.ReasonCode) {
+	in := instructedBy(token)
+	hasReason := in != nil && in.verdict.reason != ""
 	temporary := code == mqtt.QuotaExceeded || code == mqtt.UnspecifiedError ||
-		code == mqtt.ImplementationSpecificError && instructedBy(token) == nil
+		code == mqtt.ImplementationSpecificError && !hasReason
 	if temporary && pub.client.version == mqtt.V5 {
 		pub.chain.nextLink(token.Kind) // the next publish needs this number, which the state machine never gets
 	}

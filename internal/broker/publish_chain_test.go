@@ -58,6 +58,19 @@ func TestOnlyATemporaryRefusalBreaksAChain(t *testing.T) {
 			send("t", chain("a"), map[bool]string{true: " 97"}[breaks])
 			send("t", chain("b"), "")
 			send("t", chain("b"), "")
+
+			once := func(topic, name, id string) {
+				properties := chain(name).Add(mqtt.OnceProperty, id)
+				bridge.sendAtOnce(&mqtt.Publish{Topic: topic, QoS: 1, PacketID: 1, Forward: properties})
+				bridge.take()
+			}
+			once("refused", "c", "new")
+			send("t", chain("c"), map[bool]string{true: " 97"}[breaks])
+
+			// A repeat is acknowledged, whatever the hook says now.
+			once("t", "d", "known")
+			once("refused", "d", "known")
+			send("t", chain("d"), "")
 		})
 	}
 }
