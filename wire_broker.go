@@ -90,7 +90,8 @@ func (i *instance) brokerConfig() broker.Config {
 		Admit: func(m *replica.Message) (mqtt.ReasonCode, bool) { return i.bridges.Admit(m) },
 		Greet: func(clientID string) mqtt.UserProperties { return i.bridges.Greet(clientID) },
 
-		BridgeSkips: func(name, topic string) bool { return i.bridges.Skips(name, topic) },
+		BridgeSkips:  func(name, topic string) bool { return i.bridges.Skips(name, topic) },
+		CountSkipped: func(topic string) { i.bridges.CountSkipped(topic) },
 	}
 	o.configureBroker(&c)
 	return c

@@ -76,15 +76,15 @@ func (o *owner) aged(r *connector.Record) (_ connector.Record, fresh bool) {
 	return aged, !expired && !r.Overdue()
 }
 
-func (o *owner) countExpired(count uint64) {
+func (r *runner) countExpired(count uint64) {
 	if count == 0 {
 		return
 	}
 
-	o.expired.Add(count)
-	o.cfg.Losses.Add(loss.Drop{
+	r.expired.Add(count)
+	r.cfg.Losses.Add(loss.Drop{
 		Reason: loss.MessageExpired,
-		Owner:  loss.Owner{Kind: loss.Bridge, Name: o.spec.Name},
+		Owner:  loss.Owner{Kind: loss.Bridge, Name: r.spec.Name},
 		Count:  count,
 	}, time.Now())
 }

@@ -29,6 +29,7 @@ func (r *runner) watchBacklog(ctx context.Context) {
 		s := r.state()
 		bytes := r.bridges.backlog(s)
 		r.halfFull.Store(bytes > limit/2)
+		r.countExpired(r.skipped.Swap(0))
 		if s.Lost > lost {
 			l := lossOf(s.Losses[len(s.Losses)-1])
 			r.log.Warn("bridge skipped part of the stream",
@@ -66,12 +67,28 @@ func (r *runner) watchBacklog(ctx context.Context) {
 // be removed from the middle of a backlog, so its second half is kept for messages without a max-age.
 func (b *Bridges) Skips(name, topic string) bool {
 	for _, r := range *b.runners.Load() {
-		if r.spec.Name == name && r.halfFull.Load() {
-			rule := r.plan.Match(topic)
-			return rule != nil && rule.MaxAge.Duration() > 0
+		if r.spec.Name == name {
+			return r.skips(topic)
 		}
 	}
 	return false
+}
+
+// CountSkipped counts a message that bypasses the stream as expired, for each bridge that skips it.
+func (b *Bridges) CountSkipped(topic string) {
+	for _, r := range *b.runners.Load() {
+		if r.skips(topic) {
+			r.skipped.Add(1)
+		}
+	}
+}
+
+func (r *runner) skips(topic string) bool {
+	if !r.halfFull.Load() {
+		return false
+	}
+	rule := r.plan.Match(topic)
+	return rule != nil && rule.MaxAge.Duration() > 0
 }
 
 // releaseOldest lets the history delete what exceeds a bridge's limit, on a node that may not skip it.

@@ -31,6 +31,7 @@ type runner struct {
 	unfit    problem               // why this node cannot run the bridge
 	refusing atomic.Bool           // publishers are refused because the backlog is at its limit
 	halfFull atomic.Bool           // the backlog exceeds half of its limit
+	skipped  atomic.Uint64         // messages skipped for that reason, until watchBacklog reports them
 	keptFrom atomic.Uint64         // this node has released the backlog before this index
 	secrets  secretsReport
 

@@ -104,6 +104,9 @@ type Config struct {
 	// BridgeSkips reports whether a message on an unordered topic may bypass the stream although a
 	// bridge's rule matches it. It must not block, and may be nil.
 	BridgeSkips func(bridge, topic string) bool
+	// CountSkipped is called for a message that bypasses the stream, if a bridge's rule may match it.
+	// It must not block, and may be nil.
+	CountSkipped func(topic string)
 	// Greet returns the user properties for a client's CONNACK. It may be nil.
 	Greet func(clientID string) mqtt.UserProperties
 	// Admits reports whether the node accepts a new client; embedded is true for a client of an

@@ -66,6 +66,10 @@ func (pub *publisher) tryBypass(p *mqtt.Publish, token replica.Token) bool {
 		return false
 	}
 
+	if count := c.broker.config.CountSkipped; count != nil && len(rules.consumers) > 0 {
+		count(pub.publish.Message.Topic)
+	}
+
 	var age time.Duration
 	if p.HasExpiry && out.arrived != 0 {
 		age = time.Duration(c.broker.elapsed() - out.arrived)

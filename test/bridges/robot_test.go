@@ -356,6 +356,9 @@ func TestPosesPushNoReportOutOfTheBacklog(t *testing.T) {
 		}
 	}
 	robot.say("report", "last")
+	kit.Await(t, "the count of skipped poses", func() bool {
+		return robot.Metrics(0)[`bridge_expired_total{bridge="b"}`] >= 19
+	})
 
 	reports := fleet.listen("report")
 	robot.apply(config, "1s", fmt.Sprintf("url = %q", fleet.Nodes[0].MQTT))
