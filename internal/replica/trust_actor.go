@@ -169,8 +169,9 @@ func (a *actor) isReserved(msg *Message) bool {
 // mayTake reports whether the scope allows a subscription.
 func (a *actor) mayTake(filter string) bool { return a.grant.Take(filter) == trust.Allowed }
 
-// mayCreateQueue reports whether the creation of queues is left to the permissions.
-func (a *actor) mayCreateQueue() bool { return a.grant.CreatesQueues(a.node) }
+// mayCreateQueue reports whether queues are left to the permissions. The right take never creates
+// one, since its filter, limits and share would be the worker's.
+func (a *actor) mayCreateQueue() bool { return !a.grant.LimitsTopics() }
 
 // countActor counts the questions that an actor has answered.
 func (m *Machine) countActor(a *actor) { m.meter.count(1+a.grant.Steps, stepPrice) }

@@ -151,7 +151,8 @@ func TestGateReservesTheClustersTopics(t *testing.T) {
 	s.forbid(onRobot1, publishOn(1, "$foxmq/x"), publishOf("$foxmq/client/c", true, nil))
 
 	s.allow(onRobot1, publishOn(1, "any"), publishOn(1, "$any"), publishOn(1, topic.BridgeState("robot-1")),
-		publishOn(1, "$foxmq/client/c"), publishOn(2, "$foxmq/x"), publishOn(2, "$foxmq/durable/robot-1"))
+		publishOn(1, "$foxmq/client/c"), publishOn(2, "$foxmq/x"), publishOn(2, "$foxmq/durable/robot-1"),
+		subscription(1, "$queue/new/t"))
 }
 
 func TestGateChecksLateAndAssembledCommands(t *testing.T) {
@@ -214,20 +215,18 @@ func TestGateChecksWhatSubscriptionsTake(t *testing.T) {
 	})
 }
 
-func TestOnlyClientsOfAdministratorsCreateQueues(t *testing.T) {
-	for node, user := range map[int]string{onRobot1: "robot-1", onRobot2: "robot-2"} {
-		s := newSite(t)
-		s.enact()
-		s.allow(onBase, connectAs(7, user, user+"/base"))
-		s.forbid(onBase, subscription(7, "$queue/missing/right")) // by take
+func TestAnOperatorRegainsAQueueThatAScopeWithoutTopicsHasCreated(t *testing.T) {
+	s := newSite(t)
+	s.enact(withoutTopics)
+	create := subscription(1, "$queue/missing/wrong")
+	wanted := &replica.SetQueue{Name: "missing", Filter: "right"}
+	s.allow(onRobot1, connectAs(1, "robot-1", "robot-1"), create)
+	s.refuse(replica.Stale, onBase, wanted)
 
-		s.enact(withoutTopics)
-		s.allow(node, connectAs(8, user, user+"/own"))
-		s.forbid(node, subscription(8, "$queue/missing/wrong"))
-
-		s.allow(onBase, subscription(7, "$queue/missing/right"))
-		s.allow(node, subscription(8, "$queue/missing/right"))
-	}
+	s.enact()
+	s.allow(onBase, &replica.RemoveQueue{Name: "missing"})
+	s.forbid(onRobot1, create)
+	s.allow(onBase, wanted)
 }
 
 func TestGateReservesOperatorsCommands(t *testing.T) {

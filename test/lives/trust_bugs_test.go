@@ -47,7 +47,7 @@ var trustBugs = []struct {
 `,
 	}}},
 	{"take creates", "internal/replica", "TestGateChecksWhatSubscriptionsTake TestNoInterference", []substitution{{
-		"internal/replica/trust_actor.go", "return a.grant.CreatesQueues(a.node)", "return true",
+		"internal/replica/trust_actor.go", "return !a.grant.LimitsTopics()", "return true",
 	}}},
 	// Keys with the same eight-byte ID have the same fingerprint.
 	{"a colliding ID", "internal/replica", "TestOnlyTheWholeKeyGivesAName", []substitution{{

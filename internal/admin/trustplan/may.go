@@ -32,12 +32,9 @@ func May(rules *trust.Rules, q *users.Question) *Ruling {
 
 	var nodes []string
 	for _, n := range rules.Nodes() {
-		if grant.Node(n) == trust.Allowed && (!q.NewQueue || grant.CreatesQueues(n)) {
+		if grant.Node(n) == trust.Allowed {
 			nodes = append(nodes, n.Name)
 		}
-	}
-	if len(nodes) == 0 && q.NewQueue {
-		return &Ruling{Why: "trust.toml: the queue does not exist, and there is no administrator to create it"}
 	}
 	if len(nodes) == 0 {
 		return &Ruling{Why: "trust.toml lets no node serve the user"}

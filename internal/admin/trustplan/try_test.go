@@ -80,19 +80,3 @@ func TestMayNamesTheNodesOrTheMissingRight(t *testing.T) {
 		wantParts(t, May(strictFile(t).Rules, &q).Why, want)
 	}
 }
-
-func TestPlansKnowThatOnlyAdministratorsCreateQueues(t *testing.T) {
-	file := parse(t, fmt.Sprintf(`administrators = ["base"]
-		nodes = {base = "%v", robot-1 = "%v"}
-		[[scope]]
-		users = ["robot-*"]
-		nodes = ["%%u"]`, key("base"), key("robot-1")))
-
-	create := &users.Question{User: "robot-1", Subscribe: true, Topic: "$queue/gone/#", NewQueue: true}
-	wantParts(t, May(file.Rules, create).Why, `nodes ["base"]`)
-
-	c := fleet(t, 1)
-	c.Queues = []Queue{{Name: "brief", Expires: true}}
-	trial, _ := c.Try(file)
-	wantParts(t, trial.Warnings, `"brief" can expire`)
-}

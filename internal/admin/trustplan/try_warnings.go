@@ -25,18 +25,15 @@ func (t *trial) checkAdministrators() {
 	}
 }
 
-// leavesAdministrators reports whether other nodes than administrators may serve a scope.
-func (t *trial) leavesAdministrators(s trust.Scope) bool {
-	administrators := t.rules.Administrators()
-	return slices.ContainsFunc(s.Nodes, func(node string) bool { return !slices.Contains(administrators, node) })
-}
-
 func (t *trial) checkScopes() {
+	administrators := t.rules.Administrators()
+	isRestricted := func(node string) bool { return !slices.Contains(administrators, node) }
+
 	for _, s := range t.rules.Scopes() {
-		if !s.Topics && t.leavesAdministrators(s) {
+		if !s.Topics && slices.ContainsFunc(s.Nodes, isRestricted) {
 			t.warn("the scope of %s lists no topics, so a captured node can use any as these users", someOf(s.Users))
 		}
-		if slices.Contains(s.Clients, "*") && t.leavesAdministrators(s) {
+		if slices.Contains(s.Clients, "*") && slices.ContainsFunc(s.Nodes, isRestricted) {
 			t.warn("the scope of %s has * in clients, so a captured node can occupy others' IDs", someOf(s.Users))
 		} else if slices.Contains(s.Clients, "*") {
 			t.warn("the scope of %s has * in clients, so these users can occupy others' IDs", someOf(s.Users))
@@ -75,12 +72,11 @@ func (t *trial) checkNodes() {
 func (t *trial) checkQueues() {
 	const (
 		create  = "take never creates a queue, so run `foxmq queue set NAME FILTER --expiry never`"
-		keep    = "not all workers may create it again, so run `foxmq queue set NAME --expiry never`"
+		keep    = "take never creates a queue, so run `foxmq queue set NAME --expiry never`"
 		replace = "it uses that user's share until you remove it, when empty, and run `foxmq queue set`"
 	)
 	named := t.namedQueues()
-	joinsAny := func(s trust.Scope) bool { return !s.Topics && t.leavesAdministrators(s) }
-	all := named["+"] || named["#"] || slices.ContainsFunc(t.rules.Scopes(), joinsAny)
+	all := named["+"] || named["#"]
 
 	for _, q := range t.cluster.Queues {
 		switch {

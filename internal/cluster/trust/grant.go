@@ -172,13 +172,6 @@ func (g *Grant) Take(filter string) Verdict {
 	return NoTake
 }
 
-// CreatesQueues reports whether the user's subscriptions on a node may create queues. The creator
-// fixes a queue's filter and limits for all workers. So take never allows it, and a scope without
-// topics only on an administrator, which is trusted to check the permissions.
-func (g *Grant) CreatesQueues(n Node) bool {
-	return g.free || n.Administrator && g.scope != nil && !g.scope.topics
-}
-
 // IsOwnID reports whether a user has a client ID without an entry in its scope's clients.
 func IsOwnID(user, id string) bool {
 	g := Grant{rules: &Rules{}, scope: &scope{}, user: user, fills: FillsPlaceholder(user)}
