@@ -60,7 +60,7 @@ func TestImportedUsersKeepTheirACLWhileItIsAskedFirst(t *testing.T) {
 
 func TestImportedUsersNeitherLoseNorGainRights(t *testing.T) {
 	o := startWithMosquittoFiles(t, "")
-	o.prints("added 1 users", "user import --cluster passwords")
+	o.prints("added 1 users", "user import --cluster --copy-acl passwords")
 	o.prints(`yes: rule 2 in source "cluster"`, "user may plug publish tele/power")
 
 	o.prints("changed", "user permit --cluster * --superuser")
@@ -69,6 +69,15 @@ func TestImportedUsersNeitherLoseNorGainRights(t *testing.T) {
 	// Nor does a repeated import lift the ceiling of a user who was restricted and removed.
 	o.run("user", "permit", "--cluster", "plug", "subscribe tele/#")
 	o.prints("removed", "user remove --cluster plug")
-	o.prints("user forget", "user import --cluster passwords")
+	o.prints("user forget", "user import --cluster --copy-acl passwords")
+	o.prints("no:", "user may plug publish tele/power")
+}
+
+func TestAPlainImportLeavesUsersToTheRulesOfEveryone(t *testing.T) {
+	o := startWithMosquittoFiles(t, "")
+	o.prints("added 1 users", "user import --cluster passwords")
+	o.run("user", "permit", "--cluster", "*", "publish other/#")
+
+	o.prints("yes:", "user may plug publish other/power")
 	o.prints("no:", "user may plug publish tele/power")
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -25,16 +26,19 @@ func newUserImport() *cobra.Command {
 password_file. Users that already exist in the cluster are not changed, so an import can be
 repeated.
 
-If the node has Mosquitto's files as a source, each user gets a copy of its rights there. Other
-users have the rules of the special user *.`
+The users have the rules of the special user *. With --copy-acl, those whom the node's Mosquitto
+source knows get a copy of their rights there instead.`
+	copyACL := cmd.Flags().Bool("copy-acl", false, "give each user its rights from the node's Mosquitto source")
 	cmd.RunE = func(*cobra.Command, []string) error {
 		return usagef("import adds users to the whole cluster: confirm that with --cluster")
 	}
-	return orCluster(cmd, importUsers)
+	return orCluster(cmd, func(cmd *cobra.Command, node *apiclient.Client, args []string) error {
+		return importUsers(cmd, node, args[0], *copyACL)
+	})
 }
 
-func importUsers(cmd *cobra.Command, node *apiclient.Client, args []string) error {
-	file, weak, err := readPasswordFile(args[0])
+func importUsers(cmd *cobra.Command, node *apiclient.Client, path string, copyACL bool) error {
+	file, weak, err := readPasswordFile(path)
 	if err != nil {
 		return err
 	}
@@ -56,12 +60,11 @@ func importUsers(cmd *cobra.Command, node *apiclient.Client, args []string) erro
 	}
 
 	// A user of the cluster hides its ACL, so it must get its rules in the same step.
-	status, _, err := node.Status(cmd.Context())
-	if err != nil {
-		return fmt.Errorf("ask %s for its sources of users: %w", node.Addr, err)
-	}
 	add := node.AddUser
-	if slices.ContainsFunc(status.Sources, func(s sources.Status) bool { return s.Type == "mosquitto" }) {
+	if copyACL {
+		if err := checkMosquittoSource(cmd.Context(), node); err != nil {
+			return err
+		}
 		add = node.AddUserWithACL
 	}
 
@@ -86,6 +89,17 @@ func importUsers(cmd *cobra.Command, node *apiclient.Client, args []string) erro
 			weak)
 	}
 	return err
+}
+
+func checkMosquittoSource(ctx context.Context, node *apiclient.Client) error {
+	status, _, err := node.Status(ctx)
+	if err != nil {
+		return fmt.Errorf("ask %s for its sources of users: %w", node.Addr, err)
+	}
+	if !slices.ContainsFunc(status.Sources, func(s sources.Status) bool { return s.Type == "mosquitto" }) {
+		return fmt.Errorf("%s has no source of the type mosquitto; add one, or leave out --copy-acl", node.Addr)
+	}
+	return nil
 }
 
 // importCounts counts the imported users by the rights that they got.
@@ -114,7 +128,8 @@ func (c *importCounts) print(out io.Writer) {
 			n, permit))
 	}
 	if n := c.withoutRules.Load(); n > 0 {
-		warn(out, fmt.Sprintf("%d users have only the rules of '*', if any; give them rules with %s", n, permit))
+		warn(out, fmt.Sprintf("%d users got no ACL, and have only the rules of '*', if any; give them rules with %s",
+			n, permit))
 	}
 }
 
