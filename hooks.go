@@ -242,7 +242,7 @@ func toBrokerGrant(g *Grant, err error) (*broker.Grant, error) {
 	}
 	if g.Rules != nil {
 		granted.Rules = container.Map(g.Rules, func(r Rule) users.Rule { return users.Rule(r) })
-		granted.External = true
+		granted.ByClientID = true // the hook has seen the id
 	} else if g.Open { // an open grant without rules allows everything
 		granted.Rules = users.SuperuserRules()
 	}

@@ -304,7 +304,7 @@ func (i *instance) askSources(ctx context.Context, a *broker.Attempt) (*broker.G
 		NameIsToken: g.NameIsToken,
 		Rules:       g.Rules,
 		Open:        !g.Closed,
-		External:    true,
+		ByClientID:  g.ByClientID,
 		Expires:     g.Expires,
 	}
 	if !g.Proves(login) { // otherwise the user has moved to the source

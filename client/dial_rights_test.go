@@ -75,6 +75,25 @@ topic = [{ filter = "orders/%c", allowed = ["subscribe"] }, { filter = "orders/#
 	}
 }
 
+func TestMosquittosACLRefusesOnlyFiltersThatDependOnTheClientID(t *testing.T) {
+	t.Parallel()
+	const acl = "topic fleet/#\ntopic deny fleet/secret\ntopic orders/all/#\npattern orders/%c\n"
+	dir := t.TempDir()
+	source := "[[source]]\ntype = 'mosquitto'\nversion = '2.1'\nallow-anonymous = true\n" +
+		"unlisted-users = 'certified'\nacl-file = '" + filepath.Join(dir, "acl") + "'\n"
+	kit.Must(t, os.WriteFile(filepath.Join(dir, "acl"), []byte(acl), 0o600))
+	kit.Must(t, os.WriteFile(filepath.Join(dir, "foxmq.toml"), []byte(source), 0o600))
+	cluster := startNodes(t, 1, func(o *foxmq.Options) {
+		o.SourcesFile = filepath.Join(dir, "foxmq.toml")
+		o.AllowAnonymousLogin = false
+	})
+
+	c := dial(t, client.DialOptions{Servers: addresses(cluster, 0), ClientID: "robot"})
+	c.mustSubscribe(t, "fleet/#", echo)
+	_, err := c.Subscribe(kit.Context(t), "orders/#", echo)
+	expectError(t, err, mqtt.NotAuthorized, "%u")
+}
+
 // olderConn hides the node's machine level from the client, and foxmq-secondary from the node.
 type olderConn struct{ net.Conn }
 

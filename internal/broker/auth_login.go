@@ -163,9 +163,8 @@ type Grant struct {
 	// allowed; see users.NewRules. If neither field is set, Config.Permissions decides.
 	Rules []users.Rule
 	Open  bool
-	// External means that a hook or user source has made the rules for this login. What it would allow
-	// another client id is unknown.
-	External bool
+	// ByClientID means that a hook or user source may give this login other rules under another client id.
+	ByClientID bool
 	// Account replaces Rules for a client whose permissions may change while it is connected; nil
 	// for others.
 	Account Account
@@ -262,7 +261,6 @@ func (h *handshake) applyGrant(p *mqtt.Connect, g *Grant, err error) error {
 	c := h.client
 	c.user = g.User
 	h.nameIsToken = g.NameIsToken
-	h.externalRules = g.External
 	h.granted = g.Limits
 	c.expireAt(g.Expires)
 	c.first, err = c.standingOf(g)
@@ -279,6 +277,8 @@ type standing struct {
 	login  Login // nil if the login cannot be revoked, such as one by a hook without an Account
 	rights Authorizer
 	will   *permittedWill // only in client.first; nil if no will has to be checked again
+
+	byClientID bool // copied from Grant.ByClientID
 }
 
 func (s *standing) revoked() bool { return s.login != nil && !s.login.Stands() }
@@ -293,6 +293,7 @@ func (c *client) standing() *standing {
 
 func (c *client) standingOf(g *Grant) (s standing, err error) {
 	s = standing{login: g.Login, rights: cmp.Or[Authorizer](g.Account, c.broker.config.Permissions)}
+	s.byClientID = g.ByClientID
 	if g.Account == nil && (g.Rules != nil || g.Open) {
 		s.rights, err = users.NewRules(g.Rules, g.Open)
 		if err != nil {

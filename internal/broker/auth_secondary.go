@@ -33,7 +33,7 @@ func (c *client) mayMiss(s mqtt.Subscription) bool {
 	if topic.IsQueue(s.Filter) || !lacksSome(wanted) {
 		return false
 	}
-	if c.handshake.externalRules {
+	if c.standing().byClientID {
 		return true
 	}
 

@@ -56,8 +56,7 @@ type handshake struct {
 	userSecrecy secrecy // whether the user name must be hidden; constant after handshake.check
 	idSecrecy   secrecy // whether the client id must be hidden; constant after handshake.check
 
-	secondary     bool // CONNECT has mqtt.SecondaryProperty
-	externalRules bool // copied from Grant.External
+	secondary bool // CONNECT has mqtt.SecondaryProperty
 
 	password logging.Fingerprint // finds the password in topics; constant after handshake.check
 }

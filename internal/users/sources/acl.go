@@ -166,6 +166,8 @@ func (g *Grant) addEntry(e *entry, who *subject) error {
 	if who == nil && (e.conditions != conditions{} || e.Username != nil || e.ClientID != nil) {
 		return errors.New("a rule of a user of the cluster cannot be for some clients only")
 	}
+
+	g.ByClientID = g.ByClientID || e.ClientPattern != nil
 	if met, err := e.metBy(who); err != nil || !met {
 		return err
 	}

@@ -38,6 +38,7 @@ type httpSource struct {
 	form        bool // the body is a form, not JSON
 	certified   bool // the service is also asked about clients that log in with a certificate
 	nameIsToken bool // the user name is sent as a credential; see Grant.NameIsToken
+	byClientID  bool // the client id is sent
 	log         *zap.Logger
 }
 
@@ -64,6 +65,7 @@ func newHTTP(t *table, c *httpTable) (_ Source, err error) {
 			return nil, t.fail("body."+name, "%w", err)
 		}
 		h.certified = h.certified || strings.Contains(string(h.body[name]), certificateName)
+		h.byClientID = h.byClientID || h.body[name].hasClientID()
 		h.nameIsToken = h.nameIsToken ||
 			secretField.MatchString(name) && strings.Contains(string(h.body[name]), "${username}")
 	}
@@ -146,10 +148,11 @@ func (h *httpSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 		g, err := r.grant(l)
 		if err == nil {
 			g.NameIsToken = h.nameIsToken && !l.Certified
+			g.ByClientID = g.ByClientID || h.byClientID
 		}
 		return g, err
 	case status == http.StatusNoContent:
-		return &Grant{NameIsToken: h.nameIsToken && !l.Certified}, nil
+		return &Grant{NameIsToken: h.nameIsToken && !l.Certified, ByClientID: h.byClientID}, nil
 	case status == http.StatusRequestTimeout, status == http.StatusTooManyRequests, status/100 != 4:
 		return nil, fmt.Errorf("the answer has status %d", status)
 	}

@@ -260,3 +260,23 @@ func TestRightsAndExpiry(t *testing.T) {
 		}
 	}
 }
+
+func TestAGrantSaysWhetherItDependsOnTheClientID(t *testing.T) {
+	const onlyName = "body = { name = '${username}' }"
+	for _, c := range []struct {
+		body, condition string
+		want            bool
+	}{
+		{"", "", true},
+		{onlyName, "", false},
+		{onlyName, `, "clientid_re": "^other$"`, true},
+	} {
+		answer := `{"result": "allow", "acl": [{"permission": "allow", "topic": "a"` + c.condition + `}]}`
+		service := serve(t, answering(http.StatusOK, answer))
+		s := mustLoad(t, "[[source]]\ntype = 'http'\nurl = '"+service.URL+"'\n"+c.body)
+
+		if g, err := s.Authenticate(t.Context(), alice("secret"), nobody); err != nil || g.ByClientID != c.want {
+			t.Errorf("%+v: got %+v, %v", c, g, err)
+		}
+	}
+}

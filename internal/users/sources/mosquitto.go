@@ -141,6 +141,7 @@ type rights struct {
 	changes uint64 // the value of Sources.changes when the source was asked
 	stands  bool
 	rules   *users.Rules
+	source  *mosquittoSource // gave the rules; nil if none has
 }
 
 // withAccount returns the grant with an Account added if the source is a mosquittoSource.
@@ -168,7 +169,7 @@ func (a *Account) current() *rights {
 	if r.changes == changes {
 		return r
 	}
-	r = &rights{changes, r.stands, r.rules}
+	r = &rights{changes, r.stands, r.rules, r.source}
 	for _, m := range a.sources.all() {
 		if l, ok := m.source.(*mosquittoSource); ok && m.name == a.source {
 			g, err := l.recheck(&a.login, a.hash)
@@ -177,12 +178,28 @@ func (a *Account) current() *rights {
 			}
 			r.stands = err == nil
 			if r.stands {
+				r.source = l
 				r.rules, _ = users.NewRules(g.Rules, !g.Closed) // complete has checked them
 			}
 		}
 	}
 	a.rights.Store(r)
 	return r
+}
+
+// PerClient implements users.Rights. It asks the files, since the account's rules have the id filled in.
+func (a *Account) PerClient(user string) []string {
+	source := a.current().source
+	if source == nil {
+		return nil
+	}
+
+	list, _ := source.rulesOfAnyClient(a.login.User)
+	rules, err := users.NewRules(list, false)
+	if err != nil {
+		return []string{"#"}
+	}
+	return rules.PerClient(user)
 }
 
 // Source returns the name of the account's source.

@@ -24,8 +24,7 @@ func (s *Sources) CopyACL(name string, u *replicated.User) (known bool, err erro
 		return false, nil
 	}
 
-	client := rand.Text() // stands for any client ID, since no filter contains it
-	rules, open := source.files.Rules(name, client)
+	rules, open := source.rulesOfAnyClient(name)
 	if open {
 		u.Superuser = true
 		return true, nil
@@ -34,10 +33,7 @@ func (s *Sources) CopyACL(name string, u *replicated.User) (known bool, err erro
 		return true, fmt.Errorf("source %q and the source cluster differ in their default; make them equal", m.name)
 	}
 
-	for i := range rules {
-		r := &rules[i]
-		r.Filter = strings.ReplaceAll(r.Filter, client, "%c")
-
+	for _, r := range rules {
 		fillsSlashes := r.Allow && strings.Contains(r.Filter, "%c") && source.version != mosquitto.Version21
 		if fillsSlashes && !s.asksBeforeCluster(m) {
 			return true, errClientPattern
@@ -50,6 +46,16 @@ func (s *Sources) CopyACL(name string, u *replicated.User) (known bool, err erro
 	}
 	u.Rules = rules
 	return true, nil
+}
+
+// rulesOfAnyClient returns a user's rules with %c for the client ID. Without an ACL file, open is true.
+func (m *mosquittoSource) rulesOfAnyClient(user string) (rules []users.Rule, open bool) {
+	client := rand.Text() // no filter contains it
+	rules, open = m.files.Rules(user, client)
+	for i := range rules {
+		rules[i].Filter = strings.ReplaceAll(rules[i].Filter, client, "%c")
+	}
+	return rules, open
 }
 
 // mosquittoOf returns the first of Mosquitto's sources that decides a user's logins by password,

@@ -104,7 +104,9 @@ func newRedis(t *table, c *redisTable) (_ Source, err error) {
 		return &limitedConn{Conn: conn}, nil
 	}
 	r.client = redis.NewClient(options)
-	return &stored{database: r, algorithm: algorithm, log: t.log}, nil
+
+	byClientID := r.userKey.hasClientID() || r.rightsKey.hasClientID()
+	return &stored{database: r, algorithm: algorithm, log: t.log, byClientID: byClientID}, nil
 }
 
 // limitedConn is a connection on which no answer may be longer than maxAnswer.

@@ -102,6 +102,8 @@ type Grant struct {
 	// NameIsToken says that Login.User was passed to the source as a token or password, so the name
 	// is a secret.
 	NameIsToken bool
+	// ByClientID says that the source may give the same login other rules under another client id.
+	ByClientID bool
 	// Login replaces Rules for a user of the cluster.
 	Login *replicated.Login
 	// Guest replaces Rules and Account if the cluster was asked first. Authenticate sets it.

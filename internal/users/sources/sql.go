@@ -102,7 +102,9 @@ func (d *dialect) source(t *table, c *sqlTable) (_ Source, err error) {
 		db.SetConnMaxIdleTime(30 * time.Second) // firewalls silently drop idle connections
 		return db
 	})
-	return &stored{database: s, algorithm: algorithm, log: t.log}, nil
+
+	byClientID := template(user + rights).hasClientID()
+	return &stored{database: s, algorithm: algorithm, log: t.log, byClientID: byClientID}, nil
 }
 
 func (s *sqlDatabase) Close() { _ = s.db().Close() }

@@ -38,6 +38,8 @@ type stored struct {
 	algorithm passwords.Algorithm
 	log       *zap.Logger
 	warn      sync.Once // warns about weak hashes
+
+	byClientID bool // a query or key has the client id
 }
 
 // Ask implements Source. A client with a certificate needs no password.
@@ -70,7 +72,7 @@ func (s *stored) ask(ctx context.Context, l *Login, proven bool) (*Grant, error)
 }
 
 func (s *stored) grant(ctx context.Context, l *Login, u fields) (g *Grant, err error) {
-	g = &Grant{User: u["username"]}
+	g = &Grant{User: u["username"], ByClientID: s.byClientID}
 	g.Superuser = isPositive(u["is_superuser"])
 	if !g.Superuser {
 		g.Superuser, err = u.boolean("is_superuser")

@@ -156,6 +156,8 @@ var values = map[string]func(l *Login) string{
 
 const certificateName = "${cert_common_name}"
 
+func (t template) hasClientID() bool { return strings.Contains(string(t), "${clientid}") }
+
 func (t template) check() error {
 	for _, name := range placeholder.FindAllString(string(t), -1) {
 		if values[name] == nil {
