@@ -225,7 +225,7 @@ func (i *instance) connectParts() error {
 	if err != nil {
 		return err
 	}
-	i.node.Pool().Stamp(i.broker.ExpectedTime)
+	i.node.Pool().Expect(i.broker.ExpectedTime)
 	i.bridges = i.newBridges(time.Unix(0, now.Time()).Add(now.SetBack()))
 	i.liveness = i.newLiveness()
 	i.backups = i.newBackups()

@@ -301,7 +301,7 @@ func (s *fakeStream) apply(results []replica.Result, batch []transaction) []repl
 			t.encoded = last.Append(nil)
 		}
 		if expected := s.broker.ExpectedTime(); i == 0 && expected > 0 && s.machine.Level() >= level.ArrivalTimes {
-			s.lent = replica.AppendStamp(replica.AppendSalt(s.lent, 0, 0), expected)
+			s.lent = replica.AppendExpectation(replica.AppendSalt(s.lent, 0, 0), expected)
 		}
 		s.lent = append(replica.Header{Incarnation: 1, Number: s.number}.Append(s.lent), t.encoded...)
 		s.number++

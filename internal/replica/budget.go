@@ -158,7 +158,7 @@ func (m *Machine) Admits(member, position int, tx []byte) bool {
 
 	d := newDecoder(tx, m.level, nil)
 	d.salt()
-	d.stamp()
+	d.expectation()
 	d.header()
 	return position == 0 && d.atCaughtUp()
 }

@@ -37,7 +37,7 @@
 //	node                what the state has of each member and follower
 //	members*            members that join, leave or are declared dead
 //	follower*           nodes without a vote: invitations, starts and deaths, their batches and budget
-//	clock*              consensus time, stamps, deadlines, and the running clock, which leaves out stalls
+//	clock*              consensus time, expectations, deadlines, and the running clock, which leaves out stalls
 //	tree                the Merkle tree over the stream
 //	records*            the state as keys and values: [Machine.Flush], [Machine.Hash] and [Load]
 //	observe             reports of changes, for the hooks of an embedding program

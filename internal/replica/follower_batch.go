@@ -57,7 +57,7 @@ func (m *Machine) Judge(number int, nonce follower.Nonce, tx []byte) Verdict {
 func (m *Machine) judge(f *followerNode, nonce follower.Nonce, tx []byte) Verdict {
 	d := newDecoder(tx, m.level, nil)
 	d.salt()
-	d.stamp()
+	d.expectation()
 	header := d.header()
 
 	verdict := Due

@@ -45,14 +45,14 @@ type Machine struct {
 	outcomes [outcomeEnd]uint64 // number of transactions with each Outcome
 
 	// These fields are used while a transaction is applied.
-	messages uint32 // number of messages delivered so far at this index
-	resuming bool   // the limits are being checked for an exempt CONNECT; see mayConnect
-	stamp    stamp
-	meter    meter
-	matching matching
-	topics   interner
-	loans    []Publish // memory into which the next publishes are decoded; see Lend
-	drops    []loss.Drop
+	messages    uint32 // number of messages delivered so far at this index
+	resuming    bool   // the limits are being checked for an exempt CONNECT; see mayConnect
+	expectation expectation
+	meter       meter
+	matching    matching
+	topics      interner
+	loans       []Publish // memory into which the next publishes are decoded; see Lend
+	drops       []loss.Drop
 
 	dropIndex    map[dropKey]int // of drops; nil unless there are very many
 	looseEffects int             // the constant of that name, except in tests
@@ -146,7 +146,7 @@ func (m *Machine) ApplyFrom(now int64, from Origin, tx []byte, res *Result) {
 	// Advance the time.
 	before := m.time
 	m.advance(now)
-	m.NoteStamp(from.Node, tx)
+	m.NoteExpectation(from.Node, tx)
 	m.running.submitter = from.Carrier
 	if len(m.sessions.unconverted) > 0 {
 		m.convert(before)
@@ -240,7 +240,7 @@ func (m *Machine) runCommand(tx []byte, res *Result) {
 	d := newDecoder(tx, m.level, &m.topics)
 	if res.InTree {
 		res.salt = d.salt()
-		d.stamp()
+		d.expectation()
 	}
 	res.Header = d.header()
 

@@ -19,7 +19,7 @@ type reloaded struct {
 	disk    records
 	now     int64
 	every   uint64 // transactions between two loads
-	lag     int64  // if not 0, transactions have a stamp that is so far ahead
+	lag     int64  // if not 0, transactions have an expectation that is so far ahead
 	headers [4]replica.Header
 	setups  []func(*replica.Machine) // see configure
 }
@@ -54,7 +54,7 @@ func (r *reloaded) apply(node int, cmd replica.Command) *replica.Result {
 	}
 	tx := nextTransaction(r.Machine, &r.headers, node, cmd)
 	if r.lag != 0 {
-		tx = append(replica.AppendStamp(replica.AppendSalt(nil, 0, 0), r.now+r.lag), tx...)
+		tx = append(replica.AppendExpectation(replica.AppendSalt(nil, 0, 0), r.now+r.lag), tx...)
 	}
 	var res, other replica.Result
 	space := make([]replica.Publish, 1)

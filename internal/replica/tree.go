@@ -40,7 +40,7 @@ func (l *loader) tree() record {
 // Enter tells the state machine which event carries the transactions that follow.
 func (m *Machine) Enter(id event.ID) {
 	m.tree.event = id
-	m.stamp = stamp{}
+	m.expectation = expectation{}
 }
 
 // Tree returns the right edge of the tree over the stream: the hashes that are needed to add leaves

@@ -78,7 +78,7 @@ func (a *Applier) applyBatch(e *eventRun, b *follower.Batch, number, duplicates 
 	from := replica.Origin{Node: number, Carrier: e.creator, First: true}
 	for tx := range b.Transactions {
 		if duplicates > 0 {
-			a.machine.NoteStamp(number, tx)
+			a.machine.NoteExpectation(number, tx)
 			duplicates--
 			continue
 		}

@@ -122,16 +122,16 @@ func TestCarrierCanOnlyDelayBatches(t *testing.T) {
 	o.expectApplied(0, "after a death", f.ticks(4, 1), f.start, first)
 }
 
-// Only the first transaction of a batch has the stamp, and another carrier may have brought that one.
-func TestTheStampOfADuplicateHoldsForItsBatch(t *testing.T) {
+// Only the first transaction of a batch has the expectation, and another carrier may have brought that one.
+func TestTheExpectationOfADuplicateHoldsForItsBatch(t *testing.T) {
 	o := newOneMember(t, level.Highest)
 	f := o.newFollower()
 	header := replica.Header{Incarnation: o.machine.Incarnation(f.number)}
 
 	will := &replica.Message{Topic: "t", Payload: []byte("x"), Retain: true, HasExpiry: true, Expiry: 60}
 	connect := &replica.Connect{Connection: 1, ClientID: "device", Will: will}
-	stamp := replica.AppendStamp(replica.AppendSalt(nil, 0, 0), math.MaxInt64)
-	first := event.AppendTransaction(nil, header.Append(stamp), connect.Append(nil))
+	expectation := replica.AppendExpectation(replica.AppendSalt(nil, 0, 0), math.MaxInt64)
+	first := event.AppendTransaction(nil, header.Append(expectation), connect.Append(nil))
 	end := entries(header.Incarnation, 1, 1, &replica.End{Connection: 1, PublishWill: true})
 
 	o.expectApplied(1, "the CONNECT", f.sign(first))

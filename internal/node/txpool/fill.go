@@ -61,8 +61,8 @@ func (p *Pool) FillSlowly(payload []byte, incarnation uint64, limit, enough int)
 
 	p.followLimit(limit)
 	s := p.newSpace(limit, enough)
-	p.prepareStamp(&s)
-	defer p.takeStamp() // there may be no transaction
+	p.prepareExpectation(&s)
+	defer p.takeExpectation() // there may be no transaction
 
 	payload = p.appendAnswer(payload, p.incarnation.Load())
 	s.used = len(payload)
@@ -80,7 +80,7 @@ func (p *Pool) FillSlowly(payload []byte, incarnation uint64, limit, enough int)
 
 		// Allocate only the size needed, because the event keeps the whole array.
 		if p.next > first {
-			payload = slices.Grow(payload, s.used+len(p.stamp)-len(payload))
+			payload = slices.Grow(payload, s.used+len(p.expectation)-len(payload))
 			payload = p.appendFlying(payload, first)
 		}
 

@@ -36,7 +36,7 @@ func newRig(t *testing.T, to uint64) *rig {
 	r.drain(1 << 20)
 	r.pool.Salt()
 	r.pool.Split()
-	r.pool.Stamp(func() int64 {
+	r.pool.Expect(func() int64 {
 		if r.machine.Level() < level.ArrivalTimes {
 			return 0
 		}

@@ -69,12 +69,12 @@ type Pool struct {
 	budget budget
 	linger linger
 
-	fragments bool                    // commands are cut to fit the limit of Fill
-	lanes     [replica.Lanes + 1]lane // see laneOf
-	parts     parts
-	salts     *rand.ChaCha8 // source of the transactions' salts; nil until Salt is called
-	expected  func() int64  // nil until Stamp is called
-	stamp     []byte        // empty, except during Fill
+	fragments   bool                    // commands are cut to fit the limit of Fill
+	lanes       [replica.Lanes + 1]lane // see laneOf
+	parts       parts
+	salts       *rand.ChaCha8 // source of the transactions' salts; nil until Salt is called
+	expected    func() int64  // nil until Expect is called
+	expectation []byte        // empty, except during Fill
 }
 
 // transaction is a command in the pool, or a piece of one.
@@ -340,11 +340,11 @@ func (p *Pool) Salt() {
 	p.salts = rand.NewChaCha8(seed)
 }
 
-// appendSalt appends a transaction's salt and stamp, if it gets them. The caller holds mu.
+// appendSalt appends a transaction's salt and expectation, if it gets them. The caller holds mu.
 func (p *Pool) appendSalt(dst []byte) []byte {
 	if p.salts == nil {
 		return dst
 	}
 	dst = replica.AppendSalt(dst, p.salts.Uint64(), p.salts.Uint64())
-	return append(dst, p.takeStamp()...)
+	return append(dst, p.takeExpectation()...)
 }

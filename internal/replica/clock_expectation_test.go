@@ -98,8 +98,8 @@ func TestANodeProlongsOnlyTheMessagesOfUsersThatItMayServe(t *testing.T) {
 	}
 }
 
-// A machine that is loaded between two events knows no stamp, and must not differ.
-func TestAStampHoldsForItsNodeAndEvent(t *testing.T) {
+// A machine that is loaded between two events knows no expectation, and must not differ.
+func TestAnExpectationHoldsForItsNodeAndEvent(t *testing.T) {
 	for _, test := range []struct {
 		level, node int
 		nextEvent   bool
@@ -113,7 +113,7 @@ func TestAStampHoldsForItsNodeAndEvent(t *testing.T) {
 		s := newSiteAt(t, test.level)
 		s.allow(onBase, expiringWill("d"))
 		for _, m := range []*replica.Machine{s.Machine, s.twin} {
-			m.NoteStamp(test.node, replica.AppendStamp(replica.AppendSalt(nil, 0, 0), math.MaxInt64))
+			m.NoteExpectation(test.node, replica.AppendExpectation(replica.AppendSalt(nil, 0, 0), math.MaxInt64))
 			if test.nextEvent {
 				m.Enter(event.ID{})
 			}

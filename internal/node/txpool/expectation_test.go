@@ -9,21 +9,21 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-func TestEachPayloadBeginsWithAStampWithinItsLimit(t *testing.T) {
+func TestEachPayloadBeginsWithAnExpectationWithinItsLimit(t *testing.T) {
 	r := newRig(t, level.ArrivalTimes)
-	r.fill(leastLimit) // its stamp must not be left over
+	r.fill(leastLimit) // its expectation must not be left over
 	for _, size := range []int{5000, 1, 1, 5000, 1} {
 		r.publish(1, size)
 	}
 	r.fill(6000)
 	r.pool.Resubmit() // which takes parts
 
-	stamp := replica.AppendStamp(nil, rigTime)
+	expectation := replica.AppendExpectation(nil, rigTime)
 	for r.pool.Waiting() {
 		payload := r.fill(leastLimit)
 		for i, tx := range (&event.Event{Payload: payload}).AllTransactions {
-			if stamped := bytes.Contains(tx, stamp); stamped != (i == 0) {
-				t.Errorf("transaction %d has a stamp: %t", i, stamped)
+			if has := bytes.Contains(tx, expectation); has != (i == 0) {
+				t.Errorf("transaction %d has an expectation: %t", i, has)
 			}
 		}
 		r.apply(payload)
