@@ -139,6 +139,9 @@ func (d *DialConfig) run(ctx context.Context, o *Options, begin func(context.Con
 		if d.Log != nil {
 			d.Log.Debug("connecting again", "client_id", o.ClientID, "reason", err)
 		}
+		if errors.Is(err, ErrSkipped) { // the client has waited already, and knows a server that answers
+			continue
+		}
 		if !pace.Sleep(ctx, pause/2+rand.N(pause)) {
 			return ctx.Err()
 		}
@@ -270,7 +273,7 @@ func (d *DialConfig) attempt(ctx context.Context, try func() (reached bool, err 
 		if time.Since(start) >= longestPause {
 			backoff.Reset()
 		}
-		if !pace.Sleep(ctx, backoff.Next()) {
+		if !errors.Is(err, ErrSkipped) && !pace.Sleep(ctx, backoff.Next()) {
 			return ctx.Err()
 		}
 	}
