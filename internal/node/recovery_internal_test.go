@@ -1,12 +1,20 @@
 package node
 
 import (
+	"context"
+	"errors"
+	"io"
 	"testing"
+	"testing/synctest"
 
 	"github.com/foxmq/foxmq/internal/cluster/epoch"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/node/applier"
+	"github.com/foxmq/foxmq/internal/node/transfer"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
 // notebook is a disk that records the node's epoch notes, and when events were first written.
@@ -90,4 +98,66 @@ func TestAStateThatIsSealedIsOnTheDisk(t *testing.T) {
 	if err := l.write([]*event.Event{sealed(t, n, 1)}); err != nil || !disk.urgent {
 		t.Errorf("what comes now may wait in memory: %v", err)
 	}
+}
+
+// firstRelease is a Transport whose peers refuse requests as a program without epochs does.
+type firstRelease struct{ deaf }
+
+func (firstRelease) Request(context.Context, int, []byte) (io.ReadCloser, error) {
+	return nil, refusedError{codec.ErrMalformed}
+}
+
+// refusedError is a peer's refusal, as package gossip reports it.
+type refusedError struct{ error }
+
+func (e refusedError) Refusal() string { return e.Error() }
+
+// A peer may only pretend to be of the first release. The rounds that wait for the applier would show that.
+func TestAMemberThatLostEventsWaitsForItsLevel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, round := laggard(t, applier.EventOverhead)
+		n := l.node
+		n.transport = firstRelease{}
+		n.driverStatus.Store(&driver.Status{Ready: true, Memory: driver.Forgotten, Pending: 2})
+		go func() { _ = n.recovery.Run(t.Context()) }() // never fails
+		synctest.Wait()
+		reportOf(t, n)
+		if l.mustHold() {
+			t.Fatal("it does not continue beside the first release")
+		}
+
+		n.backlog.Put(round)
+		if !l.mustHold() {
+			t.Error("it may make events before it has applied the decided rounds")
+		}
+
+		n.level.Store(level.Highest)
+		n.backlog.Done(applier.EventOverhead)
+		if !l.mustHold() {
+			t.Error("it believes in a peer of the first release at a later level")
+		}
+	})
+}
+
+// A starting member cannot tell from a relayed answer that its author has lost events too.
+func TestAMemberThatLostEventsSignsNoTips(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, 4, nil)
+		l := newLoop(n, deaf{})
+		request := (&transfer.TipsRequest{Starter: 2}).Append(nil)
+
+		for memory, want := range map[driver.Memory]error{driver.Whole: nil, driver.Forgotten: errNoTips} {
+			n.driverStatus.Store(&driver.Status{Memory: memory, Pending: 2})
+			served := make(chan error, 1)
+			go func() { served <- n.Serve(t.Context(), 1, request, io.Discard) }()
+			synctest.Wait()
+
+			for range len(n.peers[1].mail) {
+				l.handleMail(1, <-n.peers[1].mail, 1)
+			}
+			if err := <-served; !errors.Is(err, want) {
+				t.Errorf("with memory %d it answers %v, want %v", memory, err, want)
+			}
+		}
+	})
 }

@@ -259,6 +259,19 @@ func (m *mockCluster) giveUpLiar(t *testing.T) {
 	time.Sleep(5 * time.Second)
 }
 
+// The other two then name a correct member, so the operator must follow the one that cannot tell.
+func TestALieToOneMemberMakesThatOneDoubt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMockCluster(t, 3, func(r *reply) { r.Random[0] = byte(min(r.to, 1)) })
+		m.run(t)
+		for i, want := range []string{cannotTell, "member 0 to sign", "member 0 to sign"} {
+			if got := m.nodes[i].reason(); !strings.Contains(got, want) {
+				t.Errorf("member %d says %q", i, got)
+			}
+		}
+	})
+}
+
 func TestWrongAnswersStopNoIntactMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMockCluster(t, 0, func(r *reply) {
