@@ -17,6 +17,7 @@ type Status struct {
 		Connected int    `json:"connected"`
 		Quorum    bool   `json:"quorum"`
 		State     string `json:"state"`
+		Epoch     uint64 `json:"epoch"`
 		Round     uint64 `json:"round"`
 		Index     uint64 `json:"index"`
 		Stream    Mark   `json:"stream"`
