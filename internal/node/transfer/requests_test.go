@@ -69,6 +69,26 @@ func FuzzLogRequest(f *testing.F) {
 	})
 }
 
+// FuzzTipsRequest checks that an accepted request names two different members of the list.
+func FuzzTipsRequest(f *testing.F) {
+	f.Add((&TipsRequest{Starter: 3, Nonce: [16]byte{1}}).Append(nil))
+	f.Add((&TipsRequest{Asked: 4}).Append(nil))
+	f.Add((&TipsRequest{Starter: 1, Asked: 1}).Append(nil))
+
+	f.Fuzz(func(t *testing.T, b []byte) {
+		const members = 4
+		r, err := DecodeTipsRequest(b, members)
+		if err != nil {
+			return
+		}
+
+		twoMembers := r.Starter < members && r.Asked < members && r.Starter != r.Asked
+		if !twoMembers || !bytes.Equal(r.Append(nil), b) {
+			t.Errorf("%x is read as %+v", b, r)
+		}
+	})
+}
+
 // FuzzFollowerRequest decodes the bytes after the kind as each request of a follower, and as the
 // answer to AskJoin. What is accepted must be within its bounds, and encode to the bytes that were
 // read. A request may have further bytes.
