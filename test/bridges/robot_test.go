@@ -374,3 +374,34 @@ func TestPosesPushNoReportOutOfTheBacklog(t *testing.T) {
 		return arrived.Load()
 	})
 }
+
+// Poses at QoS 1 are in the stream, so they stay in the backlog behind a report.
+func TestOrderedPosesFillTheBacklog(t *testing.T) {
+	t.Parallel()
+	robot, fleet := start(t, 1), start(t, 1)
+	apply := func(settings, server string) {
+		config := strings.Replace(robotBridge, "out =", settings+"\nout =", 1)
+		robot.apply(config, "10ms", fmt.Sprintf("url = %q", server))
+	}
+	away := kit.FreeAddr(t, "tcp")
+	pose := strings.Repeat("p", 512<<10)
+
+	apply("limit = '16MiB'", away)
+	robot.say("report", "dropped")
+	robot.say("pose", slices.Repeat([]string{pose}, 33)...)
+	robot.awaitLog(0, "backlog exceeds half of its limit")
+	robot.awaitLog(0, "bridge skipped part of the stream")
+	robot.await("b", "an empty backlog", func(b *bridge.Bridge) bool { return b.LagMessages == 0 })
+
+	apply("limit = '16MiB'\nat-limit = 'refuse'", away)
+	robot.say("report", "kept")
+	c := kit.Dial(t, robot.Nodes[0].MQTT, client.Options{})
+	kit.Await(t, "a refused pose", func() bool {
+		return c.Publish(kit.Context(t), "pose", []byte(pose), 1, false) != nil
+	})
+	robot.awaitLog(0, "refusing its topics")
+
+	reports := fleet.listen("report")
+	apply("limit = '16MiB'\nat-limit = 'refuse'", fleet.Nodes[0].MQTT)
+	fleet.expect(reports, "report", "kept")
+}
