@@ -296,8 +296,9 @@ func TestAWillOrTimerStoredInAStandstillLivesForItsInterval(t *testing.T) {
 						}
 					})
 				}
-				devices := []*peer{join("lasting", 0, 8), join("delayed", 1, 8), join("short", 0, 3)}
+				devices := []*peer{join("lasting", 0, 8), join("short", 0, 3)}
 				join("replaced", 0, 8)
+				join("delayed", 1, 8).hangUp() // a delay that began in the standstill would wait for the jump
 
 				timer := &mqtt.Publish{
 					Topic: "$foxmq/delay/2/timer", Payload: []byte("x"), QoS: 1, PacketID: 1,

@@ -174,7 +174,7 @@ func (c *Ban) apply(m *Machine, res *Result) Outcome {
 
 	e := &BanEntry{BanTarget: c.Target, Until: math.MaxInt64, Reason: c.Reason, Node: res.Node, Index: m.index}
 	if c.Seconds > 0 {
-		e.Until = after(m.time, c.Seconds)
+		e.Until = after(m.startFor(nil), c.Seconds)
 	}
 	if !m.roomForBan(e) {
 		m.counts.BansRefused++

@@ -55,6 +55,7 @@ type timer struct {
 	at        int64 // ns since 1970, in the state machine's time (without gaps)
 	ends      bool  // the timer ends the session; if false, it publishes the session's will
 	settles   bool  // it does neither, but calls Machine.settle; see settleLater
+	lag       byte  // with settles: Machine.lagFor at the end of the connection
 	urgent    bool  // a client may be waiting for the effect
 	heapPlace       // in the schedule
 }
@@ -151,7 +152,7 @@ func (m *Machine) nextTimer() *timer {
 func (m *Machine) runTimer(t *timer, res *Result) {
 	switch s := t.session; {
 	case s.unsettled():
-		since := t.at
+		since := t.start()
 		t.stop()
 		m.settle(s, since, res)
 	case t.ends:

@@ -15,7 +15,7 @@ func (m *Machine) Overload(member int) {
 	for _, client := range slices.Sorted(maps.Keys(m.sessions.byClient)) {
 		if s := m.sessions.byClient[client]; s.connected && s.conn.Node == member {
 			m.endConnection(s, Ended, &res)
-			m.settleLater(s, m.time)
+			m.settleLater(s, m.time, m.lagFor(s))
 		}
 	}
 	m.assignJobs(&res)

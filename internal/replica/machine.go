@@ -47,6 +47,7 @@ type Machine struct {
 	// These fields are used while a transaction is applied.
 	messages    uint32 // number of messages delivered so far at this index
 	resuming    bool   // the limits are being checked for an exempt CONNECT; see mayConnect
+	submitter   int    // the node whose transaction it is
 	expectation expectation
 	meter       meter
 	matching    matching
@@ -146,6 +147,7 @@ func (m *Machine) ApplyFrom(now int64, from Origin, tx []byte, res *Result) {
 	// Advance the time.
 	before := m.time
 	m.advance(now)
+	m.submitter = from.Node
 	m.NoteExpectation(from.Node, tx)
 	m.running.submitter = from.Carrier
 	if len(m.sessions.unconverted) > 0 {

@@ -204,6 +204,7 @@ func (m *Machine) Resettle(members int) {
 	m.messages = 0
 	m.meter = meter{}
 
+	m.forgetExpectations()
 	m.resettleTrust()
 	m.dropFollowers(&res)
 	for i := range m.members.nodes {

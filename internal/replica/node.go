@@ -9,6 +9,7 @@ type node struct {
 	number      int
 	incarnation uint64 // 0 before its first transaction
 	next        uint64 // the number that its next transaction must have
+	expected    int64  // a member's last expectation, or 0 if that showed no lag
 	connections map[uint64]*session
 	visitors    map[uint64]*visitor // by connection number
 

@@ -40,10 +40,18 @@ func (m *Message) Lag() int64 { return int64(m.lag) * 1_000_000_000 }
 
 // SetLag sets Lag for a message that is not shared yet. It ignores a lag below a second.
 func (m *Message) SetLag(lag int64) {
-	if seconds := lag / 1_000_000_000; seconds > 0 && m.Expiry > 0 {
-		// Round up. A byte is enough, since a clock that is a minute behind the cluster's is moved.
-		m.lag = byte(min(seconds+1, math.MaxUint8))
+	if seconds := lagSeconds(lag); seconds > 0 && m.Expiry > 0 {
+		m.lag = seconds
 	}
+}
+
+// lagSeconds rounds a lag in ns up, or returns 0 if it is below a second. A byte is enough, since a
+// clock that is a minute behind the cluster's is moved.
+func lagSeconds(lag int64) byte {
+	if seconds := lag / 1_000_000_000; seconds > 0 {
+		return byte(min(seconds+1, math.MaxUint8))
+	}
+	return 0
 }
 
 // clears reports whether the message, if it has the RETAIN flag, leaves nothing on its topic.

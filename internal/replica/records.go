@@ -198,11 +198,12 @@ func (n *node) appendKey(dst []byte) []byte {
 }
 
 func (n *node) appendValue(dst []byte) []byte {
-	dst = appendNumbers(dst,
-		uint64(n.number),
-		n.incarnation,
-		n.next,
-	)
+	dst = appendNumbers(dst, uint64(n.number))
+	if n.expected > 0 {
+		dst = AppendExpectation(dst, n.expected)
+	}
+
+	dst = appendNumbers(dst, n.incarnation, n.next)
 	for _, member := range n.suspectedBy {
 		dst = binary.AppendUvarint(dst, uint64(member))
 	}

@@ -204,11 +204,12 @@ func (l *loader) member() record {
 	}
 
 	n := l.machine.node(number)
+	n.expected = l.expectation()
 	l.incarnationOf(n)
 	return n
 }
 
-// incarnationOf reads what node.appendValue has written after the number.
+// incarnationOf reads what node.appendValue has written after the number and the expectation.
 func (l *loader) incarnationOf(n *node) {
 	n.incarnation = l.Uvarint()
 	n.next = l.Uvarint()

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"encoding/binary"
+	"math"
 
 	"github.com/foxmq/foxmq/internal/cluster/follower"
 	"github.com/foxmq/foxmq/internal/cluster/level"
@@ -42,7 +43,9 @@ func (l *loader) session() record {
 		s.will = l.newMessage()
 	}
 
-	unsettled := willAt == unsettledMark && l.machine.level >= level.Budgets
+	lag := willAt - unsettledMark
+	unsettled := lag == 0 && l.machine.level >= level.Budgets ||
+		lag > 0 && lag <= math.MaxUint8 && l.machine.level >= level.ArrivalTimes
 	l.checkSession(s, unsettled)
 	if l.Err != nil {
 		return nil
@@ -56,7 +59,7 @@ func (l *loader) session() record {
 	case s.connected:
 		l.connect(s)
 	case unsettled:
-		l.machine.settleLater(s, endAt)
+		l.machine.settleLater(s, endAt, byte(lag))
 	default:
 		l.disconnect(s, willAt, endAt, flags&sessionUrgent != 0)
 	}

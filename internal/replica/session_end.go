@@ -53,7 +53,7 @@ func (m *Machine) endConnections(nodes []*node, res *Result) {
 	limit := m.Price() + timerBudget
 	for _, s := range ended {
 		if m.hasBudgets() && m.Price() >= limit || m.tooLongAlone() {
-			m.settleLater(s, m.time)
+			m.settleLater(s, m.time, m.lagFor(s))
 		} else {
 			m.afterDisconnect(s, true, res)
 		}
@@ -99,7 +99,7 @@ func (m *Machine) afterDisconnect(s *session, publishWill bool, res *Result) {
 	if !publishWill {
 		m.clearWill(s)
 	}
-	m.settle(s, m.time, res)
+	m.settle(s, m.startFor(s), res)
 }
 
 // settle starts the timers of a session whose connection has ended at the given time, or ends the
@@ -194,7 +194,7 @@ func (m *Machine) sendWill(s *session, res *Result) {
 // it is still delivered, because its client cannot be sent an error. But if the argument
 // conditional is true (a will with instructions), it is dropped unless it deletes an older value.
 func (m *Machine) publishUnattended(s *session, msg *Message, conditional bool, res *Result) {
-	msg = m.withLag(s, msg, res.Node)
+	msg = m.withLag(s, msg)
 
 	if msg.Direct {
 		if to, b := m.sendDirect(s, msg, res); to != nil {

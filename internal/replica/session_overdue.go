@@ -11,16 +11,23 @@ import (
 // session's overdue timers.
 
 // unsettledMark stands in a session's record in place of the will's time if the session
-// is unsettled.
+// is unsettled. Its lag is added, which leaves it far below the time of any will.
 const unsettledMark = 1
 
 // settleLater leaves it to a timer to settle a session whose connection has ended at the
-// given time.
-func (m *Machine) settleLater(s *session, since int64) {
-	s.endAt = timer{session: s, at: since, ends: true, urgent: true, settles: true}
+// given time. The lag does not delay that, only the timers that are then started.
+func (m *Machine) settleLater(s *session, since int64, lag byte) {
+	if s.expiry == 0 {
+		lag = 0 // it has ended already; see hasEnded
+	}
+
+	s.endAt = timer{session: s, at: since, ends: true, urgent: true, settles: true, lag: lag}
 	m.sessions.startTimer(&s.endAt)
 	m.changes.touch(s)
 }
+
+// start returns the time from which an unsettled session's expiry and will delay count.
+func (t *timer) start() int64 { return after(t.at, uint32(t.lag)) }
 
 // unsettled reports whether the session is disconnected, and Machine.settle has yet to be called.
 func (s *session) unsettled() bool { return s.endAt.settles }
@@ -28,7 +35,7 @@ func (s *session) unsettled() bool { return s.endAt.settles }
 // storedWillAt returns the time of the will for the session's record.
 func (s *session) storedWillAt() uint64 {
 	if s.unsettled() {
-		return unsettledMark
+		return unsettledMark + uint64(s.endAt.lag)
 	}
 	return uint64(s.willAt.at)
 }
@@ -36,7 +43,7 @@ func (s *session) storedWillAt() uint64 {
 // endsAt returns when a disconnected session ends, unless its expiry is Never.
 func (s *session) endsAt() int64 {
 	if s.unsettled() {
-		return after(s.endAt.at, s.expiry)
+		return after(s.endAt.start(), s.expiry)
 	}
 	return s.endAt.at
 }

@@ -82,7 +82,7 @@ func (c *SetQueue) apply(m *Machine, res *Result) Outcome {
 		res.queueNews().Timed = c.Name
 	}
 
-	m.work.watchIdle(q, m.time)
+	m.work.watchIdle(q, m.startFor(nil))
 	for _, l := range q.lanes() {
 		for _, w := range l.workers {
 			m.work.updateReady(w)

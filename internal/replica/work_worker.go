@@ -197,7 +197,7 @@ func (m *Machine) removeWorker(w *worker) {
 	w.session.work.workers = container.Delete(w.session.work.workers, w.lane, &w.session.work.peak)
 	m.counts.Subscriptions--
 	m.chargeSubscription(w.session, -workerCost)
-	m.work.watchIdle(w.lane.queue, m.time)
+	m.work.watchIdle(w.lane.queue, m.startFor(w.session))
 	m.changes.drop(w)
 }
 

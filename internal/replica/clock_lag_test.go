@@ -1,0 +1,120 @@
+package replica_test
+
+import (
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// lagging returns a site with rules, whose time is 20 s behind. Its client "open" has a queued message,
+// a will delay of 3 s and an expiry of 5 s.
+func lagging(t *testing.T) site {
+	s := newSite(t)
+	s.enact()
+	s.allow(onRobot1, &replica.Tick{})
+
+	c := connectAs(9, "dispatcher", "open")
+	c.Expiry = 5
+	c.WillDelay = 3
+	c.Will = new(parseMessage("gone:x:retain"))
+	s.allow(onSpare, c, &replica.Subscribe{Connection: 9, Subscriptions: []replica.Subscription{{Filter: "t", QoS: 1}}})
+	s.allow(onSpare, &replica.Publish{Connection: 9, Message: replica.Message{Topic: "t", QoS: 1}})
+
+	s.lag = 20 * second
+	return s
+}
+
+// expectAfterJump makes up for the lag of 20 s, and wants each condition to end after its seconds.
+func (s site) expectAfterJump(lasts map[int64]func() bool) {
+	s.t.Helper()
+	s.now += 20 * second
+	s.lag = 0
+
+	for passed := range int64(8) {
+		s.allow(onBase, &replica.Tick{})
+		for seconds, holds := range lasts {
+			if holds() != (passed <= seconds) { // the lag is rounded up
+				s.t.Fatalf("what lasts %d s holds after %d s: %t", seconds, passed, holds())
+			}
+		}
+		s.now += second
+	}
+}
+
+// declareDead ends the connections of the spare. The deciding member may not serve their users.
+func (s site) declareDead(decidingLag int64) {
+	suspect := &replica.Suspect{Member: onSpare, Incarnation: 1}
+	s.allow(onBase, suspect)
+	s.allow(onRobot1, suspect)
+	s.lag = decidingLag
+	s.allow(onUnnamed, suspect)
+}
+
+func TestAJumpAfterAStandstillShortensNoSessionOrWillDelay(t *testing.T) {
+	for name, end := range map[string]func(site){
+		"end":                   func(s site) { s.allow(onSpare, &replica.End{Connection: 9, PublishWill: true}) },
+		"operator":              func(s site) { s.allow(onBase, &replica.Disconnect{ClientID: "open"}) },
+		"death":                 func(s site) { s.declareDead(s.lag) },
+		"a voter hides it":      func(s site) { s.declareDead(0) },
+		"a voter overstates it": func(s site) { s.declareDead(200 * second) },
+		"restart": func(s site) {
+			s.allow(onBase, &replica.Tick{})
+			s.allow(onRobot1, &replica.Tick{})
+			s.lag = 0
+			s.headers[onSpare] = replica.Header{Incarnation: 2}
+			s.allow(onSpare, &replica.Tick{})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := lagging(t)
+			end(s)
+			s.expectAfterJump(map[int64]func() bool{
+				3: func() bool { return s.Counts().Retained == 0 },
+				5: func() bool { return s.Counts().Queued == 1 },
+			})
+		})
+	}
+}
+
+func TestASessionThatWaitsForTheBudgetKeepsItsLag(t *testing.T) {
+	for passed, want := range map[int64]bool{25: true, 26: false} {
+		s := lagging(t)
+		s.allow(onBase, &replica.Tick{})
+		s.Overload(onSpare)
+		s.reload()
+
+		s.now += passed * second
+		s.lag = 0
+		if got := s.resumes(onBase, connectAs(1, "dispatcher", "open")); got != want {
+			t.Errorf("after %d s, the session is present: %t", passed, got)
+		}
+	}
+}
+
+func TestAJumpAfterAStandstillShortensNoBanOrIdleQueue(t *testing.T) {
+	s := lagging(t)
+	s.allow(onBase, &replica.Ban{Target: replica.BanTarget{Kind: replica.BanClient, Value: "x"}, Seconds: 3})
+	idle := &replica.SetQueue{Name: "idle", Filter: "idle"}
+	idle.Settings.Expiry = 5
+	s.allow(onBase, idle)
+
+	s.expectAfterJump(map[int64]func() bool{
+		3: func() bool { return s.Counts().Bans == 1 },
+		5: func() bool { return len(s.ViewWorkQueues()) == 2 },
+	})
+}
+
+func TestALagIsBoundedAndHoldsBackNoUndelayedWill(t *testing.T) {
+	s := lagging(t)
+	s.lag = 1000 * second
+	s.allow(onSpare, &replica.End{Connection: 9})
+	s.allow(onBase, leaving("gone", connectAs(1, "dispatcher", "open2")))
+	if res := s.allow(onBase, &replica.End{Connection: 1, PublishWill: true}); len(topicsIn(res.Effects)) != 1 {
+		t.Error("the will is not published at once")
+	}
+
+	s.now += (255 + 5) * second
+	if s.resumes(onBase, connectAs(2, "dispatcher", "open")) {
+		t.Error("the session is still present")
+	}
+}
