@@ -30,7 +30,7 @@ downloaded, and FILE appears only when it is complete. foxmq restore reads it.
 the past and receipts.
 
 Keep the configuration directory of each node as well: its key, users.toml, secrets and settings are
-not in the backup.
+not in the backup. Neither is user-rules.json in its data directory, which limits removed users.
 
 --admin-addr also reads FOXMQ_ADMIN_ADDR, and the token may be in FOXMQ_ADMIN_TOKEN.`
 
@@ -129,6 +129,7 @@ func describeSaved(w io.Writer, c *history.Contents) {
 		fmt.Fprintln(w, "left out: the history, if the node keeps one; foxmq backup --history includes it")
 	}
 	fmt.Fprintln(w, "left out: keys, users.toml, secrets and settings; keep the configuration directories")
+	fmt.Fprintln(w, "left out: rules of users removed from users.toml; keep each node's user-rules.json")
 }
 
 // describeRestored prints which history a restored data directory has, and which it lacks.

@@ -74,7 +74,7 @@ func newRestore() *cobra.Command {
 	cmd.Flags().BoolVar(&newCluster, "new-cluster", false,
 		"restore the backup of another cluster on the nodes of this address book")
 	cmd.Flags().BoolVar(&oldRights, "allow-old-rights", false,
-		"restore even if the backup gives a member more rights than trust.toml does")
+		"restore even if a member gets more rights than trust.toml gives it, or user-rules.json is missing")
 	return cmd
 }
 
@@ -128,8 +128,8 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster, o
 	if err != nil {
 		return err
 	}
-	if !newCluster && !oldRights {
-		b.Accept = func() error { return checkRevivedMembers(o.Dir, b) }
+	if !oldRights {
+		b.Accept = func() error { return checkRights(o, id, b, newCluster) }
 	}
 
 	r, err := store.Replace(id.DataDir)
@@ -158,6 +158,7 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster, o
 
 	warn(cmd.ErrOrStderr(), "cluster users and bans are as in the backup: whoever was removed or banned since can "+
 		"log in again, and old passwords work; keep clients away from all nodes until you have repeated these changes")
+	warnOfRemovedUsers(cmd.ErrOrStderr(), id.DataDir)
 	if b.HasInvitations && !newCluster && !slices.ContainsFunc(id.RevokedFiles(), files.Exists) {
 		warn(cmd.ErrOrStderr(), "this node knows of no revoked invitation; if you have revoked one since the backup, "+
 			"check foxmq invite list after the start, and repeat foxmq invite revoke")
@@ -168,6 +169,17 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster, o
 		return nil // these rules name no new key, so nobody is served before the vote anyway
 	}
 	return trustvote.MarkRestored(id.DataDir)
+}
+
+// checkRights refuses a restore that gives a member or a removed user more rights.
+func checkRights(o *foxmq.Options, id *identity.Identity, b *backup.File, newCluster bool) error {
+	// Members come first: the advice about users must not make an operator skip this check unseen.
+	if !newCluster {
+		if err := checkRevivedMembers(o.Dir, b); err != nil {
+			return err
+		}
+	}
+	return checkRemovedUsers(o, id.DataDir, b)
 }
 
 // noteMissingRules says so if a directory lacks the one file whose loss gives clients more rights.

@@ -96,6 +96,9 @@ func (r *Roster) Read(path string) error {
 	return nil
 }
 
+// HasRemoved reports whether the roster has a removed user. Read must have succeeded.
+func (r *Roster) HasRemoved() bool { return len(r.users.Load().removed) > 0 }
+
 // CopyRoster gives a new data directory the roster of an old one, if that has any.
 func CopyRoster(from, to string) error {
 	data, err := os.ReadFile(filepath.Join(from, RosterFile))

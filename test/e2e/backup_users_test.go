@@ -1,0 +1,71 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+func TestARestoreFreesNoRemovedUserUnasked(t *testing.T) {
+	t.Parallel()
+	c, _ := startWithDoor(t, 1)
+	awaitFeature(t, c, level.Ceilings)
+	saved, kept := filepath.Join(t.TempDir(), "saved"), t.TempDir()
+	expectSaid(t, c, 0, "", "backup", saved)
+	c.Stop(0)
+
+	// A copy from before the removal is enough, since it has the present users too.
+	kit.Must(t, users.CopyRoster(c.DataDir(0), kept))
+	kit.Must(t, users.Remove(filepath.Join(c.Dir(), "users.toml"), "door"))
+	kit.Must(t, os.Remove(filepath.Join(c.Dir(), "permissions.toml")))
+
+	expectVault := func(want mqtt.ReasonCode) {
+		t.Helper()
+		c.Restart(0)
+		c.WaitReady(0)
+		door := kit.Connect(t, c.Nodes[0].MQTT, mqtt.Connect{CleanStart: true, Username: "door"})
+		expectPuback(t, door, "door/state", mqtt.Success)
+		expectPuback(t, door, "vault/open", want)
+		c.Stop(0)
+	}
+
+	c.Wipe(0)
+	for range 2 { // the first refusal must leave nothing that passes for data
+		if out, err := foxmq(t, c, 0, "restore", saved); err == nil || !strings.Contains(out, users.RosterFile) {
+			t.Errorf("got %v:\n%s", err, out)
+			expectVault(mqtt.NotAuthorized)
+		}
+	}
+
+	kit.Must(t, users.CopyRoster(kept, c.DataDir(0)))
+	expectSaid(t, c, 0, "restored in", "restore", saved)
+	expectVault(mqtt.NotAuthorized)
+
+	// A restore over intact data keeps the file.
+	const warning = "knows of no user that was removed"
+	if out := expectSaid(t, c, 0, "restored in", "restore", saved); strings.Contains(out, warning) {
+		t.Errorf("a needless warning:\n%s", out)
+	}
+	expectVault(mqtt.NotAuthorized)
+
+	c.Wipe(0)
+	expectSaid(t, c, 0, warning, "restore", saved, "--allow-old-rights")
+	expectVault(mqtt.Success)
+
+	// A node that restricts no user has no file to lose.
+	expectSaid(t, c, 0, "restored in", "restore", saved)
+
+	// The remedy for an operator without a copy.
+	c.Restart(0)
+	c.WaitReady(0)
+	operate(t, c.Nodes[0], "ban", "add", "user", "door")
+	if !kit.TryConnect(t, c.Nodes[0].MQTT, mqtt.Connect{CleanStart: true, Username: "door"}).Connack.Code.Failed() {
+		t.Error("the banned user is admitted")
+	}
+}
