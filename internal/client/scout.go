@@ -68,7 +68,9 @@ func (d *DialConfig) sendScouts(ctx context.Context, works func(prefer func())) 
 	servers, prefer := d.Alternatives.Others(ctx)
 	for i, server := range servers {
 		go func() {
-			if d.scout(ctx, server, wait) {
+			// The server needs a moment to notice that the scout has left. Until then, a limit on the
+			// connections of a user or an address could keep the client out.
+			if d.scout(ctx, server, wait) && pace.Sleep(ctx, min(shortestPause, wait/4)) {
 				works(func() { prefer(i) })
 			}
 		}()

@@ -3,6 +3,7 @@ package client_test
 import (
 	"bufio"
 	"context"
+	"errors"
 	"net"
 	"slices"
 	"strings"
@@ -21,6 +22,7 @@ type serverList struct {
 	kinds         []string
 	at, preferred int
 	used          atomic.Bool // a server that changes after one connection has had it
+	occupied      atomic.Bool // a server with room for one connection still counts the last one
 
 	mu     sync.Mutex
 	unread []mqtt.Type // what mute servers have got from the client with the will
@@ -47,6 +49,11 @@ func (l *serverList) dialer(i int) client.Dialer {
 			return refusing(mqtt.NotAuthorized), nil
 		case "full":
 			return refusing(mqtt.QuotaExceeded), nil
+		case "admits-one":
+			if l.occupied.Swap(true) {
+				return refusing(mqtt.QuotaExceeded), nil
+			}
+			time.AfterFunc(time.Millisecond, func() { l.occupied.Store(false) })
 		case "checks-id":
 			if !l.used.Swap(true) {
 				return refusing(mqtt.NotAuthorized), nil
@@ -144,6 +151,31 @@ func TestOnlyAServerThatWorksEndsTheWaitForAnother(t *testing.T) {
 			visit := []mqtt.Type{mqtt.TypeConnect, mqtt.TypeDisconnect}
 			if got := l.unread; l.kinds[0] == "mute" && !slices.Equal(got, visit) {
 				t.Errorf("%s: the mute servers will read %v", servers, got)
+			}
+		})
+	}
+}
+
+func TestAScoutLeavesRoomForItsClient(t *testing.T) {
+	for _, timeout := range []time.Duration{20 * time.Millisecond, time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+
+			l := &serverList{kinds: []string{"mute", "admits-one"}}
+			pub := client.NewPublisher(client.DialConfig{
+				Dial:         func(ctx context.Context) (net.Conn, error) { return l.dialer(l.at)(ctx) },
+				Alternatives: l,
+				Deadline:     time.Now().Add(timeout),
+				Retry: func(err error, _ bool) bool {
+					l.at = l.preferred
+					return errors.Is(err, client.ErrSkipped)
+				},
+			})
+			defer pub.Close()
+
+			if err := pub.Connected(ctx); err != nil {
+				t.Errorf("with a time-out of %v: %v", timeout, err)
 			}
 		})
 	}
