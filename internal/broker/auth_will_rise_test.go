@@ -86,3 +86,40 @@ func TestAWillFromBeforeTheRiseIsJudgedWithoutItsConnection(t *testing.T) {
 		})
 	}
 }
+
+// The state does not say whose rules such a will follows, or what its client sent, so no node may drop
+// it. An operator can cancel it by resuming its session.
+func TestAWillThatWaitsAtTheRiseIsSentUnlessItsSessionIsResumed(t *testing.T) {
+	var present atomic.Uint64
+	config := willsConfig()
+	config.Level = present.Load
+	config.MaxSessionExpiry = time.Hour
+	resume := func(c *mqtt.Connect) {
+		c.CleanStart = false
+		c.SessionExpiry = 60
+	}
+
+	play(t, config, func(k *kit) {
+		sub := k.join("sub", mqtt.V5, as("sub", ""))
+		sub.subscribe("#")
+		for _, id := range []string{"left", "resumed"} {
+			k.join(id, mqtt.V5, as("device", ""), resume, func(c *mqtt.Connect) {
+				c.Will = &mqtt.Will{Topic: "denied", Payload: []byte(id), Delay: 5}
+			}).hangUp()
+		}
+		time.Sleep(time.Second)
+
+		k.stream.rise(k.t)
+		present.Store(level.Highest)
+		k.changeUser("device")
+
+		operator := k.dial("resumed", mqtt.V5)
+		operator.connect(as("device", ""), resume)
+		operator.gets("CONNACK 00 session present")
+		operator.hangUp()
+
+		time.Sleep(70 * time.Second) // both sessions end
+		k.stream.tick()
+		sub.gets(`PUBLISH moved/denied "left"`)
+	})
+}
