@@ -153,9 +153,14 @@ func (s *Store) nextGap() (gap Range, above, snapshot *segment) {
 		}
 		s.tried = now
 	}
-	for gap, g := range s.gaps {
-		if time.Now().After(g.retry) {
-			return gap, g, new(*g)
+
+	// Gaps that were given up come last. If a member hangs, their retries could take all the time,
+	// while readers, bridges and removed members wait for an older gap.
+	for _, givenUp := range []bool{false, true} {
+		for gap, g := range s.gaps {
+			if g.unavailable == givenUp && time.Now().After(g.retry) {
+				return gap, g, new(*g)
+			}
 		}
 	}
 	return Range{}, nil, nil

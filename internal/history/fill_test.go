@@ -386,3 +386,38 @@ func TestSlowOlderMemberIsHeardAndThenAskedLast(t *testing.T) {
 		}
 	})
 }
+
+func TestRetriesOfNewerGapsDoNotKeepARemovedMemberWaiting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hanging := rpc.New(rpc.Config{
+			Numbers: func() []int { return []int{0, 1} },
+			Request: func(context.Context, int, []byte) (io.ReadCloser, error) {
+				time.Sleep(10 * time.Second)
+				return nil, io.EOF
+			},
+		})
+
+		// Each absence leaves a gap.
+		s := newStream(t)
+		cfg := small
+		cfg.Dir = t.TempDir()
+		var store *Store
+		for range 4 {
+			s.stores = nil
+			s.until(s.m.Index() + 10)
+			store = s.open(cfg)
+			s.until(s.m.Index() + 10)
+			store.flush(true)
+		}
+
+		f := NewFiller(store, hanging, func() []int { return nil }, nil)
+		store.TakeOver(2)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		f.Run(ctx)
+
+		if !store.TakeOver(2) {
+			t.Errorf("the removed member still waits; ranges %v", store.Ranges())
+		}
+	})
+}
