@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/cluster/epoch"
 	"github.com/foxmq/foxmq/internal/cluster/level"
@@ -120,5 +123,24 @@ func TestAPeerInTheOldEpochDoesNotReleaseARemovedMember(t *testing.T) {
 	err := n.transitions.serve(1, []byte{transfer.AskLinks, 1}, &answer)
 	if err != nil || !bytes.Equal(answer.Bytes(), []byte{0}) {
 		t.Errorf("answer %x, %v", answer.Bytes(), err)
+	}
+}
+
+func TestARemovedMemberSaysWhomItWaitsFor(t *testing.T) {
+	core, logs := observer.New(zap.WarnLevel)
+	n := newTestNode(t, 4, func(cfg *Config) { cfg.Logger = zap.New(core) })
+	n.left = true
+	n.cfg.Self = -1
+	n.recovered.Empty = false
+	n.transitions.hasState = map[int]bool{0: true, 2: true}
+
+	for _, now := range []int64{0, 1, removedWarnEvery, removedWarnEvery + 1} {
+		n.cfg.Now = func() int64 { return now }
+		if err := n.switcher.checkRemoved(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if all := logs.All(); len(all) != 1 || !reflect.DeepEqual(all[0].ContextMap()["waits_for"], []any{1, 3}) {
+		t.Errorf("the log has %v", all)
 	}
 }

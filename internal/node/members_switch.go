@@ -29,6 +29,9 @@ var errSwitch = errors.New("the node is switching to the next list of members")
 // changeCheckEvery is how often a node checks a change of members that is under way.
 const changeCheckEvery = 250 * time.Millisecond
 
+// removedWarnEvery is how often, in ns, a removed member warns that it cannot stop yet.
+const removedWarnEvery = int64(30 * time.Second)
+
 // switcher moves a node from its list of members to the next one
 // (docs/internals/decisions/0009-members.md).
 type switcher struct {
@@ -40,6 +43,7 @@ type switcher struct {
 	lastLogged []membership.Proposal    // the proposals that were last logged; only run uses it
 	learners   Transport                // reaches the learners that were last admitted; only run uses it
 	since      time.Time                // when the wait for votes on the end of the graph began; only run uses it
+	warnAt     int64                    // when a removed member next warns that it waits; only run uses it
 
 	learnerPause learnerPause
 }
@@ -135,9 +139,19 @@ func (s *switcher) checkRemoved() error {
 		return nil
 	}
 
-	switched := len(n.peers) - len(n.transitions.notSwitched())
+	missing := n.transitions.notSwitched()
+	switched := len(n.peers) - len(missing)
 	if n.recovered.Empty || len(n.transitions.known()) > 0 || switched >= n.quorum {
 		return fmt.Errorf("%w: list %d does not have its key", membership.ErrRemoved, n.list.Number)
+	}
+
+	if now := n.cfg.Now(); now >= s.warnAt {
+		if s.warnAt != 0 {
+			n.cfg.Logger.Warn("removed member cannot stop yet: too few members have confirmed the handover",
+				zap.Ints("waits_for", n.list.Numbers(missing)),
+				zap.Int("confirmed", switched), zap.Int("needed", n.quorum))
+		}
+		s.warnAt = now + removedWarnEvery
 	}
 	return nil
 }
