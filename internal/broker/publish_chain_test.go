@@ -74,3 +74,46 @@ func TestOnlyATemporaryRefusalBreaksAChain(t *testing.T) {
 		})
 	}
 }
+
+func TestNothingOvertakesAMessageThatAJumpHasExpired(t *testing.T) {
+	chain := func(name string) mqtt.UserProperties { return mqtt.UserProperties(nil).Add(mqtt.ChainProperty, name) }
+
+	forEachWay(t, func(k *kit, sub *peer, name string) {
+		bridge := k.dial("bridge", mqtt.V5)
+		bridge.connect(func(c *mqtt.Connect) { c.UserProperties = chain("1") })
+		bridge.take()
+		send := func(in []byte) {
+			bridge.sendAtOnce(
+				&mqtt.Publish{
+					Topic: name, Payload: []byte("first"), Forward: in, QoS: 1, PacketID: 1, HasExpiry: true, Expiry: 3,
+				},
+				&mqtt.Publish{Topic: name, Payload: []byte("second"), Forward: in, QoS: 1, PacketID: 2},
+			)
+		}
+
+		_ = k.stream.Do(func(*replica.Machine) { k.stream.behind -= outOfRange })
+		send(chain("a"))
+		sub.gets()
+		bridge.gets("PUBACK #1 97", "PUBACK #2 97")
+
+		send(chain("b"))
+		bridge.gets("PUBACK #1", "PUBACK #2")
+		k.getsPayloads(sub, "first", "second")
+	})
+}
+
+// A refusal would close the connection, and the message would get a new interval at each attempt.
+func TestAnExpiryFromAHookDoesNotBreakAChain(t *testing.T) {
+	config := onPublish(func(_ context.Context, _ *broker.ClientInfo, m *replica.Message) error {
+		m.HasExpiry = true
+		m.Expiry = 3
+		return nil
+	})
+	playAgreement(t, config, func(k *kit) {
+		bridge := k.join("bridge", mqtt.V311, asBridge)
+		_ = k.stream.Do(func(*replica.Machine) { k.stream.behind -= outOfRange })
+
+		bridge.sendAtOnce(&mqtt.Publish{Topic: "t", QoS: 1, PacketID: 1}, &mqtt.Publish{Topic: "t", QoS: 1, PacketID: 2})
+		bridge.gets("PUBACK #1", "PUBACK #2")
+	})
+}

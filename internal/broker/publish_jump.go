@@ -11,6 +11,9 @@ import (
 // for a wait, and may let a fresh message expire. Only the publisher's node knows the real wait. It
 // cannot submit the message again, since later ones may have passed. So it refuses the publish.
 // It cannot refuse one with instructions, because those have taken effect.
+//
+// In a chain that would be too late to stop the later messages. So there the state machine refuses
+// an expired message, whatever the cause. The bridge knows its age, and sends it again if it is fresh.
 
 // jumpRefusal is the answer to such a publish.
 var jumpRefusal = verdict{
@@ -29,6 +32,7 @@ func (pub *publisher) trackArrival(token *replica.Token) {
 func (pub *publisher) trackExpiry(token replica.Token) {
 	if t, ok := token.Owner.(*trackedPublish); ok && t.arrived != 0 && t.instructed == nil {
 		t.expires = t.arrived + int64(pub.publish.Message.Expiry)*second
+		pub.publish.Link.RefuseExpired = pub.publish.Link.Number != 0
 	}
 }
 

@@ -153,6 +153,7 @@ func (p *Publish) Append(dst []byte) []byte {
 	case p.Link != Link{}:
 		dst = appendHead(dst, kindPublishOnce, p.Connection)
 		dst = appendNumbers(dst, id|publishHasLink, p.Link.After, p.Link.Number)
+		dst = append(dst, bit(p.Link.RefuseExpired, 1))
 	case id != 0:
 		dst = appendHead(dst, kindPublishOnce, p.Connection)
 		dst = binary.AppendUvarint(dst, id)

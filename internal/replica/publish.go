@@ -24,6 +24,9 @@ func (m *Machine) publish(s *session, p *Publish, res *Result) Outcome {
 
 	if p.Arrived != 0 && p.MayExpire() {
 		m.deductWaits(p)
+		if p.Message.expired && p.Link.RefuseExpired {
+			return Full
+		}
 	}
 
 	p.Message.Sender = m.senderOf(s)

@@ -10,6 +10,8 @@ type Link struct {
 	After uint64
 	// Number is 0 if no later Publish depends on this one.
 	Number uint64
+	// RefuseExpired makes the outcome Full if the message has expired before it was ordered.
+	RefuseExpired bool
 }
 
 // publishHasLink is the bit above a Publish's packet identifier and checksum.
@@ -33,8 +35,9 @@ func (m *Machine) publishLinked(s *session, p *Publish, res *Result) Outcome {
 func (d *decoder) link() Link {
 	d.require(level.Chains)
 	l := Link{
-		After:  d.Uvarint(),
-		Number: d.Uvarint(),
+		After:         d.Uvarint(),
+		Number:        d.Uvarint(),
+		RefuseExpired: d.flags(2) != 0,
 	}
 	d.check(l != Link{}, "the flag for a link is set, but the link is zero")
 	return l
