@@ -75,6 +75,61 @@ topic = [{ filter = "orders/%c", allowed = ["subscribe"] }, { filter = "orders/#
 	}
 }
 
+func TestALostPermissionEndsWorkersAndOtherWaits(t *testing.T) {
+	t.Parallel()
+	var file string
+	cluster := startNodes(t, 1, func(o *foxmq.Options) { file = filepath.Join(o.Dir, "permissions.toml") })
+	ctx := kit.Context(t)
+	permit := func(rules string) {
+		kit.Must(t, os.WriteFile(file, []byte("default = 'allow'\n[permissions.'*']\ntopic = ["+rules+"]"), 0o600))
+	}
+
+	c := dial(t, client.DialOptions{Servers: addresses(cluster, 0)})
+	got, finish := make(inbox, 9), make(chan struct{})
+	busy := must(c.Work(ctx, "q/jobs/#", func(ctx context.Context, m *client.Delivery) error {
+		got <- m
+		pace.Await(ctx, finish)
+		return nil
+	}, client.QueueSetting("max-attempts", 1)))
+	operator := program{cluster.Client(0)}
+	operator.mustPublish(t, "jobs/1", "held")
+	got.expect(t, "held")
+
+	named := dial(t, client.DialOptions{Servers: addresses(cluster, 0), ClientID: "robot"})
+	watcher := must(named.Watch(ctx, "jobs/#"))
+	waiting := []*client.Subscription{
+		must(c.Work(ctx, "q", got.handle)),
+		must(c.Work(ctx, "q", got.handle, client.Durable("worker"))),
+		named.mustSubscribe(t, "jobs/#", echo),
+		named.mustSubscribe(t, "jobs/#", echo, client.Durable("reader")),
+	}
+
+	permit("{ filter = 'jobs/#', allowed = [] }")
+	for _, s := range waiting {
+		pace.Await(ctx, s.Done())
+		expectError(t, s.Err(), mqtt.NotAuthorized, "")
+	}
+	kit.Await(t, "the watcher's end", func() bool { return watcher.Err() != nil })
+	expectError(t, watcher.Err(), mqtt.NotAuthorized, "")
+
+	// The job has only one attempt, which the lost permission has not used up.
+	other := must(operator.Work(ctx, "q", got.handle))
+	got.expect(t, "held")
+	other.Close()
+	pace.Await(ctx, other.Done())
+	close(finish)
+	pace.Await(ctx, busy.Done())
+	expectError(t, busy.Err(), mqtt.NotAuthorized, "")
+
+	operator.mustPublish(t, "jobs/2", "later")
+	permit("")
+	kit.Await(t, "the permission", func() bool {
+		_, err := c.Work(ctx, "q", got.handle)
+		return err == nil
+	})
+	got.expect(t, "later")
+}
+
 func TestMosquittosACLRefusesOnlyFiltersThatDependOnTheClientID(t *testing.T) {
 	t.Parallel()
 	const acl = "topic fleet/#\ntopic deny fleet/secret\ntopic orders/all/#\npattern orders/%c\n"

@@ -215,7 +215,12 @@ func (c *Client) Subscribe(
 			c.log.Warn("the node warns of a subscription", "filter", filter, "reason", reason)
 		}
 	}
-	s.feed = mqttclient.NewSubscriber(c.secondary(config), feed)
+	config = c.secondary(config)
+	if o.worker { // it must learn of a lost permission, whatever its id
+		config.Options.Secondary = true
+	}
+
+	s.feed = mqttclient.NewSubscriber(config, feed)
 	go s.run()
 	select {
 	case <-s.feed.Ready():

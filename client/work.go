@@ -25,6 +25,9 @@ import (
 // If the connection is lost, the handler goes on, and this client does not repeat the job. If a
 // dialled client's node has failed, the job waits 30 seconds for the worker to reach another (machine
 // level 9). Otherwise it returns to its queue, and another client may do it again.
+//
+// A worker that loses its permission ends with the code 0x87 in Subscription.Err, and its job returns
+// to the queue. Call Work again when the permission is back.
 func (c *Client) Work(
 	ctx context.Context, queue string, handle Handler, options ...SubscribeOption,
 ) (*Subscription, error) {

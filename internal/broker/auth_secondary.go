@@ -3,16 +3,19 @@ package broker
 import (
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/foxmq/foxmq/internal/listener/cause"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/users"
 )
 
 // A subscription silently leaves out the topics that its client may not read. A library's secondary
 // connection has its own client id, and so may lack topics that its program is allowed. It gets a
 // refusal instead. The rights of the main id would let it evade bans and bound ids.
+// It is also told when a subscription loses its permission, since its program would wait for ever.
 
 var errSecondary = errors.New(mqtt.SecondaryRefusal)
 
@@ -40,6 +43,25 @@ func (c *client) mayMiss(s mqtt.Subscription) bool {
 	filters := rights.PerClient(c.user)
 	filters = slices.DeleteFunc(filters, func(filter string) bool { return !topic.Overlaps(filter, wanted) })
 	return len(filters) > maxPerClient || slices.ContainsFunc(filters, lacksSome)
+}
+
+// hasLost reports whether the client's rights now deny a subscription at every QoS.
+func (c *client) hasLost(s mqtt.Subscription) bool {
+	// A resumed session would drop its unacknowledged messages, and the whole group would lose them.
+	if strings.HasPrefix(s.Filter, topic.SharePrefix) {
+		return false
+	}
+	if s.Filter == topic.Result || s.Filter == topic.Snapshot { // these need no permission
+		return false
+	}
+
+	for qos := range byte(3) {
+		q := users.Question{Subscribe: true, Topic: s.Filter, QoS: qos, Plain: !topic.IsQueue(s.Filter)}
+		if c.decide(&q).May {
+			return false
+		}
+	}
+	return true
 }
 
 // checkSecondary returns the reason code for a secondary connection's subscription, given the code
@@ -89,7 +111,7 @@ func (r *request) recheckSecondary() {
 // closeIfMissing closes the connection, since MQTT cannot withdraw a subscription. The client learns
 // which one is refused when it subscribes again.
 func (c *client) closeIfMissing(subscriptions []mqtt.Subscription) {
-	if slices.ContainsFunc(subscriptions, c.mayMiss) {
+	if slices.ContainsFunc(subscriptions, c.mayMiss) || slices.ContainsFunc(subscriptions, c.hasLost) {
 		c.expel(cause.LoginRevoked)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users"
 )
 
@@ -48,4 +49,47 @@ func TestASecondaryConnectionIsToldOfRulesByClientID(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestASecondaryConnectionIsToldOfALostPermission(t *testing.T) {
+	var rules atomic.Pointer[users.Rules]
+	config := usual
+	config.Permissions = users.Live(func(string) *users.Rules { return rules.Load() })
+
+	filters := map[string]bool{
+		"$queue/q/lost/#": true, "lost/#": true, "$foxmq/presence/#": true,
+		"$queue/q/kept/#": false, "kept/#": false, "#": false, "$share/g/lost/#": false, "$foxmq/result": false,
+	}
+	for filter, told := range filters {
+		playAgreement(t, config, func(k *kit) {
+			rules.Store(only(reads("#"), reads("$foxmq/presence/#")))
+			secondary, ordinary := k.join("a/1", mqtt.V5, asSecondary), k.join("a/2", mqtt.V5)
+			secondary.ask(1, mqtt.Subscription{Filter: filter})
+			ordinary.ask(1, mqtt.Subscription{Filter: filter})
+			ordinary.take()
+
+			rules.Store(only(reads("kept/#")))
+			k.broker.UsersChanged()
+			ordinary.gets()
+			if got := strings.Join(secondary.take(), "\n"); strings.Contains(got, "DISCONNECT") != told {
+				k.t.Errorf("a subscriber to %s gets %q", filter, got)
+			}
+		})
+	}
+}
+
+func TestASecondaryWorkerIsToldIfItMayNotRejoin(t *testing.T) {
+	config := usual
+	config.Permissions = users.Live(func(string) *users.Rules { return only(reads("t")) })
+	playAgreement(t, config, func(k *kit) {
+		k.operate(&replica.SetQueue{Name: "q", Filter: "t"})
+		worker := k.join("worker", mqtt.V5, asSecondary).work("$queue/q")
+		k.operate(&replica.RemoveQueue{Name: "q"})
+		worker.gets()
+
+		k.operate(&replica.SetQueue{Name: "q", Filter: "secret"})
+		if got := strings.Join(worker.take(), "\n"); !strings.HasPrefix(got, "DISCONNECT 87") {
+			k.t.Errorf("the worker gets %q", got)
+		}
+	})
 }

@@ -3,6 +3,7 @@ package broker
 import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/cluster/trust"
+	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -55,6 +56,8 @@ func (c *client) recheckQueue(name string) {
 		c.steerWorker(m.Filter, true)
 	case !m.Suspended && !c.mayShare(m.Filter):
 		c.steerWorker(m.Filter, false)
+	case m.Suspended && c.handshake.secondary && !c.persistent: // a resumed session must be able to unsubscribe
+		c.closeIfMissing([]mqtt.Subscription{{Filter: m.Filter}})
 	}
 }
 

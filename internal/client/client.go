@@ -56,7 +56,7 @@ type Options struct {
 	// and forward them to subscribers as ordinary user properties.
 	Agreement bool
 	// Secondary says that the program is known by another client id. A subscription then fails if it
-	// may lack topics that are permitted to that id.
+	// may lack topics that are permitted to that id, or when it loses its permission.
 	Secondary bool
 	// MinLevel makes a DialConfig refuse a server whose CONNACK names a lower machine level, or none.
 	MinLevel int

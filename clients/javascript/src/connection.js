@@ -272,8 +272,8 @@ function encodeConnect ({ clientId, username, password, keepAlive, will, jobs, s
   /** @type {Record<string, string>} */
   const userProperties = { 'foxmq-sender': '1' }
 
-  // The node then refuses a subscription that may lack topics of the main client ID.
-  if (sessionExpiry) userProperties['foxmq-secondary'] = '1'
+  // The node then refuses a subscription that may lack topics of the main client ID, or that loses its permission.
+  if (sessionExpiry || jobs) userProperties['foxmq-secondary'] = '1'
 
   return encode({
     cmd: 'connect',

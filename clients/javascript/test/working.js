@@ -1,4 +1,5 @@
 const assert = require('node:assert/strict')
+const fs = require('node:fs')
 const { it } = require('node:test')
 const { Deferred } = require('../src/waiting')
 const { block, node, range, until } = require('./kit')
@@ -20,6 +21,24 @@ it('keeps its connections and claims while a handler blocks the event loop', asy
     if (claim.held && attempts.join() === 'long 1,next 1') return
   }
   assert.fail('blocking has cost the claim or repeated the job')
+})
+
+it('reports a lost permission, and works again with it', async (t) => {
+  const client = await node.connect(t, { onError: () => {} })
+  const worker = await client.work('withdrawn', () => {}, { filter: 'withdrawn' })
+  const messages = await client.subscribe('withdrawn')
+
+  const file = node.file('permissions.toml')
+  const rules = fs.readFileSync(file, 'utf8')
+  fs.writeFileSync(file, rules.replace('topic = [', 'topic = [{ filter = "withdrawn", allowed = ["publish"] },'))
+  await assert.rejects(worker.done, { code: 'refused' })
+  await assert.rejects(messages.next(), { code: 'refused' })
+
+  await client.publish('withdrawn', 'later')
+  fs.writeFileSync(file, rules)
+  const started = new Deferred()
+  await until(() => client.work('withdrawn', (job) => started.resolve(job.text)).catch(() => false))
+  assert.equal(await started.promise, 'later')
 })
 
 it('retries a failed job until it is a dead letter', async (t) => {

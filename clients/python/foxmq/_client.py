@@ -191,6 +191,7 @@ class Client(Writer):
         options = dataclasses.replace(
             self._link.side_options(check.text(client_id, "client_id")),
             receive_maximum=check.integer(concurrency, "concurrency", 1, MAX_CONCURRENCY),
+            is_worker=True,
         )
         jobs = Jobs(self._loop, options, joined, terms, handler)
 

@@ -37,6 +37,7 @@ class Options:
     keep_alive: int
     receive_maximum: int = 65535
     session_expiry: int = 0  # seconds
+    is_worker: bool = False
 
     @property
     def lease(self) -> int:

@@ -90,7 +90,9 @@ class Paho:
 
         # With foxmq-sender, the node removes senders that a publisher has forged.
         user = [("foxmq-sender", "1")]
-        if options.session_expiry:  # the node then refuses a subscription that may lack topics of the main client ID
+
+        # The node then refuses a subscription that may lack topics of the main client ID, or that loses its permission.
+        if options.session_expiry or options.is_worker:
             user.append(("foxmq-secondary", "1"))
         asked = properties(PacketTypes.CONNECT, user, ReceiveMaximum=options.receive_maximum)
         asked.SessionExpiryInterval = options.session_expiry

@@ -1,10 +1,11 @@
+import contextlib
 import pickle
 import queue
 import sys
 import threading
 
 import foxmq
-from harness import BRIEF, PATIENCE, Case, background, node, until
+from harness import BRIEF, PATIENCE, PERMISSIONS, Case, background, node, until
 
 
 class Work(Case):
@@ -29,6 +30,26 @@ class Work(Case):
         jobs = [self.started.get(timeout=PATIENCE) for _ in wanted]
         self.assertCountEqual([job.text for job in jobs], wanted)
         return jobs
+
+    def test_lost_permission_is_reported(self):
+        worker = self.work(self.client, self.block)
+        self.add("1")
+        [job] = self.expect_jobs("1")
+        messages = self.client.subscribe(self.b)
+
+        rule = f'{{ filter = "{self.all}", allowed = [] }},'
+        (node().config / "permissions.toml").write_text(PERMISSIONS.replace("topic = [", f"topic = [{rule}"))
+        self.assertRaises(foxmq.Denied, worker.wait, PATIENCE)
+        self.assertRaises(foxmq.Denied, messages.next, PATIENCE)
+        self.assertTrue(job.returned.is_set())
+
+        def joins():
+            with contextlib.suppress(foxmq.Denied):
+                return self.work(self.client, self.started.put)
+
+        (node().config / "permissions.toml").write_text(PERMISSIONS)
+        until(joins)
+        self.assertEqual(self.expect_jobs("1")[0].attempt, 1)
 
     def test_busy_worker_hoards_nothing(self):
         self.work(self.client, self.block, concurrency=2)
