@@ -43,8 +43,12 @@ func admitsByName(o *foxmq.Options) bool {
 	}
 
 	others, err := sources.Load(o.SourcesFile, zap.NewNop())
+	if err != nil {
+		return true
+	}
 	defer others.Close()
-	return err != nil || others.TakeUnproven("") // no password file lists the empty name
+
+	return others.TakeUnproven("") // no password file lists the empty name
 }
 
 // warnOfRemovedUsers covers what checkRemovedUsers cannot see: the flags of foxmq run, a

@@ -113,7 +113,10 @@ func TestAnExpiryFromAHookDoesNotBreakAChain(t *testing.T) {
 		bridge := k.join("bridge", mqtt.V311, asBridge)
 		_ = k.stream.Do(func(*replica.Machine) { k.stream.behind -= outOfRange })
 
-		bridge.sendAtOnce(&mqtt.Publish{Topic: "t", QoS: 1, PacketID: 1}, &mqtt.Publish{Topic: "t", QoS: 1, PacketID: 2})
+		bridge.sendAtOnce(
+			&mqtt.Publish{Topic: "t", QoS: 1, PacketID: 1},
+			&mqtt.Publish{Topic: "t", QoS: 1, PacketID: 2},
+		)
 		bridge.gets("PUBACK #1", "PUBACK #2")
 	})
 }
