@@ -35,16 +35,22 @@ func checkRemovedUsers(o *foxmq.Options, dataDir string, b *backup.File) error {
 			"and run foxmq ban add user NAME for each removed user, if any, before clients connect")
 }
 
-// admitsByName reports whether the configuration may let a user in without a password.
+// admitsByName reports whether the configuration may let a user in without a password. Without
+// users.toml, or before the sources' secrets are back, it reports false, so that scripts keep working.
 func admitsByName(o *foxmq.Options) bool {
-	accounts, err := users.Open(users.Config{UsersFile: filepath.Join(o.Dir, config.UsersFile)})
+	file := filepath.Join(o.Dir, config.UsersFile)
+	if !files.Exists(file) {
+		return false
+	}
+
+	accounts, err := users.Open(users.Config{UsersFile: file})
 	if err != nil || accounts.Trusts() || o.TLSUsernameFromCert {
 		return true
 	}
 
 	others, err := sources.Load(o.SourcesFile, zap.NewNop())
 	if err != nil {
-		return true
+		return false
 	}
 	defer others.Close()
 

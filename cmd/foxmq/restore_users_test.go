@@ -34,3 +34,17 @@ func TestRestoreNeedsTheRulesOfRemovedUsersOnlyWhereANameLogsIn(t *testing.T) {
 		})
 	}
 }
+
+func TestRestoreWorksBeforeTheConfigurationIsBack(t *testing.T) {
+	t.Chdir(t.TempDir())
+	b := &backup.File{Level: level.Ceilings}
+	if err := checkRemovedUsers(&foxmq.Options{Dir: ".", TLSUsernameFromCert: true}, "data", b); err != nil {
+		t.Errorf("without users.toml: %v", err)
+	}
+
+	const source = "[[source]]\ntype = 'mosquitto'\npassword-file = 'missing'"
+	writeTree(t, map[string]string{"users.toml": "", "foxmq.toml": source})
+	if err := checkRemovedUsers(&foxmq.Options{Dir: ".", SourcesFile: "foxmq.toml"}, "data", b); err != nil {
+		t.Errorf("without a source's file: %v", err)
+	}
+}
