@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 
 	"github.com/foxmq/foxmq"
@@ -175,4 +176,35 @@ func TestAnOlderNodeMustPermitTheWholeFilter(t *testing.T) {
 
 	kit.Must(t, c.Subscribe(ctx, "orders/all/#", 1))
 	expectError(t, c.Subscribe(ctx, "orders/#", 1), 0, "%u")
+}
+
+func TestAWorkerThatMayOnlyJoinWaitsForItsQueue(t *testing.T) {
+	t.Parallel()
+	var logins atomic.Int64
+	var lastID atomic.Value
+	joinOnly := func(_ context.Context, l *foxmq.Login) (*foxmq.Grant, error) {
+		logins.Add(1)
+		lastID.Store(l.ID)
+		return &foxmq.Grant{Rules: allow("$queue/q")}, nil
+	}
+	cluster := startNodes(t, 1, func(o *foxmq.Options) { o.Hooks = []foxmq.Hooks{{Authenticate: joinOnly}} })
+	ctx, server := kit.Context(t), cluster.Server(0)
+
+	c, got := dialAs(t, cluster, "robot"), make(inbox, 1)
+	_, err := c.Work(ctx, "q/jobs/#", got.handle)
+	expectError(t, err, mqtt.NotAuthorized, "")
+
+	settings := foxmq.QueueSettings{Filter: "jobs/#"}
+	kit.Must(t, server.SetQueue(ctx, "q", settings))
+	worker := must(c.Work(ctx, "q/jobs/#", got.handle))
+
+	before := logins.Load()
+	kit.Must(t, server.RemoveQueue(ctx, "q"))
+	kit.Must(t, server.Disconnect(ctx, lastID.Load().(string)))
+	kit.Await(t, "a login after the refusal", func() bool { return logins.Load() >= before+2 || worker.Err() != nil })
+	kit.Must(t, worker.Err())
+
+	kit.Must(t, server.SetQueue(ctx, "q", settings))
+	program{cluster.Client(0)}.mustPublish(t, "jobs/1", "later")
+	got.expect(t, "later")
 }

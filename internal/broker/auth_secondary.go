@@ -79,6 +79,15 @@ func (r *request) checkSecondary(s *mqtt.Subscription, code mqtt.ReasonCode) mqt
 	return code
 }
 
+// explainMissingQueue keeps a worker that may join a queue, but not create it, from taking its refusal
+// for a lost permission.
+func (r *request) explainMissingQueue(s *mqtt.Subscription) {
+	c := r.client
+	if c.handshake.secondary && c.mayJoin(s.Filter, s.QoS, true) && !c.mayJoin(s.Filter, s.QoS, false) {
+		r.explanation = explain(errors.New(mqtt.MissingQueue))
+	}
+}
+
 // recheckSecondary checks a secondary connection's subscriptions after a change of its rights. It
 // must not be called when a session is resumed, or the client could never unsubscribe.
 func (c *client) recheckSecondary() {

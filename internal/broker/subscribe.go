@@ -183,6 +183,9 @@ func (r *request) check(p *mqtt.Subscribe, s *mqtt.Subscription) (mqtt.ReasonCod
 		}
 		_, filter, valid = topic.ParseQueue(s.Filter)
 		permitted = func(queue string, qos byte) bool { return c.mayJoin(queue, qos, exists) }
+		if !exists && valid {
+			r.explainMissingQueue(s)
+		}
 	}
 
 	switch {

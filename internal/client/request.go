@@ -130,7 +130,7 @@ func refusal(packet mqtt.Type, code mqtt.ReasonCode, text string, properties mqt
 
 	vague := code == mqtt.ImplementationSpecificError || code == mqtt.UnspecifiedError ||
 		code == mqtt.TopicFilterInvalid
-	if vague || strings.HasPrefix(text, "foxmq-") {
+	if vague || strings.HasPrefix(text, "foxmq-") || text == mqtt.MissingQueue {
 		e.Reason = text
 		e.Failed, e.Found = properties.Get("foxmq-failed"), TakePosition(&mqtt.Forwarded{UserProperties: properties})
 		e.First, _ = strconv.ParseUint(properties.Get("foxmq-first"), 10, 64) // 0 if the property is absent
