@@ -18,6 +18,7 @@ import (
 	"github.com/foxmq/foxmq/internal/node/backup"
 	"github.com/foxmq/foxmq/internal/node/trustvote"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
@@ -74,7 +75,7 @@ func newRestore() *cobra.Command {
 	cmd.Flags().BoolVar(&newCluster, "new-cluster", false,
 		"restore the backup of another cluster on the nodes of this address book")
 	cmd.Flags().BoolVar(&oldRights, "allow-old-rights", false,
-		"restore even if a member gets more rights than trust.toml gives it, or user-rules.json is missing")
+		"restore even if the backup gives a member more rights than trust.toml does")
 	return cmd
 }
 
@@ -128,8 +129,8 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster, o
 	if err != nil {
 		return err
 	}
-	if !oldRights {
-		b.Accept = func() error { return checkRights(o, id, b, newCluster) }
+	if !newCluster && !oldRights {
+		b.Accept = func() error { return checkRevivedMembers(o.Dir, b) }
 	}
 
 	r, err := store.Replace(id.DataDir)
@@ -171,15 +172,17 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster, o
 	return trustvote.MarkRestored(id.DataDir)
 }
 
-// checkRights refuses a restore that gives a member or a removed user more rights.
-func checkRights(o *foxmq.Options, id *identity.Identity, b *backup.File, newCluster bool) error {
-	// Members come first: the advice about users must not make an operator skip this check unseen.
-	if !newCluster {
-		if err := checkRevivedMembers(o.Dir, b); err != nil {
-			return err
-		}
+// warnOfRemovedUsers warns if the node may have lost the rules of users that were removed from users.toml.
+// A backup lacks them: the members do not sign them, so its writer could change them unnoticed.
+func warnOfRemovedUsers(out io.Writer, dataDir string) {
+	path := filepath.Join(dataDir, users.RosterFile)
+	var roster users.Roster
+	if roster.Read(path) == nil && roster.HasRemoved() {
+		return
 	}
-	return checkRemovedUsers(o, id.DataDir, b)
+
+	warn(out, "this node knows of no user that was removed from users.toml; if one can log in without a password, "+
+		"put back "+path+" before the start, or ban the user before clients connect")
 }
 
 // noteMissingRules says so if a directory lacks the one file whose loss gives clients more rights.

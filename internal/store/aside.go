@@ -98,16 +98,12 @@ func pruneAside(path string) error {
 // created events, or "".
 func lastUsed(all []string) string {
 	for _, aside := range slices.Backward(all) {
-		if !exists(filepath.Join(aside, nameUnused)) && HasData(aside) {
+		if !exists(filepath.Join(aside, nameUnused)) &&
+			(exists(filepath.Join(aside, nameState)) || exists(filepath.Join(aside, nameLog))) {
 			return aside
 		}
 	}
 	return ""
-}
-
-// HasData reports whether a data directory has a state or a log.
-func HasData(dir string) bool {
-	return exists(filepath.Join(dir, nameState)) || exists(filepath.Join(dir, nameLog))
 }
 
 // listAside returns the directories that were set aside beside a data directory, and then those

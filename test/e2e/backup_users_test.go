@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-func TestARestoreFreesNoRemovedUserUnasked(t *testing.T) {
+func TestARestoreKeepsTheRulesOfRemovedUsersOrWarns(t *testing.T) {
 	t.Parallel()
 	c, _ := startWithDoor(t, 1)
 	awaitFeature(t, c, level.Ceilings)
@@ -36,30 +36,20 @@ func TestARestoreFreesNoRemovedUserUnasked(t *testing.T) {
 	}
 
 	c.Wipe(0)
-	for range 2 { // the first refusal must leave nothing that passes for data
-		if out, err := foxmq(t, c, 0, "restore", saved); err == nil || !strings.Contains(out, users.RosterFile) {
-			t.Errorf("got %v:\n%s", err, out)
-			expectVault(mqtt.NotAuthorized)
-		}
-	}
-
+	const warning = "knows of no user that was removed"
+	expectSaid(t, c, 0, warning, "restore", saved)
 	kit.Must(t, users.CopyRoster(kept, c.DataDir(0)))
-	expectSaid(t, c, 0, "restored in", "restore", saved)
 	expectVault(mqtt.NotAuthorized)
 
 	// A restore over intact data keeps the file.
-	const warning = "knows of no user that was removed"
 	if out := expectSaid(t, c, 0, "restored in", "restore", saved); strings.Contains(out, warning) {
 		t.Errorf("a needless warning:\n%s", out)
 	}
 	expectVault(mqtt.NotAuthorized)
 
 	c.Wipe(0)
-	expectSaid(t, c, 0, warning, "restore", saved, "--allow-old-rights")
+	expectSaid(t, c, 0, warning, "restore", saved)
 	expectVault(mqtt.Success)
-
-	// A node that restricts no user has no file to lose.
-	expectSaid(t, c, 0, "restored in", "restore", saved)
 
 	// The remedy for an operator without a copy.
 	c.Restart(0)

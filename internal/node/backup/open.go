@@ -34,7 +34,6 @@ type File struct {
 	Index    uint64            // index of the last transaction in the backup
 	Time     time.Time         // when the cluster ordered that transaction; an upper bound until the file is read
 	Records  uint64            // how many records the state has
-	Level    uint64            // the machine level of the state
 	// HasHistory is false if the file has the format of earlier releases, which holds neither the
 	// history nor the bridges' backlog.
 	HasHistory bool
@@ -130,7 +129,6 @@ func (f *File) open() error {
 	f.Index = f.position.Chain.Index
 	f.Time = time.Unix(0, f.base.Time)
 	f.Records = o.Records
-	f.Level = f.position.Level
 	f.transitions = notes.Links
 	f.votes = o.Votes
 	f.progress = &checkpoint.Progress{Total: max(1, o.Records)}
