@@ -51,6 +51,16 @@ func (s *session) historyFilters() []string {
 	return slices.DeleteFunc(filters, func(filter string) bool { return !inHistory(filter) })
 }
 
+// hasHistoryFilter reports whether historyFilters would return any, without the cost of sorting.
+func (s *session) hasHistoryFilter() bool {
+	for filter := range s.subscriptions {
+		if inHistory(filter) {
+			return true
+		}
+	}
+	return false
+}
+
 // addImplicitBookmark gives the session a bookmark for fallBehind, and reports whether it has any
 // subscription for one.
 func (m *Machine) addImplicitBookmark(s *session) bool {

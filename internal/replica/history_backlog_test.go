@@ -213,16 +213,8 @@ func TestALargeMessageDoesNotBlockABacklog(t *testing.T) {
 func TestAFleetFallsBehindAtABoundedPrice(t *testing.T) {
 	w := newTown(t, level.Backlogs, func(*replica.Limits) {})
 	w.every = 1000
-	filters := make([]replica.Subscription, replica.MaxBehind)
-	for i := range filters {
-		filters[i] = replica.Subscription{Filter: fmt.Sprintf("%01000d", i), QoS: 1}
-	}
-	fleet := make([]visitor, 160)
-	for i := range fleet {
-		w.now += int64(time.Second)
-		fleet[i] = w.resident("ann")
-		w.do(&replica.Subscribe{Connection: fleet[i].number, Subscriptions: filters})
-	}
+	filters := longFilters()
+	fleet := w.fleet(filters)
 	w.do(useHistory("ann"))
 	w.do(quotaOf("ann", replica.PoolWaiting, 0))
 
@@ -255,4 +247,46 @@ func TestAFleetFallsBehindAtABoundedPrice(t *testing.T) {
 	if held, lost := w.holds("ann", replica.PoolWaiting), w.lost(loss.BacklogEnded, ""); held != 1 || lost < 2 {
 		t.Errorf("%d messages are queued, and %d lost", held, lost)
 	}
+}
+
+// A watch matches its parent topic, but the history cannot serve it.
+func TestAWatchAloneStartsNoBacklog(t *testing.T) {
+	w := newTown(t, level.Backlogs, func(*replica.Limits) {})
+	w.every = 1000
+	const name = "$foxmq/presence"
+	filters := longFilters()
+	filters[0].Filter = name
+	w.fleet(filters)
+
+	watcher := w.resident("ann")
+	watch := []replica.Subscription{{Filter: name + "/#", QoS: 1}}
+	w.do(&replica.Subscribe{Connection: watcher.number, Subscriptions: watch})
+	w.do(useHistory("ann"))
+	w.do(quotaOf("ann", replica.PoolWaiting, 0))
+
+	publisher := w.guest("pub")
+	w.every = 1
+	publisher.publish(name, 1)
+	if w.Backlog(watcher.id, 0).Exists {
+		t.Error("the watcher has a backlog")
+	}
+}
+
+func longFilters() []replica.Subscription {
+	filters := make([]replica.Subscription, replica.MaxBehind)
+	for i := range filters {
+		filters[i] = replica.Subscription{Filter: fmt.Sprintf("%01000d", i), QoS: 1}
+	}
+	return filters
+}
+
+// fleet adds so many sessions of ann that, with longFilters, the last ones get short bookmarks.
+func (w *town) fleet(filters []replica.Subscription) []visitor {
+	fleet := make([]visitor, 160)
+	for i := range fleet {
+		w.now += int64(time.Second)
+		fleet[i] = w.resident("ann")
+		w.do(&replica.Subscribe{Connection: fleet[i].number, Subscriptions: filters})
+	}
+	return fleet
 }

@@ -149,7 +149,7 @@ func (m *Machine) fallBehind(s *session, p *pending) (later bool) {
 		return false
 	case s.bookmark == nil:
 		stays := !m.yieldsRoom(s) && m.fits(s, p.body, p.ownBytes())
-		if !stays && m.Price() >= timerBudget && inHistory(p.body.message.Topic) {
+		if !stays && m.Price() >= timerBudget && inHistory(p.body.message.Topic) && s.hasHistoryFilter() {
 			m.addShortBookmark(s)
 			return true
 		}
