@@ -44,7 +44,7 @@ func (c *client) explainVerdict(t *replica.Trust, verdict trust.Verdict, subject
 }
 
 func (c *client) explainMissingQueue(t *replica.Trust, name string) *forbidden {
-	const format = "trust.toml: there is no queue %.200q, and take never creates one; use foxmq queue set"
+	const format = "trust.toml: " + mqtt.MissingQueue + "; take never creates one, so use foxmq queue set %.200q"
 	return &forbidden{t, trust.KeyTake, fmt.Sprintf(format, c.withoutSecrets(name))}
 }
 

@@ -323,7 +323,7 @@ func TestTrustRefusesEachFilterAlone(t *testing.T) {
 		p.isTold("SUBACK #1 00 87 00 87 87 trust.toml", `"$queue/other" in take`)
 
 		p.askFor("$queue/jobs/t")
-		p.isTold("SUBACK #1 87 trust.toml", "take never creates")
+		p.isTold("SUBACK #1 87 trust.toml", mqtt.MissingQueue+"; take never creates")
 		k.stream.elsewhere(k.stream.votes, &replica.SetQueue{Name: "jobs", Filter: "t"})
 		p.work("$queue/jobs/t")
 		k.gateHasRefused(0)

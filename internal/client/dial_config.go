@@ -303,7 +303,8 @@ func (d *DialConfig) isPermanent(err error, reached bool) bool {
 	case refused.First > 0, strings.HasPrefix(refused.Reason, mqtt.SecondaryProperty):
 		return true
 	case d.Options.Secondary && refused.Packet == mqtt.TypeSubscribe && refused.Code == mqtt.NotAuthorized:
-		return !reached || refused.Reason != mqtt.MissingQueue // the program wants to know of a lost permission
+		// The program wants to know of a lost permission.
+		return !reached || !strings.Contains(refused.Reason, mqtt.MissingQueue)
 	case refused.Packet == mqtt.TypeDisconnect:
 		return refused.Code == mqtt.SessionTakenOver
 	case refused.Packet == mqtt.TypeConnect && refused.Code == mqtt.QuotaExceeded: // the server is full

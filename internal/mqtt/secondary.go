@@ -9,5 +9,6 @@ const SecondaryProperty = "foxmq-secondary"
 const SecondaryRefusal = SecondaryProperty + ": this connection has another client ID, and may not read all " +
 	"of the filter; narrow the filter, or permit all of it by user (%u), not by client ID (%c)"
 
-// MissingQueue is the reason string with which such a connection is refused until a queue exists.
+// MissingQueue is in the reason string with which such a connection is refused until a queue exists.
+// The clients for Go, Python and JavaScript look for it.
 const MissingQueue = "the queue does not exist, and the client may only join it"

@@ -5,6 +5,7 @@ const { userProperty } = require('./codec')
 /** The lowest reason code that means failure. */
 const FAILURE = 0x80
 const NOT_AUTHORIZED = 0x87
+const INVALID_FILTER = 0x8F
 const QUOTA_EXCEEDED = 0x97
 
 /** @type {Record<number, string | undefined>} */
@@ -90,4 +91,4 @@ function refusal (answer, action, server) {
   return new FoxMQError(condition ? 'conflict' : 'refused', `cannot ${action}: ${text}`, { server, reasonCode, condition })
 }
 
-module.exports = { FAILURE, NOT_AUTHORIZED, QUOTA_EXCEEDED, FoxMQError, wrap, hasCode, reasonOf, refusal }
+module.exports = { FAILURE, NOT_AUTHORIZED, INVALID_FILTER, QUOTA_EXCEEDED, FoxMQError, wrap, hasCode, reasonOf, refusal }

@@ -4,7 +4,7 @@ const { AsyncLocalStorage } = require('node:async_hooks')
 const { setTimeout: sleep } = require('node:timers/promises')
 const check = require('./check')
 const { PROBE_FILTER, subscriptionIds, userProperty } = require('./codec')
-const { FAILURE, hasCode, wrap } = require('./errors')
+const { FAILURE, INVALID_FILTER, hasCode, wrap } = require('./errors')
 const { Fifo } = require('./fifo')
 const { Link } = require('./link')
 const { Message } = require('./message')
@@ -23,6 +23,9 @@ const REMEMBERED_JOBS = 4 * MAX_CONCURRENCY
 // From this level on, and for this long, the cluster keeps the jobs of a worker whose node has failed.
 const KEPT_JOBS_LEVEL = 9
 const KEPT_TIME = 30000
+
+const REJOIN_TIME = 2000
+const MISSING_QUEUE = 'the queue does not exist, and the client may only join it' // in a node's reason string
 
 /** @type {AsyncLocalStorage<{ running: boolean }>} */
 const currentHandler = new AsyncLocalStorage()
@@ -54,6 +57,7 @@ class Worker {
     /** @type {Fifo<string>} the latest jobs that have succeeded, whose acknowledgements may have been lost */
     this.finished = new Fifo()
 
+    this.hasJoined = false
     this.subscribed = false
     /** @type {Promise<void> | undefined} resolves when the last UNSUBSCRIBE has been answered */
     this.left = undefined
@@ -119,6 +123,7 @@ class Worker {
    * @param {Connection} connection
    */
   async onJoined (connection) {
+    this.hasJoined = true
     this.joined.resolve()
     if (this.running.size === 0) return
 
@@ -127,6 +132,26 @@ class Worker {
     for (const delivery of this.running.values()) {
       if (delivery.connection.error) this.signalReturned(delivery, delivery.connection.error)
     }
+  }
+
+  /**
+   * A worker that has joined before waits for a missing queue. Any other refusal ends it.
+   * @param {Connection} connection
+   * @param {FoxMQError} error
+   */
+  async onRefused (connection, error) {
+    const lacksQueue = error.reasonCode === INVALID_FILTER || error.message.includes(MISSING_QUEUE)
+    if (!this.hasJoined || !lacksQueue) {
+      this.link.close(error)
+      return
+    }
+
+    this.link.report(wrap('refused', 'a worker waits for its queue', error))
+    await sleep(REJOIN_TIME, undefined, { ref: false })
+    if (connection.error) return
+
+    this.subscribed = false
+    this.advance()
   }
 
   /** @param {import('mqtt-packet').Packet} packet */
@@ -173,7 +198,7 @@ class Worker {
     } else if (!this.subscribed && !this.stopping && this.waiting.size === 0) {
       this.subscribed = true
       connection.subscribe(this.filter, { properties: this.properties }, (error) => {
-        if (error) this.link.close(error)
+        if (error) this.onRefused(connection, error)
         else this.onJoined(connection)
       })
     }

@@ -16,6 +16,8 @@ topic = [
   { filter = "private/%c", allowed = ["publish", "subscribe"] },
   { filter = "private/#", allowed = [] },
   { filter = "secret/#", allowed = [] },
+  { filter = "$queue/join-only", allowed = ["subscribe"] },
+  { filter = "join-only", allowed = ["publish"] },
   { filter = "#", allowed = ["publish", "subscribe"] },
   { filter = "$to/#", allowed = ["publish"] },
   { filter = "$foxmq/claim/#", allowed = ["subscribe"] },

@@ -41,6 +41,29 @@ it('reports a lost permission, and works again with it', async (t) => {
   assert.equal(await started.promise, 'later')
 })
 
+it('waits for a queue that is missing after a reconnect', async (t) => {
+  const name = 'join-only'
+  const administer = (...args) => node.command(...args, `--admin-addr=${node.admin}`)
+  const errors = []
+  const client = await node.connect(t, { onError: (error) => errors.push(error.message) })
+  await assert.rejects(client.work(name, () => {}), { code: 'refused' })
+  administer('queue', 'set', name, name)
+
+  for (const filter of [undefined, name]) {
+    const started = new Deferred()
+    const worker = await client.work(name, (job) => started.resolve(job.text), { filter, clientId: name })
+    errors.length = 0
+    administer('queue', 'remove', name)
+    administer('disconnect', name)
+    await until(() => errors.join().includes('waits for its queue'))
+
+    administer('queue', 'set', name, name)
+    await client.publish(name, 'later')
+    assert.equal(await started.promise, 'later')
+    await worker.stop()
+  }
+})
+
 it('retries a failed job until it is a dead letter', async (t) => {
   const errors = []
   const client = await node.connect(t, { onError: (error) => errors.push(error.cause.message) })

@@ -23,6 +23,7 @@ BAD_LOGIN = 0x86
 NOT_AUTHORIZED = 0x87
 BANNED = 0x8A
 TAKEN_OVER = 0x8E
+INVALID_FILTER = 0x8F
 TOO_LARGE = 0x95
 QUOTA_EXCEEDED = 0x97
 
@@ -37,7 +38,7 @@ REASONS = {
     0x8B: "the node is stopping",
     0x8D: "the keep alive has expired",
     TAKEN_OVER: "the client ID was taken over",
-    0x8F: "invalid filter",
+    INVALID_FILTER: "invalid filter",
     0x90: "invalid topic",
     TOO_LARGE: "the packet is too large",
     0x96: "the publish rate is too high",

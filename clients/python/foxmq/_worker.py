@@ -35,6 +35,8 @@ MAX_WAITING_JOBS = 100_000  # only jobs at QoS 0 can be so many: the Receive Max
 INTERRUPT_GRACE = 1  # the seconds that running jobs get when an exception, such as Ctrl-C, leaves a with block
 KEPT_JOBS_LEVEL = 9
 KEPT_SECONDS = 30  # how long the cluster keeps the jobs of a worker whose node has failed
+REJOIN_SECONDS = 2
+MISSING_QUEUE = "the queue does not exist, and the client may only join it"  # in a node's reason string
 
 current = threading.local()  # has the attribute jobs in a handler's thread
 
@@ -52,6 +54,10 @@ def queue_settings(settings: Mapping[str, int]) -> list[tuple[str, str]]:
             raise ValueError(f"{name!r} is not a setting of a queue; want one of {', '.join(SETTINGS)}")
         check.integer(value, name, 0, 1 << 63)
     return [(f"foxmq-queue-{name}", str(value)) for name, value in settings.items()]
+
+
+def lacks_queue(refusal: Packet) -> bool:
+    return refusal.code == packets.INVALID_FILTER or MISSING_QUEUE in refusal.reason()
 
 
 @dataclass
@@ -115,7 +121,13 @@ class Jobs(Part):
                     connection.unsubscribe(PROBE, lambda _: self._signal_returned(lambda other: other is not connection))
                 return
 
-            self.error = answer.refusal(f"join {self.filter!r:.100}", connection.server)
+            error = answer.refusal(f"join {self.filter!r:.100}", connection.server)
+            if self._joined.done() and lacks_queue(answer):
+                log.warning("a worker waits for its queue: %s", error)
+                asyncio.get_running_loop().call_later(REJOIN_SECONDS, self._rejoin, connection)
+                return
+
+            self.error = error
             if self._joined.done():
                 log.error("a worker has stopped: %s", self.error)
             self._link.stop()
@@ -157,6 +169,10 @@ class Jobs(Part):
             raise type(error)(f"{error.cause}; {need}: allow that, or pass client_id to work", error.server, error.code) from None
         except asyncio.CancelledError:
             raise copy.copy(self._loop.ended) or Timeout(f"{need}, but {self._link.explain()}") from None
+
+    def _rejoin(self, connection: Connection) -> None:
+        if self._link.connection is connection and not self._stopping and not self.stopped.is_set():
+            self.connected(connection)
 
     def _signal_returned(self, is_lost: Callable[[Connection], bool]) -> None:
         """Tell the handlers whose jobs have last come on a lost connection."""

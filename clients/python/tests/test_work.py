@@ -51,6 +51,26 @@ class Work(Case):
         until(joins)
         self.assertEqual(self.expect_jobs("1")[0].attempt, 1)
 
+    def test_worker_waits_for_its_removed_queue(self):
+        rules = node().config / "permissions.toml"
+        self.addCleanup(rules.write_text, PERMISSIONS)
+        join_only = f'{{ filter = "$queue/{self.name}", allowed = ["subscribe"] }}, {{ filter = "{self.a}", allowed = ["publish"] }},'
+        rules.write_text(PERMISSIONS.replace("topic = [", f"topic = [{join_only}"))
+        with self.assertRaises(foxmq.Denied):
+            until(lambda: self.other.get(self.a))
+
+        self.assertRaises(foxmq.Refused, self.client.work, self.name, self.started.put)
+        node().administer("queue", "set", self.name, self.a)
+        for filter in (None, self.a):
+            with self.client.work(self.name, self.started.put, filter=filter), self.assertLogs("foxmq") as logs:
+                node().administer("queue", "remove", self.name)
+                self.proxy.reset()
+                until(lambda: "waits for its queue" in str(logs.output))
+
+                node().administer("queue", "set", self.name, self.a)
+                self.add("later")
+                self.expect_jobs("later")
+
     def test_busy_worker_hoards_nothing(self):
         self.work(self.client, self.block, concurrency=2)
         self.add("1", "2", "3", "4")
