@@ -177,7 +177,11 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster, o
 func warnOfRemovedUsers(out io.Writer, dataDir string) {
 	path := filepath.Join(dataDir, users.RosterFile)
 	var roster users.Roster
-	if roster.Read(path) == nil && roster.HasRemoved() {
+	if err := roster.Read(path); err != nil {
+		warn(out, err.Error()+"; put back an intact, readable copy before the start")
+		return
+	}
+	if roster.HasRemoved() {
 		return
 	}
 

@@ -37,8 +37,14 @@ func TestARestoreKeepsTheRulesOfRemovedUsersOrWarns(t *testing.T) {
 
 	c.Wipe(0)
 	const warning = "knows of no user that was removed"
-	expectSaid(t, c, 0, warning, "restore", saved)
+	kit.Must(t, os.MkdirAll(c.DataDir(0), 0o700))
+	kit.Must(t, os.WriteFile(filepath.Join(c.DataDir(0), users.RosterFile), []byte("{"), 0o600))
+	expectSaid(t, c, 0, "put back an intact, readable copy", "restore", saved)
+
+	c.Wipe(0)
+	kit.Must(t, os.MkdirAll(c.DataDir(0), 0o700))
 	kit.Must(t, users.CopyRoster(kept, c.DataDir(0)))
+	expectSaid(t, c, 0, "restored in", "restore", saved)
 	expectVault(mqtt.NotAuthorized)
 
 	// A restore over intact data keeps the file.
