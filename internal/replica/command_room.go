@@ -61,8 +61,8 @@ func (m *Machine) mayContinue(node, length int) bool {
 	return fits
 }
 
-// memberFits reports whether a member's long commands fit into the members' room. That has one part
-// more than members may fail, so the faulty ones leave a part to the others.
+// memberFits reports whether a member's long commands fit into the members' room. The room has f+1
+// parts, and a member may use one, so f faulty members cannot fill it.
 func (m *Machine) memberFits(n *node) bool {
 	parts := int64(event.Members(len(m.members.list.Members)).Faulty() + 1)
 	room := m.transitRoom()

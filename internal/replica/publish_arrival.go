@@ -67,8 +67,9 @@ func (m *Machine) deductWaits(p *Publish) {
 	}
 }
 
-// deductWait shortens a message's expiry interval by the whole seconds since its arrival. Gaps
-// count too, since an idle hour of the cluster is one. It also notes the message's Lag.
+// deductWait shortens a message's expiry interval by the whole seconds since its arrival. That
+// includes gaps (clock.go), because a cluster that is merely idle for an hour has a gap too.
+// It also notes the message's Lag.
 func (m *Machine) deductWait(msg *Message, arrived, expected int64) {
 	msg.SetLag(expected - m.Time())
 

@@ -10,9 +10,9 @@ import (
 )
 
 // From level.KeptNotices on, a persistent session keeps the filters of its watches and claims as
-// ordinary subscriptions. No message matches them, because nobody can publish on the topics of
-// notices. They tell the node that resumes the session which watches to continue, and which claims
-// have ended.
+// ordinary subscriptions. They tell the node that resumes the session which watches to continue, and
+// which claims have ended. Nobody can publish on the topics of notices, but a filter such as
+// $foxmq/presence/# also matches its parent topic.
 
 // KeptSubscription is a subscription of a persistent session, with its subscription identifier.
 type KeptSubscription struct {

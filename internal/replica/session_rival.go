@@ -74,7 +74,7 @@ type attempts struct {
 	newest  int64  // the latest Mark.Time
 	settled int64  // the same, without the session's connection as long as that has published nothing
 
-	began int64 // newest, when the session's connection was added, or published after a later visitor
+	began int64 // the value of newest when the session's connection was added, or published after a later visitor
 	gone  bool  // that connection's client has left
 
 	overwritten bool // a later visitor has published since that connection last did

@@ -9,7 +9,7 @@ import (
 
 // visitor is a connection whose CONNECT had a rival, and whose client has left (session_rival.go).
 // It publishes what the client has left behind, unless that could undo what a later connection did.
-// It never touches the session or the claims of its client ID.
+// It never takes over the session or the claims of its client ID.
 type visitor struct {
 	recordState
 	as       session // names the publisher and has the will; it is in no table

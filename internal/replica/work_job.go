@@ -18,7 +18,7 @@ type job struct {
 	failures   uint32
 	room       room
 	deadReason Failure    // the last failure of a dead letter, from level.JobDetails on
-	retry      *retry     // nil unless it has rejecters or is kept, so below level.RestingJobs
+	retry      *retry     // nil unless it has rejecters or is kept; always nil below level.RestingJobs
 	expiry     *jobExpiry // nil if the message does not expire
 	holder     *session   // the session that the job is assigned to; nil while the job waits
 	number     uint64     // delivery number in that session
