@@ -135,7 +135,7 @@ class Worker {
   }
 
   /**
-   * A worker that has joined before waits for a missing queue. Any other refusal ends it.
+   * A worker that has joined before waits while its queue is missing or has another filter. Any other refusal ends it.
    * @param {Connection} connection
    * @param {FoxMQError} error
    */
