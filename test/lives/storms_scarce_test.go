@@ -85,10 +85,16 @@ func (c *scarceStorm) quietFeed() int { return c.peers * c.peers * kbitsPerPeer 
 // them the members never rest, so a follower's feed is twice the quiet one, and it needs more to
 // catch up.
 func (c *scarceStorm) hasRoomForClients() bool {
-	if c.weak[0].follows && c.down.kbits > 0 && c.down.kbits < max(3*c.quietFeed(), 2*clientsKbits) {
+	bytesPerSecond := max(3*c.quietFeed(), 2*clientsKbits) * 1000 / 8
+	if c.weak[0].follows && c.timeToReceive(bytesPerSecond) > time.Second {
 		return false
 	}
 	return c.room() > 0.5
+}
+
+// timeToReceive returns how long the link or the processor of a weak node needs for so many bytes.
+func (c *scarceStorm) timeToReceive(bytes int) time.Duration {
+	return max(c.down.timeFor(bytes), c.speed.timeFor(bytes))
 }
 
 // requireCheckpoint has a node wiped later, and makes sure that it must then fetch a large
@@ -168,7 +174,7 @@ func (c *scarceStorm) timeFor(from *host, bytes int) time.Duration {
 	if slices.Contains(c.weak, from) && !from.follows {
 		copies = c.peers
 	}
-	return max(c.up.timeFor(copies*bytes), c.down.timeFor(bytes), c.speed.timeFor(bytes))
+	return max(c.up.timeFor(copies*bytes), c.timeToReceive(bytes))
 }
 
 // bytesIn is the inverse of timeFor.
@@ -306,10 +312,10 @@ func (c *scarceStorm) startLoad(from *host, longest time.Duration) (stop func())
 	size := min(int(c.room()*float64(c.bytesIn(from, soonest/3))), 25_000)
 
 	// Members make fewer events for a weak member, but not for a follower. So its load includes them,
-	// and takes a third of its whole link.
+	// and takes a third of its whole link or processor.
 	every := soonest
 	if members := c.peers + 1; c.weak[0].follows {
-		every = max(every, 3*c.down.timeFor(size+members*members*feedPerPair))
+		every = max(every, 3*c.timeToReceive(size+members*members*feedPerPair))
 	}
 
 	s := &shipment{what: "a steady load", from: from, count: int(longest / every), size: size, every: every}
