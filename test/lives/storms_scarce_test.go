@@ -19,9 +19,6 @@ const (
 // feedPerPair, times the square of the members, is about how many bytes of events order a single message.
 const feedPerPair = 420
 
-// clientsKbits is about what a follower receives for the ordinary clients even with two members, in kbit/s.
-const clientsKbits = 300
-
 // scarceStorm is a storm that is judged while its scarcity lasts.
 type scarceStorm struct {
 	*storm
@@ -51,11 +48,14 @@ func (s *storm) scarce() {
 	}
 
 	// The ordinary clients are a load too, and they cost most of a life's real time.
-	crowded := c.hasRoomForClients() && s.rng.IntN(3) == 0
-	switch {
-	case crowded && s.clients == nil:
+	crowded := c.room() > 0.5 && s.rng.IntN(3) == 0
+	if crowded && s.clients == nil {
 		s.startClients()
-	case !crowded && s.clients != nil:
+	}
+	if crowded && c.weak[0].follows {
+		crowded = c.hasRoomForFeed()
+	}
+	if !crowded && s.clients != nil {
 		s.finishClients()
 	}
 
@@ -81,15 +81,18 @@ func (c *scarceStorm) weakenFollower() {
 // quietFeed returns the kbit/s that a follower needs while messages are rare.
 func (c *scarceStorm) quietFeed() int { return c.peers * c.peers * kbitsPerPeer / 3 }
 
-// hasRoomForClients reports whether the weak nodes can carry the load of the ordinary clients. With
-// them the members never rest, so a follower's feed is twice the quiet one, and it needs more to
-// catch up.
-func (c *scarceStorm) hasRoomForClients() bool {
-	bytesPerSecond := max(3*c.quietFeed(), 2*clientsKbits) * 1000 / 8
-	if c.weak[0].follows && c.timeToReceive(bytesPerSecond) > time.Second {
-		return false
-	}
-	return c.room() > 0.5
+// hasRoomForFeed reports whether the weak follower's present feed will take at most half of its link
+// and processor. It needs the rest for the trials. The feed is measured, because it depends on the
+// delay between the members.
+func (c *scarceStorm) hasRoomForFeed() bool {
+	const window = 3 * time.Second
+	_, before := c.network.carried(c.weak[0])
+	c.sleep(window)
+	_, after := c.network.carried(c.weak[0])
+
+	need := c.timeToReceive(int(after - before))
+	c.logf("%s will need %v for the feed of %v", c.weak[0], need, window)
+	return need <= window/2
 }
 
 // timeToReceive returns how long the link or the processor of a weak node needs for so many bytes.
