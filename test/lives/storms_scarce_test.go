@@ -90,7 +90,7 @@ func (c *scarceStorm) hasRoomForFeed() bool {
 	c.sleep(window)
 	_, after := c.network.carried(c.weak[0])
 
-	need := c.timeToReceive(int(after - before))
+	need := c.timeToReceive(after - before)
 	c.logf("%s will need %v for the feed of %v", c.weak[0], need, window)
 	return need <= window/2
 }
