@@ -64,6 +64,18 @@ func (m *loadMeter) add(r *reading) {
 	m.shortage = w.shortage(m.load)
 }
 
+// loadWith returns the load. A node can learn of its peers and be ready between two readings; until
+// the next one, they are listed without traffic.
+func (m *loadMeter) loadWith(peers []gossip.PeerStatus) *inspect.Load {
+	if m.load == nil || len(m.load.Traffic) > 0 {
+		return m.load
+	}
+
+	load := *m.load
+	load.Traffic = readings{{peers: peers}}.traffic()
+	return &load
+}
+
 // muchWork is the processor time between two readings beside which close watching costs little.
 const muchWork = checkInterval / 10
 

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/util/cores"
@@ -20,6 +22,17 @@ func busyReading(since time.Duration) *reading {
 		r.peers = append(r.peers, gossip.PeerStatus{Member: member, Connected: true, Wire: wire})
 	}
 	return r
+}
+
+func TestPeersAreListedBeforeTheirFirstReading(t *testing.T) {
+	var s Status
+	m := NewMonitor(func() Status { return s }, nil, zap.NewNop())
+	m.measure(cores.Times{})
+
+	s.Peers = busyReading(time.Second).peers
+	if got := m.Status().Load.Traffic; len(got) != 3 || got[2].Member != 2 || got[2].In != 0 {
+		t.Errorf("the traffic is %+v, want three peers without any", got)
+	}
 }
 
 func TestShortageNamesTheCause(t *testing.T) {

@@ -145,7 +145,7 @@ func (m *Monitor) Status() Status {
 }
 
 func (m *Monitor) examine(s Status, now time.Time) Status {
-	s.Load = m.meter.load
+	s.Load = m.meter.loadWith(s.Peers)
 	s.Followers = m.followers
 	l := check{Status: &s, queues: *m.queues.Load(), now: now, past: m.past, shortage: m.meter.shortage}
 	m.addClusterLimits(&l)
