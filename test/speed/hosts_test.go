@@ -30,6 +30,10 @@ func TestHosts(t *testing.T) {
 		lan.foxmq("one", "one node", 1), lan.foxmq("four", "four nodes", 4), lan.foxmq("seven", "seven nodes", 7),
 	}
 	targets = slices.Concat(targets, lan.others("one", 1), lan.others("four", 4))
+	if *onlyTargets != "" { // only on request, since seven nodes take long
+		targets = append(targets, lan.others("seven", 7)...)
+	}
+
 	setup := fmt.Sprintf("medians of %d × %v", *rounds, *duration)
 	if mosquittoPath() != "" {
 		targets, setup = append(targets, lan.mosquitto()), setup+"; Mosquitto "+mosquittoVersion()

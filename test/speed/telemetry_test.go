@@ -36,7 +36,7 @@ func TestTelemetry(t *testing.T) {
 		withUnordered(lan.foxmq("eight", "eight nodes, unordered", 8)),
 	}, others...)
 	if *onlyTargets != "" { // only on request, since a release may lack unordered topics
-		for _, b := range lan.others("unordered", 4) {
+		for _, b := range slices.Concat(lan.others("unordered", 4), lan.others("eight", 8)) {
 			targets = append(targets, withUnordered(b))
 		}
 	}
