@@ -108,9 +108,12 @@ func (o *Options) Check(ctx context.Context) error {
 		dirErr = i.checkDir(ctx)
 	}
 
-	found, sourcesErr := sources.Load(o.SourcesFile, i.log.Named("sources"))
-	o.warnOfFilters(found, i.log)
-	found.Close()
+	var sourcesErr error
+	i.sources, sourcesErr = sources.Load(o.SourcesFile, i.log.Named("sources"))
+	o.warnOfFilters(i.sources, i.log)
+	i.warnOfUnlimitedSources()
+	i.sources.Close()
+
 	asked, limitsErr := capacity.LoadLimits(o.Limits, o.SourcesFile, i.log)
 	o.warnOfIdle(i.id, asked.Wanted(), i.log)
 	o.warnOfBuffers(o.memoryLimit(platform.From(ctx)), i.log)
@@ -123,7 +126,6 @@ func (o *Options) Check(ctx context.Context) error {
 // warnOfFilters logs the filters without effect in the settings and in the files of user sources.
 func (o *Options) warnOfFilters(found *sources.Sources, log *zap.Logger) {
 	found.WarnOfRules(o.topics())
-	o.warnOfUnlimitedSources(found.WithoutACL(), log)
 	for _, filter := range o.KeepStreamExcept {
 		if why := topic.NoEffect(filter, topic.Stream, o.topics()); why != "" {
 			log.Warn("filter of keep-stream-except has no effect: "+why, zap.String("filter", filter))
@@ -133,23 +135,18 @@ func (o *Options) warnOfFilters(found *sources.Sources, log *zap.Logger) {
 
 // warnOfUnlimitedSources warns of sources whose users may do everything, if permissions.toml looks as
 // if it limited them.
-func (o *Options) warnOfUnlimitedSources(names []string, log *zap.Logger) {
-	if len(names) == 0 || o.Dir == "" {
+func (i *instance) warnOfUnlimitedSources() {
+	names := i.sources.WithoutACL()
+	if len(names) == 0 || i.users == nil {
 		return
 	}
-
-	path := filepath.Join(o.Dir, config.PermissionsFile)
-	store, err := users.Open(users.Config{PermissionsFile: path})
-	if err != nil {
-		return // openUsers reports it
-	}
-	if entries, others := store.Permissions(); len(entries) == 0 && others.Open() {
+	if entries, others := i.users.Permissions(); len(entries) == 0 && others.Open() {
 		return
 	}
 
 	for _, name := range names {
-		log.Warn("permissions do not limit a Mosquitto source without acl-file; its users may do everything",
-			zap.String("file", path), zap.String("source", name),
+		i.log.Warn("permissions do not limit a Mosquitto source without acl-file; its users may do everything",
+			zap.String("file", filepath.Join(i.options.Dir, config.PermissionsFile)), zap.String("source", name),
 			zap.String("hint", "give the source an acl-file in "+config.SettingsFile))
 	}
 }
@@ -167,7 +164,8 @@ func (i *instance) checkDir(ctx context.Context) error {
 		err = errors.Join(i.checkData(), i.checkBackupDir())
 	}
 
-	_, usersErr := i.openUsers()
+	var usersErr error
+	i.users, usersErr = i.openUsers()
 	_, tokensErr := tokens.List(filepath.Join(i.options.Dir, config.TokensFile))
 	return errors.Join(err, usersErr, tokensErr, i.checkBridges(), i.checkTrustFile())
 }

@@ -92,7 +92,7 @@ type instance struct {
 
 	digests        *access.Digester
 	accessExchange *access.Exchange
-	askRosters     users.AskRosters
+	askRoster      *rpc.Question[rosterRequest, users.RosterPage]
 	askLinks       *rpc.Question[nodeList, nodeList]
 
 	revoked    *revoked.List
@@ -124,6 +124,7 @@ func (s *Server) open(id *identity.Identity, machine platform.Platform) (*instan
 		return nil, err
 	}
 	i.clusterUsers = i.newClusterUsers()
+	i.warnOfUnlimitedSources()
 	i.warnAlone()
 
 	i.store, err = i.openStore()
@@ -212,7 +213,7 @@ func (i *instance) connectParts() error {
 	i.mesh = i.newMesh()
 	i.members = i.newMembers()
 	i.accessExchange = i.newAccessExchange()
-	i.askRosters = i.defineRosterQuestion()
+	i.askRoster = i.defineRosterQuestion()
 	i.askLinks = i.defineLinksQuestion()
 	i.filler = history.NewFiller(i.history, i.members, i.leavers, i.node.Do)
 	i.tracer = trace.New(i.members, i.node.Graph(), i.poolCounts)

@@ -3,11 +3,13 @@ package foxmq
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/access"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
 	"github.com/foxmq/foxmq/internal/users"
@@ -45,6 +47,7 @@ func (i *instance) accessContent() access.Content {
 func (i *instance) accessFilesChanged() {
 	i.broker.FilesChanged()
 	i.digests.Renew()
+	i.warnOfUnlimitedSources()
 }
 
 // digestAccess keeps the digests up to date until ctx ends. The files may be large, so it begins
@@ -76,22 +79,30 @@ func (i *instance) newAccessExchange() *access.Exchange {
 	return e
 }
 
+type rosterRequest struct {
+	After string `json:"after"`
+}
+
 // defineRosterQuestion lets nodes ask members for the users that were removed from users.toml.
-func (i *instance) defineRosterQuestion() users.AskRosters {
-	type request struct {
-		After string `json:"after"`
-	}
-	question := rpc.Define(i.members, "removed-users", func(_ context.Context, r *request) (users.RosterPage, error) {
+func (i *instance) defineRosterQuestion() *rpc.Question[rosterRequest, users.RosterPage] {
+	return rpc.Define(i.members, "removed-users", func(_ context.Context, r *rosterRequest) (users.RosterPage, error) {
 		return i.users.RosterPage(r.After), nil
 	}).ForFollowers()
+}
 
+// rostersOf asks those members of a list that are still members.
+func (i *instance) rostersOf(list func() *membership.List) users.AskRosters {
 	return func(ctx context.Context, after string) (pages []users.RosterPage, faulty int, enough bool) {
-		members := i.members.Numbers()
+		present := i.members.Numbers()
+		members := membership.Numbers(list().Members)
+		faulty = event.Members(len(members)).Faulty()
+
+		members = slices.DeleteFunc(members, func(member int) bool { return !slices.Contains(present, member) })
 		pages = make([]users.RosterPage, len(members))
 
 		var silent atomic.Int64
 		pace.Parallel(members, func(slot, member int) {
-			page, err := question.One(ctx, member, &request{After: after})
+			page, err := i.askRoster.One(ctx, member, &rosterRequest{After: after})
 			if err == nil {
 				pages[slot] = page
 			} else if !errors.Is(err, rpc.ErrOlder) { // older releases keep no roster
@@ -99,13 +110,26 @@ func (i *instance) defineRosterQuestion() users.AskRosters {
 			}
 		})
 
-		faulty = event.Members(len(members)).Faulty()
-		return pages, faulty, int(silent.Load()) <= faulty && ctx.Err() == nil
+		// A failure that the cluster tolerates must not hold up logins.
+		tolerated := event.Members(len(present)).Faulty()
+		return pages, faulty, int(silent.Load()) <= tolerated && ctx.Err() == nil
 	}
 }
 
 func (i *instance) completeRoster(ctx context.Context) {
-	if pace.Await(ctx, i.node.CaughtUp()) && i.users.CompleteRoster(ctx, i.askRosters) {
+	if !pace.Await(ctx, i.node.CaughtUp()) {
+		return
+	}
+
+	// In a cluster that has just grown, the old members may be too few to convince the new list. A
+	// newcomer has trusted their list for the whole state.
+	var groups []users.AskRosters
+	if i.node.AdmittedBy() != nil {
+		groups = append(groups, i.rostersOf(i.node.AdmittedBy))
+	}
+	groups = append(groups, i.rostersOf(func() *membership.List { return i.node.Node().List() }))
+
+	if i.users.CompleteRoster(ctx, groups...) {
 		i.broker.UsersChanged()
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -108,6 +109,29 @@ func CopyRoster(from, to string) error {
 	return files.Write(files.File{Path: filepath.Join(to, RosterFile), Data: data, Mode: 0o600})
 }
 
+// RestoreRoster adds the users of a backup's roster to that of a data directory. What the directory
+// knows of a user comes first, since it is newer.
+func RestoreRoster(dataDir string, saved []byte) error {
+	if len(saved) == 0 {
+		return nil
+	}
+
+	merged := map[string]*restriction{}
+	if err := json.Unmarshal(saved, &merged); err != nil || merged == nil {
+		return errors.New("the backup's rules of removed users are damaged")
+	}
+
+	path := filepath.Join(dataDir, RosterFile)
+	var own Roster
+	if err := own.Read(path); err != nil {
+		return err
+	}
+	maps.Copy(merged, own.all())
+
+	// The other members may know users that are newer than the backup.
+	return writeRoster(path, merged, pace.Closed(own.complete))
+}
+
 // KeepRoster makes the store keep the ceilings of removed users, in a roster and in a file. Call it
 // before any other method.
 func (s *Store) KeepRoster(r *Roster, path string) error {
@@ -168,28 +192,34 @@ func (s *Store) saveRoster() {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 
-	all := s.roster.all()
-	old, _ := os.ReadFile(s.rosterFile) // a file that cannot be read is replaced
-	if s.rosterFile == "" || len(all) == 0 && len(old) == 0 {
+	if s.rosterFile == "" {
 		return
 	}
+	if err := writeRoster(s.rosterFile, s.roster.all(), pace.Closed(s.roster.complete)); err != nil {
+		s.log.Error("rules of users cannot be saved; a removed user may gain rights at the next start",
+			zap.Error(err), zap.String("hint", "free some disk space, and then reload users.toml"))
+	}
+}
 
-	partial := s.rosterFile + partialSuffix
-	complete := pace.Closed(s.roster.complete)
+// writeRoster writes a RosterFile, if that differs. Unless it is complete, the next start asks the members.
+func writeRoster(path string, all map[string]*restriction, complete bool) error {
+	old, _ := os.ReadFile(path) // a file that cannot be read is replaced
+	if len(all) == 0 && len(old) == 0 {
+		return nil
+	}
+
+	partial := path + partialSuffix
 	data, err := json.Marshal(all)
 	if err == nil && !complete {
 		err = files.Write(files.File{Path: partial, Mode: 0o600})
 	}
 	if err == nil && !bytes.Equal(data, old) {
-		err = files.Write(files.File{Path: s.rosterFile, Data: data, Mode: 0o600})
+		err = files.Write(files.File{Path: path, Data: data, Mode: 0o600})
 	}
 	if err == nil && complete {
 		err = files.UnlessMissing(os.Remove(partial))
 	}
-	if err != nil {
-		s.log.Error("rules of users cannot be saved; a removed user may gain rights at the next start",
-			zap.Error(err), zap.String("hint", "free some disk space, and then reload users.toml"))
-	}
+	return err
 }
 
 func (s *Store) logRemoved() {

@@ -49,18 +49,38 @@ func (s *Store) RosterPage(after string) RosterPage {
 }
 
 // CompleteRoster fetches the members' removed users if this node has started without a roster. It
-// returns when it has them, or when ctx ends, and reports whether there were any.
-func (s *Store) CompleteRoster(ctx context.Context, ask AskRosters) (found bool) {
+// returns when it has them, or when ctx ends, and reports whether there were any. Where groups of
+// members differ, the later one counts.
+func (s *Store) CompleteRoster(ctx context.Context, groups ...AskRosters) (found bool) {
 	if pace.Closed(s.roster.complete) {
 		return false
 	}
 
 	fetched := map[string]*restriction{}
+	for _, ask := range groups {
+		agreed, done := fetchRoster(ctx, ask)
+		if !done {
+			return false
+		}
+		maps.Copy(fetched, agreed)
+	}
+
+	s.adopt(fetched)
+	s.saveRoster()
+	if len(fetched) > 0 {
+		s.logRemoved()
+	}
+	return len(fetched) > 0
+}
+
+// fetchRoster returns the removed users on which a group of members agrees, unless ctx ends first.
+func fetchRoster(ctx context.Context, ask AskRosters) (fetched map[string]*restriction, done bool) {
+	fetched = map[string]*restriction{}
 	for after := ""; len(fetched) < maxRemoved; {
 		pages, faulty, enough := ask(ctx, after)
 		if !enough {
 			if !pace.Sleep(ctx, time.Second) {
-				return false
+				return nil, false
 			}
 			continue
 		}
@@ -72,13 +92,7 @@ func (s *Store) CompleteRoster(ctx context.Context, ask AskRosters) (found bool)
 			break
 		}
 	}
-
-	s.adopt(fetched)
-	s.saveRoster()
-	if len(fetched) > 0 {
-		s.logRemoved()
-	}
-	return len(fetched) > 0
+	return fetched, true
 }
 
 // agreedUsers returns the users that at least one correct member has sent.
@@ -152,13 +166,14 @@ func agreedEnd(pages []RosterPage, faulty int, after string, agreed map[string]*
 	return end
 }
 
-// adopt completes the roster. What this node knows of a user, or its files say, comes first.
+// adopt completes the roster. The node's files come first, and then what the members say, since the
+// node's own entry may be from a backup.
 func (s *Store) adopt(fetched map[string]*restriction) {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 
-	known := maps.Clone(fetched)
-	maps.Copy(known, s.roster.all())
+	known := maps.Clone(s.roster.all())
+	maps.Copy(known, fetched)
 	s.roster.set(nextRoster(known, s.accounts.Load(), s.permissions.Load()))
 	close(s.roster.complete)
 }

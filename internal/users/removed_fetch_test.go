@@ -110,3 +110,38 @@ func TestPagesThatEndAtDifferentNamesHideNoRemovedUser(t *testing.T) {
 		}
 	}
 }
+
+func TestARestoreAddsOnlyUnknownUsersToTheRoster(t *testing.T) {
+	const saved = `{"ann": {"max-connections": 1}, "bob": {"max-connections": 1}}`
+	expect := func(s *Store, ann, bob int) {
+		t.Helper()
+		if s.RemovedLimits("ann").Connections != ann || s.RemovedLimits("bob").Connections != bob {
+			t.Errorf("ann has %+v, bob %+v; want %d and %d", s.RemovedLimits("ann"), s.RemovedLimits("bob"), ann, bob)
+		}
+	}
+	restore := func(dir string) *Store {
+		if err := RestoreRoster(dir, []byte(saved)); err != nil {
+			t.Fatal(err)
+		}
+		return startWithRoster(t, dir)
+	}
+	newer := map[string]*restriction{"ann": {Limits: Limits{Connections: 2}}}
+
+	intact := t.TempDir()
+	if err := writeRoster(filepath.Join(intact, RosterFile), newer, true); err != nil {
+		t.Fatal(err)
+	}
+	expect(restore(intact), 2, 1)
+
+	// A wiped node still asks the members, who may know better.
+	wiped := restore(t.TempDir())
+	expect(wiped, 1, 1)
+	wiped.adopt(newer)
+	expect(wiped, 2, 1)
+
+	for _, damaged := range []string{"{", "null", `{"ann": 1}`} {
+		if RestoreRoster(t.TempDir(), []byte(damaged)) == nil {
+			t.Errorf("%s is accepted", damaged)
+		}
+	}
+}

@@ -12,10 +12,36 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
+func TestABackupHasTheRulesOfRemovedUsers(t *testing.T) {
+	t.Parallel()
+	c, _ := startWithDoor(t, 1, "--keep-stream", "1h")
+	awaitFeature(t, c, level.SavedRosters)
+
+	before, after := filepath.Join(t.TempDir(), "before"), filepath.Join(t.TempDir(), "after")
+	expectSaid(t, c, 0, "", "backup", before)
+	kit.Must(t, users.Remove(filepath.Join(c.Dir(), "users.toml"), "door"))
+	awaitSaid(c.Nodes[0], "rules of removed users still limit")
+	expectSaid(t, c, 0, "", "backup", "--history", after)
+	kit.Must(t, os.Remove(filepath.Join(c.Dir(), "permissions.toml")))
+
+	for _, saved := range []string{before, after} {
+		c.Stop(0)
+		c.Wipe(0)
+		if out := expectSaid(t, c, 0, "restored in", "restore", saved); strings.Contains(out, users.RosterFile) {
+			t.Errorf("a needless warning:\n%s", out)
+		}
+		c.Restart(0)
+		c.WaitReady(0)
+
+		door := kit.Connect(t, c.Nodes[0].MQTT, mqtt.Connect{CleanStart: true, Username: "door"})
+		expectPuback(t, door, "door/state", mqtt.Success)
+		expectPuback(t, door, "vault/open", mqtt.NotAuthorized)
+	}
+}
+
 func TestARestoreKeepsTheRulesOfRemovedUsersOrWarns(t *testing.T) {
 	t.Parallel()
-	c, _ := startWithDoor(t, 1)
-	awaitFeature(t, c, level.Ceilings)
+	c, _ := startWithDoor(t, 1, "--hold-level") // its backups lack the rules
 	saved, kept := filepath.Join(t.TempDir(), "saved"), t.TempDir()
 	expectSaid(t, c, 0, "", "backup", saved)
 	c.Stop(0)

@@ -16,9 +16,9 @@ import (
 )
 
 // startWithDoor starts nodes whose users.toml has the user door, who may not use vault/#.
-func startWithDoor(t *testing.T, nodes int) (c *cluster.Cluster, password string) {
+func startWithDoor(t *testing.T, nodes int, flags ...string) (c *cluster.Cluster, password string) {
 	password, hash := users.NewSecret()
-	return cluster.New(t, cluster.Config{Nodes: nodes, Files: map[string]string{
+	return cluster.New(t, cluster.Config{Nodes: nodes, Flags: flags, Files: map[string]string{
 		"users.toml":       trustDoor["users.toml"] + users.Record("door", hash),
 		"permissions.toml": "[[permissions.door.topic]]\nfilter = 'vault/#'\n",
 	}}), password

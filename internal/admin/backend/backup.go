@@ -2,12 +2,17 @@ package backend
 
 import (
 	"context"
+	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/node/backup"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // Backup writes a backup of the cluster. It implements admin.Backup.
@@ -24,6 +29,11 @@ func (p *Parts) Backup(ctx context.Context, with admin.BackupParts, to io.Writer
 		}
 	}
 
+	roster, err := os.ReadFile(filepath.Join(p.ID.DataDir, users.RosterFile))
+	if files.UnlessMissing(err) != nil {
+		return fmt.Errorf("read the rules of removed users: %w", err)
+	}
+
 	export, err := p.export(with)
 	if err != nil {
 		return err
@@ -32,7 +42,7 @@ func (p *Parts) Backup(ctx context.Context, with admin.BackupParts, to io.Writer
 		defer export.Close()
 	}
 
-	source := backup.Source{Founding: p.ID.Founding, History: export, WithoutQuorum: with.WithoutQuorum}
+	source := backup.Source{Founding: p.ID.Founding, History: export, Roster: roster, WithoutQuorum: with.WithoutQuorum}
 	return p.Node.Backup(ctx, source, to)
 }
 

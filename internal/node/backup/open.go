@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
@@ -47,6 +48,10 @@ type File struct {
 	Rules *trust.Rules
 	// Bridges are those of the state. They are set together with History.
 	Bridges *bridges.View
+	// HasRoster reports whether the file has a Roster, which may be empty (see Source.Roster). Both
+	// are set together with History.
+	HasRoster bool
+	Roster    []byte
 	// HasInvitations reports whether the records that were read include an invitation.
 	HasInvitations bool
 	// OnRecord, if the caller sets it, is called with each record that is read.
@@ -69,8 +74,12 @@ type File struct {
 	resettled *Resettled        // set by InstallAnew
 }
 
-// maxBook bounds an encoded address book, and maxNotes the notes about epochs, in bytes.
-const maxBook, maxNotes = 1 << 20, 64 << 20
+// Bounds on the parts of a backup, in bytes.
+const (
+	maxBook   = 1 << 20  // an encoded address book
+	maxNotes  = 64 << 20 // the notes about epochs
+	maxRoster = math.MaxInt32
+)
 
 // Open reads and verifies the beginning of a backup, and stops before the state's records.
 func Open(from io.Reader) (*File, error) {
@@ -230,11 +239,29 @@ func (f *File) InstallHistory(old, dir string) error {
 		}
 	}
 
-	if _, err := f.in.ReadByte(); !errors.Is(err, io.EOF) {
-		return errors.Join(codec.ErrMalformed, err)
+	if err := f.readEnd(); err != nil {
+		return err
 	}
 	f.History, err = r.Finish()
 	return err
+}
+
+// readEnd reads the roster if there is one, and checks that nothing else follows.
+func (f *File) readEnd() error {
+	_, err := f.in.Peek(1)
+	f.HasRoster = err == nil && f.position.Level >= level.SavedRosters
+	if f.HasRoster {
+		f.Roster, err = codec.ReadBlock(f.in, maxRoster)
+		if err != nil {
+			return err
+		}
+		_, err = f.in.Peek(1)
+	}
+
+	if !errors.Is(err, io.EOF) {
+		return errors.Join(codec.ErrMalformed, err)
+	}
+	return nil
 }
 
 // eachCertified passes every record to the function use, and fails at the end if the records do not

@@ -6,12 +6,12 @@ package backup
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"io"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/cluster/epoch"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/node/checkpoint"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -33,6 +33,10 @@ const (
 type Source struct {
 	Founding *addressbook.Book // the address book that the cluster was founded with
 	History  *history.Export   // nil: the backup has no history
+
+	// Roster is the writing node's users.RosterFile. The members do not sign it, which is safe because
+	// it can only take rights away.
+	Roster []byte
 
 	// WithoutQuorum accepts the node's last checkpoint, however old, if the cluster makes no new one.
 	WithoutQuorum bool
@@ -69,20 +73,40 @@ func (s Source) Write(
 	if err != nil {
 		return err
 	}
-	err = w.End()
-	if err != nil || version == versionState {
-		return errors.Join(err, chunks.Close())
+	if err := w.End(); err != nil {
+		return err
 	}
 
+	if version == versionHistory {
+		if err := s.writeHistory(ctx, w, &outline); err != nil {
+			return err
+		}
+	}
+	if err := s.writeRoster(w, o); err != nil {
+		return err
+	}
+	return chunks.Close()
+}
+
+func (s Source) writeHistory(ctx context.Context, w *codec.BlockWriter, outline *history.Outline) error {
 	m, err := outline.Machine(len(s.Founding.Members))
 	if err != nil {
 		// Save the state for a corrected program, without history. The reader meets the same error.
 		m = replica.New(len(s.Founding.Members), limit.Defaults)
 	}
-	if err := s.History.Write(ctx, w, m); err != nil {
+	return s.History.Write(ctx, w, m)
+}
+
+// writeRoster writes nothing at a level that an earlier release can restore, since that would refuse
+// the file.
+func (s Source) writeRoster(w *codec.BlockWriter, o *checkpoint.Offer) error {
+	meta, err := checkpoint.DecodeMeta(o.Meta)
+	if err != nil || meta.Level < level.SavedRosters {
 		return err
 	}
-	return chunks.Close()
+
+	_ = w.Block(s.Roster) // Flush returns the error
+	return w.Flush()
 }
 
 // writeRate limits the bytes written per second, so that a backup hardly slows the node down.

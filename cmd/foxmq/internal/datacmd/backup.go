@@ -42,8 +42,7 @@ from any of the nodes in FOXMQ_ADMIN. It lacks whatever was acknowledged later; 
 its index and age. foxmq members recover keeps all that a surviving node has.
 
 Keep the configuration directory of each node as well: its key, users.toml, secrets and settings are
-not in the backup. Keep user-rules.json from its data directory too, which has the rules of removed
-users.`
+not in the backup.`
 
 // backupTimeout is the default of --timeout for a backup. It is long enough to receive a node's own
 // error about a backup that fails.
@@ -153,7 +152,7 @@ func saveBackup(cmd *cobra.Command, from *backupSource, to, summary io.Writer) e
 	}
 
 	history := from.parts.History
-	describeSaved(notes, b.History)
+	describeSaved(notes, b)
 	if b.History.Whole && !history {
 		fmt.Fprintln(notes, "left out: the history before the backlogs; foxmq backup --history includes it")
 	}
@@ -171,7 +170,8 @@ func describeBackup(b *backup.File) string {
 
 // describeSaved prints which history and bridge backlogs a backup contains, and which data it
 // leaves out.
-func describeSaved(w io.Writer, c *history.Contents) {
+func describeSaved(w io.Writer, b *backup.File) {
+	c := b.History
 	describeBacklogs(w, c, "")
 	if c.Whole {
 		describeHistory(w, c)
@@ -179,7 +179,9 @@ func describeSaved(w io.Writer, c *history.Contents) {
 		fmt.Fprintln(w, "left out: the history, if the node keeps one; foxmq backup --history includes it")
 	}
 	fmt.Fprintln(w, "left out: keys, users.toml, secrets and settings; keep the configuration directories")
-	fmt.Fprintln(w, "left out: rules of users removed from users.toml; keep each node's user-rules.json")
+	if !b.HasRoster {
+		fmt.Fprintln(w, "left out: rules of users removed from users.toml; keep each node's user-rules.json")
+	}
 }
 
 // describeRestored prints which history a restored data directory has, and which it lacks.

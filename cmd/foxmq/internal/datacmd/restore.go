@@ -99,7 +99,7 @@ func checkBackup(cmd *cobra.Command, b *backup.File, maxMemory int) error {
 	out := cmd.OutOrStdout()
 	fmt.Fprintln(out, "valid:", describeBackup(b))
 	noteUnlessLoaded(cmd.ErrOrStderr(), loaded)
-	describeSaved(cmd.ErrOrStderr(), b.History)
+	describeSaved(cmd.ErrOrStderr(), b)
 	t := output.NewTable(out, "NODE\tADDRESS\tKEY")
 	list := b.List
 
@@ -157,6 +157,7 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster, o
 		return err
 	}
 	advise()
+	restoreRoster(cmd.ErrOrStderr(), id.DataDir, b) // before the files get their owner
 	if err := files.InheritOwners(id.DataDir); err != nil {
 		output.Warn(cmd.ErrOrStderr(), err.Error()+"; give "+id.DataDir+" and its contents to the node's user")
 	}
@@ -176,7 +177,6 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster, o
 	output.Warn(cmd.ErrOrStderr(),
 		"cluster users and bans are as in the backup: whoever was removed or banned since can "+
 			"log in again, and old passwords work; keep clients away from all nodes until you have repeated these changes")
-	warnOfRemovedUsers(cmd.ErrOrStderr(), id.DataDir)
 	if b.HasInvitations && !newCluster && !slices.ContainsFunc(id.RevokedFiles(), files.Exists) {
 		output.Warn(cmd.ErrOrStderr(),
 			"this node knows of no revoked invitation; if you have revoked one since the backup, "+
@@ -194,16 +194,21 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster, o
 	return trustvote.MarkRestored(id.DataDir)
 }
 
-// warnOfRemovedUsers warns if the node may have lost the rules of users that were removed from users.toml.
-// A backup lacks them: the members do not sign them, so its writer could change them unnoticed.
-func warnOfRemovedUsers(out io.Writer, dataDir string) {
+// restoreRoster gives the node the backup's rules of the users of users.toml, which limit them after
+// their removal. It warns if the node may lack such rules.
+func restoreRoster(out io.Writer, dataDir string, b *backup.File) {
 	path := filepath.Join(dataDir, users.RosterFile)
 	var roster users.Roster
 	if err := roster.Read(path); err != nil {
-		output.Warn(out, err.Error()+"; put back an intact, readable copy before the start")
+		output.Warn(out, err.Error()+"; put back an intact, readable copy, or delete it and restore again")
 		return
 	}
-	if roster.HasRemoved() {
+
+	if err := users.RestoreRoster(dataDir, b.Roster); err != nil {
+		output.Warn(out, err.Error()+"; ban the users that were removed from users.toml before clients connect")
+		return
+	}
+	if b.HasRoster || roster.HasRemoved() {
 		return
 	}
 
