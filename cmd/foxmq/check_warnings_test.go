@@ -28,6 +28,28 @@ func TestCheckWarnsOfUsersThatPermissionsDoNotLimit(t *testing.T) {
 	}
 }
 
+func TestCheckWarnsOfDenialsThatLeaveDollarTopicsOpen(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for text, warns := range map[string]bool{
+		`permissions.'*'.topic = [{ filter = "#" }]`:                                               true,
+		`permissions.'*'.topic = [{ filter = "a", allowed = ["publish"] }, { filter = "+/#" }]`:    true,
+		`permissions.'*'.topic = [{ filter = "#", allowed = ["subscribe"] }]`:                      true,
+		`permissions.'*'.topic = [{ filter = "#", allowed = ["subscribe", "publish"] }]`:           false,
+		`permissions.'*'.topic = [{ filter = "a/#" }]`:                                             false,
+		`permissions.'*'.topic = [{ filter = "#", denied = ["publish", "subscribe"], qos = [2] }]`: false,
+		`permissions.'*'.topic = [{ filter = "#", denied = ["publish"], retain = true }]`:          false,
+		`permissions.'*'.topic = [{ filter = "#", denied = ["subscribe"], exact = true }]`:         false,
+		"default = 'deny'\n" + `permissions.'*'.topic = [{ filter = "#", allowed = ["publish"] }]`: false,
+	} {
+		writeTree(t, map[string]string{"etc/permissions.toml": text})
+		_, said := typed(t, "check etc")
+		if strings.Contains(said, "permissions.toml:1: denying #") != warns ||
+			strings.Contains(said, `default = "deny"`) != warns {
+			t.Errorf("%s\ngives %s", text, said)
+		}
+	}
+}
+
 func TestCheckPrintsNoRawFields(t *testing.T) {
 	t.Chdir(t.TempDir())
 	writeTree(t, map[string]string{"etc/permissions.toml": "[permissions.'ann lee']\n[permissions.bob]"})
@@ -35,9 +57,13 @@ func TestCheckPrintsNoRawFields(t *testing.T) {
 	expectTyped(t, "check etc", exit.OK, "--allow-anonymous-login\nfoxmq: hint: foxmq user add -O ")
 }
 
-func TestCheckTakesClusterUsersAsUsual(t *testing.T) {
+func TestCheckWarnsOfAClusterWithoutUsersUntilItHasData(t *testing.T) {
 	t.Chdir(t.TempDir())
 	expectTyped(t, "address-book from-list -O etc 127.0.0.1:19793", exit.OK, "")
+	expectTyped(t, "check etc", exit.OK, "warning: only users of the whole cluster can connect")
+
+	// The data may have users.
+	writeTree(t, map[string]string{"etc/data/0/VERSION": "foxmq data 1\n"})
 	if code, said := typed(t, "check etc"); code != exit.OK || strings.Contains(said, "can connect") {
 		t.Errorf("exit %d: %s", code, said)
 	}

@@ -124,10 +124,14 @@ func TestPermitWarnsOfWhatTheDefaultAllows(t *testing.T) {
 	o.prints("added", "user add --cluster carol secret")
 	o.prints(`set default = "deny"`, "user permit --cluster *")
 
-	for rule, warns := range map[string]bool{"deny all #": true, "deny all a/#": false, "all #": false} {
-		said := o.run("user", "permit", "--cluster", "carol", rule)
-		if strings.Contains(said, "foxmq ban add user carol") != warns {
-			t.Errorf("%s: %s", rule, said)
+	o.prints("foxmq ban add user carol", "user permit --cluster carol")
+
+	for rules, warns := range map[string]bool{
+		"deny all #": true, "all a,deny all #": true, "deny all a/#": false, "all #": false,
+	} {
+		said := o.run(append([]string{"user", "permit", "--cluster", "carol"}, strings.Split(rules, ",")...)...)
+		if strings.Contains(said, `set default = "deny"`) != warns {
+			t.Errorf("%s: %s", rules, said)
 		}
 		o.prints("yes:", "user may carol publish $x/y")
 	}

@@ -75,8 +75,8 @@ func DescribeCertificate(file string, cert *x509.Certificate) Certificate {
 }
 
 // FileFingerprint returns the fingerprint of a file on the node that has this token as its own. A
-// plain digest would let its reader test guesses of the passwords in the file. The token is kept
-// with the files, so its holder learns nothing new.
+// plain digest would let its reader test guesses of the passwords in the file. Only the holder of
+// that token can, since it is the one secret that a site shares with each of its hosts.
 func FileFingerprint(token string, digest files.Digest) string {
 	if digest == "" {
 		return ""

@@ -34,6 +34,10 @@ func (s *Store) warn() {
 	s.warnOfFilters(p, odd, "unknown placeholders in permissions; use %u for the user name, %c for the client id")
 
 	s.warnOfEntries(p)
+	if lines := p.openDenials(); len(lines) > 0 {
+		s.log.Warn(OpenDollarTopics, p.place(lines[0]), zap.Int("users", len(lines)),
+			zap.String("hint", `begin the file with default = "deny", and allow what users need, such as $SYS/#`))
+	}
 	for _, line := range p.shadowed() {
 		s.log.Warn(Ineffective{Why: shadowedReason}.LogLine(), p.place(line))
 	}
@@ -66,6 +70,17 @@ func (p *permissions) place(line int) zap.Field {
 // entries of the user cover them.
 func (p *permissions) shadowed() []int {
 	return shadowedOrigins(slices.Collect(maps.Values(p.users))...)
+}
+
+// openDenials returns a line for each user whose entry denies # while the default allows, sorted.
+func (p *permissions) openDenials() (lines []int) {
+	for _, rules := range p.users {
+		if c := rules.openDenial(); c != nil {
+			lines = append(lines, c.origin)
+		}
+	}
+	slices.Sort(lines)
+	return lines
 }
 
 // unknownUsers returns the users who have permissions but are not in users.toml, sorted.

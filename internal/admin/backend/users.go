@@ -73,6 +73,9 @@ func (c clusterUsers) warnings(u *replicated.User) (texts []string) {
 	for _, rule := range c.store.Ineffective(u) {
 		texts = append(texts, rule.String())
 	}
+	if c.store.LeavesDollarTopicsOpen(u) {
+		texts = append(texts, users.OpenDollarTopics+`; set default = "deny" for the source cluster in foxmq.toml`)
+	}
 	return texts
 }
 

@@ -124,6 +124,11 @@ func (s *Store) Ineffective(u *User) []users.Ineffective {
 	return append(found, users.FindUnreadBids(u.Rules, s.config.Open())...)
 }
 
+// LeavesDollarTopicsOpen is users.LeavesDollarTopicsOpen for a user's own rules.
+func (s *Store) LeavesDollarTopicsOpen(u *User) bool {
+	return !u.Superuser && users.LeavesDollarTopicsOpen(u.Rules, s.config.Open())
+}
+
 func (s *Store) warnOfRules(name string, u *User) {
 	for _, rule := range s.Ineffective(u) {
 		if s.warned.Allow(rule.String()) {

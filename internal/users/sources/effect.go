@@ -36,10 +36,16 @@ func (s *Sources) WithoutACL() (names []string) {
 	return names
 }
 
-// warnOfDropped logs the rules that Grant.add has left out, which the broker never sees.
-func (m *managed) warnOfDropped(l *Login, g *Grant) {
+// warnOfGrant logs what the broker cannot tell from a complete grant: that the source's default
+// undoes a denial, and the rules that Grant.add has left out.
+func (m *managed) warnOfGrant(l *Login, g *Grant) {
+	if users.LeavesDollarTopicsOpen(g.Rules, !g.Closed) && m.warned.Allow("#") {
+		m.log.Warn(users.OpenDollarTopics, zap.String("source", m.name),
+			zap.String("hint", `set default = "deny" for the source`))
+	}
+
 	for _, r := range g.dropped {
-		if m.dropped.Allow(r.Filter) {
+		if m.warned.Allow(r.Filter) {
 			rule := users.Ineffective{Filter: l.redact(r.Filter), Why: users.NoEffect(topic.Settings{}, r)}
 			m.log.Warn(rule.LogLine(), zap.String("source", m.name), zap.String("filter", rule.Filter))
 		}

@@ -30,7 +30,7 @@ type managed struct {
 	requests   *fair.Semaphore
 	cache      *cache
 	log        *zap.Logger    // rate-limited
-	dropped    logging.Seldom // limits warnOfDropped
+	warned     logging.Seldom // limits warnOfGrant
 
 	asking                                        atomic.Int64
 	granted, refused, unknown, unanswered, cached atomic.Uint64
@@ -108,7 +108,7 @@ func (m *managed) ask(ctx context.Context, l *Login) (answer, error) {
 	switch {
 	case err == nil:
 		m.granted.Add(1)
-		m.warnOfDropped(l, g)
+		m.warnOfGrant(l, g)
 	case errors.Is(err, ErrUnknown):
 		m.unknown.Add(1)
 		g = nil

@@ -2,6 +2,7 @@ package nodecmd
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 
 	"go.uber.org/zap"
@@ -18,7 +19,8 @@ type admitted int
 
 const (
 	admitsSomebody     admitted = iota
-	admitsClusterUsers          // only the running node knows whether there are any
+	admitsStoredUsers           // the cluster's; only the running node knows whether there are any
+	admitsClusterUsers          // and this node has none of them
 	admitsNobody
 )
 
@@ -45,19 +47,22 @@ func checkAccess(o *foxmq.Options) (admitted, error) {
 	if hasNoData := id.Alone && id.Key == nil; hasNoData {
 		return admitsNobody, nil
 	}
+	if data, _ := os.ReadDir(id.DataDir); len(data) > 0 {
+		return admitsStoredUsers, nil
+	}
 	return admitsClusterUsers, nil
 }
 
 // warn logs how to let clients into the node with that configuration directory, if that is needed.
 func (a admitted) warn(dir string, log *zap.Logger) {
 	switch a {
-	case admitsSomebody:
+	case admitsSomebody, admitsStoredUsers:
 	case admitsNobody:
 		log.Warn("nobody can connect yet: add a user, or restart with --allow-anonymous-login",
 			zap.String("add_user", "foxmq user add -O "+filepath.Join(dir, config.UsersFile)+" NAME"),
 			zap.String("or_set", "FOXMQ_ALLOW_ANONYMOUS_LOGIN=true"))
-	case admitsClusterUsers: // usual in a cluster, so no warning
-		log.Info("only users of the whole cluster can connect: users.toml has none, and anonymous login is off",
+	case admitsClusterUsers:
+		log.Warn("only users of the whole cluster can connect: users.toml has none, and anonymous login is off",
 			zap.String("hint", "foxmq user add --cluster adds one"))
 	}
 }

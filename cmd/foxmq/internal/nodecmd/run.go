@@ -93,7 +93,7 @@ func NewRun() *cobra.Command {
 				return // Run returns the error
 			}
 			logReady(server, log)
-			if admits == admitsClusterUsers {
+			if admits == admitsStoredUsers || admits == admitsClusterUsers {
 				warnWithoutClusterUsers(ctx, server, o.Dir, log)
 			}
 		}()

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -74,27 +73,16 @@ func newUserPermit() *cobra.Command {
 
 // warnOfRemainingRights warns an operator who seems to take all of a user's rights away, but does not.
 func warnOfRemainingRights(cmd *cobra.Command, u *admin.User, rules []apiclient.Rule) {
-	allows := func(r apiclient.Rule) bool { return r.Permission == "allow" }
-	coversAll := func(r apiclient.Rule) bool { return r.Action == "all" && r.Topic == "#" }
-
-	var text string
-	switch {
-	case u.Superuser, u.MayNothing, slices.ContainsFunc(rules, allows):
+	if u.Superuser || u.MayNothing || len(rules) > 0 {
 		return
-	case slices.ContainsFunc(rules, coversAll):
-		text = `# matches no topic that begins with $, and the source cluster has default = "allow"`
-	case len(rules) > 0:
-		return
-	case u.Name == users.Everyone:
-		text = "users without rules of their own now have the default of the source cluster, which may allow more"
-	default:
-		text = fmt.Sprintf("user %q has no rules of its own now; those of '*' or the default apply, and may allow more",
-			u.Name)
 	}
 
 	// No rule is a remedy, since no filter matches all topics.
+	text := fmt.Sprintf("user %q has no rules of its own now; those of '*' or the default apply, and may allow more",
+		u.Name)
 	remedy := fmt.Sprintf("foxmq ban add user %s locks the user out", output.ShellWord(u.Name))
 	if u.Name == users.Everyone {
+		text = "users without rules of their own now have the default of the source cluster, which may allow more"
 		remedy = `to take all rights away, set default = "deny" for that source in foxmq.toml`
 	}
 	output.Warn(cmd.ErrOrStderr(), text)
