@@ -177,6 +177,8 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster, o
 	output.Warn(cmd.ErrOrStderr(),
 		"cluster users and bans are as in the backup: whoever was removed or banned since can "+
 			"log in again, and old passwords work; keep clients away from all nodes until you have repeated these changes")
+	fmt.Fprintln(cmd.ErrOrStderr(), "left out: the packet IDs that subscribers at QoS 2 still hold; "+
+		"let these connect once with a clean start, or they may drop new messages")
 	if b.HasInvitations && !newCluster && !slices.ContainsFunc(id.RevokedFiles(), files.Exists) {
 		output.Warn(cmd.ErrOrStderr(),
 			"this node knows of no revoked invitation; if you have revoked one since the backup, "+

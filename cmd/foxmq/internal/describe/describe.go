@@ -42,6 +42,7 @@ func Changes(w io.Writer, s *membership.Status) {
 	if len(s.NotSwitched) > 0 {
 		// A node knows only of the members that it has heard from since it started.
 		fmt.Fprintf(w, "not known to have switched to list %d: %s\n", s.Number, membership.Name(s.NotSwitched))
+		fmt.Fprintln(w, "a member that is down stays listed until it returns, or you remove it")
 	}
 	for _, p := range s.Proposals {
 		state := "decided"
