@@ -793,7 +793,7 @@ func TestQuotasRefuseGrowthButAllowReplacement(t *testing.T) {
 					w.lost(loss.QuotaFull, `of user "eve"`) == 0 {
 				t.Errorf("the user holds %d, and this is reported: %v", w.holds("eve", p), w.drops)
 			}
-			if c := w.Counts(); c.ConnectsRefused+c.SubscriptionsRefused+c.RetainedRefused > 0 {
+			if c := w.Counts(); c.ConnectsRefused+c.SubscriptionsRefused+c.RetainedRefused+c.QueueRefused > 0 {
 				t.Errorf("a refusal counts as one at the cluster's limit: %+v", c)
 			}
 			if w.do(quotaOf("eve", p, command.NoQuota)); !all(w) {

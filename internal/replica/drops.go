@@ -3,6 +3,7 @@ package replica
 import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica/command"
+	"github.com/foxmq/foxmq/internal/replica/effect"
 	"github.com/foxmq/foxmq/internal/replica/limit"
 	"github.com/foxmq/foxmq/internal/replica/loss"
 )
@@ -22,14 +23,28 @@ func (all *waitingMessages) loseDelivery(reason loss.Reason, s *session, p *pend
 	}
 }
 
-// loseOverflow reports a message that does not fit into a session's queue. The argument own is the
-// size of the delivery without its message.
-func (m *Machine) loseOverflow(s *session, b *body, own int) {
-	reason := loss.SessionFull
+// whyFull returns why a message does not fit into a session's queue. The argument own is the size of
+// the delivery without its message.
+func (m *Machine) whyFull(s *session, b *body, own int) loss.Reason {
 	if m.waiting.roomInQueue(&s.queue, b, own) {
-		reason = m.shortage(s, b, own)
+		return m.shortage(s, b, own)
 	}
-	m.step.Lose(reason, s.owner(), 1)
+	return loss.SessionFull
+}
+
+// countUnqueued counts a delivery that has found no room, unless the cause was its user's quota. That
+// says nothing about the cluster's limits.
+func (m *Machine) countUnqueued(why loss.Reason) {
+	if why != loss.QuotaFull {
+		m.step.Counts.QueueRefused++
+	}
+}
+
+// loseOverflow reports a delivery that a session has no room for, and closes its connection.
+func (m *Machine) loseOverflow(s *session, why loss.Reason, res *effect.Result) {
+	m.step.Lose(why, s.owner(), 1)
+	m.countUnqueued(why)
+	m.overflow(s, res)
 }
 
 // shortage returns why a delivery is refused although the session's own queue has room: a share, a
@@ -42,8 +57,8 @@ func (m *Machine) shortage(s *session, b *body, own int) loss.Reason {
 }
 
 // loseShared reports a message that no member of a shared subscription can take, if it was to be
-// delivered at QoS 1 or 2.
-func (m *Machine) loseShared(g *group, b *body) {
+// delivered at QoS 1 or 2. It returns the reason.
+func (m *Machine) loseShared(g *group, b *body) loss.Reason {
 	for _, h := range g.members {
 		if min(h.qos, b.message.QoS) == 0 {
 			continue
@@ -57,8 +72,9 @@ func (m *Machine) loseShared(g *group, b *body) {
 			reason, owner.User = e.Reason, e.Account.String()
 		}
 		m.step.Lose(reason, owner, 1)
-		return
+		return reason
 	}
+	return loss.GroupFull
 }
 
 // loseQueue reports the deliveries left in the queue of an ending session as lost. It is called

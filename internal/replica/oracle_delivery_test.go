@@ -193,7 +193,7 @@ func (o *oracle) grant(s *oracleSession, f oracleFilter, mayReplay bool) (code b
 		replays && !mayReplay {
 		return 0x97
 	}
-	comes := known == nil || known.suspended
+	comes := known == nil || known.suspended || known.QoS == 0
 	if known != nil {
 		f.joined = known.joined
 		*known = f
@@ -310,23 +310,26 @@ func (o *oracle) shareWith(
 // handOn gives away what a session had from groups at QoS 1.
 func (o *oracle) handOn(s *oracleSession, ends bool) {
 	s.forgetExpired(o.now)
-	for _, g := range o.groups {
-		o.placeBacklog(g, s)
-	}
 	o.passOn(s, slices.Clone(s.queue), ends)
 }
 
 // passOn gives deliveries to other members. Disconnected ones get them if the session cannot keep them.
 func (o *oracle) passOn(s *oracleSession, list []oracleDelivery, cannotKeep bool) {
 	defer o.sortBacklogs(o.nextNumbers())
-	o.leaving = s
 	defer func() { o.leaving = nil }()
+	var backlog []oracleDelivery
 	for _, d := range list {
 		left := o.level >= level.ReturnedShares && s.filter(d.group) == nil
-		o.moving = d
+		o.leaving, o.moving = s, d
 		given := false
 		for _, g := range o.groups {
-			if g.name == d.group && d.QoS == 1 && !o.staysHolder(g, s) {
+			switch {
+			case g.name != d.group || d.QoS != 1:
+			case o.staysHolder(g, s):
+				if !slices.ContainsFunc(g.members, g.isOnline) || !o.take(g, s, d) {
+					backlog = append(backlog, d)
+				}
+			default:
 				given = o.shareWith(g, d.Message, d.Time, d.Position, true) ||
 					(cannotKeep || left) && o.shareWith(g, d.Message, d.Time, d.Position, false)
 			}
@@ -335,4 +338,5 @@ func (o *oracle) passOn(s *oracleSession, list []oracleDelivery, cannotKeep bool
 			s.acknowledge(&command.Ack{Done: []uint64{d.Number}})
 		}
 	}
+	o.placeBacklog(s, backlog)
 }

@@ -3,7 +3,6 @@ package replica_test
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
@@ -42,7 +41,8 @@ func (g *oracleGroup) isActive(s *oracleSession) bool { return !s.filter(g.name)
 func (g *oracleGroup) isOnline(s *oracleSession) bool { return s.connected && g.isActive(s) }
 
 func (g *oracleGroup) passesOver(s *oracleSession) bool {
-	return !g.isActive(s) && (s.connected || slices.ContainsFunc(g.members, g.isActive))
+	isHolder := g.name == byTopic && g.holds(s)
+	return !g.isActive(s) && !isHolder && (s.connected || slices.ContainsFunc(g.members, g.isActive))
 }
 
 func (o *oracle) steerMember(s *oracleSession, c *command.SteerWorker) (outcome string) {
@@ -73,13 +73,12 @@ func (o *oracle) returnUnsent(s *oracleSession, unsent uint64) {
 	o.passOn(s, where(s.queue, func(d oracleDelivery) bool { return d.group == byTopic && d.Number >= unsent }), true)
 }
 
-// followKeys gives away what a session has of the keyed groups that have a connected member.
+// followKeys gives away what a session has of the keyed groups.
 func (o *oracle) followKeys(s *oracleSession) {
-	byName := func(a, b *oracleGroup) int { return strings.Compare(a.name, b.name) }
-	for _, g := range slices.SortedFunc(slices.Values(o.groups), byName) {
-		if o.level >= level.ReturnedShares && o.keyed(g) && g.holds(s) && slices.ContainsFunc(g.members, g.isOnline) {
+	goesOn := func(other *oracleSession) bool { return other != s && (other.connected || other.expiry > 0) }
+	for _, g := range o.groups {
+		if o.level >= level.ReturnedShares && o.keyed(g) && g.holds(s) && slices.ContainsFunc(g.members, goesOn) {
 			s.forgetExpired(o.now)
-			o.placeBacklog(g, s)
 			o.passOn(s, g.backlog(s), s.expiry == 0)
 		}
 	}
@@ -89,25 +88,15 @@ func (o *oracle) staysHolder(g *oracleGroup, s *oracleSession) bool {
 	return o.keyed(g) && o.level >= level.KeyedBacklogs && !s.connected && s.expiry > 0 && slices.Contains(g.members, s)
 }
 
-// placeBacklog gives a holder's deliveries to their winners, and the rest, from the newest on, to the
-// disconnected members that rank highest.
-func (o *oracle) placeBacklog(g *oracleGroup, s *oracleSession) {
-	if !o.staysHolder(g, s) {
-		return
-	}
-	defer o.sortBacklogs(o.nextNumbers())
-
-	if slices.ContainsFunc(g.members, g.isOnline) {
-		for _, d := range g.backlog(s) {
-			o.take(g, s, d)
-		}
-	}
-
+// placeBacklog gives a holder's deliveries, from the newest on, to the disconnected members that rank
+// highest.
+func (o *oracle) placeBacklog(s *oracleSession, backlog []oracleDelivery) {
 	refused := map[*oracleSession]bool{}
-	for _, d := range slices.Backward(g.backlog(s)) {
+	for _, d := range slices.Backward(backlog) {
+		g := o.group(d.group)
 		o.findBacklog(g)
 		ranked := where(o.candidates(g, d.Message), func(at int) bool {
-			return !g.isNewcomer(g.members[at]) && (g.isActive(g.members[at]) || g.holds(g.members[at]))
+			return !g.isNewcomer(g.members[at]) && g.mayHold(g.members[at])
 		})
 		if len(ranked) == 0 {
 			continue
@@ -115,10 +104,14 @@ func (o *oracle) placeBacklog(g *oracleGroup, s *oracleSession) {
 
 		to := g.members[ranked[0]]
 		refused[to] = refused[to] || min(to.filter(g.name).QoS, d.Message.QoS) != 1
-		if to != s && !to.connected && !g.passesOver(to) && to.expiry > 0 && !refused[to] {
+		if to != s && !to.connected && to.expiry > 0 && !refused[to] {
 			o.moveTo(g, ranked[0], s, d)
 		}
 	}
+}
+
+func (g *oracleGroup) mayHold(s *oracleSession) bool {
+	return g.holds(s) || g.isActive(s) && s.filter(g.name).QoS > 0 && (s.connected || s.expiry > 0)
 }
 
 // resumeMember lets a session that has connected rejoin each group whose members are all suspended.
@@ -154,16 +147,17 @@ func (o *oracle) findBacklog(g *oracleGroup) bool {
 }
 
 func (o *oracle) noteNewcomer(g *oracleGroup, s *oracleSession) {
-	if o.keyed(g) && o.level >= level.KeyedBacklogs && o.findBacklog(g) && !g.isNewcomer(s) {
+	if o.keyed(g) && o.level >= level.KeyedBacklogs && o.findBacklog(g) {
 		s.filter(g.name).joined = o.index
 		g.members = append(where(g.members, func(other *oracleSession) bool { return other != s }), s)
+		o.promoteNewcomers(g)
 		g.newcomers = cmp.Or(g.newcomers, o.index)
 	}
 }
 
 func (o *oracle) promoteNewcomers(g *oracleGroup) {
 	allActive := len(where(g.members, g.isActive)) == len(g.members)
-	ranked := func(s *oracleSession) bool { return !g.isNewcomer(s) && (g.isActive(s) || g.holds(s)) }
+	ranked := func(s *oracleSession) bool { return !g.isNewcomer(s) && g.mayHold(s) }
 	if g.newcomers > 0 && !allActive && !o.findBacklog(g) || !slices.ContainsFunc(g.members, ranked) {
 		g.newcomers = 0
 	}
@@ -180,7 +174,7 @@ func (o *oracle) holderOf(g *oracleGroup, m *command.Message) int {
 			}
 		case g.holds(s):
 			return at
-		case g.isActive(s):
+		case g.mayHold(s):
 			return newcomer
 		}
 	}

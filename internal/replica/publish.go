@@ -255,8 +255,8 @@ func (m *Machine) deliverToSessions(from *publisher, msg *command.Message, res *
 		fellBehind := (s.bookmark != nil || s.mayStartBacklog()) && m.fallBehind(s, &p)
 		if fellBehind {
 			m.overflow(s, res)
-			if s.hasBacklog() { // the operator wants this, so it must raise no warning
-				m.step.Counts.QueueRefused--
+			if !s.hasBacklog() { // the operator wants a backlog, so it must raise no warning
+				m.countUnqueued(m.whyFull(s, b, p.ownBytes()))
 			}
 		} else {
 			m.send(s, p, res)
@@ -293,8 +293,7 @@ func (m *Machine) send(s *session, p pending, res *effect.Result) {
 
 	replaced := m.replaceOldest(s, p)
 	if !replaced {
-		m.loseOverflow(s, p.body, p.ownBytes())
-		m.overflow(s, res)
+		m.loseOverflow(s, m.whyFull(s, p.body, p.ownBytes()), res)
 	}
 }
 
@@ -317,12 +316,10 @@ func (m *Machine) addSend(s *session, number uint64, p *pending, res *effect.Res
 	res.Effects = append(res.Effects, effect.Effect{Kind: effect.Send, Conn: s.conn, ClientID: s.client, Delivery: d})
 }
 
-// overflow counts a delivery that exceeds a limit. If the session is connected, an Overflow effect
-// closes its connection.
+// overflow closes the connection of a session that misses a delivery, if it has one.
 func (m *Machine) overflow(s *session, res *effect.Result) {
 	m.step.Meter.Count(1, limit.EffectPrice)
 
-	m.step.Counts.QueueRefused++
 	switch {
 	case !s.connected:
 	case m.packsSends(res):

@@ -32,7 +32,7 @@ func (m *Machine) sendDirect(from *publisher, msg *command.Message, res *effect.
 		to = nil
 	}
 	if to != nil && msg.QoS > 0 && !msg.Expired() && !m.fits(to, b, 0) {
-		m.step.Counts.QueueRefused++
+		m.countUnqueued(m.whyFull(to, b, 0))
 		return to, b
 	}
 

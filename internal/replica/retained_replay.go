@@ -106,8 +106,7 @@ func (m *Machine) mayPause(c *cursor, growth int, res *effect.Result) bool {
 	}
 
 	if e.Found() {
-		m.step.Lose(e.Reason, s.owner(), 1)
-		m.overflow(s, res)
+		m.loseOverflow(s, e.Reason, res)
 	}
 	return !e.Found()
 }
@@ -216,8 +215,7 @@ func (m *Machine) sendRetained(c *cursor, p pending, res *effect.Result) bool {
 
 	p.room = m.roomInCluster(s, p.body, p.ownBytes())
 	if p.room == noRoom {
-		m.step.Lose(m.shortage(s, p.body, p.ownBytes()), s.owner(), 1)
-		m.overflow(s, res)
+		m.loseOverflow(s, m.shortage(s, p.body, p.ownBytes()), res)
 		return false
 	}
 

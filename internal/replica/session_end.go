@@ -102,6 +102,9 @@ func (m *Machine) detachConnection(s *session, kind effect.Kind, res *effect.Res
 	s.addEffect(kind, res)
 }
 
+// isEnding reports whether a session has lost its connection, and does not outlive that.
+func (s *session) isEnding() bool { return !s.connected && s.expiry == 0 }
+
 // afterDisconnect settles a session whose connection has just ended. The will is discarded unless
 // publishWill is true.
 func (m *Machine) afterDisconnect(s *session, publishWill bool, res *effect.Result) {
@@ -120,7 +123,6 @@ func (m *Machine) settle(s *session, since int64, lag byte, res *effect.Result) 
 		return
 	}
 	m.ownerships.end(s, command.UntilConnection)
-	m.placeBacklogs(s, res)
 	m.reassignShared(s, res)
 	switch {
 	case s.will == nil:
@@ -216,7 +218,7 @@ func (m *Machine) publishUnattended(from *publisher, msg *command.Message, condi
 
 	if msg.Direct {
 		if to, b := m.sendDirect(from, msg, res); to != nil {
-			m.loseOverflow(to, b, 0)
+			m.step.Lose(m.whyFull(to, b, 0), to.owner(), 1)
 		}
 		return
 	}

@@ -157,10 +157,11 @@ func (m *Machine) setSubscription(s *session, filter string, sub subscriptionOpt
 		m.addSubscription(stored)
 	}
 
+	qosBefore := stored.qos
 	stored.subscriptionOptions = sub
 	m.step.Changes.Touch(stored)
 	if stored.joined > 0 {
-		m.groups.subscribed(stored)
+		m.groups.subscribed(stored, qosBefore)
 		return // messages are matched against its group's filter
 	}
 

@@ -73,12 +73,13 @@ func (all *groups) join(h *storedSubscription) {
 	all.stir(g)
 }
 
-// subscribed is called when a SUBSCRIBE has made or replaced a member's subscription.
-func (all *groups) subscribed(h *storedSubscription) {
+// subscribed is called when a SUBSCRIBE has made or replaced a member's subscription. A new one
+// had the QoS 0 before.
+func (all *groups) subscribed(h *storedSubscription, qosBefore byte) {
 	switch {
 	case h.suspended: // its node has checked the permission
 		all.rejoin(h)
-	case h.joined == all.step.Index:
+	case qosBefore == 0: // it was not ranked for the backlog
 		all.noteNewcomer(all.byName[h.filter], h)
 	}
 }
@@ -215,7 +216,8 @@ func (m *Machine) sendToGroup(g *group, b *body, res *effect.Result) {
 	m.step.Meter.Count(1, limit.JobPrice)
 	m.step.Meter.Count(len(g.name), limit.BytePrice)
 
-	if m.sendToMember(g, b, waiting, res) != nil {
+	if to := m.choose(g, b, waiting, res); to != nil {
+		m.send(to.session, g.deliveryTo(to, b), res)
 		return
 	}
 
@@ -230,8 +232,9 @@ func (m *Machine) sendToGroup(g *group, b *body, res *effect.Result) {
 		return
 	}
 
-	m.loseShared(g, b)
+	why := m.loseShared(g, b)
 	if len(g.online) > 0 {
+		m.countUnqueued(why)
 		m.overflow(m.groups.nextConnected(g, b).session, res)
 	}
 }
@@ -250,19 +253,6 @@ func (all *groups) nextConnected(g *group, b *body) *storedSubscription {
 	return next
 }
 
-// sendToMember sends a message to the member that choose returns, and returns that, or nil if none
-// can take it. The group is nil if it no longer exists.
-func (m *Machine) sendToMember(g *group, b *body, least int, res *effect.Result) *storedSubscription {
-	if g == nil {
-		return nil
-	}
-	to := m.choose(g, b, least, res)
-	if to != nil {
-		m.send(to.session, g.deliveryTo(to, b), res)
-	}
-	return to
-}
-
 // deliveryTo returns the delivery of a message to a member.
 func (g *group) deliveryTo(to *storedSubscription, b *body) pending {
 	return pending{
@@ -277,89 +267,3 @@ func (g *group) deliveryTo(to *storedSubscription, b *body) pending {
 
 // shares reports whether the session has a shared subscription, or unfinished deliveries from one.
 func (s *session) shares() bool { return s.memberships > 0 || s.queue.shared > 0 }
-
-// hasLeft reports whether a session is no member of a group whose deliveries it has. No other member
-// would ever look for them there.
-func (all *groups) hasLeft(s *session, name string) bool {
-	return all.step.Level >= level.ReturnedShares && s.subscriptions[name] == nil
-}
-
-// hasTaker reports whether a session has a delivery at QoS 1 from a shared subscription that has a
-// connected member, or that it has left.
-func (all *groups) hasTaker(s *session) bool {
-	for name := range s.queue.movable {
-		if g := all.byName[name]; g != nil && (len(g.online) > 0 || all.hasLeft(s, name)) {
-			return true
-		}
-	}
-	return false
-}
-
-// longestReassign bounds the counted work of moving one session's deliveries. It is reached only if
-// hundreds of members are full, and are asked in vain for each of very many messages. The remaining
-// deliveries then count as if all members were full.
-const longestReassign = 8 * baseBudget
-
-// reassignShared moves a disconnected session's QoS 1 deliveries from shared subscriptions to other
-// members. Deliveries at QoS 2 stay with the session [MQTT-4.8.2-4] and are discarded when it ends
-// [MQTT-4.8.2-5].
-func (m *Machine) reassignShared(s *session, res *effect.Result) {
-	m.waiting.expireQueue(s)
-	ends := s.expiry == 0
-	if !ends && !m.groups.hasTaker(s) {
-		return
-	}
-
-	m.passOn(s, s.queue.fromGroups(), res, func(p numbered) {
-		switch {
-		case ends:
-			m.step.Counts.SharedLost++
-		case p.qos == 1 && m.groups.hasLeft(s, p.group()):
-			m.groups.countLeftBehind(p)
-		}
-	})
-}
-
-// passOn moves deliveries of a session to other members, and calls stays for each that none takes.
-// Disconnected members get them only if the session is ending, has left their group, or is connected
-// and therefore forbidden (giveBack). It leaves a holder's deliveries to placeBacklog.
-func (m *Machine) passOn(s *session, list []numbered, res *effect.Result, stays func(numbered)) {
-	m.groups.moving = m.newMove(s)
-	defer func() { m.groups.moving = move{} }()
-
-	q := &s.queue
-	m.step.Meter.Count(len(q.blocks)-q.emptied, limit.StepPrice)
-	most := m.Price() + longestReassign
-	refused := map[string]int{} // for each group, the size of the smallest message that no member could take
-	var holders []*storedSubscription
-	for _, p := range list {
-		size := p.body.message.Size()
-		smallest, known := refused[p.group()]
-		m.step.Meter.Count(1, limit.RecipientPrice)
-		m.step.Meter.Count(size+len(p.group()), limit.BytePrice)
-		gaveUp := m.Price() > most && (m.budgets.enforced() || m.step.Level >= level.BoundedTransactions)
-		if p.qos != 1 || known && size >= smallest || gaveUp || m.groups.staysHolder(s, p.group()) {
-			stays(p)
-			continue
-		}
-
-		least := able
-		if s.connected || s.expiry == 0 || m.groups.hasLeft(s, p.group()) {
-			least = waiting
-		}
-		m.groups.moving.delivery = p.pending
-		to := m.sendToMember(m.groups.byName[p.group()], p.body, least, res)
-		if to == nil {
-			refused[p.group()] = size
-			stays(p)
-			continue
-		}
-
-		m.waiting.complete(q, p.number)
-		if !to.session.connected {
-			holders = append(holders, to)
-		}
-	}
-	q.compact()
-	m.sortBacklogs(holders, most)
-}

@@ -89,7 +89,7 @@ func (g *group) backlogPrice() time.Duration {
 // noteNewcomer is called when a connected member joins or rejoins. If there is a backlog, that was
 // divided without it.
 func (all *groups) noteNewcomer(g *group, h *storedSubscription) {
-	if !all.movesBacklog(g) || !all.findBacklog(g) || g.isNewcomer(h) {
+	if !all.movesBacklog(g) || !all.findBacklog(g) {
 		return
 	}
 
@@ -101,14 +101,16 @@ func (all *groups) noteNewcomer(g *group, h *storedSubscription) {
 		g.members = append(slices.Delete(g.members, index, index+1), h)
 		g.markOnline(h)
 	}
+
+	all.promoteNewcomers(g)
 	if g.newcomers == 0 {
 		g.newcomers = h.joined
 		all.step.Changes.Touch(g)
 	}
 }
 
-// promoteNewcomers is called when a member leaves or is suspended. If only newcomers are left to
-// hold the backlog, it is theirs, and the next one to join is new to them.
+// promoteNewcomers is called when a member comes, leaves or is suspended. If only newcomers are left
+// to hold the backlog, it is theirs, and the next one to join is new to them.
 func (all *groups) promoteNewcomers(g *group) {
 	if g.newcomers == 0 {
 		return
@@ -129,7 +131,13 @@ func (all *groups) forgetNewcomers(g *group) {
 }
 
 // mayHold reports whether a member is ranked for its group's backlog.
-func (h *storedSubscription) mayHold() bool { return !h.suspended || h.holds() }
+func (h *storedSubscription) mayHold() bool { return h.canWait() || h.holds() }
+
+// canWait reports whether new messages can wait for a member. Otherwise they go to the next in rank,
+// and must be looked for there.
+func (h *storedSubscription) canWait() bool {
+	return !h.suspended && h.qos > 0 && !h.session.isEnding()
+}
 
 // splitMembers returns the members among which the backlog was divided, and the newcomers.
 func (g *group) splitMembers() (earlier, newcomers []*storedSubscription) {
@@ -147,28 +155,24 @@ func (g *group) isNewcomer(h *storedSubscription) bool {
 // holderOf returns the holder that may have older messages of a key, or nil. That is the member that
 // ranked highest when the backlog began, or a newcomer that has got the key since. What comes while
 // nobody is connected does not wait with a newcomer: a returning member gets its own messages first,
-// so a key must not have two holders. An unsettled holder may still have the keys of absent members.
+// so a key must not have two holders.
 func (all *groups) holderOf(g *group, key uint64) *storedSubscription {
 	switch r := all.rankHolders(g, key); {
 	case !r.found:
 		all.forgetNewcomers(g)
 	case r.first != nil && r.first.holds():
 		return r.first
-	case len(g.online) == 0:
-	case r.unsettled != nil && (r.first == nil || !r.first.session.connected):
-		return r.unsettled
-	case r.newcomer != nil && r.newcomer.outranks(r.first, key):
+	case len(g.online) > 0 && r.newcomer != nil && r.newcomer.outranks(r.first, key):
 		return r.newcomer
 	}
 	return nil
 }
 
-// holderRanks says who ranks highest for a key among three kinds of members. Each may be nil.
+// holderRanks says who ranks highest for a key among two kinds of members. Each may be nil.
 type holderRanks struct {
-	first     *storedSubscription // the earlier members
-	newcomer  *storedSubscription // the newcomers that are holders
-	unsettled *storedSubscription // the holders whose deliveries followKeys had no budget to move
-	found     bool                // there is a backlog, as findBacklog would report
+	first    *storedSubscription // the earlier members
+	newcomer *storedSubscription // the newcomers that are holders
+	found    bool                // there is a backlog, as findBacklog would report
 }
 
 func (all *groups) rankHolders(g *group, key uint64) (r holderRanks) {
@@ -180,16 +184,13 @@ func (all *groups) rankHolders(g *group, key uint64) (r holderRanks) {
 	for _, h := range g.members {
 		holds := all.stillHolds(h)
 		r.found = r.found || holds
-		if holds && h.session.unsettled() && h.outranks(r.unsettled, key) {
-			r.unsettled = h
-		}
 
 		switch {
 		case g.isNewcomer(h):
 			if holds && h.outranks(r.newcomer, key) {
 				r.newcomer = h
 			}
-		case h.outranks(r.first, key) && (holds || !h.suspended):
+		case h.outranks(r.first, key) && (holds || h.canWait()):
 			r.first = h
 		}
 	}
@@ -281,11 +282,6 @@ func (m *Machine) moveDelivery(g *group, from *session, p numbered, to *storedSu
 	return true
 }
 
-// takeDelivery is moveDelivery for a connected member, which takes only as much as takesMore allows.
-func (m *Machine) takeDelivery(g *group, from *session, p numbered, to *storedSubscription, res *effect.Result) bool {
-	return m.takesMore(to.session.queue.ordinary(), p.body.message.Size()) && m.moveDelivery(g, from, p, to, res)
-}
-
 // takesMore reports whether a session that holds so much may take a message of a backlog. It keeps
 // half of its room for new messages, which cannot wait.
 func (m *Machine) takesMore(held limit.Tally, size int) bool {
@@ -305,7 +301,8 @@ func (m *Machine) takeBacklog(s *session, c *command.TakeBacklog, res *effect.Re
 		from, p := m.findHeld(g, held)
 		if from != nil && m.winner(g, p.body) == to {
 			// Stop at the first that does not fit, or a smaller one of its key would overtake it.
-			if !m.takeDelivery(g, from, p, to, res) {
+			hasRoom := m.takesMore(s.queue.ordinary(), p.body.message.Size())
+			if !hasRoom || !m.moveDelivery(g, from, p, to, res) {
 				break
 			}
 			from.queue.compact()

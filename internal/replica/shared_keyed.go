@@ -127,8 +127,7 @@ func (m *Machine) highestAble(
 	var bestRank, fullRank uint64
 	for _, h := range list {
 		rank := h.rank(key)
-		ending := !h.session.connected && h.session.expiry == 0
-		if ending || best != nil && rank <= bestRank {
+		if h.session.isEnding() || best != nil && rank <= bestRank {
 			continue
 		}
 

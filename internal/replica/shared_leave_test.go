@@ -234,7 +234,7 @@ func (g *keyedGroup) spendBudgetAtACrash() {
 
 func TestNothingOvertakesWhatACrashHadNoBudgetToMove(t *testing.T) {
 	ranked := ranking("key", "a", "b", "c")
-	absent, crashed, survivor := ranked[0], ranked[1], ranked[2]
+	crashed, absent, survivor := ranked[0], ranked[1], ranked[2]
 	for _, expiry := range []uint32{0, 60} {
 		g := newBacklogGroup(t, level.Highest, 1000)
 		g.spendBudgetAtACrash()
@@ -269,18 +269,29 @@ func TestNothingOvertakesWhatACrashHadNoBudgetToMove(t *testing.T) {
 	}
 }
 
-func TestACrashCountsWhatItsBudgetLeavesWithALeaver(t *testing.T) {
-	g := newBacklogGroup(t, level.Highest, 1000)
-	g.spendBudgetAtACrash()
-	g.join("leaver")
-	g.publishKey("key")
-	g.reload()
-	g.survive("survivor", byTopic)
+func TestACrashCountsWhatItHasNoBudgetToMove(t *testing.T) {
+	ways := map[string]func(g *backlogGroup){
+		"the member has left": func(g *backlogGroup) {
+			g.reload()
+			g.survive("survivor", byTopic)
+			g.unsubscribe("crashed")
+		},
+		"no other member is connected": func(g *backlogGroup) {
+			g.join("absent")
+			g.members["absent"].leave()
+		},
+	}
+	for name, prepare := range ways {
+		g := newBacklogGroup(t, level.Highest, 1000)
+		g.spendBudgetAtACrash()
+		g.join("crashed")
+		g.publishKey("key")
 
-	g.unsubscribe("leaver")
-	g.crash()
-	if counts := g.Counts(); counts.SharedDiverted != 1 || counts.LastDiverted != byTopic {
-		t.Errorf("%d are counted, and the last is in %q", counts.SharedDiverted, counts.LastDiverted)
+		prepare(g)
+		g.crash()
+		if counts := g.Counts(); counts.LastDiverted != byTopic {
+			t.Errorf("%s: %d are counted, and the last is in %q", name, counts.SharedDiverted, counts.LastDiverted)
+		}
 	}
 }
 

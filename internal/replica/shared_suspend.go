@@ -47,10 +47,10 @@ func (m *Machine) steerMember(s *session, c *command.SteerWorker, res *effect.Re
 // even a suspended client may still be allowed to read it.
 func (m *Machine) giveBack(s *session, name string, res *effect.Result) {
 	g := m.groups.byName[name]
-	othersGoOn := g != nil && m.groups.keyed(g) && g.suspended < len(g.members)
+	mayBeOvertaken := g != nil && m.groups.keyed(g) && (len(g.members) > 1 || m.groups.hasLeft(s, name))
 
 	m.passOn(s, m.movableOf(s, name), res, func(numbered) {
-		if othersGoOn && s.connected { // reassignShared accounts for a disconnected session
+		if mayBeOvertaken {
 			m.groups.countDiverted(g)
 		}
 	})
@@ -105,8 +105,12 @@ func (all *groups) changeMember(h *storedSubscription) *group {
 
 // passesOver reports whether a member gets no messages because it is suspended. If all members are
 // suspended, messages wait for the disconnected ones: no node can tell that their permission is back.
+// A holder is not passed over either, since a key's backlog must stay together.
 func (g *group) passesOver(h *storedSubscription) bool {
-	return h.suspended && (h.session.connected || g.suspended < len(g.members))
+	if !h.suspended || g.spread != topic.InTurns && h.holds() {
+		return false
+	}
+	return h.session.connected || g.suspended < len(g.members)
 }
 
 // deniesAll reports whether the group loses its messages because all members are suspended.

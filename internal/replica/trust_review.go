@@ -6,6 +6,7 @@ import (
 	"sort"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/cluster/trust"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica/command"
@@ -147,7 +148,9 @@ func (m *Machine) reviewSubject(next subject, res *effect.Result) {
 	case len(s.queue.movable) > 0 && !s.unsettled():
 		// It may have left a group, whose other members should get its messages.
 		m.step.Meter.Count(len(s.queue.movable), limit.RecipientPrice)
-		m.reassignShared(s, res)
+		if s.lostShare || m.step.Level < level.ReturnedShares {
+			m.reassignShared(s, res)
+		}
 	}
 }
 

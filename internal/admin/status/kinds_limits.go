@@ -122,8 +122,7 @@ var limitKinds = []kind{{
 		l.reportGrowth("retained messages", m.RetainedRefused, 0, "messages were not retained at a limit")
 		l.reportGrowth("sessions", m.ConnectsRefused, 0, "connections were refused at a limit or share")
 		l.reportGrowth("subscriptions", m.SubscriptionsRefused, 0, "subscriptions were refused at a limit")
-		l.reportGrowth("waiting deliveries", m.QueueRefused, 0,
-			"deliveries were not queued at a limit, share or quota")
+		l.reportGrowth("waiting deliveries", m.QueueRefused, 0, "deliveries were not queued at a limit or share")
 		l.reportGrowth("bans", m.BansRefused, 0, "bans were refused at their limit")
 		l.reportGrowth("users", m.EntriesRefused, 0, "changes of users and other entries were refused at their limit")
 	},

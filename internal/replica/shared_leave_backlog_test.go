@@ -129,16 +129,19 @@ func TestAMemberThatGoesPassesNothingToAnAbsentOneAtQoS2(t *testing.T) {
 
 func TestNewRulesDoNotCountABacklogAsDivertedAgain(t *testing.T) {
 	s := newSite(t)
-	atQoS0 := subscription(2, byTopic)
-	atQoS0.Subscriptions[0].QoS = 0
-	s.allow(onBase, connectAs(2, "dispatcher", "open-absent"), atQoS0, &command.End{Connection: 2})
-	s.allow(onBase, connectAs(1, "dispatcher", "open-gone"), subscription(1, byTopic),
-		publishOf(keyRankedAs("open-absent", "open-gone"), false, nil), &command.End{Connection: 1})
+	atQoS2, atQoS1 := subscription(2, byTopic), subscription(1, byTopic)
+	atQoS2.Subscriptions[0].QoS = 2
+	atQoS1.Subscriptions[0].QoS = 1
+	key := keyRankedAs("open-absent", "open-gone")
+	publish := &command.Publish{Connection: 1, Message: command.Message{Topic: key, QoS: 2}}
+
+	s.allow(onBase, connectAs(2, "dispatcher", "open-absent"), atQoS2, &command.End{Connection: 2})
+	s.allow(onBase, connectAs(1, "dispatcher", "open-gone"), atQoS1, publish, &command.End{Connection: 1})
 	before := s.Counts().SharedDiverted
 
 	s.enact()
 	s.finishReview()
-	if after := s.Counts().SharedDiverted; after != before || len(s.Shares("open-gone")) != 1 {
+	if after := s.Counts().SharedDiverted; before == 0 || after != before || len(s.Shares("open-gone")) != 1 {
 		t.Errorf("%d are counted, after %d; the holder has %q", after, before, s.Shares("open-gone"))
 	}
 }
