@@ -392,9 +392,10 @@ func (o *slowWork) seemsHung(m *slowMember) bool {
 	return len(waiting) > 0 && waiting[0].serial > o.patientUntil(m)
 }
 
-// stopsTheQueue reports whether a member works alone, and many jobs have come since its last turn.
+// stopsTheQueue reports whether a member works alone, and its queue is full or has got many jobs
+// since its last turn.
 func (o *slowWork) stopsTheQueue(m *slowMember) bool {
-	return o.working(m.lane) == 1 && o.queues[m.lane].serial > o.patientUntil(m)
+	return o.working(m.lane) == 1 && (o.full(m.lane) || o.queues[m.lane].serial > o.patientUntil(m))
 }
 
 func (o *slowWork) patientUntil(m *slowMember) (serial uint64) {

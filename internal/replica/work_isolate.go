@@ -15,7 +15,7 @@ import (
 //
 // The worker that is to run empty may hang. Emptying a second one could stop the whole queue, so in
 // the end the job goes to a busy worker. As that worker's last job, it is blamed only once it is alone.
-// If there is no other worker, the queue stands still, and the jobs that pile up end the wait.
+// If there is no other worker, the queue stands still, and the jobs that pile up or fill it end the wait.
 //
 // Kept jobs return together, since their worker may be running them. If it has crashed instead, and
 // restarted with the same client ID, they crash it again. No node can tell which it was. So they stay
@@ -92,11 +92,11 @@ func (l *lane) sparesInVain() bool {
 }
 
 // standsStillInVain reports whether the only worker is spared, and so many jobs have come since its
-// last one that it probably hangs.
+// last one that it probably hangs. A full queue takes no more jobs, so it cannot wait for these.
 func (l *lane) standsStillInVain() bool {
 	spared := l.sparedWorker()
 	if spared == nil || len(l.connected) > 1 {
 		return false
 	}
-	return l.queue.serial > spared.servedAt+patience*uint64(spared.capacity())
+	return l.full() || l.queue.serial > spared.servedAt+patience*uint64(spared.capacity())
 }

@@ -153,6 +153,21 @@ func TestTheOnlyWorkerGoesOnBesideAJobThatHangs(t *testing.T) {
 	w.wantAssigned(3, 3)
 }
 
+func TestAFullQueueDoesNotWaitForItsOnlyWorkerToRunEmpty(t *testing.T) {
+	w := newCrashWorkshop(t, level.IsolatedJobs, 2, 2)
+	w.do(&command.SetQueue{Name: "q", Settings: command.QueueSettings{Messages: 4}})
+	w.do(crash(2))
+
+	// Worker 3 never finishes its first job.
+	w.publish()
+	w.wantAssigned()
+	w.publish()
+	w.wantAssigned(3)
+
+	w.finish(3, 1)
+	w.wantAssigned(3, 3)
+}
+
 func TestAnIsolatedJobIsNotBlamedBesideAnOlderOne(t *testing.T) {
 	w := newCrashWorkshop(t, level.IsolatedJobs, 3, 3)
 	w.overtakeIsolatedJob()

@@ -295,7 +295,7 @@ func (m *Machine) acknowledgeJobs(s *session, a *command.Ack) {
 
 // wake schedules a lane for assignJobs if it has both waiting jobs and ready workers.
 func (all *work) wake(l *lane) {
-	if len(l.waiting) > 0 && l.anyReady() || len(l.isolated) > 0 && len(l.free) > 0 {
+	if len(l.waiting)+len(l.isolated) > 0 && l.anyReady() {
 		all.markDue(l)
 	}
 }

@@ -213,6 +213,7 @@ func (m *Machine) removeWorker(w *worker) {
 
 	w.leaveReady()
 	w.setConnected(false)
+	m.work.wake(w.lane) // the queue may now depend on a spared worker
 	delete(w.lane.workers, w.session)
 	w.session.work.workers = container.Delete(w.session.work.workers, w.lane, &w.session.work.peak)
 	m.step.Counts.Subscriptions--
@@ -253,8 +254,8 @@ func (all *work) updateReady(w *worker) {
 	if ready && w.heapIndex == 0 {
 		w.busy = busy
 		w.readyHeap().Push(w)
-		all.wake(l)
 	}
+	all.wake(l) // also if the worker has gone, as in removeWorker
 }
 
 func (l *lane) anyReady() bool { return len(l.free)+len(l.busy) > 0 }
