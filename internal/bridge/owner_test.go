@@ -3,6 +3,7 @@ package bridge
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -112,17 +113,34 @@ func TestABridgeOutOfRangeFailsBeforeItsFirstDialEnds(t *testing.T) {
 		for _, want := range []bool{false, true} {
 			time.Sleep(slowDial * 2 / 3)
 			var s Status
-			if o.describe(&s); s.Failing != want || s.FailsLocally() {
+			if o.describe(&s); s.Failing != want || s.FailsLocally {
 				t.Errorf("failing is %v, want %v: %q", s.Failing, want, s.Problem)
 			}
 		}
 
 		time.Sleep(o.lease)
 		var s Status
-		if o.describe(&s); !s.FailsLocally() {
+		if o.describe(&s); !s.FailsLocally {
 			t.Errorf("the remote system is blamed for %q", s.Problem)
 		}
 	})
+}
+
+// A remote system may be another FoxMQ, whose errors have the same texts.
+func TestOnlyThisClustersErrorsAreLocal(t *testing.T) {
+	o, _ := ownerIn1970(t)
+	o.lease = time.Hour
+
+	for cause, want := range map[error]bool{
+		fmt.Errorf("import a message: %w", ErrMemory): true,
+		errors.New("HTTP 503: " + ErrMemory.Error()):  false,
+	} {
+		o.report(cause)
+		var s Status
+		if o.describe(&s); !s.Failing || s.FailsLocally != want {
+			t.Errorf("%q: FailsLocally is %v", s.Problem, s.FailsLocally)
+		}
+	}
 }
 
 func TestALostSessionReachesTheLog(t *testing.T) {

@@ -19,24 +19,36 @@ const (
 	shownPartialProblems = 3
 )
 
-// problem is the text of an ongoing error. It is safe for concurrent use.
-type problem struct{ text atomic.Value }
+// problem is an ongoing error. It is safe for concurrent use.
+type problem struct{ err atomic.Pointer[error] }
 
-func (p *problem) get() string {
-	text, _ := p.text.Load().(string)
-	return text
+// cause returns the error, or nil.
+func (p *problem) cause() error {
+	if err := p.err.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// get returns the text of the error, or "".
+func (p *problem) get() string { return problemText(p.cause()) }
+
+func problemText(err error) string {
+	if err == nil {
+		return ""
+	}
+	return printable(strings.ReplaceAll(err.Error(), "\n", "; ")) // joined errors have a line each
 }
 
 // set records the error; nil clears it. If the problem has just begun or ended, it logs the message
 // for that.
 func (p *problem) set(err error, log *zap.Logger, begun, ended string) {
-	text := ""
-	if err != nil {
-		text = printable(strings.ReplaceAll(err.Error(), "\n", "; ")) // joined errors have a line each
-	}
-	if old, _ := p.text.Swap(text).(string); old == "" && text != "" {
+	old := p.err.Swap(&err)
+	failed := old != nil && *old != nil
+
+	if err != nil && !failed {
 		log.Warn(begun, zap.Error(err))
-	} else if old != "" && text == "" {
+	} else if err == nil && failed {
 		log.Info(ended)
 	}
 }
@@ -123,9 +135,10 @@ func (o *owner) ReportLoss(subject string, count uint64) {
 
 // ReportLostSession implements spec.Owner.
 func (o *owner) ReportLostSession() {
-	o.log.Warn("the other broker has no session of the bridge any more; messages that waited there are lost",
+	o.log.Warn("the other broker has no session of the bridge any more; messages that waited there are missing",
 		zap.String("cause", "the session expired or was deleted, that broker lost its data, or the client ID changed"),
-		zap.String("remedy", "publish again what is missing; let that broker store sessions, and keep them longer"))
+		zap.String("remedy", "if the client ID changed, set client-id to the old one; otherwise publish the "+
+			"messages again, and let that broker store sessions for longer"))
 }
 
 // targetClause introduces the quoted target of the message that an error is about.

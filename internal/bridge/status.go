@@ -3,8 +3,7 @@ package bridge
 import (
 	"cmp"
 	"context"
-	"slices"
-	"strings"
+	"errors"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
@@ -50,14 +49,9 @@ type Status struct {
 	LagSeconds  float64 `json:"lag_seconds"`
 	DeadLetters int     `json:"set_aside"`
 	LastRefusal string  `json:"last_refusal,omitempty"`
-}
 
-// FailsLocally reports whether the bridge fails because of its own cluster, and not because of the
-// remote system.
-func (s *Status) FailsLocally() bool {
-	own := []error{errLapsed, connector.ErrLease, ErrMemory, errNoOffset}
-	named := func(err error) bool { return strings.Contains(s.Problem, err.Error()) }
-	return s.Failing && slices.ContainsFunc(own, named)
+	// FailsLocally says that the cause is in this cluster, and not in the remote system.
+	FailsLocally bool `json:"-"`
 }
 
 // Status returns what this node knows about each bridge, sorted by name. It does not wait for the
@@ -109,12 +103,15 @@ func (r *runner) status(from uint64) Status {
 }
 
 func (o *owner) describe(s *Status) {
-	if !s.Paused {
-		s.Problem = o.partial.summary(cmp.Or(o.problem.get(), o.dialProblem()))
-	}
-	if !o.leased() {
+	switch cause := o.problem.cause(); {
+	case !o.leased():
 		s.Problem = errLapsed.Error()
+		s.FailsLocally = true
+	case !s.Paused:
+		s.Problem = o.partial.summary(cmp.Or(problemText(cause), o.dialProblem()))
+		s.FailsLocally = isLocal(cause)
 	}
+
 	s.Running, s.Failing = true, s.Problem != ""
 	s.DeadLetters, s.LastRefusal = o.deadLetters.get()
 	records, oldest := o.window.lag()
@@ -122,6 +119,11 @@ func (o *owner) describe(s *Status) {
 	if oldest != nil {
 		s.Oldest, s.LagSeconds = oldest.ID.Index, max(0, time.Since(oldest.Time).Round(time.Millisecond).Seconds())
 	}
+}
+
+// isLocal reports whether an error comes from this cluster.
+func isLocal(err error) bool {
+	return errors.Is(err, connector.ErrLease) || errors.Is(err, ErrMemory) || errors.Is(err, errNoOffset)
 }
 
 // slowDial is how long an attempt to connect may take before the bridge counts as failing. Without

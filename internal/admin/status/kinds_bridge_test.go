@@ -7,19 +7,18 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/admin/inspect"
-	"github.com/foxmq/foxmq/internal/bridge"
 )
 
 func TestAFullDiskIsNotBlamedOnTheRemoteSystem(t *testing.T) {
-	for cause, remote := range map[string]bool{"connection refused": true, bridge.ErrMemory.Error(): false} {
+	for _, local := range []bool{false, true} {
 		s := healthy(time.Now())
 		s.Bridges[0].Failing = true
-		s.Bridges[0].Problem = cause
+		s.Bridges[0].FailsLocally = local
 
 		found := (&check{Status: &s.Status}).all()
 		i := slices.IndexFunc(found, func(p inspect.Problem) bool { return p.Kind == "bridge_fails" })
-		if i < 0 || strings.Contains(found[i].Remedy, "remote") != remote {
-			t.Errorf("%s: the problems are %+v", cause, found)
+		if i < 0 || strings.Contains(found[i].Remedy, "remote") == local {
+			t.Errorf("local %v: the problems are %+v", local, found)
 		}
 	}
 }

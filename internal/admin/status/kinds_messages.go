@@ -82,7 +82,7 @@ var bridgeKinds = []kind{{
 	find: eachBridge(func(l *check, b *bridge.Status, subject string) {
 		if !b.Paused && b.Failing && l.mayName() {
 			p := l.kind.problem(l.Member, subject, withCause(subject+" fails", b.Problem))
-			if b.FailsLocally() {
+			if b.FailsLocally {
 				p.Remedy = "check this cluster's disks, memory and quorum"
 			}
 			l.found = append(l.found, p)

@@ -63,6 +63,7 @@ func numbers(t *testing.T, of reflect.Type, path string) (all []string) {
 		case is == reflect.TypeFor[time.Time](), is == reflect.TypeFor[histogram.Histogram]():
 			all = append(all, path)
 		case is == reflect.TypeFor[Configuration](), is == reflect.TypeFor[Trust](): // counted as problems
+		case path == "FailsLocally": // it only chooses the remedy of a problem
 		case path == "Unordered.Fallbacks": // see fallbackMetrics
 		case path == "Unordered.Queues", path == "Unordered.Bridges": // summed there, since clients name queues
 		case is.Kind() == reflect.Struct:
