@@ -2,6 +2,7 @@ package bridges_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/bridge"
@@ -31,10 +32,7 @@ func TestACleanBridgePassesOnOnlyRetainedValuesFromAnOutage(t *testing.T) {
 	down, up := edge.listen("down/#"), hub.listen("up/#")
 	atEdge := kit.Dial(t, edge.Nodes[0].MQTT, client.Options{})
 	atHub := kit.Dial(t, hub.Nodes[0].MQTT, client.Options{})
-	edge.Nodes[0].Await("the level for clean bridges", func() bool {
-		status, _ := edge.Status(0)
-		return status.Node.Level.Level >= level.CleanBridges
-	})
+	edge.awaitCleanBridges()
 
 	for n, c := range []struct{ version, clean string }{{"3.1.1", "in"}, {"5", "both"}, {"5", "out"}} {
 		edge.apply(cleanBridge, hub.Nodes[0].MQTT, c.version, c.clean)
@@ -98,6 +96,30 @@ func TestAnIdleCleanBridgeReconnects(t *testing.T) {
 	hub.expect(up, "up/gate", "new")
 }
 
+// A node without a quorum admits a client with a clean session, and keeps its messages for later.
+func TestACleanBridgeWaitsForTheOtherClustersQuorum(t *testing.T) {
+	t.Parallel()
+	edge, hub := start(t, 1), start(t, 2)
+	up := hub.listen("up/#")
+	edge.awaitCleanBridges()
+	hub.Kill(1)
+
+	edge.apply(`[[bridge]]
+		name = "b"
+		out = [{ filter = "up/#" }]
+		retry-max = "100ms"
+		mqtt = { url = %q, clean = "both", timeout = "1s" }`, hub.Nodes[0].MQTT)
+	edge.retain("up/mode", "on")
+	edge.await("b", "the cause", func(b *bridge.Bridge) bool { return strings.Contains(b.Problem, "lack a quorum") })
+	edge.say("up/gate", "old")
+
+	hub.Restart(1)
+	hub.expect(up, "up/mode", "on")
+	edge.await("b", "the acknowledgement", func(b *bridge.Bridge) bool { return idle(b) && b.Refused == 0 })
+	edge.say("up/gate", "new")
+	hub.expect(up, "up/gate", "new")
+}
+
 func TestACleanBridgeSetsABadRetainedMessageAside(t *testing.T) {
 	b := startClosingBroker(t, "out = [{ filter = '#' }]", "clean = 'out'")
 	b.retain("gate", "shut")
@@ -123,4 +145,11 @@ func TestACleanBridgeSetsABadRetainedMessageAside(t *testing.T) {
 func (s *site) retain(topic, payload string) {
 	s.t.Helper()
 	kit.Publish(s.t, kit.Dial(s.t, s.Nodes[s.at].MQTT, client.Options{}), topic, payload, 1, true)
+}
+
+func (s *site) awaitCleanBridges() {
+	s.Nodes[0].Await("the level for clean bridges", func() bool {
+		status, _ := s.Status(0)
+		return status.Node.Level.Level >= level.CleanBridges
+	})
 }

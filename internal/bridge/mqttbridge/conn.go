@@ -32,8 +32,6 @@ type conn struct {
 	stop     context.CancelFunc // unblocks the client's reading goroutine if the queue is full
 	pinging  sync.Mutex         // held until the answer comes, so that one ping is sent at a time
 
-	refusals map[connector.From]mqtt.ReasonCode // why filters were last refused on this connection
-
 	roundBytes int    // see conn.roundRoom; only Send uses it
 	chains     uint64 // how many Send has begun
 	chainBroke bool   // in the last round
@@ -64,6 +62,11 @@ func (c *conn) open(ctx context.Context, lease connector.Lease, o client.Options
 	if err := c.connect(ctx, measuredConn{lease.Guard(c.wire), &c.incoming}, o); err != nil {
 		stop()
 		c.wire.Close()
+		return err
+	}
+
+	if err := c.awaitQuorum(ctx); err != nil {
+		c.Close()
 		return err
 	}
 

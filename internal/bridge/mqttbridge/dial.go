@@ -115,7 +115,6 @@ func (d *dialer) logIn(
 		bridge:     d.bridge,
 		wire:       wire,
 		queue:      connector.NewQueue[delivery](),
-		refusals:   map[connector.From]mqtt.ReasonCode{},
 		subscribed: pace.NewSignal(),
 	}
 	if len(d.servers) > 1 {

@@ -2,10 +2,10 @@ package mqttbridge
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
-	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
@@ -17,7 +17,7 @@ func (c *conn) obsolete(old connector.From) bool {
 // removeObsolete unsubscribes from the filters that the settings lack, except those that stand in
 // for a failed one. It has no time-out, since an answer may wait behind the retained messages of a
 // new filter.
-func (c *conn) removeObsolete(ctx context.Context) (removed bool, _ error) {
+func (c *conn) removeObsolete(ctx context.Context) error {
 	s := &c.session
 	for _, old := range slices.Clone(s.Filters) {
 		needed := slices.ContainsFunc(s.Failed, func(failed connector.From) bool { return c.standsIn(old, failed) })
@@ -26,35 +26,34 @@ func (c *conn) removeObsolete(ctx context.Context) (removed bool, _ error) {
 		}
 
 		if err := c.client.Unsubscribe(ctx, old.Name); err != nil {
-			return removed, err
+			return err
 		}
 		s.Filters = without(s.Filters, []connector.From{old})
-		removed = true
 	}
-	return removed, nil
+	return nil
 }
 
-// standsIn reports whether an old filter must stay, because it brings messages that a failed one
-// should bring.
+// standsIn reports whether an obsolete filter must stay, because it brings messages that a failed
+// one should bring. It stays even if it takes the room that the failed one needs: MQTT cannot
+// replace a filter in one step, and the broker would drop what is published in between.
 func (c *conn) standsIn(old, failed connector.From) bool {
-	_, had, validOld := topic.Parse(old.Name)
+	group, had, validOld := topic.Parse(old.Name)
 	_, wanted, validFailed := topic.Parse(failed.Name)
-	if !validOld || !validFailed || old.QoS == probeMark {
+	switch {
+	case !validOld || !validFailed || old.QoS == probeMark || !c.obsolete(old):
 		return false
+	case group != "": // the bridge drops what no rule matches, so the group's other members would miss it
+		return topic.Covers(wanted, had)
 	}
-
-	if _, refused := c.refusals[failed]; !refused { // the link broke, and the retry is still to come
-		return topic.Overlaps(wanted, had)
-	}
-
-	// A refusal may last for ever. So the old filter must neither bring what the settings have
-	// dropped, nor take the new one's room.
-	return topic.Covers(wanted, had) && !c.mayLackRoom(failed)
+	return topic.Overlaps(wanted, had)
 }
 
-// mayLackRoom reports whether a limit on subscriptions may be why the broker has refused a filter.
-// MQTT 3.1.1 has only the unspecified error.
-func (c *conn) mayLackRoom(from connector.From) bool {
-	code := c.refusals[from]
-	return code == mqtt.QuotaExceeded || code == mqtt.UnspecifiedError || code == mqtt.ImplementationSpecificError
+// withRoomAdvice adds a remedy to the error of a filter for which an obsolete one stands in.
+func (c *conn) withRoomAdvice(failed connector.From, err error) error {
+	at := slices.IndexFunc(c.session.Filters, func(old connector.From) bool { return c.standsIn(old, failed) })
+	if err == nil || at < 0 {
+		return err
+	}
+	return fmt.Errorf("%w; %.80s stays subscribed meanwhile; if the broker limits subscriptions, "+
+		"raise its limit, or apply the bridge once without the rule", err, c.session.Filters[at].Name)
 }

@@ -20,6 +20,7 @@ type moodyBroker struct {
 
 	cuts    int             // this many SUBSCRIBEs end the connection
 	refusal mqtt.ReasonCode // if set, the answer to a SUBSCRIBE while the session has a filter
+	hangsUp bool            // such a SUBSCRIBE ends the connection
 }
 
 func (b *moodyBroker) serve(wire net.Conn) {
@@ -40,6 +41,9 @@ func (b *moodyBroker) serve(wire net.Conn) {
 				b.cuts--
 				return
 			}
+			if b.hangsUp && len(b.filters) > 0 {
+				return
+			}
 			answer(&mqtt.Suback{PacketID: p.PacketID, Codes: []mqtt.ReasonCode{b.add(p.Subscriptions[0].Filter)}})
 		case *mqtt.Unsubscribe:
 			b.filters = slices.DeleteFunc(b.filters, func(filter string) bool { return filter == p.Filters[0] })
@@ -58,13 +62,15 @@ func (b *moodyBroker) add(filter string) mqtt.ReasonCode {
 	return mqtt.GrantedQoS1
 }
 
-// visit connects a bridge with one filter, lets it subscribe and retry once, and disconnects it.
-func (b *moodyBroker) visit(t *testing.T, d dialer, filter string) {
+// visit connects a bridge with these filters, lets it subscribe and retry once, and disconnects it.
+func (b *moodyBroker) visit(t *testing.T, d dialer, filters ...string) {
 	near, far := net.Pipe()
 	go b.serve(far)
 	defer synctest.Wait()
 
-	d.bridge.In = []connector.From{{Name: filter, QoS: 1}}
+	for _, filter := range filters {
+		d.bridge.In = append(d.bridge.In, connector.From{Name: filter, QoS: 1})
+	}
 	c, err := d.logIn(t.Context(), func() bool { return true }, near, 0, false)
 	if err != nil {
 		t.Fatal(err)
@@ -78,20 +84,24 @@ func (b *moodyBroker) visit(t *testing.T, d dialer, filter string) {
 }
 
 func TestAnOldFilterStandsInForAFailedOne(t *testing.T) {
+	const unchanged = "pause, pause"
+	full := moodyBroker{refusal: mqtt.QuotaExceeded}
 	for name, c := range map[string]struct {
 		broker     moodyBroker
 		old, fresh string
 		want       string
 	}{
-		"the link breaks":       {moodyBroker{cuts: 1}, "a/#", "a/b", "pause, add a/b, remove a/#"},
-		"it breaks again":       {moodyBroker{cuts: 2}, "a/#", "a/b", "pause"},
-		"nothing is in common":  {moodyBroker{cuts: 2}, "a", "b", "remove a, pause"},
-		"a wider one is denied": {moodyBroker{refusal: mqtt.NotAuthorized}, "a/b", "a/#", "pause, pause"},
-		"a narrower one is denied": {
-			moodyBroker{refusal: mqtt.NotAuthorized}, "a/#", "a/b", "remove a/#, pause, add a/b, pause",
-		},
-		"the session is at its limit": {
-			moodyBroker{refusal: mqtt.QuotaExceeded}, "a/b", "a/#", "remove a/b, add a/#, pause, pause",
+		"the link breaks":          {moodyBroker{cuts: 1}, "a/#", "a/b", "pause, add a/b, remove a/#"},
+		"it breaks again":          {moodyBroker{cuts: 2}, "a/#", "a/b", "pause"},
+		"nothing is in common":     {moodyBroker{cuts: 2}, "a", "b", "remove a, pause"},
+		"a wider one is denied":    {moodyBroker{refusal: mqtt.NotAuthorized}, "a/b", "a/#", unchanged},
+		"a narrower one is denied": {moodyBroker{refusal: mqtt.NotAuthorized}, "a/#", "a/b", unchanged},
+		"no reason is given":       {moodyBroker{refusal: mqtt.UnspecifiedError}, "a/b", "a/#", unchanged},
+		"the session is full":      {full, "a/b", "a/#", unchanged},
+		"another one makes room":   {full, "a", "b", "remove a, pause, add b, pause"},
+		"a group is widened":       {full, "$share/g/a/b", "$share/g/a/#", unchanged},
+		"a group is narrowed": {
+			full, "$share/g/a/#", "$share/g/a/b", "remove $share/g/a/#, pause, add $share/g/a/b, pause",
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -106,6 +116,28 @@ func TestAnOldFilterStandsInForAFailedOne(t *testing.T) {
 			b.visit(t, d, c.fresh)
 			if got := strings.Join(b.changes, ", "); got != c.want {
 				t.Errorf("%s: the session's changes are %q, want %q", name, got, c.want)
+			}
+		})
+	}
+}
+
+func TestAChangeAtTheLimitOfSubscriptionsNamesARemedy(t *testing.T) {
+	for name, b := range map[string]*moodyBroker{"refuses": {refusal: mqtt.QuotaExceeded}, "hangs up": {hangsUp: true}} {
+		synctest.Test(t, func(t *testing.T) {
+			var problem error
+			report := func(_ string, cause error) { problem = cause }
+			d := dialer{settings: &Settings{}, bridge: connector.Bridge{Note: &noteInMemory{}, OnProblem: report}}
+			b.visit(t, d, "a/b")
+
+			b.visit(t, d, "a/#")
+			if problem == nil || !strings.Contains(problem.Error(), "once without the rule") {
+				t.Errorf("the broker %s: the problem is %v", name, problem)
+			}
+
+			b.visit(t, d)
+			b.visit(t, d, "a/#")
+			if problem != nil || !slices.Equal(b.filters, []string{"a/#"}) {
+				t.Errorf("the broker %s: the remedy leaves %q and the problem %v", name, b.filters, problem)
 			}
 		})
 	}

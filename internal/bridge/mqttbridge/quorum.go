@@ -1,6 +1,7 @@
 package mqttbridge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -14,6 +15,20 @@ var errNoQuorum = errors.New("the broker completes no request; it may hang, or l
 // mayBeFoxMQ reports whether the broker may be a FoxMQ node. Only in MQTT 5 does a node say so.
 func (c *conn) mayBeFoxMQ() bool {
 	return !c.settings.v5() || c.client.Connack().UserProperties.Get("foxmq-level") != ""
+}
+
+// awaitQuorum keeps a clean bridge from using a node that has admitted it without a quorum. That node
+// would deliver the messages late, and its silence would count against each retained one.
+func (c *conn) awaitQuorum(ctx context.Context) error {
+	// A persistent session has needed a quorum already. Other brokers may not like the probe.
+	if c.settings.Clean != CleanBoth || !c.settings.v5() || !c.mayBeFoxMQ() {
+		return nil
+	}
+
+	if c.client.Probe(ctx) != nil {
+		return cmp.Or(c.lost(), errNoQuorum)
+	}
+	return nil
 }
 
 // watchQuorum ends the connection to a node that is cut off from its cluster. Such a node answers

@@ -188,13 +188,9 @@ func (c *conn) subscribe(ctx context.Context, again bool) error {
 	c.subscribed.Raise()
 
 	// Only now, or the broker would meanwhile drop what both an old and a new filter match.
-	removed, err := c.removeObsolete(ctx)
-	if err != nil {
+	if err := c.removeObsolete(ctx); err != nil {
 		_ = c.storeSession(ctx, *s) // as above
 		return err
-	}
-	if removed && slices.ContainsFunc(s.Failed, c.mayLackRoom) {
-		return c.subscribe(ctx, true)
 	}
 
 	if len(s.Failed) == 0 {
@@ -216,11 +212,11 @@ func (c *conn) add(ctx context.Context, from connector.From) error {
 	s := &c.session
 	it := []connector.From{from}
 	err := c.subscribeWith(ctx, c.subscription(from))
-	refusal, refused := errors.AsType[*client.RefusedError](err)
+	_, refused := errors.AsType[*client.RefusedError](err)
 	if err != nil && !refused {
 		err = cmp.Or(c.lost(), context.Cause(ctx), err)
 	}
-	c.bridge.ReportProblem("filter "+from.Name, err)
+	c.bridge.ReportProblem("filter "+from.Name, c.withRoomAdvice(from, err))
 	s.Failed = without(s.Failed, it)
 	if err == nil {
 		s.Filters = append(s.Filters, from)
@@ -231,7 +227,6 @@ func (c *conn) add(ctx context.Context, from connector.From) error {
 	if !refused {
 		return err
 	}
-	c.refusals[from] = refusal.Code
 	s.Replaying = without(s.Replaying, it)
 	c.replay.expect(s.Replaying)
 	return nil
