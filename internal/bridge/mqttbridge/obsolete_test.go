@@ -122,7 +122,10 @@ func TestAnOldFilterStandsInForAFailedOne(t *testing.T) {
 }
 
 func TestAChangeAtTheLimitOfSubscriptionsNamesARemedy(t *testing.T) {
-	for name, b := range map[string]*moodyBroker{"refuses": {refusal: mqtt.QuotaExceeded}, "hangs up": {hangsUp: true}} {
+	for name, b := range map[string]*moodyBroker{
+		"refuses":  {refusal: mqtt.QuotaExceeded},
+		"hangs up": {hangsUp: true},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			var problem error
 			report := func(_ string, cause error) { problem = cause }
