@@ -511,6 +511,7 @@ func testRequest(t *testing.T, k kind) {
 	for _, to := range []string{
 		"$foxmq/first/task", "$foxmq/delay/9/x", "$foxmq/durable/d", k.prefix() + "durable/d", "foxmq/ann/durable/d",
 		"$election/foxmq/ann/durable/d", "$election/team/durable/d", "$delayed/1/foxmq/ann/durable/d",
+		"$foxmq/resend/cloud",
 	} {
 		if _, err := c.Publish(kit.Context(t), client.Message{Topic: "plain", ResponseTopic: to}); err != nil {
 			t.Fatal(err)

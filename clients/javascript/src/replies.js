@@ -9,9 +9,9 @@ const { Deferred, ignore } = require('./waiting')
  * @typedef {import('./message').Message} Message
  */
 
-// A reply to one of these topics would use the replier's rights to bid, write atomically, set a timer, or decide who
-// gets a durable subscription of a Go client. With --emqx-topics, $delayed/ sets a timer for any other topic.
-const INSTRUCTION = /^\$foxmq\/(atomic$|(first|delay|until|durable)\/)|^\$delayed\//
+// A reply to one of these topics would use the replier's rights to bid, write atomically, set a timer, report a bridge's state,
+// or decide who gets a durable subscription of a Go client. With --emqx-topics, $delayed/ sets a timer for any other topic.
+const INSTRUCTION = /^\$foxmq\/(?!client\/)|^\$SYS\/|^\$delayed\//
 const ELECTION = /^\$election\/|^foxmq\/[^/]*\/durable\//
 
 class Requester {

@@ -122,7 +122,7 @@ func (r *replier) replyTo(
 		return nil, nil // the sender expects no reply
 	}
 	if !client.IsForReplies(p.ResponseTopic) {
-		const why = "it would bid or set a timer with this user's rights, or decide who gets a durable subscription"
+		const why = "the topic is reserved, and the requester would use this user's rights there"
 		output.Warn(cmd.ErrOrStderr(), fmt.Sprintf("no reply to %q: %s", p.ResponseTopic, why))
 		return nil, nil
 	}
