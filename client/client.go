@@ -168,11 +168,17 @@ func (c *Client) closedError() error {
 // publishError adds the topic and the server to a dialled client's refusal or timeout. Other errors,
 // such as a conflict or ErrClosed, stay as they are, since programs may compare them.
 func (c *Client) publishError(topic string, err error) error {
-	refused := errors.As(err, new(*ReasonError)) && !errors.As(err, new(*ConflictError))
-	if c.remote != nil && (refused || errors.Is(err, context.DeadlineExceeded)) {
-		return c.failed("publish to", topic, c.explainTimeout(err))
+	reason, hasReason := errors.AsType[*ReasonError](err)
+	refused := hasReason && !errors.As(err, new(*ConflictError))
+	if c.remote == nil || !refused && !errors.Is(err, context.DeadlineExceeded) {
+		return err
 	}
-	return err
+
+	// A node names no queue, since the publisher may have no right to know who collects its messages.
+	if refused && reason.Code == byte(mqtt.QuotaExceeded) {
+		err = fmt.Errorf(`%w; a limit is reached, or a queue is full: see "foxmq limits" and "foxmq queue list"`, err)
+	}
+	return c.failed("publish to", topic, c.explainTimeout(err))
 }
 
 // explainTimeout adds the likely cause if a dialled client is connected, but its call has timed out.

@@ -121,6 +121,39 @@ func TestACancelledSubscribeLeavesNothing(t *testing.T) {
 	})
 }
 
+// A durable subscription's session would never expire, and only CONNACK tells whether it is new.
+func TestACancelledDurableSubscribeLeavesNoSession(t *testing.T) {
+	t.Parallel()
+	cluster := startNodes(t, 1, admitUsers)
+	tripped, goOn := make(chan struct{}), make(chan struct{})
+	trip := func() {
+		close(tripped)
+		<-goOn
+	}
+
+	var connections atomic.Int32
+	wrap := func(conn net.Conn) net.Conn {
+		at := new(atomic.Int32)
+		if connections.Add(1) == 3 { // after those of the publisher and the election
+			at.Store(int32(mqtt.TypeConnack))
+		}
+		return tripwire{conn, at, trip}
+	}
+	c := dial(t, client.DialOptions{Servers: []string{proxy(t, cluster.Addr(0), wrap)}})
+
+	ctx, cancel := context.WithCancel(kit.Context(t))
+	go func() {
+		<-tripped
+		cancel()
+	}()
+	if _, err := c.Subscribe(ctx, "a", echo, client.Durable("d")); !errors.Is(err, context.Canceled) {
+		t.Fatal(err)
+	}
+
+	close(goOn)
+	expectSessions(t, cluster, 1)
+}
+
 func TestConcurrentCallsShareFewConnections(t *testing.T) {
 	t.Parallel()
 	var logins atomic.Int64

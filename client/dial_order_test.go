@@ -5,8 +5,10 @@ import (
 	"errors"
 	"net"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/foxmq/foxmq/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
@@ -117,6 +119,61 @@ func TestASentMessageDoesNotFollowALaterOne(t *testing.T) {
 			got.expect(t, "end")
 		})
 	}
+}
+
+func TestACallThatHasTimedOutDoesNotFollowALaterOne(t *testing.T) {
+	t.Parallel()
+	n := singlenode.StartRisen(t)
+	other := dialled.join(t, n, "other")
+
+	for name, call := range map[string]func(context.Context, program, client.Message) error{
+		"Publish": func(ctx context.Context, c program, m client.Message) error { return errorOf(c.Publish(ctx, m)) },
+		"Request": func(ctx context.Context, c program, m client.Message) error { return errorOf(c.Request(ctx, m)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			got := make(inbox, 9)
+			other.mustRetain(t, name, "old")
+			other.mustSubscribe(t, name, got.handle)
+			got.expect(t, "old")
+
+			// The message is refused, and the deletion makes its condition hold. Both answers are lost.
+			c, cut := dialMuted(t, n)
+			refused := client.Message{Topic: name, Payload: []byte("overtaken"), QoS: 1, Retain: true}
+			refused.If = []client.Condition{client.IfAbsent("")}
+			kit.Await(t, "a call that ends after it has sent its message", func() bool {
+				ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+				defer cancel()
+				err := call(ctx, c, refused)
+				return errors.Is(err, client.ErrUncertain) || strings.Contains(err.Error(), "no reply")
+			})
+			c.mustSend(t, client.Message{Topic: name, QoS: 1, Retain: true, Once: name})
+			got.expect(t, "")
+			cut()
+
+			c.mustPublish(t, name, "end")
+			got.expect(t, "end")
+		})
+	}
+}
+
+// Without IDs, the client cannot ask which messages have taken effect.
+func TestMessagesWithoutIDsAreRepeatedInOrder(t *testing.T) {
+	t.Parallel()
+	n, got := singlenode.StartRisen(t), make(inbox, 9)
+	other := dialled.join(t, n, "other")
+	other.mustRetain(t, "a", "old")
+	other.mustSubscribe(t, "a", got.handle)
+	got.expect(t, "old")
+
+	c, cut := dialMuted(t, n)
+	absent := []client.Condition{client.IfAbsent("")}
+	c.mustSend(t, client.Message{Topic: "a", Payload: []byte("refused at first"), QoS: 1, Retain: true, If: absent})
+	c.mustSend(t, client.Message{Topic: "a", QoS: 1, Retain: true})
+	got.expect(t, "")
+	cut()
+
+	got.expect(t, "refused at first")
+	got.expect(t, "")
 }
 
 func TestAGroupGetsBackWhatASubscriberHasNotHandled(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
@@ -83,6 +84,17 @@ func TestIgnoredSettingsAndDroppedJobsAreLogged(t *testing.T) {
 			return errors.Is(err, context.DeadlineExceeded) && strings.Contains(err.Error(), "queue_full")
 		})
 	})
+}
+
+func TestARefusalPointsToTheQueues(t *testing.T) {
+	t.Parallel()
+	cluster, ctx := startNodes(t, 1), kit.Context(t)
+	settings := foxmq.QueueSettings{Filter: "job", MaxMessages: 1, AtLimit: "refuse"}
+	kit.Must(t, cluster.Server(0).SetQueue(ctx, "q", settings))
+
+	c := dial(t, client.DialOptions{Servers: addresses(cluster, 0)})
+	c.mustPublish(t, "job", "fills the queue")
+	expectError(t, errorOf(c.Publish(ctx, client.Message{Topic: "job", QoS: 1})), mqtt.QuotaExceeded, "queue list")
 }
 
 func TestAWatcherWaitsForItsPermission(t *testing.T) {

@@ -22,7 +22,7 @@ const maxTries = 10
 // unacknowledged message if the message has an ID, is at QoS 1, or at QoS 2 in a persistent
 // session, or if the server reported that it did not accept the message. Other unacknowledged
 // messages fail with ErrUncertain, as does an atomic publish at QoS 1 without an ID. A message
-// of Send is not resent after a later one has taken effect.
+// of Send, or one that nobody waits for any more, is not resent after a later one has taken effect.
 type Publisher struct {
 	config     DialConfig
 	persistent bool
@@ -68,6 +68,8 @@ type Sent struct {
 
 	upload *upload     // that of the latest attempt's connection
 	slow   atomic.Bool // an attempt may have outlasted the keep alive
+
+	detached atomic.Bool // see Detach
 }
 
 // NewPublisher starts to connect. The caller must close the Publisher.
@@ -226,10 +228,11 @@ func (s *Sent) Dropped() string {
 }
 
 // Wait waits for the result: the message's position, or a *RefusedError or ErrUncertain. If ctx
-// ends first, it returns its error.
+// ends first, it calls Detach and returns the context's error.
 func (s *Sent) Wait(ctx context.Context) (Position, error) {
 	pace.Await(ctx, s.done)
 	if !pace.Closed(s.done) {
+		s.Detach()
 		return Position{}, s.explain(ctx.Err())
 	}
 	if errors.Is(s.err, ErrUncertain) {

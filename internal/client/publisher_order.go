@@ -37,9 +37,16 @@ func (p *Publisher) noteResult(s *Sent) {
 	}
 }
 
+// Detach says that the caller goes on without the message's result. Its next messages are then later
+// ones, which this one must not follow.
+func (s *Sent) Detach() { s.detached.Store(true) }
+
+// keepsOrder reports whether the message must not take effect after a later one.
+func (s *Sent) keepsOrder() bool { return s.resending.inOrder || s.detached.Load() }
+
 // isOvertaken reports whether another attempt might take effect after a later message.
 func (s *Sent) isOvertaken() bool {
-	if !s.resending.inOrder || s.packet.QoS == 0 {
+	if !s.keepsOrder() || s.packet.QoS == 0 {
 		return false
 	}
 
@@ -67,7 +74,7 @@ func (s *Sent) checkOrder(c *Client) error {
 
 // needsProbes reports whether resending the sorted messages could break their order, and probes can tell.
 func needsProbes(c *Client, lost []*Sent) bool {
-	first := slices.IndexFunc(lost, func(s *Sent) bool { return s.resending.inOrder })
+	first := slices.IndexFunc(lost, (*Sent).keepsOrder)
 	if first < 0 || c.level() < probeLevel {
 		return false
 	}
