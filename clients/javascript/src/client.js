@@ -4,7 +4,7 @@ const { Claims } = require('./claims')
 const { hasCode, wrap } = require('./errors')
 const { Feeds, checkReadable } = require('./feeds')
 const { Link } = require('./link')
-const { Member, MemberSubscription } = require('./member')
+const { Member, MemberSubscription, SessionlessMemberSubscription } = require('./member')
 const { Owned } = require('./owned')
 const { Publisher } = require('./publisher')
 const { Reader } = require('./reader')
@@ -132,7 +132,8 @@ class Client extends Writer {
     }
 
     // A login or permission may be for the client's own connection alone.
-    const subscription = new Subscription(this.feeds, filter, onGap)
+    const Kind = shared ? SessionlessMemberSubscription : Subscription
+    const subscription = new Kind(this.feeds, filter, onGap)
     await subscription.open(subscription, options)
     if (refusal) this.link.report(refusal)
     return subscription

@@ -140,4 +140,14 @@ class MemberSubscription extends Subscription {
   }
 }
 
-module.exports = { Member, MemberSubscription }
+/** A member on the client's own connection, which must acknowledge each message when it arrives. */
+class SessionlessMemberSubscription extends Subscription {
+  clear () {
+    const unread = this.buffer.size
+    super.clear()
+    if (unread === 0) return
+    process.emitWarning(`the subscription to "${this.filter}" had no session, so its unread messages are lost (${unread})`, 'FoxMQWarning')
+  }
+}
+
+module.exports = { Member, MemberSubscription, SessionlessMemberSubscription }

@@ -1,6 +1,6 @@
 const assert = require('node:assert/strict')
 const { it } = require('node:test')
-const { node, range, texts, until } = require('./kit')
+const { node, collectWarnings, range, texts, until } = require('./kit')
 
 /** The node sends a member this many unacknowledged messages. */
 const WINDOW = 64
@@ -70,6 +70,17 @@ it('warns if a group is permitted only to the client ID', async (t) => {
   await client.publish('private/lone-member', 'x')
   assert.deepEqual(await texts(member, 1), ['x'])
   assert.match(errors[0], /will lose unread messages/)
+})
+
+it('counts what a member without a session loses', async (t) => {
+  const [client, warnings] = [await node.connect(t), collectWarnings(t)]
+  const member = await client.subscribe('$share/group/sessionless', { session: false })
+  await Promise.all(range(3).map((text) => client.publish('sessionless', text)))
+  assert.deepEqual(await texts(member, 1), ['0'])
+  await until(() => member.buffer.size === 2)
+
+  await member.close()
+  assert.match(warnings.join(), /unread messages are lost \(2\)/)
 })
 
 it('makes one refused login for many shared subscriptions at once', async (t) => {

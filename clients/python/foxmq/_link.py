@@ -255,11 +255,16 @@ class Link:
 
             # A node that is cut off admits clients, and would order their messages much later.
             await connection.probe(patience)
-        except BaseException:
+        except BaseException as error:
             refused = connection.connack.done() and connection.connack.result().failed
             if not refused and options.client_id == self.options.client_id:
                 self._unanswered += 1
-            connection.say_goodbye()  # withdraws the will
+
+            # DISCONNECT withdraws the will. After a cancellation no attempt follows, so it also ends the session.
+            if isinstance(error, asyncio.CancelledError):
+                connection.say_goodbye(SessionExpiryInterval=0)
+            else:
+                connection.say_goodbye()
             connection.close()
             raise
 

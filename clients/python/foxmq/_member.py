@@ -10,13 +10,13 @@ from collections import deque
 from typing import NamedTuple
 
 from ._connection import Connection
-from ._errors import Error
+from ._errors import Closed, Error, log
 from ._link import Link
 from ._loop import Loop
 from ._message import Message, size_of
 from ._packets import Packet
 from ._routes import DIRECT, Listener, Route, Routes
-from ._subscription import SubscriptionInbox
+from ._subscription import GAP, SubscriptionInbox
 
 
 class Delivery(NamedTuple):
@@ -102,3 +102,14 @@ class MemberInbox(SubscriptionInbox):
         while self._read:
             delivery = self._read.popleft()
             delivery.connection.acknowledge(delivery.packet_id)
+
+
+class SessionlessMemberInbox(SubscriptionInbox):
+    """A member on the client's own connection, which must acknowledge each message when it arrives."""
+
+    def end(self, error: Error) -> None:
+        with self.changed:
+            unread = sum(message is not GAP for message in self._queue)
+            super().end(error)
+        if unread and isinstance(error, Closed):
+            log.warning("the subscription to %s had no session, so its unread messages are lost (%d)", self.filter, unread)

@@ -18,8 +18,8 @@ from ._write import Write
 
 MAX_RESPONSE_TOPICS = 64
 
-# A message on these topics bids, sets a timer, or decides who gets a durable subscription of a Go client.
-NOT_FOR_REPLIES = re.compile(r"\$foxmq/(atomic\Z|(first|delay|until|durable)/)|\$delayed/|\$election/|foxmq/[^/]*/durable/")
+# A message on these topics bids, sets a timer, reports a bridge's state, or decides who gets a durable subscription of a Go client.
+NOT_FOR_REPLIES = re.compile(r"\$foxmq/(?!client/)|\$SYS/|\$delayed/|\$election/|foxmq/[^/]*/durable/")
 
 
 def response_topic_of(request: Message) -> str:
@@ -72,7 +72,7 @@ class Requests:
 
         reply: asyncio.Future[Message] = asyncio.get_running_loop().create_future()
         mailbox.waiting[key] = reply
-        entry = Entry(write, published)
+        entry = Entry(write, published, ordered=isinstance(self._loop.caller, Tasks))  # as in publish
         self._outbox.add([entry])
         try:
             return await reply

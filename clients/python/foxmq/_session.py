@@ -13,7 +13,7 @@ from ._connection import Connection
 from ._errors import Denied, Error, Refused, log
 from ._link import Link
 from ._loop import Loop, now
-from ._member import MemberInbox
+from ._member import MemberInbox, SessionlessMemberInbox
 from ._message import Message, Position
 from ._packets import NOT_AUTHORIZED, Packet
 from ._routes import SHARED, SNAPSHOT, Request, Route, Routes
@@ -158,7 +158,8 @@ class Session:
             except Refused as error:
                 refusal = error
 
-        inbox = SubscriptionInbox(self._client_routes, filter)
+        kind = SessionlessMemberInbox if filter.startswith(SHARED) else SubscriptionInbox
+        inbox = kind(self._client_routes, filter)
         await inbox.open()
         if refusal:
             loss = "lose unread messages" if filter.startswith(SHARED) else "miss messages in a reconnect"

@@ -92,6 +92,24 @@ class Request(Case):
 
         asyncio.run(ask())
 
+    def test_request_of_a_task_does_not_follow_a_later_write(self):
+        async def ask():
+            async with foxmq.aio.connect(
+                self.proxy.address, username="agent", password=node().password, timeout=PATIENCE, keep_alive=PATIENCE
+            ) as client:
+                await client.request(self.c, "subscribes to the replies")
+
+                self.proxy.mute()
+                request = asyncio.create_task(client.request("secret/a", "its refusal is lost"))
+                await asyncio.to_thread(until, lambda: client._outbox._in_flight)
+                await client.send(self.a, "later", retain=True)
+                await asyncio.to_thread(until, lambda: self.value(self.a))
+                self.proxy.cut()
+                await request
+
+        self.other.work(self.name, lambda job: self.other.reply(job, "x"), filter=self.c)
+        self.assertRaisesRegex(foxmq.Refused, "later write", asyncio.run, ask())
+
     def test_command_requests(self):
         requests = self.client.subscribe(self.a)
         command = self.command("request", self.a, "ping", f"--timeout={PATIENCE}s")

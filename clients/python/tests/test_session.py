@@ -74,6 +74,15 @@ class Session(Case):
         client.close()
         until(lambda: "closer/" not in node().administer("session", "list"))
 
+    def test_close_during_a_reconnect_ends_the_session(self):
+        client = self.connect(self.proxy.address, client_id="hasty")
+        client.subscribe(self.a)
+        with self.proxy.stall(), mock.patch("foxmq._link.FIRST_PATIENCE", PATIENCE):
+            self.proxy.reset()
+            until(lambda: len(self.proxy.held) >= 3)  # of both clients, and of the session
+            client.close()
+        until(lambda: "hasty/" not in node().administer("session", "list"))
+
     def test_permission_for_only_the_own_id(self):
         self.expect_no_session(self.connect(client_id="narrow"), "private/narrow")
 

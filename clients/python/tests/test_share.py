@@ -80,6 +80,17 @@ class Share(Case):
         client.publish(f"private/{self.name}", "x")
         self.expect(member, (f"private/{self.name}", "x"))
 
+    def test_a_member_without_a_session_counts_what_it_loses(self):
+        member = self.client.subscribe(self.group, session=False)
+        for message in self.numbered(3):
+            self.other.publish(*message)
+        self.expect(member, *self.numbered(1))
+        until(lambda: len(member._async._inbox._queue) == 2)
+
+        with self.assertLogs("foxmq", "WARNING") as logs:
+            member.close()
+        self.assertIn("unread messages are lost (2)", logs.output[0])
+
     def test_many_subscriptions_at_once_make_one_refused_login(self):
         def password():
             logins.append("wrong" if logins else node().password)
