@@ -126,18 +126,21 @@ func TestACancelledDurableSubscribeLeavesNoSession(t *testing.T) {
 	t.Parallel()
 	cluster := startNodes(t, 1, admitUsers)
 	tripped, goOn := make(chan struct{}), make(chan struct{})
-	trip := func() {
-		close(tripped)
-		<-goOn
-	}
 
-	var connections atomic.Int32
+	var at, connections atomic.Int32
+	at.Store(int32(mqtt.TypeConnack))
 	wrap := func(conn net.Conn) net.Conn {
-		at := new(atomic.Int32)
-		if connections.Add(1) == 3 { // after those of the publisher and the election
-			at.Store(int32(mqtt.TypeConnack))
+		if connections.Add(1) != 3 { // the publisher and the election come first
+			return conn
 		}
-		return tripwire{conn, at, trip}
+
+		// A SUBACK could be faster than the cancellation, and the subscription would then exist.
+		mutable := &mutedConn{Conn: conn}
+		return tripwire{mutable, &at, func() {
+			mutable.muted.Store(true)
+			close(tripped)
+			<-goOn
+		}}
 	}
 	c := dial(t, client.DialOptions{Servers: []string{proxy(t, cluster.Addr(0), wrap)}})
 
