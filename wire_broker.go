@@ -39,7 +39,6 @@ func (i *instance) newBroker() (*broker.Broker, error) {
 	if i.node.Node().WentBackTo(round) {
 		c.BackupIndex = index
 	}
-	c.LostPower = i.node.LostPower
 	c.FinishRestore = func() { _ = i.store.RemoveBackupIndex() } // otherwise the next start tries again
 	return broker.New(c)
 }

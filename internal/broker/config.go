@@ -139,11 +139,8 @@ type Config struct {
 	// CaughtUp returns a channel that is closed once the node has caught up since its start, so that
 	// the broker knows the cluster's users, bans and level. Nil means that it has.
 	CaughtUp func() <-chan struct{}
-	// LostPower reports whether a power loss may have undone acknowledged commands. It is called once,
-	// when the node has caught up. Nil means no.
-	LostPower func() bool
-	// BackupIndex is the index of the backup that the cluster went back to, or 0. After that or a
-	// power loss, FinishRestore is called once the old packet identifiers are free.
+	// BackupIndex is the index of the backup that the cluster went back to, or 0. If it is set,
+	// FinishRestore is called once later starts no longer need it.
 	BackupIndex   uint64
 	FinishRestore func()
 	// ClusterIndex returns the highest index that a correct member is known to have applied. It must

@@ -26,7 +26,7 @@ type resumption struct {
 	offered    uint64            // see effect.Session
 	unreleased replica.PacketIDs // the client's publishes that wait for PUBREL; owned by the reader
 	checksums  replica.Checksums // their checksums
-	restored   map[uint16]bool   // those from before a restore or a power loss
+	restored   map[uint16]bool   // those that come from a backup
 	pubrecs    map[uint16]pubrec // their answers, if the client wants positions or a job was dropped
 	ended      *endedClaims      // nil if the session had no claims
 	resent     *resentMessage    // nil if no message is sent again

@@ -94,29 +94,17 @@ func checksumOf(p *mqtt.Publish) uint32 {
 	return max(crc32.Update(sum, crc32.IEEETable, p.Payload), 1)
 }
 
-// releaseIfReused frees a held packet identifier if it belongs to another message, or its release may
-// have been lost. The DUP flag counts only after a power loss, since it is weak evidence: some libraries
-// never set it, and a new message has it if its first attempt was lost.
+// releaseIfReused frees a held packet identifier if it comes from a backup, or belongs to another
+// message. The DUP flag proves nothing: some libraries never set it, and a new message has it if its
+// first attempt was lost.
 func (pub *publisher) releaseIfReused(p *mqtt.Publish) {
 	c := pub.client
 	held := c.resumed.checksums.Of(p.PacketID)
 	differs := held != 0 && held != checksumOf(p)
-	stale := c.resumed.restored[p.PacketID] && (c.broker.config.BackupIndex != 0 || !p.Dup)
-	if !differs && !stale && (p.Dup || c.stillHolds(p.PacketID)) {
+	if !differs && !c.resumed.restored[p.PacketID] {
 		return
 	}
 
 	c.resumed.unreleased.Remove(p.PacketID)
 	c.submitCommand(&command.Release{Connection: c.number, PacketID: p.PacketID}, effect.Token{}, entryOverhead)
-}
-
-// stillHolds reports whether the session holds a packet identifier that it held at the CONNECT. Another
-// member may have freed it since (publish_restored.go).
-func (c *client) stillHolds(id uint16) bool {
-	holds := true
-	c.source.Pause()
-	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
-		holds = m.AwaitsRelease(c.id, id)
-	})
-	return holds
 }

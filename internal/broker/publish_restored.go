@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -19,33 +18,24 @@ import (
 // packet identifier. A duplicate is better than a loss, so a restored member has the cluster free the
 // backup's identifiers. That may have to wait for the machine level or for trust.toml. Meanwhile, the
 // member treats them as free for its own clients.
-//
-// A power loss can undo the release of an identifier too. But clients then repeat their unanswered
-// messages at once, and most mark them with DUP. So the identifiers stay held for a while, and only a
-// message without that flag counts as new.
 
-// repeatsWithin is how long clients have after a power loss to repeat their messages exactly once.
-const repeatsWithin = 10 * time.Minute
-
-// restoredIDs has the restored packet identifiers that no message has used since. It never grows
+// restoredIDs has the backup's packet identifiers that no message has used since. It never grows
 // after it is listed. The apply goroutine owns the list and the map.
 type restoredIDs struct {
 	listed    sync.Once
-	exist     bool // the cluster may have lost releases; constant once they are listed
 	commands  []*command.FreePacketID
 	bySession map[uint64]map[uint16]bool
 }
 
 // listRestoredIDs must be called after the node has caught up, and before it admits a client.
 func (b *Broker) listRestoredIDs() {
-	b.restored.listed.Do(func() {
-		if b.config.BackupIndex == 0 && (b.config.LostPower == nil || !b.config.LostPower()) {
-			return
-		}
+	if b.config.BackupIndex == 0 {
+		return
+	}
 
-		b.restored.exist = true
+	b.restored.listed.Do(func() {
 		_ = b.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
-			b.restored.list(m.OldPacketIDs(cmp.Or(b.config.BackupIndex, m.Index())))
+			b.restored.list(m.OldPacketIDs(b.config.BackupIndex))
 		})
 	})
 }
@@ -82,19 +72,12 @@ func (r *restoredIDs) pending(m *replica.Machine, member int) (allowed []command
 	return allowed, false
 }
 
-// freeRestoredIDs runs until all restored identifiers are free, or ctx ends.
+// freeRestoredIDs runs until all identifiers of the backup are free, or ctx ends.
 func (b *Broker) freeRestoredIDs(ctx context.Context) {
-	if !b.caughtUp() && !pace.Await(ctx, b.config.CaughtUp()) {
+	if b.config.BackupIndex == 0 || !b.caughtUp() && !pace.Await(ctx, b.config.CaughtUp()) {
 		return
 	}
-
 	b.listRestoredIDs()
-	if !b.restored.exist {
-		return
-	}
-	if b.config.BackupIndex == 0 && !pace.Sleep(ctx, repeatsWithin) {
-		return
-	}
 
 	for {
 		var allowed []command.Command

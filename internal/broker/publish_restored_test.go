@@ -9,7 +9,6 @@ import (
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/command"
 )
 
@@ -62,70 +61,5 @@ func TestThePacketIDsOfAnOldBackupAreFree(t *testing.T) {
 		send("client", 1)
 		send("later", 1)
 		send("client", 2, `PUBLISH a "x" q2 #2`)
-	})
-}
-
-// The client has got PUBCOMP for its identifiers, but the cluster has lost their releases.
-func TestAPowerLossDropsNoEqualMessage(t *testing.T) {
-	caughtUp := sync.OnceValue(func() chan struct{} { return make(chan struct{}) }) // made in the bubble
-	config := generous
-	config.CaughtUp = func() <-chan struct{} { return caughtUp() }
-	config.LostPower = func() bool { return true }
-	config.FinishRestore = func() {}
-
-	play(t, config, func(k *kit) {
-		k.stream.rise(k.t)
-		msg := command.Message{Topic: "a", Payload: []byte("x"), QoS: 2}
-		k.stream.from(1, 0, &command.Connect{Connection: 1, ClientID: "client", Expiry: 3600})
-		for id := uint16(1); id <= 3; id++ {
-			k.stream.from(1, uint64(id), &command.Publish{Connection: 1, PacketID: id, Message: msg})
-		}
-		close(caughtUp())
-
-		sub := k.join("sub", mqtt.V311)
-		sub.subscribe("#")
-		send := func(id uint16, dup bool, want ...string) {
-			k.t.Helper()
-			p := k.come("client", mqtt.V311)
-			time.Sleep(time.Second) // a takeover waits for the older connection
-			p.send(&mqtt.Publish{Topic: msg.Topic, Payload: msg.Payload, QoS: 2, PacketID: id, Dup: dup})
-			p.gets(present, fmt.Sprint("PUBREC #", id))
-			sub.gets(want...)
-		}
-
-		send(1, true)
-		send(2, false, `PUBLISH a "x" q2 #1`)
-		send(2, false) // the new message is safe from libraries that never set DUP
-
-		// Later the cluster frees the rest, for all nodes.
-		time.Sleep(11 * time.Minute)
-		sub = k.join("next", mqtt.V311) // the keep alive of the first has run out
-		sub.subscribe("#")
-		send(3, true, `PUBLISH a "x" q2 #1`)
-		send(2, false)
-	})
-}
-
-func TestAPacketIDThatAnotherMemberFreesIsFreeOnAnOpenConnection(t *testing.T) {
-	play(t, generous, func(k *kit) {
-		k.stream.rise(k.t)
-		msg := command.Message{Topic: "a", Payload: []byte("x"), QoS: 2}
-		k.stream.from(1, 0, &command.Connect{Connection: 1, ClientID: "client", Expiry: 3600})
-		k.stream.from(1, 1, &command.Publish{Connection: 1, PacketID: 1, Message: msg})
-
-		sub := k.join("sub", mqtt.V311)
-		sub.subscribe("#")
-		p := k.come("client", mqtt.V311)
-		time.Sleep(time.Second) // a takeover waits for the older connection
-		p.gets(present)
-
-		var held []*command.FreePacketID
-		_ = k.stream.Do(func(m *replica.Machine) { held = m.OldPacketIDs(m.Index()) })
-		k.stream.from(1, 2, held[0])
-		k.settle()
-
-		p.send(&mqtt.Publish{Topic: msg.Topic, Payload: msg.Payload, QoS: 2, PacketID: 1})
-		p.gets("PUBREC #1")
-		sub.gets(`PUBLISH a "x" q2 #1`)
 	})
 }

@@ -53,8 +53,6 @@ type shared struct {
 	disputes atomic.Uint64            // how often a vote showed that members' states differ
 	restored atomic.Bool              // the data on disk has been read
 
-	lostPower atomic.Bool // see LostPower
-
 	shortOfProcessor atomic.Bool   // see SetShortOfProcessor
 	loggedBytes      atomic.Uint64 // of all events that were written to the log
 

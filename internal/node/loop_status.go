@@ -22,7 +22,6 @@ func (l *loop) publishStatus() {
 		s.Peers[slot].Connected = box.connected // only a member's driver knows
 	}
 	l.node.driverStatus.Store(&s)
-	l.node.checkPowerLoss(s.Peers)
 
 	l.prover.trackProgress(&s, l.inputsRead)
 	if submitted := l.prover.prove(); submitted {

@@ -108,37 +108,3 @@ func (d *durable) awaitSync() {
 		}
 	}
 }
-
-func TestOnlyAPowerLossOfTooManyIsReported(t *testing.T) {
-	for _, c := range []struct {
-		name       string
-		members    int
-		durability store.Durability
-		losers     []int
-		want       bool
-	}{
-		{"a lone node", 1, store.Flush, []int{0}, true},
-		{"all", 4, store.Flush, []int{0, 1, 2, 3}, true},
-		{"all, with sync", 4, store.Sync, []int{0, 1, 2, 3}, false},
-		{"one of four", 4, store.Flush, []int{0}, false},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				d := newDurable(t, c.members)
-				d.onFaultyDisks(c.durability, 5)
-				d.boot(d.all()...)
-				d.load(0, 1, d.all()...)
-				d.awaitSync()
-				d.cutPower(c.losers...)
-				d.boot(c.losers...)
-				d.reunite()
-
-				for i, m := range d.members {
-					if got := m.node.LostPower(); got != c.want {
-						t.Errorf("member %d: LostPower is %v", i, got)
-					}
-				}
-			})
-		})
-	}
-}

@@ -47,7 +47,6 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier.Applier) error {
 	if err := n.logDamage(&r); err != nil {
 		return err
 	}
-	n.checkPowerLoss(nil) // a lone node catches up before its loop runs
 
 	if r.Base != nil {
 		if err := n.restoreCheckpoint(ctx, l, a, &r); err != nil {

@@ -32,12 +32,6 @@ func (s *session) holdsID(c *command.FreePacketID) bool {
 // checksumOf returns the checksum for an identifier that the session holds, or 0.
 func (s *session) checksumOf(id uint16) uint32 { return s.unreleased[byte(id>>8)].checksums.Of(id) }
 
-// AwaitsRelease reports whether a packet identifier of the client waits for PUBREL.
-func (m *Machine) AwaitsRelease(client string, id uint16) bool {
-	s := m.sessions.byClient[client]
-	return s != nil && s.isUnreleased(id)
-}
-
 // PredictFree returns the outcome that a member's command would have now.
 func (m *Machine) PredictFree(member int, c *command.FreePacketID) effect.Outcome {
 	s := m.sessions.byClient[c.ClientID]
