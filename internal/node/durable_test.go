@@ -38,6 +38,7 @@ type durable struct {
 	durability store.Durability     // of the logs
 	flight     int                  // how many messages each publisher has under way
 	syncing    []context.CancelFunc // by member: ends the store's background work; nil: there is none
+	used       func(member int)     // see store.Config.Used
 }
 
 func newDurable(t testing.TB, n int) *durable {
@@ -85,6 +86,9 @@ func (d *durable) boot(members ...int) {
 		}
 		if d.logs != nil {
 			disk.FS, disk.ScrubInterval = d.logs[i], 0
+		}
+		if d.used != nil {
+			disk.Used = func() { d.used(i) }
 		}
 		s, err := store.Open(disk)
 		if err != nil {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/store/faultfs"
@@ -91,6 +92,55 @@ func TestLateMemberGivesUpEventsThatOthersLost(t *testing.T) {
 			d.haltAll()
 		}
 	})
+}
+
+// TestANewClusterLosesPower: all computers lose power before the first background sync. The members
+// need no operator to go on.
+func TestANewClusterLosesPower(t *testing.T) {
+	for _, c := range []struct {
+		name           string
+		members, keeps int  // the first keeps members lose nothing
+		notes          bool // the members note beside their keys that they have data
+	}{
+		{"a lone node", 1, 0, true},
+		{"all lose their writes", 4, 0, true},
+		{"one keeps its writes", 4, 1, true},
+		{"one has events of the others, but no round", 4, 1, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { losePowerEarly(t, c.members, c.keeps, c.notes, 20*time.Millisecond) })
+		})
+	}
+}
+
+func losePowerEarly(t *testing.T, members, keeps int, notes bool, after time.Duration) {
+	d := newDurable(t, members)
+	d.onFaultyDisks(store.Flush, 5)
+	pasts := make([]string, members)
+	if notes {
+		d.used = func(i int) { pasts[i] = "/data" }
+	}
+	d.boot(d.all()...)
+	end := d.publish(0, d.all()...)
+	time.Sleep(after)
+	d.switchOff(d.all()...)
+	end()
+
+	for i := range members {
+		if i < keeps {
+			d.logs[i].Restart(false)
+		} else {
+			d.logs[i].RestartSynced()
+		}
+		d.past = pasts[i]
+		d.boot(i)
+	}
+	eventually(t, "all take part", func() bool {
+		d.restartStopped(d.all()...)
+		return d.united()
+	})
+	d.load(1000, 5, d.all()...)
+	d.agree(0, d.all()...)
 }
 
 // awaitSync waits until everything that the members have written is on their disks. That takes two

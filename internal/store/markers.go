@@ -30,11 +30,21 @@ func (s *Store) markUsed() error {
 			return err
 		}
 	}
-	if s.cfg.Used != nil {
-		s.cfg.Used()
-	}
 	s.used = true
 	return nil
+}
+
+// reportUsed calls Config.Used after urgent records were written. It does nothing after its first call.
+// A new log is synced first: if a power loss left it empty, the caller would think that its data is gone.
+func (s *Store) reportUsed() {
+	if s.usedReported || s.cfg.Used == nil {
+		return
+	}
+	if s.recovered.Empty {
+		_ = s.log.flush() // the background sync tries again, and Stats reports the failure
+	}
+	s.cfg.Used()
+	s.usedReported = true
 }
 
 // nameUnsynced is a file that exists while the log may have unsynced urgent records. It holds the

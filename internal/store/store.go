@@ -50,8 +50,8 @@ type Config struct {
 	// that begins with another cluster's record, and all later segments. If Ours is nil, every
 	// record belongs.
 	Ours func(record []byte) bool
-	// Used, if not nil, is called once, before the first urgent record (one that this node created)
-	// is appended.
+	// Used, if not nil, is called once, by the Append of the first urgent record (one that this node
+	// created). By then a power loss can no longer leave the log empty.
 	Used func()
 	// First reports whether a record can be the first that a new node ever logs. If the log begins
 	// with such a record, the log is complete, and a damaged state can be rebuilt from it. If First
@@ -103,15 +103,16 @@ type Store struct {
 	// the appender.
 	held []Record
 
-	heldBytes   int
-	marked      bool         // markUnsynced has succeeded; used by the appender
-	used        bool         // markUsed has succeeded; used by the appender
-	inodeMarked bool         // markInode has succeeded; used by the appender
-	logPurged   uint64       // mark of the last Purge that removed the old log; used only by Purge
-	inUse       sync.RWMutex // read-locked by the method use; Purge and Compact only try the write lock
-	versionMu   sync.Mutex
-	version     version      // guarded by versionMu
-	stepped     func(string) // called between the steps of atomic changes, for tests
+	heldBytes    int
+	marked       bool         // markUnsynced has succeeded; used by the appender
+	used         bool         // markUsed has succeeded; used by the appender
+	usedReported bool         // Config.Used was called; used by the appender
+	inodeMarked  bool         // markInode has succeeded; used by the appender
+	logPurged    uint64       // mark of the last Purge that removed the old log; used only by Purge
+	inUse        sync.RWMutex // read-locked by the method use; Purge and Compact only try the write lock
+	versionMu    sync.Mutex
+	version      version      // guarded by versionMu
+	stepped      func(string) // called between the steps of atomic changes, for tests
 
 	mu    sync.Mutex
 	stats Stats // guarded by mu; the method Stats fills in the remaining fields
@@ -320,7 +321,13 @@ func (s *Store) Append(records []Record, urgent bool) error {
 			return err
 		}
 	}
-	return s.write(records)
+	if err := s.write(records); err != nil {
+		return err
+	}
+	if urgent {
+		s.reportUsed()
+	}
+	return nil
 }
 
 // write writes the waiting records and the given ones.

@@ -128,7 +128,7 @@ func (id *Identity) HistoryFile() string {
 }
 
 // Remember creates the key's history file (see usageFile) unless it exists. Call it before the node
-// signs an event.
+// sends an event.
 func (id *Identity) Remember() error {
 	path := id.HistoryFile()
 	if id.Book() == nil || files.Exists(path) {

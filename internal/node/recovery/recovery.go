@@ -296,7 +296,7 @@ func (c *Coordinator) leave(transitions []epoch.Link) error {
 	}
 	next.Behind = epoch.Changes(transitions) || c.cfg.LacksState && c.notes.Behind
 	if transitions[0].Round() == 0 { // the others have started over without data
-		if p := c.cfg.Node.DriverStatus(); !c.cfg.Empty || p != nil && !p.Founding {
+		if c.mayHaveData() {
 			c.cfg.Node.Fail(ErrHistories)
 			return nil
 		}
@@ -315,6 +315,16 @@ func (c *Coordinator) leave(transitions []epoch.Link) error {
 	}
 	c.cfg.Node.Fail(ErrEpoch)
 	return nil
+}
+
+// mayHaveData reports whether the node may have ordered something. Events alone do not count: a power
+// loss before the first round leaves some, and the members then seal the empty state by themselves.
+func (c *Coordinator) mayHaveData() bool {
+	p := c.cfg.Node.DriverStatus()
+	if c.cfg.Empty && (p == nil || p.Founding) {
+		return false
+	}
+	return p == nil || p.Pending > 1 || c.cfg.LacksState
 }
 
 // Followed returns the stored link of the recovery that has stopped the node. It is nil if there is
