@@ -100,3 +100,12 @@ func (l *lane) standsStillInVain() bool {
 	}
 	return l.full() || l.queue.serial > spared.servedAt+patience*uint64(spared.capacity())
 }
+
+// losePatience lets a dropped job count against the only worker, if that is spared. At a quota or a
+// share, no job would ever pile up again. The caller marks the queue as changed.
+func (all *work) losePatience(l *lane) {
+	if l.sparedWorker() != nil && len(l.connected) == 1 {
+		l.queue.serial++
+		all.wake(l)
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica/command"
 	"github.com/foxmq/foxmq/internal/replica/effect"
+	"github.com/foxmq/foxmq/internal/replica/limit"
 )
 
 func detailed(conn uint64) *command.Subscribe {
@@ -163,6 +164,33 @@ func TestAFullQueueDoesNotWaitForItsOnlyWorkerToRunEmpty(t *testing.T) {
 	w.wantAssigned()
 	w.publish()
 	w.wantAssigned(3)
+
+	w.finish(3, 1)
+	w.wantAssigned(3, 3)
+}
+
+func TestJobsThatAQuotaDropsEndTheWaitForTheOnlyWorker(t *testing.T) {
+	w := newCrashWorkshop(t, level.IsolatedJobs, 0, 0)
+	w.do(&command.RemoveQueue{Name: "q"})
+	w.do(quotaOf("ann", limit.PoolWaiting, 4))
+	for conn := uint64(2); conn <= 3; conn++ {
+		w.do(&command.Connect{Connection: conn, ClientID: fmt.Sprint(conn), User: "ann"})
+		w.do(detailed(conn))
+	}
+	w.publish()
+	w.publish()
+	w.do(&command.SetQueue{Name: "q", Settings: command.QueueSettings{Prefetch: 2}})
+	w.assigned = nil
+	w.do(crash(2))
+
+	// Worker 3 never finishes its first job.
+	came := 0
+	for ; came < 100 && len(w.assigned) == 0; came++ {
+		w.publish()
+	}
+	if came < 16 || w.Counts().WorkDropped == 0 || len(w.assigned) != 1 || w.assigned[0].Delivery.Attempt != 2 {
+		t.Fatalf("after %d jobs, %d are assigned, want only the isolated one", came, len(w.assigned))
+	}
 
 	w.finish(3, 1)
 	w.wantAssigned(3, 3)

@@ -98,6 +98,7 @@ func (m *Machine) offerJob(q *workQueue, b *body) effect.JobDrop {
 	}
 	if in == noRoom {
 		m.work.dropJob(q, why)
+		m.work.losePatience(&q.live)
 		return effect.JobDrop{Happened: true, Reason: why}
 	}
 
