@@ -292,7 +292,7 @@ func (o *oracle) shareWith(
 
 	for _, at := range order {
 		s := g.members[at]
-		if g.passesOver(s) {
+		if g.passesOver(s, m) {
 			continue
 		}
 

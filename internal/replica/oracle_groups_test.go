@@ -40,8 +40,8 @@ func (g *oracleGroup) isActive(s *oracleSession) bool { return !s.filter(g.name)
 
 func (g *oracleGroup) isOnline(s *oracleSession) bool { return s.connected && g.isActive(s) }
 
-func (g *oracleGroup) passesOver(s *oracleSession) bool {
-	isHolder := g.name == byTopic && g.holds(s)
+func (g *oracleGroup) passesOver(s *oracleSession, m *command.Message) bool {
+	isHolder := g.name == byTopic && g.holds(s) && min(s.filter(g.name).QoS, m.QoS) == 1
 	return !g.isActive(s) && !isHolder && (s.connected || slices.ContainsFunc(g.members, g.isActive))
 }
 

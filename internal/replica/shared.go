@@ -197,7 +197,7 @@ func (m *Machine) ability(g *group, to *storedSubscription, b *body) int {
 
 	kept := min(to.qos, b.message.QoS) > 0
 	switch {
-	case g.passesOver(to):
+	case g.passesOver(to, b):
 		return unable
 	case kept && !m.fits(to.session, b, ownBytes(to.filter, limit.OneIf(to.id != 0))):
 		return tooFull

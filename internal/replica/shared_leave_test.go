@@ -232,6 +232,7 @@ func (g *keyedGroup) spendBudgetAtACrash() {
 	g.survive("other", filters...)
 }
 
+// This holds only for keys for which the crashed member ranks highest. The others are counted.
 func TestNothingOvertakesWhatACrashHadNoBudgetToMove(t *testing.T) {
 	ranked := ranking("key", "a", "b", "c")
 	crashed, absent, survivor := ranked[0], ranked[1], ranked[2]
@@ -280,6 +281,16 @@ func TestACrashCountsWhatItHasNoBudgetToMove(t *testing.T) {
 			g.join("absent")
 			g.members["absent"].leave()
 		},
+		"an absent member ranks higher": func(g *backlogGroup) {
+			ranked := ranking("key", append(series(20, "w%d"), "crashed")...)
+			if ranked[0] == "crashed" {
+				t.Fatal("the test needs another key")
+			}
+			g.join(ranked[0])
+			g.members[ranked[0]].leave()
+			g.reload()
+			g.survive("survivor", byTopic)
+		},
 	}
 	for name, prepare := range ways {
 		g := newBacklogGroup(t, level.Highest, 1000)
@@ -292,6 +303,26 @@ func TestACrashCountsWhatItHasNoBudgetToMove(t *testing.T) {
 		if counts := g.Counts(); counts.LastDiverted != byTopic {
 			t.Errorf("%s: %d are counted, and the last is in %q", name, counts.SharedDiverted, counts.LastDiverted)
 		}
+	}
+}
+
+func TestASuspendedHolderGetsNothingAtQoS2(t *testing.T) {
+	g := newKeyedGroup(t, level.Highest, byTopic, 0, 100)
+	ranked := ranking("key", "a", "b")
+	suspended, permitted := ranked[0], ranked[1]
+
+	g.join(suspended)
+	g.send("key", 1)
+	g.steer(suspended, false)
+	g.members[suspended].leave()
+	g.join(permitted)
+	g.members[permitted].leave()
+
+	// No other member could take it from the holder.
+	g.send("key", 2)
+	g.send("key", 1)
+	if held, others := g.waiting(suspended), g.waiting(permitted); held != 2 || others != 1 {
+		t.Errorf("the suspended member has %d messages and the other %d, want 2 and 1", held, others)
 	}
 }
 

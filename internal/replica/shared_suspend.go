@@ -103,11 +103,11 @@ func (all *groups) changeMember(h *storedSubscription) *group {
 	return g
 }
 
-// passesOver reports whether a member gets no messages because it is suspended. If all members are
-// suspended, messages wait for the disconnected ones: no node can tell that their permission is back.
-// A holder is not passed over either, since a key's backlog must stay together.
-func (g *group) passesOver(h *storedSubscription) bool {
-	if !h.suspended || g.spread != topic.InTurns && h.holds() {
+// passesOver reports whether a member does not get a message because it is suspended. If all members
+// are suspended, messages wait for the disconnected ones: no node can tell that their permission is back.
+// A holder still gets what others can take from it, since a key's backlog must stay together.
+func (g *group) passesOver(h *storedSubscription, b *body) bool {
+	if !h.suspended || g.spread != topic.InTurns && h.holds() && h.keepsMovable(b) {
 		return false
 	}
 	return h.session.connected || g.suspended < len(g.members)
