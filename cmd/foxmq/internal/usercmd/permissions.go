@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -89,6 +90,12 @@ func warnOfRemainingRights(cmd *cobra.Command, u *admin.User, rules []apiclient.
 	fmt.Fprintln(cmd.ErrOrStderr(), "foxmq: hint:", remedy)
 }
 
+// notATopic matches what the dashboard and foxmq user list write around a topic: quotes, conditions,
+// and further rules.
+var notATopic = regexp.MustCompile(`^(eq\s+)?["'].*["']$` +
+	`|\s(qos\s+[][012, ]+|retain\s+(true|false)),?$` +
+	`|,\s+(deny|publish|subscribe|first|all)\s`)
+
 // parseRule reads [allow|deny] publish|subscribe|first|all FILTER.
 func parseRule(rule string) (apiclient.Rule, error) {
 	r := apiclient.Rule{Permission: "allow"}
@@ -106,6 +113,12 @@ func parseRule(rule string) (apiclient.Rule, error) {
 	}
 	if r.Permission == "deny" && r.Topic != strings.TrimSpace(r.Topic) {
 		return r, exit.Usagef("rule %q would deny only %q: remove the space around the topic", rule, r.Topic)
+	}
+
+	forbids := r.Permission == "deny" || r.Action == "first"
+	if forbids && notATopic.MatchString(r.Topic) {
+		return r, exit.Usagef("rule %q would apply only to the topic %q: give one rule in each argument, "+
+			"without quotes around its topic; for conditions, use the dashboard or the API", rule, r.Topic)
 	}
 	return r, nil
 }

@@ -12,3 +12,23 @@ func TestADenialWithAStraySpaceIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestADenialWithMoreThanATopicIsRefused(t *testing.T) {
+	for rule, valid := range map[string]bool{
+		"deny publish a retain true":          false,
+		"deny publish a qos 0,1":              false,
+		"deny publish a qos [0 1],":           false,
+		"deny publish a qos 0 retain false":   false,
+		`deny publish "hall 2/door"`:          false,
+		`deny subscribe eq "hall 2/door"`:     false,
+		"deny publish a, deny subscribe b":    false,
+		"first task/1/winner retain true":     false,
+		"deny publish hall 2/door":            true,
+		"deny publish link qos/retain true/a": true,
+		"deny subscribe eq #":                 true,
+	} {
+		if r, err := parseRule(rule); (err == nil) != valid {
+			t.Errorf("%q: %+v, %v", rule, r, err)
+		}
+	}
+}
