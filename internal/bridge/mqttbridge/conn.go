@@ -27,6 +27,7 @@ type conn struct {
 	client   *client.Client
 	session  session
 	added    []connector.From // the filters that were granted on this connection
+	refused  []connector.From // and those that were refused on it
 	replay   replay
 	queue    *connector.Queue[delivery]
 	stop     context.CancelFunc // unblocks the client's reading goroutine if the queue is full

@@ -14,21 +14,40 @@ func (c *conn) obsolete(old connector.From) bool {
 	return !slices.ContainsFunc(c.bridge.In, func(from connector.From) bool { return from.Name == old.Name })
 }
 
+// abandonUnconfirmed notes the obsolete filters that the broker may have, although session.Filters
+// lacks them: a SUBACK was lost, or a SUBSCRIBE that only repeated the filter has failed.
+func (c *conn) abandonUnconfirmed() {
+	s := &c.session
+	unconfirmed := without(slices.Concat(s.Abandoned, s.Failed, s.Replaying), s.Filters)
+
+	s.Abandoned = nil
+	for _, from := range unconfirmed {
+		if c.obsolete(from) && !slices.Contains(s.Abandoned, from) {
+			s.Abandoned = append(s.Abandoned, from)
+		}
+	}
+	s.Replaying = without(s.Replaying, s.Abandoned)
+}
+
 // removeObsolete unsubscribes from the filters that the settings lack, except those that stand in
 // for a failed one. It has no time-out, since an answer may wait behind the retained messages of a
 // new filter.
 func (c *conn) removeObsolete(ctx context.Context) error {
 	s := &c.session
-	for _, old := range slices.Clone(s.Filters) {
+	for _, old := range slices.Concat(s.Filters, s.Abandoned) {
 		needed := slices.ContainsFunc(s.Failed, func(failed connector.From) bool { return c.standsIn(old, failed) })
 		if needed || !c.obsolete(old) {
 			continue
 		}
 
+		// An abandoned filter gets one attempt: a broker that hung up at its SUBSCRIBE may do so at
+		// each UNSUBSCRIBE too.
+		it := []connector.From{old}
+		s.Abandoned = without(s.Abandoned, it)
 		if err := c.client.Unsubscribe(ctx, old.Name); err != nil {
 			return err
 		}
-		s.Filters = without(s.Filters, []connector.From{old})
+		s.Filters = without(s.Filters, it)
 	}
 	return nil
 }
@@ -42,7 +61,9 @@ func (c *conn) standsIn(old, failed connector.From) bool {
 	switch {
 	case !validOld || !validFailed || old.QoS == probeMark || !c.obsolete(old):
 		return false
-	case group != "": // the bridge drops what no rule matches, so the group's other members would miss it
+	case group != "" && slices.Contains(c.refused, failed):
+		// A refusal may last. The bridge drops what no rule matches, so the group's other members
+		// would miss it.
 		return topic.Covers(wanted, had)
 	}
 	return topic.Overlaps(wanted, had)

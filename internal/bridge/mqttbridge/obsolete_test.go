@@ -21,6 +21,8 @@ type moodyBroker struct {
 	cuts    int             // this many SUBSCRIBEs end the connection
 	refusal mqtt.ReasonCode // if set, the answer to a SUBSCRIBE while the session has a filter
 	hangsUp bool            // such a SUBSCRIBE ends the connection
+	mute    bool            // a SUBSCRIBE takes effect, but the connection ends before the answer
+	hated   string          // a SUBSCRIBE or UNSUBSCRIBE with this filter ends the connection
 }
 
 func (b *moodyBroker) serve(wire net.Conn) {
@@ -41,11 +43,18 @@ func (b *moodyBroker) serve(wire net.Conn) {
 				b.cuts--
 				return
 			}
-			if b.hangsUp && len(b.filters) > 0 {
+			if b.hangsUp && len(b.filters) > 0 || p.Subscriptions[0].Filter == b.hated {
 				return
 			}
-			answer(&mqtt.Suback{PacketID: p.PacketID, Codes: []mqtt.ReasonCode{b.add(p.Subscriptions[0].Filter)}})
+			code := b.add(p.Subscriptions[0].Filter)
+			if b.mute {
+				return
+			}
+			answer(&mqtt.Suback{PacketID: p.PacketID, Codes: []mqtt.ReasonCode{code}})
 		case *mqtt.Unsubscribe:
+			if p.Filters[0] == b.hated {
+				return
+			}
 			b.filters = slices.DeleteFunc(b.filters, func(filter string) bool { return filter == p.Filters[0] })
 			b.changes = append(b.changes, "remove "+p.Filters[0])
 			answer(&mqtt.Unsuback{PacketID: p.PacketID, Codes: []mqtt.ReasonCode{mqtt.Success}})
@@ -99,7 +108,10 @@ func TestAnOldFilterStandsInForAFailedOne(t *testing.T) {
 		"no reason is given":       {moodyBroker{refusal: mqtt.UnspecifiedError}, "a/b", "a/#", unchanged},
 		"the session is full":      {full, "a/b", "a/#", unchanged},
 		"another one makes room":   {full, "a", "b", "remove a, pause, add b, pause"},
-		"a group is widened":       {full, "$share/g/a/b", "$share/g/a/#", unchanged},
+		"the link of a group breaks": {
+			moodyBroker{cuts: 1}, "$share/g/a/#", "$share/g/a/b", "pause, add $share/g/a/b, remove $share/g/a/#",
+		},
+		"a group is widened": {full, "$share/g/a/b", "$share/g/a/#", unchanged},
 		"a group is narrowed": {
 			full, "$share/g/a/#", "$share/g/a/b", "remove $share/g/a/#, pause, add $share/g/a/b, pause",
 		},
@@ -144,4 +156,37 @@ func TestAChangeAtTheLimitOfSubscriptionsNamesARemedy(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestARemovedRuleLeavesNoSubscriptionBehind(t *testing.T) {
+	for _, rest := range [][]string{nil, {"kept"}} {
+		synctest.Test(t, func(t *testing.T) {
+			d := dialer{settings: &Settings{}, bridge: connector.Bridge{Note: &noteInMemory{}}}
+			b := &moodyBroker{}
+			b.visit(t, d, "kept")
+
+			b.mute = true
+			b.visit(t, d, "kept", "removed")
+			b.mute = false
+			b.visit(t, d, rest...)
+			if !slices.Equal(b.filters, rest) {
+				t.Errorf("the session has %q, want %q", b.filters, rest)
+			}
+		})
+	}
+}
+
+func TestRemovingAFilterThatEndsConnectionsMendsTheBridge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := dialer{settings: &Settings{}, bridge: connector.Bridge{Note: &noteInMemory{}}}
+		b := &moodyBroker{hated: "bad"}
+		b.visit(t, d, "good", "bad")
+		b.visit(t, d, "good")
+
+		b.changes = nil
+		b.visit(t, d, "good")
+		if !slices.Equal(b.changes, []string{"pause"}) {
+			t.Errorf("the connection does not last: %q", b.changes)
+		}
+	})
 }

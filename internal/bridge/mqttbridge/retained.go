@@ -41,10 +41,12 @@ func (c *conn) syncRetained(ctx context.Context, mirror connector.Mirror) error 
 		c.replay.end()
 		mirror.Begin()
 
-		// Forget the filters of retained messages, so that fetch subscribes to them again.
+		// Forget the filters of retained messages, so that fetch subscribes to them again. In MQTT 3.1.1
+		// that is also the only way to renew a late filter. Its retained messages are then imported
+		// again, since they look like new ones.
 		c.session.Filters = slices.DeleteFunc(c.session.Filters, func(from connector.From) bool {
 			at := slices.Index(c.bridge.In, from)
-			return at >= 0 && mirror.Retains(at)
+			return at >= 0 && (mirror.Retains(at) || !c.settings.v5() && slices.Contains(c.session.Late, from))
 		})
 	}
 	if err := c.fetch(ctx, false); err != nil {

@@ -36,6 +36,11 @@ type session struct {
 	// Failed has the filters whose SUBSCRIBE was refused or ended the connection, the latest last.
 	// They are retried after the others.
 	Failed []connector.From `json:"failed,omitempty"`
+	// Late has the filters that were asked for after the session had begun. A broker that returns with
+	// an older copy of the session may lack them, and the CONNACK does not show that.
+	Late []connector.From `json:"late,omitempty"`
+	// Abandoned has obsolete filters whose last SUBSCRIBE was not confirmed. The broker may have them.
+	Abandoned []connector.From `json:"abandoned,omitempty"`
 	// Doublings is how often the delay before retrying the failed filters has doubled.
 	Doublings int `json:"doublings,omitempty"`
 	// Server is the last connection's entry in urls, counted from 1; 0 unless there are several.
@@ -76,11 +81,14 @@ func (c *conn) connect(ctx context.Context, socket net.Conn, o client.Options) (
 		return err
 	}
 
-	if !c.client.Connack().SessionPresent {
+	if c.client.Connack().SessionPresent {
+		c.noteLate(without(c.bridge.In, c.session.Filters))
+	} else {
 		if len(c.session.Filters) > 0 && o.Resume {
 			c.bridge.ReportLostSession()
 		}
-		c.session = session{Failed: c.session.Failed, Doublings: c.session.Doublings, Stretch: c.session.Stretch}
+		failed := among(c.session.Failed, c.bridge.In)
+		c.session = session{Failed: failed, Doublings: c.session.Doublings, Stretch: c.session.Stretch}
 	}
 	if len(c.untriedFilters()) == 0 {
 		c.subscribed.Raise()
@@ -94,6 +102,11 @@ func (c *conn) connect(ctx context.Context, socket net.Conn, o client.Options) (
 	c.session.Filters = without(c.session.Filters, c.bridge.In)
 	_ = c.storeSession(ctx, c.session) // if this fails, subscribe stores it
 	return nil
+}
+
+// noteLate adds filters to session.Late, and drops those that the settings lack.
+func (c *conn) noteLate(filters []connector.From) {
+	c.session.Late = among(c.bridge.In, slices.Concat(c.session.Late, filters))
 }
 
 // syncFilters updates the session's subscriptions to match the settings. It returns when all are
@@ -119,16 +132,21 @@ func (c *conn) syncFilters(ctx context.Context) error {
 	return err
 }
 
-// renewFilters repeats the subscriptions of earlier connections, without retained messages. A cluster
-// that was restored from a backup reports a session, but has lost the later ones. Other brokers may
-// not heed the option.
+// renewFilters repeats the subscriptions of earlier connections, without retained messages. A broker
+// that was restored from a backup reports a session, but has lost the later ones. MQTT 3.1.1 lacks
+// the option, and leaves this to syncRetained.
 func (c *conn) renewFilters(ctx context.Context) error {
-	if !c.settings.v5() || !c.mayBeFoxMQ() {
+	if !c.settings.v5() {
 		return nil
 	}
 
+	earlier := without(c.session.Filters, c.added)
+	if !c.mayBeFoxMQ() { // it may not heed the option, so ask only for what is at risk
+		earlier = among(earlier, c.session.Late)
+	}
+
 	// No time-out, since each answer may wait behind the backlog. The keep alive notices a dead link.
-	for _, from := range without(c.session.Filters, c.added) {
+	for _, from := range earlier {
 		s := c.subscription(from)
 		s.RetainHandling = 2
 		err := c.subscribeWith(ctx, s)
@@ -166,10 +184,12 @@ func (c *conn) subscribe(ctx context.Context, again bool) error {
 	s.Filters = slices.DeleteFunc(s.Filters, func(old connector.From) bool {
 		return !c.obsolete(old) && (s.Unsure || !slices.Contains(c.bridge.In, old))
 	})
-	s.Failed = without(s.Failed, without(s.Failed, c.bridge.In))
+	c.abandonUnconfirmed()
+	s.Failed = among(s.Failed, c.bridge.In)
 	missing := c.untriedFilters()
 	if again {
 		missing = append(missing, s.Failed...)
+		c.noteLate(s.Failed)
 	}
 	s.Unsure, s.Replaying = false, append(without(s.Replaying, missing), missing...)
 	if err := c.storeSession(ctx, *s); err != nil {
@@ -213,7 +233,9 @@ func (c *conn) add(ctx context.Context, from connector.From) error {
 	it := []connector.From{from}
 	err := c.subscribeWith(ctx, c.subscription(from))
 	_, refused := errors.AsType[*client.RefusedError](err)
-	if err != nil && !refused {
+	if refused {
+		c.refused = append(without(c.refused, it), from)
+	} else if err != nil {
 		err = cmp.Or(c.lost(), context.Cause(ctx), err)
 	}
 	c.bridge.ReportProblem("filter "+from.Name, c.withRoomAdvice(from, err))
@@ -235,3 +257,6 @@ func (c *conn) add(ctx context.Context, from connector.From) error {
 func without(all, others []connector.From) []connector.From {
 	return slices.DeleteFunc(slices.Clone(all), func(from connector.From) bool { return slices.Contains(others, from) })
 }
+
+// among returns those of all that are also in others.
+func among(all, others []connector.From) []connector.From { return without(all, without(all, others)) }
