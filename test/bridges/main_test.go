@@ -107,7 +107,7 @@ func (s *site) apply(format string, args ...any) {
 	file := s.write("bridges.toml", fmt.Sprintf(format, args...))
 	kit.Await(s.t, "the configuration to be ordered", func() bool {
 		out, err := s.try("apply", "--remove", file)
-		if err != nil && !strings.Contains(out, "not ordered") {
+		if err != nil && !strings.Contains(out, "not confirmed within") {
 			s.t.Fatal(out)
 		}
 		return err == nil
