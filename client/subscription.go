@@ -114,7 +114,7 @@ type subscribeExtras struct {
 // messages at QoS 1 and 2 are queued for it, for up to --max-session-expiry. It resumes where
 // it stopped, on any node and after any restart. If several programs open the same name, one gets
 // the messages and the others wait to take over. Use each name with only one filter. Client.Forget
-// deletes it.
+// deletes it. It may exist even if the context of Subscribe ends before the answer.
 func Durable(name string) SubscribeOption {
 	return func(o *subscribeOptions) { o.durable = name }
 }
