@@ -5,8 +5,9 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
+
+	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/cluster/access"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
@@ -86,6 +87,10 @@ type rosterRequest struct {
 // defineRosterQuestion lets nodes ask members for the users that were removed from users.toml.
 func (i *instance) defineRosterQuestion() *rpc.Question[rosterRequest, users.RosterPage] {
 	return rpc.Define(i.members, "removed-users", func(_ context.Context, r *rosterRequest) (users.RosterPage, error) {
+		// A newcomer's empty page would count as a vote. It waits only for older members, so not in a circle.
+		if i.node.AdmittedBy() != nil && !i.users.RosterIsInformed() {
+			return users.RosterPage{}, errors.New("this node is still fetching the rules of removed users")
+		}
 		return i.users.RosterPage(r.After), nil
 	}).ForFollowers()
 }
@@ -100,20 +105,47 @@ func (i *instance) rostersOf(list func() *membership.List) users.AskRosters {
 		members = slices.DeleteFunc(members, func(member int) bool { return !slices.Contains(present, member) })
 		pages = make([]users.RosterPage, len(members))
 
-		var silent atomic.Int64
+		errs := make([]error, len(members))
 		pace.Parallel(members, func(slot, member int) {
 			page, err := i.askRoster.One(ctx, member, &rosterRequest{After: after})
 			if err == nil {
 				pages[slot] = page
-			} else if !errors.Is(err, rpc.ErrOlder) { // older releases keep no roster
-				silent.Add(1)
 			}
+			errs[slot] = err
 		})
 
-		// A failure that the cluster tolerates must not hold up logins.
-		tolerated := event.Members(len(present)).Faulty()
-		return pages, faulty, int(silent.Load()) <= tolerated && ctx.Err() == nil
+		silent := countSilent(members, errs, i.memberLinks())
+		enough = silent.acceptable(faulty, event.Members(len(present)).Faulty()) && ctx.Err() == nil
+		if enough && silent.all > faulty {
+			i.log.Warn("rules of removed users may be incomplete; the members that have them are down",
+				zap.String("hint", "stop this node, and copy "+users.RosterFile+" from an older member"))
+		}
+		return pages, faulty, enough
 	}
+}
+
+// silentMembers counts the members that have not sent their page of removed users.
+type silentMembers struct{ all, connected int }
+
+func countSilent(members []int, errs []error, links []access.Link) (silent silentMembers) {
+	for slot, err := range errs {
+		if err == nil || errors.Is(err, rpc.ErrOlder) { // older releases keep no roster
+			continue
+		}
+
+		silent.all++
+		if slices.ContainsFunc(links, func(l access.Link) bool { return l.Member == members[slot] }) {
+			silent.connected++
+		}
+	}
+	return silent
+}
+
+// acceptable reports whether a fetch goes on without the silent members. A failure that the cluster
+// tolerates must not hold up logins. But the asked list may tolerate fewer, and its members may be the
+// only ones with the rules, so those that are merely slow are asked again.
+func (s silentMembers) acceptable(faultyInList, faultyInCluster int) bool {
+	return s.connected <= faultyInList && s.all <= faultyInCluster
 }
 
 func (i *instance) completeRoster(ctx context.Context) {

@@ -124,11 +124,11 @@ func (h *Host) Run(ctx context.Context, consumer Consumer) error {
 	}
 
 	for n := h.Node(); ; h.present.Store(n) {
-		if err := n.Run(ctx, nil, consumer); n.next == nil {
-			return err
-		}
 		if n.learner() {
 			h.admittedBy.Store(n.list)
+		}
+		if err := n.Run(ctx, nil, consumer); n.next == nil {
+			return err
 		}
 		n = n.next
 	}

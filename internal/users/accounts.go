@@ -152,9 +152,15 @@ type Limits struct {
 	PublishBytes int `json:"publish-bytes,omitempty"`   // bytes per second, over all connections
 }
 
-// Within returns the stricter of each two limits.
+// Within returns the stricter of each two limits. The other ones may come from a backup or another
+// member, so a negative one counts as none.
 func (l Limits) Within(other Limits) Limits {
-	stricter := func(a, b int) int { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+	stricter := func(own, other int) int {
+		if other <= 0 {
+			return own
+		}
+		return min(cmp.Or(own, other), other)
+	}
 	return Limits{
 		Connections:  stricter(l.Connections, other.Connections),
 		PublishRate:  stricter(l.PublishRate, other.PublishRate),

@@ -38,6 +38,7 @@ const maxRemoved = 1 << 20
 type Roster struct {
 	users    atomic.Pointer[rosterUsers]
 	complete chan struct{} // made by Read; open while Store.CompleteRoster has work to do
+	asked    atomic.Bool   // Store.CompleteRoster has added what its first group of members knows
 }
 
 // rosterUsers is immutable.

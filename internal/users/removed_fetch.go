@@ -56,21 +56,27 @@ func (s *Store) CompleteRoster(ctx context.Context, groups ...AskRosters) (found
 		return false
 	}
 
-	fetched := map[string]*restriction{}
 	for _, ask := range groups {
-		agreed, done := fetchRoster(ctx, ask)
+		fetched, done := fetchRoster(ctx, ask)
 		if !done {
 			return false
 		}
-		maps.Copy(fetched, agreed)
+		s.adopt(fetched) // at once, since the next group may need this node's answer
+		s.roster.asked.Store(true)
+		found = found || len(fetched) > 0
 	}
 
-	s.adopt(fetched)
+	close(s.roster.complete)
 	s.saveRoster()
-	if len(fetched) > 0 {
+	if found {
 		s.logRemoved()
 	}
-	return len(fetched) > 0
+	return found
+}
+
+// RosterIsInformed reports whether the roster is complete, or has what a first group of members knows.
+func (s *Store) RosterIsInformed() bool {
+	return s.roster.asked.Load() || pace.Closed(s.roster.complete)
 }
 
 // fetchRoster returns the removed users on which a group of members agrees, unless ctx ends first.
@@ -166,7 +172,7 @@ func agreedEnd(pages []RosterPage, faulty int, after string, agreed map[string]*
 	return end
 }
 
-// adopt completes the roster. The node's files come first, and then what the members say, since the
+// adopt adds to the roster. The node's files come first, and then what the members say, since the
 // node's own entry may be from a backup.
 func (s *Store) adopt(fetched map[string]*restriction) {
 	s.changing.Lock()
@@ -175,7 +181,6 @@ func (s *Store) adopt(fetched map[string]*restriction) {
 	known := maps.Clone(s.roster.all())
 	maps.Copy(known, fetched)
 	s.roster.set(nextRoster(known, s.accounts.Load(), s.permissions.Load()))
-	close(s.roster.complete)
 }
 
 // AwaitRoster waits until Ceilings knows all removed users. It reports false if ctx ends first.

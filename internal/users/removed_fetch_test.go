@@ -145,3 +145,39 @@ func TestARestoreAddsOnlyUnknownUsersToTheRoster(t *testing.T) {
 		}
 	}
 }
+
+// The newcomers that a lone member has admitted are most of the next group.
+func TestANewcomerPassesOnWhatItsFirstGroupKnows(t *testing.T) {
+	s := startWithRoster(t, t.TempDir())
+	old := RosterPage{Users: map[string]json.RawMessage{"door": []byte(`{"entry":{}}`)}}
+
+	first := func(context.Context, string) ([]RosterPage, int, bool) {
+		if s.RosterIsInformed() {
+			t.Error("the roster is informed before any answer")
+		}
+		return []RosterPage{old}, 0, true
+	}
+	second := func(context.Context, string) ([]RosterPage, int, bool) {
+		if page := s.RosterPage(""); !s.RosterIsInformed() || len(page.Users) != 1 {
+			t.Errorf("informed: %v; the page: %+v", s.RosterIsInformed(), page)
+		}
+		return nil, 1, true
+	}
+
+	if !s.CompleteRoster(t.Context(), first, second) {
+		t.Error("the user is not found")
+	}
+}
+
+func TestANegativeLimitInABackupLiftsNone(t *testing.T) {
+	dir := t.TempDir()
+	const saved = `{"ann": {"max-connections": -1, "publish-rate": -1, "publish-bytes": 3}}`
+	if err := RestoreRoster(dir, []byte(saved)); err != nil {
+		t.Fatal(err)
+	}
+
+	got := Limits{Connections: 2, PublishBytes: 4}.Within(startWithRoster(t, dir).RemovedLimits("ann"))
+	if want := (Limits{Connections: 2, PublishBytes: 3}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}

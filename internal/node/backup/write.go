@@ -34,8 +34,8 @@ type Source struct {
 	Founding *addressbook.Book // the address book that the cluster was founded with
 	History  *history.Export   // nil: the backup has no history
 
-	// Roster is the writing node's users.RosterFile. The members do not sign it, which is safe because
-	// it can only take rights away.
+	// Roster is the writing node's users.RosterFile. The members do not sign it. It can open no topic,
+	// and raise no limit but the default for a user's connections.
 	Roster []byte
 
 	// WithoutQuorum accepts the node's last checkpoint, however old, if the cluster makes no new one.

@@ -1,0 +1,32 @@
+package foxmq
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/cluster/access"
+	"github.com/foxmq/foxmq/internal/gossip/rpc"
+)
+
+func TestANewcomerWaitsForASlowMemberButNotForOneThatIsDown(t *testing.T) {
+	silent := errors.New("no answer")
+	links := []access.Link{{Member: 0}, {Member: 1}}
+
+	// The cluster has four members, so it tolerates one failure.
+	for name, c := range map[string]struct {
+		asked  []int
+		errs   []error
+		faulty int
+		goesOn bool
+	}{
+		"the lone member is slow":  {[]int{0}, []error{silent}, 0, false},
+		"the lone member is down":  {[]int{2}, []error{silent}, 0, true},
+		"the lone member is older": {[]int{0}, []error{rpc.ErrOlder}, 0, true},
+		"one of four is slow":      {[]int{0, 1, 2, 3}, []error{silent, nil, nil, nil}, 1, true},
+		"two of four are down":     {[]int{0, 1, 2, 3}, []error{nil, nil, silent, silent}, 1, false},
+	} {
+		if got := countSilent(c.asked, c.errs, links).acceptable(c.faulty, 1); got != c.goesOn {
+			t.Errorf("%s: the fetch goes on: %v", name, got)
+		}
+	}
+}
