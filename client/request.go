@@ -68,10 +68,10 @@ func noReply(request *Pending, err error) error {
 // The reply to a request at QoS 1 or 2 is sent with at least QoS 1, so that it is kept for a
 // requester that reconnects.
 //
-// Reply refuses response topics below $SYS/ and $delayed/, and below $foxmq/ except for
-// $foxmq/client/. It refuses those of durable subscriptions: below foxmq/USER/durable/, below durable/
-// in this client's DialOptions.Prefix, and like $election/PREFIX/durable/NAME. The requester can choose
-// any other topic on which this client may publish.
+// Reply refuses response topics below $SYS/, and below $foxmq/ except for $foxmq/client/. It refuses
+// those of durable subscriptions: below foxmq/USER/durable/, below durable/ in this client's
+// DialOptions.Prefix, and like $election/PREFIX/durable/NAME. It also refuses each of them after
+// $delayed/N/. The requester can choose any other topic on which this client may publish.
 func (m *Delivery) Reply(ctx context.Context, reply Message) error {
 	if m.ResponseTopic == "" {
 		return errors.New("foxmq: the message asks for no reply")

@@ -218,15 +218,15 @@ func TestReplyWarnsOfAResponseTopicThatItSkips(t *testing.T) {
 	for code := exit.Failed; code != exit.OK && ctx.Err() == nil; { // until the replier has subscribed
 		code, _ = against(ctx, n, "request", "ask", "x", "-W", "1")
 	}
-	skipped := []string{"$foxmq/delay/1/a", "$delayed/1/a", "$election/team/durable/d"}
-	for _, to := range append(skipped, "$other/1/a") { // the last is an ordinary topic
+	skipped := []string{"$foxmq/delay/1/a", "$delayed/1/foxmq/bob/durable/d", "$election/team/durable/d"}
+	for _, to := range append(skipped, "$delayed/1/a") { // the last is an ordinary topic
 		against(ctx, n, "pub", "ask", "x", "-q", "1", "-D", "publish", "response-topic", to)
 	}
 	against(ctx, n, "request", "ask", "x")
 	stop()
 	text := <-printed
 	for _, to := range skipped {
-		if !strings.Contains(text, `no reply to "`+to+`"`) || strings.Contains(text, "$other/1/a") {
+		if !strings.Contains(text, `no reply to "`+to+`"`) || strings.Contains(text, "$delayed/1/a") {
 			t.Errorf("after %s, foxmq reply has printed %q", to, text)
 		}
 	}

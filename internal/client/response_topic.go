@@ -17,9 +17,9 @@ const (
 // the replier's rights to give the cluster instructions, or decide who gets a durable subscription.
 // The prefixes are those of client ids that the caller knows besides the default ones.
 func IsForReplies(name string, prefixes ...string) bool {
-	// Only the node knows whether $delayed/ sets a timer.
-	if strings.HasPrefix(name, topic.EMQXDelayed) {
-		return false
+	// Only the node knows whether $delayed/ is ordinary, so the topic that it would reach decides.
+	for strings.HasPrefix(name, topic.EMQXDelayed) {
+		_, name, _ = strings.Cut(name[len(topic.EMQXDelayed):], "/")
 	}
 
 	// An embedding program may publish below $foxmq/, where a message can go straight to a bridge.

@@ -13,7 +13,6 @@ func TestAResponseTopicLendsNoRights(t *testing.T) {
 		"$bots/client/go/1/reply":     true,
 
 		"$foxmq/atomic":                  false,
-		"$delayed/1/a":                   false,
 		"$foxmq/first/a":                 false,
 		"$foxmq/durable/d":               false,
 		"$foxmq/resend/cloud":            false,
@@ -24,8 +23,10 @@ func TestAResponseTopicLendsNoRights(t *testing.T) {
 		"own/durable/d":                  false,
 		"$election/other/durable/d":      false,
 	} {
-		if got := IsForReplies(name, "own/"); got != want {
-			t.Errorf("%s is for replies: %v", name, got)
+		for _, delay := range []string{"", "$delayed/1/", "$delayed/1/$delayed/2/"} {
+			if got := IsForReplies(delay+name, "own/"); got != want {
+				t.Errorf("%s is for replies: %v", delay+name, got)
+			}
 		}
 	}
 }
