@@ -60,17 +60,18 @@ const (
 	releasedReloads = 5 // about so many in a stream
 )
 
-// The machine does at levels 6 to 9 what their releases did, also when it is loaded from its
+// The machine does at levels 6 to 10 what their releases did, also when it is loaded from its
 // records on the way. A difference here would split a cluster in which both programs run.
 func TestReleasedLevels(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
 	}
 	for highest, release := range map[int]struct{ commit, streams string }{
-		6: {"0058777", "streams"},
-		7: {"f535a69e", "streams"},
-		8: {"09855c91", "streams8"},
-		9: {"a220b1eb", "streams9"},
+		6:  {"0058777", "streams"},
+		7:  {"f535a69e", "streams"},
+		8:  {"09855c91", "streams8"},
+		9:  {"a220b1eb", "streams9"},
+		10: {"f2d43ca8", "streams10"},
 	} {
 		t.Run(fmt.Sprint("level", highest), func(t *testing.T) {
 			streams := level1.Load[[]releasedStream](t, releasedFile(release.streams), nil)
