@@ -93,8 +93,8 @@ func warnOfRemainingRights(cmd *cobra.Command, u *admin.User, rules []apiclient.
 // notATopic matches what the dashboard and foxmq user list write around a topic: quotes, conditions,
 // and further rules.
 var notATopic = regexp.MustCompile(`^(eq\s+)?["'].*["']$` +
-	`|\s(qos\s+[][012, ]+|retain\s+(true|false)),?$` +
-	`|,\s+(deny|publish|subscribe|first|all)\s`)
+	`|\s((qos|QoS)\s+[][012, ]+|retain\s+(true|false)|retained)$` +
+	`|,($|\s+(allow|deny|publish|subscribe|first|all)\s)`)
 
 // parseRule reads [allow|deny] publish|subscribe|first|all FILTER.
 func parseRule(rule string) (apiclient.Rule, error) {
