@@ -209,7 +209,9 @@ func (m *Machine) chooseTaker(o *handOver, g *group, b *body) *storedSubscriptio
 		least = waiting
 	}
 	to := m.choose(g, b, least, o.res)
-	if to == nil {
+
+	// A suspended holder that is passed over at QoS 2 may still take a message at QoS 1.
+	if to == nil && (b.message.QoS == 1 || g.suspended == 0) {
 		o.refused[g.name] = size
 	}
 	return to
