@@ -278,12 +278,13 @@ func (o *oracle) sortBacklogs(before map[*oracleSession]uint64) {
 	byAge := func(a, b oracleDelivery) int { return cmp.Compare(a.Position.Index, b.Position.Index) }
 	for _, g := range o.groups {
 		for _, s := range g.members {
-			held := g.backlog(s)
-			got := slices.ContainsFunc(held, func(d oracleDelivery) bool { return d.Number >= before[s] })
+			got := slices.ContainsFunc(g.backlog(s), func(d oracleDelivery) bool { return d.Number >= before[s] })
 			if !got || !o.keyed(g) || o.level < level.ReturnedShares {
 				continue
 			}
 
+			s.forgetExpired(o.now)
+			held := g.backlog(s)
 			mixed := where(held, func(d oracleDelivery) bool {
 				sameKey := func(other oracleDelivery) bool { return other.Message.Topic == d.Message.Topic }
 				return !slices.IsSortedFunc(where(held, sameKey), byAge)

@@ -38,6 +38,7 @@ func (m *Machine) sortBacklogs(holders []*storedSubscription, most time.Duration
 
 // sortBacklog queues a holder's deliveries anew, oldest first, if their key is out of order.
 func (m *Machine) sortBacklog(g *group, s *session) {
+	m.waiting.expireQueue(s) // what will never be sent needs no place
 	list := m.groups.outOfOrder(g, &s.queue)
 	m.step.Meter.Count(sortingSteps(len(list)), limit.StepPrice)
 	slices.SortStableFunc(list, func(a, b numbered) int { return cmp.Compare(a.body.id, b.body.id) })
