@@ -211,7 +211,7 @@ func (m *Machine) chooseTaker(o *handOver, g *group, b *body) *storedSubscriptio
 	to := m.choose(g, b, least, o.res)
 
 	// A suspended holder that is passed over at QoS 2 may still take a message at QoS 1.
-	if to == nil && (b.message.QoS == 1 || g.suspended == 0) {
+	if to == nil && (b.message.QoS == 1 || g.suspended == 0 || !m.groups.keyed(g)) {
 		o.refused[g.name] = size
 	}
 	return to
