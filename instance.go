@@ -207,6 +207,9 @@ func (i *instance) connectParts() error {
 	if err != nil {
 		return err
 	}
+	if i.node.Node().Joining() {
+		i.users.MarkNewcomer()
+	}
 
 	i.voter = i.newVoter()
 	i.othersKeys = i.newKeySearch()

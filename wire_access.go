@@ -13,6 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
+	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
@@ -88,7 +89,7 @@ type rosterRequest struct {
 func (i *instance) defineRosterQuestion() *rpc.Question[rosterRequest, users.RosterPage] {
 	return rpc.Define(i.members, "removed-users", func(_ context.Context, r *rosterRequest) (users.RosterPage, error) {
 		// A newcomer's empty page would count as a vote. It waits only for older members, so not in a circle.
-		if i.node.AdmittedBy() != nil && !i.users.RosterIsInformed() {
+		if i.users.IsNewcomer() {
 			return users.RosterPage{}, errors.New("this node is still fetching the rules of removed users")
 		}
 		return i.users.RosterPage(r.After), nil
@@ -96,10 +97,12 @@ func (i *instance) defineRosterQuestion() *rpc.Question[rosterRequest, users.Ros
 }
 
 // rostersOf asks those members of a list that are still members.
-func (i *instance) rostersOf(list func() *membership.List) users.AskRosters {
+func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRosters {
+	answered := time.Now()
+
 	return func(ctx context.Context, after string) (pages []users.RosterPage, faulty int, enough bool) {
 		present := i.members.Numbers()
-		members := membership.Numbers(list().Members)
+		members := membership.Numbers(list(i.node.Node()).Members)
 		faulty = event.Members(len(members)).Faulty()
 
 		members = slices.DeleteFunc(members, func(member int) bool { return !slices.Contains(present, member) })
@@ -115,7 +118,13 @@ func (i *instance) rostersOf(list func() *membership.List) users.AskRosters {
 		})
 
 		silent := countSilent(members, errs, i.memberLinks())
-		enough = silent.acceptable(faulty, event.Members(len(present)).Faulty()) && ctx.Err() == nil
+		if silent.all <= faulty {
+			answered = time.Now()
+		}
+
+		// After a start, a member that runs may not be connected yet.
+		timedOut := i.options.NodeTimeout > 0 && time.Since(answered) > i.options.NodeTimeout
+		enough = silent.acceptable(faulty, event.Members(len(present)).Faulty(), timedOut) && ctx.Err() == nil
 		if enough && silent.all > faulty {
 			i.log.Warn("rules of removed users may be incomplete; the members that have them are down",
 				zap.String("hint", "stop this node, and copy "+users.RosterFile+" from an older member"))
@@ -142,10 +151,14 @@ func countSilent(members []int, errs []error, links []access.Link) (silent silen
 }
 
 // acceptable reports whether a fetch goes on without the silent members. A failure that the cluster
-// tolerates must not hold up logins. But the asked list may tolerate fewer, and its members may be the
-// only ones with the rules, so those that are merely slow are asked again.
-func (s silentMembers) acceptable(faultyInList, faultyInCluster int) bool {
-	return s.connected <= faultyInList && s.all <= faultyInCluster
+// tolerates must not keep logins out. But the asked list may tolerate fewer, and its members may be the
+// only ones with the rules. So they are asked until the node timeout has passed, and while they are connected.
+func (s silentMembers) acceptable(faultyInList, faultyInCluster int, timedOut bool) bool {
+	awaited := s.all
+	if timedOut {
+		awaited = s.connected
+	}
+	return awaited <= faultyInList && s.all <= faultyInCluster
 }
 
 func (i *instance) completeRoster(ctx context.Context) {
@@ -153,15 +166,8 @@ func (i *instance) completeRoster(ctx context.Context) {
 		return
 	}
 
-	// In a cluster that has just grown, the old members may be too few to convince the new list. A
-	// newcomer has trusted their list for the whole state.
-	var groups []users.AskRosters
-	if i.node.AdmittedBy() != nil {
-		groups = append(groups, i.rostersOf(i.node.AdmittedBy))
-	}
-	groups = append(groups, i.rostersOf(func() *membership.List { return i.node.Node().List() }))
-
-	if i.users.CompleteRoster(ctx, groups...) {
+	// A newcomer may believe the admitting list, since it has trusted that list for the whole state.
+	if i.users.CompleteRoster(ctx, i.rostersOf((*node.Node).AdmittedBy), i.rostersOf((*node.Node).List)) {
 		i.broker.UsersChanged()
 	}
 }

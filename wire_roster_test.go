@@ -14,19 +14,23 @@ func TestANewcomerWaitsForASlowMemberButNotForOneThatIsDown(t *testing.T) {
 
 	// The cluster has four members, so it tolerates one failure.
 	for name, c := range map[string]struct {
-		asked  []int
-		errs   []error
-		faulty int
-		goesOn bool
+		asked             []int
+		errs              []error
+		faulty            int
+		atOnce, atTimeout bool
 	}{
-		"the lone member is slow":  {[]int{0}, []error{silent}, 0, false},
-		"the lone member is down":  {[]int{2}, []error{silent}, 0, true},
-		"the lone member is older": {[]int{0}, []error{rpc.ErrOlder}, 0, true},
-		"one of four is slow":      {[]int{0, 1, 2, 3}, []error{silent, nil, nil, nil}, 1, true},
-		"two of four are down":     {[]int{0, 1, 2, 3}, []error{nil, nil, silent, silent}, 1, false},
+		"the lone member is slow":  {[]int{0}, []error{silent}, 0, false, false},
+		"the lone member is down":  {[]int{2}, []error{silent}, 0, false, true},
+		"the lone member is older": {[]int{0}, []error{rpc.ErrOlder}, 0, true, true},
+		"one of four is slow":      {[]int{0, 1, 2, 3}, []error{silent, nil, nil, nil}, 1, true, true},
+		"one of four is down":      {[]int{0, 1, 2, 3}, []error{nil, nil, nil, silent}, 1, true, true},
+		"two of four are down":     {[]int{0, 1, 2, 3}, []error{nil, nil, silent, silent}, 1, false, false},
 	} {
-		if got := countSilent(c.asked, c.errs, links).acceptable(c.faulty, 1); got != c.goesOn {
-			t.Errorf("%s: the fetch goes on: %v", name, got)
+		counted := countSilent(c.asked, c.errs, links)
+		atOnce := counted.acceptable(c.faulty, 1, false)
+		atTimeout := counted.acceptable(c.faulty, 1, true)
+		if atOnce != c.atOnce || atTimeout != c.atTimeout {
+			t.Errorf("%s: the fetch goes on at once: %v; after the node timeout: %v", name, atOnce, atTimeout)
 		}
 	}
 }

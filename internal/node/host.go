@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
-	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/node/applier"
 	"github.com/foxmq/foxmq/internal/node/backup"
 	"github.com/foxmq/foxmq/internal/node/liveness"
@@ -96,8 +95,6 @@ func newShared(cfg *Config) *shared {
 // Concurrency: safe for use by many goroutines.
 type Host struct {
 	*shared
-
-	admittedBy atomic.Pointer[membership.List] // see AdmittedBy
 }
 
 // NewHost makes a host. It does nothing before Run.
@@ -124,18 +121,12 @@ func (h *Host) Run(ctx context.Context, consumer Consumer) error {
 	}
 
 	for n := h.Node(); ; h.present.Store(n) {
-		if n.learner() {
-			h.admittedBy.Store(n.list)
-		}
 		if err := n.Run(ctx, nil, consumer); n.next == nil {
 			return err
 		}
 		n = n.next
 	}
 }
-
-// AdmittedBy returns the last list that this node has followed as a newcomer since its start, or nil.
-func (h *Host) AdmittedBy() *membership.List { return h.admittedBy.Load() }
 
 // Node returns the Node of the current list of members.
 func (h *Host) Node() *Node { return h.present.Load() }

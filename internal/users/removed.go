@@ -27,8 +27,11 @@ import (
 // RosterFile is the file in the data directory that has the Roster.
 const RosterFile = "user-rules.json"
 
-// partialSuffix names an empty file beside RosterFile. It exists until the members have been asked.
-const partialSuffix = ".partial"
+// These suffixes name empty files beside RosterFile.
+const (
+	partialSuffix  = ".partial"  // the members have not been asked yet
+	newcomerSuffix = ".newcomer" // the members that admit this node have not been asked yet
+)
 
 // maxRemoved limits the removed users of a Roster.
 const maxRemoved = 1 << 20
@@ -38,7 +41,7 @@ const maxRemoved = 1 << 20
 type Roster struct {
 	users    atomic.Pointer[rosterUsers]
 	complete chan struct{} // made by Read; open while Store.CompleteRoster has work to do
-	asked    atomic.Bool   // Store.CompleteRoster has added what its first group of members knows
+	newcomer atomic.Bool   // see Store.MarkNewcomer
 }
 
 // rosterUsers is immutable.
@@ -93,6 +96,8 @@ func (r *Roster) Read(path string) error {
 	r.complete = make(chan struct{})
 	if err == nil && !files.Exists(path+partialSuffix) {
 		close(r.complete)
+	} else {
+		r.newcomer.Store(files.Exists(path + newcomerSuffix))
 	}
 	r.set(stored)
 	return nil
@@ -196,7 +201,12 @@ func (s *Store) saveRoster() {
 	if s.rosterFile == "" {
 		return
 	}
-	if err := writeRoster(s.rosterFile, s.roster.all(), pace.Closed(s.roster.complete)); err != nil {
+
+	err := writeRoster(s.rosterFile, s.roster.all(), pace.Closed(s.roster.complete))
+	if err == nil {
+		err = setMark(s.rosterFile+newcomerSuffix, s.IsNewcomer())
+	}
+	if err != nil {
 		s.log.Error("rules of users cannot be saved; a removed user may gain rights at the next start",
 			zap.Error(err), zap.String("hint", "free some disk space, and then reload users.toml"))
 	}
@@ -212,15 +222,23 @@ func writeRoster(path string, all map[string]*restriction, complete bool) error 
 	partial := path + partialSuffix
 	data, err := json.Marshal(all)
 	if err == nil && !complete {
-		err = files.Write(files.File{Path: partial, Mode: 0o600})
+		err = setMark(partial, true)
 	}
 	if err == nil && !bytes.Equal(data, old) {
 		err = files.Write(files.File{Path: path, Data: data, Mode: 0o600})
 	}
 	if err == nil && complete {
-		err = files.UnlessMissing(os.Remove(partial))
+		err = setMark(partial, false)
 	}
 	return err
+}
+
+// setMark creates or removes an empty file.
+func setMark(path string, present bool) error {
+	if present {
+		return files.Write(files.File{Path: path, Mode: 0o600})
+	}
+	return files.UnlessMissing(os.Remove(path))
 }
 
 func (s *Store) logRemoved() {

@@ -48,35 +48,43 @@ func (s *Store) RosterPage(after string) RosterPage {
 	return page
 }
 
+// MarkNewcomer notes, also on disk, that this node is joining the cluster. The members that admit it
+// may be too few to convince the next list, so CompleteRoster then asks them first.
+func (s *Store) MarkNewcomer() {
+	s.roster.newcomer.Store(!pace.Closed(s.roster.complete))
+	s.saveRoster()
+}
+
+// IsNewcomer reports whether the roster still lacks the removed users of the members that admit this node.
+func (s *Store) IsNewcomer() bool { return s.roster.newcomer.Load() }
+
 // CompleteRoster fetches the members' removed users if this node has started without a roster. It
-// returns when it has them, or when ctx ends, and reports whether there were any. Where groups of
-// members differ, the later one counts.
-func (s *Store) CompleteRoster(ctx context.Context, groups ...AskRosters) (found bool) {
+// returns when it has them, or when ctx ends, and reports whether it now has any. Where the admitting
+// and the present members differ, the present ones count.
+func (s *Store) CompleteRoster(ctx context.Context, admitting, present AskRosters) (found bool) {
 	if pace.Closed(s.roster.complete) {
 		return false
 	}
 
-	for _, ask := range groups {
-		fetched, done := fetchRoster(ctx, ask)
+	if s.IsNewcomer() {
+		fetched, done := fetchRoster(ctx, admitting)
 		if !done {
 			return false
 		}
-		s.adopt(fetched) // at once, since the next group may need this node's answer
-		s.roster.asked.Store(true)
-		found = found || len(fetched) > 0
+		s.adopt(fetched) // at once, since other newcomers may need this node's answer
+		s.roster.newcomer.Store(false)
+		s.saveRoster()
 	}
 
+	fetched, done := fetchRoster(ctx, present)
+	if !done {
+		return false
+	}
+	s.adopt(fetched)
 	close(s.roster.complete)
 	s.saveRoster()
-	if found {
-		s.logRemoved()
-	}
-	return found
-}
-
-// RosterIsInformed reports whether the roster is complete, or has what a first group of members knows.
-func (s *Store) RosterIsInformed() bool {
-	return s.roster.asked.Load() || pace.Closed(s.roster.complete)
+	s.logRemoved()
+	return s.roster.HasRemoved()
 }
 
 // fetchRoster returns the removed users on which a group of members agrees, unless ctx ends first.

@@ -36,7 +36,7 @@ func TestALiarNeitherAddsNorHidesRemovedUsers(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		wiped := startWithRoster(t, dir)
-		wiped.CompleteRoster(t.Context(), func(_ context.Context, after string) ([]RosterPage, int, bool) {
+		wiped.CompleteRoster(t.Context(), nil, func(_ context.Context, after string) ([]RosterPage, int, bool) {
 			lie := RosterPage{Users: map[string]json.RawMessage{"victim": []byte(`{"entry":{}}`)}, Last: end(after)}
 			return []RosterPage{lie, correct.RosterPage(after), correct.RosterPage(after)}, 1, true
 		})
@@ -57,7 +57,7 @@ func TestARosterStaysPartialUntilTheMembersHaveAnswered(t *testing.T) {
 		s := startWithRoster(t, dir)
 		s.roster.set(map[string]*restriction{"door": {Removed: true}})
 		s.saveRoster()
-		s.CompleteRoster(ended, func(context.Context, string) ([]RosterPage, int, bool) { return nil, 0, answered })
+		s.CompleteRoster(ended, nil, func(context.Context, string) ([]RosterPage, int, bool) { return nil, 0, answered })
 
 		if complete := startWithRoster(t, dir).AwaitRoster(ended); complete != answered {
 			t.Errorf("answered: %v; complete after a restart: %v", answered, complete)
@@ -75,7 +75,7 @@ func fetchFrom(t *testing.T, rosters ...map[string]*restriction) *Store {
 	}
 
 	wiped := startWithRoster(t, t.TempDir())
-	wiped.CompleteRoster(t.Context(), func(_ context.Context, after string) (pages []RosterPage, _ int, _ bool) {
+	wiped.CompleteRoster(t.Context(), nil, func(_ context.Context, after string) (pages []RosterPage, _ int, _ bool) {
 		for _, member := range members {
 			pages = append(pages, member.RosterPage(after))
 		}
@@ -146,26 +146,37 @@ func TestARestoreAddsOnlyUnknownUsersToTheRoster(t *testing.T) {
 	}
 }
 
-// The newcomers that a lone member has admitted are most of the next group.
-func TestANewcomerPassesOnWhatItsFirstGroupKnows(t *testing.T) {
-	s := startWithRoster(t, t.TempDir())
+// The newcomers that a lone member has admitted are most of the next list.
+func TestANewcomerPassesOnWhatItsAdmittersKnowAlsoAfterRestarts(t *testing.T) {
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
 	old := RosterPage{Users: map[string]json.RawMessage{"door": []byte(`{"entry":{}}`)}}
+	lone := func(context.Context, string) ([]RosterPage, int, bool) { return []RosterPage{old}, 0, true }
+	silent := func(context.Context, string) ([]RosterPage, int, bool) { return nil, 1, false }
+	empty := func(context.Context, string) ([]RosterPage, int, bool) { return nil, 1, true }
 
-	first := func(context.Context, string) ([]RosterPage, int, bool) {
-		if s.RosterIsInformed() {
-			t.Error("the roster is informed before any answer")
-		}
-		return []RosterPage{old}, 0, true
-	}
-	second := func(context.Context, string) ([]RosterPage, int, bool) {
-		if page := s.RosterPage(""); !s.RosterIsInformed() || len(page.Users) != 1 {
-			t.Errorf("informed: %v; the page: %+v", s.RosterIsInformed(), page)
-		}
-		return nil, 1, true
+	dir := t.TempDir()
+	startWithRoster(t, dir).MarkNewcomer()
+	startWithRoster(t, dir).CompleteRoster(ended, silent, empty)
+	s := startWithRoster(t, dir)
+	if !s.IsNewcomer() {
+		t.Fatal("a restart before any answer ends the newcomer's fetch")
 	}
 
-	if !s.CompleteRoster(t.Context(), first, second) {
+	s.CompleteRoster(ended, lone, silent)
+	for _, s := range []*Store{s, startWithRoster(t, dir)} {
+		if page := s.RosterPage(""); s.IsNewcomer() || len(page.Users) != 1 || s.AwaitRoster(ended) {
+			t.Errorf("newcomer: %v; complete: %v; the page: %+v", s.IsNewcomer(), s.AwaitRoster(ended), page)
+		}
+	}
+
+	s = startWithRoster(t, dir)
+	if !s.CompleteRoster(t.Context(), silent, empty) {
 		t.Error("the user is not found")
+	}
+	s.MarkNewcomer()
+	if s.IsNewcomer() {
+		t.Error("a node with a complete roster would never answer")
 	}
 }
 

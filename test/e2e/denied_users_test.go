@@ -9,6 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/test/kit/cluster"
 )
@@ -118,10 +119,11 @@ func TestAReloadWarnsOfUsersThatPermissionsDoNotLimit(t *testing.T) {
 	awaitSaid(c.Nodes[0], "its users may do everything")
 }
 
-func TestNewMembersOfALoneMemberFetchTheRulesOfRemovedUsers(t *testing.T) {
-	t.Parallel()
+// proposeThreeWithoutDoor starts a lone member that has removed the user "door", and lets it approve
+// three newcomers, whose files never had that user.
+func proposeThreeWithoutDoor(t *testing.T) (c *cluster.Cluster, book string, join []int) {
 	_, hash := users.NewSecret()
-	c := cluster.New(t, cluster.Config{Nodes: 1, Spares: 3, Files: map[string]string{
+	c = cluster.New(t, cluster.Config{Nodes: 1, Spares: 3, Files: map[string]string{
 		"users.toml":       trustDoor["users.toml"] + users.Record("door", hash),
 		"permissions.toml": "[[permissions.door.topic]]\nfilter = 'vault/#'\n",
 	}})
@@ -129,14 +131,49 @@ func TestNewMembersOfALoneMemberFetchTheRulesOfRemovedUsers(t *testing.T) {
 	awaitSaid(c.Nodes[0], "rules of removed users still limit")
 
 	join, addrs := c.Spares(3)
-	book := c.Propose([]int{0}, append([]string{"add"}, addrs...)...)
+	book = c.Propose([]int{0}, append([]string{"add"}, addrs...)...)
 	kit.Must(t, os.WriteFile(filepath.Join(filepath.Dir(book), "users.toml"), []byte(trustDoor["users.toml"]), 0o600))
-	c.Join(book, join...)
+	return c, book, join
+}
 
-	for _, node := range join {
+func expectDoorIsLimited(t *testing.T, c *cluster.Cluster, nodes []int) {
+	for _, node := range nodes {
 		c.WaitReady(node)
 		door := kit.Connect(t, c.Nodes[node].MQTT, mqtt.Connect{CleanStart: true, Username: "door"})
 		expectPuback(t, door, "door/state", mqtt.Success)
 		expectPuback(t, door, "vault/open", mqtt.NotAuthorized)
 	}
+}
+
+func TestNewMembersOfALoneMemberFetchTheRulesOfRemovedUsers(t *testing.T) {
+	t.Parallel()
+	c, book, join := proposeThreeWithoutDoor(t)
+	c.Join(book, join...)
+	expectDoorIsLimited(t, c, join)
+}
+
+func TestNewMembersThatRestartBeforeTheirFetchGetTheRulesOfRemovedUsers(t *testing.T) {
+	t.Parallel()
+	c, book, join := proposeThreeWithoutDoor(t)
+
+	// The change waits for the third newcomer, and the fetch for the change.
+	early := join[:2]
+	roster := func(node int) string { return filepath.Join(c.DataDir(node), users.RosterFile) }
+	c.Join(book, early...)
+	for _, node := range early {
+		kit.Await(t, "the mark", func() bool { return files.Exists(roster(node) + ".newcomer") })
+	}
+	c.Join(book, join[2])
+	expectDoorIsLimited(t, c, join)
+
+	// Put back what a kill just after the change leaves.
+	for _, node := range join {
+		c.Stop(node)
+		kit.Must(t, os.Remove(roster(node)))
+		kit.Must(t, os.WriteFile(roster(node)+".newcomer", nil, 0o600))
+	}
+	for _, node := range join {
+		c.Restart(node)
+	}
+	expectDoorIsLimited(t, c, join)
 }
