@@ -33,9 +33,6 @@ func (e *NumberError) Error() string {
 // ErrFollower is a follower's answer to an operator's command.
 var ErrFollower = errors.New("this node is a follower; ask a member")
 
-// No peer asks a follower for ancient events, so it keeps few.
-const followerKeptEvents, followerKeptBytes = 1024, 1 << 20
-
 // followerRole is the role of a node that decides the rounds and serves clients, but makes no
 // events and has no vote (docs/internals/decisions/0019-followers.md).
 type followerRole struct {
@@ -48,8 +45,6 @@ type followerRole struct {
 }
 
 func newFollowerRole(n *Node) *followerRole {
-	n.cfg.Limits.KeptEvents = followerKeptEvents
-	n.cfg.Limits.KeptBytes = followerKeptBytes
 	return &followerRole{Node: n, feeds: feedReader{node: n, relayed: true}, losses: newLosses(n)}
 }
 

@@ -30,6 +30,9 @@ const (
 // LargestEvent is the room that one event may need in a buffer.
 const LargestEvent = event.MaxPayload + 1<<20
 
+// No peer asks a follower or a lone member for ancient events, so they keep few.
+const fewKeptEvents, fewKeptBytes = 1024, 1 << 20
+
 // eventLimits returns Config.Limits, with defaults that fit the memory for the events that wait for
 // a parent, or are kept for peers.
 func (n *Node) eventLimits() driver.Limits {
@@ -37,6 +40,10 @@ func (n *Node) eventLimits() driver.Limits {
 	limit := n.cfg.Memory.Limit()
 
 	limits := n.cfg.Limits
+	if n.cfg.Follower != 0 || n.member() && n.list.Size() == 1 {
+		limits.KeptEvents = cmp.Or(limits.KeptEvents, fewKeptEvents)
+		limits.KeptBytes = cmp.Or(limits.KeptBytes, fewKeptBytes)
+	}
 	limits.WaitingBytes = cmp.Or(limits.WaitingBytes, limit.Fit(driver.DefaultWaitingBytes, part, LargestEvent))
 	limits.KeptBytes = cmp.Or(limits.KeptBytes, limit.Fit(driver.DefaultKeptBytes, part, 1))
 	return limits

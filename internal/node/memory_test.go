@@ -128,6 +128,25 @@ func TestAFastPublisherFitsIntoAFullNode(t *testing.T) {
 	})
 }
 
+func TestALoneMemberKeepsFewEvents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDurable(t, 1)
+		d.members[0].consumer = window{}
+		d.boot(0)
+		d.submit(&command.Connect{Connection: 1, ClientID: "publisher"})
+
+		message := command.Message{Topic: "t", Payload: make([]byte, 10_000)}
+		for range 600 {
+			d.submit(&command.Publish{Connection: 1, Message: message})
+			d.counts()
+		}
+
+		if kept := d.members[0].node.KeptBytes(); kept > 2<<20 {
+			t.Errorf("events take %d bytes, although no peer can ask for them", kept)
+		}
+	})
+}
+
 // Another member changes the state while a checkpoint of a small node hangs.
 func TestChangesDoNotPileUpBehindACheckpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

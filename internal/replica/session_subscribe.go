@@ -52,12 +52,12 @@ func (o *subscriptionOptions) on(filter string) command.Subscription {
 type storedSubscription struct {
 	record.State
 	subscriptionOptions
+	suspended bool // a shared subscription has lost its permission; see shared_suspend.go
+
 	session *session
 	filter  string
 	joined  uint64  // index at which a shared subscription has joined its group, to order the members; 0 if not shared
 	cursor  *cursor // nil unless retained messages remain to be sent
-
-	suspended bool // a shared subscription has lost its permission; see shared_suspend.go
 }
 
 // subscribe executes a Subscribe. Each of its filters is granted or refused on its own.
