@@ -96,42 +96,57 @@ func (i *instance) defineRosterQuestion() *rpc.Question[rosterRequest, users.Ros
 	}).ForFollowers()
 }
 
+// rosterPatience is how long a newcomer waits for an admitting member that is not connected. After a
+// start, it may only not have been reached yet.
+const rosterPatience = 10 * time.Second
+
 // rostersOf asks those members of a list that are still members.
 func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRosters {
-	answered := time.Now()
+	lastContact := time.Now()
 
 	return func(ctx context.Context, after string) (pages []users.RosterPage, faulty int, enough bool) {
-		present := i.members.Numbers()
-		members := membership.Numbers(list(i.node.Node()).Members)
-		faulty = event.Members(len(members)).Faulty()
+		n := i.node.Node()
+		asked, present := list(n), n.List()
+		faulty = event.Members(len(asked.Members)).Faulty()
 
-		members = slices.DeleteFunc(members, func(member int) bool { return !slices.Contains(present, member) })
-		pages = make([]users.RosterPage, len(members))
-
-		errs := make([]error, len(members))
-		pace.Parallel(members, func(slot, member int) {
-			page, err := i.askRoster.One(ctx, member, &rosterRequest{After: after})
-			if err == nil {
-				pages[slot] = page
-			}
-			errs[slot] = err
-		})
+		// A replacement has the number of the member that it replaces, so only the key tells them apart.
+		hasLeft := func(m membership.Member) bool { return present.Find(m.Key) < 0 }
+		members := membership.Numbers(slices.DeleteFunc(slices.Clone(asked.Members), hasLeft))
+		pages, errs := i.askPages(ctx, members, after)
 
 		silent := countSilent(members, errs, i.memberLinks())
-		if silent.all <= faulty {
-			answered = time.Now()
+		spare := spareMembers(len(members), faulty)
+		if silent.all <= spare || silent.connected > spare {
+			lastContact = time.Now()
 		}
+		timedOut := time.Since(lastContact) > rosterPatience
+		enough = silent.acceptable(spare, event.Members(len(present.Members)).Faulty(), timedOut) && ctx.Err() == nil
 
-		// After a start, a member that runs may not be connected yet.
-		timedOut := i.options.NodeTimeout > 0 && time.Since(answered) > i.options.NodeTimeout
-		enough = silent.acceptable(faulty, event.Members(len(present)).Faulty(), timedOut) && ctx.Err() == nil
-		if enough && silent.all > faulty {
-			i.log.Warn("rules of removed users may be incomplete; the members that have them are down",
+		if enough && len(members)-silent.all <= faulty {
+			i.log.Warn("rules of removed users may be incomplete; the members that have them are down or removed",
 				zap.String("hint", "stop this node, and copy "+users.RosterFile+" from an older member"))
 		}
 		return pages, faulty, enough
 	}
 }
+
+// askPages returns each member's page of removed users, or its error.
+func (i *instance) askPages(ctx context.Context, members []int, after string) ([]users.RosterPage, []error) {
+	pages := make([]users.RosterPage, len(members))
+	errs := make([]error, len(members))
+
+	pace.Parallel(members, func(slot, member int) {
+		page, err := i.askRoster.One(ctx, member, &rosterRequest{After: after})
+		if err == nil {
+			pages[slot] = page
+		}
+		errs[slot] = err
+	})
+	return pages, errs
+}
+
+// spareMembers returns how many of a list's remaining members may be silent. The others must outnumber the faulty ones.
+func spareMembers(remaining, faulty int) int { return max(0, min(faulty, remaining-faulty-1)) }
 
 // silentMembers counts the members that have not sent their page of removed users.
 type silentMembers struct{ all, connected int }
@@ -152,13 +167,13 @@ func countSilent(members []int, errs []error, links []access.Link) (silent silen
 
 // acceptable reports whether a fetch goes on without the silent members. A failure that the cluster
 // tolerates must not keep logins out. But the asked list may tolerate fewer, and its members may be the
-// only ones with the rules. So they are asked until the node timeout has passed, and while they are connected.
-func (s silentMembers) acceptable(faultyInList, faultyInCluster int, timedOut bool) bool {
+// only ones with the rules. So they are asked while they are connected, and for rosterPatience after that.
+func (s silentMembers) acceptable(spare, faultyInCluster int, timedOut bool) bool {
 	awaited := s.all
 	if timedOut {
 		awaited = s.connected
 	}
-	return awaited <= faultyInList && s.all <= faultyInCluster
+	return awaited <= spare && s.all <= faultyInCluster
 }
 
 func (i *instance) completeRoster(ctx context.Context) {

@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
 )
 
-func TestANewcomerWaitsForASlowMemberButNotForOneThatIsDown(t *testing.T) {
+func TestANewcomerWaitsForASlowMemberButOnlyAWhileForOneThatIsDown(t *testing.T) {
 	silent := errors.New("no answer")
 	links := []access.Link{{Member: 0}, {Member: 1}}
 
@@ -24,13 +24,16 @@ func TestANewcomerWaitsForASlowMemberButNotForOneThatIsDown(t *testing.T) {
 		"the lone member is older": {[]int{0}, []error{rpc.ErrOlder}, 0, true, true},
 		"one of four is slow":      {[]int{0, 1, 2, 3}, []error{silent, nil, nil, nil}, 1, true, true},
 		"one of four is down":      {[]int{0, 1, 2, 3}, []error{nil, nil, nil, silent}, 1, true, true},
+		"two left, one is slow":    {[]int{0, 1}, []error{silent, nil}, 1, false, false},
+		"two left, one is down":    {[]int{1, 2}, []error{nil, silent}, 1, false, true},
 		"two of four are down":     {[]int{0, 1, 2, 3}, []error{nil, nil, silent, silent}, 1, false, false},
 	} {
 		counted := countSilent(c.asked, c.errs, links)
-		atOnce := counted.acceptable(c.faulty, 1, false)
-		atTimeout := counted.acceptable(c.faulty, 1, true)
+		spare := spareMembers(len(c.asked), c.faulty)
+		atOnce := counted.acceptable(spare, 1, false)
+		atTimeout := counted.acceptable(spare, 1, true)
 		if atOnce != c.atOnce || atTimeout != c.atTimeout {
-			t.Errorf("%s: the fetch goes on at once: %v; after the node timeout: %v", name, atOnce, atTimeout)
+			t.Errorf("%s: the fetch goes on at once: %v; after a while: %v", name, atOnce, atTimeout)
 		}
 	}
 }

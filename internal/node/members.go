@@ -28,9 +28,9 @@ func (n *Node) learner() bool { return n.number() < 0 && !n.left }
 // begins outside the founders' list, but without a state.
 func (n *Node) Joining() bool { return n.learner() && !n.lacksState() }
 
-// AdmittedBy returns the last list before this node became a member. For a founder it is the first list.
+// AdmittedBy returns the last list before this node became a member. For a founder it is empty.
 func (n *Node) AdmittedBy() *membership.List {
-	admitting := n.lists[0]
+	admitting := &membership.List{}
 	for _, list := range n.lists {
 		if list.Find(&n.cfg.Key.PublicKey) >= 0 {
 			break

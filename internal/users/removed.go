@@ -29,8 +29,8 @@ const RosterFile = "user-rules.json"
 
 // These suffixes name empty files beside RosterFile.
 const (
-	partialSuffix  = ".partial"  // the members have not been asked yet
-	newcomerSuffix = ".newcomer" // the members that admit this node have not been asked yet
+	partialSuffix  = ".partial"  // the members have not answered yet
+	newcomerSuffix = ".newcomer" // the members that admit this node have not answered yet
 )
 
 // maxRemoved limits the removed users of a Roster.

@@ -49,7 +49,8 @@ func (s *Store) RosterPage(after string) RosterPage {
 }
 
 // MarkNewcomer notes, also on disk, that this node is joining the cluster. The members that admit it
-// may be too few to convince the next list, so CompleteRoster then asks them first.
+// may be too few to convince the next list, so CompleteRoster then asks them first. A complete roster
+// is not marked.
 func (s *Store) MarkNewcomer() {
 	s.roster.newcomer.Store(!pace.Closed(s.roster.complete))
 	s.saveRoster()

@@ -156,24 +156,50 @@ func TestNewMembersThatRestartBeforeTheirFetchGetTheRulesOfRemovedUsers(t *testi
 	t.Parallel()
 	c, book, join := proposeThreeWithoutDoor(t)
 
-	// The change waits for the third newcomer, and the fetch for the change.
-	early := join[:2]
-	roster := func(node int) string { return filepath.Join(c.DataDir(node), users.RosterFile) }
-	c.Join(book, early...)
-	for _, node := range early {
-		kit.Await(t, "the mark", func() bool { return files.Exists(roster(node) + ".newcomer") })
-	}
-	c.Join(book, join[2])
+	// The change waits for a second newcomer, and the fetch for the change.
+	c.Join(book, join[0])
+	kit.Await(t, "the mark", func() bool { return files.Exists(newcomerMark(c, join[0])) })
+	c.Join(book, join[1:]...)
 	expectDoorIsLimited(t, c, join)
 
-	// Put back what a kill just after the change leaves.
 	for _, node := range join {
-		c.Stop(node)
-		kit.Must(t, os.Remove(roster(node)))
-		kit.Must(t, os.WriteFile(roster(node)+".newcomer", nil, 0o600))
+		stopBeforeTheFetch(t, c, node)
 	}
 	for _, node := range join {
 		c.Restart(node)
 	}
 	expectDoorIsLimited(t, c, join)
+}
+
+// The replacement has the old member's number. Its own silence would be a second one, beside node 0's.
+func TestAReplacementDoesNotWaitForItsOwnRulesOfRemovedUsers(t *testing.T) {
+	t.Parallel()
+	c, _ := startWithDoor(t, 4)
+	kit.Must(t, users.Remove(filepath.Join(c.Dir(), "users.toml"), "door"))
+	for _, n := range c.Nodes {
+		awaitSaid(n, "rules of removed users still limit")
+	}
+
+	book := c.Propose(c.Present(), "replace", "3")
+	kit.Must(t, os.WriteFile(filepath.Join(filepath.Dir(book), "users.toml"), []byte(trustDoor["users.toml"]), 0o600))
+	c.AwaitRemoved(3)
+	c.Wipe(3)
+	c.Join(book, 3)
+	expectDoorIsLimited(t, c, []int{3})
+
+	stopBeforeTheFetch(t, c, 3)
+	c.Kill(0)
+	c.Restart(3)
+	expectDoorIsLimited(t, c, []int{3})
+}
+
+// stopBeforeTheFetch stops a new member, and puts back what a kill just after its admission leaves.
+func stopBeforeTheFetch(t *testing.T, c *cluster.Cluster, node int) {
+	c.Stop(node)
+	kit.Must(t, os.Remove(filepath.Join(c.DataDir(node), users.RosterFile)))
+	kit.Must(t, os.WriteFile(newcomerMark(c, node), nil, 0o600))
+}
+
+func newcomerMark(c *cluster.Cluster, node int) string {
+	return filepath.Join(c.DataDir(node), users.RosterFile+".newcomer")
 }
