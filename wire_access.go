@@ -120,7 +120,7 @@ func (i *instance) rostersOf(list func(*node.Node) *membership.List) users.AskRo
 			lastContact = time.Now()
 		}
 		timedOut := time.Since(lastContact) > rosterPatience
-		enough = silent.acceptable(spare, event.Members(len(present.Members)).Faulty(), timedOut) && ctx.Err() == nil
+		enough = silent.acceptable(faulty, event.Members(len(present.Members)).Faulty(), timedOut) && ctx.Err() == nil
 
 		if enough && len(members)-silent.all <= faulty {
 			i.log.Warn("rules of removed users may be incomplete; the members that have them are down or removed",
@@ -145,13 +145,20 @@ func (i *instance) askPages(ctx context.Context, members []int, after string) ([
 	return pages, errs
 }
 
-// spareMembers returns how many of a list's remaining members may be silent. The others must outnumber the faulty ones.
-func spareMembers(remaining, faulty int) int { return max(0, min(faulty, remaining-faulty-1)) }
+// spareMembers returns how many of a list's remaining members may be silent. The others must
+// outnumber the faulty ones. If even all of them do not, none is worth waiting for.
+func spareMembers(remaining, faulty int) int {
+	if remaining <= faulty {
+		return remaining
+	}
+	return min(faulty, remaining-faulty-1)
+}
 
 // silentMembers counts the members that have not sent their page of removed users.
-type silentMembers struct{ all, connected int }
+type silentMembers struct{ all, connected, asked int }
 
 func countSilent(members []int, errs []error, links []access.Link) (silent silentMembers) {
+	silent.asked = len(members)
 	for slot, err := range errs {
 		if err == nil || errors.Is(err, rpc.ErrOlder) { // older releases keep no roster
 			continue
@@ -168,12 +175,12 @@ func countSilent(members []int, errs []error, links []access.Link) (silent silen
 // acceptable reports whether a fetch goes on without the silent members. A failure that the cluster
 // tolerates must not keep logins out. But the asked list may tolerate fewer, and its members may be the
 // only ones with the rules. So they are asked while they are connected, and for rosterPatience after that.
-func (s silentMembers) acceptable(spare, faultyInCluster int, timedOut bool) bool {
-	awaited := s.all
+func (s silentMembers) acceptable(faultyInList, faultyInCluster int, timedOut bool) bool {
+	givenUp := 0
 	if timedOut {
-		awaited = s.connected
+		givenUp = s.all - s.connected
 	}
-	return awaited <= spare && s.all <= faultyInCluster
+	return s.all-givenUp <= spareMembers(s.asked-givenUp, faultyInList) && s.all <= faultyInCluster
 }
 
 func (i *instance) completeRoster(ctx context.Context) {

@@ -26,14 +26,19 @@ func TestANewcomerWaitsForASlowMemberButOnlyAWhileForOneThatIsDown(t *testing.T)
 		"one of four is down":      {[]int{0, 1, 2, 3}, []error{nil, nil, nil, silent}, 1, true, true},
 		"two left, one is slow":    {[]int{0, 1}, []error{silent, nil}, 1, false, false},
 		"two left, one is down":    {[]int{1, 2}, []error{nil, silent}, 1, false, true},
+		"one left, which is slow":  {[]int{0}, []error{silent}, 1, true, true},
 		"two of four are down":     {[]int{0, 1, 2, 3}, []error{nil, nil, silent, silent}, 1, false, false},
 	} {
 		counted := countSilent(c.asked, c.errs, links)
-		spare := spareMembers(len(c.asked), c.faulty)
-		atOnce := counted.acceptable(spare, 1, false)
-		atTimeout := counted.acceptable(spare, 1, true)
+		atOnce := counted.acceptable(c.faulty, 1, false)
+		atTimeout := counted.acceptable(c.faulty, 1, true)
 		if atOnce != c.atOnce || atTimeout != c.atTimeout {
 			t.Errorf("%s: the fetch goes on at once: %v; after a while: %v", name, atOnce, atTimeout)
 		}
+	}
+
+	// Seven members tolerate two failures, but the slow member's vote is needed.
+	if countSilent([]int{0, 1, 2}, []error{nil, silent, silent}, links).acceptable(1, 2, true) {
+		t.Error("a connected member is given up together with one that is down")
 	}
 }
