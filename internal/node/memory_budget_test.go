@@ -7,6 +7,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/memory"
 )
 
+// KeptEvents returns the number of events in memory.
+func (n *Node) KeptEvents() int { return n.driverStatus.Load().Kept }
+
 // KeptBytes returns the payload of the events in memory.
 func (n *Node) KeptBytes() int { return n.driverStatus.Load().KeptBytes }
 

@@ -144,6 +144,14 @@ func TestALoneMemberKeepsFewEvents(t *testing.T) {
 		if kept := d.members[0].node.KeptBytes(); kept > 2<<20 {
 			t.Errorf("events take %d bytes, although no peer can ask for them", kept)
 		}
+
+		for range 2000 {
+			d.submit(&command.Publish{Connection: 1, Message: command.Message{Topic: "t"}})
+			d.counts()
+		}
+		if kept := d.members[0].node.KeptEvents(); kept > 1200 {
+			t.Errorf("%d small events are kept", kept)
+		}
 	})
 }
 
